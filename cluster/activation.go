@@ -12,7 +12,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// errNoGrain is what a Kind.New without a result counts as.
+// errNoGrain is the error of a Kind.New that returned nil.
 var errNoGrain = errors.New("the kind's New returned no grain")
 
 // activation is one in-memory instance of a grain: its mailbox, its protoactor actor and its registry entry. They
@@ -22,36 +22,35 @@ type activation struct {
 	kind  *Kind
 	id    Identity
 	hash  uint64      // id.Hash()
-	chain *activation // next one of an equal hash; guarded by the shard
+	chain *activation // next activation with the same hash; guarded by the shard
 
-	grain actor.Actor // touched by the grain's goroutine only
+	grain actor.Actor // used only by the grain's goroutine
 
 	mu       sync.Mutex
 	box      mailbox
-	current  *Call // in Receive now
+	current  *Call // the call in Receive
 	parked   *Call // first of the calls that the grain will answer later
 	nparked  int32
-	served   uint32 // calls handed over so far
-	stopped  bool   // Stopped was handled: nothing gets in any more
+	served   uint32 // calls delivered so far
+	stopped  bool   // Stopped was handled, so no message is accepted
 	panicked bool
 
-	since     int64  // Node.clock at the start
-	lastUsed  int64  // the same at the last message
-	asked     int64  // the same when passivation was last asked for
-	refusedAt int64  // nanoseconds since Node.epoch at a refusal; 0 when there was none
-	servedAt  uint32 // served at that refusal
+	since     int64  // Node.clock at activation
+	lastUsed  int64  // Node.clock at the last message
+	asked     int64  // Node.clock at the last passivation request
+	refusedAt int64  // nanoseconds from Node.epoch to the last rejection; 0 if none
+	servedAt  uint32 // served at that rejection
 	trimmed   bool   // asked to trim since lastUsed
 
-	vacant atomic.Bool // what the grain's Vacant method said after its last message
+	vacant atomic.Bool // the result of the grain's Vacant method after its last message
 
-	counted uint32        // served at the last look at the tenants' shares of the load
-	moving  bool          // to be handed over to another node
+	counted uint32        // served when the tenants' loads were last sampled
+	moving  bool          // being handed off to another node
 	movedAt time.Duration // since Node.epoch
 }
 
-// offer puts a call in the queue. It reports false if the grain has stopped,
-// and the caller must look the identity up again. A full mailbox gives ErrBusy
-// at once.
+// offer enqueues a call. It reports false if the grain has stopped, and the caller must look the identity up again. A
+// full mailbox returns ErrBusy immediately.
 func (a *activation) offer(c *Call) (bool, error) {
 	a.mu.Lock()
 	if a.stopped {
@@ -72,7 +71,7 @@ func (a *activation) offer(c *Call) (bool, error) {
 	return true, nil
 }
 
-// touch notes that the grain was used. a.mu is held.
+// touch records that the grain was used. a.mu is held.
 func (a *activation) touch() {
 	a.lastUsed = a.node.clock.Load()
 	a.trimmed = false
@@ -97,8 +96,7 @@ func (a *activation) park(c *Call) {
 	a.nparked++
 }
 
-// unpark forgets a parked call that was answered or given up; the grain counts
-// as used until then.
+// unpark removes a parked call that was answered or canceled. The grain counts as in use until then.
 func (a *activation) unpark(c *Call) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -206,7 +204,7 @@ func (a *activation) finish() {
 	}
 	how := byMove
 	if a.panickedAtStart() {
-		how = byPanic // to try again would only panic again
+		how = byPanic // a retry would panic again
 	}
 	moved := !a.node.snapshot.Load().local(a.hash, a.id.Tenant)
 	for _, c := range queued {

@@ -29,14 +29,13 @@ func (n *Node) Describe(ctx context.Context, node string) (*nodev1.NodeDescripti
 	return r.GetDescription(), err
 }
 
-// ActivationsOn lists the grains active on the node of that name, in the order of their
-// identities. Errors as of [Node.Drain].
+// ActivationsOn lists the grains active on the named node, sorted by identity. Errors are those of [Node.Drain].
 func (n *Node) ActivationsOn(ctx context.Context, node string, query *nodev1.ListNodeActivations) (*nodev1.NodeActivations, error) {
 	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_ListActivations{ListActivations: query}})
 	return r.GetActivations(), err
 }
 
-// DropCacheOn drops what the node of that name has cached. Errors as of [Node.Drain].
+// DropCacheOn clears the caches of the named node. Errors are those of [Node.Drain].
 func (n *Node) DropCacheOn(ctx context.Context, node string, what *nodev1.DropCache) (*nodev1.CacheDropped, error) {
 	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_DropCache{DropCache: what}})
 	return r.GetCacheDropped(), err
@@ -154,7 +153,7 @@ func (n *Node) listActivations(r *nodev1.ListNodeActivations) *nodev1.NodeActiva
 	}
 	var all []entry
 	byKey := func(a, b entry) int { return strings.Compare(a.key, b.key) }
-	beyond := "" // what sorts behind this is on a later page: a node may have a million grains
+	beyond := "" // later keys belong to a later page; a node may have a million grains
 	n.eachActivation(func(i ActivationInfo) {
 		if r.GetTenant() != "" && i.Identity.Tenant != r.GetTenant() || r.GetSkipVacant() && i.Vacant {
 			return
@@ -200,7 +199,7 @@ func (n *Node) description() *nodev1.NodeDescription {
 	return out
 }
 
-// problems is what is wrong with this node.
+// problems lists this node's health problems.
 func (s *membership) problems() []string {
 	p := slices.Clone(s.cfg.Problems())
 	if s.phase() == "inside" && !s.lease.Load().Valid(s.cfg.Clock(), s.cfg.Timing) {

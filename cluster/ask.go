@@ -8,36 +8,30 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// safeKey marks a context whose request may run twice.
+// safeKey marks a context whose request is idempotent.
 type safeKey struct{}
 
-// WithSafe says that a request sent under ctx may be carried out twice without
-// harm: it reads only, or carries an idempotency key. Only then does Ask repeat
-// a call that a grain took and did not answer.
+// WithSafe marks requests sent under ctx as idempotent: they only read, or carry an idempotency key. Only then does Ask
+// retry a call that a grain received and did not answer.
 func WithSafe(ctx context.Context) context.Context {
 	return context.WithValue(ctx, safeKey{}, true)
 }
 
-// Ask sends msg to the grain of id, starts the grain if need be, and returns
-// its answer. It waits until ctx is over, or for Config.AskTimeout when ctx has
-// no deadline, and then returns the context's error; what the grain does with
-// the call then is not known.
+// Ask sends msg to the grain of id, activates the grain if needed, and returns its reply. It waits until ctx is done,
+// or for Config.AskTimeout if ctx has no deadline. It then returns the context's error, and the call's outcome is
+// unknown.
 //
-// A call that never reached a grain (its mailbox was full, or the grain stopped
-// first) is tried again at most twice, with jitter and within a budget of a
-// tenth of all calls; one that did reach it only under [WithSafe]. A call that
-// found no owner, because its grain is on the way to another node or the owner
-// is gone and not given up yet, is sent again until the deadline: to wait is no
-// load, and whoever asks sees a delay instead of an error. So is a call whose
-// grain answers with an error that has a method NotApplied() bool saying true.
+// A call that never reached a grain (its mailbox was full, or the grain stopped first) is retried at most twice, with
+// jitter and within a retry budget of a tenth of all calls. A call that did reach it is retried only under [WithSafe].
+// A call that found no owner, during a hand-off or before a failed owner is evicted, is retried until the deadline:
+// waiting adds no load, and the caller sees a delay instead of an error. The same holds if the grain's error has a
+// method NotApplied() bool that returns true.
 //
-// Errors of the cluster are [*Error] ([ErrBusy], [ErrUnavailable],
-// [ErrDeadLetter], [ErrPanicked], [ErrStopped], [ErrUnknownKind]),
-// [protocol.ErrInvalidIdentity], or the context's. An error that the grain
-// replied with comes unchanged. Neither side may change msg or the reply
-// afterwards: on one node they are shared. A grain that asks another grain does
-// so from a goroutine or child of its own: in Receive it would stand still, and
-// two grains that ask each other would wait until their deadlines.
+// Errors of the cluster are [*Error] ([ErrBusy], [ErrUnavailable], [ErrDeadLetter], [ErrPanicked], [ErrStopped],
+// [ErrUnknownKind]), [protocol.ErrInvalidIdentity], or the context's. A grain's own error is returned unchanged.
+// Neither side may modify msg or the reply afterwards, because they are shared on one node. A grain must ask another
+// grain from a goroutine or a child. In Receive it would block, and two grains that ask each other would deadlock until
+// their deadlines.
 func (n *Node) Ask(ctx context.Context, id Identity, msg proto.Message) (proto.Message, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -71,17 +65,17 @@ func (n *Node) Ask(ctx context.Context, id Identity, msg proto.Message) (proto.M
 	}
 }
 
-// retry tells whether a failed attempt may be repeated.
+// retry says whether a failed attempt may be retried.
 type retry uint8
 
 const (
 	never     retry = iota
-	ifSafe          // a grain had it
-	always          // no grain had it
-	elsewhere       // its grain is or will be somewhere else, and nothing was applied
+	ifSafe          // a grain received it
+	always          // no grain received it
+	elsewhere       // its grain is moving or has moved, and nothing was applied
 )
 
-// answer is what came of one attempt.
+// answer is the result of one attempt.
 type answer struct {
 	reply proto.Message
 	err   error
@@ -100,8 +94,8 @@ func (n *Node) mayRetry(ctx context.Context, again retry, try int) bool {
 
 func isSafe(ctx context.Context) bool { return ctx.Value(safeKey{}) != nil }
 
-// attempt sends the call once and waits for the answer. Only a context without
-// a deadline comes with a deadline and what is left until then.
+// attempt sends the call once and waits for the answer. A deadline and the time remaining are passed only if ctx has no
+// deadline.
 func (n *Node) attempt(
 	ctx context.Context, s *snapshot, id *Identity, hash uint64, msg proto.Message, deadline time.Time, left time.Duration,
 ) answer {
@@ -115,14 +109,14 @@ func (n *Node) attempt(
 		return answer{err: err, retry: again}
 	}
 	err := w.wait(ctx, c, left)
-	n.waiters.Put(w) // clean on every way: see waiter
+	n.waiters.Put(w) // reusable on every path, see waiter
 	if err != nil {
 		return answer{err: err}
 	}
 	return c.result(id)
 }
 
-// send puts the call in front of its grain.
+// send enqueues the call in its grain's mailbox.
 func (n *Node) send(c *Call, id *Identity, hash uint64) (retry, error) {
 	for {
 		if !n.running() {
@@ -133,7 +127,7 @@ func (n *Node) send(c *Call, id *Identity, hash uint64) (retry, error) {
 		}
 		a := n.registry.find(id, hash)
 		if a == nil {
-			// Only a miss is checked: what is in the registry was checked once.
+			// Identities in the registry were validated when they were added.
 			kind, err := n.check(id)
 			if err != nil {
 				return never, err
@@ -141,13 +135,13 @@ func (n *Node) send(c *Call, id *Identity, hash uint64) (retry, error) {
 			if n.registry.activate(kind, id, hash, c) {
 				return always, nil
 			}
-			continue // somebody was faster, or the node stops
+			continue // another caller activated it first, or the node is stopping
 		}
 		if taken, err := a.offer(c); taken {
 			return always, err
 		}
-		// It stopped meanwhile. It leaves the registry under the same lock that
-		// told us so, so the next look finds another one or none.
+		// The grain has stopped. It leaves the registry under the same lock, so the next lookup finds a new activation
+		// or none.
 	}
 }
 
@@ -169,7 +163,7 @@ func (n *Node) notRunning(id *Identity) error {
 	return &Error{Reason: ReasonStopped, Identity: *id}
 }
 
-// result turns what happened to the call into what Ask returns.
+// result converts a call's outcome into the result of Ask.
 func (c *Call) result(id *Identity) answer {
 	switch c.outcome {
 	case byGrain:
@@ -193,15 +187,14 @@ func (c *Call) result(id *Identity) answer {
 	}
 }
 
-// notApplied tells whether a grain's answer says that nothing was applied and
-// the call may be sent again to whoever owns the grain by then.
+// notApplied reports whether a grain's error says that nothing was applied, so the call may be retried on the current
+// owner.
 func notApplied(err error) bool {
 	var e interface{ NotApplied() bool }
 	return errors.As(err, &e) && e.NotApplied()
 }
 
-// pause waits d, less if replaced is closed: the view that failed the call is gone then.
-// It reports false if there is no time for another try.
+// pause waits for d, or until replaced is closed by a view change. It reports false if no time is left for a retry.
 func pause(ctx context.Context, d time.Duration, deadline time.Time, replaced <-chan struct{}) bool {
 	if !deadline.IsZero() && time.Until(deadline) <= d {
 		return false

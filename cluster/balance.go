@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// latencyWeight is how much the newest round trip counts in the average.
+	// latencyWeight is the weight of the newest round trip in the moving average.
 	latencyWeight = 0.3
 )
 
-// latencies are the averaged round trips to other nodes.
+// latencies are the average round trip times to other nodes.
 type latencies struct {
 	mu sync.Mutex
 	of map[protocol.NodeID]time.Duration
@@ -39,7 +39,7 @@ func (l *latencies) get(id protocol.NodeID) time.Duration {
 	return l.of[id]
 }
 
-// retainMembers forgets nodes that are no active members.
+// retainMembers drops nodes that are not active members.
 func (l *latencies) retainMembers(v protocol.View) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,16 +6,14 @@ import (
 	"time"
 )
 
-// Retries of one Ask: at most two, after a random time below a bound that
-// starts at 5 ms and ends at 200 ms.
+// An Ask is retried at most twice, with a random backoff whose bound grows from 5 ms to 200 ms.
 const (
 	maxRetries   = 2
 	retryInitial = 5 * time.Millisecond
 	retryMost    = 200 * time.Millisecond
 )
 
-// The budget keeps retries from adding more than a tenth to the load: each Ask
-// puts in a tenth of a retry, and at most ten retries are saved up.
+// The retry budget limits retries to a tenth of the load. Each Ask earns a tenth of a retry, up to a burst of ten.
 const (
 	retryCost = 10
 	retrySave = 10 * retryCost
@@ -39,7 +37,7 @@ func (b *retryBudget) earn() {
 	}
 }
 
-// spend takes a retry out if one is there.
+// spend takes one retry from the budget, if available.
 func (b *retryBudget) spend() bool {
 	for {
 		t := b.tenths.Load()
@@ -52,9 +50,8 @@ func (b *retryBudget) spend() bool {
 	}
 }
 
-// backoff gives the time to wait before retry number n (1 is the first): full
-// jitter, uniform in [0, min(200 ms, 5 ms × 8ⁿ⁻¹)). The factor reaches the bound
-// within the few tries there are.
+// backoff returns the delay before retry n, counted from 1: full jitter, uniform in [0, min(200 ms, 5 ms × 8ⁿ⁻¹)). The
+// factor is large so that the few retries reach the bound.
 func backoff(n int) time.Duration {
 	most := retryInitial
 	for range n - 1 {
@@ -63,8 +60,8 @@ func backoff(n int) time.Duration {
 	return rand.N(most)
 }
 
-// moveBackoff gives the time to wait before a call that found no owner is sent
-// again for the nth time: full jitter in [½, 1) of min(200 ms, 5 ms × 2ⁿ⁻¹).
+// moveBackoff returns the delay before retry n of a call that found no owner: jitter in [½, 1) of min(200 ms, 5 ms ×
+// 2ⁿ⁻¹).
 func moveBackoff(n int) time.Duration {
 	most := retryMost
 	if n < 7 {
@@ -73,7 +70,7 @@ func moveBackoff(n int) time.Duration {
 	return most/2 + rand.N(most/2)
 }
 
-// Bounds of the retry-after hint of a refusal.
+// Bounds of a rejection's retry-after hint.
 const (
 	hintLeast   = 10 * time.Millisecond
 	hintUnknown = 100 * time.Millisecond

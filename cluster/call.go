@@ -10,56 +10,53 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// Phases of a call. It only moves forward, by compare-and-swap; whoever moves
-// it to phaseDone owns the answer.
+// Phases of a call. The phase only advances, by compare-and-swap. The goroutine that sets phaseDone owns the answer.
 const (
 	phaseQueued  uint32 = iota // waits in a mailbox
 	phaseRunning               // in the grain's Receive
 	phaseParked                // Receive returned without an answer; the grain answers later
-	phaseDone                  // answered, or its caller gave up
+	phaseDone                  // answered, or canceled by its caller
 )
 
 // errGaveUp is the cause of a call's context once its caller no longer waits.
 var errGaveUp = errors.New("cluster: the caller stopped waiting")
 
-// outcome tells Ask who gave the answer, so that an error which a grain passes
-// on from another Ask is never taken for one of this Ask.
+// outcome tells Ask the origin of an answer, so that an error that a grain passes on from another Ask is not mistaken
+// for this Ask's own.
 type outcome uint8
 
 const (
 	byGrain  outcome = iota // Reply: reply and err are the grain's
-	byStop                  // stopped after it was handed over
-	byMove                  // stopped before it was handed over: safe to send again
+	byStop                  // the grain stopped after delivery
+	byMove                  // the grain stopped before delivery; safe to retry
 	byPanic                 // the grain panicked on it
-	byNode                  // the node gave up on a grain that never returned
-	byExpiry                // the caller's context was over before it was handed over
+	byNode                  // the node abandoned a grain that never returned
+	byExpiry                // the caller's context ended before delivery
 )
 
-// Call is one request in front of a grain, and what the grain answers it with.
-// A grain gets it as its ctx.Message() and needs three methods: Request,
-// Context and Reply.
+// Call is one request to a grain, and the means to reply to it. A grain receives it as ctx.Message() and needs three
+// methods: Request, Context and Reply.
 //
-// The grain may keep a Call as long as it likes and answer from any goroutine.
-// Calls are therefore not recycled (a late second Reply would answer a stranger);
-// only the channel that wakes the caller is, see [Node.Ask].
+// A grain may keep a Call indefinitely and reply from any goroutine. Calls are therefore not pooled, because a late
+// second Reply would answer another caller. Only the channel that wakes the caller is reused, see [Node.Ask].
 type Call struct {
 	request  proto.Message
 	caller   context.Context
 	deadline time.Time // zero when the caller's context has its own
 	wake     chan struct{}
-	then     func(*Call) // called instead of a wake-up, by whoever answers: for callers on other nodes
+	then     func(*Call) // for remote callers: called by the replying goroutine instead of a wake-up
 
 	phase   atomic.Uint32
-	outcome outcome // written by who moved phase to done, read after wake
+	outcome outcome // written by the goroutine that set phaseDone, read after wake
 	reply   proto.Message
 	err     error
-	moved   bool // with byMove: the grain is not this node's any more
+	moved   bool // with byMove: this node no longer owns the grain
 
 	lazy atomic.Pointer[cancelContext]
 
 	// Guarded by the activation's mutex.
 	owner      *activation // set while parked
-	prev, next *Call       // neighbours among the parked
+	prev, next *Call       // links of the parked list
 }
 
 // cancelContext is made only for calls whose caller has no deadline.
@@ -69,13 +66,11 @@ type cancelContext struct {
 	stop   context.CancelFunc
 }
 
-// Request is the message asked. It is shared with the caller on the same node:
-// read it, do not change it.
+// Request returns the request message. It is shared with a local caller, so it must not be modified.
 func (c *Call) Request() proto.Message { return c.request }
 
-// Context is the caller's, with its values and deadline; without a deadline of
-// its own it gets the node's AskTimeout, and is then over too once the call is
-// answered. Work that must outlive the caller runs on context.WithoutCancel.
+// Context returns the caller's context. If that has no deadline, it gets the node's AskTimeout, and is also canceled
+// once the call is answered. Work that must outlive the caller runs on context.WithoutCancel.
 func (c *Call) Context() context.Context {
 	if c.deadline.IsZero() {
 		return c.caller
@@ -97,11 +92,9 @@ func (c *Call) Context() context.Context {
 	return l
 }
 
-// Reply answers the call. The first answer counts, later ones do nothing; it
-// may be given from any goroutine, even after the grain has stopped. The reply
-// is shared with a caller on the same node: do not change it afterwards. A nil
-// reply without an error is answered as an empty message, as it would be from
-// another node.
+// Reply answers the call. Only the first reply counts. It may be called from any goroutine, even after the grain has
+// stopped. The reply is shared with a local caller, so it must not be modified afterwards. A nil reply without an error
+// becomes an empty message, as it would from a remote node.
 func (c *Call) Reply(reply proto.Message, err error) {
 	if reply == nil && err == nil {
 		reply = &emptypb.Empty{}
@@ -109,8 +102,7 @@ func (c *Call) Reply(reply proto.Message, err error) {
 	c.finish(byGrain, reply, err)
 }
 
-// finish answers the call and wakes the caller. It reports whether this answer
-// is the one that counts.
+// finish answers the call and wakes the caller. It reports whether this was the first answer.
 func (c *Call) finish(o outcome, reply proto.Message, err error) bool {
 	if !c.close() {
 		return false
@@ -120,15 +112,15 @@ func (c *Call) finish(o outcome, reply proto.Message, err error) bool {
 		c.then(c)
 		return true
 	}
-	c.wake <- struct{}{} // never blocks: one place, and one finisher per call
+	c.wake <- struct{}{} // never blocks: capacity 1, and one finisher per call
 	return true
 }
 
-// abandon ends a call whose caller gives up. If it reports false, the answer is
-// there or on its way, and wake must be received.
+// abandon cancels a call for its caller. If it reports false, the call is being answered and the caller must receive
+// from wake.
 func (c *Call) abandon() bool { return c.close() }
 
-// close moves the call to phaseDone if nobody did.
+// close moves the call to phaseDone, unless it is already there.
 func (c *Call) close() bool {
 	for {
 		p := c.phase.Load()
@@ -153,8 +145,7 @@ func (c *Call) release() {
 	}
 }
 
-// start hands the call to the grain. It reports false for a call that nobody
-// waits for any more.
+// start delivers the call to the grain. It reports false if the caller has canceled it.
 func (c *Call) start() bool {
 	if !c.phase.CompareAndSwap(phaseQueued, phaseRunning) {
 		return false

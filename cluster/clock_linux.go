@@ -6,9 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootClock is the time since the machine started, suspended time included: a
-// lease goes on running out while the machine sleeps, and Go's own monotonic
-// clock stops then.
+// bootClock returns the time since boot, including suspended time. A lease keeps expiring while the machine is
+// suspended, but Go's monotonic clock stops.
 func bootClock() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {

@@ -4,7 +4,6 @@ package cluster
 
 import "time"
 
-// bootClock is the process's monotonic clock. Where that stops while the machine
-// is suspended, a lease seems to last longer than it does: nodes of a cluster
-// should run on Linux.
+// bootClock is the process's monotonic clock. If that stops during a suspend, an expired lease can appear valid, so
+// cluster nodes should run on Linux.
 func bootClock() time.Duration { return processClock() }

@@ -18,38 +18,37 @@ import (
 // Identity names a grain; see [protocol.Identity].
 type Identity = protocol.Identity
 
-// Kind is a sort of grain that this node can host.
+// Kind is a type of grain that this node can host.
 type Kind struct {
 	// Name is the Kind of its identities.
 	Name string
-	// New makes the grain of an identity. It runs on the grain's own goroutine
-	// just before the grain receives *actor.Started; a panic or a nil result
-	// counts as a panic of the grain. It must not block.
+	// New creates the grain of an identity. It runs on the grain's goroutine just before the grain receives
+	// *actor.Started, and must not block. A panic or a nil result counts as a panic of the grain.
 	New func(kind, tenant, id string) actor.Actor
-	// Request and Reply make empty messages of the types that its calls and
-	// answers have, to decode those of other nodes. Needed with Config.Shared.
+	// Request and Reply create empty messages for decoding remote calls and replies. They are required with
+	// Config.Shared.
 	Request, Reply func() proto.Message
 }
 
 // Config configures a [Node]. Zero durations and sizes mean the default.
 type Config struct {
 	Name   string       // stable name of the node in the partition table: a-z, A-Z, 0-9, '.', '_', '-'
-	Kinds  []Kind       // what the node hosts; names must differ
-	Logger *slog.Logger // required; what protoactor logs as Info comes as Debug, never with a message's content
+	Kinds  []Kind       // the kinds that the node hosts; names must be unique
+	Logger *slog.Logger // required; protoactor's Info is logged as Debug, without message content
 
-	MailboxSize   int           // calls that may wait in front of a grain: 256
+	MailboxSize   int           // calls that may wait in a grain's mailbox: 256
 	AskTimeout    time.Duration // deadline of an Ask whose context has none: 30 s
-	TrimAfter     time.Duration // idle time after which a grain is asked to give memory back: 1 min
+	TrimAfter     time.Duration // idle time after which a grain is asked to release memory: 1 min
 	IdleTimeout   time.Duration // idle time after which a grain is asked to passivate: 10 min
 	SweepInterval time.Duration // resolution of both idle times: 5 s, and never above half of TrimAfter
-	DrainTimeout  time.Duration // longest that Stop and a hand-off let the grains finish: 10 s
+	DrainTimeout  time.Duration // how long Stop and a hand-off wait for grains to finish: 10 s
 
 	// Tracer continues the traces of calls from other nodes. It may be nil.
 	Tracer *tracing.Tracer
 
-	// DropCache drops what the node has cached, for an operator; nil: it caches nothing.
+	// DropCache clears the node's caches for an operator. It may be nil.
 	DropCache func(*nodev1.DropCache) *nodev1.CacheDropped
-	// Diagnose runs the node's checks for an operator; nil: it has none.
+	// Diagnose runs the node's checks for an operator. It may be nil.
 	Diagnose func(context.Context, *nodev1.DiagnoseNode) *nodev1.NodeDiagnosis
 
 	Shared *Shared // nil in single-node mode
@@ -58,7 +57,7 @@ type Config struct {
 // ErrConfig is wrapped by every error of [New].
 var ErrConfig = errors.New("cluster configuration is not valid")
 
-// completed is a Config that was checked and has its defaults.
+// completed is a validated Config with defaults applied.
 type completed struct {
 	Config
 	kinds map[string]*Kind

@@ -4,5 +4,5 @@ package cluster
 
 import "time"
 
-// CPUTime is not known here: such a node never counts as loaded.
+// CPUTime is unavailable on this platform, so the node never counts as loaded.
 func CPUTime() time.Duration { return 0 }

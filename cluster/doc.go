@@ -1,16 +1,14 @@
-// Package cluster carries a message to the one grain that an identity names,
-// wherever it lives, and starts the grain if it does not.
+// Package cluster routes a message to the grain (virtual actor) of an identity, on any node, and activates the grain if
+// needed.
 //
-// It knows kinds and identities, never tenants, documents or stores. Callers
-// use [Node.Ask]; grains are plain protoactor actors that receive a [*Call].
-// Both sides may be used without the other knowing this package: a grain finds
-// the methods it needs by declaring an interface of its own.
+// It knows kinds and identities, but not tenants, documents or stores. Callers use [Node.Ask]; grains are plain
+// protoactor actors that receive a [*Call]. Grains need not import this package: they declare interfaces for the
+// methods that they use.
 //
 // # Authority
 //
-// The view in the store says which node owns an identity ([protocol.Placement]);
-// this node starts only what it owns. A node without [Config].Shared is in single-node mode and
-// owns everything; calls take the same path.
+// The view in the store says which node owns an identity ([protocol.Placement]), and a node activates only what it
+// owns. A node without [Config].Shared is in single-node mode and owns everything; calls take the same path.
 //
 // # States of a grain
 //
@@ -19,47 +17,39 @@
 //	    ▲                                             │  └────┘ TrimRequested when idle
 //	    │            stops itself: PassivateRequested │
 //	    │            or DrainRequested agreed to,     │
-//	    │            refused to live; or it panicked  ▼
+//	    │            failed to load; or it panicked   ▼
 //	    └───────── Stopped ◀───────────────────── stopping
 //	                  │ calls still queued and the identity still ours
 //	                  └──────▶ a fresh activation takes the queue over
 //
 // # What a grain sees
 //
-// Its actor.Context is protoactor's own, except that Actor() gives our wrapper.
-//   - *actor.Started, Stopping and Stopped as ever; never Restarting: a grain
-//     that fails is stopped, and made again by the next call. Stopping may thus
-//     follow a panic: write nothing there that a sound state is needed for.
-//   - a [*Call] per request: answer it in Receive or later.
-//   - [TrimRequest], [PassivateRequest] and [DrainRequest], only when nothing
-//     else waits. A grain that never stops itself on the last two is never
-//     passivated, and holds up Stop for the drain time.
-//   - its own and its children's messages unchanged, ahead of waiting calls.
-//     They carry no order relative to calls.
+// A grain's actor.Context is protoactor's, except that Actor() returns this package's wrapper. It receives:
+//   - *actor.Started, Stopping and Stopped, but never Restarting: a grain that fails is stopped, and the next call
+//     activates a new one. Stopping may thus follow a panic, so it must write nothing that needs a consistent state.
+//   - A [*Call] per request, to be answered in Receive or later.
+//   - [TrimRequest], [PassivateRequest] and [DrainRequest], only when nothing else is queued. A grain that ignores the
+//     last two is never passivated, and delays Stop by the drain timeout.
+//   - Its own and its children's messages, unchanged and ahead of queued calls. They have no order relative to calls.
 //
 // A grain with a method Vacant() bool tells operators whether its subject exists.
 //
-// A grain that implements actor.SupervisorStrategy supervises its children
-// itself; else protoactor's default does. What is escalated stops the grain.
+// A grain that implements actor.SupervisorStrategy supervises its children; otherwise protoactor's default does. An
+// escalated failure stops the grain.
 //
 // # Invariants
 //
-//   - At most one activation of an identity is alive on the node: the next one
-//     starts after the last one's Stopped was handled.
-//   - Each call has exactly one answer; the first of reply, panic, stop and the
-//     caller's own deadline counts, and no caller waits beyond its context.
-//   - A call that was never handed to a grain may be tried again; one that was
-//     handed over is tried again only if the caller said so with [WithSafe].
-//   - At most Config.MailboxSize calls wait in front of a grain; the next one
-//     is refused with [ErrBusy] at once. Messages that a grain gets from itself,
-//     from its children and from protoactor are never refused: they are bounded
-//     by what the grain itself has under way.
-//   - A panic costs its own call and the grain's memory, nothing else.
+//   - A node has at most one activation of an identity: the next starts after the previous one has handled Stopped.
+//   - Each call has exactly one answer: the first of reply, panic, stop and the caller's deadline. No caller waits
+//     beyond its context.
+//   - A call that was never delivered to a grain may be retried. A delivered one is retried only under [WithSafe].
+//   - A mailbox holds at most Config.MailboxSize calls, and rejects the next with [ErrBusy] immediately. Messages from
+//     the grain itself, its children and protoactor are never rejected; the grain's own work in progress bounds them.
+//   - A panic loses only its own call and the grain's memory.
 //   - An idle grain has no goroutine and no timer; one sweep serves them all.
-//   - After Stop no goroutine of the package is left, unless a grain never
-//     returned from Receive, which Stop reports.
+//   - After Stop no goroutine of the package is left, unless a grain never returned from Receive, which Stop reports.
 //
-// # What is used of protoactor, and what is not
+// # Use of protoactor
 //
 // Used: the actor system, its contexts, spawning, children, watching and
 // supervision. Replaced: the mailbox (stock ones are unbounded or spin the
@@ -67,15 +57,11 @@
 // where an answer could be given at once), placement, passivation
 // (ReceiveTimeout races) and the logger.
 //
-// protoactor's Cluster, its remote and its gossip are not used, on purpose. Its
-// StartMember opens a TCP port unconditionally, panics when the port is taken,
-// sleeps a second, starts a gossip loop and a pub-sub kind, and Shutdown sleeps
-// two. Its remote ends the process on a message of an unknown type, from anybody
-// who reaches the port, loses a connection's memory with each failed dial, queues
-// for a peer without a bound and cannot carry a deadline. Its member list blocks
-// an address for ever. What would be left of it is a shell; packages transport and
-// gossip and the state machine of package protocol do the work behind the same
-// [Node.Ask].
+// protoactor's Cluster, remote and gossip are deliberately unused. Its StartMember always opens a TCP port, panics if
+// the port is taken, sleeps a second, and starts a gossip loop and a pub-sub kind; Shutdown sleeps two seconds. Its
+// remote exits the process on a message of an unknown type from any client, leaks memory with each failed dial, has
+// unbounded queues and cannot carry a deadline. Its member list blocks an address forever. Packages transport, gossip
+// and protocol replace them behind [Node.Ask].
 //
 // # Cluster mode
 //
@@ -93,21 +79,16 @@
 //	          ▼                       ▼
 //	       not sent            wait for a later view, ask again
 //
-// What a call learns of a place that is not there any more (moved, not sent, an
-// answer with NotApplied) is a delay: it is sent again until its deadline. What
-// may have been applied is not, unless it is safe.
+// A call that certainly was not applied (moved, not sent, or answered with NotApplied) is retried until its deadline. A
+// call that may have been applied is retried only if it is idempotent.
 //
-// A change of the view first ends the intake and the leased reads of all grains
-// that are placed elsewhere now, then asks them to finish, release and stop
-// (handOff), and counts them until they are gone: the state machine tells the
-// others by that number when the next owner need not wait. Which grains a node may
-// take over, and whether it may answer a read from memory, [Node.Right] and
-// [Node.Lease] tell the grains; that a stale owner can do no harm is the store's
-// doing, not this package's.
+// On a view change, grains that are now placed elsewhere first stop accepting calls and serving leased reads. They are
+// then asked to finish, release ownership and stop (handOff). The node reports how many remain, so that the next owner
+// need not wait for the lease once none is left. [Node.Right] tells a grain whether the node may acquire it, and
+// [Node.Lease] whether it may serve a read from memory. The store, not this package, fences off a stale owner.
 //
 // # Load
 //
-// A node measures its CPU utilization and how much each tenant
-// adds, spreads the first by gossip, and relocates tenants by the rules of
-// [protocol.PlanMoves] when it is unhealthy or overloaded, and back when their node has capacity.
+// A node measures its CPU utilization, which it gossips, and each tenant's part of it. It relocates tenants by the
+// rules of [protocol.PlanMoves] when it is unhealthy or overloaded, and returns them when their home node has capacity.
 package cluster

@@ -20,38 +20,35 @@ const (
 	ReasonLone        = "CLUSTER_SINGLE_NODE"
 )
 
-// Sentinels for errors.Is. What Ask returns is an [*Error] with the same Reason
-// and the identity.
+// Sentinels for errors.Is. Ask returns an [*Error] with the same Reason and the identity.
 var (
-	// ErrBusy refuses a call whose grain has a full mailbox; RetryAfter says
-	// when to come again. The grain never saw the call.
+	// ErrBusy rejects a call because the grain's mailbox is full. The grain did not receive it; RetryAfter says when to
+	// retry.
 	ErrBusy error = &Error{Reason: ReasonBusy}
-	// ErrUnavailable says that no grain could be reached. It never saw the call.
+	// ErrUnavailable means that the grain could not be reached and did not receive the call.
 	ErrUnavailable error = &Error{Reason: ReasonUnavailable}
-	// ErrDeadLetter says that the grain took the call and stopped without
-	// answering: whether it took effect is not known.
+	// ErrDeadLetter means that the grain received the call and stopped without answering, so the outcome is unknown.
 	ErrDeadLetter error = &Error{Reason: ReasonDeadLetter}
-	// ErrPanicked says that the grain panicked while it handled the call.
+	// ErrPanicked means that the grain panicked while handling the call.
 	ErrPanicked error = &Error{Reason: ReasonPanicked}
-	// ErrStopped says that the node stops or has stopped.
+	// ErrStopped means that the node is stopping or has stopped.
 	ErrStopped error = &Error{Reason: ReasonStopped}
-	// ErrNoNode says that the cluster has no node of that name.
+	// ErrNoNode means that the cluster has no node of that name.
 	ErrNoNode error = &Error{Reason: ReasonNoNode}
-	// ErrNodeState says that the node is not in a state for what was asked.
+	// ErrNodeState means that the node's state does not allow the request.
 	ErrNodeState error = &Error{Reason: ReasonNodeState}
 	// ErrSingleNode means that this node is not part of a cluster.
 	ErrSingleNode error = &Error{Reason: ReasonLone}
-	// ErrUnknownKind says that no node hosts the identity's kind.
+	// ErrUnknownKind means that no node hosts the identity's kind.
 	ErrUnknownKind error = &Error{Reason: ReasonUnknownKind}
 )
 
-// Error is what went wrong between a caller and a grain. What a grain answers
-// itself passes through Ask unchanged and is no Error of this package, unless
-// the grain passes one on.
+// Error is a failure between a caller and a grain. A grain's own errors pass through Ask unchanged, and are of this
+// type only if the grain passes one on.
 type Error struct {
 	Reason     string            // one of the Reason constants
-	Identity   protocol.Identity // whom the call was for; zero in the sentinels
-	RetryAfter time.Duration     // with ErrBusy: when a place is likely free, else 0
+	Identity   protocol.Identity // the call's target; zero in the sentinels
+	RetryAfter time.Duration     // with ErrBusy: when the mailbox will likely accept a call; otherwise 0
 }
 
 // Error names the reason and the identity.

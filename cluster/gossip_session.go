@@ -18,7 +18,7 @@ const gossipLeaveTimeout = 2 * time.Second
 // node still works but learns of changes later.
 type gossipSession struct {
 	s *membership
-	g *gossip.Gossip // nil: none
+	g *gossip.Gossip // nil if gossip did not start
 }
 
 func (s *membership) startGossip(id protocol.NodeID) *gossipSession {
@@ -40,7 +40,7 @@ func (s *membership) startGossip(id protocol.NodeID) *gossipSession {
 			return out
 		}
 		if errors.Is(err, gossip.ErrConfig) {
-			s.ready(fmt.Errorf("%w: %w", ErrConfig, err)) // no later try will do better
+			s.ready(fmt.Errorf("%w: %w", ErrConfig, err)) // a retry would fail too
 		}
 		if s.ctx.Err() != nil || try == 5 || errors.Is(err, gossip.ErrConfig) {
 			s.log.Error("failed to start gossip", slog.Any("error", err))
@@ -84,7 +84,7 @@ func (g *gossipSession) announce(view int64, draining bool) {
 	}
 }
 
-// members gives what gossip knows; nil without gossip.
+// members returns gossip's member list, or nil without gossip.
 func (g *gossipSession) members() []gossip.Member {
 	if g == nil || g.g == nil {
 		return nil

@@ -26,7 +26,7 @@ func (n *Node) handOff() {
 	n.membership.wake()
 }
 
-// move marks a grain as one that is to be handed over, once.
+// move marks a grain for hand-off, once.
 func (a *activation) move(s *membership) bool {
 	a.mu.Lock()
 	if a.stopped || a.moving {

@@ -41,7 +41,7 @@ type incarnation struct {
 // relocation is a caller that waits for a tenant to be placed.
 type relocation struct {
 	protocol.Relocate
-	done chan error // one place
+	done chan error // capacity 1
 }
 
 // errNotMember means that the incarnation ended before it received a posted input.
@@ -213,7 +213,7 @@ func (l *incarnation) swap(o protocol.SwapView) {
 	})
 }
 
-// notifyMembers makes the other members look at a view that this node committed.
+// notifyMembers makes the other members read a view that this node committed.
 func (l *incarnation) notifyMembers(v protocol.View) {
 	for i := range v.Members {
 		m := v.Members[i]
@@ -250,7 +250,7 @@ func (l *incarnation) logJoinRefusal(why error) {
 func (l *incarnation) viewChanged(v protocol.View) {
 	place, err := protocol.NewPlacement(v, l.s.tables)
 	if err != nil {
-		// The store holds a view that no node can compute: serve nothing by it.
+		// No node can compute a placement for this view, so serve nothing under it.
 		l.s.log.Error("failed to compute placement for the cluster view", slog.Int64("view", v.Version), slog.Any("error", err))
 		place = &protocol.Placement{}
 	}
@@ -277,7 +277,7 @@ func (l *incarnation) place(p *protocol.Placement) {
 	l.gossip.announce(l.m.View().Version, l.parting)
 }
 
-// reportHandoffs tells the state machine how many grains wait to be handed over.
+// reportHandoffs tells the state machine how many grains await hand-off.
 func (l *incarnation) reportHandoffs() {
 	v := l.s.node.snapshot.Load()
 	if l.over || v.singleNode || l.m.Phase() == protocol.Outside {

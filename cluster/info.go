@@ -10,18 +10,17 @@ import (
 // ActivationInfo describes one grain that is active on this node.
 type ActivationInfo struct {
 	Identity Identity
-	Since    time.Time     // activation, as exact as Config.SweepInterval
-	Idle     time.Duration // time since the last message, as exact as Config.SweepInterval
+	Since    time.Time     // activation time, to within Config.SweepInterval
+	Idle     time.Duration // time since the last message, to within Config.SweepInterval
 	Queued   int           // calls that wait in its mailbox
-	Pending  int           // calls it took and will answer later
-	Served   uint32        // calls handed to it since it was activated
-	Stopping bool          // it takes no more calls; those queued wait for the next activation
-	Moving   bool          // it is being handed over to another node
+	Pending  int           // calls that it received and will answer later
+	Served   uint32        // calls delivered since activation
+	Stopping bool          // it accepts no more calls; queued ones wait for the next activation
+	Moving   bool          // it is being handed off to another node
 	Vacant   bool          // its subject does not exist, such as a deleted knowledge base
 }
 
-// Activations lists the grains active on this node, in no order. It copies: a
-// million take about 150 MB.
+// Activations lists the grains active on this node, unordered. The result is a copy: a million take about 150 MB.
 func (n *Node) Activations() []ActivationInfo {
 	out := make([]ActivationInfo, 0, max(0, n.alive.Load()))
 	n.eachActivation(func(i ActivationInfo) { out = append(out, i) })
@@ -51,21 +50,20 @@ func (n *Node) eachActivation(f func(ActivationInfo)) {
 	})
 }
 
-// PlacementInfo says where a grain belongs.
+// PlacementInfo says where a grain is placed.
 type PlacementInfo struct {
 	Partition  int
 	Owner      string          // name of the node that owns the grain, "" if the view has no member
 	Node       protocol.NodeID // its incarnation
 	Override   bool            // its tenant was relocated there
-	TableOwner string          // name of the node the table gives it to
+	TableOwner string          // the owner according to the partition table
 	Tenure     protocol.Tenure // since when, as this node has seen it; zero on a routing-only node
 	View       int64           // version of the view that says so
-	Local      bool            // that is this node
+	Local      bool            // this node is the owner
 	Active     bool            // it is active on this node
 }
 
-// Placement tells where the grain of id belongs, as this node sees it. The error
-// wraps [protocol.ErrInvalidIdentity].
+// Placement returns where the grain of id is placed in this node's view. The error wraps [protocol.ErrInvalidIdentity].
 func (n *Node) Placement(id Identity) (PlacementInfo, error) {
 	if err := id.Validate(); err != nil {
 		return PlacementInfo{}, err
@@ -120,7 +118,7 @@ func (n *Node) Shares() map[protocol.NodeID]int {
 	return s.place.Shares()
 }
 
-// Gossip is what gossip knows of the nodes, this one included.
+// Gossip returns gossip's member list, including this node.
 func (n *Node) Gossip() []gossip.Member {
 	if n.membership == nil {
 		return nil
@@ -133,9 +131,9 @@ type Stats struct {
 	Activations int64 // grains in memory
 	// The remaining fields are zero in single-node mode.
 	LeaseValid bool
-	Lapses     int64   // times the lease ran out before it was renewed
+	Lapses     int64   // times the lease expired before it was renewed
 	Evictions  int64   // times the node was evicted and rejoined
-	Handovers  int64   // grains being handed over now
+	Handovers  int64   // grains being handed off now
 	View       int64   // version of the view it acts on
 	Load       float64 // CPU utilization, 0 to 1, averaged over some seconds
 }

@@ -6,9 +6,8 @@ import (
 	"log/slog"
 )
 
-// actorLogger makes the logger that protoactor gets: its Info, which tells of
-// every dead letter, comes as Debug, and the attribute "message" loses its
-// content, which is a tenant's.
+// actorLogger creates protoactor's logger. It lowers Info, which reports every dead letter, to Debug, and redacts the
+// attribute "message", which holds tenant content.
 func actorLogger(log *slog.Logger) *slog.Logger {
 	return slog.New(quietHandler{log.With(slog.String("lib", "protoactor")).Handler()})
 }
@@ -30,7 +29,7 @@ func (h quietHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.next.Handle(ctx, out)
 }
 
-// WithAttrs is slog's.
+// WithAttrs implements slog.Handler.
 func (h quietHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	kept := make([]slog.Attr, len(attrs))
 	for i, a := range attrs {
@@ -39,7 +38,7 @@ func (h quietHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return quietHandler{h.next.WithAttrs(kept)}
 }
 
-// WithGroup is slog's.
+// WithGroup implements slog.Handler.
 func (h quietHandler) WithGroup(name string) slog.Handler {
 	return quietHandler{h.next.WithGroup(name)}
 }

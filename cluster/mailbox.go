@@ -6,9 +6,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// throughput is how many messages a grain handles before it lets other
-// goroutines run; ownRun is how many of its own messages it handles in a row
-// while calls wait.
+// throughput is how many messages a grain handles before it yields to other goroutines; ownRun is how many of its own
+// messages it handles in a row while calls wait.
 const (
 	throughput = 300
 	ownRun     = 16
@@ -24,46 +23,43 @@ const (
 	signalDrain
 )
 
-// TrimRequest asks an idle grain to give back what it can rebuild (an index, a
-// cache) and to stay active.
+// TrimRequest asks an idle grain to release what it can rebuild (an index, a cache) and to stay active.
 type TrimRequest struct{}
 
 // TrimRequested lets a grain recognise the message without this package.
 func (TrimRequest) TrimRequested() {}
 
-// PassivateRequest asks an idle grain to stop itself (ctx.Stop(ctx.Self())),
-// now or when its work in hand is done. A grain that says nothing stays and is
-// asked again after another idle time.
+// PassivateRequest asks an idle grain to stop itself (ctx.Stop(ctx.Self())), now or when its pending work is done. A
+// grain that ignores it stays active, and is asked again after another idle timeout.
 type PassivateRequest struct{}
 
 // PassivateRequested lets a grain recognise the message without this package.
 func (PassivateRequest) PassivateRequested() {}
 
-// DrainRequest tells a grain that its node stops: no call comes any more. It
-// finishes what it has in hand (asynchronously if need be) and stops itself; a
-// grain that does not is stopped at the end of the drain time.
+// DrainRequest tells a grain that its node is stopping and no more calls will arrive. The grain finishes its pending
+// work, asynchronously if needed, and stops itself. Otherwise it is stopped at the drain timeout.
 type DrainRequest struct{}
 
 // DrainRequested lets a grain recognise the message without this package.
 func (DrainRequest) DrainRequested() {}
 
-// mailbox is the queue in front of one grain; it implements protoactor's
-// actor.Mailbox. All fields but run are guarded by activation.mu.
+// mailbox is one grain's message queue; it implements protoactor's actor.Mailbox. All fields but run are guarded by
+// activation.mu.
 type mailbox struct {
 	system ring[any]   // protoactor's lifecycle messages: always first
-	own    ring[any]   // from the grain, its children and whoever has its PID: never refused
+	own    ring[any]   // from the grain, its children and other holders of its PID; never rejected
 	calls  ring[*Call] // bounded by Config.MailboxSize
 
 	invoker   actor.MessageInvoker // protoactor's context of the grain; nil until spawned
 	wished    signals
 	started   bool // messages may be handled
-	running   bool // a worker is at it
-	suspended bool // protoactor decides on a failure: lifecycle messages only
+	running   bool // a worker is running it
+	suspended bool // protoactor is handling a failure: lifecycle messages only
 	stopping  bool // told to stop: calls stay queued for the next activation
 	ownInRow  uint8
 }
 
-// item is what the mailbox hands out next; exactly one field is set.
+// item is the next message of a mailbox; exactly one field is set.
 type item struct {
 	system  any
 	message any
@@ -116,8 +112,8 @@ func (a *activation) signal(w signals) {
 	a.schedule()
 }
 
-// schedule unlocks a.mu and has a worker run the grain if there is something to
-// do. The worker leaves it when there is nothing left, so an idle grain has none.
+// schedule unlocks a.mu and assigns a worker to the grain if it has messages. The worker returns when the mailbox is
+// empty, so an idle grain has no goroutine.
 func (a *activation) schedule() {
 	if !a.box.started || a.box.running || !a.box.ready() {
 		a.mu.Unlock()
@@ -153,8 +149,8 @@ func (a *activation) step() (more bool) {
 	if !more {
 		return false
 	}
-	// The grain's Receive has its own recover; what arrives here was thrown by
-	// a continuation (ReenterAfter) or by protoactor itself.
+	// The grain's Receive has its own recover. This one catches panics of a continuation (ReenterAfter) or of
+	// protoactor.
 	defer func() {
 		if r := recover(); r != nil {
 			a.failed(r)
@@ -171,8 +167,8 @@ func (a *activation) step() (more bool) {
 	return more // also when a panic was caught
 }
 
-// take gives the next message: lifecycle first, then the grain's own (sixteen
-// in a row at most while calls wait), then calls, then signals.
+// take returns the next message: lifecycle first, then the grain's own (at most sixteen in a row while calls wait),
+// then calls, then signals.
 func (a *activation) take() (item, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

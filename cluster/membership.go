@@ -20,26 +20,26 @@ type membership struct {
 	cfg         *Shared
 	log         *slog.Logger
 	fingerprint string
-	tables      *protocol.Tables // of run only
+	tables      *protocol.Tables // used only by run
 	client      *transport.Client
 	server      *transport.Server
-	addr        string // where others reach this node
+	addr        string // advertised address
 
 	lease       atomic.Pointer[protocol.Lease]
 	incarnation atomic.Pointer[incarnation] // the current one; nil while the node only routes
 	gossip      atomic.Pointer[gossipSession]
-	newer       atomic.Int64  // highest version of a view heard of
-	poke        chan struct{} // something that run looks at has changed
-	pending     atomic.Int64  // grains that are to be handed over
+	newer       atomic.Int64  // highest view version seen on any node
+	poke        chan struct{} // wakes run
+	pending     atomic.Int64  // grains that await hand-off
 	stats       *processStats
 	latencies   latencies
 	dim         dialFailures
-	// lastTenantLoads is how much load each tenant made in the last round.
+	// lastTenantLoads is each tenant's load in the last round.
 	lastTenantLoads atomic.Pointer[map[string]float64]
 	lastView        atomic.Int64 // when the view changed last, Unix nanoseconds
 
 	lapses, evictions atomic.Int64
-	relayed           atomic.Int64 // calls passed on between others
+	relayed           atomic.Int64 // calls relayed between other nodes
 
 	abandoned atomic.Bool // a successor will take this node's place, see Abandon
 
@@ -48,7 +48,7 @@ type membership struct {
 	drain    chan struct{} // closed when the node is to leave
 	draining sync.Once
 	left     chan struct{} // closed when the node has left, or is routing-only
-	started  chan error    // one answer: nil when the node is a member
+	started  chan error    // receives one value: nil once the node is a member
 	answer   sync.Once
 	done     chan struct{} // closed when run has ended
 	wg       sync.WaitGroup
@@ -158,7 +158,7 @@ func (s *membership) run() {
 	s.route()
 }
 
-// ready answers start, once.
+// ready reports the result to start, once.
 func (s *membership) ready(err error) { s.answer.Do(func() { s.started <- err }) }
 
 // observeVersion records that another node acts on a version of the view.

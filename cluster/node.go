@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 )
 
-// States of a node; it only moves forward.
+// States of a node; the state only advances.
 const (
 	nodeNew int32 = iota
 	nodeRunning
@@ -22,15 +22,13 @@ const (
 	nodeStopped
 )
 
-// hardStop is how long a grain has to return from Receive once it is told to
-// stop for good.
+// hardStop is how long a grain has to return from Receive after a forced stop.
 const hardStop = time.Second
 
-// ErrStarted is what Start returns when it was called before.
+// ErrStarted is returned by a second call of Start.
 var ErrStarted = errors.New("cluster: the node is already started")
 
-// Node hosts the grains of one process and carries calls to all grains of the
-// cluster. Its methods may be called from any goroutine.
+// Node hosts the grains of one process and routes calls to all grains of the cluster. It is safe for concurrent use.
 type Node struct {
 	cfg      completed
 	log      *slog.Logger
@@ -38,7 +36,7 @@ type Node struct {
 	registry *registry
 	budget   *retryBudget
 	workers  workers
-	waiters  sync.Pool // of *waiter; per node, so that none crosses a test's bubble
+	waiters  sync.Pool // of *waiter; per node, so that none crosses a synctest bubble
 
 	snapshot   atomic.Pointer[snapshot]
 	membership *membership  // nil in single-node mode
@@ -47,16 +45,15 @@ type Node struct {
 	alive      atomic.Int64 // activations in the registry
 	state      atomic.Int32
 
-	lifecycle sync.Mutex    // Start against Stop
+	lifecycle sync.Mutex    // serializes Start and Stop
 	stopSweep chan struct{} // closed by Stop
 	sweepDone chan struct{} // closed when the sweep has ended
-	empty     chan struct{} // poked when the last activation is gone
+	empty     chan struct{} // signaled when the last activation has stopped
 	finished  chan struct{} // closed at the end of Stop
 	stopErr   error         // result of Stop, read after finished
 }
 
-// New checks cfg and makes a node that hosts nothing until Start. The error
-// wraps [ErrConfig].
+// New validates cfg and creates a node, which hosts nothing until Start. The error wraps [ErrConfig].
 func New(cfg Config) (*Node, error) {
 	done, err := cfg.complete()
 	if err != nil {
@@ -125,12 +122,10 @@ func (n *Node) Leave(ctx context.Context) error {
 	return n.membership.leave(ctx)
 }
 
-// Stop ends the intake (Ask returns [ErrStopped]), asks every grain to drain,
-// waits until all have stopped themselves, at most until ctx is over or
-// Config.DrainTimeout has passed, and stops the others. Each call under way is
-// answered. It may be called many times, before Start too; all wait for the
-// one that does the work. The error tells of grains that did not even then
-// return from Receive; their goroutines are left behind.
+// Stop stops accepting calls (Ask returns [ErrStopped]) and asks every grain to drain. It waits until they have
+// stopped, ctx is done or Config.DrainTimeout has passed, and then stops the rest by force. Every call in flight is
+// answered. Stop is idempotent and safe before Start; concurrent callers wait for the first. The error reports grains
+// that never returned from Receive, whose goroutines leak.
 func (n *Node) Stop(ctx context.Context) error {
 	n.lifecycle.Lock()
 	was := n.state.Load()
@@ -160,8 +155,8 @@ func (n *Node) Stop(ctx context.Context) error {
 }
 
 func (n *Node) shutdown(ctx context.Context) error {
-	// The sweep first, so that no passivation signal comes between; then the
-	// grains, which still need the actor system and workers; these last.
+	// Stop the sweep first, so that it sends no passivation signal; then the grains; then the actor system and the
+	// workers, which the grains need.
 	close(n.stopSweep)
 	<-n.sweepDone
 	drain, cancel := context.WithTimeout(ctx, n.cfg.DrainTimeout)
@@ -173,7 +168,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		return nil
 	}
 	n.registry.each(func(a *activation) { a.PostSystemMessage(&actor.Stop{}) })
-	// On purpose not under ctx: it may be over, and a stop takes microseconds.
+	// ctx may already be done, and a forced stop takes only microseconds.
 	hard, cancelHard := context.WithTimeout(context.WithoutCancel(ctx), hardStop)
 	defer cancelHard()
 	if n.waitEmpty(hard) {
@@ -198,7 +193,7 @@ func (n *Node) abandonGrains() error {
 	return fmt.Errorf("cluster: stop: %d grains did not return from Receive, the first is %s", stuck, first)
 }
 
-// waitEmpty waits until no activation is left, or ctx is over.
+// waitEmpty waits until no activation is left, or ctx is done.
 func (n *Node) waitEmpty(ctx context.Context) bool {
 	for n.alive.Load() > 0 {
 		select {
@@ -212,14 +207,14 @@ func (n *Node) waitEmpty(ctx context.Context) bool {
 
 // noteStopped records that an activation has stopped.
 func (n *Node) noteStopped(a *activation) {
-	if a.moving { // nobody writes it any more
+	if a.moving { // no longer written
 		n.membership.pending.Add(-1)
 		n.membership.wake()
 	}
 	if n.alive.Add(-1) == 0 {
 		select {
 		case n.empty <- struct{}{}:
-		default: // Stop was poked before and looks again
+		default: // Stop was already signaled and will check again
 		}
 	}
 }

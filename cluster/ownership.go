@@ -24,8 +24,8 @@ func (n *Node) Right(id Identity) (Right, bool) {
 	return Right{Node: s.id, View: s.view.Version, Since: t.Version, SinceTime: t.CommittedAt}, true
 }
 
-// Lease tells the term of this node's lease, and whether it can be relied on
-// now. See [protocol.Prove] and [protocol.MayRead].
+// Lease returns the term of this node's lease, and whether the lease is valid now. See [protocol.Prove] and
+// [protocol.MayRead].
 func (n *Node) Lease() (term uint64, ok bool) {
 	if n.membership == nil {
 		return 0, true

@@ -12,7 +12,7 @@ import (
 
 const (
 	maxMovesPerRound = 2 // tenants a node relocates in one round
-	// maxRebalanceMoves is how many a node relocates when an operator asks for it.
+	// maxRebalanceMoves is how many tenants a node relocates on an operator's request.
 	maxRebalanceMoves = 20
 )
 
@@ -37,7 +37,7 @@ func (s *membership) tenantLoads() map[string]float64 {
 	return calls
 }
 
-// load is how loaded this node is.
+// load returns this node's load.
 func (s *membership) load() float64 {
 	if s.cfg.Load != nil {
 		return s.cfg.Load()
@@ -45,7 +45,7 @@ func (s *membership) load() float64 {
 	return s.stats.load()
 }
 
-// plan asks the rules which tenants should leave this node.
+// plan returns the tenants that should leave this node.
 func (s *membership) plan(now *snapshot, shares map[string]float64, most int, stay time.Duration) []protocol.Move {
 	in := protocol.PlanInput{Node: s.node.cfg.Name, Candidates: s.candidates(now), Most: most, CoolDown: stay}
 	homes := s.homes(now, in.Candidates)
@@ -53,7 +53,7 @@ func (s *membership) plan(now *snapshot, shares map[string]float64, most int, st
 	for tenant, load := range shares {
 		o, guest := now.view.Override(tenant)
 		if guest && !o.Auto && s.stats.healthy() {
-			continue // an operator wants it here
+			continue // pinned by an operator
 		}
 		id := Identity{Kind: s.cfg.TenantKind, Tenant: tenant, ID: tenant}
 		in.Tenants = append(in.Tenants, protocol.Hosted{Tenant: tenant, Home: homes[tenant], Load: load,
@@ -64,16 +64,14 @@ func (s *membership) plan(now *snapshot, shares map[string]float64, most int, st
 	}
 	moves := protocol.PlanMoves(in)
 	if len(moves) == 0 && idle != "" {
-		// All it has in memory would be here by the table too: the override does
-		// nothing any more.
+		// The table places all its active grains here too, so the override has no effect.
 		moves = append(moves, protocol.Move{Tenant: idle, From: in.Node, To: in.Node, Back: true, Why: protocol.WhyHome})
 	}
 	return moves
 }
 
-// homes gives for each tenant that an override has brought here the node that
-// would feel it most if the tenant went home: the most loaded of those where the
-// table has one of its active grains. A tenant has grains on many nodes by the table.
+// homes returns the home node of each tenant that an override has placed here. The table spreads a tenant's grains over
+// many nodes; its home is the most loaded node that would receive one of its active grains.
 func (s *membership) homes(now *snapshot, all []protocol.Candidate) map[string]string {
 	load := make(map[string]float64, len(all))
 	for _, c := range all {
@@ -95,8 +93,7 @@ func (s *membership) homes(now *snapshot, all []protocol.Candidate) map[string]s
 	return out
 }
 
-// candidates are the live members as gossip describes them. One that gossip does
-// not know counts as sick.
+// candidates returns the live members with their gossip metadata. A member unknown to gossip counts as unhealthy.
 func (s *membership) candidates(now *snapshot) []protocol.Candidate {
 	told := make(map[string]*protocol.Candidate)
 	for _, m := range s.gossip.Load().members() {
@@ -133,11 +130,10 @@ func (s *membership) executeMove(ctx context.Context, m protocol.Move) error {
 	return s.relocate(ctx, protocol.Relocate{Tenant: m.Tenant, Node: to, Auto: true})
 }
 
-// relocateTime bounds how long the view may take to say so.
+// relocateTime bounds the wait for the view change.
 const relocateTime = 10 * time.Second
 
-// Rebalance has every member look at its tenants and relocate those that should
-// live elsewhere; with dryRun they only say what they would do.
+// Rebalance makes every member relocate the tenants that should move. With dryRun the members only report their plans.
 func (n *Node) Rebalance(ctx context.Context, dryRun bool) ([]*nodev1.NodeMove, error) {
 	if n.membership == nil {
 		return nil, ErrSingleNode
@@ -158,7 +154,7 @@ func (n *Node) Rebalance(ctx context.Context, dryRun bool) ([]*nodev1.NodeMove, 
 	return moves, nil
 }
 
-// rebalance is one node's part of it, without waiting for anything to settle.
+// rebalance runs this node's part of Rebalance, without waiting for the load to settle.
 func (n *Node) rebalance(ctx context.Context, dryRun bool) (*nodev1.NodeMoves, error) {
 	s := n.membership
 	if s == nil {

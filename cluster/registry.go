@@ -9,7 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// shardCount spreads the lock of the registry; a power of two.
+// shardCount is the number of lock shards in the registry; a power of two.
 const shardCount = 64
 
 // registry holds the activations of this node by the hash of their identity.
@@ -19,10 +19,9 @@ type registry struct {
 	shards  [shardCount]shard
 }
 
-// shard is one part of the registry and of the work of spawning: protoactor
-// asks for the actor and its mailbox without saying for whom, so one spawn at a
-// time leaves its activation in spawning. Props are thus shared by all grains of
-// a shard instead of 300 bytes in each.
+// shard is one part of the registry, and serializes spawns. protoactor's producers of an actor and its mailbox take no
+// argument, so each spawn passes its activation in spawning. All grains of a shard thus share their Props, which saves
+// 300 bytes per grain.
 type shard struct {
 	mu   sync.RWMutex
 	acts map[uint64]*activation
@@ -47,12 +46,11 @@ func newRegistry(n *Node) *registry {
 }
 
 func (r *registry) shard(hash uint64) *shard {
-	// The top bits: the low ones choose the partition, whose share of the
-	// hashes a node holds only some of.
+	// Use the top bits. The low ones choose the partition, so they are not uniform on one node.
 	return &r.shards[hash>>58]
 }
 
-// find gives the activation of id, or nil.
+// find returns the activation of id, or nil.
 func (r *registry) find(id *Identity, hash uint64) *activation {
 	s := r.shard(hash)
 	s.mu.RLock()
@@ -61,7 +59,7 @@ func (r *registry) find(id *Identity, hash uint64) *activation {
 	return a
 }
 
-// lookup follows the chain of an equal hash; s.mu is held.
+// lookup walks the hash's collision chain; s.mu is held.
 func (s *shard) lookup(id *Identity, hash uint64) *activation {
 	a := s.acts[hash]
 	for a != nil && a.id != *id {
@@ -70,11 +68,9 @@ func (s *shard) lookup(id *Identity, hash uint64) *activation {
 	return a
 }
 
-// activate starts the grain of id with its first call, which waits in the
-// mailbox until the grain has started, as later ones do. The call is in before
-// the grain is: one that refuses to live at once must not be started over and
-// over by a call that never got in. It reports false if there is an activation
-// already, or the node stops.
+// activate starts the grain of id with its first call. The call is enqueued before the grain starts, so that a grain
+// that stops immediately is not reactivated endlessly by a call that never got in. It reports false if an activation
+// already exists, or the node is stopping.
 func (r *registry) activate(kind *Kind, id *Identity, hash uint64, first *Call) bool {
 	s := r.shard(hash)
 	s.mu.Lock()
@@ -114,9 +110,9 @@ func (r *registry) spawn(a *activation) {
 	}
 }
 
-// retire takes a stopped activation out. If it handled calls and others wait,
-// and the identity is still this node's, an heir takes them over in the same
-// step, so that no call can slip between the two; it must then be spawned.
+// retire unregisters a stopped activation. If it handled calls, others are queued and this node still owns the
+// identity, a successor inherits the queue in the same step, so that no call overtakes it. The caller must then spawn
+// the successor.
 func (r *registry) retire(a *activation) (heir *activation, queued, parked []*Call) {
 	s := r.shard(a.hash)
 	s.mu.Lock()
@@ -132,8 +128,8 @@ func (r *registry) retire(a *activation) (heir *activation, queued, parked []*Ca
 	return heir, nil, parked
 }
 
-// abandon takes an activation out that did not stop, and answers its calls: its
-// identity must be free for the node's next incarnation.
+// abandon unregisters an activation that did not stop, and answers its calls. This frees its identity for the node's
+// next incarnation.
 func (r *registry) abandon(a *activation) {
 	s := r.shard(a.hash)
 	s.mu.Lock()
@@ -181,9 +177,8 @@ func (r *registry) each(f func(*activation)) {
 	}
 }
 
-// stopGrain supervises the grains: what a grain's children's strategy escalates
-// stops the grain, and the next call finds a fresh one. protoactor's default
-// would restart it in place, behind the registry's back.
+// stopGrain supervises the grains: an escalated failure stops the grain, and the next call activates a new one.
+// protoactor's default would restart it in place, without the registry knowing.
 type stopGrain struct{ log *slog.Logger }
 
 // HandleFailure implements actor.SupervisorStrategy.

@@ -9,9 +9,8 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// Relocate places a tenant on the node of that name, whatever the partition
-// table says; "" gives it back to the table. It returns when the view says so.
-// Errors: [ErrSingleNode], [ErrNoNode], [ErrNodeState], or the store's or network's.
+// Relocate pins a tenant to the named node, overriding the partition table; "" removes the pin. It returns once the
+// view has changed. Errors: [ErrSingleNode], [ErrNoNode], [ErrNodeState], or a store or network error.
 func (n *Node) Relocate(ctx context.Context, tenant, node string) error {
 	if n.membership == nil {
 		return ErrSingleNode
@@ -62,15 +61,14 @@ func (s *membership) relocateViaMember(ctx context.Context, v protocol.View, wan
 	return ErrNodeState
 }
 
-// relocated answers who waits for a relocation that the view has now.
+// relocated answers the callers whose relocation the view now contains.
 func (l *incarnation) relocated(v protocol.View, w relocation) {
 	if o, _ := v.Override(w.Tenant); o.Node == w.Node {
 		l.settleRelocation(w.Relocate, nil)
 	}
 }
 
-// settleRelocation answers everybody who waits for this one. That the view says
-// so already is what was asked for.
+// settleRelocation answers all callers that wait for this relocation. An unchanged view counts as success.
 func (l *incarnation) settleRelocation(done protocol.Relocate, err error) {
 	switch {
 	case errors.Is(err, protocol.ErrUnchanged):

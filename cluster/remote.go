@@ -24,7 +24,7 @@ func (n *Node) attemptRemote(ctx context.Context, s *snapshot, id *Identity, has
 	}
 	owner, ok := s.owner(hash, id.Tenant)
 	if !ok || owner == s.self {
-		// Nobody is there yet, or this node is on its way out or back in.
+		// The grain has no owner yet, or this node is leaving or rejoining.
 		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: elsewhere}
 	}
 	request, err := proto.Marshal(msg)
@@ -65,7 +65,7 @@ func (n *Node) classifyFailure(ctx context.Context, id *Identity, err error) ans
 	return answer{err: err}
 }
 
-// remoteAnswer is the answer of another node as if its grain lived here.
+// remoteAnswer converts another node's reply into the form of a local one.
 func (n *Node) remoteAnswer(kind *Kind, id *Identity, r *nodev1.Reply) answer {
 	fail := func(reason string, again retry) answer {
 		return answer{err: &Error{Reason: reason, Identity: *id,
@@ -100,7 +100,7 @@ func (n *Node) remoteAnswer(kind *Kind, id *Identity, r *nodev1.Reply) answer {
 	return fail(ReasonMalformed, never)
 }
 
-// ping asks a node who it is, and with back whether it reaches that address.
+// ping returns a node's id and, if back is set, whether it can reach that address.
 func (s *membership) ping(ctx context.Context, addr, from string, view int64, back string) (*nodev1.PingResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timing.CallTimeout)
 	defer cancel()

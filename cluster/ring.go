@@ -1,7 +1,7 @@
 package cluster
 
-// ring is a first-in-first-out queue that is a nil pointer until it is used. Its
-// capacity is a power of two and doubles; the owner bounds its length.
+// ring is a FIFO ring buffer that allocates on first use. Its capacity is a power of two and doubles; the owner bounds
+// its length.
 type ring[T any] struct{ *queue[T] }
 
 type queue[T any] struct {
@@ -43,7 +43,7 @@ func (r *ring[T]) pop() (v T, ok bool) {
 	return v, true
 }
 
-// retain drops every element that keep refuses and keeps the order.
+// retain keeps only the elements that keep accepts, in order.
 func (r *ring[T]) retain(keep func(T) bool) {
 	for range r.len() {
 		if v, _ := r.pop(); keep(v) {
@@ -52,7 +52,7 @@ func (r *ring[T]) retain(keep func(T) bool) {
 	}
 }
 
-// release gives the memory of an empty ring back.
+// release frees the memory of an empty ring.
 func (r *ring[T]) release() {
 	if r.len() == 0 {
 		r.queue = nil

@@ -13,8 +13,7 @@ import (
 // server answers other nodes; it is the transport's handler.
 type server membership
 
-// Call puts a call of another node in front of its grain. It does not block: the
-// answer goes out from whoever gives it.
+// Call enqueues another node's call in its grain's mailbox. It does not block: the replying goroutine sends the answer.
 func (h *server) Call(ctx context.Context, c *nodev1.Call, reply func(*nodev1.Reply)) {
 	s := (*membership)(h)
 	n := s.node
@@ -42,7 +41,7 @@ func (h *server) Call(ctx context.Context, c *nodev1.Call, reply func(*nodev1.Re
 	}
 }
 
-// refusal says why a call never came in front of a grain.
+// refusal converts the error of a call that never reached a mailbox.
 func refusal(err error) *nodev1.Reply {
 	var e *Error
 	switch {
@@ -54,7 +53,7 @@ func refusal(err error) *nodev1.Reply {
 	return &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_MOVED}
 }
 
-// outcome is what became of a call, for another node.
+// outcome converts a call's result for the calling node.
 func (s *membership) outcome(c *Call, id *Identity) *nodev1.Reply {
 	switch c.outcome {
 	case byGrain:

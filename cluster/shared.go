@@ -12,18 +12,17 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// ViewStore is the authority that the nodes of a cluster share: the statements
-// of package protocol on one database. Errors are those of package protocol, or
-// tell that the store could not be asked.
+// ViewStore is the authority that a cluster's nodes share: the statements of package protocol on one database. Errors
+// are those of package protocol, or mean that the store is unavailable.
 type ViewStore interface {
 	Renew(ctx context.Context, r protocol.RenewRequest) (protocol.View, protocol.Survey, error)
 	Swap(ctx context.Context, next protocol.View, by protocol.NodeID) (protocol.View, error)
 	View(ctx context.Context) (protocol.View, error)
 }
 
-// ErrorCodec carries what grains answer as errors from node to node.
+// ErrorCodec encodes grains' errors for other nodes.
 type ErrorCodec interface {
-	// Encode gives nil for an error it does not know; that one becomes an internal error.
+	// Encode returns nil for an unknown error, which becomes an internal error.
 	Encode(error) *nodev1.Error
 	Decode(*nodev1.Error) error
 }
@@ -32,23 +31,23 @@ type ErrorCodec interface {
 type Shared struct {
 	Store  ViewStore
 	Errors ErrorCodec
-	// Database keeps nodes on a copy of the store away; nil: any node is trusted.
+	// Database rejects nodes that use a copy of the store. If it is nil, any node is trusted.
 	Database transport.Database
 	// Boot is the boot id of the node's first incarnation; "": a new one. A node may reuse that of a
 	// predecessor which has stopped and can no longer reach the store. It then keeps its partitions.
 	Boot string
 
 	Listen    string      // host:port for calls from other nodes
-	Advertise string      // host:port where they reach it; "" = the address listened on
-	ClientTLS *tls.Config // nil: plain text
+	Advertise string      // host:port to advertise; "" = the listen address
+	ClientTLS *tls.Config // nil for plaintext
 	ServerTLS *tls.Config
 
 	Gossip GossipConfig
 
-	API     string // host:port of the gateway, told to operators
-	Zone    string // failure domain, told to operators
+	API     string // host:port of the gateway, shown to operators
+	Zone    string // failure domain, shown to operators
 	Version string // of the program
-	Format  int    // newest format of journals that it knows, told to operators
+	Format  int    // newest journal format that it supports, shown to operators
 	// Routes makes the node routing-only: it owns no partitions.
 	Routes bool
 
@@ -57,36 +56,35 @@ type Shared struct {
 
 	// Clock is the monotonic time that leases are measured by; nil: the time since boot.
 	Clock func() time.Duration
-	// PeerTimeout is how long another node may be silent in a dial or a call; 0: the transport's defaults.
+	// PeerTimeout is the idle timeout of a dial or a call to another node; 0 means the transport's defaults.
 	PeerTimeout time.Duration
 
-	// Problems tells what is wrong with this node; nil or an empty answer: nothing.
+	// Problems lists this node's health problems. It may be nil.
 	Problems func() []string
-	// Describe adds what others are told of this node; nil: nothing.
+	// Describe adds to this node's status. It may be nil.
 	Describe func(*nodev1.NodeDescription)
 	// Load returns this node's load from 0 to 1. Default: its CPU utilization, averaged over seconds.
 	Load func() float64
-	// Changed is called after each change of the view this node acts on, from a
-	// goroutine that must not be held up.
+	// Changed is called after each change of the view that this node acts on. It must not block.
 	Changed func()
-	// TenantKind is the kind of grain there is one of per tenant.
+	// TenantKind is the kind of the per-tenant singleton grain.
 	TenantKind string
-	// Settle is how long nobody relocates tenants after the view changed: 30 s.
+	// Settle is how long relocations pause after a view change: 30 s.
 	Settle time.Duration
-	// CoolDown is how long a relocated tenant stays where it came: 2 min.
+	// CoolDown is the minimum stay of a relocated tenant: 2 min.
 	CoolDown time.Duration
-	// BalanceEvery is how often a node looks whether tenants should move: 5 s.
+	// BalanceEvery is how often a node checks whether tenants should move: 5 s.
 	BalanceEvery time.Duration
 }
 
-// GossipConfig says how nodes find each other.
+// GossipConfig configures node discovery.
 type GossipConfig struct {
 	Bind      string   // host:port
 	Advertise string   // host:port; "" = Bind
-	Join      []string // host:port of nodes to begin with
-	Cluster   string   // tells clusters on one network apart; "" = all are one
-	// Keys gives keys: the first encrypts, all decrypt. It is asked again and again, so that they
-	// can be changed while the node runs. nil: plain text.
+	Join      []string // host:port of seed nodes
+	Cluster   string   // separates clusters on one network; "" is the default cluster
+	// Keys returns the encryption keys: the first encrypts, all decrypt. It is polled, so keys can be rotated while the
+	// node runs. If it is nil, gossip is plaintext.
 	Keys func() [][]byte
 }
 
@@ -125,8 +123,8 @@ func (s *Shared) complete(name string, kinds map[string]*Kind) error {
 	return nil
 }
 
-// fingerprint names the rules that all nodes must share: those of the table and
-// the length of a lease, by which one node knows when another must have stopped.
+// fingerprint identifies the rules that all nodes must share: the partition table's, and the lease TTL, by which one
+// node knows when another must have stopped.
 func (s *Shared) fingerprint() (string, error) {
 	f, err := protocol.Fingerprint(s.Table)
 	if err != nil {

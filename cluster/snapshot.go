@@ -14,7 +14,7 @@ type snapshot struct {
 	tenures *protocol.Tenures
 	self    protocol.NodeID
 	id      string // of self, as in owner rows
-	serving bool   // a member that takes calls for what is placed on it
+	serving bool   // a member that accepts calls for its grains
 
 	replaced chan struct{} // closed when a newer snapshot is published
 }
@@ -24,7 +24,7 @@ func singleNodeSnapshot(name string) *snapshot {
 	return &snapshot{singleNode: true, self: protocol.NodeID{Name: name}, id: name, serving: true, replaced: make(chan struct{})}
 }
 
-// owner gives the node that owns a grain; false when the view has no member.
+// owner returns the node that owns a grain, or false if the view has no member.
 func (s *snapshot) owner(hash uint64, tenant string) (protocol.NodeID, bool) {
 	if s.singleNode {
 		return s.self, true
@@ -32,7 +32,7 @@ func (s *snapshot) owner(hash uint64, tenant string) (protocol.NodeID, bool) {
 	return s.place.At(hash, tenant)
 }
 
-// local tells whether a grain may live on this node.
+// local reports whether a grain may be activated on this node.
 func (s *snapshot) local(hash uint64, tenant string) bool {
 	if s.singleNode {
 		return true
@@ -44,7 +44,7 @@ func (s *snapshot) local(hash uint64, tenant string) bool {
 	return ok && o == s.self
 }
 
-// addr is where the node of a member takes calls.
+// addr returns a member's address for calls.
 func (s *snapshot) addr(id protocol.NodeID) string {
 	m, _ := s.view.Find(id)
 	return m.Addr

@@ -2,8 +2,7 @@ package cluster
 
 import "time"
 
-// sweepLoop is the node's only clock for idle grains: one goroutine instead of
-// a timer per grain.
+// sweepLoop times all idle grains with one goroutine, instead of a timer per grain.
 func (n *Node) sweepLoop() {
 	defer close(n.sweepDone)
 	t := time.NewTicker(n.cfg.SweepInterval)
@@ -18,8 +17,7 @@ func (n *Node) sweepLoop() {
 	}
 }
 
-// sweep asks grains that were idle for long to trim or to passivate. Times are
-// as exact as the sweep interval.
+// sweep asks idle grains to trim or to passivate. Its resolution is the sweep interval.
 func (n *Node) sweep(now int64) {
 	n.clock.Store(now)
 	n.registry.each(func(a *activation) { a.sweep(now) })
@@ -43,9 +41,8 @@ func (a *activation) sweep(now int64) {
 	a.schedule()
 }
 
-// idle tells whether the grain has nothing in hand that the node knows of. What
-// it does by itself (a commit, children) only the grain knows, which is why it
-// is asked. a.mu is held.
+// idle reports whether the grain has no pending calls or messages. Only the grain knows of its own work (a commit,
+// children), so it is asked rather than stopped. a.mu is held.
 func (a *activation) idle() bool {
 	return a.box.started && !a.box.running && !a.box.stopping && !a.stopped && a.parked == nil && !a.box.ready()
 }

@@ -35,7 +35,7 @@ func (n *Node) startServerSpan(ctx context.Context, c *nodev1.Call, id *Identity
 	}
 }
 
-// failureOf is what a span says of an answer; "" if the grain gave one.
+// failureOf returns the span's error for an answer, or "" if the grain replied.
 func failureOf(r *nodev1.Reply, err error) string {
 	switch {
 	case err != nil:

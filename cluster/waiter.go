@@ -5,12 +5,11 @@ import (
 	"time"
 )
 
-// waiter is what a caller sleeps on; it is used again and again.
+// waiter is a pooled channel and timer on which a caller waits.
 //
-// It is safe to use again because of one rule: whoever moves a call to
-// phaseDone decides whether wake gets a token. The finisher sends exactly one;
-// a caller that gives up first sends none and nobody else can. So after wait
-// the channel is empty, and nobody holds it who may still send.
+// Reuse is safe because the goroutine that moves a call to phaseDone decides whether wake gets a token. The finisher
+// sends exactly one. A caller that cancels first sends none, and no other goroutine can. So after wait the channel is
+// empty and has no pending sender.
 type waiter struct {
 	wake  chan struct{}
 	timer *time.Timer // stopped between uses
@@ -22,8 +21,8 @@ func newWaiter() *waiter {
 	return &waiter{wake: make(chan struct{}, 1), timer: t}
 }
 
-// wait returns nil when the call is answered, and the context's error when ctx
-// or the call's own deadline, which is left away, came first.
+// wait returns nil when the call is answered. It returns the context's error if ctx or the call's own deadline, which
+// is left from now, comes first.
 func (w *waiter) wait(ctx context.Context, c *Call, left time.Duration) error {
 	if c.deadline.IsZero() {
 		select {
@@ -45,7 +44,7 @@ func (w *waiter) wait(ctx context.Context, c *Call, left time.Duration) error {
 	}
 }
 
-// giveUp takes the answer after all if it is on its way.
+// giveUp cancels the call, or accepts its answer if that is already being delivered.
 func (w *waiter) giveUp(c *Call, err error) error {
 	if c.abandon() {
 		return err

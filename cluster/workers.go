@@ -2,18 +2,16 @@ package cluster
 
 import "sync"
 
-// workers are the goroutines that run grains. Starting a goroutine per burst of
-// messages would be simpler, but its new stack is too small for a Receive, and
-// to grow it costs more than all the rest of a call (1.4 of 2.5 µs measured); a
-// worker keeps the stack that it has grown. A grain that blocks keeps its worker
-// and others are started, so none waits for another.
+// workers is the goroutine pool that runs grains. A goroutine per burst of messages would be simpler, but growing its
+// stack for a Receive costs more than the rest of a call (1.4 of 2.5 µs measured). A grain that blocks keeps its worker
+// and new ones are started, so grains never wait for each other.
 type workers struct {
 	stripes [workerStripes]workerStripe
 }
 
 const (
-	workerStripes = 8  // spreads the lock; a power of two
-	maxIdle       = 32 // workers that wait per stripe; more end
+	workerStripes = 8  // lock stripes; a power of two
+	maxIdle       = 32 // idle workers per stripe; further ones exit
 )
 
 type workerStripe struct {
@@ -24,7 +22,7 @@ type workerStripe struct {
 }
 
 type worker struct {
-	next chan *activation // one place; closed to end the worker
+	next chan *activation // capacity 1; closed to end the worker
 }
 
 // run runs a on an idle worker, or on a new one.
@@ -54,7 +52,7 @@ func (s *workerStripe) work(w *worker) {
 	}
 }
 
-// park puts a worker among the idle ones, and reports false if it is to end.
+// park marks a worker idle, and reports false if it should exit.
 func (s *workerStripe) park(w *worker) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,8 +73,7 @@ func (ws *workers) trim() {
 	}
 }
 
-// close ends the idle workers, and the others when they have nothing to do.
-// run may still be called.
+// close ends the idle workers, and the others once they are idle. run may still be called.
 func (ws *workers) close() {
 	for i := range ws.stripes {
 		s := &ws.stripes[i]

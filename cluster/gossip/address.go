@@ -8,9 +8,8 @@ import (
 	"strconv"
 )
 
-// advertised says which address others reach us at: what was configured (host
-// or host:port), else where we listen, else the first address of the machine
-// that looks reachable.
+// advertised returns the address to advertise: the configured one (host or host:port), else the listen address, else
+// the machine's first routable address.
 func advertised(ctx context.Context, configured string, bound netip.AddrPort) (netip.AddrPort, error) {
 	if configured == "" {
 		if !bound.Addr().IsUnspecified() {
@@ -37,7 +36,7 @@ func advertised(ctx context.Context, configured string, bound netip.AddrPort) (n
 	return netip.AddrPortFrom(ips[0], uint16(port)), nil
 }
 
-// lookUp gives at least one address of a host, which may be an address itself.
+// lookUp resolves a host name or IP address to at least one address.
 func lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{ip.Unmap()}, nil

@@ -9,16 +9,15 @@ import (
 )
 
 const (
-	// A load that moved by less than loadStep is told with the next change, or
-	// after loadEvery.
+	// A load change below loadStep is announced with the next other change, or after loadEvery.
 	loadStep  = 0.05
 	loadEvery = 5 * time.Second
 )
 
-// announcer holds what this node says of itself. It is memberlist's Delegate.
+// announcer holds this node's metadata. It is memberlist's Delegate.
 type announcer struct {
 	every  time.Duration
-	update func() // makes memberlist ask for NodeMeta and tell it
+	update func() // makes memberlist read and broadcast NodeMeta
 	dirty  chan struct{}
 
 	mu      sync.Mutex
@@ -28,13 +27,13 @@ type announcer struct {
 	toldAt  time.Time
 }
 
-// newAnnouncer's first word must fit, which Config.complete has checked.
+// newAnnouncer requires metadata within the size limit, which Config.complete has checked.
 func newAnnouncer(first announcement, every time.Duration) (*announcer, error) {
 	b, err := first.encode()
 	return &announcer{every: every, dirty: make(chan struct{}, 1), now: first, encoded: b, told: first, toldAt: time.Now()}, err
 }
 
-// set takes the next word. What does not fit is refused, and the last one stays.
+// set updates the metadata. If the result is too long, it fails and keeps the previous metadata.
 func (a *announcer) set(change func(*announcement)) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -49,7 +48,7 @@ func (a *announcer) set(change func(*announcement)) error {
 	return nil
 }
 
-// run tells changes until ctx ends.
+// run broadcasts changes until ctx ends.
 func (a *announcer) run(ctx context.Context) {
 	for {
 		wait, changed := a.due(time.Now())
@@ -70,7 +69,7 @@ func (a *announcer) run(ctx context.Context) {
 	}
 }
 
-// due says how long the news may wait, and whether there are any.
+// due returns how long a pending change may wait, and whether there is one.
 func (a *announcer) due(now time.Time) (time.Duration, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -92,21 +91,21 @@ func (a *announcer) tell() {
 	a.update()
 }
 
-// NodeMeta gives memberlist the encoded word.
+// NodeMeta returns the encoded metadata to memberlist.
 func (a *announcer) NodeMeta(int) []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.encoded
 }
 
-// NotifyMsg is for messages of users; there are none.
+// NotifyMsg does nothing: there are no user messages.
 func (*announcer) NotifyMsg([]byte) {}
 
-// GetBroadcasts is for messages of users; there are none.
+// GetBroadcasts returns nothing: there are no user messages.
 func (*announcer) GetBroadcasts(int, int) [][]byte { return nil }
 
-// LocalState is for state of users; there is none.
+// LocalState returns nothing: there is no user state.
 func (*announcer) LocalState(bool) []byte { return nil }
 
-// MergeRemoteState is for state of users; there is none.
+// MergeRemoteState does nothing: there is no user state.
 func (*announcer) MergeRemoteState([]byte, bool) {}

@@ -21,29 +21,29 @@ var ErrConfig = errors.New("gossip configuration is not valid")
 type Config struct {
 	ID        string   // name#boot, see [protocol.NodeID]
 	Bind      string   // host:port for TCP and UDP; without a host: all addresses; port 0: a free one
-	Advertise string   // host or host:port for others, default: where it listens
-	Join      []string // host:port of seeds; itself among them is fine
-	// Cluster keeps apart clusters that share a network: whose differs is not
-	// heard. Empty is a cluster of its own.
+	Advertise string   // host or host:port to advertise; default: the listen address
+	Join      []string // host:port of seeds; may include this node
+	// Cluster separates clusters that share a network: messages with another value are ignored. The empty value is a
+	// cluster too.
 	Cluster string
-	// Keys are AES keys of 16, 24 or 32 bytes: the first encrypts, all decrypt. None: plain text.
+	// Keys are AES keys of 16, 24 or 32 bytes. The first encrypts, all decrypt. Without keys, gossip is plaintext.
 	Keys [][]byte
-	// KeysNow, when set, is asked every Retry for the keys, which may have changed.
+	// KeysNow, if set, is polled every Retry for rotated keys.
 	KeysNow func() [][]byte
 
 	Meta   Meta
 	Logger *slog.Logger // required
 
-	Probe    time.Duration // between two probes; detection times are multiples of it: 200 ms
-	Retry    time.Duration // between two tries to reach seeds and lost members: 2 s
-	Announce time.Duration // least time between two announcements of changed metadata: 500 ms
+	Probe    time.Duration // probe interval; detection times are multiples of it: 200 ms
+	Retry    time.Duration // interval between retries of seeds and lost members: 2 s
+	Announce time.Duration // minimum interval between announcements of changed metadata: 500 ms
 
-	// Reach, when set, says to which addresses (host:port) packets and streams
-	// get: how a test cuts the network.
+	// Reach, if set, reports whether packets and streams reach an address (host:port). Tests use it to partition the
+	// network.
 	Reach func(addr string) bool
 }
 
-// completed is a Config that was checked and has its defaults.
+// completed is a validated Config with defaults applied.
 type completed struct {
 	Config
 	keyring *memberlist.Keyring
@@ -81,7 +81,7 @@ func (c Config) complete() (completed, error) {
 	return out, out.makeKeyring()
 }
 
-// makeKeyring's errors name the key by its number, never by its content.
+// makeKeyring builds the keyring. Its errors name a key by position, never by content.
 func (c *completed) makeKeyring() error {
 	for i, key := range c.Keys {
 		if err := memberlist.ValidateKey(key); err != nil {
@@ -106,22 +106,21 @@ func setDefault(d *time.Duration, v time.Duration) {
 }
 
 const (
-	// suspicion is how many probe intervals a member has to refute that it is gone.
+	// suspicion is how many probe intervals a suspected member has to refute it.
 	suspicion = 3
-	// patience is by how much that is stretched while other nodes have not
-	// confirmed it, in clusters big enough for that (above 3).
+	// patience multiplies that timeout until other nodes confirm the suspicion, in clusters of more than 3.
 	patience = 2
-	// backOff is how far a node stretches its own probes when it is itself late.
+	// backOff is how far a node that is itself slow may stretch its probe interval.
 	backOff = 4
-	// toTheDead is how long a dead member is told of its death, to refute it;
-	// until then it counts as one of those that could confirm another's.
+	// toTheDead is how long a dead member is still gossiped to, so that it can refute its death. Until then it counts
+	// among the nodes that could confirm a suspicion.
 	toTheDead = 5 * time.Second
-	// exchangeTimeout bounds each step of an exchange of all state with one peer.
+	// exchangeTimeout bounds each step of a full state sync (push/pull) with one peer.
 	exchangeTimeout = 3 * time.Second
 	exchangeEvery   = 15 * time.Second
 )
 
-// memberlist gives the library's configuration.
+// memberlist returns the library's configuration.
 func (c *completed) memberlist(t *transport, m *members, d memberlist.Delegate, l *libraryLog) *memberlist.Config {
 	return &memberlist.Config{
 		Name: c.ID, Label: c.Cluster,

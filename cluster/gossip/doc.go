@@ -1,32 +1,28 @@
-// Package gossip says which nodes there seem to be, where they listen and how
-// loaded they are. It is memberlist behind a small API.
+// Package gossip discovers nodes, their addresses and their load, and detects failures. It wraps memberlist.
 //
 // # Authority
 //
-// None. Gossip is a hint: it makes a node look sooner, and it carries load and
-// addresses. Who is a member and who owns what is decided by the view and the
-// leases in the store (package protocol). A member that is reported dead may be
-// alive behind a broken network, and one reported alive may just have died.
+// None. Gossip is a hint: it makes a node check sooner, and it carries load and addresses. The view and the leases in
+// the store decide membership and ownership (package protocol). A member reported dead may be alive behind a network
+// partition, and one reported alive may just have died.
 //
 // # States of a member
 //
-//	               no answer            nobody heard it refute
+//	               no answer                 not refuted
 //	Alive ───────────────────▶ Suspect ───────────────────────▶ Dead
 //	  │  ◀─────────────────────────┘ an answer, an update         │
 //	  │  ◀────────────────────────────────────────────────────────┘ a network that healed
-//	  └── said good-bye ─▶ Left
+//	  └── graceful leave ─▶ Left
 //
-// A member is one boot of a node: its id is "name#boot". A node that crashed
-// and comes back is another member, and its former boot becomes Dead at once
-// when the new one listens at the same address. Suspect is this node's own
-// impression (its stream to the member failed), the others are the cluster's.
+// A member is one incarnation of a node, with the id "name#boot". A node that restarts after a crash is a new member,
+// and its previous incarnation becomes Dead immediately if the new one listens at the same address. Suspect is local to
+// this node (its stream to the member failed); the other states are cluster-wide.
 //
-// # Times
+// # Failure detection times
 //
-// From kill -9 of a member's process until one other member suspects it, and
-// until all others report it dead; median, 95th percentile and longest of 30
-// kills in milliseconds, over loopback on two cores that were busy with other
-// work (load average 8):
+// The table shows the time from kill -9 of a member's process until one other member suspects it, and until all others
+// report it dead. It has the median, 95th percentile and maximum of 30 kills in milliseconds, over loopback on two busy
+// cores (load average 8):
 //
 //	            nodes   suspected           dead everywhere
 //	Probe 100 ms  3     168  268   368       529   668   907
@@ -41,21 +37,16 @@
 // was suspected once. Both by
 // go test -run XXX -bench . -benchtime 30x ./cluster/gossip.
 //
-// The times grow with the logarithm of the number of nodes above ten. Leave is
-// seen at once.
+// The times grow with the logarithm of the number of nodes above ten. A Leave is seen immediately.
 //
 // # Invariants
 //
-//   - An id that was reported Left or Dead is never reported under another
-//     boot's state, metadata or address.
-//   - With keys, nothing of a peer without one of them is believed. The first
-//     key encrypts, all decrypt: add the new key everywhere as the second one,
-//     then make it the first everywhere, then drop the old one.
-//   - Without keys, whoever reaches the port can say anything: for loopback and
-//     networks of one's own. Ids and metadata that are not ours are refused.
-//   - Groups of nodes that formed apart find each other as long as one knows a
-//     seed, or a former member, of another. Every Config.Retry each node tries
-//     the seeds it does not see, and one member that died.
-//   - After Stop no goroutine of this package or of memberlist is left, and the
-//     port is free.
+//   - An id that was reported Left or Dead is never reported with another incarnation's state, metadata or address.
+//   - With keys, a peer that has none of them is ignored. The first key encrypts, all decrypt. To rotate, add the new
+//     key everywhere as the second, then make it the first everywhere, then drop the old one.
+//   - Without keys, gossip is unauthenticated, and suits only loopback and trusted networks. Foreign ids and metadata
+//     are rejected.
+//   - Partitioned groups merge as long as one knows a seed, or a former member, of another. Every Config.Retry, each
+//     node tries the seeds that it does not see, and one dead member.
+//   - After Stop no goroutine of this package or of memberlist is left, and the port is free.
 package gossip

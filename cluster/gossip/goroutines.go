@@ -14,13 +14,13 @@ import (
 const (
 	profileKey = "granary-gossip"
 	pollFirst  = 10 * time.Millisecond
-	pollMost   = 80 * time.Millisecond // each look lists all goroutines of the process
+	pollMost   = 80 * time.Millisecond // each poll lists all goroutines of the process
 )
 
 var errGoroutines = errors.New("gossip: memberlist goroutines are still running")
 
-// goroutines finds those that a library has started and gives no handle on: a
-// profiler label is inherited by every goroutine that one with it starts.
+// goroutines tracks the goroutines of a library that offers no way to wait for them. It uses a profiler label, which
+// child goroutines inherit.
 type goroutines struct{ label string }
 
 // do runs f with the label.
@@ -28,11 +28,11 @@ func (g goroutines) do(ctx context.Context, f func()) {
 	pprof.Do(ctx, pprof.Labels(profileKey, g.label), func(context.Context) { f() })
 }
 
-// wait returns when none is left, or with an error when its pauses add up to timeout. Time in
-// which the whole process stood still does not count: nobody could end in it.
+// wait returns when none is left, or fails when its sleeps add up to timeout. Time in which the whole process was
+// paused does not count, because no goroutine could exit in it.
 func (g goroutines) wait(timeout time.Duration) error {
 	for pause := pollFirst; ; pause = min(2*pause, pollMost) {
-		<-time.After(pause) // first, because the library has only just told them to end
+		<-time.After(pause) // sleep first: the library has only just told them to exit
 		switch running, err := g.anyRunning(); {
 		case err != nil:
 			return fmt.Errorf("gossip: goroutine profile: %w", err)

@@ -20,10 +20,10 @@ const (
 	notWaiting = time.Nanosecond
 )
 
-// ErrStopped says that Stop came first.
+// ErrStopped means that Stop was already called.
 var ErrStopped = errors.New("gossip: stopped")
 
-// Gossip is this node's part in the gossip of a cluster. Safe for concurrent use.
+// Gossip is this node's gossip member. It is safe for concurrent use.
 type Gossip struct {
 	cfg       completed
 	transport *transport
@@ -35,16 +35,15 @@ type Gossip struct {
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
 
-	updates   sync.Mutex // one update of memberlist at a time: two would race in it
-	lifecycle sync.Mutex // Leave and Stop
+	updates   sync.Mutex // serializes memberlist updates, which would race
+	lifecycle sync.Mutex // serializes Leave and Stop
 	left      bool
 	stopped   bool
 	stopErr   error
 }
 
-// Start listens and begins to gossip; ctx bounds the start only. That no seed
-// answers is no error: they are tried again and again. Errors about the
-// configuration wrap [ErrConfig]; Stop what it returns.
+// Start listens and starts gossiping; ctx bounds only the start. Unreachable seeds are retried, and are not an error.
+// Configuration errors wrap [ErrConfig]. The caller must call Stop.
 func Start(ctx context.Context, cfg Config) (*Gossip, error) {
 	c, err := cfg.complete()
 	if err != nil {
@@ -55,7 +54,7 @@ func Start(ctx context.Context, cfg Config) (*Gossip, error) {
 	if g.announcer, err = newAnnouncer(first, c.Announce); err != nil {
 		return nil, err
 	}
-	g.announcer.update = func() { _ = g.update(notWaiting) } // its only error says that it did not wait
+	g.announcer.update = func() { _ = g.update(notWaiting) } // it fails only because it did not wait
 	if err := g.open(ctx); err != nil {
 		return nil, err
 	}
@@ -73,7 +72,7 @@ func Start(ctx context.Context, cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// open makes the transport.
+// open creates the transport.
 func (g *Gossip) open(ctx context.Context) error {
 	tcp, udp, err := listen(ctx, g.cfg.Bind)
 	if err != nil {
@@ -115,21 +114,18 @@ func (g *Gossip) run() {
 	})
 }
 
-// Addr is where others reach this node's gossip, host:port.
+// Addr returns the advertised gossip address, host:port.
 func (g *Gossip) Addr() string { return g.transport.advertise.String() }
 
-// Members gives all members, this node and those that were lost lately
-// included, sorted by id. It is a copy.
+// Members returns a copy of the member list, sorted by id. It includes this node and recently lost members.
 func (g *Gossip) Members() []Member { return g.members.list() }
 
-// Changed gets a value when Members may have changed since the last one. One
-// reader.
+// Changed is signaled when Members may have changed. It supports one reader.
 func (g *Gossip) Changed() <-chan struct{} { return g.members.changed }
 
-// SetMeta says what others shall know. It returns at once and may be called
-// often: what changes the picture is told within Config.Announce, a small move of
-// the load within seconds. Metadata too long for [MaxMeta] leave the former ones,
-// with a warning; Draining, Healthy, Load and View alone never make them longer.
+// SetMeta updates this node's metadata. It does not block, and may be called often: significant changes are announced
+// within Config.Announce, small load changes within seconds. Metadata longer than [MaxMeta] is ignored with a warning;
+// changes of Draining, Healthy, Load and View never lengthen it.
 func (g *Gossip) SetMeta(m Meta) {
 	m.Roles = slices.Clone(m.Roles)
 	if err := g.announcer.set(func(a *announcement) { a.Meta = m }); err != nil {
@@ -137,17 +133,15 @@ func (g *Gossip) SetMeta(m Meta) {
 	}
 }
 
-// update makes memberlist announce the metadata, and waits at most timeout
-// until they are on their way to others.
+// update makes memberlist announce the metadata, and waits at most timeout for the broadcast.
 func (g *Gossip) update(timeout time.Duration) error {
 	g.updates.Lock()
 	defer g.updates.Unlock()
 	return g.lib.UpdateNode(timeout)
 }
 
-// Leave tells the others that this node's end is on purpose, and waits until
-// that is on its way or ctx ends. Call Stop afterwards. Idempotent; after Stop
-// it is [ErrStopped].
+// Leave announces a graceful leave, and waits until it is broadcast or ctx ends. Call Stop afterwards. It is
+// idempotent; after Stop it returns [ErrStopped].
 func (g *Gossip) Leave(ctx context.Context) error {
 	g.lifecycle.Lock()
 	defer g.lifecycle.Unlock()
@@ -161,8 +155,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	if d, ok := ctx.Deadline(); ok && d.Before(end) {
 		end = d
 	}
-	// First in the metadata: from memberlist's own word others cannot tell a
-	// leave from a death. It gets half of the time.
+	// Announce it in the metadata first, with half of the time: memberlist's own events do not distinguish a leave from
+	// a failure.
 	if err := g.announcer.set(func(a *announcement) { a.leaving = true }); err != nil {
 		return err
 	}
@@ -174,9 +168,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	return nil
 }
 
-// Stop ends the gossip without a word: others will find this node dead unless
-// Leave was called. Ports are free and no goroutine is left when it returns,
-// else it says so. Idempotent.
+// Stop ends gossip without an announcement, so others report this node dead unless Leave was called. It frees the ports
+// and waits for all goroutines, or returns an error. It is idempotent.
 func (g *Gossip) Stop() error {
 	g.lifecycle.Lock()
 	defer g.lifecycle.Unlock()
@@ -186,13 +179,13 @@ func (g *Gossip) Stop() error {
 	g.stopped = true
 	g.log.quiet()
 	g.cancel()
-	// The transport first: the joiner may be waiting for it.
+	// Stop the transport first, because the joiner may be blocked on it.
 	err := g.transport.Shutdown()
 	g.wg.Wait()
 	g.stopErr = errors.Join(err, g.lib.Shutdown(), g.library.wait(g.stragglers()))
 	return g.stopErr
 }
 
-// stragglers is how long memberlist may go on after its Shutdown: a probe that
-// is not answered ends only when its time is up.
+// stragglers is how long memberlist's goroutines may outlive its Shutdown: an unanswered probe ends only at its
+// timeout.
 func (g *Gossip) stragglers() time.Duration { return (backOff+1)*g.cfg.Probe + time.Second }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// changeKeys follows Config.KeysNow until ctx ends.
+// changeKeys applies key rotations from Config.KeysNow until ctx ends.
 func (g *Gossip) changeKeys(ctx context.Context) {
 	t := time.NewTicker(g.cfg.Retry)
 	defer t.Stop()
@@ -24,7 +24,7 @@ func (g *Gossip) changeKeys(ctx context.Context) {
 		if len(keys) == 0 || slices.EqualFunc(keys, inForce, bytes.Equal) {
 			continue
 		}
-		if err := g.useKeys(keys); err != nil { // names no key
+		if err := g.useKeys(keys); err != nil { // the error contains no key
 			g.cfg.Logger.Warn("gossip: failed to reload keys", slog.Any("error", err))
 			continue
 		}
@@ -32,7 +32,7 @@ func (g *Gossip) changeKeys(ctx context.Context) {
 	}
 }
 
-// useKeys makes these the keys in force: the first encrypts, all decrypt.
+// useKeys installs keys. The first encrypts, all decrypt.
 func (g *Gossip) useKeys(keys [][]byte) error {
 	ring := g.cfg.keyring
 	var different [][]byte
@@ -43,8 +43,8 @@ func (g *Gossip) useKeys(keys [][]byte) error {
 		}
 		errs = append(errs, ring.AddKey(key))
 	}
-	// The library takes a key out in place, under the eyes of who decrypts; only the last one
-	// leaves without a trace. So those that stay come first.
+	// The library removes a key in place, which races with decryption unless it is the last one. So move the remaining
+	// keys to the front first.
 	if len(ring.GetKeys()) > len(different) {
 		for _, key := range slices.Backward(different) {
 			errs = append(errs, ring.UseKey(key))

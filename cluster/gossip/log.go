@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// At most warnBurst lines of memberlist per warnEvery come as warnings, the
-	// rest as Debug: whoever can send us junk could fill the log.
+	// At most warnBurst of memberlist's lines per warnEvery are logged as warnings, and the rest as Debug, so that junk
+	// packets cannot flood the log.
 	warnBurst = 5
 	warnEvery = 10 * time.Second
 	maxLine   = 300
 )
 
-// libraryLog turns memberlist's lines into records. What it calls information is
-// Debug: this package tells of members itself.
+// libraryLog converts memberlist's lines to log records. Its Info becomes Debug, because this package logs member
+// changes itself.
 type libraryLog struct {
 	log *slog.Logger
 	now func() time.Time
@@ -29,14 +29,14 @@ type libraryLog struct {
 	ended bool
 }
 
-// quiet ends the warnings: at the end everything fails.
+// quiet suppresses warnings during shutdown, when failures are expected.
 func (l *libraryLog) quiet() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ended = true
 }
 
-// Write takes one line.
+// Write logs one line.
 func (l *libraryLog) Write(p []byte) (int, error) {
 	level, text := slog.LevelDebug, strings.TrimSpace(string(bytes.TrimSpace(p)))
 	if tag, rest, ok := strings.Cut(text, "] "); ok && strings.HasPrefix(tag, "[") {
@@ -49,7 +49,7 @@ func (l *libraryLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// harmless cuts what a line repeats of a message.
+// harmless removes message content that a line quotes.
 func harmless(text string) string {
 	text = strings.TrimPrefix(text, "memberlist: ")
 	for _, before := range []string{" meta:(", " unacceptable label "} {

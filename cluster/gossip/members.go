@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 )
 
-// State is what gossip says of a member.
+// State is a member's state according to gossip.
 type State uint8
 
 // The states, see the package documentation.
@@ -28,7 +28,7 @@ const (
 	Left
 )
 
-// String is for logs and tables.
+// String returns the state's name.
 func (s State) String() string {
 	switch s {
 	case Alive:
@@ -47,32 +47,31 @@ func (s State) String() string {
 // Gone reports whether the state is Dead or Left.
 func (s State) Gone() bool { return s == Dead || s == Left }
 
-// Member is one boot of a node as this node sees it.
+// Member is one incarnation of a node, as this node sees it.
 type Member struct {
 	ID    string // name#boot
 	Addr  string // host:port of its gossip
-	Meta  Meta   // the last that was heard
+	Meta  Meta   // the latest received
 	State State
-	Since time.Time // when this node began to see it in State
+	Since time.Time // when this node first saw it in State
 }
 
 const (
-	// remember is how long a dead member stays listed, and is tried again in
-	// case only the network had failed.
+	// remember is how long a dead member stays listed, and is retried in case of a network partition.
 	remember = time.Hour
-	// rememberReplaced is the same for one whose node has a later boot.
+	// rememberReplaced is the same for a member whose node has a later incarnation.
 	rememberReplaced = time.Minute
-	// maxNotes bounds what waits to be logged.
+	// maxNotes bounds the state changes that wait to be logged.
 	maxNotes = 1000
 )
 
-// members is the list. memberlist calls its Notify methods with a lock held:
-// they copy, poke and return.
+// members is the member list. memberlist calls its Notify methods with a lock held, so they only copy, signal and
+// return.
 type members struct {
 	self string
 	log  *slog.Logger
 
-	changed chan struct{} // capacity 1: for our user
+	changed chan struct{} // capacity 1; see Gossip.Changed
 	noted   chan struct{} // capacity 1: there is something to log
 
 	mu    sync.Mutex
@@ -88,7 +87,7 @@ type note struct {
 
 type member struct {
 	Member
-	heard   State // what memberlist says, before settle
+	heard   State // the state according to memberlist, before settle
 	addr    netip.AddrPort
 	started time.Time
 	leaving bool
@@ -99,13 +98,12 @@ func newMembers(self string, log *slog.Logger) *members {
 		changed: make(chan struct{}, 1), noted: make(chan struct{}, 1)}
 }
 
-// spoken is the version of memberlist's protocol that all our nodes speak,
-// whatever newer one a later library knows.
+// spoken is the memberlist protocol version that all nodes use, even if the library supports a newer one.
 const spoken = 5
 
 var errForeign = errors.New("gossip: not a node of this cluster")
 
-// NotifyAlive refuses what is not one of our nodes before memberlist knows it.
+// NotifyAlive rejects foreign nodes before memberlist adds them.
 func (t *members) NotifyAlive(n *memberlist.Node) error {
 	if _, err := protocol.ParseNodeID(n.Name); err != nil {
 		return err
@@ -113,8 +111,7 @@ func (t *members) NotifyAlive(n *memberlist.Node) error {
 	if !addrOf(n).IsValid() {
 		return errForeign
 	}
-	// One member of another version in the list, and no exchange of state
-	// would succeed any more.
+	// One member with another version would make every state sync fail.
 	if n.PCur != spoken || n.PMin > spoken || n.PMax < spoken || n.DMin != 0 || n.DMax != 0 || n.DCur != 0 {
 		return errForeign
 	}
@@ -125,13 +122,13 @@ func (t *members) NotifyAlive(n *memberlist.Node) error {
 // NotifyJoin is called for a new member, for one that was dead, and for this node.
 func (t *members) NotifyJoin(n *memberlist.Node) { t.heard(n) }
 
-// NotifyUpdate is called when the metadata of a member differ.
+// NotifyUpdate is called when a member's metadata changes.
 func (t *members) NotifyUpdate(n *memberlist.Node) { t.heard(n) }
 
 func (t *members) heard(n *memberlist.Node) {
 	a, err := decode(n.Meta)
 	if err != nil {
-		return // cannot be: NotifyAlive came first
+		return // unreachable: NotifyAlive came first
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -148,10 +145,9 @@ func (t *members) heard(n *memberlist.Node) {
 	poke(t.changed)
 }
 
-// settle derives the states of all boots of a node. The earlier of two at one
-// address is dead: the later one could not have the address otherwise. Should
-// the clock between them have gone back, it is the wrong one that is called
-// dead, until memberlist notices who answers.
+// settle derives the states of all incarnations of a node. Of two at one address the earlier is dead, or the later
+// could not have bound it. If the clock went back between them, the wrong one is reported dead until memberlist notices
+// which responds.
 func (t *members) settle(name string) {
 	for _, e := range t.m {
 		if nodeName(e.ID) != name {
@@ -168,8 +164,8 @@ func (t *members) settle(name string) {
 	}
 }
 
-// NotifyLeave is called when a member is dead or has left. Which of them,
-// memberlist does not say: a member announces it before it leaves.
+// NotifyLeave is called when a member is dead or has left. memberlist does not say which, so a member announces a leave
+// in its metadata first.
 func (t *members) NotifyLeave(n *memberlist.Node) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -185,7 +181,7 @@ func (t *members) NotifyLeave(n *memberlist.Node) {
 	poke(t.changed)
 }
 
-// AckPayload is part of memberlist.PingDelegate; there is nothing to say.
+// AckPayload implements memberlist.PingDelegate with an empty payload.
 func (t *members) AckPayload() []byte { return nil }
 
 // NotifyPingComplete is called when a member answered.
@@ -193,7 +189,7 @@ func (t *members) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []by
 	t.between(n.Name, Suspect, Alive)
 }
 
-// unreachable is called when a stream to a member could not be made or gave nothing.
+// unreachable is called when a stream to a member failed to open or returned no data.
 func (t *members) unreachable(id string) { t.between(id, Alive, Suspect) }
 
 func (t *members) between(id string, from, to State) {
@@ -213,14 +209,14 @@ func (t *members) set(e *member, s State) {
 	n := note{Member: e.Member, was: e.State}
 	e.State, e.Since = s, time.Now()
 	n.State = s
-	// Logged elsewhere: a slow log must not hold memberlist's lock.
+	// Log later, so that a slow logger does not hold memberlist's lock.
 	if len(t.notes) < maxNotes {
 		t.notes = append(t.notes, n)
 	}
 	poke(t.noted)
 }
 
-// list gives a copy, sorted by id.
+// list returns a copy, sorted by id.
 func (t *members) list() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -234,7 +230,7 @@ func (t *members) list() []Member {
 	return out
 }
 
-// present gives the addresses at which a member is that is not gone.
+// present returns the addresses of the members that are not gone.
 func (t *members) present() map[netip.AddrPort]bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -247,8 +243,7 @@ func (t *members) present() map[netip.AddrPort]bool {
 	return out
 }
 
-// lost gives the address of a random dead member at whose address no other
-// member is, if there is one.
+// lost returns the address of a random dead member that no other member uses, if there is one.
 func (t *members) lost() (netip.AddrPort, bool) {
 	present := t.present()
 	t.mu.Lock()
@@ -265,7 +260,7 @@ func (t *members) lost() (netip.AddrPort, bool) {
 	return dead[rand.IntN(len(dead))], true
 }
 
-// forget drops members that have been gone for long.
+// forget drops members that have long been gone.
 func (t *members) forget(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -314,7 +309,7 @@ func nodeName(id string) string {
 	return name
 }
 
-// addrOf is not valid when the node gives no sensible address.
+// addrOf returns the node's address, which is invalid if it cannot be parsed.
 func addrOf(n *memberlist.Node) netip.AddrPort {
 	ip, ok := netip.AddrFromSlice(n.Addr)
 	if !ok || n.Port == 0 {

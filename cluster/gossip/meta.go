@@ -12,30 +12,30 @@ import (
 // MaxMeta is how many bytes the encoded [Meta] of a node may take: memberlist's limit.
 const MaxMeta = 512
 
-// ErrMetaTooLong says that a [Meta] takes more than [MaxMeta] bytes encoded.
+// ErrMetaTooLong means that an encoded [Meta] exceeds [MaxMeta] bytes.
 var ErrMetaTooLong = errors.New("gossip: addresses, roles, zone and version are too long together")
 
 var errMeta = errors.New("gossip: invalid node metadata")
 
-// Meta is what a node tells all others about itself.
+// Meta is the metadata that a node gossips about itself.
 type Meta struct {
-	Actors   string   // host:port where it takes messages from nodes
-	API      string   // host:port where it takes calls of clients
-	Roles    []string // what it does: gateway, host
+	Actors   string   // host:port for calls from other nodes
+	API      string   // host:port for calls from clients
+	Roles    []string // gateway, host
 	Zone     string
 	Version  string  // of the program
-	Draining bool    // it takes no new work
-	Healthy  bool    // it thinks it is well
+	Draining bool    // it accepts no new work
+	Healthy  bool    // by its own health check
 	Load     float64 // 0 idle, 1 full; may be above 1. Carried as a float32
-	View     int64   // version of the view it acts by
-	Format   int     // newest format of journals that it knows; 0: that of the first release
+	View     int64   // version of the view that it acts on
+	Format   int     // newest journal format that it supports; 0 for the first release
 }
 
-// announcement is a Meta and what this package adds for itself.
+// announcement is a Meta with this package's own fields.
 type announcement struct {
 	Meta
-	started time.Time // start of the boot, to tell the later of two boots; to the microsecond
-	leaving bool      // its end will be on purpose
+	started time.Time // start of the incarnation in microseconds, which orders incarnations
+	leaving bool      // it is leaving gracefully
 }
 
 // Field numbers. They are part of the protocol between versions: a number is
@@ -55,8 +55,8 @@ const (
 	fieldFormat   protowire.Number = 12
 )
 
-// encode gives the wire form, or [ErrMetaTooLong]. What changes while a node
-// runs has a fixed size: what fits once, fits always.
+// encode returns the wire form, or [ErrMetaTooLong]. Fields that change while a node runs have a fixed size, so
+// metadata that fits once always fits.
 func (a announcement) encode() ([]byte, error) {
 	var b []byte
 	text := func(n protowire.Number, s string) {
@@ -88,8 +88,7 @@ func (a announcement) encode() ([]byte, error) {
 	return b, nil
 }
 
-// decode reads what encode wrote, in this version or another one. It accepts
-// nothing above MaxMeta and keeps no reference to b.
+// decode reads the wire form of any version. It rejects more than MaxMeta bytes and keeps no reference to b.
 func decode(b []byte) (announcement, error) {
 	var a announcement
 	if len(b) == 0 || len(b) > MaxMeta {
@@ -112,8 +111,7 @@ func decode(b []byte) (announcement, error) {
 	return a, nil
 }
 
-// field takes the value of one field from the front of b and gives its length,
-// below 0 when it is malformed.
+// field decodes one field's value from the front of b. It returns its length, which is negative if it is malformed.
 func (a *announcement) field(num protowire.Number, typ protowire.Type, b []byte) int {
 	switch typ {
 	case protowire.BytesType:

@@ -10,25 +10,24 @@ import (
 )
 
 const (
-	// lookUpEvery is how old the addresses of a seed's name may get.
+	// lookUpEvery is how long the resolved addresses of a seed are cached.
 	lookUpEvery   = 30 * time.Second
 	lookUpTimeout = 2 * time.Second
-	// aliasPause follows a join through an address at which no member says it
-	// is: a balancer in front of the members, or another address of our own.
+	// aliasPause follows a join through an address that no member advertises, such as a load balancer or another
+	// address of this node.
 	aliasPause = 30 * time.Second
-	// maxNoted bounds what is kept about addresses that are no member.
+	// maxNoted bounds the state kept for addresses that are not members.
 	maxNoted = 1000
 )
 
-// seeds keeps this node in touch with the configured addresses and with members
-// that got lost, so that groups that formed apart become one.
+// seeds keeps rejoining the configured addresses and lost members, so that partitioned groups merge.
 type seeds struct {
 	list    []*seed
 	self    netip.AddrPort
 	members *members
-	join    func(addr string) error // exchange of all that is known with one peer
+	join    func(addr string) error // full state sync with one peer
 	log     *slog.Logger
-	aliases map[netip.AddrPort]time.Time // until when to leave them alone
+	aliases map[netip.AddrPort]time.Time // not retried until then
 	failing map[netip.AddrPort]bool      // reported once
 }
 
@@ -51,7 +50,7 @@ func parseSeed(s string) (*seed, error) {
 	return &seed{host: host, port: uint16(port)}, nil
 }
 
-// run tries at once and then every so often, until ctx ends.
+// run tries immediately and then periodically, until ctx ends.
 func (s *seeds) run(ctx context.Context, every time.Duration) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -66,7 +65,7 @@ func (s *seeds) run(ctx context.Context, every time.Duration) {
 	}
 }
 
-// round tries every seed that is no member here, and one lost member.
+// round tries every seed that is not a known member, and one lost member.
 func (s *seeds) round(ctx context.Context) {
 	for _, seed := range s.list {
 		for _, addr := range s.resolve(ctx, seed) {
@@ -78,8 +77,7 @@ func (s *seeds) round(ctx context.Context) {
 	}
 }
 
-// resolve gives the addresses of a seed, asked for again when they are old or
-// when one of them is no member.
+// resolve returns a seed's addresses. It resolves them again when they are stale or one of them is not a member.
 func (s *seeds) resolve(ctx context.Context, seed *seed) []netip.AddrPort {
 	present, fresh := s.members.present(), len(seed.addrs) > 0 && time.Since(seed.asked) < lookUpEvery
 	for _, a := range seed.addrs {
@@ -93,7 +91,7 @@ func (s *seeds) resolve(ctx context.Context, seed *seed) []netip.AddrPort {
 	ips, err := lookUp(ctx, seed.host)
 	if err != nil {
 		s.log.Debug("gossip: cannot resolve seed", "seed", seed.host, "err", err)
-		return seed.addrs // better old ones than none
+		return seed.addrs // stale addresses are better than none
 	}
 	seed.addrs, seed.asked = seed.addrs[:0:0], time.Now()
 	for _, ip := range ips {

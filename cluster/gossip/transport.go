@@ -13,20 +13,18 @@ import (
 )
 
 const (
-	// maxStreams bounds the streams that peers may have open at this node; a
-	// few are usual. More are closed at once.
+	// maxStreams bounds the inbound streams; a few are usual. Further ones are closed immediately.
 	maxStreams = 128
-	// maxPacket is the longest datagram there can be.
+	// maxPacket is the maximum size of a datagram.
 	maxPacket = 64 << 10
-	// receiveBuffer is what the kernel is asked to keep for us; it may give less.
+	// receiveBuffer is the requested socket buffer size; the kernel may grant less.
 	receiveBuffer = 2 << 20
-	// acceptPause follows a failed accept, which is a lack of something (files, memory).
+	// acceptPause is the backoff after a failed accept, which means that file descriptors or memory ran out.
 	acceptPause = 50 * time.Millisecond
 )
 
-// transport carries memberlist's packets and streams. memberlist has one of its
-// own; ours can be ended at once, with all that is under way in it, tells when a
-// member cannot be reached, and lets a test cut the network.
+// transport carries memberlist's packets and streams. Unlike memberlist's own, it cancels pending operations on
+// shutdown, reports unreachable members, and lets tests partition the network.
 type transport struct {
 	tcp     *net.TCPListener
 	udp     *net.UDPConn
@@ -53,7 +51,7 @@ var _ memberlist.NodeAwareTransport = (*transport)(nil)
 func listen(ctx context.Context, bind string) (*net.TCPListener, *net.UDPConn, error) {
 	var lc net.ListenConfig
 	var last error
-	for range 10 { // only port 0 can have luck in another try
+	for range 10 { // only port 0 can succeed on a retry
 		l, err := lc.Listen(ctx, "tcp", bind)
 		if err != nil {
 			return nil, nil, fmt.Errorf("gossip: %w", err)
@@ -73,7 +71,7 @@ func listen(ctx context.Context, bind string) (*net.TCPListener, *net.UDPConn, e
 	return nil, nil, fmt.Errorf("gossip: %w", last)
 }
 
-// start begins to take packets and streams.
+// start begins to accept packets and streams.
 func (t *transport) start(tcp *net.TCPListener, udp *net.UDPConn) {
 	t.tcp, t.udp = tcp, udp
 	t.packets, t.streams = make(chan *memberlist.Packet), make(chan net.Conn)
@@ -83,10 +81,10 @@ func (t *transport) start(tcp *net.TCPListener, udp *net.UDPConn) {
 	t.wg.Go(t.receive)
 }
 
-// Shutdown ends everything under way; both ports are free when it returns. Idempotent.
+// Shutdown cancels pending operations and frees both ports. It is idempotent.
 func (t *transport) Shutdown() error {
 	t.cancel()
-	_, _ = t.tcp.Close(), t.udp.Close() // a second close is no failure
+	_, _ = t.tcp.Close(), t.udp.Close() // closing twice is harmless
 	t.mu.Lock()
 	for c := range t.conns {
 		_ = c.Conn.Close()
@@ -130,7 +128,7 @@ func (t *transport) receive() {
 			return
 		}
 		if err != nil || n == 0 {
-			continue // an error is about one datagram
+			continue // the error affects only one datagram
 		}
 		// memberlist keeps parts of it in its queue.
 		p := &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: from, Timestamp: at}
@@ -142,15 +140,15 @@ func (t *transport) receive() {
 	}
 }
 
-// FinalAdvertiseAddr is memberlist's question where others reach us.
+// FinalAdvertiseAddr returns the advertised address to memberlist.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
 }
 
-// PacketCh is where memberlist gets packets.
+// PacketCh delivers inbound packets to memberlist.
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
-// StreamCh is where memberlist gets streams.
+// StreamCh delivers inbound streams to memberlist.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
 // WriteTo sends a packet.
@@ -158,15 +156,14 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
 
-// WriteToAddress sends a packet. memberlist looks at the type of the error:
-// it is not wrapped.
+// WriteToAddress sends a packet. The error is not wrapped, because memberlist inspects its type.
 func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	to, err := netip.ParseAddrPort(a.Addr)
 	if err != nil {
 		return time.Time{}, err
 	}
 	if t.reach != nil && !t.reach(a.Addr) {
-		return time.Now(), nil // lost on the way
+		return time.Now(), nil // dropped
 	}
 	_, err = t.udp.WriteToUDPAddrPort(b, to)
 	return time.Now(), err
@@ -177,9 +174,8 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	return t.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
-// DialAddressTimeout opens a stream. To a member it is opened when the member
-// did not answer a packet, and now and then to compare notes: a failure is the
-// first sign that it may be gone.
+// DialAddressTimeout opens a stream. memberlist opens one after an unanswered probe and for periodic state syncs, so a
+// failure is the first sign that a member is down.
 func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	c, err := t.dial(a.Addr, timeout)
 	if err == nil {
@@ -198,13 +194,13 @@ func (t *transport) dial(addr string, timeout time.Duration) (net.Conn, error) {
 	if t.reach == nil || t.reach(addr) {
 		return d.DialContext(t.ctx, "tcp", addr)
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, timeout) // as long as a cut network would take
+	ctx, cancel := context.WithTimeout(t.ctx, timeout) // block, as in a network partition
 	defer cancel()
 	<-ctx.Done()
 	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
 }
 
-// failed tells that a member gave nothing. Not at our own end, when everything fails.
+// failed reports an unresponsive member, except during shutdown, when failures are expected.
 func (t *transport) failed(id string) {
 	if id != "" && t.ctx.Err() == nil {
 		t.unreachable(id)
@@ -215,13 +211,13 @@ func (t *transport) failed(id string) {
 type stream struct {
 	net.Conn
 	t       *transport
-	peer    string // member we dialled, else ""
+	peer    string // the dialed member; "" for inbound streams
 	inbound bool
 	once    sync.Once
 	read    bool
 }
 
-// track gives nil when the transport has ended or peers have too many streams.
+// track registers a stream. It returns nil after shutdown, or if there are too many inbound streams.
 func (t *transport) track(c net.Conn, peer string, inbound bool) *stream {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -236,8 +232,7 @@ func (t *transport) track(c net.Conn, peer string, inbound bool) *stream {
 	return s
 }
 
-// Read notices a member that accepts a stream and then is silent: its process
-// is stopped, or too busy.
+// Read detects a member that accepts a stream and sends nothing, because its process is paused or overloaded.
 func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
 	if n > 0 {

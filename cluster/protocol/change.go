@@ -7,25 +7,24 @@ import (
 	"time"
 )
 
-// Why a change of the view is refused.
+// Reasons for rejecting a view change.
 var (
-	// ErrFingerprint: the node would compute other tables than the cluster.
+	// ErrFingerprint means that the node computes other partition tables than the cluster.
 	ErrFingerprint = errors.New("node computes a different partition table than the cluster")
-	// ErrNameTaken: another boot of that name is still a member.
+	// ErrNameTaken means that another incarnation with that name is still a member.
 	ErrNameTaken = errors.New("another process with this node name is already a member")
-	// ErrMoving: partitions are on the move; try again when they have settled.
+	// ErrMoving means that partitions are being moved. Retry when they have settled.
 	ErrMoving = errors.New("partitions are already rebalancing")
-	// ErrNotMember: that boot is no active member, or not in the state asked for.
+	// ErrNotMember means that the incarnation is not an active member, or not in the required state.
 	ErrNotMember = errors.New("node is not a member in the right state")
-	// ErrUnchanged: the view says so already.
+	// ErrUnchanged means that the view already has the requested state.
 	ErrUnchanged = errors.New("view would not change")
 )
 
-// Each of the following gives the view that should follow v, to be committed by
-// [Swap]. None changes v.
+// The following methods return the successor of v, to be committed by [Swap]. None modifies v.
 
-// Join adds a boot. The first member of all is live at once, later ones take
-// their share round by round. m.State is ignored.
+// Join adds an incarnation. The first member is live immediately; later ones receive their partitions round by round.
+// m.State is ignored.
 func (v View) Join(m Member, fingerprint string) (View, error) {
 	if v.Fingerprint != "" && v.Fingerprint != fingerprint {
 		return v, fmt.Errorf("%w: node %q, cluster %q", ErrFingerprint, fingerprint, v.Fingerprint)
@@ -41,7 +40,7 @@ func (v View) Join(m Member, fingerprint string) (View, error) {
 		return v, ErrFinal
 	}
 	if v.Round > 0 {
-		return v, ErrMoving // its bands would move at once instead of in turn
+		return v, ErrMoving // its bands would move all at once instead of in rounds
 	}
 	next := v.next()
 	next.Fingerprint = fingerprint
@@ -58,11 +57,11 @@ func (v View) Join(m Member, fingerprint string) (View, error) {
 	return next, nil
 }
 
-// keepGone is how many members that are dead or left the view shows.
+// keepGone is how many dead or departed members the view retains.
 const keepGone = 32
 
-// forget drops the members that are gone once there are too many: where every
-// process has a name of its own they would add up. Nothing depends on them.
+// forget drops gone members beyond keepGone, which would accumulate if every process has a unique name. Nothing depends
+// on them.
 func (v *View) forget() {
 	gone := 0
 	for i := range v.Members {
@@ -75,7 +74,7 @@ func (v *View) forget() {
 	}
 }
 
-// Advance lets the next band of partitions follow the members that come and go.
+// Advance moves the next band of partitions to joining members and away from draining ones.
 func (v View) Advance() (View, error) {
 	if !v.Moving() || v.Round >= Rounds {
 		return v, ErrUnchanged
@@ -93,7 +92,7 @@ func (v View) Advance() (View, error) {
 	return next, nil
 }
 
-// Drain makes a live member give its partitions away.
+// Drain makes a live member hand off its partitions.
 func (v View) Drain(id NodeID) (View, error) {
 	if m, ok := v.Find(id); !ok || m.State != Live {
 		return v, ErrNotMember
@@ -104,8 +103,8 @@ func (v View) Drain(id NodeID) (View, error) {
 	return v.with(id, Draining), nil
 }
 
-// Leave takes a member out that serves nothing any more. Only the member itself
-// may say so: what it owned is free to be taken at once.
+// Leave removes a member that has stopped serving. Only the member itself may propose it, because its grains can then
+// be acquired immediately.
 func (v View) Leave(id NodeID) (View, error) {
 	if m, ok := v.Find(id); !ok || !m.State.Active() {
 		return v, ErrNotMember
@@ -113,8 +112,8 @@ func (v View) Leave(id NodeID) (View, error) {
 	return v.with(id, Left), nil
 }
 
-// MarkDead takes members out whose leases have expired. [Swap] checks that they
-// have. Ids that are no active members any more are skipped.
+// MarkDead evicts members whose leases have expired, which [Swap] verifies. Ids that are no longer active members are
+// skipped.
 func (v View) MarkDead(ids []NodeID) (View, error) {
 	next, changed := v, false
 	for _, id := range ids {
@@ -129,14 +128,13 @@ func (v View) MarkDead(ids []NodeID) (View, error) {
 	return next, nil
 }
 
-// Relocate places a tenant on the live member of that name, as an operator wants
-// it; "" gives it back to the table.
+// Relocate pins a tenant to the named live member for an operator; "" returns it to the partition table.
 func (v View) Relocate(tenant, name string) (View, error) {
 	return v.Place(Override{Tenant: tenant, Node: name})
 }
 
-// Place is [View.Relocate] with its reason. What an operator wants is not undone
-// for the load of a node: give back first.
+// Place is [View.Relocate] with a reason. Load balancing cannot override an operator's pin, which must be removed
+// first.
 func (v View) Place(o Override) (View, error) {
 	if m, ok := v.Named(o.Node); o.Node != "" && (!ok || m.State != Live) {
 		return v, ErrNotMember
@@ -166,20 +164,20 @@ func (v View) next() View {
 	return v
 }
 
-// with gives the next view in which a member, which must be there, has a state.
+// with returns the next view, in which an existing member has the given state.
 func (v View) with(id NodeID, s MemberState) View {
 	next := v.next()
 	at, _ := next.index(id.Name)
 	next.Members[at].State = s
 	if !s.Active() {
-		// Its tenants must not jump back when a later boot takes the name.
+		// Its tenants must not move back when a later incarnation takes the name.
 		next.Overrides = slices.DeleteFunc(next.Overrides, func(o Override) bool { return o.Node == id.Name })
 	}
 	next.settle()
 	return next
 }
 
-// settle ends the rounds once nobody is on the move.
+// settle ends the rounds once no member is joining or draining.
 func (v *View) settle() {
 	if !v.Moving() {
 		v.Round = 0

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// decide proposes at most one change of the view. Only a node whose lease holds
-// proposes: it has just seen the store's view.
+// decide proposes at most one view change. Only a node with a valid lease proposes, because it has just read the
+// store's view.
 func (n *Node) decide(now time.Duration, out *outputs) {
 	if n.swapping.open() || n.stale || !n.lease.Valid(now, n.cfg.Timing) {
 		return
@@ -29,7 +29,7 @@ func (n *Node) decide(now time.Duration, out *outputs) {
 	}
 }
 
-// proposal is a changed view, or why there is none.
+// proposal is a changed view, or the reason why there is none.
 type proposal struct {
 	view View
 	err  error
@@ -48,9 +48,8 @@ func (n *Node) swap(now time.Duration, out *outputs, p proposal) bool {
 	return true
 }
 
-// bury gives members up whose leases have expired. A node whose own renewals
-// failed of late must not: the store may have been away for everyone, and the
-// others need a chance to renew too.
+// bury evicts members whose leases have expired. A node whose own renewals failed recently must not: the store may have
+// been unavailable to all, and the others need a chance to renew.
 func (n *Node) bury(now time.Duration, out *outputs) bool {
 	gone := n.survey.Expired
 	if at := slices.Index(gone, n.cfg.Self); at >= 0 {
@@ -66,8 +65,8 @@ func (n *Node) bury(now time.Duration, out *outputs) bool {
 	return n.swap(now, out, propose(n.view.MarkDead(gone)))
 }
 
-// join asks all members whose leases hold for the way there and back first: a
-// member that others cannot reach would own grains nobody can call.
+// join first probes all members with valid leases in both directions. A member that others cannot reach would own
+// unreachable grains.
 func (n *Node) join(now time.Duration, out *outputs) {
 	if n.draining {
 		n.end(nil, out) // it owns nothing yet
@@ -110,7 +109,7 @@ func (n *Node) refuse(now time.Duration, out *outputs, why error) {
 	out.add(JoinRefused{Why: why})
 }
 
-// peers are the active members whose leases hold.
+// peers returns the active members with valid leases.
 func (n *Node) peers() []NodeID {
 	var ids []NodeID
 	for i := range n.view.Members {
@@ -136,8 +135,7 @@ func (n *Node) answer(peer NodeID) (Probed, bool) {
 	return Probed{}, false
 }
 
-// drain takes this node out, step by step. It reports whether it proposed or
-// announced something.
+// drain advances this node's graceful leave. It reports whether it proposed or announced something.
 func (n *Node) drain(now time.Duration, out *outputs) bool {
 	m, ok := n.view.Find(n.cfg.Self)
 	if !n.draining || !ok {
@@ -145,7 +143,7 @@ func (n *Node) drain(now time.Duration, out *outputs) bool {
 	}
 	switch m.State {
 	case Live:
-		if n.sole() { // there is nobody to give anything to, round by round
+		if n.sole() { // there is no member to hand off to
 			n.phase, n.partedAt = Parting, now
 			out.add(Leaving{})
 			return true
@@ -162,7 +160,7 @@ func (n *Node) drain(now time.Duration, out *outputs) bool {
 	return false
 }
 
-// sole tells whether this node is the only active member.
+// sole reports whether this node is the only active member.
 func (n *Node) sole() bool {
 	for i := range n.view.Members {
 		if m := &n.view.Members[i]; m.State.Active() && m.NodeID != n.cfg.Self {
@@ -172,9 +170,8 @@ func (n *Node) sole() bool {
 	return true
 }
 
-// advance starts the next round when the last has settled, or has had its time:
-// whoever waits for a grain of it may take it one TTL after the view, and must
-// get to it before the next view makes that wait begin again.
+// advance starts the next round when the last has settled or timed out. A node that waits for a grain of that round may
+// acquire it one TTL after the view, and must be able to do so before the next view restarts the wait.
 func (n *Node) advance(now time.Duration, out *outputs) bool {
 	ttl := n.cfg.Timing.TTL
 	over := n.survey.Settled || n.survey.Age+now-n.surveyed >= ttl+ttl/2
@@ -186,8 +183,8 @@ func (n *Node) advance(now time.Duration, out *outputs) bool {
 	return n.myTurn(now, needAdvance) && n.swap(now, out, proposal{view: next})
 }
 
-// relocate serves the oldest wish. It is done with the first view that has it:
-// two nodes that wish otherwise must not go on forever.
+// relocate proposes the oldest requested relocation. It completes with the first view that contains it, so that two
+// nodes with conflicting requests do not loop.
 func (n *Node) relocate(now time.Duration, out *outputs) {
 	if len(n.wishes) == 0 {
 		return
@@ -199,13 +196,12 @@ func (n *Node) relocate(now time.Duration, out *outputs) {
 		return
 	}
 	n.wishes = n.wishes[1:]
-	out.add(RelocateRefused{Relocate: w, Why: err}) // unchanged, too: nothing else tells who waits
+	out.add(RelocateRefused{Relocate: w, Why: err}) // also if unchanged: nothing else notifies the waiter
 }
 
-// myTurn spreads work that every member sees at the same time: the first member
-// by name whom nobody suspects does it at once, the next one half a renewal
-// later if it is still there, and so on. The compare-and-swap makes it safe; this
-// only makes it quiet.
+// myTurn staggers work that all members see at the same time. The first unsuspected member by name does it immediately,
+// the next one half a renewal later if it is still needed, and so on. Compare-and-swap ensures safety; this only avoids
+// contention.
 func (n *Node) myTurn(now time.Duration, what need) bool {
 	if !n.needed[what] {
 		n.needed[what], n.since[what] = true, now

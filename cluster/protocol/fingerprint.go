@@ -18,15 +18,13 @@ const (
 	goldenReplication = 40
 )
 
-// goldenMembers are the member sets over which the fingerprint is taken; 12
-// members hold both node-1 and node-11, whose plain ring keys would meet.
+// goldenMembers are the member sets that the fingerprint covers. Twelve members include node-1 and node-11, whose plain
+// ring keys would collide.
 var goldenMembers = [...]int{1, 2, 3, 5, 12}
 
-// Fingerprint tells the rules of a cluster in one line:
-// "algorithm/partitions/replication/load/digest". The digest covers the tables
-// that this build really computes for fixed members, small ones, so that a changed library
-// shows even if nobody changed the name. Two nodes may share a cluster only if
-// their fingerprints are equal.
+// Fingerprint identifies a cluster's placement rules: "algorithm/partitions/replication/load/digest". The digest covers
+// small tables that this build computes for fixed members, so a changed library is detected even if the algorithm's
+// name stayed. Two nodes may share a cluster only if their fingerprints are equal.
 func Fingerprint(cfg TableConfig) (string, error) {
 	sum := sha256.New()
 	small := cfg

@@ -7,7 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Longest parts of an [Identity], in bytes.
+// Maximum lengths of the parts of an [Identity], in bytes.
 const (
 	MaxKindLength   = 32
 	MaxTenantLength = 128
@@ -20,13 +20,12 @@ var ErrInvalidIdentity = errors.New("identity is not valid")
 // Identity names one grain of the whole cluster. It is comparable. The tenant
 // comes from the caller's credential only, never from a message.
 type Identity struct {
-	Kind   string // what the grain is, e.g. "kb"; lower-case letters, digits and '-'
-	Tenant string // whose it is
-	ID     string // which one of the tenant's; a grain there is one of per tenant uses the tenant's id again
+	Kind   string // the grain's type, e.g. "kb"; lower-case letters, digits and '-'
+	Tenant string // its tenant
+	ID     string // unique within the tenant; a per-tenant singleton uses the tenant's id
 }
 
-// String gives "kind/tenant/id". Since no part may hold a '/', two valid
-// identities never share a text.
+// String returns "kind/tenant/id". No part may contain a '/', so the string is unique.
 func (id Identity) String() string {
 	return id.Kind + "/" + id.Tenant + "/" + id.ID
 }

@@ -2,12 +2,12 @@ package protocol
 
 import "time"
 
-// Input is what happened to a [Node]; one of the types below.
+// Input is an event for a [Node]; one of the types below.
 type Input interface{ input() }
 
 // Inputs of [Node.Step].
 type (
-	// Tick comes several times per RenewEvery; all that waits for time looks then.
+	// Tick arrives several times per RenewEvery, and drives all timers.
 	Tick struct{}
 	// Renewed answers [RenewLease].
 	Renewed struct {
@@ -15,7 +15,7 @@ type (
 		View View
 		Survey
 	}
-	// RenewFailed answers [RenewLease]. Final is set if the store said [ErrFinal].
+	// RenewFailed answers [RenewLease]. Final is set if the store returned [ErrFinal].
 	RenewFailed struct {
 		Call  uint64
 		Final bool
@@ -25,40 +25,39 @@ type (
 		Call uint64
 		View View
 	}
-	// SwapFailed answers [SwapView]: refused, or nobody knows.
+	// SwapFailed answers [SwapView]: it was rejected, or its outcome is unknown.
 	SwapFailed struct{ Call uint64 }
-	// Suspected is gossip's word that a member may be gone, or is back.
+	// Suspected is gossip's hint that a member may have failed, or has recovered.
 	Suspected struct {
 		Node NodeID
 		Gone bool
 	}
-	// Newer tells that somebody acts on a later view.
+	// Newer reports that another node acts on a later view.
 	Newer struct{ Version int64 }
 	// Probed answers [Probe] for one peer: whether each side reached the other.
 	Probed struct {
 		Peer    NodeID
 		Out, In bool
 	}
-	// Pending answers [ViewChanged] and [Leaving], and comes again when the number
-	// changes. After the former, the driver has stopped leased reads and intake
-	// of all that View places elsewhere and holds Grains of these still. After
-	// the latter it has stopped them for all, and All is set: Grains counts all.
+	// Pending answers [ViewChanged] and [Leaving], and is repeated when the count changes. After ViewChanged, the
+	// driver has stopped calls and leased reads for the grains that View places elsewhere, and still holds Grains of
+	// them. After Leaving, it has stopped them for all grains; All is set, and Grains counts all.
 	Pending struct {
 		View   int64
 		Grains int
 		All    bool
 	}
-	// StartDrain asks the node to give its share away and leave.
+	// StartDrain asks the node to hand off its partitions and leave.
 	StartDrain struct{}
-	// Relocate asks for a tenant to be placed on a node, "" for where the table has it.
-	// Auto: for the load of a node, see [Override].
+	// Relocate asks to place a tenant on a node, or with "" by the partition table. Auto marks load balancing, see
+	// [Override].
 	Relocate struct {
 		Tenant, Node string
 		Auto         bool
 	}
 )
 
-// Output is what a [Node] wants done; one of the types below.
+// Output is an action that a [Node] requests; one of the types below.
 type Output interface{ output() }
 
 // Outputs of [Node.Step].
@@ -73,21 +72,21 @@ type (
 		Call uint64
 		Next View
 	}
-	// Probe asks to try the way to each peer and back, and to answer with [Probed].
+	// Probe asks to check connectivity to each peer in both directions, and to answer with [Probed].
 	Probe struct{ Peers []NodeID }
-	// ViewChanged asks to place again, hand over what is not ours any more, and answer with [Pending].
+	// ViewChanged asks to recompute the placement, hand off the grains that moved, and answer with [Pending].
 	ViewChanged struct{ View View }
-	// Lapsed tells that leased reads have ended; grains must be proven again.
+	// Lapsed reports that leased reads have ended; grains must verify their ownership again.
 	Lapsed struct{}
-	// Leaving asks to stop the intake, finish, release everything, and answer with [Pending].
+	// Leaving asks to stop accepting calls, finish, release all grains, and answer with [Pending].
 	Leaving struct{}
-	// Ended tells that this incarnation is over: stop all grains, answer nothing. Why is [ErrFinal]
-	// after an eviction, nil after an orderly leave.
+	// Ended reports that this incarnation is over: all grains must stop without replying. Why is [ErrFinal] after an
+	// eviction, and nil after a graceful leave.
 	Ended struct{ Why error }
-	// JoinRefused tells why the node may not join now; it tries again.
+	// JoinRefused reports why the node may not join now. It retries.
 	JoinRefused struct{ Why error }
-	// RelocateRefused tells that the node asked for cannot take the tenant, or that
-	// the view says so already: [ErrUnchanged].
+	// RelocateRefused reports that the target node cannot take the tenant, or that the view already places it there
+	// ([ErrUnchanged]).
 	RelocateRefused struct {
 		Relocate
 		Why error
@@ -116,7 +115,7 @@ func (Ended) output()           {}
 func (JoinRefused) output()     {}
 func (RelocateRefused) output() {}
 
-// call is a request to the store under way; zero when there is none.
+// call is a store request in flight; zero if there is none.
 type call struct {
 	id   uint64
 	sent time.Duration

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// ErrUnreachable says that the joining node and a member cannot both reach each other.
+// ErrUnreachable means that the joining node and a member cannot reach each other in both directions.
 var ErrUnreachable = errors.New("a member is unreachable, or cannot reach this node")
 
-// NodeConfig is what a node knows of itself.
+// NodeConfig configures a [Node].
 type NodeConfig struct {
 	Self        NodeID
 	Addr        string
@@ -18,23 +18,22 @@ type NodeConfig struct {
 	Timing      Timing
 }
 
-// Phase is where a [Node] stands.
+// Phase is the membership state of a [Node].
 type Phase uint8
 
-// Phases of a [Node]; it only moves forward.
+// Phases of a [Node]; the phase only advances.
 const (
 	Outside Phase = iota // not in the view yet
 	Inside               // a member
-	Parting              // giving up what it holds; serves nothing new
+	Parting              // releasing its grains; accepts no new calls
 	Over                 // left or evicted
 )
 
-// Node is the membership of one process as a state machine: it keeps the lease,
-// joins, drains and leaves, gives up members that are gone, and paces the rounds.
-// The driver carries its outputs out and its answers back; it reads the clock
-// (one that goes on in suspend) and passes the time to every step.
+// Node is the membership state machine of one process. It renews the lease, joins, drains and leaves, evicts failed
+// members, and paces the rounds. The driver executes its outputs and feeds back the results. It passes the time to
+// every step, from a clock that includes suspended time.
 //
-// A Node is a value: a step gives the next one and leaves the old one as it was.
+// A Node is a value: a step returns the next state and leaves the old one unchanged.
 type Node struct {
 	cfg   *NodeConfig
 	phase Phase
@@ -48,36 +47,36 @@ type Node struct {
 	calls    uint64
 
 	survey   Survey
-	surveyed time.Duration        // when survey was asked for
-	stale    bool                 // survey is not about the view
-	suspects []string             // names, ascending; gossip's word
-	needed   [needs]bool          // what somebody has to do …
-	since    [needs]time.Duration // … and since when
+	surveyed time.Duration        // when survey was requested
+	stale    bool                 // survey describes another view
+	suspects []string             // names that gossip suspects, sorted
+	needed   [needs]bool          // work that some member must do
+	since    [needs]time.Duration // since when each is needed
 
-	probing  bool          // the peers were asked …
-	askedAt  time.Duration // … then
+	probing  bool          // a probe of the peers is in flight
+	askedAt  time.Duration // when that probe began
 	retryAt  time.Duration
 	answers  []Probed
 	acted    int64 // version of the view the driver acts on
 	pending  int
-	stopped  bool          // the driver serves nothing any more
+	stopped  bool          // the driver has stopped serving
 	draining bool          // asked to drain
 	partedAt time.Duration // when Parting began, or the last round was seen
 	wishes   []Relocate
-	wishing  bool // the change under way is the first wish
+	wishing  bool // the change in flight is the first queued relocation
 }
 
 // need is work that any member may do and one should.
 type need uint8
 
 const (
-	needBury    need = iota // members without lease
-	needAdvance             // a round is over
-	needs                   // how many there are
+	needBury    need = iota // evict members without a lease
+	needAdvance             // start the next round
+	needs                   // the number of needs
 )
 
-// NewNode makes a node that will join; now is the time of its first step. cfg
-// must not change any more. The errors are those of the parts of cfg.
+// NewNode creates a node that will join; now is the time of its first step. cfg must not be modified afterwards. It
+// returns the validation errors of cfg's parts.
 func NewNode(cfg NodeConfig, now time.Duration) (Node, error) {
 	if err := cfg.Timing.Validate(); err != nil {
 		return Node{}, err
@@ -88,21 +87,20 @@ func NewNode(cfg NodeConfig, now time.Duration) (Node, error) {
 	return Node{cfg: &cfg, lastStep: now, renewDue: now}, nil
 }
 
-// View is the newest view the node knows.
+// View returns the newest view that the node knows.
 func (n *Node) View() View { return n.view }
 
-// Phase tells where the node stands.
+// Phase returns the node's membership state.
 func (n *Node) Phase() Phase { return n.phase }
 
-// Lease is what reads are decided by, see [MayRead]. A node that gives up what
-// it holds has none.
+// Lease returns the lease for [MayRead]. A node that is releasing its grains has none.
 func (n *Node) Lease() Lease {
 	l := n.lease
 	l.Held = l.Held && n.phase == Inside
 	return l
 }
 
-// Step takes what happened at now, by the node's clock, into account.
+// Step applies an input at now, by the node's clock.
 func (n Node) Step(now time.Duration, in Input) (Node, []Output) {
 	if n.phase == Over {
 		return n, nil
@@ -148,8 +146,8 @@ type outputs []Output
 
 func (o *outputs) add(out Output) { *o = append(*o, out) }
 
-// watch ends the term when the lease has run out, and when the process stood
-// still: what it believed before may be long past.
+// watch ends the term when the lease has expired, and after a process pause, which may have made the node's state
+// stale.
 func (n *Node) watch(now time.Duration, out *outputs) {
 	paused := now-n.lastStep > n.cfg.Timing.PauseLimit
 	n.lastStep = now
@@ -160,8 +158,8 @@ func (n *Node) watch(now time.Duration, out *outputs) {
 	}
 }
 
-// tick gives up on calls without answer. Their answers are ignored from now on,
-// so that a late view or lease cannot be taken for a fresh one.
+// tick times out unanswered store calls. Their results are then ignored, so that a late view or lease is not mistaken
+// for a fresh one.
 func (n *Node) tick(now time.Duration) {
 	limit := n.cfg.Timing.CallTimeout
 	if n.renewing.open() && now-n.renewing.sent >= limit {
@@ -174,8 +172,8 @@ func (n *Node) tick(now time.Duration) {
 	}
 }
 
-// lookAgain ends a proposal that did not succeed, or that nobody knows about:
-// the next renewal brings the view as it is, and nothing is proposed before.
+// lookAgain ends a proposal that failed or whose outcome is unknown. Nothing is proposed until the next renewal returns
+// the current view.
 func (n *Node) lookAgain(now time.Duration) {
 	n.swapping = call{}
 	n.stale = true
@@ -210,8 +208,8 @@ func (n *Node) renewed(now time.Duration, in Renewed, out *outputs) {
 	}
 }
 
-// lookInTime sees to it that somebody looks the moment a lease runs out that
-// was not renewed lately: waiting for the usual renewal costs half of one.
+// lookInTime schedules a check for the moment when an overdue lease expires. Waiting for the regular renewal would cost
+// half an interval on average.
 func (n *Node) lookInTime(now time.Duration) {
 	t := n.cfg.Timing
 	if next := n.survey.Next; next > 0 && next < t.TTL-2*t.RenewEvery {
@@ -244,7 +242,7 @@ func (n *Node) swapped(now time.Duration, in Swapped, out *outputs) {
 	n.adopt(now, in.View, out)
 }
 
-// adopt takes a later view over; views never go back.
+// adopt switches to a later view; versions never decrease.
 func (n *Node) adopt(now time.Duration, v View, out *outputs) {
 	if v.Version <= n.view.Version {
 		return
@@ -276,8 +274,7 @@ func (n *Node) end(why error, out *outputs) {
 	out.add(Ended{Why: why})
 }
 
-// wish puts a relocation in the queue, in place of an earlier one for the tenant
-// unless that one is being proposed.
+// wish queues a relocation. It replaces an earlier one for the tenant, unless that is being proposed.
 func (n *Node) wish(in Relocate) {
 	first := 0
 	if n.wishing && n.swapping.open() {
@@ -293,8 +290,8 @@ func (n *Node) wish(in Relocate) {
 	n.wishes = wishes
 }
 
-// pendingChanged notes what the driver made of a view. Others learn of it at
-// once if they may wait for it.
+// pendingChanged records the driver's progress on a view. It is published immediately if other nodes may be waiting for
+// it.
 func (n *Node) pendingChanged(now time.Duration, in Pending) {
 	if n.view.Moving() && in.View > n.acted || n.pending > 0 && in.Grains == 0 {
 		n.renewDue = now
@@ -302,7 +299,7 @@ func (n *Node) pendingChanged(now time.Duration, in Pending) {
 	n.acted, n.pending, n.stopped = max(n.acted, in.View), in.Grains, in.All
 }
 
-// suspected notes gossip's word. It decides nothing: somebody looks sooner.
+// suspected records gossip's hint. It decides nothing, and only causes an earlier check.
 func (n *Node) suspected(now time.Duration, in Suspected) {
 	if m, ok := n.view.Find(in.Node); !ok || !m.State.Active() {
 		return

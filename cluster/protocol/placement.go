@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Tables computes partition tables and keeps the last few, since successive views
-// mostly share theirs. It is for one goroutine.
+// Tables computes partition tables and caches the last few, since successive views mostly share theirs. It is not safe
+// for concurrent use.
 type Tables struct {
 	cfg  TableConfig
 	keep int
@@ -19,9 +19,8 @@ type tableMemo struct {
 	table *Table
 }
 
-// largeRing is from how many members on a ring is kept and changed: building one
-// takes a sort per member, a change one sort. Below it both take the same time,
-// and the memory is better spent.
+// largeRing is the member count from which a ring is kept and updated: building one takes a sort per member, an update
+// one sort. Below it both take the same time, so keeping the ring would waste memory.
 const largeRing = 32
 
 // NewTables keeps up to keep tables (at least 2, one for each end of a move).
@@ -29,7 +28,7 @@ func NewTables(cfg TableConfig, keep int) *Tables {
 	return &Tables{cfg: cfg, keep: max(2, keep)}
 }
 
-// Of gives the table of members, which must ascend. Errors are those of [NewTable].
+// Of returns the table of members, which must be sorted. Errors are those of [NewTable].
 func (t *Tables) Of(members []string) (*Table, error) {
 	key := strings.Join(members, "\n")
 	for i := range t.memo {
@@ -74,8 +73,7 @@ func (t *Tables) compute(members []string) (*Table, error) {
 	return table, err
 }
 
-// Placement says which member owns each identity under one view. It never
-// changes and may be read by any number of goroutines.
+// Placement says which member owns each identity under one view. It is immutable and safe for concurrent use.
 type Placement struct {
 	version   int64
 	nodes     []NodeID // of the view, in its order
@@ -148,11 +146,11 @@ func (p *Placement) override(v View) {
 	}
 }
 
-// Version is that of the view.
+// Version returns the view's version.
 func (p *Placement) Version() int64 { return p.version }
 
-// Owner gives the node that owns an identity; false if the view has no member.
-// It does not allocate for identities of up to 160 bytes.
+// Owner returns the node that owns an identity, or false if the view has no member. It does not allocate for identities
+// of up to 160 bytes.
 func (p *Placement) Owner(id Identity) (NodeID, bool) {
 	return p.At(id.Hash(), id.Tenant)
 }
@@ -167,7 +165,7 @@ func (p *Placement) At(hash uint64, tenant string) (NodeID, bool) {
 	return p.Home(hash)
 }
 
-// Partitions gives the owner of each partition, overrides aside; the slice is a copy.
+// Partitions returns a copy of each partition's owner, ignoring overrides.
 func (p *Placement) Partitions() []NodeID {
 	out := make([]NodeID, len(p.owners))
 	for i := range out {
@@ -176,7 +174,7 @@ func (p *Placement) Partitions() []NodeID {
 	return out
 }
 
-// Shares counts the partitions of each node that has some, overrides aside.
+// Shares counts the partitions of each node that has any, ignoring overrides.
 func (p *Placement) Shares() map[NodeID]int {
 	counts := make([]int, len(p.nodes))
 	for _, owner := range p.owners {
@@ -191,7 +189,7 @@ func (p *Placement) Shares() map[NodeID]int {
 	return out
 }
 
-// nodesIn gives the index among the nodes of next of each node of p; -1 if it is not there.
+// nodesIn maps each node of p to its index in next, or to -1.
 func (p *Placement) nodesIn(next *Placement) []int32 {
 	at := make([]int32, len(p.nodes))
 	for i, n := range p.nodes {
@@ -200,14 +198,13 @@ func (p *Placement) nodesIn(next *Placement) []int32 {
 	return at
 }
 
-// at gives the owner of a partition, overrides aside.
+// at returns the owner of a partition, ignoring overrides.
 func (p *Placement) at(partition int) NodeID { return p.nodes[p.owners[partition]] }
 
-// moved tells whether partition i of n is in one of the first bands.
+// moved reports whether partition i of n is in one of the first bands.
 func moved(i, n, round int) bool { return i*Rounds < round*n }
 
-// owners gives the names of the live members and of those in another state too,
-// ascending.
+// owners returns the sorted names of the live members and of those in one other state.
 func (v View) owners(other MemberState) []string {
 	names := make([]string, 0, len(v.Members))
 	for i := range v.Members {
@@ -218,7 +215,7 @@ func (v View) owners(other MemberState) []string {
 	return names
 }
 
-// Home gives the node that owns a hash by the table alone.
+// Home returns the node that owns a hash according to the table alone.
 func (p *Placement) Home(hash uint64) (NodeID, bool) {
 	if len(p.owners) == 0 {
 		return NodeID{}, false
@@ -226,13 +223,13 @@ func (p *Placement) Home(hash uint64) (NodeID, bool) {
 	return p.at(p.Partition(hash)), true
 }
 
-// Overridden tells whether a tenant is placed by an override of the view.
+// Overridden reports whether an override of the view places the tenant.
 func (p *Placement) Overridden(tenant string) bool {
 	_, ok := p.overrides[tenant]
 	return ok
 }
 
-// Partition gives the partition of a hash; 0 if the view has no member.
+// Partition returns the partition of a hash, or 0 if the view has no member.
 func (p *Placement) Partition(hash uint64) int {
 	if len(p.owners) == 0 {
 		return 0

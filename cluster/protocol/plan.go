@@ -8,16 +8,15 @@ import (
 
 // Why a tenant moves.
 const (
-	WhyOverloaded = "OVERLOADED" // its node is
-	WhySick       = "SICK"       // its node is
+	WhyOverloaded = "OVERLOADED" // its node is overloaded
+	WhySick       = "SICK"       // its node is unhealthy
 	WhyHome       = "HOME"       // the table's node has capacity again
 )
 
-// Hosted is a tenant with grains on the node that plans.
+// Hosted is a tenant with grains on the planning node.
 type Hosted struct {
 	Tenant string
-	// Home is the node where the table has the tenant, if an override has brought
-	// it here; "" if it is here by the table.
+	// Home is the tenant's node according to the table, if an override has placed it here; otherwise "".
 	Home     string
 	Load     float64            // what it adds to the node's load, in the unit of Candidate.Load
 	Placed   time.Duration      // how long it has been here; 0 if that is not known
@@ -26,34 +25,32 @@ type Hosted struct {
 
 // PlanInput is what one node knows when it looks for tenants to relocate.
 type PlanInput struct {
-	Node       string      // who plans, for the tenants it hosts and no others
+	Node       string      // the planning node, which moves only the tenants that it hosts
 	Candidates []Candidate // live members, this one too; Locality is that of each tenant instead
 	Tenants    []Hosted
-	Most       int           // moves at a time, at least 1
-	CoolDown   time.Duration // how long a tenant stays where it came, unless the node is sick
+	Most       int           // maximum moves per plan, at least 1
+	CoolDown   time.Duration // minimum stay of a relocated tenant, unless the node is unhealthy
 }
 
 // Move is a tenant that should be relocated.
 type Move struct {
 	Tenant, From, To string
-	Back             bool   // to the table: the override goes
+	Back             bool   // back to the table: the override is removed
 	Why              string // one of the Why constants
 	FromScore        Score
 	ToScore          Score // with the tenant there
 }
 
-// PlanMoves says which tenants leave the node. It is for each node by itself, and
-// careful, since all plan at the same time on what gossip said a moment ago:
+// PlanMoves returns the tenants that should leave the node. Each node plans alone and conservatively, because all plan
+// concurrently on slightly stale gossip:
 //
-//   - An overloaded node gives away just enough to be below the threshold, in few
-//     moves: the lightest tenant that suffices, or else the heaviest. A sick one
-//     gives all, the heaviest first.
-//   - A tenant goes only where [ChooseNode] would have it with its load added
-//     there. One that would overload any node stays, and lighter ones go.
-//   - Each node with capacity is offered to one of the nodes that give away, so that
-//     they do not fill the same one together.
-//   - A guest goes home if that leaves capacity there, one at a time and the lightest
-//     first: others may do the same, and the next look shows what came of it.
+//   - An overloaded node sheds just enough to get below the threshold, in few moves: the lightest tenant that suffices,
+//     or else the heaviest. An unhealthy node sheds all, the heaviest first.
+//   - A tenant moves only to a node that [ChooseNode] would accept with its load added. One that would overload every
+//     node stays, and lighter ones move.
+//   - Each node with capacity is assigned to one of the shedding nodes, so that they do not overload it together.
+//   - A relocated tenant returns home if that leaves capacity there, one at a time and the lightest first, because
+//     other nodes may do the same.
 func PlanMoves(in PlanInput) []Move {
 	p := planner{in: in, loads: make(map[string]float64, len(in.Candidates))}
 	for i := range in.Candidates {
@@ -82,15 +79,15 @@ func PlanMoves(in PlanInput) []Move {
 type planner struct {
 	in      PlanInput
 	here    *Candidate
-	offered []Candidate        // in.Candidates without those that others fill
+	offered []Candidate        // in.Candidates without those assigned to other nodes
 	loads   map[string]float64 // with the moves so far
 	moves   []Move
 }
 
 func (p *planner) overloaded() bool { return !(p.loads[p.in.Node] < overload) }
 
-// offers deals the nodes that can take something to those that give away, worst
-// first. A node that is dealt none waits.
+// offers assigns the nodes with spare capacity to the nodes that shed load, worst first. A node that is assigned none
+// waits.
 func (p *planner) offers() {
 	var givers, takers []*Candidate
 	for i := range p.in.Candidates {
@@ -116,7 +113,7 @@ func (p *planner) offers() {
 	}
 }
 
-// worseFirst orders the sick before the overloaded and these by load.
+// worseFirst orders unhealthy nodes before overloaded ones, and those by load.
 func worseFirst(a, b *Candidate) int {
 	if a.Healthy != b.Healthy {
 		if b.Healthy {
@@ -127,7 +124,7 @@ func worseFirst(a, b *Candidate) int {
 	return cmp.Or(cmp.Compare(b.Load, a.Load), cmp.Compare(a.Node, b.Node))
 }
 
-// leave empties a sick node.
+// leave evacuates an unhealthy node.
 func (p *planner) leave() {
 	tenants := slices.Clone(p.in.Tenants)
 	slices.SortFunc(tenants, heaviestFirst)
@@ -138,8 +135,8 @@ func (p *planner) leave() {
 	}
 }
 
-// maxTries is how many tenants a node looks at in vain: with thousands of them
-// and nodes a look must stay short, and the next one comes soon.
+// maxTries bounds the tenants that a plan examines without success. With thousands of tenants and nodes a plan must
+// stay cheap, and the next one follows soon.
 const maxTries = 100
 
 // relieve brings an overloaded node below the threshold.
@@ -153,14 +150,14 @@ func (p *planner) relieve() {
 			next++
 		}
 		if !p.try(&tenants[next], p.offered, WhyOverloaded) {
-			tenants = tenants[next+1:] // where this one has no place, a heavier one has none
+			tenants = tenants[next+1:] // if this tenant fits nowhere, neither does a heavier one
 			continue
 		}
 		tenants = slices.Delete(tenants, next, next+1)
 	}
 }
 
-// giveBack lets one guest go home.
+// giveBack returns one relocated tenant to its home node.
 func (p *planner) giveBack() {
 	guests := p.settled(func(h *Hosted) bool { return h.Home != "" && h.Home != p.in.Node })
 	slices.SortFunc(guests, heaviestFirst)
@@ -172,7 +169,7 @@ func (p *planner) giveBack() {
 	}
 }
 
-// settled gives the tenants that have been here for long enough.
+// settled returns the tenants whose cooldown has passed.
 func (p *planner) settled(which func(*Hosted) bool) []Hosted {
 	var out []Hosted
 	for i := range p.in.Tenants {
@@ -187,7 +184,7 @@ func heaviestFirst(a, b Hosted) int {
 	return cmp.Or(cmp.Compare(b.Load, a.Load), cmp.Compare(a.Tenant, b.Tenant))
 }
 
-// try moves a tenant if there is a better place among the candidates.
+// try moves a tenant if a candidate is better.
 func (p *planner) try(h *Hosted, among []Candidate, why string) bool {
 	all := make([]Candidate, len(among))
 	var slowest time.Duration

@@ -11,11 +11,11 @@ const (
 	weightLoad     = 0.4
 	weightLatency  = 0.2
 
-	overload = 0.8 // a node at or above this load gives tenants away …
-	roomy    = 0.6 // … only to nodes below this, and takes its own back below it
+	overload = 0.8 // a node at or above this load sheds tenants
+	roomy    = 0.6 // a node below this load accepts tenants, and takes its own back
 )
 
-// Candidate is a live member as a place for one tenant.
+// Candidate is a live member as a target for one tenant.
 type Candidate struct {
 	Node     string
 	Healthy  bool
@@ -24,16 +24,15 @@ type Candidate struct {
 	Locality float64       // share of the tenant's data and caches there, 0 to 1
 }
 
-// Score is how good a node is for a tenant, from 0 (worst) to 1, and of what.
+// Score rates a node for a tenant, from 0 (worst) to 1, with its components.
 type Score struct {
 	Total    float64 // 0.4 Locality + 0.4 Headroom + 0.2 Nearness
 	Locality float64 // share of the tenant's data and caches there
-	Headroom float64 // what the load leaves: 1 when idle
+	Headroom float64 // unused capacity: 1 when idle
 	Nearness float64 // 1 without delay, 0 for the slowest candidate
 }
 
-// Rate gives the score. Latency counts against slowest, the highest among the
-// candidates.
+// Rate returns the score. Latency is relative to slowest, the highest among the candidates.
 func (c Candidate) Rate(slowest time.Duration) Score {
 	s := Score{Locality: unit(c.Locality, 0), Headroom: 1 - unit(c.Load, 1), Nearness: 1}
 	if slowest > 0 {
@@ -46,13 +45,10 @@ func (c Candidate) Rate(slowest time.Duration) Score {
 // Score is the total of [Candidate.Rate].
 func (c Candidate) Score(slowest time.Duration) float64 { return c.Rate(slowest).Total }
 
-// ChooseNode says where a tenant should live that lives on current and whom the
-// table places on home. It changes only for a reason, so that tenants do not
-// wander: current is missing or sick, or it is overloaded and another has capacity,
-// or home has capacity again. The score says which other one, not whether: what is
-// loaded in memory is always where the tenant lives, and would hold it there
-// however full the node is. Ties go to the first by name. It gives current if
-// there is nowhere better.
+// ChooseNode returns the node for a tenant that runs on current and that the table places on home. To prevent flapping,
+// it moves the tenant only if current is missing or unhealthy, if current is overloaded and another node has capacity,
+// or if home has capacity again. The score picks the target but does not trigger a move, because locality always favors
+// the current node, however loaded. Ties go to the first name. It returns current if no node is better.
 func ChooseNode(current, home string, all []Candidate) string {
 	var slowest time.Duration
 	var here, own *Candidate
@@ -82,13 +78,12 @@ func ChooseNode(current, home string, all []Candidate) string {
 		return best.Node
 	}
 	if best := bestOf(all, current, math.Inf(1), slowest); best != nil {
-		return best.Node // all are overloaded; a sick node is worse
+		return best.Node // all are overloaded, but an unhealthy node is worse
 	}
 	return current
 }
 
-// bestOf gives the healthy candidate of the highest score below a load, other
-// than not; nil if there is none.
+// bestOf returns the healthy candidate with the highest score below a load, other than not; nil if there is none.
 func bestOf(all []Candidate, not string, below float64, slowest time.Duration) *Candidate {
 	var best *Candidate
 	for i := range all {
@@ -107,7 +102,7 @@ func bestOf(all []Candidate, not string, below float64, slowest time.Duration) *
 	return best
 }
 
-// unit brings a measurement into 0 to 1; what is no number counts as worst.
+// unit clamps a measurement to [0, 1]; NaN counts as the worst value.
 func unit(x, worst float64) float64 {
 	if math.IsNaN(x) {
 		return worst

@@ -10,14 +10,14 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// ring is the library's ring of some members, from which tables are read. It is
-// for one goroutine, and of no use any more once a method gave an error.
+// ring is the library's hash ring, from which tables are read. It is not safe for concurrent use, and is unusable after
+// an error.
 type ring struct {
 	lib     *consistent.Consistent
 	members []*ringMember // ascending by name
 }
 
-// newRing builds a ring; the members ascend and were validated.
+// newRing builds a ring; the members must be sorted and valid.
 func newRing(cfg TableConfig, sorted []string) (*ring, error) {
 	r := &ring{members: make([]*ringMember, len(sorted))}
 	all := make([]consistent.Member, len(sorted))
@@ -36,9 +36,8 @@ func newRing(cfg TableConfig, sorted []string) (*ring, error) {
 	return r, err
 }
 
-// guarded runs the library, which panics when a partition finds no room. The
-// checks before make that unreachable for every size tested, yet a panic here
-// would take the node down, so it becomes an error.
+// guarded converts the library's panic, when no member has capacity for a partition, into an error. Validation makes
+// that unreachable for every size tested, but a panic would crash the node.
 func guarded(f func()) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -49,16 +48,13 @@ func guarded(f func()) (err error) {
 	return nil
 }
 
-// follow lets members come and go until they are sorted, which ascend and were
-// validated. The ring is then the one that [newRing] gives for them: it consists
-// of the members' points, whatever their order, and partitions are dealt out
-// again from the first one. (Two equal points would break that; among a million,
-// which a thousand members have, they come with a probability of 1 in 37
-// million.)
+// follow adds and removes members until they equal sorted, which must be valid. The ring then equals that of [newRing]:
+// it consists of the members' points in any order, and partitions are redistributed from the first. (A collision of two
+// points would break that. Among the million points of a thousand members, its probability is 1 in 37 million.)
 func (r *ring) follow(sorted []string) error {
 	return guarded(func() {
 		next := make([]*ringMember, 0, len(sorted))
-		for _, name := range sorted { // before any goes, so that the ring is never empty
+		for _, name := range sorted { // add before removing, so that the ring is never empty
 			at, there := r.index(name)
 			if there {
 				next = append(next, r.members[at])
@@ -77,7 +73,7 @@ func (r *ring) follow(sorted []string) error {
 	})
 }
 
-// distance is how many members come and go in [ring.follow].
+// distance is how many members [ring.follow] would add and remove.
 func (r *ring) distance(sorted []string) int {
 	kept := 0
 	for _, name := range sorted {
@@ -94,7 +90,7 @@ func (r *ring) index(name string) (int, bool) {
 	})
 }
 
-// table reads the owners off.
+// table reads the owners from the ring.
 func (r *ring) table(partitions int) (*Table, error) {
 	t := &Table{members: make([]string, len(r.members)), owners: make([]uint16, partitions)}
 	for i, m := range r.members {
@@ -118,9 +114,8 @@ type ringMember struct {
 	at   uint16 // index among the members of the table being read
 }
 
-// newRingMember makes the prefix of the member's ring keys. The library makes the
-// keys name+"0", name+"1" …, so that "node-1" at 10 and "node-11" at 0 would be
-// the same point; the '#', which no name may hold, keeps them apart.
+// newRingMember creates the prefix of the member's ring keys. The library appends "0", "1" …, so "node-1" at 10 and
+// "node-11" at 0 would collide. The '#', which names cannot contain, separates them.
 func newRingMember(name string) *ringMember { return &ringMember{name: name, key: name + "#"} }
 
 // String is the prefix of the member's ring keys.
@@ -129,16 +124,14 @@ func (m *ringMember) String() string { return m.key }
 // stride is 2^64 divided by the golden ratio, made odd.
 const stride = 0x9E3779B97F4A7C15
 
-// points is where keys lie on the ring, pinned as part of the algorithm.
+// points is the hash function of the ring, pinned as part of the algorithm.
 //
-// A member's points are the XXH64 of its keys, seed 0. A partition lies at a
-// multiple of stride: any number of them in a row are spread evenly over the
-// ring, so that an arc holds as many as its length says, which random points
-// would do only roughly, and each band of partitions moves an equal share.
+// A member's points are the XXH64 of its keys, seed 0. A partition lies at a multiple of stride, so any run of
+// partitions is spread evenly over the ring. An arc thus holds partitions in proportion to its length, which random
+// points would do only roughly, and each band moves an equal share.
 type points struct{}
 
-// Sum64 gives the point of a key: of a partition, which the library writes as 8
-// bytes little-endian, or of a member, in which no byte is zero.
+// Sum64 returns the point of a key. A partition's key is 8 bytes little-endian; a member's key contains no zero byte.
 func (points) Sum64(b []byte) uint64 {
 	if len(b) == 8 && b[7] == 0 {
 		return binary.LittleEndian.Uint64(b) * stride

@@ -6,30 +6,29 @@ import (
 	"time"
 )
 
-// The statements of the store, as functions from the rows they lock to the rows
-// they leave. Each is one transaction: what it reads must not change before it
-// has written. An error leaves every row as it was. Times are the store's.
+// The store's statements, as functions from the rows that they lock to the rows that they write. Each is one
+// transaction: what it reads must not change before it has written. An error leaves every row unchanged. Times are by
+// the store's clock.
 
-// Why a statement changes nothing.
+// Reasons for rejecting a statement.
 var (
-	// ErrFinal: this boot is dead or has left; it must come back with a new one.
+	// ErrFinal means that this incarnation is dead or has left. The node must rejoin with a new one.
 	ErrFinal = errors.New("this incarnation of the node has ended")
-	// ErrConflict: the view has changed meanwhile.
+	// ErrConflict means that the view was changed concurrently.
 	ErrConflict = errors.New("view was modified concurrently")
-	// ErrNoLease: who asks for the change holds no lease.
+	// ErrNoLease means that the proposing node holds no lease.
 	ErrNoLease = errors.New("node holds no valid lease")
-	// ErrLeaseHeld: the node that should be dead holds a lease.
+	// ErrLeaseHeld means that the node to be evicted holds a lease.
 	ErrLeaseHeld = errors.New("lease of the node has not expired")
-	// ErrNotPlaced: the view places the grain on another node.
+	// ErrNotPlaced means that the view places the grain on another node.
 	ErrNotPlaced = errors.New("view places the grain on another node")
 	// ErrHeld is wrapped by [HeldError].
 	ErrHeld = errors.New("previous owner may still serve reads")
-	// ErrFenced: another activation owns the grain, or the head has moved.
+	// ErrFenced means that another activation owns the grain, or that the head has moved.
 	ErrFenced = errors.New("fenced: another activation owns this grain")
 )
 
-// HeldError says for how long an acquisition must wait unless the last owner
-// releases, leaves or dies before.
+// HeldError says how long an acquisition must wait, unless the previous owner releases, leaves or is evicted first.
 type HeldError struct {
 	By         NodeID
 	RetryAfter time.Duration // at most one TTL
@@ -40,14 +39,14 @@ func (e *HeldError) Error() string {
 	return fmt.Sprintf("%v: %v, for %v more", ErrHeld, e.By, e.RetryAfter)
 }
 
-// Unwrap gives [ErrHeld].
+// Unwrap returns [ErrHeld].
 func (e *HeldError) Unwrap() error { return ErrHeld }
 
 // LeaseRow is a row of node_lease.
 type LeaseRow struct {
 	Node    NodeID
 	Addr    string
-	Final   MemberState // "" while the boot may renew, else [Dead] or [Left]
+	Final   MemberState // "" while the incarnation may renew, else [Dead] or [Left]
 	Expires time.Time
 	Seen    int64 // version of the view the node acts on, as of its last renewal
 	Pending int   // grains it still holds though that view places them elsewhere
@@ -61,9 +60,8 @@ type RenewRequest struct {
 	Pending int
 }
 
-// Renew makes or extends a lease; row is nil if there is none yet. One that has
-// expired may be renewed as long as nobody marked it: the node knows by itself
-// that it lapsed.
+// Renew creates or extends a lease; row is nil if there is none yet. An expired lease may be renewed until it is marked
+// final, because the node detects the lapse itself.
 func Renew(row *LeaseRow, r RenewRequest, now time.Time, ttl time.Duration) (LeaseRow, error) {
 	if row != nil && row.Final != "" {
 		return *row, ErrFinal
@@ -71,12 +69,12 @@ func Renew(row *LeaseRow, r RenewRequest, now time.Time, ttl time.Duration) (Lea
 	return LeaseRow{Node: r.Node, Addr: r.Addr, Expires: now.Add(ttl), Seen: r.Seen, Pending: r.Pending}, nil
 }
 
-// Survey is what the answer to a renewal says beside the view.
+// Survey is the state of the members' leases, which a renewal returns with the view.
 type Survey struct {
-	Expired []NodeID      // active members whose lease has run out
-	Settled bool          // all members act on this view and hold nothing it gives to somebody else
+	Expired []NodeID      // active members whose lease has expired
+	Settled bool          // all members act on this view and hold no grain that it places elsewhere
 	Age     time.Duration // since the view was committed
-	Next    time.Duration // until the next lease runs out, unless it is renewed; 0 if there is none
+	Next    time.Duration // until the next lease expires, unless it is renewed; 0 if there is none
 }
 
 // Look surveys the leases of a view's members.
@@ -91,7 +89,7 @@ func Look(v View, lease func(NodeID) (LeaseRow, bool), now time.Time) Survey {
 		switch {
 		case !ok || !row.Expires.After(now):
 			s.Expired = append(s.Expired, m.NodeID)
-			s.Settled = false // it may come back, and has handed nothing over
+			s.Settled = false // it may come back, and has handed off nothing
 			continue
 		case row.Seen < v.Version || row.Pending > 0:
 			s.Settled = false
@@ -103,9 +101,8 @@ func Look(v View, lease func(NodeID) (LeaseRow, bool), now time.Time) Survey {
 	return s
 }
 
-// Swap commits next in place of cur, for a node that holds a lease. Members that
-// next calls dead must have let theirs expire; their rows and those of members
-// that left are given back with Final set.
+// Swap replaces cur with next, for a node that holds a lease. The leases of members that next marks dead must have
+// expired. Their rows, and those of members that left, are returned with Final set.
 func Swap(cur, next View, by NodeID, lease func(NodeID) (LeaseRow, bool), now time.Time) (View, []LeaseRow, error) {
 	if next.Version != cur.Version+1 {
 		return cur, nil, ErrConflict
@@ -145,23 +142,21 @@ type OwnerRow struct {
 	Released bool
 }
 
-// AcquireRequest is what a node sends to take a grain over.
+// AcquireRequest is a node's request to acquire a grain.
 type AcquireRequest struct {
 	Node       NodeID
 	Activation string // new for each request
 	Tenure     Tenure // since when the node has seen the grain placed on itself
 }
 
-// Acquire takes a grain over; row is the zero row for a grain never seen, last
-// the lease of the node it names (zero if there is none). v is the view, locked
-// FOR SHARE so that it cannot change before the row is written, and placed is
-// whom v gives the grain to.
+// Acquire takes ownership of a grain. row is zero for a new grain, and last is the lease of the node that row names
+// (zero if there is none). v is the view, locked FOR SHARE so that it cannot change before the row is written, and
+// placed is the grain's owner under v.
 //
-// The last owner may hold a lease that was renewed under a view that named it,
-// and answer reads. It is free to be taken if it was released, if that incarnation of
-// its node is over, if the node says that it acts on one of the views since which
-// the grain is placed here and has nothing left to hand over, or one TTL after
-// the first of these views was committed, when every lease from before is over.
+// The previous owner may hold a lease that was renewed under a view that named it, and serve reads. The grain may be
+// acquired if it was released; if the previous owner's incarnation has ended; if that node acts on a view that already
+// places the grain here, and has no pending hand-offs; or one TTL after the first such view was committed, when every
+// earlier lease has expired.
 func Acquire(v View, placed NodeID, row OwnerRow, last LeaseRow, r AcquireRequest, now time.Time, ttl time.Duration) (OwnerRow, error) {
 	if placed != r.Node || v.Gone(r.Node) {
 		return row, ErrNotPlaced
@@ -191,10 +186,9 @@ func Append(row OwnerRow, f Fence, head int64, n int) (OwnerRow, error) {
 	return row, nil
 }
 
-// Verify tells whether a fence is the current one. Beside reads without a lease,
-// it must guard every look-up of an idempotency record, in the same snapshot: a
-// fenced owner that finds its successor's record would acknowledge a write which
-// the successor, whose commit is still being answered, does not show to readers.
+// Verify checks that a fence is current. It guards reads without a lease, and must guard every lookup of an idempotency
+// record, in the same snapshot. Otherwise a fenced owner could find its successor's record, and acknowledge a write
+// that the successor does not show to readers yet.
 func Verify(row OwnerRow, f Fence) error {
 	if row.Fence != f || row.Released {
 		return ErrFenced
@@ -202,7 +196,7 @@ func Verify(row OwnerRow, f Fence) error {
 	return nil
 }
 
-// Release gives a grain up; with a stale fence nothing changes.
+// Release gives up ownership of a grain; with a stale fence nothing changes.
 func Release(row OwnerRow, f Fence) OwnerRow {
 	if row.Fence == f {
 		row.Released = true

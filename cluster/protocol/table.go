@@ -21,7 +21,7 @@ const (
 	DefaultLoad = 1.23
 )
 
-// MaxNodeName is the longest name of a node, in bytes.
+// MaxNodeName is the maximum length of a node's name, in bytes.
 const MaxNodeName = 128
 
 // maxPartitions keeps owners in 16 bits and a table under 128 KB.
@@ -34,21 +34,21 @@ var (
 	ErrMembers = errors.New("members of the partition table are not valid")
 )
 
-// TableConfig fixes the function from members to owners. All nodes of a cluster
-// use the same one; [Fingerprint] tells whether they do.
+// TableConfig determines the function from members to owners. All nodes of a cluster must use the same one, which
+// [Fingerprint] checks.
 type TableConfig struct {
 	Partitions  int     // how many partitions there are, 1 to 65535
 	Replication int     // points on the ring per member, 1 to 1000
 	Load        float64 // most a member may own, as a multiple of the mean, 1.1 to 4
 }
 
-// DefaultTableConfig gives 65521 partitions, 1000 points per member and load 1.23.
+// DefaultTableConfig returns 65521 partitions, 1000 points per member and load 1.23.
 func DefaultTableConfig() TableConfig {
 	return TableConfig{Partitions: DefaultPartitions, Replication: DefaultReplication, Load: DefaultLoad}
 }
 
-// Validate refuses what the ring cannot build: it panics without room (load 1.0
-// does so for any number of members from 2 to 60).
+// Validate rejects configurations on which the ring would panic for lack of capacity, such as load 1.0 with 2 to 60
+// members.
 func (c TableConfig) Validate() error {
 	switch {
 	case c.Partitions < 1 || c.Partitions > maxPartitions:
@@ -61,8 +61,7 @@ func (c TableConfig) Validate() error {
 	return nil
 }
 
-// Table says which member owns each partition. It never changes once built and
-// may be read by any number of goroutines.
+// Table says which member owns each partition. It is immutable and safe for concurrent use.
 type Table struct {
 	members []string // sorted
 	owners  []uint16 // partition → index into members
@@ -92,20 +91,19 @@ func NewTable(cfg TableConfig, members []string) (*Table, error) {
 	return r.table(cfg.Partitions)
 }
 
-// Partition gives the partition of an identity's hash.
+// Partition returns the partition of an identity's hash.
 func (t *Table) Partition(hash uint64) int { return int(hash % uint64(len(t.owners))) }
 
-// Owner gives the name of the member that owns partition p, which must be one
-// that [Table.Partition] gives.
+// Owner returns the name of the member that owns partition p, which must come from [Table.Partition].
 func (t *Table) Owner(p int) string { return t.members[t.owners[p]] }
 
-// Partitions gives the number of partitions.
+// Partitions returns the number of partitions.
 func (t *Table) Partitions() int { return len(t.owners) }
 
-// Members gives the members in ascending order; the slice is a copy.
+// Members returns a sorted copy of the members.
 func (t *Table) Members() []string { return slices.Clone(t.members) }
 
-// Index gives the index of a member, or -1.
+// Index returns the index of a member, or -1.
 func (t *Table) Index(member string) int {
 	if at, ok := slices.BinarySearch(t.members, member); ok {
 		return at

@@ -10,9 +10,8 @@ type Tenure struct {
 	Through     int64     // the last view that was seen
 }
 
-// Tenures keeps the tenure of every identity as one node has seen it. Its own
-// sight counts: after a view it missed, every tenure starts again, since the grain
-// may have been elsewhere in between. It never changes.
+// Tenures holds the tenure of every identity, as one node has observed it. After a missed view every tenure restarts,
+// since the grain may have been elsewhere in between. It is immutable.
 type Tenures struct {
 	place     *Placement
 	at        *Tenure   // of the newest view
@@ -20,12 +19,12 @@ type Tenures struct {
 	overrides map[string]Tenure
 }
 
-// Follow gives the tenures after v, whose placement is p. The receiver may be nil.
+// Follow returns the tenures after v, whose placement is p. The receiver may be nil.
 func (t *Tenures) Follow(v View, p *Placement) *Tenures {
 	next := &Tenures{place: p, at: &Tenure{Version: v.Version, CommittedAt: v.CommittedAt}}
 	next.since = make([]*Tenure, len(p.owners))
 	seen := t != nil && t.at.Version+1 == v.Version && len(t.since) == len(p.owners)
-	var same []int32 // index among the nodes before → among those of now
+	var same []int32 // maps a node's previous index to its current one
 	if seen {
 		same = t.place.nodesIn(p)
 	}
@@ -41,8 +40,7 @@ func (t *Tenures) Follow(v View, p *Placement) *Tenures {
 	return next
 }
 
-// keepOverrides notes since when tenants are on a node of their own, and since
-// when those are back that were.
+// keepOverrides records when each tenant's override began or ended.
 func (t *Tenures) keepOverrides(before *Tenures) {
 	for tenant := range t.place.overrides {
 		t.setOverride(tenant, *t.at)
@@ -66,7 +64,7 @@ func (t *Tenures) setOverride(tenant string, since Tenure) {
 	t.overrides[tenant] = since
 }
 
-// Of gives the tenure of an identity.
+// Of returns the tenure of an identity.
 func (t *Tenures) Of(id Identity) Tenure {
 	since := *t.at
 	if len(t.since) > 0 {

@@ -7,22 +7,21 @@ import (
 	"time"
 )
 
-// Rounds is the number of steps in which partitions change hands when nodes
-// join or drain: each step moves at most one in Rounds of them (rounded up).
+// Rounds is the number of steps in which partitions move when nodes join or drain. Each step moves at most 1/Rounds of
+// them, rounded up.
 const Rounds = 10
 
 // ErrInvalidNodeID is wrapped by the errors of [ParseNodeID].
 var ErrInvalidNodeID = errors.New("node id is not valid")
 
-// NodeID names one incarnation of a node. The table hashes Name, which survives a
-// restart; leases, fences and gossip use both, since a process that was given
-// up must never be taken for the one that follows it.
+// NodeID names one incarnation of a node. The table hashes Name, which survives a restart. Leases, fences and gossip
+// use both fields, so that an evicted process is never mistaken for its successor.
 type NodeID struct {
-	Name string // stable; see [TableConfig] for what the ring makes of it
+	Name string // stable across restarts; hashed onto the ring, see [TableConfig]
 	Boot string // new for each start of the process
 }
 
-// String gives "name#boot".
+// String returns "name#boot".
 func (n NodeID) String() string { return n.Name + "#" + n.Boot }
 
 // ParseNodeID reads what [NodeID.String] wrote. The error wraps [ErrInvalidNodeID].
@@ -34,24 +33,24 @@ func ParseNodeID(s string) (NodeID, error) {
 	return NodeID{Name: name, Boot: boot}, nil
 }
 
-// MemberState is where a member stands in the view.
+// MemberState is a member's state in the view.
 //
 //	joining ──all rounds──▶ live ──Drain──▶ draining ──own word──▶ left
 //	   └───────────────────────┴──────────────┴──lease expired──▶ dead
 //
-// left and dead are final for that boot.
+// left and dead are final for that incarnation.
 type MemberState string
 
 // States of a [Member].
 const (
-	Joining  MemberState = "joining"  // takes partitions over, round by round
+	Joining  MemberState = "joining"  // receives partitions, round by round
 	Live     MemberState = "live"     // owns its share
-	Draining MemberState = "draining" // gives partitions away, round by round
-	Left     MemberState = "left"     // said itself that it serves nothing any more
+	Draining MemberState = "draining" // hands off partitions, round by round
+	Left     MemberState = "left"     // left gracefully
 	Dead     MemberState = "dead"     // its lease expired
 )
 
-// Active tells whether the member may own something and must hold a lease.
+// Active reports whether the member may own grains and must hold a lease.
 func (s MemberState) Active() bool { return s == Joining || s == Live || s == Draining }
 
 // Member is one node of a [View].
@@ -62,18 +61,17 @@ type Member struct {
 	State MemberState
 }
 
-// Override places all grains of a tenant on one node, whatever the table says.
+// Override places all grains of a tenant on one node, regardless of the table.
 type Override struct {
 	Tenant string
 	Node   string // name; ignored while no live member has it
-	Auto   bool   // for the node's load: ends when there is capacity at home. Else an operator wants it
+	Auto   bool   // set by load balancing, and removed when the home node has capacity; otherwise set by an operator
 }
 
-// View is who takes part in the cluster and what they share: the only authority
-// for placement. The store keeps one and replaces it by compare-and-swap on
-// Version. A View is never changed in place; its slices are shared.
+// View is the cluster's membership and shared state, and the only authority for placement. The store keeps one and
+// replaces it by compare-and-swap on Version. A View is never modified in place; its slices are shared.
 type View struct {
-	Version     int64      // 0 before the first node joined; rises by one
+	Version     int64      // 0 before the first node joined; increases by one
 	Members     []Member   // ascending by name, one entry per name
 	Overrides   []Override // ascending by tenant
 	Round       int        // how many of [Rounds] bands of partitions are at the target members
@@ -81,7 +79,7 @@ type View struct {
 	CommittedAt time.Time  // by the store's clock; set by the store
 }
 
-// Override gives what the view says of a tenant's place.
+// Override returns a tenant's override.
 func (v View) Override(tenant string) (Override, bool) {
 	if at, ok := v.override(tenant); ok {
 		return v.Overrides[at], true
@@ -95,7 +93,7 @@ func (v View) override(tenant string) (int, bool) {
 	})
 }
 
-// Find gives the member with this name and boot.
+// Find returns the member with this name and boot.
 func (v View) Find(id NodeID) (Member, bool) {
 	m, ok := v.Named(id.Name)
 	if !ok || m.Boot != id.Boot {
@@ -104,7 +102,7 @@ func (v View) Find(id NodeID) (Member, bool) {
 	return m, true
 }
 
-// Named gives the member with this name, whatever its boot.
+// Named returns the member with this name, of any incarnation.
 func (v View) Named(name string) (Member, bool) {
 	if at, ok := v.index(name); ok {
 		return v.Members[at], true
@@ -112,15 +110,14 @@ func (v View) Named(name string) (Member, bool) {
 	return Member{}, false
 }
 
-// Gone tells whether that incarnation of a node can own nothing any more. A boot that
-// the view does not hold is gone too: it was replaced by a later one, or never
-// was a member and could not have acquired anything.
+// Gone reports whether an incarnation can no longer own grains. One that is missing from the view is gone too: it was
+// replaced by a later one, or was never a member and acquired nothing.
 func (v View) Gone(id NodeID) bool {
 	m, ok := v.Find(id)
 	return !ok || !m.State.Active()
 }
 
-// Moving tells whether members are joining or draining.
+// Moving reports whether members are joining or draining.
 func (v View) Moving() bool {
 	for i := range v.Members {
 		if s := v.Members[i].State; s == Joining || s == Draining {
@@ -130,15 +127,14 @@ func (v View) Moving() bool {
 	return false
 }
 
-// Equal tells whether both say the same, commit times included.
+// Equal reports whether both views are equal, including commit times.
 func (v View) Equal(o View) bool {
 	return v.Version == o.Version && v.Round == o.Round && v.Fingerprint == o.Fingerprint &&
 		v.CommittedAt.Equal(o.CommittedAt) &&
 		slices.Equal(v.Members, o.Members) && slices.Equal(v.Overrides, o.Overrides)
 }
 
-// index finds a name among the members, of which there are few enough that
-// callers on the hot way use [Placement] instead.
+// index finds a name among the members. Callers on the hot path use [Placement] instead.
 func (v View) index(name string) (int, bool) {
 	return slices.BinarySearchFunc(v.Members, name, func(m Member, name string) int {
 		return strings.Compare(m.Name, name)

@@ -7,32 +7,31 @@ import (
 )
 
 const (
-	// utilisation is the share of the processors that is aimed at; margin is for surprises.
+	// utilisation is the target CPU utilization; margin is the headroom for forecast errors.
 	utilisation = .7
 	margin      = 1.2
-	// A forecast counts from these differences to the present size on.
+	// A forecast takes effect only beyond these ratios to the current size.
 	growPast    = 1.2
 	shrinkBelow = .6
-	// spare is the part of the margin that stays when instances go one by one. Without any,
-	// the next small rise would bring them back.
+	// spare is the part of the margin that remains during a gradual scale-in. Without it, the next small rise would
+	// scale out again.
 	spare = 1.05
 
-	// highest is the share of the processors that the busiest quarter of a minute may take of
-	// those that stay: the more a load varies, the more room it keeps.
+	// highest is the maximum CPU utilization of the remaining instances in the busiest 15 seconds, so a more variable
+	// load keeps more headroom.
 	highest = .75
 
-	// crowded and full are shares of the processors that call for more, though they were in
-	// use for a quarter of a minute only.
+	// crowded and full are CPU utilizations that trigger a scale-out after only 15 seconds.
 	crowded = .8
 	full    = .95
-	// memoryFull is how much of their memory those that stay may use.
+	// memoryFull is the maximum memory utilization of the remaining instances.
 	memoryFull = .8
 
-	// settle is how long after a change the readings still tell of before.
+	// settle is how long after a change the readings still reflect the previous size.
 	settle = 2 * time.Minute
 )
 
-// Reason says why a group should have the size it should have.
+// Reason explains a group's target size.
 type Reason struct {
 	Code    string // one of those below
 	Message string // with the figures
@@ -56,23 +55,23 @@ const (
 	ReasonUnknown   = "UNKNOWN"
 )
 
-// State is what a decision about a group rests on.
+// State is the input of a scaling decision for one group.
 type State struct {
 	Group     Group
-	Instances int           // that were asked for; those that start are among them
+	Instances int           // requested, including starting ones
 	Since     time.Duration // since that number was last changed
-	Least     int           // fewest instances; 0: the group's own
-	Most      int           // most instances; 0, or more than the group's own: that
+	Least     int           // minimum instances; 0 means the group's default
+	Most      int           // maximum instances; the group's own maximum if 0 or above it
 	Now       Reading
 	Recent    []Sample // of the last hour, oldest first
 	Forecast  Forecast
-	Unsettled string // why nothing may leave now; "" when it may
+	Unsettled string // why a scale-in is blocked; "" if it is not
 }
 
 // Decision is how many instances a group should have.
 type Decision struct {
 	Target   int
-	Required float64 // what the forecast asks for, with the margin; 0: nobody knows
+	Required float64 // instances that the forecast needs, with the margin; 0 if unknown
 	Reasons  []Reason
 }
 
@@ -80,7 +79,7 @@ func (d *Decision) because(code, format string, args ...any) {
 	d.Reasons = append(d.Reasons, Reason{code, fmt.Sprintf(format, args...)})
 }
 
-// Decide says how many instances a group should have.
+// Decide returns how many instances a group should have.
 func Decide(s State) Decision {
 	d := Decision{Target: s.Instances}
 	if s.Instances <= 0 || s.Now.Instances <= 0 {
@@ -92,7 +91,7 @@ func Decide(s State) Decision {
 		s.forecast(&d)
 	}
 	least, most := s.bounds()
-	// More than may be there stay until they are not needed: bounds take nobody away.
+	// Instances above the maximum stay until they are not needed: bounds never force a scale-in.
 	if to := min(max(d.Target, least), max(most, s.Instances)); to != d.Target {
 		d.because(ReasonBounds, "the allowed range is %d to %d instances", least, most)
 		d.Target = to
@@ -146,7 +145,7 @@ func (s *State) rules(d *Decision) {
 	}
 }
 
-// inVain tells that the group has grown since it went over its limits, and it was of no use.
+// inVain reports whether the group has scaled out since it exceeded its limits, without effect.
 func (s *State) inVain() bool {
 	l := s.Group.limits()
 	for i := len(s.Recent) - 1; i >= 0; i-- {
@@ -163,12 +162,12 @@ func (s *State) inVain() bool {
 	return false
 }
 
-// forecast adds what will be needed, or lets go what will not.
+// forecast scales out or in for the forecast load.
 func (s *State) forecast(d *Decision) {
 	l, n := s.Group.limits(), float64(s.Instances)
 	load := s.Forecast.Load
 	if l.cpu > 0 && s.Now.Peak > crowded*float64(s.Now.Instances) {
-		load = max(load, s.Now.Peak) // a sudden rise, which no forecast has seen
+		load = max(load, s.Now.Peak) // a spike that no forecast predicted
 	}
 	d.Required = load / utilisation * margin
 	settled := l.cpu > 0 || s.Since >= l.coolDown
@@ -181,7 +180,7 @@ func (s *State) forecast(d *Decision) {
 	}
 }
 
-// shrink lets go what neither the present, the last minutes nor the forecast needs.
+// shrink removes the instances that neither the current load, the last minutes nor the forecast needs.
 func (s *State) shrink(d *Decision, l limits) {
 	load := max(s.Forecast.Load, s.Now.Load)
 	if len(s.Recent) > 0 {

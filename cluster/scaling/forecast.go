@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Horizon is how far ahead is looked.
+// Horizon is the forecast horizon.
 const Horizon = 15 * time.Minute
 
 // Method is how a forecast was made.
@@ -13,11 +13,10 @@ type Method string
 
 // Methods, part of the API.
 const (
-	// ByCalendar goes by what is usual at that time of the day and the week, and on that
-	// day of the year, and by how far the present is from what is usual now.
+	// ByCalendar is a seasonal forecast by time of day, weekday and date, adjusted by the current deviation from it.
 	ByCalendar Method = "CALENDAR"
-	// ByTrend goes on as the last hour did: the fallback when the calendar says nothing, or
-	// said less yesterday.
+	// ByTrend extrapolates the last hour. It is the fallback when there is no seasonal forecast, or that was less
+	// accurate yesterday.
 	ByTrend Method = "TREND"
 )
 
@@ -27,46 +26,45 @@ type Forecast struct {
 	By   Method
 }
 
-// LearnEvery is how long a [Model] is good for.
+// LearnEvery is how often a [Model] is refitted.
 const LearnEvery = 6 * time.Hour
 
 const (
-	quarters   = 96                                // of an hour in a day
+	quarters   = 96                                // quarter hours in a day
 	perQuarter = samplesADay / quarters            // samples
 	ahead      = int(Horizon / SampleEvery)        // samples
 	lately     = int(time.Hour / SampleEvery)      // samples
 	checked    = int(24 * time.Hour / SampleEvery) // samples on which methods are compared
-	learnDays  = 8 * 7                             // that say what is usual
-	leastDays  = 2                                 // before that the calendar says nothing
+	learnDays  = 8 * 7                             // training window
+	leastDays  = 2                                 // minimum history for a seasonal forecast
 	halfLife   = 3 * 7.                            // days after which a sample counts half
-	nothing    = .05                               // is added to loads: the logarithm of none is not finite
+	nothing    = .05                               // added to loads, because the logarithm of 0 is not finite
 	sweeps     = 4
 )
 
-// How many samples' worth of doubt each effect starts with: the less there is to learn it
-// from, the closer it stays to what is usual without it.
+// Regularization of each effect, in samples: with few samples, an effect shrinks toward zero.
 const (
 	doubtQuarter, doubtWeekday, doubtBoth, doubtDate = 3, 30, 2, 60
 )
 
-// Model is what was learned of a group's load.
+// Model is a fitted model of a group's load.
 type Model struct {
 	history  History
 	group    Group
-	calendar bool // else the trend is the better guess
+	calendar bool // otherwise the trend is more accurate
 	usual
 	first  int            // day before the one it was learned on
 	days   [3]assumed     // from that one on
 	totals map[int]*total // of days
 }
 
-// assumed is what a forecast takes for granted about a day.
+// assumed holds a forecast's inputs for one day.
 type assumed struct {
 	level float64 // of the week before it
-	date  float64 // how far that date was from what is usual, a year ago
+	date  float64 // that date's deviation from the baseline a year ago
 }
 
-// Learn looks at the history of a group. It takes some milliseconds.
+// Learn fits a model to a group's history. It takes a few milliseconds.
 func Learn(h History, g Group, now time.Time) *Model {
 	m := &Model{history: h, group: g, first: DayOf(now) - 1, totals: make(map[int]*total)}
 	end := sampleOf(now)
@@ -79,7 +77,7 @@ func Learn(h History, g Group, now time.Time) *Model {
 	return m
 }
 
-// point is a sample as it is learned from.
+// point is a training sample.
 type point struct {
 	sample  int
 	y       float64 // logarithm of the load, without the level of the week before
@@ -88,7 +86,7 @@ type point struct {
 	quarter int
 }
 
-// learn takes the weeks before a sample in; false when there is too little.
+// learn fits the weeks before a sample. It reports false if there is too little history.
 func (m *Model) learn(end int) bool {
 	m.usual = usual{}
 	points := make([]point, 0, learnDays*samplesADay)
@@ -118,7 +116,7 @@ func (m *Model) learn(end int) bool {
 	return true
 }
 
-// total is a day in logarithms: NaN where nobody knows the load.
+// total holds a day's log loads, with NaN for unknown ones.
 type total struct {
 	logs [samplesADay]float64
 	sum  float64
@@ -153,7 +151,7 @@ func (m *Model) level(day int) (float64, bool) {
 	return sum / float64(max(n, 1)), n >= samplesADay/2
 }
 
-// date is how far the same date last year was from what was usual then.
+// date returns the same date's deviation from the baseline last year.
 func (m *Model) date(day int) float64 {
 	day = DayOf(startOf(day).AddDate(-1, 0, 0))
 	level, ok := m.level(day)
@@ -170,12 +168,12 @@ func (m *Model) date(day int) float64 {
 	return sum / float64(t.n+doubtDate)
 }
 
-// day is what is taken for granted about the day of a sample.
+// day returns the forecast's inputs for the day of a sample.
 func (m *Model) day(sample int) assumed {
 	return m.days[min(max(sample/samplesADay-m.first, 0), len(m.days)-1)]
 }
 
-// Forecast tells the load at the horizon, from the mean of the last five minutes.
+// Forecast predicts the load at the horizon, from the mean of the last five minutes.
 func (m *Model) Forecast(now time.Time, load float64) Forecast {
 	if !m.calendar {
 		return Forecast{Load: m.trend(sampleOf(now), load), By: ByTrend}
@@ -187,7 +185,7 @@ func (m *Model) byCalendar(sample int, load float64) float64 {
 	then := sample + ahead
 	today, thatDay := m.day(sample), m.day(then)
 	apart := math.Log(load+nothing) - today.level - today.date - m.at(sample)
-	// What has been so for an hour will stay. Of what is new, a part will.
+	// A deviation that has lasted an hour persists. A newer one persists in part.
 	slow, n := apart, 1.
 	for i := sample - lately; i < sample; i++ {
 		if s := m.history.sample(i, m.group); s.Instances > 0 {
@@ -199,9 +197,9 @@ func (m *Model) byCalendar(sample int, load float64) float64 {
 	return max(0, math.Exp(today.level+thatDay.date+m.at(then)+slow+m.stays*(apart-slow))-nothing)
 }
 
-// trend goes on as the last hour did, to the double at most.
+// trend extrapolates the last hour, to at most twice the load.
 func (m *Model) trend(sample int, load float64) float64 {
-	// The slope of the line that is closest to all samples.
+	// The slope of the least-squares line.
 	var n, sx, sy, sxx, sxy float64
 	add := func(x, y float64) { n, sx, sy, sxx, sxy = n+1, sx+x, sy+y, sxx+x*x, sxy+x*y }
 	add(0, load)

@@ -2,34 +2,34 @@ package scaling
 
 import "time"
 
-// Group is a part of a cluster that has as many instances as its load needs.
+// Group is a part of a cluster that scales independently.
 type Group int
 
 // The groups.
 const (
 	API          Group = iota // nodes that serve clients
 	Processing                // nodes that own knowledge bases, and process their documents
-	VectorSearch              // whoever searches vectors: Qdrant, or the nodes of Processing
+	VectorSearch              // Qdrant, or the nodes of Processing
 	groups
 )
 
-// Groups lists all.
+// Groups lists all groups.
 func Groups() []Group { return []Group{API, Processing, VectorSearch} }
 
-// String gives the name.
+// String returns the group's name.
 func (g Group) String() string {
 	return [groups]string{"api", "processing", "vector-search"}[g]
 }
 
-// limits say from where on a group needs more, by how much it grows, and how far.
+// limits are a group's scale-out thresholds, step and bounds.
 type limits struct {
-	cpu     float64 // share of the processors; 0: no limit, since work that waits may take all
+	cpu     float64 // CPU utilization; 0 means no limit, since queued work may use all
 	latency time.Duration
 	queue   int
 	grow    func(int) int
 	least   int // unless the operator says otherwise
 	most    int
-	// coolDown is how long after a change nothing leaves: longer where knowledge bases move.
+	// coolDown is how long after a change a scale-in is blocked. It is longer where knowledge bases move.
 	coolDown time.Duration
 }
 
@@ -44,7 +44,7 @@ func (g Group) limits() limits {
 	}
 }
 
-// Bounds are the numbers of instances that a group has at least and at most.
+// Bounds returns a group's minimum and maximum number of instances.
 func (g Group) Bounds() (least, most int) {
 	l := g.limits()
 	return l.least, l.most

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// SampleEvery is the time that a sample of the history stands for.
+	// SampleEvery is the period of one history sample.
 	SampleEvery = 5 * time.Minute
 	samplesADay = int(24 * time.Hour / SampleEvery)
 	// DaysKept is how many days a forecast can make use of: a year, and the week before the
@@ -16,9 +16,9 @@ const (
 	DaysKept = 375
 )
 
-// Sample is how a group did in five minutes.
+// Sample holds a group's metrics for five minutes.
 type Sample struct {
-	Instances int // 0: nobody knows
+	Instances int // 0 if unknown
 	Load      float64
 	Latency   time.Duration
 	Queue     int
@@ -27,7 +27,7 @@ type Sample struct {
 // Day is the history of a day, in UTC.
 type Day [samplesADay][groups]Sample
 
-// History are days by their numbers, see [DayOf]. What is missing is unknown.
+// History maps day numbers ([DayOf]) to days. A missing day is unknown.
 type History map[int]*Day
 
 // DayOf is the number of the day that a time belongs to.
@@ -35,10 +35,10 @@ func DayOf(t time.Time) int { return sampleOf(t) / samplesADay }
 
 func startOf(day int) time.Time { return time.Unix(int64(day)*24*3600, 0).UTC() }
 
-// weekdayOf gives 0 for Sundays: the first day of all was a Thursday.
+// weekdayOf returns 0 for Sunday. The Unix epoch was a Thursday.
 func weekdayOf(day int) int { return (day + 4) % 7 }
 
-// sampleOf is the number of the sample that a time belongs to, since the first day of all.
+// sampleOf returns the number of the sample that contains a time, counted from the Unix epoch.
 func sampleOf(t time.Time) int { return int(t.Unix() / int64(SampleEvery/time.Second)) }
 
 func (h History) sample(i int, g Group) Sample {
@@ -48,7 +48,7 @@ func (h History) sample(i int, g Group) Sample {
 	return Sample{}
 }
 
-// Put notes how a group did in the five minutes that a time belongs to.
+// Put records a group's sample for the five minutes that contain a time.
 func (h History) Put(t time.Time, g Group, s Sample) {
 	i := sampleOf(t)
 	day := i / samplesADay
@@ -58,7 +58,7 @@ func (h History) Put(t time.Time, g Group, s Sample) {
 	h[day][i%samplesADay][g] = s
 }
 
-// Recent are the samples of the hour before a time, oldest first, without the unknown.
+// Recent returns the known samples of the hour before a time, oldest first.
 func (h History) Recent(now time.Time, g Group) []Sample {
 	const hour = int(time.Hour / SampleEvery)
 	out := make([]Sample, 0, hour)
@@ -70,7 +70,7 @@ func (h History) Recent(now time.Time, g Group) []Sample {
 	return out
 }
 
-// DaysNeeded are the days of the history that [Learn] looks at.
+// DaysNeeded returns the days of history that [Learn] reads.
 func DaysNeeded(now time.Time) []int {
 	var out []int
 	today := DayOf(now)
@@ -84,8 +84,7 @@ func DaysNeeded(now time.Time) []int {
 	return out
 }
 
-// Unchanged is for how long a group has had as many instances as now, as far as the samples
-// of the last hour tell.
+// Unchanged returns how long a group has had its current size, according to the last hour's samples.
 func Unchanged(recent []Sample, instances int) time.Duration {
 	n := 0
 	for n < len(recent) && recent[len(recent)-1-n].Instances == instances {
@@ -101,7 +100,7 @@ const (
 	sampleBytes = 2 + 4 + 4 + 4
 )
 
-// Encode gives the stored form.
+// Encode returns the stored form.
 func (d *Day) Encode() []byte {
 	out := make([]byte, 1, 1+samplesADay*int(groups)*sampleBytes)
 	out[0] = dayVersion
@@ -117,7 +116,7 @@ func (d *Day) Encode() []byte {
 	return out
 }
 
-// ErrDay says that what was stored is no day that this version can read.
+// ErrDay means that this version cannot decode the stored day.
 var ErrDay = errors.New("scaling: invalid load history record")
 
 // DecodeDay reads the stored form.

@@ -3,7 +3,7 @@ package scaling
 import "time"
 
 const (
-	// BeatEvery is the time that one value of a [Pulse] stands for.
+	// BeatEvery is the period of one value of a [Pulse].
 	BeatEvery = 15 * time.Second
 	// Beats is how many values a pulse has: five minutes.
 	Beats = 20
@@ -11,22 +11,21 @@ const (
 	beatsAMinute = int(time.Minute / BeatEvery)
 )
 
-// Pulse is which share of its processors a node used, newest first. It is shorter when the
-// node has not run for so long.
+// Pulse is a node's recent CPU utilization, newest first. It is shorter if the node started recently.
 type Pulse []float64
 
-// Beat puts a value in front.
+// Beat prepends a value.
 func (p Pulse) Beat(used float64) Pulse {
 	return append(Pulse{used}, p[:min(len(p), Beats-1)]...)
 }
 
-// Beat is what the nodes of a group used in one step of their pulses.
+// Beat is the CPU use of a group's nodes in one step of their pulses.
 type Beat struct {
-	Used  float64 // instances' worth of processors
-	Nodes int     // that tell of it
+	Used  float64 // CPU, in instances
+	Nodes int     // nodes that reported it
 }
 
-// Sum puts the pulses of nodes together.
+// Sum adds up the pulses of nodes.
 func Sum(nodes []Pulse) []Beat {
 	var out []Beat
 	for _, p := range nodes {
@@ -40,20 +39,19 @@ func Sum(nodes []Pulse) []Beat {
 	return out
 }
 
-// Reading is how a group is doing. What nobody knows is zero. Loads are in instances whose
-// processors would be fully used.
+// Reading holds a group's current metrics; unknown ones are zero. Loads are in instances at full CPU utilization.
 type Reading struct {
 	Instances int           // that serve
 	Load      float64       // mean of the last five minutes
-	Peak      float64       // in the last quarter of a minute
-	Highest   float64       // in the busiest quarter of a minute of the last five minutes
-	Steady    float64       // share of the processors in use in the calmest of these minutes
-	Latency   time.Duration // mean time to an answer in the last minute
-	Queue     int           // units of work that wait for a processor
+	Peak      float64       // in the last 15 seconds
+	Highest   float64       // in the busiest 15 seconds of the last five minutes
+	Steady    float64       // CPU utilization in the quietest of these minutes
+	Latency   time.Duration // mean latency in the last minute
+	Queue     int           // units of work that wait for CPU
 	Memory    float64       // instances' worth of memory in use
 }
 
-// Use sets what beats tell, newest first.
+// Use sets the loads from beats, which are newest first.
 func (r *Reading) Use(beats []Beat) {
 	r.Load, r.Peak, r.Highest, r.Steady = 0, 0, 0, 0
 	for i, b := range beats {
@@ -64,7 +62,7 @@ func (r *Reading) Use(beats []Beat) {
 		r.Highest = max(r.Highest, b.Used)
 	}
 	if len(beats) < Beats {
-		return // nobody knows of five minutes
+		return // less than five minutes of data
 	}
 	r.Steady = 1
 	for i := 0; i < Beats; i += beatsAMinute {
@@ -76,7 +74,7 @@ func (r *Reading) Use(beats []Beat) {
 	}
 }
 
-// Sample is the reading as the history has it.
+// Sample converts the reading to a history sample.
 func (r *Reading) Sample() Sample {
 	return Sample{Instances: r.Instances, Load: r.Load, Latency: r.Latency, Queue: r.Queue}
 }

@@ -1,14 +1,14 @@
 package scaling
 
-// usual is the logarithm of the load as a sum of effects.
+// usual is the seasonal baseline: the log load as a sum of effects.
 type usual struct {
 	quarter [quarters]float64
 	weekday [7]float64
 	both    [7][quarters]float64
-	stays   float64 // how much of a difference to what is usual is left after the horizon
+	stays   float64 // share of a deviation that remains after the horizon
 }
 
-// at is what is usual in a sample: between the middles of the quarters of an hour around it.
+// at returns the baseline of a sample, interpolated between the midpoints of the adjacent quarter hours.
 func (u *usual) at(sample int) float64 {
 	one := func(quarter int) float64 {
 		day, q := weekdayOf(quarter/quarters), quarter%quarters
@@ -22,8 +22,7 @@ func (u *usual) at(sample int) float64 {
 	return (1-part)*one(quarter) + part*one(quarter+1)
 }
 
-// fit finds the effects one after the other, each from what the others leave, a few times
-// over: a ridge regression.
+// fit is a ridge regression by backfitting: it estimates each effect from the residuals of the others, in a few passes.
 func (u *usual) fit(points []point) {
 	var both [7 * quarters]float64
 	for range sweeps {
@@ -55,7 +54,7 @@ func refit(points []point, effect []float64, doubt float64, of func(*point) (i i
 	}
 }
 
-// persistence finds how much of a difference to the usual is left after the horizon.
+// persistence estimates the share of a deviation that remains after the horizon.
 func (u *usual) persistence(points []point) {
 	apart := make([]float64, len(points))
 	for i := range points {
@@ -68,7 +67,7 @@ func (u *usual) persistence(points []point) {
 			slow -= apart[i-lately-1]
 		}
 		if i+ahead >= len(points) || i < lately || points[i+ahead].sample-points[i-lately].sample != ahead+lately {
-			continue // something is missing between them
+			continue // there is a gap between them
 		}
 		mean := slow / float64(lately+1)
 		a, b := apart[i]-mean, apart[i+ahead]-mean

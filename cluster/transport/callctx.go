@@ -6,20 +6,18 @@ import (
 	"time"
 )
 
-// callContext is the context of one call on the server. It ends at the caller's
-// deadline, when the caller gives up, when its connection is gone, and when the
-// call was answered.
+// callContext is the server-side context of one call. It ends at the caller's deadline, on cancellation, when its
+// connection closes, and when the call is answered.
 //
-// Most calls are answered without anybody waiting for the end of their context.
-// A timer and a place in the stream's context are therefore made only for those
-// who ask for Done, which the package context does for derived contexts too.
+// Most calls are answered before anything waits on their context. The timer and the registration with the stream's
+// context are therefore created lazily by Done, which package context also calls for derived contexts.
 type callContext struct {
 	stream   context.Context // of the connection: values, and its end
 	deadline time.Time       // zero: none
 
 	mu     sync.Mutex
-	err    error           // set: ended before anybody asked for Done
-	inner  context.Context // made by the first Done
+	err    error           // set if it ended before Done was called
+	inner  context.Context // created by the first Done
 	cancel context.CancelFunc
 }
 
@@ -64,8 +62,8 @@ func (c *callContext) Err() error {
 	return c.err
 }
 
-// Value implements context.Context. Once there is an inner context it answers,
-// so that the package context finds it and derives from it without a goroutine.
+// Value implements context.Context. It delegates to the inner context once that exists, so that package context can
+// derive from it without a goroutine.
 func (c *callContext) Value(key any) any {
 	c.mu.Lock()
 	inner := c.inner

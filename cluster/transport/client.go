@@ -18,22 +18,21 @@ import (
 
 // Config configures a [Client]. Zero values mean the default.
 type Config struct {
-	Self   string       // name of this node, which others log
-	TLS    *tls.Config  // of [TLSConfig]; nil: plain text, for loopback only
+	Self   string       // name of this node, for the peer's log
+	TLS    *tls.Config  // from [TLSConfig]; nil for plaintext, on loopback only
 	Logger *slog.Logger // nil: silent
 
 	Database Database // nil: any node is trusted
 
-	// OnView is called when a node tells a version of the view that it has not told on its
-	// connection. It must not block.
+	// OnView is called when a node reports a view version that is new on its connection. It must not block.
 	OnView func(addr string, version int64)
 
 	MaxInFlight int   // calls to one node that wait for a reply: 1024
 	MaxMessage  int   // bytes of a request or reply: 64 MiB
 	MaxHeld     int64 // bytes of requests, and of replies in parts, in memory per node: 256 MiB, at least MaxMessage
 
-	DialTimeout time.Duration // until a node has greeted us: 1 s
-	KeepAlive   time.Duration // silence after which a node that calls wait for is given up: 1.5 s
+	DialTimeout time.Duration // until the node has sent its header: 1 s
+	KeepAlive   time.Duration // idle timeout of a node with calls in flight: 1.5 s
 }
 
 func (c Config) withDefaults() Config {
@@ -51,14 +50,14 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Client calls other nodes. Its methods may be used from any goroutine.
+// Client calls other nodes. It is safe for concurrent use.
 type Client struct {
 	cfg     Config
 	logger  *slog.Logger
 	codec   codec
 	buffers *bufferPool
 	spare   *pendings
-	backoff time.Duration // the longest; tests make it shorter
+	backoff time.Duration // the maximum; tests shorten it
 	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	mu      sync.RWMutex
@@ -67,7 +66,7 @@ type Client struct {
 	running sync.WaitGroup // dials and links
 }
 
-// NewClient makes a client. It connects to nobody until it is used.
+// NewClient creates a client. It connects lazily.
 func NewClient(cfg Config) *Client {
 	cfg = cfg.withDefaults()
 	return &Client{
@@ -77,14 +76,12 @@ func NewClient(cfg Config) *Client {
 	}
 }
 
-// Call sends a call to the node at addr and waits for its reply, at most until
-// ctx is over; the node is then told that nobody waits any more. It sets the
-// call's Id and RemainingMicros. The call must not be changed before Call
-// returns, its Request never: the bytes may still be on their way then.
+// Call sends a call to the node at addr and waits for its reply. When ctx is done, it cancels the call on that node. It
+// sets the call's Id and RemainingMicros. The call must not be modified before Call returns, and its Request never,
+// because the bytes may still be queued.
 //
-// A request above Config.MaxMessage, or names that are not UTF-8, give a reply
-// with OUTCOME_MALFORMED, as if the node had said so. Errors wrap [ErrNotSent],
-// [ErrLost] or [ErrFull], or are the error of ctx.
+// A request above Config.MaxMessage, or names that are not UTF-8, yield a reply with OUTCOME_MALFORMED, as if from the
+// node. Errors wrap [ErrNotSent], [ErrLost] or [ErrFull], or are the error of ctx.
 func (c *Client) Call(ctx context.Context, addr string, call *nodev1.Call) (*nodev1.Reply, error) {
 	for again := false; ; again = true {
 		if err := ctx.Err(); err != nil {
@@ -110,8 +107,7 @@ func (c *Client) Call(ctx context.Context, addr string, call *nodev1.Call) (*nod
 	}
 }
 
-// remaining gives the time until ctx's deadline in whole microseconds, at least
-// 1, and 0 if it has none.
+// remaining returns the time until ctx's deadline in whole microseconds, at least 1, or 0 without a deadline.
 func remaining(ctx context.Context) int64 {
 	deadline, has := ctx.Deadline()
 	if !has {
@@ -120,8 +116,7 @@ func remaining(ctx context.Context) int64 {
 	return max(1, time.Until(deadline).Microseconds())
 }
 
-// Ping asks the node at addr who it is. Errors are as those of [Client.Call],
-// or a gRPC status that the node answered with.
+// Ping returns the identity of the node at addr. Errors are those of [Client.Call], or the node's gRPC status.
 func (c *Client) Ping(ctx context.Context, addr string, request *nodev1.PingRequest) (*nodev1.PingResponse, error) {
 	response := new(nodev1.PingResponse)
 	if err := c.unary(ctx, addr, pingMethod, request, response); err != nil {
@@ -130,8 +125,7 @@ func (c *Client) Ping(ctx context.Context, addr string, request *nodev1.PingRequ
 	return response, nil
 }
 
-// Admin asks the node at addr for something an operator wants of it. Errors are
-// as those of [Client.Ping].
+// Admin sends an operator's request to the node at addr. Errors are those of [Client.Ping].
 func (c *Client) Admin(ctx context.Context, addr string, request *nodev1.AdminRequest) (*nodev1.AdminResponse, error) {
 	response := new(nodev1.AdminResponse)
 	if err := c.unary(ctx, addr, adminMethod, request, response); err != nil {
@@ -163,7 +157,7 @@ func (c *Client) unary(ctx context.Context, addr, method string, request, respon
 	return fmt.Errorf("transport: %s: %w", addr, err)
 }
 
-// peer gives the peer at addr, new if it was not known.
+// peer returns the peer at addr, and creates it if needed.
 func (c *Client) peer(addr string) (*peer, error) {
 	c.mu.RLock()
 	p := c.peers[addr]
@@ -184,8 +178,8 @@ func (c *Client) peer(addr string) (*peer, error) {
 	return p, nil
 }
 
-// Forget ends the connection to a node that is gone. Its calls fail at once. A
-// later call to the same address dials again.
+// Forget closes the connection to a departed node, which fails its calls immediately. A later call to the same address
+// dials again.
 func (c *Client) Forget(addr string) {
 	c.mu.Lock()
 	p := c.peers[addr]
@@ -196,8 +190,7 @@ func (c *Client) Forget(addr string) {
 	}
 }
 
-// Close ends all connections, fails all calls and waits until every goroutine
-// of the client has ended. It may be called twice.
+// Close closes all connections, fails all calls and waits for the client's goroutines. It is idempotent.
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true

@@ -16,7 +16,7 @@ type outgoing struct {
 	pool *bufferPool
 }
 
-// incoming takes a message undecoded. Its bytes are valid until free.
+// incoming receives an undecoded message. Its bytes are valid until free.
 type incoming struct {
 	buf mem.Buffer
 }
@@ -59,10 +59,10 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 }
 
 const (
-	// smallBuffer is the least capacity that grpc-go gives back to a pool with
-	// room to spare, and holds a batch of a few small calls.
+	// smallBuffer is comfortably above the smallest capacity that grpc-go returns to a pool, and holds a batch of a few
+	// small calls.
 	smallBuffer = 4 << 10
-	// keptBuffer is the most that is kept for reuse.
+	// keptBuffer is the largest buffer that is pooled.
 	keptBuffer = 512 << 10
 )
 
@@ -82,7 +82,7 @@ func (p *bufferPool) Get(length int) *[]byte {
 	return &buf
 }
 
-// Put takes a buffer back.
+// Put returns a buffer to the pool.
 func (p *bufferPool) Put(buf *[]byte) {
 	if cap(*buf) <= keptBuffer {
 		p.pool.Put(buf)

@@ -14,8 +14,8 @@ const databaseKey = "granary-database"
 
 var errOtherDatabase = errors.New("the nodes use different databases, or one uses a copy of the other's")
 
-// Database keeps nodes apart that do not use the same database. A copy of a database has the
-// addresses of the original's nodes, and often their certificates too.
+// Database separates nodes that use different databases. A copy of a database has the addresses of the original's
+// nodes, and often their certificates too.
 type Database interface {
 	// Token is equal on two nodes exactly if they use the same database.
 	Token() string
@@ -25,7 +25,7 @@ type Database interface {
 	IsUsedBy(ctx context.Context, addr string) (bool, error)
 }
 
-// checkCaller rejects a caller on another database, and returns the header that greets any other.
+// checkCaller rejects a caller on another database, and returns the response header for any other.
 func checkCaller(ctx context.Context, db Database) (metadata.MD, error) {
 	if db == nil {
 		return nil, nil

@@ -15,9 +15,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// open makes a link to a peer. It returns when the node has greeted us on the
-// stream, so that a port on which something else listens, or a node that is
-// stopped, is found out before a call is on the way.
+// open creates a link to a peer. It waits for the node's header, so that a foreign server on the port or a paused node
+// is detected before a call is sent.
 func (c *Client) open(ctx context.Context, p *peer) (*link, error) {
 	conn, err := grpc.NewClient("passthrough:///"+p.addr, c.dialOptions()...)
 	if err != nil {

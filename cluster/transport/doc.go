@@ -5,50 +5,41 @@
 // It knows addresses and encoded messages, never views, kinds or tenants. A
 // node has one [Client], for all nodes it calls, and one [Server].
 //
-// # States of a peer, as the client has it
+// # The client's states of a peer
 //
 //	          a call                   connected and greeted
 //	(idle) ───────────▶ dialling ─────────────────────────────▶ up
 //	   ▲                   │                                     │ broken, silent,
 //	   │     failed        ▼                                     │ or the server ended it
 //	   └─── waiting, at most 200 ms ◀────────────────────────────┘
-//	         calls fail at once          (at once idle if it had been up for a while)
+//	         calls fail fast             (no backoff after a long-lived link)
 //
-// Nothing dials by itself: a peer nobody calls costs nothing but its idle
-// connection.
+// Connections are dialed on demand: an unused peer costs only its idle connection.
 //
-// # What an error says
+// # Errors
 //
-// [ErrNotSent] and [ErrFull]: no handler of the other node has had the call and
-// none will. [ErrLost] and the errors of the caller's context: it may have had
-// it. A [nodev1.Reply] is the other node's answer. The client knows that a call
-// was not delivered when it had not begun to write the last byte of it, and
-// when the server ended the stream in order: a server does that only after it
-// has answered every call that it took.
+// After [ErrNotSent] and [ErrFull], no handler on the other node has received the call, and none will. After [ErrLost]
+// and context errors, one may have. A [nodev1.Reply] is the other node's answer. The client knows that a call was not
+// delivered if it had not begun to write its last byte, or if the server closed the stream gracefully, which it does
+// only after answering every accepted call.
 //
 // # Invariants
 //
 //   - Each call has exactly one result, and no caller waits beyond its context.
-//   - A handler gets a call at most once, complete, and not after its deadline.
-//   - What is queued goes out in one message; nothing waits for more to come.
-//     A message carries about 256 KiB. Requests and replies above 64 KiB travel
-//     in parts, in turn with each other, and small ones overtake them.
-//   - A request or reply that is too large or cannot be encoded costs its own
-//     call, nothing else.
-//   - Memory is bounded per peer: calls in flight and bytes held have limits on
-//     both sides. A peer that sends without reading is not read from.
-//   - A peer that is silent for Config.KeepAlive although calls wait for it is
-//     given up. Silence is counted in ticks of our own clock, so that a process
-//     that was stopped for a while does not blame its peers.
-//   - Nothing that a peer sends ends the process; a panic of a handler costs
-//     its own call.
+//   - A handler receives a call at most once, complete, and not after its deadline.
+//   - Whatever is queued is sent as one batch of about 256 KiB at most, without waiting for more. Requests and replies
+//     above 64 KiB are sent in parts, round-robin, and small ones overtake them.
+//   - A request or reply that is too large or cannot be encoded fails only its own call.
+//   - Memory is bounded per peer: both sides limit calls in flight and buffered bytes. A peer that sends without
+//     reading gets backpressure.
+//   - A peer with calls in flight is disconnected after Config.KeepAlive without data. That time is counted in local
+//     ticks, so a process that was paused does not blame its peers.
+//   - No input from a peer crashes the process; a handler's panic fails only its own call.
 //   - After Close and Stop no goroutine and no connection is left.
 //
-// # What is used of grpc-go, and what is not
+// # Use of grpc-go
 //
-// A grpc.ClientConn is used for one connection only. It would redial by
-// itself, with a back-off that is not ours, and a call could travel on a
-// connection whose end nobody had noticed. grpc-go's keepalive serves idle
-// connections; it cannot be set below ten seconds, which is too long for calls
-// that wait, so that the stream has pings of its own.
+// A grpc.ClientConn is used for one connection only. It would otherwise redial with its own backoff, and a call could
+// be sent on a connection whose failure went unnoticed. grpc-go's keepalive covers idle connections. Its minimum of ten
+// seconds is too long for calls in flight, so the stream has its own pings.
 package transport

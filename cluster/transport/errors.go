@@ -2,17 +2,14 @@ package transport
 
 import "errors"
 
-// What became of a call that has no answer. The errors of [Client] wrap one of
-// these, or the error of the caller's context.
+// Outcomes of an unanswered call. The errors of [Client] wrap one of these, or the error of the caller's context.
 var (
-	// ErrNotSent says that the call was certainly not delivered: the node could
-	// not be reached, or the connection ended before the call was on its way.
+	// ErrNotSent means that the call was certainly not delivered: the node was unreachable, or the connection closed
+	// before the call was sent.
 	ErrNotSent = errors.New("call not sent")
-	// ErrLost says that the connection ended while the call was on its way or
-	// with the other node: it may have been delivered, and may have had effects.
+	// ErrLost means that the connection closed while the call was in flight. It may have been delivered and applied.
 	ErrLost = errors.New("call lost")
-	// ErrFull refuses a call because too many, or too large ones, are in flight
-	// to that node. It was not sent.
+	// ErrFull rejects a call because too many calls or bytes are in flight to that node. It was not sent.
 	ErrFull = errors.New("too many calls in flight")
 )
 

@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// recheckFiles is how old what was read of files may be.
+// recheckFiles is how often the files are checked for changes.
 const recheckFiles = time.Second
 
-// Files is what some files say, such as a certificate and its key. Files that change are read
-// again at the next look, within a second: what mounts secrets replaces them at any time. While
-// the new ones cannot be used, what was read before stays in force. Safe for concurrent use.
+// Files holds a value parsed from files, such as a certificate and its key. Mounted secrets can be replaced at any
+// time, so changed files are reloaded on the next access, within a second. While the new ones are invalid, the previous
+// value stays in use. It is safe for concurrent use.
 type Files[T any] struct {
 	names  []string
 	read   func() (T, error)
@@ -22,26 +22,26 @@ type Files[T any] struct {
 
 	mu      sync.Mutex
 	now     T
-	stamps  []stamp // of what was read last, useful or not
-	refused bool    // it was not
+	stamps  []stamp // of the last read, valid or not
+	refused bool    // the last read was invalid
 	checked time.Time
 }
 
-// stamp tells versions of a file apart.
+// stamp identifies a version of a file.
 type stamp struct {
 	size     int64
 	modified time.Time
 }
 
-// ReadFiles reads files for the first time, and fails when they cannot be used. The errors of
-// read must not have secrets in them: the logger gets them when changed files cannot be used.
+// ReadFiles loads the files, and fails if they are invalid. The errors of read must contain no secrets, because a
+// failed reload is logged.
 func ReadFiles[T any](logger *slog.Logger, read func() (T, error), names ...string) (*Files[T], error) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	f := &Files[T]{names: names, read: read, logger: logger, checked: time.Now()}
 	var err error
-	// The stamps are taken first: what changes meanwhile is read again.
+	// Take the stamps first, so that a concurrent change causes a reload.
 	if f.stamps, err = f.look(); err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (f *Files[T]) look() ([]stamp, error) {
 	return stamps, nil
 }
 
-// Current is what is in force, after a look at the files if the last one is old.
+// Current returns the value in use, after checking the files if that is due.
 func (f *Files[T]) Current() T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -72,7 +72,7 @@ func (f *Files[T]) Current() T {
 	return f.now
 }
 
-// Refused tells that the files have changed and cannot be used.
+// Refused reports whether the files have changed and are invalid.
 func (f *Files[T]) Refused() bool {
 	f.Current()
 	f.mu.Lock()
@@ -80,8 +80,7 @@ func (f *Files[T]) Refused() bool {
 	return f.refused
 }
 
-// recheck reads files that changed, and those that could not be used: a file may have been
-// read while it was written. f.mu is held.
+// recheck reloads changed files, and invalid ones, which may have been read during a write. f.mu is held.
 func (f *Files[T]) recheck() {
 	stamps, err := f.look()
 	same := slices.Equal(stamps, f.stamps)
@@ -98,10 +97,10 @@ func (f *Files[T]) recheck() {
 		return
 	}
 	if again, _ := f.look(); !slices.Equal(again, stamps) {
-		f.checked = time.Time{} // they are being replaced: the next look tells
+		f.checked = time.Time{} // they are being replaced; check on the next access
 		return
 	}
-	if !f.refused || !same { // said once of each change
+	if !f.refused || !same { // log once per change
 		f.logger.Warn("failed to reload changed files; keeping the previous contents", "files", f.names, "error", err)
 	}
 	f.stamps, f.refused = stamps, true

@@ -9,10 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// decodeBatch reads a CallBatch or ReplyBatch entry by entry, in the order in
-// which it was written, and calls entry, part and number (cancelled ids, or the
-// view) for each. Fields of later versions are skipped. What entry and part get
-// is valid only until they return. Errors wrap errMalformed, or are theirs.
+// decodeBatch reads a CallBatch or ReplyBatch in wire order, and calls entry, part and number (canceled ids, or the
+// view) for each field. Unknown fields are skipped. The arguments of entry and part are valid only until they return.
+// Errors wrap errMalformed, or are the callbacks'.
 func decodeBatch(b []byte, entry, part func([]byte) error, number func(uint64)) error {
 	for len(b) > 0 {
 		field, kind, n := protowire.ConsumeTag(b)
@@ -106,7 +105,7 @@ func decodePart(b []byte) (p part, err error) {
 	return p, nil
 }
 
-// assembly puts a request or reply together that comes in parts.
+// assembly reassembles a request or reply that arrives in parts.
 type assembly struct {
 	chunks [][]byte
 	rest   int64 // bytes still to come
@@ -118,7 +117,7 @@ func newAssembly(first []byte, rest int64) *assembly {
 	return a
 }
 
-// add copies a part and tells whether it was the last one.
+// add copies a part and reports whether it was the last one.
 func (a *assembly) add(p part) (whole bool, err error) {
 	if len(p.data) == 0 || p.rest < 0 || p.rest != a.rest-int64(len(p.data)) {
 		return false, fmt.Errorf("%w: part does not fit", errMalformed)
@@ -128,8 +127,8 @@ func (a *assembly) add(p part) (whole bool, err error) {
 	return a.rest == 0, nil
 }
 
-// append fills chunks of partBytes, so that memory is in proportion to what
-// came even if it came byte by byte, and nothing large is ever copied at once.
+// append fills chunks of partBytes, so that memory is proportional to the data even if it arrives byte by byte, and no
+// large copy is needed.
 func (a *assembly) append(b []byte) {
 	for len(b) > 0 {
 		last := len(a.chunks) - 1
@@ -143,11 +142,11 @@ func (a *assembly) append(b []byte) {
 	}
 }
 
-// join gives the whole.
+// join returns the complete message.
 func (a *assembly) join() []byte { return bytes.Join(a.chunks, nil) }
 
-// sizeOf gives the size of a request or reply of which have bytes are here;
-// ok is false if what is said of the rest makes no sense or is above limit.
+// sizeOf returns the total size of a request or reply of which have bytes have arrived. ok is false if the declared
+// remainder is invalid or above limit.
 func sizeOf(have int, rest int64, limit int) (size int64, ok bool) {
 	if rest < 0 || rest > math.MaxInt64-int64(have) {
 		return 0, false

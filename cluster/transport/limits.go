@@ -3,16 +3,14 @@ package transport
 import "time"
 
 const (
-	// partBytes is the size above which a request or reply travels in parts,
-	// and of these parts.
+	// partBytes is the size above which a request or reply is split, and the size of its parts.
 	partBytes = 64 << 10
-	// batchBytes is the size at which a message takes nothing more.
+	// batchBytes is the size at which a batch is full.
 	batchBytes = 256 << 10
-	// wireBytes is the largest message that is read: a full batch, one more
-	// entry and one more part, with room for later versions.
+	// wireBytes is the largest message that is read: a full batch, one more entry and one more part, with headroom for
+	// later versions.
 	wireBytes = 1 << 20
-	// entryBytes is the most that a call or reply may have besides its request
-	// or reply: names, and the text of an error.
+	// entryBytes bounds the fields of a call or reply other than its payload: names, and an error's text.
 	entryBytes = 256 << 10
 
 	// streamWindow and connWindow let a stream carry 4 Gbit/s at a round trip
@@ -22,8 +20,7 @@ const (
 	connWindow   = 1 << 20
 
 	maxHeaderBytes = 64 << 10
-	// maxStreams bounds what a peer may run beside its calls: pings and
-	// operators' requests.
+	// maxStreams bounds a peer's other streams: pings and operators' requests.
 	maxStreams = 64
 
 	defaultInFlight    = 1024
@@ -32,20 +29,18 @@ const (
 	defaultDialTimeout = time.Second
 	defaultKeepAlive   = 1500 * time.Millisecond
 
-	// silentTicks is how many ticks in a row make the time of Config.KeepAlive.
+	// silentTicks is the number of ticks in Config.KeepAlive.
 	silentTicks = 6
-	// firstBackoff and maxBackoff bound the time in which calls to a node that
-	// was just found unreachable fail without another try.
+	// firstBackoff and maxBackoff bound the backoff after a failed dial, during which calls fail fast.
 	firstBackoff = 10 * time.Millisecond
 	maxBackoff   = 200 * time.Millisecond
-	// redialPatience is how long a call waits for a dial after the last one
-	// failed. A node that is there answers in milliseconds.
+	// redialPatience is how long a call waits for a dial after the last one failed. A healthy node answers in
+	// milliseconds.
 	redialPatience = 200 * time.Millisecond
-	// busyRetry is the hint of a node that has too many calls of one peer.
+	// busyRetry is the retry-after hint for a peer with too many calls in flight.
 	busyRetry = 20 * time.Millisecond
 
-	// Idle connections, and those of vanished clients on the server, are found
-	// dead by HTTP/2 pings.
+	// HTTP/2 pings detect dead idle connections, and on the server those of vanished clients.
 	idlePing       = 10 * time.Second
 	idlePingAnswer = 3 * time.Second
 	servePing      = 2 * time.Second

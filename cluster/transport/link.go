@@ -16,8 +16,8 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// link is one connection to a node and the stream of calls on it. It is never
-// mended: when it ends, all its calls have a result, and the peer dials again.
+// link is one connection to a node and its stream of calls. It never reconnects: when it ends, all its calls get a
+// result, and the peer dials again.
 type link struct {
 	addr   string
 	limits limits
@@ -35,13 +35,13 @@ type link struct {
 	nextID  uint64
 	waiting map[uint64]*pending
 	held    int64 // bytes of the requests in waiting, and of replies that come in parts
-	err     error // why the link ended; nil: it has not
-	inOrder bool  // the server ended it, and has answered all it took
+	err     error // why the link ended; nil while it is up
+	inOrder bool  // the server closed it gracefully, after answering all accepted calls
 	ticker  *time.Timer
-	ticking bool // calls wait, and the ticker counts silence
-	silent  int  // ticks in a row
+	ticking bool // calls are in flight, so the idle timeout runs
+	silent  int  // consecutive ticks without data
 
-	heard atomic.Bool // something came since the last tick
+	heard atomic.Bool // data arrived since the last tick
 }
 
 // limits are the bounds of one stream.
@@ -49,7 +49,7 @@ type limits struct {
 	inFlight int           // calls
 	message  int           // bytes of a request or reply
 	held     int64         // bytes in memory, requests and replies apart
-	tick     time.Duration // silentTicks of them are too long a silence
+	tick     time.Duration // the idle timeout is silentTicks of these
 }
 
 // run reads and writes until the link ends, and closes the connection.
@@ -63,8 +63,8 @@ func (l *link) run() {
 	}
 }
 
-// call sends one call and waits for its reply. sent is false if the link had
-// ended before: another one may be tried.
+// call sends one call and waits for its reply. sent is false if the link had already ended, so the call may be retried
+// on another.
 func (l *link) call(ctx context.Context, call *nodev1.Call) (reply *nodev1.Reply, sent bool, err error) {
 	p := l.spare.get()
 	if reply, sent, err = l.begin(p, call); err != nil || reply != nil {
@@ -76,18 +76,18 @@ func (l *link) call(ctx context.Context, call *nodev1.Call) (reply *nodev1.Reply
 		if l.abandon(p) {
 			return nil, true, ctx.Err()
 		}
-		<-p.ready // its result is on the way
+		<-p.ready // its result is being delivered
 	}
 	reply, err = p.reply, p.err
 	if p.coming != nil && err == nil {
-		// Here, not in the reader: it would hold up all other replies.
+		// Join here, because in the reader it would block all other replies.
 		reply.Reply, reply.Rest = p.coming.join(), 0
 	}
 	l.spare.put(p)
 	return reply, true, err
 }
 
-// begin queues a call, or gives the reply of one that cannot be sent as it is.
+// begin queues a call, or returns the reply for a malformed one.
 func (l *link) begin(p *pending, call *nodev1.Call) (refusal *nodev1.Reply, sent bool, err error) {
 	size := int64(len(call.GetRequest()))
 	if size > int64(l.limits.message) {
@@ -132,8 +132,7 @@ func (l *link) queue(p *pending, call *nodev1.Call) (err error) {
 	return err
 }
 
-// abandon gives a call up whose caller's context is over. It is false if the
-// call has got its result meanwhile.
+// abandon cancels a call whose context is done. It reports false if the call already has a result.
 func (l *link) abandon(p *pending) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -148,7 +147,7 @@ func (l *link) abandon(p *pending) bool {
 	return true
 }
 
-// remove takes a call out of those that wait. The caller holds the lock.
+// remove unregisters a call in flight. The caller holds the lock.
 func (l *link) remove(p *pending) {
 	delete(l.waiting, p.id)
 	l.held -= p.held
@@ -159,7 +158,7 @@ func (l *link) write() {
 	for {
 		l.mu.Lock()
 		var buf *[]byte
-		if l.err == nil { // else calls were already told that they were not sent
+		if l.err == nil { // otherwise calls have already failed as not sent
 			buf = l.out.take()
 		}
 		l.mu.Unlock()
@@ -169,13 +168,12 @@ func (l *link) write() {
 			case <-l.stream.Context().Done():
 				return
 			}
-			// Callers that are ready to run come first: their calls go out in
-			// the same message.
+			// Yield, so that runnable callers can add their calls to this batch.
 			runtime.Gosched()
 			continue
 		}
 		if err := l.stream.SendMsg(&outgoing{buf: buf, pool: l.out.pool}); err != nil {
-			// The stream is over; the reader hears why.
+			// The stream has ended; the reader gets the error.
 			l.cancelUnlessEOF(err)
 			return
 		}
@@ -190,8 +188,8 @@ func (l *link) cancelUnlessEOF(err error) {
 	}
 }
 
-// end gives every call its result. Only the first call of it counts. err is nil
-// if the server ended the stream in order.
+// end gives every call its result. Only the first invocation counts. err is nil if the server closed the stream
+// gracefully.
 func (l *link) end(err error) {
 	l.mu.Lock()
 	if l.err != nil {
@@ -223,9 +221,8 @@ func (l *link) end(err error) {
 	l.cancel()
 }
 
-// neverSent tells that no handler can have had a call that has no answer: its
-// last byte was not yet to be written, or the server has answered all it took.
-// The caller holds the lock.
+// neverSent reports that no handler can have received an unanswered call: its last byte was not written yet, or the
+// server has answered all accepted calls. The caller holds the lock.
 func (l *link) neverSent(p *pending) bool {
 	message := p.message
 	if p.large != nil {
@@ -234,7 +231,7 @@ func (l *link) neverSent(p *pending) bool {
 	return l.inOrder || message == 0 || message > l.out.taken
 }
 
-// tick counts the silence of a node that calls wait for.
+// tick advances the idle timeout of a node with calls in flight.
 func (l *link) tick() {
 	l.mu.Lock()
 	switch {
@@ -250,7 +247,7 @@ func (l *link) tick() {
 		return
 	default:
 		l.silent++
-		l.out.addAnswer() // an empty message asks for an answer
+		l.out.addAnswer() // an empty message is a ping
 		l.ticker.Reset(l.limits.tick)
 	}
 	l.mu.Unlock()

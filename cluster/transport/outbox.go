@@ -21,28 +21,26 @@ const (
 
 var errEntryTooLarge = errors.New("call or reply is too large")
 
-// outbox is what one side of a stream has still to send, as encoded messages in
-// the order in which they go out. The lock of its owner guards it.
+// outbox is the send queue of one side of a stream, as encoded messages. Its owner's lock guards it.
 //
-// One goroutine at a time sends what take gives. It parks when take gives
-// nothing, and the next thing to send wakes it.
+// One goroutine at a time sends what take returns. It parks when the queue is empty, and the next entry wakes it.
 type outbox struct {
 	pool    *bufferPool
-	filling *[]byte   // the message that entries are added to; nil: none begun
-	full    []*[]byte // messages that take nothing more
-	large   []*large  // they travel in turn, a part each
+	filling *[]byte   // the batch being filled; nil if there is none
+	full    []*[]byte // full batches
+	large   []*large  // sent round-robin, one part each
 	held    int64     // bytes that wait, those of large included
 	filled  uint64    // messages begun
-	taken   uint64    // messages given by take
-	answer  bool      // send a message even if there is nothing to say
-	parked  bool      // nobody sends: wake
+	taken   uint64    // messages returned by take
+	answer  bool      // send a message even if it is empty
+	parked  bool      // the sender is parked and must be woken
 	wake    chan struct{}
 }
 
-// large is a call or reply that travels in parts.
+// large is a call or reply that is sent in parts.
 type large struct {
 	id      uint64
-	head    []byte // the entry without its bytes; nil: taken
+	head    []byte // the entry without its payload; nil once taken
 	body    []byte // what is still to be sent
 	message uint64 // the message that had the last part; 0: not yet
 }
@@ -51,8 +49,7 @@ func newOutbox(pool *bufferPool) outbox {
 	return outbox{pool: pool, wake: make(chan struct{}, 1)}
 }
 
-// add queues an entry and gives the number of the message it will be in. An
-// entry that cannot be encoded changes nothing.
+// add queues an entry and returns the number of its message. An entry that cannot be encoded changes nothing.
 func (o *outbox) add(entry proto.Message) (message uint64, err error) {
 	size := proto.Size(entry)
 	if size > entryBytes+partBytes {
@@ -70,7 +67,7 @@ func (o *outbox) add(entry proto.Message) (message uint64, err error) {
 	return o.grown(buf, before), nil
 }
 
-// addLarge queues an entry whose bytes, body, travel in parts.
+// addLarge queues an entry whose payload, body, is sent in parts.
 func (o *outbox) addLarge(id uint64, entry proto.Message, body []byte) (*large, error) {
 	if proto.Size(entry) > entryBytes {
 		return nil, errEntryTooLarge
@@ -86,7 +83,7 @@ func (o *outbox) addLarge(id uint64, entry proto.Message, body []byte) (*large, 
 	return l, nil
 }
 
-// addCancel queues the id of a call whose caller gave up.
+// addCancel queues the id of a canceled call.
 func (o *outbox) addCancel(id uint64) {
 	o.begin()
 	before := len(*o.filling)
@@ -100,7 +97,7 @@ func (o *outbox) addAnswer() {
 	o.rouse()
 }
 
-// drop forgets what was not yet sent of a large entry.
+// drop discards the unsent rest of a large entry.
 func (o *outbox) drop(l *large) {
 	for i, other := range o.large {
 		if other == l {
@@ -118,7 +115,7 @@ func (o *outbox) begin() {
 	}
 }
 
-// grown takes the longer buffer over and closes the message if it is full.
+// grown adopts the longer buffer, and closes the batch if it is full.
 func (o *outbox) grown(buf []byte, before int) (message uint64) {
 	*o.filling = buf
 	o.held += int64(len(buf) - before)
@@ -133,12 +130,11 @@ func (o *outbox) grown(buf []byte, before int) (message uint64) {
 func (o *outbox) rouse() {
 	if o.parked {
 		o.parked = false
-		o.wake <- struct{}{} // never blocks: one is parked, once
+		o.wake <- struct{}{} // never blocks: the sender parks once per wake
 	}
 }
 
-// take gives the next message to send, or nil when nothing waits; then its
-// caller has parked and must wait on wake.
+// take returns the next message to send. If it returns nil, the caller is parked and must wait on wake.
 func (o *outbox) take() *[]byte {
 	var buf *[]byte
 	switch {
@@ -156,8 +152,7 @@ func (o *outbox) take() *[]byte {
 	o.answer = false
 	o.taken++
 	o.held -= int64(len(*buf))
-	// A full message takes one part nevertheless: large entries must get on
-	// however many small ones there are.
+	// Even a full batch takes one part, so that small entries cannot starve large ones.
 	for once := true; len(o.large) > 0 && (once || len(*buf) < batchBytes); once = false {
 		*buf = o.appendPart(*buf)
 	}

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// peer is a node as the client has it: at most one link, or what is known of
-// the last try to make one.
+// peer is the client's state for one node: at most one link, or the result of the last dial.
 type peer struct {
 	client *Client
 	addr   string
@@ -20,22 +19,21 @@ type peer struct {
 	up atomic.Pointer[link]
 
 	mu       sync.Mutex
-	gone     error     // set: forgotten, or the client closed
-	dial     *dial     // under way
+	gone     error     // set once the peer is forgotten or the client is closed
+	dial     *dial     // in progress
 	failures int       // dials and short-lived links in a row
 	cause    error     // of the last failure
-	retryAt  time.Time // until then calls fail at once
+	retryAt  time.Time // until then calls fail fast
 }
 
-// dial is one try to make a link. link and err are set when done is closed.
+// dial is one connection attempt. link and err are set when done is closed.
 type dial struct {
 	done chan struct{}
 	link *link
 	err  error
 }
 
-// connect gives the link, and waits for one to be made if there is none. Its
-// errors wrap ErrNotSent or are those of ctx.
+// connect returns the link, and waits for a dial if there is none. Its errors wrap ErrNotSent or are those of ctx.
 func (p *peer) connect(ctx context.Context) (*link, error) {
 	if l := p.up.Load(); l != nil {
 		return l, nil
@@ -63,8 +61,8 @@ func (p *peer) connect(ctx context.Context) (*link, error) {
 	return d.link, nil
 }
 
-// dialling gives the dial under way, begins one, or says why not now. patience
-// is how long a call may wait for it; 0: until it is done.
+// dialling returns the dial in progress or starts one, or fails during the backoff. patience is how long a call may
+// wait for it; 0 means until it is done.
 func (p *peer) dialling() (d *dial, patience time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,7 +70,7 @@ func (p *peer) dialling() (d *dial, patience time.Duration, err error) {
 	case p.gone != nil:
 		return nil, 0, p.gone
 	case p.dial != nil:
-	case p.up.Load() != nil: // since connect looked
+	case p.up.Load() != nil: // connected since connect checked
 		d := &dial{done: make(chan struct{}), link: p.up.Load()}
 		close(d.done)
 		return d, 0, nil
@@ -89,7 +87,7 @@ func (p *peer) dialling() (d *dial, patience time.Duration, err error) {
 	return p.dial, patience, nil
 }
 
-// attempt makes one link, and runs it until it ends.
+// attempt dials one link, and runs it until it ends.
 func (p *peer) attempt(d *dial) {
 	defer p.client.running.Done()
 	l, err := p.client.open(p.ctx, p)
@@ -117,7 +115,7 @@ func (p *peer) attempt(d *dial) {
 	}
 }
 
-// failed sets the back-off. The caller holds the lock.
+// failed sets the backoff. The caller holds the lock.
 func (p *peer) failed(cause error) {
 	if p.failures == 0 {
 		p.client.logger.Info("cannot reach node", "addr", p.addr, "error", cause)
@@ -128,12 +126,12 @@ func (p *peer) failed(cause error) {
 	}
 	p.failures++
 	p.cause = cause
-	// Nodes that lose a peer together do not come back together.
+	// Jitter keeps nodes that lost a peer together from reconnecting together.
 	p.retryAt = time.Now().Add(wait/2 + rand.N(wait/2))
 }
 
-// ended is told that a link is over. One that had lasted is redialled at once
-// by the next call: the node may have restarted.
+// ended handles a closed link. After a long-lived link the next call redials immediately, because the node may have
+// restarted.
 func (p *peer) ended(l *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -148,7 +146,7 @@ func (p *peer) ended(l *link) {
 	p.client.logger.Info("connection to node closed", "addr", p.addr, "error", l.err)
 }
 
-// close ends the link and dials, and refuses new ones because of why.
+// close ends the link and pending dials, and fails later ones with why.
 func (p *peer) close(why error) {
 	p.mu.Lock()
 	if p.gone == nil {

@@ -11,7 +11,7 @@ import (
 type pending struct {
 	id      uint64
 	message uint64 // the message it is in
-	large   *large // set if it travels in parts
+	large   *large // set if it is sent in parts
 	held    int64
 	reply   *nodev1.Reply
 	coming  *assembly // of a reply in parts
@@ -19,8 +19,7 @@ type pending struct {
 	ready   chan struct{} // gets one element when reply or err is set
 }
 
-// pendings reuses calls that got their result. A call that was abandoned is not
-// reused: the reader may still know it.
+// pendings pools completed calls. An abandoned call is not reused, because the reader may still reference it.
 type pendings struct {
 	pool sync.Pool
 }
@@ -32,7 +31,7 @@ func (s *pendings) get() *pending {
 	return &pending{ready: make(chan struct{}, 1)}
 }
 
-// put takes back a call whose ready channel is empty again.
+// put returns a call to the pool. Its ready channel must be empty.
 func (s *pendings) put(p *pending) {
 	*p = pending{ready: p.ready}
 	s.pool.Put(p)

@@ -9,8 +9,7 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// read takes replies until the stream ends. It gives nil if the server ended it
-// in order.
+// read receives replies until the stream ends. It returns nil if the server closed it gracefully.
 func (l *link) read() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -39,7 +38,7 @@ func (l *link) read() (err error) {
 type replyReader struct {
 	link    *link
 	view    int64
-	replies []*nodev1.Reply // of the batch at hand
+	replies []*nodev1.Reply // of the current batch
 	parts   []part
 	ready   []*pending // have a result
 
@@ -99,7 +98,7 @@ func (r *replyReader) settle() error {
 	for _, reply := range r.replies {
 		p := r.link.waiting[reply.GetId()]
 		if p == nil {
-			continue // its caller gave up
+			continue // its caller canceled it
 		}
 		if p.coming != nil {
 			return fmt.Errorf("%w: second reply to a call", errMalformed)
@@ -109,7 +108,7 @@ func (r *replyReader) settle() error {
 	return nil
 }
 
-// reply takes a reply or its beginning. The caller holds the link's lock.
+// reply handles a reply or its first part. The caller holds the link's lock.
 func (r *replyReader) reply(p *pending, reply *nodev1.Reply) {
 	l := r.link
 	size, ok := sizeOf(len(reply.GetReply()), reply.GetRest(), l.limits.message)
@@ -127,7 +126,7 @@ func (r *replyReader) reply(p *pending, reply *nodev1.Reply) {
 	}
 }
 
-// part takes the next part of a reply.
+// part handles the next part of a reply.
 func (r *replyReader) part(next part) error {
 	l := r.link
 	l.mu.Lock()
@@ -149,7 +148,7 @@ func (r *replyReader) part(next part) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.waiting[next.id] == p { // not given up while the part was copied
+	if l.waiting[next.id] == p { // not canceled while the part was copied
 		r.finish(p, p.reply, nil)
 	}
 	return nil
@@ -166,7 +165,7 @@ func (r *replyReader) finish(p *pending, reply *nodev1.Reply, err error) {
 	r.ready = append(r.ready, p)
 }
 
-// malformed answers a call whose request or reply cannot travel.
+// malformed answers a call whose request or reply cannot be sent.
 func malformed(id uint64) *nodev1.Reply {
 	return &nodev1.Reply{Id: id, Outcome: nodev1.Outcome_OUTCOME_MALFORMED}
 }

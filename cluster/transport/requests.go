@@ -12,7 +12,7 @@ import (
 // callReader hands calls to the handler. One goroutine uses it.
 type callReader struct {
 	session *session
-	now     time.Time // when the batch at hand came
+	now     time.Time // when the current batch arrived
 
 	onCall, onPart func([]byte) error
 	onCancel       func(uint64)
@@ -24,8 +24,7 @@ func newCallReader(s *session) *callReader {
 	return r
 }
 
-// take handles one encoded CallBatch that came at now. An empty one asks for an
-// answer. Its errors wrap errMalformed.
+// take handles one encoded CallBatch that arrived at now. An empty one is a ping. Its errors wrap errMalformed.
 func (r *callReader) take(batch []byte, now time.Time) error {
 	if len(batch) == 0 {
 		r.session.pong()
@@ -35,7 +34,7 @@ func (r *callReader) take(batch []byte, now time.Time) error {
 	return decodeBatch(batch, r.onCall, r.onPart, r.onCancel)
 }
 
-// call takes a call, or its beginning.
+// call handles a call or its first part.
 func (r *callReader) call(b []byte) error {
 	call := new(nodev1.Call)
 	if err := decode(b, call); err != nil {
@@ -54,7 +53,7 @@ func (r *callReader) call(b []byte) error {
 	return nil
 }
 
-// part takes the next part of a request.
+// part handles the next part of a request.
 func (r *callReader) part(b []byte) error {
 	next, err := decodePart(b)
 	if err != nil {
@@ -69,7 +68,7 @@ func (r *callReader) part(b []byte) error {
 	}
 	s.mu.Unlock()
 	if c == nil {
-		return nil // refused, given up or answered
+		return nil // rejected, canceled or answered
 	}
 	if coming == nil {
 		return fmt.Errorf("%w: part of a complete call", errMalformed)
@@ -85,7 +84,7 @@ func (r *callReader) part(b []byte) error {
 	if over {
 		return nil
 	}
-	// Not here: copying tens of megabytes would hold up the calls behind.
+	// Copying tens of megabytes here would block the following calls.
 	s.server.tasks.Go(func() {
 		call.Request, call.Rest = coming.join(), 0
 		s.serve(c, call)
@@ -93,7 +92,7 @@ func (r *callReader) part(b []byte) error {
 	return nil
 }
 
-// admit registers a call, or refuses it. An error ends the stream.
+// admit registers or rejects a call. An error ends the stream.
 func (s *session) admit(c *incomingCall, call *nodev1.Call) (taken bool, err error) {
 	cfg := &s.server.cfg
 	size, ok := sizeOf(len(call.GetRequest()), call.GetRest(), cfg.MaxMessage)
@@ -102,7 +101,7 @@ func (s *session) admit(c *incomingCall, call *nodev1.Call) (taken bool, err err
 	switch {
 	case s.calls[c.id] != nil:
 		return false, fmt.Errorf("%w: call id in use", errMalformed)
-	case s.closing || s.over: // the end of the stream says that it was not taken
+	case s.closing || s.over: // the graceful close tells the client that it was not accepted
 	case !ok:
 		s.refuse(c.id, nodev1.Outcome_OUTCOME_MALFORMED)
 	case call.GetRemainingMicros() < 0:
@@ -118,7 +117,7 @@ func (s *session) admit(c *incomingCall, call *nodev1.Call) (taken bool, err err
 	return false, nil
 }
 
-// register takes a call. The caller holds the lock.
+// register records an accepted call. The caller holds the lock.
 func (s *session) register(c *incomingCall, call *nodev1.Call, size int64) {
 	c.held = size
 	s.held += size
@@ -137,7 +136,7 @@ func (s *session) serve(c *incomingCall, call *nodev1.Call) {
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			// What it tells the peer is said nowhere else: the log has it.
+			// The panic is logged, so the returned error is not needed.
 			_ = s.server.panicked(callsMethod, p)
 			c.reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_PANICKED})
 		}
@@ -177,7 +176,7 @@ func (s *session) remove(c *incomingCall) {
 	s.server.leave()
 }
 
-// refuse answers a call that is not taken. The caller holds the lock.
+// refuse answers a rejected call. The caller holds the lock.
 func (s *session) refuse(id uint64, outcome nodev1.Outcome) {
 	r := &nodev1.Reply{Outcome: outcome}
 	if outcome == nodev1.Outcome_OUTCOME_BUSY {
@@ -196,8 +195,7 @@ func (s *session) send(id uint64, r *nodev1.Reply) {
 	case size > cfg.MaxMessage:
 		err = errEntryTooLarge
 	case s.out.held+int64(size) > cfg.MaxHeld:
-		// The peer does not read. What the call did is done: all that can be
-		// said is that there is no answer.
+		// The peer is not reading. The call has been applied, so report only that its reply is lost.
 		r = &nodev1.Reply{Id: id, Outcome: nodev1.Outcome_OUTCOME_GONE}
 		_, err = s.out.add(r)
 	case size > partBytes:
@@ -215,8 +213,8 @@ func (s *session) send(id uint64, r *nodev1.Reply) {
 	}
 }
 
-// cancel is told that the caller of a call gave up. A call that is not complete
-// is forgotten; another one's context ends, and the handler answers into the void.
+// cancel handles a caller's cancellation. A partly received call is dropped. Otherwise the call's context ends, and the
+// handler's reply is discarded.
 func (s *session) cancel(id uint64) {
 	s.mu.Lock()
 	c := s.calls[id]
@@ -229,8 +227,7 @@ func (s *session) cancel(id uint64) {
 	}
 }
 
-// abandon ends the context of a call that nobody waits for. One that no handler
-// has had is over.
+// abandon cancels a call's context. A call that no handler has received is removed.
 func (c *incomingCall) abandon() {
 	s := c.session
 	s.mu.Lock()
@@ -242,7 +239,7 @@ func (c *incomingCall) abandon() {
 	c.end()
 }
 
-// pong answers a peer that asks whether we are there.
+// pong answers a peer's ping.
 func (s *session) pong() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,26 +18,24 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// Handler serves what other nodes ask.
+// Handler serves the requests of other nodes.
 type Handler interface {
-	// Call takes a call and answers it by reply, exactly once, from any
-	// goroutine; what comes later is ignored. The reply belongs to the
-	// transport then. Call must not block: all calls of a peer come one after
-	// the other, and so do its pings. ctx has the caller's time as its
-	// deadline. It ends when the caller gives up or its connection is gone,
-	// and when the call was answered.
+	// Call handles a call and answers it through reply, exactly once, from any goroutine; later replies are ignored.
+	// The transport then owns the reply. Call must not block, because a peer's calls and pings are delivered
+	// sequentially. ctx has the caller's deadline. It ends on cancellation, when the connection closes, and when the
+	// call is answered.
 	Call(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply))
-	// Ping and Admin may block until their context is over.
+	// Ping and Admin may block until their context is done.
 	Ping(ctx context.Context, request *nodev1.PingRequest) (*nodev1.PingResponse, error)
 	Admin(ctx context.Context, request *nodev1.AdminRequest) (*nodev1.AdminResponse, error)
-	// View gives the version of the view this node acts on. It must not block.
+	// View returns the version of the view that this node acts on. It must not block.
 	View() int64
 }
 
 // ServerConfig configures a [Server]. Zero values mean the default.
 type ServerConfig struct {
 	Handler Handler      // required
-	TLS     *tls.Config  // of [TLSConfig]; nil: plain text, for loopback only
+	TLS     *tls.Config  // from [TLSConfig]; nil for plaintext, on loopback only
 	Logger  *slog.Logger // nil: silent
 
 	Database Database // nil: any node is trusted
@@ -51,8 +49,7 @@ func (c ServerConfig) withDefaults() ServerConfig {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	// Twice what a client has in flight: a call that its caller gave up is out
-	// of the client's count before it is out of ours.
+	// Twice the client's limit, because the client stops counting a canceled call before the server does.
 	c.MaxInFlight = orElse(c.MaxInFlight, 2*defaultInFlight)
 	c.MaxMessage = orElse(c.MaxMessage, defaultMessage)
 	c.MaxHeld = max(orElse(c.MaxHeld, defaultHeld), int64(c.MaxMessage))
@@ -74,11 +71,11 @@ type Server struct {
 
 	mu       sync.Mutex
 	sessions map[*session]struct{}
-	closing  bool // new sessions are turned away
+	closing  bool // new sessions are rejected
 }
 
-// Listen makes a server that accepts connections on addr from now on; they are
-// served when Serve runs. A port of 0 takes any free one, see [Server.Addr].
+// Listen creates a server that listens on addr; connections are served once Serve runs. Port 0 picks a free port, see
+// [Server.Addr].
 func Listen(ctx context.Context, addr string, cfg ServerConfig) (*Server, error) {
 	if cfg.Handler == nil {
 		return nil, fmt.Errorf("transport: listen on %s: a handler is required", addr)
@@ -133,11 +130,9 @@ func (s *Server) Serve() error {
 	return nil
 }
 
-// Stop ends the server. From now on new calls are answered with
-// OUTCOME_STOPPED. Those under way may answer until ctx is over; then all
-// connections are closed, and clients learn that what has no answer was lost.
-// If all were answered in time, nothing is lost: clients learn that what they
-// sent meanwhile was not taken. It gives the error of ctx if it had to cut.
+// Stop shuts the server down. New calls are answered with OUTCOME_STOPPED, and calls in flight may finish until ctx is
+// done. If all finish in time, streams close gracefully, and clients learn that later calls were not accepted.
+// Otherwise all connections are closed, clients see unanswered calls as lost, and Stop returns the error of ctx.
 func (s *Server) Stop(ctx context.Context) error {
 	s.stopping.Store(true)
 	var cut error
@@ -176,7 +171,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	return nil
 }
 
-// closeSessions lets every stream end in order.
+// closeSessions closes every stream gracefully.
 func (s *Server) closeSessions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -186,7 +181,7 @@ func (s *Server) closeSessions() {
 	}
 }
 
-// enter counts a call. It is false if the server stops.
+// enter counts a call. It reports false if the server is stopping.
 func (s *Server) enter() bool {
 	s.inFlight.Add(1)
 	if s.stopping.Load() {
@@ -205,7 +200,7 @@ func (s *Server) leave() {
 	}
 }
 
-// addSession is false if the server is closing.
+// addSession reports false if the server is closing.
 func (s *Server) addSession(one *session) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -222,7 +217,7 @@ func (s *Server) removeSession(one *session) {
 	delete(s.sessions, one)
 }
 
-// deadline gives when a call is over that has so much time left.
+// deadline converts a call's remaining time to a deadline.
 func deadline(now time.Time, remainingMicros int64) time.Time {
 	if remainingMicros <= 0 {
 		return time.Time{}

@@ -47,7 +47,7 @@ func description() *grpc.ServiceDesc {
 	}
 }
 
-// unary decodes a request and hands it to serve by way of the interceptor.
+// unary decodes a request and passes it to serve through the interceptor.
 func unary[Q, A any](ctx context.Context, srv any, method string, decode func(any) error,
 	intercept grpc.UnaryServerInterceptor, serve func(context.Context, *Q) (*A, error)) (any, error) {
 	request := new(Q)

@@ -20,9 +20,8 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// session is one stream of calls as the server has it. The goroutine that
-// grpc-go runs for the stream writes; another one reads, because a reader
-// cannot be made to return before its stream is over.
+// session is the server side of one stream of calls. grpc-go's goroutine for the stream writes. Another one reads,
+// because a read cannot be interrupted before the stream ends.
 type session struct {
 	server *Server
 	ctx    context.Context // of the stream
@@ -31,11 +30,11 @@ type session struct {
 	out      outbox
 	calls    map[uint64]*incomingCall
 	held     int64 // bytes of the requests in calls
-	closing  bool  // takes nothing more, and ends when all is sent
+	closing  bool  // accepts no more calls, and ends when all replies are sent
 	over     bool
 	err      error         // why it ends, for the peer
 	eased    chan struct{} // gets an element when replies have been sent; see pause
-	pausedAt int64         // bytes of waiting replies above which nothing is read
+	pausedAt int64         // bytes of queued replies above which reading pauses
 }
 
 // incomingCall is a call that has no reply yet. Its fields are guarded by the
@@ -47,7 +46,7 @@ type incomingCall struct {
 	held      int64
 	call      *nodev1.Call // while its request is not complete
 	coming    *assembly
-	cancelled bool // its caller gave up
+	cancelled bool // its caller canceled it
 	answered  bool
 }
 
@@ -93,7 +92,7 @@ func caller(ctx context.Context) string {
 	return name
 }
 
-// read takes batches until the stream is over.
+// read receives batches until the stream ends.
 func (s *session) read(stream grpc.ServerStream) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -108,7 +107,7 @@ func (s *session) read(stream grpc.ServerStream) {
 				s.fail(err)
 				return
 			}
-			s.close() // the peer sends no more, and gets what it has asked for
+			s.close() // the peer has half-closed, and still gets its replies
 			return
 		}
 		err := r.take(in.bytes(), time.Now())
@@ -124,8 +123,8 @@ func (s *session) read(stream grpc.ServerStream) {
 	}
 }
 
-// pause waits while too many bytes of replies wait to be sent: a peer that does
-// not read is not read from. It is false when the stream is over.
+// pause applies backpressure: it waits while too many bytes of replies are queued. It reports false when the stream has
+// ended.
 func (s *session) pause() bool {
 	for {
 		s.mu.Lock()
@@ -155,8 +154,7 @@ func (s *session) write(stream grpc.ServerStream) error {
 			case <-s.ctx.Done():
 				return status.FromContextError(s.ctx.Err()).Err()
 			}
-			// Grains that are ready to answer come first: their replies go out
-			// in the same message.
+			// Yield, so that runnable grains can add their replies to this batch.
 			runtime.Gosched()
 			continue
 		}
@@ -166,7 +164,7 @@ func (s *session) write(stream grpc.ServerStream) error {
 	}
 }
 
-// next gives the next message, or none; done when there will be none.
+// next returns the next message, if any; done means that no more will follow.
 func (s *session) next() (buf *[]byte, done bool, err error) {
 	view := s.server.cfg.Handler.View()
 	s.mu.Lock()
@@ -195,8 +193,7 @@ func (s *session) fail(err error) {
 	s.out.rouse()
 }
 
-// close takes nothing more and ends the session in order when all calls are
-// answered.
+// close stops accepting calls, and ends the session gracefully once all are answered.
 func (s *session) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -204,7 +201,7 @@ func (s *session) close() {
 	s.out.rouse()
 }
 
-// end ends the contexts of all calls: nobody waits for them any more.
+// end cancels the contexts of all calls.
 func (s *session) end() {
 	s.mu.Lock()
 	s.over = true

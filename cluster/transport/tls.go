@@ -11,17 +11,15 @@ import (
 	"os"
 )
 
-// NodeName is the DNS name that the certificate of every node must have as a
-// subject alternative name. Nodes are recognised by it and by their authority,
-// not by host names, so that they may change addresses.
+// NodeName is the DNS name that every node's certificate must have as a subject alternative name. Nodes are
+// authenticated by it and by their CA, not by host name, so their addresses may change.
 const NodeName = "granary-node"
 
-// TLSConfig makes the configurations for [Config] and [ServerConfig] from PEM
-// files: the authority of the cluster's nodes, and this node's certificate and
-// key. Both sides must present a certificate that the authority signed for
-// [NodeName], for the use that it makes of it; TLS 1.3 only.
+// TLSConfig creates the mutual TLS configurations for [Config] and [ServerConfig] from PEM files: the cluster's CA, and
+// this node's certificate and key. Both sides must present a certificate that the CA signed for [NodeName], with the
+// matching key usage. Only TLS 1.3 is allowed.
 //
-// [Files] that change are read again; logger hears of it, nil: nobody does.
+// Changed [Files] are reloaded, which is logged unless logger is nil.
 func TLSConfig(caFile, certFile, keyFile string, logger *slog.Logger) (client, server *tls.Config, err error) {
 	k, err := ReadCredential(caFile, certFile, keyFile, logger)
 	if err != nil {
@@ -42,8 +40,7 @@ func TLSConfigOf(k *Files[Credential]) (client, server *tls.Config) {
 		MinVersion: tls.VersionTLS13,
 		NextProtos: []string{"h2"},
 		ServerName: NodeName,
-		// VerifyConnection does what this leaves out, with an authority that
-		// may have changed since the configuration was made.
+		// VerifyConnection verifies instead, against the current CA, which may have been rotated.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			return k.Current().verify(s, x509.ExtKeyUsageServerAuth)
@@ -67,13 +64,13 @@ func TLSConfigOf(k *Files[Credential]) (client, server *tls.Config) {
 	return client, server
 }
 
-// Credential is what the files of a node say.
+// Credential holds a node's CA, certificate and key.
 type Credential struct {
 	roots *x509.CertPool
 	Cert  *tls.Certificate
 }
 
-// readCredential reads the authority, the certificate and its key.
+// readCredential reads the CA, the certificate and its key.
 func readCredential(caFile, certFile, keyFile string) (c Credential, err error) {
 	pem, err := os.ReadFile(caFile)
 	if err != nil {
@@ -93,7 +90,7 @@ func readCredential(caFile, certFile, keyFile string) (c Credential, err error) 
 
 var errNoCertificate = errors.New("transport: the peer presented no certificate")
 
-// verify checks the certificate of the other side.
+// verify checks the peer's certificate.
 func (c Credential) verify(s tls.ConnectionState, usage x509.ExtKeyUsage) error {
 	if len(s.PeerCertificates) == 0 {
 		return errNoCertificate
@@ -110,9 +107,7 @@ func (c Credential) verify(s tls.ConnectionState, usage x509.ExtKeyUsage) error 
 	return nil
 }
 
-// IsLoopback tells whether an address "host:port" can be reached from this
-// machine only. A host that is no IP address is not looked up: of names, only
-// localhost is.
+// IsLoopback reports whether "host:port" is a loopback address. Host names are not resolved; only localhost counts.
 func IsLoopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {

@@ -19,7 +19,7 @@ type record struct {
 	act    int     // the last activation that was acquired
 	epoch  int64   // its epoch
 	states []state // after event i
-	floor  int64   // highest position anybody was told of
+	floor  int64   // highest position that any client has seen
 	ops    map[*op]int64
 	acks   []*op
 	live   [docs]int

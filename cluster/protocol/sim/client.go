@@ -11,7 +11,7 @@ const (
 	maxTries = 5
 )
 
-// client calls one thing after the other.
+// client issues operations sequentially.
 type client struct {
 	w     *world
 	id    int
@@ -20,7 +20,7 @@ type client struct {
 	round int // answers to earlier calls are ignored
 }
 
-// next thinks of something to do.
+// next picks the next operation.
 func (c *client) next() {
 	w := c.w
 	w.check.ops++

@@ -1,20 +1,15 @@
-// Package sim runs the ownership protocol through seeded schedules of faults and
-// checks its invariants at each step. It is a test bench: nothing of the product
-// imports it.
+// Package sim runs the ownership protocol through seeded fault schedules and checks its invariants at each step. It is
+// a deterministic simulation for tests; the product does not import it.
 //
-// One schedule is one [Run]: a seed draws a small cluster (2 to 5 nodes and a
-// spare, 1 to 3 knowledge bases), its clients, how its network and clocks
-// behave, and which faults strike when. Time is virtual. The nodes are
-// [protocol.Node], the store executes the statements of package protocol, one
-// at an instant each; what is modelled here is the rest: a grain as package
-// actors has it, the vector store, the network, and clients that retry.
+// One schedule is one [Run]: a seed draws a small cluster (2 to 5 nodes and a spare, 1 to 3 knowledge bases), its
+// clients, the behavior of its network and clocks, and its faults. Time is virtual. The nodes are [protocol.Node], and
+// the store executes the statements of package protocol atomically. The rest is modelled here: the grains of package
+// actors, the vector store, the network, and clients that retry.
 //
-// Faults: kill and restart with a new boot, stop and continue (SIGSTOP, suspend),
-// links that lose, repeat, delay, or fail one way, a store that is away or slow
-// for one node or all, whose statements may happen long after their caller gave
-// up, clocks of different speed; and the ordinary life: join, drain, relocate,
-// passivate. After the last fault everything heals and each knowledge base must
-// serve again. [Bench.RunRewind] adds a failover to a standby that lags.
+// Faults: kill and restart; process pauses (SIGSTOP, suspend); links that drop, duplicate or delay messages, or fail in
+// one direction; a store that is unavailable or slow for one node or all, and may execute a statement long after its
+// caller timed out; clock drift. Normal operations are mixed in: join, drain, relocate, passivate. After the last fault
+// everything heals, and each knowledge base must serve again. [Bench.RunRewind] adds a failover to a lagging standby.
 //
 // Authority and invariants: the checker (check.go) keeps its own record of what
 // was acquired, committed and answered, and never asks the protocol. It checks
@@ -35,15 +30,11 @@
 //	INV12 a grain's state is the fold of the events up to its revision
 //	INV14 each KB serves a write and a leased read within 10 s after the last fault
 //
-// [Rules] switches single rules off, to show that the checker would notice.
+// [Rules] disables single rules, to show that the checker would notice.
 //
-// What it found in the protocol as it was first written, each now a test of
-// package protocol: rounds that rushed ahead while leases of members had expired;
-// a wait of one TTL that every later view began again, so that a grain nobody held
-// stayed shut for all ten rounds of a join; a view reported as acted on before the
-// grains were handed over; two nodes that took turns in relocating a tenant. And
-// once in 250,000 schedules, in the grain: an owner that had been fenced while it
-// loaded found the idempotency record of its successor's commit and acknowledged
-// it, when the successor did not know yet that it had committed and still
-// answered reads without it. Records must be read under a verified fence.
+// Each of these rules has a test in package protocol, because a schedule fails without it: rounds wait while a member's
+// lease has expired; a later view does not restart the wait of one TTL; a view is reported as acted on only after its
+// grains are handed off; two nodes do not relocate a tenant back and forth. In the grain, idempotency records must be
+// read under a verified fence. Otherwise a fenced owner can acknowledge its successor's commit before the successor
+// shows it to readers, about once in 250,000 schedules.
 package sim

@@ -6,12 +6,12 @@ import (
 	"granary.dev/granary/cluster/protocol"
 )
 
-// conditions are drawn once per schedule. Each schedule has some faults only,
-// and those often: rare mixtures of everything find less.
+// conditions are drawn once per schedule. Each schedule has only some fault types, but frequently, which finds more
+// bugs than a rare mix of all.
 type conditions struct {
 	nodes, keys, clients int
 	length               time.Duration // until everything heals
-	think                time.Duration // of a client, mean
+	think                time.Duration // mean think time of a client
 	readShare            float64
 	timing               protocol.Timing
 
@@ -19,7 +19,7 @@ type conditions struct {
 	tail              float64       // share of messages that take up to tailMax
 	tailMax           time.Duration
 	drop, dup         float64
-	drift             float64 // how far clocks' speeds are from 1 at most
+	drift             float64 // maximum clock drift
 	faultEvery        time.Duration
 	weights           [faultKinds]float64
 	wander            bool // between two nodes
@@ -38,7 +38,7 @@ const (
 	relocate
 	join
 	passivate
-	eclipse // an owner's way to the store grows slow, then fails
+	eclipse // an owner's link to the store slows down, then fails
 	swing   // a tenant is moved away from an owner that does not learn of it, and back
 	faultKinds
 )
@@ -83,7 +83,7 @@ func (w *world) wander(c *conditions) {
 	c.wander = true
 }
 
-// strike lets the next fault happen.
+// strike injects the next fault.
 func (w *world) strike() {
 	if w.healed {
 		return
@@ -116,7 +116,7 @@ func (w *world) inflict(f fault, n *node) {
 		w.stats.Outages++
 		longest := 5 * time.Second
 		if w.cfg.wander {
-			longest = 300 * time.Millisecond // a blip, after which nobody is given up for a while
+			longest = 300 * time.Millisecond // a brief outage, which suspends evictions for a while
 		}
 		w.links.awayUntil = w.now + w.between(100*time.Millisecond, longest)
 		w.log("store away until %v", w.links.awayUntil)
@@ -180,7 +180,7 @@ func (w *world) swing() {
 	ask := func(to string) func() {
 		return func() { other.step(protocol.Relocate{Tenant: identity(k).Tenant, Node: to}) }
 	}
-	if w.chance(0.4) { // it is just being taken again
+	if w.chance(0.4) { // it is being reacquired
 		w.log("kb%d is pulled from %s to %s", k, n, other)
 		n.grains[k].passivate()
 		w.after(w.upTo(100*time.Millisecond), other, ask(other.name))
@@ -190,7 +190,7 @@ func (w *world) swing() {
 	w.log("kb%d swings from %s to %s and back", k, n, other)
 	w.links.toStore[n.slot] = w.now + w.between(ttl, ttl+ttl/2)
 	w.after(0, other, ask(other.name))
-	// Blips keep everybody from giving n up.
+	// Brief outages keep all nodes from evicting n.
 	for _, at := range [2]time.Duration{ttl / 2, ttl - ttl/10} {
 		w.after(at, nil, func() {
 			if !w.healed {
@@ -240,7 +240,7 @@ func (w *world) relocate(n *node) {
 	w.after(0, n, func() { n.step(protocol.Relocate{Tenant: tenant, Node: to}) })
 }
 
-// lasting counts the nodes that mean to stay.
+// lasting counts the nodes that are not leaving.
 func (w *world) lasting() int {
 	c := 0
 	for _, n := range w.nodes {
@@ -251,7 +251,7 @@ func (w *world) lasting() int {
 	return c
 }
 
-// heal ends all faults for good.
+// heal ends all faults permanently.
 func (w *world) heal() {
 	w.healed = true
 	w.log("everything heals")

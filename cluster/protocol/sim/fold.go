@@ -60,13 +60,13 @@ func (s state) apply(e entry) state {
 	return s
 }
 
-// op is what a client wants.
+// op is a client's operation.
 type op struct {
 	id    int
 	k     int
 	kind  kind
 	doc   int8
-	floor int64 // position that was seen by somebody before it began
+	floor int64 // highest position that any client had seen when it began
 	late  bool  // it began after everything had healed
 
 	history int // of the store when it began
@@ -78,7 +78,7 @@ type op struct {
 // try is one delivery of an operation to a grain.
 type try struct {
 	op        *op
-	failed    bool // it was answered so: it must never come to be
+	failed    bool // it was answered as failed, so it must never be applied
 	committed bool
 	reply     func(reply)
 }
@@ -92,7 +92,7 @@ type replyCode uint8
 
 const (
 	replyOK      replyCode = iota
-	replyFailed            // certainly not done by this delivery; try again
-	replyUnknown           // nobody knows; try again with the same key
-	replyMoved             // ask somebody else
+	replyFailed            // certainly not applied by this delivery; retry
+	replyUnknown           // outcome unknown; retry with the same key
+	replyMoved             // retry on another node
 )

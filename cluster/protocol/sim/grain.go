@@ -15,16 +15,16 @@ const (
 	idle    phase = iota
 	taking        // acquiring and replaying
 	active        // serving
-	leaving       // no intake; finishes and releases
+	leaving       // accepts no calls; finishes and releases
 )
 
 const (
 	mailbox    = 16
-	waitAtMost = 2 * time.Second // a call that waits for the grain to be taken over
+	waitAtMost = 2 * time.Second // how long a call waits for the grain to be acquired
 	retryTake  = 150 * time.Millisecond
 )
 
-// grain is one knowledge base on one node, as package actors has it.
+// grain models one knowledge base of package actors on one node.
 type grain struct {
 	n     *node
 	k     int
@@ -39,9 +39,9 @@ type grain struct {
 	keys     []keyRecord
 	proof    protocol.Proof
 	queue    []*try
-	inflight []*try // of the commit under way
-	busy     bool   // a commit is under way
-	doubt    []*try // of a commit nobody knows about
+	inflight []*try // of the commit in flight
+	busy     bool   // a commit is in flight
+	doubt    []*try // of a commit whose outcome is unknown
 	waiting  []waiter
 	work     work
 }
@@ -51,10 +51,10 @@ type waiter struct {
 	until time.Duration
 }
 
-// reset forgets everything, as the end of a process does.
+// reset drops all state, as a process exit does.
 func (g *grain) reset() { *g = grain{n: g.n, k: g.k, gen: g.gen + 1} }
 
-// holds tells whether the grain has something to hand over.
+// holds reports whether the grain needs a hand-off.
 func (g *grain) holds() bool { return g.phase != idle }
 
 // handle takes one delivery.
@@ -99,7 +99,7 @@ func (g *grain) wake() {
 	}
 }
 
-// take acquires the grain unless that is under way.
+// take acquires the grain unless an acquisition is in flight.
 func (g *grain) take() {
 	if g.phase != idle {
 		return
@@ -133,7 +133,7 @@ func (g *grain) acquire() {
 	g.n.request(storeTimeout, check, exec, func(res outcome) {
 		if gen != g.gen {
 			if res == answered && err == nil {
-				g.giveBack(row.Fence) // nobody waits for it any more
+				g.giveBack(row.Fence) // no call waits for it any more
 			}
 			return
 		}
@@ -151,7 +151,7 @@ func (g *grain) acquire() {
 	})
 }
 
-// notTaken tries again as long as somebody waits.
+// notTaken retries while a call is waiting.
 func (g *grain) notTaken(err error) {
 	w := g.n.w
 	wait := retryTake
@@ -160,7 +160,7 @@ func (g *grain) notTaken(err error) {
 		wait = min(wait, after+time.Millisecond)
 	}
 	if errors.Is(err, protocol.ErrNotPlaced) {
-		g.n.step(protocol.Newer{Version: w.store.view.Version}) // the refusal tells the version
+		g.n.step(protocol.Newer{Version: w.store.view.Version}) // the rejection carries the version
 	}
 	g.retry(wait)
 }
@@ -186,9 +186,8 @@ func (g *grain) retry(wait time.Duration) {
 	})
 }
 
-// load replays the journal and reads the idempotency records, if the fence is
-// still the current one: a record that a later owner wrote would let this one
-// acknowledge what that one does not show yet.
+// load replays the journal and reads the idempotency records, if the fence is still current. A later owner's record
+// would let this one acknowledge a write that the later one does not show yet.
 func (g *grain) load(head int64) {
 	w, k, gen, f := g.n.w, g.k, g.gen, g.fence
 	var entries []entry
@@ -239,8 +238,8 @@ func (g *grain) loaded() {
 	}
 }
 
-// settleDoubt answers the writes whose commit nobody knew of. After a new
-// acquisition the journal tells: what is not in it can never come.
+// settleDoubt answers the writes of an in-doubt commit. After a new acquisition the journal is decisive: a missing
+// event can never appear.
 func (g *grain) settleDoubt(known bool) {
 	doubt := g.doubt
 	g.doubt = nil
@@ -286,7 +285,7 @@ func (g *grain) passivate() {
 	}
 }
 
-// leave stops the intake, finishes and releases.
+// leave stops accepting calls, finishes and releases.
 func (g *grain) leave() {
 	switch g.phase {
 	case taking:
@@ -305,7 +304,7 @@ func (g *grain) leave() {
 	}
 }
 
-// release repeats until it is answered: the next owner waits for it.
+// release retries until it is answered, because the next owner waits for it.
 func (g *grain) release() {
 	w, k, gen, f := g.n.w, g.k, g.gen, g.fence
 	if w.tracing() {
@@ -332,8 +331,8 @@ func (g *grain) release() {
 	})
 }
 
-// giveBack releases what was acquired for nobody; once is enough, since the
-// wait of one TTL covers its loss.
+// giveBack releases an acquisition that is no longer needed. One attempt suffices, since the wait of one TTL covers its
+// loss.
 func (g *grain) giveBack(f protocol.Fence) {
 	w, k := g.n.w, g.k
 	g.n.request(storeTimeout, nil, func() { w.store.release(k, f) }, func(outcome) {})

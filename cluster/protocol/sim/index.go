@@ -35,7 +35,7 @@ func (v *vectors) remove(attempt int) {
 // work is the indexing of one document version.
 type work struct {
 	doc     int8
-	attempt int // 0 if nothing is under way
+	attempt int // 0 if none is in progress
 	n       int8
 	version int
 	stored  int8
@@ -152,7 +152,7 @@ func (g *grain) complete() {
 	g.flush()
 }
 
-// collect removes the points of an attempt that is found no more.
+// collect removes the points of a superseded attempt.
 func (g *grain) collect(attempt int) {
 	w := g.n.w
 	g.n.request(storeTimeout, nil, func() { w.vectors.remove(attempt) }, func(outcome) {})

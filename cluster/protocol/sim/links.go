@@ -19,7 +19,7 @@ func (l *links) cut(a, b *node, d time.Duration) {
 	w := l.w
 	w.stats.Cuts++
 	until := w.now + d
-	if a == b { // alone against all
+	if a == b { // isolate the node
 		for i := range slots {
 			l.cuts[a.slot][i], l.cuts[i][a.slot] = until, until
 		}
@@ -63,7 +63,7 @@ func (l *links) storeWay(n *node) time.Duration {
 		if w.chance(0.5) {
 			return w.upTo(time.Second) // late, but in time for an answer
 		}
-		return w.upTo(5 * time.Second) // when the caller has long given up
+		return w.upTo(5 * time.Second) // long after the caller timed out
 	}
 	if w.now < l.slowUntil && w.chance(0.4) || w.chance(w.cfg.tail/2) {
 		return w.upTo(w.cfg.tailMax)
@@ -71,7 +71,7 @@ func (l *links) storeWay(n *node) time.Duration {
 	return w.exp(w.cfg.storeDelay)
 }
 
-// send carries fn from one node to another; it may be lost or come twice.
+// send delivers fn from one node to another; it may be dropped or duplicated.
 func (l *links) send(a, b *node, fn func()) {
 	w := l.w
 	if a != b && (!l.open(a, b) || w.chance(w.cfg.drop)) || !b.up || a.history != b.history {

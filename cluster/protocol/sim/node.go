@@ -10,11 +10,11 @@ import (
 
 const (
 	fingerprint  = "rules-1"
-	foreign      = "rules-2" // of a node that must never get in
+	foreign      = "rules-2" // of a node that must never join
 	tickEvery    = 200 * time.Millisecond
 	storeTimeout = 1500 * time.Millisecond // of a grain's statements
 	lateAnswers  = 3 * time.Second         // how long answers to a node's own calls may still come
-	scanEvery    = 5                       // ticks between two looks at the wake-ups
+	scanEvery    = 5                       // ticks between two scans of the wake-ups
 )
 
 // node drives one [protocol.Node] and hosts the grains of its process.
@@ -24,7 +24,7 @@ type node struct {
 	name string
 
 	up       bool
-	left     bool // it went on purpose
+	left     bool // it left gracefully
 	draining bool
 	boot     int
 	bootID   string
@@ -37,7 +37,7 @@ type node struct {
 	reported int   // grains pending, -1 if the machine waits for the number
 
 	stoppedUntil time.Duration
-	slept        time.Duration // all the time it was stopped
+	slept        time.Duration // total time paused
 	offset       time.Duration // its clock's start
 	rate         float64       // its clock's speed
 	ticks        int
@@ -151,7 +151,7 @@ func (n *node) gossip() {
 
 func (n *node) view() protocol.View { return n.m.View() }
 
-// step feeds the machine and carries out what it wants.
+// step feeds the state machine and executes its outputs.
 func (n *node) step(in protocol.Input) {
 	next, out := n.m.Step(n.clock(), in)
 	n.m = next
@@ -192,7 +192,7 @@ func (n *node) renew(o protocol.RenewLease) {
 	exec := func() { in.View, in.Survey, err = w.store.renew(o.RenewRequest) }
 	n.request(lateAnswers, nil, exec, func(res outcome) {
 		switch {
-		case res == silent: // the machine gave up long ago
+		case res == silent: // the state machine timed out long ago
 		case res == refused || err != nil:
 			n.step(protocol.RenewFailed{Call: o.Call, Final: errors.Is(err, protocol.ErrFinal)})
 		default:
@@ -254,7 +254,7 @@ func (n *node) viewChanged(v protocol.View) {
 	n.placed()
 }
 
-// placed hands over what is not placed here any more.
+// placed hands off the grains that are no longer placed here.
 func (n *node) placed() {
 	for k := range n.grains {
 		if g := &n.grains[k]; !n.owns(k) {
@@ -264,13 +264,13 @@ func (n *node) placed() {
 	n.report()
 }
 
-// owns tells whether the node's own view gives it the grain.
+// owns reports whether the node's own view places the grain on it.
 func (n *node) owns(k int) bool {
 	o, ok := n.place.Owner(identity(k))
 	return ok && o.Name == n.name && o.Boot == n.bootID
 }
 
-// report tells the machine how many grains wait to be handed over.
+// report tells the state machine how many grains await hand-off.
 func (n *node) report() {
 	if n.m.Phase() == protocol.Over {
 		return
@@ -319,7 +319,7 @@ func (n *node) placeByGossip() {
 	}
 }
 
-// lease is what reads are decided by.
+// lease returns the lease for leased reads.
 func (n *node) lease() protocol.Lease {
 	l := n.m.Lease()
 	if n.w.rules.LeaseFromReceipt && n.m.Phase() == protocol.Inside && n.receipt > 0 {
@@ -328,8 +328,7 @@ func (n *node) lease() protocol.Lease {
 	return l
 }
 
-// scanWakeups finds unfinished work: its own is done, and what others should
-// have done long ago is sent to them.
+// scanWakeups finds unfinished work. It runs its own, and sends overdue work to its owner.
 func (n *node) scanWakeups() {
 	w := n.w
 	var due, overdue [maxKeys]bool
@@ -356,7 +355,7 @@ func (n *node) scanWakeups() {
 	})
 }
 
-// owner is the node that n's view gives k to, if that incarnation of it is still there.
+// owner returns the owner of k in n's view, if that incarnation still exists.
 func (w *world) owner(n *node, k int) *node {
 	o, ok := n.place.Owner(identity(k))
 	if !ok {

@@ -45,8 +45,8 @@ func (w *world) failOver(standby store, record checker) {
 // isStale reports whether the node's memory is from before the failover.
 func (n *node) isStale() bool { return n.history != n.w.history }
 
-// rejoin is what a node does when a connection leads to another server: it drops everything and
-// starts again under the same id. A node that was draining takes no share again.
+// rejoin models a node whose connection reaches another server: it drops all state and restarts under the same id. A
+// node that was draining takes no partitions again.
 func (n *node) rejoin() {
 	w, id := n.w, n.bootID
 	if !n.up || !n.isStale() {

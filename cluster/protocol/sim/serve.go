@@ -32,7 +32,7 @@ func (g *grain) ack(t *try, seq int64) {
 	t.reply(reply{replyOK})
 }
 
-// flush commits what is decided unless a commit is under way.
+// flush commits what is decided unless a commit is in flight.
 func (g *grain) flush() {
 	own := g.work.decided
 	if g.busy || len(g.queue) == 0 && own == nil {
@@ -139,7 +139,7 @@ func (g *grain) afterwards(exec func()) {
 	g.n.request(storeTimeout, nil, exec, func(outcome) {})
 }
 
-// doubted takes the grain again to learn what became of the commit.
+// doubted reacquires the grain to learn the outcome of an in-doubt commit.
 func (g *grain) doubted() {
 	w := g.n.w
 	if w.rules.ForgetDoubt {
@@ -169,7 +169,7 @@ func (g *grain) doubted() {
 	g.acquire()
 }
 
-// mayRead decides the way of a read.
+// mayRead chooses the read path.
 func (g *grain) mayRead() protocol.ReadPath {
 	w := g.n.w
 	if w.rules.ReadAnyway {

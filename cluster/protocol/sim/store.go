@@ -7,8 +7,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 )
 
-// store is the model of the database: rows, and the statements of package
-// protocol executed on them, each at one instant.
+// store models the database: rows, and the statements of package protocol, each executed atomically.
 type store struct {
 	w      *world
 	view   protocol.View
@@ -42,7 +41,7 @@ type outcome uint8
 const (
 	answered outcome = iota
 	refused          // it was certainly not executed
-	silent           // nobody knows
+	silent           // the outcome is unknown
 )
 
 func (s *store) init(w *world) {
@@ -51,7 +50,7 @@ func (s *store) init(w *world) {
 	s.places[0] = &protocol.Placement{}
 }
 
-// form starts with a cluster that has been there for long.
+// form creates a cluster in a steady state.
 func (s *store) form(nodes []*node) {
 	v := protocol.View{Version: 1, Fingerprint: fingerprint, CommittedAt: epoch}
 	for _, n := range nodes {
@@ -63,9 +62,8 @@ func (s *store) form(nodes []*node) {
 	s.w.check.viewCommitted(protocol.View{}, v)
 }
 
-// request executes exec at the store and done at the node, unless something
-// comes between. check, if set, is a part of the statement that happens a little
-// before exec; the true protocol has none.
+// request runs exec at the store and done at the node, unless a fault intervenes. check, if set, is a part of the
+// statement that runs shortly before exec; the correct protocol has none.
 func (n *node) request(timeout time.Duration, check, exec func(), answer func(outcome)) {
 	w, sent, history := n.w, n.w.now, n.history
 	done := func(res outcome) {
@@ -77,7 +75,7 @@ func (n *node) request(timeout time.Duration, check, exec func(), answer func(ou
 	}
 	giveUp := func() { w.at(sent+timeout, n, func() { done(silent) }) }
 	if w.links.toStore[n.slot] > w.now || w.links.awayUntil > w.now {
-		if w.chance(0.3) { // the connection is refused at once
+		if w.chance(0.3) { // the connection is refused immediately
 			w.after(time.Millisecond, n, func() { done(refused) })
 			return
 		}
@@ -280,7 +278,7 @@ func (s *store) release(k int, f protocol.Fence) {
 	s.kbs[k].owner = protocol.Release(s.kbs[k].owner, f)
 }
 
-// due tells whether a wake-up of k is due, and whether long since.
+// due reports whether a wake-up of k is due, and whether it is overdue.
 func (s *store) due(k int) (due, overdue bool) {
 	for d := range docs {
 		wake := s.kbs[k].wake[d]

@@ -32,10 +32,10 @@ type Bench struct {
 	queue  queue
 }
 
-// NewBench makes an empty bench.
+// NewBench creates an empty bench.
 func NewBench() *Bench { return &Bench{tables: protocol.NewTables(tableConfig, 1<<slots)} }
 
-// Result tells how a schedule went.
+// Result is the outcome of a schedule.
 type Result struct {
 	Seed      uint64
 	Violation string // "" if every invariant held
@@ -193,7 +193,7 @@ func (w *world) run() {
 	}
 }
 
-// at lets fn happen at a time, in the current incarnation of n if it is set.
+// at schedules fn, in the current incarnation of n if n is set.
 func (w *world) at(t time.Duration, n *node, fn func()) {
 	w.seq++
 	e := event{at: max(t, w.now), seq: w.seq, n: n, fn: fn}
@@ -215,8 +215,7 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// log writes to the trace. Callers on the hot way ask tracing first: the
-// arguments cost more than the step.
+// log writes to the trace. Callers on the hot path check tracing first, because the arguments cost more than the step.
 func (w *world) log(format string, args ...any) {
 	if w.trace != nil {
 		w.trace(fmt.Sprintf("%9.3fs ", w.now.Seconds()) + fmt.Sprintf(format, args...))

@@ -7,35 +7,34 @@ import (
 	"granary.dev/granary/cluster/scaling"
 )
 
-// Result is what a trace was like with one way of scaling.
+// Result is the outcome of a trace under one autoscaler.
 type Result struct {
-	Hours   float64 `json:"hours"`   // of instances, from the moment they are asked for: the cost
-	Slow    float64 `json:"slow"`    // share of the time in which answers took longer than the target
+	Hours   float64 `json:"hours"`   // the cost: instance hours, from when each is requested
+	Slow    float64 `json:"slow"`    // share of the time with latency above the target
 	Changes int     `json:"changes"` // of the number of instances
 }
 
-// Errors are mean errors of forecasts of the load in a quarter of an hour, as shares of the
-// mean load.
+// Errors are the mean errors of 15-minute load forecasts, relative to the mean load.
 type Errors struct {
 	Forecast    float64 `json:"forecast"`
 	AsNow       float64 `json:"as_now"`
 	AsYesterday float64 `json:"as_yesterday"`
 }
 
-// The targets of the API: the time to an answer, and the use of its processors.
+// The API's targets for latency and CPU utilization.
 const (
 	slow = time.Second
 	busy = .7
 )
 
-// run is a month of a service.
+// run is one simulated month of a service.
 type run struct {
 	service
 	Result
 	steps int
 }
 
-// begin is a service of the size that its first load needs.
+// begin returns a service sized for its first load.
 func begin(t Trace, start time.Duration) *run {
 	least, _ := scaling.API.Bounds()
 	return &run{service: service{ready: max(least, int(math.Ceil(t.Load[0]/busy))), starts: int(start / Step)}}
@@ -64,7 +63,7 @@ func (r *run) result() Result {
 	return r.Result
 }
 
-// HPA plays a trace with Kubernetes' own autoscaler. An instance serves after start.
+// HPA replays a trace with the Kubernetes HorizontalPodAutoscaler. start is an instance's startup time.
 func HPA(t Trace, start time.Duration) Result {
 	least, most := scaling.API.Bounds()
 	h := hpa{target: busy, least: least, most: most}
@@ -77,10 +76,10 @@ func HPA(t Trace, start time.Duration) Result {
 	return r.result()
 }
 
-// looksEvery is the time between two decisions.
+// looksEvery is the interval between decisions.
 const looksEvery = 30 * time.Second
 
-// Granary plays a trace with the rules and the forecast, which begins with no history.
+// Granary replays a trace with the rules and the forecast, which starts without history.
 func Granary(t Trace, start time.Duration) (Result, Errors) {
 	const look, sample, learn = int(looksEvery / Step), int(scaling.SampleEvery / Step), int(scaling.LearnEvery / Step)
 	r, p := begin(t, start), pulse{}
@@ -109,7 +108,7 @@ func Granary(t Trace, start time.Duration) (Result, Errors) {
 	return r.result(), errorsOf(loads, forecasts)
 }
 
-// errorsOf compares forecasts with what came, from the second day on.
+// errorsOf compares forecasts with the actual load, from the second day on.
 func errorsOf(loads, forecasts []float64) (e Errors) {
 	const ahead, day = int(scaling.Horizon / scaling.SampleEvery), int(24 * time.Hour / scaling.SampleEvery)
 	sum := 0.
@@ -126,7 +125,7 @@ func errorsOf(loads, forecasts []float64) (e Errors) {
 	return e
 }
 
-// Comparison is a load with both ways of scaling.
+// Comparison is one load under both autoscalers.
 type Comparison struct {
 	Load    string `json:"load"` // name of its shape, or "all"
 	Granary Result `json:"granary"`
@@ -134,7 +133,7 @@ type Comparison struct {
 	Errors  Errors `json:"errors"`
 }
 
-// Compare plays a load of each shape, and sums up.
+// Compare replays a load of each shape, and adds a total.
 func Compare(seed uint64, days int, start time.Duration) []Comparison {
 	all := Comparison{Load: "all"}
 	shapes := Shapes()

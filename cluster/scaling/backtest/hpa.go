@@ -5,11 +5,9 @@ import (
 	"time"
 )
 
-// hpa is the HorizontalPodAutoscaler of Kubernetes as it decides by the use of processors,
-// with its defaults: a look every 15 s, a tolerance of 0.1, up by the double or 4 pods in
-// 15 s, down to the most that it wanted in 300 s. Pods that are not ready count as idle
-// when it scales up. (pkg/controller/podautoscaler of Kubernetes, replica_calculator.go and
-// horizontal.go.)
+// hpa models the Kubernetes HorizontalPodAutoscaler on CPU utilization, with its defaults: a sync every 15 s, a
+// tolerance of 0.1, scale-up by 100 % or 4 pods per 15 s, and a scale-down stabilization window of 300 s. Unready pods
+// count as idle for a scale-up. (pkg/controller/podautoscaler of Kubernetes, replica_calculator.go and horizontal.go.)
 type hpa struct {
 	target      float64
 	least, most int
@@ -21,7 +19,7 @@ const (
 	hpaWindow    = int(300 * time.Second / Step)
 )
 
-// decide gives the number of pods, from what was measured in the step before.
+// decide returns the number of pods, from the previous step's measurement.
 func (h *hpa) decide(s *service, before moment) int {
 	now := s.asked()
 	want := min(max(h.calculate(now, s.ready, before.used), h.least), h.most)
@@ -46,7 +44,7 @@ func (h *hpa) calculate(now, ready int, used float64) int {
 		}
 		return int(math.Ceil(ratio*float64(ready) - 1e-9))
 	}
-	// Those that start have no use yet.
+	// Starting pods count as idle.
 	again := ratio * float64(ready) / float64(now)
 	if math.Abs(again-1) <= hpaTolerance || again < 1 {
 		return now

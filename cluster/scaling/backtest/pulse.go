@@ -7,13 +7,13 @@ import (
 	"granary.dev/granary/cluster/scaling"
 )
 
-// pulse is what a group did in the last five minutes, newest first.
+// pulse is a group's CPU use in the last five minutes, newest first.
 type pulse struct {
 	beats   []scaling.Beat
 	latency float64 // mean of a minute or so
 }
 
-// beat notes a step, which is as long as a beat.
+// beat records one step, which lasts one beat.
 func (p *pulse) beat(m moment, nodes int) {
 	if len(p.beats) < scaling.Beats {
 		p.beats = append(p.beats, scaling.Beat{})
@@ -23,7 +23,7 @@ func (p *pulse) beat(m moment, nodes int) {
 	p.latency += (float64(m.latency) - p.latency) * (1 - math.Exp(-float64(Step)/float64(time.Minute)))
 }
 
-// load is the mean load, exactly.
+// load returns the exact mean load.
 func (p *pulse) load() float64 {
 	sum := 0.
 	for _, b := range p.beats {
@@ -32,7 +32,7 @@ func (p *pulse) load() float64 {
 	return sum
 }
 
-// reading is what those that are left know: nobody tells what nodes did that are gone.
+// reading returns what the remaining nodes report; the samples of removed nodes are lost.
 func (p *pulse) reading(ready int) scaling.Reading {
 	var beats [scaling.Beats]scaling.Beat
 	for i, b := range p.beats {

@@ -3,9 +3,9 @@ package backtest
 import "time"
 
 const (
-	// answer is how long an answer takes on an instance that does nothing else.
+	// answer is the latency of a request on an idle instance.
 	answer = 100 * time.Millisecond
-	// patience is how much work waits at most, in time of all instances: callers give up.
+	// patience bounds the backlog, in time of all instances; beyond it callers time out.
 	patience = 30 * time.Second
 )
 
@@ -13,19 +13,19 @@ const (
 type service struct {
 	ready    int
 	starting []int   // steps at which they are ready, in order
-	starts   int     // steps from being asked for to the first request
-	waiting  float64 // work that waits, in steps of one instance
+	starts   int     // startup time in steps
+	waiting  float64 // backlog, in steps of one instance
 	step     int
 	changed  int // step of the last change
 }
 
-// moment is what a step was like.
+// moment is the measurement of one step.
 type moment struct {
-	used    float64 // share of the processors
+	used    float64 // CPU utilization
 	latency time.Duration
 }
 
-// scale asks for a number of instances. Those that still start go first.
+// scale sets the number of instances. Starting instances are removed first.
 func (s *service) scale(to int) {
 	s.changed = s.step
 	for to < s.asked() && len(s.starting) > 0 {
@@ -37,14 +37,13 @@ func (s *service) scale(to int) {
 	}
 }
 
-// asked is how many instances there are, those that start among them.
+// asked returns the number of instances, including starting ones.
 func (s *service) asked() int { return s.ready + len(s.starting) }
 
-// unchanged is how long ago that number was changed.
+// unchanged returns the time since that number changed.
 func (s *service) unchanged() time.Duration { return time.Duration(s.step-s.changed) * Step }
 
-// serve lets a step pass. The time to an answer is that of processors which all requests
-// share, and the wait behind what has piled up.
+// serve simulates one step. Latency is that of processor sharing, plus the wait for the backlog.
 func (s *service) serve(load float64) moment {
 	for len(s.starting) > 0 && s.starting[0] <= s.step {
 		s.starting, s.ready = s.starting[1:], s.ready+1

@@ -20,14 +20,14 @@ type Trace struct {
 	Load  []float64
 }
 
-// Shape makes loads of one kind.
+// Shape generates loads of one kind.
 type Shape struct {
 	Name string
-	// About says what the load is like.
+	// About describes the load.
 	About string
-	// usual is the load at a time, 1 at its height.
+	// usual is the baseline load at a time, 1 at its peak.
 	usual func(t time.Time) float64
-	// peak is the height, in instances; growth is by how much it rises in a month.
+	// peak is the peak load in instances; growth is its increase per month.
 	peak, growth float64
 	// bursts is how many there are a week. One lasts for half an hour to two hours, and
 	// adds up to size times the load of the moment.
@@ -36,7 +36,7 @@ type Shape struct {
 	noise float64
 }
 
-// Shapes are the kinds of load that are played.
+// Shapes are the kinds of load that are replayed.
 func Shapes() []Shape {
 	return []Shape{
 		{Name: "office", About: "working hours of one continent, little at weekends", peak: 24, noise: .06, bursts: 1, size: .5,
@@ -86,17 +86,17 @@ func office(h float64) float64 {
 	return rise * fall * (1 - .18*math.Exp(-(h-12.5)*(h-12.5)*2))
 }
 
-// Make makes a trace of so many days; equal seeds make equal ones.
+// Make generates a trace of the given number of days, deterministically for a seed.
 func (s Shape) Make(seed uint64, days int) Trace {
 	r := rand.New(rand.NewPCG(seed, 14))
-	// A Monday, so that all have as many weekends.
+	// Start on a Monday, so that all traces have the same number of weekends.
 	out := Trace{Start: time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC), Load: make([]float64, days*stepsADay)}
 	burst := s.makeBursts(r, len(out.Load))
 	minute, day := 0., 1.
 	for i := range out.Load {
 		t := out.Start.Add(time.Duration(i) * Step)
 		if i%stepsADay == 0 {
-			day = math.Exp(.06 * r.NormFloat64()) // no day is like the last one
+			day = math.Exp(.06 * r.NormFloat64()) // day-to-day variation
 		}
 		// Noise of a minute or so, and some from step to step.
 		const keeps = .8
@@ -107,7 +107,7 @@ func (s Shape) Make(seed uint64, days int) Trace {
 	return out
 }
 
-// makeBursts gives what bursts add to the load, as a share of it.
+// makeBursts returns what bursts add to the load, as a share of it.
 func (s Shape) makeBursts(r *rand.Rand, n int) []float64 {
 	out := make([]float64, n)
 	for range int(math.Round(s.bursts * float64(n) / float64(7*stepsADay))) {
