@@ -18,8 +18,8 @@ type resourceFields struct {
 	tenant []protoreflect.FieldDescriptor   // of operators' requests; nil: none
 }
 
-// resourceFieldNames are the fields that hold names, those that say most first. Names given
-// by people (display_name), bodies, queries, tokens and keys are none of them.
+// resourceFieldNames are the fields that hold resource names, most specific first. They exclude display names, bodies,
+// queries, tokens and keys.
 var resourceFieldNames = []protoreflect.Name{"name", "document", "parent", "knowledge_base", "knowledge_base_id", "workspace", "workspace_id",
 	"api_key", "key_id", "subject", "node", "tenant", "tenant_id"}
 
@@ -63,7 +63,7 @@ func newResourceFields(m protoreflect.MessageDescriptor) resourceFields {
 	return s
 }
 
-// of gives the tenant a request of an operator names, and the resource a request is about.
+// of returns the tenant that an operator's request names, and the request's resource.
 func (s resourceFields) of(msg any) (tenant, resource string) {
 	m, ok := msg.(proto.Message)
 	if !ok {
@@ -108,7 +108,7 @@ func aboutKnowledgeBase(f protoreflect.FieldDescriptor) bool {
 		(strings.Contains(string(f.Parent().Name()), "KnowledgeBase") || strings.HasSuffix(string(f.Parent().Name()), "DocumentsRequest"))
 }
 
-// textAt reads the string at a path, and gives the message it stands in.
+// textAt returns the string at a path, and the message that contains it.
 func textAt(m protoreflect.Message, path []protoreflect.FieldDescriptor) (string, protoreflect.Message) {
 	for _, f := range path[:len(path)-1] {
 		if !m.Has(f) {

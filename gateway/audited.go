@@ -22,15 +22,14 @@ import (
 
 // Auditor makes records of calls durable; [granary.dev/granary/gateway/audit.Log] is one.
 type Auditor interface {
-	// Ready tells whether a record could be written now; journal.ErrFull: only few more.
+	// Ready reports whether a record could be written now; journal.ErrFull means that only the reserve is left.
 	Ready() error
-	// Record returns when the record is durable, or with why it is not.
+	// Record returns once the record is durable, or fails.
 	Record(a journal.Access) error
 }
 
-// audited records each call before its answer leaves, refusals too (I1): a call of one
-// answer before that answer, a stream when it is opened and when it ends. It stands
-// outside of encodeErrors, so that it records what the client is told.
+// audited records each call, including rejected ones, before its response is sent (I1). A stream is recorded when it
+// opens and when it ends. It wraps encodeErrors, so that it records the error that the client sees.
 func (g *Gateway) audited(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		caller.FromContext(ctx).Remote = g.remote(ctx)
@@ -59,11 +58,11 @@ type auditedStream struct {
 	start time.Time
 
 	received bool
-	tenant   string // whose part of the audit an operator's request is about
+	tenant   string // the tenant whose audit log an operator's request concerns
 	resource string
 	targets  []string // of a search in several knowledge bases; each gets a record
-	recorded bool     // the end of the call is
-	refused  bool     // because it could not be recorded
+	recorded bool     // the end of the call has been recorded
+	refused  bool     // rejected, because it could not be recorded
 }
 
 // Receive implements connect.ServerStream.
@@ -97,7 +96,7 @@ func (s *auditedStream) Send(msg any) error {
 	return s.ServerStream.Send(msg)
 }
 
-// end records how the call ended, unless that was done with its answer.
+// end records how the call ended, unless that was recorded with its response.
 func (s *auditedStream) end(err error) error {
 	if s.recorded || s.refused {
 		return err
@@ -108,7 +107,7 @@ func (s *auditedStream) end(err error) error {
 	return err
 }
 
-// last is the phase of the record that ends the call.
+// last returns the phase of the call's final record.
 func (s *auditedStream) last() string {
 	if s.spec.StreamType == connect.StreamTypeUnary {
 		return journal.PhaseCall
@@ -135,7 +134,7 @@ func (s *auditedStream) record(phase string, err error) error {
 	case c.Principal.Subject != "":
 		a.Credential = caller.CredentialToken
 	}
-	if s.spec.Schema != nil { // a method this server has: others' names are strangers' words
+	if s.spec.Schema != nil { // only known methods: other names are untrusted input
 		a.Method = strings.TrimPrefix(s.spec.Procedure, "/")
 	}
 	switch {
@@ -147,7 +146,7 @@ func (s *auditedStream) record(phase string, err error) error {
 			a.Reason = e.Reason
 		}
 		if connect.CodeOf(err) == connect.CodeInvalidArgument {
-			a.Resource = "" // what is not valid may be anything
+			a.Resource = "" // an invalid name is untrusted input
 		}
 	}
 	if len(s.targets) == 0 || connect.CodeOf(err) == connect.CodeInvalidArgument {
@@ -156,8 +155,7 @@ func (s *auditedStream) record(phase string, err error) error {
 	return s.g.recordEach(a, s.targets, c.FailedTargets)
 }
 
-// refuse is the answer of a call that could not be recorded. doubt: it may have been
-// carried out.
+// refuse returns the error of a call that could not be recorded. doubt means that the call may have been executed.
 func (s *auditedStream) refuse(err error, doubt bool) error {
 	s.refused = true
 	s.g.log.DebugContext(s.ctx, "request rejected: cannot write the audit log", slog.String("method", s.spec.Procedure),
@@ -178,12 +176,11 @@ func (s *auditedStream) refuse(err error, doubt bool) error {
 	return wireError(e, caller.FromContext(s.ctx))
 }
 
-// maxHops bounds how many proxies are looked through.
+// maxHops bounds the X-Forwarded-For entries that are examined.
 const maxHops = 32
 
-// remote is the address of the client: the peer's, or, when that is a trusted proxy,
-// the last one in X-Forwarded-For that is not. What a client wrote there itself stands
-// left of that and is never looked at.
+// remote returns the client's address: the peer's or, if that is a trusted proxy, the last untrusted one in
+// X-Forwarded-For. Entries that a client forged are to the left of it, and are ignored.
 func (g *Gateway) remote(ctx context.Context) string {
 	info, ok := connect.CallInfoForServerContext(ctx)
 	if !ok {
@@ -197,7 +194,7 @@ func (g *Gateway) remote(ctx context.Context) string {
 	for i := len(hops) - 1; i >= max(0, len(hops)-maxHops); i-- {
 		hop, ok := hostOf(strings.TrimSpace(hops[i]))
 		if !ok {
-			break // the proxy before said nothing of use
+			break // the previous proxy gave no valid address
 		}
 		if peer = hop; !g.trusts(hop) {
 			break
@@ -215,7 +212,7 @@ func (g *Gateway) trusts(a netip.Addr) bool {
 	return false
 }
 
-// hostOf reads an address with or without a port.
+// hostOf parses an address with or without a port.
 func hostOf(s string) (netip.Addr, bool) {
 	if host, _, err := net.SplitHostPort(s); err == nil {
 		s = host

@@ -23,35 +23,34 @@ import (
 
 // Sizes of messages and uploads.
 const (
-	// MaxUpload is the most bytes a document may have, as the API documents it.
+	// MaxUpload is the maximum size of a document in bytes, as the API documents it.
 	MaxUpload = settings.MaxFileBytes
 
 	minUploadKey     = 32
 	compressMinBytes = 1 << 10 // below it compression costs more CPU than it saves bytes
 	readMaxBytes     = 1 << 20 // most requests are far smaller
-	streamMaxBytes   = 3 << 20 // 1 MiB of data, also as base64 in JSON, with room
+	streamMaxBytes   = 3 << 20 // 1 MiB of data, also as base64 in JSON, with headroom
 	inlineMaxBytes   = 16 << 20
 )
 
-// Config is what a gateway needs. Grains, Blobs, Verifier and UploadKey must be set.
+// Config configures a gateway. Grains, Blobs, Verifier and UploadKey are required.
 type Config struct {
 	Grains   rpc.Grains
 	Blobs    service.Blobs
-	Files    service.Files // nil: no tenant has any
+	Files    service.Files // nil: tenants have no files
 	Verifier caller.Verifier
 
-	// Operators verifies who may call the cluster API; nil: nobody may.
+	// Operators authenticates callers of the cluster API; nil: all are rejected.
 	Operators caller.OperatorVerifier
-	// Cluster is what that API shows and steers; nil: this server is no member of
-	// one, and most of its methods answer CLUSTER_SINGLE_NODE.
+	// Cluster backs that API; nil: this server is not in a cluster, and most of its methods answer CLUSTER_SINGLE_NODE.
 	Cluster operator.Cluster
 	// SingleNode reports on a node that is not part of a cluster. It is required without Cluster.
 	SingleNode operator.Overview
-	// Caches drops what nodes have cached; nil: they cache nothing.
+	// Caches invalidates the nodes' caches; nil: they have none.
 	Caches operator.Caches
-	// Reads counts what HTTP caches ask for again; nil: nobody does.
+	// Reads counts the revalidations of HTTP caches. It may be nil.
 	Reads *Reads
-	// Keys are those everything is stored under; nil: this server does not encrypt.
+	// Keys manages the encryption keys; nil: this server does not encrypt.
 	Keys operator.Keys
 	// Backups backs up and restores the store; nil: its service answers UNIMPLEMENTED.
 	Backups operator.Backups
@@ -63,8 +62,8 @@ type Config struct {
 	// MultiSearcher runs paged searches and those in several knowledge bases; nil: they answer UNIMPLEMENTED.
 	MultiSearcher search.MultiSearcher
 
-	// Answers writes answers from what searches find; nil: this server has no model for it.
-	// One tenant has at most AnswersAtOnce written at a time; 0: any number.
+	// Answers generates answers from search results; nil: no LLM is configured. AnswersAtOnce limits a tenant's
+	// concurrent answers; 0: no limit.
 	Answers       search.Answerer
 	AnswersAtOnce int
 	// Conversations is required with Answers.
@@ -73,11 +72,11 @@ type Config struct {
 	// ConnectorTypes are the types of connectors that the grains can run.
 	ConnectorTypes []*v1.ConnectorType
 
-	// Meters counts the calls of tenants; nil: nobody does.
+	// Meters rate limits the calls of tenants. It may be nil.
 	Meters caller.Meters
 
-	// KeyPepper makes the MACs of API keys: at least 32 random bytes, the same on all
-	// nodes and for ever. Without it no API key is good, nor can be made.
+	// KeyPepper keys the MACs of API keys: at least 32 random bytes, the same on all nodes, never changed. Without it,
+	// API keys can be neither used nor created.
 	KeyPepper caller.Secret
 	// CheckScopeFilter validates the filter of a new scoped token; the error is a *kb.Error. Without
 	// it or KeyPepper, which signs them, no scoped token can be created.
@@ -87,67 +86,65 @@ type Config struct {
 	Upgraded func() bool
 	// AccessTimeout bounds the wait for a tenant's answer about a caller's permissions. Default 2 s.
 	AccessTimeout time.Duration
-	// RefuseUnknownTenants refuses tenants that no operator created, as bad
-	// credentials; else one comes to be by its first use.
+	// RefuseUnknownTenants rejects the credentials of tenants that no operator created. Otherwise a tenant is created
+	// on first use.
 	RefuseUnknownTenants bool
 
 	// Tenants lists all tenants for operators.
 	Tenants operator.TenantDirectory
 
-	// Receipts are the proofs of erasures; nil: there are none. ReceiptKey is what
-	// they are checked with.
+	// Receipts reads erasure receipts, and may be nil. ReceiptKey verifies them.
 	Receipts   tenancy.Receipts
 	ReceiptKey ed25519.PublicKey
 
-	// WebhookSecrets makes what requests to webhooks are signed with; nil: there are no webhooks.
+	// WebhookSecrets derives the signing secrets of webhooks; nil: webhooks are disabled.
 	WebhookSecrets tenancy.WebhookSecrets
 
-	// UploadKey signs the tokens of uploads in parts: at least 32 random bytes,
-	// the same on all nodes.
+	// UploadKey signs the tokens of multipart uploads: at least 32 random bytes, the same on all nodes.
 	UploadKey caller.Secret
-	// MaxUpload caps a document's bytes; 0 means [MaxUpload], which is also the most.
+	// MaxUpload caps a document's bytes; 0 means [MaxUpload], which is also the maximum.
 	MaxUpload int64
 
 	// Audit records every call of both APIs; nil: nothing is recorded.
 	Audit Auditor
-	// Trail is what the audit's own services show; nil: they answer UNIMPLEMENTED.
+	// Trail backs the audit services; nil: they answer UNIMPLEMENTED.
 	Trail tenancy.Trail
-	// Usage is what operators' reports show; nil: they answer UNIMPLEMENTED.
+	// Usage backs the operators' usage reports; nil: they answer UNIMPLEMENTED.
 	Usage operator.Usage
-	// TrustedProxies are the addresses whose X-Forwarded-For is believed.
+	// TrustedProxies are the addresses whose X-Forwarded-For is trusted.
 	TrustedProxies []netip.Prefix
 
-	// Tracer makes spans of calls; nil: there are none.
+	// Tracer creates the spans of calls. It may be nil.
 	Tracer *tracing.Tracer
-	// Observer counts calls and refused credentials; nil: nobody does.
+	// Observer counts calls and rejected credentials. It may be nil.
 	Observer Observer
 
-	// Ready tells whether this node should get requests; nil: it always should.
+	// Ready is the node's readiness check; nil: always ready.
 	Ready func(context.Context) error
-	// Writable returns why grains cannot be loaded or written, in words for anybody; nil: they always can.
+	// Writable returns why grains cannot be loaded or written, in a text that is safe to publish; nil: they always can.
 	Writable func() error
-	// Full tells that the disk is so full that nothing can be added; nil: it never is.
+	// Full reports that the disk is too full to add data; nil: it never is.
 	Full func() bool
 	// Logger receives the access log and errors; nil discards.
 	Logger *slog.Logger
 	// Version is shown by /health and /ready.
 	Version string
 
-	// PublicURL is where clients reach the server, such as https://kb.example.com: without a
-	// slash at its end. Empty: what they say in their requests is believed.
+	// PublicURL is the server's external URL without a trailing slash, such as https://kb.example.com. If it is empty,
+	// it is derived from each request.
 	PublicURL string
-	// Issuers are the addresses at which people log in to get a token for this server, and
-	// Scopes what their programs have to ask for there. Both are told to anybody.
+	// Issuers are the URLs at which users sign in to get a token for this server, and Scopes the OAuth scopes that
+	// clients must request there. Both are public.
 	Issuers, Scopes []string
-	// AllowedOrigins are web origins, see package origin, whose
-	// pages may call. AllowLocalOrigins adds every port of this machine, for development.
+	// AllowedOrigins are the CORS origins, see package origin. AllowLocalOrigins adds every loopback port, for
+	// development.
 	AllowedOrigins    []string
 	AllowLocalOrigins bool
 
-	// Pages are served to anybody, by patterns of [http.ServeMux]: the console.
+	// Pages are served without authentication, by patterns of [http.ServeMux]: the console.
 	Pages map[string]http.Handler
 
-	// Grace is how long requests may go on after Shutdown is called; 0 means 0.5 s.
+	// Grace is how long requests may continue after Shutdown is called; 0 means 0.5 s.
 	Grace time.Duration
 }
 

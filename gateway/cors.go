@@ -42,7 +42,7 @@ func (g *Gateway) cors(next http.Handler) http.Handler {
 		switch {
 		case preflight && allowed:
 			h.Set("Access-Control-Allow-Methods", corsMethods)
-			// Whatever they ask for: clients send headers of their own, which are ignored.
+			// Allow any requested header: clients send their own, which are ignored.
 			if asked := r.Header.Values("Access-Control-Request-Headers"); len(asked) > 0 {
 				h.Set("Access-Control-Allow-Headers", strings.Join(asked, ", "))
 			}

@@ -20,8 +20,7 @@ import (
 // errorDomain is the domain of every ErrorInfo.
 const errorDomain = "granary.dev"
 
-// quotaReasons are the refusals that a QuotaFailure explains. BUSY is not one:
-// it is a full mailbox, which no quota of the tenant causes.
+// quotaReasons are the errors that get a QuotaFailure detail. BUSY is not one: a full mailbox is not caused by a quota.
 var quotaReasons = map[string]bool{
 	kb.ReasonDocumentLimit: true,
 	kb.ReasonStorageLimit:  true,
@@ -29,7 +28,7 @@ var quotaReasons = map[string]bool{
 	kb.ReasonVectorLimit:   true,
 }
 
-// encodeErrors turns every error of an RPC into what the client is told.
+// encodeErrors converts every error of an RPC to its client-facing form.
 func (g *Gateway) encodeErrors(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		err := next(ctx, spec, stream)
@@ -38,7 +37,7 @@ func (g *Gateway) encodeErrors(next connect.ServerFunc) connect.ServerFunc {
 		}
 		c := caller.FromContext(ctx)
 		answer := g.backend.Classify(ctx, spec, err)
-		if answer == nil { // the client has gone: nobody reads it
+		if answer == nil { // the client has gone
 			return connect.NewError(connect.CodeCanceled, "the request was cancelled")
 		}
 		if info, ok := connect.CallInfoForServerContext(ctx); ok {
@@ -78,7 +77,7 @@ func wireError(e *kb.Error, c *caller.Call) *connect.Error {
 		details = append(details, &errdetails.RetryInfo{RetryDelay: durationpb.New(e.RetryAfter)})
 	}
 	for _, d := range details {
-		// Only invalid UTF-8 in metadata can fail here; the answer then goes without that detail.
+		// Only invalid UTF-8 in metadata can fail here; the detail is then omitted.
 		if detail, err := connectproto.NewErrorDetail(d); err == nil {
 			out = out.WithDetail(detail)
 		}

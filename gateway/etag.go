@@ -16,12 +16,11 @@ import (
 	"granary.dev/granary/gateway/caller"
 )
 
-// cacheReads lets HTTP caches revalidate reads: an RPC without side effects asked
-// by GET carries an ETag and answers 304 when the client has it (D1).
+// cacheReads lets HTTP caches revalidate reads: a GET of an RPC without side effects carries an ETag, and answers 304
+// if it matches (D1).
 //
-// The tag covers the answer itself beside the revision. The revision alone would
-// be wrong: progress of a document and the tenant's default settings change an
-// answer without a new revision.
+// The tag covers the response as well as the revision, because a document's progress and the tenant's default settings
+// change a response without a new revision.
 func (g *Gateway) cacheReads(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		http1, ok := connecthttp.ServerInfoForContext(ctx)
@@ -78,7 +77,7 @@ func (s *taggedStream) Send(msg any) error {
 	return s.ServerStream.Send(msg)
 }
 
-// etag is weak: the same answer has other bytes in JSON, binary and gzip.
+// etag returns a weak tag, because one response has different bytes in JSON, binary and gzip.
 func etag(procedure string, c *caller.Call, m proto.Message) (string, error) {
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
@@ -91,7 +90,7 @@ func etag(procedure string, c *caller.Call, m proto.Message) (string, error) {
 	return `W/"` + hex.EncodeToString(h.Sum(nil)[:16]) + `"`, nil
 }
 
-// noneMatch compares weakly, as RFC 9110 §13.1.2 has it.
+// noneMatch uses weak comparison (RFC 9110 §13.1.2).
 func noneMatch(headers []string, tag string) bool {
 	opaque := strings.TrimPrefix(tag, "W/")
 	for _, header := range headers {

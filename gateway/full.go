@@ -13,10 +13,10 @@ import (
 // On a full disk, only methods that add data are refused, and those that free space are served longest. A method's
 // verb says which it is.
 
-// verbs that add.
+// Verbs that add data.
 var adding = []string{"AddDraft", "Append", "BatchCreate", "BatchUpdate", "BatchUpsert", "Commit", "Create", "Give", "Import", "MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite", "SetTest", "Upload"}
 
-// verbs that free space, or take access away. BatchChange refuses by itself what does not.
+// Verbs that free space or revoke access. BatchChange checks its own action.
 var freeing = []string{"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Erase", "Remove", "Revoke", "Suspend", "Sweep"}
 
 func hasVerb(procedure string, verbs []string) bool {
@@ -29,7 +29,7 @@ func hasVerb(procedure string, verbs []string) bool {
 	return false
 }
 
-// refuseWhenFull refuses what adds while the disk is full, before any of it travels.
+// refuseWhenFull rejects calls that add data while the disk is full, before their body is read.
 func (g *Gateway) refuseWhenFull(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		// A scoped token is not stored, and searches depend on it.

@@ -38,7 +38,7 @@ type Gateway struct {
 	auth      *caller.Authenticator
 	backend   *service.Backend
 	idle      rpc.IdleTimes
-	resources map[string]resourceFields // what requests are about, by procedure
+	resources map[string]resourceFields // the resource fields of requests, by procedure
 	mux       *httpcompat.Mux
 	handler   http.Handler
 
@@ -52,7 +52,7 @@ type Gateway struct {
 	stopped  chan struct{} // closed when shutdown is done
 }
 
-// New checks cfg and builds the gateway; it starts nothing.
+// New validates cfg and builds the gateway; it starts nothing.
 func New(cfg Config) (*Gateway, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
@@ -81,10 +81,10 @@ func New(cfg Config) (*Gateway, error) {
 	return g, nil
 }
 
-// InFlight is how many HTTP requests are being served, open streams among them.
+// InFlight returns the number of HTTP requests being served, including open streams.
 func (g *Gateway) InFlight() int64 { return g.inFlight.Load() }
 
-// Connections is how many clients' connections are open.
+// Connections returns the number of open client connections.
 func (g *Gateway) Connections() int64 { return g.open.Load() }
 
 // Handler serves everything: the API in all three protocols, reflection,
@@ -104,8 +104,8 @@ func (g *Gateway) apiServer() *connect.Server {
 	return s
 }
 
-// operatorServer holds the RPCs that need an operator's credential. It is a server
-// of its own so that no chain of interceptors ever takes both kinds.
+// operatorServer holds the RPCs that need an operator's credential. It is separate so that no interceptor chain accepts
+// both kinds of credential.
 func (g *Gateway) operatorServer() *connect.Server {
 	s := connect.NewServer(requestID, g.traced, g.accessLog, g.audited, g.encodeErrors, recoverPanics,
 		g.deadline, g.auth.AuthenticateOperator, g.refuseWhenFull, g.validate, neverCached)
@@ -116,8 +116,8 @@ func (g *Gateway) operatorServer() *connect.Server {
 	return s
 }
 
-// openServer holds the RPCs anybody may call: health and reflection. The schemas
-// reflection shows are public; they are in the repository.
+// openServer holds the unauthenticated RPCs: health and reflection. The schemas that reflection shows are public; they
+// are in the repository.
 func (g *Gateway) openServer(shown ...*connect.Server) *connect.Server {
 	s := connect.NewServer(requestID, g.accessLog, g.encodeErrors, recoverPanics, g.deadline, g.readable)
 	g.health.register(s)
@@ -126,7 +126,7 @@ func (g *Gateway) openServer(shown ...*connect.Server) *connect.Server {
 	return s
 }
 
-// newHandler serves the API, the operators' and what is open to all, and other protocols.
+// newHandler serves the tenants', the operators' and the unauthenticated API, and the protocol adapters.
 func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, error) {
 	mux := httpcompat.NewMux(httpcompat.Config{PublicURL: g.cfg.PublicURL, Encode: func(e *kb.Error) *connect.Error { return wireError(e, &caller.Call{}) },
 		Reading: func(ctx context.Context) { rpc.ConnectionOf(ctx).Reading() }}, api, ops, open)
@@ -143,7 +143,7 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 				granaryv1connect.DraftServiceAddDraftSourceProcedure, granaryv1connect.FileServiceCreateFileProcedure,
 				granaryv1connect.DocumentServiceBatchCreateDocumentsProcedure, granaryv1connect.DocumentServiceBatchUpsertDocumentsProcedure,
 				granaryv1connect.DocumentServiceBatchUpdateDocumentsProcedure:
-				// 4 MiB inline; JSON escapes and base64 make more of it.
+				// 4 MiB of inline content, which JSON escapes and base64 expand.
 				return []connecthttp.Option{connecthttp.WithReadMaxBytes(inlineMaxBytes)}
 			case granaryv1connect.DocumentServiceUploadDocumentProcedure, granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure,
 				granaryv1connect.ArchiveServiceImportTenantProcedure, granaryv1connect.FileServiceUploadFileProcedure,

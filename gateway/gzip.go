@@ -26,7 +26,7 @@ func (g *fastGzip) Compress(dst io.Writer) (io.WriteCloser, error) {
 	return &gzipWriter{dst: dst, from: g}, nil
 }
 
-// writer takes one that is free.
+// writer takes a writer from the pool.
 func (g *fastGzip) writer(dst io.Writer) (*gzip.Writer, error) {
 	if w, ok := g.writers.Get().(*gzip.Writer); ok {
 		w.Reset(dst)
@@ -59,16 +59,15 @@ func (g *fastGzip) compress(a *cachedResponse) ([]byte, error) {
 	return p, nil
 }
 
-// gzipWriter writes one message. Its memory goes back to the others when it is closed, which
-// is done once.
+// gzipWriter compresses one message. Close, which is called once, returns its writer to the pool.
 type gzipWriter struct {
 	dst   io.Writer
 	from  *fastGzip
-	w     *gzip.Writer // nil as long as it is not needed
+	w     *gzip.Writer // nil until needed
 	wrote bool
 }
 
-// Write implements io.Writer. What is known is a file by itself, behind which others may stand.
+// Write implements io.Writer. A cached response is a complete gzip member, which others may follow.
 func (w *gzipWriter) Write(p []byte) (int, error) {
 	if w.w == nil {
 		if a := w.from.cache.find(p); a != nil {
@@ -100,7 +99,7 @@ func (w *gzipWriter) Close() error {
 		if w.wrote {
 			return nil
 		}
-		if err := w.begin(); err != nil { // nothing is a file, too
+		if err := w.begin(); err != nil { // an empty message needs a gzip member too
 			return err
 		}
 	}

@@ -19,13 +19,13 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// readyTime bounds one check of readiness; probes come every few seconds.
+// readyTime bounds one readiness check; probes come every few seconds.
 const readyTime = 2 * time.Second
 
 const healthService = "grpc.health.v1.Health"
 
-// healthServer is grpc.health.v1.Health (the protocol load balancers speak) for
-// the server as a whole ("") and each of its services, which stand and fall together.
+// healthServer implements grpc.health.v1.Health for load balancers. The server as a whole ("") and each of its services
+// share one status.
 type healthServer struct {
 	services map[string]bool
 
@@ -125,15 +125,14 @@ func (h *healthServer) watch(ctx context.Context, _ connect.Spec, stream connect
 	}
 }
 
-// serveAlive answers whether the process runs: 200 as long as it can answer at all.
+// serveAlive is the liveness probe. It always answers 200.
 func (g *Gateway) serveAlive(w http.ResponseWriter, _ *http.Request) {
 	writeStatus(w, http.StatusOK, map[string]string{"status": "alive", "version": g.cfg.Version})
 }
 
-// serveReady answers whether this node should get requests. Only reasons made for
-// users are shown: the probe is open to anybody. A full disk still reads, searches and
-// deletes: the answer says that nothing can be added, and is 503 to who asks ?for=writing.
-// With ?for=reading the answer ignores the database, without which stale searches still work.
+// serveReady is the readiness probe. It is unauthenticated, so it shows only user-facing reasons. A node with a full
+// disk still reads, searches and deletes: the response says that nothing can be added, and is 503 only with
+// ?for=writing. With ?for=reading it ignores the database, without which stale searches still work.
 func (g *Gateway) serveReady(w http.ResponseWriter, r *http.Request) {
 	answer := map[string]string{"status": "ready", "version": g.cfg.Version}
 	if status, _ := g.health.status(); status != health.HealthCheckResponse_SERVING {

@@ -22,8 +22,8 @@ import (
 
 const headerRequestID = "X-Request-Id"
 
-// RequestID gives every call an id: the client's when it is sane, a new one
-// otherwise. It is echoed, logged and travels to the grains.
+// RequestID gives every call an id: the client's if it is valid, and otherwise a new one. It is echoed, logged and
+// passed to the grains.
 func requestID(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		c := &caller.Call{}
@@ -38,7 +38,7 @@ func requestID(next connect.ServerFunc) connect.ServerFunc {
 	}
 }
 
-// idOf is the id of a request that came with those.
+// idOf returns a request's id, given those that the client sent.
 func idOf(sent []string) string {
 	if len(sent) == 1 && saneID(sent[0]) {
 		return sent[0]
@@ -48,13 +48,13 @@ func idOf(sent []string) string {
 
 func newID() string {
 	id, err := uuid.NewV7()
-	if err != nil { // no randomness: an id in a log is not worth refusing a request for
+	if err != nil { // do not fail a request because no random id is available
 		return "unknown"
 	}
 	return id.String()
 }
 
-// saneID keeps ids printable, short and free of what could forge a log line or header.
+// saneID accepts short, printable ids that cannot forge a log line or header.
 func saneID(s string) bool {
 	if s == "" || len(s) > 64 {
 		return false
@@ -159,8 +159,7 @@ func (g *Gateway) deadline(next connect.ServerFunc) connect.ServerFunc {
 	}
 }
 
-// neverCached keeps answers out of caches: what is true of a cluster now may not
-// be in a second.
+// neverCached keeps responses out of HTTP caches, because a cluster's state changes constantly.
 func neverCached(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		if info, ok := connect.CallInfoForServerContext(ctx); ok {
@@ -176,7 +175,7 @@ func (g *Gateway) unknownMethod(ctx context.Context, spec connect.Spec, _ connec
 		strings.ToValidUTF8(strings.TrimPrefix(spec.Procedure, "/"), "?"), g.mux.Suggest(requestOf(ctx), spec.Procedure))
 }
 
-// requestOf is what is known of the HTTP request that a call came with, for links to this server.
+// requestOf returns what is known of a call's HTTP request, for links to this server.
 func requestOf(ctx context.Context) *http.Request {
 	r := &http.Request{Header: http.Header{}}
 	info, ok := connect.CallInfoForServerContext(ctx)
@@ -191,8 +190,8 @@ func requestOf(ctx context.Context) *http.Request {
 	return r
 }
 
-// boundConnections gives every request read and write deadlines, so that a
-// client that stalls costs a bounded time. Handlers of streams move them on.
+// boundConnections sets read and write deadlines on every request, which bounds the cost of a stalled client. Stream
+// handlers extend them.
 func (g *Gateway) boundConnections(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		g.inFlight.Add(1)

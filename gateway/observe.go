@@ -14,31 +14,30 @@ import (
 	"granary.dev/granary/internal/tracing"
 )
 
-// Observer hears how calls end and why credentials are refused, to count them. It is
-// called on every call, and neither blocks nor keeps what it is given.
+// Observer counts finished calls and rejected credentials. It is called on every call, and must neither block nor
+// retain its arguments.
 type Observer interface {
 	Called(o Outcome)
-	// CredentialRefused hears the check a credential failed, one of the Cause constants.
-	// Clients are never told.
+	// CredentialRefused receives the failed check, one of the Cause constants. Clients never learn it.
 	CredentialRefused(cause string)
 }
 
-// Outcome is how a call ended, as its line in the log has it.
+// Outcome is how a call ended, as in the access log.
 type Outcome struct {
-	Method string // such as granary.v1.SearchService/Search; "unknown" when there is none of that name
-	Tenant string // of the credential; "" when nobody is known
+	Method string // such as granary.v1.SearchService/Search; "unknown" for an unknown method
+	Tenant string // of the credential; "" if unauthenticated
 	Code   string // ok, not_modified or the code of the error
 	Reason string // the stable reason of the error; "" without one
 	Took   time.Duration
-	Stream bool   // it took as long as its client wanted
+	Stream bool   // its duration depends on the client
 	Trace  string // id of the call's trace; "" if none is recorded
 }
 
 // ownProcedures are counted; probes and reflection are not.
 const ownProcedures = "/granary."
 
-// observe tells of a call of either API. What a client makes up is not passed on: it
-// must not become the name of anything.
+// observe reports a call of either API. Client-chosen strings are not passed on, so that they cannot become metric
+// labels.
 func (g *Gateway) observe(ctx context.Context, spec connect.Spec, c *caller.Call, code string, err error, took time.Duration) {
 	if g.cfg.Observer == nil || !strings.HasPrefix(spec.Procedure, ownProcedures) {
 		return

@@ -27,7 +27,7 @@ type responseCache struct {
 	seed       maphash.Seed
 	entries    sync.Map     // responseKey → *cachedResponse
 	byEncoding sync.Map     // hash of the encoding → *cachedResponse
-	bytes      atomic.Int64 // of all that is kept
+	bytes      atomic.Int64 // of all cached encodings
 
 	// recent holds the hashes of recently sent messages. Most are never sent again, and a cleanup for each would cost a
 	// good part of its encoding.
@@ -42,7 +42,7 @@ type responseKey struct {
 // cachedResponse is a response in one encoding.
 type cachedResponse struct {
 	encoded    atomic.Pointer[[]byte] // nil until it is encoded
-	compressed atomic.Pointer[[]byte] // compressed; nil when nobody wanted that yet
+	compressed atomic.Pointer[[]byte] // nil until a compressed response is requested
 }
 
 func newResponseCache() *responseCache {
@@ -65,8 +65,8 @@ func (a *responseCache) entry(m *v1.SearchResponse, codec string) *cachedRespons
 	return found.(*cachedResponse) //nolint:forcetypeassert // nothing else is in it
 }
 
-// seen notes a message, and tells whether it seems to have been given lately. Its best score
-// tells it from one that had its address before.
+// seen records a message, and reports whether it was probably sent recently. Its best score distinguishes it from an
+// earlier message at the same address.
 func (a *responseCache) seen(m *v1.SearchResponse, codec string) bool {
 	var best uint64
 	if hits := m.GetHits(); len(hits) > 0 {
@@ -95,12 +95,12 @@ func (a *responseCache) evict(key responseKey, g *cachedResponse) {
 		a.byEncoding.CompareAndDelete(maphash.Bytes(a.seed, *plain), g)
 		a.bytes.Add(-int64(len(*plain)))
 	}
-	if packed := g.compressed.Swap(&[]byte{}); packed != nil { // nobody adds to what is kept any more
+	if packed := g.compressed.Swap(&[]byte{}); packed != nil { // prevents a later store of the compressed form
 		a.bytes.Add(-int64(len(*packed)))
 	}
 }
 
-// find returns the answer whose encoding this is; nil when none is kept.
+// find returns the cached response with this encoding, or nil.
 func (a *responseCache) find(plain []byte) *cachedResponse {
 	if a.bytes.Load() == 0 {
 		return nil

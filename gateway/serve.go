@@ -15,16 +15,15 @@ import (
 
 const (
 	defaultGrace = 500 * time.Millisecond
-	// closeTime is what calls get to end after their contexts are cancelled, and
-	// HTTP/2 connections to close after GOAWAY. Grace and it stay below the 2 s promised.
+	// closeTime is how long calls have to end after cancellation, and HTTP/2 connections to close after GOAWAY. With
+	// Grace, it stays below the promised 2 s.
 	closeTime = time.Second
 
 	readHeaderTime = 10 * time.Second
-	// Balancers of clouds reuse connections for up to 600 s: one that ends here first is
-	// now and then used in vain.
+	// Cloud load balancers reuse connections for up to 600 s. Closing one first would make occasional requests fail.
 	idleTime       = 11 * time.Minute
 	pingTime       = 20 * time.Second // a peer that vanished is noticed after twice this
-	maxHeaderBytes = 64 << 10         // room for reads by GET, whose request is in the URL
+	maxHeaderBytes = 64 << 10         // allows reads by GET, whose request is in the URL
 )
 
 func (g *Gateway) newServer() *http.Server {
@@ -55,12 +54,11 @@ func (g *Gateway) countConnection(_ net.Conn, s http.ConnState) {
 	}
 }
 
-// Serve answers on listener until ctx ends or [Gateway.Shutdown] is called, and
-// returns when the shutdown is done: nil, or why the listener failed. A listener
-// of TLS connections must offer h2 itself.
+// Serve serves on listener until ctx ends or [Gateway.Shutdown] is called. It returns after the shutdown: nil, or the
+// listener's error. A TLS listener must offer h2 itself.
 func (g *Gateway) Serve(ctx context.Context, listener net.Listener) error {
 	stop := context.AfterFunc(ctx, func() {
-		// Its error says that calls were cut off, which Shutdown has logged.
+		// Its error reports aborted calls, which Shutdown has logged.
 		_ = g.Shutdown(context.WithoutCancel(ctx))
 	})
 	defer stop()
@@ -72,15 +70,13 @@ func (g *Gateway) Serve(ctx context.Context, listener net.Listener) error {
 	return err
 }
 
-// Quiesce tells probes that this node should get no more requests, and goes on
-// serving those that come.
+// Quiesce fails the readiness probes, and keeps serving the requests that still arrive.
 func (g *Gateway) Quiesce() { g.health.stop() }
 
-// Shutdown stops serving within Grace + 1 s, or when ctx ends: first the node says
-// that it is not ready and takes no new connection, then calls still running get
-// Grace, then their contexts end (streams answer UNAVAILABLE with a time to come
-// back, so that clients resume elsewhere), and what is left is cut off. Calling it
-// again waits for the first call. The error tells of calls that were cut off.
+// Shutdown stops serving within Grace + 1 s, or when ctx ends. The node reports that it is not ready and stops
+// accepting connections. Running calls get Grace, and are then canceled; streams answer UNAVAILABLE with a retry delay,
+// so that clients resume elsewhere. Remaining calls are aborted, which the error reports. A second call waits for the
+// first.
 func (g *Gateway) Shutdown(ctx context.Context) error {
 	var err error
 	g.shutdown.Do(func() {
@@ -92,8 +88,8 @@ func (g *Gateway) Shutdown(ctx context.Context) error {
 
 func (g *Gateway) stop(ctx context.Context) error {
 	g.health.stop()
-	// The order matters: calls in flight may still use everything behind the
-	// gateway, so it goes first and its contexts end before its connections do.
+	// Calls in flight may still use everything behind the gateway, so it stops first, and cancels its contexts before
+	// it closes its connections.
 	grace := time.AfterFunc(g.cfg.Grace, g.EndCalls)
 	defer grace.Stop()
 	ctx, cancel := context.WithTimeout(ctx, g.cfg.Grace+closeTime)
@@ -107,13 +103,13 @@ func (g *Gateway) stop(ctx context.Context) error {
 	calls := g.inFlight.Load()
 	closing := g.server.Close()
 	if calls == 0 {
-		return closing // only idle peers did not leave in time
+		return closing // only idle connections did not close in time
 	}
 	g.log.Warn("in-flight requests were cut off at shutdown", slog.Int64("calls", calls))
 	return errors.Join(fmt.Errorf("gateway: %d in-flight requests were cut off: %w", calls, err), closing)
 }
 
-// EndCalls ends the contexts of all calls, with the answer they should give.
+// EndCalls cancels the contexts of all calls, with the error that they should return.
 func (g *Gateway) EndCalls() {
 	g.cancel(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "This node is shutting down. Retry to reach another node.").
 		After(time.Second))

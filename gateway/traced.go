@@ -12,10 +12,9 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// traced makes a span of each call, below the one that its client names. It stands outside of
-// all that writes to the log. Probes and reflection have none, nor have streams other than an
-// upload and an answer: a watch would gather the spans of days, an import those of thousands of
-// documents.
+// traced creates a span for each call, as a child of the client's. It wraps all interceptors that log. Probes and
+// reflection get none, nor do streams other than uploads and answers: a watch would collect spans for days, and an
+// import those of thousands of documents.
 func (g *Gateway) traced(next connect.ServerFunc) connect.ServerFunc {
 	if g.cfg.Tracer == nil {
 		return next
@@ -45,7 +44,7 @@ func (g *Gateway) traced(next connect.ServerFunc) connect.ServerFunc {
 	}
 }
 
-// methodOf names a method; others' names are strangers' words.
+// methodOf returns the name of a known method. Other names are untrusted input.
 func methodOf(spec connect.Spec) string {
 	if spec.Schema == nil {
 		return "unknown"
@@ -53,7 +52,7 @@ func methodOf(spec connect.Spec) string {
 	return spec.Procedure[1:]
 }
 
-// describe ends the span of a call with what its line in the log has, too.
+// describe ends a call's span with the fields of its access log line.
 func describe(span tracing.Span, spec connect.Spec, c *caller.Call, err error) {
 	if service, method, ok := strings.Cut(methodOf(spec), "/"); ok {
 		span.SetString("rpc.service", service)

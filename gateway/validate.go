@@ -28,19 +28,18 @@ func strictCodecs(a *responseCache) []connect.Codec {
 	}
 }
 
-// rules are those written in the protos for every request. They are the same for each
-// gateway. Those of a message are compiled at its first use, which takes some milliseconds.
+// rules validates requests by the rules in the protos, and is shared by all gateways. A message's rules are compiled on
+// first use, which takes a few milliseconds.
 var rules = sync.OnceValues(func() (protovalidate.Validator, error) { return protovalidate.New() })
 
-// validate checks every message that is received: that it can be read at all,
-// and that it keeps the rules written in the protos.
+// validate checks that every received message decodes, and satisfies the rules in the protos.
 func (g *Gateway) validate(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		return next(ctx, spec, &checkedStream{ServerStream: stream, ctx: ctx, g: g, hasRules: true})
 	}
 }
 
-// readable checks only that a message can be read, for services without rules.
+// readable checks only that a message decodes, for services without rules.
 func (g *Gateway) readable(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		return next(ctx, spec, &checkedStream{ServerStream: stream, ctx: ctx, g: g})
@@ -88,8 +87,8 @@ func (s *checkedStream) Receive(msg any) error {
 	return s.g.valid(m)
 }
 
-// receiveError says why a message could not be read. Whatever it is, but for a
-// context or the client's going away, the bytes the client sent are the reason.
+// receiveError converts a failure to read a message. Except for context errors and disconnects, it blames the client's
+// input.
 func (g *Gateway) receiveError(ctx context.Context, err error) error {
 	if errors.Is(err, io.EOF) || ctx.Err() != nil {
 		return err
@@ -105,7 +104,7 @@ func (g *Gateway) receiveError(ctx context.Context, err error) error {
 	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request is truncated or incorrectly framed for its protocol.")
 }
 
-// example says where to see what JSON a method takes.
+// example links to an example of a method's JSON.
 func (g *Gateway) example(ctx context.Context) string {
 	info, ok := connect.CallInfoForServerContext(ctx)
 	if !ok || info.Codec != "json" {
@@ -114,8 +113,8 @@ func (g *Gateway) example(ctx context.Context) string {
 	return " Send a JSON object." + g.mux.Help(requestOf(ctx), info.Spec.Procedure)
 }
 
-// decodeText is the decoder's own description of the client's bytes, made fit to
-// send back: no control characters, bounded, without the library's prefixes.
+// decodeText sanitizes the decoder's error for the client: it is bounded, and has no control characters or library
+// prefixes.
 func decodeText(err error) string {
 	text := err.Error()
 	if c, ok := errors.AsType[*connect.Error](err); ok {

@@ -1,12 +1,10 @@
-// Package apikey makes and reads the text of API keys.
+// Package apikey generates and parses API keys.
 //
-// A key reads grnk_TENANT_ID_SECRETCHECK: a prefix that secret scanners know it by,
-// the tenant it is good in, 16 characters that name it, 256 random bits, and a
-// checksum over all of it, so that a mistyped key is told from a revoked one without
-// asking anybody. Only a MAC under a key of the servers is kept ([Key.MAC]).
+// A key has the form grnk_TENANT_ID_SECRETCHECK: a prefix for secret scanners, its tenant, an id of 16 characters, 256
+// random bits, and a checksum. The checksum distinguishes a mistyped key from a revoked one without a lookup. Only a
+// MAC under the servers' pepper is stored ([Key.MAC]).
 //
-// A third of the id is a MAC too ([Key.Issued]): no server asks anybody about an id
-// that none of them made, so that made-up keys cost nothing and wake nobody.
+// Part of the id is a MAC too ([Key.Issued]), so forged keys are rejected without a lookup and activate no grain.
 package apikey
 
 import (
@@ -29,13 +27,12 @@ const Prefix = "grnk_"
 
 const (
 	idBytes     = 10 // 16 characters
-	tagBytes    = 4  // of them: a guess is good once in 2^32
+	tagBytes    = 4  // of those; a guess succeeds once in 2^32
 	secretBytes = 32
 	sumBytes    = 4
 )
 
-// encoding is base32 in lower case: no character of it needs care in a header, a
-// shell or a file name, and none reads like another by case.
+// encoding is lower-case base32, which needs no escaping in a header, a shell or a file name.
 var encoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
 var (
@@ -44,17 +41,17 @@ var (
 	tenants    = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 )
 
-// ErrShape is every text that cannot be a key: it was mistyped, cut or made up.
+// ErrShape means that a string is not a well-formed key: it is mistyped, truncated or forged.
 var ErrShape = errors.New("apikey: malformed API key")
 
-// Key is a key's text. It prints as [redacted]; [Key.Reveal] gives the text.
+// Key is an API key. It prints as [redacted]; [Key.Reveal] returns the text.
 type Key struct {
 	Tenant string
 	ID     string
 	text   string
 }
 
-// New makes a key of a tenant, whose id the pepper's holders know for theirs.
+// New generates a key for a tenant, with an id that holders of the pepper can verify.
 func New(tenant string, pepper []byte) (Key, error) {
 	if !tenants.MatchString(tenant) {
 		return Key{}, fmt.Errorf("apikey: invalid tenant id %q", tenant)
@@ -77,14 +74,14 @@ func tag(tenant string, chosen, pepper []byte) []byte {
 	return mac.Sum(nil)[:tagBytes]
 }
 
-// Issued reports whether a holder of the pepper made the key's id: it exists, or
-// did once. Whether the key is good, its tenant knows.
+// Issued reports whether a holder of the pepper generated the key's id. Only its tenant knows whether the key is still
+// valid.
 func (k Key) Issued(pepper []byte) bool {
 	name, err := encoding.DecodeString(k.ID)
 	return err == nil && len(name) == idBytes && hmac.Equal(name[idBytes-tagBytes:], tag(k.Tenant, name[:idBytes-tagBytes], pepper))
 }
 
-// sealed is a secret and the checksum over the whole key.
+// sealed returns the secret followed by the checksum of the whole key.
 func sealed(head string, secret []byte) []byte {
 	sum := crc32.NewIEEE()
 	_, _ = io.WriteString(sum, head)
@@ -107,14 +104,14 @@ func Parse(text string) (Key, error) {
 		return Key{}, ErrShape
 	}
 	head := text[:len(text)-restLength]
-	// Encoded again, so that no second text is good for the same key.
+	// Re-encode, so that a key has only one valid spelling.
 	if encoding.EncodeToString(sealed(head, data[:secretBytes])) != rest {
 		return Key{}, ErrShape
 	}
 	return Key{Tenant: tenant, ID: id, text: text}, nil
 }
 
-// MAC is what is kept of the key: 32 bytes, of no use without the servers' pepper.
+// MAC returns the stored form of the key: 32 bytes that are useless without the servers' pepper.
 func (k Key) MAC(pepper []byte) []byte {
 	mac := hmac.New(sha256.New, pepper)
 	_, _ = io.WriteString(mac, k.text)
@@ -126,10 +123,10 @@ func (k Key) Matches(mac, pepper []byte) bool { return hmac.Equal(mac, k.MAC(pep
 
 const redacted = "[redacted]"
 
-// Reveal gives the key's text, to hand it to its owner.
+// Reveal returns the key's text, for its owner.
 func (k Key) Reveal() string { return k.text }
 
-// Format implements fmt.Formatter: unlike a Stringer's, its word holds for every verb.
+// Format implements fmt.Formatter, which unlike a Stringer redacts under every verb.
 func (Key) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, redacted) }
 
 // String implements fmt.Stringer.

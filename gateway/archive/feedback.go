@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 )
 
-// feedback reads a page of what was said of answers.
+// feedback reads a page of feedback on answers.
 func (r *reader) feedback(h *tar.Header) error {
 	data, err := r.whole(h, maxPage)
 	if err != nil {
@@ -24,7 +24,7 @@ func (r *reader) feedback(h *tar.Header) error {
 	return nil
 }
 
-// maxTestQuestions is more bytes than the largest set has.
+// maxTestQuestions exceeds the size of the largest set, in bytes.
 const maxTestQuestions = 4 << 20
 
 func (r *reader) testQuestions(h *tar.Header) error {

@@ -1,13 +1,10 @@
-// Package archive is the format in which knowledge bases leave Granary and come in:
-// a tar file that any tool can open, written and read as a stream with bounded
-// memory. docs/reference/archive-format.md is its specification. Standard library only.
+// Package archive implements the export format of knowledge bases: a standard tar file, streamed with bounded memory.
+// docs/reference/archive-format.md specifies it. The package uses only the standard library.
 //
-// Entries come in this order: granary.json, then for each page of documents their
-// sources/{sha256} and documents/{number}.jsonl, then feedback/{number}.jsonl if there is
-// any, test-questions.json likewise, and manifest.json at the end. An
-// archive without its manifest is cut off. A reader believes nothing: names, order,
-// types, sizes, hashes and numbers are checked, and only then does it say that the
-// archive is good. The archive of a tenant (tenant.go) has such archives as parts.
+// Entries come in this order: granary.json; for each page of documents, their sources/{sha256} and
+// documents/{number}.jsonl; the optional feedback/{number}.jsonl and test-questions.json; and manifest.json. An archive
+// without a manifest is truncated. A reader validates names, order, types, sizes, hashes and counts before it accepts
+// an archive. A tenant's archive (tenant.go) contains such archives as parts.
 package archive
 
 import (
@@ -37,10 +34,10 @@ const (
 	RestrictedVersion = 3
 )
 
-// PageSize is the most documents of one entry.
+// PageSize is the maximum number of documents in one entry.
 const PageSize = 500
 
-// ErrInvalid is an archive that is not one, or was changed or cut off.
+// ErrInvalid means that an archive is malformed, modified or truncated.
 var ErrInvalid = errors.New("archive: invalid")
 
 func invalidf(format string, args ...any) error {
@@ -56,7 +53,7 @@ type Header struct {
 	KnowledgeBase KnowledgeBase `json:"knowledge_base"`
 }
 
-// KnowledgeBase are the settings of one. Config and Retention are protobuf JSON.
+// KnowledgeBase holds a knowledge base's settings. Config and Retention are protobuf JSON.
 type KnowledgeBase struct {
 	ID          string          `json:"id"`
 	DisplayName string          `json:"display_name,omitempty"`
@@ -84,24 +81,24 @@ type Document struct {
 	SHA256        string                     `json:"sha256,omitempty"`   // of sources/{sha256}; "" for a URL not fetched yet
 	Size          int64                      `json:"size,omitempty"`
 	URL           string                     `json:"url,omitempty"`
-	ExpireTime    time.Time                  `json:"expire_time,omitzero"`   // end in force when it was exported
+	ExpireTime    time.Time                  `json:"expire_time,omitzero"`   // its effective expiry at export
 	DocumentTime  time.Time                  `json:"document_time,omitzero"` // the date that was set
 	File          string                     `json:"file,omitempty"`         // id of the tenant's file that it is made of
 	Access        json.RawMessage            `json:"access,omitempty"`       // its access rule with id and lists, in protobuf JSON
 	// TokenGroups are the groups that Access denies and that were not in the directory, so only tokens name them.
 	TokenGroups []string `json:"token_groups,omitempty"`
 
-	// For people: not read back.
+	// Informational; ignored on import.
 	Version    int64     `json:"version,omitempty"`
 	State      string    `json:"state,omitempty"`
 	CreateTime time.Time `json:"create_time,omitzero"`
 	UpdateTime time.Time `json:"update_time,omitzero"`
 }
 
-// Feedback is what somebody said of an answer, in protobuf JSON.
+// Feedback is one rating of an answer, in protobuf JSON.
 type Feedback = json.RawMessage
 
-// TestQuestions are all of a knowledge base, in protobuf JSON.
+// TestQuestions holds all test questions of a knowledge base, in protobuf JSON.
 type TestQuestions = json.RawMessage
 
 // Manifest is the last entry.

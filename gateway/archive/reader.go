@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Limits bound what a reader takes.
+// Limits bound what a reader accepts.
 type Limits struct {
 	Documents   int64 // of the archive
 	SourceSize  int64 // of one source, in bytes
@@ -24,11 +24,11 @@ type Limits struct {
 // most metadata allowed each.
 const maxPage = 64 << 20
 
-// Sink takes what is read. What it is given is checked in itself; whether the
-// archive is good as a whole shows only when [Read] returns.
+// Sink receives an archive's entries. Each is validated on its own; the archive as a whole is valid only once [Read]
+// succeeds.
 type Sink interface {
 	Header(Header) error
-	// Source must read r to its end; the bytes have the hash and the size then, or r fails.
+	// Source must read r to its end. r fails if the bytes do not match the hash and the size.
 	Source(sha string, size int64, r io.Reader) error
 	// Document comes after its source.
 	Document(Document) error
@@ -38,7 +38,7 @@ type Sink interface {
 	TestQuestions(TestQuestions) error
 }
 
-// Summary is a good archive in numbers.
+// Summary holds the totals of a valid archive.
 type Summary struct {
 	Manifest
 	Hash string // SHA-256 of the manifest: identifies the archive
@@ -49,8 +49,8 @@ var (
 	docName    = regexp.MustCompile(`^documents/[0-9]{6}\.jsonl$`)
 )
 
-// Read reads an archive of a knowledge base to its end. Errors of the archive wrap
-// [ErrInvalid]; those of r and of the sink come as they are.
+// Read reads a knowledge base's archive to its end. Validation errors wrap [ErrInvalid]; errors of r and of the sink
+// are returned unchanged.
 func Read(r io.Reader, lim Limits, sink Sink) (Summary, error) {
 	in := &source{r: r}
 	t := tar.NewReader(in)
@@ -65,7 +65,7 @@ func newReader(t *tar.Reader, lim Limits, sink Sink) *reader {
 	return &reader{tar: t, lim: lim, sink: sink, sources: make(map[string]int64)}
 }
 
-// read reads up to the manifest; next gives the header of each entry.
+// read reads up to the manifest; next returns the header of each entry.
 func (r *reader) read(next func() (*tar.Header, error)) (Summary, error) {
 	names := sha256.New()
 	for {
@@ -96,7 +96,7 @@ func (r *reader) read(next func() (*tar.Header, error)) (Summary, error) {
 	}
 }
 
-// source tells an error of the stream from one of the archive.
+// source distinguishes errors of the stream from those of the archive.
 type source struct {
 	r   io.Reader
 	err error
@@ -123,7 +123,7 @@ func (s *source) cause(err error) error {
 	return err
 }
 
-// regular takes plain files only: no links, devices, folders, and none with holes.
+// regular accepts only regular files: no links, devices, folders or sparse files.
 func regular(h *tar.Header) error {
 	if h.Typeflag != tar.TypeReg || h.Linkname != "" || h.Size < 0 {
 		return invalidf("entry %.80q is not a regular file", h.Name)
@@ -136,7 +136,7 @@ func regular(h *tar.Header) error {
 	return nil
 }
 
-// rest wants nothing but zeros behind the archive, of which tar has some.
+// rest requires that only zero padding follows the archive.
 func rest(t *tar.Reader, in io.Reader) error {
 	if _, err := t.Next(); !errors.Is(err, io.EOF) {
 		if err == nil {
@@ -164,8 +164,8 @@ type reader struct {
 	lim      Limits
 	sink     Sink
 	began    bool
-	said     int              // pages of feedback, behind which there are no documents
-	tested   bool             // the test questions were read, behind which there is only the manifest
+	said     int              // pages of feedback read; no documents may follow
+	tested   bool             // the test questions were read; only the manifest may follow
 	sources  map[string]int64 // sizes
 	bytes    int64
 	docs     int64
@@ -174,9 +174,9 @@ type reader struct {
 	entries  []Entry
 	manifest Manifest
 	hash     string
-	id       string // of the knowledge base, if it must be this one
+	id       string // the required id of the knowledge base, if any
 
-	stored map[string]int64 // sources that are there already, which need no room
+	stored map[string]int64 // sources that are already stored, and need no quota
 	again  int64            // bytes of them
 }
 
@@ -205,7 +205,7 @@ func (r *reader) entry(h *tar.Header) (done bool, err error) {
 	return false, invalidf("entry %.80q is unexpected or out of order", h.Name)
 }
 
-// whole reads a small entry into memory and notes it.
+// whole reads a small entry into memory and records it.
 func (r *reader) whole(h *tar.Header, limit int64) ([]byte, error) {
 	data, e, err := whole(r.tar, h, limit)
 	if err == nil {
@@ -312,7 +312,7 @@ func (r *reader) document(d Document) error {
 	return r.sink.Document(d)
 }
 
-// origin refuses a second document from the same place.
+// origin rejects a second document with the same origin.
 func (r *reader) origin(d Document) error {
 	if d.Origin == "" {
 		return nil
@@ -351,7 +351,7 @@ func (r *reader) end(h *tar.Header) error {
 	return nil
 }
 
-// checked fails at the end of bytes that have not the hash they are named by.
+// checked is a reader that fails at EOF if the bytes do not match their hash.
 type checked struct {
 	r   io.Reader
 	sum interface {

@@ -23,7 +23,7 @@ const (
 	partDir        = "knowledge_bases/"
 )
 
-// TenantHeader says whose archive it is. Tenant is protobuf JSON.
+// TenantHeader identifies the archive's tenant. Tenant is protobuf JSON.
 type TenantHeader struct {
 	Format  string          `json:"format"`
 	Version int             `json:"version"`
@@ -35,10 +35,10 @@ type TenantHeader struct {
 type Workspace struct {
 	ID          string    `json:"id"`
 	DisplayName string    `json:"display_name,omitempty"`
-	CreateTime  time.Time `json:"create_time,omitzero"` // for people: not read back
+	CreateTime  time.Time `json:"create_time,omitzero"` // informational; ignored on import
 }
 
-// Grant is a role and where it holds: both empty is the whole tenant.
+// Grant is a role and its scope. An empty scope is the whole tenant.
 type Grant struct {
 	Role          string `json:"role"`
 	Workspace     string `json:"workspace,omitempty"`
@@ -52,7 +52,7 @@ type Binding struct {
 	Grant
 }
 
-// Key is one line of api_keys.jsonl: that there was a key. It cannot be made again.
+// Key is one line of api_keys.jsonl. It records that a key existed, and cannot restore it.
 type Key struct {
 	ID          string    `json:"id"`
 	DisplayName string    `json:"display_name,omitempty"`
@@ -62,7 +62,7 @@ type Key struct {
 	ExpireTime  time.Time `json:"expire_time,omitzero"`
 }
 
-// TenantLimits bound what a reader of a tenant's archive takes.
+// TenantLimits bound what a reader of a tenant's archive accepts.
 type TenantLimits struct {
 	KnowledgeBases, Workspaces, Bindings, Keys int
 	Part                                       Limits // of each knowledge base; SourceBytes is of all together
@@ -71,22 +71,22 @@ type TenantLimits struct {
 // maxAccess bounds an entry of workspaces, bindings or keys, in bytes.
 const maxAccess = 32 << 20
 
-// TenantSink takes what is read, in order. What it is given is checked in itself;
-// whether the archive is good as a whole shows only when [ReadTenant] returns.
+// TenantSink receives an archive's entries in order. Each is validated on its own; the archive as a whole is valid only
+// once [ReadTenant] succeeds.
 type TenantSink interface {
 	Tenant(TenantHeader) error
 	Workspace(Workspace) error
 	Binding(Binding) error
 	Key(Key) error
 	Group(Group) error
-	// Files gives what takes the tenant's files; Part comes with no id when they proved whole.
+	// Files returns the sink for the tenant's files. Part is called without an id once they are verified.
 	Files() (Sink, error)
-	// KnowledgeBase begins one and gives what takes it; Part comes when it proved whole.
+	// KnowledgeBase returns the sink for one knowledge base. Part is called once it is verified.
 	KnowledgeBase(id string) (Sink, error)
 	Part(id string, s Summary) error
 }
 
-// ReadTenant reads an archive of a tenant to its end, as [Read] does one of a knowledge base.
+// ReadTenant reads a tenant's archive to its end, like [Read].
 func ReadTenant(r io.Reader, lim TenantLimits, sink TenantSink) (Summary, error) {
 	in := &source{r: r}
 	rd := &tenantReader{tar: tar.NewReader(in), lim: lim, sink: sink, workspaces: make(map[string]bool), bindings: make(map[Binding]bool),
@@ -173,7 +173,7 @@ func (r *tenantReader) tenant(data []byte) error {
 	return r.sink.Tenant(h)
 }
 
-// access reads who may do what.
+// access reads the tenant's access control entries.
 func (r *tenantReader) access() error {
 	if err := r.own(workspacesName, maxAccess, func(data []byte) error {
 		return lines(workspacesName, data, r.lim.Workspaces, r.workspace)
@@ -190,7 +190,7 @@ func (r *tenantReader) access() error {
 	})
 }
 
-// lines reads JSON objects, one a line.
+// lines reads one JSON object per line.
 func lines[T any](name string, data []byte, most int, take func(T) error) error {
 	for n := 0; len(data) > 0; n++ {
 		line, after, whole := bytes.Cut(data, []byte("\n"))
@@ -302,7 +302,7 @@ func (r *tenantReader) part(h *tar.Header) error {
 // maxFiles is how many files an archive may have: a tenant may have any number.
 const maxFiles = 10_000_000
 
-// begin tells what part an entry begins, and who takes it.
+// begin returns the part that an entry begins, and its sink.
 func (r *tenantReader) begin(h *tar.Header) (id, dir string, sink Sink, err error) {
 	if strings.HasPrefix(h.Name, filesDir) && len(r.parts) == 0 && r.files == nil {
 		sink, err = r.sink.Files()

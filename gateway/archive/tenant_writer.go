@@ -16,7 +16,7 @@ type TenantWriter struct {
 	own *Writer
 }
 
-// Access is who may do what in a tenant.
+// Access holds a tenant's access control entries.
 type Access struct {
 	Workspaces []Workspace
 	Bindings   []Binding
@@ -24,7 +24,7 @@ type Access struct {
 	Groups     []Group
 }
 
-// NewTenantWriter begins one; tenant is protobuf JSON.
+// NewTenantWriter begins a tenant's archive; tenant is protobuf JSON.
 func NewTenantWriter(w io.Writer, created time.Time, tenant json.RawMessage, a Access) (*TenantWriter, error) {
 	t := tar.NewWriter(w)
 	own := &Writer{tar: t, at: created, names: sha256.New(), manifest: Manifest{Version: TenantVersion}}
@@ -63,7 +63,7 @@ func (w *TenantWriter) Files(created time.Time) (*Writer, error) {
 	return newWriter(w.tar, filesDir, Header{Created: created})
 }
 
-// KnowledgeBase begins the part of one; end it with [TenantWriter.End].
+// KnowledgeBase begins the part of one knowledge base; end it with [TenantWriter.End].
 func (w *TenantWriter) KnowledgeBase(h Header) (*Writer, error) {
 	return newWriter(w.tar, partDir+h.KnowledgeBase.ID+"/", h)
 }

@@ -74,8 +74,8 @@ func (w *Writer) Documents(page []Document) error {
 	return w.entry(pageName(w.pages), b.Bytes())
 }
 
-// Feedback writes a page of what was said of answers, the oldest first. It comes after all
-// documents. Without any there is no page, so that releases which know of none read the archive.
+// Feedback writes a page of feedback, oldest first, after all documents. An empty page is omitted, so that releases
+// without feedback can read the archive.
 func (w *Writer) Feedback(page []Feedback) error {
 	var b bytes.Buffer
 	for _, f := range page {
@@ -86,7 +86,7 @@ func (w *Writer) Feedback(page []Feedback) error {
 	return w.entry(feedbackPage(w.said), b.Bytes())
 }
 
-// TestQuestions writes them, after all else.
+// TestQuestions writes the test questions, after all other entries.
 func (w *Writer) TestQuestions(q TestQuestions) error { return w.entry(testsName, q) }
 
 func feedbackPage(n int) string { return fmt.Sprintf("%s%06d.jsonl", feedbackDir, n) }

@@ -7,5 +7,5 @@ import "os"
 // syncData makes a file's data durable.
 func syncData(f *os.File) error { return f.Sync() }
 
-// lacksSpace reports false: only a write tells here that the disk is full.
+// lacksSpace reports false: on this platform only a write detects a full disk.
 func lacksSpace(string, int64) bool { return false }

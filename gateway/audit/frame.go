@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// A segment is the mark and then frames: length of the record, checksum, record, hash.
-// Behind the last frame is nothing, or zeros: the space that was made for more.
+// A segment is a magic mark followed by frames: record length, checksum, record, hash. After the last frame comes
+// nothing, or preallocated zeros.
 const (
 	segmentMark  = "granaud1"
 	frameHead    = 8
@@ -22,7 +22,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// errTorn: a segment ends in a frame that was not written to its end, or is damaged.
+// errTorn means that a segment ends in a partly written or corrupt frame.
 var errTorn = errors.New("audit: incomplete record in segment")
 
 func appendFrame(b []byte, a journal.Access) []byte {
@@ -36,8 +36,8 @@ func appendFrame(b []byte, a journal.Access) []byte {
 	return b
 }
 
-// readFrame reads the next record and tells its size in the segment. io.EOF at the
-// end, errTorn where no record begins.
+// readFrame reads the next record and returns its size in the segment. It returns io.EOF at the end, and errTorn if no
+// valid record begins.
 func readFrame(r io.Reader) (a journal.Access, size int64, err error) {
 	var head [frameHead]byte
 	switch n, err := io.ReadFull(r, head[:]); {
@@ -75,7 +75,7 @@ func readFrame(r io.Reader) (a journal.Access, size int64, err error) {
 	return a, frameHead + int64(n), nil
 }
 
-// onlyZeros is io.EOF when nothing but zeros is left to read.
+// onlyZeros returns io.EOF if only zeros remain.
 func onlyZeros(r io.Reader) error {
 	var b [4096]byte
 	for {
@@ -93,7 +93,7 @@ var zeros [1 << 20]byte
 
 func isZero(b []byte) bool { return bytes.Equal(b, zeros[:len(b)]) }
 
-// readMark reads the head of a segment: io.EOF when nothing was ever written to it.
+// readMark reads a segment's header. It returns io.EOF for an unused segment.
 func readMark(r io.Reader) error {
 	var mark [len(segmentMark)]byte
 	switch _, err := io.ReadFull(r, mark[:]); {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// lockFolder opens the file only: there is no lock that ends with its holder here.
+// lockFolder only opens the file: this platform has no lock that is released when its holder dies.
 func lockFolder(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

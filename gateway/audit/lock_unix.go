@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// lockFolder keeps a second process out: two would ship and remove each other's
-// segments. The kernel lets go when the holder dies, however it dies.
+// lockFolder excludes a second process, since two would ship and remove each other's segments. The kernel releases the
+// lock when the holder dies.
 func lockFolder(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -27,8 +27,8 @@ func lockFolder(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// unlockFolder lets go before it closes: a child process that is just being started shares the
-// descriptor, and would keep the lock until its program runs.
+// unlockFolder unlocks before it closes: a child process that is being forked shares the descriptor, and would hold the
+// lock until its exec.
 func unlockFolder(f *os.File) error {
 	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.Close())
 }

@@ -20,75 +20,73 @@ import (
 )
 
 const (
-	// Engineering choices, all of them: what a burst of a full node needs, with space.
+	// These sizes cover a burst on a fully loaded node, with headroom.
 	queueLength = 8192
 	groupLength = 1024
 
-	// reserveBytes is space kept for the calls under way: some ten thousand records.
+	// reserveBytes is the space reserved for calls in flight: about ten thousand records.
 	reserveBytes = segmentBytes / 2
 
-	maxChains     = 1 << 16          // tenants whose place in the stream is kept in memory
+	maxChains     = 1 << 16          // tenants whose stream position is kept in memory
 	maxFieldBytes = 1 << 10          // of one field of a record
 	recordTime    = 10 * time.Second // a disk that takes longer has failed
-	retryTime     = time.Second      // between two tries after a failed write
+	retryTime     = time.Second      // backoff after a failed write
 
-	// DefaultMaxBytes bounds what waits for the store on this machine's disk: some two
-	// million records.
+	// DefaultMaxBytes bounds the local backlog for the store: about two million records.
 	DefaultMaxBytes = 1 << 30
-	// MinMaxBytes is the least bound that means anything.
+	// MinMaxBytes is the smallest effective bound.
 	MinMaxBytes = 2 * segmentBytes
 
-	leastSegment = segmentBytes / 32 // that a full disk lets a log begin with
+	leastSegment = segmentBytes / 32 // smallest first segment on a full disk
 
-	// Records of callers that nobody knows: so many a second, and so many at once.
+	// Rate and burst of the records of unauthenticated callers.
 	strangersPerSecond = 20
 	strangersBurst     = 200
 	summaryEvery       = 10 * time.Second
 )
 
-// ErrUnavailable says that a record could not be made durable.
+// ErrUnavailable means that a record could not be made durable.
 var ErrUnavailable = errors.New("audit: cannot write the audit log")
 
-// errNoSpace says so while the log can take what frees space.
+// errNoSpace means that the disk is full, but the log can still record calls that free space.
 var errNoSpace = fmt.Errorf("%w: %w", ErrUnavailable, journal.ErrFull)
 
 var errClosed = fmt.Errorf("%w: the log is closed", ErrUnavailable)
 
-// Config says where the log is and where it goes.
+// Config configures a [Log].
 type Config struct {
-	Dir    string // folder of the segments, made when it does not exist
+	Dir    string // folder of the segments; created if missing
 	Node   string // name of this node; streams are named by it
 	Store  journal.AuditStore
 	Logger *slog.Logger // nil discards
-	// MaxBytes bounds what is on disk and not in the store yet; beyond it the log is not
-	// Ready, and takes the records of calls under way only, up to half a segment more.
-	// 0 is DefaultMaxBytes.
+	// MaxBytes bounds the backlog: records on disk that are not in the store yet. Beyond it the log is not Ready, and
+	// accepts only the records of calls in flight, up to half a segment more. 0 means DefaultMaxBytes.
 	MaxBytes int64
-	// Renew is how long one stream lasts; then its tenant goes on in another, so that a
-	// stream of which everything is retired is over. 0: as long as the process.
+	// Renew is the interval at which streams are rotated, so that a stream ends once all its records have expired. 0
+	// means the lifetime of the process.
 	Renew time.Duration
-	// UserKey makes the hashes by which the store counts who called: the same on all nodes and
-	// for ever. Nil: nobody counts them.
+	// UserKey keys the hashes by which the store counts distinct users. It must be the same on all nodes and never
+	// change. If it is nil, users are not counted.
 	UserKey []byte
 }
 
-// Log is the audit of one node. Safe for concurrent use.
+// Log is the audit log of one node. It is safe for concurrent use.
 type Log struct {
 	cfg   Config
 	log   *slog.Logger
 	disk  disk
-	lock  *os.File // nil in tests that bring a disk of their own
+	lock  *os.File // nil in tests with a fake disk
 	now   func() time.Time
 	queue chan *entry
-	spare *supply       // the segment to come
-	quit  chan struct{} // closed by Close: nothing new is taken
-	done  chan struct{} // closed when all that was taken is written
+	spare *supply       // the next segment
+	quit  chan struct{} // closed by Close; no new record is accepted
+	done  chan struct{} // closed when all accepted records are written
 	kick  chan struct{} // there is something to ship
 	idle  chan struct{} // closed when the shipper has ended
 	halt  context.CancelFunc
 	close sync.Once
 
-	// Of whoever writes: a caller that comes alone, or the goroutine that writes for many.
+	// Held by the current writer: a lone caller, or the group commit goroutine.
 	writing    sync.Mutex
 	ended      bool
 	boot       string
@@ -102,10 +100,10 @@ type Log struct {
 	strangers *bucket
 
 	failed  atomic.Bool  // the last write failed
-	began   atomic.Int64 // when the write under way began, in nanoseconds since 1970; 0: there is none
+	began   atomic.Int64 // start of the write in progress, in Unix nanoseconds; 0 if there is none
 	left    atomic.Int64 // space for new calls in the active segment
-	old     chan int64   // a segment that is shipped, and kept while the disk is full
-	told    int64        // the backlog the log has told of, of who writes: 0, half, all of MaxBytes
+	old     chan int64   // a shipped segment that is kept while the disk is full
+	told    int64        // last backlog level that was logged: 0, half or all of MaxBytes; guarded by writing
 	ships   shipper
 	backlog atomic.Int64 // bytes in segments that are not in the store
 
@@ -114,13 +112,13 @@ type Log struct {
 	records, refused, summarised, shipped, shipErrors, lost atomic.Int64
 }
 
-// entry is a record on its way. done is nil when who brought it writes it.
+// entry is a pending record. done is nil if its caller writes it directly.
 type entry struct {
 	rec  journal.Access
 	done chan error
 }
 
-// Open makes the log ready. What an earlier run left is shipped with the rest.
+// Open opens the log. Records left by an earlier run are shipped too.
 func Open(cfg Config) (*Log, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("audit: %w", err)
@@ -169,7 +167,7 @@ func open(cfg Config, d disk) (*Log, error) {
 	return l, nil
 }
 
-// newSegment makes the next segment: on a full disk of one that is shipped.
+// newSegment creates the next segment. On a full disk it reuses a shipped one.
 func (l *Log) newSegment() (*segment, error) {
 	s, err := l.disk.create(l.ships.next(), segmentBytes)
 	select {
@@ -184,7 +182,7 @@ func (l *Log) newSegment() (*segment, error) {
 	return l.made(s, err)
 }
 
-// firstSegment makes one as large as the disk has space for.
+// firstSegment creates a segment as large as the disk allows.
 func (l *Log) firstSegment() (s *segment, err error) {
 	for size := int64(segmentBytes); size >= leastSegment; size /= 2 {
 		if s, err = l.disk.create(l.ships.next(), size); !errors.Is(err, syscall.ENOSPC) {
@@ -202,10 +200,9 @@ func (l *Log) made(s *segment, err error) (*segment, error) {
 	return s, nil
 }
 
-// Record makes a record durable before it returns; the log fills in its stream, number
-// and hash. The error is ErrUnavailable. Of callers that nobody knows it records as
-// many as the limit lets it, and counts the rest. Who comes while nobody writes does it
-// itself, which spares it two changes of goroutines.
+// Record makes a record durable before it returns, and fills in its stream, number and hash. The error is
+// ErrUnavailable. Records of unauthenticated callers beyond the rate limit are only counted. If no write is in progress
+// the caller writes directly, which saves two goroutine switches.
 func (l *Log) Record(a journal.Access) error {
 	if a.Tenant == "" && a.Principal == "" && !l.strangers.take(l.now()) {
 		return nil
@@ -226,7 +223,7 @@ func (l *Log) Record(a journal.Access) error {
 	return l.await(e)
 }
 
-// await has a record written with others.
+// await waits for a record's group commit.
 func (l *Log) await(e *entry) error {
 	late := time.NewTimer(recordTime)
 	defer late.Stop()
@@ -263,11 +260,9 @@ func (l *Log) full() error {
 	return fmt.Errorf("%w: a backlog of %d bytes is waiting for the store", ErrUnavailable, l.backlog.Load())
 }
 
-// Ready tells whether a record could be written now: a call is better refused before it
-// is carried out than after. It is not ready when the last write failed or one lasts too
-// long, when too much waits for the store, and when the space that is left is for the
-// calls under way, and the disk has no more: a journal.ErrFull, with which a call that makes
-// free is better carried out.
+// Ready reports whether a record could be written now, so that a call is rejected before it is executed rather than
+// after. It fails if the last write failed or hangs, or if the backlog is too large. It returns journal.ErrFull if the
+// disk is full and only the reserve is left; a call that frees space should then still run.
 func (l *Log) Ready() error {
 	began := l.began.Load()
 	switch {
@@ -283,8 +278,8 @@ func (l *Log) Ready() error {
 	return nil
 }
 
-// Close writes what was taken, and ships until all is in the store or ctx ends; what
-// is left then the next run ships. Idempotent.
+// Close writes the accepted records, and ships until the store has all or ctx ends. The next run ships the rest. Close
+// is idempotent.
 func (l *Log) Close(ctx context.Context) error {
 	l.close.Do(func() {
 		close(l.quit)
@@ -299,7 +294,7 @@ func (l *Log) Close(ctx context.Context) error {
 		default:
 		}
 		if l.lock != nil {
-			_ = unlockFolder(l.lock) // else the kernel lets go of it when the process ends
+			_ = unlockFolder(l.lock) // otherwise the kernel releases it at process exit
 		}
 	})
 	return nil
@@ -309,12 +304,12 @@ func (l *Log) Close(ctx context.Context) error {
 type Stats struct {
 	Records    int64 // made durable
 	Refused    int64 // not made durable: their requests failed
-	Summarised int64 // calls of strangers that were only counted
+	Summarised int64 // unauthenticated calls that were only counted
 	Shipped    int64 // records the store has
-	ShipErrors int64 // batches the store did not take, and that are sent again
-	Lost       int64 // damaged places in segments: what stood there never reaches the store
+	ShipErrors int64 // batches that the store rejected, and that are retried
+	Lost       int64 // corrupt ranges in segments, whose records never reach the store
 	Backlog    int64 // bytes on disk that the store does not have
-	// Lag is the age of the oldest record that the store is asked to take; 0 when it has all.
+	// Lag is the age of the oldest record being shipped; 0 if the store has all.
 	Lag time.Duration
 }
 
@@ -328,7 +323,7 @@ func (l *Log) Stats() Stats {
 		Shipped: l.shipped.Load(), ShipErrors: l.shipErrors.Load(), Lost: l.lost.Load(), Backlog: l.backlog.Load()}
 }
 
-// clean makes fields fit for every store before they are hashed.
+// clean sanitizes fields for every store, before they are hashed.
 func clean(a journal.Access) journal.Access {
 	for _, f := range []*string{&a.Principal, &a.KeyID, &a.Method, &a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason} {
 		*f = clip.Bytes(strings.ReplaceAll(strings.ToValidUTF8(*f, "?"), "\x00", "?"), maxFieldBytes)
@@ -341,5 +336,5 @@ func clean(a journal.Access) journal.Access {
 	return a
 }
 
-// isGone reports whether a file is not there.
+// isGone reports whether a file does not exist.
 func isGone(err error) bool { return errors.Is(err, os.ErrNotExist) }

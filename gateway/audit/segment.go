@@ -14,25 +14,24 @@ import (
 	"granary.dev/granary/internal/atomicfile"
 )
 
-// disk keeps segments; it is a port so that tests can let it fail.
+// disk stores segments. It is an interface so that tests can inject failures.
 type disk interface {
 	list() ([]*segment, error) // those of earlier runs, by number
-	// create makes a segment and all of its space, durably: what is written to it later
-	// changes bytes that are there, so that a full disk fails here and not there.
+	// create creates a segment and durably preallocates it, so that a full disk fails here and not on a later write.
 	create(number, size int64) (*segment, error)
-	// reuse makes a segment of the file of another one, which a full disk has space for.
+	// reuse creates a segment from another one's file, which works on a full disk.
 	reuse(old, number int64) (*segment, error)
 	open(number int64) (reading, error)
 	remove(number int64) error
 }
 
-// reading is a segment that is read.
+// reading is a segment that is open for reading.
 type reading interface {
 	io.ReaderAt
 	io.Closer
 }
 
-// writer is an open segment.
+// writer is a segment that is open for writing.
 type writer interface {
 	io.WriterAt
 	io.Closer
@@ -44,21 +43,20 @@ type writer interface {
 // to durable.
 type segment struct {
 	number  int64
-	size    int64  // of its space
+	size    int64  // preallocated size
 	file    writer // nil when it is of an earlier run
 	written int64
 	durable atomic.Int64
 	closed  atomic.Bool // nothing more will be written to it
 }
 
-// free is how many bytes it can still take.
+// free returns the bytes that remain.
 func (s *segment) free() int64 { return s.size - s.written }
 
-// forNew is how many bytes it can take of calls that are not under way yet: the second half
-// is for those that are.
+// forNew returns the bytes that remain for new calls. The second half is reserved for calls in flight.
 func (s *segment) forNew() int64 { return s.free() - s.size/2 }
 
-// write hands bytes to the kernel: they outlive this process, not this machine.
+// write writes to the page cache, so the bytes survive a crash of the process but not of the machine.
 func (s *segment) write(b []byte) error {
 	if _, err := s.file.WriteAt(b, s.written); err != nil {
 		return err
@@ -80,8 +78,7 @@ func (s *segment) sync() error {
 	return nil
 }
 
-// end closes the segment and gives back what is behind its durable part: space, or what a
-// failed write left. That it goes is not certain, and need not be.
+// end closes the segment, and truncates it to its durable part on a best-effort basis.
 func (s *segment) end() {
 	_ = s.file.Truncate(s.durable.Load())
 	_ = s.file.Close()
@@ -92,7 +89,7 @@ const segmentSuffix = ".audit"
 
 func segmentName(number int64) string { return fmt.Sprintf("%016d%s", number, segmentSuffix) }
 
-// osDisk is a folder.
+// osDisk stores segments in a folder.
 type osDisk struct{ dir string }
 
 func (d osDisk) path(number int64) string { return filepath.Join(d.dir, segmentName(number)) }
@@ -122,10 +119,10 @@ func (d osDisk) list() ([]*segment, error) {
 	return out, nil
 }
 
-// trimSpare is what trim leaves of zeros: the last record may end in some.
+// trimSpare is how many zeros trim keeps, because the last record may end in zeros.
 const trimSpare = 64
 
-// trim gives back the space a process did not use before it died, and tells the size.
+// trim frees the space that a crashed process left unused, and returns the size.
 func trim(path string) (size int64, err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -188,10 +185,10 @@ func (d osDisk) reuse(old, number int64) (*segment, error) {
 	return d.make(f, number, info.Size())
 }
 
-// spare is the name of a segment that is being made: what a crash leaves of it holds nothing.
+// spare returns the temporary name of a segment being created. A file that a crash leaves there has no records.
 func (d osDisk) spare() string { return filepath.Join(d.dir, "spare") }
 
-// make fills the spare file with zeros and gives it the name of a segment.
+// make fills the spare file with zeros and renames it to a segment.
 func (d osDisk) make(f *os.File, number, size int64) (*segment, error) {
 	s := &segment{number: number, size: size, file: dataFile{f}}
 	err := fill(f, size)
@@ -216,8 +213,8 @@ func (d osDisk) make(f *os.File, number, size int64) (*segment, error) {
 	return s, nil
 }
 
-// fill writes all of a segment: a later write to it needs no new block and changes no
-// size, so that making it durable costs the disk one write, not a file system's commit.
+// fill preallocates a segment. A later write then needs no new block and changes no size, so its sync costs one disk
+// write and no file system commit.
 func fill(f *os.File, size int64) error {
 	// Linux caches a file in pieces as large as the writes that made it, and each sync walks through a whole one.
 	const piece = 16 << 10

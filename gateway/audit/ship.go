@@ -17,11 +17,11 @@ const (
 	shipBatch   = 512
 	shipTime    = 30 * time.Second // one batch may take this long
 	shipGather  = 200 * time.Millisecond
-	shipAgain   = 500 * time.Millisecond // doubles
+	shipAgain   = 500 * time.Millisecond // initial backoff; doubles
 	shipAgainTo = 15 * time.Second
 )
 
-// shipper is what is on the disk and how far it was read.
+// shipper tracks the segments on disk and the read position.
 type shipper struct {
 	mu       sync.Mutex
 	segments []*segment // in order; the last may still be written to
@@ -35,7 +35,7 @@ func (s *shipper) add(seg *segment) {
 	s.last = max(s.last, seg.number)
 }
 
-// next gives a number no segment has had.
+// next returns an unused segment number.
 func (s *shipper) next() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +58,7 @@ func (s *shipper) drop() {
 	s.segments = s.segments[1:]
 }
 
-// ship brings segments to the store until the log is closed and all is there, or ctx ends.
+// ship sends segments to the store until the log is closed and fully shipped, or ctx ends.
 func (l *Log) ship(ctx context.Context) {
 	defer close(l.idle)
 	for {
@@ -84,8 +84,7 @@ func (l *Log) ship(ctx context.Context) {
 	}
 }
 
-// keep leaves a shipped segment to the next one while the disk has no space for that: others
-// would take what it gives back.
+// keep retains a shipped segment for reuse while the disk is full, because other writers would take the freed space.
 func (l *Log) keep(seg *segment) bool {
 	if !l.spare.failing.Load() || seg.durable.Load() < segmentBytes/2 {
 		return false
@@ -109,14 +108,14 @@ func (l *Log) shipSegment(ctx context.Context, seg *segment) bool {
 	r := reader{log: l, seg: seg}
 	defer r.close()
 	for {
-		closed := seg.closed.Load() // before reading: then the end that is read is the end
+		closed := seg.closed.Load() // load before reading, so that the end that is read is final
 		batch, size, err := r.batch()
 		if err != nil && !errors.Is(err, io.EOF) {
 			l.lost.Add(1)
 			l.log.Error("audit log segment is corrupt; records after the corruption are lost",
 				slog.String("segment", segmentName(seg.number)), slog.Int64("at", r.at), slog.Any("error", err))
 		}
-		if err != nil { // the rest, if there is any, is zeros or damaged
+		if err != nil { // any remainder is zeros or corrupt
 			size += r.end - r.at
 			r.at = r.end
 		}
@@ -141,7 +140,7 @@ func (l *Log) shipSegment(ctx context.Context, seg *segment) bool {
 	}
 }
 
-// gather lets a batch grow.
+// gather waits for a batch to grow.
 func gather(ctx context.Context, quit <-chan struct{}) {
 	t := time.NewTimer(shipGather)
 	defer t.Stop()
@@ -152,7 +151,7 @@ func gather(ctx context.Context, quit <-chan struct{}) {
 	}
 }
 
-// deliver gives a batch to the store, again until it takes it; false when ctx ended.
+// deliver sends a batch to the store, and retries until it succeeds. It reports false if ctx ended.
 func (l *Log) deliver(ctx context.Context, batch []journal.Access) bool {
 	l.shipping.Store(batch[0].Time.UnixNano())
 	for wait, told := shipAgain, false; ; wait = min(2*wait, shipAgainTo) {
@@ -192,8 +191,8 @@ func (r *reader) close() {
 	}
 }
 
-// batch reads up to shipBatch records and tells their size. io.EOF when the durable
-// part ends. Nothing behind it is looked at, not ahead of time either: it changes.
+// batch reads up to shipBatch records and returns their size, or io.EOF at the end of the durable part. It never reads
+// ahead of that, because those bytes may still change.
 func (r *reader) batch() (list []journal.Access, size int64, err error) {
 	r.end = r.seg.durable.Load()
 	if r.file == nil {

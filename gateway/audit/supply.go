@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// supply makes the next segment while the one before is written to, so that no call
-// waits for it, and a disk that has no more space is known before space is needed.
+// supply preallocates the next segment in the background, so that no call waits for it and a full disk is detected
+// early.
 type supply struct {
 	create  func() (*segment, error)
 	done    chan struct{} // closed when run has ended
-	failing atomic.Bool   // the last try to make one failed
+	failing atomic.Bool   // the last attempt failed
 
 	mu      sync.Mutex
 	changed sync.Cond
 	made    *segment // waits to be taken
-	err     error    // of the last try
+	err     error    // of the last attempt
 	closed  bool
 }
 
@@ -26,7 +26,7 @@ func newSupply(create func() (*segment, error)) *supply {
 	return s
 }
 
-// run makes segments until quit is closed.
+// run creates segments until quit is closed.
 func (s *supply) run(quit <-chan struct{}) {
 	defer close(s.done)
 	for {
@@ -46,7 +46,7 @@ func (s *supply) run(quit <-chan struct{}) {
 	}
 }
 
-// put gives the outcome of a try and waits until a segment is taken; false at the end.
+// put publishes an attempt's result and waits until a segment is taken. It reports false on shutdown.
 func (s *supply) put(seg *segment, err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,7 +64,7 @@ func (s *supply) put(seg *segment, err error) bool {
 	return !s.closed
 }
 
-// take gives the next segment. It waits while one is being made.
+// take returns the next segment. It waits while one is being created.
 func (s *supply) take() (*segment, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,7 +80,7 @@ func (s *supply) take() (*segment, error) {
 	return seg, nil
 }
 
-// close ends it, and the segment nobody took.
+// close stops the supply, and closes an unused segment.
 func (s *supply) close() {
 	s.mu.Lock()
 	seg := s.made

@@ -2,15 +2,15 @@ package audit
 
 import "time"
 
-// Traffic is brisk when so many records came within so long: a thousand a second.
+// Traffic is brisk above a thousand records a second.
 const (
 	briskRecords = 32
 	briskTime    = 32 * time.Millisecond
 )
 
-// traffic tells whether records come so quickly that a writer should let other calls go first:
-// a sync costs as much processor time as a small call does. Where processors are taken for long,
-// as by embedding, letting others go first takes long, traffic is not brisk any more, and it ends.
+// traffic detects a record rate at which a writer should yield to batch more records, since a sync costs as much CPU
+// time as a small call. When the CPUs run long tasks such as embedding, yielding is slow, so the rate drops and
+// yielding stops.
 type traffic struct {
 	since   time.Time
 	records int // since then

@@ -7,11 +7,11 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// userBytes is how much of a hash tells two users apart.
+// userBytes is the length of a user's hash.
 const userBytes = 16
 
-// nameUsers says in records who called, as a keyed hash, where that is a user whose call was
-// answered: the subject of an access token or a scoped token, or an API key.
+// nameUsers adds a keyed hash of the user to the records of answered calls. A user is the subject of an access token or
+// a scoped token, or an API key.
 func (l *Log) nameUsers(batch []journal.Access) {
 	if l.cfg.UserKey == nil {
 		return

@@ -10,8 +10,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// write is the goroutine that writes for callers that come together: it takes what
-// waits, writes it with one sync, and answers all of it.
+// write is the group commit goroutine: it writes all waiting records with one sync, and answers their callers.
 func (l *Log) write() {
 	defer close(l.done)
 	tick := time.NewTicker(retryTime)
@@ -52,13 +51,13 @@ func (l *Log) write() {
 func (l *Log) together(e *entry) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	_ = l.commit(l.group(e)) // all of it is answered
+	_ = l.commit(l.group(e)) // commit answers all callers
 }
 
-// group takes what else waits.
+// group collects the other waiting records.
 func (l *Log) group(first *entry) []*entry {
 	if l.traffic.brisk() {
-		runtime.Gosched() // calls that wait for a processor come along; none waits for a timer
+		runtime.Gosched() // let runnable calls join the group, without a timer
 	}
 	l.list = append(l.list[:0], first)
 	for len(l.list) < groupLength {
@@ -123,8 +122,8 @@ func (l *Log) put(list []*entry) error {
 	return nil
 }
 
-// warn tells once when what waits for the store comes to half of its bound, to all of
-// it, and when it is below half again.
+// warn logs once when the backlog reaches half of its limit, when it reaches the limit, and when it falls below half
+// again.
 func (l *Log) warn(backlog int64) {
 	now := min(backlog/max(l.cfg.MaxBytes/2, 1), 2)
 	if now == l.told || now == 1 && l.told == 2 {
@@ -142,7 +141,7 @@ func (l *Log) warn(backlog int64) {
 	}
 }
 
-// link gives a record its place in the stream of its tenant.
+// link appends a record to its tenant's hash chain.
 func (l *Log) link(a *journal.Access) {
 	if len(l.chains) >= maxChains && l.chains[a.Tenant] == nil {
 		l.next()
@@ -162,7 +161,7 @@ func (l *Log) link(a *journal.Access) {
 	chain.Hash = a.Hash
 }
 
-// next begins the streams again under another name.
+// next restarts the streams under a new name.
 func (l *Log) next() {
 	l.generation++
 	clear(l.chains)
@@ -175,7 +174,7 @@ func (l *Log) renew() {
 	l.next()
 }
 
-// rotate goes on in the next segment; it waits for one that is being made.
+// rotate switches to the next segment, and waits if that is still being created.
 func (l *Log) rotate() error {
 	s, err := l.spare.take()
 	if err != nil {
@@ -186,8 +185,8 @@ func (l *Log) rotate() error {
 	return nil
 }
 
-// fail gives the segment up: what is behind its durable part may or may not be on the
-// disk, so the numbers used for it are never used again.
+// fail abandons the segment. Records after its durable part may or may not be on disk, so their numbers are never
+// reused.
 func (l *Log) fail(err error) {
 	l.log.Error("cannot write the audit log; requests are rejected until it recovers", slog.Any("error", err))
 	l.failed.Store(true)
@@ -197,7 +196,7 @@ func (l *Log) fail(err error) {
 	l.poke()
 }
 
-// look is what is to be done when nobody writes, too.
+// look runs the periodic maintenance, even when no records arrive.
 func (l *Log) look() {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -205,7 +204,7 @@ func (l *Log) look() {
 	l.mend()
 }
 
-// mend tries to write again after a failure.
+// mend tries to resume writing after a failure.
 func (l *Log) mend() {
 	if l.active != nil {
 		return
@@ -220,7 +219,7 @@ func (l *Log) mend() {
 	l.log.Info("audit log is writable again")
 }
 
-// summarise records how many calls of strangers were only counted.
+// summarise records the count of rate-limited unauthenticated calls.
 func (l *Log) summarise() {
 	n := l.strangers.takeDropped()
 	if n == 0 {
@@ -249,7 +248,7 @@ func (l *Log) end() {
 	l.poke()
 }
 
-// poke tells the shipper that there is something.
+// poke wakes the shipper.
 func (l *Log) poke() {
 	select {
 	case l.kick <- struct{}{}:
@@ -257,7 +256,7 @@ func (l *Log) poke() {
 	}
 }
 
-// bucket lets so many things pass a second, and counts the others.
+// bucket is a token bucket that counts its rejections.
 type bucket struct {
 	mu      sync.Mutex
 	rate    float64

@@ -14,40 +14,38 @@ import (
 	"granary.dev/granary/gateway/caller"
 )
 
-// What every token of this package says and demands.
+// Claims that every token of this package has and requires.
 const (
 	Issuer   = "granary-dev"
 	Audience = "granary"
-	// OperatorAudience is what operators' tokens say instead: no token is good for
-	// both APIs.
+	// OperatorAudience is the audience of operators' tokens, so that no token is valid for both APIs.
 	OperatorAudience = "granary-operator"
 
-	// Leeway is how far two clocks may differ.
+	// Leeway is the tolerated clock skew.
 	Leeway = 30 * time.Second
 
-	// DefaultLife is how long a token is good when [Grant] does not say; MaxLife is the most.
+	// DefaultLife is a token's lifetime if [Grant] sets none; MaxLife is the maximum.
 	DefaultLife = 24 * time.Hour
 	MaxLife     = 366 * 24 * time.Hour
 
 	maxTokenBytes = caller.MaxTokenBytes
 )
 
-// ErrToken is every token that is not good. The reasons are for a log, not for
-// whoever sent it.
+// ErrToken is the error for every invalid token. The details are for the log, not for the client.
 var ErrToken = errors.New("auth: invalid token")
 
-// ErrGrant is a grant no token can be made of.
+// ErrGrant is the error for an invalid grant.
 var ErrGrant = errors.New("auth: cannot issue token")
 
-// Token is a signed token. It prints as [redacted]; [Token.Reveal] gives the text.
+// Token is a signed token. It prints as [redacted]; [Token.Reveal] returns the text.
 type Token string
 
 const redacted = "[redacted]"
 
-// Reveal gives the token's text, to hand it to its owner.
+// Reveal returns the token's text, for its owner.
 func (t Token) Reveal() string { return string(t) }
 
-// Format implements fmt.Formatter: unlike a Stringer's, its word holds for every verb.
+// Format implements fmt.Formatter, which unlike a Stringer redacts under every verb.
 func (Token) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, redacted) }
 
 // String implements fmt.Stringer.
@@ -59,7 +57,7 @@ func (Token) LogValue() slog.Value { return slog.StringValue(redacted) }
 // MarshalText implements encoding.TextMarshaler, which JSON uses.
 func (Token) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 
-// Grant is what a token says.
+// Grant is the content of a token.
 type Grant struct {
 	Tenant    string
 	Subject   string
@@ -82,18 +80,17 @@ type claims struct {
 type Authority struct {
 	key    ed25519.PrivateKey
 	public ed25519.PublicKey
-	others []jwt.VerificationKey // of a rotation: they verify, but sign nothing
+	others []jwt.VerificationKey // for key rotation: they only verify
 	now    func() time.Time
 
 	parser    *jwt.Parser // of tenants' tokens
-	seen      *cache      // of tenants' tokens that were good
-	operators *jwt.Parser // of operators' tokens, which are too few to remember
+	seen      *cache      // verified tokens of tenants
+	operators *jwt.Parser // of operators' tokens, which are too few to cache
 }
 
-// Open makes an authority of the key file at path, which is created when absent and
-// signs; others verify too, which lets keys be rotated without a gap: give all
-// servers the new key as another, then as the first, then take the old one away.
-// Errors are [ErrKeyFile].
+// Open creates an authority that signs with the key file at path, which is created if missing. The keys in others only
+// verify, which allows rotation without downtime: add the new key to others on all servers, then make it the signing
+// key, then remove the old one. Errors are [ErrKeyFile].
 func Open(path string, others ...string) (*Authority, error) {
 	key, err := loadKey(path)
 	if err != nil {
@@ -115,10 +112,10 @@ func Open(path string, others ...string) (*Authority, error) {
 	return a, nil
 }
 
-// New makes an authority of a key. Errors are [ErrKey].
+// New creates an authority from a key. Errors are [ErrKey].
 func New(key ed25519.PrivateKey) (*Authority, error) { return newAuthority(key, time.Now) }
 
-// FromPEM makes an authority of a key as [NewKeyPEM] and key files hold it. Errors are [ErrKey].
+// FromPEM creates an authority from a key in the form of [NewKeyPEM]. Errors are [ErrKey].
 func FromPEM(text []byte) (*Authority, error) {
 	key, err := parseKey(text)
 	if err != nil {
@@ -150,7 +147,7 @@ func newParser(audience string, now func() time.Time) *jwt.Parser {
 	)
 }
 
-// Issue makes a token. Errors are [ErrGrant].
+// Issue creates a token. Errors are [ErrGrant].
 func (a *Authority) Issue(g Grant) (Token, error) {
 	if !(caller.Principal{Tenant: g.Tenant, Subject: g.Subject}).Valid() {
 		return "", fmt.Errorf("%w: invalid tenant %q or subject %q", ErrGrant, g.Tenant, g.Subject)
@@ -163,7 +160,7 @@ func (a *Authority) Issue(g Grant) (Token, error) {
 	return a.sign(claims{Tenant: g.Tenant, Roles: g.Roles, Workspace: g.Workspace, Groups: g.Groups}, Audience, g.Subject, g.Life)
 }
 
-// sign fills what all claims have in common and signs them.
+// sign fills in the common claims and signs them.
 func (a *Authority) sign(c claims, audience, subject string, lifetime time.Duration) (Token, error) {
 	if lifetime == 0 {
 		lifetime = DefaultLife
@@ -203,7 +200,7 @@ func (a *Authority) Verify(_ context.Context, token string) (caller.Principal, e
 	return p, err
 }
 
-// check proves a token that is not remembered.
+// check verifies a token that is not cached.
 func (a *Authority) check(token string) (caller.Principal, error) {
 	if _, err := parse(token); err != nil {
 		return caller.Principal{}, err
@@ -216,15 +213,15 @@ func (a *Authority) check(token string) (caller.Principal, error) {
 		Tenant: c.Tenant, Subject: c.Subject, Roles: c.Roles, Workspace: c.Workspace, Groups: c.Groups,
 		Expires: c.ExpiresAt.Add(Leeway),
 	}
-	// What speaks to another API too is no tenant's, whoever signed it.
+	// A token with a further audience is not valid for a tenant, whoever signed it.
 	if len(c.Audience) != 1 || !p.Valid() {
 		return caller.Principal{}, errShape("audience, tenant or subject")
 	}
 	return p, nil
 }
 
-// keyFor gives this server's keys. A header that names or brings a key (kid,
-// jku, jwk, x5u, x5c), or demands what is not understood (crit), is refused.
+// keyFor returns this server's keys. It rejects a header that names or embeds a key (kid, jku, jwk, x5u, x5c), or has
+// critical extensions (crit).
 func (a *Authority) keyFor(t *jwt.Token) (any, error) {
 	for name, value := range t.Header {
 		switch {

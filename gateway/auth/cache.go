@@ -10,12 +10,11 @@ import (
 
 const (
 	cacheEntries = 4096            // about 1 MB
-	cacheTime    = 5 * time.Minute // how long a token is not checked again
+	cacheTime    = 5 * time.Minute // TTL of a verified token
 )
 
-// cache remembers verified tokens by their hash, so that no token stays in memory.
-// It is bounded: the oldest entry makes room. An entry's place in the ring is its
-// age, which is all the order that entries of one fixed time need.
+// cache holds verified tokens by their hash, so that no token stays in memory. It is bounded and evicts the oldest
+// entry. All entries have one TTL, so their order in the ring is also the order of expiry.
 type cache struct {
 	mu      sync.Mutex
 	ttl     time.Duration
@@ -29,15 +28,14 @@ type cached struct {
 	until time.Time
 }
 
-// entry is what is remembered of a token. It is forgotten with the keys it was
-// checked by; without keys, those are this server's own.
+// entry is a cached token. It is invalidated with the keys that verified it; without keys, this server's own did.
 type entry struct {
 	principal  caller.Principal
 	keys       *keySet
 	generation uint64
 }
 
-// good reports whether the keys that proved the token are still the issuer's.
+// good reports whether the keys that verified the token are still the issuer's.
 func (e entry) good() bool {
 	if e.keys == nil {
 		return true
@@ -61,7 +59,7 @@ func (c *cache) get(token string, now time.Time) (caller.Principal, bool) {
 	return e.principal, ok && now.Before(e.until) && e.good()
 }
 
-// put remembers a token for the cache's time, never past exp.
+// put caches a token for the TTL, but not past exp.
 func (c *cache) put(token string, e entry, exp, now time.Time) {
 	until := now.Add(c.ttl)
 	if exp.Before(until) {

@@ -12,56 +12,52 @@ import (
 	"granary.dev/granary/internal/domain/tenant"
 )
 
-// MaxLeeway is the most that may be allowed for clocks that differ.
+// MaxLeeway is the largest clock skew that may be configured.
 const MaxLeeway = 60 * time.Second
 
-// ErrIssuer is the configuration of an issuer that cannot be used; the text says why.
+// ErrIssuer is the error for an invalid issuer configuration.
 var ErrIssuer = errors.New("auth: issuer")
 
-// IssuerConfig says whose tokens are good, and for whom.
+// IssuerConfig configures a trusted token issuer.
 type IssuerConfig struct {
-	// Issuer is what tokens say in iss, to the letter.
+	// Issuer is the exact value of the claim iss.
 	Issuer string `yaml:"issuer"`
-	// Audiences: a token must be for one of them (aud).
+	// Audiences lists the accepted values of the claim aud.
 	Audiences []string `yaml:"audiences"`
-	// Algorithms that its signatures may have, such as RS256, ES256, EdDSA; what a
-	// token says only chooses among them. None with a shared secret.
+	// Algorithms lists the accepted signature algorithms, such as RS256, ES256 and EdDSA. A token's header only chooses
+	// among them. Symmetric algorithms are not allowed.
 	Algorithms []string `yaml:"algorithms"`
 
-	// Where its keys are: one of a JWK set's address, a file with one, or what OpenID
-	// Connect discovery at Issuer says.
+	// The source of the issuer's keys is one of a JWKS URL, a JWKS file, or OpenID Connect discovery at Issuer.
 	URL       string `yaml:"jwks_url"`
 	File      string `yaml:"jwks_file"`
 	Discovery bool   `yaml:"discovery"`
 
 	Claims ClaimNames `yaml:"claims"`
-	// Roles gives the issuer's roles (names in its tokens) their meaning here; if it
-	// is set, others mean nothing. Default: viewer, editor and admin mean themselves.
+	// Roles maps the issuer's role names to Granary's. If it is set, other names are ignored. Default: viewer, editor
+	// and admin map to themselves.
 	Roles map[string]string `yaml:"roles"`
-	// TenantNames gives the issuer's names of tenants (in its tokens) their meaning here; if
-	// it is set, others mean nothing. Default: they are tenants' ids.
+	// TenantNames maps the issuer's tenant names to tenant ids. If it is set, other names are not accepted. Default:
+	// the names are tenant ids.
 	TenantNames map[string]string `yaml:"tenant_names"`
-	// Tenants it may speak for; default: any.
+	// Tenants limits the tenants that the issuer may authenticate. Default: any.
 	Tenants []string `yaml:"tenants"`
-	// Tenant is that of all its tokens, which then need not name one.
+	// Tenant is the tenant of all its tokens, which then need not name one.
 	Tenant string `yaml:"tenant"`
-	// SubjectPrefix comes before the subjects of its tokens, to tell the ada of one
-	// issuer from that of another.
+	// SubjectPrefix is prepended to the subjects of its tokens, to separate users of different issuers.
 	SubjectPrefix string `yaml:"subject_prefix"`
-	// Leeway for clocks that differ, at most [MaxLeeway]. Default [Leeway].
+	// Leeway is the tolerated clock skew, at most [MaxLeeway]. Default [Leeway].
 	Leeway *time.Duration `yaml:"leeway"`
-	// Scopes are what programs have to ask for when people log in by them, so that tokens
-	// are for this server. They are told to anybody.
+	// Scopes are the OAuth scopes that clients must request to get a token for this server. They are public.
 	Scopes []string `yaml:"scopes"`
-	// Console lets people sign in to the web console by this issuer; nil: they cannot.
+	// Console enables sign-in to the web console through this issuer. It may be nil.
 	Console *ConsoleClient `yaml:"console"`
-	// Operator: its tokens are those of operators, and good for nothing else. They
-	// need the role operator (see Roles), one audience and no tenant.
+	// Operator makes its tokens valid only for operators. They need the role operator (see Roles), one audience and no
+	// tenant.
 	Operator bool `yaml:"operator"`
 }
 
-// ClaimNames are the names of claims: of one at the top, or, when it begins with a
-// slash, the way to it (a JSON pointer), such as /realm_access/roles.
+// ClaimNames names claims, each by a top-level name or by a JSON pointer such as /realm_access/roles.
 type ClaimNames struct {
 	Tenant    string `yaml:"tenant"`
 	Roles     string `yaml:"roles"`
@@ -71,11 +67,11 @@ type ClaimNames struct {
 	Groups string `yaml:"groups"`
 	// Email holds an address that the user also matches in access rules, without SubjectPrefix. Default: none.
 	Email string `yaml:"email"`
-	// Audience stands in for aud in tokens that have none. Default: nothing does.
+	// Audience is the fallback for aud in tokens that have none. Default: no fallback.
 	Audience string `yaml:"audience"`
 }
 
-// complete checks an issuer's configuration and fills its defaults.
+// complete validates an issuer's configuration and applies its defaults.
 func (c IssuerConfig) complete() (IssuerConfig, error) {
 	for name, to := range map[string]*string{"tenant": &c.Claims.Tenant, "roles": &c.Claims.Roles,
 		"workspace": &c.Claims.Workspace, "sub": &c.Claims.Subject, "groups": &c.Claims.Groups} {
@@ -162,7 +158,7 @@ func (c *IssuerConfig) checkMeaning() error {
 }
 
 func checkScopes(scopes []string) error {
-	for _, scope := range scopes { // they stand in a header
+	for _, scope := range scopes { // they are sent in a header
 		if scope == "" || strings.ContainsFunc(scope, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '"' || r == '\\' }) {
 			return fmt.Errorf("scopes: %q is not a valid scope", scope)
 		}
@@ -170,8 +166,8 @@ func checkScopes(scopes []string) error {
 	return nil
 }
 
-// CheckIssuers reports what is wrong with the configuration of issuers, together:
-// no two have one name, and no audience is good for both tenants and operators.
+// CheckIssuers validates the issuers together: names must be unique, and no audience may be valid for both tenants and
+// operators.
 func CheckIssuers(list []IssuerConfig) error {
 	_, err := completeAll(list)
 	return err

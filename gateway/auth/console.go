@@ -7,17 +7,17 @@ import (
 	"slices"
 )
 
-// ConsoleClient is how an issuer knows the web console: as a public client, which has no
-// secret. All of it is told to anybody.
+// ConsoleClient is the web console's registration at an issuer, as a public OAuth client without a secret. All fields
+// are public.
 type ConsoleClient struct {
 	ClientID string `yaml:"client_id"`
-	// Name is what people call the issuer. Default: its host.
+	// Name is the issuer's display name. Default: its host.
 	Name string `yaml:"name"`
-	// Scopes to ask for beside openid. Default: those of the issuer.
+	// Scopes are requested in addition to openid. Default: those of the issuer.
 	Scopes []string `yaml:"scopes"`
-	// Parameters are added to the request for a sign-in, such as audience or resource.
+	// Parameters are added to the authorization request, such as audience or resource.
 	Parameters map[string]string `yaml:"parameters"`
-	// IDToken makes the ID token the credential, for issuers whose access tokens are no JWTs.
+	// IDToken makes the ID token the credential, for issuers whose access tokens are not JWTs.
 	IDToken bool `yaml:"id_token"`
 }
 
@@ -45,7 +45,7 @@ func (c *IssuerConfig) checkConsole() error {
 	return nil
 }
 
-// Endpoints is what a browser has to know of an issuer's discovery document to sign in.
+// Endpoints holds the parts of an issuer's discovery document that a browser needs to sign in.
 type Endpoints struct {
 	Authorization string `json:"authorization_endpoint"`
 	Token         string `json:"token_endpoint"`
@@ -53,12 +53,11 @@ type Endpoints struct {
 	EndSession    string `json:"end_session_endpoint,omitempty"`
 
 	IDTokenAlgorithms []string `json:"id_token_signing_alg_values_supported,omitempty"`
-	// NamesItself: its answers say whose they are (RFC 9207).
+	// NamesItself means that its authorization responses carry the parameter iss (RFC 9207).
 	NamesItself bool `json:"authorization_response_iss_parameter_supported,omitempty"`
 }
 
-// DiscoverEndpoints asks an issuer where people sign in. All addresses are https, or http on
-// this machine.
+// DiscoverEndpoints fetches an issuer's sign-in endpoints. All must use https, or http on loopback.
 func DiscoverEndpoints(ctx context.Context, issuer string) (Endpoints, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTime)
 	defer cancel()

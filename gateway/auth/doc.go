@@ -1,19 +1,15 @@
-// Package auth verifies tokens: JSON Web Tokens signed with the servers' own
-// Ed25519 key, which [Authority] also issues, and those of issuers that the
-// configuration trusts. [Tokens] takes both; it is a [gateway.Verifier] and a
-// [gateway.OperatorVerifier].
+// Package auth verifies JSON Web Tokens: those signed with the servers' own Ed25519 key, which [Authority] also issues,
+// and those of the configured issuers. [Tokens] accepts both; it is a [caller.Verifier] and a
+// [caller.OperatorVerifier].
 //
-// Authority: whoever can read the servers' key can be anybody. A key file is refused
-// when others may read it than have to. An issuer can speak for the tenants that the
-// configuration gives it, and for no others.
+// Authority: anyone who can read the servers' key can impersonate any caller, so a key file with loose permissions is
+// rejected. An issuer can authenticate only the tenants that its configuration allows.
 //
 // Invariants:
 //
-//   - A token is checked with the keys and algorithms of its own issuer only. It can
-//     neither name nor bring the key to check it with.
-//   - Tenants' and operators' tokens have different audiences: none is good for both.
-//   - What is checked is what is used: a token is parsed once, and refused where
-//     two readers could differ.
-//   - exp is required. Only tokens that passed everything are remembered, and never
-//     beyond their exp.
+//   - A token is verified only with the keys and algorithms of its own issuer. It cannot name or embed its verification
+//     key.
+//   - Tenants' and operators' tokens have different audiences, so none is valid for both.
+//   - What is verified is what is used: a token is parsed once, and rejected if parsers could disagree on it.
+//   - exp is required. Only fully verified tokens are cached, and never beyond their exp.
 package auth

@@ -14,11 +14,10 @@ import (
 	"time"
 )
 
-// maxDocumentBytes bounds what discovery answers.
+// maxDocumentBytes bounds a discovery response.
 const maxDocumentBytes = 64 << 10
 
-// newClient makes a client that asks issuers: it follows no redirect, so that what
-// the configuration names is what is asked.
+// newClient creates the HTTP client for issuers. It follows no redirects, so it contacts only configured addresses.
 func newClient() *http.Client {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -29,7 +28,7 @@ func newClient() *http.Client {
 			ResponseHeaderTimeout:  fetchTime,
 			MaxResponseHeaderBytes: 64 << 10,
 			IdleConnTimeout:        time.Second,
-			DisableKeepAlives:      true, // a read is rare
+			DisableKeepAlives:      true, // requests are rare
 			ForceAttemptHTTP2:      true,
 		},
 	}
@@ -60,7 +59,7 @@ func get(ctx context.Context, c *http.Client, from string, limit int64) ([]byte,
 	return body, err
 }
 
-// discovery is what an issuer says of itself.
+// discovery is an issuer's discovery document.
 type discovery struct {
 	Issuer string `json:"issuer"`
 	Keys   string `json:"jwks_uri"`
@@ -83,7 +82,7 @@ func discover(ctx context.Context, c *http.Client, issuer string) (discovery, er
 	return doc, nil
 }
 
-// checkURL admits https, and http on this machine.
+// checkURL accepts https, and http on loopback.
 func checkURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.User != nil || u.Fragment != "" {
@@ -100,7 +99,7 @@ func local(host string) bool {
 	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-// source is how the keys of an issuer are read.
+// source returns the function that reads an issuer's keys.
 func (c *IssuerConfig) source(client *http.Client) func(context.Context) ([]byte, error) {
 	switch {
 	case c.File != "":

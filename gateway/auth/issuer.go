@@ -15,7 +15,7 @@ import (
 
 const (
 	maxKid = 256
-	// maxDate is the last second of the year 9999: what is beyond it is no date.
+	// maxDate is the last second of the year 9999; later times are invalid.
 	maxDate = 253402300799
 )
 
@@ -28,7 +28,7 @@ type issuer struct {
 	operators map[string]bool
 }
 
-// checked is what a token says, once everything about it is proven.
+// checked holds the claims of a fully verified token.
 type checked struct {
 	claims     map[string]any
 	audiences  []string
@@ -36,8 +36,8 @@ type checked struct {
 	generation uint64 // of the keys
 }
 
-// check proves a token that names this issuer. What costs nothing is checked before
-// keys are looked for. Errors are [ErrToken], a context's, or of code UNAVAILABLE.
+// check verifies a token that names this issuer. Cheap checks precede the key lookup. Errors are [ErrToken], a
+// context's, or of code UNAVAILABLE.
 func (i *issuer) check(ctx context.Context, t parsed) (checked, error) {
 	alg, kid, err := i.header(t.header)
 	if err != nil {
@@ -66,10 +66,9 @@ func (i *issuer) check(ctx context.Context, t parsed) (checked, error) {
 	return checked{}, errShape("signature")
 }
 
-// header gives algorithm and key id. A header that names or brings a key (jku, jwk,
-// x5u, x5c), or demands what is not understood (crit, zip, b64, enc, cty), is refused; kid
-// chooses among the issuer's keys and does nothing else. What else issuers put there is
-// not looked at, as RFC 7515 asks.
+// header returns the algorithm and the key id. It rejects a header that names or embeds a key (jku, jwk, x5u, x5c), or
+// needs unsupported features (crit, zip, b64, enc, cty). kid only selects among the issuer's keys. Other parameters are
+// ignored, as RFC 7515 requires.
 func (i *issuer) header(h map[string]any) (alg, kid string, err error) {
 	for name, v := range h {
 		text, isText := v.(string)
@@ -94,8 +93,8 @@ func (i *issuer) header(h map[string]any) (alg, kid string, err error) {
 	return alg, kid, nil
 }
 
-// audience reads aud, one of which is the issuer's here. Where a token has none, another
-// claim may stand in for it. What is for operators is for nobody else.
+// audience requires a configured audience in aud, or in the fallback claim if aud is missing. An operators' audience is
+// not valid for tenants.
 func (i *issuer) audience(claims map[string]any) ([]string, error) {
 	aud, there := claims["aud"]
 	if !there && i.Claims.Audience != "" {
@@ -111,7 +110,7 @@ func (i *issuer) audience(claims map[string]any) ([]string, error) {
 	return list, nil
 }
 
-// times checks exp, which must be there, nbf and iat, and gives the end.
+// times checks the required exp, and nbf and iat, and returns the expiry.
 func (i *issuer) times(claims map[string]any) (time.Time, error) {
 	now := i.now()
 	exp, ok := date(claims["exp"])
@@ -143,7 +142,7 @@ func date(claim any) (time.Time, bool) {
 	return time.Unix(int64(seconds), 0), true
 }
 
-// texts reads a list of texts, or one that stands alone.
+// texts reads a string or a list of strings.
 func texts(claim any) ([]string, bool) {
 	if one, isText := claim.(string); isText {
 		return []string{one}, true
@@ -161,7 +160,7 @@ func texts(claim any) ([]string, bool) {
 	return out, true
 }
 
-// claim finds a claim by its name or way.
+// claim finds a claim by its name or JSON pointer.
 func claim(claims map[string]any, name string) (any, bool) {
 	if !strings.HasPrefix(name, "/") {
 		v, ok := claims[name]
@@ -180,8 +179,7 @@ func claim(claims map[string]any, name string) (any, bool) {
 	return at, true
 }
 
-// text finds a claim that is a text. One that is there is never empty: no mistake
-// of an issuer turns into a token that is good for more.
+// text finds a string claim. It must not be empty if present, so that an issuer's mistake cannot widen a token.
 func text(claims map[string]any, name string) (value string, there, ok bool) {
 	v, there := claim(claims, name)
 	if !there {
@@ -191,7 +189,7 @@ func text(claims map[string]any, name string) (value string, there, ok bool) {
 	return value, true, ok && value != ""
 }
 
-// roles are the roles a token has here; those that mean nothing are left out.
+// roles returns a token's mapped roles, without unknown ones.
 func (i *issuer) roles(claims map[string]any) ([]string, error) {
 	v, there := claim(claims, i.Claims.Roles)
 	if !there {
@@ -214,7 +212,7 @@ func (i *issuer) roles(claims map[string]any) ([]string, error) {
 	return out, nil
 }
 
-// principal is whom a proven token speaks for.
+// principal returns the principal of a verified token.
 func (i *issuer) principal(c checked) (caller.Principal, error) {
 	tenant, named, ok := text(c.claims, i.Claims.Tenant)
 	subject, _, ok2 := text(c.claims, i.Claims.Subject)
@@ -252,8 +250,7 @@ func (i *issuer) principal(c checked) (caller.Principal, error) {
 	return p, nil
 }
 
-// operator is the operator a proven token speaks for. What speaks for a tenant too
-// is no operator's, whoever signed it.
+// operator returns the operator of a verified token. A token that also names a tenant is rejected, whoever signed it.
 func (i *issuer) operator(c checked) (caller.Operator, error) {
 	if _, tenant := claim(c.claims, i.Claims.Tenant); tenant || len(c.audiences) != 1 {
 		return caller.Operator{}, errShape("audience or tenant")

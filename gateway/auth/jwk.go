@@ -22,14 +22,13 @@ const (
 	maxSetBytes = 512 << 10
 	maxKeys     = 64
 	minRSABits  = 2048
-	maxRSABits  = 8192 // beyond it one check costs a client's wish too much
+	maxRSABits  = 8192 // larger keys make verification too expensive
 )
 
-// ErrKeySet is a set of keys that cannot be used; the text says why.
+// ErrKeySet is the error for an invalid key set.
 var ErrKeySet = errors.New("auth: key set")
 
-// methods are the algorithms an issuer may be given: signatures only, so that a key
-// anybody can read is never one that signs.
+// methods are the allowed algorithms. All are asymmetric, so that a public key can never be used to sign.
 var methods = map[string]jwt.SigningMethod{
 	"RS256": jwt.SigningMethodRS256, "RS384": jwt.SigningMethodRS384, "RS512": jwt.SigningMethodRS512,
 	"PS256": jwt.SigningMethodPS256, "PS384": jwt.SigningMethodPS384, "PS512": jwt.SigningMethodPS512,
@@ -37,17 +36,17 @@ var methods = map[string]jwt.SigningMethod{
 	"EdDSA": jwt.SigningMethodEdDSA,
 }
 
-// curves are those of the algorithms over them: ES256 with a key on another is none.
+// curves maps each algorithm to its required curve.
 var curves = map[string]elliptic.Curve{"ES256": elliptic.P256(), "ES384": elliptic.P384(), "ES512": elliptic.P521()}
 
 // publicKey is one key of a set.
 type publicKey struct {
 	kid, alg string // alg "": any that fits the key
 	key      crypto.PublicKey
-	text     string // names the key itself, to tell whether a set changed
+	text     string // identifies the key material, to detect a changed set
 }
 
-// fits reports whether signatures of an algorithm may be checked with the key.
+// fits reports whether the key may verify signatures of an algorithm.
 func (k publicKey) fits(alg string) bool {
 	if k.alg != "" && k.alg != alg {
 		return false
@@ -78,9 +77,8 @@ type jwk struct {
 	D      string   `json:"d"`
 }
 
-// parseSet reads a JWK set. Keys that are not for checking signatures, or that this
-// server does not trust to be strong, are left out, and why is told in skipped; a
-// set without any good key is an error, [ErrKeySet].
+// parseSet parses a JWK set. It omits weak keys and those that are not for signatures, with the reasons in skipped. A
+// set without a usable key is [ErrKeySet].
 func parseSet(text []byte) (keys []publicKey, skipped []error, err error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -201,8 +199,7 @@ func (j jwk) ed25519() (ed25519.PublicKey, error) {
 	return x, nil
 }
 
-// smallPoints are the y of all points of order 1, 2, 4 and 8, also as written by who
-// does not reduce them.
+// smallPoints are the y coordinates of all points of order 1, 2, 4 and 8, including non-canonical encodings.
 var smallPoints = [...]string{
 	"0000000000000000000000000000000000000000000000000000000000000000",
 	"0100000000000000000000000000000000000000000000000000000000000000",

@@ -14,14 +14,13 @@ import (
 
 const pemType = "PRIVATE KEY" // PKCS #8
 
-// ErrKey is a signing key that cannot be used; the text says why, never what it is.
+// ErrKey is the error for an invalid signing key. Its text never contains the key.
 var ErrKey = errors.New("auth: signing key")
 
-// ErrKeyFile is a key file that cannot be used; the text says why.
+// ErrKeyFile is the error for an unusable key file.
 var ErrKeyFile = errors.New("auth: key file")
 
-// loadKey reads the key at path and makes a new one when there is none. Two
-// processes that start together end up with the same key.
+// loadKey reads the key at path, or creates one. Two processes that start together end up with the same key.
 func loadKey(path string) (ed25519.PrivateKey, error) {
 	key, err := readKey(path)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -52,12 +51,11 @@ func readKey(path string) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// root is the id of the system's own user.
+// root is the superuser's uid.
 const root = 0
 
-// exposed tells whether a key file is open to more than it has to be. A file of root's may be
-// read by one group: a server that runs as somebody else has its keys so, from packages in
-// /etc and from secrets that are mounted into a container.
+// exposed reports whether a key file's permissions are too loose. A file owned by root may be group-readable, because a
+// non-root server gets its keys that way from packages in /etc and from mounted secrets.
 func exposed(mode fs.FileMode, owner, user int) bool {
 	if owner == root && user != root {
 		return mode&0o037 != 0
@@ -81,7 +79,7 @@ func parseKey(text []byte) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// NewKeyPEM makes a signing key in the form key files have: secret PEM text.
+// NewKeyPEM generates a secret signing key in the PEM form of key files.
 func NewKeyPEM() ([]byte, error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -94,8 +92,7 @@ func NewKeyPEM() ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}), nil
 }
 
-// createKey writes a new key whole or not at all, and never over another: the
-// link fails when the name is taken.
+// createKey writes a new key atomically and never overwrites one: the link fails if the name exists.
 func createKey(path string) (err error) {
 	text, err := NewKeyPEM()
 	if err != nil {

@@ -10,28 +10,24 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Times of a key set. A set is read again beside the calls that use it, and never
-// while nobody does.
+// Refresh times of a key set. A set is refreshed in the background while it is in use, and never while it is idle.
 const (
-	// refreshAfter is the age from which a set in use is read again: how long a key
-	// that was withdrawn may still be good.
+	// refreshAfter is the age at which a set in use is refreshed, and so how long a revoked key may stay valid.
 	refreshAfter = 5 * time.Minute
-	// refetchAfter is the least time between two reads, whatever tokens name. A kid
-	// nobody knows asks for a read; what forged ones can do is bring the next read
-	// forward, never hold it up, and cause one in this time.
+	// refetchAfter is the minimum interval between fetches. An unknown kid triggers a fetch, so forged tokens can bring
+	// the next one forward, but cannot delay it or cause more than one per interval.
 	refetchAfter = 5 * time.Second
-	// staleAfter is the age from which a set that cannot be read again is not used.
+	// staleAfter is the age at which a set that cannot be refreshed is no longer used.
 	staleAfter = 24 * time.Hour
-	// fetchTime bounds one read.
+	// fetchTime bounds one fetch.
 	fetchTime = 5 * time.Second
-	// mostWaiting bounds the calls that wait for one read; the others are refused
-	// at once, and may come again.
+	// mostWaiting bounds the calls that wait for one fetch. Further ones fail immediately, and may retry.
 	mostWaiting = 256
 )
 
 var errNoKey = errors.New("auth: no key in the issuer's JWKS matches the token")
 
-// keySet is the keys of one issuer, read when they are needed. Safe for concurrent use.
+// keySet holds one issuer's keys, fetched on demand. It is safe for concurrent use.
 type keySet struct {
 	name  string // of the issuer, for the log
 	read  func(context.Context) ([]byte, error)
@@ -42,18 +38,17 @@ type keySet struct {
 
 	mu         sync.Mutex
 	keys       []publicKey
-	generation uint64    // rises when the keys change
+	generation uint64    // increases when the keys change
 	fresh      time.Time // when the read of keys began
-	tried      time.Time // when the last read began
-	failed     bool      // the last read
+	tried      time.Time // when the last fetch began
+	failed     bool      // the last fetch failed
 	reading    chan struct{}
 	waiting    int
 	closed     bool
 }
 
-// candidates are the keys a token may be signed with: by its kid, or, when it names
-// none, the only one that fits its algorithm. Errors are errNoKey, a context's, or
-// of code UNAVAILABLE when the keys cannot be had.
+// candidates returns the keys that may have signed a token: by its kid or, without one, the only key that fits its
+// algorithm. Errors are errNoKey, a context's, or of code UNAVAILABLE if the keys cannot be fetched.
 func (s *keySet) candidates(ctx context.Context, alg, kid string) ([]publicKey, uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,8 +57,8 @@ func (s *keySet) candidates(ctx context.Context, alg, kid string) ([]publicKey, 
 		if !s.outdated(now) {
 			return found, s.generation, nil
 		}
-		// After a pause the first calls wait, so that a key withdrawn meanwhile is not
-		// used once more. In an outage nobody waits.
+		// After an idle period the first calls wait, so that a key revoked meanwhile is not used again. During an
+		// outage none waits.
 		if reading := s.start(now); reading == nil || s.failed || now.Sub(s.fresh) < 2*refreshAfter || s.waiting >= mostWaiting {
 			return found, s.generation, nil
 		} else if err := s.wait(ctx, reading); err != nil {
@@ -90,7 +85,7 @@ func (s *keySet) result(alg, kid string) ([]publicKey, uint64, error) {
 
 func (s *keySet) outdated(now time.Time) bool { return now.Sub(s.fresh) >= refreshAfter }
 
-// wait waits for a read, without the lock.
+// wait waits for a fetch, without the lock.
 func (s *keySet) wait(ctx context.Context, reading <-chan struct{}) error {
 	s.waiting++
 	s.mu.Unlock()
@@ -122,7 +117,7 @@ func (s *keySet) find(alg, kid string, now time.Time) []publicKey {
 	return found
 }
 
-// missing tells a key that does not exist from keys that cannot be had.
+// missing distinguishes an unknown key from unavailable keys.
 func (s *keySet) missing(now time.Time) error {
 	if s.failed || len(s.keys) == 0 || now.Sub(s.fresh) >= staleAfter {
 		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The token issuer's signing keys (JWKS) are unavailable. Retry later.").After(refetchAfter)
@@ -130,7 +125,7 @@ func (s *keySet) missing(now time.Time) error {
 	return errNoKey
 }
 
-// current is the generation of the keys, and whether they are still good.
+// current returns the generation of the keys, and whether they are still usable.
 func (s *keySet) current() (uint64, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,8 +136,7 @@ func (s *keySet) current() (uint64, bool) {
 	return s.generation, now.Sub(s.fresh) < staleAfter
 }
 
-// start reads the keys beside the call, unless that is being done (then it gives
-// the same) or was done a moment ago (nil).
+// start fetches the keys in the background. It joins a fetch in progress, and returns nil if one ended recently.
 func (s *keySet) start(now time.Time) <-chan struct{} {
 	if s.reading != nil {
 		return s.reading
@@ -162,7 +156,7 @@ func (s *keySet) start(now time.Time) <-chan struct{} {
 	return done
 }
 
-// close waits for the read under way, after base has ended, and starts no more.
+// close waits for the fetch in progress, after base has ended, and prevents further ones.
 func (s *keySet) close() {
 	s.mu.Lock()
 	s.closed = true
@@ -170,7 +164,7 @@ func (s *keySet) close() {
 	s.reads.Wait()
 }
 
-// took takes over what was read at a time. What cannot be used changes nothing.
+// took installs the result of a fetch. An invalid result changes nothing.
 func (s *keySet) took(text []byte, err error, at time.Time) {
 	var keys []publicKey
 	var skipped []error

@@ -9,14 +9,13 @@ import (
 	"granary.dev/granary/gateway/caller"
 )
 
-// OperatorGrant is what an operator's token says.
+// OperatorGrant is the content of an operator's token.
 type OperatorGrant struct {
 	Subject string
 	Life    time.Duration // 0 = DefaultLife
 }
 
-// IssueOperator makes a token of the role operator, which belongs to no tenant.
-// Errors are [ErrGrant].
+// IssueOperator creates a token with the role operator, which belongs to no tenant. Errors are [ErrGrant].
 func (a *Authority) IssueOperator(g OperatorGrant) (Token, error) {
 	if !(caller.Operator{Subject: g.Subject}).Valid() {
 		return "", fmt.Errorf("%w: invalid subject %q", ErrGrant, g.Subject)
@@ -36,7 +35,7 @@ func (a *Authority) VerifyOperator(_ context.Context, token string) (caller.Oper
 	if _, err := a.operators.ParseWithClaims(token, &c, a.keyFor); err != nil {
 		return caller.Operator{}, refused(err)
 	}
-	// What speaks for a tenant too is no operator's, whoever signed it.
+	// A token that also names a tenant is not valid for an operator, whoever signed it.
 	if len(c.Audience) != 1 || c.Tenant != "" || !slices.Equal(c.Roles, []string{caller.RoleOperator}) {
 		return caller.Operator{}, errShape("audience, tenant or roles")
 	}

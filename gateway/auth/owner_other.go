@@ -4,5 +4,5 @@ package auth
 
 import "io/fs"
 
-// ownerOf is -1: files belong to no numbered user here.
+// ownerOf returns -1: this platform has no numeric file owners.
 func ownerOf(fs.FileInfo) int { return -1 }

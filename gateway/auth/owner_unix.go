@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// ownerOf is the id of the user that a file belongs to, -1 if that is not known.
+// ownerOf returns the uid of a file's owner, or -1 if it is unknown.
 func ownerOf(info fs.FileInfo) int {
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		return int(s.Uid)

@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 )
 
-// refusal is an [ErrToken] that names the check which failed, for those who count.
+// refusal is an [ErrToken] that names the failed check, for metrics.
 type refusal struct {
 	error
 	cause, detail string
@@ -21,10 +21,10 @@ func (r refusal) Detail() string { return r.detail }
 // Cause is one of the gateway's causes.
 func (r refusal) Cause() string { return r.cause }
 
-// Unwrap is what errors.Is and errors.As look at.
+// Unwrap supports errors.Is and errors.As.
 func (r refusal) Unwrap() error { return r.error }
 
-// checks are the causes by what [errShape] says; all else is a text that is no token.
+// checks maps the parts that [errShape] names to causes; any other part means a malformed token.
 var checks = map[string]string{
 	"alg":       caller.CauseSignature,
 	"signature": caller.CauseSignature,
@@ -42,7 +42,7 @@ const notYetValid = "not_yet_valid"
 var details = map[string]string{"nbf": notYetValid, "iat": notYetValid, "no exp": "invalid_claims", "alg": "wrong_algorithm",
 	"unverified email": "unverified_email"}
 
-// errShape is a text that is no token, or one with a part that is not good.
+// errShape returns the error for a malformed token, or for one with an invalid part.
 func errShape(what string) error {
 	cause, ok := checks[what]
 	if !ok {
@@ -51,7 +51,7 @@ func errShape(what string) error {
 	return refusal{fmt.Errorf("%w: %s", ErrToken, what), cause, details[what]}
 }
 
-// refused is a token that the library, or the keys of an issuer, do not let pass.
+// refused returns the error for a token that the library or the issuer's keys reject.
 func refused(err error) error {
 	cause := caller.CauseMalformed
 	for _, c := range []struct {

@@ -12,17 +12,16 @@ import (
 // maxDepth is how deep the JSON of a token may nest.
 const maxDepth = 8
 
-// parsed is a token in its parts, read once and strictly: what is checked and what
-// is used cannot differ. Nothing in it is proven yet.
+// parsed is an unverified token, parsed once and strictly, so that what is verified is what is used.
 type parsed struct {
 	header map[string]any
 	claims map[string]any
-	signed string // what the signature is over
+	signed string // the signed input
 	sig    []byte
 }
 
-// parse reads a token in compact form: three parts in canonical base64url, two of
-// them JSON objects in which no name comes twice. Every error is [ErrToken].
+// parse parses a token in compact form: three parts in canonical base64url, two of them JSON objects without duplicate
+// keys. Every error is [ErrToken].
 func parse(token string) (parsed, error) {
 	if len(token) > maxTokenBytes {
 		return parsed{}, errShape("too long")
@@ -44,7 +43,7 @@ func parse(token string) (parsed, error) {
 	return out, err
 }
 
-// canonical decodes base64url, of each value one text only.
+// canonical decodes base64url, and accepts only the canonical encoding.
 func canonical(text string) ([]byte, error) {
 	if strings.ContainsAny(text, "\r\n") { // which the decoder would skip
 		return nil, errShape("base64")
@@ -77,8 +76,7 @@ func part(text string) (map[string]any, error) {
 	return object, nil
 }
 
-// value reads one value. Two readers may take two of the same name differently,
-// so there are none.
+// value reads one JSON value. It rejects duplicate keys, which parsers resolve differently.
 func value(d *json.Decoder, depth int) (any, error) {
 	t, err := d.Token()
 	if err != nil {

@@ -9,17 +9,17 @@ import (
 	"granary.dev/granary/gateway/caller"
 )
 
-// Config is whose tokens are good.
+// Config lists the trusted signers of tokens.
 type Config struct {
-	// Local is this server's own key; nil: it has none.
+	// Local is this server's own key. It may be nil.
 	Local *Authority
-	// Issuers are the others. Their keys are read when the first token comes.
+	// Issuers are the external issuers. Their keys are fetched on first use.
 	Issuers []IssuerConfig
 	Logger  *slog.Logger // nil discards
 }
 
-// Tokens verifies tokens of this server's own key and of issuers. It is safe for
-// concurrent use; [Tokens.Close] ends what it reads beside calls.
+// Tokens verifies tokens of this server's own key and of issuers. It is safe for concurrent use; [Tokens.Close] ends
+// its background fetches.
 type Tokens struct {
 	local   *Authority
 	issuers map[string]*issuer
@@ -28,7 +28,7 @@ type Tokens struct {
 	cancel  context.CancelFunc
 }
 
-// NewTokens checks the configuration; it asks nobody. Errors are [ErrIssuer].
+// NewTokens validates the configuration, without network requests. Errors are [ErrIssuer].
 func NewTokens(cfg Config) (*Tokens, error) { return newTokens(cfg, time.Now) }
 
 func newTokens(cfg Config, now func() time.Time) (*Tokens, error) {
@@ -54,8 +54,7 @@ func newTokens(cfg Config, now func() time.Time) (*Tokens, error) {
 	return t, nil
 }
 
-// Close ends reads of keys that are under way. Tokens of issuers whose keys are not
-// known are not good afterwards.
+// Close cancels the fetches in progress. Tokens of issuers whose keys were not fetched are rejected afterwards.
 func (t *Tokens) Close() {
 	t.cancel()
 	for _, i := range t.issuers {
@@ -63,7 +62,7 @@ func (t *Tokens) Close() {
 	}
 }
 
-// issued reads a token and finds whose it is: nil is this server.
+// issued parses a token and returns its issuer; nil means this server.
 func (t *Tokens) issued(token string) (*issuer, parsed, error) {
 	p, err := parse(token)
 	if err != nil {
@@ -131,9 +130,8 @@ func (t *Tokens) VerifyOperator(ctx context.Context, token string) (caller.Opera
 	return i.operator(c)
 }
 
-// Warm reads the keys of all issuers, so that what is wrong shows at the start and
-// the first tokens need not wait. Files must be good; whoever is asked over the net
-// may come back later.
+// Warm fetches the keys of all issuers, so that errors show at startup and the first tokens need not wait. Files must
+// be valid, but a remote issuer may be unavailable.
 func (t *Tokens) Warm(ctx context.Context) error {
 	var errs []error
 	for _, i := range t.issuers {

@@ -83,15 +83,15 @@ type accessEntry struct {
 	failed      time.Time // of the last failed request
 	err         error
 	exemptUntil time.Time // when the allowance of uncounted calls is full again
-	calls       Account   // counts the tenant's calls, at hand; nil when nothing is counted
+	calls       Account   // the tenant's call limiter; nil if calls are not counted
 }
 
 // accessResult is the result of a lookup.
 type accessResult struct {
-	access    *nodev1.Access // nil when the tenant never said anything
-	checkedAt time.Time      // when it was asked for that
-	fresh     bool           // false when it could not be asked: access is an older answer
-	calls     Account        // counts the tenant's calls; nil when nothing is counted
+	access    *nodev1.Access // nil if the tenant has never responded
+	checkedAt time.Time      // when it was requested
+	fresh     bool           // false if the tenant was unavailable, so access is stale
+	calls     Account        // the tenant's call limiter; nil if calls are not counted
 }
 
 // takeExempt spends one of the caller's uncounted calls, if any is left.
@@ -275,8 +275,7 @@ func (p *Principal) noteTenant(a *nodev1.Access, asked time.Time) {
 	}
 }
 
-// boundGrants is what is bound to a token's subject: inside its workspace, if the
-// token names one.
+// boundGrants returns the role bindings of a token's subject, within the token's workspace if it names one.
 func boundGrants(p Principal, a *nodev1.Access) []tenant.Grant {
 	var grants []tenant.Grant
 	for _, b := range accessGrants(a) {
@@ -299,7 +298,7 @@ func accessGrants(a *nodev1.Access) []tenant.Grant {
 	return grants
 }
 
-// errUnknownTenant stays in the log.
+// errUnknownTenant is only logged.
 var errUnknownTenant = withCause(CauseTenant, errors.New("the tenant does not exist, and tenants are not created on first use"))
 
 // admitTenant refuses the users of a tenant that is not active.

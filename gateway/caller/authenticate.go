@@ -65,7 +65,7 @@ type credentialKind struct {
 	count func(ctx context.Context, info *connect.CallInfo) error
 }
 
-// Authenticate admits principals of tenants, and nobody else.
+// Authenticate admits only principals of tenants.
 func (auth *Authenticator) Authenticate(next connect.ServerFunc) connect.ServerFunc {
 	return auth.admit(next, credentialKind{
 		verify: auth.verifyPrincipal,
@@ -74,7 +74,7 @@ func (auth *Authenticator) Authenticate(next connect.ServerFunc) connect.ServerF
 	})
 }
 
-// AuthenticateOperator admits operators, and nobody else.
+// AuthenticateOperator admits only operators.
 func (auth *Authenticator) AuthenticateOperator(next connect.ServerFunc) connect.ServerFunc {
 	return auth.admit(next, credentialKind{
 		verify: auth.verifyOperator,
@@ -157,7 +157,7 @@ func (auth *Authenticator) verifyPrincipal(ctx context.Context, spec connect.Spe
 	if err == nil {
 		err = auth.resolveGroups(ctx, &p)
 	}
-	if err == nil || IsLockedOut(err) { // who it is, is proven; the record of the call says so
+	if err == nil || IsLockedOut(err) { // the identity is verified, so the audit record names it
 		c.Principal = p
 	}
 	if err != nil {
@@ -166,7 +166,7 @@ func (auth *Authenticator) verifyPrincipal(ctx context.Context, spec connect.Spe
 	return p.Expires, nil
 }
 
-// principal is who holds a token or an API key, and what they may do.
+// principal returns the holder of a token or an API key, with its permissions.
 func (auth *Authenticator) principal(ctx context.Context, spec connect.Spec, token string) (Principal, error) {
 	if strings.HasPrefix(token, apikey.Prefix) {
 		k, err := auth.readKey(token)

@@ -75,8 +75,7 @@ func completeHeader(ctx context.Context, h *nodev1.Header, key string) error {
 	return nil
 }
 
-// idempotencyKey takes the key from the header or the request_id field; both may
-// be there when they agree.
+// idempotencyKey takes the key from the header or the request_id field. Both may be set if they agree.
 func idempotencyKey(headers []string, field string) (string, error) {
 	if len(headers) == 0 {
 		return field, nil
@@ -124,7 +123,7 @@ func FromContext(ctx context.Context) *Call {
 	return &Call{}
 }
 
-// NewOperatorHeader tells a grain of any tenant that an operator asks.
+// NewOperatorHeader returns the header of an operator's call to a grain of any tenant.
 func NewOperatorHeader(ctx context.Context, tenant, key string) (*nodev1.Header, error) {
 	c := FromContext(ctx)
 	if !c.Operator.Valid() {

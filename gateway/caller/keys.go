@@ -16,12 +16,12 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// systemSubject is the cluster itself; no credential has it.
+// systemSubject identifies the cluster itself; no credential can have it.
 const systemSubject = "system"
 
 var (
 	errKey = withCause(CauseKey, errors.New("unknown API key"))
-	// errRevoked is a key whose id a server issued, and which its tenant no longer has.
+	// errRevoked is the error for a key that a server issued, and that its tenant no longer has.
 	errRevoked = causedError{errors.New("the API key was revoked"), CauseKey, "revoked_api_key"}
 )
 
@@ -143,5 +143,5 @@ func (u *keyUsage) flush(auth *Authenticator, tenant string) {
 	}
 }
 
-// MinPepper is the least length of a pepper, in bytes.
+// MinPepper is the minimum length of a pepper, in bytes.
 const MinPepper = 32

@@ -10,8 +10,7 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// permission is what an RPC needs. Those of all RPCs are generated from the
-// protos (permissions_gen.go).
+// permission is what an RPC requires. The table of all RPCs is generated from the protos (permissions_gen.go).
 type permission struct {
 	role  string
 	scope scope
@@ -21,14 +20,13 @@ type permission struct {
 type scope uint8
 
 const (
-	scopeKnowledgeBase scope = iota + 1 // in the one the request names; its grain has the last word
+	scopeKnowledgeBase scope = iota + 1 // in the one that the request names; its grain decides finally
 	scopeTenant                         // in the whole tenant
-	scopeAnywhere                       // somewhere in the tenant; the handler or the grain looks further
+	scopeAnywhere                       // anywhere in the tenant; the handler or the grain checks further
 	scopeCluster                        // for operators
 )
 
-// CheckPermissions refuses a server that has a method without a row, or one of
-// the other server's.
+// CheckPermissions rejects a server with a method that has no permission, or one that belongs to the other server.
 func CheckPermissions(server *connect.Server, operators bool) error {
 	for spec := range server.Specs() {
 		p, ok := permissions[spec.Procedure]
@@ -42,7 +40,7 @@ func CheckPermissions(server *connect.Server, operators bool) error {
 	return nil
 }
 
-// tokenGrants is what a token's own roles allow: in its workspace, if it names one.
+// tokenGrants returns what a token's own roles allow, within its workspace if it names one.
 func tokenGrants(p Principal) []tenant.Grant {
 	grants := make([]tenant.Grant, 0, len(p.Roles))
 	for _, r := range p.Roles {
@@ -53,9 +51,8 @@ func tokenGrants(p Principal) []tenant.Grant {
 	return grants
 }
 
-// may tells whether the principal may use a method at all. A role that is held
-// nowhere is refused whatever the request names, which tells nothing of what there
-// is; a role that is held somewhere leaves the decision to the knowledge base.
+// may reports whether the principal may use a method at all. A role that it holds nowhere is denied regardless of the
+// request, which reveals nothing about resources. For a role that it holds somewhere, the knowledge base decides.
 func (p Principal) may(need permission) bool {
 	role := tenant.Role(need.role)
 	switch need.scope {
@@ -67,7 +64,7 @@ func (p Principal) may(need permission) bool {
 	return false
 }
 
-// grantProtos is what a grain is told of a principal's grants.
+// grantProtos converts a principal's grants for a grain.
 func grantProtos(grants []tenant.Grant) []*nodev1.Grant {
 	out := make([]*nodev1.Grant, len(grants))
 	for i, g := range grants {

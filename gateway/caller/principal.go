@@ -12,14 +12,14 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Verifier tells who holds a token. Every error but a context's and a *kb.Error
-// of code UNAVAILABLE means that the token is not good; its text stays in the log.
+// Verifier authenticates a token. Every error except a context's and a *kb.Error of code UNAVAILABLE means that the
+// token is invalid; its text is only logged.
 type Verifier interface {
 	Verify(ctx context.Context, token string) (Principal, error)
 }
 
-// OperatorVerifier tells which operator holds a token; errors are as those of
-// [Verifier]. A tenant's token is never good here, nor an operator's there.
+// OperatorVerifier authenticates an operator's token, with the errors of [Verifier]. Neither accepts the other's
+// tokens.
 type OperatorVerifier interface {
 	VerifyOperator(ctx context.Context, token string) (Operator, error)
 }
@@ -40,25 +40,24 @@ type Account interface {
 	Ended() bool
 }
 
-// Roles of tenants' principals, weakest first; each may do what the ones before it may.
+// Roles of tenants' principals, weakest first. Each includes the previous ones.
 const (
 	RoleViewer = "viewer"
 	RoleEditor = "editor"
 	RoleAdmin  = "admin"
 )
 
-// RoleOperator may see and steer the cluster. No principal of a tenant can have it.
+// RoleOperator may view and manage the cluster. No principal of a tenant can have it.
 const RoleOperator = "operator"
 
-// Operator is who runs the cluster, as told by a verified credential. It belongs
-// to no tenant.
+// Operator is the cluster operator that a verified credential identifies. It belongs to no tenant.
 type Operator struct {
 	Subject string
 	Roles   []string  // unknown ones grant nothing
 	Expires time.Time // zero = never
 }
 
-// Valid reports whether the subject is fit to record with.
+// Valid reports whether the subject is safe to record.
 func (o Operator) Valid() bool { return ValidSubject(o.Subject) }
 
 // Principal is the caller that a verified credential identifies.
@@ -66,14 +65,14 @@ type Principal struct {
 	Tenant    string
 	Subject   string
 	Roles     []string  // unknown ones grant nothing
-	Workspace string    // optional: the token is good in this workspace only
+	Workspace string    // optional: the token is valid only in this workspace
 	Expires   time.Time // no call begins after it, and a watch ends then; zero = never
 
 	// Grants say which role holds where. A verified token's are its roles, in its
 	// workspace if it names one, and what the tenant bound to its subject; an API
 	// key's are the key's.
 	Grants []tenant.Grant
-	KeyID  string // of the API key that was shown, or that created the scoped token; "" for an access token
+	KeyID  string // of the API key that was presented, or that created the scoped token; "" for an access token
 
 	User    string   // the end user that the credential acts for; empty if none
 	Groups  []string // the user's groups, as the credential states them
@@ -85,7 +84,7 @@ type Principal struct {
 	Reader    *nodev1.Reader // the user or key with all its groups; see [Authenticator.resolveGroups]
 	hasGroups bool           // the tenant has a group directory, or roles that are bound to groups
 
-	calls      Account // counts the tenant's calls; nil when it is not at hand
+	calls      Account // the tenant's call limiter; nil if it is not cached
 	Unverified bool    // the tenant was unavailable, so only the token's own roles apply
 
 	Claims   *nodev1.ScopedTokenClaims // of a scoped token
@@ -96,8 +95,7 @@ type Principal struct {
 	TenantSince time.Time // when a former tenant of the same name was erased; zero: there was none
 }
 
-// Beginnings of subjects that no token may have: an API key's, and an operator's as
-// a tenant's journal names it.
+// Reserved subject prefixes: those of API keys, and of operators in a tenant's journal.
 const (
 	keySubject      = "key:"
 	operatorSubject = "operator:"
@@ -108,8 +106,8 @@ func IsReserved(subject string) bool {
 	return subject == systemSubject || strings.HasPrefix(subject, keySubject) || strings.HasPrefix(subject, operatorSubject)
 }
 
-// Valid reports whether tenant and subject are fit to address and record with.
-// A token cannot take the name of an API key, nor anybody that of the cluster.
+// Valid reports whether tenant and subject are safe to address and record. A token cannot impersonate an API key, and
+// no credential the cluster.
 func (p Principal) Valid() bool {
 	return rpc.ValidTenant(p.Tenant) && ValidSubject(p.Subject) &&
 		(!IsReserved(p.Subject) || p.KeyID != "" && p.Subject == keySubject+p.KeyID)
@@ -121,7 +119,7 @@ func ValidSubject(s string) bool {
 		return false
 	}
 	for _, r := range s {
-		// Nothing that cannot be seen, or turns round how a log reads.
+		// Reject invisible characters and bidirectional controls, which could disguise a log line.
 		if r == '\uFFFD' || unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp) {
 			return false
 		}

@@ -14,10 +14,9 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Headers that tell a client how its tenant's calls stand (IETF draft
-// ietf-httpapi-ratelimit-headers).
+// Headers that report a tenant's rate limit (IETF draft ietf-httpapi-ratelimit-headers).
 const (
-	headerRateLimit = "Ratelimit" // as Go writes it; names of headers have no case
+	headerRateLimit = "Ratelimit" // Go's canonical form; header names are case-insensitive
 	headerPolicy    = "Ratelimit-Policy"
 )
 

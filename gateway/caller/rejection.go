@@ -6,21 +6,21 @@ import (
 	"errors"
 )
 
-// Causes for which credentials are refused.
+// Causes of rejected credentials.
 const (
-	CauseMissing   = "missing"   // there is none
-	CauseMalformed = "malformed" // no text of a credential
-	CauseSignature = "signature" // not made with the issuer's key, in its algorithm
-	CauseIssuer    = "issuer"    // of an issuer this server does not know, or of the other API
-	CauseAudience  = "audience"  // for somebody else
-	CauseTime      = "time"      // over, or not valid yet
-	CauseClaims    = "claims"    // tenant, subject or roles are not fit
-	CauseKey       = "api_key"   // an API key that nobody made, was revoked or is over
-	CauseTenant    = "no_tenant" // good, of a tenant that does not exist
-	CauseOther     = "other"     // this server knows no operators, or a verifier that tells nothing
+	CauseMissing   = "missing"   // no credential
+	CauseMalformed = "malformed" // not a well-formed credential
+	CauseSignature = "signature" // wrong key or algorithm
+	CauseIssuer    = "issuer"    // an unknown issuer, or one of the other API
+	CauseAudience  = "audience"  // another audience
+	CauseTime      = "time"      // expired, or not valid yet
+	CauseClaims    = "claims"    // invalid tenant, subject or roles
+	CauseKey       = "api_key"   // an unknown, revoked or expired API key
+	CauseTenant    = "no_tenant" // valid, but its tenant does not exist
+	CauseOther     = "other"     // no operators are configured, or the verifier gave no cause
 )
 
-// causer is an error of a [Verifier] that tells which check failed.
+// causer is an error of a [Verifier] that names the failed check.
 type causer interface {
 	error
 	Cause() string
@@ -44,7 +44,7 @@ func (e causedError) Detail() string { return e.detail }
 // Cause implements causer.
 func (e causedError) Cause() string { return e.cause }
 
-// Unwrap is what errors.Is and errors.As look at.
+// Unwrap supports errors.Is and errors.As.
 func (e causedError) Unwrap() error { return e.error }
 
 func withCause(cause string, err error) error { return causedError{error: err, cause: cause} }

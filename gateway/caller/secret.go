@@ -11,7 +11,7 @@ type Secret []byte
 
 const redacted = "[redacted]"
 
-// Format implements fmt.Formatter: unlike a Stringer's, its word holds for every verb.
+// Format implements fmt.Formatter, which unlike a Stringer redacts under every verb.
 func (Secret) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, redacted) }
 
 // String implements fmt.Stringer.

@@ -12,8 +12,7 @@ import (
 	"sync"
 )
 
-// types are the media types of files, by the ends of their names. Those of package mime depend on
-// the machine.
+// types maps file extensions to media types. Those of package mime depend on the machine.
 var types = map[string]string{
 	".js": "text/javascript; charset=utf-8", ".mjs": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8",
 	".md": "text/plain; charset=utf-8", ".json": "application/json", ".svg": "image/svg+xml", ".wasm": "application/wasm",
@@ -42,16 +41,16 @@ func (a *assets) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Length", strconv.Itoa(len(data)))
 	h.Set("Cache-Control", "public, max-age=31536000, immutable")
 	h.Set("X-Content-Type-Options", "nosniff")
-	// A worker has the policy of its own script, not that of the page.
+	// A worker gets the content security policy of its own script, not that of the page.
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; connect-src 'self'")
-	_, _ = w.Write(data) // the reader has gone
+	_, _ = w.Write(data) // fails only if the client has gone
 }
 
 func (a *assets) compressed(name string, data []byte) []byte {
 	kept, _ := a.packed.LoadOrStore(name, sync.OnceValue(func() []byte {
 		var out bytes.Buffer
 		packer := gzip.NewWriter(&out)
-		_, _ = packer.Write(data) // a buffer takes all
+		_, _ = packer.Write(data) // writing to a buffer cannot fail
 		_ = packer.Close()
 		return out.Bytes()
 	}))

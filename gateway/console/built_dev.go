@@ -7,6 +7,6 @@ import (
 	"os"
 )
 
-// built has the folder dist. Who works on the console gets it from the disk, below the folder that
-// the server runs in, and so need not build the server again.
+// built has the folder dist. Development builds read it from disk, below the working directory, so that console changes
+// need no rebuild of the server.
 func built() fs.FS { return os.DirFS("build/console") }

@@ -1,8 +1,8 @@
 // Package console serves the web console at /console, the embeddable widget at /widget.js, the citation
 // viewer at /viewer and the hosted page of a public key at /share: the files that web/ builds into dist/.
 //
-// Authority: none. The files are the same for everybody; the browser calls the API with its user's
-// credential, like any client.
+// Authority: none. The files are the same for all users; the browser calls the API with its user's credential, like any
+// client.
 //
 // Invariant: pages run no script and load nothing but these files.
 package console
@@ -20,13 +20,13 @@ import (
 // Path is where the console is, below the server's address.
 const Path = "/console/"
 
-// policy has the origins that pages may call, and a nonce for the style sheets that components make.
+// policy is the content security policy, with the origins that pages may call and a nonce for components' style sheets.
 const policy = "default-src 'none'; script-src 'self'; worker-src 'self'; connect-src %s; style-src 'self' 'nonce-%s'; " +
 	"img-src 'self' data: blob:; font-src 'self'; base-uri 'self'; form-action 'none'; frame-ancestors 'none'"
 
-// Options are what differs between servers.
+// Options configures a [Console].
 type Options struct {
-	// Connect tells the origins beside the server's that pages may call; nil: there are none.
+	// Connect returns the further origins that pages may call. It may be nil.
 	Connect func(context.Context) []string
 }
 
@@ -36,7 +36,7 @@ type Console struct {
 	assets  assets
 }
 
-// New makes the console of one server.
+// New creates the console of one server.
 func New(options Options) *Console {
 	return &Console{options: options, assets: assets{files: built()}}
 }
@@ -56,12 +56,12 @@ func (c *Console) Routes() map[string]http.Handler {
 }
 
 func lead(w http.ResponseWriter, _ *http.Request) {
-	// Relative, since a proxy may have put the server below a folder.
+	// Relative, since a proxy may serve the server under a path prefix.
 	w.Header().Set("Location", Path[1:])
 	w.WriteHeader(http.StatusFound)
 }
 
-// page answers each address with the one page, whose script shows what the address names.
+// page serves the single-page application for every path; its script does the routing.
 func (c *Console) page(w http.ResponseWriter, r *http.Request) {
 	page, err := fs.ReadFile(c.assets.files, "dist/index.html")
 	if err != nil {
@@ -78,9 +78,9 @@ func (c *Console) page(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", fmt.Sprintf(policy, strings.Join(origins, " "), nonce))
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "no-referrer") // addresses have questions in them
+	h.Set("Referrer-Policy", "no-referrer") // URLs contain queries
 	h.Set("Cache-Control", "no-store")
 	depth := strings.Count(strings.TrimPrefix(r.URL.EscapedPath(), Path), "/")
 	filled := strings.NewReplacer("{base}", "./"+strings.Repeat("../", depth), "{nonce}", nonce).Replace(string(page))
-	_, _ = io.WriteString(w, filled) // the reader has gone
+	_, _ = io.WriteString(w, filled) // fails only if the client has gone
 }

@@ -17,17 +17,17 @@ import (
 
 const (
 	maxBody = 1 << 20
-	maxTopK = 100 // as the API has it
+	maxTopK = 100 // the API's limit
 )
 
-// Codes that Dify's documentation gives errors. Others have the status of HTTP.
+// Error codes from Dify's documentation. Other errors use their HTTP status.
 const (
 	codeHeader      = 1001
 	codeCredential  = 1002
 	codeNoKnowledge = 2001
 )
 
-// Adapter serves POST /dify/retrieval. Dify is told the address up to /dify.
+// Adapter serves POST /dify/retrieval. Dify is configured with the URL up to /dify.
 func Adapter() inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "dify", Routes: func(api *connect.Client) map[string]http.Handler {
 		return map[string]http.Handler{"POST /dify/retrieval": retrieval{
@@ -54,7 +54,7 @@ type request struct {
 // ServeHTTP implements http.Handler.
 func (s retrieval) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	in, filter, wrong := read(w, r)
-	// An address is tried with neither, or even without a body, when it is registered.
+	// When an endpoint is registered, Dify probes it with neither field, or without a body.
 	if wrong != nil || in.KnowledgeID == "" || in.Query == "" {
 		if _, err := s.access.WhoAmI(r.Context(), &v1.WhoAmIRequest{}); err != nil {
 			refuse(w, r, inprocess.ProblemOf(err))
@@ -76,13 +76,13 @@ func (s retrieval) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answer(w, http.StatusOK, recordsOf(found, in.Setting.Threshold))
 }
 
-// mistake is a sentence for people about their request.
+// mistake is a user-facing error about the request.
 type mistake string
 
 // Error implements error.
 func (m mistake) Error() string { return string(m) }
 
-// read reads the request and the filter that its conditions make. The error is for people.
+// read parses the request, and converts its conditions to a filter. The error is user-facing.
 func read(w http.ResponseWriter, r *http.Request) (in request, filter string, err error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
@@ -100,8 +100,7 @@ func read(w http.ResponseWriter, r *http.Request) (in request, filter string, er
 	return in, filter, err
 }
 
-// retrievalOf asks for scores that a threshold can be compared with, whatever the knowledge
-// base is set to.
+// retrievalOf requests scores that are comparable with a threshold, regardless of the knowledge base's settings.
 func retrievalOf(in request) *v1.RetrievalConfig {
 	out := &v1.RetrievalConfig{Fusion: v1.Fusion_FUSION_CONVEX.Enum()}
 	if k := in.Setting.TopK; k >= 1 {
@@ -110,7 +109,7 @@ func retrievalOf(in request) *v1.RetrievalConfig {
 	return out
 }
 
-// refuse tells an error of the API. Dify shows the answer to its users.
+// refuse reports an error of the API. Dify shows the response to its users.
 func refuse(w http.ResponseWriter, r *http.Request, p inprocess.Problem) {
 	switch {
 	case p.Status == http.StatusUnauthorized:
@@ -142,5 +141,5 @@ func answer(w http.ResponseWriter, status int, body any) {
 	w.WriteHeader(status)
 	out := json.NewEncoder(w)
 	out.SetEscapeHTML(false)
-	_ = out.Encode(body) // nobody is left to tell
+	_ = out.Encode(body) // fails only if the client has gone
 }

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// conditions are on metadata of documents.
+// conditions filter on document metadata.
 type conditions struct {
 	Operator   string      `json:"logical_operator"` // and, or; empty is and
 	Conditions []condition `json:"conditions"`
@@ -32,8 +32,8 @@ func (c *condition) UnmarshalJSON(data []byte) error {
 	return d.Decode((*fields)(c))
 }
 
-// names are the keys of metadata that a condition looks at: a text, or a list of texts as
-// earlier versions of the protocol describe it. One that fits is enough.
+// names are the metadata keys of a condition: a string, or a list of strings in earlier versions of the protocol. Any
+// of them may match.
 type names []string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -46,7 +46,7 @@ func (n *names) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*[]string)(n))
 }
 
-// filter is what the API calls a filter.
+// filter converts the conditions to the API's filter language.
 func (c *conditions) filter() (string, error) {
 	word := " AND "
 	switch strings.ToLower(c.Operator) {
@@ -90,8 +90,8 @@ func (c condition) filter() (string, error) {
 	return strings.Join(parts, " OR "), nil
 }
 
-// compare writes the condition on one key. One without a value that needs it says nothing,
-// as in Dify's own knowledge bases.
+// compare converts the condition on one key. A condition that lacks a required value is ignored, as in Dify's own
+// knowledge bases.
 func (c condition) compare(key string) (string, error) {
 	switch c.Operator {
 	case "empty", "null":
@@ -134,7 +134,7 @@ func (c condition) compare(key string) (string, error) {
 var signs = map[string]string{"is": "=", "is not": "!=", "=": "=", "≠": "!=", "!=": "!=",
 	">": ">", "<": "<", "≥": ">=", ">=": ">=", "≤": "<=", "<=": "<="}
 
-// edge compares the beginning or the end, which a star of the text itself would hide.
+// edge matches a prefix or suffix, also if the text itself contains a star.
 func edge(key, text, pattern string, hidden bool) (string, error) {
 	if hidden {
 		return "", mistake(fmt.Sprintf("Prefix and suffix matches cannot start or end with an asterisk, as in %q. Use contains instead.", text))
@@ -145,7 +145,7 @@ func edge(key, text, pattern string, hidden bool) (string, error) {
 	return key + " : " + inprocess.Quote(pattern), nil
 }
 
-// among compares with each of a list, or of a text with commas.
+// among matches any item of a list, or of a comma-separated string.
 func among(key string, value any) string {
 	var quoted []string
 	switch v := value.(type) {
@@ -168,7 +168,7 @@ func among(key string, value any) string {
 	return key + " IN [" + strings.Join(quoted, ", ") + "]"
 }
 
-// textOf is a value as the API compares it, which knows numbers and times by their text.
+// textOf returns a value as the API compares it: numbers and times by their text.
 func textOf(value any) string {
 	switch v := value.(type) {
 	case string:
@@ -190,7 +190,7 @@ func textOf(value any) string {
 	return fmt.Sprint(value)
 }
 
-// momentOf is a time: Dify has them as seconds since 1970.
+// momentOf converts a time, which Dify sends as Unix seconds.
 func momentOf(value any) string {
 	if number, ok := value.(json.Number); ok {
 		if seconds, err := number.Float64(); err == nil {

@@ -12,8 +12,8 @@ type records struct {
 	Records []record `json:"records"`
 }
 
-// record is a hit. The newest Dify refuses an answer in which one has another form, and
-// older ones drop those without metadata.
+// record is a hit. The newest Dify rejects a response with a record of another form, and older versions drop records
+// without metadata.
 type record struct {
 	Content  string         `json:"content"`
 	Score    float64        `json:"score"`
@@ -21,7 +21,7 @@ type record struct {
 	Metadata map[string]any `json:"metadata"`
 }
 
-// recordsOf has the hits that reach the threshold.
+// recordsOf returns the hits that reach the threshold.
 func recordsOf(found *v1.SearchResponse, threshold float64) records {
 	out := records{Records: []record{}}
 	for _, hit := range found.GetHits() {
@@ -41,7 +41,7 @@ func recordsOf(found *v1.SearchResponse, threshold float64) records {
 	return out
 }
 
-// metadataOf is the document's metadata, and where the text stands.
+// metadataOf returns the document's metadata and the hit's position.
 func metadataOf(hit *v1.Hit) map[string]any {
 	out := map[string]any{}
 	for key, text := range map[string]string{"path": hit.GetOrigin(), "url": hit.GetSourceUrl()} {

@@ -1,14 +1,13 @@
-// Package httpcompat takes requests as people and simple programs send them, who have no library for
-// the API's protocols: curl that names no content type, a form with files, streams without
-// frames, an address with a typing error.
+// Package httpcompat serves plain HTTP clients that have no library for the API's protocols: curl without a content
+// type, multipart forms, unframed streams, and mistyped paths.
 //
-// Authority: how a request is meant that no protocol of the API takes as it is; and, where that
-// cannot be told, what its sender should do instead.
+// Authority: how to interpret a request that none of the API's protocols accepts, and what to suggest if it is
+// ambiguous.
 //
 // Invariants:
 //
-//   - What a protocol of the API takes passes as it came.
-//   - It decides nothing about callers: what it makes of a request goes through the API. Its own
-//     answers have nothing in them but what everybody may read at /docs.
-//   - No answer is empty, and errors have the form that all have.
+//   - A request that one of the API's protocols accepts passes unchanged.
+//   - It makes no access decisions: converted requests go through the API. Its own responses contain only what is
+//     public at /docs.
+//   - No response is empty, and errors have the API's format.
 package httpcompat

@@ -12,7 +12,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// values are the fields of a form, as the JSON object that they stand for.
+// values are the fields of a form, as the equivalent JSON object.
 type values map[string]any
 
 var (
@@ -27,8 +27,7 @@ func (v *values) UnmarshalJSON(data []byte) error {
 	return d.Decode((*map[string]any)(v))
 }
 
-// path are the names that lead to a value. A form has them in one: metadata.team, or
-// metadata[team] as some tools write it.
+// path splits a form field's name: metadata.team, or metadata[team] as some tools write it.
 func path(name string) []string {
 	first, rest, inside := strings.Cut(strings.NewReplacer("[", ".", "]", "").Replace(name), ".")
 	if !inside {
@@ -37,7 +36,7 @@ func path(name string) []string {
 	return []string{first, rest}
 }
 
-// fieldOf is the field that the first name leads to, of the request or of its spec.
+// fieldOf returns the field of the request, or of its spec, that the first name refers to.
 func fieldOf(name string) protoreflect.FieldDescriptor {
 	first := path(name)[0]
 	if f := named(requestFields, first); f != nil {
@@ -53,7 +52,7 @@ func named(fields protoreflect.FieldDescriptors, name string) protoreflect.Field
 	return fields.ByName(protoreflect.Name(name))
 }
 
-// set adds a field. What stands in the spec may be named with and without it.
+// set adds a field. Fields of the spec may be named with or without that prefix.
 func (v values) set(name, value string) error {
 	steps := path(name)
 	if steps[0] == "spec" && len(steps) > 1 {
@@ -65,7 +64,7 @@ func (v values) set(name, value string) error {
 	return v.in("spec").put(specFields, name, steps, value)
 }
 
-// in is the object below a name.
+// in returns the nested object of a name.
 func (v values) in(name string) values {
 	inner := values{}
 	switch known := v[name].(type) {
@@ -107,7 +106,7 @@ func (v values) put(fields protoreflect.FieldDescriptors, name string, steps []s
 	return nil
 }
 
-// literal is a number, true, false or an object as it stands, and anything else as text.
+// literal keeps a number, true, false or an object as JSON, and quotes anything else.
 func literal(value string) any {
 	if json.Valid([]byte(value)) {
 		return json.RawMessage(value)
@@ -115,7 +114,7 @@ func literal(value string) any {
 	return value
 }
 
-// request is what the fields ask for, without a file.
+// request builds the request from the fields, without a file.
 func (v values) request() (*v1.CreateDocumentRequest, error) {
 	text, err := json.Marshal(map[string]any(v))
 	if err != nil {

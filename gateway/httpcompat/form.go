@@ -21,20 +21,20 @@ import (
 )
 
 const (
-	// filesGoTo is the method that forms are described for. Who guesses the other one is served, too.
+	// filesGoTo is the documented method for forms. The other upload method accepts them too.
 	filesGoTo   = granaryv1connect.DocumentServiceCreateDocumentProcedure
 	guessedToo  = granaryv1connect.DocumentServiceUploadDocumentProcedure
 	maxFiles    = 1000
 	maxFields   = 200
 	maxValues   = 5 << 20 // of all fields together; one may be the text of a document
-	maxPart     = 4 << 20 // of what AppendUpload takes
+	maxPart     = 4 << 20 // the limit of AppendUpload
 	maxFormTime = 15 * time.Minute
 )
 
 func takesForms(procedure string) bool { return procedure == filesGoTo || procedure == guessedToo }
 
-// Adapter takes documents by forms. They are added when the whole form has come, so that its
-// fields may stand before and behind the files, and a form that is wrong adds nothing.
+// Adapter accepts documents as multipart forms. They are added once the whole form has arrived, so fields may precede
+// or follow the files, and an invalid form adds nothing.
 func (m *Mux) Adapter() inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "form", Routes: func(api *connect.Client) map[string]http.Handler {
 		h := &forms{m, granaryv1connect.NewDocumentServiceClient(api)}
@@ -53,7 +53,7 @@ func (f *forms) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	answers, err := f.add(ctx, r)
 	if e, ok := errors.AsType[*kb.Error](err); ok {
-		// Who may not call hears that, and not what is wrong with the form.
+		// An unauthorized caller gets that error, not the form's.
 		if err = f.ask(ctx); err == nil {
 			err = f.cfg.Encode(e)
 		}
@@ -80,13 +80,13 @@ func joined(texts [][]byte) (all []byte) {
 	return all
 }
 
-// fail answers with an error. What was added before it stays: sent again, it is recognised.
+// fail responds with an error. Files that were already added stay, and are deduplicated on a retry.
 func (f *forms) fail(w http.ResponseWriter, r *http.Request, err error, added int) {
 	p := inprocess.ProblemOf(err)
 	if p.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="granary"`)
 	}
-	if e, ok := errors.AsType[*connect.Error](err); !ok { // the time is over
+	if e, ok := errors.AsType[*connect.Error](err); !ok { // the deadline has passed
 		err = connect.NewError(p.Code, p.Message)
 	} else if added > 0 {
 		more := connect.NewError(e.Code(), fmt.Sprintf("%s (The first %d files were added.)", e.Message(), added))
@@ -98,22 +98,22 @@ func (f *forms) fail(w http.ResponseWriter, r *http.Request, err error, added in
 	_ = f.errors.Write(&withStatus{w, p.Status}, r, err) // the client has gone
 }
 
-// ask calls the API without any effect, to hear whether the caller may.
+// ask makes a call without effect, to check the caller's permission.
 func (f *forms) ask(ctx context.Context) error {
 	_, err := f.documents.AppendUpload(ctx, &v1.AppendUploadRequest{})
 	return err
 }
 
-// upload is a file of a form on its way.
+// upload is a form's file that is being received.
 type upload struct {
 	name  string
-	token string // of what is stored
-	rest  []byte // what is not
+	token string // upload token of the stored parts
+	rest  []byte // bytes not stored yet
 }
 
-// add reads a form and adds its files. It returns an answer for each that was added.
+// add reads a form and adds its files. It returns a response for each file that was added.
 func (f *forms) add(ctx context.Context, r *http.Request) ([][]byte, error) {
-	if r.Header.Get("Authorization") == "" { // nobody has to send a file to hear that
+	if r.Header.Get("Authorization") == "" { // reject before the files are read
 		if err := f.ask(ctx); err != nil {
 			return nil, err
 		}
@@ -137,7 +137,7 @@ func (f *forms) add(ctx context.Context, r *http.Request) ([][]byte, error) {
 	if key := r.Header.Get("Idempotency-Key"); request.GetSpec().GetRequestId() == "" {
 		request.Spec.RequestId = key
 	}
-	if request.GetSource() != nil && len(files) == 0 { // a text or an address in a field
+	if request.GetSource() != nil && len(files) == 0 { // a text or a URL in a field
 		files = []*upload{nil}
 	}
 	if len(files) == 0 {
@@ -146,7 +146,7 @@ func (f *forms) add(ctx context.Context, r *http.Request) ([][]byte, error) {
 	return f.create(ctx, request, files)
 }
 
-// read takes a form apart. One file at most is in memory, up to the size of a part of an upload.
+// read parses a form. At most one file is in memory, up to the size of an upload part.
 func (f *forms) read(ctx context.Context, parts *multipart.Reader) (values, []*upload, error) {
 	fields, files, left := values{}, []*upload(nil), maxValues
 	for n := 0; ; n++ {
@@ -185,7 +185,7 @@ func (f *forms) read(ctx context.Context, parts *multipart.Reader) (values, []*u
 	}
 }
 
-// isFile tells files from fields. Some tools send a field such as metadata from a file.
+// isFile distinguishes files from fields. Some tools send a field such as metadata from a file.
 func isFile(p *multipart.Part) bool {
 	switch name := p.FormName(); {
 	case name == "file", name == "files", name == "data":
@@ -197,7 +197,7 @@ func isFile(p *multipart.Part) bool {
 	}
 }
 
-// receive reads a file, and stores what has more bytes than a part.
+// receive reads a file, and stores it in parts if it exceeds one.
 func (f *forms) receive(ctx context.Context, file *upload, part io.Reader) error {
 	for {
 		data, err := io.ReadAll(io.LimitReader(part, maxPart))
@@ -214,7 +214,7 @@ func (f *forms) receive(ctx context.Context, file *upload, part io.Reader) error
 	}
 }
 
-// store stores what is in memory of a file.
+// store stores the buffered bytes of a file.
 func (f *forms) store(ctx context.Context, file *upload) error {
 	if len(file.rest) == 0 {
 		return nil
@@ -232,7 +232,7 @@ func (f *forms) create(ctx context.Context, request *v1.CreateDocumentRequest, f
 		if !ok {
 			return nil, errors.New("cloned message has an unexpected type")
 		}
-		if key != "" && i > 0 { // a key is good for one change
+		if key != "" && i > 0 { // an idempotency key covers one change
 			one.Spec.RequestId = fmt.Sprintf("%s.%d", key, i+1)
 		}
 		if file != nil {
@@ -265,7 +265,7 @@ func wrong(format string, args ...any) error {
 	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, format, args...)
 }
 
-// broken is the error of a form that cannot be read to its end.
+// broken returns the error for a form that cannot be read to its end.
 func broken(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -273,7 +273,7 @@ func broken(ctx context.Context, err error) error {
 	return wrong("The form is truncated or malformed: %v.", err)
 }
 
-// patient gives a client that sends a long form the time for it.
+// patient extends the deadline while a client sends a long form.
 type patient struct {
 	ctx context.Context
 	io.ReadCloser

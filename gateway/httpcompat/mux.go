@@ -16,17 +16,17 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Config is what a [Mux] needs.
+// Config configures a [Mux].
 type Config struct {
 	// PublicURL is as in [inprocess.BaseURL].
 	PublicURL string
-	// Encode gives an error the form that the API's errors have.
+	// Encode converts an error to the API's form.
 	Encode func(*kb.Error) *connect.Error
-	// Reading says that a client is sending: it gets time for one more pause.
+	// Reading extends the idle timeout of a client that is sending.
 	Reading func(context.Context)
 }
 
-// Mux is a mux for the handlers of RPCs, and answers for what there is not.
+// Mux routes RPCs to their handlers, and answers unknown paths.
 type Mux struct {
 	*http.ServeMux
 	// Forms serves forms with files, by the paths of methods. [Mux.Adapter] is to be mounted there.
@@ -34,11 +34,11 @@ type Mux struct {
 
 	cfg    Config
 	specs  map[string]connect.Spec // by the paths of methods
-	paths  []string                // of the methods that Nearest may name
+	paths  []string                // of the methods that may be suggested
 	errors *connecthttp.ErrorWriter
 }
 
-// NewMux makes a mux for the methods of servers.
+// NewMux creates a mux for the methods of servers.
 func NewMux(cfg Config, servers ...*connect.Server) *Mux {
 	m := &Mux{ServeMux: http.NewServeMux(), Forms: http.NewServeMux(), cfg: cfg, specs: map[string]connect.Spec{}, errors: connecthttp.NewErrorWriter()}
 	for _, s := range servers {
@@ -64,7 +64,7 @@ func byPath(specs iter.Seq[connect.Spec]) iter.Seq2[string, connect.Spec] {
 	}
 }
 
-// Handle implements connecthttp.ServeMux: next serves a method, or all that a service has not.
+// Handle implements connecthttp.ServeMux. next serves a method, or a service's unknown methods.
 func (m *Mux) Handle(pattern string, next http.Handler) {
 	spec, known := m.specs[pattern]
 	m.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -81,7 +81,7 @@ func (m *Mux) Handle(pattern string, next http.Handler) {
 	})
 }
 
-// post passes a message on, as a type that is taken. spec is empty if there is no such method.
+// post forwards a request with a supported content type. spec is empty for an unknown method.
 func (m *Mux) post(w http.ResponseWriter, r *http.Request, spec connect.Spec, next http.Handler) {
 	kind := mediaType(r)
 	stream := spec.StreamType != connect.StreamTypeUnary
@@ -104,13 +104,13 @@ func (m *Mux) post(w http.ResponseWriter, r *http.Request, spec connect.Spec, ne
 	}
 }
 
-// mediaType is that of a request's body, in small letters and without parameters.
+// mediaType returns a request's media type, in lower case and without parameters.
 func mediaType(r *http.Request) string {
 	kind, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
 	return strings.ToLower(strings.TrimSpace(kind))
 }
 
-// taken tells whether a protocol of the API has a type.
+// taken reports whether one of the API's protocols supports a media type.
 func taken(kind string, stream bool) bool {
 	switch kind {
 	case "application/json", "application/proto":
@@ -121,8 +121,8 @@ func taken(kind string, stream bool) bool {
 	return strings.HasPrefix(kind, "application/grpc")
 }
 
-// maybeJSON tells whether a body may be JSON although its type is not application/json: of
-// tools that send texts without asking what they are, and of those that have names of their own.
+// maybeJSON reports whether a body may be JSON although its type is not application/json. Some tools send a default
+// type, or a vendor type.
 func maybeJSON(kind string) bool {
 	switch kind {
 	case "", "application/x-www-form-urlencoded", "text/plain", "application/json", "text/json", "application/x-json",
@@ -132,7 +132,7 @@ func maybeJSON(kind string) bool {
 	return strings.HasSuffix(kind, "+json") && !strings.HasPrefix(kind, "application/connect")
 }
 
-// readable tells whether a GET has all that a method needs to be called so.
+// readable reports whether a GET has the parameters that a call by GET requires.
 func readable(r *http.Request, spec connect.Spec) bool {
 	if spec.IdempotencyLevel != connect.IdempotencyNoSideEffects || spec.StreamType != connect.StreamTypeUnary || r.ContentLength > 0 {
 		return false
@@ -165,7 +165,7 @@ func (m *Mux) wrongType(w http.ResponseWriter, r *http.Request, kind string, spe
 	m.refuse(w, r, http.StatusUnsupportedMediaType, "%s%s", text, m.Help(r, spec.Procedure))
 }
 
-// nothing answers where there is nothing, or nothing for the HTTP method.
+// nothing answers an unknown path, or an unsupported HTTP method.
 func (m *Mux) nothing(w http.ResponseWriter, r *http.Request) {
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
@@ -179,12 +179,12 @@ func (m *Mux) nothing(w http.ResponseWriter, r *http.Request) {
 		m.refuse(w, r, http.StatusMethodNotAllowed, "This endpoint accepts %s, not %s.", strings.Join(allowed, " and "), r.Method)
 		return
 	}
-	// Without the address: it may have a credential that somebody put into it.
+	// Omit the URL, which may contain a credential.
 	e := kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Endpoint not found.%s", m.Suggest(r, r.URL.Path))
 	m.write(w, r, http.StatusNotFound, e)
 }
 
-// Suggest names the method that a path may have meant, and where all are described.
+// Suggest names the method that a path may have meant, and links to the API reference.
 func (m *Mux) Suggest(r *http.Request, path string) string {
 	meant := ""
 	if near := nearest(m.paths, path); near != "" {
@@ -193,7 +193,7 @@ func (m *Mux) Suggest(r *http.Request, path string) string {
 	return fmt.Sprintf("%s See %s/docs for the API reference.", meant, m.base(r))
 }
 
-// Help says where a method is described.
+// Help links to a method's documentation.
 func (m *Mux) Help(r *http.Request, procedure string) string {
 	rest, ok := strings.CutPrefix(procedure, ownPrefix)
 	if !ok {
@@ -204,7 +204,7 @@ func (m *Mux) Help(r *http.Request, procedure string) string {
 
 func (m *Mux) base(r *http.Request) string { return inprocess.BaseURL(m.cfg.PublicURL, r) }
 
-// refuse answers a request that is not as it must be.
+// refuse answers an invalid request.
 func (m *Mux) refuse(w http.ResponseWriter, r *http.Request, status int, format string, args ...any) {
 	m.write(w, r, status, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, format, args...))
 }
@@ -215,7 +215,7 @@ func (m *Mux) write(w http.ResponseWriter, r *http.Request, status int, e *kb.Er
 	_ = m.errors.Write(&withStatus{w, status}, r, m.cfg.Encode(e)) // the client has gone
 }
 
-// withStatus has a status of its own for errors. Those of gRPC have status 200 and keep it.
+// withStatus overrides the HTTP status of errors. gRPC errors keep their status 200.
 type withStatus struct {
 	http.ResponseWriter
 	status int

@@ -2,14 +2,13 @@ package httpcompat
 
 import "strings"
 
-// ownPrefix is what the paths of Granary's own methods begin with.
+// ownPrefix is the path prefix of Granary's own methods.
 const ownPrefix = "/granary.v1."
 
-// longest is how long a name may be that is compared.
+// longest is the maximum length of a name that is compared.
 const longest = 40
 
-// nearest is the path of the method that somebody who wrote path may have meant; "" if there is
-// none.
+// nearest returns the path of the method that path most likely meant, or "".
 func nearest(methods []string, path string) (near string) {
 	service, name := words(path)
 	if name == "" || len(name) > longest || len(service) > longest {
@@ -22,7 +21,7 @@ func nearest(methods []string, path string) (near string) {
 		if d > max(1, len(n)/3) {
 			continue
 		}
-		// Of methods that are as near, that of the nearest service.
+		// Break ties by the distance of the service name.
 		if d = d*2*longest + distance(service, s); near == "" || d < least {
 			near, least = m, d
 		}
@@ -30,7 +29,7 @@ func nearest(methods []string, path string) (near string) {
 	return near
 }
 
-// words are the names of service and method in a path, in small letters.
+// words returns the service and method names of a path, in lower case.
 func words(path string) (service, method string) {
 	path = strings.ToLower(strings.Trim(path, "/"))
 	if i := strings.LastIndexAny(path, "/."); i >= 0 {
@@ -41,7 +40,7 @@ func words(path string) (service, method string) {
 	return "", path
 }
 
-// distance is how many letters have to change to make b of a (Levenshtein's).
+// distance returns the Levenshtein distance of a and b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

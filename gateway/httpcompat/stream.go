@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// maxText is more than any method takes of a message in a stream: what is longer is cut, and
-	// refused for its length.
+	// maxText exceeds every method's limit for a stream message, so a longer one is truncated and then rejected for its
+	// length.
 	maxText = 4 << 20
-	// endOfStream marks the frame that tells how a stream ended.
+	// endOfStream marks the frame with a stream's final status.
 	endOfStream = 2
 )
 
-// lines serves a stream to who knows no frames: its messages are JSON texts one after the
-// other, and so are those of the answer, one a line.
+// lines serves a stream to clients without framing. The request is a sequence of JSON values, and the response has one
+// per line.
 func (m *Mux) lines(w http.ResponseWriter, r *http.Request, spec connect.Spec, next http.Handler) {
 	framed := r.Clone(r.Context())
 	framed.Header.Set("Content-Type", "application/connect+json")
@@ -34,12 +34,12 @@ func (m *Mux) lines(w http.ResponseWriter, r *http.Request, spec connect.Spec, n
 	next.ServeHTTP(&texts{ResponseWriter: w, many: spec.StreamType&connect.StreamTypeServer != 0}, framed)
 }
 
-// frames puts what a stream needs before each text.
+// frames wraps each JSON value in a Connect frame.
 type frames struct {
 	io.Closer
 	in    *limited
 	texts *json.Decoder
-	many  bool // the method takes more than one message
+	many  bool // the method is client-streaming
 	ended bool
 	rest  []byte // of a frame
 }
@@ -58,7 +58,7 @@ func (f *frames) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next is one message. What is none, the API says better than this package could.
+// next returns one message. Invalid input is passed on, because the API has the clearer error.
 func (f *frames) next() ([]byte, error) {
 	if f.ended {
 		return nil, io.EOF
@@ -87,7 +87,7 @@ func (f *frames) next() ([]byte, error) {
 
 var errLong = errors.New("message too large")
 
-// limited reads so much, and then fails.
+// limited is a reader that fails past a limit.
 type limited struct {
 	io.Reader
 	left int
@@ -103,16 +103,16 @@ func (l *limited) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// texts takes the frames off an answer.
+// texts removes the framing from a response.
 type texts struct {
 	http.ResponseWriter
-	many  bool // the answer is a stream
+	many  bool // the response is a stream
 	begun bool
-	in    []byte // a frame that is not whole
+	in    []byte // an incomplete frame
 }
 
-// WriteHeader implements http.ResponseWriter. A stream begins with status 200 whatever comes of
-// it; here the first frame decides.
+// WriteHeader implements http.ResponseWriter. A Connect stream always begins with status 200; here the first frame
+// decides.
 func (t *texts) WriteHeader(int) {}
 
 // Write implements http.ResponseWriter.
@@ -145,7 +145,7 @@ func (t *texts) frame(flags byte, text []byte) error {
 		case end.Error == nil && t.begun:
 			return nil
 		case end.Error == nil:
-			text = nil // an answer without a message
+			text = nil // a response without a message
 		case t.begun:
 			text = bytes.Join([][]byte{[]byte(`{"error":`), end.Error, []byte("}")}, nil)
 		default:
@@ -169,7 +169,7 @@ func (t *texts) frame(flags byte, text []byte) error {
 	return err
 }
 
-// statusOf is the status of HTTP that an error would have without a stream.
+// statusOf returns the HTTP status that an error would have in a unary call.
 func statusOf(problem []byte) int {
 	var e struct {
 		Code connect.Code `json:"code"`
@@ -183,6 +183,6 @@ func statusOf(problem []byte) int {
 // Flush implements http.Flusher.
 func (t *texts) Flush() {
 	if t.begun {
-		_ = http.NewResponseController(t.ResponseWriter).Flush() // its error says that there is nothing to flush
+		_ = http.NewResponseController(t.ResponseWriter).Flush() // fails only if flushing is unsupported
 	}
 }

@@ -9,15 +9,14 @@ import (
 	"sync"
 )
 
-// Over HTTP/1.1, net/http sends an answer of a few kilobytes in three writes: a buffer full, the
-// rest, and the end of the chunks. Each wakes the client. Here such answers leave in one.
+// Over HTTP/1.1, net/http sends a response of a few kilobytes in three writes: a full buffer, the rest, and the final
+// chunk. Each wakes the client. This file coalesces them into one.
 const (
-	leastWhole = 2 << 10 // smaller ones do anyway
+	leastWhole = 2 << 10 // smaller responses take one write anyway
 	mostWhole  = 128 << 10
 )
 
-// Listener lets the connections of l that have no TLS send answers whole. Their server needs
-// [ConnContext].
+// Listener makes the non-TLS connections of l coalesce each response's writes. Their server needs [ConnContext].
 func Listener(l net.Listener) net.Listener { return listener{l} }
 
 type listener struct{ net.Listener }
@@ -31,11 +30,10 @@ func (l listener) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// conn holds back what is written while an answer is made. With HTTP/1.1 only the goroutine
-// that serves the request writes.
+// conn buffers the writes of one response. With HTTP/1.1, only the goroutine that serves the request writes.
 type conn struct {
 	*net.TCPConn
-	held *bytes.Buffer // nil: nothing is held back
+	held *bytes.Buffer // nil while not buffering
 }
 
 var heldBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
@@ -58,7 +56,7 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// whole serves a unary method by the Connect protocol, whose handler writes its answer at once.
+// whole serves a unary Connect call, whose handler writes the whole response in one go.
 func whole(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	c, ok := r.Context().Value(connKey{}).(*conn)
 	if !ok || r.ProtoMajor != 1 {
@@ -95,7 +93,7 @@ func (a *wholeAnswer) Write(p []byte) (int, error) {
 	return a.ResponseWriter.Write(p)
 }
 
-// send writes what was held back. A connection that did not take all of it is of no more use.
+// send writes the buffer. After a short write the connection is unusable.
 func (a *wholeAnswer) send() {
 	held := a.conn.held
 	if held == nil {

@@ -18,23 +18,22 @@ import (
 type Adapter struct {
 	// Protocol is its name in the log, such as mcp.
 	Protocol string
-	// Routes are its handlers, by pattern of [http.ServeMux]. They make generated clients of
-	// the API with the one that they get, and pass it the context of their request.
+	// Routes returns its handlers, by pattern of [http.ServeMux]. They build generated API clients on the given client,
+	// and call them with their request's context.
 	Routes func(api *connect.Client) map[string]http.Handler
 }
 
 const headerRequestID = "X-Request-Id"
 
-// passedOn are headers of a request that each call has, too. Idempotency-Key is none of
-// them: a request that led to two changes would use it for both. Who needs it sets the
-// request_id of one of them.
+// passedOn are the request headers that are copied to each call. Idempotency-Key is not, because a request that makes
+// two changes would use it for both. An adapter sets the request_id of one change instead.
 var passedOn = []string{"Authorization", "Origin", "Traceparent", "X-Forwarded-For"}
 
-// passedBack are headers of calls' answers that the request's answer has, too.
+// passedBack are the calls' response headers that are copied to the HTTP response.
 var passedBack = []string{"RateLimit", "RateLimit-Policy", "Retry-After"}
 
-// Mount adds the routes of adapters to mux. Their calls go to server. id makes the ids of
-// requests from those that were sent.
+// Mount adds the routes of adapters to mux. Their calls go to server. id derives request ids from those that clients
+// send.
 func Mount(mux *http.ServeMux, server *connect.Server, log *slog.Logger, id func(sent []string) string, adapters ...Adapter) {
 	client := connect.NewClient(connectinprocess.New(server), asCaller)
 	for _, adapter := range adapters {
@@ -46,17 +45,16 @@ func Mount(mux *http.ServeMux, server *connect.Server, log *slog.Logger, id func
 
 type callerKey struct{}
 
-// caller is who sent the HTTP request that is being served.
+// caller is the sender of the HTTP request being served.
 type caller struct {
 	protocol, address, id string
-	header                http.Header // of the request; nobody changes it
+	header                http.Header // of the request; read-only
 
 	mu     sync.Mutex
 	answer http.Header // of the last call that had any of passedBack
 }
 
-// Caller tells by which protocol and from which address a call came that an adapter makes, and
-// the id of its request.
+// Caller returns the protocol, client address and request id of a call that an adapter makes.
 func Caller(ctx context.Context) (protocol, address, id string, ok bool) {
 	c, ok := ctx.Value(callerKey{}).(*caller)
 	if !ok {
@@ -67,7 +65,7 @@ func Caller(ctx context.Context) (protocol, address, id string, ok bool) {
 
 type traceKey struct{}
 
-// WithTrace makes calls parts of a trace that a request names elsewhere than in its headers.
+// WithTrace joins calls to a trace that a request names outside its headers.
 func WithTrace(ctx context.Context, traceparent string) context.Context {
 	return context.WithValue(ctx, traceKey{}, traceparent)
 }
@@ -77,7 +75,7 @@ func serve(next http.Handler, protocol string, log *slog.Logger, id func([]strin
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := &caller{protocol: protocol, address: r.RemoteAddr, id: id(r.Header.Values(headerRequestID)), header: r.Header.Clone(), answer: http.Header{}}
 		w.Header().Set(headerRequestID, c.id)
-		// Answers depend on the caller, and on what changes any moment.
+		// Responses depend on the caller, and can change at any time.
 		w.Header().Set("Cache-Control", "no-store")
 		out := &writer{ResponseWriter: w, caller: c}
 		defer func() {
@@ -98,7 +96,7 @@ func serve(next http.Handler, protocol string, log *slog.Logger, id func([]strin
 	})
 }
 
-// asCaller gives each call what is known of who caused it.
+// asCaller adds the original caller's identity to each call.
 func asCaller(next connect.ClientFunc) connect.ClientFunc {
 	return func(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
 		c, ok := ctx.Value(callerKey{}).(*caller)
@@ -122,16 +120,15 @@ func asCaller(next connect.ClientFunc) connect.ClientFunc {
 	}
 }
 
-// callStream notes the headers of a call's answer.
+// callStream records a call's response headers.
 type callStream struct {
 	connect.ClientStream
 	caller *caller
 	info   *connect.CallInfo
-	single bool // one message is the answer
+	single bool // the response is one message
 }
 
-// Send implements connect.ClientStream. That a call ended before it took what was sent is no
-// error yet: Receive says how it ended.
+// Send implements connect.ClientStream. It does not fail if the call has already ended; Receive reports that.
 func (s *callStream) Send(msg any) error {
 	if err := s.ClientStream.Send(msg); !errors.Is(err, io.EOF) {
 		return err
@@ -142,7 +139,7 @@ func (s *callStream) Send(msg any) error {
 // Receive implements connect.ClientStream.
 func (s *callStream) Receive(msg any) error {
 	err := s.ClientStream.Receive(msg)
-	// The headers of a stream are written when it has ended, by who serves it.
+	// A stream's handler writes its headers only when it has ended.
 	if _, refused := errors.AsType[*connect.Error](err); !s.single && !refused && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -156,7 +153,7 @@ func (s *callStream) Receive(msg any) error {
 	return err
 }
 
-// writer adds what calls said of limits to the answer's headers.
+// writer adds the calls' rate limit headers to the response.
 type writer struct {
 	http.ResponseWriter
 	caller *caller
@@ -191,15 +188,15 @@ func (w *writer) Flush() {
 	if !w.begun {
 		w.WriteHeader(http.StatusOK)
 	}
-	// Its error says that there is nothing to flush.
+	// It fails only if flushing is unsupported.
 	_ = http.NewResponseController(w.ResponseWriter).Flush()
 }
 
 // Unwrap is for [http.ResponseController].
 func (w *writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// BaseURL is where the caller reaches this server: public if it is set, else what the
-// request says. It has no slash at its end.
+// BaseURL returns this server's URL without a trailing slash: public if it is set, and otherwise derived from the
+// request.
 func BaseURL(public string, r *http.Request) string {
 	switch {
 	case public != "":

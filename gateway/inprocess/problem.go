@@ -14,18 +14,18 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 )
 
-// Problem is an error of the API, for protocols that tell it in a form of their own.
+// Problem is an error of the API, for protocols with their own error format.
 type Problem struct {
 	Code       connect.Code
-	Status     int    // of HTTP, as the API's own answers have it
+	Status     int    // HTTP status, as in the API's own responses
 	Reason     string // stable, see docs/reference/api.md
-	Message    string // for people
-	Field      string // of the request, if one is wrong
+	Message    string // user-facing
+	Field      string // the invalid request field, if any
 	Metadata   map[string]string
 	RetryAfter time.Duration // 0: unknown, or waiting does not help
 }
 
-// ProblemOf reads the error of a call. What is no error of the API is INTERNAL.
+// ProblemOf converts the error of a call. Any error that is not the API's becomes INTERNAL.
 func ProblemOf(err error) Problem {
 	p := Problem{Code: connect.CodeInternal, Reason: "INTERNAL", Message: "Internal error."}
 	switch e, ok := errors.AsType[*connect.Error](err); {
@@ -41,12 +41,12 @@ func ProblemOf(err error) Problem {
 	return p
 }
 
-// read takes over what the details of an error say.
+// read copies the fields of an error's details.
 func (p *Problem) read(e *connect.Error) {
 	for _, d := range e.Details() {
 		m, err := connectproto.UnmarshalErrorDetail(d)
 		if err != nil {
-			continue // a detail that is not known here
+			continue // an unknown detail
 		}
 		switch m := m.(type) {
 		case *errdetails.ErrorInfo:
@@ -61,11 +61,11 @@ func (p *Problem) read(e *connect.Error) {
 	}
 }
 
-// statusOf is the HTTP status of a code, as the Connect protocol has it.
+// statusOf returns a code's HTTP status in the Connect protocol.
 func statusOf(code connect.Code) int {
 	switch code {
 	case connect.CodeCanceled:
-		return 499 // nobody reads it
+		return 499 // the client has gone
 	case connect.CodeInvalidArgument, connect.CodeFailedPrecondition, connect.CodeOutOfRange:
 		return http.StatusBadRequest
 	case connect.CodeDeadlineExceeded:
@@ -88,7 +88,7 @@ func statusOf(code connect.Code) int {
 	return http.StatusInternalServerError
 }
 
-// Sentence writes a text as one: messages of the API begin with a small letter at times.
+// Sentence formats a message as a sentence; the API's messages may begin in lower case.
 func Sentence(s string) string {
 	first, size := utf8.DecodeRuneInString(s)
 	if size == 0 {

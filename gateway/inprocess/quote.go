@@ -4,9 +4,8 @@ import "strings"
 
 var escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-// Quote writes a text as a filter of the API has it, so that nothing in it is taken for a
-// part of the filter.
+// Quote quotes a string for the API's filter language, which prevents filter injection.
 func Quote(text string) string { return `"` + escaper.Replace(text) + `"` }
 
-// Nothing is a filter that lets nothing through: each document has an id.
+// Nothing is a filter that matches no document, since each has an id.
 const Nothing = `document = ""`

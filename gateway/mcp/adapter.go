@@ -19,14 +19,13 @@ import (
 
 const maxBody = 1 << 20
 
-// Config is what the protocol needs beside the API.
+// Config configures the adapter.
 type Config struct {
 	Version   string
-	PublicURL string // as of the gateway
-	// OriginAllowed tells whether pages of a web origin may call.
+	PublicURL string // the gateway's
+	// OriginAllowed reports whether pages of a web origin may call.
 	OriginAllowed func(origin string) bool
-	// Issuers are the authorization servers whose tokens are good, and Scopes what clients
-	// should ask them for.
+	// Issuers are the trusted authorization servers, and Scopes what clients should request from them.
 	Issuers, Scopes []string
 	Logger          *slog.Logger
 }
@@ -37,7 +36,7 @@ type adapter struct {
 	served http.Handler
 }
 
-// Adapter serves /mcp, /mcp/ID and what clients read to log in.
+// Adapter serves /mcp, /mcp/ID and the OAuth metadata.
 func Adapter(cfg Config) inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "mcp", Routes: func(api *connect.Client) map[string]http.Handler {
 		documents := granaryv1connect.NewDocumentServiceClient(api)
@@ -53,12 +52,12 @@ func Adapter(cfg Config) inprocess.Adapter {
 			})
 			routes[path] = &adapter{cfg, granaryv1connect.NewAccessServiceClient(api), sdk.NewStreamableHTTPHandler(
 				func(*http.Request) *sdk.Server { return server() }, &sdk.StreamableHTTPOptions{
-					Stateless:                    true, // else the newest version of the protocol is refused
+					Stateless:                    true, // the newest protocol version requires it
 					JSONResponse:                 true,
 					PropagateRequestCancellation: true,
 					MaxRequestBodyBytes:          maxBody,
-					// It would refuse what a proxy on this machine passes on. What it is against, pages
-					// that reach a server by a name of their own, have no credential.
+					// It would reject requests from a local proxy. It guards against DNS rebinding, and such pages have
+					// no credential.
 					DisableLocalhostProtection: true,
 				})}
 			routes[path+"/{$}"] = routes[path] // some clients append a slash
@@ -82,8 +81,7 @@ func (d *adapter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		d.refuse(w, r, inprocess.ProblemOf(err))
 		return
 	}
-	// There are no sessions and no streams to go on with, whatever a client remembers, and
-	// each answer is JSON, whatever it would accept.
+	// The server is stateless and always responds with JSON, whatever session or Accept header a client sends.
 	r.Header.Del("Mcp-Session-Id")
 	r.Header.Del("Last-Event-Id")
 	r.Header.Set("Accept", "application/json, text/event-stream")
@@ -91,7 +89,7 @@ func (d *adapter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.served.ServeHTTP(w, r.WithContext(ctx))
 }
 
-// refuse says in the way of OAuth that a credential is not good, or not enough.
+// refuse reports an invalid or insufficient credential as an OAuth error.
 func (d *adapter) refuse(w http.ResponseWriter, r *http.Request, p inprocess.Problem) {
 	switch {
 	case p.Status == http.StatusUnauthorized:
@@ -102,7 +100,7 @@ func (d *adapter) refuse(w http.ResponseWriter, r *http.Request, p inprocess.Pro
 	http.Error(w, p.Message, p.Status)
 }
 
-// traced takes over the trace that a request belongs to, which it names in its body.
+// traced joins the trace that a request names in its body.
 func traced(next sdk.MethodHandler) sdk.MethodHandler {
 	return func(ctx context.Context, method string, req sdk.Request) (sdk.Result, error) {
 		if sdk.HasParams(req) {

@@ -10,7 +10,7 @@ import (
 
 const wellKnown = "/.well-known/oauth-protected-resource"
 
-// resource is what clients read to find out where to log in (RFC 9728).
+// resource is the OAuth protected resource metadata (RFC 9728).
 type resource struct {
 	Resource             string   `json:"resource"`
 	Name                 string   `json:"resource_name"`
@@ -19,7 +19,7 @@ type resource struct {
 	BearerMethods        []string `json:"bearer_methods_supported"`
 }
 
-// metadata serves what is said of /mcp, or of /mcp/ID, to anybody.
+// metadata serves that of /mcp or /mcp/ID, without authentication.
 func (c Config) metadata(w http.ResponseWriter, r *http.Request) {
 	if len(c.Issuers) == 0 {
 		http.Error(w, "OAuth login is not configured on this server. Use an API key or a token from `granary token issue`.", http.StatusNotFound)
@@ -30,11 +30,11 @@ func (c Config) metadata(w http.ResponseWriter, r *http.Request) {
 		path = "/mcp"
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(resource{Resource: inprocess.BaseURL(c.PublicURL, r) + path, Name: "Granary", // nobody is left to tell
+	_ = json.NewEncoder(w).Encode(resource{Resource: inprocess.BaseURL(c.PublicURL, r) + path, Name: "Granary", // fails only if the client has gone
 		AuthorizationServers: c.Issuers, Scopes: c.Scopes, BearerMethods: []string{"header"}})
 }
 
-// challenge says where a client learns how to log in.
+// challenge points a client to the OAuth metadata.
 func (c Config) challenge(w http.ResponseWriter, r *http.Request, parts ...string) {
 	if len(c.Issuers) > 0 {
 		parts = append(parts, `resource_metadata="`+inprocess.BaseURL(c.PublicURL, r)+wellKnown+strings.TrimSuffix(r.URL.EscapedPath(), "/")+`"`)

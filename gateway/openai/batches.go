@@ -9,7 +9,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// batchMost is how many files a batch may have.
+// batchMost is the maximum number of files in a batch.
 const batchMost = 2000
 
 type newBatchRequest struct {
@@ -19,8 +19,7 @@ type newBatchRequest struct {
 	Files      []attachment `json:"files"`
 }
 
-// documents are what a batch makes of its files. Those that are named alone share attributes
-// and chunking, the others have their own.
+// documents converts a batch's files. Those given only by id share attributes and chunking; the others have their own.
 func (b *newBatchRequest) documents() ([]*v1.FileDocument, error) {
 	files, at := b.Files, "files"
 	if len(files) == 0 {
@@ -52,7 +51,7 @@ func (b *newBatchRequest) documents() ([]*v1.FileDocument, error) {
 	return out, nil
 }
 
-// batch is files that were put into a vector store together.
+// batch is a file batch of a vector store.
 type batch struct {
 	ID            string `json:"id"`
 	Object        string `json:"object"`
@@ -133,7 +132,7 @@ func (s *server) getBatch(w http.ResponseWriter, r *http.Request) (any, error) {
 	return b, err
 }
 
-// cancelBatch stops what is under way; what is done stays.
+// cancelBatch cancels the files in progress; completed ones stay.
 func (s *server) cancelBatch(_ http.ResponseWriter, r *http.Request) (any, error) {
 	store, err := storeOfPath(r)
 	if err != nil {

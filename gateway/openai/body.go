@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// readTime is the longest pause of a client while it reads a long answer.
+// readTime is the idle timeout of a client that reads a long response.
 const readTime = 30 * time.Second
 
-// body writes a long answer piece by piece. There is no way to tell an error any more once it
-// has begun, but to break it off.
+// body streams a long response. Once it has begun, an error can only abort it.
 type body struct{ w http.ResponseWriter }
 
 func (b *body) header(mediaType string) {
@@ -18,7 +17,7 @@ func (b *body) header(mediaType string) {
 }
 
 func (b *body) write(pieces ...[]byte) {
-	// Its error: a writer without deadlines, as in tests without a connection.
+	// It fails only on a writer without deadlines, as in tests.
 	_ = http.NewResponseController(b.w).SetWriteDeadline(time.Now().Add(readTime))
 	for _, p := range pieces {
 		if _, err := b.w.Write(p); err != nil {
@@ -27,7 +26,7 @@ func (b *body) write(pieces ...[]byte) {
 	}
 }
 
-// breakOff ends the connection, so that the client sees that something is missing.
+// breakOff aborts the connection, so that the client sees a truncated response.
 func (b *body) breakOff() {
 	panic(http.ErrAbortHandler) //nolint:forbidigo // what it is for
 }

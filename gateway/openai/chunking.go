@@ -9,14 +9,13 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// The sizes that a chunk may be asked to have.
+// The allowed chunk sizes.
 const (
 	tokensLeast = 100
 	tokensMost  = 4096
 )
 
-// strategy is how a file is cut. Without one, or with "auto", the settings of the knowledge
-// base decide.
+// strategy is a file's chunking strategy. Without one, or with "auto", the knowledge base's settings apply.
 type strategy struct {
 	Type   string       `json:"type"`
 	Static *staticSizes `json:"static,omitempty"`
@@ -27,7 +26,7 @@ type staticSizes struct {
 	Overlap int32 `json:"chunk_overlap_tokens"`
 }
 
-// config makes the setting of a document.
+// config converts it to a document's setting.
 func (s *strategy) config(at string) (*v1.ChunkingConfig, error) {
 	switch {
 	case s == nil, s.Type == "auto" && s.Static == nil:
@@ -42,8 +41,7 @@ func (s *strategy) config(at string) (*v1.ChunkingConfig, error) {
 	return &v1.ChunkingConfig{MaxTokens: proto.Int32(s.Static.Size), OverlapTokens: proto.Int32(s.Static.Overlap)}, nil
 }
 
-// strategyOf tells what was asked for. What the knowledge base's settings make of a document
-// has no words in this protocol.
+// strategyOf returns the requested strategy. This protocol cannot express the knowledge base's own settings.
 func strategyOf(c *v1.ChunkingConfig) *strategy {
 	if c.GetMaxTokens() == 0 {
 		return &strategy{Type: "other"}

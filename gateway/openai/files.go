@@ -15,19 +15,19 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// A file's end stands between these.
+// Bounds of a file's expiry.
 const (
 	fileLeast = time.Hour
 	fileMost  = 30 * 24 * time.Hour
 )
 
-// fileExpiry is when a file's time is over.
+// fileExpiry is when a file expires.
 type fileExpiry struct {
 	Anchor  string `json:"anchor"`
 	Seconds int64  `json:"seconds"`
 }
 
-// put sets the end of a file.
+// put sets a file's expiry.
 func (e *fileExpiry) put(spec *v1.FileSpec) error {
 	if e == nil {
 		return nil
@@ -43,7 +43,7 @@ func (e *fileExpiry) put(spec *v1.FileSpec) error {
 	return nil
 }
 
-// expiry reads the end of a file from a form.
+// expiry reads a file's expiry from a form.
 func (f *form) expiry() (*fileExpiry, error) {
 	anchor, seconds := f.fields["expires_after[anchor]"], f.fields["expires_after[seconds]"]
 	if anchor == "" && seconds == "" {
@@ -99,7 +99,7 @@ func (s *server) getFile(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return fileOf(got.GetFile()), nil
 }
 
-// deleteFile takes a file out of all vector stores, too.
+// deleteFile also removes the file from all vector stores.
 func (s *server) deleteFile(_ http.ResponseWriter, r *http.Request) (any, error) {
 	name, err := fileOfPath(r)
 	if err != nil {
@@ -132,8 +132,7 @@ func (s *server) fileContent(w http.ResponseWriter, r *http.Request) (any, error
 	return nil, err
 }
 
-// download reads the bytes of a file. The first piece comes with what is known of the file,
-// also when there are no bytes.
+// download reads a file's bytes. The first message carries the file's metadata, also if the file is empty.
 func (s *server) download(ctx context.Context, name string, take func(f *v1.File, data []byte)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

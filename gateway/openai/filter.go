@@ -10,26 +10,25 @@ import (
 	"granary.dev/granary/gateway/openai/wire"
 )
 
-// maxFilterDepth is how deep and, or may nest; the API allows as many parentheses.
+// maxFilterDepth is the maximum nesting of "and" and "or"; the API allows as many parentheses.
 const maxFilterDepth = 16
 
-// filter is a comparison, or several that and, or join.
+// filter is a comparison, or several joined by "and" or "or".
 type filter struct {
 	Type    string           `json:"type"`
 	Key     string           `json:"key"`
-	Same    string           `json:"property"` // what OpenAI's guide calls the key in some places
+	Same    string           `json:"property"` // the name of the key in parts of OpenAI's guide
 	Value   *json.RawMessage `json:"value"`
 	Filters []filter         `json:"filters"`
 }
 
-// comparisons are the operators of the API's filters, by those of OpenAI's. What stands for the
-// opposite is negated.
+// comparisons maps OpenAI's operators to those of the API's filters. Negative operators become negations.
 var (
 	comparisons = map[string]string{"eq": "=", "ne": "=", "gt": ">", "gte": ">=", "lt": "<", "lte": "<=", "in": "IN", "nin": "IN"}
 	opposites   = map[string]bool{"ne": true, "nin": true}
 )
 
-// text is the filter in the language of the API. at is where it stands in the request.
+// text returns the filter in the API's language. at is its path in the request.
 func (f *filter) text(at string, depth int) (string, error) {
 	if depth > maxFilterDepth {
 		return "", wire.Invalid(at, fmt.Sprintf("Filters can be nested at most %d levels deep.", maxFilterDepth))
@@ -90,8 +89,7 @@ func (f *filter) joined(at string, depth int) (string, error) {
 	return "(" + strings.Join(parts, " "+strings.ToUpper(f.Type)+" ") + ")", nil
 }
 
-// operand is a value, or a list of values with commas between them. Numbers stay as they are
-// written, which no conversion can change.
+// operand returns a value, or a comma-separated list. Numbers keep their text, so that no digits are lost.
 func operand(at string, raw json.RawMessage) (text string, many bool, err error) {
 	d := json.NewDecoder(strings.NewReader(string(raw)))
 	d.UseNumber()

@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	fieldMost  = 4 << 10 // bytes of a field that is no file
+	fieldMost  = 4 << 10 // bytes of a non-file field
 	fieldsMost = 32
-	piece      = 256 << 10 // of a file, on its way into the store
+	piece      = 256 << 10 // bytes of a file per message
 )
 
-// form is what came as multipart/form-data. Its file is in the store already.
+// form is a parsed multipart/form-data body. Its file is already stored.
 type form struct {
 	fields    map[string]string
 	filename  string
 	mediaType string
-	token     string // of the file's bytes; "": there is none
+	token     string // upload token of the file; "" if there is none
 	size      int64
 }
 
-// receive reads a form whose field of that name is a file. Fields may come in any order: the
-// package for Node sends the file first.
+// receive reads a form with a file in the named field. Fields may come in any order: the Node.js client sends the file
+// first.
 func (s *server) receive(r *http.Request, field string) (*form, error) {
 	reader, err := r.MultipartReader()
 	if err != nil {
@@ -82,8 +82,8 @@ func (f *form) take(ctx context.Context, s *server, part *multipart.Part) error 
 	return nil
 }
 
-// mediaTypeOf is the type of a file if its name does not tell: what clients say is guessed
-// from the name, and less well than the server does, which sees the bytes too.
+// mediaTypeOf returns a file's declared type only if its name has no extension. Clients guess from the name, while the
+// server also sees the bytes.
 func mediaTypeOf(name, said string) string {
 	if path.Ext(name) != "" || !strings.Contains(said, "/") || strings.HasPrefix(said, "application/octet-stream") {
 		return ""
@@ -94,13 +94,13 @@ func mediaTypeOf(name, said string) string {
 // store streams bytes into the store.
 func (s *server) store(ctx context.Context, from io.Reader) (*v1.UploadPartResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // what is not whole is given up
+	defer cancel() // discards an incomplete upload
 	stream, err := s.files.UploadPart(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// The other side copies a message after it has taken it, and is done when it takes the next
-	// one: two buffers by turns are enough.
+	// The receiver copies a message after accepting it, and is done once it accepts the next, so two alternating
+	// buffers suffice.
 	buf, other := make([]byte, piece), make([]byte, piece)
 	for ; ; buf, other = other, buf {
 		n, err := fill(from, buf)
@@ -108,7 +108,7 @@ func (s *server) store(ctx context.Context, from io.Reader) (*v1.UploadPartRespo
 			return nil, brokenForm(err)
 		}
 		if n > 0 && stream.Send(&v1.UploadPartRequest{Data: buf[:n]}) != nil {
-			break // the answer says why
+			break // the response has the error
 		}
 		if err != nil {
 			break
@@ -117,8 +117,7 @@ func (s *server) store(ctx context.Context, from io.Reader) (*v1.UploadPartRespo
 	return stream.CloseAndReceive()
 }
 
-// fill reads until buf is full or the reader ends. io.ReadFull would not tell a part that ends
-// from one that breaks off.
+// fill reads until buf is full or the reader ends. io.ReadFull cannot distinguish a complete part from a truncated one.
 func fill(r io.Reader, buf []byte) (n int, err error) {
 	for n < len(buf) && err == nil {
 		var more int

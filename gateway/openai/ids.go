@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/gateway/openai/wire"
 )
 
-// What stands before ids: here, and in names of the API.
+// Prefixes of ids here, and of resource names in the API.
 const (
 	storePrefix  = "vs_"
 	batchPrefix  = "vsfb_"
@@ -29,21 +29,21 @@ var (
 	baseID     = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 	documentID = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?$`)
 	batchID    = regexp.MustCompile(`^[a-z2-7]{24}$`)
-	// madeID is what ids of knowledge bases look like that are made here.
+	// madeID matches the knowledge base ids that this package generates.
 	madeID = regexp.MustCompile(`^[a-p][a-z2-7]{23}$`)
 )
 
 var idText = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
-// newBase makes the id of a knowledge base.
+// newBase generates the id of a knowledge base.
 func newBase() string {
 	var raw [15]byte
 	_, _ = rand.Read(raw[:]) // never fails
-	raw[0] &= 0x7f           // a letter in front
+	raw[0] &= 0x7f           // start with a letter
 	return idText.EncodeToString(raw[:])
 }
 
-// newBatch makes the id of a batch, which tells when it was made.
+// newBatch generates the id of a batch, which encodes its creation time.
 func newBatch(now time.Time) string {
 	var raw [15]byte
 	binary.BigEndian.PutUint64(raw[:], uint64(now.Unix())<<24)
@@ -51,7 +51,7 @@ func newBatch(now time.Time) string {
 	return idText.EncodeToString(raw[:])
 }
 
-// madeAt is when a batch was made.
+// madeAt returns a batch's creation time.
 func madeAt(batch string) int64 {
 	raw, err := idText.DecodeString(batch)
 	if err != nil || len(raw) < 8 {
@@ -60,8 +60,7 @@ func madeAt(batch string) int64 {
 	return int64(binary.BigEndian.Uint64(raw) >> 24)
 }
 
-// storeOfPath is the name of the knowledge base that a request is about. Its own id does as
-// well as that of a vector store.
+// storeOfPath returns the name of the request's knowledge base. The path may have its own id or a vector store id.
 func storeOfPath(r *http.Request) (string, error) {
 	id := strings.TrimPrefix(r.PathValue("store"), storePrefix)
 	if !baseID.MatchString(id) {
@@ -70,7 +69,7 @@ func storeOfPath(r *http.Request) (string, error) {
 	return basesPrefix + id, nil
 }
 
-// documentOfPath is the name of the document that a request is about.
+// documentOfPath returns the name of the request's document.
 func documentOfPath(r *http.Request) (string, error) {
 	base, err := storeOfPath(r)
 	if err != nil {
@@ -82,7 +81,7 @@ func documentOfPath(r *http.Request) (string, error) {
 	return base + documentsInfix + r.PathValue("file"), nil
 }
 
-// splitDocument gives the ids of a document's knowledge base and its own.
+// splitDocument returns the ids of a document's knowledge base and of the document.
 func splitDocument(name string) (base, id string) {
 	base, id, _ = strings.Cut(strings.TrimPrefix(name, basesPrefix), documentsInfix)
 	return base, id

@@ -27,7 +27,7 @@ func fileOf(f *v1.File) *file {
 		ExpiresAt: seconds(f.GetExpireTime()), Filename: f.GetDisplayName(), Purpose: f.GetPurpose(), Status: "processed"}
 }
 
-// counts are files by where they stand.
+// counts are file counts by status.
 type counts struct {
 	InProgress int64 `json:"in_progress"`
 	Completed  int64 `json:"completed"`
@@ -36,8 +36,7 @@ type counts struct {
 	Total      int64 `json:"total"`
 }
 
-// countsOf adds up documents by state, as the API tells them. Those on their way out are
-// counted nowhere.
+// countsOf sums the API's document counts by state. Documents being deleted are not counted.
 func countsOf(states map[string]int64) (c counts) {
 	for state, n := range states {
 		switch statusOf(v1.DocumentState(v1.DocumentState_value["DOCUMENT_STATE_"+state])) {
@@ -55,7 +54,7 @@ func countsOf(states map[string]int64) (c counts) {
 	return c
 }
 
-// What becomes of a file in a vector store, and of several.
+// The statuses of files and batches in a vector store.
 const (
 	inProgress = "in_progress"
 	completed  = "completed"
@@ -77,7 +76,7 @@ func statusOf(state v1.DocumentState) string {
 	return inProgress
 }
 
-// statesOf are the states of a status, for lists.
+// statesOf returns the document states of a status, for list filters.
 func statesOf(status string) (states []v1.DocumentState) {
 	for n := range v1.DocumentState_name {
 		if s := v1.DocumentState(n); statusOf(s) == status {
@@ -115,7 +114,7 @@ func storeOf(k *v1.KnowledgeBase) *vectorStore {
 	s := &vectorStore{ID: storePrefix + id, Object: "vector_store", CreatedAt: k.GetCreateTime().GetSeconds(), Name: k.GetDisplayName(),
 		UsageBytes: k.GetSourceBytes(), Status: completed, FileCounts: countsOf(k.GetDocumentCounts()),
 		ExpiresAt: seconds(k.GetExpireTime()), LastActiveAt: seconds(k.GetLastUseTime()), Metadata: k.GetLabels()}
-	if s.Name == "" && !madeID.MatchString(id) { // somebody chose the id, and knows it by that
+	if s.Name == "" && !madeID.MatchString(id) { // the user chose the id, so it serves as the name
 		s.Name = id
 	}
 	if d := k.GetDescription(); d != "" {
@@ -196,7 +195,7 @@ func listOf[T any](data []T, more bool, id func(T) string) *list {
 	return l
 }
 
-// deleted is what the deletion of something is answered with.
+// deleted is the response to a deletion.
 type deleted struct {
 	ID      string `json:"id"`
 	Object  string `json:"object"`

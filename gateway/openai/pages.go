@@ -12,21 +12,21 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// The most entries of a page, and how many there are when nobody says.
+// The maximum and the default page size.
 const (
 	pageMost    = 100
 	pageDefault = 20
 
 	filesMost = 10_000
-	apiPage   = 1000 // most entries of a page of the API
+	apiPage   = 1000 // the API's maximum page size
 )
 
-// page is which part of a list is asked for.
+// page is the requested part of a list.
 type page struct {
 	limit int
 	order v1.ListOrder
 	after string // id of an element, which may be gone
-	back  bool   // after stands for before: the order is the other way round, and so is the answer
+	back  bool   // paging backward: after holds the cursor "before", and the order is reversed
 }
 
 func pageOf(q url.Values, most, usual int) (p page, err error) {
@@ -55,7 +55,7 @@ func pageOf(q url.Values, most, usual int) (p page, err error) {
 	return p, nil
 }
 
-// ordered puts a page into the order that was asked for.
+// ordered sorts a page in the requested order.
 func ordered[T any](p page, data []T) []T {
 	if p.back {
 		slices.Reverse(data)

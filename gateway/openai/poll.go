@@ -10,22 +10,21 @@ import (
 )
 
 const (
-	// holdTime is how long a client is kept waiting for what is in progress: it hears at once
-	// when that is done, and its looks cost few of the tenant's calls.
+	// holdTime is the long-poll timeout. The client learns of completion immediately, and its polls use few of the
+	// tenant's calls.
 	holdTime = 8 * time.Second
-	// pollAfter is the pause between two looks.
+	// pollAfter is the interval between two polls.
 	pollAfter = 300 * time.Millisecond
 )
 
-// polls tells whether a package for Python or Node looks again and again by itself, at the
-// pace that the server gives.
+// polls reports whether the request comes from the polling helper of the Python or Node.js client, which follows the
+// server's interval.
 func polls(r *http.Request) bool {
 	return r.Header.Get("X-Stainless-Poll-Helper") != "" && r.Header.Get("X-Stainless-Custom-Poll-Interval") == ""
 }
 
-// await looks at something in a vector store, of which it tells how many documents are in
-// progress. For a client that polls it looks again when they are done. of is the one document
-// that it is about, if it is one.
+// await reads something in a vector store, and how many of its documents are in progress. For a polling client it waits
+// until they are done and reads again. of is the document concerned, if there is just one.
 func (s *server) await(w http.ResponseWriter, r *http.Request, store, of string, look func() (open int64, err error)) error {
 	if !polls(r) {
 		_, err := look()
@@ -35,7 +34,7 @@ func (s *server) await(w http.ResponseWriter, r *http.Request, store, of string,
 	defer cancel()
 	events, failure := s.events.WatchEvents(ctx, &v1.WatchEventsRequest{KnowledgeBase: store})
 	if failure == nil {
-		_, failure = events.Receive() // which says that nothing is missed from here on
+		_, failure = events.Receive() // from this first message on, no event is missed
 	}
 	open, err := look()
 	if failure != nil || err != nil || open == 0 {
@@ -43,7 +42,7 @@ func (s *server) await(w http.ResponseWriter, r *http.Request, store, of string,
 	}
 	for open > 0 {
 		got, err := events.Receive()
-		if err != nil { // the time is over, or the server ends
+		if err != nil { // timed out, or the server is stopping
 			break
 		}
 		e := got.GetEvent()
@@ -51,7 +50,7 @@ func (s *server) await(w http.ResponseWriter, r *http.Request, store, of string,
 			open--
 		}
 	}
-	// The stream took away the time that an answer has.
+	// The stream has cleared the response's write deadline.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(readTime))
 	if open, err = look(); open > 0 {
 		w.Header().Set("Openai-Poll-After-Ms", strconv.FormatInt(pollAfter.Milliseconds(), 10))

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Adapter serves OpenAI's calls below /v1, but for those that have adapters of their own.
+// Adapter serves OpenAI's routes below /v1, except those with their own adapters.
 func Adapter() inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "openai", Routes: func(api *connect.Client) map[string]http.Handler {
 		s := &server{
@@ -34,7 +34,7 @@ func Adapter() inprocess.Adapter {
 	}}
 }
 
-// server makes calls of the API from those of OpenAI's clients.
+// server translates OpenAI requests into API calls.
 type server struct {
 	access    granaryv1connect.AccessServiceClient
 	files     granaryv1connect.FileServiceClient
@@ -45,8 +45,7 @@ type server struct {
 	now       func() time.Time
 }
 
-// handler serves one call: what it returns is the answer, unless it is nil, which means that
-// the handler has answered.
+// handler serves one call and returns the response body, or nil if it has already responded.
 type handler func(w http.ResponseWriter, r *http.Request) (any, error)
 
 func (s *server) handlers() map[string]handler {
@@ -95,8 +94,7 @@ func (s *server) answer(h handler) http.Handler {
 	})
 }
 
-// fail tells an error. If it was found here, before a call of the API, the credential is
-// checked first.
+// fail reports an error. For an error found before any API call, the credential is checked first.
 func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	e := wire.ErrorOf(err)
 	if e.Own {
@@ -105,7 +103,7 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 			return
 		}
 	}
-	// The API speaks of knowledge bases and documents, of which the client knows nothing.
+	// The API's messages name knowledge bases and documents, which the client does not know.
 	switch {
 	case e.Code == "KNOWLEDGE_BASE_NOT_FOUND" && r.PathValue("store") != "":
 		e = noStore(r)
@@ -117,10 +115,10 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	wire.Fail(w, e)
 }
 
-// elsewhere are the calls below /v1 that have adapters of their own.
+// elsewhere are the routes below /v1 that have their own adapters.
 var elsewhere = []string{"GET /v1/models", "POST /v1/chat/completions", "POST /v1/responses"}
 
-// unknown answers for all that is not there, with what is.
+// unknown answers unsupported routes with a list of the supported ones.
 func (s *server) unknown(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var there []string
 	for pattern := range s.handlers() {

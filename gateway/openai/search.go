@@ -21,7 +21,7 @@ const (
 	queriesMost = 10
 )
 
-// texts is a text, or a list of them.
+// texts is a string or a list of strings.
 type texts []string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -41,7 +41,7 @@ type searchRequest struct {
 	Query   texts   `json:"query"`
 	Filters *filter `json:"filters"`
 	Most    *int32  `json:"max_num_results"`
-	Rewrite bool    `json:"rewrite_query"` // questions are understood as they are asked
+	Rewrite bool    `json:"rewrite_query"` // accepted, but queries are not rewritten
 	Ranking ranking `json:"ranking_options"`
 }
 
@@ -54,8 +54,8 @@ type ranking struct {
 	} `json:"hybrid_search"`
 }
 
-// retrieval are the settings of a search. Scores are to be from 0 to 1, and comparable with a
-// threshold, whatever the knowledge base is set to: so its two lists are not joined by ranks.
+// retrieval returns the settings of a search. Scores must be from 0 to 1 and comparable with a threshold, regardless of
+// the knowledge base's settings, so rank fusion is not used.
 func (q *searchRequest) retrieval() (*v1.RetrievalConfig, error) {
 	out := &v1.RetrievalConfig{Fusion: v1.Fusion_FUSION_CONVEX.Enum(), TopN: proto.Int32(hitsUsual)}
 	if q.Most != nil {
@@ -84,7 +84,7 @@ func (q *searchRequest) retrieval() (*v1.RetrievalConfig, error) {
 	return out, nil
 }
 
-// request makes the search of the API, without a query.
+// request builds the API's search request, without a query.
 func (q *searchRequest) request(store string) (*v1.SearchRequest, error) {
 	if len(q.Query) == 0 || len(q.Query) > queriesMost || slices.Contains(q.Query, "") {
 		return nil, wire.Invalid("query", fmt.Sprintf("'query' must be a non-empty string, or a list of up to %d non-empty strings.", queriesMost))
@@ -105,7 +105,7 @@ type textContent struct {
 	Text string `json:"text"`
 }
 
-// hit is a passage. Fields that OpenAI does not have are in Granary: clients let them pass.
+// hit is a passage. Fields that OpenAI lacks are in Granary, which clients ignore.
 type hit struct {
 	FileID     string         `json:"file_id"`
 	Filename   string         `json:"filename"`
@@ -115,7 +115,7 @@ type hit struct {
 	Granary    citation       `json:"granary"`
 }
 
-// citation is where a passage stands, to the byte.
+// citation is a passage's exact position.
 type citation struct {
 	Document string   `json:"document"`
 	Version  int64    `json:"version"`

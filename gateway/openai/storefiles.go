@@ -24,7 +24,7 @@ func (a *attributes) UnmarshalJSON(data []byte) error {
 	return d.Decode((*map[string]any)(a))
 }
 
-// typedOf are attributes as metadata of a document.
+// typedOf converts attributes to a document's metadata.
 func typedOf(at string, attributes map[string]any) (map[string]*v1.MetadataValue, error) {
 	out := make(map[string]*v1.MetadataValue, len(attributes))
 	for key, value := range attributes {
@@ -44,8 +44,7 @@ type attachment struct {
 	Chunking   *strategy  `json:"chunking_strategy"`
 }
 
-// attach makes a document of a file. The same file is the same document, so that the call can
-// be repeated.
+// attach creates a document from a file. The same file gives the same document, so the call is idempotent.
 func (s *server) attach(w http.ResponseWriter, r *http.Request) (any, error) {
 	name, err := storeOfPath(r)
 	if err != nil {
@@ -68,7 +67,7 @@ func (s *server) attach(w http.ResponseWriter, r *http.Request) (any, error) {
 	return storeFileOf(got.GetDocument()), nil
 }
 
-// document checks an attachment, which stands at that place of a request.
+// document validates an attachment at the given path of a request.
 func (a *attachment) document(at string) (*v1.FileDocument, error) {
 	switch {
 	case a.FileID == "":
@@ -116,7 +115,7 @@ func (s *server) getStoreFile(w http.ResponseWriter, r *http.Request) (any, erro
 		return nil, err
 	}
 	if f.Status == cancelled && r.Header.Get("X-Stainless-Poll-Helper") != "" {
-		// Older packages for Node ask for ever about a file that is cancelled, without a pause.
+		// Older Node.js clients poll a canceled file forever, without a pause.
 		f.Status, f.LastError = failed, &lastError{Code: "server_error", Message: "Processing was cancelled."}
 	}
 	return f, nil
@@ -149,7 +148,7 @@ func (s *server) updateStoreFile(w http.ResponseWriter, r *http.Request) (any, e
 	return storeFileOf(got.GetDocument()), nil
 }
 
-// detach deletes the document; the file stays. From the answer on nothing of it is found.
+// detach deletes the document and keeps the file. Once it has responded, searches no longer find the document.
 func (s *server) detach(_ http.ResponseWriter, r *http.Request) (any, error) {
 	name, err := documentOfPath(r)
 	if err != nil {
@@ -161,10 +160,10 @@ func (s *server) detach(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return deleted{ID: r.PathValue("file"), Object: "vector_store.file.deleted", Deleted: true}, nil
 }
 
-// textPiece is how much extracted text one call of the API gives.
+// textPiece is how much extracted text one API call returns.
 const textPiece = 1 << 20
 
-// storeFileContent gives the extracted text, in pieces: there can be much of it.
+// storeFileContent streams the extracted text, which can be large.
 func (s *server) storeFileContent(w http.ResponseWriter, r *http.Request) (any, error) {
 	name, err := documentOfPath(r)
 	if err != nil {
@@ -189,7 +188,7 @@ func (s *server) storeFileContent(w http.ResponseWriter, r *http.Request) (any, 
 			break
 		}
 		if got, err = s.documents.GetDocumentText(r.Context(), in); err != nil || got.GetVersion() != version {
-			out.breakOff() // half of a text that looks whole would be worse
+			out.breakOff() // a truncated text must not look complete
 		}
 	}
 	out.write([]byte(`],"has_more":false,"next_page":null}` + "\n"))

@@ -13,10 +13,10 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// lastActive is the only time that the end of a vector store is counted from.
+// lastActive is the only supported anchor of a vector store's expiry.
 const lastActive = "last_active_at"
 
-// sent is a value that was sent, null too.
+// sent is a field that was present in the request, possibly as null.
 type sent[T any] struct {
 	there, null bool
 	value       T
@@ -49,7 +49,7 @@ type newStore struct {
 	Metadata    map[string]string `json:"metadata"`
 }
 
-// createStore makes a knowledge base, with files in it.
+// createStore creates a knowledge base and adds files to it.
 func (s *server) createStore(w http.ResponseWriter, r *http.Request) (any, error) {
 	var in newStore
 	if err := wire.Read(w, r, &in); err != nil {
@@ -82,8 +82,8 @@ func (s *server) createStore(w http.ResponseWriter, r *http.Request) (any, error
 	return store, nil
 }
 
-// undo deletes a knowledge base again whose files cannot be had. Who may make one need not be
-// allowed to delete it: then the error says that it is there.
+// undo deletes a new knowledge base whose files could not be added. Its creator may lack the permission to delete it;
+// the error then says that it exists.
 func (s *server) undo(r *http.Request, store *v1.KnowledgeBase, cause error) error {
 	_, err := s.bases.DeleteKnowledgeBase(r.Context(), &v1.DeleteKnowledgeBaseRequest{Name: store.GetName()})
 	if err == nil {
@@ -106,7 +106,7 @@ func (s *server) getStore(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return storeOf(got.GetKnowledgeBase()), nil
 }
 
-// updateStore changes what was sent; null clears.
+// updateStore updates the fields that are present; null clears one.
 func (s *server) updateStore(w http.ResponseWriter, r *http.Request) (any, error) {
 	name, err := storeOfPath(r)
 	if err != nil {

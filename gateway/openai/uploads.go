@@ -16,14 +16,13 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// uploadLife is how long an upload may take: parts that no file uses are gone after it.
+// uploadLife is how long an upload may take; unused parts are deleted afterwards.
 const uploadLife = 24 * time.Hour
 
 const uploadMost = 512 << 20
 
-// upload is a file that comes in parts. Its id is all that the client said of it, in base64:
-// so no node has to remember it. It is not signed, as it permits nothing: the parts are, by the
-// API, for whoever sent them.
+// upload is a multipart upload. Its id encodes the client's parameters in base64, so no node keeps state. It is
+// unsigned because it grants nothing: the API binds the parts to their sender.
 type upload struct {
 	Bytes    int64       `json:"b"`
 	Filename string      `json:"f"`
@@ -35,7 +34,7 @@ type upload struct {
 
 func (u *upload) id() string {
 	data, err := json.Marshal(u)
-	if err != nil { // texts and numbers always can be
+	if err != nil { // strings and numbers always encode
 		return ""
 	}
 	return uploadPrefix + base64.RawURLEncoding.EncodeToString(data)
@@ -97,7 +96,7 @@ func (s *server) createUpload(w http.ResponseWriter, r *http.Request) (any, erro
 	return s.checked(r, u.object("pending", nil))
 }
 
-// checked answers a call for which the API has nothing to do but to check the credential.
+// checked answers a call that needs only a check of the credential.
 func (s *server) checked(r *http.Request, out any) (any, error) {
 	if _, err := s.access.WhoAmI(r.Context(), &v1.WhoAmIRequest{}); err != nil {
 		return nil, err
@@ -112,7 +111,7 @@ type uploadPart struct {
 	UploadID  string `json:"upload_id"`
 }
 
-// addPart stores a part. Its id is the API's token of it, with its size in front.
+// addPart stores a part. Its id is its size followed by the API's upload token.
 func (s *server) addPart(_ http.ResponseWriter, r *http.Request) (any, error) {
 	u, err := s.uploadOfPath(r)
 	if err != nil {
@@ -125,7 +124,7 @@ func (s *server) addPart(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return uploadPart{ID: fmt.Sprintf("%s%d.%s", partPrefix, f.size, f.token), Object: "upload.part", CreatedAt: s.now().Unix(), UploadID: u.id()}, nil
 }
 
-// tokens are those of an upload's parts, whose sizes must add up to what was said at first.
+// tokens returns those of an upload's parts, whose sizes must add up to the declared size.
 func (u *upload) tokens(parts []string) ([]string, error) {
 	out, sum := make([]string, len(parts)), int64(0)
 	for i, id := range parts {
@@ -142,8 +141,8 @@ func (u *upload) tokens(parts []string) ([]string, error) {
 	return out, nil
 }
 
-// completeUpload makes a file of parts. Clients repeat calls whose answer got lost: the same
-// parts of the same upload are one file.
+// completeUpload creates a file from parts. Clients retry after a lost response, so the same parts of one upload give
+// the same file.
 func (s *server) completeUpload(w http.ResponseWriter, r *http.Request) (any, error) {
 	u, err := s.uploadOfPath(r)
 	if err != nil {
@@ -177,7 +176,7 @@ func (s *server) completeUpload(w http.ResponseWriter, r *http.Request) (any, er
 	return u.object("completed", fileOf(got.GetFile())), nil
 }
 
-// compare deletes a file again that has another sum than the client's.
+// compare deletes a new file whose checksum differs from the client's.
 func (s *server) compare(r *http.Request, f *v1.File, want string) error {
 	sum := md5.New() //nolint:gosec // see above
 	if err := s.download(r.Context(), f.GetName(), func(_ *v1.File, data []byte) { sum.Write(data) }); err != nil {
@@ -192,7 +191,7 @@ func (s *server) compare(r *http.Request, f *v1.File, want string) error {
 	return wire.Invalid("md5", "The MD5 checksum does not match. A part is corrupt, or the parts are in the wrong order.")
 }
 
-// cancelUpload says that an upload is given up. Its parts are gone within a day.
+// cancelUpload reports an upload as canceled. Its parts are deleted within a day.
 func (s *server) cancelUpload(_ http.ResponseWriter, r *http.Request) (any, error) {
 	u, err := s.uploadOfPath(r)
 	if err != nil {

@@ -1,8 +1,7 @@
-// Package reference shows the description of the API to whoever asks: pages for people at /docs,
-// and OpenAPI for programs at /openapi.yaml and /openapi.json.
+// Package reference serves the API reference without authentication: HTML at /docs, and OpenAPI at /openapi.yaml and
+// /openapi.json.
 //
-// Authority: none. What it shows is made from the protos by cmd/internal/reference, and is the
-// same for everybody.
+// Authority: none. cmd/internal/reference generates the content from the protos, and it is the same for all callers.
 package reference
 
 import (
@@ -21,13 +20,13 @@ import (
 //go:embed pages.zip
 var pages string
 
-// address is what the pages have where that of the server belongs.
+// address is the placeholder for the server's URL in the pages.
 const address = "http://127.0.0.1:8080"
 
 // policy lets the pages have their own style sheet and script, and nothing else.
 const policy = "default-src 'none'; style-src 'self'; script-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// types are the media types of files, by the ends of their names. Pages have none.
+// types maps file extensions to media types. Pages have no extension.
 var types = map[string]string{
 	"": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8",
 	".json": "application/json", ".yaml": "application/yaml",
@@ -46,16 +45,16 @@ func Routes(public string) (map[string]http.Handler, error) {
 	return routes, nil
 }
 
-// lead sends people who open a folder to what they look for.
+// lead redirects a folder's URL to its page.
 func lead(to string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		// Relative, since a proxy may have put the server below a folder.
+		// Relative, since a proxy may serve the server under a path prefix.
 		w.Header().Set("Location", to)
 		w.WriteHeader(http.StatusFound)
 	})
 }
 
-// show answers with a file, in which the server's address stands.
+// show serves a file, with the server's URL filled in.
 func show(f *zip.File, public string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, err := read(f)
@@ -71,8 +70,8 @@ func show(f *zip.File, public string) http.Handler {
 		h.Set("Content-Security-Policy", policy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
-		h.Set("Cache-Control", "private, max-age=300") // an address may be of one client only
-		_, _ = w.Write(text)                           // the reader has gone
+		h.Set("Cache-Control", "private, max-age=300") // the URL may differ between clients
+		_, _ = w.Write(text)                           // fails only if the client has gone
 	})
 }
 
@@ -85,8 +84,7 @@ func read(f *zip.File) ([]byte, error) {
 	return io.ReadAll(in)
 }
 
-// plain tells whether an address means nothing else in a page, a file or a shell. It may come
-// from the request.
+// plain reports whether a URL needs no escaping in a page, a file or a shell. It may come from the request.
 func plain(address string) bool {
 	return !strings.ContainsFunc(address, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(":/.-_[]", r)

@@ -13,32 +13,32 @@ const (
 	millionth   = 1e-6
 )
 
-// Figures are what was done on some days. An average of nothing is NaN.
+// Figures is the usage of a range of days. An average of no values is NaN.
 type Figures struct {
 	From, To journal.Day
-	// Usage has the sums. Users of more than one day are not summed up: MonthUsers, those of the
-	// 30 days that end with the last one, tells how many there are.
+	// Usage has the sums. Distinct users cannot be summed across days: MonthUsers counts those of the 30 days up to the
+	// last one.
 	journal.Usage
 
 	Relevance       float64 // average score of the best hit, 0 to 1
 	Satisfaction    float64 // average rating, 1 to 5
-	Completion      float64 // share of new knowledge bases that have come to be of use, 0 to 1
-	FillMinutes     float64 // that these took, on average
-	DocumentSeconds float64 // that a document took, on average
-	// Availability is the chance that a call at any moment was served, in percent: the share of
-	// minutes in which a node served, times that of calls that did not fail by the server's fault.
+	Completion      float64 // share of new knowledge bases that became usable, 0 to 1
+	FillMinutes     float64 // average time until they did
+	DocumentSeconds float64 // average processing time of a document
+	// Availability is the percentage of minutes in which a node served, times the share of calls without a server
+	// error.
 	Availability float64
 }
 
-// history is what the store has of some days.
+// history holds the stored usage of a range of days.
 type history struct {
 	now    time.Time
 	days   map[journal.Day]journal.Usage
 	uptime map[journal.Day]*served
-	first  journal.Day // of which anything is known
+	first  journal.Day // the first day with data
 }
 
-// served is what all nodes together told of a day.
+// served is the sum of all nodes' reports for a day.
 type served struct {
 	up                  [minutesADay / 8]byte
 	searches, relevance int64
@@ -99,8 +99,7 @@ func share(sum float64, n int64) float64 {
 	return sum / float64(n)
 }
 
-// minutes tells in how many minutes of a day a node served, and how many there were: those that
-// are over, since the first one in which any node did.
+// minutes returns a day's minutes of uptime, and its total: the completed minutes since any node first served.
 func (h *history) minutes(day journal.Day) (up, all int) {
 	s, from, to := h.uptime[day], 0, minutesADay
 	switch today := journal.DayOf(h.now); {
@@ -118,7 +117,7 @@ func (h *history) minutes(day journal.Day) (up, all int) {
 		}
 	}
 	for i, b := range s.up {
-		if keep := to - 8*i; keep < 8 { // what is not over does not count
+		if keep := to - 8*i; keep < 8 { // only completed minutes count
 			b &= 1<<max(keep, 0) - 1
 		}
 		up += bits.OnesCount8(b)

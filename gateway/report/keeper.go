@@ -12,58 +12,58 @@ import (
 )
 
 const (
-	beat      = 15 * time.Second // between two looks whether the node serves
-	gap       = 3 * time.Minute  // a node that served before and after a shorter one did so all the time
+	beat      = 15 * time.Second // interval of the uptime check
+	gap       = 3 * time.Minute  // a shorter gap between two checks counts as uptime
 	tellEvery = time.Minute
 	storeTime = 10 * time.Second
-	lastTime  = 2 * time.Second // for what is told at the end
-	// costly keeps the share of the time in which the store adds up for metrics to a hundredth.
+	lastTime  = 2 * time.Second // timeout of the final report
+	// costly limits the store's aggregation for metrics to 1 % of the time.
 	costly = 100
 
 	month = 30
 )
 
-// Store is where the sums are.
+// Store keeps the sums.
 type Store interface {
 	Usage(ctx context.Context, tenant string, from, to journal.Day) ([]journal.DayUsage, error)
 	PutLife(ctx context.Context, l journal.NodeDay) error
 	Lives(ctx context.Context, from, to journal.Day) (list []journal.NodeDay, first journal.Day, err error)
 }
 
-// Config says what a keeper looks at.
+// Config configures a [Keeper].
 type Config struct {
 	Store  Store
-	Life   string       // of this node: a name that no other has or had
+	Life   string       // unique id of this node's incarnation
 	Serves func() bool  // whether calls are served now; nil: this node has no clients
 	Logger *slog.Logger // nil discards
 	Now    func() time.Time
 }
 
-// Keeper tells the store what only its node knows, and what the store has. Make it with [New].
+// Keeper writes its node's own figures to the store, and reads the cluster's. Create it with [New].
 type Keeper struct {
 	cfg Config
 
-	searches, relevance atomic.Int64 // of the life so far, the latter in millionths
+	searches, relevance atomic.Int64 // cumulative; relevance in millionths
 
-	// Of Run.
-	day    journal.NodeDay // the one that goes on
+	// Used only by Run.
+	day    journal.NodeDay // the current day
 	before [2]int64        // searches and relevance when it began
 	served time.Time       // when the node was last seen to serve
 	told   time.Time
-	unsent []journal.NodeDay // days that are over
+	unsent []journal.NodeDay // completed days
 
 	mu     sync.Mutex
 	recent Recent
-	next   time.Time // when the store is asked again
+	next   time.Time // when the store is next read
 }
 
 // Recent are the figures that metrics show.
 type Recent struct {
 	Today, Yesterday, Month Figures
-	At                      time.Time // when the store had them; zero: not yet
+	At                      time.Time // when they were read; zero: not yet
 }
 
-// New makes a keeper. It does nothing by itself before Run.
+// New creates a keeper. It does nothing before Run.
 func New(cfg Config) *Keeper {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -75,13 +75,13 @@ func New(cfg Config) *Keeper {
 	return &Keeper{cfg: cfg, recent: Recent{Today: none, Yesterday: none, Month: none}}
 }
 
-// Searched hears how relevant the answer of a search was, 0 to 1.
+// Searched records the relevance of a search's results, 0 to 1.
 func (k *Keeper) Searched(relevance float64) {
 	k.relevance.Add(int64(math.Round(relevance / millionth)))
 	k.searches.Add(1)
 }
 
-// Run looks and tells until ctx ends.
+// Run samples and reports until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	tick := time.NewTicker(beat)
 	defer tick.Stop()
@@ -101,7 +101,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-// note takes down what there is to tell of now.
+// note samples the current state.
 func (k *Keeper) note() {
 	now := k.cfg.Now().UTC()
 	if day := journal.DayOf(now); day != k.day.Day || k.day.Up == nil {
@@ -118,7 +118,7 @@ func (k *Keeper) note() {
 	}
 	since := now
 	if !k.served.IsZero() && now.Sub(k.served) < gap {
-		since = k.served // a busy machine may have kept it from looking
+		since = k.served // a busy machine may have delayed the check
 	}
 	k.served = now
 	for m := since.Truncate(time.Minute); !m.After(now); m = m.Add(time.Minute) {
@@ -129,7 +129,7 @@ func (k *Keeper) note() {
 	}
 }
 
-// tell brings it to the store; what does not arrive comes with the next.
+// tell writes the totals to the store. What fails is included in the next write.
 func (k *Keeper) tell(ctx context.Context, most time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -166,14 +166,14 @@ func (k *Keeper) look(ctx context.Context) {
 	k.recent = Recent{h.figures(today, today), h.figures(today-1, today-1), h.figures(today-month+1, today), k.cfg.Now()}
 }
 
-// Recent gives the figures as they were read last.
+// Recent returns the figures that were last read.
 func (k *Keeper) Recent() Recent {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.recent
 }
 
-// Age is how long ago that was; NaN if they were not.
+// Age returns how long ago that was, or NaN if never.
 func (r Recent) Age(now time.Time) float64 {
 	if r.At.IsZero() {
 		return math.NaN()
@@ -193,8 +193,7 @@ func (k *Keeper) read(ctx context.Context, tenant string, from, to journal.Day) 
 	return newHistory(k.cfg.Now(), days, lives, first), nil
 }
 
-// Report gives each of the last days, the first one first, and their total; of one tenant or,
-// for "", of all.
+// Report returns each of the last days, oldest first, and their total, for one tenant or, with "", for all.
 func (k *Keeper) Report(ctx context.Context, tenant string, days int) (each []Figures, total Figures, err error) {
 	to := journal.DayOf(k.cfg.Now())
 	from := to - journal.Day(days) + 1
@@ -202,7 +201,7 @@ func (k *Keeper) Report(ctx context.Context, tenant string, days int) (each []Fi
 	if err != nil {
 		return nil, Figures{}, err
 	}
-	if tenant != "" { // nodes do not tell whose searches they judged
+	if tenant != "" { // nodes do not report relevance by tenant
 		for _, s := range h.uptime {
 			s.searches, s.relevance = 0, 0
 		}

@@ -112,7 +112,7 @@ func (r *Receiver) Read(p []byte) (int, error) {
 		ConnectionOf(r.Ctx).Reading()
 		data, err := r.Next()
 		if errors.Is(err, io.EOF) {
-			return 0, io.EOF // itself: the stream wraps it, and readers compare
+			return 0, io.EOF // unwrapped, because readers compare with ==
 		}
 		if err != nil {
 			r.Err = err

@@ -31,8 +31,7 @@ func DomainError(e *nodev1.Error) *kb.Error {
 	return out
 }
 
-// ErrReply is a reply that does not fit the operation: a bug, or nodes of versions
-// that do not go together.
+// ErrReply means that a reply does not match its operation: a bug, or incompatible node versions.
 var ErrReply = errors.New("gateway: unexpected reply type from grain")
 
 // Result returns v, the expected result in a grain's reply, or the error of [Check].
@@ -57,9 +56,8 @@ const (
 	KindTenant        = "tenant" // id: the tenant
 )
 
-// Grains delivers a message to a grain, wherever it lives, and brings its reply.
-// An error is a *kb.Error or a context's error and tells of the delivery: what
-// the grain itself answers, refusals too, is in the reply.
+// Grains delivers a message to a grain on any node, and returns its reply. An error is a *kb.Error or a context's
+// error, and concerns the delivery. The grain's own errors are in the reply.
 type Grains interface {
 	Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error)
 }

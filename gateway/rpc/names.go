@@ -17,8 +17,7 @@ const (
 	DocumentsInfix       = "/documents/"
 )
 
-// Names are checked several times in each call, which regular expressions would make a
-// thirtieth of all work on it.
+// Names are validated several times per call; regular expressions would take about 3 % of its CPU time.
 
 // ValidTenant reports whether id may name a tenant: 1..63 lower-case letters,
 // digits and hyphens, no hyphen at either end.
@@ -36,7 +35,7 @@ func ValidTenant(id string) bool {
 // ValidKnowledgeBase reports whether id may name a knowledge base. The rule is that of tenants.
 func ValidKnowledgeBase(id string) bool { return ValidTenant(id) }
 
-// IsRecordable reports whether the name of a resource may be recorded: one of ids, no free text.
+// IsRecordable reports whether a resource name is safe to record: it has only ids, and no free text.
 func IsRecordable(name string) bool {
 	for i := range len(name) {
 		switch c := name[i]; {
@@ -48,8 +47,8 @@ func IsRecordable(name string) bool {
 	return name != "" && len(name) <= 256
 }
 
-// ParseKnowledgeBase reads "knowledgeBases/handbook" or "handbook" and gives the
-// id and the full name. field is where the client wrote it.
+// ParseKnowledgeBase parses "knowledgeBases/handbook" or "handbook", and returns the id and the full name. field names
+// the request field, for errors.
 func ParseKnowledgeBase(field, name string) (id, full string, err error) {
 	id = strings.TrimPrefix(name, KnowledgeBasesPrefix)
 	if !ValidKnowledgeBase(id) {
@@ -59,7 +58,7 @@ func ParseKnowledgeBase(field, name string) (id, full string, err error) {
 	return id, KnowledgeBasesPrefix + id, nil
 }
 
-// DocumentOwner gives the id of the knowledge base in knowledgeBases/{kb}/documents/{doc}.
+// DocumentOwner returns the id of the knowledge base in knowledgeBases/{kb}/documents/{doc}.
 func DocumentOwner(field, name string) (string, error) {
 	rest, ok := strings.CutPrefix(name, KnowledgeBasesPrefix)
 	owner, doc, found := strings.Cut(rest, DocumentsInfix)

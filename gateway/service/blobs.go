@@ -55,7 +55,7 @@ type Blobs interface {
 	PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]journal.BlobInfo, error)
 	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error)
 	DeleteBlob(ctx context.Context, tenant, id string) error
-	// ClaimedBlobs lists, of an identity with a tenant only, what nobody has claimed.
+	// ClaimedBlobs lists the unclaimed blobs if the identity has only a tenant.
 	ClaimedBlobs(ctx context.Context, id journal.Identity, after string, limit int) ([]string, error)
 }
 
@@ -96,5 +96,5 @@ func KeepRejection(err error) error {
 
 // SizeLimit returns the maximum size of a tenant's document or file.
 func (b *Backend) SizeLimit(t *v1.TenantLimits) int64 {
-	return min(b.MaxUpload, max(t.GetFileBytes(), settings.DefaultFileBytes)) // nodes of the first release do not tell
+	return min(b.MaxUpload, max(t.GetFileBytes(), settings.DefaultFileBytes)) // nodes of the first release do not report it
 }

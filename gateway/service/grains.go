@@ -171,8 +171,8 @@ func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *k
 	late, cancelled := errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled)
 	switch {
 	case (errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt)) && (ctx.Err() == nil || !late && !cancelled):
-		// In doubt is a blob that no document names yet: nothing was changed. A time
-		// that the store gave itself may have passed, which is no deadline of the caller's.
+		// An in-doubt write here is of an unreferenced blob, so nothing has changed. The store's own timeout may have
+		// passed, which is not the caller's deadline.
 		b.Log.WarnContext(ctx, "storage is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
 		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Storage is temporarily unavailable. Retry later.").After(time.Second)
 	case late, connect.CodeOf(err) == connect.CodeDeadlineExceeded:

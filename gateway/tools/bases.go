@@ -36,7 +36,7 @@ func (t *Set) list(ctx context.Context, in listIn) (*Result, error) {
 	lines := make([]string, len(list))
 	each(len(list), func(i int) {
 		r, err := t.KnowledgeBases.GetKnowledgeBase(ctx, &v1.GetKnowledgeBaseRequest{Name: list[i].GetName()})
-		if err != nil { // its name is better than nothing
+		if err != nil { // fall back to its name
 			lines[i] = named(list[i])
 			return
 		}
@@ -72,7 +72,7 @@ func described(k *v1.KnowledgeBase) string {
 
 func idOf(k *v1.KnowledgeBase) string { return strings.TrimPrefix(k.GetName(), "knowledgeBases/") }
 
-// visible are the ids of the knowledge bases that a request may look into, at most so many.
+// visible returns the ids of the knowledge bases that a request may read, up to a limit.
 func (t *Set) visible(ctx context.Context, most int32) (ids []string, more bool, err error) {
 	if one := scopeOf(ctx).KnowledgeBase; one != "" {
 		return []string{one}, false, nil
@@ -90,7 +90,7 @@ func (t *Set) visible(ctx context.Context, most int32) (ids []string, more bool,
 	return ids, page.GetNextPageToken() != "", nil
 }
 
-// base is the knowledge base that a call is about: the one that it names, or the only one.
+// base returns the knowledge base that a call names, or the only one.
 func (t *Set) base(ctx context.Context, asked string) (string, error) {
 	if one := scopeOf(ctx).KnowledgeBase; one != "" {
 		return one, nil
@@ -151,7 +151,7 @@ func (t *Set) Contents(ctx context.Context) (string, error) {
 	return "Knowledge bases: " + some(names, page.GetNextPageToken() != "") + ".", nil
 }
 
-// each does something n times, a few at once.
+// each runs a function n times, with bounded concurrency.
 func each(n int, do func(i int)) {
 	var all sync.WaitGroup
 	slots := make(chan struct{}, searchedAtOnce)

@@ -5,9 +5,7 @@
 //
 // Invariants:
 //
-//   - No answer is longer than the tool says, whatever is asked, and each that was cut says
-//     how to go on.
-//   - An id names the version that was found. Who reads it later gets that, or the text of
-//     today and a word about it.
-//   - What a model can react to is an answer, never an error of the protocol.
+//   - No result exceeds the tool's stated limit, and a truncated one says how to continue.
+//   - An id names the version that was found. A later read returns that version, or the current text with a warning.
+//   - An error that a model can act on is a tool result, never a protocol error.
 package tools

@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// mistake is what is wrong with a call of a tool, in a sentence for the model that made it.
+// mistake is an invalid tool call, described for the model.
 type mistake string
 
 // Error implements error.
@@ -18,7 +18,7 @@ func (m mistake) Error() string { return string(m) }
 
 func mistaken(format string, args ...any) error { return mistake(fmt.Sprintf(format, args...)) }
 
-// Explain says to a model what is wrong, and what it can do about it.
+// Explain converts an error into advice for the model.
 func Explain(ctx context.Context, err error) string {
 	if m, ok := errors.AsType[mistake](err); ok {
 		return string(m)

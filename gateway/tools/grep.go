@@ -19,7 +19,7 @@ const grepAbout = "Finds lines that contain exact words, such as codes, names or
 
 const (
 	grepLines = 50
-	grepHits  = 100 // the most that a search gives
+	grepHits  = 100 // a search's maximum
 	lineChars = 240
 )
 
@@ -29,15 +29,15 @@ type grepIn struct {
 	Path          string `json:"path,omitempty" jsonschema:"only search documents whose name contains this, such as runbooks/ or *.md"`
 }
 
-// line is one that has the pattern.
+// line is a line that matches the pattern.
 type line struct {
 	place
 	name, text string
 	repeated   bool // a table's title or header, copied into a later chunk
 }
 
-// grep asks the index for the phrase, and shows the lines of what it finds: no text that lacks
-// it is read, however large the knowledge base is.
+// grep runs a phrase search, and shows the matching lines of the hits. It never scans other text, however large the
+// knowledge base is.
 func (t *Set) grep(ctx context.Context, in grepIn) (*Result, error) {
 	pattern := strings.TrimSpace(in.Pattern)
 	if pattern == "" {
@@ -96,8 +96,7 @@ func distinctLines(lines []line) []line {
 	return slices.CompactFunc(lines, func(a, b line) bool { return a.place == b.place && a.repeated == b.repeated })
 }
 
-// inNames is a filter for documents that have path in their name, or are called so; * stands
-// for anything.
+// inNames returns a filter for documents whose name contains or equals path; * is a wildcard.
 func inNames(path string) string {
 	var parts []string
 	for part := range strings.SplitSeq(path, "*") {
@@ -109,9 +108,9 @@ func inNames(path string) string {
 	return strings.Join(parts, " AND ")
 }
 
-// linesOf are the lines of a hit that have the pattern, with their places in the document.
+// linesOf returns the lines of a hit that match the pattern, with their offsets in the document.
 func linesOf(hit *v1.Hit, pattern string) []line {
-	// What a later part of a table repeats stands before the text itself.
+	// A later chunk of a table starts with a copy of its title and header.
 	repeated := int64(len(hit.GetText())) - (hit.GetEnd() - hit.GetStart())
 	var out []line
 	at := int64(0)
@@ -135,7 +134,7 @@ func indexFold(s, part string) int {
 	return len(string([]rune(s)[:utf8.RuneCountInString(before)])) // folding keeps the number of runes, but not of bytes
 }
 
-// around cuts a long line to what stands around a byte of it.
+// around trims a long line to the context of a byte offset.
 func around(l string, at int) string {
 	from := max(0, at-lineChars/2)
 	for from > 0 && !utf8.RuneStart(l[from]) {

@@ -11,8 +11,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// place is where a text stands. As an id it is handbook/keys.md-16af9751@2#180: knowledge
-// base, document, the version that was found, and where in its text, in bytes.
+// place is a position in a document. As an id it is handbook/keys.md-16af9751@2#180: knowledge base, document, the
+// version that was found, and a byte offset in its text.
 type place struct {
 	base, document  string
 	version, offset int64
@@ -30,10 +30,10 @@ func (p place) String() string {
 	return out
 }
 
-// name is what the API calls the document.
+// name returns the document's resource name.
 func (p place) name() string { return "knowledgeBases/" + p.base + "/documents/" + p.document }
 
-// placeOf is where a document of the API is found.
+// placeOf converts a document's resource name to a place.
 func placeOf(document string, version, offset int64) place {
 	parts := strings.Split(document, "/")
 	if len(parts) != 4 {
@@ -47,8 +47,7 @@ func ID(hit *v1.Hit) string {
 	return placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart()).String()
 }
 
-// parse reads an id, and what models make of one: without version or place, or as the API
-// has it.
+// parse parses an id, and the variants that models send: without version or offset, or as a resource name.
 func parse(ctx context.Context, id string) (place, error) {
 	scope := scopeOf(ctx)
 	wrong := mistaken("%.200q is not a valid id. Use an id returned by search, query or grep, such as handbook/keys.md-16af9751@1.", id)
@@ -80,14 +79,14 @@ func parse(ctx context.Context, id string) (place, error) {
 	return p, nil
 }
 
-// isID tells whether s can be part of a name of the API.
+// isID reports whether s is a valid part of a resource name.
 func isID(s string) bool {
 	return s != "" && len(s) <= 128 && !strings.ContainsFunc(s, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("._-", r)
 	}) && !strings.ContainsAny(s[:1]+s[len(s)-1:], "._-")
 }
 
-// link is where a person can look a text up: the page it came from, or else the console.
+// link returns a URL for the text: its source page, or else the console.
 func link(console string, pages ...string) string {
 	for _, page := range pages {
 		if strings.HasPrefix(page, "https://") || strings.HasPrefix(page, "http://") {

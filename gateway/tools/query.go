@@ -66,7 +66,7 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 	return &Result{Text: strings.TrimSpace(out.String()), Hits: r.GetHits(), Note: strings.Join(notes(r), " ")}, nil
 }
 
-// notes say what a reader has to know of an answer.
+// notes returns the caveats of a search response.
 func notes(r *v1.SearchResponse) []string {
 	var out []string
 	switch {
@@ -89,7 +89,7 @@ func notes(r *v1.SearchResponse) []string {
 	return out
 }
 
-// passage is a hit as a model reads it.
+// passage formats a hit for a model.
 func passage(ctx context.Context, n int, hit *v1.Hit) string {
 	head := fmt.Sprintf("\n%d. %s\nid: %s", n, titleOf(hit), ID(hit))
 	if hit.GetPage() > 0 {

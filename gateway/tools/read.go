@@ -61,7 +61,7 @@ func (t *Set) read(ctx context.Context, in readIn) (*Result, error) {
 	return text(head + "\n\n" + part.text), nil
 }
 
-// capped is how much is asked for, within what a tool gives.
+// capped clamps a requested size to a tool's limit.
 func capped(asked, usual, most int) int {
 	if asked <= 0 {
 		return usual
@@ -77,7 +77,7 @@ type part struct {
 	version, was int64 // that of the text, and the one that was found
 }
 
-// next is where the text goes on; 0 if it does not.
+// next returns the offset at which the text continues, or 0 at its end.
 func (p part) next() int64 {
 	if p.to < p.total && p.text != "" {
 		return p.to
@@ -85,7 +85,7 @@ func (p part) next() int64 {
 	return 0
 }
 
-// changed says that this is not the text that was found: a former one is kept for minutes only.
+// changed warns that the document has changed since it was found; a previous text is kept only for minutes.
 func (p part) changed() string {
 	if p.was == 0 || p.was == p.version {
 		return ""
@@ -116,13 +116,13 @@ func (t *Set) formatted(ctx context.Context, p place, most int, format v1.TextFo
 	return out, nil
 }
 
-// part reads a whole text or, if it is longer than that, what is around a place in it.
+// part reads a whole text or, if that is too long, the context of a position in it.
 func (t *Set) part(ctx context.Context, p place, most int) (part, error) {
 	whole, err := t.from(ctx, p.at(p.version, 0), most)
 	if err != nil || whole.next() == 0 || p.offset == 0 || p.offset >= whole.total {
 		return whole, err
 	}
-	// A reader wants to know what stands before a passage, too, and no half of a line.
+	// Include some text before the passage, starting at a line boundary.
 	const before = 2_000
 	around, err := t.from(ctx, p.at(p.version, max(0, p.offset-before)), most)
 	if cut := strings.IndexByte(around.text, '\n') + 1; err == nil && around.from > 0 && cut > 0 && cut <= before {

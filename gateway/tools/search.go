@@ -13,7 +13,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// The two tools that ChatGPT asks for. Their names, arguments and answers are as it wants them.
+// The two tools that ChatGPT requires, with the names, arguments and results that it specifies.
 const (
 	searchAbout = "Runs a hybrid (semantic and keyword) search over the documents. Write the query as a full sentence. Returns " +
 		"JSON results with id, title, text and url, most relevant first. Pass an id to fetch to read the document."
@@ -23,9 +23,9 @@ const (
 
 const (
 	searchResults  = 10
-	resultChars    = 1_500 // longer than a chunk by the built-in settings
+	resultChars    = 1_500 // longer than a default chunk
 	searchedAtOnce = 4
-	// maxSearched is how many knowledge bases one search looks into: the limit of the API.
+	// maxSearched is the API's limit of knowledge bases in one search.
 	maxSearched = 16
 	fetchBytes  = 40_000 // some 10,000 tokens
 	valueChars  = 200
@@ -37,7 +37,7 @@ type searchIn struct {
 
 type searchOut struct {
 	Results []searchResult `json:"results"`
-	// Message is there only if something is missing.
+	// Message is set only if results are missing.
 	Message string `json:"message,omitempty"`
 }
 
@@ -147,7 +147,7 @@ func (t *Set) fetch(ctx context.Context, in fetchIn) (*Result, error) {
 	return object(out)
 }
 
-// object answers with a JSON object, as text and as itself.
+// object returns a JSON object, both as text and as structured content.
 func object(v any) (*Result, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)

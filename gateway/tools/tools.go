@@ -40,19 +40,19 @@ type Set struct {
 	KnowledgeBases granaryv1connect.KnowledgeBaseServiceClient
 }
 
-// Scope is what a request may look at.
+// Scope is what a request may read.
 type Scope struct {
 	// KnowledgeBase is the id of the only one; empty: those of Among, or else all that the caller may view.
 	KnowledgeBase string
 	// Among lists the knowledge bases that a call covers unless it names one.
 	Among []string
-	// Server is its address, for links: without a slash at its end.
+	// Server is the base URL for links, without a trailing slash.
 	Server string
 }
 
 type scopeKey struct{}
 
-// Within gives the calls of a request their scope.
+// Within sets the scope of a request's calls.
 func Within(ctx context.Context, s Scope) context.Context {
 	return context.WithValue(ctx, scopeKey{}, s)
 }

@@ -14,7 +14,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// toArchiveDocument is a document as an archive has it.
+// toArchiveDocument converts a document for an archive.
 func toArchiveDocument(d *nodev1.ExportDocument) (archive.Document, error) {
 	spec, source, doc := d.GetSpec(), d.GetSource(), d.GetDocument()
 	out := archive.Document{ID: spec.GetDocumentId(), DisplayName: spec.GetDisplayName(), MediaType: spec.GetMediaType(),
@@ -48,7 +48,7 @@ func toArchiveDocument(d *nodev1.ExportDocument) (archive.Document, error) {
 	return out, err
 }
 
-// specOf is what a document of an archive is added with.
+// specOf returns the spec with which an archive's document is added.
 func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 	spec := &v1.DocumentSpec{DocumentId: d.ID, DisplayName: d.DisplayName, MediaType: d.MediaType, Origin: d.Origin,
 		Metadata: d.Metadata, OnDuplicate: v1.OnDuplicate(v1.OnDuplicate_value[d.OnDuplicate])}

@@ -74,7 +74,7 @@ func writeFeedback(w *archive.Writer, page *v1.ListFeedbackResponse) error {
 	return w.Feedback(lines)
 }
 
-// Feedback implements archive.Sink: checks it as a request is, and plans it.
+// Feedback implements archive.Sink. It validates the feedback like a request, and adds it to the plan.
 func (im *importer) Feedback(text archive.Feedback) error {
 	f := &v1.Feedback{}
 	if protojson.Unmarshal(text, f) != nil {

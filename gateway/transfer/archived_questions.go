@@ -14,8 +14,8 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// testQuestions writes them, if there are any. Their runs stay behind: they are of revisions
-// that an imported knowledge base never had.
+// testQuestions writes the test questions, if any. Test runs are omitted, because they refer to revisions that an
+// imported knowledge base never had.
 func (e *exporter) testQuestions(w *archive.Writer) error {
 	ctx, cancel := context.WithTimeout(e.ctx, rpc.DefaultUnaryTime)
 	defer cancel()
@@ -41,13 +41,13 @@ func (e *exporter) testQuestions(w *archive.Writer) error {
 	return w.TestQuestions(text)
 }
 
-// TestQuestions implements archive.Sink: checks them as a request is, and plans them.
+// TestQuestions implements archive.Sink. It validates them like a request, and adds them to the plan.
 func (im *importer) TestQuestions(text archive.TestQuestions) error {
 	set := &v1.SetTestQuestionsRequest{}
 	if protojson.Unmarshal(text, set) != nil {
 		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid test questions.")
 	}
-	set.KnowledgeBase = "any" // a request has one, the archive does not
+	set.KnowledgeBase = "any" // required in a request, but absent from the archive
 	if err := im.Validate(set); err != nil || im.checked {
 		return err
 	}

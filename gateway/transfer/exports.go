@@ -24,8 +24,8 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// archives serves granary.v1.ArchiveService. A node holds a page of documents and a
-// piece of a source of each archive, never the whole.
+// archives serves granary.v1.ArchiveService. A node holds only one page of documents and one piece of a source per
+// archive.
 type archives struct{ *service.Backend }
 
 // exportPage is how many documents an export reads at a time.
@@ -145,7 +145,7 @@ func newCompressor(c v1.Compression, send func([]byte) error) (io.Writer, func()
 		return out, out.Flush
 	}
 	z, err := zstd.NewWriter(out, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
-	if err != nil { // only of options that do not go together
+	if err != nil { // only for conflicting options
 		return out, func() error { return err }
 	}
 	return z, func() error { return errors.Join(z.Close(), out.Flush()) }
@@ -188,7 +188,7 @@ func (e *exporter) ask(ctx context.Context, r *nodev1.ReadExport) (*nodev1.Expor
 	return p, nil
 }
 
-// end lets the knowledge base forget the export; it would by itself.
+// end releases the export in the knowledge base, where it would otherwise expire.
 func (e *exporter) end() {
 	ctx := context.WithoutCancel(e.ctx)
 	if _, err := e.ask(ctx, &nodev1.ReadExport{Export: e.export, End: true}); err != nil {
@@ -217,7 +217,7 @@ func (e *exporter) header(first *nodev1.ExportPage) (archive.Header, error) {
 	return h, err
 }
 
-// message is protobuf JSON of a part of an archive; nil for none.
+// message returns the protobuf JSON of a part of an archive, or nil.
 func message(m proto.Message) (json.RawMessage, error) {
 	if !m.ProtoReflect().IsValid() {
 		return nil, nil
@@ -225,8 +225,8 @@ func message(m proto.Message) (json.RawMessage, error) {
 	return protojson.Marshal(m)
 }
 
-// write writes all documents, each page after its sources, and tells how many were
-// erased before their source was sent.
+// write writes all documents, each page after its sources. It returns how many were erased before their source was
+// sent.
 func (e *exporter) write(w *archive.Writer, page *nodev1.ExportPage) (erased int64, err error) {
 	for {
 		var lines []archive.Document

@@ -11,11 +11,11 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// accessPage is how many of a tenant's workspaces, bindings or keys are asked for at a time.
+// accessPage is the page size for a tenant's workspaces, bindings and keys.
 const accessPage = 1000
 
-// exportAccess reads who may do what in the caller's tenant. Roles are read before
-// workspaces, and those of workspaces that are gone by then are left out.
+// exportAccess reads the access control entries of the caller's tenant. Roles are read before workspaces, and those of
+// workspaces deleted meanwhile are omitted.
 func (s archives) exportAccess(ctx context.Context) (archive.Access, error) {
 	var a archive.Access
 	roles := &v1.ListRoleBindingsRequest{PageSize: accessPage}
@@ -62,7 +62,7 @@ func (s archives) exportAccess(ctx context.Context) (archive.Access, error) {
 	})
 }
 
-// pages asks for page after page, until take gives no token of a next one.
+// pages reads pages until take returns an empty token.
 func (s archives) pages(ctx context.Context, ask func() *nodev1.TenantCall, take func(*nodev1.TenantReply) string) error {
 	for {
 		reply, err := s.AskTenant(ctx, ask(), "")
@@ -79,7 +79,7 @@ func archiveGrant(g *v1.AccessGrant) archive.Grant {
 	return archive.Grant{Role: g.GetRole(), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
 }
 
-// archiveKey says that there is a key. Its MAC is no use to anybody.
+// archiveKey records that a key exists. Its MAC is not exported.
 func archiveKey(k *v1.ApiKey) archive.Key {
 	out := archive.Key{ID: strings.TrimPrefix(k.GetName(), rpc.ApiKeysPrefix), DisplayName: k.GetDisplayName(), CreatedBy: k.GetCreatedBy(),
 		CreateTime: k.GetCreateTime().AsTime()}

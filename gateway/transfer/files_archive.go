@@ -19,8 +19,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Files are in the archive of a tenant as documents are in that of a knowledge base, with what
-// only they have as metadata.
+// A tenant's archive stores files like a knowledge base's documents, with their own fields as metadata.
 const (
 	metaPurpose = "purpose"
 	metaCreator = "creator"
@@ -74,11 +73,11 @@ func archivedFile(f tenant.File) archive.Document {
 		Metadata: map[string]string{metaPurpose: f.Purpose, metaCreator: f.By}}
 }
 
-// fileImporter takes the files of a tenant's archive. It is the sink of their part.
+// fileImporter imports the files of a tenant's archive. It is the sink of their part.
 type fileImporter struct {
 	im    *tenantImporter
 	blobs map[string]journal.BlobInfo // by hash; nil when nothing is stored
-	used  map[string]bool             // those that became a file's
+	used  map[string]bool             // those claimed by a file
 	list  []archive.Document
 	bytes int64
 	next  int64 // size at which the quota is checked next
@@ -136,7 +135,7 @@ func fileSpecOf(d archive.Document) *v1.FileSpec {
 	return spec
 }
 
-// keep gives the tenant the files that it does not have.
+// keep creates the files that the tenant lacks.
 func (fi *fileImporter) keep() error {
 	if fi.im.spec.GetValidateOnly() {
 		return nil
@@ -179,7 +178,7 @@ func (fi *fileImporter) add(d archive.Document) error {
 	return err
 }
 
-// kept are the bytes of files that this import has made, by hash.
+// kept returns the blobs of the files that this import created, by hash.
 func (fi *fileImporter) kept() map[string]journal.BlobInfo {
 	out := make(map[string]journal.BlobInfo)
 	for sha := range fi.used {
@@ -188,7 +187,7 @@ func (fi *fileImporter) kept() map[string]journal.BlobInfo {
 	return out
 }
 
-// clean deletes the bytes that became nobody's.
+// clean deletes the unclaimed blobs.
 func (fi *fileImporter) clean() {
 	var ids []string
 	for sha, info := range fi.blobs {

@@ -105,7 +105,7 @@ func (im *importer) addLine(uid string, line planLine) error {
 	return err
 }
 
-// claim gives a blob for one document: each has its own, to be erased with it.
+// claim returns a blob for one document. Each has its own, which is erased with it.
 func (im *importer) claim(sha string) (journal.BlobInfo, error) {
 	info := im.blobs[sha]
 	if !im.used[sha] {
@@ -147,7 +147,7 @@ func (im *importer) ask(m *nodev1.KnowledgeBaseCall, key string) (*nodev1.Knowle
 	}
 }
 
-// undo erases what a failed import has made; if it cannot, the knowledge base does so.
+// undo erases what a failed import created. If that fails, the knowledge base erases itself.
 func (im *importer) undo(uid string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(im.ctx), rpc.DefaultUnaryTime)
 	defer cancel()
@@ -180,11 +180,10 @@ func (im *importer) clean() {
 	}
 }
 
-// cleanupPart is how many blobs are deleted in the time for one clean-up.
+// cleanupPart is how many blobs are deleted within one cleanup timeout.
 const cleanupPart = 100
 
-// unclaimed gives those of the blobs that were meant for a document and became nobody's:
-// their document was there already, or was never added.
+// unclaimed returns the blobs that no document claimed, because it already existed or was never added.
 func (im *importer) unclaimed(given []string) (out []string) {
 	mine := make(map[string]bool, len(given))
 	for _, id := range given {

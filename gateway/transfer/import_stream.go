@@ -40,7 +40,7 @@ func receiveImport[S any, M importMessage[S]](ctx context.Context, receive func(
 	}}, nil
 }
 
-// decompressor tells errors of the packing from those of the stream.
+// decompressor distinguishes decompression errors from those of the stream.
 type decompressor struct {
 	z    io.Reader
 	from *rpc.Receiver
@@ -54,7 +54,7 @@ func (u *decompressor) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// decompress gives what is read as a tar file, compressed or not; done ends it.
+// decompress returns the tar stream, whether or not it is compressed; done releases it.
 func decompress(r *rpc.Receiver) (body io.Reader, done func(), err error) {
 	in := bufio.NewReader(r)
 	if head, err := in.Peek(len(zstdMagic)); err != nil || !bytes.Equal(head, zstdMagic) {

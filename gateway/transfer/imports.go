@@ -25,11 +25,9 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// ImportKnowledgeBase implements the service. What can be known from the archive's
-// header, and from the sizes of its sources as they come, is refused then. It is read to
-// its end, and checked, before anything of it is more than a blob nobody claims; then the
-// knowledge base is created, marked as being imported, and filled by the ordinary
-// way of documents. It erases itself if this node does not come to the end.
+// ImportKnowledgeBase implements the service. It fails early on what the archive's header and the sizes of its sources
+// reveal. Until the whole archive is validated, its data is only in unclaimed blobs. The knowledge base is then
+// created, marked as importing, and filled through normal ingestion. It erases itself if this node does not finish.
 func (s archives) ImportKnowledgeBase(ctx context.Context, stream granaryv1connect.ArchiveServiceImportKnowledgeBaseServerStream) (*v1.ImportKnowledgeBaseResponse, error) {
 	spec, body, err := receiveImport(ctx, stream.Receive)
 	if err != nil {
@@ -45,7 +43,7 @@ func (s archives) ImportKnowledgeBase(ctx context.Context, stream granaryv1conne
 	if err != nil {
 		return nil, im.explain(err)
 	}
-	rpc.ConnectionOf(ctx).Streaming() // all is read; the answer takes its time
+	rpc.ConnectionOf(ctx).Streaming() // the request is read, and the response may take long
 	created, err := im.fill(summary.Hash)
 	if err != nil {
 		return nil, err
@@ -64,9 +62,9 @@ type importer struct {
 	create    *v1.CreateKnowledgeBaseRequest
 	blobs     map[string]journal.BlobInfo // sources by hash
 	used      map[string]bool             // those given to a document
-	copies    []string                    // blobs of further documents with the same source
-	known     bool                        // the request came before: what it needs may be there already
-	whole     bool                        // all that was given is claimed
+	copies    []string                    // copies for further documents with the same source
+	known     bool                        // a retried request, whose data may already exist
+	whole     bool                        // all blobs are claimed
 	bytes     int64                       // of sources so far
 	nextCheck int64                       // size at which the quota is checked next
 	plan      journal.BlobWriter          // lines of documents to add
@@ -74,7 +72,7 @@ type importer struct {
 	archives  map[string]bool             // ids of the ZIP and tar documents that have members
 	documents int64
 	expired   int64
-	checked   bool // nothing is stored
+	checked   bool // validate only; nothing is stored
 
 	directory    directory
 	hasDirectory bool // the archive brings the groups of its tenant
@@ -83,11 +81,11 @@ type importer struct {
 	files     map[string]bool
 	fileBlobs map[string]journal.BlobInfo
 
-	// Where a knowledge base of a tenant's archive goes, that was in a workspace.
+	// Maps the workspace of a knowledge base in a tenant's archive to its target.
 	workspaceFor func(workspace string) string
 }
 
-// limits are the tenant's: what is more than they allow need not be read to the end.
+// limits are the tenant's, so that an oversized archive is rejected early.
 func (im *importer) limits() (*v1.TenantLimits, error) {
 	reply, err := im.AskTenant(im.ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &v1.GetTenantRequest{}}}, "")
 	return reply.GetTenant().GetLimits(), err
@@ -116,7 +114,7 @@ func partLimits(t *v1.TenantLimits, source int64) archive.Limits {
 	return archive.Limits{Documents: t.GetDocumentsPerKnowledgeBase(), SourceSize: source, SourceBytes: t.GetStorageBytes()}
 }
 
-// begin opens what the documents to add are noted in.
+// begin opens the plan, which lists the documents to add.
 func (im *importer) begin() (err error) {
 	if im.checked = im.spec.GetValidateOnly(); !im.checked {
 		im.plan, err = im.Blobs.CreateBlob(im.ctx, caller.FromContext(im.ctx).Principal.Tenant)
@@ -124,7 +122,7 @@ func (im *importer) begin() (err error) {
 	return err
 }
 
-// planned ends the plan: all is read.
+// planned closes the plan once the archive is read.
 func (im *importer) planned() error {
 	if im.checked {
 		return nil
@@ -134,7 +132,7 @@ func (im *importer) planned() error {
 	return err
 }
 
-// abort gives a plan up that was not ended.
+// abort discards an unfinished plan.
 func (im *importer) abort() {
 	if im.plan != nil {
 		im.plan.Abort()
@@ -182,8 +180,8 @@ func decodeSetting[M proto.Message](raw json.RawMessage, field *M, problem strin
 	return nil
 }
 
-// probe asks whether there may be such a knowledge base, before its sources come. It is
-// decided when they are here. A request that came before is one that goes on.
+// probe checks that the knowledge base could be created, before its sources arrive. The final check follows them. A
+// retried request continues.
 func (im *importer) probe() error {
 	create := proto.CloneOf(im.create)
 	create.ValidateOnly = true
@@ -211,7 +209,7 @@ func (im *importer) Source(sha string, size int64, r io.Reader) error {
 		return err
 	}
 	if info, there := im.fileBlobs[sha]; there {
-		im.blobs[sha], im.used[sha] = info, true // who needs bytes of its own gets a copy
+		im.blobs[sha], im.used[sha] = info, true // a document that needs its own blob gets a copy
 		_, err := io.Copy(io.Discard, r)
 		return err
 	}
@@ -234,13 +232,13 @@ type planLine struct {
 	SHA256 string          `json:"sha256,omitempty"`
 	URL    string          `json:"url,omitempty"`
 	File   string          `json:"file,omitempty"`
-	// Feedback stands alone in its line.
+	// Feedback has a line of its own.
 	Feedback json.RawMessage `json:"feedback,omitempty"`
 	// So do the test questions.
 	TestQuestions json.RawMessage `json:"test_questions,omitempty"`
 }
 
-// Document implements archive.Sink: checks the document as a request is, and plans it.
+// Document implements archive.Sink. It validates the document like a request, and adds it to the plan.
 func (im *importer) Document(d archive.Document) error {
 	if !d.ExpireTime.IsZero() && !d.ExpireTime.After(time.Now()) {
 		im.expired++

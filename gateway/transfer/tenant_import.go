@@ -20,18 +20,17 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// What an archive of a tenant may hold: no more than a tenant may have.
+// Limits of a tenant's archive, which match those of a tenant.
 const (
 	importedKnowledgeBases = 100_000
 	importedWorkspaces     = 1001 // the default one, too
 	importedBindings       = 10_000
 	importedKeys           = 1000
-	importedAtOnce         = 250 // of workspaces or bindings: one commit of the tenant
+	importedAtOnce         = 250 // workspaces or bindings per commit of the tenant
 )
 
-// ImportTenant implements the service. Each knowledge base is read to its end before it
-// is created, so that a node holds one of them at a time; roles are given when the whole
-// archive proved good.
+// ImportTenant implements the service. Each knowledge base is read completely before it is created, so a node holds one
+// at a time. Roles are granted once the whole archive is validated.
 func (s archives) ImportTenant(ctx context.Context, stream granaryv1connect.ArchiveServiceImportTenantServerStream) (*v1.ImportTenantResponse, error) {
 	spec, body, err := receiveImport(ctx, stream.Receive)
 	if err != nil {
@@ -60,9 +59,9 @@ type tenantImporter struct {
 	settings   *nodev1.ImportSettings // config and workspaces, until they are set
 	workspaces map[string]bool        // that the archive has
 	bindings   []*v1.RoleBinding
-	part       *importer // under way
+	part       *importer // in progress
 
-	filing    *fileImporter // under way
+	filing    *fileImporter // in progress
 	files     map[string]bool
 	fileBlobs map[string]journal.BlobInfo
 
@@ -81,7 +80,7 @@ func (im *tenantImporter) read(r *rpc.Receiver) error {
 	if err != nil {
 		return err
 	}
-	rpc.ConnectionOf(im.ctx).Streaming() // all is read; the answer takes its time
+	rpc.ConnectionOf(im.ctx).Streaming() // the request is read, and the response may take long
 	if err := im.set(); err != nil {     // of an archive without a knowledge base
 		return err
 	}
@@ -95,8 +94,8 @@ func (im *tenantImporter) read(r *rpc.Receiver) error {
 	return nil
 }
 
-// Tenant implements archive.TenantSink. Of what the archive says of the tenant only the
-// default configuration is taken: all else is the operator's.
+// Tenant implements archive.TenantSink. Only the tenant's default configuration is imported; its other settings belong
+// to the operator.
 func (im *tenantImporter) Tenant(h archive.TenantHeader) error {
 	t := &v1.Tenant{}
 	if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(h.Tenant, t) != nil {
@@ -134,7 +133,7 @@ func (im *tenantImporter) Binding(b archive.Binding) error {
 	return im.Validate(out)
 }
 
-// Key implements archive.TenantSink: there is nothing a key could be made of.
+// Key implements archive.TenantSink. Keys cannot be restored.
 func (im *tenantImporter) Key(archive.Key) error {
 	im.out.ApiKeys++
 	return nil
@@ -159,7 +158,7 @@ func (im *tenantImporter) KnowledgeBase(id string) (archive.Sink, error) {
 	im.part = &importer{Backend: im.Backend, ctx: im.ctx, tenant: im.limits, blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool),
 		nextCheck: service.QuotaCheckBytes, hasDirectory: true, files: im.files, fileBlobs: im.fileBlobs, key: im.key + "/" + id, spec: &v1.ImportSpec{KnowledgeBaseId: id, ValidateOnly: im.spec.GetValidateOnly()},
 		workspaceFor: func(workspace string) string {
-			if !im.workspaces[workspace] || im.spec.GetValidateOnly() { // what is not made yet cannot be checked
+			if !im.workspaces[workspace] || im.spec.GetValidateOnly() { // a workspace that does not exist yet cannot be checked
 				return ""
 			}
 			return workspace
@@ -223,9 +222,9 @@ func (im *tenantImporter) set() error {
 	return im.ask(&nodev1.ImportSettings{DefaultConfig: s.GetDefaultConfig()}, "config", 0)
 }
 
-// ask has the tenant take settings, under a key of its own.
+// ask sends settings to the tenant, under their own idempotency key.
 func (im *tenantImporter) ask(m *nodev1.ImportSettings, what string, n int) error {
-	// Roles in workspaces that were not made cannot be checked without making them.
+	// Roles cannot be validated in workspaces that were not created.
 	if m.ValidateOnly = im.spec.GetValidateOnly(); m.GetValidateOnly() && len(m.GetBindings()) > 0 {
 		m.Bindings = slices.DeleteFunc(slices.Clone(m.GetBindings()), func(b *v1.RoleBinding) bool { return b.GetGrant().GetWorkspace() != "" })
 	}

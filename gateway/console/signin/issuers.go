@@ -23,8 +23,8 @@ const (
 // Discover finds the endpoints of an issuer, as [auth.DiscoverEndpoints] does.
 type Discover func(ctx context.Context, issuer string) (auth.Endpoints, error)
 
-// Issuers are those that know the console as a client. The server reads their endpoints, not the
-// browser, because a page's content security policy has to name them before the page runs.
+// Issuers are those at which the console is registered as a client. The server, not the browser, discovers their
+// endpoints, because a page's content security policy must name them before the page runs.
 type Issuers struct {
 	list    []*issuer
 	stop    context.CancelFunc
@@ -63,13 +63,13 @@ func StartIssuers(configs []auth.IssuerConfig, discover Discover, log *slog.Logg
 	return s
 }
 
-// Stop returns when no issuer is being asked any more.
+// Stop returns when no discovery request is in flight.
 func (s *Issuers) Stop() {
 	s.stop()
 	s.readers.Wait()
 }
 
-// Origins are those that the console calls to get, renew and revoke tokens.
+// Origins returns the origins that the console calls to get, renew and revoke tokens.
 func (s *Issuers) Origins(context.Context) []string {
 	var origins []string
 	for _, i := range s.list {
@@ -113,7 +113,7 @@ func (i *issuer) offer() offer {
 		Parameters: client.Parameters, IDToken: client.IDToken, Operator: i.config.Operator, Endpoints: i.endpoints.Load()}
 }
 
-// follow reads the endpoints again and again. While the issuer is away the last ones stay.
+// follow refreshes the endpoints periodically. While the issuer is unavailable, the last ones stay.
 func (i *issuer) follow(ctx context.Context, discover Discover, log *slog.Logger) {
 	for failing := false; ctx.Err() == nil; {
 		pause := retryAfter

@@ -12,13 +12,12 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// LinkLife is how long a link can be used.
+// LinkLife is how long a link is valid.
 const LinkLife = 15 * time.Minute
 
 const maxRequestBytes = 1 << 10
 
-// Link signs in whoever can read the terminal of a development server. The zero value accepts
-// no code.
+// Link is the one-time sign-in link that a development server prints. The zero value accepts no code.
 type Link struct {
 	mu               sync.Mutex
 	code             string
@@ -26,8 +25,8 @@ type Link struct {
 	tenant, operator auth.Token
 }
 
-// Open returns an address below server at which one browser gets the tokens. The code is in
-// the fragment, which browsers put into no request line and no Referer.
+// Open returns a URL below server at which one browser gets the tokens. The code is in the fragment, which browsers
+// send in neither the request nor the Referer.
 func (l *Link) Open(server string, tenant, operator auth.Token) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,7 +40,7 @@ func (l *Link) waiting() bool {
 	return time.Now().Before(l.until)
 }
 
-// take uses the link up. A wrong code does not, or anybody could spoil it.
+// take consumes the link. A wrong code does not, or anyone could invalidate it.
 func (l *Link) take(code string) (tokens map[string]string, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

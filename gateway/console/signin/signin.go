@@ -1,13 +1,13 @@
-// Package signin is the server's side of signing in to the web console. The browser holds the
-// credential and speaks to issuers itself; the server keeps no session.
+// Package signin is the server side of the web console's sign-in. The browser holds the credential and talks to issuers
+// itself; the server keeps no session.
 //
 // Authority: which ways to sign in are offered, and who gets the tokens of a development server.
 //
 // Invariants:
 //
-//   - Reaching the port earns no credential. Tokens are given for the code of a [Link] only,
-//     once, and within [LinkLife].
-//   - No request waits for an issuer, or makes the server ask one.
+//   - Access to the port grants no credential. Tokens are issued only for the code of a [Link], once, and within
+//     [LinkLife].
+//   - No request waits for an issuer, or makes the server contact one.
 package signin
 
 import (
@@ -29,11 +29,11 @@ func Routes(issuers *Issuers, link *Link) map[string]http.Handler {
 	return routes
 }
 
-// ways is what the sign-in page offers beside the field for a token.
+// ways lists the sign-in methods besides pasting a token.
 type ways struct {
 	Issuers     []offer `json:"issuers"`
 	Development bool    `json:"development"`
-	// Link: the server's terminal shows one that is still good.
+	// Link reports that the link in the server's terminal is still valid.
 	Link bool `json:"link"`
 }
 
@@ -42,5 +42,5 @@ func answer(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // nobody is left to tell
+	_ = json.NewEncoder(w).Encode(body) // fails only if the client has gone
 }

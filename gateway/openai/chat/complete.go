@@ -52,7 +52,7 @@ type event struct {
 	Data source `json:"data"`
 }
 
-// usageOf is what the model used, if it says so.
+// usageOf returns the LLM's token usage, if it reports any.
 func usageOf(e *v1.AnswerEnd) *usage {
 	if e.GetInputTokens()+e.GetOutputTokens() == 0 {
 		return nil

@@ -6,7 +6,7 @@
 //
 // Invariants:
 //
-//   - Each statement has its citations behind it, and one without any says so. The text ends
-//     with what the numbers stand for, since most clients show nothing else.
-//   - A stream ends with [DONE], or with an error that clients read.
+//   - Each statement is followed by its citations, and one without any says so. The text ends with the list of sources,
+//     since most clients show nothing else.
+//   - A stream ends with [DONE], or with an error that clients can parse.
 package chat

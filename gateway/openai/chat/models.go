@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Adapter serves the routes. publicURL is that of the gateway.
+// Adapter serves the routes. publicURL is the gateway's.
 func Adapter(publicURL string) inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "openai", Routes: func(api *connect.Client) map[string]http.Handler {
 		s := server{api: conversation.NewAPI(api), kbs: granaryv1connect.NewKnowledgeBaseServiceClient(api), publicURL: publicURL}
@@ -47,7 +47,7 @@ func modelOf(k *v1.KnowledgeBase) model {
 	return model{ID: id, Object: "model", Created: k.GetCreateTime().GetSeconds(), Owner: "granary", Name: cmp.Or(k.GetDisplayName(), id)}
 }
 
-// pageSize is how many knowledge bases are asked for at a time: each time is a call.
+// pageSize is how many knowledge bases one call lists.
 const pageSize = 1000
 
 func (s server) models(w http.ResponseWriter, r *http.Request) {

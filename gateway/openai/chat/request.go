@@ -9,8 +9,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// request is what is read of a request. The rest, such as a temperature, is the operator's
-// to decide, or has no meaning here.
+// request has the fields that are read. Others, such as the temperature, are the operator's to decide, or do not apply.
 type request struct {
 	Model         string                 `json:"model"`
 	Messages      []conversation.Message `json:"messages"`
@@ -29,7 +28,7 @@ type request struct {
 	Granary json.RawMessage `json:"granary"`
 }
 
-// question is what the API is asked.
+// question returns the request for the API.
 func (r request) question() (*v1.AskRequest, error) {
 	switch {
 	case r.Model == "":

@@ -11,7 +11,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// nearest is how many hits are named when none is an answer.
+// nearest is how many hits are listed when none answers the question.
 const nearest = 5
 
 // source is a passage as Open WebUI shows it below an answer, where [1] opens the first one.
@@ -28,8 +28,7 @@ type sourceName struct {
 	URL  string `json:"url,omitempty"`
 }
 
-// place says where a text is. Source tells sources apart, and page counts from 0, as Open WebUI
-// has it.
+// place locates a text. Source identifies a source, and page counts from 0, as in Open WebUI.
 type place struct {
 	Source    string   `json:"source"`
 	Name      string   `json:"name"`
@@ -42,14 +41,14 @@ type place struct {
 	Headings  []string `json:"headings,omitempty"`
 }
 
-// text makes one text of an answer. Sources have numbers in the order in which they are named.
+// text renders an answer as one text. Sources are numbered in the order of their first citation.
 type text struct {
 	links       inprocess.Links
 	hits        []*v1.Hit
 	corrections []*v1.Correction
 	numbers     map[int32]int
 	sources     []source
-	joined      bool // nothing stands between the last statement and the next one
+	joined      bool // no separator precedes the next statement
 }
 
 // cite returns the number of a hit, which is a source from now on.
@@ -79,7 +78,7 @@ func (t *text) cite(hit int32) int {
 	return len(t.sources)
 }
 
-// statement is a statement with its citations.
+// statement renders a statement with its citations.
 func (t *text) statement(s *v1.AnswerStatement) string {
 	marks := ""
 	for _, c := range s.GetCitations() {
@@ -96,7 +95,7 @@ func (t *text) statement(s *v1.AnswerStatement) string {
 	return out
 }
 
-// end is what comes behind the statements: what there is instead of an answer, and the sources.
+// end renders what follows the statements: the fallback if there is no answer, and the sources.
 func (t *text) end(e *v1.AnswerEnd) string {
 	out := conversation.PartialNote(e)
 	if e.GetOutcome() == v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
@@ -130,12 +129,12 @@ func (t *text) end(e *v1.AnswerEnd) string {
 	return out + note
 }
 
-// nameOf is what people call the document of a hit.
+// nameOf returns the display name of a hit's document.
 func nameOf(h *v1.Hit) string {
 	return cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl(), h.GetDocument())
 }
 
-// webAddress is an address that a browser can open and that Markdown reads whole, or "".
+// webAddress returns a URL that a browser can open and that is safe in Markdown, or "".
 func webAddress(s string) string {
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {

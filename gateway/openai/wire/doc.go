@@ -1,11 +1,11 @@
-// Package wire has what all calls below /v1 share: the form in which OpenAI's clients read
-// errors, and the bodies of requests and answers.
+// Package wire has what all routes below /v1 share: OpenAI's error format, and the encoding of request and response
+// bodies.
 //
-// Authority: which errors a client should repeat.
+// Authority: which errors a client should retry.
 //
 // Invariants:
 //
-//   - Every answer is JSON. Errors have the stable reasons of the API as their code.
-//   - A client is told to repeat a call only when that can help: both of OpenAI's packages
-//     would repeat conflicts and reached limits by themselves.
+//   - Every response is JSON. An error's code is the API's stable reason.
+//   - A client is told to retry only when that can help. By default, both of OpenAI's clients would retry conflicts and
+//     exceeded limits.
 package wire

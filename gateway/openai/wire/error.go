@@ -17,30 +17,30 @@ const (
 	TypeServer  = "server_error"
 )
 
-// longestWait is the longest pause that all clients keep to: Node's package ignores longer
-// ones and comes back at once.
+// longestWait is the longest Retry-After that all clients honor. The Node.js client ignores longer ones and retries
+// immediately.
 const longestWait = time.Minute
 
-// Error is a refusal as clients get it.
+// Error is an error in OpenAI's format.
 type Error struct {
 	Status     int
-	Type       string // of the constants above; "": by Status
+	Type       string // one of the constants above; "": derived from Status
 	Code       string // stable, see docs/reference/api.md
 	Message    string
-	Param      string        // of the request, if one is wrong
+	Param      string        // the invalid request field, if any
 	RetryAfter time.Duration // 0: unknown, or waiting does not help
-	Own        bool          // it was not the API that said so: no call was needed to find out
+	Own        bool          // raised by the adapter, without an API call
 }
 
 // Error implements error.
 func (e *Error) Error() string { return e.Message }
 
-// Invalid is a request that is wrong in one field.
+// Invalid returns the error for one invalid field.
 func Invalid(param, message string) *Error {
 	return &Error{Status: http.StatusBadRequest, Code: "REQUEST_INVALID", Message: message, Param: param, Own: true}
 }
 
-// ErrorOf is what a client is told of an error: one of this package, or of a call of the API.
+// ErrorOf converts an error of this package or of an API call for the client.
 func ErrorOf(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
@@ -53,8 +53,8 @@ func ErrorOf(err error) *Error {
 	return e
 }
 
-// retry tells whether the call should be repeated. Clients do that by themselves on 408, 409,
-// 429 and from 500 on, and obey when they are told otherwise.
+// retry reports whether the call should be retried. By default clients retry on 408, 409, 429 and 5xx, but a header
+// overrides that.
 func (e *Error) retry() bool {
 	switch e.Status {
 	case http.StatusNotImplemented:
@@ -74,7 +74,7 @@ func Fail(w http.ResponseWriter, err error) {
 	}
 	if e.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.Itoa(int(math.Ceil(e.RetryAfter.Seconds()))))
-		if e.retry() { // more exact, and before the other one for both clients
+		if e.retry() { // more precise, and both clients prefer it
 			h.Set("Retry-After-Ms", strconv.FormatInt(max(e.RetryAfter.Milliseconds(), 1), 10))
 		}
 	}
@@ -101,7 +101,7 @@ type body struct {
 	Code    *string `json:"code"`
 }
 
-// text is null when there is none.
+// text returns null for an empty string.
 func text(s string) *string {
 	if s == "" {
 		return nil

@@ -10,24 +10,23 @@ import (
 	"strings"
 )
 
-// MaxBody is the most bytes that the JSON of a request may have.
+// MaxBody is the maximum size of a request's JSON, in bytes.
 const MaxBody = 4 << 20
 
 // Answer writes v as JSON.
 func Answer(w http.ResponseWriter, status int, v any) {
 	data, err := json.Marshal(v)
-	if err != nil { // no value of this package's users can do that
+	if err != nil { // the callers' values always encode
 		http.Error(w, `{"error":{"message":"Internal error.","type":"server_error","param":null,"code":"INTERNAL"}}`, http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(append(data, '\n')) // who does not read it has gone
+	_, _ = w.Write(append(data, '\n')) // fails only if the client has gone
 }
 
-// Read reads the JSON of a request into a struct, whatever its type is said to be; an empty
-// body is an empty object. A field that the struct does not have is an error: were a filter
-// ignored for a slip in its name, more would be found than was asked for.
+// Read decodes a request's JSON into a struct, whatever its content type; an empty body is an empty object. Unknown
+// fields are an error, because ignoring a misspelled filter would widen a search.
 func Read(w http.ResponseWriter, r *http.Request, into any) error {
 	return read(http.MaxBytesReader(w, r.Body, MaxBody), into, true)
 }
@@ -58,7 +57,7 @@ func read(body io.Reader, into any, strict bool) error {
 	return problemOf(err)
 }
 
-// problemOf says what is wrong with JSON, without what is in it.
+// problemOf describes a JSON error without quoting the input.
 func problemOf(err error) *Error {
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		e := Invalid("", fmt.Sprintf("The body is larger than %d bytes.", large.Limit))
@@ -74,7 +73,7 @@ func problemOf(err error) *Error {
 	if s, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return Invalid("", fmt.Sprintf("The body is not valid JSON (at byte %d).", s.Offset))
 	}
-	if e, ok := errors.AsType[*Error](err); ok { // of a type that reads itself
+	if e, ok := errors.AsType[*Error](err); ok { // from a custom unmarshaler
 		return e
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {

@@ -65,14 +65,14 @@ func (s documents) CreateDocument(ctx context.Context, req *v1.CreateDocumentReq
 	}
 	result, err := s.add(ctx, add, body)
 	if err == nil && !add.validateOnly && !add.keyed {
-		// A keyed request may come again and must then find its parts, to be
-		// recognised as the same; those of an unkeyed one are used up.
+		// A request with an idempotency key may be retried, and then needs its parts to be recognized. Other requests
+		// consume them.
 		s.DeleteBlobs(ctx, upload.ids()...)
 	}
 	return createResponse(result, err)
 }
 
-// openUpload gives the bytes of a finished upload.
+// openUpload returns the bytes of a finished upload.
 func (s documents) openUpload(ctx context.Context, token string) (uploadToken, *partsReader, error) {
 	p := caller.FromContext(ctx).Principal
 	upload, err := s.uploads().open(p, token, time.Now())
@@ -86,7 +86,7 @@ func createResponse(r *nodev1.AddDocumentResult, err error) (*v1.CreateDocumentR
 	return &v1.CreateDocumentResponse{Document: r.GetDocument(), Duplicate: r.GetDuplicate(), Updated: r.GetUpdated()}, nil
 }
 
-// addition is a document on its way to its knowledge base.
+// addition is a document that is being added.
 type addition struct {
 	owner        string // id of the knowledge base
 	spec         *v1.DocumentSpec
@@ -143,7 +143,7 @@ func (s documents) offer(ctx context.Context, a addition, blob journal.BlobInfo)
 }
 
 func (s documents) send(ctx context.Context, a addition, source *nodev1.SourceRef) (*nodev1.AddDocumentResult, error) {
-	// After a long upload the question itself is an ordinary one.
+	// After a long upload, this call gets the default timeout.
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 	source.VectorDimensions = a.dimensions

@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// minPartBytes is the least a part but the last may have. It bounds the number
-	// of parts, and with it the token's size.
+	// minPartBytes is the minimum size of all parts but the last. It bounds the number of parts, and so the token's
+	// size.
 	minPartBytes = 64 << 10
-	// maxToken is what the field of a token may have.
+	// maxToken is the maximum length of the token field.
 	maxToken = 64 << 10
 )
 
-// AppendUpload implements the service. Each part is an unclaimed blob of its own
-// and the token is all there is of an upload, so that any node takes the next part.
+// AppendUpload implements the service. Each part is an unclaimed blob, and the token holds the upload's whole state, so
+// any node can take the next part.
 func (s documents) AppendUpload(ctx context.Context, req *v1.AppendUploadRequest) (*v1.AppendUploadResponse, error) {
 	p := caller.FromContext(ctx).Principal
 	upload := s.uploads().start(p, time.Now())
@@ -68,7 +68,7 @@ type partsReader struct {
 	tenant string
 	parts  []uploadPart
 	open   io.ReadCloser
-	left   int64 // bytes the open part still owes
+	left   int64 // bytes left in the open part
 }
 
 // Read implements io.Reader.

@@ -10,7 +10,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// createFromFile makes a document of a file of the tenant. The knowledge base looks the file up.
+// createFromFile creates a document from a file of the tenant. The knowledge base looks the file up.
 func (s documents) createFromFile(ctx context.Context, add addition, name string) (*v1.CreateDocumentResponse, error) {
 	id := strings.TrimPrefix(name, rpc.FilesPrefix)
 	switch {
@@ -77,7 +77,7 @@ func (s documents) BatchChangeDocuments(ctx context.Context, req *v1.BatchChange
 	return rpc.Result(reply.GetChanged(), err)
 }
 
-// checkBatchChange refuses what is unclear: a list that happens to be empty must not mean all.
+// checkBatchChange rejects an ambiguous selection: an empty list must not mean all documents.
 func checkBatchChange(owner string, req *v1.BatchChangeDocumentsRequest) error {
 	if (len(req.GetNames()) > 0) == (req.GetFilter() != nil) {
 		return rpc.Invalid(kb.ReasonRequestInvalid, "names", "Set either names or filter. An empty filter matches all documents.")

@@ -67,7 +67,7 @@ func (s documents) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDelete
 	return rpc.Result(reply.GetDeleted(), err)
 }
 
-// allDocumentsOf refuses names of what is no document of this knowledge base.
+// allDocumentsOf rejects names that are not documents of this knowledge base.
 func allDocumentsOf(id, field string, names []string) error {
 	for _, name := range names {
 		if owner, err := rpc.DocumentOwner(field, name); err != nil || owner != id {

@@ -49,7 +49,7 @@ func (s documents) DownloadDocument(ctx context.Context, req *v1.DownloadDocumen
 func sendPieces(ctx context.Context, body io.Reader, send func(piece []byte, first bool) error) error {
 	rpc.ConnectionOf(ctx).Streaming()
 	for first := true; ; first = false {
-		// Another one for each message: a client in this process copies it after it is sent.
+		// Allocate a buffer per message, because an in-process client copies it after it is sent.
 		piece := make([]byte, rpc.PieceBytes)
 		n, err := io.ReadFull(body, piece)
 		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {

@@ -15,11 +15,11 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// drafts serves granary.v1.DraftService. Sources come as those of documents do.
+// drafts serves granary.v1.DraftService. Sources are uploaded like those of documents.
 type drafts struct{ documents }
 
-// draftOwner gives the id of the knowledge base in knowledgeBases/{kb}/drafts/{draft} and
-// in the names of its sources.
+// draftOwner returns the id of the knowledge base in knowledgeBases/{kb}/drafts/{draft} and in the names of its
+// sources.
 func draftOwner(field, name string) (string, error) {
 	rest, ok := strings.CutPrefix(name, rpc.KnowledgeBasesPrefix)
 	owner, draft, found := strings.Cut(rest, "/drafts/")
@@ -30,7 +30,7 @@ func draftOwner(field, name string) (string, error) {
 	return owner, nil
 }
 
-// ask sends a call to the knowledge base that a name is of.
+// ask sends a call to the knowledge base that a name belongs to.
 func (s drafts) ask(ctx context.Context, field, name, key string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 	return s.To(draftOwner(field, name)).Ask(ctx, m, key)
 }
@@ -77,7 +77,7 @@ func (s drafts) AddDraftSource(ctx context.Context, req *v1.AddDraftSourceReques
 	switch {
 	case service.IsRejected(err) && source.GetBlob() != "":
 		s.DeleteBlobs(ctx, source.GetBlob())
-	case err == nil && !add.keyed: // else the same request may come again
+	case err == nil && !add.keyed: // otherwise the request may be retried
 		s.DeleteBlobs(ctx, parts...)
 	}
 	return rpc.Result(reply.GetDraftSource(), err)

@@ -75,12 +75,12 @@ func (s Files) CreateFile(ctx context.Context, req *v1.CreateFileRequest) (*v1.C
 		return nil, err
 	}
 	if h, err := caller.NewHeader(ctx, req.GetSpec().GetRequestId()); err == nil && h.GetIdempotencyKey() == "" {
-		s.DeleteBlobs(ctx, used...) // of a keyed request they may be asked for again
+		s.DeleteBlobs(ctx, used...) // a request with an idempotency key may need them for a retry
 	}
 	return &v1.CreateFileResponse{File: f}, nil
 }
 
-// UploadFile implements the service. Whoever learns last what the file is for may say it last.
+// UploadFile implements the service. A client may send the file's purpose last.
 func (s Files) UploadFile(ctx context.Context, stream granaryv1connect.FileServiceUploadFileServerStream) (*v1.UploadFileResponse, error) {
 	var spec *v1.FileSpec
 	blob, err := s.receiveFile(ctx, func() ([]byte, error) {
@@ -104,8 +104,7 @@ func (s Files) UploadFile(ctx context.Context, stream granaryv1connect.FileServi
 	return &v1.UploadFileResponse{File: f}, err
 }
 
-// UploadPart implements the service. The part is an unclaimed blob, and the token all there is
-// of it, as with AppendUpload.
+// UploadPart implements the service. As with AppendUpload, the part is an unclaimed blob and the token holds all state.
 func (s Files) UploadPart(ctx context.Context, stream granaryv1connect.FileServiceUploadPartServerStream) (*v1.UploadPartResponse, error) {
 	blob, err := s.receiveFile(ctx, func() ([]byte, error) {
 		msg, err := stream.Receive()
@@ -132,9 +131,9 @@ func (s Files) receiveFile(ctx context.Context, next func() ([]byte, error)) (jo
 	})
 }
 
-// keep has the tenant keep a stored blob as a file.
+// keep makes the tenant claim a stored blob as a file.
 func (s Files) keep(ctx context.Context, spec *v1.FileSpec, blob journal.BlobInfo) (*v1.File, error) {
-	// After a long upload the question itself is an ordinary one.
+	// After a long upload, this call gets the default timeout.
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 	key := rpc.TakeRequestID(&spec.RequestId)
@@ -166,7 +165,7 @@ func (s Files) Find(ctx context.Context, name string) (tenant.File, error) {
 	return list[0], nil
 }
 
-// read gives of stored files those that the caller may view, and whose time is not over.
+// read returns those of the stored files that the caller may view and that have not expired.
 func (s Files) read(ctx context.Context, from func(tenant string) ([]journal.File, error)) ([]tenant.File, error) {
 	if s.FileStore == nil {
 		return nil, nil

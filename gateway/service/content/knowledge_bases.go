@@ -16,9 +16,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// knowledgeBases serves granary.v1.KnowledgeBaseService. The key of a changing
-// request travels in the header alone, so that a request means the same whether
-// its key came as a field or as a header.
+// knowledgeBases serves granary.v1.KnowledgeBaseService. A write's idempotency key is moved to the header, so that a
+// request is the same whether its key came as a field or as a header.
 type knowledgeBases struct{ *service.Backend }
 
 // CreateKnowledgeBase implements the service.
@@ -45,7 +44,7 @@ func (s knowledgeBases) CheckKnowledgeBase(ctx context.Context, req *v1.CheckKno
 // ListKnowledgeBases implements the service.
 func (s knowledgeBases) ListKnowledgeBases(ctx context.Context, req *v1.ListKnowledgeBasesRequest) (*v1.ListKnowledgeBasesResponse, error) {
 	if req.GetFull() {
-		req.PageSize = min(req.GetPageSize(), fullPage) // 0 is fewer
+		req.PageSize = min(req.GetPageSize(), fullPage) // 0 means the default, which is smaller
 	}
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_List{List: req}}, "")
 	if err := rpc.Check(reply.GetList(), err); err != nil {
@@ -58,12 +57,11 @@ func (s knowledgeBases) ListKnowledgeBases(ctx context.Context, req *v1.ListKnow
 }
 
 const (
-	fullPage = 100 // most entries of a page that tell all
-	fullAsks = 8   // knowledge bases that are asked at once
+	fullPage = 100 // maximum size of a page with full details
+	fullAsks = 8   // knowledge bases that are asked concurrently
 )
 
-// fill asks each knowledge base of a list for all that is to be told of it. One that was
-// deleted meanwhile is left out.
+// fill fetches the details of each knowledge base in a list. It omits those that were deleted meanwhile.
 func (s knowledgeBases) fill(ctx context.Context, list *v1.ListKnowledgeBasesResponse) error {
 	all := list.GetKnowledgeBases()
 	errs := make([]error, len(all))
@@ -73,7 +71,7 @@ func (s knowledgeBases) fill(ctx context.Context, list *v1.ListKnowledgeBasesRes
 		free <- struct{}{}
 		asking.Go(func() {
 			defer func() { <-free }()
-			c := *caller.FromContext(ctx) // of which each goroutine needs its own
+			c := *caller.FromContext(ctx) // each goroutine needs its own copy
 			got, err := s.GetKnowledgeBase(caller.WithCall(ctx, &c), &v1.GetKnowledgeBaseRequest{Name: entry.GetName()})
 			if all[i] = got.GetKnowledgeBase(); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
 				errs[i] = err

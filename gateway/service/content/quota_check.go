@@ -19,7 +19,7 @@ func (s documents) newQuotaCheck(a addition) *quotaCheck {
 	return &quotaCheck{s: s, add: a, next: service.QuotaCheckBytes}
 }
 
-// check refuses an upload that cannot be taken.
+// check rejects an upload that exceeds the quota.
 func (r *quotaCheck) check(ctx context.Context, size int64) error {
 	if size < r.next {
 		return nil

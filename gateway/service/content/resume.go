@@ -8,11 +8,11 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// maxResumeToken is what the field of the request takes.
+// maxResumeToken is the maximum length of the request's field.
 const maxResumeToken = 256
 
-// resumePoint is a place in the stream of one incarnation of a knowledge base. It
-// is not signed: it gives access to nothing, and a made-up one harms its maker only.
+// resumePoint is a position in the event stream of one incarnation of a knowledge base. It is unsigned: it grants no
+// access, and a forged one affects only its sender.
 type resumePoint struct {
 	UID      string `json:"u"`
 	Revision int64  `json:"r"`           // last event received

@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// UploadDocument implements the service: the first message says what, all others
-// bring bytes, which go straight into the blob.
+// UploadDocument implements the service. The first message has the spec, and the others have data, which is streamed
+// into the blob.
 func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.DocumentServiceUploadDocumentServerStream) (*v1.UploadDocumentResponse, error) {
 	rpc.ConnectionOf(ctx).Reading()
 	first, err := stream.Receive()
@@ -51,8 +51,8 @@ func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.D
 	return &v1.UploadDocumentResponse{Document: result.GetDocument(), Duplicate: result.GetDuplicate(), Updated: result.GetUpdated()}, nil
 }
 
-// receive writes what next gives into a blob, until io.EOF. It stops reading at the first
-// message that is wrong or passes the cap; the blob is then discarded.
+// receive writes the data from next into a blob, until io.EOF. It stops at the first message that is invalid or exceeds
+// the size limit, and discards the blob.
 func (s documents) receive(ctx context.Context, next func() ([]byte, error), checkQuota func(ctx context.Context, size int64) error) (journal.BlobInfo, error) {
 	w, err := s.Blobs.CreateBlob(ctx, caller.FromContext(ctx).Principal.Tenant)
 	if err != nil {

@@ -16,12 +16,11 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// uploadTTL is how long an upload in parts may take; unclaimed blobs are
-// collected when they are as old.
+// uploadTTL is how long a multipart upload may take; unclaimed blobs of that age are garbage collected.
 const uploadTTL = 24 * time.Hour
 
-// uploadToken is an upload in parts, as its client carries it. At 64 KiB a part
-// and 64 MiB in all it stays below the 64 KiB its field may have; more takes larger parts.
+// uploadToken is the state of a multipart upload, which the client holds. With parts of 64 KiB and 64 MiB in all, it
+// stays below the field's limit of 64 KiB; larger uploads need larger parts.
 type uploadToken struct {
 	Tenant  string       `json:"t"`
 	Subject string       `json:"u"`
@@ -69,7 +68,7 @@ func (t uploadToken) ids() (ids []string) {
 	return ids
 }
 
-// uploadSealer makes and checks tokens. All nodes of a cluster hold the same key.
+// uploadSealer signs and verifies tokens. All nodes of a cluster hold the same key.
 type uploadSealer struct{ key caller.Secret }
 
 func (s uploadSealer) start(p caller.Principal, now time.Time) uploadToken {
@@ -88,14 +87,14 @@ func (s uploadSealer) seal(t uploadToken) (string, error) {
 	return body + "." + base64.RawURLEncoding.EncodeToString(s.mac(body)), nil
 }
 
-// open reads a token of p. Forged, foreign and mangled ones answer alike.
+// open verifies a token of p. Forged, foreign and corrupt tokens get the same error.
 func (s uploadSealer) open(p caller.Principal, token string, now time.Time) (uploadToken, error) {
 	notValid := rpc.Invalid(kb.ReasonUploadInvalid, "upload_token", "The upload token is not valid.")
 	body, sum, ok := strings.Cut(token, ".")
 	if !ok {
 		return uploadToken{}, notValid
 	}
-	// As texts: a decoder reads more than one as the same bytes.
+	// Compare the encoded strings, because several decode to the same bytes.
 	if want := base64.RawURLEncoding.EncodeToString(s.mac(body)); !hmac.Equal([]byte(sum), []byte(want)) {
 		return uploadToken{}, notValid
 	}

@@ -21,17 +21,16 @@ import (
 
 const (
 	defaultHeartbeat = 15 * time.Second
-	maxEventWait     = 3 * time.Second // longest one read waits inside the grain; then it is looked again who reads
-	eventReplyTime   = 5 * time.Second // what the answer may take beyond the wait
+	maxEventWait     = 3 * time.Second // long-poll timeout in the grain, after which the caller is reauthenticated
+	eventReplyTime   = 5 * time.Second // time for the reply after that wait
 	eventsPerRead    = 256
 )
 
 // events serves granary.v1.EventService.
 type events struct{ *service.Backend }
 
-// WatchEvents implements the service. The first message comes at once: an event
-// if there is one, else a heartbeat, so that the client holds a resume token from
-// the start.
+// WatchEvents implements the service. It sends an event or a heartbeat immediately, so that the client has a resume
+// token from the start.
 func (s events) WatchEvents(ctx context.Context, req *v1.WatchEventsRequest, stream granaryv1connect.EventServiceWatchEventsServerStream) error {
 	rpc.ConnectionOf(ctx).Streaming()
 	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
@@ -65,10 +64,10 @@ type watcher struct {
 	progress  bool
 	heartbeat time.Duration
 
-	at       resumePoint // what the client has
+	at       resumePoint // the client's position
 	resumed  bool        // at came from the client and is not checked yet
 	started  bool        // the first read succeeded
-	revision int64       // of the knowledge base, as last heard
+	revision int64       // of the knowledge base, as last reported
 	sent     time.Time   // of the last message
 }
 
@@ -118,8 +117,8 @@ func (w *watcher) run(ctx context.Context) error {
 	}
 }
 
-// read asks the grain for what comes after w.at. The first read does not wait, so
-// that a wrong token or name is answered at once.
+// read asks the grain for the events after w.at. The first read does not wait, so that an invalid token or name fails
+// immediately.
 func (w *watcher) read(ctx context.Context) (*nodev1.ReadEventsResult, error) {
 	var wait time.Duration
 	if w.started {
@@ -140,8 +139,8 @@ func (w *watcher) read(ctx context.Context) (*nodev1.ReadEventsResult, error) {
 		if reply.GetEvents() == nil {
 			return nil, rpc.ErrReply
 		}
-		// The read may have waited, and this process may have stood still: what came is
-		// shown to who may still see it. The knowledge base knows what other roles may.
+		// The read may have waited, or this process may have been paused, so check the caller's access again. If its
+		// roles have changed, the knowledge base decides.
 		before := caller.FromContext(ctx).Principal
 		if err := w.Auth.Reauthenticate(ctx); err != nil {
 			return nil, err
@@ -153,9 +152,8 @@ func (w *watcher) read(ctx context.Context) (*nodev1.ReadEventsResult, error) {
 	}
 }
 
-// deliver sends what a read brought. Each message's token resumes after it; the
-// cursor of progress moves with the last message only, so that a broken stream
-// shows progress twice rather than not at all.
+// deliver sends the result of a read. Each message's token resumes after it. The progress cursor advances only with the
+// last message, so that a broken stream repeats progress rather than losing it.
 func (w *watcher) deliver(ctx context.Context, r *nodev1.ReadEventsResult) error {
 	if err := w.admit(r); err != nil {
 		return err
@@ -164,7 +162,7 @@ func (w *watcher) deliver(ctx context.Context, r *nodev1.ReadEventsResult) error
 	w.started, w.revision = true, r.GetRevision()
 	for _, e := range r.GetEvents() {
 		if e.GetRevision() <= w.at.Revision {
-			continue // a read answered twice
+			continue // a duplicate from a retried read
 		}
 		w.at.Revision = e.GetRevision()
 		if err := w.send(ctx, &v1.WatchEventsResponse{Item: &v1.WatchEventsResponse_Event{Event: e}}); err != nil {
@@ -187,7 +185,7 @@ func (w *watcher) deliver(ctx context.Context, r *nodev1.ReadEventsResult) error
 	return nil
 }
 
-// admit checks that the answer is of the knowledge base the client means.
+// admit checks that the reply is from the knowledge base that the client means.
 func (w *watcher) admit(r *nodev1.ReadEventsResult) error {
 	switch {
 	case w.resumed && (r.GetUid() != w.at.UID || w.at.Revision > r.GetRevision()):
@@ -196,7 +194,7 @@ func (w *watcher) admit(r *nodev1.ReadEventsResult) error {
 		return kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "The watched knowledge base was deleted.")
 	}
 	w.resumed, w.at.UID = false, r.GetUid()
-	if w.at.Revision < 0 { // from now on: now is this revision
+	if w.at.Revision < 0 { // start at the current revision
 		w.at.Revision = r.GetRevision()
 	}
 	return nil

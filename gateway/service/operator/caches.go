@@ -10,9 +10,9 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Caches drops what is cached.
+// Caches invalidates caches.
 type Caches interface {
-	// Drop drops what a pattern names everywhere, and returns when it is gone.
+	// Drop invalidates the entries that match a pattern on all nodes, and returns when they are gone.
 	Drop(ctx context.Context, p journal.CachePattern) (*v1.InvalidateCacheResponse, error)
 }
 

@@ -6,9 +6,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Cluster is what operators see and steer. Errors are *kb.Error, a context's or
-// journal.ErrUnavailable; the reasons of each method are those of
-// granary/v1/cluster.proto. Arguments are ids, and those of nodes are without their boot.
+// Cluster lets operators view and manage the cluster. Errors are *kb.Error, a context's or journal.ErrUnavailable, with
+// the reasons of granary/v1/cluster.proto. Arguments are ids; those of nodes omit the boot id.
 type Cluster interface {
 	Overview
 	// Nodes lists the view's nodes and those only gossip knows, in any order.
@@ -18,32 +17,32 @@ type Cluster interface {
 	Placement(ctx context.Context, tenant, kb string) (*v1.Placement, error)
 	// Activations lists a page of active grains, by node, kind, tenant and id. Its next_page_token is a position for q.After.
 	Activations(ctx context.Context, q ActivationQuery) (*v1.ListActivationsResponse, error)
-	// Advice tells what is worth a change, and which nodes could not be asked.
+	// Advice returns recommended changes, and the nodes that could not be reached.
 	Advice(ctx context.Context) (*v1.GetAdviceResponse, error)
-	// ScalingPlan tells how many instances each group should have, by what is known of them.
+	// ScalingPlan returns the target number of instances of each group.
 	ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error)
-	// Drain returns when the node has begun; draining or having left is no error.
+	// Drain returns once the node has begun to drain. It is idempotent.
 	Drain(ctx context.Context, node string) error
-	// Relocate places a tenant on a node, "" where the table has it. It returns
-	// when the view says so; no change is no error.
+	// Relocate pins a tenant to a node, or with "" returns it to the partition table. It returns once the view has
+	// changed, and is idempotent.
 	Relocate(ctx context.Context, tenant, node string) error
-	// FinishUpgrade ends the rollback window, or with dryRun tells how far it is.
+	// FinishUpgrade ends the rollback window, or with dryRun reports the upgrade's progress.
 	FinishUpgrade(ctx context.Context, dryRun bool) (*v1.FinishUpgradeResponse, error)
 	// AcknowledgeRewind deletes the reports of a database that went back in time, and counts them.
 	AcknowledgeRewind(ctx context.Context) (int64, error)
-	// Rebalance gives the moves it made, or with dryRun would make.
+	// Rebalance returns the moves that it made, or with dryRun would make.
 	Rebalance(ctx context.Context, dryRun bool) ([]*v1.TenantMove, error)
 }
 
-// Overview is the part of [Cluster] that a server has also when it is no member of one.
+// Overview is the part of [Cluster] that a single node supports too.
 type Overview interface {
 	Health(ctx context.Context) (*v1.ClusterHealth, error)
-	// Map tells how all nodes are, with the first grains of a tenant on each, "" for any tenant.
+	// Map returns the status of all nodes, each with its first grains of a tenant, or with "" of any.
 	Map(ctx context.Context, tenant string) (*v1.GetClusterMapResponse, error)
 	// DeadLetters lists up to limit after a position, "" from the start. next is
 	// opaque and "" at the end. A position not of this list is PAGE_TOKEN_INVALID.
 	DeadLetters(ctx context.Context, after string, limit int) (items []*v1.DeadLetter, next string, err error)
-	// DeadLetter looks whether a document was given up: DEAD_LETTER_NOT_FOUND if not.
+	// DeadLetter checks that a document is a dead letter, and returns DEAD_LETTER_NOT_FOUND otherwise.
 	DeadLetter(ctx context.Context, tenant, kb, document string) error
 	// Resume ends the pause of a restored or copied cluster, and reports whether it was paused.
 	Resume(ctx context.Context) (bool, error)
@@ -52,7 +51,7 @@ type Overview interface {
 // ActivationQuery selects active grains.
 type ActivationQuery struct {
 	Node, Tenant string // "" for all
-	After        string // position of an earlier answer, "" from the start
+	After        string // position from an earlier response; "" from the start
 	Limit        int
 	SkipVacant   bool // omits the grains of knowledge bases that do not exist
 }
@@ -72,7 +71,7 @@ const (
 	HealthGrainsFailing    = "GRAINS_FAILING"
 )
 
-// Stable reasons of advice, part of the API, beside those that the store gives.
+// Stable reasons of advice, part of the API, in addition to the store's.
 const (
 	AdvicePoolWaits      = "POOL_WAITS"
 	AdviceConnections    = "CONNECTIONS_SHORT"
@@ -82,7 +81,7 @@ const (
 
 // Stable reasons of moves, part of the API.
 const (
-	MoveOverloaded = "OVERLOADED" // the node it leaves is
-	MoveSick       = "SICK"       // the node it leaves is
+	MoveOverloaded = "OVERLOADED" // its node is overloaded
+	MoveSick       = "SICK"       // its node is unhealthy
 	MoveHome       = "HOME"       // the table's node has capacity again
 )

@@ -10,9 +10,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Keys is what operators see and do about the keys everything is stored under. Errors
-// are *kb.Error, a context's or journal.ErrUnavailable, with the reasons of
-// granary/v1/encryption.proto. No method gives a key.
+// Keys lets operators manage the encryption keys. Errors are *kb.Error, a context's or journal.ErrUnavailable, with the
+// reasons of granary/v1/encryption.proto. No method returns key material.
 type Keys interface {
 	// List lists up to limit tenants' keys after a position, "" from the start. next
 	// is opaque and "" at the end.

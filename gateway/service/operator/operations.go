@@ -19,7 +19,7 @@ import (
 // operations serves granary.v1.ClusterService, to operators.
 type operations struct{ *base }
 
-// cluster gives the port, or says that there is no cluster.
+// cluster returns the Cluster, or an error in single-node mode.
 func (s operations) cluster() (Cluster, error) {
 	if s.cfg.Cluster == nil {
 		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonClusterSingleNode,
@@ -28,7 +28,7 @@ func (s operations) cluster() (Cluster, error) {
 	return s.cfg.Cluster, nil
 }
 
-// overview gives the part of the port that needs no cluster.
+// overview returns the part of it that needs no cluster.
 func (s operations) overview() (Overview, error) {
 	if s.cfg.Cluster == nil && s.cfg.SingleNode != nil {
 		return s.cfg.SingleNode, nil
@@ -36,7 +36,7 @@ func (s operations) overview() (Overview, error) {
 	return s.cluster()
 }
 
-// record writes who changed what into the log, before it is tried.
+// record logs an operator's change before it is attempted.
 func (s operations) record(ctx context.Context, attrs ...slog.Attr) {
 	c := caller.FromContext(ctx)
 	method := ""
@@ -62,7 +62,7 @@ func (s operations) ListNodes(ctx context.Context, req *v1.ListNodesRequest) (*v
 	if err != nil {
 		return nil, err
 	}
-	// A name may stand twice for a moment: a node's previous and current incarnation.
+	// A name may briefly appear twice, for a node's previous and current incarnation.
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *v1.Node) bool { return n.GetId() <= after })
 	slices.SortFunc(nodes, func(a, b *v1.Node) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	if limit := rpc.PageLimit(req.GetPageSize()); len(nodes) > limit {

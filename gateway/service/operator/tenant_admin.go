@@ -14,8 +14,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// TenantDirectory lists the ids of all tenants anything was ever written for, those
-// that were erased among them, in order, after one; "" starts.
+// TenantDirectory lists the sorted ids of all tenants that ever stored data, including erased ones, after a given id;
+// "" is the start.
 type TenantDirectory interface {
 	TenantIDs(ctx context.Context, after string, limit int) ([]string, error)
 }
@@ -23,7 +23,7 @@ type TenantDirectory interface {
 // tenantAdmin serves granary.v1.TenantAdminService, to operators.
 type tenantAdmin struct{ operations }
 
-// ask sends an operation to any tenant, in the operator's name.
+// ask sends an operation to any tenant, on the operator's behalf.
 func (s tenantAdmin) ask(ctx context.Context, name string, msg *nodev1.TenantCall, key string) (*v1.Tenant, error) {
 	reply, err := s.askAny(ctx, name, msg, key)
 	return rpc.Result(reply.GetTenant(), err)
@@ -89,7 +89,7 @@ func (s tenantAdmin) DescribeTenantUsage(ctx context.Context, req *v1.DescribeTe
 	return &v1.DescribeTenantUsageResponse{Usage: reply.GetUsage()}, rpc.Check(reply.GetUsage(), err)
 }
 
-// exists refuses a tenant that does not: it has used nothing, and shows nothing.
+// exists rejects a tenant that does not exist.
 func (s tenantAdmin) exists(ctx context.Context, name string) error {
 	_, err := s.ask(ctx, name, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DescribeTenant{DescribeTenant: &v1.DescribeTenantRequest{Name: name}}}, "")
 	return err
@@ -125,8 +125,7 @@ func (s tenantAdmin) ResumeTenant(ctx context.Context, req *v1.ResumeTenantReque
 	return &v1.ResumeTenantResponse{Tenant: t}, err
 }
 
-// DeleteTenant implements the service. It answers when the deletion is in force on every
-// node: from then on nobody finds anything.
+// DeleteTenant implements the service. It responds once the deletion is in effect on every node.
 func (s tenantAdmin) DeleteTenant(ctx context.Context, req *v1.DeleteTenantRequest) (*v1.DeleteTenantResponse, error) {
 	s.record(ctx, slog.String("tenant", req.GetName()))
 	t, err := s.ask(ctx, req.GetName(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteTenant{DeleteTenant: req}}, rpc.TakeRequestID(&req.RequestId))
@@ -146,8 +145,7 @@ func (s tenantAdmin) UndeleteTenant(ctx context.Context, req *v1.UndeleteTenantR
 	return &v1.UndeleteTenantResponse{Tenant: t}, err
 }
 
-// ListTenants implements the service. Each tenant of a page tells of itself;
-// those that were erased are left out.
+// ListTenants implements the service. It asks each tenant of a page for its details, and omits erased ones.
 func (s tenantAdmin) ListTenants(ctx context.Context, req *v1.ListTenantsRequest) (*v1.ListTenantsResponse, error) {
 	after, err := rpc.ParsePageToken(req.GetPageToken(), "tenants")
 	if err != nil {

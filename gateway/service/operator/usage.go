@@ -12,13 +12,13 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Usage tells what the service was used for; [report.Keeper] is one.
+// Usage reports the service's usage; [report.Keeper] implements it.
 type Usage interface {
-	// Report gives each of the last days and their total, of one tenant or, for "", of all.
+	// Report returns each of the last days and their total, for one tenant or, with "", for all.
 	Report(ctx context.Context, tenant string, days int) (each []report.Figures, total report.Figures, err error)
 }
 
-// reportDays is how many days a report has that does not say.
+// reportDays is the default number of days in a report.
 const reportDays = 30
 
 // GetUsageReport implements the service.
@@ -48,7 +48,7 @@ func encodeFigures(f report.Figures) *v1.UsageFigures {
 		Ratings: f.Ratings, Satisfaction: averageOf(f.Satisfaction), AvailabilityPercent: averageOf(f.Availability)}
 }
 
-// averageOf is an average, or nil if there was nothing to average.
+// averageOf returns an average, or nil if there were no values.
 func averageOf(x float64) *float64 {
 	if math.IsNaN(x) {
 		return nil

@@ -38,7 +38,7 @@ type answers struct{ *base }
 func (s answers) Ask(ctx context.Context, req *v1.AskRequest, stream granaryv1connect.AskServiceAskServerStream) error {
 	client := rpc.ConnectionOf(ctx)
 	if _, _, _, ok := inprocess.Caller(ctx); ok {
-		client = rpc.Connection{} // it is another protocol's, which knows when it writes
+		client = rpc.Connection{} // the adapter manages its connection's deadlines
 	}
 	client.Streaming()
 	send := func(m *v1.AskResponse) error { return client.Send(func() error { return stream.Send(m) }) }

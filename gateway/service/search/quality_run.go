@@ -52,7 +52,7 @@ func (s qualities) recordRun(ctx context.Context, req *v1.CreateTestRunRequest, 
 		Operation: &nodev1.KnowledgeBaseCall_RecordTestRun{RecordTestRun: &nodev1.RecordTestRun{Request: req, Run: run}}})
 }
 
-// trial is how the search for one test question went.
+// trial is the search result for one test question.
 type trial struct {
 	rank      int
 	applied   *v1.EffectiveConfig
@@ -64,7 +64,7 @@ type trial struct {
 	interimTimeLeft *durationpb.Duration
 }
 
-// tryAll searches for all questions, and gives up with the first error.
+// tryAll searches for all questions, and stops at the first error.
 func (s qualities) tryAll(ctx context.Context, req *v1.CreateTestRunRequest, questions []*v1.TestQuestion) ([]trial, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -72,7 +72,7 @@ func (s qualities) tryAll(ctx context.Context, req *v1.CreateTestRunRequest, que
 	var searching sync.WaitGroup
 	for first := range trialsAtOnce {
 		searching.Go(func() {
-			own := *caller.FromContext(ctx) // asking writes to it
+			own := *caller.FromContext(ctx) // a call modifies it
 			ctx := caller.WithCall(ctx, &own)
 			for i := first; i < len(questions) && ctx.Err() == nil; i += trialsAtOnce {
 				var err error
@@ -115,7 +115,7 @@ func trialOf(q *v1.TestQuestion, found *v1.SearchResponse) trial {
 func testRunOf(set *v1.ListTestQuestionsResponse, trials []trial) *v1.TestRun {
 	applied := trials[0].applied
 	run := &v1.TestRun{Revision: set.GetRevision(), QuestionsHash: set.GetQuestionsHash(), Model: applied.GetConfig().GetEmbedding().GetModel(),
-		Retrieval: proto.CloneOf(applied.GetConfig().GetRetrieval())} // answers are shared with who asks the same
+		Retrieval: proto.CloneOf(applied.GetConfig().GetRetrieval())} // cached responses are shared between callers
 	if applied.GetSources()["retrieval.keyword_weight"] == v1.ConfigLayer_CONFIG_LAYER_BUILT_IN {
 		run.Retrieval.KeywordWeight = nil // each question had its own
 	}

@@ -35,7 +35,7 @@ func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.Search
 		return nil, err
 	}
 	if (req.GetAsOfRevision() != 0 || req.GetGeneration() != 0) && reply.GetSearch().GetCurrentRevision() == 0 {
-		return nil, kb.UpgradeUnfinished() // a node of the release before has searched the present
+		return nil, kb.UpgradeUnfinished() // a node of the previous release searched the current revision instead
 	}
 	return reply.GetSearch(), nil
 }

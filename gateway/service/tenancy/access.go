@@ -35,8 +35,7 @@ func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResp
 	return out, nil
 }
 
-// CreateApiKey implements the service. The key's text is made here and stays here:
-// the tenant's grain gets the MAC.
+// CreateApiKey implements the service. The key is generated here, and the tenant's grain gets only its MAC.
 func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (*v1.CreateApiKeyResponse, error) {
 	if (req.GetCallsPerMinute() != 0 || req.GetCreateScopedTokens()) && !s.Upgraded() {
 		return nil, kb.UpgradeUnfinished() // a tenant on an older node would ignore these fields
@@ -50,7 +49,7 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 	if err := rpc.Check(reply.GetKey(), err); err != nil {
 		return nil, err
 	}
-	if name := reply.GetKey().GetName(); name != rpc.ApiKeysPrefix+k.ID { // of the first request under its key
+	if name := reply.GetKey().GetName(); name != rpc.ApiKeysPrefix+k.ID { // a retry, which returns the first request's key
 		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonKeyExists,
 			"This request already created API key %s. The key is returned only once: if you lost it, revoke the key and create a new one.",
 			strings.TrimPrefix(name, rpc.ApiKeysPrefix)).With("api_key", name)

@@ -20,18 +20,17 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Trail reads and proves audits; [trail.Service] is one. Tenants are scopes, see
-// [journal.AuditScope].
+// Trail reads and verifies audit logs; [trail.Service] implements it. Tenants are scopes, see [journal.AuditScope].
 type Trail interface {
 	Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error)
-	// Checkpoint gives the last one, with refresh after making one if anything changed;
-	// ok is false when there is none.
+	// Checkpoint returns the latest checkpoint; ok is false if there is none. With refresh, it first creates one if the
+	// log has changed.
 	Checkpoint(ctx context.Context, tenant string, refresh bool) (c journal.Checkpoint, ok bool, err error)
-	// Export gives the lines of an export; without data, events carry hashes only.
+	// Export returns the lines of an export. Without data, events carry only hashes.
 	Export(ctx context.Context, tenant string, data bool, emit func(line []byte) error) error
-	// Verify tells progress how many rows it has seen, now and then.
+	// Verify periodically reports to progress how many rows it has checked.
 	Verify(ctx context.Context, tenant string, progress func(items int64) error) (*trail.Report, error)
-	// Later tells since when later tenants have had the name of one.
+	// Later returns the creation times of later tenants with the same name.
 	Later(ctx context.Context, tenant string) ([]time.Time, error)
 	// PublicKeys are the keys that checkpoints are verified with, in PEM.
 	PublicKeys() (string, error)
@@ -52,7 +51,7 @@ func (s auditLogs) trail() (Trail, error) {
 	return s.cfg.Trail, nil
 }
 
-// auditCursor is a place in a list of accesses.
+// auditCursor is a position in a list of audit events.
 type auditCursor struct {
 	T int64
 	S string
@@ -207,7 +206,7 @@ func encodeReport(r *trail.Report) *v1.AuditReport {
 // tenantAudit serves granary.v1.AuditService.
 type tenantAudit struct{ auditLogs }
 
-// own is the caller's part of the audit.
+// own returns the caller's audit scope.
 func (tenantAudit) own(ctx context.Context) string {
 	p := caller.FromContext(ctx).Principal
 	return journal.AuditScope(p.Tenant, p.TenantSince)
@@ -236,7 +235,7 @@ func (s tenantAudit) VerifyAudit(ctx context.Context, _ *v1.VerifyAuditRequest, 
 // operatorAudit serves granary.v1.AuditAdminService, to operators.
 type operatorAudit struct{ auditLogs }
 
-// scopeOf is the part of the audit an operator names.
+// scopeOf returns the audit scope that an operator names.
 func scopeOf(name string, life *timestamppb.Timestamp) (string, error) {
 	tenant := strings.TrimPrefix(name, rpc.TenantsPrefix)
 	switch {

@@ -18,15 +18,14 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Receipts reads the proofs of erasures; [journal.ReceiptStore] satisfies it.
+// Receipts reads erasure receipts; [journal.ReceiptStore] satisfies it.
 type Receipts interface {
 	Receipt(ctx context.Context, tenant, name string) (journal.Receipt, error)
 	Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal.ReceiptRow, error)
 }
 
-// erasures serves granary.v1.ErasureService and, to operators, ErasureAdminService.
-// Receipts never change, so that they are read from the store and not by way of the
-// grains that wrote them, which are mostly gone.
+// erasures serves granary.v1.ErasureService and, to operators, ErasureAdminService. Receipts are immutable, so they are
+// read from the store. The grains that wrote them mostly no longer exist.
 type erasures struct{ *base }
 
 // GetErasureReceipt implements the service.
@@ -148,7 +147,7 @@ func (s erasures) GetReceiptKey(context.Context, *v1.GetReceiptKeyRequest) (*v1.
 	return &v1.GetReceiptKeyResponse{KeyId: kb.SigningKeyID(s.cfg.ReceiptKey), PublicKey: text}, err
 }
 
-// PublicKeyPEM writes a public key as clients keep it.
+// PublicKeyPEM encodes a public key as PEM.
 func PublicKeyPEM(key ed25519.PublicKey) (string, error) {
 	der, err := x509.MarshalPKIXPublicKey(key)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// WebhookSecrets makes the text of a webhook's secret from the salt that is kept with it. The
-// same comes out on all nodes, and of a request that is repeated.
+// WebhookSecrets derives a webhook's secret from its stored salt. The result is the same on all nodes, and for a
+// retried request.
 type WebhookSecrets interface {
 	Text(tenant, webhook string, salt []byte) string
 }
@@ -29,14 +29,14 @@ const (
 	saltBytes       = 16
 )
 
-// newSalt is of chance, and belongs to one secret.
+// newSalt returns a random salt for one secret.
 func newSalt() []byte {
 	salt := make([]byte, saltBytes)
 	_, _ = rand.Read(salt) // never fails
 	return salt
 }
 
-// record sends what is answered with a webhook.
+// record sends an operation whose result is a webhook.
 func (s webhooks) record(ctx context.Context, msg *nodev1.TenantCall, key string) (*nodev1.WebhookRecord, error) {
 	if s.cfg.WebhookSecrets == nil {
 		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Webhooks are not enabled on this server.")
@@ -45,7 +45,7 @@ func (s webhooks) record(ctx context.Context, msg *nodev1.TenantCall, key string
 	return rpc.Result(reply.GetWebhook(), err)
 }
 
-// secret is the text of a webhook's newest secret. The answer it goes into is kept nowhere.
+// secret returns a webhook's newest secret. The response that contains it is never stored.
 func (s webhooks) secret(ctx context.Context, w *nodev1.WebhookRecord) string {
 	rpc.NoStore(ctx)
 	_, id, _ := strings.Cut(w.GetWebhook().GetName(), "/")
