@@ -40,7 +40,7 @@ func requestID(next connect.ServerFunc) connect.ServerFunc {
 
 // idOf returns a request's id, given those that the client sent.
 func idOf(sent []string) string {
-	if len(sent) == 1 && saneID(sent[0]) {
+	if len(sent) == 1 && isValidRequestID(sent[0]) {
 		return sent[0]
 	}
 	return newID()
@@ -54,8 +54,8 @@ func newID() string {
 	return id.String()
 }
 
-// saneID accepts short, printable ids that cannot forge a log line or header.
-func saneID(s string) bool {
+// isValidRequestID accepts short, printable ids that cannot forge a log line or header.
+func isValidRequestID(s string) bool {
 	if s == "" || len(s) > 64 {
 		return false
 	}

@@ -106,15 +106,15 @@ func setDefault(d *time.Duration, v time.Duration) {
 }
 
 const (
-	// suspicion is how many probe intervals a suspected member has to refute it.
-	suspicion = 3
-	// patience multiplies that timeout until other nodes confirm the suspicion, in clusters of more than 3.
-	patience = 2
-	// backOff is how far a node that is itself slow may stretch its probe interval.
-	backOff = 4
-	// toTheDead is how long a dead member is still gossiped to, so that it can refute its death. Until then it counts
-	// among the nodes that could confirm a suspicion.
-	toTheDead = 5 * time.Second
+	// suspicionMult is how many probe intervals a suspected member has to refute it.
+	suspicionMult = 3
+	// suspicionMaxMult multiplies that timeout until other nodes confirm the suspicion, in clusters of more than 3.
+	suspicionMaxMult = 2
+	// awarenessMaxMult is how far a node that is itself slow may stretch its probe interval.
+	awarenessMaxMult = 4
+	// gossipToDeadTime is how long a dead member is still gossiped to, so that it can refute its death. Until then it
+	// counts among the nodes that could confirm a suspicion.
+	gossipToDeadTime = 5 * time.Second
 	// exchangeTimeout bounds each step of a full state sync (push/pull) with one peer.
 	exchangeTimeout = 3 * time.Second
 	exchangeEvery   = 15 * time.Second
@@ -125,12 +125,12 @@ func (c *completed) memberlist(t *transport, m *members, d memberlist.Delegate, 
 	return &memberlist.Config{
 		Name: c.ID, Label: c.Cluster,
 		Transport: t, BindPort: int(t.advertise.Port()), AdvertisePort: int(t.advertise.Port()),
-		ProtocolVersion: spoken,
+		ProtocolVersion: protocolVersion,
 		Logger:          log.New(l, "", 0),
 
 		ProbeInterval: c.Probe, ProbeTimeout: c.Probe / 2, IndirectChecks: 3,
-		SuspicionMult: suspicion, SuspicionMaxTimeoutMult: patience, AwarenessMaxMultiplier: backOff,
-		GossipInterval: c.Probe / 2, GossipNodes: 3, RetransmitMult: 4, GossipToTheDeadTime: toTheDead,
+		SuspicionMult: suspicionMult, SuspicionMaxTimeoutMult: suspicionMaxMult, AwarenessMaxMultiplier: awarenessMaxMult,
+		GossipInterval: c.Probe / 2, GossipNodes: 3, RetransmitMult: 4, GossipToTheDeadTime: gossipToDeadTime,
 		PushPullInterval: exchangeEvery, TCPTimeout: exchangeTimeout,
 		HandoffQueueDepth: 4096, UDPBufferSize: 1400, QueueCheckInterval: time.Minute,
 

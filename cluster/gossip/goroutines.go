@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	profileKey = "granary-gossip"
-	pollFirst  = 10 * time.Millisecond
-	pollMost   = 80 * time.Millisecond // each poll lists all goroutines of the process
+	profileKey      = "granary-gossip"
+	pollFirst       = 10 * time.Millisecond
+	maxPollInterval = 80 * time.Millisecond // each poll lists all goroutines of the process
 )
 
 var errGoroutines = errors.New("gossip: memberlist goroutines are still running")
@@ -31,7 +31,7 @@ func (g goroutines) do(ctx context.Context, f func()) {
 // wait returns when none is left, or fails when its sleeps add up to timeout. Time in which the whole process was
 // paused does not count, because no goroutine could exit in it.
 func (g goroutines) wait(timeout time.Duration) error {
-	for pause := pollFirst; ; pause = min(2*pause, pollMost) {
+	for pause := pollFirst; ; pause = min(2*pause, maxPollInterval) {
 		<-time.After(pause) // sleep first: the library has only just told them to exit
 		switch running, err := g.anyRunning(); {
 		case err != nil:

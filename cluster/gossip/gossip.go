@@ -16,8 +16,8 @@ import (
 const (
 	// leaveTimeout bounds Leave when its context has no deadline.
 	leaveTimeout = 5 * time.Second
-	// notWaiting makes memberlist's update return once it is queued.
-	notWaiting = time.Nanosecond
+	// noWait makes memberlist's update return once it is queued.
+	noWait = time.Nanosecond
 )
 
 // ErrStopped means that Stop was already called.
@@ -54,7 +54,7 @@ func Start(ctx context.Context, cfg Config) (*Gossip, error) {
 	if g.announcer, err = newAnnouncer(first, c.Announce); err != nil {
 		return nil, err
 	}
-	g.announcer.update = func() { _ = g.update(notWaiting) } // it fails only because it did not wait
+	g.announcer.update = func() { _ = g.update(noWait) } // it fails only because it did not wait
 	if err := g.open(ctx); err != nil {
 		return nil, err
 	}
@@ -160,8 +160,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	if err := g.announcer.set(func(a *announcement) { a.leaving = true }); err != nil {
 		return err
 	}
-	err := g.update(max(time.Until(end)/2, notWaiting))
-	if err = errors.Join(err, g.lib.Leave(max(time.Until(end), notWaiting))); err != nil {
+	err := g.update(max(time.Until(end)/2, noWait))
+	if err = errors.Join(err, g.lib.Leave(max(time.Until(end), noWait))); err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)
 	}
 	g.left = true
@@ -182,10 +182,12 @@ func (g *Gossip) Stop() error {
 	// Stop the transport first, because the joiner may be blocked on it.
 	err := g.transport.Shutdown()
 	g.wg.Wait()
-	g.stopErr = errors.Join(err, g.lib.Shutdown(), g.library.wait(g.stragglers()))
+	g.stopErr = errors.Join(err, g.lib.Shutdown(), g.library.wait(g.goroutineExitTimeout()))
 	return g.stopErr
 }
 
-// stragglers is how long memberlist's goroutines may outlive its Shutdown: an unanswered probe ends only at its
-// timeout.
-func (g *Gossip) stragglers() time.Duration { return (backOff+1)*g.cfg.Probe + time.Second }
+// goroutineExitTimeout is how long memberlist's goroutines may outlive its Shutdown: an unanswered probe ends only at
+// its timeout.
+func (g *Gossip) goroutineExitTimeout() time.Duration {
+	return (awarenessMaxMult+1)*g.cfg.Probe + time.Second
+}

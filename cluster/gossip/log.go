@@ -45,12 +45,12 @@ func (l *libraryLog) Write(p []byte) (int, error) {
 			level = slog.LevelWarn
 		}
 	}
-	l.log.LogAttrs(context.Background(), level, "gossip: memberlist log", slog.String("text", harmless(text)))
+	l.log.LogAttrs(context.Background(), level, "gossip: memberlist log", slog.String("text", redactPayload(text)))
 	return len(p), nil
 }
 
-// harmless removes message content that a line quotes.
-func harmless(text string) string {
+// redactPayload removes message content that a line quotes.
+func redactPayload(text string) string {
 	text = strings.TrimPrefix(text, "memberlist: ")
 	for _, before := range []string{" meta:(", " unacceptable label "} {
 		text, _, _ = strings.Cut(text, before)

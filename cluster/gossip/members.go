@@ -57,10 +57,10 @@ type Member struct {
 }
 
 const (
-	// remember is how long a dead member stays listed, and is retried in case of a network partition.
-	remember = time.Hour
-	// rememberReplaced is the same for a member whose node has a later incarnation.
-	rememberReplaced = time.Minute
+	// deadRetention is how long a dead member stays listed, and is retried in case of a network partition.
+	deadRetention = time.Hour
+	// replacedRetention is the same for a member whose node has a later incarnation.
+	replacedRetention = time.Minute
 	// maxNotes bounds the state changes that wait to be logged.
 	maxNotes = 1000
 )
@@ -98,8 +98,8 @@ func newMembers(self string, log *slog.Logger) *members {
 		changed: make(chan struct{}, 1), noted: make(chan struct{}, 1)}
 }
 
-// spoken is the memberlist protocol version that all nodes use, even if the library supports a newer one.
-const spoken = 5
+// protocolVersion is the memberlist protocol version that all nodes use, even if the library supports a newer one.
+const protocolVersion = 5
 
 var errForeign = errors.New("gossip: not a node of this cluster")
 
@@ -112,7 +112,7 @@ func (t *members) NotifyAlive(n *memberlist.Node) error {
 		return errForeign
 	}
 	// One member with another version would make every state sync fail.
-	if n.PCur != spoken || n.PMin > spoken || n.PMax < spoken || n.DMin != 0 || n.DMax != 0 || n.DCur != 0 {
+	if n.PCur != protocolVersion || n.PMin > protocolVersion || n.PMax < protocolVersion || n.DMin != 0 || n.DMax != 0 || n.DCur != 0 {
 		return errForeign
 	}
 	_, err := decode(n.Meta)
@@ -274,9 +274,9 @@ func (t *members) forget(now time.Time) {
 		if id == t.self || !e.State.Gone() {
 			continue
 		}
-		keep := remember
+		keep := deadRetention
 		if e.State == Left || latest[nodeName(id)].After(e.started) {
-			keep = rememberReplaced
+			keep = replacedRetention
 		}
 		if now.Sub(e.Since) > keep {
 			delete(t.m, id)

@@ -141,17 +141,17 @@ func TestMembersLongGoneAreForgotten(t *testing.T) {
 		if addr, ok := l.lost(); !ok || addr.String() != "10.0.0.3:7" {
 			t.Errorf("lost: %v %v", addr, ok)
 		}
-		time.Sleep(rememberReplaced)
+		time.Sleep(replacedRetention)
 		l.forget(time.Now())
 		if got := states(l.list()); got != "me#1=alive n1#a=dead n1#b=alive n2#a=left n3#a=dead" {
-			t.Errorf("after %v: %s", rememberReplaced, got)
+			t.Errorf("after %v: %s", replacedRetention, got)
 		}
 		time.Sleep(time.Second)
 		l.forget(time.Now())
 		if got := states(l.list()); got != "me#1=alive n1#a=dead n1#b=alive n3#a=dead" {
 			t.Errorf("later: %s", got)
 		}
-		time.Sleep(remember)
+		time.Sleep(deadRetention)
 		l.forget(time.Now())
 		if got := states(l.list()); got != "me#1=alive n1#b=alive" {
 			t.Errorf("in the end: %s", got)

@@ -57,11 +57,11 @@ func (v View) Join(m Member, fingerprint string) (View, error) {
 	return next, nil
 }
 
-// keepGone is how many dead or departed members the view retains.
-const keepGone = 32
+// maxGoneMembers is how many dead or departed members the view retains.
+const maxGoneMembers = 32
 
-// forget drops gone members beyond keepGone, which would accumulate if every process has a unique name. Nothing depends
-// on them.
+// forget drops gone members beyond maxGoneMembers, which would accumulate if every process has a unique name. Nothing
+// depends on them.
 func (v *View) forget() {
 	gone := 0
 	for i := range v.Members {
@@ -69,7 +69,7 @@ func (v *View) forget() {
 			gone++
 		}
 	}
-	if gone > keepGone {
+	if gone > maxGoneMembers {
 		v.Members = slices.DeleteFunc(v.Members, func(m Member) bool { return !m.State.Active() })
 	}
 }

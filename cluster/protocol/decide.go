@@ -11,7 +11,7 @@ func (n *Node) decide(now time.Duration, out *outputs) {
 	if n.swapping.open() || n.stale || !n.lease.Valid(now, n.cfg.Timing) {
 		return
 	}
-	if n.bury(now, out) {
+	if n.evictExpired(now, out) {
 		return
 	}
 	switch n.phase {
@@ -41,25 +41,25 @@ func (n *Node) swap(now time.Duration, out *outputs, p proposal) bool {
 	if p.err != nil {
 		return false
 	}
-	n.wishing = false
+	n.relocating = false
 	n.calls++
 	n.swapping = call{id: n.calls, sent: now}
 	out.add(SwapView{Call: n.calls, Next: p.view})
 	return true
 }
 
-// bury evicts members whose leases have expired. A node whose own renewals failed recently must not: the store may have
-// been unavailable to all, and the others need a chance to renew.
-func (n *Node) bury(now time.Duration, out *outputs) bool {
+// evictExpired evicts members whose leases have expired. A node whose own renewals failed recently must not: the store
+// may have been unavailable to all, and the others need a chance to renew.
+func (n *Node) evictExpired(now time.Duration, out *outputs) bool {
 	gone := n.survey.Expired
 	if at := slices.Index(gone, n.cfg.Self); at >= 0 {
 		gone = slices.Delete(slices.Clone(gone), at, at+1)
 	}
 	if len(gone) == 0 {
-		n.done(needBury)
+		n.done(needEvict)
 		return false
 	}
-	if now-n.lease.Steady < n.cfg.Timing.TTL || !n.myTurn(now, needBury) {
+	if now-n.lease.Steady < n.cfg.Timing.TTL || !n.myTurn(now, needEvict) {
 		return false
 	}
 	return n.swap(now, out, propose(n.view.MarkDead(gone)))
@@ -143,7 +143,7 @@ func (n *Node) drain(now time.Duration, out *outputs) bool {
 	}
 	switch m.State {
 	case Live:
-		if n.sole() { // there is no member to hand off to
+		if n.isSoleMember() { // there is no member to hand off to
 			n.phase, n.partedAt = Parting, now
 			out.add(Leaving{})
 			return true
@@ -160,8 +160,8 @@ func (n *Node) drain(now time.Duration, out *outputs) bool {
 	return false
 }
 
-// sole reports whether this node is the only active member.
-func (n *Node) sole() bool {
+// isSoleMember reports whether this node is the only active member.
+func (n *Node) isSoleMember() bool {
 	for i := range n.view.Members {
 		if m := &n.view.Members[i]; m.State.Active() && m.NodeID != n.cfg.Self {
 			return false
@@ -186,16 +186,16 @@ func (n *Node) advance(now time.Duration, out *outputs) bool {
 // relocate proposes the oldest requested relocation. It completes with the first view that contains it, so that two
 // nodes with conflicting requests do not loop.
 func (n *Node) relocate(now time.Duration, out *outputs) {
-	if len(n.wishes) == 0 {
+	if len(n.relocations) == 0 {
 		return
 	}
-	w := n.wishes[0]
+	w := n.relocations[0]
 	next, err := n.view.Place(Override(w))
 	if err == nil {
-		n.wishing = n.swap(now, out, proposal{view: next})
+		n.relocating = n.swap(now, out, proposal{view: next})
 		return
 	}
-	n.wishes = n.wishes[1:]
+	n.relocations = n.relocations[1:]
 	out.add(RelocateRefused{Relocate: w, Why: err}) // also if unchanged: nothing else notifies the waiter
 }
 

@@ -53,24 +53,24 @@ type Node struct {
 	needed   [needs]bool          // work that some member must do
 	since    [needs]time.Duration // since when each is needed
 
-	probing  bool          // a probe of the peers is in flight
-	askedAt  time.Duration // when that probe began
-	retryAt  time.Duration
-	answers  []Probed
-	acted    int64 // version of the view the driver acts on
-	pending  int
-	stopped  bool          // the driver has stopped serving
-	draining bool          // asked to drain
-	partedAt time.Duration // when Parting began, or the last round was seen
-	wishes   []Relocate
-	wishing  bool // the change in flight is the first queued relocation
+	probing     bool          // a probe of the peers is in flight
+	askedAt     time.Duration // when that probe began
+	retryAt     time.Duration
+	answers     []Probed
+	acted       int64 // version of the view the driver acts on
+	pending     int
+	stopped     bool          // the driver has stopped serving
+	draining    bool          // asked to drain
+	partedAt    time.Duration // when Parting began, or the last round was seen
+	relocations []Relocate
+	relocating  bool // the change in flight is the first queued relocation
 }
 
 // need is work that any member may do and one should.
 type need uint8
 
 const (
-	needBury    need = iota // evict members without a lease
+	needEvict   need = iota // evict members without a lease
 	needAdvance             // start the next round
 	needs                   // the number of needs
 )
@@ -118,7 +118,7 @@ func (n Node) Step(now time.Duration, in Input) (Node, []Output) {
 		n.swapped(now, in, &out)
 	case SwapFailed:
 		if n.swapping.id == in.Call {
-			n.lookAgain(now)
+			n.abandonProposal(now)
 		}
 	case Suspected:
 		n.suspected(now, in)
@@ -133,7 +133,7 @@ func (n Node) Step(now time.Duration, in Input) (Node, []Output) {
 	case StartDrain:
 		n.draining = true
 	case Relocate:
-		n.wish(in)
+		n.queueRelocation(in)
 	}
 	if n.phase != Over {
 		n.decide(now, &out)
@@ -168,13 +168,13 @@ func (n *Node) tick(now time.Duration) {
 		n.lease.Steady = now
 	}
 	if n.swapping.open() && now-n.swapping.sent >= limit {
-		n.lookAgain(now)
+		n.abandonProposal(now)
 	}
 }
 
-// lookAgain ends a proposal that failed or whose outcome is unknown. Nothing is proposed until the next renewal returns
-// the current view.
-func (n *Node) lookAgain(now time.Duration) {
+// abandonProposal ends a proposal that failed or whose outcome is unknown. Nothing is proposed until the next renewal
+// returns the current view.
+func (n *Node) abandonProposal(now time.Duration) {
 	n.swapping = call{}
 	n.stale = true
 	n.renewDue = now
@@ -204,13 +204,13 @@ func (n *Node) renewed(now time.Duration, in Renewed, out *outputs) {
 	n.adopt(now, in.View, out)
 	if in.View.Version == n.view.Version { // else the survey is about an older view
 		n.survey, n.surveyed, n.stale = in.Survey, sent, false
-		n.lookInTime(now)
+		n.scheduleExpiryCheck(now)
 	}
 }
 
-// lookInTime schedules a check for the moment when an overdue lease expires. Waiting for the regular renewal would cost
-// half an interval on average.
-func (n *Node) lookInTime(now time.Duration) {
+// scheduleExpiryCheck schedules a check for the moment when an overdue lease expires. Waiting for the regular renewal
+// would cost half an interval on average.
+func (n *Node) scheduleExpiryCheck(now time.Duration) {
 	t := n.cfg.Timing
 	if next := n.survey.Next; next > 0 && next < t.TTL-2*t.RenewEvery {
 		n.renewDue = min(n.renewDue, now+next+time.Millisecond)
@@ -236,8 +236,8 @@ func (n *Node) swapped(now time.Duration, in Swapped, out *outputs) {
 		return
 	}
 	n.swapping = call{}
-	if n.wishing {
-		n.wishes = n.wishes[1:]
+	if n.relocating {
+		n.relocations = n.relocations[1:]
 	}
 	n.adopt(now, in.View, out)
 }
@@ -274,20 +274,20 @@ func (n *Node) end(why error, out *outputs) {
 	out.add(Ended{Why: why})
 }
 
-// wish queues a relocation. It replaces an earlier one for the tenant, unless that is being proposed.
-func (n *Node) wish(in Relocate) {
+// queueRelocation queues a relocation. It replaces an earlier one for the tenant, unless that is being proposed.
+func (n *Node) queueRelocation(in Relocate) {
 	first := 0
-	if n.wishing && n.swapping.open() {
+	if n.relocating && n.swapping.open() {
 		first = 1
 	}
-	wishes := make([]Relocate, 0, len(n.wishes)+1)
-	for i, w := range n.wishes {
+	relocations := make([]Relocate, 0, len(n.relocations)+1)
+	for i, w := range n.relocations {
 		if i < first || w.Tenant != in.Tenant {
-			wishes = append(wishes, w)
+			relocations = append(relocations, w)
 		}
 	}
-	wishes = append(wishes, in)
-	n.wishes = wishes
+	relocations = append(relocations, in)
+	n.relocations = relocations
 }
 
 // pendingChanged records the driver's progress on a view. It is published immediately if other nodes may be waiting for

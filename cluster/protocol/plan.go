@@ -68,9 +68,9 @@ func PlanMoves(in PlanInput) []Move {
 	case !p.here.Healthy:
 		p.leave()
 	case p.overloaded():
-		p.relieve()
+		p.shedLoad()
 	default:
-		p.giveBack()
+		p.returnHome()
 	}
 	return p.moves
 }
@@ -94,7 +94,7 @@ func (p *planner) offers() {
 		switch c := &p.in.Candidates[i]; {
 		case !c.Healthy || !(c.Load < overload):
 			givers = append(givers, c)
-		case c.Load < roomy:
+		case c.Load < spareCapacity:
 			takers = append(takers, c)
 		}
 	}
@@ -139,8 +139,8 @@ func (p *planner) leave() {
 // stay cheap, and the next one follows soon.
 const maxTries = 100
 
-// relieve brings an overloaded node below the threshold.
-func (p *planner) relieve() {
+// shedLoad brings an overloaded node below the threshold.
+func (p *planner) shedLoad() {
 	tenants := p.settled(func(h *Hosted) bool { return h.Load > 0 })
 	slices.SortFunc(tenants, heaviestFirst)
 	for tries := 0; len(tenants) > 0 && len(p.moves) < p.in.Most && p.overloaded() && tries < maxTries; tries++ {
@@ -157,8 +157,8 @@ func (p *planner) relieve() {
 	}
 }
 
-// giveBack returns one relocated tenant to its home node.
-func (p *planner) giveBack() {
+// returnHome returns one relocated tenant to its home node.
+func (p *planner) returnHome() {
 	guests := p.settled(func(h *Hosted) bool { return h.Home != "" && h.Home != p.in.Node })
 	slices.SortFunc(guests, heaviestFirst)
 	slices.Reverse(guests)

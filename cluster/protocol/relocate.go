@@ -11,8 +11,8 @@ const (
 	weightLoad     = 0.4
 	weightLatency  = 0.2
 
-	overload = 0.8 // a node at or above this load sheds tenants
-	roomy    = 0.6 // a node below this load accepts tenants, and takes its own back
+	overload      = 0.8 // a node at or above this load sheds tenants
+	spareCapacity = 0.6 // a node below this load accepts tenants, and takes its own back
 )
 
 // Candidate is a live member as a target for one tenant.
@@ -34,7 +34,7 @@ type Score struct {
 
 // Rate returns the score. Latency is relative to slowest, the highest among the candidates.
 func (c Candidate) Rate(slowest time.Duration) Score {
-	s := Score{Locality: unit(c.Locality, 0), Headroom: 1 - unit(c.Load, 1), Nearness: 1}
+	s := Score{Locality: clampUnit(c.Locality, 0), Headroom: 1 - clampUnit(c.Load, 1), Nearness: 1}
 	if slowest > 0 {
 		s.Nearness = 1 - min(1, float64(c.Latency)/float64(slowest))
 	}
@@ -63,13 +63,13 @@ func ChooseNode(current, home string, all []Candidate) string {
 		}
 	}
 	if here != nil && here.Healthy {
-		if current != home && own != nil && own.Healthy && own.Load < roomy {
+		if current != home && own != nil && own.Healthy && own.Load < spareCapacity {
 			return home
 		}
 		if here.Load < overload {
 			return current
 		}
-		if best := bestOf(all, current, roomy, slowest); best != nil {
+		if best := bestOf(all, current, spareCapacity, slowest); best != nil {
 			return best.Node
 		}
 		return current
@@ -102,8 +102,8 @@ func bestOf(all []Candidate, not string, below float64, slowest time.Duration) *
 	return best
 }
 
-// unit clamps a measurement to [0, 1]; NaN counts as the worst value.
-func unit(x, worst float64) float64 {
+// clampUnit clamps a measurement to [0, 1]; NaN counts as the worst value.
+func clampUnit(x, worst float64) float64 {
 	if math.IsNaN(x) {
 		return worst
 	}

@@ -25,7 +25,7 @@ func newRing(cfg TableConfig, sorted []string) (*ring, error) {
 		r.members[i] = newRingMember(name)
 		all[i] = r.members[i]
 	}
-	err := guarded(func() {
+	err := recoverRingPanic(func() {
 		r.lib = consistent.New(all, consistent.Config{
 			Hasher:            points{},
 			PartitionCount:    cfg.Partitions,
@@ -36,9 +36,9 @@ func newRing(cfg TableConfig, sorted []string) (*ring, error) {
 	return r, err
 }
 
-// guarded converts the library's panic, when no member has capacity for a partition, into an error. Validation makes
-// that unreachable for every size tested, but a panic would crash the node.
-func guarded(f func()) (err error) {
+// recoverRingPanic converts the library's panic, when no member has capacity for a partition, into an error. Validation
+// makes that unreachable for every size tested, but a panic would crash the node.
+func recoverRingPanic(f func()) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("%w: %v", ErrMembers, r)
@@ -52,7 +52,7 @@ func guarded(f func()) (err error) {
 // it consists of the members' points in any order, and partitions are redistributed from the first. (A collision of two
 // points would break that. Among the million points of a thousand members, its probability is 1 in 37 million.)
 func (r *ring) follow(sorted []string) error {
-	return guarded(func() {
+	return recoverRingPanic(func() {
 		next := make([]*ringMember, 0, len(sorted))
 		for _, name := range sorted { // add before removing, so that the ring is never empty
 			at, there := r.index(name)

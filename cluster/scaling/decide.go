@@ -138,15 +138,15 @@ func (s *State) rules(d *Decision) {
 		d.because(ReasonStarting, "%d of %d instances are still starting", s.Instances-now.Instances, s.Instances)
 	case now.Instances >= s.Instances && s.Since < settle:
 		d.because(ReasonCoolDown, "cooldown: the last change was %v ago", s.Since.Round(time.Second))
-	case cpu <= utilisation && s.inVain():
+	case cpu <= utilisation && s.scaleOutHadNoEffect():
 		d.because(ReasonInVain, "the last scale-up did not help, and CPU is not the bottleneck")
 	default:
 		d.Target = grown
 	}
 }
 
-// inVain reports whether the group has scaled out since it exceeded its limits, without effect.
-func (s *State) inVain() bool {
+// scaleOutHadNoEffect reports whether the group has scaled out since it exceeded its limits, without effect.
+func (s *State) scaleOutHadNoEffect() bool {
 	l := s.Group.limits()
 	for i := len(s.Recent) - 1; i >= 0; i-- {
 		r := &s.Recent[i]

@@ -30,21 +30,21 @@ type Forecast struct {
 const LearnEvery = 6 * time.Hour
 
 const (
-	quarters   = 96                                // quarter hours in a day
-	perQuarter = samplesADay / quarters            // samples
-	ahead      = int(Horizon / SampleEvery)        // samples
-	lately     = int(time.Hour / SampleEvery)      // samples
-	checked    = int(24 * time.Hour / SampleEvery) // samples on which methods are compared
-	learnDays  = 8 * 7                             // training window
-	leastDays  = 2                                 // minimum history for a seasonal forecast
-	halfLife   = 3 * 7.                            // days after which a sample counts half
-	nothing    = .05                               // added to loads, because the logarithm of 0 is not finite
-	sweeps     = 4
+	quarters       = 96                         // quarter hours in a day
+	perQuarter     = samplesADay / quarters     // samples
+	ahead          = int(Horizon / SampleEvery) // samples
+	samplesPerHour = int(time.Hour / SampleEvery)
+	checked        = int(24 * time.Hour / SampleEvery) // samples on which methods are compared
+	learnDays      = 8 * 7                             // training window
+	minDays        = 2                                 // minimum history for a seasonal forecast
+	halfLife       = 3 * 7.                            // days after which a sample counts half
+	loadOffset     = .05                               // added to loads, because the logarithm of 0 is not finite
+	sweeps         = 4
 )
 
 // Regularization of each effect, in samples: with few samples, an effect shrinks toward zero.
 const (
-	doubtQuarter, doubtWeekday, doubtBoth, doubtDate = 3, 30, 2, 60
+	ridgeQuarter, ridgeWeekday, ridgeBoth, ridgeDate = 3, 30, 2, 60
 )
 
 // Model is a fitted model of a group's load.
@@ -52,7 +52,7 @@ type Model struct {
 	history  History
 	group    Group
 	calendar bool // otherwise the trend is more accurate
-	usual
+	baseline
 	first  int            // day before the one it was learned on
 	days   [3]assumed     // from that one on
 	totals map[int]*total // of days
@@ -88,7 +88,7 @@ type point struct {
 
 // learn fits the weeks before a sample. It reports false if there is too little history.
 func (m *Model) learn(end int) bool {
-	m.usual = usual{}
+	m.baseline = baseline{}
 	points := make([]point, 0, learnDays*samplesADay)
 	last := end / samplesADay
 	for day := last - learnDays; day <= last; day++ {
@@ -104,7 +104,7 @@ func (m *Model) learn(end int) bool {
 			}
 		}
 	}
-	if len(points) < leastDays*samplesADay {
+	if len(points) < minDays*samplesADay {
 		return false
 	}
 	m.fit(points)
@@ -134,7 +134,7 @@ func (m *Model) total(day int) *total {
 	for i := range t.logs {
 		t.logs[i] = math.NaN()
 		if d != nil && d[i][m.group].Instances > 0 {
-			t.logs[i] = math.Log(d[i][m.group].Load + nothing)
+			t.logs[i] = math.Log(d[i][m.group].Load + loadOffset)
 			t.sum, t.n = t.sum+t.logs[i], t.n+1
 		}
 	}
@@ -165,7 +165,7 @@ func (m *Model) date(day int) float64 {
 			sum += y - level - m.at(day*samplesADay+i)
 		}
 	}
-	return sum / float64(t.n+doubtDate)
+	return sum / float64(t.n+ridgeDate)
 }
 
 // day returns the forecast's inputs for the day of a sample.
@@ -184,17 +184,17 @@ func (m *Model) Forecast(now time.Time, load float64) Forecast {
 func (m *Model) byCalendar(sample int, load float64) float64 {
 	then := sample + ahead
 	today, thatDay := m.day(sample), m.day(then)
-	apart := math.Log(load+nothing) - today.level - today.date - m.at(sample)
+	apart := math.Log(load+loadOffset) - today.level - today.date - m.at(sample)
 	// A deviation that has lasted an hour persists. A newer one persists in part.
 	slow, n := apart, 1.
-	for i := sample - lately; i < sample; i++ {
+	for i := sample - samplesPerHour; i < sample; i++ {
 		if s := m.history.sample(i, m.group); s.Instances > 0 {
 			day := m.day(i)
-			slow, n = slow+math.Log(s.Load+nothing)-day.level-day.date-m.at(i), n+1
+			slow, n = slow+math.Log(s.Load+loadOffset)-day.level-day.date-m.at(i), n+1
 		}
 	}
 	slow /= n
-	return max(0, math.Exp(today.level+thatDay.date+m.at(then)+slow+m.stays*(apart-slow))-nothing)
+	return max(0, math.Exp(today.level+thatDay.date+m.at(then)+slow+m.stays*(apart-slow))-loadOffset)
 }
 
 // trend extrapolates the last hour, to at most twice the load.
@@ -203,12 +203,12 @@ func (m *Model) trend(sample int, load float64) float64 {
 	var n, sx, sy, sxx, sxy float64
 	add := func(x, y float64) { n, sx, sy, sxx, sxy = n+1, sx+x, sy+y, sxx+x*x, sxy+x*y }
 	add(0, load)
-	for i := 1; i <= lately; i++ {
+	for i := 1; i <= samplesPerHour; i++ {
 		if s := m.history.sample(sample-i, m.group); s.Instances > 0 {
 			add(-float64(i), s.Load)
 		}
 	}
-	if n <= float64(lately)/2 {
+	if n <= float64(samplesPerHour)/2 {
 		return load
 	}
 	slope := (n*sxy - sx*sy) / (n*sxx - sx*sx)

@@ -46,7 +46,7 @@ func (c *Client) open(ctx context.Context, p *peer) (*link, error) {
 		out: newOutbox(c.buffers), waiting: map[uint64]*pending{},
 		limits: limits{
 			inFlight: c.cfg.MaxInFlight, message: c.cfg.MaxMessage, held: c.cfg.MaxHeld,
-			tick: c.cfg.KeepAlive / silentTicks,
+			tick: c.cfg.KeepAlive / idleTicks,
 		},
 	}
 	l.ticker = time.AfterFunc(time.Hour, l.tick)

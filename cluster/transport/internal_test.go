@@ -110,7 +110,7 @@ func TestSilenceIsCountedFromTheLastSignOfLife_E5(t *testing.T) {
 		}
 		start := time.Now()
 		<-p.ready
-		if took := time.Since(start); took < silentTicks*tick || took > (silentTicks+1)*tick {
+		if took := time.Since(start); took < idleTicks*tick || took > (idleTicks+1)*tick {
 			t.Errorf("given up after %v", took)
 		}
 		if !errors.Is(p.err, ErrLost) || !errors.Is(p.err, errSilent) {
@@ -138,11 +138,11 @@ func TestSilenceOfANodeNobodyWaitsForIsNotCounted(t *testing.T) {
 func TestFateOfACallFollowsFromWhatWasWritten_E5(t *testing.T) {
 	queued, written := func(*link) {}, take
 	cases := []struct {
-		name    string
-		size    int
-		do      func(*link)
-		inOrder bool
-		want    error
+		name     string
+		size     int
+		do       func(*link)
+		graceful bool
+		want     error
 	}{
 		{"queued", 10, queued, false, ErrNotSent},
 		{"written", 10, written, false, ErrLost},
@@ -158,7 +158,7 @@ func TestFateOfACallFollowsFromWhatWasWritten_E5(t *testing.T) {
 			t.Fatal(refusal, err)
 		}
 		one.do(l)
-		if one.inOrder {
+		if one.graceful {
 			l.end(nil)
 		} else {
 			l.end(errClosed)

@@ -29,14 +29,14 @@ const (
 	defaultDialTimeout = time.Second
 	defaultKeepAlive   = 1500 * time.Millisecond
 
-	// silentTicks is the number of ticks in Config.KeepAlive.
-	silentTicks = 6
+	// idleTicks is the number of ticks in Config.KeepAlive.
+	idleTicks = 6
 	// firstBackoff and maxBackoff bound the backoff after a failed dial, during which calls fail fast.
 	firstBackoff = 10 * time.Millisecond
 	maxBackoff   = 200 * time.Millisecond
-	// redialPatience is how long a call waits for a dial after the last one failed. A healthy node answers in
+	// redialTimeout is how long a call waits for a dial after the last one failed. A healthy node answers in
 	// milliseconds.
-	redialPatience = 200 * time.Millisecond
+	redialTimeout = 200 * time.Millisecond
 	// busyRetry is the retry-after hint for a peer with too many calls in flight.
 	busyRetry = 20 * time.Millisecond
 

@@ -30,16 +30,16 @@ type link struct {
 	since  time.Time
 	spare  *pendings
 
-	mu      sync.Mutex
-	out     outbox
-	nextID  uint64
-	waiting map[uint64]*pending
-	held    int64 // bytes of the requests in waiting, and of replies that come in parts
-	err     error // why the link ended; nil while it is up
-	inOrder bool  // the server closed it gracefully, after answering all accepted calls
-	ticker  *time.Timer
-	ticking bool // calls are in flight, so the idle timeout runs
-	silent  int  // consecutive ticks without data
+	mu       sync.Mutex
+	out      outbox
+	nextID   uint64
+	waiting  map[uint64]*pending
+	held     int64 // bytes of the requests in waiting, and of replies that come in parts
+	err      error // why the link ended; nil while it is up
+	graceful bool  // the server closed it gracefully, after answering all accepted calls
+	ticker   *time.Timer
+	ticking  bool // calls are in flight, so the idle timeout runs
+	silent   int  // consecutive ticks without data
 
 	heard atomic.Bool // data arrived since the last tick
 }
@@ -49,7 +49,7 @@ type limits struct {
 	inFlight int           // calls
 	message  int           // bytes of a request or reply
 	held     int64         // bytes in memory, requests and replies apart
-	tick     time.Duration // the idle timeout is silentTicks of these
+	tick     time.Duration // the idle timeout is idleTicks of these
 }
 
 // run reads and writes until the link ends, and closes the connection.
@@ -196,8 +196,8 @@ func (l *link) end(err error) {
 		l.mu.Unlock()
 		return
 	}
-	l.inOrder = err == nil
-	if l.inOrder {
+	l.graceful = err == nil
+	if l.graceful {
 		err = errEnded
 	}
 	l.err = err
@@ -228,7 +228,7 @@ func (l *link) neverSent(p *pending) bool {
 	if p.large != nil {
 		message = p.large.message
 	}
-	return l.inOrder || message == 0 || message > l.out.taken
+	return l.graceful || message == 0 || message > l.out.taken
 }
 
 // tick advances the idle timeout of a node with calls in flight.
@@ -241,7 +241,7 @@ func (l *link) tick() {
 	case l.heard.Swap(false):
 		l.silent = 0
 		l.ticker.Reset(l.limits.tick)
-	case l.silent+1 >= silentTicks:
+	case l.silent+1 >= idleTicks:
 		l.mu.Unlock()
 		l.end(errSilent)
 		return

@@ -82,7 +82,7 @@ func (p *peer) dialling() (d *dial, patience time.Duration, err error) {
 		go p.attempt(p.dial)
 	}
 	if p.failures > 0 {
-		patience = redialPatience
+		patience = redialTimeout
 	}
 	return p.dial, patience, nil
 }

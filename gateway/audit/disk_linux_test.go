@@ -7,7 +7,7 @@ import (
 
 func TestE4_ASegmentIsRefusedOnlyIfItIsKnownNotToFit(t *testing.T) {
 	dir := t.TempDir()
-	if lacksSpace(dir, leastSegment) {
+	if lacksSpace(dir, minSegmentBytes) {
 		t.Error("the smallest segment does not fit")
 	}
 	if !lacksSpace(dir, 1<<62) {

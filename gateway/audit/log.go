@@ -37,12 +37,12 @@ const (
 	// MinMaxBytes is the smallest effective bound.
 	MinMaxBytes = 2 * segmentBytes
 
-	leastSegment = segmentBytes / 32 // smallest first segment on a full disk
+	minSegmentBytes = segmentBytes / 32 // smallest first segment on a full disk
 
 	// Rate and burst of the records of unauthenticated callers.
-	strangersPerSecond = 20
-	strangersBurst     = 200
-	summaryEvery       = 10 * time.Second
+	unauthenticatedRate  = 20
+	unauthenticatedBurst = 200
+	summaryEvery         = 10 * time.Second
 )
 
 // ErrUnavailable means that a record could not be made durable.
@@ -97,15 +97,15 @@ type Log struct {
 	buffer     []byte
 	traffic    traffic
 
-	strangers *bucket
+	unauthenticated *bucket
 
-	failed  atomic.Bool  // the last write failed
-	began   atomic.Int64 // start of the write in progress, in Unix nanoseconds; 0 if there is none
-	left    atomic.Int64 // space for new calls in the active segment
-	old     chan int64   // a shipped segment that is kept while the disk is full
-	told    int64        // last backlog level that was logged: 0, half or all of MaxBytes; guarded by writing
-	ships   shipper
-	backlog atomic.Int64 // bytes in segments that are not in the store
+	failed        atomic.Bool  // the last write failed
+	began         atomic.Int64 // start of the write in progress, in Unix nanoseconds; 0 if there is none
+	left          atomic.Int64 // space for new calls in the active segment
+	old           chan int64   // a shipped segment that is kept while the disk is full
+	warnedBacklog int64        // last backlog level that was logged: 0, half or all of MaxBytes; guarded by writing
+	ships         shipper
+	backlog       atomic.Int64 // bytes in segments that are not in the store
 
 	shipping atomic.Int64 // Unix nanoseconds of the oldest record the store may not have; 0: it has all
 
@@ -146,7 +146,7 @@ func open(cfg Config, d disk) (*Log, error) {
 		boot: cfg.Node + "#" + boot.String(), chains: make(map[string]*journal.Chain)}
 	l.spare = newSupply(l.newSegment)
 	l.cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes)
-	l.strangers = newBucket(strangersPerSecond, strangersBurst, l.now())
+	l.unauthenticated = newBucket(unauthenticatedRate, unauthenticatedBurst, l.now())
 	left, err := d.list()
 	if err != nil {
 		return nil, err
@@ -184,7 +184,7 @@ func (l *Log) newSegment() (*segment, error) {
 
 // firstSegment creates a segment as large as the disk allows.
 func (l *Log) firstSegment() (s *segment, err error) {
-	for size := int64(segmentBytes); size >= leastSegment; size /= 2 {
+	for size := int64(segmentBytes); size >= minSegmentBytes; size /= 2 {
 		if s, err = l.disk.create(l.ships.next(), size); !errors.Is(err, syscall.ENOSPC) {
 			break
 		}
@@ -204,7 +204,7 @@ func (l *Log) made(s *segment, err error) (*segment, error) {
 // ErrUnavailable. Records of unauthenticated callers beyond the rate limit are only counted. If no write is in progress
 // the caller writes directly, which saves two goroutine switches.
 func (l *Log) Record(a journal.Access) error {
-	if a.Tenant == "" && a.Principal == "" && !l.strangers.take(l.now()) {
+	if a.Tenant == "" && a.Principal == "" && !l.unauthenticated.take(l.now()) {
 		return nil
 	}
 	if l.backlog.Load() > l.cfg.MaxBytes+reserveBytes {

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	shipBatch   = 512
-	shipTime    = 30 * time.Second // one batch may take this long
-	shipGather  = 200 * time.Millisecond
-	shipAgain   = 500 * time.Millisecond // initial backoff; doubles
-	shipAgainTo = 15 * time.Second
+	shipBatch      = 512
+	shipTime       = 30 * time.Second // one batch may take this long
+	shipGather     = 200 * time.Millisecond
+	shipBackoff    = 500 * time.Millisecond // initial backoff; doubles
+	maxShipBackoff = 15 * time.Second
 )
 
 // shipper tracks the segments on disk and the read position.
@@ -154,20 +154,20 @@ func gather(ctx context.Context, quit <-chan struct{}) {
 // deliver sends a batch to the store, and retries until it succeeds. It reports false if ctx ended.
 func (l *Log) deliver(ctx context.Context, batch []journal.Access) bool {
 	l.shipping.Store(batch[0].Time.UnixNano())
-	for wait, told := shipAgain, false; ; wait = min(2*wait, shipAgainTo) {
+	for wait, warned := shipBackoff, false; ; wait = min(2*wait, maxShipBackoff) {
 		try, cancel := context.WithTimeout(ctx, shipTime)
 		err := l.cfg.Store.PutAccesses(try, batch)
 		cancel()
 		if err == nil {
 			l.shipped.Add(int64(len(batch)))
-			if told {
+			if warned {
 				l.log.Info("audit log shipping resumed")
 			}
 			return true
 		}
 		l.shipErrors.Add(1)
-		if !told && ctx.Err() == nil {
-			told = true
+		if !warned && ctx.Err() == nil {
+			warned = true
 			l.log.Warn("cannot ship the audit log to the store; buffering it on local disk", slog.Any("error", err))
 		}
 		if ctxtime.Sleep(ctx, wait) != nil {

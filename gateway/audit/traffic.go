@@ -2,10 +2,10 @@ package audit
 
 import "time"
 
-// Traffic is brisk above a thousand records a second.
+// A high rate is above a thousand records a second.
 const (
-	briskRecords = 32
-	briskTime    = 32 * time.Millisecond
+	highRateRecords = 32
+	highRateWindow  = 32 * time.Millisecond
 )
 
 // traffic detects a record rate at which a writer should yield to batch more records, since a sync costs as much CPU
@@ -19,9 +19,9 @@ type traffic struct {
 
 func (t *traffic) count(records int, now time.Time) {
 	t.records += records
-	if late := now.Sub(t.since) > briskTime; late || t.records >= briskRecords {
+	if late := now.Sub(t.since) > highRateWindow; late || t.records >= highRateRecords {
 		*t = traffic{since: now, was: !late}
 	}
 }
 
-func (t *traffic) brisk() bool { return t.was }
+func (t *traffic) isHighRate() bool { return t.was }

@@ -24,8 +24,8 @@ func TestOthersGoFirstOnlyWhileRecordsComeQuickly(t *testing.T) {
 			now = now.Add(c.every)
 			seen.count(c.records, now)
 		}
-		if seen.brisk() != c.want {
-			t.Errorf("%+v: brisk is %v", c, seen.brisk())
+		if seen.isHighRate() != c.want {
+			t.Errorf("%+v: isHighRate is %v", c, seen.isHighRate())
 		}
 	}
 }

@@ -22,7 +22,7 @@ func (l *Log) write() {
 		case e := <-l.queue:
 			l.together(e)
 		case <-tick.C:
-			l.look()
+			l.maintain()
 			now := l.now()
 			if now.Sub(summed) >= summaryEvery {
 				summed = now
@@ -56,7 +56,7 @@ func (l *Log) together(e *entry) {
 
 // group collects the other waiting records.
 func (l *Log) group(first *entry) []*entry {
-	if l.traffic.brisk() {
+	if l.traffic.isHighRate() {
 		runtime.Gosched() // let runnable calls join the group, without a timer
 	}
 	l.list = append(l.list[:0], first)
@@ -89,7 +89,7 @@ func (l *Log) commit(list []*entry) error {
 		}
 	}
 	if err == nil {
-		l.poke()
+		l.wakeShipper()
 	}
 	return err
 }
@@ -126,10 +126,10 @@ func (l *Log) put(list []*entry) error {
 // again.
 func (l *Log) warn(backlog int64) {
 	now := min(backlog/max(l.cfg.MaxBytes/2, 1), 2)
-	if now == l.told || now == 1 && l.told == 2 {
+	if now == l.warnedBacklog || now == 1 && l.warnedBacklog == 2 {
 		return
 	}
-	l.told = now
+	l.warnedBacklog = now
 	wait := []any{slog.Int64("bytes", backlog), slog.Int64("most", l.cfg.MaxBytes)}
 	switch now {
 	case 0:
@@ -193,19 +193,19 @@ func (l *Log) fail(err error) {
 	l.active.end()
 	l.active = nil
 	l.next()
-	l.poke()
+	l.wakeShipper()
 }
 
-// look runs the periodic maintenance, even when no records arrive.
-func (l *Log) look() {
+// maintain runs the periodic maintenance, even when no records arrive.
+func (l *Log) maintain() {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.warn(l.backlog.Load())
-	l.mend()
+	l.resumeWriting()
 }
 
-// mend tries to resume writing after a failure.
-func (l *Log) mend() {
+// resumeWriting tries to resume writing after a failure.
+func (l *Log) resumeWriting() {
 	if l.active != nil {
 		return
 	}
@@ -221,7 +221,7 @@ func (l *Log) mend() {
 
 // summarise records the count of rate-limited unauthenticated calls.
 func (l *Log) summarise() {
-	n := l.strangers.takeDropped()
+	n := l.unauthenticated.takeDropped()
 	if n == 0 {
 		return
 	}
@@ -229,7 +229,7 @@ func (l *Log) summarise() {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err := l.commit([]*entry{e}); err != nil {
-		l.strangers.giveBack(n)
+		l.unauthenticated.giveBack(n)
 		return
 	}
 	l.summarised.Add(n)
@@ -245,11 +245,11 @@ func (l *Log) end() {
 		l.active = nil
 	}
 	l.spare.close()
-	l.poke()
+	l.wakeShipper()
 }
 
-// poke wakes the shipper.
-func (l *Log) poke() {
+// wakeShipper wakes the shipper.
+func (l *Log) wakeShipper() {
 	select {
 	case l.kick <- struct{}{}:
 	default:

@@ -122,7 +122,7 @@ func hostile(t testing.TB, a *Authority) map[string]string {
 		{0o440, 0, 65532, false}, {0o640, 0, 65532, false}, // a secret in a container, a package's key
 		{0o660, 0, 65532, true}, {0o444, 0, 65532, true}, {0o640, 0, 0, true}, {0o640, 1000, 65532, true}, {0o640, 65532, 65532, true},
 	} {
-		if got := exposed(c.mode, c.owner, c.user); got != c.want {
+		if got := hasLoosePermissions(c.mode, c.owner, c.user); got != c.want {
 			t.Errorf("mode %04o of user %d, for user %d: exposed %v", c.mode, c.owner, c.user, got)
 		}
 	}

@@ -37,7 +37,7 @@ func readKey(path string) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrKeyFile, err)
 	}
-	if mode := info.Mode().Perm(); exposed(mode, ownerOf(info), os.Geteuid()) {
+	if mode := info.Mode().Perm(); hasLoosePermissions(mode, ownerOf(info), os.Geteuid()) {
 		return nil, fmt.Errorf("%w: %s has mode %04o and is accessible to other users (use 0600, or 0640 if root owns it)", ErrKeyFile, path, mode)
 	}
 	raw, err := os.ReadFile(path)
@@ -54,9 +54,9 @@ func readKey(path string) (ed25519.PrivateKey, error) {
 // root is the superuser's uid.
 const root = 0
 
-// exposed reports whether a key file's permissions are too loose. A file owned by root may be group-readable, because a
-// non-root server gets its keys that way from packages in /etc and from mounted secrets.
-func exposed(mode fs.FileMode, owner, user int) bool {
+// hasLoosePermissions reports whether a key file's permissions are too loose. A file owned by root may be
+// group-readable, because a non-root server gets its keys that way from packages in /etc and from mounted secrets.
+func hasLoosePermissions(mode fs.FileMode, owner, user int) bool {
 	if owner == root && user != root {
 		return mode&0o037 != 0
 	}

@@ -21,8 +21,8 @@ const (
 	staleAfter = 24 * time.Hour
 	// fetchTime bounds one fetch.
 	fetchTime = 5 * time.Second
-	// mostWaiting bounds the calls that wait for one fetch. Further ones fail immediately, and may retry.
-	mostWaiting = 256
+	// maxWaiters bounds the calls that wait for one fetch. Further ones fail immediately, and may retry.
+	maxWaiters = 256
 )
 
 var errNoKey = errors.New("auth: no key in the issuer's JWKS matches the token")
@@ -59,14 +59,14 @@ func (s *keySet) candidates(ctx context.Context, alg, kid string) ([]publicKey, 
 		}
 		// After an idle period the first calls wait, so that a key revoked meanwhile is not used again. During an
 		// outage none waits.
-		if reading := s.start(now); reading == nil || s.failed || now.Sub(s.fresh) < 2*refreshAfter || s.waiting >= mostWaiting {
+		if reading := s.start(now); reading == nil || s.failed || now.Sub(s.fresh) < 2*refreshAfter || s.waiting >= maxWaiters {
 			return found, s.generation, nil
 		} else if err := s.wait(ctx, reading); err != nil {
 			return nil, 0, err
 		}
 		return s.result(alg, kid)
 	}
-	if reading := s.start(now); reading == nil || s.waiting >= mostWaiting {
+	if reading := s.start(now); reading == nil || s.waiting >= maxWaiters {
 		return nil, 0, s.missing(now)
 	} else if err := s.wait(ctx, reading); err != nil {
 		return nil, 0, err
@@ -150,7 +150,7 @@ func (s *keySet) start(now time.Time) <-chan struct{} {
 		ctx, cancel := context.WithTimeout(s.base, fetchTime)
 		defer cancel()
 		text, err := s.read(ctx)
-		s.took(text, err, now)
+		s.install(text, err, now)
 		close(done)
 	})
 	return done
@@ -164,8 +164,8 @@ func (s *keySet) close() {
 	s.reads.Wait()
 }
 
-// took installs the result of a fetch. An invalid result changes nothing.
-func (s *keySet) took(text []byte, err error, at time.Time) {
+// install applies the result of a fetch. An invalid result changes nothing.
+func (s *keySet) install(text []byte, err error, at time.Time) {
 	var keys []publicKey
 	var skipped []error
 	if err == nil {

@@ -126,7 +126,7 @@ func TestManyAtOnceCauseOneReadAndWaitersAreBounded_B1(t *testing.T) {
 		k := newKeySet(t, s)
 		var good, refused atomic.Int64
 		var all sync.WaitGroup
-		for range 4 * mostWaiting {
+		for range 4 * maxWaiters {
 			all.Go(func() {
 				switch _, _, err := k.candidates(t.Context(), "EdDSA", "one"); {
 				case err == nil:
@@ -139,7 +139,7 @@ func TestManyAtOnceCauseOneReadAndWaitersAreBounded_B1(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if s.reads.Load() != 1 || good.Load() != mostWaiting || refused.Load() != 3*mostWaiting {
+		if s.reads.Load() != 1 || good.Load() != maxWaiters || refused.Load() != 3*maxWaiters {
 			t.Errorf("%d reads, %d good, %d refused", s.reads.Load(), good.Load(), refused.Load())
 		}
 		ctx, cancel := context.WithCancel(t.Context())

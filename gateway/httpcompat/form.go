@@ -21,24 +21,26 @@ import (
 )
 
 const (
-	// filesGoTo is the documented method for forms. The other upload method accepts them too.
-	filesGoTo   = granaryv1connect.DocumentServiceCreateDocumentProcedure
-	guessedToo  = granaryv1connect.DocumentServiceUploadDocumentProcedure
-	maxFiles    = 1000
-	maxFields   = 200
-	maxValues   = 5 << 20 // of all fields together; one may be the text of a document
-	maxPart     = 4 << 20 // the limit of AppendUpload
-	maxFormTime = 15 * time.Minute
+	// formProcedure is the documented method for forms. The other upload method accepts them too.
+	formProcedure      = granaryv1connect.DocumentServiceCreateDocumentProcedure
+	formProcedureAlias = granaryv1connect.DocumentServiceUploadDocumentProcedure
+	maxFiles           = 1000
+	maxFields          = 200
+	maxValues          = 5 << 20 // of all fields together; one may be the text of a document
+	maxPart            = 4 << 20 // the limit of AppendUpload
+	maxFormTime        = 15 * time.Minute
 )
 
-func takesForms(procedure string) bool { return procedure == filesGoTo || procedure == guessedToo }
+func takesForms(procedure string) bool {
+	return procedure == formProcedure || procedure == formProcedureAlias
+}
 
 // Adapter accepts documents as multipart forms. They are added once the whole form has arrived, so fields may precede
 // or follow the files, and an invalid form adds nothing.
 func (m *Mux) Adapter() inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "form", Routes: func(api *connect.Client) map[string]http.Handler {
 		h := &forms{m, granaryv1connect.NewDocumentServiceClient(api)}
-		return map[string]http.Handler{filesGoTo: h, guessedToo: h}
+		return map[string]http.Handler{formProcedure: h, formProcedureAlias: h}
 	}}
 }
 
@@ -118,7 +120,7 @@ func (f *forms) add(ctx context.Context, r *http.Request) ([][]byte, error) {
 			return nil, err
 		}
 	}
-	r.Body = &patient{ctx, r.Body, f.cfg.Reading}
+	r.Body = &deadlineExtender{ctx, r.Body, f.cfg.Reading}
 	parts, err := r.MultipartReader()
 	if err != nil {
 		return nil, wrong("The request is not a valid multipart form: %v.", err)
@@ -273,15 +275,15 @@ func broken(ctx context.Context, err error) error {
 	return wrong("The form is truncated or malformed: %v.", err)
 }
 
-// patient extends the deadline while a client sends a long form.
-type patient struct {
+// deadlineExtender extends the deadline while a client sends a long form.
+type deadlineExtender struct {
 	ctx context.Context
 	io.ReadCloser
 	reading func(context.Context)
 }
 
 // Read implements io.Reader.
-func (p *patient) Read(b []byte) (int, error) {
+func (p *deadlineExtender) Read(b []byte) (int, error) {
 	if err := p.ctx.Err(); err != nil {
 		return 0, err
 	}

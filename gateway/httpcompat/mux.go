@@ -50,7 +50,7 @@ func NewMux(cfg Config, servers ...*connect.Server) *Mux {
 		}
 	}
 	slices.Sort(m.paths)
-	m.HandleFunc("/", m.nothing)
+	m.HandleFunc("/", m.serveUnknown)
 	return m
 }
 
@@ -76,7 +76,7 @@ func (m *Mux) Handle(pattern string, next http.Handler) {
 		case known:
 			m.wrongMethod(w, r, spec)
 		default:
-			m.nothing(w, r)
+			m.serveUnknown(w, r)
 		}
 	})
 }
@@ -88,7 +88,7 @@ func (m *Mux) post(w http.ResponseWriter, r *http.Request, spec connect.Spec, ne
 	switch {
 	case !stream && (kind == "application/json" || kind == "application/proto"):
 		whole(w, r, next)
-	case taken(kind, stream) || spec.Procedure == "" && taken(kind, true):
+	case isSupportedType(kind, stream) || spec.Procedure == "" && isSupportedType(kind, true):
 		next.ServeHTTP(w, r)
 	case spec.StreamType == connect.StreamTypeBidi && r.ProtoMajor < 2:
 		m.refuse(w, r, http.StatusHTTPVersionNotSupported, "This method requires HTTP/2.")
@@ -110,8 +110,8 @@ func mediaType(r *http.Request) string {
 	return strings.ToLower(strings.TrimSpace(kind))
 }
 
-// taken reports whether one of the API's protocols supports a media type.
-func taken(kind string, stream bool) bool {
+// isSupportedType reports whether one of the API's protocols supports a media type.
+func isSupportedType(kind string, stream bool) bool {
 	switch kind {
 	case "application/json", "application/proto":
 		return !stream
@@ -159,14 +159,14 @@ func (m *Mux) wrongMethod(w http.ResponseWriter, r *http.Request, spec connect.S
 func (m *Mux) wrongType(w http.ResponseWriter, r *http.Request, kind string, spec connect.Spec) {
 	w.Header().Set("Accept-Post", "application/json")
 	text := fmt.Sprintf("This method requires JSON, not %.100q: curl -H 'Content-Type: application/json' -d '{…}' %s.", kind, m.base(r)+r.URL.Path)
-	if spec.Procedure == "" || spec.Procedure == filesGoTo || takesForms(spec.Procedure) || kind == "multipart/form-data" {
-		text += fmt.Sprintf(" Upload files as a multipart form: curl -F knowledgeBase=… -F file=@… %s.", m.base(r)+filesGoTo)
+	if spec.Procedure == "" || spec.Procedure == formProcedure || takesForms(spec.Procedure) || kind == "multipart/form-data" {
+		text += fmt.Sprintf(" Upload files as a multipart form: curl -F knowledgeBase=… -F file=@… %s.", m.base(r)+formProcedure)
 	}
 	m.refuse(w, r, http.StatusUnsupportedMediaType, "%s%s", text, m.Help(r, spec.Procedure))
 }
 
-// nothing answers an unknown path, or an unsupported HTTP method.
-func (m *Mux) nothing(w http.ResponseWriter, r *http.Request) {
+// serveUnknown answers an unknown path, or an unsupported HTTP method.
+func (m *Mux) serveUnknown(w http.ResponseWriter, r *http.Request) {
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
 		probe := &http.Request{Method: method, URL: r.URL, Host: r.Host}

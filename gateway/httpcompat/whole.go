@@ -12,8 +12,8 @@ import (
 // Over HTTP/1.1, net/http sends a response of a few kilobytes in three writes: a full buffer, the rest, and the final
 // chunk. Each wakes the client. This file coalesces them into one.
 const (
-	leastWhole = 2 << 10 // smaller responses take one write anyway
-	mostWhole  = 128 << 10
+	minCoalescedBytes = 2 << 10 // smaller responses take one write anyway
+	maxCoalescedBytes = 128 << 10
 )
 
 // Listener makes the non-TLS connections of l coalesce each response's writes. Their server needs [ConnContext].
@@ -85,7 +85,7 @@ func (a *wholeAnswer) WriteHeader(status int) {
 
 // Write implements http.ResponseWriter.
 func (a *wholeAnswer) Write(p []byte) (int, error) {
-	if !a.begun && len(p) >= leastWhole && len(p) <= mostWhole {
+	if !a.begun && len(p) >= minCoalescedBytes && len(p) <= maxCoalescedBytes {
 		a.Header().Set("Content-Length", strconv.Itoa(len(p)))
 		a.conn.held = heldBuffers.Get().(*bytes.Buffer) //nolint:forcetypeassert // nothing else is in it
 	}

@@ -25,12 +25,12 @@ type Adapter struct {
 
 const headerRequestID = "X-Request-Id"
 
-// passedOn are the request headers that are copied to each call. Idempotency-Key is not, because a request that makes
-// two changes would use it for both. An adapter sets the request_id of one change instead.
-var passedOn = []string{"Authorization", "Origin", "Traceparent", "X-Forwarded-For"}
+// requestHeaders are the request headers that are copied to each call. Idempotency-Key is not, because a request that
+// makes two changes would use it for both. An adapter sets the request_id of one change instead.
+var requestHeaders = []string{"Authorization", "Origin", "Traceparent", "X-Forwarded-For"}
 
-// passedBack are the calls' response headers that are copied to the HTTP response.
-var passedBack = []string{"RateLimit", "RateLimit-Policy", "Retry-After"}
+// responseHeaders are the calls' response headers that are copied to the HTTP response.
+var responseHeaders = []string{"RateLimit", "RateLimit-Policy", "Retry-After"}
 
 // Mount adds the routes of adapters to mux. Their calls go to server. id derives request ids from those that clients
 // send.
@@ -51,7 +51,7 @@ type caller struct {
 	header                http.Header // of the request; read-only
 
 	mu     sync.Mutex
-	answer http.Header // of the last call that had any of passedBack
+	answer http.Header // of the last call that had any of responseHeaders
 }
 
 // Caller returns the protocol, client address and request id of a call that an adapter makes.
@@ -102,7 +102,7 @@ func asCaller(next connect.ClientFunc) connect.ClientFunc {
 		c, ok := ctx.Value(callerKey{}).(*caller)
 		info, hasInfo := connect.CallInfoForClientContext(ctx)
 		if ok && hasInfo {
-			for _, name := range passedOn {
+			for _, name := range requestHeaders {
 				for _, v := range c.header.Values(name) {
 					info.RequestHeader().Add(name, v)
 				}
@@ -145,7 +145,7 @@ func (s *callStream) Receive(msg any) error {
 	}
 	s.caller.mu.Lock()
 	defer s.caller.mu.Unlock()
-	for _, name := range passedBack {
+	for _, name := range responseHeaders {
 		if v := s.info.ResponseHeader().Get(name); v != "" {
 			s.caller.answer.Set(name, v)
 		}

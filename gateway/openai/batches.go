@@ -9,8 +9,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// batchMost is the maximum number of files in a batch.
-const batchMost = 2000
+// maxBatchFiles is the maximum number of files in a batch.
+const maxBatchFiles = 2000
 
 type newBatchRequest struct {
 	FileIDs    []string     `json:"file_ids"`
@@ -33,8 +33,8 @@ func (b *newBatchRequest) documents() ([]*v1.FileDocument, error) {
 		return nil, wire.Invalid("files", "Set either 'file_ids' or 'files', not both.")
 	case len(files) == 0:
 		return nil, wire.Invalid("file_ids", "Either 'file_ids' or 'files' is required.")
-	case len(files) > batchMost:
-		return nil, wire.Invalid(at, fmt.Sprintf("A batch can contain at most %d files.", batchMost))
+	case len(files) > maxBatchFiles:
+		return nil, wire.Invalid(at, fmt.Sprintf("A batch can contain at most %d files.", maxBatchFiles))
 	}
 	out := make([]*v1.FileDocument, len(files))
 	for i := range files {
@@ -62,7 +62,7 @@ type batch struct {
 }
 
 func newBatchOf(store, id string, states map[string]int64) *batch {
-	b := &batch{ID: batchPrefix + id, Object: "vector_store.files_batch", CreatedAt: madeAt(id),
+	b := &batch{ID: batchPrefix + id, Object: "vector_store.files_batch", CreatedAt: batchCreateTime(id),
 		VectorStoreID: storePrefix + strings.TrimPrefix(store, basesPrefix), Status: completed, FileCounts: countsOf(states)}
 	switch c := b.FileCounts; {
 	case c.InProgress > 0:

@@ -21,12 +21,12 @@ func (b *body) write(pieces ...[]byte) {
 	_ = http.NewResponseController(b.w).SetWriteDeadline(time.Now().Add(readTime))
 	for _, p := range pieces {
 		if _, err := b.w.Write(p); err != nil {
-			b.breakOff()
+			b.abort()
 		}
 	}
 }
 
-// breakOff aborts the connection, so that the client sees a truncated response.
-func (b *body) breakOff() {
+// abort aborts the connection, so that the client sees a truncated response.
+func (b *body) abort() {
 	panic(http.ErrAbortHandler) //nolint:forbidigo // what it is for
 }

@@ -127,7 +127,7 @@ func (s *server) fileContent(w http.ResponseWriter, r *http.Request) (any, error
 		out.write(data)
 	})
 	if err != nil && out != nil {
-		out.breakOff()
+		out.abort()
 	}
 	return nil, err
 }

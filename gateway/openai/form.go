@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	fieldMost  = 4 << 10 // bytes of a non-file field
-	fieldsMost = 32
-	piece      = 256 << 10 // bytes of a file per message
+	maxFieldBytes = 4 << 10 // bytes of a non-file field
+	fieldsMost    = 32
+	piece         = 256 << 10 // bytes of a file per message
 )
 
 // form is a parsed multipart/form-data body. Its file is already stored.
@@ -45,8 +45,8 @@ func (s *server) receive(r *http.Request, field string) (*form, error) {
 			return nil, brokenForm(err)
 		}
 		if part.FormName() != field {
-			value, err := io.ReadAll(io.LimitReader(part, fieldMost+1))
-			if err != nil || len(value) > fieldMost {
+			value, err := io.ReadAll(io.LimitReader(part, maxFieldBytes+1))
+			if err != nil || len(value) > maxFieldBytes {
 				return nil, brokenForm(err)
 			}
 			out.fields[part.FormName()] = string(value)

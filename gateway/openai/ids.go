@@ -29,8 +29,8 @@ var (
 	baseID     = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 	documentID = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?$`)
 	batchID    = regexp.MustCompile(`^[a-z2-7]{24}$`)
-	// madeID matches the knowledge base ids that this package generates.
-	madeID = regexp.MustCompile(`^[a-p][a-z2-7]{23}$`)
+	// generatedID matches the knowledge base ids that this package generates.
+	generatedID = regexp.MustCompile(`^[a-p][a-z2-7]{23}$`)
 )
 
 var idText = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
@@ -51,8 +51,8 @@ func newBatch(now time.Time) string {
 	return idText.EncodeToString(raw[:])
 }
 
-// madeAt returns a batch's creation time.
-func madeAt(batch string) int64 {
+// batchCreateTime returns a batch's creation time.
+func batchCreateTime(batch string) int64 {
 	raw, err := idText.DecodeString(batch)
 	if err != nil || len(raw) < 8 {
 		return 0

@@ -114,7 +114,7 @@ func storeOf(k *v1.KnowledgeBase) *vectorStore {
 	s := &vectorStore{ID: storePrefix + id, Object: "vector_store", CreatedAt: k.GetCreateTime().GetSeconds(), Name: k.GetDisplayName(),
 		UsageBytes: k.GetSourceBytes(), Status: completed, FileCounts: countsOf(k.GetDocumentCounts()),
 		ExpiresAt: seconds(k.GetExpireTime()), LastActiveAt: seconds(k.GetLastUseTime()), Metadata: k.GetLabels()}
-	if s.Name == "" && !madeID.MatchString(id) { // the user chose the id, so it serves as the name
+	if s.Name == "" && !generatedID.MatchString(id) { // the user chose the id, so it serves as the name
 		s.Name = id
 	}
 	if d := k.GetDescription(); d != "" {

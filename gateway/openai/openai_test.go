@@ -163,11 +163,11 @@ func TestL1_AnUploadIsItsParts(t *testing.T) {
 func TestL1_IdsSayWhatIsToBeRemembered(t *testing.T) {
 	now := time.Now()
 	for range 100 {
-		if id := newBase(); !madeID.MatchString(id) || !baseID.MatchString(id) {
+		if id := newBase(); !generatedID.MatchString(id) || !baseID.MatchString(id) {
 			t.Errorf("%q", id)
 		}
-		if id := newBatch(now); !batchID.MatchString(id) || madeAt(id) != now.Unix() {
-			t.Errorf("%q is of %d", id, madeAt(id))
+		if id := newBatch(now); !batchID.MatchString(id) || batchCreateTime(id) != now.Unix() {
+			t.Errorf("%q is of %d", id, batchCreateTime(id))
 		}
 	}
 }

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// holdTime is the long-poll timeout. The client learns of completion immediately, and its polls use few of the
-	// tenant's calls.
-	holdTime = 8 * time.Second
+	// longPollTimeout is the long-poll timeout. The client learns of completion immediately, and its polls use few of
+	// the tenant's calls.
+	longPollTimeout = 8 * time.Second
 	// pollAfter is the interval between two polls.
 	pollAfter = 300 * time.Millisecond
 )
@@ -30,7 +30,7 @@ func (s *server) await(w http.ResponseWriter, r *http.Request, store, of string,
 		_, err := look()
 		return err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), holdTime)
+	ctx, cancel := context.WithTimeout(r.Context(), longPollTimeout)
 	defer cancel()
 	events, failure := s.events.WatchEvents(ctx, &v1.WatchEventsRequest{KnowledgeBase: store})
 	if failure == nil {

@@ -115,8 +115,8 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	wire.Fail(w, e)
 }
 
-// elsewhere are the routes below /v1 that have their own adapters.
-var elsewhere = []string{"GET /v1/models", "POST /v1/chat/completions", "POST /v1/responses"}
+// otherRoutes are the routes below /v1 that have their own adapters.
+var otherRoutes = []string{"GET /v1/models", "POST /v1/chat/completions", "POST /v1/responses"}
 
 // unknown answers unsupported routes with a list of the supported ones.
 func (s *server) unknown(_ http.ResponseWriter, r *http.Request) (any, error) {
@@ -127,7 +127,7 @@ func (s *server) unknown(_ http.ResponseWriter, r *http.Request) (any, error) {
 			there = append(there, method+" "+path)
 		}
 	}
-	there = append(there, elsewhere...)
+	there = append(there, otherRoutes...)
 	slices.Sort(there)
 	return nil, notFound("UNKNOWN_OPERATION", "", "Unknown request: %s %.200s. Supported endpoints are under %s.", r.Method, r.URL.Path, strings.Join(there, ", "))
 }

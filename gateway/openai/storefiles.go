@@ -180,7 +180,7 @@ func (s *server) storeFileContent(w http.ResponseWriter, r *http.Request) (any, 
 	for version, comma := got.GetVersion(), ""; ; comma = "," {
 		item, err := json.Marshal(map[string]string{"type": "text", "text": strings.ToValidUTF8(got.GetText(), "\uFFFD")})
 		if err != nil {
-			out.breakOff()
+			out.abort()
 		}
 		out.write([]byte(comma), item)
 		in.Offset = got.GetOffset() + int64(len(got.GetText()))
@@ -188,7 +188,7 @@ func (s *server) storeFileContent(w http.ResponseWriter, r *http.Request) (any, 
 			break
 		}
 		if got, err = s.documents.GetDocumentText(r.Context(), in); err != nil || got.GetVersion() != version {
-			out.breakOff() // a truncated text must not look complete
+			out.abort() // a truncated text must not look complete
 		}
 	}
 	out.write([]byte(`],"has_more":false,"next_page":null}` + "\n"))

@@ -16,10 +16,10 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// uploadLife is how long an upload may take; unused parts are deleted afterwards.
-const uploadLife = 24 * time.Hour
+// uploadTTL is how long an upload may take; unused parts are deleted afterwards.
+const uploadTTL = 24 * time.Hour
 
-const uploadMost = 512 << 20
+const maxUploadBytes = 512 << 20
 
 // upload is a multipart upload. Its id encodes the client's parameters in base64, so no node keeps state. It is
 // unsigned because it grants nothing: the API binds the parts to their sender.
@@ -52,7 +52,7 @@ func (s *server) uploadOfPath(r *http.Request) (*upload, error) {
 	return &u, nil
 }
 
-func (u *upload) end() time.Time { return time.Unix(u.Created, 0).Add(uploadLife) }
+func (u *upload) end() time.Time { return time.Unix(u.Created, 0).Add(uploadTTL) }
 
 // uploadObject is an upload as clients see it.
 type uploadObject struct {
@@ -89,8 +89,8 @@ func (s *server) createUpload(w http.ResponseWriter, r *http.Request) (any, erro
 	switch {
 	case in.Filename == "" || in.Purpose == "":
 		return nil, wire.Invalid("filename", "An upload requires 'bytes', 'filename', 'mime_type' and 'purpose'.")
-	case in.Bytes < 1 || in.Bytes > uploadMost:
-		return nil, wire.Invalid("bytes", fmt.Sprintf("The upload size must be between 1 and %d bytes.", uploadMost))
+	case in.Bytes < 1 || in.Bytes > maxUploadBytes:
+		return nil, wire.Invalid("bytes", fmt.Sprintf("The upload size must be between 1 and %d bytes.", maxUploadBytes))
 	}
 	u := &upload{Bytes: in.Bytes, Filename: in.Filename, Type: mediaTypeOf(in.Filename, in.MimeType), Purpose: in.Purpose, Expires: in.Expires, Created: s.now().Unix()}
 	return s.checked(r, u.object("pending", nil))

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	beat      = 15 * time.Second // interval of the uptime check
-	gap       = 3 * time.Minute  // a shorter gap between two checks counts as uptime
-	tellEvery = time.Minute
-	storeTime = 10 * time.Second
-	lastTime  = 2 * time.Second // timeout of the final report
-	// costly limits the store's aggregation for metrics to 1 % of the time.
-	costly = 100
+	beat               = 15 * time.Second // interval of the uptime check
+	gap                = 3 * time.Minute  // a shorter gap between two checks counts as uptime
+	reportInterval     = time.Minute
+	storeTime          = 10 * time.Second
+	finalReportTimeout = 2 * time.Second // timeout of the final report
+	// readCostFactor limits the store's aggregation for metrics to 1 % of the time.
+	readCostFactor = 100
 
 	month = 30
 )
@@ -87,15 +87,15 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		k.note()
-		if k.cfg.Now().Sub(k.told) >= tellEvery {
-			k.tell(ctx, storeTime)
+		if k.cfg.Now().Sub(k.told) >= reportInterval {
+			k.writeTotals(ctx, storeTime)
 		}
-		k.look(ctx)
+		k.readRecent(ctx)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			k.note()
-			k.tell(context.WithoutCancel(ctx), lastTime)
+			k.writeTotals(context.WithoutCancel(ctx), finalReportTimeout)
 			return
 		}
 	}
@@ -129,8 +129,8 @@ func (k *Keeper) note() {
 	}
 }
 
-// tell writes the totals to the store. What fails is included in the next write.
-func (k *Keeper) tell(ctx context.Context, most time.Duration) {
+// writeTotals writes the totals to the store. What fails is included in the next write.
+func (k *Keeper) writeTotals(ctx context.Context, most time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	for len(k.unsent) > 0 {
@@ -146,8 +146,8 @@ func (k *Keeper) tell(ctx context.Context, most time.Duration) {
 	k.told = k.cfg.Now()
 }
 
-// look reads the figures that metrics show.
-func (k *Keeper) look(ctx context.Context) {
+// readRecent reads the figures that metrics show.
+func (k *Keeper) readRecent(ctx context.Context) {
 	if k.cfg.Now().Before(k.next) {
 		return
 	}
@@ -156,7 +156,7 @@ func (k *Keeper) look(ctx context.Context) {
 	defer cancel()
 	today := journal.DayOf(k.cfg.Now())
 	h, err := k.read(ctx, "", today-month+1, today)
-	k.next = k.cfg.Now().Add(max(tellEvery, costly*time.Since(start)))
+	k.next = k.cfg.Now().Add(max(reportInterval, readCostFactor*time.Since(start)))
 	if err != nil {
 		k.cfg.Logger.Debug("failed to read service usage", "error", err)
 		return

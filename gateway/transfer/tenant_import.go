@@ -26,7 +26,7 @@ const (
 	importedWorkspaces     = 1001 // the default one, too
 	importedBindings       = 10_000
 	importedKeys           = 1000
-	importedAtOnce         = 250 // workspaces or bindings per commit of the tenant
+	importBatchSize        = 250 // workspaces or bindings per commit of the tenant
 )
 
 // ImportTenant implements the service. Each knowledge base is read completely before it is created, so a node holds one
@@ -85,7 +85,7 @@ func (im *tenantImporter) read(r *rpc.Receiver) error {
 		return err
 	}
 	for n := 0; len(im.bindings) > 0; n++ {
-		some := im.bindings[:min(len(im.bindings), importedAtOnce)]
+		some := im.bindings[:min(len(im.bindings), importBatchSize)]
 		im.bindings = im.bindings[len(some):]
 		if err := im.ask(&nodev1.ImportSettings{Bindings: some}, "roles", n); err != nil {
 			return err
@@ -211,7 +211,7 @@ func (im *tenantImporter) set() error {
 		return nil
 	}
 	im.settings = nil
-	for n, some := range slices.Collect(slices.Chunk(s.GetWorkspaces(), importedAtOnce)) {
+	for n, some := range slices.Collect(slices.Chunk(s.GetWorkspaces(), importBatchSize)) {
 		if err := im.ask(&nodev1.ImportSettings{Workspaces: some}, "workspaces", n); err != nil {
 			return err
 		}

@@ -16,8 +16,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// trialsAtOnce hides the latency of an embedding service, and leaves capacity for users' searches.
-const trialsAtOnce = 4
+// concurrentTrials hides the latency of an embedding service, and leaves capacity for users' searches.
+const concurrentTrials = 4
 
 // CreateTestRun implements the service.
 func (s qualities) CreateTestRun(ctx context.Context, req *v1.CreateTestRunRequest) (*v1.CreateTestRunResponse, error) {
@@ -70,11 +70,11 @@ func (s qualities) tryAll(ctx context.Context, req *v1.CreateTestRunRequest, que
 	defer cancel(nil)
 	trials := make([]trial, len(questions))
 	var searching sync.WaitGroup
-	for first := range trialsAtOnce {
+	for first := range concurrentTrials {
 		searching.Go(func() {
 			own := *caller.FromContext(ctx) // a call modifies it
 			ctx := caller.WithCall(ctx, &own)
-			for i := first; i < len(questions) && ctx.Err() == nil; i += trialsAtOnce {
+			for i := first; i < len(questions) && ctx.Err() == nil; i += concurrentTrials {
 				var err error
 				if trials[i], err = s.try(ctx, req, questions[i]); err != nil {
 					cancel(err)

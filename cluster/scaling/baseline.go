@@ -1,7 +1,7 @@
 package scaling
 
-// usual is the seasonal baseline: the log load as a sum of effects.
-type usual struct {
+// baseline is the seasonal model: the log load as a sum of effects.
+type baseline struct {
 	quarter [quarters]float64
 	weekday [7]float64
 	both    [7][quarters]float64
@@ -9,7 +9,7 @@ type usual struct {
 }
 
 // at returns the baseline of a sample, interpolated between the midpoints of the adjacent quarter hours.
-func (u *usual) at(sample int) float64 {
+func (u *baseline) at(sample int) float64 {
 	one := func(quarter int) float64 {
 		day, q := weekdayOf(quarter/quarters), quarter%quarters
 		return u.quarter[q] + u.weekday[day] + u.both[day][q]
@@ -23,16 +23,16 @@ func (u *usual) at(sample int) float64 {
 }
 
 // fit is a ridge regression by backfitting: it estimates each effect from the residuals of the others, in a few passes.
-func (u *usual) fit(points []point) {
+func (u *baseline) fit(points []point) {
 	var both [7 * quarters]float64
 	for range sweeps {
-		refit(points, u.quarter[:], doubtQuarter, func(p *point) (int, float64) {
+		refit(points, u.quarter[:], ridgeQuarter, func(p *point) (int, float64) {
 			return p.quarter, u.weekday[p.weekday] + both[p.weekday*quarters+p.quarter]
 		})
-		refit(points, u.weekday[:], doubtWeekday, func(p *point) (int, float64) {
+		refit(points, u.weekday[:], ridgeWeekday, func(p *point) (int, float64) {
 			return p.weekday, u.quarter[p.quarter] + both[p.weekday*quarters+p.quarter]
 		})
-		refit(points, both[:], doubtBoth, func(p *point) (int, float64) {
+		refit(points, both[:], ridgeBoth, func(p *point) (int, float64) {
 			return p.weekday*quarters + p.quarter, u.quarter[p.quarter] + u.weekday[p.weekday]
 		})
 	}
@@ -55,7 +55,7 @@ func refit(points []point, effect []float64, doubt float64, of func(*point) (i i
 }
 
 // persistence estimates the share of a deviation that remains after the horizon.
-func (u *usual) persistence(points []point) {
+func (u *baseline) persistence(points []point) {
 	apart := make([]float64, len(points))
 	for i := range points {
 		apart[i] = points[i].y - u.at(points[i].sample)
@@ -63,13 +63,13 @@ func (u *usual) persistence(points []point) {
 	var with, own, slow float64
 	for i := range apart {
 		slow += apart[i]
-		if i > lately {
-			slow -= apart[i-lately-1]
+		if i > samplesPerHour {
+			slow -= apart[i-samplesPerHour-1]
 		}
-		if i+ahead >= len(points) || i < lately || points[i+ahead].sample-points[i-lately].sample != ahead+lately {
+		if i+ahead >= len(points) || i < samplesPerHour || points[i+ahead].sample-points[i-samplesPerHour].sample != ahead+samplesPerHour {
 			continue // there is a gap between them
 		}
-		mean := slow / float64(lately+1)
+		mean := slow / float64(samplesPerHour+1)
 		a, b := apart[i]-mean, apart[i+ahead]-mean
 		with, own = with+points[i].weight*a*b, own+points[i].weight*a*a
 	}
