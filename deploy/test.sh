@@ -120,8 +120,8 @@ rm -rf "$scratch"
 # Without inlining (-l), packages compile a third faster. Unsafe pointers are checked in our own code only.
 # Each -gcflags replaces those of goenv.sh.
 race=(
-	CGO_ENABLED=1 go test -race '-gcflags=all=-dwarf=false -l -d=checkptr=0' '-gcflags=granary.dev/...=-dwarf=false -l'
-	-gcflags={modernc.org/{sqlite/lib,libc,memory},github.com/buraksezer/consistent}'=-dwarf=false -race=false'
+	CGO_ENABLED=1 go test -race '-gcflags=all=-dwarf=false -c=1 -l -d=checkptr=0' '-gcflags=granary.dev/...=-dwarf=false -c=1 -l'
+	-gcflags={modernc.org/{sqlite/lib,libc,memory},github.com/buraksezer/consistent}'=-dwarf=false -c=1 -race=false'
 )
 # The detector's build for x86-64-v3 uses SIMD instructions, and links without a search of libgcc.
 if /lib64/ld-linux-x86-64.so.2 --help 2>/dev/null | grep 'x86-64-v3 (supported' >/dev/null; then
