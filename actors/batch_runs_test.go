@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
@@ -139,37 +140,49 @@ func TestAnInterruptedBatchLosesNoDocument_N5_INV9(t *testing.T) {
 	}
 }
 
-// P3: the steps of a backlog may wait for each other's commits. What a caller waits for may not,
-// nor may a document that comes alone.
-func TestOnlyTheWritesOfABacklogAreUnhurried(t *testing.T) {
+// P3: the background commits of a backlog may be delayed for batching. A commit that a caller waits for may not, nor
+// may those of a single document.
+func TestOnlyTheBackgroundCommitsOfABacklogAreBatchable(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{children: 24, slots: 64, tier: settings.TierEnterprise}, func(t *testing.T, w *world) {
-		const docs = 100
-		var unhurried atomic.Int32
+		var batchable atomic.Int32
 		w.faults.on("Append", func(o op, do func() error) error {
 			if journal.IsBatchable(o.ctx) {
-				unhurried.Add(1)
+				batchable.Add(1)
 				if slices.ContainsFunc(o.batch.Events, func(e journal.Event) bool { return e.Type == "document.added" }) {
-					t.Error("a caller waits for a write that is unhurried")
+					t.Error("a caller waits for a batchable commit")
 				}
 			}
 			return do()
 		})
 		c := w.created("notes")
-		c.mustAdd("alone", "a note that comes alone")
-		if c.ready("alone"); unhurried.Load() > 0 {
-			t.Error("a document that comes alone is not hurried")
+		c.mustAdd("alone", "a single note")
+		if c.ready("alone"); batchable.Load() > 0 {
+			t.Error("a commit of a single document is batchable")
 		}
-		goOn := w.faults.stall("Passages")
-		for i := range docs {
-			c.mustAdd(fmt.Sprint("note", i), fmt.Sprint("the note of day ", i))
+
+		// Runs that are held in the parser form the backlog, so it lasts however the goroutines are scheduled.
+		const held = 16
+		var parses atomic.Int32
+		release := make(chan struct{})
+		w.faults.on("Parse", func(_ op, do func() error) error {
+			if parses.Add(1) <= held {
+				<-release
+			}
+			return do()
+		})
+		for i := range held {
+			c.mustAdd(fmt.Sprint("note", i), fmt.Sprintf("the note of day%dx", i))
+			synctest.Wait()
 		}
-		time.Sleep(10 * time.Second)
-		goOn()
-		time.Sleep(10 * time.Second)
-		if c.ready(fmt.Sprint("note", docs-1)); unhurried.Load() == 0 {
-			t.Error("no write of a backlog is unhurried")
+		before := batchable.Load()
+		c.mustAdd("next", "a note behind the backlog")
+		if time.Sleep(time.Second); batchable.Load() == before {
+			t.Error("no commit of a backlog is batchable")
 		}
+		close(release)
+		c.ready("next")
+		c.wantNotes(0, held)
 	})
 }
 
