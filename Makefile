@@ -4,6 +4,11 @@ GO ?= go
 BUF := $(GO) tool -modfile=tools/buf/go.mod buf
 LINT := $(GO) tool -modfile=tools/lint/go.mod golangci-lint
 
+# The installed Go builds the programs if it is new enough, so that `make run` downloads no toolchain.
+# Tests and releases use the version that go.mod names, see deploy/goenv.sh.
+BUILD_TOOLCHAIN = $(or $(GOTOOLCHAIN),$(shell GOTOOLCHAIN=local $(GO) list -m >/dev/null 2>&1 && echo local || echo auto))
+BUILD_GO = GOTOOLCHAIN=$(BUILD_TOOLCHAIN) $(GO)
+
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -12,15 +17,15 @@ help: ## List the tasks
 
 .PHONY: build
 build: ## Build bin/granary
-	$(GO) build -o bin/granary ./cmd/granary
+	$(BUILD_GO) build -o bin/granary ./cmd/granary
 
 .PHONY: build-kms
 build-kms: ## Build bin/granary-kms, which speaks to key services
-	cd cmd/granary-kms && $(GO) build -o ../../bin/granary-kms .
+	cd cmd/granary-kms && $(BUILD_GO) build -o ../../bin/granary-kms .
 
 .PHONY: build-autoscaler
 build-autoscaler: ## Build bin/granary-autoscaler, which scales a cluster on Kubernetes
-	cd cmd/granary-autoscaler && $(GO) build -o ../../bin/granary-autoscaler .
+	cd cmd/granary-autoscaler && $(BUILD_GO) build -o ../../bin/granary-autoscaler .
 
 PORT ?= 8080
 
@@ -34,7 +39,7 @@ cluster: build ## Run three nodes and a private PostgreSQL on this machine, data
 
 .PHONY: install
 install: ## Install granary into GOBIN
-	$(GO) install ./cmd/granary
+	$(BUILD_GO) install ./cmd/granary
 
 .PHONY: test
 test: ## Run every kind of test once, and concurrent code with the race detector
@@ -179,7 +184,7 @@ weights: ## Make the built-in models' weights from what is published
 
 .PHONY: release
 release: ## Make the packages of this commit in build/release (RELEASEFLAGS="-only debs -platforms linux/amd64")
-	$(GO) run -C tools/release . $(RELEASEFLAGS)
+	GOTOOLCHAIN=$$(sed -n 's/^toolchain //p' go.mod) $(GO) run -C tools/release . $(RELEASEFLAGS)
 
 .PHONY: test-release
 test-release: ## Install each package of make release into a fresh place, and use it there

@@ -2,7 +2,7 @@ module granary.dev/granary
 
 go 1.26.0
 
-toolchain go1.26.12
+toolchain go1.27.3
 
 ignore ./gateway/console/web
 

@@ -1,6 +1,6 @@
 # Builds an image equivalent to that of `make release`:
 #   docker build --file deploy/Dockerfile --tag granary .
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27.3 AS build
 ARG TARGETOS TARGETARCH
 WORKDIR /source
 COPY . .

@@ -3,6 +3,12 @@
 # information, programs link faster. Packages already compile in parallel, and the compiler takes
 # a seventh less CPU time without concurrency of its own (-c=1).
 export GOFLAGS="-trimpath '-gcflags=all=-dwarf=false -c=1' ${GOFLAGS:-}" CGO_ENABLED=0
-# Test with the toolchain that go.mod names for releases, in every module. Go downloads it if needed.
+
+# Test with the toolchain that go.mod names for releases. Go downloads it through the module proxy.
+# Where that fails, the installed Go runs the tests.
 GOTOOLCHAIN=$(sed -n 's/^toolchain //p' "$(dirname "${BASH_SOURCE[0]}")/../go.mod")
 export GOTOOLCHAIN
+if ! go version >/dev/null 2>&1; then
+	echo "warning: $GOTOOLCHAIN is unavailable, using $(GOTOOLCHAIN=local go env GOVERSION) instead" >&2
+	GOTOOLCHAIN=local
+fi

@@ -2,7 +2,7 @@ module granary.dev/granary/cmd/granary-autoscaler
 
 go 1.26.0
 
-toolchain go1.26.12
+toolchain go1.27.3
 
 require (
 	github.com/prometheus/client_golang v1.24.1

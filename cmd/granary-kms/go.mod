@@ -2,7 +2,7 @@ module granary.dev/granary/cmd/granary-kms
 
 go 1.26.0
 
-toolchain go1.26.12
+toolchain go1.27.3
 
 require (
 	github.com/hashicorp/vault/api v1.20.0

@@ -2,6 +2,8 @@ module granary.dev/granary/deploy/collector
 
 go 1.26.0
 
+toolchain go1.27.3
+
 require (
 	go.opentelemetry.io/collector/component/componenttest v0.167.0
 	go.opentelemetry.io/collector/confmap v1.73.0

@@ -2,6 +2,8 @@ module granary.dev/granary/tools/buf
 
 go 1.26.7
 
+toolchain go1.27.3
+
 tool github.com/bufbuild/buf/cmd/buf
 
 require (

@@ -2,6 +2,8 @@ module granary.dev/granary/tools/lint
 
 go 1.26.0
 
+toolchain go1.27.3
+
 tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 require (

@@ -2,6 +2,8 @@ module granary.dev/granary/tools/peers
 
 go 1.26.0
 
+toolchain go1.27.3
+
 replace granary.dev/granary => ../..
 
 require granary.dev/granary v0.0.0

@@ -2,7 +2,7 @@ module granary.dev/granary/tools/release
 
 go 1.26.4
 
-toolchain go1.26.12
+toolchain go1.27.3
 
 require (
 	github.com/CycloneDX/cyclonedx-go v0.12.0

@@ -2,6 +2,8 @@ module granary.dev/granary/tools/report
 
 go 1.26.0
 
+toolchain go1.27.3
+
 tool (
 	golang.org/x/perf/cmd/benchstat
 	golang.org/x/vuln/cmd/govulncheck

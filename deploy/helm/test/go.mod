@@ -2,6 +2,8 @@ module granary.dev/granary/deploy/helm/test
 
 go 1.26.7
 
+toolchain go1.27.3
+
 replace (
 	granary.dev/granary => ../../..
 	granary.dev/granary/tools/kube => ../../../tools/kube

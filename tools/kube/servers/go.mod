@@ -2,6 +2,8 @@ module granary.dev/granary/tools/kube/servers
 
 go 1.26.7
 
+toolchain go1.27.3
+
 // The programs of a Kubernetes control plane and of who installs there, for tests.
 tool (
 	go.etcd.io/etcd/server/v3
