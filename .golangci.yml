@@ -361,7 +361,7 @@ linters:
       - path: (^|/)storagetest/
         linters: [forbidigo]
       # Links and doors of tests live as long as the test does.
-      - path: ^cmd/internal/nodetest/
+      - path: ^cmd/testkit/nodetest/
         linters: [noctx]
       # The conformance suite of connectors is test code.
       - path: ^internal/connector/connectortest/
@@ -369,7 +369,7 @@ linters:
       # main exits; tools of the build print.
       - path: ^tools/release/
         linters: [forbidigo]
-      - path: ^cmd/(granary/main|granary-kms/main|granary-autoscaler/main|internal/(dashboards|plots|protodeps|permissions|reference|demo|relevance|bench|nodetest|localcluster)/.*)\.go
+      - path: ^cmd/(granary/main|granary-kms/main|granary-autoscaler/main|dev/.*|testkit/nodetest/.*)\.go
         linters: [forbidigo]
 formatters:
   enable: [gofmt, gci]

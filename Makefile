@@ -75,11 +75,11 @@ test-kubernetes: ## Run the tests over a real Kubernetes API server, which it bu
 
 .PHONY: demo
 demo: build ## Ingest the documentation on this machine, ask about it, print documents/s
-	$(GO) run ./cmd/internal/demo -granary ./bin/granary
+	$(GO) run ./cmd/dev/demo -granary ./bin/granary
 
 .PHONY: relevance
 relevance: build ## Ask the questions of public sets in the folder SETS, print how well they are answered
-	$(GO) run ./cmd/internal/relevance -granary ./bin/granary $(RELEVANCEFLAGS) "$(SETS)"
+	$(GO) run ./cmd/dev/relevance -granary ./bin/granary $(RELEVANCEFLAGS) "$(SETS)"
 
 .PHONY: bench
 bench: ## Run the benchmarks, each compared with a peer or a goal (BENCH_ONLY, BENCH_LARGE)
@@ -87,7 +87,7 @@ bench: ## Run the benchmarks, each compared with a peer or a goal (BENCH_ONLY, B
 
 .PHONY: plots
 plots: ## Draw the charts of docs/benchmarks.md from its tables
-	$(GO) run ./cmd/internal/plots docs/benchmarks.md
+	$(GO) run ./cmd/dev/plots docs/benchmarks.md
 
 .PHONY: fuzz
 fuzz: ## Fuzz everything that reads bytes from outside, FUZZTIME each (default 20s)
@@ -156,19 +156,19 @@ fmt: ## Format the code, its imports in three groups
 
 .PHONY: generate
 generate: ## Generate code, permissions and the reference of the API from the protos
-	$(GO) run ./cmd/internal/protodeps proto
+	$(GO) run ./cmd/dev/protodeps proto
 	$(BUF) lint
 	rm -rf proto/gen
 	$(BUF) generate
 	@GO="$(GO)" deploy/clients.sh generate
-	$(GO) run ./cmd/internal/permissions gateway/caller/permissions_gen.go
-	$(GO) run ./cmd/internal/reference .
+	$(GO) run ./cmd/dev/permissions gateway/caller/permissions_gen.go
+	$(GO) run ./cmd/dev/reference .
 	$(GO) test ./cmd/internal/metrics -run ReferenceTables -update
 	$(GO) test ./cmd/granary -count 1 -vet=off -run TestCLIReferenceIsUpToDate -update
 
 .PHONY: dashboards
 dashboards: ## Write the Grafana dashboards in deploy/grafana
-	$(GO) run ./cmd/internal/dashboards .
+	$(GO) run ./cmd/dev/dashboards .
 
 .PHONY: checkgenerate
 checkgenerate: ## Prove that the committed generated code is fresh

@@ -11,7 +11,7 @@ plugins:
     out: proto/gen
     opt: paths=source_relative
   # The Python client; what only the server reads is left out.
-  - local: [go, run, ./cmd/internal/pythongen]
+  - local: [go, run, ./cmd/dev/pythongen]
     out: clients/python/src/granary_client
     strategy: all
     exclude_types: [buf.validate, granary.v1.permission, granary.v1.Permission, granary.v1.PermissionRole, granary.v1.PermissionScope]

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // K2: a website that breaks replaces and deletes no document. Force confirms only what may be intended.

@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testkit/porttest"
 )
 
 func ask(t testing.TB, n *cluster.Node, id cluster.Identity, what string) int64 {

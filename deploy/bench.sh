@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the benchmarks, each compared with its peer or its goal in the same run. Go benchmarks
-# print the format that benchstat reads; cmd/internal/bench prints rows of a Markdown table.
+# print the format that benchstat reads; cmd/dev/bench prints rows of a Markdown table.
 # BENCH_LARGE=1 runs the sizes of the goals, which takes more than an hour.
 # BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 p15 d5 browse footprint backup bucket store.
 set -euo pipefail
@@ -10,7 +10,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 bench="$work/bench"
 granary="$work/granary"
-go build -o "$bench" ./cmd/internal/bench
+go build -o "$bench" ./cmd/dev/bench
 go build -o "$granary" ./cmd/granary
 
 if [ -n "${BENCH_LARGE:-}" ]; then

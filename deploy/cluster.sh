@@ -4,6 +4,6 @@
 # program: `deploy/cluster.sh -h`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-"${GO:-go}" build -o build/localcluster ./cmd/internal/localcluster
+"${GO:-go}" build -o build/localcluster ./cmd/dev/localcluster
 # In place of this shell, so that signals reach it.
 exec build/localcluster "$@"

@@ -69,7 +69,7 @@ duplication() {
 }
 
 hotpaths() {
-	go test ./cmd/internal/bench/hotpaths -vet=off -run '^$' -bench . -benchtime 7x -count 6 -cpu 1 >"$work/out" ||
+	go test ./cmd/dev/bench/hotpaths -vet=off -run '^$' -bench . -benchtime 7x -count 6 -cpu 1 >"$work/out" ||
 		{ cat "$work/out" >&2; return 1; }
 	grep '^Benchmark' "$work/out"
 }

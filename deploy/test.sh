@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the tests: `test.sh` every kind once, `test.sh long` with repetition (see internal/testsize), and
+# Runs the tests: `test.sh` every kind once, `test.sh long` with repetition (see internal/testkit/testsize), and
 # `test.sh short` the quick ones. It installs missing programs that tests need, and says so.
 set -euo pipefail
 unset OPENAI_API_KEY OPENAI_BASE_URL OPENAI_MODEL OLLAMA_HOST OLLAMA_MODEL # a development server would use that LLM
@@ -20,7 +20,7 @@ export GRANARY_MODELS_DIR=/nonexistent
 
 # The quick tests: without clusters, databases, other programs and the race detector.
 if [ "${1:-}" = short ]; then
-	slow='/(deploy/e2e|cmd/granary|cmd/internal/(node|combinations)|storage/(bucket|postgres|redis|sealed|pgtest)|storage/embedded|cluster|cluster/(gossip|transport)|gateway/audit|internal/pipeline/sandbox)$'
+	slow='/(deploy/e2e|cmd/granary|cmd/internal/node|cmd/testkit/combinations|storage/(bucket|postgres|redis|sealed|pgtest)|storage/embedded|cluster|cluster/(gossip|transport)|gateway/audit|internal/pipeline/sandbox)$'
 	go test -short -vet=off -p 3 ${TESTFLAGS:-} $(go list ./... | grep -vE "$slow")
 	exit
 fi
@@ -172,7 +172,7 @@ flags=(-vet=off -p 3 -parallel 3 -timeout "$timeout" ${TESTFLAGS:-})
 run go -C cmd/granary-kms test "${flags[@]}" ./...
 run go -C cmd/granary-autoscaler test "${flags[@]}" ./...
 # The slowest packages start first, so that none is left running alone at the end.
-all=$(packages ./cmd/internal/{combinations,node} ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
+all=$(packages ./cmd/testkit/combinations ./cmd/internal/node ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
 
 # The race detector makes a test five times slower. The long tier pays that for all packages except those that
 # start no goroutine. The default tier runs the concurrent packages only with it. It repeats with it the concurrent

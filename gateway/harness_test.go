@@ -27,7 +27,7 @@ import (
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/memnet"
+	"granary.dev/granary/internal/testkit/memnet"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )

@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

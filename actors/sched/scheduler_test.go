@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // load describes the tasks of one knowledge base.

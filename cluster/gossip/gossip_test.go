@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testkit/porttest"
 )
 
 func TestOneSeedIsEnoughForFiveMembersToKnowEachOther_A2(t *testing.T) {

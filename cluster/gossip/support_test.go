@@ -16,7 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testkit/porttest"
 )
 
 // envChild makes the test binary a member instead: "id seed probe".

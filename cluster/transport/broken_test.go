@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/transport"
-	"granary.dev/granary/internal/porttest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/porttest"
+	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

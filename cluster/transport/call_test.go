@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"granary.dev/granary/cluster/transport"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"granary.dev/granary/cluster/transport"
-	"granary.dev/granary/internal/memnet"
+	"granary.dev/granary/internal/testkit/memnet"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

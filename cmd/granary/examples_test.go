@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // call finds where a command line of ours begins: alone, behind a variable, in a pipe.

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // K1, K2: whatever is done to folders, adding one gives each of its files the document of its

@@ -14,8 +14,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/cmd/internal/nodetest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/pgtest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // second is the prefix of the second release's fixtures; see the README there.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/net/webdav"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // third is the prefix of the third release's fixtures; see the README there.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/answer/answertest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // modelConfig returns a configuration file for a server whose LLM always writes the same answer.

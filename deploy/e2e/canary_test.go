@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/internal/tracing/tracingtest"
 )
 

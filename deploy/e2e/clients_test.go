@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	goclient "granary.dev/granary/client"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

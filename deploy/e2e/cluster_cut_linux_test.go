@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // The cuts must cut, each link by itself, or the tests behind them prove nothing.

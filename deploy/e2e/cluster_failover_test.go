@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // balancer is what stands in front of a cluster: it asks each node a few times

@@ -5,7 +5,7 @@ package e2e
 import (
 	"testing"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // A2, A4, E5; INV1–INV10, INV13, INV14: the same, when the network falls apart in every way it can.

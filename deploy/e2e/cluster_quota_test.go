@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

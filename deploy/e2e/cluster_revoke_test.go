@@ -24,7 +24,7 @@ import (
 
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

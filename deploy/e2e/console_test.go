@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // The tests of gateway/console/web/e2e, in Chromium, over the console that is embedded in the binary.

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/qdranttest"
 	"granary.dev/granary/storage/redistest"

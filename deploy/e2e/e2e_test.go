@@ -24,7 +24,7 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	_ "modernc.org/sqlite" // the test looks into the store behind the server's back
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 	"granary.dev/granary/storage/pgtest"

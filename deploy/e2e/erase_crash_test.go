@@ -17,7 +17,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

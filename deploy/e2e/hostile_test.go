@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/porttest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/porttest"
+	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -143,7 +143,7 @@ func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testin
 	if err := os.Chmod(base, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	program, err := build(filepath.Join(filepath.Dir(binary), "localcluster"), "granary.dev/granary/cmd/internal/localcluster")
+	program, err := build(filepath.Join(filepath.Dir(binary), "localcluster"), "granary.dev/granary/cmd/dev/localcluster")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testkit/porttest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

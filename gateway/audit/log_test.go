@@ -20,7 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
 )

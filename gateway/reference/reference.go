@@ -1,7 +1,7 @@
 // Package reference serves the API reference without authentication: HTML at /docs, and OpenAPI at /openapi.yaml and
 // /openapi.json.
 //
-// Authority: none. cmd/internal/reference generates the content from the protos, and it is the same for all callers.
+// Authority: none. cmd/dev/reference generates the content from the protos, and it is the same for all callers.
 package reference
 
 import (

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/searchtest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // topical is an index that is just too large to compare all vectors: two windows a chunk,

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // relevanceSet is a labelled set of passages and questions, which are worded

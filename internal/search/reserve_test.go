@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // The planes of a large document are made once, of their final size: what they

@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/search/searchtest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // sample is a small index with all that a snapshot holds, dead documents included.

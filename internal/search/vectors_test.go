@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // The worst case must not overflow: every product at its largest, all of one sign.

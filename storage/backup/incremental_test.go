@@ -21,7 +21,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/internal/s3/s3test"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/postgres"
 )

@@ -20,7 +20,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/s3/s3test"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/embedded"

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // openQuiet opens a store whose collector has ended: nothing but the test writes.

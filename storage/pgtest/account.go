@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"granary.dev/granary/internal/childproc"
+	"granary.dev/granary/internal/testkit/childproc"
 )
 
 // account is whom the server runs as when the tests run as root.

@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"granary.dev/granary/internal/childproc"
-	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testkit/childproc"
+	"granary.dev/granary/internal/testkit/porttest"
 )
 
 // startTimeout bounds initdb and each start; recovery after an immediate stop

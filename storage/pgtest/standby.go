@@ -13,7 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testkit/porttest"
 )
 
 // Standby starts an asynchronous streaming replica of a server that listens on TCP. Stop it when done.

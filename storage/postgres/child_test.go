@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // childEnv makes the test binary the old owner: a process of its own, which

@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/pgtest"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // A change of the view is played against what depends on the view, in every

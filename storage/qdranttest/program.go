@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"granary.dev/granary/internal/childproc"
-	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testkit/childproc"
+	"granary.dev/granary/internal/testkit/porttest"
 )
 
 // Variable is the environment variable that names a real Qdrant: the path of the program, or

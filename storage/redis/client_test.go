@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/proxytest"
+	"granary.dev/granary/internal/testkit/proxytest"
 	"granary.dev/granary/storage/redistest"
 )
 

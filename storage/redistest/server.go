@@ -18,8 +18,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"granary.dev/granary/internal/childproc"
-	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testkit/childproc"
+	"granary.dev/granary/internal/testkit/porttest"
 )
 
 // startTimeout bounds each start, and what servers have to agree on.

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testkit/porttest"
 )
 
 // MasterName is what the Sentinel calls the server that takes writes.

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/embeddedtest"
 	"granary.dev/granary/storage/sealed"
 )

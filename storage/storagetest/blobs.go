@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // blobSizes are around every place where a store may change how it keeps one.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 func concurrencyPromises() []promise {

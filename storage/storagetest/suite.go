@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // Stores is one empty store under test. The opener closes it, or empties it for the next test.

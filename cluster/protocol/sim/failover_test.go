@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // The time a knowledge base cannot be written to after its owner was killed, by

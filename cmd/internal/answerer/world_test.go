@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"

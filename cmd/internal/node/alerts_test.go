@@ -15,7 +15,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/s3/s3test"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )

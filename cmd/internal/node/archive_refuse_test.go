@@ -14,9 +14,9 @@ import (
 
 	_ "modernc.org/sqlite" // the test looks into the store behind the server's back
 
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/archive"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -17,7 +17,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/answer/answertest"

@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/internal/s3/s3test"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/cmd/internal/nodetest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/pgtest"
 )

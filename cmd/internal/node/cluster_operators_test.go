@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )

@@ -18,7 +18,7 @@ import (
 	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/cmd/internal/certs"
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 

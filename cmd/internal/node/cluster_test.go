@@ -3,7 +3,7 @@ package node_test
 import (
 	"testing"
 
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/storage/pgtest"
 )
 

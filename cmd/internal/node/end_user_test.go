@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/cli"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/journal/trail"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -15,12 +15,12 @@ import (
 	"testing"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/transformer"
 	"granary.dev/granary/internal/pipeline/transformer/transformertest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/cmd/internal/nodetest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/auth"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )

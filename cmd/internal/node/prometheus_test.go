@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"testing"
 
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 )
 
 // prometheus is a Prometheus of a test's own.

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"

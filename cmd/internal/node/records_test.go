@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/client"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/journal"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )

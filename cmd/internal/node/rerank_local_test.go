@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/transformer"
 	"granary.dev/granary/internal/pipeline/transformer/transformertest"

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/tracing/tracingtest"
 )
 

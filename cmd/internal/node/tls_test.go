@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 )
 
 // certificate makes a self-signed certificate for 127.0.0.1.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
-	"granary.dev/granary/internal/proxytest"
+	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/proxytest"
 	"granary.dev/granary/internal/tracing"
 	"granary.dev/granary/internal/tracing/tracingtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/cmd/internal/nodetest"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/embeddedtest"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/cmd/internal/node"
-	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/cmd/testkit/nodetest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/qdranttest"
 )

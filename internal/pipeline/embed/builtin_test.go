@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // relevanceSet is a labelled set of passages and questions. Grades go from 1

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/fetch"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 func gzipped(text string) string {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // Else a word that a search found would not be marked.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/search/analysis"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 func TestThePrefixFilterChangesNoMatch_C5(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/search/analysis"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // wordy has words of several languages, with accents, compounds, names and the ends of sentences.

@@ -9,7 +9,7 @@ import (
 
 	"granary.dev/granary/internal/pipeline/embed/gemm"
 	"granary.dev/granary/internal/pipeline/transformer"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // sample is a text with what the published model makes of it.

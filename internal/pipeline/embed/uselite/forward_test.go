@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/embed/gemm"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // newTestModel returns the built-in model with the given kernel.

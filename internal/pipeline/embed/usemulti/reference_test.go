@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/embed/gemm"
-	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // sample is a text with what the published graph makes of it.

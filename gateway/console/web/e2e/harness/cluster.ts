@@ -16,7 +16,7 @@ export class Cluster {
   async start(): Promise<void> {
     chmodSync(this.data, 0o755); // PostgreSQL runs as another user when the test runs as root
     const program = join(root, "build/e2e/localcluster");
-    execFileSync("go", ["build", "-ldflags=-w", "-o", program, "./cmd/internal/localcluster"], { cwd: root });
+    execFileSync("go", ["build", "-ldflags=-w", "-o", program, "./cmd/dev/localcluster"], { cwd: root });
     const first = await freePorts(12);
     const ports = ["api", "gossip", "actors", "metrics"].map((use, i) => `-${use}-port=${first + 3 * i}`);
     const child = spawn(program, ["-granary", binary, "-data", this.data, ...ports], { cwd: root, env });

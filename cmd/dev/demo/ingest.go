@@ -1,0 +1,27 @@
+package main
+
+import (
+	"context"
+	"io"
+	"os"
+	"time"
+
+	"granary.dev/granary/cmd/dev/internal/devserver"
+)
+
+const (
+	knowledgeBase = "documentation"
+	// ingestWithin bounds the whole ingestion, however slow the machine.
+	ingestWithin = 20 * time.Minute
+)
+
+// ingest adds the files, waits until all rest, and says how fast that was.
+func ingest(ctx context.Context, c *devserver.Client, files []file) error {
+	ctx, cancel := context.WithTimeout(ctx, ingestWithin)
+	defer cancel()
+	documents := make([]devserver.Document, len(files))
+	for i, f := range files {
+		documents[i] = devserver.Document{Name: f.name, Size: f.size, Open: func() (io.ReadCloser, error) { return os.Open(f.path) }}
+	}
+	return c.Add(ctx, os.Stdout, knowledgeBase, documents)
+}

@@ -1,0 +1,99 @@
+// Package devserver runs the real granary binary as a development server for
+// programs that show or measure it, and puts documents into it through its API.
+package devserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"granary.dev/granary/client"
+	"granary.dev/granary/internal/testkit/childproc"
+	"granary.dev/granary/internal/testkit/porttest"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+const (
+	startWithin = 30 * time.Second
+	stopWithin  = 20 * time.Second
+)
+
+// Run starts the binary on a free loopback port, calls use with a client of it, and stops it.
+// Without dir, the data is in a temporary folder.
+func Run(ctx context.Context, binary, dir string, flags []string, use func(*Client) error) (err error) {
+	if dir == "" {
+		if dir, err = os.MkdirTemp("", "granary-dev-"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	}
+	binary, absErr := filepath.Abs(binary)
+	port, err := porttest.Reserve(ctx, 1)
+	defer port.Release()
+	if err := errors.Join(absErr, err, os.MkdirAll(dir, 0o700)); err != nil {
+		return err
+	}
+	url, logPath := "http://"+port.Addr(), filepath.Join(dir, "server.log")
+	_ = os.Remove(logPath) // of an earlier run, if any
+	// Without the end of ctx: the server is always stopped in the orderly way.
+	cmd := exec.CommandContext(context.WithoutCancel(ctx), binary, "serve", "--dev", "--data", dir, "--listen", port.Addr(), "--metrics", "127.0.0.1:0")
+	cmd.Args = append(cmd.Args, flags...)
+	process, err := childproc.Start(cmd, logPath)
+	if err != nil {
+		return fmt.Errorf("start %s: %w (build it with `make build`)", binary, err)
+	}
+	// The server prints its URL after it has written its token.
+	err = process.Await(ctx, startWithin, func(context.Context) bool {
+		log, _ := os.ReadFile(logPath)
+		return strings.Contains(string(log), " on "+url)
+	})
+	if err != nil {
+		process.Kill()
+		return err
+	}
+	defer func() { err = errors.Join(err, process.Stop(context.Background(), os.Interrupt, stopWithin)) }()
+	token, err := os.ReadFile(filepath.Join(dir, "dev-token"))
+	if err != nil {
+		return fmt.Errorf("read the server's token: %w", err)
+	}
+	c, err := Dial(url, strings.TrimSpace(string(token)))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return use(c)
+}
+
+// Client speaks the public API as the development tenant.
+type Client struct {
+	transport *http.Transport
+	api       *client.Client
+	KBs       granaryv1connect.KnowledgeBaseServiceClient
+	Documents granaryv1connect.DocumentServiceClient
+	Search    granaryv1connect.SearchServiceClient
+}
+
+// Dial connects to a server; Close ends that.
+func Dial(url, token string) (*Client, error) {
+	t := &http.Transport{Protocols: new(http.Protocols)}
+	t.Protocols.SetUnencryptedHTTP2(true)
+	api, err := client.New(url, client.Token(token), client.HTTP(&http.Client{Transport: t}))
+	if err != nil {
+		return nil, err
+	}
+	c := api.Conn()
+	return &Client{transport: t, api: api,
+		KBs:       granaryv1connect.NewKnowledgeBaseServiceClient(c),
+		Documents: granaryv1connect.NewDocumentServiceClient(c),
+		Search:    granaryv1connect.NewSearchServiceClient(c),
+	}, nil
+}
+
+// Close frees the connections.
+func (c *Client) Close() { c.transport.CloseIdleConnections() }

@@ -1,0 +1,123 @@
+// Package combinations is a model-based test of permissions and erasure (M4, INV17).
+//
+// It runs seeded sequences of operations against a node. Each text has a unique marker, and a small
+// model says who may read it. After each step:
+//
+//   - no route gives a marker to a reader who may not read it, or to the LLM on their behalf;
+//   - each reader finds the current texts that they must be able to read;
+//   - the marker of an erased text is nowhere in the decrypted store.
+//
+// A new feature adds its writes to [operations] and its reads to [routes]. A failure prints the steps
+// that led to it. Repeat one with -run 'Test.*/embedded/seed=7$' -seeds 7, and narrow it with -without.
+package combinations
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/testsize"
+	"granary.dev/granary/storage/pgtest"
+)
+
+var (
+	seeds   = flag.Int("seeds", 0, "run this many sequences on each store, instead of the tier's number")
+	without = flag.String("without", "", "leave out the operations and routes whose names match this `regexp`")
+)
+
+func isLeftOut(name string) bool {
+	return *without != "" && regexp.MustCompile(*without).MatchString(name)
+}
+
+// concurrency is the number of sequences that run on a store at a time. Those on PostgreSQL mostly wait.
+var concurrency = map[string]int{"embedded": 3, "postgres": 7}
+
+var pg = pgtest.New(pgtest.Options{TCP: true, Migrate: nodetest.Prepare})
+
+func TestMain(m *testing.M) { nodetest.Main(m, pg.Close) }
+
+func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts whole nodes")
+	}
+	sequences, steps := testsize.Of(200, 2), testsize.Of(50, 30)
+	if *seeds > 0 {
+		sequences, steps = *seeds, 50
+	}
+	for _, store := range []string{"embedded", "postgres"} {
+		t.Run(store, func(t *testing.T) {
+			if store == "postgres" {
+				testsize.Long(t)
+			}
+			t.Parallel()
+			var delivered sync.Map
+			var finished atomic.Int32
+			var group errgroup.Group // subtests that call t.Parallel keep their nodes in memory until all have ended
+			group.SetLimit(concurrency[store])
+			for seed := 1; seed <= sequences; seed++ {
+				group.Go(func() error {
+					t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+						runSequence(newWorld(t, startServer(t, store == "postgres", &delivered), seed), steps)
+						finished.Add(1)
+					})
+					return nil
+				})
+			}
+			if _ = group.Wait(); finished.Load() >= 10 && *without == "" { // fewer may miss a route by chance
+				checkCoverage(t, &delivered)
+			}
+		})
+	}
+}
+
+func runSequence(w *world, steps int) {
+	defer func() {
+		if w.Failed() {
+			w.Logf("steps:\n%s", strings.Join(w.steps, "\n"))
+		}
+	}()
+
+	table := slices.DeleteFunc(slices.Clone(operations), func(op operation) bool { return isLeftOut(op.name) })
+	for len(w.steps) < steps {
+		op := draw(w.random, table)
+		if op.possible != nil && !op.possible(w) {
+			continue
+		}
+		w.steps = append(w.steps, fmt.Sprintf("%3d %s", len(w.steps)+1, op.name))
+		op.run(w)
+		w.settle()
+		w.checkRoutes()
+		w.checkStore()
+	}
+}
+
+// draw picks an operation by weight.
+func draw(random *rand.Rand, table []operation) operation {
+	total := 0
+	for _, op := range table {
+		total += op.weight
+	}
+	i := 0
+	for n := random.IntN(total); n >= table[i].weight; i++ {
+		n -= table[i].weight
+	}
+	return table[i]
+}
+
+// checkCoverage fails if a route never returned a marker: its request is wrong, and it proves nothing.
+func checkCoverage(t *testing.T, delivered *sync.Map) {
+	for _, r := range routes {
+		if _, ok := delivered.Load(r.name); !ok && !r.neverHasText {
+			t.Errorf("the route %q never returned a marker", r.name)
+		}
+	}
+}

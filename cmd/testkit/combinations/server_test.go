@@ -1,0 +1,128 @@
+package combinations
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/net/webdav"
+
+	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/storage/sealed"
+)
+
+// server is the node of one sequence, with the services that it calls. A shared node would make each backup larger than the last.
+type server struct {
+	*nodetest.Server
+	authority *auth.Authority
+	postgres  bool
+	masterKey string // a file
+	configure func(*node.Config)
+	web       string      // serves the share below /dav/, and /missing
+	stalls    atomic.Bool // /missing does not respond
+	share     webdav.FileSystem
+	delivered *sync.Map // names of the routes that have returned a marker, in any sequence
+
+	mu      sync.Mutex
+	prompts strings.Builder // since takePrompts
+}
+
+func startServer(t *testing.T, postgres bool, delivered *sync.Map) *server {
+	s := &server{postgres: postgres, share: webdav.NewMemFS(), delivered: delivered}
+	mux := http.NewServeMux()
+	mux.Handle("/dav/", &webdav.Handler{Prefix: "/dav", FileSystem: s.share, LockSystem: webdav.NewMemLS()})
+	mux.HandleFunc("/missing", func(w http.ResponseWriter, r *http.Request) {
+		if s.stalls.Load() {
+			<-r.Context().Done()
+		}
+		http.NotFound(w, r)
+	})
+	web := httptest.NewServer(mux)
+	t.Cleanup(web.Close)
+	llm := answertest.Start(t, "")
+	llm.SetHandler(s.answer)
+	masterKey, err := sealed.NewMasterKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	signingKey, llmKey := filepath.Join(t.TempDir(), "signing-key"), writeKey(t, []byte(answertest.Key))
+	s.web, s.masterKey = web.URL, writeKey(t, masterKey)
+	s.configure = func(c *node.Config) {
+		c.LogLevel, c.Auth.KeyFile, c.Encryption.MasterKeyFile = "warn", signingKey, s.masterKey
+		c.Fetch.Ports = []uint16{web.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
+		c.Answers = node.AnswersConfig{Provider: "openai", URL: llm.URL, Model: "small", APIKeyFile: llmKey}
+		c.Backup = node.BackupConfig{Directory: t.TempDir(), Keep: 2, Incremental: true}
+	}
+	store := ""
+	if postgres {
+		store = pg.Database(t)
+	}
+	s.start(t, store)
+	if s.authority, err = auth.Open(signingKey); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// start runs a node on a database URL or a data directory, or on a new directory for "".
+func (s *server) start(t *testing.T, store string) {
+	s.Server = nodetest.Start(t, s.configure, func(c *node.Config) {
+		if s.postgres {
+			c.Store, c.Cluster = node.Secret(store), node.ClusterConfig{Gossip: nodetest.FreeAddr(t), Actors: nodetest.FreeAddr(t), Lease: nodetest.Lease}
+		} else if store != "" {
+			c.Data = store
+		}
+	})
+}
+
+func writeKey(t *testing.T, key []byte) string {
+	path := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(path, key, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+var passagePattern = regexp.MustCompile(`dossier (` + markerPattern.String() + `)`)
+
+// openPattern matches the question of the route "research", and the document that the LLM then reads.
+var openPattern = regexp.MustCompile(`Open (\S+)!`)
+
+// answer is an LLM that records its prompt, and repeats the marker of each passage with a citation.
+func (s *server) answer(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
+	s.mu.Lock()
+	s.prompts.WriteString(q.Prompt())
+	s.mu.Unlock()
+	if !q.Stream { // rewrites a follow-up question
+		answertest.Whole(w, `["dossier"]`)
+		return
+	}
+	answertest.Begin(w)
+	if id := openPattern.FindStringSubmatch(q.Prompt()); id != nil && q.Tools != nil && len(q.Messages) == 2 {
+		answertest.ToolCall(w, 0, "read", fmt.Sprintf(`{"id": %q}`, id[1]))
+		answertest.ToolCall(w, 1, "grep", `{"pattern": "dossier"}`)
+		answertest.ToolCall(w, 2, "list_documents", `{"words": "dossier"}`)
+	}
+	for i, passage := range passagePattern.FindAllStringSubmatch(q.Prompt(), -1) {
+		answertest.Piece(w, fmt.Sprintf("It is %s [%d]. ", passage[1], i+1))
+	}
+	answertest.End(w)
+}
+
+func (s *server) takePrompts() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.prompts.Reset()
+	return s.prompts.String()
+}
