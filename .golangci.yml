@@ -27,7 +27,7 @@ linters:
       # package may not reach.
       rules:
         domain:
-          files: ["**/internal/domain/settings/*.go", "**/internal/domain/journal/*.go", "!$test"]
+          files: ["**/internal/domain/settings/*.go", "**/internal/domain/storeapi/*.go", "!$test"]
           list-mode: strict
           allow: [$gostd]
         domain-kb:
@@ -298,7 +298,7 @@ linters:
           # Verifying a backup and restoring it into an empty store need no server.
           files: ["**/cmd/internal/cli/backup/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/proto/gen, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/journal$,
+          allow: [granary.dev/granary/proto/gen, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/storeapi,
             granary.dev/granary/internal/s3, granary.dev/granary/storage/backup, granary.dev/granary/storage/sealed, granary.dev/granary/storage/embedded, granary.dev/granary/storage/postgres,
             granary.dev/granary/cmd/internal/cli/cmdutil, granary.dev/granary/cmd/internal/cli/output, granary.dev/granary/cmd/internal/cli/resource]
           deny:
@@ -318,7 +318,7 @@ linters:
           # by the same pure functions as in a server's test runs.
           list-mode: lax
           allow: [granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/tenant,
-            granary.dev/granary/internal/domain/journal/trail, granary.dev/granary/cluster/scaling/backtest,
+            granary.dev/granary/internal/domain/auditchain, granary.dev/granary/cluster/scaling/backtest,
             granary.dev/granary/gateway/mcp/toolserver, granary.dev/granary/gateway/tools, granary.dev/granary/internal/domain/quality$]
           deny:
             - {pkg: granary.dev/granary/internal/domain, desc: "the command line is a client of the public API"}

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -68,7 +68,7 @@ func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
 					t.Errorf("%d rankings came from there", hits)
 				}
 				for at, v := range shared.Values() {
-					if at.Kind == journal.CachedSearchResults && bytes.Contains(v, []byte("paragraph")) {
+					if at.Kind == storeapi.CachedSearchResults && bytes.Contains(v, []byte("paragraph")) {
 						t.Fatalf("a text of a document is there: %s", v)
 					}
 				}

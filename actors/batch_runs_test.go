@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -123,7 +123,7 @@ func TestDocumentsChangeWhileTheirBatchRuns_N5_INV8(t *testing.T) {
 func TestAnInterruptedBatchLosesNoDocument_N5_INV9(t *testing.T) {
 	t.Parallel()
 	for _, interrupt := range []func(*world, *held){
-		func(_ *world, h *held) { h.fail(journal.ErrUnavailable) },
+		func(_ *world, h *held) { h.fail(storeapi.ErrUnavailable) },
 		func(w *world, _ *held) { w.crash() },
 		func(w *world, _ *held) { w.restart() },
 	} {
@@ -147,9 +147,9 @@ func TestOnlyTheBackgroundCommitsOfABacklogAreBatchable(t *testing.T) {
 	bubble(t, setup{children: 24, slots: 64, tier: settings.TierEnterprise}, func(t *testing.T, w *world) {
 		var batchable atomic.Int32
 		w.faults.on("Append", func(o op, do func() error) error {
-			if journal.IsBatchable(o.ctx) {
+			if storeapi.IsBatchable(o.ctx) {
 				batchable.Add(1)
-				if slices.ContainsFunc(o.batch.Events, func(e journal.Event) bool { return e.Type == "document.added" }) {
+				if slices.ContainsFunc(o.batch.Events, func(e storeapi.Event) bool { return e.Type == "document.added" }) {
 					t.Error("a caller waits for a batchable commit")
 				}
 			}

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -19,9 +19,9 @@ func (w *world) wantChain(id string) {
 	w.t.Helper()
 	synctest.Wait() // nothing is written between the two looks
 	o := w.owner(id)
-	chain := journal.Chain{Seq: o.Erased, Hash: o.Anchor}
+	chain := storeapi.Chain{Seq: o.Erased, Hash: o.Anchor}
 	for _, e := range w.events(id) {
-		if len(e.Hash) != journal.HashSize {
+		if len(e.Hash) != storeapi.HashSize {
 			w.t.Fatalf("event %d has a hash of %d bytes", e.Seq, len(e.Hash))
 		}
 		if err := chain.Follow(identity(id), e); err != nil {
@@ -62,7 +62,7 @@ func TestJournalIsOneHashChainThroughLoadsSnapshotsAndErasures_I1(t *testing.T) 
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if o := w.owner("notes"); o.Erased != o.Head || len(o.Anchor) != journal.HashSize {
+		if o := w.owner("notes"); o.Erased != o.Head || len(o.Anchor) != storeapi.HashSize {
 			t.Fatalf("after the erasure the owner row is %+v", o)
 		}
 		if _, err := c.create(); err != nil {
@@ -155,10 +155,10 @@ func TestAnOutdatedSnapshotIsReplacedByTheJournal_M4(t *testing.T) {
 		c.ready("a")
 		w.stop()
 		// An earlier release's snapshot of a knowledge base whose rules have changed. It lacks the document.
-		f, head, err := w.disk.Acquire(t.Context(), identity("notes"), journal.Claim{Node: "old"})
+		f, head, err := w.disk.Acquire(t.Context(), identity("notes"), storeapi.Claim{Node: "old"})
 		if err == nil {
 			state := fmt.Appendf(nil, `{"format":1,"phase":1,"listed":true,"revision":%d,"access":{"revision":1}}`, head)
-			err = w.disk.SaveSnapshot(t.Context(), f, journal.Snapshot{Seq: head, State: state, Hash: w.owner("notes").Hash})
+			err = w.disk.SaveSnapshot(t.Context(), f, storeapi.Snapshot{Seq: head, State: state, Hash: w.owner("notes").Hash})
 		}
 		if err != nil {
 			t.Fatal(err)

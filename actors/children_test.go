@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/testkit/testsize"
@@ -152,7 +152,7 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 		if err != nil || len(r.GetHits()) == 0 || r.GetFallbackUsed() != "keyword_search" || r.GetMessage() == "" {
 			t.Errorf("search: %v, %v", r, err)
 		}
-		w.faults.on("ChunksByRef", func(op, func() error) error { return journal.ErrUnavailable })
+		w.faults.on("ChunksByRef", func(op, func() error) error { return storeapi.ErrUnavailable })
 		if r, err := c.search("alpha"); !kb.Is(err, kb.ReasonUnavailable) || !strings.Contains(err.Error(), "embedding model") {
 			t.Errorf("E4: a search that words cannot answer either: %v, %v", r, err)
 		}
@@ -253,7 +253,7 @@ func TestStoreOutagesDoNotQuarantine_A5(t *testing.T) {
 		c.mustAdd("doc", page("alpha", 1))
 		for i := range 2 * kb.MaxCrashes {
 			<-h.entered
-			w.faults.failOnce("Append", carrying("document.added"), journal.ErrUnavailable, false)
+			w.faults.failOnce("Append", carrying("document.added"), storeapi.ErrUnavailable, false)
 			if _, err := c.add("other", page(fmt.Sprintf("beta%d", i), 1)); err == nil {
 				t.Fatal("the store was not out")
 			}

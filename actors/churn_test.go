@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -82,7 +82,7 @@ func TestSearchIsRightWhileDocumentsComeAndGo_INV8(t *testing.T) {
 		close(stop)
 		searchers.Wait()
 		synctest.Wait()
-		left, err := w.disk.AttemptsOf(t.Context(), journal.Scope{Tenant: tenant, UID: created.GetUid()})
+		left, err := w.disk.AttemptsOf(t.Context(), storeapi.Scope{Tenant: tenant, UID: created.GetUid()})
 		if err != nil || len(left) != 2 {
 			t.Errorf("rows are left of %v, %v; want rock and tide", left, err)
 		}

@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // INV4, INV7: an outage of the store is told as such, changes nothing, and is over
@@ -22,7 +22,7 @@ func TestUnavailableCommitChangesNothing_INV7(t *testing.T) {
 		c.mustAdd("kept", page("alpha", 1))
 		c.ready("kept")
 		epoch := w.owner("notes").Epoch
-		w.faults.failOnce("Append", carrying("document.added"), journal.ErrUnavailable, false)
+		w.faults.failOnce("Append", carrying("document.added"), storeapi.ErrUnavailable, false)
 		_, err := c.add("lost", page("beta", 1))
 		unavailable(t, "the add", err, kb.ReasonUnavailable)
 		if _, err := c.get("lost"); !kb.Is(err, kb.ReasonDocumentNotFound) {
@@ -50,7 +50,7 @@ func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 		t.Run(fmt.Sprintf("applied=%v", applied), func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
 				c := w.created("notes")
-				w.faults.failOnce("Append", carrying("document.added"), journal.ErrInDoubt, applied)
+				w.faults.failOnce("Append", carrying("document.added"), storeapi.ErrInDoubt, applied)
 				m := keyed(c.addCall("", page("alpha", 1)), "k1")
 				first, err := c.call(m) // what was not applied is sent again at once
 				if err != nil {
@@ -111,14 +111,14 @@ func TestFencedActivationCannotCommit_INV1(t *testing.T) {
 		c := w.created("notes")
 		c.mustAdd("before", page("alpha", 1))
 		c.ready("before")
-		thief, head, err := w.disk.Acquire(t.Context(), identity("notes"), journal.Claim{Node: "node-2"})
+		thief, head, err := w.disk.Acquire(t.Context(), identity("notes"), storeapi.Claim{Node: "node-2"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		var refused int
 		w.faults.on("Append", func(o op, do func() error) error {
 			err := do()
-			if errors.Is(err, journal.ErrFenced) {
+			if errors.Is(err, storeapi.ErrFenced) {
 				if refused++; w.owner("notes").Head != head {
 					t.Error("a stale owner moved the head")
 				}
@@ -133,8 +133,8 @@ func TestFencedActivationCannotCommit_INV1(t *testing.T) {
 		if got := w.owner("notes").Epoch; got <= thief.Epoch {
 			t.Errorf("epoch %d, the thief had %d", got, thief.Epoch)
 		}
-		err = w.disk.Append(t.Context(), thief, journal.Batch{Head: head})
-		if !errors.Is(err, journal.ErrFenced) {
+		err = w.disk.Append(t.Context(), thief, storeapi.Batch{Head: head})
+		if !errors.Is(err, storeapi.ErrFenced) {
 			t.Errorf("the thief still commits: %v", err)
 		}
 	})

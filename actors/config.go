@@ -16,9 +16,9 @@ import (
 	"granary.dev/granary/actors/tenantgrain"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/site"
 	"granary.dev/granary/internal/pipeline/unpack"
@@ -29,15 +29,15 @@ import (
 // Config holds the dependencies and settings of a node's grains.
 type Config struct {
 	Node           string // display name of this node
-	Store          journal.Store
-	Blobs          journal.BlobStore
-	Chunks         journal.ChunkStore
-	Vectors        journal.VectorStore // external vector store; nil: none
-	Counters       journal.CounterStore
-	Directory      journal.Directory
-	TTLStore       journal.TTLStore
-	Files          journal.FileStore
-	Usage          journal.UsageStore   // nil: usage is not recorded
+	Store          storeapi.Store
+	Blobs          storeapi.BlobStore
+	Chunks         storeapi.ChunkStore
+	Vectors        storeapi.VectorStore // external vector store; nil: none
+	Counters       storeapi.CounterStore
+	Directory      storeapi.Directory
+	TTLStore       storeapi.TTLStore
+	Files          storeapi.FileStore
+	Usage          storeapi.UsageStore  // nil: usage is not recorded
 	Shredder       tenantgrain.Shredder // nil: nothing is encrypted
 	Asker          grain.Asker
 	Owner          grain.Ownership // nil: single node
@@ -65,7 +65,7 @@ type Config struct {
 	Meters        Meters         // nil: no rate limits
 	WebhookSender webhook.Sender // nil: webhooks are unavailable
 	Logger        *slog.Logger
-	Receipts      journal.ReceiptStore
+	Receipts      storeapi.ReceiptStore
 	// ReceiptKey signs erasure receipts. Nil generates a key, for tests.
 	ReceiptKey ed25519.PrivateKey
 	Tier       settings.Tier // default for tenants that no operator created
@@ -94,7 +94,7 @@ type Config struct {
 
 	// Full reports whether the store rejects writes because the disk is full. It may be nil.
 	Full func() bool
-	// Paused reports whether webhooks and scheduled syncs are on hold, see [journal.Pause]. It may be nil.
+	// Paused reports whether webhooks and scheduled syncs are on hold, see [storeapi.Pause]. It may be nil.
 	Paused func() bool
 	// Diverged is when the database first failed over or was restored. Zero means never.
 	Diverged time.Time
@@ -127,7 +127,7 @@ func (c *Config) setDefaults() {
 		c.Format = func() int { return kb.FormatNewest }
 	}
 	if c.Owner == nil {
-		c.Owner = singleNode{journal.Claim{Node: c.Node}}
+		c.Owner = singleNode{storeapi.Claim{Node: c.Node}}
 	}
 	if !c.Owner.IsSingleNode() { // a single node has no replicas or archived log to pay for, and prefers the faster load
 		c.CompactFrom = cmp.Or(c.CompactFrom, 256<<10)

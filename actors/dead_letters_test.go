@@ -8,15 +8,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 )
 
 // letters lists the dead letters of notes as "key name reason".
 func (w *world) letters() []string {
 	w.t.Helper()
-	rows, err := w.disk.DeadLetters(w.t.Context(), journal.DeadLetterRow{}, 100)
+	rows, err := w.disk.DeadLetters(w.t.Context(), storeapi.DeadLetterRow{}, 100)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // unknown checks that err says that nobody knows what became of a write.
@@ -34,7 +34,7 @@ func TestDoubtIsResolvedByTheNewHead_INV7(t *testing.T) {
 					c.mustAdd("old", page("alpha", 2))
 					c.ready("old")
 					epoch := owner(t, r, "notes").Epoch
-					a.faults.failOnce("Append", carrying("document.added"), journal.ErrInDoubt, applied)
+					a.faults.failOnce("Append", carrying("document.added"), storeapi.ErrInDoubt, applied)
 					m := c.addCall("doc", page("beta", 1))
 					if key {
 						m = keyed(m, "k")
@@ -94,7 +94,7 @@ func TestOnlyWhatWasSentIsInDoubt_INV7(t *testing.T) {
 		read := a.goDirect("notes", getCall("sent"))
 		synctest.Wait()
 		resolving := a.faults.stubborn("Acquire", ofKB)
-		h.fail(journal.ErrInDoubt)
+		h.fail(storeapi.ErrInDoubt)
 		<-resolving.entered
 		later := a.goDirect("notes", describeCall())
 		for name, w := range map[string]<-chan answer{"queued": queued, "queued with a key": queuedKey, "read": read} {
@@ -133,7 +133,7 @@ func TestDoubtOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
 				doubtful := a.goDirect("notes", c.addCall("doc", page("alpha", 1)))
 				<-h.entered
 				if how == "store out" {
-					a.faults.on("Acquire", func(op, func() error) error { return journal.ErrUnavailable })
+					a.faults.on("Acquire", func(op, func() error) error { return storeapi.ErrUnavailable })
 				} else {
 					r.place(identity("notes"), "n2")
 					a.mu.Lock()
@@ -141,7 +141,7 @@ func TestDoubtOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
 					a.mu.Unlock()
 				}
 				start := time.Now()
-				h.fail(journal.ErrInDoubt)
+				h.fail(storeapi.ErrInDoubt)
 				unknown(t, "the write", (<-doubtful).err)
 				if took := time.Since(start); took > 6*time.Second {
 					t.Errorf("it took %v", took)
@@ -178,7 +178,7 @@ func TestDoubtAcrossAnotherOwner_INV5(t *testing.T) {
 						}
 					}
 					intrude(t, r, fate == "applied and erased")
-					return journal.ErrInDoubt
+					return storeapi.ErrInDoubt
 				})
 				h.release()
 				if got := <-rename; got.err != nil {
@@ -206,7 +206,7 @@ func TestDoubtAcrossAnotherOwner_INV5(t *testing.T) {
 // intrude writes to notes as another owner does.
 func intrude(t *testing.T, r *realm, erase bool) {
 	ctx := t.Context()
-	f, head, err := r.disk.Acquire(ctx, identity("notes"), journal.Claim{Node: "n9#b1"})
+	f, head, err := r.disk.Acquire(ctx, identity("notes"), storeapi.Claim{Node: "n9#b1"})
 	if err != nil {
 		t.Error(err)
 		return
@@ -215,25 +215,25 @@ func intrude(t *testing.T, r *realm, erase bool) {
 	if err != nil {
 		t.Error(err)
 	}
-	e := linked(t, r, journal.Event{Seq: head + 1, Time: time.Now(), Type: typ, Data: data, Principal: "other"})
-	if err := r.disk.Append(ctx, f, journal.Batch{Head: head, Events: []journal.Event{e}}); err != nil {
+	e := linked(t, r, storeapi.Event{Seq: head + 1, Time: time.Now(), Type: typ, Data: data, Principal: "other"})
+	if err := r.disk.Append(ctx, f, storeapi.Batch{Head: head, Events: []storeapi.Event{e}}); err != nil {
 		t.Error(err)
 	}
 	if erase {
-		if err := errors.Join(r.disk.SaveSnapshot(ctx, f, journal.Snapshot{Seq: head + 1, State: []byte("{}"), Hash: e.Hash}), r.disk.Erase(ctx, f)); err != nil {
+		if err := errors.Join(r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head + 1, State: []byte("{}"), Hash: e.Hash}), r.disk.Erase(ctx, f)); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
 // linked is the next event of notes, with its link in the journal's chain.
-func linked(t *testing.T, r *realm, e journal.Event) journal.Event {
+func linked(t *testing.T, r *realm, e storeapi.Event) storeapi.Event {
 	t.Helper()
 	o, err := r.disk.Owner(t.Context(), identity("notes"))
 	if err != nil {
 		t.Error(err)
 	}
-	e.Hash = journal.Link(o.Hash, o.Identity, e)
+	e.Hash = storeapi.Link(o.Hash, o.Identity, e)
 	return e
 }
 

@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -70,7 +70,7 @@ func commitDraft(c *client, id string) *nodev1.KnowledgeBaseCall {
 // looseBlobs are the blobs of the tenant that no document has.
 func (w *world) looseBlobs() []string {
 	w.t.Helper()
-	list, err := w.disk.ClaimedBlobs(w.t.Context(), journal.Identity{Tenant: tenant}, "", 1000)
+	list, err := w.disk.ClaimedBlobs(w.t.Context(), storeapi.Identity{Tenant: tenant}, "", 1000)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/storagetest"
 )
@@ -106,7 +106,7 @@ func checkErased(t *testing.T, w *world, uid string, sources []string) {
 	if got := w.listed(); len(got) != 0 {
 		t.Errorf("still listed: %v", got)
 	}
-	if _, err := storagetest.ReadIndex(t.Context(), w.disk, identity("notes")); !errors.Is(err, journal.ErrNotFound) {
+	if _, err := storagetest.ReadIndex(t.Context(), w.disk, identity("notes")); !errors.Is(err, storeapi.ErrNotFound) {
 		t.Errorf("the index is left: %v", err)
 	}
 	if due, err := w.disk.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10); err != nil || len(due) != 0 {
@@ -151,7 +151,7 @@ func checkNewIncarnation(t *testing.T, w *world, c *client, epoch, head int64) {
 // receipts reads the receipts of the tenant, checked.
 func (w *world) receipts() []kb.Receipt {
 	w.t.Helper()
-	rows, err := w.disk.Receipts(w.t.Context(), journal.ReceiptQuery{Tenant: tenant, Limit: 1000})
+	rows, err := w.disk.Receipts(w.t.Context(), storeapi.ReceiptQuery{Tenant: tenant, Limit: 1000})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -316,7 +316,7 @@ func TestErasureInsists_C4(t *testing.T) {
 				failures := 0
 				w.faults.on(name, func(_ op, do func() error) error {
 					if failures++; failures <= 4 {
-						return journal.ErrUnavailable
+						return storeapi.ErrUnavailable
 					}
 					return do()
 				})

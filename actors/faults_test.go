@@ -9,18 +9,18 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // op is one call of a port, as a hook sees it.
 type op struct {
 	ctx   context.Context
 	name  string
-	grain journal.Identity
-	batch journal.Batch // of Append
-	fence journal.Fence // of Append
-	text  string        // of Parse
-	texts int           // of Passages
+	grain storeapi.Identity
+	batch storeapi.Batch // of Append
+	fence storeapi.Fence // of Append
+	text  string         // of Parse
+	texts int            // of Passages
 }
 
 // hook stands in the place of an operation: it may run it, fail, or both.
@@ -104,14 +104,14 @@ func (f *faults) run(o op, do func() error) error {
 		if f.late {
 			_ = do()
 		}
-		return journal.ErrUnavailable
+		return storeapi.ErrUnavailable
 	}
 	alive := func() error {
 		f.mu.Lock()
 		dead := f.dead
 		f.mu.Unlock()
 		if dead {
-			return journal.ErrUnavailable
+			return storeapi.ErrUnavailable
 		}
 		return do()
 	}
@@ -244,7 +244,7 @@ func ofKB(o op) bool { return o.grain.Kind == "kb" }
 
 func carrying(typ string) func(op) bool {
 	return func(o op) bool {
-		return ofKB(o) && slices.ContainsFunc(o.batch.Events, func(e journal.Event) bool { return e.Type == typ })
+		return ofKB(o) && slices.ContainsFunc(o.batch.Events, func(e storeapi.Event) bool { return e.Type == typ })
 	}
 }
 
@@ -254,14 +254,14 @@ func carrying(typ string) func(op) bool {
 type wakeups struct {
 	mu   sync.Mutex
 	read time.Time // zero: something was written since
-	rows []journal.DueWakeup
+	rows []storeapi.DueWakeup
 }
 
 // reread is how long what was read holds at most: who gives up a write does not see its end.
 const reread = 20 * time.Second
 
 // due gives what is due, and reads it where it may have changed.
-func (w *wakeups) due(ctx context.Context, s journal.Store, now time.Time, limit int) ([]journal.DueWakeup, error) {
+func (w *wakeups) due(ctx context.Context, s storeapi.Store, now time.Time, limit int) ([]storeapi.DueWakeup, error) {
 	if w == nil {
 		return s.DueWakeups(ctx, now, limit)
 	}
@@ -274,7 +274,7 @@ func (w *wakeups) due(ctx context.Context, s journal.Store, now time.Time, limit
 		}
 		w.rows, w.read = rows, time.Now()
 	}
-	end := slices.IndexFunc(w.rows, func(r journal.DueWakeup) bool { return r.Due.After(now) })
+	end := slices.IndexFunc(w.rows, func(r storeapi.DueWakeup) bool { return r.Due.After(now) })
 	if end < 0 {
 		end = len(w.rows)
 	}
@@ -292,83 +292,83 @@ func (w *wakeups) changed() {
 
 // store is the journal with faults.
 type store struct {
-	journal.Store
+	storeapi.Store
 	f       *faults
 	wakeups *wakeups
 }
 
-func (s *store) Acquire(ctx context.Context, id journal.Identity, c journal.Claim) (fence journal.Fence, head int64, err error) {
+func (s *store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Claim) (fence storeapi.Fence, head int64, err error) {
 	err = s.f.run(op{ctx: ctx, name: "Acquire", grain: id}, func() (e error) { fence, head, e = s.Store.Acquire(ctx, id, c); return e })
 	return fence, head, err
 }
 
-func (s *store) Verify(ctx context.Context, fence journal.Fence) error {
+func (s *store) Verify(ctx context.Context, fence storeapi.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "Verify", grain: fence.Identity}, func() error { return s.Store.Verify(ctx, fence) })
 }
 
-func (s *store) Release(ctx context.Context, fence journal.Fence) error {
+func (s *store) Release(ctx context.Context, fence storeapi.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "Release", grain: fence.Identity}, func() error { return s.Store.Release(ctx, fence) })
 }
 
-func (s *store) Owner(ctx context.Context, id journal.Identity) (o journal.Owner, err error) {
+func (s *store) Owner(ctx context.Context, id storeapi.Identity) (o storeapi.Owner, err error) {
 	err = s.f.run(op{ctx: ctx, name: "Owner", grain: id}, func() (e error) { o, e = s.Store.Owner(ctx, id); return e })
 	return o, err
 }
 
-func (s *store) Append(ctx context.Context, fence journal.Fence, b journal.Batch) error {
+func (s *store) Append(ctx context.Context, fence storeapi.Fence, b storeapi.Batch) error {
 	return s.f.run(op{ctx: ctx, name: "Append", grain: fence.Identity, batch: b, fence: fence}, func() error {
 		defer s.wakeups.changed()
 		return s.Store.Append(ctx, fence, b)
 	})
 }
 
-func (s *store) Events(ctx context.Context, id journal.Identity, after int64, limit int) (out []journal.Event, err error) {
+func (s *store) Events(ctx context.Context, id storeapi.Identity, after int64, limit int) (out []storeapi.Event, err error) {
 	err = s.f.run(op{ctx: ctx, name: "Events", grain: id}, func() (e error) { out, e = s.Store.Events(ctx, id, after, limit); return e })
 	return out, err
 }
 
-func (s *store) FindIdempotency(ctx context.Context, fence journal.Fence, key journal.IdempotencyKey) (r journal.Idempotency, ok bool, err error) {
+func (s *store) FindIdempotency(ctx context.Context, fence storeapi.Fence, key storeapi.IdempotencyKey) (r storeapi.Idempotency, ok bool, err error) {
 	err = s.f.run(op{ctx: ctx, name: "FindIdempotency", grain: fence.Identity},
 		func() (e error) { r, ok, e = s.Store.FindIdempotency(ctx, fence, key); return e })
 	return r, ok, err
 }
 
-func (s *store) SaveSnapshot(ctx context.Context, fence journal.Fence, snap journal.Snapshot) error {
+func (s *store) SaveSnapshot(ctx context.Context, fence storeapi.Fence, snap storeapi.Snapshot) error {
 	return s.f.run(op{ctx: ctx, name: "SaveSnapshot", grain: fence.Identity}, func() error { return s.Store.SaveSnapshot(ctx, fence, snap) })
 }
 
-func (s *store) LoadSnapshot(ctx context.Context, id journal.Identity) (snap journal.Snapshot, err error) {
+func (s *store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (snap storeapi.Snapshot, err error) {
 	err = s.f.run(op{ctx: ctx, name: "LoadSnapshot", grain: id}, func() (e error) { snap, e = s.Store.LoadSnapshot(ctx, id); return e })
 	return snap, err
 }
 
-func (s *store) SaveIndex(ctx context.Context, fence journal.Fence, data []byte) error {
+func (s *store) SaveIndex(ctx context.Context, fence storeapi.Fence, data []byte) error {
 	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error { return s.Store.SaveIndex(ctx, fence, data) })
 }
 
-func (s *store) SaveIndexFrom(ctx context.Context, fence journal.Fence, r io.Reader, size int64) error {
+func (s *store) SaveIndexFrom(ctx context.Context, fence storeapi.Fence, r io.Reader, size int64) error {
 	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error { return s.Store.SaveIndexFrom(ctx, fence, r, size) })
 }
 
-func (s *store) OpenIndex(ctx context.Context, id journal.Identity) (data io.ReadCloser, err error) {
+func (s *store) OpenIndex(ctx context.Context, id storeapi.Identity) (data io.ReadCloser, err error) {
 	err = s.f.run(op{ctx: ctx, name: "LoadIndex", grain: id}, func() (e error) { data, e = s.Store.OpenIndex(ctx, id); return e })
 	return data, err
 }
 
-func (s *store) DueWakeups(ctx context.Context, now time.Time, limit int) (out []journal.DueWakeup, err error) {
+func (s *store) DueWakeups(ctx context.Context, now time.Time, limit int) (out []storeapi.DueWakeup, err error) {
 	err = s.f.run(op{ctx: ctx, name: "DueWakeups"}, func() (e error) { out, e = s.wakeups.due(ctx, s.Store, now, limit); return e })
 	return out, err
 }
 
-func (s *store) EndTenant(ctx context.Context, fence journal.Fence) error {
+func (s *store) EndTenant(ctx context.Context, fence storeapi.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "EndTenant", grain: fence.Identity}, func() error { return s.Store.EndTenant(ctx, fence) })
 }
 
-func (s *store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
+func (s *store) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
 	return s.f.run(op{ctx: ctx, name: "PurgeDeleted", grain: id}, func() error { return s.Store.PurgeDeleted(ctx, id) })
 }
 
-func (s *store) Erase(ctx context.Context, fence journal.Fence) error {
+func (s *store) Erase(ctx context.Context, fence storeapi.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "Erase", grain: fence.Identity}, func() error {
 		defer s.wakeups.changed()
 		return s.Store.Erase(ctx, fence)
@@ -377,11 +377,11 @@ func (s *store) Erase(ctx context.Context, fence journal.Fence) error {
 
 // blobs is the blob store with faults.
 type blobs struct {
-	journal.BlobStore
+	storeapi.BlobStore
 	f *faults
 }
 
-func (b *blobs) CreateBlob(ctx context.Context, tenant string) (w journal.BlobWriter, err error) {
+func (b *blobs) CreateBlob(ctx context.Context, tenant string) (w storeapi.BlobWriter, err error) {
 	err = b.f.run(op{ctx: ctx, name: "CreateBlob"}, func() (e error) { w, e = b.BlobStore.CreateBlob(ctx, tenant); return e })
 	if err != nil {
 		return nil, err
@@ -390,11 +390,11 @@ func (b *blobs) CreateBlob(ctx context.Context, tenant string) (w journal.BlobWr
 }
 
 type blobWriter struct {
-	journal.BlobWriter
+	storeapi.BlobWriter
 	f *faults
 }
 
-func (w *blobWriter) Commit(ctx context.Context) (info journal.BlobInfo, err error) {
+func (w *blobWriter) Commit(ctx context.Context) (info storeapi.BlobInfo, err error) {
 	err = w.f.run(op{ctx: ctx, name: "CommitBlob"}, func() (e error) { info, e = w.BlobWriter.Commit(ctx); return e })
 	if err == nil {
 		w.f.mu.Lock()
@@ -404,7 +404,7 @@ func (w *blobWriter) Commit(ctx context.Context) (info journal.BlobInfo, err err
 	return info, err
 }
 
-func (b *blobs) OpenBlob(ctx context.Context, tenant, id string) (r io.ReadCloser, info journal.BlobInfo, err error) {
+func (b *blobs) OpenBlob(ctx context.Context, tenant, id string) (r io.ReadCloser, info storeapi.BlobInfo, err error) {
 	err = b.f.run(op{ctx: ctx, name: "OpenBlob"}, func() (e error) { r, info, e = b.BlobStore.OpenBlob(ctx, tenant, id); return e })
 	return r, info, err
 }
@@ -413,7 +413,7 @@ func (b *blobs) DeleteBlob(ctx context.Context, tenant, id string) error {
 	return b.f.run(op{ctx: ctx, name: "DeleteBlob"}, func() error { return b.BlobStore.DeleteBlob(ctx, tenant, id) })
 }
 
-func (b *blobs) ClaimedBlobs(ctx context.Context, id journal.Identity, after string, limit int) (out []string, err error) {
+func (b *blobs) ClaimedBlobs(ctx context.Context, id storeapi.Identity, after string, limit int) (out []string, err error) {
 	err = b.f.run(op{ctx: ctx, name: "ClaimedBlobs", grain: id}, func() (e error) { out, e = b.BlobStore.ClaimedBlobs(ctx, id, after, limit); return e })
 	return out, err
 }

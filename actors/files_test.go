@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	tenancy "granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -249,7 +249,7 @@ func TestL1_FilesEndWithTheirTimeByThemselves(t *testing.T) {
 		}
 		left := func(want ...tenancy.File) {
 			t.Helper()
-			list, err := w.disk.ListFiles(t.Context(), tenant, journal.FileQuery{Limit: 10})
+			list, err := w.disk.ListFiles(t.Context(), tenant, storeapi.FileQuery{Limit: 10})
 			if err != nil || len(list) != len(want) {
 				t.Errorf("%d files are left, %v; want %d", len(list), err, len(want))
 			}

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -18,7 +18,7 @@ func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
 		c := w.created("handbook")
 		w.faults.on("PutChunks", func(op, func() error) error { // fills up while a document is at work
 			full.Store(true)
-			return journal.ErrFull
+			return storeapi.ErrFull
 		})
 		c.mustAdd("first", page("alpha", 1))
 		c.waitFor("first", func(d *granaryv1.Document) bool { return d.GetError().GetReason() == kb.ReasonStoreFull })
@@ -44,7 +44,7 @@ func TestARunThatFindsTheDiskFullAgainAndAgainIsNotGivenUp(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("handbook")
-		w.faults.on("PutVectors", func(op, func() error) error { return journal.ErrFull })
+		w.faults.on("PutVectors", func(op, func() error) error { return storeapi.ErrFull })
 		c.mustAdd("first", page("alpha", 1))
 		time.Sleep(5 * time.Minute)
 		if n := w.faults.count("PutVectors"); n < 20 {

@@ -13,8 +13,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -326,7 +326,7 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 			t.Fatal(err)
 		}
 		for m, want := range map[string]int{model: 5, nextModel: 0} {
-			if left, err := w.disk.VectorsByHash(context.Background(), journal.Scope{Tenant: tenant, UID: k.GetUid()}, m, hashes); err != nil || len(left) != want {
+			if left, err := w.disk.VectorsByHash(context.Background(), storeapi.Scope{Tenant: tenant, UID: k.GetUid()}, m, hashes); err != nil || len(left) != want {
 				t.Errorf("%d vectors of %s are left, %v", len(left), m, err)
 			}
 		}

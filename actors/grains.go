@@ -18,8 +18,8 @@ import (
 	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/actors/tenantgrain"
 	"granary.dev/granary/actors/webhook"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -86,7 +86,7 @@ func newPermitPool(c *grain.Config) *sched.PermitPool {
 
 // New returns the grain of an identity, or nil for an unknown kind.
 func (g *Grains) New(kind, tenant, id string) actor.Actor {
-	ident := journal.Identity{Kind: kind, Tenant: tenant, ID: id}
+	ident := storeapi.Identity{Kind: kind, Tenant: tenant, ID: id}
 	switch kind {
 	case grain.KindTenant:
 		return tenantgrain.New(g.tenants, ident)

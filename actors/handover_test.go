@@ -10,8 +10,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -134,7 +134,7 @@ func TestHandOverEndsInTime_A4(t *testing.T) {
 			}
 		}},
 		"an erasure that is to be repeated": {most: time.Second, start: func(t *testing.T, a *peer, c *client) {
-			a.faults.on("DeleteAttempts", func(op, func() error) error { return journal.ErrUnavailable })
+			a.faults.on("DeleteAttempts", func(op, func() error) error { return storeapi.ErrUnavailable })
 			if err := c.remove("doc"); err != nil {
 				t.Fatal(err)
 			}
@@ -170,7 +170,7 @@ func TestHandOverEndsInTime_A4(t *testing.T) {
 			a.goDirect("notes", renameCall("x"))
 		}},
 		"a release that fails": {most: 4 * time.Second, start: func(_ *testing.T, a *peer, _ *client) {
-			a.faults.on("Release", func(op, func() error) error { return journal.ErrUnavailable })
+			a.faults.on("Release", func(op, func() error) error { return storeapi.ErrUnavailable })
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -325,7 +325,7 @@ func TestTenantIsHandedOver_A4(t *testing.T) {
 	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, b *peer) {
 		a.created("notes")
-		id := journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
+		id := storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
 		r.place(id, "n2")
 		renewAll(t, a, b)
 		synctest.Wait()

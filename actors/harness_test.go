@@ -21,9 +21,9 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/site"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -72,13 +72,13 @@ type setup struct {
 	asker    func(grain.Asker) grain.Asker // decorates what the grains ask with
 	trim     time.Duration
 	idle     time.Duration
-	full     func() bool         // the disk is
-	second   bool                // the node has a second model
-	local    bool                // the node has a local model for new knowledge bases
-	newModel bool                // the node has a new model beside the usual one
-	replaced bool                // the node has another model instead
-	cached   bool                // the node has a cache
-	shared   journal.SharedCache // and nothing but what is there: its own memory keeps nothing
+	full     func() bool          // the disk is
+	second   bool                 // the node has a second model
+	local    bool                 // the node has a local model for new knowledge bases
+	newModel bool                 // the node has a new model beside the usual one
+	replaced bool                 // the node has another model instead
+	cached   bool                 // the node has a cache
+	shared   storeapi.SharedCache // and nothing but what is there: its own memory keeps nothing
 	outage   func() service.Outage
 	outside  bool // new knowledge bases have their vectors in a store of their own
 	reranker retrieval.Reranker
@@ -279,12 +279,12 @@ func (w *world) tenantCall(m *nodev1.TenantCall) *nodev1.TenantReply {
 	return r.(*nodev1.TenantReply)
 }
 
-func identity(id string) journal.Identity {
-	return journal.Identity{Kind: grain.KindKB, Tenant: tenant, ID: id}
+func identity(id string) storeapi.Identity {
+	return storeapi.Identity{Kind: grain.KindKB, Tenant: tenant, ID: id}
 }
 
 // owner reads the owner row of a knowledge base.
-func (w *world) owner(id string) journal.Owner {
+func (w *world) owner(id string) storeapi.Owner {
 	w.t.Helper()
 	o, err := w.disk.Owner(w.t.Context(), identity(id))
 	if err != nil {
@@ -294,7 +294,7 @@ func (w *world) owner(id string) journal.Owner {
 }
 
 // events reads a knowledge base's journal from the store itself.
-func (w *world) events(id string) []journal.Event {
+func (w *world) events(id string) []storeapi.Event {
 	w.t.Helper()
 	e, err := w.disk.Events(w.t.Context(), identity(id), 0, 100_000)
 	if err != nil {
@@ -317,7 +317,7 @@ func (w *world) count(id, typ string) int {
 // rows counts the chunk rows of an incarnation, whoever wrote them.
 func (w *world) rows(uid string) int {
 	w.t.Helper()
-	scope := journal.Scope{Tenant: tenant, UID: uid}
+	scope := storeapi.Scope{Tenant: tenant, UID: uid}
 	attempts, err := w.disk.AttemptsOf(w.t.Context(), scope)
 	if err != nil {
 		w.t.Fatal(err)
@@ -336,7 +336,7 @@ func (w *world) rows(uid string) int {
 // vectors counts which of the embedded hashes still have vectors.
 func (w *world) vectors(uid string) int {
 	w.t.Helper()
-	known, err := w.disk.VectorsByHash(w.t.Context(), journal.Scope{Tenant: tenant, UID: uid}, model, w.faults.hashes())
+	known, err := w.disk.VectorsByHash(w.t.Context(), storeapi.Scope{Tenant: tenant, UID: uid}, model, w.faults.hashes())
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -353,7 +353,7 @@ func (w *world) blobsLeft(ids []string) int {
 		case err == nil:
 			n++
 			_ = r.Close()
-		case !errors.Is(err, journal.ErrNotFound) && !errors.Is(err, os.ErrNotExist):
+		case !errors.Is(err, storeapi.ErrNotFound) && !errors.Is(err, os.ErrNotExist):
 			w.t.Fatal(err)
 		}
 	}

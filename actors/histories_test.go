@@ -18,8 +18,8 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -93,7 +93,7 @@ func playHistory(t *testing.T, r *realm, seed uint64, a, b *peer) {
 	}
 	troubled, calm := context.WithCancel(t.Context())
 	trouble.Go(func() {
-		n.run(troubled, []journal.Identity{identity("one"), identity("two"), tenantIdentity()}, a, b)
+		n.run(troubled, []storeapi.Identity{identity("one"), identity("two"), tenantIdentity()}, a, b)
 	})
 	h := &history{t: t, added: make(map[string]string)}
 	for i := range 6 {

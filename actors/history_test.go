@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -187,16 +187,16 @@ func injectFates(w *world, seed uint64) (counts func() map[string]int) {
 		mu.Unlock()
 		switch name {
 		case "unavailable":
-			return journal.ErrUnavailable
+			return storeapi.ErrUnavailable
 		case "in doubt, applied":
 			if err := do(); err != nil {
 				return err
 			}
-			return journal.ErrInDoubt
+			return storeapi.ErrInDoubt
 		case "in doubt, not applied":
-			return journal.ErrInDoubt
+			return storeapi.ErrInDoubt
 		case "fenced":
-			if _, _, err := w.disk.Acquire(o.ctx, o.grain, journal.Claim{Node: "thief"}); err != nil {
+			if _, _, err := w.disk.Acquire(o.ctx, o.grain, storeapi.Claim{Node: "thief"}); err != nil {
 				return err
 			}
 		}

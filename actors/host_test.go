@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // host runs the grains of a node as package cluster does: one activation of an
@@ -20,13 +20,13 @@ type host struct {
 	system *actor.ActorSystem
 
 	mu    sync.Mutex
-	seats map[journal.Identity]*seat
-	ever  map[journal.Identity]bool
+	seats map[storeapi.Identity]*seat
+	ever  map[storeapi.Identity]bool
 }
 
 func newHost(g *actors.Grains) *host {
 	quiet := slog.New(slog.DiscardHandler)
-	return &host{grains: g, seats: make(map[journal.Identity]*seat), ever: make(map[journal.Identity]bool),
+	return &host{grains: g, seats: make(map[storeapi.Identity]*seat), ever: make(map[storeapi.Identity]bool),
 		system: actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }),
 			actor.WithMetricProviders(nil), actor.WithDeadLetterRequestLogging(false))}
 }
@@ -34,7 +34,7 @@ func newHost(g *actors.Grains) *host {
 // seat is one activation.
 type seat struct {
 	h     *host
-	id    journal.Identity
+	id    storeapi.Identity
 	pid   *actor.PID
 	grain actor.Actor
 	calls map[*hostCall]bool // true: handed over
@@ -101,7 +101,7 @@ func (c *hostCall) finish(m proto.Message, err error) {
 }
 
 // ask starts the grain if need be, and waits for its answer or for ctx's end.
-func (h *host) ask(ctx context.Context, id journal.Identity, m proto.Message) (proto.Message, error) {
+func (h *host) ask(ctx context.Context, id storeapi.Identity, m proto.Message) (proto.Message, error) {
 	c := h.send(ctx, id, m)
 	select {
 	case <-c.reply:
@@ -112,7 +112,7 @@ func (h *host) ask(ctx context.Context, id journal.Identity, m proto.Message) (p
 }
 
 // send puts a call in front of a grain.
-func (h *host) send(ctx context.Context, id journal.Identity, m proto.Message) *hostCall {
+func (h *host) send(ctx context.Context, id storeapi.Identity, m proto.Message) *hostCall {
 	c := &hostCall{ctx: ctx, m: m, reply: make(chan struct{})}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -132,7 +132,7 @@ type drainRequest struct{}
 func (drainRequest) DrainRequested() {}
 
 // drain asks the grains chosen to hand over.
-func (h *host) drain(which func(journal.Identity) bool) {
+func (h *host) drain(which func(storeapi.Identity) bool) {
 	for _, s := range h.all() {
 		if which(s.id) {
 			h.system.Root.Send(s.pid, drainRequest{})
@@ -158,18 +158,18 @@ func (h *host) all() []*seat {
 }
 
 // active lists who is there, and known who ever was.
-func (h *host) active() []journal.Identity {
-	var out []journal.Identity
+func (h *host) active() []storeapi.Identity {
+	var out []storeapi.Identity
 	for _, s := range h.all() {
 		out = append(out, s.id)
 	}
 	return out
 }
 
-func (h *host) known() []journal.Identity {
+func (h *host) known() []storeapi.Identity {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var out []journal.Identity
+	var out []storeapi.Identity
 	for id := range h.ever {
 		out = append(out, id)
 	}

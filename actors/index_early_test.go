@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/storagetest"
 )
 
@@ -90,7 +90,7 @@ func TestAnEarlyReadThatFailsIsMadeAgain(t *testing.T) {
 		c := w.saved(2)
 		w.faults.on("LoadIndex", func(op, func() error) error {
 			w.faults.on("LoadIndex", nil)
-			return journal.ErrUnavailable
+			return storeapi.ErrUnavailable
 		})
 		c.wantAnswer(w.wakeBySearch(c), "d0@1", "d1@1")
 		if loads, rows := w.faults.count("LoadIndex"), w.faults.count("Chunks"); loads != 2 || rows != 0 {

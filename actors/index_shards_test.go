@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search/shard"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/storagetest"
@@ -103,12 +103,12 @@ func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 				c := w.created("notes")
 				c.queueNotes(w, 10, 58)()
 				time.Sleep(20 * time.Second)
-				var fence journal.Fence
+				var fence storeapi.Fence
 				w.faults.on("Append", func(o op, do func() error) error { fence = o.fence; return do() })
 				c.version("note10", "the note of day10y")
 				for name, content := range w.shards() {
 					if lost(name, content) {
-						c.do(w.disk.ChangeIndexShards(t.Context(), fence, journal.ShardChange{Remove: []string{name}}))
+						c.do(w.disk.ChangeIndexShards(t.Context(), fence, storeapi.ShardChange{Remove: []string{name}}))
 					}
 				}
 				c.do(c.remove("note30"))

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/storagetest"
@@ -80,7 +80,7 @@ func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
 			t.Errorf("found %v, %v", got, err)
 		}
 		// A version that fails does not take the one before away.
-		w.faults.on("Parse", func(op, func() error) error { return fmt.Errorf("%w: source", journal.ErrNotFound) })
+		w.faults.on("Parse", func(op, func() error) error { return fmt.Errorf("%w: source", storeapi.ErrNotFound) })
 		c.mustAdd("doc", page("common third", 2))
 		c.settle("doc")
 		c.wantFound("common", "doc@2")
@@ -294,7 +294,7 @@ func TestMissingRowsAreNoEmptyAnswer_INV9(t *testing.T) {
 		c.ready("doc")
 		w.crash()
 		c.t = w.t
-		if _, _, err := w.disk.DeleteScope(t.Context(), journal.Scope{Tenant: tenant, UID: created.GetUid()}); err != nil {
+		if _, _, err := w.disk.DeleteScope(t.Context(), storeapi.Scope{Tenant: tenant, UID: created.GetUid()}); err != nil {
 			t.Fatal(err)
 		}
 		_, err = c.search("alpha")
@@ -332,7 +332,7 @@ func TestMinRevisionWaitsAndGivesUpInTime_C5(t *testing.T) {
 		// An activation that ends sends those who wait on to the next one.
 		waiting := c.askFor(5*time.Second, searchCall("alpha", at+2))
 		synctest.Wait()
-		w.faults.failOnce("Append", ofKB, journal.ErrUnavailable, false)
+		w.faults.failOnce("Append", ofKB, storeapi.ErrUnavailable, false)
 		if _, err := c.add("x", "x"); err == nil {
 			t.Fatal("the commit did not fail")
 		}
@@ -449,7 +449,7 @@ func (w *world) rewriteIndex(name string, change func([]byte) []byte) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	fence, _, err := w.disk.Acquire(w.t.Context(), id, journal.Claim{Node: "test"})
+	fence, _, err := w.disk.Acquire(w.t.Context(), id, storeapi.Claim{Node: "test"})
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -31,7 +31,7 @@ func TestManyDocumentsAreReindexedAndExpire_N1_N5_I3(t *testing.T) {
 		switchedTo(1)
 		c.do(c.control(granaryv1.RebuildAction_REBUILD_ACTION_CANCEL))
 		time.Sleep(time.Minute)
-		if left, err := w.disk.AttemptsOf(t.Context(), journal.Scope{Tenant: tenant, UID: c.standing().GetUid()}); err != nil || len(left) != documents {
+		if left, err := w.disk.AttemptsOf(t.Context(), storeapi.Scope{Tenant: tenant, UID: c.standing().GetUid()}); err != nil || len(left) != documents {
 			t.Errorf("%d attempts are stored: %v", len(left), err)
 		}
 

@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -158,7 +158,7 @@ func TestLateAnswersProveNothing_INV6(t *testing.T) {
 					t.Fatal(err)
 				}
 				if name == "Acquire" {
-					a.host.drain(func(id journal.Identity) bool { return id == identity("notes") })
+					a.host.drain(func(id storeapi.Identity) bool { return id == identity("notes") })
 					synctest.Wait()
 				}
 				before, appends := a.faults.count("Verify/kb"), a.faults.count("Append/kb")
@@ -256,7 +256,7 @@ func TestUnverifiedReadsAreUnavailable(t *testing.T) {
 		a.created("notes")
 		time.Sleep(ttl)
 		epoch := owner(t, r, "notes").Epoch
-		a.faults.failOnce("Verify", ofKB, journal.ErrUnavailable, false)
+		a.faults.failOnce("Verify", ofKB, storeapi.ErrUnavailable, false)
 		_, err := a.direct("notes", describeCall())
 		unavailable(t, "the read", err, kb.ReasonUnavailable)
 		if notApplied(err) {
@@ -346,7 +346,7 @@ func TestRowsGoneMeanwhileAreNoAnswer_INV9(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, _, err := r.disk.DeleteScope(t.Context(), journal.Scope{Tenant: tenant, UID: d.GetUid()}); err != nil {
+				if _, _, err := r.disk.DeleteScope(t.Context(), storeapi.Scope{Tenant: tenant, UID: d.GetUid()}); err != nil {
 					t.Fatal(err)
 				}
 				if got, err := a.direct("notes", m); !notApplied(err) {

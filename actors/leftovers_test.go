@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -158,7 +158,7 @@ func TestNoReceiptBeforeFormerVersionsAreGone_I3(t *testing.T) {
 					t.Fatal(err)
 				}
 				c.ready("doc")
-				away := func(op, func() error) error { return journal.ErrUnavailable }
+				away := func(op, func() error) error { return storeapi.ErrUnavailable }
 				w.faults.on("DeleteBlob", away)
 				c.mustAdd("doc", page("beta", 2))
 				c.ready("doc")

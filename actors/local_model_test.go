@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/models"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline/embed"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -151,7 +151,7 @@ func TestTheLocalModelNeverStartsOver_N4_INV10(t *testing.T) {
 			t.Errorf("%d passages embedded after the crash, want %d", got, want)
 		}
 		rows, err := w.disk.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10)
-		if err != nil || slices.ContainsFunc(rows, func(r journal.DueWakeup) bool { return r.Identity == identity(c.id) }) {
+		if err != nil || slices.ContainsFunc(rows, func(r storeapi.DueWakeup) bool { return r.Identity == identity(c.id) }) {
 			t.Errorf("wake-up rows after all work is done: %v, %v", rows, err)
 		}
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // nemesis troubles two nodes over one store: statements are late, lost before
@@ -79,18 +79,18 @@ func (n *nemesis) hook(p *peer) hook {
 			return err // before it began
 		}
 		if f.refused {
-			return journal.ErrUnavailable
+			return storeapi.ErrUnavailable
 		}
 		err := do()
 		if f.lost {
 			n.count("answers lost")
 			if o.name == "Append" && err == nil {
-				return journal.ErrInDoubt
+				return storeapi.ErrInDoubt
 			}
-			return journal.ErrUnavailable
+			return storeapi.ErrUnavailable
 		}
 		if wait(o.ctx, f.after) != nil && o.name == "Append" && err == nil {
-			return journal.ErrInDoubt
+			return storeapi.ErrInDoubt
 		}
 		return err
 	}
@@ -115,7 +115,7 @@ func (n *nemesis) count(what string) {
 }
 
 // run troubles until ctx ends, and then leaves everyone in peace.
-func (n *nemesis) run(ctx context.Context, grains []journal.Identity, peers ...*peer) {
+func (n *nemesis) run(ctx context.Context, grains []storeapi.Identity, peers ...*peer) {
 	for wait(ctx, n.pause()) == nil {
 		n.mu.Lock()
 		x, p := n.rng.IntN(100), peers[n.rng.IntN(len(peers))]
@@ -180,6 +180,6 @@ func (p *peer) name() string {
 }
 
 // tenantIdentity is the tenant's own grain.
-func tenantIdentity() journal.Identity {
-	return journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
+func tenantIdentity() storeapi.Identity {
+	return storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
 }

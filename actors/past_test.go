@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -158,7 +158,7 @@ func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 			hashes := w.faults.hashes()
 			holds := func(n int) {
 				t.Helper()
-				known, err := w.disk.VectorsByHash(t.Context(), journal.Scope{Tenant: tenant, UID: uid}, model, hashes)
+				known, err := w.disk.VectorsByHash(t.Context(), storeapi.Scope{Tenant: tenant, UID: uid}, model, hashes)
 				notes.do(err)
 				blobs, err := notes.disk().ClaimedBlobs(t.Context(), identity("notes"), "", 10)
 				if rows, vectors := w.rows(uid), len(known); err != nil || rows != n || vectors != n || len(blobs) != n {

@@ -15,8 +15,8 @@ import (
 	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
 )
@@ -35,7 +35,7 @@ type peer struct {
 	mu       sync.Mutex
 	id       protocol.NodeID
 	view     placing
-	since    map[journal.Identity]protocol.Tenure
+	since    map[storeapi.Identity]protocol.Tenure
 	sent     time.Time // of the last good renewal
 	held     bool
 	term     uint64
@@ -46,14 +46,14 @@ type peer struct {
 }
 
 // Claim implements grain.Ownership.
-func (p *peer) Claim(id journal.Identity) (journal.Claim, bool) {
+func (p *peer) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closing || p.view.owner(id) != p.id.Name || p.view.Gone(p.id) {
-		return journal.Claim{}, false
+		return storeapi.Claim{}, false
 	}
 	since := p.view.View
-	c := journal.Claim{Node: p.id.String(), View: p.view.Version, Since: since.Version, SinceTime: since.CommittedAt}
+	c := storeapi.Claim{Node: p.id.String(), View: p.view.Version, Since: since.Version, SinceTime: since.CommittedAt}
 	if s, ok := p.since[id]; ok {
 		c.Since, c.SinceTime = s.Version, s.CommittedAt
 	}
@@ -122,7 +122,7 @@ func (p *peer) renew(way time.Duration) error {
 	sent, cut := time.Now(), p.cut
 	p.mu.Unlock()
 	if cut {
-		return journal.ErrUnavailable
+		return storeapi.ErrUnavailable
 	}
 	v, err := p.r.renew(req)
 	if err != nil {
@@ -143,7 +143,7 @@ func (p *peer) renew(way time.Duration) error {
 	}
 	p.mu.Unlock()
 	if news {
-		p.host.drain(func(id journal.Identity) bool { _, ok := p.Claim(id); return !ok })
+		p.host.drain(func(id storeapi.Identity) bool { _, ok := p.Claim(id); return !ok })
 		p.grains.Waker().Kick()
 	}
 	return nil
@@ -151,7 +151,7 @@ func (p *peer) renew(way time.Duration) error {
 
 // follow takes a newer view, and keeps since when each grain has been here.
 func (p *peer) follow(v placing) {
-	next := make(map[journal.Identity]protocol.Tenure)
+	next := make(map[storeapi.Identity]protocol.Tenure)
 	for _, id := range p.host.known() {
 		s := protocol.Tenure{Version: v.Version, CommittedAt: v.CommittedAt}
 		if old, ok := p.since[id]; ok && p.view.Version+1 == v.Version && p.view.owner(id) == v.owner(id) {
@@ -192,7 +192,7 @@ func notApplied(err error) bool {
 // Ask implements grain.Asker: it sends to the owner by this node's view, and
 // again while nothing was applied and there is time.
 func (p *peer) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
-	ident := journal.Identity{Kind: kind, Tenant: tenant, ID: id}
+	ident := storeapi.Identity{Kind: kind, Tenant: tenant, ID: id}
 	for wait := 5 * time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
 		p.mu.Lock()
 		to := p.others(p.view.owner(ident)) // nil before it knows a view
@@ -213,7 +213,7 @@ func (p *peer) Ask(ctx context.Context, kind, tenant, id string, m proto.Message
 }
 
 // serve takes a call from a node.
-func (p *peer) serve(ctx context.Context, id journal.Identity, m proto.Message) (proto.Message, error) {
+func (p *peer) serve(ctx context.Context, id storeapi.Identity, m proto.Message) (proto.Message, error) {
 	if _, ok := p.Claim(id); !ok {
 		return nil, notHere()
 	}
@@ -255,7 +255,7 @@ func (p *peer) close() {
 	p.mu.Lock()
 	p.closing = true
 	p.mu.Unlock()
-	p.host.drain(func(journal.Identity) bool { return true })
+	p.host.drain(func(storeapi.Identity) bool { return true })
 	for range 200 {
 		if len(p.host.active()) == 0 {
 			break

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -69,9 +69,9 @@ func sleepCtx(o op, d time.Duration) error {
 // slotRows reads what is durably granted to nodes.
 func (r *realm) slotRows(t *testing.T) (sum int64, holders []string) { return slotRows(t, r.disk) }
 
-func slotRows(t *testing.T, disk journal.CounterStore) (sum int64, holders []string) {
+func slotRows(t *testing.T, disk storeapi.CounterStore) (sum int64, holders []string) {
 	t.Helper()
-	list, err := disk.Counters(t.Context(), journal.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
+	list, err := disk.Counters(t.Context(), storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,7 +233,7 @@ func TestPlacesOfALostNodeAreNotBelievedWhenItSpeaksAgain_B4(t *testing.T) {
 			version++
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			reply, err := a.host.ask(ctx, journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}, &nodev1.TenantCall{
+			reply, err := a.host.ask(ctx, storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}, &nodev1.TenantCall{
 				Header:    &nodev1.Header{Tenant: tenant, Principal: "system", Internal: true},
 				Operation: &nodev1.TenantCall_LeasePlaces{LeasePlaces: &nodev1.LeasePlaces{Holder: holder, Version: version, Held: held, Used: used, Want: want}}})
 			if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -45,7 +45,7 @@ func TestI3_NoReceiptUntilDeletedBytesArePurged(t *testing.T) {
 				var recovered atomic.Bool
 				w.faults.on("PurgeDeleted", func(o op, do func() error) error {
 					if o.grain.Kind == tc.owner && !recovered.Load() {
-						return journal.ErrUnavailable
+						return storeapi.ErrUnavailable
 					}
 					return do()
 				})
@@ -55,7 +55,7 @@ func TestI3_NoReceiptUntilDeletedBytesArePurged(t *testing.T) {
 				for want := range 2 {
 					time.Sleep(15 * time.Second)
 					synctest.Wait()
-					got, err := w.disk.Receipts(t.Context(), journal.ReceiptQuery{Tenant: tenant, Cluster: name == "tenant", Limit: 10})
+					got, err := w.disk.Receipts(t.Context(), storeapi.ReceiptQuery{Tenant: tenant, Cluster: name == "tenant", Limit: 10})
 					if err != nil || len(got) != want {
 						t.Fatalf("%d receipts, want %d; %v", len(got), want, err)
 					}

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	tenancy "granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -28,7 +28,7 @@ type shredder struct {
 
 // Destroy implements tenantgrain.Shredder.
 func (s shredder) Destroy(ctx context.Context, tenant string) error {
-	return s.f.run(op{ctx: ctx, name: "Destroy", grain: journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}}, func() error {
+	return s.f.run(op{ctx: ctx, name: "Destroy", grain: storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}}, func() error {
 		s.destroyed.Add(1)
 		return nil
 	})
@@ -98,10 +98,10 @@ func (w *world) nothingOfTheTenant(uid string, sources []string) {
 		w.t.Errorf("still known: %v", a)
 	}
 	checkErased(w.t, w, uid, sources)
-	if e, err := w.disk.Events(w.t.Context(), journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}, 0, 10); err != nil || len(e) != 0 {
+	if e, err := w.disk.Events(w.t.Context(), storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}, 0, 10); err != nil || len(e) != 0 {
 		w.t.Errorf("events of the tenant are left: %v %v", e, err)
 	}
-	if v, err := w.disk.GetEntry(w.t.Context(), tenant, "draft"); !errors.Is(err, journal.ErrNotFound) {
+	if v, err := w.disk.GetEntry(w.t.Context(), tenant, "draft"); !errors.Is(err, storeapi.ErrNotFound) {
 		w.t.Errorf("%q is left on the shelf: %v", v, err)
 	}
 	if _, err := w.admin(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant, Tier: "professional"}}}); err != nil {
@@ -143,7 +143,7 @@ func TestADeletedTenantIsErasedAtItsTimeByItself_I3(t *testing.T) {
 // destruction of the keys leaves nobody who could say who asked.
 func (w *world) onePurgeReceipt(by string) {
 	w.t.Helper()
-	rows, err := w.disk.Receipts(w.t.Context(), journal.ReceiptQuery{Cluster: true, Limit: 10})
+	rows, err := w.disk.Receipts(w.t.Context(), storeapi.ReceiptQuery{Cluster: true, Limit: 10})
 	if err != nil || len(rows) != 1 {
 		w.t.Fatalf("receipts of the tenant: %v, %v", rows, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/storagetest"
 )
@@ -38,11 +38,11 @@ type realm struct {
 // placing is a view and whom it gives each grain to. It never changes.
 type placing struct {
 	protocol.View
-	home   string                      // node of the grains not named
-	places map[journal.Identity]string // of the others
+	home   string                       // node of the grains not named
+	places map[storeapi.Identity]string // of the others
 }
 
-func (v placing) owner(id journal.Identity) string {
+func (v placing) owner(id storeapi.Identity) string {
 	if name, ok := v.places[id]; ok {
 		return name
 	}
@@ -77,14 +77,14 @@ func (r *realm) swap(edit func(*placing)) {
 	next.CommittedAt = time.Now()
 	next.Members, next.places = slices.Clone(next.Members), maps.Clone(next.places)
 	if next.places == nil {
-		next.places = make(map[journal.Identity]string)
+		next.places = make(map[storeapi.Identity]string)
 	}
 	edit(&next)
 	r.view = next
 }
 
 // place gives a grain to a node.
-func (r *realm) place(id journal.Identity, node string) {
+func (r *realm) place(id storeapi.Identity, node string) {
 	r.change(func(v *placing) { v.places[id] = node })
 }
 
@@ -139,44 +139,44 @@ func (r *realm) join(id protocol.NodeID) {
 
 // guarded is the shared store as one node sees it.
 type guarded struct {
-	journal.Store
-	journal.ChunkStore
+	storeapi.Store
+	storeapi.ChunkStore
 	r *realm
 }
 
 // Acquire is the protocol's.
-func (g guarded) Acquire(ctx context.Context, id journal.Identity, c journal.Claim) (journal.Fence, int64, error) {
+func (g guarded) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Claim) (storeapi.Fence, int64, error) {
 	g.r.mu.Lock()
 	defer g.r.mu.Unlock()
 	node, err := protocol.ParseNodeID(c.Node)
 	if err != nil {
-		return journal.Fence{}, 0, err
+		return storeapi.Fence{}, 0, err
 	}
 	v := g.r.view
 	if c.View != v.Version {
-		return journal.Fence{}, 0, journal.ErrNotPlaced
+		return storeapi.Fence{}, 0, storeapi.ErrNotPlaced
 	}
 	var row protocol.OwnerRow
 	if o, err := g.r.disk.Owner(ctx, id); err == nil {
 		row.Fence = protocol.Fence{Epoch: o.Epoch, Activation: o.Activation}
 		row.Head, row.Released = o.Head, o.Released
 		row.Node, _ = protocol.ParseNodeID(o.Node)
-	} else if !errors.Is(err, journal.ErrNotFound) {
-		return journal.Fence{}, 0, err
+	} else if !errors.Is(err, storeapi.ErrNotFound) {
+		return storeapi.Fence{}, 0, err
 	}
 	req := protocol.AcquireRequest{Node: node, Tenure: protocol.Tenure{Version: c.Since, CommittedAt: c.SinceTime, Through: c.View}}
 	_, err = protocol.Acquire(v.View, v.id(v.owner(id)), row, g.r.leases[row.Node], req, time.Now(), ttl)
 	if held, ok := errors.AsType[*protocol.HeldError](err); ok {
-		return journal.Fence{}, 0, &journal.HeldError{By: held.By.String(), RetryAfter: held.RetryAfter}
+		return storeapi.Fence{}, 0, &storeapi.HeldError{By: held.By.String(), RetryAfter: held.RetryAfter}
 	}
 	if err != nil {
-		return journal.Fence{}, 0, fmt.Errorf("%w: %w", journal.ErrNotPlaced, err)
+		return storeapi.Fence{}, 0, fmt.Errorf("%w: %w", storeapi.ErrNotPlaced, err)
 	}
-	return g.r.disk.Acquire(ctx, id, journal.Claim{Node: c.Node})
+	return g.r.disk.Acquire(ctx, id, storeapi.Claim{Node: c.Node})
 }
 
 // fenced runs do in one transaction with the check of the fence.
-func (g guarded) fenced(ctx context.Context, f journal.Fence, do func() error) error {
+func (g guarded) fenced(ctx context.Context, f storeapi.Fence, do func() error) error {
 	g.r.mu.Lock()
 	defer g.r.mu.Unlock()
 	if err := g.r.disk.Verify(ctx, f); err != nil {
@@ -185,21 +185,21 @@ func (g guarded) fenced(ctx context.Context, f journal.Fence, do func() error) e
 	return do()
 }
 
-func (g guarded) FindIdempotency(ctx context.Context, f journal.Fence, key journal.IdempotencyKey) (rec journal.Idempotency, ok bool, err error) {
+func (g guarded) FindIdempotency(ctx context.Context, f storeapi.Fence, key storeapi.IdempotencyKey) (rec storeapi.Idempotency, ok bool, err error) {
 	err = g.fenced(ctx, f, func() (e error) { rec, ok, e = g.r.disk.FindIdempotency(ctx, f, key); return e })
 	return rec, ok, err
 }
 
-func (g guarded) PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, rows []journal.Chunk) error {
+func (g guarded) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) error {
 	return g.fenced(ctx, f, func() error { return g.r.disk.PutChunks(ctx, f, a, rows) })
 }
 
-func (g guarded) PutVectors(ctx context.Context, f journal.Fence, s journal.Scope, model string, v []journal.Vectors) error {
+func (g guarded) PutVectors(ctx context.Context, f storeapi.Fence, s storeapi.Scope, model string, v []storeapi.Vectors) error {
 	return g.fenced(ctx, f, func() error { return g.r.disk.PutVectors(ctx, f, s, model, v) })
 }
 
 // owner reads an owner row.
-func owner(t *testing.T, r *realm, id string) journal.Owner {
+func owner(t *testing.T, r *realm, id string) storeapi.Owner {
 	t.Helper()
 	o, err := r.disk.Owner(t.Context(), identity(id))
 	if err != nil {

@@ -1,13 +1,13 @@
 package actors
 
 import (
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // singleNode is the [grain.Ownership] of a node that does not share its store.
-type singleNode struct{ claim journal.Claim }
+type singleNode struct{ claim storeapi.Claim }
 
-func (l singleNode) Claim(journal.Identity) (journal.Claim, bool) { return l.claim, true }
+func (l singleNode) Claim(storeapi.Identity) (storeapi.Claim, bool) { return l.claim, true }
 
 func (singleNode) Lease() (uint64, bool) { return 0, true }
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -52,7 +52,7 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 					if how == "hangs" {
 						<-o.ctx.Done()
 					}
-					return journal.ErrUnavailable
+					return storeapi.ErrUnavailable
 				}
 				a.faults.on("Verify", down)
 				start := time.Now()

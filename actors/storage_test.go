@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -54,7 +54,7 @@ func wantStorageLimit(t *testing.T, err error) {
 // granted reads the durable grants.
 func (w *world) granted() (sum int64, rows int) {
 	w.t.Helper()
-	list, err := w.disk.Counters(w.t.Context(), journal.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
+	list, err := w.disk.Counters(w.t.Context(), storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -293,7 +293,7 @@ func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 					t.Fatalf("while all is used: %v", err)
 				}
 				if c.anew {
-					w.faults.failOnce("Append", ofKB, journal.ErrUnavailable, false)
+					w.faults.failOnce("Append", ofKB, storeapi.ErrUnavailable, false)
 					_ = a.remove("goes") // ends the activation
 				}
 				if err := a.remove("goes"); err != nil {

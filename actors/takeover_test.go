@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // renewAll has nodes follow the view.
@@ -82,7 +82,7 @@ func TestOutdatedViewIsReportedAndFollowed_A4(t *testing.T) {
 	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
 		a.created("notes")
-		a.host.drain(func(id journal.Identity) bool { return id == identity("notes") })
+		a.host.drain(func(id storeapi.Identity) bool { return id == identity("notes") })
 		synctest.Wait()
 		r.place(identity("other"), "n2") // a newer view that changes nothing for notes
 		got := a.goDirect("notes", describeCall())
@@ -136,7 +136,7 @@ func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, b *peer) {
 				a.created("notes")
-				a.host.drain(func(id journal.Identity) bool { return id == identity("notes") })
+				a.host.drain(func(id storeapi.Identity) bool { return id == identity("notes") })
 				synctest.Wait()
 				h := a.faults.stubborn("LoadSnapshot", ofKB) // acquired, not loaded yet
 				waiting := a.goDirect("notes", describeCall())
@@ -173,7 +173,7 @@ func TestCallsGivenUpWhileLoadingAreNotServed_INV5(t *testing.T) {
 	t.Parallel()
 	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
 		c := a.created("notes")
-		a.host.drain(func(id journal.Identity) bool { return id == identity("notes") })
+		a.host.drain(func(id storeapi.Identity) bool { return id == identity("notes") })
 		synctest.Wait()
 		h := a.faults.stubborn("LoadSnapshot", ofKB)
 		m := keyed(c.addCall("doc", page("alpha", 1)), "k")
@@ -206,7 +206,7 @@ func TestLoadBehindASuccessorIsNoDamage_A4(t *testing.T) {
 					c.mustAdd("doc", page("alpha", 1))
 					c.ready("doc")
 				}
-				a.host.drain(func(id journal.Identity) bool { return id == identity("notes") })
+				a.host.drain(func(id storeapi.Identity) bool { return id == identity("notes") })
 				synctest.Wait()
 				h := a.faults.stubborn(step, ofKB)
 				waiting := a.goDirect("notes", describeCall())
@@ -226,7 +226,7 @@ func TestLoadBehindASuccessorIsNoDamage_A4(t *testing.T) {
 func succeed(t *testing.T, r *realm, what string) {
 	t.Helper()
 	ctx := t.Context()
-	f, head, err := r.disk.Acquire(ctx, identity("notes"), journal.Claim{Node: "n9#b1"})
+	f, head, err := r.disk.Acquire(ctx, identity("notes"), storeapi.Claim{Node: "n9#b1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,11 +237,11 @@ func succeed(t *testing.T, r *realm, what string) {
 		t.Fatal(err)
 	}
 	if what == "LoadSnapshot" {
-		e := linked(t, r, journal.Event{Seq: head + 1, Time: time.Now(), Type: "kb.delete_requested", Data: []byte("{}")})
-		err = errors.Join(r.disk.Append(ctx, f, journal.Batch{Head: head, Events: []journal.Event{e}}),
-			r.disk.SaveSnapshot(ctx, f, journal.Snapshot{Seq: head + 1, State: state, Hash: e.Hash}))
+		e := linked(t, r, storeapi.Event{Seq: head + 1, Time: time.Now(), Type: "kb.delete_requested", Data: []byte("{}")})
+		err = errors.Join(r.disk.Append(ctx, f, storeapi.Batch{Head: head, Events: []storeapi.Event{e}}),
+			r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head + 1, State: state, Hash: e.Hash}))
 	} else {
-		err = errors.Join(r.disk.SaveSnapshot(ctx, f, journal.Snapshot{Seq: head, State: []byte("{}")}), r.disk.Erase(ctx, f))
+		err = errors.Join(r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head, State: []byte("{}")}), r.disk.Erase(ctx, f))
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -36,7 +36,7 @@ func newWorkspace(id string) *nodev1.TenantCall {
 
 func (w *world) tenantEvents() int {
 	w.t.Helper()
-	page, err := w.disk.Events(w.t.Context(), journal.Identity{Tenant: tenant, Kind: grain.KindTenant, ID: tenant}, 0, 1000)
+	page, err := w.disk.Events(w.t.Context(), storeapi.Identity{Tenant: tenant, Kind: grain.KindTenant, ID: tenant}, 0, 1000)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -134,11 +134,11 @@ func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
 	t.Parallel()
 	ofTenant := func(o op) bool { return o.grain.Kind == grain.KindTenant }
 	for name, fail := range map[string]func(w *world){
-		"in doubt, applied":     func(w *world) { w.faults.failOnce("Append", ofTenant, journal.ErrInDoubt, true) },
-		"in doubt, not applied": func(w *world) { w.faults.failOnce("Append", ofTenant, journal.ErrInDoubt, false) },
-		"not applied":           func(w *world) { w.faults.failOnce("Append", ofTenant, journal.ErrUnavailable, false) },
-		"fenced":                func(w *world) { w.faults.failOnce("FindIdempotency", ofTenant, journal.ErrFenced, false) },
-		"no look-up":            func(w *world) { w.faults.failOnce("FindIdempotency", ofTenant, journal.ErrUnavailable, false) },
+		"in doubt, applied":     func(w *world) { w.faults.failOnce("Append", ofTenant, storeapi.ErrInDoubt, true) },
+		"in doubt, not applied": func(w *world) { w.faults.failOnce("Append", ofTenant, storeapi.ErrInDoubt, false) },
+		"not applied":           func(w *world) { w.faults.failOnce("Append", ofTenant, storeapi.ErrUnavailable, false) },
+		"fenced":                func(w *world) { w.faults.failOnce("FindIdempotency", ofTenant, storeapi.ErrFenced, false) },
+		"no look-up":            func(w *world) { w.faults.failOnce("FindIdempotency", ofTenant, storeapi.ErrUnavailable, false) },
 		"leaves": func(w *world) {
 			w.faults.on("FindIdempotency", func(_ op, do func() error) error {
 				time.Sleep(3 * time.Second)

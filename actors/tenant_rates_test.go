@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -117,8 +117,8 @@ func TestB4_NoTokenWithoutItsCommit(t *testing.T) {
 				a := w.leaser("a")
 				a.drain(2)
 				before := a.used
-				for _, fault := range []error{journal.ErrInDoubt, journal.ErrUnavailable} {
-					if applied && errors.Is(fault, journal.ErrUnavailable) {
+				for _, fault := range []error{storeapi.ErrInDoubt, storeapi.ErrUnavailable} {
+					if applied && errors.Is(fault, storeapi.ErrUnavailable) {
 						continue // it says that nothing was
 					}
 					w.faults.failOnce("Append", func(o op) bool { return len(o.batch.SetCounters) > 0 }, fault, applied)
@@ -172,7 +172,7 @@ func TestB4_AnIdleTenantLeavesAndGivesBackWhatItReserved(t *testing.T) {
 		a := w.leaser("a")
 		a.drain(3)
 		time.Sleep(5 * time.Minute)
-		counters, err := w.disk.Counters(t.Context(), journal.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant})
+		counters, err := w.disk.Counters(t.Context(), storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant})
 		if err != nil || len(counters) != 2 || counters[0].Value != a.used {
 			t.Fatalf("counters are %+v, %v; %d tokens are used", counters, err, a.used)
 		}

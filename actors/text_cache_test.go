@@ -7,12 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func storeIsDown(op, func() error) error { return journal.ErrUnavailable }
+func storeIsDown(op, func() error) error { return storeapi.ErrUnavailable }
 
 // wordSearch needs no query embedding, which would be cached too.
 func wordSearch(query string, hits int32) *nodev1.KnowledgeBaseCall {

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -43,7 +43,7 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 		}
 		c.mustAdd("old", page("delta", 1))
 		c.waitFor("old", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
-		scope := journal.Scope{Tenant: tenant, UID: func() string { k, _ := c.describe(); return k.GetUid() }()}
+		scope := storeapi.Scope{Tenant: tenant, UID: func() string { k, _ := c.describe(); return k.GetUid() }()}
 		if err := w.points.DeleteDocumentPoints(t.Context(), scope, []string{"lost"}); err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 			t.Errorf("embedded %d passages again, %d points", n-embedded, w.points.Len())
 		}
 		w.faults.on("AttemptPoints", func(op, func() error) error {
-			return &journal.VectorStoreError{Reason: journal.ReasonVectorsUnavailable, Message: "away"}
+			return &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsUnavailable, Message: "away"}
 		})
 		_, err := c.call(checkCall(false))
 		unavailable(t, "without the store", err, kb.ReasonUnavailable)
@@ -107,7 +107,7 @@ func TestRepairKeepsVectorsOfOtherGeneration_E3(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{newModel: true, outside: true}, func(t *testing.T, w *world) {
 		c := w.created("notes")
-		var attempt journal.Attempt
+		var attempt storeapi.Attempt
 		c.mustAdd("doc", page("alpha", 3))
 		c.ready("doc")
 		if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model}); err != nil {
@@ -115,10 +115,10 @@ func TestRepairKeepsVectorsOfOtherGeneration_E3(t *testing.T) {
 		}
 		c.serves(model)
 		k, _ := c.describe()
-		attempt.Scope, attempt.Document = journal.Scope{Tenant: tenant, UID: k.GetUid()}, "doc"
+		attempt.Scope, attempt.Document = storeapi.Scope{Tenant: tenant, UID: k.GetUid()}, "doc"
 		counts, _ := w.points.AttemptPoints(t.Context(), attempt.Scope, model)
 		for attempt.ID = range counts {
-			if err := w.points.PutPoints(t.Context(), attempt, model, []journal.Point{{Ordinal: 3, Vectors: [][]float32{{1}}}}); err != nil {
+			if err := w.points.PutPoints(t.Context(), attempt, model, []storeapi.Point{{Ordinal: 3, Vectors: [][]float32{{1}}}}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -69,7 +69,7 @@ func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 		c.mustAdd("there", page("alpha", 2))
 		c.ready("there")
 		away := func(op, func() error) error {
-			return &journal.VectorStoreError{Reason: journal.ReasonVectorsUnavailable, Message: "away"}
+			return &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsUnavailable, Message: "away"}
 		}
 		for _, name := range []string{"PutPoints", "NearestPoints", "DeletePoints"} {
 			w.faults.on(name, away)
@@ -77,7 +77,7 @@ func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 		c.mustAdd("waits", page("beta", 2))
 		time.Sleep(6 * time.Hour) // ten tries of a document are over within two
 		d, err := c.get("waits")
-		if err != nil || !d.GetKeywordSearchable() || d.GetError().GetReason() != journal.ReasonVectorsUnavailable {
+		if err != nil || !d.GetKeywordSearchable() || d.GetError().GetReason() != storeapi.ReasonVectorsUnavailable {
 			t.Errorf("after 6 hours: %v, %v", d, err)
 		}
 		r, err := c.search("beta")

@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -110,7 +110,7 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 				if commits {
 					commit.release()
 				} else {
-					commit.fail(journal.ErrUnavailable)
+					commit.fail(storeapi.ErrUnavailable)
 				}
 				done := <-deletion
 				for name, a := range reads {
@@ -230,7 +230,7 @@ func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 				t.Errorf("%s answered %v before the creation was committed", name, got.reply)
 			}
 		}
-		commit.fail(journal.ErrUnavailable)
+		commit.fail(storeapi.ErrUnavailable)
 		unavailable(t, "the creation", <-creation, kb.ReasonUnavailable)
 		for name, m := range map[string]*nodev1.KnowledgeBaseCall{"get": describe, "search": searchCall("x", 0), "events": eventsCall(0)} {
 			if _, err := c.call(m); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
@@ -256,7 +256,7 @@ func TestFailedReadsAreUnavailableAndPass(t *testing.T) {
 			"Chunks": chunksCall("doc"), "ChunksByRef": searchCall("alpha", 0), "Events": eventsCall(0),
 			"FindIdempotency": keyed(c.addCall("new", page("beta", 1)), "k"),
 		} {
-			w.faults.failOnce(name, nil, journal.ErrUnavailable, false)
+			w.faults.failOnce(name, nil, storeapi.ErrUnavailable, false)
 			_, err := c.call(m)
 			unavailable(t, name, err, kb.ReasonUnavailable)
 			if _, err := c.call(m); err != nil {
@@ -289,7 +289,7 @@ func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
 				}
 				<-h.entered
 				synctest.Wait()
-				h.fail(journal.ErrUnavailable)
+				h.fail(storeapi.ErrUnavailable)
 				for _, a := range waiting {
 					unavailable(t, step, (<-a).err, kb.ReasonUnavailable)
 				}
@@ -308,7 +308,7 @@ func TestCorruptJournalIsInternal(t *testing.T) {
 		c := w.created("notes")
 		time.Sleep(time.Minute) // work that is left over would wake it before the call does
 		w.restart()
-		w.faults.failOnce("LoadSnapshot", ofKB, fmt.Errorf("%w: bits", journal.ErrCorrupt), false)
+		w.faults.failOnce("LoadSnapshot", ofKB, fmt.Errorf("%w: bits", storeapi.ErrCorrupt), false)
 		var e *kb.Error
 		if _, err := c.describe(); !errors.As(err, &e) || e.Code != kb.CodeInternal || e.RetryAfter != 0 {
 			t.Errorf("got %v", err)

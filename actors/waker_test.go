@@ -15,16 +15,16 @@ import (
 
 	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // rowStore has wake-ups only.
 type rowStore struct {
-	journal.Store
+	storeapi.Store
 	mu   sync.Mutex
-	rows []journal.DueWakeup // the most overdue first
+	rows []storeapi.DueWakeup // the most overdue first
 	err  error
 
 	owner grain.Ownership
@@ -37,10 +37,10 @@ type owning struct {
 	ids map[string]bool
 }
 
-func (o *owning) Claim(id journal.Identity) (journal.Claim, bool) {
+func (o *owning) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return journal.Claim{}, o.ids[id.ID]
+	return storeapi.Claim{}, o.ids[id.ID]
 }
 
 func (o *owning) set(id string, own bool) {
@@ -53,10 +53,10 @@ func (*owning) Lease() (uint64, bool) { return 0, true }
 func (*owning) IsSingleNode() bool    { return false }
 func (*owning) RefreshView()          {}
 
-func (s *rowStore) DueWakeups(_ context.Context, now time.Time, limit int) ([]journal.DueWakeup, error) {
+func (s *rowStore) DueWakeups(_ context.Context, now time.Time, limit int) ([]storeapi.DueWakeup, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var out []journal.DueWakeup
+	var out []storeapi.DueWakeup
 	for _, r := range s.rows {
 		if !r.Due.After(now) && len(out) < limit {
 			out = append(out, r)
@@ -120,15 +120,15 @@ func waking(t *testing.T, s *rowStore, test func(t *testing.T, b *bell)) {
 }
 
 // row is a wake-up due in a time from the start.
-func row(id, key string, due time.Duration) journal.DueWakeup {
-	return journal.DueWakeup{Identity: identity(id), Wakeup: journal.Wakeup{Key: key, Due: time.Time{}.Add(due)}}
+func row(id, key string, due time.Duration) storeapi.DueWakeup {
+	return storeapi.DueWakeup{Identity: identity(id), Wakeup: storeapi.Wakeup{Key: key, Due: time.Time{}.Add(due)}}
 }
 
 // INV10: the first look takes every row, whenever it is due; later ones what is
 // due, each grain once in ten seconds.
 func TestRowsAreWokenWhenDue_INV10(t *testing.T) {
 	t.Parallel()
-	s := &rowStore{rows: []journal.DueWakeup{row("now", "a", 0), row("now", "b", 0), row("soon", "a", 20*time.Second)}}
+	s := &rowStore{rows: []storeapi.DueWakeup{row("now", "a", 0), row("now", "b", 0), row("soon", "a", 20*time.Second)}}
 	waking(t, s, func(t *testing.T, b *bell) {
 		if b.count("now") != 1 || b.count("soon") != 1 {
 			t.Errorf("the first look woke %v", b.rung)
@@ -199,7 +199,7 @@ func TestGrainThatDoesNotAnswerHoldsUpNobody(t *testing.T) {
 // A store that fails is asked again.
 func TestWakerOutlivesAStoreThatFails(t *testing.T) {
 	t.Parallel()
-	s := &rowStore{rows: []journal.DueWakeup{row("kb", "work", 0)}, err: journal.ErrUnavailable}
+	s := &rowStore{rows: []storeapi.DueWakeup{row("kb", "work", 0)}, err: storeapi.ErrUnavailable}
 	waking(t, s, func(t *testing.T, b *bell) {
 		time.Sleep(5 * time.Second)
 		if b.count("kb") != 0 {
@@ -219,7 +219,7 @@ func TestWakerOutlivesAStoreThatFails(t *testing.T) {
 // long overdue, in case nobody does.
 func TestRowsAreWokenByTheirOwner_INV10(t *testing.T) {
 	t.Parallel()
-	s := &rowStore{rows: []journal.DueWakeup{row("mine", "a", 0), row("theirs", "a", 0), row("mine later", "a", 20*time.Second),
+	s := &rowStore{rows: []storeapi.DueWakeup{row("mine", "a", 0), row("theirs", "a", 0), row("mine later", "a", 20*time.Second),
 		row("theirs later", "a", 20*time.Second)}, owner: &owning{ids: map[string]bool{"mine": true, "mine later": true}}}
 	waking(t, s, func(t *testing.T, b *bell) {
 		want := func(when string, mine, later, theirs, theirsLater int) {
@@ -245,7 +245,7 @@ func TestRowsAreWokenByTheirOwner_INV10(t *testing.T) {
 func TestTakenOverWorkGoesOnAtOnce_INV10(t *testing.T) {
 	t.Parallel()
 	own := &owning{ids: map[string]bool{"mine": true}}
-	s := &rowStore{rows: []journal.DueWakeup{row("mine", "a", 0), row("new", "a", time.Hour), row("other", "a", time.Hour)}, owner: own}
+	s := &rowStore{rows: []storeapi.DueWakeup{row("mine", "a", 0), row("new", "a", time.Hour), row("other", "a", time.Hour)}, owner: own}
 	waking(t, s, func(t *testing.T, b *bell) {
 		time.Sleep(1500 * time.Millisecond)
 		own.set("new", true)
@@ -255,7 +255,7 @@ func TestTakenOverWorkGoesOnAtOnce_INV10(t *testing.T) {
 			t.Errorf("woken %v", b.rung)
 		}
 		s.mu.Lock()
-		s.err = journal.ErrUnavailable
+		s.err = storeapi.ErrUnavailable
 		s.mu.Unlock()
 		own.set("other", true)
 		s.kick()

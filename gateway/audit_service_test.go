@@ -13,9 +13,9 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -23,14 +23,14 @@ import (
 // scopes notes whose audit is asked for.
 type scopes struct{ list []string }
 
-func (s *scopes) Accesses(_ context.Context, q journal.AccessQuery) ([]journal.Access, error) {
+func (s *scopes) Accesses(_ context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error) {
 	s.list = append(s.list, q.Tenant)
 	return nil, nil
 }
 
-func (s *scopes) Checkpoint(_ context.Context, tenant string, _ bool) (journal.Checkpoint, bool, error) {
+func (s *scopes) Checkpoint(_ context.Context, tenant string, _ bool) (storeapi.Checkpoint, bool, error) {
 	s.list = append(s.list, tenant)
-	return journal.Checkpoint{Number: 1}, true, nil
+	return storeapi.Checkpoint{Number: 1}, true, nil
 }
 
 func (s *scopes) Export(_ context.Context, tenant string, _ bool, _ func([]byte) error) error {
@@ -38,9 +38,9 @@ func (s *scopes) Export(_ context.Context, tenant string, _ bool, _ func([]byte)
 	return nil
 }
 
-func (s *scopes) Verify(_ context.Context, tenant string, _ func(int64) error) (*trail.Report, error) {
+func (s *scopes) Verify(_ context.Context, tenant string, _ func(int64) error) (*auditchain.Report, error) {
 	s.list = append(s.list, tenant)
-	return &trail.Report{}, nil
+	return &auditchain.Report{}, nil
 }
 
 func (s *scopes) Later(context.Context, string) ([]time.Time, error) { return nil, nil }
@@ -62,7 +62,7 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 			defer w.grains.mu.Unlock()
 			change()
 		}
-		scope := journal.AuditScope("acme", since)
+		scope := storeapi.AuditScope("acme", since)
 		_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"handbook"}`)
 		if r := a.one(t); r.Tenant != scope || r.Principal != "ada" {
 			t.Errorf("a call: %+v", r)

@@ -15,17 +15,17 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Auditor makes records of calls durable; [granary.dev/granary/gateway/audit.Log] is one.
 type Auditor interface {
-	// Ready reports whether a record could be written now; journal.ErrFull means that only the reserve is left.
+	// Ready reports whether a record could be written now; storeapi.ErrFull means that only the reserve is left.
 	Ready() error
 	// Record returns once the record is durable, or fails.
-	Record(a journal.Access) error
+	Record(a storeapi.Access) error
 }
 
 // audited records each call, including rejected ones, before its response is sent (I1). A stream is recorded when it
@@ -38,7 +38,7 @@ func (g *Gateway) audited(next connect.ServerFunc) connect.ServerFunc {
 		}
 		s := &auditedStream{ServerStream: stream, g: g, ctx: ctx, spec: spec, start: time.Now()}
 		err := g.cfg.Audit.Ready()
-		if errors.Is(err, journal.ErrFull) && hasVerb(spec.Procedure, freeing) {
+		if errors.Is(err, storeapi.ErrFull) && hasVerb(spec.Procedure, freeing) {
 			err = nil // the remaining space is for calls that free more
 		}
 		if err != nil {
@@ -79,7 +79,7 @@ func (s *auditedStream) Receive(msg any) error {
 	if s.spec.StreamType == connect.StreamTypeUnary {
 		return nil
 	}
-	if err := s.record(journal.PhaseOpen, nil); err != nil {
+	if err := s.record(storeapi.PhaseOpen, nil); err != nil {
 		return s.refuse(err, false)
 	}
 	return nil
@@ -110,9 +110,9 @@ func (s *auditedStream) end(err error) error {
 // last returns the phase of the call's final record.
 func (s *auditedStream) last() string {
 	if s.spec.StreamType == connect.StreamTypeUnary {
-		return journal.PhaseCall
+		return storeapi.PhaseCall
 	}
-	return journal.PhaseEnd
+	return storeapi.PhaseEnd
 }
 
 func (s *auditedStream) changes() bool {
@@ -121,7 +121,7 @@ func (s *auditedStream) changes() bool {
 
 func (s *auditedStream) record(phase string, err error) error {
 	c := caller.FromContext(s.ctx)
-	a := journal.Access{Time: s.start, Phase: phase, Tenant: journal.AuditScope(c.Principal.Tenant, c.Principal.TenantSince), Principal: c.Principal.Subject,
+	a := storeapi.Access{Time: s.start, Phase: phase, Tenant: storeapi.AuditScope(c.Principal.Tenant, c.Principal.TenantSince), Principal: c.Principal.Subject,
 		Method: "unknown", Resource: s.resource, Remote: c.Remote, RequestID: c.RequestID, Code: "ok", Reason: c.Bypass,
 		Duration: time.Since(s.start), Count: 1}
 	switch {
@@ -161,7 +161,7 @@ func (s *auditedStream) refuse(err error, doubt bool) error {
 	s.g.log.DebugContext(s.ctx, "request rejected: cannot write the audit log", slog.String("method", s.spec.Procedure),
 		slog.String("request_id", caller.FromContext(s.ctx).RequestID), slog.Any("error", err))
 	e := kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "The request was rejected because the audit log is unavailable. Retry later.")
-	if errors.Is(err, journal.ErrFull) {
+	if errors.Is(err, storeapi.ErrFull) {
 		e.Message = "The request was rejected because the server has no disk space for the audit log. Deletes still work and free up space."
 	}
 	if doubt {
@@ -246,7 +246,7 @@ func targetsOf(msg any) (names []string) {
 const maxSearchTargets = 16
 
 // recordEach writes an audit record for each resource, with its own outcome. They are written concurrently, to share one disk sync.
-func (g *Gateway) recordEach(a journal.Access, resources []string, failed map[string]*kb.Error) error {
+func (g *Gateway) recordEach(a storeapi.Access, resources []string, failed map[string]*kb.Error) error {
 	var all sync.WaitGroup
 	errs := make([]error, len(resources))
 	for i, resource := range resources {

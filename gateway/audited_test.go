@@ -20,18 +20,18 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // auditor remembers records; it can refuse them.
 type auditor struct {
 	mu     sync.Mutex
-	list   []journal.Access
+	list   []storeapi.Access
 	ready  error
-	fail   func(journal.Access) error
-	before func(journal.Access) // is told of each record before it counts
+	fail   func(storeapi.Access) error
+	before func(storeapi.Access) // is told of each record before it counts
 }
 
 func (a *auditor) Ready() error {
@@ -40,7 +40,7 @@ func (a *auditor) Ready() error {
 	return a.ready
 }
 
-func (a *auditor) Record(r journal.Access) error {
+func (a *auditor) Record(r storeapi.Access) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.before != nil {
@@ -55,7 +55,7 @@ func (a *auditor) Record(r journal.Access) error {
 	return nil
 }
 
-func (a *auditor) take() []journal.Access {
+func (a *auditor) take() []storeapi.Access {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	list := a.list
@@ -64,7 +64,7 @@ func (a *auditor) take() []journal.Access {
 }
 
 // one takes the only record there is.
-func (a *auditor) one(t *testing.T) journal.Access {
+func (a *auditor) one(t *testing.T) storeapi.Access {
 	t.Helper()
 	list := a.take()
 	if len(list) != 1 {
@@ -120,7 +120,7 @@ func TestI1_EveryMethodIsRecordedWhateverComesOfIt(t *testing.T) {
 				continue
 			}
 			last := list[len(list)-1]
-			if last.Method != name || last.Remote != "127.0.0.1" || last.RequestID == "" || last.Code == "" || last.Count != 1 || last.Phase == journal.PhaseOpen {
+			if last.Method != name || last.Remote != "127.0.0.1" || last.RequestID == "" || last.Code == "" || last.Count != 1 || last.Phase == storeapi.PhaseOpen {
 				t.Errorf("%s: the record is %+v", name, last)
 			}
 			if last.Code != "ok" && !strings.Contains(out, `"`+last.Code+`"`) {
@@ -184,7 +184,7 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 
 func TestI1_RecordIsWrittenBeforeTheAnswerLeaves(t *testing.T) {
 	out, told := httptest.NewRecorder(), 0
-	a := &auditor{before: func(journal.Access) {
+	a := &auditor{before: func(storeapi.Access) {
 		if told++; out.Body.Len() > 0 {
 			t.Error("the answer had begun")
 		}
@@ -210,14 +210,14 @@ func TestI1_StreamsAreRecordedWhenTheyOpenAndWhenTheyEnd(t *testing.T) {
 	body := enveloped(`{"spec":{"knowledgeBase":"handbook","documentId":"d1"}}`) + enveloped(`{"data":"YQ=="}`)
 	_, out := w.do(http.MethodPost, "/granary.v1.DocumentService/UploadDocument", body, "Content-Type", "application/connect+json",
 		"Authorization", "Bearer "+w.token(caller.RoleEditor))
-	if list := a.take(); len(list) != 2 || list[0].Phase != journal.PhaseOpen || list[1].Phase != journal.PhaseEnd ||
+	if list := a.take(); len(list) != 2 || list[0].Phase != storeapi.PhaseOpen || list[1].Phase != storeapi.PhaseEnd ||
 		list[1].Code != "ok" || list[1].Resource != "knowledgeBases/handbook/documents/d1" || !strings.Contains(out, "d1") {
 		t.Errorf("an upload: %+v, %s", list, out)
 	}
 	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{Code: int32(kb.CodeNotFound), Reason: kb.ReasonKnowledgeBaseNotFound}}})
 	_, _ = w.do(http.MethodPost, "/granary.v1.EventService/WatchEvents", enveloped(`{"knowledgeBase":"handbook"}`), "Content-Type", "application/connect+json",
 		"Authorization", "Bearer "+w.token(caller.RoleViewer))
-	if list := a.take(); len(list) != 2 || list[0].Phase != journal.PhaseOpen || list[1].Code != "not_found" || list[1].Resource != "knowledgeBases/handbook" {
+	if list := a.take(); len(list) != 2 || list[0].Phase != storeapi.PhaseOpen || list[1].Code != "not_found" || list[1].Resource != "knowledgeBases/handbook" {
 		t.Errorf("a watch: %+v", list)
 	}
 }
@@ -267,7 +267,7 @@ func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
 	if len(w.grains.all()) != 0 {
 		t.Error("a grain was asked although nothing could be recorded")
 	}
-	a.ready, a.fail = nil, func(journal.Access) error { return errors.New("disk full, device sda1") }
+	a.ready, a.fail = nil, func(storeapi.Access) error { return errors.New("disk full, device sda1") }
 	_, out := w.post(w.token(caller.RoleAdmin), getKB, `{"name":"handbook"}`)
 	want("a read", out, "")
 	if strings.Contains(out, "sda1") {

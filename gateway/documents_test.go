@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -95,7 +95,7 @@ func TestABlobIsDeletedOnlyWhenTheGrainDidNotTakeIt_INV4(t *testing.T) {
 
 func TestStorageDownIsUnavailable_E2(t *testing.T) {
 	w := start(t)
-	for _, cause := range []error{journal.ErrUnavailable, journal.ErrInDoubt} {
+	for _, cause := range []error{storeapi.ErrUnavailable, storeapi.ErrInDoubt} {
 		w.blobs.fail = cause
 		res, body := w.post(w.token("editor"), createDocument, `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`)
 		if res.StatusCode != 503 || res.Header.Get("Retry-After") == "" || len(w.grains.all()) > 0 {

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -140,12 +140,12 @@ func TestForeignErrorsNeverReachAClient(t *testing.T) {
 
 func TestDeadlineAndStorageErrors_E2(t *testing.T) {
 	w := start(t)
-	w.grains.fail(fmt.Errorf("blob: %w", journal.ErrUnavailable))
+	w.grains.fail(fmt.Errorf("blob: %w", storeapi.ErrUnavailable))
 	err := w.get(t.Context())
 	if d := detailsOf(t, err); connect.CodeOf(err) != connect.CodeUnavailable || d.retry == nil {
 		t.Errorf("storage down: %v %v", err, d)
 	}
-	w.grains.fail(fmt.Errorf("blob: %w: no connection: %w", journal.ErrUnavailable, context.DeadlineExceeded))
+	w.grains.fail(fmt.Errorf("blob: %w: no connection: %w", storeapi.ErrUnavailable, context.DeadlineExceeded))
 	if err = w.get(t.Context()); connect.CodeOf(err) != connect.CodeUnavailable {
 		t.Errorf("a time of the store's own has passed: %v", err)
 	}

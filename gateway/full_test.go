@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -71,7 +71,7 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 
 // I1: what is left of the disk for the audit is for calls that make room.
 func TestDeletingIsAuditedWithTheLastRoom(t *testing.T) {
-	a := &auditor{ready: journal.ErrFull}
+	a := &auditor{ready: storeapi.ErrFull}
 	w := start(t, withAudit(a))
 	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}})
 	res, body := w.post(w.token("admin"), getHandbook, nameHandbook)

@@ -26,7 +26,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/memnet"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -102,14 +102,14 @@ type blobs struct {
 	discard bool
 	fail    error // of CreateBlob
 	kept    map[string][]byte
-	info    map[string]journal.BlobInfo
+	info    map[string]storeapi.BlobInfo
 	aborted int
 	onAbort chan struct{} // gets one value for each Abort, when there is room
 	onBegin chan struct{} // the same, for each CreateBlob
 }
 
 func newBlobs() *blobs {
-	return &blobs{kept: map[string][]byte{}, info: map[string]journal.BlobInfo{}, onAbort: make(chan struct{}, 1), onBegin: make(chan struct{}, 1)}
+	return &blobs{kept: map[string][]byte{}, info: map[string]storeapi.BlobInfo{}, onAbort: make(chan struct{}, 1), onBegin: make(chan struct{}, 1)}
 }
 
 type blobWriter struct {
@@ -121,7 +121,7 @@ type blobWriter struct {
 	done   bool
 }
 
-func (b *blobs) CreateBlob(_ context.Context, tenant string) (journal.BlobWriter, error) {
+func (b *blobs) CreateBlob(_ context.Context, tenant string) (storeapi.BlobWriter, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	select {
@@ -131,7 +131,7 @@ func (b *blobs) CreateBlob(_ context.Context, tenant string) (journal.BlobWriter
 	return &blobWriter{store: b, tenant: tenant, hash: sha256.New()}, b.fail
 }
 
-func (b *blobs) PutBlobs(ctx context.Context, tenant string, contents [][]byte) (stored []journal.BlobInfo, _ error) {
+func (b *blobs) PutBlobs(ctx context.Context, tenant string, contents [][]byte) (stored []storeapi.BlobInfo, _ error) {
 	for _, content := range contents {
 		w := &blobWriter{store: b, tenant: tenant, hash: sha256.New()}
 		w.Write(content)
@@ -150,11 +150,11 @@ func (w *blobWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (w *blobWriter) Commit(context.Context) (journal.BlobInfo, error) {
+func (w *blobWriter) Commit(context.Context) (storeapi.BlobInfo, error) {
 	w.store.mu.Lock()
 	defer w.store.mu.Unlock()
 	w.done = true
-	info := journal.BlobInfo{ID: uuid.NewString(), Size: w.size, SHA256: hex.EncodeToString(w.hash.Sum(nil))}
+	info := storeapi.BlobInfo{ID: uuid.NewString(), Size: w.size, SHA256: hex.EncodeToString(w.hash.Sum(nil))}
 	w.store.kept[w.tenant+"/"+info.ID] = w.body.Bytes()
 	w.store.info[w.tenant+"/"+info.ID] = info
 	return info, nil
@@ -173,12 +173,12 @@ func (w *blobWriter) Abort() {
 	}
 }
 
-func (b *blobs) OpenBlob(_ context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error) {
+func (b *blobs) OpenBlob(_ context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	body, ok := b.kept[tenant+"/"+id]
 	if !ok {
-		return nil, journal.BlobInfo{}, journal.ErrNotFound
+		return nil, storeapi.BlobInfo{}, storeapi.ErrNotFound
 	}
 	return io.NopCloser(bytes.NewReader(body)), b.info[tenant+"/"+id], nil
 }
@@ -191,7 +191,7 @@ func (b *blobs) DeleteBlob(_ context.Context, tenant, id string) error {
 }
 
 // ClaimedBlobs: nobody has claimed anything here.
-func (b *blobs) ClaimedBlobs(_ context.Context, id journal.Identity, after string, limit int) (out []string, err error) {
+func (b *blobs) ClaimedBlobs(_ context.Context, id storeapi.Identity, after string, limit int) (out []string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for key := range b.kept {

@@ -17,8 +17,8 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/gateway/service/operator"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -92,7 +92,7 @@ func (s *scripted) Advice(context.Context) (*v1.GetAdviceResponse, error) {
 }
 
 func (s *scripted) Report(_ context.Context, tenant string, days int) ([]report.Figures, report.Figures, error) {
-	day := report.Figures{From: 20_000, To: 20_000, Usage: journal.Usage{Users: 3, Calls: 9}, Satisfaction: 4.5, Completion: math.NaN(), Relevance: math.NaN(),
+	day := report.Figures{From: 20_000, To: 20_000, Usage: storeapi.Usage{Users: 3, Calls: 9}, Satisfaction: 4.5, Completion: math.NaN(), Relevance: math.NaN(),
 		FillMinutes: math.NaN(), DocumentSeconds: math.NaN(), Availability: 99}
 	return []report.Figures{day}, day, s.note("report %q %d", tenant, days)
 }
@@ -119,7 +119,7 @@ func (s *scripted) DeadLetter(_ context.Context, tenant, kb, document string) er
 	return s.note("dead letter %q %q %q", tenant, kb, document)
 }
 
-func (s *scripted) Drop(_ context.Context, p journal.CachePattern) (*v1.InvalidateCacheResponse, error) {
+func (s *scripted) Drop(_ context.Context, p storeapi.CachePattern) (*v1.InvalidateCacheResponse, error) {
 	return &v1.InvalidateCacheResponse{}, s.note("drop %q %q %q", p.Kind, p.Tenant, p.KnowledgeBase)
 }
 
@@ -310,7 +310,7 @@ func TestErrorsOfTheClusterReachTheOperator_A7(t *testing.T) {
 			t.Errorf("%v became %v", want, err)
 		}
 	}
-	s.fail = fmt.Errorf("pq: password hunter2: %w", journal.ErrUnavailable)
+	s.fail = fmt.Errorf("pq: password hunter2: %w", storeapi.ErrUnavailable)
 	_, err := c.ListDeadLetters(t.Context(), &v1.ListDeadLettersRequest{})
 	if connect.CodeOf(err) != connect.CodeUnavailable || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("store down: %v", err)

@@ -56,7 +56,7 @@ func TestThePageOfTheAPIHasEveryReason(t *testing.T) {
 	for heading, files := range map[string][]string{
 		"Reasons": {"../internal/domain/kb/errors.go"},
 		"Document errors": {"../actors/ingest/errors.go", "../actors/ingest/embed.go", "../internal/domain/kb/processing.go", "../internal/pipeline/fetch/*.go", "../internal/pipeline/parse/core/*.go", "../internal/pipeline/parse/pdf/*.go",
-			"../internal/pipeline/ocr/doc.go", "../internal/pipeline/chunk/*.go", "../internal/pipeline/embed/remote_errors.go", "../internal/pipeline/embed/local.go", "../internal/domain/journal/vectors.go"},
+			"../internal/pipeline/ocr/doc.go", "../internal/pipeline/chunk/*.go", "../internal/pipeline/embed/remote_errors.go", "../internal/pipeline/embed/local.go", "../internal/domain/storeapi/vectors.go"},
 	} {
 		known, told := reasonsOf(t, files), reasonsTold(page, heading)
 		for _, reason := range slices.Sorted(maps.Keys(known)) {

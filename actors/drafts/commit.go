@@ -8,8 +8,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // RemoveCommitted deletes a draft whose sources have become documents. If that fails, the draft expires.
@@ -49,7 +49,7 @@ func (m *Manager) checkSources(ctx context.Context, draft *kb.Draft) error {
 		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDraftEmpty, "draft %q has no sources", draft.ID)
 	}
 	unowned, err := storeio.ListAll(func(after string) ([]string, error) {
-		return m.cfg.Blobs.ClaimedBlobs(ctx, journal.Identity{Tenant: m.id.Tenant}, after, storeio.PageSize)
+		return m.cfg.Blobs.ClaimedBlobs(ctx, storeapi.Identity{Tenant: m.id.Tenant}, after, storeio.PageSize)
 	})
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (m *Manager) checkSources(ctx context.Context, draft *kb.Draft) error {
 		}
 		// The blob may belong to a document already, if the draft outlived an earlier commit.
 		body, _, err := m.cfg.Blobs.OpenBlob(ctx, m.id.Tenant, s.Source.Blob)
-		if errors.Is(err, journal.ErrNotFound) {
+		if errors.Is(err, storeapi.ErrNotFound) {
 			return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDraftUnreadable, "the stored file of %s is missing; add the source again",
 				cmp.Or(s.Name, "source "+s.ID)).With("cause", "SOURCE_MISSING")
 		}

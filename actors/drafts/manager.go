@@ -20,16 +20,16 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Config is what the drafts of a node share.
 type Config struct {
-	TTLStore journal.TTLStore
-	Blobs    journal.BlobStore
+	TTLStore storeapi.TTLStore
+	Blobs    storeapi.BlobStore
 	Chunks   storeio.ChunkLister
 	Pipeline *ingest.Pipeline // parses sources as it parses documents
 	Permits  *sched.PermitPool
@@ -43,8 +43,8 @@ type Config struct {
 // serializes access to the drafts, and a change is stored before it is acknowledged.
 type Manager struct {
 	cfg    *Config
-	id     journal.Identity
-	scope  journal.Scope
+	id     storeapi.Identity
+	scope  storeapi.Scope
 	ctx    context.Context
 	cancel context.CancelFunc
 
@@ -61,7 +61,7 @@ type Manager struct {
 
 // NewManager returns the manager of a knowledge base's drafts. Call [Manager.Close] when the activation
 // ends.
-func NewManager(ctx context.Context, cfg *Config, id journal.Identity, scope journal.Scope) *Manager {
+func NewManager(ctx context.Context, cfg *Config, id storeapi.Identity, scope storeapi.Scope) *Manager {
 	m := &Manager{cfg: cfg, id: id, scope: scope, writeLock: semaphore.NewWeighted(1), open: make(map[string]*kb.Draft), readings: make(map[string]*reading),
 		dirty: make(map[string]time.Time), cache: chunkCache{summaries: make(map[chunkingKey]*chunkSummary)},
 		store: draftStore{shelf: cfg.TTLStore, tenant: scope.Tenant, uid: scope.UID, now: cfg.Now}}
@@ -326,9 +326,9 @@ func (m *Manager) ReplyFor(c grain.Call, r *nodev1.KnowledgeBaseReply, err error
 		return nil, c.Context().Err()
 	case m.ctx.Err() != nil:
 		return nil, grain.MovedError()
-	case errors.Is(err, journal.ErrFull):
+	case errors.Is(err, storeapi.ErrFull):
 		return wire.ErrorReply(kb.StoreFullError()), nil
-	case errors.Is(err, journal.ErrBucketUnavailable):
+	case errors.Is(err, storeapi.ErrBucketUnavailable):
 		return wire.ErrorReply(kb.BucketUnavailableError()), nil
 	}
 	m.cfg.Logger.Warn("failed to read or write drafts", "grain", m.id.String(), "error", err)
@@ -337,7 +337,7 @@ func (m *Manager) ReplyFor(c grain.Call, r *nodev1.KnowledgeBaseReply, err error
 
 // EraseAll deletes the drafts of a deleted knowledge base and their sources. No operation on them may be
 // in progress.
-func EraseAll(ctx context.Context, cfg *Config, owner journal.Identity, scope journal.Scope) error {
+func EraseAll(ctx context.Context, cfg *Config, owner storeapi.Identity, scope storeapi.Scope) error {
 	m := NewManager(ctx, cfg, owner, scope)
 	defer m.cancel()
 	ids, err := m.registerDraft(ctx, "", time.Time{})

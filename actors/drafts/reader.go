@@ -14,9 +14,9 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 )
@@ -136,7 +136,7 @@ func (r *Reader) read(draft string, s *kb.DraftSource) (*kb.DraftSource, *pipeli
 	if ctx.Err() != nil {
 		return nil, nil, ctx.Err()
 	}
-	if errors.Is(err, journal.ErrBucketUnavailable) { // not a result to remember
+	if errors.Is(err, storeapi.ErrBucketUnavailable) { // not a result to remember
 		return nil, nil, err
 	}
 	if err != nil {

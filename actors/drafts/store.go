@@ -9,14 +9,14 @@ import (
 	"strconv"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // draftStore persists the drafts of a knowledge base in the TTL store. A draft is a head and pages of
 // sources, so that no value is large.
 type draftStore struct {
-	shelf  journal.TTLStore
+	shelf  storeapi.TTLStore
 	tenant string
 	uid    string
 	now    func() time.Time
@@ -62,7 +62,7 @@ func (s *draftStore) load(ctx context.Context, id string) (*kb.Draft, error) {
 
 func (s *draftStore) get(ctx context.Context, id string, page int, to any) error {
 	data, err := s.shelf.GetEntry(ctx, s.tenant, s.key(id, page))
-	if errors.Is(err, journal.ErrNotFound) || errors.Is(err, journal.ErrCorrupt) {
+	if errors.Is(err, storeapi.ErrNotFound) || errors.Is(err, storeapi.ErrCorrupt) {
 		return kb.NoDraft(id) // drafts are not durable, so a corrupt one counts as lost
 	}
 	if err != nil {

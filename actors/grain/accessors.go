@@ -4,17 +4,17 @@ import (
 	"context"
 	"slices"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // The accessors give grains read-only access to the lifecycle. Call them on the mailbox; only ID is
 // safe on any goroutine.
 
 // ID returns the grain's identity.
-func (c *Core) ID() journal.Identity { return c.id }
+func (c *Core) ID() storeapi.Identity { return c.id }
 
 // Fence returns the fence of this activation. It is valid if [Core.Owned].
-func (c *Core) Fence() journal.Fence { return c.fence }
+func (c *Core) Fence() storeapi.Fence { return c.fence }
 
 // Owned reports whether the grain was acquired. A grain that was never written to owns nothing yet.
 func (c *Core) Owned() bool { return c.owned }

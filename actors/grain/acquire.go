@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // errMoved means that this node may not acquire the grain, or is giving it up.
@@ -32,7 +32,7 @@ func (c *Config) prove(sent lease) lease {
 
 // acquired is the result of acquiring a grain.
 type acquired struct {
-	fence journal.Fence
+	fence storeapi.Fence
 	head  int64
 	proof lease
 }
@@ -56,13 +56,13 @@ func (c *Core) acquire(ctx context.Context) (acquired, error) {
 		sent := c.cfg.lease()
 		fence, head, err := c.cfg.Store.Acquire(ctx, c.id, claim)
 		delay := wait
-		held, isHeld := errors.AsType[*journal.HeldError](err)
+		held, isHeld := errors.AsType[*storeapi.HeldError](err)
 		switch {
 		case err == nil:
 			return acquired{fence: fence, head: head, proof: c.cfg.prove(sent)}, nil
 		case isHeld:
 			delay = max(min(delay, held.RetryAfter), time.Millisecond)
-		case errors.Is(err, journal.ErrNotPlaced):
+		case errors.Is(err, storeapi.ErrNotPlaced):
 			c.cfg.Owner.RefreshView()
 		default:
 			return acquired{}, err
@@ -81,7 +81,7 @@ func (c *Core) isPlacedHere() bool {
 
 // releaseOnce releases a grain that was acquired but is no longer needed. It does not retry: a lost
 // release only delays the next owner.
-func (c *Core) releaseOnce(f journal.Fence) {
+func (c *Core) releaseOnce(f storeapi.Fence) {
 	ctx, cancel := context.WithTimeout(context.Background(), CommitTimeout)
 	defer cancel()
 	if err := c.cfg.Store.Release(ctx, f); err != nil {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -32,20 +32,20 @@ var System = Origin{Principal: "system"}
 
 // A Write is one decision that waits for its commit.
 type Write struct {
-	Events        []journal.Event
-	idem          *journal.Idempotency
-	claim         []string          // blobs that the events reference
-	SetCounters   []journal.Counter // committed with the events, or alone
-	ClearCounters []string          // names of the counters to delete
-	files         []journal.File    // file rows to insert
-	droppedFiles  []string          // IDs of the file rows to delete
-	Receipts      []journal.Receipt // erasure receipts of the events
-	Tombstones    []journal.Event   // replace the data of earlier events
-	Wakeups       []journal.Wakeup
+	Events        []storeapi.Event
+	idem          *storeapi.Idempotency
+	claim         []string           // blobs that the events reference
+	SetCounters   []storeapi.Counter // committed with the events, or alone
+	ClearCounters []string           // names of the counters to delete
+	files         []storeapi.File    // file rows to insert
+	droppedFiles  []string           // IDs of the file rows to delete
+	Receipts      []storeapi.Receipt // erasure receipts of the events
+	Tombstones    []storeapi.Event   // replace the data of earlier events
+	Wakeups       []storeapi.Wakeup
 	Effects       []Effect
 	Before        *kb.View      // the documents before the events; nil if the write cannot change them
 	InitialLoad   time.Duration // set if this write makes a new knowledge base usable: the time that took
-	Usage         []journal.DayUsage
+	Usage         []storeapi.DayUsage
 	Span          tracing.Span      // of the requesting call
 	Done          func(err error)   // called on the mailbox with the outcome of the commit
 	dependents    []func(err error) // like Done, for replies that depend on this decision
@@ -53,7 +53,7 @@ type Write struct {
 	// Answer is set if a call requested the write. It receives the outcome of an in-doubt commit. If
 	// recovery finds the write's idempotency record, replay receives that instead.
 	Answer func(err error)
-	replay func(journal.Idempotency)
+	replay func(storeapi.Idempotency)
 }
 
 // Finish reports the outcome to the write, and dependentErr to the replies that depend on it.
@@ -87,7 +87,7 @@ func (e Effect) DocumentID() string {
 }
 
 type committedMsg struct {
-	fence journal.Fence
+	fence storeapi.Fence
 	owned bool // fence is valid, possibly acquired by this commit
 	proof lease
 	err   error
@@ -103,16 +103,16 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 	if err := kb.Fit(c.cfg.Format(), events); err != nil {
 		return nil, err
 	}
-	w := &Write{Events: make([]journal.Event, len(events))}
+	w := &Write{Events: make([]storeapi.Event, len(events))}
 	now, hash := c.cfg.Now(), c.hash
 	for i, ev := range events {
 		typ, data, err := event.Encode(ev)
 		if err != nil {
 			return nil, err
 		}
-		e := journal.Event{Seq: c.head + int64(i) + 1, Time: now, Type: typ, Data: data,
+		e := storeapi.Event{Seq: c.head + int64(i) + 1, Time: now, Type: typ, Data: data,
 			Principal: from.Principal, RequestID: from.requestID, Remote: from.remote}
-		hash = journal.Link(hash, c.id, e)
+		hash = storeapi.Link(hash, c.id, e)
 		e.Hash = hash
 		if err := s.ApplyEvent(e, ev); err != nil {
 			// The state rejected what the rules decided. That is a bug, and the state may be half updated,
@@ -128,7 +128,7 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 		}
 		switch ev := ev.(type) {
 		case *tenant.FileAdded:
-			w.files = append(w.files, journal.File{ID: ev.ID, Expires: ev.ExpireAt, Data: data})
+			w.files = append(w.files, storeapi.File{ID: ev.ID, Expires: ev.ExpireAt, Data: data})
 		case *tenant.FileDeleteRequested:
 			w.droppedFiles = append(w.droppedFiles, ev.ID)
 		}
@@ -144,7 +144,7 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 // The outcome of such a commit cannot be recovered if it is in doubt, because it does not move the head.
 // Done then gets the activation's error, and the next load reads the counters. A call that changes only
 // counters must therefore be idempotent.
-func (c *Core) EnqueueCounters(set []journal.Counter, clear ...string) (*Write, error) {
+func (c *Core) EnqueueCounters(set []storeapi.Counter, clear ...string) (*Write, error) {
 	if c.broken != nil {
 		return nil, c.broken
 	}
@@ -180,7 +180,7 @@ func (c *Core) Flush() {
 		n++
 	}
 	c.inflight, c.queue = c.queue[:n:n], c.queue[n:]
-	b := journal.Batch{Head: c.committed}
+	b := storeapi.Batch{Head: c.committed}
 	var span tracing.Span // the commit appears in the trace of its first traced call
 	for _, w := range c.inflight {
 		if !span.Recorded() {
@@ -194,7 +194,7 @@ func (c *Core) Flush() {
 		b.DropFiles = append(b.DropFiles, w.droppedFiles...)
 		b.Tombstones = append(b.Tombstones, w.Tombstones...)
 		b.AddReceipts = append(b.AddReceipts, w.Receipts...)
-		b.Usage = journal.AddUsage(b.Usage, w.Usage...)
+		b.Usage = storeapi.AddUsage(b.Usage, w.Usage...)
 		b.SetWakeups = append(b.SetWakeups, w.Wakeups...)
 		if w.idem != nil {
 			b.Idempotency = append(b.Idempotency, *w.idem)
@@ -208,29 +208,29 @@ func (c *Core) Flush() {
 	c.setWakeup(&b, c.grain.HasPendingWork() || len(c.queue) > 0 && c.id.Kind == KindKB)
 	ctx := span.In(context.Background())
 	if c.isBatchable(b) {
-		ctx = journal.Batchable(ctx)
+		ctx = storeapi.Batchable(ctx)
 	}
 	go c.commit(ctx, c.fence, c.owned, b)
 }
 
 // isBatchable reports whether a batch holds only background steps of a backlog, and no reply waits for it
 // yet.
-func (c *Core) isBatchable(b journal.Batch) bool {
+func (c *Core) isBatchable(b storeapi.Batch) bool {
 	g, ok := c.grain.(backlogger)
-	return ok && len(c.queue) == 0 && !slices.ContainsFunc(b.Events, func(e journal.Event) bool { return e.Principal != System.Principal }) &&
+	return ok && len(c.queue) == 0 && !slices.ContainsFunc(b.Events, func(e storeapi.Event) bool { return e.Principal != System.Principal }) &&
 		!slices.ContainsFunc(c.inflight, func(w *Write) bool { return len(w.dependents) > 0 }) && g.Backlogged()
 }
 
 // without removes the named counters from list.
-func without(list []journal.Counter, names []string) []journal.Counter {
+func without(list []storeapi.Counter, names []string) []storeapi.Counter {
 	if len(names) == 0 {
 		return list
 	}
-	return slices.DeleteFunc(list, func(c journal.Counter) bool { return slices.Contains(names, c.Name) })
+	return slices.DeleteFunc(list, func(c storeapi.Counter) bool { return slices.Contains(names, c.Name) })
 }
 
 // commit appends a batch. It runs on its own goroutine.
-func (c *Core) commit(ctx context.Context, fence journal.Fence, owned bool, b journal.Batch) {
+func (c *Core) commit(ctx context.Context, fence storeapi.Fence, owned bool, b storeapi.Batch) {
 	m := &committedMsg{fence: fence, owned: owned}
 	if !owned {
 		m.err = c.acquireFor(m, b.Head)
@@ -254,10 +254,10 @@ func (c *Core) acquireFor(m *committedMsg, head int64) error {
 	case isMoved(err):
 		return err
 	case err != nil:
-		return fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	case got.head != head:
 		c.releaseOnce(got.fence)
-		return journal.ErrFenced // another activation wrote meanwhile
+		return storeapi.ErrFenced // another activation wrote meanwhile
 	}
 	m.fence, m.owned = got.fence, true
 	return nil
@@ -284,7 +284,7 @@ func (c *Core) settle(m *committedMsg) []*Write {
 		c.broken = MovedError() // the error for calls outside this commit
 	}
 	c.failKeyed()
-	if errors.Is(m.err, journal.ErrInDoubt) {
+	if errors.Is(m.err, storeapi.ErrInDoubt) {
 		return nil
 	}
 	c.inflight = nil

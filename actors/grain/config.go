@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -31,7 +31,7 @@ type Asker interface {
 type Ownership interface {
 	// Claim returns the node's right to acquire a grain. ok is false if the node's cluster view places the
 	// grain elsewhere, or the node is draining.
-	Claim(id journal.Identity) (c journal.Claim, ok bool)
+	Claim(id storeapi.Identity) (c storeapi.Claim, ok bool)
 	// Lease returns the term of the node's lease and whether the lease is valid now. A statement that is
 	// sent and answered within one term, with ok both times, proves its fence until the term ends.
 	Lease() (term uint64, ok bool)
@@ -44,8 +44,8 @@ type Ownership interface {
 // Config is what the lifecycle of every grain on a node needs.
 type Config struct {
 	Node     string // display name of this node
-	Store    journal.Store
-	Counters journal.CounterStore
+	Store    storeapi.Store
+	Counters storeapi.CounterStore
 	Asker    Asker
 	Owner    Ownership
 	Logger   *slog.Logger
@@ -71,9 +71,9 @@ func (c *Config) BrokenChains() int64 { return c.brokenChains.Load() }
 // decisions that it makes by itself and that need that format.
 func (c *Config) Upgraded() bool { return c.Format() >= kb.FormatSecond }
 
-// VerifyFence returns [journal.ErrFenced] if another activation has taken the grain over. A single
+// VerifyFence returns [storeapi.ErrFenced] if another activation has taken the grain over. A single
 // node does not ask the store.
-func (c *Config) VerifyFence(ctx context.Context, fence journal.Fence) error {
+func (c *Config) VerifyFence(ctx context.Context, fence storeapi.Fence) error {
 	if c.SingleNode {
 		return nil
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // A Call is a request that the cluster delivers to a grain.
@@ -40,7 +40,7 @@ const (
 
 // State is the fold of a grain's journal.
 type State interface {
-	ApplyEvent(e journal.Event, ev kb.Event) error
+	ApplyEvent(e storeapi.Event, ev kb.Event) error
 	// NeedsCounters reports whether a load must also read the grain's counters.
 	NeedsCounters() bool
 }
@@ -51,7 +51,7 @@ type Behavior interface {
 	// goroutine.
 	Restore(ctx context.Context, snapshot []byte) (State, error)
 	// Adopt starts an activation with the loaded state.
-	Adopt(s State, counters []journal.Counter)
+	Adopt(s State, counters []storeapi.Counter)
 	// Resume restarts the work that an earlier activation left unfinished.
 	Resume(ctx actor.Context)
 	// Handle serves a call.
@@ -85,7 +85,7 @@ type Behavior interface {
 type Core struct {
 	grain Behavior
 	cfg   *Config
-	id    journal.Identity
+	id    storeapi.Identity
 	root  *actor.RootContext
 	self  *actor.PID
 
@@ -95,7 +95,7 @@ type Core struct {
 	wakeUncertain bool // only the waker says so
 	stopping      bool // a drain was requested
 
-	fence       journal.Fence
+	fence       storeapi.Fence
 	proof       lease  // the lease term for which fence is known to be current
 	head        int64  // last decided sequence number
 	committed   int64  // last committed sequence number
@@ -104,7 +104,7 @@ type Core struct {
 	inflight    []*Write // writes of the commit in flight or in doubt
 	waiting     []Call
 	reads       *pendingReads // nil if no read waits for verification
-	keyed       map[journal.IdempotencyKey]*usedKey
+	keyed       map[storeapi.IdempotencyKey]*usedKey
 	snapshot    int64     // sequence number of the stored snapshot
 	wakeDue     time.Time // due time of a row for future work; zero for pending work
 	broken      error     // why this activation ended; no decision follows
@@ -113,7 +113,7 @@ type Core struct {
 }
 
 // Init binds the core to its grain. Call it once, before the actor starts.
-func (c *Core) Init(cfg *Config, id journal.Identity, g Behavior) { c.cfg, c.id, c.grain = cfg, id, g }
+func (c *Core) Init(cfg *Config, id storeapi.Identity, g Behavior) { c.cfg, c.id, c.grain = cfg, id, g }
 
 // Receive implements actor.Actor.
 func (c *Core) Receive(ctx actor.Context) {

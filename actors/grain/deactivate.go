@@ -6,7 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // The messages that end an activation.
@@ -14,7 +14,7 @@ type (
 	savedMsg    struct{ seq int64 } // the final snapshot was saved, or failed
 	releasedMsg struct{}
 	// FenceLost reports that a statement found a fence to be stale.
-	FenceLost struct{ Fence journal.Fence }
+	FenceLost struct{ Fence storeapi.Fence }
 	// brokenMsg says that the activation ended itself; Core.broken has the cause.
 	brokenMsg struct{}
 	// drainTimeoutMsg says that a drain exceeded DrainTimeout.
@@ -159,7 +159,7 @@ func (c *Core) onReleased(ctx actor.Context) {
 
 // restart resets the state of the released activation. Queued calls are kept.
 func (c *Core) restart() {
-	c.phase, c.fence, c.owned, c.proof, c.head, c.committed = phaseLoading, journal.Fence{}, false, lease{}, 0, 0
+	c.phase, c.fence, c.owned, c.proof, c.head, c.committed = phaseLoading, storeapi.Fence{}, false, lease{}, 0, 0
 	c.hash = nil
 	c.queue, c.inflight, c.snapshot, c.wakeSet, c.broken = nil, nil, 0, false, nil
 	c.wakeDue = time.Time{}

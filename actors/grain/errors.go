@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -74,7 +74,7 @@ func commitError(err error) error {
 	if isMoved(err) {
 		return MovedError()
 	}
-	if errors.Is(err, journal.ErrFull) {
+	if errors.Is(err, storeapi.ErrFull) {
 		return kb.StoreFullError()
 	}
 	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store is unavailable and nothing was changed; try again").After(time.Second)
@@ -85,9 +85,9 @@ func loadError(err error) error {
 	switch {
 	case isMoved(err):
 		return MovedError()
-	case errors.Is(err, journal.ErrFull):
+	case errors.Is(err, storeapi.ErrFull):
 		return kb.StoreFullError()
-	case errors.Is(err, journal.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, storeapi.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
 		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store is unavailable; try again").After(time.Second)
 	}
 	return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "the resource cannot be loaded; ask an operator to check the server log")

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -37,7 +37,7 @@ type Failures struct {
 }
 
 type failureKey struct {
-	id   journal.Identity
+	id   storeapi.Identity
 	step step
 }
 
@@ -51,7 +51,7 @@ func (f failure) isExpired(now time.Time) bool {
 }
 
 // note records the outcome of a load or a commit.
-func (f *Failures) note(id journal.Identity, s step, err error, clock func() time.Time) {
+func (f *Failures) note(id storeapi.Identity, s step, err error, clock func() time.Time) {
 	if err == nil && f.count.Load() == 0 || isMoved(err) {
 		return
 	}
@@ -79,7 +79,7 @@ func (f *Failures) note(id journal.Identity, s step, err error, clock func() tim
 }
 
 func isTransient(err error) bool {
-	return slices.ContainsFunc([]error{journal.ErrUnavailable, journal.ErrInDoubt, journal.ErrHeld, journal.ErrNotPlaced, context.DeadlineExceeded},
+	return slices.ContainsFunc([]error{storeapi.ErrUnavailable, storeapi.ErrInDoubt, storeapi.ErrHeld, storeapi.ErrNotPlaced, context.DeadlineExceeded},
 		func(target error) bool { return errors.Is(err, target) })
 }
 

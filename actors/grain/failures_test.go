@@ -4,26 +4,26 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func TestFailingGrainsAreReportedUntilTheyWork_O2(t *testing.T) {
 	var f Failures
 	now, never := time.Unix(1000, 0), time.Time{}
 	clock := func() time.Time { return now }
-	a, b := journal.Identity{Kind: KindKB, Tenant: "acme", ID: "a"}, journal.Identity{Kind: KindKB, Tenant: "acme", ID: "b"}
+	a, b := storeapi.Identity{Kind: KindKB, Tenant: "acme", ID: "a"}, storeapi.Identity{Kind: KindKB, Tenant: "acme", ID: "b"}
 	expect := func(what string, since time.Time, count int, wantStuck bool) {
 		t.Helper()
 		if ids, stuck := f.List(since, now); len(ids) != count || stuck != wantStuck {
 			t.Errorf("%s: %v, stuck %v", what, ids, stuck)
 		}
 	}
-	f.note(b, stepCommit, journal.ErrFenced, clock)
-	f.note(a, stepCommit, journal.ErrUnavailable, clock)
+	f.note(b, stepCommit, storeapi.ErrFenced, clock)
+	f.note(a, stepCommit, storeapi.ErrUnavailable, clock)
 	expect("one refusal", never, 0, false)
 	now = now.Add(failingAfter)
 	f.note(a, stepLoad, nil, clock)
-	f.note(a, stepCommit, journal.ErrUnavailable, clock)
+	f.note(a, stepCommit, storeapi.ErrUnavailable, clock)
 	expect("repeated refusals, although it loads", never, 1, true)
 	expect("an outage explains them", now.Add(-time.Second), 0, false)
 	f.note(b, stepCommit, nil, clock)
@@ -31,7 +31,7 @@ func TestFailingGrainsAreReportedUntilTheyWork_O2(t *testing.T) {
 	f.note(a, stepCommit, nil, clock)
 	expect("it commits", never, 0, false)
 
-	f.note(a, stepLoad, journal.ErrCorrupt, clock)
+	f.note(a, stepLoad, storeapi.ErrCorrupt, clock)
 	now = now.Add(damageLife)
 	expect("damage", now, 1, false)
 	now = now.Add(time.Second)

@@ -11,8 +11,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -24,7 +24,7 @@ const idempotencyTTL = 72 * time.Hour
 type keyedCall struct {
 	Call
 	core     *Core
-	key      journal.IdempotencyKey
+	key      storeapi.IdempotencyKey
 	hash     string // of the request
 	replied  atomic.Bool
 	detached atomic.Bool // the activation no longer waits for the reply
@@ -53,16 +53,16 @@ type (
 	keyFoundMsg    struct {
 		call  *keyedCall
 		serve func(Call)
-		fence journal.Fence // used for the lookup
-		rec   journal.Idempotency
+		fence storeapi.Fence // used for the lookup
+		rec   storeapi.Idempotency
 		ok    bool
 		err   error
 	}
 )
 
 // IdempotencyKey returns the key of a call, scoped to its principal and method.
-func IdempotencyKey(h *nodev1.Header) journal.IdempotencyKey {
-	return journal.IdempotencyKey{Principal: h.GetPrincipal(), Method: h.GetMethod(), Key: h.GetIdempotencyKey()}
+func IdempotencyKey(h *nodev1.Header) storeapi.IdempotencyKey {
+	return storeapi.IdempotencyKey{Principal: h.GetPrincipal(), Method: h.GetMethod(), Key: h.GetIdempotencyKey()}
 }
 
 // ServeOnce passes a write to serve, unless it was already applied under its idempotency key. In that case
@@ -79,7 +79,7 @@ func (c *Core) ServeOnce(cl Call, h *nodev1.Header, hash func() string, serve fu
 	}
 	k := &keyedCall{Call: cl, core: c, key: key, hash: hash()}
 	if c.keyed == nil {
-		c.keyed = make(map[journal.IdempotencyKey]*usedKey)
+		c.keyed = make(map[storeapi.IdempotencyKey]*usedKey)
 	}
 	c.keyed[key] = &usedKey{owner: k}
 	if !c.owned { // a grain that was never written to has no records
@@ -100,7 +100,7 @@ func (c *Core) onKeyFound(ctx actor.Context, m *keyFoundMsg) {
 	case m.call.replied.Load():
 	case !c.CanDecide() || m.fence != c.fence:
 		m.call.Reply(nil, MovedError()) // nothing was decided yet
-	case errors.Is(m.err, journal.ErrFenced):
+	case errors.Is(m.err, storeapi.ErrFenced):
 		m.call.Reply(nil, MovedError())
 		c.LoseOwnership(ctx)
 	case m.err != nil:
@@ -122,9 +122,9 @@ func (c *Core) RecordReply(w *Write, cl Call, reply proto.Message) {
 		u.queued = true
 	}
 	if data, err := proto.Marshal(reply); err == nil {
-		w.idem = &journal.Idempotency{IdempotencyKey: k.key, RequestHash: k.hash, Response: data, Expires: c.cfg.Now().Add(idempotencyTTL)}
+		w.idem = &storeapi.Idempotency{IdempotencyKey: k.key, RequestHash: k.hash, Response: data, Expires: c.cfg.Now().Add(idempotencyTTL)}
 	}
-	w.replay = func(rec journal.Idempotency) { k.Reply(c.recordedReply(rec, k.hash), nil) }
+	w.replay = func(rec storeapi.Idempotency) { k.Reply(c.recordedReply(rec, k.hash), nil) }
 }
 
 // onKeyAnswered serves the calls that waited for a key.
@@ -155,7 +155,7 @@ func (c *Core) failKeyed() {
 }
 
 // recordedReply returns the reply to a request that was already applied.
-func (c *Core) recordedReply(rec journal.Idempotency, hash string) proto.Message {
+func (c *Core) recordedReply(rec storeapi.Idempotency, hash string) proto.Message {
 	if rec.RequestHash != hash {
 		return c.grain.Refusal(kb.Errorf(kb.CodeInvalidArgument, kb.ReasonIdempotencyMisuse, "the idempotency key was used for a different request"))
 	}

@@ -7,14 +7,14 @@ import (
 	"fmt"
 
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // loadedMsg is the result of a load.
 type loadedMsg struct {
 	acquired
 	state    State
-	counters []journal.Counter // read only if the state needs them
+	counters []storeapi.Counter // read only if the state needs them
 	owned    bool
 	snapshot int64
 	hash     []byte // of the event at head
@@ -50,7 +50,7 @@ func (c *Core) read(ctx context.Context) *loadedMsg {
 		m.err = errMoved
 		return m
 	}
-	if _, err := c.cfg.Store.Owner(ctx, c.id); errors.Is(err, journal.ErrNotFound) {
+	if _, err := c.cfg.Store.Owner(ctx, c.id); errors.Is(err, storeapi.ErrNotFound) {
 		// The grain was never written to. A read must not create its owner row.
 		m.state, m.err = c.grain.Restore(ctx, nil)
 		return m
@@ -77,11 +77,11 @@ func (c *Core) read(ctx context.Context) *loadedMsg {
 // fold builds the state from the snapshot and the events up to the acquired head.
 func (c *Core) fold(ctx context.Context, m *loadedMsg) error {
 	snap, err := c.cfg.Store.LoadSnapshot(ctx, c.id)
-	if err != nil && !errors.Is(err, journal.ErrNotFound) {
+	if err != nil && !errors.Is(err, storeapi.ErrNotFound) {
 		return err
 	}
 	if snap.Seq > m.head {
-		return fmt.Errorf("%w: snapshot of %s is at %d, beyond its head %d", journal.ErrCorrupt, c.id, snap.Seq, m.head)
+		return fmt.Errorf("%w: snapshot of %s is at %d, beyond its head %d", storeapi.ErrCorrupt, c.id, snap.Seq, m.head)
 	}
 	if m.state, err = c.grain.Restore(ctx, snap.State); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (c *Core) fold(ctx context.Context, m *loadedMsg) error {
 		return nil
 	}
 	m.snapshot = snap.Seq
-	chain := journal.Chain{Seq: snap.Seq, Hash: snap.Hash}
+	chain := storeapi.Chain{Seq: snap.Seq, Hash: snap.Hash}
 	err = c.replay(ctx, m.state, &chain, m.head)
 	m.hash = chain.Hash
 	return err
@@ -115,7 +115,7 @@ func (c *Core) refold(ctx context.Context, m *loadedMsg) bool {
 	if err == nil {
 		state, err = c.grain.Restore(ctx, nil)
 	}
-	chain := journal.Chain{Seq: owner.Erased, Hash: owner.Anchor}
+	chain := storeapi.Chain{Seq: owner.Erased, Hash: owner.Anchor}
 	if err == nil {
 		state.(outdatedState).ResetTo(owner.Erased)
 		err = c.replay(ctx, state, &chain, m.head)
@@ -129,18 +129,18 @@ func (c *Core) refold(ctx context.Context, m *loadedMsg) bool {
 	return true
 }
 
-// attributeLoadError returns [journal.ErrFenced] if the grain was taken over during a failed load, and
+// attributeLoadError returns [storeapi.ErrFenced] if the grain was taken over during a failed load, and
 // otherwise err. A successor may have erased the events being read, or saved a snapshot beyond the
 // acquired head.
-func (c *Core) attributeLoadError(ctx context.Context, f journal.Fence, err error) error {
-	if errors.Is(c.cfg.VerifyFence(ctx, f), journal.ErrFenced) {
-		return journal.ErrFenced
+func (c *Core) attributeLoadError(ctx context.Context, f storeapi.Fence, err error) error {
+	if errors.Is(c.cfg.VerifyFence(ctx, f), storeapi.ErrFenced) {
+		return storeapi.ErrFenced
 	}
 	return err
 }
 
 // replay applies the events from the end of chain up to head, and verifies their hash chain.
-func (c *Core) replay(ctx context.Context, s State, chain *journal.Chain, head int64) error {
+func (c *Core) replay(ctx context.Context, s State, chain *storeapi.Chain, head int64) error {
 	for chain.Seq < head {
 		seq := chain.Seq
 		page, err := c.cfg.Store.Events(ctx, c.id, seq, int(min(EventPage, head-seq)))
@@ -148,11 +148,11 @@ func (c *Core) replay(ctx context.Context, s State, chain *journal.Chain, head i
 			return err
 		}
 		if len(page) == 0 {
-			return fmt.Errorf("%w: journal of %s ends at %d, before its head %d", journal.ErrCorrupt, c.id, seq, head)
+			return fmt.Errorf("%w: journal of %s ends at %d, before its head %d", storeapi.ErrCorrupt, c.id, seq, head)
 		}
 		for _, e := range page {
 			if e.Seq > head {
-				return fmt.Errorf("%w: journal of %s continues at %d, beyond its head %d", journal.ErrCorrupt, c.id, e.Seq, head)
+				return fmt.Errorf("%w: journal of %s continues at %d, beyond its head %d", storeapi.ErrCorrupt, c.id, e.Seq, head)
 			}
 			if err := chain.Follow(c.id, e); err != nil {
 				return err
@@ -176,7 +176,7 @@ func (c *Core) failLoad(err error) {
 		c.Log().Info("load canceled; the grain belongs to another node", "error", err)
 		return
 	}
-	if errors.Is(err, journal.ErrChain) {
+	if errors.Is(err, storeapi.ErrChain) {
 		c.cfg.brokenChains.Add(1)
 		c.Log().Error("journal hash chain is broken; the grain is unavailable until it is repaired", "error", err)
 		return

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // pendingReads are the reads that wait for the store to confirm that this activation is still the owner.
@@ -16,7 +16,7 @@ type pendingReads struct {
 
 // verifiedMsg is the result of a verification.
 type verifiedMsg struct {
-	fence journal.Fence
+	fence storeapi.Fence
 	owned bool
 	proof lease
 	err   error
@@ -90,7 +90,7 @@ func (c *Core) startVerify() {
 }
 
 // verify checks ownership with the store. It runs on its own goroutine.
-func (c *Core) verify(fence journal.Fence, owned bool) {
+func (c *Core) verify(fence storeapi.Fence, owned bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), CommitTimeout)
 	defer cancel()
 	m := &verifiedMsg{fence: fence, owned: owned}
@@ -102,8 +102,8 @@ func (c *Core) verify(fence journal.Fence, owned bool) {
 		_, m.err = c.cfg.Store.Owner(ctx, c.id)
 		switch {
 		case m.err == nil:
-			m.err = journal.ErrFenced // another activation has written to the grain
-		case errors.Is(m.err, journal.ErrNotFound):
+			m.err = storeapi.ErrFenced // another activation has written to the grain
+		case errors.Is(m.err, storeapi.ErrNotFound):
 			m.err = nil
 		}
 	}
@@ -124,7 +124,7 @@ func (c *Core) onVerified(m *verifiedMsg) bool {
 		for _, f := range verifying {
 			c.WithReadLease(f)
 		}
-	case errors.Is(m.err, journal.ErrFenced):
+	case errors.Is(m.err, storeapi.ErrFenced):
 		r.waiting = append(verifying, r.waiting...)
 		return false
 	case m.err != nil:

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // A commit without an answer is in doubt. Recovery acquires the grain again, which fences the commit:
@@ -20,7 +20,7 @@ const (
 // "not applied" or "unknown". recorded is set if its idempotency record was found.
 type verdict struct {
 	err      error
-	recorded *journal.Idempotency
+	recorded *storeapi.Idempotency
 }
 
 type resolvedMsg struct{ verdicts []verdict }
@@ -73,7 +73,7 @@ func (c *Core) acquireWithRetry(ctx context.Context) (acquired, error) {
 }
 
 // resolveWrites compares the acquired head with the head before the batch, and fills out.
-func (c *Core) resolveWrites(ctx context.Context, out []verdict, fence journal.Fence, head int64, got acquired, writes []*Write) {
+func (c *Core) resolveWrites(ctx context.Context, out []verdict, fence storeapi.Fence, head int64, got acquired, writes []*Write) {
 	n := 0
 	for _, w := range writes {
 		n += len(w.Events)
@@ -100,7 +100,7 @@ func (c *Core) resolveWrites(ctx context.Context, out []verdict, fence journal.F
 }
 
 // resolveByKey resolves a write by its idempotency key, for when another activation has written since.
-func (c *Core) resolveByKey(ctx context.Context, f journal.Fence, head int64, key journal.IdempotencyKey) verdict {
+func (c *Core) resolveByKey(ctx context.Context, f storeapi.Fence, head int64, key storeapi.IdempotencyKey) verdict {
 	rec, ok, err := c.cfg.Store.FindIdempotency(ctx, f, key)
 	switch {
 	case err != nil:
@@ -135,5 +135,5 @@ func (c *Core) onResolved(m *resolvedMsg) {
 // isMoved reports whether an error means that another node owns the grain, or that this node gave up on
 // it.
 func isMoved(err error) bool {
-	return errors.Is(err, errMoved) || errors.Is(err, journal.ErrFenced) || errors.Is(err, context.Canceled)
+	return errors.Is(err, errMoved) || errors.Is(err, storeapi.ErrFenced) || errors.Is(err, context.Canceled)
 }

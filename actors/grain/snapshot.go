@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Frozen is a state that any goroutine may save.
@@ -31,10 +31,10 @@ func FreezeKB(k *kb.KB, format int, swept bool) *Frozen {
 }
 
 // RestoreKB reads the snapshot of a knowledge base, and its parts from the store.
-func RestoreKB(ctx context.Context, store journal.Store, id journal.Identity, snapshot []byte) (*kb.KB, error) {
+func RestoreKB(ctx context.Context, store storeapi.Store, id storeapi.Identity, snapshot []byte) (*kb.KB, error) {
 	return kb.RestorePaged(id.ID, snapshot, func(name string) ([]byte, error) {
 		part, err := store.LoadSnapshot(ctx, id.Shard(name))
-		if errors.Is(err, journal.ErrNotFound) { // which would mean that there is no snapshot
+		if errors.Is(err, storeapi.ErrNotFound) { // which would mean that there is no snapshot
 			err = ErrPartMissing
 		}
 		return part.State, err
@@ -42,11 +42,11 @@ func RestoreKB(ctx context.Context, store journal.Store, id journal.Identity, sn
 }
 
 // ErrPartMissing is expected only if a newer snapshot has replaced the one being read.
-var ErrPartMissing = fmt.Errorf("%w: it is missing", journal.ErrCorrupt)
+var ErrPartMissing = fmt.Errorf("%w: it is missing", storeapi.ErrCorrupt)
 
 // Save stores the parts that the store lacks, and then the snapshot at a position. That commit deletes the obsolete parts,
 // so the stored snapshot is complete at any time.
-func (s *Frozen) Save(ctx context.Context, store journal.Store, fence journal.Fence, at journal.Snapshot) (err error) {
+func (s *Frozen) Save(ctx context.Context, store storeapi.Store, fence storeapi.Fence, at storeapi.Snapshot) (err error) {
 	if s.Parts != nil {
 		if at.Obsolete, err = s.saveParts(ctx, store, fence, at.Seq); err != nil {
 			return err
@@ -58,7 +58,7 @@ func (s *Frozen) Save(ctx context.Context, store journal.Store, fence journal.Fe
 	return store.SaveSnapshot(ctx, fence, at)
 }
 
-func (s *Frozen) saveParts(ctx context.Context, store journal.Store, fence journal.Fence, seq int64) (obsolete []string, err error) {
+func (s *Frozen) saveParts(ctx context.Context, store storeapi.Store, fence storeapi.Fence, seq int64) (obsolete []string, err error) {
 	stored, err := store.SnapshotParts(ctx, fence.Identity)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func (s *Frozen) saveParts(ctx context.Context, store journal.Store, fence journ
 		}
 		data, err := p.Encode()
 		if err == nil {
-			err = store.SaveSnapshot(ctx, fence, journal.Snapshot{Seq: seq, Part: p.Name, State: data})
+			err = store.SaveSnapshot(ctx, fence, storeapi.Snapshot{Seq: seq, Part: p.Name, State: data})
 		}
 		if err != nil {
 			return nil, err
@@ -83,19 +83,19 @@ func (s *Frozen) saveParts(ctx context.Context, store journal.Store, fence journ
 }
 
 // SnapshotPosition returns the position of a snapshot taken now. It requires [Core.AllCommitted].
-func (c *Core) SnapshotPosition() journal.Snapshot {
-	return journal.Snapshot{Seq: c.committed, Hash: c.hash}
+func (c *Core) SnapshotPosition() storeapi.Snapshot {
+	return storeapi.Snapshot{Seq: c.committed, Hash: c.hash}
 }
 
 // save stores a snapshot. It runs on its own goroutine. A failure only slows the next load.
-func (c *Core) save(fence journal.Fence, snap journal.Snapshot, state *Frozen, timeout time.Duration) {
+func (c *Core) save(fence storeapi.Fence, snap storeapi.Snapshot, state *Frozen, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	err := state.Save(ctx, c.cfg.Store, fence, snap)
 	if err != nil {
 		c.Log().Warn("saving the snapshot failed", "error", err)
 	}
-	if errors.Is(err, journal.ErrFenced) {
+	if errors.Is(err, storeapi.ErrFenced) {
 		c.Tell(&FenceLost{Fence: fence})
 	}
 }
@@ -114,7 +114,7 @@ type saveSlots struct {
 // saveIfTime saves a snapshot that spares the next load only a few events. A node that stops may have
 // thousands of these. They take turns, so that they delay no larger snapshot and no release, and those
 // whose turn comes too late are skipped.
-func (c *Core) saveIfTime(fence journal.Fence, snap journal.Snapshot, state *Frozen) {
+func (c *Core) saveIfTime(fence storeapi.Fence, snap storeapi.Snapshot, state *Frozen) {
 	slots := &c.cfg.smallSaves
 	slots.once.Do(func() { slots.taken = make(chan struct{}, maxSmallSaves) })
 	select {

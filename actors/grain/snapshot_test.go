@@ -9,17 +9,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // serialStore saves one snapshot at a time, in 10 ms each.
 type serialStore struct {
-	journal.Store
+	storeapi.Store
 	writer          chan struct{}
 	saved, timedOut atomic.Int64
 }
 
-func (s *serialStore) SaveSnapshot(ctx context.Context, _ journal.Fence, _ journal.Snapshot) error {
+func (s *serialStore) SaveSnapshot(ctx context.Context, _ storeapi.Fence, _ storeapi.Snapshot) error {
 	select {
 	case s.writer <- struct{}{}:
 	case <-ctx.Done():
@@ -40,7 +40,7 @@ func TestStoppingManyGrainsTimesOutNoSnapshot_P5(t *testing.T) {
 		var grains sync.WaitGroup
 		for range 1000 { // twice as many as the store can save in time
 			grains.Go(func() {
-				(&Core{cfg: cfg}).saveIfTime(journal.Fence{}, journal.Snapshot{}, &Frozen{Encode: func() ([]byte, error) { return nil, nil }})
+				(&Core{cfg: cfg}).saveIfTime(storeapi.Fence{}, storeapi.Snapshot{}, &Frozen{Encode: func() ([]byte, error) { return nil, nil }})
 			})
 		}
 		grains.Wait()

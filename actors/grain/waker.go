@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -29,8 +29,8 @@ const (
 // node's.
 type Waker struct {
 	cfg        *Config
-	known      map[journal.Identity]wakeState // rows seen in the last scan
-	catchingUp bool                           // an eager scan is unfinished
+	known      map[storeapi.Identity]wakeState // rows seen in the last scan
+	catchingUp bool                            // an eager scan is unfinished
 	kick       chan struct{}
 	eager      atomic.Bool // the next scan starts an eager scan
 }
@@ -43,7 +43,7 @@ type wakeState struct {
 
 // NewWaker returns a waker whose first scan is eager.
 func NewWaker(cfg *Config) *Waker {
-	w := &Waker{cfg: cfg, known: make(map[journal.Identity]wakeState), kick: make(chan struct{}, 1)}
+	w := &Waker{cfg: cfg, known: make(map[storeapi.Identity]wakeState), kick: make(chan struct{}, 1)}
 	w.eager.Store(true)
 	return w
 }
@@ -98,7 +98,7 @@ func (w *Waker) scan(ctx context.Context) {
 
 // read returns all rows that are due by until. Rows of other nodes and of long-running work must not crowd
 // out this node's.
-func (w *Waker) read(ctx context.Context, until time.Time) ([]journal.DueWakeup, error) {
+func (w *Waker) read(ctx context.Context, until time.Time) ([]storeapi.DueWakeup, error) {
 	for limit := wakeLimit + len(w.known); ; limit *= 2 {
 		rows, err := w.cfg.Store.DueWakeups(ctx, until, limit)
 		if err != nil || len(rows) < limit || limit >= maxScanRows {
@@ -108,9 +108,9 @@ func (w *Waker) read(ctx context.Context, until time.Time) ([]journal.DueWakeup,
 }
 
 // choose selects the grains to wake, least recently woken first.
-func (w *Waker) choose(rows []journal.DueWakeup, now time.Time) []journal.DueWakeup {
-	var todo []journal.DueWakeup
-	seen := make(map[journal.Identity]wakeState, len(rows))
+func (w *Waker) choose(rows []storeapi.DueWakeup, now time.Time) []storeapi.DueWakeup {
+	var todo []storeapi.DueWakeup
+	seen := make(map[storeapi.Identity]wakeState, len(rows))
 	for _, r := range rows {
 		if _, twice := seen[r.Identity]; twice {
 			continue
@@ -125,7 +125,7 @@ func (w *Waker) choose(rows []journal.DueWakeup, now time.Time) []journal.DueWak
 		seen[r.Identity] = wakeState{k.woken, own && !gained}
 	}
 	w.known = seen
-	slices.SortStableFunc(todo, func(a, b journal.DueWakeup) int {
+	slices.SortStableFunc(todo, func(a, b storeapi.DueWakeup) int {
 		return seen[a.Identity].woken.Compare(seen[b.Identity].woken)
 	})
 	if w.catchingUp = w.catchingUp && len(todo) > wakeLimit; w.catchingUp {
@@ -140,15 +140,15 @@ func (w *Waker) choose(rows []journal.DueWakeup, now time.Time) []journal.DueWak
 }
 
 // wakeAll wakes grains with bounded concurrency and waits for their replies.
-func (w *Waker) wakeAll(ctx context.Context, rows []journal.DueWakeup) {
-	ForEach(rows, maxConcurrentWakes, func(r journal.DueWakeup) {
+func (w *Waker) wakeAll(ctx context.Context, rows []storeapi.DueWakeup) {
+	ForEach(rows, maxConcurrentWakes, func(r storeapi.DueWakeup) {
 		if err := w.wake(ctx, r); err != nil && ctx.Err() == nil {
 			w.cfg.Logger.Warn("wake-up failed; will retry", "grain", r.Identity.String(), "error", err)
 		}
 	})
 }
 
-func (w *Waker) wake(ctx context.Context, r journal.DueWakeup) error {
+func (w *Waker) wake(ctx context.Context, r storeapi.DueWakeup) error {
 	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
 	h := InternalHeader(r.Identity.Tenant)

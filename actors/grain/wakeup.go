@@ -3,12 +3,12 @@ package grain
 import (
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // setWakeup adds the change of the wake-up row to b: a row for pending work, a row for future work, or
 // none.
-func (c *Core) setWakeup(b *journal.Batch, pending bool) {
+func (c *Core) setWakeup(b *storeapi.Batch, pending bool) {
 	set, due := c.wantedWakeup(pending)
 	if set == c.wakeSet && due.Equal(c.wakeDue) && !c.wakeUncertain {
 		return
@@ -17,9 +17,9 @@ func (c *Core) setWakeup(b *journal.Batch, pending bool) {
 	case !set:
 		b.ClearWakeups = []string{WakeWork}
 	case pending:
-		b.SetWakeups = append(b.SetWakeups, journal.Wakeup{Key: WakeWork, Due: c.cfg.Now().Add(WakeAfter)})
+		b.SetWakeups = append(b.SetWakeups, storeapi.Wakeup{Key: WakeWork, Due: c.cfg.Now().Add(WakeAfter)})
 	default:
-		b.SetWakeups = append(b.SetWakeups, journal.Wakeup{Key: WakeWork, Due: due})
+		b.SetWakeups = append(b.SetWakeups, storeapi.Wakeup{Key: WakeWork, Due: due})
 	}
 	c.wakeSet, c.wakeDue, c.wakeUncertain = set, due, false
 }

@@ -10,8 +10,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/client/sources"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/unpack"
 )
@@ -51,7 +51,7 @@ func (j *Job) expandArchive(ctx context.Context, source kb.Source) (paths map[st
 		warnings, err = e.run(ctx, source)
 	}
 	if errors.Is(err, syscall.ENOSPC) {
-		err = fmt.Errorf("%w: %w", journal.ErrFull, err)
+		err = fmt.Errorf("%w: %w", storeapi.ErrFull, err)
 	}
 	return e.paths, warnings, err
 }

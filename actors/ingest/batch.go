@@ -12,8 +12,8 @@ import (
 
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 )
@@ -58,7 +58,7 @@ type BatchResult struct {
 type batchItem struct {
 	*Job
 	outcome    *Outcome
-	rows       []journal.Chunk
+	rows       []storeapi.Chunk
 	embeddings []pipeline.Embedding
 }
 
@@ -107,7 +107,7 @@ func chunkItems(ctx context.Context, lead *Job, items []*batchItem) (chunked []*
 		return nil, err
 	}
 	const perSlot = 32 // documents between two turns in the fair queue
-	var attempts []journal.AttemptChunks
+	var attempts []storeapi.AttemptChunks
 	for part := range slices.Chunk(items, perSlot) {
 		held, err := lead.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: sourceBytes(part)})
 		if err != nil {
@@ -118,7 +118,7 @@ func chunkItems(ctx context.Context, lead *Job, items []*batchItem) (chunked []*
 			for _, item := range part {
 				if d := item.Doc; item.chunk(ctx, sources[d.Source.Blob], held) {
 					chunked = append(chunked, item)
-					attempts = append(attempts, journal.AttemptChunks{ID: d.Attempt, Document: d.ID, Version: d.Version, Chunks: item.rows})
+					attempts = append(attempts, storeapi.AttemptChunks{ID: d.Attempt, Document: d.ID, Version: d.Version, Chunks: item.rows})
 				}
 			}
 		}()
@@ -180,7 +180,7 @@ func tryEmbedding(ctx context.Context, lead *Job, items []*batchItem) bool {
 
 // embedItems stores the vectors of all documents, and verifies that (INV9). The documents get them only on success.
 func embedItems(ctx context.Context, lead *Job, items []*batchItem) (err error) {
-	var rows []journal.Chunk
+	var rows []storeapi.Chunk
 	var titles []string
 	for _, item := range items {
 		for _, row := range item.rows {
@@ -221,7 +221,7 @@ func embedItems(ctx context.Context, lead *Job, items []*batchItem) (err error) 
 	return nil
 }
 
-func verifyVectors(ctx context.Context, lead *Job, rows []journal.Chunk) error {
+func verifyVectors(ctx context.Context, lead *Job, rows []storeapi.Chunk) error {
 	hashes := storeio.Hashes(rows)
 	stored, err := lead.Pipeline.Chunks.VectorsByHash(ctx, lead.Scope, lead.Model.Name(), hashes)
 	if err == nil && slices.ContainsFunc(hashes, func(h string) bool { return stored[h].Hash == "" }) {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 )
@@ -76,7 +76,7 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 		b.Rechunked = nil
 	}
 	if err == nil && (len(rows) == 0 || b.Rechunked == nil && len(rows) != live.Chunks) {
-		err = fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d", journal.ErrCorrupt, live.Attempt, len(rows), live.Chunks)
+		err = fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d", storeapi.ErrCorrupt, live.Attempt, len(rows), live.Chunks)
 	}
 	if err != nil {
 		m.Err = err
@@ -87,7 +87,7 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 	embeddings, err := b.embedAll(ctx, rows, live.Title, live.Attempt)
 	refused := refusedChunksWarning(embeddings)
 	if err == nil && b.Vectors != "" {
-		attempt := journal.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: live.Attempt}
+		attempt := storeapi.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: live.Attempt}
 		if err = b.writePoints(ctx, attempt, true, embeddings); err == nil {
 			embeddings = make([]pipeline.Embedding, len(rows)) // the local index gets keywords only
 		}
@@ -125,7 +125,7 @@ func (b *Build) rechunk(ctx context.Context) error {
 	r := &Rechunked{Generation: b.Generation.ID, From: live.Attempt, Attempt: b.NewAttempt, content: ContentOf(parsed)}
 	ended := b.Pipeline.Runs.Begin(b.Scope, r.Attempt)
 	defer ended()
-	attempt := journal.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: r.Attempt}
+	attempt := storeapi.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: r.Attempt}
 	if err := b.Pipeline.Chunks.PutChunks(ctx, b.Fence, attempt, chunkRows(chunks, r.content.Title, b.Model.Name())); err != nil {
 		_, cleanupErr := b.Pipeline.Chunks.DeleteAttempts(context.WithoutCancel(ctx), b.Scope, []string{r.Attempt})
 		return errors.Join(err, cleanupErr)
@@ -138,7 +138,7 @@ func (b *Build) rechunk(ctx context.Context) error {
 const reasonNoText = "NO_TEXT"
 
 // embedAll embeds all chunks. Between batches it yields to newly added documents.
-func (b *Build) embedAll(ctx context.Context, rows []journal.Chunk, title, attempt string) ([]pipeline.Embedding, error) {
+func (b *Build) embedAll(ctx context.Context, rows []storeapi.Chunk, title, attempt string) ([]pipeline.Embedding, error) {
 	if err := b.loadVectors(ctx, vectorSource{blob: b.Doc.Live.Blob}, b.Doc.Live.MediaType, len(rows)); err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
@@ -26,7 +26,7 @@ const EmbedBatch = 20
 
 // embedAndIndex embeds the chunks that have no vectors, verifies that the attempt is complete, and reports
 // it. It returns [ErrYielded] if it yields its permit between batches.
-func (j *Job) embedAndIndex(ctx context.Context, rows []journal.Chunk, content kb.Content) (err error) {
+func (j *Job) embedAndIndex(ctx context.Context, rows []storeapi.Chunk, content kb.Content) (err error) {
 	ctx, span := j.startStageSpan(ctx, spanVectors)
 	span.SetInt("chunks", len(rows))
 	defer func() { span.End(failureOf(ctx, err)) }()
@@ -69,7 +69,7 @@ func (j *Job) embedAndIndex(ctx context.Context, rows []journal.Chunk, content k
 
 // index verifies that all vectors are stored, writes them to the external vector store if there is
 // one, and completes the report.
-func (j *Job) index(ctx context.Context, report *IndexedReport, rows []journal.Chunk, embeddings []pipeline.Embedding) (err error) {
+func (j *Job) index(ctx context.Context, report *IndexedReport, rows []storeapi.Chunk, embeddings []pipeline.Embedding) (err error) {
 	content := report.Content
 	j.reportStage(kb.StateIndexing, 0)
 	if _, report.Embedded, err = j.Pipeline.Chunks.CountChunks(ctx, j.Scope, j.Doc.Attempt, report.Model); err != nil {
@@ -132,7 +132,7 @@ func refusedChunksWarning(e []pipeline.Embedding) string {
 var ErrYielded = errors.New("ingest: yielded to another document")
 
 // buildSegment builds the attempt's index segment. It reuses the keyword index if the job has one.
-func (j *Job) buildSegment(content kb.Content, rows []journal.Chunk, e []pipeline.Embedding) (*search.Segment, error) {
+func (j *Job) buildSegment(content kb.Content, rows []storeapi.Chunk, e []pipeline.Embedding) (*search.Segment, error) {
 	if j.Chunked != nil {
 		return j.Chunked.Keywords.WithVectors(e)
 	}
@@ -142,7 +142,7 @@ func (j *Job) buildSegment(content kb.Content, rows []journal.Chunk, e []pipelin
 
 // embedBatch fills out with the embeddings of one batch. It reuses stored vectors, and embeds and stores
 // the rest. It returns the inputs that it had to embed.
-func (j *Job) embedBatch(ctx context.Context, rows []journal.Chunk, out []pipeline.Embedding, title string) (in []embed.Input, err error) {
+func (j *Job) embedBatch(ctx context.Context, rows []storeapi.Chunk, out []pipeline.Embedding, title string) (in []embed.Input, err error) {
 	if err := j.storeVectors(ctx, j.ownVectors(rows)); err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (j *Job) embedBatch(ctx context.Context, rows []journal.Chunk, out []pipeli
 }
 
 // embedRows is embedBatch for the chunks of any documents. titleOf returns the title that belongs to a row.
-func (j *Job) embedRows(ctx context.Context, rows []journal.Chunk, out []pipeline.Embedding, titleOf func(int) string) (in []embed.Input, err error) {
+func (j *Job) embedRows(ctx context.Context, rows []storeapi.Chunk, out []pipeline.Embedding, titleOf func(int) string) (in []embed.Input, err error) {
 	model, hashes := j.Model.Name(), storeio.Hashes(rows)
 	known, err := j.Pipeline.Chunks.VectorsByHash(ctx, j.Scope, model, hashes)
 	if err != nil {
@@ -183,16 +183,16 @@ func (j *Job) embedRows(ctx context.Context, rows []journal.Chunk, out []pipelin
 }
 
 // embedAndStore embeds texts and stores the vectors, even if only part of the batch succeeded.
-func (j *Job) embedAndStore(ctx context.Context, model string, in []embed.Input, hashes []string) ([]journal.Vectors, error) {
+func (j *Job) embedAndStore(ctx context.Context, model string, in []embed.Input, hashes []string) ([]storeapi.Vectors, error) {
 	for range slices.Chunk(in, EmbedBatch) {
 		if err := j.awaitRateLimit(ctx); err != nil {
 			return nil, err
 		}
 	}
 	got, embedErr := j.embedWithSlot(ctx, in)
-	computed := make([]journal.Vectors, len(got))
+	computed := make([]storeapi.Vectors, len(got))
 	for i, e := range got {
-		computed[i] = journal.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: journal.Quantize(e.Vectors)}
+		computed[i] = storeapi.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: storeapi.Quantize(e.Vectors)}
 	}
 	if len(computed) > 0 {
 		if err := j.Pipeline.Chunks.PutVectors(context.WithoutCancel(ctx), j.Fence, j.Scope, model, computed); err != nil {

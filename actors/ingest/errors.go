@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/service"
@@ -13,19 +13,19 @@ import (
 
 // DocumentError converts the error of a run into the error that users see on the document.
 func DocumentError(err error) kb.DocumentError {
-	if errors.Is(err, journal.ErrFull) {
+	if errors.Is(err, storeapi.ErrFull) {
 		return kb.DocumentError{Reason: kb.ReasonStoreFull, Message: "the server's disk is full", Stage: "index", Retryable: true}
 	}
-	if errors.Is(err, journal.ErrBucketUnavailable) {
+	if errors.Is(err, storeapi.ErrBucketUnavailable) {
 		return kb.DocumentError{Reason: kb.ReasonBucketUnavailable, Message: "the object storage for source files is unavailable", Stage: "parse", Retryable: true}
 	}
 	if p, ok := errors.AsType[*pipeline.Error](err); ok {
 		return kb.DocumentError{Reason: p.Reason, Message: p.Message, Stage: p.Stage, Retryable: p.Retryable}
 	}
-	if v, ok := errors.AsType[*journal.VectorStoreError](err); ok {
+	if v, ok := errors.AsType[*storeapi.VectorStoreError](err); ok {
 		return kb.DocumentError{Reason: v.Reason, Message: v.Message, Stage: "index", Retryable: true}
 	}
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return kb.DocumentError{Reason: "SOURCE_MISSING", Message: "the stored source file is missing; add the document again", Stage: "parse"}
 	}
 	// Any other error comes from the store or the host, and may be transient.
@@ -44,7 +44,7 @@ func RetryAfter(err error) time.Duration {
 // IsDependencyOutage reports whether a run failed only because the embedding service, the vector store or the
 // bucket is unavailable or misconfigured. Such a document is retried without limit.
 func IsDependencyOutage(err error) bool {
-	if _, ok := errors.AsType[*journal.VectorStoreError](err); ok || errors.Is(err, journal.ErrBucketUnavailable) {
+	if _, ok := errors.AsType[*storeapi.VectorStoreError](err); ok || errors.Is(err, storeapi.ErrBucketUnavailable) {
 		return true
 	}
 	p, ok := errors.AsType[*pipeline.Error](err)

@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/search"
@@ -22,7 +22,7 @@ import (
 // Chunked is a document's chunks and keyword index. It is kept so that a later run need not read and
 // analyze the chunks again.
 type Chunked struct {
-	Rows     []journal.Chunk
+	Rows     []storeapi.Chunk
 	Keywords *search.Segment
 }
 
@@ -30,8 +30,8 @@ type Chunked struct {
 type Job struct {
 	Pipeline *Pipeline
 	Model    *models.Model
-	Scope    journal.Scope
-	Fence    journal.Fence // the knowledge base's fence when the run began
+	Scope    storeapi.Scope
+	Fence    storeapi.Fence // the knowledge base's fence when the run began
 	KB       string
 	Doc      *kb.Document // immutable
 	Options  chunk.Options
@@ -62,7 +62,7 @@ func (j *Job) runAndReport(ctx context.Context, crash func(error)) {
 		}
 	}()
 	if j.Batchable {
-		ctx = journal.Batchable(ctx)
+		ctx = storeapi.Batchable(ctx)
 	}
 	ctx, span := j.startRunSpan(ctx)
 	failure := kb.ReasonCrashed
@@ -71,7 +71,7 @@ func (j *Job) runAndReport(ctx context.Context, crash func(error)) {
 	failure = failureOf(ctx, err)
 	switch {
 	case err == nil || errors.Is(err, errStopped) || ctx.Err() != nil:
-	case errors.Is(err, journal.ErrFenced):
+	case errors.Is(err, storeapi.ErrFenced):
 		j.Report(&grain.FenceLost{Fence: j.Fence}) // not the document's fault: the next owner resumes it
 	case errors.Is(err, ErrYielded):
 		j.Report(&PausedReport{RunID: j.id()})
@@ -136,7 +136,7 @@ func (j *Job) acquireSlot(ctx context.Context, slots *sched.Scheduler, w sched.W
 }
 
 // storeChunks stores the chunks and reports them with their keyword index.
-func (j *Job) storeChunks(ctx context.Context, input runInput) (rows []journal.Chunk, err error) {
+func (j *Job) storeChunks(ctx context.Context, input runInput) (rows []storeapi.Chunk, err error) {
 	chunks, content := input.chunks, input.content
 	ctx, span := j.startStageSpan(ctx, spanDocument)
 	span.SetInt("chunks", len(chunks))
@@ -161,10 +161,10 @@ func (j *Job) storeChunks(ctx context.Context, input runInput) (rows []journal.C
 }
 
 // chunkRows converts chunks into rows of the chunk store.
-func chunkRows(chunks []pipeline.Chunk, title, model string) []journal.Chunk {
-	rows := make([]journal.Chunk, len(chunks))
+func chunkRows(chunks []pipeline.Chunk, title, model string) []storeapi.Chunk {
+	rows := make([]storeapi.Chunk, len(chunks))
 	for i, c := range chunks {
-		rows[i] = journal.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Page: c.Page,
+		rows[i] = storeapi.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Page: c.Page,
 			Headings: c.Headings, Language: c.Language, Kind: uint8(c.Kind), Layout: c.Layout, Hash: chunk.Hash(c, title), Model: model}
 	}
 	return rows
@@ -193,6 +193,6 @@ func analyzeWork(chunks []pipeline.Chunk) sched.Work {
 	return w
 }
 
-func (j *Job) attempt() journal.Attempt {
-	return journal.Attempt{Scope: j.Scope, Document: j.Doc.ID, Version: j.Doc.Version, ID: j.Doc.Attempt}
+func (j *Job) attempt() storeapi.Attempt {
+	return storeapi.Attempt{Scope: j.Scope, Document: j.Doc.ID, Version: j.Doc.Version, ID: j.Doc.Attempt}
 }

@@ -12,9 +12,9 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/parse"
@@ -31,7 +31,7 @@ type fixture struct {
 	t        *testing.T
 	store    *embedded.Store
 	pipeline *Pipeline
-	fence    journal.Fence
+	fence    storeapi.Fence
 	doc      kb.Document
 
 	parses    int
@@ -61,16 +61,16 @@ func newFixture(t *testing.T) *fixture {
 }
 
 // activate acquires the knowledge base, which invalidates earlier fences.
-func (f *fixture) activate() journal.Fence {
+func (f *fixture) activate() storeapi.Fence {
 	f.t.Helper()
-	fence, _, err := f.store.Acquire(f.t.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: "docs"}, journal.Claim{Node: "n1"})
+	fence, _, err := f.store.Acquire(f.t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "docs"}, storeapi.Claim{Node: "n1"})
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	return fence
 }
 
-var testScope = journal.Scope{Tenant: "acme", UID: "u1"}
+var testScope = storeapi.Scope{Tenant: "acme", UID: "u1"}
 
 // run runs a job to its end, and returns the names of its reports and the last report.
 func (f *fixture) run() (names []string, last any) {

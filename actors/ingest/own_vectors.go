@@ -14,8 +14,8 @@ import (
 	"golang.org/x/text/transform"
 
 	"granary.dev/granary/actors/models"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -77,24 +77,24 @@ func (j *Job) loadVectors(ctx context.Context, source vectorSource, mediaType st
 }
 
 // ownVectors returns the loaded vectors of some of the document's chunks in their stored form, or nil if it has none.
-func (j *Job) ownVectors(rows []journal.Chunk) []journal.Vectors {
+func (j *Job) ownVectors(rows []storeapi.Chunk) []storeapi.Vectors {
 	if j.supplied == nil {
 		return nil
 	}
-	out := make([]journal.Vectors, len(rows))
+	out := make([]storeapi.Vectors, len(rows))
 	for i, r := range rows {
-		out[i] = journal.Vectors{Hash: r.Hash, Space: uint8(pipeline.SpaceModel), Data: journal.Quantize(j.supplied[r.Ordinal : r.Ordinal+1])}
+		out[i] = storeapi.Vectors{Hash: r.Hash, Space: uint8(pipeline.SpaceModel), Data: storeapi.Quantize(j.supplied[r.Ordinal : r.Ordinal+1])}
 	}
 	return out
 }
 
 // storeVectors stores supplied vectors, so that embedding finds nothing left to compute for their chunks.
-func (j *Job) storeVectors(ctx context.Context, vectors []journal.Vectors) error {
+func (j *Job) storeVectors(ctx context.Context, vectors []storeapi.Vectors) error {
 	if len(vectors) == 0 {
 		return nil
 	}
-	slices.SortFunc(vectors, func(a, b journal.Vectors) int { return strings.Compare(a.Hash, b.Hash) })
-	vectors = slices.CompactFunc(vectors, func(a, b journal.Vectors) bool { return a.Hash == b.Hash })
+	slices.SortFunc(vectors, func(a, b storeapi.Vectors) int { return strings.Compare(a.Hash, b.Hash) })
+	vectors = slices.CompactFunc(vectors, func(a, b storeapi.Vectors) bool { return a.Hash == b.Hash })
 	return j.Pipeline.Chunks.PutVectors(ctx, j.Fence, j.Scope, j.Model.Name(), vectors)
 }
 
@@ -115,7 +115,7 @@ func storeItemVectors(ctx context.Context, lead *Job, items []*batchItem) (err e
 			return err
 		}
 	}
-	var vectors []journal.Vectors
+	var vectors []storeapi.Vectors
 	for _, item := range items {
 		blob := item.Doc.Source.Blob
 		if err := item.loadVectors(ctx, vectorSource{blob, sources[blob]}, item.outcome.Content.MediaType, len(item.rows)); err != nil {

@@ -8,8 +8,8 @@ import (
 
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/unpack"
@@ -57,31 +57,31 @@ type Meters interface {
 	Wait(ctx context.Context, tenant string, m tenant.Meter, waits func(until time.Time)) error
 }
 
-// BlobStore is the part of [journal.BlobStore] that runs use.
+// BlobStore is the part of [storeapi.BlobStore] that runs use.
 type BlobStore interface {
-	CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error)
-	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error)
+	CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWriter, error)
+	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error)
 	ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error)
 	DeleteBlob(ctx context.Context, tenant, id string) error
 }
 
-// ChunkStore is the part of [journal.ChunkStore] that runs use.
+// ChunkStore is the part of [storeapi.ChunkStore] that runs use.
 type ChunkStore interface {
 	storeio.ChunkLister
 	storeio.ChunkFinder
-	AddAttempts(ctx context.Context, f journal.Fence, s journal.Scope, attempts []journal.AttemptChunks) error
-	PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error
-	CountChunks(ctx context.Context, s journal.Scope, attempt, model string) (chunks, embedded int, err error)
-	PutVectors(ctx context.Context, f journal.Fence, s journal.Scope, model string, v []journal.Vectors) error
-	VectorsByHash(ctx context.Context, s journal.Scope, model string, hashes []string) (map[string]journal.Vectors, error)
-	DeleteAttempts(ctx context.Context, s journal.Scope, attempts []string) (int, error)
+	AddAttempts(ctx context.Context, f storeapi.Fence, s storeapi.Scope, attempts []storeapi.AttemptChunks) error
+	PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk) error
+	CountChunks(ctx context.Context, s storeapi.Scope, attempt, model string) (chunks, embedded int, err error)
+	PutVectors(ctx context.Context, f storeapi.Fence, s storeapi.Scope, model string, v []storeapi.Vectors) error
+	VectorsByHash(ctx context.Context, s storeapi.Scope, model string, hashes []string) (map[string]storeapi.Vectors, error)
+	DeleteAttempts(ctx context.Context, s storeapi.Scope, attempts []string) (int, error)
 }
 
 // Config is what the runs of a node share.
 type Config struct {
 	Blobs   BlobStore
 	Chunks  ChunkStore
-	Vectors journal.VectorStore // external vector store; nil: none
+	Vectors storeapi.VectorStore // external vector store; nil: none
 	Parser  Parser
 	Fetcher Fetcher
 	Slots   *sched.Scheduler
@@ -90,8 +90,8 @@ type Config struct {
 	// EmbedSlots limit embedding. They differ from Slots if the embedder does not use this node's CPUs.
 	EmbedSlots *sched.Scheduler
 	Meters     Meters // nil: vector operations are not limited
-	// VerifyFence returns [journal.ErrFenced] if the knowledge base has another owner by now.
-	VerifyFence func(context.Context, journal.Fence) error
+	// VerifyFence returns [storeapi.ErrFenced] if the knowledge base has another owner by now.
+	VerifyFence func(context.Context, storeapi.Fence) error
 
 	Tracer *tracing.Tracer // nil: runs are not traced
 	// OnStep observes the duration of a step, with the id of its trace if that is sampled. It may be nil.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -16,7 +16,7 @@ func (j *Job) putPoints(ctx context.Context, embeddings []pipeline.Embedding) er
 }
 
 // writePoints is putPoints for any attempt. shared means that another generation uses it too.
-func (j *Job) writePoints(ctx context.Context, a journal.Attempt, shared bool, embeddings []pipeline.Embedding) error {
+func (j *Job) writePoints(ctx context.Context, a storeapi.Attempt, shared bool, embeddings []pipeline.Embedding) error {
 	store, err := storeio.RequireVectorStore(j.Pipeline.Vectors)
 	if err != nil {
 		return err
@@ -30,10 +30,10 @@ const pointBatch = 500
 
 // PointWriter writes the vectors of one attempt to an external vector store.
 type PointWriter struct {
-	Verify  func(context.Context, journal.Fence) error
-	Store   journal.VectorStore
-	Fence   journal.Fence
-	Attempt journal.Attempt
+	Verify  func(context.Context, storeapi.Fence) error
+	Store   storeapi.VectorStore
+	Fence   storeapi.Fence
+	Attempt storeapi.Attempt
 	Model   string
 	shared  bool // another generation uses the attempt too, so its points must not be deleted
 
@@ -41,7 +41,7 @@ type PointWriter struct {
 }
 
 // Write writes the points and verifies their count. If the count is wrong, it writes them once more.
-func (w *PointWriter) Write(ctx context.Context, points []journal.Point) error {
+func (w *PointWriter) Write(ctx context.Context, points []storeapi.Point) error {
 	for retried := false; ; retried = true {
 		for batch := range slices.Chunk(points, pointBatch) {
 			if err := w.writeBatch(ctx, batch); err != nil {
@@ -53,7 +53,7 @@ func (w *PointWriter) Write(ctx context.Context, points []journal.Point) error {
 			return err
 		}
 		if retried {
-			return &journal.VectorStoreError{Reason: journal.ReasonVectorsRejected, Message: "The vector store's point count does not match what was written."}
+			return &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsRejected, Message: "The vector store's point count does not match what was written."}
 		}
 		if n < len(points) {
 			continue
@@ -66,27 +66,27 @@ func (w *PointWriter) Write(ctx context.Context, points []journal.Point) error {
 	}
 }
 
-// writeBatch verifies the fence and then writes points within [journal.VectorWriteTime]. The vector store
+// writeBatch verifies the fence and then writes points within [storeapi.VectorWriteTime]. The vector store
 // cannot check fences, so erasure relies on that bound.
-func (w *PointWriter) writeBatch(ctx context.Context, points []journal.Point) error {
-	writeCtx, cancel := context.WithTimeout(ctx, journal.VectorWriteTime)
+func (w *PointWriter) writeBatch(ctx context.Context, points []storeapi.Point) error {
+	writeCtx, cancel := context.WithTimeout(ctx, storeapi.VectorWriteTime)
 	defer cancel()
 	if err := w.Verify(writeCtx, w.Fence); err != nil {
 		return err
 	}
 	err := w.Store.PutPoints(writeCtx, w.Attempt, w.Model, points)
 	if err != nil && ctx.Err() == nil && writeCtx.Err() != nil {
-		return &journal.VectorStoreError{Reason: journal.ReasonVectorsTimeout, Message: "The write to the vector store timed out.", Err: err}
+		return &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsTimeout, Message: "The write to the vector store timed out.", Err: err}
 	}
 	return err
 }
 
 // PointsOf converts embeddings into points. It skips chunks without vectors.
-func PointsOf(embeddings []pipeline.Embedding) []journal.Point {
-	points := make([]journal.Point, 0, len(embeddings))
+func PointsOf(embeddings []pipeline.Embedding) []storeapi.Point {
+	points := make([]storeapi.Point, 0, len(embeddings))
 	for i, e := range embeddings {
 		if len(e.Vectors) > 0 {
-			points = append(points, journal.Point{Ordinal: i, Space: uint8(e.Space), Vectors: e.Vectors})
+			points = append(points, storeapi.Point{Ordinal: i, Space: uint8(e.Space), Vectors: e.Vectors})
 		}
 	}
 	return points

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Runs is the registry of a node's active runs. A canceled run takes a moment to end and may still write
@@ -18,7 +18,7 @@ type Runs struct {
 }
 
 type activeRun struct {
-	scope    journal.Scope
+	scope    storeapi.Scope
 	attempts []string
 	ended    chan struct{}
 }
@@ -31,7 +31,7 @@ func newRuns() *Runs {
 const AnyAttempt = "*"
 
 // Begin registers a writer for some attempts. Call end when it can no longer write. end is idempotent.
-func (r *Runs) Begin(s journal.Scope, attempts ...string) (end func()) {
+func (r *Runs) Begin(s storeapi.Scope, attempts ...string) (end func()) {
 	l := &activeRun{scope: s, attempts: attempts, ended: make(chan struct{})}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,21 +78,21 @@ func (r *Runs) matching(match func(*activeRun) bool) []*activeRun {
 }
 
 // MatchAttempts matches the runs of these attempts.
-func MatchAttempts(s journal.Scope, attempts []string) func(*activeRun) bool {
+func MatchAttempts(s storeapi.Scope, attempts []string) func(*activeRun) bool {
 	return func(l *activeRun) bool {
 		return l.scope == s && len(attempts) > 0 && slices.ContainsFunc(l.attempts, func(a string) bool { return a == AnyAttempt || slices.Contains(attempts, a) })
 	}
 }
 
 // MatchOtherAttempts matches the runs of a knowledge base except those of these attempts and of [AnyAttempt].
-func MatchOtherAttempts(s journal.Scope, except map[string]bool) func(*activeRun) bool {
+func MatchOtherAttempts(s storeapi.Scope, except map[string]bool) func(*activeRun) bool {
 	return func(l *activeRun) bool {
 		return l.scope == s && slices.ContainsFunc(l.attempts, func(a string) bool { return a != AnyAttempt && !except[a] })
 	}
 }
 
 // MatchScope matches all runs of a knowledge base.
-func MatchScope(s journal.Scope) func(*activeRun) bool {
+func MatchScope(s storeapi.Scope) func(*activeRun) bool {
 	return func(l *activeRun) bool { return l.scope == s }
 }
 

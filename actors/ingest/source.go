@@ -9,9 +9,9 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/clip"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/markdown"
@@ -19,7 +19,7 @@ import (
 
 // runInput is the input of the embedding stage: either chunks that an earlier run stored, or new ones.
 type runInput struct {
-	stored      []journal.Chunk
+	stored      []storeapi.Chunk
 	chunks      []pipeline.Chunk
 	content     kb.Content
 	frontMatter kb.FrontMatter
@@ -76,7 +76,7 @@ func frontMatterOf(parsed *pipeline.Parsed) kb.FrontMatter {
 }
 
 // storedChunks returns the chunks that an earlier run stored.
-func (j *Job) storedChunks(ctx context.Context) ([]journal.Chunk, error) {
+func (j *Job) storedChunks(ctx context.Context) ([]storeapi.Chunk, error) {
 	if j.Chunked != nil {
 		return j.Chunked.Rows, nil
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -52,7 +52,7 @@ func failureOf(ctx context.Context, err error) string {
 		return ""
 	case ctx.Err() != nil:
 		return "STOPPED"
-	case errors.Is(err, journal.ErrFenced):
+	case errors.Is(err, storeapi.ErrFenced):
 		return "MOVED"
 	}
 	return DocumentError(err).Reason

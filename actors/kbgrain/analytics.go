@@ -10,9 +10,9 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/retrieval"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -42,7 +42,7 @@ func (l *searchLog) recorder() *searchlog.Recorder {
 }
 
 // checkWritable returns why the log may not be stored now, or nil. It runs off the mailbox.
-func (l *searchLog) checkWritable(ctx context.Context, fence journal.Fence) error {
+func (l *searchLog) checkWritable(ctx context.Context, fence storeapi.Fence) error {
 	switch {
 	case !l.cfg.Upgraded():
 		return kb.UpgradeUnfinished() // the previous release would not erase the log
@@ -95,7 +95,7 @@ func (g *kbGrain) getAnalytics(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 			g.work.index.ReportHealth(out.GetIndex())
 		}
 	})
-	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		l, err := searches.Read(ctx)
 		now := g.cfg.Now()
 		out.Hours, out.Days = searchCounts(&l, now, time.Hour, hourlyBuckets), searchCounts(&l, now, 24*time.Hour, searchlog.Days)
@@ -155,7 +155,7 @@ func searchCounts(l *searchlog.Log, now time.Time, step time.Duration, n int) []
 
 func (g *kbGrain) listUnanswered(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
 	searches := g.ensureWork().searchLog.recorder()
-	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		l, err := searches.Read(ctx)
 		out := &granaryv1.ListUnansweredQuestionsResponse{}
 		for _, q := range l.Unanswered() {
@@ -167,7 +167,7 @@ func (g *kbGrain) listUnanswered(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
 
 func listFrequent(g *kbGrain, c grain.Call, _ *nodev1.KnowledgeBaseCall) {
 	searches := g.ensureWork().searchLog.recorder()
-	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		l, err := searches.Read(ctx)
 		out := &granaryv1.ListFrequentQueriesResponse{}
 		for _, q := range l.Frequent() {
@@ -179,7 +179,7 @@ func listFrequent(g *kbGrain, c grain.Call, _ *nodev1.KnowledgeBaseCall) {
 
 func (g *kbGrain) deleteUnanswered(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	searches := g.ensureWork().searchLog.recorder()
-	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		err := searches.Save(ctx, m.GetDeleteUnanswered().GetQueries()...)
 		if kb.Is(err, kb.ReasonUpgradeUnfinished) || kb.Is(err, kb.ReasonStoreFull) {
 			return wire.ErrorReply(err), nil

@@ -10,8 +10,8 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbread"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -34,7 +34,7 @@ func (g *kbGrain) listChunks(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Chunks{Chunks: &granaryv1.ListChunksResponse{}}})
 		return
 	}
-	g.readAsync(c, func(ctx context.Context, scope journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	g.readAsync(c, func(ctx context.Context, scope storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		if r.GetPageToken() == "" {
 			first, err := kbread.FindFirstChunk(ctx, g.cfg.Chunks, scope, d.Live, r)
 			if err != nil {
@@ -88,7 +88,7 @@ func (g *kbGrain) getText(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.reply(c, reply(kbread.CutText(nil, 0, "", r)))
 		return
 	}
-	g.readAsync(c, func(ctx context.Context, scope journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	g.readAsync(c, func(ctx context.Context, scope storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		rows, err := kbread.ReadTextChunks(ctx, g.cfg.Chunks, scope, live, r)
 		if err != nil {
 			return nil, err
@@ -140,6 +140,6 @@ func (t *previousTexts) keeper(b *base, before, after *kb.Document) func(context
 	}
 }
 
-func (t *previousTexts) find(id string, version int64) ([]journal.Chunk, bool) {
-	return cache.Find(t.group, func([]journal.Chunk) bool { return true }, id, strconv.FormatInt(version, 10))
+func (t *previousTexts) find(id string, version int64) ([]storeapi.Chunk, bool) {
+	return cache.Find(t.group, func([]storeapi.Chunk) bool { return true }, id, strconv.FormatInt(version, 10))
 }

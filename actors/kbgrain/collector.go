@@ -5,8 +5,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // collectorHost is what the collector needs of the grain.
@@ -149,7 +149,7 @@ func (c *collector) discardUnlessIn(docs kb.View, blobs []string) {
 }
 
 // remove deletes garbage from the store, after the stopped runs of its attempts have ended. It runs off the mailbox.
-func (c *collector) remove(ctx context.Context, scope journal.Scope, garbage kb.Garbage) error {
+func (c *collector) remove(ctx context.Context, scope storeapi.Scope, garbage kb.Garbage) error {
 	if err := c.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchAttempts(scope, garbage.Attempts)); err != nil {
 		return err
 	}

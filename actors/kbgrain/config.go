@@ -20,19 +20,19 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Config is what the knowledge bases of a node share. It must not be copied.
 type Config struct {
 	*grain.Config
-	Blobs    journal.BlobStore
-	Chunks   journal.ChunkStore
-	Vectors  journal.VectorStore // external vector store; nil: none
-	TTLStore journal.TTLStore
-	Files    journal.FileStore
+	Blobs    storeapi.BlobStore
+	Chunks   storeapi.ChunkStore
+	Vectors  storeapi.VectorStore // external vector store; nil: none
+	TTLStore storeapi.TTLStore
+	Files    storeapi.FileStore
 	Cache    *cache.Cache // nil: nothing is cached
 	Indexes  *kbindex.Factory
 
@@ -73,7 +73,7 @@ type Stats struct {
 }
 
 // New returns the grain of a knowledge base.
-func New(cfg *Config, id journal.Identity) actor.Actor {
+func New(cfg *Config, id storeapi.Identity) actor.Actor {
 	g := &kbGrain{base: base{cfg: cfg}}
 	g.Init(cfg.Config, id, g)
 	return g

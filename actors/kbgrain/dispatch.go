@@ -8,8 +8,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -189,7 +189,7 @@ func (b *base) whenCreated(c grain.Call, f func()) {
 
 func (g *kbGrain) handleWake(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	keys := m.GetWake().GetKeys()
-	g.Tell(&wakeMsg{erasing: slices.Contains(keys, journal.WakeErasing), work: slices.Contains(keys, grain.WakeWork)})
+	g.Tell(&wakeMsg{erasing: slices.Contains(keys, storeapi.WakeErasing), work: slices.Contains(keys, grain.WakeWork)})
 	c.Reply(doneAt(g.Committed()), nil)
 }
 

@@ -8,8 +8,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbread"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -17,7 +17,7 @@ import (
 // dropped: then the events before the first mark are scanned too.
 func (ev evaluation) findFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	marks, after := ev.kb.Evaluation.Feedback(), ev.kb.Revision()-ev.kb.EventCount()
-	ev.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	ev.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		found := &userFeedback{kbID: ev.ID().ID, user: m.GetFindFeedback().GetUser()}
 		for len(marks) >= kb.MaxFeedback && after+1 < marks[0].Seq {
 			page, err := ev.cfg.Store.Events(ctx, ev.ID(), after, int(min(grain.EventPage, marks[0].Seq-after-1)))
@@ -49,9 +49,9 @@ type userFeedback struct {
 	result     nodev1.FoundFeedback
 }
 
-func (u *userFeedback) add(events []journal.Event) error {
+func (u *userFeedback) add(events []storeapi.Event) error {
 	for _, e := range events {
-		if e.Type != journal.ErasableType {
+		if e.Type != storeapi.ErasableType {
 			continue
 		}
 		f, err := kbread.DecodeAs[*kb.FeedbackGiven](e)
@@ -60,7 +60,7 @@ func (u *userFeedback) add(events []journal.Event) error {
 		}
 		if !f.IsErased() && slices.Contains(kb.UserIDsOf(f.Author(e.Principal)), u.user) {
 			u.result.Feedback = append(u.result.Feedback, feedbackProto(u.kbID, f, e))
-			u.result.Events = append(u.result.Events, &nodev1.FeedbackEvent{Revision: e.Seq, DataSha256: journal.DataHash(e.Type, e.Data)})
+			u.result.Events = append(u.result.Events, &nodev1.FeedbackEvent{Revision: e.Seq, DataSha256: storeapi.DataHash(e.Type, e.Data)})
 		}
 	}
 	return nil
@@ -72,7 +72,7 @@ func decideEraseFeedback(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, err
 	d := decision{events: []kb.Event{erased}, reply: wire.DoneReply}
 	for _, e := range m.GetEraseFeedback().GetEvents() {
 		erased.Seqs = append(erased.Seqs, e.GetRevision())
-		d.tombstones = append(d.tombstones, journal.Tombstone(e.GetRevision(), e.GetDataSha256()))
+		d.tombstones = append(d.tombstones, storeapi.Tombstone(e.GetRevision(), e.GetDataSha256()))
 	}
 	return d, g.kb.Exists()
 }

@@ -12,8 +12,8 @@ import (
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/answertext"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -138,7 +138,7 @@ func (e *eraser) countBatch(batch []deletion) {
 }
 
 // countDocuments runs off the mailbox. A vector that several of the documents share is counted with the last one.
-func (e *eraser) countDocuments(ctx context.Context, scope journal.Scope, docs []*kb.Document, cached map[string]int64) ([]kb.Event, error) {
+func (e *eraser) countDocuments(ctx context.Context, scope storeapi.Scope, docs []*kb.Document, cached map[string]int64) ([]kb.Event, error) {
 	var events []kb.Event
 	var attempts []string
 	chunks, vectors := 0, 0
@@ -215,7 +215,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 // finishBatch commits the end of the erased documents together with their receipts.
 func (e *eraser) finishBatch(batch []deletion) {
 	var events []kb.Event
-	var receipts []journal.Receipt
+	var receipts []storeapi.Receipt
 	for _, d := range e.stillDeleting(batch) {
 		ev := &kb.DocumentDeleted{ID: d.ID}
 		del := d.Deletion()
@@ -245,13 +245,13 @@ func (e *eraser) eraseAnswers(ctx context.Context, tenant, resource string) erro
 
 // erasePoints removes the vectors of some documents from the external store, or all vectors if documents is nil.
 // It runs off the mailbox. It first waits until any write of an earlier owner has arrived or timed out.
-func (e *eraser) erasePoints(ctx context.Context, scope journal.Scope, activatedAt time.Time, documents []string) error {
+func (e *eraser) erasePoints(ctx context.Context, scope storeapi.Scope, activatedAt time.Time, documents []string) error {
 	store, err := storeio.RequireVectorStore(e.cfg.Vectors)
 	if err != nil {
 		return err
 	}
 	if !e.cfg.SingleNode {
-		if err := grain.Sleep(ctx, activatedAt.Add(journal.VectorWriteTime).Sub(e.cfg.Now())); err != nil {
+		if err := grain.Sleep(ctx, activatedAt.Add(storeapi.VectorWriteTime).Sub(e.cfg.Now())); err != nil {
 			return err
 		}
 	}
@@ -262,7 +262,7 @@ func (e *eraser) erasePoints(ctx context.Context, scope journal.Scope, activated
 }
 
 // signReceipt returns the receipt of a finished erasure. document is empty for the whole knowledge base.
-func (e *eraser) signReceipt(target, document string, erasure *kb.Erasure) (journal.Receipt, error) {
+func (e *eraser) signReceipt(target, document string, erasure *kb.Erasure) (storeapi.Receipt, error) {
 	r := kb.Receipt{Target: target, UID: e.kb.UID(), Tenant: e.ID().Tenant, RequestedBy: erasure.By, RequestTime: erasure.At.UTC(),
 		CompleteTime: e.cfg.Now(), Reason: kb.ErasedByRequest, Node: e.cfg.Node}
 	r.Restricted = e.kb.Document(document).Access() != nil || document == "" && e.kb.Access.InUse()
@@ -283,7 +283,7 @@ func (e *eraser) signReceipt(target, document string, erasure *kb.Erasure) (jour
 	r.Name = kb.ReceiptPrefix + id
 	body, err := kb.SealReceipt(e.cfg.ReceiptKey, r)
 	if err != nil {
-		return journal.Receipt{}, fmt.Errorf("receipt of %s: %w", target, err)
+		return storeapi.Receipt{}, fmt.Errorf("receipt of %s: %w", target, err)
 	}
-	return journal.Receipt{Name: id, KnowledgeBase: e.ID().ID, Time: r.CompleteTime, Body: body}, nil
+	return storeapi.Receipt{Name: id, KnowledgeBase: e.ID().ID, Time: r.CompleteTime, Body: body}, nil
 }

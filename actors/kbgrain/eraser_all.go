@@ -7,8 +7,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // dropIndex frees the index of a deleted knowledge base, and counts its chunks for the receipt.
@@ -74,7 +74,7 @@ func (e *eraser) removeAll() {
 		e.quota.forgetGrant()
 		if e.kb.Phase() == kb.PhaseDeleting && e.kb.UID() == uid {
 			e.host.recordWith([]kb.Event{e.deletedEvent(uid)}, func(w *grain.Write) {
-				w.Wakeups = []journal.Wakeup{{Key: journal.WakeErasing, Due: e.cfg.Now().Add(grain.WakeAfter)}}
+				w.Wakeups = []storeapi.Wakeup{{Key: storeapi.WakeErasing, Due: e.cfg.Now().Add(grain.WakeAfter)}}
 			}, func(err error) {
 				if err == nil {
 					e.eraseJournal()
@@ -165,7 +165,7 @@ func (e *eraser) eraseJournal() {
 		if err != nil {
 			return err
 		}
-		return e.cfg.Store.SaveSnapshot(ctx, fence, journal.Snapshot{Seq: seq, State: state, Hash: snap.Hash, Blank: empty})
+		return e.cfg.Store.SaveSnapshot(ctx, fence, storeapi.Snapshot{Seq: seq, State: state, Hash: snap.Hash, Blank: empty})
 	}
 	e.tasks.run(func(ctx context.Context) error {
 		// A snapshot at the head replaces the events. It says "deleted" until they are gone, so that an
@@ -176,13 +176,13 @@ func (e *eraser) eraseJournal() {
 		if err := e.cfg.Store.Erase(ctx, fence); err != nil {
 			return err
 		}
-		if err := e.cfg.Store.Append(ctx, fence, journal.Batch{Head: seq, AddReceipts: receipts}); err != nil {
+		if err := e.cfg.Store.Append(ctx, fence, storeapi.Batch{Head: seq, AddReceipts: receipts}); err != nil {
 			return err
 		}
 		if err := save(ctx, free, true); err != nil {
 			return err
 		}
-		return e.cfg.Store.Append(ctx, fence, journal.Batch{Head: seq, ClearWakeups: []string{journal.WakeErasing}})
+		return e.cfg.Store.Append(ctx, fence, storeapi.Batch{Head: seq, ClearWakeups: []string{storeapi.WakeErasing}})
 	}, func(err error) {
 		if err != nil {
 			e.tasks.retryCleanup("journal not erased yet; will retry", err, e.eraseJournal)
@@ -198,7 +198,7 @@ func (e *eraser) eraseJournal() {
 }
 
 // finalReceipts returns the receipt of the knowledge base, or none if it was written already.
-func (e *eraser) finalReceipts() ([]journal.Receipt, error) {
+func (e *eraser) finalReceipts() ([]storeapi.Receipt, error) {
 	if e.kb.Erasure() == nil || e.kb.UID() == "" {
 		return nil, nil
 	}
@@ -206,14 +206,14 @@ func (e *eraser) finalReceipts() ([]journal.Receipt, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []journal.Receipt{p}, nil
+	return []storeapi.Receipt{p}, nil
 }
 
 // clearWakeup removes the wake-up row that a finished erasure left. The grain must be owned, with no commit pending.
 func (e *eraser) clearWakeup() {
 	fence, head := e.Fence(), e.Committed()
 	e.tasks.run(func(ctx context.Context) error {
-		return e.cfg.Store.Append(ctx, fence, journal.Batch{Head: head, ClearWakeups: []string{journal.WakeErasing}})
+		return e.cfg.Store.Append(ctx, fence, storeapi.Batch{Head: head, ClearWakeups: []string{storeapi.WakeErasing}})
 	}, func(err error) {
 		if err != nil {
 			e.Log().Warn("failed to clear the wake-up of a finished erasure", "error", err)

@@ -3,7 +3,7 @@ package kbgrain
 import (
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -49,7 +49,7 @@ func (g *kbGrain) isExpiryBehind() bool {
 // step of [kb.KB.RoundUseTime] and rounded up, so it is never earlier than a use that was answered.
 const lastUseCounter = "used"
 
-func lastUseOf(counters []journal.Counter) time.Time {
+func lastUseOf(counters []storeapi.Counter) time.Time {
 	for _, c := range counters {
 		if c.Name == lastUseCounter {
 			return time.UnixMicro(c.Value).UTC()
@@ -75,7 +75,7 @@ func (g *kbGrain) recordUse(m *nodev1.KnowledgeBaseCall) {
 	if g.cfg.Full() {
 		return
 	}
-	if w, err := g.EnqueueCounters([]journal.Counter{UseCounter(use)}); err == nil {
+	if w, err := g.EnqueueCounters([]storeapi.Counter{UseCounter(use)}); err == nil {
 		g.storingUse = true
 		w.Done = func(error) { g.storingUse = false }
 		g.Flush()

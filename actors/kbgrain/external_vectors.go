@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/vectorcheck"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -104,7 +104,7 @@ func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	k := &vectorcheck.Checker{Scan: g.newOrphanScan(), Chunks: g.cfg.Chunks, Repair: r.GetRepair(), Deadline: end, Result: out}
 	w := g.ensureWork()
 	w.collector.runCheck(k, w.index.Documents, func(err error) {
-		switch outage, ok := errors.AsType[*journal.VectorStoreError](err); {
+		switch outage, ok := errors.AsType[*storeapi.VectorStoreError](err); {
 		case !g.requireExists(c):
 		case ok:
 			c.Reply(nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s", outage.Message).After(time.Second))

@@ -14,8 +14,8 @@ import (
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -147,7 +147,7 @@ func (g *kbGrain) Restore(ctx context.Context, snapshot []byte) (grain.State, er
 }
 
 // Adopt implements [grain.Behavior].
-func (g *kbGrain) Adopt(s grain.State, counters []journal.Counter) {
+func (g *kbGrain) Adopt(s grain.State, counters []storeapi.Counter) {
 	g.kb, g.activatedAt, g.lastUse = s.(kbState).KB, g.cfg.Now(), lastUseOf(counters)
 	g.grant, g.backlog, g.sweep = storageGrant{}, eventBacklog{}, sweepState{done: g.kb.WasSwept() || g.kb.Revision() == 0}
 }
@@ -170,7 +170,7 @@ type kbState struct {
 }
 
 // ApplyEvent implements [grain.State].
-func (s kbState) ApplyEvent(e journal.Event, ev kb.Event) error {
+func (s kbState) ApplyEvent(e storeapi.Event, ev kb.Event) error {
 	if s.capture == nil {
 		return s.Apply(e.Seq, e.Time, ev)
 	}
@@ -190,7 +190,7 @@ func (s kbState) ApplyEvent(e journal.Event, ev kb.Event) error {
 func (s kbState) NeedsCounters() bool { return s.Idle() > 0 }
 
 // scope identifies the bulk data of this incarnation.
-func (b *base) scope() journal.Scope { return journal.Scope{Tenant: b.ID().Tenant, UID: b.kb.UID()} }
+func (b *base) scope() storeapi.Scope { return storeapi.Scope{Tenant: b.ID().Tenant, UID: b.kb.UID()} }
 
 // servingModel returns the name of the model that embeds queries.
 func (b *base) servingModel() string { return b.cfg.Models.Of(b.kb).Name() }
@@ -224,7 +224,7 @@ func (b *base) reply(c grain.Call, r *nodev1.KnowledgeBaseReply) {
 
 // readAsync replies with the result of a store read. The read runs off the mailbox, once everything decided
 // so far is committed.
-func (b *base) readAsync(c grain.Call, read func(context.Context, journal.Scope) (*nodev1.KnowledgeBaseReply, error)) {
+func (b *base) readAsync(c grain.Call, read func(context.Context, storeapi.Scope) (*nodev1.KnowledgeBaseReply, error)) {
 	scope := b.scope()
 	revision := b.Head()
 	b.AfterCommitted(grain.OrReply(c, func() {

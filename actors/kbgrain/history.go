@@ -12,8 +12,8 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbread"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -39,7 +39,7 @@ func (h history) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		visible := h.kb.Access.HistoryFilter()
 		revisions = slices.DeleteFunc(d.History(), func(revision int64) bool { return !visible(d.ID, revision) })
 	})
-	h.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	h.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		stored, err := kbread.ReadEventsAscending(ctx, h.cfg.Store, h.ID(), revisions)
 		if err != nil {
 			return nil, err
@@ -123,8 +123,8 @@ func (h history) revisionsReply(l *revisionList) *nodev1.KnowledgeBaseReply {
 
 // revisionList reads one page of revisions, off the mailbox.
 type revisionList struct {
-	store       journal.Store
-	id          journal.Identity
+	store       storeapi.Store
+	id          storeapi.Identity
 	request     *granaryv1.ListRevisionsRequest
 	first, next int64 // the events from next down to first are still unread
 	found       []*granaryv1.Revision
@@ -169,7 +169,7 @@ func (l *revisionList) keepVisible(visible func(id string, revision int64) bool)
 	}
 }
 
-func (l *revisionList) visit(e journal.Event) error {
+func (l *revisionList) visit(e storeapi.Event) error {
 	l.next = e.Seq - 1
 	event, err := event.Decode(e.Type, e.Data)
 	if only := l.request.GetDocumentId(); err != nil || only != "" && kb.Subject(event) != only {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -74,7 +74,7 @@ func (n *notifier) track(w *grain.Write) {
 		b.first, b.last = cmp.Or(b.first, e.Seq), e.Seq
 		if len(b.markers) == 0 {
 			b.markers = []string{markerPrefix + strconv.FormatInt(e.Seq, 10)}
-			w.SetCounters = append(w.SetCounters, journal.Counter{Name: b.markers[0], Value: e.Seq})
+			w.SetCounters = append(w.SetCounters, storeapi.Counter{Name: b.markers[0], Value: e.Seq})
 		}
 	}
 }
@@ -169,7 +169,7 @@ func (n *notifier) recoverMarkers() {
 		n.MarkWakeupUnknown()
 	}
 	b.recovering = true
-	var counters []journal.Counter
+	var counters []storeapi.Counter
 	n.tasks.run(func(ctx context.Context) (err error) {
 		counters, err = n.cfg.Counters.Counters(ctx, n.ID())
 		return err

@@ -11,10 +11,10 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbread"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -48,7 +48,7 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 		send()
 	}
 	return decision{events: events, after: countUnanswered, reply: func() *nodev1.KnowledgeBaseReply {
-		out := feedbackProto(g.ID().ID, given, journal.Event{Time: g.cfg.Now(), Principal: h.GetPrincipal()})
+		out := feedbackProto(g.ID().ID, given, storeapi.Event{Time: g.cfg.Now(), Principal: h.GetPrincipal()})
 		if g.cfg.Format() >= kb.FormatFourth { // an erasure does not reach the stored reply, so the gateway adds the texts
 			out.Query, out.Comment = "", ""
 		}
@@ -77,7 +77,7 @@ func (ev evaluation) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 		page = append(page, mark.Seq)
 	}
-	ev.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	ev.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		out := &granaryv1.ListFeedbackResponse{NextPageToken: next}
 		events, err := kbread.ReadEventsDescending(ctx, ev.cfg.Store, ev.ID(), page)
 		if err != nil {
@@ -141,7 +141,7 @@ func (ev evaluation) suggestQuestions(c grain.Call, _ *nodev1.KnowledgeBaseCall)
 			seqs, documents[d.ID] = append(seqs, mark.Seq), d
 		}
 	}
-	ev.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	ev.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		events, err := kbread.ReadEventsDescending(ctx, ev.cfg.Store, ev.ID(), seqs)
 		if err != nil {
 			return nil, err
@@ -215,7 +215,7 @@ func (ev evaluation) getRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		ev.reply(c, wire.ErrorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonTestRunNotFound, "test run %d was not found; only the last %d runs are kept", number, kb.MaxTestRuns)))
 		return
 	}
-	ev.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	ev.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		events, err := kbread.ReadEventsDescending(ctx, ev.cfg.Store, ev.ID(), []int64{runs[at].Seq})
 		if err != nil {
 			return nil, err
@@ -251,7 +251,7 @@ func answerScoreProto(a *kb.AnswerScore) *granaryv1.AnswerScore {
 		DocumentsExpected: a.DocumentsExpected, DocumentsCited: a.DocumentsCited, Tokens: a.Tokens}
 }
 
-func feedbackProto(kbID string, f *kb.FeedbackGiven, e journal.Event) *granaryv1.Feedback {
+func feedbackProto(kbID string, f *kb.FeedbackGiven, e storeapi.Event) *granaryv1.Feedback {
 	if !f.At.IsZero() {
 		e.Time = f.At
 	}

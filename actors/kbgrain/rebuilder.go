@@ -13,9 +13,9 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -271,7 +271,7 @@ func (r *rebuilder) finish(m *builtMsg) {
 func (r *rebuilder) backOff(m *builtMsg, current bool) {
 	b, id := &r.plan, m.Build.Doc.ID
 	switch {
-	case errors.Is(m.Err, journal.ErrFenced):
+	case errors.Is(m.Err, storeapi.ErrFenced):
 		r.Tell(&grain.FenceLost{Fence: r.Fence()})
 	case !current, errors.Is(m.Err, ingest.ErrYielded), errors.Is(m.Err, kb.ErrStale), errors.Is(m.Err, context.Canceled):
 	default:

@@ -5,8 +5,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -100,6 +100,6 @@ func (g *kbGrain) abortInterruptedRestore() {
 }
 
 // UseCounter returns the counter that records a use of a knowledge base, which postpones its idle expiry.
-func UseCounter(at time.Time) journal.Counter {
-	return journal.Counter{Name: lastUseCounter, Value: at.UnixMicro()}
+func UseCounter(at time.Time) storeapi.Counter {
+	return storeapi.Counter{Name: lastUseCounter, Value: at.UnixMicro()}
 }

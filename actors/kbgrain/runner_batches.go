@@ -9,9 +9,9 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/ids"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
@@ -196,7 +196,7 @@ func (b *batcher) finish(run *batchRun, batch ingest.Batch, result ingest.BatchR
 	if run.bulk {
 		b.bulk--
 	}
-	if errors.Is(err, journal.ErrFenced) {
+	if errors.Is(err, storeapi.ErrFenced) {
 		r.Tell(&grain.FenceLost{Fence: r.Fence()})
 		return
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
 )
@@ -112,7 +112,7 @@ func needsOnlyVectors(d *kb.Document) bool { return d.Chunked > 0 && !d.Refetch 
 
 // needsOnlyVectorWrite reports whether a document is embedded, but could not be written to the vector store.
 func needsOnlyVectorWrite(d *kb.Document) bool {
-	return needsOnlyVectors(d) && d.Error != nil && strings.HasPrefix(d.Error.Reason, journal.VectorStoreReasons)
+	return needsOnlyVectors(d) && d.Error != nil && strings.HasPrefix(d.Error.Reason, storeapi.VectorStoreReasons)
 }
 
 // outageOf returns the reason and the time of the next probe if a document waits for an unavailable service.
@@ -121,7 +121,7 @@ func (b *base) outageOf(d *kb.Document) (reason string, until time.Time) {
 	if o.Err == nil || d.State != kb.StateQueued {
 		return "", time.Time{}
 	}
-	if v, ok := errors.AsType[*journal.VectorStoreError](o.Err); ok {
+	if v, ok := errors.AsType[*storeapi.VectorStoreError](o.Err); ok {
 		return v.Reason, o.RetryAt
 	}
 	return pipeline.ReasonOf(o.Err), o.RetryAt

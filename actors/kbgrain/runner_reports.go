@@ -11,8 +11,8 @@ import (
 
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -173,7 +173,7 @@ func (r *runner) fail(m *ingest.FailedReport) {
 	}
 	log.Warn("processing failed", "document", m.Doc, "version", m.Version, "reason", m.Err.Reason, "stage", m.Err.Stage,
 		"retryable", m.Err.Retryable, "error", m.Cause)
-	progressed := m.Progressed || errors.Is(m.Cause, journal.ErrFull) // a full disk is not the document's fault
+	progressed := m.Progressed || errors.Is(m.Cause, storeapi.ErrFull) // a full disk is not the document's fault
 	policy := r.cfg.Retry
 	if ingest.IsDependencyOutage(m.Cause) {
 		policy.Attempts = math.MaxInt

@@ -6,38 +6,38 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // addUsage adds a write's contribution to the daily totals for reporting and billing, which are stored in the
 // same commit. before and after describe the initial load of the knowledge base around the write.
 func addUsage(w *grain.Write, before, after kb.InitialLoad) {
-	add := func(at time.Time, u journal.Usage) {
-		w.Usage = journal.AddUsage(w.Usage, journal.DayUsage{Day: journal.DayOf(at), Usage: u})
+	add := func(at time.Time, u storeapi.Usage) {
+		w.Usage = storeapi.AddUsage(w.Usage, storeapi.DayUsage{Day: storeapi.DayOf(at), Usage: u})
 	}
 	for _, e := range w.Effects {
 		at := w.Events[0].Time // the same for all events of a write
 		switch ev := e.Event.(type) {
 		case *kb.Created:
-			add(at, journal.Usage{KnowledgeBases: 1})
+			add(at, storeapi.Usage{KnowledgeBases: 1})
 		case *kb.FeedbackGiven:
 			if ev.At.IsZero() { // imported feedback was counted where it was given
-				add(at, journal.Usage{Ratings: 1, RatingSum: int64(ev.Rating)})
+				add(at, storeapi.Usage{Ratings: 1, RatingSum: int64(ev.Rating)})
 			}
 		case *kb.DocumentIndexed:
 			if e.After != nil && !e.After.Renewed {
-				add(at, journal.Usage{Documents: 1, DocumentMillis: max(0, at.Sub(e.After.VersionAt).Milliseconds())})
+				add(at, storeapi.Usage{Documents: 1, DocumentMillis: max(0, at.Sub(e.After.VersionAt).Milliseconds())})
 			}
 		}
 	}
 	if before.Began.IsZero() && !after.Began.IsZero() {
-		add(after.Began, journal.Usage{Begun: 1})
+		add(after.Began, storeapi.Usage{Begun: 1})
 	}
 	if !before.Done() && after.Done() { // counted on the day it began, like Begun, so that the two give a ratio
 		w.InitialLoad = after.Ended.Sub(after.Began)
-		add(after.Began, journal.Usage{Filled: 1, FillMillis: w.InitialLoad.Milliseconds()})
+		add(after.Began, storeapi.Usage{Filled: 1, FillMillis: w.InitialLoad.Milliseconds()})
 	}
 }
 
@@ -107,9 +107,9 @@ func (b *base) countSources(ctx context.Context, d *kb.Document, u *nodev1.Use) 
 		}
 		r, info, err := b.cfg.Blobs.OpenBlob(ctx, b.ID().Tenant, s.Blob)
 		switch {
-		case errors.Is(err, journal.ErrNotFound) && d.State == kb.StateDeleting:
+		case errors.Is(err, storeapi.ErrNotFound) && d.State == kb.StateDeleting:
 			u.SourceBytesCounted += s.Size // counts until its erasure is committed
-		case errors.Is(err, journal.ErrNotFound):
+		case errors.Is(err, storeapi.ErrNotFound):
 			u.BlobsMissing++
 		case err != nil:
 			return err

@@ -7,8 +7,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/kbindex"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // kbWork is the part of a knowledge base that exists only while it is in use.
@@ -192,7 +192,7 @@ func (t *tasks) after(delay time.Duration, step func()) {
 // retryCleanup counts and logs a failed step of an erasure or a garbage collection, and repeats it later. A
 // stale fence ends the activation instead.
 func (t *tasks) retryCleanup(message string, err error, step func()) {
-	if errors.Is(err, journal.ErrFenced) {
+	if errors.Is(err, storeapi.ErrFenced) {
 		t.Tell(&grain.FenceLost{Fence: t.Fence()})
 		return
 	}

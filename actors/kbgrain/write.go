@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -23,7 +23,7 @@ type decision struct {
 	after  func(send func())                 // follow-up step between the commit and the reply; may be nil
 	record bool                              // store the reply under the idempotency key even if there are no events
 
-	tombstones []journal.Event // replace the data of earlier events
+	tombstones []storeapi.Event // replace the data of earlier events
 }
 
 // decider applies the rules to a write. The tenant's settings are loaded when it runs. It may run more than

@@ -8,8 +8,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
 )
@@ -33,7 +33,7 @@ type backfill struct {
 	m        *Manager
 	ix       *index
 	model    *models.Model
-	scope    journal.Scope
+	scope    storeapi.Scope
 	attached int // documents that received their vectors
 }
 
@@ -130,7 +130,7 @@ func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 		b.ix.backfill.skipped.Store(d.Live.Attempt, nil)
 		return nil
 	}
-	doc.RescoringVectors = journal.Quantize(vectors)
+	doc.RescoringVectors = storeapi.Quantize(vectors)
 	s, err := search.BuildSegment([]search.SegmentDoc{doc})
 	if err != nil {
 		return err

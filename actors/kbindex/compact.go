@@ -6,8 +6,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
@@ -87,7 +87,7 @@ func (l *loader) loadCompact(ctx context.Context, body io.Reader, h snapshotHead
 	defer r.Close()
 	opt := l.options()
 	opt.Vectors = func(yield func([]byte) bool) error {
-		scan := vectorScan{store: l.cfg.Chunks, scope: journal.Scope{Tenant: l.id.Tenant, UID: h.UID}, yield: yield}
+		scan := vectorScan{store: l.cfg.Chunks, scope: storeapi.Scope{Tenant: l.id.Tenant, UID: h.UID}, yield: yield}
 		return scan.run(ctx, h.Omitted)
 	}
 	return search.Load(r, opt)

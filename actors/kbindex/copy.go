@@ -6,18 +6,18 @@ import (
 	"errors"
 	"io"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // CopySnapshot copies a stored index to another incarnation of a knowledge base, which must have the same
 // attempts and no earlier revision. A missing or corrupt snapshot is skipped, because the index can be rebuilt.
-func CopySnapshot(ctx context.Context, from journal.Store, id journal.Identity, to journal.Store, fence journal.Fence, uid string) error {
+func CopySnapshot(ctx context.Context, from storeapi.Store, id storeapi.Identity, to storeapi.Store, fence storeapi.Fence, uid string) error {
 	var size int64
 	err := withSnapshot(ctx, from, id, func(_ snapshotHeader, body io.Reader) (err error) {
 		size, err = io.Copy(io.Discard, body)
 		return err
 	})
-	if errors.Is(err, journal.ErrNotFound) || errors.Is(err, journal.ErrCorrupt) {
+	if errors.Is(err, storeapi.ErrNotFound) || errors.Is(err, storeapi.ErrCorrupt) {
 		return nil
 	}
 	if err != nil {
@@ -33,7 +33,7 @@ func CopySnapshot(ctx context.Context, from journal.Store, id journal.Identity, 
 	})
 }
 
-func withSnapshot(ctx context.Context, store journal.Store, id journal.Identity, use func(snapshotHeader, io.Reader) error) error {
+func withSnapshot(ctx context.Context, store storeapi.Store, id storeapi.Identity, use func(snapshotHeader, io.Reader) error) error {
 	r, err := store.OpenIndex(ctx, id)
 	if err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
@@ -63,7 +63,7 @@ func newIndex(model *models.Model, vectors string) *index {
 }
 
 // resultCache returns the cache group for search results. It is valid until the index changes.
-func (ix *index) resultCache(c *cache.Cache, id journal.Identity) *cache.Group {
+func (ix *index) resultCache(c *cache.Cache, id storeapi.Identity) *cache.Group {
 	if ix.results.Dropped() {
 		ix.invalidateResults()
 	}
@@ -74,7 +74,7 @@ func (ix *index) resultCache(c *cache.Cache, id journal.Identity) *cache.Group {
 }
 
 // textCache returns the cache for the texts of hits. It is valid as long as the index serves.
-func (ix *index) textCache(c *cache.Cache, id journal.Identity) *retrieval.TextCache {
+func (ix *index) textCache(c *cache.Cache, id storeapi.Identity) *retrieval.TextCache {
 	if ix.texts == nil || ix.texts.Dropped() {
 		ix.texts.End()
 		ix.texts = retrieval.NewTextCache(c, id)
@@ -177,7 +177,7 @@ func (ix *index) close() {
 }
 
 func corruptError(document string, key segmentKey) error {
-	return fmt.Errorf("%w: chunks of document %s, attempt %s", journal.ErrCorrupt, document, key.attempt)
+	return fmt.Errorf("%w: chunks of document %s, attempt %s", storeapi.ErrCorrupt, document, key.attempt)
 }
 
 // hasSegment reports whether the index has the content that a run's segment was kept for.

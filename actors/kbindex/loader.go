@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"granary.dev/granary/actors/models"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
@@ -14,9 +14,9 @@ import (
 type loader struct {
 	cfg             *Config
 	model           *models.Model
-	id              journal.Identity
-	scope           journal.Scope
-	fence           journal.Fence
+	id              storeapi.Identity
+	scope           storeapi.Scope
+	fence           storeapi.Fence
 	wanted          selection
 	revision        uint64
 	externalVectors bool                // the index holds interim vectors only

@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -20,7 +20,7 @@ import (
 // Config is what the indexes of a node share.
 type Config struct {
 	*grain.Config
-	Chunks journal.ChunkStore
+	Chunks storeapi.ChunkStore
 	Models *models.Set
 	Cache  *cache.Cache   // for search results and the texts of hits; nil: nothing is cached
 	Memory *search.Memory // caps the memory of all indexes; nil: no cap
@@ -188,8 +188,8 @@ func (m *Manager) dropIfUnreadable() {
 	}
 }
 
-func (m *Manager) scope() journal.Scope {
-	return journal.Scope{Tenant: m.core.ID().Tenant, UID: m.host.State().UID()}
+func (m *Manager) scope() storeapi.Scope {
+	return storeapi.Scope{Tenant: m.core.ID().Tenant, UID: m.host.State().UID()}
 }
 
 func (m *Manager) servingModel() *models.Model { return m.cfg.Models.Of(m.host.State()) }

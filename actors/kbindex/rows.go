@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 )
@@ -21,14 +21,14 @@ const (
 // readDocuments reads chunks and vectors from the store, and records each document as loaded or corrupt.
 func (l *loader) readDocuments(ctx context.Context, docs []*kb.Document) ([]search.SegmentDoc, error) {
 	small, err := l.readSmall(ctx, docs)
-	if err != nil && !errors.Is(err, journal.ErrCorrupt) { // reading them one by one finds the corrupt one
+	if err != nil && !errors.Is(err, storeapi.ErrCorrupt) { // reading them one by one finds the corrupt one
 		return nil, err
 	}
 	out := make([]search.SegmentDoc, 0, len(docs))
 	for _, d := range docs {
 		doc, ok := small[d]
 		if !ok {
-			if doc, err = l.readDocument(ctx, d); errors.Is(err, journal.ErrCorrupt) {
+			if doc, err = l.readDocument(ctx, d); errors.Is(err, storeapi.ErrCorrupt) {
 				l.corrupt[d.ID] = keyOf(d, l.model)
 				continue
 			} else if err != nil {
@@ -56,7 +56,7 @@ func (l *loader) readSmall(ctx context.Context, docs []*kb.Document) (map[*kb.Do
 	if err != nil {
 		return nil, err
 	}
-	byModel, vectors := make(map[string][]journal.Chunk), make(map[string][]pipeline.Embedding)
+	byModel, vectors := make(map[string][]storeapi.Chunk), make(map[string][]pipeline.Embedding)
 	for _, d := range docs {
 		if l.needsVectors(d) {
 			byModel[d.Live.Model] = append(byModel[d.Live.Model], rows[d.Live.Attempt]...)
@@ -87,7 +87,7 @@ func (l *loader) readDocument(ctx context.Context, d *kb.Document) (search.Segme
 	}
 	if len(rows) != d.Live.Chunks {
 		return search.SegmentDoc{}, fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d",
-			journal.ErrCorrupt, d.Live.Attempt, len(rows), d.Live.Chunks)
+			storeapi.ErrCorrupt, d.Live.Attempt, len(rows), d.Live.Chunks)
 	}
 	var embeddings []pipeline.Embedding
 	if l.needsVectors(d) {
@@ -100,7 +100,7 @@ func (l *loader) needsVectors(d *kb.Document) bool {
 	return HasVectors(d, l.model) && (!l.externalVectors || l.model.IsInterim(d))
 }
 
-func (l *loader) segmentDoc(d *kb.Document, rows []journal.Chunk, embeddings []pipeline.Embedding) search.SegmentDoc {
+func (l *loader) segmentDoc(d *kb.Document, rows []storeapi.Chunk, embeddings []pipeline.Embedding) search.SegmentDoc {
 	doc := storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, storeio.PipelineChunks(rows), embeddings)
 	if l.rescored != nil {
 		doc.RescoringVectors = l.rescored.RescoringVectors(d.ID, d.Live.Attempt)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -124,7 +124,7 @@ func (m *Manager) write(s *saveJob) {
 	go func() {
 		began := time.Now()
 		err := m.cfg.writeSnapshot(s.ctx, fence, header, view)
-		if errors.Is(err, journal.ErrFenced) {
+		if errors.Is(err, storeapi.ErrFenced) {
 			m.core.Tell(&grain.FenceLost{Fence: fence})
 		}
 		m.host.Post(func() {

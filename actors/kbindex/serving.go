@@ -10,8 +10,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/retrieval"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
@@ -111,7 +111,7 @@ func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, err error)
 		}
 		return
 	}
-	if errors.Is(err, journal.ErrFenced) {
+	if errors.Is(err, storeapi.ErrFenced) {
 		m.core.LoseOwnership(ctx)
 		return
 	}

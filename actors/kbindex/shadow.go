@@ -9,8 +9,8 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
@@ -106,7 +106,7 @@ func (m *Manager) finishShadow(ctx actor.Context, s *generationIndex, l *loader,
 		s.ix.close()
 		return
 	}
-	if errors.Is(err, journal.ErrFenced) {
+	if errors.Is(err, storeapi.ErrFenced) {
 		m.core.LoseOwnership(ctx)
 		return
 	}

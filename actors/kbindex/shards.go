@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // The index of a knowledge base with many documents is stored in shards instead of one snapshot. A shard has documents
@@ -57,8 +57,8 @@ func (s storedShard) has(created int64) bool { return s.first <= created && crea
 
 // shardStore reads and changes the stored shards of one index.
 type shardStore struct {
-	store journal.Store
-	fence journal.Fence
+	store storeapi.Store
+	fence storeapi.Fence
 }
 
 // list returns the shards in the order of their documents, and the names of the values that belong to none.
@@ -111,14 +111,14 @@ func (st shardStore) read(ctx context.Context, name string, buffer *bytes.Buffer
 	return buffer.Bytes(), err
 }
 
-func (st shardStore) change(ctx context.Context, c journal.ShardChange) error {
+func (st shardStore) change(ctx context.Context, c storeapi.ShardChange) error {
 	return st.store.ChangeIndexShards(ctx, st.fence, c)
 }
 
 // remove deletes values in order, a few in each commit so that other writes need not wait. It works on a full disk.
 func (st shardStore) remove(ctx context.Context, names []string) error {
 	for some := range slices.Chunk(names, 4) {
-		if err := st.change(ctx, journal.ShardChange{Remove: some}); err != nil {
+		if err := st.change(ctx, storeapi.ShardChange{Remove: some}); err != nil {
 			return err
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // erasuresPerBuild is how many erasures from a shard cost as much as building it. With that many waiting for each
@@ -16,7 +16,7 @@ const erasuresPerBuild = 16
 // EraseStored removes whatever the stored index has of some documents. waiting is the number of further ones. It runs
 // off the mailbox, after the save that was in progress when they were deleted. It reports whether it removed a shard,
 // for [Manager.MarkErased].
-func (m *Manager) EraseStored(ctx context.Context, fence journal.Fence, docs []*kb.Document, waiting int) (removed bool, err error) {
+func (m *Manager) EraseStored(ctx context.Context, fence storeapi.Fence, docs []*kb.Document, waiting int) (removed bool, err error) {
 	if err := m.cfg.Store.SaveIndex(ctx, fence, nil); err != nil {
 		return false, err
 	}
@@ -69,5 +69,5 @@ func (st shardStore) erase(ctx context.Context, s storedShard, docs []*kb.Docume
 	if put[s.name()], err = head.Encode(); err != nil {
 		return err
 	}
-	return st.change(ctx, journal.ShardChange{Put: put})
+	return st.change(ctx, storeapi.ShardChange{Put: put})
 }

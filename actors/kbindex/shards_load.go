@@ -7,8 +7,8 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/shard"
 )
@@ -57,7 +57,7 @@ func (l *loader) readShards(ctx context.Context) error {
 
 // discard forgets the documents of a shard that failed. They are l.present[from:].
 func (s *shardLoader) discard(from int, err error) {
-	if !errors.Is(err, journal.ErrNotFound) {
+	if !errors.Is(err, storeapi.ErrNotFound) {
 		s.cfg.Logger.Warn("index shard is unusable; rebuilding it from chunks", "grain", s.id.String(), "error", err)
 	}
 	for _, created := range s.present[from:] {
@@ -66,11 +66,11 @@ func (s *shardLoader) discard(from int, err error) {
 	s.present = s.present[:from]
 }
 
-// read also returns journal.ErrNotFound for a shard of another incarnation or model.
+// read also returns storeapi.ErrNotFound for a shard of another incarnation or model.
 func (s *shardLoader) read(ctx context.Context, stored storedShard) (*search.Segment, error) {
 	head, err := s.store.readHead(ctx, stored, &s.buffer)
 	if err != nil || head.Owner != s.shardOwner() {
-		return nil, cmp.Or(err, journal.ErrNotFound)
+		return nil, cmp.Or(err, storeapi.ErrNotFound)
 	}
 	if err := s.reader.Begin(head, stored.documents, stored.chunks); err != nil {
 		return nil, err

@@ -13,8 +13,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/retrieval"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/shard"
 )
@@ -46,7 +46,7 @@ func (m *Manager) writeShards(s *saveJob) {
 	ix.shards, s.changes = shardState{inUse: true}, ix.changes
 	go func() {
 		left, err := w.save(s.ctx, before)
-		if errors.Is(err, journal.ErrFenced) {
+		if errors.Is(err, storeapi.ErrFenced) {
 			m.core.Tell(&grain.FenceLost{Fence: w.fence})
 		}
 		m.host.Post(func() {
@@ -173,7 +173,7 @@ func (w *shardWriter) write(ctx context.Context, s storedShard, docs []*kb.Docum
 		for j := range pages[i] {
 			page.Add(&pages[i][j])
 		}
-		err = w.store.change(ctx, journal.ShardChange{Put: map[string][]byte{s.pageName(s.pages[i]): page.Bytes()}})
+		err = w.store.change(ctx, storeapi.ShardChange{Put: map[string][]byte{s.pageName(s.pages[i]): page.Bytes()}})
 	}
 	if err != nil {
 		return err
@@ -216,7 +216,7 @@ func (w *shardWriter) build(ctx context.Context, s *storedShard, docs []*kb.Docu
 
 // replace stores the head of a shard, and removes the shards that it overlaps.
 func (w *shardWriter) replace(ctx context.Context, s storedShard, head []byte) error {
-	change, pages := journal.ShardChange{Put: map[string][]byte{s.name(): head}}, []string(nil)
+	change, pages := storeapi.ShardChange{Put: map[string][]byte{s.name(): head}}, []string(nil)
 	w.stored = slices.DeleteFunc(w.stored, func(old storedShard) bool {
 		overlaps := old.first <= s.last && s.first <= old.last
 		if overlaps {

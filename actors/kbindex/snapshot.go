@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"granary.dev/granary/actors/models"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
@@ -69,7 +69,7 @@ func (h snapshotHeader) encode() ([]byte, error) {
 func readSnapshotHeader(r io.Reader) (h snapshotHeader, err error) {
 	var length uint32
 	if err = binary.Read(r, binary.LittleEndian, &length); errors.Is(err, io.EOF) {
-		return h, journal.ErrNotFound // an erasure emptied the snapshot
+		return h, storeapi.ErrNotFound // an erasure emptied the snapshot
 	}
 	if err != nil {
 		return h, err
@@ -79,13 +79,13 @@ func readSnapshotHeader(r io.Reader) (h snapshotHeader, err error) {
 		return h, err
 	}
 	if err := json.Unmarshal(data, &h); err != nil {
-		return h, fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
+		return h, fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 	}
 	return h, nil
 }
 
 // writeSnapshot streams a snapshot to the store, because it may be larger than the node's memory.
-func (c *Config) writeSnapshot(ctx context.Context, fence journal.Fence, h snapshotHeader, v *search.View) error {
+func (c *Config) writeSnapshot(ctx context.Context, fence storeapi.Fence, h snapshotHeader, v *search.View) error {
 	if v.HasLegacyTerms() {
 		h.Docs = maps.Collect(v.Attempts)
 	}
@@ -122,9 +122,9 @@ func (c *Config) writeSnapshot(ctx context.Context, fence journal.Fence, h snaps
 func (l *loader) restore(ctx context.Context) error {
 	if l.useSnapshot {
 		switch err := l.readSnapshot(ctx); {
-		case err == nil || errors.Is(err, journal.ErrFenced):
+		case err == nil || errors.Is(err, storeapi.ErrFenced):
 			return err
-		case !errors.Is(err, journal.ErrNotFound):
+		case !errors.Is(err, storeapi.ErrNotFound):
 			l.cfg.Logger.Warn("index snapshot is unusable; rebuilding from chunks", "grain", l.id.String(), "error", err)
 		}
 	}
@@ -158,7 +158,7 @@ func (l *loader) readSnapshot(ctx context.Context) (err error) {
 	}
 	switch {
 	case !l.matches(h):
-		err = journal.ErrNotFound
+		err = storeapi.ErrNotFound
 	case idx.View().Revision() > l.revision:
 		err = l.explainAhead(ctx)
 	}
@@ -170,12 +170,12 @@ func (l *loader) readSnapshot(ctx context.Context) (err error) {
 	return nil
 }
 
-// loadSnapshot reads the stored index. It also returns journal.ErrNotFound if wanted rejects the header.
+// loadSnapshot reads the stored index. It also returns storeapi.ErrNotFound if wanted rejects the header.
 func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) bool) (idx *search.Index, h snapshotHeader, err error) {
 	err = withSnapshot(ctx, l.cfg.Store, l.id, func(header snapshotHeader, body io.Reader) (err error) {
 		switch h = header; {
 		case !wanted(h):
-			return journal.ErrNotFound
+			return storeapi.ErrNotFound
 		case h.Compact:
 			idx, err = l.loadCompact(ctx, body, h)
 		default:
@@ -225,5 +225,5 @@ func (l *loader) explainAhead(ctx context.Context) error {
 	if err := l.cfg.VerifyFence(ctx, l.fence); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: the index is ahead of the journal", journal.ErrCorrupt)
+	return fmt.Errorf("%w: the index is ahead of the journal", storeapi.ErrCorrupt)
 }

@@ -7,23 +7,23 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
 // vectorPage is how many rows of vectors one query reads.
 const vectorPage = 1024
 
-// vectorLister is the part of [journal.ChunkStore] that a scan uses.
+// vectorLister is the part of [storeapi.ChunkStore] that a scan uses.
 type vectorLister interface {
-	ListVectors(ctx context.Context, s journal.Scope, model, after string, limit int) ([]journal.Vectors, string, error)
+	ListVectors(ctx context.Context, s storeapi.Scope, model, after string, limit int) ([]storeapi.Vectors, string, error)
 }
 
 // vectorScan passes the stored vectors of a knowledge base to yield, one call at a time, until that returns
 // false. Some may come twice.
 type vectorScan struct {
 	store vectorLister
-	scope journal.Scope
+	scope storeapi.Scope
 	yield func(row []byte) bool
 
 	mu   sync.Mutex // guards calls of yield

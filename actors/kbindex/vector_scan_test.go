@@ -12,7 +12,7 @@ import (
 	"sort"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // sortedKeys lists each key as its own vector, and fails after the key failAfter.
@@ -21,13 +21,13 @@ type sortedKeys struct {
 	failAfter string
 }
 
-func (s sortedKeys) ListVectors(_ context.Context, _ journal.Scope, _, after string, limit int) (page []journal.Vectors, next string, err error) {
+func (s sortedKeys) ListVectors(_ context.Context, _ storeapi.Scope, _, after string, limit int) (page []storeapi.Vectors, next string, err error) {
 	if s.failAfter != "" && after >= s.failAfter {
 		return nil, "", io.ErrClosedPipe
 	}
 	rest := s.keys[sort.Search(len(s.keys), func(i int) bool { return s.keys[i] > after }):]
 	for _, key := range rest[:min(limit, len(rest))] {
-		page = append(page, journal.Vectors{Steps: []byte(key)})
+		page = append(page, storeapi.Vectors{Steps: []byte(key)})
 	}
 	if len(page) == limit {
 		next = rest[limit-1]

@@ -7,8 +7,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // ascendingSpan and descendingSpan are how far apart two events may be for one query to read both.
@@ -18,19 +18,19 @@ const (
 )
 
 // ReadEventsAscending reads the events at the given revisions, which are in ascending order.
-func ReadEventsAscending(ctx context.Context, store journal.Store, id journal.Identity, revisions []int64) ([]journal.Event, error) {
+func ReadEventsAscending(ctx context.Context, store storeapi.Store, id storeapi.Identity, revisions []int64) ([]storeapi.Event, error) {
 	return readEvents(ctx, store, id, revisions, ascendingSpan)
 }
 
 // ReadEventsDescending reads the events at the given revisions, which are in descending order.
-func ReadEventsDescending(ctx context.Context, store journal.Store, id journal.Identity, revisions []int64) ([]journal.Event, error) {
+func ReadEventsDescending(ctx context.Context, store storeapi.Store, id storeapi.Identity, revisions []int64) ([]storeapi.Event, error) {
 	events, err := readEvents(ctx, store, id, slices.Sorted(slices.Values(revisions)), descendingSpan)
 	slices.Reverse(events)
 	return events, err
 }
 
-func readEvents(ctx context.Context, store journal.Store, id journal.Identity, revisions []int64, maxSpan int64) ([]journal.Event, error) {
-	var out []journal.Event
+func readEvents(ctx context.Context, store storeapi.Store, id storeapi.Identity, revisions []int64, maxSpan int64) ([]storeapi.Event, error) {
+	var out []storeapi.Event
 	for len(revisions) > 0 {
 		first := revisions[0]
 		near, _ := slices.BinarySearch(revisions, first+maxSpan)
@@ -51,7 +51,7 @@ func readEvents(ctx context.Context, store journal.Store, id journal.Identity, r
 }
 
 // DecodeAs decodes an event whose type is known from the state.
-func DecodeAs[E kb.Event](e journal.Event) (E, error) {
+func DecodeAs[E kb.Event](e storeapi.Event) (E, error) {
 	decoded, err := event.Decode(e.Type, e.Data)
 	out, ok := decoded.(E)
 	if err == nil && !ok {

@@ -10,15 +10,15 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/internal/clip"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline/markdown"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // FindFirstChunk returns the ordinal of the first chunk to list. Offsets and pages increase with the ordinal, so a
 // binary search reads only a few chunks, even of a long document.
-func FindFirstChunk(ctx context.Context, store journal.ChunkStore, scope journal.Scope, live *kb.Live, r *granaryv1.ListChunksRequest) (int, error) {
+func FindFirstChunk(ctx context.Context, store storeapi.ChunkStore, scope storeapi.Scope, live *kb.Live, r *granaryv1.ListChunksRequest) (int, error) {
 	if r.GetFromOffset() == 0 && r.GetFromPage() == 0 {
 		return int(r.GetFromOrdinal()), nil
 	}
@@ -46,7 +46,7 @@ const textPageChunks = 200
 func textLimit(r *granaryv1.GetDocumentTextRequest) int { return int(cmp.Or(r.GetMaxBytes(), 64<<10)) }
 
 // ReadTextChunks reads the chunks that cover a text range, and the last chunk, which gives the total length.
-func ReadTextChunks(ctx context.Context, store journal.ChunkStore, scope journal.Scope, live *kb.Live, r *granaryv1.GetDocumentTextRequest) (rows []journal.Chunk, err error) {
+func ReadTextChunks(ctx context.Context, store storeapi.ChunkStore, scope storeapi.Scope, live *kb.Live, r *granaryv1.GetDocumentTextRequest) (rows []storeapi.Chunk, err error) {
 	next, last := 0, live.Chunks-1
 	if live.Chunks > textPageChunks {
 		from := &granaryv1.ListChunksRequest_FromOffset{FromOffset: r.GetOffset()}
@@ -71,7 +71,7 @@ func ReadTextChunks(ctx context.Context, store journal.ChunkStore, scope journal
 }
 
 // CutText cuts the requested range out of a document's chunks.
-func CutText(rows []journal.Chunk, version int64, mediaType string, r *granaryv1.GetDocumentTextRequest) *granaryv1.GetDocumentTextResponse {
+func CutText(rows []storeapi.Chunk, version int64, mediaType string, r *granaryv1.GetDocumentTextRequest) *granaryv1.GetDocumentTextResponse {
 	out := &granaryv1.GetDocumentTextResponse{Offset: r.GetOffset(), Version: version}
 	asMarkdown := r.GetFormat() == granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN
 	if asMarkdown {
@@ -103,8 +103,8 @@ func CutText(rows []journal.Chunk, version int64, mediaType string, r *granaryv1
 
 // wholeChunks returns the chunks that end within limit bytes after offset, and at least one. The last of
 // rows must end after offset.
-func wholeChunks(rows []journal.Chunk, offset, limit int) []journal.Chunk {
-	rows = rows[slices.IndexFunc(rows, func(c journal.Chunk) bool { return c.End > offset }):]
+func wholeChunks(rows []storeapi.Chunk, offset, limit int) []storeapi.Chunk {
+	rows = rows[slices.IndexFunc(rows, func(c storeapi.Chunk) bool { return c.End > offset }):]
 	n := 1
 	for n < len(rows) && rows[n].End <= offset+limit {
 		n++
@@ -113,7 +113,7 @@ func wholeChunks(rows []journal.Chunk, offset, limit int) []journal.Chunk {
 }
 
 // assembleText reconstructs up to limit bytes of extracted text from chunks. Gaps between chunks become whitespace.
-func assembleText(rows []journal.Chunk, offset, limit int) string {
+func assembleText(rows []storeapi.Chunk, offset, limit int) string {
 	var b strings.Builder
 	at := offset
 	for _, c := range rows {

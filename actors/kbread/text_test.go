@@ -5,13 +5,13 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestTextRangeHasEveryCharacterThatFits(t *testing.T) {
 	for _, text := range []string{"plain text", "日本語の文章。", "हिन्दी पाठ।", "привет я", "über süß", "a😀é😀€"} {
-		rows := []journal.Chunk{{Text: text, End: len(text)}}
+		rows := []storeapi.Chunk{{Text: text, End: len(text)}}
 		for limit := utf8.UTFMax; limit <= len(text)+1; limit++ {
 			want := text[:min(limit, len(text))]
 			for !utf8.ValidString(want) {
@@ -27,7 +27,7 @@ func TestTextRangeHasEveryCharacterThatFits(t *testing.T) {
 
 func TestTextPagesAdvanceWithAnyLimit(t *testing.T) {
 	const text = "😀a日本é€"
-	rows := []journal.Chunk{{Text: text, End: len(text)}}
+	rows := []storeapi.Chunk{{Text: text, End: len(text)}}
 	for start := range len(text) {
 		for limit := int32(1); limit <= utf8.UTFMax; limit++ {
 			var got strings.Builder

@@ -16,9 +16,9 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/multisearch"
 	"granary.dev/granary/actors/retrieval"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
@@ -34,7 +34,7 @@ type fixture struct {
 	models.Embedder // only Model and Query are used
 	t               *testing.T
 	bases           map[string]*base
-	chunks          map[journal.ChunkRef]journal.Chunk
+	chunks          map[storeapi.ChunkRef]storeapi.Chunk
 	searcher        *retrieval.Searcher
 	upgraded        bool
 	language        string // of the documents that are added
@@ -49,7 +49,7 @@ type base struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, bases: make(map[string]*base), chunks: make(map[journal.ChunkRef]journal.Chunk), upgraded: true, language: "en"}
+	f := &fixture{t: t, bases: make(map[string]*base), chunks: make(map[storeapi.ChunkRef]storeapi.Chunk), upgraded: true, language: "en"}
 	f.searcher = retrieval.NewSearcher(retrieval.Config{Chunks: f, Models: &models.Set{Default: &models.Model{Embedder: f}},
 		Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return today }})
 	return f
@@ -87,15 +87,15 @@ func (f *fixture) Scores(_ context.Context, _ string, texts []string) (scores []
 	return scores, nil
 }
 
-func (f *fixture) ChunksByRef(_ context.Context, _ journal.Scope, refs []journal.ChunkRef) (map[journal.ChunkRef]journal.Chunk, error) {
-	out := make(map[journal.ChunkRef]journal.Chunk)
+func (f *fixture) ChunksByRef(_ context.Context, _ storeapi.Scope, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
+	out := make(map[storeapi.ChunkRef]storeapi.Chunk)
 	for _, ref := range refs {
 		out[ref] = f.chunks[ref]
 	}
 	return out, nil
 }
 
-func (*fixture) Chunks(context.Context, journal.Scope, string, int, int) ([]journal.Chunk, error) {
+func (*fixture) Chunks(context.Context, storeapi.Scope, string, int, int) ([]storeapi.Chunk, error) {
 	return nil, errors.ErrUnsupported
 }
 
@@ -111,7 +111,7 @@ func (f *fixture) add(id, name string, texts ...string) *kb.Document {
 	revision := b.engine.View().Revision() + 1
 	doc := search.SegmentDoc{ID: name, Version: 1, Attempt: id + name, Language: f.language}
 	for i, text := range texts {
-		f.chunks[journal.ChunkRef{Attempt: doc.Attempt, Ordinal: i}] = journal.Chunk{Ordinal: i, Text: text, End: len(text), Language: f.language}
+		f.chunks[storeapi.ChunkRef{Attempt: doc.Attempt, Ordinal: i}] = storeapi.Chunk{Ordinal: i, Text: text, End: len(text), Language: f.language}
 		doc.Chunks = append(doc.Chunks, pipeline.Chunk{Ordinal: i, Text: text, End: len(text), Language: f.language})
 		doc.Embeddings = append(doc.Embeddings, pipeline.Embedding{Vectors: [][]float32{vectorOf(text)}})
 	}

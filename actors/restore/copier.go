@@ -10,8 +10,8 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbgrain"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -20,15 +20,15 @@ import (
 type copier struct {
 	*job
 	source         *kb.KB
-	from           journal.Identity
-	fence          journal.Fence
+	from           storeapi.Identity
+	fence          storeapi.Fence
 	storageVersion int64
 	uid            string
 
-	state        *kb.KB        // the fold of the written and pending events
-	hash         []byte        // of its last event
-	pending      journal.Batch // not written yet
-	shift        int64         // added to the sequence numbers of the backup
+	state        *kb.KB         // the fold of the written and pending events
+	hash         []byte         // of its last event
+	pending      storeapi.Batch // not written yet
+	shift        int64          // added to the sequence numbers of the backup
 	blobs        map[string]string
 	missingFiles []string // that were being deleted
 }
@@ -48,7 +48,7 @@ func (c *copier) run(ctx context.Context) error {
 	c.state = kb.New(c.fence.Identity.ID)
 	c.state.ResetTo(to.Head)
 	c.hash, c.shift, c.pending.Head = to.Hash, to.Head-from.Erased, to.Head
-	err = replay(ctx, c.From, c.from, journal.Chain{Seq: from.Erased, Hash: from.Anchor}, func(e journal.Event) error { return c.copyEvent(ctx, e) })
+	err = replay(ctx, c.From, c.from, storeapi.Chain{Seq: from.Erased, Hash: from.Anchor}, func(e storeapi.Event) error { return c.copyEvent(ctx, e) })
 	if err == nil {
 		err = c.reapply(ctx)
 	}
@@ -80,7 +80,7 @@ var blobReference = regexp.MustCompile(`"blob":"[0-9a-f-]{36}"`)
 
 // copyEvent adapts an event to the new incarnation. The bulk data is copied right after the
 // creation: from then on an erasure finds it, and the later events need the new blob ids.
-func (c *copier) copyEvent(ctx context.Context, e journal.Event) error {
+func (c *copier) copyEvent(ctx context.Context, e storeapi.Event) error {
 	const prefix = `"blob":"`
 	event, err := event.Decode(e.Type, blobReference.ReplaceAllFunc(e.Data, func(match []byte) []byte {
 		if id, ok := c.blobs[string(match[len(prefix):len(match)-1])]; ok {
@@ -94,7 +94,7 @@ func (c *copier) copyEvent(ctx context.Context, e journal.Event) error {
 	switch ev := event.(type) {
 	case *kb.Created:
 		ev.UID, ev.Importing = c.uid, kb.RestoreMarker
-		c.pending.SetWakeups = []journal.Wakeup{{Key: grain.WakeWork, Due: time.Now().Add(grain.WakeAfter)}}
+		c.pending.SetWakeups = []storeapi.Wakeup{{Key: grain.WakeWork, Due: time.Now().Add(grain.WakeAfter)}}
 		if err := c.add(e, ev); err != nil {
 			return err
 		}
@@ -122,25 +122,25 @@ func (c *copier) copyEvent(ctx context.Context, e journal.Event) error {
 }
 
 // add queues an event with the time and origin of e.
-func (c *copier) add(e journal.Event, ev kb.Event) (err error) {
+func (c *copier) add(e storeapi.Event, ev kb.Event) (err error) {
 	if e.Type, e.Data, err = event.Encode(ev); err != nil {
 		return err
 	}
 	e.Seq = c.state.Revision() + 1
-	e.Hash = journal.Link(c.hash, c.fence.Identity, e)
+	e.Hash = storeapi.Link(c.hash, c.fence.Identity, e)
 	c.hash, c.pending.Events = e.Hash, append(c.pending.Events, e)
 	return c.state.Apply(e.Seq, e.Time, ev)
 }
 
 // origin returns the time and caller of an event that the restore itself adds.
-func (c *copier) origin() journal.Event {
-	return journal.Event{Time: time.Now().UTC().Truncate(time.Microsecond), Principal: c.Header.GetPrincipal(),
+func (c *copier) origin() storeapi.Event {
+	return storeapi.Event{Time: time.Now().UTC().Truncate(time.Microsecond), Principal: c.Header.GetPrincipal(),
 		RequestID: c.Header.GetRequestId(), Remote: c.Header.GetRemote()}
 }
 
 func (c *copier) flush(ctx context.Context) error {
 	err := c.To.Append(ctx, c.fence, c.pending)
-	c.pending = journal.Batch{Head: c.state.Revision()}
+	c.pending = storeapi.Batch{Head: c.state.Revision()}
 	return err
 }
 
@@ -149,7 +149,7 @@ func (c *copier) publish(ctx context.Context) error {
 	if err := c.flush(ctx); err != nil {
 		return err
 	}
-	err := grain.FreezeKB(c.state, kb.FormatNewest, false).Save(ctx, c.To, c.fence, journal.Snapshot{Seq: c.state.Revision(), Hash: c.hash})
+	err := grain.FreezeKB(c.state, kb.FormatNewest, false).Save(ctx, c.To, c.fence, storeapi.Snapshot{Seq: c.state.Revision(), Hash: c.hash})
 	if err == nil {
 		err = c.register(ctx)
 	}
@@ -164,11 +164,11 @@ func (c *copier) publish(ctx context.Context) error {
 	}
 	for d := range c.state.Documents.All {
 		if d.IsDeadLetter() {
-			c.pending.SetDeadLetters = append(c.pending.SetDeadLetters, journal.DeadLetter{Key: d.ID, Name: d.Name, Reason: d.Error.Reason, Since: d.Updated})
+			c.pending.SetDeadLetters = append(c.pending.SetDeadLetters, storeapi.DeadLetter{Key: d.ID, Name: d.Name, Reason: d.Error.Reason, Since: d.Updated})
 		}
 	}
 	if c.state.Idle() > 0 { // otherwise it could expire immediately
-		c.pending.SetCounters = []journal.Counter{kbgrain.UseCounter(origin.Time)}
+		c.pending.SetCounters = []storeapi.Counter{kbgrain.UseCounter(origin.Time)}
 	}
 	return c.flush(ctx)
 }

@@ -12,8 +12,8 @@ import (
 
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/kbindex"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -40,7 +40,7 @@ func (c *copier) copyData(ctx context.Context) error {
 	if err := c.copySources(ctx); err != nil {
 		return err
 	}
-	attempts, err := c.From.AttemptsOf(ctx, journal.Scope{Tenant: c.SourceTenant, UID: c.source.UID()})
+	attempts, err := c.From.AttemptsOf(ctx, storeapi.Scope{Tenant: c.SourceTenant, UID: c.source.UID()})
 	if err == nil {
 		err = inParallel(ctx, attempts, c.copyAttempt)
 	}
@@ -109,13 +109,13 @@ func (c *copier) copyFiles(ctx context.Context) error {
 	return nil
 }
 
-func (c *copier) copyAttempt(ctx context.Context, from journal.Attempt) error {
+func (c *copier) copyAttempt(ctx context.Context, from storeapi.Attempt) error {
 	chunks, err := c.From.Chunks(ctx, from.Scope, from.ID, -1, math.MaxInt32)
 	if err != nil {
 		return err
 	}
 	to := from
-	to.Scope = journal.Scope{Tenant: c.tenant(), UID: c.uid}
+	to.Scope = storeapi.Scope{Tenant: c.tenant(), UID: c.uid}
 	if err := c.To.PutChunks(ctx, c.fence, to, chunks); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (c *copier) copyAttempt(ctx context.Context, from journal.Attempt) error {
 			vectors, err := c.From.VectorsByHash(ctx, from.Scope, model, hashes)
 			if err == nil && len(vectors) > 0 {
 				// In order, so that concurrent writers of the same vectors cannot deadlock.
-				sorted := slices.SortedFunc(maps.Values(vectors), func(a, b journal.Vectors) int { return cmp.Compare(a.Hash, b.Hash) })
+				sorted := slices.SortedFunc(maps.Values(vectors), func(a, b storeapi.Vectors) int { return cmp.Compare(a.Hash, b.Hash) })
 				err = c.To.PutVectors(ctx, c.fence, to.Scope, model, sorted)
 			}
 			if err != nil {

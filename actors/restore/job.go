@@ -30,20 +30,20 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Store is what a restore uses of both stores.
 type Store interface {
-	journal.Store
-	journal.BlobStore
-	journal.ChunkStore
-	journal.FileStore
-	journal.ReceiptStore
+	storeapi.Store
+	storeapi.BlobStore
+	storeapi.ChunkStore
+	storeapi.FileStore
+	storeapi.ReceiptStore
 }
 
 // Config describes one restore.
@@ -126,7 +126,7 @@ func ask[Reply interface{ GetError() *nodev1.Error }](ctx context.Context, j *jo
 }
 
 // replay visits the events of a journal after a position, and verifies their hash chain.
-func replay(ctx context.Context, store Store, id journal.Identity, chain journal.Chain, visit func(journal.Event) error) error {
+func replay(ctx context.Context, store Store, id storeapi.Identity, chain storeapi.Chain, visit func(storeapi.Event) error) error {
 	for {
 		page, err := store.Events(ctx, id, chain.Seq, pageSize)
 		if err != nil || len(page) == 0 {
@@ -144,23 +144,23 @@ func replay(ctx context.Context, store Store, id journal.Identity, chain journal
 }
 
 // fold reads a grain's state from a store. It calls load with the snapshot, if there is one, and then apply.
-func fold(ctx context.Context, store Store, id journal.Identity, load func([]byte) error, apply func(journal.Event, kb.Event) error) error {
-	var snapshot journal.Snapshot
+func fold(ctx context.Context, store Store, id storeapi.Identity, load func([]byte) error, apply func(storeapi.Event, kb.Event) error) error {
+	var snapshot storeapi.Snapshot
 	err := grain.ErrPartMissing
 	for try := 0; try < 5 && errors.Is(err, grain.ErrPartMissing); try++ {
 		if snapshot, err = store.LoadSnapshot(ctx, id); err == nil {
 			err = load(snapshot.State)
 		}
 	}
-	if err != nil && !errors.Is(err, journal.ErrNotFound) {
+	if err != nil && !errors.Is(err, storeapi.ErrNotFound) {
 		return err
 	}
-	return replayDecoded(ctx, store, id, journal.Chain{Seq: snapshot.Seq, Hash: snapshot.Hash}, apply)
+	return replayDecoded(ctx, store, id, storeapi.Chain{Seq: snapshot.Seq, Hash: snapshot.Hash}, apply)
 }
 
 // replayDecoded is replay with each event decoded.
-func replayDecoded(ctx context.Context, store Store, id journal.Identity, chain journal.Chain, apply func(journal.Event, kb.Event) error) error {
-	return replay(ctx, store, id, chain, func(e journal.Event) error {
+func replayDecoded(ctx context.Context, store Store, id storeapi.Identity, chain storeapi.Chain, apply func(storeapi.Event, kb.Event) error) error {
+	return replay(ctx, store, id, chain, func(e storeapi.Event) error {
 		event, err := event.Decode(e.Type, e.Data)
 		if err != nil {
 			return err

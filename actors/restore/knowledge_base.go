@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/ids"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -55,11 +55,11 @@ func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1
 
 // readKnowledgeBase returns the state in a store, or nil if the knowledge base was absent or incomplete.
 func (j *job) readKnowledgeBase(ctx context.Context, store Store, id string) (*kb.KB, error) {
-	k, from := kb.New(id), journal.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: id}
+	k, from := kb.New(id), storeapi.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: id}
 	err := fold(ctx, store, from, func(snapshot []byte) (err error) {
 		k, err = grain.RestoreKB(ctx, store, from, snapshot)
 		return err
-	}, func(e journal.Event, event kb.Event) error { return k.Apply(e.Seq, e.Time, event) })
+	}, func(e storeapi.Event, event kb.Event) error { return k.Apply(e.Seq, e.Time, event) })
 	if err != nil || k.Phase() != kb.PhaseActive || k.Importing() {
 		return nil, err
 	}
@@ -68,14 +68,14 @@ func (j *job) readKnowledgeBase(ctx context.Context, store Store, id string) (*k
 
 func (j *job) restoreKnowledgeBase(ctx context.Context, source *kb.KB, id string) error {
 	c := &copier{job: j, source: source, uid: ids.NewUID(kb.FormatNewest), blobs: make(map[string]string),
-		from: journal.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: source.ID()}}
+		from: storeapi.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: source.ID()}}
 	err := j.withReservation(ctx, id, func(ctx context.Context, r *nodev1.RestoreReservation) error {
-		c.fence = journal.Fence{Identity: journal.Identity{Kind: grain.KindKB, Tenant: j.tenant(), ID: id},
+		c.fence = storeapi.Fence{Identity: storeapi.Identity{Kind: grain.KindKB, Tenant: j.tenant(), ID: id},
 			Epoch: r.GetEpoch(), Activation: r.GetActivation(), Node: r.GetNode()}
 		c.storageVersion = r.GetStorageVersion()
 		return c.run(ctx)
 	})
-	if errors.Is(err, journal.ErrFenced) {
+	if errors.Is(err, storeapi.ErrFenced) {
 		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Knowledge base %q moved to another node during the restore. Retry the restore.", id)
 	}
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -34,14 +34,14 @@ func isMetadataItem(name string) bool {
 // readNewer is [job.readKnowledgeBase] for a journal that shares its events up to common with a restored knowledge
 // base. It uses no snapshot, because the last metadata of a replaced text is only in the events.
 func (j *job) readNewer(ctx context.Context, store Store, restored *kb.KB, common int64) (*kb.KB, kb.MetadataChanges, error) {
-	id := journal.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: restored.ID()}
+	id := storeapi.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: restored.ID()}
 	owner, err := store.Owner(ctx, id)
 	if err != nil {
 		return nil, nil, err
 	}
 	newer, changes := kb.New(id.ID), kb.MetadataChanges{}
 	newer.ResetTo(owner.Erased)
-	err = replayDecoded(ctx, store, id, journal.Chain{Seq: owner.Erased, Hash: owner.Anchor}, func(e journal.Event, decoded kb.Event) (err error) {
+	err = replayDecoded(ctx, store, id, storeapi.Chain{Seq: owner.Erased, Hash: owner.Anchor}, func(e storeapi.Event, decoded kb.Event) (err error) {
 		document := kb.Subject(decoded)
 		before := newer.Document(document)
 		if err = newer.Apply(e.Seq, e.Time, decoded); e.Seq > common {

@@ -15,8 +15,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/answertext"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -28,7 +28,7 @@ type ReplayConfig struct {
 	// DryRun lists the items and changes nothing.
 	DryRun bool
 	// Conversations holds end users' conversations, under the prefix for the target of their receipt.
-	Conversations      journal.TTLStore
+	Conversations      storeapi.TTLStore
 	ConversationPrefix func(target string) string
 }
 
@@ -70,7 +70,7 @@ func (r replayer) repeatInTenant(ctx context.Context, item string, call *nodev1.
 }
 
 func (r replayer) replayTenant(ctx context.Context) error {
-	id := journal.Identity{Kind: grain.KindTenant, Tenant: r.tenant(), ID: r.tenant()}
+	id := storeapi.Identity{Kind: grain.KindTenant, Tenant: r.tenant(), ID: r.tenant()}
 	present, err := r.readTenant(ctx, r.To)
 	if kb.Is(err, kb.ReasonTenantNotFound) {
 		return nil
@@ -168,25 +168,25 @@ func (r replayer) eraseConversations(ctx context.Context) error {
 
 // eachMissed visits the events of the backup that follow the last one that the cluster has too, and returns that one's
 // number. Journals without a common event belong to different incarnations, and nothing is visited.
-func (r replayer) eachMissed(ctx context.Context, id journal.Identity, visit func(time.Time, kb.Event)) (int64, error) {
+func (r replayer) eachMissed(ctx context.Context, id storeapi.Identity, visit func(time.Time, kb.Event)) (int64, error) {
 	owner, err := r.From.Owner(ctx, id)
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return 0, nil
 	}
-	var common journal.Chain
+	var common storeapi.Chain
 	sort.Search(int(owner.Head-owner.Erased), func(i int) bool {
 		theirs, theirErr := r.From.Events(ctx, id, owner.Erased+int64(i), 1)
 		ours, ourErr := r.To.Events(ctx, id, owner.Erased+int64(i), 1)
 		if err = cmp.Or(err, theirErr, ourErr); len(theirs) == 0 || len(ours) == 0 || !bytes.Equal(theirs[0].Hash, ours[0].Hash) {
 			return true
 		}
-		common = journal.Chain{Seq: ours[0].Seq, Hash: ours[0].Hash}
+		common = storeapi.Chain{Seq: ours[0].Seq, Hash: ours[0].Hash}
 		return false
 	})
 	if err != nil || common.Seq == 0 {
 		return 0, err
 	}
-	return common.Seq, replayDecoded(ctx, r.From, id, common, func(e journal.Event, decoded kb.Event) error {
+	return common.Seq, replayDecoded(ctx, r.From, id, common, func(e storeapi.Event, decoded kb.Event) error {
 		visit(e.Time, decoded)
 		return nil
 	})

@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -29,7 +29,7 @@ func (r replayer) repeatInKnowledgeBase(ctx context.Context, id, item string, ca
 
 // replayKnowledgeBase changes metadata, deletes documents and drafts, narrows rules, and erases feedback.
 func (r replayer) replayKnowledgeBase(ctx context.Context, name string) error {
-	id, deleted := journal.Identity{Kind: grain.KindKB, Tenant: r.tenant(), ID: name}, make(map[string]time.Time)
+	id, deleted := storeapi.Identity{Kind: grain.KindKB, Tenant: r.tenant(), ID: name}, make(map[string]time.Time)
 	var feedback []int64
 	var last, lastAdded time.Time
 	common, err := r.eachMissed(ctx, id, func(at time.Time, e kb.Event) {
@@ -99,7 +99,7 @@ func setRuleCall(document string, rule *kb.AccessRule) *nodev1.KnowledgeBaseCall
 }
 
 // eraseFeedback erases one entry, and its query among the unanswered questions.
-func (r replayer) eraseFeedback(ctx context.Context, id journal.Identity, seq int64) error {
+func (r replayer) eraseFeedback(ctx context.Context, id storeapi.Identity, seq int64) error {
 	page, err := r.To.Events(ctx, id, seq-1, 1)
 	if len(page) == 0 {
 		return err
@@ -116,6 +116,6 @@ func (r replayer) eraseFeedback(ctx context.Context, id journal.Identity, seq in
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteUnanswered{
 			DeleteUnanswered: &granaryv1.DeleteUnansweredQuestionsRequest{Queries: []string{given.Query}}}},
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EraseFeedback{
-			EraseFeedback: &nodev1.EraseFeedback{Events: []*nodev1.FeedbackEvent{{Revision: seq, DataSha256: journal.DataHash(e.Type, e.Data)}}}}})
+			EraseFeedback: &nodev1.EraseFeedback{Events: []*nodev1.FeedbackEvent{{Revision: seq, DataSha256: storeapi.DataHash(e.Type, e.Data)}}}}})
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -56,7 +56,7 @@ func (j *job) finish() *granaryv1.RestoreBackupResponse {
 // has existed here without a break, so that its state shows what was revoked.
 func (j *job) loadErasures(ctx context.Context) (continues bool, err error) {
 	if err = j.compareReceipts(ctx, j.From, j.To); err == nil {
-		continues, err = j.continues(ctx, journal.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant})
+		continues, err = j.continues(ctx, storeapi.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant})
 	}
 	if err == nil && !continues {
 		j.warn("Tenant %s was erased since the backup, or is from another cluster, so this server cannot know all that was erased or revoked in it. "+
@@ -80,7 +80,7 @@ func (j *job) compareReceipts(ctx context.Context, older, newer Store) error {
 }
 
 func (j *job) eachReceipt(ctx context.Context, store Store, visit func(kb.Receipt)) error {
-	for q := (journal.ReceiptQuery{Tenant: j.SourceTenant, Limit: pageSize}); ; {
+	for q := (storeapi.ReceiptQuery{Tenant: j.SourceTenant, Limit: pageSize}); ; {
 		rows, err := store.Receipts(ctx, q)
 		if err != nil || len(rows) == 0 {
 			return err
@@ -97,15 +97,15 @@ func (j *job) eachReceipt(ctx context.Context, store Store, visit func(kb.Receip
 }
 
 // continues reports whether a journal in the cluster extends the one in the backup.
-func (j *job) continues(ctx context.Context, id journal.Identity) (bool, error) {
-	var last [2][]journal.Event
+func (j *job) continues(ctx context.Context, id storeapi.Identity) (bool, error) {
+	var last [2][]storeapi.Event
 	owner, err := j.From.Owner(ctx, id)
 	for i, store := range []Store{j.From, j.To} {
 		if err == nil {
 			last[i], err = store.Events(ctx, id, max(0, owner.Head-1), 1)
 		}
 	}
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return false, nil
 	}
 	return len(last[0]) == 1 && len(last[1]) == 1 && bytes.Equal(last[0][0].Hash, last[1][0].Hash), err

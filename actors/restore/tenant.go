@@ -11,8 +11,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -61,10 +61,10 @@ func (j *job) explainPartial(err error, total int) error {
 
 func (j *job) readTenant(ctx context.Context, store Store) (*tenant.Tenant, error) {
 	t := tenant.New(j.SourceTenant, j.DefaultTier)
-	err := fold(ctx, store, journal.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant}, func(snapshot []byte) (err error) {
+	err := fold(ctx, store, storeapi.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant}, func(snapshot []byte) (err error) {
 		t, err = tenant.Restore(j.SourceTenant, j.DefaultTier, snapshot)
 		return err
-	}, func(e journal.Event, event kb.Event) error { return t.Apply(e.Seq, event) })
+	}, func(e storeapi.Event, event kb.Event) error { return t.Apply(e.Seq, event) })
 	if err == nil && (!t.Known() || t.State() == tenant.StatePurging) {
 		err = kb.Errorf(kb.CodeNotFound, kb.ReasonTenantNotFound, "The backup has no tenant %q.", j.SourceTenant).With("tenant", j.SourceTenant)
 	}
@@ -98,7 +98,7 @@ func (j *job) restoreSettings(ctx context.Context, source *tenant.Tenant) error 
 
 func (j *job) restoreFiles(ctx context.Context) error {
 	for after := ""; ; {
-		rows, err := j.From.ListFiles(ctx, j.SourceTenant, journal.FileQuery{After: after, Limit: pageSize})
+		rows, err := j.From.ListFiles(ctx, j.SourceTenant, storeapi.FileQuery{After: after, Limit: pageSize})
 		if err != nil || len(rows) == 0 {
 			return err
 		}
@@ -110,7 +110,7 @@ func (j *job) restoreFiles(ctx context.Context) error {
 }
 
 // restoreFile adds a file to the target tenant, unless it is there.
-func (j *job) restoreFile(ctx context.Context, row journal.File) error {
+func (j *job) restoreFile(ctx context.Context, row storeapi.File) error {
 	if existing, err := j.To.Files(ctx, j.tenant(), []string{row.ID}); err != nil || len(existing) > 0 {
 		return err
 	}

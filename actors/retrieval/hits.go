@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/highlight"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -25,12 +25,12 @@ const maxAttempts = 5
 // a newer view contains.
 func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granaryv1.Hit, replacedAny bool, err error) {
 	start := time.Now()
-	refs := make([]journal.ChunkRef, 0, len(found))
+	refs := make([]storeapi.ChunkRef, 0, len(found))
 	for _, h := range found {
 		d, replaced := q.liveDocument(h)
 		replacedAny = replacedAny || replaced
 		if d != nil {
-			refs = append(refs, journal.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal})
+			refs = append(refs, storeapi.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal})
 		}
 	}
 	if len(refs) == 0 {
@@ -53,9 +53,9 @@ func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granar
 		if d == nil {
 			continue
 		}
-		row, ok := rows[journal.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}]
+		row, ok := rows[storeapi.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}]
 		if !ok && withoutTexts {
-			row = &cachedChunk{Chunk: journal.Chunk{Ordinal: h.Ordinal}}
+			row = &cachedChunk{Chunk: storeapi.Chunk{Ordinal: h.Ordinal}}
 		} else if !ok {
 			return nil, false, grain.ChangedError() // a response never silently omits a live hit
 		}
@@ -109,9 +109,9 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granar
 func (q *Query) loadPassages(ctx context.Context, found []search.Hit) ([]string, error) {
 	out := make([]string, 0, len(found))
 	for part := range slices.Chunk(found, passageBatch) {
-		refs := make([]journal.ChunkRef, len(part))
+		refs := make([]storeapi.ChunkRef, len(part))
 		for i, h := range part {
-			refs[i] = journal.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}
+			refs[i] = storeapi.ChunkRef{Attempt: h.Attempt, Ordinal: h.Ordinal}
 		}
 		rows, err := q.readChunks(ctx, refs)
 		switch {
@@ -144,7 +144,7 @@ func textsError() error {
 }
 
 // readChunks reads chunks from the store, with a short timeout if the request allows stale results.
-func (q *Query) readChunks(ctx context.Context, refs []journal.ChunkRef) (map[journal.ChunkRef]journal.Chunk, error) {
+func (q *Query) readChunks(ctx context.Context, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
 	if q.request.GetAllowStale() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, staleReadTimeout)

@@ -8,10 +8,10 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/filter"
@@ -39,7 +39,7 @@ type Query struct {
 
 	// The state of the knowledge base when the search began. See [Target].
 	kbID                         string
-	scope                        journal.Scope
+	scope                        storeapi.Scope
 	config                       settings.Effective
 	configVersion, tenantVersion int64
 	retention                    kb.Retention

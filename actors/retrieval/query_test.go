@@ -15,9 +15,9 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -45,7 +45,7 @@ type fixture struct {
 	index   *retrieval.Index
 	engine  *search.Index
 	results *cache.Group
-	chunks  map[journal.ChunkRef]journal.Chunk
+	chunks  map[storeapi.ChunkRef]storeapi.Chunk
 
 	onRead   func()         // runs once, while a search reads its texts
 	space    pipeline.Space // of the vectors of put and Query
@@ -59,7 +59,7 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	f := &fixture{t: t, index: &retrieval.Index{Model: "test", Docs: new(retrieval.Documents)}, engine: search.New(search.Options{}),
-		chunks: make(map[journal.ChunkRef]journal.Chunk)}
+		chunks: make(map[storeapi.ChunkRef]storeapi.Chunk)}
 	t.Cleanup(f.engine.Close)
 	f.config = retrieval.Config{Chunks: f, Models: &models.Set{Default: &models.Model{Embedder: f}},
 		Logger: slog.New(slog.DiscardHandler), Now: time.Now}
@@ -73,7 +73,7 @@ func newFixture(t *testing.T) *fixture {
 func (f *fixture) put(id string, version int64, text string, vector []float32) {
 	f.t.Helper()
 	attempt := f.commit(id, version)
-	f.chunks[journal.ChunkRef{Attempt: attempt}] = journal.Chunk{Text: text, End: len(text), Language: "en"}
+	f.chunks[storeapi.ChunkRef{Attempt: attempt}] = storeapi.Chunk{Text: text, End: len(text), Language: "en"}
 	segment, err := search.BuildSegment([]search.SegmentDoc{{ID: id, Version: version, Attempt: attempt, Language: "en",
 		Chunks:     []pipeline.Chunk{{Text: text, End: len(text), Language: "en"}},
 		Embeddings: []pipeline.Embedding{{Space: f.space, Vectors: [][]float32{vector}}}}})
@@ -98,7 +98,7 @@ func (f *fixture) trySearch(query string, mode granaryv1.SearchMode) (*granaryv1
 	if err != nil {
 		return nil, err
 	}
-	target := retrieval.Target{KB: "docs", Scope: journal.Scope{Tenant: "acme", UID: "u1"}, Index: f.index, Engine: f.engine,
+	target := retrieval.Target{KB: "docs", Scope: storeapi.Scope{Tenant: "acme", UID: "u1"}, Index: f.index, Engine: f.engine,
 		Config: settings.Resolve(settings.BuiltIn("test"), settings.Config{}, f.settings, request.Override), Results: f.results}
 	return retrieval.NewSearcher(f.config).NewQuery(request, target).Run(f.t.Context())
 }
@@ -130,8 +130,8 @@ func (f *fixture) enableResultCache() {
 	f.results = c.Group(cache.Answers, "acme", "docs")
 }
 
-func (f *fixture) ChunksByRef(_ context.Context, _ journal.Scope, refs []journal.ChunkRef) (map[journal.ChunkRef]journal.Chunk, error) {
-	out := make(map[journal.ChunkRef]journal.Chunk)
+func (f *fixture) ChunksByRef(_ context.Context, _ storeapi.Scope, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
+	out := make(map[storeapi.ChunkRef]storeapi.Chunk)
 	for _, ref := range refs {
 		if c, ok := f.chunks[ref]; ok {
 			out[ref] = c
@@ -144,7 +144,7 @@ func (f *fixture) ChunksByRef(_ context.Context, _ journal.Scope, refs []journal
 	return out, nil
 }
 
-func (*fixture) Chunks(context.Context, journal.Scope, string, int, int) ([]journal.Chunk, error) {
+func (*fixture) Chunks(context.Context, storeapi.Scope, string, int, int) ([]storeapi.Chunk, error) {
 	return nil, errors.ErrUnsupported
 }
 

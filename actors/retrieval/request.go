@@ -8,10 +8,10 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/filter"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -58,7 +58,7 @@ func Parse(r *granaryv1.SearchRequest) (Request, error) {
 // Target is the committed state of a knowledge base that one search runs on.
 type Target struct {
 	KB            string
-	Scope         journal.Scope
+	Scope         storeapi.Scope
 	Config        settings.Effective
 	ConfigVersion int64 // of the knowledge base's settings
 	TenantVersion int64 // of the tenant's defaults

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // RerankStats counts the cost and the effect of reranking in one knowledge base.
@@ -23,10 +23,10 @@ const maxRerankCounters = 10_000
 // rerankCounters holds the counters of each knowledge base.
 type rerankCounters struct {
 	mu      sync.Mutex
-	byScope map[journal.Scope]*RerankStats
+	byScope map[storeapi.Scope]*RerankStats
 }
 
-func (r *rerankCounters) add(scope journal.Scope, id string, changed bool, took time.Duration) {
+func (r *rerankCounters) add(scope storeapi.Scope, id string, changed bool, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.byScope[scope]
@@ -35,7 +35,7 @@ func (r *rerankCounters) add(scope journal.Scope, id string, changed bool, took 
 			return
 		}
 		if r.byScope == nil {
-			r.byScope = make(map[journal.Scope]*RerankStats)
+			r.byScope = make(map[storeapi.Scope]*RerankStats)
 		}
 		c = &RerankStats{Tenant: scope.Tenant, KnowledgeBase: id}
 		r.byScope[scope] = c

@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline/embed/usemulti"
 )
@@ -17,7 +17,7 @@ import (
 type Config struct {
 	Node     string // name of this node, shown by explain
 	Chunks   ChunkReader
-	Vectors  journal.VectorStore // external vector store; nil: none
+	Vectors  storeapi.VectorStore // external vector store; nil: none
 	Models   *models.Set
 	Cache    *cache.Cache // nil: nothing is cached
 	Reranker Reranker     // nil: hits keep the order of the search
@@ -31,9 +31,9 @@ type Config struct {
 // ChunkReader reads the texts of hits.
 type ChunkReader interface {
 	// ChunksByRef omits the chunks that do not exist.
-	ChunksByRef(ctx context.Context, s journal.Scope, refs []journal.ChunkRef) (map[journal.ChunkRef]journal.Chunk, error)
+	ChunksByRef(ctx context.Context, s storeapi.Scope, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error)
 	// Chunks returns up to limit chunks of an attempt in order, beginning after an ordinal.
-	Chunks(ctx context.Context, s journal.Scope, attempt string, after, limit int) ([]journal.Chunk, error)
+	Chunks(ctx context.Context, s storeapi.Scope, attempt string, after, limit int) ([]storeapi.Chunk, error)
 }
 
 // Meters enforces a tenant's rate limits.

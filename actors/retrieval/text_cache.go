@@ -7,8 +7,8 @@ import (
 	"unique"
 
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/highlight"
 )
@@ -31,7 +31,7 @@ type TextCache struct {
 }
 
 // NewTextCache returns an empty cache inside c, or nil if c is nil.
-func NewTextCache(c *cache.Cache, id journal.Identity) *TextCache {
+func NewTextCache(c *cache.Cache, id storeapi.Identity) *TextCache {
 	if c == nil {
 		return nil
 	}
@@ -57,20 +57,20 @@ func (c *TextCache) End() {
 
 // cachedChunk is a chunk loaded for a response.
 type cachedChunk struct {
-	journal.Chunk
+	storeapi.Chunk
 	passage *highlight.Passage // nil: the text is tokenized for each query
 	uses    atomic.Int32
 }
 
 // shownFields drops the fields that no response has.
-func shownFields(c journal.Chunk) journal.Chunk {
+func shownFields(c storeapi.Chunk) storeapi.Chunk {
 	c.Hash, c.Model, c.Language = "", "", unique.Make(c.Language).Value()
 	return c
 }
 
 // packChunks converts consecutive chunks with few allocations, which the garbage collector would have to visit
 // in every cycle.
-func packChunks(rows []journal.Chunk) []*cachedChunk {
+func packChunks(rows []storeapi.Chunk) []*cachedChunk {
 	packed, out, texts := make([]cachedChunk, len(rows)), make([]*cachedChunk, len(rows)), make([]string, len(rows))
 	for i := range rows {
 		texts[i] = rows[i].Text
@@ -111,7 +111,7 @@ type textBlock struct {
 	bytes  int
 }
 
-func blockOf(ref journal.ChunkRef) cache.PieceKey {
+func blockOf(ref storeapi.ChunkRef) cache.PieceKey {
 	return cache.PieceKey{Owner: ref.Attempt, Number: ref.Ordinal / blockChunks}
 }
 
@@ -130,7 +130,7 @@ func (c *TextCache) begin() textSession {
 }
 
 // find returns a cached chunk, or nil.
-func (s textSession) find(ref journal.ChunkRef) *cachedChunk {
+func (s textSession) find(ref storeapi.ChunkRef) *cachedChunk {
 	if s.cache == nil {
 		return nil
 	}

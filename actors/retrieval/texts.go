@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
 )
 
@@ -19,9 +19,9 @@ const (
 )
 
 // loadTexts returns the chunks of a response, from the cache or the store.
-func (q *Query) loadTexts(ctx context.Context, refs []journal.ChunkRef) (map[journal.ChunkRef]*cachedChunk, error) {
-	rows := make(map[journal.ChunkRef]*cachedChunk, len(refs))
-	var missing []journal.ChunkRef
+func (q *Query) loadTexts(ctx context.Context, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]*cachedChunk, error) {
+	rows := make(map[storeapi.ChunkRef]*cachedChunk, len(refs))
+	var missing []storeapi.ChunkRef
 	for _, ref := range refs {
 		if t := q.texts.find(ref); t != nil {
 			rows[ref] = t
@@ -70,6 +70,6 @@ func (q *Query) prefetch(ctx context.Context, blocks []cache.PieceKey) {
 			return
 		}
 		q.texts.cache.prefetched.Add(int64(len(rows)))
-		q.texts.add(block, packChunks(slices.DeleteFunc(rows, func(c journal.Chunk) bool { return c.Ordinal/blockChunks != block.Number }))...)
+		q.texts.add(block, packChunks(slices.DeleteFunc(rows, func(c storeapi.Chunk) bool { return c.Ordinal/blockChunks != block.Number }))...)
 	}
 }

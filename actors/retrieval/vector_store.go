@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 )
@@ -23,12 +23,12 @@ func (q *Query) externalVectorSearch() search.ExternalVectorSearch {
 		if err != nil {
 			return out, err
 		}
-		n := journal.NearestQuery{Model: model, Limit: ask.Limit, Attempts: ask.Attempts, Except: ask.Except}
+		n := storeapi.NearestQuery{Model: model, Limit: ask.Limit, Attempts: ask.Attempts, Except: ask.Except}
 		for _, v := range ask.Vectors {
-			n.Vectors = append(n.Vectors, journal.SpaceVector{Space: uint8(v.Space), Vector: v.Vector})
+			n.Vectors = append(n.Vectors, storeapi.SpaceVector{Space: uint8(v.Space), Vector: v.Vector})
 		}
 		for _, p := range ask.Score {
-			n.Score = append(n.Score, journal.PointRef{Document: p.DocumentID, Attempt: p.Attempt, Ordinal: p.Ordinal})
+			n.Score = append(n.Score, storeapi.PointRef{Document: p.DocumentID, Attempt: p.Attempt, Ordinal: p.Ordinal})
 		}
 		near, scored, err := store.NearestPoints(ctx, q.scope, n)
 		if err != nil {
@@ -44,7 +44,7 @@ func (q *Query) externalVectorSearch() search.ExternalVectorSearch {
 	}
 }
 
-func nearOf(points []journal.NearPoint) []search.ExternalMatch {
+func nearOf(points []storeapi.NearPoint) []search.ExternalMatch {
 	out := make([]search.ExternalMatch, len(points))
 	for i, p := range points {
 		out[i] = search.ExternalMatch{ChunkRef: search.ChunkRef{DocumentID: p.Document, Attempt: p.Attempt, Ordinal: p.Ordinal},

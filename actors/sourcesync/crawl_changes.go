@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/site"
@@ -79,7 +79,7 @@ func (r *crawl) readStored(d *kb.Document) (*site.Sample, error) {
 		defer func() { _ = blob.Close() }()
 		_, err = io.Copy(&stored, blob)
 	}
-	if errors.Is(err, journal.ErrNotFound) { // there is no source to protect
+	if errors.Is(err, storeapi.ErrNotFound) { // there is no source to protect
 		err = nil
 	}
 	return &stored, err

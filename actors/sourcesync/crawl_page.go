@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/connector/website"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/pagerules"
 	"granary.dev/granary/internal/pipeline/site"
@@ -156,7 +156,7 @@ func (r *crawl) update(list *site.Listing, p site.Page, d *kb.Document, approved
 }
 
 // add commits a page's blob, and asks the knowledge base to add it as a document or as a new version.
-func (r *crawl) add(p site.Page, d *kb.Document, got fetch.Meta, body *site.Sample, w journal.BlobWriter) error {
+func (r *crawl) add(p site.Page, d *kb.Document, got fetch.Meta, body *site.Sample, w storeapi.BlobWriter) error {
 	blob, err := w.Commit(r.ctx)
 	if err != nil {
 		return err

@@ -16,9 +16,9 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/connector"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -200,7 +200,7 @@ func (m *mirror) fetchWithRetries(item connector.Item, w *wanted, isNew bool) er
 }
 
 // fetch copies an item's content into a blob.
-func (m *mirror) fetch(item connector.Item) (blob journal.BlobInfo, err error) {
+func (m *mirror) fetch(item connector.Item) (blob storeapi.BlobInfo, err error) {
 	limit := min(cmp.Or(m.cfg.MaxBytes, settings.MaxFileBytes), settings.MaxFileBytes)
 	tooLarge := connector.Errorf(connector.TooLarge, "the item exceeds the size limit of %d bytes; exclude it, or ask an operator to raise fetch.max_bytes", limit)
 	if item.Size > limit {
@@ -240,7 +240,7 @@ func (r sourceReader) Read(p []byte) (int, error) {
 }
 
 // put asks the knowledge base to store an item: with a blob its content, and otherwise its name, link and permissions.
-func (m *mirror) put(w *wanted, item connector.Item, blob *journal.BlobInfo) error {
+func (m *mirror) put(w *wanted, item connector.Item, blob *storeapi.BlobInfo) error {
 	doc := &nodev1.AddDocument{Site: m.Site.ID, SiteRun: m.Number, Spec: &granaryv1.DocumentSpec{
 		KnowledgeBase: wire.KBName(m.kbID), Origin: w.origin, DisplayName: w.name, MediaType: printable(item.MediaType, 255), Access: wire.AccessRuleProto(w.rule)}}
 	call := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SyncItem{SyncItem: &nodev1.SyncItem{

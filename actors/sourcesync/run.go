@@ -19,8 +19,8 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/connector"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/site"
 	"granary.dev/granary/internal/tracing"
@@ -31,7 +31,7 @@ import (
 type Config struct {
 	Sources
 	Crawler *site.Crawler
-	Blobs   journal.BlobStore
+	Blobs   storeapi.BlobStore
 	Core    *grain.Config
 	Runs    *ingest.Runs    // so that an erasure waits for a run
 	Tracer  *tracing.Tracer // may be nil
@@ -66,7 +66,7 @@ type Run struct {
 
 	ctx      context.Context
 	cfg      *Config
-	scope    journal.Scope
+	scope    storeapi.Scope
 	kbID     string
 	begun    time.Time
 	all      bool // list or request everything, even if the source can tell what is unchanged
@@ -90,8 +90,8 @@ type Run struct {
 
 // NewRun prepares a sync, or with an empty run a check or a preview. It reads k, so call it on the knowledge
 // base's mailbox. A run that was started ends by telling a [Result].
-func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *kb.Connector, run *kb.ConnectorRun, tell func(any)) *Run {
-	r := &Run{cfg: cfg, scope: journal.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, Attempt: uuid.NewString(),
+func NewRun(ctx context.Context, cfg *Config, id storeapi.Identity, k *kb.KB, s *kb.Connector, run *kb.ConnectorRun, tell func(any)) *Run {
+	r := &Run{cfg: cfg, scope: storeapi.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, Attempt: uuid.NewString(),
 		begun: run.Begun, all: run.All, force: run.Force, tell: tell, known: make(map[string]*kb.Document), archives: make(map[string][]*kb.Document)}
 	c := r.connection()
 	r.patterns, r.pacer = newPatterns(c.Include, c.Exclude), newPacer(c.RequestsPerMinute)

@@ -19,9 +19,9 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/connector"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/embedded"
 )
@@ -123,7 +123,7 @@ func TestARunOverManyObjectsFetchesOnlyTheChangedOnes_K6(t *testing.T) {
 
 	revision, heap := f.Revision(), liveHeap()
 	source.atEnd = func() { heap = liveHeap() - heap }
-	run := NewRun(t.Context(), cfg, journal.Identity{Tenant: "acme", ID: "notes"}, f.KB, f.Connectors.Get("b"), f.Connectors.Get("b").Last(), nil)
+	run := NewRun(t.Context(), cfg, storeapi.Identity{Tenant: "acme", ID: "notes"}, f.KB, f.Connectors.Get("b"), f.Connectors.Get("b").Last(), nil)
 	defer run.Cancel()
 	check(run.run())
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // failingAfter is the number of consecutive failed runs from which a connector counts as failing.
@@ -30,7 +30,7 @@ func (c *Config) Stats() Stats {
 
 // CountRun counts a connector's last run, which has just ended, and logs it if it failed. The log gets only the
 // reason, because the message may name the tenant's folders.
-func (c *Config) CountRun(id journal.Identity, s *kb.Connector) {
+func (c *Config) CountRun(id storeapi.Identity, s *kb.Connector) {
 	run := s.Last()
 	c.counts.failedItems.Add(int64(run.Failed))
 	switch {

@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/connector"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func TestKeptDocumentsOfASourceWithoutPermissionsAreHiddenUntilTheyReturn_M4(t *testing.T) {
@@ -38,7 +38,7 @@ func TestKeptDocumentsOfASourceWithoutPermissionsAreHiddenUntilTheyReturn_M4(t *
 	for _, source.objects = range []int{0, 0, 3} {
 		check(f.Connectors.BeginRun("b", kb.RunRequest{}, false, time.Now()))
 		site := f.Connectors.Get("b")
-		run := NewRun(t.Context(), cfg, journal.Identity{Tenant: "acme", ID: "notes"}, f.KB, site, site.Last(), nil)
+		run := NewRun(t.Context(), cfg, storeapi.Identity{Tenant: "acme", ID: "notes"}, f.KB, site, site.Last(), nil)
 		check(nil, run.run())
 		run.Cancel()
 		check(f.Connectors.EndRun("b", run.Number, run.gone, run.result, run.checkpoint))

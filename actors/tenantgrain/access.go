@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -72,7 +72,7 @@ func lastUsedCounter(id string) string { return "key/" + id }
 // reportKeyUse records when API keys were last used. A lost report makes the times a minute stale.
 func (g *tenantGrain) reportKeyUse(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_ReportKeyUse) {
 	r := op.ReportKeyUse
-	var set []journal.Counter
+	var set []storeapi.Counter
 	for _, u := range r.GetUses() {
 		at := u.GetTime().GetSeconds()
 		if _, ok := g.tenant.Key(u.GetKeyId()); !ok || at <= g.keyUses[u.GetKeyId()] {
@@ -82,7 +82,7 @@ func (g *tenantGrain) reportKeyUse(c grain.Call, _ *nodev1.Header, op *nodev1.Te
 			g.keyUses = make(map[string]int64)
 		}
 		g.keyUses[u.GetKeyId()] = at
-		set = append(set, journal.Counter{Name: lastUsedCounter(u.GetKeyId()), Value: at})
+		set = append(set, storeapi.Counter{Name: lastUsedCounter(u.GetKeyId()), Value: at})
 	}
 	if len(set) == 0 {
 		g.answer(c, doneReply())
@@ -92,7 +92,7 @@ func (g *tenantGrain) reportKeyUse(c grain.Call, _ *nodev1.Header, op *nodev1.Te
 }
 
 // parseKeyUses reads the last use of each API key from the counters.
-func parseKeyUses(counters []journal.Counter) map[string]int64 {
+func parseKeyUses(counters []storeapi.Counter) map[string]int64 {
 	var used map[string]int64
 	for _, c := range counters {
 		if id, ok := strings.CutPrefix(c.Name, "key/"); ok {

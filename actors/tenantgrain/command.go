@@ -5,8 +5,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -100,7 +100,7 @@ func (g *tenantGrain) prepare(c grain.Call, h *nodev1.Header, events []kb.Event,
 
 // commitCounters commits counters without events and then sends reply. The call must be
 // idempotent, see [grain.Core.EnqueueCounters].
-func (b *base) commitCounters(c grain.Call, reply *nodev1.TenantReply, set []journal.Counter, clear ...string) {
+func (b *base) commitCounters(c grain.Call, reply *nodev1.TenantReply, set []storeapi.Counter, clear ...string) {
 	w, err := b.EnqueueCounters(set, clear...)
 	if err != nil {
 		c.Reply(nil, err)

@@ -7,21 +7,21 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/webhook"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Config is shared by all tenant grains of a node.
 type Config struct {
 	*grain.Config
-	Blobs     journal.BlobStore
-	Vectors   journal.VectorStore // external vector store; nil: none
-	Directory journal.Directory
-	TTLStore  journal.TTLStore
-	Files     journal.FileStore
-	Receipts  journal.ReceiptStore
-	Usage     journal.UsageStore // nil: usage is not recorded
-	Shredder  Shredder           // nil: nothing is encrypted
+	Blobs     storeapi.BlobStore
+	Vectors   storeapi.VectorStore // external vector store; nil: none
+	Directory storeapi.Directory
+	TTLStore  storeapi.TTLStore
+	Files     storeapi.FileStore
+	Receipts  storeapi.ReceiptStore
+	Usage     storeapi.UsageStore // nil: usage is not recorded
+	Shredder  Shredder            // nil: nothing is encrypted
 	Webhooks  *webhook.Config
 	Models    *models.Set
 

@@ -6,8 +6,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/webhook"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -20,7 +20,7 @@ func (h webhookHost) Tenant() *tenant.Tenant { return h.tenant }
 
 func (h webhookHost) CanDeliver() bool { return h.CanDecide() && !h.purge.finishing }
 
-func (h webhookHost) CommitCounters(set []journal.Counter, clear []string) {
+func (h webhookHost) CommitCounters(set []storeapi.Counter, clear []string) {
 	if _, err := h.EnqueueCounters(set, clear...); err == nil {
 		h.Flush()
 	}
@@ -106,7 +106,7 @@ func (g *tenantGrain) resendDeliveries(c grain.Call, _ *nodev1.Header, op *nodev
 	if err == nil && w.Disabled != "" {
 		err = kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonWebhookDisabled, "webhook %q is disabled; enable it first", w.ID).With("webhook", w.ID)
 	}
-	finish := func(set []journal.Counter, err error) {
+	finish := func(set []storeapi.Counter, err error) {
 		if err != nil {
 			g.answer(c, errorReply(err))
 			return

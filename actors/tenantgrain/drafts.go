@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -18,7 +18,7 @@ const draftPrefix = "drafts/"
 // holdDraft registers, extends or releases a draft, and lists the drafts of its knowledge base.
 func (g *tenantGrain) holdDraft(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_HoldDraft) {
 	q := op.HoldDraft
-	var set []journal.Counter
+	var set []storeapi.Counter
 	clear := g.expireDrafts()
 	name := q.GetUid() + "/" + q.GetDraft()
 	held, exists := g.drafts[name]
@@ -34,7 +34,7 @@ func (g *tenantGrain) holdDraft(c grain.Call, _ *nodev1.Header, op *nodev1.Tenan
 		return
 	default:
 		g.drafts[name] = expiry
-		set = append(set, journal.Counter{Name: draftPrefix + name, Epoch: expiry, Value: 1})
+		set = append(set, storeapi.Counter{Name: draftPrefix + name, Epoch: expiry, Value: 1})
 	}
 	out := &nodev1.HeldDrafts{}
 	for name := range g.drafts {

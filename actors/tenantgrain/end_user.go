@@ -2,8 +2,8 @@ package tenantgrain
 
 import (
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -29,7 +29,7 @@ func (g *tenantGrain) issueUserReceipt(c grain.Call, h *nodev1.Header, op *nodev
 		c.Reply(nil, err)
 		return
 	}
-	w.Receipts = []journal.Receipt{{Name: id, Time: r.CompleteTime, Body: body}}
+	w.Receipts = []storeapi.Receipt{{Name: id, Time: r.CompleteTime, Body: body}}
 	w.Done = grain.OrReply(c, func() { c.Reply(&nodev1.TenantReply{Result: &nodev1.TenantReply_Receipt{Receipt: body}}, nil) })
 	g.Flush()
 }

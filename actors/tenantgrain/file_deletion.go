@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -133,7 +133,7 @@ func (fs *fileWork) finishDeletion(f tenant.DeletingFile, err error) {
 		return
 	}
 	if e.Receipt != "" {
-		w.Receipts = []journal.Receipt{receipt}
+		w.Receipts = []storeapi.Receipt{receipt}
 	}
 	w.SetCounters = append(w.SetCounters, fs.storage().addFileUsage(-f.Size))
 	w.Done = func(err error) {
@@ -152,7 +152,7 @@ func (fs *fileWork) finishDeletion(f tenant.DeletingFile, err error) {
 
 // signReceipt returns the erasure receipt of a file. Each knowledge base issues the receipts for its own
 // documents.
-func (fs *fileWork) signReceipt(f tenant.DeletingFile) (journal.Receipt, error) {
+func (fs *fileWork) signReceipt(f tenant.DeletingFile) (storeapi.Receipt, error) {
 	r := kb.Receipt{Target: "files/" + f.ID, Tenant: fs.ID().Tenant, RequestedBy: f.By, RequestTime: f.At.UTC(), CompleteTime: fs.cfg.Now(),
 		Reason: kb.ErasedByRequest, Node: fs.cfg.Node, Counts: kb.ErasureCounts{Blobs: 1}}
 	if f.Expired {
@@ -161,7 +161,7 @@ func (fs *fileWork) signReceipt(f tenant.DeletingFile) (journal.Receipt, error) 
 	id := kb.ReceiptID(fs.ID().Tenant, "", r.Target, f.Seq)
 	r.Name = kb.ReceiptPrefix + id
 	body, err := kb.SealReceipt(fs.cfg.ReceiptKey, r)
-	return journal.Receipt{Name: id, Time: r.CompleteTime, Body: body}, err
+	return storeapi.Receipt{Name: id, Time: r.CompleteTime, Body: body}, err
 }
 
 // expire deletes expired files. Readers check the expiry time too, so a delay is not visible.

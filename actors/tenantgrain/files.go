@@ -10,8 +10,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -116,12 +116,12 @@ func recallFailedError() *kb.Error {
 
 // addFileUsage adjusts the bytes that files use and returns the counter to commit. Files have no unused
 // grant, so they are never part of a recall.
-func (s *storageLedger) addFileUsage(more int64) journal.Counter {
+func (s *storageLedger) addFileUsage(more int64) storeapi.Counter {
 	grants := s.grants
 	had, _ := grants.Of(fileHolder)
 	used := max(0, had.Value+more)
 	grants.ApplyReport(tenant.AllotmentRequest{Holder: fileHolder, Version: had.Version + 1, Held: 0, Used: used})
-	return journal.Counter{Name: storagePrefix + fileHolder, Epoch: had.Version + 1, Value: used}
+	return storeapi.Counter{Name: storagePrefix + fileHolder, Epoch: had.Version + 1, Value: used}
 }
 
 // fileOf builds the file of a request. IDs increase with time, because lists are ordered by ID.
@@ -139,7 +139,7 @@ func (b *base) fileOf(h *nodev1.Header, r *nodev1.AddFile) tenant.File {
 }
 
 // decodeFiles decodes the result of a query for files.
-func decodeFiles(rows []journal.File, err error) ([]tenant.File, error) {
+func decodeFiles(rows []storeapi.File, err error) ([]tenant.File, error) {
 	out := make([]tenant.File, len(rows))
 	for i := 0; err == nil && i < len(rows); i++ {
 		out[i], err = tenant.ReadFile(rows[i].Data)

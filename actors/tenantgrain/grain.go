@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/webhook"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -20,7 +20,7 @@ type base struct {
 	grain.Core
 	cfg      *Config
 	tenant   *tenant.Tenant
-	counters []journal.Counter // as loaded, except for LLM tokens; the parts initialize themselves from these
+	counters []storeapi.Counter // as loaded, except for LLM tokens; the parts initialize themselves from these
 }
 
 // tenantGrain is the virtual actor of one tenant. Its parts are allocated on first use, which keeps an
@@ -39,7 +39,7 @@ type tenantGrain struct {
 }
 
 // New returns the grain of a tenant.
-func New(cfg *Config, id journal.Identity) actor.Actor {
+func New(cfg *Config, id storeapi.Identity) actor.Actor {
 	g := &tenantGrain{base: base{cfg: cfg}}
 	g.purge = purger{base: &g.base, host: g}
 	g.Init(cfg.Config, id, g)
@@ -49,7 +49,7 @@ func New(cfg *Config, id journal.Identity) actor.Actor {
 // tenantState adapts [tenant.Tenant] to [grain.State].
 type tenantState struct{ *tenant.Tenant }
 
-func (s tenantState) ApplyEvent(e journal.Event, ev kb.Event) error { return s.Apply(e.Seq, ev) }
+func (s tenantState) ApplyEvent(e storeapi.Event, ev kb.Event) error { return s.Apply(e.Seq, ev) }
 
 func (tenantState) NeedsCounters() bool { return true }
 
@@ -133,7 +133,7 @@ func (g *tenantGrain) Restore(_ context.Context, snapshot []byte) (grain.State, 
 }
 
 // Adopt implements [grain.Behavior].
-func (g *tenantGrain) Adopt(s grain.State, counters []journal.Counter) {
+func (g *tenantGrain) Adopt(s grain.State, counters []storeapi.Counter) {
 	g.tenant = s.(tenantState).Tenant
 	g.counters, g.rates, g.storage, g.permits, g.keyUses, g.drafts = counters, nil, nil, nil, parseKeyUses(counters), nil
 	g.purge.running, g.purge.finishing = false, false

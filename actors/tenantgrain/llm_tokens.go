@@ -6,8 +6,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -19,20 +19,20 @@ const (
 	llmTokensCounter = "llm-tokens"
 )
 
-func isLLMTokens(c journal.Counter) bool { return c.Name == llmTokensCounter }
+func isLLMTokens(c storeapi.Counter) bool { return c.Name == llmTokensCounter }
 
 // llmTokens returns today's counter.
-func (b *base) llmTokens() journal.Counter {
-	today := int64(journal.DayOf(b.cfg.Now()))
+func (b *base) llmTokens() storeapi.Counter {
+	today := int64(storeapi.DayOf(b.cfg.Now()))
 	if i := slices.IndexFunc(b.counters, isLLMTokens); i >= 0 && b.counters[i].Epoch == today {
 		return b.counters[i]
 	}
-	return journal.Counter{Name: llmTokensCounter, Epoch: today}
+	return storeapi.Counter{Name: llmTokensCounter, Epoch: today}
 }
 
 func (b *base) llmQuota() *granaryv1.Quota {
 	used, limit := b.llmTokens(), cmp.Or(b.tenant.Limits().LLMTokensPerDay, settings.Unlimited)
-	day := journal.Day(used.Epoch)
+	day := storeapi.Day(used.Epoch)
 	return &granaryv1.Quota{Metric: metricLLMTokens, Limit: limit, Base: limit, Used: used.Value, Remaining: max(0, limit-used.Value),
 		WindowStart: wire.Timestamp(day.Time()), ResetTime: wire.Timestamp((day + 1).Time())}
 }
@@ -48,7 +48,7 @@ func (g *tenantGrain) chargeLLMTokens(c grain.Call, _ *nodev1.Header, op *nodev1
 	}
 	used := g.llmTokens()
 	used.Value += op.ChargeLlmTokens.GetTokens()
-	w, err := g.EnqueueCounters([]journal.Counter{used})
+	w, err := g.EnqueueCounters([]storeapi.Counter{used})
 	if err != nil {
 		c.Reply(nil, err)
 		return

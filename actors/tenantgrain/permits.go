@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -119,12 +119,12 @@ func (l *permitLedger) lease(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCa
 	}
 	now, _ := l.grants.Of(q.GetHolder())
 	reply := permitReply(now, share, limit)
-	var set []journal.Counter
+	var set []storeapi.Counter
 	switch {
 	case now.Value == 0 && q.GetWant() == 0:
 		clear = append(clear, l.drop(q.GetHolder()))
 	case !exists || now.Value != had.Value || q.GetHeld() != had.Value:
-		set = append(set, journal.Counter{Name: permitPrefix + q.GetHolder(), Epoch: now.Version, Value: now.Value})
+		set = append(set, storeapi.Counter{Name: permitPrefix + q.GetHolder(), Epoch: now.Version, Value: now.Value})
 	}
 	if len(set) == 0 && len(clear) == 0 {
 		l.answer(c, reply)

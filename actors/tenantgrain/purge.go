@@ -7,8 +7,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -40,7 +40,7 @@ const (
 type (
 	purgeMsg  struct{}
 	purgedMsg struct {
-		fence    journal.Fence
+		fence    storeapi.Fence
 		finished bool // the tenant is erased, not only its knowledge bases
 		err      error
 	}
@@ -154,13 +154,13 @@ func (p *purger) finish() {
 // eraseSelf destroys the keys and erases the journal, between two snapshots at its head. The first
 // snapshot holds only the purging state. A successor that takes over midway therefore continues the purge,
 // and never shows leftovers to a new tenant of the same name.
-func (p *purger) eraseSelf(ctx context.Context, fence journal.Fence, last journal.Snapshot, purgingState, freedState func() ([]byte, error)) error {
+func (p *purger) eraseSelf(ctx context.Context, fence storeapi.Fence, last storeapi.Snapshot, purgingState, freedState func() ([]byte, error)) error {
 	save := func(encode func() ([]byte, error)) error {
 		state, err := encode()
 		if err != nil {
 			return err
 		}
-		return p.cfg.Store.SaveSnapshot(ctx, fence, journal.Snapshot{Seq: last.Seq, State: state, Hash: last.Hash, Blank: true})
+		return p.cfg.Store.SaveSnapshot(ctx, fence, storeapi.Snapshot{Seq: last.Seq, State: state, Hash: last.Hash, Blank: true})
 	}
 	if err := save(purgingState); err != nil {
 		return err
@@ -184,7 +184,7 @@ func (p *purger) eraseSelf(ctx context.Context, fence journal.Fence, last journa
 	if err != nil {
 		return err
 	}
-	err = p.cfg.Store.Append(ctx, fence, journal.Batch{Head: last.Seq, DropReceipts: true, AddReceipts: []journal.Receipt{receipt}})
+	err = p.cfg.Store.Append(ctx, fence, storeapi.Batch{Head: last.Seq, DropReceipts: true, AddReceipts: []storeapi.Receipt{receipt}})
 	if err != nil {
 		return err
 	}
@@ -223,7 +223,7 @@ func (p *purger) purgeKnowledgeBases(ctx context.Context) error {
 // purgeUploads deletes the blobs of files, and uploads that no document claimed. An upload still in
 // progress becomes unreadable when the keys are destroyed next.
 func (p *purger) purgeUploads(ctx context.Context) error {
-	for _, owner := range []journal.Identity{p.ID(), {Tenant: p.ID().Tenant}} {
+	for _, owner := range []storeapi.Identity{p.ID(), {Tenant: p.ID().Tenant}} {
 		blobs, err := storeio.ListAll(func(after string) ([]string, error) {
 			return p.cfg.Blobs.ClaimedBlobs(ctx, owner, after, storeio.PageSize)
 		})
@@ -241,7 +241,7 @@ func (p *purger) purgeUploads(ctx context.Context) error {
 
 // purgePass visits each knowledge base once and counts those that are not erased yet.
 func (p *purger) purgePass(ctx context.Context) (left int, err error) {
-	q := journal.OwnerQuery{Kind: grain.KindKB, Tenant: p.ID().Tenant, Limit: purgePage}
+	q := storeapi.OwnerQuery{Kind: grain.KindKB, Tenant: p.ID().Tenant, Limit: purgePage}
 	for {
 		page, err := p.cfg.Directory.Owners(ctx, q)
 		if err != nil {
@@ -287,7 +287,7 @@ func (p *purger) receive(m *purgedMsg) {
 	}
 	p.running, p.finishing = false, false
 	switch {
-	case errors.Is(m.err, journal.ErrFenced):
+	case errors.Is(m.err, storeapi.ErrFenced):
 		p.Tell(&grain.FenceLost{Fence: m.fence})
 	case m.err != nil:
 		p.cfg.counts.purgeFailures.Add(1)

@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -86,7 +86,7 @@ func reservedName(m tenant.Meter) string { return "rate/" + string(m) }
 
 func bankName(m tenant.Meter) string { return "rate/" + string(m) + "/bank" }
 
-func rateRecord(m tenant.Meter, counters []journal.Counter) *tenant.RateRecord {
+func rateRecord(m tenant.Meter, counters []storeapi.Counter) *tenant.RateRecord {
 	var rec *tenant.RateRecord
 	for _, c := range counters {
 		if c.Name == reservedName(m) {
@@ -101,8 +101,8 @@ func rateRecord(m tenant.Meter, counters []journal.Counter) *tenant.RateRecord {
 	return rec
 }
 
-func rateCounters(m tenant.Meter, rec tenant.RateRecord) []journal.Counter {
-	return []journal.Counter{{Name: reservedName(m), Epoch: rec.Window, Value: rec.Reserved}, {Name: bankName(m), Epoch: rec.Window, Value: rec.Bank}}
+func rateCounters(m tenant.Meter, rec tenant.RateRecord) []storeapi.Counter {
+	return []storeapi.Counter{{Name: reservedName(m), Epoch: rec.Window, Value: rec.Reserved}, {Name: bankName(m), Epoch: rec.Window, Value: rec.Bank}}
 }
 
 func (g *tenantGrain) leaseTokens(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_LeaseTokens) {
@@ -175,7 +175,7 @@ func (l *rateLimits) release() bool {
 	if l == nil || !l.Owned() {
 		return false
 	}
-	var counters []journal.Counter
+	var counters []storeapi.Counter
 	for m, r := range l.meters {
 		if rec := r.rate.ReleaseUnused(l.cfg.Now()); rec != nil {
 			counters = append(counters, rateCounters(m, *rec)...)

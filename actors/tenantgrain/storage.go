@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -125,7 +125,7 @@ func (s *storageLedger) commit(c grain.Call, q *nodev1.LeaseStorage, refusal *kb
 		s.commitCounters(c, reply, nil, counter)
 		return
 	}
-	s.commitCounters(c, reply, []journal.Counter{{Name: counter, Epoch: grant.Version, Value: grant.Value}})
+	s.commitCounters(c, reply, []storeapi.Counter{{Name: counter, Epoch: grant.Version, Value: grant.Value}})
 }
 
 func storageReply(a tenant.Allotment, refusal *kb.Error) *nodev1.TenantReply {
@@ -197,14 +197,14 @@ func (b *base) askAll(ctx context.Context, ids []string, what func() *nodev1.Kno
 
 // finishRecall takes back the returned grants and decides the waiting requests.
 func (s *storageLedger) finishRecall(m *recalledMsg) {
-	var returned []journal.Counter
+	var returned []storeapi.Counter
 	for id, h := range m.held {
 		if _, exists := s.grants.Of(id); !exists {
 			continue
 		}
 		if s.grants.ApplyReport(tenant.AllotmentRequest{Holder: id, Version: h.GetVersion(), Held: h.GetHeld(), Used: h.GetUsed()}) {
 			now, _ := s.grants.Of(id)
-			returned = append(returned, journal.Counter{Name: storagePrefix + id, Epoch: now.Version, Value: now.Value})
+			returned = append(returned, storeapi.Counter{Name: storagePrefix + id, Epoch: now.Version, Value: now.Value})
 		}
 	}
 	if len(returned) > 0 {

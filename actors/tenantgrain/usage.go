@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -155,14 +155,14 @@ func (b *base) recountFiles(total *granaryv1.Recount, leaving []tenant.DeletingF
 	for _, f := range leaving {
 		total.Recount += f.Size
 	}
-	for q := (journal.FileQuery{Limit: storeio.PageSize}); ; {
+	for q := (storeapi.FileQuery{Limit: storeio.PageSize}); ; {
 		page, err := decodeFiles(b.cfg.Files.ListFiles(ctx, b.ID().Tenant, q))
 		if err != nil || len(page) == 0 {
 			return err
 		}
 		for _, f := range page {
 			r, info, err := b.cfg.Blobs.OpenBlob(ctx, b.ID().Tenant, f.Blob)
-			if errors.Is(err, journal.ErrNotFound) {
+			if errors.Is(err, storeapi.ErrNotFound) {
 				continue // deleted meanwhile
 			}
 			if err != nil {

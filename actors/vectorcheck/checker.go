@@ -7,8 +7,8 @@ import (
 
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -18,7 +18,7 @@ const maxMissingNames = 20
 // Checker is a [Scan] that also finds missing vectors: List, Compare, then Reconcile.
 type Checker struct {
 	*Scan
-	Chunks   journal.ChunkStore
+	Chunks   storeapi.ChunkStore
 	Repair   bool
 	Deadline time.Time // later versions are reported without verification
 	Result   *granaryv1.CheckKnowledgeBaseResponse
@@ -77,7 +77,7 @@ func (k *Checker) Reconcile(ctx context.Context) error {
 }
 
 func (k *Checker) verify(ctx context.Context, s incompleteVersion) error {
-	a := journal.Attempt{Scope: k.Scope, Document: s.doc.ID, Version: s.Version, ID: s.Attempt}
+	a := storeapi.Attempt{Scope: k.Scope, Document: s.doc.ID, Version: s.Version, ID: s.Attempt}
 	embeddings, err := storeio.ReadAttemptEmbeddings(ctx, k.Chunks, k.Scope, s.Attempt, s.Model)
 	if err != nil {
 		return err

@@ -11,15 +11,15 @@ import (
 	"slices"
 
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Scan is one search for orphaned vectors: List, Exclude, then Remove.
 type Scan struct {
-	Vectors     journal.VectorStore // nil: none is configured, and List fails
-	VerifyFence func(context.Context, journal.Fence) error
-	Scope       journal.Scope
-	Fence       journal.Fence
+	Vectors     storeapi.VectorStore // nil: none is configured, and List fails
+	VerifyFence func(context.Context, storeapi.Fence) error
+	Scope       storeapi.Scope
+	Fence       storeapi.Fence
 	Models      []string // in use
 
 	points   map[string]map[string]int // count by model and attempt

@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -19,7 +19,7 @@ import (
 
 // Notify records that a knowledge base has events for webhooks. It returns the counters that
 // the host must commit before it acknowledges the report.
-func (d *Dispatcher) Notify(report *nodev1.ReportEvents) (set []journal.Counter) {
+func (d *Dispatcher) Notify(report *nodev1.ReportEvents) (set []storeapi.Counter) {
 	if d == nil {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (d *Dispatcher) observeDeletion(w *grain.Write, id string, seq int64) {
 
 // Replay queues all events of a webhook since a point in time, and ends its backoff. It returns
 // the counters to commit.
-func (d *Dispatcher) Replay(w tenant.Webhook, since time.Time) (set []journal.Counter) {
+func (d *Dispatcher) Replay(w tenant.Webhook, since time.Time) (set []storeapi.Counter) {
 	feeds := []string{tenantFeed}
 	all, _ := d.host.Tenant().List("", 1<<20)
 	for _, e := range all {
@@ -92,7 +92,7 @@ func (d *Dispatcher) Replay(w tenant.Webhook, since time.Time) (set []journal.Co
 
 // Resend queues a logged delivery for an immediate retry. It calls then on the mailbox, with
 // the counters to commit or with an error if the delivery is not in the log.
-func (d *Dispatcher) Resend(webhook, deliveryID string, then func([]journal.Counter, error)) {
+func (d *Dispatcher) Resend(webhook, deliveryID string, then func([]storeapi.Counter, error)) {
 	o := d.ensureOutbox(webhook)
 	d.withLog(webhook, o, func(l *deliveryLog) {
 		entry, err := l.find(deliveryID)
@@ -102,7 +102,7 @@ func (d *Dispatcher) Resend(webhook, deliveryID string, then func([]journal.Coun
 		}
 		at := eventRef{entry.Feed, entry.Seq}
 		o.retries[at], o.next = &retry{due: d.cfg.Now()}, time.Time{}
-		then([]journal.Counter{retryCounter(webhook, at, o.retries[at])}, nil)
+		then([]storeapi.Counter{retryCounter(webhook, at, o.retries[at])}, nil)
 	})
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // A Sender posts messages to webhook endpoints.
@@ -19,12 +19,12 @@ type Sender interface {
 
 // Config is shared by all dispatchers of a node.
 type Config struct {
-	Sender   Sender           // nil: webhooks are unavailable
-	Store    journal.Store    // reads the tenant's journal
-	Asker    grain.Asker      // reads the journals of knowledge bases
-	TTLStore journal.TTLStore // holds the delivery logs
-	Paused   func() bool      // reports whether deliveries are on hold; may be nil
-	Diverged time.Time        // when the database first failed over or was restored; zero: never
+	Sender   Sender            // nil: webhooks are unavailable
+	Store    storeapi.Store    // reads the tenant's journal
+	Asker    grain.Asker       // reads the journals of knowledge bases
+	TTLStore storeapi.TTLStore // holds the delivery logs
+	Paused   func() bool       // reports whether deliveries are on hold; may be nil
+	Diverged time.Time         // when the database first failed over or was restored; zero: never
 	Now      func() time.Time
 	Jitter   func() float64 // in [0, 1)
 

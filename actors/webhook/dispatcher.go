@@ -5,15 +5,15 @@ import (
 	"log/slog"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
 // Host is the tenant grain as its dispatcher sees it. ID, Log and Tell are safe on any
 // goroutine; the other methods are called on the mailbox.
 type Host interface {
-	ID() journal.Identity
+	ID() storeapi.Identity
 	Log() *slog.Logger
 	// Tell sends the grain a [Tick] or a [Completion].
 	Tell(msg any)
@@ -25,7 +25,7 @@ type Host interface {
 	// CanDeliver reports whether the activation may start a batch.
 	CanDeliver() bool
 	// CommitCounters commits changed cursors, and then calls [Dispatcher.Dispatch].
-	CommitCounters(set []journal.Counter, clear []string)
+	CommitCounters(set []storeapi.Counter, clear []string)
 	// CommitEvents commits the events that disable a webhook. Like all events, they must pass
 	// through [Dispatcher.Observe].
 	CommitEvents(events []kb.Event)
@@ -65,7 +65,7 @@ const drainGrace = 2 * time.Second
 const pausePoll = 2 * time.Second
 
 // NewDispatcher restores a dispatcher from the tenant's counters.
-func NewDispatcher(cfg *Config, host Host, counters []journal.Counter) *Dispatcher {
+func NewDispatcher(cfg *Config, host Host, counters []storeapi.Counter) *Dispatcher {
 	d := &Dispatcher{cfg: cfg, host: host, outboxes: loadOutboxes(counters), stop: make(chan struct{})}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	return d

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -96,7 +96,7 @@ func (d *Dispatcher) withLog(webhook string, o *outbox, f func(*deliveryLog)) {
 		if err == nil {
 			err = json.Unmarshal(data, &read.list)
 		}
-		if err != nil && !errors.Is(err, journal.ErrNotFound) && ctx.Err() == nil {
+		if err != nil && !errors.Is(err, storeapi.ErrNotFound) && ctx.Err() == nil {
 			d.host.Log().Warn("reading the webhook delivery log failed; starting an empty one", "webhook", webhook, "error", err)
 		}
 	}, func() {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // An outbox tracks what one webhook has yet to receive. The events are in the journals, so the outbox
@@ -75,7 +75,7 @@ func newOutbox() *outbox {
 }
 
 // loadOutboxes restores the outboxes from the tenant's counters, by webhook ID.
-func loadOutboxes(counters []journal.Counter) map[string]*outbox {
+func loadOutboxes(counters []storeapi.Counter) map[string]*outbox {
 	all := make(map[string]*outbox)
 	for _, c := range counters {
 		name, ok := strings.CutPrefix(c.Name, outboxPrefix)
@@ -116,16 +116,16 @@ func seconds(t time.Time) int64 {
 	return t.Unix()
 }
 
-func endpointCounter(id string, o *outbox) journal.Counter {
-	return journal.Counter{Name: outboxPrefix + id, Epoch: seconds(o.failingSince), Value: int64(o.failures)}
+func endpointCounter(id string, o *outbox) storeapi.Counter {
+	return storeapi.Counter{Name: outboxPrefix + id, Epoch: seconds(o.failingSince), Value: int64(o.failures)}
 }
 
-func feedCounter(id, name string, f *feed) journal.Counter {
-	return journal.Counter{Name: outboxPrefix + id + "/" + name, Epoch: seconds(f.since), Value: f.after}
+func feedCounter(id, name string, f *feed) storeapi.Counter {
+	return storeapi.Counter{Name: outboxPrefix + id + "/" + name, Epoch: seconds(f.since), Value: f.after}
 }
 
-func retryCounter(id string, at eventRef, r *retry) journal.Counter {
-	return journal.Counter{Name: retryName(id, at), Epoch: seconds(r.due), Value: int64(r.attempts)}
+func retryCounter(id string, at eventRef, r *retry) storeapi.Counter {
+	return storeapi.Counter{Name: retryName(id, at), Epoch: seconds(r.due), Value: int64(r.attempts)}
 }
 
 func retryName(id string, at eventRef) string {

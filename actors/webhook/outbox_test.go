@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -14,18 +14,18 @@ import (
 type fixture struct {
 	*outbox
 	now      time.Time
-	counters map[string]journal.Counter
+	counters map[string]storeapi.Counter
 }
 
 // newFixture returns an outbox whose feed "docs" has events from revision 10 on.
 func newFixture() *fixture {
-	f := &fixture{outbox: newOutbox(), now: time.Unix(1_800_000_000, 0).UTC(), counters: make(map[string]journal.Counter)}
+	f := &fixture{outbox: newOutbox(), now: time.Unix(1_800_000_000, 0).UTC(), counters: make(map[string]storeapi.Counter)}
 	f.notify("docs", 10, 10)
-	f.commit([]journal.Counter{feedCounter("w", "docs", f.feeds["docs"])}, nil)
+	f.commit([]storeapi.Counter{feedCounter("w", "docs", f.feeds["docs"])}, nil)
 	return f
 }
 
-func (f *fixture) commit(set []journal.Counter, clear []string) {
+func (f *fixture) commit(set []storeapi.Counter, clear []string) {
 	for _, name := range clear {
 		delete(f.counters, name)
 	}

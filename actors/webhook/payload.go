@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/typedmeta"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -107,7 +107,7 @@ func newPayload(tenantID, id, uid string, e *granaryv1.Event, d *granaryv1.Docum
 }
 
 // newTenantPayload returns the payload of a tenant's event, or nil if the event type is not delivered.
-func newTenantPayload(tenantID string, e journal.Event) *payload {
+func newTenantPayload(tenantID string, e storeapi.Event) *payload {
 	typ := tenant.WebhookEventType(e.Type)
 	ev, err := event.Decode(e.Type, e.Data)
 	gone, ok := ev.(*tenant.KBUnregistered)

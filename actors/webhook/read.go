@@ -7,8 +7,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -55,7 +55,7 @@ func (b *batch) read(ctx context.Context, f *feedProgress, limit int) (*payloadP
 
 // readTenant reads the tenant's own journal, which records deleted knowledge bases.
 func (b *batch) readTenant(ctx context.Context, f *feedProgress, limit int) (*payloadPage, error) {
-	id := journal.Identity{Kind: grain.KindTenant, Tenant: b.tenant, ID: b.tenant}
+	id := storeapi.Identity{Kind: grain.KindTenant, Tenant: b.tenant, ID: b.tenant}
 	after := f.after
 	if !f.since.IsZero() {
 		first, err := storeio.RevisionBefore(ctx, b.cfg.Store, id, f.since, b.head)

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/embedded"
 )
 
@@ -19,13 +19,13 @@ func TestReleasesAuditRecordsAreCompactedWithoutLoss_O3(t *testing.T) {
 		unpack(t, release+"folder.tar.zst", dir)
 		s, err := embedded.Open(ctx, embedded.Config{Dir: dir})
 		check(t, err)
-		all := journal.AccessQuery{Tenant: "acme", Limit: 10_000}
+		all := storeapi.AccessQuery{Tenant: "acme", Limit: 10_000}
 		before, err1 := s.Accesses(ctx, all)
-		later := &trail.Checkpointer{Store: s, Now: func() time.Time { return time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC) }}
+		later := &auditchain.Checkpointer{Store: s, Now: func() time.Time { return time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC) }}
 		if release == second { // its server was killed before the first checkpoint
-			key, err := trail.NewKeyPEM()
+			key, err := auditchain.NewKeyPEM()
 			check(t, err)
-			later.Signer, err = trail.ParseSigner(key)
+			later.Signer, err = auditchain.ParseSigner(key)
 			check(t, err)
 			_, _, err = later.Make(ctx, "acme")
 			check(t, err)

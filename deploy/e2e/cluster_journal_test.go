@@ -17,8 +17,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	codec "granary.dev/granary/internal/domain/event"
-	stored "granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/pgtest"
 	"granary.dev/granary/storage/sealed/sealedtest"
 )
@@ -149,7 +149,7 @@ func readJournal(ctx context.Context, pool *pgxpool.Pool, b base) (*journal, err
 		return nil, err
 	}
 	defer unseal.Close()
-	id := stored.Identity{Kind: "kb", Tenant: b.tenant, ID: b.kb}
+	id := storeapi.Identity{Kind: "kb", Tenant: b.tenant, ID: b.kb}
 	err = pgx.BeginTxFunc(ctx, pool, pgx.TxOptions{IsoLevel: pgx.RepeatableRead}, func(tx pgx.Tx) error {
 		const owner = "SELECT head, erased FROM owner WHERE tenant = $1 AND kind = 'kb' AND id = $2"
 		if err := tx.QueryRow(ctx, owner, b.tenant, b.kb).Scan(&j.head, &j.erased); err != nil {
@@ -166,7 +166,7 @@ func readJournal(ctx context.Context, pool *pgxpool.Pool, b base) (*journal, err
 			if err := rows.Scan(&e.seq, &e.time, &e.kind, &e.requestID, &data); err != nil {
 				return err
 			}
-			row := stored.Event{Seq: e.seq, Type: e.kind, Data: data}
+			row := storeapi.Event{Seq: e.seq, Type: e.kind, Data: data}
 			if err := unseal.UnsealEvent(ctx, id, &row); err != nil {
 				return err
 			}

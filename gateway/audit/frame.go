@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // A segment is a magic mark followed by frames: record length, checksum, record, hash. After the last frame comes
@@ -25,10 +25,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // errTorn means that a segment ends in a partly written or corrupt frame.
 var errTorn = errors.New("audit: incomplete record in segment")
 
-func appendFrame(b []byte, a journal.Access) []byte {
+func appendFrame(b []byte, a storeapi.Access) []byte {
 	start := len(b)
 	b = append(b, make([]byte, frameHead)...)
-	b = journal.AppendAccess(b, a)
+	b = storeapi.AppendAccess(b, a)
 	b = append(b, a.Hash...)
 	body := b[start+frameHead:]
 	binary.BigEndian.PutUint32(b[start:], uint32(len(body)))
@@ -38,7 +38,7 @@ func appendFrame(b []byte, a journal.Access) []byte {
 
 // readFrame reads the next record and returns its size in the segment. It returns io.EOF at the end, and errTorn if no
 // valid record begins.
-func readFrame(r io.Reader) (a journal.Access, size int64, err error) {
+func readFrame(r io.Reader) (a storeapi.Access, size int64, err error) {
 	var head [frameHead]byte
 	switch n, err := io.ReadFull(r, head[:]); {
 	case errors.Is(err, io.EOF):
@@ -54,7 +54,7 @@ func readFrame(r io.Reader) (a journal.Access, size int64, err error) {
 		return a, 0, onlyZeros(r)
 	}
 	n := binary.BigEndian.Uint32(head[:])
-	if n < journal.HashSize || n > maxFrame {
+	if n < storeapi.HashSize || n > maxFrame {
 		return a, 0, fmt.Errorf("%w: a record of %d bytes", errTorn, n)
 	}
 	body := make([]byte, n)
@@ -67,8 +67,8 @@ func readFrame(r io.Reader) (a journal.Access, size int64, err error) {
 	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(head[4:]) {
 		return a, 0, fmt.Errorf("%w: checksum", errTorn)
 	}
-	at := len(body) - journal.HashSize
-	if a, err = journal.ParseAccess(body[:at]); err != nil {
+	at := len(body) - storeapi.HashSize
+	if a, err = storeapi.ParseAccess(body[:at]); err != nil {
 		return a, 0, fmt.Errorf("%w: %w", errTorn, err)
 	}
 	a.Hash = body[at:]

@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/storagetest"
 )
 
 // big is a record of some eight thousand bytes.
-func big(n int) journal.Access {
+func big(n int) storeapi.Access {
 	a := call("acme", n)
 	for _, f := range []*string{&a.Principal, &a.KeyID, &a.Method, &a.Resource, &a.Remote, &a.Code, &a.Reason} {
 		*f = strings.Repeat("x", maxFieldBytes)

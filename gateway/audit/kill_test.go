@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/embedded"
 )
@@ -52,9 +52,9 @@ func child(dir string) int {
 // fickle takes one batch in two.
 type fickle struct{ *embedded.Store }
 
-func (f fickle) PutAccesses(ctx context.Context, list []journal.Access) error {
+func (f fickle) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 	if rand.N(2) == 0 {
-		return journal.ErrUnavailable
+		return storeapi.ErrUnavailable
 	}
 	return f.Store.PutAccesses(ctx, list)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/internal/clip"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -49,7 +49,7 @@ const (
 var ErrUnavailable = errors.New("audit: cannot write the audit log")
 
 // errNoSpace means that the disk is full, but the log can still record calls that free space.
-var errNoSpace = fmt.Errorf("%w: %w", ErrUnavailable, journal.ErrFull)
+var errNoSpace = fmt.Errorf("%w: %w", ErrUnavailable, storeapi.ErrFull)
 
 var errClosed = fmt.Errorf("%w: the log is closed", ErrUnavailable)
 
@@ -57,7 +57,7 @@ var errClosed = fmt.Errorf("%w: the log is closed", ErrUnavailable)
 type Config struct {
 	Dir    string // folder of the segments; created if missing
 	Node   string // name of this node; streams are named by it
-	Store  journal.AuditStore
+	Store  storeapi.AuditStore
 	Logger *slog.Logger // nil discards
 	// MaxBytes bounds the backlog: records on disk that are not in the store yet. Beyond it the log is not Ready, and
 	// accepts only the records of calls in flight, up to half a segment more. 0 means DefaultMaxBytes.
@@ -91,7 +91,7 @@ type Log struct {
 	ended      bool
 	boot       string
 	generation int
-	chains     map[string]*journal.Chain
+	chains     map[string]*storeapi.Chain
 	active     *segment // nil while writing fails
 	list       []*entry
 	buffer     []byte
@@ -114,7 +114,7 @@ type Log struct {
 
 // entry is a pending record. done is nil if its caller writes it directly.
 type entry struct {
-	rec  journal.Access
+	rec  storeapi.Access
 	done chan error
 }
 
@@ -143,7 +143,7 @@ func open(cfg Config, d disk) (*Log, error) {
 	l := &Log{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), disk: d, now: time.Now,
 		queue: make(chan *entry, queueLength), quit: make(chan struct{}), done: make(chan struct{}),
 		kick: make(chan struct{}, 1), idle: make(chan struct{}), old: make(chan int64, 1),
-		boot: cfg.Node + "#" + boot.String(), chains: make(map[string]*journal.Chain)}
+		boot: cfg.Node + "#" + boot.String(), chains: make(map[string]*storeapi.Chain)}
 	l.spare = newSupply(l.newSegment)
 	l.cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes)
 	l.unauthenticated = newBucket(unauthenticatedRate, unauthenticatedBurst, l.now())
@@ -203,7 +203,7 @@ func (l *Log) made(s *segment, err error) (*segment, error) {
 // Record makes a record durable before it returns, and fills in its stream, number and hash. The error is
 // ErrUnavailable. Records of unauthenticated callers beyond the rate limit are only counted. If no write is in progress
 // the caller writes directly, which saves two goroutine switches.
-func (l *Log) Record(a journal.Access) error {
+func (l *Log) Record(a storeapi.Access) error {
 	if a.Tenant == "" && a.Principal == "" && !l.unauthenticated.take(l.now()) {
 		return nil
 	}
@@ -261,7 +261,7 @@ func (l *Log) full() error {
 }
 
 // Ready reports whether a record could be written now, so that a call is rejected before it is executed rather than
-// after. It fails if the last write failed or hangs, or if the backlog is too large. It returns journal.ErrFull if the
+// after. It fails if the last write failed or hangs, or if the backlog is too large. It returns storeapi.ErrFull if the
 // disk is full and only the reserve is left; a call that frees space should then still run.
 func (l *Log) Ready() error {
 	began := l.began.Load()
@@ -324,7 +324,7 @@ func (l *Log) Stats() Stats {
 }
 
 // clean sanitizes fields for every store, before they are hashed.
-func clean(a journal.Access) journal.Access {
+func clean(a storeapi.Access) storeapi.Access {
 	for _, f := range []*string{&a.Principal, &a.KeyID, &a.Method, &a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason} {
 		*f = clip.Bytes(strings.ReplaceAll(strings.ToValidUTF8(*f, "?"), "\x00", "?"), maxFieldBytes)
 	}

@@ -19,7 +19,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
@@ -46,13 +46,13 @@ type store struct {
 	tried chan struct{} // gets one value for each try while away, when there is space
 }
 
-func (s *store) PutAccesses(ctx context.Context, list []journal.Access) error {
+func (s *store) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 	if s.away.Load() {
 		select {
 		case s.tried <- struct{}{}:
 		default:
 		}
-		return journal.ErrUnavailable
+		return storeapi.ErrUnavailable
 	}
 	return s.Store.PutAccesses(ctx, list)
 }
@@ -65,11 +65,11 @@ func newStore(t testing.TB) *store {
 	return &store{Store: s, tried: make(chan struct{}, 1)}
 }
 
-func call(tenant string, n int) journal.Access {
-	return journal.Access{Tenant: tenant, Time: time.Now(), Principal: "ada", Credential: "token", Method: "m", RequestID: fmt.Sprint(n), Code: "ok"}
+func call(tenant string, n int) storeapi.Access {
+	return storeapi.Access{Tenant: tenant, Time: time.Now(), Principal: "ada", Credential: "token", Method: "m", RequestID: fmt.Sprint(n), Code: "ok"}
 }
 
-func openLog(t testing.TB, dir string, s journal.AuditStore) *Log {
+func openLog(t testing.TB, dir string, s storeapi.AuditStore) *Log {
 	t.Helper()
 	l, err := Open(Config{Dir: dir, Node: "n", Store: s})
 	check(t, err)
@@ -78,7 +78,7 @@ func openLog(t testing.TB, dir string, s journal.AuditStore) *Log {
 
 // stored reads all records of a tenant, checks every chain, and gives request ids and
 // how often each is there.
-func stored(t testing.TB, s journal.AuditStore, tenant string) map[string]int {
+func stored(t testing.TB, s storeapi.AuditStore, tenant string) map[string]int {
 	t.Helper()
 	out := make(map[string]int)
 	streams, err := s.Streams(context.Background(), tenant, "", 1000)
@@ -86,7 +86,7 @@ func stored(t testing.TB, s journal.AuditStore, tenant string) map[string]int {
 	for _, h := range streams {
 		list, err := s.StreamAccesses(context.Background(), tenant, h.Stream, 0, 1_000_000)
 		check(t, err)
-		var c journal.Chain
+		var c storeapi.Chain
 		for _, a := range list {
 			check(t, c.FollowAccess(a))
 			out[a.RequestID]++
@@ -365,19 +365,19 @@ func TestI1_FloodOfStrangersIsCountedAndCannotFillTheDisk(t *testing.T) {
 	s := newStore(t)
 	l := openLog(t, t.TempDir(), s)
 	for i := range 5000 {
-		check(t, l.Record(journal.Access{Time: time.Now(), Method: "m", RequestID: fmt.Sprint(i), Code: "unauthenticated"}))
+		check(t, l.Record(storeapi.Access{Time: time.Now(), Method: "m", RequestID: fmt.Sprint(i), Code: "unauthenticated"}))
 	}
 	check(t, l.Record(call("acme", 0)))
 	check(t, l.Close(t.Context()))
 	wantOnce(t, stored(t, s, "acme"), 1)
-	list, err := s.Accesses(t.Context(), journal.AccessQuery{Limit: 10_000})
+	list, err := s.Accesses(t.Context(), storeapi.AccessQuery{Limit: 10_000})
 	check(t, err)
 	var counted int64
 	for _, a := range list {
 		counted += a.Count
 	}
 	last := list[len(list)-1]
-	if counted != 5000 || len(list) > 1000 || last.Phase != journal.PhaseSummary {
+	if counted != 5000 || len(list) > 1000 || last.Phase != storeapi.PhaseSummary {
 		t.Fatalf("%d records stand for %d calls, the last is %+v", len(list), counted, last)
 	}
 }
@@ -411,11 +411,11 @@ func TestI1_DamagedSegmentCostsWhatIsBehindTheDamageOnly(t *testing.T) {
 }
 
 func TestI1_TenantsBeyondWhatIsKeptInMemoryGoOnInStreamsOfTheirOwn(t *testing.T) {
-	l := &Log{boot: "n#1", chains: make(map[string]*journal.Chain)}
+	l := &Log{boot: "n#1", chains: make(map[string]*storeapi.Chain)}
 	seen := make(map[string]bool)
 	for i := range maxChains + 10 {
 		for _, tenant := range []string{fmt.Sprint("t", i), "always"} {
-			a := journal.Access{Tenant: tenant}
+			a := storeapi.Access{Tenant: tenant}
 			l.link(&a)
 			key := fmt.Sprint(a.Tenant, a.Stream, a.Seq)
 			if seen[key] {
@@ -431,7 +431,7 @@ func TestI1_TenantsBeyondWhatIsKeptInMemoryGoOnInStreamsOfTheirOwn(t *testing.T)
 
 func FuzzReadFrame(f *testing.F) {
 	a := call("acme", 1)
-	a.Hash = journal.LinkAccess(nil, a)
+	a.Hash = storeapi.LinkAccess(nil, a)
 	one := appendFrame(nil, a)
 	f.Add(one)
 	f.Add(one[:len(one)-1])

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -152,7 +152,7 @@ func gather(ctx context.Context, quit <-chan struct{}) {
 }
 
 // deliver sends a batch to the store, and retries until it succeeds. It reports false if ctx ended.
-func (l *Log) deliver(ctx context.Context, batch []journal.Access) bool {
+func (l *Log) deliver(ctx context.Context, batch []storeapi.Access) bool {
 	l.shipping.Store(batch[0].Time.UnixNano())
 	for wait, warned := shipBackoff, false; ; wait = min(2*wait, maxShipBackoff) {
 		try, cancel := context.WithTimeout(ctx, shipTime)
@@ -193,7 +193,7 @@ func (r *reader) close() {
 
 // batch reads up to shipBatch records and returns their size, or io.EOF at the end of the durable part. It never reads
 // ahead of that, because those bytes may still change.
-func (r *reader) batch() (list []journal.Access, size int64, err error) {
+func (r *reader) batch() (list []storeapi.Access, size int64, err error) {
 	r.end = r.seg.durable.Load()
 	if r.file == nil {
 		if r.file, err = r.log.disk.open(r.seg.number); err != nil {

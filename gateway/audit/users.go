@@ -4,7 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // userBytes is the length of a user's hash.
@@ -12,7 +12,7 @@ const userBytes = 16
 
 // nameUsers adds a keyed hash of the user to the records of answered calls. A user is the subject of an access token or
 // a scoped token, or an API key.
-func (l *Log) nameUsers(batch []journal.Access) {
+func (l *Log) nameUsers(batch []storeapi.Access) {
 	if l.cfg.UserKey == nil {
 		return
 	}
@@ -27,9 +27,9 @@ func (l *Log) nameUsers(batch []journal.Access) {
 		if a.Credential == "scoped_token" { // the same user, whichever key created the token
 			key = ""
 		}
-		who := journal.AppendField(journal.AppendField(nil, a.Tenant), key)
+		who := storeapi.AppendField(storeapi.AppendField(nil, a.Tenant), key)
 		if key == "" {
-			who = journal.AppendField(who, a.Principal)
+			who = storeapi.AppendField(who, a.Principal)
 		}
 		_, _ = mac.Write(who) // never fails
 		a.User = mac.Sum(nil)[:userBytes]

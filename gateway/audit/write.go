@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // write is the group commit goroutine: it writes all waiting records with one sync, and answers their callers.
@@ -142,13 +142,13 @@ func (l *Log) warn(backlog int64) {
 }
 
 // link appends a record to its tenant's hash chain.
-func (l *Log) link(a *journal.Access) {
+func (l *Log) link(a *storeapi.Access) {
 	if len(l.chains) >= maxChains && l.chains[a.Tenant] == nil {
 		l.next()
 	}
 	chain := l.chains[a.Tenant]
 	if chain == nil {
-		chain = &journal.Chain{}
+		chain = &storeapi.Chain{}
 		l.chains[a.Tenant] = chain
 	}
 	a.Stream = l.boot
@@ -157,7 +157,7 @@ func (l *Log) link(a *journal.Access) {
 	}
 	chain.Seq++
 	a.Seq = chain.Seq
-	a.Hash = journal.LinkAccess(chain.Hash, *a)
+	a.Hash = storeapi.LinkAccess(chain.Hash, *a)
 	chain.Hash = a.Hash
 }
 
@@ -225,7 +225,7 @@ func (l *Log) summarise() {
 	if n == 0 {
 		return
 	}
-	e := &entry{rec: clean(journal.Access{Time: l.now(), Phase: journal.PhaseSummary, Code: "unauthenticated", Count: n})}
+	e := &entry{rec: clean(storeapi.Access{Time: l.now(), Phase: storeapi.PhaseSummary, Code: "unauthenticated", Count: n})}
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err := l.commit([]*entry{e}); err != nil {

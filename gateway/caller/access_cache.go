@@ -12,8 +12,8 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -29,7 +29,7 @@ func (auth *Authenticator) AuditScope(ctx context.Context, tenant string) string
 	if err != nil || t.access.GetSince() == nil {
 		return tenant
 	}
-	return journal.AuditScope(tenant, t.access.GetSince().AsTime())
+	return storeapi.AuditScope(tenant, t.access.GetSince().AsTime())
 }
 
 // isSearch reports whether a procedure is a search, which may be served while the tenant is unavailable.

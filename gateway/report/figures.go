@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -15,10 +15,10 @@ const (
 
 // Figures is the usage of a range of days. An average of no values is NaN.
 type Figures struct {
-	From, To journal.Day
+	From, To storeapi.Day
 	// Usage has the sums. Distinct users cannot be summed across days: MonthUsers counts those of the 30 days up to the
 	// last one.
-	journal.Usage
+	storeapi.Usage
 
 	Relevance       float64 // average score of the best hit, 0 to 1
 	Satisfaction    float64 // average rating, 1 to 5
@@ -33,9 +33,9 @@ type Figures struct {
 // history holds the stored usage of a range of days.
 type history struct {
 	now    time.Time
-	days   map[journal.Day]journal.Usage
-	uptime map[journal.Day]*served
-	first  journal.Day // the first day with data
+	days   map[storeapi.Day]storeapi.Usage
+	uptime map[storeapi.Day]*served
+	first  storeapi.Day // the first day with data
 }
 
 // served is the sum of all nodes' reports for a day.
@@ -44,8 +44,8 @@ type served struct {
 	searches, relevance int64
 }
 
-func newHistory(now time.Time, days []journal.DayUsage, lives []journal.NodeDay, first journal.Day) *history {
-	h := &history{now: now, days: make(map[journal.Day]journal.Usage), uptime: make(map[journal.Day]*served), first: first}
+func newHistory(now time.Time, days []storeapi.DayUsage, lives []storeapi.NodeDay, first storeapi.Day) *history {
+	h := &history{now: now, days: make(map[storeapi.Day]storeapi.Usage), uptime: make(map[storeapi.Day]*served), first: first}
 	for _, d := range days {
 		h.days[d.Day] = d.Usage
 	}
@@ -64,7 +64,7 @@ func newHistory(now time.Time, days []journal.DayUsage, lives []journal.NodeDay,
 }
 
 // figures sums up the days from … to.
-func (h *history) figures(from, to journal.Day) Figures {
+func (h *history) figures(from, to storeapi.Day) Figures {
 	f := Figures{From: from, To: to}
 	var up, minutes int
 	var searches, relevance int64
@@ -100,9 +100,9 @@ func share(sum float64, n int64) float64 {
 }
 
 // minutes returns a day's minutes of uptime, and its total: the completed minutes since any node first served.
-func (h *history) minutes(day journal.Day) (up, all int) {
+func (h *history) minutes(day storeapi.Day) (up, all int) {
 	s, from, to := h.uptime[day], 0, minutesADay
-	switch today := journal.DayOf(h.now); {
+	switch today := storeapi.DayOf(h.now); {
 	case day < h.first || day > today:
 		return 0, 0
 	case day == today:

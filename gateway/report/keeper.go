@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -25,9 +25,9 @@ const (
 
 // Store keeps the sums.
 type Store interface {
-	Usage(ctx context.Context, tenant string, from, to journal.Day) ([]journal.DayUsage, error)
-	PutLife(ctx context.Context, l journal.NodeDay) error
-	Lives(ctx context.Context, from, to journal.Day) (list []journal.NodeDay, first journal.Day, err error)
+	Usage(ctx context.Context, tenant string, from, to storeapi.Day) ([]storeapi.DayUsage, error)
+	PutLife(ctx context.Context, l storeapi.NodeDay) error
+	Lives(ctx context.Context, from, to storeapi.Day) (list []storeapi.NodeDay, first storeapi.Day, err error)
 }
 
 // Config configures a [Keeper].
@@ -46,11 +46,11 @@ type Keeper struct {
 	searches, relevance atomic.Int64 // cumulative; relevance in millionths
 
 	// Used only by Run.
-	day    journal.NodeDay // the current day
-	before [2]int64        // searches and relevance when it began
-	served time.Time       // when the node was last seen to serve
+	day    storeapi.NodeDay // the current day
+	before [2]int64         // searches and relevance when it began
+	served time.Time        // when the node was last seen to serve
 	told   time.Time
-	unsent []journal.NodeDay // completed days
+	unsent []storeapi.NodeDay // completed days
 
 	mu     sync.Mutex
 	recent Recent
@@ -104,12 +104,12 @@ func (k *Keeper) Run(ctx context.Context) {
 // note samples the current state.
 func (k *Keeper) note() {
 	now := k.cfg.Now().UTC()
-	if day := journal.DayOf(now); day != k.day.Day || k.day.Up == nil {
+	if day := storeapi.DayOf(now); day != k.day.Day || k.day.Up == nil {
 		if k.day.Up != nil {
 			k.unsent = append(k.unsent, k.day)
 			k.before = [2]int64{k.searches.Load(), k.relevance.Load()}
 		}
-		k.day = journal.NodeDay{Life: k.cfg.Life, Day: day, Up: make([]byte, minutesADay/8)}
+		k.day = storeapi.NodeDay{Life: k.cfg.Life, Day: day, Up: make([]byte, minutesADay/8)}
 	}
 	k.day.Searches, k.day.Relevance = k.searches.Load()-k.before[0], k.relevance.Load()-k.before[1]
 	if k.cfg.Serves == nil || !k.cfg.Serves() {
@@ -122,7 +122,7 @@ func (k *Keeper) note() {
 	}
 	k.served = now
 	for m := since.Truncate(time.Minute); !m.After(now); m = m.Add(time.Minute) {
-		if journal.DayOf(m) == k.day.Day {
+		if storeapi.DayOf(m) == k.day.Day {
 			minute := m.Hour()*60 + m.Minute()
 			k.day.Up[minute/8] |= 1 << (minute % 8)
 		}
@@ -154,7 +154,7 @@ func (k *Keeper) readRecent(ctx context.Context) {
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
 	defer cancel()
-	today := journal.DayOf(k.cfg.Now())
+	today := storeapi.DayOf(k.cfg.Now())
 	h, err := k.read(ctx, "", today-month+1, today)
 	k.next = k.cfg.Now().Add(max(reportInterval, readCostFactor*time.Since(start)))
 	if err != nil {
@@ -181,7 +181,7 @@ func (r Recent) Age(now time.Time) float64 {
 	return now.Sub(r.At).Seconds()
 }
 
-func (k *Keeper) read(ctx context.Context, tenant string, from, to journal.Day) (*history, error) {
+func (k *Keeper) read(ctx context.Context, tenant string, from, to storeapi.Day) (*history, error) {
 	days, err := k.cfg.Store.Usage(ctx, tenant, from, to)
 	if err != nil {
 		return nil, err
@@ -195,8 +195,8 @@ func (k *Keeper) read(ctx context.Context, tenant string, from, to journal.Day) 
 
 // Report returns each of the last days, oldest first, and their total, for one tenant or, with "", for all.
 func (k *Keeper) Report(ctx context.Context, tenant string, days int) (each []Figures, total Figures, err error) {
-	to := journal.DayOf(k.cfg.Now())
-	from := to - journal.Day(days) + 1
+	to := storeapi.DayOf(k.cfg.Now())
+	from := to - storeapi.Day(days) + 1
 	h, err := k.read(ctx, tenant, from, to)
 	if err != nil {
 		return nil, Figures{}, err

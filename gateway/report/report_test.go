@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/embedded"
 )
 
@@ -17,7 +17,7 @@ func near(a, b float64) bool { return math.Abs(a-b) < 1e-6 || math.IsNaN(a) && m
 
 // F2: averages are over what there is, and availability is that of minutes and of calls.
 func TestF2_FiguresAddUp(t *testing.T) {
-	const today = journal.Day(20_000)
+	const today = storeapi.Day(20_000)
 	now := today.Time().Add(10 * time.Minute)
 	up := func(minutes ...int) []byte {
 		b := make([]byte, minutesADay/8)
@@ -26,10 +26,10 @@ func TestF2_FiguresAddUp(t *testing.T) {
 		}
 		return b
 	}
-	h := newHistory(now, []journal.DayUsage{
-		{Day: today - 1, Usage: journal.Usage{Calls: 10, Failed: 1, Users: 4, MonthUsers: 5, Ratings: 1, RatingSum: 5, Begun: 2, Filled: 1, FillMillis: 120_000}},
-		{Day: today, Usage: journal.Usage{Calls: 10, Users: 3, MonthUsers: 6, Ratings: 3, RatingSum: 6, Documents: 4, DocumentMillis: 6000}},
-	}, []journal.NodeDay{
+	h := newHistory(now, []storeapi.DayUsage{
+		{Day: today - 1, Usage: storeapi.Usage{Calls: 10, Failed: 1, Users: 4, MonthUsers: 5, Ratings: 1, RatingSum: 5, Begun: 2, Filled: 1, FillMillis: 120_000}},
+		{Day: today, Usage: storeapi.Usage{Calls: 10, Users: 3, MonthUsers: 6, Ratings: 3, RatingSum: 6, Documents: 4, DocumentMillis: 6000}},
+	}, []storeapi.NodeDay{
 		{Life: "a", Day: today - 1, Up: up(1436, 1437), Searches: 1, Relevance: 500_000},
 		{Life: "b", Day: today - 1, Up: up(1437, 1439)},
 		{Life: "b", Day: today, Up: up(0, 1, 2, 9, 10), Searches: 3, Relevance: 900_000},

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -19,14 +19,14 @@ import (
 const CleanupTime = 5 * time.Second
 
 // StoreBlob streams body into a new blob of the caller's tenant.
-func (b *Backend) StoreBlob(ctx context.Context, body io.Reader) (journal.BlobInfo, error) {
+func (b *Backend) StoreBlob(ctx context.Context, body io.Reader) (storeapi.BlobInfo, error) {
 	w, err := b.Blobs.CreateBlob(ctx, caller.FromContext(ctx).Principal.Tenant)
 	if err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	defer w.Abort()
 	if _, err := io.Copy(w, body); err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	return w.Commit(ctx)
 }
@@ -49,21 +49,21 @@ func (b *Backend) DeleteBlobs(ctx context.Context, ids ...string) {
 }
 
 // Blobs keeps the bytes of documents until a grain claims them;
-// [journal.BlobStore] satisfies it.
+// [storeapi.BlobStore] satisfies it.
 type Blobs interface {
-	CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error)
-	PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]journal.BlobInfo, error)
-	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error)
+	CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWriter, error)
+	PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]storeapi.BlobInfo, error)
+	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error)
 	DeleteBlob(ctx context.Context, tenant, id string) error
 	// ClaimedBlobs lists the unclaimed blobs if the identity has only a tenant.
-	ClaimedBlobs(ctx context.Context, id journal.Identity, after string, limit int) ([]string, error)
+	ClaimedBlobs(ctx context.Context, id storeapi.Identity, after string, limit int) ([]string, error)
 }
 
-// Files reads the files of tenants; [journal.FileStore] satisfies it.
+// Files reads the files of tenants; [storeapi.FileStore] satisfies it.
 type Files interface {
 	// Files reads files by their ids; unknown ones are left out.
-	Files(ctx context.Context, tenant string, ids []string) ([]journal.File, error)
-	ListFiles(ctx context.Context, tenant string, q journal.FileQuery) ([]journal.File, error)
+	Files(ctx context.Context, tenant string, ids []string) ([]storeapi.File, error)
+	ListFiles(ctx context.Context, tenant string, q storeapi.FileQuery) ([]storeapi.File, error)
 }
 
 const (

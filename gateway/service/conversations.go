@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Conversations keeps the conversations that previous_answer_id continues; [journal.TTLStore] satisfies it. A value
+// Conversations keeps the conversations that previous_answer_id continues; [storeapi.TTLStore] satisfies it. A value
 // is a JSON array of turns, each with its "question".
 type Conversations = answertext.Entries
 

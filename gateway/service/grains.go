@@ -13,8 +13,8 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -161,16 +161,16 @@ func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *k
 			return e
 		}
 	}
-	if errors.Is(err, journal.ErrFull) {
+	if errors.Is(err, storeapi.ErrFull) {
 		return kb.StoreFullError()
 	}
-	if errors.Is(err, journal.ErrBucketUnavailable) {
+	if errors.Is(err, storeapi.ErrBucketUnavailable) {
 		b.Log.WarnContext(ctx, "the bucket is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
 		return kb.BucketUnavailableError()
 	}
 	late, cancelled := errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled)
 	switch {
-	case (errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt)) && (ctx.Err() == nil || !late && !cancelled):
+	case (errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt)) && (ctx.Err() == nil || !late && !cancelled):
 		// An in-doubt write here is of an unreferenced blob, so nothing has changed. The store's own timeout may have
 		// passed, which is not the caller's deadline.
 		b.Log.WarnContext(ctx, "storage is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))

@@ -17,8 +17,8 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -266,14 +266,14 @@ func (e *exporter) source(w *archive.Writer, s *nodev1.SourceRef) (there bool, e
 		return true, nil
 	}
 	body, info, err := e.Blobs.OpenBlob(e.ctx, caller.FromContext(e.ctx).Principal.Tenant, s.GetBlob())
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = body.Close() }()
-	if err = w.Source(info.SHA256, info.Size, body); errors.Is(err, journal.ErrNotFound) {
+	if err = w.Source(info.SHA256, info.Size, body); errors.Is(err, storeapi.ErrNotFound) {
 		return false, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "A document was erased while it was being exported. Start the export again.")
 	}
 	return true, err

@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/content"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -76,8 +76,8 @@ func archivedFile(f tenant.File) archive.Document {
 // fileImporter imports the files of a tenant's archive. It is the sink of their part.
 type fileImporter struct {
 	im    *tenantImporter
-	blobs map[string]journal.BlobInfo // by hash; nil when nothing is stored
-	used  map[string]bool             // those claimed by a file
+	blobs map[string]storeapi.BlobInfo // by hash; nil when nothing is stored
+	used  map[string]bool              // those claimed by a file
 	list  []archive.Document
 	bytes int64
 	next  int64 // size at which the quota is checked next
@@ -179,8 +179,8 @@ func (fi *fileImporter) add(d archive.Document) error {
 }
 
 // kept returns the blobs of the files that this import created, by hash.
-func (fi *fileImporter) kept() map[string]journal.BlobInfo {
-	out := make(map[string]journal.BlobInfo)
+func (fi *fileImporter) kept() map[string]storeapi.BlobInfo {
+	out := make(map[string]storeapi.BlobInfo)
 	for sha := range fi.used {
 		out[sha] = fi.blobs[sha]
 	}

@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -106,7 +106,7 @@ func (im *importer) addLine(uid string, line planLine) error {
 }
 
 // claim returns a blob for one document. Each has its own, which is erased with it.
-func (im *importer) claim(sha string) (journal.BlobInfo, error) {
+func (im *importer) claim(sha string) (storeapi.BlobInfo, error) {
 	info := im.blobs[sha]
 	if !im.used[sha] {
 		im.used[sha] = true
@@ -114,7 +114,7 @@ func (im *importer) claim(sha string) (journal.BlobInfo, error) {
 	}
 	r, _, err := im.Blobs.OpenBlob(im.ctx, caller.FromContext(im.ctx).Principal.Tenant, info.ID)
 	if err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	defer func() { _ = r.Close() }()
 	info, err = im.StoreBlob(im.ctx, r)
@@ -189,7 +189,7 @@ func (im *importer) unclaimed(given []string) (out []string) {
 	for _, id := range given {
 		mine[id] = true
 	}
-	of := journal.Identity{Tenant: caller.FromContext(im.ctx).Principal.Tenant}
+	of := storeapi.Identity{Tenant: caller.FromContext(im.ctx).Principal.Tenant}
 	for after := ""; ; {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(im.ctx), service.CleanupTime)
 		page, err := im.Blobs.ClaimedBlobs(ctx, of, after, 1000)

@@ -18,8 +18,8 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/gateway/service/content"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -33,7 +33,7 @@ func (s archives) ImportKnowledgeBase(ctx context.Context, stream granaryv1conne
 	if err != nil {
 		return nil, err
 	}
-	im := &importer{Backend: s.Backend, ctx: ctx, spec: spec, blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool), nextCheck: service.QuotaCheckBytes,
+	im := &importer{Backend: s.Backend, ctx: ctx, spec: spec, blobs: make(map[string]storeapi.BlobInfo), used: make(map[string]bool), nextCheck: service.QuotaCheckBytes,
 		key: cmp.Or(spec.GetRequestId(), uuid.NewString())}
 	defer im.clean()
 	if im.tenant, err = im.limits(); err != nil {
@@ -60,16 +60,16 @@ type importer struct {
 
 	key       string // identifies the request
 	create    *v1.CreateKnowledgeBaseRequest
-	blobs     map[string]journal.BlobInfo // sources by hash
-	used      map[string]bool             // those given to a document
-	copies    []string                    // copies for further documents with the same source
-	known     bool                        // a retried request, whose data may already exist
-	whole     bool                        // all blobs are claimed
-	bytes     int64                       // of sources so far
-	nextCheck int64                       // size at which the quota is checked next
-	plan      journal.BlobWriter          // lines of documents to add
-	planID    string                      // its blob
-	archives  map[string]bool             // ids of the ZIP and tar documents that have members
+	blobs     map[string]storeapi.BlobInfo // sources by hash
+	used      map[string]bool              // those given to a document
+	copies    []string                     // copies for further documents with the same source
+	known     bool                         // a retried request, whose data may already exist
+	whole     bool                         // all blobs are claimed
+	bytes     int64                        // of sources so far
+	nextCheck int64                        // size at which the quota is checked next
+	plan      storeapi.BlobWriter          // lines of documents to add
+	planID    string                       // its blob
+	archives  map[string]bool              // ids of the ZIP and tar documents that have members
 	documents int64
 	expired   int64
 	checked   bool // validate only; nothing is stored
@@ -79,7 +79,7 @@ type importer struct {
 
 	// Of a tenant's archive: its files, and the bytes of them by hash.
 	files     map[string]bool
-	fileBlobs map[string]journal.BlobInfo
+	fileBlobs map[string]storeapi.BlobInfo
 
 	// Maps the workspace of a knowledge base in a tenant's archive to its target.
 	workspaceFor func(workspace string) string

@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -63,7 +63,7 @@ type tenantImporter struct {
 
 	filing    *fileImporter // in progress
 	files     map[string]bool
-	fileBlobs map[string]journal.BlobInfo
+	fileBlobs map[string]storeapi.BlobInfo
 
 	out *v1.ImportTenantResponse
 }
@@ -145,7 +145,7 @@ func (im *tenantImporter) Files() (archive.Sink, error) {
 	if err := im.set(); err != nil {
 		return nil, err
 	}
-	im.filing = &fileImporter{im: im, blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool), next: service.QuotaCheckBytes}
+	im.filing = &fileImporter{im: im, blobs: make(map[string]storeapi.BlobInfo), used: make(map[string]bool), next: service.QuotaCheckBytes}
 	return im.filing, nil
 }
 
@@ -155,7 +155,7 @@ func (im *tenantImporter) KnowledgeBase(id string) (archive.Sink, error) {
 	if err := im.set(); err != nil {
 		return nil, err
 	}
-	im.part = &importer{Backend: im.Backend, ctx: im.ctx, tenant: im.limits, blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool),
+	im.part = &importer{Backend: im.Backend, ctx: im.ctx, tenant: im.limits, blobs: make(map[string]storeapi.BlobInfo), used: make(map[string]bool),
 		nextCheck: service.QuotaCheckBytes, hasDirectory: true, files: im.files, fileBlobs: im.fileBlobs, key: im.key + "/" + id, spec: &v1.ImportSpec{KnowledgeBaseId: id, ValidateOnly: im.spec.GetValidateOnly()},
 		workspaceFor: func(workspace string) string {
 			if !im.workspaces[workspace] || im.spec.GetValidateOnly() { // a workspace that does not exist yet cannot be checked

@@ -21,7 +21,7 @@ import (
 
 	"github.com/maypok86/otter/v2"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Kind is the kind of a cached value. Hits and misses are counted by kind.
@@ -35,7 +35,7 @@ const (
 )
 
 // kindNames are the names of the kinds as operators see them.
-var kindNames = [numKinds]string{Questions: journal.CachedQueryVectors, Answers: journal.CachedSearchResults}
+var kindNames = [numKinds]string{Questions: storeapi.CachedQueryVectors, Answers: storeapi.CachedSearchResults}
 
 // Config bounds a [Cache].
 type Config struct {
@@ -65,8 +65,8 @@ type entry struct {
 	kb      string // "": no knowledge base
 }
 
-func (k entry) location() journal.CacheKey {
-	return journal.CacheKey{Kind: kindNames[k.kind], Tenant: k.tenant, KnowledgeBase: k.kb}
+func (k entry) location() storeapi.CacheKey {
+	return storeapi.CacheKey{Kind: kindNames[k.kind], Tenant: k.tenant, KnowledgeBase: k.kb}
 }
 
 // expiry restarts the TTL of an entry when it is written, and that of a sliding one also when it is read.

@@ -3,14 +3,14 @@ package cache
 import (
 	"slices"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // dropLog lists the dropped patterns in order. A value whose computation began before a matching
 // drop may be stale, and is not cached.
 type dropLog struct {
 	trimmed int // drops that came before recent
-	recent  []journal.CachePattern
+	recent  []storeapi.CachePattern
 }
 
 // maxDrops bounds the drop log. A value whose computation began before the oldest logged drop is
@@ -45,13 +45,13 @@ func (c *Cache) droppedSince(seq int, k entry) bool {
 
 // Drop removes the values that match p from this node's memory, and returns their number. After it
 // returns, no matching computation that began earlier is cached or shared.
-func (c *Cache) Drop(p journal.CachePattern) (values int) {
+func (c *Cache) Drop(p storeapi.CachePattern) (values int) {
 	if c == nil {
 		return 0
 	}
 	for {
 		old := c.dropped.Load()
-		d := &dropLog{recent: []journal.CachePattern{p}}
+		d := &dropLog{recent: []storeapi.CachePattern{p}}
 		if old != nil {
 			d.trimmed, d.recent = old.trimmed, slices.Concat(old.recent, d.recent)
 		}

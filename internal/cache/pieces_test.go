@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func TestOnlyPiecesOutliveTheTTLWhileTheyAreUsed_D1(t *testing.T) {
@@ -43,7 +43,7 @@ func TestRemovedPiecesDoNotComeBack_D1(t *testing.T) {
 	if v := other.Get(PieceKey{"b", 0}); v != nil {
 		t.Errorf("another tenant gets %v", v)
 	}
-	if c.Drop(journal.CachePattern{Tenant: "acme"}); !pieces.Dropped() || other.Dropped() || c.Stats().Bytes != 0 {
+	if c.Drop(storeapi.CachePattern{Tenant: "acme"}); !pieces.Dropped() || other.Dropped() || c.Stats().Bytes != 0 {
 		t.Errorf("after a drop: %+v", c.Stats())
 	}
 }

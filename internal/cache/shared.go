@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Shared configures the cache level that nodes share.
 type Shared struct {
-	Store journal.SharedCache // must answer or fail quickly
-	TTL   time.Duration       // time to live
+	Store storeapi.SharedCache // must answer or fail quickly
+	TTL   time.Duration        // time to live
 	// Basis is what values depend on besides their keys: the node's settings and version. Nodes
 	// with different bases share no values.
 	Basis string
@@ -67,8 +67,8 @@ func (s *sharedLevel) waitForPuts() {
 	}
 }
 
-func (s *sharedLevel) location(kind Kind, key Key) journal.CacheKey {
-	return journal.CacheKey{Kind: kindNames[kind], Tenant: key.tenant, KnowledgeBase: key.kb,
+func (s *sharedLevel) location(kind Kind, key Key) storeapi.CacheKey {
+	return storeapi.CacheKey{Kind: kindNames[kind], Tenant: key.tenant, KnowledgeBase: key.kb,
 		Key: sha256.Sum256(append([]byte(s.Basis), key.hash[:]...))}
 }
 

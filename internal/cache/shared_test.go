@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/storagetest"
 )
 
@@ -24,7 +24,7 @@ var texts = Codec[string]{
 }
 
 // node is a cache that shares its values with others.
-func node(t *testing.T, with journal.SharedCache, basis string) *Cache {
+func node(t *testing.T, with storeapi.SharedCache, basis string) *Cache {
 	t.Helper()
 	c := open(t, 1<<20)
 	t.Cleanup(c.Share(Shared{Store: with, TTL: 30 * time.Minute, Basis: basis}))
@@ -118,7 +118,7 @@ func TestWhatIsDroppedDoesNotComeBack_D2(t *testing.T) {
 		<-begun
 		g := c.Group(Answers, "acme", "notes")
 		g.Put("", 100, "x")
-		p := journal.CachePattern{Tenant: "acme"}
+		p := storeapi.CachePattern{Tenant: "acme"}
 		if n := c.Drop(p); n != 2 {
 			t.Errorf("%d values dropped", n)
 		}
@@ -138,7 +138,7 @@ func TestWhatIsDroppedDoesNotComeBack_D2(t *testing.T) {
 		}
 		other := c.Group(Answers, "globex", "notes")
 		for range 2 * maxDrops {
-			c.Drop(journal.CachePattern{Tenant: "nobody"})
+			c.Drop(storeapi.CachePattern{Tenant: "nobody"})
 		}
 		if !other.Dropped() || len(c.dropped.Load().recent) != maxDrops || c.dropSeq() != 2*maxDrops+1 {
 			t.Error("drops are not remembered in bounds")

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/searchtest"
@@ -55,7 +55,7 @@ func growWith(b *testing.B, c *searchtest.Corpus, x *search.Index, chunks int) {
 			d := search.SegmentDoc{ID: fmt.Sprint("doc", n)}
 			for range 5 {
 				d.Chunks = append(d.Chunks, pipeline.Chunk{Text: c.Text(80)})
-				d.Embeddings = append(d.Embeddings, pipeline.Embedding{Vectors: journal.Quantize([][]float32{c.Vector()})})
+				d.Embeddings = append(d.Embeddings, pipeline.Embedding{Vectors: storeapi.Quantize([][]float32{c.Vector()})})
 			}
 			docs = append(docs, d)
 		}

@@ -5,11 +5,11 @@ import (
 	"io"
 	"slices"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Rewrap replaces a key record while it is extracted. Nil keeps the records.
-type Rewrap func(journal.KeyRecord) (journal.KeyRecord, error)
+type Rewrap func(storeapi.KeyRecord) (storeapi.KeyRecord, error)
 
 // ExtractTenant copies what a restore of one tenant needs into a smaller, unsigned backup. The output is
 // complete only if the input is intact.
@@ -17,13 +17,13 @@ func ExtractTenant(out io.Writer, r *Reader, tenant string, rewrap Rewrap) error
 	content := []string{"files", "attempts", "chunks", "vectors", "blobs", "blob_parts", "indexes", "index_parts"}
 	return extract(out, r, rewrap, func(table string) bool { return isLedgerTable(table) || slices.Contains(content, table) },
 		func(owner []byte) bool {
-			return string(owner) == tenant || r.table.Name == "tenant_keys" && string(owner) == journal.StoreKeys
+			return string(owner) == tenant || r.table.Name == "tenant_keys" && string(owner) == storeapi.StoreKeys
 		})
 }
 
 // ExtractLedger is like [ExtractTenant], for the keys, journals and receipts of all tenants.
 func ExtractLedger(out io.Writer, r *Reader, rewrap Rewrap) error {
-	return extract(out, r, rewrap, isLedgerTable, func(owner []byte) bool { return string(owner) != journal.MasterKeys })
+	return extract(out, r, rewrap, isLedgerTable, func(owner []byte) bool { return string(owner) != storeapi.MasterKeys })
 }
 
 func extract(out io.Writer, r *Reader, rewrap Rewrap, wantsTable func(string) bool, wantsOwner func([]byte) bool) error {

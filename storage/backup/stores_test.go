@@ -15,7 +15,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/pgtest"
@@ -126,8 +126,8 @@ func TestO1_SourceFileDeletedDuringABackupIsInItAndDelaysTheReceipt(t *testing.T
 	store, err := embedded.Open(ctx, embedded.Config{Dir: dir})
 	check(t, err)
 	defer store.Close()
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "kb"}
-	_, _, err = store.Acquire(ctx, id, journal.Claim{Node: "n"})
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "kb"}
+	_, _, err = store.Acquire(ctx, id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	content := bytes.Repeat([]byte("0123456"), 2*backup.BlobPartSize/7+1)[:2*backup.BlobPartSize]
 	blob, err := store.CreateBlob(ctx, id.Tenant)
@@ -140,11 +140,11 @@ func TestO1_SourceFileDeletedDuringABackupIsInItAndDelaysTheReceipt(t *testing.T
 
 	file := &hookedWriter{hook: func() {
 		check(t, store.DeleteBlob(ctx, id.Tenant, info.ID))
-		if err := store.PurgeDeleted(ctx, id); !errors.Is(err, journal.ErrUnavailable) {
+		if err := store.PurgeDeleted(ctx, id); !errors.Is(err, storeapi.ErrUnavailable) {
 			t.Errorf("purging while the file is still needed: %v", err)
 		}
-		check(t, store.PurgeDeleted(ctx, journal.Identity{Kind: "kb", Tenant: "globex", ID: "kb"}), store.Collect(ctx))
-		if _, err := store.PutSealedBlob(ctx, id.Tenant, journal.SealedBlob{ID: info.ID}, bytes.NewReader(content), nil); !errors.Is(err, journal.ErrUnavailable) {
+		check(t, store.PurgeDeleted(ctx, storeapi.Identity{Kind: "kb", Tenant: "globex", ID: "kb"}), store.Collect(ctx))
+		if _, err := store.PutSealedBlob(ctx, id.Tenant, storeapi.SealedBlob{ID: info.ID}, bytes.NewReader(content), nil); !errors.Is(err, storeapi.ErrUnavailable) {
 			t.Errorf("re-encrypting a file during the backup: %v", err)
 		}
 	}}

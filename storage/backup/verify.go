@@ -8,13 +8,13 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // A Keyring checks a backup against a master key.
 type Keyring interface {
 	// Add fails unless the master key unwraps the record. Records arrive ordered by tenant.
-	Add(ctx context.Context, r journal.KeyRecord) error
+	Add(ctx context.Context, r storeapi.KeyRecord) error
 	// Authenticates reports whether the store whose keys were added signed the digest.
 	Authenticates(digest, signature []byte) bool
 }
@@ -105,7 +105,7 @@ func (c *counter) count(ctx context.Context, r *Reader, keys Keyring) error {
 	}
 	name := r.Bytes("tenant")
 	if r.table.Name == "accesses" || r.table.Name == "access_blocks" {
-		tenant, _ := journal.ParseAuditScope(string(name))
+		tenant, _ := storeapi.ParseAuditScope(string(name))
 		name = []byte(tenant)
 	}
 	t := c.tenants[string(name)]
@@ -140,11 +140,11 @@ func (c *counter) count(ctx context.Context, r *Reader, keys Keyring) error {
 	return nil
 }
 
-func (c *counter) countKeys(ctx context.Context, record journal.KeyRecord, keys Keyring) error {
+func (c *counter) countKeys(ctx context.Context, record storeapi.KeyRecord, keys Keyring) error {
 	switch {
 	case record.Destroyed():
 		return nil
-	case record.Tenant == journal.MasterKeys:
+	case record.Tenant == storeapi.MasterKeys:
 		c.KMS = record.Master
 	case !slices.Contains(c.MasterKeyIDs, record.Master):
 		c.MasterKeyIDs = append(c.MasterKeyIDs, record.Master)
@@ -170,6 +170,6 @@ func (c *counter) countGrain(r *Reader) {
 }
 
 // keyRecord returns the current row of tenant_keys, without its times.
-func keyRecord(r *Reader) journal.KeyRecord {
-	return journal.KeyRecord{Tenant: r.Text("tenant"), Version: r.Int("version"), Wrapped: slices.Clone(r.Bytes("wrapped")), Master: r.Text("master")}
+func keyRecord(r *Reader) storeapi.KeyRecord {
+	return storeapi.KeyRecord{Tenant: r.Text("tenant"), Version: r.Int("version"), Wrapped: slices.Clone(r.Bytes("wrapped")), Master: r.Text("master")}
 }

@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3/s3test"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/backup"
@@ -51,15 +51,15 @@ func TestO3_OnlyErasureOrTimeRemovesAnObject(t *testing.T) {
 		}
 		w.delete(first)
 		w.sweep(false)
-		w.must(w.store.PurgeDeleted(w.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: "another"}))
+		w.must(w.store.PurgeDeleted(w.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "another"}))
 		w.expectObjects(2)
 
 		w.server.SetHook(s3test.Fail(http.StatusForbidden, "AccessDenied"))
-		w.expectError("an erasure during an outage", w.purge(), journal.ErrBucketUnavailable)
+		w.expectError("an erasure during an outage", w.purge(), storeapi.ErrBucketUnavailable)
 		_, err = w.tryPut(large)
-		w.expectError("an upload during an outage", err, journal.ErrBucketUnavailable)
+		w.expectError("an upload during an outage", err, storeapi.ErrBucketUnavailable)
 		_, _, err = w.store.OpenBlob(w.Context(), "acme", second)
-		w.expectError("a read during an outage", err, journal.ErrBucketUnavailable)
+		w.expectError("a read during an outage", err, storeapi.ErrBucketUnavailable)
 		w.expectBytes(w.openBlob(small), minBytes/2)
 		w.put(minBytes / 2)
 
@@ -87,10 +87,10 @@ func TestO3_PartsOfUploadsExpireBeforeReplacedFiles(t *testing.T) {
 // dying never gets to record the end of an upload.
 type dying struct{ bucket.Inner }
 
-func (dying) CommitObject(context.Context, journal.Object, int64, []byte, []byte) error {
-	return journal.ErrInDoubt
+func (dying) CommitObject(context.Context, storeapi.Object, int64, []byte, []byte) error {
+	return storeapi.ErrInDoubt
 }
-func (dying) AbandonObject(context.Context, journal.Object) error { return journal.ErrUnavailable }
+func (dying) AbandonObject(context.Context, storeapi.Object) error { return storeapi.ErrUnavailable }
 
 func TestO3_SweepRemovesOrphansAndUnfinishedUploads(t *testing.T) {
 	onEachStore(t, func(w *world) {
@@ -98,7 +98,7 @@ func TestO3_SweepRemovesOrphansAndUnfinishedUploads(t *testing.T) {
 		w.inner = dying{healthy}
 		w.open("original", w.client)
 		_, err := w.tryPut(large)
-		w.expectError("a commit that never happens", err, journal.ErrInDoubt)
+		w.expectError("a commit that never happens", err, storeapi.ErrInDoubt)
 		w.inner = healthy
 		w.open("original", w.client)
 		w.must(w.client.Put(ctx, "sources/original/"+uuid.NewString(), []byte("its record was lost in a failover")))
@@ -117,7 +117,7 @@ func TestO3_SweepRemovesOrphansAndUnfinishedUploads(t *testing.T) {
 			w.Errorf("an immediate sweep: %+v", p)
 		}
 		_, err = slow.Commit(ctx)
-		w.expectError("the commit of a swept upload", err, journal.ErrUnavailable)
+		w.expectError("the commit of a swept upload", err, storeapi.ErrUnavailable)
 		w.expectObjects(2)
 		uploads, err := w.client.Uploads(ctx, "")
 		counts, err1 := w.bucket.Count(ctx)
@@ -136,7 +136,7 @@ func TestO3_UploadThatASweepOvertakesFails(t *testing.T) {
 		w.must(err)
 		w.sweep(true)
 		_, err = b.Commit(w.Context())
-		w.expectError("the commit", err, journal.ErrUnavailable)
+		w.expectError("the commit", err, storeapi.ErrUnavailable)
 		w.expectObjects(0)
 	})
 }
@@ -174,7 +174,7 @@ func TestO3_MoveAndReencryptionKeepOpenReadersWorking(t *testing.T) {
 		w.expectBytes(w.openBlob(id), parts)
 		w.expectBytes(w.openBlob(small), 100)
 		w.delete(id)
-		w.expectError("an erasure without the bucket that has a copy", w.purge(), journal.ErrBucketUnavailable)
+		w.expectError("an erasure without the bucket that has a copy", w.purge(), storeapi.ErrBucketUnavailable)
 		w.open("original", w.client)
 		w.must(w.purge())
 		w.expectObjects(0)
@@ -209,7 +209,7 @@ func TestO3_CopyDeletesTheOriginalsObjectsOnlyAfterAdoption(t *testing.T) {
 		w.delete(w.put(large))
 		w.must(w.purge())
 		w.delete(inherited)
-		w.expectError("the erasure of an inherited object", w.purge(), journal.ErrUnavailable)
+		w.expectError("the erasure of an inherited object", w.purge(), storeapi.ErrUnavailable)
 		w.sweep(true)
 		w.expectObjects(2)
 		warnings, err := w.bucket.Check(w.Context())
@@ -234,7 +234,7 @@ func TestO1_BackupHasTheObjectsAndDelaysTheirErasure(t *testing.T) {
 		w.must(err)
 		out.OpenPointer = func(part []byte) (io.ReadCloser, error) {
 			w.delete(id)
-			w.expectError("an erasure during the backup", w.purge(), journal.ErrBackupRunning)
+			w.expectError("an erasure during the backup", w.purge(), storeapi.ErrBackupRunning)
 			return w.bucket.OpenPointer(ctx, part)
 		}
 		source := w.inner.(interface {
@@ -289,7 +289,7 @@ func TestO3_WrongBucketLostObjectAndBrokenConnectionAreToldApart(t *testing.T) {
 	w.open("original", w.client)
 	w.must(w.client.Delete(t.Context(), w.expectObjects(1)[0]))
 	_, _, err = w.store.OpenBlob(t.Context(), "acme", id)
-	w.expectError("a read of a lost object", err, journal.ErrCorrupt)
+	w.expectError("a read of a lost object", err, storeapi.ErrCorrupt)
 	if p := w.move(false); p.Damaged != 1 {
 		t.Errorf("the move of a lost object: %+v", p)
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 )
 
@@ -16,7 +16,7 @@ const markerText = "This folder holds encrypted source files of a Granary cluste
 func markerOf(namespace string) string { return folderOf(namespace) + "marker" }
 
 // ErrWrongBucket means that the bucket lacks a namespace that the database refers to.
-var ErrWrongBucket = fmt.Errorf("%w: it lacks this cluster's source files", journal.ErrBucketUnavailable)
+var ErrWrongBucket = fmt.Errorf("%w: it lacks this cluster's source files", storeapi.ErrBucketUnavailable)
 
 // IsMisconfigured reports whether a check failed for a reason that waiting cannot fix.
 func IsMisconfigured(err error) bool { return errors.Is(err, ErrWrongBucket) || s3.IsRejection(err) }
@@ -88,7 +88,7 @@ func (s *Store) recordCheck(ctx context.Context, err error) {
 	case err == nil:
 		s.checked.Store(true)
 		s.available.Store(true)
-	case ctx.Err() == nil && errors.Is(err, journal.ErrBucketUnavailable):
+	case ctx.Err() == nil && errors.Is(err, storeapi.ErrBucketUnavailable):
 		s.checked.Store(false)
 		s.available.Store(false)
 	}
@@ -144,11 +144,11 @@ func (s *Store) Count(ctx context.Context) (c Counts, err error) {
 	list, err := s.CountObjects(ctx)
 	for _, n := range list {
 		switch n.State {
-		case journal.ObjectLive:
+		case storeapi.ObjectLive:
 			c.Live, c.LiveBytes = c.Live+n.Count, c.LiveBytes+n.Bytes
-		case journal.ObjectDeleted:
+		case storeapi.ObjectDeleted:
 			c.Deleted += n.Count
-		case journal.ObjectUploading:
+		case storeapi.ObjectUploading:
 			c.Uploading += n.Count
 		}
 		if !owned[n.Namespace] {

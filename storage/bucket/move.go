@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -30,22 +30,22 @@ type MoveProgress struct{ Total, Checked, Moved, MovedBytes, Damaged int64 }
 func (s *Store) Move(ctx context.Context, toBucket bool, report func(MoveProgress)) error {
 	var mu sync.Mutex
 	var p MoveProgress
-	if err := s.eachMovable(ctx, toBucket, func(journal.BlobRef) { p.Total++ }); err != nil {
+	if err := s.eachMovable(ctx, toBucket, func(storeapi.BlobRef) { p.Total++ }); err != nil {
 		return err
 	}
 	report(p)
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(moveConcurrency)
-	err := s.eachMovable(running, toBucket, func(ref journal.BlobRef) {
+	err := s.eachMovable(running, toBucket, func(ref storeapi.BlobRef) {
 		g.Go(func() error {
 			size, err := s.moveBlob(running, ref, toBucket)
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case errors.Is(err, journal.ErrCorrupt):
+			case errors.Is(err, storeapi.ErrCorrupt):
 				p.Damaged++
 				s.cfg.Logger.Error("a damaged source file was not moved", "tenant", ref.Tenant, "blob", ref.ID, "error", err)
-			case errors.Is(err, journal.ErrNotFound): // deleted meanwhile
+			case errors.Is(err, storeapi.ErrNotFound): // deleted meanwhile
 			case err != nil:
 				return err
 			case size > 0:
@@ -62,12 +62,12 @@ func (s *Store) Move(ctx context.Context, toBucket bool, report func(MoveProgres
 	return err
 }
 
-func (s *Store) eachMovable(ctx context.Context, toBucket bool, visit func(journal.BlobRef)) error {
+func (s *Store) eachMovable(ctx context.Context, toBucket bool, visit func(storeapi.BlobRef)) error {
 	var size int64
 	if toBucket {
 		size = int64(s.cfg.MinBytes)
 	}
-	for after := (journal.BlobRef{}); ; {
+	for after := (storeapi.BlobRef{}); ; {
 		list, next, err := s.LargeBlobs(ctx, after, size, !toBucket, movePage)
 		if err != nil {
 			return err
@@ -82,7 +82,7 @@ func (s *Store) eachMovable(ctx context.Context, toBucket bool, visit func(journ
 }
 
 // moveBlob returns the number of bytes moved, or 0 if the blob stays.
-func (s *Store) moveBlob(ctx context.Context, ref journal.BlobRef, toBucket bool) (int64, error) {
+func (s *Store) moveBlob(ctx context.Context, ref storeapi.BlobRef, toBucket bool) (int64, error) {
 	defer s.lockBlob(ref.ID)()
 	move := s.moveToDatabase
 	if toBucket {
@@ -93,15 +93,15 @@ func (s *Store) moveBlob(ctx context.Context, ref journal.BlobRef, toBucket bool
 		if err != nil {
 			return 0, err
 		}
-		size, done, err := move(ctx, b, journal.BlobSwap{BlobRef: ref, OldNote: b.note, Note: b.note})
+		size, done, err := move(ctx, b, storeapi.BlobSwap{BlobRef: ref, OldNote: b.note, Note: b.note})
 		if err = errors.Join(err, b.Close()); err != nil || done {
 			return size, err
 		}
 	}
-	return 0, fmt.Errorf("%w: blob %s keeps changing", journal.ErrUnavailable, ref.ID)
+	return 0, fmt.Errorf("%w: blob %s keeps changing", storeapi.ErrUnavailable, ref.ID)
 }
 
-func (s *Store) moveToBucket(ctx context.Context, b storedBlob, swap journal.BlobSwap) (size int64, done bool, err error) {
+func (s *Store) moveToBucket(ctx context.Context, b storedBlob, swap storeapi.BlobSwap) (size int64, done bool, err error) {
 	if b.object != nil {
 		return 0, true, nil
 	}
@@ -113,7 +113,7 @@ func (s *Store) moveToBucket(ctx context.Context, b storedBlob, swap journal.Blo
 }
 
 // moveToDatabase downloads to a temporary file first, so that no transaction waits for the bucket.
-func (s *Store) moveToDatabase(ctx context.Context, b storedBlob, swap journal.BlobSwap) (size int64, done bool, err error) {
+func (s *Store) moveToDatabase(ctx context.Context, b storedBlob, swap storeapi.BlobSwap) (size int64, done bool, err error) {
 	if b.object == nil {
 		return 0, true, nil
 	}

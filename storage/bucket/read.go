@@ -8,7 +8,7 @@ import (
 	"io"
 	"slices"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 )
 
@@ -23,14 +23,14 @@ const (
 type storedBlob struct {
 	io.Reader // the bytes, unless they are in an object
 	io.Closer
-	info   journal.BlobInfo
+	info   storeapi.BlobInfo
 	note   []byte
-	object *journal.Object
+	object *storeapi.Object
 }
 
-func (s *Store) openStored(ctx context.Context, ref journal.BlobRef) (storedBlob, error) {
+func (s *Store) openStored(ctx context.Context, ref storeapi.BlobRef) (storedBlob, error) {
 	body, info, note, err := s.Inner.OpenSealedBlob(ctx, ref.Tenant, ref.ID)
-	if errors.Is(err, journal.ErrCorrupt) { // a move may have removed its file after its row was read
+	if errors.Is(err, storeapi.ErrCorrupt) { // a move may have removed its file after its row was read
 		body, info, note, err = s.Inner.OpenSealedBlob(ctx, ref.Tenant, ref.ID)
 	}
 	b := storedBlob{Reader: body, Closer: body, info: info, note: note}
@@ -40,7 +40,7 @@ func (s *Store) openStored(ctx context.Context, ref journal.BlobRef) (storedBlob
 	start, err := io.ReadAll(io.LimitReader(body, maxPointer))
 	b.Reader = io.MultiReader(bytes.NewReader(start), body)
 	if err == nil && isPointer(start) {
-		var o journal.Object
+		var o storeapi.Object
 		o, err = decodePointer(start)
 		o.Tenant, o.Blob, b.object = ref.Tenant, ref.ID, &o
 	}
@@ -50,10 +50,10 @@ func (s *Store) openStored(ctx context.Context, ref journal.BlobRef) (storedBlob
 	return b, err
 }
 
-// OpenSealedBlob implements journal.SealedStore. The reader survives a move of the blob.
-func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, []byte, error) {
+// OpenSealedBlob implements storeapi.SealedStore. The reader survives a move of the blob.
+func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, []byte, error) {
 	open := func(ctx context.Context) (storedBlob, io.ReadCloser, error) {
-		b, err := s.openStored(ctx, journal.BlobRef{Tenant: tenant, ID: id})
+		b, err := s.openStored(ctx, storeapi.BlobRef{Tenant: tenant, ID: id})
 		if err != nil || b.object == nil {
 			return b, b, err
 		}
@@ -63,7 +63,7 @@ func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadC
 	}
 	b, body, err := open(ctx)
 	if err != nil {
-		return nil, journal.BlobInfo{}, nil, err
+		return nil, storeapi.BlobInfo{}, nil, err
 	}
 	return &resumingReader{ReadCloser: body, reopen: func() (io.ReadCloser, error) {
 		_, body, err := open(context.WithoutCancel(ctx))
@@ -82,7 +82,7 @@ func (s *Store) OpenPointer(ctx context.Context, part []byte) (io.ReadCloser, er
 		return nil, err
 	}
 	r := &resumingReader{reopen: func() (io.ReadCloser, error) { return s.openObject(ctx, o) }}
-	if r.ReadCloser, err = r.reopen(); errors.Is(err, journal.ErrCorrupt) {
+	if r.ReadCloser, err = r.reopen(); errors.Is(err, storeapi.ErrCorrupt) {
 		return io.NopCloser(bytes.NewReader([]byte{0})), nil
 	}
 	if err != nil {
@@ -92,7 +92,7 @@ func (s *Store) OpenPointer(ctx context.Context, part []byte) (io.ReadCloser, er
 }
 
 // openObject opens an object. ctx ends the wait for it, but not the reader.
-func (s *Store) openObject(ctx context.Context, o journal.Object) (io.ReadCloser, error) {
+func (s *Store) openObject(ctx context.Context, o storeapi.Object) (io.ReadCloser, error) {
 	if s.cfg.Client == nil {
 		return nil, errNoBucket
 	}
@@ -114,27 +114,27 @@ func (s *Store) openObject(ctx context.Context, o journal.Object) (io.ReadCloser
 }
 
 // explainMissing tells a lost object from an erased one, and from a wrong bucket.
-func (s *Store) explainMissing(ctx context.Context, o journal.Object) error {
+func (s *Store) explainMissing(ctx context.Context, o storeapi.Object) error {
 	if err := errors.Join(s.checkNotErased(ctx, o), s.checkMarker(ctx, o.Namespace)); err != nil {
 		return err
 	}
-	return s.reportLost(o, journal.ErrNotFound)
+	return s.reportLost(o, storeapi.ErrNotFound)
 }
 
-func (s *Store) reportLost(o journal.Object, cause error) error {
+func (s *Store) reportLost(o storeapi.Object, cause error) error {
 	url := s.cfg.Client.URL(keyOf(o))
 	s.lost.Add(1)
 	s.cfg.Logger.Error("a source file in the bucket is missing or damaged", "object", url, "error", cause)
-	return fmt.Errorf("%w: object %s: %w", journal.ErrCorrupt, url, cause)
+	return fmt.Errorf("%w: object %s: %w", storeapi.ErrCorrupt, url, cause)
 }
 
-func (s *Store) checkNotErased(ctx context.Context, o journal.Object) error {
+func (s *Store) checkNotErased(ctx context.Context, o storeapi.Object) error {
 	if o.Tenant == "" { // a backup's: no object is removed while it runs
 		return nil
 	}
 	recorded, err := s.HasObject(ctx, o)
 	if err == nil && !recorded {
-		return fmt.Errorf("%w: blob %s was erased", journal.ErrNotFound, o.Blob)
+		return fmt.Errorf("%w: blob %s was erased", storeapi.ErrNotFound, o.Blob)
 	}
 	return err
 }
@@ -144,7 +144,7 @@ type objectReader struct {
 	s               *Store
 	ctx             context.Context
 	cancel          func()
-	object          journal.Object
+	object          storeapi.Object
 	body            io.ReadCloser
 	offset, checked int64
 }
@@ -190,7 +190,7 @@ func (r *resumingReader) Read(p []byte) (n int, err error) {
 	for err = r.fault; err == nil; err = r.resume() {
 		n, err = r.ReadCloser.Read(p)
 		r.offset += int64(n)
-		if r.resumes == maxResumes || !errors.Is(err, journal.ErrNotFound) && !errors.Is(err, journal.ErrBucketUnavailable) {
+		if r.resumes == maxResumes || !errors.Is(err, storeapi.ErrNotFound) && !errors.Is(err, storeapi.ErrBucketUnavailable) {
 			return n, err
 		}
 		if n > 0 { // the next read fails again
@@ -213,8 +213,8 @@ func (r *resumingReader) resume() error {
 	return err
 }
 
-// SmallBlobs implements journal.SealedStore.
-func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]journal.SmallBlob, error) {
+// SmallBlobs implements storeapi.SealedStore.
+func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]storeapi.SmallBlob, error) {
 	blobs, err := s.Inner.SmallBlobs(ctx, tenant, ids)
-	return slices.DeleteFunc(blobs, func(b journal.SmallBlob) bool { return isPointer(b.Data) }), err
+	return slices.DeleteFunc(blobs, func(b storeapi.SmallBlob) bool { return isPointer(b.Data) }), err
 }

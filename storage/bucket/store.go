@@ -27,7 +27,7 @@ import (
 	"syscall"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/storage/sealed"
 )
@@ -38,7 +38,7 @@ const DefaultMinBytes = 256 << 10
 // Inner is the store below.
 type Inner interface {
 	sealed.Inner
-	journal.ObjectStore
+	storeapi.ObjectStore
 }
 
 // Config configures a [Store].
@@ -101,7 +101,7 @@ func (s *Store) lockBlob(id string) (unlock func()) {
 
 func folderOf(namespace string) string { return "sources/" + namespace + "/" }
 
-func keyOf(o journal.Object) string { return folderOf(o.Namespace) + o.ID }
+func keyOf(o storeapi.Object) string { return folderOf(o.Namespace) + o.ID }
 
 // A pointer is pointerMark, the blob's first headLen bytes, the object's size as a big-endian u64, and
 // NAMESPACE/ID. An encrypted blob starts with the length of a frame, which is never pointerMark.
@@ -113,21 +113,21 @@ const (
 
 func isPointer(data []byte) bool { return bytes.HasPrefix(data, []byte(pointerMark)) }
 
-func encodePointer(o journal.Object, head [headLen]byte) []byte {
+func encodePointer(o storeapi.Object, head [headLen]byte) []byte {
 	b := binary.BigEndian.AppendUint64(append([]byte(pointerMark), head[:]...), uint64(o.Size))
 	return append(b, o.Namespace+"/"+o.ID...)
 }
 
-func decodePointer(data []byte) (journal.Object, error) {
+func decodePointer(data []byte) (storeapi.Object, error) {
 	const sizeAt = len(pointerMark) + headLen
 	namespace, id, ok := bytes.Cut(data[min(len(data), sizeAt+8):], []byte("/"))
 	if !ok || bytes.ContainsAny(id, "/.") || bytes.Contains(namespace, []byte(".")) {
-		return journal.Object{}, fmt.Errorf("%w: malformed pointer to an object", journal.ErrCorrupt)
+		return storeapi.Object{}, fmt.Errorf("%w: malformed pointer to an object", storeapi.ErrCorrupt)
 	}
-	return journal.Object{Namespace: string(namespace), ID: string(id), Size: int64(binary.BigEndian.Uint64(data[sizeAt:]))}, nil
+	return storeapi.Object{Namespace: string(namespace), ID: string(id), Size: int64(binary.BigEndian.Uint64(data[sizeAt:]))}, nil
 }
 
-var errNoBucket = fmt.Errorf("%w: source files are stored in a bucket, but this node has no bucket settings", journal.ErrBucketUnavailable)
+var errNoBucket = fmt.Errorf("%w: source files are stored in a bucket, but this node has no bucket settings", storeapi.ErrBucketUnavailable)
 
 // storeError converts an error of the S3 client. It does not wrap network errors, because readers would
 // take an unexpected EOF for a truncated blob, and a timeout for their own deadline.
@@ -139,13 +139,13 @@ func storeError(ctx context.Context, err error) error {
 		return ctx.Err()
 	}
 	if errors.Is(err, syscall.ENOSPC) {
-		return fmt.Errorf("%w: %w", journal.ErrFull, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)
 	}
 	if _, local := errors.AsType[*fs.PathError](err); local {
-		return fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
 	if response, ok := errors.AsType[*s3.Error](err); ok {
-		return fmt.Errorf("%w: %w", journal.ErrBucketUnavailable, response)
+		return fmt.Errorf("%w: %w", storeapi.ErrBucketUnavailable, response)
 	}
-	return fmt.Errorf("%w: %s", journal.ErrBucketUnavailable, err.Error())
+	return fmt.Errorf("%w: %s", storeapi.ErrBucketUnavailable, err.Error())
 }

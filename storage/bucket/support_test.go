@@ -18,7 +18,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/internal/s3/s3test"
 	"granary.dev/granary/internal/testkit/testsize"
@@ -62,7 +62,7 @@ type world struct {
 	bucket  *bucket.Store
 	store   *sealed.Store
 	uploads bool
-	fence   journal.Fence
+	fence   storeapi.Fence
 	head    int64
 }
 
@@ -76,7 +76,7 @@ func onEachStore(t *testing.T, test func(w *world)) {
 			}
 			w := newWorld(t, kind)
 			var err error
-			w.fence, _, err = w.store.Acquire(t.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: "kb"}, journal.Claim{Node: "n"})
+			w.fence, _, err = w.store.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "kb"}, storeapi.Claim{Node: "n"})
 			w.must(err)
 			test(w)
 		})
@@ -146,8 +146,8 @@ func (w *world) put(size int) string {
 	id, err := w.tryPut(size)
 	w.must(err)
 	w.head++
-	w.must(w.store.Append(w.Context(), w.fence, journal.Batch{Head: w.head - 1, ClaimBlobs: []string{id},
-		Events: []journal.Event{{Seq: w.head, Time: time.Now(), Type: "added", Data: []byte("{}")}}}))
+	w.must(w.store.Append(w.Context(), w.fence, storeapi.Batch{Head: w.head - 1, ClaimBlobs: []string{id},
+		Events: []storeapi.Event{{Seq: w.head, Time: time.Now(), Type: "added", Data: []byte("{}")}}}))
 	return id
 }
 

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 )
 
@@ -32,9 +32,9 @@ const (
 	removeConcurrency = 16
 )
 
-// PurgeDeleted implements journal.Store. It ignores KeepDeleted, and fails until the bucket has
+// PurgeDeleted implements storeapi.Store. It ignores KeepDeleted, and fails until the bucket has
 // confirmed every deletion.
-func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
+func (s *Store) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
 	if err := s.Inner.PurgeDeleted(ctx, id); err != nil {
 		return err
 	}
@@ -50,8 +50,8 @@ func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(list, func(o journal.Object) bool { return !owned[o.Namespace] }) {
-			return fmt.Errorf("%w: %w", journal.ErrUnavailable, errInherited)
+		if slices.ContainsFunc(list, func(o storeapi.Object) bool { return !owned[o.Namespace] }) {
+			return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, errInherited)
 		}
 		if err := s.remove(ctx, list); err != nil {
 			return err
@@ -60,7 +60,7 @@ func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
 }
 
 // remove deletes objects from the bucket, and then their records.
-func (s *Store) remove(ctx context.Context, list []journal.Object) error {
+func (s *Store) remove(ctx context.Context, list []storeapi.Object) error {
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(removeConcurrency)
 	for _, o := range list {
@@ -181,7 +181,7 @@ func (s *Store) Run(ctx context.Context) {
 			s.recordCheck(ctx, s.checkMarker(ctx, s.clusterID))
 		}
 		w := sweep{s: s, keep: s.cfg.KeepDeleted, uploadTime: uploadTimeout, report: func(SweepProgress) {}}
-		if err := w.run(ctx, listEvery); err != nil && ctx.Err() == nil && !errors.Is(err, journal.ErrBackupRunning) {
+		if err := w.run(ctx, listEvery); err != nil && ctx.Err() == nil && !errors.Is(err, storeapi.ErrBackupRunning) {
 			s.sweepFailures.Add(1)
 			s.cfg.Logger.Warn("failed to sweep the bucket; will retry", "error", err)
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/storage/crashpoint"
 	"granary.dev/granary/storage/internal/smallblob"
@@ -25,17 +25,17 @@ const cleanupTimeout = 10 * time.Second
 type upload struct {
 	s      *Store
 	ctx    context.Context
-	object journal.Object
+	object storeapi.Object
 	head   [headLen]byte
 	to     *s3.Writer
 	sent   bool // the bucket has the object
 }
 
-func (s *Store) beginUpload(ctx context.Context, blob journal.BlobRef) (*upload, error) {
+func (s *Store) beginUpload(ctx context.Context, blob storeapi.BlobRef) (*upload, error) {
 	if err := s.ensureChecked(ctx); err != nil {
 		return nil, err
 	}
-	u := &upload{s: s, ctx: ctx, object: journal.Object{Tenant: blob.Tenant, Blob: blob.ID, Namespace: s.clusterID, ID: uuid.NewString()}}
+	u := &upload{s: s, ctx: ctx, object: storeapi.Object{Tenant: blob.Tenant, Blob: blob.ID, Namespace: s.clusterID, ID: uuid.NewString()}}
 	err := s.BeginObject(ctx, u.object)
 	if err != nil {
 		return nil, err
@@ -76,8 +76,8 @@ func (u *upload) abandon(inDoubt bool) {
 	}
 }
 
-// CreateSealedBlob implements journal.SealedStore.
-func (s *Store) CreateSealedBlob(ctx context.Context, tenant string) (journal.SealedBlobWriter, error) {
+// CreateSealedBlob implements storeapi.SealedStore.
+func (s *Store) CreateSealedBlob(ctx context.Context, tenant string) (storeapi.SealedBlobWriter, error) {
 	w, err := s.Inner.CreateSealedBlob(ctx, tenant)
 	if err != nil || !s.ReceivesUploads() {
 		return w, err
@@ -85,9 +85,9 @@ func (s *Store) CreateSealedBlob(ctx context.Context, tenant string) (journal.Se
 	return &blobWriter{SealedBlobWriter: w, s: s, ctx: ctx, tenant: tenant}, nil
 }
 
-// PutSmallBlobs implements journal.SealedStore. It uploads the blobs that are too large for the database one by one.
-func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journal.SmallBlob) error {
-	inDatabase := make([]journal.SmallBlob, 0, len(blobs))
+// PutSmallBlobs implements storeapi.SealedStore. It uploads the blobs that are too large for the database one by one.
+func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []storeapi.SmallBlob) error {
+	inDatabase := make([]storeapi.SmallBlob, 0, len(blobs))
 	for _, b := range blobs {
 		if len(b.Data) <= s.cfg.MinBytes || !s.ReceivesUploads() {
 			inDatabase = append(inDatabase, b)
@@ -105,10 +105,10 @@ func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journa
 
 // blobWriter holds a blob in memory until it is too large for the database.
 type blobWriter struct {
-	journal.SealedBlobWriter // has the id, and receives a small blob at its commit
-	s                        *Store
-	ctx                      context.Context
-	tenant                   string
+	storeapi.SealedBlobWriter // has the id, and receives a small blob at its commit
+	s                         *Store
+	ctx                       context.Context
+	tenant                    string
 
 	mu     sync.Mutex
 	small  []byte
@@ -137,7 +137,7 @@ func (w *blobWriter) write(p []byte) error {
 			return nil
 		}
 		// Parts are sent whatever becomes of the context: a caller that gives up calls Abort.
-		u, err := w.s.beginUpload(context.WithoutCancel(w.ctx), journal.BlobRef{Tenant: w.tenant, ID: w.ID()})
+		u, err := w.s.beginUpload(context.WithoutCancel(w.ctx), storeapi.BlobRef{Tenant: w.tenant, ID: w.ID()})
 		if err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func (w *blobWriter) write(p []byte) error {
 	return err
 }
 
-// CommitSealed implements journal.SealedBlobWriter.
+// CommitSealed implements storeapi.SealedBlobWriter.
 func (w *blobWriter) CommitSealed(ctx context.Context, size int64, note []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -168,15 +168,15 @@ func (w *blobWriter) CommitSealed(ctx context.Context, size int64, note []byte) 
 		err = w.s.CommitObject(ctx, u.object, size, note, pointer)
 	}
 	if err != nil {
-		u.abandon(errors.Is(err, journal.ErrInDoubt))
+		u.abandon(errors.Is(err, storeapi.ErrInDoubt))
 	}
-	if errors.Is(err, journal.ErrNotFound) {
-		return fmt.Errorf("%w: a sweep of the bucket ended the upload", journal.ErrUnavailable)
+	if errors.Is(err, storeapi.ErrNotFound) {
+		return fmt.Errorf("%w: a sweep of the bucket ended the upload", storeapi.ErrUnavailable)
 	}
 	return err
 }
 
-// Abort implements journal.SealedBlobWriter.
+// Abort implements storeapi.SealedBlobWriter.
 func (w *blobWriter) Abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -188,7 +188,7 @@ func (w *blobWriter) Abort() {
 }
 
 // swapToObject uploads body as a blob's new object. swap says what the blob must still be.
-func (s *Store) swapToObject(ctx context.Context, swap journal.BlobSwap, body io.Reader) (size int64, done bool, err error) {
+func (s *Store) swapToObject(ctx context.Context, swap storeapi.BlobSwap, body io.Reader) (size int64, done bool, err error) {
 	u, err := s.beginUpload(ctx, swap.BlobRef)
 	if err != nil {
 		return 0, false, err
@@ -202,13 +202,13 @@ func (s *Store) swapToObject(ctx context.Context, swap journal.BlobSwap, body io
 		done, err = s.SwapBlob(ctx, swap)
 	}
 	if !done {
-		u.abandon(errors.Is(err, journal.ErrInDoubt))
+		u.abandon(errors.Is(err, storeapi.ErrInDoubt))
 	}
 	return u.object.Size, done, err
 }
 
-// SealedBlobs implements journal.ResealStore.
-func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int) ([]journal.SealedBlob, error) {
+// SealedBlobs implements storeapi.ResealStore.
+func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int) ([]storeapi.SealedBlob, error) {
 	list, err := s.Inner.SealedBlobs(ctx, tenant, after, limit)
 	for i, b := range list {
 		if isPointer(b.Head) {
@@ -218,10 +218,10 @@ func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int
 	return list, err
 }
 
-// PutSealedBlob implements journal.ResealStore. A blob in the bucket gets a new object.
-func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b journal.SealedBlob, r io.Reader, note []byte) (done bool, err error) {
+// PutSealedBlob implements storeapi.ResealStore. A blob in the bucket gets a new object.
+func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.SealedBlob, r io.Reader, note []byte) (done bool, err error) {
 	defer s.lockBlob(b.ID)()
-	ref := journal.BlobRef{Tenant: tenant, ID: b.ID}
+	ref := storeapi.BlobRef{Tenant: tenant, ID: b.ID}
 	// The caller destroys the old key afterwards, so a move on another node must not make it skip the blob.
 	for attempt := 0; ; attempt++ {
 		stored, err := s.openStored(ctx, ref)
@@ -233,11 +233,11 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b journal.Seal
 		case !bytes.Equal(stored.note, b.Note):
 			return false, nil
 		case attempt > 0:
-			return false, fmt.Errorf("%w: the blob was moved during its re-encryption; try again", journal.ErrUnavailable)
+			return false, fmt.Errorf("%w: the blob was moved during its re-encryption; try again", storeapi.ErrUnavailable)
 		case stored.object == nil:
 			done, err = s.Inner.PutSealedBlob(ctx, tenant, b, r, note)
 		default:
-			_, done, err = s.swapToObject(ctx, journal.BlobSwap{BlobRef: ref, OldNote: b.Note, Note: note, OldObject: stored.object.ID}, r)
+			_, done, err = s.swapToObject(ctx, storeapi.BlobSwap{BlobRef: ref, OldNote: b.Note, Note: note, OldObject: stored.object.ID}, r)
 		}
 		if done || err != nil {
 			return done, err

@@ -4,14 +4,14 @@ import (
 	"context"
 	"fmt"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Append implements journal.Store. A batch that names a key already applied is
+// Append implements storeapi.Store. A batch that names a key already applied is
 // fenced: its holder decided on stale knowledge and must read again.
-// journal.ErrNotFound when it claims a blob that does not exist in the tenant
+// storeapi.ErrNotFound when it claims a blob that does not exist in the tenant
 // or belongs to another grain. Nothing is written in either case.
-func (s *Store) Append(ctx context.Context, f journal.Fence, b journal.Batch) error {
+func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	if err := checkBatch(f, b); err != nil {
 		return err
 	}
@@ -20,7 +20,7 @@ func (s *Store) Append(ctx context.Context, f journal.Fence, b journal.Batch) er
 }
 
 // checkBatch refuses batches that no holder may send: a mistake of the caller.
-func checkBatch(f journal.Fence, b journal.Batch) error {
+func checkBatch(f storeapi.Fence, b storeapi.Batch) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func checkBatch(f journal.Fence, b journal.Batch) error {
 	return nil
 }
 
-func batchCost(b journal.Batch) int {
+func batchCost(b storeapi.Batch) int {
 	n := 128 * (len(b.SetCounters) + len(b.ClearCounters) + len(b.Usage) + len(b.DropFiles) + len(b.Tombstones))
 	for _, f := range b.SetFiles {
 		n += 128 + len(f.Data)
@@ -73,7 +73,7 @@ func batchCost(b journal.Batch) int {
 	return n
 }
 
-func appendBatch(t *txn, f journal.Fence, b journal.Batch, now int64) error {
+func appendBatch(t *txn, f storeapi.Fence, b storeapi.Batch, now int64) error {
 	id := f.Identity
 	moved, err := t.changed(`
 		UPDATE owner SET head = head + ?1, hash = CASE WHEN ?1 > 0 THEN ?8 ELSE hash END
@@ -126,7 +126,7 @@ func appendBatch(t *txn, f journal.Fence, b journal.Batch, now int64) error {
 
 // checkFence fails unless f is the current fence. The writer is alone: what it
 // finds holds until the transaction ends.
-func checkFence(t *txn, f journal.Fence) error {
+func checkFence(t *txn, f storeapi.Fence) error {
 	var one int
 	found, err := t.row(isCurrent, fenceArgs(f), &one)
 	if err == nil && !found {
@@ -140,23 +140,23 @@ const isCurrent = `
 	SELECT 1 FROM owner
 	WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND epoch = ?4 AND activation = ?5 AND released = 0`
 
-func fenceArgs(f journal.Fence, more ...any) []any {
+func fenceArgs(f storeapi.Fence, more ...any) []any {
 	return append([]any{f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, f.Epoch, f.Activation}, more...)
 }
 
-func fenced(f journal.Fence) error {
-	return fmt.Errorf("%w: %s epoch %d", journal.ErrFenced, f.Identity, f.Epoch)
+func fenced(f storeapi.Fence) error {
+	return fmt.Errorf("%w: %s epoch %d", storeapi.ErrFenced, f.Identity, f.Epoch)
 }
 
 // lastHash is the hash the head has after the batch.
-func lastHash(b journal.Batch) []byte {
+func lastHash(b storeapi.Batch) []byte {
 	if len(b.Events) == 0 {
 		return []byte{}
 	}
 	return blob(b.Events[len(b.Events)-1].Hash)
 }
 
-func insertEvents(t *txn, id journal.Identity, events []journal.Event) error {
+func insertEvents(t *txn, id storeapi.Identity, events []storeapi.Event) error {
 	for _, e := range events {
 		err := t.exec(`
 			INSERT INTO events (tenant, kind, id, seq, time, type, principal, request_id, data, remote, hash)
@@ -171,7 +171,7 @@ func insertEvents(t *txn, id journal.Identity, events []journal.Event) error {
 
 // recordKey keeps the first response of a key: only an expired or erased
 // record gives way.
-func recordKey(t *txn, id journal.Identity, r journal.Idempotency, now int64) error {
+func recordKey(t *txn, id storeapi.Identity, r storeapi.Idempotency, now int64) error {
 	n, err := t.changed(`
 		INSERT INTO idempotency
 			(tenant, kind, id, principal, method, key, erasures, request_hash, response, expires)
@@ -187,12 +187,12 @@ func recordKey(t *txn, id journal.Identity, r journal.Idempotency, now int64) er
 	}
 	if n == 0 {
 		return fmt.Errorf("%w: %s: idempotency key of method %s is already applied",
-			journal.ErrFenced, id, r.Method)
+			storeapi.ErrFenced, id, r.Method)
 	}
 	return nil
 }
 
-func moveWakeups(t *txn, id journal.Identity, b journal.Batch) error {
+func moveWakeups(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	for _, key := range b.ClearWakeups {
 		err := t.exec(`DELETE FROM wakeups WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND key = ?4`,
 			id.Tenant, id.Kind, id.ID, key)
@@ -212,7 +212,7 @@ func moveWakeups(t *txn, id journal.Identity, b journal.Batch) error {
 	return nil
 }
 
-func moveDeadLetters(t *txn, id journal.Identity, b journal.Batch) error {
+func moveDeadLetters(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	for _, key := range b.ClearDeadLetters {
 		err := t.exec(`DELETE FROM dead_letters WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND key = ?4`,
 			id.Tenant, id.Kind, id.ID, key)
@@ -233,7 +233,7 @@ func moveDeadLetters(t *txn, id journal.Identity, b journal.Batch) error {
 	return nil
 }
 
-func claimBlobs(t *txn, id journal.Identity, blobs []string) error {
+func claimBlobs(t *txn, id storeapi.Identity, blobs []string) error {
 	for _, b := range blobs {
 		n, err := t.changed(`
 			UPDATE blobs SET owner_kind = ?1, owner_id = ?2
@@ -244,7 +244,7 @@ func claimBlobs(t *txn, id journal.Identity, blobs []string) error {
 			return err
 		}
 		if n == 0 {
-			return fmt.Errorf("%w: blob to claim", journal.ErrNotFound)
+			return fmt.Errorf("%w: blob to claim", storeapi.ErrNotFound)
 		}
 	}
 	return nil

@@ -8,17 +8,17 @@ import (
 	"math"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/auditblock"
 )
 
-// PutAccesses implements journal.AuditStore.
-func (s *Store) PutAccesses(ctx context.Context, list []journal.Access) error {
+// PutAccesses implements storeapi.AuditStore.
+func (s *Store) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 	if len(list) == 0 {
 		return nil
 	}
 	if s.writer.reserve.scarce.Load() {
-		return journal.ErrFull // the rest is for deletions; calls wait in the node's log
+		return storeapi.ErrFull // the rest is for deletions; calls wait in the node's log
 	}
 	now := s.now()
 	return s.write(ctx, "", 256*len(list), func(t *txn) error {
@@ -27,8 +27,8 @@ func (s *Store) PutAccesses(ctx context.Context, list []journal.Access) error {
 }
 
 // putAccesses moves each stream once for all of its records that stand together.
-func putAccesses(t *txn, list []journal.Access, now time.Time) error {
-	var last *journal.Access // that is new; its stream has not moved yet
+func putAccesses(t *txn, list []storeapi.Access, now time.Time) error {
+	var last *storeapi.Access // that is new; its stream has not moved yet
 	move := func() error {
 		if last == nil {
 			return nil
@@ -37,7 +37,7 @@ func putAccesses(t *txn, list []journal.Access, now time.Time) error {
 		last = nil
 		return moveStream(t, a.Tenant, a.Stream, a.Seq, a.Hash)
 	}
-	fresh, compacted := make([]journal.Access, 0, len(list)), int64(0)
+	fresh, compacted := make([]storeapi.Access, 0, len(list)), int64(0)
 	for i := range list {
 		a := &list[i]
 		if i == 0 || a.Tenant != list[i-1].Tenant || a.Stream != list[i-1].Stream {
@@ -70,7 +70,7 @@ func putAccesses(t *txn, list []journal.Access, now time.Time) error {
 }
 
 // putAccess returns 1 if the record is new, and 0 if the store has its row.
-func putAccess(t *txn, a *journal.Access) (int64, error) {
+func putAccess(t *txn, a *storeapi.Access) (int64, error) {
 	return t.changed(`
 		INSERT INTO accesses (tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
 			request_id, code, reason, duration, count, hash)
@@ -87,27 +87,27 @@ func moveStream(t *txn, tenant, stream string, seq int64, hash []byte) error {
 		WHERE excluded.seq > audit_streams.seq`, tenant, stream, seq, blob(hash))
 }
 
-// Accesses implements journal.AuditStore.
-func (s *Store) Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error) {
+// Accesses implements storeapi.AuditStore.
+func (s *Store) Accesses(ctx context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error) {
 	return auditblock.List(ctx, auditTables{s.read}, q)
 }
 
-// StreamAccesses implements journal.AuditStore.
-func (s *Store) StreamAccesses(ctx context.Context, tenant, stream string, after int64, limit int) ([]journal.Access, error) {
+// StreamAccesses implements storeapi.AuditStore.
+func (s *Store) StreamAccesses(ctx context.Context, tenant, stream string, after int64, limit int) ([]storeapi.Access, error) {
 	return auditblock.Stream(ctx, auditTables{s.read}, tenant, stream, after, limit)
 }
 
-// Streams implements journal.AuditStore.
-func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([]journal.StreamHead, error) {
+// Streams implements storeapi.AuditStore.
+func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([]storeapi.StreamHead, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
 	return queryAll(ctx, s.read, `
 		SELECT stream, seq, hash, compacted FROM audit_streams WHERE tenant = ?1 AND stream > ?2 ORDER BY stream LIMIT ?3`,
-		[]any{tenant, after, limit}, func(h *journal.StreamHead) []any { return []any{&h.Stream, &h.Seq, &h.Hash, &h.Compacted} })
+		[]any{tenant, after, limit}, func(h *storeapi.StreamHead) []any { return []any{&h.Stream, &h.Seq, &h.Hash, &h.Compacted} })
 }
 
-// AuditTenants implements journal.AuditStore.
+// AuditTenants implements storeapi.AuditStore.
 func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]string, error) {
 	if limit <= 0 {
 		return nil, nil
@@ -116,8 +116,8 @@ func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]st
 		[]any{after, limit}, oneColumn[string])
 }
 
-// PutCheckpoint implements journal.AuditStore.
-func (s *Store) PutCheckpoint(ctx context.Context, c journal.Checkpoint) error {
+// PutCheckpoint implements storeapi.AuditStore.
+func (s *Store) PutCheckpoint(ctx context.Context, c storeapi.Checkpoint) error {
 	return s.write(ctx, "", 256+len(c.Body), func(t *txn) error {
 		var last int64
 		if _, err := t.row(`SELECT seq FROM audit_streams WHERE tenant = ?1 AND stream = ''`, []any{c.Tenant}, &last); err != nil {
@@ -130,15 +130,15 @@ func (s *Store) PutCheckpoint(ctx context.Context, c journal.Checkpoint) error {
 			return err
 		}
 		if n == 0 {
-			return fmt.Errorf("%w: %d of tenant %s", journal.ErrCheckpoint, c.Number, c.Tenant)
+			return fmt.Errorf("%w: %d of tenant %s", storeapi.ErrCheckpoint, c.Number, c.Tenant)
 		}
 		return moveStream(t, c.Tenant, "", c.Number, c.Hash)
 	})
 }
 
-// CheckpointHead implements journal.AuditStore.
-func (s *Store) CheckpointHead(ctx context.Context, tenant string) (journal.StreamHead, error) {
-	var h journal.StreamHead
+// CheckpointHead implements storeapi.AuditStore.
+func (s *Store) CheckpointHead(ctx context.Context, tenant string) (storeapi.StreamHead, error) {
+	var h storeapi.StreamHead
 	err := s.read.row(ctx, `SELECT seq, hash FROM audit_streams WHERE tenant = ?1 AND stream = ''`, []any{tenant}, &h.Seq, &h.Hash)
 	if errors.Is(err, sql.ErrNoRows) {
 		err = nil
@@ -146,26 +146,26 @@ func (s *Store) CheckpointHead(ctx context.Context, tenant string) (journal.Stre
 	return h, err
 }
 
-// Checkpoints implements journal.AuditStore.
-func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, limit int) ([]journal.Checkpoint, error) {
+// Checkpoints implements storeapi.AuditStore.
+func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, limit int) ([]storeapi.Checkpoint, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
 	return queryAll(ctx, s.read, `
 		SELECT number, body, key_id, signature FROM audit_checkpoints
 		WHERE tenant = ?1 AND number > ?2 ORDER BY number LIMIT ?3`,
-		[]any{tenant, after, limit}, func(c *journal.Checkpoint) []any {
+		[]any{tenant, after, limit}, func(c *storeapi.Checkpoint) []any {
 			c.Tenant = tenant
 			return []any{&c.Number, &c.Body, &c.KeyID, &c.Signature}
 		})
 }
 
-// DropStream implements journal.AuditStore.
+// DropStream implements storeapi.AuditStore.
 func (s *Store) DropStream(ctx context.Context, tenant, stream string, upTo int64) error {
 	return s.exec(ctx, "", stepCost, `DELETE FROM audit_streams WHERE tenant = ?1 AND stream = ?2 AND stream <> '' AND seq <= ?3`, tenant, stream, upTo)
 }
 
-// RetireCheckpoints implements journal.AuditStore.
+// RetireCheckpoints implements storeapi.AuditStore.
 func (s *Store) RetireCheckpoints(ctx context.Context, tenant string, below int64, limit int) (left bool, err error) {
 	if limit <= 0 {
 		return false, nil

@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/auditblock"
 )
 
@@ -16,8 +16,8 @@ type auditTables struct{ read *reader }
 const accessColumns = `tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
 	request_id, code, reason, duration, count, hash`
 
-func (t auditTables) rows(ctx context.Context, query string, args ...any) ([]journal.Access, error) {
-	list, err := queryAll(ctx, t.read, query, args, func(a *journal.Access) []any {
+func (t auditTables) rows(ctx context.Context, query string, args ...any) ([]storeapi.Access, error) {
+	list, err := queryAll(ctx, t.read, query, args, func(a *storeapi.Access) []any {
 		return []any{&a.Tenant, &a.Stream, &a.Seq, (*microTime)(&a.Time), &a.Phase, &a.Principal, &a.Credential, &a.KeyID, &a.Method,
 			&a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason, (*int64)(&a.Duration), &a.Count, &a.Hash}
 	})
@@ -28,7 +28,7 @@ func (t auditTables) rows(ctx context.Context, query string, args ...any) ([]jou
 }
 
 // RowsByTime implements auditblock.Source.
-func (t auditTables) RowsByTime(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error) {
+func (t auditTables) RowsByTime(ctx context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error) {
 	from, to, after := int64(math.MinInt64), int64(math.MaxInt64), int64(math.MinInt64)
 	if !q.From.IsZero() {
 		from = micros(q.From)
@@ -60,7 +60,7 @@ func (t auditTables) RowsByTime(ctx context.Context, q journal.AccessQuery) ([]j
 }
 
 // RowsBySeq implements auditblock.Source.
-func (t auditTables) RowsBySeq(ctx context.Context, tenant, stream string, after, upTo int64, limit int) ([]journal.Access, error) {
+func (t auditTables) RowsBySeq(ctx context.Context, tenant, stream string, after, upTo int64, limit int) ([]storeapi.Access, error) {
 	return t.rows(ctx, `SELECT `+accessColumns+` FROM accesses
 		WHERE tenant = ?1 AND stream = ?2 AND seq > ?3 AND seq <= ?4 ORDER BY seq LIMIT ?5`, tenant, stream, after, upTo, limit)
 }
@@ -82,8 +82,8 @@ func (t auditTables) BlocksBySeq(ctx context.Context, tenant, stream string, aft
 // putBlock replaces the block that ends with the same record, if there is one.
 const putBlock = `INSERT OR REPLACE INTO access_blocks (` + auditblock.Columns + `) VALUES (?, ?, ?, ?, ?, ?, ?)`
 
-// CompactAccesses implements journal.AuditStore.
-func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []journal.Access) error {
+// CompactAccesses implements storeapi.AuditStore.
+func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []storeapi.Access) error {
 	b, err := auditblock.Encode(prev, records)
 	if err != nil {
 		return err
@@ -99,13 +99,13 @@ func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []jour
 			return err
 		}
 		if moved == 0 || deleted != int64(len(records)) {
-			return fmt.Errorf("%w: records %d to %d of stream %s", journal.ErrCompacted, b.First, b.Last, b.Stream)
+			return fmt.Errorf("%w: records %d to %d of stream %s", storeapi.ErrCompacted, b.First, b.Last, b.Stream)
 		}
 		return t.exec(putBlock, b.Values()...)
 	})
 }
 
-// RetireAccesses implements journal.AuditStore.
+// RetireAccesses implements storeapi.AuditStore.
 func (s *Store) RetireAccesses(ctx context.Context, tenant, stream string, upTo int64, limit int) (left bool, err error) {
 	if limit <= 0 {
 		return false, nil

@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/backup"
 )
 
@@ -127,7 +127,7 @@ func (s *Store) backupFileRow(w *backup.Writer, row []any) error {
 	id, _ := row[1].(string)
 	info, err := os.Stat(s.files.path(id))
 	if err != nil {
-		return fmt.Errorf("%w: blob %s: %w", journal.ErrCorrupt, id, err)
+		return fmt.Errorf("%w: blob %s: %w", storeapi.ErrCorrupt, id, err)
 	}
 	row[len(row)-1] = (info.Size() + backup.BlobPartSize - 1) / backup.BlobPartSize
 	return w.WriteRow(row)
@@ -137,7 +137,7 @@ func (s *Store) backupFileParts(w *backup.Writer, row []any) error {
 	id, _ := row[1].(string)
 	f, err := s.files.open(id)
 	if err != nil {
-		return fmt.Errorf("%w: blob %s: %w", journal.ErrCorrupt, id, err)
+		return fmt.Errorf("%w: blob %s: %w", storeapi.ErrCorrupt, id, err)
 	}
 	defer func() { _ = f.Close() }() // read-only
 	info, err := f.Stat()

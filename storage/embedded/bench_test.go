@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // BenchmarkAppend measures acknowledged appends of one 300-byte event per
@@ -58,7 +58,7 @@ func median(d []time.Duration) time.Duration {
 
 type appendRun struct {
 	s      *Store
-	fences []journal.Fence
+	fences []storeapi.Fence
 	heads  []int64
 	links  [][]byte // of the last events, if they are chained
 }
@@ -66,7 +66,7 @@ type appendRun struct {
 func newAppendRun(b *testing.B, s *Store, writers int) *appendRun {
 	r := &appendRun{s: s, heads: make([]int64, writers)}
 	for w := range writers {
-		f, _, err := s.Acquire(b.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)}, journal.Claim{Node: "n"})
+		f, _, err := s.Acquire(b.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)}, storeapi.Claim{Node: "n"})
 		check(b, err)
 		r.fences = append(r.fences, f)
 	}
@@ -81,12 +81,12 @@ func (r *appendRun) run(b *testing.B, n int) time.Duration {
 		wg.Go(func() {
 			for range (n + w) / len(r.fences) {
 				r.heads[w]++
-				e := journal.Event{Seq: r.heads[w], Time: start, Type: "document.added", Data: data, Principal: "alice"}
+				e := storeapi.Event{Seq: r.heads[w], Time: start, Type: "document.added", Data: data, Principal: "alice"}
 				if r.links != nil {
-					e.Hash = journal.Link(r.links[w], f.Identity, e)
+					e.Hash = storeapi.Link(r.links[w], f.Identity, e)
 					r.links[w] = e.Hash
 				}
-				err := r.s.Append(context.Background(), f, journal.Batch{Head: r.heads[w] - 1, Events: []journal.Event{e}})
+				err := r.s.Append(context.Background(), f, storeapi.Batch{Head: r.heads[w] - 1, Events: []storeapi.Event{e}})
 				if err != nil {
 					b.Error(err)
 					return
@@ -105,21 +105,21 @@ func BenchmarkActivate(b *testing.B) {
 	const grains = 1000
 	state := bytes.Repeat([]byte("state of a tiny grain "), 20)
 	for i := range grains {
-		f, _, err := s.Acquire(b.Context(), killGrain(i), journal.Claim{Node: "n"})
+		f, _, err := s.Acquire(b.Context(), killGrain(i), storeapi.Claim{Node: "n"})
 		check(b, err)
-		batch := journal.Batch{}
+		batch := storeapi.Batch{}
 		for seq := range int64(12) {
-			batch.Events = append(batch.Events, journal.Event{Seq: seq + 1, Type: "document.added", Data: state[:200]})
+			batch.Events = append(batch.Events, storeapi.Event{Seq: seq + 1, Type: "document.added", Data: state[:200]})
 		}
 		check(b, s.Append(b.Context(), f, batch),
-			s.SaveSnapshot(b.Context(), f, journal.Snapshot{Seq: 10, State: state}))
+			s.SaveSnapshot(b.Context(), f, storeapi.Snapshot{Seq: 10, State: state}))
 	}
 	var whole, acquire []time.Duration
 	b.ResetTimer()
 	for i := range b.N {
 		id := killGrain(i % grains)
 		start := time.Now()
-		_, head, err := s.Acquire(b.Context(), id, journal.Claim{Node: "n"})
+		_, head, err := s.Acquire(b.Context(), id, storeapi.Claim{Node: "n"})
 		check(b, err)
 		acquire = append(acquire, time.Since(start))
 		snap, err := s.LoadSnapshot(b.Context(), id)
@@ -145,7 +145,7 @@ func BenchmarkPutChunks(b *testing.B) {
 	}
 	f := own(b, s)
 	for i := 0; b.Loop(); i++ {
-		a := journal.Attempt{Scope: journal.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: fmt.Sprint(i)}
+		a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: fmt.Sprint(i)}
 		check(b, s.PutChunks(b.Context(), f, a, chunks))
 	}
 	b.ReportMetric(float64(len(chunks)*b.N)/b.Elapsed().Seconds(), "rows/s")
@@ -154,13 +154,13 @@ func BenchmarkPutChunks(b *testing.B) {
 // BenchmarkPutVectors writes 2,000 vectors of 384 dimensions at a time.
 func BenchmarkPutVectors(b *testing.B) {
 	s := openAt(b, b.TempDir(), nil)
-	v := make([]journal.Vectors, 2000)
+	v := make([]storeapi.Vectors, 2000)
 	for i := range v {
-		v[i] = journal.Vectors{Hash: testChunks(i + 1)[i].Hash, Data: [][]float32{make([]float32, 384)}}
+		v[i] = storeapi.Vectors{Hash: testChunks(i + 1)[i].Hash, Data: [][]float32{make([]float32, 384)}}
 	}
 	f := own(b, s)
 	for i := 0; b.Loop(); i++ {
-		check(b, s.PutVectors(b.Context(), f, journal.Scope{Tenant: "acme", UID: fmt.Sprint(i)}, "m", v))
+		check(b, s.PutVectors(b.Context(), f, storeapi.Scope{Tenant: "acme", UID: fmt.Sprint(i)}, "m", v))
 	}
 	b.ReportMetric(float64(len(v)*b.N)/b.Elapsed().Seconds(), "rows/s")
 }
@@ -183,7 +183,7 @@ func BenchmarkCommitBesideBulk(b *testing.B) {
 				return
 			default:
 			}
-			a := journal.Attempt{Scope: journal.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: fmt.Sprint(i)}
+			a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: fmt.Sprint(i)}
 			if err := s.PutChunks(context.Background(), f, a, chunks); err != nil {
 				b.Error(err)
 				return
@@ -210,7 +210,7 @@ func BenchmarkChained(b *testing.B) {
 	bare := newAppendRun(b, s, writers)
 	chained := &appendRun{s: s, heads: make([]int64, writers), links: make([][]byte, writers)}
 	for w := range writers {
-		f, _, err := s.Acquire(b.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("c", w)}, journal.Claim{Node: "n"})
+		f, _, err := s.Acquire(b.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("c", w)}, storeapi.Claim{Node: "n"})
 		check(b, err)
 		chained.fences = append(chained.fences, f)
 	}

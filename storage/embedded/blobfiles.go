@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/internal/atomicfile"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // blobFiles is the folder of large blobs. A file's name is the blob's id, a
@@ -127,11 +127,11 @@ func (b *blobFiles) open(id string) (*os.File, error) { return os.Open(b.path(id
 type trackedFile struct {
 	*os.File
 	files *blobFiles
-	owner journal.Identity // only the tenant if the blob was unclaimed when it was opened
+	owner storeapi.Identity // only the tenant if the blob was unclaimed when it was opened
 }
 
 // openTracked opens a file that closeDeleted can close.
-func (b *blobFiles) openTracked(owner journal.Identity, id string) (*trackedFile, error) {
+func (b *blobFiles) openTracked(owner storeapi.Identity, id string) (*trackedFile, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f, err := b.open(id)
@@ -155,11 +155,11 @@ func (r *trackedFile) Close() error {
 }
 
 // closeDeleted closes the removed files that belonged to the grain, or to its tenant and no grain.
-func (b *blobFiles) closeDeleted(id journal.Identity) (err error) {
+func (b *blobFiles) closeDeleted(id storeapi.Identity) (err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for r := range b.readers {
-		if r.owner != id && r.owner != (journal.Identity{Tenant: id.Tenant}) {
+		if r.owner != id && r.owner != (storeapi.Identity{Tenant: id.Tenant}) {
 			continue
 		}
 		if _, missing := os.Stat(r.Name()); errors.Is(missing, fs.ErrNotExist) {

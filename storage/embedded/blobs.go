@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/crashpoint"
 )
 
@@ -27,8 +27,8 @@ const blobInline = 64<<10 + 512
 
 const insertBlob = `INSERT INTO blobs (tenant, id, size, sha256, created, data, note) VALUES (?, ?, ?, ?, ?, ?, ?)`
 
-// CreateBlob implements journal.BlobStore.
-func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error) {
+// CreateBlob implements storeapi.BlobStore.
+func (s *Store) CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWriter, error) {
 	w, err := s.createBlob(ctx, tenant, sha256.New())
 	if err != nil {
 		return nil, err
@@ -36,8 +36,8 @@ func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWrit
 	return w, nil
 }
 
-// CreateSealedBlob implements journal.SealedStore.
-func (s *Store) CreateSealedBlob(ctx context.Context, tenant string) (journal.SealedBlobWriter, error) {
+// CreateSealedBlob implements storeapi.SealedStore.
+func (s *Store) CreateSealedBlob(ctx context.Context, tenant string) (storeapi.SealedBlobWriter, error) {
 	w, err := s.createBlob(ctx, tenant, nil)
 	if err != nil {
 		return nil, err
@@ -123,30 +123,30 @@ func (w *blobWriter) store(p []byte) (int, error) {
 	return w.file.Write(p)
 }
 
-// Commit implements journal.BlobWriter. A large blob's file is on the disk
+// Commit implements storeapi.BlobWriter. A large blob's file is on the disk
 // under its name before the row that names it: a crash between leaves a file
 // without a row, which is collected, never a row without a file.
-func (w *blobWriter) Commit(ctx context.Context) (journal.BlobInfo, error) {
+func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	info := journal.BlobInfo{ID: w.id, Size: w.size, SHA256: hex.EncodeToString(w.hash.Sum(nil))}
+	info := storeapi.BlobInfo{ID: w.id, Size: w.size, SHA256: hex.EncodeToString(w.hash.Sum(nil))}
 	if err := w.commit(ctx, info, nil); err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	return info, nil
 }
 
-// ID implements journal.SealedBlobWriter.
+// ID implements storeapi.SealedBlobWriter.
 func (w *blobWriter) ID() string { return w.id }
 
-// CommitSealed implements journal.SealedBlobWriter.
+// CommitSealed implements storeapi.SealedBlobWriter.
 func (w *blobWriter) CommitSealed(ctx context.Context, size int64, note []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.commit(ctx, journal.BlobInfo{ID: w.id, Size: size}, blob(note))
+	return w.commit(ctx, storeapi.BlobInfo{ID: w.id, Size: size}, blob(note))
 }
 
-func (w *blobWriter) commit(ctx context.Context, info journal.BlobInfo, note []byte) error {
+func (w *blobWriter) commit(ctx context.Context, info storeapi.BlobInfo, note []byte) error {
 	if w.ended {
 		return errBlobEnded
 	}
@@ -163,13 +163,13 @@ func (w *blobWriter) commit(ctx context.Context, info journal.BlobInfo, note []b
 	}
 	created := micros(w.s.now())
 	err := w.s.exec(ctx, w.tenant, 256+len(data), insertBlob, w.tenant, w.id, info.Size, info.SHA256, created, data, note)
-	if err != nil && w.file != nil && !errors.Is(err, journal.ErrInDoubt) {
+	if err != nil && w.file != nil && !errors.Is(err, storeapi.ErrInDoubt) {
 		w.s.removeFile(w.tenant, w.id)
 	}
 	return err
 }
 
-// Abort implements journal.BlobWriter.
+// Abort implements storeapi.BlobWriter.
 func (w *blobWriter) Abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -185,28 +185,28 @@ func (w *blobWriter) Abort() {
 	w.s.files.end(w.id)
 }
 
-// OpenBlob implements journal.BlobStore. Reading to the end verifies the
-// hash: journal.ErrCorrupt instead of io.EOF when the bytes have changed.
-func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error) {
+// OpenBlob implements storeapi.BlobStore. Reading to the end verifies the
+// hash: storeapi.ErrCorrupt instead of io.EOF when the bytes have changed.
+func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error) {
 	body, info, _, err := s.OpenSealedBlob(ctx, tenant, id)
 	return body, info, err
 }
 
-// OpenSealedBlob implements journal.SealedStore.
-func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, []byte, error) {
-	none := journal.BlobInfo{}
+// OpenSealedBlob implements storeapi.SealedStore.
+func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, []byte, error) {
+	none := storeapi.BlobInfo{}
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, none, nil, err
 	}
-	info := journal.BlobInfo{ID: id}
+	info := storeapi.BlobInfo{ID: id}
 	var data, note []byte
 	var inFile bool
-	owner := journal.Identity{Tenant: tenant}
+	owner := storeapi.Identity{Tenant: tenant}
 	err := s.read.row(ctx, `
 		SELECT size, sha256, data IS NULL, data, note, owner_kind, owner_id FROM blobs WHERE tenant = ?1 AND id = ?2`,
 		[]any{tenant, id}, &info.Size, &info.SHA256, &inFile, &data, &note, &owner.Kind, &owner.ID)
 	if errors.Is(err, sql.ErrNoRows) {
-		return nil, none, nil, fmt.Errorf("%w: blob", journal.ErrNotFound)
+		return nil, none, nil, fmt.Errorf("%w: blob", storeapi.ErrNotFound)
 	}
 	if err != nil {
 		return nil, none, nil, err
@@ -226,29 +226,29 @@ func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadC
 
 // openFile opens a blob's file; a missing one means that the blob was deleted
 // since its row was read, or else that the folder was damaged.
-func (s *Store) openFile(ctx context.Context, owner journal.Identity, id string) (io.ReadCloser, error) {
+func (s *Store) openFile(ctx context.Context, owner storeapi.Identity, id string) (io.ReadCloser, error) {
 	f, err := s.files.openTracked(owner, id)
 	if err == nil {
 		return f, nil
 	}
 	if !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
 	var one int
 	rowErr := s.read.row(ctx, `SELECT 1 FROM blobs WHERE tenant = ?1 AND id = ?2`, []any{owner.Tenant, id}, &one)
 	switch {
 	case errors.Is(rowErr, sql.ErrNoRows):
-		return nil, fmt.Errorf("%w: blob", journal.ErrNotFound)
+		return nil, fmt.Errorf("%w: blob", storeapi.ErrNotFound)
 	case rowErr != nil:
 		return nil, rowErr
 	}
-	return nil, fmt.Errorf("%w: the file of blob %s is missing", journal.ErrCorrupt, id)
+	return nil, fmt.Errorf("%w: the file of blob %s is missing", storeapi.ErrCorrupt, id)
 }
 
 type blobReader struct {
 	src  io.ReadCloser
 	hash hash.Hash // nil: the bytes prove themselves
-	info journal.BlobInfo
+	info storeapi.BlobInfo
 }
 
 // Read implements io.Reader.
@@ -260,11 +260,11 @@ func (r *blobReader) Read(p []byte) (int, error) {
 	switch {
 	case err == nil:
 	case errors.Is(err, os.ErrClosed): // by PurgeDeleted
-		err = fmt.Errorf("%w: blob %s was erased", journal.ErrNotFound, r.info.ID)
+		err = fmt.Errorf("%w: blob %s was erased", storeapi.ErrNotFound, r.info.ID)
 	case !errors.Is(err, io.EOF):
-		err = fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+		err = fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	case r.hash != nil && hex.EncodeToString(r.hash.Sum(nil)) != r.info.SHA256:
-		err = fmt.Errorf("%w: blob %s does not match its hash", journal.ErrCorrupt, r.info.ID)
+		err = fmt.Errorf("%w: blob %s does not match its hash", storeapi.ErrCorrupt, r.info.ID)
 	}
 	return n, err
 }
@@ -272,7 +272,7 @@ func (r *blobReader) Read(p []byte) (int, error) {
 // Close implements io.Closer.
 func (r *blobReader) Close() error { return r.src.Close() }
 
-// DeleteBlob implements journal.BlobStore. Readers that are open read on. A file that
+// DeleteBlob implements storeapi.BlobStore. Readers that are open read on. A file that
 // a crash has left behind its row goes too.
 func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
@@ -316,8 +316,8 @@ func (s *Store) removeFile(tenant, id string) {
 	}
 }
 
-// ClaimedBlobs implements journal.BlobStore.
-func (s *Store) ClaimedBlobs(ctx context.Context, id journal.Identity, after string, limit int) ([]string, error) {
+// ClaimedBlobs implements storeapi.BlobStore.
+func (s *Store) ClaimedBlobs(ctx context.Context, id storeapi.Identity, after string, limit int) ([]string, error) {
 	if err := checkKeys("tenant", id.Tenant); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"context"
 	"database/sql"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/smallblob"
 )
 
@@ -31,23 +31,23 @@ func writeInParts[T any](ctx context.Context, s *Store, tenant string, items []T
 	return nil
 }
 
-// PutBlobs implements journal.BlobStore.
-func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]journal.BlobInfo, error) {
+// PutBlobs implements storeapi.BlobStore.
+func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]storeapi.BlobInfo, error) {
 	return smallblob.Put(ctx, s, tenant, contents, smallblob.Plain)
 }
 
-// ReadBlobs implements journal.BlobStore.
+// ReadBlobs implements storeapi.BlobStore.
 func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error) {
 	return smallblob.Read(ctx, s, tenant, ids)
 }
 
-// PutSmallBlobs implements journal.SealedStore.
-func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journal.SmallBlob) error {
+// PutSmallBlobs implements storeapi.SealedStore.
+func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []storeapi.SmallBlob) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}
-	created, size := micros(s.now()), func(b journal.SmallBlob) int { return len(b.Data) }
-	return writeInParts(ctx, s, tenant, blobs, size, func(t *txn, part []journal.SmallBlob) error {
+	created, size := micros(s.now()), func(b storeapi.SmallBlob) int { return len(b.Data) }
+	return writeInParts(ctx, s, tenant, blobs, size, func(t *txn, part []storeapi.SmallBlob) error {
 		for _, b := range part {
 			if err := t.exec(insertBlob, tenant, b.ID, b.Size, b.SHA256, created, blob(b.Data), b.Note); err != nil {
 				return err
@@ -57,16 +57,16 @@ func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journa
 	})
 }
 
-// SmallBlobs implements journal.SealedStore.
-func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) (out []journal.SmallBlob, err error) {
+// SmallBlobs implements storeapi.SealedStore.
+func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) (out []storeapi.SmallBlob, err error) {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
 	err = s.read.few(ctx, `
 		SELECT b.id, b.size, b.sha256, b.data, b.note FROM json_each(?2) j
 		CROSS JOIN blobs b ON b.tenant = ?1 AND b.id = j.value WHERE b.size <= ?3 AND b.data IS NOT NULL`,
-		[]any{tenant, jsonList(ids), journal.MaxSmallBlob}, func(rows *sql.Rows) error {
-			var b journal.SmallBlob
+		[]any{tenant, jsonList(ids), storeapi.MaxSmallBlob}, func(rows *sql.Rows) error {
+			var b storeapi.SmallBlob
 			err := rows.Scan(&b.ID, &b.Size, &b.SHA256, &b.Data, &b.Note)
 			out = append(out, b)
 			return classify(err)
@@ -74,8 +74,8 @@ func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) (ou
 	return out, err
 }
 
-// AddAttempts implements journal.ChunkStore.
-func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Scope, attempts []journal.AttemptChunks) error {
+// AddAttempts implements storeapi.ChunkStore.
+func (s *Store) AddAttempts(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, attempts []storeapi.AttemptChunks) error {
 	err := checkWriter(f, sc)
 	for _, a := range attempts {
 		err = cmp.Or(err, checkAttempt(a.In(sc), a.Chunks))
@@ -83,13 +83,13 @@ func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Sco
 	if err != nil {
 		return err
 	}
-	size := func(a journal.AttemptChunks) (n int) {
+	size := func(a storeapi.AttemptChunks) (n int) {
 		for _, c := range a.Chunks {
 			n += len(c.Text)
 		}
 		return n
 	}
-	return writeInParts(ctx, s, sc.Tenant, attempts, size, func(t *txn, part []journal.AttemptChunks) error {
+	return writeInParts(ctx, s, sc.Tenant, attempts, size, func(t *txn, part []storeapi.AttemptChunks) error {
 		if err := checkFence(t, f); err != nil {
 			return err
 		}

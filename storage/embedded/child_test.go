@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // The tests below run this test binary again as another process: one that is
@@ -51,8 +51,8 @@ func child(t *testing.T, role, dir string) *exec.Cmd {
 
 const killGrains = 8
 
-func killGrain(i int) journal.Identity {
-	return journal.Identity{Kind: "kb", Tenant: "acme", ID: "k" + strconv.Itoa(i)}
+func killGrain(i int) storeapi.Identity {
+	return storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k" + strconv.Itoa(i)}
 }
 
 // childAppend appends to several grains at once and says each acknowledged
@@ -68,10 +68,10 @@ func childAppend(dir string) error {
 	errs := make([]error, killGrains)
 	for i := range killGrains {
 		wg.Go(func() {
-			f, head, err := s.Acquire(ctx, killGrain(i), journal.Claim{Node: "child"})
+			f, head, err := s.Acquire(ctx, killGrain(i), storeapi.Claim{Node: "child"})
 			for err == nil {
 				head++
-				err = s.Append(ctx, f, journal.Batch{Head: head - 1, Events: []journal.Event{{
+				err = s.Append(ctx, f, storeapi.Batch{Head: head - 1, Events: []storeapi.Event{{
 					Seq: head, Type: "t", Data: fmt.Appendf(nil, "%s %d %s", f.Activation, head, strings.Repeat("x", int(head%3000))),
 				}}})
 				if err == nil {
@@ -166,12 +166,12 @@ func childLimit(dir string) error {
 	if err != nil {
 		return err
 	}
-	f, _, err := s.Acquire(ctx, killGrain(0), journal.Claim{Node: "child"})
+	f, _, err := s.Acquire(ctx, killGrain(0), storeapi.Claim{Node: "child"})
 	if err != nil {
 		return err
 	}
 	fill := func(head int64) error {
-		return s.Append(ctx, f, journal.Batch{Head: head, Events: []journal.Event{{
+		return s.Append(ctx, f, storeapi.Batch{Head: head, Events: []storeapi.Event{{
 			Seq: head + 1, Type: "t", Data: make([]byte, 100<<10),
 		}}})
 	}
@@ -214,7 +214,7 @@ func childFailing(ctx context.Context, s *Store, fill func(int64) error) (int64,
 	for ; err == nil; err = fill(head) {
 		head++
 	}
-	if !errors.Is(err, journal.ErrInDoubt) {
+	if !errors.Is(err, storeapi.ErrInDoubt) {
 		return 0, fmt.Errorf("a commit the disk refused answered %w", err)
 	}
 	// The limit is for each file, and a checkpoint may empty the log now. Below the size of one event, no commit fits.
@@ -226,28 +226,28 @@ func childFailing(ctx context.Context, s *Store, fill func(int64) error) (int64,
 	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &limit); err != nil {
 		return 0, err
 	}
-	if err := fill(head); !errors.Is(err, journal.ErrInDoubt) && !errors.Is(err, journal.ErrUnavailable) {
+	if err := fill(head); !errors.Is(err, storeapi.ErrInDoubt) && !errors.Is(err, storeapi.ErrUnavailable) {
 		return 0, fmt.Errorf("a commit on a full disk answered %w", err)
 	}
 	list, err := s.Events(ctx, killGrain(0), 0, 1000) // reads go on
 	if err != nil || head == 0 || int64(len(list)) != head {
 		return 0, fmt.Errorf("%d of %d events readable: %w", len(list), head, err)
 	}
-	if _, err := childBlob(ctx, s); !errors.Is(err, journal.ErrUnavailable) {
+	if _, err := childBlob(ctx, s); !errors.Is(err, storeapi.ErrUnavailable) {
 		return 0, fmt.Errorf("a blob on a full disk answered %w", err)
 	}
 	return head, nil
 }
 
-func childBlob(ctx context.Context, s *Store) (journal.BlobInfo, error) {
+func childBlob(ctx context.Context, s *Store) (storeapi.BlobInfo, error) {
 	w, err := s.CreateBlob(ctx, "acme")
 	if err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	defer w.Abort()
 	// Larger than what childLimit leaves, whatever the log already has.
 	if _, err := w.Write(make([]byte, 16<<20)); err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	return w.Commit(ctx)
 }

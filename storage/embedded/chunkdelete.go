@@ -4,17 +4,17 @@ import (
 	"context"
 	"database/sql"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // deleteRows bounds what one step of a deletion removes.
 const deleteRows = 128
 
-// DeleteAttempts implements journal.ChunkStore. One commit makes the attempts
+// DeleteAttempts implements storeapi.ChunkStore. One commit makes the attempts
 // invisible; their rows, and the vectors no chunk of the scope refers to any
 // more, then go in bounded steps. What a crash leaves between is still listed
 // by AttemptsOf and is collected at the next start.
-func (s *Store) DeleteAttempts(ctx context.Context, sc journal.Scope, attempts []string) (int, error) {
+func (s *Store) DeleteAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (int, error) {
 	if err := checkScope(sc); err != nil {
 		return 0, err
 	}
@@ -30,7 +30,7 @@ func (s *Store) DeleteAttempts(ctx context.Context, sc journal.Scope, attempts [
 }
 
 // deleteAttempt deletes one attempt if allowed says so when it begins.
-func (s *Store) deleteAttempt(ctx context.Context, sc journal.Scope, attempt string, allowed func(*txn) error) (int, error) {
+func (s *Store) deleteAttempt(ctx context.Context, sc storeapi.Scope, attempt string, allowed func(*txn) error) (int, error) {
 	p, known, err := s.hideAttempt(ctx, sc, attempt, allowed)
 	if err != nil || !known {
 		return 0, err
@@ -47,7 +47,7 @@ type purge struct {
 }
 
 // hideAttempt makes an attempt invisible and stops whoever is writing it.
-func (s *Store) hideAttempt(ctx context.Context, sc journal.Scope, attempt string, allowed func(*txn) error) (purge, bool, error) {
+func (s *Store) hideAttempt(ctx context.Context, sc storeapi.Scope, attempt string, allowed func(*txn) error) (purge, bool, error) {
 	var p purge
 	var known bool
 	err := s.write(ctx, sc.Tenant, 256, func(t *txn) error {
@@ -71,7 +71,7 @@ func (s *Store) hideAttempt(ctx context.Context, sc journal.Scope, attempt strin
 
 // purgeAttempt removes rows no reader sees, step by step, and then the trace
 // of the purge. Returns how many of them the caller counts.
-func (s *Store) purgeAttempt(ctx context.Context, sc journal.Scope, attempt string, p purge) (int, error) {
+func (s *Store) purgeAttempt(ctx context.Context, sc storeapi.Scope, attempt string, p purge) (int, error) {
 	removed := 0
 	err := s.inSteps(ctx, sc.Tenant, func(t *txn) (bool, error) {
 		rows, counted, err := deleteChunkStep(t, sc, attempt, p)
@@ -86,7 +86,7 @@ func (s *Store) purgeAttempt(ctx context.Context, sc journal.Scope, attempt stri
 	return removed, err
 }
 
-func endPurge(t *txn, sc journal.Scope, attempt string, p purge) error {
+func endPurge(t *txn, sc storeapi.Scope, attempt string, p purge) error {
 	args := []any{sc.Tenant, sc.UID, attempt, p.pending}
 	err := t.exec(`
 		DELETE FROM attempts
@@ -99,7 +99,7 @@ func endPurge(t *txn, sc journal.Scope, attempt string, p purge) error {
 		WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3 AND pending = ?4`, args...)
 }
 
-func deleteChunkStep(t *txn, sc journal.Scope, attempt string, p purge) (rows, counted int, err error) {
+func deleteChunkStep(t *txn, sc storeapi.Scope, attempt string, p purge) (rows, counted int, err error) {
 	var ids []int64
 	hashes := map[string]struct{}{}
 	err = t.each(`
@@ -130,7 +130,7 @@ func deleteChunkStep(t *txn, sc journal.Scope, attempt string, p purge) (rows, c
 
 // deleteUnreferenced removes the vectors of these hashes that no chunk of the
 // scope refers to, under any model.
-func deleteUnreferenced(t *txn, sc journal.Scope, hashes map[string]struct{}) error {
+func deleteUnreferenced(t *txn, sc storeapi.Scope, hashes map[string]struct{}) error {
 	for hash := range hashes {
 		err := t.exec(`
 			DELETE FROM vectors WHERE row IN (
@@ -143,9 +143,9 @@ func deleteUnreferenced(t *txn, sc journal.Scope, hashes map[string]struct{}) er
 	return nil
 }
 
-// DeleteScope implements journal.ChunkStore: every attempt, and then the
+// DeleteScope implements storeapi.ChunkStore: every attempt, and then the
 // vectors that were written without a chunk.
-func (s *Store) DeleteScope(ctx context.Context, sc journal.Scope) (chunks, vectors int, err error) {
+func (s *Store) DeleteScope(ctx context.Context, sc storeapi.Scope) (chunks, vectors int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
@@ -177,8 +177,8 @@ func (s *Store) DeleteScope(ctx context.Context, sc journal.Scope) (chunks, vect
 	return chunks, vectors, err
 }
 
-// CountAttempts implements journal.ChunkStore.
-func (s *Store) CountAttempts(ctx context.Context, sc journal.Scope, attempts []string) (chunks, vectors int, err error) {
+// CountAttempts implements storeapi.ChunkStore.
+func (s *Store) CountAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (chunks, vectors int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}

@@ -5,7 +5,7 @@ import (
 	"database/sql"
 	"strconv"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -13,8 +13,8 @@ import (
 const chunkColumns = `c.ordinal, c.hash, (SELECT name FROM models WHERE number = c.model),
 	c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text, c.layout`
 
-func scanChunk(rows *sql.Rows, more ...any) (journal.Chunk, error) {
-	var c journal.Chunk
+func scanChunk(rows *sql.Rows, more ...any) (storeapi.Chunk, error) {
+	var c storeapi.Chunk
 	var headings string
 	dest := append([]any{&c.Ordinal, (*longHash)(&c.Hash), &c.Model, &c.Start, &c.End, &c.Page, &c.Kind,
 		&c.Language, &headings, &c.Text, &c.Layout}, more...)
@@ -26,15 +26,15 @@ func scanChunk(rows *sql.Rows, more ...any) (journal.Chunk, error) {
 	return c, err
 }
 
-// Chunks implements journal.ChunkStore.
-func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, after, limit int) ([]journal.Chunk, error) {
+// Chunks implements storeapi.ChunkStore.
+func (s *Store) Chunks(ctx context.Context, sc storeapi.Scope, attempt string, after, limit int) ([]storeapi.Chunk, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
 	if limit <= 0 {
 		return nil, nil
 	}
-	var out []journal.Chunk
+	var out []storeapi.Chunk
 	err := s.read.few(ctx, `
 		SELECT `+chunkColumns+` FROM attempts a
 		CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
@@ -51,13 +51,13 @@ func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, af
 	return out, nil
 }
 
-// ChunksByRef implements journal.ChunkStore.
-func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journal.ChunkRef,
-) (map[journal.ChunkRef]journal.Chunk, error) {
+// ChunksByRef implements storeapi.ChunkStore.
+func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []storeapi.ChunkRef,
+) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
-	out := make(map[journal.ChunkRef]journal.Chunk, len(refs))
+	out := make(map[storeapi.ChunkRef]storeapi.Chunk, len(refs))
 	if len(refs) == 0 {
 		return out, nil
 	}
@@ -83,8 +83,8 @@ func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journa
 	return out, nil
 }
 
-// CountChunks implements journal.ChunkStore.
-func (s *Store) CountChunks(ctx context.Context, sc journal.Scope, attempt, model string) (chunks, embedded int, err error) {
+// CountChunks implements storeapi.ChunkStore.
+func (s *Store) CountChunks(ctx context.Context, sc storeapi.Scope, attempt, model string) (chunks, embedded int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
@@ -99,15 +99,15 @@ func (s *Store) CountChunks(ctx context.Context, sc journal.Scope, attempt, mode
 	return chunks, embedded, err
 }
 
-// AttemptsOf implements journal.ChunkStore. Attempts whose writing or deletion
+// AttemptsOf implements storeapi.ChunkStore. Attempts whose writing or deletion
 // did not finish are listed too: they may have rows.
-func (s *Store) AttemptsOf(ctx context.Context, sc journal.Scope) ([]journal.Attempt, error) {
+func (s *Store) AttemptsOf(ctx context.Context, sc storeapi.Scope) ([]storeapi.Attempt, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
 	return queryAll(ctx, s.read, `
 		SELECT attempt, document, version FROM attempts WHERE tenant = ?1 AND uid = ?2 ORDER BY attempt`,
-		[]any{sc.Tenant, sc.UID}, func(a *journal.Attempt) []any {
+		[]any{sc.Tenant, sc.UID}, func(a *storeapi.Attempt) []any {
 			a.Scope = sc
 			return []any{&a.ID, &a.Document, &a.Version}
 		})

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -15,13 +15,13 @@ const (
 	partBytes = 256 << 10
 )
 
-// PutChunks implements journal.ChunkStore. The chunks are written in parts
+// PutChunks implements storeapi.ChunkStore. The chunks are written in parts
 // under a new generation and replace the attempt's old ones in one commit; each
 // part looks at the fence in its own transaction.
 // A second PutChunks or a deletion of the same attempt supersedes one that is
-// still being written, which then fails with journal.ErrUnavailable; nothing
+// still being written, which then fails with storeapi.ErrUnavailable; nothing
 // of it was visible.
-func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error {
+func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	if err := errors.Join(checkWriter(f, a.Scope), checkAttempt(a, chunks)); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 			}
 			return p.part(t, part, len(part) == len(chunks), len(rest) == 0)
 		})
-		if errors.Is(err, journal.ErrFenced) && p.begun {
+		if errors.Is(err, storeapi.ErrFenced) && p.begun {
 			return s.withdraw(ctx, p, err)
 		}
 		if err != nil {
@@ -73,7 +73,7 @@ func (s *Store) withdraw(ctx context.Context, p *chunkPut, why error) error {
 }
 
 // checkWriter refuses a fence that can say nothing about the scope.
-func checkWriter(f journal.Fence, sc journal.Scope) error {
+func checkWriter(f storeapi.Fence, sc storeapi.Scope) error {
 	if err := errors.Join(checkIdentity(f.Identity), checkScope(sc)); err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func checkWriter(f journal.Fence, sc journal.Scope) error {
 	return nil
 }
 
-func checkAttempt(a journal.Attempt, chunks []journal.Chunk) error {
+func checkAttempt(a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	if err := checkKeys("attempt", a.ID, "document", a.Document); err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func checkAttempt(a journal.Attempt, chunks []journal.Chunk) error {
 }
 
 // cutPart takes as many chunks as one operation may write, at least one.
-func cutPart(chunks []journal.Chunk) (part []journal.Chunk, cost int) {
+func cutPart(chunks []storeapi.Chunk) (part []storeapi.Chunk, cost int) {
 	for n, c := range chunks {
 		size := 256 + len(c.Text)
 		if n > 0 && (n == partRows || cost+size > partBytes) {
@@ -111,7 +111,7 @@ func cutPart(chunks []journal.Chunk) (part []journal.Chunk, cost int) {
 
 // chunkPut is one PutChunks under way.
 type chunkPut struct {
-	attempt   journal.Attempt
+	attempt   storeapi.Attempt
 	gen       int64
 	number    int64 // of the attempt
 	begun     bool
@@ -120,7 +120,7 @@ type chunkPut struct {
 }
 
 // part writes one part. The first announces the generation, the last makes it visible.
-func (p *chunkPut) part(t *txn, chunks []journal.Chunk, whole, last bool) error {
+func (p *chunkPut) part(t *txn, chunks []storeapi.Chunk, whole, last bool) error {
 	a := p.attempt
 	if !p.begun {
 		if err := p.begin(t); err != nil {
@@ -152,7 +152,7 @@ func (p *chunkPut) part(t *txn, chunks []journal.Chunk, whole, last bool) error 
 // chunkInserter inserts the chunk rows of one operation. It looks the numbers of scope and model up only when they change.
 type chunkInserter struct {
 	t                        *txn
-	scope                    journal.Scope
+	scope                    storeapi.Scope
 	model                    string
 	known                    bool
 	scopeNumber, modelNumber int64
@@ -169,7 +169,7 @@ func (w *chunkInserter) useModel(model string) (err error) {
 	return err
 }
 
-func (w *chunkInserter) insert(attempt, gen int64, chunks []journal.Chunk) error {
+func (w *chunkInserter) insert(attempt, gen int64, chunks []storeapi.Chunk) error {
 	for _, c := range chunks {
 		if err := w.useModel(c.Model); err != nil {
 			return err
@@ -209,7 +209,7 @@ func (p *chunkPut) stillMine(t *txn) error {
 	mine, err := t.row(`SELECT 1 FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3 AND pending = ?4`,
 		[]any{a.Tenant, a.UID, a.ID, p.gen}, &one)
 	if err == nil && !mine {
-		err = fmt.Errorf("%w: attempt %s was rewritten or deleted concurrently", journal.ErrUnavailable, a.ID)
+		err = fmt.Errorf("%w: attempt %s was rewritten or deleted concurrently", storeapi.ErrUnavailable, a.ID)
 	}
 	return err
 }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -167,7 +167,7 @@ func (s *Store) finishInterrupted(ctx context.Context) error {
 
 func (s *Store) finishErasures(ctx context.Context) error {
 	ids, err := queryAll(ctx, s.read, `SELECT tenant, kind, id FROM owner WHERE purging = 1`, nil,
-		func(id *journal.Identity) []any { return []any{&id.Tenant, &id.Kind, &id.ID} })
+		func(id *storeapi.Identity) []any { return []any{&id.Tenant, &id.Kind, &id.ID} })
 	if err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (s *Store) finishErasures(ctx context.Context) error {
 
 func (s *Store) finishAttempts(ctx context.Context) error {
 	type found struct {
-		journal.Attempt
+		storeapi.Attempt
 		gen, pending int64
 	}
 	list, err := queryAll(ctx, s.read, `

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/crashpoint"
 )
 
@@ -25,7 +25,7 @@ func (w *writer) commitGroup(group []*op) {
 	w.largest.Store(max(w.largest.Load(), int64(len(group))))
 	for _, o := range group {
 		outcome := cmp.Or(err, o.err)
-		w.ranFull = w.ranFull || errors.Is(outcome, journal.ErrFull)
+		w.ranFull = w.ranFull || errors.Is(outcome, storeapi.ErrFull)
 		o.done <- outcome
 	}
 	w.foldRest(group)
@@ -86,7 +86,7 @@ func (w *writer) ensureConn() error {
 	ctx := context.Background()
 	conn, err := w.db.Conn(ctx)
 	if err != nil {
-		return fmt.Errorf("%w: open the database: %w", journal.ErrUnavailable, err)
+		return fmt.Errorf("%w: open the database: %w", storeapi.ErrUnavailable, err)
 	}
 	var version int64
 	err = conn.QueryRowContext(ctx, "SELECT max(version_id) FROM schema_version").Scan(&version)

@@ -3,20 +3,20 @@ package embedded
 import (
 	"context"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Counters implements journal.CounterStore.
-func (s *Store) Counters(ctx context.Context, id journal.Identity) ([]journal.Counter, error) {
+// Counters implements storeapi.CounterStore.
+func (s *Store) Counters(ctx context.Context, id storeapi.Identity) ([]storeapi.Counter, error) {
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
 	return queryAll(ctx, s.read, `
 		SELECT name, epoch, value FROM counters WHERE tenant = ?1 AND kind = ?2 AND id = ?3 ORDER BY name`,
-		[]any{id.Tenant, id.Kind, id.ID}, func(c *journal.Counter) []any { return []any{&c.Name, &c.Epoch, &c.Value} })
+		[]any{id.Tenant, id.Kind, id.ID}, func(c *storeapi.Counter) []any { return []any{&c.Name, &c.Epoch, &c.Value} })
 }
 
-func moveCounters(t *txn, id journal.Identity, b journal.Batch) error {
+func moveCounters(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	for _, name := range b.ClearCounters {
 		err := t.exec(`DELETE FROM counters WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND name = ?4`,
 			id.Tenant, id.Kind, id.ID, name)

@@ -1,6 +1,6 @@
 // Package embedded keeps everything a single node stores in one folder: the
 // journals, chunks and vectors in SQLite, large blobs in files beside it. It
-// implements the ports of internal/domain/journal and passes storage/storagetest.
+// implements the ports of internal/domain/storeapi and passes storage/storagetest.
 //
 //	DIR/granary.db      database (write-ahead log beside it)
 //	DIR/blobs/ab/…      blobs above 64 KiB, named by UUIDs of our own making

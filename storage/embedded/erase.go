@@ -3,18 +3,18 @@ package embedded
 import (
 	"context"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // eraseRows bounds what one step of an erasure removes.
 const eraseRows = 256
 
-// Erase implements journal.Store. One commit makes everything invisible; then
+// Erase implements storeapi.Store. One commit makes everything invisible; then
 // the rows are removed in bounded steps. A snapshot at the head stays: it is
 // what the holder left to say that the grain is erased. When it fails between, calling it
 // again or the next start finishes it. Blobs the grain has claimed lose their
 // claim, so that those not deleted by then are collected.
-func (s *Store) Erase(ctx context.Context, f journal.Fence) error {
+func (s *Store) Erase(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -29,14 +29,14 @@ func (s *Store) Erase(ctx context.Context, f journal.Fence) error {
 	return s.purgeGrain(context.WithoutCancel(ctx), f.Identity, below)
 }
 
-// PurgeDeleted implements journal.Store. It needs no fence, because nothing that it removes can
+// PurgeDeleted implements storeapi.Store. It needs no fence, because nothing that it removes can
 // become visible again.
-func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
+func (s *Store) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
 	if err := checkIdentity(id); err != nil {
 		return err
 	}
 	if s.pins.holdsDeleted(id.Tenant) {
-		return journal.ErrBackupRunning
+		return storeapi.ErrBackupRunning
 	}
 	var current int64
 	err := s.read.row(ctx, `SELECT coalesce(max(gen), 0) FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
@@ -51,13 +51,13 @@ func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
 		return err
 	}
 	if s.pins.holdsDeleted(id.Tenant) { // the sweep may have deferred a removal
-		return journal.ErrBackupRunning
+		return storeapi.ErrBackupRunning
 	}
 	return s.files.closeDeleted(id)
 }
 
-// EndTenant implements journal.Store.
-func (s *Store) EndTenant(ctx context.Context, f journal.Fence) error {
+// EndTenant implements storeapi.Store.
+func (s *Store) EndTenant(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (s *Store) EndTenant(ctx context.Context, f journal.Fence) error {
 	})
 }
 
-func markErased(t *txn, f journal.Fence) error {
+func markErased(t *txn, f storeapi.Fence) error {
 	id := f.Identity
 	n, err := t.changed(`
 		UPDATE owner SET erased = head, anchor = hash, erasures = erasures + 1, purging = 1
@@ -89,7 +89,7 @@ func markErased(t *txn, f journal.Fence) error {
 		`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
 		`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 || '/' || ?3`,
 		`DELETE FROM snapshots WHERE tenant = ?1 AND kind = ?2 || '/' || ?3`,
-		`DELETE FROM wakeups WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND key <> '` + journal.WakeErasing + `'`,
+		`DELETE FROM wakeups WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND key <> '` + storeapi.WakeErasing + `'`,
 		`DELETE FROM dead_letters WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
 		`DELETE FROM counters WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
 		`DELETE FROM files WHERE tenant = ?1 AND ?2 = 'tenant' AND ?3 <> ''`,
@@ -105,14 +105,14 @@ func markErased(t *txn, f journal.Fence) error {
 
 // purgeGrain removes what an erasure has made invisible. It needs no fence:
 // it touches only rows that no reader and no holder can see any more.
-func (s *Store) purgeGrain(ctx context.Context, id journal.Identity, below int64) error {
+func (s *Store) purgeGrain(ctx context.Context, id storeapi.Identity, below int64) error {
 	if err := s.purgeParts(ctx, id, 0, below); err != nil {
 		return err
 	}
 	return s.inSteps(ctx, id.Tenant, func(t *txn) (bool, error) { return purgeStep(t, id) })
 }
 
-func purgeStep(t *txn, id journal.Identity) (more bool, err error) {
+func purgeStep(t *txn, id storeapi.Identity) (more bool, err error) {
 	events, err := t.changed(`
 		DELETE FROM events WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND seq IN (
 			SELECT e.seq FROM events e WHERE e.tenant = ?1 AND e.kind = ?2 AND e.id = ?3

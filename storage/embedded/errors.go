@@ -11,7 +11,7 @@ import (
 	"modernc.org/sqlite"
 	sqlite3 "modernc.org/sqlite/lib"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // maxKey bounds every identifier that becomes part of a key, in bytes.
@@ -28,11 +28,11 @@ func classify(err error) error {
 	}
 	switch sqliteCode(err) {
 	case sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB:
-		return fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 	case sqlite3.SQLITE_FULL:
-		return fmt.Errorf("%w: %w", journal.ErrFull, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)
 	}
-	return fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+	return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 }
 
 // sqliteCode gives the primary result code, 0 when err is not SQLite's.
@@ -46,9 +46,9 @@ func sqliteCode(err error) int {
 // fileError turns an error of writing a file into one of the journal's.
 func fileError(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("%w: %w", journal.ErrFull, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)
 	}
-	return fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+	return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 }
 
 // commitError tells what a failed COMMIT means. SQLite writes the frame that
@@ -59,9 +59,9 @@ func fileError(err error) error {
 // and so ends the doubt.
 func commitError(err error) error {
 	if sqliteCode(err) == sqlite3.SQLITE_FULL {
-		return fmt.Errorf("%w: %w", journal.ErrFull, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)
 	}
-	return fmt.Errorf("%w: %w", journal.ErrInDoubt, err)
+	return fmt.Errorf("%w: %w", storeapi.ErrInDoubt, err)
 }
 
 // checkKeys refuses identifiers that not every implementation of the ports can
@@ -81,10 +81,10 @@ func checkKeys(pairs ...string) error {
 	return nil
 }
 
-func checkIdentity(id journal.Identity) error {
+func checkIdentity(id storeapi.Identity) error {
 	return checkKeys("tenant", id.Tenant, "kind", id.Kind, "id", id.ID)
 }
 
-func checkScope(s journal.Scope) error {
+func checkScope(s storeapi.Scope) error {
 	return checkKeys("tenant", s.Tenant, "uid", s.UID)
 }

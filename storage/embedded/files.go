@@ -6,11 +6,11 @@ import (
 	"encoding/json"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Files implements journal.FileStore.
-func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]journal.File, error) {
+// Files implements storeapi.FileStore.
+func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]storeapi.File, error) {
 	return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`, jsonList(ids))
 }
 
@@ -20,31 +20,31 @@ func jsonList[T string | int64](list []T) string {
 	return string(text)
 }
 
-// ListFiles implements journal.FileStore.
-func (s *Store) ListFiles(ctx context.Context, tenant string, q journal.FileQuery) ([]journal.File, error) {
+// ListFiles implements storeapi.FileStore.
+func (s *Store) ListFiles(ctx context.Context, tenant string, q storeapi.FileQuery) ([]storeapi.File, error) {
 	if q.Backward {
 		return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND (?2 = '' OR id < ?2) ORDER BY id DESC LIMIT ?3`, q.After, max(0, q.Limit))
 	}
 	return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND id > ?2 ORDER BY id LIMIT ?3`, q.After, max(0, q.Limit))
 }
 
-// ExpiringFiles implements journal.FileStore.
-func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]journal.File, error) {
+// ExpiringFiles implements storeapi.FileStore.
+func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]storeapi.File, error) {
 	return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND expires IS NOT NULL ORDER BY expires, id LIMIT ?2`, max(0, limit))
 }
 
 // filesOf reads the files that a query gives of a tenant.
-func (s *Store) filesOf(ctx context.Context, tenant, query string, args ...any) ([]journal.File, error) {
+func (s *Store) filesOf(ctx context.Context, tenant, query string, args ...any) ([]storeapi.File, error) {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
 	return queryAll(ctx, s.read, query, append([]any{tenant}, args...), fileFields)
 }
 
-func fileFields(f *journal.File) []any { return []any{&f.ID, (*microTime)(&f.Expires), &f.Data} }
+func fileFields(f *storeapi.File) []any { return []any{&f.ID, (*microTime)(&f.Expires), &f.Data} }
 
-// UseFiles implements journal.FileStore.
-func (s *Store) UseFiles(ctx context.Context, kb journal.Identity, ids []string) (out []journal.File, err error) {
+// UseFiles implements storeapi.FileStore.
+func (s *Store) UseFiles(ctx context.Context, kb storeapi.Identity, ids []string) (out []storeapi.File, err error) {
 	if err := checkIdentity(kb); err != nil {
 		return nil, err
 	}
@@ -57,14 +57,14 @@ func (s *Store) UseFiles(ctx context.Context, kb journal.Identity, ids []string)
 		}
 		return t.each(`SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`,
 			[]any{kb.Tenant, jsonList(ids)}, func(rows *sql.Rows) error {
-				out = append(out, journal.File{})
+				out = append(out, storeapi.File{})
 				return rows.Scan(fileFields(&out[len(out)-1])...)
 			})
 	})
 	return out, err
 }
 
-// FileUsers implements journal.FileStore.
+// FileUsers implements storeapi.FileStore.
 func (s *Store) FileUsers(ctx context.Context, tenant, file, after string, limit int) (out []string, err error) {
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (s *Store) FileUsers(ctx context.Context, tenant, file, after string, limit
 		[]any{tenant, file, after, limit}, oneColumn[string])
 }
 
-// EndFileUses implements journal.FileStore.
+// EndFileUses implements storeapi.FileStore.
 func (s *Store) EndFileUses(ctx context.Context, tenant, file string) error {
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (s *Store) EndFileUses(ctx context.Context, tenant, file string) error {
 	return s.exec(ctx, tenant, 256, `DELETE FROM file_uses WHERE tenant = ?1 AND file = ?2`, tenant, file)
 }
 
-func moveFiles(t *txn, id journal.Identity, b journal.Batch) error {
+func moveFiles(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	for _, f := range b.DropFiles {
 		if err := t.exec(`DELETE FROM files WHERE tenant = ?1 AND id = ?2`, id.Tenant, f); err != nil {
 			return err

@@ -8,24 +8,24 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // importRecords stores a batch of one-chunk documents, with keys and sizes as encryption leaves them.
-func importRecords(t testing.TB, s *Store, f journal.Fence, from, n int) {
+func importRecords(t testing.TB, s *Store, f storeapi.Fence, from, n int) {
 	t.Helper()
-	attempts, vectors := make([]journal.AttemptChunks, n), make([]journal.Vectors, n)
+	attempts, vectors := make([]storeapi.AttemptChunks, n), make([]storeapi.Vectors, n)
 	for i := range n {
 		id := fmt.Sprintf("%011d", from+i)
 		sum := sha256.Sum256([]byte(id))
 		hash := base64.RawURLEncoding.EncodeToString(sum[:])[:15]
-		attempts[i] = journal.AttemptChunks{ID: id, Document: id, Chunks: []journal.Chunk{{Hash: hash, Text: strings.Repeat("x", 380)}}}
-		vectors[i] = journal.Vectors{Hash: hash, Sealed: []byte(strings.Repeat("\xf5", 420))}
+		attempts[i] = storeapi.AttemptChunks{ID: id, Document: id, Chunks: []storeapi.Chunk{{Hash: hash, Text: strings.Repeat("x", 380)}}}
+		vectors[i] = storeapi.Vectors{Hash: hash, Sealed: []byte(strings.Repeat("\xf5", 420))}
 	}
 	check(t, s.AddAttempts(t.Context(), f, recordScope, attempts), s.PutVectors(t.Context(), f, recordScope, "m", vectors))
 }
 
-var recordScope = journal.Scope{Tenant: "acme", UID: "u"}
+var recordScope = storeapi.Scope{Tenant: "acme", UID: "u"}
 
 // splitHashLevels makes even a few rows spread over both levels of the hash indexes.
 func splitHashLevels(s *Store) *Store {

@@ -9,7 +9,7 @@ import (
 	"io"
 	"sync"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -28,16 +28,16 @@ type indexRow struct {
 	inline []byte
 }
 
-// SaveIndex implements journal.Store. A large index is written in parts under
+// SaveIndex implements storeapi.Store. A large index is written in parts under
 // a new generation, each part under the fence; the row that names the
 // generation changes last, so that readers see the old index or the new one.
 // Of two saves at once the one that began later stays.
-func (s *Store) SaveIndex(ctx context.Context, f journal.Fence, data []byte) error {
+func (s *Store) SaveIndex(ctx context.Context, f storeapi.Fence, data []byte) error {
 	return s.SaveIndexFrom(ctx, f, bytes.NewReader(data), int64(len(data)))
 }
 
-// SaveIndexFrom implements journal.Store.
-func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, r io.Reader, size int64) error {
+// SaveIndexFrom implements storeapi.Store.
+func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, r io.Reader, size int64) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, r io.Reader,
 
 // saveParts takes its generation number inside the writer, so that numbers
 // and erasures have one order: what an erasure purges is older than it.
-func (s *Store) saveParts(ctx context.Context, f journal.Fence, r io.Reader, size int64) error {
+func (s *Store) saveParts(ctx context.Context, f storeapi.Fence, r io.Reader, size int64) error {
 	if err := s.mayGrow(); err != nil {
 		return err
 	}
@@ -94,14 +94,14 @@ func (s *Store) saveParts(ctx context.Context, f journal.Fence, r io.Reader, siz
 	switch {
 	case err == nil:
 		s.purgeLogged(ctx, f.Identity, 0, row.gen+1) // and its own parts, if a later save was faster
-	case !errors.Is(err, journal.ErrInDoubt): // in doubt, the row may name the parts
+	case !errors.Is(err, storeapi.ErrInDoubt): // in doubt, the row may name the parts
 		s.purgeLogged(ctx, f.Identity, row.gen, row.gen+1)
 	}
 	return err
 }
 
 // addPart writes one part under the fence; the first takes the generation.
-func (r *indexRow) addPart(t *txn, s *Store, f journal.Fence, part []byte, began *int64) error {
+func (r *indexRow) addPart(t *txn, s *Store, f storeapi.Fence, part []byte, began *int64) error {
 	o, err := holder(t, f)
 	if err != nil {
 		return err
@@ -117,13 +117,13 @@ func (r *indexRow) addPart(t *txn, s *Store, f journal.Fence, part []byte, began
 // save makes the index the grain's, under the fence. erasures is what the
 // grain's count was when the save began: an index of before an erasure must
 // not come back after it.
-func (r *indexRow) save(t *txn, f journal.Fence, erasures int64) error {
+func (r *indexRow) save(t *txn, f storeapi.Fence, erasures int64) error {
 	o, err := holder(t, f)
 	if err != nil {
 		return err
 	}
 	if o.erasures != erasures {
-		return fmt.Errorf("%w: %s was erased while its index was being written", journal.ErrFenced, f.Identity)
+		return fmt.Errorf("%w: %s was erased while its index was being written", storeapi.ErrFenced, f.Identity)
 	}
 	return t.exec(`
 		INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
@@ -135,7 +135,7 @@ func (r *indexRow) save(t *txn, f journal.Fence, erasures int64) error {
 
 // purgeLogged removes parts that nothing names. A failure loses nothing: the
 // collection at the next start removes them.
-func (s *Store) purgeLogged(ctx context.Context, id journal.Identity, from, below int64) {
+func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, below int64) {
 	if err := s.purgeParts(context.WithoutCancel(ctx), id, from, below); err != nil {
 		s.log.Warn("failed to delete unused index parts; the next start will remove them", "grain", id.String(), "err", err)
 	}
@@ -143,7 +143,7 @@ func (s *Store) purgeLogged(ctx context.Context, id journal.Identity, from, belo
 
 // purgeParts removes the grain's index parts of the generations from … below
 // that the index row does not name, a few megabytes at a time.
-func (s *Store) purgeParts(ctx context.Context, id journal.Identity, from, below int64) error {
+func (s *Store) purgeParts(ctx context.Context, id storeapi.Identity, from, below int64) error {
 	return s.stepwise(ctx, id.Tenant, partStep, `
 				DELETE FROM index_parts WHERE rowid IN (
 					SELECT p.rowid FROM index_parts p
@@ -155,7 +155,7 @@ func (s *Store) purgeParts(ctx context.Context, id journal.Identity, from, below
 }
 
 // readIndexRow appends the inline data to buffer.
-func (s *Store) readIndexRow(ctx context.Context, id journal.Identity, buffer []byte) (r indexRow, err error) {
+func (s *Store) readIndexRow(ctx context.Context, id storeapi.Identity, buffer []byte) (r indexRow, err error) {
 	found := false
 	r.inline, err = s.read.copyOut(ctx, buffer, `
 		SELECT gen, parts, sum, iif(length(data) > 0, copy_out(?4, data), 0) FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
@@ -164,14 +164,14 @@ func (s *Store) readIndexRow(ctx context.Context, id journal.Identity, buffer []
 			return classify(rows.Scan(&r.gen, &r.parts, &r.sum, new(int64)))
 		})
 	if err == nil && !found {
-		err = fmt.Errorf("%w: search index of %s", journal.ErrNotFound, id)
+		err = fmt.Errorf("%w: search index of %s", storeapi.ErrNotFound, id)
 	}
 	return r, err
 }
 
-// OpenIndex implements journal.Store. Each part is a read of its own, so a slow reader holds
+// OpenIndex implements storeapi.Store. Each part is a read of its own, so a slow reader holds
 // no connection.
-func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadCloser, error) {
+func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadCloser, error) {
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
@@ -193,12 +193,12 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 		Release: sync.OnceFunc(func() { s.indexBuffers.Put(buffer) })}), nil
 }
 
-// IndexShards implements journal.Store.
-func (s *Store) IndexShards(ctx context.Context, id journal.Identity) ([]string, error) {
+// IndexShards implements storeapi.Store.
+func (s *Store) IndexShards(ctx context.Context, id storeapi.Identity) ([]string, error) {
 	return s.shardNames(ctx, "indexes", id)
 }
 
-func (s *Store) shardNames(ctx context.Context, table string, id journal.Identity) (names []string, err error) {
+func (s *Store) shardNames(ctx context.Context, table string, id storeapi.Identity) (names []string, err error) {
 	err = s.read.few(ctx, `SELECT id FROM `+table+` WHERE tenant = ?1 AND kind = ?2 ORDER BY id`, []any{id.Tenant, id.Shard("").Kind}, func(rows *sql.Rows) error {
 		names = append(names, "")
 		return classify(rows.Scan(&names[len(names)-1]))
@@ -206,8 +206,8 @@ func (s *Store) shardNames(ctx context.Context, table string, id journal.Identit
 	return names, err
 }
 
-// ChangeIndexShards implements journal.Store.
-func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journal.ShardChange) error {
+// ChangeIndexShards implements storeapi.Store.
+func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c storeapi.ShardChange) error {
 	if err := s.mayGrow(); err != nil && len(c.Put) > 0 {
 		return err
 	}

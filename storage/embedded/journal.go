@@ -9,19 +9,19 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Acquire implements journal.Store.
-func (s *Store) Acquire(ctx context.Context, id journal.Identity, c journal.Claim) (journal.Fence, int64, error) {
+// Acquire implements storeapi.Store.
+func (s *Store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Claim) (storeapi.Fence, int64, error) {
 	if err := checkIdentity(id); err != nil {
-		return journal.Fence{}, 0, err
+		return storeapi.Fence{}, 0, err
 	}
 	activation, err := uuid.NewRandom()
 	if err != nil {
-		return journal.Fence{}, 0, fmt.Errorf("embedded: new activation: %w", err)
+		return storeapi.Fence{}, 0, fmt.Errorf("embedded: new activation: %w", err)
 	}
-	f := journal.Fence{Identity: id, Activation: activation.String(), Node: c.Node}
+	f := storeapi.Fence{Identity: id, Activation: activation.String(), Node: c.Node}
 	var head int64
 	err = s.write(ctx, id.Tenant, 256, func(t *txn) error {
 		_, err := t.row(`
@@ -35,13 +35,13 @@ func (s *Store) Acquire(ctx context.Context, id journal.Identity, c journal.Clai
 		return err
 	})
 	if err != nil {
-		return journal.Fence{}, 0, err
+		return storeapi.Fence{}, 0, err
 	}
 	return f, head, nil
 }
 
-// Release implements journal.Store.
-func (s *Store) Release(ctx context.Context, f journal.Fence) error {
+// Release implements storeapi.Store.
+func (s *Store) Release(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -50,27 +50,27 @@ func (s *Store) Release(ctx context.Context, f journal.Fence) error {
 			WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND epoch = ?4 AND activation = ?5`, fenceArgs(f)...)
 }
 
-// Owner implements journal.Store.
-func (s *Store) Owner(ctx context.Context, id journal.Identity) (journal.Owner, error) {
+// Owner implements storeapi.Store.
+func (s *Store) Owner(ctx context.Context, id storeapi.Identity) (storeapi.Owner, error) {
 	if err := checkIdentity(id); err != nil {
-		return journal.Owner{}, err
+		return storeapi.Owner{}, err
 	}
-	o := journal.Owner{Fence: journal.Fence{Identity: id}}
+	o := storeapi.Owner{Fence: storeapi.Fence{Identity: id}}
 	err := s.read.row(ctx, `
 		SELECT epoch, activation, node, head, released, since, hash, erased, anchor, former FROM owner
 		WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
 		[]any{id.Tenant, id.Kind, id.ID}, &o.Epoch, &o.Activation, &o.Node, &o.Head, &o.Released, (*microTime)(&o.Since), &o.Hash, &o.Erased, &o.Anchor, &o.Former)
 	if errors.Is(err, sql.ErrNoRows) {
-		return journal.Owner{}, fmt.Errorf("%w: %s was never activated", journal.ErrNotFound, id)
+		return storeapi.Owner{}, fmt.Errorf("%w: %s was never activated", storeapi.ErrNotFound, id)
 	}
 	if err != nil {
-		return journal.Owner{}, err
+		return storeapi.Owner{}, err
 	}
 	return o, nil
 }
 
-// Events implements journal.Store.
-func (s *Store) Events(ctx context.Context, id journal.Identity, after int64, limit int) ([]journal.Event, error) {
+// Events implements storeapi.Store.
+func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, limit int) ([]storeapi.Event, error) {
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
@@ -82,13 +82,13 @@ func (s *Store) Events(ctx context.Context, id journal.Identity, after int64, li
 		WHERE tenant = ?1 AND kind = ?2 AND id = ?3
 		  AND seq > max(?4, (SELECT erased FROM owner WHERE tenant = ?1 AND kind = ?2 AND id = ?3))
 		ORDER BY seq LIMIT ?5`,
-		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(e *journal.Event) []any {
+		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(e *storeapi.Event) []any {
 			return []any{&e.Seq, (*microTime)(&e.Time), &e.Type, &e.Principal, &e.RequestID, &e.Data, &e.Remote, &e.Hash}
 		})
 }
 
-// Verify implements journal.Store.
-func (s *Store) Verify(ctx context.Context, f journal.Fence) error {
+// Verify implements storeapi.Store.
+func (s *Store) Verify(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -100,15 +100,15 @@ func (s *Store) Verify(ctx context.Context, f journal.Fence) error {
 	return err
 }
 
-// FindIdempotency implements journal.Store. The fence and the key are read by
+// FindIdempotency implements storeapi.Store. The fence and the key are read by
 // one statement, so that a record of a successor never shows without the
 // successor's fence.
-func (s *Store) FindIdempotency(ctx context.Context, f journal.Fence, key journal.IdempotencyKey,
-) (journal.Idempotency, bool, error) {
+func (s *Store) FindIdempotency(ctx context.Context, f storeapi.Fence, key storeapi.IdempotencyKey,
+) (storeapi.Idempotency, bool, error) {
 	if err := checkIdentity(f.Identity); err != nil {
-		return journal.Idempotency{}, false, err
+		return storeapi.Idempotency{}, false, err
 	}
-	rec := journal.Idempotency{IdempotencyKey: key}
+	rec := storeapi.Idempotency{IdempotencyKey: key}
 	var hash sql.NullString
 	err := s.read.row(ctx, `
 		SELECT i.request_hash, i.response, i.expires FROM owner o
@@ -118,29 +118,29 @@ func (s *Store) FindIdempotency(ctx context.Context, f journal.Fence, key journa
 		fenceArgs(f, key.Principal, key.Method, key.Key, micros(s.now())), &hash, &rec.Response, (*microTime)(&rec.Expires))
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
-		return journal.Idempotency{}, false, fenced(f)
+		return storeapi.Idempotency{}, false, fenced(f)
 	case err != nil, !hash.Valid:
-		return journal.Idempotency{}, false, err
+		return storeapi.Idempotency{}, false, err
 	}
 	rec.RequestHash = hash.String
 	return rec, true, nil
 }
 
-// DueWakeups implements journal.Store.
-func (s *Store) DueWakeups(ctx context.Context, now time.Time, limit int) ([]journal.DueWakeup, error) {
+// DueWakeups implements storeapi.Store.
+func (s *Store) DueWakeups(ctx context.Context, now time.Time, limit int) ([]storeapi.DueWakeup, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
 	return queryAll(ctx, s.read, `
 		SELECT tenant, kind, id, key, due FROM wakeups
 		WHERE due <= ?1 ORDER BY due, tenant, kind, id, key LIMIT ?2`,
-		[]any{micros(now), limit}, func(d *journal.DueWakeup) []any {
+		[]any{micros(now), limit}, func(d *storeapi.DueWakeup) []any {
 			return []any{&d.Identity.Tenant, &d.Identity.Kind, &d.Identity.ID, &d.Key, (*microTime)(&d.Due)}
 		})
 }
 
-// DeadLetters implements journal.Store.
-func (s *Store) DeadLetters(ctx context.Context, after journal.DeadLetterRow, limit int) ([]journal.DeadLetterRow, error) {
+// DeadLetters implements storeapi.Store.
+func (s *Store) DeadLetters(ctx context.Context, after storeapi.DeadLetterRow, limit int) ([]storeapi.DeadLetterRow, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
@@ -148,7 +148,7 @@ func (s *Store) DeadLetters(ctx context.Context, after journal.DeadLetterRow, li
 	return queryAll(ctx, s.read, `
 		SELECT tenant, kind, id, key, name, reason, since FROM dead_letters
 		WHERE (tenant, kind, id, key) > (?1, ?2, ?3, ?4) ORDER BY tenant, kind, id, key LIMIT ?5`,
-		[]any{id.Tenant, id.Kind, id.ID, after.Key, limit}, func(d *journal.DeadLetterRow) []any {
+		[]any{id.Tenant, id.Kind, id.ID, after.Key, limit}, func(d *storeapi.DeadLetterRow) []any {
 			return []any{&d.Identity.Tenant, &d.Identity.Kind, &d.Identity.ID, &d.Key, &d.Name, &d.Reason, (*microTime)(&d.Since)}
 		})
 }

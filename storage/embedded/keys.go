@@ -6,32 +6,32 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-var _ journal.KeyStore = (*Store)(nil)
+var _ storeapi.KeyStore = (*Store)(nil)
 
 const keyColumns = `tenant, version, wrapped, master, key_id, created, rotated`
 
-func keyFields(r *journal.KeyRecord) []any {
+func keyFields(r *storeapi.KeyRecord) []any {
 	return []any{&r.Tenant, &r.Version, &r.Wrapped, &r.Master, &r.Primary, (*microTime)(&r.Created), (*microTime)(&r.Rotated)}
 }
 
-// Keys implements journal.KeyStore.
-func (s *Store) Keys(ctx context.Context, tenant string) (journal.KeyRecord, error) {
+// Keys implements storeapi.KeyStore.
+func (s *Store) Keys(ctx context.Context, tenant string) (storeapi.KeyRecord, error) {
 	if err := checkKeys("tenant", tenant); err != nil {
-		return journal.KeyRecord{}, err
+		return storeapi.KeyRecord{}, err
 	}
-	var r journal.KeyRecord
+	var r storeapi.KeyRecord
 	err := s.read.row(ctx, `SELECT `+keyColumns+` FROM tenant_keys WHERE tenant = ?1`, []any{tenant}, keyFields(&r)...)
 	if errors.Is(err, sql.ErrNoRows) {
-		return journal.KeyRecord{}, fmt.Errorf("%w: keys of %s", journal.ErrNotFound, tenant)
+		return storeapi.KeyRecord{}, fmt.Errorf("%w: keys of %s", storeapi.ErrNotFound, tenant)
 	}
 	return r, err
 }
 
-// PutKeys implements journal.KeyStore.
-func (s *Store) PutKeys(ctx context.Context, r journal.KeyRecord) error {
+// PutKeys implements storeapi.KeyStore.
+func (s *Store) PutKeys(ctx context.Context, r storeapi.KeyRecord) error {
 	if err := checkKeys("tenant", r.Tenant, "master key", r.Master, "key id", r.Primary); err != nil {
 		return err
 	}
@@ -51,13 +51,13 @@ func (s *Store) PutKeys(ctx context.Context, r journal.KeyRecord) error {
 		}
 		n, err := t.changed(query, r.Tenant, r.Version, r.Wrapped, r.Master, r.Primary, micros(r.Created), micros(r.Rotated))
 		if err == nil && n == 0 {
-			err = fmt.Errorf("%w: %s", journal.ErrKeysChanged, r.Tenant)
+			err = fmt.Errorf("%w: %s", storeapi.ErrKeysChanged, r.Tenant)
 		}
 		return err
 	})
 }
 
-// DestroyKeys implements journal.KeyStore. The bytes are overwritten in the
+// DestroyKeys implements storeapi.KeyStore. The bytes are overwritten in the
 // database file and its log is emptied, as far as readers allow.
 func (s *Store) DestroyKeys(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
@@ -79,8 +79,8 @@ func (s *Store) DestroyKeys(ctx context.Context, tenant string) error {
 	return s.emptyLog(ctx)
 }
 
-// ListKeys implements journal.KeyStore.
-func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]journal.KeyRecord, error) {
+// ListKeys implements storeapi.KeyStore.
+func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]storeapi.KeyRecord, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
@@ -88,8 +88,8 @@ func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]journa
 		[]any{after, limit}, keyFields)
 }
 
-// KeyChanges implements journal.KeyStore.
-func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []journal.KeyChange, last int64, err error) {
+// KeyChanges implements storeapi.KeyStore.
+func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []storeapi.KeyChange, last int64, err error) {
 	if after < 0 {
 		err = s.read.row(ctx, `SELECT coalesce(max(mark), 0) FROM tenant_keys`, nil, &last)
 		return nil, last, err
@@ -97,7 +97,7 @@ func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []j
 	last = after
 	err = s.read.each(ctx, `SELECT mark, tenant, version, wrapped = x'' FROM tenant_keys WHERE mark > ?1 AND mark > 0 ORDER BY mark LIMIT ?2`,
 		[]any{after, limit}, func(rows *sql.Rows) error {
-			var c journal.KeyChange
+			var c storeapi.KeyChange
 			err := rows.Scan(&c.Mark, &c.Tenant, &c.Version, &c.Destroyed)
 			out, last = append(out, c), c.Mark
 			return classify(err)
@@ -105,7 +105,7 @@ func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []j
 	return out, last, err
 }
 
-// HasContent implements journal.KeyStore.
+// HasContent implements storeapi.KeyStore.
 func (s *Store) HasContent(ctx context.Context) (there bool, err error) {
 	err = s.read.row(ctx, `SELECT EXISTS (SELECT 1 FROM owner) OR EXISTS (SELECT 1 FROM blobs)`, nil, &there)
 	return there, err

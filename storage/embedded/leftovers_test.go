@@ -14,14 +14,14 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/storagetest"
 )
 
-func testChunks(n int) []journal.Chunk {
-	out := make([]journal.Chunk, n)
+func testChunks(n int) []storeapi.Chunk {
+	out := make([]storeapi.Chunk, n)
 	for i := range out {
-		out[i] = journal.Chunk{Ordinal: i, Text: "text", Hash: uuid.NewSHA1(uuid.Nil, []byte{byte(i), byte(i >> 8)}).String()}
+		out[i] = storeapi.Chunk{Ordinal: i, Text: "text", Hash: uuid.NewSHA1(uuid.Nil, []byte{byte(i), byte(i >> 8)}).String()}
 	}
 	return out
 }
@@ -34,9 +34,9 @@ func check(t testing.TB, errs ...error) {
 }
 
 // own gives the fence of a grain that nobody takes over.
-func own(t testing.TB, s *Store) journal.Fence {
+func own(t testing.TB, s *Store) storeapi.Fence {
 	t.Helper()
-	f, _, err := s.Acquire(t.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: "writer"}, journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "writer"}, storeapi.Claim{Node: "n"})
 	check(t, err)
 	return f
 }
@@ -52,11 +52,11 @@ func reopen(t *testing.T, s *Store) *Store {
 
 func TestC4_InterruptedPutChunksIsInvisibleAndCollected(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	sc := journal.Scope{Tenant: "acme", UID: "u"}
-	kept := journal.Attempt{Scope: sc, Document: "d", Version: 1, ID: "kept"}
-	lost := journal.Attempt{Scope: sc, Document: "d", Version: 2, ID: "lost"}
+	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
+	kept := storeapi.Attempt{Scope: sc, Document: "d", Version: 1, ID: "kept"}
+	lost := storeapi.Attempt{Scope: sc, Document: "d", Version: 2, ID: "lost"}
 	check(t, s.PutChunks(t.Context(), own(t, s), kept, testChunks(5)))
-	for _, a := range []journal.Attempt{kept, lost} { // one replaces, one is new; both stop after a part
+	for _, a := range []storeapi.Attempt{kept, lost} { // one replaces, one is new; both stop after a part
 		p := &chunkPut{attempt: a, gen: s.newGen()}
 		check(t, s.write(t.Context(), "", 1, func(tx *txn) error { return p.part(tx, testChunks(3), false, false) }))
 	}
@@ -81,12 +81,12 @@ func TestC4_InterruptedPutChunksIsInvisibleAndCollected(t *testing.T) {
 
 func TestC4_LaterWriteOfAnAttemptSupersedesTheEarlier(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	a := journal.Attempt{Scope: journal.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
+	a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
 	earlier := &chunkPut{attempt: a, gen: s.newGen()}
 	check(t, s.write(t.Context(), "", 1, func(tx *txn) error { return earlier.part(tx, testChunks(3), false, false) }))
 	check(t, s.PutChunks(t.Context(), own(t, s), a, testChunks(2)))
 	err := s.write(t.Context(), "", 1, func(tx *txn) error { return earlier.part(tx, testChunks(1), false, true) })
-	if !errors.Is(err, journal.ErrUnavailable) {
+	if !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatalf("the earlier write went on: %v", err)
 	}
 	if n := count(t, s, `SELECT count(*) FROM chunks`); n != 2 {
@@ -98,7 +98,7 @@ func TestC4_LaterWriteOfAnAttemptSupersedesTheEarlier(t *testing.T) {
 // written; what readers saw of the attempt stays.
 func TestINV8_WriterThatIsFencedBetweenTwoPartsLeavesNothing(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	a := journal.Attempt{Scope: journal.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
+	a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
 	for _, seen := range []int{0, 5} {
 		if seen > 0 {
 			check(t, s.PutChunks(t.Context(), own(t, s), a, testChunks(seen)))
@@ -112,7 +112,7 @@ func TestINV8_WriterThatIsFencedBetweenTwoPartsLeavesNothing(t *testing.T) {
 			}
 			own(t, s)
 			err := <-ended
-			if interrupted = errors.Is(err, journal.ErrFenced); !interrupted {
+			if interrupted = errors.Is(err, storeapi.ErrFenced); !interrupted {
 				check(t, err, s.PutChunks(t.Context(), own(t, s), a, testChunks(seen)))
 			}
 		}
@@ -128,10 +128,10 @@ func TestINV8_WriterThatIsFencedBetweenTwoPartsLeavesNothing(t *testing.T) {
 
 func TestC4_InterruptedDeletionIsFinished(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	sc := journal.Scope{Tenant: "acme", UID: "u"}
+	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	chunks := testChunks(700)
-	check(t, s.PutChunks(t.Context(), own(t, s), journal.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks))
-	check(t, s.PutVectors(t.Context(), own(t, s), sc, "m", []journal.Vectors{{Hash: chunks[0].Hash, Data: [][]float32{{1}}}}))
+	check(t, s.PutChunks(t.Context(), own(t, s), storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks))
+	check(t, s.PutVectors(t.Context(), own(t, s), sc, "m", []storeapi.Vectors{{Hash: chunks[0].Hash, Data: [][]float32{{1}}}}))
 	_, _, err := s.hideAttempt(t.Context(), sc, "a", func(*txn) error { return nil })
 	check(t, err)
 	got, err := s.Chunks(t.Context(), sc, "a", -1, 10)
@@ -150,14 +150,14 @@ func TestC4_InterruptedDeletionIsFinished(t *testing.T) {
 func TestI3_InterruptedEraseIsInvisibleAndFinished(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	id := killGrain(0)
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
-	key := journal.IdempotencyKey{Principal: "p", Method: "m", Key: "k"}
-	check(t, s.Append(t.Context(), f, journal.Batch{
-		Events:      []journal.Event{{Seq: 1, Type: "t"}, {Seq: 2, Type: "t"}},
-		Idempotency: []journal.Idempotency{{IdempotencyKey: key, Expires: time.Now().Add(time.Hour)}},
+	key := storeapi.IdempotencyKey{Principal: "p", Method: "m", Key: "k"}
+	check(t, s.Append(t.Context(), f, storeapi.Batch{
+		Events:      []storeapi.Event{{Seq: 1, Type: "t"}, {Seq: 2, Type: "t"}},
+		Idempotency: []storeapi.Idempotency{{IdempotencyKey: key, Expires: time.Now().Add(time.Hour)}},
 	}))
-	check(t, s.SaveSnapshot(t.Context(), f, journal.Snapshot{Seq: 1}))
+	check(t, s.SaveSnapshot(t.Context(), f, storeapi.Snapshot{Seq: 1}))
 	check(t, s.SaveIndex(t.Context(), f, make([]byte, 1<<20)))
 	check(t, s.write(t.Context(), "", 1, func(tx *txn) error { return markErased(tx, f) }))
 	list, err := s.Events(t.Context(), id, 0, 10)
@@ -166,7 +166,7 @@ func TestI3_InterruptedEraseIsInvisibleAndFinished(t *testing.T) {
 	check(t, err)
 	_, snapErr := s.LoadSnapshot(t.Context(), id)
 	_, indexErr := storagetest.ReadIndex(t.Context(), s, id)
-	if !errors.Is(snapErr, journal.ErrNotFound) || !errors.Is(indexErr, journal.ErrNotFound) || len(list) != 0 || found {
+	if !errors.Is(snapErr, storeapi.ErrNotFound) || !errors.Is(indexErr, storeapi.ErrNotFound) || len(list) != 0 || found {
 		t.Fatalf("%d events, key found %v, snapshot %v, index %v after the first commit of an erasure",
 			len(list), found, snapErr, indexErr)
 	}
@@ -185,12 +185,12 @@ func TestI3_InterruptedEraseIsInvisibleAndFinished(t *testing.T) {
 // large index are being written under the same fence.
 func TestINV12_IndexOfBeforeAnErasureDoesNotComeBack(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	f, _, err := s.Acquire(t.Context(), killGrain(0), journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), killGrain(0), storeapi.Claim{Node: "n"})
 	check(t, err)
 	late := indexRow{gen: s.newGen(), parts: 1, inline: []byte{}}
 	check(t, s.Erase(t.Context(), f))
 	err = s.write(t.Context(), "", 1, func(tx *txn) error { return late.save(tx, f, 0) })
-	if !errors.Is(err, journal.ErrFenced) {
+	if !errors.Is(err, storeapi.ErrFenced) {
 		t.Fatalf("got %v", err)
 	}
 }
@@ -198,7 +198,7 @@ func TestINV12_IndexOfBeforeAnErasureDoesNotComeBack(t *testing.T) {
 func TestIndexPartsThatNothingNamesAreCollected(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	id := killGrain(0)
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	check(t, s.SaveIndex(t.Context(), f, make([]byte, 3<<20)), s.SaveIndex(t.Context(), f, make([]byte, 2<<20)))
 	if n := count(t, s, `SELECT count(*) FROM index_parts`); n != 2 {
@@ -256,13 +256,13 @@ func TestC3_StrayFilesAreCollectedAndOthersLeftAlone(t *testing.T) {
 func TestExpiredKeysAreCollectedAndSpaceIsGivenBack(t *testing.T) {
 	clock := &testClock{}
 	s := openAt(t, t.TempDir(), clock)
-	f, _, err := s.Acquire(t.Context(), killGrain(0), journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), killGrain(0), storeapi.Claim{Node: "n"})
 	check(t, err)
 	for head := range int64(40) {
-		check(t, s.Append(t.Context(), f, journal.Batch{Head: head,
-			Events: []journal.Event{{Seq: head + 1, Type: "t", Data: make([]byte, 1<<20)}},
-			Idempotency: []journal.Idempotency{{
-				IdempotencyKey: journal.IdempotencyKey{Principal: "p", Method: "m", Key: uuid.NewString()},
+		check(t, s.Append(t.Context(), f, storeapi.Batch{Head: head,
+			Events: []storeapi.Event{{Seq: head + 1, Type: "t", Data: make([]byte, 1<<20)}},
+			Idempotency: []storeapi.Idempotency{{
+				IdempotencyKey: storeapi.IdempotencyKey{Principal: "p", Method: "m", Key: uuid.NewString()},
 				Expires:        time.Now().Add(time.Hour),
 			}},
 		}))
@@ -293,7 +293,7 @@ func TestCollectorRunsByItselfAndEndsWithClose(t *testing.T) {
 	check(t, err)
 	for { // no sleep on a guess: until the collector has done it
 		_, _, err := s.OpenBlob(context.Background(), "acme", info.ID)
-		if errors.Is(err, journal.ErrNotFound) {
+		if errors.Is(err, storeapi.ErrNotFound) {
 			break
 		}
 		check(t, t.Context().Err())
@@ -315,15 +315,15 @@ func change(t *testing.T, s *Store, query string, args ...any) {
 
 func wantCorrupt(t *testing.T, what string, err error) {
 	t.Helper()
-	if !errors.Is(err, journal.ErrCorrupt) {
+	if !errors.Is(err, storeapi.ErrCorrupt) {
 		t.Fatalf("%s: %v", what, err)
 	}
 }
 
 func TestVectorsThatChangedOnDiskAreCorrupt(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	sc := journal.Scope{Tenant: "acme", UID: "u"}
-	check(t, s.PutVectors(t.Context(), own(t, s), sc, "m", []journal.Vectors{{Hash: "h", Data: [][]float32{{1, 2}}}}))
+	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
+	check(t, s.PutVectors(t.Context(), own(t, s), sc, "m", []storeapi.Vectors{{Hash: "h", Data: [][]float32{{1, 2}}}}))
 	change(t, s, `UPDATE vectors SET data = CAST(substr(data, 1, 9) || x'77' || substr(data, 11) AS BLOB)`)
 	_, err := s.VectorsByHash(t.Context(), sc, "m", []string{"h"})
 	wantCorrupt(t, "vectors", err)
@@ -335,11 +335,11 @@ func TestVectorsThatChangedOnDiskAreCorrupt(t *testing.T) {
 func TestINV12_StateAndIndexThatChangedOnDiskAreCorrupt(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	id := killGrain(0)
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	load := func() error { _, err := s.LoadSnapshot(t.Context(), id); return err }
 	loadIndex := func() error { _, err := storagetest.ReadIndex(t.Context(), s, id); return err }
-	check(t, s.SaveSnapshot(t.Context(), f, journal.Snapshot{State: bytes.Repeat([]byte("state "), 1000)}), load())
+	check(t, s.SaveSnapshot(t.Context(), f, storeapi.Snapshot{State: bytes.Repeat([]byte("state "), 1000)}), load())
 	change(t, s, `UPDATE snapshots SET state = CAST(substr(state, 1, length(state) - 1) AS BLOB)`)
 	wantCorrupt(t, "state", load())
 	save := func(n int) { check(t, s.SaveIndex(t.Context(), f, make([]byte, n)), loadIndex()) }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // lockFolder takes DIR/LOCK for this process and writes its pid there for
@@ -31,7 +31,7 @@ func lockFolder(dir string) (*os.File, error) {
 		_ = f.Close()
 		if held {
 			return nil, fmt.Errorf("%w: %s is locked by process %s; stop it or use a different data directory",
-				journal.ErrLocked, dir, holder)
+				storeapi.ErrLocked, dir, holder)
 		}
 		return nil, fmt.Errorf("embedded: lock %s: %w", path, err)
 	}

@@ -8,27 +8,27 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-var _ journal.ObjectStore = (*Store)(nil)
+var _ storeapi.ObjectStore = (*Store)(nil)
 
 // In SQL, an object's states are 0 (uploading), 1 (live) and 2 (deleted).
 
-// BeginObject implements journal.ObjectStore.
-func (s *Store) BeginObject(ctx context.Context, o journal.Object) error {
+// BeginObject implements storeapi.ObjectStore.
+func (s *Store) BeginObject(ctx context.Context, o storeapi.Object) error {
 	return s.exec(ctx, o.Tenant, 256, `INSERT INTO objects (tenant, blob, id, namespace, changed) VALUES (?1, ?2, ?3, ?4, ?5)`,
 		o.Tenant, o.Blob, o.ID, o.Namespace, micros(s.now()))
 }
 
-func makeObjectLive(t *txn, o journal.Object, now int64) (bool, error) {
+func makeObjectLive(t *txn, o storeapi.Object, now int64) (bool, error) {
 	n, err := t.changed(`UPDATE objects SET state = 1, size = ?4, changed = ?5 WHERE tenant = ?1 AND blob = ?2 AND id = ?3 AND state = 0`,
 		o.Tenant, o.Blob, o.ID, o.Size, now)
 	return n == 1, err
 }
 
-// CommitObject implements journal.ObjectStore.
-func (s *Store) CommitObject(ctx context.Context, o journal.Object, size int64, note, pointer []byte) error {
+// CommitObject implements storeapi.ObjectStore.
+func (s *Store) CommitObject(ctx context.Context, o storeapi.Object, size int64, note, pointer []byte) error {
 	now, live := micros(s.now()), false
 	err := s.write(ctx, o.Tenant, 512, func(t *txn) (err error) {
 		if live, err = makeObjectLive(t, o, now); err != nil || !live {
@@ -38,28 +38,28 @@ func (s *Store) CommitObject(ctx context.Context, o journal.Object, size int64, 
 			o.Tenant, o.Blob, size, now, pointer, blob(note))
 	})
 	if err == nil && !live {
-		return fmt.Errorf("%w: upload", journal.ErrNotFound)
+		return fmt.Errorf("%w: upload", storeapi.ErrNotFound)
 	}
 	return err
 }
 
-// HasObject implements journal.ObjectStore.
-func (s *Store) HasObject(ctx context.Context, o journal.Object) (found bool, err error) {
+// HasObject implements storeapi.ObjectStore.
+func (s *Store) HasObject(ctx context.Context, o storeapi.Object) (found bool, err error) {
 	err = s.read.row(ctx, `SELECT EXISTS (SELECT 1 FROM objects WHERE tenant = ?1 AND blob = ?2 AND id = ?3)`, []any{o.Tenant, o.Blob, o.ID}, &found)
 	return found, err
 }
 
-// AbandonObject implements journal.ObjectStore.
-func (s *Store) AbandonObject(ctx context.Context, o journal.Object) error {
+// AbandonObject implements storeapi.ObjectStore.
+func (s *Store) AbandonObject(ctx context.Context, o storeapi.Object) error {
 	return s.exec(ctx, o.Tenant, 256, `UPDATE objects SET state = 2, changed = 0 WHERE tenant = ?1 AND blob = ?2 AND id = ?3 AND state = 0`, o.Tenant, o.Blob, o.ID)
 }
 
-// SwapBlob implements journal.ObjectStore. The caller must not rewrite the same blob concurrently.
-func (s *Store) SwapBlob(ctx context.Context, swap journal.BlobSwap) (done bool, err error) {
+// SwapBlob implements storeapi.ObjectStore. The caller must not rewrite the same blob concurrently.
+func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (done bool, err error) {
 	s.pins.changing.RLock()
 	defer s.pins.changing.RUnlock()
 	if s.pins.isPinned() {
-		return false, journal.ErrBackupRunning
+		return false, storeapi.ErrBackupRunning
 	}
 	w := &blobWriter{s: s, tenant: swap.Tenant, id: swap.ID}
 	if !s.files.begin(w) {
@@ -94,7 +94,7 @@ func (s *Store) SwapBlob(ctx context.Context, swap journal.BlobSwap) (done bool,
 	return done && err == nil, err
 }
 
-func swapRows(t *txn, swap journal.BlobSwap, data []byte, now int64) (bool, error) {
+func swapRows(t *txn, swap storeapi.BlobSwap, data []byte, now int64) (bool, error) {
 	var ownerKind, ownerID string
 	found, err := t.row(`
 		SELECT owner_kind, owner_id FROM blobs WHERE tenant = ?1 AND id = ?2 AND note = ?3

@@ -6,25 +6,25 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Receipt implements journal.ReceiptStore.
-func (s *Store) Receipt(ctx context.Context, tenant, name string) (journal.Receipt, error) {
+// Receipt implements storeapi.ReceiptStore.
+func (s *Store) Receipt(ctx context.Context, tenant, name string) (storeapi.Receipt, error) {
 	if err := checkKeys("tenant", tenant); err != nil {
-		return journal.Receipt{}, err
+		return storeapi.Receipt{}, err
 	}
-	r := journal.Receipt{Name: name}
+	r := storeapi.Receipt{Name: name}
 	err := s.read.row(ctx, `SELECT kb, time, body FROM receipts WHERE tenant = ?1 AND name = ?2 AND cluster = 0`,
 		[]any{tenant, name}, &r.KnowledgeBase, (*microTime)(&r.Time), &r.Body)
 	if errors.Is(err, sql.ErrNoRows) {
-		return journal.Receipt{}, fmt.Errorf("%w: receipt", journal.ErrNotFound)
+		return storeapi.Receipt{}, fmt.Errorf("%w: receipt", storeapi.ErrNotFound)
 	}
 	return r, err
 }
 
-// Receipts implements journal.ReceiptStore.
-func (s *Store) Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal.ReceiptRow, error) {
+// Receipts implements storeapi.ReceiptStore.
+func (s *Store) Receipts(ctx context.Context, q storeapi.ReceiptQuery) ([]storeapi.ReceiptRow, error) {
 	if q.Tenant == "" && !q.Cluster {
 		return nil, checkKeys("tenant", q.Tenant)
 	}
@@ -42,12 +42,12 @@ func (s *Store) Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal
 		SELECT tenant, name, kb, cluster, time, body FROM `+from+`
 		WHERE cluster = ?1 AND (?2 = '' OR tenant = ?2) AND (?3 = '' OR kb = ?3) AND (time, tenant, name) > (?4, ?5, ?6)
 		ORDER BY time, tenant, name LIMIT ?7`,
-		args, func(r *journal.ReceiptRow) []any {
+		args, func(r *storeapi.ReceiptRow) []any {
 			return []any{&r.Tenant, &r.Name, &r.KnowledgeBase, &r.Cluster, (*microTime)(&r.Time), &r.Body}
 		})
 }
 
-func addReceipts(t *txn, id journal.Identity, b journal.Batch) error {
+func addReceipts(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	if b.DropReceipts {
 		if err := t.exec(`DELETE FROM receipts WHERE tenant = ?1 AND cluster = 0`, id.Tenant); err != nil {
 			return err

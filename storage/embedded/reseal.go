@@ -10,10 +10,10 @@ import (
 	"os"
 	"strings"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-var _ journal.ResealStore = (*Store)(nil)
+var _ storeapi.ResealStore = (*Store)(nil)
 
 // sealedTable is where values of a kind lie.
 type sealedTable struct {
@@ -42,20 +42,20 @@ func asText(columns []string) string {
 }
 
 var sealedTables = map[string]sealedTable{
-	journal.SealedEvents: {key: []string{"kind", "id", "seq"}, at: []string{"kind", "id", "seq", "type"}, data: "data", put: "data = ?2"},
-	journal.SealedSnapshots: {key: []string{"kind", "id"}, at: []string{"kind", "id", "seq"}, data: "state",
+	storeapi.SealedEvents: {key: []string{"kind", "id", "seq"}, at: []string{"kind", "id", "seq", "type"}, data: "data", put: "data = ?2"},
+	storeapi.SealedSnapshots: {key: []string{"kind", "id"}, at: []string{"kind", "id", "seq"}, data: "state",
 		put: "state = ?2, packed = 0, state_sum = ?3"},
-	journal.SealedResponses: {key: []string{"kind", "id", "principal", "method", "key"},
+	storeapi.SealedResponses: {key: []string{"kind", "id", "principal", "method", "key"},
 		at: []string{"kind", "id", "principal", "method", "key"}, data: "response", put: "response = ?2"},
-	journal.SealedDeadLetters: {key: []string{"kind", "id", "key"}, at: []string{"kind", "id", "key"},
+	storeapi.SealedDeadLetters: {key: []string{"kind", "id", "key"}, at: []string{"kind", "id", "key"},
 		data: "CAST(name AS BLOB)", put: "name = CAST(?2 AS TEXT)"},
-	journal.SealedChunks: {key: []string{"uid", "attempt", "gen", "ordinal"}, at: []string{"uid", "attempt", "ordinal"},
+	storeapi.SealedChunks: {key: []string{"uid", "attempt", "gen", "ordinal"}, at: []string{"uid", "attempt", "ordinal"},
 		data: "CAST(text AS BLOB)", put: "text = CAST(?2 AS TEXT)",
 		long: longChunks, seek: " AND (uid, attempt) >= (?4, ?5)"},
-	journal.SealedVectors: {key: []string{"uid", "hash", "model"}, at: []string{"uid", "model", "hash", "space"}, data: "data", put: "data = ?2",
+	storeapi.SealedVectors: {key: []string{"uid", "hash", "model"}, at: []string{"uid", "model", "hash", "space"}, data: "data", put: "data = ?2",
 		long: longVectors, seek: " AND uid >= ?4 AND hash >= iif(uid = ?4, " + shortHashSQL("?5") + ", '')"},
-	journal.SealedShelf: {key: []string{"key"}, at: []string{"key"}, data: "value", put: "value = ?2"},
-	journal.SealedFiles: {key: []string{"id"}, at: []string{"id"}, data: "data", put: "data = ?2"},
+	storeapi.SealedShelf: {key: []string{"key"}, at: []string{"key"}, data: "value", put: "value = ?2"},
+	storeapi.SealedFiles: {key: []string{"id"}, at: []string{"id"}, data: "data", put: "data = ?2"},
 }
 
 // numbers are the columns of keys that are no texts.
@@ -91,8 +91,8 @@ func anys(list []string) (out []any) {
 	return out
 }
 
-// SealedRows implements journal.ResealStore.
-func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte, after []string, limit int) (out []journal.SealedRow, err error) {
+// SealedRows implements storeapi.ResealStore.
+func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte, after []string, limit int) (out []storeapi.SealedRow, err error) {
 	t, err := sealedTableOf(kind, after, true)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte
 	query := `SELECT ` + asText(t.key) + `, ` + asText(t.at) + `, CASE WHEN substr(` + t.data + `, 3, 5) = ?2 THEN NULL ELSE ` + t.data + ` END
 		FROM (SELECT * FROM ` + cmp.Or(t.long, kind) + ` WHERE tenant = ?1` + where + ` ORDER BY ` + names + ` LIMIT ?3)`
 	err = s.read.each(ctx, query, append([]any{tenant, done, limit}, anys(after)...), func(rows *sql.Rows) error {
-		row := journal.SealedRow{Key: make([]string, len(t.key)), At: make([]string, len(t.at))}
+		row := storeapi.SealedRow{Key: make([]string, len(t.key)), At: make([]string, len(t.at))}
 		var dest []any
 		for i := range row.Key {
 			dest = append(dest, &row.Key[i])
@@ -119,14 +119,14 @@ func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte
 	return out, err
 }
 
-// PutSealed implements journal.ResealStore.
-func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row journal.SealedRow, data []byte) (done bool, err error) {
+// PutSealed implements storeapi.ResealStore.
+func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row storeapi.SealedRow, data []byte) (done bool, err error) {
 	t, err := sealedTableOf(kind, row.Key, false)
 	if err != nil {
 		return false, err
 	}
 	args := []any{tenant, data}
-	if kind == journal.SealedSnapshots {
+	if kind == storeapi.SealedSnapshots {
 		args = append(args, int64(s.codec.Sum(data)))
 	}
 	where := fmt.Sprintf("tenant = ?1 AND %s = ?%d AND (%s) = (%s)", t.data, len(args)+1, strings.Join(t.key, ", "), t.params(len(args)+2))
@@ -139,13 +139,13 @@ func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row journal.
 	return n == 1, err
 }
 
-// SealedBlobs implements journal.ResealStore.
-func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int) (out []journal.SealedBlob, err error) {
+// SealedBlobs implements storeapi.ResealStore.
+func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int) (out []storeapi.SealedBlob, err error) {
 	var filed []bool
 	err = s.read.each(ctx, `
 		SELECT id, note, data IS NULL, substr(data, 1, ?4) FROM blobs WHERE tenant = ?1 AND id > ?2 AND note IS NOT NULL ORDER BY id LIMIT ?3`,
-		[]any{tenant, after, limit, journal.SealedHead}, func(rows *sql.Rows) error {
-			var b journal.SealedBlob
+		[]any{tenant, after, limit, storeapi.SealedHead}, func(rows *sql.Rows) error {
+			var b storeapi.SealedBlob
 			var inFile bool
 			err := rows.Scan(&b.ID, &b.Note, &inFile, &b.Head)
 			out, filed = append(out, b), append(filed, inFile)
@@ -166,26 +166,26 @@ func (s *Store) fileHead(id string) ([]byte, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
-	head := make([]byte, journal.SealedHead)
+	head := make([]byte, storeapi.SealedHead)
 	n, err := io.ReadFull(f, head)
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
 		err = nil
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		return nil, fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
 	return head[:n], nil
 }
 
-// PutSealedBlob implements journal.ResealStore. A file takes the other's place; who has
+// PutSealedBlob implements storeapi.ResealStore. A file takes the other's place; who has
 // that open reads on. Of file and note either may be the new one after a crash.
-func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b journal.SealedBlob, r io.Reader, note []byte) (done bool, err error) {
+func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.SealedBlob, r io.Reader, note []byte) (done bool, err error) {
 	s.pins.changing.RLock()
 	defer s.pins.changing.RUnlock()
 	if s.pins.isPinned() {
-		return false, journal.ErrBackupRunning
+		return false, storeapi.ErrBackupRunning
 	}
 	w := &blobWriter{s: s, tenant: tenant, id: b.ID}
 	if !s.files.begin(w) {
@@ -202,7 +202,7 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b journal.Seal
 	if !inFile {
 		data = blob(w.small)
 	} else if err := s.files.publish(w.file, b.ID); err != nil {
-		return false, fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+		return false, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
 	w.ended = true
 	defer s.files.end(b.ID)
@@ -223,8 +223,8 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b journal.Seal
 	return done, err
 }
 
-// SealedIndexes implements journal.ResealStore.
-func (s *Store) SealedIndexes(ctx context.Context, tenant string, after []string, limit int) (out []journal.SealedRow, err error) {
+// SealedIndexes implements storeapi.ResealStore.
+func (s *Store) SealedIndexes(ctx context.Context, tenant string, after []string, limit int) (out []storeapi.SealedRow, err error) {
 	if len(after) != 2 {
 		after = []string{"", ""}
 	}
@@ -232,8 +232,8 @@ func (s *Store) SealedIndexes(ctx context.Context, tenant string, after []string
 		SELECT i.kind, i.id, i.gen, substr(coalesce(p.data, i.data), 1, ?5) FROM indexes i
 		LEFT JOIN index_parts p ON p.tenant = i.tenant AND p.kind = i.kind AND p.id = i.id AND p.gen = i.gen AND p.part = 0
 		WHERE i.tenant = ?1 AND (i.kind, i.id) > (?2, ?3) ORDER BY i.kind, i.id LIMIT ?4`,
-		[]any{tenant, after[0], after[1], limit, journal.SealedHead}, func(rows *sql.Rows) error {
-			row := journal.SealedRow{Key: make([]string, 2), At: make([]string, 3)}
+		[]any{tenant, after[0], after[1], limit, storeapi.SealedHead}, func(rows *sql.Rows) error {
+			row := storeapi.SealedRow{Key: make([]string, 2), At: make([]string, 3)}
 			err := rows.Scan(&row.Key[0], &row.Key[1], &row.At[2], &row.Data)
 			copy(row.At, row.Key)
 			out = append(out, row)
@@ -242,8 +242,8 @@ func (s *Store) SealedIndexes(ctx context.Context, tenant string, after []string
 	return out, err
 }
 
-// DropIndex implements journal.ResealStore. Parts that nothing names any more go at once.
-func (s *Store) DropIndex(ctx context.Context, tenant string, row journal.SealedRow) error {
+// DropIndex implements storeapi.ResealStore. Parts that nothing names any more go at once.
+func (s *Store) DropIndex(ctx context.Context, tenant string, row storeapi.SealedRow) error {
 	var gen int64
 	err := s.write(ctx, tenant, 256, func(t *txn) error {
 		_, err := t.row(`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = CAST(?4 AS INTEGER) RETURNING gen`,
@@ -251,7 +251,7 @@ func (s *Store) DropIndex(ctx context.Context, tenant string, row journal.Sealed
 		return err
 	})
 	if err == nil && gen > 0 {
-		s.purgeLogged(ctx, journal.Identity{Kind: row.At[0], Tenant: tenant, ID: row.At[1]}, gen, gen+1)
+		s.purgeLogged(ctx, storeapi.Identity{Kind: row.At[0], Tenant: tenant, ID: row.At[1]}, gen, gen+1)
 	}
 	return err
 }

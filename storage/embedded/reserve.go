@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -156,7 +156,7 @@ func writeZeros(f *os.File, size int64) error {
 // mayGrow refuses what adds to a store whose disk is full.
 func (s *Store) mayGrow() error {
 	if s.Full() {
-		return journal.ErrFull
+		return storeapi.ErrFull
 	}
 	return nil
 }

@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/storagetest"
 )
 
 // heavy are chunks of some kilobytes each.
-func heavy(n int) []journal.Chunk {
+func heavy(n int) []storeapi.Chunk {
 	chunks := testChunks(n)
 	for i := range chunks {
 		chunks[i].Text = strings.Repeat(fmt.Sprint("word", i, " "), 400)
@@ -28,19 +28,19 @@ type full struct {
 	*testing.T
 	*Store
 	dir   string
-	fence journal.Fence
+	fence storeapi.Fence
 	head  int64
-	scope journal.Scope
+	scope storeapi.Scope
 }
 
-func (f *full) attempt(id string) journal.Attempt {
-	return journal.Attempt{Scope: f.scope, Document: "d-" + id, Version: 1, ID: id}
+func (f *full) attempt(id string) storeapi.Attempt {
+	return storeapi.Attempt{Scope: f.scope, Document: "d-" + id, Version: 1, ID: id}
 }
 
 // change commits one small event, as every decision of a grain does.
 func (f *full) change() error {
 	f.head++
-	return f.Append(f.Context(), f.fence, journal.Batch{Head: f.head - 1, Events: []journal.Event{
+	return f.Append(f.Context(), f.fence, storeapi.Batch{Head: f.head - 1, Events: []storeapi.Event{
 		{Seq: f.head, Time: time.Now(), Type: "test", Data: []byte(strings.Repeat("x", 300))}}})
 }
 
@@ -55,7 +55,7 @@ func (f *full) within(limit time.Duration, what string, is func() bool) {
 }
 
 func newFull(t *testing.T, dir string, attempts int) *full {
-	f := &full{T: t, dir: dir, Store: openAt(t, filepath.Join(dir, "data"), nil), scope: journal.Scope{Tenant: "acme", UID: "u"}}
+	f := &full{T: t, dir: dir, Store: openAt(t, filepath.Join(dir, "data"), nil), scope: storeapi.Scope{Tenant: "acme", UID: "u"}}
 	f.fence = own(t, f.Store)
 	for i := range attempts {
 		check(t, f.PutChunks(t.Context(), f.fence, f.attempt(fmt.Sprint(i)), heavy(300)))
@@ -72,10 +72,10 @@ func TestAFullDiskIsReadAndDeletedFromAndGoesOnWhenThereIsRoom(t *testing.T) {
 		f := newFull(t, dir, 4)
 		for name, err := range map[string]error{
 			"chunks":  f.PutChunks(t.Context(), f.fence, f.attempt("more"), heavy(1)),
-			"vectors": f.PutVectors(t.Context(), f.fence, f.scope, "m", []journal.Vectors{{Hash: "h", Data: [][]float32{{1}}}}),
+			"vectors": f.PutVectors(t.Context(), f.fence, f.scope, "m", []storeapi.Vectors{{Hash: "h", Data: [][]float32{{1}}}}),
 			"a blob":  func() error { _, err := f.CreateBlob(t.Context(), "acme"); return err }(),
 		} {
-			if !errors.Is(err, journal.ErrFull) || !errors.Is(err, journal.ErrUnavailable) {
+			if !errors.Is(err, storeapi.ErrFull) || !errors.Is(err, storeapi.ErrUnavailable) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -128,7 +128,7 @@ func TestAStoreOpensOnAFullDisk(t *testing.T) {
 			check(t, f.Close())
 			f.Store = openAt(t, filepath.Join(dir, "data"), nil)
 			var err error
-			f.fence, f.head, err = f.Acquire(t.Context(), f.fence.Identity, journal.Claim{Node: "n"})
+			f.fence, f.head, err = f.Acquire(t.Context(), f.fence.Identity, storeapi.Claim{Node: "n"})
 			check(t, err)
 			if rows, err := f.Chunks(t.Context(), f.scope, "1", -1, 1000); err != nil || len(rows) != 300 {
 				t.Fatalf("%d chunks, %v", len(rows), err)
@@ -148,14 +148,14 @@ func TestTheLastRoomIsForDeletions(t *testing.T) {
 		var err error
 		n := 0
 		for ; err == nil; n += 100 {
-			list := make([]journal.Access, 100)
+			list := make([]storeapi.Access, 100)
 			for i := range list {
-				list[i] = journal.Access{Tenant: "acme", Stream: "s", Seq: int64(n + i + 1), Time: time.Now(), Method: strings.Repeat("m", 60), Count: 1}
+				list[i] = storeapi.Access{Tenant: "acme", Stream: "s", Seq: int64(n + i + 1), Time: time.Now(), Method: strings.Repeat("m", 60), Count: 1}
 			}
 			err = f.PutAccesses(t.Context(), list)
 			storagetest.Fill(t, dir, "filler")
 		}
-		if !errors.Is(err, journal.ErrFull) || n < 3000 {
+		if !errors.Is(err, storeapi.ErrFull) || n < 3000 {
 			t.Fatalf("after %d accesses: %v", n, err)
 		}
 		t.Logf("%d accesses", n)

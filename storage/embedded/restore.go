@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/atomicfile"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/backup"
 )
 
@@ -130,7 +130,7 @@ func buildStore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 	if err := loadTables(ctx, tx, files, r); err != nil {
 		return err
 	}
-	_, err = tx.ExecContext(ctx, `INSERT INTO cluster_pause (one, reason, since) VALUES (1, ?, ?)`, string(journal.PausedByRestore), micros(time.Now()))
+	_, err = tx.ExecContext(ctx, `INSERT INTO cluster_pause (one, reason, since) VALUES (1, ?, ?)`, string(storeapi.PausedByRestore), micros(time.Now()))
 	if err != nil {
 		return classify(err)
 	}

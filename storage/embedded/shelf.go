@@ -8,10 +8,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// PutEntry implements journal.TTLStore.
+// PutEntry implements storeapi.TTLStore.
 func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
@@ -26,7 +26,7 @@ func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, 
 		tenant, key, expires, blob(value))
 }
 
-// GetEntry implements journal.TTLStore.
+// GetEntry implements storeapi.TTLStore.
 func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte, err error) {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return nil, err
@@ -34,12 +34,12 @@ func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte,
 	err = s.read.row(ctx, `SELECT value FROM shelf WHERE tenant = ?1 AND key = ?2 AND expires > ?3`,
 		[]any{tenant, key, micros(s.now())}, &value)
 	if errors.Is(err, sql.ErrNoRows) {
-		return nil, fmt.Errorf("%w: cached value", journal.ErrNotFound)
+		return nil, fmt.Errorf("%w: cached value", storeapi.ErrNotFound)
 	}
 	return value, err
 }
 
-// ListEntries implements journal.TTLStore.
+// ListEntries implements storeapi.TTLStore.
 func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]string, error) {
 	if err := checkKeys("tenant", tenant, "prefix", prefix); err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]strin
 		[]any{tenant, prefix, prefix + string(utf8.MaxRune)}, oneColumn[string])
 }
 
-// DeleteEntry implements journal.TTLStore.
+// DeleteEntry implements storeapi.TTLStore.
 func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
@@ -56,7 +56,7 @@ func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	return s.exec(ctx, tenant, 256, `DELETE FROM shelf WHERE tenant = ?1 AND key = ?2`, tenant, key)
 }
 
-// ClearEntries implements journal.TTLStore.
+// ClearEntries implements storeapi.TTLStore.
 func (s *Store) ClearEntries(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 	"strings"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Rows of chunks and vectors are many, so their keys are short: numbers stand for scope, attempt
@@ -23,7 +23,7 @@ func shortHashSQL(hash string) string {
 }
 
 // scopeNumber gives the number of a scope, a new one if it has none.
-func scopeNumber(t *txn, sc journal.Scope) (int64, error) {
+func scopeNumber(t *txn, sc storeapi.Scope) (int64, error) {
 	return numberOf(t, `SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2`,
 		`INSERT INTO scopes (tenant, uid) VALUES (?1, ?2) RETURNING number`, sc.Tenant, sc.UID)
 }
@@ -46,7 +46,7 @@ func numberOf(t *txn, find, add string, key ...any) (number int64, err error) {
 }
 
 // forgetScope removes the number of a scope that has no rows.
-func forgetScope(t *txn, sc journal.Scope) error {
+func forgetScope(t *txn, sc storeapi.Scope) error {
 	return t.exec(`
 		DELETE FROM scopes WHERE tenant = ?1 AND uid = ?2
 		  AND NOT EXISTS (SELECT 1 FROM attempts WHERE tenant = ?1 AND uid = ?2)
@@ -73,7 +73,7 @@ func (h *longHash) Scan(src any) error {
 	case string:
 		*h = longHash(src)
 	default:
-		return journal.ErrCorrupt
+		return storeapi.ErrCorrupt
 	}
 	return nil
 }

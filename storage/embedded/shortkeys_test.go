@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // A4, INV13: rows of before the short keys are found, each by its own tenant, and can be deleted.
@@ -27,12 +27,12 @@ func TestRowsWithLongKeysAreBroughtForward(t *testing.T) {
 	}
 	s := openAt(t, dir, nil)
 	for i, tenant := range tenants {
-		sc := journal.Scope{Tenant: tenant, UID: "u"}
+		sc := storeapi.Scope{Tenant: tenant, UID: "u"}
 		chunks, err1 := s.Chunks(ctx, sc, "a", -1, 10)
 		vectors, err2 := s.VectorsByHash(ctx, sc, "m", []string{hash})
 		_, _, err3 := s.DeleteScope(ctx, sc)
 		check(t, err1, err2, err3)
-		want := []journal.Chunk{{Text: "\xf5\x00\xff" + tenant, Hash: hash, Model: "m", Start: 1, End: 2, Page: 3, Kind: 4, Language: "en"}}
+		want := []storeapi.Chunk{{Text: "\xf5\x00\xff" + tenant, Hash: hash, Model: "m", Start: 1, End: 2, Page: 3, Kind: 4, Language: "en"}}
 		if v := vectors[hash]; !reflect.DeepEqual(chunks, want) || string(v.Sealed) != "\xf5\x01" || int(v.Space) != i+1 {
 			t.Errorf("%s: %+v, %+v", tenant, chunks, vectors)
 		}
@@ -50,12 +50,12 @@ func TestSealedRowsWithShortKeysAreEachListedOnce(t *testing.T) {
 	f := own(t, s)
 	for _, uid := range []string{"v", "u"} {
 		for _, name := range []string{"b", "a"} {
-			a := journal.Attempt{Scope: journal.Scope{Tenant: "acme", UID: uid}, Document: "d", ID: name}
-			check(t, s.PutChunks(ctx, f, a, testChunks(2)), s.PutVectors(ctx, f, a.Scope, name, []journal.Vectors{
+			a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: uid}, Document: "d", ID: name}
+			check(t, s.PutChunks(ctx, f, a, testChunks(2)), s.PutVectors(ctx, f, a.Scope, name, []storeapi.Vectors{
 				{Hash: strings.Repeat("f", 64), Sealed: []byte{0xf5}}, {Hash: strings.Repeat("1", 64), Sealed: []byte{0xf5}}}))
 		}
 	}
-	for _, kind := range []string{journal.SealedChunks, journal.SealedVectors} {
+	for _, kind := range []string{storeapi.SealedChunks, storeapi.SealedVectors} {
 		var after []string
 		for n := range 9 {
 			rows, err := s.SealedRows(ctx, "acme", kind, []byte("other"), after, 1)

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // ownerRow is what an operation under a fence needs to know of the grain.
@@ -18,7 +18,7 @@ type ownerRow struct {
 
 // holder reads the owner row under the fence inside a transaction.
 // For PostgreSQL: FOR UPDATE.
-func holder(t *txn, f journal.Fence) (ownerRow, error) {
+func holder(t *txn, f storeapi.Fence) (ownerRow, error) {
 	var o ownerRow
 	found, err := t.row(`
 		SELECT head, erased, erasures FROM owner
@@ -30,9 +30,9 @@ func holder(t *txn, f journal.Fence) (ownerRow, error) {
 	return o, err
 }
 
-// SaveSnapshot implements journal.Store. A snapshot of before an erasure is
+// SaveSnapshot implements storeapi.Store. A snapshot of before an erasure is
 // as old as any and is ignored; one beyond the head is refused.
-func (s *Store) SaveSnapshot(ctx context.Context, f journal.Fence, snap journal.Snapshot) error {
+func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeapi.Snapshot) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -66,14 +66,14 @@ func (s *Store) SaveSnapshot(ctx context.Context, f journal.Fence, snap journal.
 	})
 }
 
-// LoadSnapshot implements journal.Store. journal.ErrCorrupt when the stored
+// LoadSnapshot implements storeapi.Store. storeapi.ErrCorrupt when the stored
 // bytes do not match their checksum: the holder can still replay all events.
-func (s *Store) LoadSnapshot(ctx context.Context, id journal.Identity) (journal.Snapshot, error) {
+func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeapi.Snapshot, error) {
 	if err := checkIdentity(id); err != nil {
-		return journal.Snapshot{}, err
+		return storeapi.Snapshot{}, err
 	}
 	var (
-		snap   journal.Snapshot
+		snap   storeapi.Snapshot
 		packed bool
 		sum    uint32
 		stored []byte
@@ -83,18 +83,18 @@ func (s *Store) LoadSnapshot(ctx context.Context, id journal.Identity) (journal.
 		WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
 		[]any{id.Tenant, id.Kind, id.ID}, &snap.Seq, &packed, &sum, &stored, &snap.Hash)
 	if errors.Is(err, sql.ErrNoRows) {
-		return journal.Snapshot{}, fmt.Errorf("%w: snapshot of %s", journal.ErrNotFound, id)
+		return storeapi.Snapshot{}, fmt.Errorf("%w: snapshot of %s", storeapi.ErrNotFound, id)
 	}
 	if err != nil {
-		return journal.Snapshot{}, err
+		return storeapi.Snapshot{}, err
 	}
 	if snap.State, err = s.codec.Unpack(stored, packed, sum); err != nil {
-		return journal.Snapshot{}, fmt.Errorf("state of %s at %d: %w", id, snap.Seq, err)
+		return storeapi.Snapshot{}, fmt.Errorf("state of %s at %d: %w", id, snap.Seq, err)
 	}
 	return snap, nil
 }
 
-// SnapshotParts implements journal.Store.
-func (s *Store) SnapshotParts(ctx context.Context, id journal.Identity) ([]string, error) {
+// SnapshotParts implements storeapi.Store.
+func (s *Store) SnapshotParts(ctx context.Context, id storeapi.Identity) ([]string, error) {
 	return s.shardNames(ctx, "snapshots", id)
 }

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -29,7 +29,7 @@ type Config struct {
 	CollectEvery time.Duration
 }
 
-// Store implements journal.Store, journal.BlobStore and journal.ChunkStore in
+// Store implements storeapi.Store, storeapi.BlobStore and storeapi.ChunkStore in
 // one folder of one process. Safe for concurrent use.
 type Store struct {
 	dir    string
@@ -55,19 +55,19 @@ type Store struct {
 }
 
 var (
-	_ journal.Store        = (*Store)(nil)
-	_ journal.BlobStore    = (*Store)(nil)
-	_ journal.ChunkStore   = (*Store)(nil)
-	_ journal.CounterStore = (*Store)(nil)
-	_ journal.SealedStore  = (*Store)(nil)
-	_ journal.AuditStore   = (*Store)(nil)
-	_ journal.Directory    = (*Store)(nil)
-	_ journal.TTLStore     = (*Store)(nil)
+	_ storeapi.Store        = (*Store)(nil)
+	_ storeapi.BlobStore    = (*Store)(nil)
+	_ storeapi.ChunkStore   = (*Store)(nil)
+	_ storeapi.CounterStore = (*Store)(nil)
+	_ storeapi.SealedStore  = (*Store)(nil)
+	_ storeapi.AuditStore   = (*Store)(nil)
+	_ storeapi.Directory    = (*Store)(nil)
+	_ storeapi.TTLStore     = (*Store)(nil)
 )
 
 // Open takes the folder for this process and brings its schema up to date.
-// Errors: journal.ErrLocked when another process holds the folder,
-// ErrNewerSchema when a newer version has written it, journal.ErrCorrupt when
+// Errors: storeapi.ErrLocked when another process holds the folder,
+// ErrNewerSchema when a newer version has written it, storeapi.ErrCorrupt when
 // the database is not readable. Close the store when done.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.Dir == "" {

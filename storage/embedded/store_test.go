@@ -18,14 +18,14 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func TestSecondOpenIsRefusedAndNamesTheHolder(t *testing.T) {
 	dir := t.TempDir()
 	s := openAt(t, dir, nil)
 	_, err := Open(t.Context(), Config{Dir: dir})
-	if !errors.Is(err, journal.ErrLocked) || !strings.Contains(err.Error(), strconv.Itoa(os.Getpid())) ||
+	if !errors.Is(err, storeapi.ErrLocked) || !strings.Contains(err.Error(), strconv.Itoa(os.Getpid())) ||
 		!strings.Contains(err.Error(), dir) {
 		t.Fatalf("got %v", err)
 	}
@@ -92,7 +92,7 @@ func TestFileThatIsNoDatabaseIsCorrupt(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "granary.db"), junk, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(t.Context(), Config{Dir: dir}); !errors.Is(err, journal.ErrCorrupt) {
+	if _, err := Open(t.Context(), Config{Dir: dir}); !errors.Is(err, storeapi.ErrCorrupt) {
 		t.Fatalf("got %v", err)
 	}
 }
@@ -120,7 +120,7 @@ func TestOpenIsSilentWithoutALogger(t *testing.T) {
 func TestClosedStoreIsUnavailable(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	id := killGrain(0)
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,13 +134,13 @@ func TestClosedStoreIsUnavailable(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	_, _, acquired := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	_, _, acquired := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	_, read := s.Events(t.Context(), id, 0, 1)
 	_, created := s.CreateBlob(t.Context(), "acme")
 	for what, err := range map[string]error{
-		"acquire": acquired, "append": s.Append(t.Context(), f, journal.Batch{}), "events": read, "blob": created,
+		"acquire": acquired, "append": s.Append(t.Context(), f, storeapi.Batch{}), "events": read, "blob": created,
 	} {
-		if !errors.Is(err, journal.ErrUnavailable) {
+		if !errors.Is(err, storeapi.ErrUnavailable) {
 			t.Errorf("%s after Close: %v", what, err)
 		}
 	}
@@ -161,11 +161,11 @@ func TestINV4_CloseAmongWritersLosesNothingAcknowledged(t *testing.T) {
 	var wg sync.WaitGroup
 	for w := range writers {
 		wg.Go(func() {
-			id := journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint(w)}
-			f, _, err := s.Acquire(context.Background(), id, journal.Claim{Node: "n"})
+			id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint(w)}
+			f, _, err := s.Acquire(context.Background(), id, storeapi.Claim{Node: "n"})
 			for err == nil {
-				err = s.Append(context.Background(), f, journal.Batch{
-					Head: heads[w], Events: []journal.Event{{Seq: heads[w] + 1, Type: "t"}},
+				err = s.Append(context.Background(), f, storeapi.Batch{
+					Head: heads[w], Events: []storeapi.Event{{Seq: heads[w] + 1, Type: "t"}},
 				})
 				if err == nil {
 					heads[w]++
@@ -187,10 +187,10 @@ func TestINV4_CloseAmongWritersLosesNothingAcknowledged(t *testing.T) {
 	wg.Wait()
 	s = openAt(t, dir, nil)
 	for w, head := range heads {
-		if !errors.Is(errs[w], journal.ErrUnavailable) {
+		if !errors.Is(errs[w], storeapi.ErrUnavailable) {
 			t.Fatalf("writer %d ended with %v", w, errs[w])
 		}
-		list, err := s.Events(t.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint(w)}, 0, 1<<30)
+		list, err := s.Events(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint(w)}, 0, 1<<30)
 		if err != nil || int64(len(list)) != head {
 			t.Fatalf("writer %d: %d events, %d acknowledged, %v", w, len(list), head, err)
 		}
@@ -221,7 +221,7 @@ func count(t testing.TB, s *Store, query string, args ...any) int {
 	return n
 }
 
-func putBlob(t testing.TB, s *Store, n int) journal.BlobInfo {
+func putBlob(t testing.TB, s *Store, n int) storeapi.BlobInfo {
 	t.Helper()
 	w, err := s.CreateBlob(t.Context(), "acme")
 	if err != nil {

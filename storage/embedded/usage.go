@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/tally"
 )
 
@@ -14,7 +14,7 @@ import (
 var (
 	addUsage = fmt.Sprintf(`INSERT INTO usage_days (tenant, day, %s) VALUES (?, ?%s)
 		ON CONFLICT (tenant, day) DO UPDATE SET %s`,
-		tally.Columns("%s"), strings.Repeat(", ?", len(tally.Values(&journal.Usage{}))), tally.Columns("%[1]s = %[1]s + excluded.%[1]s"))
+		tally.Columns("%s"), strings.Repeat(", ?", len(tally.Values(&storeapi.Usage{}))), tally.Columns("%[1]s = %[1]s + excluded.%[1]s"))
 	allUsage    = `SELECT day, ` + tally.Columns("sum(%s)") + ` FROM usage_days WHERE day BETWEEN ?1 AND ?2 GROUP BY day ORDER BY day`
 	tenantUsage = `SELECT day, ` + tally.Columns("%s") + ` FROM usage_days WHERE day BETWEEN ?1 AND ?2 AND tenant = ?3 ORDER BY day`
 	endUsage    = fmt.Sprintf(`INSERT INTO usage_days (tenant, day, %s) SELECT '', day, %[1]s FROM usage_days WHERE tenant = ?1
@@ -22,7 +22,7 @@ var (
 )
 
 // addDay adds to the sums of a tenant's day.
-func addDay(t *txn, tenant string, u journal.DayUsage) error {
+func addDay(t *txn, tenant string, u storeapi.DayUsage) error {
 	args := []any{tenant, int64(u.Day)}
 	for _, v := range tally.Values(&u.Usage) {
 		args = append(args, *v)
@@ -31,7 +31,7 @@ func addDay(t *txn, tenant string, u journal.DayUsage) error {
 }
 
 // countAccesses counts records that are new.
-func countAccesses(t *txn, fresh []journal.Access, now time.Time) error {
+func countAccesses(t *txn, fresh []storeapi.Access, now time.Time) error {
 	if len(fresh) == 0 {
 		return nil
 	}
@@ -66,7 +66,7 @@ func countUser(t *txn, c *tally.Counter, u tally.User) error {
 	if _, err := t.row(`SELECT last, days FROM usage_users WHERE tenant = ?1 AND who = ?2`, []any{u.Tenant, who}, &last, &days); err != nil {
 		return err
 	}
-	s := tally.Seen{Last: journal.Day(last), Days: uint64(days)}
+	s := tally.Seen{Last: storeapi.Day(last), Days: uint64(days)}
 	if c.Known(u, s) {
 		return nil
 	}
@@ -76,8 +76,8 @@ func countUser(t *txn, c *tally.Counter, u tally.User) error {
 		ON CONFLICT (tenant, who) DO UPDATE SET last = excluded.last, days = excluded.days`, u.Tenant, who, int64(s.Last), int64(s.Days))
 }
 
-// Usage implements journal.UsageStore.
-func (s *Store) Usage(ctx context.Context, tenant string, from, to journal.Day) ([]journal.DayUsage, error) {
+// Usage implements storeapi.UsageStore.
+func (s *Store) Usage(ctx context.Context, tenant string, from, to storeapi.Day) ([]storeapi.DayUsage, error) {
 	query, args := allUsage, []any{int64(from), int64(to)}
 	if tenant != "" {
 		query, args = tenantUsage, append(args, tenant)
@@ -85,8 +85,8 @@ func (s *Store) Usage(ctx context.Context, tenant string, from, to journal.Day) 
 	return queryAll(ctx, s.read, query, args, tally.Fields)
 }
 
-// EndUsage implements journal.UsageStore.
-func (s *Store) EndUsage(ctx context.Context, f journal.Fence, at time.Time) error {
+// EndUsage implements storeapi.UsageStore.
+func (s *Store) EndUsage(ctx context.Context, f storeapi.Fence, at time.Time) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -109,13 +109,13 @@ func (s *Store) EndUsage(ctx context.Context, f journal.Fence, at time.Time) err
 	})
 }
 
-// PutLife implements journal.UsageStore.
-func (s *Store) PutLife(ctx context.Context, l journal.NodeDay) error {
+// PutLife implements storeapi.UsageStore.
+func (s *Store) PutLife(ctx context.Context, l storeapi.NodeDay) error {
 	if err := checkKeys("life", l.Life); err != nil {
 		return err
 	}
 	if s.writer.reserve.scarce.Load() {
-		return journal.ErrFull // the rest is for deletions
+		return storeapi.ErrFull // the rest is for deletions
 	}
 	return s.exec(ctx, "", 256+len(l.Up), `
 			INSERT INTO usage_lives (day, life, up, searches, relevance) VALUES (?1, ?2, ?3, ?4, ?5)
@@ -123,19 +123,19 @@ func (s *Store) PutLife(ctx context.Context, l journal.NodeDay) error {
 		int64(l.Day), l.Life, blob(l.Up), l.Searches, l.Relevance)
 }
 
-// Lives implements journal.UsageStore.
-func (s *Store) Lives(ctx context.Context, from, to journal.Day) (list []journal.NodeDay, first journal.Day, err error) {
+// Lives implements storeapi.UsageStore.
+func (s *Store) Lives(ctx context.Context, from, to storeapi.Day) (list []storeapi.NodeDay, first storeapi.Day, err error) {
 	if err := s.read.row(ctx, `SELECT coalesce(min(day), ?1) FROM usage_lives`, []any{int64(to)}, &first); err != nil {
 		return nil, 0, err
 	}
 	list, err = queryAll(ctx, s.read, `
 		SELECT day, life, up, searches, relevance FROM usage_lives WHERE day BETWEEN ?1 AND ?2 ORDER BY day, life`,
-		[]any{int64(from), int64(to)}, func(l *journal.NodeDay) []any { return []any{&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance} })
+		[]any{int64(from), int64(to)}, func(l *storeapi.NodeDay) []any { return []any{&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance} })
 	return list, first, err
 }
 
 // collectUsers forgets who called when it does not count any more.
 func (s *Store) collectUsers(ctx context.Context) error {
-	before := int64(journal.DayOf(s.now())) - tally.Kept
+	before := int64(storeapi.DayOf(s.now())) - tally.Kept
 	return s.stepwise(ctx, "", collectRows, `DELETE FROM usage_users WHERE (tenant, who) IN (SELECT tenant, who FROM usage_users WHERE last < ?1 LIMIT ?2)`, before)
 }

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// PutVectors implements journal.ChunkStore. Many vectors are written in parts:
+// PutVectors implements storeapi.ChunkStore. Many vectors are written in parts:
 // after a failure some may be there, which a checkpoint is for.
-func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scope, model string, v []journal.Vectors) error {
+func (s *Store) PutVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, model string, v []storeapi.Vectors) error {
 	if err := errors.Join(checkWriter(f, sc), checkKeys("model", model)); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ type vectorRow struct {
 }
 
 // insertVectors inserts the rows whose hashes are new.
-func insertVectors(t *txn, sc journal.Scope, model string, rows []vectorRow) error {
+func insertVectors(t *txn, sc storeapi.Scope, model string, rows []vectorRow) error {
 	scope, err := scopeNumber(t, sc)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func insertVectors(t *txn, sc journal.Scope, model string, rows []vectorRow) err
 }
 
 // storedHashes returns the hashes of those rows that are stored already.
-func storedHashes(t *txn, sc journal.Scope, model string, rows []vectorRow) (map[string]bool, error) {
+func storedHashes(t *txn, sc storeapi.Scope, model string, rows []vectorRow) (map[string]bool, error) {
 	hashes := make([]string, len(rows))
 	for i, r := range rows {
 		hashes[i] = r.hash
@@ -94,20 +94,20 @@ func keysOfHashes() string {
 	return `json_each(?3) j CROSS JOIN ` + vectorKeys + ` k ON k.scope = ` + theScope + ` AND k.hash = ` + shortHashSQL("j.value") + ` AND k.model = ` + theModel
 }
 
-// VectorsByHash implements journal.ChunkStore. journal.ErrCorrupt when one of
+// VectorsByHash implements storeapi.ChunkStore. storeapi.ErrCorrupt when one of
 // them does not match its checksum.
-func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model string, hashes []string,
-) (map[string]journal.Vectors, error) {
+func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model string, hashes []string,
+) (map[string]storeapi.Vectors, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
-	out := make(map[string]journal.Vectors, len(hashes))
+	out := make(map[string]storeapi.Vectors, len(hashes))
 	if len(hashes) == 0 {
 		return out, nil
 	}
 	err := s.read.few(ctx, `SELECT j.value, v.space, v.data FROM `+keysOfHashes()+` CROSS JOIN vectors v ON v.row = k.row`,
 		[]any{sc.Tenant, sc.UID, jsonList(hashes), model}, func(rows *sql.Rows) error {
-			var v journal.Vectors
+			var v storeapi.Vectors
 			var data sql.RawBytes
 			if err := rows.Scan(&v.Hash, &v.Space, &data); err != nil {
 				return classify(err)
@@ -124,14 +124,14 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	return out, nil
 }
 
-// ListVectors implements journal.ChunkStore.
-func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after string, limit int) (page []journal.Vectors, next string, err error) {
+// ListVectors implements storeapi.ChunkStore.
+func (s *Store) ListVectors(ctx context.Context, sc storeapi.Scope, model, after string, limit int) (page []storeapi.Vectors, next string, err error) {
 	if err := checkScope(sc); err != nil {
 		return nil, "", err
 	}
 	err = s.read.few(ctx, `SELECT k.hash, v.space, v.data FROM (`+vectorKeysAfter+`) k CROSS JOIN vectors v ON v.row = k.row ORDER BY k.hash`,
 		[]any{sc.Tenant, sc.UID, shortHash(after), model, limit}, func(rows *sql.Rows) error {
-			var v journal.Vectors
+			var v storeapi.Vectors
 			var data sql.RawBytes
 			if err := rows.Scan((*longHash)(&v.Hash), &v.Space, &data); err != nil {
 				return classify(err)
@@ -144,8 +144,8 @@ func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after 
 	return page, next, err
 }
 
-// DeleteVectors implements journal.ChunkStore, in bounded steps.
-func (s *Store) DeleteVectors(ctx context.Context, f journal.Fence, sc journal.Scope, model string) (int, error) {
+// DeleteVectors implements storeapi.ChunkStore, in bounded steps.
+func (s *Store) DeleteVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, model string) (int, error) {
 	if err := errors.Join(checkWriter(f, sc), checkKeys("model", model)); err != nil {
 		return 0, err
 	}

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -97,7 +97,7 @@ func (w *writer) submit(ctx context.Context, tenant string, cost int, run func(*
 		return err
 	}
 	o := &op{tenant: tenant, run: run, cost: cost, done: make(chan error, 1)}
-	if journal.IsBatchable(ctx) {
+	if storeapi.IsBatchable(ctx) {
 		o.due = time.Now().Add(lingers)
 	}
 	if !w.queue.put(o) {
@@ -122,7 +122,7 @@ func (w *writer) await(ctx context.Context, o *op) error {
 	return <-o.done
 }
 
-func errClosed() error { return fmt.Errorf("%w: the store is closed", journal.ErrUnavailable) }
+func errClosed() error { return fmt.Errorf("%w: the store is closed", storeapi.ErrUnavailable) }
 
 // start runs the loop until stop.
 func (w *writer) start() { go w.loop() }

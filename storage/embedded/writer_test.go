@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
@@ -72,7 +72,7 @@ func waiting(t *testing.T, s *Store, bulk bool, n int) {
 func TestContextThatEndsInTheQueueWritesNothing(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	id := killGrain(0)
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestContextThatEndsInTheQueueWritesNothing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	answer := make(chan error, 1)
 	go func() {
-		answer <- s.Append(ctx, f, journal.Batch{Events: []journal.Event{{Seq: 1, Type: "t"}}})
+		answer <- s.Append(ctx, f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "t"}}})
 	}()
 	waiting(t, s, false, 1)
 	cancel()
@@ -89,7 +89,7 @@ func TestContextThatEndsInTheQueueWritesNothing(t *testing.T) {
 	}
 	letGo()
 	// The head did not move: the same batch goes through now.
-	if err := s.Append(t.Context(), f, journal.Batch{Events: []journal.Event{{Seq: 1, Type: "t"}}}); err != nil {
+	if err := s.Append(t.Context(), f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "t"}}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -117,7 +117,7 @@ func TestWaitingOperationsShareOneCommit(t *testing.T) {
 	var wg sync.WaitGroup
 	errs := make([]error, n)
 	for i := range n {
-		wg.Go(func() { _, _, errs[i] = s.Acquire(context.Background(), killGrain(i), journal.Claim{Node: "n"}) })
+		wg.Go(func() { _, _, errs[i] = s.Acquire(context.Background(), killGrain(i), storeapi.Claim{Node: "n"}) })
 	}
 	waiting(t, s, false, n)
 	letGo()
@@ -189,8 +189,8 @@ func TestFailingOperationIsRolledBackAlone(t *testing.T) {
 func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
 	s := openQuiet(t)
 	small, big := killGrain(0), killGrain(1)
-	f, _, err1 := s.Acquire(t.Context(), small, journal.Claim{Node: "n"})
-	g, _, err2 := s.Acquire(t.Context(), big, journal.Claim{Node: "n"})
+	f, _, err1 := s.Acquire(t.Context(), small, storeapi.Claim{Node: "n"})
+	g, _, err2 := s.Acquire(t.Context(), big, storeapi.Claim{Node: "n"})
 	pages := count(t, s, `SELECT page_count FROM pragma_page_count`)
 	err3 := s.setPageLimit(pages + 20)
 	if err := errors.Join(err1, err2, err3); err != nil {
@@ -200,30 +200,30 @@ func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
 	var wg sync.WaitGroup
 	var smallErr, bigErr error
 	wg.Go(func() {
-		smallErr = s.Append(context.Background(), f, journal.Batch{Events: []journal.Event{{Seq: 1, Type: "t"}}})
+		smallErr = s.Append(context.Background(), f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "t"}}})
 	})
 	wg.Go(func() {
-		bigErr = s.Append(context.Background(), g, journal.Batch{
-			Events: []journal.Event{{Seq: 1, Type: "t", Data: make([]byte, 1<<20)}},
+		bigErr = s.Append(context.Background(), g, storeapi.Batch{
+			Events: []storeapi.Event{{Seq: 1, Type: "t", Data: make([]byte, 1<<20)}},
 		})
 	})
 	waiting(t, s, false, 1)
 	waiting(t, s, true, 1)
 	letGo()
 	wg.Wait()
-	if !errors.Is(bigErr, journal.ErrUnavailable) {
+	if !errors.Is(bigErr, storeapi.ErrUnavailable) {
 		t.Fatalf("the large append answered %v", bigErr)
 	}
 	list, err := s.Events(t.Context(), small, 0, 10) // reads go on
 	if err != nil {
 		t.Fatal(err)
 	}
-	if written := len(list) == 1; written != (smallErr == nil) || !written && !errors.Is(smallErr, journal.ErrUnavailable) {
+	if written := len(list) == 1; written != (smallErr == nil) || !written && !errors.Is(smallErr, storeapi.ErrUnavailable) {
 		t.Fatalf("the small append answered %v with %d events written", smallErr, len(list))
 	}
 	// Dropping the connection lifted the limit: the store works again.
-	if err := s.Append(t.Context(), g, journal.Batch{
-		Events: []journal.Event{{Seq: 1, Type: "t", Data: make([]byte, 1<<20)}},
+	if err := s.Append(t.Context(), g, storeapi.Batch{
+		Events: []storeapi.Event{{Seq: 1, Type: "t", Data: make([]byte, 1<<20)}},
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -259,9 +259,9 @@ func writeMuch(t *testing.T, s *Store, dir string) {
 	var wg sync.WaitGroup
 	for i := range writers {
 		wg.Go(func() {
-			f, _, err := s.Acquire(context.Background(), killGrain(i), journal.Claim{Node: "n"})
+			f, _, err := s.Acquire(context.Background(), killGrain(i), storeapi.Claim{Node: "n"})
 			for n := int64(1); n <= rounds && err == nil; n++ {
-				err = s.Append(context.Background(), f, journal.Batch{Head: n - 1, Events: []journal.Event{{Seq: n, Type: "t", Data: noise(256 << 10)}}})
+				err = s.Append(context.Background(), f, storeapi.Batch{Head: n - 1, Events: []storeapi.Event{{Seq: n, Type: "t", Data: noise(256 << 10)}}})
 			}
 			if err != nil {
 				t.Error(err)

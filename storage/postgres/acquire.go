@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // acquire is for a node that is alone: no view is asked.
@@ -20,21 +20,21 @@ const acquire = `
 		since = excluded.since, released = false
 	RETURNING epoch, head`
 
-// Acquire implements journal.Store; with a view it is protocol.Acquire. It waits
+// Acquire implements storeapi.Store; with a view it is protocol.Acquire. It waits
 // for a write of the old owner that has begun, and no longer than that can take.
-// A lost answer is journal.ErrUnavailable: nobody holds the fence it made, and
+// A lost answer is storeapi.ErrUnavailable: nobody holds the fence it made, and
 // acquiring again makes the next one.
-func (s *Store) Acquire(ctx context.Context, id journal.Identity, c journal.Claim) (journal.Fence, int64, error) {
+func (s *Store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Claim) (storeapi.Fence, int64, error) {
 	if err := errors.Join(checkIdentity(id), checkText("node", c.Node)); err != nil {
-		return journal.Fence{}, 0, err
+		return storeapi.Fence{}, 0, err
 	}
-	f := journal.Fence{Identity: id, Node: c.Node}
+	f := storeapi.Fence{Identity: id, Node: c.Node}
 	var head int64
 	deadline := time.Now().Add(commitTimeout)
 	for {
 		activation, err := uuid.NewRandom()
 		if err != nil {
-			return journal.Fence{}, 0, fmt.Errorf("postgres: new activation: %w", err)
+			return storeapi.Fence{}, 0, fmt.Errorf("postgres: new activation: %w", err)
 		}
 		f.Activation = activation.String()
 		err = s.commits.fencing(id.Tenant).write(ctx, func(ctx context.Context, q querier) error {
@@ -45,16 +45,16 @@ func (s *Store) Acquire(ctx context.Context, id journal.Identity, c journal.Clai
 			return f, head, nil
 		case sqlState(err) == codeLockWait && time.Now().Before(deadline):
 			// A stopped process holds the row; its session ends within idleTimeout.
-		case errors.Is(err, journal.ErrInDoubt):
-			return journal.Fence{}, 0, fmt.Errorf("%w: no response when acquiring %s: %s", journal.ErrUnavailable, id, err.Error())
+		case errors.Is(err, storeapi.ErrInDoubt):
+			return storeapi.Fence{}, 0, fmt.Errorf("%w: no response when acquiring %s: %s", storeapi.ErrUnavailable, id, err.Error())
 		default:
-			return journal.Fence{}, 0, err
+			return storeapi.Fence{}, 0, err
 		}
 	}
 }
 
 // acquireOn fills in the fence's epoch and the head.
-func acquireOn(ctx context.Context, q querier, f *journal.Fence, head *int64, c journal.Claim, ttl time.Duration) error {
+func acquireOn(ctx context.Context, q querier, f *storeapi.Fence, head *int64, c storeapi.Claim, ttl time.Duration) error {
 	id := f.Identity
 	if c.View <= 0 {
 		return q.QueryRow(ctx, acquire, id.Tenant, id.Kind, id.ID, f.Activation, f.Node).Scan(&f.Epoch, head)
@@ -75,12 +75,12 @@ func acquireOn(ctx context.Context, q querier, f *journal.Fence, head *int64, c 
 	case err != nil:
 		return err
 	case !placed:
-		return fmt.Errorf("%w: %s under view %d", journal.ErrNotPlaced, id, c.View)
+		return fmt.Errorf("%w: %s under view %d", storeapi.ErrNotPlaced, id, c.View)
 	case epoch != nil && at != nil:
 		f.Epoch, *head = *epoch, *at
 		return nil
 	case holder != nil && wait != nil:
-		return &journal.HeldError{By: *holder, RetryAfter: *wait}
+		return &storeapi.HeldError{By: *holder, RetryAfter: *wait}
 	}
-	return fmt.Errorf("%w: unknown outcome of acquiring %s", journal.ErrUnavailable, id)
+	return fmt.Errorf("%w: unknown outcome of acquiring %s", storeapi.ErrUnavailable, id)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/stdlib"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -21,7 +21,7 @@ func TestE5_ALoginThatMayNotMakeTablesIsToldWhatToRun(t *testing.T) {
 	}
 	url := strings.Replace(srv.URL("kb"), "granary:"+srv.Password(), "app:app", 1)
 	_, err := Open(t.Context(), Config{URL: Secret(url)})
-	if err == nil || errors.Is(err, journal.ErrUnavailable) {
+	if err == nil || errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatalf("got %v, want an error that ends the start", err)
 	}
 	_, statement, ok := strings.Cut(err.Error(), "in the database kb: ")
@@ -64,7 +64,7 @@ func refuseSettings(c net.Conn) {
 
 func TestE5_APoolerThatRefusesSettingsIsNotWaitedFor(t *testing.T) {
 	_, err := Open(t.Context(), Config{URL: Secret("postgres://app:app@" + pooler(t) + "/kb?sslmode=disable")})
-	if !errors.Is(err, ErrPooler) || errors.Is(err, journal.ErrUnavailable) || !strings.Contains(err.Error(), "jit") {
+	if !errors.Is(err, ErrPooler) || errors.Is(err, storeapi.ErrUnavailable) || !strings.Contains(err.Error(), "jit") {
 		t.Errorf("got %v, want %v", err, ErrPooler)
 	}
 }

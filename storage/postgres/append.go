@@ -9,14 +9,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Append implements journal.Store. A batch that names a key already applied is
+// Append implements storeapi.Store. A batch that names a key already applied is
 // fenced: its holder decided on stale knowledge and must read again.
-// journal.ErrNotFound when it claims a blob that does not exist in the tenant
+// storeapi.ErrNotFound when it claims a blob that does not exist in the tenant
 // or belongs to another grain. Nothing is written in either case.
-func (s *Store) Append(ctx context.Context, f journal.Fence, b journal.Batch) error {
+func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	err := checkBatch(f, b)
 	if err == nil {
 		err = s.commits.of(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error { return s.appendBatch(ctx, q, f, b) })
@@ -156,8 +156,8 @@ func appendStatement(shape int) string {
 	return with.String() + " SELECT CASE" + checks.String() + " ELSE true END FROM fenced"
 }
 
-// appendBatch runs the statement; journal.ErrFenced when it found no row.
-func (s *Store) appendBatch(ctx context.Context, q querier, f journal.Fence, b journal.Batch) error {
+// appendBatch runs the statement; storeapi.ErrFenced when it found no row.
+func (s *Store) appendBatch(ctx context.Context, q querier, f storeapi.Fence, b storeapi.Batch) error {
 	shape, args := appendArgs(f, b)
 	var done bool
 	err := q.QueryRow(ctx, s.append.of(shape), args...).Scan(&done)

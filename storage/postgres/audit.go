@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/auditblock"
 )
 
@@ -30,8 +30,8 @@ const putAccesses = `INSERT INTO accesses (tenant, stream, seq, time, phase, pri
 
 type streamKey struct{ tenant, stream string }
 
-// PutAccesses implements journal.AuditStore.
-func (s *Store) PutAccesses(ctx context.Context, list []journal.Access) error {
+// PutAccesses implements storeapi.AuditStore.
+func (s *Store) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 	if len(list) == 0 {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (s *Store) PutAccesses(ctx context.Context, list []journal.Access) error {
 		if err != nil {
 			return err
 		}
-		uncompacted := slices.DeleteFunc(slices.Clone(list), func(a journal.Access) bool { return a.Seq <= compacted[streamKey{a.Tenant, a.Stream}] })
+		uncompacted := slices.DeleteFunc(slices.Clone(list), func(a storeapi.Access) bool { return a.Seq <= compacted[streamKey{a.Tenant, a.Stream}] })
 		put, err := insertAccesses(ctx, q, uncompacted)
 		if err != nil {
 			return err
@@ -56,8 +56,8 @@ func (s *Store) PutAccesses(ctx context.Context, list []journal.Access) error {
 
 // moveHeads advances the records' streams, and returns their compacted positions. The locks on the
 // heads keep those positions valid until the transaction ends.
-func moveHeads(ctx context.Context, q querier, list []journal.Access) (map[streamKey]int64, error) {
-	last := make(map[streamKey]journal.Access)
+func moveHeads(ctx context.Context, q querier, list []storeapi.Access) (map[streamKey]int64, error) {
+	last := make(map[streamKey]storeapi.Access)
 	for _, a := range list {
 		if key := (streamKey{a.Tenant, a.Stream}); a.Seq > last[key].Seq {
 			last[key] = a
@@ -65,8 +65,8 @@ func moveHeads(ctx context.Context, q querier, list []journal.Access) (map[strea
 	}
 	heads := slices.Collect(maps.Values(last))
 	rows, err := q.Query(ctx, moveStreams,
-		column(heads, func(a *journal.Access) string { return a.Tenant }), column(heads, func(a *journal.Access) string { return a.Stream }),
-		column(heads, func(a *journal.Access) int64 { return a.Seq }), column(heads, func(a *journal.Access) []byte { return blob(a.Hash) }))
+		column(heads, func(a *storeapi.Access) string { return a.Tenant }), column(heads, func(a *storeapi.Access) string { return a.Stream }),
+		column(heads, func(a *storeapi.Access) int64 { return a.Seq }), column(heads, func(a *storeapi.Access) []byte { return blob(a.Hash) }))
 	if err != nil {
 		return nil, err
 	}
@@ -77,20 +77,20 @@ func moveHeads(ctx context.Context, q querier, list []journal.Access) (map[strea
 	return compacted, err
 }
 
-func insertAccesses(ctx context.Context, q querier, list []journal.Access) ([]accessKey, error) {
-	text := func(pick func(*journal.Access) string) []string { return column(list, pick) }
-	number := func(pick func(*journal.Access) int64) []int64 { return column(list, pick) }
-	rows, err := q.Query(ctx, putAccesses, text(func(a *journal.Access) string { return a.Tenant }), text(func(a *journal.Access) string { return a.Stream }),
-		number(func(a *journal.Access) int64 { return a.Seq }),
-		column(list, func(a *journal.Access) time.Time { return a.Time }),
-		text(func(a *journal.Access) string { return a.Phase }), text(func(a *journal.Access) string { return a.Principal }),
-		text(func(a *journal.Access) string { return a.Credential }), text(func(a *journal.Access) string { return a.KeyID }),
-		text(func(a *journal.Access) string { return a.Method }), text(func(a *journal.Access) string { return a.Resource }),
-		text(func(a *journal.Access) string { return a.Remote }), text(func(a *journal.Access) string { return a.RequestID }),
-		text(func(a *journal.Access) string { return a.Code }), text(func(a *journal.Access) string { return a.Reason }),
-		number(func(a *journal.Access) int64 { return a.Duration.Microseconds() }),
-		number(func(a *journal.Access) int64 { return a.Count }),
-		column(list, func(a *journal.Access) []byte { return blob(a.Hash) }))
+func insertAccesses(ctx context.Context, q querier, list []storeapi.Access) ([]accessKey, error) {
+	text := func(pick func(*storeapi.Access) string) []string { return column(list, pick) }
+	number := func(pick func(*storeapi.Access) int64) []int64 { return column(list, pick) }
+	rows, err := q.Query(ctx, putAccesses, text(func(a *storeapi.Access) string { return a.Tenant }), text(func(a *storeapi.Access) string { return a.Stream }),
+		number(func(a *storeapi.Access) int64 { return a.Seq }),
+		column(list, func(a *storeapi.Access) time.Time { return a.Time }),
+		text(func(a *storeapi.Access) string { return a.Phase }), text(func(a *storeapi.Access) string { return a.Principal }),
+		text(func(a *storeapi.Access) string { return a.Credential }), text(func(a *storeapi.Access) string { return a.KeyID }),
+		text(func(a *storeapi.Access) string { return a.Method }), text(func(a *storeapi.Access) string { return a.Resource }),
+		text(func(a *storeapi.Access) string { return a.Remote }), text(func(a *storeapi.Access) string { return a.RequestID }),
+		text(func(a *storeapi.Access) string { return a.Code }), text(func(a *storeapi.Access) string { return a.Reason }),
+		number(func(a *storeapi.Access) int64 { return a.Duration.Microseconds() }),
+		number(func(a *storeapi.Access) int64 { return a.Count }),
+		column(list, func(a *storeapi.Access) []byte { return blob(a.Hash) }))
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ type accessKey struct {
 }
 
 // freshOf gives the records that were put: mostly all.
-func freshOf(list []journal.Access, put []accessKey) []journal.Access {
+func freshOf(list []storeapi.Access, put []accessKey) []storeapi.Access {
 	if len(put) == len(list) {
 		return list
 	}
@@ -111,10 +111,10 @@ func freshOf(list []journal.Access, put []accessKey) []journal.Access {
 	for _, k := range put {
 		fresh[k] = true
 	}
-	return slices.DeleteFunc(slices.Clone(list), func(a journal.Access) bool { return !fresh[accessKey{a.Tenant, a.Stream, a.Seq}] })
+	return slices.DeleteFunc(slices.Clone(list), func(a storeapi.Access) bool { return !fresh[accessKey{a.Tenant, a.Stream, a.Seq}] })
 }
 
-func checkAccess(a *journal.Access) error {
+func checkAccess(a *storeapi.Access) error {
 	return checkText("tenant", a.Tenant, "stream", a.Stream, "phase", a.Phase, "principal", a.Principal, "credential", a.Credential,
 		"key id", a.KeyID, "method", a.Method, "resource", a.Resource, "remote", a.Remote, "request id", a.RequestID,
 		"code", a.Code, "reason", a.Reason)
@@ -123,8 +123,8 @@ func checkAccess(a *journal.Access) error {
 const accessColumns = `SELECT tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
 	request_id, code, reason, duration, count, hash FROM accesses `
 
-func scanAccess(r pgx.CollectableRow) (journal.Access, error) {
-	var a journal.Access
+func scanAccess(r pgx.CollectableRow) (storeapi.Access, error) {
+	var a storeapi.Access
 	var took int64
 	err := r.Scan(&a.Tenant, &a.Stream, &a.Seq, &a.Time, &a.Phase, &a.Principal, &a.Credential, &a.KeyID, &a.Method,
 		&a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason, &took, &a.Count, &a.Hash)
@@ -132,24 +132,24 @@ func scanAccess(r pgx.CollectableRow) (journal.Access, error) {
 	return a, err
 }
 
-// Accesses implements journal.AuditStore.
-func (s *Store) Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error) {
+// Accesses implements storeapi.AuditStore.
+func (s *Store) Accesses(ctx context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error) {
 	if err := checkText("tenant", q.Tenant, "principal", q.Principal, "method", q.Method, "stream", q.After.Stream); err != nil {
 		return nil, err
 	}
 	return auditblock.List(ctx, auditTables{s}, q)
 }
 
-// StreamAccesses implements journal.AuditStore.
-func (s *Store) StreamAccesses(ctx context.Context, tenant, stream string, after int64, limit int) ([]journal.Access, error) {
+// StreamAccesses implements storeapi.AuditStore.
+func (s *Store) StreamAccesses(ctx context.Context, tenant, stream string, after int64, limit int) ([]storeapi.Access, error) {
 	if err := checkText("tenant", tenant, "stream", stream); err != nil {
 		return nil, err
 	}
 	return auditblock.Stream(ctx, auditTables{s}, tenant, stream, after, limit)
 }
 
-// Streams implements journal.AuditStore.
-func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([]journal.StreamHead, error) {
+// Streams implements storeapi.AuditStore.
+func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([]storeapi.StreamHead, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
@@ -158,10 +158,10 @@ func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([
 	}
 	return collect(ctx, s.audited(tenant), `
 		SELECT stream, seq, hash, compacted FROM audit_streams WHERE tenant = $1 AND stream > $2 ORDER BY stream LIMIT $3`,
-		[]any{tenant, after, limit}, pgx.RowToStructByPos[journal.StreamHead])
+		[]any{tenant, after, limit}, pgx.RowToStructByPos[storeapi.StreamHead])
 }
 
-// AuditTenants implements journal.AuditStore.
+// AuditTenants implements storeapi.AuditStore.
 func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]string, error) {
 	if limit <= 0 {
 		return nil, nil
@@ -173,9 +173,9 @@ func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]st
 		[]any{after, limit}, pgx.RowTo[string])
 }
 
-// PutCheckpoint implements journal.AuditStore. The head is moved first: who is second
+// PutCheckpoint implements storeapi.AuditStore. The head is moved first: who is second
 // waits for its row and finds another number there.
-func (s *Store) PutCheckpoint(ctx context.Context, c journal.Checkpoint) error {
+func (s *Store) PutCheckpoint(ctx context.Context, c storeapi.Checkpoint) error {
 	if err := checkText("tenant", c.Tenant, "key id", c.KeyID); err != nil {
 		return err
 	}
@@ -190,15 +190,15 @@ func (s *Store) PutCheckpoint(ctx context.Context, c journal.Checkpoint) error {
 			SELECT $1, seq, $3::bytea, $4::text, $5::bytea FROM head RETURNING number`,
 			c.Tenant, c.Number, blob(c.Body), c.KeyID, blob(c.Signature), blob(c.Hash)).Scan(&number)
 		if isNoRows(err) {
-			return fmt.Errorf("%w: %d of tenant %s", journal.ErrCheckpoint, c.Number, c.Tenant)
+			return fmt.Errorf("%w: %d of tenant %s", storeapi.ErrCheckpoint, c.Number, c.Tenant)
 		}
 		return err
 	})
 }
 
-// CheckpointHead implements journal.AuditStore.
-func (s *Store) CheckpointHead(ctx context.Context, tenant string) (journal.StreamHead, error) {
-	var h journal.StreamHead
+// CheckpointHead implements storeapi.AuditStore.
+func (s *Store) CheckpointHead(ctx context.Context, tenant string) (storeapi.StreamHead, error) {
+	var h storeapi.StreamHead
 	if err := checkText("tenant", tenant); err != nil {
 		return h, err
 	}
@@ -209,8 +209,8 @@ func (s *Store) CheckpointHead(ctx context.Context, tenant string) (journal.Stre
 	return h, err
 }
 
-// Checkpoints implements journal.AuditStore.
-func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, limit int) ([]journal.Checkpoint, error) {
+// Checkpoints implements storeapi.AuditStore.
+func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, limit int) ([]storeapi.Checkpoint, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
@@ -220,14 +220,14 @@ func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, lim
 	return collect(ctx, s.audited(tenant), `
 		SELECT number, body, key_id, signature FROM audit_checkpoints
 		WHERE tenant = $1 AND number > $2 ORDER BY number LIMIT $3`,
-		[]any{tenant, after, limit}, func(r pgx.CollectableRow) (journal.Checkpoint, error) {
-			c := journal.Checkpoint{Tenant: tenant}
+		[]any{tenant, after, limit}, func(r pgx.CollectableRow) (storeapi.Checkpoint, error) {
+			c := storeapi.Checkpoint{Tenant: tenant}
 			err := r.Scan(&c.Number, &c.Body, &c.KeyID, &c.Signature)
 			return c, err
 		})
 }
 
-// DropStream implements journal.AuditStore.
+// DropStream implements storeapi.AuditStore.
 func (s *Store) DropStream(ctx context.Context, tenant, stream string, upTo int64) error {
 	if err := checkText("tenant", tenant, "stream", stream); err != nil {
 		return err
@@ -235,7 +235,7 @@ func (s *Store) DropStream(ctx context.Context, tenant, stream string, upTo int6
 	return execute(ctx, s.audited(tenant), `DELETE FROM audit_streams WHERE tenant = $1 AND stream = $2 AND stream <> '' AND seq <= $3`, tenant, stream, upTo)
 }
 
-// RetireCheckpoints implements journal.AuditStore.
+// RetireCheckpoints implements storeapi.AuditStore.
 func (s *Store) RetireCheckpoints(ctx context.Context, tenant string, below int64, limit int) (left bool, err error) {
 	if err := checkText("tenant", tenant); err != nil || limit <= 0 {
 		return false, err

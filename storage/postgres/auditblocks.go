@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/auditblock"
 )
 
@@ -15,7 +15,7 @@ import (
 type auditTables struct{ store *Store }
 
 // RowsByTime implements auditblock.Source.
-func (t auditTables) RowsByTime(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error) {
+func (t auditTables) RowsByTime(ctx context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error) {
 	// Under row-level security, an index is used only for bounds without functions such as coalesce.
 	from, to := q.From, q.To
 	if to.IsZero() {
@@ -42,7 +42,7 @@ func (t auditTables) RowsByTime(ctx context.Context, q journal.AccessQuery) ([]j
 }
 
 // RowsBySeq implements auditblock.Source.
-func (t auditTables) RowsBySeq(ctx context.Context, tenant, stream string, after, upTo int64, limit int) ([]journal.Access, error) {
+func (t auditTables) RowsBySeq(ctx context.Context, tenant, stream string, after, upTo int64, limit int) ([]storeapi.Access, error) {
 	return collect(ctx, t.store.audited(tenant), accessColumns+`
 		WHERE tenant = $1 AND stream = $2 AND seq > $3 AND seq <= $4 ORDER BY seq LIMIT $5`, []any{tenant, stream, after, upTo, limit}, scanAccess)
 }
@@ -71,13 +71,13 @@ func insertBlock(ctx context.Context, tx querier, b *auditblock.Block) error {
 	return err
 }
 
-// CompactAccesses implements journal.AuditStore. It locks the stream's head first, as PutAccesses does.
-func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []journal.Access) error {
+// CompactAccesses implements storeapi.AuditStore. It locks the stream's head first, as PutAccesses does.
+func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []storeapi.Access) error {
 	b, err := auditblock.Encode(prev, records)
 	if err != nil {
 		return err
 	}
-	conflict := fmt.Errorf("%w: records %d to %d of stream %s", journal.ErrCompacted, b.First, b.Last, b.Stream)
+	conflict := fmt.Errorf("%w: records %d to %d of stream %s", storeapi.ErrCompacted, b.First, b.Last, b.Stream)
 	return s.audited(b.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		tag, err := tx.Exec(ctx, `UPDATE audit_streams SET compacted = $4 WHERE tenant = $1 AND stream = $2 AND compacted < $3`,
 			b.Tenant, b.Stream, b.First, b.Last)
@@ -98,7 +98,7 @@ func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []jour
 	})
 }
 
-// RetireAccesses implements journal.AuditStore. Rows go first: once they are gone, no concurrent
+// RetireAccesses implements storeapi.AuditStore. Rows go first: once they are gone, no concurrent
 // compaction can put retired records into a new block.
 func (s *Store) RetireAccesses(ctx context.Context, tenant, stream string, upTo int64, limit int) (left bool, err error) {
 	if err := checkText("tenant", tenant, "stream", stream); err != nil || limit <= 0 {

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func appendArgs(f journal.Fence, b journal.Batch) (shape int, args []any) {
+func appendArgs(f storeapi.Fence, b storeapi.Batch) (shape int, args []any) {
 	id := f.Identity
 	args = []any{id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation, b.Head, len(b.Events), lastHash(b)}
 	add := func(flag, n int, more ...any) {
@@ -19,63 +19,63 @@ func appendArgs(f journal.Fence, b journal.Batch) (shape int, args []any) {
 		}
 	}
 	e := b.Events
-	add(withEvents, len(e), column(e, func(e *journal.Event) time.Time { return e.Time }),
-		column(e, func(e *journal.Event) string { return e.Type }),
-		column(e, func(e *journal.Event) string { return e.Principal }),
-		column(e, func(e *journal.Event) string { return e.RequestID }),
-		column(e, func(e *journal.Event) []byte { return blob(e.Data) }),
-		column(e, func(e *journal.Event) string { return e.Remote }),
-		column(e, func(e *journal.Event) []byte { return blob(e.Hash) }))
+	add(withEvents, len(e), column(e, func(e *storeapi.Event) time.Time { return e.Time }),
+		column(e, func(e *storeapi.Event) string { return e.Type }),
+		column(e, func(e *storeapi.Event) string { return e.Principal }),
+		column(e, func(e *storeapi.Event) string { return e.RequestID }),
+		column(e, func(e *storeapi.Event) []byte { return blob(e.Data) }),
+		column(e, func(e *storeapi.Event) string { return e.Remote }),
+		column(e, func(e *storeapi.Event) []byte { return blob(e.Hash) }))
 	k := b.Idempotency
-	add(withKeys, len(k), column(k, func(k *journal.Idempotency) string { return k.Principal }),
-		column(k, func(k *journal.Idempotency) string { return k.Method }),
-		column(k, func(k *journal.Idempotency) string { return k.Key }),
-		column(k, func(k *journal.Idempotency) string { return k.RequestHash }),
-		column(k, func(k *journal.Idempotency) []byte { return blob(k.Response) }),
-		column(k, func(k *journal.Idempotency) time.Time { return k.Expires }))
-	set, cleared := lastByKey(b.SetWakeups, b.ClearWakeups, func(w *journal.Wakeup) string { return w.Key })
+	add(withKeys, len(k), column(k, func(k *storeapi.Idempotency) string { return k.Principal }),
+		column(k, func(k *storeapi.Idempotency) string { return k.Method }),
+		column(k, func(k *storeapi.Idempotency) string { return k.Key }),
+		column(k, func(k *storeapi.Idempotency) string { return k.RequestHash }),
+		column(k, func(k *storeapi.Idempotency) []byte { return blob(k.Response) }),
+		column(k, func(k *storeapi.Idempotency) time.Time { return k.Expires }))
+	set, cleared := lastByKey(b.SetWakeups, b.ClearWakeups, func(w *storeapi.Wakeup) string { return w.Key })
 	add(withClear, len(cleared), cleared)
-	add(withSet, len(set), column(set, func(w *journal.Wakeup) string { return w.Key }),
-		column(set, func(w *journal.Wakeup) time.Time { return w.Due }))
-	dead, revived := lastByKey(b.SetDeadLetters, b.ClearDeadLetters, func(d *journal.DeadLetter) string { return d.Key })
+	add(withSet, len(set), column(set, func(w *storeapi.Wakeup) string { return w.Key }),
+		column(set, func(w *storeapi.Wakeup) time.Time { return w.Due }))
+	dead, revived := lastByKey(b.SetDeadLetters, b.ClearDeadLetters, func(d *storeapi.DeadLetter) string { return d.Key })
 	add(withRevived, len(revived), revived)
-	add(withDead, len(dead), column(dead, func(d *journal.DeadLetter) string { return d.Key }),
-		column(dead, func(d *journal.DeadLetter) string { return asText(d.Name) }),
-		column(dead, func(d *journal.DeadLetter) string { return d.Reason }),
-		column(dead, func(d *journal.DeadLetter) time.Time { return d.Since }))
+	add(withDead, len(dead), column(dead, func(d *storeapi.DeadLetter) string { return d.Key }),
+		column(dead, func(d *storeapi.DeadLetter) string { return asText(d.Name) }),
+		column(dead, func(d *storeapi.DeadLetter) string { return d.Reason }),
+		column(dead, func(d *storeapi.DeadLetter) time.Time { return d.Since }))
 	claims := slices.Compact(slices.Sorted(slices.Values(b.ClaimBlobs)))
 	add(withClaims, len(claims), claims)
-	counted, uncounted := lastByKey(b.SetCounters, b.ClearCounters, func(c *journal.Counter) string { return c.Name })
+	counted, uncounted := lastByKey(b.SetCounters, b.ClearCounters, func(c *storeapi.Counter) string { return c.Name })
 	add(withCounters, len(counted)+len(uncounted), texts(uncounted),
-		column(counted, func(c *journal.Counter) string { return c.Name }),
-		column(counted, func(c *journal.Counter) int64 { return c.Epoch }),
-		column(counted, func(c *journal.Counter) int64 { return c.Value }))
-	r, _ := lastByKey(b.AddReceipts, nil, func(r *journal.Receipt) string { return r.Name })
+		column(counted, func(c *storeapi.Counter) string { return c.Name }),
+		column(counted, func(c *storeapi.Counter) int64 { return c.Epoch }),
+		column(counted, func(c *storeapi.Counter) int64 { return c.Value }))
+	r, _ := lastByKey(b.AddReceipts, nil, func(r *storeapi.Receipt) string { return r.Name })
 	drop := 0
 	if b.DropReceipts {
 		drop = 1
 	}
-	add(withReceipts, len(r)+drop, b.DropReceipts, column(r, func(r *journal.Receipt) string { return r.Name }),
-		column(r, func(r *journal.Receipt) string { return r.KnowledgeBase }),
-		column(r, func(r *journal.Receipt) bool { return r.Cluster }),
-		column(r, func(r *journal.Receipt) time.Time { return r.Time }),
-		column(r, func(r *journal.Receipt) []byte { return blob(r.Body) }))
+	add(withReceipts, len(r)+drop, b.DropReceipts, column(r, func(r *storeapi.Receipt) string { return r.Name }),
+		column(r, func(r *storeapi.Receipt) string { return r.KnowledgeBase }),
+		column(r, func(r *storeapi.Receipt) bool { return r.Cluster }),
+		column(r, func(r *storeapi.Receipt) time.Time { return r.Time }),
+		column(r, func(r *storeapi.Receipt) []byte { return blob(r.Body) }))
 	if len(b.Usage) > 0 {
 		add(withUsage, len(b.Usage), usageArgs(usagePart(id.ID), b.Usage)...)
 	}
-	filed, unfiled := lastByKey(b.SetFiles, b.DropFiles, func(f *journal.File) string { return f.ID })
+	filed, unfiled := lastByKey(b.SetFiles, b.DropFiles, func(f *storeapi.File) string { return f.ID })
 	add(withFiles, len(filed)+len(unfiled), fileKeys(unfiled),
-		column(filed, func(f *journal.File) string { return f.ID }),
-		column(filed, func(f *journal.File) *time.Time { return orNull(f.Expires) }),
-		column(filed, func(f *journal.File) []byte { return blob(f.Data) }))
-	add(withTombstones, len(b.Tombstones), column(b.Tombstones, func(e *journal.Event) int64 { return e.Seq }),
-		column(b.Tombstones, func(e *journal.Event) string { return e.Type }),
-		column(b.Tombstones, func(e *journal.Event) []byte { return e.Data }))
+		column(filed, func(f *storeapi.File) string { return f.ID }),
+		column(filed, func(f *storeapi.File) *time.Time { return orNull(f.Expires) }),
+		column(filed, func(f *storeapi.File) []byte { return blob(f.Data) }))
+	add(withTombstones, len(b.Tombstones), column(b.Tombstones, func(e *storeapi.Event) int64 { return e.Seq }),
+		column(b.Tombstones, func(e *storeapi.Event) string { return e.Type }),
+		column(b.Tombstones, func(e *storeapi.Event) []byte { return e.Data }))
 	return shape, args
 }
 
 // lastHash is the hash the head has after the batch.
-func lastHash(b journal.Batch) []byte {
+func lastHash(b storeapi.Batch) []byte {
 	if len(b.Events) == 0 {
 		return []byte{}
 	}
@@ -137,7 +137,7 @@ func blob(b []byte) []byte {
 }
 
 // checkBatch refuses batches that no holder may send: a mistake of the caller.
-func checkBatch(f journal.Fence, b journal.Batch) error {
+func checkBatch(f storeapi.Fence, b storeapi.Batch) error {
 	if err := checkFence(f); err != nil {
 		return err
 	}
@@ -182,14 +182,14 @@ func checkBatch(f journal.Fence, b journal.Batch) error {
 	}
 	for _, blob := range b.ClaimBlobs {
 		if !isText(blob) {
-			return fmt.Errorf("%w: blob to claim", journal.ErrNotFound)
+			return fmt.Errorf("%w: blob to claim", storeapi.ErrNotFound)
 		}
 	}
 	return checkKeysOnce(b.Idempotency)
 }
 
-func checkKeysOnce(recs []journal.Idempotency) error {
-	seen := make(map[journal.IdempotencyKey]struct{}, len(recs))
+func checkKeysOnce(recs []storeapi.Idempotency) error {
+	seen := make(map[storeapi.IdempotencyKey]struct{}, len(recs))
 	for _, r := range recs {
 		if _, twice := seen[r.IdempotencyKey]; twice {
 			return fmt.Errorf("%w: duplicate idempotency key in a batch", ErrInvalid)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/pgtest"
 )
@@ -56,15 +56,15 @@ func report(b *testing.B, n int, ta, tb time.Duration) {
 }
 
 type appendRun struct {
-	s      journal.Store
-	fences []journal.Fence
+	s      storeapi.Store
+	fences []storeapi.Fence
 	heads  []int64
 }
 
-func newAppendRun(b *testing.B, s journal.Store, writers int) *appendRun {
+func newAppendRun(b *testing.B, s storeapi.Store, writers int) *appendRun {
 	r := &appendRun{s: s, heads: make([]int64, writers)}
 	for w := range writers {
-		f, _, err := s.Acquire(b.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)}, journal.Claim{Node: "n"})
+		f, _, err := s.Acquire(b.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)}, storeapi.Claim{Node: "n"})
 		check(b, err)
 		r.fences = append(r.fences, f)
 	}
@@ -77,7 +77,7 @@ func (r *appendRun) run(b *testing.B, n int) {
 	for w, f := range r.fences {
 		wg.Go(func() {
 			for range n / len(r.fences) {
-				err := r.s.Append(context.Background(), f, journal.Batch{Head: r.heads[w], Events: []journal.Event{{
+				err := r.s.Append(context.Background(), f, storeapi.Batch{Head: r.heads[w], Events: []storeapi.Event{{
 					Seq: r.heads[w] + 1, Time: time.Now(), Type: "document.added", Data: data, Principal: "alice",
 				}}})
 				if err != nil {
@@ -108,11 +108,11 @@ func BenchmarkAppend(b *testing.B) {
 }
 
 type benchStore interface {
-	journal.Store
-	journal.ChunkStore
+	storeapi.Store
+	storeapi.ChunkStore
 }
 
-func benchPut(b *testing.B, name string, n int, put func(s journal.ChunkStore, f journal.Fence, id string) error) {
+func benchPut(b *testing.B, name string, n int, put func(s storeapi.ChunkStore, f storeapi.Fence, id string) error) {
 	b.Run(name, func(b *testing.B) {
 		pg, lite := benchStores(b)
 		last := 0
@@ -139,17 +139,17 @@ func BenchmarkPut(b *testing.B) {
 		for i := range chunks {
 			chunks[i].Text = string(bytes.Repeat([]byte("t"), 1000))
 		}
-		benchPut(b, fmt.Sprint("chunks=", n), n, func(s journal.ChunkStore, f journal.Fence, id string) error {
-			a := journal.Attempt{Scope: journal.Scope{Tenant: "acme", UID: id}, Document: "d", ID: id}
+		benchPut(b, fmt.Sprint("chunks=", n), n, func(s storeapi.ChunkStore, f storeapi.Fence, id string) error {
+			a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: id}, Document: "d", ID: id}
 			return s.PutChunks(b.Context(), f, a, chunks)
 		})
 	}
-	vectors := make([]journal.Vectors, 2000)
+	vectors := make([]storeapi.Vectors, 2000)
 	for i := range vectors {
-		vectors[i] = journal.Vectors{Hash: fmt.Sprintf("%064d", i), Data: [][]float32{make([]float32, 384)}}
+		vectors[i] = storeapi.Vectors{Hash: fmt.Sprintf("%064d", i), Data: [][]float32{make([]float32, 384)}}
 	}
-	benchPut(b, "vectors=2000", len(vectors), func(s journal.ChunkStore, f journal.Fence, id string) error {
-		return s.PutVectors(b.Context(), f, journal.Scope{Tenant: "acme", UID: id}, "m", vectors)
+	benchPut(b, "vectors=2000", len(vectors), func(s storeapi.ChunkStore, f storeapi.Fence, id string) error {
+		return s.PutVectors(b.Context(), f, storeapi.Scope{Tenant: "acme", UID: id}, "m", vectors)
 	})
 }
 
@@ -157,21 +157,21 @@ func BenchmarkPut(b *testing.B) {
 // (a durable commit), LoadSnapshot and the Events after it.
 func BenchmarkActivate(b *testing.B) {
 	pg, lite := benchStores(b)
-	grain := func(i int) journal.Identity {
-		return journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", i)}
+	grain := func(i int) storeapi.Identity {
+		return storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", i)}
 	}
 	const grains = 100
-	for _, s := range []journal.Store{pg, lite} {
+	for _, s := range []storeapi.Store{pg, lite} {
 		for i := range grains {
-			f, _, err := s.Acquire(b.Context(), grain(i), journal.Claim{Node: "n"})
-			check(b, err, s.Append(b.Context(), f, journal.Batch{Events: testEvents(0, 12, "e")}),
-				s.SaveSnapshot(b.Context(), f, journal.Snapshot{Seq: 10, State: make([]byte, 440)}))
+			f, _, err := s.Acquire(b.Context(), grain(i), storeapi.Claim{Node: "n"})
+			check(b, err, s.Append(b.Context(), f, storeapi.Batch{Events: testEvents(0, 12, "e")}),
+				s.SaveSnapshot(b.Context(), f, storeapi.Snapshot{Seq: 10, State: make([]byte, 440)}))
 		}
 	}
-	run := func(s journal.Store) func() {
+	run := func(s storeapi.Store) func() {
 		return func() {
 			for i := range b.N {
-				_, head, err := s.Acquire(b.Context(), grain(i%grains), journal.Claim{Node: "n"})
+				_, head, err := s.Acquire(b.Context(), grain(i%grains), storeapi.Claim{Node: "n"})
 				check(b, err)
 				snap, err := s.LoadSnapshot(b.Context(), grain(i%grains))
 				check(b, err)

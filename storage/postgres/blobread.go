@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // A reader of more than one part holds a lease on the bytes, so that it can
@@ -26,25 +26,25 @@ const leaseBlob = `
 	UPDATE blobs SET read_until = greatest(read_until, now() + interval '` + readLease + `')
 	WHERE tenant = $1 AND id = $2`
 
-// OpenBlob implements journal.BlobStore. Reading to the end verifies the
-// hash: journal.ErrCorrupt instead of io.EOF when the bytes have changed.
+// OpenBlob implements storeapi.BlobStore. Reading to the end verifies the
+// hash: storeapi.ErrCorrupt instead of io.EOF when the bytes have changed.
 // The reader needs no connection between two parts and does not end with ctx.
-func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error) {
+func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error) {
 	body, info, _, err := s.OpenSealedBlob(ctx, tenant, id)
 	return body, info, err
 }
 
-// OpenSealedBlob implements journal.SealedStore.
-func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, []byte, error) {
-	none := journal.BlobInfo{}
+// OpenSealedBlob implements storeapi.SealedStore.
+func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, []byte, error) {
+	none := storeapi.BlobInfo{}
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, none, nil, err
 	}
-	unknown := fmt.Errorf("%w: blob", journal.ErrNotFound)
+	unknown := fmt.Errorf("%w: blob", storeapi.ErrNotFound)
 	if uuid.Validate(id) != nil {
 		return nil, none, nil, unknown
 	}
-	info := journal.BlobInfo{ID: id}
+	info := storeapi.BlobInfo{ID: id}
 	r := &blobReader{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, next: 1}
 	var note []byte
 	err := s.row(ctx, tenant, `
@@ -77,7 +77,7 @@ type blobReader struct {
 	s      *Store
 	ctx    context.Context
 	tenant string
-	info   journal.BlobInfo
+	info   storeapi.BlobInfo
 	hash   hash.Hash // nil: the bytes prove themselves
 	part   []byte    // what is left of the current part
 	next   int64     // number of the next
@@ -100,7 +100,7 @@ func (r *blobReader) Read(p []byte) (int, error) {
 	for len(r.part) == 0 {
 		if r.next >= r.parts {
 			if r.hash != nil && hex.EncodeToString(r.hash.Sum(nil)) != r.info.SHA256 {
-				return 0, fmt.Errorf("%w: blob %s does not match its hash", journal.ErrCorrupt, r.info.ID)
+				return 0, fmt.Errorf("%w: blob %s does not match its hash", storeapi.ErrCorrupt, r.info.ID)
 			}
 			return 0, io.EOF
 		}
@@ -128,7 +128,7 @@ func (r *blobReader) load() error {
 	err := r.s.row(ctx, r.tenant, `SELECT data FROM blob_parts WHERE tenant = $1 AND id = $2 AND part = $3`,
 		[]any{r.tenant, r.info.ID, r.next}, &r.part)
 	if isNoRows(err) {
-		return fmt.Errorf("%w: part %d of blob %s is gone", journal.ErrNotFound, r.next, r.info.ID)
+		return fmt.Errorf("%w: part %d of blob %s is gone", storeapi.ErrNotFound, r.next, r.info.ID)
 	}
 	if err == nil {
 		r.next++

@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/backup"
 )
 
@@ -22,8 +22,8 @@ import (
 // writer hold in memory.
 const blobPart = backup.BlobPartSize
 
-// CreateBlob implements journal.BlobStore.
-func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error) {
+// CreateBlob implements storeapi.BlobStore.
+func (s *Store) CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWriter, error) {
 	w, err := s.createBlob(ctx, tenant, sha256.New())
 	if err != nil {
 		return nil, err
@@ -31,8 +31,8 @@ func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWrit
 	return w, nil
 }
 
-// CreateSealedBlob implements journal.SealedStore.
-func (s *Store) CreateSealedBlob(ctx context.Context, tenant string) (journal.SealedBlobWriter, error) {
+// CreateSealedBlob implements storeapi.SealedStore.
+func (s *Store) CreateSealedBlob(ctx context.Context, tenant string) (storeapi.SealedBlobWriter, error) {
 	w, err := s.createBlob(ctx, tenant, nil)
 	if err != nil {
 		return nil, err
@@ -125,39 +125,39 @@ func (w *blobWriter) flush() error {
 		err = errBlobCollected
 	}
 	if err != nil {
-		return fmt.Errorf("%w: part of a blob: %w", journal.ErrUnavailable, err)
+		return fmt.Errorf("%w: part of a blob: %w", storeapi.ErrUnavailable, err)
 	}
 	w.parts++
 	w.part = w.part[:0]
 	return nil
 }
 
-var errBlobCollected = fmt.Errorf("%w: the blob took too long to write and was garbage collected", journal.ErrUnavailable)
+var errBlobCollected = fmt.Errorf("%w: the blob took too long to write and was garbage collected", storeapi.ErrUnavailable)
 
-// Commit implements journal.BlobWriter.
-func (w *blobWriter) Commit(ctx context.Context) (journal.BlobInfo, error) {
+// Commit implements storeapi.BlobWriter.
+func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	info := journal.BlobInfo{ID: w.id, Size: w.size, SHA256: hex.EncodeToString(w.hash.Sum(nil))}
+	info := storeapi.BlobInfo{ID: w.id, Size: w.size, SHA256: hex.EncodeToString(w.hash.Sum(nil))}
 	if err := w.commit(ctx, info, nil); err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	return info, nil
 }
 
-// ID implements journal.SealedBlobWriter.
+// ID implements storeapi.SealedBlobWriter.
 func (w *blobWriter) ID() string { return w.id }
 
-// CommitSealed implements journal.SealedBlobWriter.
+// CommitSealed implements storeapi.SealedBlobWriter.
 func (w *blobWriter) CommitSealed(ctx context.Context, size int64, note []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.commit(ctx, journal.BlobInfo{ID: w.id, Size: size}, blob(note))
+	return w.commit(ctx, storeapi.BlobInfo{ID: w.id, Size: size}, blob(note))
 }
 
 // commit writes the last part and the row's readiness in one statement; a blob of
 // one part is made by it as a whole.
-func (w *blobWriter) commit(ctx context.Context, info journal.BlobInfo, note []byte) error {
+func (w *blobWriter) commit(ctx context.Context, info storeapi.BlobInfo, note []byte) error {
 	if w.ended {
 		return errBlobEnded
 	}
@@ -178,13 +178,13 @@ func (w *blobWriter) commit(ctx context.Context, info journal.BlobInfo, note []b
 		err = errBlobCollected
 	}
 	w.part = nil
-	if err != nil && !errors.Is(err, journal.ErrInDoubt) {
+	if err != nil && !errors.Is(err, storeapi.ErrInDoubt) {
 		w.discard()
 	}
 	return err
 }
 
-// Abort implements journal.BlobWriter.
+// Abort implements storeapi.BlobWriter.
 func (w *blobWriter) Abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -205,7 +205,7 @@ func (w *blobWriter) discard() {
 	}
 }
 
-// DeleteBlob implements journal.BlobStore. It removes the bytes immediately unless a
+// DeleteBlob implements storeapi.BlobStore. It removes the bytes immediately unless a
 // read lease holds them. Then garbage collection or PurgeDeleted removes them.
 func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
@@ -230,8 +230,8 @@ func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 	return s.purgeBlob(context.WithoutCancel(ctx), tenant, id)
 }
 
-// ClaimedBlobs implements journal.BlobStore.
-func (s *Store) ClaimedBlobs(ctx context.Context, id journal.Identity, after string, limit int) ([]string, error) {
+// ClaimedBlobs implements storeapi.BlobStore.
+func (s *Store) ClaimedBlobs(ctx context.Context, id storeapi.Identity, after string, limit int) ([]string, error) {
 	if err := checkKeys("tenant", id.Tenant); err != nil {
 		return nil, err
 	}

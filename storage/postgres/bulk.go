@@ -6,22 +6,22 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/smallblob"
 )
 
-// PutBlobs implements journal.BlobStore.
-func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]journal.BlobInfo, error) {
+// PutBlobs implements storeapi.BlobStore.
+func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]storeapi.BlobInfo, error) {
 	return smallblob.Put(ctx, s, tenant, contents, smallblob.Plain)
 }
 
-// ReadBlobs implements journal.BlobStore.
+// ReadBlobs implements storeapi.BlobStore.
 func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error) {
 	return smallblob.Read(ctx, s, tenant, ids)
 }
 
-// PutSmallBlobs implements journal.SealedStore.
-func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journal.SmallBlob) error {
+// PutSmallBlobs implements storeapi.SealedStore.
+func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []storeapi.SmallBlob) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}
@@ -30,11 +30,11 @@ func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journa
 				INSERT INTO blobs (tenant, ready, parts, id, size, sha256, note)
 				SELECT $1, true, 1, b.* FROM unnest($2::text[], $3::bigint[], $4::text[], $5::bytea[]) AS b)
 				INSERT INTO blob_parts (tenant, part, id, data) SELECT $1, 0, p.* FROM unnest($2::text[], $6::bytea[]) AS p`, tenant,
-			column(part, func(b *journal.SmallBlob) string { return b.ID }),
-			column(part, func(b *journal.SmallBlob) int64 { return b.Size }),
-			column(part, func(b *journal.SmallBlob) string { return b.SHA256 }),
-			column(part, func(b *journal.SmallBlob) []byte { return b.Note }),
-			column(part, func(b *journal.SmallBlob) []byte { return blob(b.Data) }))
+			column(part, func(b *storeapi.SmallBlob) string { return b.ID }),
+			column(part, func(b *storeapi.SmallBlob) int64 { return b.Size }),
+			column(part, func(b *storeapi.SmallBlob) string { return b.SHA256 }),
+			column(part, func(b *storeapi.SmallBlob) []byte { return b.Note }),
+			column(part, func(b *storeapi.SmallBlob) []byte { return blob(b.Data) }))
 		if err != nil {
 			return err
 		}
@@ -42,8 +42,8 @@ func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journa
 	return nil
 }
 
-// SmallBlobs implements journal.SealedStore.
-func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]journal.SmallBlob, error) {
+// SmallBlobs implements storeapi.SealedStore.
+func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]storeapi.SmallBlob, error) {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
@@ -52,15 +52,15 @@ func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]
 		LATERAL (SELECT size, sha256, note FROM blobs
 			WHERE tenant = $1 AND id = i.id AND (ready AND NOT deleted AND parts = 1 AND size <= $3) IS TRUE LIMIT 1) AS b,
 		LATERAL (SELECT data FROM blob_parts WHERE tenant = $1 AND id = i.id AND part = 0 LIMIT 1) AS p`,
-		[]any{tenant, ids, journal.MaxSmallBlob}, func(r pgx.CollectableRow) (b journal.SmallBlob, err error) {
+		[]any{tenant, ids, storeapi.MaxSmallBlob}, func(r pgx.CollectableRow) (b storeapi.SmallBlob, err error) {
 			err = r.Scan(&b.ID, &b.Size, &b.SHA256, &b.Note, &b.Data)
 			return b, err
 		})
 }
 
-// AddAttempts implements journal.ChunkStore, in one statement.
-func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Scope, attempts []journal.AttemptChunks) error {
-	var rows []journal.Chunk
+// AddAttempts implements storeapi.ChunkStore, in one statement.
+func (s *Store) AddAttempts(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, attempts []storeapi.AttemptChunks) error {
+	var rows []storeapi.Chunk
 	var owners []string // the attempt of each row
 	for _, a := range attempts {
 		if err := checkAttempt(f, a.In(sc), a.Chunks); err != nil {
@@ -71,9 +71,9 @@ func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Sco
 		}
 	}
 	args := guardArgs(f, sc, false, sc.UID,
-		column(attempts, func(a *journal.AttemptChunks) string { return a.ID }),
-		column(attempts, func(a *journal.AttemptChunks) string { return a.Document }),
-		column(attempts, func(a *journal.AttemptChunks) int64 { return a.Version }), owners)
+		column(attempts, func(a *storeapi.AttemptChunks) string { return a.ID }),
+		column(attempts, func(a *storeapi.AttemptChunks) string { return a.Document }),
+		column(attempts, func(a *storeapi.AttemptChunks) int64 { return a.Version }), owners)
 	return execute(ctx, s.bulk.of(sc.Tenant), `WITH guard AS MATERIALIZED (SELECT `+guard+`), a AS (
 			INSERT INTO attempts (tenant, uid, attempt, document, version)
 			SELECT $3, $8, a.* FROM guard, unnest($9::text[], $10::text[], $11::bigint[]) AS a)

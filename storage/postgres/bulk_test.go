@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/storagetest"
 )
 
@@ -86,12 +86,12 @@ func TestC3_BytesOfADeletedBlobGoWithTheLastReader(t *testing.T) {
 func TestI3_PurgeLeavesNoBytesDespiteReadersAndCrashes(t *testing.T) {
 	url := shared.Database(t)
 	s, other := openAt(t, url), openAt(t, url)
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err, s.SaveIndex(t.Context(), f, nil))
 	data := make([]byte, (partStep+1)*blobPart)
 	read, interrupted := putBlob(t, s, "acme", data), putBlob(t, s, "acme", data)
-	check(t, s.Append(t.Context(), f, journal.Batch{Events: testEvents(0, 1, "e"), ClaimBlobs: []string{read, interrupted}}))
+	check(t, s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 1, "e"), ClaimBlobs: []string{read, interrupted}}))
 	r, _, err := other.OpenBlob(t.Context(), "acme", read)
 	check(t, err, s.DeleteBlob(t.Context(), "acme", read))
 	// A node crashed after the first step of deleting a blob, and of replacing an index. The blob's
@@ -105,8 +105,8 @@ func TestI3_PurgeLeavesNoBytesDespiteReadersAndCrashes(t *testing.T) {
 			t.Errorf("%d rows remain in %s", n, table)
 		}
 	}
-	if _, err := io.ReadAll(r); !errors.Is(err, journal.ErrNotFound) {
-		t.Errorf("the reader on the other node got %v, want %v", err, journal.ErrNotFound)
+	if _, err := io.ReadAll(r); !errors.Is(err, storeapi.ErrNotFound) {
+		t.Errorf("the reader on the other node got %v, want %v", err, storeapi.ErrNotFound)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestC3_DamagedBlobIsNotReadAsWhole(t *testing.T) {
 	runSQL(t, shared.Server(t).URL(dbName(t, s)), `UPDATE blob_parts SET data = '\x00' WHERE part = 1`)
 	r, _, err := s.OpenBlob(t.Context(), "acme", id)
 	check(t, err)
-	if _, err := io.ReadAll(r); !errors.Is(err, journal.ErrCorrupt) {
+	if _, err := io.ReadAll(r); !errors.Is(err, storeapi.ErrCorrupt) {
 		t.Fatal(err)
 	}
 }
@@ -137,7 +137,7 @@ func TestUploadThatDiedIsCollected(t *testing.T) {
 	if n := count(t, s, `SELECT count(*) FROM blob_parts`); n != 0 {
 		t.Fatalf("%d parts remain", n)
 	}
-	if _, err := w.Commit(t.Context()); !errors.Is(err, journal.ErrUnavailable) { // it was only slow
+	if _, err := w.Commit(t.Context()); !errors.Is(err, storeapi.ErrUnavailable) { // it was only slow
 		t.Fatal(err)
 	}
 }
@@ -161,9 +161,9 @@ func TestOneNodeCollectsAtATime(t *testing.T) {
 
 func TestInterruptedErasureAndIndexAreFinishedByTheCollection(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
-	check(t, err, s.Append(t.Context(), f, journal.Batch{Events: testEvents(0, 2500, "e")}))
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
+	check(t, err, s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 2500, "e")}))
 	check(t, s.SaveIndex(t.Context(), f, make([]byte, 3*indexPart)))
 	check(t, root(t, s.bulk).write(t.Context(), func(ctx context.Context, q querier) error { // and then the node died
 		_, err := markErasedOn(ctx, q, f)
@@ -182,15 +182,15 @@ func TestInterruptedErasureAndIndexAreFinishedByTheCollection(t *testing.T) {
 
 func TestIndexWhosePartsAreGoneIsNotPublished(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	f, _, err := s.Acquire(t.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}, journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}, storeapi.Claim{Node: "n"})
 	check(t, err)
 	save := &indexSave{fence: f, inline: []byte{}}
 	check(t, s.saveParts(t.Context(), save, bytes.NewReader(make([]byte, 2*indexPart)), 2*indexPart))
 	check(t, s.purgeParts(t.Context(), f.Identity, 0, *save.gen+1))
-	if err := root(t, s.bulk).write(t.Context(), save.publishOn); !errors.Is(err, journal.ErrUnavailable) {
+	if err := root(t, s.bulk).write(t.Context(), save.publishOn); !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatal(err)
 	}
-	if _, err := storagetest.ReadIndex(t.Context(), s, f.Identity); !errors.Is(err, journal.ErrNotFound) {
+	if _, err := storagetest.ReadIndex(t.Context(), s, f.Identity); !errors.Is(err, storeapi.ErrNotFound) {
 		t.Fatal(err)
 	}
 }

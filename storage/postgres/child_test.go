@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
@@ -27,8 +27,8 @@ const childEnv = "GRANARY_TEST_POSTGRES_CHILD"
 
 type childTask struct {
 	URL   string
-	Fence journal.Fence
-	Scope *journal.Scope // where it writes chunks; nil: it appends
+	Fence storeapi.Fence
+	Scope *storeapi.Scope // where it writes chunks; nil: it appends
 	// Linger keeps its session open until the test ends it. Otherwise the server does, as for a node.
 	Linger bool
 }
@@ -36,9 +36,9 @@ type childTask struct {
 func (do childTask) write(ctx context.Context, q querier) error {
 	if do.Scope == nil {
 		s := &Store{}
-		return s.appendBatch(ctx, q, do.Fence, journal.Batch{Events: testEvents(0, 1, "stale")})
+		return s.appendBatch(ctx, q, do.Fence, storeapi.Batch{Events: testEvents(0, 1, "stale")})
 	}
-	a := journal.Attempt{Scope: *do.Scope, Document: "d", ID: "stale"}
+	a := storeapi.Attempt{Scope: *do.Scope, Document: "d", ID: "stale"}
 	rows := testChunks(partRows+1, 0)
 	if err := checkAttempt(do.Fence, a, rows); err != nil {
 		return err
@@ -127,13 +127,13 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 	url := shared.Database(t)
 	s := openPatient(t, url, leaseLock)
 	v := startCluster(t, s, "old", "new")
-	for name, claim := range map[string]journal.Claim{"alone": {Node: "new"}, "in a cluster": longPlaced(v, "new")} {
+	for name, claim := range map[string]storeapi.Claim{"alone": {Node: "new"}, "in a cluster": longPlaced(v, "new")} {
 		t.Run(name, func(t *testing.T) {
 			if claim.View == 0 {
 				testsize.Long(t)
 			}
-			id := journal.Identity{Kind: "kb", Tenant: "acme", ID: name}
-			f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "old#1"})
+			id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: name}
+			f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "old#1"})
 			check(t, err)
 			before := time.Now() // the session of the old owner is idle from some time after
 			child := stopWriter(t, childTask{URL: url, Fence: f})
@@ -146,7 +146,7 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 			if took := time.Since(before); took < idleTimeout {
 				t.Fatalf("the takeover took %v; the session of the old owner ends after %v", took, idleTimeout)
 			}
-			check(t, <-renewals, s.Append(t.Context(), next, journal.Batch{Events: testEvents(0, 1, "new")}))
+			check(t, <-renewals, s.Append(t.Context(), next, storeapi.Batch{Events: testEvents(0, 1, "new")}))
 			if got := child.wake(t); got != "refused" {
 				t.Fatalf("the old owner, awake again: %s", got)
 			}
@@ -162,14 +162,14 @@ func TestE5_OwnerStoppedWhileItWritesChunksBlocksNobody(t *testing.T) {
 	url := shared.Database(t)
 	s := openPatient(t, url, patience)
 	v := startCluster(t, s, "old", "new")
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
-	sc := journal.Scope{Tenant: "acme", UID: "u"}
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
+	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	f, _, err := s.Acquire(t.Context(), id, longPlaced(v, "old"))
 	check(t, err)
 	child := stopWriter(t, childTask{URL: url, Fence: f, Scope: &sc, Linger: true})
 	next, _, err := s.Acquire(t.Context(), id, longPlaced(v, "new"))
-	check(t, err, s.Append(t.Context(), next, journal.Batch{Events: testEvents(0, 1, "new")}))
-	var list []journal.Attempt
+	check(t, err, s.Append(t.Context(), next, storeapi.Batch{Events: testEvents(0, 1, "new")}))
+	var list []storeapi.Attempt
 	listed := make(chan error, 1)
 	go func() {
 		var err error
@@ -183,7 +183,7 @@ func TestE5_OwnerStoppedWhileItWritesChunksBlocksNobody(t *testing.T) {
 	if check(t, <-listed); len(list) != 0 {
 		t.Fatalf("listed %v", list)
 	}
-	check(t, s.PutChunks(t.Context(), next, journal.Attempt{Scope: sc, Document: "d", ID: "new"}, testChunks(partRows+1, 0)))
+	check(t, s.PutChunks(t.Context(), next, storeapi.Attempt{Scope: sc, Document: "d", ID: "new"}, testChunks(partRows+1, 0)))
 	if got := child.wake(t); got != "refused" {
 		t.Fatalf("the old owner, awake again: %s", got)
 	}

@@ -7,12 +7,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// DeleteAttempts implements journal.ChunkStore. Each attempt goes in one
+// DeleteAttempts implements storeapi.ChunkStore. Each attempt goes in one
 // transaction, with the vectors that no chunk of the scope refers to any more.
-func (s *Store) DeleteAttempts(ctx context.Context, sc journal.Scope, attempts []string) (int, error) {
+func (s *Store) DeleteAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (int, error) {
 	if err := checkScope(sc); err != nil {
 		return 0, err
 	}
@@ -33,7 +33,7 @@ func (s *Store) DeleteAttempts(ctx context.Context, sc journal.Scope, attempts [
 	return removed, nil
 }
 
-func deleteAttemptOn(ctx context.Context, tx querier, sc journal.Scope, attempt string, n *int) (err error) {
+func deleteAttemptOn(ctx context.Context, tx querier, sc storeapi.Scope, attempt string, n *int) (err error) {
 	if err := lockScope(ctx, tx, sc); err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func deleteAttemptOn(ctx context.Context, tx querier, sc journal.Scope, attempt 
 
 // dropAttempt removes an attempt under the scope's lock and tells how many
 // chunks it had.
-func dropAttempt(ctx context.Context, tx querier, sc journal.Scope, attempt string) (int, error) {
+func dropAttempt(ctx context.Context, tx querier, sc storeapi.Scope, attempt string) (int, error) {
 	_, err := tx.Exec(ctx, `DELETE FROM attempts WHERE tenant = $1 AND uid = $2 AND attempt = $3`, sc.Tenant, sc.UID, attempt)
 	if err != nil {
 		return 0, err
@@ -57,7 +57,7 @@ func dropAttempt(ctx context.Context, tx querier, sc journal.Scope, attempt stri
 
 // lockScope takes the scope's lock alone, in a statement of its own: those after
 // it see what was committed until then, and so all of the writers it waited for.
-func lockScope(ctx context.Context, q querier, sc journal.Scope) error {
+func lockScope(ctx context.Context, q querier, sc storeapi.Scope) error {
 	_, err := q.Exec(ctx, `SELECT pg_advisory_xact_lock($1)`, scopeLock(sc))
 	return err
 }
@@ -83,7 +83,7 @@ func deleteRows(ctx context.Context, tx querier, table, query string, args ...an
 }
 
 // dropChunks removes an attempt's chunks, and returns their number and their distinct hashes.
-func dropChunks(ctx context.Context, tx querier, sc journal.Scope, attempt string) (n int, hashes []string, err error) {
+func dropChunks(ctx context.Context, tx querier, sc storeapi.Scope, attempt string) (n int, hashes []string, err error) {
 	hashes, err = deleteRows(ctx, tx, "chunks", `
 		SELECT ctid, hash FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = $3 ORDER BY ordinal FOR UPDATE`,
 		sc.Tenant, sc.UID, attempt)
@@ -96,7 +96,7 @@ const chunksWithHash = `SELECT 1 FROM chunks WHERE tenant = $1 AND uid = $2 AND 
 
 // dropVectors removes the vectors of these hashes that no chunk of the scope
 // refers to, under any model.
-func dropVectors(ctx context.Context, tx querier, sc journal.Scope, hashes []string) error {
+func dropVectors(ctx context.Context, tx querier, sc storeapi.Scope, hashes []string) error {
 	if len(hashes) == 0 {
 		return nil
 	}
@@ -108,9 +108,9 @@ func dropVectors(ctx context.Context, tx querier, sc journal.Scope, hashes []str
 	return err
 }
 
-// DeleteScope implements journal.ChunkStore: the vectors first, in steps, as
+// DeleteScope implements storeapi.ChunkStore: the vectors first, in steps, as
 // no deletion of chunks then needs to ask which are still referred to.
-func (s *Store) DeleteScope(ctx context.Context, sc journal.Scope) (chunks, vectors int, err error) {
+func (s *Store) DeleteScope(ctx context.Context, sc storeapi.Scope) (chunks, vectors int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
@@ -133,12 +133,12 @@ func (s *Store) DeleteScope(ctx context.Context, sc journal.Scope) (chunks, vect
 	if err != nil {
 		return 0, vectors, err
 	}
-	chunks, err = s.DeleteAttempts(ctx, sc, column(attempts, func(a *journal.Attempt) string { return a.ID }))
+	chunks, err = s.DeleteAttempts(ctx, sc, column(attempts, func(a *storeapi.Attempt) string { return a.ID }))
 	return chunks, vectors, err
 }
 
-// CountAttempts implements journal.ChunkStore.
-func (s *Store) CountAttempts(ctx context.Context, sc journal.Scope, attempts []string) (chunks, vectors int, err error) {
+// CountAttempts implements storeapi.ChunkStore.
+func (s *Store) CountAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (chunks, vectors int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}

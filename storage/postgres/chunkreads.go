@@ -5,15 +5,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
 // chunkColumns is what scanChunk reads.
 const chunkColumns = `c.ordinal, c.hash, c.model, c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text, c.layout`
 
-func scanChunk(row pgx.CollectableRow, more ...any) (journal.Chunk, error) {
-	var c journal.Chunk
+func scanChunk(row pgx.CollectableRow, more ...any) (storeapi.Chunk, error) {
+	var c storeapi.Chunk
 	var headings string
 	var text []byte
 	dest := append([]any{&c.Ordinal, &c.Hash, &c.Model, &c.Start, &c.End, &c.Page, &c.Kind,
@@ -27,8 +27,8 @@ func scanChunk(row pgx.CollectableRow, more ...any) (journal.Chunk, error) {
 	return c, err
 }
 
-// Chunks implements journal.ChunkStore.
-func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, after, limit int) ([]journal.Chunk, error) {
+// Chunks implements storeapi.ChunkStore.
+func (s *Store) Chunks(ctx context.Context, sc storeapi.Scope, attempt string, after, limit int) ([]storeapi.Chunk, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
@@ -40,16 +40,16 @@ func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, af
 		WHERE c.tenant = $1 AND c.uid = $2 AND c.attempt = $3 AND c.ordinal > $4
 		ORDER BY c.ordinal LIMIT $5`,
 		[]any{sc.Tenant, sc.UID, attempt, after, limit},
-		func(r pgx.CollectableRow) (journal.Chunk, error) { return scanChunk(r) })
+		func(r pgx.CollectableRow) (storeapi.Chunk, error) { return scanChunk(r) })
 }
 
-// ChunksByRef implements journal.ChunkStore.
-func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journal.ChunkRef,
-) (map[journal.ChunkRef]journal.Chunk, error) {
+// ChunksByRef implements storeapi.ChunkStore.
+func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []storeapi.ChunkRef,
+) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
-	out := make(map[journal.ChunkRef]journal.Chunk, len(refs))
+	out := make(map[storeapi.ChunkRef]storeapi.Chunk, len(refs))
 	if len(refs) == 0 {
 		return out, nil
 	}
@@ -57,12 +57,12 @@ func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journa
 		SELECT `+chunkColumns+`, c.attempt FROM unnest($3::text[], $4::bigint[]) AS r (attempt, ordinal), LATERAL (
 			SELECT * FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = r.attempt AND ordinal BETWEEN r.ordinal AND r.ordinal
 			ORDER BY ordinal LIMIT 1) AS c`,
-		[]any{sc.Tenant, sc.UID, column(refs, func(r *journal.ChunkRef) string { return r.Attempt }),
-			column(refs, func(r *journal.ChunkRef) int64 { return int64(r.Ordinal) })},
+		[]any{sc.Tenant, sc.UID, column(refs, func(r *storeapi.ChunkRef) string { return r.Attempt }),
+			column(refs, func(r *storeapi.ChunkRef) int64 { return int64(r.Ordinal) })},
 		func(r pgx.CollectableRow) (struct{}, error) {
 			var attempt string
 			c, err := scanChunk(r, &attempt)
-			out[journal.ChunkRef{Attempt: attempt, Ordinal: c.Ordinal}] = c
+			out[storeapi.ChunkRef{Attempt: attempt, Ordinal: c.Ordinal}] = c
 			return struct{}{}, err
 		})
 	if err != nil {
@@ -71,8 +71,8 @@ func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journa
 	return out, nil
 }
 
-// CountChunks implements journal.ChunkStore.
-func (s *Store) CountChunks(ctx context.Context, sc journal.Scope, attempt, model string) (chunks, embedded int, err error) {
+// CountChunks implements storeapi.ChunkStore.
+func (s *Store) CountChunks(ctx context.Context, sc storeapi.Scope, attempt, model string) (chunks, embedded int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
@@ -83,9 +83,9 @@ func (s *Store) CountChunks(ctx context.Context, sc journal.Scope, attempt, mode
 	return chunks, embedded, err
 }
 
-// AttemptsOf implements journal.ChunkStore. Having had the scope's lock for a
+// AttemptsOf implements storeapi.ChunkStore. Having had the scope's lock for a
 // moment, alone, is enough: a writer that gets it later looks at its fence later.
-func (s *Store) AttemptsOf(ctx context.Context, sc journal.Scope) ([]journal.Attempt, error) {
+func (s *Store) AttemptsOf(ctx context.Context, sc storeapi.Scope) ([]storeapi.Attempt, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (s *Store) AttemptsOf(ctx context.Context, sc journal.Scope) ([]journal.Att
 	if err != nil {
 		return nil, err
 	}
-	var out []journal.Attempt
+	var out []storeapi.Attempt
 	err = s.bulk.of(sc.Tenant).read(ctx, func(ctx context.Context, q querier) (err error) {
 		out, err = attemptsOn(ctx, q, sc)
 		return err
@@ -101,14 +101,14 @@ func (s *Store) AttemptsOf(ctx context.Context, sc journal.Scope) ([]journal.Att
 	return out, err
 }
 
-func attemptsOn(ctx context.Context, q querier, sc journal.Scope) ([]journal.Attempt, error) {
+func attemptsOn(ctx context.Context, q querier, sc storeapi.Scope) ([]storeapi.Attempt, error) {
 	rows, err := q.Query(ctx, `
 		SELECT attempt, document, version FROM attempts WHERE tenant = $1 AND uid = $2 ORDER BY attempt`, sc.Tenant, sc.UID)
 	if err != nil {
 		return nil, err
 	}
-	return pgx.AppendRows([]journal.Attempt(nil), rows, func(r pgx.CollectableRow) (journal.Attempt, error) {
-		a := journal.Attempt{Scope: sc}
+	return pgx.AppendRows([]storeapi.Attempt(nil), rows, func(r pgx.CollectableRow) (storeapi.Attempt, error) {
+		a := storeapi.Attempt{Scope: sc}
 		return a, r.Scan(&a.ID, &a.Document, &a.Version)
 	})
 }

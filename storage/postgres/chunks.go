@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"hash/fnv"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -24,7 +24,7 @@ const (
 // it until the commit. Who removes vectors has it alone: a vector must not go
 // while a chunk that refers to it is being committed. Two scopes may share a
 // number; then they wait for each other for nothing.
-func scopeLock(sc journal.Scope) int64 {
+func scopeLock(sc storeapi.Scope) int64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte("chunks\x00" + sc.Tenant + "\x00" + sc.UID)) // never fails
 	return int64(h.Sum64())
@@ -35,7 +35,7 @@ func scopeLock(sc journal.Scope) int64 {
 // for all that ever got it under a fence from before.
 const guard = `granary_guard_v1($1, $2, $3, $4, $5, $6, $7)`
 
-func guardArgs(f journal.Fence, sc journal.Scope, alone bool, more ...any) []any {
+func guardArgs(f storeapi.Fence, sc storeapi.Scope, alone bool, more ...any) []any {
 	id := f.Identity
 	return append([]any{scopeLock(sc), alone, id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation}, more...)
 }
@@ -60,9 +60,9 @@ const insertChunks = `
 	SELECT $1, $2, $3, c.* FROM unnest($4::bigint[], $5::text[], $6::text[], $7::bigint[], $8::bigint[], $9::bigint[],
 		$10::smallint[], $11::text[], $12::text[], $13::bytea[], $14::text[]) AS c`
 
-// PutChunks implements journal.ChunkStore: all or nothing, and readers see the
+// PutChunks implements storeapi.ChunkStore: all or nothing, and readers see the
 // old chunks until the commit.
-func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error {
+func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	if err := checkAttempt(f, a, chunks); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 	return s.bulk.of(a.Tenant).transact(ctx, func(ctx context.Context, tx querier) error { return replaceChunks(ctx, tx, f, a, chunks) })
 }
 
-func putNewChunksOn(ctx context.Context, q querier, f journal.Fence, a journal.Attempt, rows []journal.Chunk) (isNew bool, err error) {
+func putNewChunksOn(ctx context.Context, q querier, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) (isNew bool, err error) {
 	args := guardArgs(f, a.Scope, false, a.UID, a.ID, a.Document, a.Version)
 	err = q.QueryRow(ctx, putNewChunks, append(args, chunkColumnsOf(rows)...)...).Scan(&isNew)
 	if isNoRows(err) {
@@ -89,7 +89,7 @@ func putNewChunksOn(ctx context.Context, q querier, f journal.Fence, a journal.A
 }
 
 // cutPart takes as many chunks as one statement may write, at least one.
-func cutPart(rows []journal.Chunk) []journal.Chunk {
+func cutPart(rows []storeapi.Chunk) []storeapi.Chunk {
 	size := 0
 	for n, c := range rows {
 		if n > 0 && (n == partRows || size+len(c.Text) > partBytes) {
@@ -100,22 +100,22 @@ func cutPart(rows []journal.Chunk) []journal.Chunk {
 	return rows
 }
 
-func chunkColumnsOf(c []journal.Chunk) []any {
-	number := func(pick func(*journal.Chunk) int) []int64 {
-		return column(c, func(c *journal.Chunk) int64 { return int64(pick(c)) })
+func chunkColumnsOf(c []storeapi.Chunk) []any {
+	number := func(pick func(*storeapi.Chunk) int) []int64 {
+		return column(c, func(c *storeapi.Chunk) int64 { return int64(pick(c)) })
 	}
 	return []any{
-		number(func(c *journal.Chunk) int { return c.Ordinal }),
-		column(c, func(c *journal.Chunk) string { return c.Hash }),
-		column(c, func(c *journal.Chunk) string { return c.Model }),
-		number(func(c *journal.Chunk) int { return c.Start }),
-		number(func(c *journal.Chunk) int { return c.End }),
-		number(func(c *journal.Chunk) int { return c.Page }),
-		column(c, func(c *journal.Chunk) int16 { return int16(c.Kind) }),
-		column(c, func(c *journal.Chunk) string { return c.Language }),
-		column(c, func(c *journal.Chunk) string { return codec.PackHeadings(c.Headings) }),
-		column(c, func(c *journal.Chunk) []byte { return []byte(c.Text) }),
-		column(c, func(c *journal.Chunk) string { return c.Layout }),
+		number(func(c *storeapi.Chunk) int { return c.Ordinal }),
+		column(c, func(c *storeapi.Chunk) string { return c.Hash }),
+		column(c, func(c *storeapi.Chunk) string { return c.Model }),
+		number(func(c *storeapi.Chunk) int { return c.Start }),
+		number(func(c *storeapi.Chunk) int { return c.End }),
+		number(func(c *storeapi.Chunk) int { return c.Page }),
+		column(c, func(c *storeapi.Chunk) int16 { return int16(c.Kind) }),
+		column(c, func(c *storeapi.Chunk) string { return c.Language }),
+		column(c, func(c *storeapi.Chunk) string { return codec.PackHeadings(c.Headings) }),
+		column(c, func(c *storeapi.Chunk) []byte { return []byte(c.Text) }),
+		column(c, func(c *storeapi.Chunk) string { return c.Layout }),
 	}
 }
 
@@ -123,7 +123,7 @@ func chunkColumnsOf(c []journal.Chunk) []any {
 // that only the old chunks referred to. It uses no COPY: a process that is
 // stopped between two statements loses its session, and with it the lock, after
 // idleTimeout, whereas the server waits for the data of a COPY for ever.
-func replaceChunks(ctx context.Context, tx querier, f journal.Fence, a journal.Attempt, rows []journal.Chunk) error {
+func replaceChunks(ctx context.Context, tx querier, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) error {
 	var known bool
 	err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT 1 FROM attempts WHERE tenant = $1 AND uid = $2 AND attempt = $3)`,
 		a.Tenant, a.UID, a.ID).Scan(&known)
@@ -162,7 +162,7 @@ func replaceChunks(ctx context.Context, tx querier, f journal.Fence, a journal.A
 }
 
 // checkAttempt refuses what a caller may not send.
-func checkAttempt(f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error {
+func checkAttempt(f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	if err := errors.Join(checkWriter(f, a.Scope), checkKeys("attempt", a.ID, "document", a.Document)); err != nil {
 		return err
 	}

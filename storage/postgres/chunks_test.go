@@ -11,30 +11,30 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // own gives the fence of a grain that nobody takes over.
-func own(t testing.TB, s journal.Store) journal.Fence {
+func own(t testing.TB, s storeapi.Store) storeapi.Fence {
 	t.Helper()
-	f, _, err := s.Acquire(t.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: "writer"}, journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "writer"}, storeapi.Claim{Node: "n"})
 	check(t, err)
 	return f
 }
 
-func testChunks(n, from int) []journal.Chunk {
-	out := make([]journal.Chunk, n)
+func testChunks(n, from int) []storeapi.Chunk {
+	out := make([]storeapi.Chunk, n)
 	for i := range out {
-		out[i] = journal.Chunk{Ordinal: i, Text: "text \x00 with NUL", Headings: []string{"h\x00"}, Hash: fmt.Sprint("h", from+i)}
+		out[i] = storeapi.Chunk{Ordinal: i, Text: "text \x00 with NUL", Headings: []string{"h\x00"}, Hash: fmt.Sprint("h", from+i)}
 	}
 	return out
 }
 
 func TestC4_TextOfAnyBytesComesBack(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	sc := journal.Scope{Tenant: "acme", UID: "u"}
+	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	for _, n := range []int{1, partRows + 1} { // both ways to write
-		a := journal.Attempt{Scope: sc, Document: "d", ID: fmt.Sprint(n)}
+		a := storeapi.Attempt{Scope: sc, Document: "d", ID: fmt.Sprint(n)}
 		check(t, s.PutChunks(t.Context(), own(t, s), a, testChunks(n, 0)))
 		got, err := s.Chunks(t.Context(), sc, a.ID, -1, 1)
 		if check(t, err); len(got) != 1 || got[0].Text != "text \x00 with NUL" || got[0].Headings[0] != "h\x00" {
@@ -45,8 +45,8 @@ func TestC4_TextOfAnyBytesComesBack(t *testing.T) {
 
 func TestC4_ReplacedChunksTakeTheirVectorsWithThem(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	sc := journal.Scope{Tenant: "acme", UID: "u"}
-	a := journal.Attempt{Scope: sc, Document: "d", ID: "a"}
+	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
+	a := storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}
 	f := own(t, s)
 	check(t, s.PutChunks(t.Context(), f, a, testChunks(10, 0)), putTestVectors(t.Context(), s, f, sc, 0, 15))
 	check(t, s.PutChunks(t.Context(), f, a, testChunks(10, 5)))
@@ -55,10 +55,10 @@ func TestC4_ReplacedChunksTakeTheirVectorsWithThem(t *testing.T) {
 	}
 }
 
-func putTestVectors(ctx context.Context, s *Store, f journal.Fence, sc journal.Scope, from, n int) error {
-	v := make([]journal.Vectors, n)
+func putTestVectors(ctx context.Context, s *Store, f storeapi.Fence, sc storeapi.Scope, from, n int) error {
+	v := make([]storeapi.Vectors, n)
 	for i := range v {
-		v[i] = journal.Vectors{Hash: fmt.Sprint("h", from+i), Data: [][]float32{{1, 2}}}
+		v[i] = storeapi.Vectors{Hash: fmt.Sprint("h", from+i), Data: [][]float32{{1, 2}}}
 	}
 	return s.PutVectors(ctx, f, sc, "m", v)
 }
@@ -67,14 +67,14 @@ func putTestVectors(ctx context.Context, s *Store, f journal.Fence, sc journal.S
 // whoever deletes another attempt with the same text meanwhile.
 func TestINV9_DeletionBesideWritingNeverTakesAVectorInUse(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	sc := journal.Scope{Tenant: "acme", UID: "u"}
+	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	var wg sync.WaitGroup
 	errs := make([]error, 4)
 	f := own(t, s)
 	for w := range errs {
 		wg.Go(func() {
 			for i := range 40 {
-				a := journal.Attempt{Scope: sc, Document: "d", ID: fmt.Sprintf("%d-%d", w, i)}
+				a := storeapi.Attempt{Scope: sc, Document: "d", ID: fmt.Sprintf("%d-%d", w, i)}
 				err := errors.Join(s.PutChunks(t.Context(), f, a, testChunks(20, 0)), putTestVectors(t.Context(), s, f, sc, 0, 20))
 				for range 3 {
 					chunks, embedded, countErr := s.CountChunks(t.Context(), sc, a.ID, "m")
@@ -124,10 +124,10 @@ func waitsForSession(t *testing.T, s *Store, session int32, ended <-chan error) 
 func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 	for _, n := range []int{20, partRows + 20} { // both ways to write
 		s := openAt(t, shared.Database(t))
-		sc := journal.Scope{Tenant: "acme", UID: "u"}
+		sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 		f := own(t, s)
-		begin := func(id string) (journal.Attempt, pgx.Tx) {
-			a := journal.Attempt{Scope: sc, Document: "d", ID: id}
+		begin := func(id string) (storeapi.Attempt, pgx.Tx) {
+			a := storeapi.Attempt{Scope: sc, Document: "d", ID: id}
 			check(t, s.PutChunks(t.Context(), f, a, testChunks(n, 0)), putTestVectors(t.Context(), s, f, sc, 0, n))
 			c, err := root(t, s.bulk).conn(t.Context())
 			check(t, err)
@@ -141,7 +141,7 @@ func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 		// The deletion has removed all and not committed: the writer waits, and then sees what is left.
 		old, tx := begin("old")
 		check(t, deleteAttemptOn(t.Context(), tx, sc, old.ID, new(int)))
-		next := journal.Attempt{Scope: sc, Document: "d", ID: "next"}
+		next := storeapi.Attempt{Scope: sc, Document: "d", ID: "next"}
 		go func() { ended <- s.PutChunks(context.WithoutCancel(t.Context()), f, next, testChunks(n, 0)) }()
 		if waits, err := waitsFor(t, s, tx, ended); !waits {
 			t.Fatalf("chunks were written (%v) while their vectors were being deleted", err)
@@ -154,7 +154,7 @@ func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 		// The writer has written and not committed: the deletion waits, and keeps the vectors.
 		check(t, putTestVectors(t.Context(), s, f, sc, 0, n))
 		second, tx := begin("second")
-		last := journal.Attempt{Scope: sc, Document: "d", ID: "last"}
+		last := storeapi.Attempt{Scope: sc, Document: "d", ID: "last"}
 		rows := testChunks(n, 0)
 		err := checkAttempt(f, last, rows)
 		check(t, err)

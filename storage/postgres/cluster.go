@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Renew makes or extends a node's lease and surveys those of all members:
 // protocol.Renew and protocol.Look as one statement. Every view that was
 // committed before the lease's time began is the one given, or an earlier one
-// than that. Errors: protocol.ErrFinal, journal.ErrUnavailable, and
-// journal.ErrInDoubt when the lease may have been extended.
+// than that. Errors: protocol.ErrFinal, storeapi.ErrUnavailable, and
+// storeapi.ErrInDoubt when the lease may have been extended.
 func (s *Store) Renew(ctx context.Context, r protocol.RenewRequest) (protocol.View, protocol.Survey, error) {
 	var view *protocol.View
 	var survey protocol.Survey
@@ -69,7 +69,7 @@ func renewOn(ctx context.Context, q querier, r protocol.RenewRequest, ttl time.D
 	for _, id := range expired {
 		n, err := protocol.ParseNodeID(id)
 		if err != nil {
-			return nil, s, fmt.Errorf("%w: member of view %d: %w", journal.ErrCorrupt, version, err)
+			return nil, s, fmt.Errorf("%w: member of view %d: %w", storeapi.ErrCorrupt, version, err)
 		}
 		s.Expired = append(s.Expired, n)
 	}
@@ -77,8 +77,8 @@ func renewOn(ctx context.Context, q querier, r protocol.RenewRequest, ttl time.D
 }
 
 // Swap commits next in place of the view before it: protocol.Swap. Errors:
-// protocol.ErrConflict, ErrNoLease and ErrLeaseHeld, journal.ErrUnavailable, and
-// journal.ErrInDoubt when next may be the view now.
+// protocol.ErrConflict, ErrNoLease and ErrLeaseHeld, storeapi.ErrUnavailable, and
+// storeapi.ErrInDoubt when next may be the view now.
 func (s *Store) Swap(ctx context.Context, next protocol.View, by protocol.NodeID) (protocol.View, error) {
 	c, err := encodeView(next)
 	if err = errors.Join(err, checkNode(by), checkText("fingerprint", next.Fingerprint)); err != nil {
@@ -135,13 +135,13 @@ func (s *Store) Secret(ctx context.Context, name string, made func() ([]byte, er
 		return nil, fmt.Errorf("postgres: create secret %s: %w", name, err)
 	}
 	err = execute(ctx, s.across(forSecrets), `INSERT INTO cluster_secret (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`, name, blob(fresh))
-	if err != nil && !errors.Is(err, journal.ErrInDoubt) { // in doubt: the row tells
+	if err != nil && !errors.Is(err, storeapi.ErrInDoubt) { // in doubt: the row tells
 		return nil, err
 	}
 	if err := rowOf(ctx, s.across(forSecrets), find, []any{name}, &value); !isNoRows(err) {
 		return value, err
 	}
-	return nil, fmt.Errorf("%w: secret %s was not stored", journal.ErrUnavailable, name)
+	return nil, fmt.Errorf("%w: secret %s was not stored", storeapi.ErrUnavailable, name)
 }
 
 // checkNode refuses an id that could not be read back.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // BenchmarkCluster: p50 and p99 of what a cluster of ten asks of the store, with
@@ -23,11 +23,11 @@ func BenchmarkCluster(b *testing.B) {
 	}
 	v := startCluster(b, pg, names...)
 	var last atomic.Int64
-	fresh := func() journal.Identity {
-		return journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", last.Add(1))}
+	fresh := func() storeapi.Identity {
+		return storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", last.Add(1))}
 	}
-	grain := func(i int) journal.Identity {
-		return journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("g", i)}
+	grain := func(i int) storeapi.Identity {
+		return storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("g", i)}
 	}
 	f, _, err := pg.Acquire(b.Context(), fresh(), longPlaced(v, "n0"))
 	check(b, err)
@@ -46,7 +46,7 @@ func BenchmarkCluster(b *testing.B) {
 			return err
 		},
 		"AcquireAlone": func(caller, _ int) error {
-			_, _, err := pg.Acquire(b.Context(), grain(caller), journal.Claim{Node: "n"})
+			_, _, err := pg.Acquire(b.Context(), grain(caller), storeapi.Claim{Node: "n"})
 			return err
 		},
 	} {

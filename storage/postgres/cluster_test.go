@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func nodeID(name string) protocol.NodeID { return protocol.NodeID{Name: name, Boot: "1"} }
@@ -40,8 +40,8 @@ func startCluster(t testing.TB, s *Store, names ...string) protocol.View {
 }
 
 // longPlaced claims a grain that has been placed on the node for an hour.
-func longPlaced(v protocol.View, name string) journal.Claim {
-	return journal.Claim{Node: nodeID(name).String(), View: v.Version, Since: 1, SinceTime: v.CommittedAt.Add(-time.Hour)}
+func longPlaced(v protocol.View, name string) storeapi.Claim {
+	return storeapi.Claim{Node: nodeID(name).String(), View: v.Version, Since: 1, SinceTime: v.CommittedAt.Add(-time.Hour)}
 }
 
 // later is as if d had passed for all leases and the view.
@@ -211,7 +211,7 @@ func TestE5_RenewalEndsWithinItsTime(t *testing.T) {
 		start := time.Now()
 		_, _, err = s.Renew(t.Context(), renewal("a"))
 		took := time.Since(start)
-		if errors.Is(err, journal.ErrUnavailable) && took <= leaseCall {
+		if errors.Is(err, storeapi.ErrUnavailable) && took <= leaseCall {
 			break
 		}
 		if took <= leaseCall || err == nil || try == 3 {
@@ -242,14 +242,14 @@ func renewWhile(ctx context.Context, s *Store, d time.Duration) error {
 func TestE5_AcquisitionThatWaitsForAnOwnerRowHoldsUpNoRenewal(t *testing.T) {
 	s := openPatient(t, shared.Database(t), leaseLock)
 	v := startCluster(t, s, "old", "new")
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
 	f, _, err := s.Acquire(t.Context(), id, longPlaced(v, "old"))
 	check(t, err)
 	for name, hold := range map[string]func(context.Context, querier) error{
 		"locked": func(ctx context.Context, q querier) error {
 			return q.QueryRow(ctx, holderRow, fenceArgs(f)...).Scan(new(int64), new(int64), new(int64))
 		},
-		"written": func(ctx context.Context, q querier) error { return s.appendBatch(ctx, q, f, journal.Batch{}) },
+		"written": func(ctx context.Context, q querier) error { return s.appendBatch(ctx, q, f, storeapi.Batch{}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, err := root(t, s.bulk).conn(t.Context())
@@ -258,7 +258,7 @@ func TestE5_AcquisitionThatWaitsForAnOwnerRowHoldsUpNoRenewal(t *testing.T) {
 			tx, err := c.Begin(t.Context())
 			check(t, err, statement("SET LOCAL idle_in_transaction_session_timeout = 0")(t.Context(), tx), hold(t.Context(), tx))
 			ended := make(chan error, 1)
-			var next journal.Fence
+			var next storeapi.Fence
 			go func() {
 				var err error
 				next, _, err = s.Acquire(context.WithoutCancel(t.Context()), id, longPlaced(v, "new"))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/tally"
 )
 
@@ -104,7 +104,7 @@ func (s *Store) collectOn(ctx context.Context, ahead time.Duration) error {
 // removing a row twice does no harm.
 func (s *Store) finishErasures(ctx context.Context) error {
 	list, err := collect(ctx, s.across(forCollection), `SELECT tenant, kind, id FROM owner WHERE purging LIMIT 1000`, nil,
-		func(r pgx.CollectableRow) (id journal.Identity, err error) {
+		func(r pgx.CollectableRow) (id storeapi.Identity, err error) {
 			return id, r.Scan(&id.Tenant, &id.Kind, &id.ID)
 		})
 	if err != nil {

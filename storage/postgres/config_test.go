@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -35,7 +35,7 @@ func TestPasswordIsInNoErrorAndNoLog(t *testing.T) {
 		if err == nil {
 			t.Fatalf("opened %q", url)
 		}
-		if !errors.Is(err, ErrInvalid) && !errors.Is(err, journal.ErrUnavailable) {
+		if !errors.Is(err, ErrInvalid) && !errors.Is(err, storeapi.ErrUnavailable) {
 			t.Errorf("%q: untyped error %v", url, err)
 		}
 		logger.Error("open", "err", err, "config", cfg, "url", cfg.URL)
@@ -52,7 +52,7 @@ func TestWrongPasswordIsNotTold(t *testing.T) {
 	srv := shared.Server(t)
 	url := strings.Replace(srv.URL("postgres"), srv.Password(), "n0t-the-0ne", 1)
 	_, err := Open(t.Context(), Config{URL: Secret(url)})
-	if !errors.Is(err, journal.ErrUnavailable) || strings.Contains(err.Error(), "n0t-the-0ne") {
+	if !errors.Is(err, storeapi.ErrUnavailable) || strings.Contains(err.Error(), "n0t-the-0ne") {
 		t.Fatal(err)
 	}
 }
@@ -106,7 +106,7 @@ func TestD4_PoolMetricsShowWhoWaits(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	result := make(chan error, 1)
 	go func() {
-		_, err := s.Owner(ctx, journal.Identity{Kind: "kb", Tenant: "a", ID: "k"})
+		_, err := s.Owner(ctx, storeapi.Identity{Kind: "kb", Tenant: "a", ID: "k"})
 		result <- err
 	}()
 	if st := s.Stats().Commits; st.InUse != 2 || st.Idle != 0 {
@@ -118,7 +118,7 @@ func TestD4_PoolMetricsShowWhoWaits(t *testing.T) {
 	}
 	a.Release()
 	b.Release()
-	if _, err := s.Owner(t.Context(), journal.Identity{Kind: "kb", Tenant: "a", ID: "k"}); !errors.Is(err, journal.ErrNotFound) {
+	if _, err := s.Owner(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "a", ID: "k"}); !errors.Is(err, storeapi.ErrNotFound) {
 		t.Fatal(err)
 	}
 	if st := s.Stats().Commits; st.InUse != 0 || st.Opened != 2 || st.Acquired < 3 {
@@ -128,28 +128,28 @@ func TestD4_PoolMetricsShowWhoWaits(t *testing.T) {
 
 func TestMalformedTextIsRefusedBeforeItIsSent(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	id := journal.Identity{Kind: "kb", Tenant: "a", ID: "k"}
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	id := storeapi.Identity{Kind: "kb", Tenant: "a", ID: "k"}
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	bad := testEvents(0, 1, "e")
 	bad[0].Principal = "nul\x00"
-	twice := journal.Idempotency{IdempotencyKey: journal.IdempotencyKey{Key: "k"}}
-	for name, b := range map[string]journal.Batch{
+	twice := storeapi.Idempotency{IdempotencyKey: storeapi.IdempotencyKey{Key: "k"}}
+	for name, b := range map[string]storeapi.Batch{
 		"principal": {Events: bad},
-		"key twice": {Idempotency: []journal.Idempotency{twice, twice}},
-		"wake-up":   {SetWakeups: []journal.Wakeup{{Key: "\xff"}}},
+		"key twice": {Idempotency: []storeapi.Idempotency{twice, twice}},
+		"wake-up":   {SetWakeups: []storeapi.Wakeup{{Key: "\xff"}}},
 	} {
 		if err := s.Append(t.Context(), f, b); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	_, ok, err := s.FindIdempotency(t.Context(), f, journal.IdempotencyKey{Key: "\x00"})
+	_, ok, err := s.FindIdempotency(t.Context(), f, storeapi.IdempotencyKey{Key: "\x00"})
 	if err != nil || ok {
 		t.Fatalf("a key that cannot be: %v, %v", ok, err)
 	}
 	// A key of a batch counts once, the last time it is set.
 	later := testEvents(0, 1, "e")[0].Time
-	check(t, s.Append(t.Context(), f, journal.Batch{SetWakeups: []journal.Wakeup{{Key: "w", Due: later.AddDate(1, 0, 0)}, {Key: "w", Due: later}}, ClearWakeups: []string{"\x00"}}))
+	check(t, s.Append(t.Context(), f, storeapi.Batch{SetWakeups: []storeapi.Wakeup{{Key: "w", Due: later.AddDate(1, 0, 0)}, {Key: "w", Due: later}}, ClearWakeups: []string{"\x00"}}))
 	if due, err := s.DueWakeups(t.Context(), later.AddDate(0, 1, 0), 10); err != nil || len(due) != 1 {
 		t.Fatalf("due %v, %v", due, err)
 	}

@@ -5,12 +5,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Owners implements journal.Directory. What is asked of one tenant names it in the
+// Owners implements storeapi.Directory. What is asked of one tenant names it in the
 // statement too, so that it reads that tenant's part of the index only.
-func (s *Store) Owners(ctx context.Context, q journal.OwnerQuery) ([]journal.Owner, error) {
+func (s *Store) Owners(ctx context.Context, q storeapi.OwnerQuery) ([]storeapi.Owner, error) {
 	if q.Limit <= 0 {
 		return nil, nil
 	}
@@ -27,8 +27,8 @@ func (s *Store) Owners(ctx context.Context, q journal.OwnerQuery) ([]journal.Own
 		from = s.commits.of(q.Tenant)
 		query, args = query+` AND tenant = $6`, append(args, q.Tenant)
 	}
-	return collect(ctx, from, query+` ORDER BY tenant, kind, id LIMIT $5`, args, func(r pgx.CollectableRow) (journal.Owner, error) {
-		var o journal.Owner
+	return collect(ctx, from, query+` ORDER BY tenant, kind, id LIMIT $5`, args, func(r pgx.CollectableRow) (storeapi.Owner, error) {
+		var o storeapi.Owner
 		err := r.Scan(&o.Identity.Tenant, &o.Identity.Kind, &o.Identity.ID, &o.Epoch, &o.Activation, &o.Node, &o.Head,
 			&o.Released, &o.Since, &o.Hash, &o.Erased, &o.Anchor, &o.Former)
 		o.Since = o.Since.UTC()

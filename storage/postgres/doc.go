@@ -1,5 +1,5 @@
 // Package postgres keeps the journals, blobs, chunks and vectors of a cluster
-// in PostgreSQL. It implements the ports of internal/domain/journal and passes
+// in PostgreSQL. It implements the ports of internal/domain/storeapi and passes
 // storage/storagetest unchanged.
 //
 // Authority: the owner row of each grain, at the primary. An append is ONE

@@ -5,15 +5,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Erase implements journal.Store. One commit makes everything invisible; then
+// Erase implements storeapi.Store. One commit makes everything invisible; then
 // the rows are removed in bounded steps. A snapshot at the head stays: it is
 // what the holder left to say that the grain is erased. When it fails between,
 // calling it again or the collection finishes it. Blobs the grain has claimed
 // lose their claim, so that those not deleted by then are collected.
-func (s *Store) Erase(ctx context.Context, f journal.Fence) error {
+func (s *Store) Erase(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -29,9 +29,9 @@ func (s *Store) Erase(ctx context.Context, f journal.Fence) error {
 	return s.purgeGrain(context.WithoutCancel(ctx), f.Identity, below)
 }
 
-// PurgeDeleted implements journal.Store. It ignores read leases: erasure never waits for a reader.
+// PurgeDeleted implements storeapi.Store. It ignores read leases: erasure never waits for a reader.
 // It needs no fence, because nothing that it removes can become visible again.
-func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
+func (s *Store) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
 	if err := checkIdentity(id); err != nil {
 		return err
 	}
@@ -60,8 +60,8 @@ func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
 	}
 }
 
-// EndTenant implements journal.Store.
-func (s *Store) EndTenant(ctx context.Context, f journal.Fence) error {
+// EndTenant implements storeapi.Store.
+func (s *Store) EndTenant(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *Store) EndTenant(ctx context.Context, f journal.Fence) error {
 // markErasedOn runs inside a transaction. It has the lock before it deletes:
 // each deletion is a statement of its own that sees all that was committed
 // until then.
-func markErasedOn(ctx context.Context, q querier, f journal.Fence) (below int64, err error) {
+func markErasedOn(ctx context.Context, q querier, f storeapi.Fence) (below int64, err error) {
 	id := f.Identity
 	var head int64
 	err = q.QueryRow(ctx, `
@@ -101,7 +101,7 @@ func markErasedOn(ctx context.Context, q querier, f journal.Fence) (below int64,
 		`DELETE FROM indexes WHERE tenant = $1 AND kind = $2::text || '/' || $3::text`,
 		`DELETE FROM snapshots WHERE tenant = $1 AND kind = $2::text || '/' || $3::text`,
 		`DELETE FROM wakeups WHERE ctid = ANY (ARRAY(
-			SELECT ctid FROM wakeups WHERE tenant = $1 AND kind = $2 AND id = $3 AND key <> '` + journal.WakeErasing + `' ORDER BY key))`,
+			SELECT ctid FROM wakeups WHERE tenant = $1 AND kind = $2 AND id = $3 AND key <> '` + storeapi.WakeErasing + `' ORDER BY key))`,
 		`DELETE FROM dead_letters WHERE tenant = $1 AND kind = $2 AND id = $3`,
 		`DELETE FROM counters WHERE tenant = $1 AND kind = $2 AND id = $3`,
 		`DELETE FROM files WHERE tenant = $1 AND $2::text = 'tenant' AND $3::text <> ''`,
@@ -121,7 +121,7 @@ func markErasedOn(ctx context.Context, q querier, f journal.Fence) (below int64,
 
 // purgeGrain removes what an erasure has made invisible. It needs no fence:
 // it touches only rows that no reader and no holder can see any more.
-func (s *Store) purgeGrain(ctx context.Context, id journal.Identity, below int64) error {
+func (s *Store) purgeGrain(ctx context.Context, id storeapi.Identity, below int64) error {
 	if err := s.purgeParts(ctx, id, 0, below); err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Codes granary_refuse raises, of a class that PostgreSQL does not use.
@@ -47,8 +47,8 @@ func sqlState(err error) string {
 // ours tells errors that already say what they mean.
 func ours(err error) bool {
 	return slices.ContainsFunc([]error{
-		journal.ErrFenced, journal.ErrInDoubt, journal.ErrUnavailable, journal.ErrNotFound, journal.ErrCorrupt,
-		journal.ErrNotPlaced, journal.ErrHeld, journal.ErrKeysChanged, journal.ErrCompacted, ErrInvalid,
+		storeapi.ErrFenced, storeapi.ErrInDoubt, storeapi.ErrUnavailable, storeapi.ErrNotFound, storeapi.ErrCorrupt,
+		storeapi.ErrNotPlaced, storeapi.ErrHeld, storeapi.ErrKeysChanged, storeapi.ErrCompacted, ErrInvalid,
 	}, func(target error) bool { return errors.Is(err, target) })
 }
 
@@ -81,19 +81,19 @@ func writeError(err error) error {
 	case refused(err), pgconn.SafeToRetry(err):
 		return serverError(err)
 	}
-	return fmt.Errorf("%w: %w", journal.ErrInDoubt, err)
+	return fmt.Errorf("%w: %w", storeapi.ErrInDoubt, err)
 }
 
 // refusals are what the codes of our own mean.
 var refusals = map[string]error{
-	codeBlob:      fmt.Errorf("%w: blob to claim", journal.ErrNotFound),
-	codeKey:       fmt.Errorf("%w: an idempotency key is already applied", journal.ErrFenced),
-	codeFence:     journal.ErrFenced,
+	codeBlob:      fmt.Errorf("%w: blob to claim", storeapi.ErrNotFound),
+	codeKey:       fmt.Errorf("%w: an idempotency key is already applied", storeapi.ErrFenced),
+	codeFence:     storeapi.ErrFenced,
 	codeFinal:     protocol.ErrFinal,
 	codeConflict:  protocol.ErrConflict,
 	codeNoLease:   protocol.ErrNoLease,
 	codeLeaseHeld: protocol.ErrLeaseHeld,
-	codeNotPlaced: journal.ErrNotPlaced,
+	codeNotPlaced: storeapi.ErrNotPlaced,
 }
 
 // Rejected reports whether the server turned the address itself down: the user,
@@ -113,13 +113,13 @@ func serverError(err error) error {
 	case strings.HasPrefix(code, "22"), code == codeTooLong:
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	case code == "XX001", code == "XX002": // a page or an index is damaged
-		return fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 	}
-	return fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+	return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 }
 
-func fenced(f journal.Fence) error {
-	return fmt.Errorf("%w: %s epoch %d", journal.ErrFenced, f.Identity, f.Epoch)
+func fenced(f storeapi.Fence) error {
+	return fmt.Errorf("%w: %s epoch %d", storeapi.ErrFenced, f.Identity, f.Epoch)
 }
 
 // maxKey bounds every identifier that becomes part of a key, in bytes: all of
@@ -157,24 +157,24 @@ func checkKeys(pairs ...string) error {
 	return checkText(pairs...)
 }
 
-func checkIdentity(id journal.Identity) error {
+func checkIdentity(id storeapi.Identity) error {
 	return checkKeys("tenant", id.Tenant, "kind", id.Kind, "id", id.ID)
 }
 
 // checkFence refuses what no acquisition can have given.
-func checkFence(f journal.Fence) error {
+func checkFence(f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
 	return checkText("activation", f.Activation)
 }
 
-func checkScope(s journal.Scope) error {
+func checkScope(s storeapi.Scope) error {
 	return checkKeys("tenant", s.Tenant, "uid", s.UID)
 }
 
 // checkWriter refuses a fence that can say nothing about the scope.
-func checkWriter(f journal.Fence, sc journal.Scope) error {
+func checkWriter(f storeapi.Fence, sc storeapi.Scope) error {
 	if err := errors.Join(checkFence(f), checkScope(sc)); err != nil {
 		return err
 	}

@@ -13,14 +13,14 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // held is a grain of the old owner that a new one takes over.
 type held struct {
 	s        *Store
-	old, new journal.Fence
-	claim    journal.Claim
+	old, new storeapi.Fence
+	claim    storeapi.Claim
 }
 
 func newHeld(t *testing.T, s *Store) *held {
@@ -28,9 +28,9 @@ func newHeld(t *testing.T, s *Store) *held {
 	v := twoNodes(t, s)
 	h := &held{s: s, claim: longPlaced(v, "b")}
 	var err error
-	h.old, _, err = s.Acquire(t.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: uuid.NewString()}, longPlaced(v, "a"))
+	h.old, _, err = s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: uuid.NewString()}, longPlaced(v, "a"))
 	check(t, err)
-	h.new = journal.Fence{Identity: h.old.Identity, Activation: uuid.NewString(), Node: h.claim.Node}
+	h.new = storeapi.Fence{Identity: h.old.Identity, Activation: uuid.NewString(), Node: h.claim.Node}
 	return h
 }
 
@@ -71,7 +71,7 @@ func TestINV7_VerifyTellsTheTruthAndWaitsForNobody(t *testing.T) {
 				return acquireOn(ctx, q, &h.new, new(int64), h.claim, s.ttl)
 			}, statement("COMMIT")))
 		for i, err := range told {
-			if taken := before(order, i) == 3; taken != errors.Is(err, journal.ErrFenced) || !taken && err != nil {
+			if taken := before(order, i) == 3; taken != errors.Is(err, storeapi.ErrFenced) || !taken && err != nil {
 				t.Errorf("order %s, look %d: %v", order, i, err)
 			}
 		}
@@ -79,15 +79,15 @@ func TestINV7_VerifyTellsTheTruthAndWaitsForNobody(t *testing.T) {
 }
 
 // lookups are ways to find a key in two steps; the second is unsafe.
-var lookups = map[string]func(h *held, k journal.IdempotencyKey) (first, second func(context.Context, querier) (string, error)){
-	"FindIdempotency": func(h *held, k journal.IdempotencyKey) (first, second func(context.Context, querier) (string, error)) {
+var lookups = map[string]func(h *held, k storeapi.IdempotencyKey) (first, second func(context.Context, querier) (string, error)){
+	"FindIdempotency": func(h *held, k storeapi.IdempotencyKey) (first, second func(context.Context, querier) (string, error)) {
 		find := func(ctx context.Context, q querier) (string, error) {
 			rec, _, err := findKeyOn(ctx, q, h.old, k)
 			return string(rec.Response), err
 		}
 		return find, find
 	},
-	"found out: a look at the fence and then at the key": func(h *held, k journal.IdempotencyKey) (first, second func(context.Context, querier) (string, error)) {
+	"found out: a look at the fence and then at the key": func(h *held, k storeapi.IdempotencyKey) (first, second func(context.Context, querier) (string, error)) {
 		return func(ctx context.Context, q querier) (string, error) { return "", verifyOn(ctx, q, h.old) },
 			func(ctx context.Context, q querier) (string, error) {
 				var response []byte
@@ -103,7 +103,7 @@ var lookups = map[string]func(h *held, k journal.IdempotencyKey) (first, second 
 
 func TestINV7_NoOrderShowsAStaleOwnerAKeyOfItsSuccessor(t *testing.T) {
 	s := openPatient(t, shared.Database(t), patience)
-	k := journal.IdempotencyKey{Principal: "alice", Method: "Add", Key: "k"}
+	k := storeapi.IdempotencyKey{Principal: "alice", Method: "Add", Key: "k"}
 	for name, lookup := range lookups {
 		t.Run(name, func(t *testing.T) {
 			shown := 0
@@ -114,7 +114,7 @@ func TestINV7_NoOrderShowsAStaleOwnerAKeyOfItsSuccessor(t *testing.T) {
 				step := func(run func(context.Context, querier) (string, error)) func(context.Context, querier) error {
 					return func(ctx context.Context, q querier) error {
 						response, err := run(ctx, q)
-						stale = stale || errors.Is(err, journal.ErrFenced)
+						stale = stale || errors.Is(err, storeapi.ErrFenced)
 						if !stale {
 							found = append(found, response)
 						}
@@ -124,8 +124,8 @@ func TestINV7_NoOrderShowsAStaleOwnerAKeyOfItsSuccessor(t *testing.T) {
 				first, second := lookup(h, k)
 				playTwo(t, s, order, newSession(t, root(t, s.commits), step(first), step(second)),
 					newSession(t, root(t, s.commits), h.takeOver, statement("BEGIN"), func(ctx context.Context, q querier) error {
-						return s.appendBatch(ctx, q, h.new, journal.Batch{Events: testEvents(0, 1, "new"),
-							Idempotency: []journal.Idempotency{{IdempotencyKey: k, Response: []byte("of the successor"), Expires: time.Now().Add(time.Hour)}}})
+						return s.appendBatch(ctx, q, h.new, storeapi.Batch{Events: testEvents(0, 1, "new"),
+							Idempotency: []storeapi.Idempotency{{IdempotencyKey: k, Response: []byte("of the successor"), Expires: time.Now().Add(time.Hour)}}})
 					}, statement("COMMIT")))
 				if slices.Contains(found, "of the successor") {
 					shown++
@@ -145,12 +145,12 @@ func TestINV7_NoOrderShowsAStaleOwnerAKeyOfItsSuccessor(t *testing.T) {
 type bulkWrite struct {
 	name   string
 	unsafe bool
-	write  func(ctx context.Context, q querier, f journal.Fence, sc journal.Scope) error
+	write  func(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope) error
 }
 
-func attemptRows(ctx context.Context, q querier, f journal.Fence, sc journal.Scope, n int,
-	put func(context.Context, querier, journal.Fence, journal.Attempt, []journal.Chunk) error) error {
-	a := journal.Attempt{Scope: sc, Document: "d", ID: "stale"}
+func attemptRows(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope, n int,
+	put func(context.Context, querier, storeapi.Fence, storeapi.Attempt, []storeapi.Chunk) error) error {
+	a := storeapi.Attempt{Scope: sc, Document: "d", ID: "stale"}
 	rows := testChunks(n, 0)
 	if err := checkAttempt(f, a, rows); err != nil {
 		return err
@@ -160,16 +160,16 @@ func attemptRows(ctx context.Context, q querier, f journal.Fence, sc journal.Sco
 
 func bulkWrites() []bulkWrite {
 	return []bulkWrite{
-		{"chunks in one statement", false, func(ctx context.Context, q querier, f journal.Fence, sc journal.Scope) error {
-			return attemptRows(ctx, q, f, sc, 5, func(ctx context.Context, q querier, f journal.Fence, a journal.Attempt, rows []journal.Chunk) error {
+		{"chunks in one statement", false, func(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope) error {
+			return attemptRows(ctx, q, f, sc, 5, func(ctx context.Context, q querier, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) error {
 				_, err := putNewChunksOn(ctx, q, f, a, rows)
 				return err
 			})
 		}},
-		{"chunks in several", false, func(ctx context.Context, q querier, f journal.Fence, sc journal.Scope) error {
+		{"chunks in several", false, func(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope) error {
 			return attemptRows(ctx, q, f, sc, partRows+5, replaceChunks)
 		}},
-		{"found out: a fence without the lock", true, func(ctx context.Context, q querier, f journal.Fence, sc journal.Scope) error {
+		{"found out: a fence without the lock", true, func(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope) error {
 			tag, err := q.Exec(ctx, `INSERT INTO attempts (tenant, uid, attempt, document, version)
 				SELECT $1, $6, 'stale', 'd', 1 FROM owner
 				WHERE tenant = $1 AND kind = $2 AND id = $3 AND epoch = $4 AND activation = $5 AND NOT released`, fenceArgs(f, sc.UID)...)
@@ -188,9 +188,9 @@ func TestINV8_WhatTheNewOwnerListsIsAllThatTheOldOneEverWrites(t *testing.T) {
 			late, acknowledged := 0, 0
 			for _, order := range orders(3, 3) {
 				h := newHeld(t, s)
-				sc := journal.Scope{Tenant: "acme", UID: uuid.NewString()}
+				sc := storeapi.Scope{Tenant: "acme", UID: uuid.NewString()}
 				wrote := false
-				var listed []journal.Attempt
+				var listed []storeapi.Attempt
 				o := newSession(t, root(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
 					return w.write(ctx, q, h.old, sc)
 				}, func(ctx context.Context, q querier) error {
@@ -238,7 +238,7 @@ func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) 
 		for _, what := range []string{"chunks", "vectors"} {
 			t.Run(fmt.Sprint(n, " ", what), func(t *testing.T) {
 				h := newHeld(t, s)
-				sc := journal.Scope{Tenant: "acme", UID: uuid.NewString()}
+				sc := storeapi.Scope{Tenant: "acme", UID: uuid.NewString()}
 				c, err := root(t, s.bulk).conn(t.Context())
 				check(t, err)
 				defer c.Release()
@@ -251,13 +251,13 @@ func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) 
 						ended <- putTestVectors(ctx, s, h.old, sc, 0, n)
 						return
 					}
-					ended <- s.PutChunks(ctx, h.old, journal.Attempt{Scope: sc, Document: "d", ID: "stale"}, testChunks(n, 0))
+					ended <- s.PutChunks(ctx, h.old, storeapi.Attempt{Scope: sc, Document: "d", ID: "stale"}, testChunks(n, 0))
 				}()
 				if waits, err := waitsFor(t, s, tx, ended); !waits {
 					t.Fatalf("the writer did not wait for the scope: %v", err)
 				}
 				check(t, root(t, s.commits).write(t.Context(), h.takeOver), tx.Rollback(t.Context()))
-				if err := <-ended; !errors.Is(err, journal.ErrFenced) {
+				if err := <-ended; !errors.Is(err, storeapi.ErrFenced) {
 					t.Fatalf("got %v, want fenced", err)
 				}
 				chunks, vectors, err := s.DeleteScope(t.Context(), sc)
@@ -275,7 +275,7 @@ func TestINV1_BulkWriteUnderWayHoldsUpNeitherAppendsNorTakeovers(t *testing.T) {
 	s := openPatient(t, shared.Database(t), patience)
 	for _, w := range bulkWrites()[:2] {
 		h := newHeld(t, s)
-		sc := journal.Scope{Tenant: "acme", UID: uuid.NewString()}
+		sc := storeapi.Scope{Tenant: "acme", UID: uuid.NewString()}
 		c, err := root(t, s.bulk).conn(t.Context())
 		check(t, err)
 		tx, err := c.Begin(t.Context())
@@ -290,12 +290,12 @@ func TestINV1_BulkWriteUnderWayHoldsUpNeitherAppendsNorTakeovers(t *testing.T) {
 			}))
 		}
 		hurried(func(ctx context.Context, q querier) error {
-			return s.appendBatch(ctx, q, h.old, journal.Batch{Events: testEvents(0, 1, "old")})
+			return s.appendBatch(ctx, q, h.old, storeapi.Batch{Events: testEvents(0, 1, "old")})
 		})
 		hurried(func(ctx context.Context, q querier) error { return verifyOn(ctx, q, h.old) })
 		hurried(h.takeOver)
 		hurried(func(ctx context.Context, q querier) error {
-			return s.appendBatch(ctx, q, h.new, journal.Batch{Head: 1, Events: testEvents(1, 1, "new")})
+			return s.appendBatch(ctx, q, h.new, storeapi.Batch{Head: 1, Events: testEvents(1, 1, "new")})
 		})
 		check(t, tx.Commit(t.Context()))
 		c.Release()

@@ -9,11 +9,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Files implements journal.FileStore.
-func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]journal.File, error) {
+// Files implements storeapi.FileStore.
+func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]storeapi.File, error) {
 	return s.files(ctx, tenant, `
 		SELECT f.* FROM unnest($2::text[]) AS k (id), LATERAL (SELECT id, expires, data FROM files WHERE tenant = $1 AND id = k.id LIMIT 1) AS f`, fileKeys(ids))
 }
@@ -30,8 +30,8 @@ func fileKeys(ids []string) []string {
 	return slices.Compact(out)
 }
 
-// ListFiles implements journal.FileStore.
-func (s *Store) ListFiles(ctx context.Context, tenant string, q journal.FileQuery) ([]journal.File, error) {
+// ListFiles implements storeapi.FileStore.
+func (s *Store) ListFiles(ctx context.Context, tenant string, q storeapi.FileQuery) ([]storeapi.File, error) {
 	if err := checkText("file", q.After); err != nil {
 		return nil, err
 	}
@@ -42,21 +42,21 @@ func (s *Store) ListFiles(ctx context.Context, tenant string, q journal.FileQuer
 	return s.files(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = $1 AND id > $2::text ORDER BY id LIMIT $3`, q.After, max(0, q.Limit))
 }
 
-// ExpiringFiles implements journal.FileStore.
-func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]journal.File, error) {
+// ExpiringFiles implements storeapi.FileStore.
+func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]storeapi.File, error) {
 	return s.files(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = $1 AND expires IS NOT NULL ORDER BY expires, id LIMIT $2`, max(0, limit))
 }
 
 // files reads the files that a query gives of a tenant.
-func (s *Store) files(ctx context.Context, tenant, query string, args ...any) ([]journal.File, error) {
+func (s *Store) files(ctx context.Context, tenant, query string, args ...any) ([]storeapi.File, error) {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
 	return collect(ctx, s.commits.of(tenant), query, append([]any{tenant}, args...), scanFile)
 }
 
-func scanFile(r pgx.CollectableRow) (journal.File, error) {
-	var f journal.File
+func scanFile(r pgx.CollectableRow) (storeapi.File, error) {
+	var f storeapi.File
 	var expires *time.Time
 	err := r.Scan(&f.ID, &expires, &f.Data)
 	if expires != nil {
@@ -65,9 +65,9 @@ func scanFile(r pgx.CollectableRow) (journal.File, error) {
 	return f, err
 }
 
-// UseFiles implements journal.FileStore. The rows stay locked until the uses are committed:
+// UseFiles implements storeapi.FileStore. The rows stay locked until the uses are committed:
 // who drops one of them waits, and then finds these uses.
-func (s *Store) UseFiles(ctx context.Context, kb journal.Identity, ids []string) (out []journal.File, err error) {
+func (s *Store) UseFiles(ctx context.Context, kb storeapi.Identity, ids []string) (out []storeapi.File, err error) {
 	if err := checkIdentity(kb); err != nil {
 		return nil, err
 	}
@@ -80,13 +80,13 @@ func (s *Store) UseFiles(ctx context.Context, kb journal.Identity, ids []string)
 		if err != nil {
 			return err
 		}
-		out, err = pgx.AppendRows([]journal.File(nil), rows, scanFile)
+		out, err = pgx.AppendRows([]storeapi.File(nil), rows, scanFile)
 		return err
 	})
 	return out, err
 }
 
-// FileUsers implements journal.FileStore.
+// FileUsers implements storeapi.FileStore.
 func (s *Store) FileUsers(ctx context.Context, tenant, file, after string, limit int) ([]string, error) {
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (s *Store) FileUsers(ctx context.Context, tenant, file, after string, limit
 		[]any{tenant, file, after, limit}, pgx.RowTo[string])
 }
 
-// EndFileUses implements journal.FileStore.
+// EndFileUses implements storeapi.FileStore.
 func (s *Store) EndFileUses(ctx context.Context, tenant, file string) error {
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return err

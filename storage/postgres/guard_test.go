@@ -14,7 +14,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -25,21 +25,21 @@ func TestE1_AStoppedServerIsLeftAloneButForLeasesAndFences(t *testing.T) {
 	set := breaker.New(breaker.Config{Logger: testLogger(t)})
 	defer set.Close()
 	s := openAt(t, srv.URL("postgres"), func(c *Config) { c.Breakers = set })
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "handbook"}
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "handbook"}
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	commits, bulk := set.For(breaker.Database, "commits"), set.For(breaker.Database, "bulk")
 
 	for round := range 3 {
 		check(t, srv.Pause())
 		for commits.State().Phase != breaker.Open {
-			if _, err := s.Owner(t.Context(), id); !errors.Is(err, journal.ErrUnavailable) {
+			if _, err := s.Owner(t.Context(), id); !errors.Is(err, storeapi.ErrUnavailable) {
 				t.Fatalf("a read without a server: %v", err)
 			}
 		}
 		before := commits.State()
-		for what, err := range map[string]error{"a write": s.Append(t.Context(), f, journal.Batch{Head: int64(round), Events: event(round + 1)}), "a read": s.Verify(t.Context(), f)} {
-			if !errors.Is(err, journal.ErrUnavailable) || !breaker.IsRejected(err) {
+		for what, err := range map[string]error{"a write": s.Append(t.Context(), f, storeapi.Batch{Head: int64(round), Events: event(round + 1)}), "a read": s.Verify(t.Context(), f)} {
+			if !errors.Is(err, storeapi.ErrUnavailable) || !breaker.IsRejected(err) {
 				t.Errorf("%s is not refused at once: %v", what, err)
 			}
 		}
@@ -50,7 +50,7 @@ func TestE1_AStoppedServerIsLeftAloneButForLeasesAndFences(t *testing.T) {
 			t.Errorf("nobody asked for bulk data: %+v", state)
 		}
 		_, _, renewed := s.Renew(t.Context(), renewal("n"))
-		_, _, acquired := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+		_, _, acquired := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 		for what, err := range map[string]error{"renew": renewed, "acquire": acquired, "release": s.Release(t.Context(), f)} {
 			if err == nil || breaker.IsRejected(err) {
 				t.Errorf("%s is held back: %v", what, err)
@@ -63,18 +63,18 @@ func TestE1_AStoppedServerIsLeftAloneButForLeasesAndFences(t *testing.T) {
 			}
 			time.Sleep(time.Millisecond) // nobody asks: the probe is to find out
 		}
-		check(t, s.Append(t.Context(), f, journal.Batch{Head: int64(round), Events: event(round + 1)}))
+		check(t, s.Append(t.Context(), f, storeapi.Batch{Head: int64(round), Events: event(round + 1)}))
 	}
 }
 
-func event(seq int) []journal.Event {
-	return []journal.Event{{Seq: int64(seq), Time: time.Now(), Type: "added", Data: []byte("x")}}
+func event(seq int) []storeapi.Event {
+	return []storeapi.Event{{Seq: int64(seq), Time: time.Now(), Type: "added", Data: []byte("x")}}
 }
 
 // E1: what a statement did wrong says nothing of the server.
 func TestE1_OnlyAServerThatCannotBeAskedIsDown(t *testing.T) {
 	server := func(code string) error { return serverError(&pgconn.PgError{Code: code, Severity: "ERROR"}) }
-	for _, err := range []error{nil, journal.ErrNotFound, journal.ErrFenced, ErrInvalid, protocol.ErrConflict, server("57014"), server(codeLockWait),
+	for _, err := range []error{nil, storeapi.ErrNotFound, storeapi.ErrFenced, ErrInvalid, protocol.ErrConflict, server("57014"), server(codeLockWait),
 		server("53100"), server("22P05"), server("XX001"), server("42P01"), context.Canceled, serverError(pgx.ErrNoRows)} {
 		if down(err) {
 			t.Errorf("%v counts", err)

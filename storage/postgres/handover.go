@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Handover is what a replaced store passes to the next one.
@@ -79,7 +79,7 @@ func checkRestored(ctx context.Context, db *sql.DB) error {
 		return fmt.Errorf("postgres: read the schema: %w", readError(ctx, err))
 	}
 	if !complete {
-		return fmt.Errorf("%w: the database is empty or is still being restored; to start with an empty database, restart the node", journal.ErrUnavailable)
+		return fmt.Errorf("%w: the database is empty or is still being restored; to start with an empty database, restart the node", storeapi.ErrUnavailable)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -48,7 +48,7 @@ const publishIndex = `WITH fenced AS (` + holderRow + `), here AS (
 
 // indexSave is one SaveIndex under way.
 type indexSave struct {
-	fence  journal.Fence
+	fence  storeapi.Fence
 	gen    *int64 // nil: inline
 	began  *int64 // erasures at the first part; nil: inline
 	parts  int64
@@ -59,16 +59,16 @@ type indexSave struct {
 	replaced  int64 // parts of the one before
 }
 
-// SaveIndex implements journal.Store. A large index is written in parts under
+// SaveIndex implements storeapi.Store. A large index is written in parts under
 // a new generation, without holding the owner row; the row that names the
 // generation changes last and under the fence, so that readers see the old
 // index or the new one.
-func (s *Store) SaveIndex(ctx context.Context, f journal.Fence, data []byte) error {
+func (s *Store) SaveIndex(ctx context.Context, f storeapi.Fence, data []byte) error {
 	return s.SaveIndexFrom(ctx, f, bytes.NewReader(data), int64(len(data)))
 }
 
-// SaveIndexFrom implements journal.Store.
-func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, r io.Reader, size int64) error {
+// SaveIndexFrom implements storeapi.Store.
+func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, r io.Reader, size int64) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, r io.Reader,
 	switch {
 	case err == nil && save.published != 0 && save.replaced > 0:
 		s.purgeLogged(ctx, f.Identity, 0, save.published)
-	case save.gen == nil, errors.Is(err, journal.ErrInDoubt): // no parts, or the row may name them
+	case save.gen == nil, errors.Is(err, storeapi.ErrInDoubt): // no parts, or the row may name them
 	case err != nil || save.published == 0: // a later save was faster
 		s.purgeLogged(ctx, f.Identity, *save.gen, *save.gen+1)
 	}
@@ -142,16 +142,16 @@ func (save *indexSave) publishOn(ctx context.Context, q querier) error {
 	case err != nil:
 		return err
 	case save.began != nil && *save.began != erasures:
-		return fmt.Errorf("%w: %s was erased while its index was being written", journal.ErrFenced, save.fence.Identity)
+		return fmt.Errorf("%w: %s was erased while its index was being written", storeapi.ErrFenced, save.fence.Identity)
 	case !complete:
-		return fmt.Errorf("%w: parts of the index of %s were garbage collected before it was complete", journal.ErrUnavailable, save.fence.Identity)
+		return fmt.Errorf("%w: parts of the index of %s were garbage collected before it was complete", storeapi.ErrUnavailable, save.fence.Identity)
 	}
 	return nil
 }
 
 // purgeLogged removes parts that nothing names. A failure loses nothing: the
 // collection removes them.
-func (s *Store) purgeLogged(ctx context.Context, id journal.Identity, from, below int64) {
+func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, below int64) {
 	if err := s.purgeParts(context.WithoutCancel(ctx), id, from, below); err != nil {
 		s.log.Warn("failed to delete unused index parts; garbage collection will remove them", "grain", id.String(), "err", err)
 	}
@@ -159,7 +159,7 @@ func (s *Store) purgeLogged(ctx context.Context, id journal.Identity, from, belo
 
 // purgeParts removes the grain's index parts of the generations from … below
 // that the index row does not name, a few megabytes at a time.
-func (s *Store) purgeParts(ctx context.Context, id journal.Identity, from, below int64) error {
+func (s *Store) purgeParts(ctx context.Context, id storeapi.Identity, from, below int64) error {
 	return stepwise(ctx, s.bulk.of(id.Tenant), partStep, `
 		DELETE FROM index_parts WHERE ctid = ANY (ARRAY(
 			SELECT p.ctid FROM index_parts p
@@ -168,9 +168,9 @@ func (s *Store) purgeParts(ctx context.Context, id journal.Identity, from, below
 			LIMIT $6))`, id.Tenant, id.Kind, id.ID, from, below)
 }
 
-// OpenIndex implements journal.Store. Each part is a read of its own, so a slow reader holds
+// OpenIndex implements storeapi.Store. Each part is a read of its own, so a slow reader holds
 // no connection.
-func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadCloser, error) {
+func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadCloser, error) {
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
@@ -179,7 +179,7 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 	err := s.row(ctx, id.Tenant, `SELECT gen, parts, sum, data FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
 		[]any{id.Tenant, id.Kind, id.ID}, &gen, &p.Count, &sum, &p.Inline)
 	if isNoRows(err) {
-		return nil, fmt.Errorf("%w: %s", journal.ErrNotFound, p.Name)
+		return nil, fmt.Errorf("%w: %s", storeapi.ErrNotFound, p.Name)
 	}
 	if err != nil {
 		return nil, err
@@ -194,14 +194,14 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 	return s.codec.Open(p), nil
 }
 
-// IndexShards implements journal.Store.
-func (s *Store) IndexShards(ctx context.Context, id journal.Identity) ([]string, error) {
+// IndexShards implements storeapi.Store.
+func (s *Store) IndexShards(ctx context.Context, id storeapi.Identity) ([]string, error) {
 	return collect(ctx, s.bulk.of(id.Tenant), `SELECT id FROM indexes WHERE tenant = $1 AND kind = $2 ORDER BY id`,
 		[]any{id.Tenant, id.Shard("").Kind}, pgx.RowTo[string])
 }
 
-// ChangeIndexShards implements journal.Store. It checks the fence last, so that commits wait for the owner row only briefly.
-func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journal.ShardChange) error {
+// ChangeIndexShards implements storeapi.Store. It checks the fence last, so that commits wait for the owner row only briefly.
+func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c storeapi.ShardChange) error {
 	id := f.Identity.Shard("")
 	return s.bulk.of(id.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		for _, name := range c.Replaced() {

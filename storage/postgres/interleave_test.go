@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
@@ -142,44 +142,44 @@ func orders(a, b int) []string {
 type fencedWrite struct {
 	name string
 	// prepare gives the write that the old owner tries in its transaction.
-	prepare func(t *testing.T, s *Store, f journal.Fence, head int64) func(context.Context, querier) error
+	prepare func(t *testing.T, s *Store, f storeapi.Fence, head int64) func(context.Context, querier) error
 }
 
 func fencedWrites() []fencedWrite {
 	return []fencedWrite{
-		{"append", func(t *testing.T, s *Store, f journal.Fence, head int64) func(context.Context, querier) error {
-			b := journal.Batch{
+		{"append", func(t *testing.T, s *Store, f storeapi.Fence, head int64) func(context.Context, querier) error {
+			b := storeapi.Batch{
 				Head: head, Events: testEvents(head, 2, "stale"),
-				Idempotency: []journal.Idempotency{{
-					IdempotencyKey: journal.IdempotencyKey{Principal: "alice", Method: "Add", Key: "stale"},
+				Idempotency: []storeapi.Idempotency{{
+					IdempotencyKey: storeapi.IdempotencyKey{Principal: "alice", Method: "Add", Key: "stale"},
 					Expires:        time.Now().Add(time.Hour),
 				}},
-				SetWakeups: []journal.Wakeup{{Key: "stale", Due: time.Now()}}, ClearWakeups: []string{"seed"},
+				SetWakeups: []storeapi.Wakeup{{Key: "stale", Due: time.Now()}}, ClearWakeups: []string{"seed"},
 				ClaimBlobs: []string{putBlob(t, s, f.Identity.Tenant, []byte("stale"))},
 			}
 			return func(ctx context.Context, q querier) error { return s.appendBatch(ctx, q, f, b) }
 		}},
-		{"snapshot", func(_ *testing.T, s *Store, f journal.Fence, head int64) func(context.Context, querier) error {
+		{"snapshot", func(_ *testing.T, s *Store, f storeapi.Fence, head int64) func(context.Context, querier) error {
 			return func(ctx context.Context, q querier) error {
-				return saveSnapshotOn(ctx, q, f, journal.Snapshot{Seq: head}, false, int64(s.codec.Sum([]byte("stale"))), []byte("stale"))
+				return saveSnapshotOn(ctx, q, f, storeapi.Snapshot{Seq: head}, false, int64(s.codec.Sum([]byte("stale"))), []byte("stale"))
 			}
 		}},
-		{"index", func(_ *testing.T, s *Store, f journal.Fence, _ int64) func(context.Context, querier) error {
+		{"index", func(_ *testing.T, s *Store, f storeapi.Fence, _ int64) func(context.Context, querier) error {
 			save := &indexSave{fence: f, sum: s.codec.Sum([]byte("stale")), inline: []byte("stale")}
 			return save.publishOn
 		}},
-		{"index in parts", func(t *testing.T, s *Store, f journal.Fence, _ int64) func(context.Context, querier) error {
+		{"index in parts", func(t *testing.T, s *Store, f storeapi.Fence, _ int64) func(context.Context, querier) error {
 			save := &indexSave{fence: f, inline: []byte{}}
 			check(t, s.saveParts(t.Context(), save, bytes.NewReader(make([]byte, indexPart+1)), indexPart+1))
 			return save.publishOn
 		}},
-		{"erase", func(_ *testing.T, _ *Store, f journal.Fence, _ int64) func(context.Context, querier) error {
+		{"erase", func(_ *testing.T, _ *Store, f storeapi.Fence, _ int64) func(context.Context, querier) error {
 			return func(ctx context.Context, q querier) error {
 				_, err := markErasedOn(ctx, q, f)
 				return err
 			}
 		}},
-		{"release", func(_ *testing.T, _ *Store, f journal.Fence, _ int64) func(context.Context, querier) error {
+		{"release", func(_ *testing.T, _ *Store, f storeapi.Fence, _ int64) func(context.Context, querier) error {
 			return func(ctx context.Context, q querier) error { return releaseOn(ctx, q, f) }
 		}},
 	}
@@ -187,7 +187,7 @@ func fencedWrites() []fencedWrite {
 
 // unsafeWrites are fences that look right and are not: the test must find out.
 func unsafeWrites() []fencedWrite {
-	insert := func(f journal.Fence, head int64, fence string) func(context.Context, querier) error {
+	insert := func(f storeapi.Fence, head int64, fence string) func(context.Context, querier) error {
 		return func(ctx context.Context, q querier) error {
 			tag, err := q.Exec(ctx, `WITH f AS (SELECT 1 FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3
 					AND epoch = $4 AND activation = $5 AND NOT released `+fence+`)
@@ -200,10 +200,10 @@ func unsafeWrites() []fencedWrite {
 		}
 	}
 	return []fencedWrite{
-		{"INSERT WHERE EXISTS", func(_ *testing.T, _ *Store, f journal.Fence, head int64) func(context.Context, querier) error {
+		{"INSERT WHERE EXISTS", func(_ *testing.T, _ *Store, f storeapi.Fence, head int64) func(context.Context, querier) error {
 			return insert(f, head, "")
 		}},
-		{"FOR KEY SHARE", func(_ *testing.T, _ *Store, f journal.Fence, head int64) func(context.Context, querier) error {
+		{"FOR KEY SHARE", func(_ *testing.T, _ *Store, f storeapi.Fence, head int64) func(context.Context, querier) error {
 			return insert(f, head, "FOR KEY SHARE")
 		}},
 	}
@@ -215,10 +215,10 @@ func TestINV1_NoStaleWriteBecomesVisibleAfterTheNewOwnerHasReplayed(t *testing.T
 	v := startCluster(t, s, "old", "new")
 	for _, way := range []struct {
 		name     string
-		old, new journal.Claim
+		old, new storeapi.Claim
 	}{
-		{"alone", journal.Claim{Node: "old"}, journal.Claim{Node: "new"}},
-		{"in a cluster", journal.Claim{Node: "old#1", View: v.Version}, longPlaced(v, "new")},
+		{"alone", storeapi.Claim{Node: "old"}, storeapi.Claim{Node: "new"}},
+		{"in a cluster", storeapi.Claim{Node: "old#1", View: v.Version}, longPlaced(v, "new")},
 	} {
 		t.Run(way.name, func(t *testing.T) {
 			if way.old.View == 0 {
@@ -229,7 +229,7 @@ func TestINV1_NoStaleWriteBecomesVisibleAfterTheNewOwnerHasReplayed(t *testing.T
 	}
 }
 
-func playTakeovers(t *testing.T, s *Store, old, next journal.Claim) {
+func playTakeovers(t *testing.T, s *Store, old, next storeapi.Claim) {
 	for _, w := range fencedWrites() {
 		t.Run(w.name, func(t *testing.T) {
 			acknowledged := 0
@@ -266,19 +266,19 @@ func playTakeovers(t *testing.T, s *Store, old, next journal.Claim) {
 var errStaleVisible = errors.New("a write of the old owner became visible after the replay")
 
 // takeover plays one order with a grain of its own. The error tells of a broken promise.
-func takeover(t *testing.T, s *Store, w fencedWrite, order string, from, to journal.Claim) (acknowledged bool, err error) {
+func takeover(t *testing.T, s *Store, w fencedWrite, order string, from, to storeapi.Claim) (acknowledged bool, err error) {
 	t.Helper()
 	ctx := t.Context()
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: uuid.NewString()}
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: uuid.NewString()}
 	f, _, err := s.Acquire(ctx, id, from)
 	check(t, err)
 	const head = 2
-	check(t, s.Append(ctx, f, journal.Batch{Events: testEvents(0, head, "seed"), SetWakeups: []journal.Wakeup{{Key: "seed", Due: time.Now()}}}),
-		s.SaveSnapshot(ctx, f, journal.Snapshot{Seq: 1, State: []byte("seed")}), s.SaveIndex(ctx, f, []byte("seed")))
+	check(t, s.Append(ctx, f, storeapi.Batch{Events: testEvents(0, head, "seed"), SetWakeups: []storeapi.Wakeup{{Key: "seed", Due: time.Now()}}}),
+		s.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: 1, State: []byte("seed")}), s.SaveIndex(ctx, f, []byte("seed")))
 	before := observe(t, s, id)
 	write := w.prepare(t, s, f, head)
 
-	next := journal.Fence{Identity: id, Activation: uuid.NewString(), Node: to.Node}
+	next := storeapi.Fence{Identity: id, Activation: uuid.NewString(), Node: to.Node}
 	var acquired int64
 	var replayed string
 	wrote := false
@@ -310,13 +310,13 @@ func takeover(t *testing.T, s *Store, w fencedWrite, order string, from, to jour
 		return wrote, fmt.Errorf("acknowledged: %v, but there is\n%s", wrote, after)
 	}
 	// The new owner goes on from what it has replayed.
-	if err := s.Append(ctx, next, journal.Batch{Head: acquired, Events: testEvents(acquired, 1, "new")}); err != nil {
+	if err := s.Append(ctx, next, storeapi.Batch{Head: acquired, Events: testEvents(acquired, 1, "new")}); err != nil {
 		return wrote, fmt.Errorf("the new owner cannot append: %w", err)
 	}
 	return wrote, nil
 }
 
-func observe(t *testing.T, s *Store, id journal.Identity) (out string) {
+func observe(t *testing.T, s *Store, id storeapi.Identity) (out string) {
 	t.Helper()
 	check(t, root(t, s.commits).read(t.Context(), func(ctx context.Context, q querier) (err error) {
 		out, err = observeOn(ctx, q, id)
@@ -326,7 +326,7 @@ func observe(t *testing.T, s *Store, id journal.Identity) (out string) {
 }
 
 // observeOn reads all there is of a grain but who owns it.
-func observeOn(ctx context.Context, q querier, id journal.Identity) (out string, err error) {
+func observeOn(ctx context.Context, q querier, id storeapi.Identity) (out string, err error) {
 	err = q.QueryRow(ctx, `SELECT concat_ws(E'\n',
 		(SELECT format('head %s erased %s/%s', head, erased, erasures) FROM owner WHERE (tenant, kind, id) = ($1, $2, $3)),
 		(SELECT string_agg(format('event %s %s', seq, type), ', ' ORDER BY seq) FROM events WHERE (tenant, kind, id) = ($1, $2, $3)),
@@ -339,10 +339,10 @@ func observeOn(ctx context.Context, q querier, id journal.Identity) (out string,
 	return out, err
 }
 
-func testEvents(head int64, n int, kind string) []journal.Event {
-	out := make([]journal.Event, n)
+func testEvents(head int64, n int, kind string) []storeapi.Event {
+	out := make([]storeapi.Event, n)
 	for i := range out {
-		out[i] = journal.Event{Seq: head + int64(i) + 1, Time: time.Now(), Type: kind, Data: []byte(kind)}
+		out[i] = storeapi.Event{Seq: head + int64(i) + 1, Time: time.Now(), Type: kind, Data: []byte(kind)}
 	}
 	return out
 }

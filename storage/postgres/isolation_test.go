@@ -17,7 +17,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -144,11 +144,11 @@ func TestB1_INV13_NoStatementReachesAnotherTenantsRows(t *testing.T) {
 func TestB1_FunctionsSeeTheCallersTenantOnly(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	v := startCluster(t, s, "a")
-	f, _, err := s.Acquire(t.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}, longPlaced(v, "a"))
+	f, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}, longPlaced(v, "a"))
 	check(t, err)
 	foreign := s.commits.of("globex")
 	_, err = runAs(t.Context(), foreign, `SELECT granary_guard_v1($1, false, $2, $3, $4, $5, $6)`, 1, "acme", "kb", "k", f.Epoch, f.Activation)
-	if !errors.Is(err, journal.ErrFenced) {
+	if !errors.Is(err, storeapi.ErrFenced) {
 		t.Errorf("the fence of a foreign grain: %v", err)
 	}
 	_, err = runAs(t.Context(), foreign, `SELECT granary_acquire_v1($1, $2, $3, $4, $5, $6, $7, NULL, '3s')`,
@@ -175,11 +175,11 @@ func TestB1_FunctionsSeeTheCallersTenantOnly(t *testing.T) {
 func TestB1_NoConnectionKeepsATenant(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	f := own(t, s)
-	check(t, s.Append(t.Context(), f, journal.Batch{Events: testEvents(0, 3, "e")}))
+	check(t, s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 3, "e")}))
 	if list, err := s.Events(t.Context(), f.Identity, 0, 1); err != nil || len(list) != 1 {
 		t.Fatalf("%d events, %v", len(list), err)
 	}
-	_, _ = s.DeleteAttempts(t.Context(), journal.Scope{Tenant: "acme", UID: "u"}, []string{"none"})
+	_, _ = s.DeleteAttempts(t.Context(), storeapi.Scope{Tenant: "acme", UID: "u"}, []string{"none"})
 	for _, p := range []*pool{s.commits.pool, s.bulk.pool} {
 		for _, c := range p.AcquireAllIdle(t.Context()) {
 			var setting string
@@ -256,7 +256,7 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 	url := strings.Replace(srv.URL("kb"), "granary:"+srv.Password(), "app:app", 1)
 	_, err := Open(t.Context(), Config{URL: Secret(url)})
 	denied, ok := errors.AsType[*RolesError](err)
-	if !ok || errors.Is(err, journal.ErrUnavailable) {
+	if !ok || errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatalf("got %v, want a RolesError", err)
 	}
 	told := err.Error()
@@ -276,7 +276,7 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 	do("postgres", denied.SQL)
 	s := openAt(t, url)
 	f := own(t, s)
-	check(t, s.Append(t.Context(), f, journal.Batch{Events: testEvents(0, 1, "e")}))
+	check(t, s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 1, "e")}))
 	for p, want := range map[*pool]string{s.commits.pool: "app_tenant", s.bulk.pool: "app_tenant", s.wide: "app_system", s.leases: "app_system"} {
 		var role string
 		check(t, rowOf(t.Context(), p, `SELECT current_user`, nil, &role))

@@ -7,18 +7,18 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Release implements journal.Store.
-func (s *Store) Release(ctx context.Context, f journal.Fence) error {
+// Release implements storeapi.Store.
+func (s *Store) Release(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
 	return s.commits.fencing(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error { return releaseOn(ctx, q, f) })
 }
 
-func releaseOn(ctx context.Context, q querier, f journal.Fence) error {
+func releaseOn(ctx context.Context, q querier, f storeapi.Fence) error {
 	_, err := q.Exec(ctx, `
 		UPDATE owner SET released = true
 		WHERE tenant = $1 AND kind = $2 AND id = $3 AND epoch = $4 AND activation = $5`,
@@ -26,28 +26,28 @@ func releaseOn(ctx context.Context, q querier, f journal.Fence) error {
 	return err
 }
 
-// Owner implements journal.Store.
-func (s *Store) Owner(ctx context.Context, id journal.Identity) (journal.Owner, error) {
+// Owner implements storeapi.Store.
+func (s *Store) Owner(ctx context.Context, id storeapi.Identity) (storeapi.Owner, error) {
 	if err := checkIdentity(id); err != nil {
-		return journal.Owner{}, err
+		return storeapi.Owner{}, err
 	}
-	o := journal.Owner{Fence: journal.Fence{Identity: id}}
+	o := storeapi.Owner{Fence: storeapi.Fence{Identity: id}}
 	err := s.row(ctx, id.Tenant, `
 		SELECT epoch, activation, node, head, released, since, hash, erased, anchor, former FROM owner
 		WHERE tenant = $1 AND kind = $2 AND id = $3`,
 		[]any{id.Tenant, id.Kind, id.ID}, &o.Epoch, &o.Activation, &o.Node, &o.Head, &o.Released, &o.Since, &o.Hash, &o.Erased, &o.Anchor, &o.Former)
 	if isNoRows(err) {
-		return journal.Owner{}, fmt.Errorf("%w: %s was never activated", journal.ErrNotFound, id)
+		return storeapi.Owner{}, fmt.Errorf("%w: %s was never activated", storeapi.ErrNotFound, id)
 	}
 	if err != nil {
-		return journal.Owner{}, err
+		return storeapi.Owner{}, err
 	}
 	o.Since = o.Since.UTC()
 	return o, nil
 }
 
-// Events implements journal.Store.
-func (s *Store) Events(ctx context.Context, id journal.Identity, after int64, limit int) ([]journal.Event, error) {
+// Events implements storeapi.Store.
+func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, limit int) ([]storeapi.Event, error) {
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
@@ -59,8 +59,8 @@ func (s *Store) Events(ctx context.Context, id journal.Identity, after int64, li
 		WHERE tenant = $1 AND kind = $2 AND id = $3
 		  AND seq > greatest($4::bigint, (SELECT erased FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3))
 		ORDER BY seq LIMIT $5`,
-		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(r pgx.CollectableRow) (journal.Event, error) {
-			var e journal.Event
+		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(r pgx.CollectableRow) (storeapi.Event, error) {
+			var e storeapi.Event
 			err := r.Scan(&e.Seq, &e.Time, &e.Type, &e.Principal, &e.RequestID, &e.Data, &e.Remote, &e.Hash)
 			e.Time = e.Time.UTC()
 			return e, err
@@ -75,9 +75,9 @@ const findKey = `
 		AND i.principal = $6 AND i.method = $7 AND i.key = $8 AND (i.expires > now()) IS TRUE
 	WHERE o.tenant = $1 AND o.kind = $2 AND o.id = $3 AND o.epoch = $4 AND o.activation = $5 AND NOT o.released`
 
-// FindIdempotency implements journal.Store.
-func (s *Store) FindIdempotency(ctx context.Context, f journal.Fence, key journal.IdempotencyKey,
-) (rec journal.Idempotency, ok bool, err error) {
+// FindIdempotency implements storeapi.Store.
+func (s *Store) FindIdempotency(ctx context.Context, f storeapi.Fence, key storeapi.IdempotencyKey,
+) (rec storeapi.Idempotency, ok bool, err error) {
 	if err := checkFence(f); err != nil {
 		return rec, false, err
 	}
@@ -91,30 +91,30 @@ func (s *Store) FindIdempotency(ctx context.Context, f journal.Fence, key journa
 	return rec, ok, err
 }
 
-func findKeyOn(ctx context.Context, q querier, f journal.Fence, key journal.IdempotencyKey,
-) (rec journal.Idempotency, ok bool, err error) {
+func findKeyOn(ctx context.Context, q querier, f storeapi.Fence, key storeapi.IdempotencyKey,
+) (rec storeapi.Idempotency, ok bool, err error) {
 	var hash *string
 	var expires *time.Time
 	err = q.QueryRow(ctx, findKey, fenceArgs(f, key.Principal, key.Method, key.Key)...).Scan(&hash, &rec.Response, &expires)
 	switch {
 	case isNoRows(err):
-		return journal.Idempotency{}, false, fenced(f)
+		return storeapi.Idempotency{}, false, fenced(f)
 	case err != nil, hash == nil || expires == nil:
-		return journal.Idempotency{}, false, err
+		return storeapi.Idempotency{}, false, err
 	}
 	rec.IdempotencyKey, rec.RequestHash, rec.Expires = key, *hash, expires.UTC()
 	return rec, true, nil
 }
 
-// Verify implements journal.Store.
-func (s *Store) Verify(ctx context.Context, f journal.Fence) error {
+// Verify implements storeapi.Store.
+func (s *Store) Verify(ctx context.Context, f storeapi.Fence) error {
 	if err := checkFence(f); err != nil {
 		return err
 	}
 	return s.commits.of(f.Identity.Tenant).read(ctx, func(ctx context.Context, q querier) error { return verifyOn(ctx, q, f) })
 }
 
-func verifyOn(ctx context.Context, q querier, f journal.Fence) error {
+func verifyOn(ctx context.Context, q querier, f storeapi.Fence) error {
 	var current bool
 	err := q.QueryRow(ctx, `
 		SELECT true FROM owner
@@ -126,16 +126,16 @@ func verifyOn(ctx context.Context, q querier, f journal.Fence) error {
 	return err
 }
 
-// DueWakeups implements journal.Store.
-func (s *Store) DueWakeups(ctx context.Context, now time.Time, limit int) ([]journal.DueWakeup, error) {
+// DueWakeups implements storeapi.Store.
+func (s *Store) DueWakeups(ctx context.Context, now time.Time, limit int) ([]storeapi.DueWakeup, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
 	return collect(ctx, s.across(forWakeups), `
 		SELECT tenant, kind, id, key, due FROM wakeups
 		WHERE due <= $1 ORDER BY due, tenant, kind, id, key LIMIT $2`,
-		[]any{now, limit}, func(r pgx.CollectableRow) (journal.DueWakeup, error) {
-			var d journal.DueWakeup
+		[]any{now, limit}, func(r pgx.CollectableRow) (storeapi.DueWakeup, error) {
+			var d storeapi.DueWakeup
 			err := r.Scan(&d.Identity.Tenant, &d.Identity.Kind, &d.Identity.ID, &d.Key, &d.Due)
 			d.Due = d.Due.UTC()
 			return d, err
@@ -159,8 +159,8 @@ func collect[T any](ctx context.Context, p reader, query string, args []any, sca
 	return out, nil
 }
 
-// DeadLetters implements journal.Store.
-func (s *Store) DeadLetters(ctx context.Context, after journal.DeadLetterRow, limit int) ([]journal.DeadLetterRow, error) {
+// DeadLetters implements storeapi.Store.
+func (s *Store) DeadLetters(ctx context.Context, after storeapi.DeadLetterRow, limit int) ([]storeapi.DeadLetterRow, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
@@ -171,20 +171,20 @@ func (s *Store) DeadLetters(ctx context.Context, after journal.DeadLetterRow, li
 	return collect(ctx, s.across(forDeadLetters), `
 		SELECT tenant, kind, id, key, name, reason, since FROM dead_letters
 		WHERE (tenant, kind, id, key) > ($1, $2, $3, $4) ORDER BY tenant, kind, id, key LIMIT $5`,
-		[]any{id.Tenant, id.Kind, id.ID, after.Key, limit}, func(r pgx.CollectableRow) (journal.DeadLetterRow, error) {
-			var d journal.DeadLetterRow
+		[]any{id.Tenant, id.Kind, id.ID, after.Key, limit}, func(r pgx.CollectableRow) (storeapi.DeadLetterRow, error) {
+			var d storeapi.DeadLetterRow
 			err := r.Scan(&d.Identity.Tenant, &d.Identity.Kind, &d.Identity.ID, &d.Key, &d.Name, &d.Reason, &d.Since)
 			d.Since = d.Since.UTC()
 			return d, err
 		})
 }
 
-// Counters implements journal.CounterStore.
-func (s *Store) Counters(ctx context.Context, id journal.Identity) ([]journal.Counter, error) {
+// Counters implements storeapi.CounterStore.
+func (s *Store) Counters(ctx context.Context, id storeapi.Identity) ([]storeapi.Counter, error) {
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
 	return collect(ctx, s.commits.of(id.Tenant), `
 		SELECT name, epoch, value FROM counters WHERE tenant = $1 AND kind = $2 AND id = $3 ORDER BY name`,
-		[]any{id.Tenant, id.Kind, id.ID}, pgx.RowToStructByPos[journal.Counter])
+		[]any{id.Tenant, id.Kind, id.ID}, pgx.RowToStructByPos[storeapi.Counter])
 }

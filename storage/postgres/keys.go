@@ -6,28 +6,28 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-var _ journal.KeyStore = (*Store)(nil)
+var _ storeapi.KeyStore = (*Store)(nil)
 
 const keyColumns = `tenant, version, wrapped, master, key_id, created, rotated`
 
-func scanKeys(row pgx.CollectableRow) (r journal.KeyRecord, err error) {
+func scanKeys(row pgx.CollectableRow) (r storeapi.KeyRecord, err error) {
 	err = row.Scan(&r.Tenant, &r.Version, &r.Wrapped, &r.Master, &r.Primary, &r.Created, &r.Rotated)
 	r.Created, r.Rotated = r.Created.UTC(), r.Rotated.UTC()
 	return r, err
 }
 
-// Keys implements journal.KeyStore.
-func (s *Store) Keys(ctx context.Context, tenant string) (r journal.KeyRecord, err error) {
+// Keys implements storeapi.KeyStore.
+func (s *Store) Keys(ctx context.Context, tenant string) (r storeapi.KeyRecord, err error) {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return r, err
 	}
 	err = s.row(ctx, tenant, `SELECT `+keyColumns+` FROM tenant_keys WHERE tenant = $1`, []any{tenant},
 		&r.Tenant, &r.Version, &r.Wrapped, &r.Master, &r.Primary, &r.Created, &r.Rotated)
 	if isNoRows(err) {
-		return r, fmt.Errorf("%w: keys of %s", journal.ErrNotFound, tenant)
+		return r, fmt.Errorf("%w: keys of %s", storeapi.ErrNotFound, tenant)
 	}
 	r.Created, r.Rotated = r.Created.UTC(), r.Rotated.UTC()
 	return r, err
@@ -40,8 +40,8 @@ const keysLock = `SELECT pg_advisory_xact_lock(1735549294, 2)`
 
 const nextMark = `(SELECT max(mark) FROM tenant_keys) + 1`
 
-// PutKeys implements journal.KeyStore.
-func (s *Store) PutKeys(ctx context.Context, r journal.KeyRecord) error {
+// PutKeys implements storeapi.KeyStore.
+func (s *Store) PutKeys(ctx context.Context, r storeapi.KeyRecord) error {
 	if err := checkKeys("tenant", r.Tenant, "master key", r.Master, "key id", r.Primary); err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (s *Store) PutKeys(ctx context.Context, r journal.KeyRecord) error {
 	put := func(ctx context.Context, q querier, query string) error {
 		tag, err := q.Exec(ctx, query, args...)
 		if err == nil && tag.RowsAffected() == 0 {
-			err = fmt.Errorf("%w: %s", journal.ErrKeysChanged, r.Tenant)
+			err = fmt.Errorf("%w: %s", storeapi.ErrKeysChanged, r.Tenant)
 		}
 		return err
 	}
@@ -72,7 +72,7 @@ func (s *Store) PutKeys(ctx context.Context, r journal.KeyRecord) error {
 	})
 }
 
-// DestroyKeys implements journal.KeyStore. Old versions of the row stay in the
+// DestroyKeys implements storeapi.KeyStore. Old versions of the row stay in the
 // server's files until it vacuums, and in its log and back-ups.
 func (s *Store) DestroyKeys(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
@@ -89,8 +89,8 @@ func (s *Store) DestroyKeys(ctx context.Context, tenant string) error {
 	})
 }
 
-// ListKeys implements journal.KeyStore.
-func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]journal.KeyRecord, error) {
+// ListKeys implements storeapi.KeyStore.
+func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]storeapi.KeyRecord, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
@@ -101,21 +101,21 @@ func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]journa
 		[]any{after, limit}, scanKeys)
 }
 
-// KeyChanges implements journal.KeyStore.
-func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []journal.KeyChange, last int64, err error) {
+// KeyChanges implements storeapi.KeyStore.
+func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []storeapi.KeyChange, last int64, err error) {
 	if after < 0 {
 		err = rowOf(ctx, s.across(forKeys), `SELECT coalesce(max(mark), 0) FROM tenant_keys WHERE mark > 0`, nil, &last)
 		return nil, last, err
 	}
 	out, err = collect(ctx, s.across(forKeys), `SELECT mark, tenant, version, wrapped = '' FROM tenant_keys WHERE mark > $1 AND mark > 0 ORDER BY mark LIMIT $2`,
-		[]any{after, limit}, pgx.RowToStructByPos[journal.KeyChange])
+		[]any{after, limit}, pgx.RowToStructByPos[storeapi.KeyChange])
 	if last = after; len(out) > 0 {
 		last = out[len(out)-1].Mark
 	}
 	return out, last, err
 }
 
-// HasContent implements journal.KeyStore.
+// HasContent implements storeapi.KeyStore.
 func (s *Store) HasContent(ctx context.Context) (there bool, err error) {
 	err = rowOf(ctx, s.across(forKeys), `SELECT EXISTS (SELECT 1 FROM owner) OR EXISTS (SELECT 1 FROM blobs)`, nil, &there)
 	return there, err

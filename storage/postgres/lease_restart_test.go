@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/pgtest"
 )
@@ -58,7 +58,7 @@ func (k *keeper) note(sent time.Time, version int64, err error) error {
 	case err == nil:
 		k.sent, k.version = sent, max(version, k.version)
 		k.acked++
-	case errors.Is(err, journal.ErrUnavailable), errors.Is(err, journal.ErrInDoubt):
+	case errors.Is(err, storeapi.ErrUnavailable), errors.Is(err, storeapi.ErrInDoubt):
 		k.failed++
 	case !errors.Is(err, protocol.ErrConflict): // another was faster
 		return fmt.Errorf("%s: %w", k.name, err)
@@ -91,7 +91,7 @@ func TestE5_RenewedLeasesAndCommittedViewsSurviveACrashOfTheServer(t *testing.T)
 			k.mu.Unlock()
 		}
 		rows, err := readLeases(ctx, s)
-		for errors.Is(err, journal.ErrUnavailable) { // connections that broke
+		for errors.Is(err, storeapi.ErrUnavailable) { // connections that broke
 			rows, err = readLeases(ctx, s)
 		}
 		check(t, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Witness is what a node knows about its own past. A database alone cannot tell a failover or a
@@ -163,7 +163,7 @@ func (a *arrival) settle(ctx context.Context, tx querier) (string, error) {
 			next = *a.home
 		}
 	case copied:
-		tag, err := tx.Exec(ctx, `INSERT INTO cluster_pause (reason) VALUES ($1) ON CONFLICT (one) DO NOTHING`, string(journal.PausedAsCopy))
+		tag, err := tx.Exec(ctx, `INSERT INTO cluster_pause (reason) VALUES ($1) ON CONFLICT (one) DO NOTHING`, string(storeapi.PausedAsCopy))
 		if err != nil {
 			return "", err
 		}
@@ -172,7 +172,7 @@ func (a *arrival) settle(ctx context.Context, tx querier) (string, error) {
 		}
 	case mistaken:
 		id = a.home.parent
-		if _, err := tx.Exec(ctx, `DELETE FROM cluster_pause WHERE reason = $1`, string(journal.PausedAsCopy)); err != nil {
+		if _, err := tx.Exec(ctx, `DELETE FROM cluster_pause WHERE reason = $1`, string(storeapi.PausedAsCopy)); err != nil {
 			return "", err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -66,7 +66,7 @@ func claimAs(t *testing.T, s *Store, w Witness) (id string, paused bool) {
 	check(t, err)
 	p, err := s.Paused(t.Context())
 	check(t, err)
-	return id, p.Reason == journal.PausedAsCopy
+	return id, p.Reason == storeapi.PausedAsCopy
 }
 
 // beatUntil writes heartbeats until ok accepts the result of one. Others may fail with a lost connection.
@@ -132,7 +132,7 @@ func TestO2_AStoreIsBoundToOneHistoryOfItsDatabase(t *testing.T) {
 	check(t, primary.Crash())
 	check(t, standby.Promote(ctx))
 	awaitReplaced(t, s)
-	if err := s.PutEntry(ctx, "acme", "k", nil, time.Hour); !errors.Is(err, journal.ErrUnavailable) && !errors.Is(err, journal.ErrInDoubt) {
+	if err := s.PutEntry(ctx, "acme", "k", nil, time.Hour); !errors.Is(err, storeapi.ErrUnavailable) && !errors.Is(err, storeapi.ErrInDoubt) {
 		t.Errorf("a write of the replaced store: %v", err)
 	}
 
@@ -173,7 +173,7 @@ func TestO2_AMissingHeartbeatReplacesTheStore(t *testing.T) {
 func TestO2_ARunningNodeCreatesNoSchemaInAnEmptyDatabase(t *testing.T) {
 	t.Parallel()
 	_, err := Open(t.Context(), Config{URL: Secret(shared.EmptyDatabase(t)), After: &Handover{}})
-	if !errors.Is(err, journal.ErrUnavailable) || !strings.Contains(err.Error(), "being restored") {
+	if !errors.Is(err, storeapi.ErrUnavailable) || !strings.Contains(err.Error(), "being restored") {
 		t.Errorf("got %v", err)
 	}
 }

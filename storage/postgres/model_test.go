@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
@@ -62,7 +62,7 @@ type history struct {
 	m   model
 	ids []protocol.NodeID // boots there are, and may come
 	// fences that were ever given, by grain; the last one is not always current.
-	fences map[string][]journal.Fence
+	fences map[string][]storeapi.Fence
 	last   string         // the step at work, for failures
 	seen   map[string]int // how often each outcome came
 }
@@ -79,7 +79,7 @@ func TestStatementsDoWhatTheProtocolSays_A4_E5(t *testing.T) {
 			_, err := q.Exec(ctx, "TRUNCATE owner, events, node_lease, cluster_view")
 			return err
 		}))
-		h := &history{t: t, s: s, rng: rand.New(rand.NewPCG(seed, 1)), fences: map[string][]journal.Fence{}, seen: seen,
+		h := &history{t: t, s: s, rng: rand.New(rand.NewPCG(seed, 1)), fences: map[string][]storeapi.Fence{}, seen: seen,
 			m: model{commits: map[int64]time.Time{}, leases: map[protocol.NodeID]protocol.LeaseRow{}, owners: map[string]protocol.OwnerRow{}}}
 		for i := range 4 {
 			for boot := range 3 {
@@ -147,8 +147,8 @@ func (h *history) same(what string, got, want error) bool {
 	kinds := map[string][2]error{ // of this package, of the protocol
 		"final": {protocol.ErrFinal, protocol.ErrFinal}, "conflict": {protocol.ErrConflict, protocol.ErrConflict},
 		"no lease": {protocol.ErrNoLease, protocol.ErrNoLease}, "lease held": {protocol.ErrLeaseHeld, protocol.ErrLeaseHeld},
-		"not placed": {journal.ErrNotPlaced, protocol.ErrNotPlaced}, "held": {journal.ErrHeld, protocol.ErrHeld},
-		"fenced": {journal.ErrFenced, protocol.ErrFenced},
+		"not placed": {storeapi.ErrNotPlaced, protocol.ErrNotPlaced}, "held": {storeapi.ErrHeld, protocol.ErrHeld},
+		"fenced": {storeapi.ErrFenced, protocol.ErrFenced},
 	}
 	kind := "ok"
 	for name, k := range kinds {
@@ -247,15 +247,15 @@ func (h *history) swap() {
 	h.m.commits[v.Version] = got.CommittedAt
 }
 
-func (h *history) grain() (string, journal.Identity) {
+func (h *history) grain() (string, storeapi.Identity) {
 	k := fmt.Sprint("k", h.rng.IntN(4))
-	return k, journal.Identity{Kind: "kb", Tenant: "acme", ID: k}
+	return k, storeapi.Identity{Kind: "kb", Tenant: "acme", ID: k}
 }
 
 // claim is mostly about the current view, and about a time since when the node
 // may have been placed.
-func (h *history) claim(id protocol.NodeID) journal.Claim {
-	c := journal.Claim{Node: id.String(), View: h.m.view.Version}
+func (h *history) claim(id protocol.NodeID) storeapi.Claim {
+	c := storeapi.Claim{Node: id.String(), View: h.m.view.Version}
 	if h.rng.IntN(10) == 0 {
 		c.View = 1 + h.rng.Int64N(h.m.view.Version+2)
 	}
@@ -300,11 +300,11 @@ func (h *history) acquire() {
 	}
 	if row.Epoch > 0 {
 		h.sameOwner(k, id)
-	} else if o, err := h.s.Owner(h.t.Context(), id); !errors.Is(err, journal.ErrNotFound) {
+	} else if o, err := h.s.Owner(h.t.Context(), id); !errors.Is(err, storeapi.ErrNotFound) {
 		h.t.Errorf("a refused acquisition left %+v, %v", o, err)
 	}
 	if want, ok := errors.AsType[*protocol.HeldError](err); ok {
-		held, ok := errors.AsType[*journal.HeldError](got)
+		held, ok := errors.AsType[*storeapi.HeldError](got)
 		if !ok || held.By != want.By.String() || (held.RetryAfter-want.RetryAfter).Abs() > modelSlack || held.RetryAfter <= 0 {
 			h.t.Errorf("held %+v, want %+v", held, want)
 		}
@@ -327,13 +327,13 @@ func (h *history) use() {
 		n := h.rng.IntN(3)
 		head := max(0, row.Head-int64(h.rng.IntN(8)/7))
 		next, err := protocol.Append(row, pf, head, n)
-		if h.same("append", h.s.Append(ctx, f, journal.Batch{Head: head, Events: testEvents(head, n, "e")}), err) {
+		if h.same("append", h.s.Append(ctx, f, storeapi.Batch{Head: head, Events: testEvents(head, n, "e")}), err) {
 			h.m.owners[k] = next
 		}
 	case 2:
 		h.same("verify", h.s.Verify(ctx, f), protocol.Verify(row, pf))
 	case 3:
-		_, _, err := h.s.FindIdempotency(ctx, f, journal.IdempotencyKey{Principal: "p", Method: "m", Key: "k"})
+		_, _, err := h.s.FindIdempotency(ctx, f, storeapi.IdempotencyKey{Principal: "p", Method: "m", Key: "k"})
 		h.same("find", err, protocol.Verify(row, pf))
 	default:
 		if h.rng.IntN(2) == 0 {
@@ -344,7 +344,7 @@ func (h *history) use() {
 	h.sameOwner(k, id)
 }
 
-func (h *history) sameOwner(k string, id journal.Identity) {
+func (h *history) sameOwner(k string, id storeapi.Identity) {
 	h.t.Helper()
 	o, err := h.s.Owner(h.t.Context(), id)
 	if err != nil {

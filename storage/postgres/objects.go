@@ -8,10 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-var _ journal.ObjectStore = (*Store)(nil)
+var _ storeapi.ObjectStore = (*Store)(nil)
 
 // In SQL, an object's states are 0 (uploading), 1 (live) and 2 (deleted). A transaction locks a blob
 // before its objects, as the trigger of migration 25 does.
@@ -21,7 +21,7 @@ const (
 	objectColumns  = `tenant, blob, namespace, id, size`
 )
 
-func scanObject(r pgx.CollectableRow) (o journal.Object, err error) {
+func scanObject(r pgx.CollectableRow) (o storeapi.Object, err error) {
 	return o, r.Scan(&o.Tenant, &o.Blob, &o.Namespace, &o.ID, &o.Size)
 }
 
@@ -35,37 +35,37 @@ func execOn(ctx context.Context, p runner, query string, args ...any) (rows int6
 	return rows, err
 }
 
-// BeginObject implements journal.ObjectStore.
-func (s *Store) BeginObject(ctx context.Context, o journal.Object) error {
+// BeginObject implements storeapi.ObjectStore.
+func (s *Store) BeginObject(ctx context.Context, o storeapi.Object) error {
 	return execute(ctx, s.bulk.of(o.Tenant), `INSERT INTO objects (tenant, blob, id, namespace) VALUES ($1, $2, $3, $4)`, o.Tenant, o.Blob, o.ID, o.Namespace)
 }
 
-// CommitObject implements journal.ObjectStore.
-func (s *Store) CommitObject(ctx context.Context, o journal.Object, size int64, note, pointer []byte) error {
+// CommitObject implements storeapi.ObjectStore.
+func (s *Store) CommitObject(ctx context.Context, o storeapi.Object, size int64, note, pointer []byte) error {
 	rows, err := execOn(ctx, s.bulk.of(o.Tenant), `
 		WITH o AS (`+makeObjectLive+` RETURNING tenant, blob),
 		b AS (INSERT INTO blobs (tenant, id, ready, size, sha256, note, parts) SELECT tenant, blob, true, $5::bigint, '', $6::bytea, 1 FROM o RETURNING tenant, id)
 		INSERT INTO blob_parts (tenant, id, part, data) SELECT tenant, id, 0, $7::bytea FROM b`,
 		o.Tenant, o.Blob, o.ID, o.Size, size, blob(note), pointer)
 	if err == nil && rows == 0 {
-		return fmt.Errorf("%w: upload", journal.ErrNotFound)
+		return fmt.Errorf("%w: upload", storeapi.ErrNotFound)
 	}
 	return err
 }
 
-// HasObject implements journal.ObjectStore.
-func (s *Store) HasObject(ctx context.Context, o journal.Object) (found bool, err error) {
+// HasObject implements storeapi.ObjectStore.
+func (s *Store) HasObject(ctx context.Context, o storeapi.Object) (found bool, err error) {
 	err = s.row(ctx, o.Tenant, `SELECT EXISTS (SELECT FROM objects`+theObject+`)`, []any{o.Tenant, o.Blob, o.ID}, &found)
 	return found, err
 }
 
-// AbandonObject implements journal.ObjectStore.
-func (s *Store) AbandonObject(ctx context.Context, o journal.Object) error {
+// AbandonObject implements storeapi.ObjectStore.
+func (s *Store) AbandonObject(ctx context.Context, o storeapi.Object) error {
 	return execute(ctx, s.bulk.of(o.Tenant), `UPDATE objects SET state = 2, changed = 'epoch'`+theObject+` AND state = 0`, o.Tenant, o.Blob, o.ID)
 }
 
-// SwapBlob implements journal.ObjectStore.
-func (s *Store) SwapBlob(ctx context.Context, swap journal.BlobSwap) (bool, error) {
+// SwapBlob implements storeapi.ObjectStore.
+func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (bool, error) {
 	var sourceErr error // the pool would take it for a lost connection
 	err := s.bulk.of(swap.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		if err := swapObjects(ctx, tx, swap); err != nil {
@@ -100,7 +100,7 @@ func (s *Store) SwapBlob(ctx context.Context, swap journal.BlobSwap) (bool, erro
 }
 
 // swapObjects locks the blob and changes the states of its objects, or returns errBlobChanged.
-func swapObjects(ctx context.Context, tx querier, swap journal.BlobSwap) error {
+func swapObjects(ctx context.Context, tx querier, swap storeapi.BlobSwap) error {
 	var ownerKind, ownerID, live string
 	err := tx.QueryRow(ctx, `SELECT owner_kind, owner_id FROM blobs WHERE tenant = $1 AND id = $2 AND note = $3 AND ready AND NOT deleted FOR UPDATE`,
 		swap.Tenant, swap.ID, swap.OldNote).Scan(&ownerKind, &ownerID)
@@ -128,8 +128,8 @@ func swapObjects(ctx context.Context, tx querier, swap journal.BlobSwap) error {
 	return err
 }
 
-// ErasableObjects implements journal.ObjectStore.
-func (s *Store) ErasableObjects(ctx context.Context, id journal.Identity, limit int) ([]journal.Object, error) {
+// ErasableObjects implements storeapi.ObjectStore.
+func (s *Store) ErasableObjects(ctx context.Context, id storeapi.Identity, limit int) ([]storeapi.Object, error) {
 	list, err := collect(ctx, s.bulk.of(id.Tenant), `
 		SELECT o.* FROM (VALUES ('', ''), ($2::text, $3::text)) AS g (kind, id), LATERAL (
 			SELECT `+objectColumns+` FROM objects
@@ -140,7 +140,7 @@ func (s *Store) ErasableObjects(ctx context.Context, id journal.Identity, limit 
 
 // unlessBackingUp returns deleted objects if no backup needs them. A backup takes its lock before its
 // snapshot, so one that begins after this check sees them as deleted.
-func (s *Store) unlessBackingUp(ctx context.Context, list []journal.Object, err error) ([]journal.Object, error) {
+func (s *Store) unlessBackingUp(ctx context.Context, list []storeapi.Object, err error) ([]storeapi.Object, error) {
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func (s *Store) unlessBackingUp(ctx context.Context, list []journal.Object, err 
 		SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = $1
 			AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))`, []any{int64(backupLock)}, &running)
 	if err == nil && running {
-		err = journal.ErrBackupRunning
+		err = storeapi.ErrBackupRunning
 	}
 	if err != nil {
 		return nil, err

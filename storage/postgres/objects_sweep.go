@@ -6,11 +6,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// ExpiredObjects implements journal.ObjectStore.
-func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age, unclaimedAge time.Duration, limit int) ([]journal.Object, error) {
+// ExpiredObjects implements storeapi.ObjectStore.
+func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age, unclaimedAge time.Duration, limit int) ([]storeapi.Object, error) {
 	list, err := collect(ctx, s.across(forObjects), `
 		(SELECT `+objectColumns+` FROM objects WHERE namespace = $1 AND state = 2 AND changed <= now() - $2::interval ORDER BY changed LIMIT $4)
 		UNION ALL
@@ -20,42 +20,42 @@ func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age, uncla
 	return s.unlessBackingUp(ctx, list, err)
 }
 
-// ForgetObjects implements journal.ObjectStore.
-func (s *Store) ForgetObjects(ctx context.Context, list []journal.Object) error {
-	ids := column(list, func(o *journal.Object) string { return o.ID })
+// ForgetObjects implements storeapi.ObjectStore.
+func (s *Store) ForgetObjects(ctx context.Context, list []storeapi.Object) error {
+	ids := column(list, func(o *storeapi.Object) string { return o.ID })
 	return execute(ctx, s.across(forObjects), `DELETE FROM objects WHERE id = ANY ($1) AND state + 0 = 2`, ids)
 }
 
-// AbandonUploads implements journal.ObjectStore.
+// AbandonUploads implements storeapi.ObjectStore.
 func (s *Store) AbandonUploads(ctx context.Context, namespace string, age time.Duration) error {
 	return execute(ctx, s.across(forObjects), `
 		UPDATE objects SET state = 2, changed = 'epoch' WHERE namespace = $1 AND state = 0 AND changed <= now() - $2::interval`, namespace, age)
 }
 
-// RecordOrphans implements journal.ObjectStore.
+// RecordOrphans implements storeapi.ObjectStore.
 func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []string) (int, error) {
 	rows, err := execOn(ctx, s.across(forObjects), `
 		INSERT INTO objects (tenant, blob, id, namespace, state)
 		SELECT $1, '', listed.id, $2, 2 FROM unnest($3::text[]) AS listed (id)
 		WHERE (SELECT true FROM objects o WHERE o.id = listed.id LIMIT 1) IS NULL
-		ON CONFLICT DO NOTHING`, journal.StoreKeys, namespace, ids)
+		ON CONFLICT DO NOTHING`, storeapi.StoreKeys, namespace, ids)
 	return int(rows), err
 }
 
-// IsUploading implements journal.ObjectStore.
+// IsUploading implements storeapi.ObjectStore.
 func (s *Store) IsUploading(ctx context.Context, id string) (uploading bool, err error) {
 	err = rowOf(ctx, s.across(forObjects), `SELECT coalesce(min(state), 2) = 0 FROM objects WHERE id = $1`, []any{id}, &uploading)
 	return uploading, err
 }
 
-// CountObjects implements journal.ObjectStore.
-func (s *Store) CountObjects(ctx context.Context) ([]journal.ObjectCount, error) {
+// CountObjects implements storeapi.ObjectStore.
+func (s *Store) CountObjects(ctx context.Context) ([]storeapi.ObjectCount, error) {
 	return collect(ctx, s.across(forObjects), `SELECT namespace, state, count(*), sum(size)::bigint FROM objects GROUP BY 1, 2`, nil,
-		pgx.RowToStructByPos[journal.ObjectCount])
+		pgx.RowToStructByPos[storeapi.ObjectCount])
 }
 
-// LargeBlobs implements journal.ObjectStore.
-func (s *Store) LargeBlobs(ctx context.Context, after journal.BlobRef, size int64, inBucket bool, limit int) (list []journal.BlobRef, next journal.BlobRef, err error) {
+// LargeBlobs implements storeapi.ObjectStore.
+func (s *Store) LargeBlobs(ctx context.Context, after storeapi.BlobRef, size int64, inBucket bool, limit int) (list []storeapi.BlobRef, next storeapi.BlobRef, err error) {
 	seen, err := collect(ctx, s.across(forObjects), `
 		SELECT tenant, id, size > $3 AND ready AND NOT deleted AND note IS NOT NULL
 			AND $4 = coalesce((SELECT bool_or(state = 1) FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id), false)
@@ -67,29 +67,29 @@ func (s *Store) LargeBlobs(ctx context.Context, after journal.BlobRef, size int6
 			return wanted, err
 		})
 	if len(seen) < limit {
-		next = journal.BlobRef{}
+		next = storeapi.BlobRef{}
 	}
 	return list, next, err
 }
 
-// AddNamespace implements journal.ObjectStore.
+// AddNamespace implements storeapi.ObjectStore.
 func (s *Store) AddNamespace(ctx context.Context, id string) error {
 	return execute(ctx, s.across(forObjects), `INSERT INTO object_namespaces (id, owner) VALUES ($1, $1) ON CONFLICT DO NOTHING`, id)
 }
 
-// Namespaces implements journal.ObjectStore.
-func (s *Store) Namespaces(ctx context.Context) ([]journal.Namespace, error) {
+// Namespaces implements storeapi.ObjectStore.
+func (s *Store) Namespaces(ctx context.Context) ([]storeapi.Namespace, error) {
 	return collect(ctx, s.across(forObjects), `
 		SELECT id, owner, (SELECT changed FROM objects WHERE namespace = n.id ORDER BY state, changed LIMIT 1) IS NOT NULL
-		FROM object_namespaces n ORDER BY id`, nil, pgx.RowToStructByPos[journal.Namespace])
+		FROM object_namespaces n ORDER BY id`, nil, pgx.RowToStructByPos[storeapi.Namespace])
 }
 
-// AdoptNamespaces implements journal.ObjectStore.
+// AdoptNamespaces implements storeapi.ObjectStore.
 func (s *Store) AdoptNamespaces(ctx context.Context, owner string) error {
 	return execute(ctx, s.across(forObjects), `UPDATE object_namespaces SET owner = $1`, owner)
 }
 
-// ClaimListing implements journal.ObjectStore.
+// ClaimListing implements storeapi.ObjectStore.
 func (s *Store) ClaimListing(ctx context.Context, namespace string, interval time.Duration) (bool, error) {
 	rows, err := execOn(ctx, s.across(forObjects), `UPDATE object_namespaces SET listed = now() WHERE id = $1 AND listed <= now() - $2::interval`, namespace, interval)
 	return rows > 0, err

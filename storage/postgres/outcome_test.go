@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -18,7 +18,7 @@ import (
 // and gives control once the append waits for it.
 type blockedAppend struct {
 	s      *Store
-	f      journal.Fence
+	f      storeapi.Fence
 	holder *pgx.Conn
 	pid    int32 // of the session that waits
 	cancel context.CancelFunc
@@ -29,9 +29,9 @@ func blockAppend(t *testing.T) *blockedAppend {
 	t.Helper()
 	url := shared.Database(t)
 	b := &blockedAppend{s: openAt(t, url), result: make(chan error, 1)}
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
 	var err error
-	b.f, _, err = b.s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	b.f, _, err = b.s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	b.holder, err = pgx.Connect(t.Context(), url)
 	check(t, err)
@@ -42,7 +42,7 @@ func blockAppend(t *testing.T) *blockedAppend {
 	b.cancel = cancel
 	t.Cleanup(cancel)
 	go func() {
-		b.result <- b.s.Append(ctx, b.f, journal.Batch{Events: testEvents(0, 1, "e")})
+		b.result <- b.s.Append(ctx, b.f, storeapi.Batch{Events: testEvents(0, 1, "e")})
 	}()
 	for b.pid == 0 {
 		err := b.holder.QueryRow(t.Context(), `
@@ -65,13 +65,13 @@ func TestINV7_AppendWhoseConnectionIsLostIsInDoubt(t *testing.T) {
 	b := blockAppend(t)
 	_, err := b.holder.Exec(t.Context(), "SELECT pg_terminate_backend($1)", b.pid)
 	check(t, err)
-	if err := <-b.result; !errors.Is(err, journal.ErrInDoubt) || errors.Is(err, journal.ErrUnavailable) {
+	if err := <-b.result; !errors.Is(err, storeapi.ErrInDoubt) || errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatalf("got %v, want only in doubt", err)
 	}
 	_, err = b.holder.Exec(t.Context(), "ROLLBACK")
 	check(t, err)
 	b.wantEvents(t, 0)
-	check(t, b.s.Append(t.Context(), b.f, journal.Batch{Events: testEvents(0, 1, "e")}))
+	check(t, b.s.Append(t.Context(), b.f, storeapi.Batch{Events: testEvents(0, 1, "e")}))
 	st := b.s.Stats()
 	if st.Commits.Resets != 1 {
 		t.Fatalf("stats are %+v", st)
@@ -81,7 +81,7 @@ func TestINV7_AppendWhoseConnectionIsLostIsInDoubt(t *testing.T) {
 func TestINV7_AppendThatWaitsTooLongForTheRowIsUnavailableAndWritesNothing(t *testing.T) {
 	b := blockAppend(t)
 	// The code tells that lock_timeout ended it, and none of the longer limits.
-	if err := <-b.result; !errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt) || sqlState(err) != codeLockWait {
+	if err := <-b.result; !errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt) || sqlState(err) != codeLockWait {
 		t.Fatalf("got %v, want only unavailable, for the lock", err)
 	}
 	_, err := b.holder.Exec(t.Context(), "ROLLBACK")
@@ -100,39 +100,39 @@ func TestINV4_CommitRunsOnWhenItsCallerIsGone(t *testing.T) {
 func TestDatabaseThatIsDownIsUnavailableAndComesBack(t *testing.T) {
 	srv := ownServer(t, pgtest.Options{})
 	s := openAt(t, srv.URL("postgres"))
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	url := srv.URL("postgres")
 	check(t, srv.Pause())
 	for range 40 { // connections that broke are told apart from a server that is not there
-		err = s.Append(t.Context(), f, journal.Batch{Events: testEvents(0, 1, "e")})
+		err = s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 1, "e")})
 		if err == nil {
 			t.Fatal("appended to a server that is down")
 		}
 	}
-	if !errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt) {
+	if !errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt) {
 		t.Fatalf("append: %v", err)
 	}
 	_, err = s.Events(t.Context(), id, 0, 1)
-	if !errors.Is(err, journal.ErrUnavailable) {
+	if !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatalf("events: %v", err)
 	}
-	if _, err = Open(t.Context(), Config{URL: Secret(url)}); !errors.Is(err, journal.ErrUnavailable) {
+	if _, err = Open(t.Context(), Config{URL: Secret(url)}); !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatalf("open: %v", err)
 	}
-	check(t, srv.Resume(t.Context()), s.Append(t.Context(), f, journal.Batch{Events: testEvents(0, 1, "e")}))
+	check(t, srv.Resume(t.Context()), s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 1, "e")}))
 }
 
 func TestClosedStoreIsUnavailable(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err, s.Close(), s.Close())
-	if err := s.Append(t.Context(), f, journal.Batch{}); !errors.Is(err, journal.ErrUnavailable) {
+	if err := s.Append(t.Context(), f, storeapi.Batch{}); !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatal(err)
 	}
-	if _, err := s.LoadSnapshot(t.Context(), id); !errors.Is(err, journal.ErrUnavailable) {
+	if _, err := s.LoadSnapshot(t.Context(), id); !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatal(err)
 	}
 }
@@ -145,12 +145,12 @@ func TestServerErrorsSayWhatIsKnown(t *testing.T) {
 		err  error
 		want error
 	}{
-		{pg("ERROR", "40001"), journal.ErrUnavailable}, {pg("ERROR", "40P01"), journal.ErrUnavailable},
-		{pg("ERROR", "57014"), journal.ErrUnavailable}, {pg("ERROR", codeReadOnly), journal.ErrUnavailable},
-		{pg("ERROR", codeBlob), journal.ErrNotFound}, {pg("ERROR", codeKey), journal.ErrFenced},
-		{pg("ERROR", "22021"), ErrInvalid}, {pg("ERROR", "XX001"), journal.ErrCorrupt},
-		{pg("FATAL", "57P01"), journal.ErrInDoubt}, {pg("PANIC", "XX000"), journal.ErrInDoubt},
-		{errors.New("connection reset"), journal.ErrInDoubt}, {context.DeadlineExceeded, journal.ErrInDoubt},
+		{pg("ERROR", "40001"), storeapi.ErrUnavailable}, {pg("ERROR", "40P01"), storeapi.ErrUnavailable},
+		{pg("ERROR", "57014"), storeapi.ErrUnavailable}, {pg("ERROR", codeReadOnly), storeapi.ErrUnavailable},
+		{pg("ERROR", codeBlob), storeapi.ErrNotFound}, {pg("ERROR", codeKey), storeapi.ErrFenced},
+		{pg("ERROR", "22021"), ErrInvalid}, {pg("ERROR", "XX001"), storeapi.ErrCorrupt},
+		{pg("FATAL", "57P01"), storeapi.ErrInDoubt}, {pg("PANIC", "XX000"), storeapi.ErrInDoubt},
+		{errors.New("connection reset"), storeapi.ErrInDoubt}, {context.DeadlineExceeded, storeapi.ErrInDoubt},
 	} {
 		if got := writeError(c.err); !errors.Is(got, c.want) {
 			t.Errorf("%v: got %v, want %v", c.err, got, c.want)

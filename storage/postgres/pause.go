@@ -3,27 +3,27 @@ package postgres
 import (
 	"context"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Pause implements journal.PauseStore.
-func (s *Store) Pause(ctx context.Context, reason journal.PauseReason) error {
+// Pause implements storeapi.PauseStore.
+func (s *Store) Pause(ctx context.Context, reason storeapi.PauseReason) error {
 	return execute(ctx, s.across(forSecrets), `
 			INSERT INTO cluster_pause (reason) VALUES ($1)
 			ON CONFLICT (one) DO UPDATE SET reason = excluded.reason, since = excluded.since`, string(reason))
 }
 
-// Paused implements journal.PauseStore.
-func (s *Store) Paused(ctx context.Context) (p journal.Pause, err error) {
+// Paused implements storeapi.PauseStore.
+func (s *Store) Paused(ctx context.Context) (p storeapi.Pause, err error) {
 	err = rowOf(ctx, s.across(forSecrets), `SELECT reason, since FROM cluster_pause`, nil, &p.Reason, &p.Since)
 	if isNoRows(err) {
-		return journal.Pause{}, nil
+		return storeapi.Pause{}, nil
 	}
 	p.Since = p.Since.UTC()
 	return p, err
 }
 
-// Resume implements journal.PauseStore.
+// Resume implements storeapi.PauseStore.
 func (s *Store) Resume(ctx context.Context) (resumed bool, err error) {
 	rows, err := execOn(ctx, s.across(forSecrets), `DELETE FROM cluster_pause`)
 	return rows > 0, err

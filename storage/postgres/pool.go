@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/crashpoint"
 )
 
@@ -75,7 +75,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	// The pool opens connections on this context's values, not on its end.
 	pp, err := pgxpool.NewWithConfig(context.WithoutCancel(ctx), pc)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
 	return &pool{Pool: pp, timeout: statement, patience: min(connectTimeout, statement)}, nil
 }
@@ -94,7 +94,7 @@ func (p *pool) conn(ctx context.Context) (*pgxpool.Conn, error) {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
-	return nil, lostError{fmt.Errorf("%w: no connection: %w", journal.ErrUnavailable, err)}
+	return nil, lostError{fmt.Errorf("%w: no connection: %w", storeapi.ErrUnavailable, err)}
 }
 
 // lostError is of an operation whose connection ended before its answer, or that got none.

@@ -6,30 +6,30 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Receipt implements journal.ReceiptStore.
-func (s *Store) Receipt(ctx context.Context, tenant, name string) (journal.Receipt, error) {
+// Receipt implements storeapi.ReceiptStore.
+func (s *Store) Receipt(ctx context.Context, tenant, name string) (storeapi.Receipt, error) {
 	if err := checkKeys("tenant", tenant); err != nil {
-		return journal.Receipt{}, err
+		return storeapi.Receipt{}, err
 	}
-	unknown := fmt.Errorf("%w: receipt", journal.ErrNotFound)
+	unknown := fmt.Errorf("%w: receipt", storeapi.ErrNotFound)
 	if !isText(name) {
-		return journal.Receipt{}, unknown
+		return storeapi.Receipt{}, unknown
 	}
-	r := journal.Receipt{Name: name}
+	r := storeapi.Receipt{Name: name}
 	err := s.row(ctx, tenant, `SELECT kb, time, body FROM receipts WHERE tenant = $1 AND name BETWEEN $2 AND $2 AND NOT cluster ORDER BY name`,
 		[]any{tenant, name}, &r.KnowledgeBase, &r.Time, &r.Body)
 	if isNoRows(err) {
-		return journal.Receipt{}, unknown
+		return storeapi.Receipt{}, unknown
 	}
 	r.Time = r.Time.UTC()
 	return r, err
 }
 
-// Receipts implements journal.ReceiptStore.
-func (s *Store) Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal.ReceiptRow, error) {
+// Receipts implements storeapi.ReceiptStore.
+func (s *Store) Receipts(ctx context.Context, q storeapi.ReceiptQuery) ([]storeapi.ReceiptRow, error) {
 	if q.Tenant == "" && !q.Cluster {
 		return nil, checkKeys("tenant", q.Tenant)
 	}
@@ -52,7 +52,7 @@ func (s *Store) Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal
 		ORDER BY time, tenant, name LIMIT $6`
 	}
 	return collect(ctx, from, query, args,
-		func(r pgx.CollectableRow) (row journal.ReceiptRow, err error) {
+		func(r pgx.CollectableRow) (row storeapi.ReceiptRow, err error) {
 			err = r.Scan(&row.Tenant, &row.Name, &row.KnowledgeBase, &row.Time, &row.Body)
 			row.Cluster, row.Time = q.Cluster, row.Time.UTC()
 			return row, err

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -19,8 +19,8 @@ import (
 // what a grain does when a commit fails: acquire again, ask for the key.
 type loader struct {
 	s       *Store
-	id      journal.Identity
-	f       journal.Fence
+	id      storeapi.Identity
+	f       storeapi.Fence
 	head    int64
 	acked   map[string]bool // keys that were answered OK, or found recorded
 	inDoubt *atomic.Int64   // commits whose answer got lost, of all loaders
@@ -42,11 +42,11 @@ func (l *loader) run(ctx context.Context, stop <-chan struct{}) error {
 }
 
 func (l *loader) once(ctx context.Context, key string) error {
-	k := journal.IdempotencyKey{Principal: "alice", Method: "Add", Key: key}
+	k := storeapi.IdempotencyKey{Principal: "alice", Method: "Add", Key: key}
 	for {
-		err := l.s.Append(ctx, l.f, journal.Batch{
-			Head: l.head, Events: []journal.Event{{Seq: l.head + 1, Time: time.Now(), Type: "added", Data: []byte(key)}},
-			Idempotency: []journal.Idempotency{{IdempotencyKey: k, Response: []byte(key), Expires: time.Now().Add(time.Hour)}},
+		err := l.s.Append(ctx, l.f, storeapi.Batch{
+			Head: l.head, Events: []storeapi.Event{{Seq: l.head + 1, Time: time.Now(), Type: "added", Data: []byte(key)}},
+			Idempotency: []storeapi.Idempotency{{IdempotencyKey: k, Response: []byte(key), Expires: time.Now().Add(time.Hour)}},
 		})
 		if err == nil {
 			l.head++
@@ -54,18 +54,18 @@ func (l *loader) once(ctx context.Context, key string) error {
 			l.commits.Add(1)
 			return nil
 		}
-		if errors.Is(err, journal.ErrInDoubt) {
+		if errors.Is(err, storeapi.ErrInDoubt) {
 			l.inDoubt.Add(1)
-		} else if !errors.Is(err, journal.ErrUnavailable) {
+		} else if !errors.Is(err, storeapi.ErrUnavailable) {
 			return fmt.Errorf("append: %w", err)
 		}
-		for l.f, l.head, err = l.s.Acquire(ctx, l.id, journal.Claim{Node: "n"}); err != nil; l.f, l.head, err = l.s.Acquire(ctx, l.id, journal.Claim{Node: "n"}) {
-			if !errors.Is(err, journal.ErrUnavailable) {
+		for l.f, l.head, err = l.s.Acquire(ctx, l.id, storeapi.Claim{Node: "n"}); err != nil; l.f, l.head, err = l.s.Acquire(ctx, l.id, storeapi.Claim{Node: "n"}) {
+			if !errors.Is(err, storeapi.ErrUnavailable) {
 				return fmt.Errorf("acquire: %w", err)
 			}
 		}
 		_, applied, err := l.s.FindIdempotency(ctx, l.f, k)
-		for errors.Is(err, journal.ErrUnavailable) {
+		for errors.Is(err, storeapi.ErrUnavailable) {
 			_, applied, err = l.s.FindIdempotency(ctx, l.f, k)
 		}
 		if err != nil || applied {
@@ -110,10 +110,10 @@ func TestINV4_INV5_AcknowledgedSurvivesACrashOfTheServerInTheMiddleOfALoad(t *te
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range loaders {
-		l := &loader{s: s, id: journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", i)}, acked: map[string]bool{}, commits: &commits, inDoubt: &inDoubt}
+		l := &loader{s: s, id: storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", i)}, acked: map[string]bool{}, commits: &commits, inDoubt: &inDoubt}
 		loaders[i] = l
 		var err error
-		l.f, l.head, err = s.Acquire(ctx, l.id, journal.Claim{Node: "n"})
+		l.f, l.head, err = s.Acquire(ctx, l.id, storeapi.Claim{Node: "n"})
 		check(t, err)
 		wg.Go(func() { errs[i] = l.run(ctx, stop) })
 	}

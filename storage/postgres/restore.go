@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/stdlib"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/backup"
 )
 
@@ -116,7 +116,7 @@ func loadTables(ctx context.Context, tx pgx.Tx, r *backup.Reader) error {
 	if _, err := tx.Exec(ctx, `SELECT nextval('index_gen')`); err != nil { // restored indexes have generation 1
 		return err
 	}
-	_, err = tx.Exec(ctx, `INSERT INTO cluster_pause (reason) VALUES ($1) ON CONFLICT (one) DO UPDATE SET reason = excluded.reason`, string(journal.PausedByRestore))
+	_, err = tx.Exec(ctx, `INSERT INTO cluster_pause (reason) VALUES ($1) ON CONFLICT (one) DO UPDATE SET reason = excluded.reason`, string(storeapi.PausedByRestore))
 	if err != nil {
 		return err
 	}

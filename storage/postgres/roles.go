@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // roles are whom a node's sessions work as. They are named after the owner of the
@@ -86,7 +86,7 @@ func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
 			return as, fmt.Errorf("postgres: create roles: %w", readError(ctx, err))
 		}
 		if try == rolesTries {
-			return as, fmt.Errorf("%w: cannot create the roles %s and %s: %w", journal.ErrUnavailable, as.tenant, as.system, err)
+			return as, fmt.Errorf("%w: cannot create the roles %s and %s: %w", storeapi.ErrUnavailable, as.tenant, as.system, err)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/pressly/goose/v3/lock"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/schema"
 )
 
@@ -190,7 +190,7 @@ func (m *migrator) patiently(ctx context.Context, what string, do func() error) 
 		case err == nil:
 			return nil
 		case sqlState(err) != codeLockWait || try == migrationTries:
-			if !errors.Is(err, journal.ErrUnavailable) {
+			if !errors.Is(err, storeapi.ErrUnavailable) {
 				err = readError(ctx, err)
 			}
 			return fmt.Errorf("postgres: %s: %w", what, err)

@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/schema"
 	"granary.dev/granary/storage/pgtest"
 )
@@ -59,7 +59,7 @@ func TestNodesThatStartAtOnceMigrateOnce(t *testing.T) {
 	wg.Wait()
 	check(t, errors.Join(errs...))
 	s := openAt(t, url)
-	_, _, err := s.Acquire(t.Context(), journal.Identity{Kind: "kb", Tenant: "a", ID: "k"}, journal.Claim{Node: "n"})
+	_, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "a", ID: "k"}, storeapi.Claim{Node: "n"})
 	check(t, err)
 }
 
@@ -68,8 +68,8 @@ func TestNodesThatStartAtOnceMigrateOnce(t *testing.T) {
 func TestH3_RollingUpgradeDoesNotStopTheNodesOfTheVersionBefore(t *testing.T) {
 	url := shared.Database(t)
 	s := openAt(t, url)
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "old version"})
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "old version"})
 	check(t, err)
 	// A session with an open transaction makes the migration wait, and try again.
 	slow, err := pgx.Connect(t.Context(), url)
@@ -88,7 +88,7 @@ func TestH3_RollingUpgradeDoesNotStopTheNodesOfTheVersionBefore(t *testing.T) {
 	}()
 	head := int64(0)
 	for waiting := true; waiting; { // appends until the migration has waited for the slow one, and a while after
-		check(t, s.Append(t.Context(), f, journal.Batch{Head: head, Events: testEvents(head, 1, "e")}))
+		check(t, s.Append(t.Context(), f, storeapi.Batch{Head: head, Events: testEvents(head, 1, "e")}))
 		head++
 		select {
 		case err := <-migrated:
@@ -100,20 +100,20 @@ func TestH3_RollingUpgradeDoesNotStopTheNodesOfTheVersionBefore(t *testing.T) {
 		err := rowOf(t.Context(), root(t, s.commits), `SELECT EXISTS (SELECT 1 FROM pg_stat_activity
 			WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE '%ADD COLUMN shard%')`, nil, &blocked)
 		if check(t, err); blocked {
-			check(t, s.Append(t.Context(), f, journal.Batch{Head: head, Events: testEvents(head, 1, "behind the migration")}))
+			check(t, s.Append(t.Context(), f, storeapi.Batch{Head: head, Events: testEvents(head, 1, "behind the migration")}))
 			head++
 			if !slow.PgConn().IsClosed() {
 				check(t, slow.Close(t.Context()))
 			}
 		}
 	}
-	check(t, s.SaveSnapshot(t.Context(), f, journal.Snapshot{Seq: head, State: []byte("s")}))
+	check(t, s.SaveSnapshot(t.Context(), f, storeapi.Snapshot{Seq: head, State: []byte("s")}))
 	again := openAt(t, url) // this version, restarted on the newer schema
 	list, err := again.Events(t.Context(), id, 0, 100_000)
 	if check(t, err); int64(len(list)) != head {
 		t.Fatalf("%d events of %d", len(list), head)
 	}
-	check(t, again.Append(t.Context(), f, journal.Batch{Head: head, Events: testEvents(head, 1, "e")}))
+	check(t, again.Append(t.Context(), f, storeapi.Batch{Head: head, Events: testEvents(head, 1, "e")}))
 
 	// Two versions on, the floor rises above this binary.
 	check(t, migrateTo(t.Context(), t, url, map[string]string{
@@ -192,19 +192,19 @@ func TestI1_MigrationNotesWhatFormerTenantsHad(t *testing.T) {
 	check(t, srv.Do(t.Context(), "postgres", `CREATE ROLE app LOGIN PASSWORD 'app' CREATEROLE`), srv.Do(t.Context(), "postgres", `CREATE DATABASE kb OWNER app`))
 	url := strings.Replace(srv.URL("kb"), "granary:"+srv.Password(), "app:app", 1)
 	s := openAt(t, url)
-	identity := func(tenant, kind, id string) journal.Identity {
-		return journal.Identity{Tenant: tenant, Kind: kind, ID: id}
+	identity := func(tenant, kind, id string) storeapi.Identity {
+		return storeapi.Identity{Tenant: tenant, Kind: kind, ID: id}
 	}
 	for _, c := range []struct {
-		id     journal.Identity
+		id     storeapi.Identity
 		erased bool
 	}{
 		{identity("twice", "tenant", "twice"), true}, {identity("twice", "kb", "k"), true}, {identity("twice", "kb", "fresh"), false},
 		{identity("once", "tenant", "once"), false}, {identity("once", "kb", "k"), true},
 	} {
-		f, _, err := s.Acquire(t.Context(), c.id, journal.Claim{Node: "n"})
+		f, _, err := s.Acquire(t.Context(), c.id, storeapi.Claim{Node: "n"})
 		check(t, err)
-		check(t, s.Append(t.Context(), f, journal.Batch{Events: []journal.Event{{Seq: 1, Type: "x"}, {Seq: 2, Type: "x"}}}))
+		check(t, s.Append(t.Context(), f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "x"}, {Seq: 2, Type: "x"}}}))
 		if c.erased {
 			check(t, s.Erase(t.Context(), f))
 		}
@@ -219,7 +219,7 @@ func TestI1_MigrationNotesWhatFormerTenantsHad(t *testing.T) {
 	}
 	check(t, db.Close())
 	s = openAt(t, url)
-	for id, want := range map[journal.Identity]int64{
+	for id, want := range map[storeapi.Identity]int64{
 		identity("twice", "tenant", "twice"): 2, identity("twice", "kb", "k"): 2, identity("twice", "kb", "fresh"): 0,
 		identity("once", "tenant", "once"): 0, identity("once", "kb", "k"): 0,
 	} {

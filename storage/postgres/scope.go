@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/crashpoint"
 )
 
@@ -69,7 +69,7 @@ func (t tenantPool) transact(ctx context.Context, run func(context.Context, quer
 func (t tenantPool) guarded(ctx context.Context, do func(context.Context) error) error {
 	err := t.breaker.Run(ctx, do)
 	if breaker.IsRejected(err) {
-		return fmt.Errorf("%w: %w", journal.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // BenchmarkIsolation: what naming the tenant costs. The same statements run as the
@@ -17,23 +17,23 @@ import (
 // is plain over isolated in time: 1 is that it costs nothing.
 func BenchmarkIsolation(b *testing.B) {
 	s, _ := benchStores(b)
-	id := func(w int) journal.Identity {
-		return journal.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)}
+	id := func(w int) storeapi.Identity {
+		return storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)}
 	}
 	const grains = 64
-	fences := make([]journal.Fence, grains)
+	fences := make([]storeapi.Fence, grains)
 	heads := make([]int64, grains)
 	for w := range grains {
-		f, _, err := s.Acquire(b.Context(), id(w), journal.Claim{Node: "n"})
+		f, _, err := s.Acquire(b.Context(), id(w), storeapi.Claim{Node: "n"})
 		fences[w] = f
-		check(b, err, s.Append(b.Context(), f, journal.Batch{Events: testEvents(0, 20, "e")}))
+		check(b, err, s.Append(b.Context(), f, storeapi.Batch{Events: testEvents(0, 20, "e")}))
 		heads[w] = 20
 	}
 	scoped, plain := runner(s.commits.of("acme")), runner(root(b, s.commits))
 	b.Cleanup(root(b, s.commits).Close)
 	works := map[string]func(p runner, w int) error{
 		"append": func(p runner, w int) error {
-			batch := journal.Batch{Head: heads[w], Events: testEvents(heads[w], 1, "document.added")}
+			batch := storeapi.Batch{Head: heads[w], Events: testEvents(heads[w], 1, "document.added")}
 			err := p.write(context.Background(), func(ctx context.Context, q querier) error { return s.appendBatch(ctx, q, fences[w], batch) })
 			heads[w]++
 			return err

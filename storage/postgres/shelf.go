@@ -8,10 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// PutEntry implements journal.TTLStore. The database's clock says when the time is over, so
+// PutEntry implements storeapi.TTLStore. The database's clock says when the time is over, so
 // that it is for all nodes at once.
 func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
@@ -26,19 +26,19 @@ func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, 
 		tenant, key, ttl, blob(value))
 }
 
-// GetEntry implements journal.TTLStore.
+// GetEntry implements storeapi.TTLStore.
 func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte, err error) {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return nil, err
 	}
 	err = s.row(ctx, tenant, `SELECT value FROM shelf WHERE tenant = $1 AND key = $2 AND expires > clock_timestamp()`, []any{tenant, key}, &value)
 	if isNoRows(err) {
-		return nil, fmt.Errorf("%w: cached value", journal.ErrNotFound)
+		return nil, fmt.Errorf("%w: cached value", storeapi.ErrNotFound)
 	}
 	return value, err
 }
 
-// ListEntries implements journal.TTLStore.
+// ListEntries implements storeapi.TTLStore.
 func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]string, error) {
 	if err := checkKeys("tenant", tenant, "prefix", prefix); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]strin
 		[]any{tenant, prefix, prefix + string(utf8.MaxRune)}, pgx.RowTo[string])
 }
 
-// DeleteEntry implements journal.TTLStore.
+// DeleteEntry implements storeapi.TTLStore.
 func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	return execute(ctx, s.bulk.of(tenant), `DELETE FROM shelf WHERE tenant = $1 AND key = $2`, tenant, key)
 }
 
-// ClearEntries implements journal.TTLStore.
+// ClearEntries implements storeapi.TTLStore.
 func (s *Store) ClearEntries(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err

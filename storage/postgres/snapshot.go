@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // holderRow is the owner row under its fence, locked until the transaction
@@ -17,7 +17,7 @@ const holderRow = `
 	FOR UPDATE`
 
 // fenceArgs are the parameters $1…$5 of every fenced statement.
-func fenceArgs(f journal.Fence, more ...any) []any {
+func fenceArgs(f storeapi.Fence, more ...any) []any {
 	return append([]any{f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, f.Epoch, f.Activation}, more...)
 }
 
@@ -30,9 +30,9 @@ const saveSnapshot = `WITH fenced AS (` + holderRow + `), put AS (
 	DELETE FROM snapshots WHERE tenant = $1 AND kind = $2::text || '/' || $3::text AND id = ANY($13::text[]) AND EXISTS (SELECT FROM put))
 	SELECT head FROM fenced`
 
-// SaveSnapshot implements journal.Store. A snapshot of before an erasure is
+// SaveSnapshot implements storeapi.Store. A snapshot of before an erasure is
 // as old as any and is ignored; one beyond the head is refused.
-func (s *Store) SaveSnapshot(ctx context.Context, f journal.Fence, snap journal.Snapshot) error {
+func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeapi.Snapshot) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (s *Store) SaveSnapshot(ctx context.Context, f journal.Fence, snap journal.
 	})
 }
 
-func saveSnapshotOn(ctx context.Context, q querier, f journal.Fence, snap journal.Snapshot, packed bool, sum int64, state []byte) error {
+func saveSnapshotOn(ctx context.Context, q querier, f storeapi.Fence, snap storeapi.Snapshot, packed bool, sum int64, state []byte) error {
 	id, seq := snap.StoredAs(f.Identity), snap.Seq
 	var head int64
 	err := q.QueryRow(ctx, saveSnapshot, fenceArgs(f, seq, packed, sum, state, blob(snap.Hash), id.Kind, id.ID, snap.Obsolete)...).Scan(&head)
@@ -59,14 +59,14 @@ func saveSnapshotOn(ctx context.Context, q querier, f journal.Fence, snap journa
 	return err
 }
 
-// LoadSnapshot implements journal.Store. journal.ErrCorrupt when the stored
+// LoadSnapshot implements storeapi.Store. storeapi.ErrCorrupt when the stored
 // bytes do not match their checksum: the holder can still replay all events.
-func (s *Store) LoadSnapshot(ctx context.Context, id journal.Identity) (journal.Snapshot, error) {
+func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeapi.Snapshot, error) {
 	if err := checkIdentity(id); err != nil {
-		return journal.Snapshot{}, err
+		return storeapi.Snapshot{}, err
 	}
 	var (
-		snap   journal.Snapshot
+		snap   storeapi.Snapshot
 		packed bool
 		sum    int64
 		stored []byte
@@ -75,19 +75,19 @@ func (s *Store) LoadSnapshot(ctx context.Context, id journal.Identity) (journal.
 		SELECT seq, packed, state_sum, state, hash FROM snapshots WHERE tenant = $1 AND kind = $2 AND id = $3`,
 		[]any{id.Tenant, id.Kind, id.ID}, &snap.Seq, &packed, &sum, &stored, &snap.Hash)
 	if isNoRows(err) {
-		return journal.Snapshot{}, fmt.Errorf("%w: snapshot of %s", journal.ErrNotFound, id)
+		return storeapi.Snapshot{}, fmt.Errorf("%w: snapshot of %s", storeapi.ErrNotFound, id)
 	}
 	if err != nil {
-		return journal.Snapshot{}, err
+		return storeapi.Snapshot{}, err
 	}
 	if snap.State, err = s.codec.Unpack(stored, packed, uint32(sum)); err != nil {
-		return journal.Snapshot{}, fmt.Errorf("state of %s at %d: %w", id, snap.Seq, err)
+		return storeapi.Snapshot{}, fmt.Errorf("state of %s at %d: %w", id, snap.Seq, err)
 	}
 	return snap, nil
 }
 
-// SnapshotParts implements journal.Store.
-func (s *Store) SnapshotParts(ctx context.Context, id journal.Identity) ([]string, error) {
+// SnapshotParts implements storeapi.Store.
+func (s *Store) SnapshotParts(ctx context.Context, id storeapi.Identity) ([]string, error) {
 	return collect(ctx, s.bulk.of(id.Tenant), `SELECT id FROM snapshots WHERE tenant = $1 AND kind = $2 ORDER BY id`,
 		[]any{id.Tenant, id.Shard("").Kind}, pgx.RowTo[string])
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/auditblock"
 )
 
@@ -149,15 +149,15 @@ func useBuiltStatements(t *testing.T, s *Store) {
 		t.Helper()
 		check(t, err)
 	}
-	f, _, err := s.Acquire(ctx, journal.Identity{Kind: "kb", Tenant: "acme", ID: "kb"}, journal.Claim{Node: "n"})
-	a := journal.Attempt{Scope: journal.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
+	f, _, err := s.Acquire(ctx, storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "kb"}, storeapi.Claim{Node: "n"})
+	a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
 	check(t, err, s.PutChunks(ctx, f, a, testChunks(2, 0)), putTestVectors(ctx, s, f, a.Scope, 0, 2))
 	must(s.DeleteAttempts(ctx, a.Scope, []string{a.ID}))
 	for kind, table := range sealedTables {
 		key := slices.Repeat([]string{"1"}, len(table.key))
 		must(s.SealedRows(ctx, "acme", kind, nil, nil, 1))
 		must(s.SealedRows(ctx, "acme", kind, nil, key, 1))
-		must(s.PutSealed(ctx, "acme", kind, journal.SealedRow{Key: key}, nil))
+		must(s.PutSealed(ctx, "acme", kind, storeapi.SealedRow{Key: key}, nil))
 	}
 	for _, size := range []int{1, blobPart + 1} {
 		w, err := s.CreateSealedBlob(ctx, "acme")
@@ -165,13 +165,13 @@ func useBuiltStatements(t *testing.T, s *Store) {
 		must(w.Write(make([]byte, size)))
 		check(t, w.CommitSealed(ctx, int64(size), nil))
 	}
-	check(t, s.PutAccesses(ctx, []journal.Access{{Tenant: "acme", Stream: "s", Seq: 1, Time: now, User: []byte("alice"), Count: 1}}))
+	check(t, s.PutAccesses(ctx, []storeapi.Access{{Tenant: "acme", Stream: "s", Seq: 1, Time: now, User: []byte("alice"), Count: 1}}))
 	for _, second := range []bool{false, true} {
 		tenant := map[bool]string{true: "acme"}[second]
-		must(s.Accesses(ctx, journal.AccessQuery{Tenant: "acme", NewestFirst: second, Limit: 1}))
-		must(s.Owners(ctx, journal.OwnerQuery{Tenant: tenant, Limit: 1}))
+		must(s.Accesses(ctx, storeapi.AccessQuery{Tenant: "acme", NewestFirst: second, Limit: 1}))
+		must(s.Owners(ctx, storeapi.OwnerQuery{Tenant: tenant, Limit: 1}))
 		must(s.Usage(ctx, tenant, 0, 1))
-		must(s.Receipts(ctx, journal.ReceiptQuery{Tenant: "acme", NamePrefix: tenant, Limit: 1}))
+		must(s.Receipts(ctx, storeapi.ReceiptQuery{Tenant: "acme", NamePrefix: tenant, Limit: 1}))
 	}
 	check(t, insertBlock(ctx, s.wide, &auditblock.Block{Tenant: "acme", Data: []byte{}}))
 	must(s.RetireAccesses(ctx, "acme", "s", 1, 10))

@@ -13,11 +13,11 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// Store implements journal.Store, journal.BlobStore and journal.ChunkStore on
+// Store implements storeapi.Store, storeapi.BlobStore and storeapi.ChunkStore on
 // one database, which any number of nodes share. Safe for concurrent use.
 type Store struct {
 	log     *slog.Logger
@@ -43,18 +43,18 @@ type Store struct {
 }
 
 var (
-	_ journal.Store        = (*Store)(nil)
-	_ journal.BlobStore    = (*Store)(nil)
-	_ journal.ChunkStore   = (*Store)(nil)
-	_ journal.CounterStore = (*Store)(nil)
-	_ journal.SealedStore  = (*Store)(nil)
-	_ journal.AuditStore   = (*Store)(nil)
-	_ journal.Directory    = (*Store)(nil)
-	_ journal.TTLStore     = (*Store)(nil)
+	_ storeapi.Store        = (*Store)(nil)
+	_ storeapi.BlobStore    = (*Store)(nil)
+	_ storeapi.ChunkStore   = (*Store)(nil)
+	_ storeapi.CounterStore = (*Store)(nil)
+	_ storeapi.SealedStore  = (*Store)(nil)
+	_ storeapi.AuditStore   = (*Store)(nil)
+	_ storeapi.Directory    = (*Store)(nil)
+	_ storeapi.TTLStore     = (*Store)(nil)
 )
 
 // Open connects, brings the schema up to date and starts the collector.
-// Errors: ErrInvalid when the address is not one, journal.ErrUnavailable when
+// Errors: ErrInvalid when the address is not one, storeapi.ErrUnavailable when
 // the database cannot be reached, ErrNewerSchema when this binary is too old
 // for it. Close the store when done.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
@@ -114,7 +114,7 @@ func (s *Store) checkEncoding(ctx context.Context) error {
 
 // Close ends the collector, waits for the operations under way (each is
 // bounded by its time-out) and closes the connections. Later operations fail
-// with journal.ErrUnavailable. Idempotent.
+// with storeapi.ErrUnavailable. Idempotent.
 func (s *Store) Close() error {
 	s.closeOnce.Do(func() {
 		s.collector()

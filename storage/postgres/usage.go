@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/tally"
 )
 
@@ -27,7 +27,7 @@ func usagePart(who string) int32 {
 // each other and not both.
 var (
 	movedUsage = tally.Columns("%[1]s = u.%[1]s + excluded.%[1]s")
-	usageTypes = strings.Repeat(", $%d::bigint[]", len(tally.Values(&journal.Usage{})))
+	usageTypes = strings.Repeat(", $%d::bigint[]", len(tally.Values(&storeapi.Usage{})))
 	// appendUsage is a part of appends; see append.go.
 	appendUsage = `, used AS (
 	INSERT INTO usage_days AS u (tenant, day, part, ` + tally.Columns("%s") + `)
@@ -53,16 +53,16 @@ func numbered(params string, from int) string {
 }
 
 // usageArgs are days and parts, and a column for each value.
-func usageArgs(part int32, days []journal.DayUsage) []any {
-	args := []any{column(days, func(u *journal.DayUsage) int32 { return int32(u.Day) }), column(days, func(*journal.DayUsage) int32 { return part })}
-	for i := range tally.Values(&journal.Usage{}) {
-		args = append(args, column(days, func(u *journal.DayUsage) int64 { return *tally.Values(&u.Usage)[i] }))
+func usageArgs(part int32, days []storeapi.DayUsage) []any {
+	args := []any{column(days, func(u *storeapi.DayUsage) int32 { return int32(u.Day) }), column(days, func(*storeapi.DayUsage) int32 { return part })}
+	for i := range tally.Values(&storeapi.Usage{}) {
+		args = append(args, column(days, func(u *storeapi.DayUsage) int64 { return *tally.Values(&u.Usage)[i] }))
 	}
 	return args
 }
 
 // countAccesses counts records that are new, in the transaction that has taken them.
-func countAccesses(ctx context.Context, q querier, fresh []journal.Access) error {
+func countAccesses(ctx context.Context, q querier, fresh []storeapi.Access) error {
 	if len(fresh) == 0 {
 		return nil
 	}
@@ -84,7 +84,7 @@ func countAccesses(ctx context.Context, q querier, fresh []journal.Access) error
 	if len(days) == 0 {
 		return nil
 	}
-	args := usageArgs(usagePart(fresh[0].Stream), column(days, func(r *tally.Row) journal.DayUsage { return r.DayUsage }))
+	args := usageArgs(usagePart(fresh[0].Stream), column(days, func(r *tally.Row) storeapi.DayUsage { return r.DayUsage }))
 	_, err = q.Exec(ctx, addUsage, append([]any{column(days, func(r *tally.Row) string { return r.Tenant })}, args...)...)
 	return err
 }
@@ -151,18 +151,18 @@ func usersOf(ctx context.Context, q querier, users []tally.User, lock string) (m
 	var days int64
 	_, err = pgx.ForEachRow(rows, []any{&u.Tenant, &hash, &last, &days}, func() error {
 		u.Hash = string(hash)
-		out[u] = tally.Seen{Last: journal.Day(last), Days: uint64(days)}
+		out[u] = tally.Seen{Last: storeapi.Day(last), Days: uint64(days)}
 		return nil
 	})
 	return out, err
 }
 
-// Usage implements journal.UsageStore.
-func (s *Store) Usage(ctx context.Context, tenant string, from, to journal.Day) ([]journal.DayUsage, error) {
+// Usage implements storeapi.UsageStore.
+func (s *Store) Usage(ctx context.Context, tenant string, from, to storeapi.Day) ([]storeapi.DayUsage, error) {
 	if err := checkText("tenant", tenant); err != nil {
 		return nil, err
 	}
-	scan := func(r pgx.CollectableRow) (u journal.DayUsage, err error) {
+	scan := func(r pgx.CollectableRow) (u storeapi.DayUsage, err error) {
 		err = r.Scan(tally.Fields(&u)...)
 		return u, err
 	}
@@ -174,9 +174,9 @@ func (s *Store) Usage(ctx context.Context, tenant string, from, to journal.Day) 
 		[]any{int32(from), int32(to), tenant}, scan)
 }
 
-// EndUsage implements journal.UsageStore. It moves rows from the tenant to nobody, which the
+// EndUsage implements storeapi.UsageStore. It moves rows from the tenant to nobody, which the
 // tenant's own role may not.
-func (s *Store) EndUsage(ctx context.Context, f journal.Fence, at time.Time) error {
+func (s *Store) EndUsage(ctx context.Context, f storeapi.Fence, at time.Time) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
@@ -204,8 +204,8 @@ func (s *Store) EndUsage(ctx context.Context, f journal.Fence, at time.Time) err
 	})
 }
 
-// PutLife implements journal.UsageStore.
-func (s *Store) PutLife(ctx context.Context, l journal.NodeDay) error {
+// PutLife implements storeapi.UsageStore.
+func (s *Store) PutLife(ctx context.Context, l storeapi.NodeDay) error {
 	if err := checkKeys("life", l.Life); err != nil {
 		return err
 	}
@@ -214,13 +214,13 @@ func (s *Store) PutLife(ctx context.Context, l journal.NodeDay) error {
 		int32(l.Day), l.Life, blob(l.Up), l.Searches, l.Relevance)
 }
 
-// Lives implements journal.UsageStore.
-func (s *Store) Lives(ctx context.Context, from, to journal.Day) (list []journal.NodeDay, first journal.Day, err error) {
+// Lives implements storeapi.UsageStore.
+func (s *Store) Lives(ctx context.Context, from, to storeapi.Day) (list []storeapi.NodeDay, first storeapi.Day, err error) {
 	if err := rowOf(ctx, s.across(forUsage), `SELECT coalesce(min(day), $1) FROM usage_lives`, []any{int32(to)}, &first); err != nil {
 		return nil, 0, err
 	}
 	list, err = collect(ctx, s.across(forUsage), `SELECT day, life, up, searches, relevance FROM usage_lives
-		WHERE day BETWEEN $1 AND $2 ORDER BY day, life`, []any{int32(from), int32(to)}, func(r pgx.CollectableRow) (l journal.NodeDay, err error) {
+		WHERE day BETWEEN $1 AND $2 ORDER BY day, life`, []any{int32(from), int32(to)}, func(r pgx.CollectableRow) (l storeapi.NodeDay, err error) {
 		err = r.Scan(&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance)
 		return l, err
 	})

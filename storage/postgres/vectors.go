@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -21,9 +21,9 @@ type vectorRow struct {
 	data  []byte
 }
 
-// PutVectors implements journal.ChunkStore. Many vectors are written in parts:
+// PutVectors implements storeapi.ChunkStore. Many vectors are written in parts:
 // after a failure some may be there, which a checkpoint is for.
-func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scope, model string, v []journal.Vectors) error {
+func (s *Store) PutVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, model string, v []storeapi.Vectors) error {
 	if err := errors.Join(checkWriter(f, sc), checkKeys("model", model)); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 	return nil
 }
 
-func insertVectors(ctx context.Context, p runner, f journal.Fence, sc journal.Scope, model string, rows []vectorRow) error {
+func insertVectors(ctx context.Context, p runner, f storeapi.Fence, sc storeapi.Scope, model string, rows []vectorRow) error {
 	return execute(ctx, p, `WITH guard AS MATERIALIZED (
 			SELECT `+guard+`
 		)
@@ -73,14 +73,14 @@ func insertVectors(ctx context.Context, p runner, f journal.Fence, sc journal.Sc
 			column(rows, func(r *vectorRow) []byte { return r.data }))...)
 }
 
-// VectorsByHash implements journal.ChunkStore. journal.ErrCorrupt when one of
+// VectorsByHash implements storeapi.ChunkStore. storeapi.ErrCorrupt when one of
 // them does not match its checksum.
-func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model string, hashes []string,
-) (map[string]journal.Vectors, error) {
+func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model string, hashes []string,
+) (map[string]storeapi.Vectors, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
-	out := make(map[string]journal.Vectors, len(hashes))
+	out := make(map[string]storeapi.Vectors, len(hashes))
 	if len(hashes) == 0 {
 		return out, nil
 	}
@@ -88,7 +88,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 		SELECT v.* FROM unnest($3::text[]) AS h (hash), LATERAL (
 			SELECT hash, space, data FROM vectors WHERE tenant = $1 AND uid = $2 AND hash = h.hash AND model = $4 LIMIT 1) AS v`,
 		[]any{sc.Tenant, sc.UID, hashes, model}, func(r pgx.CollectableRow) (struct{}, error) {
-			var v journal.Vectors
+			var v storeapi.Vectors
 			var data pgtype.DriverBytes // valid until the next row; decoding copies
 			if err := r.Scan(&v.Hash, &v.Space, &data); err != nil {
 				return struct{}{}, err
@@ -105,14 +105,14 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	return out, nil
 }
 
-// ListVectors implements journal.ChunkStore.
-func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after string, limit int) (page []journal.Vectors, next string, err error) {
+// ListVectors implements storeapi.ChunkStore.
+func (s *Store) ListVectors(ctx context.Context, sc storeapi.Scope, model, after string, limit int) (page []storeapi.Vectors, next string, err error) {
 	if err := checkScope(sc); err != nil {
 		return nil, "", err
 	}
 	page, err = collect(ctx, s.bulk.of(sc.Tenant), `
 		SELECT hash, space, data FROM vectors WHERE tenant = $1 AND uid = $2 AND model = $3 AND hash > $4 ORDER BY hash LIMIT $5`,
-		[]any{sc.Tenant, sc.UID, model, after, limit}, func(r pgx.CollectableRow) (v journal.Vectors, err error) {
+		[]any{sc.Tenant, sc.UID, model, after, limit}, func(r pgx.CollectableRow) (v storeapi.Vectors, err error) {
 			var data pgtype.DriverBytes // valid until the next row; decoding copies
 			if err = r.Scan(&v.Hash, &v.Space, &data); err == nil {
 				_ = s.codec.ReadVectors(&v, data) // leaves a corrupt one empty
@@ -123,8 +123,8 @@ func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after 
 	return page, next, err
 }
 
-// DeleteVectors implements journal.ChunkStore, in bounded steps.
-func (s *Store) DeleteVectors(ctx context.Context, f journal.Fence, sc journal.Scope, model string) (int, error) {
+// DeleteVectors implements storeapi.ChunkStore, in bounded steps.
+func (s *Store) DeleteVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, model string) (int, error) {
 	if err := errors.Join(checkWriter(f, sc), checkKeys("model", model)); err != nil {
 		return 0, err
 	}

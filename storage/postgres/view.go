@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // viewBody is what of a view is stored as JSON; the rest has columns of its own.
@@ -76,10 +76,10 @@ func decodeView(version int64, body []byte, fingerprint *string, committed *time
 	}
 	var b viewBody
 	if err := json.Unmarshal(body, &b); err != nil {
-		return nil, fmt.Errorf("%w: view %d of the cluster: %w", journal.ErrCorrupt, version, err)
+		return nil, fmt.Errorf("%w: view %d of the cluster: %w", storeapi.ErrCorrupt, version, err)
 	}
 	if fingerprint == nil || committed == nil {
-		return nil, fmt.Errorf("%w: view %d of the cluster lacks columns", journal.ErrCorrupt, version)
+		return nil, fmt.Errorf("%w: view %d of the cluster lacks columns", storeapi.ErrCorrupt, version)
 	}
 	v.Round, v.Fingerprint, v.CommittedAt = b.Round, *fingerprint, committed.UTC()
 	for _, m := range b.Members {

@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
@@ -189,7 +189,7 @@ func raceBurial(t *testing.T, s *Store, order string) (renewed bool, err error) 
 
 func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired bool, err error) {
 	v := twoNodes(t, s)
-	id := journal.Identity{Kind: "kb", Tenant: "acme", ID: uuid.NewString()}
+	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: uuid.NewString()}
 	if known {
 		_, _, err := s.Acquire(t.Context(), id, longPlaced(v, "b"))
 		check(t, err)
@@ -197,7 +197,7 @@ func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired
 	next, err := v.Relocate("acme", "a") // the claim names the view before
 	check(t, err)
 	var committed time.Time
-	f := journal.Fence{Identity: id, Activation: uuid.NewString(), Node: nodeID("a").String()}
+	f := storeapi.Fence{Identity: id, Activation: uuid.NewString(), Node: nodeID("a").String()}
 	o := newSession(t, root(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
 		return acquireOn(ctx, q, &f, new(int64), longPlaced(v, "a"), s.ttl)
 	}, func(ctx context.Context, q querier) error {
@@ -211,7 +211,7 @@ func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired
 	}
 	owner, err := s.Owner(t.Context(), id)
 	switch {
-	case !acquired && known && owner.Node != nodeID("b").String(), !acquired && !known && !errors.Is(err, journal.ErrNotFound):
+	case !acquired && known && owner.Node != nodeID("b").String(), !acquired && !known && !errors.Is(err, storeapi.ErrNotFound):
 		return acquired, fmt.Errorf("refused, but the owner row is %+v, %w", owner, err)
 	case acquired && !owner.Since.Before(committed):
 		return acquired, fmt.Errorf("%w: acquired %v after it", errTooLate, owner.Since.Sub(committed))

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/qdranttest"
 )
@@ -101,28 +101,28 @@ func conversation(t *testing.T) (out []exchange, requests []tapped) {
 	})
 	s, ctx := open(t, qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Prefix: "answers"}), t.Context()
 	id := func(n int) string { return fmt.Sprintf("%08d-0000-4000-8000-000000000000", n) }
-	mine := journal.Scope{Tenant: "acme", UID: id(1)}
-	a := journal.Attempt{Scope: mine, Document: "a", Version: 1, ID: id(2)}
-	b := journal.Attempt{Scope: mine, Document: "b", Version: 1, ID: id(3)}
-	other := journal.Attempt{Scope: journal.Scope{Tenant: "other", UID: id(4)}, Document: "a", Version: 1, ID: id(5)}
-	for _, x := range []journal.Attempt{a, b, other} {
-		points := []journal.Point{{Vectors: [][]float32{{1, 0, 0}, {0, 3, 4}}}, {Ordinal: 1, Vectors: [][]float32{{.5, .5, 0}}}}
+	mine := storeapi.Scope{Tenant: "acme", UID: id(1)}
+	a := storeapi.Attempt{Scope: mine, Document: "a", Version: 1, ID: id(2)}
+	b := storeapi.Attempt{Scope: mine, Document: "b", Version: 1, ID: id(3)}
+	other := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "other", UID: id(4)}, Document: "a", Version: 1, ID: id(5)}
+	for _, x := range []storeapi.Attempt{a, b, other} {
+		points := []storeapi.Point{{Vectors: [][]float32{{1, 0, 0}, {0, 3, 4}}}, {Ordinal: 1, Vectors: [][]float32{{.5, .5, 0}}}}
 		if x == b {
-			points = []journal.Point{{Vectors: [][]float32{{.2, .9, 0}}}}
+			points = []storeapi.Point{{Vectors: [][]float32{{.2, .9, 0}}}}
 		}
 		must(t, s.PutPoints(ctx, x, "m", points))
 	}
-	wantReason(t, s.PutPoints(ctx, a, "m", []journal.Point{{Vectors: [][]float32{{1, 0, 0}, {1, 0}}}}), journal.ReasonVectorsRejected)
-	near := func(q journal.NearestQuery) {
+	wantReason(t, s.PutPoints(ctx, a, "m", []storeapi.Point{{Vectors: [][]float32{{1, 0, 0}, {1, 0}}}}), storeapi.ReasonVectorsRejected)
+	near := func(q storeapi.NearestQuery) {
 		t.Helper()
-		q.Model, q.Limit, q.Vectors = "m", 5, []journal.SpaceVector{{Vector: []float32{2, .5, 0}}}
+		q.Model, q.Limit, q.Vectors = "m", 5, []storeapi.SpaceVector{{Vector: []float32{2, .5, 0}}}
 		_, _, err := s.NearestPoints(ctx, mine, q)
 		must(t, err)
 	}
-	near(journal.NearestQuery{})
-	near(journal.NearestQuery{Attempts: []string{a.ID, id(9)}, Score: []journal.PointRef{{Document: "b", Attempt: b.ID}, {Document: "b", Attempt: b.ID, Ordinal: 7}}})
-	near(journal.NearestQuery{Attempts: []string{a.ID}, Except: true})
-	_, _, err := s.NearestPoints(ctx, mine, journal.NearestQuery{Model: "none", Limit: 1, Vectors: []journal.SpaceVector{{Vector: []float32{1}}}})
+	near(storeapi.NearestQuery{})
+	near(storeapi.NearestQuery{Attempts: []string{a.ID, id(9)}, Score: []storeapi.PointRef{{Document: "b", Attempt: b.ID}, {Document: "b", Attempt: b.ID, Ordinal: 7}}})
+	near(storeapi.NearestQuery{Attempts: []string{a.ID}, Except: true})
+	_, _, err := s.NearestPoints(ctx, mine, storeapi.NearestQuery{Model: "none", Limit: 1, Vectors: []storeapi.SpaceVector{{Vector: []float32{1}}}})
 	must(t, err)
 	_, err = s.CountPoints(ctx, a, "m")
 	must(t, err)

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/qdranttest"
 	"granary.dev/granary/storage/storagetest"
@@ -50,7 +50,7 @@ func TestConformance(t *testing.T) {
 		} {
 			t.Run(name, func(t *testing.T) {
 				c.Address = s.Addr()
-				storagetest.RunVectors(t, func(t *testing.T) journal.VectorStore { return open(t, c) })
+				storagetest.RunVectors(t, func(t *testing.T) storeapi.VectorStore { return open(t, c) })
 			})
 		}
 	})

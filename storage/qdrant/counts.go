@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -17,9 +17,9 @@ const (
 	scrollPoints = 4096
 )
 
-// AttemptPoints implements [journal.VectorStore]. It asks for one facet, and pages through the points if Qdrant's
+// AttemptPoints implements [storeapi.VectorStore]. It asks for one facet, and pages through the points if Qdrant's
 // strict mode refuses a facet of that size.
-func (s *Store) AttemptPoints(ctx context.Context, sc journal.Scope, model string) (map[string]int, error) {
+func (s *Store) AttemptPoints(ctx context.Context, sc storeapi.Scope, model string) (map[string]int, error) {
 	names, err := s.names(ctx, s.of(model))
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func mayBeStrictMode(err error) bool {
 	return status.Code(err) == codes.InvalidArgument || status.Code(err) == codes.PermissionDenied
 }
 
-func (s *Store) countByFacet(ctx context.Context, collection string, sc journal.Scope, counts map[string]int) error {
+func (s *Store) countByFacet(ctx context.Context, collection string, sc storeapi.Scope, counts map[string]int) error {
 	ctx, cancel := writing(ctx)
 	defer cancel()
 	r, err := s.points.Facet(ctx, &qd.FacetCounts{CollectionName: collection, Key: fieldAttempt, Filter: of(sc),
@@ -54,7 +54,7 @@ func (s *Store) countByFacet(ctx context.Context, collection string, sc journal.
 }
 
 // countByScroll halves its pages until they are within max_query_limit.
-func (s *Store) countByScroll(ctx context.Context, collection string, sc journal.Scope, counts map[string]int) error {
+func (s *Store) countByScroll(ctx context.Context, collection string, sc storeapi.Scope, counts map[string]int) error {
 	var offset *qd.PointId
 	for limit := uint32(scrollPoints); ; {
 		within, cancel := writing(ctx)

@@ -1,5 +1,5 @@
 // Package qdrant keeps the vectors of knowledge bases in a Qdrant server, the adapter of
-// [journal.VectorStore].
+// [storeapi.VectorStore].
 //
 // Authority: none. The journal says which attempt of a document counts, and the chunk store
 // has all vectors; what is here can be made again from them.

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // failure turns an error of the client into one of the port. ctx is the caller's: one who
@@ -20,26 +20,26 @@ func failure(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	out := &journal.VectorStoreError{Err: err}
+	out := &storeapi.VectorStoreError{Err: err}
 	if errors.Is(err, errPaused) {
-		out.Reason = journal.ReasonVectorsUnavailable
+		out.Reason = storeapi.ReasonVectorsUnavailable
 		out.Message = "The vector store is not used while the cluster is paused. An operator can run granary cluster resume."
 		return out
 	}
 	switch s, _ := status.FromError(err); s.Code() {
 	case codes.Unauthenticated, codes.PermissionDenied:
-		out.Reason = journal.ReasonVectorsUnauthorized
+		out.Reason = storeapi.ReasonVectorsUnauthorized
 		out.Message = "The vector store rejected the API key. Check qdrant.api_key_file or GRANARY_QDRANT_API_KEY on the server."
 	case codes.DeadlineExceeded, codes.Canceled:
-		out.Reason, out.Message = journal.ReasonVectorsTimeout, "The vector store timed out."
+		out.Reason, out.Message = storeapi.ReasonVectorsTimeout, "The vector store timed out."
 	case codes.Unavailable:
-		out.Reason = journal.ReasonVectorsUnavailable
+		out.Reason = storeapi.ReasonVectorsUnavailable
 		out.Message = "The vector store is unreachable. Check that Qdrant is running and that qdrant.url points to its gRPC port."
 		if strings.Contains(s.Message(), "tls: ") || strings.Contains(s.Message(), "x509: ") {
 			out.Message = "The TLS connection to the vector store failed. Check qdrant.url and qdrant.ca_file."
 		}
 	default:
-		out.Reason = journal.ReasonVectorsRejected
+		out.Reason = storeapi.ReasonVectorsRejected
 		out.Message = "The vector store rejected a request. Check Qdrant's logs, and that qdrant.url points to its gRPC port."
 	}
 	return out

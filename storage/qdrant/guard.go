@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // guard leaves a server alone that does not answer. Searches have a breaker of their own: a
@@ -28,7 +28,7 @@ type guard struct {
 
 // slowWrite is how long a request that writes may take before it counts against the server that
 // its time was over.
-const slowWrite = journal.VectorWriteTime * 9 / 10
+const slowWrite = storeapi.VectorWriteTime * 9 / 10
 
 func (s *Store) guarded(set *breaker.Set) {
 	rules := breaker.Rules{IsFailure: down, Kind: func(err error) string { return status.Code(err).String() }, Slow: slowWrite}
@@ -96,15 +96,15 @@ func (g *guard) note(ctx context.Context, err error) {
 	}
 }
 
-// Outage implements [journal.VectorStore].
-func (s *Store) Outage() journal.VectorOutage {
+// Outage implements [storeapi.VectorStore].
+func (s *Store) Outage() storeapi.VectorOutage {
 	if s.isPaused() {
-		return journal.VectorOutage{Err: failure(context.Background(), errPaused), RetryAt: time.Now().Add(pausedRetry)}
+		return storeapi.VectorOutage{Err: failure(context.Background(), errPaused), RetryAt: time.Now().Add(pausedRetry)}
 	}
 	state := s.guard.writes.State()
 	s.guard.mu.Lock()
 	defer s.guard.mu.Unlock()
-	out := journal.VectorOutage{RecoveredAt: s.guard.back}
+	out := storeapi.VectorOutage{RecoveredAt: s.guard.back}
 	if state.Phase == breaker.Open && s.guard.away != nil {
 		out.Err, out.RetryAt = failure(context.Background(), s.guard.away), state.RetryAt
 	}

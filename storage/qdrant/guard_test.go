@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/qdranttest"
 )
@@ -20,14 +20,14 @@ func TestAServerThatIsAwayIsLeftAlone_E1(t *testing.T) {
 	if err := s.PutPoints(t.Context(), a, "m", twoPoints); err != nil {
 		t.Fatal(err)
 	}
-	if o := s.Outage(); o != (journal.VectorOutage{}) {
+	if o := s.Outage(); o != (storeapi.VectorOutage{}) {
 		t.Errorf("at first: %+v", o)
 	}
 	server.Stop()
 	for range 5 {
-		wantReason(t, s.PutPoints(t.Context(), a, "m", twoPoints), journal.ReasonVectorsUnavailable)
+		wantReason(t, s.PutPoints(t.Context(), a, "m", twoPoints), storeapi.ReasonVectorsUnavailable)
 	}
-	wantReason(t, s.Outage().Err, journal.ReasonVectorsUnavailable)
+	wantReason(t, s.Outage().Err, storeapi.ReasonVectorsUnavailable)
 	for _, is := range set.States() {
 		if is.Operation == "write" && (is.Phase != breaker.Open || is.RejectedOpen == 0) {
 			t.Errorf("while it is away: %+v", is)
@@ -52,9 +52,9 @@ func TestARefusalOpensNoBreaker_E1(t *testing.T) {
 	set := breaker.New(breaker.Config{})
 	defer set.Close()
 	s, a := open(t, qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Breakers: set}), attempt()
-	mixed := []journal.Point{{Vectors: [][]float32{{1, 0}, {1, 0, 0}}}}
+	mixed := []storeapi.Point{{Vectors: [][]float32{{1, 0}, {1, 0, 0}}}}
 	for range 5 {
-		wantReason(t, s.PutPoints(t.Context(), a, "m", mixed), journal.ReasonVectorsRejected)
+		wantReason(t, s.PutPoints(t.Context(), a, "m", mixed), storeapi.ReasonVectorsRejected)
 	}
 	if err := s.PutPoints(t.Context(), a, "m", twoPoints); err != nil || s.Outage().Err != nil {
 		t.Errorf("%v, %v", err, s.Outage().Err)

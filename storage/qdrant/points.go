@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 	qd "github.com/qdrant/go-client/qdrant"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // A request that writes has at most so many points, and about so many bytes of vectors.
@@ -22,7 +22,7 @@ var idSpace = uuid.MustParse("6f0c8a2e-4b53-5a0e-9d0e-6f2b8c3a1d74")
 
 // idOf is the id of a chunk's point. The attempt is one of one version of one document, and
 // the collection is the model's, so the id need not say them again.
-func idOf(s journal.Scope, attempt string, ordinal int) *qd.PointId {
+func idOf(s storeapi.Scope, attempt string, ordinal int) *qd.PointId {
 	var b []byte
 	for _, part := range []string{s.Tenant, s.UID, attempt} {
 		b = append(binary.AppendUvarint(b, uint64(len(part))), part...)
@@ -36,8 +36,8 @@ type shape struct {
 	dims  int
 }
 
-// PutPoints implements [journal.VectorStore].
-func (s *Store) PutPoints(ctx context.Context, a journal.Attempt, model string, points []journal.Point) error {
+// PutPoints implements [storeapi.VectorStore].
+func (s *Store) PutPoints(ctx context.Context, a storeapi.Attempt, model string, points []storeapi.Point) error {
 	byShape := make(map[shape][]*qd.PointStruct)
 	bytes := make(map[shape]int)
 	flush := func(of shape) error {
@@ -85,12 +85,12 @@ func (s *Store) upsert(ctx context.Context, name string, dims int, points []*qd.
 }
 
 // of is the filter for what a knowledge base has.
-func of(s journal.Scope, more ...*qd.Condition) *qd.Filter {
+func of(s storeapi.Scope, more ...*qd.Condition) *qd.Filter {
 	return &qd.Filter{Must: append([]*qd.Condition{qd.NewMatchKeyword(fieldTenant, s.Tenant), qd.NewMatchKeyword(fieldKB, s.UID)}, more...)}
 }
 
-// CountPoints implements [journal.VectorStore].
-func (s *Store) CountPoints(ctx context.Context, a journal.Attempt, model string) (int, error) {
+// CountPoints implements [storeapi.VectorStore].
+func (s *Store) CountPoints(ctx context.Context, a storeapi.Attempt, model string) (int, error) {
 	names, err := s.names(ctx, s.of(model))
 	if err != nil {
 		return 0, err
@@ -112,17 +112,17 @@ func (s *Store) CountPoints(ctx context.Context, a journal.Attempt, model string
 // deleteAtOnce is how many attempts one request names.
 const deleteAtOnce = 1000
 
-// DeletePoints implements [journal.VectorStore].
-func (s *Store) DeletePoints(ctx context.Context, sc journal.Scope, attempts []string) error {
+// DeletePoints implements [storeapi.VectorStore].
+func (s *Store) DeletePoints(ctx context.Context, sc storeapi.Scope, attempts []string) error {
 	return s.deleteOf(ctx, sc, fieldAttempt, encodeAttempts(attempts))
 }
 
-// DeleteDocumentPoints implements [journal.VectorStore].
-func (s *Store) DeleteDocumentPoints(ctx context.Context, sc journal.Scope, documents []string) error {
+// DeleteDocumentPoints implements [storeapi.VectorStore].
+func (s *Store) DeleteDocumentPoints(ctx context.Context, sc storeapi.Scope, documents []string) error {
 	return s.deleteOf(ctx, sc, fieldDocument, documents)
 }
 
-func (s *Store) deleteOf(ctx context.Context, sc journal.Scope, field string, values []string) error {
+func (s *Store) deleteOf(ctx context.Context, sc storeapi.Scope, field string, values []string) error {
 	for some := range slices.Chunk(values, deleteAtOnce) {
 		if err := s.delete(ctx, of(sc, qd.NewMatchKeywords(field, some...))); err != nil {
 			return err
@@ -131,14 +131,14 @@ func (s *Store) deleteOf(ctx context.Context, sc journal.Scope, field string, va
 	return nil
 }
 
-// DeleteScopePoints implements [journal.VectorStore].
-func (s *Store) DeleteScopePoints(ctx context.Context, sc journal.Scope, but ...string) error {
+// DeleteScopePoints implements [storeapi.VectorStore].
+func (s *Store) DeleteScopePoints(ctx context.Context, sc storeapi.Scope, but ...string) error {
 	return s.delete(ctx, of(sc), func(name string) bool {
 		return !slices.ContainsFunc(but, func(model string) bool { return s.of(model)(name) })
 	})
 }
 
-// DeleteTenantPoints implements [journal.VectorStore].
+// DeleteTenantPoints implements [storeapi.VectorStore].
 func (s *Store) DeleteTenantPoints(ctx context.Context, tenant string) error {
 	return s.delete(ctx, &qd.Filter{Must: []*qd.Condition{qd.NewMatchKeyword(fieldTenant, tenant)}})
 }

@@ -6,16 +6,16 @@ import (
 
 	qd "github.com/qdrant/go-client/qdrant"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // oversampling is how many times the points wanted are looked at by their quantised vectors
 // before the best are scored by the whole ones.
 const oversampling = 2
 
-// NearestPoints implements [journal.VectorStore]. Spaces are asked side by side.
-func (s *Store) NearestPoints(ctx context.Context, sc journal.Scope, q journal.NearestQuery) (near, scored []journal.NearPoint, err error) {
-	byName := make(map[string]journal.SpaceVector, len(q.Vectors))
+// NearestPoints implements [storeapi.VectorStore]. Spaces are asked side by side.
+func (s *Store) NearestPoints(ctx context.Context, sc storeapi.Scope, q storeapi.NearestQuery) (near, scored []storeapi.NearPoint, err error) {
+	byName := make(map[string]storeapi.SpaceVector, len(q.Vectors))
 	names := make([]string, 0, len(q.Vectors))
 	for _, v := range q.Vectors {
 		name := s.nameOf(q.Model, v.Space, len(v.Vector))
@@ -43,9 +43,9 @@ func (s *Store) NearestPoints(ctx context.Context, sc journal.Scope, q journal.N
 		for i, part := range r.GetResult() {
 			for _, p := range part.GetResult() {
 				if i == 0 && q.Limit > 0 {
-					near = append(near, journal.NearPoint{PointRef: refOf(p.GetPayload()), Space: space, Cosine: p.GetScore()})
+					near = append(near, storeapi.NearPoint{PointRef: refOf(p.GetPayload()), Space: space, Cosine: p.GetScore()})
 				} else {
-					scored = append(scored, journal.NearPoint{PointRef: wanted[p.GetId().GetUuid()], Space: space, Cosine: p.GetScore()})
+					scored = append(scored, storeapi.NearPoint{PointRef: wanted[p.GetId().GetUuid()], Space: space, Cosine: p.GetScore()})
 				}
 			}
 		}
@@ -55,8 +55,8 @@ func (s *Store) NearestPoints(ctx context.Context, sc journal.Scope, q journal.N
 }
 
 // refsOf gives the ids of the points that are to be scored, and their names by id.
-func refsOf(sc journal.Scope, refs []journal.PointRef) (ids []*qd.PointId, names map[string]journal.PointRef) {
-	ids, names = make([]*qd.PointId, len(refs)), make(map[string]journal.PointRef, len(refs))
+func refsOf(sc storeapi.Scope, refs []storeapi.PointRef) (ids []*qd.PointId, names map[string]storeapi.PointRef) {
+	ids, names = make([]*qd.PointId, len(refs)), make(map[string]storeapi.PointRef, len(refs))
 	for i, ref := range refs {
 		ids[i] = idOf(sc, ref.Attempt, ref.Ordinal)
 		names[ids[i].GetUuid()] = ref
@@ -64,13 +64,13 @@ func refsOf(sc journal.Scope, refs []journal.PointRef) (ids []*qd.PointId, names
 	return ids, names
 }
 
-func refOf(payload map[string]*qd.Value) journal.PointRef {
-	return journal.PointRef{Document: payload[fieldDocument].GetStringValue(), Attempt: decodeAttempt(payload[fieldAttempt].GetStringValue()),
+func refOf(payload map[string]*qd.Value) storeapi.PointRef {
+	return storeapi.PointRef{Document: payload[fieldDocument].GetStringValue(), Attempt: decodeAttempt(payload[fieldAttempt].GetStringValue()),
 		Ordinal: int(payload[fieldChunk].GetIntegerValue())}
 }
 
 // queries asks for the nearest points, and for the cosines of those named.
-func queries(name string, sc journal.Scope, vector []float32, q journal.NearestQuery, scored []*qd.PointId) []*qd.QueryPoints {
+func queries(name string, sc storeapi.Scope, vector []float32, q storeapi.NearestQuery, scored []*qd.PointId) []*qd.QueryPoints {
 	var out []*qd.QueryPoints
 	nearest := qd.NewQueryMulti([][]float32{vector})
 	if q.Limit > 0 {

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -48,7 +48,7 @@ type Config struct {
 	OnDisk       bool // whole vectors are read from the disk
 	// Breakers leave a server alone that does not answer; nil: each call finds out.
 	Breakers *breaker.Set
-	// Paused reports whether no request may be sent, see [journal.Pause]. It may be nil.
+	// Paused reports whether no request may be sent, see [storeapi.Pause]. It may be nil.
 	Paused func() bool
 }
 
@@ -124,7 +124,7 @@ func (s *Store) reading(ctx context.Context) (context.Context, context.CancelFun
 }
 
 func writing(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, journal.VectorWriteTime)
+	return context.WithTimeout(ctx, storeapi.VectorWriteTime)
 }
 
 // all runs f for each of some names side by side, and joins the errors.

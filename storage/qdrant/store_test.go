@@ -13,20 +13,20 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/qdranttest"
 )
 
-func attempt() journal.Attempt {
-	return journal.Attempt{Scope: journal.Scope{Tenant: "acme", UID: uuid.NewString()}, Document: "d", Version: 1, ID: uuid.NewString()}
+func attempt() storeapi.Attempt {
+	return storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: uuid.NewString()}, Document: "d", Version: 1, ID: uuid.NewString()}
 }
 
-var twoPoints = []journal.Point{{Vectors: [][]float32{{1, 0}}}, {Ordinal: 1, Vectors: [][]float32{{0, 1}, {1, 1}}}}
+var twoPoints = []storeapi.Point{{Vectors: [][]float32{{1, 0}}}, {Ordinal: 1, Vectors: [][]float32{{0, 1}, {1, 1}}}}
 
 func wantReason(t *testing.T, err error, reason string) {
 	t.Helper()
-	if e, ok := errors.AsType[*journal.VectorStoreError](err); !ok || e.Reason != reason {
+	if e, ok := errors.AsType[*storeapi.VectorStoreError](err); !ok || e.Reason != reason {
 		t.Errorf("%v, want %s", err, reason)
 	}
 }
@@ -42,11 +42,11 @@ func TestWhatWasWrittenIsThereAfterAKill_E3(t *testing.T) {
 			t.Fatal(err)
 		}
 		server.Stop()
-		wantReason(t, s.Ping(t.Context()), journal.ReasonVectorsUnavailable)
-		wantReason(t, s.PutPoints(t.Context(), a, "m", twoPoints), journal.ReasonVectorsUnavailable)
-		wantReason(t, s.DeletePoints(t.Context(), a.Scope, []string{a.ID}), journal.ReasonVectorsUnavailable)
-		_, _, err := s.NearestPoints(t.Context(), a.Scope, journal.NearestQuery{Model: "m", Limit: 1, Vectors: []journal.SpaceVector{{Vector: []float32{1, 0}}}})
-		wantReason(t, err, journal.ReasonVectorsUnavailable)
+		wantReason(t, s.Ping(t.Context()), storeapi.ReasonVectorsUnavailable)
+		wantReason(t, s.PutPoints(t.Context(), a, "m", twoPoints), storeapi.ReasonVectorsUnavailable)
+		wantReason(t, s.DeletePoints(t.Context(), a.Scope, []string{a.ID}), storeapi.ReasonVectorsUnavailable)
+		_, _, err := s.NearestPoints(t.Context(), a.Scope, storeapi.NearestQuery{Model: "m", Limit: 1, Vectors: []storeapi.SpaceVector{{Vector: []float32{1, 0}}}})
+		wantReason(t, err, storeapi.ReasonVectorsUnavailable)
 		server.Start()
 		for s.Ping(t.Context()) != nil { // the client looks again by itself
 			time.Sleep(10 * time.Millisecond)
@@ -61,7 +61,7 @@ func TestWhatWasWrittenIsThereAfterAKill_E3(t *testing.T) {
 func TestAWrongKeyIsNamed_E3(t *testing.T) {
 	servers(t, "secret", func(t *testing.T, server server) {
 		for _, key := range []string{"", "other"} {
-			wantReason(t, open(t, qdrant.Config{Address: server.Addr(), APIKey: key, Timeout: time.Minute}).Ping(t.Context()), journal.ReasonVectorsUnauthorized)
+			wantReason(t, open(t, qdrant.Config{Address: server.Addr(), APIKey: key, Timeout: time.Minute}).Ping(t.Context()), storeapi.ReasonVectorsUnauthorized)
 		}
 		if err := open(t, qdrant.Config{Address: server.Addr(), APIKey: "secret", Timeout: time.Minute}).Ping(t.Context()); err != nil {
 			t.Error(err)
@@ -81,7 +81,7 @@ func TestASilentStoreIsNotWaitedFor_E2(t *testing.T) {
 		return ctx.Err()
 	})
 	defer close(release)
-	wantReason(t, open(t, qdrant.Config{Address: server.Addr(), Timeout: 50 * time.Millisecond}).Ping(t.Context()), journal.ReasonVectorsTimeout)
+	wantReason(t, open(t, qdrant.Config{Address: server.Addr(), Timeout: 50 * time.Millisecond}).Ping(t.Context()), storeapi.ReasonVectorsTimeout)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := open(t, qdrant.Config{Address: server.Addr()}).Ping(ctx); !errors.Is(err, context.Canceled) {
@@ -92,7 +92,7 @@ func TestASilentStoreIsNotWaitedFor_E2(t *testing.T) {
 func TestAServerWithoutTLSIsNotTakenForOneWithIt(t *testing.T) {
 	server := qdranttest.New(t, "")
 	s := open(t, qdrant.Config{Address: server.Addr(), TLS: &tls.Config{MinVersion: tls.VersionTLS12}, Timeout: time.Minute})
-	wantReason(t, s.Ping(t.Context()), journal.ReasonVectorsUnavailable)
+	wantReason(t, s.Ping(t.Context()), storeapi.ReasonVectorsUnavailable)
 }
 
 // A collection that somebody deleted is made again by the next who writes.

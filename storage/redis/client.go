@@ -21,7 +21,7 @@ import (
 	driver "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Client speaks to one Redis. Safe for concurrent use.
@@ -30,7 +30,7 @@ type Client struct {
 	config Config
 }
 
-var _ journal.SharedCache = (*Client)(nil)
+var _ storeapi.SharedCache = (*Client)(nil)
 
 // Open returns a client, which connects when it is first needed: Redis may be away.
 func Open(c Config) (*Client, error) {
@@ -111,12 +111,12 @@ func (c *Client) hint(err error) string {
 }
 
 // key is where a cached value is: PREFIXcache:KIND:TENANT:KNOWLEDGE-BASE:HASH.
-func (c *Client) key(at journal.CacheKey) string {
+func (c *Client) key(at storeapi.CacheKey) string {
 	return c.config.Prefix + ":cache:" + at.Kind + ":" + at.Tenant + ":" + at.KnowledgeBase + ":" + base64.RawURLEncoding.EncodeToString(at.Key[:])
 }
 
-// Recall implements journal.SharedCache.
-func (c *Client) Recall(ctx context.Context, at journal.CacheKey) (value []byte, err error) {
+// Recall implements storeapi.SharedCache.
+func (c *Client) Recall(ctx context.Context, at storeapi.CacheKey) (value []byte, err error) {
 	err = c.call(ctx, "get", func(ctx context.Context) error {
 		value, err = c.db.Get(ctx, c.key(at)).Bytes()
 		if errors.Is(err, driver.Nil) {
@@ -127,17 +127,17 @@ func (c *Client) Recall(ctx context.Context, at journal.CacheKey) (value []byte,
 	return value, err
 }
 
-// Remember implements journal.SharedCache.
-func (c *Client) Remember(ctx context.Context, at journal.CacheKey, value []byte, keep time.Duration) error {
+// Remember implements storeapi.SharedCache.
+func (c *Client) Remember(ctx context.Context, at storeapi.CacheKey, value []byte, keep time.Duration) error {
 	return c.call(ctx, "set", func(ctx context.Context) error { return c.db.Set(ctx, c.key(at), value, keep).Err() })
 }
 
 // page is how many keys the server looks at in one step of a search for them.
 const page = 2000
 
-// Forget implements journal.SharedCache. It looks at all keys, in steps between which the
+// Forget implements storeapi.SharedCache. It looks at all keys, in steps between which the
 // server answers others, and takes as long as ctx lets it.
-func (c *Client) Forget(ctx context.Context, p journal.CachePattern) error {
+func (c *Client) Forget(ctx context.Context, p storeapi.CachePattern) error {
 	pattern := c.config.Prefix + ":cache:" + cmp.Or(p.Kind, "*") + ":" + cmp.Or(p.Tenant, "*") + ":" + cmp.Or(p.KnowledgeBase, "*") + ":*"
 	err := c.eachServer(ctx, func(ctx context.Context, db *driver.Client) error {
 		for cursor := uint64(0); ; {

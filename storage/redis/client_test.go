@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/proxytest"
 	"granary.dev/granary/storage/redistest"
 )
@@ -44,12 +44,12 @@ func login(s *redistest.Server) func() (string, string) {
 	return func() (string, string) { return "", s.Password }
 }
 
-func at(kind, tenant, kb, key string) journal.CacheKey {
-	return journal.CacheKey{Kind: kind, Tenant: tenant, KnowledgeBase: kb, Key: sha256.Sum256([]byte(key))}
+func at(kind, tenant, kb, key string) storeapi.CacheKey {
+	return storeapi.CacheKey{Kind: kind, Tenant: tenant, KnowledgeBase: kb, Key: sha256.Sum256([]byte(key))}
 }
 
 // there tells which of some places have a value.
-func there(t *testing.T, c *Client, places []journal.CacheKey) string {
+func there(t *testing.T, c *Client, places []storeapi.CacheKey) string {
 	t.Helper()
 	var out strings.Builder
 	for i, p := range places {
@@ -84,7 +84,7 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := open(t, config(t))
-			places := []journal.CacheKey{
+			places := []storeapi.CacheKey{
 				at("questions", "acme", "", "how"), at("answers", "acme", "notes", "how"), at("answers", "acme", "news", "how"),
 				at("questions", "acme-2", "", "how"), at("answers", "acme-2", "notes", "how"),
 			}
@@ -96,15 +96,15 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 				}
 			}
 			for _, drop := range []struct {
-				p    journal.CachePattern
+				p    storeapi.CachePattern
 				left string
 			}{
-				{journal.CachePattern{Tenant: "acme"}, "34"},
-				{journal.CachePattern{Kind: "answers"}, "03"},
-				{journal.CachePattern{Kind: "answers", KnowledgeBase: "no*"}, "023"},
-				{journal.CachePattern{Kind: "answers", Tenant: "acme", KnowledgeBase: "notes"}, "0234"},
-				{journal.CachePattern{Tenant: "nobody"}, "01234"},
-				{journal.CachePattern{}, ""},
+				{storeapi.CachePattern{Tenant: "acme"}, "34"},
+				{storeapi.CachePattern{Kind: "answers"}, "03"},
+				{storeapi.CachePattern{Kind: "answers", KnowledgeBase: "no*"}, "023"},
+				{storeapi.CachePattern{Kind: "answers", Tenant: "acme", KnowledgeBase: "notes"}, "0234"},
+				{storeapi.CachePattern{Tenant: "nobody"}, "01234"},
+				{storeapi.CachePattern{}, ""},
 			} {
 				fill()
 				if v, err := c.Recall(t.Context(), places[1]); err != nil || string(v) != "acmenotes" {

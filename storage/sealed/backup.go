@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // ID identifies the store by its own key. A restored store has the ID of the original.
@@ -30,19 +30,19 @@ func (s *Store) BackupKeyring() *BackupKeyring { return &BackupKeyring{Master: s
 // Master returns the store's master keys.
 func (s *Store) Master() *Master { return s.ring.master }
 
-// Add checks that a record can be unwrapped. Errors: ErrMasterKey, journal.ErrCorrupt.
-func (b *BackupKeyring) Add(ctx context.Context, rec journal.KeyRecord) error {
-	if rec.Tenant == journal.MasterKeys {
+// Add checks that a record can be unwrapped. Errors: ErrMasterKey, storeapi.ErrCorrupt.
+func (b *BackupKeyring) Add(ctx context.Context, rec storeapi.KeyRecord) error {
+	if rec.Tenant == storeapi.MasterKeys {
 		return b.unwrapMaster(ctx, rec)
 	}
 	data, err := b.unwrap(ctx, rec)
-	if err == nil && rec.Tenant == journal.StoreKeys {
+	if err == nil && rec.Tenant == storeapi.StoreKeys {
 		b.own, err = decodeKeys(rec.Tenant, data)
 	}
 	return err
 }
 
-func (b *BackupKeyring) unwrapMaster(ctx context.Context, rec journal.KeyRecord) error {
+func (b *BackupKeyring) unwrapMaster(ctx context.Context, rec storeapi.KeyRecord) error {
 	if b.KMS == nil {
 		return nil
 	}
@@ -54,13 +54,13 @@ func (b *BackupKeyring) unwrapMaster(ctx context.Context, rec journal.KeyRecord)
 	return err
 }
 
-func (b *BackupKeyring) unwrap(ctx context.Context, rec journal.KeyRecord) ([]byte, error) {
+func (b *BackupKeyring) unwrap(ctx context.Context, rec storeapi.KeyRecord) ([]byte, error) {
 	if b.Master == nil {
 		return nil, fmt.Errorf("%w: the backup was encrypted without a KMS", ErrMasterKey)
 	}
 	data, err := b.Master.unwrap(ctx, rec.Master, rec.Wrapped, wrapPlace(rec.Tenant, rec.Version))
 	if errors.Is(err, errTampered) {
-		err = fmt.Errorf("%w: keys of %s: %w", journal.ErrCorrupt, rec.Tenant, err)
+		err = fmt.Errorf("%w: keys of %s: %w", storeapi.ErrCorrupt, rec.Tenant, err)
 	}
 	return data, err
 }
@@ -71,7 +71,7 @@ func (b *BackupKeyring) Authenticates(digest, signature []byte) bool {
 }
 
 // Rewrap returns a record wrapped with another master key.
-func (b *BackupKeyring) Rewrap(ctx context.Context, rec journal.KeyRecord, to *Master) (journal.KeyRecord, error) {
+func (b *BackupKeyring) Rewrap(ctx context.Context, rec storeapi.KeyRecord, to *Master) (storeapi.KeyRecord, error) {
 	data, err := b.unwrap(ctx, rec)
 	if err == nil {
 		rec.Wrapped, rec.Master, err = to.wrap(data, wrapPlace(rec.Tenant, rec.Version))

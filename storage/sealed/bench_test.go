@@ -13,16 +13,16 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 	"granary.dev/granary/storage/storagetest"
 )
 
 // bare is what a sealed and an unsealed store have in common.
 type bare interface {
-	journal.Store
-	journal.BlobStore
-	journal.ChunkStore
+	storeapi.Store
+	storeapi.BlobStore
+	storeapi.ChunkStore
 }
 
 // sideBySide runs the same work on an unsealed and on a sealed store in turns, and
@@ -58,7 +58,7 @@ func BenchmarkSealedAppend(b *testing.B) {
 		b.Run(fmt.Sprint("writers=", writers), func(b *testing.B) {
 			data := bytes.Repeat([]byte("x"), 300)
 			sideBySide(b, "events/s", 1, func(b *testing.B, s bare) func(int) {
-				fences, heads := make([]journal.Fence, writers), make([]int64, writers)
+				fences, heads := make([]storeapi.Fence, writers), make([]int64, writers)
 				for i := range fences {
 					fences[i] = acquire(b, s, grain("acme", fmt.Sprint("k", i)))
 				}
@@ -68,8 +68,8 @@ func BenchmarkSealedAppend(b *testing.B) {
 						wg.Go(func() {
 							for range (n + i) / writers {
 								heads[i]++
-								err := s.Append(context.Background(), f, journal.Batch{Head: heads[i] - 1,
-									Events: []journal.Event{{Seq: heads[i], Type: "document.added", Data: data, Principal: "alice"}}})
+								err := s.Append(context.Background(), f, storeapi.Batch{Head: heads[i] - 1,
+									Events: []storeapi.Event{{Seq: heads[i], Type: "document.added", Data: data, Principal: "alice"}}})
 								if err != nil {
 									b.Error(err)
 								}
@@ -86,22 +86,22 @@ func BenchmarkSealedAppend(b *testing.B) {
 // BenchmarkSealedChunks writes and reads 2,000 chunks of 1 KB with vectors of 384
 // dimensions, as indexing a document and loading an index do.
 func BenchmarkSealedChunks(b *testing.B) {
-	chunks, vectors := make([]journal.Chunk, 2000), make([]journal.Vectors, 2000)
+	chunks, vectors := make([]storeapi.Chunk, 2000), make([]storeapi.Vectors, 2000)
 	hashes := make([]string, len(chunks))
 	for i := range chunks {
 		hashes[i] = fmt.Sprintf("%x", sha256.Sum256([]byte{byte(i), byte(i >> 8)}))
-		chunks[i] = journal.Chunk{Ordinal: i, Text: string(bytes.Repeat([]byte{byte('a' + i%26)}, 1000)), Hash: hashes[i], Language: "en"}
-		vectors[i] = journal.Vectors{Hash: hashes[i], Data: [][]float32{make([]float32, 384)}}
+		chunks[i] = storeapi.Chunk{Ordinal: i, Text: string(bytes.Repeat([]byte{byte('a' + i%26)}, 1000)), Hash: hashes[i], Language: "en"}
+		vectors[i] = storeapi.Vectors{Hash: hashes[i], Data: [][]float32{make([]float32, 384)}}
 	}
-	sc := journal.Scope{Tenant: "acme", UID: "u"}
+	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	b.Run("write", func(b *testing.B) {
 		sideBySide(b, "chunks/s", 2000, func(b *testing.B, s bare) func(int) {
 			f, round := acquire(b, s, grain("acme", "k")), 0
 			return func(n int) {
 				for range n {
 					round++
-					sc := journal.Scope{Tenant: "acme", UID: fmt.Sprint(round)}
-					check(b, s.PutChunks(b.Context(), f, journal.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks),
+					sc := storeapi.Scope{Tenant: "acme", UID: fmt.Sprint(round)}
+					check(b, s.PutChunks(b.Context(), f, storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks),
 						s.PutVectors(b.Context(), f, sc, "m", vectors))
 				}
 			}
@@ -110,7 +110,7 @@ func BenchmarkSealedChunks(b *testing.B) {
 	b.Run("read", func(b *testing.B) {
 		sideBySide(b, "chunks/s", 2000, func(b *testing.B, s bare) func(int) {
 			f := acquire(b, s, grain("acme", "k"))
-			check(b, s.PutChunks(b.Context(), f, journal.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks), s.PutVectors(b.Context(), f, sc, "m", vectors))
+			check(b, s.PutChunks(b.Context(), f, storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks), s.PutVectors(b.Context(), f, sc, "m", vectors))
 			return func(n int) {
 				for range n {
 					list, err := s.Chunks(b.Context(), sc, "a", -1, len(chunks))
@@ -161,9 +161,9 @@ func BenchmarkSealedActivate(b *testing.B) {
 	sideBySide(b, "activations/s", 1, func(b *testing.B, s bare) func(int) {
 		f := acquire(b, s, grain("acme", "k"))
 		for seq := range int64(12) {
-			check(b, s.Append(b.Context(), f, journal.Batch{Head: seq, Events: []journal.Event{{Seq: seq + 1, Type: "t", Data: bytes.Repeat([]byte("x"), 200)}}}))
+			check(b, s.Append(b.Context(), f, storeapi.Batch{Head: seq, Events: []storeapi.Event{{Seq: seq + 1, Type: "t", Data: bytes.Repeat([]byte("x"), 200)}}}))
 		}
-		check(b, s.SaveSnapshot(b.Context(), f, journal.Snapshot{Seq: 10, State: bytes.Repeat([]byte("state of a tiny grain "), 20)}))
+		check(b, s.SaveSnapshot(b.Context(), f, storeapi.Snapshot{Seq: 10, State: bytes.Repeat([]byte("state of a tiny grain "), 20)}))
 		return func(n int) {
 			for range n {
 				snap, err := s.LoadSnapshot(b.Context(), f.Identity)

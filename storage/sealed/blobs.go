@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // The note beside a sealed blob is the sealed SHA-256 and size of what it holds. That of a blob in
@@ -24,7 +24,7 @@ const (
 
 // blobNote is what a note says.
 type blobNote struct {
-	journal.BlobInfo
+	storeapi.BlobInfo
 	inBlocks bool
 	framed   int64 // bytes in the frames
 }
@@ -33,8 +33,8 @@ func blobPlace(tenant, id string) []byte { return place("blob", tenant, id) }
 
 func notePlace(tenant, id string) []byte { return place("note of a blob", tenant, id) }
 
-// CreateBlob implements journal.BlobStore.
-func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error) {
+// CreateBlob implements storeapi.BlobStore.
+func (s *Store) CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWriter, error) {
 	if tenant == "" {
 		return s.Inner.CreateBlob(ctx, tenant)
 	}
@@ -52,7 +52,7 @@ func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWrit
 	return s.newBlobWriter(ctx, k, tenant, w), nil
 }
 
-func (s *Store) newBlobWriter(ctx context.Context, k *keys, tenant string, w journal.SealedBlobWriter) *blobWriter {
+func (s *Store) newBlobWriter(ctx context.Context, k *keys, tenant string, w storeapi.SealedBlobWriter) *blobWriter {
 	// Frames are sealed whatever becomes of ctx: who gives up calls Abort.
 	return &blobWriter{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, to: w, thing: blobPlace(tenant, w.ID()), hash: sha256.New(),
 		primary: k.primary, began: time.Now(), inBlocks: s.newest()}
@@ -63,7 +63,7 @@ type blobWriter struct {
 	s      *Store
 	ctx    context.Context
 	tenant string
-	to     journal.SealedBlobWriter
+	to     storeapi.SealedBlobWriter
 	thing  []byte
 
 	inBlocks bool
@@ -144,11 +144,11 @@ func (w *blobWriter) flush(ctx context.Context, last bool) error {
 	return err
 }
 
-// Commit implements journal.BlobWriter.
-func (w *blobWriter) Commit(ctx context.Context) (journal.BlobInfo, error) {
+// Commit implements storeapi.BlobWriter.
+func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	none := journal.BlobInfo{}
+	none := storeapi.BlobInfo{}
 	switch {
 	case w.ended:
 		return none, errBlobEnded
@@ -171,7 +171,7 @@ func (w *blobWriter) Commit(ctx context.Context) (journal.BlobInfo, error) {
 		return none, err
 	}
 	if k.primary != w.primary && time.Since(w.began) > w.s.ring.cfg.Settle/2 { // its key may be gone soon
-		return none, fmt.Errorf("%w: the tenant's key was rotated during a long upload", journal.ErrUnavailable)
+		return none, fmt.Errorf("%w: the tenant's key was rotated during a long upload", storeapi.ErrUnavailable)
 	}
 	said := binary.LittleEndian.AppendUint64(sum, uint64(w.size))
 	if w.inBlocks {
@@ -185,10 +185,10 @@ func (w *blobWriter) Commit(ctx context.Context) (journal.BlobInfo, error) {
 	if err := w.to.CommitSealed(ctx, w.size, note); err != nil {
 		return none, err
 	}
-	return journal.BlobInfo{ID: w.to.ID(), Size: w.size, SHA256: hex.EncodeToString(sum[:sha256.Size])}, nil
+	return storeapi.BlobInfo{ID: w.to.ID(), Size: w.size, SHA256: hex.EncodeToString(sum[:sha256.Size])}, nil
 }
 
-// Abort implements journal.BlobWriter.
+// Abort implements storeapi.BlobWriter.
 func (w *blobWriter) Abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -199,8 +199,8 @@ func (w *blobWriter) Abort() {
 	w.to.Abort()
 }
 
-// OpenBlob implements journal.BlobStore. Each frame is proved as it is read.
-func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error) {
+// OpenBlob implements storeapi.BlobStore. Each frame is proved as it is read.
+func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error) {
 	b, note, err := s.openFrames(ctx, tenant, id)
 	switch {
 	case err != nil:
@@ -245,7 +245,7 @@ func (s *Store) blobInfo(ctx context.Context, tenant, id string, note []byte) (b
 	if len(plain) != noteLen && len(plain) != blocksNoteLen {
 		return blobNote{}, s.unreadable(tenant, "note of a blob", errForm)
 	}
-	info := journal.BlobInfo{ID: id, SHA256: hex.EncodeToString(plain[:sha256.Size]),
+	info := storeapi.BlobInfo{ID: id, SHA256: hex.EncodeToString(plain[:sha256.Size]),
 		Size: int64(binary.LittleEndian.Uint64(plain[sha256.Size:]))}
 	return blobNote{BlobInfo: info, inBlocks: len(plain) == blocksNoteLen, framed: int64(binary.LittleEndian.Uint64(plain[len(plain)-8:]))}, nil
 }

@@ -6,12 +6,12 @@ import (
 	"io"
 	"slices"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/smallblob"
 )
 
-// PutBlobs implements journal.BlobStore.
-func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]journal.BlobInfo, error) {
+// PutBlobs implements storeapi.BlobStore.
+func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]storeapi.BlobInfo, error) {
 	if tenant == "" {
 		return s.Inner.PutBlobs(ctx, tenant, contents)
 	}
@@ -19,16 +19,16 @@ func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) 
 	if err != nil {
 		return nil, err
 	}
-	return smallblob.Put(ctx, s, tenant, contents, func(to *smallblob.Buffer, content []byte) (journal.BlobInfo, error) {
+	return smallblob.Put(ctx, s, tenant, contents, func(to *smallblob.Buffer, content []byte) (storeapi.BlobInfo, error) {
 		w := s.newBlobWriter(ctx, k, tenant, to)
 		if _, err := w.Write(content); err != nil {
-			return journal.BlobInfo{}, err
+			return storeapi.BlobInfo{}, err
 		}
 		return w.Commit(ctx)
 	})
 }
 
-// ReadBlobs implements journal.BlobStore.
+// ReadBlobs implements storeapi.BlobStore.
 func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error) {
 	blobs, err := s.SmallBlobs(ctx, tenant, ids)
 	out := make(map[string][]byte, len(blobs))
@@ -40,7 +40,7 @@ func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map
 	return out, err
 }
 
-func (s *Store) openSmall(ctx context.Context, tenant string, b journal.SmallBlob) ([]byte, error) {
+func (s *Store) openSmall(ctx context.Context, tenant string, b storeapi.SmallBlob) ([]byte, error) {
 	note, err := s.blobInfo(ctx, tenant, b.ID, b.Note)
 	if err != nil {
 		return nil, err
@@ -52,8 +52,8 @@ func (s *Store) openSmall(ctx context.Context, tenant string, b journal.SmallBlo
 	return io.ReadAll(r)
 }
 
-// AddAttempts implements journal.ChunkStore.
-func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Scope, attempts []journal.AttemptChunks) (err error) {
+// AddAttempts implements storeapi.ChunkStore.
+func (s *Store) AddAttempts(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, attempts []storeapi.AttemptChunks) (err error) {
 	attempts = slices.Clone(attempts)
 	for i, a := range attempts {
 		if attempts[i].Chunks, err = s.sealChunks(ctx, sc, a.ID, a.Chunks); err != nil {

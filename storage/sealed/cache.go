@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Cache puts encryption before a cache that nodes share. Values are sealed with their
@@ -13,15 +13,15 @@ import (
 // by them who asked what. Destroyed keys end all of it at once, wherever the cache is.
 //
 // A tenant without keys has nothing there, and gets none for it.
-func (s *Store) Cache(inner journal.SharedCache) journal.SharedCache { return &cache{inner, s} }
+func (s *Store) Cache(inner storeapi.SharedCache) storeapi.SharedCache { return &cache{inner, s} }
 
 type cache struct {
-	journal.SharedCache
+	storeapi.SharedCache
 	store *Store
 }
 
 // keysFor gives the tenant's keys, and where its value is; no keys when it has none.
-func (c *cache) keysFor(ctx context.Context, at journal.CacheKey) (*keys, journal.CacheKey, error) {
+func (c *cache) keysFor(ctx context.Context, at storeapi.CacheKey) (*keys, storeapi.CacheKey, error) {
 	k, err := c.store.ring.of(ctx, at.Tenant)
 	if errors.Is(err, errNoKeys) || errors.Is(err, errDestroyed) {
 		return nil, at, nil
@@ -32,12 +32,12 @@ func (c *cache) keysFor(ctx context.Context, at journal.CacheKey) (*keys, journa
 	return k, at, err
 }
 
-func cachePlace(at journal.CacheKey) []byte {
+func cachePlace(at storeapi.CacheKey) []byte {
 	return place("cached", at.Tenant, at.Kind, at.KnowledgeBase, string(at.Key[:]))
 }
 
-// Recall implements journal.SharedCache.
-func (c *cache) Recall(ctx context.Context, at journal.CacheKey) ([]byte, error) {
+// Recall implements storeapi.SharedCache.
+func (c *cache) Recall(ctx context.Context, at storeapi.CacheKey) ([]byte, error) {
 	k, at, err := c.keysFor(ctx, at)
 	if k == nil || err != nil {
 		return nil, err
@@ -53,8 +53,8 @@ func (c *cache) Recall(ctx context.Context, at journal.CacheKey) ([]byte, error)
 	return plain, err
 }
 
-// Remember implements journal.SharedCache.
-func (c *cache) Remember(ctx context.Context, at journal.CacheKey, value []byte, keep time.Duration) error {
+// Remember implements storeapi.SharedCache.
+func (c *cache) Remember(ctx context.Context, at storeapi.CacheKey, value []byte, keep time.Duration) error {
 	k, at, err := c.keysFor(ctx, at)
 	if k == nil || err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/storagetest"
 )
 
@@ -17,8 +17,8 @@ func TestSharedCachesAreSealed_I2_D1(t *testing.T) {
 	w := &world{master: newMaster(t), dir: t.TempDir()}
 	s, below := w.open(t), &storagetest.SharedCache{}
 	c := s.Cache(below)
-	at := func(tenant, what string) journal.CacheKey {
-		return journal.CacheKey{Kind: "answers", Tenant: tenant, KnowledgeBase: "notes", Key: sha256.Sum256([]byte(what))}
+	at := func(tenant, what string) storeapi.CacheKey {
+		return storeapi.CacheKey{Kind: "answers", Tenant: tenant, KnowledgeBase: "notes", Key: sha256.Sum256([]byte(what))}
 	}
 	put := func(tenant, what string) {
 		check(t, c.Remember(t.Context(), at(tenant, what), []byte("SECRET of "+tenant), time.Hour))

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // One chunk is too short to compress well. A block seals consecutive chunks of an attempt together, in the
@@ -27,10 +27,10 @@ const (
 
 // writesBlocks reports whether the chunks of a scope are stored in blocks. Only scopes of format 3 have short
 // keys. A single node has no replicas or archived log to pay for, and prefers the cheaper read.
-func (s *Store) writesBlocks(sc journal.Scope) bool { return !s.ring.cfg.Lone && sc.HasShortKeys() }
+func (s *Store) writesBlocks(sc storeapi.Scope) bool { return !s.ring.cfg.Lone && sc.HasShortKeys() }
 
 // blockAt returns the chunks at the start of a list that form a block, or nil.
-func blockAt(chunks []journal.Chunk) []journal.Chunk {
+func blockAt(chunks []storeapi.Chunk) []storeapi.Chunk {
 	n, size := 0, 0
 	for ; n < min(len(chunks), blockChunks); n++ {
 		c := &chunks[n]
@@ -46,7 +46,7 @@ func blockAt(chunks []journal.Chunk) []journal.Chunk {
 
 func firstOfBlock(ordinal int) int { return ordinal - ordinal%blockChunks }
 
-func (s *Store) sealBlock(k *keys, chunks []journal.Chunk, at []byte) ([]byte, error) {
+func (s *Store) sealBlock(k *keys, chunks []storeapi.Chunk, at []byte) ([]byte, error) {
 	head, texts := []byte{byte(len(chunks))}, []byte(nil)
 	for _, c := range chunks {
 		head, _ = hex.AppendDecode(head, []byte(c.Hash)) // checked by blockAt
@@ -59,14 +59,14 @@ func (s *Store) sealBlock(k *keys, chunks []journal.Chunk, at []byte) ([]byte, e
 }
 
 // inBlock reports whether a stored chunk's text is in a block.
-func inBlock(c *journal.Chunk) bool {
+func inBlock(c *storeapi.Chunk) bool {
 	return c.Text == "" || len(c.Text) >= headLen && c.Text[1]&flagBlock != 0
 }
 
 // chunkBlock is a decrypted and decompressed block.
 type chunkBlock struct{ hashes, texts []byte }
 
-func (s *Store) openBlock(ctx context.Context, sc journal.Scope, first journal.ChunkRef, stored string) (b chunkBlock, err error) {
+func (s *Store) openBlock(ctx context.Context, sc storeapi.Scope, first storeapi.ChunkRef, stored string) (b chunkBlock, err error) {
 	plain, err := s.unseal(ctx, sc.Tenant, []byte(stored), chunkPlace(sc, first.Attempt, first.Ordinal))
 	if err != nil {
 		return b, err
@@ -81,7 +81,7 @@ func (s *Store) openBlock(ctx context.Context, sc journal.Scope, first journal.C
 }
 
 // fill completes a chunk of the block, and reports whether the block has it.
-func (b chunkBlock) fill(c *journal.Chunk) bool {
+func (b chunkBlock) fill(c *storeapi.Chunk) bool {
 	var fields [3][]byte
 	at, rest := c.Ordinal%blockChunks, b.texts
 	ok := at < len(b.hashes)/sha256.Size
@@ -96,10 +96,10 @@ func (b chunkBlock) fill(c *journal.Chunk) bool {
 }
 
 // withFirstOfBlocks returns refs and the first chunks of their blocks, each once.
-func withFirstOfBlocks(refs []journal.ChunkRef) []journal.ChunkRef {
-	all, seen := make([]journal.ChunkRef, 0, 2*len(refs)), make(map[journal.ChunkRef]bool, 2*len(refs))
+func withFirstOfBlocks(refs []storeapi.ChunkRef) []storeapi.ChunkRef {
+	all, seen := make([]storeapi.ChunkRef, 0, 2*len(refs)), make(map[storeapi.ChunkRef]bool, 2*len(refs))
 	for _, ref := range refs {
-		for _, r := range [...]journal.ChunkRef{ref, blockOf(ref)} {
+		for _, r := range [...]storeapi.ChunkRef{ref, blockOf(ref)} {
 			if !seen[r] {
 				all, seen[r] = append(all, r), true
 			}
@@ -108,20 +108,20 @@ func withFirstOfBlocks(refs []journal.ChunkRef) []journal.ChunkRef {
 	return all
 }
 
-func blockOf(ref journal.ChunkRef) journal.ChunkRef {
-	return journal.ChunkRef{Attempt: ref.Attempt, Ordinal: firstOfBlock(ref.Ordinal)}
+func blockOf(ref storeapi.ChunkRef) storeapi.ChunkRef {
+	return storeapi.ChunkRef{Attempt: ref.Attempt, Ordinal: firstOfBlock(ref.Ordinal)}
 }
 
 // chunkOpener decrypts the chunks of one read, and each of their blocks once.
 type chunkOpener struct {
 	s      *Store
-	scope  journal.Scope
-	rows   map[journal.ChunkRef]journal.Chunk // as stored
-	blocks map[journal.ChunkRef]chunkBlock
+	scope  storeapi.Scope
+	rows   map[storeapi.ChunkRef]storeapi.Chunk // as stored
+	blocks map[storeapi.ChunkRef]chunkBlock
 }
 
 // each passes those of refs that exist to visit, in order.
-func (o *chunkOpener) each(ctx context.Context, refs []journal.ChunkRef, visit func(journal.ChunkRef, journal.Chunk)) error {
+func (o *chunkOpener) each(ctx context.Context, refs []storeapi.ChunkRef, visit func(storeapi.ChunkRef, storeapi.Chunk)) error {
 	if err := o.readMissingBlocks(ctx, refs); err != nil {
 		return err
 	}
@@ -138,8 +138,8 @@ func (o *chunkOpener) each(ctx context.Context, refs []journal.ChunkRef, visit f
 }
 
 // readMissingBlocks adds the first rows of the blocks that refs need.
-func (o *chunkOpener) readMissingBlocks(ctx context.Context, refs []journal.ChunkRef) error {
-	var missing []journal.ChunkRef
+func (o *chunkOpener) readMissingBlocks(ctx context.Context, refs []storeapi.ChunkRef) error {
+	var missing []storeapi.ChunkRef
 	for _, ref := range refs {
 		if row, ok := o.rows[ref]; ok && row.Text == "" {
 			if _, ok := o.rows[blockOf(ref)]; !ok && !slices.Contains(missing, blockOf(ref)) {
@@ -156,7 +156,7 @@ func (o *chunkOpener) readMissingBlocks(ctx context.Context, refs []journal.Chun
 }
 
 // open returns a chunk, or false if its row or its block was deleted.
-func (o *chunkOpener) open(ctx context.Context, ref journal.ChunkRef) (c journal.Chunk, found bool, err error) {
+func (o *chunkOpener) open(ctx context.Context, ref storeapi.ChunkRef) (c storeapi.Chunk, found bool, err error) {
 	if c, found = o.rows[ref]; !found {
 		return c, false, nil
 	}
@@ -172,7 +172,7 @@ func (o *chunkOpener) open(ctx context.Context, ref journal.ChunkRef) (c journal
 	block, opened := o.blocks[first]
 	if !opened {
 		if o.blocks == nil {
-			o.blocks = make(map[journal.ChunkRef]chunkBlock)
+			o.blocks = make(map[storeapi.ChunkRef]chunkBlock)
 		}
 		block, err = o.s.openBlock(ctx, o.scope, first, row.Text)
 		o.blocks[first] = block

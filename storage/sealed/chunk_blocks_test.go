@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 )
 
-var blocksScope = journal.Scope{Tenant: "acme", UID: shortKeysUID}
+var blocksScope = storeapi.Scope{Tenant: "acme", UID: shortKeysUID}
 
 // putBlocks stores attempts a and b with a block at every eighth ordinal. Chunk 20 is too long for its block.
-func putBlocks(t *testing.T, w *world) (*sealed.Store, []journal.Chunk) {
+func putBlocks(t *testing.T, w *world) (*sealed.Store, []storeapi.Chunk) {
 	s := w.over(t, w.inner(t), sealed.Config{Settle: time.Millisecond})
 	chunks, _ := passages(0, 35)
 	chunks[20].Text = strings.Repeat("tide ", 8000)
@@ -28,12 +28,12 @@ func putBlocks(t *testing.T, w *world) (*sealed.Store, []journal.Chunk) {
 	}
 	f := acquire(t, s, grain("acme", "kb"))
 	for _, id := range []string{"a", "b"} {
-		check(t, s.PutChunks(t.Context(), f, journal.Attempt{Scope: blocksScope, Document: id, ID: id}, chunks))
+		check(t, s.PutChunks(t.Context(), f, storeapi.Attempt{Scope: blocksScope, Document: id, ID: id}, chunks))
 	}
 	return s, chunks
 }
 
-func wantChunks(t *testing.T, s *sealed.Store, want []journal.Chunk) {
+func wantChunks(t *testing.T, s *sealed.Store, want []storeapi.Chunk) {
 	t.Helper()
 	for _, after := range []int{-1, 0, 14, 15, 19, 33} {
 		got, err := s.Chunks(t.Context(), blocksScope, "a", after, 18)
@@ -41,9 +41,9 @@ func wantChunks(t *testing.T, s *sealed.Store, want []journal.Chunk) {
 			t.Errorf("after %d: got %d other chunks, %v", after, len(got), err)
 		}
 	}
-	refs := []journal.ChunkRef{{Attempt: "a", Ordinal: 35}, {Attempt: "unknown", Ordinal: 1}}
+	refs := []storeapi.ChunkRef{{Attempt: "a", Ordinal: 35}, {Attempt: "unknown", Ordinal: 1}}
 	for _, ordinal := range []int{3, 5, 3, 16, 20, 21, 34} {
-		refs = append(refs, journal.ChunkRef{Attempt: "b", Ordinal: ordinal})
+		refs = append(refs, storeapi.ChunkRef{Attempt: "b", Ordinal: ordinal})
 	}
 	got, err := s.ChunksByRef(t.Context(), blocksScope, refs)
 	for _, ref := range refs[2:] {
@@ -91,7 +91,7 @@ func TestO3_AForgedBlockIsCorrupt_INV15(t *testing.T) {
 			w := onPostgres(t)
 			s, _ := putBlocks(t, w)
 			w.exec(t, fmt.Sprintf("UPDATE chunks SET text = %s WHERE attempt = 'a' AND ordinal = %d", forged.text, forged.row))
-			if _, err := s.ChunksByRef(t.Context(), blocksScope, []journal.ChunkRef{{Attempt: "a", Ordinal: forged.read}}); !errors.Is(err, journal.ErrCorrupt) {
+			if _, err := s.ChunksByRef(t.Context(), blocksScope, []storeapi.ChunkRef{{Attempt: "a", Ordinal: forged.read}}); !errors.Is(err, storeapi.ErrCorrupt) {
 				t.Errorf("got %v", err)
 			}
 		})

@@ -10,16 +10,16 @@ import (
 	"io"
 	"strings"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
-func chunkPlace(s journal.Scope, attempt string, ordinal int) []byte {
+func chunkPlace(s storeapi.Scope, attempt string, ordinal int) []byte {
 	return place("chunk", s.Tenant, s.UID, attempt, number(int64(ordinal)))
 }
 
-// PutChunks implements journal.ChunkStore.
-func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error {
+// PutChunks implements storeapi.ChunkStore.
+func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	chunks, err := s.sealChunks(ctx, a.Scope, a.ID, chunks)
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 }
 
 // sealChunks returns the chunks of an attempt as they are stored.
-func (s *Store) sealChunks(ctx context.Context, sc journal.Scope, attempt string, chunks []journal.Chunk) ([]journal.Chunk, error) {
+func (s *Store) sealChunks(ctx context.Context, sc storeapi.Scope, attempt string, chunks []storeapi.Chunk) ([]storeapi.Chunk, error) {
 	if len(chunks) == 0 || sc.Tenant == "" {
 		return chunks, nil
 	}
@@ -37,7 +37,7 @@ func (s *Store) sealChunks(ctx context.Context, sc journal.Scope, attempt string
 	if err != nil {
 		return nil, err
 	}
-	stored, out := storedScope(sc), make([]journal.Chunk, 0, len(chunks))
+	stored, out := storedScope(sc), make([]storeapi.Chunk, 0, len(chunks))
 	for len(out) < len(chunks) {
 		rest := chunks[len(out):]
 		var body []byte
@@ -75,7 +75,7 @@ func moveAnchors(from, to *string) {
 
 // sealChunk seals a chunk, where it may in the short form: the bytes of its hash, and the rest
 // compressed.
-func (s *Store) sealChunk(k *keys, c journal.Chunk, at []byte) ([]byte, error) {
+func (s *Store) sealChunk(k *keys, c storeapi.Chunk, at []byte) ([]byte, error) {
 	moveAnchors(&c.Layout, &c.Language)
 	if !isSHA256(c.Hash) || !s.newest() {
 		return s.seal(k, encodeChunk(&c), false, at)
@@ -90,7 +90,7 @@ func isSHA256(hash string) bool {
 	return len(hash) == 2*sha256.Size && strings.Trim(hash, "0123456789abcdef") == ""
 }
 
-func (s *Store) decodeShortChunk(c *journal.Chunk, b []byte) bool {
+func (s *Store) decodeShortChunk(c *storeapi.Chunk, b []byte) bool {
 	if len(b) < sha256.Size {
 		return false
 	}
@@ -104,7 +104,7 @@ func (s *Store) decodeShortChunk(c *journal.Chunk, b []byte) bool {
 
 // encodeChunk is what is sealed of a chunk: hash, language, headings, and the text,
 // which needs no length.
-func encodeChunk(c *journal.Chunk) []byte {
+func encodeChunk(c *storeapi.Chunk) []byte {
 	n := len(c.Hash) + len(c.Language) + len(c.Text) + 16
 	for _, h := range c.Headings {
 		n += len(h) + 3
@@ -118,7 +118,7 @@ func encodeChunk(c *journal.Chunk) []byte {
 	return append(b, c.Text...)
 }
 
-func decodeChunk(c *journal.Chunk, b []byte) bool {
+func decodeChunk(c *storeapi.Chunk, b []byte) bool {
 	hash, b, ok := cutText(b)
 	if !ok {
 		return false
@@ -145,7 +145,7 @@ func decodeChunk(c *journal.Chunk, b []byte) bool {
 }
 
 // openChunk unseals a chunk read.
-func (s *Store) openChunk(ctx context.Context, sc journal.Scope, attempt string, c *journal.Chunk) error {
+func (s *Store) openChunk(ctx context.Context, sc storeapi.Scope, attempt string, c *storeapi.Chunk) error {
 	b, err := s.unseal(ctx, sc.Tenant, []byte(c.Text), chunkPlace(sc, attempt, c.Ordinal))
 	decode := decodeChunk
 	if err == nil && c.Text[1]&flagShort != 0 {
@@ -161,29 +161,29 @@ func (s *Store) openChunk(ctx context.Context, sc journal.Scope, attempt string,
 	return nil
 }
 
-// Chunks implements journal.ChunkStore.
-func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, after, limit int) ([]journal.Chunk, error) {
+// Chunks implements storeapi.ChunkStore.
+func (s *Store) Chunks(ctx context.Context, sc storeapi.Scope, attempt string, after, limit int) ([]storeapi.Chunk, error) {
 	sc = storedScope(sc)
 	list, err := s.Inner.Chunks(ctx, sc, attempt, after, limit)
 	if err != nil {
 		return nil, err
 	}
-	o := chunkOpener{s: s, scope: sc, rows: make(map[journal.ChunkRef]journal.Chunk, len(list))}
-	refs := make([]journal.ChunkRef, len(list))
+	o := chunkOpener{s: s, scope: sc, rows: make(map[storeapi.ChunkRef]storeapi.Chunk, len(list))}
+	refs := make([]storeapi.ChunkRef, len(list))
 	for i, c := range list {
-		refs[i] = journal.ChunkRef{Attempt: attempt, Ordinal: c.Ordinal}
+		refs[i] = storeapi.ChunkRef{Attempt: attempt, Ordinal: c.Ordinal}
 		o.rows[refs[i]] = c
 	}
 	list = list[:0]
-	if err := o.each(ctx, refs, func(_ journal.ChunkRef, c journal.Chunk) { list = append(list, c) }); err != nil {
+	if err := o.each(ctx, refs, func(_ storeapi.ChunkRef, c storeapi.Chunk) { list = append(list, c) }); err != nil {
 		return nil, err
 	}
 	return list, nil
 }
 
-// ChunksByRef implements journal.ChunkStore.
-func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journal.ChunkRef,
-) (map[journal.ChunkRef]journal.Chunk, error) {
+// ChunksByRef implements storeapi.ChunkStore.
+func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []storeapi.ChunkRef,
+) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
 	asked := refs
 	if s.writesBlocks(sc) { // saves a second query
 		asked = withFirstOfBlocks(refs)
@@ -192,19 +192,19 @@ func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journa
 	if err != nil {
 		return nil, err
 	}
-	o, found := chunkOpener{s: s, scope: storedScope(sc), rows: rows}, make(map[journal.ChunkRef]journal.Chunk, len(refs))
-	if err := o.each(ctx, refs, func(ref journal.ChunkRef, c journal.Chunk) { found[ref] = c }); err != nil {
+	o, found := chunkOpener{s: s, scope: storedScope(sc), rows: rows}, make(map[storeapi.ChunkRef]storeapi.Chunk, len(refs))
+	if err := o.each(ctx, refs, func(ref storeapi.ChunkRef, c storeapi.Chunk) { found[ref] = c }); err != nil {
 		return nil, err
 	}
 	return found, nil
 }
 
-func vectorPlace(sc journal.Scope, model, stored string, space uint8) []byte {
+func vectorPlace(sc storeapi.Scope, model, stored string, space uint8) []byte {
 	return place("vectors", sc.Tenant, sc.UID, model, stored, number(int64(space)))
 }
 
-// PutVectors implements journal.ChunkStore.
-func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scope, model string, v []journal.Vectors) error {
+// PutVectors implements storeapi.ChunkStore.
+func (s *Store) PutVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, model string, v []storeapi.Vectors) error {
 	at := storedScope(sc)
 	if len(v) == 0 || sc.Tenant == "" {
 		return s.Inner.PutVectors(ctx, f, at, model, v)
@@ -217,7 +217,7 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 	if s.newest() {
 		pack = s.codec.PackSteps
 	}
-	out := make([]journal.Vectors, len(v))
+	out := make([]storeapi.Vectors, len(v))
 	for i := range v {
 		if v[i].Hash == "" {
 			return fmt.Errorf("sealed: vectors without the hash of their chunk")
@@ -226,7 +226,7 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 		if err != nil {
 			return fmt.Errorf("vectors of chunk %s: %w", v[i].Hash, err)
 		}
-		out[i] = journal.Vectors{Hash: k.storedHash(sc, v[i].Hash), Space: v[i].Space}
+		out[i] = storeapi.Vectors{Hash: k.storedHash(sc, v[i].Hash), Space: v[i].Space}
 		var flags byte
 		if bare := codec.BareSteps(plain); bare != nil && sc.HasShortKeys() {
 			plain, flags = bare, flagShort
@@ -238,9 +238,9 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 	return s.Inner.PutVectors(ctx, f, at, model, out)
 }
 
-// VectorsByHash implements journal.ChunkStore.
-func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model string, hashes []string,
-) (map[string]journal.Vectors, error) {
+// VectorsByHash implements storeapi.ChunkStore.
+func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model string, hashes []string,
+) (map[string]storeapi.Vectors, error) {
 	at := storedScope(sc)
 	if len(hashes) == 0 || sc.Tenant == "" {
 		return s.Inner.VectorsByHash(ctx, at, model, hashes)
@@ -260,7 +260,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	if err != nil {
 		return nil, err
 	}
-	out := make(map[string]journal.Vectors, len(found))
+	out := make(map[string]storeapi.Vectors, len(found))
 	for i, h := range stored {
 		v, ok := found[h]
 		if !ok {
@@ -275,8 +275,8 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	return out, nil
 }
 
-// ListVectors implements journal.ChunkStore.
-func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after string, limit int) ([]journal.Vectors, string, error) {
+// ListVectors implements storeapi.ChunkStore.
+func (s *Store) ListVectors(ctx context.Context, sc storeapi.Scope, model, after string, limit int) ([]storeapi.Vectors, string, error) {
 	sc = storedScope(sc)
 	rows, next, err := s.Inner.ListVectors(ctx, sc, model, after, limit)
 	if err != nil || sc.Tenant == "" {
@@ -286,7 +286,7 @@ func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after 
 	for _, v := range rows {
 		if err := s.openVectors(ctx, sc, model, &v, true); err == nil {
 			page = append(page, v)
-		} else if !errors.Is(err, journal.ErrCorrupt) {
+		} else if !errors.Is(err, storeapi.ErrCorrupt) {
 			return nil, "", err
 		}
 	}
@@ -294,7 +294,7 @@ func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after 
 }
 
 // openVectors decrypts v. With allowSteps, it spares the conversion to floats where it can.
-func (s *Store) openVectors(ctx context.Context, sc journal.Scope, model string, v *journal.Vectors, allowSteps bool) error {
+func (s *Store) openVectors(ctx context.Context, sc storeapi.Scope, model string, v *storeapi.Vectors, allowSteps bool) error {
 	stored := v.Sealed
 	v.Sealed = nil
 	plain, err := s.unseal(ctx, sc.Tenant, stored, vectorPlace(sc, model, v.Hash, v.Space))

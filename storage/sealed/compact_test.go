@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -22,7 +22,7 @@ func noise(size int) []byte {
 }
 
 // passages are chunks of one attempt with their vectors, as a run writes them.
-func passages(first, n int) (chunks []journal.Chunk, vectors []journal.Vectors) {
+func passages(first, n int) (chunks []storeapi.Chunk, vectors []storeapi.Vectors) {
 	random := rand.New(rand.NewPCG(uint64(first), 0))
 	words := strings.Fields("the ferry to a far island leaves at six from north pier unless wind and tide keep it in harbour until next morning")
 	for i := range n {
@@ -35,8 +35,8 @@ func passages(first, n int) (chunks []journal.Chunk, vectors []journal.Vectors) 
 			v[d] = float32(random.NormFloat64())
 		}
 		hash := fmt.Sprintf("%064x", first+i)
-		chunks = append(chunks, journal.Chunk{Ordinal: i, Text: text.String(), Headings: []string{"Ferries"}, Language: "en", Hash: hash, Model: "m"})
-		vectors = append(vectors, journal.Vectors{Hash: hash, Data: journal.Quantize([][]float32{v})})
+		chunks = append(chunks, storeapi.Chunk{Ordinal: i, Text: text.String(), Headings: []string{"Ferries"}, Language: "en", Hash: hash, Model: "m"})
+		vectors = append(vectors, storeapi.Vectors{Hash: hash, Data: storeapi.Quantize([][]float32{v})})
 	}
 	return chunks, vectors
 }
@@ -62,7 +62,7 @@ func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 		chunks, vectors := passages(0, 1)
 		text := []byte(chunks[0].Text)
 		for _, tenant := range []string{"before", "after"} {
-			f, a := acquire(t, s, grain(tenant, "kb")), journal.Attempt{Scope: journal.Scope{Tenant: tenant, UID: "u"}, Document: "d", ID: "a"}
+			f, a := acquire(t, s, grain(tenant, "kb")), storeapi.Attempt{Scope: storeapi.Scope{Tenant: tenant, UID: "u"}, Document: "d", ID: "a"}
 			blob := putBlob(t, s, tenant, text)
 			check(t, s.PutChunks(ctx, f, a, chunks), s.PutVectors(ctx, f, a.Scope, "m", vectors))
 			source, chunk, vector := w.longest(t, tenant)
@@ -88,21 +88,21 @@ func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
 		f := acquire(t, s, grain("acme", "kb"))
 		chunks, vectors := passages(0, 2)
 		for uid, want := range map[string][2]int{"0198c3f0-7e5a-4bd4-9a21-0f2d7c8e1a44": {36, 64}, shortKeysUID: {11, 15}} {
-			sc := journal.Scope{Tenant: "acme", UID: uid}
-			a, b := journal.Attempt{Scope: sc, Document: "d", ID: "a"}, journal.Attempt{Scope: sc, Document: "e", ID: "b"}
+			sc := storeapi.Scope{Tenant: "acme", UID: uid}
+			a, b := storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, storeapi.Attempt{Scope: sc, Document: "e", ID: "b"}
 			check(t, s.PutChunks(ctx, f, a, chunks[:1]), s.PutChunks(ctx, f, b, chunks[1:]), s.PutVectors(ctx, f, sc, "m", vectors), s.PutVectors(ctx, f, sc, "other", vectors))
-			rows, err := s.SealedRows(ctx, "acme", journal.SealedVectors, []byte{}, nil, 1)
+			rows, err := s.SealedRows(ctx, "acme", storeapi.SealedVectors, []byte{}, nil, 1)
 			check(t, err)
 			if got := [2]int{len(rows[0].At[0]), len(rows[0].At[2])}; got != want {
 				t.Errorf("%s: uid and hash have %v characters, want %v", uid, got, want)
 			}
 			listed, err1 := s.Chunks(ctx, sc, "a", -1, 10)
-			byRef, err2 := s.ChunksByRef(ctx, sc, []journal.ChunkRef{{Attempt: "a"}})
+			byRef, err2 := s.ChunksByRef(ctx, sc, []storeapi.ChunkRef{{Attempt: "a"}})
 			found, err3 := s.VectorsByHash(ctx, sc, "m", []string{chunks[0].Hash})
 			attempts, err4 := s.AttemptsOf(ctx, sc)
 			check(t, err1, err2, err3, err4)
-			got := []any{listed, byRef[journal.ChunkRef{Attempt: "a"}], found[chunks[0].Hash], attempts}
-			if !reflect.DeepEqual(got, []any{chunks[:1], chunks[0], vectors[0], []journal.Attempt{a, b}}) {
+			got := []any{listed, byRef[storeapi.ChunkRef{Attempt: "a"}], found[chunks[0].Hash], attempts}
+			if !reflect.DeepEqual(got, []any{chunks[:1], chunks[0], vectors[0], []storeapi.Attempt{a, b}}) {
 				t.Errorf("%s: what is read is not what was written", uid)
 			}
 			_, embedded, err1 := s.CountChunks(ctx, sc, "a", "m")
@@ -134,18 +134,18 @@ func TestSourcesAroundTheEdgesOfBlocksComeBackWhole(t *testing.T) {
 func BenchmarkTenHits(b *testing.B) {
 	const docs, each = 500, 50
 	s := onFolder(b).open(b)
-	f, scope := acquire(b, s, grain("acme", "kb")), journal.Scope{Tenant: "acme", UID: shortKeysUID}
+	f, scope := acquire(b, s, grain("acme", "kb")), storeapi.Scope{Tenant: "acme", UID: shortKeysUID}
 	attempts := make([]string, docs)
 	for i := range attempts {
 		attempts[i] = fmt.Sprintf("%011d", i)
 		chunks, _ := passages(i*each, each)
-		check(b, s.PutChunks(b.Context(), f, journal.Attempt{Scope: scope, Document: "d", ID: attempts[i]}, chunks))
+		check(b, s.PutChunks(b.Context(), f, storeapi.Attempt{Scope: scope, Document: "d", ID: attempts[i]}, chunks))
 	}
-	refs := make([]journal.ChunkRef, 10)
+	refs := make([]storeapi.ChunkRef, 10)
 	b.ReportAllocs()
 	for b.Loop() {
 		for i := range refs {
-			refs[i] = journal.ChunkRef{Attempt: attempts[rand.IntN(docs)], Ordinal: rand.IntN(each)}
+			refs[i] = storeapi.ChunkRef{Attempt: attempts[rand.IntN(docs)], Ordinal: rand.IntN(each)}
 		}
 		_, err := s.ChunksByRef(b.Context(), scope, refs)
 		check(b, err)

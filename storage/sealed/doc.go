@@ -1,5 +1,5 @@
 // Package sealed encrypts what a store keeps. It stands between the grains and
-// a store as a decorator of the ports in internal/domain/journal, and passes their
+// a store as a decorator of the ports in internal/domain/storeapi, and passes their
 // conformance suite over every store.
 //
 //	master key (a file, the environment, or a key service)
@@ -26,7 +26,7 @@
 // keys of rows), kinds of events, times, counts and sizes, who asked (principal), and
 // which model and version were used.
 //
-// A value that does not open is [journal.ErrCorrupt]: the grain or the document it
+// A value that does not open is [storeapi.ErrCorrupt]: the grain or the document it
 // belongs to is out of order alone. So is one that is not sealed. A store that has
 // content and no keys is refused as a whole.
 package sealed

@@ -4,19 +4,19 @@ import (
 	"context"
 	"fmt"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func filePlace(tenant, id string) []byte { return place("file", tenant, id) }
 
-// Files implements journal.FileStore.
-func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]journal.File, error) {
+// Files implements storeapi.FileStore.
+func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]storeapi.File, error) {
 	list, err := s.Inner.Files(ctx, tenant, ids)
 	return s.openFiles(ctx, tenant, list, err)
 }
 
-// ListFiles implements journal.FileStore.
-func (s *Store) ListFiles(ctx context.Context, tenant string, q journal.FileQuery) ([]journal.File, error) {
+// ListFiles implements storeapi.FileStore.
+func (s *Store) ListFiles(ctx context.Context, tenant string, q storeapi.FileQuery) ([]storeapi.File, error) {
 	list, err := s.Inner.ListFiles(ctx, tenant, q)
 	if q.SkipData {
 		return list, err
@@ -24,19 +24,19 @@ func (s *Store) ListFiles(ctx context.Context, tenant string, q journal.FileQuer
 	return s.openFiles(ctx, tenant, list, err)
 }
 
-// ExpiringFiles implements journal.FileStore.
-func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]journal.File, error) {
+// ExpiringFiles implements storeapi.FileStore.
+func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]storeapi.File, error) {
 	list, err := s.Inner.ExpiringFiles(ctx, tenant, limit)
 	return s.openFiles(ctx, tenant, list, err)
 }
 
-// UseFiles implements journal.FileStore.
-func (s *Store) UseFiles(ctx context.Context, kb journal.Identity, ids []string) ([]journal.File, error) {
+// UseFiles implements storeapi.FileStore.
+func (s *Store) UseFiles(ctx context.Context, kb storeapi.Identity, ids []string) ([]storeapi.File, error) {
 	list, err := s.Inner.UseFiles(ctx, kb, ids)
 	return s.openFiles(ctx, kb.Tenant, list, err)
 }
 
-func (s *Store) openFiles(ctx context.Context, tenant string, list []journal.File, err error) ([]journal.File, error) {
+func (s *Store) openFiles(ctx context.Context, tenant string, list []storeapi.File, err error) ([]storeapi.File, error) {
 	if err != nil {
 		return nil, err
 	}

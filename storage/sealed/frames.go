@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Large things are sealed in frames, each a length and tink's ciphertext. A frame is
@@ -190,7 +190,7 @@ func isNoKeys(err error) bool { return errors.Is(err, errNoKeys) || errors.Is(er
 var _ io.Reader = (*frameReader)(nil)
 
 // errForm says that a value opens and holds what nobody wrote.
-var errForm = fmt.Errorf("%w: unknown format", journal.ErrCorrupt)
+var errForm = fmt.Errorf("%w: unknown format", storeapi.ErrCorrupt)
 
 // frameSealer reads a blob or an index as it is stored.
 type frameSealer struct {

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 	"granary.dev/granary/storage/storagetest"
 )
@@ -20,7 +20,7 @@ type fixedIndex struct {
 	data []byte
 }
 
-func (s fixedIndex) OpenIndex(context.Context, journal.Identity) (io.ReadCloser, error) {
+func (s fixedIndex) OpenIndex(context.Context, storeapi.Identity) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(s.data)), nil
 }
 
@@ -38,14 +38,14 @@ func FuzzStoredValues(f *testing.F) {
 	f.Add(good)
 	f.Add([]byte{codec.SealedMark, formatOne, 1, 0, 0, 0, 0})
 	f.Add(append([]byte{codec.SealedMark, formatOne}, make([]byte, 60)...))
-	f.Add(encodeChunk(&journal.Chunk{Hash: "h", Language: "en", Headings: []string{"a", "b"}, Text: "t"}))
+	f.Add(encodeChunk(&storeapi.Chunk{Hash: "h", Language: "en", Headings: []string{"a", "b"}, Text: "t"}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if plain, err := k.open(b, place("event", "other")); err == nil {
 			t.Fatalf("opened %x in the wrong place: %x", b, plain)
 		}
-		var c journal.Chunk
+		var c storeapi.Chunk
 		if decodeChunk(&c, b) {
-			var again journal.Chunk
+			var again storeapi.Chunk
 			if !decodeChunk(&again, encodeChunk(&c)) || again.Text != c.Text || again.Hash != c.Hash || len(again.Headings) != len(c.Headings) {
 				t.Fatalf("%x reads as %+v and then as %+v", b, c, again)
 			}
@@ -53,7 +53,7 @@ func FuzzStoredValues(f *testing.F) {
 		r := newRing(&testing.T{}, &oneRow{}, true)
 		r.keep(k)
 		s := &Store{Inner: fixedIndex{data: b}, ring: r, own: k, failures: failures{log: discard}}
-		if data, err := storagetest.ReadIndex(context.Background(), s, journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}); err == nil {
+		if data, err := storagetest.ReadIndex(context.Background(), s, storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}); err == nil {
 			t.Fatalf("opened an index: %x", data)
 		}
 		frames := &frameReader{s: s, ctx: context.Background(), tenant: "acme", thing: blobPlace("acme", "b"), src: bytes.NewReader(b), left: 2}

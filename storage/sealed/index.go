@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -20,17 +20,17 @@ const (
 	indexHead   = headLen + indexNumber + 8
 )
 
-func indexThing(id journal.Identity, head []byte) []byte {
+func indexThing(id storeapi.Identity, head []byte) []byte {
 	return grainPlace("index", id, string(head))
 }
 
-// SaveIndex implements journal.Store.
-func (s *Store) SaveIndex(ctx context.Context, f journal.Fence, data []byte) error {
+// SaveIndex implements storeapi.Store.
+func (s *Store) SaveIndex(ctx context.Context, f storeapi.Fence, data []byte) error {
 	return s.SaveIndexFrom(ctx, f, bytes.NewReader(data), int64(len(data)))
 }
 
-// SaveIndexFrom implements journal.Store. It is sealed as it is written, a frame at a time.
-func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, src io.Reader, size int64) error {
+// SaveIndexFrom implements storeapi.Store. It is sealed as it is written, a frame at a time.
+func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, src io.Reader, size int64) error {
 	if f.Identity.Tenant == "" {
 		return s.Inner.SaveIndexFrom(ctx, f, src, size)
 	}
@@ -41,8 +41,8 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, src io.Reade
 	return s.Inner.SaveIndexFrom(ctx, f, r, int64(indexHead)+framedSize(size))
 }
 
-// ChangeIndexShards implements journal.Store.
-func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journal.ShardChange) error {
+// ChangeIndexShards implements storeapi.Store.
+func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c storeapi.ShardChange) error {
 	sealed := make(map[string][]byte, len(c.Put))
 	for name, data := range c.Put {
 		size := int64(len(data))
@@ -55,10 +55,10 @@ func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journa
 			return err
 		}
 	}
-	return s.Inner.ChangeIndexShards(ctx, f, journal.ShardChange{Remove: c.Remove, Put: sealed})
+	return s.Inner.ChangeIndexShards(ctx, f, storeapi.ShardChange{Remove: c.Remove, Put: sealed})
 }
 
-func (s *Store) sealIndex(ctx context.Context, id journal.Identity, src io.Reader, size int64) (io.Reader, error) {
+func (s *Store) sealIndex(ctx context.Context, id storeapi.Identity, src io.Reader, size int64) (io.Reader, error) {
 	if _, err := s.keysOf(ctx, id.Tenant); err != nil {
 		return nil, err
 	}
@@ -80,8 +80,8 @@ func (s *Store) sealIndex(ctx context.Context, id journal.Identity, src io.Reade
 	return r, nil
 }
 
-// OpenIndex implements journal.Store. No byte is given out before its frame has opened.
-func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadCloser, error) {
+// OpenIndex implements storeapi.Store. No byte is given out before its frame has opened.
+func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadCloser, error) {
 	stored, err := s.Inner.OpenIndex(ctx, id)
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 	}{r, stored}, nil
 }
 
-func (s *Store) unsealIndex(ctx context.Context, id journal.Identity, stored io.Reader) (io.Reader, error) {
+func (s *Store) unsealIndex(ctx context.Context, id storeapi.Identity, stored io.Reader) (io.Reader, error) {
 	head := make([]byte, indexHead)
 	n, err := io.ReadFull(stored, head)
 	size := int64(binary.LittleEndian.Uint64(head[headLen+indexNumber:]))

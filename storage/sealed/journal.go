@@ -8,19 +8,19 @@ import (
 	"slices"
 	"strings"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func grainPlace(what string, id journal.Identity, more ...string) []byte {
+func grainPlace(what string, id storeapi.Identity, more ...string) []byte {
 	return place(what, append([]string{id.Tenant, id.Kind, id.ID}, more...)...)
 }
 
-func eventPlace(id journal.Identity, e *journal.Event) []byte {
+func eventPlace(id storeapi.Identity, e *storeapi.Event) []byte {
 	return grainPlace("event", id, number(e.Seq), e.Type)
 }
 
-// Append implements journal.Store.
-func (s *Store) Append(ctx context.Context, f journal.Fence, b journal.Batch) error {
+// Append implements storeapi.Store.
+func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	if len(b.Events)+len(b.Tombstones)+len(b.Idempotency)+len(b.SetDeadLetters)+len(b.SetFiles) > 0 && f.Identity.Tenant != "" {
 		k, err := s.keysOf(ctx, f.Identity.Tenant)
 		if err != nil {
@@ -34,7 +34,7 @@ func (s *Store) Append(ctx context.Context, f journal.Fence, b journal.Batch) er
 }
 
 // sealBatch seals copies: the caller's stay as they are.
-func (s *Store) sealBatch(k *keys, id journal.Identity, b journal.Batch) (journal.Batch, error) {
+func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (storeapi.Batch, error) {
 	var err error
 	b.Events = slices.Clone(b.Events)
 	for i := range b.Events {
@@ -93,8 +93,8 @@ func sealedOf(column string) []byte {
 	return data
 }
 
-// Events implements journal.Store.
-func (s *Store) Events(ctx context.Context, id journal.Identity, after int64, limit int) ([]journal.Event, error) {
+// Events implements storeapi.Store.
+func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, limit int) ([]storeapi.Event, error) {
 	list, err := s.Inner.Events(ctx, id, after, limit)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (s *Store) Events(ctx context.Context, id journal.Identity, after int64, li
 }
 
 // UnsealEvent opens an event that was read from the tables as it is stored.
-func (s *Store) UnsealEvent(ctx context.Context, id journal.Identity, e *journal.Event) (err error) {
+func (s *Store) UnsealEvent(ctx context.Context, id storeapi.Identity, e *storeapi.Event) (err error) {
 	if e.Data, err = s.unseal(ctx, id.Tenant, e.Data, eventPlace(id, e)); err != nil {
 		return fmt.Errorf("event %d of %s: %w", e.Seq, id, err)
 	}
@@ -116,13 +116,13 @@ func (s *Store) UnsealEvent(ctx context.Context, id journal.Identity, e *journal
 	return nil
 }
 
-func keyPlace(id journal.Identity, key journal.IdempotencyKey) []byte {
+func keyPlace(id storeapi.Identity, key storeapi.IdempotencyKey) []byte {
 	return grainPlace("response", id, key.Principal, key.Method, key.Key)
 }
 
-// FindIdempotency implements journal.Store.
-func (s *Store) FindIdempotency(ctx context.Context, f journal.Fence, key journal.IdempotencyKey,
-) (journal.Idempotency, bool, error) {
+// FindIdempotency implements storeapi.Store.
+func (s *Store) FindIdempotency(ctx context.Context, f storeapi.Fence, key storeapi.IdempotencyKey,
+) (storeapi.Idempotency, bool, error) {
 	tenant := f.Identity.Tenant
 	if tenant == "" {
 		return s.Inner.FindIdempotency(ctx, f, key)
@@ -132,30 +132,30 @@ func (s *Store) FindIdempotency(ctx context.Context, f journal.Fence, key journa
 	case err == nil:
 		stored.Key = k.hash("request key", key.Principal, key.Method, key.Key)
 	case !isNoKeys(err): // without keys nothing can have been recorded
-		return journal.Idempotency{}, false, s.failed(failKeys, tenant, "keys", err)
+		return storeapi.Idempotency{}, false, s.failed(failKeys, tenant, "keys", err)
 	}
 	rec, ok, err := s.Inner.FindIdempotency(ctx, f, stored)
 	if err != nil || !ok {
-		return journal.Idempotency{}, false, err
+		return storeapi.Idempotency{}, false, err
 	}
 	plain, err := s.unseal(ctx, tenant, rec.Response, keyPlace(f.Identity, stored))
 	if err != nil {
-		return journal.Idempotency{}, false, fmt.Errorf("recorded response of %s: %w", f.Identity, err)
+		return storeapi.Idempotency{}, false, fmt.Errorf("recorded response of %s: %w", f.Identity, err)
 	}
 	hash, response, ok := cutText(plain)
 	if !ok {
-		return journal.Idempotency{}, false, s.unreadable(tenant, "response", errForm)
+		return storeapi.Idempotency{}, false, s.unreadable(tenant, "response", errForm)
 	}
 	rec.IdempotencyKey, rec.RequestHash, rec.Response = key, string(hash), response
 	return rec, true, nil
 }
 
-func snapshotPlace(id journal.Identity, seq int64) []byte {
+func snapshotPlace(id storeapi.Identity, seq int64) []byte {
 	return grainPlace("snapshot", id, number(seq))
 }
 
-// SaveSnapshot implements journal.Store.
-func (s *Store) SaveSnapshot(ctx context.Context, f journal.Fence, snap journal.Snapshot) error {
+// SaveSnapshot implements storeapi.Store.
+func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeapi.Snapshot) error {
 	if f.Identity.Tenant == "" {
 		return s.Inner.SaveSnapshot(ctx, f, snap)
 	}
@@ -174,14 +174,14 @@ func (s *Store) SaveSnapshot(ctx context.Context, f journal.Fence, snap journal.
 	return s.Inner.SaveSnapshot(ctx, f, snap)
 }
 
-// LoadSnapshot implements journal.Store.
-func (s *Store) LoadSnapshot(ctx context.Context, id journal.Identity) (journal.Snapshot, error) {
+// LoadSnapshot implements storeapi.Store.
+func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeapi.Snapshot, error) {
 	snap, err := s.Inner.LoadSnapshot(ctx, id)
 	if err != nil {
 		return snap, err
 	}
 	if snap.State, err = s.unseal(ctx, id.Tenant, snap.State, snapshotPlace(id, snap.Seq)); err != nil {
-		return journal.Snapshot{}, fmt.Errorf("state of %s at %d: %w", id, snap.Seq, err)
+		return storeapi.Snapshot{}, fmt.Errorf("state of %s at %d: %w", id, snap.Seq, err)
 	}
 	snap.Hash = s.openLink(id, snap.Seq, snap.Hash)
 	return snap, nil
@@ -191,8 +191,8 @@ func (s *Store) LoadSnapshot(ctx context.Context, id journal.Identity) (journal.
 // goes on without it.
 const unreadableName = "(unreadable)"
 
-// DeadLetters implements journal.Store.
-func (s *Store) DeadLetters(ctx context.Context, after journal.DeadLetterRow, limit int) ([]journal.DeadLetterRow, error) {
+// DeadLetters implements storeapi.Store.
+func (s *Store) DeadLetters(ctx context.Context, after storeapi.DeadLetterRow, limit int) ([]storeapi.DeadLetterRow, error) {
 	list, err := s.Inner.DeadLetters(ctx, after, limit)
 	if err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func (s *Store) DeadLetters(ctx context.Context, after journal.DeadLetterRow, li
 		switch {
 		case err == nil:
 			d.Name = string(name)
-		case errors.Is(err, journal.ErrCorrupt):
+		case errors.Is(err, storeapi.ErrCorrupt):
 			d.Name = unreadableName
 		default:
 			return nil, err

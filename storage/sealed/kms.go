@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // KMS is a key of a key service. It wraps the master key, not tenants' keys: a node
@@ -26,9 +26,9 @@ var kmsBind = []byte("granary master key 1")
 
 // KMSMaster reads the master keys from the store, where the key service's key wraps
 // them, and makes the first one. name is kept with it, for operators.
-func KMSMaster(ctx context.Context, store journal.KeyStore, kms KMS, name string) (*Master, error) {
+func KMSMaster(ctx context.Context, store storeapi.KeyStore, kms KMS, name string) (*Master, error) {
 	k := &kmsKeys{store: store, kms: kms, name: name}
-	if _, err := store.Keys(ctx, journal.MasterKeys); errors.Is(err, journal.ErrNotFound) {
+	if _, err := store.Keys(ctx, storeapi.MasterKeys); errors.Is(err, storeapi.ErrNotFound) {
 		there, err := Exists(ctx, store)
 		if err != nil {
 			return nil, err
@@ -56,13 +56,13 @@ func KMSMaster(ctx context.Context, store journal.KeyStore, kms KMS, name string
 
 // kmsKeys is the record of master keys that a key service wraps.
 type kmsKeys struct {
-	store journal.KeyStore
+	store storeapi.KeyStore
 	kms   KMS
 	name  string
 }
 
 func (k *kmsKeys) load(ctx context.Context) (Secret, error) {
-	rec, err := k.store.Keys(ctx, journal.MasterKeys)
+	rec, err := k.store.Keys(ctx, storeapi.MasterKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +81,8 @@ func (k *kmsKeys) add(ctx context.Context) error {
 			return err
 		}
 		now := time.Now()
-		next := journal.KeyRecord{Tenant: journal.MasterKeys, Version: 1, Master: k.name, Primary: "master", Created: now, Rotated: now}
-		rec, err := k.store.Keys(ctx, journal.MasterKeys)
+		next := storeapi.KeyRecord{Tenant: storeapi.MasterKeys, Version: 1, Master: k.name, Primary: "master", Created: now, Rotated: now}
+		rec, err := k.store.Keys(ctx, storeapi.MasterKeys)
 		switch {
 		case err == nil:
 			old, err := k.load(ctx)
@@ -91,17 +91,17 @@ func (k *kmsKeys) add(ctx context.Context) error {
 			}
 			text = append(text, old...)
 			next.Version = rec.Version + 1
-		case !errors.Is(err, journal.ErrNotFound):
+		case !errors.Is(err, storeapi.ErrNotFound):
 			return err
 		}
 		if next.Wrapped, err = k.kms.Wrap(ctx, text, kmsBind); err != nil {
 			return fmt.Errorf("sealed: %s cannot wrap the master key: %w", k.name, err)
 		}
 		err = k.store.PutKeys(ctx, next)
-		if next.Version == 1 && errors.Is(err, journal.ErrKeysChanged) {
+		if next.Version == 1 && errors.Is(err, storeapi.ErrKeysChanged) {
 			return nil // another node was faster: its key is as good
 		}
-		if !errors.Is(err, journal.ErrKeysChanged) {
+		if !errors.Is(err, storeapi.ErrKeysChanged) {
 			return err
 		}
 	}

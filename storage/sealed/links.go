@@ -6,7 +6,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -17,7 +17,7 @@ import (
 // destroyed must still find its place, and a chain is checked after its data is gone.
 
 // cover covers or uncovers a link.
-func (s *Store) cover(id journal.Identity, seq int64, link []byte) []byte {
+func (s *Store) cover(id storeapi.Identity, seq int64, link []byte) []byte {
 	h := hmac.New(sha256.New, s.own.hashKey)
 	h.Write(grainPlace("link", id, number(seq))) // never fails
 	pad := h.Sum(nil)
@@ -27,29 +27,29 @@ func (s *Store) cover(id journal.Identity, seq int64, link []byte) []byte {
 
 // sealLink gives a link as it is stored: a mark and the covered hash. What is no
 // hash is kept as it is.
-func (s *Store) sealLink(id journal.Identity, seq int64, link []byte) []byte {
-	if len(link) != journal.HashSize {
+func (s *Store) sealLink(id storeapi.Identity, seq int64, link []byte) []byte {
+	if len(link) != storeapi.HashSize {
 		return link
 	}
 	return append([]byte{codec.SealedMark}, s.cover(id, seq, link)...)
 }
 
-func (s *Store) openLink(id journal.Identity, seq int64, stored []byte) []byte {
-	if len(stored) != journal.HashSize+1 || !codec.Sealed(stored) {
+func (s *Store) openLink(id storeapi.Identity, seq int64, stored []byte) []byte {
+	if len(stored) != storeapi.HashSize+1 || !codec.Sealed(stored) {
 		return stored
 	}
 	return s.cover(id, seq, stored[1:])
 }
 
-// Owner implements journal.Store.
-func (s *Store) Owner(ctx context.Context, id journal.Identity) (journal.Owner, error) {
+// Owner implements storeapi.Store.
+func (s *Store) Owner(ctx context.Context, id storeapi.Identity) (storeapi.Owner, error) {
 	o, err := s.Inner.Owner(ctx, id)
 	s.openOwner(&o)
 	return o, err
 }
 
-// Owners implements journal.Directory.
-func (s *Store) Owners(ctx context.Context, q journal.OwnerQuery) ([]journal.Owner, error) {
+// Owners implements storeapi.Directory.
+func (s *Store) Owners(ctx context.Context, q storeapi.OwnerQuery) ([]storeapi.Owner, error) {
 	list, err := s.Inner.Owners(ctx, q)
 	for i := range list {
 		s.openOwner(&list[i])
@@ -57,7 +57,7 @@ func (s *Store) Owners(ctx context.Context, q journal.OwnerQuery) ([]journal.Own
 	return list, err
 }
 
-func (s *Store) openOwner(o *journal.Owner) {
+func (s *Store) openOwner(o *storeapi.Owner) {
 	o.Hash = s.openLink(o.Identity, o.Head, o.Hash)
 	o.Anchor = s.openLink(o.Identity, o.Erased, o.Anchor)
 }

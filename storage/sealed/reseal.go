@@ -14,7 +14,7 @@ import (
 	"github.com/tink-crypto/tink-go/v2/keyset"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
@@ -51,8 +51,8 @@ type pass struct {
 }
 
 // stages are what a pass looks at, in order; blobs and indexes are no rows.
-var stages = []string{journal.SealedEvents, journal.SealedSnapshots, journal.SealedResponses, journal.SealedDeadLetters,
-	journal.SealedChunks, journal.SealedVectors, "blobs", "indexes", journal.SealedShelf, journal.SealedFiles}
+var stages = []string{storeapi.SealedEvents, storeapi.SealedSnapshots, storeapi.SealedResponses, storeapi.SealedDeadLetters,
+	storeapi.SealedChunks, storeapi.SealedVectors, "blobs", "indexes", storeapi.SealedShelf, storeapi.SealedFiles}
 
 const (
 	pageOfRows  = 256
@@ -106,10 +106,10 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 
 // finish destroys the earlier keys if nothing can be left under them.
 func (s *Store) finish(ctx context.Context, tenant string, p pass, out *Reencryption) error {
-	_, err := s.rewrite(ctx, tenant, func(rec journal.KeyRecord, data []byte) (journal.KeyRecord, []byte, error) {
+	_, err := s.rewrite(ctx, tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
 		k, err := decodeKeys(tenant, data)
 		if err != nil {
-			return rec, nil, fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
+			return rec, nil, fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 		}
 		out.NotBefore, out.Dropped = time.Time{}, 0
 		out.Complete = len(k.ids) == 1
@@ -167,7 +167,7 @@ func (s *Store) step(ctx context.Context, k *keys, p *pass, out *Reencryption) (
 		page = pageOfRows
 		n, err = s.resealIndexes(ctx, k, p, out, page)
 	default:
-		if page = pageOfRows; stage == journal.SealedSnapshots {
+		if page = pageOfRows; stage == storeapi.SealedSnapshots {
 			page = pageOfBlobs // they may be large
 		}
 		n, err = s.resealRows(ctx, k, p, out, stage, page)
@@ -184,7 +184,7 @@ func (s *Store) resealRows(ctx context.Context, k *keys, p *pass, out *Reencrypt
 		out.Seen++
 		p.After = row.Key
 		data := row.Data
-		if kind == journal.SealedDeadLetters {
+		if kind == storeapi.SealedDeadLetters {
 			data = sealedOf(string(row.Data)) // nil if forged: nothing depends on a key
 		}
 		if !k.earlier(data) {
@@ -198,7 +198,7 @@ func (s *Store) resealRows(ctx context.Context, k *keys, p *pass, out *Reencrypt
 		if err != nil {
 			return 0, fmt.Errorf("%s %q: %w", kind, row.At, err)
 		}
-		if kind == journal.SealedDeadLetters {
+		if kind == storeapi.SealedDeadLetters {
 			fresh = []byte(sealedText + base64.RawStdEncoding.EncodeToString(fresh))
 		}
 		done, err := s.PutSealed(ctx, k.tenant, kind, row, fresh)
@@ -227,13 +227,13 @@ func (s *Store) reseal(ctx context.Context, k *keys, data, at []byte) ([]byte, e
 }
 
 // broken tells a value that does not open from a tenant that was destroyed meanwhile.
-func broken(k *keys, err error) bool { return errors.Is(err, journal.ErrCorrupt) && !k.gone.Load() }
+func broken(k *keys, err error) bool { return errors.Is(err, storeapi.ErrCorrupt) && !k.gone.Load() }
 
 // placeNames says how the place of each kind of row begins.
 var placeNames = map[string]string{
-	journal.SealedEvents: "event", journal.SealedSnapshots: "snapshot", journal.SealedResponses: "response",
-	journal.SealedDeadLetters: "dead letter", journal.SealedChunks: "chunk", journal.SealedVectors: "vectors",
-	journal.SealedShelf: "shelf", journal.SealedFiles: "file",
+	storeapi.SealedEvents: "event", storeapi.SealedSnapshots: "snapshot", storeapi.SealedResponses: "response",
+	storeapi.SealedDeadLetters: "dead letter", storeapi.SealedChunks: "chunk", storeapi.SealedVectors: "vectors",
+	storeapi.SealedShelf: "shelf", storeapi.SealedFiles: "file",
 }
 
 // placeOf is the place of a row's value.
@@ -259,7 +259,7 @@ func (s *Store) resealBlobs(ctx context.Context, k *keys, p *pass, out *Reencryp
 			out.Broken++
 			continue
 		}
-		if err != nil && !errors.Is(err, journal.ErrNotFound) { // deleted meanwhile
+		if err != nil && !errors.Is(err, storeapi.ErrNotFound) { // deleted meanwhile
 			return 0, fmt.Errorf("blob %s: %w", b.ID, err)
 		}
 		if done {
@@ -269,7 +269,7 @@ func (s *Store) resealBlobs(ctx context.Context, k *keys, p *pass, out *Reencryp
 	return len(list), err
 }
 
-func (s *Store) resealBlob(ctx context.Context, k *keys, b journal.SealedBlob) (bool, error) {
+func (s *Store) resealBlob(ctx context.Context, k *keys, b storeapi.SealedBlob) (bool, error) {
 	body, info, err := s.openFrames(ctx, k.tenant, b.ID)
 	if err != nil {
 		return false, err

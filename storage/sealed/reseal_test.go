@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 	"granary.dev/granary/storage/storagetest"
 )
@@ -61,7 +61,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 			t.Fatalf("in %d calls: %+v", calls, sum)
 		}
 		for _, x := range []*planted{p, q, r} {
-			if _, err := storagetest.ReadIndex(t.Context(), s, x.f.Identity); !errors.Is(err, journal.ErrNotFound) {
+			if _, err := storagetest.ReadIndex(t.Context(), s, x.f.Identity); !errors.Is(err, storeapi.ErrNotFound) {
 				t.Errorf("an index under an earlier key: %v", err)
 			}
 			check(t, s.SaveIndex(t.Context(), x.f, []byte("built anew")))
@@ -79,7 +79,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 		for what, want := range map[string][]byte{"event": p.secrets["event"], "blob": sourceOf(p.secrets["blob"], 20_000)} {
 			got, err := readBlob(t.Context(), s, "acme", p.blobs[2].ID)
 			if what == "event" {
-				var list []journal.Event
+				var list []storeapi.Event
 				list, err = s.Events(t.Context(), p.f.Identity, 0, 10)
 				got = list[0].Data
 			}
@@ -112,7 +112,7 @@ func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 		slow, err := s.CreateBlob(t.Context(), "acme")
 		check(t, err)
 		content := noise(180_000) // frames of it are sealed before the rotation
-		for _, b := range []journal.BlobWriter{quick, slow} {
+		for _, b := range []storeapi.BlobWriter{quick, slow} {
 			_, err := b.Write(content)
 			check(t, err)
 		}
@@ -126,7 +126,7 @@ func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 		check(t, err)
 		s.SetSettle(time.Millisecond)
 		time.Sleep(2 * time.Millisecond)
-		if _, err := slow.Commit(t.Context()); !errors.Is(err, journal.ErrUnavailable) {
+		if _, err := slow.Commit(t.Context()); !errors.Is(err, storeapi.ErrUnavailable) {
 			t.Errorf("an upload that took too long: %v", err)
 		}
 		late, _ := reencrypt(t, s, "acme", 0)
@@ -154,7 +154,7 @@ func TestI2_ReencryptionGoesAroundForgedValues(t *testing.T) {
 		if sum, _ := reencrypt(t, s, "acme", 0); !sum.Complete || sum.Broken != 1 || sum.Sealed != 2*15-1 {
 			t.Fatalf("%+v", sum)
 		}
-		if _, err := s.Events(t.Context(), p.f.Identity, 0, 1); !errors.Is(err, journal.ErrCorrupt) {
+		if _, err := s.Events(t.Context(), p.f.Identity, 0, 1); !errors.Is(err, storeapi.ErrCorrupt) {
 			t.Errorf("the forged event: %v", err)
 		}
 		check(t, s.SaveIndex(t.Context(), q.f, []byte("built anew")))
@@ -231,7 +231,7 @@ func TestI2_ReencryptionUnderLoad(t *testing.T) {
 	})
 	f := acquire(t, b, grain("acme", "written"))
 	loop("appends", func(i int) error {
-		return b.Append(context.WithoutCancel(ctx), f, journal.Batch{Head: int64(i), Events: []journal.Event{{Seq: int64(i) + 1, Type: "t", Data: fmt.Append(nil, i)}}})
+		return b.Append(context.WithoutCancel(ctx), f, storeapi.Batch{Head: int64(i), Events: []storeapi.Event{{Seq: int64(i) + 1, Type: "t", Data: fmt.Append(nil, i)}}})
 	})
 	dropped := 0
 	for range 4 {

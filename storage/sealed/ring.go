@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // ring holds the keys of the tenants that are in use.
@@ -20,7 +20,7 @@ import (
 // has changed, or was asked for the row itself; after that it is looked at again
 // before it is used. So nobody uses keys for longer that were destroyed.
 type ring struct {
-	store  journal.KeyStore
+	store  storeapi.KeyStore
 	master *Master
 	cfg    Config
 	start  time.Time
@@ -124,7 +124,7 @@ func (r *ring) read(ctx context.Context, tenant string) (*keys, error) {
 	asked := r.now()
 	rec, err := r.store.Keys(ctx, tenant)
 	switch {
-	case errors.Is(err, journal.ErrNotFound):
+	case errors.Is(err, storeapi.ErrNotFound):
 		return nil, errNoKeys
 	case err != nil:
 		return nil, err
@@ -150,19 +150,19 @@ func wrapPlace(tenant string, version int64) []byte { return place("keys", tenan
 
 // unwrapData opens a record. A master key that is not there makes the tenant
 // unavailable, not corrupt: it may come.
-func (r *ring) unwrapData(ctx context.Context, rec journal.KeyRecord) ([]byte, error) {
+func (r *ring) unwrapData(ctx context.Context, rec storeapi.KeyRecord) ([]byte, error) {
 	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, wrapPlace(rec.Tenant, rec.Version))
 	switch {
 	case errors.Is(err, errTampered):
-		return nil, fmt.Errorf("%w: keys of %s, version %d: %w", journal.ErrCorrupt, rec.Tenant, rec.Version, err)
+		return nil, fmt.Errorf("%w: keys of %s, version %d: %w", storeapi.ErrCorrupt, rec.Tenant, rec.Version, err)
 	case err != nil:
-		return nil, fmt.Errorf("%w: keys of %s: %w", journal.ErrUnavailable, rec.Tenant, err)
+		return nil, fmt.Errorf("%w: keys of %s: %w", storeapi.ErrUnavailable, rec.Tenant, err)
 	}
 	return data, nil
 }
 
 // unwrap makes keys of a record.
-func (r *ring) unwrap(ctx context.Context, rec journal.KeyRecord) (*keys, error) {
+func (r *ring) unwrap(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
 	data, err := r.unwrapData(ctx, rec)
 	if err != nil {
 		return nil, err
@@ -171,18 +171,18 @@ func (r *ring) unwrap(ctx context.Context, rec journal.KeyRecord) (*keys, error)
 }
 
 // decodeRecord reads the keys that were unwrapped from a record.
-func decodeRecord(rec journal.KeyRecord, data []byte) (*keys, error) {
+func decodeRecord(rec storeapi.KeyRecord, data []byte) (*keys, error) {
 	k, err := decodeKeys(rec.Tenant, data)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 	}
 	k.version = rec.Version
 	return k, nil
 }
 
 // wrap makes the record of keys at a version.
-func (r *ring) wrap(k *keys, version int64, created, rotated time.Time) (journal.KeyRecord, error) {
-	rec := journal.KeyRecord{Tenant: k.tenant, Version: version, Primary: k.primary, Created: created, Rotated: rotated}
+func (r *ring) wrap(k *keys, version int64, created, rotated time.Time) (storeapi.KeyRecord, error) {
+	rec := storeapi.KeyRecord{Tenant: k.tenant, Version: version, Primary: k.primary, Created: created, Rotated: rotated}
 	data, err := k.encode()
 	if err != nil {
 		return rec, err
@@ -191,7 +191,7 @@ func (r *ring) wrap(k *keys, version int64, created, rotated time.Time) (journal
 }
 
 // wrapData puts what a record keeps into it.
-func (r *ring) wrapData(data []byte, rec journal.KeyRecord) (journal.KeyRecord, error) {
+func (r *ring) wrapData(data []byte, rec storeapi.KeyRecord) (storeapi.KeyRecord, error) {
 	var err error
 	rec.Wrapped, rec.Master, err = r.master.wrap(data, wrapPlace(rec.Tenant, rec.Version))
 	return rec, err
@@ -208,7 +208,7 @@ func (r *ring) ofWriter(ctx context.Context, tenant string) (*keys, error) {
 		if err == nil || !errors.Is(err, errNoKeys) && !errors.Is(err, errDestroyed) {
 			return k, err
 		}
-		if err = r.make(ctx, tenant); err != nil && !errors.Is(err, journal.ErrKeysChanged) {
+		if err = r.make(ctx, tenant); err != nil && !errors.Is(err, storeapi.ErrKeysChanged) {
 			return nil, err
 		}
 	}
@@ -218,7 +218,7 @@ func (r *ring) make(ctx context.Context, tenant string) error {
 	version := int64(1)
 	rec, err := r.store.Keys(ctx, tenant)
 	switch {
-	case errors.Is(err, journal.ErrNotFound):
+	case errors.Is(err, storeapi.ErrNotFound):
 	case err != nil:
 		return err
 	case rec.Destroyed():
@@ -238,8 +238,8 @@ func (r *ring) make(ctx context.Context, tenant string) error {
 		return err
 	}
 	err = r.store.PutKeys(ctx, rec)
-	if errors.Is(err, journal.ErrInDoubt) { // the row tells
-		return journal.ErrKeysChanged
+	if errors.Is(err, storeapi.ErrInDoubt) { // the row tells
+		return storeapi.ErrKeysChanged
 	}
 	return err
 }

@@ -13,39 +13,39 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // oneRow is a key store with one tenant, whose changes may be unreachable.
 type oneRow struct {
-	journal.KeyStore
+	storeapi.KeyStore
 	mu      sync.Mutex
-	rec     journal.KeyRecord
+	rec     storeapi.KeyRecord
 	reads   int
 	changes error
 }
 
-func (s *oneRow) Keys(context.Context, string) (journal.KeyRecord, error) {
+func (s *oneRow) Keys(context.Context, string) (storeapi.KeyRecord, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reads++
 	if s.rec.Version == 0 {
-		return s.rec, journal.ErrNotFound
+		return s.rec, storeapi.ErrNotFound
 	}
 	return s.rec, nil
 }
 
-func (s *oneRow) PutKeys(_ context.Context, r journal.KeyRecord) error {
+func (s *oneRow) PutKeys(_ context.Context, r storeapi.KeyRecord) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.Version != s.rec.Version+1 {
-		return journal.ErrKeysChanged
+		return storeapi.ErrKeysChanged
 	}
 	s.rec = r
 	return nil
 }
 
-func (s *oneRow) KeyChanges(context.Context, int64, int) ([]journal.KeyChange, int64, error) {
+func (s *oneRow) KeyChanges(context.Context, int64, int) ([]storeapi.KeyChange, int64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return nil, 0, s.changes
@@ -61,7 +61,7 @@ func (s *oneRow) count() int {
 func (s *oneRow) cut() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.changes = journal.ErrUnavailable
+	s.changes = storeapi.ErrUnavailable
 }
 
 func newRing(t *testing.T, s *oneRow, lone bool) *ring {
@@ -126,7 +126,7 @@ func TestI2_KeysAreTrustedOnlyWhileTheStoreAnswers(t *testing.T) {
 // I2: a destroyed tenant gets new keys only when no node can still use the old ones.
 func TestI2_NewKeysWaitForTheOldOnesToBeForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &oneRow{rec: journal.KeyRecord{Tenant: "acme", Version: 2}} // destroyed
+		s := &oneRow{rec: storeapi.KeyRecord{Tenant: "acme", Version: 2}} // destroyed
 		r := newRing(t, s, false)
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -163,16 +163,16 @@ func TestF4_FailuresAreCountedAndToldOnceAMinute(t *testing.T) {
 		f := &failures{log: slog.New(slog.NewTextHandler(&out, nil))}
 		for range 3 {
 			for range 100 {
-				if err := f.unreadable("acme", "event", errTampered); !errors.Is(err, journal.ErrCorrupt) {
+				if err := f.unreadable("acme", "event", errTampered); !errors.Is(err, storeapi.ErrCorrupt) {
 					t.Fatal(err)
 				}
-				if err := f.failed(failSeal, "acme", "event", errDestroyed); !errors.Is(err, journal.ErrUnavailable) {
+				if err := f.failed(failSeal, "acme", "event", errDestroyed); !errors.Is(err, storeapi.ErrUnavailable) {
 					t.Fatal(err)
 				}
-				if err := f.failed(failKeys, "acme", "keys", errors.New("away")); !errors.Is(err, journal.ErrUnavailable) {
+				if err := f.failed(failKeys, "acme", "keys", errors.New("away")); !errors.Is(err, storeapi.ErrUnavailable) {
 					t.Fatal(err)
 				}
-				if err := f.unreadable("acme", "event", context.Canceled); !errors.Is(err, context.Canceled) || errors.Is(err, journal.ErrCorrupt) {
+				if err := f.unreadable("acme", "event", context.Canceled); !errors.Is(err, context.Canceled) || errors.Is(err, storeapi.ErrCorrupt) {
 					t.Fatal(err)
 				}
 			}

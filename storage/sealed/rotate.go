@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // ErrUnknownTenant says that the tenant has no keys.
@@ -16,10 +16,10 @@ var ErrUnknownTenant = errors.New("sealed: the tenant has no keys")
 // earlier ones stays readable. Other nodes seal with it within [Config.Poll], and
 // know it when they meet it. Errors: ErrUnknownTenant.
 func (s *Store) Rotate(ctx context.Context, tenant string) (KeyInfo, error) {
-	rec, err := s.rewrite(ctx, tenant, func(rec journal.KeyRecord, data []byte) (journal.KeyRecord, []byte, error) {
+	rec, err := s.rewrite(ctx, tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
 		k, err := decodeKeys(tenant, data)
 		if err != nil {
-			return rec, nil, fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
+			return rec, nil, fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 		}
 		next, err := k.rotated()
 		if err != nil {
@@ -39,11 +39,11 @@ func (s *Store) Rotate(ctx context.Context, tenant string) (KeyInfo, error) {
 // rewrite changes what a record keeps as change says, which may be asked again; nothing
 // leaves it as it is.
 func (s *Store) rewrite(ctx context.Context, tenant string,
-	change func(journal.KeyRecord, []byte) (journal.KeyRecord, []byte, error)) (journal.KeyRecord, error) {
+	change func(storeapi.KeyRecord, []byte) (storeapi.KeyRecord, []byte, error)) (storeapi.KeyRecord, error) {
 	for {
 		rec, err := s.Keys(ctx, tenant)
 		switch {
-		case errors.Is(err, journal.ErrNotFound), err == nil && rec.Destroyed():
+		case errors.Is(err, storeapi.ErrNotFound), err == nil && rec.Destroyed():
 			return rec, fmt.Errorf("%w: %s", ErrUnknownTenant, tenant)
 		case err != nil:
 			return rec, s.failed(failKeys, tenant, "keys", err)
@@ -63,7 +63,7 @@ func (s *Store) rewrite(ctx context.Context, tenant string,
 		if err == nil {
 			err = s.PutKeys(ctx, to)
 		}
-		if errors.Is(err, journal.ErrKeysChanged) {
+		if errors.Is(err, storeapi.ErrKeysChanged) {
 			continue
 		}
 		if err != nil {
@@ -94,13 +94,13 @@ func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, 
 		return Rewrap{}, err
 	}
 	out := Rewrap{Master: s.ring.master.IDs()[0], Complete: true}
-	_, err := s.unlike(ctx, out.Master, func(r journal.KeyRecord) (bool, error) {
+	_, err := s.unlike(ctx, out.Master, func(r storeapi.KeyRecord) (bool, error) {
 		if limit > 0 && time.Since(start) > limit {
 			out.Complete = false
 			return false, nil
 		}
 		ours := false
-		_, err := s.rewrite(ctx, r.Tenant, func(rec journal.KeyRecord, data []byte) (journal.KeyRecord, []byte, error) {
+		_, err := s.rewrite(ctx, r.Tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
 			if ours = rec.Master != out.Master; !ours { // somebody else was faster
 				return rec, nil, nil
 			}
@@ -132,7 +132,7 @@ func (s *Store) newMaster(ctx context.Context) error {
 	if m.add == nil {
 		return nil
 	}
-	unfinished, err := s.unlike(ctx, m.IDs()[0], func(journal.KeyRecord) (bool, error) { return false, nil })
+	unfinished, err := s.unlike(ctx, m.IDs()[0], func(storeapi.KeyRecord) (bool, error) { return false, nil })
 	if err != nil || unfinished > 0 {
 		return err
 	}
@@ -144,14 +144,14 @@ func (s *Store) newMaster(ctx context.Context) error {
 
 // unlike calls do for every record that another master key wraps, until it says to
 // stop. It returns how many there were up to then.
-func (s *Store) unlike(ctx context.Context, master string, do func(journal.KeyRecord) (more bool, err error)) (n int, err error) {
+func (s *Store) unlike(ctx context.Context, master string, do func(storeapi.KeyRecord) (more bool, err error)) (n int, err error) {
 	for after := ""; ; {
 		page, err := s.ListKeys(ctx, after, pageOfKeys)
 		if err != nil || len(page) == 0 {
 			return n, err
 		}
 		for _, r := range page {
-			if r.Destroyed() || r.Master == master || r.Tenant == journal.MasterKeys {
+			if r.Destroyed() || r.Master == master || r.Tenant == storeapi.MasterKeys {
 				continue
 			}
 			n++

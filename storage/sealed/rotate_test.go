@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -133,7 +133,7 @@ func TestI2_RotationUnderLoad(t *testing.T) {
 			f := acquire(t, s, id)
 			for head := int64(0); ctx.Err() == nil; head++ {
 				want := fmt.Appendf(nil, "event %d", head+1)
-				err := s.Append(context.Background(), f, journal.Batch{Head: head, Events: []journal.Event{{Seq: head + 1, Type: "t", Data: want}}})
+				err := s.Append(context.Background(), f, storeapi.Batch{Head: head, Events: []storeapi.Event{{Seq: head + 1, Type: "t", Data: want}}})
 				if err != nil {
 					t.Error(err)
 					return
@@ -262,7 +262,7 @@ func TestI2_NodeWithoutTheNewMasterKeyWaitsForIt(t *testing.T) {
 	check(t, err)
 	for {
 		_, err := b.Events(t.Context(), p.f.Identity, 0, 10)
-		if errors.Is(err, journal.ErrUnavailable) && errors.Is(err, sealed.ErrMasterKey) {
+		if errors.Is(err, storeapi.ErrUnavailable) && errors.Is(err, sealed.ErrMasterKey) {
 			break
 		}
 		check(t, err) // until it has looked
@@ -287,7 +287,7 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 	}
 	a, b := node(0), node(1)
 	p, other := plant(t, a, "acme", "handbook"), plant(t, a, "other", "k")
-	check(t, a.SaveSnapshot(t.Context(), p.f, journal.Snapshot{Seq: 2, State: []byte("gone"), Blank: true}))
+	check(t, a.SaveSnapshot(t.Context(), p.f, storeapi.Snapshot{Seq: 2, State: []byte("gone"), Blank: true}))
 	wantReadable(t, b, p, other)
 	half, _, err := b.OpenBlob(t.Context(), "acme", p.blobs[2].ID)
 	check(t, err)
@@ -303,7 +303,7 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 				check(t, err)
 				continue
 			}
-			want := journal.ErrCorrupt
+			want := storeapi.ErrCorrupt
 			if what == "response" || what == "vectors" { // not even found
 				want = nil
 			}
@@ -318,7 +318,7 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 			t.Errorf("node %d was told of another tenant", i)
 		}
 	}
-	if _, err := bytes.NewBuffer(nil).ReadFrom(half); !errors.Is(err, journal.ErrCorrupt) {
+	if _, err := bytes.NewBuffer(nil).ReadFrom(half); !errors.Is(err, storeapi.ErrCorrupt) {
 		t.Errorf("a blob that was being read: %v", err)
 	}
 	wantReadable(t, a, other)
@@ -329,11 +329,11 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 
 	again := plant(t, b, "acme", "new") // the name is used again
 	wantReadable(t, a, again)
-	if _, err := a.Events(t.Context(), p.f.Identity, 0, 10); !errors.Is(err, journal.ErrCorrupt) {
+	if _, err := a.Events(t.Context(), p.f.Identity, 0, 10); !errors.Is(err, storeapi.ErrCorrupt) {
 		t.Errorf("an event of the former tenant: %v", err)
 	}
 	check(t, a.Destroy(t.Context(), "never"))
-	for _, name := range []string{"", journal.StoreKeys, journal.MasterKeys} {
+	for _, name := range []string{"", storeapi.StoreKeys, storeapi.MasterKeys} {
 		if a.Destroy(t.Context(), name) == nil {
 			t.Errorf("destroyed %q", name)
 		}
@@ -356,7 +356,7 @@ func TestI2_DestroyedKeysLeaveNoTraceInTheDataFolder(t *testing.T) {
 	if bytes.Contains(w.dump(t), rec.Wrapped[:32]) {
 		t.Error("the wrapped keys are still there")
 	}
-	if _, err := s.Events(t.Context(), p.f.Identity, 0, 10); !errors.Is(err, journal.ErrCorrupt) {
+	if _, err := s.Events(t.Context(), p.f.Identity, 0, 10); !errors.Is(err, storeapi.ErrCorrupt) {
 		t.Errorf("events of a destroyed tenant: %v", err)
 	}
 	if o, err := s.Owner(t.Context(), p.f.Identity); err != nil || !bytes.Equal(o.Hash, p.secrets["link"]) {
@@ -410,7 +410,7 @@ func TestI2_KeyServiceWrapsTheMasterKey(t *testing.T) {
 	wantReadable(t, a, p)
 	wantReadable(t, open(), p)
 	list, err := a.List(t.Context(), "", 1)
-	if err != nil || len(list) != 1 || list[0].Tenant != journal.StoreKeys {
+	if err != nil || len(list) != 1 || list[0].Tenant != storeapi.StoreKeys {
 		t.Fatalf("listed %+v, %v", list, err)
 	}
 }
@@ -418,11 +418,11 @@ func TestI2_KeyServiceWrapsTheMasterKey(t *testing.T) {
 // brokenKeys is a store whose keys cannot be changed, and a key service that does not wrap.
 type brokenKeys struct{ sealed.Inner }
 
-// PutKeys implements journal.KeyStore.
-func (brokenKeys) PutKeys(context.Context, journal.KeyRecord) error { return journal.ErrUnavailable }
+// PutKeys implements storeapi.KeyStore.
+func (brokenKeys) PutKeys(context.Context, storeapi.KeyRecord) error { return storeapi.ErrUnavailable }
 
-// DestroyKeys implements journal.KeyStore.
-func (brokenKeys) DestroyKeys(context.Context, string) error { return journal.ErrUnavailable }
+// DestroyKeys implements storeapi.KeyStore.
+func (brokenKeys) DestroyKeys(context.Context, string) error { return storeapi.ErrUnavailable }
 
 // F4: rotations and destructions that fail are counted, as are values that open and
 // hold what nobody wrote.
@@ -456,7 +456,7 @@ func TestF4_FailuresOfRotationsAreCounted(t *testing.T) {
 	}
 	for what, do := range fails {
 		before := s.Stats().Keys
-		if err := do(); !errors.Is(err, journal.ErrUnavailable) && !errors.Is(err, sealed.ErrMasterKey) {
+		if err := do(); !errors.Is(err, storeapi.ErrUnavailable) && !errors.Is(err, sealed.ErrMasterKey) {
 			t.Errorf("%s: %v", what, err)
 		}
 		if n := s.Stats().Keys - before; n != 1 {

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/embeddedtest"
 	"granary.dev/granary/storage/sealed"
@@ -161,7 +161,7 @@ func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 				}
 				w.exec(t, query)
 				for what, read := range p.reads(t.Context(), s) {
-					if err := read(); what == f.read && !errors.Is(err, journal.ErrCorrupt) {
+					if err := read(); what == f.read && !errors.Is(err, storeapi.ErrCorrupt) {
 						t.Errorf("%s: %v", what, err)
 					}
 				}
@@ -187,7 +187,7 @@ func TestF4_ForgedNameDoesNotHideOtherDeadLetters(t *testing.T) {
 		plant(t, s, "acme", "a")
 		plant(t, s, "acme", "b")
 		w.exec(t, "UPDATE dead_letters SET name = (SELECT name FROM dead_letters WHERE id = 'b') WHERE id = 'a'")
-		list, err := s.DeadLetters(t.Context(), journal.DeadLetterRow{}, 10)
+		list, err := s.DeadLetters(t.Context(), storeapi.DeadLetterRow{}, 10)
 		check(t, err)
 		if len(list) != 2 || list[0].Name != "(unreadable)" || list[1].Name != string(secretOf("acme", "name")) {
 			t.Fatalf("got %+v", list)
@@ -248,7 +248,7 @@ func TestI2_PlainRowsAreRefused(t *testing.T) {
 		ctx := t.Context()
 		inner := w.inner(t)
 		old := acquire(t, inner, grain("old", "k"))
-		check(t, inner.Append(ctx, old, journal.Batch{Events: []journal.Event{{Seq: 1, Type: "t", Data: []byte("{}")}}}))
+		check(t, inner.Append(ctx, old, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "t", Data: []byte("{}")}}}))
 		if _, err := sealed.Open(ctx, inner, sealed.Config{Master: newMaster(t), Lone: true}); !errors.Is(err, sealed.ErrUnencrypted) {
 			t.Errorf("a store with content and without keys: %v", err)
 		}
@@ -261,7 +261,7 @@ func TestI2_PlainRowsAreRefused(t *testing.T) {
 		s := w.over(t, w.inner(t), sealed.Config{Lone: true})
 		plant(t, s, "new", "k")
 		w.setPlain(t, "new")
-		if _, err := s.Events(t.Context(), grain("new", "k"), 0, 10); !errors.Is(err, journal.ErrCorrupt) {
+		if _, err := s.Events(t.Context(), grain("new", "k"), 0, 10); !errors.Is(err, storeapi.ErrCorrupt) {
 			t.Errorf("a plain event: %v", err)
 		}
 	})

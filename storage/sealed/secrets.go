@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // secretKey stands for the id of the key that seals in records of secrets, which have none.
@@ -21,7 +21,7 @@ func (s *Store) Secret(ctx context.Context, name string, made func() ([]byte, er
 		return nil, errors.New("sealed: a secret without a name")
 	}
 	value, err := s.findSecret(ctx, name)
-	for errors.Is(err, journal.ErrNotFound) {
+	for errors.Is(err, storeapi.ErrNotFound) {
 		if err = s.putSecret(ctx, name, made); err != nil {
 			return nil, err
 		}
@@ -31,7 +31,7 @@ func (s *Store) Secret(ctx context.Context, name string, made func() ([]byte, er
 }
 
 func (s *Store) findSecret(ctx context.Context, name string) (Secret, error) {
-	rec, err := s.Keys(ctx, journal.SecretKeys+name)
+	rec, err := s.Keys(ctx, storeapi.SecretKeys+name)
 	if err != nil {
 		return nil, err
 	}
@@ -50,18 +50,18 @@ func (s *Store) putSecret(ctx context.Context, name string, made func() ([]byte,
 		return fmt.Errorf("sealed: make secret %s: %w", name, err)
 	}
 	now := time.Now()
-	rec, err := s.ring.wrapData(value, journal.KeyRecord{Tenant: journal.SecretKeys + name, Version: 1, Primary: secretKey, Created: now, Rotated: now})
+	rec, err := s.ring.wrapData(value, storeapi.KeyRecord{Tenant: storeapi.SecretKeys + name, Version: 1, Primary: secretKey, Created: now, Rotated: now})
 	if err != nil {
 		return s.failed(failKeys, rec.Tenant, "secret", err)
 	}
 	err = s.PutKeys(ctx, rec)
-	if err == nil || errors.Is(err, journal.ErrKeysChanged) || errors.Is(err, journal.ErrInDoubt) {
+	if err == nil || errors.Is(err, storeapi.ErrKeysChanged) || errors.Is(err, storeapi.ErrInDoubt) {
 		return nil
 	}
 	return s.failed(failKeys, rec.Tenant, "secret", err)
 }
 
 // ofNobody tells records that are no tenant's and not the store's own keys.
-func ofNobody(r journal.KeyRecord) bool {
-	return r.Tenant == journal.MasterKeys || strings.HasPrefix(r.Tenant, journal.SecretKeys)
+func ofNobody(r storeapi.KeyRecord) bool {
+	return r.Tenant == storeapi.MasterKeys || strings.HasPrefix(r.Tenant, storeapi.SecretKeys)
 }

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -44,7 +44,7 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 			t.Error("a secret that could not be made")
 		}
 		list, err := s.List(t.Context(), "", 1)
-		if err != nil || len(list) != 1 || list[0].Tenant != journal.StoreKeys {
+		if err != nil || len(list) != 1 || list[0].Tenant != storeapi.StoreKeys {
 			t.Errorf("operators see %+v, %v", list, err)
 		}
 
@@ -68,7 +68,7 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 			t.Errorf("counted %+v", s.Stats())
 		}
 		w.exec(t, `UPDATE tenant_keys SET wrapped = (SELECT wrapped FROM tenant_keys WHERE tenant = '#secret:one') WHERE tenant = '#secret:other'`)
-		if _, err := s.Secret(t.Context(), "other", made("never")); !errors.Is(err, journal.ErrCorrupt) {
+		if _, err := s.Secret(t.Context(), "other", made("never")); !errors.Is(err, storeapi.ErrCorrupt) {
 			t.Errorf("a secret in another's place: %v", err)
 		}
 		if s.Stats().Keys != 1 {

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func shelfPlace(tenant, key string) []byte { return place("shelf", tenant, key) }
 
-// PutEntry implements journal.TTLStore.
+// PutEntry implements storeapi.TTLStore.
 func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
 	if tenant == "" {
 		return s.Inner.PutEntry(ctx, tenant, key, value, ttl) // says what is wrong
@@ -26,7 +26,7 @@ func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, 
 	return s.Inner.PutEntry(ctx, tenant, key, value, ttl)
 }
 
-// GetEntry implements journal.TTLStore. What was sealed with a key that is gone by now is
+// GetEntry implements storeapi.TTLStore. What was sealed with a key that is gone by now is
 // gone too, as is everything here sooner or later: that is no failure.
 func (s *Store) GetEntry(ctx context.Context, tenant, key string) ([]byte, error) {
 	value, err := s.Inner.GetEntry(ctx, tenant, key)
@@ -37,7 +37,7 @@ func (s *Store) GetEntry(ctx context.Context, tenant, key string) ([]byte, error
 	plain, err := s.openValue(ctx, tenant, value, at)
 	switch {
 	case errors.Is(err, errUnknownKey) || isNoKeys(err):
-		return nil, fmt.Errorf("%w: cached value", journal.ErrNotFound)
+		return nil, fmt.Errorf("%w: cached value", storeapi.ErrNotFound)
 	case err != nil:
 		return nil, s.unreadable(tenant, whatOf(at), err)
 	}

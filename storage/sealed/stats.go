@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // failure is a way in which encryption can fail.
@@ -69,10 +69,10 @@ func (f *failures) failed(kind failure, tenant, what string, err error) error {
 		kind = failGone
 	}
 	f.count(kind, tenant, what, err)
-	if errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrInDoubt) {
+	if errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrCorrupt) || errors.Is(err, storeapi.ErrInDoubt) {
 		return err
 	}
-	return fmt.Errorf("%w: %s of %s: %w", journal.ErrUnavailable, what, tenant, err)
+	return fmt.Errorf("%w: %s of %s: %w", storeapi.ErrUnavailable, what, tenant, err)
 }
 
 // unreadable is failed for values that do not open: they are corrupt, unless it was
@@ -87,11 +87,11 @@ func (f *failures) unreadable(tenant, what string, err error) error {
 	case errors.Is(err, errUnsealed):
 		kind = failPlain
 	case errors.Is(err, errTampered):
-	case !errors.Is(err, journal.ErrCorrupt):
+	case !errors.Is(err, storeapi.ErrCorrupt):
 		return f.failed(failKeys, tenant, what, err)
 	}
 	f.count(kind, tenant, what, err)
-	return fmt.Errorf("%w: %s of %s: %w", journal.ErrCorrupt, what, tenant, err)
+	return fmt.Errorf("%w: %s of %s: %w", storeapi.ErrCorrupt, what, tenant, err)
 }
 
 func (f *failures) count(kind failure, tenant, what string, err error) {

@@ -11,26 +11,26 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
 // Inner is the store below. What a node's store must do besides, and what holds
 // nothing to be sealed, is named here too, and passes through.
 type Inner interface {
-	journal.Store
-	journal.BlobStore
-	journal.ChunkStore
-	journal.KeyStore
-	journal.SealedStore
-	journal.ResealStore
-	journal.CounterStore
-	journal.ReceiptStore
-	journal.AuditStore
-	journal.UsageStore
-	journal.Directory
-	journal.TTLStore
-	journal.FileStore
+	storeapi.Store
+	storeapi.BlobStore
+	storeapi.ChunkStore
+	storeapi.KeyStore
+	storeapi.SealedStore
+	storeapi.ResealStore
+	storeapi.CounterStore
+	storeapi.ReceiptStore
+	storeapi.AuditStore
+	storeapi.UsageStore
+	storeapi.Directory
+	storeapi.TTLStore
+	storeapi.FileStore
 	Close() error
 }
 
@@ -72,11 +72,11 @@ type Store struct {
 }
 
 var (
-	_ journal.Store      = (*Store)(nil)
-	_ journal.BlobStore  = (*Store)(nil)
-	_ journal.ChunkStore = (*Store)(nil)
-	_ journal.TTLStore   = (*Store)(nil)
-	_ journal.FileStore  = (*Store)(nil)
+	_ storeapi.Store      = (*Store)(nil)
+	_ storeapi.BlobStore  = (*Store)(nil)
+	_ storeapi.ChunkStore = (*Store)(nil)
+	_ storeapi.TTLStore   = (*Store)(nil)
+	_ storeapi.FileStore  = (*Store)(nil)
 )
 
 // Open proves that the master key is the store's, or makes the store's own keys if it
@@ -142,17 +142,17 @@ var ErrUnencrypted = errors.New("the store has data but no encryption keys: it w
 // own reads the store's own keys, which prove the master key, or makes them.
 func (r *ring) own(ctx context.Context) (*keys, error) {
 	for {
-		rec, err := r.store.Keys(ctx, journal.StoreKeys)
+		rec, err := r.store.Keys(ctx, storeapi.StoreKeys)
 		if err == nil {
 			return r.unwrapOwn(ctx, rec)
 		}
-		if !errors.Is(err, journal.ErrNotFound) {
+		if !errors.Is(err, storeapi.ErrNotFound) {
 			return nil, err
 		}
 		if err := r.mayBegin(ctx); err != nil {
 			return nil, err
 		}
-		k, err := newKeys(journal.StoreKeys)
+		k, err := newKeys(storeapi.StoreKeys)
 		if err != nil {
 			return nil, err
 		}
@@ -160,7 +160,7 @@ func (r *ring) own(ctx context.Context) (*keys, error) {
 		if rec, err = r.wrap(k, 1, now, now); err != nil {
 			return nil, err
 		}
-		if err := r.store.PutKeys(ctx, rec); err != nil && !errors.Is(err, journal.ErrKeysChanged) {
+		if err := r.store.PutKeys(ctx, rec); err != nil && !errors.Is(err, storeapi.ErrKeysChanged) {
 			return nil, err
 		}
 	}
@@ -171,22 +171,22 @@ func (r *ring) own(ctx context.Context) (*keys, error) {
 func (r *ring) mayBegin(ctx context.Context) error {
 	there, err := r.store.HasContent(ctx)
 	if err == nil && there {
-		_, err = r.store.Keys(ctx, journal.StoreKeys)
+		_, err = r.store.Keys(ctx, storeapi.StoreKeys)
 	}
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return ErrUnencrypted
 	}
 	return err
 }
 
 // unwrapOwn says plainly what is wrong with a master key that is not the store's.
-func (r *ring) unwrapOwn(ctx context.Context, rec journal.KeyRecord) (*keys, error) {
+func (r *ring) unwrapOwn(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
 	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, wrapPlace(rec.Tenant, rec.Version))
 	switch {
 	case errors.Is(err, ErrMasterKey):
 		return nil, fmt.Errorf("the store was encrypted with a different master key: %w", err)
 	case errors.Is(err, errTampered):
-		return nil, fmt.Errorf("%w: the store's own keys cannot be decrypted with master key %s: %w", journal.ErrCorrupt, rec.Master, err)
+		return nil, fmt.Errorf("%w: the store's own keys cannot be decrypted with master key %s: %w", storeapi.ErrCorrupt, rec.Master, err)
 	case err != nil:
 		return nil, err
 	}
@@ -195,9 +195,9 @@ func (r *ring) unwrapOwn(ctx context.Context, rec journal.KeyRecord) (*keys, err
 
 // Exists tells whether a store has keys already, and so needs the master key they
 // were made under.
-func Exists(ctx context.Context, store journal.KeyStore) (bool, error) {
-	_, err := store.Keys(ctx, journal.StoreKeys)
-	if errors.Is(err, journal.ErrNotFound) {
+func Exists(ctx context.Context, store storeapi.KeyStore) (bool, error) {
+	_, err := store.Keys(ctx, storeapi.StoreKeys)
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return false, nil
 	}
 	return err == nil, err
@@ -306,7 +306,7 @@ func (s *Store) Destroy(ctx context.Context, tenant string) error {
 
 // KeyInfo tells of a tenant's keys what anybody may know.
 type KeyInfo struct {
-	Tenant    string // journal.StoreKeys for the store's own
+	Tenant    string // storeapi.StoreKeys for the store's own
 	Version   int64
 	Master    string // id of the master key
 	Primary   string // id of the key that seals
@@ -315,7 +315,7 @@ type KeyInfo struct {
 	Destroyed bool
 }
 
-func info(r journal.KeyRecord) KeyInfo {
+func info(r storeapi.KeyRecord) KeyInfo {
 	return KeyInfo{Tenant: r.Tenant, Version: r.Version, Master: r.Master, Primary: r.Primary, Created: r.Created, Rotated: r.Rotated,
 		Destroyed: r.Destroyed()}
 }

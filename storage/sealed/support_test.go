@@ -18,7 +18,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib" // tests change tables behind the store's back
 	_ "modernc.org/sqlite"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 	"granary.dev/granary/storage/storagetest"
 )
@@ -54,23 +54,23 @@ func (w *world) exec(t testing.TB, query string) {
 // shortKeysUID is a knowledge base of format 3.
 const shortKeysUID = "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a44"
 
-func grain(tenant, id string) journal.Identity {
-	return journal.Identity{Kind: "kb", Tenant: tenant, ID: id}
+func grain(tenant, id string) storeapi.Identity {
+	return storeapi.Identity{Kind: "kb", Tenant: tenant, ID: id}
 }
 
-func acquire(t testing.TB, s journal.Store, id journal.Identity) journal.Fence {
+func acquire(t testing.TB, s storeapi.Store, id storeapi.Identity) storeapi.Fence {
 	t.Helper()
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	return f
 }
 
 // planted is what a tenant says that must never be readable below encryption.
 type planted struct {
-	f       journal.Fence
-	scope   journal.Scope
-	key     journal.IdempotencyKey
-	blobs   []journal.BlobInfo
+	f       storeapi.Fence
+	scope   storeapi.Scope
+	key     storeapi.IdempotencyKey
+	blobs   []storeapi.BlobInfo
 	secrets map[string][]byte
 }
 
@@ -89,7 +89,7 @@ func secretOf(tenant, what string) []byte {
 func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 	t.Helper()
 	ctx := t.Context()
-	p := &planted{f: acquire(t, s, grain(tenant, kb)), scope: journal.Scope{Tenant: tenant, UID: "uid-" + kb}, secrets: map[string][]byte{}}
+	p := &planted{f: acquire(t, s, grain(tenant, kb)), scope: storeapi.Scope{Tenant: tenant, UID: "uid-" + kb}, secrets: map[string][]byte{}}
 	if kb == shortKeysUID {
 		p.scope.UID = kb
 	}
@@ -97,23 +97,23 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 		p.secrets[what] = secretOf(tenant, what)
 		return p.secrets[what]
 	}
-	p.key = journal.IdempotencyKey{Principal: "alice", Method: "m", Key: string(say("request-key"))}
-	p.secrets["link"] = bytes.Repeat([]byte("LNK!"), journal.HashSize/4)
-	check(t, s.Append(ctx, p.f, journal.Batch{
-		Events: []journal.Event{{Seq: 1, Time: time.Now(), Type: "t", Data: say("event")},
+	p.key = storeapi.IdempotencyKey{Principal: "alice", Method: "m", Key: string(say("request-key"))}
+	p.secrets["link"] = bytes.Repeat([]byte("LNK!"), storeapi.HashSize/4)
+	check(t, s.Append(ctx, p.f, storeapi.Batch{
+		Events: []storeapi.Event{{Seq: 1, Time: time.Now(), Type: "t", Data: say("event")},
 			{Seq: 2, Time: time.Now(), Type: "t", Data: say("other-event"), Hash: p.secrets["link"]}},
-		Idempotency: []journal.Idempotency{{IdempotencyKey: p.key, RequestHash: string(say("request-hash")), Response: say("response"),
+		Idempotency: []storeapi.Idempotency{{IdempotencyKey: p.key, RequestHash: string(say("request-hash")), Response: say("response"),
 			Expires: time.Now().Add(time.Hour)}},
-		SetDeadLetters: []journal.DeadLetter{{Key: "d", Name: string(say("name")), Reason: "QUARANTINED", Since: time.Now()}},
+		SetDeadLetters: []storeapi.DeadLetter{{Key: "d", Name: string(say("name")), Reason: "QUARANTINED", Since: time.Now()}},
 	}))
-	check(t, s.SaveSnapshot(ctx, p.f, journal.Snapshot{Seq: 2, State: say("snapshot"), Hash: p.secrets["link"]}),
+	check(t, s.SaveSnapshot(ctx, p.f, storeapi.Snapshot{Seq: 2, State: say("snapshot"), Hash: p.secrets["link"]}),
 		s.SaveIndex(ctx, p.f, bytes.Repeat(say("index"), 20_000)))
 	p.secrets["hash"] = []byte(secretHash)
-	a := journal.Attempt{Scope: p.scope, Document: "d", Version: 1, ID: "a"}
-	check(t, s.PutChunks(ctx, p.f, a, []journal.Chunk{
+	a := storeapi.Attempt{Scope: p.scope, Document: "d", Version: 1, ID: "a"}
+	check(t, s.PutChunks(ctx, p.f, a, []storeapi.Chunk{
 		{Ordinal: 0, Text: string(say("text")), Headings: []string{string(say("heading"))}, Language: "qq", Hash: secretHash},
 		{Ordinal: 1, Text: string(say("other-text")), Hash: "h1"},
-	}), s.PutVectors(ctx, p.f, p.scope, "m", []journal.Vectors{{Hash: secretHash, Data: [][]float32{vector}}, {Hash: "h1", Data: [][]float32{{9, 9}}}}))
+	}), s.PutVectors(ctx, p.f, p.scope, "m", []storeapi.Vectors{{Hash: secretHash, Data: [][]float32{vector}}, {Hash: "h1", Data: [][]float32{{9, 9}}}}))
 	for _, n := range []int{1, 100, 20_000} {
 		p.blobs = append(p.blobs, putBlob(t, s, tenant, sourceOf(say("blob"), n)))
 	}
@@ -121,8 +121,8 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 		p.secrets["sha256 "+b.ID] = []byte(b.SHA256)
 	}
 	check(t, s.PutEntry(ctx, tenant, "draft/"+kb, say("shelf"), time.Hour))
-	owner, head, err := s.Acquire(ctx, journal.Identity{Kind: "tenant", Tenant: tenant, ID: tenant}, journal.Claim{Node: "n"})
-	check(t, err, s.Append(ctx, owner, journal.Batch{Head: head, SetFiles: []journal.File{{ID: "file-" + kb, Data: say("file")}}}))
+	owner, head, err := s.Acquire(ctx, storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant}, storeapi.Claim{Node: "n"})
+	check(t, err, s.Append(ctx, owner, storeapi.Batch{Head: head, SetFiles: []storeapi.File{{ID: "file-" + kb, Data: say("file")}}}))
 	return p
 }
 
@@ -131,7 +131,7 @@ func sourceOf(secret []byte, n int) []byte {
 	return append(bytes.Repeat(secret, n), noise(len(secret)*(n-1))...)
 }
 
-func putBlob(t testing.TB, s journal.BlobStore, tenant string, data []byte) journal.BlobInfo {
+func putBlob(t testing.TB, s storeapi.BlobStore, tenant string, data []byte) storeapi.BlobInfo {
 	t.Helper()
 	w, err := s.CreateBlob(t.Context(), tenant)
 	check(t, err)
@@ -143,7 +143,7 @@ func putBlob(t testing.TB, s journal.BlobStore, tenant string, data []byte) jour
 	return info
 }
 
-func readBlob(ctx context.Context, s journal.BlobStore, tenant, id string) ([]byte, error) {
+func readBlob(ctx context.Context, s storeapi.BlobStore, tenant, id string) ([]byte, error) {
 	r, _, err := s.OpenBlob(ctx, tenant, id)
 	if err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func (p *planted) reads(ctx context.Context, s *sealed.Store) map[string]func() 
 		"response": func() error {
 			_, ok, err := s.FindIdempotency(ctx, p.f, p.key)
 			if err == nil && !ok {
-				return journal.ErrNotFound
+				return storeapi.ErrNotFound
 			}
 			return err
 		},
@@ -168,13 +168,13 @@ func (p *planted) reads(ctx context.Context, s *sealed.Store) map[string]func() 
 		"index":    func() error { _, err := storagetest.ReadIndex(ctx, s, id); return err },
 		"chunks":   func() error { _, err := s.Chunks(ctx, p.scope, "a", -1, 10); return err },
 		"chunk by reference": func() error {
-			_, err := s.ChunksByRef(ctx, p.scope, []journal.ChunkRef{{Attempt: "a", Ordinal: 0}})
+			_, err := s.ChunksByRef(ctx, p.scope, []storeapi.ChunkRef{{Attempt: "a", Ordinal: 0}})
 			return err
 		},
 		"shelf": func() error {
 			_, err := s.GetEntry(ctx, id.Tenant, "draft/"+id.ID)
-			if errors.Is(err, journal.ErrNotFound) { // sealed with a key that is gone: as good as past its time
-				err = fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
+			if errors.Is(err, storeapi.ErrNotFound) { // sealed with a key that is gone: as good as past its time
+				err = fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 			}
 			return err
 		},

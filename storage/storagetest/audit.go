@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func auditPromises() []promise {
@@ -33,27 +33,27 @@ func auditPromises() []promise {
 }
 
 // accesses makes n chained records behind head of a stream.
-func accesses(tenant, stream string, head int64, prev []byte, n int) []journal.Access {
-	out := make([]journal.Access, n)
+func accesses(tenant, stream string, head int64, prev []byte, n int) []storeapi.Access {
+	out := make([]storeapi.Access, n)
 	for i := range out {
 		seq := head + int64(i) + 1
-		a := journal.Access{Tenant: tenant, Stream: stream, Seq: seq, Time: at(time.Duration(seq) * time.Second), Phase: journal.PhaseOpen,
+		a := storeapi.Access{Tenant: tenant, Stream: stream, Seq: seq, Time: at(time.Duration(seq) * time.Second), Phase: storeapi.PhaseOpen,
 			Principal: "älice", Credential: "api_key", KeyID: "k1", Method: "granary.v1.SearchService/Search", Resource: "knowledgeBases/handbook",
 			Remote: "2001:db8::1", RequestID: fmt.Sprint("r", seq), Code: "not_found", Reason: "KNOWLEDGE_BASE_NOT_FOUND",
 			Duration: 1234 * time.Microsecond, Count: 1}
-		a.Hash = journal.LinkAccess(prev, a)
+		a.Hash = storeapi.LinkAccess(prev, a)
 		prev = a.Hash
 		out[i] = a
 	}
 	return out
 }
 
-func (s *suite) wantStream(t *testing.T, tenant, stream string, want []journal.Access) {
+func (s *suite) wantStream(t *testing.T, tenant, stream string, want []storeapi.Access) {
 	t.Helper()
-	got := allPages(t, journal.Access{}, func(last journal.Access) ([]journal.Access, error) {
+	got := allPages(t, storeapi.Access{}, func(last storeapi.Access) ([]storeapi.Access, error) {
 		return s.Audit.StreamAccesses(s.ctx, tenant, stream, last.Seq, 3)
 	})
-	var chain journal.Chain
+	var chain storeapi.Chain
 	for _, a := range got {
 		must(t, chain.FollowAccess(a))
 	}
@@ -62,9 +62,9 @@ func (s *suite) wantStream(t *testing.T, tenant, stream string, want []journal.A
 	}
 }
 
-func (s *suite) wantStreams(t *testing.T, tenant string, want ...journal.StreamHead) {
+func (s *suite) wantStreams(t *testing.T, tenant string, want ...storeapi.StreamHead) {
 	t.Helper()
-	got := allPages(t, journal.StreamHead{}, func(last journal.StreamHead) ([]journal.StreamHead, error) {
+	got := allPages(t, storeapi.StreamHead{}, func(last storeapi.StreamHead) ([]storeapi.StreamHead, error) {
 		return s.Audit.Streams(s.ctx, tenant, last.Stream, 1)
 	})
 	if !reflect.DeepEqual(got, want) {
@@ -75,8 +75,8 @@ func (s *suite) wantStreams(t *testing.T, tenant string, want ...journal.StreamH
 func accessesComeBack(t *testing.T, s *suite) {
 	must(t, s.Audit.PutAccesses(s.ctx, nil))
 	list := accesses("acme", "n1#a", 0, nil, 8)
-	list[3] = journal.Access{Tenant: "acme", Stream: "n1#a", Seq: 4, Time: at(0)} // all that may be empty
-	list[3].Hash = journal.LinkAccess(list[2].Hash, list[3])
+	list[3] = storeapi.Access{Tenant: "acme", Stream: "n1#a", Seq: 4, Time: at(0)} // all that may be empty
+	list[3].Hash = storeapi.LinkAccess(list[2].Hash, list[3])
 	list = append(list[:4], accesses("acme", "n1#a", 4, list[3].Hash, 4)...)
 	must(t, s.Audit.PutAccesses(s.ctx, list[:5]))
 	must(t, s.Audit.PutAccesses(s.ctx, list[5:]))
@@ -84,7 +84,7 @@ func accessesComeBack(t *testing.T, s *suite) {
 	must(t, s.Audit.PutAccesses(s.ctx, other))
 	s.wantStream(t, "acme", "n1#a", list)
 	s.wantStream(t, "acme", "n2#b", other)
-	s.wantStreams(t, "acme", journal.StreamHead{Stream: "n1#a", Seq: 8, Hash: list[7].Hash}, journal.StreamHead{Stream: "n2#b", Seq: 1, Hash: other[0].Hash})
+	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: 8, Hash: list[7].Hash}, storeapi.StreamHead{Stream: "n2#b", Seq: 1, Hash: other[0].Hash})
 }
 
 func accessesOnce(t *testing.T, s *suite) {
@@ -95,7 +95,7 @@ func accessesOnce(t *testing.T, s *suite) {
 	changed[0].Principal = "mallory"
 	must(t, s.Audit.PutAccesses(s.ctx, changed))
 	s.wantStream(t, "acme", "n1#a", list)
-	s.wantStreams(t, "acme", journal.StreamHead{Stream: "n1#a", Seq: 6, Hash: list[5].Hash})
+	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: 6, Hash: list[5].Hash})
 }
 
 func accessesListed(t *testing.T, s *suite) {
@@ -105,9 +105,9 @@ func accessesListed(t *testing.T, s *suite) {
 	want := []string{"1n1#a", "1n2#b", "2n1#a", "2n2#b", "3n1#a", "3n2#b", "4n1#a", "4n2#b", "5n1#a", "5n2#b"}
 	for _, newestFirst := range []bool{false, true} {
 		var got []string
-		for _, a := range allPages(t, journal.Access{}, func(last journal.Access) ([]journal.Access, error) {
-			after := journal.AccessPosition{Time: last.Time, Stream: last.Stream, Seq: last.Seq}
-			return s.Audit.Accesses(s.ctx, journal.AccessQuery{Tenant: "acme", Limit: 3, NewestFirst: newestFirst, After: after})
+		for _, a := range allPages(t, storeapi.Access{}, func(last storeapi.Access) ([]storeapi.Access, error) {
+			after := storeapi.AccessPosition{Time: last.Time, Stream: last.Stream, Seq: last.Seq}
+			return s.Audit.Accesses(s.ctx, storeapi.AccessQuery{Tenant: "acme", Limit: 3, NewestFirst: newestFirst, After: after})
 		}) {
 			got = append(got, fmt.Sprint(a.Seq, a.Stream))
 		}
@@ -117,16 +117,16 @@ func accessesListed(t *testing.T, s *suite) {
 		slices.Reverse(want)
 	}
 	for what, c := range map[string]struct {
-		q journal.AccessQuery
+		q storeapi.AccessQuery
 		n int
 	}{
-		"one principal":  {journal.AccessQuery{Principal: "bob"}, 1},
-		"one method":     {journal.AccessQuery{Method: "other"}, 1},
-		"both":           {journal.AccessQuery{Method: "other", Principal: "bob"}, 0},
-		"from":           {journal.AccessQuery{From: at(4 * time.Second)}, 4},
-		"to, exclusive":  {journal.AccessQuery{To: at(2 * time.Second)}, 2},
-		"from and to":    {journal.AccessQuery{From: at(2 * time.Second), To: at(4 * time.Second)}, 4},
-		"another tenant": {journal.AccessQuery{Tenant: "other"}, 0},
+		"one principal":  {storeapi.AccessQuery{Principal: "bob"}, 1},
+		"one method":     {storeapi.AccessQuery{Method: "other"}, 1},
+		"both":           {storeapi.AccessQuery{Method: "other", Principal: "bob"}, 0},
+		"from":           {storeapi.AccessQuery{From: at(4 * time.Second)}, 4},
+		"to, exclusive":  {storeapi.AccessQuery{To: at(2 * time.Second)}, 2},
+		"from and to":    {storeapi.AccessQuery{From: at(2 * time.Second), To: at(4 * time.Second)}, 4},
+		"another tenant": {storeapi.AccessQuery{Tenant: "other"}, 0},
 	} {
 		if c.q.Tenant == "" {
 			c.q.Tenant = "acme"
@@ -146,7 +146,7 @@ func accessesApart(t *testing.T, s *suite) {
 	s.wantStream(t, "", "n1#a", nobody)
 	s.wantStream(t, "acme", "n1#a", acme)
 	s.wantStream(t, "other", "n1#a", other)
-	s.wantStreams(t, "other", journal.StreamHead{Stream: "n1#a", Seq: 1, Hash: other[0].Hash})
+	s.wantStreams(t, "other", storeapi.StreamHead{Stream: "n1#a", Seq: 1, Hash: other[0].Hash})
 	list, err := s.Audit.AuditTenants(s.ctx, "", 10)
 	must(t, err)
 	rest, err := s.Audit.AuditTenants(s.ctx, "acme", 1)
@@ -156,14 +156,14 @@ func accessesApart(t *testing.T, s *suite) {
 	}
 }
 
-func checkpoint(tenant string, number int64) journal.Checkpoint {
-	return journal.Checkpoint{Tenant: tenant, Number: number, Body: fmt.Appendf(nil, "%s %d", tenant, number), KeyID: "key",
-		Signature: noise(uint64(number), 64), Hash: noise(uint64(number), journal.HashSize)}
+func checkpoint(tenant string, number int64) storeapi.Checkpoint {
+	return storeapi.Checkpoint{Tenant: tenant, Number: number, Body: fmt.Appendf(nil, "%s %d", tenant, number), KeyID: "key",
+		Signature: noise(uint64(number), 64), Hash: noise(uint64(number), storeapi.HashSize)}
 }
 
 func (s *suite) wantCheckpoints(t *testing.T, tenant string, n int64) {
 	t.Helper()
-	got := allPages(t, journal.Checkpoint{}, func(last journal.Checkpoint) ([]journal.Checkpoint, error) {
+	got := allPages(t, storeapi.Checkpoint{}, func(last storeapi.Checkpoint) ([]storeapi.Checkpoint, error) {
 		return s.Audit.Checkpoints(s.ctx, tenant, last.Number, 2)
 	})
 	for i := range got {
@@ -181,7 +181,7 @@ func (s *suite) wantCheckpoints(t *testing.T, tenant string, n int64) {
 
 func checkpointsNumbered(t *testing.T, s *suite) {
 	s.wantCheckpoints(t, "acme", 0)
-	wantErr(t, "the second before the first", s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", 2)), journal.ErrCheckpoint)
+	wantErr(t, "the second before the first", s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", 2)), storeapi.ErrCheckpoint)
 	for n := int64(1); n <= 5; n++ {
 		var won atomic.Int64
 		var all sync.WaitGroup
@@ -190,7 +190,7 @@ func checkpointsNumbered(t *testing.T, s *suite) {
 				switch err := s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", n)); {
 				case err == nil:
 					won.Add(1)
-				case !errors.Is(err, journal.ErrCheckpoint):
+				case !errors.Is(err, storeapi.ErrCheckpoint):
 					t.Error(err)
 				}
 			})
@@ -202,7 +202,7 @@ func checkpointsNumbered(t *testing.T, s *suite) {
 	}
 	must(t, s.Audit.PutCheckpoint(s.ctx, checkpoint("", 1)))
 	for _, n := range []int64{0, 1, 5, 7} {
-		wantErr(t, fmt.Sprint("number ", n), s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", n)), journal.ErrCheckpoint)
+		wantErr(t, fmt.Sprint("number ", n), s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", n)), storeapi.ErrCheckpoint)
 	}
 	s.wantCheckpoints(t, "acme", 5)
 	s.wantCheckpoints(t, "", 1)
@@ -244,7 +244,7 @@ func auditRetired(t *testing.T, s *suite) {
 	rest(5)
 	step(5, 100, false)
 	rest(5)
-	head := journal.StreamHead{Stream: "n1#a", Seq: 10, Hash: list[9].Hash}
+	head := storeapi.StreamHead{Stream: "n1#a", Seq: 10, Hash: list[9].Hash}
 	must(t, s.Audit.DropStream(s.ctx, "acme", "n1#a", 9))
 	s.wantStreams(t, "acme", head)
 	step(10, 100, false)
@@ -255,7 +255,7 @@ func auditRetired(t *testing.T, s *suite) {
 	// It goes on where it ended.
 	more := accesses("acme", "n1#a", 10, list[9].Hash, 2)
 	must(t, s.Audit.PutAccesses(s.ctx, more))
-	s.wantStreams(t, "acme", journal.StreamHead{Stream: "n1#a", Seq: 12, Hash: more[1].Hash})
+	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: 12, Hash: more[1].Hash})
 
 	for n := int64(1); n <= 5; n++ {
 		must(t, s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", n)))
@@ -279,8 +279,8 @@ func auditRetired(t *testing.T, s *suite) {
 }
 
 func accessesOfLives(t *testing.T, s *suite) {
-	second, third := journal.AuditScope("acme", at(time.Hour)), journal.AuditScope("acme", at(2*time.Hour))
-	parts := map[string][]journal.Access{}
+	second, third := storeapi.AuditScope("acme", at(time.Hour)), storeapi.AuditScope("acme", at(2*time.Hour))
+	parts := map[string][]storeapi.Access{}
 	for i, scope := range []string{"acme", second, third, "acme-b"} {
 		parts[scope] = accesses(scope, "n1#a", 0, nil, i+1)
 		must(t, s.Audit.PutAccesses(s.ctx, parts[scope]))
@@ -289,30 +289,30 @@ func accessesOfLives(t *testing.T, s *suite) {
 	for scope, want := range parts {
 		s.wantStream(t, scope, "n1#a", want)
 		s.wantCheckpoints(t, scope, 1)
-		page, err := s.Audit.Accesses(s.ctx, journal.AccessQuery{Tenant: scope, Limit: 10})
+		page, err := s.Audit.Accesses(s.ctx, storeapi.AccessQuery{Tenant: scope, Limit: 10})
 		if must(t, err); len(page) != len(want) {
 			t.Fatalf("%s has %+v", scope, page)
 		}
 	}
-	list, err := s.Audit.AuditTenants(s.ctx, journal.LaterAuditScopes("acme"), 2)
+	list, err := s.Audit.AuditTenants(s.ctx, storeapi.LaterAuditScopes("acme"), 2)
 	if must(t, err); !slices.Equal(list, []string{second, third}) {
 		t.Fatalf("later tenants are %v", list)
 	}
 }
 
 func tenantEnds(t *testing.T, s *suite) {
-	self, one, foreign := journal.Identity{Kind: "tenant", Tenant: "acme", ID: "acme"}, grain("acme", "k1"), grain("other", "k1")
+	self, one, foreign := storeapi.Identity{Kind: "tenant", Tenant: "acme", ID: "acme"}, grain("acme", "k1"), grain("other", "k1")
 	f, _ := s.acquire(t, self)
 	s.append(t, f, 0, 4)
 	k, _ := s.acquire(t, one)
 	s.append(t, k, 0, 3)
 	o, _ := s.acquire(t, foreign)
 	s.append(t, o, 0, 2)
-	want := func(id journal.Identity, former int64) {
+	want := func(id storeapi.Identity, former int64) {
 		t.Helper()
 		row, err := s.Journal.Owner(s.ctx, id)
 		must(t, err)
-		list, err := s.Directory.Owners(s.ctx, journal.OwnerQuery{Tenant: id.Tenant, Kind: id.Kind, Limit: 10})
+		list, err := s.Directory.Owners(s.ctx, storeapi.OwnerQuery{Tenant: id.Tenant, Kind: id.Kind, Limit: 10})
 		if must(t, err); row.Former != former || len(list) != 1 || list[0].Former != former {
 			t.Fatalf("owner of %s is %+v, and %+v in the list; want former %d", id, row, list, former)
 		}
@@ -320,7 +320,7 @@ func tenantEnds(t *testing.T, s *suite) {
 	want(one, 0)
 	must(t, s.Journal.EndTenant(s.ctx, f))
 	must(t, s.Journal.EndTenant(s.ctx, f))
-	for id, former := range map[journal.Identity]int64{self: 4, one: 3, foreign: 0} {
+	for id, former := range map[storeapi.Identity]int64{self: 4, one: 3, foreign: 0} {
 		want(id, former)
 	}
 	s.append(t, k, 3, 2)
@@ -328,10 +328,10 @@ func tenantEnds(t *testing.T, s *suite) {
 	must(t, s.Journal.Erase(s.ctx, k))
 	want(one, 3)
 	f2, _ := s.acquire(t, self)
-	wantErr(t, "a stale fence", s.Journal.EndTenant(s.ctx, f), journal.ErrFenced)
+	wantErr(t, "a stale fence", s.Journal.EndTenant(s.ctx, f), storeapi.ErrFenced)
 	want(one, 3)
 	must(t, s.Journal.Release(s.ctx, f2))
-	wantErr(t, "a released fence", s.Journal.EndTenant(s.ctx, f2), journal.ErrFenced)
+	wantErr(t, "a released fence", s.Journal.EndTenant(s.ctx, f2), storeapi.ErrFenced)
 	s.Stores = s.Reopen(t)
 	want(one, 3)
 }

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // compact moves the records of a stream in [from, to) into a block. The stream starts at list[0].
-func (s *suite) compact(list []journal.Access, from, to int) error {
+func (s *suite) compact(list []storeapi.Access, from, to int) error {
 	var prev []byte
 	if from > 0 {
 		prev = list[from-1].Hash
@@ -25,13 +25,13 @@ func (s *suite) compact(list []journal.Access, from, to int) error {
 }
 
 // irregularAccesses returns a stream whose times repeat and are out of order by up to 12 hours.
-func irregularAccesses(r *rand.Rand, tenant, stream string, n int) []journal.Access {
+func irregularAccesses(r *rand.Rand, tenant, stream string, n int) []storeapi.Access {
 	list := accesses(tenant, stream, 0, nil, n)
 	var prev []byte
 	for i := range list {
 		a := &list[i]
 		a.Time, a.Principal, a.Method = at(time.Duration(i-r.IntN(13))*time.Hour), fmt.Sprint("u", r.IntN(3)), fmt.Sprint("m", r.IntN(2))
-		a.Hash = journal.LinkAccess(prev, *a)
+		a.Hash = storeapi.LinkAccess(prev, *a)
 		prev = a.Hash
 	}
 	return list
@@ -39,7 +39,7 @@ func irregularAccesses(r *rand.Rand, tenant, stream string, n int) []journal.Acc
 
 func compactedAccessesAreListed(t *testing.T, s *suite) {
 	r := rand.New(rand.NewPCG(1, 2))
-	stored := map[string][]journal.Access{}
+	stored := map[string][]storeapi.Access{}
 	for _, tenant := range []string{"", "acme"} {
 		for _, stream := range []string{"n1#a", "n2#b"} {
 			list := irregularAccesses(r, tenant, stream, 40)
@@ -53,7 +53,7 @@ func compactedAccessesAreListed(t *testing.T, s *suite) {
 		}
 	}
 	for i := range 32 {
-		q := journal.AccessQuery{Tenant: []string{"", "acme"}[r.IntN(2)], NewestFirst: i%2 == 0, Limit: 10 + r.IntN(40)}
+		q := storeapi.AccessQuery{Tenant: []string{"", "acme"}[r.IntN(2)], NewestFirst: i%2 == 0, Limit: 10 + r.IntN(40)}
 		if i&2 != 0 {
 			q.Principal = "u1"
 		}
@@ -72,7 +72,7 @@ func compactedAccessesAreListed(t *testing.T, s *suite) {
 	}
 }
 
-func (s *suite) listAll(t *testing.T, q journal.AccessQuery) (all []journal.Access) {
+func (s *suite) listAll(t *testing.T, q storeapi.AccessQuery) (all []storeapi.Access) {
 	for {
 		page, err := s.Audit.Accesses(s.ctx, q)
 		must(t, err)
@@ -80,18 +80,18 @@ func (s *suite) listAll(t *testing.T, q journal.AccessQuery) (all []journal.Acce
 			return all
 		}
 		last := page[len(page)-1]
-		q.After = journal.AccessPosition{Time: last.Time, Stream: last.Stream, Seq: last.Seq}
+		q.After = storeapi.AccessPosition{Time: last.Time, Stream: last.Stream, Seq: last.Seq}
 	}
 }
 
 // selectAccesses returns all pages of a query.
-func selectAccesses(all []journal.Access, q journal.AccessQuery) (out []journal.Access) {
+func selectAccesses(all []storeapi.Access, q storeapi.AccessQuery) (out []storeapi.Access) {
 	for _, a := range all {
 		if !a.Time.Before(q.From) && (q.To.IsZero() || a.Time.Before(q.To)) && cmp.Or(q.Principal, a.Principal) == a.Principal && cmp.Or(q.Method, a.Method) == a.Method {
 			out = append(out, a)
 		}
 	}
-	slices.SortFunc(out, func(a, b journal.Access) int {
+	slices.SortFunc(out, func(a, b storeapi.Access) int {
 		return cmp.Or(a.Time.Compare(b.Time), strings.Compare(a.Stream, b.Stream), cmp.Compare(a.Seq, b.Seq))
 	})
 	if q.NewestFirst {
@@ -105,14 +105,14 @@ func compactionIsAtomic(t *testing.T, s *suite) {
 	must(t, s.Audit.PutAccesses(s.ctx, list[:9]))
 	forged := slices.Clone(list)
 	forged[2].Principal = "mallory"
-	wantErr(t, "a forged record", s.compact(forged, 0, 4), journal.ErrChain)
-	wantErr(t, "records that are not stored", s.compact(list, 0, 12), journal.ErrCompacted)
+	wantErr(t, "a forged record", s.compact(forged, 0, 4), storeapi.ErrChain)
+	wantErr(t, "records that are not stored", s.compact(list, 0, 12), storeapi.ErrCompacted)
 	must(t, s.compact(list, 0, 4))
-	wantErr(t, "the same block again", s.compact(list, 0, 4), journal.ErrCompacted)
-	wantErr(t, "an overlapping block", s.compact(list, 3, 8), journal.ErrCompacted)
+	wantErr(t, "the same block again", s.compact(list, 0, 4), storeapi.ErrCompacted)
+	wantErr(t, "an overlapping block", s.compact(list, 3, 8), storeapi.ErrCompacted)
 	must(t, s.Audit.PutAccesses(s.ctx, forged)) // the first copy of each record stays
 	s.outlives(t, func(s *suite) { s.wantStream(t, "acme", "n1#a", list) })
-	s.wantStreams(t, "acme", journal.StreamHead{Stream: "n1#a", Seq: 12, Hash: list[11].Hash, Compacted: 4})
+	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: 12, Hash: list[11].Hash, Compacted: 4})
 }
 
 func compactionIsConcurrent(t *testing.T, s *suite) {
@@ -120,13 +120,13 @@ func compactionIsConcurrent(t *testing.T, s *suite) {
 	list := accesses("acme", "n1#a", 0, nil, n)
 	var prev []byte
 	for i := range list {
-		list[i].Phase = journal.PhaseCall // so that usage counts it
-		prev = journal.LinkAccess(prev, list[i])
+		list[i].Phase = storeapi.PhaseCall // so that usage counts it
+		prev = storeapi.LinkAccess(prev, list[i])
 		list[i].Hash = prev
 	}
 	must(t, s.Audit.PutAccesses(s.ctx, list))
 	compact := func(from int) error {
-		if err := s.compact(list, from, from+step); !errors.Is(err, journal.ErrCompacted) {
+		if err := s.compact(list, from, from+step); !errors.Is(err, storeapi.ErrCompacted) {
 			return err
 		}
 		return nil
@@ -134,7 +134,7 @@ func compactionIsConcurrent(t *testing.T, s *suite) {
 	ship := func(int) error { return s.Audit.PutAccesses(s.ctx, list) }
 	read := func(int) error {
 		bySeq, err1 := s.Audit.StreamAccesses(s.ctx, "acme", "n1#a", 0, 2*n)
-		byTime, err2 := s.Audit.Accesses(s.ctx, journal.AccessQuery{Tenant: "acme", Limit: 2 * n})
+		byTime, err2 := s.Audit.Accesses(s.ctx, storeapi.AccessQuery{Tenant: "acme", Limit: 2 * n})
 		if !reflect.DeepEqual(bySeq, list) || !reflect.DeepEqual(byTime, list) {
 			return errors.Join(fmt.Errorf("read %d and %d of %d records", len(bySeq), len(byTime), n), err1, err2)
 		}
@@ -144,7 +144,7 @@ func compactionIsConcurrent(t *testing.T, s *suite) {
 		var all sync.WaitGroup
 		for _, do := range []func(int) error{compact, compact, ship, read} {
 			all.Go(func() {
-				if err := do(from); err != nil && !errors.Is(err, journal.ErrUnavailable) { // a lock timed out
+				if err := do(from); err != nil && !errors.Is(err, storeapi.ErrUnavailable) { // a lock timed out
 					t.Error(err)
 				}
 			})
@@ -152,8 +152,8 @@ func compactionIsConcurrent(t *testing.T, s *suite) {
 		all.Wait()
 		must(t, compact(from))
 	}
-	s.wantStreams(t, "acme", journal.StreamHead{Stream: "n1#a", Seq: n, Hash: list[n-1].Hash, Compacted: n})
-	day := journal.DayOf(list[0].Time)
+	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: n, Hash: list[n-1].Hash, Compacted: n})
+	day := storeapi.DayOf(list[0].Time)
 	usage, err := s.Usage.Usage(s.ctx, "acme", day, day)
 	if must(t, err); len(usage) != 1 || usage[0].Calls != n {
 		t.Fatalf("usage is %+v, want %d calls", usage, n)
@@ -170,7 +170,7 @@ func compactedAccessesAreRetired(t *testing.T, s *suite) {
 			left, err = s.Audit.RetireAccesses(s.ctx, "acme", "n1#a", int64(upTo), 1)
 			must(t, err)
 		}
-		if got := s.listAll(t, journal.AccessQuery{Tenant: "acme", Limit: 20}); !reflect.DeepEqual(got, append([]journal.Access(nil), list[upTo:]...)) {
+		if got := s.listAll(t, storeapi.AccessQuery{Tenant: "acme", Limit: 20}); !reflect.DeepEqual(got, append([]storeapi.Access(nil), list[upTo:]...)) {
 			t.Fatalf("up to %d: %+v is left", upTo, got)
 		}
 	}

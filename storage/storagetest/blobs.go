@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
@@ -107,7 +107,7 @@ func blobDeleted(t *testing.T, s *suite) {
 		must(t, s.Blobs.DeleteBlob(s.ctx, "acme", info.ID))
 		must(t, s.Blobs.DeleteBlob(s.ctx, "acme", info.ID))
 		_, _, err = s.Blobs.OpenBlob(s.ctx, "acme", info.ID)
-		wantErr(t, "open after delete", err, journal.ErrNotFound)
+		wantErr(t, "open after delete", err, storeapi.ErrNotFound)
 		got, err := io.ReadAll(r)
 		must(t, err)
 		must(t, r.Close())
@@ -122,7 +122,7 @@ func blobsPurged(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, mine)
 	g, _ := s.acquire(t, grain("acme", "k2"))
 	want := noise(9, 3<<20)
-	open := func(tenant string, owner *journal.Fence, deleted bool) io.Reader {
+	open := func(tenant string, owner *storeapi.Fence, deleted bool) io.Reader {
 		id := s.putBlob(t, tenant, want).ID
 		if owner != nil {
 			head := int64(len(checkGapless(s.ctx, t, s.Journal, owner.Identity)))
@@ -145,7 +145,7 @@ func blobsPurged(t *testing.T, s *suite) {
 	must(t, s.Journal.PurgeDeleted(s.ctx, mine))
 	for name, r := range purged {
 		_, err := io.ReadAll(r)
-		wantErr(t, "reading "+name+" blob after the purge", err, journal.ErrNotFound)
+		wantErr(t, "reading "+name+" blob after the purge", err, storeapi.ErrNotFound)
 	}
 	for name, r := range kept {
 		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) {
@@ -155,8 +155,8 @@ func blobsPurged(t *testing.T, s *suite) {
 	s.wantIndex(t, mine, want)
 }
 
-func (s *suite) claim(f journal.Fence, head int64, blobs ...string) error {
-	return s.Journal.Append(s.ctx, f, journal.Batch{Head: head, Events: events(head, 1), ClaimBlobs: blobs})
+func (s *suite) claim(f storeapi.Fence, head int64, blobs ...string) error {
+	return s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head, Events: events(head, 1), ClaimBlobs: blobs})
 }
 
 func blobClaims(t *testing.T, s *suite) {
@@ -167,9 +167,9 @@ func blobClaims(t *testing.T, s *suite) {
 	foreign := s.putBlob(t, "other", noise(3, 10))
 	must(t, s.claim(f, 0, b1.ID))
 	must(t, s.claim(f, 1, b1.ID)) // mine already: no harm
-	wantErr(t, "claim of another grain's blob", s.claim(g, 0, b1.ID), journal.ErrNotFound)
-	wantErr(t, "claim of another tenant's blob", s.claim(f, 2, foreign.ID), journal.ErrNotFound)
-	wantErr(t, "claim of no blob", s.claim(f, 2, b2.ID, "00000000-0000-4000-8000-000000000000"), journal.ErrNotFound)
+	wantErr(t, "claim of another grain's blob", s.claim(g, 0, b1.ID), storeapi.ErrNotFound)
+	wantErr(t, "claim of another tenant's blob", s.claim(f, 2, foreign.ID), storeapi.ErrNotFound)
+	wantErr(t, "claim of no blob", s.claim(f, 2, b2.ID, "00000000-0000-4000-8000-000000000000"), storeapi.ErrNotFound)
 	if n := len(checkGapless(s.ctx, t, s.Journal, mine)); n != 2 {
 		t.Fatalf("%d events after two good claims", n)
 	}
@@ -177,7 +177,7 @@ func blobClaims(t *testing.T, s *suite) {
 }
 
 // listed pages through the blobs of a grain, or those that nobody has.
-func (s *suite) listed(t *testing.T, id journal.Identity) []string {
+func (s *suite) listed(t *testing.T, id storeapi.Identity) []string {
 	t.Helper()
 	return allPages(t, "", func(last string) ([]string, error) { return s.Blobs.ClaimedBlobs(s.ctx, id, last, 2) })
 }
@@ -200,9 +200,9 @@ func blobsListed(t *testing.T, s *suite) {
 	slices.Sort(own)
 	slices.Sort(loose)
 	for _, want := range []struct {
-		of   journal.Identity
+		of   storeapi.Identity
 		list []string
-	}{{mine, own}, {theirs, []string{other}}, {journal.Identity{Tenant: "acme"}, loose}, {grain("foreign", "k1"), nil}} {
+	}{{mine, own}, {theirs, []string{other}}, {storeapi.Identity{Tenant: "acme"}, loose}, {grain("foreign", "k1"), nil}} {
 		if got := s.listed(t, want.of); !slices.Equal(got, want.list) {
 			t.Errorf("blobs of %v: %v, want %v", want.of, got, want.list)
 		}
@@ -236,13 +236,13 @@ func blobsCollected(t *testing.T, s *suite) {
 	}
 	for _, b := range loose {
 		_, _, err := s.Blobs.OpenBlob(s.ctx, "acme", b)
-		wantErr(t, "unclaimed blob after a day", err, journal.ErrNotFound)
+		wantErr(t, "unclaimed blob after a day", err, storeapi.ErrNotFound)
 	}
 	must(t, s.Journal.Erase(s.ctx, f)) // what an erased grain left behind goes too
 	s.CollectAt(t, now.Add(25*time.Hour))
 	for _, b := range kept {
 		_, _, err := s.Blobs.OpenBlob(s.ctx, "acme", b)
-		wantErr(t, "blob of an erased grain", err, journal.ErrNotFound)
+		wantErr(t, "blob of an erased grain", err, storeapi.ErrNotFound)
 	}
 }
 
@@ -250,9 +250,9 @@ func blobIsolation(t *testing.T, s *suite) {
 	for _, n := range []int{10, 100_000} {
 		info := s.putBlob(t, "acme", noise(1, n))
 		_, _, foreign := s.Blobs.OpenBlob(s.ctx, "other", info.ID)
-		wantErr(t, "another tenant's blob", foreign, journal.ErrNotFound)
+		wantErr(t, "another tenant's blob", foreign, storeapi.ErrNotFound)
 		_, _, unknown := s.Blobs.OpenBlob(s.ctx, "other", "00000000-0000-4000-8000-000000000000")
-		wantErr(t, "no blob", unknown, journal.ErrNotFound)
+		wantErr(t, "no blob", unknown, storeapi.ErrNotFound)
 		if foreign.Error() != unknown.Error() {
 			t.Fatalf("the errors tell them apart: %q and %q", foreign, unknown)
 		}
@@ -262,7 +262,7 @@ func blobIsolation(t *testing.T, s *suite) {
 		}
 		for _, path := range []string{"../granary.db", "/etc/passwd", "", ".", fmt.Sprintf("%s/..", info.ID)} {
 			_, _, err := s.Blobs.OpenBlob(s.ctx, "acme", path)
-			wantErr(t, "a path as an id", err, journal.ErrNotFound)
+			wantErr(t, "a path as an id", err, storeapi.ErrNotFound)
 			must(t, s.Blobs.DeleteBlob(s.ctx, "acme", path))
 		}
 	}
@@ -270,7 +270,7 @@ func blobIsolation(t *testing.T, s *suite) {
 
 func blobBatches(t *testing.T, s *suite) {
 	var contents [][]byte
-	for _, n := range []int{0, 1, 1000, journal.MaxSmallBlob, journal.MaxSmallBlob + 1, 2} {
+	for _, n := range []int{0, 1, 1000, storeapi.MaxSmallBlob, storeapi.MaxSmallBlob + 1, 2} {
 		contents = append(contents, noise(uint64(n), n))
 	}
 	infos, err := s.Blobs.PutBlobs(s.ctx, "acme", contents)

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func chainPromises() []promise {
@@ -15,7 +15,7 @@ func chainPromises() []promise {
 	}
 }
 
-func (s *suite) wantOwner(t *testing.T, id journal.Identity, head int64, hash []byte, erased int64, anchor []byte) {
+func (s *suite) wantOwner(t *testing.T, id storeapi.Identity, head int64, hash []byte, erased int64, anchor []byte) {
 	t.Helper()
 	o, err := s.Journal.Owner(s.ctx, id)
 	must(t, err)
@@ -29,10 +29,10 @@ func ownerHasHash(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, id)
 	s.wantOwner(t, id, 0, nil, 0, nil)
 	list := events(0, 3)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: list}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: list}))
 	s.wantOwner(t, id, 3, list[2].Hash, 0, nil)
 	// Nothing but an event moves it.
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: 3, SetWakeups: []journal.Wakeup{{Key: "w", Due: at(0)}}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 3, SetWakeups: []storeapi.Wakeup{{Key: "w", Due: at(0)}}}))
 	f, _ = s.acquire(t, id)
 	must(t, s.Journal.Release(s.ctx, f))
 	s.wantOwner(t, id, 3, list[2].Hash, 0, nil)
@@ -46,7 +46,7 @@ func snapshotHasHash(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	s.append(t, f, 0, 4)
-	for _, want := range []journal.Snapshot{{Seq: 2, State: []byte("two"), Hash: noise(2, journal.HashSize)}, {Seq: 3, State: []byte("three")}} {
+	for _, want := range []storeapi.Snapshot{{Seq: 2, State: []byte("two"), Hash: noise(2, storeapi.HashSize)}, {Seq: 3, State: []byte("three")}} {
 		must(t, s.Journal.SaveSnapshot(s.ctx, f, want))
 		got, err := s.Journal.LoadSnapshot(s.ctx, id)
 		must(t, err)
@@ -60,8 +60,8 @@ func eraseKeepsAnchor(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	list := events(0, 5)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: list[:3]}))
-	must(t, s.Journal.SaveSnapshot(s.ctx, f, journal.Snapshot{Seq: 3, State: []byte("gone"), Hash: list[2].Hash}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: list[:3]}))
+	must(t, s.Journal.SaveSnapshot(s.ctx, f, storeapi.Snapshot{Seq: 3, State: []byte("gone"), Hash: list[2].Hash}))
 	must(t, s.Journal.Erase(s.ctx, f))
 	s.wantOwner(t, id, 3, list[2].Hash, 3, list[2].Hash)
 	snap, err := s.Journal.LoadSnapshot(s.ctx, id)
@@ -69,7 +69,7 @@ func eraseKeepsAnchor(t *testing.T, s *suite) {
 	if snap.Seq != 3 || !bytes.Equal(snap.Hash, list[2].Hash) {
 		t.Fatalf("the snapshot that stays is %+v", snap)
 	}
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: 3, Events: list[3:]}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 3, Events: list[3:]}))
 	s.wantOwner(t, id, 5, list[4].Hash, 3, list[2].Hash)
 	s.Stores = s.Reopen(t)
 	s.wantOwner(t, id, 5, list[4].Hash, 3, list[2].Hash)

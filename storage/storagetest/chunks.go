@@ -6,20 +6,20 @@ import (
 	"slices"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func scope(tenant, uid string) journal.Scope { return journal.Scope{Tenant: tenant, UID: uid} }
+func scope(tenant, uid string) storeapi.Scope { return storeapi.Scope{Tenant: tenant, UID: uid} }
 
-func attemptOf(sc journal.Scope, document, id string) journal.Attempt {
-	return journal.Attempt{Scope: sc, Document: document, Version: 3, ID: id}
+func attemptOf(sc storeapi.Scope, document, id string) storeapi.Attempt {
+	return storeapi.Attempt{Scope: sc, Document: document, Version: 3, ID: id}
 }
 
 // chunksOf makes n chunks with hashes h0, h1 …; every third has headings.
-func chunksOf(n int) []journal.Chunk {
-	out := make([]journal.Chunk, n)
+func chunksOf(n int) []storeapi.Chunk {
+	out := make([]storeapi.Chunk, n)
 	for i := range out {
-		out[i] = journal.Chunk{
+		out[i] = storeapi.Chunk{
 			Ordinal: i, Text: fmt.Sprintf("chunk %d: zażółć \"gęślą\" jaźń 日本語", i), Start: 100 * i, End: 100*i + 90,
 			Page: i / 4, Language: "pl", Kind: uint8(i % 6), Hash: fmt.Sprintf("h%d", i),
 		}
@@ -45,14 +45,14 @@ func chunkPromises() []promise {
 }
 
 // chunks reads a whole attempt, a page at a time.
-func (s *suite) chunks(t *testing.T, sc journal.Scope, attempt string) []journal.Chunk {
+func (s *suite) chunks(t *testing.T, sc storeapi.Scope, attempt string) []storeapi.Chunk {
 	t.Helper()
-	return allPages(t, journal.Chunk{Ordinal: -1}, func(last journal.Chunk) ([]journal.Chunk, error) {
+	return allPages(t, storeapi.Chunk{Ordinal: -1}, func(last storeapi.Chunk) ([]storeapi.Chunk, error) {
 		return s.Chunks.Chunks(s.ctx, sc, attempt, last.Ordinal, 700)
 	})
 }
 
-func (s *suite) wantChunks(t *testing.T, sc journal.Scope, attempt string, want []journal.Chunk) {
+func (s *suite) wantChunks(t *testing.T, sc storeapi.Scope, attempt string, want []storeapi.Chunk) {
 	t.Helper()
 	got := s.chunks(t, sc, attempt)
 	if len(got) != len(want) {
@@ -117,20 +117,20 @@ func chunksByRef(t *testing.T, s *suite) {
 	}
 	must(t, s.putChunks(t, attemptOf(sc, "d1", "a1"), one))
 	must(t, s.putChunks(t, attemptOf(sc, "d2", "a2"), two))
-	got, err := s.Chunks.ChunksByRef(s.ctx, sc, []journal.ChunkRef{
+	got, err := s.Chunks.ChunksByRef(s.ctx, sc, []storeapi.ChunkRef{
 		{Attempt: "a2", Ordinal: 3}, {Attempt: "a1", Ordinal: 899}, {Attempt: "a1", Ordinal: 0}, {Attempt: "a1", Ordinal: 0},
 		{Attempt: "a1", Ordinal: 900}, {Attempt: "gone", Ordinal: 0}, {Attempt: "a2", Ordinal: -1},
 	})
 	must(t, err)
-	want := map[journal.ChunkRef]journal.Chunk{
+	want := map[storeapi.ChunkRef]storeapi.Chunk{
 		{Attempt: "a2", Ordinal: 3}: two[3], {Attempt: "a1", Ordinal: 899}: one[899], {Attempt: "a1", Ordinal: 0}: one[0],
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("got %+v, want %+v", got, want)
 	}
-	many := make([]journal.ChunkRef, 0, len(one))
+	many := make([]storeapi.ChunkRef, 0, len(one))
 	for i := range one {
-		many = append(many, journal.ChunkRef{Attempt: "a1", Ordinal: i})
+		many = append(many, storeapi.ChunkRef{Attempt: "a1", Ordinal: i})
 	}
 	if got, err = s.Chunks.ChunksByRef(s.ctx, sc, many); err != nil || len(got) != len(one) {
 		t.Fatalf("%d of %d references, %v", len(got), len(one), err)
@@ -140,7 +140,7 @@ func chunksByRef(t *testing.T, s *suite) {
 	}
 }
 
-func (s *suite) wantCount(t *testing.T, sc journal.Scope, attempt, model string, chunks, embedded int) {
+func (s *suite) wantCount(t *testing.T, sc storeapi.Scope, attempt, model string, chunks, embedded int) {
 	t.Helper()
 	c, e, err := s.Chunks.CountChunks(s.ctx, sc, attempt, model)
 	must(t, err)
@@ -163,7 +163,7 @@ func chunksCounted(t *testing.T, s *suite) {
 
 func attemptsListed(t *testing.T, s *suite) {
 	sc := scope("acme", "u1")
-	want := []journal.Attempt{attemptOf(sc, "d1", "a1"), attemptOf(sc, "d1", "a2"), attemptOf(sc, "d2", "a3")}
+	want := []storeapi.Attempt{attemptOf(sc, "d1", "a1"), attemptOf(sc, "d1", "a2"), attemptOf(sc, "d2", "a3")}
 	for _, a := range want {
 		must(t, s.putChunks(t, a, chunksOf(2)))
 	}
@@ -173,7 +173,7 @@ func attemptsListed(t *testing.T, s *suite) {
 	must(t, s.putChunks(t, want[1], chunksOf(1)))
 	got, err := s.Chunks.AttemptsOf(s.ctx, sc)
 	must(t, err)
-	slices.SortFunc(got, func(x, y journal.Attempt) int { return slices.Compare([]byte(x.ID), []byte(y.ID)) })
+	slices.SortFunc(got, func(x, y storeapi.Attempt) int { return slices.Compare([]byte(x.ID), []byte(y.ID)) })
 	if !slices.Equal(got, want) {
 		t.Fatalf("got %+v, want %+v", got, want)
 	}
@@ -189,7 +189,7 @@ func malformedChunks(t *testing.T, s *suite) {
 	if err := s.putChunks(t, attemptOf(scope("", "u1"), "d1", "a1"), chunksOf(1)); err == nil {
 		t.Fatal("a scope without a tenant was accepted")
 	}
-	ragged := []journal.Vectors{{Hash: "h", Data: [][]float32{{1, 2}, {1, 2, 3}}}}
+	ragged := []storeapi.Vectors{{Hash: "h", Data: [][]float32{{1, 2}, {1, 2, 3}}}}
 	if err := s.putVectors(t, sc, "m", ragged); err == nil {
 		t.Fatal("windows of different dimensions were accepted")
 	}
@@ -198,15 +198,15 @@ func malformedChunks(t *testing.T, s *suite) {
 
 func attemptBatches(t *testing.T, s *suite) {
 	sc := scope("acme", "uid")
-	stale, _, err := s.Journal.Acquire(s.ctx, grain("acme", "batches"), journal.Claim{Node: "n1"})
+	stale, _, err := s.Journal.Acquire(s.ctx, grain("acme", "batches"), storeapi.Claim{Node: "n1"})
 	must(t, err)
-	f, _, err := s.Journal.Acquire(s.ctx, stale.Identity, journal.Claim{Node: "n1"})
+	f, _, err := s.Journal.Acquire(s.ctx, stale.Identity, storeapi.Claim{Node: "n1"})
 	must(t, err)
-	var batch []journal.AttemptChunks
+	var batch []storeapi.AttemptChunks
 	for i := range 5 {
-		batch = append(batch, journal.AttemptChunks{ID: fmt.Sprint("a", i), Document: fmt.Sprint("d", i), Version: 2, Chunks: chunksOf(i + 1)})
+		batch = append(batch, storeapi.AttemptChunks{ID: fmt.Sprint("a", i), Document: fmt.Sprint("d", i), Version: 2, Chunks: chunksOf(i + 1)})
 	}
-	wantErr(t, "a previous owner's batch", s.Chunks.AddAttempts(s.ctx, stale, sc, batch), journal.ErrFenced)
+	wantErr(t, "a previous owner's batch", s.Chunks.AddAttempts(s.ctx, stale, sc, batch), storeapi.ErrFenced)
 	must(t, s.Chunks.AddAttempts(s.ctx, f, sc, batch))
 	listed, err := s.Chunks.AttemptsOf(s.ctx, sc)
 	must(t, err)

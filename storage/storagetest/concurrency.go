@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
@@ -24,7 +24,7 @@ func concurrencyPromises() []promise {
 
 // acked is an event a writer was told is committed.
 type acked struct {
-	id  journal.Identity
+	id  storeapi.Identity
 	seq int64
 	tag string
 }
@@ -48,7 +48,7 @@ func takeovers(t *testing.T, s *suite) {
 	}
 	must(t, errors.Join(errs...))
 	total, acknowledged := 0, 0
-	journals := map[journal.Identity][]journal.Event{}
+	journals := map[storeapi.Identity][]storeapi.Event{}
 	for g := range grains {
 		id := grain("acme", fmt.Sprint("k", g))
 		journals[id] = checkGapless(s.ctx, t, s.Journal, id)
@@ -69,13 +69,13 @@ func takeovers(t *testing.T, s *suite) {
 
 // fight is one writer: it appends, takes over when fenced, and now and then
 // when nobody asked for it.
-func (s *suite) fight(w int, id journal.Identity) ([]acked, error) {
+func (s *suite) fight(w int, id storeapi.Identity) ([]acked, error) {
 	var out []acked
 	rng := rand.New(rand.NewPCG(uint64(w), 42))
-	f, head, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: fmt.Sprint("node-", w)})
+	f, head, err := s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: fmt.Sprint("node-", w)})
 	for n := 0; n < testsize.Of(50, 20) && err == nil; n++ {
 		if rng.IntN(8) == 0 {
-			f, head, err = s.Journal.Acquire(s.ctx, id, journal.Claim{Node: f.Node})
+			f, head, err = s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: f.Node})
 			continue
 		}
 		batch := events(head, 1+rng.IntN(3))
@@ -83,15 +83,15 @@ func (s *suite) fight(w int, id journal.Identity) ([]acked, error) {
 		for i := range batch {
 			batch[i].Data = []byte(tag)
 		}
-		err = s.Journal.Append(s.ctx, f, journal.Batch{Head: head, Events: batch})
+		err = s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head, Events: batch})
 		switch {
 		case err == nil:
 			for _, e := range batch {
 				out = append(out, acked{id, e.Seq, tag})
 			}
 			head += int64(len(batch))
-		case errors.Is(err, journal.ErrFenced):
-			f, head, err = s.Journal.Acquire(s.ctx, id, journal.Claim{Node: f.Node})
+		case errors.Is(err, storeapi.ErrFenced):
+			f, head, err = s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: f.Node})
 		}
 	}
 	return out, err
@@ -99,10 +99,10 @@ func (s *suite) fight(w int, id journal.Identity) ([]acked, error) {
 
 func concurrentAcquire(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
-	fences := make([]journal.Fence, s.opts.Writers)
+	fences := make([]storeapi.Fence, s.opts.Writers)
 	var wg sync.WaitGroup
 	for w := range fences {
-		wg.Go(func() { fences[w], _, _ = s.Journal.Acquire(s.ctx, id, journal.Claim{Node: "node"}) })
+		wg.Go(func() { fences[w], _, _ = s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: "node"}) })
 	}
 	wg.Wait()
 	seen := map[int64]bool{}
@@ -122,7 +122,7 @@ func oneWinnerPerHead(t *testing.T, s *suite) {
 		errs := make([]error, s.opts.Writers)
 		for w := range errs {
 			wg.Go(func() {
-				errs[w] = s.Journal.Append(s.ctx, f, journal.Batch{Head: head, Events: events(head, 1)})
+				errs[w] = s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head, Events: events(head, 1)})
 			})
 		}
 		wg.Wait()
@@ -131,7 +131,7 @@ func oneWinnerPerHead(t *testing.T, s *suite) {
 			switch {
 			case err == nil:
 				won++
-			case !errors.Is(err, journal.ErrFenced):
+			case !errors.Is(err, storeapi.ErrFenced):
 				t.Fatal(err)
 			}
 		}
@@ -145,8 +145,8 @@ func oneWinnerPerHead(t *testing.T, s *suite) {
 // fencedNeighbours sends good and fenced batches at once: a store that commits
 // them together must part them.
 func fencedNeighbours(t *testing.T, s *suite) {
-	stale := make([]journal.Fence, s.opts.Writers)
-	live := make([]journal.Fence, s.opts.Writers)
+	stale := make([]storeapi.Fence, s.opts.Writers)
+	live := make([]storeapi.Fence, s.opts.Writers)
 	for w := range stale {
 		id := grain("acme", fmt.Sprint("k", w))
 		stale[w], _ = s.acquire(t, id)
@@ -157,14 +157,14 @@ func fencedNeighbours(t *testing.T, s *suite) {
 	for w := range live {
 		wg.Go(func() {
 			for head := range int64(10) {
-				err := s.Journal.Append(s.ctx, live[w], journal.Batch{Head: head, Events: events(head, 1)})
+				err := s.Journal.Append(s.ctx, live[w], storeapi.Batch{Head: head, Events: events(head, 1)})
 				errs[w] = errors.Join(errs[w], err)
 			}
 		})
 		wg.Go(func() {
 			for head := range int64(10) {
-				err := s.Journal.Append(s.ctx, stale[w], journal.Batch{Head: head, Events: events(head, 1)})
-				if !errors.Is(err, journal.ErrFenced) {
+				err := s.Journal.Append(s.ctx, stale[w], storeapi.Batch{Head: head, Events: events(head, 1)})
+				if !errors.Is(err, storeapi.ErrFenced) {
 					errs[len(live)+w] = fmt.Errorf("stale append: %w", err)
 				}
 			}

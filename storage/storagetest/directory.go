@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func directoryPromises() []promise {
@@ -12,7 +12,7 @@ func directoryPromises() []promise {
 }
 
 func ownersListed(t *testing.T, s *suite) {
-	list := []journal.Identity{
+	list := []storeapi.Identity{
 		{Kind: "kb", Tenant: "acme", ID: "a"}, {Kind: "kb", Tenant: "acme", ID: "b"}, {Kind: "tenant", Tenant: "acme", ID: "acme"},
 		{Kind: "kb", Tenant: "acme-2", ID: "a"}, {Kind: "kb", Tenant: "other", ID: "a"}, {Kind: "tenant", Tenant: "other", ID: "other"},
 	}
@@ -21,19 +21,19 @@ func ownersListed(t *testing.T, s *suite) {
 		s.append(t, f, 0, 2)
 	}
 	for what, c := range map[string]struct {
-		q    journal.OwnerQuery
-		want []journal.Identity
+		q    storeapi.OwnerQuery
+		want []storeapi.Identity
 	}{
-		"all":             {journal.OwnerQuery{}, list},
-		"a kind":          {journal.OwnerQuery{Kind: "tenant"}, []journal.Identity{list[2], list[5]}},
-		"a tenant":        {journal.OwnerQuery{Tenant: "acme"}, list[:3]},
-		"both":            {journal.OwnerQuery{Tenant: "acme", Kind: "kb"}, list[:2]},
-		"an unknown one":  {journal.OwnerQuery{Tenant: "acm"}, nil},
-		"behind one":      {journal.OwnerQuery{After: list[3]}, list[4:]},
-		"a tenant's rest": {journal.OwnerQuery{Tenant: "acme", After: list[0]}, list[1:3]},
+		"all":             {storeapi.OwnerQuery{}, list},
+		"a kind":          {storeapi.OwnerQuery{Kind: "tenant"}, []storeapi.Identity{list[2], list[5]}},
+		"a tenant":        {storeapi.OwnerQuery{Tenant: "acme"}, list[:3]},
+		"both":            {storeapi.OwnerQuery{Tenant: "acme", Kind: "kb"}, list[:2]},
+		"an unknown one":  {storeapi.OwnerQuery{Tenant: "acm"}, nil},
+		"behind one":      {storeapi.OwnerQuery{After: list[3]}, list[4:]},
+		"a tenant's rest": {storeapi.OwnerQuery{Tenant: "acme", After: list[0]}, list[1:3]},
 	} {
-		var got []journal.Identity
-		all := allPages(t, journal.Owner{Fence: journal.Fence{Identity: c.q.After}}, func(last journal.Owner) ([]journal.Owner, error) {
+		var got []storeapi.Identity
+		all := allPages(t, storeapi.Owner{Fence: storeapi.Fence{Identity: c.q.After}}, func(last storeapi.Owner) ([]storeapi.Owner, error) {
 			q := c.q
 			q.After, q.Limit = last.Identity, 2
 			return s.Directory.Owners(s.ctx, q)

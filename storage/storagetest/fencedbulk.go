@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func fencedBulkPromises() []promise {
@@ -23,17 +23,17 @@ func fencedBulkPromises() []promise {
 var bulkSizes = []int{1, 20, 3000}
 
 // ended gives two fences that hold no more: one taken over, one released.
-func (s *suite) ended(t *testing.T, tenant string) map[string]journal.Fence {
+func (s *suite) ended(t *testing.T, tenant string) map[string]storeapi.Fence {
 	t.Helper()
 	stale, _ := s.acquire(t, grain(tenant, "k1"))
 	s.acquire(t, grain(tenant, "k1"))
 	released, _ := s.acquire(t, grain(tenant, "k2"))
 	must(t, s.Journal.Release(s.ctx, released))
-	never := journal.Fence{Identity: grain(tenant, "never"), Epoch: 1, Activation: "00000000-0000-4000-8000-000000000000"}
-	return map[string]journal.Fence{"stale": stale, "released": released, "never acquired": never}
+	never := storeapi.Fence{Identity: grain(tenant, "never"), Epoch: 1, Activation: "00000000-0000-4000-8000-000000000000"}
+	return map[string]storeapi.Fence{"stale": stale, "released": released, "never acquired": never}
 }
 
-func (s *suite) wantNoAttempts(t *testing.T, sc journal.Scope) {
+func (s *suite) wantNoAttempts(t *testing.T, sc storeapi.Scope) {
 	t.Helper()
 	if list, err := s.Chunks.AttemptsOf(s.ctx, sc); err != nil || len(list) != 0 {
 		t.Fatalf("attempts of %v: %+v, %v; want none", sc, list, err)
@@ -45,7 +45,7 @@ func staleWritesNoChunks(t *testing.T, s *suite) {
 	for name, f := range s.ended(t, "acme") {
 		for _, n := range append(bulkSizes, 0) {
 			err := s.Chunks.PutChunks(s.ctx, f, attemptOf(sc, "d1", "a1"), chunksOf(n))
-			wantErr(t, fmt.Sprint(n, " chunks, fence ", name), err, journal.ErrFenced)
+			wantErr(t, fmt.Sprint(n, " chunks, fence ", name), err, storeapi.ErrFenced)
 		}
 	}
 	s.wantChunks(t, sc, "a1", nil)
@@ -62,7 +62,7 @@ func staleReplacesNoChunks(t *testing.T, s *suite) {
 	for name, f := range s.ended(t, "acme") {
 		for _, n := range append(bulkSizes, 0) {
 			err := s.Chunks.PutChunks(s.ctx, f, a, chunksOf(n))
-			wantErr(t, fmt.Sprint(n, " chunks in place of others, fence ", name), err, journal.ErrFenced)
+			wantErr(t, fmt.Sprint(n, " chunks in place of others, fence ", name), err, storeapi.ErrFenced)
 		}
 	}
 	s.wantChunks(t, sc, "a1", want)
@@ -75,7 +75,7 @@ func staleWritesNoVectors(t *testing.T, s *suite) {
 	for name, f := range s.ended(t, "acme") {
 		for _, n := range append(bulkSizes, 0) {
 			v := vectorsOf(chunksOf(n), 4)
-			wantErr(t, fmt.Sprint(n, " vectors, fence ", name), s.Chunks.PutVectors(s.ctx, f, sc, "m1", v), journal.ErrFenced)
+			wantErr(t, fmt.Sprint(n, " vectors, fence ", name), s.Chunks.PutVectors(s.ctx, f, sc, "m1", v), storeapi.ErrFenced)
 			s.wantVectors(t, sc, "m1", hashesOf(v), nil)
 		}
 	}
@@ -133,7 +133,7 @@ func nothingAfterTheList(t *testing.T, s *suite) {
 		must(t, err)
 		wg.Wait()
 		for _, err := range errs {
-			if !errors.Is(err, journal.ErrFenced) {
+			if !errors.Is(err, storeapi.ErrFenced) {
 				t.Fatalf("a writer of the old owner ended with %v", err)
 			}
 		}

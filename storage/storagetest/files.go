@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func filePromises() []promise {
@@ -21,20 +21,20 @@ func filePromises() []promise {
 }
 
 // owner is the grain that keeps a tenant's files.
-func (s *suite) owner(t *testing.T, tenant string) journal.Fence {
+func (s *suite) owner(t *testing.T, tenant string) storeapi.Fence {
 	t.Helper()
-	f, _ := s.acquire(t, journal.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
+	f, _ := s.acquire(t, storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
 	return f
 }
 
-func file(id string, expires time.Time) journal.File {
-	return journal.File{ID: id, Expires: expires, Data: []byte("about " + id)}
+func file(id string, expires time.Time) storeapi.File {
+	return storeapi.File{ID: id, Expires: expires, Data: []byte("about " + id)}
 }
 
-func wantFiles(t *testing.T, got []journal.File, err error, want ...journal.File) {
+func wantFiles(t *testing.T, got []storeapi.File, err error, want ...storeapi.File) {
 	t.Helper()
 	must(t, err)
-	same := func(a, b journal.File) bool {
+	same := func(a, b storeapi.File) bool {
 		return a.ID == b.ID && a.Expires.Equal(b.Expires) && string(a.Data) == string(b.Data)
 	}
 	if !slices.EqualFunc(got, want, same) {
@@ -42,16 +42,16 @@ func wantFiles(t *testing.T, got []journal.File, err error, want ...journal.File
 	}
 }
 
-func (s *suite) wantListed(t *testing.T, tenant string, want ...journal.File) {
+func (s *suite) wantListed(t *testing.T, tenant string, want ...storeapi.File) {
 	t.Helper()
-	got, err := s.Files.ListFiles(s.ctx, tenant, journal.FileQuery{Limit: 100})
+	got, err := s.Files.ListFiles(s.ctx, tenant, storeapi.FileQuery{Limit: 100})
 	wantFiles(t, got, err, want...)
 }
 
 func filesMove(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
 	a, b, c := file("a", time.Time{}), file("b", at(time.Hour)), file("c", at(0))
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: events(0, 1), SetFiles: []journal.File{b, a, c}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), SetFiles: []storeapi.File{b, a, c}}))
 	s.wantListed(t, "acme", a, b, c)
 	got, err := s.Files.Files(s.ctx, "acme", []string{"b", "unknown", "b"})
 	wantFiles(t, got, err, b)
@@ -61,12 +61,12 @@ func filesMove(t *testing.T, s *suite) {
 	wantFiles(t, got, err, c)
 	// Replaced, dropped, and dropped and set at once, where setting wins.
 	later := file("b", time.Time{})
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: 1, SetFiles: []journal.File{later}, DropFiles: []string{"a", "b", "unknown"}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, SetFiles: []storeapi.File{later}, DropFiles: []string{"a", "b", "unknown"}}))
 	s.wantListed(t, "acme", later, c)
-	for what, batch := range map[string]journal.Batch{
-		"at a wrong head":               {Head: 7, SetFiles: []journal.File{a}, DropFiles: []string{"c"}},
-		"a file without an id":          {Head: 1, SetFiles: []journal.File{a, {}}, DropFiles: []string{"c"}},
-		"with a blob that is not there": {Head: 1, SetFiles: []journal.File{a}, DropFiles: []string{"c"}, ClaimBlobs: []string{"none"}},
+	for what, batch := range map[string]storeapi.Batch{
+		"at a wrong head":               {Head: 7, SetFiles: []storeapi.File{a}, DropFiles: []string{"c"}},
+		"a file without an id":          {Head: 1, SetFiles: []storeapi.File{a, {}}, DropFiles: []string{"c"}},
+		"with a blob that is not there": {Head: 1, SetFiles: []storeapi.File{a}, DropFiles: []string{"c"}, ClaimBlobs: []string{"none"}},
 	} {
 		if err := s.Journal.Append(s.ctx, f, batch); err == nil {
 			t.Errorf("%s: taken", what)
@@ -77,24 +77,24 @@ func filesMove(t *testing.T, s *suite) {
 
 func filesAreListed(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
-	var all []journal.File
+	var all []storeapi.File
 	for i := range 10 {
 		all = append(all, file(fmt.Sprintf("f%d", i), time.Time{}))
 	}
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{SetFiles: all}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{SetFiles: all}))
 	for _, c := range []struct {
-		q    journal.FileQuery
-		want []journal.File
+		q    storeapi.FileQuery
+		want []storeapi.File
 	}{
-		{journal.FileQuery{Limit: 3}, all[:3]},
-		{journal.FileQuery{After: "f2", Limit: 3}, all[3:6]},
-		{journal.FileQuery{After: "f20", Limit: 3}, all[3:6]}, // one that is gone
-		{journal.FileQuery{After: "f8", Limit: 3}, all[9:]},
-		{journal.FileQuery{After: "f9", Limit: 3}, nil},
-		{journal.FileQuery{Backward: true, Limit: 2}, []journal.File{all[9], all[8]}},
-		{journal.FileQuery{After: "f8", Backward: true, Limit: 2}, []journal.File{all[7], all[6]}},
-		{journal.FileQuery{After: "f0", Backward: true, Limit: 2}, nil},
-		{journal.FileQuery{}, nil},
+		{storeapi.FileQuery{Limit: 3}, all[:3]},
+		{storeapi.FileQuery{After: "f2", Limit: 3}, all[3:6]},
+		{storeapi.FileQuery{After: "f20", Limit: 3}, all[3:6]}, // one that is gone
+		{storeapi.FileQuery{After: "f8", Limit: 3}, all[9:]},
+		{storeapi.FileQuery{After: "f9", Limit: 3}, nil},
+		{storeapi.FileQuery{Backward: true, Limit: 2}, []storeapi.File{all[9], all[8]}},
+		{storeapi.FileQuery{After: "f8", Backward: true, Limit: 2}, []storeapi.File{all[7], all[6]}},
+		{storeapi.FileQuery{After: "f0", Backward: true, Limit: 2}, nil},
+		{storeapi.FileQuery{}, nil},
 	} {
 		got, err := s.Files.ListFiles(s.ctx, "acme", c.q)
 		wantFiles(t, got, err, c.want...)
@@ -104,7 +104,7 @@ func filesAreListed(t *testing.T, s *suite) {
 func droppedFilesAreNotUsed(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
 	a, b := file("a", at(0)), file("b", time.Time{})
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{SetFiles: []journal.File{a, b}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{SetFiles: []storeapi.File{a, b}}))
 	for _, kb := range []string{"k2", "k1", "k2"} {
 		got, err := s.Files.UseFiles(s.ctx, grain("acme", kb), []string{"a", "unknown"})
 		wantFiles(t, got, err, a)
@@ -122,7 +122,7 @@ func droppedFilesAreNotUsed(t *testing.T, s *suite) {
 	users("a", "k1", 10, "k2")
 	users("b", "", 10)
 	users("unknown", "", 10)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{DropFiles: []string{"a"}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{DropFiles: []string{"a"}}))
 	got, err := s.Files.UseFiles(s.ctx, grain("acme", "k3"), []string{"a", "b"})
 	wantFiles(t, got, err, b)
 	users("a", "", 10, "k1", "k2")
@@ -139,16 +139,16 @@ func droppedFilesAreNotUsed(t *testing.T, s *suite) {
 func droppingMeetsUse(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
 	const files, users = 8, 4
-	var all []journal.File
+	var all []storeapi.File
 	var ids []string
 	for i := range files {
 		all = append(all, file(fmt.Sprintf("f%d", i), time.Time{}))
 		ids = append(ids, all[i].ID)
 	}
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{SetFiles: all}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{SetFiles: all}))
 	type result struct {
 		kb  string
-		got []journal.File
+		got []storeapi.File
 		err error
 	}
 	results := make(chan result, users)
@@ -159,7 +159,7 @@ func droppingMeetsUse(t *testing.T, s *suite) {
 			results <- result{kb, got, err}
 		}()
 	}
-	err := s.Journal.Append(s.ctx, f, journal.Batch{DropFiles: ids})
+	err := s.Journal.Append(s.ctx, f, storeapi.Batch{DropFiles: ids})
 	known := make(map[string]bool)
 	for _, id := range ids {
 		list, err := s.Files.FileUsers(s.ctx, "acme", id, "", 100)
@@ -181,10 +181,10 @@ func droppingMeetsUse(t *testing.T, s *suite) {
 }
 
 func eraseRemovesFiles(t *testing.T, s *suite) {
-	a, b := file("a", time.Time{}), journal.File{ID: "a", Data: []byte("another's")}
+	a, b := file("a", time.Time{}), storeapi.File{ID: "a", Data: []byte("another's")}
 	acme, other := s.owner(t, "acme"), s.owner(t, "other")
-	must(t, s.Journal.Append(s.ctx, acme, journal.Batch{SetFiles: []journal.File{a}}))
-	must(t, s.Journal.Append(s.ctx, other, journal.Batch{SetFiles: []journal.File{b}}))
+	must(t, s.Journal.Append(s.ctx, acme, storeapi.Batch{SetFiles: []storeapi.File{a}}))
+	must(t, s.Journal.Append(s.ctx, other, storeapi.Batch{SetFiles: []storeapi.File{b}}))
 	s.wantListed(t, "acme", a)
 	s.wantListed(t, "other", b)
 	for _, tenant := range []string{"acme", "other"} {
@@ -209,6 +209,6 @@ func eraseRemovesFiles(t *testing.T, s *suite) {
 func filesOutlive(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
 	want := file("a", at(time.Minute))
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{SetFiles: []journal.File{want}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{SetFiles: []storeapi.File{want}}))
 	s.outlives(t, func(s *suite) { s.wantListed(t, "acme", want) })
 }

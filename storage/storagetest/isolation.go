@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func isolationPromises() []promise {
@@ -26,22 +26,22 @@ func journalIsolation(t *testing.T, s *suite) {
 		t.Fatalf("it sees %d events", len(list))
 	}
 	_, err := s.Journal.LoadSnapshot(s.ctx, b)
-	wantErr(t, "snapshot", err, journal.ErrNotFound)
+	wantErr(t, "snapshot", err, storeapi.ErrNotFound)
 	_, err = ReadIndex(s.ctx, s.Journal, b)
-	wantErr(t, "index", err, journal.ErrNotFound)
+	wantErr(t, "index", err, storeapi.ErrNotFound)
 	s.wantNoKey(t, b, rec.IdempotencyKey)
 	crossed := fa
 	crossed.Identity = b
-	wantErr(t, "append", s.Journal.Append(s.ctx, crossed, journal.Batch{Events: events(0, 1)}), journal.ErrFenced)
-	wantErr(t, "snapshot", s.Journal.SaveSnapshot(s.ctx, crossed, journal.Snapshot{}), journal.ErrFenced)
-	wantErr(t, "index", s.Journal.SaveIndex(s.ctx, crossed, []byte("i")), journal.ErrFenced)
-	wantErr(t, "erase", s.Journal.Erase(s.ctx, crossed), journal.ErrFenced)
+	wantErr(t, "append", s.Journal.Append(s.ctx, crossed, storeapi.Batch{Events: events(0, 1)}), storeapi.ErrFenced)
+	wantErr(t, "snapshot", s.Journal.SaveSnapshot(s.ctx, crossed, storeapi.Snapshot{}), storeapi.ErrFenced)
+	wantErr(t, "index", s.Journal.SaveIndex(s.ctx, crossed, []byte("i")), storeapi.ErrFenced)
+	wantErr(t, "erase", s.Journal.Erase(s.ctx, crossed), storeapi.ErrFenced)
 	must(t, s.Journal.Release(s.ctx, crossed))
 
 	other := record(rec.IdempotencyKey, "of the other", time.Now().Add(time.Hour))
-	must(t, s.Journal.Append(s.ctx, fb, journal.Batch{
-		Events: events(0, 1), Idempotency: []journal.Idempotency{other},
-		SetWakeups: []journal.Wakeup{{Key: "wake " + a.String(), Due: at(time.Minute)}}, // the same key as the first tenant's
+	must(t, s.Journal.Append(s.ctx, fb, storeapi.Batch{
+		Events: events(0, 1), Idempotency: []storeapi.Idempotency{other},
+		SetWakeups: []storeapi.Wakeup{{Key: "wake " + a.String(), Due: at(time.Minute)}}, // the same key as the first tenant's
 	}))
 	s.wantKey(t, a, rec)
 	s.wantKey(t, b, other)
@@ -49,7 +49,7 @@ func journalIsolation(t *testing.T, s *suite) {
 	if due[0].Identity != a || due[1].Identity != b {
 		t.Fatalf("wake-ups are of %v and %v", due[0].Identity, due[1].Identity)
 	}
-	must(t, s.Journal.Append(s.ctx, fb, journal.Batch{Head: 1, ClearWakeups: []string{"wake " + a.String()}}))
+	must(t, s.Journal.Append(s.ctx, fb, storeapi.Batch{Head: 1, ClearWakeups: []string{"wake " + a.String()}}))
 	s.wantDue(t, at(time.Hour), 10, "wake "+a.String())
 	o, err := s.Journal.Owner(s.ctx, b)
 	must(t, err)
@@ -68,7 +68,7 @@ func journalIsolation(t *testing.T, s *suite) {
 func chunkIsolation(t *testing.T, s *suite) {
 	// The same ids in another tenant, and in another incarnation of the same knowledge base.
 	a := scope("acme", "same")
-	for _, b := range []journal.Scope{scope("other", "same"), scope("acme", "recreated")} {
+	for _, b := range []storeapi.Scope{scope("other", "same"), scope("acme", "recreated")} {
 		chunks := chunksOf(5)
 		v := vectorsOf(chunks, 4)
 		must(t, s.putChunks(t, attemptOf(a, "d", "a1"), chunks))
@@ -76,7 +76,7 @@ func chunkIsolation(t *testing.T, s *suite) {
 		s.wantChunks(t, b, "a1", nil)
 		s.wantVectors(t, b, "m", hashesOf(v), nil)
 		s.wantCount(t, b, "a1", "m", 0, 0)
-		got, err := s.Chunks.ChunksByRef(s.ctx, b, []journal.ChunkRef{{Attempt: "a1", Ordinal: 0}})
+		got, err := s.Chunks.ChunksByRef(s.ctx, b, []storeapi.ChunkRef{{Attempt: "a1", Ordinal: 0}})
 		must(t, err)
 		list, err := s.Chunks.AttemptsOf(s.ctx, b)
 		must(t, err)
@@ -125,7 +125,7 @@ func survives(t *testing.T, s *suite, again func(*testing.T) Stores) {
 	s.Stores = again(t)
 	sameEvents(t, checkGapless(s.ctx, t, s.Journal, id), want)
 	s.wantKey(t, id, rec)
-	s.wantSnapshot(t, id, journal.Snapshot{Seq: 50, State: []byte("state of " + id.String())})
+	s.wantSnapshot(t, id, storeapi.Snapshot{Seq: 50, State: []byte("state of " + id.String())})
 	s.wantIndex(t, id, noise(3, 2<<20))
 	s.wantDue(t, at(time.Hour), 10, "wake "+id.String())
 	s.wantChunks(t, sc, "a1", chunks)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func journalPromises() []promise {
@@ -27,8 +27,8 @@ func eventsComeBack(t *testing.T, s *suite) {
 	want := events(0, 3)
 	want[1].Data, want[1].Principal, want[1].RequestID, want[1].Remote, want[1].Hash = nil, "", "", "", nil
 	want[2].Data = []byte{0, 255, 0, '\'', '"', 1}
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: want[:1]}))
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: 1, Events: want[1:]}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: want[:1]}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, Events: want[1:]}))
 	got := checkGapless(s.ctx, t, s.Journal, id)
 	sameEvents(t, got, want)
 	if got[0].Time.Location() != time.UTC {
@@ -40,7 +40,7 @@ func eventsPaged(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	want := events(0, 10)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: want}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: want}))
 	for _, c := range []struct {
 		after       int64
 		limit, n    int
@@ -66,12 +66,12 @@ func bigEvent(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, id)
 	want := events(0, 3)
 	want[1].Data = noise(7, 1<<20)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: want}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: want}))
 	sameEvents(t, s.all(t, id), want)
 }
 
 func unicodeIdentities(t *testing.T, s *suite) {
-	ids := []journal.Identity{
+	ids := []storeapi.Identity{
 		grain("Żółć", "日本語"), grain("Żółć", "日本"), grain("zolc", "日本語"), grain("ŻÓŁĆ", "日本語"),
 		grain("a/b", "c"), grain("a", "b/c"), grain("é", "x"), grain("e\u0301", "x"), // composed and decomposed
 		grain("A", "x"), grain("a", "x"), grain("a ", "x"), grain("'; DROP TABLE owner; --", "%_🦀"),
@@ -95,7 +95,7 @@ func emptyBatch(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, id)
 	head := s.append(t, f, 0, 1)
 	for range 3 {
-		must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: head}))
+		must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head}))
 	}
 	s.append(t, f, head, 1)
 	checkGapless(s.ctx, t, s.Journal, id)
@@ -110,18 +110,18 @@ func idempotencyPromises() []promise {
 	}
 }
 
-func key(method, k string) journal.IdempotencyKey {
-	return journal.IdempotencyKey{Principal: "alice", Method: method, Key: k}
+func key(method, k string) storeapi.IdempotencyKey {
+	return storeapi.IdempotencyKey{Principal: "alice", Method: method, Key: k}
 }
 
-func record(k journal.IdempotencyKey, response string, expires time.Time) journal.Idempotency {
-	return journal.Idempotency{
+func record(k storeapi.IdempotencyKey, response string, expires time.Time) storeapi.Idempotency {
+	return storeapi.Idempotency{
 		IdempotencyKey: k, RequestHash: "hash of " + k.Key, Response: []byte(response),
 		Expires: expires.Truncate(time.Microsecond),
 	}
 }
 
-func (s *suite) wantKey(t *testing.T, id journal.Identity, want journal.Idempotency) {
+func (s *suite) wantKey(t *testing.T, id storeapi.Identity, want storeapi.Idempotency) {
 	t.Helper()
 	got, ok, err := s.Journal.FindIdempotency(s.ctx, s.current(t, id), want.IdempotencyKey)
 	must(t, err)
@@ -131,7 +131,7 @@ func (s *suite) wantKey(t *testing.T, id journal.Identity, want journal.Idempote
 	}
 }
 
-func (s *suite) wantNoKey(t *testing.T, id journal.Identity, k journal.IdempotencyKey) {
+func (s *suite) wantNoKey(t *testing.T, id storeapi.Identity, k storeapi.IdempotencyKey) {
 	t.Helper()
 	if got, ok, err := s.Journal.FindIdempotency(s.ctx, s.current(t, id), k); err != nil || ok {
 		t.Fatalf("key %+v: found %v %+v, error %v; want none", k, ok, got, err)
@@ -142,16 +142,16 @@ func keyFound(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	later := time.Now().Add(time.Hour)
-	want := []journal.Idempotency{
+	want := []storeapi.Idempotency{
 		record(key("AddDocument", "1"), "first", later), record(key("AddDocument", "2"), "", later),
 		record(key("DeleteDocument", "1"), "other method", later),
 	}
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: events(0, 2), Idempotency: want}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 2), Idempotency: want}))
 	for _, w := range want {
 		s.wantKey(t, id, w)
 	}
 	s.wantNoKey(t, id, key("AddDocument", "3"))
-	s.wantNoKey(t, id, journal.IdempotencyKey{Principal: "bob", Method: "AddDocument", Key: "1"})
+	s.wantNoKey(t, id, storeapi.IdempotencyKey{Principal: "bob", Method: "AddDocument", Key: "1"})
 	s.acquire(t, grain("acme", "k2"))
 	s.wantNoKey(t, grain("acme", "k2"), want[0].IdempotencyKey)
 	s.acquire(t, id) // the next holder finds them too
@@ -162,13 +162,13 @@ func keyAppliesOnce(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	first := record(key("AddDocument", "1"), "first", time.Now().Add(time.Hour))
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: events(0, 1), Idempotency: []journal.Idempotency{first}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), Idempotency: []storeapi.Idempotency{first}}))
 	second := record(first.IdempotencyKey, "second", time.Now().Add(2*time.Hour))
-	err := s.Journal.Append(s.ctx, f, journal.Batch{
-		Head: 1, Events: events(1, 1), Idempotency: []journal.Idempotency{second},
-		SetWakeups: []journal.Wakeup{{Key: "d", Due: at(0)}},
+	err := s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head: 1, Events: events(1, 1), Idempotency: []storeapi.Idempotency{second},
+		SetWakeups: []storeapi.Wakeup{{Key: "d", Due: at(0)}},
 	})
-	wantErr(t, "applying a key twice", err, journal.ErrFenced)
+	wantErr(t, "applying a key twice", err, storeapi.ErrFenced)
 	s.wantKey(t, id, first)
 	if n := len(checkGapless(s.ctx, t, s.Journal, id)); n != 1 {
 		t.Fatalf("%d events after applying one key twice", n)
@@ -181,10 +181,10 @@ func keyExpires(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	expired := record(key("AddDocument", "1"), "first", time.Now().Add(-time.Minute))
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: events(0, 1), Idempotency: []journal.Idempotency{expired}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), Idempotency: []storeapi.Idempotency{expired}}))
 	s.wantNoKey(t, id, expired.IdempotencyKey)
 	fresh := record(expired.IdempotencyKey, "second", time.Now().Add(time.Hour))
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: 1, Events: events(1, 1), Idempotency: []journal.Idempotency{fresh}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, Events: events(1, 1), Idempotency: []storeapi.Idempotency{fresh}}))
 	s.wantKey(t, id, fresh)
 }
 
@@ -193,8 +193,8 @@ func fencedRecordsNoKey(t *testing.T, s *suite) {
 	stale, _ := s.acquire(t, id)
 	s.acquire(t, id)
 	rec := record(key("AddDocument", "1"), "first", time.Now().Add(time.Hour))
-	err := s.Journal.Append(s.ctx, stale, journal.Batch{Events: events(0, 1), Idempotency: []journal.Idempotency{rec}})
-	wantErr(t, "append", err, journal.ErrFenced)
+	err := s.Journal.Append(s.ctx, stale, storeapi.Batch{Events: events(0, 1), Idempotency: []storeapi.Idempotency{rec}})
+	wantErr(t, "append", err, storeapi.ErrFenced)
 	s.wantNoKey(t, id, rec.IdempotencyKey)
 }
 
@@ -207,7 +207,7 @@ func wakeupPromises() []promise {
 }
 
 // wantDue holds what is due at now against the keys wanted, in order.
-func (s *suite) wantDue(t *testing.T, now time.Time, limit int, want ...string) []journal.DueWakeup {
+func (s *suite) wantDue(t *testing.T, now time.Time, limit int, want ...string) []storeapi.DueWakeup {
 	t.Helper()
 	due, err := s.Journal.DueWakeups(s.ctx, now, limit)
 	must(t, err)
@@ -224,7 +224,7 @@ func (s *suite) wantDue(t *testing.T, now time.Time, limit int, want ...string) 
 func wakeupsMove(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: events(0, 1), SetWakeups: []journal.Wakeup{
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), SetWakeups: []storeapi.Wakeup{
 		{Key: "doc-1", Due: at(time.Minute)}, {Key: "doc-2", Due: at(2 * time.Minute)},
 	}}))
 	s.wantDue(t, at(0), 10)
@@ -234,24 +234,24 @@ func wakeupsMove(t *testing.T, s *suite) {
 	}
 	s.wantDue(t, at(time.Hour), 10, "doc-1", "doc-2")
 	// Without events: moved, cleared, and both at once, where setting wins.
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: 1,
-		SetWakeups:   []journal.Wakeup{{Key: "doc-1", Due: at(3 * time.Minute)}, {Key: "doc-3", Due: at(0)}},
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1,
+		SetWakeups:   []storeapi.Wakeup{{Key: "doc-1", Due: at(3 * time.Minute)}, {Key: "doc-3", Due: at(0)}},
 		ClearWakeups: []string{"unknown", "doc-3"},
 	}))
 	s.wantDue(t, at(time.Hour), 10, "doc-3", "doc-2", "doc-1")
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: 1, ClearWakeups: []string{"doc-2", "doc-3"}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, ClearWakeups: []string{"doc-2", "doc-3"}}))
 	s.wantDue(t, at(time.Hour), 10, "doc-1")
 }
 
 func fencedMovesNoWakeup(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	stale, _ := s.acquire(t, id)
-	must(t, s.Journal.Append(s.ctx, stale, journal.Batch{SetWakeups: []journal.Wakeup{{Key: "kept", Due: at(0)}}}))
+	must(t, s.Journal.Append(s.ctx, stale, storeapi.Batch{SetWakeups: []storeapi.Wakeup{{Key: "kept", Due: at(0)}}}))
 	s.acquire(t, id)
-	err := s.Journal.Append(s.ctx, stale, journal.Batch{
-		SetWakeups: []journal.Wakeup{{Key: "new", Due: at(0)}}, ClearWakeups: []string{"kept"},
+	err := s.Journal.Append(s.ctx, stale, storeapi.Batch{
+		SetWakeups: []storeapi.Wakeup{{Key: "new", Due: at(0)}}, ClearWakeups: []string{"kept"},
 	})
-	if !errors.Is(err, journal.ErrFenced) {
+	if !errors.Is(err, storeapi.ErrFenced) {
 		t.Fatalf("got %v", err)
 	}
 	s.wantDue(t, at(time.Hour), 10, "kept")
@@ -260,13 +260,13 @@ func fencedMovesNoWakeup(t *testing.T, s *suite) {
 func mostOverdueFirst(t *testing.T, s *suite) {
 	for i, tenant := range []string{"zeta", "acme", "mid"} {
 		f, _ := s.acquire(t, grain(tenant, "k"))
-		var set []journal.Wakeup
+		var set []storeapi.Wakeup
 		for j := range 4 {
 			n := 3*j + i
-			set = append(set, journal.Wakeup{Key: fmt.Sprintf("w%02d", n), Due: at(time.Duration(n) * time.Second)})
+			set = append(set, storeapi.Wakeup{Key: fmt.Sprintf("w%02d", n), Due: at(time.Duration(n) * time.Second)})
 		}
 		slices.Reverse(set)
-		must(t, s.Journal.Append(s.ctx, f, journal.Batch{SetWakeups: set}))
+		must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{SetWakeups: set}))
 	}
 	s.wantDue(t, at(time.Hour), 5, "w00", "w01", "w02", "w03", "w04")
 	s.wantDue(t, at(2*time.Second), 5, "w00", "w01", "w02")

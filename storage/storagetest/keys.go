@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func keyPromises() []promise {
@@ -24,12 +24,12 @@ func keyPromises() []promise {
 	}
 }
 
-func keysOf(tenant string, version int64) journal.KeyRecord {
-	return journal.KeyRecord{Tenant: tenant, Version: version, Wrapped: fmt.Appendf(nil, "wrapped %s %d", tenant, version),
+func keysOf(tenant string, version int64) storeapi.KeyRecord {
+	return storeapi.KeyRecord{Tenant: tenant, Version: version, Wrapped: fmt.Appendf(nil, "wrapped %s %d", tenant, version),
 		Master: fmt.Sprint("m", version), Primary: fmt.Sprint("k", version), Created: at(0), Rotated: at(time.Duration(version) * time.Hour)}
 }
 
-func (s *suite) wantKeys(t *testing.T, want journal.KeyRecord) {
+func (s *suite) wantKeys(t *testing.T, want storeapi.KeyRecord) {
 	t.Helper()
 	got, err := s.Keys.Keys(s.ctx, want.Tenant)
 	must(t, err)
@@ -42,18 +42,18 @@ func (s *suite) wantKeys(t *testing.T, want journal.KeyRecord) {
 
 func keysComeBack(t *testing.T, s *suite) {
 	_, err := s.Keys.Keys(s.ctx, "acme")
-	wantErr(t, "keys never written", err, journal.ErrNotFound)
-	wantErr(t, "version 2 of nothing", s.Keys.PutKeys(s.ctx, keysOf("acme", 2)), journal.ErrKeysChanged)
+	wantErr(t, "keys never written", err, storeapi.ErrNotFound)
+	wantErr(t, "version 2 of nothing", s.Keys.PutKeys(s.ctx, keysOf("acme", 2)), storeapi.ErrKeysChanged)
 	must(t, s.Keys.PutKeys(s.ctx, keysOf("acme", 1)))
 	s.wantKeys(t, keysOf("acme", 1))
-	wantErr(t, "version 1 again", s.Keys.PutKeys(s.ctx, keysOf("acme", 1)), journal.ErrKeysChanged)
-	wantErr(t, "version 3 after 1", s.Keys.PutKeys(s.ctx, keysOf("acme", 3)), journal.ErrKeysChanged)
+	wantErr(t, "version 1 again", s.Keys.PutKeys(s.ctx, keysOf("acme", 1)), storeapi.ErrKeysChanged)
+	wantErr(t, "version 3 after 1", s.Keys.PutKeys(s.ctx, keysOf("acme", 3)), storeapi.ErrKeysChanged)
 	later := keysOf("acme", 2)
 	later.Created = at(5 * time.Hour)
 	must(t, s.Keys.PutKeys(s.ctx, later))
 	s.wantKeys(t, keysOf("acme", 2)) // created when it first was
-	must(t, s.Keys.PutKeys(s.ctx, keysOf(journal.StoreKeys, 1)))
-	for _, bad := range []journal.KeyRecord{{}, {Tenant: "a", Version: 1, Master: "m", Primary: "k"},
+	must(t, s.Keys.PutKeys(s.ctx, keysOf(storeapi.StoreKeys, 1)))
+	for _, bad := range []storeapi.KeyRecord{{}, {Tenant: "a", Version: 1, Master: "m", Primary: "k"},
 		{Tenant: "a", Wrapped: []byte("x"), Master: "m", Primary: "k"}, {Tenant: "a\x00", Version: 1, Wrapped: []byte("x"), Master: "m", Primary: "k"}} {
 		if s.Keys.PutKeys(s.ctx, bad) == nil {
 			t.Fatalf("stored %+v", bad)
@@ -61,7 +61,7 @@ func keysComeBack(t *testing.T, s *suite) {
 	}
 	s.Stores = s.Reopen(t)
 	s.wantKeys(t, keysOf("acme", 2))
-	s.wantKeys(t, keysOf(journal.StoreKeys, 1))
+	s.wantKeys(t, keysOf(storeapi.StoreKeys, 1))
 }
 
 func keysOneWins(t *testing.T, s *suite) {
@@ -77,7 +77,7 @@ func keysOneWins(t *testing.T, s *suite) {
 			if err == nil {
 				won++
 			} else {
-				wantErr(t, "who came too late", err, journal.ErrKeysChanged)
+				wantErr(t, "who came too late", err, storeapi.ErrKeysChanged)
 			}
 		}
 		if won != 1 {
@@ -99,7 +99,7 @@ func keysDestroyed(t *testing.T, s *suite) {
 	}
 	s.wantKeys(t, keysOf("other", 1))
 	for _, v := range []int64{1, 2} {
-		wantErr(t, "an old version over destroyed keys", s.Keys.PutKeys(s.ctx, keysOf("acme", v)), journal.ErrKeysChanged)
+		wantErr(t, "an old version over destroyed keys", s.Keys.PutKeys(s.ctx, keysOf("acme", v)), storeapi.ErrKeysChanged)
 	}
 	fresh := keysOf("acme", 3)
 	fresh.Created = at(9 * time.Hour)
@@ -114,9 +114,9 @@ func keysChanges(t *testing.T, s *suite) {
 	must(t, err)
 	const each = 20
 	var wg sync.WaitGroup
-	stop, told := make(chan struct{}), make(chan []journal.KeyChange)
+	stop, told := make(chan struct{}), make(chan []storeapi.KeyChange)
 	go func() { // reads along
-		var all []journal.KeyChange
+		var all []storeapi.KeyChange
 		for last, ended := start, false; ; {
 			select {
 			case <-stop:
@@ -169,7 +169,7 @@ func keysListed(t *testing.T, s *suite) {
 	}
 	must(t, s.Keys.DestroyKeys(s.ctx, "t3"))
 	var got []string
-	all := allPages(t, journal.KeyRecord{}, func(last journal.KeyRecord) ([]journal.KeyRecord, error) {
+	all := allPages(t, storeapi.KeyRecord{}, func(last storeapi.KeyRecord) ([]storeapi.KeyRecord, error) {
 		return s.Keys.ListKeys(s.ctx, last.Tenant, 3)
 	})
 	for _, r := range all {

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"sync"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Memory is a [journal.VectorStore] in memory, for tests of those who use one. It compares all
+// Memory is a [storeapi.VectorStore] in memory, for tests of those who use one. It compares all
 // vectors.
 type Memory struct {
 	mu     sync.Mutex
@@ -19,7 +19,7 @@ type Memory struct {
 }
 
 type memoryKey struct {
-	journal.Scope
+	storeapi.Scope
 	model   string
 	attempt string
 	ordinal int
@@ -27,7 +27,7 @@ type memoryKey struct {
 
 type memoryPoint struct {
 	document string
-	journal.Point
+	storeapi.Point
 }
 
 // NewMemory makes an empty store.
@@ -40,8 +40,8 @@ func (m *Memory) Len() int {
 	return len(m.points)
 }
 
-// PutPoints implements [journal.VectorStore].
-func (m *Memory) PutPoints(_ context.Context, a journal.Attempt, model string, points []journal.Point) error {
+// PutPoints implements [storeapi.VectorStore].
+func (m *Memory) PutPoints(_ context.Context, a storeapi.Attempt, model string, points []storeapi.Point) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range points {
@@ -50,14 +50,14 @@ func (m *Memory) PutPoints(_ context.Context, a journal.Attempt, model string, p
 	return nil
 }
 
-// CountPoints implements [journal.VectorStore].
-func (m *Memory) CountPoints(ctx context.Context, a journal.Attempt, model string) (int, error) {
+// CountPoints implements [storeapi.VectorStore].
+func (m *Memory) CountPoints(ctx context.Context, a storeapi.Attempt, model string) (int, error) {
 	all, err := m.AttemptPoints(ctx, a.Scope, model)
 	return all[a.ID], err
 }
 
-// AttemptPoints implements [journal.VectorStore].
-func (m *Memory) AttemptPoints(_ context.Context, s journal.Scope, model string) (map[string]int, error) {
+// AttemptPoints implements [storeapi.VectorStore].
+func (m *Memory) AttemptPoints(_ context.Context, s storeapi.Scope, model string) (map[string]int, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := make(map[string]int)
@@ -69,28 +69,28 @@ func (m *Memory) AttemptPoints(_ context.Context, s journal.Scope, model string)
 	return out, nil
 }
 
-// NearestPoints implements [journal.VectorStore].
-func (m *Memory) NearestPoints(_ context.Context, s journal.Scope, q journal.NearestQuery) (near, scored []journal.NearPoint, err error) {
+// NearestPoints implements [storeapi.VectorStore].
+func (m *Memory) NearestPoints(_ context.Context, s storeapi.Scope, q storeapi.NearestQuery) (near, scored []storeapi.NearPoint, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, v := range q.Vectors {
-		var found []journal.NearPoint
+		var found []storeapi.NearPoint
 		for k, p := range m.points {
 			if k.Scope != s || k.model != q.Model || p.Space != v.Space || len(p.Vectors[0]) != len(v.Vector) {
 				continue
 			}
-			n := journal.NearPoint{PointRef: journal.PointRef{Document: p.document, Attempt: k.attempt, Ordinal: k.ordinal}, Space: v.Space, Cosine: -1}
+			n := storeapi.NearPoint{PointRef: storeapi.PointRef{Document: p.document, Attempt: k.attempt, Ordinal: k.ordinal}, Space: v.Space, Cosine: -1}
 			for _, w := range p.Vectors {
 				n.Cosine = max(n.Cosine, cosine(v.Vector, w))
 			}
-			if slices.ContainsFunc(q.Score, func(r journal.PointRef) bool { return r.Attempt == k.attempt && r.Ordinal == k.ordinal }) {
+			if slices.ContainsFunc(q.Score, func(r storeapi.PointRef) bool { return r.Attempt == k.attempt && r.Ordinal == k.ordinal }) {
 				scored = append(scored, n)
 			}
 			if len(q.Attempts) == 0 || slices.Contains(q.Attempts, k.attempt) != q.Except {
 				found = append(found, n)
 			}
 		}
-		slices.SortFunc(found, func(a, b journal.NearPoint) int {
+		slices.SortFunc(found, func(a, b storeapi.NearPoint) int {
 			return cmp.Or(cmp.Compare(b.Cosine, a.Cosine), cmp.Compare(a.Document, b.Document), cmp.Compare(a.Ordinal, b.Ordinal))
 		})
 		near = append(near, found[:min(len(found), q.Limit)]...)
@@ -117,25 +117,25 @@ func (m *Memory) deleteIf(is func(memoryKey, memoryPoint) bool) error {
 	return nil
 }
 
-// DeletePoints implements [journal.VectorStore].
-func (m *Memory) DeletePoints(_ context.Context, s journal.Scope, attempts []string) error {
+// DeletePoints implements [storeapi.VectorStore].
+func (m *Memory) DeletePoints(_ context.Context, s storeapi.Scope, attempts []string) error {
 	return m.deleteIf(func(k memoryKey, _ memoryPoint) bool { return k.Scope == s && slices.Contains(attempts, k.attempt) })
 }
 
-// DeleteDocumentPoints implements [journal.VectorStore].
-func (m *Memory) DeleteDocumentPoints(_ context.Context, s journal.Scope, documents []string) error {
+// DeleteDocumentPoints implements [storeapi.VectorStore].
+func (m *Memory) DeleteDocumentPoints(_ context.Context, s storeapi.Scope, documents []string) error {
 	return m.deleteIf(func(k memoryKey, p memoryPoint) bool { return k.Scope == s && slices.Contains(documents, p.document) })
 }
 
-// DeleteScopePoints implements [journal.VectorStore].
-func (m *Memory) DeleteScopePoints(_ context.Context, s journal.Scope, but ...string) error {
+// DeleteScopePoints implements [storeapi.VectorStore].
+func (m *Memory) DeleteScopePoints(_ context.Context, s storeapi.Scope, but ...string) error {
 	return m.deleteIf(func(k memoryKey, _ memoryPoint) bool { return k.Scope == s && !slices.Contains(but, k.model) })
 }
 
-// Outage implements [journal.VectorStore]: there never is one.
-func (*Memory) Outage() journal.VectorOutage { return journal.VectorOutage{} }
+// Outage implements [storeapi.VectorStore]: there never is one.
+func (*Memory) Outage() storeapi.VectorOutage { return storeapi.VectorOutage{} }
 
-// DeleteTenantPoints implements [journal.VectorStore].
+// DeleteTenantPoints implements [storeapi.VectorStore].
 func (m *Memory) DeleteTenantPoints(_ context.Context, tenant string) error {
 	return m.deleteIf(func(k memoryKey, _ memoryPoint) bool { return k.Tenant == tenant })
 }

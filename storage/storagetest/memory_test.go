@@ -3,10 +3,10 @@ package storagetest_test
 import (
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/storagetest"
 )
 
 func TestVectorsInMemory(t *testing.T) {
-	storagetest.RunVectors(t, func(*testing.T) journal.VectorStore { return storagetest.NewMemory() })
+	storagetest.RunVectors(t, func(*testing.T) storeapi.VectorStore { return storagetest.NewMemory() })
 }

@@ -12,12 +12,12 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// RunVectors runs what holds for every [journal.VectorStore]. open is called once for each
+// RunVectors runs what holds for every [storeapi.VectorStore]. open is called once for each
 // test; what others left in the store is no matter.
-func RunVectors(t *testing.T, open func(t *testing.T) journal.VectorStore) {
+func RunVectors(t *testing.T, open func(t *testing.T) storeapi.VectorStore) {
 	t.Helper()
 	for _, p := range []struct {
 		name string
@@ -38,21 +38,21 @@ func RunVectors(t *testing.T, open func(t *testing.T) journal.VectorStore) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			p.keep(t, &vectorSuite{VectorStore: open(t), ctx: ctx, model: "model/" + uuid.NewString(),
-				scope: journal.Scope{Tenant: "acme-" + uuid.NewString(), UID: uuid.NewString()}})
+				scope: storeapi.Scope{Tenant: "acme-" + uuid.NewString(), UID: uuid.NewString()}})
 		})
 	}
 }
 
 type vectorSuite struct {
-	journal.VectorStore
+	storeapi.VectorStore
 	ctx   context.Context
 	model string
-	scope journal.Scope
+	scope storeapi.Scope
 }
 
 // attempt makes a new attempt of a document.
-func (s *vectorSuite) attempt(document string) journal.Attempt {
-	return journal.Attempt{Scope: s.scope, Document: document, Version: 1, ID: uuid.NewString()}
+func (s *vectorSuite) attempt(document string) storeapi.Attempt {
+	return storeapi.Attempt{Scope: s.scope, Document: document, Version: 1, ID: uuid.NewString()}
 }
 
 // angle is a vector with this angle to that of 0 degrees.
@@ -62,8 +62,8 @@ func angle(degrees float64) []float32 {
 }
 
 // at makes a point for each list of angles.
-func pointsAt(windows ...[]float64) []journal.Point {
-	out := make([]journal.Point, len(windows))
+func pointsAt(windows ...[]float64) []storeapi.Point {
+	out := make([]storeapi.Point, len(windows))
 	for i, list := range windows {
 		out[i].Ordinal = i
 		for _, a := range list {
@@ -73,24 +73,24 @@ func pointsAt(windows ...[]float64) []journal.Point {
 	return out
 }
 
-func (s *vectorSuite) put(t *testing.T, a journal.Attempt, p ...journal.Point) {
+func (s *vectorSuite) put(t *testing.T, a storeapi.Attempt, p ...storeapi.Point) {
 	t.Helper()
 	must(t, s.PutPoints(s.ctx, a, s.model, p))
 }
 
 // nearest asks for what is near the angle 0.
-func (s *vectorSuite) nearest(t *testing.T, q journal.NearestQuery) (near, scored []journal.NearPoint) {
+func (s *vectorSuite) nearest(t *testing.T, q storeapi.NearestQuery) (near, scored []storeapi.NearPoint) {
 	t.Helper()
 	q.Model = cmp.Or(q.Model, s.model)
 	if q.Vectors == nil {
-		q.Vectors = []journal.SpaceVector{{Vector: angle(0)}}
+		q.Vectors = []storeapi.SpaceVector{{Vector: angle(0)}}
 	}
 	near, scored, err := s.NearestPoints(s.ctx, s.scope, q)
 	must(t, err)
 	return near, scored
 }
 
-func (s *vectorSuite) wantNear(t *testing.T, what string, got []journal.NearPoint, want ...string) {
+func (s *vectorSuite) wantNear(t *testing.T, what string, got []storeapi.NearPoint, want ...string) {
 	t.Helper()
 	names := make([]string, len(got))
 	for i, p := range got {
@@ -101,7 +101,7 @@ func (s *vectorSuite) wantNear(t *testing.T, what string, got []journal.NearPoin
 	}
 }
 
-func (s *vectorSuite) wantCosine(t *testing.T, got journal.NearPoint, degrees float64) {
+func (s *vectorSuite) wantCosine(t *testing.T, got storeapi.NearPoint, degrees float64) {
 	t.Helper()
 	if want := math.Cos(degrees * math.Pi / 180); math.Abs(float64(got.Cosine)-want) > 1e-4 {
 		t.Errorf("%s/%d has the cosine %v, want %v", got.Document, got.Ordinal, got.Cosine, want)
@@ -112,7 +112,7 @@ func nearestFirst(t *testing.T, s *vectorSuite) {
 	a, b := s.attempt("a"), s.attempt("b")
 	s.put(t, a, pointsAt([]float64{50}, []float64{170, 10, 90}, []float64{120})...)
 	s.put(t, b, pointsAt([]float64{30}, []float64{100, 20})...)
-	near, scored := s.nearest(t, journal.NearestQuery{Limit: 4})
+	near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 4})
 	s.wantNear(t, "the nearest four", near, "a/1", "b/1", "b/0", "a/0")
 	if len(scored) > 0 || near[0].Attempt != a.ID {
 		t.Errorf("found %+v, and scored %+v", near, scored)
@@ -125,30 +125,30 @@ func nearestFirst(t *testing.T, s *vectorSuite) {
 func namedScored(t *testing.T, s *vectorSuite) {
 	a := s.attempt("a")
 	s.put(t, a, pointsAt([]float64{5}, []float64{80, 60}, []float64{120})...)
-	ask := []journal.PointRef{{Document: "a", Attempt: a.ID, Ordinal: 1}, {Document: "a", Attempt: a.ID, Ordinal: 2}, {Document: "a", Attempt: a.ID, Ordinal: 7}}
-	near, scored := s.nearest(t, journal.NearestQuery{Limit: 1, Score: ask})
-	slices.SortFunc(scored, func(a, b journal.NearPoint) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
+	ask := []storeapi.PointRef{{Document: "a", Attempt: a.ID, Ordinal: 1}, {Document: "a", Attempt: a.ID, Ordinal: 2}, {Document: "a", Attempt: a.ID, Ordinal: 7}}
+	near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 1, Score: ask})
+	slices.SortFunc(scored, func(a, b storeapi.NearPoint) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 	s.wantNear(t, "the nearest", near, "a/0")
 	s.wantNear(t, "those named", scored, "a/1", "a/2")
 	if len(scored) == 2 {
 		s.wantCosine(t, scored[0], 60)
 		s.wantCosine(t, scored[1], 120)
 	}
-	near, scored = s.nearest(t, journal.NearestQuery{Score: ask[:1]})
+	near, scored = s.nearest(t, storeapi.NearestQuery{Score: ask[:1]})
 	s.wantNear(t, "the nearest none", near)
 	s.wantNear(t, "the one named", scored, "a/1")
 }
 
 func attemptsChosen(t *testing.T, s *vectorSuite) {
 	a, b, c := s.attempt("a"), s.attempt("b"), s.attempt("c")
-	for i, x := range []journal.Attempt{a, b, c} {
+	for i, x := range []storeapi.Attempt{a, b, c} {
 		s.put(t, x, pointsAt([]float64{float64(10 * i)})...)
 	}
-	near, _ := s.nearest(t, journal.NearestQuery{Limit: 10, Attempts: []string{b.ID, c.ID, uuid.NewString()}})
+	near, _ := s.nearest(t, storeapi.NearestQuery{Limit: 10, Attempts: []string{b.ID, c.ID, uuid.NewString()}})
 	s.wantNear(t, "only b and c", near, "b/0", "c/0")
-	near, _ = s.nearest(t, journal.NearestQuery{Limit: 10, Attempts: []string{b.ID}, Except: true})
+	near, _ = s.nearest(t, storeapi.NearestQuery{Limit: 10, Attempts: []string{b.ID}, Except: true})
 	s.wantNear(t, "all but b", near, "a/0", "c/0")
-	near, scored := s.nearest(t, journal.NearestQuery{Limit: 10, Attempts: []string{b.ID}, Score: []journal.PointRef{{Document: "a", Attempt: a.ID}}})
+	near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 10, Attempts: []string{b.ID}, Score: []storeapi.PointRef{{Document: "a", Attempt: a.ID}}})
 	s.wantNear(t, "only b", near, "b/0")
 	s.wantNear(t, "a is scored all the same", scored, "a/0")
 }
@@ -158,22 +158,22 @@ func spacesApart(t *testing.T, s *vectorSuite) {
 	points := pointsAt([]float64{40}, []float64{20})
 	points[1].Space = 1
 	s.put(t, a, points...)
-	must(t, s.PutPoints(s.ctx, a, s.model+"/2", []journal.Point{{Vectors: [][]float32{{1, 0}}}}))
-	near, _ := s.nearest(t, journal.NearestQuery{Limit: 5})
+	must(t, s.PutPoints(s.ctx, a, s.model+"/2", []storeapi.Point{{Vectors: [][]float32{{1, 0}}}}))
+	near, _ := s.nearest(t, storeapi.NearestQuery{Limit: 5})
 	s.wantNear(t, "in one space", near, "a/0")
-	near, scored := s.nearest(t, journal.NearestQuery{Limit: 5, Vectors: []journal.SpaceVector{{Vector: angle(0)}, {Space: 1, Vector: angle(0)}},
-		Score: []journal.PointRef{{Document: "a", Attempt: a.ID}, {Document: "a", Attempt: a.ID, Ordinal: 1}}})
-	slices.SortFunc(near, func(a, b journal.NearPoint) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
+	near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 5, Vectors: []storeapi.SpaceVector{{Vector: angle(0)}, {Space: 1, Vector: angle(0)}},
+		Score: []storeapi.PointRef{{Document: "a", Attempt: a.ID}, {Document: "a", Attempt: a.ID, Ordinal: 1}}})
+	slices.SortFunc(near, func(a, b storeapi.NearPoint) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 	s.wantNear(t, "in both spaces", near, "a/0", "a/1")
 	if len(near) != 2 || near[0].Space != 0 || near[1].Space != 1 || len(scored) != 2 {
 		t.Errorf("found %+v, scored %+v", near, scored)
 	}
 	s.wantPoints(t, a, 2)
-	near, _ = s.nearest(t, journal.NearestQuery{Limit: 5, Model: s.model + "/2", Vectors: []journal.SpaceVector{{Vector: []float32{0, 1}}}})
+	near, _ = s.nearest(t, storeapi.NearestQuery{Limit: 5, Model: s.model + "/2", Vectors: []storeapi.SpaceVector{{Vector: []float32{0, 1}}}})
 	s.wantNear(t, "by the other model", near, "a/0")
 }
 
-func (s *vectorSuite) wantPoints(t *testing.T, a journal.Attempt, want int) {
+func (s *vectorSuite) wantPoints(t *testing.T, a storeapi.Attempt, want int) {
 	t.Helper()
 	n, err := s.CountPoints(s.ctx, a, s.model)
 	must(t, err)
@@ -189,30 +189,30 @@ func writtenTwice(t *testing.T, s *vectorSuite) {
 	s.put(t, a, pointsAt([]float64{50}, []float64{10})...)
 	s.put(t, a, pointsAt([]float64{5, 70}, []float64{10})...)
 	s.wantPoints(t, a, 2)
-	near, _ := s.nearest(t, journal.NearestQuery{Limit: 5})
+	near, _ := s.nearest(t, storeapi.NearestQuery{Limit: 5})
 	s.wantNear(t, "as written last", near, "a/0", "a/1")
 }
 
 func writtenMany(t *testing.T, s *vectorSuite) {
 	const many = 2600
 	a := s.attempt("a")
-	points := make([]journal.Point, many)
+	points := make([]storeapi.Point, many)
 	for i := range points {
-		points[i] = journal.Point{Ordinal: i, Vectors: [][]float32{angle(180 * float64(i) / many)}}
+		points[i] = storeapi.Point{Ordinal: i, Vectors: [][]float32{angle(180 * float64(i) / many)}}
 	}
 	s.put(t, a, points...)
 	s.wantPoints(t, a, many)
-	near, _ := s.nearest(t, journal.NearestQuery{Limit: 3})
+	near, _ := s.nearest(t, storeapi.NearestQuery{Limit: 3})
 	s.wantNear(t, "of many", near, "a/0", "a/1", "a/2")
 }
 
 func scopesApart(t *testing.T, s *vectorSuite) {
 	mine := s.attempt("mine")
 	s.put(t, mine, pointsAt([]float64{40})...)
-	for _, other := range []journal.Scope{{Tenant: s.scope.Tenant, UID: uuid.NewString()}, {Tenant: "other", UID: s.scope.UID}} {
-		theirs := journal.Attempt{Scope: other, Document: "theirs", Version: 1, ID: mine.ID} // even that
+	for _, other := range []storeapi.Scope{{Tenant: s.scope.Tenant, UID: uuid.NewString()}, {Tenant: "other", UID: s.scope.UID}} {
+		theirs := storeapi.Attempt{Scope: other, Document: "theirs", Version: 1, ID: mine.ID} // even that
 		s.put(t, theirs, pointsAt([]float64{0})...)
-		near, scored := s.nearest(t, journal.NearestQuery{Limit: 5, Attempts: []string{mine.ID}, Score: []journal.PointRef{{Document: "mine", Attempt: mine.ID}}})
+		near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 5, Attempts: []string{mine.ID}, Score: []storeapi.PointRef{{Document: "mine", Attempt: mine.ID}}})
 		s.wantNear(t, "mine", near, "mine/0")
 		if len(scored) != 1 {
 			t.Errorf("scored %+v", scored)
@@ -229,8 +229,8 @@ func scopesApart(t *testing.T, s *vectorSuite) {
 
 func deletedGone(t *testing.T, s *vectorSuite) {
 	a, b, c := s.attempt("a"), s.attempt("b"), s.attempt("c")
-	other := journal.Attempt{Scope: journal.Scope{Tenant: s.scope.Tenant, UID: uuid.NewString()}, Document: "other", ID: uuid.NewString()}
-	for _, x := range []journal.Attempt{a, b, c, other} {
+	other := storeapi.Attempt{Scope: storeapi.Scope{Tenant: s.scope.Tenant, UID: uuid.NewString()}, Document: "other", ID: uuid.NewString()}
+	for _, x := range []storeapi.Attempt{a, b, c, other} {
 		s.put(t, x, pointsAt([]float64{10}, []float64{20})...)
 	}
 	must(t, s.PutPoints(s.ctx, c, s.model+"/2", pointsAt([]float64{10})))
@@ -238,7 +238,7 @@ func deletedGone(t *testing.T, s *vectorSuite) {
 	must(t, s.DeletePoints(s.ctx, s.scope, []string{a.ID}))
 	s.wantPoints(t, a, 0)
 	s.wantPoints(t, c, 2)
-	near, _ := s.nearest(t, journal.NearestQuery{Limit: 10})
+	near, _ := s.nearest(t, storeapi.NearestQuery{Limit: 10})
 	s.wantNear(t, "what is left", near, "c/0", "c/1")
 	must(t, s.DeleteScopePoints(s.ctx, s.scope, s.model+"/2", "unknown"))
 	s.wantPoints(t, c, 0)
@@ -264,7 +264,7 @@ func deletedGone(t *testing.T, s *vectorSuite) {
 func emptyStore(t *testing.T, s *vectorSuite) {
 	a := s.attempt("a")
 	s.wantPoints(t, a, 0)
-	near, scored := s.nearest(t, journal.NearestQuery{Limit: 5, Score: []journal.PointRef{{Document: "a", Attempt: a.ID}}})
+	near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 5, Score: []storeapi.PointRef{{Document: "a", Attempt: a.ID}}})
 	if len(near)+len(scored) > 0 {
 		t.Errorf("found %+v, scored %+v", near, scored)
 	}
@@ -278,7 +278,7 @@ func emptyStore(t *testing.T, s *vectorSuite) {
 
 func firstWriters(t *testing.T, s *vectorSuite) {
 	var writers sync.WaitGroup
-	attempts := make([]journal.Attempt, 8)
+	attempts := make([]storeapi.Attempt, 8)
 	for i := range attempts {
 		attempts[i] = s.attempt(fmt.Sprint("d", i))
 		writers.Go(func() {

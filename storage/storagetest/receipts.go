@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func receiptPromises() []promise {
@@ -21,12 +21,12 @@ func receiptPromises() []promise {
 	}
 }
 
-func receipt(name, kb string, at int, cluster bool) journal.Receipt {
-	return journal.Receipt{Name: name, KnowledgeBase: kb, Cluster: cluster,
+func receipt(name, kb string, at int, cluster bool) storeapi.Receipt {
+	return storeapi.Receipt{Name: name, KnowledgeBase: kb, Cluster: cluster,
 		Time: time.Date(2026, 1, 1, 0, 0, at, 0, time.UTC), Body: []byte("proof of " + name)}
 }
 
-func (s *suite) wantReceipts(t *testing.T, q journal.ReceiptQuery, want ...string) []journal.ReceiptRow {
+func (s *suite) wantReceipts(t *testing.T, q storeapi.ReceiptQuery, want ...string) []storeapi.ReceiptRow {
 	t.Helper()
 	if q.Limit == 0 {
 		q.Limit = 100
@@ -46,68 +46,68 @@ func (s *suite) wantReceipts(t *testing.T, q journal.ReceiptQuery, want ...strin
 func receiptsOutlive(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: events(0, 2), AddReceipts: []journal.Receipt{
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 2), AddReceipts: []storeapi.Receipt{
 		receipt("b", "k1", 2, false), receipt("a", "k1", 1, false)}}))
 	other := receipt("a", "k1", 9, false)
 	other.Body = []byte("another")
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: 2, AddReceipts: []journal.Receipt{other, receipt("c", "k2", 2, false)}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 2, AddReceipts: []storeapi.Receipt{other, receipt("c", "k2", 2, false)}}))
 	must(t, s.Journal.Erase(s.ctx, f))
 	got, err := s.Receipts.Receipt(s.ctx, "acme", "a")
 	must(t, err)
 	if want := receipt("a", "k1", 1, false); string(got.Body) != string(want.Body) || !got.Time.Equal(want.Time) || got.KnowledgeBase != "k1" {
 		t.Errorf("receipt %+v, want %+v", got, want)
 	}
-	page := s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", Limit: 2}, "acme/a", "acme/b")
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", After: page[1]}, "acme/c")
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", KnowledgeBase: "k2"}, "acme/c")
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", NamePrefix: "b"}, "acme/b")
+	page := s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme", Limit: 2}, "acme/a", "acme/b")
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme", After: page[1]}, "acme/c")
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme", KnowledgeBase: "k2"}, "acme/c")
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme", NamePrefix: "b"}, "acme/b")
 	s.Stores = s.Reopen(t)
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme"}, "acme/a", "acme/b", "acme/c")
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme"}, "acme/a", "acme/b", "acme/c")
 }
 
 func receiptsAreKeptApart(t *testing.T, s *suite) {
 	for i, tenant := range []string{"acme", "umbrella"} {
 		f, _ := s.acquire(t, grain(tenant, "k1"))
-		must(t, s.Journal.Append(s.ctx, f, journal.Batch{AddReceipts: []journal.Receipt{
+		must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{AddReceipts: []storeapi.Receipt{
 			receipt("own", "k1", i, false), receipt("gone", "", i, true)}}))
 	}
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme"}, "acme/own")
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", NamePrefix: "ow"}, "acme/own")
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme", Cluster: true}, "acme/gone")
-	s.wantReceipts(t, journal.ReceiptQuery{Cluster: true}, "acme/gone", "umbrella/gone")
-	if rows, err := s.Receipts.Receipts(s.ctx, journal.ReceiptQuery{Limit: 10}); err == nil {
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme"}, "acme/own")
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme", NamePrefix: "ow"}, "acme/own")
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme", Cluster: true}, "acme/gone")
+	s.wantReceipts(t, storeapi.ReceiptQuery{Cluster: true}, "acme/gone", "umbrella/gone")
+	if rows, err := s.Receipts.Receipts(s.ctx, storeapi.ReceiptQuery{Limit: 10}); err == nil {
 		t.Errorf("receipts of all tenants: %v", rows)
 	}
 	for _, name := range []string{"gone", "nothing", "own\x00"} {
-		if _, err := s.Receipts.Receipt(s.ctx, "acme", name); !errors.Is(err, journal.ErrNotFound) {
+		if _, err := s.Receipts.Receipt(s.ctx, "acme", name); !errors.Is(err, storeapi.ErrNotFound) {
 			t.Errorf("receipt %q: %v", name, err)
 		}
 	}
 	f, head := s.acquire(t, grain("acme", "k2"))
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: head, DropReceipts: true, AddReceipts: []journal.Receipt{receipt("end", "", 5, true)}}))
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme"})
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "umbrella"}, "umbrella/own")
-	s.wantReceipts(t, journal.ReceiptQuery{Cluster: true}, "acme/gone", "umbrella/gone", "acme/end")
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head, DropReceipts: true, AddReceipts: []storeapi.Receipt{receipt("end", "", 5, true)}}))
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme"})
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "umbrella"}, "umbrella/own")
+	s.wantReceipts(t, storeapi.ReceiptQuery{Cluster: true}, "acme/gone", "umbrella/gone", "acme/end")
 }
 
 func tombstonesKeepTheChain(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	old, _ := s.acquire(t, id)
-	var b journal.Batch
+	var b storeapi.Batch
 	var hash []byte
-	var tombstones []journal.Event
-	for i, kind := range []string{journal.ErasableType, "other", journal.ErasableType} {
-		e := journal.Event{Seq: int64(i + 1), Time: time.Unix(1, 0).UTC(), Type: kind, Data: []byte(`{"query":"secret"}`)}
-		e.Hash = journal.Link(hash, id, e)
-		hash, b.Events, tombstones = e.Hash, append(b.Events, e), append(tombstones, journal.Tombstone(e.Seq, journal.DataHash(kind, e.Data)))
+	var tombstones []storeapi.Event
+	for i, kind := range []string{storeapi.ErasableType, "other", storeapi.ErasableType} {
+		e := storeapi.Event{Seq: int64(i + 1), Time: time.Unix(1, 0).UTC(), Type: kind, Data: []byte(`{"query":"secret"}`)}
+		e.Hash = storeapi.Link(hash, id, e)
+		hash, b.Events, tombstones = e.Hash, append(b.Events, e), append(tombstones, storeapi.Tombstone(e.Seq, storeapi.DataHash(kind, e.Data)))
 	}
 	must(t, s.Journal.Append(s.ctx, old, b))
 	f, head := s.acquire(t, id)
-	wantErr(t, "a previous owner", s.Journal.Append(s.ctx, old, journal.Batch{Head: head, Tombstones: tombstones}), journal.ErrFenced)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: head, Tombstones: tombstones[:2]}))
+	wantErr(t, "a previous owner", s.Journal.Append(s.ctx, old, storeapi.Batch{Head: head, Tombstones: tombstones}), storeapi.ErrFenced)
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head, Tombstones: tombstones[:2]}))
 	events, err := s.Journal.Events(s.ctx, id, 0, 10)
 	must(t, err)
-	var chain journal.Chain
+	var chain storeapi.Chain
 	for _, e := range events {
 		must(t, chain.Follow(id, e))
 		if bytes.Contains(e.Data, []byte("secret")) != (e.Seq > 1) {
@@ -120,27 +120,27 @@ func fencedAddsNoReceipt(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	old, _ := s.acquire(t, id)
 	s.acquire(t, id)
-	err := s.Journal.Append(s.ctx, old, journal.Batch{AddReceipts: []journal.Receipt{receipt("a", "k1", 1, false)}, DropReceipts: true})
-	if !errors.Is(err, journal.ErrFenced) {
+	err := s.Journal.Append(s.ctx, old, storeapi.Batch{AddReceipts: []storeapi.Receipt{receipt("a", "k1", 1, false)}, DropReceipts: true})
+	if !errors.Is(err, storeapi.ErrFenced) {
 		t.Errorf("append: %v", err)
 	}
-	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme"})
+	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme"})
 }
 
 // attemptsAreCounted: what is counted before is what a deletion then removes, also
 // where attempts share texts.
 func attemptsAreCounted(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, grain("acme", "k1"))
-	sc := journal.Scope{Tenant: "acme", UID: "uid-1"}
+	sc := storeapi.Scope{Tenant: "acme", UID: "uid-1"}
 	put := func(attempt string, hashes ...string) {
 		t.Helper()
-		var rows []journal.Chunk
-		var vectors []journal.Vectors
+		var rows []storeapi.Chunk
+		var vectors []storeapi.Vectors
 		for i, h := range hashes {
-			rows = append(rows, journal.Chunk{Ordinal: i, Text: h, Hash: h})
-			vectors = append(vectors, journal.Vectors{Hash: h, Data: [][]float32{{1, 2}}})
+			rows = append(rows, storeapi.Chunk{Ordinal: i, Text: h, Hash: h})
+			vectors = append(vectors, storeapi.Vectors{Hash: h, Data: [][]float32{{1, 2}}})
 		}
-		must(t, s.Chunks.PutChunks(s.ctx, f, journal.Attempt{Scope: sc, Document: "d", Version: 1, ID: attempt}, rows))
+		must(t, s.Chunks.PutChunks(s.ctx, f, storeapi.Attempt{Scope: sc, Document: "d", Version: 1, ID: attempt}, rows))
 		must(t, s.Chunks.PutVectors(s.ctx, f, sc, "m", vectors))
 	}
 	put("a1", "h1", "h2", "h3")
@@ -171,12 +171,12 @@ func erasureIsNotForgotten(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	due := time.Now().Add(-time.Hour)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: events(0, 1),
-		SetWakeups: []journal.Wakeup{{Key: "work", Due: due}, {Key: journal.WakeErasing, Due: due}}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1),
+		SetWakeups: []storeapi.Wakeup{{Key: "work", Due: due}, {Key: storeapi.WakeErasing, Due: due}}}))
 	must(t, s.Journal.Erase(s.ctx, f))
 	rows, err := s.Journal.DueWakeups(s.ctx, time.Now(), 10)
 	must(t, err)
-	if len(rows) != 1 || rows[0].Key != journal.WakeErasing {
+	if len(rows) != 1 || rows[0].Key != storeapi.WakeErasing {
 		t.Errorf("wake-ups after the erasure: %+v", rows)
 	}
 }

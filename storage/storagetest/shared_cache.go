@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // SharedCache is one in memory, for tests of what stands before it.
@@ -14,7 +14,7 @@ type SharedCache struct {
 	Fail func() error // decides over each call, if it is set
 
 	mu   sync.Mutex
-	kept map[journal.CacheKey]cached
+	kept map[storeapi.CacheKey]cached
 }
 
 type cached struct {
@@ -22,8 +22,8 @@ type cached struct {
 	until time.Time
 }
 
-// Recall implements journal.SharedCache.
-func (c *SharedCache) Recall(_ context.Context, at journal.CacheKey) ([]byte, error) {
+// Recall implements storeapi.SharedCache.
+func (c *SharedCache) Recall(_ context.Context, at storeapi.CacheKey) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.Fail != nil {
@@ -37,8 +37,8 @@ func (c *SharedCache) Recall(_ context.Context, at journal.CacheKey) ([]byte, er
 	return nil, nil
 }
 
-// Remember implements journal.SharedCache.
-func (c *SharedCache) Remember(_ context.Context, at journal.CacheKey, value []byte, keep time.Duration) error {
+// Remember implements storeapi.SharedCache.
+func (c *SharedCache) Remember(_ context.Context, at storeapi.CacheKey, value []byte, keep time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.Fail != nil {
@@ -47,14 +47,14 @@ func (c *SharedCache) Remember(_ context.Context, at journal.CacheKey, value []b
 		}
 	}
 	if c.kept == nil {
-		c.kept = make(map[journal.CacheKey]cached)
+		c.kept = make(map[storeapi.CacheKey]cached)
 	}
 	c.kept[at] = cached{bytes.Clone(value), time.Now().Add(keep)}
 	return nil
 }
 
-// Forget implements journal.SharedCache.
-func (c *SharedCache) Forget(_ context.Context, p journal.CachePattern) error {
+// Forget implements storeapi.SharedCache.
+func (c *SharedCache) Forget(_ context.Context, p storeapi.CachePattern) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for at := range c.kept {
@@ -66,10 +66,10 @@ func (c *SharedCache) Forget(_ context.Context, p journal.CachePattern) error {
 }
 
 // Values gives all that is there, for tests that look into it.
-func (c *SharedCache) Values() map[journal.CacheKey][]byte {
+func (c *SharedCache) Values() map[storeapi.CacheKey][]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := make(map[journal.CacheKey][]byte, len(c.kept))
+	out := make(map[storeapi.CacheKey][]byte, len(c.kept))
 	for at, k := range c.kept {
 		out[at] = k.value
 	}

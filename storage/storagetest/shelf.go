@@ -9,16 +9,16 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // RunShelf runs the promises of a shelf, which need not be part of a store. open is called
 // once for each test and gives an empty one.
-func RunShelf(t *testing.T, open func(t *testing.T) journal.TTLStore) {
+func RunShelf(t *testing.T, open func(t *testing.T) storeapi.TTLStore) {
 	t.Helper()
 	for _, p := range []struct {
 		name string
-		keep func(context.Context, *testing.T, journal.TTLStore)
+		keep func(context.Context, *testing.T, storeapi.TTLStore)
 	}{
 		{"C3_ValuesAreThereUntilTheyAreReplacedOrDropped", shelfKeeps},
 		{"C3_ValuesAreGoneWhenTheirTimeIsOver", shelfForgets},
@@ -33,11 +33,11 @@ func RunShelf(t *testing.T, open func(t *testing.T) journal.TTLStore) {
 	}
 }
 
-func wantShelf(ctx context.Context, t *testing.T, s journal.TTLStore, tenant, key string, want []byte) {
+func wantShelf(ctx context.Context, t *testing.T, s storeapi.TTLStore, tenant, key string, want []byte) {
 	t.Helper()
 	got, err := s.GetEntry(ctx, tenant, key)
 	if want == nil {
-		wantErr(t, tenant+"'s "+key, err, journal.ErrNotFound)
+		wantErr(t, tenant+"'s "+key, err, storeapi.ErrNotFound)
 		return
 	}
 	must(t, err)
@@ -46,7 +46,7 @@ func wantShelf(ctx context.Context, t *testing.T, s journal.TTLStore, tenant, ke
 	}
 }
 
-func shelfKeeps(ctx context.Context, t *testing.T, s journal.TTLStore) {
+func shelfKeeps(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
 	wantShelf(ctx, t, s, "acme", "k", nil)
 	large := noise(1, 1<<20)
 	must(t, s.PutEntry(ctx, "acme", "k", []byte("one"), time.Hour))
@@ -68,14 +68,14 @@ func shelfKeeps(ctx context.Context, t *testing.T, s journal.TTLStore) {
 	wantShelf(ctx, t, s, "acme", "draft/żółć 1", large)
 }
 
-func shelfForgets(ctx context.Context, t *testing.T, s journal.TTLStore) {
+func shelfForgets(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
 	must(t, s.PutEntry(ctx, "acme", "short", []byte("v"), 20*time.Millisecond))
 	must(t, s.PutEntry(ctx, "acme", "renewed", []byte("v"), 20*time.Millisecond))
 	must(t, s.PutEntry(ctx, "acme", "renewed", []byte("w"), time.Hour))
 	must(t, s.PutEntry(ctx, "acme", "long", []byte("v"), time.Hour))
 	for {
 		_, err := s.GetEntry(ctx, "acme", "short")
-		if errors.Is(err, journal.ErrNotFound) {
+		if errors.Is(err, storeapi.ErrNotFound) {
 			break
 		}
 		must(t, err)
@@ -85,7 +85,7 @@ func shelfForgets(ctx context.Context, t *testing.T, s journal.TTLStore) {
 	wantShelf(ctx, t, s, "acme", "long", []byte("v"))
 }
 
-func shelfIsolation(ctx context.Context, t *testing.T, s journal.TTLStore) {
+func shelfIsolation(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
 	for _, tenant := range []string{"acme", "acme2", "other"} {
 		must(t, s.PutEntry(ctx, tenant, "k", []byte(tenant), time.Hour))
 		must(t, s.PutEntry(ctx, tenant, "k2", []byte(tenant), time.Hour))
@@ -101,7 +101,7 @@ func shelfIsolation(ctx context.Context, t *testing.T, s journal.TTLStore) {
 	wantShelf(ctx, t, s, "other", "k", []byte("other"))
 }
 
-func shelfRefuses(ctx context.Context, t *testing.T, s journal.TTLStore) {
+func shelfRefuses(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
 	for what, err := range map[string]error{
 		"a value of nobody's":       s.PutEntry(ctx, "", "k", nil, time.Hour),
 		"a value without a key":     s.PutEntry(ctx, "acme", "", nil, time.Hour),

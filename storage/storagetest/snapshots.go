@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func snapshotPromises() []promise {
@@ -20,7 +20,7 @@ func snapshotPromises() []promise {
 	}
 }
 
-func (s *suite) wantSnapshot(t *testing.T, id journal.Identity, want journal.Snapshot) {
+func (s *suite) wantSnapshot(t *testing.T, id storeapi.Identity, want storeapi.Snapshot) {
 	t.Helper()
 	got, err := s.Journal.LoadSnapshot(s.ctx, id)
 	must(t, err)
@@ -33,7 +33,7 @@ func snapshotComesBack(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	head := s.append(t, f, 0, 9)
-	for i, want := range []journal.Snapshot{
+	for i, want := range []storeapi.Snapshot{
 		{Seq: 0, State: []byte("small")},
 		{Seq: 1, State: nil},
 		{Seq: 2, State: bytes.Repeat([]byte("compresses well "), 10_000)},
@@ -54,11 +54,11 @@ func olderSnapshot(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	s.append(t, f, 0, 5)
-	want := journal.Snapshot{Seq: 4, State: []byte("four")}
+	want := storeapi.Snapshot{Seq: 4, State: []byte("four")}
 	must(t, s.Journal.SaveSnapshot(s.ctx, f, want))
-	must(t, s.Journal.SaveSnapshot(s.ctx, f, journal.Snapshot{Seq: 3, State: []byte("three")}))
+	must(t, s.Journal.SaveSnapshot(s.ctx, f, storeapi.Snapshot{Seq: 3, State: []byte("three")}))
 	s.wantSnapshot(t, id, want)
-	same := journal.Snapshot{Seq: 4, State: []byte("four again")}
+	same := storeapi.Snapshot{Seq: 4, State: []byte("four again")}
 	must(t, s.Journal.SaveSnapshot(s.ctx, f, same))
 	s.wantSnapshot(t, id, same)
 }
@@ -67,11 +67,11 @@ func snapshotBeyondHead(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	head := s.append(t, f, 0, 2)
-	if err := s.Journal.SaveSnapshot(s.ctx, f, journal.Snapshot{Seq: head + 1, State: []byte("x")}); err == nil {
+	if err := s.Journal.SaveSnapshot(s.ctx, f, storeapi.Snapshot{Seq: head + 1, State: []byte("x")}); err == nil {
 		t.Fatal("a snapshot of events that do not exist was accepted")
 	}
 	_, err := s.Journal.LoadSnapshot(s.ctx, id)
-	wantErr(t, "load", err, journal.ErrNotFound)
+	wantErr(t, "load", err, storeapi.ErrNotFound)
 }
 
 func indexPromises() []promise {
@@ -84,7 +84,7 @@ func indexPromises() []promise {
 }
 
 // ReadIndex reads the whole stored search index of a grain.
-func ReadIndex(ctx context.Context, s journal.Store, id journal.Identity) ([]byte, error) {
+func ReadIndex(ctx context.Context, s storeapi.Store, id storeapi.Identity) ([]byte, error) {
 	r, err := s.OpenIndex(ctx, id)
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func ReadIndex(ctx context.Context, s journal.Store, id journal.Identity) ([]byt
 	return data, errors.Join(err, r.Close())
 }
 
-func (s *suite) wantIndex(t *testing.T, id journal.Identity, want []byte) {
+func (s *suite) wantIndex(t *testing.T, id storeapi.Identity, want []byte) {
 	t.Helper()
 	got, err := ReadIndex(s.ctx, s.Journal, id)
 	must(t, err)
@@ -146,7 +146,7 @@ func largeIndexReplaced(t *testing.T, s *suite) {
 		default:
 		}
 		got, err := ReadIndex(s.ctx, s.Journal, id)
-		if errors.Is(err, journal.ErrCorrupt) && !done { // replaced during the read
+		if errors.Is(err, storeapi.ErrCorrupt) && !done { // replaced during the read
 			continue
 		}
 		must(t, err)
@@ -166,15 +166,15 @@ func erasePromises() []promise {
 }
 
 // fill gives a grain one of everything; its snapshot is at its head.
-func (s *suite) fill(t *testing.T, id journal.Identity, n int) (journal.Fence, journal.Idempotency) {
+func (s *suite) fill(t *testing.T, id storeapi.Identity, n int) (storeapi.Fence, storeapi.Idempotency) {
 	t.Helper()
 	f, head := s.acquire(t, id)
 	rec := record(key("AddDocument", "1"), "done", time.Now().Add(time.Hour))
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{
-		Head: head, Events: events(head, n), Idempotency: []journal.Idempotency{rec},
-		SetWakeups: []journal.Wakeup{{Key: "wake " + id.String(), Due: at(0)}},
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head: head, Events: events(head, n), Idempotency: []storeapi.Idempotency{rec},
+		SetWakeups: []storeapi.Wakeup{{Key: "wake " + id.String(), Due: at(0)}},
 	}))
-	must(t, s.Journal.SaveSnapshot(s.ctx, f, journal.Snapshot{Seq: head + int64(n), State: []byte("state of " + id.String())}))
+	must(t, s.Journal.SaveSnapshot(s.ctx, f, storeapi.Snapshot{Seq: head + int64(n), State: []byte("state of " + id.String())}))
 	must(t, s.Journal.SaveIndex(s.ctx, f, noise(3, 2<<20)))
 	return f, rec
 }
@@ -189,9 +189,9 @@ func eraseKeepsHead(t *testing.T, s *suite) {
 		t.Fatalf("%d events after erasure", len(list))
 	}
 	_, err := s.Journal.LoadSnapshot(s.ctx, id)
-	wantErr(t, "snapshot after erasure", err, journal.ErrNotFound)
+	wantErr(t, "snapshot after erasure", err, storeapi.ErrNotFound)
 	_, err = ReadIndex(s.ctx, s.Journal, id)
-	wantErr(t, "index after erasure", err, journal.ErrNotFound)
+	wantErr(t, "index after erasure", err, storeapi.ErrNotFound)
 	s.wantNoKey(t, id, rec.IdempotencyKey)
 	s.wantDue(t, at(time.Hour), 10)
 	o, err := s.Journal.Owner(s.ctx, id)
@@ -200,16 +200,16 @@ func eraseKeepsHead(t *testing.T, s *suite) {
 		t.Fatalf("owner row after erasure is %+v, want head 1301 and fence %+v", o, f)
 	}
 	// What was on its way when the grain was erased does not come back.
-	must(t, s.Journal.SaveSnapshot(s.ctx, f, journal.Snapshot{Seq: 1300, State: []byte("late")}))
+	must(t, s.Journal.SaveSnapshot(s.ctx, f, storeapi.Snapshot{Seq: 1300, State: []byte("late")}))
 	_, err = s.Journal.LoadSnapshot(s.ctx, id)
-	wantErr(t, "snapshot of before the erasure", err, journal.ErrNotFound)
+	wantErr(t, "snapshot of before the erasure", err, storeapi.ErrNotFound)
 	// Life goes on where it was: neither sequence numbers, epochs nor keys start over.
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{
-		Head: 1301, Events: events(1301, 2), Idempotency: []journal.Idempotency{rec},
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head: 1301, Events: events(1301, 2), Idempotency: []storeapi.Idempotency{rec},
 	}))
 	sameEvents(t, s.all(t, id), events(1301, 2))
 	s.wantKey(t, id, rec)
-	must(t, s.Journal.SaveSnapshot(s.ctx, f, journal.Snapshot{Seq: 1302, State: []byte("anew")}))
+	must(t, s.Journal.SaveSnapshot(s.ctx, f, storeapi.Snapshot{Seq: 1302, State: []byte("anew")}))
 	must(t, s.Journal.SaveIndex(s.ctx, f, []byte("anew")))
 	s.wantIndex(t, id, []byte("anew"))
 	next, head := s.acquire(t, id)
@@ -221,7 +221,7 @@ func eraseKeepsHead(t *testing.T, s *suite) {
 func eraseKeepsSnapshotAtHead(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.fill(t, id, 5)
-	tombstone := journal.Snapshot{Seq: 5, State: []byte("erased")}
+	tombstone := storeapi.Snapshot{Seq: 5, State: []byte("erased")}
 	must(t, s.Journal.SaveSnapshot(s.ctx, f, tombstone))
 	must(t, s.Journal.Erase(s.ctx, f))
 	s.wantSnapshot(t, id, tombstone)
@@ -229,13 +229,13 @@ func eraseKeepsSnapshotAtHead(t *testing.T, s *suite) {
 		t.Fatalf("%d events after erasure", len(list))
 	}
 	_, err := ReadIndex(s.ctx, s.Journal, id)
-	wantErr(t, "index after erasure", err, journal.ErrNotFound)
+	wantErr(t, "index after erasure", err, storeapi.ErrNotFound)
 }
 
 func eraseLeavesNeighbours(t *testing.T, s *suite) {
 	victim := grain("acme", "k1")
-	neighbours := []journal.Identity{grain("acme", "k2"), grain("other", "k1"), {Kind: "tenant", Tenant: "acme", ID: "k1"}}
-	recs := map[journal.Identity]journal.Idempotency{}
+	neighbours := []storeapi.Identity{grain("acme", "k2"), grain("other", "k1"), {Kind: "tenant", Tenant: "acme", ID: "k1"}}
+	recs := map[storeapi.Identity]storeapi.Idempotency{}
 	for _, id := range neighbours {
 		_, recs[id] = s.fill(t, id, 3)
 	}
@@ -245,7 +245,7 @@ func eraseLeavesNeighbours(t *testing.T, s *suite) {
 		if n := len(checkGapless(s.ctx, t, s.Journal, id)); n != 3 {
 			t.Fatalf("%s has %d events left of 3", id, n)
 		}
-		s.wantSnapshot(t, id, journal.Snapshot{Seq: 3, State: []byte("state of " + id.String())})
+		s.wantSnapshot(t, id, storeapi.Snapshot{Seq: 3, State: []byte("state of " + id.String())})
 		s.wantIndex(t, id, noise(3, 2<<20))
 		s.wantKey(t, id, recs[id])
 	}
@@ -258,22 +258,22 @@ func eraseLeavesNeighbours(t *testing.T, s *suite) {
 
 func indexShards(t *testing.T, s *suite) {
 	id, data := grain("acme", "notes"), noise(1, 300<<10)
-	stale, _, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: "n1"})
+	stale, _, err := s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: "n1"})
 	must(t, err)
-	f, _, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: "n1"})
+	f, _, err := s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: "n1"})
 	must(t, err)
-	want := func(id journal.Identity, names ...string) {
+	want := func(id storeapi.Identity, names ...string) {
 		t.Helper()
 		if got, err := s.Journal.IndexShards(s.ctx, id); err != nil || !slices.Equal(got, names) {
 			t.Fatalf("shards of %s: %v, %v; want %v", id, got, err, names)
 		}
 	}
-	for _, c := range []journal.ShardChange{
+	for _, c := range []storeapi.ShardChange{
 		{Put: map[string][]byte{"c": nil, "b": nil, "a": nil, "d": nil}}, {Remove: []string{"d"}}, {Remove: []string{"b"}, Put: map[string][]byte{"a": data}},
 	} {
 		must(t, s.Journal.ChangeIndexShards(s.ctx, f, c))
 	}
-	wantErr(t, "a previous owner's shard", s.Journal.ChangeIndexShards(s.ctx, stale, journal.ShardChange{Remove: []string{"a"}, Put: map[string][]byte{"e": nil}}), journal.ErrFenced)
+	wantErr(t, "a previous owner's shard", s.Journal.ChangeIndexShards(s.ctx, stale, storeapi.ShardChange{Remove: []string{"a"}, Put: map[string][]byte{"e": nil}}), storeapi.ErrFenced)
 	want(id, "a", "c")
 	want(grain("other", "notes"))
 	want(grain("acme", "note"))
@@ -284,16 +284,16 @@ func indexShards(t *testing.T, s *suite) {
 
 func snapshotParts(t *testing.T, s *suite) {
 	id := grain("acme", "notes")
-	f, _, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: "n1"})
+	f, _, err := s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: "n1"})
 	must(t, err)
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: []journal.Event{{Seq: 1, Type: "test", Time: time.Now()}}}))
-	want := func(id journal.Identity, names ...string) {
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "test", Time: time.Now()}}}))
+	want := func(id storeapi.Identity, names ...string) {
 		t.Helper()
 		if got, err := s.Journal.SnapshotParts(s.ctx, id); err != nil || !slices.Equal(got, names) {
 			t.Fatalf("parts of %s: %v, %v; want %v", id, got, err, names)
 		}
 	}
-	for _, snap := range []journal.Snapshot{{Seq: 1, Part: "a"}, {Part: "b"}, {Seq: 1, Obsolete: []string{"b"}}, {Obsolete: []string{"a"}}} {
+	for _, snap := range []storeapi.Snapshot{{Seq: 1, Part: "a"}, {Part: "b"}, {Seq: 1, Obsolete: []string{"b"}}, {Obsolete: []string{"a"}}} {
 		snap.State = []byte("state " + snap.Part)
 		must(t, s.Journal.SaveSnapshot(s.ctx, f, snap))
 	}

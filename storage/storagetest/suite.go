@@ -1,4 +1,4 @@
-// Package storagetest is the conformance suite of the ports in internal/domain/journal.
+// Package storagetest is the conformance suite of the ports in internal/domain/storeapi.
 // Every adapter below storage/ passes it against the real thing it adapts to:
 // no mocks. Each test is named by what it proves: INV1 and the like are invariants
 // (ARCHITECTURE.md), A4, C2 and the like are promises (PROMISES.md).
@@ -17,25 +17,25 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // Stores is one empty store under test. The opener closes it, or empties it for the next test.
 type Stores struct {
-	Journal journal.Store
-	Blobs   journal.BlobStore
-	Chunks  journal.ChunkStore
+	Journal storeapi.Store
+	Blobs   storeapi.BlobStore
+	Chunks  storeapi.ChunkStore
 	// Counters reads what Journal's batches set.
-	Counters  journal.CounterStore
-	Receipts  journal.ReceiptStore
-	Keys      journal.KeyStore    // nil: keeps no keys itself
-	Sealed    journal.SealedStore // set with Keys
-	Audit     journal.AuditStore
-	Usage     journal.UsageStore
-	Directory journal.Directory
-	Shelf     journal.TTLStore
-	Files     journal.FileStore
+	Counters  storeapi.CounterStore
+	Receipts  storeapi.ReceiptStore
+	Keys      storeapi.KeyStore    // nil: keeps no keys itself
+	Sealed    storeapi.SealedStore // set with Keys
+	Audit     storeapi.AuditStore
+	Usage     storeapi.UsageStore
+	Directory storeapi.Directory
+	Shelf     storeapi.TTLStore
+	Files     storeapi.FileStore
 
 	// Reopen closes the store and opens it again over the same data.
 	Reopen func(t *testing.T) Stores
@@ -83,7 +83,7 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 		{"Durability", durabilityPromises()}, {"Keys", keyPromises()}, {"Shelf", shelfPromises()}, {"Files", filePromises()},
 	}
 	if !testsize.Race {
-		RunShelf(t, func(t *testing.T) journal.TTLStore { return open(t).Shelf })
+		RunShelf(t, func(t *testing.T) storeapi.TTLStore { return open(t).Shelf })
 	}
 	for _, g := range groups {
 		t.Run(g.name, func(t *testing.T) {
@@ -105,8 +105,8 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 }
 
 // grain names a knowledge base's grain.
-func grain(tenant, id string) journal.Identity {
-	return journal.Identity{Kind: "kb", Tenant: tenant, ID: id}
+func grain(tenant, id string) storeapi.Identity {
+	return storeapi.Identity{Kind: "kb", Tenant: tenant, ID: id}
 }
 
 // at is a fixed time in whole microseconds, which every store keeps exactly.
@@ -128,15 +128,15 @@ func wantErr(t *testing.T, what string, err, want error) {
 	}
 }
 
-func (s *suite) acquire(t *testing.T, id journal.Identity) (journal.Fence, int64) {
+func (s *suite) acquire(t *testing.T, id storeapi.Identity) (storeapi.Fence, int64) {
 	t.Helper()
-	f, head, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: "node-1"})
+	f, head, err := s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: "node-1"})
 	must(t, err)
 	return f, head
 }
 
 // current gives a fence that holds without acquiring the grain: the owner row's.
-func (s *suite) current(t *testing.T, id journal.Identity) journal.Fence {
+func (s *suite) current(t *testing.T, id storeapi.Identity) storeapi.Fence {
 	t.Helper()
 	o, err := s.Journal.Owner(s.ctx, id)
 	must(t, err)
@@ -144,53 +144,53 @@ func (s *suite) current(t *testing.T, id journal.Identity) journal.Fence {
 }
 
 // putChunks writes under a fence that holds; so does putVectors.
-func (s *suite) putChunks(t *testing.T, a journal.Attempt, chunks []journal.Chunk) error {
+func (s *suite) putChunks(t *testing.T, a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	t.Helper()
 	return s.Chunks.PutChunks(s.ctx, s.writer(t, a.Scope), a, chunks)
 }
 
-func (s *suite) putVectors(t *testing.T, sc journal.Scope, model string, v []journal.Vectors) error {
+func (s *suite) putVectors(t *testing.T, sc storeapi.Scope, model string, v []storeapi.Vectors) error {
 	t.Helper()
 	return s.Chunks.PutVectors(s.ctx, s.writer(t, sc), sc, model, v)
 }
 
 // writer owns a grain that writes into the scope.
-func (s *suite) writer(t *testing.T, sc journal.Scope) journal.Fence {
+func (s *suite) writer(t *testing.T, sc storeapi.Scope) storeapi.Fence {
 	t.Helper()
 	f, _ := s.acquire(t, grain(cmp.Or(sc.Tenant, "nobody"), "of "+sc.UID))
 	return f
 }
 
 // events makes n events after head, each with data that tells it from others.
-func events(head int64, n int) []journal.Event {
-	out := make([]journal.Event, n)
+func events(head int64, n int) []storeapi.Event {
+	out := make([]storeapi.Event, n)
 	for i := range out {
 		seq := head + int64(i) + 1
-		out[i] = journal.Event{
+		out[i] = storeapi.Event{
 			Seq: seq, Time: at(time.Duration(seq) * time.Second), Type: "document.added",
 			Data: fmt.Appendf(nil, "event %d", seq), Principal: "alice", RequestID: fmt.Sprintf("r%d", seq),
-			Remote: "192.0.2.1", Hash: noise(uint64(seq), journal.HashSize),
+			Remote: "192.0.2.1", Hash: noise(uint64(seq), storeapi.HashSize),
 		}
 	}
 	return out
 }
 
 // append commits n events after head and gives the new head.
-func (s *suite) append(t *testing.T, f journal.Fence, head int64, n int) int64 {
+func (s *suite) append(t *testing.T, f storeapi.Fence, head int64, n int) int64 {
 	t.Helper()
-	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: head, Events: events(head, n)}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head, Events: events(head, n)}))
 	return head + int64(n)
 }
 
 // all reads a whole journal, a page at a time.
-func (s *suite) all(t *testing.T, id journal.Identity) []journal.Event {
+func (s *suite) all(t *testing.T, id storeapi.Identity) []storeapi.Event {
 	t.Helper()
 	return readAll(s.ctx, t, s.Journal, id)
 }
 
-func readAll(ctx context.Context, t *testing.T, st journal.Store, id journal.Identity) []journal.Event {
+func readAll(ctx context.Context, t *testing.T, st storeapi.Store, id storeapi.Identity) []storeapi.Event {
 	t.Helper()
-	return allPages(t, journal.Event{}, func(last journal.Event) ([]journal.Event, error) { return st.Events(ctx, id, last.Seq, 100) })
+	return allPages(t, storeapi.Event{}, func(last storeapi.Event) ([]storeapi.Event, error) { return st.Events(ctx, id, last.Seq, 100) })
 }
 
 // allPages reads a list until a page is empty. next gives the page behind an item, at first behind last.
@@ -217,7 +217,7 @@ func (s *suite) outlives(t *testing.T, check func(*suite)) {
 }
 
 // checkGapless holds a journal against INV3: head = max(seq) = count(events).
-func checkGapless(ctx context.Context, t *testing.T, st journal.Store, id journal.Identity) []journal.Event {
+func checkGapless(ctx context.Context, t *testing.T, st storeapi.Store, id storeapi.Identity) []storeapi.Event {
 	t.Helper()
 	list := readAll(ctx, t, st, id)
 	for i, e := range list {
@@ -233,7 +233,7 @@ func checkGapless(ctx context.Context, t *testing.T, st journal.Store, id journa
 	return list
 }
 
-func sameEvents(t *testing.T, got, want []journal.Event) {
+func sameEvents(t *testing.T, got, want []storeapi.Event) {
 	t.Helper()
 	if len(got) != len(want) {
 		t.Fatalf("got %d events, want %d", len(got), len(want))
@@ -249,7 +249,7 @@ func sameEvents(t *testing.T, got, want []journal.Event) {
 	}
 }
 
-func (s *suite) putBlob(t *testing.T, tenant string, data []byte) journal.BlobInfo {
+func (s *suite) putBlob(t *testing.T, tenant string, data []byte) storeapi.BlobInfo {
 	t.Helper()
 	w, err := s.Blobs.CreateBlob(s.ctx, tenant)
 	must(t, err)

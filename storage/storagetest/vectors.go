@@ -8,14 +8,14 @@ import (
 	"slices"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // vectorsOf makes vectors for the hashes of chunks; every second has two windows.
-func vectorsOf(chunks []journal.Chunk, dims int) []journal.Vectors {
-	out := make([]journal.Vectors, len(chunks))
+func vectorsOf(chunks []storeapi.Chunk, dims int) []storeapi.Vectors {
+	out := make([]storeapi.Vectors, len(chunks))
 	for i, c := range chunks {
-		out[i] = journal.Vectors{Hash: c.Hash, Space: uint8(i % 2)}
+		out[i] = storeapi.Vectors{Hash: c.Hash, Space: uint8(i % 2)}
 		for w := range 1 + i%2 {
 			v := make([]float32, dims)
 			for d := range v {
@@ -27,7 +27,7 @@ func vectorsOf(chunks []journal.Chunk, dims int) []journal.Vectors {
 	return out
 }
 
-func hashesOf(v []journal.Vectors) []string {
+func hashesOf(v []storeapi.Vectors) []string {
 	out := make([]string, len(v))
 	for i := range v {
 		out[i] = v[i].Hash
@@ -45,7 +45,7 @@ func vectorPromises() []promise {
 	}
 }
 
-func (s *suite) wantVectors(t *testing.T, sc journal.Scope, model string, ask []string, want []journal.Vectors) {
+func (s *suite) wantVectors(t *testing.T, sc storeapi.Scope, model string, ask []string, want []storeapi.Vectors) {
 	t.Helper()
 	got, err := s.Chunks.VectorsByHash(s.ctx, sc, model, ask)
 	must(t, err)
@@ -101,14 +101,14 @@ func listVectors(t *testing.T, s *suite) {
 	must(t, s.putVectors(t, sc, "other", v[24:26]))
 	must(t, s.putVectors(t, scope("acme", "u2"), "m", v[26:28]))
 	must(t, s.putVectors(t, scope("rival", "u1"), "m", v[28:]))
-	describe := func(list []journal.Vectors) (out []string) {
+	describe := func(list []storeapi.Vectors) (out []string) {
 		for _, x := range list {
 			out = append(out, fmt.Sprint(x.Space, x.Data))
 		}
 		return slices.Sorted(slices.Values(out))
 	}
 	for _, limit := range []int{1, 7, 24, 25} {
-		var got []journal.Vectors
+		var got []storeapi.Vectors
 		for after, more := "", true; more; more = after != "" {
 			page, next, err := s.Chunks.ListVectors(s.ctx, sc, "m", after, limit)
 			must(t, err)
@@ -131,7 +131,7 @@ func deleteVectors(t *testing.T, s *suite) {
 	must(t, s.putVectors(t, sc, "new", v))
 	must(t, s.putVectors(t, other, "old", v))
 	for name, f := range s.ended(t, "acme") {
-		if _, err := s.Chunks.DeleteVectors(s.ctx, f, sc, "old"); !errors.Is(err, journal.ErrFenced) {
+		if _, err := s.Chunks.DeleteVectors(s.ctx, f, sc, "old"); !errors.Is(err, storeapi.ErrFenced) {
 			t.Fatalf("fence %s: %v", name, err)
 		}
 	}
@@ -208,10 +208,10 @@ func deleteManyChunks(t *testing.T, s *suite) {
 
 func deleteScope(t *testing.T, s *suite) {
 	victim := scope("acme", "u1")
-	others := []journal.Scope{scope("acme", "u2"), scope("other", "u1")}
+	others := []storeapi.Scope{scope("acme", "u2"), scope("other", "u1")}
 	chunks := chunksOf(700)
 	v := vectorsOf(chunks[:600], 4)
-	v = append(v, journal.Vectors{Hash: "of no chunk", Data: [][]float32{{1}}})
+	v = append(v, storeapi.Vectors{Hash: "of no chunk", Data: [][]float32{{1}}})
 	for _, sc := range append(others, victim) {
 		must(t, s.putChunks(t, attemptOf(sc, "d1", "a1"), chunks))
 		must(t, s.putChunks(t, attemptOf(sc, "d2", "a2"), chunks[:5]))

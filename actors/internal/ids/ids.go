@@ -8,11 +8,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// NewUID returns the UID of a new knowledge base. It selects [journal.Scope.HasShortKeys] unless
+// NewUID returns the UID of a new knowledge base. It selects [storeapi.Scope.HasShortKeys] unless
 // an earlier release may have to read the rows.
 func NewUID(format int) string {
 	if format < kb.FormatThird {
@@ -22,11 +22,11 @@ func NewUID(format int) string {
 }
 
 // NewAttempt returns an id that is unique within the scope. A short one has 66 random bits.
-func NewAttempt(sc journal.Scope) string { return NewAttempts(sc)() }
+func NewAttempt(sc storeapi.Scope) string { return NewAttempts(sc)() }
 
 // NewAttempts returns a generator of such ids. Short ones count up from a random start, so that they share
 // pages of the store's indexes.
-func NewAttempts(sc journal.Scope) (next func() string) {
+func NewAttempts(sc storeapi.Scope) (next func() string) {
 	if !sc.HasShortKeys() {
 		return uuid.NewString
 	}

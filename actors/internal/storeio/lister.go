@@ -3,15 +3,15 @@ package storeio
 import (
 	"context"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// ChunkLister is the part of [journal.ChunkStore] that [ReadChunks] uses.
+// ChunkLister is the part of [storeapi.ChunkStore] that [ReadChunks] uses.
 type ChunkLister interface {
-	Chunks(ctx context.Context, s journal.Scope, attempt string, after, limit int) ([]journal.Chunk, error)
+	Chunks(ctx context.Context, s storeapi.Scope, attempt string, after, limit int) ([]storeapi.Chunk, error)
 }
 
-// ChunkFinder is the part of [journal.ChunkStore] that [ReadAttempts] uses.
+// ChunkFinder is the part of [storeapi.ChunkStore] that [ReadAttempts] uses.
 type ChunkFinder interface {
-	ChunksByRef(ctx context.Context, s journal.Scope, refs []journal.ChunkRef) (map[journal.ChunkRef]journal.Chunk, error)
+	ChunksByRef(ctx context.Context, s storeapi.Scope, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error)
 }

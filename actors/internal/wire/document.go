@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -57,7 +57,7 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 }
 
 // ChunkProto converts a chunk of the searchable version into its API form.
-func ChunkProto(c journal.Chunk, d *kb.Document) *granaryv1.Chunk {
+func ChunkProto(c storeapi.Chunk, d *kb.Document) *granaryv1.Chunk {
 	return &granaryv1.Chunk{Ordinal: int32(c.Ordinal), Text: c.Text, Start: int64(c.Start), End: int64(c.End),
 		Page: int32(c.Page), Headings: c.Headings, Language: c.Language, Embedded: d.Live.Embedded}
 }

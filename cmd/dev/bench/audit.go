@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -101,7 +101,7 @@ func (b *auditBench) awaitCompaction(ctx context.Context, searches int) error {
 	defer cancel()
 	return poll(ctx, pollEvery, func() (done bool, err error) {
 		err = b.db.QueryRow(ctx, `SELECT (SELECT coalesce(sum(searches), 0) FROM usage_days) >= $1
-			AND NOT EXISTS (SELECT FROM audit_streams WHERE stream <> '' AND seq - compacted >= $2)`, searches, journal.AccessBlockRecords).Scan(&done)
+			AND NOT EXISTS (SELECT FROM audit_streams WHERE stream <> '' AND seq - compacted >= $2)`, searches, storeapi.AccessBlockRecords).Scan(&done)
 		return done, err
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -59,7 +59,7 @@ type fairRun struct {
 	done    chan struct{} // closed then
 }
 
-func (f *fairRun) event(id journal.Identity, e journal.Event) {
+func (f *fairRun) event(id storeapi.Identity, e storeapi.Event) {
 	var i int
 	if _, err := fmt.Sscanf(id.ID, "kb-%d", &i); err != nil || e.Type != (*kb.DocumentIndexed)(nil).Type() {
 		return

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
@@ -74,7 +74,7 @@ type counter struct {
 
 func newCounter(want int) *counter { return &counter{want: int64(want), all: make(chan struct{})} }
 
-func (c *counter) event(_ journal.Identity, e journal.Event) {
+func (c *counter) event(_ storeapi.Identity, e storeapi.Event) {
 	switch e.Type {
 	case (*kb.DocumentFailed)(nil).Type():
 		c.failed.Add(1)

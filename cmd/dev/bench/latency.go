@@ -11,8 +11,8 @@ import (
 
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -60,7 +60,7 @@ func latency(ctx context.Context, e *env, docs int, embedder *fixedEmbedder, rat
 // chunkedRevisions delivers, for each document, the revision from which keyword search finds it.
 type chunkedRevisions []chan int64
 
-func (c chunkedRevisions) record(_ journal.Identity, e journal.Event) {
+func (c chunkedRevisions) record(_ storeapi.Identity, e storeapi.Event) {
 	if e.Type != (*kb.DocumentChunked)(nil).Type() {
 		return
 	}

@@ -20,8 +20,8 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/sandbox"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -43,9 +43,9 @@ type rig struct {
 // rigConfig is what the measurements vary.
 type rigConfig struct {
 	embedder  models.Embedder
-	onEvent   func(journal.Identity, journal.Event) // after its commit; must be quick
-	slots     *sched.Scheduler                      // nil: a new one
-	trimAfter time.Duration                         // 0: never in a run
+	onEvent   func(storeapi.Identity, storeapi.Event) // after its commit; must be quick
+	slots     *sched.Scheduler                        // nil: a new one
+	trimAfter time.Duration                           // 0: never in a run
 }
 
 const never = 24 * time.Hour
@@ -175,11 +175,11 @@ func (r *rig) search(ctx context.Context, kb place, req *granaryv1.SearchRequest
 // watchedStore tells of committed events.
 type watchedStore struct {
 	*sealed.Store
-	onEvent func(journal.Identity, journal.Event)
+	onEvent func(storeapi.Identity, storeapi.Event)
 }
 
-// Append implements journal.Store.
-func (s *watchedStore) Append(ctx context.Context, f journal.Fence, b journal.Batch) error {
+// Append implements storeapi.Store.
+func (s *watchedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	err := s.Store.Append(ctx, f, b)
 	if err == nil && s.onEvent != nil {
 		for _, e := range b.Events {

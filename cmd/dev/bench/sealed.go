@@ -5,7 +5,7 @@ import (
 	"errors"
 	"os"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/sealed"
 )
@@ -30,7 +30,7 @@ func (e *env) openStore(ctx context.Context) (store *sealed.Store, dir string, e
 	return store, dir, nil
 }
 
-func putBlob(ctx context.Context, store *sealed.Store, tenant string, data []byte) (info journal.BlobInfo, err error) {
+func putBlob(ctx context.Context, store *sealed.Store, tenant string, data []byte) (info storeapi.BlobInfo, err error) {
 	w, err := store.CreateBlob(ctx, tenant)
 	if err != nil {
 		return info, err

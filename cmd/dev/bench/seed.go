@@ -10,8 +10,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
@@ -36,15 +36,15 @@ func seed(ctx context.Context, store *watchedStore, tenants int) error {
 	return inParallel(seeders, tenants, func(n int) error {
 		uid := uuid.NewString()
 		now := time.Now().UTC()
-		err := seedJournal(ctx, store, journal.Identity{Kind: grain.KindTenant, Tenant: tenantName(n), ID: tenantName(n)},
+		err := seedJournal(ctx, store, storeapi.Identity{Kind: grain.KindTenant, Tenant: tenantName(n), ID: tenantName(n)},
 			&tenant.KBRegistered{ID: seededKB, UID: uid, Created: now})
 		if err != nil {
 			return err
 		}
-		scope := journal.Scope{Tenant: tenantName(n), UID: uid}
+		scope := storeapi.Scope{Tenant: tenantName(n), UID: uid}
 		doc, attempt := uuid.Must(uuid.NewV7()).String(), uuid.NewString()
-		kbID := journal.Identity{Kind: grain.KindKB, Tenant: tenantName(n), ID: seededKB}
-		fence, _, err := store.Acquire(ctx, kbID, journal.Claim{Node: "seed"})
+		kbID := storeapi.Identity{Kind: grain.KindKB, Tenant: tenantName(n), ID: seededKB}
+		fence, _, err := store.Acquire(ctx, kbID, storeapi.Claim{Node: "seed"})
 		if err != nil {
 			return err
 		}
@@ -64,39 +64,39 @@ func seed(ctx context.Context, store *watchedStore, tenants int) error {
 }
 
 // seedJournal writes a grain's events in one commit and gives the grain free.
-func seedJournal(ctx context.Context, store *watchedStore, id journal.Identity, events ...kb.Event) error {
-	fence, head, err := store.Acquire(ctx, id, journal.Claim{Node: "seed"})
+func seedJournal(ctx context.Context, store *watchedStore, id storeapi.Identity, events ...kb.Event) error {
+	fence, head, err := store.Acquire(ctx, id, storeapi.Claim{Node: "seed"})
 	if err != nil {
 		return err
 	}
-	b := journal.Batch{Head: head}
+	b := storeapi.Batch{Head: head}
 	var hash []byte
 	for i, e := range events {
 		typ, data, err := event.Encode(e)
 		if err != nil {
 			return err
 		}
-		entry := journal.Event{Seq: head + int64(i) + 1, Time: time.Now().UTC().Truncate(time.Microsecond), Type: typ, Data: data, Principal: "seed"}
-		hash = journal.Link(hash, id, entry)
+		entry := storeapi.Event{Seq: head + int64(i) + 1, Time: time.Now().UTC().Truncate(time.Microsecond), Type: typ, Data: data, Principal: "seed"}
+		hash = storeapi.Link(hash, id, entry)
 		entry.Hash = hash
 		b.Events = append(b.Events, entry)
 	}
 	return errors.Join(store.Append(ctx, fence, b), store.Release(ctx, fence))
 }
 
-func seedChunks(ctx context.Context, store *watchedStore, fence journal.Fence, scope journal.Scope, doc, attempt string, tenant int) error {
-	rows := make([]journal.Chunk, chunksPerKB)
-	vectors := make([]journal.Vectors, chunksPerKB)
+func seedChunks(ctx context.Context, store *watchedStore, fence storeapi.Fence, scope storeapi.Scope, doc, attempt string, tenant int) error {
+	rows := make([]storeapi.Chunk, chunksPerKB)
+	vectors := make([]storeapi.Vectors, chunksPerKB)
 	at := 0
 	for i := range rows {
 		text := seededText(tenant, i)
 		c := pipeline.Chunk{Ordinal: i, Text: text, Start: at, End: at + len(text), Language: "en"}
 		at = c.End + 1
-		rows[i] = journal.Chunk{Ordinal: i, Text: text, Start: c.Start, End: c.End, Language: "en", Hash: chunk.Hash(c, "Handbook"), Model: "fixed-cost"}
-		vectors[i] = journal.Vectors{Hash: rows[i].Hash, Data: [][]float32{vectorOf(chunk.EmbedText(c, "Handbook"))}}
+		rows[i] = storeapi.Chunk{Ordinal: i, Text: text, Start: c.Start, End: c.End, Language: "en", Hash: chunk.Hash(c, "Handbook"), Model: "fixed-cost"}
+		vectors[i] = storeapi.Vectors{Hash: rows[i].Hash, Data: [][]float32{vectorOf(chunk.EmbedText(c, "Handbook"))}}
 	}
 	return errors.Join(
-		store.PutChunks(ctx, fence, journal.Attempt{Scope: scope, Document: doc, Version: 1, ID: attempt}, rows),
+		store.PutChunks(ctx, fence, storeapi.Attempt{Scope: scope, Document: doc, Version: 1, ID: attempt}, rows),
 		store.PutVectors(ctx, fence, scope, "fixed-cost", vectors))
 }
 

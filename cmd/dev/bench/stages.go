@@ -14,8 +14,8 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -135,8 +135,8 @@ func (s *stageRun) store(ctx context.Context) error {
 	store, _, err := s.env.openStore(ctx)
 	if err == nil {
 		err = inParallel(storers, storers, func(w int) (err error) {
-			j := &storedKB{store: store, scope: journal.Scope{Tenant: "t", UID: uuid.NewString()}}
-			j.fence, _, err = store.Acquire(ctx, journal.Identity{Kind: "kb", Tenant: "t", ID: fmt.Sprint("k", w)}, journal.Claim{Node: "bench"})
+			j := &storedKB{store: store, scope: storeapi.Scope{Tenant: "t", UID: uuid.NewString()}}
+			j.fence, _, err = store.Acquire(ctx, storeapi.Identity{Kind: "kb", Tenant: "t", ID: fmt.Sprint("k", w)}, storeapi.Claim{Node: "bench"})
 			for i := w; i < len(s.docs) && err == nil; i += storers {
 				err = j.document(ctx, s.docs[i], s.chunks[i], s.vectors[i])
 			}
@@ -149,8 +149,8 @@ func (s *stageRun) store(ctx context.Context) error {
 // storedKB writes one knowledge base.
 type storedKB struct {
 	store *sealed.Store
-	scope journal.Scope
-	fence journal.Fence
+	scope storeapi.Scope
+	fence storeapi.Fence
 	head  int64
 }
 
@@ -159,7 +159,7 @@ func (j *storedKB) append(ctx context.Context, claim []string, e kb.Event) error
 	if err != nil {
 		return err
 	}
-	b := journal.Batch{Head: j.head, ClaimBlobs: claim, Events: []journal.Event{{Seq: j.head + 1, Time: time.Now().UTC(), Type: typ, Data: data}}}
+	b := storeapi.Batch{Head: j.head, ClaimBlobs: claim, Events: []storeapi.Event{{Seq: j.head + 1, Time: time.Now().UTC(), Type: typ, Data: data}}}
 	j.head++
 	return j.store.Append(ctx, j.fence, b)
 }
@@ -193,20 +193,20 @@ func (j *storedKB) document(ctx context.Context, data []byte, chunks []pipeline.
 }
 
 func (j *storedKB) putChunks(ctx context.Context, id, attempt string, chunks []pipeline.Chunk) error {
-	rows := make([]journal.Chunk, len(chunks))
+	rows := make([]storeapi.Chunk, len(chunks))
 	for i, c := range chunks {
-		rows[i] = journal.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Headings: c.Headings,
+		rows[i] = storeapi.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Headings: c.Headings,
 			Language: c.Language, Hash: chunk.Hash(c, ""), Model: "fixed-cost"}
 	}
-	return j.store.PutChunks(ctx, j.fence, journal.Attempt{Scope: j.scope, Document: id, Version: 1, ID: attempt}, rows)
+	return j.store.PutChunks(ctx, j.fence, storeapi.Attempt{Scope: j.scope, Document: id, Version: 1, ID: attempt}, rows)
 }
 
 func (j *storedKB) putVectors(ctx context.Context, attempt string, chunks []pipeline.Chunk, vectors []pipeline.Embedding) error {
 	hashes := make([]string, len(chunks))
-	rows := make([]journal.Vectors, len(chunks))
+	rows := make([]storeapi.Vectors, len(chunks))
 	for i, c := range chunks {
 		hashes[i] = chunk.Hash(c, "")
-		rows[i] = journal.Vectors{Hash: hashes[i], Data: journal.Quantize(vectors[i].Vectors)}
+		rows[i] = storeapi.Vectors{Hash: hashes[i], Data: storeapi.Quantize(vectors[i].Vectors)}
 	}
 	if _, err := j.store.VectorsByHash(ctx, j.scope, "fixed-cost", hashes); err != nil {
 		return err

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
-	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 	"granary.dev/granary/storage/embedded"
@@ -147,22 +147,22 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	text, _ := trail.NewKeyPEM()
-	signer, err := trail.ParseSigner(text)
+	text, _ := auditchain.NewKeyPEM()
+	signer, err := auditchain.ParseSigner(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := journal.Access{Tenant: "acme", Stream: "n#1", Seq: 1, Time: time.UnixMicro(1), Principal: "ada", Method: "m", Code: "ok", Count: 1}
-	a.Hash = journal.LinkAccess(nil, a)
-	if err := s.PutAccesses(t.Context(), []journal.Access{a}); err != nil {
+	a := storeapi.Access{Tenant: "acme", Stream: "n#1", Seq: 1, Time: time.UnixMicro(1), Principal: "ada", Method: "m", Code: "ok", Count: 1}
+	a.Hash = storeapi.LinkAccess(nil, a)
+	if err := s.PutAccesses(t.Context(), []storeapi.Access{a}); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := (&trail.Checkpointer{Store: s, Signer: signer}).Make(t.Context(), "acme"); err != nil {
+	if _, _, err := (&auditchain.Checkpointer{Store: s, Signer: signer}).Make(t.Context(), "acme"); err != nil {
 		t.Fatal(err)
 	}
 	var lines bytes.Buffer
 	enc := json.NewEncoder(&lines)
-	if err := trail.Export(t.Context(), s, signer.Public(), "acme", true, func(i trail.Item) error { return enc.Encode(i) }); err != nil {
+	if err := auditchain.Export(t.Context(), s, signer.Public(), "acme", true, func(i auditchain.Item) error { return enc.Encode(i) }); err != nil {
 		t.Fatal(err)
 	}
 	public, _ := signer.Public().PEM()

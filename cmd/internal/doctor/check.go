@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -60,7 +60,7 @@ func (r *Report) Failed(fix string, err error) bool {
 	case errors.Is(err, context.DeadlineExceeded):
 		r.Errorf(fix, "%s: timed out", r.Subject)
 	case err != nil:
-		r.Errorf(fix, "%s: %s", r.Subject, strings.ReplaceAll(err.Error(), journal.ErrUnavailable.Error()+": ", ""))
+		r.Errorf(fix, "%s: %s", r.Subject, strings.ReplaceAll(err.Error(), storeapi.ErrUnavailable.Error()+": ", ""))
 	}
 	return err != nil
 }

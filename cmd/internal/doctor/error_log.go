@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
 )
@@ -109,8 +109,8 @@ func describeError(err error) string {
 	if e, ok := errors.AsType[sqlError](err); ok {
 		parts = append(parts, "SQLSTATE "+e.SQLState())
 	}
-	for _, known := range []error{journal.ErrUnavailable, journal.ErrBucketUnavailable, journal.ErrCorrupt, journal.ErrFenced, journal.ErrFull,
-		journal.ErrInDoubt, journal.ErrNotFound, context.DeadlineExceeded, context.Canceled, io.ErrUnexpectedEOF} {
+	for _, known := range []error{storeapi.ErrUnavailable, storeapi.ErrBucketUnavailable, storeapi.ErrCorrupt, storeapi.ErrFenced, storeapi.ErrFull,
+		storeapi.ErrInDoubt, storeapi.ErrNotFound, context.DeadlineExceeded, context.Canceled, io.ErrUnexpectedEOF} {
 		if errors.Is(err, known) {
 			parts = append(parts, known.Error())
 		}

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/postgres"
@@ -68,7 +68,7 @@ func Bucket(name, location string, open func() (*s3.Client, error)) Check {
 func BucketStatus(location string, check func(context.Context) (warnings []string, err error)) Check {
 	return Check{"bucket", location, func(ctx context.Context, r *Report) {
 		warnings, err := check(ctx)
-		if errors.Is(err, journal.ErrUnavailable) && !errors.Is(err, journal.ErrBucketUnavailable) {
+		if errors.Is(err, storeapi.ErrUnavailable) && !errors.Is(err, storeapi.ErrBucketUnavailable) {
 			r.Warnf("Fix the database first.", "not checked: %s", describeError(err))
 			return
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -55,13 +55,13 @@ func appendOutcome(err error) string {
 	switch {
 	case err == nil:
 		return appendCommitted
-	case errors.Is(err, journal.ErrFenced):
+	case errors.Is(err, storeapi.ErrFenced):
 		return appendFenced
-	case errors.Is(err, journal.ErrInDoubt):
+	case errors.Is(err, storeapi.ErrInDoubt):
 		return appendInDoubt
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return appendCancelled
-	case errors.Is(err, journal.ErrUnavailable):
+	case errors.Is(err, storeapi.ErrUnavailable):
 		return appendUnavailable
 	}
 	return appendFailed

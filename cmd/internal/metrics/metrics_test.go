@@ -22,9 +22,9 @@ import (
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/postgres"
@@ -64,7 +64,7 @@ func whole(t *testing.T) *Registry {
 		r.Encryption(func() sealed.Stats {
 			return sealed.Stats{Seal: 1, Keys: 2, Unknown: 3, Tampered: 4, Unsealed: 5, Destroyed: 6}
 		}),
-		r.Audit(log, 1<<30), r.Trail(func() trail.Stats { return trail.Stats{} }), r.Grains(func() actors.Stats { return actors.Stats{} }),
+		r.Audit(log, 1<<30), r.Trail(func() auditchain.Stats { return auditchain.Stats{} }), r.Grains(func() actors.Stats { return actors.Stats{} }),
 		r.Cluster(func() cluster.Stats { return cluster.Stats{} }, true), r.Tokens(noTokens{}), r.Gateway(func() int64 { return 3 }, func() int64 { return 4 }),
 		r.Breakers(func() []breaker.State {
 			return []breaker.State{{Service: "external_api", Operation: "embedding", Phase: breaker.Open, Failures: 5, RejectedOpen: 7}, {Service: "cache", Operation: "get", Phase: breaker.Closed}}
@@ -203,8 +203,8 @@ func TestF1_SeriesAreBounded(t *testing.T) {
 func TestF1_EndsOfAppendsAndLeasesAreTold(t *testing.T) {
 	r := newRegistry(t)
 	for want, err := range map[string]error{
-		appendCommitted: nil, appendFenced: fmt.Errorf("x: %w", journal.ErrFenced), appendInDoubt: fmt.Errorf("x: %w: %w", journal.ErrInDoubt, context.DeadlineExceeded),
-		appendCancelled: context.Canceled, appendUnavailable: journal.ErrUnavailable, appendFailed: errors.New("other"),
+		appendCommitted: nil, appendFenced: fmt.Errorf("x: %w", storeapi.ErrFenced), appendInDoubt: fmt.Errorf("x: %w: %w", storeapi.ErrInDoubt, context.DeadlineExceeded),
+		appendCancelled: context.Canceled, appendUnavailable: storeapi.ErrUnavailable, appendFailed: errors.New("other"),
 	} {
 		r.Appends.Ended(err, time.Millisecond)
 		if n := testutil.ToFloat64(r.Appends.ended[want]); n != 1 {

@@ -6,7 +6,7 @@ import (
 	"granary.dev/granary/actors"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/gateway/audit"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/sealed"
 )
@@ -50,8 +50,8 @@ func (r *Registry) Audit(log *audit.Log, limit int64) error {
 }
 
 // Trail shows the signing of checkpoints (I1).
-func (r *Registry) Trail(stats func() trail.Stats) error {
-	type s = trail.Stats
+func (r *Registry) Trail(stats func() auditchain.Stats) error {
+	type s = auditchain.Stats
 	return r.register(&counted[s]{stats, []field[s]{
 		counter("granary_audit_checkpoints_total", "Checkpoint runs that signed a tenant's checkpoint or found it up to date.", func(s s) int64 { return s.Made }),
 		counter("granary_audit_checkpoint_failures_total", "Checkpoint runs that failed because the store was unavailable.", func(s s) int64 { return s.Failed }),

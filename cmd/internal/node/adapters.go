@@ -13,8 +13,8 @@ import (
 
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/cluster"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/parse"
@@ -129,7 +129,7 @@ func (p *parser) newScratch() (unpack.Scratch, error) { return sandbox.NewScratc
 // roomError tells a full disk, which is no fault of the document's.
 func roomError(err error) error {
 	if errors.Is(err, syscall.ENOSPC) {
-		return fmt.Errorf("%w: %w", journal.ErrFull, err)
+		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)
 	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/gateway/audit"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -46,7 +46,7 @@ func (n *Node) openAudit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.trail = &trail.Service{Store: n.store, Signer: signer, Logger: n.log, Owns: n.signs, Retention: n.cfg.Audit.Keep,
+	n.trail = &auditchain.Service{Store: n.store, Signer: signer, Logger: n.log, Owns: n.signs, Retention: n.cfg.Audit.Keep,
 		MayCompact: func() bool { return n.mayWrite(kb.FormatThird) }}
 	if !n.cfg.is(roleGateway) {
 		return n.countAudit()
@@ -70,10 +70,10 @@ func (n *Node) openAudit(ctx context.Context) error {
 
 // auditSigner reads the key that signs checkpoints: from its file or, where none is
 // named, sealed in the store.
-func (n *Node) auditSigner(ctx context.Context) (*trail.Signer, error) {
+func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
 	path := n.cfg.Audit.KeyFile
 	if path == "" {
-		text, err := n.ownSecret(ctx, "audit-signing-key", trail.NewKeyPEM)
+		text, err := n.ownSecret(ctx, "audit-signing-key", auditchain.NewKeyPEM)
 		if err != nil {
 			return nil, err
 		}
@@ -81,13 +81,13 @@ func (n *Node) auditSigner(ctx context.Context) (*trail.Signer, error) {
 			n.log.Warn("audit log checkpoints are signed with a key stored in the database, so anyone with write access and the " +
 				"master key can forge them; set audit.key_file")
 		}
-		return trail.ParseSigner(text)
+		return auditchain.ParseSigner(text)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("audit.key_file: %w", err)
 	}
-	signer, err := trail.ParseSigner(text)
+	signer, err := auditchain.ParseSigner(text)
 	if err != nil {
 		return nil, fmt.Errorf("audit.key_file %s: %w", path, err)
 	}

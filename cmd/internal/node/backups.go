@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
@@ -169,7 +169,7 @@ func (n *Node) stagingDir() string { return filepath.Join(n.cfg.Data, "restore-s
 
 // checkAbandonedStore refuses to start an empty database beside an embedded store, because its data
 // would seem lost. If the database is in use, the embedded store is only a leftover.
-func (n *Node) checkAbandonedStore(ctx context.Context, database journal.KeyStore) error {
+func (n *Node) checkAbandonedStore(ctx context.Context, database storeapi.KeyStore) error {
 	if !n.cfg.shared() || !embedded.Exists(n.cfg.Data) {
 		return nil
 	}

@@ -12,9 +12,9 @@ import (
 	"granary.dev/granary/actors/restore"
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
@@ -128,7 +128,7 @@ func restoreError(err error) error {
 	case errors.Is(err, sealed.ErrMasterKey):
 		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonMasterKeyMissing,
 			"The backup was encrypted with a master key that this server does not have. Pass that key with --master-key-file or --kms-uri.")
-	case errors.Is(err, backup.ErrInvalid), errors.Is(err, backup.ErrNewer), errors.Is(err, journal.ErrCorrupt), errors.Is(err, sealed.ErrUnencrypted):
+	case errors.Is(err, backup.ErrInvalid), errors.Is(err, backup.ErrNewer), errors.Is(err, storeapi.ErrCorrupt), errors.Is(err, sealed.ErrUnencrypted):
 		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonBackupInvalid, "The backup cannot be restored: %v.", err)
 	}
 	return err

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/bucket"
@@ -182,15 +182,15 @@ func (b sourceBucket) check(ctx context.Context) ([]string, error) {
 
 // problemOf returns the cause of a bucket's failure, for operators.
 func problemOf(err error) string {
-	return strings.TrimPrefix(err.Error(), journal.ErrBucketUnavailable.Error()+": ")
+	return strings.TrimPrefix(err.Error(), storeapi.ErrBucketUnavailable.Error()+": ")
 }
 
 // forOperator adds the cause that tenants do not get to see.
 func forOperator(err error) error {
 	switch {
-	case errors.Is(err, journal.ErrBucketUnavailable):
+	case errors.Is(err, storeapi.ErrBucketUnavailable):
 		return kb.Errorf(kb.CodeUnavailable, kb.ReasonBucketUnavailable, "The bucket is unavailable: %s.", problemOf(err))
-	case errors.Is(err, journal.ErrBackupRunning):
+	case errors.Is(err, storeapi.ErrBackupRunning):
 		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "A backup is reading the source files. Retry when it has finished.")
 	}
 	return err

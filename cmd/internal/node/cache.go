@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -53,7 +53,7 @@ func (n *Node) startCache(context.Context) error {
 
 // dropCache drops what this node has cached.
 func (n *Node) dropCache(r *nodev1.DropCache) *nodev1.CacheDropped {
-	p := journal.CachePattern{Kind: r.GetKind(), Tenant: r.GetTenant(), KnowledgeBase: r.GetKnowledgeBase()}
+	p := storeapi.CachePattern{Kind: r.GetKind(), Tenant: r.GetTenant(), KnowledgeBase: r.GetKnowledgeBase()}
 	return &nodev1.CacheDropped{Values: int64(n.cache.Drop(p))}
 }
 
@@ -67,7 +67,7 @@ const forgetTime = 10 * time.Second
 
 // Drop implements operator.Caches. After the first round no node puts anything into Redis that
 // it had before; then Redis drops it, and then the nodes what they took from there meanwhile.
-func (c caches) Drop(ctx context.Context, p journal.CachePattern) (*v1.InvalidateCacheResponse, error) {
+func (c caches) Drop(ctx context.Context, p storeapi.CachePattern) (*v1.InvalidateCacheResponse, error) {
 	out := c.round(ctx, p)
 	if c.n.redis == nil || c.n.pause.isPaused() {
 		return out, ctx.Err()
@@ -93,7 +93,7 @@ func (c caches) Drop(ctx context.Context, p journal.CachePattern) (*v1.Invalidat
 }
 
 // round has each node drop what a pattern names.
-func (c caches) round(ctx context.Context, p journal.CachePattern) *v1.InvalidateCacheResponse {
+func (c caches) round(ctx context.Context, p storeapi.CachePattern) *v1.InvalidateCacheResponse {
 	out := &v1.InvalidateCacheResponse{}
 	what := &nodev1.DropCache{Kind: p.Kind, Tenant: p.Tenant, KnowledgeBase: p.KnowledgeBase}
 	var all sync.WaitGroup

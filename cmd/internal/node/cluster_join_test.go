@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/sealed/sealedtest"
@@ -63,8 +63,8 @@ func withoutRestarts(t *testing.T, c *nodetest.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var id journal.Identity
-	var e journal.Event
+	var id storeapi.Identity
+	var e storeapi.Event
 	before, again := make(map[string]string), 0
 	_, err = pgx.ForEachRow(rows, []any{&id.Tenant, &id.Kind, &id.ID, &e.Seq, &e.Type, &e.Data}, func() error {
 		if err := unseal.UnsealEvent(t.Context(), id, &e); err != nil {

@@ -10,8 +10,8 @@ import (
 
 	"granary.dev/granary/internal/atomicfile"
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -75,7 +75,7 @@ func (n *Node) seal(ctx context.Context, inner sealed.Inner) (*sealed.Store, err
 }
 
 // masterKey finds what wraps the tenants' keys.
-func (n *Node) masterKey(ctx context.Context, store journal.KeyStore) (*sealed.Master, error) {
+func (n *Node) masterKey(ctx context.Context, store storeapi.KeyStore) (*sealed.Master, error) {
 	e := n.cfg.Encryption
 	switch {
 	case len(n.cfg.masterKeys) > 0:
@@ -110,7 +110,7 @@ func masterKeyFile(path string) func(context.Context) (sealed.Secret, error) {
 
 // makeMasterKey makes the file of a new store. A store that has keys already needs the
 // one they were made under.
-func (n *Node) makeMasterKey(ctx context.Context, store journal.KeyStore, path string) error {
+func (n *Node) makeMasterKey(ctx context.Context, store storeapi.KeyStore, path string) error {
 	switch _, err := os.Stat(path); {
 	case err == nil:
 		return nil

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -105,7 +105,7 @@ func exportedEventData(t *testing.T, c *nodetest.Clients) (all string) {
 			return all
 		}
 		for line := range bytes.Lines(ok(piece, err)(t).GetLines()) {
-			var item trail.Item
+			var item auditchain.Item
 			if ok(0, json.Unmarshal(line, &item))(t); item.Event != nil {
 				all += string(item.Event.Data)
 			}

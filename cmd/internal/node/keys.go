@@ -9,8 +9,8 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/sealed"
 )
@@ -36,7 +36,7 @@ func (k keys) List(ctx context.Context, after string, limit int) ([]*v1.TenantKe
 func tenantKeys(r sealed.KeyInfo) *v1.TenantKeys {
 	out := &v1.TenantKeys{Version: r.Version, KeyId: r.Primary, MasterKeyId: r.Master, CreateTime: timestamppb.New(r.Created),
 		RotateTime: timestamppb.New(r.Rotated), Destroyed: r.Destroyed}
-	if r.Tenant != journal.StoreKeys {
+	if r.Tenant != storeapi.StoreKeys {
 		out.Tenant = rpc.Name(rpc.TenantsPrefix, r.Tenant)
 	}
 	return out

@@ -6,7 +6,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -43,7 +43,7 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 		w.awaitReceipts(s.Clients, 1)
 		expect(s, "farm")
 		s.Restart()
-		if parts := ok(s.Store().SnapshotParts(ctx, journal.Identity{Kind: "kb", Tenant: "dev", ID: "farm"}))(t); len(parts) != 9 {
+		if parts := ok(s.Store().SnapshotParts(ctx, storeapi.Identity{Kind: "kb", Tenant: "dev", ID: "farm"}))(t); len(parts) != 9 {
 			t.Errorf("the snapshot has the parts %v", parts)
 		}
 		w.must(s.Operator.Keys.ReencryptTenant(ctx, &granaryv1.ReencryptTenantRequest{Tenant: "dev"}))

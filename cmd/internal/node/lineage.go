@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/rewind"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/postgres"
 )
 
@@ -123,8 +123,8 @@ type recordedStore struct {
 	ledger *rewind.Ledger
 }
 
-// Append implements journal.Store.
-func (s recordedStore) Append(ctx context.Context, f journal.Fence, b journal.Batch) error {
+// Append implements storeapi.Store.
+func (s recordedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	err := s.store.Append(ctx, f, b)
 	if err == nil {
 		s.ledger.Appended(f.Identity, b.Events)
@@ -132,8 +132,8 @@ func (s recordedStore) Append(ctx context.Context, f journal.Fence, b journal.Ba
 	return err
 }
 
-// PutAccesses implements journal.AuditStore.
-func (s recordedStore) PutAccesses(ctx context.Context, list []journal.Access) error {
+// PutAccesses implements storeapi.AuditStore.
+func (s recordedStore) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 	err := s.store.PutAccesses(ctx, list)
 	if err == nil {
 		s.ledger.Shipped(list)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/scaling"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // loads is the history of the cluster's load, which all nodes read and one writes. It stands
@@ -22,7 +22,7 @@ type loads struct {
 	learned time.Time
 }
 
-// loadShelf is what loads need of a [journal.TTLStore].
+// loadShelf is what loads need of a [storeapi.TTLStore].
 type loadShelf interface {
 	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
 	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
@@ -51,7 +51,7 @@ func (l *loads) refresh(ctx context.Context, day int, now time.Time) error {
 	}
 	raw, err := l.shelf.GetEntry(ctx, nobodys, loadKey(day))
 	switch {
-	case errors.Is(err, journal.ErrNotFound):
+	case errors.Is(err, storeapi.ErrNotFound):
 		delete(l.history, day)
 	case err != nil:
 		return err

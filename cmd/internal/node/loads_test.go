@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/scaling"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // shelf keeps values in memory.
@@ -27,7 +27,7 @@ func (s *shelf) GetEntry(_ context.Context, _, key string) ([]byte, error) {
 	s.reads++
 	v, ok := s.values[key]
 	if !ok {
-		return nil, errors.Join(s.away, journal.ErrNotFound)
+		return nil, errors.Join(s.away, storeapi.ErrNotFound)
 	}
 	return v, s.away
 }
@@ -63,8 +63,8 @@ func TestHistoryOfTheLoadIsTheClusters_G2(t *testing.T) {
 	if err := look(newLoads(s), at(12)); err != nil || len(seen) != 1 {
 		t.Errorf("with a day that nobody can read: %v, %v", seen, err)
 	}
-	s.away = journal.ErrUnavailable
-	if err := look(newLoads(s), at(12)); !errors.Is(err, journal.ErrUnavailable) {
+	s.away = storeapi.ErrUnavailable
+	if err := look(newLoads(s), at(12)); !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Errorf("without the store: %v", err)
 	}
 }

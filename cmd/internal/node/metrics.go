@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -140,8 +140,8 @@ type countedStore struct {
 	appends *metrics.Appends
 }
 
-// Append implements journal.Store.
-func (s countedStore) Append(ctx context.Context, f journal.Fence, b journal.Batch) error {
+// Append implements storeapi.Store.
+func (s countedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	start := time.Now()
 	ctx, span := tracing.Start(ctx, "journal_commit")
 	span.SetInt("events", len(b.Events))

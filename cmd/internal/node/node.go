@@ -39,7 +39,7 @@ import (
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/connector/registry"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
@@ -74,7 +74,7 @@ type Node struct {
 	auth     *auth.Authority // signs tokens; nil: only issuers do
 	tokens   *auth.Tokens
 	link     *signin.Link // into the console; nil: this is no development server
-	trail    *trail.Service
+	trail    *auditchain.Service
 	uploads  caller.Secret
 	pepper   caller.Secret      // of API keys
 	receipts ed25519.PrivateKey // signs proofs of erasures

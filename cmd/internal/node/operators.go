@@ -20,8 +20,8 @@ import (
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -200,9 +200,9 @@ func (o *operators) Placement(ctx context.Context, tenant, name string) (*v1.Pla
 	out := &v1.Placement{Tenant: rpc.TenantsPrefix + tenant, KnowledgeBase: rpc.Name(rpc.KnowledgeBasesPrefix, name),
 		Partition: int32(p.Partition), PartitionCount: int32(o.n.cluster.Partitions()), Node: rpc.NodesPrefix + p.Owner, TableNode: rpc.Name(rpc.NodesPrefix, p.TableOwner),
 		Overridden: p.Override, Active: o.active(ctx, p.Owner, id), ViewVersion: p.View, SinceVersion: p.Tenure.Version, SinceTime: rpc.Timestamp(p.Tenure.CommittedAt)}
-	row, err := o.n.store.Owner(ctx, journal.Identity{Kind: id.Kind, Tenant: id.Tenant, ID: id.ID})
+	row, err := o.n.store.Owner(ctx, storeapi.Identity{Kind: id.Kind, Tenant: id.Tenant, ID: id.ID})
 	switch {
-	case errors.Is(err, journal.ErrNotFound):
+	case errors.Is(err, storeapi.ErrNotFound):
 	case err != nil:
 		return nil, err
 	default:
@@ -351,14 +351,14 @@ type letterPosition struct{ T, K, I, D string }
 
 // DeadLetters implements operator.Cluster.
 func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([]*v1.DeadLetter, string, error) {
-	var from journal.DeadLetterRow
+	var from storeapi.DeadLetterRow
 	if after != "" {
 		var p letterPosition
 		raw, err := base64.RawURLEncoding.DecodeString(after)
 		if err != nil || json.Unmarshal(raw, &p) != nil {
 			return nil, "", kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "The page token is invalid for this list. Start again without a page token.")
 		}
-		from = journal.DeadLetterRow{Identity: journal.Identity{Tenant: p.T, Kind: p.K, ID: p.I}, DeadLetter: journal.DeadLetter{Key: p.D}}
+		from = storeapi.DeadLetterRow{Identity: storeapi.Identity{Tenant: p.T, Kind: p.K, ID: p.I}, DeadLetter: storeapi.DeadLetter{Key: p.D}}
 	}
 	rows, err := o.n.store.DeadLetters(ctx, from, limit)
 	if err != nil {
@@ -380,8 +380,8 @@ func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([
 // DeadLetter implements operator.Cluster: an operator must not process a document
 // again that is well.
 func (o *operators) DeadLetter(ctx context.Context, tenant, name, document string) error {
-	id := journal.Identity{Tenant: tenant, Kind: grain.KindKB, ID: name}
-	before := journal.DeadLetterRow{Identity: id, DeadLetter: journal.DeadLetter{Key: justBefore(document)}}
+	id := storeapi.Identity{Tenant: tenant, Kind: grain.KindKB, ID: name}
+	before := storeapi.DeadLetterRow{Identity: id, DeadLetter: storeapi.DeadLetter{Key: justBefore(document)}}
 	rows, err := o.n.store.DeadLetters(ctx, before, 1)
 	switch {
 	case err != nil:

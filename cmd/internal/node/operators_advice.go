@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/service/operator"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/postgres"
@@ -61,7 +61,7 @@ func (o *operators) auditAdvice(ctx context.Context) ([]*v1.Advice, error) {
 	if err != nil {
 		return nil, err
 	}
-	today := journal.DayOf(time.Now())
+	today := storeapi.DayOf(time.Now())
 	days, err := o.n.database.Usage(ctx, "", today-6, today)
 	var requests int64
 	for _, d := range days {

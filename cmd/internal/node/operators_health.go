@@ -9,7 +9,7 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -104,7 +104,7 @@ const notAnswering = "not responding"
 func (o *operators) storeHealth(ctx context.Context, h healthReport) {
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
 	defer cancel()
-	letters, err := o.n.store.DeadLetters(ctx, journal.DeadLetterRow{}, deadLettersCounted)
+	letters, err := o.n.store.DeadLetters(ctx, storeapi.DeadLetterRow{}, deadLettersCounted)
 	switch {
 	case err != nil && !errors.Is(err, context.Canceled):
 		h.add(operator.HealthStoreUnavailable, unavailable, "", 0, "The store is not responding, so writes fail.")

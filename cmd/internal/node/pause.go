@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // pausePoll is how often a paused node checks whether the cluster was resumed.
 const pausePoll = time.Second
 
-// pause is the node's copy of the cluster's [journal.Pause]. Whatever acts outside the store
+// pause is the node's copy of the cluster's [storeapi.Pause]. Whatever acts outside the store
 // without a client's request must check isPaused first.
 type pause struct {
-	store journal.PauseStore
-	state atomic.Pointer[journal.Pause] // nil: not paused
+	store storeapi.PauseStore
+	state atomic.Pointer[storeapi.Pause] // nil: not paused
 }
 
 func (p *pause) isPaused() bool { return p.state.Load() != nil }
@@ -42,7 +42,7 @@ func (p *pause) message() string {
 		return ""
 	}
 	why := "it was restored from a backup"
-	if state.Reason == journal.PausedAsCopy {
+	if state.Reason == storeapi.PausedAsCopy {
 		why = "its database is a copy"
 	}
 	return fmt.Sprintf("Paused since %s because %s: webhooks, scheduled syncs, Qdrant and Redis are disabled. "+
@@ -84,20 +84,20 @@ func (o *operators) Resume(ctx context.Context) (bool, error) {
 
 // pausableCache is a shared cache that is empty while the cluster is paused.
 type pausableCache struct {
-	journal.SharedCache
+	storeapi.SharedCache
 	pause *pause
 }
 
-// Recall implements journal.SharedCache.
-func (c pausableCache) Recall(ctx context.Context, at journal.CacheKey) ([]byte, error) {
+// Recall implements storeapi.SharedCache.
+func (c pausableCache) Recall(ctx context.Context, at storeapi.CacheKey) ([]byte, error) {
 	if c.pause.isPaused() {
 		return nil, nil
 	}
 	return c.SharedCache.Recall(ctx, at)
 }
 
-// Remember implements journal.SharedCache.
-func (c pausableCache) Remember(ctx context.Context, at journal.CacheKey, value []byte, keep time.Duration) error {
+// Remember implements storeapi.SharedCache.
+func (c pausableCache) Remember(ctx context.Context, at storeapi.CacheKey, value []byte, keep time.Duration) error {
 	if c.pause.isPaused() {
 		return nil
 	}

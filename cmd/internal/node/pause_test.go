@@ -17,7 +17,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/qdranttest"
@@ -60,7 +60,7 @@ func TestAPausedServerContactsNothingUntilItIsResumed_O2(t *testing.T) {
 	data := t.TempDir()
 	store, err := embedded.Open(t.Context(), embedded.Config{Dir: data})
 	must(nil, err)
-	must(nil, store.Pause(t.Context(), journal.PausedByRestore))
+	must(nil, store.Pause(t.Context(), storeapi.PausedByRestore))
 	must(nil, store.Close())
 	s := nodetest.Start(t, inQdrant(qdrant.Addr()), func(c *node.Config) {
 		c.Data, c.Redis = data, node.RedisConfig{Addresses: []string{redis.Addr()}, PasswordFile: password, Timeout: time.Minute}

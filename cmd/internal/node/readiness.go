@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // ready reports whether the node can serve reads. A standalone node queries its store. A member of
@@ -16,7 +16,7 @@ import (
 func (n *Node) ready(ctx context.Context) error {
 	if n.audit != nil {
 		switch err := n.audit.Ready(); {
-		case errors.Is(err, journal.ErrFull):
+		case errors.Is(err, storeapi.ErrFull):
 			return kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "no disk space for the audit log: only deletes are accepted")
 		case err != nil:
 			n.log.Warn("not ready", "error", err)

@@ -9,7 +9,7 @@ import (
 
 	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -38,7 +38,7 @@ func expectUpsert(t *testing.T, c *nodetest.Clients, want string, records ...*gr
 
 func expectNoUnclaimedBlobs(t *testing.T, s *nodetest.Server) {
 	t.Helper()
-	if left := ok(s.Store().ClaimedBlobs(t.Context(), journal.Identity{Tenant: "dev"}, "", 10))(t); len(left) > 0 {
+	if left := ok(s.Store().ClaimedBlobs(t.Context(), storeapi.Identity{Tenant: "dev"}, "", 10))(t); len(left) > 0 {
 		t.Errorf("blobs were left behind: %v", left)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/embedded"
@@ -24,16 +24,16 @@ import (
 
 // store is everything durable of a node.
 type store interface {
-	journal.Store
-	journal.BlobStore
-	journal.ChunkStore
-	journal.CounterStore
-	journal.ReceiptStore
-	journal.AuditStore
-	journal.UsageStore
-	journal.Directory
-	journal.TTLStore
-	journal.FileStore
+	storeapi.Store
+	storeapi.BlobStore
+	storeapi.ChunkStore
+	storeapi.CounterStore
+	storeapi.ReceiptStore
+	storeapi.AuditStore
+	storeapi.UsageStore
+	storeapi.Directory
+	storeapi.TTLStore
+	storeapi.FileStore
 	Close() error
 }
 
@@ -103,7 +103,7 @@ func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error)
 func (n *Node) whenReached(ctx context.Context, do func() error) error {
 	for told := false; ; told = true {
 		err := do()
-		away := errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt)
+		away := errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt)
 		if !away || postgres.Rejected(err) || ctx.Err() != nil {
 			return err
 		}
@@ -126,13 +126,13 @@ func (n *Node) secret(ctx context.Context, name string, first func() ([]byte, er
 }
 
 // tenantList lists tenants by their owner rows.
-type tenantList struct{ journal.Directory }
+type tenantList struct{ storeapi.Directory }
 
 // TenantIDs implements gateway.TenantDirectory.
 func (d tenantList) TenantIDs(ctx context.Context, after string, limit int) ([]string, error) {
-	q := journal.OwnerQuery{Kind: grain.KindTenant, Limit: limit}
+	q := storeapi.OwnerQuery{Kind: grain.KindTenant, Limit: limit}
 	if after != "" {
-		q.After = journal.Identity{Kind: grain.KindTenant, Tenant: after, ID: after}
+		q.After = storeapi.Identity{Kind: grain.KindTenant, Tenant: after, ID: after}
 	}
 	owners, err := d.Owners(ctx, q)
 	ids := make([]string, len(owners))
@@ -184,9 +184,9 @@ func (n *Node) sharing(waker *grain.Waker) (*cluster.Shared, error) {
 type ownership struct{ node *cluster.Node } // set before the first grain is made
 
 // Claim implements grain.Ownership.
-func (o *ownership) Claim(id journal.Identity) (journal.Claim, bool) {
+func (o *ownership) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
 	r, ok := o.node.Right(cluster.Identity{Kind: id.Kind, Tenant: id.Tenant, ID: id.ID})
-	return journal.Claim{Node: r.Node, View: r.View, Since: r.Since, SinceTime: r.SinceTime}, ok
+	return storeapi.Claim{Node: r.Node, View: r.View, Since: r.Since, SinceTime: r.SinceTime}, ok
 }
 
 // Lease implements grain.Ownership.

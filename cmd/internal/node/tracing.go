@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/cmd/internal/otlp"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -150,9 +150,9 @@ func commitFailure(err error) string {
 	switch {
 	case err == nil:
 		return ""
-	case errors.Is(err, journal.ErrFenced):
+	case errors.Is(err, storeapi.ErrFenced):
 		return "FENCED"
-	case errors.Is(err, journal.ErrInDoubt):
+	case errors.Is(err, storeapi.ErrInDoubt):
 		return "IN_DOUBT"
 	}
 	return "NOT_COMMITTED"

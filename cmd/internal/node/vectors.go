@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/qdrant"
 )
 
@@ -85,7 +85,7 @@ func (c *Completed) checkQdrant() (err error) {
 // newVectors opens the store of vectors, nil when there is none, and tells where new knowledge
 // bases have theirs. The node starts without the server, too: searches are answered by words
 // until it is there.
-func (n *Node) newVectors(ctx context.Context) (store journal.VectorStore, ofNew string, err error) {
+func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, ofNew string, err error) {
 	if n.cfg.Qdrant.URL == "" {
 		return nil, "", nil
 	}

@@ -8,8 +8,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Limits of a ledger. The oldest entries are dropped first.
@@ -26,7 +26,7 @@ type Ledger struct {
 	beats func() int64
 
 	mu          sync.Mutex
-	heads       map[journal.Identity]head
+	heads       map[storeapi.Identity]head
 	changes     []change
 	accesses    []accessBatch
 	accessCount int
@@ -49,16 +49,16 @@ type change struct {
 
 type accessBatch struct {
 	beat    int64
-	records []journal.Access
+	records []storeapi.Access
 }
 
 // NewLedger returns an empty ledger. beats returns the number of heartbeats begun so far.
 func NewLedger(beats func() int64) *Ledger {
-	return &Ledger{beats: beats, heads: make(map[journal.Identity]head)}
+	return &Ledger{beats: beats, heads: make(map[storeapi.Identity]head)}
 }
 
 // Appended records committed events.
-func (l *Ledger) Appended(id journal.Identity, events []journal.Event) {
+func (l *Ledger) Appended(id storeapi.Identity, events []storeapi.Event) {
 	if len(events) == 0 {
 		return
 	}
@@ -83,14 +83,14 @@ func (l *Ledger) Appended(id journal.Identity, events []journal.Event) {
 
 // dropOldHeads drops the older half.
 func (l *Ledger) dropOldHeads() {
-	ids := slices.SortedFunc(maps.Keys(l.heads), func(a, b journal.Identity) int { return l.heads[a].time.Compare(l.heads[b].time) })
+	ids := slices.SortedFunc(maps.Keys(l.heads), func(a, b storeapi.Identity) int { return l.heads[a].time.Compare(l.heads[b].time) })
 	for _, id := range ids[:len(ids)/2] {
 		delete(l.heads, id)
 	}
 }
 
 // Shipped records audit records that the store has accepted. The caller must not change them.
-func (l *Ledger) Shipped(records []journal.Access) {
+func (l *Ledger) Shipped(records []storeapi.Access) {
 	beat := l.beats()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,9 +103,9 @@ func (l *Ledger) Shipped(records []journal.Access) {
 
 // suspects are the writes that a database may lack.
 type suspects struct {
-	heads    map[journal.Identity]head
+	heads    map[storeapi.Identity]head
 	changes  []change // the last one of each subject, in order
-	accesses [][]journal.Access
+	accesses [][]storeapi.Access
 }
 
 // since returns the writes that were not acknowledged before a heartbeat began.
@@ -113,7 +113,7 @@ func (l *Ledger) since(beat int64) suspects {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := suspects{heads: maps.Clone(l.heads)}
-	maps.DeleteFunc(s.heads, func(_ journal.Identity, h head) bool { return h.beat < beat })
+	maps.DeleteFunc(s.heads, func(_ storeapi.Identity, h head) bool { return h.beat < beat })
 	seen := make(map[[2]string]bool)
 	for _, c := range slices.Backward(l.changes) {
 		if key := [2]string{c.tenant, subjectOf(c.event)}; c.beat >= beat && !seen[key] {

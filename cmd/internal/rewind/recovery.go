@@ -8,14 +8,14 @@ import (
 	"slices"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Store is the database after the failover.
 type Store interface {
-	Owner(ctx context.Context, id journal.Identity) (journal.Owner, error)
-	Events(ctx context.Context, id journal.Identity, after int64, limit int) ([]journal.Event, error)
-	PutAccesses(ctx context.Context, list []journal.Access) error
+	Owner(ctx context.Context, id storeapi.Identity) (storeapi.Owner, error)
+	Events(ctx context.Context, id storeapi.Identity, after int64, limit int) ([]storeapi.Event, error)
+	PutAccesses(ctx context.Context, list []storeapi.Access) error
 }
 
 // Env is the node that carries out a recovery.
@@ -30,13 +30,13 @@ type Env struct {
 type Recovery struct {
 	env      Env
 	todo     suspects
-	survived map[journal.Identity]int64 // the last revision that the database kept
+	survived map[storeapi.Identity]int64 // the last revision that the database kept
 	report   Report
 }
 
 // NewRecovery returns the recovery of a ledger in a database that has the given heartbeat.
 func NewRecovery(l *Ledger, beat int64) *Recovery {
-	return &Recovery{todo: l.since(beat), survived: make(map[journal.Identity]int64)}
+	return &Recovery{todo: l.since(beat), survived: make(map[storeapi.Identity]int64)}
 }
 
 // Revoke re-applies the lost revocations and suspensions. A tenant that is unavailable does not
@@ -57,7 +57,7 @@ func (r *Recovery) Revoke(ctx context.Context, env Env) error {
 }
 
 func (r *Recovery) revoke(ctx context.Context, c change) error {
-	id := journal.Identity{Kind: grain.KindTenant, Tenant: c.tenant, ID: c.tenant}
+	id := storeapi.Identity{Kind: grain.KindTenant, Tenant: c.tenant, ID: c.tenant}
 	if _, known := r.todo.heads[id]; known { // otherwise the change may be lost, and repeating it is safe
 		if kept, err := r.survivor(ctx, id); err != nil || c.seq <= kept {
 			return err
@@ -78,19 +78,19 @@ func (r *Recovery) revoke(ctx context.Context, c change) error {
 
 // survivor returns the last revision of a journal that survived. Later events, which other nodes
 // may have committed since, are told apart by their time.
-func (r *Recovery) survivor(ctx context.Context, id journal.Identity) (int64, error) {
+func (r *Recovery) survivor(ctx context.Context, id storeapi.Identity) (int64, error) {
 	if kept, ok := r.survived[id]; ok {
 		return kept, nil
 	}
 	had := r.todo.heads[id]
 	owner, err := r.env.Store.Owner(ctx, id)
-	if err != nil && !errors.Is(err, journal.ErrNotFound) {
+	if err != nil && !errors.Is(err, storeapi.ErrNotFound) {
 		return 0, err
 	}
 	kept := min(had.seq, owner.Head)
 	for ; kept > owner.Erased; kept-- {
 		events, err := r.env.Store.Events(ctx, id, kept-1, 1)
-		if err != nil && !errors.Is(err, journal.ErrCorrupt) {
+		if err != nil && !errors.Is(err, storeapi.ErrCorrupt) {
 			return 0, err
 		}
 		if len(events) == 0 || !events[0].Time.After(had.time) {

@@ -12,8 +12,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/event"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -21,24 +21,24 @@ import (
 
 // standby is the journals after a failover, and tenants that record what they are asked to change.
 type standby struct {
-	journals map[journal.Identity][]journal.Event
+	journals map[storeapi.Identity][]storeapi.Event
 	accesses int
 	changes  []string
 	down     string // a tenant that cannot be reached
 }
 
-func (s *standby) Owner(_ context.Context, id journal.Identity) (journal.Owner, error) {
+func (s *standby) Owner(_ context.Context, id storeapi.Identity) (storeapi.Owner, error) {
 	if s.journals[id] == nil {
-		return journal.Owner{}, journal.ErrNotFound
+		return storeapi.Owner{}, storeapi.ErrNotFound
 	}
-	return journal.Owner{Head: int64(len(s.journals[id]))}, nil
+	return storeapi.Owner{Head: int64(len(s.journals[id]))}, nil
 }
 
-func (s *standby) Events(_ context.Context, id journal.Identity, after int64, _ int) ([]journal.Event, error) {
+func (s *standby) Events(_ context.Context, id storeapi.Identity, after int64, _ int) ([]storeapi.Event, error) {
 	return s.journals[id][after:], nil
 }
 
-func (s *standby) PutAccesses(_ context.Context, list []journal.Access) error {
+func (s *standby) PutAccesses(_ context.Context, list []storeapi.Access) error {
 	s.accesses += len(list)
 	return nil
 }
@@ -47,7 +47,7 @@ func (s *standby) Ask(_ context.Context, _, tenant, _ string, m proto.Message) (
 	call := m.(*nodev1.TenantCall)
 	switch {
 	case tenant == s.down:
-		return nil, journal.ErrUnavailable
+		return nil, storeapi.ErrUnavailable
 	case call.GetListRoles() != nil: // everybody is an editor
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Roles{Roles: &granaryv1.ListRoleBindingsResponse{
 			Bindings: []*granaryv1.RoleBinding{{Grant: &granaryv1.AccessGrant{Role: "editor"}}}}}}, nil
@@ -61,29 +61,29 @@ func (s *standby) Ask(_ context.Context, _, tenant, _ string, m proto.Message) (
 func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 	var beat int64
 	now, ledger := time.Unix(1000, 0), NewLedger(func() int64 { return beat })
-	primary, db := make(map[journal.Identity][]journal.Event), &standby{journals: make(map[journal.Identity][]journal.Event)}
-	commit := func(id journal.Identity, events ...kb.Event) {
+	primary, db := make(map[storeapi.Identity][]storeapi.Event), &standby{journals: make(map[storeapi.Identity][]storeapi.Event)}
+	commit := func(id storeapi.Identity, events ...kb.Event) {
 		for _, ev := range events {
 			kind, data, err := event.Encode(ev)
 			if err != nil {
 				t.Fatal(err)
 			}
 			now = now.Add(time.Second)
-			e := journal.Event{Seq: int64(len(primary[id]) + 1), Time: now, Type: kind, Data: data}
+			e := storeapi.Event{Seq: int64(len(primary[id]) + 1), Time: now, Type: kind, Data: data}
 			primary[id] = append(primary[id], e)
-			ledger.Appended(id, []journal.Event{e})
+			ledger.Appended(id, []storeapi.Event{e})
 		}
 	}
-	tenantGrain := func(name string) journal.Identity {
-		return journal.Identity{Kind: grain.KindTenant, Tenant: name, ID: name}
+	tenantGrain := func(name string) storeapi.Identity {
+		return storeapi.Identity{Kind: grain.KindTenant, Tenant: name, ID: name}
 	}
 	role := func(subject string, r tenant.Role) tenant.Binding {
 		return tenant.Binding{Subject: subject, Grant: tenant.Grant{Role: r}}
 	}
-	acme, handbook := tenantGrain("acme"), journal.Identity{Kind: grain.KindKB, Tenant: "acme", ID: "handbook"}
+	acme, handbook := tenantGrain("acme"), storeapi.Identity{Kind: grain.KindKB, Tenant: "acme", ID: "handbook"}
 
 	commit(acme, &tenant.KeyRevoked{ID: "early"})
-	ledger.Shipped(make([]journal.Access, 5))
+	ledger.Shipped(make([]storeapi.Access, 5))
 	beat = 1 // the last one that survives
 	commit(acme, &tenant.KeyRevoked{ID: "replicated"})
 	commit(handbook, &kb.DocumentDeleted{ID: "a"})
@@ -92,9 +92,9 @@ func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 	commit(acme, &tenant.KeyRevoked{ID: "lost"}, &tenant.Suspended{}, &tenant.Resumed{}, &tenant.RoleUnbound{Binding: role("removed", tenant.RoleEditor)},
 		&tenant.RoleBound{Binding: role("promoted", tenant.RoleAdmin)}, &tenant.RoleBound{Binding: role("demoted", tenant.RoleViewer)})
 	commit(handbook, &kb.DocumentDeleted{ID: "b"}, &kb.DocumentDeleted{ID: "c"})
-	ledger.Shipped(make([]journal.Access, 3))
+	ledger.Shipped(make([]storeapi.Access, 3))
 	for range 3 { // another node has written since the failover
-		db.journals[handbook] = append(db.journals[handbook], journal.Event{Time: now.Add(time.Second)})
+		db.journals[handbook] = append(db.journals[handbook], storeapi.Event{Time: now.Add(time.Second)})
 	}
 
 	r, env := NewRecovery(ledger, 1), Env{Store: db, Tenants: db, Logger: slog.New(slog.DiscardHandler)}

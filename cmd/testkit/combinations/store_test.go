@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/storagetest"
 )
 
@@ -35,7 +35,7 @@ func (w *world) checkStore() {
 // scan fails if a stored value has an erased marker. A value that does not exist has none.
 func (w *world) scan(where string, data []byte, err error) {
 	w.Helper()
-	if !errors.Is(err, journal.ErrNotFound) {
+	if !errors.Is(err, storeapi.ErrNotFound) {
 		w.check(nil, err)
 	}
 	for _, marker := range markerPattern.FindAllString(string(unpack(data)), -1) {
@@ -46,7 +46,7 @@ func (w *world) scan(where string, data []byte, err error) {
 }
 
 func (w *world) scanState(b base) {
-	store, id := w.server.Store(), journal.Identity{Kind: grain.KindKB, Tenant: b.tenant, ID: b.id}
+	store, id := w.server.Store(), storeapi.Identity{Kind: grain.KindKB, Tenant: b.tenant, ID: b.id}
 	events, err := store.Events(w.Context(), id, 0, all)
 	if w.scan("the journal", nil, err); len(events) == 0 && b == w.bases[len(w.bases)-1] {
 		w.Fatalf("%s has no journal", id)
@@ -61,7 +61,7 @@ func (w *world) scanState(b base) {
 }
 
 func (w *world) scanChunks(b base) {
-	store, scope := w.server.Store(), journal.Scope{Tenant: b.tenant, UID: b.uid}
+	store, scope := w.server.Store(), storeapi.Scope{Tenant: b.tenant, UID: b.uid}
 	attempts, err := store.AttemptsOf(w.Context(), scope)
 	w.check(nil, err)
 	for _, a := range attempts {

@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/postgres"
 )
 
@@ -94,7 +94,7 @@ func (c *Cluster) auditEvents(ctx context.Context, t testing.TB) error {
 	if err != nil {
 		return err
 	}
-	var id journal.Identity
+	var id storeapi.Identity
 	var head, erased, n, least, most int64
 	_, err = pgx.ForEachRow(rows, []any{&id.Tenant, &id.Kind, &id.ID, &head, &erased, &n, &least, &most}, func() error {
 		if most != head || n != head-least+1 || least > erased+1 {
@@ -107,7 +107,7 @@ func (c *Cluster) auditEvents(ctx context.Context, t testing.TB) error {
 
 // ownerRow is an owner row as it was once.
 type ownerRow struct {
-	id         journal.Identity
+	id         storeapi.Identity
 	epoch      int64
 	activation string
 	node       string
@@ -121,7 +121,7 @@ func (c *Cluster) auditOwners(ctx context.Context, t testing.TB, views map[int64
 	if err != nil {
 		return err
 	}
-	a := ownerAudit{t: t, views: views, last: make(map[journal.Identity]ownerRow), seen: make(map[string]bool),
+	a := ownerAudit{t: t, views: views, last: make(map[storeapi.Identity]ownerRow), seen: make(map[string]bool),
 		tables: protocol.NewTables(Table, 8), places: make(map[int64]*protocol.Placement)}
 	var r ownerRow
 	_, err = pgx.ForEachRow(rows, []any{&r.id.Tenant, &r.id.Kind, &r.id.ID, &r.epoch, &r.activation, &r.node, &r.view, &r.head, &r.released},
@@ -133,7 +133,7 @@ func (c *Cluster) auditOwners(ctx context.Context, t testing.TB, views map[int64
 type ownerAudit struct {
 	t      testing.TB
 	views  map[int64]protocol.View
-	last   map[journal.Identity]ownerRow
+	last   map[storeapi.Identity]ownerRow
 	seen   map[string]bool // activations that ever owned something
 	tables *protocol.Tables
 	places map[int64]*protocol.Placement

@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -134,7 +134,7 @@ func (s documents) add(ctx context.Context, a addition, body io.Reader) (*nodev1
 
 // offer sends a stored blob to the knowledge base, and deletes it if that rejects it. After a duplicate it is left to
 // garbage collection, because deleting a claimed blob would lose a document.
-func (s documents) offer(ctx context.Context, a addition, blob journal.BlobInfo) (*nodev1.AddDocumentResult, error) {
+func (s documents) offer(ctx context.Context, a addition, blob storeapi.BlobInfo) (*nodev1.AddDocumentResult, error) {
 	result, err := s.send(ctx, a, &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256})
 	if service.IsRejected(err) {
 		s.DeleteBlobs(ctx, blob.ID)

@@ -10,8 +10,8 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -102,7 +102,7 @@ func (r *partsReader) Read(p []byte) (int, error) {
 func (r *partsReader) next() error {
 	part := r.parts[0]
 	body, info, err := r.blobs.OpenBlob(r.ctx, r.tenant, part.id())
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return rpc.Invalid(kb.ReasonUploadInvalid, "upload_token", "The upload has expired or was already used. Start a new upload.")
 	}
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -39,7 +39,7 @@ func (s documents) DownloadDocument(ctx context.Context, req *v1.DownloadDocumen
 			return stream.Send(next)
 		})
 	}
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "The document was replaced or deleted during the request.")
 	}
 	return err

@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -120,7 +120,7 @@ func (s Files) UploadPart(ctx context.Context, stream granaryv1connect.FileServi
 }
 
 // receiveFile writes a client's stream into a blob, within the storage quota.
-func (s Files) receiveFile(ctx context.Context, next func() ([]byte, error)) (journal.BlobInfo, error) {
+func (s Files) receiveFile(ctx context.Context, next func() ([]byte, error)) (storeapi.BlobInfo, error) {
 	asked := int64(service.QuotaCheckBytes)
 	return s.receive(ctx, next, func(ctx context.Context, size int64) error {
 		if size < asked {
@@ -132,7 +132,7 @@ func (s Files) receiveFile(ctx context.Context, next func() ([]byte, error)) (jo
 }
 
 // keep makes the tenant claim a stored blob as a file.
-func (s Files) keep(ctx context.Context, spec *v1.FileSpec, blob journal.BlobInfo) (*v1.File, error) {
+func (s Files) keep(ctx context.Context, spec *v1.FileSpec, blob storeapi.BlobInfo) (*v1.File, error) {
 	// After a long upload, this call gets the default timeout.
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
@@ -155,7 +155,7 @@ func (s Files) keep(ctx context.Context, spec *v1.FileSpec, blob journal.BlobInf
 // Find finds a file that the caller may view.
 func (s Files) Find(ctx context.Context, name string) (tenant.File, error) {
 	id := strings.TrimPrefix(name, rpc.FilesPrefix)
-	list, err := s.read(ctx, func(tenant string) ([]journal.File, error) { return s.FileStore.Files(ctx, tenant, []string{id}) })
+	list, err := s.read(ctx, func(tenant string) ([]storeapi.File, error) { return s.FileStore.Files(ctx, tenant, []string{id}) })
 	if err == nil && len(list) == 0 {
 		err = tenant.NoFile(id)
 	}
@@ -166,7 +166,7 @@ func (s Files) Find(ctx context.Context, name string) (tenant.File, error) {
 }
 
 // read returns those of the stored files that the caller may view and that have not expired.
-func (s Files) read(ctx context.Context, from func(tenant string) ([]journal.File, error)) ([]tenant.File, error) {
+func (s Files) read(ctx context.Context, from func(tenant string) ([]storeapi.File, error)) ([]tenant.File, error) {
 	if s.FileStore == nil {
 		return nil, nil
 	}
@@ -209,9 +209,9 @@ func (s Files) ListFiles(ctx context.Context, req *v1.ListFilesRequest) (*v1.Lis
 		size = 50
 	}
 	out := &v1.ListFilesResponse{}
-	q := journal.FileQuery{After: after, Backward: req.GetOrder() == v1.ListOrder_LIST_ORDER_NEWEST_FIRST, Limit: storedFiles}
+	q := storeapi.FileQuery{After: after, Backward: req.GetOrder() == v1.ListOrder_LIST_ORDER_NEWEST_FIRST, Limit: storedFiles}
 	for more := true; more; {
-		list, err := s.read(ctx, func(tenant string) ([]journal.File, error) {
+		list, err := s.read(ctx, func(tenant string) ([]storeapi.File, error) {
 			rows, err := s.FileStore.ListFiles(ctx, tenant, q)
 			if more = len(rows) == q.Limit; len(rows) > 0 {
 				q.After = rows[len(rows)-1].ID
@@ -254,7 +254,7 @@ func (s Files) DownloadFile(ctx context.Context, req *v1.DownloadFileRequest, st
 			return stream.Send(next)
 		})
 	}
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return tenant.NoFile(f.ID) // deleted since it was looked up
 	}
 	return err

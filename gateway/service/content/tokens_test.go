@@ -8,9 +8,9 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func TestTheLargestUploadsTokenFitsItsField(t *testing.T) {
@@ -19,7 +19,7 @@ func TestTheLargestUploadsTokenFitsItsField(t *testing.T) {
 	now := time.Now()
 	u := s.start(p, now)
 	for range settings.DefaultFileBytes / minPartBytes {
-		u.Parts = append(u.Parts, newPart(journal.BlobInfo{ID: uuid.NewString(), Size: minPartBytes}))
+		u.Parts = append(u.Parts, newPart(storeapi.BlobInfo{ID: uuid.NewString(), Size: minPartBytes}))
 	}
 	token, err := s.seal(u)
 	if err != nil || len(token) > 65536 {
@@ -34,7 +34,7 @@ func TestTheLargestUploadsTokenFitsItsField(t *testing.T) {
 		t.Errorf("a day later: %v", err)
 	}
 	for _, id := range []string{uuid.NewString(), "not-a-uuid", strings.ToUpper(uuid.NewString()), strings.Repeat("a", 22) + "x"} {
-		if got := newPart(journal.BlobInfo{ID: id}).id(); got != id {
+		if got := newPart(storeapi.BlobInfo{ID: id}).id(); got != id {
 			t.Errorf("%s became %s", id, got)
 		}
 	}

@@ -8,9 +8,9 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -53,10 +53,10 @@ func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.D
 
 // receive writes the data from next into a blob, until io.EOF. It stops at the first message that is invalid or exceeds
 // the size limit, and discards the blob.
-func (s documents) receive(ctx context.Context, next func() ([]byte, error), checkQuota func(ctx context.Context, size int64) error) (journal.BlobInfo, error) {
+func (s documents) receive(ctx context.Context, next func() ([]byte, error), checkQuota func(ctx context.Context, size int64) error) (storeapi.BlobInfo, error) {
 	w, err := s.Blobs.CreateBlob(ctx, caller.FromContext(ctx).Principal.Tenant)
 	if err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	defer w.Abort()
 	var size, most int64
@@ -67,19 +67,19 @@ func (s documents) receive(ctx context.Context, next func() ([]byte, error), che
 			return w.Commit(ctx)
 		}
 		if err != nil {
-			return journal.BlobInfo{}, err
+			return storeapi.BlobInfo{}, err
 		}
 		size += int64(len(data))
 		if size > most {
 			if most, err = s.checkSize(ctx, size); err != nil {
-				return journal.BlobInfo{}, err
+				return storeapi.BlobInfo{}, err
 			}
 		}
 		if err := checkQuota(ctx, size); err != nil {
-			return journal.BlobInfo{}, err
+			return storeapi.BlobInfo{}, err
 		}
 		if _, err := w.Write(data); err != nil {
-			return journal.BlobInfo{}, err
+			return storeapi.BlobInfo{}, err
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // uploadTTL is how long a multipart upload may take; unclaimed blobs of that age are garbage collected.
@@ -35,7 +35,7 @@ type uploadPart struct {
 	Size int64  `json:"s"`
 }
 
-func newPart(b journal.BlobInfo) uploadPart {
+func newPart(b storeapi.BlobInfo) uploadPart {
 	id := b.ID
 	if u, err := uuid.Parse(id); err == nil && u.String() == id {
 		id = base64.RawURLEncoding.EncodeToString(u[:])

@@ -6,14 +6,14 @@ import (
 	"strings"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Caches invalidates caches.
 type Caches interface {
 	// Drop invalidates the entries that match a pattern on all nodes, and returns when they are gone.
-	Drop(ctx context.Context, p journal.CachePattern) (*v1.InvalidateCacheResponse, error)
+	Drop(ctx context.Context, p storeapi.CachePattern) (*v1.InvalidateCacheResponse, error)
 }
 
 // InvalidateCache implements the service.
@@ -22,7 +22,7 @@ func (s operations) InvalidateCache(ctx context.Context, req *v1.InvalidateCache
 		_, err := s.cluster()
 		return &v1.InvalidateCacheResponse{}, err
 	}
-	p := journal.CachePattern{Tenant: strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix)}
+	p := storeapi.CachePattern{Tenant: strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix)}
 	if pattern := req.GetPattern(); pattern != "*" {
 		p.Kind, p.KnowledgeBase, _ = strings.Cut(pattern, "/")
 	}

@@ -10,7 +10,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Keys lets operators manage the encryption keys. Errors are *kb.Error, a context's or journal.ErrUnavailable, with the
+// Keys lets operators manage the encryption keys. Errors are *kb.Error, a context's or storeapi.ErrUnavailable, with the
 // reasons of granary/v1/encryption.proto. No method returns key material.
 type Keys interface {
 	// List lists up to limit tenants' keys after a position, "" from the start. next

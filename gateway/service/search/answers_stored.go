@@ -15,8 +15,8 @@ import (
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/answertext"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -83,7 +83,7 @@ func (s answers) readConversation(ctx context.Context, asUser *v1.EndUser, id st
 	tenant := caller.FromContext(ctx).Principal.Tenant
 	key, formerKey := conversationKey(ctx, asUser, id)
 	data, err := s.cfg.Conversations.GetEntry(ctx, tenant, key)
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		key = formerKey
 		data, err = s.cfg.Conversations.GetEntry(ctx, tenant, key)
 	}
@@ -91,7 +91,7 @@ func (s answers) readConversation(ctx context.Context, asUser *v1.EndUser, id st
 		turns, err = s.decodeTurns(ctx, data)
 	}
 	switch {
-	case errors.Is(err, journal.ErrNotFound):
+	case errors.Is(err, storeapi.ErrNotFound):
 		return nil, "", answerNotFound()
 	case err != nil:
 		s.Log.WarnContext(ctx, "failed to read a conversation", "error", err)

@@ -13,23 +13,23 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Trail reads and verifies audit logs; [trail.Service] implements it. Tenants are scopes, see [journal.AuditScope].
+// Trail reads and verifies audit logs; [auditchain.Service] implements it. Tenants are scopes, see [storeapi.AuditScope].
 type Trail interface {
-	Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error)
+	Accesses(ctx context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error)
 	// Checkpoint returns the latest checkpoint; ok is false if there is none. With refresh, it first creates one if the
 	// log has changed.
-	Checkpoint(ctx context.Context, tenant string, refresh bool) (c journal.Checkpoint, ok bool, err error)
+	Checkpoint(ctx context.Context, tenant string, refresh bool) (c storeapi.Checkpoint, ok bool, err error)
 	// Export returns the lines of an export. Without data, events carry only hashes.
 	Export(ctx context.Context, tenant string, data bool, emit func(line []byte) error) error
 	// Verify periodically reports to progress how many rows it has checked.
-	Verify(ctx context.Context, tenant string, progress func(items int64) error) (*trail.Report, error)
+	Verify(ctx context.Context, tenant string, progress func(items int64) error) (*auditchain.Report, error)
 	// Later returns the creation times of later tenants with the same name.
 	Later(ctx context.Context, tenant string) ([]time.Time, error)
 	// PublicKeys are the keys that checkpoints are verified with, in PEM.
@@ -63,7 +63,7 @@ func (s auditLogs) list(ctx context.Context, tenant string, f *v1.AuditFilter, s
 	if err != nil {
 		return nil, err
 	}
-	q := journal.AccessQuery{Tenant: tenant, Principal: f.GetPrincipal(), Method: f.GetMethod(), NewestFirst: f.GetNewestFirst(), Limit: rpc.PageLimit(size)}
+	q := storeapi.AccessQuery{Tenant: tenant, Principal: f.GetPrincipal(), Method: f.GetMethod(), NewestFirst: f.GetNewestFirst(), Limit: rpc.PageLimit(size)}
 	if f.GetFrom() != nil {
 		q.From = f.GetFrom().AsTime()
 	}
@@ -84,10 +84,10 @@ func (s auditLogs) list(ctx context.Context, tenant string, f *v1.AuditFilter, s
 		if err != nil || json.Unmarshal(raw, &p) != nil || p.S == "" {
 			return nil, rpc.InvalidPageToken()
 		}
-		q.After = journal.AccessPosition{Time: time.UnixMicro(p.T), Stream: p.S, Seq: p.N}
+		q.After = storeapi.AccessPosition{Time: time.UnixMicro(p.T), Stream: p.S, Seq: p.N}
 	}
 	rows, err := t.Accesses(ctx, q)
-	if errors.Is(err, journal.ErrChain) {
+	if errors.Is(err, storeapi.ErrChain) {
 		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAuditBroken, "Audit records in this time range were modified and cannot be read. Run granary audit verify.")
 	}
 	if err != nil {
@@ -108,7 +108,7 @@ func (s auditLogs) list(ctx context.Context, tenant string, f *v1.AuditFilter, s
 	return out, nil
 }
 
-func encodeAccess(a *journal.Access) *v1.AuditEvent {
+func encodeAccess(a *storeapi.Access) *v1.AuditEvent {
 	return &v1.AuditEvent{Time: timestamppb.New(a.Time), Phase: a.Phase, Principal: a.Principal, Credential: a.Credential, KeyId: a.KeyID,
 		Method: a.Method, Resource: a.Resource, RemoteAddress: a.Remote, RequestId: a.RequestID, Code: a.Code, Reason: a.Reason,
 		Duration: durationpb.New(a.Duration), Count: a.Count, Stream: a.Stream, Sequence: a.Seq}
@@ -148,7 +148,7 @@ func (s auditLogs) checkpoint(ctx context.Context, tenant string, refresh bool) 
 	}
 	c, ok, err := t.Checkpoint(ctx, tenant, refresh)
 	switch {
-	case errors.Is(err, journal.ErrChain):
+	case errors.Is(err, storeapi.ErrChain):
 		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAuditBroken, "The audit log does not match its last checkpoint, so it was not signed. Run granary audit verify.")
 	case err != nil:
 		return nil, err
@@ -159,7 +159,7 @@ func (s auditLogs) checkpoint(ctx context.Context, tenant string, refresh bool) 
 	if err != nil {
 		return nil, err
 	}
-	return &v1.GetCheckpointResponse{Number: c.Number, Body: c.Body, KeyId: c.KeyID, Signature: c.Signature, Hash: trail.HashOf(c), PublicKeys: keys}, nil
+	return &v1.GetCheckpointResponse{Number: c.Number, Body: c.Body, KeyId: c.KeyID, Signature: c.Signature, Hash: auditchain.HashOf(c), PublicKeys: keys}, nil
 }
 
 func (s auditLogs) verify(ctx context.Context, tenant string, later []*timestamppb.Timestamp, send func(*v1.VerifyAuditResponse) error) error {
@@ -187,7 +187,7 @@ func (s auditLogs) verify(ctx context.Context, tenant string, later []*timestamp
 	return put(&v1.VerifyAuditResponse{Items: r.Events + r.Accesses + r.Checkpoints, Report: report})
 }
 
-func encodeReport(r *trail.Report) *v1.AuditReport {
+func encodeReport(r *auditchain.Report) *v1.AuditReport {
 	out := &v1.AuditReport{MoreProblems: r.More, Journals: r.Journals, Events: r.Events, Streams: r.Streams,
 		Accesses: r.Accesses, Checkpoints: r.Checkpoints, Uncovered: r.Uncovered, LastCheckpoint: r.Last, LastCheckpointHash: r.LastHash,
 		Retired: r.Retired, FirstCheckpoint: r.First}
@@ -209,7 +209,7 @@ type tenantAudit struct{ auditLogs }
 // own returns the caller's audit scope.
 func (tenantAudit) own(ctx context.Context) string {
 	p := caller.FromContext(ctx).Principal
-	return journal.AuditScope(p.Tenant, p.TenantSince)
+	return storeapi.AuditScope(p.Tenant, p.TenantSince)
 }
 
 // ListAuditEvents implements the service.
@@ -244,7 +244,7 @@ func scopeOf(name string, life *timestamppb.Timestamp) (string, error) {
 	case !life.IsValid() || tenant == "":
 		return "", rpc.Invalid(kb.ReasonRequestInvalid, "life", "life must be one of the tenant's later_lives (its incarnations after an erasure).")
 	}
-	return journal.AuditScope(tenant, life.AsTime()), nil
+	return storeapi.AuditScope(tenant, life.AsTime()), nil
 }
 
 // later lists the later tenants of a name.
@@ -253,7 +253,7 @@ func (s operatorAudit) later(ctx context.Context, scope string) ([]*timestamppb.
 	if err != nil {
 		return nil, err
 	}
-	tenant, _ := journal.ParseAuditScope(scope)
+	tenant, _ := storeapi.ParseAuditScope(scope)
 	if tenant == "" {
 		return nil, nil
 	}

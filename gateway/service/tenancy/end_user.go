@@ -18,8 +18,8 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/answertext"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -82,7 +82,7 @@ func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest)
 	if err != nil {
 		return nil, awaitUpgrade(err)
 	}
-	receipt, err := receiptProto(journal.Receipt{Body: reply.GetReceipt()})
+	receipt, err := receiptProto(storeapi.Receipt{Body: reply.GetReceipt()})
 	return &v1.EraseEndUserResponse{Receipt: receipt}, err
 }
 
@@ -166,7 +166,7 @@ func (s erasures) readConversations(ctx context.Context, user string) (out []*v1
 	keys, err := s.conversationKeys(ctx, user)
 	for _, key := range keys {
 		data, err := s.cfg.Conversations.GetEntry(ctx, caller.FromContext(ctx).Principal.Tenant, key)
-		if errors.Is(err, journal.ErrNotFound) { // expired
+		if errors.Is(err, storeapi.ErrNotFound) { // expired
 			continue
 		}
 		var turns []struct{ Question string }

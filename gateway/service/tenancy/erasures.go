@@ -13,15 +13,15 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Receipts reads erasure receipts; [journal.ReceiptStore] satisfies it.
+// Receipts reads erasure receipts; [storeapi.ReceiptStore] satisfies it.
 type Receipts interface {
-	Receipt(ctx context.Context, tenant, name string) (journal.Receipt, error)
-	Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal.ReceiptRow, error)
+	Receipt(ctx context.Context, tenant, name string) (storeapi.Receipt, error)
+	Receipts(ctx context.Context, q storeapi.ReceiptQuery) ([]storeapi.ReceiptRow, error)
 }
 
 // erasures serves granary.v1.ErasureService and, to operators, ErasureAdminService. Receipts are immutable, so they are
@@ -34,7 +34,7 @@ func (s erasures) GetErasureReceipt(ctx context.Context, req *v1.GetErasureRecei
 		return nil, noReceipt()
 	}
 	r, err := s.cfg.Receipts.Receipt(ctx, caller.FromContext(ctx).Principal.Tenant, strings.TrimPrefix(req.GetName(), kb.ReceiptPrefix))
-	if errors.Is(err, journal.ErrNotFound) || err == nil && hidesReceipt(ctx, r) {
+	if errors.Is(err, storeapi.ErrNotFound) || err == nil && hidesReceipt(ctx, r) {
 		return nil, noReceipt()
 	}
 	if err != nil {
@@ -50,7 +50,7 @@ func noReceipt() *kb.Error {
 
 // ListErasureReceipts implements the service.
 func (s erasures) ListErasureReceipts(ctx context.Context, req *v1.ListErasureReceiptsRequest) (*v1.ListErasureReceiptsResponse, error) {
-	q := journal.ReceiptQuery{Tenant: caller.FromContext(ctx).Principal.Tenant}
+	q := storeapi.ReceiptQuery{Tenant: caller.FromContext(ctx).Principal.Tenant}
 	if name := req.GetKnowledgeBase(); name != "" {
 		id, _, err := rpc.ParseKnowledgeBase("knowledge_base", name)
 		if err != nil {
@@ -67,13 +67,13 @@ func (s erasures) ListErasureReceipts(ctx context.Context, req *v1.ListErasureRe
 
 // ListTenantErasures implements the operators' service.
 func (s erasures) ListTenantErasures(ctx context.Context, req *v1.ListTenantErasuresRequest) (*v1.ListTenantErasuresResponse, error) {
-	q := journal.ReceiptQuery{Tenant: strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix), Cluster: true}
+	q := storeapi.ReceiptQuery{Tenant: strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix), Cluster: true}
 	list, next, err := s.list(ctx, q, req.GetPageSize(), req.GetPageToken())
 	return &v1.ListTenantErasuresResponse{Receipts: list, NextPageToken: next}, err
 }
 
 // list reads a page.
-func (s erasures) list(ctx context.Context, q journal.ReceiptQuery, size int32, token string) ([]*v1.ErasureReceipt, string, error) {
+func (s erasures) list(ctx context.Context, q storeapi.ReceiptQuery, size int32, token string) ([]*v1.ErasureReceipt, string, error) {
 	after, err := rpc.ParsePageToken(token, "receipts", q.Tenant, q.KnowledgeBase)
 	if err == nil && after != "" && json.Unmarshal([]byte(after), &q.After) != nil {
 		err = rpc.InvalidPageToken()
@@ -112,7 +112,7 @@ func (s erasures) list(ctx context.Context, q journal.ReceiptQuery, size int32, 
 }
 
 // hidesReceipt reports whether a receipt is about something that access rules guarded, and the caller is subject to them.
-func hidesReceipt(ctx context.Context, row journal.Receipt) bool {
+func hidesReceipt(ctx context.Context, row storeapi.Receipt) bool {
 	if c := caller.FromContext(ctx); c.Operator.Subject != "" || c.Principal.SeesAllDocuments() {
 		return false
 	}
@@ -121,7 +121,7 @@ func hidesReceipt(ctx context.Context, row journal.Receipt) bool {
 }
 
 // visibleReceipts reads until it has q.Limit receipts that the caller may see, or there are no more.
-func (s erasures) visibleReceipts(ctx context.Context, q journal.ReceiptQuery) (out []journal.ReceiptRow, err error) {
+func (s erasures) visibleReceipts(ctx context.Context, q storeapi.ReceiptQuery) (out []storeapi.ReceiptRow, err error) {
 	for wanted := q.Limit; ; q.Limit = max(q.Limit, rpc.DefaultPage) {
 		rows, err := s.cfg.Receipts.Receipts(ctx, q)
 		if err != nil {
@@ -156,7 +156,7 @@ func PublicKeyPEM(key ed25519.PublicKey) (string, error) {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})), nil
 }
 
-func receiptProto(row journal.Receipt) (*v1.ErasureReceipt, error) {
+func receiptProto(row storeapi.Receipt) (*v1.ErasureReceipt, error) {
 	r, err := kb.ReadReceipt(row.Body)
 	if err != nil {
 		return nil, err

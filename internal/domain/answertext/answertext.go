@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Entries is the part of a [journal.TTLStore] that answers need.
+// Entries is the part of a [storeapi.TTLStore] that answers need.
 type Entries interface {
 	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
 	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
@@ -62,7 +62,7 @@ func (s Store) Get(ctx context.Context, key string) (string, error) {
 
 func (s Store) read(ctx context.Context, entry string) (string, error) {
 	value, err := s.Entries.GetEntry(ctx, s.Tenant, entry)
-	if errors.Is(err, journal.ErrNotFound) {
+	if errors.Is(err, storeapi.ErrNotFound) {
 		return "", nil
 	}
 	return string(value), err

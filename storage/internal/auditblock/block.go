@@ -15,7 +15,7 @@ import (
 
 	"github.com/klauspost/compress/flate"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Block is a row of the table access_blocks. Times are microseconds since 1970.
@@ -51,21 +51,21 @@ const (
 	version     = 1
 	textColumns = 10
 	maxInflated = 48 << 20 // a full block in which every text has its maximum length
-	maxSpan     = int64(journal.AccessBlockSpan / time.Microsecond)
+	maxSpan     = int64(storeapi.AccessBlockSpan / time.Microsecond)
 )
 
-func texts(a *journal.Access) [textColumns]*string {
+func texts(a *storeapi.Access) [textColumns]*string {
 	return [...]*string{&a.Phase, &a.Principal, &a.Credential, &a.KeyID, &a.Method, &a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason}
 }
 
-// Encode returns the block of records that follow the hash prev. It fails with [journal.ErrChain]
+// Encode returns the block of records that follow the hash prev. It fails with [storeapi.ErrChain]
 // unless each record links to the previous one and the block decodes to the same records.
-func Encode(prev []byte, records []journal.Access) (Block, error) {
-	if len(records) == 0 || len(records) > journal.AccessBlockRecords {
-		return Block{}, fmt.Errorf("auditblock: %d records, want 1 to %d", len(records), journal.AccessBlockRecords)
+func Encode(prev []byte, records []storeapi.Access) (Block, error) {
+	if len(records) == 0 || len(records) > storeapi.AccessBlockRecords {
+		return Block{}, fmt.Errorf("auditblock: %d records, want 1 to %d", len(records), storeapi.AccessBlockRecords)
 	}
 	first, last := records[0], records[len(records)-1]
-	chain := journal.Chain{Seq: first.Seq - 1, Hash: prev}
+	chain := storeapi.Chain{Seq: first.Seq - 1, Hash: prev}
 	for _, a := range records {
 		if err := chain.FollowAccess(a); err != nil {
 			return Block{}, err
@@ -73,7 +73,7 @@ func Encode(prev []byte, records []journal.Access) (Block, error) {
 	}
 	b := Block{Tenant: first.Tenant, Stream: first.Stream, First: first.Seq, Last: last.Seq}
 	if b.MinTime, b.MaxTime = timeRange(records); b.MaxTime-b.MinTime > maxSpan {
-		return Block{}, fmt.Errorf("auditblock: the records span more than %v", journal.AccessBlockSpan)
+		return Block{}, fmt.Errorf("auditblock: the records span more than %v", storeapi.AccessBlockSpan)
 	}
 	data := bytes.NewBuffer(slices.Concat([]byte{version, byte(len(prev))}, prev, last.Hash))
 	if err := deflateColumns(data, records); err != nil {
@@ -84,7 +84,7 @@ func Encode(prev []byte, records []journal.Access) (Block, error) {
 	return b, err
 }
 
-func timeRange(records []journal.Access) (earliest, latest int64) {
+func timeRange(records []storeapi.Access) (earliest, latest int64) {
 	earliest = records[0].Time.UnixMicro()
 	latest = earliest
 	for i := range records {
@@ -95,7 +95,7 @@ func timeRange(records []journal.Access) (earliest, latest int64) {
 }
 
 // deflateColumns flushes after each text column, which gives each its own Huffman code.
-func deflateColumns(out io.Writer, records []journal.Access) error {
+func deflateColumns(out io.Writer, records []storeapi.Access) error {
 	w, err := flate.NewWriter(out, flate.DefaultCompression)
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func deflateColumns(out io.Writer, records []journal.Access) error {
 	return w.Close()
 }
 
-func appendTexts(raw []byte, records []journal.Access, column int) []byte {
+func appendTexts(raw []byte, records []storeapi.Access, column int) []byte {
 	indexes := make(map[string]int64)
 	for i := range records {
 		text := *texts(&records[i])[column]
@@ -139,8 +139,8 @@ func appendTexts(raw []byte, records []journal.Access, column int) []byte {
 	return raw
 }
 
-// Decode returns the block's records with their hashes, or a [*journal.DamagedBlockError].
-func (b *Block) Decode() ([]journal.Access, error) {
+// Decode returns the block's records with their hashes, or a [*storeapi.DamagedBlockError].
+func (b *Block) Decode() ([]storeapi.Access, error) {
 	var d decoder
 	if !d.inflate(b.Data) || !d.parse(b) || !d.link() {
 		return nil, b.damaged()
@@ -149,7 +149,7 @@ func (b *Block) Decode() ([]journal.Access, error) {
 }
 
 func (b *Block) damaged() error {
-	return &journal.DamagedBlockError{Stream: b.Stream, First: b.First, Last: b.Last}
+	return &storeapi.DamagedBlockError{Stream: b.Stream, First: b.First, Last: b.Last}
 }
 
 // Trim returns the block without its records up to and including upTo, which is in [First, Last).
@@ -165,7 +165,7 @@ func (b *Block) Trim(upTo int64) (Block, error) {
 // decoder inflates, parses and links a block. A query skips the later steps for a block without a
 // match. The decoder reuses its buffers for the next block.
 type decoder struct {
-	records    []journal.Access
+	records    []storeapi.Access
 	prev, last []byte // hashes
 
 	inflater  io.Reader
@@ -176,7 +176,7 @@ type decoder struct {
 
 // parse reads the records without their hashes, and reports whether the block is well-formed.
 func (d *decoder) parse(b *Block) bool {
-	if b.First < 1 || b.Last < b.First || b.Last-b.First >= journal.AccessBlockRecords {
+	if b.First < 1 || b.Last < b.First || b.Last-b.First >= storeapi.AccessBlockRecords {
 		return false
 	}
 	n := int(b.Last - b.First + 1)
@@ -184,7 +184,7 @@ func (d *decoder) parse(b *Block) bool {
 	var t int64
 	for i := range d.records {
 		t += d.number()
-		d.records[i] = journal.Access{Tenant: b.Tenant, Stream: b.Stream, Seq: b.First + int64(i), Time: time.UnixMicro(t).UTC()}
+		d.records[i] = storeapi.Access{Tenant: b.Tenant, Stream: b.Stream, Seq: b.First + int64(i), Time: time.UnixMicro(t).UTC()}
 	}
 	for i := range d.records {
 		d.records[i].Duration = time.Duration(d.number()) * time.Microsecond
@@ -204,11 +204,11 @@ func (d *decoder) parse(b *Block) bool {
 }
 
 func (d *decoder) inflate(data []byte) bool {
-	if len(data) < 2 || data[0] != version || len(data) < 2+int(data[1])+journal.HashSize {
+	if len(data) < 2 || data[0] != version || len(data) < 2+int(data[1])+storeapi.HashSize {
 		return false
 	}
 	d.prev, data = data[2:2+int(data[1])], data[2+int(data[1]):]
-	d.last, data = data[:journal.HashSize], data[journal.HashSize:]
+	d.last, data = data[:storeapi.HashSize], data[storeapi.HashSize:]
 	compressed := bytes.NewReader(data)
 	if r, ok := d.inflater.(flate.Resetter); !ok || r.Reset(compressed, nil) != nil {
 		d.inflater = flate.NewReader(compressed)
@@ -251,7 +251,7 @@ func (d *decoder) text(known *[]string) string {
 func (d *decoder) link() bool {
 	hash := d.prev
 	for i := range d.records {
-		hash = journal.LinkAccess(hash, d.records[i])
+		hash = storeapi.LinkAccess(hash, d.records[i])
 		d.records[i].Hash = hash
 	}
 	return bytes.Equal(hash, d.last)

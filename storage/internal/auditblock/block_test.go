@@ -9,23 +9,23 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // stream returns n chained records, one every step.
-func stream(n int, step time.Duration) []journal.Access {
-	list := make([]journal.Access, n)
+func stream(n int, step time.Duration) []storeapi.Access {
+	list := make([]storeapi.Access, n)
 	var prev []byte
 	for i := range list {
-		a := journal.Access{Tenant: "acme", Stream: "n#1", Seq: int64(i + 1), Time: time.Unix(1e9, 0).UTC().Add(time.Duration(i) * step),
+		a := storeapi.Access{Tenant: "acme", Stream: "n#1", Seq: int64(i + 1), Time: time.Unix(1e9, 0).UTC().Add(time.Duration(i) * step),
 			Principal: fmt.Sprint("user", i%3), Method: "m", RequestID: fmt.Sprint("r", i), Code: "ok", Duration: time.Duration(i) * time.Millisecond, Count: 1}
-		a.Hash = journal.LinkAccess(prev, a)
+		a.Hash = storeapi.LinkAccess(prev, a)
 		list[i], prev = a, a.Hash
 	}
 	return list
 }
 
-func encode(t testing.TB, list []journal.Access, from, to int) Block {
+func encode(t testing.TB, list []storeapi.Access, from, to int) Block {
 	t.Helper()
 	var prev []byte
 	if from > 0 {
@@ -39,9 +39,9 @@ func encode(t testing.TB, list []journal.Access, from, to int) Block {
 }
 
 // wantSameOrDamaged allows the same records, because DEFLATE ignores its padding bits.
-func wantSameOrDamaged(t *testing.T, b Block, want []journal.Access) {
+func wantSameOrDamaged(t *testing.T, b Block, want []storeapi.Access) {
 	t.Helper()
-	if got, err := b.Decode(); !errors.Is(err, journal.ErrChain) && !reflect.DeepEqual(got, want) {
+	if got, err := b.Decode(); !errors.Is(err, storeapi.ErrChain) && !reflect.DeepEqual(got, want) {
 		t.Fatalf("decoded %+v, %v", got, err)
 	}
 }
@@ -71,7 +71,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 func TestEncodeRejectsBlocksThatQueriesWouldMiss(t *testing.T) {
-	for _, list := range [][]journal.Access{nil, stream(journal.AccessBlockRecords+1, 0), stream(2, journal.AccessBlockSpan+time.Microsecond)} {
+	for _, list := range [][]storeapi.Access{nil, stream(storeapi.AccessBlockRecords+1, 0), stream(2, storeapi.AccessBlockSpan+time.Microsecond)} {
 		if _, err := Encode(nil, list); err == nil {
 			t.Errorf("encoded %d records", len(list))
 		}
@@ -80,7 +80,7 @@ func TestEncodeRejectsBlocksThatQueriesWouldMiss(t *testing.T) {
 
 // tables is a Source in memory. It compacts the next block before one of the reads.
 type tables struct {
-	rows           []journal.Access
+	rows           []storeapi.Access
 	blocks         []Block // in the order of both time and sequence
 	pending        []Block
 	reads, compact int
@@ -90,7 +90,7 @@ type tables struct {
 func (s *tables) beforeRead() {
 	if s.reads++; s.reads == s.compact {
 		s.blocks = append(s.blocks, s.pending...)
-		s.rows = slices.DeleteFunc(s.rows, func(a journal.Access) bool { return a.Seq <= s.blocks[len(s.blocks)-1].Last })
+		s.rows = slices.DeleteFunc(s.rows, func(a storeapi.Access) bool { return a.Seq <= s.blocks[len(s.blocks)-1].Last })
 	}
 }
 
@@ -99,14 +99,14 @@ func first[T any](list []T, limit int, keep func(T) bool) []T {
 	return list[:min(limit, len(list))]
 }
 
-func (s *tables) RowsByTime(_ context.Context, q journal.AccessQuery) ([]journal.Access, error) {
+func (s *tables) RowsByTime(_ context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error) {
 	s.beforeRead()
-	return first(s.rows, q.Limit, func(journal.Access) bool { return true }), nil
+	return first(s.rows, q.Limit, func(storeapi.Access) bool { return true }), nil
 }
 
-func (s *tables) RowsBySeq(_ context.Context, _, _ string, after, upTo int64, limit int) ([]journal.Access, error) {
+func (s *tables) RowsBySeq(_ context.Context, _, _ string, after, upTo int64, limit int) ([]storeapi.Access, error) {
 	s.beforeRead()
-	return first(s.rows, limit, func(a journal.Access) bool { return a.Seq > after && a.Seq <= upTo }), nil
+	return first(s.rows, limit, func(a storeapi.Access) bool { return a.Seq > after && a.Seq <= upTo }), nil
 }
 
 func (s *tables) BlocksByTime(_ context.Context, q Query) ([]Block, error) {
@@ -131,7 +131,7 @@ func TestINV16_CompactionBetweenAnyTwoReadsChangesNoPage(t *testing.T) {
 					return &tables{rows: slices.Clone(list[3:stored]), blocks: []Block{done}, pending: []Block{pending}, compact: read}
 				}
 				bySeq, err1 := Stream(t.Context(), source(), "acme", "n#1", 0, limit)
-				byTime, err2 := List(t.Context(), source(), journal.AccessQuery{Tenant: "acme", Limit: limit})
+				byTime, err2 := List(t.Context(), source(), storeapi.AccessQuery{Tenant: "acme", Limit: limit})
 				if want := list[:min(limit, stored)]; !reflect.DeepEqual(bySeq, want) || !reflect.DeepEqual(byTime, want) {
 					t.Fatalf("%d of %d, compacted before read %d: got %d and %d records, %v, %v", limit, stored, read, len(bySeq), len(byTime), err1, err2)
 				}
@@ -145,7 +145,7 @@ func TestO3_PageReadsOnlyBlocksOfItsTimeRange(t *testing.T) {
 	for from := 0; from < len(list); from += 5 {
 		s.blocks = append(s.blocks, encode(t, list, from, from+5))
 	}
-	page, err := List(t.Context(), s, journal.AccessQuery{Tenant: "acme", From: list[22].Time, Limit: 5})
+	page, err := List(t.Context(), s, storeapi.AccessQuery{Tenant: "acme", From: list[22].Time, Limit: 5})
 	if err != nil || !reflect.DeepEqual(page, list[22:27]) || s.fetched != 2 {
 		t.Fatalf("%d records from %d blocks, %v", len(page), s.fetched, err)
 	}

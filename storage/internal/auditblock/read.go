@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Compaction moves records from rows to blocks while others read. Readers need no snapshot: they
@@ -16,10 +16,10 @@ import (
 
 // Source reads the tables of one store.
 type Source interface {
-	// RowsByTime is [journal.AuditStore.Accesses] for the records that are not compacted.
-	RowsByTime(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error)
+	// RowsByTime is [storeapi.AuditStore.Accesses] for the records that are not compacted.
+	RowsByTime(ctx context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error)
 	// RowsBySeq lists up to limit uncompacted records with after < Seq <= upTo, in order.
-	RowsBySeq(ctx context.Context, tenant, stream string, after, upTo int64, limit int) ([]journal.Access, error)
+	RowsBySeq(ctx context.Context, tenant, stream string, after, upTo int64, limit int) ([]storeapi.Access, error)
 	// BlocksByTime lists the blocks that q selects.
 	BlocksByTime(ctx context.Context, q Query) ([]Block, error)
 	// BlocksBySeq lists up to limit blocks with Last > after, ordered by Last.
@@ -57,8 +57,8 @@ func (q Query) SQL() (string, []any) {
 // maxBatch is the largest number of blocks that one statement reads.
 const maxBatch = 32
 
-// List implements [journal.AuditStore.Accesses].
-func List(ctx context.Context, src Source, q journal.AccessQuery) ([]journal.Access, error) {
+// List implements [storeapi.AuditStore.Accesses].
+func List(ctx context.Context, src Source, q storeapi.AccessQuery) ([]storeapi.Access, error) {
 	if q.Limit <= 0 {
 		return nil, nil
 	}
@@ -86,13 +86,13 @@ func List(ctx context.Context, src Source, q journal.AccessQuery) ([]journal.Acc
 
 // page collects the first records of a query.
 type page struct {
-	query   journal.AccessQuery
-	records []journal.Access
+	query   storeapi.AccessQuery
+	records []storeapi.Access
 	blocks  Query // selects the unread blocks that can still change the page
 	decoder decoder
 }
 
-func newPage(q journal.AccessQuery, rows []journal.Access) *page {
+func newPage(q storeapi.AccessQuery, rows []storeapi.Access) *page {
 	// Half of the range leaves room to add a block's span.
 	p := &page{query: q, records: rows, blocks: Query{Tenant: q.Tenant, From: math.MinInt64 / 2, To: math.MaxInt64 / 2, NewestFirst: q.NewestFirst, Limit: 2}}
 	b := &p.blocks
@@ -163,13 +163,13 @@ func (p *page) add(b *Block) error {
 	return nil
 }
 
-func (p *page) matches(a journal.Access) bool {
+func (p *page) matches(a storeapi.Access) bool {
 	q, t := &p.query, a.Time.UnixMicro()
 	return t >= p.blocks.From && t <= p.blocks.To && (q.Principal == "" || a.Principal == q.Principal) && (q.Method == "" || a.Method == q.Method) &&
-		(q.After.Stream == "" || p.compare(a, journal.Access{Time: q.After.Time, Stream: q.After.Stream, Seq: q.After.Seq}) > 0)
+		(q.After.Stream == "" || p.compare(a, storeapi.Access{Time: q.After.Time, Stream: q.After.Stream, Seq: q.After.Seq}) > 0)
 }
 
-func (p *page) compare(a, b journal.Access) int {
+func (p *page) compare(a, b storeapi.Access) int {
 	order := cmp.Or(cmp.Compare(a.Time.UnixMicro(), b.Time.UnixMicro()), strings.Compare(a.Stream, b.Stream), cmp.Compare(a.Seq, b.Seq))
 	if p.query.NewestFirst {
 		return -order
@@ -177,13 +177,13 @@ func (p *page) compare(a, b journal.Access) int {
 	return order
 }
 
-func isCopy(a, b journal.Access) bool {
-	return a.Seq == b.Seq && bytes.Equal(a.Hash, b.Hash) && bytes.Equal(journal.AppendAccess(nil, a), journal.AppendAccess(nil, b))
+func isCopy(a, b storeapi.Access) bool {
+	return a.Seq == b.Seq && bytes.Equal(a.Hash, b.Hash) && bytes.Equal(storeapi.AppendAccess(nil, a), storeapi.AppendAccess(nil, b))
 }
 
-// Stream implements [journal.AuditStore.StreamAccesses]. A row that has the number of a compacted
+// Stream implements [storeapi.AuditStore.StreamAccesses]. A row that has the number of a compacted
 // record precedes that record, so that it cannot hide from verification.
-func Stream(ctx context.Context, src Source, tenant, stream string, after int64, limit int) ([]journal.Access, error) {
+func Stream(ctx context.Context, src Source, tenant, stream string, after int64, limit int) ([]storeapi.Access, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
@@ -202,7 +202,7 @@ func Stream(ctx context.Context, src Source, tenant, stream string, after int64,
 	if err != nil {
 		return nil, err
 	}
-	if !complete && !slices.ContainsFunc(rows, func(a journal.Access) bool { return a.Seq == next }) {
+	if !complete && !slices.ContainsFunc(rows, func(a storeapi.Access) bool { return a.Seq == next }) {
 		// The next record may have been compacted between the two reads.
 		if compacted, complete, err = readBlocks(ctx, src, tenant, stream, after, limit); err != nil {
 			return nil, err
@@ -211,17 +211,17 @@ func Stream(ctx context.Context, src Source, tenant, stream string, after int64,
 			upTo = compacted[len(compacted)-1].Seq
 		}
 	}
-	page := slices.DeleteFunc(append(rows, compacted...), func(a journal.Access) bool { return a.Seq > upTo })
-	slices.SortStableFunc(page, func(a, b journal.Access) int { return cmp.Compare(a.Seq, b.Seq) })
+	page := slices.DeleteFunc(append(rows, compacted...), func(a storeapi.Access) bool { return a.Seq > upTo })
+	slices.SortStableFunc(page, func(a, b storeapi.Access) int { return cmp.Compare(a.Seq, b.Seq) })
 	page = slices.CompactFunc(page, isCopy)
 	return page[:min(limit, len(page))], nil
 }
 
 // readBlocks returns up to limit compacted records with Seq > after. complete reports that the page
 // ends with them, because it is full or a damaged block follows.
-func readBlocks(ctx context.Context, src Source, tenant, stream string, after int64, limit int) (page []journal.Access, complete bool, err error) {
+func readBlocks(ctx context.Context, src Source, tenant, stream string, after int64, limit int) (page []storeapi.Access, complete bool, err error) {
 	for last := after; ; {
-		batch := min((limit-len(page))/journal.AccessBlockRecords+1, maxBatch)
+		batch := min((limit-len(page))/storeapi.AccessBlockRecords+1, maxBatch)
 		blocks, err := src.BlocksBySeq(ctx, tenant, stream, last, batch)
 		if err != nil {
 			return nil, false, err

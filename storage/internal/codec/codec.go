@@ -1,6 +1,6 @@
 // Package codec is the stored form of states and vectors, the same in every
 // store: packed where that pays, with a checksum that is verified when read.
-// Damage is journal.ErrCorrupt.
+// Damage is storeapi.ErrCorrupt.
 package codec
 
 import (
@@ -16,7 +16,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // packMin is the size from which packing a state is tried, in bytes.
@@ -95,7 +95,7 @@ func (c *Codec) Deflate(dst, b []byte) []byte {
 func (c *Codec) InflateTo(dst, packed []byte) ([]byte, error) {
 	b, err := c.dec.DecodeAll(packed, dst)
 	if err != nil {
-		return nil, fmt.Errorf("%w: unpack: %w", journal.ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: unpack: %w", storeapi.ErrCorrupt, err)
 	}
 	return b, nil
 }
@@ -106,11 +106,11 @@ func (c *Codec) Unpack(stored []byte, packed bool, sum uint32) ([]byte, error) {
 	if packed {
 		var err error
 		if b, err = c.dec.DecodeAll(stored, nil); err != nil {
-			return nil, fmt.Errorf("%w: unpack: %w", journal.ErrCorrupt, err)
+			return nil, fmt.Errorf("%w: unpack: %w", storeapi.ErrCorrupt, err)
 		}
 	}
 	if c.Sum(b) != sum {
-		return nil, fmt.Errorf("%w: checksum mismatch", journal.ErrCorrupt)
+		return nil, fmt.Errorf("%w: checksum mismatch", storeapi.ErrCorrupt)
 	}
 	return b, nil
 }
@@ -127,7 +127,7 @@ const (
 )
 
 // Vectors is the stored form of v: as it was encrypted, or packed here.
-func (c *Codec) Vectors(v *journal.Vectors) ([]byte, error) {
+func (c *Codec) Vectors(v *storeapi.Vectors) ([]byte, error) {
 	if v.Sealed == nil {
 		return c.PackVectors(v.Data)
 	}
@@ -138,7 +138,7 @@ func (c *Codec) Vectors(v *journal.Vectors) ([]byte, error) {
 }
 
 // ReadVectors sets v to what is stored; b may change after it returns.
-func (c *Codec) ReadVectors(v *journal.Vectors, b []byte) (err error) {
+func (c *Codec) ReadVectors(v *storeapi.Vectors, b []byte) (err error) {
 	if Sealed(b) {
 		v.Sealed = bytes.Clone(b)
 		return nil
@@ -147,12 +147,12 @@ func (c *Codec) ReadVectors(v *journal.Vectors, b []byte) (err error) {
 	return err
 }
 
-// VectorPage makes a page of journal.ChunkStore.ListVectors from the rows read, without the empty ones.
-func VectorPage(rows []journal.Vectors, limit int) (page []journal.Vectors, next string) {
+// VectorPage makes a page of storeapi.ChunkStore.ListVectors from the rows read, without the empty ones.
+func VectorPage(rows []storeapi.Vectors, limit int) (page []storeapi.Vectors, next string) {
 	if len(rows) > 0 && len(rows) == limit {
 		next = rows[limit-1].Hash
 	}
-	return slices.DeleteFunc(rows, func(v journal.Vectors) bool { return v.Data == nil && v.Sealed == nil }), next
+	return slices.DeleteFunc(rows, func(v storeapi.Vectors) bool { return v.Data == nil && v.Sealed == nil }), next
 }
 
 // PackVectors encodes windows of equal dimension.
@@ -194,11 +194,11 @@ func readFloats(w []float32, b []byte) {
 // UnpackVectors decodes and verifies; the windows share one array.
 func (c *Codec) UnpackVectors(b []byte) ([][]float32, error) {
 	if len(b) < vectorHead+vectorTail || b[0] != vectorFormat && b[0] != stepsFormat {
-		return nil, fmt.Errorf("%w: vectors: unknown layout", journal.ErrCorrupt)
+		return nil, fmt.Errorf("%w: vectors: unknown layout", storeapi.ErrCorrupt)
 	}
 	body, tail := b[:len(b)-vectorTail], b[len(b)-vectorTail:]
 	if c.Sum(body) != binary.LittleEndian.Uint32(tail) {
-		return nil, fmt.Errorf("%w: vectors: checksum mismatch", journal.ErrCorrupt)
+		return nil, fmt.Errorf("%w: vectors: checksum mismatch", storeapi.ErrCorrupt)
 	}
 	windows := int(binary.LittleEndian.Uint16(body[2:]))
 	dims := int(binary.LittleEndian.Uint32(body[4:]))
@@ -207,7 +207,7 @@ func (c *Codec) UnpackVectors(b []byte) ([][]float32, error) {
 		size, read = StepLen+dims, readSteps
 	}
 	if len(body)-vectorHead != windows*size {
-		return nil, fmt.Errorf("%w: vectors: length differs from %d × %d", journal.ErrCorrupt, windows, dims)
+		return nil, fmt.Errorf("%w: vectors: length differs from %d × %d", storeapi.ErrCorrupt, windows, dims)
 	}
 	flat := make([]float32, windows*dims)
 	out := make([][]float32, windows)
@@ -234,7 +234,7 @@ func UnpackHeadings(s string) ([]string, error) {
 	}
 	var h []string
 	if err := json.Unmarshal([]byte(s), &h); err != nil {
-		return nil, fmt.Errorf("%w: headings of a chunk: %w", journal.ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: headings of a chunk: %w", storeapi.ErrCorrupt, err)
 	}
 	return h, nil
 }

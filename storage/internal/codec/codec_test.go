@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func newCodec(t testing.TB) *Codec {
@@ -26,7 +26,7 @@ func TestStatesComeBackAndDamageIsNoticed(t *testing.T) {
 		if err != nil || !bytes.Equal(in, out) {
 			t.Errorf("%d bytes: %v", len(in), err)
 		}
-		if _, err := c.Unpack(stored, packed, c.Sum(in)+1); !errors.Is(err, journal.ErrCorrupt) {
+		if _, err := c.Unpack(stored, packed, c.Sum(in)+1); !errors.Is(err, storeapi.ErrCorrupt) {
 			t.Errorf("%d bytes with another checksum: %v", len(in), err)
 		}
 	}
@@ -49,7 +49,7 @@ func TestVectorsComeBackAndAnyFlippedByteIsNoticed(t *testing.T) {
 	for i := range stored {
 		bad := slices.Clone(stored)
 		bad[i] ^= 0x10
-		if _, err := c.UnpackVectors(bad); !errors.Is(err, journal.ErrCorrupt) {
+		if _, err := c.UnpackVectors(bad); !errors.Is(err, storeapi.ErrCorrupt) {
 			t.Errorf("byte %d flipped: %v", i, err)
 		}
 	}
@@ -66,7 +66,7 @@ func FuzzUnpackVectors(f *testing.F) {
 	}
 	f.Add(good)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if _, err := c.UnpackVectors(data); err != nil && !errors.Is(err, journal.ErrCorrupt) {
+		if _, err := c.UnpackVectors(data); err != nil && !errors.Is(err, storeapi.ErrCorrupt) {
 			t.Errorf("%v", err)
 		}
 	})

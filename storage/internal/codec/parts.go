@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Parts is something that is stored in a row, or in numbered parts beside it.
@@ -38,7 +38,7 @@ type partReader struct {
 	err        error
 }
 
-// Open reads the parts in order. The reader fails with journal.ErrCorrupt where one is
+// Open reads the parts in order. The reader fails with storeapi.ErrCorrupt where one is
 // missing, and at the end if the checksum is another and they are not sealed.
 func (c *Codec) Open(p Parts) io.ReadCloser {
 	r := &partReader{Parts: p, codec: c, rest: p.Inline, read: c.Sum(p.Inline)}
@@ -57,7 +57,7 @@ func (r *partReader) ask(buf []byte) {
 	go func() {
 		data, err := r.Fetch(n, buf)
 		if err == nil && len(data) == 0 {
-			err = fmt.Errorf("%w: %s has missing parts", journal.ErrCorrupt, r.Name)
+			err = fmt.Errorf("%w: %s has missing parts", storeapi.ErrCorrupt, r.Name)
 		}
 		done <- fetched{data, err}
 	}()
@@ -76,7 +76,7 @@ func (r *partReader) Read(p []byte) (int, error) {
 func (r *partReader) next() error {
 	if len(r.coming) == 0 {
 		if !r.sealed && r.read != r.Sum {
-			return fmt.Errorf("%w: %s", journal.ErrCorrupt, r.Name)
+			return fmt.Errorf("%w: %s", storeapi.ErrCorrupt, r.Name)
 		}
 		return io.EOF
 	}

@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// stepsFormat is the layout of vectors that journal.Quantize made. Head and checksum are those of
+// stepsFormat is the layout of vectors that storeapi.Quantize made. Head and checksum are those of
 // vectorFormat; a window is its step (f32) and an int8 for each dimension.
 const stepsFormat = 2
 

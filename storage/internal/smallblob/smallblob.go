@@ -8,20 +8,20 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // Store is the part of a store that this package uses.
 type Store interface {
-	journal.SealedStore
-	CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error)
+	storeapi.SealedStore
+	CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWriter, error)
 }
 
 // Encoder fills in the stored form of content. to has its id already.
-type Encoder func(to *Buffer, content []byte) (journal.BlobInfo, error)
+type Encoder func(to *Buffer, content []byte) (storeapi.BlobInfo, error)
 
 // Plain is the Encoder of a store without encryption.
-func Plain(to *Buffer, content []byte) (journal.BlobInfo, error) {
+func Plain(to *Buffer, content []byte) (storeapi.BlobInfo, error) {
 	to.Blob.Size, to.Blob.SHA256, to.Blob.Data = int64(len(content)), checksum(content), content
 	return to.Blob.BlobInfo, nil
 }
@@ -31,12 +31,12 @@ func checksum(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Put implements [journal.BlobStore.PutBlobs]. The ids of small blobs ascend, so that they share index pages.
-func Put(ctx context.Context, s Store, tenant string, contents [][]byte, encode Encoder) (infos []journal.BlobInfo, err error) {
-	infos = make([]journal.BlobInfo, len(contents))
-	small := make([]journal.SmallBlob, 0, len(contents))
+// Put implements [storeapi.BlobStore.PutBlobs]. The ids of small blobs ascend, so that they share index pages.
+func Put(ctx context.Context, s Store, tenant string, contents [][]byte, encode Encoder) (infos []storeapi.BlobInfo, err error) {
+	infos = make([]storeapi.BlobInfo, len(contents))
+	small := make([]storeapi.SmallBlob, 0, len(contents))
 	for i, content := range contents {
-		if len(content) > journal.MaxSmallBlob {
+		if len(content) > storeapi.MaxSmallBlob {
 			infos[i], err = stream(ctx, s, tenant, content)
 		} else {
 			var to Buffer
@@ -54,19 +54,19 @@ func Put(ctx context.Context, s Store, tenant string, contents [][]byte, encode 
 	return infos, nil
 }
 
-func stream(ctx context.Context, s Store, tenant string, content []byte) (journal.BlobInfo, error) {
+func stream(ctx context.Context, s Store, tenant string, content []byte) (storeapi.BlobInfo, error) {
 	w, err := s.CreateBlob(ctx, tenant)
 	if err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	defer w.Abort()
 	if _, err := w.Write(content); err != nil {
-		return journal.BlobInfo{}, err
+		return storeapi.BlobInfo{}, err
 	}
 	return w.Commit(ctx)
 }
 
-// Read implements [journal.BlobStore.ReadBlobs] for a store without encryption.
+// Read implements [storeapi.BlobStore.ReadBlobs] for a store without encryption.
 func Read(ctx context.Context, s Store, tenant string, ids []string) (map[string][]byte, error) {
 	blobs, err := s.SmallBlobs(ctx, tenant, ids)
 	out := make(map[string][]byte, len(blobs))
@@ -78,8 +78,8 @@ func Read(ctx context.Context, s Store, tenant string, ids []string) (map[string
 	return out, err
 }
 
-// Buffer is a [journal.SealedBlobWriter] that keeps its blob in memory.
-type Buffer struct{ Blob journal.SmallBlob }
+// Buffer is a [storeapi.SealedBlobWriter] that keeps its blob in memory.
+type Buffer struct{ Blob storeapi.SmallBlob }
 
 // Write implements io.Writer.
 func (b *Buffer) Write(p []byte) (int, error) {
@@ -87,14 +87,14 @@ func (b *Buffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// ID implements journal.SealedBlobWriter.
+// ID implements storeapi.SealedBlobWriter.
 func (b *Buffer) ID() string { return b.Blob.ID }
 
-// CommitSealed implements journal.SealedBlobWriter.
+// CommitSealed implements storeapi.SealedBlobWriter.
 func (b *Buffer) CommitSealed(_ context.Context, size int64, note []byte) error {
 	b.Blob.Size, b.Blob.Note = size, note
 	return nil
 }
 
-// Abort implements journal.SealedBlobWriter.
+// Abort implements storeapi.SealedBlobWriter.
 func (*Buffer) Abort() {}

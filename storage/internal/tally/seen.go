@@ -1,6 +1,6 @@
 package tally
 
-import "granary.dev/granary/internal/domain/journal"
+import "granary.dev/granary/internal/domain/storeapi"
 
 const (
 	// month is for how many days somebody who called counts as active.
@@ -11,14 +11,14 @@ const (
 
 // Seen is on which days somebody called: the last one, and those of the 63 before it.
 type Seen struct {
-	Last journal.Day
+	Last storeapi.Day
 	Days uint64 // bit i: called i days before the last one; 0: never
 }
 
 // Mark notes a day. If it is new, the user becomes one of the active users of the months that
 // end on the days from … to (of none when to is before from): those that no other day of theirs
 // is in. Days that come too late to tell are taken as known.
-func (s *Seen) Mark(day journal.Day) (from, to journal.Day, fresh bool) {
+func (s *Seen) Mark(day storeapi.Day) (from, to storeapi.Day, fresh bool) {
 	from, to = day, day+month-1
 	switch back := s.Last - day; {
 	case s.Days == 0:

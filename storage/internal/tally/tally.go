@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // columns are the sums of a day as tables have them, in the order of [Values].
@@ -18,13 +18,13 @@ var columns = [...]string{"calls", "failed", "searches", "users", "month_users",
 	"ratings", "rating_sum"}
 
 // Values are the fields of a day's usage.
-func Values(u *journal.Usage) []*int64 {
+func Values(u *storeapi.Usage) []*int64 {
 	return []*int64{&u.Calls, &u.Failed, &u.Searches, &u.Users, &u.MonthUsers, &u.KnowledgeBases, &u.Begun, &u.Filled, &u.FillMillis, &u.Documents, &u.DocumentMillis,
 		&u.Ratings, &u.RatingSum}
 }
 
 // Fields returns the destinations of a row that has a day and its [Columns].
-func Fields(u *journal.DayUsage) []any {
+func Fields(u *storeapi.DayUsage) []any {
 	dest := []any{&u.Day}
 	for _, v := range Values(&u.Usage) {
 		dest = append(dest, v)
@@ -51,7 +51,7 @@ const (
 // Row is a day of a tenant.
 type Row struct {
 	Tenant string
-	journal.DayUsage
+	storeapi.DayUsage
 }
 
 // User is somebody of a tenant.
@@ -59,20 +59,20 @@ type User struct{ Tenant, Hash string }
 
 type place struct {
 	tenant string
-	day    journal.Day
+	day    storeapi.Day
 }
 
 // Counter sums records up.
 type Counter struct {
-	days  map[place]*journal.Usage
-	users map[User]map[journal.Day]bool
+	days  map[place]*storeapi.Usage
+	users map[User]map[storeapi.Day]bool
 }
 
 // Tenants names the tenants that records are of.
-func Tenants(list []journal.Access) []string {
+func Tenants(list []storeapi.Access) []string {
 	seen := make(map[string]bool)
 	for i := range list {
-		if t, _ := journal.ParseAuditScope(list[i].Tenant); t != "" {
+		if t, _ := storeapi.ParseAuditScope(list[i].Tenant); t != "" {
 			seen[t] = true
 		}
 	}
@@ -82,26 +82,26 @@ func Tenants(list []journal.Access) []string {
 // Count begins with records that are new. Those of before a tenant's end, if it has one, are
 // counted as nobody's. Those that come so late that nobody may know any more who called on their
 // day count no users.
-func Count(list []journal.Access, ended map[string]time.Time, now time.Time) *Counter {
-	known := journal.DayOf(now) - (Kept - month)
-	c := &Counter{make(map[place]*journal.Usage), make(map[User]map[journal.Day]bool)}
+func Count(list []storeapi.Access, ended map[string]time.Time, now time.Time) *Counter {
+	known := storeapi.DayOf(now) - (Kept - month)
+	c := &Counter{make(map[place]*storeapi.Usage), make(map[User]map[storeapi.Day]bool)}
 	for i := range list {
 		a := &list[i]
-		tenant, _ := journal.ParseAuditScope(a.Tenant)
-		if tenant == "" || a.Credential == operators || a.Phase == journal.PhaseSummary {
+		tenant, _ := storeapi.ParseAuditScope(a.Tenant)
+		if tenant == "" || a.Credential == operators || a.Phase == storeapi.PhaseSummary {
 			continue
 		}
-		day, gone := journal.DayOf(a.Time), a.Time.Before(ended[tenant])
+		day, gone := storeapi.DayOf(a.Time), a.Time.Before(ended[tenant])
 		if gone {
 			tenant = ""
 		}
-		if a.Phase != journal.PhaseOpen { // its end will count
+		if a.Phase != storeapi.PhaseOpen { // its end will count
 			c.call(c.day(tenant, day), a)
 		}
 		if len(a.User) > 0 && !gone && day >= known {
 			u := User{tenant, string(a.User)}
 			if c.users[u] == nil {
-				c.users[u] = make(map[journal.Day]bool)
+				c.users[u] = make(map[storeapi.Day]bool)
 			}
 			c.users[u][day] = true
 		}
@@ -109,15 +109,15 @@ func Count(list []journal.Access, ended map[string]time.Time, now time.Time) *Co
 	return c
 }
 
-func (c *Counter) day(tenant string, day journal.Day) *journal.Usage {
+func (c *Counter) day(tenant string, day storeapi.Day) *storeapi.Usage {
 	p := place{tenant, day}
 	if c.days[p] == nil {
-		c.days[p] = new(journal.Usage)
+		c.days[p] = new(storeapi.Usage)
 	}
 	return c.days[p]
 }
 
-func (c *Counter) call(u *journal.Usage, a *journal.Access) {
+func (c *Counter) call(u *storeapi.Usage, a *storeapi.Access) {
 	u.Calls++
 	switch a.Code {
 	case "internal", "unavailable", "unknown", "data_loss", "deadline_exceeded":
@@ -164,7 +164,7 @@ func (c *Counter) Active(u User, s *Seen) {
 func (c *Counter) Rows() []Row {
 	out := make([]Row, 0, len(c.days))
 	for p, u := range c.days {
-		out = append(out, Row{p.tenant, journal.DayUsage{Day: p.day, Usage: *u}})
+		out = append(out, Row{p.tenant, storeapi.DayUsage{Day: p.day, Usage: *u}})
 	}
 	slices.SortFunc(out, func(a, b Row) int { return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Day, b.Day)) })
 	return out

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // F2: whatever order the days of users come in, and however often, each counts once in its day
@@ -15,29 +15,29 @@ func TestF2_ActiveUsersAreCountedOnce(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		c, known := Count(nil, nil, time.Time{}), make(map[User]*Seen)
-		days := make(map[User]map[journal.Day]bool)
-		at := journal.Day(20_000)
+		days := make(map[User]map[storeapi.Day]bool)
+		at := storeapi.Day(20_000)
 		for range 200 {
-			at += journal.Day(r.IntN(4) / 3 * r.IntN(50))
-			u, day := User{"acme", string(rune('a' + r.IntN(3)))}, at-journal.Day(r.IntN(Kept-month+1))
+			at += storeapi.Day(r.IntN(4) / 3 * r.IntN(50))
+			u, day := User{"acme", string(rune('a' + r.IntN(3)))}, at-storeapi.Day(r.IntN(Kept-month+1))
 			if known[u] == nil {
-				known[u], days[u] = new(Seen), make(map[journal.Day]bool)
+				known[u], days[u] = new(Seen), make(map[storeapi.Day]bool)
 			}
 			if s := known[u]; s.Days != 0 && s.Last-day > Kept-month {
 				continue
 			}
 			days[u][day] = true
-			c.users = map[User]map[journal.Day]bool{u: {day: true}}
+			c.users = map[User]map[storeapi.Day]bool{u: {day: true}}
 			c.Active(u, known[u])
 			if !c.Known(u, *known[u]) {
 				t.Fatalf("seed %d: day %d is not known", seed, day)
 			}
 		}
-		for d := journal.Day(19_900); d <= at+month; d++ {
+		for d := storeapi.Day(19_900); d <= at+month; d++ {
 			var users, monthly int64
 			for _, of := range days {
 				in := false
-				for back := range journal.Day(month) {
+				for back := range storeapi.Day(month) {
 					in = in || of[d-back]
 				}
 				if in {
@@ -58,27 +58,27 @@ func TestF2_ActiveUsersAreCountedOnce(t *testing.T) {
 // tenants that are gone are not the tenant's.
 func TestF2_CallsAreCountedByTheirAnswers(t *testing.T) {
 	noon := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
-	call := func(tenant, credential, phase, method, code string, at time.Time) journal.Access {
-		return journal.Access{Tenant: tenant, Credential: credential, Phase: phase, Method: method, Code: code, Time: at}
+	call := func(tenant, credential, phase, method, code string, at time.Time) storeapi.Access {
+		return storeapi.Access{Tenant: tenant, Credential: credential, Phase: phase, Method: method, Code: code, Time: at}
 	}
-	c := Count([]journal.Access{
+	c := Count([]storeapi.Access{
 		call("acme", "token", "", searchMethod, "ok", noon), call("acme", "api_key", "", searchMethod, "not_modified", noon),
 		call("acme@5", "token", "", searchMethod, "unavailable", noon), call("acme", "token", "", "other", "not_found", noon),
-		call("acme", "token", journal.PhaseOpen, "watch", "ok", noon), call("acme", "token", journal.PhaseEnd, "watch", "canceled", noon),
+		call("acme", "token", storeapi.PhaseOpen, "watch", "ok", noon), call("acme", "token", storeapi.PhaseEnd, "watch", "canceled", noon),
 		call("acme", "operator", "", "other", "ok", noon), call("", "", "", "other", "unauthenticated", noon),
-		call("", "", journal.PhaseSummary, "", "unauthenticated", noon), call("acme", "token", "", searchMethod, "ok", noon.Add(12*time.Hour)),
+		call("", "", storeapi.PhaseSummary, "", "unauthenticated", noon), call("acme", "token", "", searchMethod, "ok", noon.Add(12*time.Hour)),
 		call("gone", "token", "", searchMethod, "ok", noon),
 	}, map[string]time.Time{"gone": noon.Add(time.Hour)}, noon)
-	day := journal.DayOf(noon)
+	day := storeapi.DayOf(noon)
 	want := []Row{
-		{"", journal.DayUsage{Day: day, Usage: journal.Usage{Calls: 1, Searches: 1}}},
-		{"acme", journal.DayUsage{Day: day, Usage: journal.Usage{Calls: 5, Failed: 1, Searches: 2}}},
-		{"acme", journal.DayUsage{Day: day + 1, Usage: journal.Usage{Calls: 1, Searches: 1}}},
+		{"", storeapi.DayUsage{Day: day, Usage: storeapi.Usage{Calls: 1, Searches: 1}}},
+		{"acme", storeapi.DayUsage{Day: day, Usage: storeapi.Usage{Calls: 5, Failed: 1, Searches: 2}}},
+		{"acme", storeapi.DayUsage{Day: day + 1, Usage: storeapi.Usage{Calls: 1, Searches: 1}}},
 	}
 	if got := c.Rows(); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
-	if !day.Time().Equal(noon.Add(-12*time.Hour)) || journal.DayOf(time.Unix(-1, 0)) != -1 {
+	if !day.Time().Equal(noon.Add(-12*time.Hour)) || storeapi.DayOf(time.Unix(-1, 0)) != -1 {
 		t.Errorf("day %d begins at %v", day, day.Time())
 	}
 }
@@ -88,8 +88,8 @@ func TestF2_CallsAreCountedByTheirAnswers(t *testing.T) {
 func TestF2_RecordsThatComeTooLateCountNoUser(t *testing.T) {
 	now := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 	for days, users := range map[int]int{0: 1, Kept - month: 1, Kept - month + 1: 0} {
-		a := journal.Access{Tenant: "acme", Credential: "token", Code: "ok", Time: now.AddDate(0, 0, -days), User: []byte("u")}
-		if c := Count([]journal.Access{a}, nil, now); len(c.Users()) != users || len(c.Rows()) != 1 {
+		a := storeapi.Access{Tenant: "acme", Credential: "token", Code: "ok", Time: now.AddDate(0, 0, -days), User: []byte("u")}
+		if c := Count([]storeapi.Access{a}, nil, now); len(c.Users()) != users || len(c.Rows()) != 1 {
 			t.Errorf("%d days later: %d users, %d rows", days, len(c.Users()), len(c.Rows()))
 		}
 	}
@@ -97,7 +97,7 @@ func TestF2_RecordsThatComeTooLateCountNoUser(t *testing.T) {
 
 // Each field of a day has its column.
 func TestColumnsAreTheFields(t *testing.T) {
-	var u journal.Usage
+	var u storeapi.Usage
 	v := reflect.ValueOf(&u).Elem()
 	values := Values(&u)
 	if v.NumField() != len(values) || len(values) != len(columns) {

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -20,12 +20,12 @@ type tables struct {
 	db *pgxpool.Pool
 }
 
-// Keys implements journal.KeyStore.
-func (s tables) Keys(ctx context.Context, tenant string) (r journal.KeyRecord, err error) {
+// Keys implements storeapi.KeyStore.
+func (s tables) Keys(ctx context.Context, tenant string) (r storeapi.KeyRecord, err error) {
 	err = s.db.QueryRow(ctx, `SELECT tenant, version, wrapped, master FROM tenant_keys WHERE tenant = $1`, tenant).
 		Scan(&r.Tenant, &r.Version, &r.Wrapped, &r.Master)
 	if errors.Is(err, pgx.ErrNoRows) {
-		err = journal.ErrNotFound
+		err = storeapi.ErrNotFound
 	}
 	return r, err
 }

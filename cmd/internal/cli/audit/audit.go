@@ -14,7 +14,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
-	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/auditchain"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -215,7 +215,7 @@ func verifyExport(o *output.Printer, file, keyFile, expect string) error {
 	if err != nil {
 		return &cmdutil.Failure{Message: "cannot read the public key: " + err.Error(), Cause: err}
 	}
-	keys, err := trail.ParsePublicKeys(text)
+	keys, err := auditchain.ParsePublicKeys(text)
 	if err != nil {
 		return &cmdutil.Failure{Message: keyFile + ": " + err.Error(), Cause: err}
 	}
@@ -223,7 +223,7 @@ func verifyExport(o *output.Printer, file, keyFile, expect string) error {
 	if err != nil {
 		return &cmdutil.Failure{Message: "cannot read the export: " + err.Error(), Cause: err}
 	}
-	v, err := trail.Read(f, keys)
+	v, err := auditchain.Read(f, keys)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return &cmdutil.Failure{Message: file + ": " + err.Error(), Cause: err}
 	}

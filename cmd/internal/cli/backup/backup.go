@@ -15,8 +15,8 @@ import (
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/sealed"
@@ -185,7 +185,7 @@ const reasonTargetNotEmpty = "TARGET_NOT_EMPTY"
 func backupFailure(err error) error {
 	f := &cmdutil.Failure{Cause: err}
 	switch {
-	case errors.Is(err, backup.ErrInvalid), errors.Is(err, backup.ErrNewer), errors.Is(err, journal.ErrCorrupt):
+	case errors.Is(err, backup.ErrInvalid), errors.Is(err, backup.ErrNewer), errors.Is(err, storeapi.ErrCorrupt):
 		f.Reason, f.Message = kb.ReasonBackupInvalid, strings.TrimPrefix(err.Error(), backup.ErrInvalid.Error()+": ")
 	case errors.Is(err, sealed.ErrMasterKey):
 		f.Reason, f.Message = kb.ReasonMasterKeyMissing, "wrong master key: "+strings.TrimPrefix(err.Error(), sealed.ErrMasterKey.Error()+": ")

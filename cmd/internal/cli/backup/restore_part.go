@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/sealed"
@@ -87,7 +87,7 @@ func oneTimeKey(ctx context.Context, keys *sealed.BackupKeyring) (string, backup
 		return "", nil, err
 	}
 	oneTime, err := sealed.FixedMaster(text)
-	return string(text), func(record journal.KeyRecord) (journal.KeyRecord, error) { return keys.Rewrap(ctx, record, oneTime) }, err
+	return string(text), func(record storeapi.KeyRecord) (storeapi.KeyRecord, error) { return keys.Rewrap(ctx, record, oneTime) }, err
 }
 
 // upload sends the first message, and then the part of a backup that extract writes.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // saveAfter is how long counts are buffered in memory.
@@ -17,8 +17,8 @@ const saveAfter = time.Minute
 
 // Config says where a log is stored.
 type Config struct {
-	TTLStore journal.TTLStore
-	Scope    journal.Scope
+	TTLStore storeapi.TTLStore
+	Scope    storeapi.Scope
 	Now      func() time.Time
 	// MayWrite is called before each write, because the store is not fenced.
 	MayWrite func(context.Context) error
@@ -147,7 +147,7 @@ func (r *Recorder) withStoreLock(ctx context.Context, f func() error) error {
 
 func (r *Recorder) load(ctx context.Context) (l Log, err error) {
 	data, err := r.cfg.TTLStore.GetEntry(ctx, r.cfg.Scope.Tenant, r.key())
-	if errors.Is(err, journal.ErrNotFound) || errors.Is(err, journal.ErrCorrupt) {
+	if errors.Is(err, storeapi.ErrNotFound) || errors.Is(err, storeapi.ErrCorrupt) {
 		return Log{}, nil // start counting from zero
 	}
 	if err != nil {

@@ -9,13 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/quality/searchlog"
+	"granary.dev/granary/internal/domain/storeapi"
 )
 
 // shelf has room for one value, and counts writes. Unlike a store it can live in fake time.
 type shelf struct {
-	journal.TTLStore
+	storeapi.TTLStore
 	value   []byte
 	writes  int
 	refused int // writes still to fail
@@ -24,7 +24,7 @@ type shelf struct {
 func (s *shelf) PutEntry(_ context.Context, _, _ string, value []byte, _ time.Duration) error {
 	if s.refused > 0 {
 		s.refused--
-		return journal.ErrUnavailable
+		return storeapi.ErrUnavailable
 	}
 	s.value = value
 	s.writes++
@@ -33,7 +33,7 @@ func (s *shelf) PutEntry(_ context.Context, _, _ string, value []byte, _ time.Du
 
 func (s *shelf) GetEntry(context.Context, string, string) ([]byte, error) {
 	if s.value == nil {
-		return nil, journal.ErrNotFound
+		return nil, storeapi.ErrNotFound
 	}
 	return s.value, nil
 }

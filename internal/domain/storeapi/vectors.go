@@ -1,0 +1,114 @@
+package storeapi
+
+import (
+	"context"
+	"time"
+)
+
+// A knowledge base's vectors are searched in its own index or, for large or numerous knowledge
+// bases, in an external vector store. That store holds a copy: the vectors remain in the
+// [ChunkStore], and only the journal determines which are valid. It has no fencing, so it may
+// contain late writes of a previous owner under an unreferenced attempt.
+
+// Point holds the window vectors of one chunk in a [VectorStore].
+type Point struct {
+	Ordinal int
+	Space   uint8
+	Vectors [][]float32 // at least one, all of one length
+}
+
+// PointRef names a point by its chunk.
+type PointRef struct {
+	Document string
+	Attempt  string
+	Ordinal  int
+}
+
+// NearPoint is a point with the cosine of its best window.
+type NearPoint struct {
+	PointRef
+	Space  uint8
+	Cosine float32
+}
+
+// SpaceVector is a query vector in one embedding space.
+type SpaceVector struct {
+	Space  uint8
+	Vector []float32
+}
+
+// NearestQuery is a nearest-neighbor query.
+type NearestQuery struct {
+	Model   string
+	Vectors []SpaceVector // a point is compared with the vector of its space, if any
+	Limit   int           // maximum number of points per space
+	// Attempts restricts the search to these attempts or, with Except, excludes them. An empty
+	// list means no restriction.
+	Attempts []string
+	Except   bool
+	// Score lists points whose cosine is returned regardless of distance and of Attempts.
+	Score []PointRef
+}
+
+// VectorOutage is the availability of a [VectorStore].
+type VectorOutage struct {
+	Err         error     // cause of the outage; nil if available
+	RetryAt     time.Time // time of the next retry during an outage
+	RecoveredAt time.Time // time of the last recovery; zero if it never failed
+}
+
+// VectorStore stores vectors and runs nearest-neighbor searches. Its methods return a
+// [*VectorStoreError] or the context's error.
+type VectorStore interface {
+	// PutPoints upserts points of an attempt. When it returns, they are searchable and durable.
+	PutPoints(ctx context.Context, a Attempt, model string, points []Point) error
+	// CountPoints counts the points of an attempt.
+	CountPoints(ctx context.Context, a Attempt, model string) (int, error)
+	// NearestPoints returns the nearest points of each space, best first, and the points of
+	// q.Score in any order. Unknown points are omitted.
+	NearestPoints(ctx context.Context, s Scope, q NearestQuery) (near, scored []NearPoint, err error)
+	// AttemptPoints counts the points of each attempt that has any.
+	AttemptPoints(ctx context.Context, s Scope, model string) (map[string]int, error)
+	// DeletePoints removes the points of these attempts, of every model.
+	DeletePoints(ctx context.Context, s Scope, attempts []string) error
+	// DeleteDocumentPoints removes the points of all attempts of these documents, of every model.
+	DeleteDocumentPoints(ctx context.Context, s Scope, documents []string) error
+	// DeleteScopePoints deletes all points of the scope except those of the given models.
+	DeleteScopePoints(ctx context.Context, s Scope, but ...string) error
+	// DeleteTenantPoints removes everything of a tenant.
+	DeleteTenantPoints(ctx context.Context, tenant string) error
+	// Outage returns the store's availability. It does no I/O.
+	Outage() VectorOutage
+}
+
+// VectorWriteTime is the longest delay after which a write to a [VectorStore] can still take effect.
+const VectorWriteTime = 30 * time.Second
+
+// Stable reasons of a [VectorStoreError]; all begin with [VectorStoreReasons].
+const (
+	VectorStoreReasons = "VECTOR_STORE_"
+
+	ReasonVectorsUnavailable  = "VECTOR_STORE_UNAVAILABLE"
+	ReasonVectorsTimeout      = "VECTOR_STORE_TIMEOUT"
+	ReasonVectorsUnauthorized = "VECTOR_STORE_UNAUTHORIZED"
+	ReasonVectorsRejected     = "VECTOR_STORE_REJECTED"
+)
+
+// VectorStoreError is a failure of the vector store. Every reason is treated as transient, because
+// an operator can fix the server, its settings or its disk.
+type VectorStoreError struct {
+	Reason  string
+	Message string // user-facing: the problem and its remedy
+	Err     error  // for the log
+}
+
+// Error implements error.
+func (e *VectorStoreError) Error() string {
+	if e.Err == nil {
+		return e.Message
+	}
+	return e.Message + " (" + e.Err.Error() + ")"
+}
+
+// Unwrap returns the cause.
+func (e *VectorStoreError) Unwrap() error { return e.Err }
