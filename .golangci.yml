@@ -27,17 +27,17 @@ linters:
       # package may not reach.
       rules:
         domain:
-          files: ["**/internal/domain/settings/*.go", "**/internal/domain/storeapi/*.go", "!$test"]
+          files: ["**/internal/domain/settings/*.go", "**/internal/domain/storeapi/*.go", "**/internal/domain/apierror/*.go", "!$test"]
           list-mode: strict
           allow: [$gostd]
         domain-kb:
           files: ["**/internal/domain/kb/*.go", "!$test"]
           list-mode: strict
-          allow: [$gostd, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/hashtrie]
+          allow: [$gostd, granary.dev/granary/internal/domain/apierror, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/hashtrie]
         domain-tenant:
           files: ["**/internal/domain/tenant/*.go", "**/internal/domain/event/*.go", "!$test"]
           list-mode: strict
-          allow: [$gostd, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/tenant]
+          allow: [$gostd, granary.dev/granary/internal/domain/apierror, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/tenant]
         pipeline:
           files: ["**/internal/pipeline/**/*.go", "**/internal/search/*.go", "**/internal/search/**/*.go", "!$test"]
           deny:
@@ -186,7 +186,7 @@ linters:
         ratelimit:
           files: ["**/actors/ratelimit/*.go", "!$test"]
           list-mode: strict
-          allow: [$gostd, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/tenant]
+          allow: [$gostd, granary.dev/granary/internal/domain/apierror, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/tenant]
         breaker:
           files: ["**/internal/breaker/*.go", "!$test"]
           list-mode: strict
@@ -298,7 +298,7 @@ linters:
           # Verifying a backup and restoring it into an empty store need no server.
           files: ["**/cmd/internal/cli/backup/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/proto/gen, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/storeapi,
+          allow: [granary.dev/granary/proto/gen, granary.dev/granary/internal/domain/apierror, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/storeapi,
             granary.dev/granary/internal/s3, granary.dev/granary/storage/backup, granary.dev/granary/storage/sealed, granary.dev/granary/storage/embedded, granary.dev/granary/storage/postgres,
             granary.dev/granary/cmd/internal/cli/cmdutil, granary.dev/granary/cmd/internal/cli/output, granary.dev/granary/cmd/internal/cli/resource]
           deny:
@@ -317,7 +317,7 @@ linters:
           # verified without a server; the tools of assistants are clients, too; answers are judged
           # by the same pure functions as in a server's test runs.
           list-mode: lax
-          allow: [granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/tenant,
+          allow: [granary.dev/granary/internal/domain/apierror, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/tenant,
             granary.dev/granary/internal/domain/auditchain, granary.dev/granary/cluster/scaling/backtest,
             granary.dev/granary/gateway/mcp/toolserver, granary.dev/granary/gateway/tools, granary.dev/granary/internal/domain/quality$]
           deny:

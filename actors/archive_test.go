@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -87,7 +87,7 @@ func TestAnImportThatIsCutOffErasesItself_I3(t *testing.T) {
 				between(w)
 				time.Sleep(10 * time.Minute)
 				synctest.Wait()
-				if _, err := cut.describe(); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+				if _, err := cut.describe(); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 					t.Errorf("the one that was cut off: %v", err)
 				}
 				if w.rows(lost.GetUid()) != 0 || w.rows(kept.GetUid()) == 0 {

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -53,7 +53,7 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 		if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "legal"), &nodev1.Grant{Role: "editor", Workspace: "legal"}); err != nil {
 			t.Fatalf("an editor of the workspace cannot create: %v", err)
 		}
-		if _, err := w.kb("other").as(tenancy.RoleEditor, createInCall("other", ""), &nodev1.Grant{Role: "editor", Workspace: "legal"}); !kb.Is(err, kb.ReasonPermission) {
+		if _, err := w.kb("other").as(tenancy.RoleEditor, createInCall("other", ""), &nodev1.Grant{Role: "editor", Workspace: "legal"}); !apierror.Is(err, apierror.ReasonPermission) {
 			t.Errorf("created outside the workspace: %v", err)
 		}
 		unknown := func(m *nodev1.KnowledgeBaseCall, grants ...*nodev1.Grant) error {
@@ -88,14 +88,14 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 				t.Errorf("%s, in the list: %v", name, got)
 			}
 			_, err := c.as(tenancy.RoleEditor, reprocessCall("no-such"), asked.grants...)
-			want := kb.ReasonKnowledgeBaseNotFound
+			want := apierror.ReasonKnowledgeBaseNotFound
 			switch {
 			case asked.edit:
-				want = kb.ReasonDocumentNotFound
+				want = apierror.ReasonDocumentNotFound
 			case asked.see:
-				want = kb.ReasonPermission
+				want = apierror.ReasonPermission
 			}
-			if !kb.Is(err, want) {
+			if !apierror.Is(err, want) {
 				t.Errorf("%s writes: %v, want %s", name, err, want)
 			}
 		}
@@ -107,8 +107,8 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 
 // sameAnswer compares two refusals but for the name that was asked for.
 func sameAnswer(a, b error) bool {
-	x, ok := a.(*kb.Error)
-	y, ok2 := b.(*kb.Error)
+	x, ok := a.(*apierror.Error)
+	y, ok2 := b.(*apierror.Error)
 	return ok && ok2 && x.Code == y.Code && x.Reason == y.Reason && len(x.Metadata) == len(y.Metadata) && x.RetryAfter == y.RetryAfter
 }
 
@@ -121,7 +121,7 @@ func TestMovingAKnowledgeBaseNeedsAnAdminOfBothWorkspacesAndTheListFollows_B1(t 
 			{{Role: "editor"}}, {{Role: "admin", Workspace: "default"}}, {{Role: "editor", Workspace: "default"}, {Role: "admin", Workspace: "legal"}},
 			{{Role: "viewer"}, {Role: "admin", Workspace: "legal"}},
 		} {
-			if _, err := c.as(tenancy.RoleEditor, moveCall("legal"), grants...); !kb.Is(err, kb.ReasonPermission) {
+			if _, err := c.as(tenancy.RoleEditor, moveCall("legal"), grants...); !apierror.Is(err, apierror.ReasonPermission) {
 				t.Errorf("%v moves it: %v", grants, err)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -110,7 +111,7 @@ func TestJ1_MetadataOfManyIsEditedPageByPageAndKeepsTheRest(t *testing.T) {
 			keys = append(keys, fmt.Sprint("k", i))
 		}
 		large := edit(&granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Text{Text: strings.Repeat("0", 1024)}}, keys...)
-		if _, err := c.changeMany(large); !kb.Is(err, kb.ReasonRequestInvalid) {
+		if _, err := c.changeMany(large); !apierror.Is(err, apierror.ReasonRequestInvalid) {
 			t.Fatalf("one value too many: %v", err)
 		}
 		large.RemoveMetadata = []string{"old"}

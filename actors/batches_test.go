@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -69,7 +70,7 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 		}
 		gone := files[0]
 		gone.ID = "file-gone"
-		if _, err := c.attachAll("b0", files[0], gone); !kb.Is(err, kb.ReasonFileNotFound) {
+		if _, err := c.attachAll("b0", files[0], gone); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Fatalf("with a file that is not there: %v", err)
 		}
 		hold := make(chan struct{})
@@ -139,7 +140,7 @@ func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *te
 				t.Errorf("%v: %q, want %q", l.r, got, l.want)
 			}
 		}
-		if _, err := c.list(&granaryv1.ListDocumentsRequest{After: "never"}); !kb.Is(err, kb.ReasonPageTokenInvalid) {
+		if _, err := c.list(&granaryv1.ListDocumentsRequest{After: "never"}); !apierror.Is(err, apierror.ReasonPageTokenInvalid) {
 			t.Errorf("after what never was: %v", err)
 		}
 		for _, l := range []struct {
@@ -206,7 +207,7 @@ func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second)
-		if err := search(); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+		if err := search(); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			t.Errorf("found after its end: %v", err)
 		}
 		time.Sleep(time.Minute)

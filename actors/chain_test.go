@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -113,7 +113,7 @@ func TestGrainWithABrokenChainIsQuarantinedAlone_I1(t *testing.T) {
 		}
 		w.crash() // no snapshot hides the events
 		w.tamper(`UPDATE events SET principal = 'mallory' WHERE id = 'sick' AND seq = 2`)
-		if _, err := sick.describe(); !kb.Is(err, kb.ReasonInternal) {
+		if _, err := sick.describe(); !apierror.Is(err, apierror.ReasonInternal) {
 			t.Fatalf("the grain with the changed journal answers %v", err)
 		}
 		if n := w.grains.BrokenChains(); n == 0 {

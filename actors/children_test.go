@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
@@ -153,7 +154,7 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 			t.Errorf("search: %v, %v", r, err)
 		}
 		w.faults.on("ChunksByRef", func(op, func() error) error { return storeapi.ErrUnavailable })
-		if r, err := c.search("alpha"); !kb.Is(err, kb.ReasonUnavailable) || !strings.Contains(err.Error(), "embedding model") {
+		if r, err := c.search("alpha"); !apierror.Is(err, apierror.ReasonUnavailable) || !strings.Contains(err.Error(), "embedding model") {
 			t.Errorf("E4: a search that words cannot answer either: %v, %v", r, err)
 		}
 		w.faults.on("ChunksByRef", nil)

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/embedded"
@@ -91,7 +91,7 @@ func (c *client) callCtx(ctx context.Context, m *nodev1.KnowledgeBaseCall) (*nod
 	}
 	reply := r.(*nodev1.KnowledgeBaseReply)
 	if e := reply.GetError(); e != nil {
-		return nil, &kb.Error{Code: kb.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(),
+		return nil, &apierror.Error{Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(),
 			Metadata: e.GetMetadata(), RetryAfter: e.GetRetryAfter().AsDuration()}
 	}
 	return reply, nil
@@ -290,8 +290,8 @@ func page(word string, n int) string {
 // unavailable checks that err tells a client to come again, with this reason.
 func unavailable(t *testing.T, what string, err error, reason string) {
 	t.Helper()
-	e, ok := errors.AsType[*kb.Error](err)
-	if !ok || e.Code != kb.CodeUnavailable || e.Reason != reason || e.RetryAfter <= 0 {
+	e, ok := errors.AsType[*apierror.Error](err)
+	if !ok || e.Code != apierror.CodeUnavailable || e.Reason != reason || e.RetryAfter <= 0 {
 		t.Errorf("%s: got %#v, want UNAVAILABLE %s with a retry hint", what, err, reason)
 	}
 }

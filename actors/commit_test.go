@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
@@ -24,8 +24,8 @@ func TestUnavailableCommitChangesNothing_INV7(t *testing.T) {
 		epoch := w.owner("notes").Epoch
 		w.faults.failOnce("Append", carrying("document.added"), storeapi.ErrUnavailable, false)
 		_, err := c.add("lost", page("beta", 1))
-		unavailable(t, "the add", err, kb.ReasonUnavailable)
-		if _, err := c.get("lost"); !kb.Is(err, kb.ReasonDocumentNotFound) {
+		unavailable(t, "the add", err, apierror.ReasonUnavailable)
+		if _, err := c.get("lost"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 			t.Errorf("get after the failed commit: %v", err)
 		}
 		if d, err := c.get("kept"); err != nil || d.GetVersion() != 1 {
@@ -65,7 +65,7 @@ func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 					t.Errorf("applied %d times", n)
 				}
 				other := keyed(c.addCall("", page("beta", 1)), "k1")
-				if _, err := c.call(other); !kb.Is(err, kb.ReasonIdempotencyMisuse) {
+				if _, err := c.call(other); !apierror.Is(err, apierror.ReasonIdempotencyMisuse) {
 					t.Errorf("another request under the key: %v", err)
 				}
 			})

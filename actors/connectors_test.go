@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -224,7 +225,7 @@ func TestTheNextCompleteRunMirrorsTheSourceAfterAnyFaults_K6(t *testing.T) {
 func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
-		if err := c.connect("wrong"); !kb.Is(err, string(connector.WrongCredentials)) || w.count("notes", "site.set") != 0 {
+		if err := c.connect("wrong"); !apierror.Is(err, string(connector.WrongCredentials)) || w.count("notes", "site.set") != 0 {
 			t.Fatalf("wrong credentials: %v", err)
 		}
 		if err := c.connect("hunter2"); err != nil {
@@ -233,7 +234,7 @@ func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 		set := func(key, value string) error {
 			return c.reconfigure(&granaryv1.Connector{Settings: map[string]string{key: value}}, "settings")
 		}
-		if err := set("url", "https://other.example.com"); !kb.Is(err, string(connector.InvalidSetting)) {
+		if err := set("url", "https://other.example.com"); !apierror.Is(err, string(connector.InvalidSetting)) {
 			t.Errorf("the stored password may follow a new address: %v", err)
 		}
 		w.drive.change(func() { w.drive.password = "hunter3" })
@@ -245,7 +246,7 @@ func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 		if s := w.grains.Stats().Connectors; s.Failed != 3 || s.Failing != 1 {
 			t.Errorf("stats: %+v", s)
 		}
-		if err := set("password", "typo"); !kb.Is(err, string(connector.WrongCredentials)) {
+		if err := set("password", "typo"); !apierror.Is(err, string(connector.WrongCredentials)) {
 			t.Errorf("rotation to a wrong password: %v", err)
 		}
 		if err := set("password", "hunter3"); err != nil {

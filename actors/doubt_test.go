@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -16,7 +17,7 @@ import (
 // unknown checks that err says that nobody knows what became of a write.
 func unknown(t *testing.T, what string, err error) {
 	t.Helper()
-	unavailable(t, what, err, kb.ReasonInDoubt)
+	unavailable(t, what, err, apierror.ReasonInDoubt)
 	if notApplied(err) {
 		t.Errorf("%s: in doubt, and yet called not applied", what)
 	}

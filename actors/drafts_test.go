@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -89,7 +90,7 @@ func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 		if e := c.estimate("may"); e.GetNewCount() != 1 || e.GetChunkCount() == 0 {
 			t.Fatalf("estimate: %v", e)
 		}
-		if err := c.newDraft("may", 0); !kb.Is(err, kb.ReasonDraftExists) {
+		if err := c.newDraft("may", 0); !apierror.Is(err, apierror.ReasonDraftExists) {
 			t.Errorf("a second one of the name: %v", err)
 		}
 		time.Sleep(time.Second) // what was read is saved behind the answer
@@ -105,7 +106,7 @@ func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 			}
 		}
 		other := w.created("other")
-		if err := other.newDraft("one-more", 0); !kb.Is(err, kb.ReasonTooMany) {
+		if err := other.newDraft("one-more", 0); !apierror.Is(err, apierror.ReasonTooMany) {
 			t.Errorf("one draft too many: %v", err)
 		}
 		if n := len(c.drafts()); n != kb.MaxDrafts {
@@ -119,10 +120,10 @@ func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 			t.Errorf("after an hour there are %v", names)
 		}
 		time.Sleep(kb.DefaultDraftLife)
-		if _, err := c.getDraft("may"); !kb.Is(err, kb.ReasonDraftNotFound) {
+		if _, err := c.getDraft("may"); !apierror.Is(err, apierror.ReasonDraftNotFound) {
 			t.Errorf("after its time: %v", err)
 		}
-		if _, err := c.call(commitDraft(c, "may")); !kb.Is(err, kb.ReasonDraftNotFound) {
+		if _, err := c.call(commitDraft(c, "may")); !apierror.Is(err, apierror.ReasonDraftNotFound) {
 			t.Errorf("committed after its time: %v", err)
 		}
 	})
@@ -139,7 +140,7 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 		if err := c.newDraft("may", 0); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.call(commitDraft(c, "may")); !kb.Is(err, kb.ReasonDraftEmpty) {
+		if _, err := c.call(commitDraft(c, "may")); !apierror.Is(err, apierror.ReasonDraftEmpty) {
 			t.Errorf("an empty one: %v", err)
 		}
 		for i := range 300 { // more than the events of an ordinary commit
@@ -163,7 +164,7 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 		if err != nil || again.String() != first.String() {
 			t.Errorf("the same request again: %v", err)
 		}
-		if _, err := c.call(commitDraft(c, "may")); !kb.Is(err, kb.ReasonDraftNotFound) {
+		if _, err := c.call(commitDraft(c, "may")); !apierror.Is(err, apierror.ReasonDraftNotFound) {
 			t.Errorf("another request: %v", err)
 		}
 		d := c.ready("d0")
@@ -236,7 +237,7 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 			t.Errorf("%d blobs after the knowledge base was deleted", n)
 		}
 		c = w.created("notes")
-		if _, err := c.getDraft("june"); !kb.Is(err, kb.ReasonDraftNotFound) || len(c.drafts()) != 0 {
+		if _, err := c.getDraft("june"); !apierror.Is(err, apierror.ReasonDraftNotFound) || len(c.drafts()) != 0 {
 			t.Errorf("the next knowledge base of the name has the draft: %v", err)
 		}
 	})
@@ -259,7 +260,7 @@ func TestC3_ReadingGoesOnBehindTheAnswer(t *testing.T) {
 			_, err := c.callCtx(ctx, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PreviewDraft{PreviewDraft: &granaryv1.PreviewDraftRequest{Name: c.draft("may") + "/sources/1"}}})
 			return err
 		}
-		if err := preview(); !kb.Is(err, kb.ReasonDraftReading) {
+		if err := preview(); !apierror.Is(err, apierror.ReasonDraftReading) {
 			t.Fatalf("the first call: %v", err)
 		}
 		if e := c.estimate("may"); e.GetPendingCount() != 1 || e.GetNewCount() != 1 {

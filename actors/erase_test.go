@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
@@ -66,7 +67,7 @@ func deletionWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 	w.crash()
 	if deleted != nil {
 		// Not acknowledged: the client says it again until it is gone.
-		if err := c.deleteKB(); err != nil && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+		if err := c.deleteKB(); err != nil && !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			t.Errorf("delete again: %v", err)
 		}
 	}
@@ -117,7 +118,7 @@ func checkErased(t *testing.T, w *world, uid string, sources []string) {
 func checkNewIncarnation(t *testing.T, w *world, c *client, epoch, head int64) {
 	t.Helper()
 	again, err := c.create()
-	if kb.Is(err, kb.ReasonUnavailable) {
+	if apierror.Is(err, apierror.ReasonUnavailable) {
 		// Nobody asked since the crash: the call that does finishes the last step.
 		time.Sleep(time.Second)
 		again, err = c.create()
@@ -235,7 +236,7 @@ func documentsWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 	w.crash()
 	for i, id := range []string{"a", "b"} {
 		if errs[i] != nil {
-			if err := c.remove(id); err != nil && !kb.Is(err, kb.ReasonDocumentNotFound) {
+			if err := c.remove(id); err != nil && !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 				t.Errorf("delete again: %v", err)
 			}
 		}

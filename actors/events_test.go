@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -85,7 +85,7 @@ func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
 			t.Errorf("with news: %v, %v", a.reply, a.err)
 		}
 		c.ready("doc")
-		if _, err := c.read(head+1000, 0); !kb.Is(err, kb.ReasonResumeTokenInvalid) {
+		if _, err := c.read(head+1000, 0); !apierror.Is(err, apierror.ReasonResumeTokenInvalid) {
 			t.Errorf("a cursor of the future: %v", err)
 		}
 	})
@@ -209,7 +209,7 @@ func (s *stubbornTenant) Ask(ctx context.Context, kind, tenant, id string, m pro
 		s.refuse--
 		s.mu.Unlock()
 		if refuse {
-			return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "not now").After(time.Second)
+			return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "not now").After(time.Second)
 		}
 	}
 	return s.Asker.Ask(ctx, kind, tenant, id, m)

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	tenancy "granary.dev/granary/internal/domain/tenant"
@@ -42,7 +43,7 @@ func dropCall(id string) *nodev1.TenantCall {
 func (w *world) dropFile(id string) error {
 	w.t.Helper()
 	if e := w.tenantCall(dropCall(id)).GetError(); e != nil {
-		return &kb.Error{Code: kb.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage()}
+		return &apierror.Error{Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage()}
 	}
 	return nil
 }
@@ -103,7 +104,7 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 		}
 		w.wantCounted(size)
 		// It keeps the bytes of the file, which others with the same bytes are taken for.
-		if _, err := a.add(f.ID, page("beta", 1)); !kb.Is(err, kb.ReasonDocumentState) {
+		if _, err := a.add(f.ID, page("beta", 1)); !apierror.Is(err, apierror.ReasonDocumentState) {
 			t.Errorf("it got other bytes: %v", err)
 		}
 		if err := a.reprocess(f.ID); err != nil {
@@ -131,10 +132,10 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 		}
 		a.wantFound("alpha0")
 		b.wantFound("alpha0")
-		if err := w.dropFile(f.ID); !kb.Is(err, kb.ReasonFileNotFound) {
+		if err := w.dropFile(f.ID); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Errorf("deleted twice: %v", err)
 		}
-		if _, err := b.attach(f.ID); !kb.Is(err, kb.ReasonFileNotFound) {
+		if _, err := b.attach(f.ID); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Errorf("attached when it was gone: %v", err)
 		}
 		w.wantCounted(0)
@@ -175,7 +176,7 @@ func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
 				over = !w.faults.burntOut()
 				w.crash()
 				if !asked { // nobody knows what became of it
-					if err := w.dropFile(f.ID); err != nil && !kb.Is(err, kb.ReasonFileNotFound) {
+					if err := w.dropFile(f.ID); err != nil && !apierror.Is(err, apierror.ReasonFileNotFound) {
 						t.Fatal(err)
 					}
 				}
@@ -217,10 +218,10 @@ func TestL1_AFileThatIsDeletedLeavesNoDocumentBehind(t *testing.T) {
 			if err := w.dropFile(f.ID); err != nil {
 				t.Fatal(err)
 			}
-			if err := <-done; err != nil && !kb.Is(err, kb.ReasonFileNotFound) {
+			if err := <-done; err != nil && !apierror.Is(err, apierror.ReasonFileNotFound) {
 				t.Errorf("attached: %v", err)
 			}
-			if d, err := c.get(f.ID); !kb.Is(err, kb.ReasonDocumentNotFound) {
+			if d, err := c.get(f.ID); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 				t.Errorf("after %d: its document is %v, %v", after, d.GetState(), err)
 			}
 		})
@@ -289,7 +290,7 @@ func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
 			m := w.fileCall("x", fmt.Sprint(size))
 			m.GetAddFile().Source.SizeBytes = size
 			if e := w.tenantCall(m).GetError(); e != nil {
-				return &kb.Error{Code: kb.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(), Metadata: e.GetMetadata()}
+				return &apierror.Error{Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(), Metadata: e.GetMetadata()}
 			}
 			return nil
 		}
@@ -332,16 +333,16 @@ func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
 			_, err := c.call(m)
 			return err
 		}
-		if err := attach(f.ID, inside); !kb.Is(err, kb.ReasonFileNotFound) {
+		if err := attach(f.ID, inside); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Errorf("another's file was attached: %v", err)
 		}
-		if _, err := w.tenantAs(dropCall(f.ID), inside); !kb.Is(err, kb.ReasonFileNotFound) {
+		if _, err := w.tenantAs(dropCall(f.ID), inside); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Errorf("another's file was deleted: %v", err)
 		}
 		if err := errors.Join(attach(mine.ID, inside), attach(f.ID, everywhere)); err != nil {
 			t.Error(err)
 		}
-		if _, err := w.tenantAs(dropCall(f.ID), &nodev1.Grant{Role: "viewer"}); !kb.Is(err, kb.ReasonFileNotFound) {
+		if _, err := w.tenantAs(dropCall(f.ID), &nodev1.Grant{Role: "viewer"}); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Errorf("a viewer deleted a file: %v", err)
 		}
 		for _, id := range []string{mine.ID, f.ID} {

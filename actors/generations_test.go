@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -266,7 +266,7 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 		if n := w.rows(uid.GetUid()); n != 5 {
 			t.Errorf("%d rows are left", n)
 		}
-		if err := c.rollBack(); !refused(err, kb.ReasonGenerationState) {
+		if err := c.rollBack(); !refused(err, apierror.ReasonGenerationState) {
 			t.Errorf("rolled back to nothing: %v", err)
 		}
 	})
@@ -284,17 +284,17 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 		for i := range 5 {
 			c.ready(fmt.Sprint("d", i))
 		}
-		if err := c.control(granaryv1.RebuildAction_REBUILD_ACTION_PAUSE); !refused(err, kb.ReasonGenerationState) {
+		if err := c.control(granaryv1.RebuildAction_REBUILD_ACTION_PAUSE); !refused(err, apierror.ReasonGenerationState) {
 			t.Errorf("nothing to pause: %v", err)
 		}
-		if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: "nobodys/1"}); !refused(err, kb.ReasonConfigInvalid) {
+		if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: "nobodys/1"}); !refused(err, apierror.ReasonConfigInvalid) {
 			t.Errorf("a model that is not there: %v", err)
 		}
 		w.faults.hold("Passages", nil)
 		if err := errors.Join(c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model}), c.control(granaryv1.RebuildAction_REBUILD_ACTION_PAUSE)); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.promote(); !refused(err, kb.ReasonGenerationState) {
+		if err := c.promote(); !refused(err, apierror.ReasonGenerationState) {
 			t.Errorf("promoted too early: %v", err)
 		}
 		time.Sleep(time.Hour)

@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -181,7 +181,7 @@ func TestHandOverEndsInTime_A4(t *testing.T) {
 				c.start(t, a, cl)
 				synctest.Wait()
 				handOver(t, r, a, b, c.most)
-				if _, err := b.kb("notes").call(getCall("doc")); kb.Is(err, kb.ReasonUnavailable) {
+				if _, err := b.kb("notes").call(getCall("doc")); apierror.Is(err, apierror.ReasonUnavailable) {
 					t.Errorf("the next owner: %v", err)
 				}
 				for _, op := range []string{"Release", "Verify"} {
@@ -205,7 +205,7 @@ func TestErasureGoesOnElsewhere_INV10(t *testing.T) {
 		}
 		handOver(t, r, a, b, time.Second)
 		renewAll(t, b)
-		if _, err := b.kb("notes").get("doc"); !kb.Is(err, kb.ReasonDocumentNotFound) {
+		if _, err := b.kb("notes").get("doc"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 			t.Error(err)
 		}
 		time.Sleep(10 * time.Second)

@@ -21,6 +21,7 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -244,7 +245,7 @@ func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Messag
 	if err == nil {
 		return reply, nil
 	}
-	if _, ok := errors.AsType[*kb.Error](err); ok {
+	if _, ok := errors.AsType[*apierror.Error](err); ok {
 		return nil, err
 	}
 	e, ok := errors.AsType[*cluster.Error](err)
@@ -252,13 +253,13 @@ func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Messag
 	case !ok:
 		return nil, err
 	case e.Reason == cluster.ReasonBusy:
-		return nil, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "busy").After(50 * time.Millisecond)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy, "busy").After(50 * time.Millisecond)
 	case e.Reason == cluster.ReasonDeadLetter:
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonInDoubt, "gone").After(100 * time.Millisecond)
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt, "gone").After(100 * time.Millisecond)
 	case e.Reason == cluster.ReasonPanicked:
-		return nil, kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "internal error")
+		return nil, apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "internal error")
 	}
-	return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "unreachable").After(200 * time.Millisecond)
+	return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "unreachable").After(200 * time.Millisecond)
 }
 
 // ask sends a message to a grain of the test's tenant.

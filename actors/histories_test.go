@@ -17,6 +17,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -177,17 +178,17 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 
 // resultOf says in the model's words what a client was told.
 func resultOf(t *testing.T, kind string, err error) string {
-	e, _ := errors.AsType[*kb.Error](err)
+	e, _ := errors.AsType[*apierror.Error](err)
 	switch {
 	case err == nil:
 		return "ok"
-	case kb.Is(err, kb.ReasonDocumentNotFound):
+	case apierror.Is(err, apierror.ReasonDocumentNotFound):
 		return "missing"
-	case kb.Is(err, kb.ReasonDocumentState):
+	case apierror.Is(err, apierror.ReasonDocumentState):
 		return "leaving"
-	case kb.Is(err, kb.ReasonUnavailable) && e.Code == kb.CodeUnavailable:
+	case apierror.Is(err, apierror.ReasonUnavailable) && e.Code == apierror.CodeUnavailable:
 		return "none"
-	case kb.Is(err, kb.ReasonInDoubt), errors.Is(err, context.DeadlineExceeded):
+	case apierror.Is(err, apierror.ReasonInDoubt), errors.Is(err, context.DeadlineExceeded):
 		return "unknown"
 	}
 	t.Errorf("%s: %v", kind, err)
@@ -203,7 +204,7 @@ func (h *history) checkEnd(p *peer, kbs []string) {
 			deadline := time.Now().Add(10 * time.Minute)
 			for {
 				d, err := c.get(doc)
-				if kb.Is(err, kb.ReasonDocumentNotFound) || err == nil && d.GetState() >= granaryv1.DocumentState_DOCUMENT_STATE_READY {
+				if apierror.Is(err, apierror.ReasonDocumentNotFound) || err == nil && d.GetState() >= granaryv1.DocumentState_DOCUMENT_STATE_READY {
 					break
 				}
 				if time.Now().After(deadline) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -229,17 +229,17 @@ func (c *client) randomStep(r *rand.Rand, text string, order *atomic.Int64) step
 		err = c.remove("doc")
 	}
 	s.end = order.Add(1)
-	e, _ := errors.AsType[*kb.Error](err)
+	e, _ := errors.AsType[*apierror.Error](err)
 	switch {
 	case err == nil:
 		s.result = "ok"
-	case kb.Is(err, kb.ReasonDocumentNotFound):
+	case apierror.Is(err, apierror.ReasonDocumentNotFound):
 		s.result = "missing"
-	case kb.Is(err, kb.ReasonDocumentState):
+	case apierror.Is(err, apierror.ReasonDocumentState):
 		s.result = "leaving"
-	case kb.Is(err, kb.ReasonUnavailable) && e.Code == kb.CodeUnavailable:
+	case apierror.Is(err, apierror.ReasonUnavailable) && e.Code == apierror.CodeUnavailable:
 		s.result = "none" // nothing was done: the client was told so
-	case kb.Is(err, kb.ReasonInDoubt):
+	case apierror.Is(err, apierror.ReasonInDoubt):
 		s.result, s.end = "unknown", math.MaxInt64
 	default:
 		c.t.Errorf("%s: %v", s.kind, err)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
@@ -70,7 +70,7 @@ func (s *seat) over() {
 	s.h.mu.Unlock()
 	for c, handed := range calls {
 		if handed {
-			c.finish(nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonInDoubt, "gone"))
+			c.finish(nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt, "gone"))
 		} else {
 			c.finish(nil, notHere())
 		}

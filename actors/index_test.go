@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -298,7 +298,7 @@ func TestMissingRowsAreNoEmptyAnswer_INV9(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = c.search("alpha")
-		unavailable(t, "search", err, kb.ReasonUnavailable)
+		unavailable(t, "search", err, apierror.ReasonUnavailable)
 	})
 }
 
@@ -323,7 +323,7 @@ func TestMinRevisionWaitsAndGivesUpInTime_C5(t *testing.T) {
 			t.Errorf("when it is there: %v, %v", got.reply, got.err)
 		}
 		start := time.Now()
-		if got = <-never; !kb.Is(got.err, kb.ReasonRevisionNotReached) {
+		if got = <-never; !apierror.Is(got.err, apierror.ReasonRevisionNotReached) {
 			t.Errorf("at the deadline: %v, %v", got.reply, got.err)
 		}
 		if waited := time.Since(start); waited > 2*time.Second {
@@ -421,7 +421,7 @@ func TestPhrasesAreLookedForInTheTexts_K3(t *testing.T) {
 		}
 		w.faults.on("ChunksByRef", func(op, func() error) error { return errors.New("down") })
 		_, err := c.search(`"alpha beta"`)
-		unavailable(t, "search", err, kb.ReasonUnavailable)
+		unavailable(t, "search", err, apierror.ReasonUnavailable)
 		m := searchCall(`"alpha beta"`, 0)
 		m.GetSearch().AllowStale = true
 		if r, err := c.call(m); err != nil || len(r.GetSearch().GetHits()) != 2 {

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -27,7 +27,7 @@ func (p *peer) direct(id string, m *nodev1.KnowledgeBaseCall) (*nodev1.Knowledge
 	}
 	reply := r.(*nodev1.KnowledgeBaseReply)
 	if e := reply.GetError(); e != nil {
-		return nil, &kb.Error{Code: kb.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage()}
+		return nil, &apierror.Error{Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage()}
 	}
 	return reply, nil
 }
@@ -258,7 +258,7 @@ func TestUnverifiedReadsAreUnavailable(t *testing.T) {
 		epoch := owner(t, r, "notes").Epoch
 		a.faults.failOnce("Verify", ofKB, storeapi.ErrUnavailable, false)
 		_, err := a.direct("notes", describeCall())
-		unavailable(t, "the read", err, kb.ReasonUnavailable)
+		unavailable(t, "the read", err, apierror.ReasonUnavailable)
 		if notApplied(err) {
 			t.Error("the cluster would repeat it against a store that is out")
 		}
@@ -281,7 +281,7 @@ func TestUnwrittenNamesAreLookedUpAgain_INV6(t *testing.T) {
 			pair(t, func(t *testing.T, r *realm, a, b *peer) {
 				for range 3 {
 					before := a.faults.count("Owner/kb")
-					if _, err := a.direct("ghost", m); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+					if _, err := a.direct("ghost", m); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 						t.Fatalf("got %v", err)
 					}
 					if a.faults.count("Owner/kb") == before {

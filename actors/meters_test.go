@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ratelimit"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -73,7 +73,7 @@ func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
 				switch {
 				case d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_READY:
 					ready++
-				case d.GetWaitReason() == kb.ReasonVectorLimit:
+				case d.GetWaitReason() == apierror.ReasonVectorLimit:
 					waiting++
 					if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_EMBEDDING || d.GetError() != nil ||
 						!d.GetKeywordSearchable() || d.GetWaitUntil().AsTime().Before(time.Now()) {
@@ -125,7 +125,7 @@ func TestSearchesWithoutAVectorOperationSaySoOrAreRefused_B4(t *testing.T) {
 			t.Fatalf("beyond the limit: %v, %v", r, err)
 		}
 		_, err = c.searchBy(granaryv1.SearchMode_SEARCH_MODE_VECTOR)
-		if !kb.Is(err, kb.ReasonVectorLimit) {
+		if !apierror.Is(err, apierror.ReasonVectorLimit) {
 			t.Fatal(err)
 		}
 		if n := w.faults.count("Query"); n != embedded {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -64,7 +64,7 @@ func TestAKnowledgeBaseKeepsTheModelThatItNames_I5_N1(t *testing.T) {
 			if err := c.setModel(want); err != nil {
 				t.Errorf("%s: its own model: %v", c.id, err)
 			}
-			if err := c.setModel("nobodys/1"); !refused(err, kb.ReasonConfigInvalid) {
+			if err := c.setModel("nobodys/1"); !refused(err, apierror.ReasonConfigInvalid) {
 				t.Errorf("%s: a model that is not there: %v", c.id, err)
 			}
 		}
@@ -72,7 +72,7 @@ func TestAKnowledgeBaseKeepsTheModelThatItNames_I5_N1(t *testing.T) {
 }
 
 func refused(err error, reason string) bool {
-	e, ok := errors.AsType[*kb.Error](err)
+	e, ok := errors.AsType[*apierror.Error](err)
 	return ok && e.Reason == reason
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"testing"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -22,7 +23,7 @@ func TestPanickingReadFailsOnlyItsCall_A5(t *testing.T) {
 			"Chunks":      {Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: &granaryv1.ListChunksRequest{Parent: d.GetName()}}},
 		} {
 			w.faults.on(step, func(op, func() error) error { panic("a bug") })
-			if _, err := c.call(call); !kb.Is(err, kb.ReasonInternal) {
+			if _, err := c.call(call); !apierror.Is(err, apierror.ReasonInternal) {
 				t.Errorf("%s panics: %v, want INTERNAL", step, err)
 			}
 			w.faults.on(step, nil)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -175,7 +176,7 @@ func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 			time.Sleep(time.Minute)
 			holds(c.left)
 			r, err := notes.searchFor(&granaryv1.SearchRequest{Query: "harvest", AsOfRevision: first})
-			if len(r.GetHits()) > 0 || kb.Is(err, kb.ReasonRevisionNotKept) != (c.left > 0) {
+			if len(r.GetHits()) > 0 || apierror.Is(err, apierror.ReasonRevisionNotKept) != (c.left > 0) {
 				t.Errorf("%s: %v, %v", name, r, err)
 			}
 		})
@@ -192,8 +193,8 @@ func TestWithoutTheSettingThePastEndsAtTheLastReplacement_N3(t *testing.T) {
 			t.Errorf("before the second: %v", seen)
 		}
 		last := c.version("a", "harvest three")
-		for revision, reason := range map[int64]string{last - 1: kb.ReasonRevisionNotKept, last + 1: kb.ReasonRevisionNotReached} {
-			if _, err := c.searchFor(&granaryv1.SearchRequest{Query: "harvest", AsOfRevision: revision}); !kb.Is(err, reason) {
+		for revision, reason := range map[int64]string{last - 1: apierror.ReasonRevisionNotKept, last + 1: apierror.ReasonRevisionNotReached} {
+			if _, err := c.searchFor(&granaryv1.SearchRequest{Query: "harvest", AsOfRevision: revision}); !apierror.Is(err, reason) {
 				t.Errorf("as of %d of %d: %v", revision, last, err)
 			}
 		}
@@ -227,7 +228,7 @@ func TestGenerationsThatDoNotServeAreSearchedByTheirOwnModel_N3(t *testing.T) {
 		if len(r.GetHits()) != 1 || r.GetHits()[0].GetParts().GetHasVector() || !strings.Contains(r.GetMessage(), "another model") {
 			t.Errorf("a version of the former model: %v, %v", r, err)
 		}
-		if _, err := c.searchFor(&granaryv1.SearchRequest{Query: searched, Generation: 3}); !kb.Is(err, kb.ReasonGenerationState) {
+		if _, err := c.searchFor(&granaryv1.SearchRequest{Query: searched, Generation: 3}); !apierror.Is(err, apierror.ReasonGenerationState) {
 			t.Errorf("a generation that never was: %v", err)
 		}
 		c.do(c.remove("a"))

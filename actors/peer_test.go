@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/embedded"
@@ -174,10 +175,10 @@ func (p *peer) pending() int {
 }
 
 func notHere() error {
-	return &moved{kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "not placed here")}
+	return &moved{apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "not placed here")}
 }
 
-type moved struct{ err *kb.Error }
+type moved struct{ err *apierror.Error }
 
 func (e *moved) Error() string    { return e.err.Error() }
 func (e *moved) Unwrap() error    { return e.err }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -103,7 +103,7 @@ func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 		waits := 0
 		for i := range 10 {
 			for _, c := range clients {
-				if d, err := c.get(fmt.Sprint("doc", i)); err == nil && d.GetWaitReason() == kb.ReasonConcurrencyLimit {
+				if d, err := c.get(fmt.Sprint("doc", i)); err == nil && d.GetWaitReason() == apierror.ReasonConcurrencyLimit {
 					waits++
 				}
 			}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	tenancy "granary.dev/granary/internal/domain/tenant"
@@ -44,7 +45,7 @@ func (w *world) admin(m *nodev1.TenantCall) (*granaryv1.Tenant, error) {
 	}
 	reply := r.(*nodev1.TenantReply)
 	if e := reply.GetError(); e != nil {
-		return nil, &kb.Error{Code: kb.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage()}
+		return nil, &apierror.Error{Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage()}
 	}
 	return reply.GetTenant(), nil
 }
@@ -111,7 +112,7 @@ func (w *world) nothingOfTheTenant(uid string, sources []string) {
 	if _, err := c.create(); err != nil {
 		w.t.Errorf("the next tenant's knowledge base: %v", err)
 	}
-	if _, err := c.get("d1"); !kb.Is(err, kb.ReasonDocumentNotFound) {
+	if _, err := c.get("d1"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 		w.t.Errorf("the next tenant sees the former's document: %v", err)
 	}
 }
@@ -207,7 +208,7 @@ func TestASuspendedTenantIsPausedAndGoesOnWhereItWas_B1(t *testing.T) {
 		if _, err := w.admin(suspendTenant()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.as(tenancy.RoleEditor, c.addCall("d1", page("alpha", 3)), &nodev1.Grant{Role: "admin"}); !kb.Is(err, kb.ReasonTenantSuspended) {
+		if _, err := c.as(tenancy.RoleEditor, c.addCall("d1", page("alpha", 3)), &nodev1.Grant{Role: "admin"}); !apierror.Is(err, apierror.ReasonTenantSuspended) {
 			t.Errorf("written while suspended: %v", err)
 		}
 		c.mustAdd("d2", page("beta", 3)) // the cluster itself may, and it waits

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -84,7 +84,7 @@ func TestADocumentExpiresWithItsNextOwner_I3(t *testing.T) {
 				if n := countEvents(t, r, "notes", "document.deleted"); n != 2 || err != nil || len(rows) != 0 {
 					t.Errorf("%d documents are erased, sources left %v, %v", n, rows, err)
 				}
-				if _, err := d.get("old"); !kb.Is(err, kb.ReasonDocumentNotFound) {
+				if _, err := d.get("old"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 					t.Errorf("what a retention ended: %v", err)
 				}
 				if k, err := d.describe(); err != nil || k.GetUid() != created.GetUid() || k.GetChunkCount() != 0 {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -184,7 +184,7 @@ func TestWhatIsOverIsNotSeenBeforeItIsErased_I3(t *testing.T) {
 		deleting := w.faults.hold("DeleteAttempts", nil)
 		time.Sleep(time.Hour)
 		c.wantFound("alpha", "stays@1")
-		if _, err := c.get("d299"); !kb.Is(err, kb.ReasonDocumentNotFound) {
+		if _, err := c.get("d299"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 			t.Errorf("get: %v", err)
 		}
 		r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{

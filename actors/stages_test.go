@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -104,7 +105,7 @@ func checkDecision(t *testing.T, c *client, decision string) {
 			t.Errorf("found %v", got)
 		}
 	case "delete":
-		if _, err := c.get("doc"); !kb.Is(err, kb.ReasonDocumentNotFound) {
+		if _, err := c.get("doc"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 			t.Errorf("after the deletion: %v", err)
 		}
 		if n := c.w.count("notes", "document.deleted"); n != 1 {
@@ -116,7 +117,7 @@ func checkDecision(t *testing.T, c *client, decision string) {
 			t.Errorf("found %v", got)
 		}
 	default:
-		if _, err := c.describe(); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+		if _, err := c.describe(); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			t.Errorf("after the deletion: %v", err)
 		}
 		if _, err := c.create(); err != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -41,10 +41,10 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 					t.Errorf("without a lease, verified: %v, %v", r, err)
 				}
 				_, err := a.direct("notes", unproven(staleCall("alpha", 0)))
-				unavailable(t, "a caller whose tenant cannot be asked, with a lease", err, kb.ReasonUnavailable)
+				unavailable(t, "a caller whose tenant cannot be asked, with a lease", err, apierror.ReasonUnavailable)
 				time.Sleep(ttl * 95 / 100)
 				_, err = a.direct("notes", unproven(staleCall("alpha", 0)))
-				unavailable(t, "such a caller without a lease, verified", err, kb.ReasonUnavailable)
+				unavailable(t, "such a caller without a lease, verified", err, apierror.ReasonUnavailable)
 				down := func(o op, do func() error) error {
 					if o.grain.Kind == grain.KindTenant {
 						return do()
@@ -64,23 +64,23 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 					t.Errorf("answered after %v", took)
 				}
 				_, err = a.direct("notes", searchCall("alpha", 0))
-				unavailable(t, "a search that wants the newest", err, kb.ReasonUnavailable)
+				unavailable(t, "a search that wants the newest", err, apierror.ReasonUnavailable)
 				if r, err := a.direct("notes", unproven(staleCall("alpha", 0))); err != nil || !r.GetSearch().GetStale() {
 					t.Errorf("of a caller whose tenant cannot be asked: %v, %v", r, err)
 				}
 				_, err = a.direct("notes", unproven(searchCall("alpha", 0)))
-				unavailable(t, "a search of such a caller that wants the newest", err, kb.ReasonUnavailable)
+				unavailable(t, "a search of such a caller that wants the newest", err, apierror.ReasonUnavailable)
 				a.faults.on("ChunksByRef", down)
 				r, err = a.direct("notes", staleCall("alpha", 0))
 				if err != nil || !r.GetSearch().GetStale() || len(r.GetSearch().GetHits()) != 2 || r.GetSearch().GetMessage() == "" {
 					t.Errorf("without texts: %v, %v", r, err)
 				}
-				if _, err = a.direct("ghost", staleCall("alpha", 0)); kb.Is(err, kb.ReasonUnavailable) {
+				if _, err = a.direct("ghost", staleCall("alpha", 0)); apierror.Is(err, apierror.ReasonUnavailable) {
 					t.Errorf("a name that was looked up just now: %v", err)
 				}
 				a.faults.on("Owner", down)
 				_, err = a.direct("ghost", staleCall("alpha", 0))
-				unavailable(t, "a name nobody wrote to", err, kb.ReasonUnavailable)
+				unavailable(t, "a name nobody wrote to", err, apierror.ReasonUnavailable)
 				for _, name := range []string{"Verify", "ChunksByRef", "Owner"} {
 					a.faults.on(name, nil)
 				}

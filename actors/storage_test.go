@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -29,7 +29,7 @@ func (c *client) addSized(id string, size int64) error {
 func (c *client) tryAdd(id string, size int64) error {
 	for range 50 {
 		err := c.addSized(id, size)
-		if e, ok := errors.AsType[*kb.Error](err); ok && e.Code == kb.CodeUnavailable {
+		if e, ok := errors.AsType[*apierror.Error](err); ok && e.Code == apierror.CodeUnavailable {
 			time.Sleep(max(e.RetryAfter, time.Millisecond))
 			continue
 		}
@@ -40,8 +40,8 @@ func (c *client) tryAdd(id string, size int64) error {
 
 func wantStorageLimit(t *testing.T, err error) {
 	t.Helper()
-	e, ok := errors.AsType[*kb.Error](err)
-	if !ok || e.Code != kb.CodeResourceExhausted || e.Reason != kb.ReasonStorageLimit {
+	e, ok := errors.AsType[*apierror.Error](err)
+	if !ok || e.Code != apierror.CodeResourceExhausted || e.Reason != apierror.ReasonStorageLimit {
 		t.Fatalf("got %v, want STORAGE_LIMIT", err)
 	}
 	for _, key := range []string{"limit", "used", "requested"} {
@@ -135,7 +135,7 @@ func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := testsize.Of(1000, 100)
-		won, lost := race(t, bases, n, func(c *client, i int) error { return c.tryAdd(fmt.Sprint("doc", i), 1_000) }, kb.ReasonStorageLimit)
+		won, lost := race(t, bases, n, func(c *client, i int) error { return c.tryAdd(fmt.Sprint("doc", i), 1_000) }, apierror.ReasonStorageLimit)
 		if won != 1 || lost != n-1 {
 			t.Fatalf("%d won, %d lost", won, lost)
 		}
@@ -155,7 +155,7 @@ func TestOneOfAThousandTakesTheLastPlace_C2(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		won, lost := race(t, []*client{c}, 1000, func(c *client, i int) error { return c.tryAdd(fmt.Sprint("last", i), 1) }, kb.ReasonDocumentLimit)
+		won, lost := race(t, []*client{c}, 1000, func(c *client, i int) error { return c.tryAdd(fmt.Sprint("last", i), 1) }, apierror.ReasonDocumentLimit)
 		if won != 1 || lost != 999 {
 			t.Fatalf("%d won, %d lost", won, lost)
 		}
@@ -173,7 +173,7 @@ func race(t *testing.T, bases []*client, n int, add func(*client, int) error, re
 			switch {
 			case err == nil:
 				won++
-			case kb.Is(err, reason):
+			case apierror.Is(err, reason):
 				lost++
 			default:
 				t.Errorf("upload %d: %v", i, err)
@@ -289,7 +289,7 @@ func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 				}
 				a.settle("goes")
 				a.settle("stays")
-				if err := b.addSized("one", c.bytes); !kb.Is(err, kb.ReasonStorageLimit) {
+				if err := b.addSized("one", c.bytes); !apierror.Is(err, apierror.ReasonStorageLimit) {
 					t.Fatalf("while all is used: %v", err)
 				}
 				if c.anew {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 )
@@ -65,10 +66,10 @@ func TestFirstWriteWaitsForTheLastOwner_A4(t *testing.T) {
 		r.place(identity("notes"), "n2")
 		renewAll(t, b)
 		// Both think they may: a has not heard of the change.
-		if _, err := b.direct("notes", describeCall()); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+		if _, err := b.direct("notes", describeCall()); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			t.Fatal(err)
 		}
-		if _, err := a.direct("notes", createCall("notes", false)); !kb.Is(err, kb.ReasonUnavailable) || a.outdated == 0 {
+		if _, err := a.direct("notes", createCall("notes", false)); !apierror.Is(err, apierror.ReasonUnavailable) || a.outdated == 0 {
 			t.Errorf("by the former view: %v, reported %d times", err, a.outdated)
 		}
 		if _, err := b.direct("notes", createCall("notes", false)); err != nil {

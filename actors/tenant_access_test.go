@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -36,7 +36,7 @@ func (w *world) tenantAs(m *nodev1.TenantCall, grants ...*nodev1.Grant) (*nodev1
 	}
 	reply := r.(*nodev1.TenantReply)
 	if e := reply.GetError(); e != nil {
-		return nil, &kb.Error{Code: kb.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage()}
+		return nil, &apierror.Error{Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage()}
 	}
 	return reply, nil
 }
@@ -60,7 +60,7 @@ func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 		if _, err := w.tenantAs(createKey("k2", time.Time{}, &granaryv1.AccessGrant{Role: "editor"}), admin); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.tenantAs(createKey("k3", time.Time{}, &granaryv1.AccessGrant{Role: "admin"}), &nodev1.Grant{Role: "admin", Workspace: "default"}); !kb.Is(err, kb.ReasonPermission) {
+		if _, err := w.tenantAs(createKey("k3", time.Time{}, &granaryv1.AccessGrant{Role: "admin"}), &nodev1.Grant{Role: "admin", Workspace: "default"}); !apierror.Is(err, apierror.ReasonPermission) {
 			t.Errorf("a key with more than its maker has: %v", err)
 		}
 		used := time.Now().Truncate(time.Second)
@@ -117,14 +117,14 @@ func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 		admin := &nodev1.Grant{Role: "admin"}
 		c := w.kb("plans")
 		for range 2 {
-			if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "nowhere"), admin); !kb.Is(err, kb.ReasonWorkspaceNotFound) {
+			if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "nowhere"), admin); !apierror.Is(err, apierror.ReasonWorkspaceNotFound) {
 				t.Errorf("created in a workspace that is not there: %v", err)
 			}
 		}
 		if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "legal"), admin); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.as(tenancy.RoleEditor, moveCall("nowhere"), admin); !kb.Is(err, kb.ReasonWorkspaceNotFound) {
+		if _, err := c.as(tenancy.RoleEditor, moveCall("nowhere"), admin); !apierror.Is(err, apierror.ReasonWorkspaceNotFound) {
 			t.Errorf("moved: %v", err)
 		}
 		if _, err := c.as(tenancy.RoleEditor, moveCall("legal"), admin); err != nil {
@@ -134,7 +134,7 @@ func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 			_, err := w.tenantAs(&nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteWorkspace{DeleteWorkspace: &granaryv1.DeleteWorkspaceRequest{Name: id}}}, admin)
 			return err
 		}
-		if err := remove("legal"); !kb.Is(err, kb.ReasonWorkspaceNotEmpty) {
+		if err := remove("legal"); !apierror.Is(err, apierror.ReasonWorkspaceNotEmpty) {
 			t.Errorf("deleted with what is in it: %v", err)
 		}
 		if _, err := c.as(tenancy.RoleEditor, moveCall("default"), admin); err != nil {
@@ -171,7 +171,7 @@ func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 			}
 			for _, id := range []string{"default", "legal", "sales", "nowhere"} {
 				_, err := w.tenantAs(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetWorkspace{GetWorkspace: &granaryv1.GetWorkspaceRequest{Name: id}}}, c.grants...)
-				if seen := slices.Contains(c.want, "workspaces/"+id); seen != (err == nil) || !seen && !kb.Is(err, kb.ReasonWorkspaceNotFound) {
+				if seen := slices.Contains(c.want, "workspaces/"+id); seen != (err == nil) || !seen && !apierror.Is(err, apierror.ReasonWorkspaceNotFound) {
 					t.Errorf("%s asks for %s: %v", name, id, err)
 				}
 			}
@@ -213,7 +213,7 @@ func TestANewLimitIsInForceWhenItIsAnswered_B4(t *testing.T) {
 			}
 		}
 		set(1)
-		if _, err := c.add("d2", page("beta", 1)); !kb.Is(err, kb.ReasonDocumentLimit) {
+		if _, err := c.add("d2", page("beta", 1)); !apierror.Is(err, apierror.ReasonDocumentLimit) {
 			t.Errorf("beyond the new limit: %v", err)
 		}
 		set(2)
@@ -221,7 +221,7 @@ func TestANewLimitIsInForceWhenItIsAnswered_B4(t *testing.T) {
 			t.Errorf("within the new limit: %v", err)
 		}
 		w.restart()
-		if _, err := c.add("d3", page("gamma", 1)); !kb.Is(err, kb.ReasonDocumentLimit) {
+		if _, err := c.add("d3", page("gamma", 1)); !apierror.Is(err, apierror.ReasonDocumentLimit) {
 			t.Errorf("after a restart: %v", err)
 		}
 	})

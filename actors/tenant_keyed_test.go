@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -86,7 +86,7 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 					t.Errorf("%d: again %v %v, want %v", i, got, err, want)
 				}
 			}
-			if got, err := w.underKey(t.Context(), "key", c.other); err != nil || got.GetError().GetReason() != kb.ReasonIdempotencyMisuse {
+			if got, err := w.underKey(t.Context(), "key", c.other); err != nil || got.GetError().GetReason() != apierror.ReasonIdempotencyMisuse {
 				t.Errorf("%d: another request: %v %v", i, got, err)
 			}
 			if now := w.tenantEvents(); now != n {
@@ -95,7 +95,7 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 		}
 		// Without the key, and under another, the same is another request.
 		for _, key := range []string{"", "other"} {
-			if got, err := w.underKey(t.Context(), key, newWorkspace("legal")); err != nil || got.GetError().GetReason() != kb.ReasonWorkspaceExists {
+			if got, err := w.underKey(t.Context(), key, newWorkspace("legal")); err != nil || got.GetError().GetReason() != apierror.ReasonWorkspaceExists {
 				t.Errorf("under %q: %v %v", key, got, err)
 			}
 		}
@@ -184,10 +184,10 @@ func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
 	}
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		admin := &nodev1.Grant{Role: "admin"}
-		if _, err := w.tenantAs(settings("viewer", "nonsense"), admin); !kb.Is(err, kb.ReasonRequestInvalid) {
+		if _, err := w.tenantAs(settings("viewer", "nonsense"), admin); !apierror.Is(err, apierror.ReasonRequestInvalid) {
 			t.Errorf("a role that is none: %v", err)
 		}
-		if _, err := w.tenantAs(settings("viewer", "editor"), &nodev1.Grant{Role: "admin", Workspace: "other"}); !kb.Is(err, kb.ReasonPermission) {
+		if _, err := w.tenantAs(settings("viewer", "editor"), &nodev1.Grant{Role: "admin", Workspace: "other"}); !apierror.Is(err, apierror.ReasonPermission) {
 			t.Errorf("more than one has: %v", err)
 		}
 		check := settings("viewer")

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -62,7 +62,7 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 			return &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsUnavailable, Message: "away"}
 		})
 		_, err := c.call(checkCall(false))
-		unavailable(t, "without the store", err, kb.ReasonUnavailable)
+		unavailable(t, "without the store", err, apierror.ReasonUnavailable)
 	})
 }
 

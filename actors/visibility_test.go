@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -125,7 +125,7 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 						}
 					case name == "list" && (got.err != nil || len(got.reply.GetDocuments().GetDocuments()) != 0):
 						t.Errorf("list gave %v, %v after the deletion", got.reply, got.err)
-					case name != "list" && !kb.Is(got.err, kb.ReasonDocumentNotFound):
+					case name != "list" && !apierror.Is(got.err, apierror.ReasonDocumentNotFound):
 						t.Errorf("%s gave %v, %v after the deletion", name, got.reply, got.err)
 					}
 				}
@@ -135,7 +135,7 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 					}
 					return
 				}
-				unavailable(t, "the deletion", done.err, kb.ReasonUnavailable)
+				unavailable(t, "the deletion", done.err, apierror.ReasonUnavailable)
 				if d, err := c.get("old"); err != nil || d.GetRevision() != before {
 					t.Errorf("get: %v, %v", d, err)
 				}
@@ -231,9 +231,9 @@ func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 			}
 		}
 		commit.fail(storeapi.ErrUnavailable)
-		unavailable(t, "the creation", <-creation, kb.ReasonUnavailable)
+		unavailable(t, "the creation", <-creation, apierror.ReasonUnavailable)
 		for name, m := range map[string]*nodev1.KnowledgeBaseCall{"get": describe, "search": searchCall("x", 0), "events": eventsCall(0)} {
-			if _, err := c.call(m); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+			if _, err := c.call(m); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 				t.Errorf("%s after the failed creation: %v", name, err)
 			}
 		}
@@ -258,7 +258,7 @@ func TestFailedReadsAreUnavailableAndPass(t *testing.T) {
 		} {
 			w.faults.failOnce(name, nil, storeapi.ErrUnavailable, false)
 			_, err := c.call(m)
-			unavailable(t, name, err, kb.ReasonUnavailable)
+			unavailable(t, name, err, apierror.ReasonUnavailable)
 			if _, err := c.call(m); err != nil {
 				t.Errorf("%s after the failure: %v", name, err)
 			}
@@ -291,7 +291,7 @@ func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
 				synctest.Wait()
 				h.fail(storeapi.ErrUnavailable)
 				for _, a := range waiting {
-					unavailable(t, step, (<-a).err, kb.ReasonUnavailable)
+					unavailable(t, step, (<-a).err, apierror.ReasonUnavailable)
 				}
 				if d, err := c.get("doc"); err != nil || d.GetVersion() != 1 {
 					t.Errorf("after the failure: %v, %v", d, err)
@@ -309,8 +309,8 @@ func TestCorruptJournalIsInternal(t *testing.T) {
 		time.Sleep(time.Minute) // work that is left over would wake it before the call does
 		w.restart()
 		w.faults.failOnce("LoadSnapshot", ofKB, fmt.Errorf("%w: bits", storeapi.ErrCorrupt), false)
-		var e *kb.Error
-		if _, err := c.describe(); !errors.As(err, &e) || e.Code != kb.CodeInternal || e.RetryAfter != 0 {
+		var e *apierror.Error
+		if _, err := c.describe(); !errors.As(err, &e) || e.Code != apierror.CodeInternal || e.RetryAfter != 0 {
 			t.Errorf("got %v", err)
 		}
 		if _, err := c.describe(); err != nil {

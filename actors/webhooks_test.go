@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/actors/webhook"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	tenancy "granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/testkit/testsize"
@@ -46,7 +46,7 @@ type heard struct {
 
 func (r *receiver) Check(url string) error {
 	if !strings.HasPrefix(url, "https://") {
-		return &pipeline.Error{Stage: "fetch", Reason: kb.ReasonURLNotValid, Message: "the URL cannot be fetched"}
+		return &pipeline.Error{Stage: "fetch", Reason: apierror.ReasonURLNotValid, Message: "the URL cannot be fetched"}
 	}
 	return nil
 }
@@ -372,7 +372,7 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 		time.Sleep(2 * 24 * time.Hour)
 		w.wantHeard("a disabled one", hooks+"dead")
 		since := &granaryv1.ResendWebhookDeliveriesRequest{What: &granaryv1.ResendWebhookDeliveriesRequest_Since{Since: timestamppb.New(begun)}}
-		if r := w.resend("dead", since); r.GetError().GetReason() != kb.ReasonWebhookDisabled {
+		if r := w.resend("dead", since); r.GetError().GetReason() != apierror.ReasonWebhookDisabled {
 			t.Errorf("sent again to a disabled one: %v", r)
 		}
 		w.receiver.says(hooks+"dead", nil)

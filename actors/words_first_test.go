@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -168,7 +168,7 @@ func TestDocumentSaysThatItWaitsForOthersOfItsKnowledgeBase_B4(t *testing.T) {
 		<-h.entered
 		<-second.entered
 		synctest.Wait()
-		if d, err := c.get("doc2"); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED || d.GetWaitReason() != kb.ReasonConcurrencyLimit {
+		if d, err := c.get("doc2"); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED || d.GetWaitReason() != apierror.ReasonConcurrencyLimit {
 			t.Errorf("waits as %v, %v", d, err)
 		}
 		h.release()

@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -53,7 +54,7 @@ func (r *registry) answer(tenant string, q *nodev1.GetAccess) (proto.Message, er
 	r.Lock()
 	defer r.Unlock()
 	if r.down {
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "down")
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "down")
 	}
 	a := &nodev1.Access{State: r.state, UnknownTenant: r.unknown, Key: r.keys[tenant+"/"+q.GetKeyId()], Grants: r.grants[tenant+"/"+q.GetKeyId()+q.GetSubject()]}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: a}}, nil
@@ -92,7 +93,7 @@ func (r *registry) script(_ context.Context, a asked) (proto.Message, error) {
 		grants = append(grants, tenant.Grant{Role: tenant.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase()})
 	}
 	if !tenant.AllowsKB(grants, tenant.RoleViewer, kb.DefaultWorkspace, a.id) {
-		return refuse(int32(kb.CodeNotFound), kb.ReasonKnowledgeBaseNotFound, "not here"), nil
+		return refuse(int32(apierror.CodeNotFound), apierror.ReasonKnowledgeBaseNotFound, "not here"), nil
 	}
 	if a.kb().GetSearch() != nil {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &v1.SearchResponse{}}}, nil
@@ -236,11 +237,11 @@ func TestWhoIsOfATenantThatIsNotActiveGetsNotIn_B1(t *testing.T) {
 		reason  string
 	}{
 		"active":             {state: v1.TenantState_TENANT_STATE_ACTIVE, code: 200},
-		"suspended":          {state: v1.TenantState_TENANT_STATE_SUSPENDED, code: 403, reason: kb.ReasonTenantSuspended},
-		"deleted":            {state: v1.TenantState_TENANT_STATE_DELETED, code: 403, reason: kb.ReasonTenantDeleted},
-		"being erased":       {state: v1.TenantState_TENANT_STATE_PURGING, code: 403, reason: kb.ReasonTenantDeleted},
+		"suspended":          {state: v1.TenantState_TENANT_STATE_SUSPENDED, code: 403, reason: apierror.ReasonTenantSuspended},
+		"deleted":            {state: v1.TenantState_TENANT_STATE_DELETED, code: 403, reason: apierror.ReasonTenantDeleted},
+		"being erased":       {state: v1.TenantState_TENANT_STATE_PURGING, code: 403, reason: apierror.ReasonTenantDeleted},
 		"unknown":            {unknown: true, code: 200},
-		"unknown, and so no": {unknown: true, refuse: true, code: 401, reason: kb.ReasonUnauthenticated},
+		"unknown, and so no": {unknown: true, refuse: true, code: 401, reason: apierror.ReasonUnauthenticated},
 	} {
 		w := start(t, peppered, func(cfg *gateway.Config) { cfg.RefuseUnknownTenants = c.refuse })
 		r := newRegistry(w)
@@ -291,10 +292,10 @@ func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 		change func(r *registry, id string)
 		reason string
 	}{
-		"the role is taken":       {change: func(r *registry, _ string) { delete(r.grants, "acme/ada") }, reason: kb.ReasonKnowledgeBaseNotFound},
-		"the tenant is suspended": {change: func(r *registry, _ string) { r.state = v1.TenantState_TENANT_STATE_SUSPENDED }, reason: kb.ReasonTenantSuspended},
-		"the key is revoked":      {key: true, change: func(r *registry, id string) { delete(r.keys, "acme/"+id) }, reason: kb.ReasonUnauthenticated},
-		"the key has less":        {key: true, change: func(r *registry, id string) { r.grants["acme/"+id] = nil }, reason: kb.ReasonKnowledgeBaseNotFound},
+		"the role is taken":       {change: func(r *registry, _ string) { delete(r.grants, "acme/ada") }, reason: apierror.ReasonKnowledgeBaseNotFound},
+		"the tenant is suspended": {change: func(r *registry, _ string) { r.state = v1.TenantState_TENANT_STATE_SUSPENDED }, reason: apierror.ReasonTenantSuspended},
+		"the key is revoked":      {key: true, change: func(r *registry, id string) { delete(r.keys, "acme/"+id) }, reason: apierror.ReasonUnauthenticated},
+		"the key has less":        {key: true, change: func(r *registry, id string) { r.grants["acme/"+id] = nil }, reason: apierror.ReasonKnowledgeBaseNotFound},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -334,7 +335,7 @@ func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 			if got := reasonOf(t, err); got != c.reason {
 				t.Errorf("after %v: %v, want %q", time.Since(changed), err, c.reason)
 			}
-			if c.reason == kb.ReasonUnauthenticated {
+			if c.reason == apierror.ReasonUnauthenticated {
 				w.log.await(t, `"auth_failure":"revoked_api_key"`, 10*time.Second)
 			}
 		})

@@ -13,8 +13,8 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/auditchain"
-	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -75,7 +75,7 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 		ended := since.Add(time.Hour)
 		w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
 			set(func() { since = ended })
-			return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "no")
+			return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "no")
 		})
 		time.Sleep(time.Second) // what is known of it is that old at most
 		_, _ = w.do(http.MethodPost, tenantAdminService+"DescribeTenant", `{"name":"acme"}`, "Content-Type", "application/json", "Authorization", "Bearer "+w.operatorToken())
@@ -105,7 +105,7 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 		// A tenant that cannot be asked: the trail is not shown, since whose it is is unknown.
 		trails.list = nil
 		w.grains.access = func(string, *nodev1.GetAccess) (proto.Message, error) {
-			return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "no")
+			return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "no")
 		}
 		v := startInMemory(t, withAudit(a), func(c *gateway.Config) { c.Trail = trails })
 		v.grains.access = w.grains.access

@@ -15,7 +15,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -142,7 +142,7 @@ func (s *auditedStream) record(phase string, err error) error {
 		a.Code = "not_modified"
 	case err != nil:
 		a.Code = connect.CodeOf(err).String()
-		if e, ok := errors.AsType[*kb.Error](err); ok {
+		if e, ok := errors.AsType[*apierror.Error](err); ok {
 			a.Reason = e.Reason
 		}
 		if connect.CodeOf(err) == connect.CodeInvalidArgument {
@@ -160,12 +160,12 @@ func (s *auditedStream) refuse(err error, doubt bool) error {
 	s.refused = true
 	s.g.log.DebugContext(s.ctx, "request rejected: cannot write the audit log", slog.String("method", s.spec.Procedure),
 		slog.String("request_id", caller.FromContext(s.ctx).RequestID), slog.Any("error", err))
-	e := kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "The request was rejected because the audit log is unavailable. Retry later.")
+	e := apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable, "The request was rejected because the audit log is unavailable. Retry later.")
 	if errors.Is(err, storeapi.ErrFull) {
 		e.Message = "The request was rejected because the server has no disk space for the audit log. Deletes still work and free up space."
 	}
 	if doubt {
-		e = kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable,
+		e = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable,
 			"The request may have been applied, but its audit record could not be written. Retry with the same idempotency key.").
 			With("outcome", "unknown")
 	}
@@ -246,7 +246,7 @@ func targetsOf(msg any) (names []string) {
 const maxSearchTargets = 16
 
 // recordEach writes an audit record for each resource, with its own outcome. They are written concurrently, to share one disk sync.
-func (g *Gateway) recordEach(a storeapi.Access, resources []string, failed map[string]*kb.Error) error {
+func (g *Gateway) recordEach(a storeapi.Access, resources []string, failed map[string]*apierror.Error) error {
 	var all sync.WaitGroup
 	errs := make([]error, len(resources))
 	for i, resource := range resources {

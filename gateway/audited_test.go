@@ -20,7 +20,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -100,7 +100,7 @@ func TestI1_EveryMethodIsRecordedWhateverComesOfIt(t *testing.T) {
 	a := &auditor{}
 	w := start(t, withAudit(a))
 	w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
-		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "no")
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "no")
 	})
 	for _, m := range publicMethods(t) {
 		name := string(m.Parent().FullName()) + "/" + string(m.Name())
@@ -152,7 +152,7 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 		t.Errorf("the grain is told the client is at %q", h.GetRemote())
 	}
 	_, _ = w.post(w.token(caller.RoleViewer), "/granary.v1.DocumentService/DeleteDocument", `{"name":"knowledgeBases/handbook/documents/d1"}`)
-	if r := a.one(t); r.Code != "permission_denied" || r.Reason != kb.ReasonPermission || r.Principal != "ada" {
+	if r := a.one(t); r.Code != "permission_denied" || r.Reason != apierror.ReasonPermission || r.Principal != "ada" {
 		t.Errorf("a refusal: %+v", r)
 	}
 	_, _ = w.post(w.token(caller.RoleEditor), "/granary.v1.DocumentService/CreateDocument",
@@ -214,7 +214,7 @@ func TestI1_StreamsAreRecordedWhenTheyOpenAndWhenTheyEnd(t *testing.T) {
 		list[1].Code != "ok" || list[1].Resource != "knowledgeBases/handbook/documents/d1" || !strings.Contains(out, "d1") {
 		t.Errorf("an upload: %+v, %s", list, out)
 	}
-	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{Code: int32(kb.CodeNotFound), Reason: kb.ReasonKnowledgeBaseNotFound}}})
+	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{Code: int32(apierror.CodeNotFound), Reason: apierror.ReasonKnowledgeBaseNotFound}}})
 	_, _ = w.do(http.MethodPost, "/granary.v1.EventService/WatchEvents", enveloped(`{"knowledgeBase":"handbook"}`), "Content-Type", "application/connect+json",
 		"Authorization", "Bearer "+w.token(caller.RoleViewer))
 	if list := a.take(); len(list) != 2 || list[0].Phase != storeapi.PhaseOpen || list[1].Code != "not_found" || list[1].Resource != "knowledgeBases/handbook" {
@@ -252,7 +252,7 @@ func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
 	const deleteKB = "/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase"
 	want := func(what, out, outcome string) {
 		t.Helper()
-		if code, reason, got := failure(t, out); code != "unavailable" || reason != kb.ReasonAuditUnavailable || got != outcome || strings.Contains(out, "uid-") {
+		if code, reason, got := failure(t, out); code != "unavailable" || reason != apierror.ReasonAuditUnavailable || got != outcome || strings.Contains(out, "uid-") {
 			t.Errorf("%s: %s %s %q: %s", what, code, reason, got, out)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"granary.dev/granary/internal/clip"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // maxRequestValues bounds the fields, list items and map entries of one request message. Two bytes on
@@ -102,12 +102,12 @@ const (
 
 // boundError returns a copy of e whose size does not depend on the request. Texts are shortened in
 // the middle, because their end often says what to do.
-func boundError(e *kb.Error) *kb.Error {
+func boundError(e *apierror.Error) *apierror.Error {
 	out := *e
 	out.Message = clip.Middle(e.Message, maxErrorText, "…")
 	out.Fields = slices.Clone(e.Fields[:min(len(e.Fields), maxErrorFields)])
 	for i, f := range out.Fields {
-		out.Fields[i] = kb.FieldViolation{Field: clip.Middle(f.Field, maxErrorDetail, "…"), Description: clip.Middle(f.Description, maxErrorDetail, "…")}
+		out.Fields[i] = apierror.FieldViolation{Field: clip.Middle(f.Field, maxErrorDetail, "…"), Description: clip.Middle(f.Description, maxErrorDetail, "…")}
 	}
 	out.Metadata = maps.Clone(e.Metadata)
 	for key, value := range out.Metadata {

@@ -78,7 +78,7 @@ type Config struct {
 	// KeyPepper keys the MACs of API keys: at least 32 random bytes, the same on all nodes, never changed. Without it,
 	// API keys can be neither used nor created.
 	KeyPepper caller.Secret
-	// CheckScopeFilter validates the filter of a new scoped token; the error is a *kb.Error. Without
+	// CheckScopeFilter validates the filter of a new scoped token; the error is a *apierror.Error. Without
 	// it or KeyPepper, which signs them, no scoped token can be created.
 	CheckScopeFilter func(filter string) error
 	// Upgraded reports whether format 3 is in force, so that no node ignores the restrictions of a

@@ -11,7 +11,7 @@
 //   - The tenant of every call to a grain comes from the verified credential, never from the request (INV13).
 //   - Operators have their own server on the same port. No credential is valid for both.
 //   - An RPC without a row in the permission table is not served.
-//   - Only the text of a [kb.Error] reaches a client. Other errors are logged and returned as INTERNAL with a request id.
+//   - Only the text of a [apierror.Error] reaches a client. Other errors are logged and returned as INTERNAL with a request id.
 //   - Uploads are streamed, never buffered whole.
 //   - A blob is deleted only after a grain has rejected it. Otherwise garbage collection removes it if it is unclaimed.
 //

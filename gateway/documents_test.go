@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -67,15 +67,15 @@ func TestABlobIsDeletedOnlyWhenTheGrainDidNotTakeIt_INV4(t *testing.T) {
 		script  func(context.Context, asked) (proto.Message, error)
 		deleted bool
 	}{
-		"refused as duplicate":  {reply(6, kb.ReasonDocumentDuplicate), true},
-		"refused by limit":      {reply(8, kb.ReasonDocumentLimit), true},
-		"no such kb":            {reply(5, kb.ReasonKnowledgeBaseNotFound), true},
-		"busy":                  {reply(8, kb.ReasonBusy), false},
-		"in doubt":              {reply(14, kb.ReasonInDoubt), false},
-		"unavailable":           {reply(14, kb.ReasonUnavailable), false},
-		"grain's bug":           {reply(13, kb.ReasonInternal), false},
-		"delivery not found":    {delivery(kb.Errorf(kb.CodeNotFound, "X", "not from the grain")), false},
-		"delivery unavailable":  {delivery(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "x")), false},
+		"refused as duplicate":  {reply(6, apierror.ReasonDocumentDuplicate), true},
+		"refused by limit":      {reply(8, apierror.ReasonDocumentLimit), true},
+		"no such kb":            {reply(5, apierror.ReasonKnowledgeBaseNotFound), true},
+		"busy":                  {reply(8, apierror.ReasonBusy), false},
+		"in doubt":              {reply(14, apierror.ReasonInDoubt), false},
+		"unavailable":           {reply(14, apierror.ReasonUnavailable), false},
+		"grain's bug":           {reply(13, apierror.ReasonInternal), false},
+		"delivery not found":    {delivery(apierror.Errorf(apierror.CodeNotFound, "X", "not from the grain")), false},
+		"delivery unavailable":  {delivery(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "x")), false},
 		"deadline":              {delivery(context.DeadlineExceeded), false},
 		"accepted":              {delivery(nil), false},
 		"accepted as duplicate": {func(context.Context, asked) (proto.Message, error) { return addReply(true), nil }, false},
@@ -120,7 +120,7 @@ func TestURLSourcesAreCheckedInForm_C3(t *testing.T) {
 		before := len(w.grains.all())
 		res, body := w.post(w.token("editor"), createDocument, string(raw))
 		reached := len(w.grains.all()) > before
-		if reached != ok || !ok && (res.StatusCode != 400 || !strings.Contains(body, kb.ReasonURLNotValid) || strings.Contains(body, "pw@")) {
+		if reached != ok || !ok && (res.StatusCode != 400 || !strings.Contains(body, apierror.ReasonURLNotValid) || strings.Contains(body, "pw@")) {
 			t.Errorf("%s: %d %s", u, res.StatusCode, body)
 		}
 		if reached && w.grains.last(t).kb().GetAddDocument().GetSource().GetUrl() != u {
@@ -276,7 +276,7 @@ func TestWhatIsDeletedTogetherIsOfOneKnowledgeBase_K1(t *testing.T) {
 	w := start(t)
 	for _, names := range []string{`[]`, `["d1"]`, `["knowledgeBases/other/documents/d1"]`, `["knowledgeBases/handbook/documents/d1","knowledgeBases/handbook"]`} {
 		res, body := w.post(w.token("editor"), "/granary.v1.DocumentService/BatchDeleteDocuments", `{"parent":"handbook","names":`+names+`}`)
-		if res.StatusCode != 400 || !strings.Contains(body, kb.ReasonRequestInvalid) {
+		if res.StatusCode != 400 || !strings.Contains(body, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %d %s", names, res.StatusCode, body)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // errorDomain is the domain of every ErrorInfo.
@@ -22,10 +22,10 @@ const errorDomain = "granary.dev"
 
 // quotaReasons are the errors that get a QuotaFailure detail. BUSY is not one: a full mailbox is not caused by a quota.
 var quotaReasons = map[string]bool{
-	kb.ReasonDocumentLimit: true,
-	kb.ReasonStorageLimit:  true,
-	kb.ReasonCallLimit:     true,
-	kb.ReasonVectorLimit:   true,
+	apierror.ReasonDocumentLimit: true,
+	apierror.ReasonStorageLimit:  true,
+	apierror.ReasonCallLimit:     true,
+	apierror.ReasonVectorLimit:   true,
 }
 
 // encodeErrors converts every error of an RPC to its client-facing form.
@@ -47,7 +47,7 @@ func (g *Gateway) encodeErrors(next connect.ServerFunc) connect.ServerFunc {
 	}
 }
 
-func setErrorHeaders(info *connect.CallInfo, e *kb.Error) {
+func setErrorHeaders(info *connect.CallInfo, e *apierror.Error) {
 	h := info.ResponseHeader()
 	if e.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.Itoa(int(math.Ceil(e.RetryAfter.Seconds()))))
@@ -56,7 +56,7 @@ func setErrorHeaders(info *connect.CallInfo, e *kb.Error) {
 	h.Set("Cache-Control", "no-store")
 }
 
-func wireError(e *kb.Error, c *caller.Call) *connect.Error {
+func wireError(e *apierror.Error, c *caller.Call) *connect.Error {
 	e = boundError(e)
 	out := connect.NewError(rpc.Codes[e.Code], e.Message).WithCause(e)
 	details := []proto.Message{&errdetails.ErrorInfo{Reason: e.Reason, Domain: errorDomain, Metadata: e.Metadata}}
@@ -68,7 +68,7 @@ func wireError(e *kb.Error, c *caller.Call) *connect.Error {
 		}
 		details = append(details, bad)
 	}
-	if e.Code == kb.CodeResourceExhausted && quotaReasons[e.Reason] {
+	if e.Code == apierror.CodeResourceExhausted && quotaReasons[e.Reason] {
 		details = append(details, &errdetails.QuotaFailure{Violations: []*errdetails.QuotaFailure_Violation{{
 			Subject: "tenants/" + c.Principal.Tenant, Description: e.Message,
 		}}})

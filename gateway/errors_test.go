@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -65,7 +65,7 @@ func (w *world) get(ctx context.Context) error {
 func TestAGrainsErrorReachesTheClientWhole_E2(t *testing.T) {
 	w := start(t)
 	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{
-		Code: 8, Reason: kb.ReasonDocumentLimit, Message: "1,000 documents are the most.",
+		Code: 8, Reason: apierror.ReasonDocumentLimit, Message: "1,000 documents are the most.",
 		Metadata:   map[string]string{"limit": "1000"},
 		Fields:     []*nodev1.FieldViolation{{Field: "spec", Description: "one too many"}},
 		RetryAfter: durationpb.New(1500 * time.Millisecond),
@@ -76,7 +76,7 @@ func TestAGrainsErrorReachesTheClientWhole_E2(t *testing.T) {
 	if connect.CodeOf(err) != connect.CodeResourceExhausted || !strings.Contains(err.Error(), "1,000 documents") {
 		t.Errorf("error %v", err)
 	}
-	if d.info.GetReason() != kb.ReasonDocumentLimit || d.info.GetDomain() != "granary.dev" || d.info.GetMetadata()["limit"] != "1000" {
+	if d.info.GetReason() != apierror.ReasonDocumentLimit || d.info.GetDomain() != "granary.dev" || d.info.GetMetadata()["limit"] != "1000" {
 		t.Errorf("info %v", d.info)
 	}
 	if v := d.bad.GetFieldViolations(); len(v) != 1 || v[0].GetField() != "spec" {
@@ -92,15 +92,15 @@ func TestAGrainsErrorReachesTheClientWhole_E2(t *testing.T) {
 
 func TestEveryCodeOfTheDomainHasItsCodeOnTheWire(t *testing.T) {
 	w := start(t)
-	for code, want := range map[kb.Code]connect.Code{
-		kb.CodeInvalidArgument: connect.CodeInvalidArgument, kb.CodeDeadlineExceeded: connect.CodeDeadlineExceeded,
-		kb.CodeNotFound: connect.CodeNotFound, kb.CodeAlreadyExists: connect.CodeAlreadyExists,
-		kb.CodePermissionDenied: connect.CodePermissionDenied, kb.CodeResourceExhausted: connect.CodeResourceExhausted,
-		kb.CodeFailedPrecondition: connect.CodeFailedPrecondition, kb.CodeAborted: connect.CodeAborted,
-		kb.CodeUnimplemented: connect.CodeUnimplemented, kb.CodeInternal: connect.CodeInternal,
-		kb.CodeUnavailable: connect.CodeUnavailable, kb.CodeUnauthenticated: connect.CodeUnauthenticated,
+	for code, want := range map[apierror.Code]connect.Code{
+		apierror.CodeInvalidArgument: connect.CodeInvalidArgument, apierror.CodeDeadlineExceeded: connect.CodeDeadlineExceeded,
+		apierror.CodeNotFound: connect.CodeNotFound, apierror.CodeAlreadyExists: connect.CodeAlreadyExists,
+		apierror.CodePermissionDenied: connect.CodePermissionDenied, apierror.CodeResourceExhausted: connect.CodeResourceExhausted,
+		apierror.CodeFailedPrecondition: connect.CodeFailedPrecondition, apierror.CodeAborted: connect.CodeAborted,
+		apierror.CodeUnimplemented: connect.CodeUnimplemented, apierror.CodeInternal: connect.CodeInternal,
+		apierror.CodeUnavailable: connect.CodeUnavailable, apierror.CodeUnauthenticated: connect.CodeUnauthenticated,
 	} {
-		w.grains.fail(fmt.Errorf("delivery: %w", kb.Errorf(code, "SOME_REASON", "said so")))
+		w.grains.fail(fmt.Errorf("delivery: %w", apierror.Errorf(code, "SOME_REASON", "said so")))
 		err := w.get(t.Context())
 		if d := detailsOf(t, err); connect.CodeOf(err) != want || d.info.GetReason() != "SOME_REASON" || d.quota != nil {
 			t.Errorf("%d: %v %v", code, err, d)
@@ -125,7 +125,7 @@ func TestForeignErrorsNeverReachAClient(t *testing.T) {
 		w.grains.setScript(script)
 		err := w.get(t.Context())
 		d := detailsOf(t, err)
-		if connect.CodeOf(err) != connect.CodeInternal || d.info.GetReason() != kb.ReasonInternal ||
+		if connect.CodeOf(err) != connect.CodeInternal || d.info.GetReason() != apierror.ReasonInternal ||
 			len(d.info.GetMetadata()["request_id"]) != 36 || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v %v", name, err, d)
 		}
@@ -151,7 +151,7 @@ func TestDeadlineAndStorageErrors_E2(t *testing.T) {
 	}
 	w.grains.setScript(func(ctx context.Context, _ asked) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() })
 	res, body := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "Connect-Timeout-Ms", "50")
-	if res.StatusCode != 504 || !strings.Contains(body, kb.ReasonDeadline) {
+	if res.StatusCode != 504 || !strings.Contains(body, apierror.ReasonDeadline) {
 		t.Errorf("deadline: %d %s", res.StatusCode, body)
 	}
 }

@@ -6,7 +6,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -34,7 +34,7 @@ func (g *Gateway) refuseWhenFull(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		// A scoped token is not stored, and searches depend on it.
 		if hasVerb(spec.Procedure, adding) && spec.Procedure != granaryv1connect.AccessServiceCreateScopedTokenProcedure && g.cfg.Full() {
-			return kb.StoreFullError()
+			return apierror.StoreFullError()
 		}
 		return next(ctx, spec, stream)
 	}

@@ -25,7 +25,7 @@ import (
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/gateway/service/tenancy"
 	"granary.dev/granary/gateway/transfer"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -128,7 +128,7 @@ func (g *Gateway) openServer(shown ...*connect.Server) *connect.Server {
 
 // newHandler serves the tenants', the operators' and the unauthenticated API, and the protocol adapters.
 func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, error) {
-	mux := httpcompat.NewMux(httpcompat.Config{PublicURL: g.cfg.PublicURL, Encode: func(e *kb.Error) *connect.Error { return wireError(e, &caller.Call{}) },
+	mux := httpcompat.NewMux(httpcompat.Config{PublicURL: g.cfg.PublicURL, Encode: func(e *apierror.Error) *connect.Error { return wireError(e, &caller.Call{}) },
 		Reading: func(ctx context.Context) { rpc.ConnectionOf(ctx).Reading() }}, api, ops, open)
 	g.mux = mux
 	given := newResponseCache()

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // readyTime bounds one readiness check; probes come every few seconds.
@@ -83,7 +83,7 @@ func (h *healthServer) check(_ context.Context, _ connect.Spec, stream connect.S
 		return err
 	}
 	if !h.services[req.GetService()] {
-		return kb.Errorf(kb.CodeNotFound, kb.ReasonUnknownOperation, "Unknown service.")
+		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonUnknownOperation, "Unknown service.")
 	}
 	status, _ := h.status()
 	return stream.Send(&health.HealthCheckResponse{Status: status})
@@ -145,7 +145,7 @@ func (g *Gateway) serveReady(w http.ResponseWriter, r *http.Request) {
 	if err := g.cfg.Ready(ctx); err != nil {
 		g.log.WarnContext(ctx, "not ready", slog.Any("error", err))
 		answer["status"], answer["reason"] = "not ready", "a dependency of this node is unavailable"
-		if e, ok := errors.AsType[*kb.Error](err); ok {
+		if e, ok := errors.AsType[*apierror.Error](err); ok {
 			answer["reason"] = e.Message
 		}
 		writeStatus(w, http.StatusServiceUnavailable, answer)
@@ -159,7 +159,7 @@ func (g *Gateway) serveReady(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if g.cfg.Full() {
-		answer["writing"] = kb.ReasonStoreFull + ": " + kb.StoreFullError().Message
+		answer["writing"] = apierror.ReasonStoreFull + ": " + apierror.StoreFullError().Message
 		if r.URL.Query().Get("for") == "writing" {
 			answer["status"], answer["reason"] = "not ready", "nothing can be added"
 			writeStatus(w, http.StatusServiceUnavailable, answer)

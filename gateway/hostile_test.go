@@ -27,7 +27,7 @@ import (
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -379,7 +379,7 @@ func TestHostileCredentialsAreAnsweredAlike_B1(t *testing.T) {
 	if n := o.reached(); n != reached {
 		t.Errorf("%d calls reached a grain", n-reached)
 	}
-	if tried < 200 || !strings.Contains(want, kb.ReasonUnauthenticated) {
+	if tried < 200 || !strings.Contains(want, apierror.ReasonUnauthenticated) {
 		t.Errorf("%d tried, all answered %s", tried, want)
 	}
 	t.Logf("%d hostile credentials, one answer: %s", tried, want)
@@ -402,7 +402,7 @@ func (o *outsiders) scopes(key string) {
 	for name, token := range map[string]string{"viewer's token": o.with(nil), "viewer's key": key, "no role": o.with(map[string]any{"roles": nil}),
 		"unknown roles": o.with(map[string]any{"roles": []string{"root", "operator", "Admin", " admin", "admin\u200b"}})} {
 		res, out := o.post(token, "/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase", `{"name":"handbook"}`)
-		if res.StatusCode != 403 || !strings.Contains(out, kb.ReasonPermission) {
+		if res.StatusCode != 403 || !strings.Contains(out, apierror.ReasonPermission) {
 			o.Errorf("%s: %d %s", name, res.StatusCode, out)
 		}
 	}

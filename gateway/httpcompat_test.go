@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -58,28 +58,28 @@ func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
 		reason                   string
 		says                     []string
 	}{
-		"a form of words":        {"POST", searchPath, "application/x-www-form-urlencoded", "query=x", 400, kb.ReasonRequestInvalid, []string{"cannot be decoded", help}},
-		"no body":                {"POST", searchPath, "", "", 400, kb.ReasonRequestInvalid, []string{"JSON object", help}},
-		"a PDF":                  {"POST", createDocument, "application/pdf", "%PDF", 415, kb.ReasonRequestInvalid, []string{"-F file=@", at + createDocument}},
-		"YAML":                   {"POST", searchPath, "application/yaml", "query: x", 415, kb.ReasonRequestInvalid, []string{"application/yaml", "JSON", help}},
-		"a file for a search":    {"POST", searchPath, "multipart/form-data; boundary=x", "--x--", 415, kb.ReasonRequestInvalid, []string{at + createDocument}},
+		"a form of words":        {"POST", searchPath, "application/x-www-form-urlencoded", "query=x", 400, apierror.ReasonRequestInvalid, []string{"cannot be decoded", help}},
+		"no body":                {"POST", searchPath, "", "", 400, apierror.ReasonRequestInvalid, []string{"JSON object", help}},
+		"a PDF":                  {"POST", createDocument, "application/pdf", "%PDF", 415, apierror.ReasonRequestInvalid, []string{"-F file=@", at + createDocument}},
+		"YAML":                   {"POST", searchPath, "application/yaml", "query: x", 415, apierror.ReasonRequestInvalid, []string{"application/yaml", "JSON", help}},
+		"a file for a search":    {"POST", searchPath, "multipart/form-data; boundary=x", "--x--", 415, apierror.ReasonRequestInvalid, []string{at + createDocument}},
 		"frames for no stream":   {"POST", searchPath, "application/connect+json", "{}", 200, "", nil},
-		"GET":                    {"GET", searchPath, "", "", 400, kb.ReasonRequestInvalid, []string{"encoding=json", "-d", help}},
-		"GET with a body":        {"GET", searchPath + "?encoding=json&message={}", "", "{}", 415, kb.ReasonRequestInvalid, []string{"-G"}},
-		"GET in YAML":            {"GET", searchPath + "?encoding=yaml&message=x", "", "", 415, kb.ReasonRequestInvalid, []string{"encoding=json"}},
-		"GET of a change":        {"GET", createDocument, "", "", 405, kb.ReasonRequestInvalid, []string{"POST", "/docs/DocumentService#CreateDocument"}},
-		"GET of a stream":        {"GET", granaryv1connect.EventServiceWatchEventsProcedure, "", "", 405, kb.ReasonRequestInvalid, []string{"POST"}},
-		"PUT":                    {"PUT", searchPath, "application/json", "{}", 405, kb.ReasonRequestInvalid, []string{"POST"}},
-		"a slash at the end":     {"POST", searchPath + "/", "application/json", "{}", 501, kb.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
-		"a method misspelt":      {"POST", "/granary.v1.SearchService/Serch", "", "{}", 501, kb.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
-		"and by GET":             {"GET", "/granary.v1.SearchService/Serch", "", "", 404, kb.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
-		"a service misspelt":     {"POST", "/granary.v1.SearcService/Search", "", "{}", 404, kb.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
-		"no package":             {"POST", "/SearchService/search", "", "{}", 404, kb.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
-		"a guess":                {"GET", "/api/documents", "", "", 404, kb.ReasonUnknownOperation, []string{"DocumentService/ListDocuments?"}},
-		"nothing near":           {"GET", "/cgi-bin/printenv", "", "", 404, kb.ReasonUnknownOperation, []string{"Endpoint not found", at + "/docs"}},
-		"a very long address":    {"GET", "/" + strings.Repeat("search", 1000), "", "", 404, kb.ReasonUnknownOperation, []string{at + "/docs"}},
-		"another HTTP method":    {"POST", "/health", "application/json", "{}", 405, kb.ReasonRequestInvalid, []string{"GET"}},
-		"a stream over HTTP/1.1": {"POST", "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "", "{}", 505, kb.ReasonRequestInvalid, []string{"HTTP/2"}},
+		"GET":                    {"GET", searchPath, "", "", 400, apierror.ReasonRequestInvalid, []string{"encoding=json", "-d", help}},
+		"GET with a body":        {"GET", searchPath + "?encoding=json&message={}", "", "{}", 415, apierror.ReasonRequestInvalid, []string{"-G"}},
+		"GET in YAML":            {"GET", searchPath + "?encoding=yaml&message=x", "", "", 415, apierror.ReasonRequestInvalid, []string{"encoding=json"}},
+		"GET of a change":        {"GET", createDocument, "", "", 405, apierror.ReasonRequestInvalid, []string{"POST", "/docs/DocumentService#CreateDocument"}},
+		"GET of a stream":        {"GET", granaryv1connect.EventServiceWatchEventsProcedure, "", "", 405, apierror.ReasonRequestInvalid, []string{"POST"}},
+		"PUT":                    {"PUT", searchPath, "application/json", "{}", 405, apierror.ReasonRequestInvalid, []string{"POST"}},
+		"a slash at the end":     {"POST", searchPath + "/", "application/json", "{}", 501, apierror.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
+		"a method misspelt":      {"POST", "/granary.v1.SearchService/Serch", "", "{}", 501, apierror.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
+		"and by GET":             {"GET", "/granary.v1.SearchService/Serch", "", "", 404, apierror.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
+		"a service misspelt":     {"POST", "/granary.v1.SearcService/Search", "", "{}", 404, apierror.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
+		"no package":             {"POST", "/SearchService/search", "", "{}", 404, apierror.ReasonUnknownOperation, []string{"Did you mean " + at + searchPath + "?"}},
+		"a guess":                {"GET", "/api/documents", "", "", 404, apierror.ReasonUnknownOperation, []string{"DocumentService/ListDocuments?"}},
+		"nothing near":           {"GET", "/cgi-bin/printenv", "", "", 404, apierror.ReasonUnknownOperation, []string{"Endpoint not found", at + "/docs"}},
+		"a very long address":    {"GET", "/" + strings.Repeat("search", 1000), "", "", 404, apierror.ReasonUnknownOperation, []string{at + "/docs"}},
+		"another HTTP method":    {"POST", "/health", "application/json", "{}", 405, apierror.ReasonRequestInvalid, []string{"GET"}},
+		"a stream over HTTP/1.1": {"POST", "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "", "{}", 505, apierror.ReasonRequestInvalid, []string{"HTTP/2"}},
 	} {
 		res, body := w.do(c.method, c.path, c.body, "Authorization", "Bearer "+w.token("editor"), "Content-Type", c.kind)
 		if res.StatusCode != c.status || body == "" {
@@ -100,7 +100,7 @@ func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
 	if res.StatusCode != 401 || res.Header.Get("WWW-Authenticate") == "" {
 		t.Errorf("%d %v", res.StatusCode, res.Header)
 	}
-	wantTold(t, body, kb.ReasonUnauthenticated, "Authorization: Bearer")
+	wantTold(t, body, apierror.ReasonUnauthenticated, "Authorization: Bearer")
 }
 
 // J2: JSON is JSON, whatever a tool calls it.
@@ -139,12 +139,12 @@ func TestStreamsArePlainLines_J2(t *testing.T) {
 			t.Errorf("%s: %d %.300q", name, res.StatusCode, body)
 		}
 	}
-	w.grains.answer(refuse(5, kb.ReasonKnowledgeBaseNotFound, "no such thing"))
+	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "no such thing"))
 	res, body = w.post(w.token("viewer"), granaryv1connect.EventServiceWatchEventsProcedure, `{"knowledgeBase":"handbook"}`)
 	if res.StatusCode != 404 {
 		t.Errorf("%d %s", res.StatusCode, body)
 	}
-	wantTold(t, body, kb.ReasonKnowledgeBaseNotFound)
+	wantTold(t, body, apierror.ReasonKnowledgeBaseNotFound)
 }
 
 // form is a body with files and fields (name, value, …), and its type. A name that begins with @ is a file's.
@@ -232,7 +232,7 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 	} {
 		body, kind := form(t, c.fields...)
 		res, out := w.do(http.MethodPost, createDocument, body, "Authorization", "Bearer "+w.token("editor"), "Content-Type", kind)
-		if res.StatusCode != 400 || !strings.Contains(out, c.says) || !strings.Contains(out, kb.ReasonRequestInvalid) {
+		if res.StatusCode != 400 || !strings.Contains(out, c.says) || !strings.Contains(out, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %d %s", name, res.StatusCode, out)
 		}
 		// Strangers do not learn what is wrong with a form.

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -80,7 +80,7 @@ func TestAWatchOutlivesTheIdleTimes_A6(t *testing.T) {
 			w := startOn(t, network.Addr(), impatient)
 			w.grains.setScript((&stage{uid: "u1", head: 1, next: func(ctx context.Context, read int, r *nodev1.ReadEvents) error {
 				if read == 4 {
-					return kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "end of the test")
+					return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "end of the test")
 				}
 				return hang(ctx, r.GetWait().AsDuration()) // heartbeats a second apart
 			}}).ask)

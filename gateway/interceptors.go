@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -171,7 +171,7 @@ func neverCached(next connect.ServerFunc) connect.ServerFunc {
 
 // unknownMethod answers for methods this version does not have.
 func (g *Gateway) unknownMethod(ctx context.Context, spec connect.Spec, _ connect.ServerStream) error {
-	return kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Unknown method %s.%s",
+	return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Unknown method %s.%s",
 		strings.ToValidUTF8(strings.TrimPrefix(spec.Procedure, "/"), "?"), g.mux.Suggest(requestOf(ctx), spec.Procedure))
 }
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -18,7 +18,7 @@ import (
 // in the header, and its grain is asked the same either way.
 func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 	w := start(t)
-	w.grains.fail(kb.Errorf(kb.CodeAborted, "REACHED", "the grain was reached"))
+	w.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
 	bodies, checked := unaryMethods(t), 0
 	for _, m := range publicMethods(t) {
 		service := string(m.Parent().Name())
@@ -90,7 +90,7 @@ func TestINV5_ARepeatedRequestForAKeyTellsWhichOneItMade(t *testing.T) {
 		t.Fatalf("%d %s", res.StatusCode, out)
 	}
 	res, out := w.post(w.token("admin"), create, body)
-	if res.StatusCode != 409 || !strings.Contains(out, kb.ReasonKeyExists) || !strings.Contains(out, `"api_key":"apiKeys/`+first+`"`) || strings.Contains(out, "secret") {
+	if res.StatusCode != 409 || !strings.Contains(out, apierror.ReasonKeyExists) || !strings.Contains(out, `"api_key":"apiKeys/`+first+`"`) || strings.Contains(out, "secret") {
 		t.Errorf("again: %d %s", res.StatusCode, out)
 	}
 }
@@ -102,7 +102,7 @@ func TestB4_OperatorsRecountATenant(t *testing.T) {
 		switch a.msg.(*nodev1.TenantCall).GetOperation().(type) {
 		case *nodev1.TenantCall_DescribeTenant:
 			if a.tenant != "acme" {
-				return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonTenantNotFound, "no")
+				return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound, "no")
 			}
 			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: &v1.Tenant{}}}, nil
 		case *nodev1.TenantCall_RecountUsage:
@@ -115,7 +115,7 @@ func TestB4_OperatorsRecountATenant(t *testing.T) {
 		t.Errorf("%d %s", res.StatusCode, out)
 	}
 	n := len(w.grains.all())
-	if res, out := w.post(w.operatorToken(), recount, `{"name":"umbrella"}`); res.StatusCode != 404 || !strings.Contains(out, kb.ReasonTenantNotFound) || len(w.grains.all()) != n+1 {
+	if res, out := w.post(w.operatorToken(), recount, `{"name":"umbrella"}`); res.StatusCode != 404 || !strings.Contains(out, apierror.ReasonTenantNotFound) || len(w.grains.all()) != n+1 {
 		t.Errorf("%d %s", res.StatusCode, out)
 	}
 }

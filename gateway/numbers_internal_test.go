@@ -3,7 +3,7 @@ package gateway
 import (
 	"testing"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -11,7 +11,7 @@ func TestOnlyIntegersThatAnOlderNodeWouldRoundWaitForTheUpgrade_C5(t *testing.T)
 	g := &Gateway{cfg: Config{Upgraded: func() bool { return false }}}
 	for decimal, waits := range map[string]bool{"1234567890123456789": true, "1234567890123456800": false, "2027": false} {
 		err := g.normalizeNumbers(&v1.BatchChangeDocumentsRequest{SetMetadata: map[string]*v1.MetadataValue{"owner": {Decimal: decimal}}})
-		if (err != nil) != waits || waits && !kb.Is(err, kb.ReasonUpgradeUnfinished) {
+		if (err != nil) != waits || waits && !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 			t.Errorf("%s: %v", decimal, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -59,7 +59,7 @@ func codeText(err error) string {
 
 // reasonText is the stable reason of an error; "" without one.
 func reasonText(err error) string {
-	if e, ok := errors.AsType[*kb.Error](err); ok {
+	if e, ok := errors.AsType[*apierror.Error](err); ok {
 		return e.Reason
 	}
 	return ""

@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/gateway/service/operator"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -185,11 +185,11 @@ func TestActivationsPageWithinTheirQuery_A7(t *testing.T) {
 		{Node: "n1", Tenant: "acme", PageToken: "!"}, {Node: "n1", Tenant: "acme", PageToken: token[:20]},
 	} {
 		_, err := c.ListActivations(t.Context(), req)
-		if connect.CodeOf(err) != connect.CodeInvalidArgument || detailsOf(t, err).info.GetReason() != kb.ReasonPageTokenInvalid {
+		if connect.CodeOf(err) != connect.CodeInvalidArgument || detailsOf(t, err).info.GetReason() != apierror.ReasonPageTokenInvalid {
 			t.Errorf("%v: %v", req, err)
 		}
 	}
-	if _, err := c.ListDeadLetters(t.Context(), &v1.ListDeadLettersRequest{PageToken: token}); detailsOf(t, err).info.GetReason() != kb.ReasonPageTokenInvalid {
+	if _, err := c.ListDeadLetters(t.Context(), &v1.ListDeadLettersRequest{PageToken: token}); detailsOf(t, err).info.GetReason() != apierror.ReasonPageTokenInvalid {
 		t.Errorf("a token of another list: %v", err)
 	}
 	if len(s.calls()) != before {
@@ -298,11 +298,11 @@ func TestDeadLettersAreListedInPages_A7(t *testing.T) {
 
 func TestErrorsOfTheClusterReachTheOperator_A7(t *testing.T) {
 	w, s, c := startCluster(t)
-	for _, want := range []*kb.Error{
-		kb.Errorf(kb.CodeNotFound, kb.ReasonNodeNotFound, "There is no node n9."),
-		kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonNodeState, "n9 is the last node.").With("node", "n9"),
-		kb.Errorf(kb.CodeAborted, kb.ReasonClusterMoving, "Partitions are moving.").After(time.Second),
-		kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "n9 does not answer."),
+	for _, want := range []*apierror.Error{
+		apierror.Errorf(apierror.CodeNotFound, apierror.ReasonNodeNotFound, "There is no node n9."),
+		apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNodeState, "n9 is the last node.").With("node", "n9"),
+		apierror.Errorf(apierror.CodeAborted, apierror.ReasonClusterMoving, "Partitions are moving.").After(time.Second),
+		apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "n9 does not answer."),
 	} {
 		s.fail = want
 		_, err := c.DrainNode(t.Context(), &v1.DrainNodeRequest{Name: "n9"})
@@ -340,7 +340,7 @@ func TestClusterRequestsAreValidated_A7(t *testing.T) {
 	} {
 		for _, body := range bodies {
 			res, out := w.post(w.operatorToken(), clusterService+method, body)
-			if res.StatusCode != http.StatusBadRequest || !strings.Contains(out, kb.ReasonRequestInvalid) {
+			if res.StatusCode != http.StatusBadRequest || !strings.Contains(out, apierror.ReasonRequestInvalid) {
 				t.Errorf("%s %s: %d %s", method, body, res.StatusCode, out)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 const (
@@ -123,7 +123,7 @@ func TestNoOperatorReachesATenantsAPI_B1_A7(t *testing.T) {
 		if ofOperators(procedure) {
 			continue
 		}
-		if res, out := w.post(token, procedure, body); res.StatusCode != 401 || !strings.Contains(out, kb.ReasonUnauthenticated) {
+		if res, out := w.post(token, procedure, body); res.StatusCode != 401 || !strings.Contains(out, apierror.ReasonUnauthenticated) {
 			t.Errorf("%s: %d %s", procedure, res.StatusCode, out)
 		}
 	}
@@ -177,7 +177,7 @@ func TestAnOperatorsVerifierThatIsWrongIsNotBelieved_B1_A7(t *testing.T) {
 		"other roles":  {caller.Operator{Subject: "olga", Roles: []string{"admin", "root", ""}}, nil, 403},
 		"expired":      {caller.Operator{Subject: "olga", Roles: operator, Expires: time.Now().Add(-time.Second)}, nil, 401},
 		"failed":       {caller.Operator{Subject: "olga", Roles: operator}, errors.New("no"), 401},
-		"keys are off": {caller.Operator{}, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "no keys"), 503},
+		"keys are off": {caller.Operator{}, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "no keys"), 503},
 		"good":         {caller.Operator{Subject: "olga", Roles: operator}, nil, 200},
 	} {
 		o, fail = c.operator, c.fail

@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/archive"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -83,7 +83,7 @@ func TestEveryRPCTellsGrainsWhoAsksFromWhere_I1(t *testing.T) {
 				return &nodev1.TenantReply{Result: &nodev1.TenantReply_Done{Done: &nodev1.Done{}}}, nil
 			}
 		}
-		return nil, kb.Errorf(kb.CodeAborted, "REACHED", "the grain was reached")
+		return nil, apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached")
 	})
 	unary, streams := unaryMethods(t), streamRequests(t)
 	for _, m := range publicMethods(t) {

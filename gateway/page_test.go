@@ -54,7 +54,7 @@ func TestThePageOfTheAPIHasAnExampleOfEveryMethod(t *testing.T) {
 func TestThePageOfTheAPIHasEveryReason(t *testing.T) {
 	page := readAPIPage(t)
 	for heading, files := range map[string][]string{
-		"Reasons": {"../internal/domain/kb/errors.go"},
+		"Reasons": {"../internal/domain/apierror/reasons.go"},
 		"Document errors": {"../actors/ingest/errors.go", "../actors/ingest/embed.go", "../internal/domain/kb/processing.go", "../internal/pipeline/fetch/*.go", "../internal/pipeline/parse/core/*.go", "../internal/pipeline/parse/pdf/*.go",
 			"../internal/pipeline/ocr/doc.go", "../internal/pipeline/chunk/*.go", "../internal/pipeline/embed/remote_errors.go", "../internal/pipeline/embed/local.go", "../internal/domain/storeapi/vectors.go"},
 	} {

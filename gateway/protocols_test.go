@@ -28,7 +28,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -89,7 +89,7 @@ func TestGRPC_A6(t *testing.T) {
 	if left := w.grains.last(t).kb().GetHeader().GetRemaining().AsDuration(); left > 20*time.Second || left < time.Until(deadline) {
 		t.Errorf("remaining %v, want the client's 20 s", left)
 	}
-	w.grains.answer(refuse(5, kb.ReasonKnowledgeBaseNotFound, "no such thing"))
+	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "no such thing"))
 	err := conn.Invoke(ctx, getKB, &v1.GetKnowledgeBaseRequest{Name: "handbook"}, &out)
 	if s := status.Convert(err); s.Code() != codes.NotFound || len(s.Details()) != 1 {
 		t.Errorf("%v %v", err, s.Details())
@@ -154,7 +154,7 @@ func TestReadsByGETRevalidate_D1(t *testing.T) {
 	if res.StatusCode != 200 || res.Header.Get("ETag") == tag {
 		t.Errorf("new revision: %d, tag %s", res.StatusCode, res.Header.Get("ETag"))
 	}
-	w.grains.answer(refuse(5, kb.ReasonKnowledgeBaseNotFound, "gone"))
+	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "gone"))
 	res, _ = w.do(http.MethodGet, path, "", "Authorization", auth, "If-None-Match", tag)
 	if res.StatusCode != 404 || res.Header.Get("Cache-Control") != "no-store" || res.Header.Get("ETag") != "" {
 		t.Errorf("error: %d %v", res.StatusCode, res.Header)
@@ -230,7 +230,7 @@ func TestRequestsThatCannotBeReadAreRefusedClearly(t *testing.T) {
 	} {
 		res, body := w.post(w.token("viewer"), getKB, c.body)
 		if res.StatusCode != 400 || !strings.Contains(body, `"invalid_argument"`) ||
-			!strings.Contains(body, kb.ReasonRequestInvalid) || !strings.Contains(body, c.says) {
+			!strings.Contains(body, apierror.ReasonRequestInvalid) || !strings.Contains(body, c.says) {
 			t.Errorf("%s: %d %s", name, res.StatusCode, body)
 		}
 	}
@@ -270,7 +270,7 @@ func TestImportsTakePartsAsLargeAsTheProtosAllow(t *testing.T) {
 		_, answer := w.do(http.MethodPost, procedure, string(body), "Content-Type", "application/connect+proto",
 			"Authorization", "Bearer "+w.token("admin"))
 		// There is no archive in it, which only shows when it was read.
-		if !strings.Contains(answer, `"error"`) || strings.Contains(answer, kb.ReasonRequestInvalid) {
+		if !strings.Contains(answer, `"error"`) || strings.Contains(answer, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %s", procedure, answer)
 		}
 	}
@@ -279,7 +279,7 @@ func TestImportsTakePartsAsLargeAsTheProtosAllow(t *testing.T) {
 func TestUnknownMethod(t *testing.T) {
 	w := start(t)
 	res, body := w.post(w.token("viewer"), "/granary.v1.KnowledgeBaseService/Burn", `{}`)
-	if res.StatusCode != http.StatusNotImplemented || !strings.Contains(body, kb.ReasonUnknownOperation) {
+	if res.StatusCode != http.StatusNotImplemented || !strings.Contains(body, apierror.ReasonUnknownOperation) {
 		t.Errorf("%d %s", res.StatusCode, body)
 	}
 }
@@ -345,7 +345,7 @@ func TestHealth(t *testing.T) {
 	if res.StatusCode != 503 || strings.Contains(body, "hunter2") {
 		t.Errorf("not ready: %d %s", res.StatusCode, body)
 	}
-	ready = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The store cannot be reached.")
+	ready = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The store cannot be reached.")
 	if res, body = w.do(http.MethodGet, "/ready", ""); res.StatusCode != 503 || !strings.Contains(body, "The store cannot be reached.") {
 		t.Errorf("not ready: %d %s", res.StatusCode, body)
 	}

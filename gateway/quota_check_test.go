@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -22,7 +22,7 @@ import (
 func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
 	w := start(t)
 	const room = 5 << 20
-	refusal := &nodev1.Error{Code: int32(kb.CodeResourceExhausted), Reason: kb.ReasonStorageLimit, Message: "full"}
+	refusal := &nodev1.Error{Code: int32(apierror.CodeResourceExhausted), Reason: apierror.ReasonStorageLimit, Message: "full"}
 	w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
 		if m, ok := a.msg.(*nodev1.TenantCall); ok {
 			if m.GetCheckStorage().GetBytes() > room {

@@ -15,7 +15,7 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -59,7 +59,7 @@ func (a *account) Take(context.Context) (tenant.TokenState, error) {
 	}
 	s := tenant.TokenState{Base: m.base, Reset: 90*time.Second - time.Millisecond}
 	if m.used[tenantID] >= m.limit {
-		return s, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonCallLimit, "The limit of %d API calls an hour is reached.", m.base).After(1500 * time.Millisecond)
+		return s, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonCallLimit, "The limit of %d API calls an hour is reached.", m.base).After(1500 * time.Millisecond)
 	}
 	m.used[tenantID]++
 	s.Remaining = m.limit - m.used[tenantID]
@@ -119,7 +119,7 @@ func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
 	counts("health", 0, func() { w.do(http.MethodGet, "/health", "") })
 	counts("an operator's", 0, func() { w.post(w.operatorToken(), "/granary.v1.ClusterService/ListNodes", `{}`) })
 	counts("a stream, when it opens", 1, func() {
-		w.grains.fail(kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "gone"))
+		w.grains.fail(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "gone"))
 		s, err := granaryv1connect.NewEventServiceClient(w.client(viewer)).WatchEvents(t.Context(), &v1.WatchEventsRequest{KnowledgeBase: "handbook"})
 		if err == nil {
 			_, err = s.Receive()
@@ -213,7 +213,7 @@ func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &e); err != nil || e.Code != "resource_exhausted" {
 		t.Fatal(body)
 	}
-	for _, want := range []string{"google.rpc.ErrorInfo", "google.rpc.QuotaFailure", "google.rpc.RetryInfo", kb.ReasonCallLimit, "tenants/acme", "1.500s"} {
+	for _, want := range []string{"google.rpc.ErrorInfo", "google.rpc.QuotaFailure", "google.rpc.RetryInfo", apierror.ReasonCallLimit, "tenants/acme", "1.500s"} {
 		if !strings.Contains(body, want) {
 			t.Errorf("%s is missing in %s", want, body)
 		}
@@ -228,7 +228,7 @@ func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
 		t.Error(err)
 	}
 	m.mu.Lock()
-	m.fail = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "away").After(time.Second)
+	m.fail = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "away").After(time.Second)
 	m.mu.Unlock()
 	if res, body := w.post(token, getKB, `{"name":"handbook"}`); res.StatusCode != 503 || res.Header.Get("Retry-After") != "1" || res.Header.Get("RateLimit") != "" {
 		t.Errorf("%s %s", res.Status, body)
@@ -244,7 +244,7 @@ var uncounted = map[string]string{
 
 func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
 	w, m := metered(t, 1, 0)
-	w.grains.fail(kb.Errorf(kb.CodeAborted, "REACHED", "the grain was reached"))
+	w.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
 	for procedure, body := range unaryMethods(t) {
 		if ofOperators(procedure) {
 			continue
@@ -267,7 +267,7 @@ func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
 
 func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
 	w, m := metered(t, 1000, 2)
-	w.grains.fail(kb.Errorf(kb.CodeAborted, "REACHED", "the grain was reached"))
+	w.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
 	const most = 30 // at once; a slow machine may see another one in 2 s
 	eve, refused := w.tokenOf("acme", "eve", "viewer"), 0
 	for range 2 * most {

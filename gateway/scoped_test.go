@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 const (
@@ -55,7 +55,7 @@ func TestRestrictionsWaitUntilTheUpgradeIsFinished_M2(t *testing.T) {
 	for procedure, request := range map[string]string{
 		createScoped: handbookOnly, "/granary.v1.AccessService/CreateApiKey": `{"grants":[{"role":"viewer"}],"callsPerMinute":5}`,
 	} {
-		if _, body := w.post(w.token("admin"), procedure, request); !strings.Contains(body, kb.ReasonUpgradeUnfinished) {
+		if _, body := w.post(w.token("admin"), procedure, request); !strings.Contains(body, apierror.ReasonUpgradeUnfinished) {
 			t.Errorf("%s: %s", procedure, body)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -164,7 +164,7 @@ func TestEveryRPCNeedsACredential_B1(t *testing.T) {
 func TestRoles_B1(t *testing.T) {
 	w := start(t)
 	w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
-		return nil, kb.Errorf(kb.CodeAborted, "REACHED", "the grain was reached")
+		return nil, apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached")
 	})
 	admin := map[string]bool{
 		"DeleteKnowledgeBase": true, "UpdateTenantConfig": true, "CreateApiKey": true, "GetApiKey": true, "ListApiKeys": true,
@@ -208,7 +208,7 @@ func TestRoles_B1(t *testing.T) {
 				have = -1
 			}
 			res, out := w.post(token, procedure, body)
-			denied := res.StatusCode == 403 && strings.Contains(out, kb.ReasonPermission)
+			denied := res.StatusCode == 403 && strings.Contains(out, apierror.ReasonPermission)
 			passed := res.StatusCode == 409 || (strings.Contains(procedure, "ErasureService") || strings.Contains(procedure, "AuditService") || strings.Contains(procedure, "AskService")) && !denied || (name == "AppendUpload" || name == "WhoAmI" || name == "ListConnectorTypes" || name == "ListFiles") && res.StatusCode == 200 || name == "GetFile" && res.StatusCode == 404
 			if have >= need && !passed || have < need && !denied {
 				t.Errorf("%s as %q: %d %s", name, role, res.StatusCode, out)
@@ -256,7 +256,7 @@ func TestAVerifierThatIsWrongIsNotBelieved_B1(t *testing.T) {
 			t.Errorf("%+v: %d", p, res.StatusCode)
 		}
 	}
-	fail = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The keys cannot be fetched.").After(2 * time.Second)
+	fail = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The keys cannot be fetched.").After(2 * time.Second)
 	if res, _ := w.post("x", getKB, `{"name":"handbook"}`); res.StatusCode != 503 || res.Header.Get("Retry-After") != "2" {
 		t.Errorf("keys not available: %d %v", res.StatusCode, res.Header)
 	}

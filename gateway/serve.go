@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/httpcompat"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 const (
@@ -111,6 +111,6 @@ func (g *Gateway) stop(ctx context.Context) error {
 
 // EndCalls cancels the contexts of all calls, with the error that they should return.
 func (g *Gateway) EndCalls() {
-	g.cancel(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "This node is shutting down. Retry to reach another node.").
+	g.cancel(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "This node is shutting down. Retry to reach another node.").
 		After(time.Second))
 }

@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -93,12 +93,12 @@ func TestF3_CallsGoOnWithTheTracesOfTheirClients(t *testing.T) {
 func TestF3_ASpanNamesTheReasonOfAnErrorAndNotItsText(t *testing.T) {
 	g := &grains{}
 	call, recorded := tracedDoor(t, g, 1)
-	for reason, code := range map[string]kb.Code{kb.ReasonKnowledgeBaseNotFound: kb.CodeNotFound, kb.ReasonUnavailable: kb.CodeUnavailable} {
+	for reason, code := range map[string]apierror.Code{apierror.ReasonKnowledgeBaseNotFound: apierror.CodeNotFound, apierror.ReasonUnavailable: apierror.CodeUnavailable} {
 		recorded.Reset()
-		g.fail(kb.Errorf(code, reason, "the text of an error has secrets"))
+		g.fail(apierror.Errorf(code, reason, "the text of an error has secrets"))
 		call()
 		span := recorded.GetSpans()[0]
-		fault := code == kb.CodeUnavailable // the caller's are none of the server
+		fault := code == apierror.CodeUnavailable // the caller's are none of the server
 		if (span.Status.Description == reason) != fault {
 			t.Errorf("%s: %+v", reason, span.Status)
 		}

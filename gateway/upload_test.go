@@ -24,7 +24,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/testkit/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -86,13 +86,13 @@ func TestUploadsThatAreNone_C3(t *testing.T) {
 		messages []*v1.UploadDocumentRequest
 		reason   string
 	}{
-		"nothing":            {nil, kb.ReasonUploadInvalid},
-		"data first":         {[]*v1.UploadDocumentRequest{data}, kb.ReasonUploadInvalid},
-		"two specs":          {[]*v1.UploadDocumentRequest{specMessage("handbook"), data, specMessage("handbook")}, kb.ReasonUploadInvalid},
-		"spec not valid":     {[]*v1.UploadDocumentRequest{specMessage("No Name"), data}, kb.ReasonRequestInvalid},
-		"empty message":      {[]*v1.UploadDocumentRequest{specMessage("handbook"), {}}, kb.ReasonRequestInvalid},
-		"message over 1 MiB": {[]*v1.UploadDocumentRequest{specMessage("handbook"), dataMessage(make([]byte, 1<<20+1))}, kb.ReasonRequestInvalid},
-		"message over 3 MiB": {[]*v1.UploadDocumentRequest{specMessage("handbook"), dataMessage(make([]byte, 4<<20))}, kb.ReasonRequestInvalid},
+		"nothing":            {nil, apierror.ReasonUploadInvalid},
+		"data first":         {[]*v1.UploadDocumentRequest{data}, apierror.ReasonUploadInvalid},
+		"two specs":          {[]*v1.UploadDocumentRequest{specMessage("handbook"), data, specMessage("handbook")}, apierror.ReasonUploadInvalid},
+		"spec not valid":     {[]*v1.UploadDocumentRequest{specMessage("No Name"), data}, apierror.ReasonRequestInvalid},
+		"empty message":      {[]*v1.UploadDocumentRequest{specMessage("handbook"), {}}, apierror.ReasonRequestInvalid},
+		"message over 1 MiB": {[]*v1.UploadDocumentRequest{specMessage("handbook"), dataMessage(make([]byte, 1<<20+1))}, apierror.ReasonRequestInvalid},
+		"message over 3 MiB": {[]*v1.UploadDocumentRequest{specMessage("handbook"), dataMessage(make([]byte, 4<<20))}, apierror.ReasonRequestInvalid},
 	} {
 		_, err := w.upload(c.messages...)
 		if connect.CodeOf(err) != connect.CodeInvalidArgument || detailsOf(t, err).info.GetReason() != c.reason {
@@ -245,7 +245,7 @@ func TestUploadInParts_C3(t *testing.T) {
 	if !strings.Contains(body, `"65543"`) {
 		t.Errorf("size: %s", body)
 	}
-	if _, body := w.append(token, ada, b); !strings.Contains(body, kb.ReasonUploadInvalid) {
+	if _, body := w.append(token, ada, b); !strings.Contains(body, apierror.ReasonUploadInvalid) {
 		t.Errorf("after a last part: %s", body)
 	}
 	if code, body := w.createFrom(token, ada, `,"validateOnly":true`); code != 200 {
@@ -264,7 +264,7 @@ func TestUploadInParts_C3(t *testing.T) {
 	if w.blobs.count() != 1 {
 		t.Errorf("%d blobs are left, want the document's alone", w.blobs.count())
 	}
-	if code, body := w.createFrom(token, ada, ""); code != 400 || !strings.Contains(body, kb.ReasonUploadInvalid) {
+	if code, body := w.createFrom(token, ada, ""); code != 400 || !strings.Contains(body, apierror.ReasonUploadInvalid) {
 		t.Errorf("used twice: %d %s", code, body)
 	}
 }
@@ -290,7 +290,7 @@ func TestARefusedCreateKeepsTheParts_C3(t *testing.T) {
 	w := start(t)
 	ada := w.token("editor")
 	token, _ := w.append("", ada, []byte("all"))
-	w.grains.answer(refuse(5, kb.ReasonKnowledgeBaseNotFound, "no such knowledge base"))
+	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "no such knowledge base"))
 	if code, _ := w.createFrom(token, ada, ""); code != 404 || w.blobs.count() != 1 {
 		t.Errorf("%d, %d blobs", code, w.blobs.count())
 	}
@@ -318,17 +318,17 @@ func TestUploadTokensThatAreNotGood_B1(t *testing.T) {
 		"other key": payload + "." + base64.RawURLEncoding.EncodeToString(h.Sum(nil)), "long": strings.Repeat("a", 60000) + ".b",
 		"mac in another form": payload + "." + mac + "=",
 	} {
-		if code, body := w.createFrom(token, ada, ""); code != 400 || !strings.Contains(body, kb.ReasonUploadInvalid) {
+		if code, body := w.createFrom(token, ada, ""); code != 400 || !strings.Contains(body, apierror.ReasonUploadInvalid) {
 			t.Errorf("%s: %d %s", name, code, body)
 		}
-		if next, body := w.append(token, ada, []byte("y")); next != "" || !strings.Contains(body, kb.ReasonUploadInvalid) {
+		if next, body := w.append(token, ada, []byte("y")); next != "" || !strings.Contains(body, apierror.ReasonUploadInvalid) {
 			t.Errorf("%s: appended", name)
 		}
 	}
 	for name, other := range map[string]string{
 		"another tenant": w.tokenOf("umbrella", "ada", "editor"), "another subject": w.tokenOf("acme", "eve", "editor"),
 	} {
-		if code, body := w.createFrom(good, other, ""); code != 400 || !strings.Contains(body, kb.ReasonUploadInvalid) {
+		if code, body := w.createFrom(good, other, ""); code != 400 || !strings.Contains(body, apierror.ReasonUploadInvalid) {
 			t.Errorf("%s: %d %s", name, code, body)
 		}
 	}
@@ -341,7 +341,7 @@ func TestPartsAreCappedTogether_C3(t *testing.T) {
 	w := start(t, func(c *gateway.Config) { c.MaxUpload = 100 << 10 })
 	ada := w.token("editor")
 	token, _ := w.append("", ada, make([]byte, 64<<10))
-	if next, body := w.append(token, ada, make([]byte, 36<<10+1)); next != "" || !strings.Contains(body, kb.ReasonUploadTooLarge) {
+	if next, body := w.append(token, ada, make([]byte, 36<<10+1)); next != "" || !strings.Contains(body, apierror.ReasonUploadTooLarge) {
 		t.Errorf("over the cap: %s", body)
 	}
 	if next, body := w.append(token, ada, make([]byte, 36<<10)); next == "" {

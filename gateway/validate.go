@@ -14,7 +14,7 @@ import (
 	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // strictCodecs are binary and JSON. Unknown JSON fields are refused: a
@@ -97,11 +97,11 @@ func (g *Gateway) receiveError(ctx context.Context, err error) error {
 	case connect.CodeCanceled, connect.CodeDeadlineExceeded:
 		return err
 	case connect.CodeResourceExhausted:
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request exceeds this method's size limit.")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The request exceeds this method's size limit.")
 	case connect.CodeInvalidArgument:
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request cannot be decoded: %s.%s", decodeText(err), g.example(ctx))
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The request cannot be decoded: %s.%s", decodeText(err), g.example(ctx))
 	}
-	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request is truncated or incorrectly framed for its protocol.")
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The request is truncated or incorrectly framed for its protocol.")
 }
 
 // example links to an example of a method's JSON.

@@ -6,17 +6,17 @@ import (
 
 	"buf.build/go/protovalidate"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // violations converts broken proto rules into an API error. Each field is reported once, and
 // the message names the first of them, for clients that do not read the details.
-func violations(failed *protovalidate.ValidationError) *kb.Error {
-	e := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request is not valid.")
+func violations(failed *protovalidate.ValidationError) *apierror.Error {
+	e := apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The request is not valid.")
 	for _, v := range failed.Violations {
 		path := protovalidate.FieldPathString(v.Proto.GetField())
 		if n := len(e.Fields); n == 0 || e.Fields[n-1].Field != path {
-			e.Fields = append(e.Fields, kb.FieldViolation{Field: path, Description: describeViolation(v)})
+			e.Fields = append(e.Fields, apierror.FieldViolation{Field: path, Description: describeViolation(v)})
 		}
 	}
 	if len(e.Fields) > 0 {

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -164,9 +164,9 @@ func TestWatchRidesOutAnOwnersMove_E2(t *testing.T) {
 		s := &stage{uid: "u1", head: 2, next: func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
 			switch read {
 			case 1, 2:
-				return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "moving")
+				return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "moving")
 			case 3:
-				return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "full")
+				return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy, "full")
 			}
 			return nil
 		}}
@@ -202,13 +202,13 @@ func TestWatchErrors(t *testing.T) {
 		code   connect.Code
 		reason string
 	}{
-		"malformed token":        {s.ask, &v1.WatchEventsRequest{ResumeToken: "?"}, connect.CodeInvalidArgument, kb.ReasonResumeTokenInvalid},
-		"another incarnation's":  {s.ask, &v1.WatchEventsRequest{ResumeToken: other}, connect.CodeInvalidArgument, kb.ReasonResumeTokenInvalid},
-		"from a future revision": {(&stage{uid: "u1", head: 2}).ask, &v1.WatchEventsRequest{ResumeToken: own}, connect.CodeInvalidArgument, kb.ReasonResumeTokenInvalid},
-		"heartbeat out of range": {s.ask, &v1.WatchEventsRequest{Heartbeat: durationpb.New(time.Millisecond)}, connect.CodeInvalidArgument, kb.ReasonRequestInvalid},
+		"malformed token":        {s.ask, &v1.WatchEventsRequest{ResumeToken: "?"}, connect.CodeInvalidArgument, apierror.ReasonResumeTokenInvalid},
+		"another incarnation's":  {s.ask, &v1.WatchEventsRequest{ResumeToken: other}, connect.CodeInvalidArgument, apierror.ReasonResumeTokenInvalid},
+		"from a future revision": {(&stage{uid: "u1", head: 2}).ask, &v1.WatchEventsRequest{ResumeToken: own}, connect.CodeInvalidArgument, apierror.ReasonResumeTokenInvalid},
+		"heartbeat out of range": {s.ask, &v1.WatchEventsRequest{Heartbeat: durationpb.New(time.Millisecond)}, connect.CodeInvalidArgument, apierror.ReasonRequestInvalid},
 		"no such knowledge base": {func(context.Context, asked) (proto.Message, error) {
-			return refuse(5, kb.ReasonKnowledgeBaseNotFound, "none"), nil
-		}, &v1.WatchEventsRequest{}, connect.CodeNotFound, kb.ReasonKnowledgeBaseNotFound},
+			return refuse(5, apierror.ReasonKnowledgeBaseNotFound, "none"), nil
+		}, &v1.WatchEventsRequest{}, connect.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound},
 	} {
 		w.grains.setScript(c.script)
 		_, err := w.watch(t.Context(), c.req).Receive()
@@ -274,7 +274,7 @@ func TestWatchOverHTTP1WithJSON_A6(t *testing.T) {
 	w := start(t)
 	s := &stage{uid: "u1", head: 1, next: func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
 		if read > 1 {
-			return kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "deleted")
+			return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "deleted")
 		}
 		return nil
 	}}
@@ -282,7 +282,7 @@ func TestWatchOverHTTP1WithJSON_A6(t *testing.T) {
 	body := `{"knowledgeBase":"handbook","fromStart":true}`
 	_, out := w.do("POST", "/granary.v1.EventService/WatchEvents", "\x00\x00\x00\x00"+string(rune(len(body)))+body,
 		"Content-Type", "application/connect+json", "Authorization", "Bearer "+w.token("viewer"))
-	if !strings.Contains(out, `"document.added"`) || !strings.Contains(out, kb.ReasonKnowledgeBaseNotFound) {
+	if !strings.Contains(out, `"document.added"`) || !strings.Contains(out, apierror.ReasonKnowledgeBaseNotFound) {
 		t.Errorf("%q", out)
 	}
 }

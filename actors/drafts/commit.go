@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 )
@@ -46,7 +47,7 @@ func (m Session) LockForCommit(caller context.Context, id string) (draft *kb.Dra
 
 func (m *Manager) checkSources(ctx context.Context, draft *kb.Draft) error {
 	if len(draft.Sources) == 0 {
-		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDraftEmpty, "draft %q has no sources", draft.ID)
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDraftEmpty, "draft %q has no sources", draft.ID)
 	}
 	unowned, err := storeio.ListAll(func(after string) ([]string, error) {
 		return m.cfg.Blobs.ClaimedBlobs(ctx, storeapi.Identity{Tenant: m.id.Tenant}, after, storeio.PageSize)
@@ -62,7 +63,7 @@ func (m *Manager) checkSources(ctx context.Context, draft *kb.Draft) error {
 		// The blob may belong to a document already, if the draft outlived an earlier commit.
 		body, _, err := m.cfg.Blobs.OpenBlob(ctx, m.id.Tenant, s.Source.Blob)
 		if errors.Is(err, storeapi.ErrNotFound) {
-			return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDraftUnreadable, "the stored file of %s is missing; add the source again",
+			return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDraftUnreadable, "the stored file of %s is missing; add the source again",
 				cmp.Or(s.Name, "source "+s.ID)).With("cause", "SOURCE_MISSING")
 		}
 		if err == nil {

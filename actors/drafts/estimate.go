@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -125,7 +126,7 @@ type DryRun struct {
 	Effects    []granaryv1.DraftEffect
 	Live       []string // live attempts of the documents that would change, by source
 	AddedBytes int64    // additional storage in bytes
-	Refusal    *kb.Error
+	Refusal    *apierror.Error
 	Limits     settings.Limits
 }
 
@@ -212,7 +213,7 @@ func (r *Reader) checkQuota(ctx context.Context, j *DryRun, out *granaryv1.Estim
 		if err != nil {
 			return err
 		}
-		j.Refusal, _ = errors.AsType[*kb.Error](refusal)
+		j.Refusal, _ = errors.AsType[*apierror.Error](refusal)
 	}
 	if j.Refusal != nil {
 		out.Refused, out.RefusalReason, out.RefusalMessage = true, j.Refusal.Reason, j.Refusal.Message

@@ -20,6 +20,7 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -128,8 +129,8 @@ func (m Session) Create(ctx context.Context, r *granaryv1.CreateDraftRequest, pr
 	case err == nil && key != "" && existing.Key == key:
 		return m.draftReply(existing), nil
 	case err == nil:
-		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonDraftExists, "draft %q already exists", draft.ID)
-	case !kb.Is(err, kb.ReasonDraftNotFound):
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonDraftExists, "draft %q already exists", draft.ID)
+	case !apierror.Is(err, apierror.ReasonDraftNotFound):
 		return nil, err
 	}
 	if _, err := m.registerDraft(ctx, draft.ID, draft.Expires); err != nil {
@@ -180,7 +181,7 @@ func (m Session) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) {
 		switch {
 		case err == nil:
 			drafts = append(drafts, draft.Without(m.hides))
-		case !kb.Is(err, kb.ReasonDraftNotFound):
+		case !apierror.Is(err, apierror.ReasonDraftNotFound):
 			return nil, err
 		}
 	}
@@ -258,7 +259,7 @@ func (m *Manager) deleteDraft(ctx context.Context, draft *kb.Draft) error {
 func (m *Manager) erase(ctx context.Context, id string) error {
 	draft, err := m.find(ctx, id)
 	switch {
-	case kb.Is(err, kb.ReasonDraftNotFound):
+	case apierror.Is(err, apierror.ReasonDraftNotFound):
 		_, err = m.registerDraft(ctx, id, time.Time{})
 		return err
 	case err != nil:
@@ -316,7 +317,7 @@ func (m *Manager) WithCaller(caller context.Context) (context.Context, func()) {
 
 // ReplyFor converts the result of a draft operation into the reply to the caller.
 func (m *Manager) ReplyFor(c grain.Call, r *nodev1.KnowledgeBaseReply, err error) (*nodev1.KnowledgeBaseReply, error) {
-	_, isDomainError := errors.AsType[*kb.Error](err)
+	_, isDomainError := errors.AsType[*apierror.Error](err)
 	switch {
 	case err == nil:
 		return r, nil
@@ -327,12 +328,12 @@ func (m *Manager) ReplyFor(c grain.Call, r *nodev1.KnowledgeBaseReply, err error
 	case m.ctx.Err() != nil:
 		return nil, grain.MovedError()
 	case errors.Is(err, storeapi.ErrFull):
-		return wire.ErrorReply(kb.StoreFullError()), nil
+		return wire.ErrorReply(apierror.StoreFullError()), nil
 	case errors.Is(err, storeapi.ErrBucketUnavailable):
-		return wire.ErrorReply(kb.BucketUnavailableError()), nil
+		return wire.ErrorReply(apierror.BucketUnavailableError()), nil
 	}
 	m.cfg.Logger.Warn("failed to read or write drafts", "grain", m.id.String(), "error", err)
-	return wire.ErrorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "drafts are temporarily unavailable; try again").After(time.Second)), nil
+	return wire.ErrorReply(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "drafts are temporarily unavailable; try again").After(time.Second)), nil
 }
 
 // EraseAll deletes the drafts of a deleted knowledge base and their sources. No operation on them may be

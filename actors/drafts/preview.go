@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
@@ -75,13 +76,13 @@ func (r *Reader) awaitSource(ctx context.Context, draft, id string) (*kb.DraftSo
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	case <-timeout.C:
-		return nil, nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonDraftReading, "the source is still being read; try again").After(time.Second)
+		return nil, nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonDraftReading, "the source is still being read; try again").After(time.Second)
 	}
 	if x.err != nil {
 		return nil, nil, x.err
 	}
 	if e := x.source.Reading.Error; e != nil {
-		return nil, nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDraftUnreadable, "%s cannot be read: %s",
+		return nil, nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDraftUnreadable, "%s cannot be read: %s",
 			cmp.Or(x.source.Name, "the source"), e.Message).With("cause", e.Reason)
 	}
 	return x.source, x.parsed, nil

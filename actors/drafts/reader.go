@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -244,7 +245,7 @@ func (r *Reader) recordReading(draft string, before, after *kb.DraftSource) erro
 	defer unlock()
 	d, err := r.find(r.ctx, draft)
 	switch {
-	case kb.Is(err, kb.ReasonDraftNotFound):
+	case apierror.Is(err, apierror.ReasonDraftNotFound):
 		return err
 	case err != nil:
 		return nil // the store is unavailable, but the caller can still use the result

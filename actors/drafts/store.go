@@ -39,7 +39,7 @@ func (s *draftStore) key(id string, page int) string {
 	return "draft/" + s.uid + "/" + id + "/" + strconv.Itoa(page)
 }
 
-// load reads a draft. It returns a *kb.Error if the draft is missing, expired or incomplete.
+// load reads a draft. It returns a *apierror.Error if the draft is missing, expired or incomplete.
 func (s *draftStore) load(ctx context.Context, id string) (*kb.Draft, error) {
 	var head draftHead
 	if err := s.get(ctx, id, 0, &head); err != nil {

@@ -95,7 +95,7 @@ type committedMsg struct {
 
 // Enqueue encodes events, applies them to the state and queues their commit. The caller completes the
 // write and then calls [Core.Flush]. Events that the current stored format lacks are rejected with
-// [kb.ReasonUpgradeUnfinished], and nothing changes.
+// [apierror.ReasonUpgradeUnfinished], and nothing changes.
 func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) {
 	if c.broken != nil {
 		return nil, c.broken

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -21,7 +22,7 @@ const (
 	KindKB     = "kb"
 )
 
-// An Asker calls other grains, on any node. Its errors are *kb.Error or the context's.
+// An Asker calls other grains, on any node. Its errors are *apierror.Error or the context's.
 type Asker interface {
 	Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error)
 }
@@ -103,7 +104,7 @@ func (c *Config) AskTenant(ctx context.Context, tenant string, m *nodev1.TenantC
 	}
 	reply, ok := r.(*nodev1.TenantReply)
 	if !ok {
-		return nil, nil, kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "unexpected reply from the tenant")
+		return nil, nil, apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "unexpected reply from the tenant")
 	}
 	if e := reply.GetError(); e != nil {
 		return nil, wire.ErrorOf(e), nil

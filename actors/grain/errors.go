@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -15,25 +15,25 @@ import (
 // ErrorCodec encodes the errors of grains for transport between nodes.
 type ErrorCodec struct{}
 
-// Encode returns the wire form of a *kb.Error, and nil for any other error.
+// Encode returns the wire form of a *apierror.Error, and nil for any other error.
 func (ErrorCodec) Encode(err error) *nodev1.Error {
-	if _, ok := errors.AsType[*kb.Error](err); !ok {
+	if _, ok := errors.AsType[*apierror.Error](err); !ok {
 		return nil
 	}
 	return wire.ErrorProto(err)
 }
 
-// Decode returns the *kb.Error that was encoded. It is never nil, even for a malformed reply.
+// Decode returns the *apierror.Error that was encoded. It is never nil, even for a malformed reply.
 func (ErrorCodec) Decode(e *nodev1.Error) error { return wire.ErrorOf(cmp.Or(e, &nodev1.Error{})) }
 
 // BusyError rejects a call because the grain's queue is full.
 func BusyError() error {
-	return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "too many concurrent requests for this resource; try again").After(100 * time.Millisecond)
+	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy, "too many concurrent requests for this resource; try again").After(100 * time.Millisecond)
 }
 
 // unappliedError is the error of a call that changed nothing and never will. The call may be retried on
 // the grain's current owner.
-type unappliedError struct{ err *kb.Error }
+type unappliedError struct{ err *apierror.Error }
 
 func (e *unappliedError) Error() string { return e.err.Error() }
 
@@ -45,7 +45,7 @@ func (e *unappliedError) NotApplied() bool { return true }
 
 // TryAgain returns an UNAVAILABLE error for a call that changed nothing, so that the cluster repeats it.
 func TryAgain(after time.Duration, why string) error {
-	return &unappliedError{kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s; try again", why).After(after)}
+	return &unappliedError{apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s; try again", why).After(after)}
 }
 
 // IsUnapplied reports whether err says that the call changed nothing and may be retried.
@@ -61,12 +61,14 @@ func MovedError() error {
 
 // inDoubtError tells the caller that the outcome of its write is unknown.
 func inDoubtError() error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonInDoubt,
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt,
 		"the outcome of the write is unknown; retry the request with the same idempotency key").After(500 * time.Millisecond)
 }
 
 // InternalError hides the details of a bug from the client. The caller logs them.
-func InternalError() error { return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "internal error") }
+func InternalError() error {
+	return apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "internal error")
+}
 
 // commitError converts a failed commit into the caller's error. A commit that the store rejected is not
 // retried automatically: it would fail again, after another load.
@@ -75,9 +77,9 @@ func commitError(err error) error {
 		return MovedError()
 	}
 	if errors.Is(err, storeapi.ErrFull) {
-		return kb.StoreFullError()
+		return apierror.StoreFullError()
 	}
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store is unavailable and nothing was changed; try again").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the store is unavailable and nothing was changed; try again").After(time.Second)
 }
 
 // loadError converts a failed load into the caller's error.
@@ -86,11 +88,11 @@ func loadError(err error) error {
 	case isMoved(err):
 		return MovedError()
 	case errors.Is(err, storeapi.ErrFull):
-		return kb.StoreFullError()
+		return apierror.StoreFullError()
 	case errors.Is(err, storeapi.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store is unavailable; try again").After(time.Second)
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the store is unavailable; try again").After(time.Second)
 	}
-	return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "the resource cannot be loaded; ask an operator to check the server log")
+	return apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "the resource cannot be loaded; ask an operator to check the server log")
 }
 
 // ErrChanged means that data which a read found in memory is no longer in the store. This activation or
@@ -104,5 +106,5 @@ func ChangedError() error {
 
 // ReadError reports that a read from the store failed.
 func ReadError() error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the store cannot be read; try again").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the store cannot be read; try again").After(time.Second)
 }

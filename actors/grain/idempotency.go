@@ -11,7 +11,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -157,9 +157,9 @@ func (c *Core) failKeyed() {
 // recordedReply returns the reply to a request that was already applied.
 func (c *Core) recordedReply(rec storeapi.Idempotency, hash string) proto.Message {
 	if rec.RequestHash != hash {
-		return c.grain.Refusal(kb.Errorf(kb.CodeInvalidArgument, kb.ReasonIdempotencyMisuse, "the idempotency key was used for a different request"))
+		return c.grain.Refusal(apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonIdempotencyMisuse, "the idempotency key was used for a different request"))
 	}
-	unreadable := c.grain.Refusal(kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "the stored response cannot be read"))
+	unreadable := c.grain.Refusal(apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "the stored response cannot be read"))
 	r := unreadable.ProtoReflect().New().Interface()
 	if proto.Unmarshal(rec.Response, r) != nil {
 		return unreadable

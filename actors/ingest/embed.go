@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -261,7 +262,7 @@ func (j *Job) awaitRateLimit(ctx context.Context) error {
 	return j.Pipeline.Meters.Wait(ctx, j.Scope.Tenant, tenant.MeterVectors, func(until time.Time) {
 		s := &StageReport{RunID: j.id(), State: kb.StateEmbedding, Fraction: j.fraction}
 		if !until.IsZero() {
-			s.Wait = Wait{Reason: kb.ReasonVectorLimit, Until: until}
+			s.Wait = Wait{Reason: apierror.ReasonVectorLimit, Until: until}
 		}
 		j.Report(s)
 	})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
@@ -14,10 +15,10 @@ import (
 // DocumentError converts the error of a run into the error that users see on the document.
 func DocumentError(err error) kb.DocumentError {
 	if errors.Is(err, storeapi.ErrFull) {
-		return kb.DocumentError{Reason: kb.ReasonStoreFull, Message: "the server's disk is full", Stage: "index", Retryable: true}
+		return kb.DocumentError{Reason: apierror.ReasonStoreFull, Message: "the server's disk is full", Stage: "index", Retryable: true}
 	}
 	if errors.Is(err, storeapi.ErrBucketUnavailable) {
-		return kb.DocumentError{Reason: kb.ReasonBucketUnavailable, Message: "the object storage for source files is unavailable", Stage: "parse", Retryable: true}
+		return kb.DocumentError{Reason: apierror.ReasonBucketUnavailable, Message: "the object storage for source files is unavailable", Stage: "parse", Retryable: true}
 	}
 	if p, ok := errors.AsType[*pipeline.Error](err); ok {
 		return kb.DocumentError{Reason: p.Reason, Message: p.Message, Stage: p.Stage, Retryable: p.Retryable}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"granary.dev/granary/actors/models"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
@@ -178,5 +179,5 @@ func (v *sourceVector) UnmarshalJSON(data []byte) error {
 }
 
 func invalidVectorsError(format string, args ...any) error {
-	return &pipeline.Error{Stage: "embed", Reason: kb.ReasonVectorInvalid, Message: fmt.Sprintf(format, args...)}
+	return &pipeline.Error{Stage: "embed", Reason: apierror.ReasonVectorInvalid, Message: fmt.Sprintf(format, args...)}
 }

@@ -49,7 +49,7 @@ type Fetcher interface {
 
 // Meters enforces a tenant's rate limits.
 type Meters interface {
-	// Take counts one operation. The error is a *kb.Error if the limit is reached or unavailable, or the
+	// Take counts one operation. The error is a *apierror.Error if the limit is reached or unavailable, or the
 	// context's.
 	Take(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error)
 	// Wait counts one operation, waiting until the limit allows it. It calls waits with the expected end

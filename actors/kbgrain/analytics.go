@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -47,7 +48,7 @@ func (l *searchLog) checkWritable(ctx context.Context, fence storeapi.Fence) err
 	case !l.cfg.Upgraded():
 		return kb.UpgradeUnfinished() // the previous release would not erase the log
 	case l.cfg.Full():
-		return kb.StoreFullError()
+		return apierror.StoreFullError()
 	}
 	return l.cfg.VerifyFence(ctx, fence)
 }
@@ -64,7 +65,7 @@ func (l *searchLog) save(timeout time.Duration, done func()) {
 		defer cancel()
 		return recorder.Save(ctx)
 	}, func(err error) {
-		if err != nil && !kb.Is(err, kb.ReasonUpgradeUnfinished) && !kb.Is(err, kb.ReasonStoreFull) {
+		if err != nil && !apierror.Is(err, apierror.ReasonUpgradeUnfinished) && !apierror.Is(err, apierror.ReasonStoreFull) {
 			l.Log().Warn("failed to save the search log", "error", err)
 		}
 		done()
@@ -181,7 +182,7 @@ func (g *kbGrain) deleteUnanswered(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	searches := g.ensureWork().searchLog.recorder()
 	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		err := searches.Save(ctx, m.GetDeleteUnanswered().GetQueries()...)
-		if kb.Is(err, kb.ReasonUpgradeUnfinished) || kb.Is(err, kb.ReasonStoreFull) {
+		if apierror.Is(err, apierror.ReasonUpgradeUnfinished) || apierror.Is(err, apierror.ReasonStoreFull) {
 			return wire.ErrorReply(err), nil
 		}
 		return wire.DoneReply(), err

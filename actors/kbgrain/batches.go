@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbread"
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -61,7 +62,7 @@ func (g *kbGrain) decideAddDocuments(m *nodev1.KnowledgeBaseCall) (decision, err
 
 // withFileName adds to an error which file caused a batch to be refused.
 func withFileName(a *nodev1.AddDocument, err error) error {
-	refusal, ok := errors.AsType[*kb.Error](err)
+	refusal, ok := errors.AsType[*apierror.Error](err)
 	if !ok {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/sourcesync"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -177,7 +178,7 @@ func decideSyncItem(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetSyncItem()
 	doc := r.GetDocument()
 	if !g.work.sites.isRunning(doc.GetSite(), r.GetAttempt()) {
-		return decision{}, kb.Errorf(kb.CodeAborted, kb.ReasonConnectorNotFound, "the run of connector %q was interrupted", doc.GetSite())
+		return decision{}, apierror.Errorf(apierror.CodeAborted, apierror.ReasonConnectorNotFound, "the run of connector %q was interrupted", doc.GetSite())
 	}
 	q, err := g.addRequest(doc.GetSpec(), doc.GetSource())
 	if err != nil {

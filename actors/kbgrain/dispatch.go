@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -18,7 +19,7 @@ import (
 func (g *kbGrain) Handle(c grain.Call) {
 	m, ok := c.Request().(*nodev1.KnowledgeBaseCall)
 	if !ok {
-		c.Reply(nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "unknown message"))
+		c.Reply(nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "unknown message"))
 		return
 	}
 	switch op := operationOf(m); {
@@ -69,7 +70,7 @@ func (g *kbGrain) admit(c grain.Call, m *nodev1.KnowledgeBaseCall) bool {
 // unverifiedCallerError refuses a caller whose credentials the gateway could not verify. While the store is
 // reachable the tenant must be asked, because it may have been suspended.
 func unverifiedCallerError() error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the caller's permissions cannot be verified now; try again").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the caller's permissions cannot be verified now; try again").After(time.Second)
 }
 
 // pathWorkspace is the update mask path that moves a knowledge base to another workspace.

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -47,9 +48,9 @@ func (g *kbGrain) documentProto(d *kb.Document) *granaryv1.Document {
 	out.ExpireTime = wire.Timestamp(g.kb.Documents.Retention().ExpiryOf(d))
 	switch {
 	case d.State == kb.StateQueued && g.cfg.Full():
-		out.WaitReason = kb.ReasonStoreFull
+		out.WaitReason = apierror.ReasonStoreFull
 	case d.State == kb.StateQueued && g.work != nil && g.work.runner.isWaitingForPermit(d):
-		out.WaitReason = kb.ReasonConcurrencyLimit
+		out.WaitReason = apierror.ReasonConcurrencyLimit
 	default:
 		if reason, until := g.outageOf(d); reason != "" {
 			out.WaitReason, out.WaitUntil = reason, wire.Timestamp(until)
@@ -89,11 +90,11 @@ func (g *kbGrain) findSource(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 	case previous.Input != nil && !previous.Input.Source.Erased() && !g.kb.Access.HidesVersion(d, v):
 		found = &nodev1.FoundSource{Blob: previous.Input.Source.Blob, Version: v, MediaType: previous.Live.MediaType}
 	default:
-		return wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState,
+		return wire.ErrorReply(apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState,
 			"document %q is at version %d, and has no source of version %d", d.ID, d.Version, v))
 	}
 	if found.GetBlob() == "" {
-		return wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "document %q has not been fetched", d.ID))
+		return wire.ErrorReply(apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState, "document %q has not been fetched", d.ID))
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Source{Source: found}}
 }

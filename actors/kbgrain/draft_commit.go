@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/actors/drafts"
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -143,7 +144,7 @@ func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.DryRun, error) 
 	}
 	added, err := g.kb.AddAll(list)
 	if err != nil {
-		j.Refusal, _ = errors.AsType[*kb.Error](withSourceName(sources, err))
+		j.Refusal, _ = errors.AsType[*apierror.Error](withSourceName(sources, err))
 		for i := range list {
 			list[i].Limits = settings.Limits{DocumentsPerKB: settings.Unlimited, StorageBytes: 1 << 60}
 		}
@@ -186,7 +187,7 @@ func (g *kbGrain) draftAdditions(sources []*kb.DraftSource, override settings.Ch
 // withSourceName adds to an error which source caused a draft to be refused.
 func withSourceName(sources []*kb.DraftSource, err error) error {
 	refused, ok := errors.AsType[*kb.BatchAddError](err)
-	cause, hasCause := errors.AsType[*kb.Error](err)
+	cause, hasCause := errors.AsType[*apierror.Error](err)
 	if !ok || !hasCause {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -177,7 +178,7 @@ func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 	}
 	switch id := out.GetExport(); {
 	case !exports.has(id):
-		return wire.ErrorReply(kb.Errorf(kb.CodeAborted, kb.ReasonUnavailable, "the export was interrupted; start it again"))
+		return wire.ErrorReply(apierror.Errorf(apierror.CodeAborted, apierror.ReasonUnavailable, "the export was interrupted; start it again"))
 	case r.GetEnd():
 		exports.end(id)
 	default:

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/vectorcheck"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -107,7 +108,7 @@ func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		switch outage, ok := errors.AsType[*storeapi.VectorStoreError](err); {
 		case !g.requireExists(c):
 		case ok:
-			c.Reply(nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s", outage.Message).After(time.Second))
+			c.Reply(nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s", outage.Message).After(time.Second))
 		case err != nil:
 			c.Reply(nil, grain.ReadError())
 		default:

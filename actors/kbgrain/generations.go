@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -256,7 +257,7 @@ func (r *rebuilder) vectorStoreFor(requested string) (string, error) {
 		return "", nil
 	}
 	if r.cfg.Vectors == nil {
-		return "", kb.Errorf(kb.CodeInvalidArgument, kb.ReasonConfigInvalid, "this server has no Qdrant: an operator must set qdrant.url")
+		return "", apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonConfigInvalid, "this server has no Qdrant: an operator must set qdrant.url")
 	}
 	return requested, nil
 }
@@ -339,7 +340,7 @@ func (g *kbGrain) decidePromoteRebuild(*nodev1.KnowledgeBaseCall) (decision, err
 
 func (g *kbGrain) decideRollBack(*nodev1.KnowledgeBaseCall) (decision, error) {
 	if gen := g.kb.Generations.Former(); gen != nil && gen.Model != "" && !g.cfg.Models.Offers(gen.Model) {
-		return decision{}, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonGenerationState,
+		return decision{}, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonGenerationState,
 			"the previous generation uses model %q, which the server no longer offers", gen.Model)
 	}
 	events, err := g.kb.Generations.RollBack()

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/internal/ids"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -58,7 +59,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 // checkErased succeeds once nothing is left of the knowledge base.
 func (g *kbGrain) checkErased(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	if g.kb.Phase() != kb.PhaseNone || g.work != nil && g.work.reservation.id != "" {
-		return wire.ErrorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the knowledge base is not erased yet").After(time.Second))
+		return wire.ErrorReply(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the knowledge base is not erased yet").After(time.Second))
 	}
 	return wire.DoneReply()
 }

@@ -4,7 +4,7 @@ import (
 	"reflect"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -164,7 +164,7 @@ var operations = map[reflect.Type]*operation{
 var unknownOperation = &operation{kindWrite, noUse, decided(refuseUnknown)}
 
 func refuseUnknown(*kbGrain, *nodev1.KnowledgeBaseCall) (decision, error) {
-	return decision{}, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "this node does not know the operation")
+	return decision{}, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "this node does not know the operation")
 }
 
 func key[Wrapper any]() reflect.Type { return reflect.TypeFor[*Wrapper]() }

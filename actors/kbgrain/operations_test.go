@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -55,8 +55,8 @@ func TestUnknownOperationIsRefusedLikeAWrite(t *testing.T) {
 	if op := operationOf(m); op != unknownOperation || op.kind != kindWrite || op.use {
 		t.Errorf("a call without an operation maps to %+v", op)
 	}
-	if _, err := refuseUnknown(nil, m); !kb.Is(err, kb.ReasonUnknownOperation) {
-		t.Errorf("got %v, want reason %s", err, kb.ReasonUnknownOperation)
+	if _, err := refuseUnknown(nil, m); !apierror.Is(err, apierror.ReasonUnknownOperation) {
+		t.Errorf("got %v, want reason %s", err, apierror.ReasonUnknownOperation)
 	}
 }
 

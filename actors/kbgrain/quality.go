@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbread"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality"
 	"granary.dev/granary/internal/domain/settings"
@@ -31,7 +32,7 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 	f := kb.Feedback{ID: uuid.NewString(), Rating: int(in.GetRating()), Kind: kb.FeedbackKind(in.GetKind()), Comment: in.GetComment(), Query: in.GetQuery(),
 		Search: in.GetSearchId(), Document: wire.ResourceID(in.GetDocument()), Chunk: wire.ConvertInt[int32, int](in.Chunk)}
 	if owner, _, full := strings.Cut(in.GetDocument(), "/documents/"); full && owner != wire.KBName(g.ID().ID) {
-		return decision{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "the document belongs to another knowledge base")
+		return decision{}, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "the document belongs to another knowledge base")
 	}
 	events, err := g.kb.Evaluation.GiveFeedback(f, r.GetArchived())
 	if err != nil {
@@ -212,7 +213,7 @@ func (ev evaluation) getRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	runs := ev.kb.Evaluation.TestRuns()
 	at := slices.IndexFunc(runs, func(r kb.TestRunMark) bool { return r.Number == number })
 	if at < 0 {
-		ev.reply(c, wire.ErrorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonTestRunNotFound, "test run %d was not found; only the last %d runs are kept", number, kb.MaxTestRuns)))
+		ev.reply(c, wire.ErrorReply(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTestRunNotFound, "test run %d was not found; only the last %d runs are kept", number, kb.MaxTestRuns)))
 		return
 	}
 	ev.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {

@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -130,7 +131,7 @@ func freedBy(w *grain.Write) int64 {
 	return max(0, n)
 }
 
-// request asks for more bytes. It calls done when the caller should try again, or with a *kb.Error: the reason
+// request asks for more bytes. It calls done when the caller should try again, or with a *apierror.Error: the reason
 // is STORAGE_LIMIT if the tenant's quota is exhausted.
 func (q *storageQuota) request(bytes int64, done func(error)) {
 	if len(q.waiting) >= grain.MaxWaiting {
@@ -193,11 +194,11 @@ func (q *storageQuota) send(statement *nodev1.LeaseStorage) (*nodev1.StorageGran
 func (q *storageQuota) receive(m *storageMsg) bool {
 	waiting, askedFor := q.waiting, q.askedFor
 	q.waiting = nil
-	var refusal *kb.Error
+	var refusal *apierror.Error
 	switch {
 	case m.err != nil:
 		q.Log().Warn("failed to request storage from the tenant", "error", m.err)
-		err := kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the tenant's storage quota cannot be checked; try again").After(time.Second)
+		err := apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the tenant's storage quota cannot be checked; try again").After(time.Second)
 		q.asking, q.grant.overstated = false, true
 		for _, w := range waiting {
 			w.done(err)
@@ -211,7 +212,7 @@ func (q *storageQuota) receive(m *storageMsg) bool {
 		// The reply is obsolete: a later statement may have given up some of what it grants.
 	default:
 		q.grant.known, q.grant.held = true, m.grant.GetGranted()
-		refusal, _ = errors.AsType[*kb.Error](wire.ErrorOf(m.grant.GetRefusal()))
+		refusal, _ = errors.AsType[*apierror.Error](wire.ErrorOf(m.grant.GetRefusal()))
 	}
 	// A refusal does not apply to waiters that arrived after the request, or that need less.
 	for i, w := range waiting {
@@ -283,7 +284,7 @@ func (q *storageQuota) checkUpload(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 
 // refuseUpload refuses an upload, unless its idempotency key is known: then the write has a stored reply.
 func (q *storageQuota) refuseUpload(c grain.Call, m *nodev1.KnowledgeBaseCall, err error) {
-	if !kb.Is(err, kb.ReasonStorageLimit) && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+	if !apierror.Is(err, apierror.ReasonStorageLimit) && !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 		c.Reply(nil, err)
 		return
 	}

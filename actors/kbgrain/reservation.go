@@ -5,6 +5,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -28,7 +29,7 @@ func (r *reservation) check() error {
 	if r.id == "" {
 		return nil
 	}
-	return kb.Errorf(kb.CodeAlreadyExists, kb.ReasonKnowledgeBaseExists, "knowledge base %q is being restored from a backup", r.ID().ID).
+	return apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonKnowledgeBaseExists, "knowledge base %q is being restored from a backup", r.ID().ID).
 		With("knowledge_base", r.ID().ID)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -117,7 +118,7 @@ func (r *runner) recordFetched(m *ingest.FetchedReport, events []kb.Event, err e
 	if err != nil || !claimsBlob(events, m.Source.Blob) {
 		r.discardSource(m)
 	}
-	if refusal, ok := errors.AsType[*kb.Error](err); ok && refusal.Code == kb.CodeUnavailable {
+	if refusal, ok := errors.AsType[*apierror.Error](err); ok && refusal.Code == apierror.CodeUnavailable {
 		m.Decided <- false
 		r.fail(&ingest.FailedReport{RunID: m.RunID, Wait: refusal.RetryAfter, Cause: err,
 			Err: kb.DocumentError{Reason: refusal.Reason, Message: refusal.Message, Stage: "fetch", Retryable: true}})
@@ -135,14 +136,14 @@ func claimsBlob(events []kb.Event, blob string) bool {
 }
 
 // recordOutcome commits the events of a report, and then tells the run through decided, if not nil, whether to
-// continue. If the rules refused the report with a *kb.Error, the run fails with it. Any other error means
+// continue. If the rules refused the report with a *apierror.Error, the run fails with it. Any other error means
 // that the document has changed meanwhile.
 func (r *runner) recordOutcome(id ingest.RunID, stage string, events []kb.Event, err error, decided chan<- bool) {
 	if err != nil {
 		if decided != nil {
 			decided <- false
 		}
-		if refusal, ok := errors.AsType[*kb.Error](err); ok {
+		if refusal, ok := errors.AsType[*apierror.Error](err); ok {
 			r.fail(&ingest.FailedReport{RunID: id, Err: kb.DocumentError{Reason: refusal.Reason, Message: refusal.Message, Stage: stage}, Cause: err})
 		}
 		return
@@ -215,8 +216,8 @@ func (r *runner) receiveMembers(m *ingest.MembersReport) {
 // refuseMembers stops the run, and fails the archive if the rules refused a member.
 func (r *runner) refuseMembers(m *ingest.MembersReport, err error) {
 	r.reject(m)
-	if refusal, ok := errors.AsType[*kb.Error](err); ok {
-		transient := refusal.Code == kb.CodeUnavailable || refusal.Reason == kb.ReasonBusy
+	if refusal, ok := errors.AsType[*apierror.Error](err); ok {
+		transient := refusal.Code == apierror.CodeUnavailable || refusal.Reason == apierror.ReasonBusy
 		r.fail(&ingest.FailedReport{RunID: m.RunID, Wait: refusal.RetryAfter, Cause: err,
 			Err: kb.DocumentError{Reason: refusal.Reason, Message: refusal.Message, Stage: "parse", Retryable: transient}})
 	}

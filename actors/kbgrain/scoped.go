@@ -4,6 +4,7 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -38,7 +39,7 @@ func (b *base) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 	case *nodev1.KnowledgeBaseCall_FindSource:
 		document = op.FindSource.GetName()
 	default:
-		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "A scoped token cannot use this operation.")
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "A scoped token cannot use this operation.")
 	}
 	var err error
 	b.asCaller(m, func() { err = b.checkSearchable(wire.ResourceID(document), caller.GetFilter()) })
@@ -49,7 +50,7 @@ func (b *base) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 // states had other metadata, and a query plan counts all documents.
 func checkScopedSearch(op *nodev1.KnowledgeBaseCall_Search) error {
 	if needsOverlay(op.Search) || op.Search.GetExplain() {
-		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "A scoped token cannot set explain, as_of_revision or generation.")
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "A scoped token cannot set explain, as_of_revision or generation.")
 	}
 	return nil
 }

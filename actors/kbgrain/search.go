@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -310,7 +311,7 @@ func (f *staleFallback) start() {
 			return
 		case err == nil && s.msg.GetHeader().GetUnproven():
 			s.call.Reply(nil, unverifiedCallerError())
-		case kb.Is(err, kb.ReasonUnavailable) && !grain.IsUnapplied(err):
+		case apierror.Is(err, apierror.ReasonUnavailable) && !grain.IsUnapplied(err):
 			f.continueStale()
 		default:
 			s.resume(err)
@@ -381,7 +382,7 @@ func (r *revisionWaiters) expire(w *revisionWaiter, committed int64) {
 	}
 	r.waiting = slices.Delete(r.waiting, i, i+1)
 	w.stop()
-	w.call.Reply(wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonRevisionNotReached,
+	w.call.Reply(wire.ErrorReply(apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotReached,
 		"revision %d has not been reached; the knowledge base is at revision %d", w.revision, committed).
 		With("revision", strconv.FormatInt(committed, 10))), nil)
 }

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
@@ -137,7 +138,7 @@ func (s *tenantSettings) receive(m *settingsMsg) {
 		s.Log().Warn("failed to read the tenant's settings", "error", m.err)
 	}
 	if s.current == nil {
-		grain.NotifyAll(&s.waiting, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the tenant's settings cannot be read; try again").After(time.Second))
+		grain.NotifyAll(&s.waiting, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the tenant's settings cannot be read; try again").After(time.Second))
 		s.tasks.wakeAt(s.cfg.Now().Add(settingsRetry)) // an immediate wake-up would fetch in a busy loop
 		return
 	}

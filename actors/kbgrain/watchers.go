@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -57,7 +58,7 @@ func (g *kbGrain) watchEvents(c grain.Call, r *nodev1.ReadEvents, reader *kb.Rea
 		case r.GetSince() != nil:
 			g.ensureWork().watchers.resolveSince(c, r, func(r *nodev1.ReadEvents) { g.watchEvents(c, r, reader) })
 		case r.GetAfterRevision() > g.Head():
-			g.reply(c, wire.ErrorReply(kb.Errorf(kb.CodeInvalidArgument, kb.ReasonResumeTokenInvalid,
+			g.reply(c, wire.ErrorReply(apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonResumeTokenInvalid,
 				"revision %d is ahead of the knowledge base, which is at %d", r.GetAfterRevision(), g.Head())))
 		default:
 			g.ensureWork().watchers.add(&watcher{call: c, req: r, reader: reader})

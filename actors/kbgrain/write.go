@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
@@ -73,7 +74,7 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 			switch {
 			case err == nil:
 				g.decideAndReply(c, m, decide, false)
-			case kb.Is(err, kb.ReasonStorageLimit):
+			case apierror.Is(err, apierror.ReasonStorageLimit):
 				g.WithReadLease(grain.OrReply(c, func() { g.reply(c, wire.ErrorReply(err)) }))
 			default:
 				c.Reply(nil, err)
@@ -259,7 +260,7 @@ func (g *kbGrain) checkWorkspace(c grain.Call, workspace string, next func()) {
 		return err
 	}, func(err error) {
 		switch {
-		case kb.Is(err, kb.ReasonWorkspaceNotFound):
+		case apierror.Is(err, apierror.ReasonWorkspaceNotFound):
 			g.reply(c, wire.ErrorReply(err))
 		case err != nil:
 			c.Reply(nil, err)

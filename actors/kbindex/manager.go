@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
@@ -196,5 +197,5 @@ func (m *Manager) servingModel() *models.Model { return m.cfg.Models.Of(m.host.S
 
 // unavailableError tells the caller to retry because an index failed to load.
 func unavailableError(what string) error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s cannot be loaded; try again", what).After(retrieval.IndexRetry)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s cannot be loaded; try again", what).After(retrieval.IndexRetry)
 }

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
 )
@@ -48,7 +49,7 @@ func (m *Manager) Overlay(revision, generation int64) (*retrieval.Overlay, error
 	switch {
 	case err != nil:
 	case revision != 0 && generation != 0:
-		err = kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "as_of_revision and generation are mutually exclusive")
+		err = apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "as_of_revision and generation are mutually exclusive")
 	case revision != 0:
 		err = k.Versions.CheckRevision(revision, m.core.Committed())
 	case switchedGeneration(m.core.Uncommitted()) != 0:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
@@ -40,7 +41,7 @@ func (m *Model) NeedsVectors() bool {
 }
 
 // UnitVector checks a caller's vector against the model, and returns a copy of length 1. owner is what it belongs
-// to, and field its path in the request. The error is a *kb.Error.
+// to, and field its path in the request. The error is a *apierror.Error.
 func (m *Model) UnitVector(owner, field string, vector []float32) ([]float32, error) {
 	if err := kb.CheckDimensions(owner, len(vector), m.Name()); err != nil {
 		return nil, err
@@ -66,7 +67,7 @@ func (e *External) Query(context.Context, embed.Input) ([]pipeline.QueryVector, 
 
 // VectorFailure turns the rejection of a vector into the permanent failure of a document.
 func VectorFailure(err error) error {
-	if e, ok := errors.AsType[*kb.Error](err); ok {
+	if e, ok := errors.AsType[*apierror.Error](err); ok {
 		return &pipeline.Error{Stage: "embed", Reason: e.Reason, Message: e.Message}
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/multisearch"
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -133,7 +134,7 @@ func (f *fixture) add(id, name string, texts ...string) *kb.Document {
 func (f *fixture) ask(ctx context.Context, id string, call *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 	b := f.bases[id]
 	if b == nil {
-		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "no such knowledge base")
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "no such knowledge base")
 	}
 	request, err := retrieval.Parse(call.GetSearch())
 	if err != nil {

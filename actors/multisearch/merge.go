@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/retrieval"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -84,13 +84,13 @@ func joinMessages(a, b string) string {
 func (r *run) outcomes() (out []*granaryv1.SearchedKnowledgeBase) {
 	for _, m := range r.members {
 		o := &granaryv1.SearchedKnowledgeBase{KnowledgeBase: m.name}
-		switch e, known := errors.AsType[*kb.Error](m.err); {
+		switch e, known := errors.AsType[*apierror.Error](m.err); {
 		case m.err == nil:
 			o.Revision = cmp.Or(m.part.GetRevision(), m.reply.GetSearch().GetRevision())
 		case known:
 			o.ErrorReason, o.ErrorMessage = e.Reason, e.Message
 		default:
-			o.ErrorReason, o.ErrorMessage = kb.ReasonDeadline, "the knowledge base did not answer in time"
+			o.ErrorReason, o.ErrorMessage = apierror.ReasonDeadline, "the knowledge base did not answer in time"
 		}
 		out = append(out, o)
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -25,7 +26,7 @@ func (r *run) openPage(req *granaryv1.SearchRequest) error {
 	case req.GetPageSize() == 0 && req.GetPageToken() == "":
 		return nil
 	case req.GetPageSize() == 0:
-		return invalid(kb.ReasonRequestInvalid, "page_size", "page_token requires page_size")
+		return invalid(apierror.ReasonRequestInvalid, "page_size", "page_token requires page_size")
 	case !r.Upgraded():
 		return kb.UpgradeUnfinished()
 	}
@@ -34,7 +35,7 @@ func (r *run) openPage(req *granaryv1.SearchRequest) error {
 		data, err := base64.RawURLEncoding.DecodeString(req.GetPageToken())
 		if err != nil || proto.Unmarshal(data, token) != nil || token.GetRequest() != r.fingerprint() ||
 			len(token.GetRevisions()) != len(r.members) || len(token.GetSeen()) >= maxPagedHits {
-			return invalid(kb.ReasonPageTokenInvalid, "page_token", "the page token is invalid, or belongs to another query, filter or knowledge base; start again from the first page")
+			return invalid(apierror.ReasonPageTokenInvalid, "page_token", "the page token is invalid, or belongs to another query, filter or knowledge base; start again from the first page")
 		}
 	}
 	for i, m := range r.members {

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/retrieval"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -24,7 +24,7 @@ type Coordinator struct {
 }
 
 // Ask sends a call to a knowledge base on behalf of the caller. It must be safe for concurrent use. Its
-// error is a *kb.Error that the caller may see, or the context's.
+// error is a *apierror.Error that the caller may see, or the context's.
 type Ask = func(ctx context.Context, id string, call *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error)
 
 // member is one knowledge base of a search.
@@ -72,7 +72,7 @@ func (c *Coordinator) Search(ctx context.Context, req *granaryv1.SearchRequest, 
 	}
 	if len(r.members) > 1 {
 		if r.request.Retrieval.GetFusion() == granaryv1.Fusion_FUSION_RECIPROCAL_RANK {
-			return nil, invalid(kb.ReasonRequestInvalid, "retrieval.fusion", "reciprocal rank fusion cannot compare several knowledge bases; use convex fusion")
+			return nil, invalid(apierror.ReasonRequestInvalid, "retrieval.fusion", "reciprocal rank fusion cannot compare several knowledge bases; use convex fusion")
 		}
 		r.request.Retrieval.Fusion = granaryv1.Fusion_FUSION_CONVEX.Enum()
 		if c.Upgraded() {
@@ -142,5 +142,5 @@ func (r *run) failure(ctx context.Context) error {
 }
 
 func invalid(reason, field, message string) error {
-	return kb.Errorf(kb.CodeInvalidArgument, reason, "%s", message).WithField(field, message)
+	return apierror.Errorf(apierror.CodeInvalidArgument, reason, "%s", message).WithField(field, message)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -87,10 +87,10 @@ func TestAKnowledgeBaseThatFailsIsNamed_L5(t *testing.T) {
 	for _, f.upgraded = range []bool{true, false} {
 		got := f.search(request("valve seal", "gone", "handbook", "tickets"))
 		if o := got.GetKnowledgeBases(); !strings.HasPrefix(names(got), "guide ticket") || !strings.Contains(got.GetMessage(), "knowledgeBases/gone") ||
-			o[0].GetErrorReason() != kb.ReasonKnowledgeBaseNotFound || o[1].GetRevision() != 2 {
+			o[0].GetErrorReason() != apierror.ReasonKnowledgeBaseNotFound || o[1].GetRevision() != 2 {
 			t.Errorf("got %v", got)
 		}
-		if _, err := f.try(request("valve", "gone", "lost")); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+		if _, err := f.try(request("valve", "gone", "lost")); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			t.Errorf("all failed, and the error is %v", err)
 		}
 	}
@@ -156,7 +156,7 @@ func TestPagingEndsAtItsLimitAndRefusesOtherTokens_L5(t *testing.T) {
 	}
 	for query, token := range map[string]string{"valve": token, "pump": "!" + token} {
 		req.Query, req.PageToken = query, token
-		if _, err := f.try(req); !kb.Is(err, kb.ReasonPageTokenInvalid) {
+		if _, err := f.try(req); !apierror.Is(err, apierror.ReasonPageTokenInvalid) {
 			t.Errorf("%s: got %v", query, err)
 		}
 	}

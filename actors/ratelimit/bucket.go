@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -122,7 +122,7 @@ func (b *bucket) spendOnCredit(now int64) bool {
 }
 
 // limitError returns the error of a request that exceeds the rate limit.
-func (b *bucket) limitError(p priority, now int64) *kb.Error {
+func (b *bucket) limitError(p priority, now int64) *apierror.Error {
 	l, base, what := b.rejected[p], b.base.Load(), "API calls an hour"
 	switch b.meter.Kind() {
 	case tenant.MeterVectors:
@@ -138,11 +138,11 @@ func (b *bucket) limitError(p priority, now int64) *kb.Error {
 	if p == priorityEndUser {
 		format = "The limit of %d %s is reached for end users. What is left is reserved for editors and admins."
 	}
-	return kb.Errorf(kb.CodeResourceExhausted, b.meter.Reason(), format, base, what).
+	return apierror.Errorf(apierror.CodeResourceExhausted, b.meter.Reason(), format, base, what).
 		With("limit", itoa(base)).With("window_seconds", itoa(int64(b.meter.Period()/time.Second))).
 		After(max(time.Second, time.Duration(math.Ceil(time.Duration(l.retry-now).Seconds()))*time.Second))
 }
 
-func unavailableError() *kb.Error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's rate limits are unavailable; try again.").After(time.Second)
+func unavailableError() *apierror.Error {
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The tenant's rate limits are unavailable; try again.").After(time.Second)
 }

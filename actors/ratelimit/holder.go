@@ -74,7 +74,7 @@ func (h *Holder) Tenants() int64 { return h.count.Load() }
 func (h *Holder) now() int64 { return int64(time.Since(h.began)) }
 
 // Take spends a token. It waits for the tenant's grain only if no local token is left. The error is that
-// of ctx or a *kb.Error: the meter's reason with a retry delay if the limit is reached, or UNAVAILABLE if
+// of ctx or a *apierror.Error: the meter's reason with a retry delay if the limit is reached, or UNAVAILABLE if
 // the tenant is unreachable and the credit is used up.
 func (h *Holder) Take(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error) {
 	return h.Account(tenant, m).Take(ctx)

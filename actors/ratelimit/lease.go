@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -144,7 +144,7 @@ func (h *Holder) finishLease(b *bucket, f *flight, q tenant.TokenRequest, a tena
 
 // retryAfter returns the delay that an error asks for, or retryDelay.
 func retryAfter(err error) time.Duration {
-	if e, ok := errors.AsType[*kb.Error](err); ok && e.RetryAfter > 0 {
+	if e, ok := errors.AsType[*apierror.Error](err); ok && e.RetryAfter > 0 {
 		return e.RetryAfter
 	}
 	return retryDelay

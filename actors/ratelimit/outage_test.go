@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/ratelimit"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -32,7 +32,7 @@ func TestB4_WithoutTheTenantABoundedNumberGoesOnAndIsCharged(t *testing.T) {
 		}
 		o.set(func() { o.unavailable = true })
 		n, err := spend(t, h, tenant.MeterCalls)
-		if e, ok := errors.AsType[*kb.Error](err); !ok || e.Code != kb.CodeUnavailable || e.RetryAfter == 0 {
+		if e, ok := errors.AsType[*apierror.Error](err); !ok || e.Code != apierror.CodeUnavailable || e.RetryAfter == 0 {
 			t.Fatalf("refused with %v", err)
 		}
 		if h.Credited() != 50 || n < 50 { // a twentieth

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"granary.dev/granary/actors/ratelimit"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/testkit/testsize"
 )
@@ -45,7 +45,7 @@ func newOwner(base int64) *owner {
 		kept: map[string]*tenant.RateRecord{}, lose: func() bool { return false }}
 }
 
-var errUnavailable = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "unavailable")
+var errUnavailable = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "unavailable")
 
 func (o *owner) Lease(ctx context.Context, tenantID string, m tenant.Meter, lessor string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
 	o.asked.Add(1)
@@ -160,7 +160,7 @@ func node(t *testing.T, o *owner, id string) *ratelimit.Holder {
 	return h
 }
 
-func refused(err error, m tenant.Meter) bool { return kb.Is(err, m.Reason()) }
+func refused(err error, m tenant.Meter) bool { return apierror.Is(err, m.Reason()) }
 
 func TestB4_ExactlyTheLimitIsAdmittedByAnyNumberOfNodes(t *testing.T) {
 	for _, tc := range []struct {

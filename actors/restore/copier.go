@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbgrain"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -69,7 +70,7 @@ func (c *copier) prepareTenant(ctx context.Context) error {
 	}
 	_, err = c.askTenant(ctx, "workspace/"+workspace, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWorkspace{
 		CreateWorkspace: &granaryv1.CreateWorkspaceRequest{WorkspaceId: workspace}}})
-	if kb.Is(err, kb.ReasonWorkspaceExists) {
+	if apierror.Is(err, apierror.ReasonWorkspaceExists) {
 		return nil
 	}
 	return err

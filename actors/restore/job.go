@@ -29,6 +29,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
@@ -115,8 +116,8 @@ func ask[Reply interface{ GetError() *nodev1.Error }](ctx context.Context, j *jo
 		cancel()
 		reply, _ := message.(Reply)
 		err = cmp.Or(err, wire.ErrorOf(reply.GetError()))
-		e, _ := errors.AsType[*kb.Error](err)
-		if e == nil || e.Code != kb.CodeUnavailable && e.Reason != kb.ReasonBusy || time.Since(start) > askPatience {
+		e, _ := errors.AsType[*apierror.Error](err)
+		if e == nil || e.Code != apierror.CodeUnavailable && e.Reason != apierror.ReasonBusy || time.Since(start) > askPatience {
 			return reply, err
 		}
 		if err := grain.Sleep(ctx, askBackoff); err != nil {

@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/ids"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -28,7 +29,7 @@ func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1
 		return nil, err
 	}
 	if source == nil {
-		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "The backup has no knowledge base %q in tenant %q.", from, j.SourceTenant).
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "The backup has no knowledge base %q in tenant %q.", from, j.SourceTenant).
 			With("knowledge_base", from)
 	}
 	reply, err := j.askTenant(ctx, "", &nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &granaryv1.GetTenantRequest{}}})
@@ -76,7 +77,7 @@ func (j *job) restoreKnowledgeBase(ctx context.Context, source *kb.KB, id string
 		return c.run(ctx)
 	})
 	if errors.Is(err, storeapi.ErrFenced) {
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Knowledge base %q moved to another node during the restore. Retry the restore.", id)
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "Knowledge base %q moved to another node during the restore. Retry the restore.", id)
 	}
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/answertext"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -56,7 +57,7 @@ func (r replayer) repeat(item string, change func() error) {
 		return
 	}
 	err := change()
-	if e, _ := errors.AsType[*kb.Error](err); err != nil && (e == nil || e.Code != kb.CodeNotFound) { // it may have gone with its archive or file
+	if e, _ := errors.AsType[*apierror.Error](err); err != nil && (e == nil || e.Code != apierror.CodeNotFound) { // it may have gone with its archive or file
 		r.result.Withheld = r.result.GetWithheld()[:len(r.result.GetWithheld())-1]
 		r.warn("%s: %v", name, err)
 	}
@@ -72,7 +73,7 @@ func (r replayer) repeatInTenant(ctx context.Context, item string, call *nodev1.
 func (r replayer) replayTenant(ctx context.Context) error {
 	id := storeapi.Identity{Kind: grain.KindTenant, Tenant: r.tenant(), ID: r.tenant()}
 	present, err := r.readTenant(ctx, r.To)
-	if kb.Is(err, kb.ReasonTenantNotFound) {
+	if apierror.Is(err, apierror.ReasonTenantNotFound) {
 		return nil
 	}
 	first, firstErr := r.To.Events(ctx, id, 0, 1)
@@ -80,7 +81,7 @@ func (r replayer) replayTenant(ctx context.Context) error {
 		return err
 	}
 	newer, err := r.readTenant(ctx, r.From)
-	if err != nil && !kb.Is(err, kb.ReasonTenantNotFound) {
+	if err != nil && !apierror.Is(err, apierror.ReasonTenantNotFound) {
 		return err
 	}
 	if newer.Since().After(first[0].Time) { // it was erased after the restored tenant was created

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -222,7 +223,7 @@ func (j *job) checkDeniedGroups(ctx context.Context, source *kb.KB) error {
 		}
 		_, err := j.askTenant(ctx, "", &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{
 			ListGroupMembers: &granaryv1.ListGroupMembersRequest{Group: id, PageSize: 1}}})
-		if kb.Is(err, kb.ReasonGroupNotFound) {
+		if apierror.Is(err, apierror.ReasonGroupNotFound) {
 			missing = append(missing, kb.GroupPrefix+id)
 		} else if err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -51,11 +52,11 @@ func Tenant(ctx context.Context, cfg Config) (*granaryv1.RestoreBackupResponse, 
 }
 
 func (j *job) explainPartial(err error, total int) error {
-	cause, ok := errors.AsType[*kb.Error](err)
+	cause, ok := errors.AsType[*apierror.Error](err)
 	if !ok {
-		cause = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%v", err)
+		cause = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%v", err)
 	}
-	return kb.Errorf(cause.Code, cause.Reason, "The restore stopped after the tenant's settings and %d of %d knowledge bases. "+
+	return apierror.Errorf(cause.Code, cause.Reason, "The restore stopped after the tenant's settings and %d of %d knowledge bases. "+
 		"Restore the others one by one, or erase the tenant and start again. Cause: %s", len(j.result.GetKnowledgeBases()), total, cause.Message)
 }
 
@@ -66,7 +67,7 @@ func (j *job) readTenant(ctx context.Context, store Store) (*tenant.Tenant, erro
 		return err
 	}, func(e storeapi.Event, event kb.Event) error { return t.Apply(e.Seq, event) })
 	if err == nil && (!t.Known() || t.State() == tenant.StatePurging) {
-		err = kb.Errorf(kb.CodeNotFound, kb.ReasonTenantNotFound, "The backup has no tenant %q.", j.SourceTenant).With("tenant", j.SourceTenant)
+		err = apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound, "The backup has no tenant %q.", j.SourceTenant).With("tenant", j.SourceTenant)
 	}
 	return t, err
 }

@@ -20,7 +20,7 @@ const (
 )
 
 // ParseDocumentFilter parses a filter that selects whole documents, and adds the filter of the
-// caller's scoped token. The error is a *kb.Error.
+// caller's scoped token. The error is a *apierror.Error.
 func ParseDocumentFilter(text string, h *nodev1.Header) (*filter.Filter, error) {
 	parsed, err := filter.Parse(text)
 	switch {
@@ -73,7 +73,7 @@ func (b *Browser) Suggest(r *granaryv1.SuggestRequest, f *filter.Filter) (*grana
 	return out, err
 }
 
-// ParseFacets validates a request for facets. The error is a *kb.Error.
+// ParseFacets validates a request for facets. The error is a *apierror.Error.
 func ParseFacets(m *nodev1.ListFacets, h *nodev1.Header) (q search.FacetQuery, err error) {
 	r := m.GetRequest()
 	q = search.FacetQuery{MaxValues: int(cmp.Or(r.GetMaxValues(), defaultFacetValues)), ValuePrefix: r.GetValuePrefix(),

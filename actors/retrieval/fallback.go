@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/search"
@@ -32,18 +32,18 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	kbErr, ok := errors.AsType[*kb.Error](err)
+	kbErr, ok := errors.AsType[*apierror.Error](err)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case !ok:
-		kbErr = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's rate limits are unavailable; try again.").After(time.Second)
+		kbErr = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The tenant's rate limits are unavailable; try again.").After(time.Second)
 	}
 	if q.config.Mode == settings.ModeVector {
 		return kbErr
 	}
 	why := "the rate limit of vector operations is unavailable"
-	if kbErr.Reason == kb.ReasonVectorLimit {
+	if kbErr.Reason == apierror.ReasonVectorLimit {
 		why = fmt.Sprintf("the rate limit of %s vector operations per minute was reached", kbErr.Metadata["limit"])
 	}
 	q.fallback, q.message = "keyword_search", why+"; results are from keyword search only"
@@ -56,7 +56,7 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 func (q *Query) charge(ctx context.Context) error {
 	meters, take := q.searcher.Meters, q.searcher.Meters.Take
 	if q.user != "" {
-		if _, err := meters.Take(ctx, q.scope.Tenant, tenant.MeterUserVectors.Of(q.user)); kb.Is(err, kb.ReasonVectorLimit) {
+		if _, err := meters.Take(ctx, q.scope.Tenant, tenant.MeterUserVectors.Of(q.user)); apierror.Is(err, apierror.ReasonVectorLimit) {
 			return err
 		}
 	}
@@ -87,11 +87,11 @@ func (q *Query) fallbackStatus() (method, message string) {
 // explainFailure returns the error of a failed search. If the keyword fallback failed, the message names
 // the cause of the fallback first.
 func (q *Query) explainFailure(err error) error {
-	kbErr, ok := errors.AsType[*kb.Error](err)
-	if q.unavailable == "" || !ok || kbErr.Code != kb.CodeUnavailable || grain.IsUnapplied(err) {
+	kbErr, ok := errors.AsType[*apierror.Error](err)
+	if q.unavailable == "" || !ok || kbErr.Code != apierror.CodeUnavailable || grain.IsUnapplied(err) {
 		return err
 	}
-	return kb.Errorf(kbErr.Code, kbErr.Reason, "%s, and the keyword search fallback failed too: %s", q.unavailable, kbErr.Message).After(kbErr.RetryAfter)
+	return apierror.Errorf(kbErr.Code, kbErr.Reason, "%s, and the keyword search fallback failed too: %s", q.unavailable, kbErr.Message).After(kbErr.RetryAfter)
 }
 
 func searchError(err error) error {
@@ -99,7 +99,7 @@ func searchError(err error) error {
 		return grain.TryAgain(IndexRetry, "the index must be reloaded")
 	}
 	if errors.Is(err, search.ErrInvalidQuery) {
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%v", err)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%v", err)
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
@@ -140,7 +141,7 @@ func noPhraseMessage(hits []*granaryv1.Hit) string {
 }
 
 func textsError() error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "cannot read the text of the search hits from the store; try again").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "cannot read the text of the search hits from the store; try again").After(time.Second)
 }
 
 // readChunks reads chunks from the store, with a short timeout if the request allows stale results.

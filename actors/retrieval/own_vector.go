@@ -1,7 +1,7 @@
 package retrieval
 
 import (
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -11,7 +11,7 @@ func (q *Query) ownVector() ([]pipeline.QueryVector, error) {
 	vector := q.request.GetVector()
 	switch {
 	case len(vector) == 0 && q.model.NeedsVectors():
-		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonVectorRequired,
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorRequired,
 			"the query has no vector, and this server cannot compute one with the model %s; send its vector, or use keyword search", q.model.Name())
 	case len(vector) == 0, q.model.External == nil && q.part.GetCorpus() != nil:
 		return nil, nil

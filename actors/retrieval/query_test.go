@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -164,7 +165,7 @@ func (f *fixture) Query(_ context.Context, in embed.Input) ([]pipeline.QueryVect
 
 func (f *fixture) Take(context.Context, string, tenant.Meter) (tenant.TokenState, error) {
 	if f.allowed == 0 {
-		return tenant.TokenState{}, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonVectorLimit, "rate limit").With("limit", "1")
+		return tenant.TokenState{}, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonVectorLimit, "rate limit").With("limit", "1")
 	}
 	f.allowed--
 	return tenant.TokenState{}, nil
@@ -273,8 +274,8 @@ func TestRateLimitDegradesHybridAndRejectsSemanticSearch(t *testing.T) {
 	if out.GetFallbackUsed() != "keyword_search" || !strings.Contains(out.GetMessage(), "limit of 1 vector operations") {
 		t.Errorf("fallback = %q, message = %q; want a keyword search that names the limit", out.GetFallbackUsed(), out.GetMessage())
 	}
-	if _, err := f.trySearch("valve", semantic); !kb.Is(err, kb.ReasonVectorLimit) {
-		t.Errorf("semantic search over the limit: error = %v, want %s", err, kb.ReasonVectorLimit)
+	if _, err := f.trySearch("valve", semantic); !apierror.Is(err, apierror.ReasonVectorLimit) {
+		t.Errorf("semantic search over the limit: error = %v, want %s", err, apierror.ReasonVectorLimit)
 	}
 	if f.embeds != 1 {
 		t.Errorf("the embedder was called %d times, want 1", f.embeds)

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
 	"granary.dev/granary/internal/domain/settings"
@@ -23,7 +24,7 @@ func filterError(err error) error {
 	if f, ok := errors.AsType[*filter.Error](err); ok {
 		why = fmt.Sprintf("%s (at byte %d)", f.Message, f.Position)
 	}
-	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFilterInvalid, "invalid filter: %s", why).WithField("filter", why)
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFilterInvalid, "invalid filter: %s", why).WithField("filter", why)
 }
 
 // Request is a validated search request.
@@ -39,10 +40,10 @@ type Request struct {
 	user        string // see [tenant.EndUserOf]
 }
 
-// Parse validates a search request. The error is a *kb.Error.
+// Parse validates a search request. The error is a *apierror.Error.
 func Parse(r *granaryv1.SearchRequest) (Request, error) {
 	if strings.TrimSpace(r.GetQuery()) == "" {
-		return Request{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonQueryEmpty, "the query is empty")
+		return Request{}, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonQueryEmpty, "the query is empty")
 	}
 	override := settings.Config{Retrieval: wire.RetrievalOf(r.GetRetrieval())}
 	if err := kb.ConfigError(override.Violations(nil)); err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 // ParseScopeFilter parses the filter of a scoped token. It must select whole documents, because the token
-// can open the documents that it finds. The error is a *kb.Error.
+// can open the documents that it finds. The error is a *apierror.Error.
 func ParseScopeFilter(text string) (*filter.Filter, error) {
 	parsed, err := filter.Parse(text)
 	switch {
@@ -29,7 +29,7 @@ func ParseScopeFilter(text string) (*filter.Filter, error) {
 }
 
 // Restrict applies the limits of the caller's credential: the filter of a scoped token, and the share of the
-// rate limit that end users have. The error is a *kb.Error.
+// rate limit that end users have. The error is a *apierror.Error.
 func (r *Request) Restrict(h *nodev1.Header) error {
 	r.endUser = !h.GetInternal() && tenant.IsEndUser(wire.GrantsOf(h))
 	if r.endUser {

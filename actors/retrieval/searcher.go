@@ -38,7 +38,7 @@ type ChunkReader interface {
 
 // Meters enforces a tenant's rate limits.
 type Meters interface {
-	// Take counts one operation. The error is a *kb.Error if the limit is reached or unavailable, or the context's.
+	// Take counts one operation. The error is a *apierror.Error if the limit is reached or unavailable, or the context's.
 	Take(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error)
 	// TakeForEndUser is like Take, but leaves the share that is reserved for editors and admins.
 	TakeForEndUser(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error)

@@ -7,6 +7,7 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/fetch"
@@ -19,7 +20,7 @@ func describeError(err error) *kb.DocumentError {
 		return &kb.DocumentError{Reason: string(e.Kind), Message: clip.Bytes(e.Message, 1000), Stage: "fetch",
 			Retryable: e.Kind == connector.Throttled || e.Kind == connector.Unavailable}
 	}
-	if e, ok := errors.AsType[*kb.Error](err); ok {
+	if e, ok := errors.AsType[*apierror.Error](err); ok {
 		return &kb.DocumentError{Reason: e.Reason, Message: e.Message, Stage: "add"}
 	}
 	return new(ingest.DocumentError(err))
@@ -53,7 +54,7 @@ func explainNetworkError(e *connector.Error) *connector.Error {
 // sourceError classifies an error of a connector's method, which may be a bare error of the HTTP client.
 func sourceError(err error) error {
 	_, known := errors.AsType[*connector.Error](err)
-	_, ours := errors.AsType[*kb.Error](err)
+	_, ours := errors.AsType[*apierror.Error](err)
 	if err == nil || known || ours {
 		return err
 	}
@@ -66,11 +67,11 @@ func refusal(err error) error {
 	if !ok {
 		return err
 	}
-	code := kb.CodeFailedPrecondition
+	code := apierror.CodeFailedPrecondition
 	if e = explainNetworkError(e); e.Kind == connector.InvalidSetting {
-		code = kb.CodeInvalidArgument
+		code = apierror.CodeInvalidArgument
 	}
-	out := kb.Errorf(code, string(e.Kind), "%s", clip.Bytes(e.Message, 1000))
+	out := apierror.Errorf(code, string(e.Kind), "%s", clip.Bytes(e.Message, 1000))
 	if e.Setting != "" {
 		return out.With("setting", clip.Bytes(e.Setting, 64))
 	}

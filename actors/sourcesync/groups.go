@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -103,8 +104,8 @@ func (g *groupSync) store(id string) ([]string, error) {
 	}
 	refused, err := g.replace(id, members)
 	if refused != nil {
-		members, problem = nil, kb.Errorf(kb.CodeFailedPrecondition, describeError(refused).Reason, "%s", describeError(refused).Message)
-		if refused, err = g.replace(id, nil); !kb.Is(refused, kb.ReasonTooMany) { // otherwise the group does not exist
+		members, problem = nil, apierror.Errorf(apierror.CodeFailedPrecondition, describeError(refused).Reason, "%s", describeError(refused).Message)
+		if refused, err = g.replace(id, nil); !apierror.Is(refused, apierror.ReasonTooMany) { // otherwise the group does not exist
 			err = cmp.Or(err, refused)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // patterns select items by path. As in .gitignore, a pattern with a slash before its end starts at the root, any other
@@ -37,7 +37,7 @@ func checkPatterns(list []string) error {
 	for _, pattern := range list {
 		for _, segment := range splitPattern(pattern) {
 			if _, err := path.Match(segment, ""); err != nil || segment == "" {
-				return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%q is not a valid pattern; use one such as *.pdf or docs/**/*.md", pattern)
+				return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid pattern; use one such as *.pdf or docs/**/*.md", pattern)
 			}
 		}
 	}

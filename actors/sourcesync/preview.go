@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/connector/website"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -110,7 +111,7 @@ func (r *crawl) preview(out *granaryv1.PreviewConnectorResponse) ([]*kb.Document
 	list, err := r.cfg.Crawler.List(r.ctx, r.Site.Address, r.Site.Pages)
 	if err != nil {
 		e := describeError(err)
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonSiteUnreadable, "cannot read the website: %s", e.Message).With("cause", e.Reason)
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSiteUnreadable, "cannot read the website: %s", e.Message).With("cause", e.Reason)
 	}
 	out.Notes, r.result.Forbidden = list.Notes, len(list.Forbidden)
 	for _, p := range r.pagesToSync(list) {

@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
@@ -187,7 +188,7 @@ const maxFailures = 20
 // recordFailure records why an item was not synced. The caller holds r.mu.
 func (r *Run) recordFailure(address string, err error) {
 	e := describeError(err)
-	if kbErr, ok := errors.AsType[*kb.Error](err); ok && kbErr.Code == kb.CodeResourceExhausted && r.quotaErr == nil {
+	if kbErr, ok := errors.AsType[*apierror.Error](err); ok && kbErr.Code == apierror.CodeResourceExhausted && r.quotaErr == nil {
 		r.quotaErr = e
 	}
 	if r.result.Failed++; len(r.result.Failures) < maxFailures {

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/connector/website"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -88,7 +89,7 @@ func Blank(id, typeName string) *kb.Connector {
 // Apply returns a copy of a connector with the masked fields of in, and validates it without using the network.
 func (s *Sources) Apply(old *kb.Connector, in *granaryv1.Connector, mask []string) (*kb.Connector, error) {
 	if len(mask) == 0 {
-		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid, "update_mask must name at least one field")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
 	out, c := *old, *connectionOf(old)
 	out.Connection = &c
@@ -109,7 +110,7 @@ func (s *Sources) Apply(old *kb.Connector, in *granaryv1.Connector, mask []strin
 		case "requests_per_minute":
 			c.RequestsPerMinute = int(in.GetRequestsPerMinute())
 		default:
-			return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
+			return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
 		}
 	}
 	if out.IsWebsite() && len(c.Settings)+len(c.Secrets)+len(c.Include)+len(c.Exclude)+c.RequestsPerMinute == 0 {

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -130,7 +131,7 @@ func (g *tenantGrain) getKey(_ *nodev1.Header, op *nodev1.TenantCall_GetKey) *no
 func (g *tenantGrain) keyReply(id string) *nodev1.TenantReply {
 	k, ok := g.tenant.Key(id)
 	if !ok {
-		return errorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonKeyNotFound, "API key %q does not exist", id).With("api_key", id))
+		return errorReply(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKeyNotFound, "API key %q does not exist", id).With("api_key", id))
 	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Key{Key: g.keyProto(k)}}
 }

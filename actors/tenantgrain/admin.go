@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
@@ -97,7 +98,7 @@ func (g *tenantGrain) propagateState(then func()) {
 func (g *tenantGrain) describe() *nodev1.TenantReply {
 	t := g.tenant
 	if !t.Known() || t.State() == tenant.StatePurging {
-		return errorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonTenantNotFound, "tenant %q does not exist", t.ID()).With("tenant", t.ID()))
+		return errorReply(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound, "tenant %q does not exist", t.ID()).With("tenant", t.ID()))
 	}
 	out := g.tenantProto()
 	out.SuspendReason, out.PurgeTime, out.CreatedByOperator = t.SuspendReason(), wire.Timestamp(t.PurgeAt()), t.Explicit()

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -29,7 +30,7 @@ func (g *tenantGrain) holdDraft(c grain.Call, _ *nodev1.Header, op *nodev1.Tenan
 		clear = append(clear, draftPrefix+name)
 	case expiry == 0 || expiry == held:
 	case !exists && len(g.drafts) >= kb.MaxDrafts:
-		g.answer(c, errorReply(kb.Errorf(kb.CodeResourceExhausted, kb.ReasonTooMany,
+		g.answer(c, errorReply(apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
 			"the tenant has reached its limit of %d drafts; commit or delete one", len(g.drafts))))
 		return
 	default:

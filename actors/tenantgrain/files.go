@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -110,8 +111,8 @@ func (g *tenantGrain) admitFile(c grain.Call, h *nodev1.Header, r *nodev1.AddFil
 	g.Flush()
 }
 
-func recallFailedError() *kb.Error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "unused storage quota could not be reclaimed from other knowledge bases; try again").After(time.Second)
+func recallFailedError() *apierror.Error {
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "unused storage quota could not be reclaimed from other knowledge bases; try again").After(time.Second)
 }
 
 // addFileUsage adjusts the bytes that files use and returns the counter to commit. Files have no unused

@@ -6,7 +6,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -134,7 +134,7 @@ var unknownOperation = &operation{kind: kindUnleased, handle: func(g *tenantGrai
 }}
 
 func unknownOperationReply() *nodev1.TenantReply {
-	return errorReply(kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "this node does not know the operation"))
+	return errorReply(apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "this node does not know the operation"))
 }
 
 // define returns the operation that handler serves.
@@ -174,7 +174,7 @@ func operationOf(m *nodev1.TenantCall) *operation {
 func (g *tenantGrain) Handle(c grain.Call) {
 	m, ok := c.Request().(*nodev1.TenantCall)
 	if !ok {
-		c.Reply(nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "unknown message"))
+		c.Reply(nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "unknown message"))
 		return
 	}
 	if g.Draining() {

@@ -7,7 +7,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -266,11 +266,11 @@ func (p *purger) purgePass(ctx context.Context) (left int, err error) {
 // purgeKnowledgeBase deletes a knowledge base and reports whether it is erased.
 func (p *purger) purgeKnowledgeBase(ctx context.Context, id string) (gone bool, err error) {
 	_, err = grain.AskKB(ctx, p.cfg.Asker, p.ID().Tenant, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}})
-	if err != nil && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+	if err != nil && !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 		return false, err
 	}
 	_, err = grain.AskKB(ctx, p.cfg.Asker, p.ID().Tenant, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Erased{Erased: &nodev1.CheckErased{}}})
-	if kb.Is(err, kb.ReasonUnavailable) {
+	if apierror.Is(err, apierror.ReasonUnavailable) {
 		return false, nil
 	}
 	return err == nil, err

@@ -2,6 +2,7 @@ package tenantgrain
 
 import (
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -15,7 +16,7 @@ func (g *tenantGrain) restoreTenant(c grain.Call, h *nodev1.Header, op *nodev1.T
 		}
 		from, err := tenant.Restore(g.tenant.ID(), g.tenant.Tier(), op.RestoreTenant.GetState())
 		if err != nil {
-			return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonBackupInvalid, "the tenant's state in the backup is unreadable")
+			return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid, "the tenant's state in the backup is unreadable")
 		}
 		return g.tenant.RestoreFrom(from, op.RestoreTenant.GetKeyIds(), g.cfg.Now())
 	})

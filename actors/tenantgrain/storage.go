@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -61,7 +62,7 @@ func (s *storageLedger) lease(c grain.Call, _ *nodev1.Header, op *nodev1.TenantC
 	q := op.LeaseStorage
 	if q.GetNeed() > 0 && !s.tenant.ListsUID(q.GetId(), q.GetUid()) {
 		// The knowledge base registers again and retries, unless it is being deleted.
-		s.answer(c, errorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the knowledge base is not registered yet; try again").After(time.Second)))
+		s.answer(c, errorReply(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the knowledge base is not registered yet; try again").After(time.Second)))
 		return
 	}
 	_, holds := s.grants.Of(q.GetId())
@@ -117,7 +118,7 @@ func (m *recalledMsg) maxUnrecalled() int64 {
 
 // commit commits a knowledge base's grant and replies. It commits even on a rejection,
 // because the knowledge base relies on its report being durable.
-func (s *storageLedger) commit(c grain.Call, q *nodev1.LeaseStorage, refusal *kb.Error) {
+func (s *storageLedger) commit(c grain.Call, q *nodev1.LeaseStorage, refusal *apierror.Error) {
 	grant, _ := s.grants.Of(q.GetId())
 	reply, counter := storageReply(grant, refusal), storagePrefix+q.GetId()
 	if grant.Value == 0 && q.GetNeed() == 0 && !s.tenant.ListsUID(q.GetId(), q.GetUid()) {
@@ -128,7 +129,7 @@ func (s *storageLedger) commit(c grain.Call, q *nodev1.LeaseStorage, refusal *kb
 	s.commitCounters(c, reply, []storeapi.Counter{{Name: counter, Epoch: grant.Version, Value: grant.Value}})
 }
 
-func storageReply(a tenant.Allotment, refusal *kb.Error) *nodev1.TenantReply {
+func storageReply(a tenant.Allotment, refusal *apierror.Error) *nodev1.TenantReply {
 	out := &nodev1.StorageGrant{Version: a.Version, Granted: a.Value}
 	if refusal != nil {
 		out.Refusal = wire.ErrorProto(refusal)

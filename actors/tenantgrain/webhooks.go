@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
@@ -42,7 +43,7 @@ func (g *tenantGrain) updateWebhook(c grain.Call, h *nodev1.Header, op *nodev1.T
 				invalid = errors.Join(invalid, g.editWebhook(w, r.GetWebhook(), path))
 			}
 		})
-		if invalid != nil && !kb.Is(err, kb.ReasonWebhookNotFound) {
+		if invalid != nil && !apierror.Is(err, apierror.ReasonWebhookNotFound) {
 			return nil, invalid
 		}
 		return events, err
@@ -89,7 +90,7 @@ func (b *base) editWebhook(w *tenant.Webhook, from *granaryv1.Webhook, path stri
 	switch path {
 	case "url":
 		if b.cfg.Webhooks.Sender == nil {
-			return kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "webhooks are not available on this server")
+			return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "webhooks are not available on this server")
 		}
 		if err := b.cfg.Webhooks.Sender.Check(from.GetUrl()); err != nil {
 			return invalidURLError(err)
@@ -111,7 +112,7 @@ func (b *base) editWebhook(w *tenant.Webhook, from *granaryv1.Webhook, path stri
 		}
 		w.Disable(why, b.cfg.Now())
 	default:
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
 	}
 	return nil
 }
@@ -122,7 +123,7 @@ func invalidURLError(err error) error {
 	if !ok {
 		return grain.InternalError()
 	}
-	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonURLNotValid, "webhook.url: %s", p.Message).WithField("webhook.url", p.Message)
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonURLNotValid, "webhook.url: %s", p.Message).WithField("webhook.url", p.Message)
 }
 
 func (g *tenantGrain) webhookReply(id string) *nodev1.TenantReply {

@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 )
@@ -184,7 +184,7 @@ func deliver(ctx context.Context, cfg *Config, tenant string, w *tenant.Webhook,
 		}
 		var ok bool
 		if out.failure, ok = errors.AsType[*pipeline.Error](err); !ok {
-			out.failure = &pipeline.Error{Reason: kb.ReasonInternal, Message: "internal error"}
+			out.failure = &pipeline.Error{Reason: apierror.ReasonInternal, Message: "internal error"}
 		}
 	}
 	return out

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -176,7 +176,7 @@ func (l *deliveryLog) find(id string) (*delivery, error) {
 			return &l.list[i], nil
 		}
 	}
-	return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonDeliveryNotFound, "%q is not among the last %d deliveries; resend all events since a point in time instead", id, logLength)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDeliveryNotFound, "%q is not among the last %d deliveries; resend all events since a point in time instead", id, logLength)
 }
 
 // Deliveries calls then on the mailbox with a webhook's recent deliveries, newest first. A

@@ -7,7 +7,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -15,7 +15,7 @@ import (
 // isGone reports whether an error means that the knowledge base was deleted: its journal is missing, or
 // shorter than the cursor.
 func isGone(err error) bool {
-	return kb.Is(err, kb.ReasonKnowledgeBaseNotFound) || kb.Is(err, kb.ReasonResumeTokenInvalid)
+	return apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) || apierror.Is(err, apierror.ReasonResumeTokenInvalid)
 }
 
 // payloadPage holds the payloads of a range of a journal.

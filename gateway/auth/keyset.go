@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // Refresh times of a key set. A set is refreshed in the background while it is in use, and never while it is idle.
@@ -120,7 +120,7 @@ func (s *keySet) find(alg, kid string, now time.Time) []publicKey {
 // missing distinguishes an unknown key from unavailable keys.
 func (s *keySet) missing(now time.Time) error {
 	if s.failed || len(s.keys) == 0 || now.Sub(s.fresh) >= staleAfter {
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The token issuer's signing keys (JWKS) are unavailable. Retry later.").After(refetchAfter)
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The token issuer's signing keys (JWKS) are unavailable. Retry later.").After(refetchAfter)
 	}
 	return errNoKey
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 func edKey(x []byte) ed25519.PublicKey { return x }
@@ -76,8 +76,8 @@ func edSet(t *testing.T, kids ...string) []byte {
 }
 
 func isUnavailable(err error) bool {
-	e, ok := errors.AsType[*kb.Error](err)
-	return ok && e.Code == kb.CodeUnavailable
+	e, ok := errors.AsType[*apierror.Error](err)
+	return ok && e.Code == apierror.CodeUnavailable
 }
 
 func TestARotationIsSeenAtOnceAndForgedKidsCannotHoldItUp_B1(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 func TestTokensOfAnIssuerVerifyWithEachAlgorithm_B1(t *testing.T) {
@@ -253,7 +253,7 @@ func TestDiscoveryIsBelievedForItsOwnIssuerOnly_B1(t *testing.T) {
 		change(idp)
 		a, _ := tokens(t, idp.config())
 		_, err := a.Verify(t.Context(), signed(t, "EdDSA", "k", k, claimsOf(idp.URL, nil)))
-		if e, ok := errors.AsType[*kb.Error](err); !ok || e.Code != kb.CodeUnavailable || e.RetryAfter == 0 {
+		if e, ok := errors.AsType[*apierror.Error](err); !ok || e.Code != apierror.CodeUnavailable || e.RetryAfter == 0 {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

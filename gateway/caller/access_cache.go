@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -235,7 +235,7 @@ func (auth *Authenticator) fetchAccess(ctx context.Context, id accessKey) (*node
 
 // Unreachable is the error for a caller whose tenant is unavailable.
 func Unreachable() error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Permissions cannot be checked right now. Retry later.").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "Permissions cannot be checked right now. Retry later.").After(time.Second)
 }
 
 // admitToken completes a verified token with its tenant's state and role bindings. If the tenant is unavailable, it

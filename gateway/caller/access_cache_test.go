@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/apikey"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -147,13 +147,13 @@ func TestATenantThatCannotBeAskedLetsNobodyIn_B1(t *testing.T) {
 			o.err, o.access = nil, &nodev1.Access{State: v1.TenantState_TENANT_STATE_SUSPENDED, Key: known.Key}
 		})
 		time.Sleep(accessRetryDelay)
-		if _, err := g.admitToken(t.Context(), read, token); !kb.Is(err, kb.ReasonTenantSuspended) {
+		if _, err := g.admitToken(t.Context(), read, token); !apierror.Is(err, apierror.ReasonTenantSuspended) {
 			t.Errorf("suspended: %v", err)
 		}
 		o.set(func(o *fakeTenant) { o.err = errors.New("away") })
 		time.Sleep(time.Minute)
 		out("suspended, and away")
-		if _, err := g.admitToken(t.Context(), search, token); !kb.Is(err, kb.ReasonTenantSuspended) {
+		if _, err := g.admitToken(t.Context(), search, token); !apierror.Is(err, apierror.ReasonTenantSuspended) {
 			t.Errorf("suspended, away, and a search: %v", err)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/scopedtoken"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -51,8 +51,8 @@ func BearerToken(header string) (string, bool) {
 }
 
 // Unauthenticated returns the same error for every invalid credential, so that probing reveals nothing.
-func Unauthenticated() *kb.Error {
-	return kb.Errorf(kb.CodeUnauthenticated, kb.ReasonUnauthenticated,
+func Unauthenticated() *apierror.Error {
+	return apierror.Errorf(apierror.CodeUnauthenticated, apierror.ReasonUnauthenticated,
 		"A valid token or API key is required. Send it in the header Authorization: Bearer TOKEN.")
 }
 
@@ -94,7 +94,7 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 		}
 		expires, err := auth.identify(ctx, spec, info.RequestHeader().Values("Authorization"), who)
 		if err != nil {
-			if kb.Is(err, kb.ReasonUnauthenticated) {
+			if apierror.Is(err, apierror.ReasonUnauthenticated) {
 				info.ResponseHeader().Set("WWW-Authenticate", `Bearer realm="granary"`)
 			}
 			return err
@@ -209,7 +209,7 @@ func (who credentialKind) authorize(c *Call, procedure string) error {
 		return errors.New("gateway: no permission is set for " + procedure)
 	}
 	if !who.may(c, need) {
-		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "This request requires the %s role.", need.role).
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "This request requires the %s role.", need.role).
 			With("required_role", need.role)
 	}
 	return nil
@@ -217,11 +217,11 @@ func (who credentialKind) authorize(c *Call, procedure string) error {
 
 // IsLockedOut reports whether err refuses a valid credential of a suspended or deleted tenant.
 func IsLockedOut(err error) bool {
-	return kb.Is(err, kb.ReasonTenantSuspended) || kb.Is(err, kb.ReasonTenantDeleted)
+	return apierror.Is(err, apierror.ReasonTenantSuspended) || apierror.Is(err, apierror.ReasonTenantDeleted)
 }
 
 // IsUnavailable reports whether err is a domain error with code UNAVAILABLE.
 func IsUnavailable(err error) bool {
-	e, ok := errors.AsType[*kb.Error](err)
-	return ok && e.Code == kb.CodeUnavailable
+	e, ok := errors.AsType[*apierror.Error](err)
+	return ok && e.Code == apierror.CodeUnavailable
 }

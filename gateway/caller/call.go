@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -82,15 +82,15 @@ func idempotencyKey(headers []string, field string) (string, error) {
 	}
 	key := headers[0]
 	if len(headers) > 1 || key == "" || len(key) > 128 {
-		return "", rpc.Invalid(kb.ReasonRequestInvalid, "", "The %s header must be a single key of 1 to 128 characters.", headerIdempotencyKey)
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "", "The %s header must be a single key of 1 to 128 characters.", headerIdempotencyKey)
 	}
 	for i := range len(key) {
 		if key[i] < ' ' || key[i] > '~' {
-			return "", rpc.Invalid(kb.ReasonRequestInvalid, "", "The %s header must contain only printable ASCII characters.", headerIdempotencyKey)
+			return "", rpc.Invalid(apierror.ReasonRequestInvalid, "", "The %s header must contain only printable ASCII characters.", headerIdempotencyKey)
 		}
 	}
 	if field != "" && field != key {
-		return "", rpc.Invalid(kb.ReasonRequestInvalid, "request_id", "The request_id field and the %s header must match.", headerIdempotencyKey)
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "request_id", "The request_id field and the %s header must match.", headerIdempotencyKey)
 	}
 	return key, nil
 }
@@ -106,7 +106,7 @@ type Call struct {
 
 	AsUser *v1.EndUser // applies to operations that have no as_user of their own
 
-	FailedTargets map[string]*kb.Error // of a search in several knowledge bases, by name; for the audit log
+	FailedTargets map[string]*apierror.Error // of a search in several knowledge bases, by name; for the audit log
 
 	counted bool // see [Authenticator.CountTokenCreation]
 

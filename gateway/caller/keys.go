@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -43,7 +43,7 @@ func (auth *Authenticator) readKey(text string) (apikey.Key, error) {
 // NewKey generates the text of an API key.
 func (auth *Authenticator) NewKey(tenant string) (apikey.Key, error) {
 	if len(auth.cfg.KeyPepper) < MinPepper {
-		return apikey.Key{}, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "API keys are not enabled on this server.")
+		return apikey.Key{}, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "API keys are not enabled on this server.")
 	}
 	return apikey.New(tenant, auth.cfg.KeyPepper)
 }

@@ -12,7 +12,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Verifier authenticates a token. Every error except a context's and a *kb.Error of code UNAVAILABLE means that the
+// Verifier authenticates a token. Every error except a context's and a *apierror.Error of code UNAVAILABLE means that the
 // token is invalid; its text is only logged.
 type Verifier interface {
 	Verify(ctx context.Context, token string) (Principal, error)
@@ -32,7 +32,7 @@ type Meters interface {
 
 // Account is one rate limiter of one tenant.
 type Account interface {
-	// Take spends one token. The error is a *kb.Error if the limit is reached or unavailable, or the context's.
+	// Take spends one token. The error is a *apierror.Error if the limit is reached or unavailable, or the context's.
 	Take(ctx context.Context) (tenant.TokenState, error)
 	// TakeForEndUser is like Take, but leaves the share that is reserved for editors and admins.
 	TakeForEndUser(ctx context.Context) (tenant.TokenState, error)

@@ -8,7 +8,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/apikey"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -69,8 +69,8 @@ func (auth *Authenticator) ChargeAnswer(ctx context.Context) error {
 	}
 	take := func(m tenant.Meter, policy, what string) error {
 		_, err := auth.cfg.Meters.Account(c.Principal.Tenant, m).Take(ctx)
-		if e, ok := errors.AsType[*kb.Error](err); ok && e.Code == kb.CodeResourceExhausted {
-			return kb.Errorf(e.Code, kb.ReasonChatBudget, "%s is used up until midnight UTC. Search still works.", what).With("policy", policy).After(e.RetryAfter)
+		if e, ok := errors.AsType[*apierror.Error](err); ok && e.Code == apierror.CodeResourceExhausted {
+			return apierror.Errorf(e.Code, apierror.ReasonChatBudget, "%s is used up until midnight UTC. Search still works.", what).With("policy", policy).After(e.RetryAfter)
 		}
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -81,7 +81,7 @@ func (auth *Authenticator) charge(ctx context.Context, info *connect.CallInfo, e
 		if s.Base > 0 && s.Base < settings.Unlimited && (i == 0 || !p.Scoped) { // end users see only their token's usage
 			l.report(info.ResponseHeader(), s)
 		}
-		if e, ok := errors.AsType[*kb.Error](err); ok && e.Reason == kb.ReasonCallLimit {
+		if e, ok := errors.AsType[*apierror.Error](err); ok && e.Reason == apierror.ReasonCallLimit {
 			return e.With("policy", l.policy)
 		} else if err != nil && l.policy != policyEndUser { // a tenant on a node of an earlier release has no such meter
 			return err

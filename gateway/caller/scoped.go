@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/gateway/origin"
 	"granary.dev/granary/gateway/scopedtoken"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -105,11 +105,11 @@ func confine(c *Call, info *connect.CallInfo) error {
 	hosted := c.Principal.Public != nil && isSameOrigin(info.RequestHeader())
 	if allowed := c.Principal.Claims.GetScope().GetAllowedOrigins(); len(allowed) > 0 && !hosted {
 		if sent := info.RequestHeader().Values("Origin"); len(sent) != 1 || !origin.Match(allowed, sent[0]) {
-			return kb.Errorf(kb.CodePermissionDenied, kb.ReasonOriginNotAllowed, "The request's Origin header is missing, or is not one of the token's allowed origins.")
+			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonOriginNotAllowed, "The request's Origin header is missing, or is not one of the token's allowed origins.")
 		}
 	}
 	if !openToScopedTokens[info.Spec.Procedure] {
-		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission,
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
 			"A scoped token or public key can only search, get suggestions and facets, ask, give feedback and open the documents that it finds. Use an API key for this request.")
 	}
 	return nil

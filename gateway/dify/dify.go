@@ -10,7 +10,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/inprocess"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -121,7 +121,7 @@ func refuse(w http.ResponseWriter, r *http.Request, p inprocess.Problem) {
 		tell(w, p.Status, codeCredential, "The API key is not valid.")
 	case p.Status == http.StatusForbidden:
 		tell(w, p.Status, codeCredential, p.Message)
-	case p.Reason == kb.ReasonKnowledgeBaseNotFound, p.Field == "knowledge_base":
+	case p.Reason == apierror.ReasonKnowledgeBaseNotFound, p.Field == "knowledge_base":
 		tell(w, http.StatusNotFound, codeNoKnowledge, "The knowledge base does not exist, or the API key has no access to it. Use an id from `granary kb list` as "+
 			"the external knowledge ID.")
 	default:

@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/tools"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -38,7 +39,7 @@ type confined struct {
 
 func (c confined) checkBase(id string) error {
 	if !slices.Contains(c.bases, id) {
-		return rpc.Invalid(kb.ReasonRequestInvalid, "", "The question covers only these knowledge bases: %s.", strings.Join(c.bases, ", "))
+		return rpc.Invalid(apierror.ReasonRequestInvalid, "", "The question covers only these knowledge bases: %s.", strings.Join(c.bases, ", "))
 	}
 	return nil
 }
@@ -83,7 +84,7 @@ func (c confined) ListFacets(ctx context.Context, r *v1.ListFacetsRequest) (*v1.
 		return nil, err
 	}
 	if c.req.GetAsOfRevision() != 0 {
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "", "An earlier revision can only be searched. Use query or grep.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "", "An earlier revision can only be searched. Use query or grep.")
 	}
 	r.Filter = c.filter(r.GetFilter())
 	return c.api.ListFacets(ctx, r)
@@ -120,7 +121,7 @@ func (c confined) ListChunks(ctx context.Context, r *v1.ListChunksRequest) (*v1.
 	}
 	page, err := c.api.ListChunks(ctx, r)
 	if err == nil && page.GetVersion() != version { // the new one may not match the filter
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The document changed while it was read. Try again.")
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The document changed while it was read. Try again.")
 	}
 	return page, err
 }

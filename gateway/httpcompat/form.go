@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/inprocess"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -54,7 +54,7 @@ func (f *forms) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), maxFormTime)
 	defer cancel()
 	answers, err := f.add(ctx, r)
-	if e, ok := errors.AsType[*kb.Error](err); ok {
+	if e, ok := errors.AsType[*apierror.Error](err); ok {
 		// An unauthorized caller gets that error, not the form's.
 		if err = f.ask(ctx); err == nil {
 			err = f.cfg.Encode(e)
@@ -264,7 +264,7 @@ func (f *forms) create(ctx context.Context, request *v1.CreateDocumentRequest, f
 }
 
 func wrong(format string, args ...any) error {
-	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, format, args...)
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, format, args...)
 }
 
 // broken returns the error for a form that cannot be read to its end.

@@ -13,7 +13,7 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 
 	"granary.dev/granary/gateway/inprocess"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // Config configures a [Mux].
@@ -21,7 +21,7 @@ type Config struct {
 	// PublicURL is as in [inprocess.BaseURL].
 	PublicURL string
 	// Encode converts an error to the API's form.
-	Encode func(*kb.Error) *connect.Error
+	Encode func(*apierror.Error) *connect.Error
 	// Reading extends the idle timeout of a client that is sending.
 	Reading func(context.Context)
 }
@@ -180,7 +180,7 @@ func (m *Mux) serveUnknown(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	// Omit the URL, which may contain a credential.
-	e := kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Endpoint not found.%s", m.Suggest(r, r.URL.Path))
+	e := apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Endpoint not found.%s", m.Suggest(r, r.URL.Path))
 	m.write(w, r, http.StatusNotFound, e)
 }
 
@@ -206,10 +206,10 @@ func (m *Mux) base(r *http.Request) string { return inprocess.BaseURL(m.cfg.Publ
 
 // refuse answers an invalid request.
 func (m *Mux) refuse(w http.ResponseWriter, r *http.Request, status int, format string, args ...any) {
-	m.write(w, r, status, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, format, args...))
+	m.write(w, r, status, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, format, args...))
 }
 
-func (m *Mux) write(w http.ResponseWriter, r *http.Request, status int, e *kb.Error) {
+func (m *Mux) write(w http.ResponseWriter, r *http.Request, status int, e *apierror.Error) {
 	// 404 and others may be cached by default (RFC 9111 §4.2.2).
 	w.Header().Set("Cache-Control", "no-store")
 	_ = m.errors.Write(&withStatus{w, status}, r, m.cfg.Encode(e)) // the client has gone

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/mcp/toolserver"
 	"granary.dev/granary/gateway/tools"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -94,7 +94,7 @@ func (d *adapter) refuse(w http.ResponseWriter, r *http.Request, p inprocess.Pro
 	switch {
 	case p.Status == http.StatusUnauthorized:
 		d.challenge(w, r, "")
-	case p.Reason == kb.ReasonPermission:
+	case p.Reason == apierror.ReasonPermission:
 		d.challenge(w, r, `error="insufficient_scope"`)
 	}
 	http.Error(w, p.Message, p.Status)

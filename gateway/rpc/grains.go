@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -20,13 +20,13 @@ func TakeRequestID(requestID *string) string {
 }
 
 // DomainError converts the error in a grain's reply.
-func DomainError(e *nodev1.Error) *kb.Error {
-	out := &kb.Error{
-		Code: kb.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(),
+func DomainError(e *nodev1.Error) *apierror.Error {
+	out := &apierror.Error{
+		Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(),
 		Metadata: e.GetMetadata(), RetryAfter: e.GetRetryAfter().AsDuration(),
 	}
 	for _, f := range e.GetFields() {
-		out.Fields = append(out.Fields, kb.FieldViolation{Field: f.GetField(), Description: f.GetDescription()})
+		out.Fields = append(out.Fields, apierror.FieldViolation{Field: f.GetField(), Description: f.GetDescription()})
 	}
 	return out
 }
@@ -56,7 +56,7 @@ const (
 	KindTenant        = "tenant" // id: the tenant
 )
 
-// Grains delivers a message to a grain on any node, and returns its reply. An error is a *kb.Error or a context's
+// Grains delivers a message to a grain on any node, and returns its reply. An error is a *apierror.Error or a context's
 // error, and concerns the delivery. The grain's own errors are in the reply.
 type Grains interface {
 	Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error)
@@ -71,8 +71,8 @@ const (
 
 // IsTransient reports whether a retry may succeed after err.
 func IsTransient(err error) bool {
-	if e, ok := errors.AsType[*kb.Error](err); ok {
-		return e.Code == kb.CodeUnavailable || e.Code == kb.CodeDeadlineExceeded || e.Reason == kb.ReasonBusy
+	if e, ok := errors.AsType[*apierror.Error](err); ok {
+		return e.Code == apierror.CodeUnavailable || e.Code == apierror.CodeDeadlineExceeded || e.Reason == apierror.ReasonBusy
 	}
 	return errors.Is(err, context.DeadlineExceeded)
 }

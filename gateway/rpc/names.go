@@ -3,7 +3,7 @@ package rpc
 import (
 	"strings"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // Parts of resource names.
@@ -52,7 +52,7 @@ func IsRecordable(name string) bool {
 func ParseKnowledgeBase(field, name string) (id, full string, err error) {
 	id = strings.TrimPrefix(name, KnowledgeBasesPrefix)
 	if !ValidKnowledgeBase(id) {
-		return "", "", Invalid(kb.ReasonRequestInvalid, field,
+		return "", "", Invalid(apierror.ReasonRequestInvalid, field,
 			"A knowledge base name must be knowledgeBases/{id} or just the id: 1 to 63 lower-case letters, digits and hyphens.")
 	}
 	return id, KnowledgeBasesPrefix + id, nil
@@ -63,7 +63,7 @@ func DocumentOwner(field, name string) (string, error) {
 	rest, ok := strings.CutPrefix(name, KnowledgeBasesPrefix)
 	owner, doc, found := strings.Cut(rest, DocumentsInfix)
 	if !ok || !found || doc == "" || !ValidKnowledgeBase(owner) {
-		return "", Invalid(kb.ReasonRequestInvalid, field,
+		return "", Invalid(apierror.ReasonRequestInvalid, field,
 			"A document name must have the form knowledgeBases/{knowledge base}/documents/{document}.")
 	}
 	return owner, nil

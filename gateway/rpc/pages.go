@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"strings"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // DefaultPage is the size of a page if the request sets none.
@@ -41,5 +41,5 @@ func ParsePageToken(token string, list ...string) (string, error) {
 
 // InvalidPageToken is the error for a page token that is malformed, or belongs to another list.
 func InvalidPageToken() error {
-	return Invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
+	return Invalid(apierror.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
 }

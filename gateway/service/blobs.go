@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -88,7 +88,7 @@ func (b *Backend) CheckTenantQuota(ctx context.Context, size int64) error {
 
 // KeepRejection returns err if a quota check rejected the upload, and nil if it could not be made.
 func KeepRejection(err error) error {
-	if IsRejected(err) && !kb.Is(err, kb.ReasonUnknownOperation) {
+	if IsRejected(err) && !apierror.Is(err, apierror.ReasonUnknownOperation) {
 		return err
 	}
 	return nil

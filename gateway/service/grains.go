@@ -13,13 +13,14 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // rejection is an error in a grain's reply, as opposed to a delivery error: the grain applied nothing.
-type rejection struct{ decided *kb.Error }
+type rejection struct{ decided *apierror.Error }
 
 // Error implements error.
 func (r rejection) Error() string { return r.decided.Error() }
@@ -31,12 +32,12 @@ func (r rejection) Unwrap() error { return r.decided }
 // the retry of a call that succeeded.
 func IsRejected(err error) bool {
 	r, ok := errors.AsType[rejection](err)
-	if !ok || r.decided.Reason == kb.ReasonBusy {
+	if !ok || r.decided.Reason == apierror.ReasonBusy {
 		return false
 	}
 	switch r.decided.Code {
-	case kb.CodeInvalidArgument, kb.CodeNotFound, kb.CodeAlreadyExists, kb.CodePermissionDenied,
-		kb.CodeResourceExhausted, kb.CodeFailedPrecondition, kb.CodeAborted, kb.CodeUnimplemented:
+	case apierror.CodeInvalidArgument, apierror.CodeNotFound, apierror.CodeAlreadyExists, apierror.CodePermissionDenied,
+		apierror.CodeResourceExhausted, apierror.CodeFailedPrecondition, apierror.CodeAborted, apierror.CodeUnimplemented:
 		return true
 	default:
 		return false
@@ -154,19 +155,19 @@ func (b *Backend) RequireUpgradeFor(options ...string) error {
 
 // Classify returns the domain error in err. It logs any other error, and returns INTERNAL with the request id. It
 // returns nil if the caller canceled.
-func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *kb.Error {
+func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *apierror.Error {
 	err = rpc.PreferCause(ctx, err)
-	if e, ok := errors.AsType[*kb.Error](err); ok && e != nil {
+	if e, ok := errors.AsType[*apierror.Error](err); ok && e != nil {
 		if _, known := rpc.Codes[e.Code]; known {
 			return e
 		}
 	}
 	if errors.Is(err, storeapi.ErrFull) {
-		return kb.StoreFullError()
+		return apierror.StoreFullError()
 	}
 	if errors.Is(err, storeapi.ErrBucketUnavailable) {
 		b.Log.WarnContext(ctx, "the bucket is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
-		return kb.BucketUnavailableError()
+		return apierror.BucketUnavailableError()
 	}
 	late, cancelled := errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled)
 	switch {
@@ -174,18 +175,18 @@ func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *k
 		// An in-doubt write here is of an unreferenced blob, so nothing has changed. The store's own timeout may have
 		// passed, which is not the caller's deadline.
 		b.Log.WarnContext(ctx, "storage is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Storage is temporarily unavailable. Retry later.").After(time.Second)
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "Storage is temporarily unavailable. Retry later.").After(time.Second)
 	case late, connect.CodeOf(err) == connect.CodeDeadlineExceeded:
-		return kb.Errorf(kb.CodeDeadlineExceeded, kb.ReasonDeadline, "The deadline was exceeded before the request completed.")
+		return apierror.Errorf(apierror.CodeDeadlineExceeded, apierror.ReasonDeadline, "The deadline was exceeded before the request completed.")
 	case cancelled, connect.CodeOf(err) == connect.CodeCanceled:
 		return nil
 	case connect.CodeOf(err) == connect.CodeInvalidArgument: // a library's handler, such as reflection
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request is not valid.")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The request is not valid.")
 	}
 	id := caller.FromContext(ctx).RequestID
 	b.Log.ErrorContext(ctx, "internal error", slog.String("method", spec.Procedure),
 		slog.String("request_id", id), slog.Any("error", err))
-	return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "Internal error. The server log has details under request id %s.", id).
+	return apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "Internal error. The server log has details under request id %s.", id).
 		With("request_id", id)
 }
 

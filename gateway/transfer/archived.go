@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/archive"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/typedmeta"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -59,13 +59,13 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 	if d.Chunking != nil {
 		spec.Chunking = &v1.ChunkingConfig{}
 		if protojson.Unmarshal(d.Chunking, spec.Chunking) != nil {
-			return nil, rpc.Invalid(kb.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid chunking settings.", d.ID)
+			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid chunking settings.", d.ID)
 		}
 	}
 	if d.Access != nil {
 		spec.Access = &v1.AccessRule{}
 		if protojson.Unmarshal(d.Access, spec.Access) != nil || len(spec.Access.GetAllow()) == 0 {
-			return nil, rpc.Invalid(kb.ReasonArchiveInvalid, "data", "Document %q in the archive has an invalid access rule.", d.ID)
+			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "Document %q in the archive has an invalid access rule.", d.ID)
 		}
 	}
 	if len(d.TypedMetadata) > 0 {
@@ -74,7 +74,7 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 	for key, text := range d.TypedMetadata {
 		spec.TypedMetadata[key] = &v1.MetadataValue{}
 		if typedmeta.Unmarshal(text, spec.TypedMetadata[key]) != nil {
-			return nil, rpc.Invalid(kb.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid metadata.", d.ID)
+			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid metadata.", d.ID)
 		}
 	}
 	return spec, nil

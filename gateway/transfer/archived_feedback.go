@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/gateway/archive"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -78,7 +78,7 @@ func writeFeedback(w *archive.Writer, page *v1.ListFeedbackResponse) error {
 func (im *importer) Feedback(text archive.Feedback) error {
 	f := &v1.Feedback{}
 	if protojson.Unmarshal(text, f) != nil {
-		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid feedback.")
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The archive contains invalid feedback.")
 	}
 	if err := im.Validate(f); err != nil || im.checked {
 		return err

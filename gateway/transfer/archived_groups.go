@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -39,7 +39,7 @@ func (s archives) appendGroup(ctx context.Context, out []archive.Group, id strin
 	for req := (&v1.ListGroupMembersRequest{Group: id, PageSize: archive.MaxGroupLine}); ; {
 		reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{ListGroupMembers: req}}, "")
 		page, err := rpc.Result(reply.GetGroupMembers(), err)
-		if kb.Is(err, kb.ReasonGroupNotFound) { // deleted since it was listed
+		if apierror.Is(err, apierror.ReasonGroupNotFound) { // deleted since it was listed
 			return out, nil
 		}
 		if err != nil {
@@ -56,7 +56,7 @@ func (s archives) appendGroup(ctx context.Context, out []archive.Group, id strin
 // documents, so that no deny list is without its members.
 func (im *tenantImporter) Group(g archive.Group) error {
 	if _, err := tenant.New("", "").ChangeGroup(g.ID, g.Members, nil, false); err != nil {
-		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "Group %.80q in the archive has an invalid id or member.", g.ID)
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "Group %.80q in the archive has an invalid id or member.", g.ID)
 	}
 	if im.spec.GetValidateOnly() {
 		return nil

@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/archive"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -45,7 +45,7 @@ func (e *exporter) testQuestions(w *archive.Writer) error {
 func (im *importer) TestQuestions(text archive.TestQuestions) error {
 	set := &v1.SetTestQuestionsRequest{}
 	if protojson.Unmarshal(text, set) != nil {
-		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid test questions.")
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The archive contains invalid test questions.")
 	}
 	set.KnowledgeBase = "any" // required in a request, but absent from the archive
 	if err := im.Validate(set); err != nil || im.checked {

@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -116,7 +117,7 @@ func (s archives) exportPart(ctx context.Context, w *archive.TenantWriter, name 
 	}
 	e := &exporter{Backend: s.Backend, ctx: ctx, id: id}
 	first, err := e.page()
-	if gone, ok := errors.AsType[*kb.Error](err); ok && gone.Reason == kb.ReasonKnowledgeBaseNotFound {
+	if gone, ok := errors.AsType[*apierror.Error](err); ok && gone.Reason == apierror.ReasonKnowledgeBaseNotFound {
 		return nil
 	}
 	if err != nil {
@@ -274,7 +275,7 @@ func (e *exporter) source(w *archive.Writer, s *nodev1.SourceRef) (there bool, e
 	}
 	defer func() { _ = body.Close() }()
 	if err = w.Source(info.SHA256, info.Size, body); errors.Is(err, storeapi.ErrNotFound) {
-		return false, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "A document was erased while it was being exported. Start the export again.")
+		return false, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState, "A document was erased while it was being exported. Start the export again.")
 	}
 	return true, err
 }
@@ -282,5 +283,5 @@ func (e *exporter) source(w *archive.Writer, s *nodev1.SourceRef) (there bool, e
 // isOmitted reports whether err means that an export goes without a section, because the caller may not read it or
 // the knowledge base's node is of a release without it.
 func isOmitted(err error) bool {
-	return kb.Is(err, kb.ReasonPermission) || kb.Is(err, kb.ReasonAllDocumentsRequired) || kb.Is(err, kb.ReasonUnknownOperation)
+	return apierror.Is(err, apierror.ReasonPermission) || apierror.Is(err, apierror.ReasonAllDocumentsRequired) || apierror.Is(err, apierror.ReasonUnknownOperation)
 }

@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/content"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -51,7 +51,7 @@ func (s archives) exportFiles(e *exporter, w *archive.TenantWriter) error {
 				there, err = e.source(part, &nodev1.SourceRef{Blob: stored.Blob, Sha256: stored.SHA256})
 			}
 			switch {
-			case err != nil && !kb.Is(err, kb.ReasonFileNotFound):
+			case err != nil && !apierror.Is(err, apierror.ReasonFileNotFound):
 				return err
 			case !there:
 				erased++
@@ -88,12 +88,12 @@ func (fi *fileImporter) Header(archive.Header) error { return nil }
 
 // TestQuestions implements archive.Sink.
 func (fi *fileImporter) TestQuestions(archive.TestQuestions) error {
-	return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The files section of the archive must not contain test questions.")
+	return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The files section of the archive must not contain test questions.")
 }
 
 // Feedback implements archive.Sink.
 func (fi *fileImporter) Feedback(archive.Feedback) error {
-	return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The files section of the archive must not contain feedback.")
+	return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The files section of the archive must not contain feedback.")
 }
 
 // Source implements archive.Sink.
@@ -118,7 +118,7 @@ func (fi *fileImporter) Source(sha string, size int64, r io.Reader) error {
 // Document implements archive.Sink.
 func (fi *fileImporter) Document(d archive.Document) error {
 	if d.SHA256 == "" || !documentID.MatchString(d.ID) {
-		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "%.128q is not a valid file.", d.ID)
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "%.128q is not a valid file.", d.ID)
 	}
 	if !d.ExpireTime.IsZero() && !d.ExpireTime.After(time.Now()) {
 		return nil
@@ -143,7 +143,7 @@ func (fi *fileImporter) keep() error {
 	f := content.NewFiles(fi.im.Backend)
 	for _, d := range fi.list {
 		_, err := f.Find(fi.im.ctx, d.ID)
-		if kb.Is(err, kb.ReasonFileNotFound) {
+		if apierror.Is(err, apierror.ReasonFileNotFound) {
 			err = fi.add(d)
 		}
 		if err != nil {

@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -98,7 +98,7 @@ func (im *importer) addLine(uid string, line planLine) error {
 	}
 	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
 		Spec: spec, Source: source, Distinct: true}}}, "import/"+uid+"/"+spec.GetDocumentId())
-	if e, ok := errors.AsType[*kb.Error](err); ok && len(e.Fields) == 1 && e.Fields[0].Field == "spec.expire_time" {
+	if e, ok := errors.AsType[*apierror.Error](err); ok && len(e.Fields) == 1 && e.Fields[0].Field == "spec.expire_time" {
 		im.documents, im.expired = im.documents-1, im.expired+1 // it has expired since it was read
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/gateway/archive"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // importMessage is a message of an import: the spec in the first, and data in the others.
@@ -29,12 +29,12 @@ func receiveImport[S any, M importMessage[S]](ctx context.Context, receive func(
 		return nil, nil, err
 	}
 	if first.GetSpec() == nil {
-		return nil, nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
+		return nil, nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
 	}
 	return first.GetSpec(), &rpc.Receiver{Ctx: ctx, Next: func() ([]byte, error) {
 		msg, err := receive()
 		if err == nil && msg.GetSpec() != nil {
-			err = rpc.Invalid(kb.ReasonRequestInvalid, "spec", "Only the first message of an import can be a spec.")
+			err = rpc.Invalid(apierror.ReasonRequestInvalid, "spec", "Only the first message of an import can be a spec.")
 		}
 		return msg.GetData(), err
 	}}, nil

@@ -18,6 +18,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/gateway/service/content"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -142,7 +143,7 @@ func (im *importer) abort() {
 // explain converts an archive error for the client.
 func (im *importer) explain(err error) error {
 	if errors.Is(err, archive.ErrInvalid) {
-		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive cannot be imported: %v.", err)
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The archive cannot be imported: %v.", err)
 	}
 	return err
 }
@@ -175,7 +176,7 @@ func decodeSetting[M proto.Message](raw json.RawMessage, field *M, problem strin
 	}
 	*field = (*field).ProtoReflect().New().Interface().(M)
 	if protojson.Unmarshal(raw, *field) != nil {
-		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains %s.", problem)
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The archive contains %s.", problem)
 	}
 	return nil
 }
@@ -186,7 +187,7 @@ func (im *importer) probe() error {
 	create := proto.CloneOf(im.create)
 	create.ValidateOnly = true
 	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{Create: create}}}, im.beginKey())
-	if im.known = kb.Is(err, kb.ReasonIdempotencyMisuse); im.known {
+	if im.known = apierror.Is(err, apierror.ReasonIdempotencyMisuse); im.known {
 		return nil
 	}
 	return service.KeepRejection(err)
@@ -250,7 +251,7 @@ func (im *importer) Document(d archive.Document) error {
 	}
 	spec.KnowledgeBase = rpc.KnowledgeBasesPrefix + im.spec.GetKnowledgeBaseId()
 	if !documentID.MatchString(d.ID) {
-		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "%q is not a valid document id.", d.ID)
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "%q is not a valid document id.", d.ID)
 	}
 	if d.URL != "" {
 		if err := content.CheckURL(d.URL); err != nil {

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -78,7 +79,7 @@ func hasGroup(ctx context.Context, b *service.Backend, id string) (bool, error) 
 	defer cancel()
 	_, err := b.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{
 		ListGroupMembers: &v1.ListGroupMembersRequest{Group: id, PageSize: 1}}}, caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
-	if kb.Is(err, kb.ReasonGroupNotFound) {
+	if apierror.Is(err, apierror.ReasonGroupNotFound) {
 		return false, nil
 	}
 	return err == nil, err

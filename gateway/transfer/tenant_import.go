@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -99,7 +99,7 @@ func (im *tenantImporter) read(r *rpc.Receiver) error {
 func (im *tenantImporter) Tenant(h archive.TenantHeader) error {
 	t := &v1.Tenant{}
 	if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(h.Tenant, t) != nil {
-		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid tenant record.")
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The archive contains an invalid tenant record.")
 	}
 	im.settings = &nodev1.ImportSettings{}
 	if t.GetConfigVersion() == 0 {
@@ -125,7 +125,7 @@ func (im *tenantImporter) Workspace(w archive.Workspace) error {
 // Binding implements archive.TenantSink.
 func (im *tenantImporter) Binding(b archive.Binding) error {
 	if !caller.ValidSubject(b.Subject) || caller.IsReserved(b.Subject) {
-		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The subject %q is invalid or reserved.", b.Subject)
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The subject %q is invalid or reserved.", b.Subject)
 	}
 	im.out.RoleBindings++
 	out := &v1.RoleBinding{Subject: b.Subject, Grant: &v1.AccessGrant{Role: b.Role, Workspace: b.Workspace, KnowledgeBase: b.KnowledgeBase, AllDocuments: b.AllDocuments}}

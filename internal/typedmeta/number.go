@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -47,7 +48,7 @@ func NumberText(v *v1.MetadataValue) string {
 
 // Normalize brings all metadata values in a request into the canonical form, and checks the limits
 // of lists. It reports whether any value is one that the previous release would lose: a list, or a
-// number with more digits than its double has. The error is a *[kb.Error] that names the field.
+// number with more digits than its double has. The error is a *[apierror.Error] that names the field.
 func Normalize(request proto.Message) (needsUpgrade bool, err error) {
 	err = visit(request.ProtoReflect(), "", nil, func(path string, v *v1.MetadataValue, _ json.RawMessage) error {
 		if v.GetDecimal() == "" && v.GetList() != nil {
@@ -76,7 +77,7 @@ func invalidValueError(path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	e := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%s: %v.", path, err)
-	e.Fields = []kb.FieldViolation{{Field: path, Description: err.Error()}}
+	e := apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%s: %v.", path, err)
+	e.Fields = []apierror.FieldViolation{{Field: path, Description: err.Error()}}
 	return e
 }

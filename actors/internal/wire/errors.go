@@ -5,21 +5,21 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // PermissionError rejects a caller that lacks a role.
 func PermissionError(need tenant.Role) error {
-	return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "This operation requires the role %s.", need).With("required_role", string(need))
+	return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "This operation requires the role %s.", need).With("required_role", string(need))
 }
 
-// ErrorProto converts an error into its wire form. Anything but a *kb.Error becomes INTERNAL.
+// ErrorProto converts an error into its wire form. Anything but a *apierror.Error becomes INTERNAL.
 func ErrorProto(err error) *nodev1.Error {
-	e, ok := errors.AsType[*kb.Error](err)
+	e, ok := errors.AsType[*apierror.Error](err)
 	if !ok {
-		return &nodev1.Error{Code: int32(kb.CodeInternal), Reason: kb.ReasonInternal, Message: "internal error"}
+		return &nodev1.Error{Code: int32(apierror.CodeInternal), Reason: apierror.ReasonInternal, Message: "internal error"}
 	}
 	out := &nodev1.Error{Code: int32(e.Code), Reason: e.Reason, Message: e.Message, Metadata: e.Metadata}
 	for _, f := range e.Fields {
@@ -36,10 +36,10 @@ func ErrorOf(p *nodev1.Error) error {
 	if p == nil {
 		return nil
 	}
-	e := &kb.Error{Code: kb.Code(p.GetCode()), Reason: p.GetReason(), Message: p.GetMessage(), Metadata: p.GetMetadata(),
+	e := &apierror.Error{Code: apierror.Code(p.GetCode()), Reason: p.GetReason(), Message: p.GetMessage(), Metadata: p.GetMetadata(),
 		RetryAfter: p.GetRetryAfter().AsDuration()}
 	for _, f := range p.GetFields() {
-		e.Fields = append(e.Fields, kb.FieldViolation{Field: f.GetField(), Description: f.GetDescription()})
+		e.Fields = append(e.Fields, apierror.FieldViolation{Field: f.GetField(), Description: f.GetDescription()})
 	}
 	return e
 }
@@ -56,5 +56,5 @@ func DoneReply() *nodev1.KnowledgeBaseReply {
 
 // InvalidFieldError rejects the value of a request field.
 func InvalidFieldError(field, why string) error {
-	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%s: %s", field, why).WithField(field, why)
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%s: %s", field, why).WithField(field, why)
 }

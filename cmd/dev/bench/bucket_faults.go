@@ -21,11 +21,11 @@ import (
 	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
-	"granary.dev/granary/internal/testkit/childproc"
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/testkit/porttest"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/s3"
+	"granary.dev/granary/internal/testkit/childproc"
+	"granary.dev/granary/internal/testkit/porttest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -120,7 +120,7 @@ func (l *faultLoad) upload(ctx context.Context) error {
 
 func isBucketOutage(err error) bool {
 	e, ok := errors.AsType[*connect.Error](err)
-	return ok && e.Code() == connect.CodeUnavailable && e.Message() == kb.BucketUnavailableError().Message
+	return ok && e.Code() == connect.CodeUnavailable && e.Message() == apierror.BucketUnavailableError().Message
 }
 
 // killBucket waits for new documents before each kill, and for a refused upload before each restart.

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"granary.dev/granary/internal/testkit/childproc"
 	"granary.dev/granary/internal/ctxtime"
+	"granary.dev/granary/internal/testkit/childproc"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/answer"
 	"granary.dev/granary/internal/pipeline/service"
@@ -143,16 +143,16 @@ func (a answerer) Answer(ctx context.Context, req *v1.AskRequest, e *evidence.Ev
 func answerError(err error) error {
 	if refused, ok := errors.AsType[*breaker.Error](err); ok {
 		if refused.Reason == breaker.ReasonFull {
-			return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "This node has reached its limit of concurrent answers. Retry later.").After(time.Second)
+			return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonAnswersBusy, "This node has reached its limit of concurrent answers. Retry later.").After(time.Second)
 		}
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonAnswersUnavailable, "The language model failed repeatedly, so its circuit breaker is open. Retry later.").
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAnswersUnavailable, "The language model failed repeatedly, so its circuit breaker is open. Retry later.").
 			With("cause", refused.Reason).After(max(time.Until(refused.RetryAt), time.Second))
 	}
 	failed, ok := errors.AsType[*pipeline.Error](err)
 	if !ok {
 		return err
 	}
-	out := kb.Errorf(kb.CodeUnavailable, kb.ReasonAnswersUnavailable, "%s", failed.Message).With("cause", failed.Reason)
+	out := apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAnswersUnavailable, "%s", failed.Message).With("cause", failed.Reason)
 	if after, asked := service.RetryAfter(err); asked {
 		out = out.After(after)
 	}

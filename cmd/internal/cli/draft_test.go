@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -60,13 +60,13 @@ func drafting(t *testing.T) *fake {
 			return &granaryv1.GetDraftResponse{Draft: &granaryv1.Draft{Name: draftOfTest, SourceCount: 1, ExpireTime: at(0), Sources: []*granaryv1.DraftSource{source}}}, nil
 		case *granaryv1.AddDraftSourceRequest:
 			if strings.Contains(r.GetSpec().GetDisplayName(), "bad") {
-				return nil, rpcError(t, connect.CodeInvalidArgument, kb.ReasonRequestInvalid, "it is bad", 0)
+				return nil, rpcError(t, connect.CodeInvalidArgument, apierror.ReasonRequestInvalid, "it is bad", 0)
 			}
 			return &granaryv1.AddDraftSourceResponse{Source: source}, nil
 		case *granaryv1.PreviewDraftRequest:
 			if !reading["preview"] {
 				reading["preview"] = true
-				return nil, rpcError(t, connect.CodeUnavailable, kb.ReasonDraftReading, "still being read", time.Second)
+				return nil, rpcError(t, connect.CodeUnavailable, apierror.ReasonDraftReading, "still being read", time.Second)
 			}
 			res := &granaryv1.PreviewDraftResponse{Source: source, ChunkCount: 2, Chunking: &granaryv1.ChunkingConfig{TargetWords: proto.Int32(120), MaxWords: proto.Int32(150)},
 				Chunks: []*granaryv1.Chunk{{Ordinal: 0, Text: "# Leave\n\nThirty days a year.", Headings: []string{"Leave"}, Page: 1}}, WordCounts: []int32{6}, NextPageToken: "next"}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -71,11 +71,11 @@ func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 
 // I3: a server that refuses an archive in the middle says why.
 func TestARefusedTenantImportSaysWhy_I3(t *testing.T) {
-	s := &importing{refuse: rpcError(t, connect.CodeInvalidArgument, kb.ReasonArchiveInvalid, "The archive cannot be imported.", 0)}
+	s := &importing{refuse: rpcError(t, connect.CodeInvalidArgument, apierror.ReasonArchiveInvalid, "The archive cannot be imported.", 0)}
 	f := &fake{answer: script, archives: s}
 	r := granary(t, f.serve(t, false), world{stdin: strings.Repeat("archive ", 1_000_000)}, "tenant", "import")
 	wantCode(t, r, cmdutil.ExitFailed)
-	if !strings.Contains(r.stderr, kb.ReasonArchiveInvalid) {
+	if !strings.Contains(r.stderr, apierror.ReasonArchiveInvalid) {
 		t.Errorf("it says %s", r.stderr)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
@@ -97,7 +97,7 @@ type sqlError interface {
 // describeError names the reasons and codes in an error's chain, without any of its text.
 func describeError(err error) string {
 	var parts []string
-	if e, ok := errors.AsType[*kb.Error](err); ok && e != nil {
+	if e, ok := errors.AsType[*apierror.Error](err); ok && e != nil {
 		parts = append(parts, e.Reason)
 	}
 	if e, ok := errors.AsType[*pipeline.Error](err); ok && e != nil {

@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/gateway/service/operator"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -77,16 +77,16 @@ func isEarlierRelease(err error) bool {
 func (s *Service) GetDiagnosticFile(ctx context.Context, req *v1.GetDiagnosticFileRequest) (*v1.GetDiagnosticFileResponse, error) {
 	node := cmp.Or(strings.TrimPrefix(req.GetNode(), "nodes/"), s.Self)
 	if _, ok := s.Versions()[node]; !ok {
-		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonNodeNotFound, "Node %q does not exist.", node)
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonNodeNotFound, "Node %q does not exist.", node)
 	}
 	diagnosis, err := s.Ask(ctx, node, &nodev1.DiagnoseNode{File: req})
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case isEarlierRelease(err) || diagnosis.GetFailure() != "":
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonNodeState, "Node %s cannot write %s: %s.", node, req.GetFile(), cmp.Or(diagnosis.GetFailure(), "it runs an earlier release"))
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNodeState, "Node %s cannot write %s: %s.", node, req.GetFile(), cmp.Or(diagnosis.GetFailure(), "it runs an earlier release"))
 	case err != nil:
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "Node %s is not responding.", node).After(time.Second)
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "Node %s is not responding.", node).After(time.Second)
 	}
 	return &v1.GetDiagnosticFileResponse{Data: diagnosis.GetFile()}, nil
 }

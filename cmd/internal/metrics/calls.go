@@ -122,7 +122,7 @@ func (t *tenantCounters) count(code string) {
 	}
 }
 
-// mostReasons is more than there are; see internal/domain/kb/errors.go.
+// mostReasons is more than there are; see internal/domain/apierror/reasons.go.
 const mostReasons = 150
 
 // words bounds the values of a label: reasons may come from a node of a later version,

@@ -22,8 +22,8 @@ import (
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/auditchain"
-	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/storage/embedded"
@@ -78,7 +78,7 @@ func whole(t *testing.T) *Registry {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Calls.Called(gateway.Outcome{Method: "granary.v1.SearchService/Search", Tenant: "acme", Code: "unavailable", Reason: kb.ReasonUnavailable, Took: time.Second})
+	r.Calls.Called(gateway.Outcome{Method: "granary.v1.SearchService/Search", Tenant: "acme", Code: "unavailable", Reason: apierror.ReasonUnavailable, Took: time.Second})
 	return r
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
@@ -70,7 +71,7 @@ func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Messag
 	if err == nil {
 		return reply, nil
 	}
-	if own, ok := errors.AsType[*kb.Error](err); ok {
+	if own, ok := errors.AsType[*apierror.Error](err); ok {
 		return nil, own
 	}
 	e, ok := errors.AsType[*cluster.Error](err)
@@ -79,15 +80,15 @@ func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Messag
 	}
 	switch e.Reason {
 	case cluster.ReasonBusy:
-		return nil, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonBusy, "too many concurrent requests for this resource; retry with backoff").
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy, "too many concurrent requests for this resource; retry with backoff").
 			After(max(e.RetryAfter, 50*time.Millisecond))
 	case cluster.ReasonDeadLetter:
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonInDoubt,
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt,
 			"the resource moved to another node during the request; retry with the same idempotency key").After(100 * time.Millisecond)
 	case cluster.ReasonPanicked, cluster.ReasonUnknownKind:
-		return nil, kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "internal error")
+		return nil, apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "internal error")
 	}
-	return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the resource is temporarily unavailable; retry later").After(200 * time.Millisecond)
+	return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the resource is temporarily unavailable; retry later").After(200 * time.Millisecond)
 }
 
 // inMemory is up to which size a source is handed to a parser in memory.

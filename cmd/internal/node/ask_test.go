@@ -19,7 +19,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/inprocess"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -152,9 +152,9 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 	})
 	nodetest.Await(t, "there is room again", func() bool {
 		got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question})
-		return inprocess.ProblemOf(err).Reason != kb.ReasonAnswersBusy
+		return inprocess.ProblemOf(err).Reason != apierror.ReasonAnswersBusy
 	})
-	if p := inprocess.ProblemOf(err); p.Code != connect.CodeUnavailable || p.Reason != kb.ReasonAnswersUnavailable || p.Metadata["cause"] != "ANSWERS_UNAVAILABLE" || len(got.said) != 1 {
+	if p := inprocess.ProblemOf(err); p.Code != connect.CodeUnavailable || p.Reason != apierror.ReasonAnswersUnavailable || p.Metadata["cause"] != "ANSWERS_UNAVAILABLE" || len(got.said) != 1 {
 		t.Errorf("%v after %v", err, got.said)
 	}
 	if !s.Logged("failed to generate an answer", "ANSWERS_UNAVAILABLE") || s.Logged(answertest.Key) {
@@ -166,7 +166,7 @@ func TestL3_WithoutAModelTheOperatorsSettingIsNamed(t *testing.T) {
 	s := nodetest.Start(t)
 	createKB(t, s, "handbook")
 	_, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "When?"})
-	if p := inprocess.ProblemOf(err); p.Code != connect.CodeFailedPrecondition || p.Reason != kb.ReasonAnswersNotConfigured || p.Metadata["setting"] != "answers.provider" {
+	if p := inprocess.ProblemOf(err); p.Code != connect.CodeFailedPrecondition || p.Reason != apierror.ReasonAnswersNotConfigured || p.Metadata["setting"] != "answers.provider" {
 		t.Errorf("%v", err)
 	}
 	for _, c := range []node.AnswersConfig{{Model: "small"}, {Provider: "openai"}, {Provider: "other", Model: "small"}, {Provider: "ollama", Model: "small", URL: "localhost"},
@@ -270,7 +270,7 @@ func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 		answertest.Begin(w)
 		answertest.Piece(w, "It opens at 8 [1]. And ")
 	})
-	if all, events := stream(""); !strings.HasPrefix(all, "It opens at 8. [1]") || events[len(events)-1].Error.Code != kb.ReasonAnswersUnavailable {
+	if all, events := stream(""); !strings.HasPrefix(all, "It opens at 8. [1]") || events[len(events)-1].Error.Code != apierror.ReasonAnswersUnavailable {
 		t.Errorf("a model that fails: %q, %+v", all, events[len(events)-1])
 	}
 

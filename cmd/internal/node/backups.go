@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
@@ -75,16 +76,16 @@ func (b backups) Backup(ctx context.Context, to io.Writer, ledger bool) error {
 func (b backups) Run(ctx context.Context, full bool) (*v1.RunBackupResponse, error) {
 	switch {
 	case b.n.schedule.Load() == nil:
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonBackupNotScheduled, "Node %s has no backup.directory. Set it, or use granary backup create.", b.n.cfg.Node)
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBackupNotScheduled, "Node %s has no backup.directory. Set it, or use granary backup create.", b.n.cfg.Node)
 	case b.n.pause.isPaused():
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonBackupNotScheduled, "A paused cluster writes no scheduled backups. Resume it, or use granary backup create.")
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBackupNotScheduled, "A paused cluster writes no scheduled backups. Resume it, or use granary backup create.")
 	}
 	result, err := b.n.schedule.Load().RunNow(ctx, full)
-	switch _, explained := errors.AsType[*kb.Error](err); {
+	switch _, explained := errors.AsType[*apierror.Error](err); {
 	case errors.Is(err, backup.ErrBusy):
-		err = kb.Errorf(kb.CodeAborted, kb.ReasonBackupRunning, "Another backup is being written. Retry when it has finished.")
+		err = apierror.Errorf(apierror.CodeAborted, apierror.ReasonBackupRunning, "Another backup is being written. Retry when it has finished.")
 	case err != nil && !explained && ctx.Err() == nil:
-		err = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The backup failed: %v.", err)
+		err = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The backup failed: %v.", err)
 	}
 	return &v1.RunBackupResponse{Location: result.Path, SizeBytes: result.Bytes, WrittenBytes: result.Written}, err
 }
@@ -115,7 +116,7 @@ func (b backups) write(ctx context.Context, start backup.StartFunc) error {
 		err = source.Backup(ctx, w)
 	}
 	if errors.Is(err, postgres.ErrBackupNewerSchema) {
-		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonUpgradeUnfinished, "A newer release has migrated the database. Take the backup through an upgraded node.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished, "A newer release has migrated the database. Take the backup through an upgraded node.")
 	}
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/actors/restore"
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -27,7 +27,7 @@ import (
 func (b backups) Restore(ctx context.Context, h *nodev1.Header, spec *v1.RestoreBackupSpec, from io.Reader) (*v1.RestoreBackupResponse, error) {
 	n := b.n
 	if h.GetTenant() != spec.GetSourceTenant() && spec.GetMasterKey() == "" { // an operator token alone must not reveal documents
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonMasterKeyMissing,
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonMasterKeyMissing,
 			"Restoring into another tenant gives it access to the data, so it requires the master key. Pass --master-key-file or --kms-uri.")
 	}
 	staged, err := b.stage(ctx, spec.GetMasterKey(), from)
@@ -58,7 +58,7 @@ func (b backups) Replay(ctx context.Context, h *nodev1.Header, spec *v1.ReplayBa
 		return nil, restoreError(err)
 	}
 	if !hmac.Equal(staged.SignBackup(nil), n.sealed.SignBackup(nil)) { // proves the same keys, which the public store ID does not
-		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonBackupInvalid, "The file is from another store. Replay a newer backup of the store that was restored.")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid, "The file is from another store. Replay a newer backup of the store that was restored.")
 	}
 	all := &v1.RestoreBackupResponse{}
 	for {
@@ -126,10 +126,10 @@ func (b backups) stage(ctx context.Context, masterKey string, from io.Reader) (s
 func restoreError(err error) error {
 	switch {
 	case errors.Is(err, sealed.ErrMasterKey):
-		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonMasterKeyMissing,
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonMasterKeyMissing,
 			"The backup was encrypted with a master key that this server does not have. Pass that key with --master-key-file or --kms-uri.")
 	case errors.Is(err, backup.ErrInvalid), errors.Is(err, backup.ErrNewer), errors.Is(err, storeapi.ErrCorrupt), errors.Is(err, sealed.ErrUnencrypted):
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonBackupInvalid, "The backup cannot be restored: %v.", err)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid, "The backup cannot be restored: %v.", err)
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 
 	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/qdranttest"
 )
@@ -133,9 +133,9 @@ func checkBrowseRefusals(t *testing.T, s *nodetest.Server) {
 	for _, c := range [][3]string{
 		{"SearchService/ListFacets", `{"knowledgeBase":"wiki","maxValues":1001}`, "1000"},
 		{"SearchService/ListFacets", `{"knowledgeBase":"wiki","fields":["tags"]}`, "metadata.KEY"},
-		{"SearchService/Suggest", `{"knowledgeBase":"wiki","query":"a","filter":"page = 1"}`, kb.ReasonFilterInvalid},
+		{"SearchService/Suggest", `{"knowledgeBase":"wiki","query":"a","filter":"page = 1"}`, apierror.ReasonFilterInvalid},
 		{"DocumentService/ListDocuments", `{"parent":"wiki","orderBy":"colour"}`, "cannot sort by"},
-		{"DocumentService/ListDocuments", `{"parent":"wiki","orderBy":"name","pageToken":"ZDE"}`, kb.ReasonPageTokenInvalid},
+		{"DocumentService/ListDocuments", `{"parent":"wiki","orderBy":"name","pageToken":"ZDE"}`, apierror.ReasonPageTokenInvalid},
 		{"DocumentService/CreateDocument", `{"spec":{"knowledgeBase":"wiki"},"chunks":{"chunks":[{"text":" "}]}}`, "chunks[0].text"},
 	} {
 		postOwned(t, s, "/granary.v1."+c[0], "application/json", c[1], http.StatusBadRequest, c[2])

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
@@ -189,9 +190,9 @@ func problemOf(err error) string {
 func forOperator(err error) error {
 	switch {
 	case errors.Is(err, storeapi.ErrBucketUnavailable):
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonBucketUnavailable, "The bucket is unavailable: %s.", problemOf(err))
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonBucketUnavailable, "The bucket is unavailable: %s.", problemOf(err))
 	case errors.Is(err, storeapi.ErrBackupRunning):
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "A backup is reading the source files. Retry when it has finished.")
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "A backup is reading the source files. Retry when it has finished.")
 	}
 	return err
 }
@@ -214,9 +215,9 @@ func (b sourceBucket) Describe(ctx context.Context) (*v1.GetBucketResponse, erro
 func (b sourceBucket) Move(ctx context.Context, toBucket bool, report func(*v1.MoveSourcesResponse)) error {
 	switch {
 	case toBucket && b.location == "":
-		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonBucketNotConfigured, "No bucket is configured. Set bucket.url and bucket.name on all nodes.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBucketNotConfigured, "No bucket is configured. Set bucket.url and bucket.name on all nodes.")
 	case toBucket && !b.n.mayWrite(kb.FormatThird):
-		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonUpgradeUnfinished, "The previous release cannot read a bucket. Finish the upgrade first: see granary cluster upgrade.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished, "The previous release cannot read a bucket. Finish the upgrade first: see granary cluster upgrade.")
 	}
 	return forOperator(b.store.Move(ctx, toBucket, func(p bucket.MoveProgress) {
 		report(&v1.MoveSourcesResponse{TotalCount: p.Total, CheckedCount: p.Checked, MovedCount: p.Moved, MovedBytes: p.MovedBytes, DamagedCount: p.Damaged})

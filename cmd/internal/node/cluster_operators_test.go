@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -139,7 +140,7 @@ func relocations(t *testing.T, c *nodetest.Cluster, watched string) {
 		})
 	}
 	watch(1 + 3) // created, and written on three nodes
-	if err := relocate(t, n1, "dev", "nobody"); reason(t, err) != kb.ReasonNodeNotFound {
+	if err := relocate(t, n1, "dev", "nobody"); reason(t, err) != apierror.ReasonNodeNotFound {
 		t.Errorf("relocated to nobody: %v", err)
 	}
 	v, err := n3.Operator.Cluster.GetView(t.Context(), &granaryv1.GetViewRequest{})
@@ -193,7 +194,7 @@ func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 	if d = n1.Settle(t, doc); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || len(listDeadLetters(t, n1)) != 0 {
 		t.Errorf("after the retry: %v, %v", d, listDeadLetters(t, n1))
 	}
-	if err := retry(); reason(t, err) != kb.ReasonDeadLetterNotFound {
+	if err := retry(); reason(t, err) != apierror.ReasonDeadLetterNotFound {
 		t.Errorf("retried a document that is well: %v", err)
 	}
 	awaitWell(t, n1, "all is well after the retry")
@@ -229,7 +230,7 @@ func storeAway(t *testing.T, c *nodetest.Cluster) {
 // drainAllButOne drains node after node, asked for on another.
 func drainAllButOne(t *testing.T, c *nodetest.Cluster) {
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	if err := drain(t, n1, "nobody"); reason(t, err) != kb.ReasonNodeNotFound {
+	if err := drain(t, n1, "nobody"); reason(t, err) != apierror.ReasonNodeNotFound {
 		t.Errorf("drained nobody: %v", err)
 	}
 	told := false // a drain may be over before an answer about the health comes
@@ -258,10 +259,10 @@ func drainAllButOne(t *testing.T, c *nodetest.Cluster) {
 		return n2.View().Version == last && n3.View().Version == last
 	})
 	n2.CreateKB(t, "forwarded") // a drained node keeps forwarding
-	if err := drain(t, n2, "n1"); reason(t, err) != kb.ReasonNodeState {
+	if err := drain(t, n2, "n1"); reason(t, err) != apierror.ReasonNodeState {
 		t.Errorf("drained the last node: %v", err)
 	}
-	if err := relocate(t, n1, "dev", "n2"); reason(t, err) != kb.ReasonNodeState {
+	if err := relocate(t, n1, "dev", "n2"); reason(t, err) != apierror.ReasonNodeState {
 		t.Errorf("relocated to a node that has left: %v", err)
 	}
 	r, err := n3.Operator.Cluster.ListNodes(t.Context(), &granaryv1.ListNodesRequest{})

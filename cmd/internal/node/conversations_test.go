@@ -15,7 +15,7 @@ import (
 
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/inprocess"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -180,7 +180,7 @@ func responsesReportFailures(t *testing.T, s *nodetest.Server, model *answertest
 			answertest.Event(w, `{"choices":[{"delta":{},"finish_reason":"`+finish+`"}]}`)
 		})
 		_, events := respond(t, s, officeQuestion+`,"stream":true`)
-		raised := slices.ContainsFunc(events, func(e openAIResponse) bool { return e.Error.Code == kb.ReasonAnswersUnavailable })
+		raised := slices.ContainsFunc(events, func(e openAIResponse) bool { return e.Error.Code == apierror.ReasonAnswersUnavailable })
 		if last := events[len(events)-1]; last.Type != "response."+want || last.Response.Status != want || raised != (want == "failed") {
 			t.Errorf("%s: %+v", finish, events)
 		}
@@ -213,7 +213,7 @@ func storedAnswersFollowTheirDocuments(t *testing.T, s *nodetest.Server, model *
 
 	for _, user := range []string{"ann", ""} {
 		other := mint(t, s.URL, s.Clients, &granaryv1.TokenScope{KnowledgeBases: []string{"handbook"}, User: user})
-		if _, err := ask(t.Context(), other, req); inprocess.ProblemOf(err).Reason != kb.ReasonAnswerNotFound {
+		if _, err := ask(t.Context(), other, req); inprocess.ProblemOf(err).Reason != apierror.ReasonAnswerNotFound {
 			t.Errorf("user %q continues another caller's conversation: %v", user, err)
 		}
 	}

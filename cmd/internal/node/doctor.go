@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/doctor"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/sandbox"
@@ -173,7 +173,7 @@ func (d diagnostics) quotas(ctx context.Context, tenant string) ([]*v1.Quota, er
 		Operation: &nodev1.TenantCall_GetUsage{GetUsage: &v1.GetUsageRequest{}}})
 	reply, _ := message.(*nodev1.TenantReply)
 	if e := reply.GetError(); e != nil {
-		err = &kb.Error{Reason: e.GetReason()}
+		err = &apierror.Error{Reason: e.GetReason()}
 	}
 	return reply.GetUsage().GetQuotas(), err
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -56,7 +57,7 @@ func TestJ1_ADocumentGivesItsSourceBack(t *testing.T) {
 			t.Errorf("version %d: %d bytes of %d, %v", version, len(got), len(source), err)
 		}
 	}
-	if _, err := downloadVersion(t, s.Clients, name, 1); reason(t, err) != kb.ReasonDocumentState {
+	if _, err := downloadVersion(t, s.Clients, name, 1); reason(t, err) != apierror.ReasonDocumentState {
 		t.Errorf("a version that was replaced: %v", err)
 	}
 }

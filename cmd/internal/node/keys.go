@@ -9,7 +9,7 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/sealed"
@@ -67,11 +67,11 @@ func (k keys) Reencrypt(ctx context.Context, tenant, from string) (*v1.Reencrypt
 func keysError(err error) error {
 	switch {
 	case errors.Is(err, sealed.ErrPosition):
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "The page token is invalid for re-encryption. Start again without a page token.")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid, "The page token is invalid for re-encryption. Start again without a page token.")
 	case errors.Is(err, sealed.ErrUnknownTenant):
-		return kb.Errorf(kb.CodeNotFound, kb.ReasonKeysNotFound, "The tenant has no encryption keys: it has never stored data, or its keys were destroyed.")
+		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKeysNotFound, "The tenant has no encryption keys: it has never stored data, or its keys were destroyed.")
 	case errors.Is(err, sealed.ErrMasterKey):
-		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonMasterKeyMissing, "Some keys are wrapped with a master key that this node does not have. Add it to the node's configuration.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonMasterKeyMissing, "Some keys are wrapped with a master key that this node does not have. Add it to the node's configuration.")
 	}
 	return err
 }

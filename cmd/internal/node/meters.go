@@ -5,7 +5,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/metrics"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -36,7 +36,7 @@ func (l lessor) lease(ctx context.Context, tenantID string, m tenant.Meter, from
 	reply, _ := answer.(*nodev1.TenantReply)
 	a := reply.GetTokenLease()
 	if a == nil {
-		return tenant.TokenLease{}, "", kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "failed to read the tenant's rate limits: %s", reply.GetError().GetReason())
+		return tenant.TokenLease{}, "", apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "failed to read the tenant's rate limits: %s", reply.GetError().GetReason())
 	}
 	return tenant.TokenLease{Seq: a.GetSeq(), Window: a.GetWindow(), Left: a.GetLeft().AsDuration(), Held: a.GetHeld(), Base: a.GetBase(),
 		Remaining: a.GetRemaining(), Charged: a.GetCharged(), RetryAfter: a.GetRetryAfter().AsDuration()}, a.GetLessor(), nil

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -39,7 +39,7 @@ func TestSearchesInSeveralKnowledgeBasesAndDocumentDates_L5(t *testing.T) {
 			names = append(names, h.GetDisplayName())
 		}
 		if slices.Sort(names); !slices.Equal(names, []string{"left.txt", "right.txt"}) || found.GetCorrectedQuery() != "" ||
-			found.GetKnowledgeBases()[0].GetErrorReason() != kb.ReasonKnowledgeBaseNotFound {
+			found.GetKnowledgeBases()[0].GetErrorReason() != apierror.ReasonKnowledgeBaseNotFound {
 			t.Errorf("got %v", found)
 		}
 	})
@@ -57,7 +57,7 @@ func TestSearchesInSeveralKnowledgeBasesAndDocumentDates_L5(t *testing.T) {
 			"page_size":    {KnowledgeBase: "left", PageToken: "x"},
 		} {
 			req.Query = "pump"
-			if _, err := s.Search.Search(t.Context(), req); reasonOrNone(t, err) != kb.ReasonRequestInvalid || !strings.Contains(err.Error(), want) {
+			if _, err := s.Search.Search(t.Context(), req); reasonOrNone(t, err) != apierror.ReasonRequestInvalid || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v", want, err)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -22,7 +22,7 @@ func TestAnOperatorOnboardsATenantByTheAPIAlone_M3(t *testing.T) {
 	}
 	s.CreateKB(t, "private") // the tenant dev now has data, although no operator created it
 	for _, c := range []struct{ tenant, requestID, want string }{
-		{"acme", "first", kb.ReasonKeyExists}, {"acme", "second", kb.ReasonTenantExists}, {"dev", "third", kb.ReasonTenantExists},
+		{"acme", "first", apierror.ReasonKeyExists}, {"acme", "second", apierror.ReasonTenantExists}, {"dev", "third", apierror.ReasonTenantExists},
 	} {
 		if _, err := onboard(c.tenant, c.requestID); reasonOrNone(t, err) != c.want {
 			t.Errorf("%+v: %v", c, err)

@@ -20,7 +20,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -192,10 +192,10 @@ func (o *operators) Placement(ctx context.Context, tenant, name string) (*v1.Pla
 	}
 	p, err := o.n.cluster.Placement(id)
 	if err != nil {
-		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The name is not valid.")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The name is not valid.")
 	}
 	if p.Owner == "" {
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "The cluster has no active nodes.").After(time.Second)
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "The cluster has no active nodes.").After(time.Second)
 	}
 	out := &v1.Placement{Tenant: rpc.TenantsPrefix + tenant, KnowledgeBase: rpc.Name(rpc.KnowledgeBasesPrefix, name),
 		Partition: int32(p.Partition), PartitionCount: int32(o.n.cluster.Partitions()), Node: rpc.NodesPrefix + p.Owner, TableNode: rpc.Name(rpc.NodesPrefix, p.TableOwner),
@@ -286,7 +286,7 @@ func (o *operators) hosts(only string) []string {
 }
 
 func noNode(name string) error {
-	return kb.Errorf(kb.CodeNotFound, kb.ReasonNodeNotFound, "Node %s does not exist.", name)
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonNodeNotFound, "Node %s does not exist.", name)
 }
 
 // Drain implements operator.Cluster.
@@ -301,17 +301,17 @@ func (o *operators) Drain(ctx context.Context, node string) error {
 	case ok && len(o.hosts("")) == 1:
 		return nodeState("The last node cannot be drained, because no other node can take over its partitions. Stop it instead.")
 	case v.Moving():
-		return kb.Errorf(kb.CodeAborted, kb.ReasonClusterMoving, "Partitions are rebalancing. Retry when rebalancing has finished.").After(time.Second)
+		return apierror.Errorf(apierror.CodeAborted, apierror.ReasonClusterMoving, "Partitions are rebalancing. Retry when rebalancing has finished.").After(time.Second)
 	}
 	return nodeError(o.n.cluster.Drain(ctx, node), node)
 }
 
 func nodeState(format string, args ...any) error {
-	return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonNodeState, format, args...)
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNodeState, format, args...)
 }
 
 func unreachable(node string) error {
-	return kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "Node %s is not responding.", node).After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "Node %s is not responding.", node).After(time.Second)
 }
 
 // Relocate implements operator.Cluster.
@@ -356,7 +356,7 @@ func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([
 		var p letterPosition
 		raw, err := base64.RawURLEncoding.DecodeString(after)
 		if err != nil || json.Unmarshal(raw, &p) != nil {
-			return nil, "", kb.Errorf(kb.CodeInvalidArgument, kb.ReasonPageTokenInvalid, "The page token is invalid for this list. Start again without a page token.")
+			return nil, "", apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid, "The page token is invalid for this list. Start again without a page token.")
 		}
 		from = storeapi.DeadLetterRow{Identity: storeapi.Identity{Tenant: p.T, Kind: p.K, ID: p.I}, DeadLetter: storeapi.DeadLetter{Key: p.D}}
 	}
@@ -387,7 +387,7 @@ func (o *operators) DeadLetter(ctx context.Context, tenant, name, document strin
 	case err != nil:
 		return err
 	case len(rows) == 0 || rows[0].Identity != id || rows[0].Key != document:
-		return kb.Errorf(kb.CodeNotFound, kb.ReasonDeadLetterNotFound, "No dead letter exists for this document.")
+		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDeadLetterNotFound, "No dead letter exists for this document.")
 	}
 	return nil
 }

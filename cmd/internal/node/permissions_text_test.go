@@ -7,7 +7,7 @@ import (
 
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -86,7 +86,7 @@ func TestADraftHidesASourceWithARule_M4(t *testing.T) {
 			}
 		}
 	}
-	missing, refused := want(kb.ReasonDraftNotFound), want(kb.ReasonAllDocumentsRequired)
+	missing, refused := want(apierror.ReasonDraftNotFound), want(apierror.ReasonAllDocumentsRequired)
 	missing(bob.Drafts.PreviewDraft(ctx, &granaryv1.PreviewDraftRequest{Name: draft + "/sources/1"}))
 	missing(bob.Drafts.RemoveDraftSource(ctx, &granaryv1.RemoveDraftSourceRequest{Name: draft + "/sources/1"}))
 	refused(nil, add(bob, secretWord, nil))

@@ -14,7 +14,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -81,7 +81,7 @@ func TestAPublicKeyFindsOnlyDocumentsWithoutARule_M5(t *testing.T) {
 
 	_, secret := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("admin")})
 	for _, wrong := range []string{"grnp_dev_" + path.Base(secret), key + "a", "grnp_", strings.Replace(key, "_dev_", "_other_", 1)} {
-		if got := w.find(nodetest.Dial(t, w.URL, wrong), ""); got != kb.ReasonUnauthenticated {
+		if got := w.find(nodetest.Dial(t, w.URL, wrong), ""); got != apierror.ReasonUnauthenticated {
 			t.Errorf("%s finds %q", wrong, got)
 		}
 	}
@@ -100,20 +100,20 @@ func TestAPublicKeyFindsOnlyDocumentsWithoutARule_M5(t *testing.T) {
 		t.Errorf("the preflight: %s", res.Status)
 	}
 	ok(w.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: teamKB}))(t)
-	nodetest.Await(t, "the end of the key", func() bool { return w.find(public, "") == kb.ReasonUnauthenticated })
+	nodetest.Await(t, "the end of the key", func() bool { return w.find(public, "") == apierror.ReasonUnauthenticated })
 }
 
 func TestOneVisitorCannotUseUpTheCallsOfOthers_M5(t *testing.T) {
 	t.Parallel()
 	direct := newTeamWorld(t)
 	key, _ := direct.publicKey("", &granaryv1.PublicKeyLimits{CallsPerMinute: 3})
-	direct.admitted(key, false, "192.0.2.N", kb.ReasonCallLimit) // no proxy is trusted, so these are one visitor
+	direct.admitted(key, false, "192.0.2.N", apierror.ReasonCallLimit) // no proxy is trusted, so these are one visitor
 
 	w, hour := newTeamWorld(t, ofTier("starter"), behindProxy), time.Now().UTC().Hour()
 	key, _ = w.publicKey("", nil)
 	ok(w.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev", LimitOverrides: &granaryv1.TenantLimits{ApiCallsPerHour: 200}}))(t)
 	for _, visitor := range []string{"2001:db8::N", "192.0.2.1"} {
-		if n := w.admitted(key, false, visitor, kb.ReasonCallLimit); n != 40 && time.Now().UTC().Hour() == hour {
+		if n := w.admitted(key, false, visitor, apierror.ReasonCallLimit); n != 40 && time.Now().UTC().Hour() == hour {
 			t.Errorf("%s made %d of 200 calls", visitor, n)
 		}
 	}
@@ -123,16 +123,16 @@ func TestTheChatBudgetIsSharedAndSurvivesARestart_M5(t *testing.T) {
 	t.Parallel()
 	w, day := newTeamWorld(t, answeredBy(answertest.Start(t, "It is approved [1].")), behindProxy), time.Now().UTC().Day()
 	key, name := w.publicKey("", &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000})
-	got := []int{w.admitted(key, true, "192.0.2.1", kb.ReasonChatDisabled)}
+	got := []int{w.admitted(key, true, "192.0.2.1", apierror.ReasonChatDisabled)}
 	ok(w.Access.UpdatePublicKey(t.Context(), &granaryv1.UpdatePublicKeyRequest{Name: name, Limits: &granaryv1.PublicKeyLimits{AnswersPerDay: 10},
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"answers_per_day"}}}))(t)
 	public := nodetest.Dial(t, w.URL, key)
 	nodetest.Await(t, "the budget", func() bool {
 		return ok(public.Access.WhoAmI(t.Context(), &granaryv1.WhoAmIRequest{}))(t).GetAnswersConfigured()
 	})
-	got = append(got, w.admitted(key, true, "192.0.2.1", kb.ReasonChatBudget))
+	got = append(got, w.admitted(key, true, "192.0.2.1", apierror.ReasonChatBudget))
 	w.Restart()
-	got = append(got, w.admitted(key, true, "192.0.2.1", kb.ReasonChatBudget), w.admitted(key, true, "203.0.113.N", kb.ReasonChatBudget))
+	got = append(got, w.admitted(key, true, "192.0.2.1", apierror.ReasonChatBudget), w.admitted(key, true, "203.0.113.N", apierror.ReasonChatBudget))
 	if fmt.Sprint(got) != "[0 2 0 8]" && time.Now().UTC().Day() == day {
 		t.Errorf("answers without a budget, for one visitor, for the same after a restart, and for all others: %v", got)
 	}
@@ -158,7 +158,7 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 		question, instructions, want string
 	}{
 		{public, "budget", "", "STORED"}, {token, "budget", "", "STOREDSTYLED"}, {public, "Thanks!", "", ""},
-		{public, "budget", "REPLACED", kb.ReasonPermission}, {token, "budget", "REPLACED", kb.ReasonPermission},
+		{public, "budget", "REPLACED", apierror.ReasonPermission}, {token, "budget", "REPLACED", apierror.ReasonPermission},
 		{w.token(&granaryv1.TokenScope{AllowInstructions: true}), "budget", "REPLACED", "REPLACEDSTYLED"},
 	} {
 		prompt.Store("")
@@ -171,7 +171,7 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 			t.Errorf("case %d: %q, want %q; found %v", i, got, c.want, a.found)
 		}
 	}
-	if _, err := ask(t.Context(), public, &granaryv1.AskRequest{KnowledgeBase: teamKB, Question: "budget", Research: new(true)}); reasonOrNone(t, err) != kb.ReasonResearchNotAllowed {
+	if _, err := ask(t.Context(), public, &granaryv1.AskRequest{KnowledgeBase: teamKB, Question: "budget", Research: new(true)}); reasonOrNone(t, err) != apierror.ReasonResearchNotAllowed {
 		t.Errorf("research with a public key: %v", err)
 	}
 	shown := ok(public.KBs.GetAssistant(t.Context(), &granaryv1.GetAssistantRequest{KnowledgeBase: teamKB}))(t)

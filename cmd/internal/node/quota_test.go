@@ -14,7 +14,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -153,7 +153,7 @@ func TestSearchesBeyondTheLimitAreAnsweredByWordsAndSaySo_B4(t *testing.T) {
 	}
 	_, err := search(granaryv1.SearchMode_SEARCH_MODE_VECTOR)
 	if connect.CodeOf(err) == connect.CodeResourceExhausted {
-		if got := reason(t, err); got != kb.ReasonVectorLimit {
+		if got := reason(t, err); got != apierror.ReasonVectorLimit {
 			t.Fatal(got, err)
 		}
 	} else if err != nil { // the minute may just have ended

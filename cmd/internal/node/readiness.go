@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
@@ -17,10 +17,10 @@ func (n *Node) ready(ctx context.Context) error {
 	if n.audit != nil {
 		switch err := n.audit.Ready(); {
 		case errors.Is(err, storeapi.ErrFull):
-			return kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "no disk space for the audit log: only deletes are accepted")
+			return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable, "no disk space for the audit log: only deletes are accepted")
 		case err != nil:
 			n.log.Warn("not ready", "error", err)
-			return kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "the audit log cannot be written: all requests are rejected")
+			return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable, "the audit log cannot be written: all requests are rejected")
 		}
 	}
 	if n.cfg.shared() {

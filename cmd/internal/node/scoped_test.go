@@ -16,7 +16,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -166,7 +166,7 @@ func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
 	}
 	for filter, want := range map[string]string{
 		`metadata.team = "blue"`: "", `metadata.team = "blue" OR metadata.team = "red"`: "red", `name : "red"`: "red",
-		`name : "x") OR (name : "blue"`: kb.ReasonFilterInvalid, `OR metadata.team = "blue"`: kb.ReasonFilterInvalid,
+		`name : "x") OR (name : "blue"`: apierror.ReasonFilterInvalid, `OR metadata.team = "blue"`: apierror.ReasonFilterInvalid,
 		strings.Repeat(`name : "txt" OR `, 127) + `name : "txt"`: "red", // the token's filter does not count toward the limits
 	} {
 		if got := w.find(red, filter); got != want {
@@ -179,8 +179,8 @@ func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
 	}
 	w.CreateKB(t, "other")
 	for want, requests := range map[string][]*granaryv1.SearchRequest{
-		kb.ReasonKnowledgeBaseNotFound: {{KnowledgeBase: "other"}},
-		kb.ReasonPermission:            {{KnowledgeBase: teamKB, Explain: true}, {KnowledgeBase: teamKB, AsOfRevision: 1}, {KnowledgeBase: teamKB, Generation: 1}},
+		apierror.ReasonKnowledgeBaseNotFound: {{KnowledgeBase: "other"}},
+		apierror.ReasonPermission:            {{KnowledgeBase: teamKB, Explain: true}, {KnowledgeBase: teamKB, AsOfRevision: 1}, {KnowledgeBase: teamKB, Generation: 1}},
 	} {
 		for _, r := range requests {
 			r.Query = "budget"
@@ -218,7 +218,7 @@ func TestAScopedTokenHasNoMoreThanItsParentAndEndsWithIt_M2(t *testing.T) {
 	backend, key := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{CreateScopedTokens: true, ExpireTime: timestamppb.New(end),
 		Grants: []*granaryv1.AccessGrant{{Role: "viewer", KnowledgeBase: teamKB}}})
 	editor, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("editor")})
-	for c, want := range map[*nodetest.Clients]string{backend: kb.ReasonKnowledgeBaseNotFound, editor: kb.ReasonPermission} {
+	for c, want := range map[*nodetest.Clients]string{backend: apierror.ReasonKnowledgeBaseNotFound, editor: apierror.ReasonPermission} {
 		_, err := c.Access.CreateScopedToken(t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB, "other"}}})
 		if reasonOrNone(t, err) != want {
 			t.Errorf("%v, want %s", err, want)
@@ -235,14 +235,14 @@ func TestAScopedTokenHasNoMoreThanItsParentAndEndsWithIt_M2(t *testing.T) {
 	if _, err := w.Access.RevokeApiKey(t.Context(), &granaryv1.RevokeApiKeyRequest{Name: key}); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Await(t, "the end of the token", func() bool { return w.find(user, "") == kb.ReasonUnauthenticated })
+	nodetest.Await(t, "the end of the token", func() bool { return w.find(user, "") == apierror.ReasonUnauthenticated })
 }
 
 func (w teamWorld) refusesBadScopes() {
 	for scope, want := range map[*granaryv1.TokenScope]string{
-		{Filter: "team = "}: kb.ReasonFilterInvalid, {Filter: "page = 1"}: kb.ReasonFilterInvalid, {Filter: " "}: kb.ReasonFilterInvalid,
-		{User: "a\nb"}: kb.ReasonRequestInvalid, {AllowedOrigins: []string{"https://app.example.com/"}}: kb.ReasonRequestInvalid,
-		{Groups: slices.Repeat([]string{strings.Repeat("g", 100)}, 100)}: kb.ReasonRequestInvalid,
+		{Filter: "team = "}: apierror.ReasonFilterInvalid, {Filter: "page = 1"}: apierror.ReasonFilterInvalid, {Filter: " "}: apierror.ReasonFilterInvalid,
+		{User: "a\nb"}: apierror.ReasonRequestInvalid, {AllowedOrigins: []string{"https://app.example.com/"}}: apierror.ReasonRequestInvalid,
+		{Groups: slices.Repeat([]string{strings.Repeat("g", 100)}, 100)}: apierror.ReasonRequestInvalid,
 	} {
 		scope.KnowledgeBases = []string{teamKB}
 		if _, err := w.Access.CreateScopedToken(w.t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: scope}); reasonOrNone(w.t, err) != want {
@@ -287,7 +287,7 @@ func (w teamWorld) exhaust(c *nodetest.Clients, limit int) {
 	began := time.Now().Truncate(time.Minute)
 	for call := 1; ; call++ {
 		switch got := w.find(c, `name : "red"`); {
-		case got == kb.ReasonCallLimit && call > limit:
+		case got == apierror.ReasonCallLimit && call > limit:
 			return
 		case got != "red" || call > limit*(1+int(time.Since(began)/time.Minute)):
 			w.t.Fatalf("call %d with a limit of %d found %q", call, limit, got)
@@ -306,7 +306,7 @@ func TestCredentialsHaveRateLimitsOfTheirOwn_M2(t *testing.T) {
 
 	backend, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("admin"), CallsPerMinute: 10})
 	user, began := mint(t, w.URL, backend, &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, CallsPerMinute: 1_000_000}), time.Now()
-	for admitted := 0; w.find(user, "") != kb.ReasonCallLimit; admitted++ {
+	for admitted := 0; w.find(user, "") != apierror.ReasonCallLimit; admitted++ {
 		if admitted > 10*(2+int(time.Since(began)/time.Minute)) {
 			t.Fatalf("a token made %d calls, although its key may make 10 a minute", admitted)
 		}
@@ -333,7 +333,7 @@ func TestEndUsersCannotLockAdminsOut_M2(t *testing.T) {
 			return reasonOrNone(t, err)
 		},
 	} {
-		for n := 0; call() != kb.ReasonCallLimit; n++ {
+		for n := 0; call() != apierror.ReasonCallLimit; n++ {
 			if n > 600 {
 				t.Fatal("the limit is never reached")
 			}
@@ -364,7 +364,7 @@ func TestOneEndUserCannotLockOutTheOthers_M4(t *testing.T) {
 		}
 		reasons[reasonOrNone(t, err)] = true
 	}
-	if !reasons[kb.ReasonCallLimit] || !reasons[kb.ReasonVectorLimit] {
+	if !reasons[apierror.ReasonCallLimit] || !reasons[apierror.ReasonVectorLimit] {
 		t.Errorf("the first user met only %v", reasons)
 	}
 	if err := search(w.token(&granaryv1.TokenScope{User: "u2"}), -1); err != nil {

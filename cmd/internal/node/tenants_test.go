@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -48,7 +48,7 @@ func TestOnlyTenantsThatWereCreatedGetInWhereItIsSaidSo_B1(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t, func(c *node.Config) { c.Tenants.RefuseUnknown = true })
 	acme := clientOf(t, s.URL, s.Data, "acme", "ada", "admin")
-	if got := refusedFor(t, acme); got != kb.ReasonUnauthenticated {
+	if got := refusedFor(t, acme); got != apierror.ReasonUnauthenticated {
 		t.Errorf("before it is created: %q", got)
 	}
 	if _, err := s.Operator.Admin.CreateTenant(t.Context(), &granaryv1.CreateTenantRequest{TenantId: "acme", Tier: "starter"}); err != nil {
@@ -59,7 +59,7 @@ func TestOnlyTenantsThatWereCreatedGetInWhereItIsSaidSo_B1(t *testing.T) {
 	if _, err := s.Operator.Admin.DeleteTenant(t.Context(), &granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(0)}); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Await(t, "acme is erased and unknown", func() bool { return refusedFor(t, acme) == kb.ReasonUnauthenticated })
+	nodetest.Await(t, "acme is erased and unknown", func() bool { return refusedFor(t, acme) == apierror.ReasonUnauthenticated })
 	list, err := s.Operator.Admin.ListTenants(t.Context(), &granaryv1.ListTenantsRequest{})
 	if err != nil || strings.Contains(list.String(), "acme") {
 		t.Errorf("listed: %v %v", list, err)
@@ -94,14 +94,14 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 		t.Fatal(err)
 	}
 	within(t, "the key is refused", func() bool {
-		return refusedFor(t, k1) == kb.ReasonUnauthenticated && refusedFor(t, k2) == kb.ReasonUnauthenticated
+		return refusedFor(t, k1) == apierror.ReasonUnauthenticated && refusedFor(t, k2) == apierror.ReasonUnauthenticated
 	})
 
 	if _, err := operate.SuspendTenant(t.Context(), &granaryv1.SuspendTenantRequest{Name: "acme", Reason: "unpaid"}); err != nil {
 		t.Fatal(err)
 	}
 	within(t, "acme is locked out", func() bool {
-		return refusedFor(t, a1) == kb.ReasonTenantSuspended && refusedFor(t, a2) == kb.ReasonTenantSuspended
+		return refusedFor(t, a1) == apierror.ReasonTenantSuspended && refusedFor(t, a2) == apierror.ReasonTenantSuspended
 	})
 	if got := refusedFor(t, n2.Clients); got != "" {
 		t.Errorf("another tenant: %q", got)

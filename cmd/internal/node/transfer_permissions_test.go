@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -46,7 +47,7 @@ func TestExportsAndImportsKeepPermissions_M4(t *testing.T) {
 
 	whole := export(s.Clients, "canteen chemotherapy severance bonus group:temps")
 	ok(s.Groups.DeleteGroup(ctx, &granaryv1.DeleteGroupRequest{Group: "temps"}))(t)
-	if _, err := importKB(t, s.Clients, "copy", "", whole); reasonOrNone(t, err) != kb.ReasonGroupNotFound || !strings.Contains(err.Error(), "group:temps") {
+	if _, err := importKB(t, s.Clients, "copy", "", whole); reasonOrNone(t, err) != apierror.ReasonGroupNotFound || !strings.Contains(err.Error(), "group:temps") {
 		t.Errorf("an import without the denied group: %v", err)
 	}
 	ok(s.Groups.SetGroup(ctx, temps))(t)

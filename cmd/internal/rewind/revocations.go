@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -83,7 +84,7 @@ func (r *Recovery) lowersRole(ctx context.Context, tenantID string, b tenant.Bin
 func (r *Recovery) suspend(ctx context.Context, tenant, reason string) error {
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_SuspendTenant{SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: reason}}}
 	reply, err := r.ask(ctx, tenant, call)
-	if reply.GetError().GetReason() != kb.ReasonTenantNotFound {
+	if reply.GetError().GetReason() != apierror.ReasonTenantNotFound {
 		return err
 	}
 	_, err = r.ask(ctx, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{}}})

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // LinkLife is how long a link is valid.
@@ -61,5 +61,5 @@ func (l *Link) redeem(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	answer(w, http.StatusUnauthorized, map[string]any{"reason": kb.ReasonUnauthenticated, "message": "This sign-in link has expired or has already been used."})
+	answer(w, http.StatusUnauthorized, map[string]any{"reason": apierror.ReasonUnauthenticated, "message": "This sign-in link has expired or has already been used."})
 }

@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -61,7 +62,7 @@ func (s documents) CreateDocument(ctx context.Context, req *v1.CreateDocumentReq
 		defer func() { _ = parts.Close() }()
 		body = parts
 	default:
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "source", "A source is required.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "source", "A source is required.")
 	}
 	result, err := s.add(ctx, add, body)
 	if err == nil && !add.validateOnly && !add.keyed {
@@ -160,13 +161,13 @@ func CheckURL(raw string) error {
 	u, err := url.Parse(raw)
 	switch {
 	case err != nil:
-		return rpc.Invalid(kb.ReasonURLNotValid, "url", "The URL is malformed.")
+		return rpc.Invalid(apierror.ReasonURLNotValid, "url", "The URL is malformed.")
 	case !strings.EqualFold(u.Scheme, "http") && !strings.EqualFold(u.Scheme, "https"):
-		return rpc.Invalid(kb.ReasonURLNotValid, "url", "The URL must use http or https.")
+		return rpc.Invalid(apierror.ReasonURLNotValid, "url", "The URL must use http or https.")
 	case u.Hostname() == "" || u.Opaque != "":
-		return rpc.Invalid(kb.ReasonURLNotValid, "url", "The URL must include a host.")
+		return rpc.Invalid(apierror.ReasonURLNotValid, "url", "The URL must include a host.")
 	case u.User != nil:
-		return rpc.Invalid(kb.ReasonURLNotValid, "url", "The URL must not contain credentials, because it is stored and shown to other users.")
+		return rpc.Invalid(apierror.ReasonURLNotValid, "url", "The URL must not contain credentials, because it is stored and shown to other users.")
 	}
 	return nil
 }

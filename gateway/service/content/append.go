@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -36,7 +36,7 @@ func (s documents) AppendUpload(ctx context.Context, req *v1.AppendUploadRequest
 	}
 	if len(req.GetData()) > 0 {
 		if n := len(upload.Parts); n > 0 && upload.Parts[n-1].Size < minPartBytes {
-			return nil, rpc.Invalid(kb.ReasonUploadInvalid, "upload_token",
+			return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "upload_token",
 				"Part %d is smaller than %d bytes, so it was the last part. No more parts can be appended.", n, minPartBytes)
 		}
 		if _, err := s.checkSize(ctx, upload.size()+int64(len(req.GetData()))); err != nil {
@@ -56,7 +56,7 @@ func (s documents) AppendUpload(ctx context.Context, req *v1.AppendUploadRequest
 		return nil, err
 	}
 	if len(token) > maxToken {
-		return nil, rpc.Invalid(kb.ReasonUploadInvalid, "data", "The upload has too many parts (%d). Start again with larger parts.", len(upload.Parts))
+		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "data", "The upload has too many parts (%d). Start again with larger parts.", len(upload.Parts))
 	}
 	return &v1.AppendUploadResponse{UploadToken: token, SizeBytes: upload.size()}, nil
 }
@@ -103,7 +103,7 @@ func (r *partsReader) next() error {
 	part := r.parts[0]
 	body, info, err := r.blobs.OpenBlob(r.ctx, r.tenant, part.id())
 	if errors.Is(err, storeapi.ErrNotFound) {
-		return rpc.Invalid(kb.ReasonUploadInvalid, "upload_token", "The upload has expired or was already used. Start a new upload.")
+		return rpc.Invalid(apierror.ReasonUploadInvalid, "upload_token", "The upload has expired or was already used. Start a new upload.")
 	}
 	if err != nil {
 		return err

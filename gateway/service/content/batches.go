@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -15,9 +15,9 @@ func (s documents) createFromFile(ctx context.Context, add addition, name string
 	id := strings.TrimPrefix(name, rpc.FilesPrefix)
 	switch {
 	case add.spec.GetDocumentId() != "" && add.spec.GetDocumentId() != id:
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec.document_id", "A document created from a file takes the file's id. Do not set a different id.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec.document_id", "A document created from a file takes the file's id. Do not set a different id.")
 	case add.spec.GetOrigin() != "":
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec.origin", "A document created from a file cannot be added with an origin.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec.origin", "A document created from a file cannot be added with an origin.")
 	}
 	add.spec.DocumentId = id
 	result, err := s.send(ctx, add, &nodev1.SourceRef{File: id})
@@ -69,7 +69,7 @@ func (s documents) BatchChangeDocuments(ctx context.Context, req *v1.BatchChange
 	// Here the action tells whether the call adds to the store, and not the method's name.
 	frees := req.GetAction() == v1.DocumentAction_DOCUMENT_ACTION_DELETE || req.GetAction() == v1.DocumentAction_DOCUMENT_ACTION_CANCEL
 	if !frees && s.Full() {
-		return nil, kb.StoreFullError()
+		return nil, apierror.StoreFullError()
 	}
 	key := rpc.TakeRequestID(&req.RequestId)
 	req.Parent = full
@@ -80,11 +80,11 @@ func (s documents) BatchChangeDocuments(ctx context.Context, req *v1.BatchChange
 // checkBatchChange rejects an ambiguous selection: an empty list must not mean all documents.
 func checkBatchChange(owner string, req *v1.BatchChangeDocumentsRequest) error {
 	if (len(req.GetNames()) > 0) == (req.GetFilter() != nil) {
-		return rpc.Invalid(kb.ReasonRequestInvalid, "names", "Set either names or filter. An empty filter matches all documents.")
+		return rpc.Invalid(apierror.ReasonRequestInvalid, "names", "Set either names or filter. An empty filter matches all documents.")
 	}
 	edits := len(req.GetSetMetadata())+len(req.GetRemoveMetadata()) > 0
 	if edits != (req.GetAction() == v1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA) {
-		return rpc.Invalid(kb.ReasonRequestInvalid, "action", "EDIT_METADATA requires set_metadata or remove_metadata. Other actions do not accept these fields.")
+		return rpc.Invalid(apierror.ReasonRequestInvalid, "action", "EDIT_METADATA requires set_metadata or remove_metadata. Other actions do not accept these fields.")
 	}
 	if err := allDocumentsOf(owner, "names", req.GetNames()); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -26,7 +26,7 @@ func normalizeParent(parent *string, c *v1.Connector) (id string, err error) {
 	}
 	owner, err := childOwner("connector", "connector.name", c.GetName())
 	if err == nil && owner != id {
-		err = rpc.Invalid(kb.ReasonRequestInvalid, "connector.name", "The connector must belong to the knowledge base in parent.")
+		err = rpc.Invalid(apierror.ReasonRequestInvalid, "connector.name", "The connector must belong to the knowledge base in parent.")
 	}
 	return id, err
 }
@@ -104,7 +104,7 @@ func childOwner(kind, field, name string) (string, error) {
 	rest, ok := strings.CutPrefix(name, rpc.KnowledgeBasesPrefix)
 	owner, id, found := strings.Cut(rest, "/"+kind+"s/")
 	if !ok || !found || !rpc.ValidKnowledgeBase(id) || !rpc.ValidKnowledgeBase(owner) {
-		return "", rpc.Invalid(kb.ReasonRequestInvalid, field, "A %[1]s name must have the form knowledgeBases/{knowledge base}/%[1]ss/{%[1]s}.", kind)
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, field, "A %[1]s name must have the form knowledgeBases/{knowledge base}/%[1]ss/{%[1]s}.", kind)
 	}
 	return owner, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -71,7 +72,7 @@ func (s documents) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDelete
 func allDocumentsOf(id, field string, names []string) error {
 	for _, name := range names {
 		if owner, err := rpc.DocumentOwner(field, name); err != nil || owner != id {
-			return rpc.Invalid(kb.ReasonRequestInvalid, field, "%.256q is not a document in knowledgeBases/%s.", name, id)
+			return rpc.Invalid(apierror.ReasonRequestInvalid, field, "%.256q is not a document in knowledgeBases/%s.", name, id)
 		}
 	}
 	return nil

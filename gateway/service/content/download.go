@@ -7,7 +7,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -40,7 +40,7 @@ func (s documents) DownloadDocument(ctx context.Context, req *v1.DownloadDocumen
 		})
 	}
 	if errors.Is(err, storeapi.ErrNotFound) {
-		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "The document was replaced or deleted during the request.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState, "The document was replaced or deleted during the request.")
 	}
 	return err
 }

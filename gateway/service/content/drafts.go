@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -25,7 +25,7 @@ func draftOwner(field, name string) (string, error) {
 	owner, draft, found := strings.Cut(rest, "/drafts/")
 	id, _, _ := strings.Cut(draft, "/")
 	if !ok || !found || !rpc.ValidKnowledgeBase(id) || !rpc.ValidKnowledgeBase(owner) {
-		return "", rpc.Invalid(kb.ReasonRequestInvalid, field, "A draft name must have the form knowledgeBases/{knowledge base}/drafts/{draft}.")
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, field, "A draft name must have the form knowledgeBases/{knowledge base}/drafts/{draft}.")
 	}
 	return owner, nil
 }
@@ -66,7 +66,7 @@ func (s drafts) AddDraftSource(ctx context.Context, req *v1.AddDraftSourceReques
 		return nil, err
 	}
 	if add.owner != owner {
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec.knowledge_base", "The draft belongs to a different knowledge base.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec.knowledge_base", "The draft belongs to a different knowledge base.")
 	}
 	source, parts, err := s.draftSource(ctx, req)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s drafts) draftSource(ctx context.Context, req *v1.AddDraftSourceRequest) 
 		defer func() { _ = r.Close() }()
 		body, parts = r, upload.ids()
 	default:
-		return nil, nil, rpc.Invalid(kb.ReasonRequestInvalid, "source", "A source is required.")
+		return nil, nil, rpc.Invalid(apierror.ReasonRequestInvalid, "source", "A source is required.")
 	}
 	blob, err := s.StoreBlob(ctx, body)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -38,7 +38,7 @@ func fileProto(f tenant.File) *v1.File {
 // CreateFile implements the service.
 func (s Files) CreateFile(ctx context.Context, req *v1.CreateFileRequest) (*v1.CreateFileResponse, error) {
 	if len(req.GetUploadTokens()) > 0 && len(req.GetData()) > 0 {
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "data", "Set either inline bytes or uploads for a file, not both.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "data", "Set either inline bytes or uploads for a file, not both.")
 	}
 	if len(req.GetUploadTokens()) == 0 {
 		blob, err := s.StoreBlob(ctx, strings.NewReader(string(req.GetData())))
@@ -87,7 +87,7 @@ func (s Files) UploadFile(ctx context.Context, stream granaryv1connect.FileServi
 		msg, err := stream.Receive()
 		if err == nil && msg.GetSpec() != nil {
 			if spec != nil {
-				return nil, rpc.Invalid(kb.ReasonUploadInvalid, "spec", "An upload must have exactly one spec message. All other messages must be data.")
+				return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec", "An upload must have exactly one spec message. All other messages must be data.")
 			}
 			spec = msg.GetSpec()
 		}
@@ -98,7 +98,7 @@ func (s Files) UploadFile(ctx context.Context, stream granaryv1connect.FileServi
 	}
 	if spec == nil {
 		s.DeleteBlobs(ctx, blob.ID)
-		return nil, rpc.Invalid(kb.ReasonUploadInvalid, "spec", "The upload ended without a spec message.")
+		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec", "The upload ended without a spec message.")
 	}
 	f, err := s.keep(ctx, spec, blob)
 	return &v1.UploadFileResponse{File: f}, err

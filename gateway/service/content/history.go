@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -31,7 +32,7 @@ func (s knowledgeBases) RestoreKnowledgeBase(ctx context.Context, req *v1.Restor
 	erased, err := s.erasedSince(ctx, req, out.GetPreviousRevision())
 	switch {
 	case err != nil && !req.GetValidateOnly():
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonInDoubt,
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt,
 			"The restore was committed, but the documents erased since that revision could not be listed. Retry the request.").After(time.Second)
 	case err != nil:
 		return nil, err

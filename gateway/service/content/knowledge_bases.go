@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -73,7 +73,7 @@ func (s knowledgeBases) fill(ctx context.Context, list *v1.ListKnowledgeBasesRes
 			defer func() { <-free }()
 			c := *caller.FromContext(ctx) // each goroutine needs its own copy
 			got, err := s.GetKnowledgeBase(caller.WithCall(ctx, &c), &v1.GetKnowledgeBaseRequest{Name: entry.GetName()})
-			if all[i] = got.GetKnowledgeBase(); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+			if all[i] = got.GetKnowledgeBase(); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 				errs[i] = err
 			}
 		})

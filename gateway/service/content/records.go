@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -69,7 +70,7 @@ func admitEach[T any](items []T, admit func(T) error) ([]*v1.RecordResult, error
 	results := make([]*v1.RecordResult, len(items))
 	for i, item := range items {
 		err := admit(item)
-		if e, ok := errors.AsType[*kb.Error](err); ok {
+		if e, ok := errors.AsType[*apierror.Error](err); ok {
 			results[i] = &v1.RecordResult{Outcome: v1.RecordOutcome_RECORD_OUTCOME_FAILED, Reason: e.Reason, Message: e.Message}
 		} else if err != nil {
 			return nil, err

@@ -6,6 +6,7 @@ import (
 	"unicode"
 
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -26,15 +27,15 @@ func (s documents) checkRecord(r *v1.Record) (*v1.ChunkList, error) {
 	}
 	switch hasVector := len(r.GetVector()) > 0; {
 	case r.GetChunks() != nil && (r.GetText() != "" || hasVector):
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "chunks", "A record with chunks cannot also have a text or a vector.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "chunks", "A record with chunks cannot also have a text or a vector.")
 	case r.GetChunks() != nil:
 		return r.GetChunks(), nil
 	case strings.TrimSpace(r.GetText()) == "":
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "text", "The record has no text.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "text", "The record has no text.")
 	case !hasVector:
 		return nil, nil
 	case len(r.GetText()) > maxChunkBytes:
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "text", "A text with a vector is one chunk of at most %d bytes, but this one has %d.", maxChunkBytes, len(r.GetText()))
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "text", "A text with a vector is one chunk of at most %d bytes, but this one has %d.", maxChunkBytes, len(r.GetText()))
 	}
 	return &v1.ChunkList{Chunks: []*v1.SourceChunk{{Text: r.GetText(), Vector: r.GetVector()}}}, kb.CheckVector("vector", r.GetVector())
 }

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // maxResumeToken is the maximum length of the request's field.
@@ -35,8 +35,8 @@ func (r resumePoint) token() (string, error) {
 	}
 }
 
-func resumeInvalid() *kb.Error {
-	return rpc.Invalid(kb.ReasonResumeTokenInvalid, "resume_token",
+func resumeInvalid() *apierror.Error {
+	return rpc.Invalid(apierror.ReasonResumeTokenInvalid, "resume_token",
 		"The resume token is invalid for this knowledge base. Start again without a token, or set from_start.")
 }
 

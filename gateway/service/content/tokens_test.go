@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 )
@@ -30,7 +30,7 @@ func TestTheLargestUploadsTokenFitsItsField(t *testing.T) {
 	if err != nil || back.size() != settings.DefaultFileBytes || back.ids()[7] != u.Parts[7].id() {
 		t.Errorf("%v", err)
 	}
-	if _, err := s.open(p, token, now.Add(uploadTTL+time.Second)); !kb.Is(err, kb.ReasonUploadInvalid) {
+	if _, err := s.open(p, token, now.Add(uploadTTL+time.Second)); !apierror.Is(err, apierror.ReasonUploadInvalid) {
 		t.Errorf("a day later: %v", err)
 	}
 	for _, id := range []string{uuid.NewString(), "not-a-uuid", strings.ToUpper(uuid.NewString()), strings.Repeat("a", 22) + "x"} {
@@ -54,7 +54,7 @@ func TestResumeTokens(t *testing.T) {
 		t.Errorf("%d bytes, %v", len(token), err)
 	}
 	for _, bad := range []string{"", "!", "e30", "bnVsbA", "eyJ1IjoieCIsInIiOi0xfQ", token[:20], token + "="} {
-		if _, err := parseResumeToken(bad); !kb.Is(err, kb.ReasonResumeTokenInvalid) {
+		if _, err := parseResumeToken(bad); !apierror.Is(err, apierror.ReasonResumeTokenInvalid) {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}

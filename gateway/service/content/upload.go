@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -22,13 +22,13 @@ func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.D
 	rpc.ConnectionOf(ctx).Reading()
 	first, err := stream.Receive()
 	if errors.Is(err, io.EOF) {
-		return nil, rpc.Invalid(kb.ReasonUploadInvalid, "spec", "The upload ended before its first message, which must be the spec.")
+		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec", "The upload ended before its first message, which must be the spec.")
 	}
 	if err != nil {
 		return nil, err
 	}
 	if first.GetSpec() == nil {
-		return nil, rpc.Invalid(kb.ReasonUploadInvalid, "spec", "The first message of an upload must be a spec, not data.")
+		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec", "The first message of an upload must be a spec, not data.")
 	}
 	add, err := s.newAddition(ctx, "spec.knowledge_base", first.GetSpec())
 	if err != nil {
@@ -37,7 +37,7 @@ func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.D
 	blob, err := s.receive(ctx, func() ([]byte, error) {
 		msg, err := stream.Receive()
 		if err == nil && msg.GetSpec() != nil {
-			err = rpc.Invalid(kb.ReasonUploadInvalid, "spec", "Only the first message of an upload can be a spec.")
+			err = rpc.Invalid(apierror.ReasonUploadInvalid, "spec", "Only the first message of an upload can be a spec.")
 		}
 		return msg.GetData(), err
 	}, s.newQuotaCheck(add).check)
@@ -98,7 +98,7 @@ func (s documents) checkSize(ctx context.Context, size int64) (int64, error) {
 		most = s.SizeLimit(reply.GetTenant().GetLimits())
 	}
 	if size > most {
-		return 0, rpc.Invalid(kb.ReasonUploadTooLarge, "data", "The document exceeds the size limit of %d bytes.", most).With("max_bytes", strconv.FormatInt(most, 10))
+		return 0, rpc.Invalid(apierror.ReasonUploadTooLarge, "data", "The document exceeds the size limit of %d bytes.", most).With("max_bytes", strconv.FormatInt(most, 10))
 	}
 	return most, nil
 }

@@ -12,7 +12,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
@@ -89,7 +89,7 @@ func (s uploadSealer) seal(t uploadToken) (string, error) {
 
 // open verifies a token of p. Forged, foreign and corrupt tokens get the same error.
 func (s uploadSealer) open(p caller.Principal, token string, now time.Time) (uploadToken, error) {
-	notValid := rpc.Invalid(kb.ReasonUploadInvalid, "upload_token", "The upload token is not valid.")
+	notValid := rpc.Invalid(apierror.ReasonUploadInvalid, "upload_token", "The upload token is not valid.")
 	body, sum, ok := strings.Cut(token, ".")
 	if !ok {
 		return uploadToken{}, notValid
@@ -107,7 +107,7 @@ func (s uploadSealer) open(p caller.Principal, token string, now time.Time) (upl
 		return uploadToken{}, notValid
 	}
 	if now.Unix() >= t.Expires {
-		return uploadToken{}, rpc.Invalid(kb.ReasonUploadInvalid, "upload_token", "The upload expired after 24 hours. Start a new upload.")
+		return uploadToken{}, rpc.Invalid(apierror.ReasonUploadInvalid, "upload_token", "The upload expired after 24 hours. Start a new upload.")
 	}
 	return t, nil
 }

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -191,7 +191,7 @@ func (w *watcher) admit(r *nodev1.ReadEventsResult) error {
 	case w.resumed && (r.GetUid() != w.at.UID || w.at.Revision > r.GetRevision()):
 		return resumeInvalid()
 	case w.started && r.GetUid() != w.at.UID:
-		return kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "The watched knowledge base was deleted.")
+		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "The watched knowledge base was deleted.")
 	}
 	w.resumed, w.at.UID = false, r.GetUid()
 	if w.at.Revision < 0 { // start at the current revision

@@ -11,7 +11,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -34,7 +34,7 @@ type backups struct{ operations }
 
 func (s backups) check() error {
 	if s.cfg.Backups == nil {
-		return kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Backups are not enabled on this server.")
+		return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Backups are not enabled on this server.")
 	}
 	return nil
 }
@@ -88,9 +88,9 @@ func (s backups) RestoreBackup(ctx context.Context, stream granaryv1connect.Back
 	spec := first.GetSpec()
 	switch {
 	case spec == nil && first.GetReplay() == nil:
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec", "The first message of a restore must be a spec, not data.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec", "The first message of a restore must be a spec, not data.")
 	case spec.GetKnowledgeBase() != "" && spec.GetSourceKnowledgeBase() == "":
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec.knowledge_base", "knowledge_base requires source_knowledge_base.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec.knowledge_base", "knowledge_base requires source_knowledge_base.")
 	}
 	h, err := caller.NewOperatorHeader(ctx, cmp.Or(spec.GetTenant(), spec.GetSourceTenant()), "")
 	if err = cmp.Or(err, s.check()); err != nil {
@@ -112,7 +112,7 @@ func receiveBackup(ctx context.Context, stream granaryv1connect.BackupServiceRes
 		case errors.Is(err, io.EOF):
 			rpc.ConnectionOf(ctx).Streaming() // the restore itself may take long
 		case msg.GetSpec() != nil || msg.GetReplay() != nil:
-			err = rpc.Invalid(kb.ReasonRequestInvalid, "spec", "Only the first message of a restore can be a spec.")
+			err = rpc.Invalid(apierror.ReasonRequestInvalid, "spec", "Only the first message of a restore can be a spec.")
 		}
 		return msg.GetData(), err
 	}}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -24,7 +24,7 @@ type bucket struct{ operations }
 
 func (s bucket) check() error {
 	if s.cfg.Bucket == nil {
-		return kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server cannot use a bucket.")
+		return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "This server cannot use a bucket.")
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Cluster lets operators view and manage the cluster. Errors are *kb.Error, a context's or storeapi.ErrUnavailable, with
+// Cluster lets operators view and manage the cluster. Errors are *apierror.Error, a context's or storeapi.ErrUnavailable, with
 // the reasons of granary/v1/cluster.proto. Arguments are ids; those of nodes omit the boot id.
 type Cluster interface {
 	Overview

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Keys lets operators manage the encryption keys. Errors are *kb.Error, a context's or storeapi.ErrUnavailable, with the
+// Keys lets operators manage the encryption keys. Errors are *apierror.Error, a context's or storeapi.ErrUnavailable, with the
 // reasons of granary/v1/encryption.proto. No method returns key material.
 type Keys interface {
 	// List lists up to limit tenants' keys after a position, "" from the start. next
@@ -29,7 +29,7 @@ type encryption struct{ operations }
 
 func (s encryption) keys() (Keys, error) {
 	if s.cfg.Keys == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Encryption is not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Encryption is not enabled on this server.")
 	}
 	return s.cfg.Keys, nil
 }

@@ -11,7 +11,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -22,7 +22,7 @@ type operations struct{ *base }
 // cluster returns the Cluster, or an error in single-node mode.
 func (s operations) cluster() (Cluster, error) {
 	if s.cfg.Cluster == nil {
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonClusterSingleNode,
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonClusterSingleNode,
 			"This server is not part of a cluster.")
 	}
 	return s.cfg.Cluster, nil
@@ -160,7 +160,7 @@ func (s operations) GetScalingPlan(ctx context.Context, req *v1.GetScalingPlanRe
 	seen := make(map[v1.ScalingGroup]bool)
 	for _, z := range req.GetSizes() {
 		if seen[z.GetGroup()] {
-			return nil, rpc.Invalid(kb.ReasonRequestInvalid, "sizes", "A group is listed twice. List each group only once.")
+			return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "sizes", "A group is listed twice. List each group only once.")
 		}
 		seen[z.GetGroup()] = true
 	}

@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/ctxtime"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -32,7 +33,7 @@ func (s tenantAdmin) ask(ctx context.Context, name string, msg *nodev1.TenantCal
 func (s tenantAdmin) askAny(ctx context.Context, name string, msg *nodev1.TenantCall, key string) (*nodev1.TenantReply, error) {
 	id := strings.TrimPrefix(name, rpc.TenantsPrefix)
 	if !rpc.ValidTenant(id) {
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "name", "%q is not a valid tenant name.", name)
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "name", "%q is not a valid tenant name.", name)
 	}
 	h, err := caller.NewOperatorHeader(ctx, id, key)
 	if err != nil {
@@ -61,14 +62,14 @@ func (s tenantAdmin) onboard(ctx context.Context, req *v1.CreateTenantRequest) (
 		OnboardTenant: &nodev1.OnboardTenant{Request: req, KeyId: k.ID, KeyMac: k.MAC(s.cfg.KeyPepper)}}}, rpc.TakeRequestID(&req.RequestId))
 	created := reply.GetOnboarded()
 	switch name := created.GetAdminKey().GetName(); {
-	case kb.Is(err, kb.ReasonUnknownOperation): // the tenant is on an older node
+	case apierror.Is(err, apierror.ReasonUnknownOperation): // the tenant is on an older node
 		return nil, kb.UpgradeUnfinished()
 	case err != nil:
 		return nil, err
 	case created == nil:
 		return nil, rpc.ErrReply
 	case name != rpc.ApiKeysPrefix+k.ID:
-		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonKeyExists, "This request already created the tenant and its admin key. The key is returned "+
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonKeyExists, "This request already created the tenant and its admin key. The key is returned "+
 			"only once: if you lost it, delete the tenant with undelete_for 0s and create it again with a new request id.").With("api_key", name)
 	}
 	return &v1.CreateTenantResponse{Tenant: created.GetTenant(), AdminKey: created.GetAdminKey(), AdminKeySecret: k.Reveal()}, nil
@@ -163,7 +164,7 @@ func (s tenantAdmin) ListTenants(ctx context.Context, req *v1.ListTenantsRequest
 	for _, id := range ids {
 		t, err := s.ask(ctx, id, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DescribeTenant{DescribeTenant: &v1.DescribeTenantRequest{Name: id}}}, "")
 		switch {
-		case kb.Is(err, kb.ReasonTenantNotFound):
+		case apierror.Is(err, apierror.ReasonTenantNotFound):
 		case err != nil:
 			return nil, err
 		default:

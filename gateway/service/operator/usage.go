@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -24,7 +24,7 @@ const reportDays = 30
 // GetUsageReport implements the service.
 func (s operations) GetUsageReport(ctx context.Context, req *v1.GetUsageReportRequest) (*v1.GetUsageReportResponse, error) {
 	if s.cfg.Usage == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Usage reporting is not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Usage reporting is not enabled on this server.")
 	}
 	days := int(req.GetDays())
 	if days == 0 {

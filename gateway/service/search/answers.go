@@ -6,14 +6,14 @@ import (
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 // Answerer is the LLM. Each method adds the tokens that it used to a [TokenUsage], also if it fails. An error of a
-// callback is returned as it is; others are a *kb.Error, or the context's.
+// callback is returned as it is; others are a *apierror.Error, or the context's.
 type Answerer interface {
 	// Budget returns how much text the LLM reads.
 	Budget() evidence.Budget
@@ -74,7 +74,7 @@ func (s answers) noAnswers(ctx context.Context, id string) error {
 	if _, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &v1.GetKnowledgeBaseRequest{Name: id}}}, ""); err != nil {
 		return err
 	}
-	return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAnswersNotConfigured,
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAnswersNotConfigured,
 		"No LLM is configured, so this server cannot generate answers. Ask an operator to set answers.provider and answers.model, or use Search to retrieve passages.").
 		With("setting", "answers.provider")
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 const (
@@ -76,7 +76,7 @@ func (q *answerQueue) await(ctx context.Context, t *ticket, report func(int) err
 }
 
 func (q *answerQueue) busyError(why string) error {
-	return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "Too many answers are being written, and %s. Retry later.", why).
+	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonAnswersBusy, "Too many answers are being written, and %s. Retry later.", why).
 		With("limit", strconv.Itoa(q.slots)).After(time.Second)
 }
 

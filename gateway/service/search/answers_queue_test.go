@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 func TestQuestionsWaitInOrderAndNoVisitorTakesAllSlots_M5(t *testing.T) {
@@ -47,7 +47,7 @@ func TestQuestionsWaitInOrderAndNoVisitorTakesAllSlots_M5(t *testing.T) {
 		}
 		for user, want := range map[string]time.Duration{"ada": 0, "bob": silentWait} {
 			start := time.Now()
-			if _, err := q.acquire(t.Context(), "acme", user, nil); !kb.Is(err, kb.ReasonAnswersBusy) || time.Since(start) != want {
+			if _, err := q.acquire(t.Context(), "acme", user, nil); !apierror.Is(err, apierror.ReasonAnswersBusy) || time.Since(start) != want {
 				t.Errorf("%s: %v after %s", user, err, time.Since(start))
 			}
 		}

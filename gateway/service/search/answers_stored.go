@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/answertext"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -71,7 +71,7 @@ func conversationKey(ctx context.Context, user *v1.EndUser, id string) (key, for
 }
 
 func answerNotFound() error {
-	return kb.Errorf(kb.CodeNotFound, kb.ReasonAnswerNotFound,
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonAnswerNotFound,
 		"The answer was not found. Answers are kept for 72 hours, only if store is set, and only for their caller. To continue, send the earlier turns instead.")
 }
 
@@ -95,7 +95,7 @@ func (s answers) readConversation(ctx context.Context, asUser *v1.EndUser, id st
 		return nil, "", answerNotFound()
 	case err != nil:
 		s.Log.WarnContext(ctx, "failed to read a conversation", "error", err)
-		return nil, "", kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The stored answer cannot be read at the moment. Retry later.")
+		return nil, "", apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The stored answer cannot be read at the moment. Retry later.")
 	}
 	return turns, key, nil
 }
@@ -155,7 +155,7 @@ func (s answers) dropUnreadableAnswers(ctx context.Context, turns []storedTurn, 
 // readableDocument returns a document, or nil if it is gone or hidden.
 func (s answers) readableDocument(ctx context.Context, name string, asUser *v1.EndUser) (*v1.Document, error) {
 	reply, err := toolAPI{s.base, asUser}.GetDocument(ctx, &v1.GetDocumentRequest{Name: name})
-	if kb.Is(err, kb.ReasonDocumentNotFound) || kb.Is(err, kb.ReasonKnowledgeBaseNotFound) || kb.Is(err, kb.ReasonPermission) || kb.Is(err, kb.ReasonAllDocumentsRequired) {
+	if apierror.Is(err, apierror.ReasonDocumentNotFound) || apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) || apierror.Is(err, apierror.ReasonPermission) || apierror.Is(err, apierror.ReasonAllDocumentsRequired) {
 		return nil, nil
 	}
 	return reply.GetDocument(), err

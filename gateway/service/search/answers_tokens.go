@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -24,7 +24,7 @@ const chargeTimeout = 10 * time.Second
 func (s answers) admitTokens(ctx context.Context) (*TokenUsage, error) {
 	quota, err := s.addTokens(ctx, 0)
 	if quota != nil && quota.GetRemaining() <= 0 {
-		err = kb.Errorf(kb.CodeResourceExhausted, kb.ReasonLLMTokenLimit, "The daily limit of %d LLM tokens is reached. It resets at midnight UTC.", quota.GetLimit()).
+		err = apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonLLMTokenLimit, "The daily limit of %d LLM tokens is reached. It resets at midnight UTC.", quota.GetLimit()).
 			With("limit", fmt.Sprint(quota.GetLimit())).After(time.Until(quota.GetResetTime().AsTime()))
 	}
 	return &TokenUsage{Allowance: quota.GetRemaining()}, err
@@ -45,7 +45,7 @@ func (s answers) addTokens(ctx context.Context, n int64) (*v1.Quota, error) {
 	defer cancel()
 	reply, err := s.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ChargeLlmTokens{ChargeLlmTokens: &nodev1.ChargeLlmTokens{Tokens: n}}},
 		caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
-	if kb.Is(err, kb.ReasonUnknownOperation) {
+	if apierror.Is(err, apierror.ReasonUnknownOperation) {
 		return nil, nil
 	}
 	return reply.GetLlmTokens(), err

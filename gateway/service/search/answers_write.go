@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/evidence"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -21,7 +21,7 @@ func (s answers) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.A
 	}
 	if p := caller.FromContext(ctx).Principal; p.Scoped && !p.Claims.GetScope().GetResearch() {
 		if req.GetResearch() {
-			return kb.Errorf(kb.CodePermissionDenied, kb.ReasonResearchNotAllowed, "This credential does not allow research mode. Use a scoped token that was created with research.")
+			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonResearchNotAllowed, "This credential does not allow research mode. Use a scoped token that was created with research.")
 		}
 		req.Research = new(false)
 	}
@@ -91,7 +91,7 @@ func (s answers) research(ctx context.Context, req *v1.AskRequest, e *evidence.E
 	if err != nil {
 		return 0, err
 	}
-	if err = s.cfg.Answers.Research(ctx, req, r, used); kb.Is(err, kb.ReasonCallLimit) {
+	if err = s.cfg.Answers.Research(ctx, req, r, used); apierror.Is(err, apierror.ReasonCallLimit) {
 		e.Gaps, err = append(e.Gaps, "Research stopped at the rate limit of API calls, so the answer may be incomplete."), nil
 	}
 	return r.Steps, cmp.Or(err, s.Auth.Reauthenticate(ctx))

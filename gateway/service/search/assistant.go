@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -17,9 +17,9 @@ import (
 func (s answers) applyAssistant(ctx context.Context, req *v1.AskRequest) (readable bool, err error) {
 	switch p := caller.FromContext(ctx).Principal; {
 	case !p.MayChat():
-		return false, kb.Errorf(kb.CodePermissionDenied, kb.ReasonChatDisabled, "Chat is off for this public key. An admin can set a budget with: granary key update %s --answers-per-day N", p.KeyID)
+		return false, apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonChatDisabled, "Chat is off for this public key. An admin can set a budget with: granary key update %s --answers-per-day N", p.KeyID)
 	case req.GetInstructions() != "" && p.Scoped && !p.Claims.GetScope().GetAllowInstructions():
-		return false, kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "Replacing the assistant's instructions requires a scoped token with allow_instructions, or an API key.")
+		return false, apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "Replacing the assistant's instructions requires a scoped token with allow_instructions, or an API key.")
 	case p.Public != nil:
 		req.Style = "" // not an error, since chat front ends always send a system message
 	}

@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -30,9 +30,9 @@ func normalizeTargets(req *v1.SearchRequest) (first string, err error) {
 		first, req.KnowledgeBase, err = rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
 		return first, err
 	case req.GetKnowledgeBase() != "":
-		return "", rpc.Invalid(kb.ReasonRequestInvalid, "knowledge_bases", "Set either knowledge_base or knowledge_bases, not both.")
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "knowledge_bases", "Set either knowledge_base or knowledge_bases, not both.")
 	case req.GetMinRevision() != 0 || req.GetAsOfRevision() != 0 || req.GetGeneration() != 0:
-		return "", rpc.Invalid(kb.ReasonRequestInvalid, "knowledge_bases",
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "knowledge_bases",
 			"min_revision, as_of_revision and generation apply to one knowledge base. With several, set min_revision on each of them.")
 	}
 	var ids []string
@@ -43,7 +43,7 @@ func normalizeTargets(req *v1.SearchRequest) (first string, err error) {
 			return "", err
 		}
 		if slices.Contains(ids, id) {
-			return "", rpc.Invalid(kb.ReasonRequestInvalid, field, "The knowledge base %q is listed twice.", id)
+			return "", rpc.Invalid(apierror.ReasonRequestInvalid, field, "The knowledge base %q is listed twice.", id)
 		}
 		ids, t.KnowledgeBase = append(ids, id), full
 	}
@@ -58,14 +58,14 @@ func usesNewRanking(req *v1.SearchRequest) bool {
 // searchMany hands a search to the [MultiSearcher].
 func (s searches) searchMany(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
 	if s.cfg.MultiSearcher == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server cannot page a search, or search several knowledge bases.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "This server cannot page a search, or search several knowledge bases.")
 	}
 	if err := s.Auth.Reauthenticate(ctx); err != nil {
 		return nil, err
 	}
 	var mu sync.Mutex
 	shared, original := caller.FromContext(ctx), *caller.FromContext(ctx)
-	shared.FailedTargets = make(map[string]*kb.Error)
+	shared.FailedTargets = make(map[string]*apierror.Error)
 	return s.cfg.MultiSearcher.Search(ctx, req, func(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 		own := original // a call is not safe for concurrent use
 		ctx = caller.WithCall(ctx, &own)

@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -42,7 +43,7 @@ func (s qualities) TestAnswers(ctx context.Context, req *v1.TestAnswersRequest, 
 	run.HitRate, run.FirstHitRate, run.MeanRank, run.MeanReciprocalRank = score.HitRate, score.FirstHitRate, score.MeanRank, score.MeanReciprocalRank
 	if len(req.GetQuestions()) == 0 {
 		recorded, err := s.recordRun(ctx, &v1.CreateTestRunRequest{KnowledgeBase: req.GetKnowledgeBase(), Retrieval: req.GetRetrieval(), Label: req.GetLabel()}, run)
-		if err != nil && !kb.Is(err, kb.ReasonUpgradeUnfinished) {
+		if err != nil && !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 			return err
 		}
 		if recorded.GetAnswers() != nil { // during an upgrade they cannot be stored, but the caller has paid for them

@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -42,7 +43,7 @@ func (s qualities) testSet(ctx context.Context, base string, given []*v1.TestQue
 	case len(given) > 0:
 		return &v1.ListTestQuestionsResponse{Questions: given, Revision: set.GetRevision()}, nil
 	case len(set.GetQuestions()) == 0:
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonTestSetEmpty, "The knowledge base has no test questions; add some first.")
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonTestSetEmpty, "The knowledge base has no test questions; add some first.")
 	}
 	return set, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -50,7 +51,7 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 		return nil, err
 	}
 	if name := reply.GetKey().GetName(); name != rpc.ApiKeysPrefix+k.ID { // a retry, which returns the first request's key
-		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonKeyExists,
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonKeyExists,
 			"This request already created API key %s. The key is returned only once: if you lost it, revoke the key and create a new one.",
 			strings.TrimPrefix(name, rpc.ApiKeysPrefix)).With("api_key", name)
 	}
@@ -79,7 +80,7 @@ func (s access) RevokeApiKey(ctx context.Context, req *v1.RevokeApiKeyRequest) (
 func (s access) SetRoleBinding(ctx context.Context, req *v1.SetRoleBindingRequest) (*v1.SetRoleBindingResponse, error) {
 	b := req.GetBinding()
 	if !caller.ValidSubject(b.GetSubject()) || caller.IsReserved(b.GetSubject()) {
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "binding.subject", "The subject is invalid or reserved.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "binding.subject", "The subject is invalid or reserved.")
 	}
 	if _, err := s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: b}}, req.GetRequestId()); err != nil {
 		return nil, err

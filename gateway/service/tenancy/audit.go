@@ -13,8 +13,8 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/auditchain"
-	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -46,7 +46,7 @@ type auditLogs struct{ *base }
 
 func (s auditLogs) trail() (Trail, error) {
 	if s.cfg.Trail == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "The audit log is not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "The audit log is not enabled on this server.")
 	}
 	return s.cfg.Trail, nil
 }
@@ -88,7 +88,7 @@ func (s auditLogs) list(ctx context.Context, tenant string, f *v1.AuditFilter, s
 	}
 	rows, err := t.Accesses(ctx, q)
 	if errors.Is(err, storeapi.ErrChain) {
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAuditBroken, "Audit records in this time range were modified and cannot be read. Run granary audit verify.")
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAuditBroken, "Audit records in this time range were modified and cannot be read. Run granary audit verify.")
 	}
 	if err != nil {
 		return nil, err
@@ -149,11 +149,11 @@ func (s auditLogs) checkpoint(ctx context.Context, tenant string, refresh bool) 
 	c, ok, err := t.Checkpoint(ctx, tenant, refresh)
 	switch {
 	case errors.Is(err, storeapi.ErrChain):
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAuditBroken, "The audit log does not match its last checkpoint, so it was not signed. Run granary audit verify.")
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAuditBroken, "The audit log does not match its last checkpoint, so it was not signed. Run granary audit verify.")
 	case err != nil:
 		return nil, err
 	case !ok:
-		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonCheckpointNotFound, "No checkpoint exists yet.")
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonCheckpointNotFound, "No checkpoint exists yet.")
 	}
 	keys, err := t.PublicKeys()
 	if err != nil {
@@ -242,7 +242,7 @@ func scopeOf(name string, life *timestamppb.Timestamp) (string, error) {
 	case life == nil:
 		return tenant, nil
 	case !life.IsValid() || tenant == "":
-		return "", rpc.Invalid(kb.ReasonRequestInvalid, "life", "life must be one of the tenant's later_lives (its incarnations after an erasure).")
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "life", "life must be one of the tenant's later_lives (its incarnations after an erasure).")
 	}
 	return storeapi.AuditScope(tenant, life.AsTime()), nil
 }

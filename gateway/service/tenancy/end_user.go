@@ -18,6 +18,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/answertext"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -100,7 +101,7 @@ func (s erasures) eachFeedback(ctx context.Context, user string, visit func(ctx 
 				if found := reply.GetFoundFeedback(); len(found.GetEvents()) > 0 {
 					err = visit(ctx, id, found)
 				}
-				if kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+				if apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 					return nil
 				}
 				return awaitUpgrade(err)
@@ -149,7 +150,7 @@ func (s erasures) askUnkeyed(ctx context.Context, id string, msg *nodev1.Knowled
 
 // awaitUpgrade explains the error of a node that does not know an operation yet.
 func awaitUpgrade(err error) error {
-	if kb.Is(err, kb.ReasonUnknownOperation) {
+	if apierror.Is(err, apierror.ReasonUnknownOperation) {
 		return kb.UpgradeUnfinished()
 	}
 	return err

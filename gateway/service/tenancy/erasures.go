@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -44,8 +45,8 @@ func (s erasures) GetErasureReceipt(ctx context.Context, req *v1.GetErasureRecei
 	return &v1.GetErasureReceiptResponse{Receipt: out}, err
 }
 
-func noReceipt() *kb.Error {
-	return kb.Errorf(kb.CodeNotFound, kb.ReasonReceiptNotFound, "The erasure receipt does not exist, or the erasure is still in progress.")
+func noReceipt() *apierror.Error {
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonReceiptNotFound, "The erasure receipt does not exist, or the erasure is still in progress.")
 }
 
 // ListErasureReceipts implements the service.

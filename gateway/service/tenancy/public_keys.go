@@ -6,7 +6,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -14,7 +14,7 @@ import (
 // CreatePublicKey implements the service.
 func (s access) CreatePublicKey(ctx context.Context, req *v1.CreatePublicKeyRequest) (*v1.CreatePublicKeyResponse, error) {
 	if s.cfg.CheckScopeFilter == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Public keys are not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Public keys are not enabled on this server.")
 	}
 	k, err := s.Auth.NewKey(caller.FromContext(ctx).Principal.Tenant) // only its id is used
 	if err := cmp.Or(err, checkOrigins("limits", req.GetLimits().GetAllowedOrigins()), s.cfg.CheckScopeFilter(req.GetFilter())); err != nil {

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/gateway/origin"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/scopedtoken"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -35,7 +36,7 @@ func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedToken
 		return nil, err
 	}
 	if len(s.cfg.KeyPepper) < caller.MinPepper || s.cfg.CheckScopeFilter == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Scoped tokens are not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Scoped tokens are not enabled on this server.")
 	}
 	if !s.Upgraded() {
 		return nil, kb.UpgradeUnfinished()
@@ -58,7 +59,7 @@ func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedToken
 		return nil, err
 	}
 	if len(token) > maxScopedTokenBytes {
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "scope", "The token would have %d bytes, but the limit is %d. Use fewer groups or a shorter filter.",
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "scope", "The token would have %d bytes, but the limit is %d. Use fewer groups or a shorter filter.",
 			len(token), maxScopedTokenBytes)
 	}
 	if err := s.checkDelegation(ctx, claims); err != nil {
@@ -82,11 +83,11 @@ func (s access) normalizeScope(in *v1.TokenScope) (*v1.TokenScope, error) {
 		}
 	}
 	if out.User != "" && !caller.ValidSubject(out.User) {
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "scope.user", "The user must not contain control or invisible characters.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "scope.user", "The user must not contain control or invisible characters.")
 	}
 	for i, group := range out.Groups {
 		if !caller.ValidSubject(group) {
-			return nil, rpc.Invalid(kb.ReasonRequestInvalid, fmt.Sprintf("scope.groups[%d]", i), "A group must not contain control or invisible characters.")
+			return nil, rpc.Invalid(apierror.ReasonRequestInvalid, fmt.Sprintf("scope.groups[%d]", i), "A group must not contain control or invisible characters.")
 		}
 	}
 	out.AllowInstructions = in.GetAllowInstructions()
@@ -97,7 +98,7 @@ func (s access) normalizeScope(in *v1.TokenScope) (*v1.TokenScope, error) {
 func checkOrigins(path string, patterns []string) error {
 	for i, pattern := range patterns {
 		if err := origin.Check(pattern); err != nil {
-			return rpc.Invalid(kb.ReasonRequestInvalid, fmt.Sprintf("%s.allowed_origins[%d]", path, i), "The origin %v.", err)
+			return rpc.Invalid(apierror.ReasonRequestInvalid, fmt.Sprintf("%s.allowed_origins[%d]", path, i), "The origin %v.", err)
 		}
 	}
 	return nil
@@ -121,7 +122,7 @@ func (s access) checkDelegation(ctx context.Context, claims *nodev1.ScopedTokenC
 			return err
 		}
 		if !tenant.AllowsKB(holder.Grants, tenant.RoleViewer, kb.WorkspaceOr(reply.GetKnowledgeBase().GetWorkspace()), id) {
-			return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "A scoped token acts for any user, so %s cannot create one. "+
+			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "A scoped token acts for any user, so %s cannot create one. "+
 				"It needs the admin role in knowledge base %q, or must be an API key with create_scoped_tokens (granary key create --scoped-tokens).",
 				parent.Subject, id).With("required_role", caller.RoleAdmin)
 		}

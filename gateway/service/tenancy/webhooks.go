@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -39,7 +39,7 @@ func newSalt() []byte {
 // record sends an operation whose result is a webhook.
 func (s webhooks) record(ctx context.Context, msg *nodev1.TenantCall, key string) (*nodev1.WebhookRecord, error) {
 	if s.cfg.WebhookSecrets == nil {
-		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Webhooks are not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Webhooks are not enabled on this server.")
 	}
 	reply, err := s.AskTenant(ctx, msg, key)
 	return rpc.Result(reply.GetWebhook(), err)
@@ -78,7 +78,7 @@ func (s webhooks) ListWebhooks(ctx context.Context, req *v1.ListWebhooksRequest)
 // UpdateWebhook implements the service.
 func (s webhooks) UpdateWebhook(ctx context.Context, req *v1.UpdateWebhookRequest) (*v1.UpdateWebhookResponse, error) {
 	if len(req.GetUpdateMask().GetPaths()) == 0 {
-		return nil, rpc.Invalid(kb.ReasonFieldMaskInvalid, "update_mask", "update_mask must name at least one field.")
+		return nil, rpc.Invalid(apierror.ReasonFieldMaskInvalid, "update_mask", "update_mask must name at least one field.")
 	}
 	key := rpc.TakeRequestID(&req.RequestId)
 	w, err := s.record(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWebhook{UpdateWebhook: req}}, key)
@@ -138,7 +138,7 @@ func (s webhooks) visibleDeliveries(ctx context.Context, list []*v1.WebhookDeliv
 	for owner, ids := range documents {
 		reply, err := s.AskKnowledgeBase(ctx, strings.TrimPrefix(owner, rpc.KnowledgeBasesPrefix), &nodev1.KnowledgeBaseCall{
 			Operation: &nodev1.KnowledgeBaseCall_CheckVisible{CheckVisible: &nodev1.CheckVisible{DocumentIds: ids}}}, "")
-		if err != nil && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+		if err != nil && !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			return nil, err
 		}
 		for _, id := range reply.GetVisible().GetDocumentIds() {

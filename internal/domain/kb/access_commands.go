@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // Rule returns the lists of a named rule, or of an inline rule that a document has.
@@ -14,7 +16,7 @@ func (ac *Access) Rule(id string) (*AccessRule, error) {
 	if ac.CountWithRule(id) > 0 && ac.state.inUse[id].rule.IsInline() {
 		return ac.state.inUse[id].rule, nil
 	}
-	return nil, Errorf(CodeNotFound, ReasonAccessRuleNotFound, "access rule %q does not exist in knowledge base %q", id, ac.owner.id).With("access_rule", id)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonAccessRuleNotFound, "access rule %q does not exist in knowledge base %q", id, ac.owner.id).With("access_rule", id)
 }
 
 // NamedRules returns the named rules whose id sorts after the given one, in order.
@@ -40,11 +42,11 @@ func (ac *Access) SetRule(rule *AccessRule) ([]Event, error) {
 	named := ac.Policy().named
 	switch old := named[rule.ID]; {
 	case rule.IsInline():
-		return nil, InvalidField("rule.id", "is required, and must not start with "+strconv.Quote(inlinePrefix))
+		return nil, apierror.InvalidField("rule.id", "is required, and must not start with "+strconv.Quote(inlinePrefix))
 	case rule.isReference():
-		return nil, InvalidField("rule.allow", "must have at least one list")
+		return nil, apierror.InvalidField("rule.allow", "must have at least one list")
 	case old == nil && len(named) >= MaxNamedRules:
-		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a knowledge base can have at most %d named access rules; inline rules have no such limit", MaxNamedRules)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a knowledge base can have at most %d named access rules; inline rules have no such limit", MaxNamedRules)
 	case old != nil && old.derivedID() == rule.derivedID():
 		return nil, nil
 	}
@@ -57,7 +59,7 @@ func (ac *Access) DeleteRule(id string) ([]Event, error) {
 		return nil, err
 	}
 	if n := ac.CountWithRule(id); n > 0 {
-		return nil, Errorf(CodeFailedPrecondition, ReasonAccessRuleInUse, "%d documents have the access rule %q; give them another rule or delete them first", n, id).
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAccessRuleInUse, "%d documents have the access rule %q; give them another rule or delete them first", n, id).
 			With("access_rule", id)
 	}
 	return []Event{&AccessRuleDeleted{ID: id}}, nil
@@ -73,7 +75,7 @@ func (ac *Access) resolve(rule *AccessRule) (*AccessRule, error) {
 	case rule.isReference():
 		lists, err = ac.Rule(rule.ID)
 	case !rule.IsInline():
-		return nil, InvalidField("access", "must have either the id of a named rule or lists, not both")
+		return nil, apierror.InvalidField("access", "must have either the id of a named rule or lists, not both")
 	}
 	if err := ac.checkNoLockout(lists); err != nil { // first, so that a restricted caller cannot probe for rules
 		return nil, err
@@ -97,13 +99,13 @@ func lockoutError() error {
 }
 
 // AllDocumentsError refuses a caller who lacks the permission to see all documents.
-func AllDocumentsError(why string) *Error {
-	return Errorf(CodePermissionDenied, ReasonAllDocumentsRequired,
+func AllDocumentsError(why string) *apierror.Error {
+	return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonAllDocumentsRequired,
 		"%s; use the admin role, or a key or role binding with the permission to see all documents (--all-documents)", why)
 }
 
 func fileAccessError() error {
-	return InvalidField("access", "cannot apply to a document that is created from a file, because all viewers of the tenant can download the file; "+
+	return apierror.InvalidField("access", "cannot apply to a document that is created from a file, because all viewers of the tenant can download the file; "+
 		"upload the content as a document instead")
 }
 

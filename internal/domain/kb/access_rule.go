@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // Limits of access rules. A rule that exceeds one is refused, never truncated.
@@ -60,13 +62,13 @@ func nobodyRule() *AccessRule {
 // a reference. field is the rule's path in the request.
 func NewAccessRule(field, id string, allow [][]string, deny []string) (*AccessRule, error) {
 	if id != "" && !ValidDocumentID(id) {
-		return nil, InvalidField(field+".id", "is not a valid rule id")
+		return nil, apierror.InvalidField(field+".id", "is not a valid rule id")
 	}
 	if id != "" && len(allow)+len(deny) == 0 {
 		return &AccessRule{ID: id}, nil
 	}
 	if len(allow) == 0 || len(allow) > MaxAllowLists {
-		return nil, InvalidField(field+".allow", fmt.Sprintf("must have 1 to %d lists; to deny only, allow %q", MaxAllowLists, Everyone))
+		return nil, apierror.InvalidField(field+".allow", fmt.Sprintf("must have 1 to %d lists; to deny only, allow %q", MaxAllowLists, Everyone))
 	}
 	r := &AccessRule{ID: id, Deny: sortedSet(deny)}
 	for _, list := range allow {
@@ -84,7 +86,7 @@ func NewAccessRule(field, id string, allow [][]string, deny []string) (*AccessRu
 func (r *AccessRule) validate(field string) error {
 	all := append(slices.Concat(r.Allow...), r.Deny...)
 	if len(all) > MaxRulePrincipals || r.Size() > MaxRuleBytes {
-		return InvalidField(field, fmt.Sprintf("has %d principals of %d bytes, but a rule holds at most %d principals and %d bytes; use groups",
+		return apierror.InvalidField(field, fmt.Sprintf("has %d principals of %d bytes, but a rule holds at most %d principals and %d bytes; use groups",
 			len(all), r.Size(), MaxRulePrincipals, MaxRuleBytes))
 	}
 	return CheckPrincipals(field, slices.DeleteFunc(all, func(p string) bool { return p == Everyone }))
@@ -144,7 +146,7 @@ func CheckPrincipals(field string, principals []string) error {
 	for _, p := range principals {
 		kind, id, _ := strings.Cut(p, ":")
 		if kind += ":"; kind != UserPrefix && kind != GroupPrefix && kind != KeyPrefix || !ValidPrincipalID(id) {
-			return InvalidField(field, fmt.Sprintf("contains %.80q, which is not user:ID, group:ID or key:ID with an id of 1 to %d bytes", p, maxPrincipalID))
+			return apierror.InvalidField(field, fmt.Sprintf("contains %.80q, which is not user:ID, group:ID or key:ID with an id of 1 to %d bytes", p, maxPrincipalID))
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 )
 
@@ -57,7 +58,7 @@ func TestInvalidRulesAreRefusedWhole_M1(t *testing.T) {
 		"too many": {many(MaxRulePrincipals, 4), {"group:a"}}, "too long": {many(2000, 200)}, "no list": nil, "too many lists": make([][]string, MaxAllowLists+1),
 		"no prefix": {{"u17"}}, "no id": {{"user:"}}, "unknown prefix": {{"role:a"}}, "control character": {{"user:a\x00user:b"}},
 	} {
-		if _, err := NewAccessRule("rule", "", lists, []string{"user:0"}); !Is(err, ReasonRequestInvalid) {
+		if _, err := NewAccessRule("rule", "", lists, []string{"user:0"}); !apierror.Is(err, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -159,7 +160,7 @@ func TestARefusedBatchLeavesNoRule_M1(t *testing.T) {
 	f, rule := newRuleFixture(t), mustRule(t, "", nil, []string{"user:ada"})
 	f.add("a", nil)
 	_, err := f.AddAll([]AddRequest{ruleRequest("a", rule), ruleRequest("b", rule), ruleRequest("c", mustRule(t, "unknown", nil))})
-	if !Is(err, ReasonAccessRuleNotFound) || f.Access.InUse() || f.Access.Policy().Revision != 0 || f.Document("a").Access() != nil {
+	if !apierror.Is(err, apierror.ReasonAccessRuleNotFound) || f.Access.InUse() || f.Access.Policy().Revision != 0 || f.Document("a").Access() != nil {
 		t.Errorf("error %v, state %+v", err, f.Access.state)
 	}
 }
@@ -168,7 +169,7 @@ func TestRulesAreRefusedWhereTheyCannotBeEnforced_M1(t *testing.T) {
 	f, rule := newRuleFixture(t), mustRule(t, "", nil, []string{"user:ada"})
 	fromFile := ruleRequest("file", rule)
 	fromFile.Source.File = "file"
-	if _, err := f.Add(fromFile); !Is(err, ReasonRequestInvalid) {
+	if _, err := f.Add(fromFile); !apierror.Is(err, apierror.ReasonRequestInvalid) {
 		t.Errorf("a rule on a file's document: %v", err)
 	}
 	a, err := f.Add(ruleRequest("a", rule))
@@ -176,7 +177,7 @@ func TestRulesAreRefusedWhereTheyCannotBeEnforced_M1(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, e := range []Event{a.Events[0], &DocumentAccessChanged{ID: "a"}, &AccessRuleSet{Rule: rule}} {
-		if err := Fit(FormatSecond, []Event{e}); !Is(err, ReasonUpgradeUnfinished) {
+		if err := Fit(FormatSecond, []Event{e}); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 			t.Errorf("%s in the previous format: %v", e.Type(), err)
 		}
 	}

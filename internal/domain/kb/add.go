@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 )
 
@@ -214,7 +215,7 @@ func (k *KB) refuseDuplicate(r AddRequest, target *Document) error {
 
 func (r *AddRequest) check() error {
 	if r.ID != "" && !ValidDocumentID(r.ID) {
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid document id", r.ID)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid document id", r.ID)
 	}
 	if err := cmp.Or(checkMetadata("spec.metadata", r.Metadata), checkDate("spec.document_time", r.Date)); err != nil {
 		return err
@@ -224,7 +225,7 @@ func (r *AddRequest) check() error {
 	}
 	u, err := url.Parse(r.Source.URL)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil {
-		return Errorf(CodeInvalidArgument, ReasonURLNotValid, "the URL must use http or https, include a host, and contain no credentials")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonURLNotValid, "the URL must use http or https, include a host, and contain no credentials")
 	}
 	return nil
 }
@@ -233,11 +234,11 @@ func (r *AddRequest) check() error {
 func (r *AddRequest) checkExpiry() error {
 	switch {
 	case r.TTL != 0 && (r.TTL < MinRetention || r.TTL > MaxRetention):
-		return InvalidField("spec.ttl", "must be between 1 second and 100 years")
+		return apierror.InvalidField("spec.ttl", "must be between 1 second and 100 years")
 	case r.TTL != 0:
 		r.ExpireAt = r.Now.Add(r.TTL)
 	case !r.ExpireAt.IsZero() && !r.ExpireAt.After(r.Now):
-		return InvalidField("spec.expire_time", "must be in the future")
+		return apierror.InvalidField("spec.expire_time", "must be in the future")
 	}
 	return nil
 }

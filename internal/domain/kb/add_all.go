@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // BatchAddError reports which entry of a batch was rejected, and why.
@@ -148,7 +150,7 @@ func (rs *Records) Shortfall() error { return rs.shortfall }
 
 func (rs *Records) claim(id string) error {
 	if _, twice := rs.seen[id]; twice {
-		return InvalidField("document_id", "occurs more than once in this call")
+		return apierror.InvalidField("document_id", "occurs more than once in this call")
 	}
 	rs.seen[id] = struct{}{}
 	return nil
@@ -156,7 +158,7 @@ func (rs *Records) claim(id string) error {
 
 func (rs *Records) accept(events []Event) error {
 	if len(events) > 0 && rs.bytes > maxRecordsBytes {
-		return Errorf(CodeResourceExhausted, ReasonTooMany, "one call can change %d MiB of metadata and access rules; send this record in another call", maxRecordsBytes>>20)
+		return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "one call can change %d MiB of metadata and access rules; send this record in another call", maxRecordsBytes>>20)
 	}
 	if err := rs.kb.CheckMembers(events); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -107,7 +108,7 @@ func TestC3_AddAllRefusesAllForOne(t *testing.T) {
 	list := []kb.AddRequest{request("a", "alpha"), request("b", "beta"), request("c", "gamma")}
 	_, err := k.AddAll(list)
 	no, ok := errors.AsType[*kb.BatchAddError](err)
-	if !ok || no.Index != 2 || !kb.Is(err, kb.ReasonDocumentLimit) {
+	if !ok || no.Index != 2 || !apierror.Is(err, apierror.ReasonDocumentLimit) {
 		t.Fatalf("got %v", err)
 	}
 	if frozen(t, k) != before {
@@ -175,18 +176,18 @@ func TestC3_ASourceTakesThePlaceOfTheSameDocumentsInItsDraft(t *testing.T) {
 		put(from("", fmt.Sprintf("n%d", len(d.Sources)), "", "t"))
 	}
 	s, _ := kb.NewDraftSource(from("", "one-more", "", "t"))
-	if _, err := d.Put(s, 1<<40, func(*kb.DraftSource) bool { return false }); !kb.Is(err, kb.ReasonTooMany) {
+	if _, err := d.Put(s, 1<<40, func(*kb.DraftSource) bool { return false }); !apierror.Is(err, apierror.ReasonTooMany) {
 		t.Errorf("one source too many: %v", err)
 	}
 	large := from("", "n10", "", "t")
 	large.Source.Size = 100
 	s, _ = kb.NewDraftSource(large)
-	if _, err := d.Put(s, 1000, func(*kb.DraftSource) bool { return false }); !kb.Is(err, kb.ReasonStorageLimit) {
+	if _, err := d.Put(s, 1000, func(*kb.DraftSource) bool { return false }); !apierror.Is(err, apierror.ReasonStorageLimit) {
 		t.Errorf("more than the tenant may store: %v", err)
 	}
 	large.Source.Size = kb.MaxDraftBytes
 	s, _ = kb.NewDraftSource(large)
-	if _, err := d.Put(s, 1<<60, func(*kb.DraftSource) bool { return false }); !kb.Is(err, kb.ReasonTooMany) {
+	if _, err := d.Put(s, 1<<60, func(*kb.DraftSource) bool { return false }); !apierror.Is(err, apierror.ReasonTooMany) {
 		t.Errorf("more bytes than a draft has: %v", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -13,8 +14,8 @@ import (
 const (
 	givesExisting = "existing"
 	givesVersion  = "next version"
-	givesTaken    = kb.ReasonDocumentDuplicate
-	givesState    = kb.ReasonDocumentState
+	givesTaken    = apierror.ReasonDocumentDuplicate
+	givesState    = apierror.ReasonDocumentState
 	givesNew      = "new document"
 )
 

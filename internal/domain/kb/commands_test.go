@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -35,11 +36,11 @@ func TestIDsFollowTheirPatterns_C1(t *testing.T) {
 func TestAddRefusesABadIDAndABadURL_C3(t *testing.T) {
 	w := active(t)
 	_, err := w.k.Add(kb.AddRequest{ID: "a/b", Limits: unlimited})
-	refused(t, err, kb.CodeInvalidArgument, kb.ReasonRequestInvalid)
+	refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid)
 	for _, u := range []string{"ftp://example.com/", "file:///etc/passwd", "example.com", "http://", "http://:80/", "//example.com/",
 		"http://user:secret@example.com/", "http://user@example.com/", "http://[::1", "javascript:alert(1)"} {
 		_, err := w.k.Add(kb.AddRequest{NewID: "x", Source: kb.Source{URL: u}, Limits: unlimited})
-		if e := refused(t, err, kb.CodeInvalidArgument, kb.ReasonURLNotValid); strings.Contains(e.Message, "secret") {
+		if e := refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonURLNotValid); strings.Contains(e.Message, "secret") {
 			t.Errorf("the message tells the password: %s", e.Message)
 		}
 	}
@@ -50,8 +51,8 @@ func TestAddRefusesABadIDAndABadURL_C3(t *testing.T) {
 
 func TestAKnowledgeBaseLivesFromCreateToErasure_C1(t *testing.T) {
 	w := newWorld(t)
-	refused(t, w.k.Exists(), kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound)
-	if _, err := kb.New("No").Create("uid", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}); !kb.Is(err, kb.ReasonRequestInvalid) {
+	refused(t, w.k.Exists(), apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound)
+	if _, err := kb.New("No").Create("uid", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}); !apierror.Is(err, apierror.ReasonRequestInvalid) {
 		t.Errorf("a bad id: %v", err)
 	}
 	top := 7
@@ -62,18 +63,18 @@ func TestAKnowledgeBaseLivesFromCreateToErasure_C1(t *testing.T) {
 	}
 	w.apply(&kb.Registered{})
 	_, err := w.k.Create("uid-2", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}})
-	refused(t, err, kb.CodeAlreadyExists, kb.ReasonKnowledgeBaseExists)
+	refused(t, err, apierror.CodeAlreadyExists, apierror.ReasonKnowledgeBaseExists)
 	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
 	w.start("a")
 
 	w.do(w.k.Delete(""))
-	if _, err := w.k.Create("uid-2", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}); refused(t, err, kb.CodeUnavailable, kb.ReasonUnavailable).RetryAfter != time.Second {
+	if _, err := w.k.Create("uid-2", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}); refused(t, err, apierror.CodeUnavailable, apierror.ReasonUnavailable).RetryAfter != time.Second {
 		t.Errorf("no retry hint: %v", err)
 	}
 	nothingWorks(t, w)
 
 	w.apply(&kb.Deleted{})
-	if _, err := w.k.Create("uid-2", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}); !kb.Is(err, kb.ReasonUnavailable) {
+	if _, err := w.k.Create("uid-2", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}); !apierror.Is(err, apierror.ReasonUnavailable) {
 		t.Errorf("created although the journal is still there: %v", err)
 	}
 	revision := w.k.Revision()
@@ -107,7 +108,7 @@ func nothingWorks(t *testing.T, w *world) {
 	_, errUpdate := w.k.Update("", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}, []string{"display_name"})
 	_, errDelete := w.k.Delete("")
 	for i, err := range []error{errAdd, errFind, errCancel, errReprocess, errDocument, errDocuments, errDescribe, errUpdate, errDelete} {
-		if !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+		if !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			t.Errorf("command %d: %v", i, err)
 		}
 	}
@@ -124,9 +125,9 @@ func TestAnEtagOfYesterdayChangesNothing_C7(t *testing.T) {
 		t.Error("the etag did not change")
 	}
 	_, err := w.k.Update(old, kb.Patch{DisplayName: "two", Description: "", Config: settings.Config{}}, []string{"display_name"})
-	refused(t, err, kb.CodeAborted, kb.ReasonEtagMismatch)
+	refused(t, err, apierror.CodeAborted, apierror.ReasonEtagMismatch)
 	_, err = w.k.Delete(old)
-	refused(t, err, kb.CodeAborted, kb.ReasonEtagMismatch)
+	refused(t, err, apierror.CodeAborted, apierror.ReasonEtagMismatch)
 	w.add(kb.AddRequest{ID: "a"})
 	w.do(w.k.Delete(w.k.Etag())) // a document's arrival is no change of the knowledge base's own fields
 }
@@ -136,14 +137,14 @@ func TestDocumentCommandsRefuseTheWrongState_C2_C4(t *testing.T) {
 		state                     kb.DocumentState
 		cancel, reprocess, delete string // reason of refusal, "" = allowed
 	}{
-		{kb.StateQueued, "", kb.ReasonDocumentState, ""},
-		{kb.StateParsing, "", kb.ReasonDocumentState, ""},
-		{kb.StateEmbedding, "", kb.ReasonDocumentState, ""},
-		{kb.StateReady, kb.ReasonDocumentState, "", ""},
-		{kb.StateReadyEmpty, kb.ReasonDocumentState, "", ""},
-		{kb.StateFailed, kb.ReasonDocumentState, "", ""},
-		{kb.StateCancelled, kb.ReasonDocumentState, "", ""},
-		{kb.StateDeleting, kb.ReasonDocumentNotFound, kb.ReasonDocumentNotFound, kb.ReasonDocumentNotFound},
+		{kb.StateQueued, "", apierror.ReasonDocumentState, ""},
+		{kb.StateParsing, "", apierror.ReasonDocumentState, ""},
+		{kb.StateEmbedding, "", apierror.ReasonDocumentState, ""},
+		{kb.StateReady, apierror.ReasonDocumentState, "", ""},
+		{kb.StateReadyEmpty, apierror.ReasonDocumentState, "", ""},
+		{kb.StateFailed, apierror.ReasonDocumentState, "", ""},
+		{kb.StateCancelled, apierror.ReasonDocumentState, "", ""},
+		{kb.StateDeleting, apierror.ReasonDocumentNotFound, apierror.ReasonDocumentNotFound, apierror.ReasonDocumentNotFound},
 	}
 	for _, c := range cases {
 		w := active(t)
@@ -165,7 +166,7 @@ func TestDocumentCommandsRefuseTheWrongState_C2_C4(t *testing.T) {
 		}
 	}
 	_, err := active(t).k.Cancel("nobody")
-	refused(t, err, kb.CodeNotFound, kb.ReasonDocumentNotFound)
+	refused(t, err, apierror.CodeNotFound, apierror.ReasonDocumentNotFound)
 }
 
 func TestReprocessingKeepsTheSourceAndWhatIsSearchable_C4(t *testing.T) {

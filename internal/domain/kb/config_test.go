@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -98,7 +99,7 @@ func TestUpdateMasksTheDescriptiveFieldsAndRefusesOthers_C7(t *testing.T) {
 	}
 	for _, mask := range [][]string{nil, {}, {""}, {"*"}, {"uid"}, {"config."}, {"Config"}, {"display_name", "config.chunking.words"}} {
 		_, err := w.k.Update("", kb.Patch{DisplayName: "z", Description: "z", Config: settings.Config{}}, mask)
-		e := refused(t, err, kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid)
+		e := refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid)
 		if len(mask) == 2 && e.Metadata["path"] != mask[1] {
 			t.Errorf("the error names path %q", e.Metadata["path"])
 		}
@@ -136,7 +137,7 @@ func TestConfigurationIsRefusedOutsideItsRanges_C7(t *testing.T) {
 				}
 				continue
 			}
-			e := refused(t, err, kb.CodeInvalidArgument, kb.ReasonConfigInvalid)
+			e := refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonConfigInvalid)
 			if len(e.Fields) != 1 || e.Fields[0].Field != path || e.Fields[0].Description == "" {
 				t.Errorf("%s = %v: violations %v", path, x, e.Fields)
 			}
@@ -153,12 +154,12 @@ func TestConfigurationNamesEveryViolationAndKnowsItsModels_C7(t *testing.T) {
 		t.Errorf("the built-in layer: %v", err)
 	}
 	bad := settings.Config{Retrieval: settings.RetrievalConfig{TopN: ptr(0), MinScore: ptr(math.NaN())}, Embedding: settings.EmbeddingConfig{Model: ptr("other")}}
-	e, _ := errors.AsType[*kb.Error](kb.ConfigError(bad.Violations(offered)))
+	e, _ := errors.AsType[*apierror.Error](kb.ConfigError(bad.Violations(offered)))
 	if e == nil || len(e.Fields) != 3 {
 		t.Fatalf("three mistakes: %v", e)
 	}
 	for _, name := range []string{"", " ", "a b", "-a", "a\n", strings.Repeat("m", 129)} {
-		if err := kb.ConfigError((settings.Config{Embedding: settings.EmbeddingConfig{Model: &name}}).Violations(nil)); !kb.Is(err, kb.ReasonConfigInvalid) {
+		if err := kb.ConfigError((settings.Config{Embedding: settings.EmbeddingConfig{Model: &name}}).Violations(nil)); !apierror.Is(err, apierror.ReasonConfigInvalid) {
 			t.Errorf("model %q: %v", name, err)
 		}
 	}
@@ -216,8 +217,8 @@ func TestLayersThatAreFineApartMayNotBeTogether_C7(t *testing.T) {
 	if err := kb.ConfigError(own.Violations(nil)); err != nil {
 		t.Fatal(err)
 	}
-	e, _ := errors.AsType[*kb.Error](kb.ConfigError(settings.Resolve(settings.BuiltIn("m"), settings.Config{}, own, settings.Config{}).Violations()))
-	if e == nil || e.Reason != kb.ReasonConfigInvalid || e.Fields[0].Field != "config.chunking.max_words" {
+	e, _ := errors.AsType[*apierror.Error](kb.ConfigError(settings.Resolve(settings.BuiltIn("m"), settings.Config{}, own, settings.Config{}).Violations()))
+	if e == nil || e.Reason != apierror.ReasonConfigInvalid || e.Fields[0].Field != "config.chunking.max_words" {
 		t.Errorf("target 200 above the built-in maximum: %v", e)
 	}
 	own.Chunking.MaxWords = ptr(200)
@@ -234,7 +235,7 @@ func TestTheSecondFormatTakesOnlyDefaultKeywordSettings_H3(t *testing.T) {
 		t.Errorf("the defaults: %v", err)
 	}
 	for _, r := range []settings.RetrievalConfig{{TypoTolerance: ptr(false)}, {Synonyms: ptr("a, b")}} {
-		if err := fit(r); !kb.Is(err, kb.ReasonUpgradeUnfinished) {
+		if err := fit(r); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 			t.Errorf("%s: %v", image(t, r), err)
 		}
 	}
@@ -244,7 +245,7 @@ func TestMalformedSynonymsAreRefused_K3(t *testing.T) {
 	for _, text := range []string{"alone", "a,", "a, ?", "=> b", "a => b => c", "a = b, c", "a -> b, c", "a, " + strings.Repeat("b ", settings.MaxSynonymWords+1),
 		strings.Repeat("a, ", settings.MaxSynonymTerms) + "b", strings.Repeat("a, b\n", settings.MaxSynonymBytes/5+1)} {
 		err := kb.ConfigError(settings.Config{Retrieval: settings.RetrievalConfig{Synonyms: &text}}.Violations(nil))
-		if e := refused(t, err, kb.CodeInvalidArgument, kb.ReasonConfigInvalid); e.Fields[0].Field != "config.retrieval.synonyms" {
+		if e := refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonConfigInvalid); e.Fields[0].Field != "config.retrieval.synonyms" {
 			t.Errorf("%.30q: %v", text, e)
 		}
 	}

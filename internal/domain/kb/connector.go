@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // WebsiteType is the type of a connector that crawls a website.
@@ -95,7 +97,7 @@ func (cs *Connectors) Find(id string) (*Connector, error) {
 	if s := cs.Get(id); s != nil {
 		return s, nil
 	}
-	return nil, Errorf(CodeNotFound, ReasonConnectorNotFound, "connector %q does not exist in knowledge base %q", id, cs.owner.id).With("connector", id)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonConnectorNotFound, "connector %q does not exist in knowledge base %q", id, cs.owner.id).With("connector", id)
 }
 
 // Create decides to add a connector. The caller has validated its settings.
@@ -105,9 +107,9 @@ func (cs *Connectors) Create(s Connector) ([]Event, error) {
 	}
 	switch {
 	case cs.Get(s.ID) != nil:
-		return nil, Errorf(CodeAlreadyExists, ReasonConnectorExists, "connector %q already exists in knowledge base %q", s.ID, cs.owner.id).With("connector", s.ID)
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonConnectorExists, "connector %q already exists in knowledge base %q", s.ID, cs.owner.id).With("connector", s.ID)
 	case len(cs.list) >= MaxConnectors:
-		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a tenant can have at most %d connectors and websites in a knowledge base", MaxConnectors)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a tenant can have at most %d connectors and websites in a knowledge base", MaxConnectors)
 	case s.IsWebsite():
 		return cs.CreateWebsite(s)
 	}
@@ -124,7 +126,7 @@ func (cs *Connectors) Update(s Connector) ([]Event, error) {
 		return nil, err
 	}
 	if s.Address = canonicalAddress(s.Address); s.Address != old.Address {
-		return nil, InvalidField("connector.settings", "cannot change the url of a website; create another connector")
+		return nil, apierror.InvalidField("connector.settings", "cannot change the url of a website; create another connector")
 	}
 	if s.SameSource(old) && s.Every == old.Every && s.Paused == old.Paused {
 		return nil, nil
@@ -135,9 +137,9 @@ func (cs *Connectors) Update(s Connector) ([]Event, error) {
 func (s *Connector) checkConnector() error {
 	switch {
 	case !ValidSlug(s.ID):
-		return InvalidField("connector_id", "must be 1 to 63 lower-case letters, digits and hyphens")
+		return apierror.InvalidField("connector_id", "must be 1 to 63 lower-case letters, digits and hyphens")
 	case s.Every != 0 && (s.Every < MinRunInterval || s.Every > MaxRunInterval):
-		return InvalidField("connector.interval", "must be between 1 minute and 1 year")
+		return apierror.InvalidField("connector.interval", "must be between 1 minute and 1 year")
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // ConnectorRun is one sync of a connector.
@@ -116,7 +118,7 @@ func (cs *Connectors) BeginSiteRun(id string, r RunRequest, now time.Time) ([]Ev
 	}
 	if run := s.Running(); run != nil {
 		if r.Force && !run.Force {
-			return nil, Errorf(CodeFailedPrecondition, ReasonSiteRunning, "run %d of %q is already in progress without force; wait for it to finish", run.Number, id).
+			return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSiteRunning, "run %d of %q is already in progress without force; wait for it to finish", run.Number, id).
 				With("site", id)
 		}
 		return nil, nil
@@ -193,7 +195,7 @@ func (k *KB) MoveSitePage(site string, run int64, id, address, name string) ([]E
 // checkRun rejects a request from a run that has ended.
 func (cs *Connectors) checkRun(site string, run int64) error {
 	if s := cs.Get(site); site != "" && (s == nil || s.Running() == nil || s.Running().Number != run) {
-		return Errorf(CodeAborted, ReasonSiteNotFound, "run %d of site %q has ended", run, site).With("site", site)
+		return apierror.Errorf(apierror.CodeAborted, apierror.ReasonSiteNotFound, "run %d of site %q has ended", run, site).With("site", site)
 	}
 	return nil
 }

@@ -1,6 +1,10 @@
 package kb
 
-import "time"
+import (
+	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
+)
 
 // OwnDate returns the date of a document whose content has these properties, or zero if it has none.
 // A date in the name precedes the properties, which often tell only when the file was last saved.
@@ -45,7 +49,7 @@ func (d *Document) MetadataDate(key string) time.Time {
 // checkDate rejects the dates that JSON cannot store.
 func checkDate(field string, t time.Time) error {
 	if year := t.UTC().Year(); year < 1 || year > 9999 {
-		return InvalidField(field, "must be between the years 1 and 9999")
+		return apierror.InvalidField(field, "must be between the years 1 and 9999")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -56,7 +57,7 @@ func TestEarlierFormatsDropTheDateOfPropertiesAndRefuseOneThatIsSet(t *testing.T
 	if err := kb.Fit(kb.FormatSecond, []kb.Event{indexed}); err != nil || !indexed.Content.Date.IsZero() {
 		t.Errorf("date %v, error %v", indexed.Content.Date, err)
 	}
-	if err := kb.Fit(kb.FormatSecond, []kb.Event{&kb.DocumentAdded{ID: "a", Date: date}}); !kb.Is(err, kb.ReasonUpgradeUnfinished) {
+	if err := kb.Fit(kb.FormatSecond, []kb.Event{&kb.DocumentAdded{ID: "a", Date: date}}); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 )
 
@@ -113,7 +114,7 @@ func (d *Draft) Find(id string) (*DraftSource, error) {
 			return s, nil
 		}
 	}
-	return nil, Errorf(CodeNotFound, ReasonDraftNotFound, "draft %q has no source %q", d.ID, id)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDraftNotFound, "draft %q has no source %q", d.ID, id)
 }
 
 // Put adds a source and assigns its number. If it replaces a source, it takes that number, and that rule
@@ -126,7 +127,7 @@ func (d *Draft) Put(s *DraftSource, room int64, hidden func(*DraftSource) bool) 
 		replaced = d.Sources[at]
 		size -= replaced.Source.Size
 	} else if len(d.Sources) >= MaxDraftSources {
-		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a draft can contain at most %d sources; commit it and start a new draft", MaxDraftSources)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a draft can contain at most %d sources; commit it and start a new draft", MaxDraftSources)
 	}
 	switch {
 	case hidden(s):
@@ -134,10 +135,10 @@ func (d *Draft) Put(s *DraftSource, room int64, hidden func(*DraftSource) bool) 
 	case replaced != nil && hidden(replaced):
 		return nil, identityTakenError()
 	case size > room:
-		return nil, Errorf(CodeResourceExhausted, ReasonStorageLimit,
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonStorageLimit,
 			"the draft would total %d bytes, which exceeds the tenant's storage quota of %d", size, room).With("limit", fmt.Sprint(room))
 	case size > MaxDraftBytes:
-		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a draft can contain at most %d bytes; commit it and start a new draft", MaxDraftBytes)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a draft can contain at most %d bytes; commit it and start a new draft", MaxDraftBytes)
 	}
 	if replaced != nil {
 		s.ID, s.Access = replaced.ID, cmp.Or(s.Access, replaced.Access)
@@ -172,5 +173,5 @@ func (d *Draft) ReplaceSource(was, now *DraftSource) bool {
 
 // NoDraft returns the error for a missing draft.
 func NoDraft(id string) error {
-	return Errorf(CodeNotFound, ReasonDraftNotFound, "draft %q does not exist; it may have expired, or been committed or deleted", id)
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDraftNotFound, "draft %q does not exist; it may have expired, or been committed or deleted", id)
 }

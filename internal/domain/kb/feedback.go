@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // Evaluation is the part of a [KB] that holds feedback, test questions and test runs.
@@ -113,7 +115,7 @@ func (ev *Evaluation) GiveFeedback(f Feedback, archived bool) ([]Event, error) {
 }
 
 func feedbackError(field, message string) error {
-	return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%s", message).WithField(field, message)
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%s", message).WithField(field, message)
 }
 
 // Feedback lists the feedback entries, oldest first. The caller must not modify the result.

@@ -5,6 +5,8 @@ import (
 	_ "embed"
 	"encoding/json"
 	"strings"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // A format is what a release can read of journals: kinds of events and their fields. While
@@ -57,7 +59,7 @@ func fieldsOf(format string) fieldSet {
 
 // Fit makes decided events such that a format has all that they say. It leaves out what
 // follows from the rest or only spares work later, and refuses what else is too new:
-// [ReasonUpgradeUnfinished].
+// [apierror.ReasonUpgradeUnfinished].
 func Fit(format int, events []Event) error {
 	if format >= FormatNewest {
 		return nil
@@ -95,8 +97,8 @@ func (s fieldSet) check(events []Event) error {
 }
 
 // UpgradeUnfinished refuses what nodes of the release before could not go on with.
-func UpgradeUnfinished() *Error {
-	return Errorf(CodeFailedPrecondition, ReasonUpgradeUnfinished,
+func UpgradeUnfinished() *apierror.Error {
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished,
 		"this feature is disabled while the upgrade can still be rolled back to the previous release; retry after the upgrade is finished (see granary cluster upgrade)")
 }
 

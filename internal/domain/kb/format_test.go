@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 )
 
@@ -31,7 +32,7 @@ func TestTheFirstFormatHasWhatTheFirstReleaseKnows_H3(t *testing.T) {
 	} {
 		as := c.event
 		err := Fit(FormatFirst, []Event{as})
-		if (err == nil) != c.fits || err != nil && !Is(err, ReasonUpgradeUnfinished) {
+		if (err == nil) != c.fits || err != nil && !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if data, _ := json.Marshal(as); c.want != "" && string(data) != c.want {
@@ -105,7 +106,7 @@ func TestAReleasedFormatRefusesNewFields_H3(t *testing.T) {
 			t.Errorf("events of format %d: %v", format, err)
 		}
 		e.Groups = []string{"staff"}
-		if err := releasedFormats[format].check([]Event{e}); !Is(err, ReasonUpgradeUnfinished) {
+		if err := releasedFormats[format].check([]Event{e}); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 			t.Errorf("a new field in format %d: %v", format, err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 )
 
@@ -116,7 +117,7 @@ func (gs *Generations) Built() (built, all int) {
 var errNoGeneration = errors.New("no such generation")
 
 func generationError(format string, args ...any) error {
-	return Errorf(CodeFailedPrecondition, ReasonGenerationState, format, args...)
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonGenerationState, format, args...)
 }
 
 // Rebuild decides to start a reindex, cancelling any in progress. serving is the name of the serving model.

@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -95,7 +96,7 @@ func TestGenerationsTakeTurns_N1(t *testing.T) {
 	}
 	w.do(w.k.Generations.Rebuild(kb.Generation{Model: "n"}, "m"))
 	_, err := w.k.Generations.Promote(w.now, false)
-	refused(t, err, kb.CodeFailedPrecondition, kb.ReasonGenerationState)
+	refused(t, err, apierror.CodeFailedPrecondition, apierror.ReasonGenerationState)
 	built := func(id string, generation int64, model string) {
 		t.Helper()
 		live := *w.k.Document(id).Live
@@ -130,7 +131,7 @@ func TestGenerationsTakeTurns_N1(t *testing.T) {
 		t.Errorf("given up: unused %v, declined %q", unused, w.k.Generations.Declined())
 	}
 	_, err = w.k.Generations.RollBack()
-	refused(t, err, kb.CodeFailedPrecondition, kb.ReasonGenerationState)
+	refused(t, err, apierror.CodeFailedPrecondition, apierror.ReasonGenerationState)
 }
 
 func TestRechunkingDoesNotBringBackARejectedModel_N1(t *testing.T) {

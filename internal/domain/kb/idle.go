@@ -1,6 +1,10 @@
 package kb
 
-import "time"
+import (
+	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
+)
 
 // Bounds of the idle time after which a knowledge base is deleted.
 const (
@@ -10,7 +14,7 @@ const (
 
 func checkIdle(d time.Duration) error {
 	if d != 0 && (d < MinIdle || d > MaxIdle) {
-		return InvalidField("expire_after_idle", "must be between 1 minute and 100 years")
+		return apierror.InvalidField("expire_after_idle", "must be between 1 minute and 100 years")
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 // The domain knows no actor, store, proto or clock: its files import the domain and the
 // standard library only, whose paths have no dot in their first element.
 func TestTheDomainImportsTheStandardLibraryOnly_C(t *testing.T) {
-	for _, pkg := range []string{"settings", "kb", "tenant", "event"} {
+	for _, pkg := range []string{"apierror", "settings", "kb", "tenant", "event"} {
 		p, err := build.ImportDir("../"+pkg, 0)
 		if err != nil {
 			t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
@@ -57,7 +58,7 @@ func TestTheLastDocumentOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		w := filled(t, limits.DocumentsPerKB-1)
 		w.add(kb.AddRequest{ID: "last", Limits: limits})
 		_, err := w.k.Add(kb.AddRequest{NewID: "more", Limits: limits})
-		e := refused(t, err, kb.CodeResourceExhausted, kb.ReasonDocumentLimit)
+		e := refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonDocumentLimit)
 		if e.Metadata["limit"] != fmt.Sprint(limits.DocumentsPerKB) {
 			t.Errorf("%s: the error names limit %q", tier, e.Metadata["limit"])
 		}
@@ -71,7 +72,7 @@ func TestTheLastDocumentOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		// Room comes back when the bytes are gone, not when deletion is asked for.
 		w.do(w.k.DeleteDocument("d2"))
 		_, err = w.k.Add(kb.AddRequest{NewID: "more", Limits: limits})
-		refused(t, err, kb.CodeResourceExhausted, kb.ReasonDocumentLimit)
+		refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonDocumentLimit)
 		w.apply(&kb.DocumentDeleted{ID: "d2"})
 		w.add(kb.AddRequest{ID: "more", Limits: limits})
 	}
@@ -84,12 +85,12 @@ func TestTheLastByteOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		w.add(kb.AddRequest{ID: "a", Source: kb.Source{SHA256: "a", Size: limits.StorageBytes - 10}, Limits: limits})
 		w.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b", Size: 10}, Limits: limits})
 		_, err := w.k.Add(kb.AddRequest{NewID: "c", Source: kb.Source{SHA256: "c", Size: 1}, Limits: limits})
-		if e := refused(t, err, kb.CodeResourceExhausted, kb.ReasonStorageLimit); e.Metadata["limit"] != fmt.Sprint(limits.StorageBytes) {
+		if e := refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonStorageLimit); e.Metadata["limit"] != fmt.Sprint(limits.StorageBytes) {
 			t.Errorf("%s: the error names limit %q", tier, e.Metadata["limit"])
 		}
 		// A new version gives the bytes of the former back.
 		_, err = w.k.Add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b2", Size: 11}, Limits: limits})
-		refused(t, err, kb.CodeResourceExhausted, kb.ReasonStorageLimit)
+		refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
 		w.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b2", Size: 9}, Limits: limits})
 		w.add(kb.AddRequest{ID: "c", Source: kb.Source{SHA256: "c", Size: 1}, Limits: limits})
 		if got := w.k.Documents.SourceBytes(); got != limits.StorageBytes {
@@ -106,8 +107,8 @@ func TestTheBytesOfAURLAreCheckedWhenTheyAreKnown_B4_C2(t *testing.T) {
 	if err := w.k.CheckStorage("page", 40, limits, nil); err != nil {
 		t.Errorf("40 bytes where 40 are free: %v", err)
 	}
-	refused(t, w.k.CheckStorage("page", 41, limits, nil), kb.CodeResourceExhausted, kb.ReasonStorageLimit)
-	refused(t, w.k.CheckStorage("page", 1<<62, limits, nil), kb.CodeResourceExhausted, kb.ReasonStorageLimit)
+	refused(t, w.k.CheckStorage("page", 41, limits, nil), apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
+	refused(t, w.k.CheckStorage("page", 1<<62, limits, nil), apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
 	if err := w.k.CheckStorage("a", 100, limits, nil); err != nil {
 		t.Errorf("a document's own bytes count against it: %v", err)
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // An archive is a document without text whose files, its members, are documents of their own. A member's
@@ -96,9 +98,9 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 	}
 	added, err := k.AddAll(list)
 	if batch, ok := errors.AsType[*BatchAddError](err); ok {
-		if refusal, ok := errors.AsType[*Error](batch.Err); ok {
+		if refusal, ok := errors.AsType[*apierror.Error](batch.Err); ok {
 			path := strings.TrimPrefix(list[batch.Index].Origin, MemberOrigin(id, ""))
-			return nil, Errorf(refusal.Code, refusal.Reason, "failed to add %.200q from the archive: %s", path, refusal.Message)
+			return nil, apierror.Errorf(refusal.Code, refusal.Reason, "failed to add %.200q from the archive: %s", path, refusal.Message)
 		}
 	}
 	var events []Event

@@ -3,6 +3,8 @@ package kb
 import (
 	"maps"
 	"slices"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // An archive's bytes contain the text of all its members. These rules keep an archive from being a way around
@@ -145,7 +147,7 @@ func (k *KB) CheckMembers(events []Event) error {
 		d := k.Document(id)
 		_, updated := e.(*DocumentUpdated)
 		if origin := originIn(e); (updated || origin != "") && ArchiveOf(origin) != d.Archive() && !k.Importing() {
-			return InvalidField("origin", "cannot add a document to an archive or take it out; origins that start with "+memberScheme+" are reserved")
+			return apierror.InvalidField("origin", "cannot add a document to an archive or take it out; origins that start with "+memberScheme+" are reserved")
 		}
 		switch archive := k.Document(d.Archive()); {
 		case archive == nil:

@@ -3,6 +3,8 @@ package kb
 import (
 	"slices"
 	"testing"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // expandFiles expands the newest version of the archive "export". files alternates paths and contents.
@@ -72,13 +74,13 @@ func TestAnArchiveDoesNotReachAHiddenMember_M4(t *testing.T) {
 	bob := NewReader([]string{"user:bob"})
 	f.Access.As(&bob, func() {
 		for _, e := range []Event{&DocumentDeleteRequested{ID: "export"}, &DocumentAdded{ID: "export"}, &DocumentUpdated{ID: "export"}, &DocumentAccessChanged{ID: "export"}} {
-			if err := f.CheckMembers([]Event{e}); !Is(err, ReasonAllDocumentsRequired) {
+			if err := f.CheckMembers([]Event{e}); !apierror.Is(err, apierror.ReasonAllDocumentsRequired) {
 				t.Errorf("%s: %v", e.Type(), err)
 			}
 		}
 	})
 	for _, e := range []Event{&DocumentUpdated{ID: "pay"}, &DocumentAdded{ID: "forged", Origin: MemberOrigin("export", "x")}} {
-		if err := f.CheckMembers([]Event{e}); !Is(err, ReasonRequestInvalid) {
+		if err := f.CheckMembers([]Event{e}); !apierror.Is(err, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s across the archive's boundary: %v", e.Type(), err)
 		}
 	}
@@ -112,7 +114,7 @@ func TestADeletedMemberIsErasedFromEveryVersionOfItsArchive_M4_I3(t *testing.T) 
 	f.put("export", "zip2", nil, nil)
 	f.expandFiles("a", "4", "b", "2", "c", "3")
 	f.put("export", "zip3", nil, nil)
-	if err := f.CheckMembers([]Event{&DocumentDeleteRequested{ID: "b"}}); !Is(err, ReasonDocumentState) {
+	if err := f.CheckMembers([]Event{&DocumentDeleteRequested{ID: "b"}}); !apierror.Is(err, apierror.ReasonDocumentState) {
 		t.Errorf("deleting a member during an expansion: %v", err)
 	}
 	f.expandFiles("a", "4", "b", "2")
@@ -122,7 +124,7 @@ func TestADeletedMemberIsErasedFromEveryVersionOfItsArchive_M4_I3(t *testing.T) 
 	}
 	f.cascade(f.DeleteDocument("b"))
 	wantErased("b", "b2", "zip3")
-	if _, err := f.Reprocess("export", nil); !Is(err, ReasonDocumentState) || f.Document("export").Stored() != 0 {
+	if _, err := f.Reprocess("export", nil); !apierror.Is(err, apierror.ReasonDocumentState) || f.Document("export").Stored() != 0 {
 		t.Errorf("reprocessing the archive: %v", err)
 	}
 	if f.put("export", "zip3", nil, nil); f.Document("export").Version != 3 {

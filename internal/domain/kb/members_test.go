@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // expand runs the archive "export" so far that it has added members with these paths.
@@ -76,10 +78,10 @@ func TestARefusedMemberIsNamed_K4(t *testing.T) {
 	f := newRuleFixture(t)
 	f.add("export", nil)
 	err := f.expand(func(r *AddRequest) { r.Limits.DocumentsPerKB = 2 }, "a", "b")
-	if e, ok := errors.AsType[*Error](err); !ok || e.Reason != ReasonDocumentLimit || !strings.Contains(e.Message, `"b"`) {
+	if e, ok := errors.AsType[*apierror.Error](err); !ok || e.Reason != apierror.ReasonDocumentLimit || !strings.Contains(e.Message, `"b"`) {
 		t.Errorf("past the limit: %v", err)
 	}
-	if err := f.expand(func(r *AddRequest) { r.Format = FormatSecond }, "a"); !Is(err, ReasonUpgradeUnfinished) {
+	if err := f.expand(func(r *AddRequest) { r.Format = FormatSecond }, "a"); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 		t.Errorf("during an upgrade: %v", err)
 	}
 	f.wantDocuments("export::map[]")

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // MaxCrashes is the number of runs of a version that may end in a process crash before the version
@@ -152,7 +154,7 @@ func (ds *Documents) IndexWritten(id string, version int64, attempt string, chun
 		return nil, err
 	}
 	if chunks != embedded || (d.Chunked > 0 && d.Chunked != chunks) {
-		return nil, Errorf(CodeInternal, ReasonInternal, "attempt %s has %d chunks, %d of them written and %d embedded",
+		return nil, apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "attempt %s has %d chunks, %d of them written and %d embedded",
 			attempt, chunks, d.Chunked, embedded)
 	}
 	return []Event{&DocumentIndexed{ID: id, Version: version, Attempt: attempt, Chunks: chunks, Model: model, Content: c}}, nil

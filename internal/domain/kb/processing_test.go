@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -196,10 +197,10 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 	if d = w.start("page"); d.State != kb.StateEmbedding || d.Attempt != written || d.Crashes != 2 || d.Chunked != 2 {
 		t.Fatalf("after a pause with the chunks written: %s", image(t, d))
 	}
-	if _, err := w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 2, 1, "m", kb.Content{}); !kb.Is(err, kb.ReasonInternal) {
+	if _, err := w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 2, 1, "m", kb.Content{}); !apierror.Is(err, apierror.ReasonInternal) {
 		t.Errorf("committed with one of two embeddings: %v", err)
 	}
-	if _, err := w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 1, 1, "m", kb.Content{}); !kb.Is(err, kb.ReasonInternal) {
+	if _, err := w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 1, 1, "m", kb.Content{}); !apierror.Is(err, apierror.ReasonInternal) {
 		t.Errorf("committed one of two written chunks: %v", err)
 	}
 	if _, err := w.k.Documents.Fetched("page", d.Version, d.Attempt, kb.Source{Blob: "c"}, "", ""); !errors.Is(err, kb.ErrStale) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // RetentionBasis says what a document's age is counted from. The numbers equal
@@ -33,11 +35,11 @@ const (
 func (r Retention) Validate() error {
 	switch {
 	case r.From > FromLastVersion:
-		return InvalidField("retention.from", "must be creation or last version")
+		return apierror.InvalidField("retention.from", "must be creation or last version")
 	case r.MaxAge == 0 && r.From == 0:
 		return nil
 	case r.MaxAge < MinRetention || r.MaxAge > MaxRetention:
-		return InvalidField("retention.max_age", "must be between 1 second and 100 years")
+		return apierror.InvalidField("retention.max_age", "must be between 1 second and 100 years")
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 )
 
@@ -145,7 +146,7 @@ func (ev *Evaluation) SetTestQuestions(questions []TestQuestion, archived bool) 
 			added++
 			q.ID = "q" + strconv.Itoa(added)
 		case at < 0:
-			return nil, Errorf(CodeNotFound, ReasonTestQuestionNotFound, "Test question %q does not exist.", q.ID)
+			return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTestQuestionNotFound, "Test question %q does not exist.", q.ID)
 		default:
 			known = set.Questions[at].Documents
 		}
@@ -179,13 +180,13 @@ func (ev *Evaluation) checkTestQuestion(field string, q TestQuestion, known []st
 
 func (s testSet) check() error {
 	if len(s.Questions) > MaxTestQuestions {
-		return Errorf(CodeFailedPrecondition, ReasonTestSetFull, "A knowledge base can have at most %d test questions. This request would bring the total to %d.", MaxTestQuestions, len(s.Questions))
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonTestSetFull, "A knowledge base can have at most %d test questions. This request would bring the total to %d.", MaxTestQuestions, len(s.Questions))
 	}
 	seen := make(map[string]bool, len(s.Questions))
 	for _, q := range s.Questions {
 		key := QuestionKey(q.Query)
 		if seen[key] {
-			return Errorf(CodeAlreadyExists, ReasonTestQuestionExists, "An identical test question already exists.")
+			return apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTestQuestionExists, "An identical test question already exists.")
 		}
 		seen[key] = true
 	}

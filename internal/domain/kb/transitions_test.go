@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/testkit/testsize"
@@ -48,8 +49,8 @@ type machine struct {
 var reached = []string{"kb.created", "kb.updated", "kb.delete_requested", "kb.deleted", "kb.registered", "document.added",
 	"document.started", "document.fetched", "document.chunked", "document.indexed", "document.paused", "document.retried",
 	"document.updated", "document.unchanged", "document.failed", "document.cancelled", "document.delete_requested", "document.deleted", kb.ReasonQuarantined,
-	kb.ReasonDocumentDuplicate, kb.ReasonDocumentLimit, kb.ReasonStorageLimit, kb.ReasonInternal, kb.ReasonEtagMismatch,
-	"generation.begun", "generation.promoted", "generation.rolled_back", "generation.ended", "document.built", kb.ReasonGenerationState,
+	apierror.ReasonDocumentDuplicate, apierror.ReasonDocumentLimit, apierror.ReasonStorageLimit, apierror.ReasonInternal, apierror.ReasonEtagMismatch,
+	"generation.begun", "generation.promoted", "generation.rolled_back", "generation.ended", "document.built", apierror.ReasonGenerationState,
 	"stale", "shared", "expired"}
 
 func TestRandomCommandsKeepEveryInvariant_INV12_C1_C2_C4(t *testing.T) {
@@ -127,7 +128,7 @@ func (m *machine) decided(events []kb.Event, err error) {
 		m.observed["stale"]++
 		return
 	}
-	e, ok := errors.AsType[*kb.Error](err)
+	e, ok := errors.AsType[*apierror.Error](err)
 	if !ok || e.Reason == "" || e.Message == "" {
 		m.Fatalf("error %v is not one for a user", err)
 	}

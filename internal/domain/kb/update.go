@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // UpdateRequest is the input of [KB.UpdateDocument].
@@ -26,11 +28,11 @@ func (k *KB) UpdateDocument(r UpdateRequest) ([]Event, error) {
 		return nil, err
 	}
 	if r.Revision != 0 && r.Revision != d.UpdatedSeq {
-		return nil, Errorf(CodeAborted, ReasonEtagMismatch, "document %q was modified and is now at revision %d; read it again and retry", d.ID, d.UpdatedSeq).
+		return nil, apierror.Errorf(apierror.CodeAborted, apierror.ReasonEtagMismatch, "document %q was modified and is now at revision %d; read it again and retry", d.ID, d.UpdatedSeq).
 			With("document", d.ID)
 	}
 	if len(r.Paths) == 0 {
-		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask must name at least one field")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
 	is := d.description()
 	var events []Event
@@ -62,7 +64,7 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 		return checkMetadata("document."+path, r.Metadata)
 	case "expire_time":
 		if !r.ExpireAt.IsZero() && !r.ExpireAt.After(r.Now) {
-			return InvalidField("document.expire_time", "must be in the future")
+			return apierror.InvalidField("document.expire_time", "must be in the future")
 		}
 		is.ExpireAt = r.ExpireAt
 	case "document_time":
@@ -82,7 +84,7 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 		}
 		is.Origin = ""
 	default:
-		return Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
 	}
 	return nil
 }
@@ -100,7 +102,7 @@ func typesKept(d *Document, metadata map[string]string) ValueTypes {
 
 func checkMetadata(field string, metadata map[string]string) error {
 	if len(metadata) > MaxMetadata {
-		return InvalidField(field, "must have at most 64 values, including typed_metadata")
+		return apierror.InvalidField(field, "must have at most 64 values, including typed_metadata")
 	}
 	return nil
 }
@@ -132,7 +134,7 @@ func (k *KB) EditMetadata(id string, e MetadataEdit) ([]Event, error) {
 	maps.Copy(texts, e.Set)
 	maps.Copy(types, e.Types)
 	if len(texts) > MaxMetadata {
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "document %q would have more than %d metadata values", id, MaxMetadata).
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "document %q would have more than %d metadata values", id, MaxMetadata).
 			With("document", id)
 	}
 	return k.UpdateDocument(UpdateRequest{ID: id, Paths: []string{"typed_metadata"}, Description: Description{Metadata: texts, Types: types}})

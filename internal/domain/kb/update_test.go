@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -57,17 +58,17 @@ func TestUpdateDocumentRefusesWhatCannotBe_K1(t *testing.T) {
 	}
 	for _, c := range []struct {
 		r      kb.UpdateRequest
-		code   kb.Code
+		code   apierror.Code
 		reason string
 	}{
-		{kb.UpdateRequest{ID: "nobody", Paths: []string{"display_name"}}, kb.CodeNotFound, kb.ReasonDocumentNotFound},
-		{kb.UpdateRequest{ID: "a"}, kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid},
-		{kb.UpdateRequest{ID: "a", Paths: []string{"version"}}, kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid},
-		{kb.UpdateRequest{ID: "a", Paths: []string{"display_name"}, Revision: 1}, kb.CodeAborted, kb.ReasonEtagMismatch},
-		{kb.UpdateRequest{ID: "a", Paths: []string{"expire_time"}, Description: kb.Description{ExpireAt: epoch}, Now: epoch}, kb.CodeInvalidArgument, kb.ReasonRequestInvalid},
-		{kb.UpdateRequest{ID: "a", Paths: []string{"metadata"}, Description: kb.Description{Metadata: many}}, kb.CodeInvalidArgument, kb.ReasonRequestInvalid},
-		{kb.UpdateRequest{ID: "b", Paths: []string{"origin"}, Description: kb.Description{Origin: "o"}}, kb.CodeAlreadyExists, kb.ReasonDocumentDuplicate},
-		{kb.UpdateRequest{ID: "a", Paths: []string{"origin"}, Description: kb.Description{Origin: pageURL}}, kb.CodeAlreadyExists, kb.ReasonDocumentDuplicate},
+		{kb.UpdateRequest{ID: "nobody", Paths: []string{"display_name"}}, apierror.CodeNotFound, apierror.ReasonDocumentNotFound},
+		{kb.UpdateRequest{ID: "a"}, apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid},
+		{kb.UpdateRequest{ID: "a", Paths: []string{"version"}}, apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid},
+		{kb.UpdateRequest{ID: "a", Paths: []string{"display_name"}, Revision: 1}, apierror.CodeAborted, apierror.ReasonEtagMismatch},
+		{kb.UpdateRequest{ID: "a", Paths: []string{"expire_time"}, Description: kb.Description{ExpireAt: epoch}, Now: epoch}, apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid},
+		{kb.UpdateRequest{ID: "a", Paths: []string{"metadata"}, Description: kb.Description{Metadata: many}}, apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid},
+		{kb.UpdateRequest{ID: "b", Paths: []string{"origin"}, Description: kb.Description{Origin: "o"}}, apierror.CodeAlreadyExists, apierror.ReasonDocumentDuplicate},
+		{kb.UpdateRequest{ID: "a", Paths: []string{"origin"}, Description: kb.Description{Origin: pageURL}}, apierror.CodeAlreadyExists, apierror.ReasonDocumentDuplicate},
 	} {
 		events, err := w.k.UpdateDocument(c.r)
 		refused(t, err, c.code, c.reason)
@@ -123,5 +124,5 @@ func TestTheStartOfTheRetentionStaysUnlessItIsNamed_I3(t *testing.T) {
 		}
 	}
 	_, err := active(t).k.Update("", kb.Patch{Retention: kb.Retention{From: kb.FromLastVersion}}, []string{"retention.from"})
-	refused(t, err, kb.CodeInvalidArgument, kb.ReasonRequestInvalid)
+	refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid)
 }

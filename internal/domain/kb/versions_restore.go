@@ -1,6 +1,10 @@
 package kb
 
-import "slices"
+import (
+	"slices"
+
+	"granary.dev/granary/internal/domain/apierror"
+)
 
 // RestoreOutcome is the effect of a restore on one document. Values match
 // granary.v1.RestoreOutcome. The state has no record of erased documents.
@@ -66,7 +70,7 @@ func (k *KB) toRestore(ids []string, revision int64) (docs []*Document, err erro
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		d, err := k.Find(id)
 		if err != nil {
-			return nil, Errorf(CodeNotFound, ReasonDocumentNotFound,
+			return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDocumentNotFound,
 				"document %q does not exist in knowledge base %q; deleting a document erases all its versions, so it cannot be restored", id, k.id).
 				With("document", id)
 		}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // Versions is the part of a [KB] that retains previous versions. They are stored in their documents, see [Past].
@@ -48,7 +50,7 @@ func (vs *Versions) Bytes() int64 { return vs.bytes }
 // CheckRevision fails unless the revision is retained and not later than newest.
 func (vs *Versions) CheckRevision(revision, newest int64) error {
 	if revision > newest {
-		return Errorf(CodeFailedPrecondition, ReasonRevisionNotReached, "revision %d does not exist yet; the knowledge base is at revision %d", revision, newest).
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotReached, "revision %d does not exist yet; the knowledge base is at revision %d", revision, newest).
 			With("revision", fmt.Sprint(newest))
 	}
 	if revision >= vs.retention.Oldest {
@@ -58,13 +60,13 @@ func (vs *Versions) CheckRevision(revision, newest int64) error {
 	if vs.retention.For == 0 {
 		hint = "; set keep_versions to retain previous versions from now on"
 	}
-	return Errorf(CodeFailedPrecondition, ReasonRevisionNotKept, "revision %d is no longer retained; the oldest available revision is %d%s", revision, vs.retention.Oldest, hint).
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotKept, "revision %d is no longer retained; the oldest available revision is %d%s", revision, vs.retention.Oldest, hint).
 		With("oldest_revision", fmt.Sprint(vs.retention.Oldest))
 }
 
 func checkKeepVersions(keep time.Duration) error {
 	if keep != 0 && (keep < MinRetention || keep > MaxRetention) {
-		return InvalidField("keep_versions", "must be between 1 second and 100 years")
+		return apierror.InvalidField("keep_versions", "must be between 1 second and 100 years")
 	}
 	return nil
 }

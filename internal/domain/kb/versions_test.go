@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -27,7 +28,7 @@ func TestAVersionThatIsKeptMakesNoRoomForTheNext_N3(t *testing.T) {
 	if err := w.k.CheckStorage("a", 4, limits, nil); err != nil {
 		t.Errorf("without the setting: %v", err)
 	}
-	refused(t, w.keepVersions().k.CheckStorage("a", 4, limits, nil), kb.CodeResourceExhausted, kb.ReasonStorageLimit)
+	refused(t, w.keepVersions().k.CheckStorage("a", 4, limits, nil), apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
 	w.version("bad", kb.StateFailed)
 	if err := w.k.CheckStorage("a", 3, limits, nil); err != nil || w.k.StoredBytes() != 7 || w.restored().StoredBytes() != 7 {
 		t.Errorf("in place of one that failed, with %d bytes: %v", w.k.StoredBytes(), err)
@@ -83,7 +84,7 @@ func TestADocumentKeepsSoManyVersionsAndNoMore_N3(t *testing.T) {
 
 func TestVersionsAreKeptOnlyOnceAnUpgradeIsFinished_H3(t *testing.T) {
 	for _, e := range []kb.Event{&kb.Created{KeepVersions: time.Hour}, &kb.Updated{KeepVersions: time.Hour}} {
-		refused(t, kb.Fit(kb.FormatFirst, []kb.Event{e}), kb.CodeFailedPrecondition, kb.ReasonUpgradeUnfinished)
+		refused(t, kb.Fit(kb.FormatFirst, []kb.Event{e}), apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished)
 	}
 	k, err := kb.Restore("docs", []byte(`{"format":1,"phase":1,"uid":"u","revision":9}`))
 	if err != nil || k.Versions.OldestRevision() != 9 {

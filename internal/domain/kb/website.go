@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // FindWebsite looks up a connector that is a website.
@@ -17,7 +19,7 @@ func (cs *Connectors) FindWebsite(id string) (*Connector, error) {
 	if s := cs.Get(id); s != nil && s.IsWebsite() {
 		return s, nil
 	}
-	return nil, Errorf(CodeNotFound, ReasonSiteNotFound, "site %q does not exist in knowledge base %q", id, cs.owner.id).With("site", id)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonSiteNotFound, "site %q does not exist in knowledge base %q", id, cs.owner.id).With("site", id)
 }
 
 // WebsiteAt returns the site with an address, or the one that would be created. A non-zero pages
@@ -45,11 +47,11 @@ func (cs *Connectors) CreateWebsite(s Connector) ([]Event, error) {
 	s.Address = canonicalAddress(s.Address)
 	for _, other := range cs.list {
 		if other.Address == s.Address || other.ID == s.ID {
-			return nil, Errorf(CodeAlreadyExists, ReasonSiteExists, "site %q already exists for %s", other.ID, other.Address).With("site", other.ID)
+			return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonSiteExists, "site %q already exists for %s", other.ID, other.Address).With("site", other.ID)
 		}
 	}
 	if len(cs.list) >= MaxConnectors {
-		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a knowledge base can have at most %d sites", MaxConnectors)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a knowledge base can have at most %d sites", MaxConnectors)
 	}
 	if s.ID == "" {
 		if s.ID = siteID(s.Address); cs.Get(s.ID) != nil {
@@ -63,13 +65,13 @@ func (s *Connector) check() error {
 	u, err := url.Parse(s.Address)
 	switch {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Fragment != "":
-		return Errorf(CodeInvalidArgument, ReasonURLNotValid, "the site URL must use http or https, include a host, and contain no credentials or fragment")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonURLNotValid, "the site URL must use http or https, include a host, and contain no credentials or fragment")
 	case s.ID != "" && !ValidSlug(s.ID):
-		return InvalidField("site_id", "must be 1 to 63 lower-case letters, digits and hyphens")
+		return apierror.InvalidField("site_id", "must be 1 to 63 lower-case letters, digits and hyphens")
 	case s.Pages < 0 || s.Pages > MaxSitePages:
-		return InvalidField("site.max_pages", "must be between 0 and 100000")
+		return apierror.InvalidField("site.max_pages", "must be between 0 and 100000")
 	case s.Every != 0 && (s.Every < MinRunInterval || s.Every > MaxRunInterval):
-		return InvalidField("site.interval", "must be between 1 minute and 1 year")
+		return apierror.InvalidField("site.interval", "must be between 1 minute and 1 year")
 	}
 	return nil
 }
@@ -111,7 +113,7 @@ func (cs *Connectors) UpdateWebsite(id string, to Connector, mask []string) ([]E
 		return nil, err
 	}
 	if len(mask) == 0 {
-		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask must name at least one field")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
 	s := *old
 	for _, path := range mask {
@@ -123,7 +125,7 @@ func (cs *Connectors) UpdateWebsite(id string, to Connector, mask []string) ([]E
 		case "paused":
 			s.Paused = to.Paused
 		default:
-			return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
+			return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
 		}
 	}
 	if err := s.check(); err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
@@ -162,7 +163,7 @@ func observe(f failer, k *kb.KB, sources []kb.Source) string {
 	}
 	for _, s := range sources {
 		_, err := k.Add(kb.AddRequest{NewID: "probe", Source: s, OnDuplicate: kb.DuplicateFail, Limits: unlimited})
-		if e, ok := errors.AsType[*kb.Error](err); ok {
+		if e, ok := errors.AsType[*apierror.Error](err); ok {
 			fmt.Fprintln(&b, s, e.Reason, e.Metadata)
 		}
 	}
@@ -246,10 +247,10 @@ func (w *world) bring(id string, to kb.DocumentState) *kb.Document {
 }
 
 // refused fails unless err carries the reason, and gives the error back.
-func refused(t *testing.T, err error, code kb.Code, reason string) *kb.Error {
+func refused(t *testing.T, err error, code apierror.Code, reason string) *apierror.Error {
 	t.Helper()
-	e, ok := errors.AsType[*kb.Error](err)
-	if !ok || e.Code != code || !kb.Is(err, reason) {
+	e, ok := errors.AsType[*apierror.Error](err)
+	if !ok || e.Code != code || !apierror.Is(err, reason) {
 		t.Fatalf("error %v, wanted code %d reason %s", err, code, reason)
 	}
 	return e

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
@@ -49,7 +50,7 @@ func TestNobodyGivesMoreThanTheyHave_B1(t *testing.T) {
 		if _, bound := w.t.Bind(c.giver, tenant.Binding{Subject: "jane", Grant: c.given}); (bound == nil) != c.may {
 			t.Errorf("%s, bound: %v", name, bound)
 		} else if bound != nil {
-			refused(t, bound, kb.CodePermissionDenied, kb.ReasonPermission)
+			refused(t, bound, apierror.CodePermissionDenied, apierror.ReasonPermission)
 		}
 		if c.may != (err == nil) && c.giver != nil {
 			t.Errorf("%s, as a key: %v", name, err)
@@ -63,9 +64,9 @@ func TestARoleIsTakenOrReplacedOnlyByWhoCouldGiveIt_B1(t *testing.T) {
 	editor := []tenant.Grant{{Role: tenant.RoleEditor}}
 	weaker := tenant.Binding{Subject: "jane", Grant: tenant.Grant{Role: tenant.RoleViewer, KnowledgeBase: "docs"}}
 	_, err := w.t.Bind(editor, weaker)
-	refused(t, err, kb.CodePermissionDenied, kb.ReasonPermission)
+	refused(t, err, apierror.CodePermissionDenied, apierror.ReasonPermission)
 	_, err = w.t.Unbind(editor, weaker)
-	refused(t, err, kb.CodePermissionDenied, kb.ReasonPermission)
+	refused(t, err, apierror.CodePermissionDenied, apierror.ReasonPermission)
 	if got := w.t.GrantsOf("jane"); len(got) != 1 || got[0].Role != tenant.RoleAdmin {
 		t.Errorf("jane has %v", got)
 	}
@@ -92,7 +93,7 @@ func TestAKeyIsGoodUntilItIsRevokedAndNeverAgain_B1(t *testing.T) {
 	other := k
 	other.MAC = []byte("other")
 	_, err := w.t.CreateKey(owner(), other, epoch)
-	refused(t, err, kb.CodeUnavailable, kb.ReasonUnavailable)
+	refused(t, err, apierror.CodeUnavailable, apierror.ReasonUnavailable)
 	if got, ok := w.t.Key("k1"); !ok || string(got.MAC) != "mac" {
 		t.Errorf("%v %v", got, ok)
 	}
@@ -106,12 +107,12 @@ func TestAKeyIsGoodUntilItIsRevokedAndNeverAgain_B1(t *testing.T) {
 		"ended before it began": {ID: "a", Grants: k.Grants, Expires: epoch},
 		"of no knowledge base":  {ID: "a", Grants: []tenant.Grant{{Role: tenant.RoleViewer, KnowledgeBase: "../docs"}}},
 	} {
-		if _, err := w.t.CreateKey(owner(), bad, epoch); !kb.Is(err, kb.ReasonRequestInvalid) {
+		if _, err := w.t.CreateKey(owner(), bad, epoch); !apierror.Is(err, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	_, err = w.t.CreateKey(owner(), tenant.APIKey{ID: "a", Grants: []tenant.Grant{{Role: tenant.RoleViewer, Workspace: "nowhere"}}}, epoch)
-	refused(t, err, kb.CodeNotFound, kb.ReasonWorkspaceNotFound)
+	refused(t, err, apierror.CodeNotFound, apierror.ReasonWorkspaceNotFound)
 }
 
 func TestKeysBindingsAndWorkspacesAreBounded_B1(t *testing.T) {
@@ -120,7 +121,7 @@ func TestKeysBindingsAndWorkspacesAreBounded_B1(t *testing.T) {
 		for ; n < 20_000; n++ {
 			events, err := decide(n)
 			if err != nil {
-				refused(t, err, kb.CodeResourceExhausted, kb.ReasonTooMany)
+				refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonTooMany)
 				return n
 			}
 			for _, e := range events {
@@ -149,16 +150,16 @@ func TestAWorkspaceEndsOnlyWhenItIsEmptyAndItsRolesEndWithIt_B1(t *testing.T) {
 	w := newTenant(t)
 	w.must(w.t.CreateWorkspace(tenant.Workspace{ID: "legal", DisplayName: "Legal", Created: epoch}))
 	_, err := w.t.CreateWorkspace(tenant.Workspace{ID: "legal"})
-	refused(t, err, kb.CodeAlreadyExists, kb.ReasonWorkspaceExists)
+	refused(t, err, apierror.CodeAlreadyExists, apierror.ReasonWorkspaceExists)
 	_, err = w.t.CreateWorkspace(tenant.Workspace{ID: kb.DefaultWorkspace})
-	refused(t, err, kb.CodeAlreadyExists, kb.ReasonWorkspaceExists)
+	refused(t, err, apierror.CodeAlreadyExists, apierror.ReasonWorkspaceExists)
 	w.must(w.t.Bind(owner(), tenant.Binding{Subject: "jane", Grant: tenant.Grant{Role: tenant.RoleEditor, Workspace: "legal"}}))
 	w.must(w.t.Bind(owner(), tenant.Binding{Subject: "jane", Grant: tenant.Grant{Role: tenant.RoleViewer}}))
 	w.apply(w.t.Register(tenant.KBEntry{ID: "docs", UID: "u", Workspace: "legal", Created: epoch})...)
 	_, err = w.t.DeleteWorkspace("legal")
-	refused(t, err, kb.CodeFailedPrecondition, kb.ReasonWorkspaceNotEmpty)
+	refused(t, err, apierror.CodeFailedPrecondition, apierror.ReasonWorkspaceNotEmpty)
 	_, err = w.t.DeleteWorkspace(kb.DefaultWorkspace)
-	refused(t, err, kb.CodeFailedPrecondition, kb.ReasonWorkspaceNotEmpty)
+	refused(t, err, apierror.CodeFailedPrecondition, apierror.ReasonWorkspaceNotEmpty)
 	w.apply(w.t.Unregister("docs", "u")...)
 	w.must(w.t.DeleteWorkspace("legal"))
 	if events, err := w.t.DeleteWorkspace("legal"); err != nil || len(events) > 0 {
@@ -170,7 +171,7 @@ func TestAWorkspaceEndsOnlyWhenItIsEmptyAndItsRolesEndWithIt_B1(t *testing.T) {
 	}
 	w.must(w.t.RenameWorkspace(kb.DefaultWorkspace, "Main"))
 	_, err = w.t.RenameWorkspace("nowhere", "x")
-	refused(t, err, kb.CodeNotFound, kb.ReasonWorkspaceNotFound)
+	refused(t, err, apierror.CodeNotFound, apierror.ReasonWorkspaceNotFound)
 	page, more := w.t.Workspaces(owner(), "", 10)
 	if more || len(page) != 2 || page[0].ID != kb.DefaultWorkspace || page[0].DisplayName != "Main" || page[1].ID != "legal" {
 		t.Errorf("%v %v", page, more)

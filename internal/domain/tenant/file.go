@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -83,17 +84,17 @@ func (f File) Allows(principal string, grants []Grant, need Role) bool {
 }
 
 // NoFile returns the error for a file that does not exist or that the caller may not see.
-func NoFile(id string) *kb.Error {
-	return kb.Errorf(kb.CodeNotFound, kb.ReasonFileNotFound, "file %q does not exist", id).With("file", "files/"+id)
+func NoFile(id string) *apierror.Error {
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonFileNotFound, "file %q does not exist", id).With("file", "files/"+id)
 }
 
 // AddFile decides to add a file. The caller checks the storage quota.
 func (t *Tenant) AddFile(f File) ([]kb.Event, error) {
 	switch {
 	case !kb.ValidDocumentID(f.ID):
-		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%q is not a valid file id", f.ID)
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid file id", f.ID)
 	case !f.Unexpired(f.Created):
-		return nil, kb.InvalidField("spec.expire_time", "must be in the future")
+		return nil, apierror.InvalidField("spec.expire_time", "must be in the future")
 	}
 	return []kb.Event{&FileAdded{f}}, nil
 }

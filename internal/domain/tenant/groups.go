@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -86,14 +87,14 @@ func (t *Tenant) applyGroups(e kb.Event) bool {
 // It returns no events if nothing changes.
 func (t *Tenant) ChangeGroup(id string, add, remove []string, replace bool) ([]kb.Event, error) {
 	if !kb.ValidPrincipalID(id) || strings.HasPrefix(id, kb.GroupPrefix) {
-		return nil, kb.InvalidField("group", "must be an id of 1 to 256 bytes, without control characters and without the prefix "+kb.GroupPrefix)
+		return nil, apierror.InvalidField("group", "must be an id of 1 to 256 bytes, without control characters and without the prefix "+kb.GroupPrefix)
 	}
 	add, remove = slices.Compact(slices.Sorted(slices.Values(add))), slices.Compact(slices.Sorted(slices.Values(remove)))
 	if err := kb.CheckPrincipals("members", slices.Concat(add, remove)); err != nil {
 		return nil, err
 	}
 	if len(without(add, remove)) < len(add) {
-		return nil, kb.InvalidField("remove", "must not contain a member that is also added")
+		return nil, apierror.InvalidField("remove", "must not contain a member that is also added")
 	}
 	members, exists := t.groups.members[id]
 	e := &GroupChanged{ID: id, Add: without(add, members), Remove: without(remove, without(remove, members))}
@@ -133,7 +134,7 @@ func (t *Tenant) CountMembers(id string) int { return len(t.groups.members[id]) 
 func (t *Tenant) GroupMembers(id, after string, limit int) (page []string, more bool, err error) {
 	members, exists := t.groups.members[id]
 	if !exists {
-		return nil, false, kb.Errorf(kb.CodeNotFound, kb.ReasonGroupNotFound, "group %q does not exist in the directory", id).With("group", id)
+		return nil, false, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonGroupNotFound, "group %q does not exist in the directory", id).With("group", id)
 	}
 	page, more = pageOf(members, after, limit, identity)
 	return page, more, nil
@@ -183,9 +184,9 @@ func (t *Tenant) dropConnectorGroups(kbID string) (events []kb.Event) {
 }
 
 // MissingDenyGroupsError refuses an import or a restore whose access rules deny groups that the tenant lacks.
-func MissingDenyGroupsError(groups []string) *kb.Error {
+func MissingDenyGroupsError(groups []string) *apierror.Error {
 	list := strings.Join(groups, ", ")
-	return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonGroupNotFound, "Access rules deny %s, which the tenant's directory lacks, so the "+
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonGroupNotFound, "Access rules deny %s, which the tenant's directory lacks, so the "+
 		"members could read the documents. Create each group with granary group set, and try again. A group that only tokens name can be empty.", list).
 		With("group", list)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -39,7 +40,7 @@ func TestGroupsNestAndSurviveASnapshot_M1(t *testing.T) {
 
 func TestGroupsNeedTheThirdFormat_M1(t *testing.T) {
 	for _, e := range []kb.Event{&GroupChanged{ID: "ops"}, &RoleBound{Binding{Subject: "group:ops", Group: true}}, &RoleBound{Binding{Grant: Grant{AllDocuments: true}}}} {
-		if err := kb.Fit(kb.FormatSecond, []kb.Event{e}); !kb.Is(err, kb.ReasonUpgradeUnfinished) {
+		if err := kb.Fit(kb.FormatSecond, []kb.Event{e}); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 			t.Errorf("%s in the previous format: %v", e.Type(), err)
 		}
 	}

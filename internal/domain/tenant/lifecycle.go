@@ -3,6 +3,7 @@ package tenant
 import (
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -22,9 +23,9 @@ const (
 func (s State) Admits() error {
 	switch s {
 	case StateSuspended:
-		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonTenantSuspended, "The tenant is suspended. Contact your operator.")
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonTenantSuspended, "The tenant is suspended. Contact your operator.")
 	case StateDeleted, StatePurging:
-		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonTenantDeleted, "The tenant is deleted.")
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonTenantDeleted, "The tenant is deleted.")
 	}
 	return nil
 }
@@ -51,14 +52,14 @@ type Spec struct {
 
 func (s Spec) check() error {
 	if _, ok := settings.LimitsOf(s.Tier); !ok {
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "tier: %q must be starter, professional, enterprise or unlimited", s.Tier)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "tier: %q must be starter, professional, enterprise or unlimited", s.Tier)
 	}
 	o := s.Overrides
 	if o.ConcurrentProcessing < 0 || o.DocumentsPerKB < 0 || o.StorageBytes < 0 || o.APICallsPerHour < 0 || o.VectorOperationsPerMinute < 0 || o.LLMTokensPerDay < 0 {
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "limit_overrides: a limit cannot be negative")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "limit_overrides: a limit cannot be negative")
 	}
 	if o.FileBytes != 0 && (o.FileBytes < settings.DefaultFileBytes || o.FileBytes > settings.MaxFileBytes) {
-		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "limit_overrides: file_bytes must be between %d and %d", settings.DefaultFileBytes, settings.MaxFileBytes)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "limit_overrides: file_bytes must be between %d and %d", settings.DefaultFileBytes, settings.MaxFileBytes)
 	}
 	return nil
 }
@@ -94,9 +95,9 @@ func (t *Tenant) PurgeAt() time.Time { return t.lifecycle.PurgeAt }
 func (t *Tenant) Create(s Spec) ([]kb.Event, error) {
 	switch {
 	case t.State() == StatePurging:
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
 	case t.lifecycle.Created || t.State() != StateActive:
-		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonTenantExists, "tenant %q already exists", t.id).With("tenant", t.id)
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTenantExists, "tenant %q already exists", t.id).With("tenant", t.id)
 	}
 	if err := s.check(); err != nil {
 		return nil, err
@@ -112,7 +113,7 @@ func (t *Tenant) Onboard(s Spec, k APIKey) ([]kb.Event, error) {
 	case err != nil:
 		return nil, err
 	case t.Known():
-		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonTenantExists,
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTenantExists,
 			"tenant %q is already in use, so only its admins can create API keys; to adopt it, create it without an admin key", t.id).With("tenant", t.id)
 	}
 	k.Grants = []Grant{{Role: RoleAdmin}}
@@ -122,7 +123,7 @@ func (t *Tenant) Onboard(s Spec, k APIKey) ([]kb.Event, error) {
 // checkCurrent fails for a tenant that is unknown, is being erased, or has another etag.
 func (t *Tenant) checkCurrent(etag string) error {
 	if !t.Known() || t.lifecycle.Purging {
-		return kb.Errorf(kb.CodeNotFound, kb.ReasonTenantNotFound, "tenant %q does not exist", t.id).With("tenant", t.id)
+		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound, "tenant %q does not exist", t.id).With("tenant", t.id)
 	}
 	return kb.CheckEtag(etag, t.Etag())
 }

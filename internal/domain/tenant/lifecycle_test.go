@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
@@ -26,10 +27,10 @@ func TestATierAndItsOverridesMakeTheLimits_B4(t *testing.T) {
 		t.Errorf("taken back: %+v", w.t.Limits())
 	}
 	_, err := w.t.Update(etag, tenant.Spec{Tier: settings.TierEnterprise})
-	refused(t, err, kb.CodeAborted, kb.ReasonEtagMismatch)
+	refused(t, err, apierror.CodeAborted, apierror.ReasonEtagMismatch)
 	for _, bad := range []tenant.Spec{{Tier: "gold"}, {Tier: ""}, {Tier: settings.TierStarter, Overrides: settings.Limits{APICallsPerHour: -1}}} {
 		_, err := w.t.Update("", bad)
-		refused(t, err, kb.CodeInvalidArgument, kb.ReasonRequestInvalid)
+		refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid)
 	}
 	if events, err := w.t.Update("", w.t.Spec()); err != nil || len(events) > 0 {
 		t.Errorf("the same again: %v, %v", events, err)
@@ -45,7 +46,7 @@ func TestATenantThatNobodyKnowsCanOnlyBeCreated_B1(t *testing.T) {
 		"delete":   func() ([]kb.Event, error) { return w.t.Delete("", epoch) },
 		"undelete": func() ([]kb.Event, error) { return w.t.Undelete("") },
 	} {
-		if _, err := decide(); !kb.Is(err, kb.ReasonTenantNotFound) {
+		if _, err := decide(); !apierror.Is(err, apierror.ReasonTenantNotFound) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -58,7 +59,7 @@ func TestATenantThatNobodyKnowsCanOnlyBeCreated_B1(t *testing.T) {
 		t.Error("what it had is lost")
 	}
 	_, err := w.t.Create(tenant.Spec{Tier: settings.TierStarter})
-	refused(t, err, kb.CodeAlreadyExists, kb.ReasonTenantExists)
+	refused(t, err, apierror.CodeAlreadyExists, apierror.ReasonTenantExists)
 }
 
 func TestADeletionIsTakenBackUntilItsTimeAndNeverLater_I3(t *testing.T) {
@@ -67,7 +68,7 @@ func TestADeletionIsTakenBackUntilItsTimeAndNeverLater_I3(t *testing.T) {
 	w.must(w.t.Suspend("", "unpaid"))
 	purge := epoch.Add(time.Hour)
 	w.must(w.t.Delete("", purge))
-	if w.t.State() != tenant.StateDeleted || !kb.Is(w.t.State().Admits(), kb.ReasonTenantDeleted) {
+	if w.t.State() != tenant.StateDeleted || !apierror.Is(w.t.State().Admits(), apierror.ReasonTenantDeleted) {
 		t.Errorf("state %d", w.t.State())
 	}
 	if events, err := w.t.Delete("", purge.Add(time.Hour)); err != nil || len(events) > 0 {
@@ -86,10 +87,10 @@ func TestADeletionIsTakenBackUntilItsTimeAndNeverLater_I3(t *testing.T) {
 	if w.t.State() != tenant.StatePurging || w.t.Purge(purge) != nil {
 		t.Error("the erasure does not begin, or begins twice")
 	}
-	if _, err := w.t.Undelete(""); !kb.Is(err, kb.ReasonTenantNotFound) {
+	if _, err := w.t.Undelete(""); !apierror.Is(err, apierror.ReasonTenantNotFound) {
 		t.Errorf("taken back while it is being erased: %v", err)
 	}
-	if _, err := w.t.Create(tenant.Spec{Tier: settings.TierStarter}); !kb.Is(err, kb.ReasonUnavailable) {
+	if _, err := w.t.Create(tenant.Spec{Tier: settings.TierStarter}); !apierror.Is(err, apierror.ReasonUnavailable) {
 		t.Errorf("created while it is being erased: %v", err)
 	}
 }

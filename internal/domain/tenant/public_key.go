@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -39,7 +40,7 @@ func (t *Tenant) PublicKeyText(id string) string { return PublicKeyPrefix + t.id
 func (t *Tenant) CreatePublicKey(giver []Grant, k APIKey) ([]kb.Event, error) {
 	id := k.Public.KnowledgeBase
 	if !t.Lists(id) {
-		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonKnowledgeBaseNotFound, "knowledge base %q does not exist", id).With("knowledge_base", id)
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "knowledge base %q does not exist", id).With("knowledge_base", id)
 	}
 	k.Grants = []Grant{{Role: RoleViewer, KnowledgeBase: id}}
 	return t.CreateKey(giver, k, k.Created)
@@ -49,7 +50,7 @@ func (t *Tenant) CreatePublicKey(giver []Grant, k APIKey) ([]kb.Event, error) {
 func (t *Tenant) UpdatePublicKey(id string, patch PublicLimits, mask []string) ([]kb.Event, error) {
 	k, _ := t.Key(id)
 	if k.Public == nil {
-		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonKeyNotFound, "public key %q does not exist", id).With("api_key", id)
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKeyNotFound, "public key %q does not exist", id).With("api_key", id)
 	}
 	next := *k.Public
 	for _, path := range mask {
@@ -61,11 +62,11 @@ func (t *Tenant) UpdatePublicKey(id string, patch PublicLimits, mask []string) (
 		case "answers_per_day":
 			next.Limits.AnswersPerDay = patch.AnswersPerDay
 		default:
-			return nil, kb.InvalidField("update_mask", "can name only allowed_origins, calls_per_minute and answers_per_day")
+			return nil, apierror.InvalidField("update_mask", "can name only allowed_origins, calls_per_minute and answers_per_day")
 		}
 	}
 	if len(mask) == 0 {
-		return nil, kb.InvalidField("update_mask", "must name a limit")
+		return nil, apierror.InvalidField("update_mask", "must name a limit")
 	}
 	k.Public = &next
 	return []kb.Event{&KeyUpdated{Key: k}}, nil

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 )
 
@@ -74,9 +74,9 @@ func (m Meter) Base(l settings.Limits) int64 {
 // Reason returns the error reason for exceeding the limit.
 func (m Meter) Reason() string {
 	if m == MeterVectors || m.Kind() == MeterUserVectors {
-		return kb.ReasonVectorLimit
+		return apierror.ReasonVectorLimit
 	}
-	return kb.ReasonCallLimit
+	return apierror.ReasonCallLimit
 }
 
 // window returns the number of the window a time lies in.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -14,9 +15,9 @@ import (
 func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb.Event, error) {
 	switch {
 	case t.State() == StatePurging:
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
 	case t.State() != StateActive || len(t.kbs)+len(t.keys)+len(t.bindings)+len(t.workspaces)+len(t.webhooks)+len(t.groups.members) > 0:
-		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonTenantExists,
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTenantExists,
 			"tenant %q already exists and is not empty; restore it under another name, or restore single knowledge bases", t.id).With("tenant", t.id)
 	}
 	spec := from.Spec()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -31,7 +32,7 @@ func TestO1_RestoredTenantHasTheAccessOfTheBackup(t *testing.T) {
 		len(to.keys) != 1 || to.keys[0].ID != "valid" || to.webhooks[0].Disabled == "" || to.State() != StateSuspended {
 		t.Errorf("restored %+v", to)
 	}
-	if _, err := to.RestoreFrom(from, nil, time.Unix(3, 0)); !kb.Is(err, kb.ReasonTenantExists) {
+	if _, err := to.RestoreFrom(from, nil, time.Unix(3, 0)); !apierror.Is(err, apierror.ReasonTenantExists) {
 		t.Errorf("a second restore: %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
@@ -95,7 +96,7 @@ func TestATenantsConfigurationIsVersionedAndGuardedByItsEtag_C7_INV12(t *testing
 		t.Errorf("version %d %+v", w.t.ConfigVersion(), w.t.Config())
 	}
 	_, err = w.t.Configure(first, topN(2))
-	refused(t, err, kb.CodeAborted, kb.ReasonEtagMismatch)
+	refused(t, err, apierror.CodeAborted, apierror.ReasonEtagMismatch)
 	events, err = w.t.Configure("", settings.Config{})
 	if err != nil {
 		t.Fatal(err)
@@ -189,10 +190,10 @@ func TestATenantTakesNoGapAndNoForeignEvent_INV12(t *testing.T) {
 }
 
 // refused fails unless err carries the reason, and gives the error back.
-func refused(t *testing.T, err error, code kb.Code, reason string) *kb.Error {
+func refused(t *testing.T, err error, code apierror.Code, reason string) *apierror.Error {
 	t.Helper()
-	e, ok := errors.AsType[*kb.Error](err)
-	if !ok || e.Code != code || !kb.Is(err, reason) {
+	e, ok := errors.AsType[*apierror.Error](err)
+	if !ok || e.Code != code || !apierror.Is(err, reason) {
 		t.Fatalf("error %v, wanted code %d reason %s", err, code, reason)
 	}
 	return e

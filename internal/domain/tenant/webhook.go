@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -108,7 +109,7 @@ func webhookID(w Webhook) string { return w.ID }
 func (t *Tenant) Webhook(id string) (Webhook, error) {
 	at, found := searchByID(t.webhooks, id, webhookID)
 	if !found {
-		return Webhook{}, kb.Errorf(kb.CodeNotFound, kb.ReasonWebhookNotFound, "webhook %q does not exist", id).With("webhook", id)
+		return Webhook{}, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonWebhookNotFound, "webhook %q does not exist", id).With("webhook", id)
 	}
 	return t.webhooks[at], nil
 }
@@ -122,7 +123,7 @@ func (t *Tenant) CreateWebhook(w Webhook) ([]kb.Event, error) {
 		return nil, err
 	}
 	if _, err := t.Webhook(w.ID); err == nil {
-		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the generated webhook id is already in use; retry the request")
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the generated webhook id is already in use; retry the request")
 	}
 	if len(t.webhooks) >= maxWebhooks {
 		return nil, tooMany("webhooks", maxWebhooks)
@@ -138,7 +139,7 @@ func (w *Webhook) check() error {
 	}
 	for _, id := range w.KnowledgeBases {
 		if !kb.ValidID(id) {
-			return kb.InvalidField("webhook.knowledge_bases", "contains "+strconv.Quote(id)+", which is not a valid knowledge base id")
+			return apierror.InvalidField("webhook.knowledge_bases", "contains "+strconv.Quote(id)+", which is not a valid knowledge base id")
 		}
 	}
 	return nil
@@ -147,7 +148,7 @@ func (w *Webhook) check() error {
 // CheckEventType refuses a field with a type that webhooks do not know.
 func CheckEventType(field, typ string) error {
 	if !slices.Contains(WebhookEventTypes(), typ) {
-		return kb.InvalidField(field, "contains "+strconv.Quote(typ)+", which is not one of "+strings.Join(WebhookEventTypes(), ", "))
+		return apierror.InvalidField(field, "contains "+strconv.Quote(typ)+", which is not one of "+strings.Join(WebhookEventTypes(), ", "))
 	}
 	return nil
 }

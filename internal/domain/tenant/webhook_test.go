@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
@@ -44,14 +45,14 @@ func TestRulesOfWebhooks_C1(t *testing.T) {
 		WebhookFilter: tenant.WebhookFilter{EventTypes: []string{tenant.EventDocumentReady}, KnowledgeBases: []string{"notes"}}}
 	w.do(w.CreateWebhook(hook))
 	for reason, wrong := range map[string]tenant.Webhook{
-		kb.ReasonRequestInvalid: {ID: "b", WebhookFilter: tenant.WebhookFilter{EventTypes: []string{"document.indexed"}}},
-		kb.ReasonUnavailable:    {ID: "a"},
+		apierror.ReasonRequestInvalid: {ID: "b", WebhookFilter: tenant.WebhookFilter{EventTypes: []string{"document.indexed"}}},
+		apierror.ReasonUnavailable:    {ID: "a"},
 	} {
-		if _, err := w.CreateWebhook(wrong); !kb.Is(err, reason) {
+		if _, err := w.CreateWebhook(wrong); !apierror.Is(err, reason) {
 			t.Errorf("%+v: %v", wrong, err)
 		}
 	}
-	if _, err := w.UpdateWebhook("a", func(h *tenant.Webhook) { h.KnowledgeBases = []string{"No id"} }); !kb.Is(err, kb.ReasonRequestInvalid) {
+	if _, err := w.UpdateWebhook("a", func(h *tenant.Webhook) { h.KnowledgeBases = []string{"No id"} }); !apierror.Is(err, apierror.ReasonRequestInvalid) {
 		t.Errorf("no id: %v", err)
 	}
 	if events, err := w.UpdateWebhook("a", func(h *tenant.Webhook) { h.Disable("", epoch) }); err != nil || len(events) > 0 {
@@ -64,12 +65,12 @@ func TestRulesOfWebhooks_C1(t *testing.T) {
 	for i := 1; i < 20; i++ {
 		w.do(w.CreateWebhook(tenant.Webhook{ID: fmt.Sprint("c", i)}))
 	}
-	if _, err := w.CreateWebhook(tenant.Webhook{ID: "d"}); !kb.Is(err, kb.ReasonTooMany) {
+	if _, err := w.CreateWebhook(tenant.Webhook{ID: "d"}); !apierror.Is(err, apierror.ReasonTooMany) {
 		t.Errorf("the 21st: %v", err)
 	}
 	encode := w.Freeze()
 	w.do(w.DeleteWebhook("a"), nil)
-	if _, err := w.Webhook("a"); !kb.Is(err, kb.ReasonWebhookNotFound) || len(w.DeleteWebhook("a")) > 0 {
+	if _, err := w.Webhook("a"); !apierror.Is(err, apierror.ReasonWebhookNotFound) || len(w.DeleteWebhook("a")) > 0 {
 		t.Errorf("after its end: %v", err)
 	}
 	image, err := encode()
@@ -79,7 +80,7 @@ func TestRulesOfWebhooks_C1(t *testing.T) {
 	if back, err := tenant.Restore("acme", settings.TierStarter, image); err != nil || len(back.Webhooks()) != 20 {
 		t.Errorf("of a snapshot: %v", err)
 	}
-	if err := kb.Fit(kb.FormatFirst, []kb.Event{&tenant.WebhookSet{Webhook: hook}}); !kb.Is(err, kb.ReasonUpgradeUnfinished) {
+	if err := kb.Fit(kb.FormatFirst, []kb.Event{&tenant.WebhookSet{Webhook: hook}}); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 		t.Errorf("while the first release may go on: %v", err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
@@ -186,9 +186,9 @@ func backupFailure(err error) error {
 	f := &cmdutil.Failure{Cause: err}
 	switch {
 	case errors.Is(err, backup.ErrInvalid), errors.Is(err, backup.ErrNewer), errors.Is(err, storeapi.ErrCorrupt):
-		f.Reason, f.Message = kb.ReasonBackupInvalid, strings.TrimPrefix(err.Error(), backup.ErrInvalid.Error()+": ")
+		f.Reason, f.Message = apierror.ReasonBackupInvalid, strings.TrimPrefix(err.Error(), backup.ErrInvalid.Error()+": ")
 	case errors.Is(err, sealed.ErrMasterKey):
-		f.Reason, f.Message = kb.ReasonMasterKeyMissing, "wrong master key: "+strings.TrimPrefix(err.Error(), sealed.ErrMasterKey.Error()+": ")
+		f.Reason, f.Message = apierror.ReasonMasterKeyMissing, "wrong master key: "+strings.TrimPrefix(err.Error(), sealed.ErrMasterKey.Error()+": ")
 		f.Notes = []string{"use the master key that the server had when the backup was taken; a key file can list several, one per line"}
 	case errors.Is(err, backup.ErrNotEmpty):
 		f.Reason, f.Message = reasonTargetNotEmpty, err.Error()

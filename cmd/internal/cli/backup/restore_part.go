@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
@@ -59,9 +59,9 @@ func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackup
 	case len(found) > 1:
 		return nil, cmdutil.Usagef("%d tenants in the backup have a knowledge base %q; choose one with --tenant", len(found), name)
 	case len(found) == 0 && name == "":
-		return nil, &cmdutil.Failure{Reason: kb.ReasonTenantNotFound, Message: fmt.Sprintf("the backup has no tenant %q", tenant), Notes: hint}
+		return nil, &cmdutil.Failure{Reason: apierror.ReasonTenantNotFound, Message: fmt.Sprintf("the backup has no tenant %q", tenant), Notes: hint}
 	case len(found) == 0:
-		return nil, &cmdutil.Failure{Reason: kb.ReasonKnowledgeBaseNotFound, Notes: hint,
+		return nil, &cmdutil.Failure{Reason: apierror.ReasonKnowledgeBaseNotFound, Notes: hint,
 			Message: fmt.Sprintf("the backup has no knowledge base %q", strings.TrimPrefix(tenant+"/"+name, "/"))}
 	}
 	spec := &granaryv1.RestoreBackupSpec{SourceTenant: found[0], SourceKnowledgeBase: name, BringBack: o.bringBack}

@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -92,7 +92,7 @@ func (d *drain) follow(ctx context.Context) error {
 func (d *drain) beginWhenSettled(ctx context.Context) error {
 	for {
 		_, err := d.begin(ctx)
-		if cmdutil.ReasonOf(err) != kb.ReasonClusterMoving {
+		if cmdutil.ReasonOf(err) != apierror.ReasonClusterMoving {
 			return err
 		}
 		d.progress("waiting for another membership change to finish")
@@ -132,7 +132,7 @@ func (d *drain) look(ctx context.Context) (found *granaryv1.Node, over bool, err
 		}
 	}
 	if found == nil && d.id == "" {
-		return nil, false, &cmdutil.Failure{Reason: kb.ReasonNodeNotFound, Message: "no such node: " + d.name}
+		return nil, false, &cmdutil.Failure{Reason: apierror.ReasonNodeNotFound, Message: "no such node: " + d.name}
 	}
 	// A life that nobody knows any more was replaced by the next one of that name.
 	return found, found == nil || gone(found), nil

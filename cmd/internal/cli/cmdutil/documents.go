@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -23,7 +23,7 @@ func WithDocument[Res any](ctx context.Context, s *Session, base, arg string, do
 	res, err := do(resource.DocName(base, arg))
 	var rpc *connect.Error
 	if strings.HasPrefix(arg, resource.KBPrefix) || !errors.As(err, &rpc) || rpc.Code() != connect.CodeNotFound && rpc.Code() != connect.CodeInvalidArgument ||
-		DetailsOf(rpc).Reason == kb.ReasonKnowledgeBaseNotFound {
+		DetailsOf(rpc).Reason == apierror.ReasonKnowledgeBaseNotFound {
 		return res, err
 	}
 	const most = 5

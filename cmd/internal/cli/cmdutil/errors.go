@@ -17,7 +17,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 
 	"granary.dev/granary/cmd/internal/cli/output"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 // Exit codes of the command.
@@ -177,7 +177,7 @@ func (s *Session) Explain(ctx context.Context, err error) error {
 	case rpc.Code() == connect.CodeUnauthenticated:
 		f.Notes = append(f.Notes, s.Token.note())
 	case rpc.Code() == connect.CodeDeadlineExceeded && !rpc.IsRemote():
-		f.Reason, f.Message = kb.ReasonDeadline, fmt.Sprintf("no response within %s", s.Timeout)
+		f.Reason, f.Message = apierror.ReasonDeadline, fmt.Sprintf("no response within %s", s.Timeout)
 		f.Notes = append(f.Notes, "use --timeout to wait longer")
 	}
 	return f

@@ -8,7 +8,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 )
 
 const (
@@ -52,7 +52,7 @@ func (s *Session) pauseAfter(err error, n int) (time.Duration, bool) {
 		}
 	case connect.CodeResourceExhausted:
 		// A full knowledge base or storage does not empty itself.
-		if !d.retry && d.Reason != kb.ReasonBusy {
+		if !d.retry && d.Reason != apierror.ReasonBusy {
 			return 0, false
 		}
 	default:
@@ -71,10 +71,10 @@ func (s *Session) IsFatal(err error) bool {
 	case connect.CodeUnauthenticated, connect.CodePermissionDenied:
 		return true
 	case connect.CodeNotFound:
-		return ReasonOf(err) == kb.ReasonKnowledgeBaseNotFound
+		return ReasonOf(err) == apierror.ReasonKnowledgeBaseNotFound
 	case connect.CodeResourceExhausted:
 		reason := ReasonOf(err)
-		return reason == kb.ReasonCallLimit || reason == kb.ReasonStoreFull
+		return reason == apierror.ReasonCallLimit || reason == apierror.ReasonStoreFull
 	}
 	return IsDialError(err)
 }

@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/records"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -104,7 +104,7 @@ func (im *importer) fail(f recordFailure) {
 	if im.Failed++; len(im.Failures) < maxListedFailures {
 		im.Failures = append(im.Failures, f)
 	}
-	if f.Reason == kb.ReasonDocumentLimit || f.Reason == kb.ReasonStorageLimit {
+	if f.Reason == apierror.ReasonDocumentLimit || f.Reason == apierror.ReasonStorageLimit {
 		if im.repeated[f.Reason]++; im.repeated[f.Reason] > 1 {
 			return
 		}

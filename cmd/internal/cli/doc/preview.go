@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -85,7 +85,7 @@ func fillDraft(ctx context.Context, s *cmdutil.Session, out *output.Printer, dra
 				verb = "replaced"
 			}
 			out.Printf("%s  %s  %s\n", out.Paint(output.Cyan, fmt.Sprintf("%-11s", verb)), resource.LastSegment(res.GetSource().GetName()), output.OneLine(src.name))
-		case ctx.Err() != nil || s.IsFatal(err) || len(set.list) == 1 || cmdutil.ReasonOf(err) == kb.ReasonDraftNotFound:
+		case ctx.Err() != nil || s.IsFatal(err) || len(set.list) == 1 || cmdutil.ReasonOf(err) == apierror.ReasonDraftNotFound:
 			return err
 		default:
 			failed++
@@ -164,7 +164,7 @@ func previewSource(ctx context.Context, s *cmdutil.Session, out *output.Printer,
 func callUntilParsed[Req, Res any](ctx context.Context, s *cmdutil.Session, rpc func(context.Context, Req) (Res, error), req Req) (Res, error) {
 	for {
 		res, err := cmdutil.CallWithRetry(ctx, s, rpc, req)
-		if cmdutil.ReasonOf(err) != kb.ReasonDraftReading || ctx.Err() != nil {
+		if cmdutil.ReasonOf(err) != apierror.ReasonDraftReading || ctx.Err() != nil {
 			return res, err
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -69,7 +69,7 @@ func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Document
 }
 
 func tooLarge(size int64) error {
-	return &cmdutil.Failure{Reason: kb.ReasonUploadTooLarge, Message: fmt.Sprintf("the file has %d bytes; the maximum is %d", size, maxUpload)}
+	return &cmdutil.Failure{Reason: apierror.ReasonUploadTooLarge, Message: fmt.Sprintf("the file has %d bytes; the maximum is %d", size, maxUpload)}
 }
 
 // readStdin reads all of standard input, which cannot be read twice, for
@@ -77,7 +77,7 @@ func tooLarge(size int64) error {
 func readStdin(r io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxUpload+1))
 	if err == nil && len(data) > maxUpload {
-		err = &cmdutil.Failure{Reason: kb.ReasonUploadTooLarge, Message: fmt.Sprintf("the input exceeds the maximum of %d bytes", maxUpload)}
+		err = &cmdutil.Failure{Reason: apierror.ReasonUploadTooLarge, Message: fmt.Sprintf("the input exceeds the maximum of %d bytes", maxUpload)}
 	}
 	return data, err
 }

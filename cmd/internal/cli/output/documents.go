@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -63,7 +63,7 @@ func ErrorText(e *granaryv1.DocumentError) string {
 // WaitText says why a document waits, and until when.
 func WaitText(reason string, until *timestamppb.Timestamp) string {
 	text := OneLine(reason)
-	if reason == kb.ReasonConcurrencyLimit { // the server reports both causes under this one reason
+	if reason == apierror.ReasonConcurrencyLimit { // the server reports both causes under this one reason
 		text += " (the node is at capacity, or the tenant's concurrency limit is reached; granary usage shows which)"
 	}
 	if reason == "" || until == nil {

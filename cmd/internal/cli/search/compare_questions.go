@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/questions"
 	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -40,7 +41,7 @@ func loadQuestions(ctx context.Context, a *cmdutil.App, s *cmdutil.Session, out 
 func listTestQuestions(ctx context.Context, s *cmdutil.Session, base string) (list []kb.TestQuestion, err error) {
 	res, err := cmdutil.Call(ctx, s, s.Quality.ListTestQuestions, &granaryv1.ListTestQuestionsRequest{KnowledgeBase: resource.KBName(base)})
 	if err == nil && len(res.GetQuestions()) == 0 {
-		err = &cmdutil.Failure{Reason: kb.ReasonTestSetEmpty, Message: "the knowledge base has no test questions; add some in the console, or pass a file with --questions"}
+		err = &cmdutil.Failure{Reason: apierror.ReasonTestSetEmpty, Message: "the knowledge base has no test questions; add some in the console, or pass a file with --questions"}
 	}
 	for _, stored := range res.GetQuestions() {
 		q := kb.TestQuestion{Query: stored.GetQuery(), Phrase: stored.GetPhrase()}
@@ -78,5 +79,5 @@ func noSuchDocument(err error) bool {
 	if f, ok := errors.AsType[*cmdutil.Failure](err); ok && f.Reason == cmdutil.ReasonAmbiguous {
 		return false
 	}
-	return connect.CodeOf(err) == connect.CodeInvalidArgument || cmdutil.ReasonOf(err) == kb.ReasonDocumentNotFound
+	return connect.CodeOf(err) == connect.CodeInvalidArgument || cmdutil.ReasonOf(err) == apierror.ReasonDocumentNotFound
 }
