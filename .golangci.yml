@@ -372,8 +372,15 @@ linters:
       - path: ^cmd/(granary/main|granary-kms/main|granary-autoscaler/main|dev/.*|testkit/nodetest/.*)\.go
         linters: [forbidigo]
 formatters:
-  enable: [gofmt, gci]
+  enable: [gofmt, gci, golines]
   settings:
+    golines:
+      max-len: 120
+      tab-len: 4
+      # Aligning struct tags would change lines that are short enough.
+      reformat-tags: false
+      # Wrap the arguments of the last call, and keep log.With(…).Error( on one line.
+      chain-split-dots: false
     gci:
       # The groups of imports, in this order.
       sections: [standard, default, prefix(granary.dev/granary)]

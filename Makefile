@@ -151,7 +151,7 @@ clients: ## Check the clients for Python and TypeScript, and make their packages
 	@deploy/clients.sh pack
 
 .PHONY: fmt
-fmt: ## Format the code, its imports in three groups
+fmt: ## Format the Go code: wrap long lines, and sort imports into three groups
 	$(LINT) fmt ./...
 
 .PHONY: generate
