@@ -345,7 +345,8 @@ func TestTheScheduleWaitsAsLongAsASourceAsks_K6(t *testing.T) {
 		}
 		first := c.awaitRun()
 		w.drive.failWith(nil)
-		if time.Sleep(19 * time.Minute); first.GetError().GetReason() != string(connector.Throttled) || c.connector().GetLastRun().GetNumber() != 1 {
+		time.Sleep(19 * time.Minute)
+		if first.GetError().GetReason() != string(connector.Throttled) || c.connector().GetLastRun().GetNumber() != 1 {
 			t.Errorf("during the backoff: %v", c.connector())
 		}
 		if time.Sleep(4 * time.Minute); !c.awaitRun().GetIncremental() {

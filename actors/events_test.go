@@ -72,7 +72,8 @@ func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
 		if err != nil || len(r.GetEvents()) != 0 || r.GetRevision() != head || time.Since(start) != 7*time.Second {
 			t.Errorf("without news: %v, %v after %v", r, err, time.Since(start))
 		}
-		if r, err = c.read(-1, time.Minute); err != nil || r.GetRevision() != head || len(r.GetEvents()) != 0 || time.Since(start) != 7*time.Second {
+		r, err = c.read(-1, time.Minute)
+		if err != nil || r.GetRevision() != head || len(r.GetEvents()) != 0 || time.Since(start) != 7*time.Second {
 			t.Errorf("from now on: %v, %v", r, err)
 		}
 		got := c.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{

@@ -112,7 +112,8 @@ func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 					}
 				}
 				c.do(c.remove("note30"))
-				if time.Sleep(time.Second); w.count("notes", "document.deleted") != 1 || w.shardsWith("day30x")+w.shardsWith("note30") > 0 {
+				time.Sleep(time.Second)
+				if w.count("notes", "document.deleted") != 1 || w.shardsWith("day30x")+w.shardsWith("note30") > 0 {
 					t.Error("the document is not erased")
 				}
 				if w.restart(); w.shardsWith("day31x") != 1 {

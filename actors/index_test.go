@@ -48,7 +48,8 @@ func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
 		if d := c.ready("doc"); d.GetKeywordSearchable() {
 			t.Errorf("ready, and still by words only: %v", d)
 		}
-		if r, err = c.search("alpha"); err != nil || len(r.GetHits()) != 3 || !r.GetHits()[0].GetParts().GetHasVector() {
+		r, err = c.search("alpha")
+		if err != nil || len(r.GetHits()) != 3 || !r.GetHits()[0].GetParts().GetHasVector() {
 			t.Errorf("by both: %v, %v", r, err)
 		}
 	})

@@ -104,10 +104,12 @@ func TestDocumentsOfAnotherModelAreEmbeddedAnew_N1(t *testing.T) {
 		if err != nil || len(res.GetHits()) == 0 || res.GetMessage() != "" {
 			t.Errorf("by words: %v, %v", res, err)
 		}
-		if res, err = c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID); err != nil || len(res.GetHits()) == 0 || !strings.Contains(res.GetMessage(), "11 documents") {
+		res, err = c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID)
+		if err != nil || len(res.GetHits()) == 0 || !strings.Contains(res.GetMessage(), "11 documents") {
 			t.Errorf("by both: %v, %v", res, err)
 		}
-		if res, err = c.searchBy(granaryv1.SearchMode_SEARCH_MODE_VECTOR); err != nil || len(res.GetHits()) != 0 || !strings.Contains(res.GetMessage(), "11 documents") {
+		res, err = c.searchBy(granaryv1.SearchMode_SEARCH_MODE_VECTOR)
+		if err != nil || len(res.GetHits()) != 0 || !strings.Contains(res.GetMessage(), "11 documents") {
 			t.Errorf("vectors of two models were compared: %v, %v", res, err)
 		}
 		d, err := c.get("one")

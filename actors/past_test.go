@@ -130,7 +130,8 @@ func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T
 				}
 				got := see(0)
 				for _, d := range c.restoreTo(r).GetDocuments() {
-					if delete(got, path.Base(d.GetDocument())); d.GetOutcome() != granaryv1.RestoreOutcome_RESTORE_OUTCOME_NEWER || r.GetDeleteNewer() {
+					delete(got, path.Base(d.GetDocument()))
+					if d.GetOutcome() != granaryv1.RestoreOutcome_RESTORE_OUTCOME_NEWER || r.GetDeleteNewer() {
 						t.Errorf("to %d once more: %v", revision, d)
 					}
 				}

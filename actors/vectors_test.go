@@ -96,7 +96,8 @@ func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 			w.faults.on(name, nil)
 		}
 		c.ready("waits")
-		if r, err = c.search("beta"); err != nil || r.GetFallbackUsed() != "" || !r.GetHits()[0].GetParts().GetHasVector() {
+		r, err = c.search("beta")
+		if err != nil || r.GetFallbackUsed() != "" || !r.GetHits()[0].GetParts().GetHasVector() {
 			t.Errorf("afterwards: %v, %v", r, err)
 		}
 		wantPoints(t, "afterwards", w.points.Len, time.Minute, 2)

@@ -183,7 +183,8 @@ func (n *Node) abandonGrains() error {
 	var first string
 	n.registry.each(func(a *activation) {
 		a.giveUp()
-		if stuck++; stuck == 1 {
+		stuck++
+		if stuck == 1 {
 			first = a.id.String()
 		}
 	})

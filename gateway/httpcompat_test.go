@@ -135,7 +135,8 @@ func TestStreamsArePlainLines_J2(t *testing.T) {
 		"too long":   {`{"spec":{"knowledgeBase":"handbook"}} {"data":"` + strings.Repeat("A", 6<<20) + `"}`, "exceeds this method's size limit"},
 		"not a spec": {`{"data":"VGVh"}`, "must be a spec"},
 	} {
-		if res, body = upload(c.body); res.StatusCode != 400 || !strings.Contains(body, c.says) || !strings.HasPrefix(body, `{"code":"invalid_argument"`) {
+		res, body = upload(c.body)
+		if res.StatusCode != 400 || !strings.Contains(body, c.says) || !strings.HasPrefix(body, `{"code":"invalid_argument"`) {
 			t.Errorf("%s: %d %.300q", name, res.StatusCode, body)
 		}
 	}
@@ -208,7 +209,8 @@ func TestFormsAddFiles_J2_C3(t *testing.T) {
 		t.Errorf("added %q, want %q", texts, want)
 	}
 	// The other method that people guess, and a text instead of a file.
-	if res, body = send(granaryv1connect.DocumentServiceUploadDocumentProcedure, "spec", `{"knowledgeBase":"handbook"}`, "text", "Tea", "documentId", "12"); res.StatusCode != 200 ||
+	res, body = send(granaryv1connect.DocumentServiceUploadDocumentProcedure, "spec", `{"knowledgeBase":"handbook"}`, "text", "Tea", "documentId", "12")
+	if res.StatusCode != 200 ||
 		!strings.HasPrefix(strings.ReplaceAll(body, " ", ""), `{"document":{`) || w.grains.last(t).kb().GetAddDocument().GetSpec().GetDocumentId() != "12" {
 		t.Errorf("%d %s", res.StatusCode, body)
 	}
@@ -236,7 +238,8 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 			t.Errorf("%s: %d %s", name, res.StatusCode, out)
 		}
 		// Strangers do not learn what is wrong with a form.
-		if res, out = w.do(http.MethodPost, createDocument, body, "Authorization", "Bearer x", "Content-Type", kind); res.StatusCode != 401 || strings.Contains(out, c.says) {
+		res, out = w.do(http.MethodPost, createDocument, body, "Authorization", "Bearer x", "Content-Type", kind)
+		if res.StatusCode != 401 || strings.Contains(out, c.says) {
 			t.Errorf("%s, of a stranger: %d %s", name, res.StatusCode, out)
 		}
 	}

@@ -46,7 +46,8 @@ func (c *exactJSONCodec) withBuffer(use func(*bytes.Buffer) error) error {
 		b = new(bytes.Buffer)
 	}
 	err := use(b)
-	if b.Reset(); b.Cap() <= maxPooled {
+	b.Reset()
+	if b.Cap() <= maxPooled {
 		c.buffers.Put(b)
 	}
 	return err

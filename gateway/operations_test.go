@@ -144,7 +144,8 @@ func TestNodesAreListedByNameInPages_A7(t *testing.T) {
 	token := ""
 	for i, want := range []string{"n1#a", "n1#b", "n3#c"} {
 		page, err := c.ListNodes(t.Context(), &v1.ListNodesRequest{PageSize: 1, PageToken: token})
-		if token = page.GetNextPageToken(); err != nil || len(page.GetNodes()) != 1 || page.GetNodes()[0].GetId() != want || (token == "") != (i == 2) {
+		token = page.GetNextPageToken()
+		if err != nil || len(page.GetNodes()) != 1 || page.GetNodes()[0].GetId() != want || (token == "") != (i == 2) {
 			t.Fatalf("page %d: %v, %v", i, page, err)
 		}
 	}
@@ -290,7 +291,8 @@ func TestDeadLettersAreListedInPages_A7(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = c.ListDeadLetters(t.Context(), &v1.ListDeadLettersRequest{PageToken: got.GetNextPageToken()}); err != nil ||
+	_, err = c.ListDeadLetters(t.Context(), &v1.ListDeadLettersRequest{PageToken: got.GetNextPageToken()})
+	if err != nil ||
 		s.last() != fmt.Sprintf("dead letters %q 50", s.next) {
 		t.Errorf("asked %s, %v", s.last(), err)
 	}

@@ -346,7 +346,8 @@ func TestHealth(t *testing.T) {
 		t.Errorf("not ready: %d %s", res.StatusCode, body)
 	}
 	ready = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The store cannot be reached.")
-	if res, body = w.do(http.MethodGet, "/ready", ""); res.StatusCode != 503 || !strings.Contains(body, "The store cannot be reached.") {
+	res, body = w.do(http.MethodGet, "/ready", "")
+	if res.StatusCode != 503 || !strings.Contains(body, "The store cannot be reached.") {
 		t.Errorf("not ready: %d %s", res.StatusCode, body)
 	}
 	if res, _ = w.do(http.MethodGet, "/health", ""); res.StatusCode != 200 {

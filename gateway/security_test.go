@@ -288,7 +288,8 @@ func TestCORS(t *testing.T) {
 			got != strings.Contains(res.Header.Get("Access-Control-Expose-Headers"), "Grpc-Status") {
 			t.Errorf("call of %s: %v", origin, res.Header)
 		}
-		if res, _ = strict.do(http.MethodOptions, getKB, "", "Origin", origin, "Access-Control-Request-Method", "POST"); res.StatusCode != 403 {
+		res, _ = strict.do(http.MethodOptions, getKB, "", "Origin", origin, "Access-Control-Request-Method", "POST")
+		if res.StatusCode != 403 {
 			t.Errorf("by default %s is allowed", origin)
 		}
 	}

@@ -51,7 +51,8 @@ func (r *Reader) sampleTexts(e *estimate) (in []embed.Input) {
 			continue
 		}
 		for _, c := range chunks {
-			if in = append(in, embed.Input{Text: chunk.EmbedText(c, s.Reading.Content.Title), Language: c.Language}); len(in) == ingest.EmbedBatch {
+			in = append(in, embed.Input{Text: chunk.EmbedText(c, s.Reading.Content.Title), Language: c.Language})
+			if len(in) == ingest.EmbedBatch {
 				return in
 			}
 		}

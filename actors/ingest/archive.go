@@ -47,7 +47,8 @@ func (j *Job) expandArchive(ctx context.Context, source kb.Source) (paths map[st
 	}
 	e := &expansion{job: j, paths: map[string]bool{}}
 	defer e.close(ctx)
-	if e.slot, err = j.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: source.Size, LowPriority: j.LowPriority}); err == nil {
+	e.slot, err = j.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: source.Size, LowPriority: j.LowPriority})
+	if err == nil {
 		warnings, err = e.run(ctx, source)
 	}
 	if errors.Is(err, syscall.ENOSPC) {

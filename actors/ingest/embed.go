@@ -116,7 +116,8 @@ func refusedChunksWarning(e []pipeline.Embedding) string {
 		if len(e[i].Vectors) > 0 {
 			continue
 		}
-		if n++; n <= named {
+		n++
+		if n <= named {
 			list = append(list, strconv.Itoa(i))
 		}
 	}

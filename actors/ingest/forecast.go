@@ -141,7 +141,8 @@ func simulate(docs []documentCost, maxRuns, slots int) (total time.Duration) {
 		slot := slices.Index(freeAt, slices.Min(freeAt))
 		r.ready = max(r.ready, freeAt[slot]) + cost/time.Duration(r.tasks)
 		freeAt[slot], total = r.ready, max(total, r.ready)
-		if r.left--; r.left == 0 {
+		r.left--
+		if r.left == 0 {
 			startNext(r.ready)
 		} else {
 			runs = append(runs, r)

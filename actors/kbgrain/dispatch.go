@@ -43,7 +43,8 @@ func (g *kbGrain) execute(op *operation, c grain.Call, m *nodev1.KnowledgeBaseCa
 	if op.use {
 		g.recordUse(m)
 	}
-	if g.expire(); g.isExpiryBehind() {
+	g.expire()
+	if g.isExpiryBehind() {
 		g.AfterCommitted(grain.OrReply(c, func() {
 			if !grain.ReplyIfExpired(c) {
 				g.Handle(c)

@@ -96,7 +96,8 @@ func (h history) readRevisions(c grain.Call, l *revisionList) {
 		}
 		var reply *nodev1.KnowledgeBaseReply
 		h.kb.Access.As(l.reader, func() {
-			if l.keepVisible(h.kb.Access.HistoryFilter()); len(l.found) == l.size || !l.canRead() {
+			l.keepVisible(h.kb.Access.HistoryFilter())
+			if len(l.found) == l.size || !l.canRead() {
 				reply = h.revisionsReply(l)
 			}
 		})
@@ -134,7 +135,8 @@ type revisionList struct {
 
 func (l *revisionList) read(ctx context.Context) (err error) {
 	if until := l.request.GetUntilTime(); until != nil && l.reads == 0 {
-		if l.next, err = storeio.RevisionBefore(ctx, l.store, l.id, until.AsTime().Add(time.Nanosecond), l.next); err != nil {
+		l.next, err = storeio.RevisionBefore(ctx, l.store, l.id, until.AsTime().Add(time.Nanosecond), l.next)
+		if err != nil {
 			return err
 		}
 	}

@@ -223,7 +223,8 @@ func (q *storageQuota) receive(m *storageMsg) bool {
 		w.done(nil)
 	}
 	q.asking = false
-	if q.askForWaiting(); q.grant.overstated {
+	q.askForWaiting()
+	if q.grant.overstated {
 		q.returnSurplus()
 	}
 	return true

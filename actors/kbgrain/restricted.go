@@ -207,7 +207,8 @@ func (h *policyHistory) prune(committed int64) {
 }
 
 func (h *policyHistory) committed(decided kb.Policy, revision int64) kb.Policy {
-	if h.prune(revision); len(h.replaced) > 0 {
+	h.prune(revision)
+	if len(h.replaced) > 0 {
 		return h.replaced[0].policy
 	}
 	return decided

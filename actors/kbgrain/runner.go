@@ -151,7 +151,8 @@ func (r *runner) startStage(ctx actor.Context, n kb.PendingStage) (waiting int) 
 		case r.children[id] != nil:
 			postponed = append(postponed, id) // the previous run is still stopping
 		case outages.blocking(d).Err != nil:
-			if r.tasks.wakeAt(now.Add(outagePoll)); n != kb.PendingKeywordIndex && outages.embedder.Err != nil && len(postponed) >= maxBatchDocuments {
+			r.tasks.wakeAt(now.Add(outagePoll))
+			if n != kb.PendingKeywordIndex && outages.embedder.Err != nil && len(postponed) >= maxBatchDocuments {
 				return 0 // the rest waits for the same service, and may be a million documents
 			}
 			postponed = append(postponed, id)

@@ -53,7 +53,8 @@ type batchRun struct {
 // drop takes a stopped document out of the batch. Embedding is cancelled for all, because it can take long, and an
 // erasure waits for it. The others keep their progress.
 func (run *batchRun) drop() {
-	if run.active--; run.active == 0 || run.stage != kb.PendingKeywordIndex {
+	run.active--
+	if run.active == 0 || run.stage != kb.PendingKeywordIndex {
 		run.cancel()
 	}
 }

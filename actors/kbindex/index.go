@@ -155,7 +155,8 @@ func (ix *index) addLive(b *search.Batch, d *kb.Document) (missing bool) {
 const maxChunkedRows = 8192
 
 func (ix *index) keepChunked(attempt string, c *ingest.Chunked) {
-	if ix.dropChunked(attempt); ix.chunkedRows+len(c.Rows) <= maxChunkedRows {
+	ix.dropChunked(attempt)
+	if ix.chunkedRows+len(c.Rows) <= maxChunkedRows {
 		ix.chunked[attempt] = c
 		ix.chunkedRows += len(c.Rows)
 	}

@@ -74,7 +74,8 @@ func (l *loader) addMissing(ctx context.Context, missing iter.Seq[*kb.Document])
 	for d := range missing {
 		docs = append(docs, d)
 		l.shards.markDirty(d.CreatedSeq)
-		if chunks += d.Live.Chunks; chunks >= segmentChunks {
+		chunks += d.Live.Chunks
+		if chunks >= segmentChunks {
 			if err := l.addSegment(ctx, docs); err != nil {
 				return err
 			}
@@ -163,7 +164,8 @@ func (e *earlyRead) await(ctx context.Context) (*search.Index, snapshotHeader) {
 
 func (e *earlyRead) discard() {
 	e.cancel()
-	if <-e.done; e.engine != nil {
+	<-e.done
+	if e.engine != nil {
 		e.engine.Close()
 	}
 }

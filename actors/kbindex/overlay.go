@@ -125,7 +125,8 @@ func (v *overlayView) load(l *loader, previous *overlayView) {
 	defer close(v.Done)
 	o := v.of
 	if previous != nil {
-		if <-previous.Done; previous.Err != nil {
+		<-previous.Done
+		if previous.Err != nil {
 			v.Err = previous.Err
 			return
 		}

@@ -170,7 +170,8 @@ func (m *Manager) ApplyCommits(done []*grain.Write) {
 func (m *Manager) updateServing(done []*grain.Write) {
 	ix := m.serving
 	defer ix.invalidateResults()
-	if ix.collectChanges(done); !ix.ready {
+	ix.collectChanges(done)
+	if !ix.ready {
 		ix.Docs.Store(m.Documents()) // hides removed documents from searches that are still running
 	} else if m.catchUp(ix) {
 		m.startBackfill()
@@ -195,7 +196,8 @@ func (m *Manager) catchUp(ix *index) (complete bool) {
 	m.applyBatch(ix, b)
 	ix.Docs.Store(m.Documents())
 	ix.engine.Describe(described)
-	if ix.changes += b.Changes(); len(missing) > 0 {
+	ix.changes += b.Changes()
+	if len(missing) > 0 {
 		m.startLoad(selection{view: kb.ViewOf(slices.Values(missing)), partial: true})
 	}
 	return len(missing) == 0

@@ -122,7 +122,8 @@ func (m *Manager) finishShadow(ctx actor.Context, s *generationIndex, l *loader,
 		m.host.WakeAt(m.cfg.Now().Add(shadowRetry))
 		return
 	}
-	if s.rounds++; s.rounds < maxShadowRounds && s.isBehind(wanted) {
+	s.rounds++
+	if s.rounds < maxShadowRounds && s.isBehind(wanted) {
 		m.loadShadow(s)
 		return
 	}

@@ -50,7 +50,8 @@ func (m *Manager) writeShards(s *saveJob) {
 			m.core.Tell(&grain.FenceLost{Fence: w.fence})
 		}
 		m.host.Post(func() {
-			if ix.shards.markDirty(left...); errors.Is(err, errInterrupted) {
+			ix.shards.markDirty(left...)
+			if errors.Is(err, errInterrupted) {
 				s.changes, err = 0, nil
 			}
 			m.finishSave(s, err)

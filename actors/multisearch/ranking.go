@@ -105,11 +105,13 @@ func (r *run) rerank(ctx context.Context, hits []*hit) error {
 		texts[i] = cmp.Or(strings.TrimSpace(strings.Join(append(slices.Clone(hits[i].GetHeadings()), hits[i].GetText()), "\n")), "-")
 	}
 	scores, err := r.Reranker.Scores(ctx, r.corrections.ForModels(r.typed), texts)
-	if r.recordStep("rerank", start, fmt.Sprintf("%d chunks", len(texts))); err != nil {
+	r.recordStep("rerank", start, fmt.Sprintf("%d chunks", len(texts)))
+	if err != nil {
 		return err
 	}
 	for i, h := range hits {
-		if h.Score *= (1 - share) / cmp.Or(h.GetParts().GetRecency(), 1); i < len(scores) {
+		h.Score *= (1 - share) / cmp.Or(h.GetParts().GetRecency(), 1)
+		if i < len(scores) {
 			h.Score += share * profile.Lift(scores[i], h.GetParts().GetDocument()) * cmp.Or(h.GetParts().GetWeight(), 1)
 		}
 		h.Parts.Recency = nil

@@ -18,7 +18,8 @@ import (
 // survey runs the stages that make the members' scores comparable.
 func (r *run) survey(ctx context.Context) {
 	start := time.Now()
-	if r.askAll(ctx, nodev1.SearchStage_SEARCH_STAGE_COUNT); len(r.active()) == 0 {
+	r.askAll(ctx, nodev1.SearchStage_SEARCH_STAGE_COUNT)
+	if len(r.active()) == 0 {
 		return
 	}
 	r.agreeOnSettings()

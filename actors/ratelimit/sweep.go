@@ -74,7 +74,8 @@ func (h *Holder) returnTokens(b *bucket) {
 		return
 	}
 	over := h.now() >= b.ends.Load()
-	if b.dropUnspent(); !over { // tokens of a past window are worthless
+	b.dropUnspent()
+	if !over { // tokens of a past window are worthless
 		h.startLease(b, 0, priorityFull)
 	}
 }

@@ -178,7 +178,8 @@ func (r replayer) eachMissed(ctx context.Context, id storeapi.Identity, visit fu
 	sort.Search(int(owner.Head-owner.Erased), func(i int) bool {
 		theirs, theirErr := r.From.Events(ctx, id, owner.Erased+int64(i), 1)
 		ours, ourErr := r.To.Events(ctx, id, owner.Erased+int64(i), 1)
-		if err = cmp.Or(err, theirErr, ourErr); len(theirs) == 0 || len(ours) == 0 || !bytes.Equal(theirs[0].Hash, ours[0].Hash) {
+		err = cmp.Or(err, theirErr, ourErr)
+		if len(theirs) == 0 || len(ours) == 0 || !bytes.Equal(theirs[0].Hash, ours[0].Hash) {
 			return true
 		}
 		common = storeapi.Chain{Seq: ours[0].Seq, Hash: ours[0].Hash}

@@ -41,7 +41,8 @@ func Tenant(ctx context.Context, cfg Config) (*granaryv1.RestoreBackupResponse, 
 	entries, _ := source.List("", math.MaxInt)
 	for i := 0; err == nil && i < len(entries); i++ {
 		var state *kb.KB
-		if state, err = j.readKnowledgeBase(ctx, j.From, entries[i].ID); state != nil && !j.staysErased(wire.KBName(state.ID()), state.CreatedAt()) {
+		state, err = j.readKnowledgeBase(ctx, j.From, entries[i].ID)
+		if state != nil && !j.staysErased(wire.KBName(state.ID()), state.CreatedAt()) {
 			err = j.restoreKnowledgeBase(ctx, state, entries[i].ID)
 		}
 	}

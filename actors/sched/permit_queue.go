@@ -149,7 +149,8 @@ func (t *tenantPermits) accept(a Requester, n kb.PendingStage) bool {
 	w := t.waiting[at]
 	t.waiting = slices.Delete(t.waiting, at, at+1)
 	w.offered = kb.PendingNone
-	if w.demand[n]--; w.demand.Sum() > 0 {
+	w.demand[n]--
+	if w.demand.Sum() > 0 {
 		t.waiting = append(t.waiting, w)
 	}
 	return true

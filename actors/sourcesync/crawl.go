@@ -150,7 +150,8 @@ func (r *crawl) followRedirects(list *site.Listing) {
 		got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, fetch.Validators{}, io.Discard)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.recordResponse(err); err == nil && list.Has(got.FinalURL) && r.known[got.FinalURL] == nil {
+		r.recordResponse(err)
+		if err == nil && list.Has(got.FinalURL) && r.known[got.FinalURL] == nil {
 			moved[got.FinalURL] = append(moved[got.FinalURL], p.URL)
 		}
 	})

@@ -105,7 +105,8 @@ func (g *groupSync) store(id string) ([]string, error) {
 	refused, err := g.replace(id, members)
 	if refused != nil {
 		members, problem = nil, apierror.Errorf(apierror.CodeFailedPrecondition, describeError(refused).Reason, "%s", describeError(refused).Message)
-		if refused, err = g.replace(id, nil); !apierror.Is(refused, apierror.ReasonTooMany) { // otherwise the group does not exist
+		refused, err = g.replace(id, nil)
+		if !apierror.Is(refused, apierror.ReasonTooMany) { // otherwise the group does not exist
 			err = cmp.Or(err, refused)
 		}
 	}

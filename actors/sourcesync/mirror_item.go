@@ -146,7 +146,8 @@ func (m *mirror) ruleFor(item connector.Item, name string) (*kb.AccessRule, erro
 	rule, warning := m.groups.convert(item.Access)
 	if warning = cmp.Or(item.Warning, warning); warning != "" {
 		m.mu.Lock()
-		if m.warned++; m.warned == 1 {
+		m.warned++
+		if m.warned == 1 {
 			m.warning = name + ": " + printable(warning, 300)
 		}
 		m.unsettled = m.unsettled || item.Warning != "" && rule.Size() == 0 // the next run may be able to read them

@@ -102,7 +102,8 @@ func countFetch(out *granaryv1.PreviewConnectorResponse, d *kb.Document, path st
 	if d == nil {
 		count, paths = &out.NewCount, &out.NewPaths
 	}
-	if *count++; len(*paths) < maxPreviewPaths {
+	*count++
+	if len(*paths) < maxPreviewPaths {
 		*paths = append(*paths, path)
 	}
 }

@@ -191,7 +191,8 @@ func (r *Run) recordFailure(address string, err error) {
 	if kbErr, ok := errors.AsType[*apierror.Error](err); ok && kbErr.Code == apierror.CodeResourceExhausted && r.quotaErr == nil {
 		r.quotaErr = e
 	}
-	if r.result.Failed++; len(r.result.Failures) < maxFailures {
+	r.result.Failed++
+	if len(r.result.Failures) < maxFailures {
 		r.result.Failures = append(r.result.Failures, kb.PageFailure{Address: clip.Bytes(address, 2048), Reason: e.Reason, Message: clip.Bytes(e.Message, 500)})
 	}
 }
@@ -201,7 +202,8 @@ const maxFailedInARow = 20
 
 // countNoResponse counts an item without a response. format takes the limit and the error. The caller holds r.mu.
 func (r *Run) countNoResponse(format string, err error) {
-	if r.failedInARow++; r.failedInARow == maxFailedInARow {
+	r.failedInARow++
+	if r.failedInARow == maxFailedInARow {
 		r.unreachable = describeError(err)
 		r.unreachable.Retryable, r.unreachable.Message = true, fmt.Sprintf(format, maxFailedInARow, r.unreachable.Message)
 	}

@@ -107,7 +107,8 @@ func (b *Backoff) scheduleRestart(delay time.Duration, supervisor actor.Supervis
 func (b *Backoff) delay(failure int) time.Duration {
 	grown := float64(b.Initial)
 	for range failure - 1 {
-		if grown *= b.Factor; grown >= float64(b.Max) {
+		grown *= b.Factor
+		if grown >= float64(b.Max) {
 			return b.Max
 		}
 	}

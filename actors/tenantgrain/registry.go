@@ -56,7 +56,8 @@ func (g *tenantGrain) listKnowledgeBases(h *nodev1.Header, op *nodev1.TenantCall
 		page, more = g.tenant.ListWhere(after, size, wanted)
 	} else {
 		var known bool
-		if page, more, known = g.tenant.ListByCreation(after, r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST, size, wanted); !known {
+		page, more, known = g.tenant.ListByCreation(after, r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST, size, wanted)
+		if !known {
 			return errorReply(wire.UnknownCursorError(after))
 		}
 	}

@@ -39,7 +39,8 @@ func (g goroutines) wait(timeout time.Duration) error {
 		case !running:
 			return nil
 		}
-		if timeout -= pause; timeout <= 0 {
+		timeout -= pause
+		if timeout <= 0 {
 			return errGoroutines
 		}
 	}

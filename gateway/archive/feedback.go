@@ -14,7 +14,8 @@ func (r *reader) feedback(h *tar.Header) error {
 	}
 	n := 0
 	for line := range bytes.Lines(data) {
-		if n++; n > PageSize || !json.Valid(line) {
+		n++
+		if n > PageSize || !json.Valid(line) {
 			return invalidf("%s has more than %d lines or contains invalid JSON", h.Name, PageSize)
 		}
 		if err := r.sink.Feedback(bytes.TrimSpace(line)); err != nil {

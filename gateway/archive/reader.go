@@ -147,7 +147,8 @@ func rest(t *tar.Reader, in io.Reader) error {
 	b := make([]byte, 4096)
 	for total := 0; ; {
 		n, err := in.Read(b)
-		if total += n; total > 1<<20 || len(bytes.Trim(b[:n], "\x00")) > 0 {
+		total += n
+		if total > 1<<20 || len(bytes.Trim(b[:n], "\x00")) > 0 {
 			return invalidf("unexpected data after the end of the archive")
 		}
 		if errors.Is(err, io.EOF) {
@@ -279,7 +280,8 @@ func (r *reader) page(h *tar.Header) error {
 		if err := json.Unmarshal(lines.Bytes(), &d); err != nil {
 			return invalidf("%s contains an invalid document record", h.Name)
 		}
-		if n++; n > PageSize {
+		n++
+		if n > PageSize {
 			return invalidf("%s has more than %d documents", h.Name, PageSize)
 		}
 		if err := r.document(d); err != nil {
@@ -299,7 +301,8 @@ func (r *reader) document(d Document) error {
 	case r.ids[d.ID] || d.ID == "":
 		return invalidf("document id %.128q is duplicated or empty", d.ID)
 	}
-	if r.docs++; r.docs > r.lim.Documents {
+	r.docs++
+	if r.docs > r.lim.Documents {
 		return invalidf("the archive has more than %d documents", r.lim.Documents)
 	}
 	if r.ids == nil {

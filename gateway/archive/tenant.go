@@ -293,7 +293,8 @@ func (r *tenantReader) part(h *tar.Header) error {
 	last := rd.entries[len(rd.entries)-1]
 	last.Name = dir + last.Name
 	r.sum.add(s.Manifest, last)
-	if r.again += rd.again; dir == filesDir {
+	r.again += rd.again
+	if dir == filesDir {
 		r.files = rd.sources
 	}
 	return r.sink.Part(id, s)

@@ -88,7 +88,8 @@ func (e *Evidence) addCounts(ctx context.Context, c count, maxBytes int) error {
 			hits, e.Listed, cut = append(hits, r.Hits...), append(e.Listed, r.Documents...), cut || len(r.Documents) < selected.Count
 		}
 	}
-	if e.prepend(hits); cut && c.lists {
+	e.prepend(hits)
+	if cut && c.lists {
 		e.Gaps = append(e.Gaps, "More documents match than the answer can list.")
 	}
 	if n := e.found.GetOnTheWay().GetNotFound(); n > 0 && len(hits) > 0 {

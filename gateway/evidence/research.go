@@ -85,7 +85,8 @@ func (r *Research) add(result *tools.Result, maxBytes int) (hits []int) {
 	const headerBytes = 150 // of a passage in the prompt
 	r.Listed = append(r.Listed, result.Documents...)
 	for _, h := range result.Hits {
-		if maxBytes -= len(h.GetText()) + headerBytes; maxBytes < 0 && len(hits) > 0 {
+		maxBytes -= len(h.GetText()) + headerBytes
+		if maxBytes < 0 && len(hits) > 0 {
 			break
 		}
 		at := indexOf(r.Hits, h)

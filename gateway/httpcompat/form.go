@@ -166,7 +166,8 @@ func (f *forms) read(ctx context.Context, parts *multipart.Reader) (values, []*u
 			if err != nil {
 				return nil, nil, broken(ctx, err)
 			}
-			if left -= len(text); left < 0 {
+			left -= len(text)
+			if left < 0 {
 				return nil, nil, wrong("The form fields exceed the size limit at %.100q. Send long text as a file.", part.FormName())
 			}
 			if err := fields.set(part.FormName(), string(text)); err != nil {

@@ -41,7 +41,8 @@ type encodeFunc func(*output, reflect.Value)
 // Append appends the JSON of m to b.
 func (e *Encoder) Append(b []byte, m proto.Message) ([]byte, error) {
 	out, v := output{data: b}, reflect.ValueOf(m)
-	if e.message(v.Type())(&out, v); out.failed {
+	e.message(v.Type())(&out, v)
+	if out.failed {
 		return protojson.MarshalOptions{}.MarshalAppend(b, m)
 	}
 	return out.data, nil

@@ -37,7 +37,8 @@ func ParseFileSearch(tool json.RawMessage) (out FileSearch, err error) {
 		}
 		out.KnowledgeBases = append(out.KnowledgeBases, basesPrefix+id)
 	}
-	if out.Retrieval, err = (&searchRequest{Most: in.Most, Ranking: in.Ranking}).retrieval(); err == nil && in.Filters != nil {
+	out.Retrieval, err = (&searchRequest{Most: in.Most, Ranking: in.Ranking}).retrieval()
+	if err == nil && in.Filters != nil {
 		out.Filter, err = in.Filters.text("filters", 0)
 	}
 	return out, err

@@ -27,7 +27,8 @@ func (t *Set) Chunks(ctx context.Context, name string, offset int64, maxBytes in
 			return nil, false, err
 		}
 		for _, c := range page.GetChunks() {
-			if maxBytes -= len(c.GetText()); len(hits) > 0 && (maxBytes < 0 || page.GetVersion() != hits[0].GetVersion()) {
+			maxBytes -= len(c.GetText())
+			if len(hits) > 0 && (maxBytes < 0 || page.GetVersion() != hits[0].GetVersion()) {
 				return hits, true, nil
 			}
 			hits = append(hits, &v1.Hit{Document: name, DisplayName: d.GetDisplayName(), Title: d.GetTitle(), Version: page.GetVersion(),

@@ -102,7 +102,8 @@ func (fi *fileImporter) Source(sha string, size int64, r io.Reader) error {
 		_, err := io.Copy(io.Discard, r)
 		return err
 	}
-	if fi.bytes += size; fi.bytes >= fi.next {
+	fi.bytes += size
+	if fi.bytes >= fi.next {
 		fi.next = 2 * fi.bytes
 		if err := fi.im.CheckTenantQuota(fi.im.ctx, fi.bytes); err != nil {
 			return err

@@ -30,7 +30,8 @@ func Middle(text string, n int, gap string) string {
 func Runes(text string, n int) string {
 	count, end := 0, 0
 	for i := range text {
-		if count++; count > n {
+		count++
+		if count > n {
 			return text[:end] + "…"
 		}
 		end = i

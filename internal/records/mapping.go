@@ -74,7 +74,8 @@ func (m *Mapping) Record(row Row) (r *v1.Record, err error) {
 	if len(m.Vector) > 0 && err == nil {
 		r.Vector, err = vectorOf(row.Fields[m.Vector[0]])
 	}
-	if r.TypedMetadata = m.metadata(row, r.GetDocumentId() != id || len(m.ID) > 1); len(r.GetTypedMetadata()) > kb.MaxMetadata {
+	r.TypedMetadata = m.metadata(row, r.GetDocumentId() != id || len(m.ID) > 1)
+	if len(r.GetTypedMetadata()) > kb.MaxMetadata {
 		return r, fmt.Errorf("the record has %d metadata fields, and the limit is %d; leave some out with --ignore", len(r.GetTypedMetadata()), kb.MaxMetadata)
 	}
 	return r, err

@@ -114,7 +114,8 @@ func (s *splitter) readValue(c byte) (err error) {
 		case depth == 0 && (c == ',' || c == ']' && s.inArray):
 			return s.in.UnreadByte()
 		case c == '}' || c == ']':
-			if depth--; depth <= 0 {
+			depth--
+			if depth <= 0 {
 				return nil
 			}
 		}

@@ -108,7 +108,8 @@ func (t *table) findHeader() {
 	counts, usual := make(map[int]int), 0
 	for _, r := range t.first {
 		if n := core.Filled(r.cells); n > 1 {
-			if counts[n]++; counts[n] >= counts[usual] {
+			counts[n]++
+			if counts[n] >= counts[usual] {
 				usual = n
 			}
 		}

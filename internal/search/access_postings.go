@@ -50,7 +50,8 @@ func (m *mask) visiblePostings(seg *Segment, term int) visibleList {
 	out = m.filter(seg, term)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.bytes += len(out.list) + visibleListBytes; m.lists == nil || m.bytes > maxMaskListBytes {
+	m.bytes += len(out.list) + visibleListBytes
+	if m.lists == nil || m.bytes > maxMaskListBytes {
 		m.lists, m.bytes = make(map[int]visibleList), len(out.list)+visibleListBytes
 	}
 	m.lists[term] = out
@@ -63,7 +64,8 @@ func (m *mask) filter(seg *Segment, term int) (out visibleList) {
 	body := postingWriter{last: -1}
 	for p := readPostings(seg.terms.list(term)); m.chunks > 0 && p.next(); {
 		hidden := m.deadChunks[p.chunk>>6] >> (p.chunk & 63) & 1
-		if out.count += 1 - int(hidden); narrow && hidden == 0 {
+		out.count += 1 - int(hidden)
+		if narrow && hidden == 0 {
 			body.add(uint32(p.chunk), p.freq)
 		}
 	}
@@ -136,7 +138,8 @@ func (s *segView) countInLanguage(term, language string) float64 {
 	read, found, chunks := 0, 0, s.seg.chunksIn(language)
 	for p := readPostings(l.list); read < sampledPostings && p.next(); {
 		if !s.deadChunks.has(uint32(p.chunk)) {
-			if read++; chunks.has(uint32(p.chunk)) {
+			read++
+			if chunks.has(uint32(p.chunk)) {
 				found++
 			}
 		}

@@ -29,7 +29,8 @@ func newRestrictedCorpus(tb testing.TB, documents, dims int) *restrictedCorpus {
 	rules := make([]*kb.AccessRule, corpusRules)
 	for i := range rules {
 		var err error
-		if rules[i], err = kb.NewAccessRule("rule", "", [][]string{{"group:g" + strconv.Itoa(i), "group:admins"}}, []string{"user:u42"}); err != nil {
+		rules[i], err = kb.NewAccessRule("rule", "", [][]string{{"group:g" + strconv.Itoa(i), "group:admins"}}, []string{"user:u42"})
+		if err != nil {
 			tb.Fatal(err)
 		}
 	}

@@ -147,7 +147,8 @@ func bucketOf(scoreBits uint32) uint8 {
 // threshold returns a score that at least n of the counted ones reach, or 0.
 func (h *scoreHistogram) threshold(n int) float32 {
 	for bucket := len(h) - 1; bucket > 0; bucket-- {
-		if n -= int(h[bucket]); n <= 0 {
+		n -= int(h[bucket])
+		if n <= 0 {
 			return math.Float32frombits(uint32(firstBucket+bucket) << bucketShift)
 		}
 	}

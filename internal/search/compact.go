@@ -287,7 +287,8 @@ func pickIdleMerge(segs []segView, budget int64) []segView {
 	n, smaller, bytes := 0, 0, int64(0)
 	for i := range min(len(bySize), maxMergeSegments) {
 		s := bySize[i].seg
-		if bytes += s.fixedBytes; bytes > budget || smaller+s.Chunks() > largeSegment {
+		bytes += s.fixedBytes
+		if bytes > budget || smaller+s.Chunks() > largeSegment {
 			break
 		}
 		if i > 0 && s.Chunks() <= max(idleMergeRatio*smaller, smallSegment) {

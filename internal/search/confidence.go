@@ -74,7 +74,8 @@ func (r *searchRun) coverage(c *candidate) float64 {
 	seg, d := r.view.segmentAt(c.chunk), r.result.matches.of(c.chunk)
 	for i := range r.typed {
 		t := &r.typed[i]
-		if all += t.idf; t.df > 0 {
+		all += t.idf
+		if t.df > 0 {
 			known += t.idf
 		}
 		if d.isIdentifiedBy(t.Word) || r.contains(t, seg, c.chunk-r.view.segs[seg].base) {

@@ -118,7 +118,8 @@ func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bit
 				i = d.seek(i, target)
 				continue
 			}
-			if t.Truncate(n); t.Distance() <= edits && !yield(i) {
+			t.Truncate(n)
+			if t.Distance() <= edits && !yield(i) {
 				return
 			}
 			i++

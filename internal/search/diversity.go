@@ -43,7 +43,8 @@ func diversify[T any](r *Result, diversity float64, n int, items []T, read func(
 			break
 		}
 		for _, b := range better[document] {
-			if worth *= 1 - diversity*r.similarity(b, chunk); out(worth) {
+			worth *= 1 - diversity*r.similarity(b, chunk)
+			if out(worth) {
 				break
 			}
 		}

@@ -43,7 +43,8 @@ func (r *searchRun) addSoleMatch(words []scoredChunk) []scoredChunk {
 	if c := r.query.Corpus; c != nil && c.ExactDocuments > 1 {
 		return words
 	}
-	if r.findSoleMatch(); r.sole.documents != 1 {
+	r.findSoleMatch()
+	if r.sole.documents != 1 {
 		return words
 	}
 	return r.withCandidate(words, r.sole.chunk)

@@ -90,7 +90,8 @@ func (d *decoder) run(v *View) error {
 		if d.err != nil {
 			return d.err
 		}
-		if chunks += s.seg.Chunks(); chunks > math.MaxInt32 {
+		chunks += s.seg.Chunks()
+		if chunks > math.MaxInt32 {
 			return fmt.Errorf("%w: too many chunks", ErrCorrupt)
 		}
 		s.seg.measure()
@@ -188,7 +189,8 @@ func (d *decoder) flushSum() {
 
 // number reads n ≤ 8 bytes as a little-endian number.
 func (d *decoder) number(n int) uint64 {
-	if clear(d.scratch[:8]); !d.fill(d.scratch[:n]) {
+	clear(d.scratch[:8])
+	if !d.fill(d.scratch[:n]) {
 		return 0
 	}
 	return binary.LittleEndian.Uint64(d.scratch[:])

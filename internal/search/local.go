@@ -83,7 +83,8 @@ func (r *searchRun) localKeywordWeight() (weight, share float64) {
 	local, embedded := 0, 0
 	for i := range r.found {
 		if c := &r.found[i]; c.embedded {
-			if embedded++; c.near.space == pipeline.SpaceLocal {
+			embedded++
+			if c.near.space == pipeline.SpaceLocal {
 				local++
 			}
 		}

@@ -42,7 +42,8 @@ func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
 			for _, r := range m.residents() {
 				r.tick()
 			}
-			if above++; m.excess() <= 0 {
+			above++
+			if m.excess() <= 0 {
 				above = 0
 			}
 			if above == warnAfter {

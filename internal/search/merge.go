@@ -178,7 +178,8 @@ func (m *merger) collect(group []cursor, hits []occurrence) []occurrence {
 func (m *merger) advance(h []cursor) []cursor {
 	c := &h[0]
 	d := &m.segs[c.source].seg.terms
-	if c.term++; c.term < d.len() {
+	c.term++
+	if c.term < d.len() {
 		c.text = d.term(c.term)
 		c.prefix = prefixKey(c.text)
 	} else {

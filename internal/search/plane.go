@@ -155,7 +155,8 @@ func (w *planeWriter) flush() {
 }
 
 func (w *planeWriter) finish() *plane {
-	if w.flush(); w.file == nil {
+	w.flush()
+	if w.file == nil {
 		return newPlane(w.stride, shrinkToFit(w.rows))
 	}
 	p := &plane{stride: w.stride}

@@ -150,7 +150,8 @@ func (c *boundedCache[V]) put(key string, v V, bytes, maxBytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	bytes += visibleListBytes + len(key)
-	if c.bytes += bytes; c.bytes > maxBytes {
+	c.bytes += bytes
+	if c.bytes > maxBytes {
 		c.values, c.bytes = nil, bytes
 	}
 	put(&c.values, key, v)
@@ -263,7 +264,8 @@ func frequencyIn(list []byte, skips []skip, chunk uint32) uint32 {
 	}
 	for at < len(data) { // postingReader, inlined
 		gap, frequency := uint64(data[at]), uint64(1)
-		if at++; gap >= 0x80 {
+		at++
+		if gap >= 0x80 {
 			v, size := binary.Uvarint(data[at-1:])
 			gap, at = v, at+size-1
 		}
@@ -271,7 +273,8 @@ func frequencyIn(list []byte, skips []skip, chunk uint32) uint32 {
 			f, size := binary.Uvarint(data[at:])
 			frequency, at = f+2, at+size
 		}
-		if now += int64(gap>>1) + 1; now == int64(chunk) {
+		now += int64(gap>>1) + 1
+		if now == int64(chunk) {
 			return uint32(frequency)
 		} else if now > int64(chunk) {
 			break

@@ -100,7 +100,8 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 			continue
 		}
 		chunks := v.segs[n.seg].seg.chunksOf(n.doc)
-		if counted += chunks; !add(n.seg, n.doc, chunks) {
+		counted += chunks
+		if !add(n.seg, n.doc, chunks) {
 			return to, -1
 		}
 	}
@@ -142,7 +143,8 @@ func (v *View) countCommonLabels(words []profileWord) {
 			continue
 		}
 		for d := range v.labeled(w.labels) {
-			if labeled += v.segs[d.seg].seg.chunksOf(d.doc); labeled >= maxCounted {
+			labeled += v.segs[d.seg].seg.chunksOf(d.doc)
+			if labeled >= maxCounted {
 				break
 			}
 		}

@@ -82,7 +82,8 @@ func (r *searchRun) matchRows(chunk uint32) (rowMatch, bool) {
 		if !inCells && !r.contains(t, seg, local) {
 			continue
 		}
-		if m.total += t.idf; !inCells {
+		m.total += t.idf
+		if !inCells {
 			m.inRow += t.idf
 		}
 		for bank, rows := range banks {

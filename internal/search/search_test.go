@@ -159,14 +159,17 @@ func TestE3_WithoutVectorsTheAnswerComesFromWordsAndSaysSo(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	vector := []pipeline.QueryVector{{Vector: []float32{1, 0}}}
-	if r = find(t, v, search.Query{Text: "wheat", Vectors: vector}); r.Plan.Mode != search.ModeKeyword || r.Plan.Reason != search.ReasonNoVectors || len(r.Hits) != 1 {
+	r = find(t, v, search.Query{Text: "wheat", Vectors: vector})
+	if r.Plan.Mode != search.ModeKeyword || r.Plan.Reason != search.ReasonNoVectors || len(r.Hits) != 1 {
 		t.Errorf("%+v", r)
 	}
 	v = indexOf(t, in("", "a", "wheat", 1, 0))
-	if r = find(t, v, search.Query{Text: "?!", Vectors: vector}); r.Plan.Mode != search.ModeVector || r.Plan.Reason != search.ReasonNoWords || len(r.Hits) != 1 {
+	r = find(t, v, search.Query{Text: "?!", Vectors: vector})
+	if r.Plan.Mode != search.ModeVector || r.Plan.Reason != search.ReasonNoWords || len(r.Hits) != 1 {
 		t.Errorf("%+v", r)
 	}
-	if r = find(t, v, search.Query{Mode: search.ModeVector, Text: "wheat"}); len(r.Hits) != 0 || r.Plan.Reason != search.ReasonNoQueryVectors {
+	r = find(t, v, search.Query{Mode: search.ModeVector, Text: "wheat"})
+	if len(r.Hits) != 0 || r.Plan.Reason != search.ReasonNoQueryVectors {
 		t.Errorf("%+v", r)
 	}
 }

@@ -172,7 +172,8 @@ func (r *ShardReader) addVector(chunk uint32, v shard.Vector) {
 		set = &r.vectors.sets[len(r.vectors.sets)-1]
 	}
 	high, low := set.grow(chunk, v.Scale)
-	if copy(high, asInt8(v.High)); v.Low != nil && low == nil {
+	copy(high, asInt8(v.High))
+	if v.Low != nil && low == nil {
 		low = set.addLowPlane()
 	}
 	copy(low, asInt8(v.Low))

@@ -104,7 +104,8 @@ func (r *searchRun) proposeFor(ctx context.Context, word string) (proposal strin
 		return "", true, nil
 	}
 	alternatives, err := r.verifyPhrases(ctx, r.alternativesOf(t, nil))
-	if r.addAlternatives(t, alternatives); err != nil || r.isKnown(t) {
+	r.addAlternatives(t, alternatives)
+	if err != nil || r.isKnown(t) {
 		return "", true, err
 	}
 	return r.closestWord(t), false, nil

@@ -151,7 +151,8 @@ func TestO1_ScheduleKeepsTheNewestVerifiedBackups(t *testing.T) {
 			}
 			entries, err := os.ReadDir(dir.Path)
 			status := s.Status()
-			if check(t, err); !slices.Equal(got, ages) || len(entries) != len(ages)+1 || status.Failures != failures || status.Newest != files[len(files)-1] {
+			check(t, err)
+			if !slices.Equal(got, ages) || len(entries) != len(ages)+1 || status.Failures != failures || status.Newest != files[len(files)-1] {
 				t.Fatalf("after %v: backups of %v among %d files, and %+v", time.Since(start), got, len(entries), status)
 			}
 		}

@@ -85,7 +85,8 @@ func withoutWasteful(packs []packRef) []packRef {
 	var budget int64
 	small := make(map[string]int)
 	for _, p := range packs {
-		if budget += p.LiveBytes; p.Bytes < smallPack {
+		budget += p.LiveBytes
+		if p.Bytes < smallPack {
 			small[p.table.Name]++
 		}
 	}

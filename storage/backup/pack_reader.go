@@ -98,7 +98,8 @@ func (r *Reader) Close() {
 // readPackRef decodes the current frame.
 func (r *Reader) readPackRef() {
 	ref := packRef{table: r.table}
-	if r.decode(framePack, &ref); r.err == nil && !packPath.MatchString(ref.Path) {
+	r.decode(framePack, &ref)
+	if r.err == nil && !packPath.MatchString(ref.Path) {
 		r.err = Invalidf("the file was altered: the name of a pack is malformed")
 	}
 	r.packs, r.payload = append(r.packs, ref), nil

@@ -55,7 +55,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	}
 	r.digest.Write([]byte(magic))
 	r.readFrame()
-	if r.decode(frameHeader, &r.Header); r.err != nil {
+	r.decode(frameHeader, &r.Header)
+	if r.err != nil {
 		return nil, r.err
 	}
 	if r.Header.Version > Version || r.Header.DataFormat > kb.FormatNewest {
@@ -213,7 +214,8 @@ func (r *Reader) readFrame() {
 }
 
 func (r *Reader) readTrailer() {
-	if r.decode(frameTrailer, &r.trailer); r.err != nil {
+	r.decode(frameTrailer, &r.trailer)
+	if r.err != nil {
 		return
 	}
 	if !bytes.Equal(r.trailer.SHA256, r.digest.Sum(nil)) {

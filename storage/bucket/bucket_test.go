@@ -311,7 +311,8 @@ func TestO3_WrongBucketLostObjectAndBrokenConnectionAreToldApart(t *testing.T) {
 		}
 	})
 	warnings, err := w.bucket.Check(t.Context())
-	if w.must(err); len(warnings) != 2 || !strings.Contains(warnings[0], "versioning") || !strings.Contains(warnings[1], "object lock") {
+	w.must(err)
+	if len(warnings) != 2 || !strings.Contains(warnings[0], "versioning") || !strings.Contains(warnings[1], "object lock") {
 		t.Errorf("warnings: %q", warnings)
 	}
 }

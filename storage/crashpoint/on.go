@@ -26,7 +26,8 @@ func Here(step string) {
 	case left == 0:
 		left = n
 	}
-	if left--; left > 0 {
+	left--
+	if left > 0 {
 		return
 	}
 	if self, err := os.FindProcess(os.Getpid()); err == nil && os.WriteFile(file+".died", []byte(step), 0o600) == nil {

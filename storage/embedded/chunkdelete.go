@@ -78,7 +78,8 @@ func (s *Store) purgeAttempt(ctx context.Context, sc storeapi.Scope, attempt str
 		if err != nil {
 			return false, err
 		}
-		if removed += counted; rows == deleteRows {
+		removed += counted
+		if rows == deleteRows {
 			return true, nil
 		}
 		return false, endPurge(t, sc, attempt, p)

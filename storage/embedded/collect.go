@@ -106,7 +106,8 @@ func (s *Store) collectBlobs(ctx context.Context) error {
 		for _, id := range files {
 			s.removeFile("", id)
 		}
-		if total += n; n < collectRows {
+		total += n
+		if n < collectRows {
 			break
 		}
 	}

@@ -44,7 +44,8 @@ func (x *hashIndex) add(t *txn, rows int) error {
 	if err := t.exec(x.insert, 0, rows); err != nil {
 		return err
 	}
-	if x.added += rows; x.added < x.capacity/mergesPerTurnover {
+	x.added += rows
+	if x.added < x.capacity/mergesPerTurnover {
 		return nil
 	}
 	limit, size := 2*x.added, 0

@@ -91,7 +91,8 @@ func (s *Store) LargeBlobs(ctx context.Context, after storeapi.BlobRef, size int
 		[]any{after.Tenant, after.ID, size, inBucket, limit}, func(rows *sql.Rows) error {
 			var wanted bool
 			err := rows.Scan(&next.Tenant, &next.ID, &wanted)
-			if seen++; wanted {
+			seen++
+			if wanted {
 				list = append(list, next)
 			}
 			return classify(err)

@@ -60,7 +60,8 @@ func (s *Store) unpinFiles() {
 	p := &s.pins
 	p.mu.Lock()
 	var deferred map[string]string
-	if p.backups--; p.backups == 0 && len(p.deferred) > 0 {
+	p.backups--
+	if p.backups == 0 && len(p.deferred) > 0 {
 		deferred, p.deferred = p.deferred, nil
 		s.files.swept.Store(false) // PurgeDeleted must not succeed before the files are gone
 	}

@@ -195,7 +195,8 @@ func (t *turns) Pop() any {
 func (t turns) lingering(now time.Time) time.Duration {
 	wait, ops := lingers, 0
 	for _, l := range t {
-		if ops += len(l.small); ops >= lingerOps || len(l.bulk) > 0 {
+		ops += len(l.small)
+		if ops >= lingerOps || len(l.bulk) > 0 {
 			return 0
 		}
 		for _, o := range l.small {

@@ -271,7 +271,8 @@ func (w *writer) claim() error {
 	piece := min(max(left/8, 64<<10), 4<<20)
 	var err error
 	for n := 0; left > 0 && err == nil; n++ {
-		if err = t.exec(`INSERT INTO index_parts (tenant, kind, id, gen, part, data) VALUES ('', '', '', 0, ?1, zeroblob(?2))`, n, min(piece, left)); err == nil {
+		err = t.exec(`INSERT INTO index_parts (tenant, kind, id, gen, part, data) VALUES ('', '', '', 0, ?1, zeroblob(?2))`, n, min(piece, left))
+		if err == nil {
 			_, err = fold(w.conn)
 		}
 		left -= piece

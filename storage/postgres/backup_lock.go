@@ -27,7 +27,8 @@ func (s *Store) LockBackups(ctx context.Context) (backup.Lock, error) {
 	if granted {
 		return lock, nil
 	}
-	if lock.Release(); err != nil {
+	lock.Release()
+	if err != nil {
 		return nil, readError(ctx, err)
 	}
 	return nil, backup.ErrBusy

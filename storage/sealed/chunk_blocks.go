@@ -34,7 +34,8 @@ func blockAt(chunks []storeapi.Chunk) []storeapi.Chunk {
 	n, size := 0, 0
 	for ; n < min(len(chunks), blockChunks); n++ {
 		c := &chunks[n]
-		if size += len(c.Text); c.Ordinal != firstOfBlock(chunks[0].Ordinal)+n || size > maxBlockBytes || !isSHA256(c.Hash) {
+		size += len(c.Text)
+		if c.Ordinal != firstOfBlock(chunks[0].Ordinal)+n || size > maxBlockBytes || !isSHA256(c.Hash) {
 			break
 		}
 	}

@@ -231,7 +231,8 @@ func (s *Store) PutVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Sc
 		if bare := codec.BareSteps(plain); bare != nil && sc.HasShortKeys() {
 			plain, flags = bare, flagShort
 		}
-		if out[i].Sealed, err = s.sealAs(k, plain, false, vectorPlace(at, model, out[i].Hash, v[i].Space), flags); err != nil {
+		out[i].Sealed, err = s.sealAs(k, plain, false, vectorPlace(at, model, out[i].Hash, v[i].Space), flags)
+		if err != nil {
 			return err
 		}
 	}

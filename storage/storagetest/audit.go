@@ -225,14 +225,16 @@ func auditRetired(t *testing.T, s *suite) {
 	step := func(upTo int64, limit int, want bool) {
 		t.Helper()
 		left, err := s.Audit.RetireAccesses(s.ctx, "acme", "n1#a", upTo, limit)
-		if must(t, err); left != want {
+		must(t, err)
+		if left != want {
 			t.Fatalf("up to %d, %d at a time: left is %v", upTo, limit, left)
 		}
 	}
 	rest := func(n int) {
 		t.Helper()
 		page, err := s.Audit.StreamAccesses(s.ctx, "acme", "n1#a", 0, 100)
-		if must(t, err); len(page) != n || n > 0 && !reflect.DeepEqual(page, list[10-n:]) {
+		must(t, err)
+		if len(page) != n || n > 0 && !reflect.DeepEqual(page, list[10-n:]) {
 			t.Fatalf("%+v is left", page)
 		}
 	}
@@ -263,7 +265,8 @@ func auditRetired(t *testing.T, s *suite) {
 	must(t, s.Audit.PutCheckpoint(s.ctx, checkpoint("other", 1)))
 	for _, want := range []bool{true, false, false} {
 		left, err := s.Audit.RetireCheckpoints(s.ctx, "acme", 4, 2)
-		if must(t, err); left != want {
+		must(t, err)
+		if left != want {
 			t.Fatalf("left is %v", left)
 		}
 	}
@@ -271,7 +274,8 @@ func auditRetired(t *testing.T, s *suite) {
 	page, err := s.Audit.Checkpoints(s.ctx, "acme", 0, 10)
 	must(t, err)
 	at, err := s.Audit.CheckpointHead(s.ctx, "acme")
-	if must(t, err); len(page) != 2 || page[0].Number != 4 || at.Seq != 5 {
+	must(t, err)
+	if len(page) != 2 || page[0].Number != 4 || at.Seq != 5 {
 		t.Fatalf("%+v is left, the head is %+v", page, at)
 	}
 	must(t, s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", 6)))
@@ -290,12 +294,14 @@ func accessesOfLives(t *testing.T, s *suite) {
 		s.wantStream(t, scope, "n1#a", want)
 		s.wantCheckpoints(t, scope, 1)
 		page, err := s.Audit.Accesses(s.ctx, storeapi.AccessQuery{Tenant: scope, Limit: 10})
-		if must(t, err); len(page) != len(want) {
+		must(t, err)
+		if len(page) != len(want) {
 			t.Fatalf("%s has %+v", scope, page)
 		}
 	}
 	list, err := s.Audit.AuditTenants(s.ctx, storeapi.LaterAuditScopes("acme"), 2)
-	if must(t, err); !slices.Equal(list, []string{second, third}) {
+	must(t, err)
+	if !slices.Equal(list, []string{second, third}) {
 		t.Fatalf("later tenants are %v", list)
 	}
 }
@@ -313,7 +319,8 @@ func tenantEnds(t *testing.T, s *suite) {
 		row, err := s.Journal.Owner(s.ctx, id)
 		must(t, err)
 		list, err := s.Directory.Owners(s.ctx, storeapi.OwnerQuery{Tenant: id.Tenant, Kind: id.Kind, Limit: 10})
-		if must(t, err); row.Former != former || len(list) != 1 || list[0].Former != former {
+		must(t, err)
+		if row.Former != former || len(list) != 1 || list[0].Former != former {
 			t.Fatalf("owner of %s is %+v, and %+v in the list; want former %d", id, row, list, former)
 		}
 	}

@@ -155,7 +155,8 @@ func compactionIsConcurrent(t *testing.T, s *suite) {
 	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: n, Hash: list[n-1].Hash, Compacted: n})
 	day := storeapi.DayOf(list[0].Time)
 	usage, err := s.Usage.Usage(s.ctx, "acme", day, day)
-	if must(t, err); len(usage) != 1 || usage[0].Calls != n {
+	must(t, err)
+	if len(usage) != 1 || usage[0].Calls != n {
 		t.Fatalf("usage is %+v, want %d calls", usage, n)
 	}
 }

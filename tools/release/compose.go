@@ -22,7 +22,8 @@ func compose(_ context.Context, r *release) error {
 	for i, f := range files {
 		var err error
 		if base := path.Base(f.name); base == "compose.yaml" || base == "setup.sh" {
-			if files[i], err = rewritten(f, "GRANARY_IMAGE:-granary}", "GRANARY_IMAGE:-granary:"+tagOf(r.version)+"}"); err != nil {
+			files[i], err = rewritten(f, "GRANARY_IMAGE:-granary}", "GRANARY_IMAGE:-granary:"+tagOf(r.version)+"}")
+			if err != nil {
 				return err
 			}
 		}

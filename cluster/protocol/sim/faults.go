@@ -95,7 +95,8 @@ func (w *world) strike() {
 	}
 	at := w.rng.Float64() * sum
 	for f, x := range w.cfg.weights {
-		if at -= x; x > 0 && at < 0 {
+		at -= x
+		if x > 0 && at < 0 {
 			w.inflict(fault(f), w.nodes[w.rng.IntN(w.cfg.nodes)])
 			return
 		}

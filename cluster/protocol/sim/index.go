@@ -118,7 +118,8 @@ func (g *grain) put(point int8) {
 				}
 			})
 		default:
-			if g.work.stored++; g.work.stored >= g.work.n {
+			g.work.stored++
+			if g.work.stored >= g.work.n {
 				g.count()
 			}
 		}

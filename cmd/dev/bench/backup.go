@@ -47,7 +47,8 @@ func backupMode(fs *flag.FlagSet) measurement {
 		}
 		key := filepath.Join(lone.dir, "master-key")
 		e.kept = false // PostgreSQL starts empty in each run
-		if b.fleet, err = e.newFleet(ctx, "backup", fmt.Sprintf("%sencryption: {master_key_file: %q}\n", e.embedding, key), "autovacuum=off"); err != nil {
+		b.fleet, err = e.newFleet(ctx, "backup", fmt.Sprintf("%sencryption: {master_key_file: %q}\n", e.embedding, key), "autovacuum=off")
+		if err != nil {
 			return err
 		}
 		return b.compare(ctx, lone, key)

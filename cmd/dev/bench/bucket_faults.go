@@ -155,7 +155,8 @@ func (r *bucketRig) killNode(ctx context.Context) error {
 		if err := r.restart(ctx, front.URL); err != nil {
 			return err
 		}
-		if victim.Store(r.server.cmd.Process); r.uploadPDF(ctx, 0, size) == nil {
+		victim.Store(r.server.cmd.Process)
+		if r.uploadPDF(ctx, 0, size) == nil {
 			return errors.New("an upload was acknowledged by a node that should have been killed")
 		}
 	}

@@ -168,7 +168,8 @@ func (l *mixedLoad) offer(ctx context.Context, rate float64, lasts time.Duration
 			defer mu.Unlock()
 			took[op] = append(took[op], latency)
 			if err != nil {
-				if failed++; failed == 1 {
+				failed++
+				if failed == 1 {
 					note("D5 %s failed: %v", l.operations[op].name, err)
 				}
 			}

@@ -215,7 +215,8 @@ func (b *documentsBench) erase(ctx context.Context) error {
 	remove := func(n int) error { return b.server.remove(ctx, n+rand.IntN(importBatch)) } // a kept store lacks those of earlier runs
 	for i, name := range []string{"the first erasure after a start", "a later erasure"} {
 		total, err := b.settled(ctx, func() error { return errors.Join(remove(b.documents/(i+2)), ctxtime.Sleep(ctx, 3*time.Second)) })
-		if b.row("P17: "+name, "%s", total); err != nil {
+		b.row("P17: "+name, "%s", total)
+		if err != nil {
 			return err
 		}
 	}
@@ -229,7 +230,8 @@ func (b *documentsBench) erase(ctx context.Context) error {
 
 // runPeer gives LanceDB the same records, with the vectors in JSON as the embedding service sends them.
 func (b *documentsBench) runPeer(ctx context.Context) error {
-	if b.server.stop(); b.python == "" {
+	b.server.stop()
+	if b.python == "" {
 		return nil
 	}
 	peer, err := b.env.startLanceDB(ctx, b.python)
@@ -243,7 +245,8 @@ func (b *documentsBench) runPeer(ctx context.Context) error {
 			texts[i], metadata[i] = b.corpus.passage(from+i), recordMetadata(from+i)
 		}
 		cpu, err := peer.ask("add", texts, metadata...)
-		if load += cpu; err != nil {
+		load += cpu
+		if err != nil {
 			return err
 		}
 	}

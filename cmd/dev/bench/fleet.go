@@ -62,7 +62,8 @@ func (f *fleet) grow(ctx context.Context, n int) (err error) {
 		}
 	}
 	if f.store == nil {
-		if f.store, err = postgres.Open(ctx, postgres.Config{URL: postgres.Secret(f.pg.URL("postgres")), Logger: slog.New(slog.DiscardHandler)}); err != nil {
+		f.store, err = postgres.Open(ctx, postgres.Config{URL: postgres.Secret(f.pg.URL("postgres")), Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
 			return err
 		}
 		f.env.onExit(f.store.Close)

@@ -75,7 +75,8 @@ func (b *lanceBench) ingest(ctx context.Context) error {
 	for added := 0; err == nil && added < len(files) && len(b.embedded()) < b.chunks; {
 		n := min(32, len(files)-added)
 		err = inParallel(connections, n, func(i int) error { return s.addMarkdown(ctx, added+i, files[added+i]) })
-		if added += n; err == nil {
+		added += n
+		if err == nil {
 			err = s.awaitReady(ctx, added)
 		}
 	}

@@ -122,7 +122,8 @@ func (t table) print(ctx context.Context, c *devserver.Client, sets []*set) erro
 type rate struct{ yes, all int }
 
 func (r *rate) add(yes bool) {
-	if r.all++; yes {
+	r.all++
+	if yes {
 		r.yes++
 	}
 }

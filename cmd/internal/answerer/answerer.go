@@ -87,7 +87,8 @@ func (a answerer) Plan(ctx context.Context, req *v1.AskRequest, used *search.Tok
 func (a answerer) Research(ctx context.Context, req *v1.AskRequest, r *evidence.Research, used *search.TokenUsage) error {
 	defer a.countTokens(*used, used)
 	found, err := a.writer.Research(ctx, questionOf(req, r.Hits, used), toolbox{r})
-	if r.Keep(found.Passages); found.Limit != "" {
+	r.Keep(found.Passages)
+	if found.Limit != "" {
 		r.Gaps = append(r.Gaps, fmt.Sprintf("Research stopped at %s, so the answer may be incomplete.", found.Limit))
 	}
 	if found.Cause != nil {

@@ -79,7 +79,8 @@ func Run(ctx context.Context, checks []Check, redactor Redactor) []*v1.Finding {
 	for i, c := range checks {
 		running.Go(func() {
 			r := &Report{Check: c}
-			if c.Run(ctx, r); len(r.findings) == 0 {
+			c.Run(ctx, r)
+			if len(r.findings) == 0 {
 				r.add(v1.FindingSeverity_FINDING_SEVERITY_OK, "", r.Subject)
 			}
 			for _, f := range r.findings {

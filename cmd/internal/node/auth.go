@@ -39,7 +39,8 @@ func (n *Node) openAuthority(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if n.tokens, err = auth.NewTokens(auth.Config{Local: n.auth, Issuers: n.cfg.Auth.Issuers, Logger: n.log}); err != nil {
+	n.tokens, err = auth.NewTokens(auth.Config{Local: n.auth, Issuers: n.cfg.Auth.Issuers, Logger: n.log})
+	if err != nil {
 		return err
 	}
 	n.push("issuers", func(context.Context) error {

@@ -144,7 +144,8 @@ func TestO1_BadBackupKeyOrTargetIsRefusedAndChangesNothing(t *testing.T) {
 	w.run(nil, append(restore, "--store", url)...)
 	w.expectFailure(nil, "TARGET_NOT_EMPTY", append(restore, "--store", url)...)
 	migrated := w.start(url, func(c *node.Config) { c.Data = s.Data })
-	if w.must(migrated.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "farm"})); !migrated.Logged("embedded store that is ignored") {
+	w.must(migrated.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "farm"}))
+	if !migrated.Logged("embedded store that is ignored") {
 		t.Error("the log does not mention the leftover embedded store")
 	}
 }

@@ -191,7 +191,8 @@ func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 	if err := retry(); err != nil {
 		t.Fatal(err)
 	}
-	if d = n1.Settle(t, doc); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || len(listDeadLetters(t, n1)) != 0 {
+	d = n1.Settle(t, doc)
+	if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || len(listDeadLetters(t, n1)) != 0 {
 		t.Errorf("after the retry: %v, %v", d, listDeadLetters(t, n1))
 	}
 	if err := retry(); reason(t, err) != apierror.ReasonDeadLetterNotFound {

@@ -135,7 +135,8 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	}
 	_, err = s.KBs.DeleteKnowledgeBase(ctx, &granaryv1.DeleteKnowledgeBaseRequest{Name: kb})
 	must("delete", err)
-	if _, err = s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: kb}); reason(t, err) != "KNOWLEDGE_BASE_NOT_FOUND" {
+	_, err = s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: kb})
+	if reason(t, err) != "KNOWLEDGE_BASE_NOT_FOUND" {
 		t.Error(err)
 	}
 }
@@ -183,7 +184,8 @@ func everyDocumentMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients,
 	s.Settle(t, streamed.GetDocument().GetName())
 	again, err := s.Documents.ReprocessDocument(ctx, &granaryv1.ReprocessDocumentRequest{Name: keys.GetName()})
 	must("reprocess", err)
-	if keys = s.Settle(t, keys.GetName()); keys.GetVersion() != again.GetDocument().GetVersion() || keys.GetVersion() != 2 {
+	keys = s.Settle(t, keys.GetName())
+	if keys.GetVersion() != again.GetDocument().GetVersion() || keys.GetVersion() != 2 {
 		t.Errorf("reprocessed: %v", keys)
 	}
 	chunks, err := s.Documents.ListChunks(ctx, &granaryv1.ListChunksRequest{Parent: keys.GetName()})

@@ -148,7 +148,8 @@ func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) 
 		t.Errorf("with a filter that matches nothing: %+v", out)
 	}
 	whole.Output[1].Content[0].Text += "\n\nThe knowledge base none could not be searched."
-	if _, got = respond(t, s, strings.Replace(fields, `"vs_handbook"`, `"vs_none","vs_handbook"`, 1)); !reflect.DeepEqual(got[0].Output[1].Content, whole.Output[1].Content) {
+	_, got = respond(t, s, strings.Replace(fields, `"vs_handbook"`, `"vs_none","vs_handbook"`, 1))
+	if !reflect.DeepEqual(got[0].Output[1].Content, whole.Output[1].Content) {
 		t.Errorf("with a second store that is missing: %+v", got)
 	}
 	picture := `{"role":"user","content":[{"type":"input_image","image_url":"` + strings.Repeat("A", 4<<20) + `"}]}`

@@ -27,7 +27,8 @@ func CheckConfig(ctx context.Context, file string) ([]*v1.Finding, map[string][]
 	files := map[string][]byte{"build.txt": doctor.Build()}
 	var c Completed
 	cfg, err := ReadFile(file)
-	if setDefault(&cfg.ModelsDir, hub.DefaultDir(os.Getenv)); err == nil {
+	setDefault(&cfg.ModelsDir, hub.DefaultDir(os.Getenv))
+	if err == nil {
 		c, err = cfg.Complete()
 	}
 	checks := []doctor.Check{{Name: "configuration", Subject: file, Run: func(_ context.Context, r *doctor.Report) {

@@ -22,7 +22,8 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 		s.CreateKB(t, "farm")
 		r := &granaryv1.BatchUpsertDocumentsRequest{Parent: "farm"}
 		for n := range documents {
-			if r.Records = append(r.Records, &granaryv1.Record{DocumentId: fmt.Sprint("d", n), Text: fmt.Sprint("Sack ", n%50), Metadata: map[string]string{"n": fmt.Sprint(n)}}); len(r.Records) == 700 {
+			r.Records = append(r.Records, &granaryv1.Record{DocumentId: fmt.Sprint("d", n), Text: fmt.Sprint("Sack ", n%50), Metadata: map[string]string{"n": fmt.Sprint(n)}})
+			if len(r.Records) == 700 {
 				w.must(s.Documents.BatchUpsertDocuments(ctx, r))
 				s.Settle(t, fmt.Sprint("knowledgeBases/farm/documents/d", n))
 				r.Records = nil

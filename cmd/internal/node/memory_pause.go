@@ -31,7 +31,8 @@ type pausable struct {
 // third of the time. A large heap does not double, and a pause would wait for its long cycle.
 func growing() {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	if metrics.Read(live); live[0].Value.Uint64() < youngHeap {
+	metrics.Read(live)
+	if live[0].Value.Uint64() < youngHeap {
 		collector.pause()
 	}
 }

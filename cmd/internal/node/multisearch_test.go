@@ -38,7 +38,8 @@ func TestSearchesInSeveralKnowledgeBasesAndDocumentDates_L5(t *testing.T) {
 		for _, h := range found.GetHits() {
 			names = append(names, h.GetDisplayName())
 		}
-		if slices.Sort(names); !slices.Equal(names, []string{"left.txt", "right.txt"}) || found.GetCorrectedQuery() != "" ||
+		slices.Sort(names)
+		if !slices.Equal(names, []string{"left.txt", "right.txt"}) || found.GetCorrectedQuery() != "" ||
 			found.GetKnowledgeBases()[0].GetErrorReason() != apierror.ReasonKnowledgeBaseNotFound {
 			t.Errorf("got %v", found)
 		}

@@ -154,7 +154,8 @@ func TestSameBytesAreOneDocumentAndOtherBytesAreItsNextVersion(t *testing.T) {
 	if err != nil || !same.GetDuplicate() || same.GetDocument().GetName() != first.GetDocument().GetName() {
 		t.Fatalf("RETURN gave %v, %v", same, err)
 	}
-	if _, err = add("", "the quick brown fox", granaryv1.OnDuplicate_ON_DUPLICATE_FAIL); reason(t, err) != "DOCUMENT_DUPLICATE" {
+	_, err = add("", "the quick brown fox", granaryv1.OnDuplicate_ON_DUPLICATE_FAIL)
+	if reason(t, err) != "DOCUMENT_DUPLICATE" {
 		t.Fatalf("FAIL gave %v", err)
 	}
 	next, err := add("a", "the slow green turtle", 0)

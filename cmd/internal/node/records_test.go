@@ -58,7 +58,8 @@ func TestEachRecordHasItsOwnResult_N5(t *testing.T) {
 		invalid...), with("b", "n", client.Integer(math.MaxInt64)), with("c", "n", client.Integer(1)))}
 	for range 2 {
 		res := ok(s.Documents.BatchUpsertDocuments(ctx, first))(t)
-		if expectResults(t, res.GetResults(), "CREATED "+strings.Repeat("REQUEST_INVALID ", len(invalid))+"CREATED CREATED"); res.GetPendingCount() != 3 {
+		expectResults(t, res.GetResults(), "CREATED "+strings.Repeat("REQUEST_INVALID ", len(invalid))+"CREATED CREATED")
+		if res.GetPendingCount() != 3 {
 			t.Errorf("%d documents are pending", res.GetPendingCount())
 		}
 	}

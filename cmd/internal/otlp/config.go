@@ -102,7 +102,8 @@ func ParseHeaders(text string) (Headers, error) {
 		}
 		name, value, ok := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(strings.TrimSpace(value))
-		if name = strings.TrimSpace(name); !ok || err != nil || !isToken(name) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
+		name = strings.TrimSpace(name)
+		if !ok || err != nil || !isToken(name) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
 			return nil, fmt.Errorf("header %d must be name=value (not shown, because it may be a secret)", n+1)
 		}
 		out[name] = value
@@ -139,7 +140,8 @@ func ParseSampling(name, arg string) (Sampling, error) {
 			return s, nil
 		}
 		var err error
-		if s.Share, err = strconv.ParseFloat(strings.TrimSpace(arg), 64); err != nil || !(s.Share >= 0 && s.Share <= 1) {
+		s.Share, err = strconv.ParseFloat(strings.TrimSpace(arg), 64)
+		if err != nil || !(s.Share >= 0 && s.Share <= 1) {
 			return s, fmt.Errorf("%q must be between 0 and 1", arg)
 		}
 		return s, nil

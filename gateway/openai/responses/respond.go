@@ -74,7 +74,8 @@ func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		wire.Fail(w, err)
 	default:
-		if b.finish(end); !in.Stream {
+		b.finish(end)
+		if !in.Stream {
 			relay.Respond(b.response)
 		}
 	}

@@ -71,7 +71,8 @@ func (s backups) RunBackup(ctx context.Context, req *v1.RunBackupRequest, stream
 		})
 		result, err := s.cfg.Backups.Run(ctx, req.GetFull())
 		close(ended)
-		if keepAlive.Wait(); err == nil {
+		keepAlive.Wait()
+		if err == nil {
 			report(result)
 		}
 		return err

@@ -43,7 +43,8 @@ func sourcesOf(whole *v1.GetAnswerResponse, e *evidence.Evidence, history []stor
 	for _, t := range history { // also the derived queries can quote earlier answers
 		maps.Copy(out, t.Versions)
 	}
-	if delete(out, ""); all && e.HasFacets || len(out) > maxSources {
+	delete(out, "")
+	if all && e.HasFacets || len(out) > maxSources {
 		return nil
 	}
 	return out

@@ -121,7 +121,8 @@ func (q *answerQueue) advance(tenant string, tickets []*ticket) {
 func countTickets(tickets []*ticket, user string, running bool) (all, own int) {
 	for _, t := range tickets {
 		if (t.position == 0) == running {
-			if all++; user != "" && t.user == user {
+			all++
+			if user != "" && t.user == user {
 				own++
 			}
 		}

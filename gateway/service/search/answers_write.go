@@ -30,7 +30,8 @@ func (s answers) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.A
 		return err
 	}
 	end, err := s.write(ctx, req, used, send)
-	if s.chargeTokens(ctx, used); err != nil {
+	s.chargeTokens(ctx, used)
+	if err != nil {
 		return err
 	}
 	return send(&v1.AskResponse{Item: &v1.AskResponse_End{End: end}})

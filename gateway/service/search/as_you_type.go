@@ -54,7 +54,8 @@ func completeWord[T interface{ GetText() string }](prefix string, texts []T) (be
 			if word == prefix {
 				return word
 			}
-			if counts[word]++; strings.HasPrefix(word, prefix) && counts[word] > counts[best] {
+			counts[word]++
+			if strings.HasPrefix(word, prefix) && counts[word] > counts[best] {
 				best = word
 			}
 		}

@@ -37,7 +37,8 @@ func each[T any](ctx context.Context, s *source, path string, query url.Values, 
 		}
 		seen := 1 + slices.IndexFunc(page.Results, func(r json.RawMessage) bool { return isSameResult(last, r) })
 		if last != nil && seen == 0 {
-			if rewinds++; rewinds > maxRewinds {
+			rewinds++
+			if rewinds > maxRewinds {
 				return connector.Errorf(connector.Unavailable, "the content changed too often during the listing")
 			}
 			last, start, pages = nil, 0, httpapi.Pages{}

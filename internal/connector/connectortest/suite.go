@@ -169,7 +169,8 @@ func (s Suite) testRedirects(t *testing.T, server Server) {
 				s.checkNoSecret(t, server.Values, fmt.Sprint(req.URL, req.Header))
 				return Respond(req, http.StatusBadRequest, "")
 			}
-			if requests++; requests == target {
+			requests++
+			if requests == target {
 				return Respond(req, http.StatusTemporaryRedirect, "", "Location", "http://"+elsewhere+"/")
 			}
 			return network(req)
@@ -232,7 +233,8 @@ func (s Suite) testEveryFault(t *testing.T, server Server) {
 		for target, reached := 1, true; reached; target++ {
 			requests, broken, listed := 0, "", map[string]bool{}
 			c := Open(t, s.Type, server.Values, func(req *http.Request) (*http.Response, error) {
-				if requests++; requests == target || req.URL.String() == broken {
+				requests++
+				if requests == target || req.URL.String() == broken {
 					broken = req.URL.String()
 					return f.inject(req, network)
 				}
@@ -242,7 +244,8 @@ func (s Suite) testEveryFault(t *testing.T, server Server) {
 				if item.Deleted {
 					return nil
 				}
-				if listed[item.Path] = true; item.Warning == "" && fmt.Sprint(item.Access) != fmt.Sprint(want[item.Path].Access) {
+				listed[item.Path] = true
+				if item.Warning == "" && fmt.Sprint(item.Access) != fmt.Sprint(want[item.Path].Access) {
 					t.Errorf("fault %d in %s gave %q the access %v, want %v", f, broken, item.Path, item.Access, want[item.Path].Access)
 				}
 				return nil

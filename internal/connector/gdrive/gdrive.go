@@ -56,7 +56,8 @@ func open(cfg connector.Config) (connector.Connector, error) {
 		return nil, err
 	}
 	s := &source{folder: match[1], permissions: acl.IsSynced(v), warn: cfg.Warn}
-	if s.drive, err = key.newClient(cfg, strings.TrimRight(v["api_url"], "/")+"/drive/v3", v["username"], driveScope); err != nil {
+	s.drive, err = key.newClient(cfg, strings.TrimRight(v["api_url"], "/")+"/drive/v3", v["username"], driveScope)
+	if err != nil {
 		return nil, err
 	}
 	s.directory, err = key.newClient(cfg, strings.TrimRight(v["directory_url"], "/")+"/admin/directory/v1", cmp.Or(v["directory_admin"], v["username"]), directoryScopes)

@@ -33,7 +33,8 @@ func newBlobLoader(download func(context.Context, []plumbing.Hash, int64) (objec
 
 // expect announces a call of load. All calls of expect come first.
 func (l *blobLoader) expect(blob plumbing.Hash) {
-	if l.expected[blob]++; l.expected[blob] == 1 {
+	l.expected[blob]++
+	if l.expected[blob] == 1 {
 		l.queue = append(l.queue, blob)
 	}
 }

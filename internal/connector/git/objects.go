@@ -135,7 +135,8 @@ func (o objects) walk(ctx context.Context, tree plumbing.Hash, folder string, bu
 	if err != nil {
 		return err
 	}
-	if *budget -= len(entries); *budget < 0 || strings.Count(folder, "/") >= maxDepth {
+	*budget -= len(entries)
+	if *budget < 0 || strings.Count(folder, "/") >= maxDepth {
 		return connector.Errorf(connector.TooLarge, "the repository has more than %d files or %d levels of folders; set folder", maxEntries, maxDepth)
 	}
 	for _, e := range entries {

@@ -145,7 +145,8 @@ func ValidPrincipalID(id string) bool {
 func CheckPrincipals(field string, principals []string) error {
 	for _, p := range principals {
 		kind, id, _ := strings.Cut(p, ":")
-		if kind += ":"; kind != UserPrefix && kind != GroupPrefix && kind != KeyPrefix || !ValidPrincipalID(id) {
+		kind += ":"
+		if kind != UserPrefix && kind != GroupPrefix && kind != KeyPrefix || !ValidPrincipalID(id) {
 			return apierror.InvalidField(field, fmt.Sprintf("contains %.80q, which is not user:ID, group:ID or key:ID with an id of 1 to %d bytes", p, maxPrincipalID))
 		}
 	}

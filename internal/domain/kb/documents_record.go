@@ -142,7 +142,8 @@ func (c *recordCoder) varint(n int64) int64 {
 	}
 	var zigzag uint64
 	for i := range len(c.in) {
-		if zigzag |= uint64(c.in[i]&0x7f) << (7 * i); c.in[i] < 0x80 {
+		zigzag |= uint64(c.in[i]&0x7f) << (7 * i)
+		if c.in[i] < 0x80 {
 			c.in = c.in[i+1:]
 			break
 		}

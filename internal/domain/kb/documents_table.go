@@ -112,7 +112,8 @@ func (t *table) put(old, now *Document, revision int64) {
 	if now != nil {
 		p.shown = max(p.shown, now.Shown, seq)
 	}
-	if t.size += len(p.rows); len(p.rows) == 0 {
+	t.size += len(p.rows)
+	if len(p.rows) == 0 {
 		t.pages = slices.Delete(t.pages, at, at+1)
 	} else if p.updateEarliest(old, now); t.size >= largeTable && now.isPackable() && p.needsPacking() {
 		p.pack()
@@ -206,7 +207,8 @@ func (p *page) joinGroup(d *Document, s *scratch) uint16 {
 	for i := range p.groups {
 		g := &p.groups[i]
 		if same == nil && g.shape != other {
-			if other = g.shape; other.Batch == shape.Batch && other.Content.Language == shape.Content.Language && reflect.DeepEqual(other, shape) {
+			other = g.shape
+			if other.Batch == shape.Batch && other.Content.Language == shape.Content.Language && reflect.DeepEqual(other, shape) {
 				same = other
 			}
 		}
@@ -216,7 +218,8 @@ func (p *page) joinGroup(d *Document, s *scratch) uint16 {
 		}
 	}
 	g := group{shape: same, rule: d.access}
-	if g.add(d, 1); same == nil {
+	g.add(d, 1)
+	if same == nil {
 		g.shape = d.shape(nil)
 	}
 	p.groups = append(p.groups, g)

@@ -107,7 +107,8 @@ func (d *Document) UsesAttempt(attempt string) bool {
 // Built counts the documents that the generation being built has, and those that it needs.
 func (gs *Generations) Built() (built, all int) {
 	for _, t := range gs.docs.vectors {
-		if all += t.Documents; t.Built {
+		all += t.Documents
+		if t.Built {
 			built += t.Documents
 		}
 	}

@@ -117,7 +117,8 @@ func (p *page) switched(s generationSwitch) *switchedPage {
 		if out.rows[i], out.open[i] = (row{seq: r.seq, at: uint32(i)}), now; now == old {
 			continue
 		}
-		if now.refreshGuards(); old.Guards != nil || old.State.Pending() || old.IsIndexed() != now.IsIndexed() {
+		now.refreshGuards()
+		if old.Guards != nil || old.State.Pending() || old.IsIndexed() != now.IsIndexed() {
 			out.recount = append(out.recount, [2]*Document{old, now})
 		}
 		garbage := GarbageBetween(old, now)

@@ -165,7 +165,8 @@ func TestKnownBytesWithAnotherDescriptionChangeItWithoutProcessing_K1(t *testing
 		t.Errorf("it became %s", image(t, d))
 	}
 	// Other bytes without metadata keep what there is, but no end of their own.
-	if d = w.add(from("file:///x", "", "", bytesOf("2"))); d.Metadata["team"] != "7" || d.Types["team"] != kb.ValueNumber || !d.ExpireAt.IsZero() {
+	d = w.add(from("file:///x", "", "", bytesOf("2")))
+	if d.Metadata["team"] != "7" || d.Types["team"] != kb.ValueNumber || !d.ExpireAt.IsZero() {
 		t.Errorf("the next version is %s", image(t, d))
 	}
 }

@@ -45,7 +45,8 @@ func (ds *Documents) countMember(d *Document, by int32) {
 	if ds.members == nil {
 		ds.members = make(map[string]int32)
 	}
-	if ds.members[archive] += by; ds.members[archive] == 0 {
+	ds.members[archive] += by
+	if ds.members[archive] == 0 {
 		delete(ds.members, archive)
 	}
 	if len(ds.members) == 0 {

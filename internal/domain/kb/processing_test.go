@@ -181,7 +181,8 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 	}
 	first := d.Attempt
 	w.do(w.k.Documents.Fetched("page", d.Version, d.Attempt, kb.Source{Blob: "b", Size: 9, SHA256: "s"}, "text/html", "Page"))
-	if d = w.start("page"); d.State != kb.StateParsing || d.Attempt == first || d.Crashes != 1 || d.MediaType != "text/html" || d.Name != "Page" {
+	d = w.start("page")
+	if d.State != kb.StateParsing || d.Attempt == first || d.Crashes != 1 || d.MediaType != "text/html" || d.Name != "Page" {
 		t.Fatalf("after a crash with the bytes stored: %s", image(t, d))
 	}
 	w.do(w.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 0, "m", kb.Content{}))
@@ -190,7 +191,8 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 	}
 	w.do(w.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 2, "m", kb.Content{}))
 	written := d.Attempt
-	if d = w.k.Document("page"); d.Live == nil || d.Live.Attempt != written || d.Live.Embedded || w.k.Documents.Chunks() != 2 {
+	d = w.k.Document("page")
+	if d.Live == nil || d.Live.Attempt != written || d.Live.Embedded || w.k.Documents.Chunks() != 2 {
 		t.Fatalf("written chunks are not found by keywords: %s", image(t, d))
 	}
 	w.apply(w.k.Documents.Pause()...)

@@ -85,10 +85,12 @@ func TestASiteThatWasAwayCostsNoProcessing_K1(t *testing.T) {
 	w.add(kb.AddRequest{Source: kb.Source{URL: pageURL}})
 	d := w.start("page")
 	w.do(w.k.Documents.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "HTTP_STATUS"}, 0, w.now, 0, kb.DefaultRetry(), false))
-	if d = w.k.Document("page"); d.State != kb.StateFailed || d.Live != ready.Live || d.Source.Blob != ready.Source.Blob {
+	d = w.k.Document("page")
+	if d.State != kb.StateFailed || d.Live != ready.Live || d.Source.Blob != ready.Source.Blob {
 		t.Fatalf("while it is away: %s", image(t, d))
 	}
-	if d = fetchAgain(w, "x", 0); d.State != kb.StateReady || !d.Unchanged || d.Live.Version != 3 || d.Live.Attempt != ready.Live.Attempt {
+	d = fetchAgain(w, "x", 0)
+	if d.State != kb.StateReady || !d.Unchanged || d.Live.Version != 3 || d.Live.Attempt != ready.Live.Attempt {
 		t.Errorf("when it is back: %s", image(t, d))
 	}
 	w.do(w.k.Reprocess("page", nil))

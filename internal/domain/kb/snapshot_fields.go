@@ -75,7 +75,8 @@ func (w *fieldWriter) metadata(values *map[string]string, types *ValueTypes) {
 }
 
 func writeMap[V any](w *fieldWriter, m map[string]V, write func(V)) {
-	if w.put(int64(len(m))); len(m) == 0 {
+	w.put(int64(len(m)))
+	if len(m) == 0 {
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(m)) {
@@ -90,7 +91,8 @@ func (w *fieldWriter) live(l **Live) {
 		return
 	}
 	w.rest = *takeAndZero(l)
-	if w.rest.common(w); !isZero(&w.rest) {
+	w.rest.common(w)
+	if !isZero(&w.rest) {
 		*l = new(w.rest)
 	}
 }

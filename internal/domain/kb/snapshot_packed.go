@@ -137,7 +137,8 @@ func (im *image) decode(data []byte) error {
 		}
 		r = fieldReader{in: common, texts: string(common)}
 		d.common(&r)
-		if d.readDates(&r); r.failed || len(r.in) > 0 {
+		d.readDates(&r)
+		if r.failed || len(r.in) > 0 {
 			return errPacked
 		}
 		im.Documents = append(im.Documents, d)
@@ -189,7 +190,8 @@ func (d *Document) readDates(r *fieldReader) {
 	var live time.Time
 	r.time(&d.Date)
 	r.time(&d.Content.Date)
-	if r.time(&live); d.Live != nil {
+	r.time(&live)
+	if d.Live != nil {
 		d.Live.Date = live
 	}
 }

@@ -145,7 +145,8 @@ func (k *KB) restorePage(data []byte, saved int64) error {
 	if len(t.pages) > 0 {
 		after = t.pages[len(t.pages)-1].lastSeq()
 	}
-	if p.layout(&recordCoder{in: string(layout)}, im.Documents, &k.Access); !p.isValid(after) {
+	p.layout(&recordCoder{in: string(layout)}, im.Documents, &k.Access)
+	if !p.isValid(after) {
 		return errPage
 	}
 	k.Access.link(p.open)

@@ -19,7 +19,8 @@ func ScoreAnswer(q kb.TestQuestion, text string, cited []string, tokens int64) *
 		}
 	}
 	if len(q.Documents) > 0 {
-		if out.DocumentsExpected = 1; slices.ContainsFunc(cited, func(id string) bool { return slices.Contains(q.Documents, id) }) {
+		out.DocumentsExpected = 1
+		if slices.ContainsFunc(cited, func(id string) bool { return slices.Contains(q.Documents, id) }) {
 			out.DocumentsCited = 1
 		}
 	}

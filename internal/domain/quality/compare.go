@@ -68,7 +68,8 @@ func Compare(pairs []Pair) Comparison {
 	counts := map[Verdict]int{Better: 0, Worse: 0, Same: 0, Changed: 0, Unsure: 0}
 	var before, after []kb.TestResult
 	for _, p := range pairs {
-		if counts[p.Verdict]++; p.Scored {
+		counts[p.Verdict]++
+		if p.Scored {
 			before, after = append(before, kb.TestResult{Rank: p.Before.Rank}), append(after, kb.TestResult{Rank: p.After.Rank})
 		}
 	}

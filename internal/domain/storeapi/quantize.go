@@ -30,7 +30,8 @@ func quantize(v []float32) []float32 {
 	var peak, squares float64
 	for _, x := range v {
 		a := math.Abs(float64(x))
-		if squares += a * a; a > peak {
+		squares += a * a
+		if a > peak {
 			peak = a
 		}
 	}

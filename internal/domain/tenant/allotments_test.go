@@ -143,7 +143,8 @@ func allotmentSchedule(t *rapid.T) {
 	for _, h := range d.holders {
 		used += h.used
 	}
-	if d.deliver(d.word("kb0", d.holders["kb0"].used+d.limit-used), true); used != d.limit && d.holders["kb0"].held != d.holders["kb0"].used+d.limit-used {
+	d.deliver(d.word("kb0", d.holders["kb0"].used+d.limit-used), true)
+	if used != d.limit && d.holders["kb0"].held != d.holders["kb0"].used+d.limit-used {
 		t.Fatalf("%d of %d are used, kb0 holds %d", used, d.limit, d.holders["kb0"].held)
 	}
 	d.check()

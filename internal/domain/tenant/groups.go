@@ -52,7 +52,8 @@ func (d *directory) apply(id string, add, remove []string) {
 		d.groupsOf[m] = append(d.groupsOf[m], group)
 	}
 	for _, m := range remove {
-		if d.groupsOf[m] = slices.DeleteFunc(d.groupsOf[m], func(g string) bool { return g == group }); len(d.groupsOf[m]) == 0 {
+		d.groupsOf[m] = slices.DeleteFunc(d.groupsOf[m], func(g string) bool { return g == group })
+		if len(d.groupsOf[m]) == 0 {
 			delete(d.groupsOf, m)
 		}
 	}

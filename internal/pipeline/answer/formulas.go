@@ -92,7 +92,8 @@ func (r *markdownRewriter) formula(s string) int {
 		return 0
 	}
 	for i := range n {
-		if r.put(s[i : i+1]); (s[i] == '<' || s[i] == '&') && !isHarmlessAfterTagStart(s[i+1:]) {
+		r.put(s[i : i+1])
+		if (s[i] == '<' || s[i] == '&') && !isHarmlessAfterTagStart(s[i+1:]) {
 			r.put(" ")
 		}
 	}

@@ -109,7 +109,8 @@ func (c *checker) statement(written string) Statement {
 		case footnote.MatchString(line):
 			continue
 		default:
-			if r.line(line); whole {
+			r.line(line)
+			if whole {
 				r.out = append(r.out, '\n')
 			}
 		}

@@ -53,7 +53,8 @@ type reader struct {
 
 // add processes a fragment. It returns the error of emit, or [errStop].
 func (r *reader) add(piece string) error {
-	if r.read += len(piece); r.read > r.maxBytes {
+	r.read += len(piece)
+	if r.read > r.maxBytes {
 		r.truncated = true
 		return errStop
 	}
@@ -63,7 +64,8 @@ func (r *reader) add(piece string) error {
 	if r.begun {
 		return r.split(piece)
 	}
-	if r.head += piece; r.raw {
+	r.head += piece
+	if r.raw {
 		if r.mark != "" && strings.HasPrefix(r.head, r.mark) { // a small model repeats the prompt until its tokens run out
 			return errStop
 		}
@@ -163,7 +165,8 @@ func (r *reader) statements(written []string) error {
 		if strings.TrimSpace(s.Text) == "" {
 			continue
 		}
-		if r.emitted++; len(s.Passages) > 0 {
+		r.emitted++
+		if len(s.Passages) > 0 {
 			r.cited++
 		}
 		if err := r.emit(s); err != nil {

@@ -136,7 +136,8 @@ func (r *research) callTools(ctx context.Context) error {
 			r.Limit, r.Cause = "", nil
 			return errNoTools
 		}
-		if r.choose(text); len(calls) == 0 {
+		r.choose(text)
+		if len(calls) == 0 {
 			if got.truncated {
 				r.Limit = LimitTokens
 			}
@@ -265,7 +266,8 @@ func (r *research) render(passages []int, maxBytes int) (whole, short string) {
 		if len(whole) >= maxBytes {
 			break
 		}
-		if whole += passageBlock(r.mark, i+1, r.box.Passage(i), maxBytes); n < maxShortened {
+		whole += passageBlock(r.mark, i+1, r.box.Passage(i), maxBytes)
+		if n < maxShortened {
 			short += passageBlock(r.mark, i+1, r.box.Passage(i), shortenedTextBytes)
 		}
 	}

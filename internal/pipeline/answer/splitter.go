@@ -148,7 +148,8 @@ func firstSentenceEnd(line string) int {
 	from := len(listItem.FindString(line))
 	end, n := 0, 0
 	chunk.Sentences(line[from:], func(_, to int) {
-		if n++; n == 1 {
+		n++
+		if n == 1 {
 			end = from + to
 		}
 	})

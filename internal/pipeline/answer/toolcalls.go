@@ -64,7 +64,8 @@ func (t *toolCalls) add(deltas []toolCallDelta) bool {
 		if json.Unmarshal(d.Function.Arguments, &arguments) != nil {
 			arguments = string(d.Function.Arguments)
 		}
-		if t.bytes += len(arguments) + len(d.Extra) + len(d.ID) + len(d.Function.Name); t.bytes > maxCallsBytes || len(t.list) > maxCallsRead {
+		t.bytes += len(arguments) + len(d.Extra) + len(d.ID) + len(d.Function.Name)
+		if t.bytes > maxCallsBytes || len(t.list) > maxCallsRead {
 			return false
 		}
 		c := t.callOf(d, arguments)
@@ -72,7 +73,8 @@ func (t *toolCalls) add(deltas []toolCallDelta) bool {
 			c.Function.Arguments = ""
 		}
 		c.ID, c.Function.Name = cmp.Or(c.ID, d.ID), cmp.Or(c.Function.Name, d.Function.Name)
-		if c.Function.Arguments += arguments; isObject(string(d.Extra)) {
+		c.Function.Arguments += arguments
+		if isObject(string(d.Extra)) {
 			c.Extra = d.Extra
 		}
 	}

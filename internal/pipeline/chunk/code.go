@@ -79,7 +79,8 @@ func (p *packer) bestCodeCut(fresh, end, size int) int {
 		if p.units[i].depth < p.units[best].depth {
 			best = i
 		}
-		if size -= p.units[i-1].cost; size < p.target/2 {
+		size -= p.units[i-1].cost
+		if size < p.target/2 {
 			break
 		}
 	}

@@ -179,7 +179,8 @@ func (p *packer) addHead(lines []span, before int, header string) int {
 			text.WriteString(p.doc.Text[line.start:line.end] + "\n")
 		}
 	}
-	if text.WriteString(header); text.Len() == 0 {
+	text.WriteString(header)
+	if text.Len() == 0 {
 		return 0
 	}
 	p.heads = append(p.heads, repeatedHeader{text: text.String(), cost: cost(text.String())})

@@ -98,7 +98,8 @@ func TestC4_RowsKeepWhatTheirNumbersMean(t *testing.T) {
 			if !strings.Contains(ch.Text, "777") {
 				continue
 			}
-			if seen++; !strings.Contains(ch.Text, c.want) || c.never != "" && strings.Contains(ch.Text, c.never) && !strings.Contains(ch.Text, "| 1\n") {
+			seen++
+			if !strings.Contains(ch.Text, c.want) || c.never != "" && strings.Contains(ch.Text, c.never) && !strings.Contains(ch.Text, "| 1\n") {
 				t.Errorf("%s: chunk %d is %.100q", name, ch.Ordinal, ch.Text)
 			}
 		}

@@ -166,7 +166,8 @@ func (t *bisector) requestWithBackoff(ctx context.Context, texts []string) ([][]
 		if !asked {
 			pause = wait/2 + rand.N(wait/2)
 		}
-		if waited += pause; waited > maxWait {
+		waited += pause
+		if waited > maxWait {
 			t.r.limits.recordRateLimited(len(texts), time.Now())
 			return nil, err
 		}

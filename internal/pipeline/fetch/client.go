@@ -107,7 +107,8 @@ func setSecretHeader(req *http.Request) {
 	}
 	same := req.URL.Scheme == s.origin.Scheme && strings.EqualFold(req.URL.Hostname(), s.origin.Hostname()) && portOf(req.URL) == portOf(s.origin)
 	for name, values := range s.header {
-		if req.Header.Del(name); same {
+		req.Header.Del(name)
+		if same {
 			req.Header[name] = values
 		}
 	}

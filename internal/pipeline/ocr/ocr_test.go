@@ -87,7 +87,8 @@ func TestTesseractReadsAScanInTheSandbox_K4(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err = read(t, p, by, ruled); err != nil || !strings.Contains(out.Text, "East | Wheat | 120 | 95\nEast | Rye | 40 | 12") {
+	out, err = read(t, p, by, ruled)
+	if err != nil || !strings.Contains(out.Text, "East | Wheat | 120 | 95\nEast | Rye | 40 | 12") {
 		t.Errorf("%+v, %v", out, err)
 	}
 	_, err = read(t, p, by, []byte("\x89PNG\r\n\x1A\nand no more of it"))
@@ -154,7 +155,8 @@ func TestWordBoxesOfAServiceGiveTheRowsOfATable_K4(t *testing.T) {
 func TestASecondReadingKeepsTheLinesThatItLost_K4(t *testing.T) {
 	title, cell := parse.Word{Text: "Harvest", Box: image.Rect(0, 0, 90, 30), Line: 1}, parse.Word{Text: "1,200", Box: image.Rect(0, 50, 40, 60), Line: 2}
 	again := page{text: []byte("\n1,200"), words: []parse.Word{cell}, lines: 2}
-	if again.restore(page{words: []parse.Word{title, cell}}); string(again.text) != "\n1,200\nHarvest" || len(again.words) != 2 {
+	again.restore(page{words: []parse.Word{title, cell}})
+	if string(again.text) != "\n1,200\nHarvest" || len(again.words) != 2 {
 		t.Errorf("%q, %v", again.text, again.words)
 	}
 }

@@ -91,7 +91,8 @@ func blocksOf(src string) (blocks []block) {
 		b := &blocks[len(blocks)-1]
 		hash.Write([]byte(text))
 		b.hash, b.heading = hash.Sum64(), slices.Contains(headings, t.opened) || strings.HasSuffix(text, ":")
-		if b.bytes += len(text); !t.linked {
+		b.bytes += len(text)
+		if !t.linked {
 			b.prose += len(text)
 		}
 	})

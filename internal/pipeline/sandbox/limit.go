@@ -75,7 +75,8 @@ func (l *workerLimit) addJobs(tenant string, n int) chan struct{} {
 		t = &tenantLimit{tokens: make(chan struct{}, max(1, cap(l.workers)-1))}
 		l.tenants[tenant] = t
 	}
-	if t.jobs += n; t.jobs == 0 {
+	t.jobs += n
+	if t.jobs == 0 {
 		delete(l.tenants, tenant)
 	}
 	return t.tokens

@@ -77,7 +77,8 @@ func TestAJobYieldsWhileItWaitsForItsTenant(t *testing.T) {
 	yields := 0
 	for range 2 {
 		var err error
-		if release, err = l.acquire(t.Context(), "acme", func(wait func() error) error { yields++; release(); return wait() }); err != nil {
+		release, err = l.acquire(t.Context(), "acme", func(wait func() error) error { yields++; release(); return wait() })
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

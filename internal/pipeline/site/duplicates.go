@@ -46,7 +46,8 @@ func (l *Listing) suspectSimilarURLs() {
 // what the listing suspects. It returns "" if there is none.
 func (l *Listing) findOriginal(address string, page htmlPage) string {
 	if to, err := canonicalURL(address).Parse(page.canonical); err == nil && page.canonical != "" {
-		if to = canonicalURL(to.String()); to != nil && to.String() != address && l.Has(to.String()) && l.Allows(to.String()) {
+		to = canonicalURL(to.String())
+		if to != nil && to.String() != address && l.Has(to.String()) && l.Allows(to.String()) {
 			return to.String()
 		}
 	}

@@ -35,7 +35,8 @@ type Sample struct {
 
 // Write implements io.Writer. It never fails.
 func (s *Sample) Write(p []byte) (int, error) {
-	if s.size += len(p); s.size > MaxSample {
+	s.size += len(p)
+	if s.size > MaxSample {
 		s.data = nil
 	} else {
 		s.data = append(s.data, p...)

@@ -145,7 +145,8 @@ func (l *skipList) add(cause, path string) {
 		*l = append(*l, skipGroup{cause: cause})
 	}
 	g := &(*l)[i]
-	if g.count++; g.count <= maxExamples {
+	g.count++
+	if g.count <= maxExamples {
 		g.examples = append(g.examples, fmt.Sprintf("%.80q", path))
 	}
 }

@@ -185,7 +185,8 @@ func (w *walker) skip(cause, path string) error {
 }
 
 func (w *walker) countFile() error {
-	if w.files++; w.files > w.source.Limits.Files {
+	w.files++
+	if w.files > w.source.Limits.Files {
 		return w.tooManyFiles()
 	}
 	return w.ctx.Err()
@@ -265,7 +266,8 @@ func (m *meter) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	n, err := m.r.Read(p)
-	if *m.count += int64(n); *m.count > m.w.maxBytes {
+	*m.count += int64(n)
+	if *m.count > m.w.maxBytes {
 		return 0, m.w.tooManyBytes()
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -283,7 +285,8 @@ type boundedReaderAt struct {
 
 func (b *boundedReaderAt) ReadAt(p []byte, offset int64) (int, error) {
 	if !b.lifted {
-		if b.left -= len(p); b.left < 0 {
+		b.left -= len(p)
+		if b.left < 0 {
 			return 0, zip.ErrFormat
 		}
 	}

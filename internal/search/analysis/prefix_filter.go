@@ -37,7 +37,8 @@ func (s *PrefixFilter) Add(term string) {
 		if len(prefix) > 1 {
 			second = 1 << (prefix[1] & 31)
 		}
-		if s.second[first] |= second; first >= 'a' && first <= 'z' {
+		s.second[first] |= second
+		if first >= 'a' && first <= 'z' {
 			s.second[first-'a'+'A'] |= second
 		}
 		if known := &s.prefixes[first&31]; !slices.Contains(*known, prefix) {

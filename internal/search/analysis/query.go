@@ -174,7 +174,8 @@ func (q *queryReader) addDerived(t Token) {
 }
 
 func (q *queryReader) addWord(w QueryTerm) {
-	if q.seen[w.Word]++; q.seen[w.Word] > 1 {
+	q.seen[w.Word]++
+	if q.seen[w.Word] > 1 {
 		return
 	}
 	if !IsStopWord(w.Word) && !IsQuestionWord(w.Word) {

@@ -23,7 +23,8 @@ func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
 		words := Tokenizer{Emit: func(word Token) {
 			for _, term := range st.Terms(string(word.Text), word.Stem) {
 				s := NewPrefixFilter(language)
-				if s.Add(term); !s.Passes(word.Text) || word.Text[0]-'a' < 26 && IsASCII(string(word.Text)) && !s.mayBegin(string(word.Text)+" and more") {
+				s.Add(term)
+				if !s.Passes(word.Text) || word.Text[0]-'a' < 26 && IsASCII(string(word.Text)) && !s.mayBegin(string(word.Text)+" and more") {
 					t.Fatalf("%s: %q has the term %q, and does not pass", language, word.Text, term)
 				}
 			}

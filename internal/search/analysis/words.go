@@ -70,7 +70,8 @@ func Excerpts(text string, term []Word) string {
 		if left > 0 {
 			out.WriteString(field)
 			out.WriteByte(' ')
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				out.WriteString(gap)
 			}
 		}

@@ -34,7 +34,8 @@ func (h heap) replace(i int, e entry) {
 		if h[min(child+1, len(h)-1)] < h[child] {
 			right = 1
 		}
-		if child += right; e <= h[child] {
+		child += right
+		if e <= h[child] {
 			break
 		}
 		h[i], i = h[child], child

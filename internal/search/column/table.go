@@ -104,7 +104,8 @@ func (t *Table) evictFor(key partKey) {
 	oldest, n := key, 0
 	for k, p := range t.parts {
 		if k.kind == key.kind && k.block == key.block {
-			if n++; n == 1 || p.usedAt < t.parts[oldest].usedAt {
+			n++
+			if n == 1 || p.usedAt < t.parts[oldest].usedAt {
 				oldest = k
 			}
 		}

@@ -146,7 +146,8 @@ func (r Reader) testEach(out, candidates []uint64, block int, condition filter.N
 	var d filter.Document
 	for i, word := range candidates {
 		for word &^= out[i]; word != 0; word &= word - 1 {
-			if r.Read(uint32(block*blockSize+64*i+bits.TrailingZeros64(word)), &d); condition.Match(&d, 0) {
+			r.Read(uint32(block*blockSize+64*i+bits.TrailingZeros64(word)), &d)
+			if condition.Match(&d, 0) {
 				out[i] |= word & -word
 			}
 		}

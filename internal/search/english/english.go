@@ -28,7 +28,8 @@ func Stem(text string) (string, bool) {
 	}
 	w.n = len(text)
 	w.markRegions(text)
-	if w.stripPlural(); !w.isInvariant() {
+	w.stripPlural()
+	if !w.isInvariant() {
 		w.stripParticiple()
 		w.replaceFinalY()
 		w.stripSuffixes()
@@ -130,7 +131,8 @@ func (w *word) stripPlural() {
 	case w.ends("sses"):
 		w.n -= 2
 	case w.ends("ied"), w.ends("ies"):
-		if w.n--; w.n > 3 {
+		w.n--
+		if w.n > 3 {
 			w.n--
 		}
 	case w.ends("s") && !w.follows(w.n-1, "su") && w.vowelBefore(w.n-2):

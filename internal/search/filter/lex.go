@@ -116,7 +116,8 @@ func (l *lexer) quoted(quote byte) (lexeme, error) {
 			}
 			return tok, nil
 		case '\\':
-			if i++; i < len(l.text) {
+			i++
+			if i < len(l.text) {
 				b.WriteByte(l.text[i])
 			}
 		default:

@@ -34,7 +34,8 @@ func (p Packed) Unpack(buffer []Entry) []Entry { return slices.AppendSeq(buffer[
 
 func (p Packed) cutText() (text string, rest Packed) {
 	for i, n := 0, 0; ; i++ {
-		if n |= int(p[i]&0x7f) << (7 * i); p[i] < 0x80 {
+		n |= int(p[i]&0x7f) << (7 * i)
+		if p[i] < 0x80 {
 			return string(p[i+1:][:n]), p[i+1+n:]
 		}
 	}

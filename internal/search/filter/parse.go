@@ -118,7 +118,8 @@ func (p *parser) term() (Node, error) {
 	if !negated && p.tok.kind != tokOpen {
 		return p.comparison()
 	}
-	if p.depth++; p.depth > MaxDepth {
+	p.depth++
+	if p.depth > MaxDepth {
 		return nil, p.fail(ReasonTooDeep, fmt.Sprintf("nested deeper than %d", MaxDepth))
 	}
 	defer func() { p.depth-- }()
@@ -180,7 +181,8 @@ func (p *parser) atQuote() bool {
 
 // value reads one value and makes the comparison.
 func (p *parser) value(f Kind, key string, op lexeme) (Node, error) {
-	if p.terms++; p.terms > MaxTerms {
+	p.terms++
+	if p.terms > MaxTerms {
 		return nil, p.fail(ReasonTooManyTerms, fmt.Sprintf("more than %d terms", MaxTerms))
 	}
 	if p.tok.kind != tokString && (p.tok.kind != tokWord || isReserved(p.tok.text)) {

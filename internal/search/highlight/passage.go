@@ -44,7 +44,8 @@ func NewPassage(text, language string) *Passage {
 			p.spans = append(p.spans, termSpan{uint16(t.Start), uint16(t.End), uint8(len(terms) - 1 - i)})
 		}
 	}}
-	if tokens.Run(text); dense {
+	tokens.Run(text)
+	if dense {
 		return nil
 	}
 	s := snippet{text: text, narrow: p.narrow}

@@ -43,7 +43,8 @@ func TestErasureLeavesNoByteOfItsDocument_I3(t *testing.T) {
 	}
 	for range 2 { // an erasure may be repeated
 		var err error
-		if page, err = h.Erase(page, []string{"second"}); err != nil || traces() > 0 || h.Counts[2] != 1 || !bytes.Contains(page, []byte("Harvest")) {
+		page, err = h.Erase(page, []string{"second"})
+		if err != nil || traces() > 0 || h.Counts[2] != 1 || !bytes.Contains(page, []byte("Harvest")) {
 			t.Fatalf("%d traces, counts %v, %v", traces(), h.Counts, err)
 		}
 	}

@@ -25,7 +25,8 @@ func TestN2_FilesOfVectorsAreEncryptedAndUnlinked_INV15(t *testing.T) {
 		t.Error(names, err)
 	}
 	var read []int8
-	if f.Read(0, 2, func(_ int, block []int8) { read = append(read, block...) }); !slices.Equal(read, rows) || f.Err() != nil {
+	f.Read(0, 2, func(_ int, block []int8) { read = append(read, block...) })
+	if !slices.Equal(read, rows) || f.Err() != nil {
 		t.Errorf("read %v, %v", read, f.Err())
 	}
 	f.file.WriteAt(stored[:f.offset(1)], f.offset(1)) // a valid row in another's place

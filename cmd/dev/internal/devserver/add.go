@@ -69,7 +69,8 @@ func upload(ctx context.Context, kb *client.KB, documents []Document) ([]*granar
 				return err
 			}
 			defer func() { _ = content.Close() }()
-			if added[i], err = kb.AddContent(ctx, d.Name, content, func(s *granaryv1.DocumentSpec) { s.DocumentId = d.ID }); err != nil {
+			added[i], err = kb.AddContent(ctx, d.Name, content, func(s *granaryv1.DocumentSpec) { s.DocumentId = d.ID })
+			if err != nil {
 				return fmt.Errorf("add %s: %w", d.Name, err)
 			}
 			return nil

@@ -101,7 +101,8 @@ func newRuleDeleteCmd(a *cmdutil.App) *cobra.Command {
 func allowText(lists []*granaryv1.AllowList) string {
 	texts := make([]string, len(lists))
 	for i, l := range lists {
-		if texts[i] = cmp.Or(strings.Join(l.GetPrincipals(), " or "), "nobody"); len(lists) > 1 && len(l.GetPrincipals()) > 1 {
+		texts[i] = cmp.Or(strings.Join(l.GetPrincipals(), " or "), "nobody")
+		if len(lists) > 1 && len(l.GetPrincipals()) > 1 {
 			texts[i] = "(" + texts[i] + ")"
 		}
 	}

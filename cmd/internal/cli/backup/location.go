@@ -78,7 +78,8 @@ func (l backupLocation) read(ctx context.Context, out *output.Printer, label str
 		return err
 	}
 	defer r.Close()
-	if r.UseFolder(ctx, countedFolder{folder, bar}); r.Header.Incremental {
+	r.UseFolder(ctx, countedFolder{folder, bar})
+	if r.Header.Incremental {
 		bar.Total = r.Header.EstimatedBytes
 	}
 	return read(r)

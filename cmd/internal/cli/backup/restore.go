@@ -165,7 +165,8 @@ func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *res
 		if summary.Ledger {
 			return backup.ErrLedger
 		}
-		if r.Expect(summary); o.data != "" {
+		r.Expect(summary)
+		if o.data != "" {
 			return embedded.Restore(ctx, o.data, r)
 		}
 		return postgres.Restore(ctx, database, r)

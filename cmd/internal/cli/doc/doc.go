@@ -271,7 +271,8 @@ func readText(ctx context.Context, s *cmdutil.Session, name string, markdown boo
 		}
 		all.Version, all.TotalBytes, all.Format = part.GetVersion(), part.GetTotalBytes(), part.GetFormat()
 		text.WriteString(part.GetText())
-		if req.Offset += int64(len(part.GetText())); markdown { // earlier servers send no next offset for plain text
+		req.Offset += int64(len(part.GetText()))
+		if markdown { // earlier servers send no next offset for plain text
 			req.Offset = cmp.Or(part.GetNextOffset(), part.GetTotalBytes())
 		}
 		if part.GetText() == "" && !markdown || req.GetOffset() >= part.GetTotalBytes() {

@@ -101,11 +101,13 @@ func (im *importer) count(id string, r *granaryv1.RecordResult) {
 }
 
 func (im *importer) fail(f recordFailure) {
-	if im.Failed++; len(im.Failures) < maxListedFailures {
+	im.Failed++
+	if len(im.Failures) < maxListedFailures {
 		im.Failures = append(im.Failures, f)
 	}
 	if f.Reason == apierror.ReasonDocumentLimit || f.Reason == apierror.ReasonStorageLimit {
-		if im.repeated[f.Reason]++; im.repeated[f.Reason] > 1 {
+		im.repeated[f.Reason]++
+		if im.repeated[f.Reason] > 1 {
 			return
 		}
 	}

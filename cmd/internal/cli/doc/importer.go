@@ -126,7 +126,8 @@ func (im *importer) findGone(ctx context.Context) (gone []string, err error) {
 		if d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_DELETING {
 			return
 		}
-		if all++; !ids[id] {
+		all++
+		if !ids[id] {
 			gone = append(gone, id)
 		}
 	})

@@ -64,7 +64,8 @@ func (p *planner) formerly(ctx context.Context, now sourceRoot) (string, error) 
 		if err != nil {
 			continue
 		}
-		if files++; names[sum] == nil {
+		files++
+		if names[sum] == nil {
 			req.Sha256 = append(req.Sha256, sum)
 		}
 		names[sum] = append(names[sum], rel)

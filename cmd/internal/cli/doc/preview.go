@@ -212,7 +212,8 @@ func printEstimate(o *output.Printer, e *granaryv1.EstimateDraftResponse) {
 	took := "not known yet"
 	if e.GetProcessingTime() != nil {
 		d := e.GetProcessingTime().AsDuration()
-		if took = "about " + d.Round(max(time.Millisecond, d.Round(time.Second)/100)).String(); e.GetProcessingTimeGuessed() {
+		took = "about " + d.Round(max(time.Millisecond, d.Round(time.Second)/100)).String()
+		if e.GetProcessingTimeGuessed() {
 			took += " (estimated from a small sample)"
 		}
 	}

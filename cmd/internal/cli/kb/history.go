@@ -151,7 +151,8 @@ List its revisions with "granary kb revisions --doc".`,
 			r.request.DocumentIds, r.request.RequestId = []string{resource.DocID(name)}, cmdutil.RequestID()
 			return cmdutil.Call(ctx, s, s.KBs.RestoreKnowledgeBase, r.request)
 		})
-		if err = r.report(ctx, s, out, res, err); err == nil && len(res.GetDocuments()) > 0 && res.GetCounts()["RESTORED"] == 0 {
+		err = r.report(ctx, s, out, res, err)
+		if err == nil && len(res.GetDocuments()) > 0 && res.GetCounts()["RESTORED"] == 0 {
 			return &cmdutil.Failure{Message: "the document cannot be restored to this revision"}
 		}
 		return err

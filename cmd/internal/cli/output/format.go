@@ -59,7 +59,8 @@ func (o *Printer) Size(n int64) string {
 	}
 	value, unit := float64(n), ""
 	for _, unit = range []string{"kB", "MB", "GB", "TB", "PB", "EB"} {
-		if value /= 1000; value < 999.95 {
+		value /= 1000
+		if value < 999.95 {
 			break
 		}
 	}

@@ -129,7 +129,8 @@ func Truncate(text string, n int) string {
 	}
 	used := 1 // the ellipsis
 	for i, r := range text {
-		if used += runeColumns(r); used > n {
+		used += runeColumns(r)
+		if used > n {
 			return text[:i] + "…"
 		}
 	}

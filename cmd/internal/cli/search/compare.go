@@ -124,7 +124,8 @@ func searchBoth(ctx context.Context, s *cmdutil.Session, out *output.Printer, si
 			if err != nil {
 				return nil, err
 			}
-			if note(res.GetMessage()); res.GetOnTheWay() != nil {
+			note(res.GetMessage())
+			if res.GetOnTheWay() != nil {
 				note("documents are still being processed")
 			}
 			if res.GetInterimCount() > 0 {

@@ -124,7 +124,8 @@ func Retry(ctx context.Context, cfg connector.Config, try func() error) error {
 			return p.error
 		}
 		wait, ok := retryDelay(err, attempt)
-		if waited += wait; !ok || waited > 3*connector.MaxWait {
+		waited += wait
+		if !ok || waited > 3*connector.MaxWait {
 			return err
 		}
 		if sleep(ctx, wait) != nil {

@@ -113,7 +113,8 @@ func stemsOf(text string) map[string]bool {
 	const shortest, stem = 3, 5
 	out := make(map[string]bool)
 	for word := range strings.FieldsFuncSeq(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
-		if word = strings.TrimSuffix(word, "s"); len(word) >= shortest && word != "the" && word != "and" && (len(word) > shortest || word[0] > '9') {
+		word = strings.TrimSuffix(word, "s")
+		if len(word) >= shortest && word != "the" && word != "and" && (len(word) > shortest || word[0] > '9') {
 			out[word[:min(len(word), stem)]] = true
 		}
 	}
@@ -183,7 +184,8 @@ func (g group) yields(claimed amount, implied []float64) bool {
 			switch {
 			case i == j:
 			case b.dimension == percent && a.dimension != percent:
-				if y /= 100; is(product, x*y) || is(product, x*(1+y)) || is(product, x*(1-y)) {
+				y /= 100
+				if is(product, x*y) || is(product, x*(1+y)) || is(product, x*(1-y)) {
 					return true
 				}
 			case is(product, x*b.value), isShare(ratio, x/y):
@@ -191,7 +193,8 @@ func (g group) yields(claimed amount, implied []float64) bool {
 			case addable && (is(difference, x-y) || is(sum, x+y) || is(mean, (x+y)/2) || isShare(difference, (x-y)/y)):
 				return true
 			case addable && j > i:
-				if total += y; is(sum, total) || is(mean, total/float64(j-i+1)) {
+				total += y
+				if is(sum, total) || is(mean, total/float64(j-i+1)) {
 					return true
 				}
 			}

@@ -141,7 +141,8 @@ func distinct(figures []string) (out []string) {
 
 func isQuoted(text string, sources []*Source) bool {
 	for _, part := range omission.Split(text, -1) {
-		if part = lettersOf(part); !slices.ContainsFunc(sources, func(s *Source) bool { return strings.Contains(s.letters, part) }) {
+		part = lettersOf(part)
+		if !slices.ContainsFunc(sources, func(s *Source) bool { return strings.Contains(s.letters, part) }) {
 			return false
 		}
 	}

@@ -90,7 +90,8 @@ func (m *Model) check(ws *Workspace, texts []Text) (rows, windows int, err error
 			rows, windows = rows+t.Rows(), windows+len(t.Windows)
 		}
 	}
-	if rows -= gap; rows > ws.rows { // nothing comes after the last text
+	rows -= gap
+	if rows > ws.rows { // nothing comes after the last text
 		return 0, 0, fmt.Errorf("usemulti: %d rows in a workspace of %d", rows, ws.rows)
 	}
 	return rows, windows, nil

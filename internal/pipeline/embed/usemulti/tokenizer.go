@@ -59,7 +59,8 @@ func (t *Tokenizer) bestPath(text []byte) []viterbiNode {
 		_, size := utf8.DecodeRune(text[start:])
 		offer := func(end int, token int32, score float32) {
 			// On a tie the first path wins, as in the published tokenizer.
-			if score += path[start].score; path[end].token < 0 || score > path[end].score {
+			score += path[start].score
+			if path[end].token < 0 || score > path[end].score {
 				path[end] = viterbiNode{from: int32(start), token: token, score: score}
 			}
 		}

@@ -122,7 +122,8 @@ func (l *language) lettersCost(run []rune) int {
 		case !upper && capitals > 1 && r != 'ß':
 			cost += 9 * bits
 		}
-		if capitals++; lower == r {
+		capitals++
+		if lower == r {
 			capitals = 0
 		}
 	}

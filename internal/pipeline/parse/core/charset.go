@@ -304,7 +304,8 @@ func WithoutColours(s string) string {
 	var out strings.Builder
 	for {
 		before, code, found := strings.Cut(s, escape)
-		if out.WriteString(before); !found {
+		out.WriteString(before)
+		if !found {
 			return out.String()
 		}
 		if s = strings.TrimLeft(code, "0123456789;?"); s != "" && strings.ContainsAny(s[:1], "mKJABCDGHhl") {

@@ -76,7 +76,8 @@ func (c *Compound) Read(name string) ([]byte, error) {
 	case f.Size < 0 || f.Size > c.Job.In.Size:
 		return nil, Failf(ReasonMalformed, "the Office file is corrupt")
 	}
-	if c.total += f.Size; f.Size > lim.WholeBytes || c.total > lim.ArchiveTotalBytes {
+	c.total += f.Size
+	if f.Size > lim.WholeBytes || c.total > lim.ArchiveTotalBytes {
 		return nil, Failf(ReasonTooLarge, "the file has more than %d bytes in one part or %d in all", lim.WholeBytes, lim.ArchiveTotalBytes)
 	}
 	data := make([]byte, f.Size)

@@ -57,7 +57,8 @@ func (g *Grid) Cell(text string, across, down int) {
 // fromAbove takes the merged cells that stand before the next free column.
 func (g *Grid) fromAbove() {
 	for i := len(g.Row); i < len(g.Below) && g.Below[i].rows > 0; i++ {
-		if g.Blanks++; g.Blanks > MaxBlanks {
+		g.Blanks++
+		if g.Blanks > MaxBlanks {
 			g.Below = nil
 			return
 		}
@@ -70,7 +71,8 @@ func (g *Grid) fromAbove() {
 func (g *Grid) EndRow() {
 	g.fromAbove()
 	for i := len(g.Row); i < len(g.Below); i++ {
-		if g.Blanks++; g.Blanks > MaxBlanks {
+		g.Blanks++
+		if g.Blanks > MaxBlanks {
 			g.Below = nil
 		} else if g.Below[i].rows > 0 { // the row is too short to reach it
 			g.Below[i].rows--

@@ -53,7 +53,8 @@ func (b *Builder) Include(p *pipeline.Parsed, lower int) error {
 
 // CountInside counts the bytes of an embedded file against Limits.ArchiveTotalBytes.
 func (j *Job) CountInside(size int64) error {
-	if *j.Inside += size; *j.Inside > j.Limits.ArchiveTotalBytes {
+	*j.Inside += size
+	if *j.Inside > j.Limits.ArchiveTotalBytes {
 		return Failf(ReasonArchiveTooLarge, "the embedded files total more than %d bytes", j.Limits.ArchiveTotalBytes)
 	}
 	return nil

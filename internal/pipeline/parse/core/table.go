@@ -111,7 +111,8 @@ func (t *TableText) goesOn(rows [][]string) bool {
 		case i >= len(t.header) || t.header[i] == "" && i > firstFilled(t.header):
 			unnamed++
 		case i < len(t.numeric) && t.numeric[i] && i > 0:
-			if numbers++; !isNumeric(cell) && len(cell) > 3 {
+			numbers++
+			if !isNumeric(cell) && len(cell) > 3 {
 				words++
 			}
 		}
@@ -124,7 +125,8 @@ func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error 
 	t.decided, t.held = true, nil
 	atStart := t.Len() == 0
 	if to > from {
-		if t.tables++; t.tables == 2 {
+		t.tables++
+		if t.tables == 2 {
 			t.second = t.Len()
 		}
 	}

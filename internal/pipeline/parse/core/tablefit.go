@@ -19,7 +19,8 @@ func (f *tableFit) see(header, cells []string) {
 	if f.rows == fitRows || Filled(cells) < 2 {
 		return
 	}
-	if f.rows++; f.rows == 1 {
+	f.rows++
+	if f.rows == 1 {
 		f.numbers, f.words = make([]int, min(len(header), HeadColumns)), make([]int, min(len(header), HeadColumns))
 	}
 	unnamed, first := 0, firstFilled(header)

@@ -133,7 +133,8 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 		default:
 			s = nameScore(head, values)
 		}
-		if score += s; s == neverName {
+		score += s
+		if s == neverName {
 			never++
 		}
 		against = against || s < 0

@@ -25,7 +25,8 @@ func isDoubleHeader(upper, lower, below []string) bool {
 		case over == "" && i > firstFilled(upper):
 			gaps++
 		}
-		if names++; isNumeric(below[i]) {
+		names++
+		if isNumeric(below[i]) {
 			numbers++
 		}
 	}
@@ -99,7 +100,8 @@ func continuesNames(row []string, below [][]string) bool {
 	columns := 0
 	for i, cell := range row {
 		if values := columnOf(below, i); countOf(values, isNumeric)*10 > len(values)*8 {
-			if columns++; HasText(cell) && !isNumeric(cell) && len(cell) < 40 {
+			columns++
+			if HasText(cell) && !isNumeric(cell) && len(cell) < 40 {
 				words = append(words, cell)
 			}
 		}

@@ -45,7 +45,8 @@ func (w *XMLWalk) InnerText() (string, error) {
 	var descend func(xml.StartElement) error
 	descend = func(xml.StartElement) error {
 		return w.Mixed(descend, func(t xml.CharData) error {
-			if all.Write(t); all.Len() > w.Job.Limits.TextBytes {
+			all.Write(t)
+			if all.Len() > w.Job.Limits.TextBytes {
 				return TextTooLarge(w.Job.Limits)
 			}
 			return nil
@@ -84,7 +85,8 @@ func (w *XMLWalk) Tree(e xml.StartElement) (*XMLNode, error) {
 }
 
 func (w *XMLWalk) subtree(e xml.StartElement, left *int) (*XMLNode, error) {
-	if *left -= 1 + len(e.Attr); *left < 0 {
+	*left -= 1 + len(e.Attr)
+	if *left < 0 {
 		return nil, Failf(ReasonTooLarge, "a slide, chart or formula has more than %d elements; simplify it", maxXMLNodes)
 	}
 	n := &XMLNode{StartElement: e}

@@ -27,7 +27,8 @@ func (j *Job) WalkXMLText(text string) (*XMLWalk, error) {
 	size := 0
 	for piece := range strings.SplitSeq(text, "&") {
 		name, _, _ := strings.Cut(piece, ";")
-		if size += len(entities[name]); size > j.Limits.TextBytes {
+		size += len(entities[name])
+		if size > j.Limits.TextBytes {
 			return nil, TextTooLarge(j.Limits)
 		}
 	}
@@ -82,7 +83,8 @@ func (j *Job) NewXMLWalk(r io.Reader) *XMLWalk {
 
 // Next returns the next token, or io.EOF.
 func (w *XMLWalk) Next() (xml.Token, error) {
-	if w.count++; w.count%4096 == 0 {
+	w.count++
+	if w.count%4096 == 0 {
 		if err := w.Job.Alive(); err != nil {
 			return nil, err
 		}
@@ -99,7 +101,8 @@ func (w *XMLWalk) Next() (xml.Token, error) {
 	}
 	switch tok.(type) {
 	case xml.StartElement:
-		if w.Depth++; w.Depth > w.Job.Limits.Depth {
+		w.Depth++
+		if w.Depth > w.Job.Limits.Depth {
 			return nil, TooDeep(w.Job.Limits)
 		}
 	case xml.EndElement:

@@ -65,7 +65,8 @@ func isPhotoCaption(n *html.Node) bool {
 	hasPicture := func(n *html.Node) bool {
 		left := 64 // bounds the work if a page has many captions
 		for c := range n.Descendants() {
-			if left--; left == 0 || c.DataAtom == atom.Table || c.DataAtom == atom.Pre {
+			left--
+			if left == 0 || c.DataAtom == atom.Table || c.DataAtom == atom.Pre {
 				break
 			}
 			if c.DataAtom == atom.Img || c.DataAtom == atom.Picture || c.DataAtom == atom.Video {

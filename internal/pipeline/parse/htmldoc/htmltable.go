@@ -161,7 +161,8 @@ func hasParagraphs(n *html.Node) bool { return hasElements(n, 3, atom.P, atom.Br
 func hasElements(n *html.Node, least int, kinds ...atom.Atom) bool {
 	for c := range n.Descendants() {
 		if slices.Contains(kinds, c.DataAtom) {
-			if least--; least == 0 {
+			least--
+			if least == 0 {
 				return true
 			}
 		}
@@ -195,7 +196,8 @@ func tableRow(g *core.Grid, tr *html.Node) htmlRowMarks {
 			icons++
 		}
 		shown := isHead || isAllBold(c, boldRow)
-		if cells++; cells == 1 {
+		cells++
+		if cells == 1 {
 			first = isHead || strings.HasSuffix(text, ":")
 		}
 		if isHead && attribute(c, "scope") != "row" {

@@ -285,7 +285,8 @@ const htmlNoticeBytes = 300
 func hasMoreText(n *html.Node, than int) bool {
 	for c := range n.Descendants() {
 		if c.Type == html.TextNode && c.Parent.DataAtom != atom.Style && c.Parent.DataAtom != atom.Script {
-			if than -= len(strings.TrimSpace(c.Data)); than < 0 {
+			than -= len(strings.TrimSpace(c.Data))
+			if than < 0 {
 				return true
 			}
 		}

@@ -156,7 +156,8 @@ func withoutTags(src string) string {
 
 // keepBody holds a body until it is known whether it is the best one.
 func (w *mailWriter) keepBody(c *mailContent, b *core.Builder) error {
-	if w.held += b.Text.Len(); w.held > 2*w.job.Limits.TextBytes {
+	w.held += b.Text.Len()
+	if w.held > 2*w.job.Limits.TextBytes {
 		return core.TextTooLarge(w.job.Limits)
 	}
 	if len(b.Blocks) > 0 {

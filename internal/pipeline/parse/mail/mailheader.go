@@ -34,7 +34,8 @@ func LooksLikeMail(head []byte) bool {
 	for name, value := range f {
 		switch {
 		case slices.Contains([]string{"from", "to", "cc", "subject", "date"}, name):
-			if people++; strings.Contains(value, "=?") && strings.Contains(value, "?=") {
+			people++
+			if strings.Contains(value, "=?") && strings.Contains(value, "?=") {
 				technical++
 			}
 		case isTechnicalMailField(name, value):

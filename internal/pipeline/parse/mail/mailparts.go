@@ -25,7 +25,8 @@ func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
 	if at.depth > min(w.job.Limits.Depth, maxMIMEDepth) {
 		return core.Failf(core.ReasonTooDeep, "the email's MIME parts are nested too deeply")
 	}
-	if w.parts++; w.parts > w.job.Limits.ArchiveEntries {
+	w.parts++
+	if w.parts > w.job.Limits.ArchiveEntries {
 		return core.Failf(core.ReasonArchiveTooLarge, "the email has more than %d parts", w.job.Limits.ArchiveEntries)
 	}
 	if p.mediaType == "" && at.digest {

@@ -147,7 +147,8 @@ func chartTable(b *core.Builder, series []chartSeries) error {
 			if s.name != "" {
 				value = s.name + ": " + value
 			}
-			if size += len(value); size > b.Job.Limits.TextBytes {
+			size += len(value)
+			if size > b.Job.Limits.TextBytes {
 				return core.TextTooLarge(b.Job.Limits)
 			}
 			rows[at] = append(rows[at], value)

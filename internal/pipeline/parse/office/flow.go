@@ -71,7 +71,8 @@ func (f *flow) paragraph(p flowPara) error {
 	}
 	if p.depth > 0 {
 		cell := &f.tables[p.depth-1].open
-		if cell.stress.add(p.stress); !core.HasText(out.text) {
+		cell.stress.add(p.stress)
+		if !core.HasText(out.text) {
 			out.text, out.label = out.label, "" // a column of numbers
 		}
 		return out.addTo(f.bodyOf(cell))
@@ -185,7 +186,8 @@ func (f *flow) closeTable() error {
 	b := f.bodyOf(&f.tables[len(f.tables)-1].open)
 	before := b.Text.Len()
 	err := f.layOut(t).addTo(b)
-	if f.nested += b.Text.Len() - before; f.nested > b.Job.Limits.TextBytes {
+	f.nested += b.Text.Len() - before
+	if f.nested > b.Job.Limits.TextBytes {
 		return core.TextTooLarge(b.Job.Limits)
 	}
 	return err

@@ -130,7 +130,8 @@ func (p *pageDecoder) guessed(page int, raw []byte) {
 	if page == pageWestern && highRun(raw) > 3 {
 		run := 0
 		for _, c := range raw {
-			if run++; c < 0xC0 {
+			run++
+			if c < 0xC0 {
 				run = 0
 			}
 			p.doubt = p.doubt || run > 3
@@ -142,7 +143,8 @@ func (p *pageDecoder) guessed(page int, raw []byte) {
 func highRun(raw []byte) int {
 	longest, n := 0, 0
 	for _, c := range raw {
-		if n++; c < utf8.RuneSelf {
+		n++
+		if c < utf8.RuneSelf {
 			n = 0
 		}
 		longest = max(longest, n)

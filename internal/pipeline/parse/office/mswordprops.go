@@ -171,7 +171,8 @@ func (d *docReader) formatAt(part, offset int) (properties core.Octets, end int)
 func (d *docReader) unlistedPage(number, offset int) int {
 	for ; d.work > 0; number++ {
 		page := d.main.Part(number*512, 512)
-		if d.work--; page.U8(511) == 0 || page.I32(4*page.U8(511)) > offset {
+		d.work--
+		if page.U8(511) == 0 || page.I32(4*page.U8(511)) > offset {
 			break
 		}
 	}
@@ -341,7 +342,8 @@ func (d *docReader) readStyles() {
 		}
 		if entry.U8(2)&0xF == paragraphStyle {
 			s.properties = entry.Part(end+4, entry.U16(end)-2)
-			if end += (3 + entry.U16(end)) &^ 1; len(d.styles) == 0 {
+			end += (3 + entry.U16(end)) &^ 1
+			if len(d.styles) == 0 {
 				d.ownFont = d.runOf(entry.Part(end+2, entry.U16(end))).font
 			}
 		} else {

@@ -74,7 +74,8 @@ func (s *docStory) piece(i, to int) error {
 	s.offset += (s.at - s.pieces.Start(i)) * s.width
 	defer s.flush()
 	for runEnd := 0; s.at < to; s.at, s.offset = s.at+1, s.offset+s.width {
-		if s.work--; s.work <= 0 {
+		s.work--
+		if s.work <= 0 {
 			return damagedDOC()
 		}
 		if s.offset < 0 || s.offset+s.width > len(s.main) {
@@ -155,7 +156,8 @@ func (s *docStory) write(text string) {
 		s.passed.hidden = s.passed.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
 		s.stress.count(text, s.run.bold)
-		if s.text.Add(text, s.run.style); len(s.fields) > 0 {
+		s.text.Add(text, s.run.style)
+		if len(s.fields) > 0 {
 			s.fields[len(s.fields)-1].shown = true
 		}
 	}
@@ -221,7 +223,8 @@ func (s *docStory) shape() error {
 	if !anchored || !ok || s.flow.aside {
 		return nil
 	}
-	if delete(s.boxes, shape); s.run.deleted {
+	delete(s.boxes, shape)
+	if s.run.deleted {
 		return nil
 	}
 	return s.story(s.flow.box(), "", box[0], box[1])
@@ -289,7 +292,8 @@ func (s *docStory) endParagraph(c rune) error {
 	}
 	s.text.Reset()
 	s.stress = officeStress{}
-	if s.spent += len(out.text) + len(out.label) + 1; s.spent > s.job.Limits.TextBytes {
+	s.spent += len(out.text) + len(out.label) + 1
+	if s.spent > s.job.Limits.TextBytes {
 		return core.TextTooLarge(s.job.Limits)
 	}
 	if cellEnd {

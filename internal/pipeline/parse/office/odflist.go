@@ -30,7 +30,8 @@ type odfItem struct {
 
 func (r *odfReader) list(w *core.XMLWalk, e xml.StartElement, b *core.Builder, at odfPlace) error {
 	at.style = cmp.Or(core.Attr(e, "style-name"), at.style)
-	if at.depth++; at.depth == 1 {
+	at.depth++
+	if at.depth == 1 {
 		at.counter = r.lists.counterOf(e, at.style, r.job.Limits.Blocks)
 	} else if at.depth <= core.ListLevels && at.item.counted && core.Attr(e, "continue-numbering") != "true" {
 		at.counter.RestartBelow(at.depth - 2)

@@ -230,7 +230,8 @@ func (r *odfReader) frame(w *core.XMLWalk, e xml.StartElement, p *odfParagraph, 
 	body, formulas := r.job.NewBuilder(), r.formulas
 	r.inside++
 	err := r.block(w, e, body, odfPlace{})
-	if r.inside--; err != nil {
+	r.inside--
+	if err != nil {
 		return err
 	}
 	if r.formulas > formulas && len(body.Blocks) == 1 {

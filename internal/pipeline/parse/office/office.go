@@ -43,7 +43,8 @@ func (o *officeReader) warn(warning string) {
 
 // spend counts text against the limit when it is made, long before it may reach the result.
 func (o *officeReader) spend(bytes int) error {
-	if o.spent += bytes; o.spent > o.job.Limits.TextBytes {
+	o.spent += bytes
+	if o.spent > o.job.Limits.TextBytes {
 		return core.TextTooLarge(o.job.Limits)
 	}
 	return nil

@@ -53,7 +53,8 @@ func (r artRecord) child(kinds ...int) artRecord {
 // below visits the records in containers of any kind, down to a depth.
 func (r artRecord) below(depth int, visit func(artRecord)) {
 	for c := range r.children() {
-		if visit(c); c.container && depth > 1 {
+		visit(c)
+		if c.container && depth > 1 {
 			c.below(depth-1, visit)
 		}
 	}

@@ -98,7 +98,8 @@ func (t *officeTable) finishRow(header bool) {
 		t.heads++
 	}
 	if t.cells > 1 {
-		if t.seen++; t.seen == 1 {
+		t.seen++
+		if t.seen == 1 {
 			t.topRow, t.corner, t.top = last, t.lead, t.rest
 		} else {
 			t.keys += min(t.lead.bold, 1)

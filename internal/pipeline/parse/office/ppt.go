@@ -191,7 +191,8 @@ func (p *pptReader) pages(which int) (pages []pptPage) {
 				pages = append(pages, pptPage{id: r.body.I32(12), object: r.body.I32(0)})
 			case n > 0 && r.kind == pptTextHead:
 				page := &pages[n-1]
-				if p.work -= 64; p.work > 0 {
+				p.work -= 64
+				if p.work > 0 {
 					page.texts = append(page.texts, pptText{role: r.body.I32(0), numbers: p.numbers[[2]int{page.id, len(page.texts)}]})
 				}
 			case n > 0 && len(pages[n-1].texts) > 0:

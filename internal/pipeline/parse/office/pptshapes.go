@@ -192,7 +192,8 @@ func (s *pptSheet) table(cells []pptCell) error {
 				return err
 			}
 		}
-		if t.Pad(c.x); len(t.Row) == c.x || len(cell.body.Blocks) > 0 { // else it lies under a merged one
+		t.Pad(c.x)
+		if len(t.Row) == c.x || len(cell.body.Blocks) > 0 { // else it lies under a merged one
 			t.add(cell)
 		}
 		if i+1 == len(cells) || cells[i+1].y != c.y {

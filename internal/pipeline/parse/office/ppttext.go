@@ -80,7 +80,8 @@ func (r *pptRuns) characterAt(at int) {
 		if mask&font != 0 {
 			r.font, size = o.U16(size), size+2
 		}
-		if size += 2 * bits.OnesCount(uint(mask&otherFonts)); mask&symbolFont != 0 {
+		size += 2 * bits.OnesCount(uint(mask&otherFonts))
+		if mask&symbolFont != 0 {
 			r.symbolFont, size = o.U16(size), size+2
 		}
 		if size, r.style = size+2*min(mask&fontSize, 1)+4*min(mask&colour, 1), (core.RunStyle{}); mask&shift != 0 {
@@ -100,7 +101,8 @@ func (p *pptReader) glyphs(font int) glyphs {
 // paragraphs gives the paragraphs of a text, each with its number if it has one.
 func (p *pptReader) paragraphs(t pptText) iter.Seq[pptPara] {
 	return func(yield func(pptPara) bool) {
-		if p.work -= len(t.text) + len(t.styles); p.work <= 0 {
+		p.work -= len(t.text) + len(t.styles)
+		if p.work <= 0 {
 			return
 		}
 		units := t.units()
@@ -148,7 +150,8 @@ func (p *pptReader) shown(t pptText, units []uint16, from int, chars *pptRuns) s
 	var out strings.Builder // the current run
 	style := chars.style
 	for i := from; i < len(units); i++ {
-		if chars.characterAt(i); chars.style != style {
+		chars.characterAt(i)
+		if chars.style != style {
 			line.Add(out.String(), style)
 			out.Reset()
 			style = chars.style
@@ -207,7 +210,8 @@ func (c *pptCount) next(level, scheme, start int) string {
 	if l.scheme != scheme || l.start != start {
 		l.scheme, l.start, l.seen = scheme, start, 0
 	}
-	if l.seen++; scheme < 0 {
+	l.seen++
+	if scheme < 0 {
 		return ""
 	}
 	samples, sample := strings.Fields("a. A. 1) 1. (i) i) i. I. (a) a) (A) A) (1) 1 (I) I)"), "1."

@@ -136,7 +136,8 @@ func (r *rtfReader) noteKind() int {
 // shapeProperty reads on only in the text of WordArt.
 func (r *rtfReader) shapeProperty() {
 	const wordArt = `{\sn gtextUNICODE}`
-	if r.more(len(wordArt)); !strings.HasPrefix(string(r.buf[:min(len(r.buf), len(wordArt))]), wordArt) {
+	r.more(len(wordArt))
+	if !strings.HasPrefix(string(r.buf[:min(len(r.buf), len(wordArt))]), wordArt) {
 		r.skipGroup()
 		return
 	}

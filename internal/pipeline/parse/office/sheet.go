@@ -287,7 +287,8 @@ func (l *sheetLayout) row(cells []sheetCell) []string {
 	}
 	l.open = slices.DeleteFunc(l.open, func(m openRange) bool { return m.bottom < at })
 	for _, m := range l.open {
-		if l.slots += m.to - m.from; l.slots > maxSlots {
+		l.slots += m.to - m.from
+		if l.slots > maxSlots {
 			break
 		}
 		reach(m.to)

@@ -233,7 +233,8 @@ func (s *formatSection) fill(digits string) string {
 		case p.sign == 'G':
 			out.WriteString(digits)
 		case p.sign == '.':
-			if out.WriteString(whole); fraction != "" || places == 0 && i+1 < len(s.parts) {
+			out.WriteString(whole)
+			if fraction != "" || places == 0 && i+1 < len(s.parts) {
 				out.WriteByte('.')
 			}
 		case i < point:

@@ -26,7 +26,8 @@ type flatPackage struct {
 }
 
 func (p *flatPackage) add(j *core.Job, name, mediaType, content string) error {
-	if p.parts++; p.parts > j.Limits.ArchiveEntries {
+	p.parts++
+	if p.parts > j.Limits.ArchiveEntries {
 		return core.Failf(core.ReasonArchiveTooLarge, "the file has more than %d parts", j.Limits.ArchiveEntries)
 	}
 	if p.zip == nil {

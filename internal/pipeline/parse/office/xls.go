@@ -117,7 +117,8 @@ func (x *xlsReader) next(at int) (r sheetRecord, end int, ok bool) {
 			break
 		}
 		data := x.stream[at+4 : at+4+size]
-		if at += 4 + size; ok {
+		at += 4 + size
+		if ok {
 			r.more = append(r.more, data)
 		} else {
 			r, ok = sheetRecord{kind: kind, data: data}, true
@@ -132,7 +133,8 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 	depth, chart := 0, false
 	for n := 1; ; n++ {
 		r, end, ok := x.next(at)
-		if x.left -= end - at; !ok || x.left < 0 || depth == 0 && r.kind != biffBOF {
+		x.left -= end - at
+		if !ok || x.left < 0 || depth == 0 && r.kind != biffBOF {
 			return damagedWorkbook("a sheet is truncated or misplaced")
 		}
 		var err error
@@ -145,7 +147,8 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 			chart = chart || depth == 0 && kind == 0x20
 			depth++
 		case r.kind == biffEOF:
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return nil
 			}
 		case depth == 1 && !chart, r.kind == biffChartText, r.kind == biffObjectText:
@@ -328,7 +331,8 @@ func (x *xlsReader) oldObject(r *sheetRecord) error {
 		return x.comment(row, column, "", x.text(r, len(r.data)))
 	case r.kind == biffObject && len(r.data) > fixedBytes && field(4) == textBox:
 		macro, named, n := field(26), field(30) > 0, field(44)
-		if r.take(fixedBytes); named {
+		r.take(fixedBytes)
+		if named {
 			r.take(r.u8() | 1) // up to an even place
 		}
 		r.take(macro + macro%2)

@@ -70,7 +70,8 @@ func (x xlsbReader) records(part string, f func(*sheetRecord) error) (err error)
 		if err == nil {
 			size, err = binary.ReadUvarint(in)
 		}
-		if body.Reset(); err == nil {
+		body.Reset()
+		if err == nil {
 			_, err = io.CopyN(&body, in, int64(min(size, 1<<40)))
 		}
 		if _, ok := errors.AsType[*pipeline.Error](err); ok {

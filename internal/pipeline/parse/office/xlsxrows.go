@@ -32,7 +32,8 @@ func ReadXLSXRows(j *core.Job, choose func(names []string) (int, error), yield f
 	}
 	book := func(part string) ([]packedSheet, error) {
 		sheets, err := x.book(part)
-		if sheets = slices.DeleteFunc(sheets, func(s packedSheet) bool { return s.hidden }); err != nil || len(sheets) == 0 {
+		sheets = slices.DeleteFunc(sheets, func(s packedSheet) bool { return s.hidden })
+		if err != nil || len(sheets) == 0 {
 			return nil, err
 		}
 		var names []string
@@ -49,7 +50,8 @@ func ReadXLSXRows(j *core.Job, choose func(names []string) (int, error), yield f
 		yield(open+1, cells)
 		return errRowsRead
 	}
-	if _, err = x.readPacked(core.TypeXLSX, packedParts{book, x.cellStyles, x.sharedTexts, rows, nil}); errors.Is(err, errRowsRead) {
+	_, err = x.readPacked(core.TypeXLSX, packedParts{book, x.cellStyles, x.sharedTexts, rows, nil})
+	if errors.Is(err, errRowsRead) {
 		err = nil
 	}
 	return x.warnings, err

@@ -78,7 +78,8 @@ func (d *pdfDoc) annotated(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 		if _, err := d.inst.FPDFPage_CloseAnnot(&requests.FPDFPage_CloseAnnot{Annotation: a.Annotation}); err != nil {
 			return nil, err
 		}
-		if total += len(text); total > d.job.Limits.TextBytes {
+		total += len(text)
+		if total > d.job.Limits.TextBytes {
 			return nil, core.TextTooLarge(d.job.Limits)
 		}
 	}

@@ -34,7 +34,8 @@ func sizeClasses(pages [][]pdfLine) pdfSizes {
 			if l.size <= 0 || l.scanned || !hasLetter(l.text) {
 				continue
 			}
-			if weight[roundSize(l.size)] += len(l.text); l.bold {
+			weight[roundSize(l.size)] += len(l.text)
+			if l.bold {
 				bold[roundSize(l.size)] += len(l.text)
 			}
 		}
@@ -215,7 +216,8 @@ func (d *pdfDoc) bookmarksEnd(parent *references.FPDF_BOOKMARK, depth int, left 
 		return false
 	}
 	for b := first.Bookmark; b != nil; {
-		if *left--; *left < 0 || !d.bookmarksEnd(b, depth+1, left) {
+		*left--
+		if *left < 0 || !d.bookmarksEnd(b, depth+1, left) {
 			return false
 		}
 		next, err := d.inst.FPDFBookmark_GetNextSibling(&requests.FPDFBookmark_GetNextSibling{Document: d.ref, Bookmark: *b})

@@ -255,7 +255,8 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 		p.countMapped((w[0]+w[1])/2, words[len(words)-1].text)
 	}
 	for i, bottom := 0, p.box(typical, turn).bottom; i < len(words); i++ {
-		if words[i].rise -= bottom; max(words[i].rise, -words[i].rise) < 0.3*l.size {
+		words[i].rise -= bottom
+		if max(words[i].rise, -words[i].rise) < 0.3*l.size {
 			words[i].rise = 0 // fonts differ in their descent
 		}
 	}
@@ -296,7 +297,8 @@ func (p *pdfPage) appendWord(words []pdfCell, from, to int, turn pdfTurn, size f
 func (p *pdfPage) countMapped(i int, word string) {
 	p.words++
 	if p.isUnmapped(i) {
-		if p.unmapped++; !looksLikeWord(word) {
+		p.unmapped++
+		if !looksLikeWord(word) {
 			p.odd++
 		}
 	}

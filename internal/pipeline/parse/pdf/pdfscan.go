@@ -172,7 +172,8 @@ func (p *pdfPage) content() (c pdfContent) {
 			break
 		}
 		before := c.pictures
-		if p.countObject(o.PageObject, &c, 0); c.pictures == before {
+		p.countObject(o.PageObject, &c, 0)
+		if c.pictures == before {
 			continue
 		}
 		if b, err := p.inst.FPDFPageObj_GetBounds(&requests.FPDFPageObj_GetBounds{PageObject: o.PageObject}); err == nil {

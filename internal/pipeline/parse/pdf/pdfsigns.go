@@ -119,7 +119,8 @@ func (p *pdfPage) textOf(from, to int) string {
 			b.WriteString(p.signs[i])
 		}
 		before, after := p.strikeMarks(i)
-		if b.WriteString(before); p.chars[i] != 0 {
+		b.WriteString(before)
+		if p.chars[i] != 0 {
 			b.WriteRune(p.chars[i])
 		}
 		b.WriteString(after)

@@ -140,7 +140,8 @@ func (l *pdfLine) absorb(between []pdfLine, next pdfLine) bool {
 	}
 	columns := make([]int, len(b.edges)) // of a, for those of b
 	for i := 1; i < len(columns); i++ {
-		if columns[i] = slices.IndexFunc(a.edges, func(x float32) bool { return max(x-b.edges[i], b.edges[i]-x) < 2*l.size }); columns[i] <= columns[i-1] {
+		columns[i] = slices.IndexFunc(a.edges, func(x float32) bool { return max(x-b.edges[i], b.edges[i]-x) < 2*l.size })
+		if columns[i] <= columns[i-1] {
 			return false
 		}
 	}

@@ -44,7 +44,8 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	b.Page = f.pages()
 	out := b.Done(f.mediaType)
-	if f.scans.tell(out); f.undecoded {
+	f.scans.tell(out)
+	if f.undecoded {
 		out.Warnings = append(out.Warnings, notCleaned)
 	}
 	return out, nil

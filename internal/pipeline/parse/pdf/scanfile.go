@@ -89,7 +89,8 @@ func tiffDirectories(data []byte, lim core.Limits) (offsets []uint32, err error)
 		if seen[at], offsets = true, append(offsets, uint32(at)); len(offsets) > lim.Pages {
 			return nil, core.TooManyPages(lim)
 		}
-		if at += 2 + entryBytes*int64(order.Uint16(data[at:])); at+4 > size {
+		at += 2 + entryBytes*int64(order.Uint16(data[at:]))
+		if at+4 > size {
 			break
 		}
 		at = int64(order.Uint32(data[at:]))

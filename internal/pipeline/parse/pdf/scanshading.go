@@ -76,7 +76,8 @@ func clearShading(grey *image.Gray, dpi int) (cleared int) {
 			continue
 		}
 		background, size := s.background()
-		if seen += size; background < darkBelow && s.hasText(background) {
+		seen += size
+		if background < darkBelow && s.hasText(background) {
 			s.clear(background)
 			cleared += size
 		}

@@ -134,7 +134,8 @@ func (s scanSpace) line(words []core.Word, rules []pdfBox) pdfLine {
 	if l.low = l.base; size > 1.35*scanSize && len(words) > 1 {
 		l.size = size
 	}
-	if l.setWords(cells, crossing(rules, l)); l.size > scanSize && l.cells == nil {
+	l.setWords(cells, crossing(rules, l))
+	if l.size > scanSize && l.cells == nil {
 		l.level = 2
 	}
 	return l

@@ -124,7 +124,8 @@ func (r *asciiDocReader) blockStart(line string) bool {
 		if !ok || strings.Contains(key, " ") {
 			return false
 		}
-		if r.property(key, value); strings.TrimSpace(value) != "" { // the text refers to it by its name
+		r.property(key, value)
+		if strings.TrimSpace(value) != "" { // the text refers to it by its name
 			r.text(key + ": " + value)
 			r.flush()
 		}

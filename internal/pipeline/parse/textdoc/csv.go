@@ -155,7 +155,8 @@ func (r *csvReader) field() string {
 	text := r.rest[:end]
 	r.rest = r.rest[end:]
 	if quotes := strings.Count(text, `"`); quotes > 0 {
-		if r.stray++; opens && quotes%2 == 1 && r.unclosed == 0 {
+		r.stray++
+		if opens && quotes%2 == 1 && r.unclosed == 0 {
 			r.unclosed = r.rows
 		}
 	}

@@ -79,7 +79,8 @@ func listLiteral(items []string) string {
 	}
 	var b strings.Builder
 	e := json.NewEncoder(&b)
-	if e.SetEscapeHTML(false); len(values) == 0 || e.Encode(values) != nil {
+	e.SetEscapeHTML(false)
+	if len(values) == 0 || e.Encode(values) != nil {
 		return ""
 	}
 	return strings.TrimSpace(b.String())

@@ -112,7 +112,8 @@ type jsonWalk struct {
 
 // value handles one value, whose first token has been read.
 func (w *jsonWalk) value(tok json.Token, depth int, path string) error {
-	if w.count++; w.count%4096 == 0 {
+	w.count++
+	if w.count%4096 == 0 {
 		if err := w.job.Alive(); err != nil {
 			return err
 		}

@@ -269,7 +269,8 @@ func markdownDepth(src string, limit int) bool {
 				indent += 4
 				i++
 			case n > 0:
-				if depth++; depth+indent/2 > limit {
+				depth++
+				if depth+indent/2 > limit {
 					return true
 				}
 				i += n

@@ -64,7 +64,8 @@ func withoutMarkup(src string, mdx bool) string {
 		start := strings.TrimLeft(line, " \t>")
 		switch {
 		case fence != "":
-			if out.WriteString(line); strings.HasPrefix(start, fence) && isFence(strings.TrimSpace(line)) {
+			out.WriteString(line)
+			if strings.HasPrefix(start, fence) && isFence(strings.TrimSpace(line)) {
 				fence = ""
 			}
 		case strings.HasPrefix(start, "```") && !strings.Contains(strings.TrimLeft(start, "`"), "`"), strings.HasPrefix(start, "~~~"):
@@ -159,7 +160,8 @@ func frontMatter(src string) (meta map[string]string, text string, ok bool) {
 	var lines strings.Builder
 	for _, key := range keys {
 		value := strings.Trim(strings.ReplaceAll(strings.Join(values[key], " "), " ,", ","), ", ")
-		if delete(values, key); len(meta) < core.MaxMetadata {
+		delete(values, key)
+		if len(meta) < core.MaxMetadata {
 			core.SetMeta(meta, key, value)
 		}
 		if value != "" && !isGeneratorSetting(key) {

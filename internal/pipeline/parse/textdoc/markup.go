@@ -26,11 +26,13 @@ func ParseMarkup(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		read = newTeXReader(m).read
 	}
 	for count := 1; m.rest != "" && m.err == nil; count++ {
-		if read(m.next()); count%4096 == 0 && m.err == nil {
+		read(m.next())
+		if count%4096 == 0 && m.err == nil {
 			m.err = j.Alive()
 		}
 	}
-	if m.flush(); m.err != nil {
+	m.flush()
+	if m.err != nil {
 		return nil, m.err
 	}
 	if m.comments {
@@ -143,7 +145,8 @@ func (m *markupReader) plain(text string) string {
 }
 
 func (m *markupReader) heading(level int, text string) {
-	if m.flush(); m.err == nil {
+	m.flush()
+	if m.err == nil {
 		text = m.plain(text)
 		m.firstHeading = cmp.Or(m.firstHeading, text)
 		m.err = m.b.Heading(level, text)
@@ -151,7 +154,8 @@ func (m *markupReader) heading(level int, text string) {
 }
 
 func (m *markupReader) code(text string) {
-	if m.flush(); m.err == nil {
+	m.flush()
+	if m.err == nil {
 		m.err = m.b.Add(pipeline.BlockCode, 0, text)
 	}
 }
@@ -173,7 +177,8 @@ func (m *markupReader) table(rows [][]string, heads int) {
 			row[i] = core.Collapse(m.plain(row[i]))
 		}
 	}
-	if m.flush(); m.err == nil {
+	m.flush()
+	if m.err == nil {
 		m.err = m.b.Table(rows, heads)
 	}
 }

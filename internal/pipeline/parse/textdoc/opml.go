@@ -30,7 +30,8 @@ func ParseOPML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 			return nil
 		}
 		value, err := FeedValue(w, e)
-		if core.SetMeta(head, key, value.Text); err != nil || key != "title" {
+		core.SetMeta(head, key, value.Text)
+		if err != nil || key != "title" {
 			return err
 		}
 		return b.Heading(1, value.Text)

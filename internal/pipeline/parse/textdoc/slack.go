@@ -81,7 +81,8 @@ func parseSlackDay(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 			order = append(order, thread)
 		}
 		threads[thread] = append(threads[thread], slackTime(m.Time).Format(slackTimeFormat)+", "+author+": "+text)
-		if size += len(author) + len(text); size > j.Limits.TextBytes {
+		size += len(author) + len(text)
+		if size > j.Limits.TextBytes {
 			return core.TextTooLarge(j.Limits)
 		}
 		return nil

@@ -70,7 +70,8 @@ func (r *subtitleReader) read(text string) error {
 	r.cues = []subtitleCue{{}} // for what stands before the first
 	skipping, styled, first, count := false, false, true, 0
 	for pos, raw := range Lines(text) {
-		if count++; count%4096 == 0 {
+		count++
+		if count%4096 == 0 {
 			if err := r.job.Alive(); err != nil {
 				return err
 			}

@@ -133,7 +133,8 @@ func (r *texReader) environment(begins bool, env string, after *string) bool {
 func (r *texReader) argument(rest string) (text, after string, ok bool) {
 	saved := r.rest
 	for range 12 {
-		if text, after, ok = texGroup(texWithoutOption(strings.TrimSpace(strings.TrimPrefix(rest, "*"))), '{', '}'); ok {
+		text, after, ok = texGroup(texWithoutOption(strings.TrimSpace(strings.TrimPrefix(rest, "*"))), '{', '}')
+		if ok {
 			return text, after, true
 		}
 		if len(rest) > maxTeXArgument {
@@ -244,7 +245,8 @@ func texGroup(s string, opens, closes byte) (inner, rest string, ok bool) {
 		case opens:
 			depth++
 		case closes:
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return s[1:i], s[i+1:], true
 			}
 		}

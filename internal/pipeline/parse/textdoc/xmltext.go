@@ -65,7 +65,8 @@ func (w *xmlText) token(tok xml.Token) error {
 
 func (w *xmlText) start(e xml.StartElement) error {
 	name := e.Name.Local
-	if w.drawing = w.drawing || name == "svg" && w.walk.Depth == 1; w.drawing && (name == "style" || name == "script" || name == "metadata") {
+	w.drawing = w.drawing || name == "svg" && w.walk.Depth == 1
+	if w.drawing && (name == "style" || name == "script" || name == "metadata") {
 		return w.walk.Skip()
 	}
 	if w.owner > 0 {

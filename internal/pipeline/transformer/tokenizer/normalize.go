@@ -166,7 +166,8 @@ func (m charMap) lookUp(s string) (string, bool) {
 		if unit&(isValue|0xFF) != uint32(s[i]) {
 			break
 		}
-		if at ^= children(unit); unit&hasValue != 0 {
+		at ^= children(unit)
+		if unit&hasValue != 0 {
 			offset := min(int(m.unit(at)&^isValue), len(m.replacements))
 			replacement, _, _ := strings.Cut(m.replacements[offset:], "\x00")
 			return replacement, true

@@ -129,7 +129,8 @@ func (g *grid) isBoundary(c int) bool {
 			case f.from <= c && f.to > c && len(r) > 1:
 				crossing++
 			case f.to == c && i+1 < len(r) && r[i+1].from == c+1:
-				if both++; r[i+1].isValue() {
+				both++
+				if r[i+1].isValue() {
 					numbers++
 				}
 				if f.kind == kindNumber && !marker.MatchString(f.Text) || f.kind == kindNumber && r[i+1].kind == kindNumber {

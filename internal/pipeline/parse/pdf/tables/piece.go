@@ -72,7 +72,8 @@ func kindOf(text string) kind {
 		case unicode.IsDigit(r):
 			digits++
 		case unicode.IsLetter(r):
-			if letters++; letters > 3 || digits == 0 && len(text) > 4 {
+			letters++
+			if letters > 3 || digits == 0 && len(text) > 4 {
 				return kindText
 			}
 		}

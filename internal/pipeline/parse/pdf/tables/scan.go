@@ -32,7 +32,8 @@ func (p *page) candidates(pieces []*piece) (out [][]row) {
 // takeStrip takes the table of which seed is a part, with rows that were drawn at another time. It
 // leaves one that begins with a column of numbers, if its labels may lie to the left of the seed.
 func (p *page) takeStrip(seed []row) {
-	if p.attempts++; seed[0][0].taken || p.attempts > maxAttempts {
+	p.attempts++
+	if seed[0][0].taken || p.attempts > maxAttempts {
 		return
 	}
 	box, size := boxOf(slices.Concat(seed...)), seed[0].size()
@@ -47,7 +48,8 @@ func (p *page) takeStrip(seed []row) {
 
 // takeOpen makes a table without a frame of some lines and the header above them.
 func (p *page) takeOpen(body []row) {
-	if p.attempts++; p.attempts > maxAttempts {
+	p.attempts++
+	if p.attempts > maxAttempts {
 		return
 	}
 	box, size := boxOf(slices.Concat(body...)), body[0].size()
@@ -74,7 +76,8 @@ func extent(rows []row) int {
 	far := false // a wide gap lies after the last row
 	for k, r := range rows {
 		down := (rows[max(k-1, 0)].base() - r.base()) / r.size()
-		if far = far || down > rowPitch; down > farPitch || caption.MatchString(r[0].Text) || far && len(r) > 1 && (!r.hasValue() || len(r)+1 < len(widest) || r[0].isValue()) {
+		far = far || down > rowPitch
+		if down > farPitch || caption.MatchString(r[0].Text) || far && len(r) > 1 && (!r.hasValue() || len(r)+1 < len(widest) || r[0].isValue()) {
 			break
 		}
 		if len(r) == 1 {

@@ -131,7 +131,8 @@ func (p *page) take(g *grid, pieces []*piece) {
 
 // takeFrame makes a table of the text within connected rules, unless they are a chart or a border.
 func (p *page) takeFrame(frame rules) {
-	if p.attempts++; p.attempts > maxAttempts || p.takePanels(frame) {
+	p.attempts++
+	if p.attempts > maxAttempts || p.takePanels(frame) {
 		return
 	}
 	inside := p.inside(frame.box())
