@@ -50,29 +50,33 @@ func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
 	for seed := range testsize.Of[uint64](2, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			shared := &storagetest.SharedCache{}
-			bubble(t, setup{cached: true, shared: shared, reranker: &judge{likes: "number 2 "}, waker: true}, func(t *testing.T, w *world) {
-				r := rand.New(rand.NewPCG(seed, 2))
-				c := w.created("notes")
-				hits := int64(0)
-				for i := range 60 {
-					what := c.change(r)
-					m := someSearch(r)
-					c.wantSameAgain(what, m)
-					if i%20 == 19 {
-						hits += w.cache.Stats().Shared.Answers.Hits
-						w.restart()
-						c.wantSameAgain("another life", m)
+			bubble(
+				t,
+				setup{cached: true, shared: shared, reranker: &judge{likes: "number 2 "}, waker: true},
+				func(t *testing.T, w *world) {
+					r := rand.New(rand.NewPCG(seed, 2))
+					c := w.created("notes")
+					hits := int64(0)
+					for i := range 60 {
+						what := c.change(r)
+						m := someSearch(r)
+						c.wantSameAgain(what, m)
+						if i%20 == 19 {
+							hits += w.cache.Stats().Shared.Answers.Hits
+							w.restart()
+							c.wantSameAgain("another life", m)
+						}
 					}
-				}
-				if hits < 5 { // of some 25, by what the seed and the order of goroutines make
-					t.Errorf("%d rankings came from there", hits)
-				}
-				for at, v := range shared.Values() {
-					if at.Kind == storeapi.CachedSearchResults && bytes.Contains(v, []byte("paragraph")) {
-						t.Fatalf("a text of a document is there: %s", v)
+					if hits < 5 { // of some 25, by what the seed and the order of goroutines make
+						t.Errorf("%d rankings came from there", hits)
 					}
-				}
-			})
+					for at, v := range shared.Values() {
+						if at.Kind == storeapi.CachedSearchResults && bytes.Contains(v, []byte("paragraph")) {
+							t.Fatalf("a text of a document is there: %s", v)
+						}
+					}
+				},
+			)
 		})
 	}
 }
@@ -130,7 +134,11 @@ func (c *client) change(r *rand.Rand) string {
 	switch r.IntN(12) {
 	case 0, 1, 2:
 		words := []string{"alpha", "beta", "gamma"}
-		if err := c.addFor(id, page(words[r.IntN(3)]+" "+words[r.IntN(3)], 1+r.IntN(3)), time.Duration(1+r.IntN(60))*time.Minute); err != nil {
+		if err := c.addFor(
+			id,
+			page(words[r.IntN(3)]+" "+words[r.IntN(3)], 1+r.IntN(3)),
+			time.Duration(1+r.IntN(60))*time.Minute,
+		); err != nil {
 			return "a refused document"
 		}
 		if r.IntN(2) == 0 {
@@ -142,18 +150,37 @@ func (c *client) change(r *rand.Rand) string {
 		return "a removed document"
 	case 5:
 		kind := map[string]string{"kind": []string{"a", "b"}[r.IntN(2)]}
-		_, _ = c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: &granaryv1.UpdateDocumentRequest{
-			Document: &granaryv1.Document{Name: id, Metadata: kind}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"metadata"}}}}})
+		_, _ = c.call(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: &granaryv1.UpdateDocumentRequest{
+					Document: &granaryv1.Document{
+						Name:     id,
+						Metadata: kind,
+					},
+					UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"metadata"}},
+				}},
+			},
+		)
 		return "other metadata"
 	case 6:
 		c.set(&granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: ptr(int32(1 + r.IntN(5)))}})
 		return "another setting"
 	case 7:
-		c.w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateConfig{UpdateConfig: &granaryv1.UpdateTenantConfigRequest{
-			DefaultConfig: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{MinScore: ptr(r.Float64() / 2)}}}}})
+		c.w.tenantCall(
+			&nodev1.TenantCall{
+				Operation: &nodev1.TenantCall_UpdateConfig{UpdateConfig: &granaryv1.UpdateTenantConfigRequest{
+					DefaultConfig: &granaryv1.Config{
+						Retrieval: &granaryv1.RetrievalConfig{MinScore: ptr(r.Float64() / 2)},
+					},
+				}},
+			},
+		)
 		return "another default of the tenant"
 	case 8:
-		if err := c.keep(time.Duration(1+r.IntN(48))*time.Hour, granaryv1.RetentionBasis_RETENTION_BASIS_LAST_VERSION); err != nil {
+		if err := c.keep(
+			time.Duration(1+r.IntN(48))*time.Hour,
+			granaryv1.RetentionBasis_RETENTION_BASIS_LAST_VERSION,
+		); err != nil {
 			c.t.Fatal(err)
 		}
 		return "another retention"
@@ -184,8 +211,16 @@ func (c *client) untilTheEnd(id string, m *granaryv1.SearchRequest) string {
 
 func (c *client) set(config *granaryv1.Config) {
 	c.t.Helper()
-	if _, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
-		KnowledgeBase: &granaryv1.KnowledgeBase{Config: config}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"config.retrieval"}}}}}); err != nil {
+	if _, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
+				KnowledgeBase: &granaryv1.KnowledgeBase{
+					Config: config,
+				},
+				UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"config.retrieval"}},
+			}},
+		},
+	); err != nil {
 		c.t.Fatal(err)
 	}
 }

@@ -43,8 +43,13 @@ func TestExportIsOfOneRevision_I3(t *testing.T) {
 		c.mustAdd("d", page("late", 2))
 		c.ready("d")
 		time.Sleep(time.Minute)
-		second, err := c.export(&nodev1.ReadExport{Export: first.GetExport(), After: first.GetDocuments()[0].GetCreatedRevision(), Limit: 10})
-		if err != nil || len(second.GetDocuments()) != 2 || !second.GetLast() || second.GetDocuments()[0].GetDocument().GetVersion() != 1 {
+		second, err := c.export(&nodev1.ReadExport{
+			Export: first.GetExport(),
+			After:  first.GetDocuments()[0].GetCreatedRevision(),
+			Limit:  10,
+		})
+		if err != nil || len(second.GetDocuments()) != 2 || !second.GetLast() ||
+			second.GetDocuments()[0].GetDocument().GetVersion() != 1 {
 			t.Fatalf("second page: %v, %v", second, err)
 		}
 		if w.blobsLeft(blobs[1:2]) != 1 || w.blobsLeft(blobs[2:]) != 0 {
@@ -66,8 +71,10 @@ func TestExportIsOfOneRevision_I3(t *testing.T) {
 func TestAnImportThatIsCutOffErasesItself_I3(t *testing.T) {
 	t.Parallel()
 	begin := func(c *client) *granaryv1.KnowledgeBase {
-		r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{
-			Archive: "hash", Create: &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: c.id}}}})
+		r, err := c.call(
+			&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{
+				Archive: "hash", Create: &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: c.id}}}},
+		)
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -13,7 +13,11 @@ import (
 )
 
 // as sends a call of somebody with these grants, who needs a role for it.
-func (c *client) as(need tenancy.Role, m *nodev1.KnowledgeBaseCall, grants ...*nodev1.Grant) (*nodev1.KnowledgeBaseReply, error) {
+func (c *client) as(
+	need tenancy.Role,
+	m *nodev1.KnowledgeBaseCall,
+	grants ...*nodev1.Grant,
+) (*nodev1.KnowledgeBaseReply, error) {
 	m = proto.CloneOf(m)
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "somebody", RequiredRole: string(need), Grants: grants}
 	return c.call(m)
@@ -25,8 +29,14 @@ func createInCall(id, workspace string) *nodev1.KnowledgeBaseCall {
 }
 
 func moveCall(workspace string) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
-		KnowledgeBase: &granaryv1.KnowledgeBase{Workspace: workspace}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"workspace"}}}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
+			KnowledgeBase: &granaryv1.KnowledgeBase{
+				Workspace: workspace,
+			},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"workspace"}},
+		}},
+	}
 }
 
 // listed gives the knowledge bases somebody sees in the tenant's list, with their workspaces.
@@ -50,10 +60,23 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.workspaces("legal")
 		c := w.kb("plans")
-		if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "legal"), &nodev1.Grant{Role: "editor", Workspace: "legal"}); err != nil {
+		if _, err := c.as(
+			tenancy.RoleEditor,
+			createInCall("plans", "legal"),
+			&nodev1.Grant{Role: "editor", Workspace: "legal"},
+		); err != nil {
 			t.Fatalf("an editor of the workspace cannot create: %v", err)
 		}
-		if _, err := w.kb("other").as(tenancy.RoleEditor, createInCall("other", ""), &nodev1.Grant{Role: "editor", Workspace: "legal"}); !apierror.Is(err, apierror.ReasonPermission) {
+		if _, err := w.kb(
+			"other",
+		).as(
+			tenancy.RoleEditor,
+			createInCall("other", ""),
+			&nodev1.Grant{Role: "editor", Workspace: "legal"},
+		); !apierror.Is(
+			err,
+			apierror.ReasonPermission,
+		) {
 			t.Errorf("created outside the workspace: %v", err)
 		}
 		unknown := func(m *nodev1.KnowledgeBaseCall, grants ...*nodev1.Grant) error {
@@ -109,7 +132,8 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 func sameAnswer(a, b error) bool {
 	x, ok := a.(*apierror.Error)
 	y, ok2 := b.(*apierror.Error)
-	return ok && ok2 && x.Code == y.Code && x.Reason == y.Reason && len(x.Metadata) == len(y.Metadata) && x.RetryAfter == y.RetryAfter
+	return ok && ok2 && x.Code == y.Code && x.Reason == y.Reason && len(x.Metadata) == len(y.Metadata) &&
+		x.RetryAfter == y.RetryAfter
 }
 
 func TestMovingAKnowledgeBaseNeedsAnAdminOfBothWorkspacesAndTheListFollows_B1(t *testing.T) {
@@ -118,14 +142,28 @@ func TestMovingAKnowledgeBaseNeedsAnAdminOfBothWorkspacesAndTheListFollows_B1(t 
 		w.workspaces("legal")
 		c := w.created("plans")
 		for _, grants := range [][]*nodev1.Grant{
-			{{Role: "editor"}}, {{Role: "admin", Workspace: "default"}}, {{Role: "editor", Workspace: "default"}, {Role: "admin", Workspace: "legal"}},
+			{{Role: "editor"}}, {{Role: "admin", Workspace: "default"}}, {{Role: "editor", Workspace: "default"}, {
+				Role:      "admin",
+				Workspace: "legal",
+			}},
 			{{Role: "viewer"}, {Role: "admin", Workspace: "legal"}},
 		} {
-			if _, err := c.as(tenancy.RoleEditor, moveCall("legal"), grants...); !apierror.Is(err, apierror.ReasonPermission) {
+			if _, err := c.as(
+				tenancy.RoleEditor,
+				moveCall("legal"),
+				grants...); !apierror.Is(
+				err,
+				apierror.ReasonPermission,
+			) {
 				t.Errorf("%v moves it: %v", grants, err)
 			}
 		}
-		r, err := c.as(tenancy.RoleEditor, moveCall("legal"), &nodev1.Grant{Role: "admin", Workspace: "default"}, &nodev1.Grant{Role: "admin", Workspace: "legal"})
+		r, err := c.as(
+			tenancy.RoleEditor,
+			moveCall("legal"),
+			&nodev1.Grant{Role: "admin", Workspace: "default"},
+			&nodev1.Grant{Role: "admin", Workspace: "legal"},
+		)
 		if err != nil || r.GetKnowledgeBase().GetWorkspace() != "legal" {
 			t.Fatalf("moved: %v %v", r.GetKnowledgeBase().GetWorkspace(), err)
 		}

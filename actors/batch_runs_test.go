@@ -38,12 +38,27 @@ func TestQueuedDocumentsShareCommitsAndEmbeddingCalls_N5(t *testing.T) {
 			c := w.created("notes")
 			for round := range 2 { // the second one knows that the model is fast
 				start := c.queueNotes(w, 100*round, 100*round+100)
-				commits, calls, pauses := w.faults.count("Append"), w.faults.count("Passages"), w.count("notes", "document.paused")
+				commits, calls, pauses := w.faults.count(
+					"Append",
+				), w.faults.count(
+					"Passages",
+				), w.count(
+					"notes",
+					"document.paused",
+				)
 				start()
 				time.Sleep(time.Minute)
-				commits, calls, pauses = w.faults.count("Append")-commits, w.faults.count("Passages")-calls, w.count("notes", "document.paused")-pauses
+				commits, calls, pauses = w.faults.count(
+					"Append",
+				)-commits, w.faults.count(
+					"Passages",
+				)-calls, w.count(
+					"notes",
+					"document.paused",
+				)-pauses
 				if commits > 50 || calls > 15 || round > 0 && pauses > 10 {
-					t.Errorf("round %d: %d commits, %d embedding calls and %d pauses for 100 documents", round, commits, calls, pauses)
+					t.Errorf("round %d: %d commits, %d embedding calls and %d pauses for 100 documents",
+						round, commits, calls, pauses)
 				}
 			}
 			c.wantNotes(0, 200)
@@ -149,7 +164,9 @@ func TestOnlyTheBackgroundCommitsOfABacklogAreBatchable(t *testing.T) {
 		w.faults.on("Append", func(o op, do func() error) error {
 			if storeapi.IsBatchable(o.ctx) {
 				batchable.Add(1)
-				if slices.ContainsFunc(o.batch.Events, func(e storeapi.Event) bool { return e.Type == "document.added" }) {
+				if slices.ContainsFunc(o.batch.Events, func(e storeapi.Event) bool {
+					return e.Type == "document.added"
+				}) {
 					t.Error("a caller waits for a batchable commit")
 				}
 			}
@@ -196,7 +213,14 @@ func TestASingleUploadOvertakesABulkLoad_N5_K5(t *testing.T) {
 		resume := w.faults.stall("Parse")
 		c.mustAdd("first", "holds the only permit")
 		time.Sleep(time.Second)
-		c.mustChangeMany(&batchChange{Action: granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS, Filter: &granaryv1.DocumentFilter{NameContains: "note"}}, 40, 0)
+		c.mustChangeMany(
+			&batchChange{
+				Action: granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS,
+				Filter: &granaryv1.DocumentFilter{NameContains: "note"},
+			},
+			40,
+			0,
+		)
 		c.mustAdd("single", page("swordfish", 50))
 		bulk := w.faults.hold("AddAttempts", nil)
 		defer bulk.release()
@@ -230,7 +254,14 @@ func TestASingleUploadDoesNotWaitForRunningBatches_N5_K5(t *testing.T) {
 		c.queueNotes(w, 0, 40)()
 		c.wantNotes(0, 40)
 		defer w.faults.stall("AddAttempts")()
-		c.mustChangeMany(&batchChange{Action: granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS, Filter: &granaryv1.DocumentFilter{}}, 40, 0)
+		c.mustChangeMany(
+			&batchChange{
+				Action: granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS,
+				Filter: &granaryv1.DocumentFilter{},
+			},
+			40,
+			0,
+		)
 		time.Sleep(time.Second)
 		c.mustAdd("single", "swordfish")
 		c.foundWithin(time.Second, "swordfish", "single@1")

@@ -21,14 +21,19 @@ import (
 func (c *client) attachAll(batch string, files ...tenancy.File) (*granaryv1.BatchCreateDocumentsResponse, error) {
 	call := &nodev1.AddDocuments{Batch: batch}
 	for _, f := range files {
-		call.Documents = append(call.Documents, &nodev1.AddDocument{Spec: &granaryv1.DocumentSpec{DocumentId: f.ID}, Source: &nodev1.SourceRef{File: f.ID}})
+		call.Documents = append(call.Documents, &nodev1.AddDocument{
+			Spec:   &granaryv1.DocumentSpec{DocumentId: f.ID},
+			Source: &nodev1.SourceRef{File: f.ID},
+		})
 	}
 	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocuments{AddDocuments: call}})
 	return r.GetAdded(), err
 }
 
 func (c *client) list(r *granaryv1.ListDocumentsRequest) (*granaryv1.ListDocumentsResponse, error) {
-	reply, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: r}})
+	reply, err := c.call(
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: r}},
+	)
 	return reply.GetDocuments(), err
 }
 
@@ -82,11 +87,23 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 		if err != nil || got.GetBatch() != "b1" || got.GetStateCounts()["QUEUED"] != 4 {
 			t.Fatalf("%v, %v", got, err)
 		}
-		if page, err := c.list(&granaryv1.ListDocumentsRequest{Batch: "b0"}); err != nil || len(page.GetDocuments())+len(page.GetStateCounts()) != 0 {
+		if page, err := c.list(
+			&granaryv1.ListDocumentsRequest{Batch: "b0"},
+		); err != nil ||
+			len(page.GetDocuments())+len(page.GetStateCounts()) != 0 {
 			t.Errorf("nothing was to be added: %v, %v", page, err)
 		}
-		r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchCancel{BatchCancel: &granaryv1.BatchCancelDocumentsRequest{Batch: "b1"}}})
-		if want := map[string]int64{"CANCELLED": 4}; err != nil || !maps.Equal(r.GetCancelled().GetStateCounts(), want) {
+		r, err := c.call(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_BatchCancel{
+					BatchCancel: &granaryv1.BatchCancelDocumentsRequest{Batch: "b1"},
+				},
+			},
+		)
+		if want := map[string]int64{
+			"CANCELLED": 4,
+		}; err != nil ||
+			!maps.Equal(r.GetCancelled().GetStateCounts(), want) {
 			t.Errorf("cancelled: %v, %v", r, err)
 		}
 		close(hold)
@@ -97,11 +114,19 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 		c.ready(files[3].ID)
 		c.ready(files[4].ID)
 		page, err := c.list(&granaryv1.ListDocumentsRequest{Batch: got.GetBatch(), PageSize: 1})
-		if want := map[string]int64{"READY": 2}; err != nil || !maps.Equal(page.GetStateCounts(), want) || len(page.GetDocuments()) != 1 {
+		if want := map[string]int64{
+			"READY": 2,
+		}; err != nil || !maps.Equal(page.GetStateCounts(), want) ||
+			len(page.GetDocuments()) != 1 {
 			t.Errorf("%v, %v", page, err)
 		}
 		w.restart()
-		if ids := c.listedIDs(&granaryv1.ListDocumentsRequest{Batch: "b1", PageSize: 2}); !slices.Equal(ids, []string{files[0].ID, files[1].ID, files[2].ID}) {
+		if ids := c.listedIDs(
+			&granaryv1.ListDocumentsRequest{Batch: "b1", PageSize: 2},
+		); !slices.Equal(
+			ids,
+			[]string{files[0].ID, files[1].ID, files[2].ID},
+		) {
 			t.Errorf("of the first batch are %q", ids)
 		}
 	})
@@ -140,7 +165,12 @@ func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *te
 				t.Errorf("%v: %q, want %q", l.r, got, l.want)
 			}
 		}
-		if _, err := c.list(&granaryv1.ListDocumentsRequest{After: "never"}); !apierror.Is(err, apierror.ReasonPageTokenInvalid) {
+		if _, err := c.list(
+			&granaryv1.ListDocumentsRequest{After: "never"},
+		); !apierror.Is(
+			err,
+			apierror.ReasonPageTokenInvalid,
+		) {
 			t.Errorf("after what never was: %v", err)
 		}
 		for _, l := range []struct {
@@ -175,16 +205,29 @@ func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
 	bubble(t, setup{waker: true, idle: 5 * time.Minute, trim: 2 * time.Minute}, func(t *testing.T, w *world) {
 		c, plain := w.kb("a"), w.created("plain")
 		start := time.Now()
-		r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{
-			KnowledgeBaseId: "a", Labels: map[string]string{"team": "search"}, ExpireAfterIdle: durationpb.New(7 * day)}}})
-		if k := r.GetKnowledgeBase(); err != nil || !k.GetExpireTime().AsTime().Equal(start.Add(7*day)) || k.GetLabels()["team"] != "search" {
+		r, err := c.call(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{
+					KnowledgeBaseId: "a",
+					Labels:          map[string]string{"team": "search"},
+					ExpireAfterIdle: durationpb.New(7 * day),
+				}},
+			},
+		)
+		if k := r.GetKnowledgeBase(); err != nil || !k.GetExpireTime().AsTime().Equal(start.Add(7*day)) ||
+			k.GetLabels()["team"] != "search" {
 			t.Fatalf("%v, %v", r, err)
 		}
 		c.mustAdd("d", page("alpha", 1))
 		c.ready("d")
 		search := func() error {
 			m := searchCall("alpha0", 0)
-			m.Header = &nodev1.Header{Tenant: tenant, Principal: "ann", RequiredRole: "viewer", Grants: []*nodev1.Grant{{Role: "viewer"}}}
+			m.Header = &nodev1.Header{
+				Tenant:       tenant,
+				Principal:    "ann",
+				RequiredRole: "viewer",
+				Grants:       []*nodev1.Grant{{Role: "viewer"}},
+			}
 			_, err := c.call(m)
 			return err
 		}
@@ -215,7 +258,9 @@ func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
 		if list := w.listed(); !slices.Equal(list, []string{"knowledgeBases/plain"}) {
 			t.Errorf("listed are %q", list)
 		}
-		if !slices.ContainsFunc(w.receipts(), func(r kb.Receipt) bool { return r.Target == "knowledgeBases/a" && r.Reason == kb.ErasedExpired }) {
+		if !slices.ContainsFunc(w.receipts(), func(r kb.Receipt) bool {
+			return r.Target == "knowledgeBases/a" && r.Reason == kb.ErasedExpired
+		}) {
 			t.Error("no receipt says that it expired")
 		}
 		// One that gets such a time counts from then on, and may lose it.
@@ -224,8 +269,14 @@ func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
 			if idle > 0 {
 				change.ExpireAfterIdle = durationpb.New(idle)
 			}
-			r, err := plain.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
-				KnowledgeBase: change, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"labels", "expire_after_idle"}}}}})
+			r, err := plain.call(
+				&nodev1.KnowledgeBaseCall{
+					Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
+						KnowledgeBase: change,
+						UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"labels", "expire_after_idle"}},
+					}},
+				},
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -81,8 +81,18 @@ func TestJournalIsOneHashChainThroughLoadsSnapshotsAndErasures_I1(t *testing.T) 
 func TestEventsSayFromWhereTheyWereCaused_I1(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
-		m := &nodev1.KnowledgeBaseCall{Header: &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true, RequestId: "r-1", Remote: "192.0.2.7"},
-			Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "notes"}}}
+		m := &nodev1.KnowledgeBaseCall{
+			Header: &nodev1.Header{
+				Tenant:    tenant,
+				Principal: "tester",
+				Internal:  true,
+				RequestId: "r-1",
+				Remote:    "192.0.2.7",
+			},
+			Operation: &nodev1.KnowledgeBaseCall_Create{
+				Create: &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "notes"},
+			},
+		}
 		if _, err := w.ask(t.Context(), "kb", "notes", m); err != nil {
 			t.Fatal(err)
 		}
@@ -157,8 +167,16 @@ func TestAnOutdatedSnapshotIsReplacedByTheJournal_M4(t *testing.T) {
 		// An earlier release's snapshot of a knowledge base whose rules have changed. It lacks the document.
 		f, head, err := w.disk.Acquire(t.Context(), identity("notes"), storeapi.Claim{Node: "old"})
 		if err == nil {
-			state := fmt.Appendf(nil, `{"format":1,"phase":1,"listed":true,"revision":%d,"access":{"revision":1}}`, head)
-			err = w.disk.SaveSnapshot(t.Context(), f, storeapi.Snapshot{Seq: head, State: state, Hash: w.owner("notes").Hash})
+			state := fmt.Appendf(
+				nil,
+				`{"format":1,"phase":1,"listed":true,"revision":%d,"access":{"revision":1}}`,
+				head,
+			)
+			err = w.disk.SaveSnapshot(t.Context(), f, storeapi.Snapshot{
+				Seq:   head,
+				State: state,
+				Hash:  w.owner("notes").Hash,
+			})
 		}
 		if err != nil {
 			t.Fatal(err)

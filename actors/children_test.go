@@ -43,7 +43,8 @@ func TestPanickingParserFailsItsDocumentAlone_A5(t *testing.T) {
 		c.mustAdd("good", page("beta", 1))
 		c.ready("good")
 		d := c.settle("bad")
-		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() != "CRASHED" || tries < 2 {
+		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() != "CRASHED" ||
+			tries < 2 {
 			t.Errorf("ended as %v after %d tries: %v", d.GetState(), tries, d.GetError())
 		}
 		if w.owner("notes").Epoch != 1 {
@@ -56,34 +57,40 @@ func TestPanickingParserFailsItsDocumentAlone_A5(t *testing.T) {
 // kept and shown meanwhile, and after the last try the version fails with it.
 func TestRetriesBackOffAndKeepTheLastError_A5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{retry: kb.RetryPolicy{Attempts: 3, Initial: 5 * time.Second, Max: time.Minute}}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		var tries []time.Time
-		w.faults.on("Parse", func(op, func() error) error {
-			tries = append(tries, time.Now())
-			return retryable(fmt.Sprintf("TRY_%d", len(tries)))
-		})
-		c.mustAdd("doc", page("alpha", 1))
-		d := c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetError() != nil })
-		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED || d.GetError().GetReason() != "TRY_1" ||
-			!d.GetError().GetRetryTime().AsTime().Equal(tries[0].Add(5*time.Second)) {
-			t.Errorf("between the tries: %v", d)
-		}
-		d = c.settle("doc")
-		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() != "TRY_3" || d.GetAttempts() != 3 {
-			t.Errorf("in the end: %v", d)
-		}
-		if len(tries) != 3 || tries[1].Sub(tries[0]).Round(time.Second) != 5*time.Second ||
-			tries[2].Sub(tries[1]).Round(time.Second) != 10*time.Second {
-			t.Errorf("tried at %v", tries)
-		}
-		w.faults.on("Parse", nil)
-		c.mustAdd("good", page("beta", 1))
-		c.ready("good")
-		if s := w.grains.Stats(); s.Retried != 2 || s.Failed != 1 || s.Ready != 1 {
-			t.Errorf("counted are %d failures that were tried again, %d for good, and %d successes", s.Retried, s.Failed, s.Ready)
-		}
-	})
+	bubble(
+		t,
+		setup{retry: kb.RetryPolicy{Attempts: 3, Initial: 5 * time.Second, Max: time.Minute}},
+		func(t *testing.T, w *world) {
+			c := w.created("notes")
+			var tries []time.Time
+			w.faults.on("Parse", func(op, func() error) error {
+				tries = append(tries, time.Now())
+				return retryable(fmt.Sprintf("TRY_%d", len(tries)))
+			})
+			c.mustAdd("doc", page("alpha", 1))
+			d := c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetError() != nil })
+			if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED || d.GetError().GetReason() != "TRY_1" ||
+				!d.GetError().GetRetryTime().AsTime().Equal(tries[0].Add(5*time.Second)) {
+				t.Errorf("between the tries: %v", d)
+			}
+			d = c.settle("doc")
+			if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() != "TRY_3" ||
+				d.GetAttempts() != 3 {
+				t.Errorf("in the end: %v", d)
+			}
+			if len(tries) != 3 || tries[1].Sub(tries[0]).Round(time.Second) != 5*time.Second ||
+				tries[2].Sub(tries[1]).Round(time.Second) != 10*time.Second {
+				t.Errorf("tried at %v", tries)
+			}
+			w.faults.on("Parse", nil)
+			c.mustAdd("good", page("beta", 1))
+			c.ready("good")
+			if s := w.grains.Stats(); s.Retried != 2 || s.Failed != 1 || s.Ready != 1 {
+				t.Errorf("counted are %d failures that were tried again, %d for good, and %d successes",
+					s.Retried, s.Failed, s.Ready)
+			}
+		},
+	)
 }
 
 // Retry-After counts when it is longer than the own wait.
@@ -146,7 +153,9 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 		c.mustAdd("doc", page("alpha", 3))
 		d := c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetError() != nil })
 		if d.GetError().GetReason() != "EMBEDDER_UNAVAILABLE" || !d.GetError().GetRetryable() ||
-			!d.GetError().GetRetryTime().AsTime().After(time.Now()) || !d.GetKeywordSearchable() || d.GetSearchableVersion() != 1 {
+			!d.GetError().GetRetryTime().AsTime().After(
+				time.Now(),
+			) || !d.GetKeywordSearchable() || d.GetSearchableVersion() != 1 {
 			t.Errorf("while the embedder is down: %v", d)
 		}
 		r, err := c.search("alpha")
@@ -154,7 +163,8 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 			t.Errorf("search: %v, %v", r, err)
 		}
 		w.faults.on("ChunksByRef", func(op, func() error) error { return storeapi.ErrUnavailable })
-		if r, err := c.search("alpha"); !apierror.Is(err, apierror.ReasonUnavailable) || !strings.Contains(err.Error(), "embedding model") {
+		if r, err := c.search("alpha"); !apierror.Is(err, apierror.ReasonUnavailable) || !strings.Contains(err.Error(),
+			"embedding model") {
 			t.Errorf("E4: a search that words cannot answer either: %v, %v", r, err)
 		}
 		w.faults.on("ChunksByRef", nil)
@@ -163,7 +173,10 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 		if d := c.ready("doc"); d.GetKeywordSearchable() || d.GetError() != nil {
 			t.Errorf("when it is back: %v", d)
 		}
-		if r, err := c.search("alpha"); err != nil || r.GetFallbackUsed() != "" || !r.GetHits()[0].GetParts().GetHasVector() {
+		if r, err := c.search(
+			"alpha",
+		); err != nil || r.GetFallbackUsed() != "" ||
+			!r.GetHits()[0].GetParts().GetHasVector() {
 			t.Errorf("search when it is back: %v, %v", r, err)
 		}
 	})
@@ -235,7 +248,8 @@ func TestCrashingDocumentIsQuarantined_A5(t *testing.T) {
 			w.crash()
 		}
 		d := c.settle("killer")
-		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() != kb.ReasonQuarantined {
+		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED ||
+			d.GetError().GetReason() != kb.ReasonQuarantined {
 			t.Fatalf("after %d crashes: %v %v", kb.MaxCrashes, d.GetState(), d.GetError())
 		}
 		if err := c.reprocess("killer"); err != nil {

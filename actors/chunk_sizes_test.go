@@ -11,13 +11,18 @@ func TestSizesInTokensAreKeptAndBecomeWords_L1(t *testing.T) {
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		call := c.addCall("long", "One sentence has some words. Another one has a few more words than that.")
-		call.GetAddDocument().Spec.Chunking = &granaryv1.ChunkingConfig{MaxTokens: ptr[int32](802), OverlapTokens: ptr[int32](80)}
+		call.GetAddDocument().Spec.Chunking = &granaryv1.ChunkingConfig{
+			MaxTokens:     ptr[int32](802),
+			OverlapTokens: ptr[int32](80),
+		}
 		r, err := c.call(call)
 		if err != nil {
 			t.Fatal(err)
 		}
 		got := r.GetAddDocument().GetDocument().GetChunking()
-		if got.GetMaxTokens() != 802 || got.GetOverlapTokens() != 80 || got.GetMaxWords() != 601 || got.GetTargetWords() != 480 || got.GetOverlapSentences() != 3 {
+		if got.GetMaxTokens() != 802 || got.GetOverlapTokens() != 80 || got.GetMaxWords() != 601 ||
+			got.GetTargetWords() != 480 ||
+			got.GetOverlapSentences() != 3 {
 			t.Errorf("%v", got)
 		}
 	})

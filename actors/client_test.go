@@ -70,9 +70,13 @@ func (w *world) created(id string) *client {
 func ptr[T any](v T) *T { return &v }
 
 func (c *client) create() (*granaryv1.KnowledgeBase, error) {
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{
-		KnowledgeBaseId: c.id, Config: &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{
-			TargetWords: ptr[int32](20), MaxWords: ptr[int32](40), OverlapSentences: ptr[int32](0)}}}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{
+				KnowledgeBaseId: c.id, Config: &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{
+					TargetWords: ptr[int32](20), MaxWords: ptr[int32](40), OverlapSentences: ptr[int32](0)}}}},
+		},
+	)
 	return r.GetKnowledgeBase(), err
 }
 
@@ -147,8 +151,10 @@ func (c *client) addURL(id, url string) error {
 }
 
 func (c *client) addPage(spec *granaryv1.DocumentSpec, url string) error {
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
-		Spec: spec, Source: &nodev1.SourceRef{Url: url}}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
+			Spec: spec, Source: &nodev1.SourceRef{Url: url}}}},
+	)
 	return err
 }
 
@@ -159,7 +165,9 @@ func (c *client) get(id string) (*granaryv1.Document, error) {
 }
 
 func (c *client) describe() (*granaryv1.KnowledgeBase, error) {
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}}},
+	)
 	return r.GetKnowledgeBase(), err
 }
 
@@ -186,7 +194,11 @@ func reprocessCall(id string) *nodev1.KnowledgeBaseCall {
 }
 
 func (c *client) deleteKB() error {
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}},
+		},
+	)
 	return err
 }
 
@@ -261,7 +273,8 @@ func (c *client) waitFor(id string, want func(*granaryv1.Document) bool) *granar
 func (c *client) settle(id string) *granaryv1.Document {
 	c.t.Helper()
 	return c.waitFor(id, func(d *granaryv1.Document) bool {
-		return d.GetState() >= granaryv1.DocumentState_DOCUMENT_STATE_READY && d.GetState() <= granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED
+		return d.GetState() >= granaryv1.DocumentState_DOCUMENT_STATE_READY &&
+			d.GetState() <= granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED
 	})
 }
 

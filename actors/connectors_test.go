@@ -33,8 +33,15 @@ const (
 var errOutage = connector.Errorf(connector.Unavailable, "the page failed")
 
 func (c *client) connect(password string) error {
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateConnector{CreateConnector: &granaryv1.CreateConnectorRequest{
-		ConnectorId: "drive", Connector: &granaryv1.Connector{Type: "drive", Settings: map[string]string{"url": "https://drive.example.com", "password": password}}}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_CreateConnector{CreateConnector: &granaryv1.CreateConnectorRequest{
+				ConnectorId: "drive", Connector: &granaryv1.Connector{
+					Type:     "drive",
+					Settings: map[string]string{"url": "https://drive.example.com", "password": password},
+				}}},
+		},
+	)
 	return err
 }
 
@@ -58,19 +65,35 @@ func (c *client) must(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 
 func (c *client) connector() *granaryv1.Connector {
 	c.t.Helper()
-	return c.must(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetConnector{GetConnector: &granaryv1.GetConnectorRequest{Name: driveName}}}).GetConnector()
+	return c.must(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_GetConnector{
+				GetConnector: &granaryv1.GetConnectorRequest{Name: driveName},
+			},
+		},
+	).GetConnector()
 }
 
 func (c *client) reconfigure(to *granaryv1.Connector, path string) error {
 	to.Name = driveName
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{UpdateConnector: &granaryv1.UpdateConnectorRequest{
-		Connector: to, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{path}}}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{UpdateConnector: &granaryv1.UpdateConnectorRequest{
+				Connector: to, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{path}}}},
+		},
+	)
 	return err
 }
 
 func (c *client) beginRun(force, incremental bool) {
 	c.t.Helper()
-	c.must(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RunConnector{RunConnector: &granaryv1.RunConnectorRequest{Name: driveName, Force: force, Incremental: incremental}}})
+	c.must(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_RunConnector{
+				RunConnector: &granaryv1.RunConnectorRequest{Name: driveName, Force: force, Incremental: incremental},
+			},
+		},
+	)
 }
 
 func (c *client) awaitRun() *granaryv1.ConnectorRun {
@@ -97,19 +120,32 @@ func (c *client) mirrored() map[string]string {
 	c.t.Helper()
 	out := make(map[string]string)
 	for _, d := range c.documents() {
-		rule := c.must(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetAccessRule{GetAccessRule: &granaryv1.GetAccessRuleRequest{Id: d.GetAccess().GetId()}}})
+		rule := c.must(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_GetAccessRule{
+					GetAccessRule: &granaryv1.GetAccessRuleRequest{Id: d.GetAccess().GetId()},
+				},
+			},
+		)
 		var readers string
 		for _, list := range rule.GetAccessRule().GetAllow() {
 			readers += strings.ReplaceAll(fmt.Sprint(list.GetPrincipals()), driveGroups, "")
 		}
-		out[strings.TrimPrefix(d.GetOrigin(), "connector://drive/")] = fmt.Sprint(d.GetDisplayName(), " ", d.GetSourceUrl(), " ", d.GetSha256(), " ", readers)
+		out[strings.TrimPrefix(d.GetOrigin(), "connector://drive/")] = fmt.Sprint(d.GetDisplayName(), " ",
+			d.GetSourceUrl(), " ", d.GetSha256(), " ", readers)
 	}
 	return out
 }
 
 // members returns the direct members of a source's group in the directory.
 func (w *world) members(group string) string {
-	r := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{ListGroupMembers: &granaryv1.ListGroupMembersRequest{Group: driveGroups + group}}})
+	r := w.tenantCall(
+		&nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_ListGroupMembers{
+				ListGroupMembers: &granaryv1.ListGroupMembersRequest{Group: driveGroups + group},
+			},
+		},
+	)
 	return strings.ReplaceAll(strings.Join(r.GetGroupMembers().GetMembers(), " "), driveGroups, "")
 }
 
@@ -117,7 +153,8 @@ func (c *client) wantMirror(when string) {
 	c.t.Helper()
 	d, want := c.w.drive, make(map[string]string)
 	for id, f := range d.files {
-		want[id] = fmt.Sprintf("%s https://drive.example.com/%s %x %v", f.path, f.path, sha256.Sum256([]byte(f.text)), f.readers)
+		want[id] = fmt.Sprintf("%s https://drive.example.com/%s %x %v",
+			f.path, f.path, sha256.Sum256([]byte(f.text)), f.readers)
 		for queue := slices.Clone(f.readers); len(queue) > 0; queue = queue[1:] {
 			if group, ok := strings.CutPrefix(queue[0], "group:"); ok {
 				if queue = append(queue, d.groups[group]...); c.w.members(group) != strings.Join(d.groups[group], " ") {
@@ -225,7 +262,10 @@ func TestTheNextCompleteRunMirrorsTheSourceAfterAnyFaults_K6(t *testing.T) {
 func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")
-		if err := c.connect("wrong"); !apierror.Is(err, string(connector.WrongCredentials)) || w.count("notes", "site.set") != 0 {
+		if err := c.connect(
+			"wrong",
+		); !apierror.Is(err, string(connector.WrongCredentials)) ||
+			w.count("notes", "site.set") != 0 {
 			t.Fatalf("wrong credentials: %v", err)
 		}
 		if err := c.connect("hunter2"); err != nil {
@@ -257,10 +297,18 @@ func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 			t.Errorf("after the rotation: %v", run)
 		}
 		events, err := c.read(0, 0)
-		if shown := fmt.Sprint(c.connector(), events); err != nil || strings.Contains(shown, "hunter") || !slices.Equal(c.connector().GetSecretKeys(), []string{"password"}) {
+		if shown := fmt.Sprint(
+			c.connector(),
+			events,
+		); err != nil || strings.Contains(shown, "hunter") ||
+			!slices.Equal(c.connector().GetSecretKeys(), []string{"password"}) {
 			t.Errorf("shown: %s, %v", shown, err)
 		}
-		sites := c.must(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListSites{ListSites: &granaryv1.ListSitesRequest{}}})
+		sites := c.must(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_ListSites{ListSites: &granaryv1.ListSitesRequest{}},
+			},
+		)
 		if len(sites.GetSites().GetSites()) > 0 {
 			t.Errorf("the connector is listed as a website: %v", sites)
 		}
@@ -272,17 +320,26 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 		c, d := w.connected(), w.drive
 		d.groups["ops"] = []string{"user:ann"}
 		for i := range 5 {
-			d.put(strconv.Itoa(i), driveFile{fmt.Sprintf("docs/%d.txt", i), fmt.Sprint("text ", i), []string{"group:ops"}})
+			d.put(strconv.Itoa(i), driveFile{fmt.Sprintf("docs/%d.txt", i), fmt.Sprint("text ",
+				i), []string{"group:ops"}})
 		}
 		c.run(false, false)
 		before := len(w.events("notes"))
-		if run := c.run(false, false); run.GetUnchangedCount() != 5 || d.fetched != 5 || len(w.events("notes")) != before+2 {
+		if run := c.run(
+			false,
+			false,
+		); run.GetUnchangedCount() != 5 || d.fetched != 5 ||
+			len(w.events("notes")) != before+2 {
 			t.Errorf("a run without changes: %v, %d fetches, %d events", run, d.fetched, len(w.events("notes"))-before)
 		}
 
 		d.put("0", driveFile{"docs/0.txt", "new text", []string{"user:bob"}})
 		d.failWith(failingAt("fetch", errOutage))
-		if run := c.run(false, true); run.GetFailedCount() != 1 || run.GetAccessChangedCount() != 1 || !strings.HasSuffix(c.mirrored()["0"], "[group:ops][user:bob]") {
+		if run := c.run(
+			false,
+			true,
+		); run.GetFailedCount() != 1 || run.GetAccessChangedCount() != 1 ||
+			!strings.HasSuffix(c.mirrored()["0"], "[group:ops][user:bob]") {
 			t.Errorf("a revocation must not wait for the fetch, and a grant must: %v, %v", run, c.mirrored())
 		}
 		d.failWith(failingAt("group", errOutage))
@@ -305,7 +362,11 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 			d.remove(id)
 		}
 		for range 2 { // the cursor must not pass the withheld deletions
-			if run := c.run(false, true); run.GetError().GetReason() != kb.ReasonMassDeletion || len(c.mirrored()) != 5 {
+			if run := c.run(
+				false,
+				true,
+			); run.GetError().GetReason() != kb.ReasonMassDeletion ||
+				len(c.mirrored()) != 5 {
 				t.Errorf("without force: %v", run)
 			}
 			if got := c.mirrored(); !strings.HasSuffix(got["1"], " []") || !strings.HasSuffix(got["4"], "[group:ops]") {
@@ -328,7 +389,11 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 			t.Errorf("after excluding an unchanged item: %v", run)
 		}
 		c.run(false, true)
-		if groups := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroups{ListGroups: &granaryv1.ListGroupsRequest{}}}); len(groups.GetGroups().GetGroups()) > 0 {
+		if groups := w.tenantCall(
+			&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroups{ListGroups: &granaryv1.ListGroupsRequest{}}},
+		); len(
+			groups.GetGroups().GetGroups(),
+		) > 0 {
 			t.Errorf("unused groups remain: %v", groups)
 		}
 	})
@@ -340,7 +405,10 @@ func TestTheScheduleWaitsAsLongAsASourceAsks_K6(t *testing.T) {
 		w.drive.put("1", driveFile{"1.txt", "text", []string{"group:ops"}})
 		w.drive.groups["ops"] = []string{"user:ann"}
 		w.drive.failWith(failingAt("fetch", throttled(20*time.Minute)))
-		if err := c.reconfigure(&granaryv1.Connector{Interval: durationpb.New(2 * time.Minute)}, "interval"); err != nil {
+		if err := c.reconfigure(
+			&granaryv1.Connector{Interval: durationpb.New(2 * time.Minute)},
+			"interval",
+		); err != nil {
 			t.Fatal(err)
 		}
 		first := c.awaitRun()

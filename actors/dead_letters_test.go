@@ -58,29 +58,33 @@ func TestGivenUpWorkIsListedUntilItIsTakenUp_A7(t *testing.T) {
 		"all deleted": {end: func(c *client) error { return c.deleteKB() }, gone: true},
 	} {
 		t.Run(how, func(t *testing.T) {
-			bubble(t, setup{retry: kb.RetryPolicy{Attempts: 3, Initial: time.Second, Max: time.Second}}, func(t *testing.T, w *world) {
-				cl := w.created("notes")
-				w.faults.on("Parse", failing(false))
-				cl.mustAdd("refused", page("gamma", 1))
-				cl.settle("refused")
-				w.wantLetters("a document that cannot be read")
-				w.faults.on("Parse", failing(true))
-				cl.mustAdd("doc", page("alpha", 1))
-				w.wantLetters("while it is tried")
-				cl.settle("doc")
-				w.wantLetters("given up", "doc doc.txt BROKEN")
-				w.restart()
-				cl.t = w.t
-				w.wantLetters("after a restart", "doc doc.txt BROKEN")
-				if err := c.end(cl); err != nil {
-					t.Fatal(err)
-				}
-				w.wantLetters("taken up")
-				if !c.gone {
-					cl.ready("doc")
-					w.wantLetters("ready")
-				}
-			})
+			bubble(
+				t,
+				setup{retry: kb.RetryPolicy{Attempts: 3, Initial: time.Second, Max: time.Second}},
+				func(t *testing.T, w *world) {
+					cl := w.created("notes")
+					w.faults.on("Parse", failing(false))
+					cl.mustAdd("refused", page("gamma", 1))
+					cl.settle("refused")
+					w.wantLetters("a document that cannot be read")
+					w.faults.on("Parse", failing(true))
+					cl.mustAdd("doc", page("alpha", 1))
+					w.wantLetters("while it is tried")
+					cl.settle("doc")
+					w.wantLetters("given up", "doc doc.txt BROKEN")
+					w.restart()
+					cl.t = w.t
+					w.wantLetters("after a restart", "doc doc.txt BROKEN")
+					if err := c.end(cl); err != nil {
+						t.Fatal(err)
+					}
+					w.wantLetters("taken up")
+					if !c.gone {
+						cl.ready("doc")
+						w.wantLetters("ready")
+					}
+				},
+			)
 		})
 	}
 }
@@ -119,25 +123,29 @@ func TestCrashesEndAsDeadLetters_A5(t *testing.T) {
 // Within one commit the last word about a document counts.
 func TestLastWordOfABatchCounts_A7(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{retry: kb.RetryPolicy{Attempts: 1, Initial: time.Second, Max: time.Second}}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		w.faults.on("Parse", failing(true))
-		c.mustAdd("doc", page("alpha", 1))
-		c.settle("doc")
-		// Reprocessed and given up again while another commit is under way.
-		h := w.faults.stubborn("Append", carrying("kb.updated"))
-		rename := c.ask(renameCall("x"))
-		<-h.entered
-		again := c.ask(reprocessCall("doc"))
-		synctest.Wait()
-		gone := c.ask(removeCall("doc"))
-		synctest.Wait()
-		h.release()
-		for _, a := range []<-chan answer{rename, again, gone} {
-			if got := <-a; got.err != nil {
-				t.Error(got.err)
+	bubble(
+		t,
+		setup{retry: kb.RetryPolicy{Attempts: 1, Initial: time.Second, Max: time.Second}},
+		func(t *testing.T, w *world) {
+			c := w.created("notes")
+			w.faults.on("Parse", failing(true))
+			c.mustAdd("doc", page("alpha", 1))
+			c.settle("doc")
+			// Reprocessed and given up again while another commit is under way.
+			h := w.faults.stubborn("Append", carrying("kb.updated"))
+			rename := c.ask(renameCall("x"))
+			<-h.entered
+			again := c.ask(reprocessCall("doc"))
+			synctest.Wait()
+			gone := c.ask(removeCall("doc"))
+			synctest.Wait()
+			h.release()
+			for _, a := range []<-chan answer{rename, again, gone} {
+				if got := <-a; got.err != nil {
+					t.Error(got.err)
+				}
 			}
-		}
-		w.wantLetters("at the end")
-	})
+			w.wantLetters("at the end")
+		},
+	)
 }

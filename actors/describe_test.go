@@ -16,7 +16,10 @@ import (
 func (c *client) describeAs(d *granaryv1.Document, paths ...string) {
 	c.t.Helper()
 	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{
-		UpdateDocument: &granaryv1.UpdateDocumentRequest{Document: d, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}}}})
+		UpdateDocument: &granaryv1.UpdateDocumentRequest{
+			Document:   d,
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
+		}}})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -42,7 +45,9 @@ func (c *client) wantFiltered(filter string, want ...string) {
 func dueThen() *granaryv1.Document {
 	due := timestamppb.New(time.Date(2026, 12, 31, 23, 0, 0, 0, time.UTC))
 	return &granaryv1.Document{Name: "doc", DisplayName: "new.txt", TypedMetadata: map[string]*granaryv1.MetadataValue{
-		"due date": {Value: &granaryv1.MetadataValue_Time{Time: due}}, "pages": {Value: &granaryv1.MetadataValue_Number{Number: 12}}}}
+		"due date": {Value: &granaryv1.MetadataValue_Time{Time: due}},
+		"pages":    {Value: &granaryv1.MetadataValue_Number{Number: 12}},
+	}}
 }
 
 func (c *client) wantDescribed() {

@@ -221,7 +221,10 @@ func intrude(t *testing.T, r *realm, erase bool) {
 		t.Error(err)
 	}
 	if erase {
-		if err := errors.Join(r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head + 1, State: []byte("{}"), Hash: e.Hash}), r.disk.Erase(ctx, f)); err != nil {
+		if err := errors.Join(
+			r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head + 1, State: []byte("{}"), Hash: e.Hash}),
+			r.disk.Erase(ctx, f),
+		); err != nil {
 			t.Error(err)
 		}
 	}

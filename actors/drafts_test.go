@@ -30,8 +30,17 @@ func (c *client) newDraft(id string, ttl time.Duration) error {
 
 func (c *client) draftAdd(id, name, text string) *granaryv1.AddDraftSourceResponse {
 	c.t.Helper()
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDraftSource{AddDraftSource: &nodev1.AddDraftSource{
-		Parent: c.draft(id), Spec: &granaryv1.DocumentSpec{DocumentId: name, DisplayName: name + ".txt"}, Source: c.upload(text)}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_AddDraftSource{AddDraftSource: &nodev1.AddDraftSource{
+				Parent: c.draft(
+					id,
+				),
+				Spec:   &granaryv1.DocumentSpec{DocumentId: name, DisplayName: name + ".txt"},
+				Source: c.upload(text),
+			}},
+		},
+	)
 	if err != nil {
 		c.t.Fatalf("add to draft %s: %v", id, err)
 	}
@@ -39,13 +48,21 @@ func (c *client) draftAdd(id, name, text string) *granaryv1.AddDraftSourceRespon
 }
 
 func (c *client) getDraft(id string) (*granaryv1.Draft, error) {
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDraft{GetDraft: &granaryv1.GetDraftRequest{Name: c.draft(id)}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_GetDraft{GetDraft: &granaryv1.GetDraftRequest{Name: c.draft(id)}},
+		},
+	)
 	return r.GetDraft(), err
 }
 
 func (c *client) drafts() (names []string) {
 	c.t.Helper()
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDrafts{ListDrafts: &granaryv1.ListDraftsRequest{}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_ListDrafts{ListDrafts: &granaryv1.ListDraftsRequest{}},
+		},
+	)
 	if err != nil {
 		c.t.Fatalf("list drafts: %v", err)
 	}
@@ -57,7 +74,13 @@ func (c *client) drafts() (names []string) {
 
 func (c *client) estimate(id string) *granaryv1.EstimateDraftResponse {
 	c.t.Helper()
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EstimateDraft{EstimateDraft: &granaryv1.EstimateDraftRequest{Name: c.draft(id)}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_EstimateDraft{
+				EstimateDraft: &granaryv1.EstimateDraftRequest{Name: c.draft(id)},
+			},
+		},
+	)
 	if err != nil {
 		c.t.Fatalf("estimate %s: %v", id, err)
 	}
@@ -65,7 +88,9 @@ func (c *client) estimate(id string) *granaryv1.EstimateDraftResponse {
 }
 
 func commitDraft(c *client, id string) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CommitDraft{CommitDraft: &granaryv1.CommitDraftRequest{Name: c.draft(id)}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_CommitDraft{CommitDraft: &granaryv1.CommitDraftRequest{Name: c.draft(id)}},
+	}
 }
 
 // looseBlobs are the blobs of the tenant that no document has.
@@ -150,7 +175,8 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 		c.draftAdd("may", "d0", page("zero", 1)) // takes a place
 		e := c.estimate("may")
 		if e.GetNewCount() != 300 || e.GetUnchangedCount() != 1 || e.GetRefused() || e.GetPendingCount() != 0 {
-			t.Errorf("estimate: %d new, %d unchanged, %s", e.GetNewCount(), e.GetUnchangedCount(), e.GetRefusalMessage())
+			t.Errorf("estimate: %d new, %d unchanged, %s",
+				e.GetNewCount(), e.GetUnchangedCount(), e.GetRefusalMessage())
 		}
 		before, batches := w.owner("notes").Head, w.faults.count("Passages")
 		first, err := c.call(keyed(commitDraft(c, "may"), "k"))
@@ -174,7 +200,10 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 		for i := range 300 {
 			c.ready(fmt.Sprintf("d%d", i))
 		}
-		if n := w.faults.count("Passages") - batches; e.GetVectorOperations() != 300 || n == 0 || n > 300 { // small documents share operations
+		if n := w.faults.count(
+			"Passages",
+		) - batches; e.GetVectorOperations() != 300 || n == 0 ||
+			n > 300 { // small documents share operations
 			t.Errorf("%d vector operations were foretold, it took %d", e.GetVectorOperations(), n)
 		}
 		time.Sleep(time.Second)
@@ -215,21 +244,37 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 		if n := len(w.looseBlobs()); n != 8 { // a source and its text each
 			t.Fatalf("%d blobs", n)
 		}
-		if _, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RemoveDraftSource{RemoveDraftSource: &granaryv1.RemoveDraftSourceRequest{Name: c.draft("may") + "/sources/1"}}}); err != nil {
+		if _, err := c.call(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_RemoveDraftSource{
+					RemoveDraftSource: &granaryv1.RemoveDraftSourceRequest{Name: c.draft("may") + "/sources/1"},
+				},
+			},
+		); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
 		if n := len(w.looseBlobs()); n != 6 {
 			t.Errorf("%d blobs after a source was taken out", n)
 		}
-		if _, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDraft{DeleteDraft: &granaryv1.DeleteDraftRequest{Name: c.draft("may")}}}); err != nil {
+		if _, err := c.call(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_DeleteDraft{
+					DeleteDraft: &granaryv1.DeleteDraftRequest{Name: c.draft("may")},
+				},
+			},
+		); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
 		if n := len(w.looseBlobs()); n != 4 {
 			t.Errorf("%d blobs after a draft was deleted", n)
 		}
-		if _, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}}); err != nil {
+		if _, err := c.call(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}},
+			},
+		); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -257,7 +302,14 @@ func TestC3_ReadingGoesOnBehindTheAnswer(t *testing.T) {
 		preview := func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
-			_, err := c.callCtx(ctx, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PreviewDraft{PreviewDraft: &granaryv1.PreviewDraftRequest{Name: c.draft("may") + "/sources/1"}}})
+			_, err := c.callCtx(
+				ctx,
+				&nodev1.KnowledgeBaseCall{
+					Operation: &nodev1.KnowledgeBaseCall_PreviewDraft{
+						PreviewDraft: &granaryv1.PreviewDraftRequest{Name: c.draft("may") + "/sources/1"},
+					},
+				},
+			)
 			return err
 		}
 		if err := preview(); !apierror.Is(err, apierror.ReasonDraftReading) {

@@ -75,8 +75,13 @@ func deletionWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 	synctest.Wait()
 	w.faults.tallyHashes(hashes)
 	checkErased(t, w, created.GetUid(), sources)
-	checkReceipts(t, w, &before.Head, kb.Receipt{Target: "knowledgeBases/notes", UID: created.GetUid(), RequestedBy: "tester", Reason: kb.ErasedByRequest,
-		Counts: kb.ErasureCounts{KnowledgeBases: 1, Documents: 2, Chunks: 6, Vectors: 6, Blobs: 2}})
+	checkReceipts(t, w, &before.Head, kb.Receipt{
+		Target:      "knowledgeBases/notes",
+		UID:         created.GetUid(),
+		RequestedBy: "tester",
+		Reason:      kb.ErasedByRequest,
+		Counts:      kb.ErasureCounts{KnowledgeBases: 1, Documents: 2, Chunks: 6, Vectors: 6, Blobs: 2},
+	})
 	checkNewIncarnation(t, w, c, before.Epoch, before.Head)
 	return over
 }
@@ -159,7 +164,8 @@ func (w *world) receipts() []kb.Receipt {
 	var out []kb.Receipt
 	for _, row := range rows {
 		r, err := kb.VerifyReceipt(row.Body, receiptKey().Public().(ed25519.PublicKey))
-		if err != nil || r.Name != kb.ReceiptPrefix+row.Name || !r.CompleteTime.Truncate(time.Microsecond).Equal(row.Time) {
+		if err != nil || r.Name != kb.ReceiptPrefix+row.Name ||
+			!r.CompleteTime.Truncate(time.Microsecond).Equal(row.Time) {
 			w.t.Errorf("receipt %s: %+v, %v", row.Name, r, err)
 		}
 		if r.RequestTime.IsZero() || r.CompleteTime.Before(r.RequestTime) || r.Tenant != tenant || r.Node != "node-1" {
@@ -215,7 +221,11 @@ func documentsWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	texts := map[string]string{"a": page("alpha", 3), "b": page("beta", 2) + page("alpha", 3), "stays": page("gamma", 2) + page("beta", 2)}
+	texts := map[string]string{
+		"a":     page("alpha", 3),
+		"b":     page("beta", 2) + page("alpha", 3),
+		"stays": page("gamma", 2) + page("beta", 2),
+	}
 	var sources []string
 	for _, id := range []string{"a", "b", "stays"} {
 		m := c.addCall(id, texts[id])
@@ -244,7 +254,8 @@ func documentsWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 	time.Sleep(time.Minute)
 	synctest.Wait()
 	if w.rows(created.GetUid()) != 4 || w.blobsLeft(sources) != 0 || w.count("notes", "document.deleted") != 2 {
-		t.Errorf("%d rows, %d blobs, %d deleted", w.rows(created.GetUid()), w.blobsLeft(sources), w.count("notes", "document.deleted"))
+		t.Errorf("%d rows, %d blobs, %d deleted",
+			w.rows(created.GetUid()), w.blobsLeft(sources), w.count("notes", "document.deleted"))
 	}
 	got := w.receipts()
 	var sum kb.ErasureCounts
@@ -327,7 +338,8 @@ func TestErasureInsists_C4(t *testing.T) {
 				c.wantFound("alpha")
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				if w.rows(created.GetUid()) != 0 || w.blobsLeft([]string{m.GetAddDocument().GetSource().GetBlob()}) != 0 {
+				if w.rows(created.GetUid()) != 0 ||
+					w.blobsLeft([]string{m.GetAddDocument().GetSource().GetBlob()}) != 0 {
 					t.Error("something is left")
 				}
 				if n := w.count("notes", "document.deleted"); n != 1 {

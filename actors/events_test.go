@@ -32,7 +32,11 @@ func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
 		follow := func(limit int32) {
 			at, ready := int64(0), 0
 			for ready < docs {
-				r, err := c.readAll(&nodev1.ReadEvents{AfterRevision: at, Limit: limit, Wait: durationpb.New(time.Minute)})
+				r, err := c.readAll(&nodev1.ReadEvents{
+					AfterRevision: at,
+					Limit:         limit,
+					Wait:          durationpb.New(time.Minute),
+				})
 				if err != nil {
 					t.Error(err)
 					return
@@ -104,18 +108,28 @@ func TestProgressFollowsItsCursor_C4(t *testing.T) {
 		head := w.owner("notes").Head
 		read := func(cursor string, wait time.Duration) *nodev1.ReadEventsResult {
 			t.Helper()
-			r, err := c.readAll(&nodev1.ReadEvents{AfterRevision: head, IncludeProgress: true, ProgressCursor: cursor, Wait: durationpb.New(wait)})
+			r, err := c.readAll(&nodev1.ReadEvents{
+				AfterRevision:   head,
+				IncludeProgress: true,
+				ProgressCursor:  cursor,
+				Wait:            durationpb.New(wait),
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 			return r
 		}
 		first := read("", time.Minute)
-		if len(first.GetProgress()) != 1 || first.GetProgress()[0].GetState() != granaryv1.DocumentState_DOCUMENT_STATE_EMBEDDING {
+		if len(first.GetProgress()) != 1 ||
+			first.GetProgress()[0].GetState() != granaryv1.DocumentState_DOCUMENT_STATE_EMBEDDING {
 			t.Errorf("progress: %v", first)
 		}
 		start := time.Now()
-		if again := read(first.GetProgressCursor(), 3*time.Second); len(again.GetProgress()) != 0 || time.Since(start) != 3*time.Second {
+		if again := read(
+			first.GetProgressCursor(),
+			3*time.Second,
+		); len(again.GetProgress()) != 0 ||
+			time.Since(start) != 3*time.Second {
 			t.Errorf("told again: %v after %v", again, time.Since(start))
 		}
 		if other := read("other-activation/99", time.Minute); len(other.GetProgress()) != 1 {
@@ -178,8 +192,12 @@ func TestTenantSettingsArePushed_C7(t *testing.T) {
 			all = append(all, c)
 		}
 		for n := int32(2); n < 6; n++ {
-			r := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateConfig{UpdateConfig: &granaryv1.UpdateTenantConfigRequest{
-				DefaultConfig: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: ptr(n)}}}}})
+			r := w.tenantCall(
+				&nodev1.TenantCall{
+					Operation: &nodev1.TenantCall_UpdateConfig{UpdateConfig: &granaryv1.UpdateTenantConfigRequest{
+						DefaultConfig: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: ptr(n)}}}},
+				},
+			)
 			if r.GetTenant().GetConfigVersion() != int64(n-1) {
 				t.Fatalf("update: %v", r)
 			}
@@ -210,7 +228,8 @@ func (s *stubbornTenant) Ask(ctx context.Context, kind, tenant, id string, m pro
 		s.refuse--
 		s.mu.Unlock()
 		if refuse {
-			return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "not now").After(time.Second)
+			return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+				"not now").After(time.Second)
 		}
 	}
 	return s.Asker.Ask(ctx, kind, tenant, id, m)
@@ -218,7 +237,9 @@ func (s *stubbornTenant) Ask(ctx context.Context, kind, tenant, id string, m pro
 
 func (w *world) listed() []string {
 	var out []string
-	r := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_List{List: &granaryv1.ListKnowledgeBasesRequest{}}})
+	r := w.tenantCall(
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_List{List: &granaryv1.ListKnowledgeBasesRequest{}}},
+	)
 	for _, k := range r.GetList().GetKnowledgeBases() {
 		out = append(out, k.GetName())
 	}
@@ -230,7 +251,11 @@ func (w *world) listed() []string {
 func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
 	t.Parallel()
 	s := setup{waker: true, asker: func(a grain.Asker) grain.Asker {
-		return &stubbornTenant{Asker: a, refuse: 2, match: func(m *nodev1.TenantCall) bool { return m.GetRegister() != nil }}
+		return &stubbornTenant{
+			Asker:  a,
+			refuse: 2,
+			match:  func(m *nodev1.TenantCall) bool { return m.GetRegister() != nil },
+		}
 	}}
 	bubble(t, s, func(t *testing.T, w *world) {
 		w.created("notes")
@@ -257,7 +282,11 @@ func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
 func TestUnlistingHappensThoughTheTenantRefusedAtFirst(t *testing.T) {
 	t.Parallel()
 	s := setup{asker: func(a grain.Asker) grain.Asker {
-		return &stubbornTenant{Asker: a, refuse: 3, match: func(m *nodev1.TenantCall) bool { return m.GetUnregister() != nil }}
+		return &stubbornTenant{
+			Asker:  a,
+			refuse: 3,
+			match:  func(m *nodev1.TenantCall) bool { return m.GetUnregister() != nil },
+		}
 	}}
 	bubble(t, s, func(t *testing.T, w *world) {
 		c := w.created("notes")

@@ -36,7 +36,9 @@ func explain(t *testing.T, s setup, ways map[string]func(*granaryv1.SearchReques
 				t.Fatal(err)
 			}
 			e := r.GetSearch().GetExplain()
-			if e.GetWay() != want || e.GetReason() == "" || strings.HasPrefix(e.GetPlan(), "keyword") != (want == "words") || len(e.GetSteps()) < 5 {
+			if e.GetWay() != want || e.GetReason() == "" ||
+				strings.HasPrefix(e.GetPlan(), "keyword") != (want == "words") ||
+				len(e.GetSteps()) < 5 {
 				t.Errorf("want %s: %v", want, e)
 			}
 		}

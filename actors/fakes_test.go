@@ -21,59 +21,119 @@ type chunks struct {
 }
 
 func (c *chunks) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) error {
-	return c.f.run(op{ctx: ctx, name: "PutChunks", grain: f.Identity}, func() error { return c.ChunkStore.PutChunks(ctx, f, a, rows) })
+	return c.f.run(op{ctx: ctx, name: "PutChunks", grain: f.Identity}, func() error {
+		return c.ChunkStore.PutChunks(ctx, f, a, rows)
+	})
 }
 
-func (c *chunks) AddAttempts(ctx context.Context, f storeapi.Fence, s storeapi.Scope, list []storeapi.AttemptChunks) error {
-	return c.f.run(op{ctx: ctx, name: "AddAttempts", grain: f.Identity}, func() error { return c.ChunkStore.AddAttempts(ctx, f, s, list) })
+func (c *chunks) AddAttempts(
+	ctx context.Context,
+	f storeapi.Fence,
+	s storeapi.Scope,
+	list []storeapi.AttemptChunks,
+) error {
+	return c.f.run(op{ctx: ctx, name: "AddAttempts", grain: f.Identity}, func() error {
+		return c.ChunkStore.AddAttempts(ctx, f, s, list)
+	})
 }
 
-func (c *chunks) Chunks(ctx context.Context, s storeapi.Scope, attempt string, after, limit int) (out []storeapi.Chunk, err error) {
-	err = c.f.run(op{ctx: ctx, name: "Chunks"}, func() (e error) { out, e = c.ChunkStore.Chunks(ctx, s, attempt, after, limit); return e })
+func (c *chunks) Chunks(
+	ctx context.Context,
+	s storeapi.Scope,
+	attempt string,
+	after, limit int,
+) (out []storeapi.Chunk, err error) {
+	err = c.f.run(op{ctx: ctx, name: "Chunks"}, func() (e error) {
+		out, e = c.ChunkStore.Chunks(ctx, s, attempt, after, limit)
+		return e
+	})
 	return out, err
 }
 
-func (c *chunks) ChunksByRef(ctx context.Context, s storeapi.Scope, refs []storeapi.ChunkRef) (out map[storeapi.ChunkRef]storeapi.Chunk, err error) {
-	err = c.f.run(op{ctx: ctx, name: "ChunksByRef"}, func() (e error) { out, e = c.ChunkStore.ChunksByRef(ctx, s, refs); return e })
+func (c *chunks) ChunksByRef(
+	ctx context.Context,
+	s storeapi.Scope,
+	refs []storeapi.ChunkRef,
+) (out map[storeapi.ChunkRef]storeapi.Chunk, err error) {
+	err = c.f.run(op{ctx: ctx, name: "ChunksByRef"}, func() (e error) {
+		out, e = c.ChunkStore.ChunksByRef(ctx, s, refs)
+		return e
+	})
 	return out, err
 }
 
-func (c *chunks) PutVectors(ctx context.Context, f storeapi.Fence, s storeapi.Scope, model string, v []storeapi.Vectors) error {
+func (c *chunks) PutVectors(
+	ctx context.Context,
+	f storeapi.Fence,
+	s storeapi.Scope,
+	model string,
+	v []storeapi.Vectors,
+) error {
 	c.f.mu.Lock()
 	for _, x := range v {
 		c.f.seen[x.Hash] = true
 	}
 	c.f.mu.Unlock()
-	return c.f.run(op{ctx: ctx, name: "PutVectors", grain: f.Identity}, func() error { return c.ChunkStore.PutVectors(ctx, f, s, model, v) })
+	return c.f.run(op{ctx: ctx, name: "PutVectors", grain: f.Identity}, func() error {
+		return c.ChunkStore.PutVectors(ctx, f, s, model, v)
+	})
 }
 
-func (c *chunks) VectorsByHash(ctx context.Context, s storeapi.Scope, model string, hashes []string) (out map[string]storeapi.Vectors, err error) {
-	err = c.f.run(op{ctx: ctx, name: "VectorsByHash"}, func() (e error) { out, e = c.ChunkStore.VectorsByHash(ctx, s, model, hashes); return e })
+func (c *chunks) VectorsByHash(
+	ctx context.Context,
+	s storeapi.Scope,
+	model string,
+	hashes []string,
+) (out map[string]storeapi.Vectors, err error) {
+	err = c.f.run(op{ctx: ctx, name: "VectorsByHash"}, func() (e error) {
+		out, e = c.ChunkStore.VectorsByHash(ctx, s, model, hashes)
+		return e
+	})
 	return out, err
 }
 
-func (c *chunks) ListVectors(ctx context.Context, s storeapi.Scope, model, after string, limit int) (page []storeapi.Vectors, next string, err error) {
-	err = c.f.run(op{ctx: ctx, name: "ListVectors"}, func() (e error) { page, next, e = c.ChunkStore.ListVectors(ctx, s, model, after, limit); return e })
+func (c *chunks) ListVectors(
+	ctx context.Context,
+	s storeapi.Scope,
+	model, after string,
+	limit int,
+) (page []storeapi.Vectors, next string, err error) {
+	err = c.f.run(op{ctx: ctx, name: "ListVectors"}, func() (e error) {
+		page, next, e = c.ChunkStore.ListVectors(ctx, s, model, after, limit)
+		return e
+	})
 	return page, next, err
 }
 
 func (c *chunks) DeleteAttempts(ctx context.Context, s storeapi.Scope, attempts []string) (n int, err error) {
-	err = c.f.run(op{ctx: ctx, name: "DeleteAttempts"}, func() (e error) { n, e = c.ChunkStore.DeleteAttempts(ctx, s, attempts); return e })
+	err = c.f.run(op{ctx: ctx, name: "DeleteAttempts"}, func() (e error) {
+		n, e = c.ChunkStore.DeleteAttempts(ctx, s, attempts)
+		return e
+	})
 	return n, err
 }
 
 func (c *chunks) CountAttempts(ctx context.Context, s storeapi.Scope, attempts []string) (n, v int, err error) {
-	err = c.f.run(op{ctx: ctx, name: "CountAttempts"}, func() (e error) { n, v, e = c.ChunkStore.CountAttempts(ctx, s, attempts); return e })
+	err = c.f.run(op{ctx: ctx, name: "CountAttempts"}, func() (e error) {
+		n, v, e = c.ChunkStore.CountAttempts(ctx, s, attempts)
+		return e
+	})
 	return n, v, err
 }
 
 func (c *chunks) DeleteScope(ctx context.Context, s storeapi.Scope) (n, v int, err error) {
-	err = c.f.run(op{ctx: ctx, name: "DeleteScope"}, func() (e error) { n, v, e = c.ChunkStore.DeleteScope(ctx, s); return e })
+	err = c.f.run(op{ctx: ctx, name: "DeleteScope"}, func() (e error) {
+		n, v, e = c.ChunkStore.DeleteScope(ctx, s)
+		return e
+	})
 	return n, v, err
 }
 
 func (c *chunks) AttemptsOf(ctx context.Context, s storeapi.Scope) (out []storeapi.Attempt, err error) {
-	err = c.f.run(op{ctx: ctx, name: "AttemptsOf"}, func() (e error) { out, e = c.ChunkStore.AttemptsOf(ctx, s); return e })
+	err = c.f.run(op{ctx: ctx, name: "AttemptsOf"}, func() (e error) {
+		out, e = c.ChunkStore.AttemptsOf(ctx, s)
+		return e
+	})
 	return out, err
 }
 
@@ -84,25 +144,41 @@ type points struct {
 }
 
 func (p *points) PutPoints(ctx context.Context, a storeapi.Attempt, model string, list []storeapi.Point) error {
-	return p.f.run(op{ctx: ctx, name: "PutPoints", text: a.Document}, func() error { return p.VectorStore.PutPoints(ctx, a, model, list) })
+	return p.f.run(op{ctx: ctx, name: "PutPoints", text: a.Document}, func() error {
+		return p.VectorStore.PutPoints(ctx, a, model, list)
+	})
 }
 
-func (p *points) NearestPoints(ctx context.Context, s storeapi.Scope, q storeapi.NearestQuery) (near, scored []storeapi.NearPoint, err error) {
-	err = p.f.run(op{ctx: ctx, name: "NearestPoints"}, func() (e error) { near, scored, e = p.VectorStore.NearestPoints(ctx, s, q); return e })
+func (p *points) NearestPoints(
+	ctx context.Context,
+	s storeapi.Scope,
+	q storeapi.NearestQuery,
+) (near, scored []storeapi.NearPoint, err error) {
+	err = p.f.run(op{ctx: ctx, name: "NearestPoints"}, func() (e error) {
+		near, scored, e = p.VectorStore.NearestPoints(ctx, s, q)
+		return e
+	})
 	return near, scored, err
 }
 
 func (p *points) AttemptPoints(ctx context.Context, s storeapi.Scope, model string) (out map[string]int, err error) {
-	err = p.f.run(op{ctx: ctx, name: "AttemptPoints"}, func() (e error) { out, e = p.VectorStore.AttemptPoints(ctx, s, model); return e })
+	err = p.f.run(op{ctx: ctx, name: "AttemptPoints"}, func() (e error) {
+		out, e = p.VectorStore.AttemptPoints(ctx, s, model)
+		return e
+	})
 	return out, err
 }
 
 func (p *points) DeleteDocumentPoints(ctx context.Context, s storeapi.Scope, documents []string) error {
-	return p.f.run(op{ctx: ctx, name: "DeletePoints"}, func() error { return p.VectorStore.DeleteDocumentPoints(ctx, s, documents) })
+	return p.f.run(op{ctx: ctx, name: "DeletePoints"}, func() error {
+		return p.VectorStore.DeleteDocumentPoints(ctx, s, documents)
+	})
 }
 
 func (p *points) DeleteScopePoints(ctx context.Context, s storeapi.Scope, but ...string) error {
-	return p.f.run(op{ctx: ctx, name: "DeletePoints"}, func() error { return p.VectorStore.DeleteScopePoints(ctx, s, but...) })
+	return p.f.run(op{ctx: ctx, name: "DeletePoints"}, func() error {
+		return p.VectorStore.DeleteScopePoints(ctx, s, but...)
+	})
 }
 
 // parser takes each paragraph for a block.
@@ -221,15 +297,23 @@ type fileRows struct {
 }
 
 func (s *fileRows) UseFiles(ctx context.Context, kb storeapi.Identity, ids []string) (out []storeapi.File, err error) {
-	err = s.f.run(op{ctx: ctx, name: "UseFiles", grain: kb}, func() (e error) { out, e = s.FileStore.UseFiles(ctx, kb, ids); return e })
+	err = s.f.run(op{ctx: ctx, name: "UseFiles", grain: kb}, func() (e error) {
+		out, e = s.FileStore.UseFiles(ctx, kb, ids)
+		return e
+	})
 	return out, err
 }
 
 func (s *fileRows) FileUsers(ctx context.Context, tenant, file, after string, limit int) (out []string, err error) {
-	err = s.f.run(op{ctx: ctx, name: "FileUsers"}, func() (e error) { out, e = s.FileStore.FileUsers(ctx, tenant, file, after, limit); return e })
+	err = s.f.run(op{ctx: ctx, name: "FileUsers"}, func() (e error) {
+		out, e = s.FileStore.FileUsers(ctx, tenant, file, after, limit)
+		return e
+	})
 	return out, err
 }
 
 func (s *fileRows) EndFileUses(ctx context.Context, tenant, file string) error {
-	return s.f.run(op{ctx: ctx, name: "EndFileUses"}, func() error { return s.FileStore.EndFileUses(ctx, tenant, file) })
+	return s.f.run(op{ctx: ctx, name: "EndFileUses"}, func() error {
+		return s.FileStore.EndFileUses(ctx, tenant, file)
+	})
 }

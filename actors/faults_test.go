@@ -297,17 +297,28 @@ type store struct {
 	wakeups *wakeups
 }
 
-func (s *store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Claim) (fence storeapi.Fence, head int64, err error) {
-	err = s.f.run(op{ctx: ctx, name: "Acquire", grain: id}, func() (e error) { fence, head, e = s.Store.Acquire(ctx, id, c); return e })
+func (s *store) Acquire(
+	ctx context.Context,
+	id storeapi.Identity,
+	c storeapi.Claim,
+) (fence storeapi.Fence, head int64, err error) {
+	err = s.f.run(op{ctx: ctx, name: "Acquire", grain: id}, func() (e error) {
+		fence, head, e = s.Store.Acquire(ctx, id, c)
+		return e
+	})
 	return fence, head, err
 }
 
 func (s *store) Verify(ctx context.Context, fence storeapi.Fence) error {
-	return s.f.run(op{ctx: ctx, name: "Verify", grain: fence.Identity}, func() error { return s.Store.Verify(ctx, fence) })
+	return s.f.run(op{ctx: ctx, name: "Verify", grain: fence.Identity}, func() error {
+		return s.Store.Verify(ctx, fence)
+	})
 }
 
 func (s *store) Release(ctx context.Context, fence storeapi.Fence) error {
-	return s.f.run(op{ctx: ctx, name: "Release", grain: fence.Identity}, func() error { return s.Store.Release(ctx, fence) })
+	return s.f.run(op{ctx: ctx, name: "Release", grain: fence.Identity}, func() error {
+		return s.Store.Release(ctx, fence)
+	})
 }
 
 func (s *store) Owner(ctx context.Context, id storeapi.Identity) (o storeapi.Owner, err error) {
@@ -322,46 +333,75 @@ func (s *store) Append(ctx context.Context, fence storeapi.Fence, b storeapi.Bat
 	})
 }
 
-func (s *store) Events(ctx context.Context, id storeapi.Identity, after int64, limit int) (out []storeapi.Event, err error) {
-	err = s.f.run(op{ctx: ctx, name: "Events", grain: id}, func() (e error) { out, e = s.Store.Events(ctx, id, after, limit); return e })
+func (s *store) Events(
+	ctx context.Context,
+	id storeapi.Identity,
+	after int64,
+	limit int,
+) (out []storeapi.Event, err error) {
+	err = s.f.run(op{ctx: ctx, name: "Events", grain: id}, func() (e error) {
+		out, e = s.Store.Events(ctx, id, after, limit)
+		return e
+	})
 	return out, err
 }
 
-func (s *store) FindIdempotency(ctx context.Context, fence storeapi.Fence, key storeapi.IdempotencyKey) (r storeapi.Idempotency, ok bool, err error) {
+func (s *store) FindIdempotency(
+	ctx context.Context,
+	fence storeapi.Fence,
+	key storeapi.IdempotencyKey,
+) (r storeapi.Idempotency, ok bool, err error) {
 	err = s.f.run(op{ctx: ctx, name: "FindIdempotency", grain: fence.Identity},
 		func() (e error) { r, ok, e = s.Store.FindIdempotency(ctx, fence, key); return e })
 	return r, ok, err
 }
 
 func (s *store) SaveSnapshot(ctx context.Context, fence storeapi.Fence, snap storeapi.Snapshot) error {
-	return s.f.run(op{ctx: ctx, name: "SaveSnapshot", grain: fence.Identity}, func() error { return s.Store.SaveSnapshot(ctx, fence, snap) })
+	return s.f.run(op{ctx: ctx, name: "SaveSnapshot", grain: fence.Identity}, func() error {
+		return s.Store.SaveSnapshot(ctx, fence, snap)
+	})
 }
 
 func (s *store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (snap storeapi.Snapshot, err error) {
-	err = s.f.run(op{ctx: ctx, name: "LoadSnapshot", grain: id}, func() (e error) { snap, e = s.Store.LoadSnapshot(ctx, id); return e })
+	err = s.f.run(op{ctx: ctx, name: "LoadSnapshot", grain: id}, func() (e error) {
+		snap, e = s.Store.LoadSnapshot(ctx, id)
+		return e
+	})
 	return snap, err
 }
 
 func (s *store) SaveIndex(ctx context.Context, fence storeapi.Fence, data []byte) error {
-	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error { return s.Store.SaveIndex(ctx, fence, data) })
+	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error {
+		return s.Store.SaveIndex(ctx, fence, data)
+	})
 }
 
 func (s *store) SaveIndexFrom(ctx context.Context, fence storeapi.Fence, r io.Reader, size int64) error {
-	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error { return s.Store.SaveIndexFrom(ctx, fence, r, size) })
+	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error {
+		return s.Store.SaveIndexFrom(ctx, fence, r, size)
+	})
 }
 
 func (s *store) OpenIndex(ctx context.Context, id storeapi.Identity) (data io.ReadCloser, err error) {
-	err = s.f.run(op{ctx: ctx, name: "LoadIndex", grain: id}, func() (e error) { data, e = s.Store.OpenIndex(ctx, id); return e })
+	err = s.f.run(op{ctx: ctx, name: "LoadIndex", grain: id}, func() (e error) {
+		data, e = s.Store.OpenIndex(ctx, id)
+		return e
+	})
 	return data, err
 }
 
 func (s *store) DueWakeups(ctx context.Context, now time.Time, limit int) (out []storeapi.DueWakeup, err error) {
-	err = s.f.run(op{ctx: ctx, name: "DueWakeups"}, func() (e error) { out, e = s.wakeups.due(ctx, s.Store, now, limit); return e })
+	err = s.f.run(op{ctx: ctx, name: "DueWakeups"}, func() (e error) {
+		out, e = s.wakeups.due(ctx, s.Store, now, limit)
+		return e
+	})
 	return out, err
 }
 
 func (s *store) EndTenant(ctx context.Context, fence storeapi.Fence) error {
-	return s.f.run(op{ctx: ctx, name: "EndTenant", grain: fence.Identity}, func() error { return s.Store.EndTenant(ctx, fence) })
+	return s.f.run(op{ctx: ctx, name: "EndTenant", grain: fence.Identity}, func() error {
+		return s.Store.EndTenant(ctx, fence)
+	})
 }
 
 func (s *store) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
@@ -382,7 +422,10 @@ type blobs struct {
 }
 
 func (b *blobs) CreateBlob(ctx context.Context, tenant string) (w storeapi.BlobWriter, err error) {
-	err = b.f.run(op{ctx: ctx, name: "CreateBlob"}, func() (e error) { w, e = b.BlobStore.CreateBlob(ctx, tenant); return e })
+	err = b.f.run(op{ctx: ctx, name: "CreateBlob"}, func() (e error) {
+		w, e = b.BlobStore.CreateBlob(ctx, tenant)
+		return e
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -405,7 +448,10 @@ func (w *blobWriter) Commit(ctx context.Context) (info storeapi.BlobInfo, err er
 }
 
 func (b *blobs) OpenBlob(ctx context.Context, tenant, id string) (r io.ReadCloser, info storeapi.BlobInfo, err error) {
-	err = b.f.run(op{ctx: ctx, name: "OpenBlob"}, func() (e error) { r, info, e = b.BlobStore.OpenBlob(ctx, tenant, id); return e })
+	err = b.f.run(op{ctx: ctx, name: "OpenBlob"}, func() (e error) {
+		r, info, e = b.BlobStore.OpenBlob(ctx, tenant, id)
+		return e
+	})
 	return r, info, err
 }
 
@@ -413,7 +459,15 @@ func (b *blobs) DeleteBlob(ctx context.Context, tenant, id string) error {
 	return b.f.run(op{ctx: ctx, name: "DeleteBlob"}, func() error { return b.BlobStore.DeleteBlob(ctx, tenant, id) })
 }
 
-func (b *blobs) ClaimedBlobs(ctx context.Context, id storeapi.Identity, after string, limit int) (out []string, err error) {
-	err = b.f.run(op{ctx: ctx, name: "ClaimedBlobs", grain: id}, func() (e error) { out, e = b.BlobStore.ClaimedBlobs(ctx, id, after, limit); return e })
+func (b *blobs) ClaimedBlobs(
+	ctx context.Context,
+	id storeapi.Identity,
+	after string,
+	limit int,
+) (out []string, err error) {
+	err = b.f.run(op{ctx: ctx, name: "ClaimedBlobs", grain: id}, func() (e error) {
+		out, e = b.BlobStore.ClaimedBlobs(ctx, id, after, limit)
+		return e
+	})
 	return out, err
 }

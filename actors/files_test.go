@@ -37,7 +37,9 @@ func (w *world) addFile(name, text string) tenancy.File {
 }
 
 func dropCall(id string) *nodev1.TenantCall {
-	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteFile{DeleteFile: &granaryv1.DeleteFileRequest{Name: "files/" + id}}}
+	return &nodev1.TenantCall{
+		Operation: &nodev1.TenantCall_DeleteFile{DeleteFile: &granaryv1.DeleteFileRequest{Name: "files/" + id}},
+	}
 }
 
 func (w *world) dropFile(id string) error {
@@ -75,7 +77,8 @@ func (w *world) wantCounted(want int64) {
 	w.t.Helper()
 	time.Sleep(time.Minute)
 	synctest.Wait()
-	if l := w.recounted()[0]; l.GetMetric() != "storage_bytes" || l.GetCounter() != want || l.GetRecount() != want || l.GetNote() != "" {
+	if l := w.recounted()[0]; l.GetMetric() != "storage_bytes" || l.GetCounter() != want || l.GetRecount() != want ||
+		l.GetNote() != "" {
 		w.t.Errorf("stored are %v, want %d", l, want)
 	}
 }
@@ -87,7 +90,10 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 		f, size := w.addFile("alpha.txt", text), int64(len(text))
 		a, b := w.created("a"), w.created("b")
 		for _, c := range []*client{a, b} {
-			if r, err := c.attach(f.ID); err != nil || r.GetDuplicate() || r.GetDocument().GetDisplayName() != "alpha.txt" || r.GetDocument().GetFile() != "files/"+f.ID {
+			if r, err := c.attach(
+				f.ID,
+			); err != nil || r.GetDuplicate() || r.GetDocument().GetDisplayName() != "alpha.txt" ||
+				r.GetDocument().GetFile() != "files/"+f.ID {
 				t.Fatalf("%v, %v", r, err)
 			}
 			c.ready(f.ID)
@@ -290,7 +296,12 @@ func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
 			m := w.fileCall("x", fmt.Sprint(size))
 			m.GetAddFile().Source.SizeBytes = size
 			if e := w.tenantCall(m).GetError(); e != nil {
-				return &apierror.Error{Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(), Metadata: e.GetMetadata()}
+				return &apierror.Error{
+					Code:     apierror.Code(e.GetCode()),
+					Reason:   e.GetReason(),
+					Message:  e.GetMessage(),
+					Metadata: e.GetMetadata(),
+				}
 			}
 			return nil
 		}
@@ -329,7 +340,12 @@ func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
 		}
 		attach := func(id string, g *nodev1.Grant) error {
 			m := attachCall(id)
-			m.Header = &nodev1.Header{Tenant: tenant, Principal: "somebody", RequiredRole: "editor", Grants: []*nodev1.Grant{g}}
+			m.Header = &nodev1.Header{
+				Tenant:       tenant,
+				Principal:    "somebody",
+				RequiredRole: "editor",
+				Grants:       []*nodev1.Grant{g},
+			}
 			_, err := c.call(m)
 			return err
 		}
@@ -342,7 +358,13 @@ func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
 		if err := errors.Join(attach(mine.ID, inside), attach(f.ID, everywhere)); err != nil {
 			t.Error(err)
 		}
-		if _, err := w.tenantAs(dropCall(f.ID), &nodev1.Grant{Role: "viewer"}); !apierror.Is(err, apierror.ReasonFileNotFound) {
+		if _, err := w.tenantAs(
+			dropCall(f.ID),
+			&nodev1.Grant{Role: "viewer"},
+		); !apierror.Is(
+			err,
+			apierror.ReasonFileNotFound,
+		) {
 			t.Errorf("a viewer deleted a file: %v", err)
 		}
 		for _, id := range []string{mine.ID, f.ID} {

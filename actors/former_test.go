@@ -27,7 +27,10 @@ func TestL1_AFormerVersionCanBeReadForAWhile(t *testing.T) {
 		}
 		want := func(asked, version int64, word string) {
 			t.Helper()
-			if got := text(asked); got.GetVersion() != version || !strings.Contains(got.GetText(), word) || got.GetTotalBytes() == 0 {
+			if got := text(
+				asked,
+			); got.GetVersion() != version || !strings.Contains(got.GetText(), word) ||
+				got.GetTotalBytes() == 0 {
 				t.Errorf("version %d is answered with %v, want version %d with %q", asked, got, version, word)
 			}
 		}

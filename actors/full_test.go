@@ -21,12 +21,15 @@ func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
 			return storeapi.ErrFull
 		})
 		c.mustAdd("first", page("alpha", 1))
-		c.waitFor("first", func(d *granaryv1.Document) bool { return d.GetError().GetReason() == apierror.ReasonStoreFull })
+		c.waitFor("first", func(d *granaryv1.Document) bool {
+			return d.GetError().GetReason() == apierror.ReasonStoreFull
+		})
 		c.mustAdd("second", page("beta", 1))
 		time.Sleep(10 * time.Hour)
 		for _, id := range []string{"first", "second"} {
 			d, err := c.get(id)
-			if err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED || d.GetWaitReason() != apierror.ReasonStoreFull {
+			if err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED ||
+				d.GetWaitReason() != apierror.ReasonStoreFull {
 				t.Errorf("%v, %v", d, err)
 			}
 		}

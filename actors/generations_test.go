@@ -28,28 +28,49 @@ func (c *client) rebuild(r *granaryv1.RebuildKnowledgeBaseRequest) error {
 }
 
 func (c *client) update(k *granaryv1.KnowledgeBase, paths ...string) error {
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
-		KnowledgeBase: k, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
+				KnowledgeBase: k, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}}},
+		},
+	)
 	return err
 }
 
 func (c *client) control(a granaryv1.RebuildAction) error {
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ControlRebuild{ControlRebuild: &granaryv1.ControlRebuildRequest{Action: a}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_ControlRebuild{
+				ControlRebuild: &granaryv1.ControlRebuildRequest{Action: a},
+			},
+		},
+	)
 	return err
 }
 
 func (c *client) promote() error {
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PromoteRebuild{PromoteRebuild: &granaryv1.PromoteRebuildRequest{}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_PromoteRebuild{PromoteRebuild: &granaryv1.PromoteRebuildRequest{}},
+		},
+	)
 	return err
 }
 
 func (c *client) rollBack() error {
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RollBack{RollBack: &granaryv1.RollBackKnowledgeBaseRequest{}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_RollBack{RollBack: &granaryv1.RollBackKnowledgeBaseRequest{}},
+		},
+	)
 	return err
 }
 
 // generations waits until they are as asked.
-func (c *client) generations(what string, want func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool) map[granaryv1.GenerationState]*granaryv1.Generation {
+func (c *client) generations(
+	what string,
+	want func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool,
+) map[granaryv1.GenerationState]*granaryv1.Generation {
 	c.t.Helper()
 	var last []*granaryv1.Generation
 	for range 5000 {
@@ -80,7 +101,8 @@ const (
 func (c *client) serves(model string) {
 	c.t.Helper()
 	c.generations("serves by "+model, func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool {
-		return all[serving].GetModel() == model && all[building] == nil && all[serving].GetBuiltCount() == all[serving].GetDocumentCount()
+		return all[serving].GetModel() == model && all[building] == nil &&
+			all[serving].GetBuiltCount() == all[serving].GetDocumentCount()
 	})
 }
 
@@ -92,11 +114,19 @@ func (c *client) searching(texts ...string) (end func()) {
 	for _, text := range texts {
 		all.Go(func() {
 			for n := 0; !stop.Load(); n++ {
-				r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: &granaryv1.SearchRequest{
-					Query: text, Explain: n%2 == 0, Retrieval: &granaryv1.RetrievalConfig{Mode: ptr(granaryv1.SearchMode_SEARCH_MODE_VECTOR)}}}})
+				r, err := c.call(
+					&nodev1.KnowledgeBaseCall{
+						Operation: &nodev1.KnowledgeBaseCall_Search{Search: &granaryv1.SearchRequest{
+							Query:     text,
+							Explain:   n%2 == 0,
+							Retrieval: &granaryv1.RetrievalConfig{Mode: ptr(granaryv1.SearchMode_SEARCH_MODE_VECTOR)},
+						}},
+					},
+				)
 				hits := r.GetSearch().GetHits()
 				if err != nil || len(hits) == 0 || hits[0].GetText() != text || hits[0].GetParts().GetVector() < 0.99 {
-					c.t.Errorf("search %d for %q by %s: %v, %v", n, text, r.GetSearch().GetApplied().GetConfig().GetEmbedding().GetModel(), hits, err)
+					c.t.Errorf("search %d for %q by %s: %v, %v",
+						n, text, r.GetSearch().GetApplied().GetConfig().GetEmbedding().GetModel(), hits, err)
 					return
 				}
 				time.Sleep(time.Duration(n%7) * time.Millisecond / 4)
@@ -203,10 +233,16 @@ func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 			t.Errorf("%d texts were embedded after the crash: half of %d were there", n, documents)
 		}
 		for _, text := range []string{"changed meanwhile", "added meanwhile", searched} {
-			r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: &granaryv1.SearchRequest{
-				Query: text, Retrieval: &granaryv1.RetrievalConfig{Mode: ptr(granaryv1.SearchMode_SEARCH_MODE_VECTOR), TopN: ptr[int32](50)}}}})
+			r, err := c.call(
+				&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: &granaryv1.SearchRequest{
+					Query: text, Retrieval: &granaryv1.RetrievalConfig{
+						Mode: ptr(granaryv1.SearchMode_SEARCH_MODE_VECTOR),
+						TopN: ptr[int32](50),
+					}}}},
+			)
 			hits := r.GetSearch().GetHits()
-			if err != nil || len(hits) != documents+1 || hits[0].GetText() != text || hits[0].GetParts().GetVector() < 0.99 {
+			if err != nil || len(hits) != documents+1 || hits[0].GetText() != text ||
+				hits[0].GetParts().GetVector() < 0.99 {
 				t.Errorf("%q: %d hits, %v, %v", text, len(hits), hits, err)
 			}
 		}
@@ -223,7 +259,10 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 		c.mustAdd("bad", page("beta", 4))
 		before := c.ready("good")
 		c.ready("bad")
-		config := &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{TargetWords: ptr[int32](200), MaxWords: ptr[int32](400)}}
+		config := &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{
+			TargetWords: ptr[int32](200),
+			MaxWords:    ptr[int32](400),
+		}}
 		if err := c.update(&granaryv1.KnowledgeBase{Config: config}, "config.chunking"); err != nil {
 			t.Fatal(err)
 		}
@@ -237,7 +276,9 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 			t.Fatal(err)
 		}
 		g := c.generations("whole", func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool { return all[whole] != nil })[whole]
-		if g.GetKeptCount() != 1 || !strings.HasSuffix(g.GetKept()[0].GetDocument(), "/bad") || g.GetKept()[0].GetReason() != "MALFORMED" || g.GetChunking().GetTargetWords() != 200 {
+		if g.GetKeptCount() != 1 || !strings.HasSuffix(g.GetKept()[0].GetDocument(), "/bad") ||
+			g.GetKept()[0].GetReason() != "MALFORMED" ||
+			g.GetChunking().GetTargetWords() != 200 {
 			t.Errorf("built: %v", g)
 		}
 		if d := c.ready("good"); d.GetChunkCount() != before.GetChunkCount() {
@@ -246,12 +287,21 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 		if err := c.promote(); err != nil {
 			t.Fatal(err)
 		}
-		if good, bad := c.ready("good"), c.ready("bad"); good.GetChunkCount() != 1 || bad.GetChunkCount() != 4 || good.GetVersion() != 1 || good.GetRevision() != before.GetRevision() {
+		if good, bad := c.ready(
+			"good",
+		), c.ready(
+			"bad",
+		); good.GetChunkCount() != 1 || bad.GetChunkCount() != 4 || good.GetVersion() != 1 ||
+			good.GetRevision() != before.GetRevision() {
 			t.Errorf("after it: %v and %v", good, bad)
 		}
 		for word, id := range map[string]string{"alpha": "good@1", "beta": "bad@1"} {
-			r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: &granaryv1.SearchRequest{
-				Query: word, Retrieval: &granaryv1.RetrievalConfig{Mode: ptr(granaryv1.SearchMode_SEARCH_MODE_KEYWORD)}}}})
+			r, err := c.call(
+				&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: &granaryv1.SearchRequest{
+					Query:     word,
+					Retrieval: &granaryv1.RetrievalConfig{Mode: ptr(granaryv1.SearchMode_SEARCH_MODE_KEYWORD)},
+				}}},
+			)
 			if found := documentsOf(r.GetSearch()); err != nil || len(found) != 1 || found[0] != id {
 				t.Errorf("%q found %v, %v", word, found, err)
 			}
@@ -261,7 +311,9 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 			t.Errorf("%d rows with a way back, %v", w.rows(uid.GetUid()), err)
 		}
 		time.Sleep(25 * time.Hour)
-		c.generations("no way back", func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool { return all[former] == nil })
+		c.generations("no way back", func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool {
+			return all[former] == nil
+		})
 		time.Sleep(time.Minute)
 		if n := w.rows(uid.GetUid()); n != 5 {
 			t.Errorf("%d rows are left", n)
@@ -284,14 +336,27 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 		for i := range 5 {
 			c.ready(fmt.Sprint("d", i))
 		}
-		if err := c.control(granaryv1.RebuildAction_REBUILD_ACTION_PAUSE); !refused(err, apierror.ReasonGenerationState) {
+		if err := c.control(
+			granaryv1.RebuildAction_REBUILD_ACTION_PAUSE,
+		); !refused(
+			err,
+			apierror.ReasonGenerationState,
+		) {
 			t.Errorf("nothing to pause: %v", err)
 		}
-		if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: "nobodys/1"}); !refused(err, apierror.ReasonConfigInvalid) {
+		if err := c.rebuild(
+			&granaryv1.RebuildKnowledgeBaseRequest{Model: "nobodys/1"},
+		); !refused(
+			err,
+			apierror.ReasonConfigInvalid,
+		) {
 			t.Errorf("a model that is not there: %v", err)
 		}
 		w.faults.hold("Passages", nil)
-		if err := errors.Join(c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model}), c.control(granaryv1.RebuildAction_REBUILD_ACTION_PAUSE)); err != nil {
+		if err := errors.Join(
+			c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model}),
+			c.control(granaryv1.RebuildAction_REBUILD_ACTION_PAUSE),
+		); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.promote(); !refused(err, apierror.ReasonGenerationState) {
@@ -312,7 +377,9 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 		if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: nextModel, Hold: true}); err != nil {
 			t.Fatal(err)
 		}
-		c.generations("whole", func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool { return all[whole] != nil })
+		c.generations("whole", func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool {
+			return all[whole] != nil
+		})
 		if err := c.control(granaryv1.RebuildAction_REBUILD_ACTION_CANCEL); err != nil {
 			t.Fatal(err)
 		}
@@ -326,7 +393,13 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 			t.Fatal(err)
 		}
 		for m, want := range map[string]int{model: 5, nextModel: 0} {
-			if left, err := w.disk.VectorsByHash(context.Background(), storeapi.Scope{Tenant: tenant, UID: k.GetUid()}, m, hashes); err != nil || len(left) != want {
+			if left, err := w.disk.VectorsByHash(
+				context.Background(),
+				storeapi.Scope{Tenant: tenant, UID: k.GetUid()},
+				m,
+				hashes,
+			); err != nil ||
+				len(left) != want {
 				t.Errorf("%d vectors of %s are left, %v", len(left), m, err)
 			}
 		}
@@ -352,7 +425,10 @@ func TestDocumentsSinceThePromotionAreFoundAfterARollback_N1(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-hold.entered
-		if res, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID); err != nil || len(res.GetHits()) != 2 || !strings.Contains(res.GetMessage(), "1 documents") {
+		if res, err := c.searchBy(
+			granaryv1.SearchMode_SEARCH_MODE_HYBRID,
+		); err != nil || len(res.GetHits()) != 2 ||
+			!strings.Contains(res.GetMessage(), "1 documents") {
 			t.Errorf("before it is embedded again: %v, %v", res, err)
 		}
 		hold.release()

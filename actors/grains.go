@@ -40,44 +40,150 @@ type Grains struct {
 func New(d Config) *Grains {
 	d.setDefaults()
 	g := &Grains{cfg: &d}
-	g.core = &grain.Config{Node: d.Node, Store: d.Store, Counters: d.Counters, Asker: d.Asker, Owner: d.Owner, SingleNode: d.Owner.IsSingleNode(),
-		Logger: d.Logger, Now: d.Now, Format: d.Format, LongJournal: d.LongJournal}
+	g.core = &grain.Config{
+		Node:        d.Node,
+		Store:       d.Store,
+		Counters:    d.Counters,
+		Asker:       d.Asker,
+		Owner:       d.Owner,
+		SingleNode:  d.Owner.IsSingleNode(),
+		Logger:      d.Logger,
+		Now:         d.Now,
+		Format:      d.Format,
+		LongJournal: d.LongJournal,
+	}
 	g.waker, g.permits = grain.NewWaker(g.core), newPermitPool(g.core)
-	offered := &models.Set{Default: &models.Model{Embedder: d.Embedder, Rescorer: d.Rescorer, Outage: d.Outage}, Upgraded: g.core.Upgraded}
+	offered := &models.Set{
+		Default:  &models.Model{Embedder: d.Embedder, Rescorer: d.Rescorer, Outage: d.Outage},
+		Upgraded: g.core.Upgraded,
+	}
 	if d.LegacyEmbedder != nil {
 		offered.Legacy = &models.Model{Embedder: d.LegacyEmbedder}
 	}
 	if d.LocalModels != nil {
 		offered.Local = models.NewLocal(*d.LocalModels, d.Embedder, d.Format, d.Logger)
 	}
-	g.pipeline = ingest.NewPipeline(ingest.Config{Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, Parser: d.Parser, NewScratch: d.NewScratch, Fetcher: d.Fetcher,
-		Slots: d.Slots, EmbedSlots: d.EmbedSlots, Meters: d.Meters, VerifyFence: g.core.VerifyFence, Tracer: d.Tracer, OnStep: d.OnStep, Format: g.core.Format})
-	g.searcher = retrieval.NewSearcher(retrieval.Config{Node: d.Node, Chunks: d.Chunks, Vectors: d.Vectors, Models: offered, Cache: d.Cache,
-		Reranker: d.Reranker, Meters: d.Meters, Logger: d.Logger, Now: d.Now, OnSearch: d.OnSearch})
-	g.syncs = &sourcesync.Config{Sources: d.Sources, Crawler: d.Sites, Blobs: d.Blobs, Core: g.core, Runs: g.pipeline.Runs, Tracer: d.Tracer, Logger: d.Logger}
-	indexes := kbindex.NewFactory(kbindex.Config{Config: g.core, Chunks: d.Chunks, Models: offered, Cache: d.Cache, Memory: d.Indexes,
-		LargeIndex: d.LargeIndex, CompactFrom: d.CompactFrom, OnLongLoad: d.OnLongLoad,
-		Busy: func() bool { return !d.Slots.Idle() || g.searcher.Busy() }})
-	g.kbs = &kbgrain.Config{Config: g.core, Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, TTLStore: d.TTLStore, Files: d.Files,
-		Cache: d.Cache, Indexes: indexes, Models: offered, Permits: g.permits, Pipeline: g.pipeline, Searcher: g.searcher,
-		Drafts: &drafts.Config{TTLStore: d.TTLStore, Blobs: d.Blobs, Chunks: d.Chunks, Pipeline: g.pipeline, Permits: g.permits,
-			AskTenant: g.core.AskTenant, Logger: d.Logger, Now: d.Now},
-		Sites:      g.syncs,
-		ReceiptKey: d.ReceiptKey, NewVectors: d.NewVectors, ChildrenPerKB: d.ChildrenPerKB, Retry: d.Retry,
-		Jitter: d.Jitter, Full: d.Full, Paused: d.Paused, OnInitialLoad: d.OnInitialLoad}
-	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, TTLStore: d.TTLStore, Files: d.Files,
-		Receipts: d.Receipts, Usage: d.Usage, Shredder: d.Shredder, Models: offered,
-		ReceiptKey: d.ReceiptKey, Tier: d.Tier, Gone: d.Gone,
-		Webhooks: &webhook.Config{Sender: d.WebhookSender, Paused: d.Paused, Diverged: d.Diverged, Store: d.Store, Asker: d.Asker, TTLStore: d.TTLStore, Now: d.Now, Jitter: d.Jitter}}
+	g.pipeline = ingest.NewPipeline(ingest.Config{
+		Blobs:       d.Blobs,
+		Chunks:      d.Chunks,
+		Vectors:     d.Vectors,
+		Parser:      d.Parser,
+		NewScratch:  d.NewScratch,
+		Fetcher:     d.Fetcher,
+		Slots:       d.Slots,
+		EmbedSlots:  d.EmbedSlots,
+		Meters:      d.Meters,
+		VerifyFence: g.core.VerifyFence,
+		Tracer:      d.Tracer,
+		OnStep:      d.OnStep,
+		Format:      g.core.Format,
+	})
+	g.searcher = retrieval.NewSearcher(retrieval.Config{
+		Node:     d.Node,
+		Chunks:   d.Chunks,
+		Vectors:  d.Vectors,
+		Models:   offered,
+		Cache:    d.Cache,
+		Reranker: d.Reranker,
+		Meters:   d.Meters,
+		Logger:   d.Logger,
+		Now:      d.Now,
+		OnSearch: d.OnSearch,
+	})
+	g.syncs = &sourcesync.Config{
+		Sources: d.Sources,
+		Crawler: d.Sites,
+		Blobs:   d.Blobs,
+		Core:    g.core,
+		Runs:    g.pipeline.Runs,
+		Tracer:  d.Tracer,
+		Logger:  d.Logger,
+	}
+	indexes := kbindex.NewFactory(kbindex.Config{
+		Config:      g.core,
+		Chunks:      d.Chunks,
+		Models:      offered,
+		Cache:       d.Cache,
+		Memory:      d.Indexes,
+		LargeIndex:  d.LargeIndex,
+		CompactFrom: d.CompactFrom,
+		OnLongLoad:  d.OnLongLoad,
+		Busy:        func() bool { return !d.Slots.Idle() || g.searcher.Busy() },
+	})
+	g.kbs = &kbgrain.Config{
+		Config:   g.core,
+		Blobs:    d.Blobs,
+		Chunks:   d.Chunks,
+		Vectors:  d.Vectors,
+		TTLStore: d.TTLStore,
+		Files:    d.Files,
+		Cache:    d.Cache,
+		Indexes:  indexes,
+		Models:   offered,
+		Permits:  g.permits,
+		Pipeline: g.pipeline,
+		Searcher: g.searcher,
+		Drafts: &drafts.Config{
+			TTLStore:  d.TTLStore,
+			Blobs:     d.Blobs,
+			Chunks:    d.Chunks,
+			Pipeline:  g.pipeline,
+			Permits:   g.permits,
+			AskTenant: g.core.AskTenant,
+			Logger:    d.Logger,
+			Now:       d.Now,
+		},
+		Sites:         g.syncs,
+		ReceiptKey:    d.ReceiptKey,
+		NewVectors:    d.NewVectors,
+		ChildrenPerKB: d.ChildrenPerKB,
+		Retry:         d.Retry,
+		Jitter:        d.Jitter,
+		Full:          d.Full,
+		Paused:        d.Paused,
+		OnInitialLoad: d.OnInitialLoad,
+	}
+	g.tenants = &tenantgrain.Config{
+		Config:     g.core,
+		Blobs:      d.Blobs,
+		Vectors:    d.Vectors,
+		Directory:  d.Directory,
+		TTLStore:   d.TTLStore,
+		Files:      d.Files,
+		Receipts:   d.Receipts,
+		Usage:      d.Usage,
+		Shredder:   d.Shredder,
+		Models:     offered,
+		ReceiptKey: d.ReceiptKey,
+		Tier:       d.Tier,
+		Gone:       d.Gone,
+		Webhooks: &webhook.Config{
+			Sender:   d.WebhookSender,
+			Paused:   d.Paused,
+			Diverged: d.Diverged,
+			Store:    d.Store,
+			Asker:    d.Asker,
+			TTLStore: d.TTLStore,
+			Now:      d.Now,
+			Jitter:   d.Jitter,
+		},
+	}
 	return g
 }
 
 // newPermitPool returns a pool that leases its permits from the tenants' grains.
 func newPermitPool(c *grain.Config) *sched.PermitPool {
-	pool := sched.PoolConfig{Logger: c.Logger, Lease: func(ctx context.Context, tenant string, q *nodev1.LeasePlaces) (*nodev1.PlaceLease, error) {
-		reply, _, err := c.AskTenant(ctx, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_LeasePlaces{LeasePlaces: q}})
-		return reply.GetPlaceLease(), err
-	}}
+	pool := sched.PoolConfig{
+		Logger: c.Logger,
+		Lease: func(ctx context.Context, tenant string, q *nodev1.LeasePlaces) (*nodev1.PlaceLease, error) {
+			reply, _, err := c.AskTenant(
+				ctx,
+				tenant,
+				&nodev1.TenantCall{Operation: &nodev1.TenantCall_LeasePlaces{LeasePlaces: q}},
+			)
+			return reply.GetPlaceLease(), err
+		},
+	}
 	if c.SingleNode {
 		pool.SingleNode = c.Node + "#" + uuid.NewString()
 	}
@@ -105,7 +211,10 @@ func (g *Grains) EmbeddingQueries(next grain.Asker) grain.Asker { return g.searc
 
 // MultiSearcher returns the coordinator of paged searches and those in several knowledge bases.
 func (g *Grains) MultiSearcher() *multisearch.Coordinator {
-	return &multisearch.Coordinator{Reranker: g.cfg.Reranker, Upgraded: func() bool { return g.cfg.Format() >= kb.FormatThird }}
+	return &multisearch.Coordinator{
+		Reranker: g.cfg.Reranker,
+		Upgraded: func() bool { return g.cfg.Format() >= kb.FormatThird },
+	}
 }
 
 // MissingModels returns the local models that a knowledge base has needed on this node, and that it lacks.

@@ -98,7 +98,16 @@ func bubble(t *testing.T, s setup, test func(t *testing.T, w *world)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := &world{t: t, disk: disk, points: storagetest.NewMemory(), web: newWeb(), drive: newDrive(), receiver: &receiver{}, setup: s, path: filepath.Join(dir, "granary.db")}
+		w := &world{
+			t:        t,
+			disk:     disk,
+			points:   storagetest.NewMemory(),
+			web:      newWeb(),
+			drive:    newDrive(),
+			receiver: &receiver{},
+			setup:    s,
+			path:     filepath.Join(dir, "granary.db"),
+		}
 		defer func() {
 			w.stop()
 			if err := disk.Close(); err != nil {
@@ -130,10 +139,36 @@ func (w *world) start() {
 		grainAsker = w.setup.asker(ask)
 	}
 	log := slog.New(slog.NewTextHandler(testWriter{w.t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	deps := actors.Config{ReceiptKey: receiptKey(), Receipts: w.disk, Node: "node-1", Store: &store{w.disk, f, &w.wakeups}, Blobs: &blobs{w.disk, f}, Counters: w.disk, Directory: w.disk, TTLStore: w.disk, Files: &fileRows{w.disk, f}, Shredder: shredder{f, &w.shredded},
-		Chunks: &chunks{w.disk, f}, Asker: grainAsker, Parser: parser{f}, Fetcher: fetcher{f}, Sites: site.New(w.web), WebhookSender: w.receiver, Embedder: embedder{f: f},
-		Slots: sched.NewScheduler(orDefault(w.setup.slots, 4)), EmbedSlots: sched.NewScheduler(orDefault(w.setup.slots, 4)), Logger: log, Tier: w.setup.tier,
-		ChildrenPerKB: w.setup.children, Retry: w.setup.retry, Jitter: func() float64 { return 0 }, Meters: w.meters(), Full: w.setup.full, Outage: w.setup.outage, Reranker: w.setup.reranker}
+	deps := actors.Config{
+		ReceiptKey:    receiptKey(),
+		Receipts:      w.disk,
+		Node:          "node-1",
+		Store:         &store{w.disk, f, &w.wakeups},
+		Blobs:         &blobs{w.disk, f},
+		Counters:      w.disk,
+		Directory:     w.disk,
+		TTLStore:      w.disk,
+		Files:         &fileRows{w.disk, f},
+		Shredder:      shredder{f, &w.shredded},
+		Chunks:        &chunks{w.disk, f},
+		Asker:         grainAsker,
+		Parser:        parser{f},
+		Fetcher:       fetcher{f},
+		Sites:         site.New(w.web),
+		WebhookSender: w.receiver,
+		Embedder:      embedder{f: f},
+		Slots:         sched.NewScheduler(orDefault(w.setup.slots, 4)),
+		EmbedSlots:    sched.NewScheduler(orDefault(w.setup.slots, 4)),
+		Logger:        log,
+		Tier:          w.setup.tier,
+		ChildrenPerKB: w.setup.children,
+		Retry:         w.setup.retry,
+		Jitter:        func() float64 { return 0 },
+		Meters:        w.meters(),
+		Full:          w.setup.full,
+		Outage:        w.setup.outage,
+		Reranker:      w.setup.reranker,
+	}
 	deps.Indexes, deps.LargeIndex, deps.LongJournal = w.capIndexes(log), w.setup.largeIndex, w.setup.longJournal
 	deps.CompactFrom = w.setup.compactFrom
 	if w.setup.outside {
@@ -169,9 +204,18 @@ func (w *world) start() {
 	if w.setup.trim+w.setup.idle == 0 {
 		sweep = time.Hour // it would look for idle grains in vain, for days
 	}
-	w.node, err = cluster.New(cluster.Config{Name: "node-1", Logger: log, MailboxSize: 2048,
-		Kinds:         []cluster.Kind{{Name: grain.KindTenant, New: w.grains.New}, {Name: grain.KindKB, New: w.grains.New}},
-		SweepInterval: sweep, TrimAfter: orDefault(w.setup.trim, 1000*time.Hour), IdleTimeout: orDefault(w.setup.idle, 2000*time.Hour)})
+	w.node, err = cluster.New(cluster.Config{
+		Name:        "node-1",
+		Logger:      log,
+		MailboxSize: 2048,
+		Kinds: []cluster.Kind{{Name: grain.KindTenant, New: w.grains.New}, {
+			Name: grain.KindKB,
+			New:  w.grains.New,
+		}},
+		SweepInterval: sweep,
+		TrimAfter:     orDefault(w.setup.trim, 1000*time.Hour),
+		IdleTimeout:   orDefault(w.setup.idle, 2000*time.Hour),
+	})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -253,13 +297,31 @@ func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Messag
 	case !ok:
 		return nil, err
 	case e.Reason == cluster.ReasonBusy:
-		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy, "busy").After(50 * time.Millisecond)
+		return nil, apierror.Errorf(
+			apierror.CodeResourceExhausted,
+			apierror.ReasonBusy,
+			"busy",
+		).After(
+			50 * time.Millisecond,
+		)
 	case e.Reason == cluster.ReasonDeadLetter:
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt, "gone").After(100 * time.Millisecond)
+		return nil, apierror.Errorf(
+			apierror.CodeUnavailable,
+			apierror.ReasonInDoubt,
+			"gone",
+		).After(
+			100 * time.Millisecond,
+		)
 	case e.Reason == cluster.ReasonPanicked:
 		return nil, apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "internal error")
 	}
-	return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "unreachable").After(200 * time.Millisecond)
+	return nil, apierror.Errorf(
+		apierror.CodeUnavailable,
+		apierror.ReasonUnavailable,
+		"unreachable",
+	).After(
+		200 * time.Millisecond,
+	)
 }
 
 // ask sends a message to a grain of the test's tenant.
@@ -337,7 +399,12 @@ func (w *world) rows(uid string) int {
 // vectors counts which of the embedded hashes still have vectors.
 func (w *world) vectors(uid string) int {
 	w.t.Helper()
-	known, err := w.disk.VectorsByHash(w.t.Context(), storeapi.Scope{Tenant: tenant, UID: uid}, model, w.faults.hashes())
+	known, err := w.disk.VectorsByHash(
+		w.t.Context(),
+		storeapi.Scope{Tenant: tenant, UID: uid},
+		model,
+		w.faults.hashes(),
+	)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -204,7 +204,8 @@ func (h *history) checkEnd(p *peer, kbs []string) {
 			deadline := time.Now().Add(10 * time.Minute)
 			for {
 				d, err := c.get(doc)
-				if apierror.Is(err, apierror.ReasonDocumentNotFound) || err == nil && d.GetState() >= granaryv1.DocumentState_DOCUMENT_STATE_READY {
+				if apierror.Is(err, apierror.ReasonDocumentNotFound) ||
+					err == nil && d.GetState() >= granaryv1.DocumentState_DOCUMENT_STATE_READY {
 					break
 				}
 				if time.Now().After(deadline) {
@@ -262,7 +263,8 @@ func (h *history) checkFound(s step) {
 			continue
 		}
 		for _, d := range h.steps {
-			if d.kind == "remove" && d.result == "ok" && d.doc == h.steps[i].doc && d.begin > h.steps[i].end && d.end < s.begin {
+			if d.kind == "remove" && d.result == "ok" && d.doc == h.steps[i].doc && d.begin > h.steps[i].end &&
+				d.end < s.begin {
 				h.t.Errorf("%+v found what %+v had deleted", s, d)
 			}
 		}

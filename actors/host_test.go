@@ -57,7 +57,13 @@ func (s *seat) Receive(ctx actor.Context) {
 }
 
 // HandleFailure implements actor.SupervisorStrategy.
-func (s *seat) HandleFailure(sys *actor.ActorSystem, sup actor.Supervisor, child *actor.PID, rs *actor.RestartStatistics, reason, message any) {
+func (s *seat) HandleFailure(
+	sys *actor.ActorSystem,
+	sup actor.Supervisor,
+	child *actor.PID,
+	rs *actor.RestartStatistics,
+	reason, message any,
+) {
 	s.grain.(actor.SupervisorStrategy).HandleFailure(sys, sup, child, rs, reason, message)
 }
 

@@ -26,7 +26,12 @@ func TestACompactSnapshotIsLoadedWithoutReadingChunks_O3(t *testing.T) {
 				w.restart()
 				notes.wantNearest("harvest of apples")
 				notes.wantNearest("harvest of beans")
-				if reads, lists := w.faults.count("Chunks"), w.faults.count("ListVectors"); reads != 0 || lists != c.lists {
+				if reads, lists := w.faults.count(
+					"Chunks",
+				), w.faults.count(
+					"ListVectors",
+				); reads != 0 ||
+					lists != c.lists {
 					t.Errorf("%d reads of chunks and %d of vectors", reads, lists)
 				}
 			})

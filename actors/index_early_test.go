@@ -41,7 +41,8 @@ func TestASearchHasTheIndexReadBesideTheState_N2(t *testing.T) {
 			<-state.entered
 			synctest.Wait()
 			if got := w.faults.count("LoadIndex"); got != want {
-				t.Errorf("long from %d events on: the index was read %d times before the state, want %d", long, got, want)
+				t.Errorf("long from %d events on: the index was read %d times before the state, want %d",
+					long, got, want)
 			}
 			state.release()
 			c.wantAnswer(found, "d0@1", "d1@1")

@@ -145,7 +145,14 @@ func TestNoLaterSnapshotHasWordsOfAnErasedDocument_I3(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.stop()
 		data, err := storagetest.ReadIndex(t.Context(), w.disk, identity("notes"))
-		if kept, erased := bytes.Contains(data, []byte("gamma")), bytes.Contains(data, []byte("omega")); !kept || erased {
+		if kept, erased := bytes.Contains(
+			data,
+			[]byte("gamma"),
+		), bytes.Contains(
+			data,
+			[]byte("omega"),
+		); !kept ||
+			erased {
 			t.Errorf("it has the others: %v, the erased one: %v; %v", kept, erased, err)
 		}
 	})

@@ -62,7 +62,8 @@ func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		before := w.shards()
 		if len(w.shardHeads()) != 3 || w.shardsWith("day50x") != 1 || w.shardsWith("note50") != 1 {
-			t.Fatalf("shards: %v; %d values have the word, %d the id", w.shardHeads(), w.shardsWith("day50x"), w.shardsWith("note50"))
+			t.Fatalf("shards: %v; %d values have the word, %d the id",
+				w.shardHeads(), w.shardsWith("day50x"), w.shardsWith("note50"))
 		}
 		w.faults.on("Append", func(o op, do func() error) error {
 			if carrying("document.deleted")(o) && w.shardsWith("day50x") > 0 {
@@ -141,7 +142,8 @@ func TestAMassErasureRemovesShardsAndRebuildsThem_N5_I3(t *testing.T) {
 		}
 		erase()
 		time.Sleep(time.Minute)
-		if after := w.shardHeads(); len(before) != 2 || len(after) != 1 || slices.Contains(before, after[0]) || w.shardsWith("day41x") > 0 {
+		if after := w.shardHeads(); len(before) != 2 || len(after) != 1 || slices.Contains(before, after[0]) ||
+			w.shardsWith("day41x") > 0 {
 			t.Errorf("shards %v became %v", before, after)
 		}
 		w.crash()

@@ -37,11 +37,13 @@ func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
 		c.mustAdd("doc", page("alpha", 3))
 		<-embedding.entered
 		d := c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetKeywordSearchable() })
-		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_EMBEDDING || d.GetSearchableVersion() != 1 || d.GetChunkCount() != 3 {
+		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_EMBEDDING || d.GetSearchableVersion() != 1 ||
+			d.GetChunkCount() != 3 {
 			t.Errorf("while it is embedded: %v", d)
 		}
 		r, err := c.search("alpha")
-		if err != nil || len(r.GetHits()) != 3 || r.GetHits()[0].GetParts().GetHasVector() || r.GetFallbackUsed() != "" {
+		if err != nil || len(r.GetHits()) != 3 || r.GetHits()[0].GetParts().GetHasVector() ||
+			r.GetFallbackUsed() != "" {
 			t.Errorf("by words: %v, %v", r, err)
 		}
 		embedding.release()
@@ -119,7 +121,8 @@ func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
 				<-deleting.entered
 				texts.release()
 				got := <-found
-				if what == "document" && (got.err != nil || !slices.Equal(documentsOf(got.reply.GetSearch()), []string{"stays@1"})) {
+				if what == "document" &&
+					(got.err != nil || !slices.Equal(documentsOf(got.reply.GetSearch()), []string{"stays@1"})) {
 					t.Errorf("found %v, %v", documentsOf(got.reply.GetSearch()), got.err)
 				}
 				if what != "document" && len(got.reply.GetSearch().GetHits()) > 0 {
@@ -205,7 +208,9 @@ func TestIndexGetsReadyUnderSteadyIngestion(t *testing.T) {
 			if loads++; loads < 20 {
 				id := fmt.Sprintf("d%d", loads)
 				c.mustAdd(id, page("beta "+id, 1))
-				c.waitFor(id, func(d *granaryv1.Document) bool { return d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_READY })
+				c.waitFor(id, func(d *granaryv1.Document) bool {
+					return d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_READY
+				})
 			}
 			return do()
 		})
@@ -295,7 +300,10 @@ func TestMissingRowsAreNoEmptyAnswer_INV9(t *testing.T) {
 		c.ready("doc")
 		w.crash()
 		c.t = w.t
-		if _, _, err := w.disk.DeleteScope(t.Context(), storeapi.Scope{Tenant: tenant, UID: created.GetUid()}); err != nil {
+		if _, _, err := w.disk.DeleteScope(
+			t.Context(),
+			storeapi.Scope{Tenant: tenant, UID: created.GetUid()},
+		); err != nil {
 			t.Fatal(err)
 		}
 		_, err = c.search("alpha")

@@ -21,7 +21,8 @@ func TestManyDocumentsAreReindexedAndExpire_N1_N5_I3(t *testing.T) {
 		c.do(c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Rechunk: true}))
 		switchedTo := func(number int64) {
 			t.Helper()
-			c.generations(fmt.Sprint("generation ", number), func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool {
+			c.generations(fmt.Sprint("generation ",
+				number), func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool {
 				return all[serving].GetNumber() == number && all[serving].GetBuiltCount() == int64(documents)
 			})
 			c.wantNotes(500, 520)
@@ -31,7 +32,11 @@ func TestManyDocumentsAreReindexedAndExpire_N1_N5_I3(t *testing.T) {
 		switchedTo(1)
 		c.do(c.control(granaryv1.RebuildAction_REBUILD_ACTION_CANCEL))
 		time.Sleep(time.Minute)
-		if left, err := w.disk.AttemptsOf(t.Context(), storeapi.Scope{Tenant: tenant, UID: c.standing().GetUid()}); err != nil || len(left) != documents {
+		if left, err := w.disk.AttemptsOf(
+			t.Context(),
+			storeapi.Scope{Tenant: tenant, UID: c.standing().GetUid()},
+		); err != nil ||
+			len(left) != documents {
 			t.Errorf("%d attempts are stored: %v", len(left), err)
 		}
 

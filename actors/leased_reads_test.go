@@ -43,12 +43,20 @@ func (p *peer) goDirect(id string, m *nodev1.KnowledgeBaseCall) <-chan answer {
 }
 
 func describeCall() *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}},
+	}
 }
 
 func renameCall(name string) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
-		KnowledgeBase: &granaryv1.KnowledgeBase{DisplayName: name}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
+			KnowledgeBase: &granaryv1.KnowledgeBase{
+				DisplayName: name,
+			},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}},
+		}},
+	}
 }
 
 func cancelCall(id string) *nodev1.KnowledgeBaseCall {
@@ -57,8 +65,10 @@ func cancelCall(id string) *nodev1.KnowledgeBaseCall {
 }
 
 func createCall(id string, validate bool) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{
-		KnowledgeBaseId: id, ValidateOnly: validate}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{
+			KnowledgeBaseId: id, ValidateOnly: validate}},
+	}
 }
 
 // allReads is a call of each kind that is answered from what is there, refused
@@ -66,11 +76,21 @@ func createCall(id string, validate bool) *nodev1.KnowledgeBaseCall {
 func allReads(c *client) map[string]*nodev1.KnowledgeBaseCall {
 	valid := c.addCall("other", page("gamma", 1))
 	valid.GetAddDocument().ValidateOnly = true
-	return map[string]*nodev1.KnowledgeBaseCall{"describe": describeCall(), "get": getCall("doc"), "list": listCall(),
-		"chunks": chunksCall("doc"), "text": textCall("doc"), "search": searchCall("alpha", 0), "events": eventsCall(0),
-		"nothing there": getCall("nothing"), "refused write": cancelCall("doc"), "refused keyed write": keyed(cancelCall("doc"), "k"),
-		"write that is only checked": valid, "creation of what exists": createCall("notes", false),
-		"creation that is only checked": createCall("notes", true)}
+	return map[string]*nodev1.KnowledgeBaseCall{
+		"describe":                      describeCall(),
+		"get":                           getCall("doc"),
+		"list":                          listCall(),
+		"chunks":                        chunksCall("doc"),
+		"text":                          textCall("doc"),
+		"search":                        searchCall("alpha", 0),
+		"events":                        eventsCall(0),
+		"nothing there":                 getCall("nothing"),
+		"refused write":                 cancelCall("doc"),
+		"refused keyed write":           keyed(cancelCall("doc"), "k"),
+		"write that is only checked":    valid,
+		"creation of what exists":       createCall("notes", false),
+		"creation that is only checked": createCall("notes", true),
+	}
 }
 
 // INV6: with a lease and a proof every read is answered from memory.
@@ -346,7 +366,10 @@ func TestRowsGoneMeanwhileAreNoAnswer_INV9(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, _, err := r.disk.DeleteScope(t.Context(), storeapi.Scope{Tenant: tenant, UID: d.GetUid()}); err != nil {
+				if _, _, err := r.disk.DeleteScope(
+					t.Context(),
+					storeapi.Scope{Tenant: tenant, UID: d.GetUid()},
+				); err != nil {
 					t.Fatal(err)
 				}
 				if got, err := a.direct("notes", m); !notApplied(err) {

@@ -64,7 +64,10 @@ func (w *world) localModels() *models.LocalConfig {
 // wantNearest checks that semantic search finds the document with exactly this text, and uses no fallback.
 func (c *client) wantNearest(text string) {
 	c.t.Helper()
-	r, err := c.searchFor(&granaryv1.SearchRequest{Query: text, Retrieval: &granaryv1.RetrievalConfig{Mode: ptr(granaryv1.SearchMode_SEARCH_MODE_VECTOR)}})
+	r, err := c.searchFor(&granaryv1.SearchRequest{
+		Query:     text,
+		Retrieval: &granaryv1.RetrievalConfig{Mode: ptr(granaryv1.SearchMode_SEARCH_MODE_VECTOR)},
+	})
 	c.do(err)
 	exact := func(h *granaryv1.Hit) bool { return h.GetText() == text && h.GetParts().GetVector() > 0.99 }
 	if !slices.ContainsFunc(r.GetHits(), exact) || r.GetMessage() != "" {
@@ -75,7 +78,9 @@ func (c *client) wantNearest(text string) {
 func (c *client) wantProgress(built, interim int64, waiting string) {
 	c.t.Helper()
 	synctest.Wait()
-	if g := c.standing().GetGenerations()[0]; g.GetModel() != localModel || g.GetBuiltCount() != built || g.GetInterimCount() != interim || g.GetWaitReason() != waiting {
+	if g := c.standing().GetGenerations()[0]; g.GetModel() != localModel || g.GetBuiltCount() != built ||
+		g.GetInterimCount() != interim ||
+		g.GetWaitReason() != waiting {
 		c.t.Errorf("serving %v; want %d built, %d interim, wait reason %q", g, built, interim, waiting)
 	}
 }
@@ -95,7 +100,8 @@ func TestDocumentsAreReadyBeforeTheLocalModelEmbedsThem_N4(t *testing.T) {
 			c.wantNearest("harvest of apples")
 			c.wantNearest("harvest of beans")
 			if r, err := c.searchFor(&granaryv1.SearchRequest{Query: "beans"}); err != nil || r.GetInterimCount() != 2 {
-				t.Errorf("a search reports %d documents with interim vectors, want 2; error %v", r.GetInterimCount(), err)
+				t.Errorf("a search reports %d documents with interim vectors, want 2; error %v",
+					r.GetInterimCount(), err)
 			}
 
 			goOn()
@@ -151,7 +157,8 @@ func TestTheLocalModelNeverStartsOver_N4_INV10(t *testing.T) {
 			t.Errorf("%d passages embedded after the crash, want %d", got, want)
 		}
 		rows, err := w.disk.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10)
-		if err != nil || slices.ContainsFunc(rows, func(r storeapi.DueWakeup) bool { return r.Identity == identity(c.id) }) {
+		if err != nil ||
+			slices.ContainsFunc(rows, func(r storeapi.DueWakeup) bool { return r.Identity == identity(c.id) }) {
 			t.Errorf("wake-up rows after all work is done: %v, %v", rows, err)
 		}
 
@@ -209,7 +216,8 @@ func TestANodeThatLacksTheModelReportsItAndKeepsTheVectors_N4(t *testing.T) {
 		w.restart()
 		c.version("b", "harvest of beans")
 		r, err := c.search("apples")
-		if err != nil || len(r.GetHits()) != 1 || r.GetFallbackUsed() != "keyword_search" || !strings.Contains(r.GetMessage(), "granary model pull "+localName) {
+		if err != nil || len(r.GetHits()) != 1 || r.GetFallbackUsed() != "keyword_search" ||
+			!strings.Contains(r.GetMessage(), "granary model pull "+localName) {
 			t.Errorf("search: %v, %v", r, err)
 		}
 		time.Sleep(time.Minute)
@@ -257,7 +265,9 @@ func TestTheReceivingNodeEmbedsQueries_N4(t *testing.T) {
 				request := &granaryv1.SearchRequest{Query: fmt.Sprint("harvest ", i)}
 				owner.embedded = 0
 				reply, err := gateway.Ask(t.Context(), grain.KindKB, tenant, c.id, &nodev1.KnowledgeBaseCall{
-					Header: &nodev1.Header{Tenant: tenant, Internal: true}, Operation: &nodev1.KnowledgeBaseCall_Search{Search: request}})
+					Header:    &nodev1.Header{Tenant: tenant, Internal: true},
+					Operation: &nodev1.KnowledgeBaseCall_Search{Search: request},
+				})
 				c.do(err)
 				if first := i == 0; (owner.embedded > 0) != first {
 					t.Errorf("local model %v, search %d: the owner embedded %d queries", local, i, owner.embedded)
@@ -280,8 +290,10 @@ func TestTheTimeLeftForFinalVectorsFollowsTheSpeedSoFar_C5(t *testing.T) {
 			synctest.Wait()
 			r, err := c.searchFor(&granaryv1.SearchRequest{Query: "beans"})
 			c.do(err)
-			if g := c.standing().GetGenerations()[0]; g.GetInterimTimeLeft().AsDuration() != want || r.GetInterimTimeLeft().AsDuration() != want {
-				t.Errorf("the generation has %v left and a search %v, want %v", g.GetInterimTimeLeft(), r.GetInterimTimeLeft(), want)
+			if g := c.standing().GetGenerations()[0]; g.GetInterimTimeLeft().AsDuration() != want ||
+				r.GetInterimTimeLeft().AsDuration() != want {
+				t.Errorf("the generation has %v left and a search %v, want %v",
+					g.GetInterimTimeLeft(), r.GetInterimTimeLeft(), want)
 			}
 		}
 		for i, want := range []time.Duration{0, 5 * time.Second} {

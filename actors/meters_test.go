@@ -27,16 +27,47 @@ func (w *world) meters() actors.Meters {
 // lessor asks the test's tenant, as the node's wiring does.
 type lessor struct{ w *world }
 
-func (l lessor) Lease(ctx context.Context, _ string, m tenancy.Meter, from string, q tenancy.TokenRequest) (tenancy.TokenLease, string, error) {
-	r, err := l.w.ask(ctx, grain.KindTenant, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_LeaseTokens{LeaseTokens: &nodev1.LeaseTokens{
-		Meter: string(m), Holder: q.Holder, Lessor: from, Seq: q.Seq, Window: q.Window, Held: q.Held, Used: q.Used, Want: q.Want,
-		Background: q.Background, Credit: q.Credit, Charged: q.Charged}}})
+func (l lessor) Lease(
+	ctx context.Context,
+	_ string,
+	m tenancy.Meter,
+	from string,
+	q tenancy.TokenRequest,
+) (tenancy.TokenLease, string, error) {
+	r, err := l.w.ask(
+		ctx,
+		grain.KindTenant,
+		tenant,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_LeaseTokens{LeaseTokens: &nodev1.LeaseTokens{
+			Meter: string(
+				m,
+			),
+			Holder:     q.Holder,
+			Lessor:     from,
+			Seq:        q.Seq,
+			Window:     q.Window,
+			Held:       q.Held,
+			Used:       q.Used,
+			Want:       q.Want,
+			Background: q.Background,
+			Credit:     q.Credit,
+			Charged:    q.Charged,
+		}}},
+	)
 	if err != nil {
 		return tenancy.TokenLease{}, "", err
 	}
 	a := r.(*nodev1.TenantReply).GetTokenLease()
-	return tenancy.TokenLease{Seq: a.GetSeq(), Window: a.GetWindow(), Left: a.GetLeft().AsDuration(), Held: a.GetHeld(), Base: a.GetBase(),
-		Remaining: a.GetRemaining(), Charged: a.GetCharged(), RetryAfter: a.GetRetryAfter().AsDuration()}, a.GetLessor(), nil
+	return tenancy.TokenLease{
+		Seq:        a.GetSeq(),
+		Window:     a.GetWindow(),
+		Left:       a.GetLeft().AsDuration(),
+		Held:       a.GetHeld(),
+		Base:       a.GetBase(),
+		Remaining:  a.GetRemaining(),
+		Charged:    a.GetCharged(),
+		RetryAfter: a.GetRetryAfter().AsDuration(),
+	}, a.GetLessor(), nil
 }
 
 // nextMinute waits for a window to begin.
@@ -59,7 +90,8 @@ func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
 		began := time.Now()
 		for i := range 130 {
 			add := c.addCall(fmt.Sprint("d", i), page(fmt.Sprint("alpha", i), 1))
-			add.GetAddDocument().Spec.Chunking = &granaryv1.ChunkingConfig{MaxWords: ptr(int32(40))} // keeps it out of batches, which share operations
+			// keeps it out of batches, which share operations
+			add.GetAddDocument().Spec.Chunking = &granaryv1.ChunkingConfig{MaxWords: ptr(int32(40))}
 			c.must(add)
 		}
 		waits := c.waitFor("d129", func(*granaryv1.Document) bool {
@@ -121,7 +153,9 @@ func TestSearchesWithoutAVectorOperationSaySoOrAreRefused_B4(t *testing.T) {
 		}
 		embedded := w.faults.count("Query")
 		r, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID)
-		if err != nil || r.GetFallbackUsed() != "keyword_search" || !strings.Contains(r.GetMessage(), "limit of 100 vector operations per minute") || len(r.GetHits()) == 0 {
+		if err != nil || r.GetFallbackUsed() != "keyword_search" ||
+			!strings.Contains(r.GetMessage(), "limit of 100 vector operations per minute") ||
+			len(r.GetHits()) == 0 {
 			t.Fatalf("beyond the limit: %v, %v", r, err)
 		}
 		_, err = c.searchBy(granaryv1.SearchMode_SEARCH_MODE_VECTOR)

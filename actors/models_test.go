@@ -31,7 +31,10 @@ func (c *client) nearest(text string) (score float64) {
 }
 
 func (c *client) setModel(model string) error {
-	return c.update(&granaryv1.KnowledgeBase{Config: &granaryv1.Config{Embedding: &granaryv1.EmbeddingConfig{Model: &model}}}, "config.embedding.model")
+	return c.update(
+		&granaryv1.KnowledgeBase{Config: &granaryv1.Config{Embedding: &granaryv1.EmbeddingConfig{Model: &model}}},
+		"config.embedding.model",
+	)
 }
 
 // A knowledge base whose own settings name a model keeps it when the server has a newer one.
@@ -153,7 +156,10 @@ func TestAKnowledgeBaseChangesItsModel_N1(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range 50 {
-				if res, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID); err != nil || len(res.GetHits()) < documents || c.nearest(searched) < 0.99 {
+				if res, err := c.searchBy(
+					granaryv1.SearchMode_SEARCH_MODE_HYBRID,
+				); err != nil || len(res.GetHits()) < documents ||
+					c.nearest(searched) < 0.99 {
 					t.Fatalf("while it changes to %s: %v, %v", to, res, err)
 				}
 				time.Sleep(time.Millisecond)

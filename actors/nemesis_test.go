@@ -45,7 +45,10 @@ func (n *nemesis) decide(p *peer) fate {
 	if n.peace {
 		return fate{}
 	}
-	f := fate{before: time.Duration(n.rng.IntN(4)) * time.Millisecond, after: time.Duration(n.rng.IntN(4)) * time.Millisecond}
+	f := fate{
+		before: time.Duration(n.rng.IntN(4)) * time.Millisecond,
+		after:  time.Duration(n.rng.IntN(4)) * time.Millisecond,
+	}
 	now := time.Now()
 	if until := n.frozen[p]; until.After(now) {
 		f.before += until.Sub(now)

@@ -55,7 +55,12 @@ func (c *client) searchFor(r *granaryv1.SearchRequest) (*granaryv1.SearchRespons
 // seenAt gives text and metadata of all documents that a filter lets through.
 func (c *client) seenAt(revision int64, mode granaryv1.SearchMode, filter string) map[string]string {
 	c.t.Helper()
-	r, err := c.searchFor(&granaryv1.SearchRequest{Query: "harvest", AsOfRevision: revision, Filter: filter, Retrieval: &granaryv1.RetrievalConfig{Mode: &mode}})
+	r, err := c.searchFor(&granaryv1.SearchRequest{
+		Query:        "harvest",
+		AsOfRevision: revision,
+		Filter:       filter,
+		Retrieval:    &granaryv1.RetrievalConfig{Mode: &mode},
+	})
 	c.do(err)
 	seen := make(map[string]string)
 	for _, h := range r.GetHits() {
@@ -85,15 +90,29 @@ func (c *client) changeAtRandom(see func(int64) map[string]string) map[int64]map
 				delete(seen, id)
 			}
 		case err == nil && step%3 == 0:
-			_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: &granaryv1.UpdateDocumentRequest{
-				Document:   &granaryv1.Document{Name: d.GetName(), Metadata: map[string]string{"odd": fmt.Sprint(step % 2)}},
-				UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"metadata"}}}}})
+			_, err := c.call(
+				&nodev1.KnowledgeBaseCall{
+					Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{
+						UpdateDocument: &granaryv1.UpdateDocumentRequest{
+							Document: &granaryv1.Document{
+								Name:     d.GetName(),
+								Metadata: map[string]string{"odd": fmt.Sprint(step % 2)},
+							},
+							UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"metadata"}}},
+					},
+				},
+			)
 			c.do(err)
 		default:
 			c.version(id, fmt.Sprint("The harvest of step ", step))
 		}
 		saw[c.standing().GetRevision()] = see(0)
-		if first := slices.Min(slices.Collect(maps.Keys(saw))); !maps.Equal(see(first), saw[first]) { // its index follows each change
+		if first := slices.Min(
+			slices.Collect(maps.Keys(saw)),
+		); !maps.Equal(
+			see(first),
+			saw[first],
+		) { // its index follows each change
 			c.t.Fatalf("step %d, as of %d: %v, was %v", step, first, see(first), saw[first])
 		}
 	}
@@ -107,7 +126,8 @@ func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T
 			c := w.created("notes").keepVersions(24 * time.Hour)
 			see := func(revision int64) map[string]string {
 				seen := c.seenAt(revision, granaryv1.SearchMode_SEARCH_MODE_HYBRID, "")
-				for id, text := range c.seenAt(revision, granaryv1.SearchMode_SEARCH_MODE_KEYWORD, `metadata.odd = "1"`) {
+				for id, text := range c.seenAt(revision, granaryv1.SearchMode_SEARCH_MODE_KEYWORD,
+					`metadata.odd = "1"`) {
 					seen[id] += text
 				}
 				return seen
@@ -122,7 +142,11 @@ func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T
 				}
 			}
 			for _, revision := range []int64{revisions[20], revisions[23], revisions[6]} {
-				r := &granaryv1.RestoreKnowledgeBaseRequest{Revision: revision, DeleteNewer: revision == revisions[6], ValidateOnly: true}
+				r := &granaryv1.RestoreKnowledgeBaseRequest{
+					Revision:     revision,
+					DeleteNewer:  revision == revisions[6],
+					ValidateOnly: true,
+				}
 				dry := c.restoreTo(r)
 				r.ValidateOnly = false
 				if done := c.restoreTo(r); done.String() != dry.String() || done.GetCounts()["RESTORED"] == 0 {
@@ -163,11 +187,22 @@ func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 				known, err := w.disk.VectorsByHash(t.Context(), storeapi.Scope{Tenant: tenant, UID: uid}, model, hashes)
 				notes.do(err)
 				blobs, err := notes.disk().ClaimedBlobs(t.Context(), identity("notes"), "", 10)
-				if rows, vectors := w.rows(uid), len(known); err != nil || rows != n || vectors != n || len(blobs) != n {
-					t.Errorf("%s: %d chunks, %d vectors, %d sources, want %d: %v", name, rows, vectors, len(blobs), n, err)
+				if rows, vectors := w.rows(
+					uid,
+				), len(
+					known,
+				); err != nil || rows != n || vectors != n ||
+					len(blobs) != n {
+					t.Errorf("%s: %d chunks, %d vectors, %d sources, want %d: %v",
+						name, rows, vectors, len(blobs), n, err)
 				}
-				r, err := notes.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetUse{GetUse: &nodev1.GetUse{Recount: true}}})
-				if u := r.GetUse(); err != nil || u.GetSourceBytes() != int64(10*n) || u.GetSourceBytesCounted() != int64(10*n) {
+				r, err := notes.call(
+					&nodev1.KnowledgeBaseCall{
+						Operation: &nodev1.KnowledgeBaseCall_GetUse{GetUse: &nodev1.GetUse{Recount: true}},
+					},
+				)
+				if u := r.GetUse(); err != nil || u.GetSourceBytes() != int64(10*n) ||
+					u.GetSourceBytesCounted() != int64(10*n) {
 					t.Errorf("%s: uses %v with %d versions: %v", name, u, n, err)
 				}
 			}
@@ -195,11 +230,17 @@ func TestWithoutTheSettingThePastEndsAtTheLastReplacement_N3(t *testing.T) {
 		}
 		last := c.version("a", "harvest three")
 		for revision, reason := range map[int64]string{last - 1: apierror.ReasonRevisionNotKept, last + 1: apierror.ReasonRevisionNotReached} {
-			if _, err := c.searchFor(&granaryv1.SearchRequest{Query: "harvest", AsOfRevision: revision}); !apierror.Is(err, reason) {
+			if _, err := c.searchFor(
+				&granaryv1.SearchRequest{Query: "harvest", AsOfRevision: revision},
+			); !apierror.Is(
+				err,
+				reason,
+			) {
 				t.Errorf("as of %d of %d: %v", revision, last, err)
 			}
 		}
-		if h := c.standing().GetHistory(); h.GetOldestRevision() != last || h.GetFormerVersions()+h.GetFormerBytes() != 0 {
+		if h := c.standing().GetHistory(); h.GetOldestRevision() != last ||
+			h.GetFormerVersions()+h.GetFormerBytes() != 0 {
 			t.Errorf("history: %v", h)
 		}
 	})
@@ -215,21 +256,30 @@ func TestGenerationsThatDoNotServeAreSearchedByTheirOwnModel_N3(t *testing.T) {
 			t.Helper()
 			for number, want := range map[int64]string{1: nextModel, 2: model} {
 				r, err := c.searchFor(&granaryv1.SearchRequest{Query: searched, Generation: number})
-				if len(r.GetHits()) != 1 || r.GetHits()[0].GetParts().GetVector() < 0.99 || r.GetApplied().GetConfig().GetEmbedding().GetModel() != want {
+				if len(r.GetHits()) != 1 || r.GetHits()[0].GetParts().GetVector() < 0.99 ||
+					r.GetApplied().GetConfig().GetEmbedding().GetModel() != want {
 					t.Errorf("generation %d: %v, %v", number, r, err)
 				}
 			}
 		}
 		c.do(c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model, Rechunk: true, Hold: true}))
-		c.generations("whole", func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool { return all[whole] != nil })
+		c.generations("whole", func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool {
+			return all[whole] != nil
+		})
 		both()
 		c.do(c.promote())
 		both()
 		r, err := c.searchFor(&granaryv1.SearchRequest{Query: "harvest", AsOfRevision: first})
-		if len(r.GetHits()) != 1 || r.GetHits()[0].GetParts().GetHasVector() || !strings.Contains(r.GetMessage(), "another model") {
+		if len(r.GetHits()) != 1 || r.GetHits()[0].GetParts().GetHasVector() ||
+			!strings.Contains(r.GetMessage(), "another model") {
 			t.Errorf("a version of the former model: %v, %v", r, err)
 		}
-		if _, err := c.searchFor(&granaryv1.SearchRequest{Query: searched, Generation: 3}); !apierror.Is(err, apierror.ReasonGenerationState) {
+		if _, err := c.searchFor(
+			&granaryv1.SearchRequest{Query: searched, Generation: 3},
+		); !apierror.Is(
+			err,
+			apierror.ReasonGenerationState,
+		) {
 			t.Errorf("a generation that never was: %v", err)
 		}
 		c.do(c.remove("a"))

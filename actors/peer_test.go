@@ -98,16 +98,41 @@ func (p *peer) boot() {
 	p.faults = newFaults()
 	f := p.faults
 	g := guarded{Store: p.r.disk, ChunkStore: p.r.disk, r: p.r}
-	log := slog.New(slog.NewTextHandler(testWriter{p.t}, &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", p.id.Name)
+	log := slog.New(
+		slog.NewTextHandler(testWriter{p.t}, &slog.HandlerOptions{Level: slog.LevelWarn}),
+	).With(
+		"node",
+		p.id.Name,
+	)
 	p.slots = sched.NewScheduler(4)
-	deps := actors.Config{Vectors: &points{p.r.points, f}, NewVectors: p.r.newVectors, ReceiptKey: receiptKey(), Receipts: p.r.disk, Node: p.id.Name, Store: &store{g, f, nil}, Blobs: &blobs{p.r.disk, f}, Counters: p.r.disk, Directory: p.r.disk, TTLStore: p.r.disk, Files: &fileRows{p.r.disk, f},
-		Chunks: &chunks{g, f}, Asker: p, Owner: p, Parser: parser{f}, Fetcher: fetcher{f}, Embedder: embedder{f: f},
-		Slots: p.slots, Logger: log, Jitter: func() float64 { return 0 }, Format: func() int {
+	deps := actors.Config{
+		Vectors:    &points{p.r.points, f},
+		NewVectors: p.r.newVectors,
+		ReceiptKey: receiptKey(),
+		Receipts:   p.r.disk,
+		Node:       p.id.Name,
+		Store:      &store{g, f, nil},
+		Blobs:      &blobs{p.r.disk, f},
+		Counters:   p.r.disk,
+		Directory:  p.r.disk,
+		TTLStore:   p.r.disk,
+		Files:      &fileRows{p.r.disk, f},
+		Chunks:     &chunks{g, f},
+		Asker:      p,
+		Owner:      p,
+		Parser:     parser{f},
+		Fetcher:    fetcher{f},
+		Embedder:   embedder{f: f},
+		Slots:      p.slots,
+		Logger:     log,
+		Jitter:     func() float64 { return 0 },
+		Format: func() int {
 			if p.r.first.Load() {
 				return kb.FormatFirst
 			}
 			return kb.FormatNewest
-		}}
+		},
+	}
 	if p.r.newModel {
 		deps.Embedder, deps.LegacyEmbedder = embedder{f, "/next"}, embedder{f: f}
 	}

@@ -103,7 +103,10 @@ func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 		waits := 0
 		for i := range 10 {
 			for _, c := range clients {
-				if d, err := c.get(fmt.Sprint("doc", i)); err == nil && d.GetWaitReason() == apierror.ReasonConcurrencyLimit {
+				if d, err := c.get(
+					fmt.Sprint("doc", i),
+				); err == nil &&
+					d.GetWaitReason() == apierror.ReasonConcurrencyLimit {
 					waits++
 				}
 			}
@@ -233,9 +236,19 @@ func TestPlacesOfALostNodeAreNotBelievedWhenItSpeaksAgain_B4(t *testing.T) {
 			version++
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			reply, err := a.host.ask(ctx, storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}, &nodev1.TenantCall{
-				Header:    &nodev1.Header{Tenant: tenant, Principal: "system", Internal: true},
-				Operation: &nodev1.TenantCall_LeasePlaces{LeasePlaces: &nodev1.LeasePlaces{Holder: holder, Version: version, Held: held, Used: used, Want: want}}})
+			reply, err := a.host.ask(
+				ctx,
+				storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant},
+				&nodev1.TenantCall{
+					Header: &nodev1.Header{Tenant: tenant, Principal: "system", Internal: true},
+					Operation: &nodev1.TenantCall_LeasePlaces{LeasePlaces: &nodev1.LeasePlaces{
+						Holder:  holder,
+						Version: version,
+						Held:    held,
+						Used:    used,
+						Want:    want,
+					}}},
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -55,7 +55,11 @@ func TestI3_NoReceiptUntilDeletedBytesArePurged(t *testing.T) {
 				for want := range 2 {
 					time.Sleep(15 * time.Second)
 					synctest.Wait()
-					got, err := w.disk.Receipts(t.Context(), storeapi.ReceiptQuery{Tenant: tenant, Cluster: name == "tenant", Limit: 10})
+					got, err := w.disk.Receipts(t.Context(), storeapi.ReceiptQuery{
+						Tenant:  tenant,
+						Cluster: name == "tenant",
+						Limit:   10,
+					})
 					if err != nil || len(got) != want {
 						t.Fatalf("%d receipts, want %d; %v", len(got), want, err)
 					}

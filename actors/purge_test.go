@@ -29,10 +29,13 @@ type shredder struct {
 
 // Destroy implements tenantgrain.Shredder.
 func (s shredder) Destroy(ctx context.Context, tenant string) error {
-	return s.f.run(op{ctx: ctx, name: "Destroy", grain: storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}}, func() error {
-		s.destroyed.Add(1)
-		return nil
-	})
+	return s.f.run(
+		op{ctx: ctx, name: "Destroy", grain: storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}},
+		func() error {
+			s.destroyed.Add(1)
+			return nil
+		},
+	)
 }
 
 // admin carries out an operator's command on the test's tenant.
@@ -51,17 +54,27 @@ func (w *world) admin(m *nodev1.TenantCall) (*granaryv1.Tenant, error) {
 }
 
 func deleteTenant(window time.Duration) *nodev1.TenantCall {
-	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteTenant{DeleteTenant: &granaryv1.DeleteTenantRequest{UndeleteFor: durationpb.New(window)}}}
+	return &nodev1.TenantCall{
+		Operation: &nodev1.TenantCall_DeleteTenant{
+			DeleteTenant: &granaryv1.DeleteTenantRequest{UndeleteFor: durationpb.New(window)},
+		},
+	}
 }
 
 func suspendTenant() *nodev1.TenantCall {
-	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_SuspendTenant{SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: "unpaid"}}}
+	return &nodev1.TenantCall{
+		Operation: &nodev1.TenantCall_SuspendTenant{SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: "unpaid"}},
+	}
 }
 
 // accessOf is what a gateway is told of a subject and a key.
 func (w *world) accessOf(subject, key string) *nodev1.Access {
 	w.t.Helper()
-	return w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{Subject: subject, KeyId: key}}}).GetAccess()
+	return w.tenantCall(
+		&nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{Subject: subject, KeyId: key}},
+		},
+	).GetAccess()
 }
 
 // settleTenant gives the tenant a knowledge base, a key and a role.
@@ -77,9 +90,15 @@ func (w *world) settleTenant() (c *client, uid string, sources []string) {
 		w.t.Fatal(err)
 	}
 	c.ready("d1")
-	w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{CreateKey: &nodev1.CreateKey{Id: "aaaaaaaaaaaaaaaa", Mac: []byte("mac"),
-		Request: &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}}}}})
-	w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{Subject: "bob", Grant: &granaryv1.AccessGrant{Role: "editor"}}}})
+	w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{CreateKey: &nodev1.CreateKey{
+		Id:      "aaaaaaaaaaaaaaaa",
+		Mac:     []byte("mac"),
+		Request: &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}},
+	}}})
+	w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{
+		Subject: "bob",
+		Grant:   &granaryv1.AccessGrant{Role: "editor"},
+	}}})
 	if a := w.accessOf("bob", "aaaaaaaaaaaaaaaa"); a.GetKey() == nil || len(a.GetGrants()) != 1 {
 		w.t.Fatalf("access: %v", a)
 	}
@@ -88,24 +107,44 @@ func (w *world) settleTenant() (c *client, uid string, sources []string) {
 	}
 	never := c.addCall("d2", page("beta", 3)) // uploaded, and never added
 	kept := w.addFile("kept.txt", page("gamma", 1))
-	return c, created.GetUid(), []string{kept.Blob, add.GetAddDocument().GetSource().GetBlob(), never.GetAddDocument().GetSource().GetBlob()}
+	return c, created.GetUid(), []string{
+		kept.Blob,
+		add.GetAddDocument().GetSource().GetBlob(),
+		never.GetAddDocument().GetSource().GetBlob(),
+	}
 }
 
 // nothingOfTheTenant: after the purge nobody knows the tenant, and its next
 // incarnation sees nothing.
 func (w *world) nothingOfTheTenant(uid string, sources []string) {
 	w.t.Helper()
-	if a := w.accessOf("bob", "aaaaaaaaaaaaaaaa"); !a.GetUnknownTenant() || a.GetKey() != nil || len(a.GetGrants()) != 0 || a.GetState() != granaryv1.TenantState_TENANT_STATE_ACTIVE {
+	if a := w.accessOf(
+		"bob",
+		"aaaaaaaaaaaaaaaa",
+	); !a.GetUnknownTenant() || a.GetKey() != nil || len(a.GetGrants()) != 0 ||
+		a.GetState() != granaryv1.TenantState_TENANT_STATE_ACTIVE {
 		w.t.Errorf("still known: %v", a)
 	}
 	checkErased(w.t, w, uid, sources)
-	if e, err := w.disk.Events(w.t.Context(), storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}, 0, 10); err != nil || len(e) != 0 {
+	if e, err := w.disk.Events(
+		w.t.Context(),
+		storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant},
+		0,
+		10,
+	); err != nil ||
+		len(e) != 0 {
 		w.t.Errorf("events of the tenant are left: %v %v", e, err)
 	}
 	if v, err := w.disk.GetEntry(w.t.Context(), tenant, "draft"); !errors.Is(err, storeapi.ErrNotFound) {
 		w.t.Errorf("%q is left on the shelf: %v", v, err)
 	}
-	if _, err := w.admin(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant, Tier: "professional"}}}); err != nil {
+	if _, err := w.admin(
+		&nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_CreateTenant{
+				CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant, Tier: "professional"},
+			},
+		},
+	); err != nil {
 		w.t.Errorf("the name is not free: %v", err)
 	}
 	c := w.kb("notes")
@@ -125,7 +164,11 @@ func TestADeletedTenantIsErasedAtItsTimeByItself_I3(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(30 * time.Minute) // passivated meanwhile
-		if a := w.accessOf("bob", ""); a.GetState() != granaryv1.TenantState_TENANT_STATE_DELETED || len(a.GetGrants()) != 1 {
+		if a := w.accessOf(
+			"bob",
+			"",
+		); a.GetState() != granaryv1.TenantState_TENANT_STATE_DELETED ||
+			len(a.GetGrants()) != 1 {
 			t.Fatalf("before its time: %v", a)
 		}
 		w.restart()
@@ -149,7 +192,9 @@ func (w *world) onePurgeReceipt(by string) {
 		w.t.Fatalf("receipts of the tenant: %v, %v", rows, err)
 	}
 	r, err := kb.VerifyReceipt(rows[0].Body, receiptKey().Public().(ed25519.PublicKey))
-	if err != nil || r.Target != "tenants/"+tenant || !r.KeyDestroyed || r.Counts.KnowledgeBases == 0 || r.Counts.Chunks == 0 || r.Counts.Events == 0 {
+	if err != nil || r.Target != "tenants/"+tenant || !r.KeyDestroyed || r.Counts.KnowledgeBases == 0 ||
+		r.Counts.Chunks == 0 ||
+		r.Counts.Events == 0 {
 		w.t.Errorf("receipt %+v, %v", r, err)
 	}
 	if by != "" && r.RequestedBy == "" {
@@ -208,7 +253,14 @@ func TestASuspendedTenantIsPausedAndGoesOnWhereItWas_B1(t *testing.T) {
 		if _, err := w.admin(suspendTenant()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.as(tenancy.RoleEditor, c.addCall("d1", page("alpha", 3)), &nodev1.Grant{Role: "admin"}); !apierror.Is(err, apierror.ReasonTenantSuspended) {
+		if _, err := c.as(
+			tenancy.RoleEditor,
+			c.addCall("d1", page("alpha", 3)),
+			&nodev1.Grant{Role: "admin"},
+		); !apierror.Is(
+			err,
+			apierror.ReasonTenantSuspended,
+		) {
 			t.Errorf("written while suspended: %v", err)
 		}
 		c.mustAdd("d2", page("beta", 3)) // the cluster itself may, and it waits
@@ -218,7 +270,11 @@ func TestASuspendedTenantIsPausedAndGoesOnWhereItWas_B1(t *testing.T) {
 		}
 		w.restart() // nobody remembers whom to tell of the end
 		time.Sleep(time.Minute)
-		if _, err := w.admin(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ResumeTenant{ResumeTenant: &granaryv1.ResumeTenantRequest{}}}); err != nil {
+		if _, err := w.admin(
+			&nodev1.TenantCall{
+				Operation: &nodev1.TenantCall_ResumeTenant{ResumeTenant: &granaryv1.ResumeTenantRequest{}},
+			},
+		); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Minute)

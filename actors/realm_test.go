@@ -164,7 +164,10 @@ func (g guarded) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.C
 	} else if !errors.Is(err, storeapi.ErrNotFound) {
 		return storeapi.Fence{}, 0, err
 	}
-	req := protocol.AcquireRequest{Node: node, Tenure: protocol.Tenure{Version: c.Since, CommittedAt: c.SinceTime, Through: c.View}}
+	req := protocol.AcquireRequest{
+		Node:   node,
+		Tenure: protocol.Tenure{Version: c.Since, CommittedAt: c.SinceTime, Through: c.View},
+	}
 	_, err = protocol.Acquire(v.View, v.id(v.owner(id)), row, g.r.leases[row.Node], req, time.Now(), ttl)
 	if held, ok := errors.AsType[*protocol.HeldError](err); ok {
 		return storeapi.Fence{}, 0, &storeapi.HeldError{By: held.By.String(), RetryAfter: held.RetryAfter}
@@ -185,7 +188,11 @@ func (g guarded) fenced(ctx context.Context, f storeapi.Fence, do func() error) 
 	return do()
 }
 
-func (g guarded) FindIdempotency(ctx context.Context, f storeapi.Fence, key storeapi.IdempotencyKey) (rec storeapi.Idempotency, ok bool, err error) {
+func (g guarded) FindIdempotency(
+	ctx context.Context,
+	f storeapi.Fence,
+	key storeapi.IdempotencyKey,
+) (rec storeapi.Idempotency, ok bool, err error) {
 	err = g.fenced(ctx, f, func() (e error) { rec, ok, e = g.r.disk.FindIdempotency(ctx, f, key); return e })
 	return rec, ok, err
 }
@@ -194,7 +201,13 @@ func (g guarded) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Att
 	return g.fenced(ctx, f, func() error { return g.r.disk.PutChunks(ctx, f, a, rows) })
 }
 
-func (g guarded) PutVectors(ctx context.Context, f storeapi.Fence, s storeapi.Scope, model string, v []storeapi.Vectors) error {
+func (g guarded) PutVectors(
+	ctx context.Context,
+	f storeapi.Fence,
+	s storeapi.Scope,
+	model string,
+	v []storeapi.Vectors,
+) error {
 	return g.fenced(ctx, f, func() error { return g.r.disk.PutVectors(ctx, f, s, model, v) })
 }
 

@@ -13,7 +13,11 @@ import (
 // only gives the id of the one document there is.
 func (c *client) only() string {
 	c.t.Helper()
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: &granaryv1.ListDocumentsRequest{}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: &granaryv1.ListDocumentsRequest{}},
+		},
+	)
 	if docs := r.GetDocuments().GetDocuments(); err != nil || len(docs) != 1 {
 		c.t.Fatalf("%d documents, %v", len(docs), err)
 	}
@@ -48,7 +52,8 @@ func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
 				first := again(1)
 				parsed := w.faults.count("Parse")
 				d := again(2)
-				if !d.GetUnchanged() || w.faults.count("Parse") != parsed || w.faults.count("Fetch") != 2 || d.GetSha256() != first.GetSha256() {
+				if !d.GetUnchanged() || w.faults.count("Parse") != parsed || w.faults.count("Fetch") != 2 ||
+					d.GetSha256() != first.GetSha256() {
 					t.Errorf("the same page: %d fetches, %v", w.faults.count("Fetch"), d)
 				}
 				c.wantFound("alpha", idOf(d)+"@2")

@@ -54,24 +54,33 @@ func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
 		j.away = true
 		for range 2 { // what it lacks is not kept for the next who asks
 			r := search()
-			if h := r.GetHits()[0]; r.GetFallbackUsed() != "fusion_order" || r.GetMessage() == "" || h.GetScore() == 0.9 {
+			if h := r.GetHits()[0]; r.GetFallbackUsed() != "fusion_order" || r.GetMessage() == "" ||
+				h.GetScore() == 0.9 {
 				t.Errorf("while it is away: %q, %q, %v", r.GetFallbackUsed(), r.GetMessage(), h.GetScore())
 			}
 		}
 		j.away = false
 		r := search()
-		if h := r.GetHits()[0]; r.GetFallbackUsed() != "" || h.GetScore() != 0.9 || !strings.Contains(h.GetText(), j.likes) || r.GetHits()[1].GetScore() != 0.1 {
+		if h := r.GetHits()[0]; r.GetFallbackUsed() != "" || h.GetScore() != 0.9 ||
+			!strings.Contains(h.GetText(), j.likes) ||
+			r.GetHits()[1].GetScore() != 0.1 {
 			t.Errorf("%q, first is %v", r.GetFallbackUsed(), h)
 		}
 		m := searchCall("alpha paragraph", 0)
 		m.GetSearch().Retrieval.Rerank = ptr(false)
-		if r, err := c.call(m); err != nil || r.GetSearch().GetHits()[0].GetScore() == 0.9 || r.GetSearch().GetFallbackUsed() != "" {
+		if r, err := c.call(
+			m,
+		); err != nil || r.GetSearch().GetHits()[0].GetScore() == 0.9 ||
+			r.GetSearch().GetFallbackUsed() != "" {
 			t.Errorf("without it: %v, %v", r, err)
 		}
 		if asked := j.asked; search().GetHits()[0].GetScore() != 0.9 || j.asked != asked {
 			t.Error("the same search asked again")
 		}
-		if use := w.grains.Rerankings(10); len(use) != 1 || use[0].KnowledgeBase != "notes" || use[0].Searches != 1 || use[0].Changed != 1 {
+		if use := w.grains.Rerankings(
+			10,
+		); len(use) != 1 || use[0].KnowledgeBase != "notes" || use[0].Searches != 1 ||
+			use[0].Changed != 1 {
 			t.Errorf("what it brought: %+v", use)
 		}
 	})
@@ -98,7 +107,9 @@ func TestALocalRerankerIsBlendedWithTheFirstStage_N4(t *testing.T) {
 		search := func(rerank bool, n int32) []*granaryv1.Hit {
 			t.Helper()
 			m := searchCall("alpha paragraph", 0)
-			m.GetSearch().Retrieval.TopN, m.GetSearch().Retrieval.Rerank, m.GetSearch().Retrieval.Diversity = &n, &rerank, ptr(0.0)
+			m.GetSearch().Retrieval.TopN, m.GetSearch().Retrieval.Rerank, m.GetSearch().Retrieval.Diversity = &n, &rerank, ptr(
+				0.0,
+			)
 			r, err := c.call(m)
 			if err != nil || len(r.GetSearch().GetHits()) != int(n) || r.GetSearch().GetFallbackUsed() != "" {
 				t.Fatalf("%v, %v", r, err)

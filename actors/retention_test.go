@@ -24,9 +24,16 @@ func (c *client) addFor(id, text string, ttl time.Duration) error {
 
 // keep sets the retention of the knowledge base.
 func (c *client) keep(age time.Duration, from granaryv1.RetentionBasis) error {
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
-		KnowledgeBase: &granaryv1.KnowledgeBase{Retention: &granaryv1.Retention{MaxAge: durationpb.New(age), From: from}},
-		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"retention"}}}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
+				KnowledgeBase: &granaryv1.KnowledgeBase{Retention: &granaryv1.Retention{
+					MaxAge: durationpb.New(age),
+					From:   from,
+				}},
+				UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"retention"}}}},
+		},
+	)
 	return err
 }
 
@@ -50,7 +57,9 @@ func TestADocumentExpiresByItself_I3(t *testing.T) {
 				}
 				start := time.Now()
 				m := c.addCall("short", page("alpha", 3))
-				m.GetAddDocument().GetSpec().Expiration = &granaryv1.DocumentSpec_Ttl{Ttl: durationpb.New(2 * time.Hour)}
+				m.GetAddDocument().GetSpec().Expiration = &granaryv1.DocumentSpec_Ttl{
+					Ttl: durationpb.New(2 * time.Hour),
+				}
 				if _, err := c.call(m); err != nil {
 					t.Fatal(err)
 				}
@@ -71,7 +80,8 @@ func TestADocumentExpiresByItself_I3(t *testing.T) {
 				if n := w.count("notes", "document.deleted"); n != 1 {
 					t.Errorf("%d documents are erased", n)
 				}
-				if w.rows(created.GetUid()) != 3 || w.blobsLeft([]string{m.GetAddDocument().GetSource().GetBlob()}) != 0 {
+				if w.rows(created.GetUid()) != 3 ||
+					w.blobsLeft([]string{m.GetAddDocument().GetSource().GetBlob()}) != 0 {
 					t.Errorf("%d rows are left, or its source is", w.rows(created.GetUid()))
 				}
 			})

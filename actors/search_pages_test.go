@@ -21,7 +21,8 @@ func TestALaterPageLeavesOutDocumentsThatWereAddedSinceTheFirst_L5(t *testing.T)
 		call := searchCall("barley", 0)
 		call.SearchPart = &nodev1.SearchPart{Revision: first.GetRevision()}
 		r, err := c.call(call)
-		if hits := r.GetSearch().GetHits(); err != nil || len(hits) != 1 || hits[0].GetDocument() != first.GetHits()[0].GetDocument() {
+		if hits := r.GetSearch().GetHits(); err != nil || len(hits) != 1 ||
+			hits[0].GetDocument() != first.GetHits()[0].GetDocument() {
 			t.Errorf("reply %v, error %v", r, err)
 		}
 	})

@@ -28,11 +28,17 @@ func (second) Query(context.Context, string) ([]float32, error) { return []float
 // askedSecond tells whether a search used the second model.
 func (c *client) askedSecond(query string) bool {
 	c.t.Helper()
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: &granaryv1.SearchRequest{Query: query, Explain: true}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Search{Search: &granaryv1.SearchRequest{Query: query, Explain: true}},
+		},
+	)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return slices.ContainsFunc(r.GetSearch().GetExplain().GetSteps(), func(s *granaryv1.ExplainStep) bool { return s.GetDetail() == secondModel })
+	return slices.ContainsFunc(r.GetSearch().GetExplain().GetSteps(), func(s *granaryv1.ExplainStep) bool {
+		return s.GetDetail() == secondModel
+	})
 }
 
 // C5: the second model comes after everything else, and does nothing twice.
@@ -58,7 +64,8 @@ func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
 		time.Sleep(time.Minute)
 		all := w.faults.count("second")
 		if all < 2 || !c.askedSecond("alpha") || c.askedSecond("frage") {
-			t.Errorf("%d passages, asked in its language %v, in another %v", all, c.askedSecond("alpha"), c.askedSecond("frage"))
+			t.Errorf("%d passages, asked in its language %v, in another %v",
+				all, c.askedSecond("alpha"), c.askedSecond("frage"))
 		}
 
 		w.restart()

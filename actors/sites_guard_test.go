@@ -25,10 +25,14 @@ func TestABrokenWebsiteDestroysNoContent_K2(t *testing.T) {
 		want, forced    outcome
 		reason, failure string
 	}{
-		"redirect to a login":       {redirect("/members", login), kept, kept, "", "REDIRECTED"},
-		"redirect to an error page": {redirect("/sorry", strings.Repeat("Back soon. ", 9)), kept, kept, "", "PAGES_IDENTICAL"},
+		"redirect to a login": {redirect("/members", login), kept, kept, "", "REDIRECTED"},
+		"redirect to an error page": {redirect("/sorry", strings.Repeat("Back soon. ",
+			9)), kept, kept, "", "PAGES_IDENTICAL"},
 		"redirect to a listed page": {func(w *web, path string) { w.leads[path] = "/d" }, kept, outcome{unchanged: 1, gone: 3}, "", "REDIRECTED"},
-		"redirect to a stub": {func(w *web, path string) { redirect("/old"+path, fmt.Sprint("Gone ", path[1]))(w, path) },
+		"redirect to a stub": {func(w *web, path string) {
+			redirect("/old"+path, fmt.Sprint("Gone ",
+				path[1]))(w, path)
+		},
 			kept, outcome{unchanged: 1, changed: 3}, "", "REDIRECTED"},
 		"login in place": {serve(login), kept, kept, "", "LOGIN_REQUIRED"},
 		"one error page": {serve(`<html><script>n="PATH"</script>PATH is unavailable`), kept, kept, "", "PAGES_IDENTICAL"},
@@ -77,7 +81,8 @@ func TestHeldChangesAreApplied_K2(t *testing.T) {
 			w.web.set("/", fmt.Sprint("Welcome ", run))
 			w.web.set("/index", fmt.Sprint("Welcome ", run))
 			for i := range 9 {
-				w.web.set(fmt.Sprint("/", i), fmt.Sprint("Page ", i, " edition ", run, strings.Repeat(" ", run*2_000_000)))
+				w.web.set(fmt.Sprint("/", i), fmt.Sprint("Page ",
+					i, " edition ", run, strings.Repeat(" ", run*2_000_000)))
 			}
 			c.wantRun("sync", c.sync(false), want, "")
 		}

@@ -21,9 +21,18 @@ func TestChangedSelectorsExtractUnchangedPagesAgain_K4(t *testing.T) {
 		c.follow(0)
 		w.web.set("/a", "<html><p>alpha one")
 		exclude := func(selector string) error {
-			_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{UpdateConnector: &granaryv1.UpdateConnectorRequest{
-				Connector:  &granaryv1.Connector{Name: "knowledgeBases/notes/connectors/web", Settings: map[string]string{"exclude_selector": selector}},
-				UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"settings"}}}}})
+			_, err := c.call(
+				&nodev1.KnowledgeBaseCall{
+					Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{
+						UpdateConnector: &granaryv1.UpdateConnectorRequest{
+							Connector: &granaryv1.Connector{
+								Name:     "knowledgeBases/notes/connectors/web",
+								Settings: map[string]string{"exclude_selector": selector},
+							},
+							UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"settings"}}},
+					},
+				},
+			)
 			return err
 		}
 		c.wantRun("first", c.sync(false), outcome{added: 1}, "")

@@ -19,8 +19,12 @@ import (
 // follow makes the knowledge base follow the web of the test; every 0: when asked to.
 func (c *client) follow(every time.Duration) *granaryv1.Site {
 	c.t.Helper()
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateSite{CreateSite: &granaryv1.CreateSiteRequest{
-		SiteId: "web", Site: &granaryv1.Site{Address: webAddress + "/", Interval: durationpb.New(every)}}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_CreateSite{CreateSite: &granaryv1.CreateSiteRequest{
+				SiteId: "web", Site: &granaryv1.Site{Address: webAddress + "/", Interval: durationpb.New(every)}}},
+		},
+	)
 	if err != nil {
 		c.t.Fatalf("follow: %v", err)
 	}
@@ -28,13 +32,25 @@ func (c *client) follow(every time.Duration) *granaryv1.Site {
 }
 
 func (c *client) runSite(force bool) (*granaryv1.SiteRun, error) {
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RunSite{RunSite: &granaryv1.RunSiteRequest{Name: "knowledgeBases/notes/sites/web", Force: force}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_RunSite{
+				RunSite: &granaryv1.RunSiteRequest{Name: "knowledgeBases/notes/sites/web", Force: force},
+			},
+		},
+	)
 	return r.GetSiteRun(), err
 }
 
 func (c *client) siteRuns() []*granaryv1.SiteRun {
 	c.t.Helper()
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListSiteRuns{ListSiteRuns: &granaryv1.ListSiteRunsRequest{Parent: "knowledgeBases/notes/sites/web"}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_ListSiteRuns{
+				ListSiteRuns: &granaryv1.ListSiteRunsRequest{Parent: "knowledgeBases/notes/sites/web"},
+			},
+		},
+	)
 	if err != nil {
 		c.t.Fatalf("runs: %v", err)
 	}
@@ -69,7 +85,15 @@ func (c *client) ended(number int64) *granaryv1.SiteRun {
 type outcome struct{ added, changed, unchanged, moved, gone, failed, forbidden int32 }
 
 func outcomeOf(r *granaryv1.SiteRun) outcome {
-	return outcome{r.GetNewCount(), r.GetChangedCount(), r.GetUnchangedCount(), r.GetMovedCount(), r.GetGoneCount(), r.GetFailedCount(), r.GetForbiddenCount()}
+	return outcome{
+		r.GetNewCount(),
+		r.GetChangedCount(),
+		r.GetUnchangedCount(),
+		r.GetMovedCount(),
+		r.GetGoneCount(),
+		r.GetFailedCount(),
+		r.GetForbiddenCount(),
+	}
 }
 
 func (c *client) wantRun(what string, r *granaryv1.SiteRun, want outcome, reason string) {
@@ -81,7 +105,13 @@ func (c *client) wantRun(what string, r *granaryv1.SiteRun, want outcome, reason
 
 func (c *client) documents() []*granaryv1.Document {
 	c.t.Helper()
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: &granaryv1.ListDocumentsRequest{PageSize: 1000}}})
+	r, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_ListDocuments{
+				ListDocuments: &granaryv1.ListDocumentsRequest{PageSize: 1000},
+			},
+		},
+	)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -184,7 +214,8 @@ func TestASiteWithoutItsSitemapKeepsItsPages_K2(t *testing.T) {
 			}
 		})
 		r := c.sync(false)
-		if r.GetError().GetReason() != "HTTP_STATUS" || r.GetFailedCount() < 20 || r.GetFailedCount() > 24 || r.GetGoneCount() != 0 {
+		if r.GetError().GetReason() != "HTTP_STATUS" || r.GetFailedCount() < 20 || r.GetFailedCount() > 24 ||
+			r.GetGoneCount() != 0 {
 			t.Errorf("no answers: %v", r)
 		}
 		if n := len(c.names()); n != 29 {
@@ -253,7 +284,8 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
-				if r := c.siteRuns()[0]; r.GetNewCount() != 14 || r.GetEndTime() != nil || r.GetListedCount() != 18 || r.GetDoneCount() != 14 {
+				if r := c.siteRuns()[0]; r.GetNewCount() != 14 || r.GetEndTime() != nil || r.GetListedCount() != 18 ||
+					r.GetDoneCount() != 14 {
 					t.Errorf("in the middle: %v", r)
 				}
 				w.web.change(func() { w.web.hold = nil })
@@ -335,8 +367,12 @@ func TestASiteIsLetGo_K2(t *testing.T) {
 		w.web.set("/a", "alpha")
 		remove := func(documents bool) {
 			t.Helper()
-			if _, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteSite{DeleteSite: &granaryv1.DeleteSiteRequest{
-				Name: "knowledgeBases/notes/sites/web", DeleteDocuments: documents}}}); err != nil {
+			if _, err := c.call(
+				&nodev1.KnowledgeBaseCall{
+					Operation: &nodev1.KnowledgeBaseCall_DeleteSite{DeleteSite: &granaryv1.DeleteSiteRequest{
+						Name: "knowledgeBases/notes/sites/web", DeleteDocuments: documents}},
+				},
+			); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -354,7 +390,11 @@ func TestASiteIsLetGo_K2(t *testing.T) {
 		})
 		c.follow(time.Hour)
 		time.Sleep(time.Second)
-		if _, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}}); err != nil {
+		if _, err := c.call(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}},
+			},
+		); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)

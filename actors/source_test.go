@@ -40,12 +40,15 @@ func newDrive() *drive {
 }
 
 func (d *drive) sources() sourcesync.Sources {
-	return sourcesync.Sources{MaxBytes: 1000, NewClient: func() *http.Client { return &http.Client{Transport: &http.Transport{}} },
+	return sourcesync.Sources{
+		MaxBytes:  1000,
+		NewClient: func() *http.Client { return &http.Client{Transport: &http.Transport{}} },
 		Types: []connector.Type{{Name: "drive", Permissions: true,
 			Settings: []connector.Setting{{Name: "url", URL: true, Required: true}, {Name: "password", Secret: true}},
 			New: func(c connector.Config) (connector.Connector, error) {
 				return driveReader{d, c.Values["password"]}, nil
-			}}}}
+			}}},
+	}
 }
 
 func (d *drive) change(edit func()) {
@@ -91,7 +94,12 @@ func (d driveReader) Check(ctx context.Context) error { return d.step(ctx, "chec
 
 func (d driveReader) List(ctx context.Context, yield func(connector.Item) error) (string, error) {
 	d.mu.Lock()
-	ids, cursor := slices.DeleteFunc(slices.Sorted(maps.Keys(d.files)), func(id string) bool { return d.unindexed[id] }), len(d.log)
+	ids, cursor := slices.DeleteFunc(
+		slices.Sorted(maps.Keys(d.files)),
+		func(id string) bool { return d.unindexed[id] },
+	), len(
+		d.log,
+	)
 	d.mu.Unlock()
 	return strconv.Itoa(cursor), d.visit(ctx, ids, yield)
 }
@@ -127,8 +135,14 @@ func (d driveReader) visit(ctx context.Context, ids []string, yield func(connect
 		d.mu.Lock()
 		f, exists := d.files[id]
 		d.mu.Unlock()
-		item := connector.Item{ID: id, Deleted: !exists, Path: f.path, Fingerprint: f.text, Link: "https://drive.example.com/" + f.path,
-			Access: &connector.Access{Allow: [][]string{f.readers}}}
+		item := connector.Item{
+			ID:          id,
+			Deleted:     !exists,
+			Path:        f.path,
+			Fingerprint: f.text,
+			Link:        "https://drive.example.com/" + f.path,
+			Access:      &connector.Access{Allow: [][]string{f.readers}},
+		}
 		if f.readers == nil {
 			item.Warning = "forbidden"
 		}

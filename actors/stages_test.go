@@ -98,7 +98,10 @@ func checkDecision(t *testing.T, c *client, decision string) {
 	t.Helper()
 	switch decision {
 	case "cancel":
-		if d, err := c.get("doc"); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED || d.GetSearchableVersion() != 0 {
+		if d, err := c.get(
+			"doc",
+		); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED ||
+			d.GetSearchableVersion() != 0 {
 			t.Errorf("after the cancellation: %v, %v", d, err)
 		}
 		if got := c.found("first"); len(got) != 0 {
@@ -138,7 +141,8 @@ func TestFetchedDuplicateLeavesNoBlob_C2(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := c.settle("doc")
-		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() != kb.ReasonDuplicate {
+		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED ||
+			d.GetError().GetReason() != kb.ReasonDuplicate {
 			t.Errorf("ended as %v: %v", d.GetState(), d.GetError())
 		}
 		synctest.Wait()

@@ -57,7 +57,8 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 				a.faults.on("Verify", down)
 				start := time.Now()
 				r, err := a.direct("notes", staleCall("alpha", 0))
-				if err != nil || !r.GetSearch().GetStale() || len(r.GetSearch().GetHits()) != 2 || r.GetSearch().GetHits()[0].GetText() == "" {
+				if err != nil || !r.GetSearch().GetStale() || len(r.GetSearch().GetHits()) != 2 ||
+					r.GetSearch().GetHits()[0].GetText() == "" {
 					t.Errorf("while the store is down: %v, %v", r, err)
 				}
 				if took := time.Since(start); took > time.Second {
@@ -65,14 +66,19 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 				}
 				_, err = a.direct("notes", searchCall("alpha", 0))
 				unavailable(t, "a search that wants the newest", err, apierror.ReasonUnavailable)
-				if r, err := a.direct("notes", unproven(staleCall("alpha", 0))); err != nil || !r.GetSearch().GetStale() {
+				if r, err := a.direct(
+					"notes",
+					unproven(staleCall("alpha", 0)),
+				); err != nil ||
+					!r.GetSearch().GetStale() {
 					t.Errorf("of a caller whose tenant cannot be asked: %v, %v", r, err)
 				}
 				_, err = a.direct("notes", unproven(searchCall("alpha", 0)))
 				unavailable(t, "a search of such a caller that wants the newest", err, apierror.ReasonUnavailable)
 				a.faults.on("ChunksByRef", down)
 				r, err = a.direct("notes", staleCall("alpha", 0))
-				if err != nil || !r.GetSearch().GetStale() || len(r.GetSearch().GetHits()) != 2 || r.GetSearch().GetMessage() == "" {
+				if err != nil || !r.GetSearch().GetStale() || len(r.GetSearch().GetHits()) != 2 ||
+					r.GetSearch().GetMessage() == "" {
 					t.Errorf("without texts: %v, %v", r, err)
 				}
 				if _, err = a.direct("ghost", staleCall("alpha", 0)); apierror.Is(err, apierror.ReasonUnavailable) {

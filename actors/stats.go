@@ -36,11 +36,24 @@ type Stats struct {
 // Stats reads the counters. Its cost grows with the number of tenants that are processing documents.
 func (g *Grains) Stats() Stats {
 	k, t, w := g.kbs.Stats(), g.tenants.Stats(), g.tenants.Webhooks.Stats()
-	s := Stats{BrokenChains: g.BrokenChains(), ErasedDocuments: k.ErasedDocuments, ErasedKnowledgeBases: k.ErasedKnowledgeBases,
-		ErasedTenants: t.ErasedTenants, ErasureFailures: k.ErasureFailures + t.ErasureFailures, PurgeFailures: t.PurgeFailures,
-		Ready: k.Ready, Retried: k.Retried, Failed: k.Failed, Queue: k.Queue,
-		Delivered: w.Delivered, Undelivered: w.Undelivered, GivenUp: w.GivenUp,
-		Indexes: g.cfg.Indexes.Stats(), Permits: g.permits.Stats(), Connectors: g.syncs.Stats()}
+	s := Stats{
+		BrokenChains:         g.BrokenChains(),
+		ErasedDocuments:      k.ErasedDocuments,
+		ErasedKnowledgeBases: k.ErasedKnowledgeBases,
+		ErasedTenants:        t.ErasedTenants,
+		ErasureFailures:      k.ErasureFailures + t.ErasureFailures,
+		PurgeFailures:        t.PurgeFailures,
+		Ready:                k.Ready,
+		Retried:              k.Retried,
+		Failed:               k.Failed,
+		Queue:                k.Queue,
+		Delivered:            w.Delivered,
+		Undelivered:          w.Undelivered,
+		GivenUp:              w.GivenUp,
+		Indexes:              g.cfg.Indexes.Stats(),
+		Permits:              g.permits.Stats(),
+		Connectors:           g.syncs.Stats(),
+	}
 	if g.cfg.Slots != nil {
 		s.Slots = g.cfg.Slots.Stats()
 	}

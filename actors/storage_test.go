@@ -135,7 +135,13 @@ func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := testsize.Of(1000, 100)
-		won, lost := race(t, bases, n, func(c *client, i int) error { return c.tryAdd(fmt.Sprint("doc", i), 1_000) }, apierror.ReasonStorageLimit)
+		won, lost := race(
+			t,
+			bases,
+			n,
+			func(c *client, i int) error { return c.tryAdd(fmt.Sprint("doc", i), 1_000) },
+			apierror.ReasonStorageLimit,
+		)
 		if won != 1 || lost != n-1 {
 			t.Fatalf("%d won, %d lost", won, lost)
 		}
@@ -155,7 +161,13 @@ func TestOneOfAThousandTakesTheLastPlace_C2(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		won, lost := race(t, []*client{c}, 1000, func(c *client, i int) error { return c.tryAdd(fmt.Sprint("last", i), 1) }, apierror.ReasonDocumentLimit)
+		won, lost := race(
+			t,
+			[]*client{c},
+			1000,
+			func(c *client, i int) error { return c.tryAdd(fmt.Sprint("last", i), 1) },
+			apierror.ReasonDocumentLimit,
+		)
 		if won != 1 || lost != 999 {
 			t.Fatalf("%d won, %d lost", won, lost)
 		}
@@ -187,7 +199,9 @@ func race(t *testing.T, bases []*client, n int, add func(*client, int) error, re
 // recounted gives the lines of a recount.
 func (w *world) recounted() []*granaryv1.Recount {
 	w.t.Helper()
-	r := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_RecountUsage{RecountUsage: &granaryv1.RecountUsageRequest{}}})
+	r := w.tenantCall(
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_RecountUsage{RecountUsage: &granaryv1.RecountUsageRequest{}}},
+	)
 	if r.GetRecount() == nil {
 		w.t.Fatalf("recount: %v", r)
 	}
@@ -228,7 +242,9 @@ func TestStorageNeitherLeaksNorDoubles_B4(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](12, 2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) { storageChaos(t, w, rand.New(rand.NewPCG(seed, 1))) })
+			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
+				storageChaos(t, w, rand.New(rand.NewPCG(seed, 1)))
+			})
 		})
 	}
 }
@@ -284,7 +300,10 @@ func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
 				a, b := w.created("a"), w.created("b")
-				if err := errors.Join(a.addSized("goes", c.bytes), a.addSized("stays", starterBytes-c.bytes)); err != nil {
+				if err := errors.Join(
+					a.addSized("goes", c.bytes),
+					a.addSized("stays", starterBytes-c.bytes),
+				); err != nil {
 					t.Fatal(err)
 				}
 				a.settle("goes")

@@ -34,7 +34,12 @@ func TestTakeoverWaitsForTheLastOwner_A4(t *testing.T) {
 		least   time.Duration
 		most    time.Duration
 	}{
-		"released":     {after: time.Second, release: true, least: time.Second, most: time.Second + 200*time.Millisecond},
+		"released": {
+			after:   time.Second,
+			release: true,
+			least:   time.Second,
+			most:    time.Second + 200*time.Millisecond,
+		},
 		"silent owner": {least: ttl - time.Millisecond, most: ttl + 200*time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -69,7 +74,11 @@ func TestFirstWriteWaitsForTheLastOwner_A4(t *testing.T) {
 		if _, err := b.direct("notes", describeCall()); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			t.Fatal(err)
 		}
-		if _, err := a.direct("notes", createCall("notes", false)); !apierror.Is(err, apierror.ReasonUnavailable) || a.outdated == 0 {
+		if _, err := a.direct(
+			"notes",
+			createCall("notes", false),
+		); !apierror.Is(err, apierror.ReasonUnavailable) ||
+			a.outdated == 0 {
 			t.Errorf("by the former view: %v, reported %d times", err, a.outdated)
 		}
 		if _, err := b.direct("notes", createCall("notes", false)); err != nil {
@@ -238,11 +247,19 @@ func succeed(t *testing.T, r *realm, what string) {
 		t.Fatal(err)
 	}
 	if what == "LoadSnapshot" {
-		e := linked(t, r, storeapi.Event{Seq: head + 1, Time: time.Now(), Type: "kb.delete_requested", Data: []byte("{}")})
+		e := linked(t, r, storeapi.Event{
+			Seq:  head + 1,
+			Time: time.Now(),
+			Type: "kb.delete_requested",
+			Data: []byte("{}"),
+		})
 		err = errors.Join(r.disk.Append(ctx, f, storeapi.Batch{Head: head, Events: []storeapi.Event{e}}),
 			r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head + 1, State: state, Hash: e.Hash}))
 	} else {
-		err = errors.Join(r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head, State: []byte("{}")}), r.disk.Erase(ctx, f))
+		err = errors.Join(
+			r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head, State: []byte("{}")}),
+			r.disk.Erase(ctx, f),
+		)
 	}
 	if err != nil {
 		t.Fatal(err)

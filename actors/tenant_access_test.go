@@ -46,49 +46,80 @@ func createKey(id string, expires time.Time, grants ...*granaryv1.AccessGrant) *
 	if !expires.IsZero() {
 		r.ExpireTime = timestamppb.New(expires)
 	}
-	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{CreateKey: &nodev1.CreateKey{Id: id, Mac: []byte("mac-" + id), Request: r}}}
+	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{CreateKey: &nodev1.CreateKey{
+		Id:      id,
+		Mac:     []byte("mac-" + id),
+		Request: r,
+	}}}
 }
 
 func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		admin := &nodev1.Grant{Role: "admin"}
-		r, err := w.tenantAs(createKey("k1", time.Now().Add(time.Hour), &granaryv1.AccessGrant{Role: "viewer", KnowledgeBase: "docs"}), admin)
+		r, err := w.tenantAs(
+			createKey("k1", time.Now().Add(time.Hour), &granaryv1.AccessGrant{Role: "viewer", KnowledgeBase: "docs"}),
+			admin,
+		)
 		if err != nil || r.GetKey().GetCreatedBy() != "somebody" || r.GetKey().GetName() != "apiKeys/k1" {
 			t.Fatalf("%v %v", r, err)
 		}
-		if _, err := w.tenantAs(createKey("k2", time.Time{}, &granaryv1.AccessGrant{Role: "editor"}), admin); err != nil {
+		if _, err := w.tenantAs(
+			createKey("k2", time.Time{}, &granaryv1.AccessGrant{Role: "editor"}),
+			admin,
+		); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.tenantAs(createKey("k3", time.Time{}, &granaryv1.AccessGrant{Role: "admin"}), &nodev1.Grant{Role: "admin", Workspace: "default"}); !apierror.Is(err, apierror.ReasonPermission) {
+		if _, err := w.tenantAs(
+			createKey("k3", time.Time{}, &granaryv1.AccessGrant{Role: "admin"}),
+			&nodev1.Grant{Role: "admin", Workspace: "default"},
+		); !apierror.Is(
+			err,
+			apierror.ReasonPermission,
+		) {
 			t.Errorf("a key with more than its maker has: %v", err)
 		}
 		used := time.Now().Truncate(time.Second)
 		w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ReportKeyUse{ReportKeyUse: &nodev1.ReportKeyUse{
-			Uses: []*nodev1.KeyUse{{KeyId: "k1", Time: timestamppb.New(used)}, {KeyId: "nobody", Time: timestamppb.New(used)}}}}})
+			Uses: []*nodev1.KeyUse{{KeyId: "k1", Time: timestamppb.New(used)}, {
+				KeyId: "nobody",
+				Time:  timestamppb.New(used),
+			}}}}})
 		for _, when := range []string{"at once", "after a restart"} {
 			a := w.accessOf("", "k1")
-			if string(a.GetKey().GetMac()) != "mac-k1" || a.GetKey().GetSubject() != "key:k1" || len(a.GetGrants()) != 1 || a.GetGrants()[0].GetKnowledgeBase() != "docs" {
+			if string(a.GetKey().GetMac()) != "mac-k1" || a.GetKey().GetSubject() != "key:k1" ||
+				len(a.GetGrants()) != 1 ||
+				a.GetGrants()[0].GetKnowledgeBase() != "docs" {
 				t.Errorf("%s: %v", when, a)
 			}
 			if a := w.accessOf("", "k3"); a.GetKey() != nil || len(a.GetGrants()) > 0 {
 				t.Errorf("%s: a key that was not made: %v", when, a)
 			}
-			got, err := w.tenantAs(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListKeys{ListKeys: &granaryv1.ListApiKeysRequest{}}}, admin)
-			if err != nil || len(got.GetKeys().GetApiKeys()) != 2 || !got.GetKeys().GetApiKeys()[0].GetLastUsedTime().AsTime().Equal(used) ||
+			got, err := w.tenantAs(
+				&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListKeys{ListKeys: &granaryv1.ListApiKeysRequest{}}},
+				admin,
+			)
+			if err != nil || len(got.GetKeys().GetApiKeys()) != 2 ||
+				!got.GetKeys().GetApiKeys()[0].GetLastUsedTime().AsTime().Equal(used) ||
 				got.GetKeys().GetApiKeys()[1].GetLastUsedTime() != nil {
 				t.Errorf("%s: %v %v", when, got, err)
 			}
 			w.restart()
 		}
-		revoke := &nodev1.TenantCall{Operation: &nodev1.TenantCall_RevokeKey{RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: "apiKeys/k2"}}}
+		revoke := &nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_RevokeKey{RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: "apiKeys/k2"}},
+		}
 		for range 2 {
 			if _, err := w.tenantAs(revoke, admin); err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(time.Hour)
-		if a := w.accessOf("", "k1"); a.GetKey().GetExpireTime().AsTime().After(time.Now()) || a.GetKey().GetExpireTime() == nil {
+		if a := w.accessOf(
+			"",
+			"k1",
+		); a.GetKey().GetExpireTime().AsTime().After(time.Now()) ||
+			a.GetKey().GetExpireTime() == nil {
 			t.Errorf("the end of k1 is not told: %v", a) // gateways refuse what begins after it
 		}
 		if a := w.accessOf("", "k2"); a.GetKey() != nil || len(a.GetGrants()) > 0 {
@@ -117,21 +148,42 @@ func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 		admin := &nodev1.Grant{Role: "admin"}
 		c := w.kb("plans")
 		for range 2 {
-			if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "nowhere"), admin); !apierror.Is(err, apierror.ReasonWorkspaceNotFound) {
+			if _, err := c.as(
+				tenancy.RoleEditor,
+				createInCall("plans", "nowhere"),
+				admin,
+			); !apierror.Is(
+				err,
+				apierror.ReasonWorkspaceNotFound,
+			) {
 				t.Errorf("created in a workspace that is not there: %v", err)
 			}
 		}
 		if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "legal"), admin); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.as(tenancy.RoleEditor, moveCall("nowhere"), admin); !apierror.Is(err, apierror.ReasonWorkspaceNotFound) {
+		if _, err := c.as(
+			tenancy.RoleEditor,
+			moveCall("nowhere"),
+			admin,
+		); !apierror.Is(
+			err,
+			apierror.ReasonWorkspaceNotFound,
+		) {
 			t.Errorf("moved: %v", err)
 		}
 		if _, err := c.as(tenancy.RoleEditor, moveCall("legal"), admin); err != nil {
 			t.Errorf("moved to where it is: %v", err)
 		}
 		remove := func(id string) error {
-			_, err := w.tenantAs(&nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteWorkspace{DeleteWorkspace: &granaryv1.DeleteWorkspaceRequest{Name: id}}}, admin)
+			_, err := w.tenantAs(
+				&nodev1.TenantCall{
+					Operation: &nodev1.TenantCall_DeleteWorkspace{
+						DeleteWorkspace: &granaryv1.DeleteWorkspaceRequest{Name: id},
+					},
+				},
+				admin,
+			)
 			return err
 		}
 		if err := remove("legal"); !apierror.Is(err, apierror.ReasonWorkspaceNotEmpty) {
@@ -161,7 +213,11 @@ func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 			"of a knowledge base":        {[]*nodev1.Grant{{Role: "admin", KnowledgeBase: "x"}}, nil},
 			"an unknown role":            {[]*nodev1.Grant{{Role: "root"}}, nil},
 		} {
-			r, err := w.tenantAs(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWorkspaces{ListWorkspaces: &granaryv1.ListWorkspacesRequest{}}}, c.grants...)
+			r, err := w.tenantAs(
+				&nodev1.TenantCall{
+					Operation: &nodev1.TenantCall_ListWorkspaces{ListWorkspaces: &granaryv1.ListWorkspacesRequest{}},
+				},
+				c.grants...)
 			var got []string
 			for _, x := range r.GetWorkspaces().GetWorkspaces() {
 				got = append(got, x.GetName())
@@ -170,8 +226,18 @@ func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 				t.Errorf("%s sees %v, %v", name, got, err)
 			}
 			for _, id := range []string{"default", "legal", "sales", "nowhere"} {
-				_, err := w.tenantAs(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetWorkspace{GetWorkspace: &granaryv1.GetWorkspaceRequest{Name: id}}}, c.grants...)
-				if seen := slices.Contains(c.want, "workspaces/"+id); seen != (err == nil) || !seen && !apierror.Is(err, apierror.ReasonWorkspaceNotFound) {
+				_, err := w.tenantAs(
+					&nodev1.TenantCall{
+						Operation: &nodev1.TenantCall_GetWorkspace{
+							GetWorkspace: &granaryv1.GetWorkspaceRequest{Name: id},
+						},
+					},
+					c.grants...)
+				if seen := slices.Contains(
+					c.want,
+					"workspaces/"+id,
+				); seen != (err == nil) ||
+					!seen && !apierror.Is(err, apierror.ReasonWorkspaceNotFound) {
 					t.Errorf("%s asks for %s: %v", name, id, err)
 				}
 			}
@@ -191,7 +257,13 @@ func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
 		admin := &nodev1.Grant{Role: "admin"}
-		if _, err := w.admin(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant}}}); err != nil {
+		if _, err := w.admin(
+			&nodev1.TenantCall{
+				Operation: &nodev1.TenantCall_CreateTenant{
+					CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant},
+				},
+			},
+		); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := c.as(tenancy.RoleEditor, createInCall("notes", ""), admin); err != nil {
@@ -207,8 +279,12 @@ func TestANewLimitIsInForceWhenItIsAnswered_B4(t *testing.T) {
 		c := w.created("notes")
 		c.mustAdd("d1", page("alpha", 1))
 		set := func(documents int64) {
-			if _, err := w.admin(&nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateTenant{UpdateTenant: &granaryv1.UpdateTenantRequest{
-				LimitOverrides: &granaryv1.TenantLimits{DocumentsPerKnowledgeBase: documents}}}}); err != nil {
+			if _, err := w.admin(
+				&nodev1.TenantCall{
+					Operation: &nodev1.TenantCall_UpdateTenant{UpdateTenant: &granaryv1.UpdateTenantRequest{
+						LimitOverrides: &granaryv1.TenantLimits{DocumentsPerKnowledgeBase: documents}}},
+				},
+			); err != nil {
 				t.Fatal(err)
 			}
 		}

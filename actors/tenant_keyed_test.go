@@ -19,7 +19,13 @@ import (
 // underKey sends the tenant a change of an admin under an idempotency key.
 func (w *world) underKey(ctx context.Context, key string, m *nodev1.TenantCall) (*nodev1.TenantReply, error) {
 	m = proto.CloneOf(m)
-	m.Header = &nodev1.Header{Tenant: tenant, Principal: "ada", Grants: []*nodev1.Grant{{Role: "admin"}}, Method: fmt.Sprintf("%T", m.GetOperation()), IdempotencyKey: key}
+	m.Header = &nodev1.Header{
+		Tenant:         tenant,
+		Principal:      "ada",
+		Grants:         []*nodev1.Grant{{Role: "admin"}},
+		Method:         fmt.Sprintf("%T", m.GetOperation()),
+		IdempotencyKey: key,
+	}
 	if changed := m.GetCreateTenant() != nil || m.GetSuspendTenant() != nil || m.GetUpdateTenant() != nil; changed {
 		m.Header.Internal = true
 	}
@@ -31,12 +37,21 @@ func (w *world) underKey(ctx context.Context, key string, m *nodev1.TenantCall) 
 }
 
 func newWorkspace(id string) *nodev1.TenantCall {
-	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWorkspace{CreateWorkspace: &granaryv1.CreateWorkspaceRequest{WorkspaceId: id}}}
+	return &nodev1.TenantCall{
+		Operation: &nodev1.TenantCall_CreateWorkspace{
+			CreateWorkspace: &granaryv1.CreateWorkspaceRequest{WorkspaceId: id},
+		},
+	}
 }
 
 func (w *world) tenantEvents() int {
 	w.t.Helper()
-	page, err := w.disk.Events(w.t.Context(), storeapi.Identity{Tenant: tenant, Kind: grain.KindTenant, ID: tenant}, 0, 1000)
+	page, err := w.disk.Events(
+		w.t.Context(),
+		storeapi.Identity{Tenant: tenant, Kind: grain.KindTenant, ID: tenant},
+		0,
+		1000,
+	)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -48,17 +63,29 @@ func (w *world) tenantEvents() int {
 func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 	t.Parallel()
 	rename := func(name string) *nodev1.TenantCall {
-		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWorkspace{UpdateWorkspace: &granaryv1.Workspace{Name: "legal", DisplayName: name}}}
+		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWorkspace{UpdateWorkspace: &granaryv1.Workspace{
+			Name:        "legal",
+			DisplayName: name,
+		}}}
 	}
 	bind := func(role string) *nodev1.TenantCall {
-		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{Subject: "bob", Grant: &granaryv1.AccessGrant{Role: role}}}}
+		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{
+			Subject: "bob",
+			Grant:   &granaryv1.AccessGrant{Role: role},
+		}}}
 	}
 	config := func(n int32) *nodev1.TenantCall {
-		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateConfig{UpdateConfig: &granaryv1.UpdateTenantConfigRequest{
-			DefaultConfig: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: &n}}}}}
+		return &nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_UpdateConfig{UpdateConfig: &granaryv1.UpdateTenantConfigRequest{
+				DefaultConfig: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: &n}}}},
+		}
 	}
 	made := func(tier string) *nodev1.TenantCall {
-		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant, Tier: tier}}}
+		return &nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_CreateTenant{
+				CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant, Tier: tier},
+			},
+		}
 	}
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		for i, c := range []struct{ first, other *nodev1.TenantCall }{
@@ -86,7 +113,12 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 					t.Errorf("%d: again %v %v, want %v", i, got, err, want)
 				}
 			}
-			if got, err := w.underKey(t.Context(), "key", c.other); err != nil || got.GetError().GetReason() != apierror.ReasonIdempotencyMisuse {
+			if got, err := w.underKey(
+				t.Context(),
+				"key",
+				c.other,
+			); err != nil ||
+				got.GetError().GetReason() != apierror.ReasonIdempotencyMisuse {
 				t.Errorf("%d: another request: %v %v", i, got, err)
 			}
 			if now := w.tenantEvents(); now != n {
@@ -95,7 +127,12 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 		}
 		// Without the key, and under another, the same is another request.
 		for _, key := range []string{"", "other"} {
-			if got, err := w.underKey(t.Context(), key, newWorkspace("legal")); err != nil || got.GetError().GetReason() != apierror.ReasonWorkspaceExists {
+			if got, err := w.underKey(
+				t.Context(),
+				key,
+				newWorkspace("legal"),
+			); err != nil ||
+				got.GetError().GetReason() != apierror.ReasonWorkspaceExists {
 				t.Errorf("under %q: %v %v", key, got, err)
 			}
 		}
@@ -112,7 +149,9 @@ func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
 			go func() {
 				r, err := w.underKey(context.Background(), "key", newWorkspace("legal"))
 				if err != nil {
-					r = &nodev1.TenantReply{Result: &nodev1.TenantReply_Error{Error: &nodev1.Error{Message: err.Error()}}}
+					r = &nodev1.TenantReply{
+						Result: &nodev1.TenantReply_Error{Error: &nodev1.Error{Message: err.Error()}},
+					}
 				}
 				answers <- r
 			}()
@@ -161,7 +200,12 @@ func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
 				}
 				time.Sleep(10 * time.Second)
 				synctest.Wait()
-				if r, err := w.underKey(t.Context(), "key", newWorkspace("legal")); err != nil || r.GetWorkspace() == nil {
+				if r, err := w.underKey(
+					t.Context(),
+					"key",
+					newWorkspace("legal"),
+				); err != nil ||
+					r.GetWorkspace() == nil {
 					t.Errorf("again: %v %v", r, err)
 				}
 				if n := w.tenantEvents(); n != 2 {
@@ -176,18 +220,36 @@ func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
 func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
 	t.Parallel()
 	settings := func(roles ...string) *nodev1.TenantCall {
-		m := &nodev1.ImportSettings{Workspaces: []*granaryv1.Workspace{{Name: "workspaces/default"}, {Name: "workspaces/legal", DisplayName: "Legal"}}}
+		m := &nodev1.ImportSettings{Workspaces: []*granaryv1.Workspace{{Name: "workspaces/default"}, {
+			Name:        "workspaces/legal",
+			DisplayName: "Legal",
+		}}}
 		for i, role := range roles {
-			m.Bindings = append(m.Bindings, &granaryv1.RoleBinding{Subject: fmt.Sprintf("s%d", i), Grant: &granaryv1.AccessGrant{Role: role, Workspace: "legal"}})
+			m.Bindings = append(m.Bindings, &granaryv1.RoleBinding{
+				Subject: fmt.Sprintf("s%d", i),
+				Grant:   &granaryv1.AccessGrant{Role: role, Workspace: "legal"},
+			})
 		}
 		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_ImportSettings{ImportSettings: m}}
 	}
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		admin := &nodev1.Grant{Role: "admin"}
-		if _, err := w.tenantAs(settings("viewer", "nonsense"), admin); !apierror.Is(err, apierror.ReasonRequestInvalid) {
+		if _, err := w.tenantAs(
+			settings("viewer", "nonsense"),
+			admin,
+		); !apierror.Is(
+			err,
+			apierror.ReasonRequestInvalid,
+		) {
 			t.Errorf("a role that is none: %v", err)
 		}
-		if _, err := w.tenantAs(settings("viewer", "editor"), &nodev1.Grant{Role: "admin", Workspace: "other"}); !apierror.Is(err, apierror.ReasonPermission) {
+		if _, err := w.tenantAs(
+			settings("viewer", "editor"),
+			&nodev1.Grant{Role: "admin", Workspace: "other"},
+		); !apierror.Is(
+			err,
+			apierror.ReasonPermission,
+		) {
 			t.Errorf("more than one has: %v", err)
 		}
 		check := settings("viewer")
@@ -207,8 +269,14 @@ func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
 		if n := w.tenantEvents(); n != 4 { // a workspace, two roles, one of them anew
 			t.Errorf("%d events", n)
 		}
-		r, err := w.tenantAs(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListRoles{ListRoles: &granaryv1.ListRoleBindingsRequest{}}}, admin)
-		if b := r.GetRoles().GetBindings(); err != nil || len(b) != 2 || b[0].GetGrant().GetRole() != "admin" || b[1].GetGrant().GetRole() != "editor" {
+		r, err := w.tenantAs(
+			&nodev1.TenantCall{
+				Operation: &nodev1.TenantCall_ListRoles{ListRoles: &granaryv1.ListRoleBindingsRequest{}},
+			},
+			admin,
+		)
+		if b := r.GetRoles().GetBindings(); err != nil || len(b) != 2 || b[0].GetGrant().GetRole() != "admin" ||
+			b[1].GetGrant().GetRole() != "editor" {
 			t.Errorf("%v %v", r, err)
 		}
 	})

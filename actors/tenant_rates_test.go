@@ -24,9 +24,20 @@ type leaser struct {
 
 func (l *leaser) ask(want int64) (*nodev1.TokenLease, error) {
 	l.seq++
-	m := &nodev1.TenantCall{Header: &nodev1.Header{Tenant: tenant, Principal: "system"}, Operation: &nodev1.TenantCall_LeaseTokens{
-		LeaseTokens: &nodev1.LeaseTokens{Meter: string(tenancy.MeterCalls), Holder: l.id, Lessor: l.last.GetLessor(), Seq: l.seq,
-			Window: l.last.GetWindow(), Held: l.last.GetHeld(), Used: l.last.GetHeld(), Want: want}}}
+	m := &nodev1.TenantCall{
+		Header: &nodev1.Header{Tenant: tenant, Principal: "system"},
+		Operation: &nodev1.TenantCall_LeaseTokens{
+			LeaseTokens: &nodev1.LeaseTokens{
+				Meter:  string(tenancy.MeterCalls),
+				Holder: l.id,
+				Lessor: l.last.GetLessor(),
+				Seq:    l.seq,
+				Window: l.last.GetWindow(),
+				Held:   l.last.GetHeld(),
+				Used:   l.last.GetHeld(),
+				Want:   want,
+			}},
+	}
 	r, err := l.w.ask(l.w.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {
 		return nil, err
@@ -62,7 +73,9 @@ func (w *world) leaser(id string) *leaser { return &leaser{w: w, id: id} }
 
 func (w *world) quota(metric string) *granaryv1.Quota {
 	w.t.Helper()
-	r := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetUsage{GetUsage: &granaryv1.GetUsageRequest{}}})
+	r := w.tenantCall(
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetUsage{GetUsage: &granaryv1.GetUsageRequest{}}},
+	)
 	for _, q := range r.GetUsage().GetQuotas() {
 		if q.GetMetric() == metric {
 			return q
@@ -172,7 +185,11 @@ func TestB4_AnIdleTenantLeavesAndGivesBackWhatItReserved(t *testing.T) {
 		a := w.leaser("a")
 		a.drain(3)
 		time.Sleep(5 * time.Minute)
-		counters, err := w.disk.Counters(t.Context(), storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant})
+		counters, err := w.disk.Counters(t.Context(), storeapi.Identity{
+			Kind:   grain.KindTenant,
+			Tenant: tenant,
+			ID:     tenant,
+		})
 		if err != nil || len(counters) != 2 || counters[0].Value != a.used {
 			t.Fatalf("counters are %+v, %v; %d tokens are used", counters, err, a.used)
 		}

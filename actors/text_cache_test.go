@@ -17,14 +17,18 @@ func storeIsDown(op, func() error) error { return storeapi.ErrUnavailable }
 // wordSearch needs no query embedding, which would be cached too.
 func wordSearch(query string, hits int32) *nodev1.KnowledgeBaseCall {
 	m := searchCall(query, 0)
-	m.GetSearch().Retrieval = &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), TopN: &hits}
+	m.GetSearch().Retrieval = &granaryv1.RetrievalConfig{
+		Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
+		TopN: &hits,
+	}
 	return m
 }
 
 func (c *client) wantMarked(word string, hits int32) {
 	c.t.Helper()
 	r, err := c.call(wordSearch(word, hits))
-	if found := r.GetSearch().GetHits(); err != nil || len(found) == 0 || !strings.Contains(found[0].GetSnippetHtml(), "<mark>"+word) {
+	if found := r.GetSearch().GetHits(); err != nil || len(found) == 0 ||
+		!strings.Contains(found[0].GetSnippetHtml(), "<mark>"+word) {
 		c.t.Fatalf("%s: %v, %v", word, r, err)
 	}
 }

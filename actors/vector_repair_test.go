@@ -14,7 +14,9 @@ import (
 )
 
 func checkCall(repair bool) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Check{Check: &granaryv1.CheckKnowledgeBaseRequest{Repair: repair}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_Check{Check: &granaryv1.CheckKnowledgeBaseRequest{Repair: repair}},
+	}
 }
 
 func (c *client) check(repair bool) *granaryv1.CheckKnowledgeBaseResponse {
@@ -38,7 +40,12 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 		for _, id := range []string{"whole", "lost", "old"} {
 			c.ready(id)
 		}
-		if got := c.check(false); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{Vectors: "qdrant", Documents: 3, Chunks: 10}) {
+		if got := c.check(
+			false,
+		); !proto.Equal(
+			got,
+			&granaryv1.CheckKnowledgeBaseResponse{Vectors: "qdrant", Documents: 3, Chunks: 10},
+		) {
 			t.Errorf("when all is well: %v", got)
 		}
 		c.mustAdd("old", page("delta", 1))
@@ -48,11 +55,29 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 			t.Fatal(err)
 		}
 		embedded := w.faults.count("passages")
-		if got := c.check(false); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{Vectors: "qdrant", Documents: 3, Chunks: 7,
-			MissingChunks: 2, MissingDocuments: 1, Missing: []string{"lost"}, LeftOverChunks: 4}) {
+		if got := c.check(false); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{
+			Vectors:          "qdrant",
+			Documents:        3,
+			Chunks:           7,
+			MissingChunks:    2,
+			MissingDocuments: 1,
+			Missing:          []string{"lost"},
+			LeftOverChunks:   4,
+		}) {
 			t.Errorf("when some are lost: %v", got)
 		}
-		if got := c.check(true); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{Vectors: "qdrant", Documents: 3, Chunks: 7, WrittenChunks: 2, RemovedChunks: 4}) {
+		if got := c.check(
+			true,
+		); !proto.Equal(
+			got,
+			&granaryv1.CheckKnowledgeBaseResponse{
+				Vectors:       "qdrant",
+				Documents:     3,
+				Chunks:        7,
+				WrittenChunks: 2,
+				RemovedChunks: 4,
+			},
+		) {
 			t.Errorf("repaired: %v", got)
 		}
 		if n := w.faults.count("passages"); n != embedded || w.points.Len() != 6 {
@@ -118,7 +143,12 @@ func TestRepairKeepsVectorsOfOtherGeneration_E3(t *testing.T) {
 		attempt.Scope, attempt.Document = storeapi.Scope{Tenant: tenant, UID: k.GetUid()}, "doc"
 		counts, _ := w.points.AttemptPoints(t.Context(), attempt.Scope, model)
 		for attempt.ID = range counts {
-			if err := w.points.PutPoints(t.Context(), attempt, model, []storeapi.Point{{Ordinal: 3, Vectors: [][]float32{{1}}}}); err != nil {
+			if err := w.points.PutPoints(
+				t.Context(),
+				attempt,
+				model,
+				[]storeapi.Point{{Ordinal: 3, Vectors: [][]float32{{1}}}},
+			); err != nil {
 				t.Fatal(err)
 			}
 		}

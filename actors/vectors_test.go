@@ -34,7 +34,8 @@ func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
 		c.ready("b")
 		for _, when := range []string{"at first", "after a restart"} {
 			r, err := c.search("alpha")
-			if err != nil || r.GetFallbackUsed() != "" || len(r.GetHits()) != 5 || !r.GetHits()[0].GetParts().GetHasVector() {
+			if err != nil || r.GetFallbackUsed() != "" || len(r.GetHits()) != 5 ||
+				!r.GetHits()[0].GetParts().GetHasVector() {
 				t.Errorf("%s: %v, %v", when, r, err)
 			}
 			w.restart()
@@ -145,7 +146,13 @@ func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
 // move has the vectors of a knowledge base elsewhere, and waits until searches see it.
 func (c *client) move(vectors string) {
 	c.t.Helper()
-	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Rebuild{Rebuild: &granaryv1.RebuildKnowledgeBaseRequest{Vectors: vectors}}})
+	_, err := c.call(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Rebuild{
+				Rebuild: &granaryv1.RebuildKnowledgeBaseRequest{Vectors: vectors},
+			},
+		},
+	)
 	if err != nil {
 		c.t.Fatalf("move to %s: %v", vectors, err)
 	}
@@ -177,7 +184,8 @@ func TestVectorsMoveThereAndBack_A9(t *testing.T) {
 			c.move(place)
 			asked := w.faults.count("NearestPoints")
 			r, err := c.search("alpha")
-			if err != nil || r.GetFallbackUsed() != "" || len(r.GetHits()) != len(before.GetHits())+i || !r.GetHits()[0].GetParts().GetHasVector() {
+			if err != nil || r.GetFallbackUsed() != "" || len(r.GetHits()) != len(before.GetHits())+i ||
+				!r.GetHits()[0].GetParts().GetHasVector() {
 				t.Errorf("%s: %d hits, %q, %v", place, len(r.GetHits()), r.GetFallbackUsed(), err)
 			}
 			if there := w.faults.count("NearestPoints") > asked; there != (place == "qdrant") {

@@ -44,23 +44,33 @@ func now(a <-chan answer) *answer {
 }
 
 func getCall(id string) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: &granaryv1.GetDocumentRequest{Name: id}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: &granaryv1.GetDocumentRequest{Name: id}},
+	}
 }
 
 func listCall() *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: &granaryv1.ListDocumentsRequest{}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: &granaryv1.ListDocumentsRequest{}},
+	}
 }
 
 func chunksCall(id string) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: &granaryv1.ListChunksRequest{Parent: id}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: &granaryv1.ListChunksRequest{Parent: id}},
+	}
 }
 
 func textCall(id string) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetText{GetText: &granaryv1.GetDocumentTextRequest{Name: id}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_GetText{GetText: &granaryv1.GetDocumentTextRequest{Name: id}},
+	}
 }
 
 func eventsCall(after int64) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{ReadEvents: &nodev1.ReadEvents{AfterRevision: after}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_ReadEvents{ReadEvents: &nodev1.ReadEvents{AfterRevision: after}},
+	}
 }
 
 func watchCall(after int64, wait time.Duration) *nodev1.KnowledgeBaseCall {
@@ -69,7 +79,9 @@ func watchCall(after int64, wait time.Duration) *nodev1.KnowledgeBaseCall {
 }
 
 func removeCall(id string) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{DeleteDocument: &granaryv1.DeleteDocumentRequest{Name: id}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{DeleteDocument: &granaryv1.DeleteDocumentRequest{Name: id}},
+	}
 }
 
 // INV6, INV7: while a deletion is being committed, each read either waits for it or
@@ -87,8 +99,12 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 				deletion := c.ask(removeCall("old"))
 				<-commit.entered
 				reads := map[string]<-chan answer{
-					"get": c.ask(getCall("old")), "list": c.ask(listCall()), "chunks": c.ask(chunksCall("old")),
-					"text": c.ask(textCall("old")), "search": c.ask(searchCall("alpha", 0)), "events": c.ask(eventsCall(0)),
+					"get":    c.ask(getCall("old")),
+					"list":   c.ask(listCall()),
+					"chunks": c.ask(chunksCall("old")),
+					"text":   c.ask(textCall("old")),
+					"search": c.ask(searchCall("alpha", 0)),
+					"events": c.ask(eventsCall(0)),
 				}
 				early := make(map[string]bool)
 				for name, a := range reads {
@@ -170,8 +186,12 @@ func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
 				}
 				<-commit.entered
 				synctest.Wait()
-				for name, m := range map[string]*nodev1.KnowledgeBaseCall{"chunks": chunksCall("doc"), "text": textCall("doc"),
-					"chunks of new": chunksCall("new"), "search": searchCall("beta gamma", 0)} {
+				for name, m := range map[string]*nodev1.KnowledgeBaseCall{
+					"chunks":        chunksCall("doc"),
+					"text":          textCall("doc"),
+					"chunks of new": chunksCall("new"),
+					"search":        searchCall("beta gamma", 0),
+				} {
 					a := c.ask(m)
 					got := now(a)
 					if got == nil {
@@ -222,7 +242,9 @@ func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 			creation <- err
 		}()
 		<-commit.entered
-		describe := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}}}
+		describe := &nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}},
+		}
 		reads := map[string]<-chan answer{"get": c.ask(describe), "list": c.ask(listCall()),
 			"search": c.ask(searchCall("x", 0)), "events": c.ask(eventsCall(0))}
 		for name, a := range reads {

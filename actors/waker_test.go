@@ -104,7 +104,9 @@ func waking(t *testing.T, s *rowStore, test func(t *testing.T, b *bell)) {
 				b.stuck[s.rows[i].Identity.ID] = true
 			}
 		}
-		w := actors.New(actors.Config{Store: s, Asker: b, Owner: s.owner, Logger: slog.New(slog.DiscardHandler)}).Waker()
+		w := actors.New(
+			actors.Config{Store: s, Asker: b, Owner: s.owner, Logger: slog.New(slog.DiscardHandler)},
+		).Waker()
 		s.kick = w.Kick
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -219,8 +221,11 @@ func TestWakerOutlivesAStoreThatFails(t *testing.T) {
 // long overdue, in case nobody does.
 func TestRowsAreWokenByTheirOwner_INV10(t *testing.T) {
 	t.Parallel()
-	s := &rowStore{rows: []storeapi.DueWakeup{row("mine", "a", 0), row("theirs", "a", 0), row("mine later", "a", 20*time.Second),
-		row("theirs later", "a", 20*time.Second)}, owner: &owning{ids: map[string]bool{"mine": true, "mine later": true}}}
+	s := &rowStore{
+		rows: []storeapi.DueWakeup{row("mine", "a", 0), row("theirs", "a", 0), row("mine later", "a", 20*time.Second),
+			row("theirs later", "a", 20*time.Second)},
+		owner: &owning{ids: map[string]bool{"mine": true, "mine later": true}},
+	}
 	waking(t, s, func(t *testing.T, b *bell) {
 		want := func(when string, mine, later, theirs, theirsLater int) {
 			t.Helper()
@@ -245,7 +250,10 @@ func TestRowsAreWokenByTheirOwner_INV10(t *testing.T) {
 func TestTakenOverWorkGoesOnAtOnce_INV10(t *testing.T) {
 	t.Parallel()
 	own := &owning{ids: map[string]bool{"mine": true}}
-	s := &rowStore{rows: []storeapi.DueWakeup{row("mine", "a", 0), row("new", "a", time.Hour), row("other", "a", time.Hour)}, owner: own}
+	s := &rowStore{
+		rows:  []storeapi.DueWakeup{row("mine", "a", 0), row("new", "a", time.Hour), row("other", "a", time.Hour)},
+		owner: own,
+	}
 	waking(t, s, func(t *testing.T, b *bell) {
 		time.Sleep(1500 * time.Millisecond)
 		own.set("new", true)
@@ -298,11 +306,22 @@ func TestALateWakeCallCostsNoWorkItsRow_INV10(t *testing.T) {
 		c := w.created("notes")
 		synctest.Wait()
 		committing, parsing := w.faults.hold("Append", ofKB), w.faults.hold("Parse", nil)
-		changed := c.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
-			KnowledgeBase: &granaryv1.KnowledgeBase{Config: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: ptr[int32](3)}}},
-			UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"config.retrieval"}}}}})
+		changed := c.ask(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
+					KnowledgeBase: &granaryv1.KnowledgeBase{
+						Config: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: ptr[int32](3)}},
+					},
+					UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"config.retrieval"}},
+				}},
+			},
+		)
 		<-committing.entered // so the grain does not come to rest, where it would remove the row once more
-		woken := c.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Wake{Wake: &nodev1.Wake{Keys: []string{"work"}}}})
+		woken := c.ask(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_Wake{Wake: &nodev1.Wake{Keys: []string{"work"}}},
+			},
+		)
 		synctest.Wait()
 		added := c.ask(c.addCall("doc", page("alpha", 1)))
 		synctest.Wait()

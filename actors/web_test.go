@@ -29,7 +29,13 @@ type web struct {
 const webAddress = "https://example.com"
 
 func newWeb() *web {
-	return &web{pages: map[string]string{}, leads: map[string]string{}, status: map[string]int{}, asked: map[string]int{}, sent: map[string]int{}}
+	return &web{
+		pages:  map[string]string{},
+		leads:  map[string]string{},
+		status: map[string]int{},
+		asked:  map[string]int{},
+		sent:   map[string]int{},
+	}
 }
 
 func (w *web) set(path, text string) {
@@ -80,7 +86,13 @@ func (w *web) FetchChanged(ctx context.Context, url string, known fetch.Validato
 		code = http.StatusNotFound
 	}
 	if code != 0 {
-		return fetch.Meta{}, &pipeline.Error{Stage: "fetch", Reason: fetch.ReasonStatus, Message: fmt.Sprint("status ", code), Retryable: code >= 500, Err: &fetch.StatusError{Code: code}}
+		return fetch.Meta{}, &pipeline.Error{
+			Stage:     "fetch",
+			Reason:    fetch.ReasonStatus,
+			Message:   fmt.Sprint("status ", code),
+			Retryable: code >= 500,
+			Err:       &fetch.StatusError{Code: code},
+		}
 	}
 	meta := fetch.Meta{FinalURL: url, MediaType: "text/plain", ETag: fmt.Sprintf("%q", text)}
 	if strings.HasPrefix(text, "<html>") {

@@ -70,7 +70,12 @@ func (r *receiver) Send(ctx context.Context, l webhook.Message) (webhook.Respons
 		status = answer(h)
 	}
 	if status == 0 {
-		return webhook.Response{}, &pipeline.Error{Stage: "fetch", Reason: "TIMEOUT", Message: "the server was too slow", Err: errors.New("slow")}
+		return webhook.Response{}, &pipeline.Error{
+			Stage:   "fetch",
+			Reason:  "TIMEOUT",
+			Message: "the server was too slow",
+			Err:     errors.New("slow"),
+		}
 	}
 	return webhook.Response{Status: status}, nil
 }
@@ -127,8 +132,10 @@ func (w *world) hook(id string, about *granaryv1.Webhook) *granaryv1.Webhook {
 	if about.Url == "" {
 		about.Url = hooks + id
 	}
-	r := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWebhook{CreateWebhook: &nodev1.CreateWebhook{
-		Request: &granaryv1.CreateWebhookRequest{Webhook: about}, Id: id, Salt: []byte("salt")}}})
+	r := w.tenantCall(
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWebhook{CreateWebhook: &nodev1.CreateWebhook{
+			Request: &granaryv1.CreateWebhookRequest{Webhook: about}, Id: id, Salt: []byte("salt")}}},
+	)
 	if r.GetWebhook() == nil {
 		w.t.Fatalf("no webhook: %v", r)
 	}
@@ -137,13 +144,23 @@ func (w *world) hook(id string, about *granaryv1.Webhook) *granaryv1.Webhook {
 
 func (w *world) getHook(id string) *granaryv1.Webhook {
 	w.t.Helper()
-	r := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetWebhook{GetWebhook: &granaryv1.GetWebhookRequest{Name: id}}})
+	r := w.tenantCall(
+		&nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_GetWebhook{GetWebhook: &granaryv1.GetWebhookRequest{Name: id}},
+		},
+	)
 	return r.GetWebhook().GetWebhook()
 }
 
 func (w *world) deliveries(id string) []*granaryv1.WebhookDelivery {
 	w.t.Helper()
-	r := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWebhookDeliveries{ListWebhookDeliveries: &granaryv1.ListWebhookDeliveriesRequest{Parent: id}}})
+	r := w.tenantCall(
+		&nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_ListWebhookDeliveries{
+				ListWebhookDeliveries: &granaryv1.ListWebhookDeliveriesRequest{Parent: id},
+			},
+		},
+	)
 	if r.GetWebhookDeliveries() == nil {
 		w.t.Fatalf("deliveries: %v", r)
 	}
@@ -153,7 +170,9 @@ func (w *world) deliveries(id string) []*granaryv1.WebhookDelivery {
 func (w *world) resend(id string, r *granaryv1.ResendWebhookDeliveriesRequest) *nodev1.TenantReply {
 	w.t.Helper()
 	r.Name = id
-	return w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ResendWebhookDeliveries{ResendWebhookDeliveries: r}})
+	return w.tenantCall(
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ResendWebhookDeliveries{ResendWebhookDeliveries: r}},
+	)
 }
 
 // settled lets everything happen that needs no more than a moment.
@@ -194,24 +213,47 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 		settled()
 		w.hook("all", nil)
 		w.hook("failed", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentFailed}})
-		w.hook("notes", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady, tenancy.EventKBDeleted}, KnowledgeBases: []string{"knowledgeBases/notes"}})
+		w.hook("notes", &granaryv1.Webhook{
+			EventTypes:     []string{tenancy.EventDocumentReady, tenancy.EventKBDeleted},
+			KnowledgeBases: []string{"knowledgeBases/notes"},
+		})
 		c := w.created("notes")
 		c.mustAdd("one", "beta one")
 		settled()
 		before.mustAdd("two", "gamma two")
 		settled()
-		if _, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{DeleteDocument: &granaryv1.DeleteDocumentRequest{Name: "knowledgeBases/notes/documents/one"}}}); err != nil {
+		if _, err := c.call(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{
+					DeleteDocument: &granaryv1.DeleteDocumentRequest{Name: "knowledgeBases/notes/documents/one"},
+				},
+			},
+		); err != nil {
 			t.Fatal(err)
 		}
 		settled()
-		if _, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}}); err != nil {
+		if _, err := c.call(
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}},
+			},
+		); err != nil {
 			t.Fatal(err)
 		}
 		settled()
-		w.wantHeard("everything", hooks+"all", "knowledge_base.created notes", "document.added one", "document.ready one", "document.added two", "document.ready two",
-			"document.deleted one", "knowledge_base.deleted notes")
+		w.wantHeard(
+			"everything",
+			hooks+"all",
+			"knowledge_base.created notes",
+			"document.added one",
+			"document.ready one",
+			"document.added two",
+			"document.ready two",
+			"document.deleted one",
+			"knowledge_base.deleted notes",
+		)
 		w.wantHeard("a type that did not happen", hooks+"failed")
-		w.wantHeard("some types of one knowledge base", hooks+"notes", "document.ready one", "knowledge_base.deleted notes")
+		w.wantHeard("some types of one knowledge base",
+			hooks+"notes", "document.ready one", "knowledge_base.deleted notes")
 		if left := w.postbox(); len(left) > 0 {
 			t.Errorf("still stored: %q", left)
 		}
@@ -225,7 +267,10 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 				t.Errorf("told of a document: %+v", h)
 			}
 		}
-		if d := w.deliveries("notes"); len(d) != 1 || d[0].GetEventType() != tenancy.EventKBDeleted || d[0].GetStatusCode() != 200 {
+		if d := w.deliveries(
+			"notes",
+		); len(d) != 1 || d[0].GetEventType() != tenancy.EventKBDeleted ||
+			d[0].GetStatusCode() != 200 {
 			t.Errorf("deliveries after the knowledge base is gone: %v", d)
 		}
 	})
@@ -258,7 +303,10 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 		if h := w.getHook("away"); h.GetFailingSince() == nil || h.GetDisabled() {
 			t.Errorf("%v", h)
 		}
-		if d := w.deliveries("away"); len(d) != 3 || d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_RETRYING || d[0].GetErrorReason() != "TIMEOUT" {
+		if d := w.deliveries(
+			"away",
+		); len(d) != 3 || d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_RETRYING ||
+			d[0].GetErrorReason() != "TIMEOUT" {
 			t.Errorf("deliveries: %v", d)
 		}
 		w.restart()
@@ -291,7 +339,8 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 			c.settle(id)
 		}
 		settled()
-		if got := w.receiver.heard(hooks + "a"); !slices.Contains(got, "document.ready one") || !slices.Contains(got, "document.ready two") {
+		if got := w.receiver.heard(hooks + "a"); !slices.Contains(got,
+			"document.ready one") || !slices.Contains(got, "document.ready two") {
 			t.Errorf("the others: %q", got)
 		}
 		w.crash() // the event is known to be late by the next one, too
@@ -312,7 +361,9 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 				bad = d
 			}
 		}
-		if bad.GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_FAILED || bad.GetStatusCode() != 500 || int(bad.GetAttempts()) != tries {
+		if bad.GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_FAILED ||
+			bad.GetStatusCode() != 500 ||
+			int(bad.GetAttempts()) != tries {
 			t.Errorf("given up after %d: %v", tries, bad)
 		}
 		if h := w.getHook("a"); h.GetDisabled() || h.GetFailingSince() != nil {
@@ -320,7 +371,12 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 		}
 		w.receiver.clear()
 		w.receiver.says(hooks+"a", nil)
-		if r := w.resend("a", &granaryv1.ResendWebhookDeliveriesRequest{What: &granaryv1.ResendWebhookDeliveriesRequest_Delivery{Delivery: bad.GetName()}}); r.GetDone() == nil {
+		if r := w.resend(
+			"a",
+			&granaryv1.ResendWebhookDeliveriesRequest{
+				What: &granaryv1.ResendWebhookDeliveriesRequest_Delivery{Delivery: bad.GetName()},
+			},
+		); r.GetDone() == nil {
 			t.Fatalf("resend: %v", r)
 		}
 		settled()
@@ -351,7 +407,10 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 			c.settle(id)
 		}
 		settled()
-		if h := w.getHook("gone"); h.GetDisabledReason() != tenancy.WebhookGone || len(w.receiver.heard(hooks+"gone")) != 1 {
+		if h := w.getHook(
+			"gone",
+		); h.GetDisabledReason() != tenancy.WebhookGone ||
+			len(w.receiver.heard(hooks+"gone")) != 1 {
 			t.Errorf("%v after %q", h, w.receiver.heard(hooks+"gone"))
 		}
 		time.Sleep(4 * 24 * time.Hour)
@@ -363,7 +422,12 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 		if h.GetDisabledReason() != tenancy.WebhookFailing || h.GetFailingSince() == nil {
 			t.Errorf("after six days: %v", h)
 		}
-		if h, d := w.getHook("sole"), w.deliveries("sole"); h.GetDisabled() || h.GetFailingSince() != nil || len(d) != 1 ||
+		if h, d := w.getHook(
+			"sole",
+		), w.deliveries(
+			"sole",
+		); h.GetDisabled() || h.GetFailingSince() != nil ||
+			len(d) != 1 ||
 			d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_FAILED {
 			t.Errorf("a single event that was refused: %v, %v", h, d)
 		}
@@ -371,20 +435,31 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 		c.mustAdd("three", "alpha three")
 		time.Sleep(2 * 24 * time.Hour)
 		w.wantHeard("a disabled one", hooks+"dead")
-		since := &granaryv1.ResendWebhookDeliveriesRequest{What: &granaryv1.ResendWebhookDeliveriesRequest_Since{Since: timestamppb.New(begun)}}
+		since := &granaryv1.ResendWebhookDeliveriesRequest{
+			What: &granaryv1.ResendWebhookDeliveriesRequest_Since{Since: timestamppb.New(begun)},
+		}
 		if r := w.resend("dead", since); r.GetError().GetReason() != apierror.ReasonWebhookDisabled {
 			t.Errorf("sent again to a disabled one: %v", r)
 		}
 		w.receiver.says(hooks+"dead", nil)
-		w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWebhook{UpdateWebhook: &granaryv1.UpdateWebhookRequest{
-			Webhook: &granaryv1.Webhook{Name: "webhooks/dead"}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"disabled"}}}}})
+		w.tenantCall(
+			&nodev1.TenantCall{
+				Operation: &nodev1.TenantCall_UpdateWebhook{UpdateWebhook: &granaryv1.UpdateWebhookRequest{
+					Webhook: &granaryv1.Webhook{
+						Name: "webhooks/dead",
+					},
+					UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"disabled"}},
+				}},
+			},
+		)
 		settled()
 		w.wantHeard("on again", hooks+"dead")
 		if r := w.resend("dead", since); r.GetDone() == nil {
 			t.Fatalf("resend: %v", r)
 		}
 		settled()
-		w.wantHeard("since it was dead", hooks+"dead", "document.ready one", "document.ready two", "document.ready three")
+		w.wantHeard("since it was dead",
+			hooks+"dead", "document.ready one", "document.ready two", "document.ready three")
 		if left := w.postbox(); len(left) > 0 {
 			t.Errorf("still stored: %q", left)
 		}
@@ -418,7 +493,10 @@ func TestNoEventIsLostWhenANodeDiesAtAnyStep_C1(t *testing.T) {
 	for step := 1; ; step += testsize.Of(3, 13) {
 		over := false
 		bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-			w.hook("a", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady, tenancy.EventDocumentDeleted}})
+			w.hook(
+				"a",
+				&granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady, tenancy.EventDocumentDeleted}},
+			)
 			c := w.created("notes")
 			settled()
 			w.faults.dieAt(step, step%2 == 0)

@@ -26,10 +26,17 @@ const (
 // A document is identified by its source: an edited file becomes a new version, and an unchanged file
 // changes nothing. Hidden files and file types without text are skipped in folders. A failed source does
 // not stop the others: Add returns the documents that were added, and an error for the rest.
-func (k *KB) Add(ctx context.Context, source string, edit ...func(*granaryv1.DocumentSpec)) ([]*granaryv1.Document, error) {
+func (k *KB) Add(
+	ctx context.Context,
+	source string,
+	edit ...func(*granaryv1.DocumentSpec),
+) ([]*granaryv1.Document, error) {
 	if strings.HasPrefix(source, "http://") || strings.HasPrefix(source, "https://") {
 		spec := k.spec(source, edit)
-		d, err := k.create(ctx, &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Url{Url: source}})
+		d, err := k.create(ctx, &granaryv1.CreateDocumentRequest{
+			Spec:   spec,
+			Source: &granaryv1.CreateDocumentRequest_Url{Url: source},
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +78,11 @@ func (k *KB) Add(ctx context.Context, source string, edit ...func(*granaryv1.Doc
 	return added, errors.Join(failed...)
 }
 
-func (k *KB) addFile(ctx context.Context, file sources.File, edit []func(*granaryv1.DocumentSpec)) (*granaryv1.Document, error) {
+func (k *KB) addFile(
+	ctx context.Context,
+	file sources.File,
+	edit []func(*granaryv1.DocumentSpec),
+) (*granaryv1.Document, error) {
 	content, err := os.Open(file.Path)
 	if err != nil {
 		return nil, err
@@ -85,7 +96,12 @@ func (k *KB) addFile(ctx context.Context, file sources.File, edit []func(*granar
 }
 
 // AddContent adds the content of a reader as a document with the given name.
-func (k *KB) AddContent(ctx context.Context, name string, content io.Reader, edit ...func(*granaryv1.DocumentSpec)) (*granaryv1.Document, error) {
+func (k *KB) AddContent(
+	ctx context.Context,
+	name string,
+	content io.Reader,
+	edit ...func(*granaryv1.DocumentSpec),
+) (*granaryv1.Document, error) {
 	spec := &granaryv1.DocumentSpec{KnowledgeBase: k.ID, DisplayName: name}
 	for _, change := range edit {
 		change(spec)
@@ -94,7 +110,11 @@ func (k *KB) AddContent(ctx context.Context, name string, content io.Reader, edi
 }
 
 func (k *KB) spec(name string, edit []func(*granaryv1.DocumentSpec)) *granaryv1.DocumentSpec {
-	spec := &granaryv1.DocumentSpec{KnowledgeBase: k.ID, DisplayName: sources.Normalize(name), DocumentId: sources.ID(name)}
+	spec := &granaryv1.DocumentSpec{
+		KnowledgeBase: k.ID,
+		DisplayName:   sources.Normalize(name),
+		DocumentId:    sources.ID(name),
+	}
 	for _, change := range edit {
 		change(spec)
 	}
@@ -112,16 +132,25 @@ func (k *KB) send(ctx context.Context, spec *granaryv1.DocumentSpec, content io.
 		case err != nil && !last:
 			return nil, err
 		case last && token == "":
-			return k.create(ctx, &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Data{Data: data[:n]}})
+			return k.create(ctx, &granaryv1.CreateDocumentRequest{
+				Spec:   spec,
+				Source: &granaryv1.CreateDocumentRequest_Data{Data: data[:n]},
+			})
 		case n > 0:
-			answer, err := Call(ctx, k.client.docs.AppendUpload, &granaryv1.AppendUploadRequest{UploadToken: token, Data: data[:n]})
+			answer, err := Call(ctx, k.client.docs.AppendUpload, &granaryv1.AppendUploadRequest{
+				UploadToken: token,
+				Data:        data[:n],
+			})
 			if err != nil {
 				return nil, err
 			}
 			token = answer.GetUploadToken()
 		}
 		if last {
-			return k.create(ctx, &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: token}})
+			return k.create(ctx, &granaryv1.CreateDocumentRequest{
+				Spec:   spec,
+				Source: &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: token},
+			})
 		}
 	}
 }

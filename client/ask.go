@@ -63,7 +63,11 @@ func (k *KB) Ask(ctx context.Context, question string, edit ...func(*granaryv1.A
 // AskStream is like [KB.Ask], but yields each statement as soon as it is written, and fills in the answer as it goes.
 // Iterating sends the question, and leaving the loop cancels the answer. Transient errors are retried until the first
 // message has arrived.
-func (k *KB) AskStream(ctx context.Context, question string, edit ...func(*granaryv1.AskRequest)) (*Answer, iter.Seq2[*Statement, error]) {
+func (k *KB) AskStream(
+	ctx context.Context,
+	question string,
+	edit ...func(*granaryv1.AskRequest),
+) (*Answer, iter.Seq2[*Statement, error]) {
 	request := &granaryv1.AskRequest{KnowledgeBase: k.ID, Question: question}
 	for _, change := range edit {
 		change(request)

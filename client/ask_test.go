@@ -22,7 +22,11 @@ type scriptedAnswers struct {
 	calls atomic.Int32
 }
 
-func (s *scriptedAnswers) Ask(ctx context.Context, r *granaryv1.AskRequest, stream granaryv1connect.AskServiceAskServerStream) error {
+func (s *scriptedAnswers) Ask(
+	ctx context.Context,
+	r *granaryv1.AskRequest,
+	stream granaryv1connect.AskServiceAskServerStream,
+) error {
 	unavailable := connect.NewError(connect.CodeUnavailable, "try again")
 	if s.calls.Add(1) == 1 {
 		return unavailable
@@ -32,11 +36,23 @@ func (s *scriptedAnswers) Ask(ctx context.Context, r *granaryv1.AskRequest, stre
 		text += turn.GetQuestion() + turn.GetAnswer()
 	}
 	if r.GetResearch() {
-		stream.Send(&granaryv1.AskResponse{Item: &granaryv1.AskResponse_Step{Step: &granaryv1.ResearchStep{Tool: "query"}}})
+		stream.Send(
+			&granaryv1.AskResponse{Item: &granaryv1.AskResponse_Step{Step: &granaryv1.ResearchStep{Tool: "query"}}},
+		)
 	}
 	err := errors.Join(
-		stream.Send(&granaryv1.AskResponse{Item: &granaryv1.AskResponse_Found{Found: &granaryv1.SearchResponse{Hits: []*granaryv1.Hit{{Text: "a"}, {Text: "b"}}}}}),
-		stream.Send(&granaryv1.AskResponse{Item: &granaryv1.AskResponse_Statement{Statement: &granaryv1.AnswerStatement{Text: text, Citations: []*granaryv1.Citation{{Hit: 2}}}}}))
+		stream.Send(
+			&granaryv1.AskResponse{
+				Item: &granaryv1.AskResponse_Found{
+					Found: &granaryv1.SearchResponse{Hits: []*granaryv1.Hit{{Text: "a"}, {Text: "b"}}},
+				},
+			},
+		),
+		stream.Send(&granaryv1.AskResponse{Item: &granaryv1.AskResponse_Statement{Statement: &granaryv1.AnswerStatement{
+			Text:      text,
+			Citations: []*granaryv1.Citation{{Hit: 2}},
+		}}}),
+	)
 	switch r.GetQuestion() {
 	case "fail":
 		return unavailable
@@ -46,7 +62,12 @@ func (s *scriptedAnswers) Ask(ctx context.Context, r *granaryv1.AskRequest, stre
 	case "omit the end":
 		return nil
 	}
-	return errors.Join(err, stream.Send(&granaryv1.AskResponse{Item: &granaryv1.AskResponse_End{End: &granaryv1.AnswerEnd{Model: "small"}}}))
+	return errors.Join(
+		err,
+		stream.Send(
+			&granaryv1.AskResponse{Item: &granaryv1.AskResponse_End{End: &granaryv1.AnswerEnd{Model: "small"}}},
+		),
+	)
 }
 
 func TestL3_AskRetriesOnlyBeforeTheAnswerBegins(t *testing.T) {
@@ -61,10 +82,16 @@ func TestL3_AskRetriesOnlyBeforeTheAnswerBegins(t *testing.T) {
 	}
 	kb := granary.KB("handbook")
 	first, err := kb.Ask(t.Context(), "When? ")
-	if err != nil || first.Text() != "First. " || first.Statements[0].Sources[0].GetText() != "b" || first.End.GetModel() != "small" {
+	if err != nil || first.Text() != "First. " || first.Statements[0].Sources[0].GetText() != "b" ||
+		first.End.GetModel() != "small" {
 		t.Fatalf("%+v, %v", first, err)
 	}
-	if a, err := kb.Ask(t.Context(), "Why?", client.Research); err != nil || len(a.Steps) != 1 || len(a.Statements[0].Sources) != 1 {
+	if a, err := kb.Ask(
+		t.Context(),
+		"Why?",
+		client.Research,
+	); err != nil || len(a.Steps) != 1 ||
+		len(a.Statements[0].Sources) != 1 {
 		t.Errorf("research: %+v, %v", a, err)
 	}
 	for _, question := range []string{"fail", "omit the end"} {

@@ -13,7 +13,11 @@ import (
 
 // Suggest completes what a user is typing from titles, names and headings. The edit functions can
 // set a filter and a limit.
-func (k *KB) Suggest(ctx context.Context, typed string, edit ...func(*granaryv1.SuggestRequest)) ([]*granaryv1.Suggestion, error) {
+func (k *KB) Suggest(
+	ctx context.Context,
+	typed string,
+	edit ...func(*granaryv1.SuggestRequest),
+) ([]*granaryv1.Suggestion, error) {
 	request := &granaryv1.SuggestRequest{KnowledgeBase: k.ID, Query: typed}
 	for _, change := range edit {
 		change(request)
@@ -24,7 +28,11 @@ func (k *KB) Suggest(ctx context.Context, typed string, edit ...func(*granaryv1.
 
 // Facets counts documents by fields such as "type" and "metadata.team". Without fields, it lists
 // the keys and values that exist. The edit functions can set a filter or a query.
-func (k *KB) Facets(ctx context.Context, fields []string, edit ...func(*granaryv1.ListFacetsRequest)) (*granaryv1.ListFacetsResponse, error) {
+func (k *KB) Facets(
+	ctx context.Context,
+	fields []string,
+	edit ...func(*granaryv1.ListFacetsRequest),
+) (*granaryv1.ListFacetsResponse, error) {
 	request := &granaryv1.ListFacetsRequest{KnowledgeBase: k.ID, Fields: fields}
 	for _, change := range edit {
 		change(request)
@@ -39,7 +47,12 @@ func (k *KB) Browse(ctx context.Context, filter, orderBy string) iter.Seq2[*gran
 }
 
 // AddChunks adds a document that you have parsed and chunked yourself. Reusing an id creates a new version.
-func (k *KB) AddChunks(ctx context.Context, id string, chunks *granaryv1.ChunkList, edit ...func(*granaryv1.DocumentSpec)) (*granaryv1.Document, error) {
+func (k *KB) AddChunks(
+	ctx context.Context,
+	id string,
+	chunks *granaryv1.ChunkList,
+	edit ...func(*granaryv1.DocumentSpec),
+) (*granaryv1.Document, error) {
 	data, err := protojson.Marshal(chunks)
 	if err != nil {
 		return nil, err

@@ -35,7 +35,9 @@ func (k *KB) RunConnector(ctx context.Context, id string, force bool) (*granaryv
 		if err != nil {
 			return nil, err
 		}
-		at := slices.IndexFunc(list.GetRuns(), func(r *granaryv1.ConnectorRun) bool { return r.GetNumber() == run.GetNumber() })
+		at := slices.IndexFunc(list.GetRuns(), func(r *granaryv1.ConnectorRun) bool {
+			return r.GetNumber() == run.GetNumber()
+		})
 		if at < 0 {
 			return nil, fmt.Errorf("client: run %d is no longer in the history of %s", run.GetNumber(), name)
 		}

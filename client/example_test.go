@@ -16,9 +16,15 @@ func ExampleKB_Search() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	answer, err := granary.KB("handbook").Search(context.Background(), "how do I rotate the signing key?", func(r *granaryv1.SearchRequest) {
-		r.Filter = `metadata.team = "search"`
-	})
+	answer, err := granary.KB(
+		"handbook",
+	).Search(
+		context.Background(),
+		"how do I rotate the signing key?",
+		func(r *granaryv1.SearchRequest) {
+			r.Filter = `metadata.team = "search"`
+		},
+	)
 	if err != nil {
 		log.Fatal(err)
 	}

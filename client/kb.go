@@ -19,7 +19,11 @@ type KB struct {
 
 // Search returns the passages that best match a query, best first. The edit functions can set a filter,
 // the search mode and other options.
-func (k *KB) Search(ctx context.Context, query string, edit ...func(*granaryv1.SearchRequest)) (*granaryv1.SearchResponse, error) {
+func (k *KB) Search(
+	ctx context.Context,
+	query string,
+	edit ...func(*granaryv1.SearchRequest),
+) (*granaryv1.SearchResponse, error) {
 	request := &granaryv1.SearchRequest{KnowledgeBase: k.ID, Query: query}
 	for _, change := range edit {
 		change(request)
@@ -60,7 +64,11 @@ func (k *KB) Document(ctx context.Context, id string) (*granaryv1.Document, erro
 
 // Markdown returns the extracted text of a document as Markdown, with headings, lists and tables.
 func (k *KB) Markdown(ctx context.Context, id string) (string, error) {
-	request := &granaryv1.GetDocumentTextRequest{Name: k.name(id), MaxBytes: 1 << 20, Format: granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN}
+	request := &granaryv1.GetDocumentTextRequest{
+		Name:     k.name(id),
+		MaxBytes: 1 << 20,
+		Format:   granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN,
+	}
 	var text strings.Builder
 	for {
 		part, err := Call(ctx, k.client.docs.GetDocumentText, request)
@@ -81,7 +89,11 @@ func (k *KB) Markdown(ctx context.Context, id string) (string, error) {
 
 // Members iterates over the documents that were extracted from a ZIP or tar archive.
 func (k *KB) Members(ctx context.Context, archive string) iter.Seq2[*granaryv1.Document, error] {
-	return k.list(ctx, &granaryv1.ListDocumentsRequest{Parent: k.ID, PageSize: listMost, OriginPrefix: "granary-archive://" + path.Base(archive) + "/"})
+	return k.list(ctx, &granaryv1.ListDocumentsRequest{
+		Parent:       k.ID,
+		PageSize:     listMost,
+		OriginPrefix: "granary-archive://" + path.Base(archive) + "/",
+	})
 }
 
 func (k *KB) name(id string) string {

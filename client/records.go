@@ -12,19 +12,34 @@ import (
 // Upsert creates or replaces small documents by id, in as few calls as possible, and skips the unchanged ones. batch
 // labels them, and may be empty. It returns a result for each record: check for RECORD_OUTCOME_FAILED. After an error,
 // it returns the results so far.
-func (k *KB) Upsert(ctx context.Context, batch string, records ...*granaryv1.Record) ([]*granaryv1.RecordResult, error) {
+func (k *KB) Upsert(
+	ctx context.Context,
+	batch string,
+	records ...*granaryv1.Record,
+) ([]*granaryv1.RecordResult, error) {
 	return inCalls(records, (*CallSize).Add, func(part []*granaryv1.Record) (results, error) {
-		return Call(ctx, k.client.docs.BatchUpsertDocuments, &granaryv1.BatchUpsertDocumentsRequest{Parent: k.ID, Batch: batch, Records: part})
+		return Call(ctx, k.client.docs.BatchUpsertDocuments, &granaryv1.BatchUpsertDocumentsRequest{
+			Parent:  k.ID,
+			Batch:   batch,
+			Records: part,
+		})
 	})
 }
 
 // UpdateMetadata sets and removes metadata of many documents. Its results are like those of [KB.Upsert].
-func (k *KB) UpdateMetadata(ctx context.Context, updates ...*granaryv1.MetadataUpdate) ([]*granaryv1.RecordResult, error) {
+func (k *KB) UpdateMetadata(
+	ctx context.Context,
+	updates ...*granaryv1.MetadataUpdate,
+) ([]*granaryv1.RecordResult, error) {
 	add := func(s *CallSize, u *granaryv1.MetadataUpdate) bool {
 		return s.add(u, u.GetSetMetadata(), len(u.GetRemoveMetadata()))
 	}
 	return inCalls(updates, add, func(part []*granaryv1.MetadataUpdate) (results, error) {
-		return Call(ctx, k.client.docs.BatchUpdateDocuments, &granaryv1.BatchUpdateDocumentsRequest{Parent: k.ID, Updates: part})
+		return Call(
+			ctx,
+			k.client.docs.BatchUpdateDocuments,
+			&granaryv1.BatchUpdateDocumentsRequest{Parent: k.ID, Updates: part},
+		)
 	})
 }
 
@@ -46,7 +61,11 @@ type results interface {
 	GetResults() []*granaryv1.RecordResult
 }
 
-func inCalls[T any](items []T, add func(*CallSize, T) bool, call func([]T) (results, error)) (all []*granaryv1.RecordResult, _ error) {
+func inCalls[T any](
+	items []T,
+	add func(*CallSize, T) bool,
+	call func([]T) (results, error),
+) (all []*granaryv1.RecordResult, _ error) {
 	var size CallSize
 	from := 0
 	for i, item := range items {

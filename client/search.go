@@ -12,7 +12,12 @@ import (
 // Search searches up to 16 knowledge bases as one. kbs maps their ids to weights, which multiply the scores:
 // use 1 to treat them alike. Settings that the request omits come from the first id in alphabetical order. A
 // knowledge base that fails is named in the response's KnowledgeBases.
-func (c *Client) Search(ctx context.Context, kbs map[string]float64, query string, edit ...func(*granaryv1.SearchRequest)) (*granaryv1.SearchResponse, error) {
+func (c *Client) Search(
+	ctx context.Context,
+	kbs map[string]float64,
+	query string,
+	edit ...func(*granaryv1.SearchRequest),
+) (*granaryv1.SearchResponse, error) {
 	request := &granaryv1.SearchRequest{Query: query, KnowledgeBases: targets(kbs)}
 	for _, change := range edit {
 		change(request)
@@ -41,7 +46,11 @@ func targets(kbs map[string]float64) (out []*granaryv1.SearchTarget) {
 
 // Hits iterates over the hits of a search, best first and up to 500, and requests pages as needed. It stops at
 // the first error.
-func (k *KB) Hits(ctx context.Context, query string, edit ...func(*granaryv1.SearchRequest)) iter.Seq2[*granaryv1.Hit, error] {
+func (k *KB) Hits(
+	ctx context.Context,
+	query string,
+	edit ...func(*granaryv1.SearchRequest),
+) iter.Seq2[*granaryv1.Hit, error] {
 	return func(yield func(*granaryv1.Hit, error) bool) {
 		request := &granaryv1.SearchRequest{KnowledgeBase: k.ID, Query: query, PageSize: 50}
 		for _, change := range edit {

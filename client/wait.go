@@ -50,7 +50,11 @@ func (k *KB) WaitFinal(ctx context.Context) error {
 			return err
 		}
 		if g := generations[at]; g.GetWaitReason() == "MODEL_MISSING" {
-			return &Error{Code: connect.CodeFailedPrecondition, Reason: g.GetWaitReason(), Message: "The server lacks the model " + g.GetModel() + "; pull it and restart the server."}
+			return &Error{
+				Code:    connect.CodeFailedPrecondition,
+				Reason:  g.GetWaitReason(),
+				Message: "The server lacks the model " + g.GetModel() + "; pull it and restart the server.",
+			}
 		}
 		if err := sleep(ctx, pause); err != nil {
 			return err
@@ -105,7 +109,8 @@ func (w *waiting) settle(name string, version int64, state granaryv1.DocumentSta
 		if why == nil {
 			why = &granaryv1.DocumentError{Message: "the document is " + state.String()}
 		}
-		w.failed = append(w.failed, fmt.Errorf("%s: %w", d.GetDisplayName(), &Error{Reason: why.GetReason(), Message: why.GetMessage()}))
+		w.failed = append(w.failed, fmt.Errorf("%s: %w",
+			d.GetDisplayName(), &Error{Reason: why.GetReason(), Message: why.GetMessage()}))
 	default:
 		return
 	}

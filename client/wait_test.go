@@ -20,12 +20,19 @@ type scriptedGenerations struct {
 	next chan *granaryv1.Generation
 }
 
-func (s scriptedGenerations) GetKnowledgeBase(context.Context, *granaryv1.GetKnowledgeBaseRequest) (*granaryv1.GetKnowledgeBaseResponse, error) {
-	return &granaryv1.GetKnowledgeBaseResponse{KnowledgeBase: &granaryv1.KnowledgeBase{Generations: []*granaryv1.Generation{<-s.next}}}, nil
+func (s scriptedGenerations) GetKnowledgeBase(
+	context.Context,
+	*granaryv1.GetKnowledgeBaseRequest,
+) (*granaryv1.GetKnowledgeBaseResponse, error) {
+	return &granaryv1.GetKnowledgeBaseResponse{
+		KnowledgeBase: &granaryv1.KnowledgeBase{Generations: []*granaryv1.Generation{<-s.next}},
+	}, nil
 }
 
 func TestL3_WaitFinalPollsUntilNoVectorsAreInterim(t *testing.T) {
-	script, api, mux := scriptedGenerations{next: make(chan *granaryv1.Generation, 3)}, connect.NewServer(), http.NewServeMux()
+	script, api, mux := scriptedGenerations{
+		next: make(chan *granaryv1.Generation, 3),
+	}, connect.NewServer(), http.NewServeMux()
 	for _, g := range []*granaryv1.Generation{{InterimCount: 2}, {}, {InterimCount: 1, WaitReason: "MODEL_MISSING"}} {
 		script.next <- g
 	}

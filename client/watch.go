@@ -39,7 +39,8 @@ func (k *KB) Watch(ctx context.Context, edit ...func(*granaryv1.WatchEventsReque
 				yield(Event{}, err)
 				return
 			}
-			if e := message.GetEvent(); e != nil && !yield(Event{Event: e, ResumeToken: message.GetResumeToken()}, nil) {
+			if e := message.GetEvent(); e != nil &&
+				!yield(Event{Event: e, ResumeToken: message.GetResumeToken()}, nil) {
 				return
 			}
 		}
@@ -47,7 +48,10 @@ func (k *KB) Watch(ctx context.Context, edit ...func(*granaryv1.WatchEventsReque
 }
 
 // messages reads the stream across lost connections, heartbeats included.
-func (k *KB) messages(ctx context.Context, request *granaryv1.WatchEventsRequest) iter.Seq2[*granaryv1.WatchEventsResponse, error] {
+func (k *KB) messages(
+	ctx context.Context,
+	request *granaryv1.WatchEventsRequest,
+) iter.Seq2[*granaryv1.WatchEventsResponse, error] {
 	return func(yield func(*granaryv1.WatchEventsResponse, error) bool) {
 		request.KnowledgeBase, request.Heartbeat = k.ID, durationpb.New(heartbeat)
 		met := false
@@ -79,7 +83,11 @@ func (k *KB) messages(ctx context.Context, request *granaryv1.WatchEventsRequest
 }
 
 // stream reads one connection. nil and errSilent mean that it ended without an error of the server.
-func (k *KB) stream(ctx context.Context, request *granaryv1.WatchEventsRequest, take func(*granaryv1.WatchEventsResponse) bool) error {
+func (k *KB) stream(
+	ctx context.Context,
+	request *granaryv1.WatchEventsRequest,
+	take func(*granaryv1.WatchEventsResponse) bool,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watchdog := time.AfterFunc(silence, func() { cancel(errSilent) })

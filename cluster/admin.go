@@ -19,19 +19,35 @@ import (
 // Drain makes a node hand off its partitions and leave the cluster. It returns once that has begun. Errors:
 // [ErrSingleNode], [ErrNoNode], [ErrNodeState], or a network error.
 func (n *Node) Drain(ctx context.Context, node string) error {
-	_, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Drain{Drain: &nodev1.DrainNode{}}})
+	_, err := n.adminOn(
+		ctx,
+		node,
+		&nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Drain{Drain: &nodev1.DrainNode{}}},
+	)
 	return err
 }
 
 // Describe returns the status of a node. Errors are those of [Node.Drain].
 func (n *Node) Describe(ctx context.Context, node string) (*nodev1.NodeDescription, error) {
-	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Describe{Describe: &nodev1.DescribeNode{}}})
+	r, err := n.adminOn(
+		ctx,
+		node,
+		&nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Describe{Describe: &nodev1.DescribeNode{}}},
+	)
 	return r.GetDescription(), err
 }
 
 // ActivationsOn lists the grains active on the named node, sorted by identity. Errors are those of [Node.Drain].
-func (n *Node) ActivationsOn(ctx context.Context, node string, query *nodev1.ListNodeActivations) (*nodev1.NodeActivations, error) {
-	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_ListActivations{ListActivations: query}})
+func (n *Node) ActivationsOn(
+	ctx context.Context,
+	node string,
+	query *nodev1.ListNodeActivations,
+) (*nodev1.NodeActivations, error) {
+	r, err := n.adminOn(
+		ctx,
+		node,
+		&nodev1.AdminRequest{Operation: &nodev1.AdminRequest_ListActivations{ListActivations: query}},
+	)
 	return r.GetActivations(), err
 }
 
@@ -97,7 +113,9 @@ func (h *server) Admin(ctx context.Context, r *nodev1.AdminRequest) (*nodev1.Adm
 func (n *Node) serveAdmin(ctx context.Context, r *nodev1.AdminRequest) (*nodev1.AdminResponse, error) {
 	switch op := r.GetOperation().(type) {
 	case *nodev1.AdminRequest_ListActivations:
-		return &nodev1.AdminResponse{Result: &nodev1.AdminResponse_Activations{Activations: n.listActivations(op.ListActivations)}}, nil
+		return &nodev1.AdminResponse{
+			Result: &nodev1.AdminResponse_Activations{Activations: n.listActivations(op.ListActivations)},
+		}, nil
 	case *nodev1.AdminRequest_Describe:
 		return &nodev1.AdminResponse{Result: &nodev1.AdminResponse_Description{Description: n.description()}}, nil
 	case *nodev1.AdminRequest_DropCache:
@@ -108,7 +126,9 @@ func (n *Node) serveAdmin(ctx context.Context, r *nodev1.AdminRequest) (*nodev1.
 		return &nodev1.AdminResponse{Result: &nodev1.AdminResponse_CacheDropped{CacheDropped: out}}, nil
 	case *nodev1.AdminRequest_Diagnose:
 		if n.cfg.Diagnose != nil {
-			return &nodev1.AdminResponse{Result: &nodev1.AdminResponse_Diagnosis{Diagnosis: n.cfg.Diagnose(ctx, op.Diagnose)}}, nil
+			return &nodev1.AdminResponse{
+				Result: &nodev1.AdminResponse_Diagnosis{Diagnosis: n.cfg.Diagnose(ctx, op.Diagnose)},
+			}, nil
 		}
 	case *nodev1.AdminRequest_Rebalance:
 		moves, err := n.rebalance(ctx, op.Rebalance.GetDryRun())
@@ -169,9 +189,17 @@ func (n *Node) listActivations(r *nodev1.ListNodeActivations) *nodev1.NodeActiva
 	slices.SortFunc(all, byKey)
 	out := &nodev1.NodeActivations{More: len(all) > limit}
 	for _, e := range all[:min(limit, len(all))] {
-		out.Activations = append(out.Activations, &nodev1.NodeActivation{Kind: e.Identity.Kind, Tenant: e.Identity.Tenant, Grain: e.Identity.ID,
-			Since: timestamppb.New(e.Since), IdleMillis: e.Idle.Milliseconds(), Queued: int32(e.Queued), Pending: int32(e.Pending),
-			Served: e.Served, Stopping: e.Stopping || e.Moving})
+		out.Activations = append(out.Activations, &nodev1.NodeActivation{
+			Kind:       e.Identity.Kind,
+			Tenant:     e.Identity.Tenant,
+			Grain:      e.Identity.ID,
+			Since:      timestamppb.New(e.Since),
+			IdleMillis: e.Idle.Milliseconds(),
+			Queued:     int32(e.Queued),
+			Pending:    int32(e.Pending),
+			Served:     e.Served,
+			Stopping:   e.Stopping || e.Moving,
+		})
 	}
 	return out
 }
@@ -179,8 +207,16 @@ func (n *Node) listActivations(r *nodev1.ListNodeActivations) *nodev1.NodeActiva
 func (n *Node) description() *nodev1.NodeDescription {
 	var mem runtime.MemStats
 	runtime.ReadMemStats(&mem)
-	out := &nodev1.NodeDescription{Node: n.Self().String(), Started: timestamppb.New(n.epoch), Activations: n.alive.Load(),
-		Goroutines: int64(runtime.NumGoroutine()), HeapBytes: int64(mem.HeapAlloc), Healthy: true, Phase: "inside", LeaseValid: true}
+	out := &nodev1.NodeDescription{
+		Node:        n.Self().String(),
+		Started:     timestamppb.New(n.epoch),
+		Activations: n.alive.Load(),
+		Goroutines:  int64(runtime.NumGoroutine()),
+		HeapBytes:   int64(mem.HeapAlloc),
+		Healthy:     true,
+		Phase:       "inside",
+		LeaseValid:  true,
+	}
 	s := n.membership
 	if s == nil {
 		return out

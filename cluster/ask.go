@@ -56,7 +56,8 @@ func (n *Node) Ask(ctx context.Context, id Identity, msg proto.Message) (proto.M
 		default:
 			return got.reply, got.err
 		}
-		if waits && !pause(ctx, moveBackoff(moves), deadline, s.replaced) || !waits && !pause(ctx, backoff(try-1), deadline, nil) {
+		if waits && !pause(ctx, moveBackoff(moves), deadline, s.replaced) ||
+			!waits && !pause(ctx, backoff(try-1), deadline, nil) {
 			return got.reply, got.err
 		}
 		if !deadline.IsZero() {
@@ -97,7 +98,13 @@ func isSafe(ctx context.Context) bool { return ctx.Value(safeKey{}) != nil }
 // attempt sends the call once and waits for the answer. A deadline and the time remaining are passed only if ctx has no
 // deadline.
 func (n *Node) attempt(
-	ctx context.Context, s *snapshot, id *Identity, hash uint64, msg proto.Message, deadline time.Time, left time.Duration,
+	ctx context.Context,
+	s *snapshot,
+	id *Identity,
+	hash uint64,
+	msg proto.Message,
+	deadline time.Time,
+	left time.Duration,
 ) answer {
 	if n.membership != nil && !s.local(hash, id.Tenant) {
 		return n.attemptRemote(ctx, s, id, hash, msg, deadline)

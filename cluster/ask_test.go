@@ -69,10 +69,14 @@ func TestAskRefusesWhatCannotBeAddressed(t *testing.T) {
 		id   cluster.Identity
 		want error
 	}{
-		"slash in id":  {context.Background(), kb("a/b"), protocol.ErrInvalidIdentity},
-		"no tenant":    {context.Background(), cluster.Identity{Kind: "kb", ID: "x"}, protocol.ErrInvalidIdentity},
-		"unknown kind": {context.Background(), cluster.Identity{Kind: "other", Tenant: "acme", ID: "x"}, cluster.ErrUnknownKind},
-		"ended":        {ended, kb("x"), context.Canceled},
+		"slash in id": {context.Background(), kb("a/b"), protocol.ErrInvalidIdentity},
+		"no tenant":   {context.Background(), cluster.Identity{Kind: "kb", ID: "x"}, protocol.ErrInvalidIdentity},
+		"unknown kind": {
+			context.Background(),
+			cluster.Identity{Kind: "other", Tenant: "acme", ID: "x"},
+			cluster.ErrUnknownKind,
+		},
+		"ended": {ended, kb("x"), context.Canceled},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -58,7 +58,8 @@ func (s *membership) shedLoad(now *snapshot) {
 		return
 	}
 	for _, m := range s.plan(now, load, maxMovesPerRound, s.cfg.CoolDown) {
-		s.log.Info("tenant relocated", slog.String("tenant", m.Tenant), slog.String("to", m.To), slog.String("why", m.Why))
+		s.log.Info("tenant relocated",
+			slog.String("tenant", m.Tenant), slog.String("to", m.To), slog.String("why", m.Why))
 		if err := s.executeMove(s.ctx, m); err != nil {
 			s.log.Warn("failed to relocate tenant", slog.String("tenant", m.Tenant), slog.Any("error", err))
 		}

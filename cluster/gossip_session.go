@@ -33,8 +33,17 @@ func (s *membership) startGossip(id protocol.NodeID) *gossipSession {
 		keys = c.Keys()
 	}
 	for try := 1; ; try++ {
-		g, err := gossip.Start(s.ctx, gossip.Config{ID: id.String(), Bind: c.Bind, Advertise: c.Advertise, Join: c.Join, Keys: keys, KeysNow: c.Keys, Cluster: c.Cluster,
-			Meta: s.meta(s.node.snapshot.Load().view.Version, false), Logger: s.log})
+		g, err := gossip.Start(s.ctx, gossip.Config{
+			ID:        id.String(),
+			Bind:      c.Bind,
+			Advertise: c.Advertise,
+			Join:      c.Join,
+			Keys:      keys,
+			KeysNow:   c.Keys,
+			Cluster:   c.Cluster,
+			Meta:      s.meta(s.node.snapshot.Load().view.Version, false),
+			Logger:    s.log,
+		})
 		if err == nil {
 			out.g = g
 			return out
@@ -100,8 +109,18 @@ func (s *membership) meta(view int64, draining bool) gossip.Meta {
 	if !s.cfg.Routes {
 		roles = append(roles, "host")
 	}
-	return gossip.Meta{Actors: s.addr, API: s.cfg.API, Roles: roles, Zone: s.cfg.Zone, Version: s.cfg.Version, Format: s.cfg.Format,
-		Draining: draining, Healthy: s.stats.healthy(), Load: s.load(), View: view}
+	return gossip.Meta{
+		Actors:   s.addr,
+		API:      s.cfg.API,
+		Roles:    roles,
+		Zone:     s.cfg.Zone,
+		Version:  s.cfg.Version,
+		Format:   s.cfg.Format,
+		Draining: draining,
+		Healthy:  s.stats.healthy(),
+		Load:     s.load(),
+		View:     view,
+	}
 }
 
 // postGossipHints tells the state machine which members may have failed, and whether any has a later view.

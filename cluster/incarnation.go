@@ -94,8 +94,13 @@ func (s *membership) startIncarnation() (*incarnation, error) {
 	if s.cfg.Boot != "" && s.evictions.Load() == 0 {
 		id.Boot = s.cfg.Boot
 	}
-	m, err := protocol.NewNode(protocol.NodeConfig{Self: id, Addr: s.addr, Zone: s.cfg.Zone, Fingerprint: s.fingerprint,
-		Timing: s.cfg.Timing}, s.cfg.Clock())
+	m, err := protocol.NewNode(protocol.NodeConfig{
+		Self:        id,
+		Addr:        s.addr,
+		Zone:        s.cfg.Zone,
+		Fingerprint: s.fingerprint,
+		Timing:      s.cfg.Timing,
+	}, s.cfg.Clock())
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
@@ -251,14 +256,16 @@ func (l *incarnation) viewChanged(v protocol.View) {
 	place, err := protocol.NewPlacement(v, l.s.tables)
 	if err != nil {
 		// No node can compute a placement for this view, so serve nothing under it.
-		l.s.log.Error("failed to compute placement for the cluster view", slog.Int64("view", v.Version), slog.Any("error", err))
+		l.s.log.Error("failed to compute placement for the cluster view",
+			slog.Int64("view", v.Version), slog.Any("error", err))
 		place = &protocol.Placement{}
 	}
 	l.tenures = l.tenures.Follow(v, place)
 	before := l.s.node.snapshot.Load().view
 	l.place(place)
 	l.s.disconnectDeparted(before, v)
-	l.s.log.Info("cluster view changed", slog.Int64("view", v.Version), slog.Int("round", v.Round), slog.String("members", describe(v)))
+	l.s.log.Info("cluster view changed",
+		slog.Int64("view", v.Version), slog.Int("round", v.Round), slog.String("members", describe(v)))
 	for _, w := range l.waits {
 		l.relocated(v, w)
 	}
@@ -271,8 +278,14 @@ func (l *incarnation) viewChanged(v protocol.View) {
 // place publishes a new snapshot, and hands off the grains that are now placed elsewhere. Publishing stops their
 // intake and their leased reads.
 func (l *incarnation) place(p *protocol.Placement) {
-	l.s.publish(&snapshot{view: l.m.View(), place: p, tenures: l.tenures, self: l.id, id: l.id.String(),
-		serving: l.m.Phase() == protocol.Inside})
+	l.s.publish(&snapshot{
+		view:    l.m.View(),
+		place:   p,
+		tenures: l.tenures,
+		self:    l.id,
+		id:      l.id.String(),
+		serving: l.m.Phase() == protocol.Inside,
+	})
 	l.s.node.handOff()
 	l.gossip.announce(l.m.View().Version, l.parting)
 }

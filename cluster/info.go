@@ -71,8 +71,13 @@ func (n *Node) Placement(id Identity) (PlacementInfo, error) {
 	hash := id.Hash()
 	s := n.snapshot.Load()
 	owner, _ := s.owner(hash, id.Tenant)
-	out := PlacementInfo{Owner: owner.Name, Node: owner, View: s.view.Version, Local: s.local(hash, id.Tenant),
-		Active: n.registry.find(&id, hash) != nil}
+	out := PlacementInfo{
+		Owner:  owner.Name,
+		Node:   owner,
+		View:   s.view.Version,
+		Local:  s.local(hash, id.Tenant),
+		Active: n.registry.find(&id, hash) != nil,
+	}
 	if s.singleNode {
 		out.Partition, out.TableOwner = n.cfg.table.Partition(hash), owner.Name
 		return out, nil

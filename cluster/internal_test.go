@@ -100,28 +100,41 @@ func TestACallWhoseContextIsOverIsNotHandedOver(t *testing.T) {
 // handOff gives every identity to another member, as a view change will.
 func handOff(t *testing.T, n *Node) {
 	t.Helper()
-	v := protocol.View{Version: 1, Members: []protocol.Member{{NodeID: protocol.NodeID{Name: "elsewhere", Boot: "b"}, State: protocol.Live}}}
+	v := protocol.View{
+		Version: 1,
+		Members: []protocol.Member{{NodeID: protocol.NodeID{Name: "elsewhere", Boot: "b"}, State: protocol.Live}},
+	}
 	place, err := protocol.NewPlacement(v, protocol.NewTables(protocol.DefaultTableConfig(), 2))
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.snapshot.Store(&snapshot{view: v, place: place, self: protocol.NodeID{Name: n.cfg.Name, Boot: "a"}, serving: true, replaced: make(chan struct{})})
+	n.snapshot.Store(&snapshot{
+		view:     v,
+		place:    place,
+		self:     protocol.NodeID{Name: n.cfg.Name, Boot: "a"},
+		serving:  true,
+		replaced: make(chan struct{}),
+	})
 }
 
 func TestWhatThisNodeDoesNotOwnIsNeitherStartedNorInherited_A3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		lives := 0
-		n, err := New(Config{Name: "node-1", Logger: slog.New(slog.DiscardHandler), Kinds: []Kind{{Name: "kb", New: func(_, _, _ string) actor.Actor {
-			lives++
-			return actor.ReceiveFunc(func(ctx actor.Context) {
-				if c, ok := ctx.Message().(*Call); ok {
-					<-gate
-					c.Reply(c.Request(), nil)
-					ctx.Stop(ctx.Self())
-				}
-			})
-		}}}})
+		n, err := New(Config{
+			Name:   "node-1",
+			Logger: slog.New(slog.DiscardHandler),
+			Kinds: []Kind{{Name: "kb", New: func(_, _, _ string) actor.Actor {
+				lives++
+				return actor.ReceiveFunc(func(ctx actor.Context) {
+					if c, ok := ctx.Message().(*Call); ok {
+						<-gate
+						c.Reply(c.Request(), nil)
+						ctx.Stop(ctx.Self())
+					}
+				})
+			}}},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

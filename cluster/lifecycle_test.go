@@ -182,7 +182,14 @@ func TestAGrainThatCannotStartFailsItsCallsAndTriesOncePerCall(t *testing.T) {
 				return newGrain(id)
 			})})
 			for range 3 {
-				if _, err := n.Ask(cluster.WithSafe(context.Background()), kb("a"), text("")); !errors.Is(err, cluster.ErrPanicked) {
+				if _, err := n.Ask(
+					cluster.WithSafe(context.Background()),
+					kb("a"),
+					text(""),
+				); !errors.Is(
+					err,
+					cluster.ErrPanicked,
+				) {
 					t.Errorf("Ask() error = %v, want ErrPanicked", err)
 				}
 			}
@@ -196,7 +203,13 @@ func TestAGrainThatCannotStartFailsItsCallsAndTriesOncePerCall(t *testing.T) {
 // stubborn is a grain whose child's failure is escalated.
 type stubborn struct{ grain }
 
-func (stubborn) HandleFailure(_ *actor.ActorSystem, s actor.Supervisor, _ *actor.PID, _ *actor.RestartStatistics, reason, message any) {
+func (stubborn) HandleFailure(
+	_ *actor.ActorSystem,
+	s actor.Supervisor,
+	_ *actor.PID,
+	_ *actor.RestartStatistics,
+	reason, message any,
+) {
 	s.EscalateFailure(reason, message)
 }
 

@@ -64,9 +64,19 @@ func newMembership(n *Node) (*membership, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	s := &membership{node: n, cfg: cfg, log: n.log, fingerprint: f, tables: protocol.NewTables(cfg.Table, cachedTables),
-		poke: make(chan struct{}, 1), drain: make(chan struct{}), left: make(chan struct{}),
-		started: make(chan error, 1), done: make(chan struct{}), stats: new(processStats)}
+	s := &membership{
+		node:        n,
+		cfg:         cfg,
+		log:         n.log,
+		fingerprint: f,
+		tables:      protocol.NewTables(cfg.Table, cachedTables),
+		poke:        make(chan struct{}, 1),
+		drain:       make(chan struct{}),
+		left:        make(chan struct{}),
+		started:     make(chan error, 1),
+		done:        make(chan struct{}),
+		stats:       new(processStats),
+	}
 	s.lease.Store(&protocol.Lease{})
 	return s, nil
 }
@@ -74,10 +84,22 @@ func newMembership(n *Node) (*membership, error) {
 // start opens the port for other nodes. It returns once this node is a member or, if it is routing-only, knows the
 // view.
 func (s *membership) start(ctx context.Context) error {
-	s.client = transport.NewClient(transport.Config{Self: s.node.cfg.Name, TLS: s.cfg.ClientTLS, Database: s.cfg.Database, Logger: s.log, DialTimeout: s.cfg.PeerTimeout, KeepAlive: s.cfg.PeerTimeout,
-		OnView: func(_ string, version int64) { s.observeVersion(version) }})
+	s.client = transport.NewClient(transport.Config{
+		Self:        s.node.cfg.Name,
+		TLS:         s.cfg.ClientTLS,
+		Database:    s.cfg.Database,
+		Logger:      s.log,
+		DialTimeout: s.cfg.PeerTimeout,
+		KeepAlive:   s.cfg.PeerTimeout,
+		OnView:      func(_ string, version int64) { s.observeVersion(version) },
+	})
 	var err error
-	s.server, err = transport.Listen(ctx, s.cfg.Listen, transport.ServerConfig{TLS: s.cfg.ServerTLS, Database: s.cfg.Database, Logger: s.log, Handler: (*server)(s)})
+	s.server, err = transport.Listen(ctx, s.cfg.Listen, transport.ServerConfig{
+		TLS:      s.cfg.ServerTLS,
+		Database: s.cfg.Database,
+		Logger:   s.log,
+		Handler:  (*server)(s),
+	})
 	if err != nil {
 		s.client.Close()
 		return fmt.Errorf("cluster: listen for other nodes: %w", err)
@@ -230,12 +252,14 @@ func (s *membership) refreshView(id protocol.NodeID, first bool) {
 		return
 	}
 	if v.Fingerprint != s.fingerprint {
-		s.ready(fmt.Errorf("cluster: %w: this node %q, cluster %q", protocol.ErrFingerprint, s.fingerprint, v.Fingerprint))
+		s.ready(fmt.Errorf("cluster: %w: this node %q, cluster %q",
+			protocol.ErrFingerprint, s.fingerprint, v.Fingerprint))
 		return
 	}
 	place, err := protocol.NewPlacement(v, s.tables)
 	if err != nil {
-		s.log.Error("failed to compute placement for the cluster view", slog.Int64("view", v.Version), slog.Any("error", err))
+		s.log.Error("failed to compute placement for the cluster view",
+			slog.Int64("view", v.Version), slog.Any("error", err))
 		return
 	}
 	s.publish(&snapshot{view: v, place: place, self: id, id: id.String()})

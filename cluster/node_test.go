@@ -39,7 +39,11 @@ func TestNewRefusesAWrongConfiguration(t *testing.T) {
 }
 
 func TestStopMayComeBeforeStartAndManyTimes(t *testing.T) {
-	cfg := cluster.Config{Name: "a", Logger: slog.New(slog.DiscardHandler), Kinds: kinds(func(string) actor.Actor { return polite(echo) })}
+	cfg := cluster.Config{
+		Name:   "a",
+		Logger: slog.New(slog.DiscardHandler),
+		Kinds:  kinds(func(string) actor.Actor { return polite(echo) }),
+	}
 	ctx := context.Background()
 	n, err := cluster.New(cfg)
 	if err != nil {
@@ -165,17 +169,22 @@ func TestStopAnswersEvenTheCallsOfAGrainThatHangs(t *testing.T) {
 	entered := make(chan struct{}, 1)
 	left := make(chan struct{})
 	log := slog.New(slog.DiscardHandler)
-	n, err := cluster.New(cluster.Config{Name: "a", Logger: log, DrainTimeout: 10 * time.Millisecond, Kinds: kinds(func(string) actor.Actor {
-		return grain(func(ctx actor.Context) {
-			switch ctx.Message().(type) {
-			case call:
-				entered <- struct{}{}
-				<-release
-			case *actor.Stopped:
-				close(left)
-			}
-		})
-	})})
+	n, err := cluster.New(cluster.Config{
+		Name:         "a",
+		Logger:       log,
+		DrainTimeout: 10 * time.Millisecond,
+		Kinds: kinds(func(string) actor.Actor {
+			return grain(func(ctx actor.Context) {
+				switch ctx.Message().(type) {
+				case call:
+					entered <- struct{}{}
+					<-release
+				case *actor.Stopped:
+					close(left)
+				}
+			})
+		}),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,7 +277,8 @@ func TestLogsHoldNoContentOfMessages(t *testing.T) {
 	}
 	system := <-systems
 	system.Root.Send(system.NewLocalPID("nobody"), text("the tenant's secret"))
-	if out := logs.String(); !strings.Contains(out, "DeadLetter") || strings.Contains(out, "secret") || strings.Contains(out, "INFO") {
+	if out := logs.String(); !strings.Contains(out, "DeadLetter") || strings.Contains(out, "secret") ||
+		strings.Contains(out, "INFO") {
 		t.Errorf("log of a dead letter: %s", out)
 	}
 }

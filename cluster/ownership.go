@@ -32,7 +32,12 @@ func (n *Node) Lease() (term uint64, ok bool) {
 	}
 	l := n.membership.lease.Load()
 	// Terms are numbered per incarnation, and must not repeat across incarnations.
-	return uint64(n.membership.evictions.Load())<<32 | l.Term, l.Valid(n.membership.cfg.Clock(), n.membership.cfg.Timing)
+	return uint64(
+			n.membership.evictions.Load(),
+		)<<32 | l.Term, l.Valid(
+			n.membership.cfg.Clock(),
+			n.membership.cfg.Timing,
+		)
 }
 
 // RefreshView tells the node that the store holds a view it does not know.

@@ -56,8 +56,13 @@ func (s *membership) plan(now *snapshot, shares map[string]float64, most int, st
 			continue // pinned by an operator
 		}
 		id := Identity{Kind: s.cfg.TenantKind, Tenant: tenant, ID: tenant}
-		in.Tenants = append(in.Tenants, protocol.Hosted{Tenant: tenant, Home: homes[tenant], Load: load,
-			Placed: time.Since(now.tenures.Of(id).CommittedAt), Locality: map[string]float64{in.Node: 1}})
+		in.Tenants = append(in.Tenants, protocol.Hosted{
+			Tenant:   tenant,
+			Home:     homes[tenant],
+			Load:     load,
+			Placed:   time.Since(now.tenures.Of(id).CommittedAt),
+			Locality: map[string]float64{in.Node: 1},
+		})
 		if guest && homes[tenant] == "" && in.Tenants[len(in.Tenants)-1].Placed >= stay {
 			idle = tenant
 		}
@@ -65,7 +70,13 @@ func (s *membership) plan(now *snapshot, shares map[string]float64, most int, st
 	moves := protocol.PlanMoves(in)
 	if len(moves) == 0 && idle != "" {
 		// The table places all its active grains here too, so the override has no effect.
-		moves = append(moves, protocol.Move{Tenant: idle, From: in.Node, To: in.Node, Back: true, Why: protocol.WhyHome})
+		moves = append(moves, protocol.Move{
+			Tenant: idle,
+			From:   in.Node,
+			To:     in.Node,
+			Back:   true,
+			Why:    protocol.WhyHome,
+		})
 	}
 	return moves
 }
@@ -171,8 +182,14 @@ func (n *Node) rebalance(ctx context.Context, dryRun bool) (*nodev1.NodeMoves, e
 				return out, err
 			}
 		}
-		out.Moves = append(out.Moves, &nodev1.NodeMove{Tenant: m.Tenant, From: m.From, To: m.To, Why: strings.ToLower(m.Why),
-			FromScore: nodeScore(m.FromScore), ToScore: nodeScore(m.ToScore)})
+		out.Moves = append(out.Moves, &nodev1.NodeMove{
+			Tenant:    m.Tenant,
+			From:      m.From,
+			To:        m.To,
+			Why:       strings.ToLower(m.Why),
+			FromScore: nodeScore(m.FromScore),
+			ToScore:   nodeScore(m.ToScore),
+		})
 	}
 	return out, nil
 }

@@ -88,7 +88,16 @@ func (r *registry) activate(kind *Kind, id *Identity, hash uint64, first *Call) 
 // insert puts a new activation in front of its chain; s.mu is held.
 func (r *registry) insert(s *shard, kind *Kind, id *Identity, hash uint64) *activation {
 	now := r.node.clock.Load()
-	a := &activation{node: r.node, kind: kind, id: *id, hash: hash, since: now, lastUsed: now, asked: now, chain: s.acts[hash]}
+	a := &activation{
+		node:     r.node,
+		kind:     kind,
+		id:       *id,
+		hash:     hash,
+		since:    now,
+		lastUsed: now,
+		asked:    now,
+		chain:    s.acts[hash],
+	}
 	s.acts[hash] = a
 	r.node.alive.Add(1)
 	return a
@@ -118,7 +127,8 @@ func (r *registry) retire(a *activation) (heir *activation, queued, parked []*Ca
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	queued, parked = a.close()
-	if !s.remove(a) || len(queued) == 0 || a.served == 0 || !r.node.running() || !r.node.snapshot.Load().local(a.hash, a.id.Tenant) {
+	if !s.remove(a) || len(queued) == 0 || a.served == 0 || !r.node.running() ||
+		!r.node.snapshot.Load().local(a.hash, a.id.Tenant) {
 		return nil, queued, parked
 	}
 	heir = r.insert(s, a.kind, &a.id, a.hash)
@@ -185,6 +195,7 @@ type stopGrain struct{ log *slog.Logger }
 func (g stopGrain) HandleFailure(_ *actor.ActorSystem, supervisor actor.Supervisor, grain *actor.PID,
 	_ *actor.RestartStatistics, reason, _ any,
 ) {
-	g.log.Error("grain stopped restarting a failed child", slog.String("grain", grain.GetId()), slog.Any("reason", reason))
+	g.log.Error("grain stopped restarting a failed child",
+		slog.String("grain", grain.GetId()), slog.Any("reason", reason))
 	supervisor.StopChildren(grain)
 }

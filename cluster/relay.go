@@ -104,12 +104,23 @@ func (s *membership) relay(ctx context.Context, c *nodev1.Call, hash uint64, rep
 		return
 	}
 	s.relayed.Add(1)
-	r, err := s.client.Call(ctx, now.addr(owner), &nodev1.Call{Kind: c.GetKind(), Tenant: c.GetTenant(), Grain: c.GetGrain(),
-		Request: c.GetRequest(), View: now.view.Version, Trace: c.GetTrace()})
+	r, err := s.client.Call(ctx, now.addr(owner), &nodev1.Call{
+		Kind:    c.GetKind(),
+		Tenant:  c.GetTenant(),
+		Grain:   c.GetGrain(),
+		Request: c.GetRequest(),
+		View:    now.view.Version,
+		Trace:   c.GetTrace(),
+	})
 	switch {
 	case err == nil:
-		reply(&nodev1.Reply{Outcome: r.GetOutcome(), Reply: r.GetReply(), Error: r.GetError(), NotApplied: r.GetNotApplied(),
-			RetryAfterMicros: r.GetRetryAfterMicros()})
+		reply(&nodev1.Reply{
+			Outcome:          r.GetOutcome(),
+			Reply:            r.GetReply(),
+			Error:            r.GetError(),
+			NotApplied:       r.GetNotApplied(),
+			RetryAfterMicros: r.GetRetryAfterMicros(),
+		})
 	case errors.Is(err, transport.ErrNotSent):
 		reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_MOVED})
 	case errors.Is(err, transport.ErrFull):

@@ -14,7 +14,14 @@ import (
 
 // attemptRemote sends the call to the node that owns the grain and waits for the
 // answer.
-func (n *Node) attemptRemote(ctx context.Context, s *snapshot, id *Identity, hash uint64, msg proto.Message, deadline time.Time) answer {
+func (n *Node) attemptRemote(
+	ctx context.Context,
+	s *snapshot,
+	id *Identity,
+	hash uint64,
+	msg proto.Message,
+	deadline time.Time,
+) answer {
 	if !n.running() {
 		return answer{err: n.notRunning(id)}
 	}
@@ -38,8 +45,15 @@ func (n *Node) attemptRemote(ctx context.Context, s *snapshot, id *Identity, has
 	}
 	addr, relay := n.membership.routeTo(s, owner)
 	ctx, span := startClientSpan(ctx, id, owner)
-	reply, err := n.membership.client.Call(ctx, addr, &nodev1.Call{Kind: id.Kind, Tenant: id.Tenant, Grain: id.ID,
-		Request: request, View: s.view.Version, Relay: relay, Trace: tracing.Parent(ctx)})
+	reply, err := n.membership.client.Call(ctx, addr, &nodev1.Call{
+		Kind:    id.Kind,
+		Tenant:  id.Tenant,
+		Grain:   id.ID,
+		Request: request,
+		View:    s.view.Version,
+		Relay:   relay,
+		Trace:   tracing.Parent(ctx),
+	})
 	span.End(failureOf(reply, err))
 	if !relay {
 		n.membership.dim.record(owner, err)
@@ -68,8 +82,11 @@ func (n *Node) classifyFailure(ctx context.Context, id *Identity, err error) ans
 // remoteAnswer converts another node's reply into the form of a local one.
 func (n *Node) remoteAnswer(kind *Kind, id *Identity, r *nodev1.Reply) answer {
 	fail := func(reason string, again retry) answer {
-		return answer{err: &Error{Reason: reason, Identity: *id,
-			RetryAfter: time.Duration(r.GetRetryAfterMicros()) * time.Microsecond}, retry: again}
+		return answer{err: &Error{
+			Reason:     reason,
+			Identity:   *id,
+			RetryAfter: time.Duration(r.GetRetryAfterMicros()) * time.Microsecond,
+		}, retry: again}
 	}
 	switch r.GetOutcome() {
 	case nodev1.Outcome_OUTCOME_REPLY:
@@ -101,7 +118,12 @@ func (n *Node) remoteAnswer(kind *Kind, id *Identity, r *nodev1.Reply) answer {
 }
 
 // ping returns a node's id and, if back is set, whether it can reach that address.
-func (s *membership) ping(ctx context.Context, addr, from string, view int64, back string) (*nodev1.PingResponse, error) {
+func (s *membership) ping(
+	ctx context.Context,
+	addr, from string,
+	view int64,
+	back string,
+) (*nodev1.PingResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timing.CallTimeout)
 	defer cancel()
 	r, err := s.client.Ping(ctx, addr, &nodev1.PingRequest{From: from, View: view, Back: back})

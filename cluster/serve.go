@@ -82,7 +82,8 @@ func (s *membership) grainAnswer(c *Call, id *Identity) *nodev1.Reply {
 	}
 	e := s.cfg.Errors.Encode(c.err)
 	if e == nil {
-		s.log.Error("grain replied with an unknown error type", slog.String("grain", id.String()), slog.Any("error", c.err))
+		s.log.Error("grain replied with an unknown error type",
+			slog.String("grain", id.String()), slog.Any("error", c.err))
 		return &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_PANICKED}
 	}
 	return &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_ERROR, Error: e, NotApplied: notApplied(c.err)}

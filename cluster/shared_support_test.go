@@ -28,8 +28,13 @@ func longLeases() protocol.Timing {
 
 // shortLeases are for a test that waits for an expiry. It must tolerate the eviction of any node.
 func shortLeases() protocol.Timing {
-	return protocol.Timing{TTL: 1500 * time.Millisecond, RenewEvery: 150 * time.Millisecond, CallTimeout: 700 * time.Millisecond,
-		PauseLimit: time.Second, DrainTimeout: 5 * time.Second}
+	return protocol.Timing{
+		TTL:          1500 * time.Millisecond,
+		RenewEvery:   150 * time.Millisecond,
+		CallTimeout:  700 * time.Millisecond,
+		PauseLimit:   time.Second,
+		DrainTimeout: 5 * time.Second,
+	}
 }
 
 // authority is a store as package protocol demands one, with a counter for each
@@ -45,7 +50,11 @@ type authority struct {
 }
 
 func newAuthority() *authority {
-	return &authority{timing: longLeases(), leases: map[protocol.NodeID]protocol.LeaseRow{}, owners: map[cluster.Identity]protocol.OwnerRow{}}
+	return &authority{
+		timing: longLeases(),
+		leases: map[protocol.NodeID]protocol.LeaseRow{},
+		owners: map[cluster.Identity]protocol.OwnerRow{},
+	}
 }
 
 func (a *authority) lease(id protocol.NodeID) (protocol.LeaseRow, bool) {
@@ -130,8 +139,11 @@ func (d *storeClient) acquire(id cluster.Identity, r cluster.Right) (protocol.Ow
 	d.acts++
 	row := d.owners[id]
 	last := d.leases[row.Node]
-	row, err = protocol.Acquire(d.view, node, row, last, protocol.AcquireRequest{Node: node, Activation: strconv.Itoa(d.acts),
-		Tenure: protocol.Tenure{Version: r.Since, CommittedAt: r.SinceTime, Through: r.View}}, time.Now(), d.timing.TTL)
+	row, err = protocol.Acquire(d.view, node, row, last, protocol.AcquireRequest{
+		Node:       node,
+		Activation: strconv.Itoa(d.acts),
+		Tenure:     protocol.Tenure{Version: r.Since, CommittedAt: r.SinceTime, Through: r.View},
+	}, time.Now(), d.timing.TTL)
 	if err == nil {
 		d.owners[id] = row
 	}
@@ -305,10 +317,25 @@ func join(t testing.TB, a *authority, name string, edit ...func(*cluster.Config)
 	m := &member{name: name, storeClient: &storeClient{authority: a}}
 	cfg := cluster.Config{Name: name, DrainTimeout: 3 * time.Second,
 		Logger: slog.New(slog.NewTextHandler(testWriter{t}, &slog.HandlerOptions{Level: slog.LevelInfo})),
-		Kinds: []cluster.Kind{{Name: "kb", Request: newText, Reply: newText, New: func(kind, tenant, id string) actor.Actor {
-			return &counterGrain{n: func() *cluster.Node { return m.Node }, d: m.storeClient, id: cluster.Identity{Kind: kind, Tenant: tenant, ID: id}}
-		}}},
-		Shared: &cluster.Shared{Store: m.storeClient, Errors: codec{}, Listen: "127.0.0.1:0", Timing: a.timing, Table: smallTable}}
+		Kinds: []cluster.Kind{{
+			Name:    "kb",
+			Request: newText,
+			Reply:   newText,
+			New: func(kind, tenant, id string) actor.Actor {
+				return &counterGrain{
+					n:  func() *cluster.Node { return m.Node },
+					d:  m.storeClient,
+					id: cluster.Identity{Kind: kind, Tenant: tenant, ID: id},
+				}
+			},
+		}},
+		Shared: &cluster.Shared{
+			Store:  m.storeClient,
+			Errors: codec{},
+			Listen: "127.0.0.1:0",
+			Timing: a.timing,
+			Table:  smallTable,
+		}}
 	for _, e := range edit {
 		e(&cfg)
 	}

@@ -162,7 +162,8 @@ func (l *load) end(t testing.TB, a *authority) {
 		total += acked
 		return true
 	})
-	t.Logf("%d acknowledged, %d reads, %d failed, longest call %v", total, l.reads.Load(), l.failed.Load(), time.Duration(l.worst.Load()))
+	t.Logf("%d acknowledged, %d reads, %d failed, longest call %v",
+		total, l.reads.Load(), l.failed.Load(), time.Duration(l.worst.Load()))
 	if l.stale.Load() > 0 {
 		t.Errorf("%d answers were not the newest", l.stale.Load())
 	}

@@ -21,7 +21,13 @@ type snapshot struct {
 
 // singleNodeSnapshot returns the snapshot of a node that is not part of a cluster.
 func singleNodeSnapshot(name string) *snapshot {
-	return &snapshot{singleNode: true, self: protocol.NodeID{Name: name}, id: name, serving: true, replaced: make(chan struct{})}
+	return &snapshot{
+		singleNode: true,
+		self:       protocol.NodeID{Name: name},
+		id:         name,
+		serving:    true,
+		replaced:   make(chan struct{}),
+	}
 }
 
 // owner returns the node that owns a grain, or false if the view has no member.

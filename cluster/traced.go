@@ -23,7 +23,12 @@ func startClientSpan(ctx context.Context, id *Identity, owner protocol.NodeID) (
 }
 
 // startServerSpan begins the span of a call that came from another node. It ends with the answer.
-func (n *Node) startServerSpan(ctx context.Context, c *nodev1.Call, id *Identity, reply func(*nodev1.Reply)) (context.Context, func(*nodev1.Reply)) {
+func (n *Node) startServerSpan(
+	ctx context.Context,
+	c *nodev1.Call,
+	id *Identity,
+	reply func(*nodev1.Reply),
+) (context.Context, func(*nodev1.Reply)) {
 	if c.GetTrace() == "" {
 		return ctx, reply
 	}

@@ -80,7 +80,9 @@ func TestBrokenLinksAndMentionsAreReported(t *testing.T) {
 var (
 	// skippedDirectory matches dependencies, build output, server data and fixtures.
 	skippedDirectory = regexp.MustCompile(`^(bin|build|data)$|(^|/)(\.[^/]+|node_modules|dist|testdata|e2e)$`)
-	sourceFile       = regexp.MustCompile(`(\.(go|proto|py|tsx?|sh|ya?ml|json|tpl|txt|toml|service)|Makefile|Dockerfile)$`)
+	sourceFile       = regexp.MustCompile(
+		`(\.(go|proto|py|tsx?|sh|ya?ml|json|tpl|txt|toml|service)|Makefile|Dockerfile)$`,
+	)
 	// testFile matches tests, whose fixtures have paths such as docs/a.md.
 	testFile = regexp.MustCompile(`(_test\.go|\.(test|spec)\.tsx?|/test_\w+\.py)$`)
 	mention  = regexp.MustCompile(`(?:^|[^\w/.-])(docs/[\w/-]+\.md(?:#[\w-]+)?)`)
@@ -234,7 +236,11 @@ func line(source []byte, link string) int {
 }
 
 func TestAnchorsAreThoseOfGitHub(t *testing.T) {
-	p := readPage([]byte("# The `map`, once\n\n## What *always* holds\n\n## A\n\n## A\n\n```\n# not a heading\n[x](y)\n```\n\n[a](b.md#c \"t\")\n"))
+	p := readPage(
+		[]byte(
+			"# The `map`, once\n\n## What *always* holds\n\n## A\n\n## A\n\n```\n# not a heading\n[x](y)\n```\n\n[a](b.md#c \"t\")\n",
+		),
+	)
 	for _, want := range []string{"the-map-once", "what-always-holds", "a", "a-1"} {
 		if !p.anchors[want] {
 			t.Errorf("no anchor %q in %v", want, p.anchors)

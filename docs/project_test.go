@@ -104,7 +104,11 @@ func TestLayersImportOnlyDownwards_A8_I4(t *testing.T) {
 			}
 			for _, spec := range file.Imports {
 				path, ours := strings.CutPrefix(spec.Path.Value, `"granary.dev/granary/`)
-				if ours && !slices.ContainsFunc(append(below, layer), func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
+				if ours &&
+					!slices.ContainsFunc(
+						append(below, layer),
+						func(prefix string) bool { return strings.HasPrefix(path, prefix) },
+					) {
 					t.Errorf("%s imports %s", name, spec.Path.Value)
 				}
 			}

@@ -42,7 +42,12 @@ type registry struct {
 }
 
 func newRegistry(w *world) *registry {
-	r := &registry{state: v1.TenantState_TENANT_STATE_ACTIVE, keys: map[string]*nodev1.KeyRecord{}, grants: map[string][]*nodev1.Grant{}, events: map[int64]time.Time{}}
+	r := &registry{
+		state:  v1.TenantState_TENANT_STATE_ACTIVE,
+		keys:   map[string]*nodev1.KeyRecord{},
+		grants: map[string][]*nodev1.Grant{},
+		events: map[int64]time.Time{},
+	}
 	w.grains.mu.Lock()
 	defer w.grains.mu.Unlock()
 	w.grains.access = r.answer
@@ -56,7 +61,12 @@ func (r *registry) answer(tenant string, q *nodev1.GetAccess) (proto.Message, er
 	if r.down {
 		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "down")
 	}
-	a := &nodev1.Access{State: r.state, UnknownTenant: r.unknown, Key: r.keys[tenant+"/"+q.GetKeyId()], Grants: r.grants[tenant+"/"+q.GetKeyId()+q.GetSubject()]}
+	a := &nodev1.Access{
+		State:         r.state,
+		UnknownTenant: r.unknown,
+		Key:           r.keys[tenant+"/"+q.GetKeyId()],
+		Grants:        r.grants[tenant+"/"+q.GetKeyId()+q.GetSubject()],
+	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: a}}, nil
 }
 
@@ -90,7 +100,11 @@ func (r *registry) script(_ context.Context, a asked) (proto.Message, error) {
 	}
 	var grants []tenant.Grant
 	for _, g := range a.kb().GetHeader().GetGrants() {
-		grants = append(grants, tenant.Grant{Role: tenant.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase()})
+		grants = append(grants, tenant.Grant{
+			Role:          tenant.Role(g.GetRole()),
+			Workspace:     g.GetWorkspace(),
+			KnowledgeBase: g.GetKnowledgeBase(),
+		})
 	}
 	if !tenant.AllowsKB(grants, tenant.RoleViewer, kb.DefaultWorkspace, a.id) {
 		return refuse(int32(apierror.CodeNotFound), apierror.ReasonKnowledgeBaseNotFound, "not here"), nil
@@ -101,7 +115,10 @@ func (r *registry) script(_ context.Context, a asked) (proto.Message, error) {
 	if events := a.kb().GetReadEvents(); events != nil {
 		r.set(func() { r.events[events.GetAfterRevision()+1] = time.Now() })
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Events{Events: &nodev1.ReadEventsResult{
-			Uid: "u", Revision: events.GetAfterRevision() + 1, Events: []*v1.Event{{Revision: events.GetAfterRevision() + 1}}}}}, nil
+			Uid:      "u",
+			Revision: events.GetAfterRevision() + 1,
+			Events:   []*v1.Event{{Revision: events.GetAfterRevision() + 1}},
+		}}}, nil
 	}
 	return knowledgeBaseReply(a.id, 1), nil
 }
@@ -214,7 +231,11 @@ func TestWithoutTheTenantEverybodyStaysOut_B1(t *testing.T) {
 	if res, body := w.post(w.token("viewer"), search, strict); res.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("a token that searches: %s %s", res.Status, body)
 	}
-	if res, body := w.post(r.key(t, "acme", &nodev1.Grant{Role: "viewer"}).Reveal(), search, stale); res.StatusCode != http.StatusServiceUnavailable {
+	if res, body := w.post(
+		r.key(t, "acme", &nodev1.Grant{Role: "viewer"}).Reveal(),
+		search,
+		stale,
+	); res.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("a key that searches and takes what is stale: %s %s", res.Status, body)
 	}
 	for _, method := range []string{search, "/granary.v1.SearchService/ExplainSearch"} {
@@ -222,7 +243,8 @@ func TestWithoutTheTenantEverybodyStaysOut_B1(t *testing.T) {
 		if res, body := w.post(w.token("viewer"), method, stale); res.StatusCode != http.StatusOK {
 			t.Errorf("a token that searches and takes what is stale: %s %s", res.Status, body)
 		}
-		if all := w.grains.all(); len(all) != before+1 || !all[before].kb().GetHeader().GetUnproven() || len(all[before].kb().GetHeader().GetGrants()) != 1 {
+		if all := w.grains.all(); len(all) != before+1 || !all[before].kb().GetHeader().GetUnproven() ||
+			len(all[before].kb().GetHeader().GetGrants()) != 1 {
 			t.Errorf("the knowledge base was asked %v", all[before:])
 		}
 	}
@@ -236,10 +258,22 @@ func TestWhoIsOfATenantThatIsNotActiveGetsNotIn_B1(t *testing.T) {
 		code    int
 		reason  string
 	}{
-		"active":             {state: v1.TenantState_TENANT_STATE_ACTIVE, code: 200},
-		"suspended":          {state: v1.TenantState_TENANT_STATE_SUSPENDED, code: 403, reason: apierror.ReasonTenantSuspended},
-		"deleted":            {state: v1.TenantState_TENANT_STATE_DELETED, code: 403, reason: apierror.ReasonTenantDeleted},
-		"being erased":       {state: v1.TenantState_TENANT_STATE_PURGING, code: 403, reason: apierror.ReasonTenantDeleted},
+		"active": {state: v1.TenantState_TENANT_STATE_ACTIVE, code: 200},
+		"suspended": {
+			state:  v1.TenantState_TENANT_STATE_SUSPENDED,
+			code:   403,
+			reason: apierror.ReasonTenantSuspended,
+		},
+		"deleted": {
+			state:  v1.TenantState_TENANT_STATE_DELETED,
+			code:   403,
+			reason: apierror.ReasonTenantDeleted,
+		},
+		"being erased": {
+			state:  v1.TenantState_TENANT_STATE_PURGING,
+			code:   403,
+			reason: apierror.ReasonTenantDeleted,
+		},
 		"unknown":            {unknown: true, code: 200},
 		"unknown, and so no": {unknown: true, refuse: true, code: 401, reason: apierror.ReasonUnauthenticated},
 	} {
@@ -266,19 +300,30 @@ func TestBoundRolesStayInsideTheTokensWorkspace_B1(t *testing.T) {
 	r := newRegistry(w)
 	w.grains.setScript(r.script)
 	r.set(func() {
-		r.grants["acme/ada"] = []*nodev1.Grant{{Role: "admin"}, {Role: "viewer", Workspace: "legal"}, {Role: "editor", Workspace: "default", KnowledgeBase: "a"}}
+		r.grants["acme/ada"] = []*nodev1.Grant{{Role: "admin"}, {Role: "viewer", Workspace: "legal"}, {
+			Role:          "editor",
+			Workspace:     "default",
+			KnowledgeBase: "a",
+		}}
 	})
 	for workspace, want := range map[string]string{
 		"":        `{"role":"viewer"},{"role":"admin"},{"role":"viewer","workspace":"legal"},{"role":"editor","workspace":"default","knowledgeBase":"a"}`,
 		"legal":   `{"role":"viewer","workspace":"legal"},{"role":"admin","workspace":"legal"},{"role":"viewer","workspace":"legal"}`,
 		"default": `{"role":"viewer","workspace":"default"},{"role":"admin","workspace":"default"},{"role":"editor","workspace":"default","knowledgeBase":"a"}`,
 	} {
-		token, err := w.auth.Issue(auth.Grant{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Workspace: workspace, Life: time.Hour})
+		token, err := w.auth.Issue(auth.Grant{
+			Tenant:    "acme",
+			Subject:   "ada",
+			Roles:     []string{"viewer"},
+			Workspace: workspace,
+			Life:      time.Hour,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		res, body := w.post(token.Reveal(), "/granary.v1.AccessService/WhoAmI", "{}")
-		if got := strings.ReplaceAll(body, ", ", ","); res.StatusCode != http.StatusOK || !strings.Contains(strings.ReplaceAll(got, " ", ""), "["+want+"]") {
+		if got := strings.ReplaceAll(body, ", ",
+			","); res.StatusCode != http.StatusOK || !strings.Contains(strings.ReplaceAll(got, " ", ""), "["+want+"]") {
 			t.Errorf("workspace %q: %s %s, want %s", workspace, res.Status, body, want)
 		}
 	}
@@ -292,10 +337,24 @@ func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 		change func(r *registry, id string)
 		reason string
 	}{
-		"the role is taken":       {change: func(r *registry, _ string) { delete(r.grants, "acme/ada") }, reason: apierror.ReasonKnowledgeBaseNotFound},
-		"the tenant is suspended": {change: func(r *registry, _ string) { r.state = v1.TenantState_TENANT_STATE_SUSPENDED }, reason: apierror.ReasonTenantSuspended},
-		"the key is revoked":      {key: true, change: func(r *registry, id string) { delete(r.keys, "acme/"+id) }, reason: apierror.ReasonUnauthenticated},
-		"the key has less":        {key: true, change: func(r *registry, id string) { r.grants["acme/"+id] = nil }, reason: apierror.ReasonKnowledgeBaseNotFound},
+		"the role is taken": {
+			change: func(r *registry, _ string) { delete(r.grants, "acme/ada") },
+			reason: apierror.ReasonKnowledgeBaseNotFound,
+		},
+		"the tenant is suspended": {
+			change: func(r *registry, _ string) { r.state = v1.TenantState_TENANT_STATE_SUSPENDED },
+			reason: apierror.ReasonTenantSuspended,
+		},
+		"the key is revoked": {
+			key:    true,
+			change: func(r *registry, id string) { delete(r.keys, "acme/"+id) },
+			reason: apierror.ReasonUnauthenticated,
+		},
+		"the key has less": {
+			key:    true,
+			change: func(r *registry, id string) { r.grants["acme/"+id] = nil },
+			reason: apierror.ReasonKnowledgeBaseNotFound,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -311,7 +370,12 @@ func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			stream, err := granaryv1connect.NewEventServiceClient(w.client(token)).WatchEvents(ctx, &v1.WatchEventsRequest{KnowledgeBase: "handbook", FromStart: true})
+			stream, err := granaryv1connect.NewEventServiceClient(
+				w.client(token),
+			).WatchEvents(
+				ctx,
+				&v1.WatchEventsRequest{KnowledgeBase: "handbook", FromStart: true},
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

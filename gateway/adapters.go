@@ -25,8 +25,14 @@ func (g *Gateway) adapters() []inprocess.Adapter {
 		openai.Adapter(),
 		chat.Adapter(g.cfg.PublicURL),
 		responses.Adapter(),
-		mcp.Adapter(mcp.Config{Version: g.cfg.Version, PublicURL: g.cfg.PublicURL, OriginAllowed: g.originAllowed,
-			Issuers: g.cfg.Issuers, Scopes: g.cfg.Scopes, Logger: g.log}),
+		mcp.Adapter(mcp.Config{
+			Version:       g.cfg.Version,
+			PublicURL:     g.cfg.PublicURL,
+			OriginAllowed: g.originAllowed,
+			Issuers:       g.cfg.Issuers,
+			Scopes:        g.cfg.Scopes,
+			Logger:        g.log,
+		}),
 	}
 	for i, adapter := range adapters {
 		adapters[i] = g.withCitationTokens(adapter)
@@ -49,8 +55,13 @@ func (g *Gateway) withCitationTokens(adapter inprocess.Adapter) inprocess.Adapte
 		routes := adapter.Routes(api)
 		for pattern, next := range routes {
 			routes[pattern] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if token, _ := caller.BearerToken(r.Header.Get("Authorization")); strings.HasPrefix(token, scopedtoken.Prefix) || caller.IsPublicKey(token) {
-					r = r.WithContext(inprocess.WithCitationTokens(r.Context(), func(document string) string { return g.auth.CitationToken(token, document) }))
+				if token, _ := caller.BearerToken(
+					r.Header.Get("Authorization"),
+				); strings.HasPrefix(token, scopedtoken.Prefix) ||
+					caller.IsPublicKey(token) {
+					r = r.WithContext(inprocess.WithCitationTokens(r.Context(), func(document string) string {
+						return g.auth.CitationToken(token, document)
+					}))
 				}
 				next.ServeHTTP(w, r)
 			})

@@ -40,13 +40,24 @@ func BenchmarkAudited(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	token, err := authority.Issue(auth.Grant{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Life: time.Hour})
+	token, err := authority.Issue(auth.Grant{
+		Tenant:  "acme",
+		Subject: "ada",
+		Roles:   []string{"viewer"},
+		Life:    time.Hour,
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
 	g := quickGrains{}
 	open := func(a gateway.Auditor) http.Handler {
-		door, err := gateway.New(gateway.Config{Grains: g, Blobs: newBlobs(), Verifier: authority, UploadKey: caller.Secret(strings.Repeat("k", 32)), Audit: a})
+		door, err := gateway.New(gateway.Config{
+			Grains:    g,
+			Blobs:     newBlobs(),
+			Verifier:  authority,
+			UploadKey: caller.Secret(strings.Repeat("k", 32)),
+			Audit:     a,
+		})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -20,8 +20,21 @@ type resourceFields struct {
 
 // resourceFieldNames are the fields that hold resource names, most specific first. They exclude display names, bodies,
 // queries, tokens and keys.
-var resourceFieldNames = []protoreflect.Name{"name", "document", "parent", "knowledge_base", "knowledge_base_id", "workspace", "workspace_id",
-	"api_key", "key_id", "subject", "node", "tenant", "tenant_id"}
+var resourceFieldNames = []protoreflect.Name{
+	"name",
+	"document",
+	"parent",
+	"knowledge_base",
+	"knowledge_base_id",
+	"workspace",
+	"workspace_id",
+	"api_key",
+	"key_id",
+	"subject",
+	"node",
+	"tenant",
+	"tenant_id",
+}
 
 // resourceFieldsOf finds the fields once, at start.
 func resourceFieldsOf(servers ...*connect.Server) map[string]resourceFields {
@@ -57,8 +70,13 @@ func newResourceFields(m protoreflect.MessageDescriptor) resourceFields {
 	}
 	visit(m, nil)
 	slices.SortStableFunc(s.paths, func(a, b []protoreflect.FieldDescriptor) int {
-		return cmp.Or(cmp.Compare(len(a), len(b)),
-			cmp.Compare(slices.Index(resourceFieldNames, a[len(a)-1].Name()), slices.Index(resourceFieldNames, b[len(b)-1].Name())))
+		return cmp.Or(
+			cmp.Compare(len(a), len(b)),
+			cmp.Compare(
+				slices.Index(resourceFieldNames, a[len(a)-1].Name()),
+				slices.Index(resourceFieldNames, b[len(b)-1].Name()),
+			),
+		)
 	})
 	return s
 }
@@ -78,10 +96,12 @@ func (s resourceFields) of(msg any) (tenant, resource string) {
 			continue
 		}
 		field := path[len(path)-1]
-		if !strings.Contains(text, "/") && (strings.HasPrefix(string(field.Name()), "knowledge_base") || aboutKnowledgeBase(field)) {
+		if !strings.Contains(text, "/") &&
+			(strings.HasPrefix(string(field.Name()), "knowledge_base") || aboutKnowledgeBase(field)) {
 			text = rpc.KnowledgeBasesPrefix + text
 		}
-		if !strings.Contains(text, "/") && field.Name() == "name" && strings.Contains(string(field.Parent().Name()), "Tenant") {
+		if !strings.Contains(text, "/") && field.Name() == "name" &&
+			strings.Contains(string(field.Parent().Name()), "Tenant") {
 			text = rpc.TenantsPrefix + text
 		}
 		if id := holder.Descriptor().Fields().ByName("document_id"); id != nil && holder.Get(id).String() != "" {

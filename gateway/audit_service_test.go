@@ -55,7 +55,9 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 		w := startInMemory(t, withAudit(a), func(c *gateway.Config) { c.Trail = trails })
 		w.grains.answer(knowledgeBaseReply("handbook", 1))
 		w.grains.access = func(string, *nodev1.GetAccess) (proto.Message, error) {
-			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: &nodev1.Access{State: state, Since: timestamppb.New(since)}}}, nil
+			return &nodev1.TenantReply{
+				Result: &nodev1.TenantReply_Access{Access: &nodev1.Access{State: state, Since: timestamppb.New(since)}},
+			}, nil
 		}
 		set := func(change func()) { // the tenant may be asked beside a call that is answered already
 			w.grains.mu.Lock()
@@ -67,7 +69,15 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 		if r := a.one(t); r.Tenant != scope || r.Principal != "ada" {
 			t.Errorf("a call: %+v", r)
 		}
-		_, _ = w.do(http.MethodPost, tenantAdminService+"DescribeTenant", `{"name":"acme"}`, "Content-Type", "application/json", "Authorization", "Bearer "+w.operatorToken())
+		_, _ = w.do(
+			http.MethodPost,
+			tenantAdminService+"DescribeTenant",
+			`{"name":"acme"}`,
+			"Content-Type",
+			"application/json",
+			"Authorization",
+			"Bearer "+w.operatorToken(),
+		)
 		if r := a.one(t); r.Tenant != scope || r.Credential != "operator" {
 			t.Errorf("an operator's call about it: %+v", r)
 		}
@@ -78,7 +88,15 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 			return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "no")
 		})
 		time.Sleep(time.Second) // what is known of it is that old at most
-		_, _ = w.do(http.MethodPost, tenantAdminService+"DescribeTenant", `{"name":"acme"}`, "Content-Type", "application/json", "Authorization", "Bearer "+w.operatorToken())
+		_, _ = w.do(
+			http.MethodPost,
+			tenantAdminService+"DescribeTenant",
+			`{"name":"acme"}`,
+			"Content-Type",
+			"application/json",
+			"Authorization",
+			"Bearer "+w.operatorToken(),
+		)
 		if r := a.one(t); r.Tenant != scope || !since.Equal(ended) {
 			t.Errorf("a call that ended it: %+v", r)
 		}
@@ -89,7 +107,15 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 		_, _ = w.post(w.token(caller.RoleAdmin), service+"ListAuditEvents", `{}`)
 		_, _ = w.post(w.token(caller.RoleAdmin), service+"GetCheckpoint", `{}`)
 		for _, m := range []string{"ExportAudit", "VerifyAudit"} {
-			_, _ = w.do(http.MethodPost, service+m, enveloped("{}"), "Content-Type", "application/connect+json", "Authorization", "Bearer "+w.token(caller.RoleAdmin))
+			_, _ = w.do(
+				http.MethodPost,
+				service+m,
+				enveloped("{}"),
+				"Content-Type",
+				"application/connect+json",
+				"Authorization",
+				"Bearer "+w.token(caller.RoleAdmin),
+			)
 		}
 		if len(trails.list) != 4 || strings.Join(trails.list, " ") != strings.Repeat(scope+" ", 3)+scope {
 			t.Errorf("its admin is answered from %v", trails.list)
@@ -113,7 +139,15 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 		if code, _, _ := failure(t, out); code != "unavailable" || len(trails.list) != 0 {
 			t.Errorf("%s, asked for %v", out, trails.list)
 		}
-		_, _ = v.do(http.MethodPost, tenantAdminService+"DescribeTenant", `{"name":"acme"}`, "Content-Type", "application/json", "Authorization", "Bearer "+v.operatorToken())
+		_, _ = v.do(
+			http.MethodPost,
+			tenantAdminService+"DescribeTenant",
+			`{"name":"acme"}`,
+			"Content-Type",
+			"application/json",
+			"Authorization",
+			"Bearer "+v.operatorToken(),
+		)
 		if list := a.take(); len(list) != 2 || list[1].Tenant != "acme" || list[1].Credential != "operator" {
 			t.Errorf("when it cannot be told whose the name is: %+v", list)
 		}

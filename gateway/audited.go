@@ -87,7 +87,9 @@ func (s *auditedStream) Receive(msg any) error {
 
 // Send implements connect.ServerStream.
 func (s *auditedStream) Send(msg any) error {
-	if single := s.spec.StreamType == connect.StreamTypeUnary || s.spec.StreamType == connect.StreamTypeClient; single && !s.recorded {
+	if single := s.spec.StreamType == connect.StreamTypeUnary ||
+		s.spec.StreamType == connect.StreamTypeClient; single &&
+		!s.recorded {
 		if err := s.record(s.last(), nil); err != nil {
 			return s.refuse(err, s.changes())
 		}
@@ -121,9 +123,20 @@ func (s *auditedStream) changes() bool {
 
 func (s *auditedStream) record(phase string, err error) error {
 	c := caller.FromContext(s.ctx)
-	a := storeapi.Access{Time: s.start, Phase: phase, Tenant: storeapi.AuditScope(c.Principal.Tenant, c.Principal.TenantSince), Principal: c.Principal.Subject,
-		Method: "unknown", Resource: s.resource, Remote: c.Remote, RequestID: c.RequestID, Code: "ok", Reason: c.Bypass,
-		Duration: time.Since(s.start), Count: 1}
+	a := storeapi.Access{
+		Time:      s.start,
+		Phase:     phase,
+		Tenant:    storeapi.AuditScope(c.Principal.Tenant, c.Principal.TenantSince),
+		Principal: c.Principal.Subject,
+		Method:    "unknown",
+		Resource:  s.resource,
+		Remote:    c.Remote,
+		RequestID: c.RequestID,
+		Code:      "ok",
+		Reason:    c.Bypass,
+		Duration:  time.Since(s.start),
+		Count:     1,
+	}
 	switch {
 	case c.Operator.Subject != "":
 		a.Tenant, a.Principal, a.Credential = s.tenant, c.Operator.Subject, caller.CredentialOperator
@@ -160,13 +173,17 @@ func (s *auditedStream) refuse(err error, doubt bool) error {
 	s.refused = true
 	s.g.log.DebugContext(s.ctx, "request rejected: cannot write the audit log", slog.String("method", s.spec.Procedure),
 		slog.String("request_id", caller.FromContext(s.ctx).RequestID), slog.Any("error", err))
-	e := apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable, "The request was rejected because the audit log is unavailable. Retry later.")
+	e := apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable,
+		"The request was rejected because the audit log is unavailable. Retry later.")
 	if errors.Is(err, storeapi.ErrFull) {
 		e.Message = "The request was rejected because the server has no disk space for the audit log. Deletes still work and free up space."
 	}
 	if doubt {
-		e = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable,
-			"The request may have been applied, but its audit record could not be written. Retry with the same idempotency key.").
+		e = apierror.Errorf(
+			apierror.CodeUnavailable,
+			apierror.ReasonAuditUnavailable,
+			"The request may have been applied, but its audit record could not be written. Retry with the same idempotency key.",
+		).
 			With("outcome", "unknown")
 	}
 	e = e.After(time.Second)

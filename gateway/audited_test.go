@@ -120,7 +120,9 @@ func TestI1_EveryMethodIsRecordedWhateverComesOfIt(t *testing.T) {
 				continue
 			}
 			last := list[len(list)-1]
-			if last.Method != name || last.Remote != "127.0.0.1" || last.RequestID == "" || last.Code == "" || last.Count != 1 || last.Phase == storeapi.PhaseOpen {
+			if last.Method != name || last.Remote != "127.0.0.1" || last.RequestID == "" || last.Code == "" ||
+				last.Count != 1 ||
+				last.Phase == storeapi.PhaseOpen {
 				t.Errorf("%s: the record is %+v", name, last)
 			}
 			if last.Code != "ok" && !strings.Contains(out, `"`+last.Code+`"`) {
@@ -144,14 +146,24 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 	before := time.Now()
 	_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"handbook"}`, "X-Request-Id", "r-1")
 	r := a.one(t)
-	if r.Tenant != "acme" || r.Principal != "ada" || r.Credential != "token" || r.Method != "granary.v1.KnowledgeBaseService/GetKnowledgeBase" ||
-		r.Resource != "knowledgeBases/handbook" || r.RequestID != "r-1" || r.Code != "ok" || r.Reason != "" || r.Time.Before(before) || r.Duration <= 0 {
+	if r.Tenant != "acme" || r.Principal != "ada" || r.Credential != "token" ||
+		r.Method != "granary.v1.KnowledgeBaseService/GetKnowledgeBase" ||
+		r.Resource != "knowledgeBases/handbook" ||
+		r.RequestID != "r-1" ||
+		r.Code != "ok" ||
+		r.Reason != "" ||
+		r.Time.Before(before) ||
+		r.Duration <= 0 {
 		t.Errorf("a call that succeeds: %+v", r)
 	}
 	if h := w.grains.last(t).kb().GetHeader(); h.GetRemote() != "127.0.0.1" {
 		t.Errorf("the grain is told the client is at %q", h.GetRemote())
 	}
-	_, _ = w.post(w.token(caller.RoleViewer), "/granary.v1.DocumentService/DeleteDocument", `{"name":"knowledgeBases/handbook/documents/d1"}`)
+	_, _ = w.post(
+		w.token(caller.RoleViewer),
+		"/granary.v1.DocumentService/DeleteDocument",
+		`{"name":"knowledgeBases/handbook/documents/d1"}`,
+	)
 	if r := a.one(t); r.Code != "permission_denied" || r.Reason != apierror.ReasonPermission || r.Principal != "ada" {
 		t.Errorf("a refusal: %+v", r)
 	}
@@ -176,7 +188,15 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 	}
 	path := getKB + "?connect=v1&encoding=json&message=%7B%22name%22%3A%22handbook%22%7D"
 	res, _ := w.do(http.MethodGet, path, "", "Authorization", "Bearer "+w.token(caller.RoleViewer))
-	_, _ = w.do(http.MethodGet, path, "", "Authorization", "Bearer "+w.token(caller.RoleViewer), "If-None-Match", res.Header.Get("ETag"))
+	_, _ = w.do(
+		http.MethodGet,
+		path,
+		"",
+		"Authorization",
+		"Bearer "+w.token(caller.RoleViewer),
+		"If-None-Match",
+		res.Header.Get("ETag"),
+	)
 	if list := a.take(); len(list) != 2 || list[0].Code != "ok" || list[1].Code != "not_modified" {
 		t.Errorf("a read and its repetition: %+v", list)
 	}
@@ -208,16 +228,34 @@ func TestI1_StreamsAreRecordedWhenTheyOpenAndWhenTheyEnd(t *testing.T) {
 	w := start(t, withAudit(a))
 	w.grains.answer(addReply(false))
 	body := enveloped(`{"spec":{"knowledgeBase":"handbook","documentId":"d1"}}`) + enveloped(`{"data":"YQ=="}`)
-	_, out := w.do(http.MethodPost, "/granary.v1.DocumentService/UploadDocument", body, "Content-Type", "application/connect+json",
-		"Authorization", "Bearer "+w.token(caller.RoleEditor))
+	_, out := w.do(
+		http.MethodPost,
+		"/granary.v1.DocumentService/UploadDocument",
+		body,
+		"Content-Type",
+		"application/connect+json",
+		"Authorization",
+		"Bearer "+w.token(caller.RoleEditor),
+	)
 	if list := a.take(); len(list) != 2 || list[0].Phase != storeapi.PhaseOpen || list[1].Phase != storeapi.PhaseEnd ||
 		list[1].Code != "ok" || list[1].Resource != "knowledgeBases/handbook/documents/d1" || !strings.Contains(out, "d1") {
 		t.Errorf("an upload: %+v, %s", list, out)
 	}
-	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{Code: int32(apierror.CodeNotFound), Reason: apierror.ReasonKnowledgeBaseNotFound}}})
-	_, _ = w.do(http.MethodPost, "/granary.v1.EventService/WatchEvents", enveloped(`{"knowledgeBase":"handbook"}`), "Content-Type", "application/connect+json",
-		"Authorization", "Bearer "+w.token(caller.RoleViewer))
-	if list := a.take(); len(list) != 2 || list[0].Phase != storeapi.PhaseOpen || list[1].Code != "not_found" || list[1].Resource != "knowledgeBases/handbook" {
+	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{
+		Code:   int32(apierror.CodeNotFound),
+		Reason: apierror.ReasonKnowledgeBaseNotFound,
+	}}})
+	_, _ = w.do(
+		http.MethodPost,
+		"/granary.v1.EventService/WatchEvents",
+		enveloped(`{"knowledgeBase":"handbook"}`),
+		"Content-Type",
+		"application/connect+json",
+		"Authorization",
+		"Bearer "+w.token(caller.RoleViewer),
+	)
+	if list := a.take(); len(list) != 2 || list[0].Phase != storeapi.PhaseOpen || list[1].Code != "not_found" ||
+		list[1].Resource != "knowledgeBases/handbook" {
 		t.Errorf("a watch: %+v", list)
 	}
 }
@@ -252,7 +290,11 @@ func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
 	const deleteKB = "/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase"
 	want := func(what, out, outcome string) {
 		t.Helper()
-		if code, reason, got := failure(t, out); code != "unavailable" || reason != apierror.ReasonAuditUnavailable || got != outcome || strings.Contains(out, "uid-") {
+		if code, reason, got := failure(
+			t,
+			out,
+		); code != "unavailable" || reason != apierror.ReasonAuditUnavailable || got != outcome ||
+			strings.Contains(out, "uid-") {
 			t.Errorf("%s: %s %s %q: %s", what, code, reason, got, out)
 		}
 	}
@@ -273,7 +315,10 @@ func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
 	if strings.Contains(out, "sda1") {
 		t.Error("the answer has the disk's words")
 	}
-	w.grains.answer(&nodev1.KnowledgeBaseReply{Revision: 3, Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}})
+	w.grains.answer(&nodev1.KnowledgeBaseReply{
+		Revision: 3,
+		Result:   &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}},
+	})
 	_, out = w.post(w.token(caller.RoleAdmin), deleteKB, `{"name":"handbook"}`)
 	want("a change that may have been applied", out, "unknown")
 	_, out = w.post("nonsense", getKB, `{"name":"handbook"}`)

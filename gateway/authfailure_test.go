@@ -21,7 +21,14 @@ import (
 func signedToken(t *testing.T, key ed25519.PrivateKey, claim string, value any) string {
 	t.Helper()
 	now := time.Now().Unix()
-	claims := jwt.MapClaims{"iss": auth.Issuer, "aud": auth.Audience, "sub": "ada", "tenant": "acme", "nbf": now - 7200, "exp": now + 7200}
+	claims := jwt.MapClaims{
+		"iss":    auth.Issuer,
+		"aud":    auth.Audience,
+		"sub":    "ada",
+		"tenant": "acme",
+		"nbf":    now - 7200,
+		"exp":    now + 7200,
+	}
 	claims[claim] = value
 	token, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(key)
 	if err != nil {
@@ -71,7 +78,9 @@ func TestTheAccessLogNamesWhyAuthenticationFailed_B1(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := &syncBuffer{written: make(chan struct{}, 1)}
-	w := start(t, peppered, func(c *gateway.Config) { c.Verifier, c.Logger = authority, slog.New(slog.NewJSONHandler(log, nil)) })
+	w := start(t, peppered, func(c *gateway.Config) {
+		c.Verifier, c.Logger = authority, slog.New(slog.NewJSONHandler(log, nil))
+	})
 	r := newRegistry(w)
 	w.grains.setScript(r.script)
 	answers := map[string]bool{}
@@ -84,7 +93,11 @@ func TestTheAccessLogNamesWhyAuthenticationFailed_B1(t *testing.T) {
 		answers[answerOf(w.do(http.MethodPost, getHandbook, nameHandbook, headers...))] = true
 		text := log.String()[before:]
 		var line map[string]any
-		if err := json.Unmarshal([]byte(text), &line); err != nil || line["msg"] != "call" || line["auth_failure"] != want {
+		if err := json.Unmarshal(
+			[]byte(text),
+			&line,
+		); err != nil || line["msg"] != "call" ||
+			line["auth_failure"] != want {
 			t.Errorf("want one line with auth_failure %s, got %s", want, text)
 		}
 		if credential != "" && strings.Contains(text, credential[len(credential)-8:]) {

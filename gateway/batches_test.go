@@ -11,7 +11,11 @@ import (
 
 func TestAChangeOfManyIsRefusedWhenItIsUnclearOrAddsToAFullDisk_J1(t *testing.T) {
 	w := start(t, func(c *gateway.Config) { c.Full = func() bool { return true } })
-	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Changed{Changed: &v1.BatchChangeDocumentsResponse{}}})
+	w.grains.answer(
+		&nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_Changed{Changed: &v1.BatchChangeDocumentsResponse{}},
+		},
+	)
 	const remove, own, other = `"action":"DOCUMENT_ACTION_DELETE",`, `["knowledgeBases/handbook/documents/d1"]`, `["knowledgeBases/other/documents/d1"]`
 	for fields, want := range map[string]int{
 		remove + `"filter":{}`:                                 http.StatusOK,
@@ -28,7 +32,11 @@ func TestAChangeOfManyIsRefusedWhenItIsUnclearOrAddsToAFullDisk_J1(t *testing.T)
 		remove + `"filter":{"state":["DOCUMENT_STATE_FAILED"]}`: http.StatusBadRequest,
 		remove + `"filter":{"states":["BROKEN"]}`:               http.StatusBadRequest,
 	} {
-		res, body := w.post(w.token("editor"), "/granary.v1.DocumentService/BatchChangeDocuments", `{"parent":"handbook",`+fields+`}`)
+		res, body := w.post(
+			w.token("editor"),
+			"/granary.v1.DocumentService/BatchChangeDocuments",
+			`{"parent":"handbook",`+fields+`}`,
+		)
 		if res.StatusCode != want {
 			t.Errorf("%s: %d %s, want %d", fields, res.StatusCode, body, want)
 		}

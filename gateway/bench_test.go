@@ -42,8 +42,21 @@ func (m metersOf) Account(tenant string, k tenant.Meter) caller.Account {
 
 type plenty struct{}
 
-func (plenty) Lease(_ context.Context, _ string, _ tenant.Meter, _ string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
-	return tenant.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<30, Base: 1 << 30, Remaining: 1 << 30}, "all", nil
+func (plenty) Lease(
+	_ context.Context,
+	_ string,
+	_ tenant.Meter,
+	_ string,
+	q tenant.TokenRequest,
+) (tenant.TokenLease, string, error) {
+	return tenant.TokenLease{
+		Seq:       q.Seq,
+		Window:    1,
+		Left:      time.Hour,
+		Held:      q.Held + 1<<30,
+		Base:      1 << 30,
+		Remaining: 1 << 30,
+	}, "all", nil
 }
 
 func benchUnary(b *testing.B, meters caller.Meters) {
@@ -51,14 +64,23 @@ func benchUnary(b *testing.B, meters caller.Meters) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	token, err := authority.Issue(auth.Grant{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Life: time.Hour})
+	token, err := authority.Issue(auth.Grant{
+		Tenant:  "acme",
+		Subject: "ada",
+		Roles:   []string{"viewer"},
+		Life:    time.Hour,
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
 	g := &grains{}
 	g.answer(knowledgeBaseReply("handbook", 1))
 	door, err := gateway.New(gateway.Config{
-		Grains: g, Blobs: newBlobs(), Meters: meters, Verifier: authority, UploadKey: caller.Secret(strings.Repeat("k", 32)),
+		Grains:    g,
+		Blobs:     newBlobs(),
+		Meters:    meters,
+		Verifier:  authority,
+		UploadKey: caller.Secret(strings.Repeat("k", 32)),
 	})
 	if err != nil {
 		b.Fatal(err)

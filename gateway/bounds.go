@@ -22,7 +22,8 @@ import (
 // like that, and counts once.
 const maxRequestValues = 100_000
 
-var errTooManyValues = fmt.Errorf("it has more than %d fields, list items and map entries; send it in smaller parts", maxRequestValues)
+var errTooManyValues = fmt.Errorf("it has more than %d fields, list items and map entries; send it in smaller parts",
+	maxRequestValues)
 
 // boundedCodec refuses a message with too many values before it is decoded.
 type boundedCodec struct{ connect.StableCodec }
@@ -107,7 +108,10 @@ func boundError(e *apierror.Error) *apierror.Error {
 	out.Message = clip.Middle(e.Message, maxErrorText, "…")
 	out.Fields = slices.Clone(e.Fields[:min(len(e.Fields), maxErrorFields)])
 	for i, f := range out.Fields {
-		out.Fields[i] = apierror.FieldViolation{Field: clip.Middle(f.Field, maxErrorDetail, "…"), Description: clip.Middle(f.Description, maxErrorDetail, "…")}
+		out.Fields[i] = apierror.FieldViolation{
+			Field:       clip.Middle(f.Field, maxErrorDetail, "…"),
+			Description: clip.Middle(f.Description, maxErrorDetail, "…"),
+		}
 	}
 	out.Metadata = maps.Clone(e.Metadata)
 	for key, value := range out.Metadata {

@@ -37,7 +37,9 @@ func TestOversizedRequestsGetSmallErrors_O3(t *testing.T) {
 	} {
 		res, body := w.do(http.MethodPost, granaryv1connect.DocumentServiceCreateDocumentProcedure, c.body,
 			"Authorization", "Bearer "+w.token("admin"), "Content-Type", "application/"+c.codec)
-		if res.StatusCode != http.StatusBadRequest || !strings.Contains(body, c.want) || !strings.Contains(body, "REQUEST_INVALID") || len(body) > 8<<10 {
+		if res.StatusCode != http.StatusBadRequest || !strings.Contains(body, c.want) ||
+			!strings.Contains(body, "REQUEST_INVALID") ||
+			len(body) > 8<<10 {
 			t.Errorf("%s: status %d, %d bytes: %.500s", name, res.StatusCode, len(body), body)
 		}
 	}

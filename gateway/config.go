@@ -188,6 +188,14 @@ func (c *Config) complete() error {
 }
 
 func (c *Config) tenantServices() tenancy.Config {
-	return tenancy.Config{KeyPepper: c.KeyPepper, CheckScopeFilter: c.CheckScopeFilter, WebhookSecrets: c.WebhookSecrets,
-		Receipts: c.Receipts, ReceiptKey: c.ReceiptKey, Trail: c.Trail, Conversations: c.Conversations, AnswersConfigured: c.Answers != nil}
+	return tenancy.Config{
+		KeyPepper:         c.KeyPepper,
+		CheckScopeFilter:  c.CheckScopeFilter,
+		WebhookSecrets:    c.WebhookSecrets,
+		Receipts:          c.Receipts,
+		ReceiptKey:        c.ReceiptKey,
+		Trail:             c.Trail,
+		Conversations:     c.Conversations,
+		AnswersConfigured: c.Answers != nil,
+	}
 }

@@ -26,7 +26,8 @@ func TestInlineTextBecomesABlobAndIsAdded_C3(t *testing.T) {
 	}
 	a := w.grains.last(t)
 	add := a.kb().GetAddDocument()
-	if a.id != "handbook" || add.GetSpec().GetKnowledgeBase() != "knowledgeBases/handbook" || add.GetSpec().GetMediaType() != "text/plain" {
+	if a.id != "handbook" || add.GetSpec().GetKnowledgeBase() != "knowledgeBases/handbook" ||
+		add.GetSpec().GetMediaType() != "text/plain" {
 		t.Errorf("asked %v", a)
 	}
 	const sum = "f83e039796c6453a10f5519e39fd113901572316a1a8ea07cb525d2801dfd074"
@@ -39,13 +40,18 @@ func TestInlineTextBecomesABlobAndIsAdded_C3(t *testing.T) {
 func TestValidateOnlyStoresNothing_C3(t *testing.T) {
 	w := start(t)
 	w.grains.answer(addReply(true))
-	res, body := w.post(w.token("editor"), createDocument, `{"spec":{"knowledgeBase":"handbook"},"data":"aGk=","validateOnly":true}`)
+	res, body := w.post(
+		w.token("editor"),
+		createDocument,
+		`{"spec":{"knowledgeBase":"handbook"},"data":"aGk=","validateOnly":true}`,
+	)
 	if res.StatusCode != 200 || !strings.Contains(body, `"duplicate":true`) {
 		t.Fatalf("%d %s", res.StatusCode, body)
 	}
 	add := w.grains.last(t).kb().GetAddDocument()
 	const hi = "8f434346648f6b96df89dda901c5176b10a6d83961dd3c1ac88b59b2dc327aa4"
-	if !add.GetValidateOnly() || add.GetSource().GetBlob() != "" || add.GetSource().GetSha256() != hi || add.GetSource().GetSizeBytes() != 2 {
+	if !add.GetValidateOnly() || add.GetSource().GetBlob() != "" || add.GetSource().GetSha256() != hi ||
+		add.GetSource().GetSizeBytes() != 2 {
 		t.Errorf("asked %v", add)
 	}
 	if w.blobs.count()+w.blobs.aborted != 0 {
@@ -108,10 +114,20 @@ func TestURLSourcesAreCheckedInForm_C3(t *testing.T) {
 	w := start(t)
 	w.grains.answer(addReply(false))
 	for u, ok := range map[string]bool{
-		"https://example.com/a.pdf": true, "HTTP://example.com": true, "http://[2001:db8::1]:8080/x?y=z": true,
-		"ftp://example.com/a": false, "file:///etc/passwd": false, "example.com": false, "http://": false, "https:///x": false,
-		"http://ada:pw@example.com/": false, "http:opaque": false, "http://exa mple.com": false, "javascript:alert(1)": false,
-		"https://example.com/%zz": false, "http://example.com:port/": false,
+		"https://example.com/a.pdf":       true,
+		"HTTP://example.com":              true,
+		"http://[2001:db8::1]:8080/x?y=z": true,
+		"ftp://example.com/a":             false,
+		"file:///etc/passwd":              false,
+		"example.com":                     false,
+		"http://":                         false,
+		"https:///x":                      false,
+		"http://ada:pw@example.com/":      false,
+		"http:opaque":                     false,
+		"http://exa mple.com":             false,
+		"javascript:alert(1)":             false,
+		"https://example.com/%zz":         false,
+		"http://example.com:port/":        false,
 	} {
 		raw, err := json.Marshal(map[string]any{"spec": map[string]string{"knowledgeBase": "handbook"}, "url": u})
 		if err != nil {
@@ -120,7 +136,9 @@ func TestURLSourcesAreCheckedInForm_C3(t *testing.T) {
 		before := len(w.grains.all())
 		res, body := w.post(w.token("editor"), createDocument, string(raw))
 		reached := len(w.grains.all()) > before
-		if reached != ok || !ok && (res.StatusCode != 400 || !strings.Contains(body, apierror.ReasonURLNotValid) || strings.Contains(body, "pw@")) {
+		if reached != ok ||
+			!ok &&
+				(res.StatusCode != 400 || !strings.Contains(body, apierror.ReasonURLNotValid) || strings.Contains(body, "pw@")) {
 			t.Errorf("%s: %d %s", u, res.StatusCode, body)
 		}
 		if reached && w.grains.last(t).kb().GetAddDocument().GetSource().GetUrl() != u {
@@ -138,7 +156,11 @@ func TestIdempotencyKeys_INV5(t *testing.T) {
 	const create = "/granary.v1.KnowledgeBaseService/CreateKnowledgeBase"
 	call := func(field string, headers ...string) (int, *nodev1.KnowledgeBaseCall) {
 		before := len(w.grains.all())
-		res, _ := w.post(w.token("editor"), create, `{"knowledgeBaseId":"handbook","requestId":"`+field+`"}`, headers...)
+		res, _ := w.post(
+			w.token("editor"),
+			create,
+			`{"knowledgeBaseId":"handbook","requestId":"`+field+`"}`,
+			headers...)
 		if len(w.grains.all()) == before {
 			return res.StatusCode, nil
 		}
@@ -158,8 +180,11 @@ func TestIdempotencyKeys_INV5(t *testing.T) {
 		t.Error("both, equal: refused")
 	}
 	for name, headers := range map[string][]string{
-		"differ": {"Idempotency-Key", "k2"}, "too long": {"Idempotency-Key", strings.Repeat("k", 129)},
-		"not ASCII": {"Idempotency-Key", "ké"}, "two": {"Idempotency-Key", "k1", "Idempotency-Key", "k1"}, "empty": {"Idempotency-Key", ""},
+		"differ":    {"Idempotency-Key", "k2"},
+		"too long":  {"Idempotency-Key", strings.Repeat("k", 129)},
+		"not ASCII": {"Idempotency-Key", "ké"},
+		"two":       {"Idempotency-Key", "k1", "Idempotency-Key", "k1"},
+		"empty":     {"Idempotency-Key", ""},
 	} {
 		if code, c := call("k1", headers...); code != 400 || c != nil {
 			t.Errorf("%s: %d, reached the grain: %v", name, code, c != nil)
@@ -178,7 +203,9 @@ func TestIdempotencyKeys_INV5(t *testing.T) {
 func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
 	w := start(t)
 	const name = `{"name":"knowledgeBases/handbook/documents/d1"}`
-	document := &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: &v1.Document{Name: "d"}}}
+	document := &nodev1.KnowledgeBaseReply{
+		Result: &nodev1.KnowledgeBaseReply_Document{Document: &v1.Document{Name: "d"}},
+	}
 	const siteName = `{"name":"knowledgeBases/handbook/sites/web"}`
 	site := &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Site{Site: &v1.Site{Name: "s"}}}
 	done := &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}}
@@ -245,12 +272,24 @@ func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
 		if compact := strings.ReplaceAll(body, " ", ""); res.StatusCode != 200 || compact != c.want {
 			t.Errorf("%s: %d %s", method, res.StatusCode, body)
 		}
-		if a := w.grains.last(t); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" || a.kb().GetOperation() == nil {
+		if a := w.grains.last(
+			t,
+		); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" ||
+			a.kb().GetOperation() == nil {
 			t.Errorf("%s asked %v", method, a)
 		}
 	}
-	w.grains.answer(&nodev1.TenantReply{Result: &nodev1.TenantReply_List{List: &v1.ListKnowledgeBasesResponse{NextPageToken: "n"}}})
-	if _, body := w.post(w.token("viewer"), "/granary.v1.KnowledgeBaseService/ListKnowledgeBases", `{}`); !strings.Contains(body, `"n"`) {
+	w.grains.answer(
+		&nodev1.TenantReply{Result: &nodev1.TenantReply_List{List: &v1.ListKnowledgeBasesResponse{NextPageToken: "n"}}},
+	)
+	if _, body := w.post(
+		w.token("viewer"),
+		"/granary.v1.KnowledgeBaseService/ListKnowledgeBases",
+		`{}`,
+	); !strings.Contains(
+		body,
+		`"n"`,
+	) {
 		t.Error(body)
 	}
 }
@@ -258,10 +297,21 @@ func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
 // D3: an explanation is that of the search itself, and has nothing of what documents say.
 func TestASearchIsExplainedWithoutTexts_D3(t *testing.T) {
 	w := start(t)
-	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &v1.SearchResponse{Revision: 6,
-		Hits:    []*v1.Hit{{Text: "secret", Title: "secret", Before: []*v1.Chunk{{Text: "secret"}}}, {Text: "secret"}},
-		Explain: &v1.Explain{Way: "exact"}, FallbackUsed: "f", Message: "m", Stale: true, Doubtful: true, Applied: &v1.EffectiveConfig{}}}})
-	res, body := w.post(w.token("viewer"), "/granary.v1.SearchService/ExplainSearch", `{"knowledgeBase":"handbook","query":"q","filter":"page = 3","neighbours":2}`)
+	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &v1.SearchResponse{
+		Revision: 6,
+		Hits: []*v1.Hit{
+			{Text: "secret", Title: "secret", Before: []*v1.Chunk{{Text: "secret"}}},
+			{Text: "secret"},
+		},
+		Explain:      &v1.Explain{Way: "exact"},
+		FallbackUsed: "f",
+		Message:      "m",
+		Stale:        true,
+		Doubtful:     true,
+		Applied:      &v1.EffectiveConfig{},
+	}}})
+	res, body := w.post(w.token("viewer"), "/granary.v1.SearchService/ExplainSearch",
+		`{"knowledgeBase":"handbook","query":"q","filter":"page = 3","neighbours":2}`)
 	const want = `{"explain":{"way":"exact"},"revision":"6","applied":{},"fallbackUsed":"f","message":"m","stale":true,"doubtful":true,"hitCount":2}`
 	if compact := strings.ReplaceAll(body, " ", ""); res.StatusCode != 200 || compact != want {
 		t.Errorf("%d %s, want %s", res.StatusCode, compact, want)
@@ -275,7 +325,11 @@ func TestASearchIsExplainedWithoutTexts_D3(t *testing.T) {
 func TestWhatIsDeletedTogetherIsOfOneKnowledgeBase_K1(t *testing.T) {
 	w := start(t)
 	for _, names := range []string{`[]`, `["d1"]`, `["knowledgeBases/other/documents/d1"]`, `["knowledgeBases/handbook/documents/d1","knowledgeBases/handbook"]`} {
-		res, body := w.post(w.token("editor"), "/granary.v1.DocumentService/BatchDeleteDocuments", `{"parent":"handbook","names":`+names+`}`)
+		res, body := w.post(
+			w.token("editor"),
+			"/granary.v1.DocumentService/BatchDeleteDocuments",
+			`{"parent":"handbook","names":`+names+`}`,
+		)
 		if res.StatusCode != 400 || !strings.Contains(body, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %d %s", names, res.StatusCode, body)
 		}

@@ -41,7 +41,12 @@ func (w *world) slowUpload(token string, meanwhile ...func()) (*v1.UploadDocumen
 func TestACredentialThatEndsDuringAnUploadIsJudgedWhenItBegins_C3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		verifier := verifierFunc(func(context.Context, string) (caller.Principal, error) {
-			return caller.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"editor"}, Expires: time.Now().Add(soon)}, nil
+			return caller.Principal{
+				Tenant:  "acme",
+				Subject: "ada",
+				Roles:   []string{"editor"},
+				Expires: time.Now().Add(soon),
+			}, nil
 		})
 		w := startInMemory(t, peppered, func(c *gateway.Config) { c.Verifier = verifier })
 		r := newRegistry(w)
@@ -73,7 +78,12 @@ func TestACredentialThatEndsDuringAnUploadIsJudgedWhenItBegins_C3(t *testing.T) 
 func TestAWatchEndsWithItsCredential_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		verifier := verifierFunc(func(context.Context, string) (caller.Principal, error) {
-			return caller.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Expires: time.Now().Add(soon)}, nil
+			return caller.Principal{
+				Tenant:  "acme",
+				Subject: "ada",
+				Roles:   []string{"viewer"},
+				Expires: time.Now().Add(soon),
+			}, nil
 		})
 		w := startInMemory(t, func(c *gateway.Config) { c.Verifier = verifier })
 		s := &stage{uid: "u1", head: 1}

@@ -70,7 +70,8 @@ func wireError(e *apierror.Error, c *caller.Call) *connect.Error {
 	}
 	if e.Code == apierror.CodeResourceExhausted && quotaReasons[e.Reason] {
 		details = append(details, &errdetails.QuotaFailure{Violations: []*errdetails.QuotaFailure_Violation{{
-			Subject: "tenants/" + c.Principal.Tenant, Description: e.Message,
+			Subject:     "tenants/" + c.Principal.Tenant,
+			Description: e.Message,
 		}}})
 	}
 	if e.RetryAfter > 0 {

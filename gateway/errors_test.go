@@ -76,13 +76,15 @@ func TestAGrainsErrorReachesTheClientWhole_E2(t *testing.T) {
 	if connect.CodeOf(err) != connect.CodeResourceExhausted || !strings.Contains(err.Error(), "1,000 documents") {
 		t.Errorf("error %v", err)
 	}
-	if d.info.GetReason() != apierror.ReasonDocumentLimit || d.info.GetDomain() != "granary.dev" || d.info.GetMetadata()["limit"] != "1000" {
+	if d.info.GetReason() != apierror.ReasonDocumentLimit || d.info.GetDomain() != "granary.dev" ||
+		d.info.GetMetadata()["limit"] != "1000" {
 		t.Errorf("info %v", d.info)
 	}
 	if v := d.bad.GetFieldViolations(); len(v) != 1 || v[0].GetField() != "spec" {
 		t.Errorf("bad request %v", d.bad)
 	}
-	if d.retry.GetRetryDelay().AsDuration() != 1500*time.Millisecond || info.ResponseHeader().Get("Retry-After") != "2" {
+	if d.retry.GetRetryDelay().AsDuration() != 1500*time.Millisecond ||
+		info.ResponseHeader().Get("Retry-After") != "2" {
 		t.Errorf("retry %v, header %q", d.retry, info.ResponseHeader().Get("Retry-After"))
 	}
 	if v := d.quota.GetViolations(); len(v) != 1 || v[0].GetSubject() != "tenants/acme" {
@@ -93,16 +95,26 @@ func TestAGrainsErrorReachesTheClientWhole_E2(t *testing.T) {
 func TestEveryCodeOfTheDomainHasItsCodeOnTheWire(t *testing.T) {
 	w := start(t)
 	for code, want := range map[apierror.Code]connect.Code{
-		apierror.CodeInvalidArgument: connect.CodeInvalidArgument, apierror.CodeDeadlineExceeded: connect.CodeDeadlineExceeded,
-		apierror.CodeNotFound: connect.CodeNotFound, apierror.CodeAlreadyExists: connect.CodeAlreadyExists,
-		apierror.CodePermissionDenied: connect.CodePermissionDenied, apierror.CodeResourceExhausted: connect.CodeResourceExhausted,
-		apierror.CodeFailedPrecondition: connect.CodeFailedPrecondition, apierror.CodeAborted: connect.CodeAborted,
-		apierror.CodeUnimplemented: connect.CodeUnimplemented, apierror.CodeInternal: connect.CodeInternal,
-		apierror.CodeUnavailable: connect.CodeUnavailable, apierror.CodeUnauthenticated: connect.CodeUnauthenticated,
+		apierror.CodeInvalidArgument:    connect.CodeInvalidArgument,
+		apierror.CodeDeadlineExceeded:   connect.CodeDeadlineExceeded,
+		apierror.CodeNotFound:           connect.CodeNotFound,
+		apierror.CodeAlreadyExists:      connect.CodeAlreadyExists,
+		apierror.CodePermissionDenied:   connect.CodePermissionDenied,
+		apierror.CodeResourceExhausted:  connect.CodeResourceExhausted,
+		apierror.CodeFailedPrecondition: connect.CodeFailedPrecondition,
+		apierror.CodeAborted:            connect.CodeAborted,
+		apierror.CodeUnimplemented:      connect.CodeUnimplemented,
+		apierror.CodeInternal:           connect.CodeInternal,
+		apierror.CodeUnavailable:        connect.CodeUnavailable,
+		apierror.CodeUnauthenticated:    connect.CodeUnauthenticated,
 	} {
 		w.grains.fail(fmt.Errorf("delivery: %w", apierror.Errorf(code, "SOME_REASON", "said so")))
 		err := w.get(t.Context())
-		if d := detailsOf(t, err); connect.CodeOf(err) != want || d.info.GetReason() != "SOME_REASON" || d.quota != nil {
+		if d := detailsOf(
+			t,
+			err,
+		); connect.CodeOf(err) != want || d.info.GetReason() != "SOME_REASON" ||
+			d.quota != nil {
 			t.Errorf("%d: %v %v", code, err, d)
 		}
 	}
@@ -149,7 +161,9 @@ func TestDeadlineAndStorageErrors_E2(t *testing.T) {
 	if err = w.get(t.Context()); connect.CodeOf(err) != connect.CodeUnavailable {
 		t.Errorf("a time of the store's own has passed: %v", err)
 	}
-	w.grains.setScript(func(ctx context.Context, _ asked) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() })
+	w.grains.setScript(
+		func(ctx context.Context, _ asked) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() },
+	)
 	res, body := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "Connect-Timeout-Ms", "50")
 	if res.StatusCode != 504 || !strings.Contains(body, apierror.ReasonDeadline) {
 		t.Errorf("deadline: %d %s", res.StatusCode, body)
@@ -160,7 +174,10 @@ func TestAClientsDeadlineIsCapped_E2(t *testing.T) {
 	w := start(t)
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
 	w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "Connect-Timeout-Ms", "3600000")
-	if left := w.grains.last(t).kb().GetHeader().GetRemaining().AsDuration(); left > time.Minute || left < 50*time.Second {
+	if left := w.grains.last(
+		t,
+	).kb().GetHeader().GetRemaining().AsDuration(); left > time.Minute ||
+		left < 50*time.Second {
 		t.Errorf("remaining %v of an hour asked, want the cap of a minute", left)
 	}
 }

@@ -27,7 +27,12 @@ func (g *Gateway) cacheReads(next connect.ServerFunc) connect.ServerFunc {
 		if !ok || http1.HTTPMethod() != http.MethodGet || spec.IdempotencyLevel != connect.IdempotencyNoSideEffects {
 			return next(ctx, spec, stream)
 		}
-		return next(ctx, spec, &taggedStream{ServerStream: stream, ctx: ctx, procedure: spec.Procedure, reads: g.cfg.Reads})
+		return next(ctx, spec, &taggedStream{
+			ServerStream: stream,
+			ctx:          ctx,
+			procedure:    spec.Procedure,
+			reads:        g.cfg.Reads,
+		})
 	}
 }
 

@@ -14,10 +14,41 @@ import (
 // verb says which it is.
 
 // Verbs that add data.
-var adding = []string{"AddDraft", "Append", "BatchCreate", "BatchUpdate", "BatchUpsert", "Commit", "Create", "Give", "Import", "MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite", "SetTest", "Upload"}
+var adding = []string{
+	"AddDraft",
+	"Append",
+	"BatchCreate",
+	"BatchUpdate",
+	"BatchUpsert",
+	"Commit",
+	"Create",
+	"Give",
+	"Import",
+	"MoveSources",
+	"Rebuild",
+	"Reencrypt",
+	"Reprocess",
+	"Restore",
+	"Retry",
+	"RunConnector",
+	"RunSite",
+	"SetTest",
+	"Upload",
+}
 
 // Verbs that free space or revoke access. BatchChange checks its own action.
-var freeing = []string{"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Erase", "Remove", "Revoke", "Suspend", "Sweep"}
+var freeing = []string{
+	"BatchCancel",
+	"BatchChange",
+	"BatchDelete",
+	"Cancel",
+	"Delete",
+	"Erase",
+	"Remove",
+	"Revoke",
+	"Suspend",
+	"Sweep",
+}
 
 func hasVerb(procedure string, verbs []string) bool {
 	method := procedure[strings.LastIndexByte(procedure, '/')+1:]
@@ -33,7 +64,9 @@ func hasVerb(procedure string, verbs []string) bool {
 func (g *Gateway) refuseWhenFull(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		// A scoped token is not stored, and searches depend on it.
-		if hasVerb(spec.Procedure, adding) && spec.Procedure != granaryv1connect.AccessServiceCreateScopedTokenProcedure && g.cfg.Full() {
+		if hasVerb(spec.Procedure, adding) &&
+			spec.Procedure != granaryv1connect.AccessServiceCreateScopedTokenProcedure &&
+			g.cfg.Full() {
 			return apierror.StoreFullError()
 		}
 		return next(ctx, spec, stream)

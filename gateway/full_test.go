@@ -47,12 +47,18 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 		"/granary.v1.DocumentService/AppendUpload":   `{"data":"eA=="}`,
 	} {
 		res, answer := w.post(admin, procedure, body)
-		if res.StatusCode != http.StatusTooManyRequests || !strings.Contains(answer, "STORE_FULL") && !strings.Contains(answer, "resource_exhausted") ||
-			!strings.Contains(answer, "Delete documents or free up disk space") || res.Header.Get("Retry-After") != "" {
+		if res.StatusCode != http.StatusTooManyRequests ||
+			!strings.Contains(answer, "STORE_FULL") && !strings.Contains(answer, "resource_exhausted") ||
+			!strings.Contains(answer, "Delete documents or free up disk space") ||
+			res.Header.Get("Retry-After") != "" {
 			t.Errorf("%s: %s %v %s", procedure, res.Status, res.Header, answer)
 		}
 	}
-	if _, err := w.upload(specMessage("handbook"), dataMessage([]byte("x"))); err == nil || reasonOf(t, err) != "STORE_FULL" {
+	if _, err := w.upload(
+		specMessage("handbook"),
+		dataMessage([]byte("x")),
+	); err == nil ||
+		reasonOf(t, err) != "STORE_FULL" {
 		t.Errorf("an upload: %v", err)
 	}
 	for procedure, body := range map[string]string{getHandbook: nameHandbook,
@@ -61,7 +67,10 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 			t.Errorf("%s: %s %s", procedure, res.Status, answer)
 		}
 	}
-	if code, answer := ready(""); code != http.StatusOK || answer["status"] != "ready" || !strings.HasPrefix(answer["writing"], "STORE_FULL: ") {
+	if code, answer := ready(
+		"",
+	); code != http.StatusOK || answer["status"] != "ready" ||
+		!strings.HasPrefix(answer["writing"], "STORE_FULL: ") {
 		t.Errorf("%d %v", code, answer)
 	}
 	if code, answer := ready("?for=writing"); code != http.StatusServiceUnavailable || answer["status"] != "not ready" {
@@ -79,7 +88,11 @@ func TestDeletingIsAuditedWithTheLastRoom(t *testing.T) {
 		t.Errorf("reading: %s %s", res.Status, body)
 	}
 	a.take()
-	res, body = w.post(w.token("admin"), "/granary.v1.DocumentService/DeleteDocument", `{"name":"knowledgeBases/handbook/documents/d1"}`)
+	res, body = w.post(
+		w.token("admin"),
+		"/granary.v1.DocumentService/DeleteDocument",
+		`{"name":"knowledgeBases/handbook/documents/d1"}`,
+	)
 	if res.StatusCode != http.StatusOK {
 		t.Errorf("deleting: %s %s", res.Status, body)
 	}

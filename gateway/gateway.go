@@ -57,13 +57,37 @@ func New(cfg Config) (*Gateway, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
-	g := &Gateway{cfg: cfg, log: cfg.Logger, idle: rpc.IdleTimes{Read: rpc.IdleReadTime, Write: rpc.IdleWriteTime}, stopped: make(chan struct{})}
+	g := &Gateway{
+		cfg:     cfg,
+		log:     cfg.Logger,
+		idle:    rpc.IdleTimes{Read: rpc.IdleReadTime, Write: rpc.IdleWriteTime},
+		stopped: make(chan struct{}),
+	}
 	g.base, g.cancel = context.WithCancelCause(context.Background())
-	g.auth = caller.NewAuthenticator(g.base, caller.Config{Grains: cfg.Grains, Verifier: cfg.Verifier, Operators: cfg.Operators, Meters: cfg.Meters,
-		Observer: cfg.Observer, KeyPepper: cfg.KeyPepper, Upgraded: cfg.Upgraded, AccessTimeout: cfg.AccessTimeout,
-		RefuseUnknownTenants: cfg.RefuseUnknownTenants}, g.log)
-	g.backend = &service.Backend{Auth: g.auth, Grains: cfg.Grains, Blobs: cfg.Blobs, FileStore: cfg.Files, UploadKey: cfg.UploadKey, MaxUpload: cfg.MaxUpload,
-		Upgraded: cfg.Upgraded, Full: cfg.Full, Tracer: cfg.Tracer, Log: g.log, Validate: g.valid}
+	g.auth = caller.NewAuthenticator(g.base, caller.Config{
+		Grains:               cfg.Grains,
+		Verifier:             cfg.Verifier,
+		Operators:            cfg.Operators,
+		Meters:               cfg.Meters,
+		Observer:             cfg.Observer,
+		KeyPepper:            cfg.KeyPepper,
+		Upgraded:             cfg.Upgraded,
+		AccessTimeout:        cfg.AccessTimeout,
+		RefuseUnknownTenants: cfg.RefuseUnknownTenants,
+	}, g.log)
+	g.backend = &service.Backend{
+		Auth:      g.auth,
+		Grains:    cfg.Grains,
+		Blobs:     cfg.Blobs,
+		FileStore: cfg.Files,
+		UploadKey: cfg.UploadKey,
+		MaxUpload: cfg.MaxUpload,
+		Upgraded:  cfg.Upgraded,
+		Full:      cfg.Full,
+		Tracer:    cfg.Tracer,
+		Log:       g.log,
+		Validate:  g.valid,
+	}
 	api, ops := g.apiServer(), g.operatorServer()
 	if err := errors.Join(caller.CheckPermissions(api, false), caller.CheckPermissions(ops, true)); err != nil {
 		return nil, err
@@ -97,8 +121,12 @@ func (g *Gateway) apiServer() *connect.Server {
 		g.deadline, g.auth.Authenticate, g.refuseWhenFull, g.validate, g.cacheReads)
 	tenancy.Register(s, g.backend, g.cfg.tenantServices())
 	content.Register(s, g.backend, g.cfg.ConnectorTypes)
-	search.Register(s, g.backend, search.Config{MultiSearcher: g.cfg.MultiSearcher, Answers: g.cfg.Answers, AnswersAtOnce: g.cfg.AnswersAtOnce,
-		Conversations: g.cfg.Conversations})
+	search.Register(s, g.backend, search.Config{
+		MultiSearcher: g.cfg.MultiSearcher,
+		Answers:       g.cfg.Answers,
+		AnswersAtOnce: g.cfg.AnswersAtOnce,
+		Conversations: g.cfg.Conversations,
+	})
 	transfer.Register(s, g.backend)
 	s.SetUnknownHandler(g.unknownMethod)
 	return s
@@ -109,8 +137,18 @@ func (g *Gateway) apiServer() *connect.Server {
 func (g *Gateway) operatorServer() *connect.Server {
 	s := connect.NewServer(requestID, g.traced, g.accessLog, g.audited, g.encodeErrors, recoverPanics,
 		g.deadline, g.auth.AuthenticateOperator, g.refuseWhenFull, g.validate, neverCached)
-	operator.Register(s, g.backend, operator.Config{Cluster: g.cfg.Cluster, SingleNode: g.cfg.SingleNode, Caches: g.cfg.Caches, Keys: g.cfg.Keys,
-		Backups: g.cfg.Backups, Bucket: g.cfg.Bucket, Doctor: g.cfg.Doctor, Tenants: g.cfg.Tenants, Usage: g.cfg.Usage, KeyPepper: g.cfg.KeyPepper})
+	operator.Register(s, g.backend, operator.Config{
+		Cluster:    g.cfg.Cluster,
+		SingleNode: g.cfg.SingleNode,
+		Caches:     g.cfg.Caches,
+		Keys:       g.cfg.Keys,
+		Backups:    g.cfg.Backups,
+		Bucket:     g.cfg.Bucket,
+		Doctor:     g.cfg.Doctor,
+		Tenants:    g.cfg.Tenants,
+		Usage:      g.cfg.Usage,
+		KeyPepper:  g.cfg.KeyPepper,
+	})
 	tenancy.RegisterAdmin(s, g.backend, g.cfg.tenantServices())
 	s.SetUnknownHandler(g.unknownMethod)
 	return s
@@ -121,15 +159,21 @@ func (g *Gateway) operatorServer() *connect.Server {
 func (g *Gateway) openServer(shown ...*connect.Server) *connect.Server {
 	s := connect.NewServer(requestID, g.accessLog, g.encodeErrors, recoverPanics, g.deadline, g.readable)
 	g.health.register(s)
-	grpcreflect.Register(s, grpcreflect.WithNamer(grpcreflect.NamerFunc(func() []string { return serviceNames(append(shown, s)...) })))
+	grpcreflect.Register(
+		s,
+		grpcreflect.WithNamer(grpcreflect.NamerFunc(func() []string { return serviceNames(append(shown, s)...) })),
+	)
 	s.SetUnknownHandler(g.unknownMethod)
 	return s
 }
 
 // newHandler serves the tenants', the operators' and the unauthenticated API, and the protocol adapters.
 func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, error) {
-	mux := httpcompat.NewMux(httpcompat.Config{PublicURL: g.cfg.PublicURL, Encode: func(e *apierror.Error) *connect.Error { return wireError(e, &caller.Call{}) },
-		Reading: func(ctx context.Context) { rpc.ConnectionOf(ctx).Reading() }}, api, ops, open)
+	mux := httpcompat.NewMux(httpcompat.Config{
+		PublicURL: g.cfg.PublicURL,
+		Encode:    func(e *apierror.Error) *connect.Error { return wireError(e, &caller.Call{}) },
+		Reading:   func(ctx context.Context) { rpc.ConnectionOf(ctx).Reading() },
+	}, api, ops, open)
 	g.mux = mux
 	given := newResponseCache()
 	options := []connecthttp.Option{
@@ -139,15 +183,21 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 		connecthttp.WithReadMaxBytes(readMaxBytes),
 		connecthttp.WithConditionalOptions(func(spec connect.Spec) []connecthttp.Option {
 			switch spec.Procedure {
-			case granaryv1connect.DocumentServiceCreateDocumentProcedure, granaryv1connect.DocumentServiceAppendUploadProcedure,
-				granaryv1connect.DraftServiceAddDraftSourceProcedure, granaryv1connect.FileServiceCreateFileProcedure,
-				granaryv1connect.DocumentServiceBatchCreateDocumentsProcedure, granaryv1connect.DocumentServiceBatchUpsertDocumentsProcedure,
+			case granaryv1connect.DocumentServiceCreateDocumentProcedure,
+				granaryv1connect.DocumentServiceAppendUploadProcedure,
+				granaryv1connect.DraftServiceAddDraftSourceProcedure,
+				granaryv1connect.FileServiceCreateFileProcedure,
+				granaryv1connect.DocumentServiceBatchCreateDocumentsProcedure,
+				granaryv1connect.DocumentServiceBatchUpsertDocumentsProcedure,
 				granaryv1connect.DocumentServiceBatchUpdateDocumentsProcedure:
 				// 4 MiB of inline content, which JSON escapes and base64 expand.
 				return []connecthttp.Option{connecthttp.WithReadMaxBytes(inlineMaxBytes)}
-			case granaryv1connect.DocumentServiceUploadDocumentProcedure, granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure,
-				granaryv1connect.ArchiveServiceImportTenantProcedure, granaryv1connect.FileServiceUploadFileProcedure,
-				granaryv1connect.FileServiceUploadPartProcedure, granaryv1connect.BackupServiceRestoreBackupProcedure:
+			case granaryv1connect.DocumentServiceUploadDocumentProcedure,
+				granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure,
+				granaryv1connect.ArchiveServiceImportTenantProcedure,
+				granaryv1connect.FileServiceUploadFileProcedure,
+				granaryv1connect.FileServiceUploadPartProcedure,
+				granaryv1connect.BackupServiceRestoreBackupProcedure:
 				return []connecthttp.Option{connecthttp.WithReadMaxBytes(streamMaxBytes)}
 			case granaryv1connect.BackupServiceStreamBackupProcedure: // ciphertext does not compress
 				return []connecthttp.Option{connecthttp.WithCompressMinBytes(2 * rpc.PieceBytes)}

@@ -109,7 +109,12 @@ type blobs struct {
 }
 
 func newBlobs() *blobs {
-	return &blobs{kept: map[string][]byte{}, info: map[string]storeapi.BlobInfo{}, onAbort: make(chan struct{}, 1), onBegin: make(chan struct{}, 1)}
+	return &blobs{
+		kept:    map[string][]byte{},
+		info:    map[string]storeapi.BlobInfo{},
+		onAbort: make(chan struct{}, 1),
+		onBegin: make(chan struct{}, 1),
+	}
 }
 
 type blobWriter struct {
@@ -191,7 +196,12 @@ func (b *blobs) DeleteBlob(_ context.Context, tenant, id string) error {
 }
 
 // ClaimedBlobs: nobody has claimed anything here.
-func (b *blobs) ClaimedBlobs(_ context.Context, id storeapi.Identity, after string, limit int) (out []string, err error) {
+func (b *blobs) ClaimedBlobs(
+	_ context.Context,
+	id storeapi.Identity,
+	after string,
+	limit int,
+) (out []string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for key := range b.kept {
@@ -295,12 +305,25 @@ func startOn(t *testing.T, addr string, turn func(*gateway.Gateway), change ...f
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{T: t, grains: &grains{}, blobs: newBlobs(), auth: authority, log: &syncBuffer{written: make(chan struct{}, 1)}}
+	w := &world{
+		T:      t,
+		grains: &grains{},
+		blobs:  newBlobs(),
+		auth:   authority,
+		log:    &syncBuffer{written: make(chan struct{}, 1)},
+	}
 	w.grains.fail(errors.New("no script"))
 	cfg := gateway.Config{
-		Grains: w.grains, Blobs: w.blobs, Verifier: authority, Operators: authority, Version: "test",
-		UploadKey: caller.Secret(strings.Repeat("k", 32)), KeyPepper: caller.Secret(strings.Repeat("p", 32)), WebhookSecrets: hookSecrets{}, Grace: 20 * time.Millisecond,
-		Logger: slog.New(slog.NewJSONHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Grains:         w.grains,
+		Blobs:          w.blobs,
+		Verifier:       authority,
+		Operators:      authority,
+		Version:        "test",
+		UploadKey:      caller.Secret(strings.Repeat("k", 32)),
+		KeyPepper:      caller.Secret(strings.Repeat("p", 32)),
+		WebhookSecrets: hookSecrets{},
+		Grace:          20 * time.Millisecond,
+		Logger:         slog.New(slog.NewJSONHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 
 		CheckScopeFilter: func(string) error { return nil },
 	}
@@ -425,7 +448,10 @@ func knowledgeBaseReply(id string, revision int64) *nodev1.KnowledgeBaseReply {
 func addReply(duplicate bool) *nodev1.KnowledgeBaseReply {
 	return &nodev1.KnowledgeBaseReply{Revision: 2, Result: &nodev1.KnowledgeBaseReply_AddDocument{
 		AddDocument: &nodev1.AddDocumentResult{
-			Document:  &v1.Document{Name: "knowledgeBases/handbook/documents/d1", State: v1.DocumentState_DOCUMENT_STATE_QUEUED},
+			Document: &v1.Document{
+				Name:  "knowledgeBases/handbook/documents/d1",
+				State: v1.DocumentState_DOCUMENT_STATE_QUEUED,
+			},
 			Duplicate: duplicate,
 		},
 	}}

@@ -72,7 +72,9 @@ func (h *healthServer) register(server *connect.Server) {
 		"Watch": {connect.StreamTypeServer, h.watch},
 	} {
 		server.Register(connect.Method{Handler: m.handler, Spec: connect.Spec{
-			StreamType: m.kind, Schema: methods.ByName(name), Procedure: "/" + healthService + "/" + string(name),
+			StreamType: m.kind,
+			Schema:     methods.ByName(name),
+			Procedure:  "/" + healthService + "/" + string(name),
 		}})
 	}
 }
@@ -113,7 +115,11 @@ func (h *healthServer) watch(ctx context.Context, _ connect.Spec, stream connect
 		if !h.services[req.GetService()] {
 			status = health.HealthCheckResponse_SERVICE_UNKNOWN
 		}
-		err := rpc.ConnectionOf(ctx).Send(func() error { return stream.Send(&health.HealthCheckResponse{Status: status}) })
+		err := rpc.ConnectionOf(
+			ctx,
+		).Send(
+			func() error { return stream.Send(&health.HealthCheckResponse{Status: status}) },
+		)
 		if err != nil {
 			return err
 		}

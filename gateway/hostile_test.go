@@ -75,19 +75,33 @@ func newOutsiders(t *testing.T) *outsiders {
 		return path
 	}
 	issuer := func(name, audience, path string) auth.IssuerConfig {
-		return auth.IssuerConfig{Issuer: name, Audiences: []string{audience}, Algorithms: []string{"RS256", "ES256", "EdDSA"}, File: path}
+		return auth.IssuerConfig{
+			Issuer:     name,
+			Audiences:  []string{audience},
+			Algorithms: []string{"RS256", "ES256", "EdDSA"},
+			File:       path,
+		}
 	}
 	ops := issuer("https://ops.example.com", "ops", file(d))
 	ops.Operator = true
 	local, own := keyed(t)
 	o.own = own
 	tokens, err := auth.NewTokens(auth.Config{Local: local, Issuers: []auth.IssuerConfig{
-		issuer("https://idp.example.com", "api", file(r, e)), issuer("https://other.example.com", "api", file(d)), ops}})
+		issuer(
+			"https://idp.example.com",
+			"api",
+			file(r, e),
+		),
+		issuer("https://other.example.com", "api", file(d)),
+		ops,
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(tokens.Close)
-	o.world = start(t, func(c *gateway.Config) { c.Verifier, c.Operators, c.KeyPepper = tokens, tokens, caller.Secret(pepper) })
+	o.world = start(t, func(c *gateway.Config) {
+		c.Verifier, c.Operators, c.KeyPepper = tokens, tokens, caller.Secret(pepper)
+	})
 	o.grains.answer(knowledgeBaseReply("handbook", 1))
 	o.grains.access = func(_ string, q *nodev1.GetAccess) (proto.Message, error) {
 		a := &nodev1.Access{}
@@ -115,8 +129,14 @@ func (o *outsiders) key(tenant string, ends time.Time) apikey.Key {
 }
 
 func claims(change jwt.MapClaims) jwt.MapClaims {
-	c := jwt.MapClaims{"iss": "https://idp.example.com", "aud": "api", "sub": "ada", "tenant": "acme", "roles": []string{"viewer"},
-		"exp": time.Now().Add(time.Hour).Unix()}
+	c := jwt.MapClaims{
+		"iss":    "https://idp.example.com",
+		"aud":    "api",
+		"sub":    "ada",
+		"tenant": "acme",
+		"roles":  []string{"viewer"},
+		"exp":    time.Now().Add(time.Hour).Unix(),
+	}
 	for k, v := range change {
 		if c[k] = v; v == nil {
 			delete(c, k)
@@ -196,31 +216,45 @@ func (o *outsiders) signatures() map[string]string {
 		return b64([]byte(`{"alg":"`+alg+`","typ":"JWT","kid":"r"}`)) + "." + parts[1] + "."
 	}
 	return map[string]string{
-		"alg none": none("none"), "alg None": none("None"), "alg nOnE": none("nOnE"), "alg empty": none(""),
-		"alg none, signed":            b64([]byte(`{"alg":"none","kid":"r"}`)) + "." + parts[1] + "." + parts[2],
-		"HS256 with the public PEM":   o.sign(jwt.SigningMethodHS256, public, map[string]any{"kid": "r"}, nil),
-		"HS256 with the modulus":      o.sign(jwt.SigningMethodHS256, o.rsa.N.Bytes(), map[string]any{"kid": "r"}, nil),
-		"HS256 with an empty secret":  o.sign(jwt.SigningMethodHS256, []byte{}, map[string]any{"kid": "r"}, nil),
-		"RS384, not the issuer's":     o.sign(jwt.SigningMethodRS384, o.rsa, map[string]any{"kid": "r"}, nil),
-		"PS256, not the issuer's":     o.sign(jwt.SigningMethodPS256, o.rsa, map[string]any{"kid": "r"}, nil),
-		"RS256 that says ES256":       b64([]byte(`{"alg":"ES256","kid":"r"}`)) + "." + parts[1] + "." + parts[2],
-		"RS256 by the kid of ES256":   o.sign(jwt.SigningMethodRS256, o.rsa, map[string]any{"kid": "e"}, nil),
-		"RS256 by another's key":      o.sign(jwt.SigningMethodRS256, weak, map[string]any{"kid": "r"}, nil),
-		"EdDSA by another's key":      o.sign(jwt.SigningMethodEdDSA, stranger, nil, map[string]any{"iss": "https://other.example.com"}),
-		"another issuer's key":        o.sign(jwt.SigningMethodEdDSA, o.ed, map[string]any{"kid": "d"}, nil),
-		"the server's own key":        o.sign(jwt.SigningMethodEdDSA, o.own, nil, nil),
-		"the server's own name":       o.sign(jwt.SigningMethodEdDSA, o.ed, nil, map[string]any{"iss": auth.Issuer, "aud": auth.Audience, "nbf": 1}),
-		"signature empty":             parts[0] + "." + parts[1] + ".",
-		"signature cut":               good[:len(good)-4],
-		"signature extended":          good + "AAAA",
-		"signature of other claims":   parts[0] + "." + strings.Split(o.with(map[string]any{"tenant": "umbrella"}), ".")[1] + "." + parts[2],
-		"signature padded":            good + "=",
-		"signature not canonical":     good[:len(good)-1] + nextBase64(good[len(good)-1]),
-		"ECDSA of zeros":              ec[0] + "." + ec[1] + "." + b64(make([]byte, 64)),
-		"ECDSA r zero":                ec[0] + "." + ec[1] + "." + b64(append(make([]byte, 32), sig[32:]...)),
-		"ECDSA s zero":                ec[0] + "." + ec[1] + "." + b64(append(sig[:32:32], make([]byte, 32)...)),
-		"ECDSA s the order":           ec[0] + "." + ec[1] + "." + b64(append(sig[:32:32], order...)),
-		"ECDSA r beyond the order":    ec[0] + "." + ec[1] + "." + b64(append(high.FillBytes(make([]byte, 33)), sig[32:]...)),
+		"alg none":                   none("none"),
+		"alg None":                   none("None"),
+		"alg nOnE":                   none("nOnE"),
+		"alg empty":                  none(""),
+		"alg none, signed":           b64([]byte(`{"alg":"none","kid":"r"}`)) + "." + parts[1] + "." + parts[2],
+		"HS256 with the public PEM":  o.sign(jwt.SigningMethodHS256, public, map[string]any{"kid": "r"}, nil),
+		"HS256 with the modulus":     o.sign(jwt.SigningMethodHS256, o.rsa.N.Bytes(), map[string]any{"kid": "r"}, nil),
+		"HS256 with an empty secret": o.sign(jwt.SigningMethodHS256, []byte{}, map[string]any{"kid": "r"}, nil),
+		"RS384, not the issuer's":    o.sign(jwt.SigningMethodRS384, o.rsa, map[string]any{"kid": "r"}, nil),
+		"PS256, not the issuer's":    o.sign(jwt.SigningMethodPS256, o.rsa, map[string]any{"kid": "r"}, nil),
+		"RS256 that says ES256":      b64([]byte(`{"alg":"ES256","kid":"r"}`)) + "." + parts[1] + "." + parts[2],
+		"RS256 by the kid of ES256":  o.sign(jwt.SigningMethodRS256, o.rsa, map[string]any{"kid": "e"}, nil),
+		"RS256 by another's key":     o.sign(jwt.SigningMethodRS256, weak, map[string]any{"kid": "r"}, nil),
+		"EdDSA by another's key": o.sign(
+			jwt.SigningMethodEdDSA,
+			stranger,
+			nil,
+			map[string]any{"iss": "https://other.example.com"},
+		),
+		"another issuer's key": o.sign(jwt.SigningMethodEdDSA, o.ed, map[string]any{"kid": "d"}, nil),
+		"the server's own key": o.sign(jwt.SigningMethodEdDSA, o.own, nil, nil),
+		"the server's own name": o.sign(jwt.SigningMethodEdDSA, o.ed, nil, map[string]any{
+			"iss": auth.Issuer,
+			"aud": auth.Audience,
+			"nbf": 1,
+		}),
+		"signature empty":           parts[0] + "." + parts[1] + ".",
+		"signature cut":             good[:len(good)-4],
+		"signature extended":        good + "AAAA",
+		"signature of other claims": parts[0] + "." + strings.Split(o.with(map[string]any{"tenant": "umbrella"}), ".")[1] + "." + parts[2],
+		"signature padded":          good + "=",
+		"signature not canonical":   good[:len(good)-1] + nextBase64(good[len(good)-1]),
+		"ECDSA of zeros":            ec[0] + "." + ec[1] + "." + b64(make([]byte, 64)),
+		"ECDSA r zero":              ec[0] + "." + ec[1] + "." + b64(append(make([]byte, 32), sig[32:]...)),
+		"ECDSA s zero":              ec[0] + "." + ec[1] + "." + b64(append(sig[:32:32], make([]byte, 32)...)),
+		"ECDSA s the order":         ec[0] + "." + ec[1] + "." + b64(append(sig[:32:32], order...)),
+		"ECDSA r beyond the order": ec[0] + "." + ec[1] + "." + b64(
+			append(high.FillBytes(make([]byte, 33)), sig[32:]...),
+		),
 		"ECDSA in DER":                ec[0] + "." + ec[1] + "." + b64(der),
 		"Ed25519 of the neutral one":  o.neutral(),
 		"Ed25519 cut":                 strings.TrimSuffix(o.neutral(), "AAAA"),
@@ -230,7 +264,10 @@ func (o *outsiders) signatures() map[string]string {
 
 // neutral has the signature that is good for keys of small order.
 func (o *outsiders) neutral() string {
-	parts := strings.Split(o.sign(jwt.SigningMethodEdDSA, o.ed, nil, map[string]any{"iss": "https://other.example.com"}), ".")
+	parts := strings.Split(
+		o.sign(jwt.SigningMethodEdDSA, o.ed, nil, map[string]any{"iss": "https://other.example.com"}),
+		".",
+	)
 	return parts[0] + "." + parts[1] + "." + b64(append([]byte{1}, make([]byte, 63)...))
 }
 
@@ -245,12 +282,27 @@ func (o *outsiders) headers() map[string]string {
 	jwk := map[string]any{"kty": "RSA", "n": b64(o.rsa.N.Bytes()), "e": "AQAB"}
 	out := map[string]string{}
 	for name, h := range map[string]map[string]any{
-		"kid of a path": {"kid": "../../../../dev/null"}, "kid of SQL": {"kid": "r' OR '1'='1"}, "kid huge": {"kid": strings.Repeat("r", 4096)},
-		"kid a number": {"kid": 7}, "kid a list": {"kid": []string{"r"}}, "kid empty": {"kid": ""}, "kid unknown": {"kid": "forged"}, "kid NUL": {"kid": "r\x00"},
-		"jku": {"jku": "https://evil.example.org/keys"}, "x5u": {"x5u": "https://evil.example.org/cert"}, "jwk": {"jwk": jwk}, "x5c": {"x5c": []string{"MIIB"}},
-		"crit": {"crit": []string{"exp"}}, "crit b64": {"crit": []string{"b64"}, "b64": false}, "zip": {"zip": "DEF"}, "enc": {"enc": "A256GCM"},
-		"cty JWT": {"cty": "JWT"}, "typ of another token": {"typ": "logout+jwt"}, "typ a number": {"typ": 1}, "alg in another case": {"alg": "rs256"},
-		"alg a list": {"alg": []string{"RS256"}},
+		"kid of a path":        {"kid": "../../../../dev/null"},
+		"kid of SQL":           {"kid": "r' OR '1'='1"},
+		"kid huge":             {"kid": strings.Repeat("r", 4096)},
+		"kid a number":         {"kid": 7},
+		"kid a list":           {"kid": []string{"r"}},
+		"kid empty":            {"kid": ""},
+		"kid unknown":          {"kid": "forged"},
+		"kid NUL":              {"kid": "r\x00"},
+		"jku":                  {"jku": "https://evil.example.org/keys"},
+		"x5u":                  {"x5u": "https://evil.example.org/cert"},
+		"jwk":                  {"jwk": jwk},
+		"x5c":                  {"x5c": []string{"MIIB"}},
+		"crit":                 {"crit": []string{"exp"}},
+		"crit b64":             {"crit": []string{"b64"}, "b64": false},
+		"zip":                  {"zip": "DEF"},
+		"enc":                  {"enc": "A256GCM"},
+		"cty JWT":              {"cty": "JWT"},
+		"typ of another token": {"typ": "logout+jwt"},
+		"typ a number":         {"typ": 1},
+		"alg in another case":  {"alg": "rs256"},
+		"alg a list":           {"alg": []string{"RS256"}},
 	} {
 		out["header "+name] = o.headed(h)
 	}
@@ -266,41 +318,88 @@ func (o *outsiders) contents() map[string]string {
 	}
 	body, head := string(good), `{"alg":"RS256","kid":"r"}`
 	out := map[string]string{
-		"duplicate tenant":       o.raw(head, body[:len(body)-1]+`,"tenant":"umbrella"}`),
-		"duplicate, escaped":     o.raw(head, body[:len(body)-1]+`,"\u0074enant":"umbrella"}`),
-		"duplicate alg":          o.raw(`{"alg":"RS256","alg":"none","kid":"r"}`, body),
-		"duplicate kid":          o.raw(`{"alg":"RS256","kid":"r","kid":"e"}`, body),
-		"duplicate inside":       o.raw(head, body[:len(body)-1]+`,"x":{"a":1,"a":2}}`),
-		"trailing data":          o.raw(head, body+"{}"),
-		"trailing garbage":       o.raw(head, body+"x"),
-		"a list":                 o.raw(head, "["+body+"]"),
-		"not JSON":               o.raw(head, "tenant=acme"),
-		"not UTF-8":              o.raw(head, strings.Replace(body, "ada", "ad\xff", 1)),
-		"deep JSON":              o.raw(head, body[:len(body)-1]+`,"x":`+strings.Repeat("[", 2000)+strings.Repeat("]", 2000)+"}"),
-		"byte order mark":        o.raw(head, "\ufeff"+body),
-		"huge header":            o.raw(`{"alg":"RS256","kid":"r","x5t":"`+strings.Repeat("A", caller.MaxTokenBytes)+`"}`, body),
-		"names in capitals":      o.raw(head, strings.NewReplacer(`"tenant"`, `"TENANT"`, `"sub"`, `"SUB"`).Replace(body)),
+		"duplicate tenant":   o.raw(head, body[:len(body)-1]+`,"tenant":"umbrella"}`),
+		"duplicate, escaped": o.raw(head, body[:len(body)-1]+`,"\u0074enant":"umbrella"}`),
+		"duplicate alg":      o.raw(`{"alg":"RS256","alg":"none","kid":"r"}`, body),
+		"duplicate kid":      o.raw(`{"alg":"RS256","kid":"r","kid":"e"}`, body),
+		"duplicate inside":   o.raw(head, body[:len(body)-1]+`,"x":{"a":1,"a":2}}`),
+		"trailing data":      o.raw(head, body+"{}"),
+		"trailing garbage":   o.raw(head, body+"x"),
+		"a list":             o.raw(head, "["+body+"]"),
+		"not JSON":           o.raw(head, "tenant=acme"),
+		"not UTF-8":          o.raw(head, strings.Replace(body, "ada", "ad\xff", 1)),
+		"deep JSON": o.raw(
+			head,
+			body[:len(body)-1]+`,"x":`+strings.Repeat("[", 2000)+strings.Repeat("]", 2000)+"}",
+		),
+		"byte order mark": o.raw(head, "\ufeff"+body),
+		"huge header": o.raw(
+			`{"alg":"RS256","kid":"r","x5t":"`+strings.Repeat("A", caller.MaxTokenBytes)+`"}`,
+			body,
+		),
+		"names in capitals": o.raw(
+			head,
+			strings.NewReplacer(`"tenant"`, `"TENANT"`, `"sub"`, `"SUB"`).Replace(body),
+		),
 		"a JWE of five parts":    b64([]byte(`{"alg":"RSA-OAEP","enc":"A256GCM"}`)) + ".AAAA.AAAA.AAAA.AAAA",
 		"a token within a token": o.raw(`{"alg":"RS256","kid":"r","cty":"JWT"}`, `"`+o.with(nil)+`"`),
 	}
 	for name, c := range map[string]map[string]any{
-		"expired": {"exp": now.Add(-2 * time.Minute).Unix()}, "no exp": {"exp": nil}, "exp a text": {"exp": "9999999999"}, "exp huge": {"exp": 1e300},
-		"exp negative": {"exp": -1}, "exp a list": {"exp": []int64{now.Add(time.Hour).Unix()}}, "nbf in the future": {"nbf": now.Add(5 * time.Minute).Unix()},
-		"nbf a text": {"nbf": "0"}, "iat in the future": {"iat": now.Add(5 * time.Minute).Unix()},
-		"no aud": {"aud": nil}, "wrong aud": {"aud": "other"}, "aud empty": {"aud": ""}, "aud an empty list": {"aud": []string{}}, "aud an object": {"aud": map[string]any{"api": true}},
-		"aud in part": {"aud": "api2"}, "aud of this server": {"aud": auth.Audience}, "aud of operators": {"aud": auth.OperatorAudience},
-		"aud of both": {"aud": []string{"api", "ops"}}, "aud of an operator issuer": {"aud": "ops"},
-		"no iss": {"iss": nil}, "wrong iss": {"iss": "https://evil.example.org"}, "iss with a slash": {"iss": "https://idp.example.com/"},
-		"iss in capitals": {"iss": "HTTPS://IDP.EXAMPLE.COM"}, "iss a list": {"iss": []string{"https://idp.example.com"}}, "iss of operators": {"iss": "https://ops.example.com", "aud": "ops"},
-		"no sub": {"sub": nil}, "sub empty": {"sub": ""}, "sub a number": {"sub": 1}, "sub NUL": {"sub": "ada\x00"}, "sub with a line end": {"sub": "ada\nadmin"},
-		"sub C1": {"sub": "ada\u0085"}, "sub turned round": {"sub": "ada\u202egnp"}, "sub of zero width": {"sub": "a\u200bda"}, "sub long": {"sub": strings.Repeat("a", 257)},
-		"sub system": {"sub": "system"}, "sub of a key": {"sub": "key:aaaaaaaaaaaaaaaa"},
-		"no tenant": {"tenant": nil}, "tenant empty": {"tenant": ""}, "tenant a/../b": {"tenant": "a/../b"}, "tenant ../": {"tenant": "../acme"},
-		"tenant encoded": {"tenant": "acme%2fumbrella"}, "tenant NUL": {"tenant": "acme\x00umbrella"}, "tenant in capitals": {"tenant": "ACME"},
-		"tenant of a confusable": {"tenant": "аcme"}, "tenant full width": {"tenant": "ａｃｍｅ"}, "tenant with a space": {"tenant": "acme "}, "tenant a list": {"tenant": []string{"acme"}},
-		"tenant *": {"tenant": "*"}, "tenant SQL": {"tenant": "acme'--"}, "tenant of 64": {"tenant": strings.Repeat("a", 64)},
-		"roles a number": {"roles": 7}, "roles an object": {"roles": map[string]any{"admin": true}}, "roles in a list": {"roles": []any{[]string{"admin"}}},
-		"workspace empty": {"workspace": ""}, "workspace a list": {"workspace": []string{"w"}},
+		"expired":                   {"exp": now.Add(-2 * time.Minute).Unix()},
+		"no exp":                    {"exp": nil},
+		"exp a text":                {"exp": "9999999999"},
+		"exp huge":                  {"exp": 1e300},
+		"exp negative":              {"exp": -1},
+		"exp a list":                {"exp": []int64{now.Add(time.Hour).Unix()}},
+		"nbf in the future":         {"nbf": now.Add(5 * time.Minute).Unix()},
+		"nbf a text":                {"nbf": "0"},
+		"iat in the future":         {"iat": now.Add(5 * time.Minute).Unix()},
+		"no aud":                    {"aud": nil},
+		"wrong aud":                 {"aud": "other"},
+		"aud empty":                 {"aud": ""},
+		"aud an empty list":         {"aud": []string{}},
+		"aud an object":             {"aud": map[string]any{"api": true}},
+		"aud in part":               {"aud": "api2"},
+		"aud of this server":        {"aud": auth.Audience},
+		"aud of operators":          {"aud": auth.OperatorAudience},
+		"aud of both":               {"aud": []string{"api", "ops"}},
+		"aud of an operator issuer": {"aud": "ops"},
+		"no iss":                    {"iss": nil},
+		"wrong iss":                 {"iss": "https://evil.example.org"},
+		"iss with a slash":          {"iss": "https://idp.example.com/"},
+		"iss in capitals":           {"iss": "HTTPS://IDP.EXAMPLE.COM"},
+		"iss a list":                {"iss": []string{"https://idp.example.com"}},
+		"iss of operators":          {"iss": "https://ops.example.com", "aud": "ops"},
+		"no sub":                    {"sub": nil},
+		"sub empty":                 {"sub": ""},
+		"sub a number":              {"sub": 1},
+		"sub NUL":                   {"sub": "ada\x00"},
+		"sub with a line end":       {"sub": "ada\nadmin"},
+		"sub C1":                    {"sub": "ada\u0085"},
+		"sub turned round":          {"sub": "ada\u202egnp"},
+		"sub of zero width":         {"sub": "a\u200bda"},
+		"sub long":                  {"sub": strings.Repeat("a", 257)},
+		"sub system":                {"sub": "system"},
+		"sub of a key":              {"sub": "key:aaaaaaaaaaaaaaaa"},
+		"no tenant":                 {"tenant": nil},
+		"tenant empty":              {"tenant": ""},
+		"tenant a/../b":             {"tenant": "a/../b"},
+		"tenant ../":                {"tenant": "../acme"},
+		"tenant encoded":            {"tenant": "acme%2fumbrella"},
+		"tenant NUL":                {"tenant": "acme\x00umbrella"},
+		"tenant in capitals":        {"tenant": "ACME"},
+		"tenant of a confusable":    {"tenant": "аcme"},
+		"tenant full width":         {"tenant": "ａｃｍｅ"},
+		"tenant with a space":       {"tenant": "acme "},
+		"tenant a list":             {"tenant": []string{"acme"}},
+		"tenant *":                  {"tenant": "*"},
+		"tenant SQL":                {"tenant": "acme'--"},
+		"tenant of 64":              {"tenant": strings.Repeat("a", 64)},
+		"roles a number":            {"roles": 7},
+		"roles an object":           {"roles": map[string]any{"admin": true}},
+		"roles in a list":           {"roles": []any{[]string{"admin"}}},
+		"workspace empty":           {"workspace": ""},
+		"workspace a list":          {"workspace": []string{"w"}},
 	} {
 		out[name] = o.with(c)
 	}
@@ -320,12 +419,23 @@ func (o *outsiders) apiKeys() map[string]string {
 	if err != nil {
 		o.Fatal(err)
 	}
-	o.keys[foreign.ID] = &nodev1.KeyRecord{Id: foreign.ID, Mac: foreign.MAC([]byte(pepper)), Subject: "key:" + foreign.ID}
+	o.keys[foreign.ID] = &nodev1.KeyRecord{
+		Id:      foreign.ID,
+		Mac:     foreign.MAC([]byte(pepper)),
+		Subject: "key:" + foreign.ID,
+	}
 	return map[string]string{
-		"key with a bad checksum": text[:len(text)-1] + string(text[len(text)-1]^1), "key cut": text[:len(text)-5], "key extended": text + "a",
-		"key of another tenant": strings.Replace(text, "acme", "umbrella", 1), "key in capitals": strings.ToUpper(text), "key expired": expired.Reveal(),
-		"key revoked": revoked.Reveal(), "key with another's secret": other.Reveal(), "key of another server": foreign.Reveal(), "key prefix only": apikey.Prefix,
-		"key of ../": "grnk_../acme_" + text[len("grnk_acme_"):],
+		"key with a bad checksum":   text[:len(text)-1] + string(text[len(text)-1]^1),
+		"key cut":                   text[:len(text)-5],
+		"key extended":              text + "a",
+		"key of another tenant":     strings.Replace(text, "acme", "umbrella", 1),
+		"key in capitals":           strings.ToUpper(text),
+		"key expired":               expired.Reveal(),
+		"key revoked":               revoked.Reveal(),
+		"key with another's secret": other.Reveal(),
+		"key of another server":     foreign.Reveal(),
+		"key prefix only":           apikey.Prefix,
+		"key of ../":                "grnk_../acme_" + text[len("grnk_acme_"):],
 	}
 }
 
@@ -333,10 +443,17 @@ func TestHostileCredentialsAreAnsweredAlike_B1(t *testing.T) {
 	o := newOutsiders(t)
 	op := o.sign(jwt.SigningMethodEdDSA, o.ed, map[string]any{"kid": "d"},
 		map[string]any{"iss": "https://ops.example.com", "aud": "ops", "tenant": nil, "roles": []string{"operator"}})
-	good := map[string]string{"RS256": o.with(nil), "no typ": o.headed(map[string]any{"typ": nil}), "at+jwt": o.headed(map[string]any{"typ": "at+jwt"}),
-		"header of the issuer's own": o.headed(map[string]any{"cat": "cl_B7d4PD111AAA"}), "one role": o.with(map[string]any{"roles": "admin"}),
-		"ES256": o.sign(jwt.SigningMethodES256, o.ec, map[string]any{"kid": "e"}, nil), "two audiences": o.with(map[string]any{"aud": []string{"api", "userinfo"}}),
-		"API key": o.key("acme", time.Now().Add(time.Hour)).Reveal(), "in the leeway": o.with(map[string]any{"exp": time.Now().Add(-5 * time.Second).Unix()})}
+	good := map[string]string{
+		"RS256":                      o.with(nil),
+		"no typ":                     o.headed(map[string]any{"typ": nil}),
+		"at+jwt":                     o.headed(map[string]any{"typ": "at+jwt"}),
+		"header of the issuer's own": o.headed(map[string]any{"cat": "cl_B7d4PD111AAA"}),
+		"one role":                   o.with(map[string]any{"roles": "admin"}),
+		"ES256":                      o.sign(jwt.SigningMethodES256, o.ec, map[string]any{"kid": "e"}, nil),
+		"two audiences":              o.with(map[string]any{"aud": []string{"api", "userinfo"}}),
+		"API key":                    o.key("acme", time.Now().Add(time.Hour)).Reveal(),
+		"in the leeway":              o.with(map[string]any{"exp": time.Now().Add(-5 * time.Second).Unix()}),
+	}
 	for name, token := range good {
 		if res, out := o.post(token, getKB, `{"name":"handbook"}`); res.StatusCode != 200 {
 			t.Fatalf("the pattern %s is not good itself: %d %s", name, res.StatusCode, out)
@@ -345,11 +462,16 @@ func TestHostileCredentialsAreAnsweredAlike_B1(t *testing.T) {
 	reached, want, tried := o.reached(), "", 0
 	refused := func(name, procedure string, headers ...string) {
 		tried++
-		res, out := o.do(http.MethodPost, procedure, `{"name":"handbook"}`, append([]string{"Content-Type", "application/json"}, headers...)...)
+		res, out := o.do(
+			http.MethodPost,
+			procedure,
+			`{"name":"handbook"}`,
+			append([]string{"Content-Type", "application/json"}, headers...)...)
 		if want == "" {
 			want = out
 		}
-		if res.StatusCode != 401 || out != want || res.Header.Get("WWW-Authenticate") != `Bearer realm="granary"` || res.Header.Get("Retry-After") != "" {
+		if res.StatusCode != 401 || out != want || res.Header.Get("WWW-Authenticate") != `Bearer realm="granary"` ||
+			res.Header.Get("Retry-After") != "" {
 			t.Errorf("%s: %d %v %s", name, res.StatusCode, res.Header, out)
 		}
 	}
@@ -364,11 +486,18 @@ func TestHostileCredentialsAreAnsweredAlike_B1(t *testing.T) {
 	}
 	token := good["RS256"]
 	for name, headers := range map[string][]string{
-		"nothing": nil, "no scheme": {"Authorization", token}, "Basic": {"Authorization", "Basic " + base64.StdEncoding.EncodeToString([]byte("ada:"+token))},
-		"two headers": {"Authorization", "Bearer " + token, "Authorization", "Bearer " + token}, "two tokens": {"Authorization", "Bearer " + token + " " + token},
-		"a list": {"Authorization", "Bearer " + token + ",Bearer " + token}, "white space inside": {"Authorization", "Bearer " + token[:9] + " " + token[9:]},
-		"a tab": {"Authorization", "Bearer\t" + token}, "quoted": {"Authorization", `Bearer "` + token + `"`}, "another header": {"X-Authorization", "Bearer " + token},
-		"a cookie": {"Cookie", "token=" + token}, "for a proxy": {"Proxy-Authorization", "Bearer " + token},
+		"nothing":            nil,
+		"no scheme":          {"Authorization", token},
+		"Basic":              {"Authorization", "Basic " + base64.StdEncoding.EncodeToString([]byte("ada:"+token))},
+		"two headers":        {"Authorization", "Bearer " + token, "Authorization", "Bearer " + token},
+		"two tokens":         {"Authorization", "Bearer " + token + " " + token},
+		"a list":             {"Authorization", "Bearer " + token + ",Bearer " + token},
+		"white space inside": {"Authorization", "Bearer " + token[:9] + " " + token[9:]},
+		"a tab":              {"Authorization", "Bearer\t" + token},
+		"quoted":             {"Authorization", `Bearer "` + token + `"`},
+		"another header":     {"X-Authorization", "Bearer " + token},
+		"a cookie":           {"Cookie", "token=" + token},
+		"for a proxy":        {"Proxy-Authorization", "Bearer " + token},
 	} {
 		refused(name, getKB, headers...)
 	}
@@ -399,8 +528,12 @@ func (o *outsiders) reached() (n int) {
 // scopes: a good credential that may not do a thing is told so, and no more.
 func (o *outsiders) scopes(key string) {
 	o.Helper()
-	for name, token := range map[string]string{"viewer's token": o.with(nil), "viewer's key": key, "no role": o.with(map[string]any{"roles": nil}),
-		"unknown roles": o.with(map[string]any{"roles": []string{"root", "operator", "Admin", " admin", "admin\u200b"}})} {
+	for name, token := range map[string]string{
+		"viewer's token": o.with(nil),
+		"viewer's key":   key,
+		"no role":        o.with(map[string]any{"roles": nil}),
+		"unknown roles":  o.with(map[string]any{"roles": []string{"root", "operator", "Admin", " admin", "admin\u200b"}}),
+	} {
 		res, out := o.post(token, "/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase", `{"name":"handbook"}`)
 		if res.StatusCode != 403 || !strings.Contains(out, apierror.ReasonPermission) {
 			o.Errorf("%s: %d %s", name, res.StatusCode, out)

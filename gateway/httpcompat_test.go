@@ -34,7 +34,11 @@ type told struct {
 func wantTold(t *testing.T, body, reason string, words ...string) {
 	t.Helper()
 	var e told
-	if err := json.Unmarshal([]byte(body), &e); err != nil || len(e.Details) == 0 || e.Details[0].Debug.Reason != reason {
+	if err := json.Unmarshal(
+		[]byte(body),
+		&e,
+	); err != nil || len(e.Details) == 0 ||
+		e.Details[0].Debug.Reason != reason {
 		t.Errorf("%q is no error with the reason %s: %v", body, reason, err)
 	}
 	for _, word := range words {
@@ -81,7 +85,15 @@ func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
 		"another HTTP method":    {"POST", "/health", "application/json", "{}", 405, apierror.ReasonRequestInvalid, []string{"GET"}},
 		"a stream over HTTP/1.1": {"POST", "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "", "{}", 505, apierror.ReasonRequestInvalid, []string{"HTTP/2"}},
 	} {
-		res, body := w.do(c.method, c.path, c.body, "Authorization", "Bearer "+w.token("editor"), "Content-Type", c.kind)
+		res, body := w.do(
+			c.method,
+			c.path,
+			c.body,
+			"Authorization",
+			"Bearer "+w.token("editor"),
+			"Content-Type",
+			c.kind,
+		)
 		if res.StatusCode != c.status || body == "" {
 			t.Errorf("%s: %d %q", name, res.StatusCode, body)
 		}
@@ -108,8 +120,17 @@ func TestJSONIsReadWithoutItsContentType_J2(t *testing.T) {
 	w := start(t)
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
 	for _, kind := range []string{"", "application/x-www-form-urlencoded", "text/plain;charset=UTF-8", "Application/JSON", "application/vnd.api+json"} {
-		res, body := w.do(http.MethodPost, getKB, `{"name":"handbook"}`, "Authorization", "Bearer "+w.token("viewer"), "Content-Type", kind)
-		if res.StatusCode != 200 || !strings.Contains(body, "uid-handbook") || res.Header.Get("Content-Type") != "application/json" {
+		res, body := w.do(
+			http.MethodPost,
+			getKB,
+			`{"name":"handbook"}`,
+			"Authorization",
+			"Bearer "+w.token("viewer"),
+			"Content-Type",
+			kind,
+		)
+		if res.StatusCode != 200 || !strings.Contains(body, "uid-handbook") ||
+			res.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("%q: %d %s", kind, res.StatusCode, body)
 		}
 	}
@@ -120,10 +141,17 @@ func TestStreamsArePlainLines_J2(t *testing.T) {
 	w := start(t)
 	w.grains.answer(addReply(false))
 	upload := func(body string) (*http.Response, string) {
-		return w.do(http.MethodPost, granaryv1connect.DocumentServiceUploadDocumentProcedure, body, "Authorization", "Bearer "+w.token("editor"))
+		return w.do(
+			http.MethodPost,
+			granaryv1connect.DocumentServiceUploadDocumentProcedure,
+			body,
+			"Authorization",
+			"Bearer "+w.token("editor"),
+		)
 	}
 	res, body := upload(`{"spec":{"knowledgeBase":"handbook"}}` + "\n" + `{"data":"VGVh"} {"data":"IQ=="}`)
-	if res.StatusCode != 200 || !strings.HasSuffix(body, "}\n") || strings.Count(body, "\n") != 1 || !strings.Contains(body, `"documents/`) && !strings.Contains(body, "QUEUED") {
+	if res.StatusCode != 200 || !strings.HasSuffix(body, "}\n") || strings.Count(body, "\n") != 1 ||
+		!strings.Contains(body, `"documents/`) && !strings.Contains(body, "QUEUED") {
 		t.Errorf("%d %q", res.StatusCode, body)
 	}
 	if got := w.blobs.body(t, "acme", w.grains.last(t).kb().GetAddDocument().GetSource().GetBlob()); got != "Tea!" {
@@ -136,12 +164,17 @@ func TestStreamsArePlainLines_J2(t *testing.T) {
 		"not a spec": {`{"data":"VGVh"}`, "must be a spec"},
 	} {
 		res, body = upload(c.body)
-		if res.StatusCode != 400 || !strings.Contains(body, c.says) || !strings.HasPrefix(body, `{"code":"invalid_argument"`) {
+		if res.StatusCode != 400 || !strings.Contains(body, c.says) ||
+			!strings.HasPrefix(body, `{"code":"invalid_argument"`) {
 			t.Errorf("%s: %d %.300q", name, res.StatusCode, body)
 		}
 	}
 	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "no such thing"))
-	res, body = w.post(w.token("viewer"), granaryv1connect.EventServiceWatchEventsProcedure, `{"knowledgeBase":"handbook"}`)
+	res, body = w.post(
+		w.token("viewer"),
+		granaryv1connect.EventServiceWatchEventsProcedure,
+		`{"knowledgeBase":"handbook"}`,
+	)
 	if res.StatusCode != 404 {
 		t.Errorf("%d %s", res.StatusCode, body)
 	}
@@ -180,24 +213,63 @@ func TestFormsAddFiles_J2_C3(t *testing.T) {
 	big := strings.Repeat("A long text. ", 330_000) // more than one part of an upload
 	send := func(path string, fields ...string) (*http.Response, string) {
 		body, kind := form(t, fields...)
-		return w.do(http.MethodPost, path, body, "Authorization", "Bearer "+w.token("editor"), "Content-Type", kind, "Idempotency-Key", "k")
+		return w.do(
+			http.MethodPost,
+			path,
+			body,
+			"Authorization",
+			"Bearer "+w.token("editor"),
+			"Content-Type",
+			kind,
+			"Idempotency-Key",
+			"k",
+		)
 	}
-	res, body := send(createDocument, "@a.md", "One", "metadata.team", "people", "ttl", "90s", "@big.txt", big, "metadata[due date]", "soon",
-		"@c.txt", "", "knowledgeBase", "handbook", "typedMetadata", `{"pages":{"number":12}}`)
+	res, body := send(
+		createDocument,
+		"@a.md",
+		"One",
+		"metadata.team",
+		"people",
+		"ttl",
+		"90s",
+		"@big.txt",
+		big,
+		"metadata[due date]",
+		"soon",
+		"@c.txt",
+		"",
+		"knowledgeBase",
+		"handbook",
+		"typedMetadata",
+		`{"pages":{"number":12}}`,
+	)
 	var answer struct {
 		Results []struct{ Document struct{ Name string } }
 	}
-	if err := json.Unmarshal([]byte(body), &answer); err != nil || res.StatusCode != 200 || len(answer.Results) != 3 || answer.Results[2].Document.Name == "" {
+	if err := json.Unmarshal(
+		[]byte(body),
+		&answer,
+	); err != nil || res.StatusCode != 200 || len(answer.Results) != 3 ||
+		answer.Results[2].Document.Name == "" {
 		t.Fatalf("%d %s", res.StatusCode, body)
 	}
 	var texts []string
-	added := slices.DeleteFunc(w.grains.all(), func(a asked) bool { return a.kind != "kb" }) // the tenant is asked for room
+	// the tenant is asked for room
+	added := slices.DeleteFunc(w.grains.all(), func(a asked) bool { return a.kind != "kb" })
 	for i, a := range added {
 		add := a.kb().GetAddDocument()
-		texts = append(texts, add.GetSpec().GetDisplayName()+" "+fmt.Sprint(len(w.blobs.body(t, "acme", add.GetSource().GetBlob()))))
-		want := &v1.DocumentSpec{KnowledgeBase: "knowledgeBases/handbook", DisplayName: add.GetSpec().GetDisplayName(),
-			Metadata: map[string]string{"team": "people", "due date": "soon"}, Expiration: add.GetSpec().GetExpiration(),
-			TypedMetadata: map[string]*v1.MetadataValue{"pages": {Value: &v1.MetadataValue_Number{Number: 12}}}}
+		texts = append(
+			texts,
+			add.GetSpec().GetDisplayName()+" "+fmt.Sprint(len(w.blobs.body(t, "acme", add.GetSource().GetBlob()))),
+		)
+		want := &v1.DocumentSpec{
+			KnowledgeBase: "knowledgeBases/handbook",
+			DisplayName:   add.GetSpec().GetDisplayName(),
+			Metadata:      map[string]string{"team": "people", "due date": "soon"},
+			Expiration:    add.GetSpec().GetExpiration(),
+			TypedMetadata: map[string]*v1.MetadataValue{"pages": {Value: &v1.MetadataValue_Number{Number: 12}}},
+		}
 		if !proto.Equal(add.GetSpec(), want) || add.GetSpec().GetTtl().GetSeconds() != 90 {
 			t.Errorf("added %v", add.GetSpec())
 		}
@@ -209,9 +281,18 @@ func TestFormsAddFiles_J2_C3(t *testing.T) {
 		t.Errorf("added %q, want %q", texts, want)
 	}
 	// The other method that people guess, and a text instead of a file.
-	res, body = send(granaryv1connect.DocumentServiceUploadDocumentProcedure, "spec", `{"knowledgeBase":"handbook"}`, "text", "Tea", "documentId", "12")
+	res, body = send(
+		granaryv1connect.DocumentServiceUploadDocumentProcedure,
+		"spec",
+		`{"knowledgeBase":"handbook"}`,
+		"text",
+		"Tea",
+		"documentId",
+		"12",
+	)
 	if res.StatusCode != 200 ||
-		!strings.HasPrefix(strings.ReplaceAll(body, " ", ""), `{"document":{`) || w.grains.last(t).kb().GetAddDocument().GetSpec().GetDocumentId() != "12" {
+		!strings.HasPrefix(strings.ReplaceAll(body, " ",
+			""), `{"document":{`) || w.grains.last(t).kb().GetAddDocument().GetSpec().GetDocumentId() != "12" {
 		t.Errorf("%d %s", res.StatusCode, body)
 	}
 }
@@ -233,8 +314,17 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 		"inside of a text":     {append([]string{"displayName.x", "x"}, good...), "has no subfields"},
 	} {
 		body, kind := form(t, c.fields...)
-		res, out := w.do(http.MethodPost, createDocument, body, "Authorization", "Bearer "+w.token("editor"), "Content-Type", kind)
-		if res.StatusCode != 400 || !strings.Contains(out, c.says) || !strings.Contains(out, apierror.ReasonRequestInvalid) {
+		res, out := w.do(
+			http.MethodPost,
+			createDocument,
+			body,
+			"Authorization",
+			"Bearer "+w.token("editor"),
+			"Content-Type",
+			kind,
+		)
+		if res.StatusCode != 400 || !strings.Contains(out, c.says) ||
+			!strings.Contains(out, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %d %s", name, res.StatusCode, out)
 		}
 		// Strangers do not learn what is wrong with a form.
@@ -245,7 +335,15 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 	}
 	body, kind := form(t, good...)
 	for name, broken := range map[string][2]string{"cut off": {body[:len(body)-30], kind}, "no boundary": {body, "multipart/form-data"}, "another one": {body, kind + "x"}} {
-		res, out := w.do(http.MethodPost, createDocument, broken[0], "Authorization", "Bearer "+w.token("editor"), "Content-Type", broken[1])
+		res, out := w.do(
+			http.MethodPost,
+			createDocument,
+			broken[0],
+			"Authorization",
+			"Bearer "+w.token("editor"),
+			"Content-Type",
+			broken[1],
+		)
 		if res.StatusCode != 400 || !strings.Contains(out, "form") {
 			t.Errorf("%s: %d %s", name, res.StatusCode, out)
 		}
@@ -261,11 +359,17 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 func TestTheReferenceIsOpen_J2(t *testing.T) {
 	w := start(t)
 	for path, has := range map[string]string{
-		"/docs": w.url + searchPath, "/docs/SearchService": `id="Search"`, "/docs/errors": `id="KNOWLEDGE_BASE_NOT_FOUND"`, "/docs/page.css": "prefers-color-scheme",
-		"/docs/page.js": "clipboard", "/openapi.yaml": "url: " + w.url + "\n", "/openapi.json": `"url":"` + w.url + `"`,
+		"/docs":               w.url + searchPath,
+		"/docs/SearchService": `id="Search"`,
+		"/docs/errors":        `id="KNOWLEDGE_BASE_NOT_FOUND"`,
+		"/docs/page.css":      "prefers-color-scheme",
+		"/docs/page.js":       "clipboard",
+		"/openapi.yaml":       "url: " + w.url + "\n",
+		"/openapi.json":       `"url":"` + w.url + `"`,
 	} {
 		res, body := w.do(http.MethodGet, path, "")
-		if res.StatusCode != 200 || !strings.Contains(body, has) || !strings.Contains(res.Header.Get("Content-Security-Policy"), "default-src 'none'") {
+		if res.StatusCode != 200 || !strings.Contains(body, has) ||
+			!strings.Contains(res.Header.Get("Content-Security-Policy"), "default-src 'none'") {
 			t.Errorf("%s: %d %v %.300s", path, res.StatusCode, res.Header, body)
 		}
 	}
@@ -295,7 +399,10 @@ func TestTheReferenceIsOpen_J2(t *testing.T) {
 	}
 	defer res.Body.Close()
 	var page bytes.Buffer
-	if _, err := page.ReadFrom(res.Body); err != nil || strings.Contains(page.String(), "a;b") || !strings.Contains(page.String(), "127.0.0.1:8080") {
+	if _, err := page.ReadFrom(
+		res.Body,
+	); err != nil || strings.Contains(page.String(), "a;b") ||
+		!strings.Contains(page.String(), "127.0.0.1:8080") {
 		t.Errorf("%d %v", res.StatusCode, err)
 	}
 }

@@ -20,13 +20,23 @@ func (p acceptAny) Verify(context.Context, string) (caller.Principal, error) {
 
 func TestALargeTokenReadsAsItsSubjectAndAliases_M4(t *testing.T) {
 	w := start(t, func(c *gateway.Config) {
-		c.Verifier = acceptAny{Tenant: "acme", Subject: "Ada@x.org", Aliases: []string{"ada@x.org"}, Roles: []string{"viewer"}}
+		c.Verifier = acceptAny{
+			Tenant:  "acme",
+			Subject: "Ada@x.org",
+			Aliases: []string{"ada@x.org"},
+			Roles:   []string{"viewer"},
+		}
 	})
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
 	if res, body := w.post(strings.Repeat("a", 20<<10), getKB, `{"name":"handbook"}`); res.StatusCode != http.StatusOK {
 		t.Fatal(res.Status, body)
 	}
-	if got := w.grains.last(t).kb().GetHeader().GetReader().GetPrincipals(); !slices.Equal(got, []string{"user:Ada@x.org", "user:ada@x.org"}) {
+	if got := w.grains.last(
+		t,
+	).kb().GetHeader().GetReader().GetPrincipals(); !slices.Equal(
+		got,
+		[]string{"user:Ada@x.org", "user:ada@x.org"},
+	) {
 		t.Errorf("the reader is %q", got)
 	}
 }

@@ -31,8 +31,12 @@ func TestAClientThatStallsInItsRequestIsCutOff_E2(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nAuthorization: Bearer %s\r\nContent-Length: 100\r\n\r\n{\"name\":",
-			getKB, w.token("viewer"))
+		fmt.Fprintf(
+			conn,
+			"POST %s HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nAuthorization: Bearer %s\r\nContent-Length: 100\r\n\r\n{\"name\":",
+			getKB,
+			w.token("viewer"),
+		)
 		begin := time.Now()
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
@@ -52,7 +56,11 @@ func TestAClientThatStallsInItsRequestIsCutOff_E2(t *testing.T) {
 func TestAnUploadThatStallsIsCutOffAndDiscarded_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := startOn(t, network.Addr(), impatient)
-		stream, err := granaryv1connect.NewDocumentServiceClient(w.client(w.token("editor"))).UploadDocument(t.Context())
+		stream, err := granaryv1connect.NewDocumentServiceClient(
+			w.client(w.token("editor")),
+		).UploadDocument(
+			t.Context(),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,12 +86,17 @@ func TestAWatchOutlivesTheIdleTimes_A6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, h2 := range []bool{false, true} {
 			w := startOn(t, network.Addr(), impatient)
-			w.grains.setScript((&stage{uid: "u1", head: 1, next: func(ctx context.Context, read int, r *nodev1.ReadEvents) error {
-				if read == 4 {
-					return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "end of the test")
-				}
-				return hang(ctx, r.GetWait().AsDuration()) // heartbeats a second apart
-			}}).ask)
+			w.grains.setScript((&stage{
+				uid:  "u1",
+				head: 1,
+				next: func(ctx context.Context, read int, r *nodev1.ReadEvents) error {
+					if read == 4 {
+						return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound,
+							"end of the test")
+					}
+					return hang(ctx, r.GetWait().AsDuration()) // heartbeats a second apart
+				},
+			}).ask)
 			body := `{"knowledgeBase":"handbook","heartbeat":"1s"}`
 			req, err := http.NewRequest(http.MethodPost, w.url+"/granary.v1.EventService/WatchEvents",
 				strings.NewReader("\x00\x00\x00\x00"+string(rune(len(body)))+body))
@@ -98,7 +111,8 @@ func TestAWatchOutlivesTheIdleTimes_A6(t *testing.T) {
 			}
 			out, err := io.ReadAll(res.Body)
 			_ = res.Body.Close()
-			if err != nil || strings.Count(string(out), `"heartbeat"`) != 3 || !strings.Contains(string(out), "end of the test") {
+			if err != nil || strings.Count(string(out), `"heartbeat"`) != 3 ||
+				!strings.Contains(string(out), "end of the test") {
 				t.Errorf("HTTP/2 %v: %v %q", h2, err, out)
 			}
 		}
@@ -111,10 +125,12 @@ func TestAWatcherThatDoesNotReadIsCutOff_E2(t *testing.T) {
 		details := map[string]string{"x": strings.Repeat("x", 1<<20)}
 		w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
 			r := a.kb().GetReadEvents()
-			return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Events{Events: &nodev1.ReadEventsResult{
-				Uid: "u1", Revision: r.GetAfterRevision() + 1,
-				Events: []*v1.Event{{Revision: r.GetAfterRevision() + 1, Details: details}},
-			}}}, nil
+			return &nodev1.KnowledgeBaseReply{
+				Result: &nodev1.KnowledgeBaseReply_Events{Events: &nodev1.ReadEventsResult{
+					Uid: "u1", Revision: r.GetAfterRevision() + 1,
+					Events: []*v1.Event{{Revision: r.GetAfterRevision() + 1, Details: details}},
+				}},
+			}, nil
 		})
 		conn, err := network.DialContext(t.Context(), "tcp", w.address)
 		if err != nil {
@@ -122,8 +138,15 @@ func TestAWatcherThatDoesNotReadIsCutOff_E2(t *testing.T) {
 		}
 		defer conn.Close()
 		body := `{"knowledgeBase":"handbook","fromStart":true}`
-		fmt.Fprintf(conn, "POST /granary.v1.EventService/WatchEvents HTTP/1.1\r\nHost: x\r\nContent-Type: application/connect+json\r\n"+
-			"Authorization: Bearer %s\r\nContent-Length: %d\r\n\r\n\x00\x00\x00\x00%c%s", w.token("viewer"), len(body)+5, len(body), body)
+		fmt.Fprintf(
+			conn,
+			"POST /granary.v1.EventService/WatchEvents HTTP/1.1\r\nHost: x\r\nContent-Type: application/connect+json\r\n"+
+				"Authorization: Bearer %s\r\nContent-Length: %d\r\n\r\n\x00\x00\x00\x00%c%s",
+			w.token("viewer"),
+			len(body)+5,
+			len(body),
+			body,
+		)
 		w.log.await(t, `"msg":"call"`, 10*time.Second)
 		if n := len(w.grains.all()); n > 64 {
 			t.Errorf("%d MiB were read ahead for a client that reads nothing", n)

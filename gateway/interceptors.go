@@ -92,7 +92,11 @@ func (g *Gateway) accessLog(next connect.ServerFunc) connect.ServerFunc {
 			slog.Duration("duration", took), slog.String("request_id", c.RequestID),
 		}
 		if c.Principal.Tenant != "" {
-			attrs = append(attrs, slog.String("tenant", c.Principal.Tenant), slog.String("subject", c.Principal.Subject))
+			attrs = append(
+				attrs,
+				slog.String("tenant", c.Principal.Tenant),
+				slog.String("subject", c.Principal.Subject),
+			)
 		}
 		if c.AuthFailure != "" {
 			attrs = append(attrs, slog.String("auth_failure", c.AuthFailure))
@@ -146,7 +150,8 @@ func (g *Gateway) deadline(next connect.ServerFunc) connect.ServerFunc {
 		case connect.StreamTypeClient:
 			limit = rpc.MaxUploadTime
 			switch spec.Procedure {
-			case granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure, granaryv1connect.ArchiveServiceImportTenantProcedure,
+			case granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure,
+				granaryv1connect.ArchiveServiceImportTenantProcedure,
 				granaryv1connect.BackupServiceRestoreBackupProcedure:
 				limit = maxImportTime
 			}
@@ -171,8 +176,16 @@ func neverCached(next connect.ServerFunc) connect.ServerFunc {
 
 // unknownMethod answers for methods this version does not have.
 func (g *Gateway) unknownMethod(ctx context.Context, spec connect.Spec, _ connect.ServerStream) error {
-	return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Unknown method %s.%s",
-		strings.ToValidUTF8(strings.TrimPrefix(spec.Procedure, "/"), "?"), g.mux.Suggest(requestOf(ctx), spec.Procedure))
+	return apierror.Errorf(
+		apierror.CodeUnimplemented,
+		apierror.ReasonUnknownOperation,
+		"Unknown method %s.%s",
+		strings.ToValidUTF8(
+			strings.TrimPrefix(spec.Procedure, "/"),
+			"?",
+		),
+		g.mux.Suggest(requestOf(ctx), spec.Procedure),
+	)
 }
 
 // requestOf returns what is known of a call's HTTP request, for links to this server.

@@ -77,8 +77,48 @@ func TestSecretsDoNotPrint(t *testing.T) {
 
 // Whoever adds a method with a new verb decides what it does on a full disk.
 func TestEveryMethodKnowsWhatItDoesToAFullDisk(t *testing.T) {
-	inPlace := []string{"Acknowledge", "Adopt", "Check", "ControlRebuild", "Drain", "Finish", "Invalidate", "Promote", "Rebalance", "Recount", "Relocate", "Resend", "Resume", "RollBack", "Rotate", "SetAccessRule", "SetGroup", "SetRole", "Test", "Undelete", "Update"}
-	reading := []string{"Ask", "Describe", "Diagnose", "Download", "Estimate", "Explain", "Export", "Get", "List", "Preview", "RunBackup", "Search", "StreamBackup", "Suggest", "Verify", "Watch", "WhoAmI"}
+	inPlace := []string{
+		"Acknowledge",
+		"Adopt",
+		"Check",
+		"ControlRebuild",
+		"Drain",
+		"Finish",
+		"Invalidate",
+		"Promote",
+		"Rebalance",
+		"Recount",
+		"Relocate",
+		"Resend",
+		"Resume",
+		"RollBack",
+		"Rotate",
+		"SetAccessRule",
+		"SetGroup",
+		"SetRole",
+		"Test",
+		"Undelete",
+		"Update",
+	}
+	reading := []string{
+		"Ask",
+		"Describe",
+		"Diagnose",
+		"Download",
+		"Estimate",
+		"Explain",
+		"Export",
+		"Get",
+		"List",
+		"Preview",
+		"RunBackup",
+		"Search",
+		"StreamBackup",
+		"Suggest",
+		"Verify",
+		"Watch",
+		"WhoAmI",
+	}
 	g := &Gateway{}
 	for _, server := range []*connect.Server{g.apiServer(), g.operatorServer()} {
 		for spec := range server.Specs() {

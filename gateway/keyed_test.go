@@ -23,7 +23,8 @@ func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 	for _, m := range publicMethods(t) {
 		service := string(m.Parent().Name())
 		procedure := "/" + string(m.Parent().FullName()) + "/" + string(m.Name())
-		if m.IsStreamingClient() || !strings.HasPrefix(service, "Tenant") && service != "AccessService" || readsOnly(m) {
+		if m.IsStreamingClient() || !strings.HasPrefix(service, "Tenant") && service != "AccessService" ||
+			readsOnly(m) {
 			continue
 		}
 		if m.Name() == "CreateScopedToken" {
@@ -86,11 +87,18 @@ func TestINV5_ARepeatedRequestForAKeyTellsWhichOneItMade(t *testing.T) {
 		}
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Key{Key: &v1.ApiKey{Name: "apiKeys/" + first}}}, nil
 	})
-	if res, out := w.post(w.token("admin"), create, body); res.StatusCode != 200 || !strings.Contains(out, `"secret"`) || res.Header.Get("Cache-Control") != "no-store" {
+	if res, out := w.post(
+		w.token("admin"),
+		create,
+		body,
+	); res.StatusCode != 200 || !strings.Contains(out, `"secret"`) ||
+		res.Header.Get("Cache-Control") != "no-store" {
 		t.Fatalf("%d %s", res.StatusCode, out)
 	}
 	res, out := w.post(w.token("admin"), create, body)
-	if res.StatusCode != 409 || !strings.Contains(out, apierror.ReasonKeyExists) || !strings.Contains(out, `"api_key":"apiKeys/`+first+`"`) || strings.Contains(out, "secret") {
+	if res.StatusCode != 409 || !strings.Contains(out, apierror.ReasonKeyExists) ||
+		!strings.Contains(out, `"api_key":"apiKeys/`+first+`"`) ||
+		strings.Contains(out, "secret") {
 		t.Errorf("again: %d %s", res.StatusCode, out)
 	}
 }
@@ -106,16 +114,30 @@ func TestB4_OperatorsRecountATenant(t *testing.T) {
 			}
 			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: &v1.Tenant{}}}, nil
 		case *nodev1.TenantCall_RecountUsage:
-			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Recount{Recount: &v1.RecountUsageResponse{Recounts: []*v1.Recount{{Metric: "storage_bytes", Counter: 7}}}}}, nil
+			return &nodev1.TenantReply{
+				Result: &nodev1.TenantReply_Recount{
+					Recount: &v1.RecountUsageResponse{Recounts: []*v1.Recount{{Metric: "storage_bytes", Counter: 7}}},
+				},
+			}, nil
 		}
 		return nil, fmt.Errorf("asked %v", a.msg)
 	})
 	const recount = tenantAdminService + "RecountTenantUsage"
-	if res, out := w.post(w.operatorToken(), recount, `{"name":"tenants/acme"}`); res.StatusCode != 200 || !strings.Contains(out, `"counter":"7"`) {
+	if res, out := w.post(
+		w.operatorToken(),
+		recount,
+		`{"name":"tenants/acme"}`,
+	); res.StatusCode != 200 ||
+		!strings.Contains(out, `"counter":"7"`) {
 		t.Errorf("%d %s", res.StatusCode, out)
 	}
 	n := len(w.grains.all())
-	if res, out := w.post(w.operatorToken(), recount, `{"name":"umbrella"}`); res.StatusCode != 404 || !strings.Contains(out, apierror.ReasonTenantNotFound) || len(w.grains.all()) != n+1 {
+	if res, out := w.post(
+		w.operatorToken(),
+		recount,
+		`{"name":"umbrella"}`,
+	); res.StatusCode != 404 || !strings.Contains(out, apierror.ReasonTenantNotFound) ||
+		len(w.grains.all()) != n+1 {
 		t.Errorf("%d %s", res.StatusCode, out)
 	}
 }

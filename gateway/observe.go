@@ -38,12 +38,26 @@ const ownProcedures = "/granary."
 
 // observe reports a call of either API. Client-chosen strings are not passed on, so that they cannot become metric
 // labels.
-func (g *Gateway) observe(ctx context.Context, spec connect.Spec, c *caller.Call, code string, err error, took time.Duration) {
+func (g *Gateway) observe(
+	ctx context.Context,
+	spec connect.Spec,
+	c *caller.Call,
+	code string,
+	err error,
+	took time.Duration,
+) {
 	if g.cfg.Observer == nil || !strings.HasPrefix(spec.Procedure, ownProcedures) {
 		return
 	}
-	g.cfg.Observer.Called(Outcome{Method: methodOf(spec), Tenant: c.Principal.Tenant, Code: code, Reason: reasonText(err), Took: took,
-		Stream: spec.StreamType != connect.StreamTypeUnary, Trace: tracing.ID(ctx)})
+	g.cfg.Observer.Called(Outcome{
+		Method: methodOf(spec),
+		Tenant: c.Principal.Tenant,
+		Code:   code,
+		Reason: reasonText(err),
+		Took:   took,
+		Stream: spec.StreamType != connect.StreamTypeUnary,
+		Trace:  tracing.ID(ctx),
+	})
 }
 
 // codeText is how a call ended: ok, not_modified or the code of its error.

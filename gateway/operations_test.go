@@ -76,7 +76,8 @@ func (s *scripted) Placement(_ context.Context, tenant, kb string) (*v1.Placemen
 }
 
 func (s *scripted) Activations(_ context.Context, q operator.ActivationQuery) (*v1.ListActivationsResponse, error) {
-	return &v1.ListActivationsResponse{NextPageToken: s.next}, s.note("activations %q %q %q %d", q.Node, q.Tenant, q.After, q.Limit)
+	return &v1.ListActivationsResponse{NextPageToken: s.next}, s.note("activations %q %q %q %d",
+		q.Node, q.Tenant, q.After, q.Limit)
 }
 
 func (s *scripted) Health(context.Context) (*v1.ClusterHealth, error) {
@@ -92,8 +93,17 @@ func (s *scripted) Advice(context.Context) (*v1.GetAdviceResponse, error) {
 }
 
 func (s *scripted) Report(_ context.Context, tenant string, days int) ([]report.Figures, report.Figures, error) {
-	day := report.Figures{From: 20_000, To: 20_000, Usage: storeapi.Usage{Users: 3, Calls: 9}, Satisfaction: 4.5, Completion: math.NaN(), Relevance: math.NaN(),
-		FillMinutes: math.NaN(), DocumentSeconds: math.NaN(), Availability: 99}
+	day := report.Figures{
+		From:            20_000,
+		To:              20_000,
+		Usage:           storeapi.Usage{Users: 3, Calls: 9},
+		Satisfaction:    4.5,
+		Completion:      math.NaN(),
+		Relevance:       math.NaN(),
+		FillMinutes:     math.NaN(),
+		DocumentSeconds: math.NaN(),
+		Availability:    99,
+	}
 	return []report.Figures{day}, day, s.note("report %q %d", tenant, days)
 }
 
@@ -170,13 +180,21 @@ func TestPlacementTakesNamesAndIDs_A7(t *testing.T) {
 func TestActivationsPageWithinTheirQuery_A7(t *testing.T) {
 	_, s, c := startCluster(t)
 	s.next = "n1/kb/acme/handbook"
-	first, err := c.ListActivations(t.Context(), &v1.ListActivationsRequest{Node: "nodes/n1", Tenant: "tenants/acme", PageSize: 7})
+	first, err := c.ListActivations(t.Context(), &v1.ListActivationsRequest{
+		Node:     "nodes/n1",
+		Tenant:   "tenants/acme",
+		PageSize: 7,
+	})
 	if err != nil || s.last() != `activations "n1" "acme" "" 7` {
 		t.Fatalf("asked %s, %v", s.last(), err)
 	}
 	token := first.GetNextPageToken()
 	s.next = ""
-	next, err := c.ListActivations(t.Context(), &v1.ListActivationsRequest{Node: "n1", Tenant: "acme", PageToken: token})
+	next, err := c.ListActivations(t.Context(), &v1.ListActivationsRequest{
+		Node:      "n1",
+		Tenant:    "acme",
+		PageToken: token,
+	})
 	if err != nil || s.last() != `activations "n1" "acme" "n1/kb/acme/handbook" 50` || next.GetNextPageToken() != "" {
 		t.Errorf("asked %s, got %v, %v", s.last(), next, err)
 	}
@@ -186,11 +204,18 @@ func TestActivationsPageWithinTheirQuery_A7(t *testing.T) {
 		{Node: "n1", Tenant: "acme", PageToken: "!"}, {Node: "n1", Tenant: "acme", PageToken: token[:20]},
 	} {
 		_, err := c.ListActivations(t.Context(), req)
-		if connect.CodeOf(err) != connect.CodeInvalidArgument || detailsOf(t, err).info.GetReason() != apierror.ReasonPageTokenInvalid {
+		if connect.CodeOf(err) != connect.CodeInvalidArgument ||
+			detailsOf(t, err).info.GetReason() != apierror.ReasonPageTokenInvalid {
 			t.Errorf("%v: %v", req, err)
 		}
 	}
-	if _, err := c.ListDeadLetters(t.Context(), &v1.ListDeadLettersRequest{PageToken: token}); detailsOf(t, err).info.GetReason() != apierror.ReasonPageTokenInvalid {
+	if _, err := c.ListDeadLetters(
+		t.Context(),
+		&v1.ListDeadLettersRequest{PageToken: token},
+	); detailsOf(
+		t,
+		err,
+	).info.GetReason() != apierror.ReasonPageTokenInvalid {
 		t.Errorf("a token of another list: %v", err)
 	}
 	if len(s.calls()) != before {
@@ -215,7 +240,13 @@ func TestF2_UsageReachesOperators(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	day := &v1.UsageFigures{Date: "2024-10-04", ActiveUsers: 3, Calls: 9, Satisfaction: proto.Float64(4.5), AvailabilityPercent: proto.Float64(99)}
+	day := &v1.UsageFigures{
+		Date:                "2024-10-04",
+		ActiveUsers:         3,
+		Calls:               9,
+		Satisfaction:        proto.Float64(4.5),
+		AvailabilityPercent: proto.Float64(99),
+	}
 	same(t, got, &v1.GetUsageReportResponse{Days: []*v1.UsageFigures{day}, Total: day})
 	if asked := s.calls(); asked[len(asked)-1] != `report "acme" 30` {
 		t.Errorf("asked for %v", asked)
@@ -238,12 +269,20 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 			return err
 		},
 		`dead letter "acme" "handbook" "d.1"`: func() error {
-			w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: &v1.Document{}}})
-			_, err := c.RetryDeadLetter(t.Context(), &v1.RetryDeadLetterRequest{Tenant: "acme", Document: "knowledgeBases/handbook/documents/d.1"})
+			w.grains.answer(
+				&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: &v1.Document{}}},
+			)
+			_, err := c.RetryDeadLetter(t.Context(), &v1.RetryDeadLetterRequest{
+				Tenant:   "acme",
+				Document: "knowledgeBases/handbook/documents/d.1",
+			})
 			return err
 		},
 		`drop "answers" "acme" "hand*"`: func() error {
-			_, err := c.InvalidateCache(t.Context(), &v1.InvalidateCacheRequest{Pattern: "answers/hand*", Tenant: "tenants/acme"})
+			_, err := c.InvalidateCache(t.Context(), &v1.InvalidateCacheRequest{
+				Pattern: "answers/hand*",
+				Tenant:  "tenants/acme",
+			})
 			return err
 		},
 		`drop "" "" ""`: func() error {
@@ -272,7 +311,11 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 			t.Errorf("the log has no %s", part)
 		}
 	}
-	if _, err := c.Rebalance(t.Context(), &v1.RebalanceRequest{DryRun: true}); err != nil || s.last() != "rebalance true" {
+	if _, err := c.Rebalance(
+		t.Context(),
+		&v1.RebalanceRequest{DryRun: true},
+	); err != nil ||
+		s.last() != "rebalance true" {
 		t.Errorf("asked %s: %v", s.last(), err)
 	}
 	if a := w.grains.last(t); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" ||
@@ -302,13 +345,19 @@ func TestErrorsOfTheClusterReachTheOperator_A7(t *testing.T) {
 	w, s, c := startCluster(t)
 	for _, want := range []*apierror.Error{
 		apierror.Errorf(apierror.CodeNotFound, apierror.ReasonNodeNotFound, "There is no node n9."),
-		apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNodeState, "n9 is the last node.").With("node", "n9"),
-		apierror.Errorf(apierror.CodeAborted, apierror.ReasonClusterMoving, "Partitions are moving.").After(time.Second),
+		apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNodeState,
+			"n9 is the last node.").With("node", "n9"),
+		apierror.Errorf(apierror.CodeAborted, apierror.ReasonClusterMoving,
+			"Partitions are moving.").After(time.Second),
 		apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "n9 does not answer."),
 	} {
 		s.fail = want
 		_, err := c.DrainNode(t.Context(), &v1.DrainNodeRequest{Name: "n9"})
-		if d := detailsOf(t, err); int(connect.CodeOf(err)) != int(want.Code) || d.info.GetReason() != want.Reason || !strings.Contains(err.Error(), want.Message) {
+		if d := detailsOf(
+			t,
+			err,
+		); int(connect.CodeOf(err)) != int(want.Code) || d.info.GetReason() != want.Reason ||
+			!strings.Contains(err.Error(), want.Message) {
 			t.Errorf("%v became %v", want, err)
 		}
 	}
@@ -320,7 +369,12 @@ func TestErrorsOfTheClusterReachTheOperator_A7(t *testing.T) {
 	s.fail = errors.New("pq: password hunter2")
 	for procedure, body := range unaryMethods(t) {
 		if strings.HasPrefix(procedure, clusterService) {
-			if res, out := w.post(w.operatorToken(), procedure, body); res.StatusCode != 500 || strings.Contains(out, "hunter2") {
+			if res, out := w.post(
+				w.operatorToken(),
+				procedure,
+				body,
+			); res.StatusCode != 500 ||
+				strings.Contains(out, "hunter2") {
 				t.Errorf("%s: %d %s", procedure, res.StatusCode, out)
 			}
 		}

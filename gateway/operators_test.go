@@ -30,9 +30,15 @@ const (
 // ofOperators tells the methods that are for operators.
 func ofOperators(procedure string) bool {
 	return strings.HasPrefix(procedure, clusterService) || strings.HasPrefix(procedure, encryptionService) ||
-		strings.HasPrefix(procedure, tenantAdminService) || strings.HasPrefix(procedure, "/granary.v1.ErasureAdminService/") ||
+		strings.HasPrefix(
+			procedure,
+			tenantAdminService,
+		) || strings.HasPrefix(procedure, "/granary.v1.ErasureAdminService/") ||
 		strings.HasPrefix(procedure, auditAdminService) || strings.HasPrefix(procedure, "/granary.v1.BackupService/") ||
-		strings.HasPrefix(procedure, "/granary.v1.BucketService/") || strings.HasPrefix(procedure, "/granary.v1.DoctorService/")
+		strings.HasPrefix(
+			procedure,
+			"/granary.v1.BucketService/",
+		) || strings.HasPrefix(procedure, "/granary.v1.DoctorService/")
 }
 
 // keyed is an authority whose key the test has, to sign what the authority would not.
@@ -123,12 +129,25 @@ func TestNoOperatorReachesATenantsAPI_B1_A7(t *testing.T) {
 		if ofOperators(procedure) {
 			continue
 		}
-		if res, out := w.post(token, procedure, body); res.StatusCode != 401 || !strings.Contains(out, apierror.ReasonUnauthenticated) {
+		if res, out := w.post(
+			token,
+			procedure,
+			body,
+		); res.StatusCode != 401 ||
+			!strings.Contains(out, apierror.ReasonUnauthenticated) {
 			t.Errorf("%s: %d %s", procedure, res.StatusCode, out)
 		}
 	}
 	for _, path := range []string{"/granary.v1.EventService/WatchEvents", "/granary.v1.DocumentService/UploadDocument"} {
-		_, out := w.do(http.MethodPost, path, "\x00\x00\x00\x00\x02{}", "Content-Type", "application/connect+json", "Authorization", "Bearer "+token)
+		_, out := w.do(
+			http.MethodPost,
+			path,
+			"\x00\x00\x00\x00\x02{}",
+			"Content-Type",
+			"application/connect+json",
+			"Authorization",
+			"Bearer "+token,
+		)
 		if !strings.Contains(out, "unauthenticated") {
 			t.Errorf("%s: %q", path, out)
 		}
@@ -141,15 +160,24 @@ func TestNoOperatorReachesATenantsAPI_B1_A7(t *testing.T) {
 func TestWithoutAClusterOperatorsAreToldSo_A7(t *testing.T) {
 	w := start(t)
 	for procedure, body := range unaryMethods(t) {
-		if !strings.HasPrefix(procedure, clusterService) || strings.HasSuffix(procedure, "/GetUsageReport") { // lone servers are used, too
+		if !strings.HasPrefix(procedure, clusterService) ||
+			strings.HasSuffix(procedure, "/GetUsageReport") { // lone servers are used, too
 			continue
 		}
 		res, out := w.post(w.operatorToken(), procedure, body)
-		if res.StatusCode != 400 || !strings.Contains(out, "failed_precondition") || !strings.Contains(out, "is not part of a cluster") {
+		if res.StatusCode != 400 || !strings.Contains(out, "failed_precondition") ||
+			!strings.Contains(out, "is not part of a cluster") {
 			t.Errorf("%s: %d %s", procedure, res.StatusCode, out)
 		}
 	}
-	if res, _ := start(t, func(c *gateway.Config) { c.Operators = nil }).post(w.operatorToken(), clusterService+"GetView", `{}`); res.StatusCode != 401 {
+	if res, _ := start(
+		t,
+		func(c *gateway.Config) { c.Operators = nil },
+	).post(
+		w.operatorToken(),
+		clusterService+"GetView",
+		`{}`,
+	); res.StatusCode != 401 {
 		t.Errorf("a server that knows no operators: %d", res.StatusCode)
 	}
 }
@@ -171,14 +199,15 @@ func TestAnOperatorsVerifierThatIsWrongIsNotBelieved_B1_A7(t *testing.T) {
 		fail     error
 		status   int
 	}{
-		"nobody":       {caller.Operator{Roles: operator}, nil, 401},
-		"odd subject":  {caller.Operator{Subject: "o\x00", Roles: operator}, nil, 401},
-		"no role":      {caller.Operator{Subject: "olga"}, nil, 403},
-		"other roles":  {caller.Operator{Subject: "olga", Roles: []string{"admin", "root", ""}}, nil, 403},
-		"expired":      {caller.Operator{Subject: "olga", Roles: operator, Expires: time.Now().Add(-time.Second)}, nil, 401},
-		"failed":       {caller.Operator{Subject: "olga", Roles: operator}, errors.New("no"), 401},
-		"keys are off": {caller.Operator{}, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "no keys"), 503},
-		"good":         {caller.Operator{Subject: "olga", Roles: operator}, nil, 200},
+		"nobody":      {caller.Operator{Roles: operator}, nil, 401},
+		"odd subject": {caller.Operator{Subject: "o\x00", Roles: operator}, nil, 401},
+		"no role":     {caller.Operator{Subject: "olga"}, nil, 403},
+		"other roles": {caller.Operator{Subject: "olga", Roles: []string{"admin", "root", ""}}, nil, 403},
+		"expired":     {caller.Operator{Subject: "olga", Roles: operator, Expires: time.Now().Add(-time.Second)}, nil, 401},
+		"failed":      {caller.Operator{Subject: "olga", Roles: operator}, errors.New("no"), 401},
+		"keys are off": {caller.Operator{}, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"no keys"), 503},
+		"good": {caller.Operator{Subject: "olga", Roles: operator}, nil, 200},
 	} {
 		o, fail = c.operator, c.fail
 		if res, out := w.post("x", clusterService+"DrainNode", `{"name":"n1"}`); res.StatusCode != c.status {
@@ -190,11 +219,23 @@ func TestAnOperatorsVerifierThatIsWrongIsNotBelieved_B1_A7(t *testing.T) {
 func TestAnswersOfTheClusterAreNotCached_A7(t *testing.T) {
 	w, _, _ := startCluster(t)
 	query := url.Values{"connect": {"v1"}, "encoding": {"json"}, "message": {`{}`}}
-	res, out := w.do(http.MethodGet, clusterService+"GetView?"+query.Encode(), "", "Authorization", "Bearer "+w.operatorToken())
+	res, out := w.do(
+		http.MethodGet,
+		clusterService+"GetView?"+query.Encode(),
+		"",
+		"Authorization",
+		"Bearer "+w.operatorToken(),
+	)
 	if res.StatusCode != 200 || res.Header.Get("Cache-Control") != "no-store" || res.Header.Get("ETag") != "" {
 		t.Errorf("%d %v %s", res.StatusCode, res.Header, out)
 	}
-	res, _ = w.do(http.MethodGet, clusterService+"DrainNode?"+query.Encode(), "", "Authorization", "Bearer "+w.operatorToken())
+	res, _ = w.do(
+		http.MethodGet,
+		clusterService+"DrainNode?"+query.Encode(),
+		"",
+		"Authorization",
+		"Bearer "+w.operatorToken(),
+	)
 	if res.StatusCode != http.StatusMethodNotAllowed {
 		t.Errorf("a change by GET: %d", res.StatusCode)
 	}
@@ -206,7 +247,8 @@ func TestTheAccessLogNamesTheOperator_B1(t *testing.T) {
 	w.post(token, clusterService+"GetView", `{}`)
 	w.log.await(t, `"method":"granary.v1.ClusterService/GetView"`, 5*time.Second)
 	log := w.log.String()
-	if !strings.Contains(log, `"operator":"olga"`) || strings.Contains(log, token[len(token)-20:]) || strings.Contains(log, "Bearer") {
+	if !strings.Contains(log, `"operator":"olga"`) || strings.Contains(log, token[len(token)-20:]) ||
+		strings.Contains(log, "Bearer") {
 		t.Error(log)
 	}
 }

@@ -30,7 +30,9 @@ func streamRequests(t *testing.T) map[string][]string {
 	}
 	var tenant bytes.Buffer
 	tw, err := archive.NewTenantWriter(&tenant, time.Now(), []byte(`{"configVersion":"1"}`), archive.Access{
-		Workspaces: []archive.Workspace{{ID: "legal"}}, Bindings: []archive.Binding{{Subject: "bob", Grant: archive.Grant{Role: "viewer"}}}})
+		Workspaces: []archive.Workspace{{ID: "legal"}},
+		Bindings:   []archive.Binding{{Subject: "bob", Grant: archive.Grant{Role: "viewer"}}},
+	})
 	if err == nil {
 		err = tw.Close()
 	}
@@ -48,25 +50,72 @@ func streamRequests(t *testing.T) map[string][]string {
 		"Ask":                 {`{"knowledgeBase":"handbook","question":"When?"}`},
 		"TestAnswers":         {`{"knowledgeBase":"handbook"}`},
 		"ExportKnowledgeBase": {`{"name":"handbook"}`},
-		"ImportKnowledgeBase": {`{"spec":{"knowledgeBaseId":"handbook"}}`, `{"data":"` + base64.StdEncoding.EncodeToString(b.Bytes()) + `"}`},
-		"ExportTenant":        {`{}`},
-		"MoveSources":         {`{"target":"SOURCE_LOCATION_DATABASE"}`},
-		"SweepBucket":         {`{}`},
-		"RunBackup":           {`{}`},
-		"StreamBackup":        {`{}`},
-		"RestoreBackup":       {`{"spec":{"sourceTenant":"acme"}}`},
+		"ImportKnowledgeBase": {
+			`{"spec":{"knowledgeBaseId":"handbook"}}`,
+			`{"data":"` + base64.StdEncoding.EncodeToString(b.Bytes()) + `"}`,
+		},
+		"ExportTenant":  {`{}`},
+		"MoveSources":   {`{"target":"SOURCE_LOCATION_DATABASE"}`},
+		"SweepBucket":   {`{}`},
+		"RunBackup":     {`{}`},
+		"StreamBackup":  {`{}`},
+		"RestoreBackup": {`{"spec":{"sourceTenant":"acme"}}`},
 	}
 }
 
 // asksNoGrain are RPCs that are answered without a grain, or from elsewhere.
 var asksNoGrain = []string{
-	"ListConnectorTypes", "WhoAmI", "AppendUpload", "UploadPart", // of the call alone
-	"GetFile", "ListFiles", "DownloadFile", "GetAnswer", "DeleteAnswer",
-	"ListNodes", "GetView", "GetPlacement", "ListActivations", "GetClusterHealth", "GetClusterMap", "GetAdvice", "GetUsageReport", "GetScalingPlan", "InvalidateCache", "FinishUpgrade", "ResumeCluster", "AcknowledgeRewind", "DrainNode", "RelocateTenant", "Rebalance", "ListDeadLetters",
-	"ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant", "StreamBackup", "RestoreBackup", "GetBucket", "MoveSources", "SweepBucket", "AdoptBucket", "RunBackup", "Diagnose", "GetDiagnosticFile",
-	"ListAuditEvents", "GetCheckpoint", "ExportAudit", "VerifyAudit",
-	"ListTenantAuditEvents", "GetTenantCheckpoint", "ExportTenantAudit", "VerifyTenantAudit",
-	"GetErasureReceipt", "ListErasureReceipts", "GetReceiptKey", "ListTenantErasures",
+	"ListConnectorTypes",
+	"WhoAmI",
+	"AppendUpload",
+	"UploadPart", // of the call alone
+	"GetFile",
+	"ListFiles",
+	"DownloadFile",
+	"GetAnswer",
+	"DeleteAnswer",
+	"ListNodes",
+	"GetView",
+	"GetPlacement",
+	"ListActivations",
+	"GetClusterHealth",
+	"GetClusterMap",
+	"GetAdvice",
+	"GetUsageReport",
+	"GetScalingPlan",
+	"InvalidateCache",
+	"FinishUpgrade",
+	"ResumeCluster",
+	"AcknowledgeRewind",
+	"DrainNode",
+	"RelocateTenant",
+	"Rebalance",
+	"ListDeadLetters",
+	"ListKeys",
+	"RotateKey",
+	"RotateMasterKey",
+	"ReencryptTenant",
+	"StreamBackup",
+	"RestoreBackup",
+	"GetBucket",
+	"MoveSources",
+	"SweepBucket",
+	"AdoptBucket",
+	"RunBackup",
+	"Diagnose",
+	"GetDiagnosticFile",
+	"ListAuditEvents",
+	"GetCheckpoint",
+	"ExportAudit",
+	"VerifyAudit",
+	"ListTenantAuditEvents",
+	"GetTenantCheckpoint",
+	"ExportTenantAudit",
+	"VerifyTenantAudit",
+	"GetErasureReceipt",
+	"ListErasureReceipts",
+	"GetReceiptKey",
+	"ListTenantErasures",
 }
 
 // I1: whatever RPC is called, each grain that is asked for it is told who asks, in
@@ -79,7 +128,10 @@ func TestEveryRPCTellsGrainsWhoAsksFromWhere_I1(t *testing.T) {
 			case *nodev1.TenantCall_Get, *nodev1.TenantCall_DescribeTenant: // the first of several questions
 				return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: &v1.Tenant{
 					Limits: &v1.TenantLimits{DocumentsPerKnowledgeBase: 10, StorageBytes: 1 << 20}}}}, nil
-			case *nodev1.TenantCall_ListRoles, *nodev1.TenantCall_ListWorkspaces, *nodev1.TenantCall_ListKeys, *nodev1.TenantCall_ImportSettings:
+			case *nodev1.TenantCall_ListRoles,
+				*nodev1.TenantCall_ListWorkspaces,
+				*nodev1.TenantCall_ListKeys,
+				*nodev1.TenantCall_ImportSettings:
 				return &nodev1.TenantReply{Result: &nodev1.TenantReply_Done{Done: &nodev1.Done{}}}, nil
 			}
 		}
@@ -100,17 +152,32 @@ func TestEveryRPCTellsGrainsWhoAsksFromWhere_I1(t *testing.T) {
 			token, subject = w.operatorToken(), "operator:olga"
 		}
 		before := len(w.grains.all())
-		w.do("POST", procedure, body, "Content-Type", content, "Authorization", "Bearer "+token, "X-Request-Id", "request-7")
+		w.do(
+			"POST",
+			procedure,
+			body,
+			"Content-Type",
+			content,
+			"Authorization",
+			"Bearer "+token,
+			"X-Request-Id",
+			"request-7",
+		)
 		calls := w.grains.all()[before:]
 		if none := slices.Contains(asksNoGrain, string(m.Name())); none != (len(calls) == 0) {
 			t.Errorf("%s asked %d grains", m.Name(), len(calls))
 		}
 		for _, a := range calls {
 			h := headerOf(a.msg)
-			if h.GetPrincipal() != subject || h.GetRemote() != "127.0.0.1" || h.GetRequestId() != "request-7" || h.GetTenant() != "acme" || a.tenant != "acme" {
+			if h.GetPrincipal() != subject || h.GetRemote() != "127.0.0.1" || h.GetRequestId() != "request-7" ||
+				h.GetTenant() != "acme" ||
+				a.tenant != "acme" {
 				t.Errorf("%s told %v", m.Name(), h)
 			}
-			if operators := ofOperators(procedure); h.GetInternal() != operators || !operators && (h.GetRequiredRole() == "" || len(h.GetGrants()) == 0) {
+			if operators := ofOperators(
+				procedure,
+			); h.GetInternal() != operators ||
+				!operators && (h.GetRequiredRole() == "" || len(h.GetGrants()) == 0) {
 				t.Errorf("%s: the grain cannot tell what may be done: %v", m.Name(), h)
 			}
 		}

@@ -38,8 +38,13 @@ const getKB = "/granary.v1.KnowledgeBaseService/GetKnowledgeBase"
 
 func dialGRPC(t *testing.T, w *world) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+w.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return network.DialContext(ctx, "tcp", addr) }))
+	conn, err := grpc.NewClient(
+		"passthrough:///"+w.address,
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(
+			func(ctx context.Context, addr string) (net.Conn, error) { return network.DialContext(ctx, "tcp", addr) },
+		),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +81,10 @@ func TestGRPC_A6(t *testing.T) {
 	w := start(t)
 	w.grains.answer(knowledgeBaseReply("handbook", 4))
 	conn := dialGRPC(t, w)
-	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+w.token("viewer")), 20*time.Second)
+	ctx, cancel := context.WithTimeout(
+		metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+w.token("viewer")),
+		20*time.Second,
+	)
 	defer cancel()
 	var out v1.GetKnowledgeBaseResponse
 	if err := conn.Invoke(ctx, getKB, &v1.GetKnowledgeBaseRequest{Name: "handbook"}, &out); err != nil {
@@ -86,7 +94,10 @@ func TestGRPC_A6(t *testing.T) {
 		t.Errorf("got %v", &out)
 	}
 	deadline, _ := ctx.Deadline()
-	if left := w.grains.last(t).kb().GetHeader().GetRemaining().AsDuration(); left > 20*time.Second || left < time.Until(deadline) {
+	if left := w.grains.last(
+		t,
+	).kb().GetHeader().GetRemaining().AsDuration(); left > 20*time.Second ||
+		left < time.Until(deadline) {
 		t.Errorf("remaining %v, want the client's 20 s", left)
 	}
 	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "no such thing"))
@@ -160,7 +171,13 @@ func TestReadsByGETRevalidate_D1(t *testing.T) {
 		t.Errorf("error: %d %v", res.StatusCode, res.Header)
 	}
 	// What changes something cannot be asked by GET.
-	res, _ = w.do(http.MethodGet, "/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase?connect=v1&encoding=json&message=%7B%7D", "", "Authorization", auth)
+	res, _ = w.do(
+		http.MethodGet,
+		"/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase?connect=v1&encoding=json&message=%7B%7D",
+		"",
+		"Authorization",
+		auth,
+	)
 	if res.StatusCode != http.StatusMethodNotAllowed {
 		t.Errorf("delete by GET: %d", res.StatusCode)
 	}
@@ -175,7 +192,9 @@ func TestConnectClientByGET_D1(t *testing.T) {
 		t.Fatal(err)
 	}
 	tag := info.ResponseHeader().Get("ETag")
-	c = granaryv1connect.NewKnowledgeBaseServiceClient(w.clientWith(w.token("viewer"), []string{"If-None-Match", tag}, connecthttp.WithHTTPGet()))
+	c = granaryv1connect.NewKnowledgeBaseServiceClient(
+		w.clientWith(w.token("viewer"), []string{"If-None-Match", tag}, connecthttp.WithHTTPGet()),
+	)
 	_, err := c.GetKnowledgeBase(t.Context(), &v1.GetKnowledgeBaseRequest{Name: "handbook"})
 	if tag == "" || !connecthttp.IsNotModifiedError(err) {
 		t.Errorf("tag %q, error %v", tag, err)
@@ -251,7 +270,10 @@ func TestImportsTakePartsAsLargeAsTheProtosAllow(t *testing.T) {
 	part := make([]byte, 1<<20)
 	for procedure, messages := range map[string][]proto.Message{
 		granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure: {
-			&v1.ImportKnowledgeBaseRequest{Part: &v1.ImportKnowledgeBaseRequest_Spec{Spec: &v1.ImportSpec{KnowledgeBaseId: "handbook", ValidateOnly: true}}},
+			&v1.ImportKnowledgeBaseRequest{Part: &v1.ImportKnowledgeBaseRequest_Spec{Spec: &v1.ImportSpec{
+				KnowledgeBaseId: "handbook",
+				ValidateOnly:    true,
+			}}},
 			&v1.ImportKnowledgeBaseRequest{Part: &v1.ImportKnowledgeBaseRequest_Data{Data: part}},
 		},
 		granaryv1connect.ArchiveServiceImportTenantProcedure: {
@@ -290,7 +312,9 @@ func TestReflectionListsEveryService_A6(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = stream.Send(&reflectpb.ServerReflectionRequest{MessageRequest: &reflectpb.ServerReflectionRequest_ListServices{}})
+	err = stream.Send(
+		&reflectpb.ServerReflectionRequest{MessageRequest: &reflectpb.ServerReflectionRequest_ListServices{}},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -362,8 +386,13 @@ func TestConnectGETWithBase64(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, _ := w.do(http.MethodGet, getKB+"?connect=v1&encoding=proto&base64=1&message="+base64.RawURLEncoding.EncodeToString(raw), "",
-		"Authorization", "Bearer "+w.token("viewer"))
+	res, _ := w.do(
+		http.MethodGet,
+		getKB+"?connect=v1&encoding=proto&base64=1&message="+base64.RawURLEncoding.EncodeToString(raw),
+		"",
+		"Authorization",
+		"Bearer "+w.token("viewer"),
+	)
 	if res.StatusCode != 200 || res.Header.Get("Content-Type") != "application/proto" {
 		t.Errorf("%d %v", res.StatusCode, res.Header)
 	}

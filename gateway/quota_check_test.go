@@ -22,7 +22,11 @@ import (
 func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
 	w := start(t)
 	const room = 5 << 20
-	refusal := &nodev1.Error{Code: int32(apierror.CodeResourceExhausted), Reason: apierror.ReasonStorageLimit, Message: "full"}
+	refusal := &nodev1.Error{
+		Code:    int32(apierror.CodeResourceExhausted),
+		Reason:  apierror.ReasonStorageLimit,
+		Message: "full",
+	}
 	w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
 		if m, ok := a.msg.(*nodev1.TenantCall); ok {
 			if m.GetCheckStorage().GetBytes() > room {
@@ -36,7 +40,14 @@ func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
 		return addReply(false), nil
 	})
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+w.token("editor"))
-	stream, err := dialGRPC(t, w).NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, "/granary.v1.DocumentService/UploadDocument")
+	stream, err := dialGRPC(
+		t,
+		w,
+	).NewStream(
+		ctx,
+		&grpc.StreamDesc{ClientStreams: true},
+		"/granary.v1.DocumentService/UploadDocument",
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

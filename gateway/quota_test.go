@@ -59,7 +59,8 @@ func (a *account) Take(context.Context) (tenant.TokenState, error) {
 	}
 	s := tenant.TokenState{Base: m.base, Reset: 90*time.Second - time.Millisecond}
 	if m.used[tenantID] >= m.limit {
-		return s, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonCallLimit, "The limit of %d API calls an hour is reached.", m.base).After(1500 * time.Millisecond)
+		return s, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonCallLimit,
+			"The limit of %d API calls an hour is reached.", m.base).After(1500 * time.Millisecond)
 	}
 	m.used[tenantID]++
 	s.Remaining = m.limit - m.used[tenantID]
@@ -100,19 +101,38 @@ func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
 		}
 	})
 	counts("one that answers 304", 1, func() {
-		if res, _ := w.do(http.MethodGet, get, "", "Authorization", "Bearer "+viewer, "If-None-Match", tag); res.StatusCode != 304 || res.Header.Get("RateLimit") == "" {
+		if res, _ := w.do(
+			http.MethodGet,
+			get,
+			"",
+			"Authorization",
+			"Bearer "+viewer,
+			"If-None-Match",
+			tag,
+		); res.StatusCode != 304 ||
+			res.Header.Get("RateLimit") == "" {
 			t.Fatal(res.Status, res.Header)
 		}
 	})
 	counts("a request that is not valid", 1, func() { w.post(viewer, getKB, `{"nonsense":1}`) })
 	counts("one without the role", 1, func() {
-		if res, body := w.post(viewer, "/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase", `{"name":"handbook"}`); res.StatusCode != 403 || res.Header.Get("RateLimit") == "" {
+		if res, body := w.post(
+			viewer,
+			"/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase",
+			`{"name":"handbook"}`,
+		); res.StatusCode != 403 ||
+			res.Header.Get("RateLimit") == "" {
 			t.Fatal(res.Status, body, res.Header)
 		}
 	})
 	counts("a method that does not exist", 1, func() { w.post(viewer, "/granary.v1.TenantService/Nothing", `{}`) })
 	counts("one of nobody", 0, func() {
-		if res, _ := w.post("rubbish", getKB, `{"name":"handbook"}`); res.StatusCode != 401 || res.Header.Get("RateLimit") != "" {
+		if res, _ := w.post(
+			"rubbish",
+			getKB,
+			`{"name":"handbook"}`,
+		); res.StatusCode != 401 ||
+			res.Header.Get("RateLimit") != "" {
 			t.Fatal(res.Status, res.Header)
 		}
 	})
@@ -120,7 +140,12 @@ func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
 	counts("an operator's", 0, func() { w.post(w.operatorToken(), "/granary.v1.ClusterService/ListNodes", `{}`) })
 	counts("a stream, when it opens", 1, func() {
 		w.grains.fail(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "gone"))
-		s, err := granaryv1connect.NewEventServiceClient(w.client(viewer)).WatchEvents(t.Context(), &v1.WatchEventsRequest{KnowledgeBase: "handbook"})
+		s, err := granaryv1connect.NewEventServiceClient(
+			w.client(viewer),
+		).WatchEvents(
+			t.Context(),
+			&v1.WatchEventsRequest{KnowledgeBase: "handbook"},
+		)
 		if err == nil {
 			_, err = s.Receive()
 			_ = s.Close()
@@ -172,10 +197,22 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 	res, _ := w.post(w.token("editor"), getKB, `{"name":"handbook"}`)
 	check(res, "999")
 	res, _ = w.post(w.token("viewer"), getKB, `{"name":"handbook"}`)
-	if got := res.Header.Get("RateLimit-Policy") + " " + res.Header.Get("RateLimit"); got != `"calls";q=900;w=3600 "calls";r=898;t=90` {
+	if got := res.Header.Get(
+		"RateLimit-Policy",
+	) + " " + res.Header.Get(
+		"RateLimit",
+	); got != `"calls";q=900;w=3600 "calls";r=898;t=90` {
 		t.Errorf("a viewer is shown %s, not the share of end users", got)
 	}
-	res, _ = w.do(http.MethodOptions, getKB, "", "Origin", "https://console.example.com", "Access-Control-Request-Method", "POST")
+	res, _ = w.do(
+		http.MethodOptions,
+		getKB,
+		"",
+		"Origin",
+		"https://console.example.com",
+		"Access-Control-Request-Method",
+		"POST",
+	)
 	if res.Header.Get("RateLimit") != "" {
 		t.Error("a preflight counts")
 	}
@@ -185,7 +222,8 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 	})
 	open.grains.answer(knowledgeBaseReply("handbook", 1))
 	res, _ = open.post(open.token("viewer"), getKB, `{"name":"handbook"}`, "Origin", "https://console.example.com")
-	if exposed := res.Header.Get("Access-Control-Expose-Headers"); !strings.Contains(exposed, "RateLimit, RateLimit-Policy") {
+	if exposed := res.Header.Get("Access-Control-Expose-Headers"); !strings.Contains(exposed,
+		"RateLimit, RateLimit-Policy") {
 		t.Errorf("pages may read %s", exposed)
 	}
 	if res.Header.Get("RateLimit") != "" || res.StatusCode != 200 {
@@ -200,7 +238,9 @@ func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
 	w.post(token, getKB, `{"name":"handbook"}`)
 	asked := len(w.grains.all())
 	res, body := w.post(token, getKB, `{"name":"handbook"}`)
-	if res.StatusCode != 429 || res.Header.Get("Retry-After") != "2" || res.Header.Get("RateLimit") != `"calls";r=0;t=90` || len(w.grains.all()) != asked {
+	if res.StatusCode != 429 || res.Header.Get("Retry-After") != "2" ||
+		res.Header.Get("RateLimit") != `"calls";r=0;t=90` ||
+		len(w.grains.all()) != asked {
 		t.Fatalf("%s %s %v", res.Status, body, res.Header)
 	}
 	var e struct {
@@ -223,23 +263,38 @@ func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
 		t.Error(res.Status)
 	}
 	// gRPC clients hear the same.
-	_, err := granaryv1connect.NewKnowledgeBaseServiceClient(w.client(token)).GetKnowledgeBase(t.Context(), &v1.GetKnowledgeBaseRequest{Name: "handbook"})
+	_, err := granaryv1connect.NewKnowledgeBaseServiceClient(
+		w.client(token),
+	).GetKnowledgeBase(
+		t.Context(),
+		&v1.GetKnowledgeBaseRequest{Name: "handbook"},
+	)
 	if connect.CodeOf(err) != connect.CodeResourceExhausted {
 		t.Error(err)
 	}
 	m.mu.Lock()
 	m.fail = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "away").After(time.Second)
 	m.mu.Unlock()
-	if res, body := w.post(token, getKB, `{"name":"handbook"}`); res.StatusCode != 503 || res.Header.Get("Retry-After") != "1" || res.Header.Get("RateLimit") != "" {
+	if res, body := w.post(
+		token,
+		getKB,
+		`{"name":"handbook"}`,
+	); res.StatusCode != 503 || res.Header.Get("Retry-After") != "1" ||
+		res.Header.Get("RateLimit") != "" {
 		t.Errorf("%s %s", res.Status, body)
 	}
 }
 
 // uncounted are the RPCs that a tenant at its limit may still call, with a request.
 var uncounted = map[string]string{
-	"TenantService/GetTenant": `{}`, "TenantService/GetUsage": `{}`, "AccessService/WhoAmI": `{}`, "AccessService/ListApiKeys": `{}`,
-	"AccessService/GetApiKey": `{"name":"aaaaaaaaaaaaaaaa"}`, "AccessService/RevokeApiKey": `{"name":"aaaaaaaaaaaaaaaa"}`,
-	"AccessService/ListRoleBindings": `{}`, "AccessService/RemoveRoleBinding": `{"subject":"bob"}`,
+	"TenantService/GetTenant":         `{}`,
+	"TenantService/GetUsage":          `{}`,
+	"AccessService/WhoAmI":            `{}`,
+	"AccessService/ListApiKeys":       `{}`,
+	"AccessService/GetApiKey":         `{"name":"aaaaaaaaaaaaaaaa"}`,
+	"AccessService/RevokeApiKey":      `{"name":"aaaaaaaaaaaaaaaa"}`,
+	"AccessService/ListRoleBindings":  `{}`,
+	"AccessService/RemoveRoleBinding": `{"subject":"bob"}`,
 }
 
 func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
@@ -256,7 +311,12 @@ func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
 		if strings.HasSuffix(procedure, "/WhoAmI") {
 			want = 200
 		}
-		if res, out := w.post(w.token("admin"), procedure, body); res.StatusCode != want || (free != "") != (res.Header.Get("RateLimit") == "") {
+		if res, out := w.post(
+			w.token("admin"),
+			procedure,
+			body,
+		); res.StatusCode != want ||
+			(free != "") != (res.Header.Get("RateLimit") == "") {
 			t.Errorf("%s at the limit: %d %s %v", procedure, res.StatusCode, out, res.Header)
 		}
 	}
@@ -287,7 +347,11 @@ func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
 		}
 	}
 	for range 2 * most { // a flood of what is refused for its role is bounded too
-		w.post(w.tokenOf("acme", "bob", "viewer"), "/granary.v1.AccessService/RevokeApiKey", uncounted["AccessService/RevokeApiKey"])
+		w.post(
+			w.tokenOf("acme", "bob", "viewer"),
+			"/granary.v1.AccessService/RevokeApiKey",
+			uncounted["AccessService/RevokeApiKey"],
+		)
 	}
 	bob := w.tokenOf("acme", "bob", "viewer")
 	res, _ := w.post(bob, "/granary.v1.AccessService/WhoAmI", `{}`)

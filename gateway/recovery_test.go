@@ -22,10 +22,18 @@ func TestANodeThatCannotWriteIsOnlyReadyForReading_O2(t *testing.T) {
 
 func TestOperatorsResumeAClusterAndAcknowledgeARewind_O2(t *testing.T) {
 	_, s, c := startCluster(t)
-	if got, err := c.ResumeCluster(t.Context(), &v1.ResumeClusterRequest{}); err != nil || !got.GetResumed() || s.last() != "resume" {
+	if got, err := c.ResumeCluster(
+		t.Context(),
+		&v1.ResumeClusterRequest{},
+	); err != nil || !got.GetResumed() ||
+		s.last() != "resume" {
 		t.Errorf("%v, %v, asked %q", got, err, s.last())
 	}
-	if got, err := c.AcknowledgeRewind(t.Context(), &v1.AcknowledgeRewindRequest{}); err != nil || got.GetReportCount() != 2 || s.last() != "acknowledge" {
+	if got, err := c.AcknowledgeRewind(
+		t.Context(),
+		&v1.AcknowledgeRewindRequest{},
+	); err != nil || got.GetReportCount() != 2 ||
+		s.last() != "acknowledge" {
 		t.Errorf("%v, %v, asked %q", got, err, s.last())
 	}
 }

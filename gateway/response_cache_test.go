@@ -70,7 +70,18 @@ func TestRepeatedResponsesAreEncodedOnce_D1(t *testing.T) {
 		}
 		all.Wait()
 		before := a.bytes.Load()
-		if one, other := send(t, codec, compressor, first), send(t, codec, compressor, first); !bytes.Equal(one, other) || a.bytes.Load() != before {
+		if one, other := send(
+			t,
+			codec,
+			compressor,
+			first,
+		), send(
+			t,
+			codec,
+			compressor,
+			first,
+		); !bytes.Equal(one, other) ||
+			a.bytes.Load() != before {
 			t.Errorf("%s: an answer that is given again is encoded anew", codec.Name())
 		}
 	}

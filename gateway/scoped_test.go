@@ -23,7 +23,12 @@ func (w *world) scopedToken() string {
 	w.Helper()
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
 	var created struct{ Token string }
-	if res, body := w.post(w.token("admin"), createScoped, handbookOnly); json.Unmarshal([]byte(body), &created) != nil || created.Token == "" ||
+	if res, body := w.post(
+		w.token("admin"),
+		createScoped,
+		handbookOnly,
+	); json.Unmarshal([]byte(body), &created) != nil ||
+		created.Token == "" ||
 		res.Header.Get("Cache-Control") != "no-store" {
 		w.Fatal(res.Status, res.Header, body)
 	}
@@ -53,9 +58,17 @@ func TestRestrictionsWaitUntilTheUpgradeIsFinished_M2(t *testing.T) {
 	token := w.scopedToken()
 	unfinished.Store(true)
 	for procedure, request := range map[string]string{
-		createScoped: handbookOnly, "/granary.v1.AccessService/CreateApiKey": `{"grants":[{"role":"viewer"}],"callsPerMinute":5}`,
+		createScoped:                             handbookOnly,
+		"/granary.v1.AccessService/CreateApiKey": `{"grants":[{"role":"viewer"}],"callsPerMinute":5}`,
 	} {
-		if _, body := w.post(w.token("admin"), procedure, request); !strings.Contains(body, apierror.ReasonUpgradeUnfinished) {
+		if _, body := w.post(
+			w.token("admin"),
+			procedure,
+			request,
+		); !strings.Contains(
+			body,
+			apierror.ReasonUpgradeUnfinished,
+		) {
 			t.Errorf("%s: %s", procedure, body)
 		}
 	}

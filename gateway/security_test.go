@@ -28,75 +28,179 @@ func unaryMethods(t *testing.T) map[string]string {
 	const handbook = `{"knowledgeBase":"handbook"}`
 	const draft, source = `{"name":"knowledgeBases/handbook/drafts/may"}`, `{"name":"knowledgeBases/handbook/drafts/may/sources/1"}`
 	least := map[string]string{
-		"GetTenant": `{}`, "GetUsage": `{}`, "RecountUsage": `{}`, "UpdateTenantConfig": `{"defaultConfig":{}}`,
-		"CreateKnowledgeBase": `{"knowledgeBaseId":"handbook"}`, "GetKnowledgeBase": `{"name":"handbook"}`,
-		"CheckKnowledgeBase": `{"name":"handbook"}`,
-		"ListKnowledgeBases": `{}`, "DeleteKnowledgeBase": `{"name":"handbook"}`,
-		"UpdateKnowledgeBase":  `{"knowledgeBase":{"name":"handbook"},"updateMask":"displayName"}`,
-		"RebuildKnowledgeBase": `{"name":"handbook"}`, "ControlRebuild": `{"name":"handbook","action":"REBUILD_ACTION_PAUSE"}`,
-		"PromoteRebuild": `{"name":"handbook"}`, "RollBackKnowledgeBase": `{"name":"handbook"}`,
-		"ListRevisions": `{"name":"handbook"}`, "RestoreKnowledgeBase": `{"name":"handbook","revision":1}`,
-		"CreateDocument": `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`, "AppendUpload": `{"data":"eA=="}`,
-		"GetDocument": "", "ListDocuments": `{"parent":"handbook"}`, "DeleteDocument": "", "CancelDocument": "",
-		"UpdateDocument":       `{"document":{"name":"knowledgeBases/handbook/documents/d1"},"updateMask":"displayName"}`,
-		"BatchChangeDocuments": `{"parent":"handbook","filter":{},"action":"DOCUMENT_ACTION_RETRY"}`,
-		"BatchUpsertDocuments": `{"parent":"handbook","records":[{"documentId":"d1","text":"x"}]}`,
-		"BatchUpdateDocuments": `{"parent":"handbook","updates":[{"documentId":"d1"}]}`,
-		"BatchDeleteDocuments": `{"parent":"handbook","names":["knowledgeBases/handbook/documents/d1"]}`,
-		"ReprocessDocument":    "", "ListChunks": `{"parent":"knowledgeBases/handbook/documents/d1"}`, "GetDocumentText": "", "ListDocumentEvents": "",
-		"CreateSite": `{"parent":"handbook","site":{"address":"https://example.com/"}}`, "GetSite": site, "ListSites": `{"parent":"handbook"}`,
-		"UpdateSite": `{"site":` + site + `,"updateMask":"paused"}`, "DeleteSite": site, "RunSite": site,
-		"ListSiteRuns": `{"parent":"knowledgeBases/handbook/sites/web"}`, "PreviewSite": `{"parent":"handbook","address":"https://example.com/"}`,
-		"ListConnectorTypes": `{}`, "CreateConnector": `{"parent":"handbook","connectorId":"web","connector":{}}`, "GetConnector": connector, "ListConnectors": `{"parent":"handbook"}`,
-		"UpdateConnector": `{"connector":` + connector + `,"updateMask":"paused"}`, "DeleteConnector": connector, "RunConnector": connector,
-		"ListConnectorRuns": `{"parent":"knowledgeBases/handbook/connectors/web"}`, "CheckConnector": trial, "PreviewConnector": trial,
-		"CreateDraft": `{"parent":"handbook"}`, "GetDraft": draft, "ListDrafts": `{"parent":"handbook"}`, "EstimateDraft": draft, "CommitDraft": draft, "DeleteDraft": draft,
-		"AddDraftSource":    `{"parent":"knowledgeBases/handbook/drafts/may","spec":{"knowledgeBase":"handbook"},"text":"x"}`,
-		"RemoveDraftSource": source, "PreviewDraft": source,
-		"BatchCreateDocuments": `{"parent":"handbook","documents":[{"file":"files/f1"}]}`, "BatchCancelDocuments": `{"parent":"handbook","batch":"b1"}`,
-		"CreateFile": `{"spec":{"displayName":"a.txt"},"data":"eA=="}`, "GetFile": `{"name":"files/f1"}`, "ListFiles": `{}`, "DeleteFile": `{"name":"files/f1"}`,
-		"Search": `{"knowledgeBase":"handbook","query":"q"}`, "ExplainSearch": `{"knowledgeBase":"handbook","query":"q"}`,
-		"Suggest": `{"knowledgeBase":"handbook","query":"q"}`, "ListFacets": `{"knowledgeBase":"handbook"}`,
-		"ListFeedback": `{"knowledgeBase":"handbook"}`,
-		"GiveFeedback": `{"knowledgeBase":"handbook","feedback":{"rating":5,"query":"q"}}`,
+		"GetTenant":             `{}`,
+		"GetUsage":              `{}`,
+		"RecountUsage":          `{}`,
+		"UpdateTenantConfig":    `{"defaultConfig":{}}`,
+		"CreateKnowledgeBase":   `{"knowledgeBaseId":"handbook"}`,
+		"GetKnowledgeBase":      `{"name":"handbook"}`,
+		"CheckKnowledgeBase":    `{"name":"handbook"}`,
+		"ListKnowledgeBases":    `{}`,
+		"DeleteKnowledgeBase":   `{"name":"handbook"}`,
+		"UpdateKnowledgeBase":   `{"knowledgeBase":{"name":"handbook"},"updateMask":"displayName"}`,
+		"RebuildKnowledgeBase":  `{"name":"handbook"}`,
+		"ControlRebuild":        `{"name":"handbook","action":"REBUILD_ACTION_PAUSE"}`,
+		"PromoteRebuild":        `{"name":"handbook"}`,
+		"RollBackKnowledgeBase": `{"name":"handbook"}`,
+		"ListRevisions":         `{"name":"handbook"}`,
+		"RestoreKnowledgeBase":  `{"name":"handbook","revision":1}`,
+		"CreateDocument":        `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`,
+		"AppendUpload":          `{"data":"eA=="}`,
+		"GetDocument":           "",
+		"ListDocuments":         `{"parent":"handbook"}`,
+		"DeleteDocument":        "",
+		"CancelDocument":        "",
+		"UpdateDocument":        `{"document":{"name":"knowledgeBases/handbook/documents/d1"},"updateMask":"displayName"}`,
+		"BatchChangeDocuments":  `{"parent":"handbook","filter":{},"action":"DOCUMENT_ACTION_RETRY"}`,
+		"BatchUpsertDocuments":  `{"parent":"handbook","records":[{"documentId":"d1","text":"x"}]}`,
+		"BatchUpdateDocuments":  `{"parent":"handbook","updates":[{"documentId":"d1"}]}`,
+		"BatchDeleteDocuments":  `{"parent":"handbook","names":["knowledgeBases/handbook/documents/d1"]}`,
+		"ReprocessDocument":     "",
+		"ListChunks":            `{"parent":"knowledgeBases/handbook/documents/d1"}`,
+		"GetDocumentText":       "",
+		"ListDocumentEvents":    "",
+		"CreateSite":            `{"parent":"handbook","site":{"address":"https://example.com/"}}`,
+		"GetSite":               site,
+		"ListSites":             `{"parent":"handbook"}`,
+		"UpdateSite":            `{"site":` + site + `,"updateMask":"paused"}`,
+		"DeleteSite":            site,
+		"RunSite":               site,
+		"ListSiteRuns":          `{"parent":"knowledgeBases/handbook/sites/web"}`,
+		"PreviewSite":           `{"parent":"handbook","address":"https://example.com/"}`,
+		"ListConnectorTypes":    `{}`,
+		"CreateConnector":       `{"parent":"handbook","connectorId":"web","connector":{}}`,
+		"GetConnector":          connector,
+		"ListConnectors":        `{"parent":"handbook"}`,
+		"UpdateConnector":       `{"connector":` + connector + `,"updateMask":"paused"}`,
+		"DeleteConnector":       connector,
+		"RunConnector":          connector,
+		"ListConnectorRuns":     `{"parent":"knowledgeBases/handbook/connectors/web"}`,
+		"CheckConnector":        trial,
+		"PreviewConnector":      trial,
+		"CreateDraft":           `{"parent":"handbook"}`,
+		"GetDraft":              draft,
+		"ListDrafts":            `{"parent":"handbook"}`,
+		"EstimateDraft":         draft,
+		"CommitDraft":           draft,
+		"DeleteDraft":           draft,
+		"AddDraftSource":        `{"parent":"knowledgeBases/handbook/drafts/may","spec":{"knowledgeBase":"handbook"},"text":"x"}`,
+		"RemoveDraftSource":     source,
+		"PreviewDraft":          source,
+		"BatchCreateDocuments":  `{"parent":"handbook","documents":[{"file":"files/f1"}]}`,
+		"BatchCancelDocuments":  `{"parent":"handbook","batch":"b1"}`,
+		"CreateFile":            `{"spec":{"displayName":"a.txt"},"data":"eA=="}`,
+		"GetFile":               `{"name":"files/f1"}`,
+		"ListFiles":             `{}`,
+		"DeleteFile":            `{"name":"files/f1"}`,
+		"Search":                `{"knowledgeBase":"handbook","query":"q"}`,
+		"ExplainSearch":         `{"knowledgeBase":"handbook","query":"q"}`,
+		"Suggest":               `{"knowledgeBase":"handbook","query":"q"}`,
+		"ListFacets":            `{"knowledgeBase":"handbook"}`,
+		"ListFeedback":          `{"knowledgeBase":"handbook"}`,
+		"GiveFeedback":          `{"knowledgeBase":"handbook","feedback":{"rating":5,"query":"q"}}`,
 
-		"GetAnalytics": handbook, "ListUnansweredQuestions": handbook, "DeleteUnansweredQuestions": `{"knowledgeBase":"handbook","queries":["q"]}`,
-		"ListTestQuestions": handbook, "SuggestTestQuestions": handbook, "SetTestQuestions": `{"knowledgeBase":"handbook","questions":[{"query":"q","phrase":"p"}]}`,
-		"GetAnswer": `{"answerId":"a"}`, "DeleteAnswer": `{"answerId":"a"}`,
-		"DeleteTestQuestions": `{"knowledgeBase":"handbook","ids":["q1"]}`, "CreateTestRun": handbook, "ListTestRuns": handbook,
-		"GetTestRun": `{"knowledgeBase":"handbook","number":1}`,
+		"GetAnalytics":              handbook,
+		"ListUnansweredQuestions":   handbook,
+		"DeleteUnansweredQuestions": `{"knowledgeBase":"handbook","queries":["q"]}`,
+		"ListTestQuestions":         handbook,
+		"SuggestTestQuestions":      handbook,
+		"SetTestQuestions":          `{"knowledgeBase":"handbook","questions":[{"query":"q","phrase":"p"}]}`,
+		"GetAnswer":                 `{"answerId":"a"}`,
+		"DeleteAnswer":              `{"answerId":"a"}`,
+		"DeleteTestQuestions":       `{"knowledgeBase":"handbook","ids":["q1"]}`,
+		"CreateTestRun":             handbook,
+		"ListTestRuns":              handbook,
+		"GetTestRun":                `{"knowledgeBase":"handbook","number":1}`,
 
-		"CreateWebhook": `{"webhook":{"url":"https://example.com/"}}`, "ListWebhooks": `{}`, "GetWebhook": hook, "DeleteWebhook": hook, "TestWebhook": hook,
-		"RotateWebhookSecret": hook, "UpdateWebhook": `{"webhook":` + hook + `,"updateMask":"url"}`, "ListWebhookDeliveries": `{"parent":"webhooks/a"}`,
+		"CreateWebhook":           `{"webhook":{"url":"https://example.com/"}}`,
+		"ListWebhooks":            `{}`,
+		"GetWebhook":              hook,
+		"DeleteWebhook":           hook,
+		"TestWebhook":             hook,
+		"RotateWebhookSecret":     hook,
+		"UpdateWebhook":           `{"webhook":` + hook + `,"updateMask":"url"}`,
+		"ListWebhookDeliveries":   `{"parent":"webhooks/a"}`,
 		"ResendWebhookDeliveries": `{"name":"webhooks/a","delivery":"msg_a_1"}`,
 
-		"ListNodes": `{}`, "GetView": `{}`, "GetPlacement": `{"tenant":"acme"}`, "ListActivations": `{}`,
-		"GetClusterHealth": `{}`, "GetAdvice": `{}`, "GetUsageReport": `{}`, "GetScalingPlan": `{}`, "DrainNode": `{"name":"n1"}`, "RelocateTenant": `{"tenant":"acme","node":"n1"}`,
-		"Rebalance": `{}`, "GetClusterMap": `{}`, "ListDeadLetters": `{}`,
-		"RetryDeadLetter": `{"tenant":"acme","document":"knowledgeBases/handbook/documents/d1"}`, "InvalidateCache": `{}`, "FinishUpgrade": `{}`,
-		"ResumeCluster": `{}`, "AcknowledgeRewind": `{}`,
+		"ListNodes":         `{}`,
+		"GetView":           `{}`,
+		"GetPlacement":      `{"tenant":"acme"}`,
+		"ListActivations":   `{}`,
+		"GetClusterHealth":  `{}`,
+		"GetAdvice":         `{}`,
+		"GetUsageReport":    `{}`,
+		"GetScalingPlan":    `{}`,
+		"DrainNode":         `{"name":"n1"}`,
+		"RelocateTenant":    `{"tenant":"acme","node":"n1"}`,
+		"Rebalance":         `{}`,
+		"GetClusterMap":     `{}`,
+		"ListDeadLetters":   `{}`,
+		"RetryDeadLetter":   `{"tenant":"acme","document":"knowledgeBases/handbook/documents/d1"}`,
+		"InvalidateCache":   `{}`,
+		"FinishUpgrade":     `{}`,
+		"ResumeCluster":     `{}`,
+		"AcknowledgeRewind": `{}`,
 
-		"WhoAmI": `{}`, "CreateApiKey": `{"grants":[{"role":"viewer"}]}`, "GetApiKey": `{"name":"aaaaaaaaaaaaaaaa"}`, "ListApiKeys": `{}`,
-		"RevokeApiKey": `{"name":"aaaaaaaaaaaaaaaa"}`, "SetRoleBinding": `{"binding":{"subject":"bob","grant":{"role":"viewer"}}}`,
-		"CreatePublicKey": handbook, "UpdatePublicKey": `{"name":"aaaaaaaaaaaaaaaa","updateMask":"answersPerDay"}`, "GetAssistant": handbook, "ListFrequentQueries": handbook,
-		"RemoveRoleBinding": `{"subject":"bob"}`, "ListRoleBindings": `{}`, "CreateWorkspace": `{"workspaceId":"legal"}`,
-		"GetWorkspace": `{"name":"legal"}`, "ListWorkspaces": `{}`, "UpdateWorkspace": `{"workspace":{"name":"legal"}}`, "DeleteWorkspace": `{"name":"legal"}`,
+		"WhoAmI":              `{}`,
+		"CreateApiKey":        `{"grants":[{"role":"viewer"}]}`,
+		"GetApiKey":           `{"name":"aaaaaaaaaaaaaaaa"}`,
+		"ListApiKeys":         `{}`,
+		"RevokeApiKey":        `{"name":"aaaaaaaaaaaaaaaa"}`,
+		"SetRoleBinding":      `{"binding":{"subject":"bob","grant":{"role":"viewer"}}}`,
+		"CreatePublicKey":     handbook,
+		"UpdatePublicKey":     `{"name":"aaaaaaaaaaaaaaaa","updateMask":"answersPerDay"}`,
+		"GetAssistant":        handbook,
+		"ListFrequentQueries": handbook,
+		"RemoveRoleBinding":   `{"subject":"bob"}`,
+		"ListRoleBindings":    `{}`,
+		"CreateWorkspace":     `{"workspaceId":"legal"}`,
+		"GetWorkspace":        `{"name":"legal"}`,
+		"ListWorkspaces":      `{}`,
+		"UpdateWorkspace":     `{"workspace":{"name":"legal"}}`,
+		"DeleteWorkspace":     `{"name":"legal"}`,
 
 		"CreateScopedToken": `{"scope":{"knowledgeBases":["handbook"]}}`,
 
-		"SetAccessRule": `{"knowledgeBase":"handbook","rule":{"id":"ops","allow":[{"principals":["group:ops"]}]}}`, "ListAccessRules": `{"knowledgeBase":"handbook"}`,
-		"GetAccessRule": `{"knowledgeBase":"handbook","id":"ops"}`, "DeleteAccessRule": `{"knowledgeBase":"handbook","id":"ops"}`,
-		"ExplainAccess": `{"document":"knowledgeBases/handbook/documents/d1","asUser":{}}`,
-		"SetGroup":      `{"group":"ops"}`, "UpdateGroupMembers": `{"group":"ops"}`, "ListGroups": `{}`, "ListGroupMembers": `{"group":"ops"}`, "DeleteGroup": `{"group":"ops"}`,
+		"SetAccessRule":      `{"knowledgeBase":"handbook","rule":{"id":"ops","allow":[{"principals":["group:ops"]}]}}`,
+		"ListAccessRules":    `{"knowledgeBase":"handbook"}`,
+		"GetAccessRule":      `{"knowledgeBase":"handbook","id":"ops"}`,
+		"DeleteAccessRule":   `{"knowledgeBase":"handbook","id":"ops"}`,
+		"ExplainAccess":      `{"document":"knowledgeBases/handbook/documents/d1","asUser":{}}`,
+		"SetGroup":           `{"group":"ops"}`,
+		"UpdateGroupMembers": `{"group":"ops"}`,
+		"ListGroups":         `{}`,
+		"ListGroupMembers":   `{"group":"ops"}`,
+		"DeleteGroup":        `{"group":"ops"}`,
 
-		"CreateTenant": `{"tenantId":"acme"}`, "DescribeTenant": `{"name":"acme"}`, "DescribeTenantUsage": `{"name":"acme"}`, "RecountTenantUsage": `{"name":"acme"}`, "ListTenants": `{}`, "UpdateTenant": `{"name":"acme"}`,
-		"SuspendTenant": `{"name":"acme"}`, "ResumeTenant": `{"name":"acme"}`, "DeleteTenant": `{"name":"acme"}`, "UndeleteTenant": `{"name":"acme"}`,
-		"ListAuditEvents": `{}`, "GetCheckpoint": `{}`, "ListTenantAuditEvents": `{"tenant":"acme"}`, "GetTenantCheckpoint": `{"tenant":"acme"}`,
+		"CreateTenant":          `{"tenantId":"acme"}`,
+		"DescribeTenant":        `{"name":"acme"}`,
+		"DescribeTenantUsage":   `{"name":"acme"}`,
+		"RecountTenantUsage":    `{"name":"acme"}`,
+		"ListTenants":           `{}`,
+		"UpdateTenant":          `{"name":"acme"}`,
+		"SuspendTenant":         `{"name":"acme"}`,
+		"ResumeTenant":          `{"name":"acme"}`,
+		"DeleteTenant":          `{"name":"acme"}`,
+		"UndeleteTenant":        `{"name":"acme"}`,
+		"ListAuditEvents":       `{}`,
+		"GetCheckpoint":         `{}`,
+		"ListTenantAuditEvents": `{"tenant":"acme"}`,
+		"GetTenantCheckpoint":   `{"tenant":"acme"}`,
 
-		"ListKeys": `{}`, "RotateKey": `{"tenant":"acme"}`, "RotateMasterKey": `{}`, "ReencryptTenant": `{"tenant":"acme"}`,
-		"GetBucket": `{}`, "AdoptBucket": `{}`, "Diagnose": `{}`, "GetDiagnosticFile": `{"file":"build.txt"}`,
-		"GetErasureReceipt": `{"name":"erasureReceipts/0123456789abcdef0123456789abcdef"}`, "ListErasureReceipts": `{}`,
-		"GetReceiptKey": `{}`, "ListTenantErasures": `{}`, "ExportEndUser": `{"user":"u1"}`, "EraseEndUser": `{"user":"u1"}`,
+		"ListKeys":            `{}`,
+		"RotateKey":           `{"tenant":"acme"}`,
+		"RotateMasterKey":     `{}`,
+		"ReencryptTenant":     `{"tenant":"acme"}`,
+		"GetBucket":           `{}`,
+		"AdoptBucket":         `{}`,
+		"Diagnose":            `{}`,
+		"GetDiagnosticFile":   `{"file":"build.txt"}`,
+		"GetErasureReceipt":   `{"name":"erasureReceipts/0123456789abcdef0123456789abcdef"}`,
+		"ListErasureReceipts": `{}`,
+		"GetReceiptKey":       `{}`,
+		"ListTenantErasures":  `{}`,
+		"ExportEndUser":       `{"user":"u1"}`,
+		"EraseEndUser":        `{"user":"u1"}`,
 	}
 	out := map[string]string{}
 	protoregistry.GlobalFiles.RangeFilesByPackage("granary.v1", func(f protoreflect.FileDescriptor) bool {
@@ -167,26 +271,98 @@ func TestRoles_B1(t *testing.T) {
 		return nil, apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached")
 	})
 	admin := map[string]bool{
-		"DeleteKnowledgeBase": true, "UpdateTenantConfig": true, "CreateApiKey": true, "GetApiKey": true, "ListApiKeys": true,
-		"RevokeApiKey": true, "SetRoleBinding": true, "RemoveRoleBinding": true, "ListRoleBindings": true, "CreateWorkspace": true,
-		"CreatePublicKey": true, "UpdatePublicKey": true,
-		"UpdateWorkspace": true, "DeleteWorkspace": true, "ListAuditEvents": true, "GetCheckpoint": true,
-		"CreateWebhook": true, "UpdateWebhook": true, "DeleteWebhook": true, "RotateWebhookSecret": true, "TestWebhook": true, "ResendWebhookDeliveries": true,
-		"CreateConnector": true, "UpdateConnector": true, "DeleteConnector": true, "CheckConnector": true, "PreviewConnector": true,
-		"SetAccessRule": true, "GetAccessRule": true, "ListAccessRules": true, "DeleteAccessRule": true, "ExplainAccess": true,
-		"SetGroup": true, "UpdateGroupMembers": true, "ListGroups": true, "ListGroupMembers": true, "DeleteGroup": true, "ExportEndUser": true, "EraseEndUser": true,
+		"DeleteKnowledgeBase":     true,
+		"UpdateTenantConfig":      true,
+		"CreateApiKey":            true,
+		"GetApiKey":               true,
+		"ListApiKeys":             true,
+		"RevokeApiKey":            true,
+		"SetRoleBinding":          true,
+		"RemoveRoleBinding":       true,
+		"ListRoleBindings":        true,
+		"CreateWorkspace":         true,
+		"CreatePublicKey":         true,
+		"UpdatePublicKey":         true,
+		"UpdateWorkspace":         true,
+		"DeleteWorkspace":         true,
+		"ListAuditEvents":         true,
+		"GetCheckpoint":           true,
+		"CreateWebhook":           true,
+		"UpdateWebhook":           true,
+		"DeleteWebhook":           true,
+		"RotateWebhookSecret":     true,
+		"TestWebhook":             true,
+		"ResendWebhookDeliveries": true,
+		"CreateConnector":         true,
+		"UpdateConnector":         true,
+		"DeleteConnector":         true,
+		"CheckConnector":          true,
+		"PreviewConnector":        true,
+		"SetAccessRule":           true,
+		"GetAccessRule":           true,
+		"ListAccessRules":         true,
+		"DeleteAccessRule":        true,
+		"ExplainAccess":           true,
+		"SetGroup":                true,
+		"UpdateGroupMembers":      true,
+		"ListGroups":              true,
+		"ListGroupMembers":        true,
+		"DeleteGroup":             true,
+		"ExportEndUser":           true,
+		"EraseEndUser":            true,
 	}
 	editor := map[string]bool{
-		"CheckKnowledgeBase": true, "CreateKnowledgeBase": true, "UpdateKnowledgeBase": true, "CreateDocument": true, "AppendUpload": true,
-		"DeleteDocument": true, "CancelDocument": true, "ReprocessDocument": true, "UpdateDocument": true, "BatchDeleteDocuments": true, "BatchChangeDocuments": true,
-		"RebuildKnowledgeBase": true, "ControlRebuild": true, "PromoteRebuild": true, "RollBackKnowledgeBase": true, "RestoreKnowledgeBase": true,
-		"CreateSite": true, "UpdateSite": true, "DeleteSite": true, "RunSite": true, "PreviewSite": true, "RunConnector": true,
-		"CreateDraft": true, "GetDraft": true, "ListDrafts": true, "AddDraftSource": true, "RemoveDraftSource": true, "PreviewDraft": true,
-		"EstimateDraft": true, "CommitDraft": true, "DeleteDraft": true, "ListFeedback": true,
-		"ListUnansweredQuestions": true, "ListFrequentQueries": true, "DeleteUnansweredQuestions": true, "ListTestQuestions": true, "SuggestTestQuestions": true,
-		"SetTestQuestions": true, "DeleteTestQuestions": true, "CreateTestRun": true, "ListTestRuns": true, "GetTestRun": true,
-		"GetWebhook": true, "ListWebhooks": true, "ListWebhookDeliveries": true,
-		"BatchCreateDocuments": true, "BatchUpsertDocuments": true, "BatchUpdateDocuments": true, "BatchCancelDocuments": true, "CreateFile": true, "DeleteFile": true,
+		"CheckKnowledgeBase":        true,
+		"CreateKnowledgeBase":       true,
+		"UpdateKnowledgeBase":       true,
+		"CreateDocument":            true,
+		"AppendUpload":              true,
+		"DeleteDocument":            true,
+		"CancelDocument":            true,
+		"ReprocessDocument":         true,
+		"UpdateDocument":            true,
+		"BatchDeleteDocuments":      true,
+		"BatchChangeDocuments":      true,
+		"RebuildKnowledgeBase":      true,
+		"ControlRebuild":            true,
+		"PromoteRebuild":            true,
+		"RollBackKnowledgeBase":     true,
+		"RestoreKnowledgeBase":      true,
+		"CreateSite":                true,
+		"UpdateSite":                true,
+		"DeleteSite":                true,
+		"RunSite":                   true,
+		"PreviewSite":               true,
+		"RunConnector":              true,
+		"CreateDraft":               true,
+		"GetDraft":                  true,
+		"ListDrafts":                true,
+		"AddDraftSource":            true,
+		"RemoveDraftSource":         true,
+		"PreviewDraft":              true,
+		"EstimateDraft":             true,
+		"CommitDraft":               true,
+		"DeleteDraft":               true,
+		"ListFeedback":              true,
+		"ListUnansweredQuestions":   true,
+		"ListFrequentQueries":       true,
+		"DeleteUnansweredQuestions": true,
+		"ListTestQuestions":         true,
+		"SuggestTestQuestions":      true,
+		"SetTestQuestions":          true,
+		"DeleteTestQuestions":       true,
+		"CreateTestRun":             true,
+		"ListTestRuns":              true,
+		"GetTestRun":                true,
+		"GetWebhook":                true,
+		"ListWebhooks":              true,
+		"ListWebhookDeliveries":     true,
+		"BatchCreateDocuments":      true,
+		"BatchUpsertDocuments":      true,
+		"BatchUpdateDocuments":      true,
+		"BatchCancelDocuments":      true,
+		"CreateFile":                true,
+		"DeleteFile":                true,
 	}
 	for procedure, body := range unaryMethods(t) {
 		if ofOperators(procedure) {
@@ -209,7 +385,12 @@ func TestRoles_B1(t *testing.T) {
 			}
 			res, out := w.post(token, procedure, body)
 			denied := res.StatusCode == 403 && strings.Contains(out, apierror.ReasonPermission)
-			passed := res.StatusCode == 409 || (strings.Contains(procedure, "ErasureService") || strings.Contains(procedure, "AuditService") || strings.Contains(procedure, "AskService")) && !denied || (name == "AppendUpload" || name == "WhoAmI" || name == "ListConnectorTypes" || name == "ListFiles") && res.StatusCode == 200 || name == "GetFile" && res.StatusCode == 404
+			passed := res.StatusCode == 409 ||
+				(strings.Contains(procedure, "ErasureService") || strings.Contains(procedure, "AuditService") || strings.Contains(procedure, "AskService")) &&
+					!denied ||
+				(name == "AppendUpload" || name == "WhoAmI" || name == "ListConnectorTypes" || name == "ListFiles") &&
+					res.StatusCode == 200 ||
+				name == "GetFile" && res.StatusCode == 404
 			if have >= need && !passed || have < need && !denied {
 				t.Errorf("%s as %q: %d %s", name, role, res.StatusCode, out)
 			}
@@ -227,7 +408,9 @@ func TestTheTenantIsTheCredentials_B1(t *testing.T) {
 			t.Errorf("the credential of %s asked for %s", tenant, a.tenant)
 		}
 	}
-	w.grains.answer(&nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: &v1.Tenant{Name: "tenants/umbrella"}}})
+	w.grains.answer(
+		&nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: &v1.Tenant{Name: "tenants/umbrella"}}},
+	)
 	w.post(w.tokenOf("umbrella", "eve", "viewer"), "/granary.v1.TenantService/GetTenant", `{}`)
 	if a := w.grains.last(t); a.kind != "tenant" || a.tenant != "umbrella" || a.id != "umbrella" {
 		t.Errorf("asked %v", a)
@@ -256,12 +439,25 @@ func TestAVerifierThatIsWrongIsNotBelieved_B1(t *testing.T) {
 			t.Errorf("%+v: %d", p, res.StatusCode)
 		}
 	}
-	fail = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The keys cannot be fetched.").After(2 * time.Second)
-	if res, _ := w.post("x", getKB, `{"name":"handbook"}`); res.StatusCode != 503 || res.Header.Get("Retry-After") != "2" {
+	fail = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"The keys cannot be fetched.").After(2 * time.Second)
+	if res, _ := w.post(
+		"x",
+		getKB,
+		`{"name":"handbook"}`,
+	); res.StatusCode != 503 ||
+		res.Header.Get("Retry-After") != "2" {
 		t.Errorf("keys not available: %d %v", res.StatusCode, res.Header)
 	}
-	p, fail = caller.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Expires: time.Now().Add(-time.Second)}, nil
-	w.grains.setScript(func(ctx context.Context, _ asked) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() })
+	p, fail = caller.Principal{
+		Tenant:  "acme",
+		Subject: "ada",
+		Roles:   []string{"viewer"},
+		Expires: time.Now().Add(-time.Second),
+	}, nil
+	w.grains.setScript(
+		func(ctx context.Context, _ asked) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() },
+	)
 	if res, body := w.post("x", getKB, `{"name":"handbook"}`); res.StatusCode != 401 {
 		t.Errorf("expired: %d %s", res.StatusCode, body)
 	}
@@ -274,13 +470,23 @@ func TestCORS(t *testing.T) {
 	strict := start(t)
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
 	for origin, want := range map[string]bool{
-		"https://console.example.com": true, "http://localhost:5173": true, "http://127.0.0.1:8080": true, "http://[::1]:3000": true,
-		"https://console.example.com.evil.org": false, "http://localhost.evil.org": false, "https://evil.org": false,
-		"null": false, "file://localhost": false, "http://user@localhost": false,
+		"https://console.example.com":          true,
+		"http://localhost:5173":                true,
+		"http://127.0.0.1:8080":                true,
+		"http://[::1]:3000":                    true,
+		"https://console.example.com.evil.org": false,
+		"http://localhost.evil.org":            false,
+		"https://evil.org":                     false,
+		"null":                                 false,
+		"file://localhost":                     false,
+		"http://user@localhost":                false,
 	} {
 		res, _ := w.do(http.MethodOptions, getKB, "", "Origin", origin, "Access-Control-Request-Method", "POST",
 			"Access-Control-Request-Headers", "authorization,x-grpc-web")
-		if got := res.Header.Get("Access-Control-Allow-Origin") == origin; got != want || got != (res.StatusCode == 204) {
+		if got := res.Header.Get(
+			"Access-Control-Allow-Origin",
+		) == origin; got != want ||
+			got != (res.StatusCode == 204) {
 			t.Errorf("preflight of %s: %d %v", origin, res.StatusCode, res.Header)
 		}
 		res, _ = w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "Origin", origin)
@@ -299,7 +505,12 @@ func TestRequestIDs(t *testing.T) {
 	w := start(t)
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
 	for sent, kept := range map[string]bool{
-		"abc-1.2_Z": true, strings.Repeat("a", 64): true, strings.Repeat("a", 65): false, "a b": false, `a"b`: false, "ä": false,
+		"abc-1.2_Z":             true,
+		strings.Repeat("a", 64): true,
+		strings.Repeat("a", 65): false,
+		"a b":                   false,
+		`a"b`:                   false,
+		"ä":                     false,
 	} {
 		res, _ := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "X-Request-Id", sent)
 		got := res.Header.Get("X-Request-Id")
@@ -313,7 +524,8 @@ func TestAccessLogHasNoSecretsAndNoBodies(t *testing.T) {
 	w := start(t)
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
 	token := w.token("viewer")
-	w.post(token, "/granary.v1.SearchService/Search", `{"knowledgeBase":"handbook","query":"salary of the boss"}`, "X-Request-Id", "req-7")
+	w.post(token, "/granary.v1.SearchService/Search", `{"knowledgeBase":"handbook","query":"salary of the boss"}`,
+		"X-Request-Id", "req-7")
 	w.post(token+"x", getKB, `{"name":"handbook"}`)
 	log := w.log.String()
 	for _, never := range []string{token, token[len(token)-20:], "salary", "Bearer"} {
@@ -330,7 +542,8 @@ func TestAccessLogHasNoSecretsAndNoBodies(t *testing.T) {
 			break
 		}
 	}
-	if line["method"] != "granary.v1.SearchService/Search" || line["tenant"] != "acme" || line["code"] != "internal" || line["duration"] == nil {
+	if line["method"] != "granary.v1.SearchService/Search" || line["tenant"] != "acme" || line["code"] != "internal" ||
+		line["duration"] == nil {
 		t.Errorf("line %v", line) // the scripted reply does not fit a search: internal
 	}
 }

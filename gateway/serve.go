@@ -111,6 +111,7 @@ func (g *Gateway) stop(ctx context.Context) error {
 
 // EndCalls cancels the contexts of all calls, with the error that they should return.
 func (g *Gateway) EndCalls() {
-	g.cancel(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "This node is shutting down. Retry to reach another node.").
+	g.cancel(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"This node is shutting down. Retry to reach another node.").
 		After(time.Second))
 }

@@ -36,7 +36,12 @@ func (w *world) wantStoppedInTime(begin time.Time) {
 func TestShutdownTellsWatchersOfHealth_H3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := startInMemory(t, longGrace)
-		stream, err := healthpb.NewHealthClient(dialGRPC(t, w)).Watch(t.Context(), &healthpb.HealthCheckRequest{Service: "granary.v1.SearchService"})
+		stream, err := healthpb.NewHealthClient(
+			dialGRPC(t, w),
+		).Watch(
+			t.Context(),
+			&healthpb.HealthCheckRequest{Service: "granary.v1.SearchService"},
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +120,12 @@ func TestShutdownEndsWithACallThatHearsNothing_H3(t *testing.T) {
 
 func TestShutdownBeforeServe(t *testing.T) {
 	w := start(t, defaultGrace)
-	g, err := gateway.New(gateway.Config{Grains: w.grains, Blobs: w.blobs, Verifier: w.auth, UploadKey: caller.Secret(strings.Repeat("k", 32))})
+	g, err := gateway.New(gateway.Config{
+		Grains:    w.grains,
+		Blobs:     w.blobs,
+		Verifier:  w.auth,
+		UploadKey: caller.Secret(strings.Repeat("k", 32)),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +144,11 @@ func TestShutdownBeforeServe(t *testing.T) {
 func TestServeEndsWithItsContext(t *testing.T) {
 	w := start(t, defaultGrace)
 	g, err := gateway.New(gateway.Config{
-		Grains: w.grains, Blobs: w.blobs, Verifier: w.auth, UploadKey: caller.Secret(strings.Repeat("k", 32)), Grace: time.Millisecond,
+		Grains:    w.grains,
+		Blobs:     w.blobs,
+		Verifier:  w.auth,
+		UploadKey: caller.Secret(strings.Repeat("k", 32)),
+		Grace:     time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)

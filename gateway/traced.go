@@ -20,7 +20,8 @@ func (g *Gateway) traced(next connect.ServerFunc) connect.ServerFunc {
 		return next
 	}
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
-		single := spec.StreamType == connect.StreamTypeUnary || spec.Procedure == granaryv1connect.DocumentServiceUploadDocumentProcedure ||
+		single := spec.StreamType == connect.StreamTypeUnary ||
+			spec.Procedure == granaryv1connect.DocumentServiceUploadDocumentProcedure ||
 			spec.Procedure == granaryv1connect.AskServiceAskProcedure
 		if !single || !strings.HasPrefix(spec.Procedure, ownProcedures) {
 			return next(ctx, spec, stream)

@@ -26,7 +26,11 @@ const (
 )
 
 // tracedDoor is a gateway that records a share of the traces that begin there, and what it recorded.
-func tracedDoor(t testing.TB, g *grains, share float64) (call func(headers ...string) int, recorded *tracetest.InMemoryExporter) {
+func tracedDoor(
+	t testing.TB,
+	g *grains,
+	share float64,
+) (call func(headers ...string) int, recorded *tracetest.InMemoryExporter) {
 	t.Helper()
 	recorded = tracetest.NewInMemoryExporter()
 	var tracer *tracing.Tracer
@@ -37,11 +41,22 @@ func tracedDoor(t testing.TB, g *grains, share float64) (call func(headers ...st
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := authority.Issue(auth.Grant{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Life: time.Hour})
+	token, err := authority.Issue(auth.Grant{
+		Tenant:  "acme",
+		Subject: "ada",
+		Roles:   []string{"viewer"},
+		Life:    time.Hour,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	door, err := gateway.New(gateway.Config{Grains: g, Blobs: newBlobs(), Verifier: authority, UploadKey: caller.Secret(strings.Repeat("k", 32)), Tracer: tracer})
+	door, err := gateway.New(gateway.Config{
+		Grains:    g,
+		Blobs:     newBlobs(),
+		Verifier:  authority,
+		UploadKey: caller.Secret(strings.Repeat("k", 32)),
+		Tracer:    tracer,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +99,10 @@ func TestF3_CallsGoOnWithTheTracesOfTheirClients(t *testing.T) {
 			said[string(a.Key)] = a.Value.String()
 		}
 		if spans[0].Name != "granary.v1.KnowledgeBaseService/GetKnowledgeBase" || spans[0].Parent.SpanID().String() != "b7ad6b7169203331" ||
-			said["tenant.id"] != "acme" || said["user.id"] != "ada" || said["rpc.code"] != "ok" || said["request.id"] == "" {
+			said["tenant.id"] != "acme" ||
+			said["user.id"] != "ada" ||
+			said["rpc.code"] != "ok" ||
+			said["request.id"] == "" {
 			t.Errorf("%s: %v", spans[0].Name, said)
 		}
 	}

@@ -32,7 +32,10 @@ import (
 )
 
 func specMessage(knowledgeBase string) *v1.UploadDocumentRequest {
-	return &v1.UploadDocumentRequest{Part: &v1.UploadDocumentRequest_Spec{Spec: &v1.DocumentSpec{KnowledgeBase: knowledgeBase, RequestId: "u1"}}}
+	return &v1.UploadDocumentRequest{Part: &v1.UploadDocumentRequest_Spec{Spec: &v1.DocumentSpec{
+		KnowledgeBase: knowledgeBase,
+		RequestId:     "u1",
+	}}}
 }
 
 func dataMessage(b []byte) *v1.UploadDocumentRequest {
@@ -67,10 +70,16 @@ func TestStreamedUpload_C3(t *testing.T) {
 	}
 	a := w.grains.last(t)
 	add := a.kb().GetAddDocument()
-	if got := w.blobs.body(t, "acme", add.GetSource().GetBlob()); got != "one two" || add.GetSource().GetSizeBytes() != 7 {
+	if got := w.blobs.body(
+		t,
+		"acme",
+		add.GetSource().GetBlob(),
+	); got != "one two" ||
+		add.GetSource().GetSizeBytes() != 7 {
 		t.Errorf("blob %q, source %v", got, add.GetSource())
 	}
-	if h := a.kb().GetHeader(); h.GetIdempotencyKey() != "u1" || h.GetMethod() != "granary.v1.DocumentService/UploadDocument" {
+	if h := a.kb().GetHeader(); h.GetIdempotencyKey() != "u1" ||
+		h.GetMethod() != "granary.v1.DocumentService/UploadDocument" {
 		t.Errorf("header %v", h)
 	}
 	if out, err = w.upload(specMessage("handbook")); err != nil {
@@ -125,7 +134,14 @@ func TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		var peak uint64
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+w.token("editor"))
-		stream, err := dialGRPC(t, w).NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, "/granary.v1.DocumentService/UploadDocument")
+		stream, err := dialGRPC(
+			t,
+			w,
+		).NewStream(
+			ctx,
+			&grpc.StreamDesc{ClientStreams: true},
+			"/granary.v1.DocumentService/UploadDocument",
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -231,7 +247,11 @@ func (w *world) append(token, credential string, data []byte) (string, string) {
 
 func (w *world) createFrom(token, credential, more string) (int, string) {
 	w.Helper()
-	res, body := w.post(credential, createDocument, `{"spec":{"knowledgeBase":"handbook"},"uploadToken":"`+token+`"`+more+`}`)
+	res, body := w.post(
+		credential,
+		createDocument,
+		`{"spec":{"knowledgeBase":"handbook"},"uploadToken":"`+token+`"`+more+`}`,
+	)
 	return res.StatusCode, body
 }
 
@@ -264,7 +284,12 @@ func TestUploadInParts_C3(t *testing.T) {
 	if w.blobs.count() != 1 {
 		t.Errorf("%d blobs are left, want the document's alone", w.blobs.count())
 	}
-	if code, body := w.createFrom(token, ada, ""); code != 400 || !strings.Contains(body, apierror.ReasonUploadInvalid) {
+	if code, body := w.createFrom(
+		token,
+		ada,
+		"",
+	); code != 400 ||
+		!strings.Contains(body, apierror.ReasonUploadInvalid) {
 		t.Errorf("used twice: %d %s", code, body)
 	}
 }
@@ -275,7 +300,11 @@ func TestAKeyedCreateFromPartsCanBeRepeated_INV5(t *testing.T) {
 	ada := w.token("editor")
 	token, _ := w.append("", ada, []byte("all"))
 	for range 2 {
-		res, body := w.post(ada, createDocument, `{"spec":{"knowledgeBase":"handbook","requestId":"r1"},"uploadToken":"`+token+`"}`)
+		res, body := w.post(
+			ada,
+			createDocument,
+			`{"spec":{"knowledgeBase":"handbook","requestId":"r1"},"uploadToken":"`+token+`"}`,
+		)
 		if res.StatusCode != 200 {
 			t.Fatal(body)
 		}
@@ -314,21 +343,40 @@ func TestUploadTokensThatAreNotGood_B1(t *testing.T) {
 	h := hmac.New(sha256.New, []byte(strings.Repeat("x", 32)))
 	h.Write([]byte("granary upload v1\x00" + payload))
 	for name, token := range map[string]string{
-		"changed": forged + "." + mac, "no mac": payload, "empty mac": payload + ".", "garbage": "garbage",
-		"other key": payload + "." + base64.RawURLEncoding.EncodeToString(h.Sum(nil)), "long": strings.Repeat("a", 60000) + ".b",
+		"changed":             forged + "." + mac,
+		"no mac":              payload,
+		"empty mac":           payload + ".",
+		"garbage":             "garbage",
+		"other key":           payload + "." + base64.RawURLEncoding.EncodeToString(h.Sum(nil)),
+		"long":                strings.Repeat("a", 60000) + ".b",
 		"mac in another form": payload + "." + mac + "=",
 	} {
-		if code, body := w.createFrom(token, ada, ""); code != 400 || !strings.Contains(body, apierror.ReasonUploadInvalid) {
+		if code, body := w.createFrom(
+			token,
+			ada,
+			"",
+		); code != 400 ||
+			!strings.Contains(body, apierror.ReasonUploadInvalid) {
 			t.Errorf("%s: %d %s", name, code, body)
 		}
-		if next, body := w.append(token, ada, []byte("y")); next != "" || !strings.Contains(body, apierror.ReasonUploadInvalid) {
+		if next, body := w.append(
+			token,
+			ada,
+			[]byte("y"),
+		); next != "" ||
+			!strings.Contains(body, apierror.ReasonUploadInvalid) {
 			t.Errorf("%s: appended", name)
 		}
 	}
 	for name, other := range map[string]string{
 		"another tenant": w.tokenOf("umbrella", "ada", "editor"), "another subject": w.tokenOf("acme", "eve", "editor"),
 	} {
-		if code, body := w.createFrom(good, other, ""); code != 400 || !strings.Contains(body, apierror.ReasonUploadInvalid) {
+		if code, body := w.createFrom(
+			good,
+			other,
+			"",
+		); code != 400 ||
+			!strings.Contains(body, apierror.ReasonUploadInvalid) {
 			t.Errorf("%s: %d %s", name, code, body)
 		}
 	}
@@ -341,7 +389,12 @@ func TestPartsAreCappedTogether_C3(t *testing.T) {
 	w := start(t, func(c *gateway.Config) { c.MaxUpload = 100 << 10 })
 	ada := w.token("editor")
 	token, _ := w.append("", ada, make([]byte, 64<<10))
-	if next, body := w.append(token, ada, make([]byte, 36<<10+1)); next != "" || !strings.Contains(body, apierror.ReasonUploadTooLarge) {
+	if next, body := w.append(
+		token,
+		ada,
+		make([]byte, 36<<10+1),
+	); next != "" ||
+		!strings.Contains(body, apierror.ReasonUploadTooLarge) {
 		t.Errorf("over the cap: %s", body)
 	}
 	if next, body := w.append(token, ada, make([]byte, 36<<10)); next == "" {

@@ -97,11 +97,14 @@ func (g *Gateway) receiveError(ctx context.Context, err error) error {
 	case connect.CodeCanceled, connect.CodeDeadlineExceeded:
 		return err
 	case connect.CodeResourceExhausted:
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The request exceeds this method's size limit.")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"The request exceeds this method's size limit.")
 	case connect.CodeInvalidArgument:
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The request cannot be decoded: %s.%s", decodeText(err), g.example(ctx))
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"The request cannot be decoded: %s.%s", decodeText(err), g.example(ctx))
 	}
-	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The request is truncated or incorrectly framed for its protocol.")
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+		"The request is truncated or incorrectly framed for its protocol.")
 }
 
 // example links to an example of a method's JSON.

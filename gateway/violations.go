@@ -79,7 +79,10 @@ var patternRules = map[string]string{
 	`(webhooks/)?[a-z0-9]+`:              idOrName("webhooks", randomRule),
 	`(apiKeys/)?[a-z0-9]+`:               idOrName("apiKeys", randomRule),
 
-	`(knowledgeBases/[a-z0-9][a-z0-9-]*/documents/)?` + labelPattern: idOrName("knowledgeBases/{knowledge base}/documents", labelRule),
+	`(knowledgeBases/[a-z0-9][a-z0-9-]*/documents/)?` + labelPattern: idOrName(
+		"knowledgeBases/{knowledge base}/documents",
+		labelRule,
+	),
 
 	inKnowledgeBase + `/documents/` + documentPattern: "must have the form knowledgeBases/{knowledge base}/documents/{document}; " +
 		knowledgeBaseRule + "; a document id must " + documentRule,

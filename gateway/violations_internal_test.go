@@ -56,7 +56,9 @@ func TestTheRulesOfEveryMessageCompile(t *testing.T) {
 	protoregistry.GlobalTypes.RangeMessages(func(m protoreflect.MessageType) bool {
 		if name := m.Descriptor().FullName(); strings.HasPrefix(string(name), "granary.v1.") {
 			found++
-			if failed, ok := errors.AsType[*protovalidate.CompilationError](validator.Validate(m.New().Interface())); ok {
+			if failed, ok := errors.AsType[*protovalidate.CompilationError](
+				validator.Validate(m.New().Interface()),
+			); ok {
 				t.Errorf("%s: %v", name, failed)
 			}
 		}

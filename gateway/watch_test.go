@@ -59,7 +59,10 @@ func hang(ctx context.Context, wait time.Duration) error {
 	}
 }
 
-func (w *world) watch(ctx context.Context, req *v1.WatchEventsRequest) granaryv1connect.EventServiceWatchEventsClientStream {
+func (w *world) watch(
+	ctx context.Context,
+	req *v1.WatchEventsRequest,
+) granaryv1connect.EventServiceWatchEventsClientStream {
 	w.Helper()
 	req.KnowledgeBase = "handbook"
 	stream, err := granaryv1connect.NewEventServiceClient(w.client(w.token("viewer"))).WatchEvents(ctx, req)
@@ -307,7 +310,11 @@ func TestShutdownWithAnOpenWatch_H3(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- w.gateway.Shutdown(context.Background()) }()
 		_, err = stream.Receive()
-		if d := detailsOf(t, err); connect.CodeOf(err) != connect.CodeUnavailable || d.retry.GetRetryDelay().AsDuration() <= 0 {
+		if d := detailsOf(
+			t,
+			err,
+		); connect.CodeOf(err) != connect.CodeUnavailable ||
+			d.retry.GetRetryDelay().AsDuration() <= 0 {
 			t.Errorf("the stream ended with %v", err)
 		}
 		if took := time.Since(begin); took != 500*time.Millisecond {

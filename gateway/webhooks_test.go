@@ -26,13 +26,21 @@ func TestSecretsOfWebhooksAreShownWhenTheyAreMade_C1(t *testing.T) {
 	token := w.token("admin")
 	const create, body = "/granary.v1.WebhookService/CreateWebhook", `{"webhook":{"url":"https://example.com/"},"requestId":"r"}`
 	res, first := w.post(token, create, body)
-	if want := `"secret":"whsec_acme/` + made.GetId() + `/salt"`; res.StatusCode != 200 || !strings.Contains(strings.ReplaceAll(first, " ", ""), want) || res.Header.Get("Cache-Control") != "no-store" {
+	if want := `"secret":"whsec_acme/` + made.GetId() + `/salt"`; res.StatusCode != 200 ||
+		!strings.Contains(strings.ReplaceAll(first, " ", ""), want) ||
+		res.Header.Get("Cache-Control") != "no-store" {
 		t.Errorf("%d %s %v, want %s", res.StatusCode, first, res.Header, want)
 	}
-	if _, again := w.post(token, create, body); strings.ReplaceAll(again, " ", "") != strings.ReplaceAll(first, " ", "") {
+	if _, again := w.post(token, create, body); strings.ReplaceAll(again, " ",
+		"") != strings.ReplaceAll(first, " ", "") {
 		t.Errorf("again: %s, was %s", again, first)
 	}
-	if _, read := w.post(token, "/granary.v1.WebhookService/GetWebhook", `{"name":"`+made.GetId()+`"}`); strings.Contains(read, "whsec_") || strings.Contains(read, "salt") {
+	if _, read := w.post(
+		token,
+		"/granary.v1.WebhookService/GetWebhook",
+		`{"name":"`+made.GetId()+`"}`,
+	); strings.Contains(read, "whsec_") ||
+		strings.Contains(read, "salt") {
 		t.Errorf("read: %s", read)
 	}
 }

@@ -57,7 +57,11 @@ func (m *Manager) cacheChunks(s *kb.DraftSource, o chunk.Options, chunks []pipel
 	c := &chunkSummary{chunks: len(chunks), stats: make([]chunkStats, len(chunks))}
 	for i, x := range chunks {
 		text := chunk.EmbedText(x, title)
-		p := chunkStats{hash: shortHash(chunk.Hash(x, title)), words: int32(chunk.Words(text)), tokens: int32(ingest.EstimateTokens(text))}
+		p := chunkStats{
+			hash:   shortHash(chunk.Hash(x, title)),
+			words:  int32(chunk.Words(text)),
+			tokens: int32(ingest.EstimateTokens(text)),
+		}
 		c.stats[i], c.words, c.tokens = p, c.words+int64(p.words), c.tokens+int64(p.tokens)
 	}
 	m.mu.Lock()
@@ -80,14 +84,25 @@ func (m *Manager) cachedSummary(s *kb.DraftSource, o chunk.Options) *chunkSummar
 }
 
 // split chunks a parsed source, or returns the cached chunks.
-func (r *Reader) split(ctx context.Context, s *kb.DraftSource, parsed *pipeline.Parsed, o chunk.Options) ([]pipeline.Chunk, error) {
+func (r *Reader) split(
+	ctx context.Context,
+	s *kb.DraftSource,
+	parsed *pipeline.Parsed,
+	o chunk.Options,
+) ([]pipeline.Chunk, error) {
 	r.mu.Lock()
 	chunks, same := r.cache.lastChunks, r.cache.lastKey == chunkingKeyOf(s, o)
 	r.mu.Unlock()
 	if same {
 		return chunks, nil
 	}
-	release, err := r.job.Pipeline.Slots.Acquire(ctx, r.scope.Tenant, r.id.ID, r.job.MaxSlots, sched.Work{Stage: sched.StageParse})
+	release, err := r.job.Pipeline.Slots.Acquire(
+		ctx,
+		r.scope.Tenant,
+		r.id.ID,
+		r.job.MaxSlots,
+		sched.Work{Stage: sched.StageParse},
+	)
 	if err != nil {
 		return nil, err
 	}

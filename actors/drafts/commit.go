@@ -15,7 +15,8 @@ import (
 
 // RemoveCommitted deletes a draft whose sources have become documents. If that fails, the draft expires.
 func (m *Manager) RemoveCommitted(id string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(m.ctx), grain.CommitTimeout) // the knowledge base may be deactivating
+	// the knowledge base may be deactivating
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(m.ctx), grain.CommitTimeout)
 	defer cancel()
 	draft, err := m.find(ctx, id)
 	if err == nil {
@@ -23,7 +24,8 @@ func (m *Manager) RemoveCommitted(id string) {
 		err = m.deleteDraft(ctx, draft)
 	}
 	if err != nil {
-		m.cfg.Logger.Warn("failed to delete a committed draft; it remains until it expires", "grain", m.id.String(), "error", err)
+		m.cfg.Logger.Warn("failed to delete a committed draft; it remains until it expires",
+			"grain", m.id.String(), "error", err)
 	}
 }
 
@@ -47,7 +49,8 @@ func (m Session) LockForCommit(caller context.Context, id string) (draft *kb.Dra
 
 func (m *Manager) checkSources(ctx context.Context, draft *kb.Draft) error {
 	if len(draft.Sources) == 0 {
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDraftEmpty, "draft %q has no sources", draft.ID)
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDraftEmpty, "draft %q has no sources",
+			draft.ID)
 	}
 	unowned, err := storeio.ListAll(func(after string) ([]string, error) {
 		return m.cfg.Blobs.ClaimedBlobs(ctx, storeapi.Identity{Tenant: m.id.Tenant}, after, storeio.PageSize)
@@ -63,8 +66,15 @@ func (m *Manager) checkSources(ctx context.Context, draft *kb.Draft) error {
 		// The blob may belong to a document already, if the draft outlived an earlier commit.
 		body, _, err := m.cfg.Blobs.OpenBlob(ctx, m.id.Tenant, s.Source.Blob)
 		if errors.Is(err, storeapi.ErrNotFound) {
-			return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDraftUnreadable, "the stored file of %s is missing; add the source again",
-				cmp.Or(s.Name, "source "+s.ID)).With("cause", "SOURCE_MISSING")
+			return apierror.Errorf(
+				apierror.CodeFailedPrecondition,
+				apierror.ReasonDraftUnreadable,
+				"the stored file of %s is missing; add the source again",
+				cmp.Or(s.Name, "source "+s.ID),
+			).With(
+				"cause",
+				"SOURCE_MISSING",
+			)
 		}
 		if err == nil {
 			err = body.Close()

@@ -40,7 +40,12 @@ func (r *Reader) Estimate(ctx context.Context, q *granaryv1.EstimateDraftRequest
 	if err != nil {
 		return nil, err
 	}
-	e := &estimate{draft: id, sources: append([]*kb.DraftSource(nil), d.Sources...), summaries: make([]*chunkSummary, len(d.Sources)), workloads: make([]*ingest.Workload, len(d.Sources))}
+	e := &estimate{
+		draft:     id,
+		sources:   append([]*kb.DraftSource(nil), d.Sources...),
+		summaries: make([]*chunkSummary, len(d.Sources)),
+		workloads: make([]*ingest.Workload, len(d.Sources)),
+	}
 	timeout := time.NewTimer(readTimeout(ctx))
 	defer timeout.Stop()
 	select {
@@ -159,7 +164,12 @@ func (r *Reader) total(draft string, e *estimate, j *DryRun) *granaryv1.Estimate
 		load := c.unembedded(seen)
 		out.WordCount += load.words
 		out.VectorOperations += int64(load.batches)
-		e.workloads[i] = &ingest.Workload{ParseCost: s.Reading.Took, Chunks: c.chunks, Tokens: load.tokens, Batches: int64(load.batches)}
+		e.workloads[i] = &ingest.Workload{
+			ParseCost: s.Reading.Took,
+			Chunks:    c.chunks,
+			Tokens:    load.tokens,
+			Batches:   int64(load.batches),
+		}
 	}
 	return out
 }

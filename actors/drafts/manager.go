@@ -63,9 +63,17 @@ type Manager struct {
 // NewManager returns the manager of a knowledge base's drafts. Call [Manager.Close] when the activation
 // ends.
 func NewManager(ctx context.Context, cfg *Config, id storeapi.Identity, scope storeapi.Scope) *Manager {
-	m := &Manager{cfg: cfg, id: id, scope: scope, writeLock: semaphore.NewWeighted(1), open: make(map[string]*kb.Draft), readings: make(map[string]*reading),
-		dirty: make(map[string]time.Time), cache: chunkCache{summaries: make(map[chunkingKey]*chunkSummary)},
-		store: draftStore{shelf: cfg.TTLStore, tenant: scope.Tenant, uid: scope.UID, now: cfg.Now}}
+	m := &Manager{
+		cfg:       cfg,
+		id:        id,
+		scope:     scope,
+		writeLock: semaphore.NewWeighted(1),
+		open:      make(map[string]*kb.Draft),
+		readings:  make(map[string]*reading),
+		dirty:     make(map[string]time.Time),
+		cache:     chunkCache{summaries: make(map[chunkingKey]*chunkSummary)},
+		store:     draftStore{shelf: cfg.TTLStore, tenant: scope.Tenant, uid: scope.UID, now: cfg.Now},
+	}
 	m.ctx, m.cancel = context.WithCancel(ctx)
 	return m
 }
@@ -104,19 +112,32 @@ func (m *Manager) save(ctx context.Context, draft *kb.Draft) error {
 // returns the IDs of all drafts of the knowledge base.
 func (m *Manager) registerDraft(ctx context.Context, draft string, until time.Time) ([]string, error) {
 	q := &nodev1.HoldDraft{Uid: m.scope.UID, Draft: draft, ExpireTime: wire.Timestamp(until)}
-	reply, refusal, err := m.cfg.AskTenant(ctx, m.id.Tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_HoldDraft{HoldDraft: q}})
+	reply, refusal, err := m.cfg.AskTenant(
+		ctx,
+		m.id.Tenant,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_HoldDraft{HoldDraft: q}},
+	)
 	return reply.GetHeldDrafts().GetDrafts(), cmp.Or(err, refusal)
 }
 
 // Create creates a draft. A retry with the same idempotency key returns the same draft.
-func (m Session) Create(ctx context.Context, r *granaryv1.CreateDraftRequest, principal, key string) (*nodev1.KnowledgeBaseReply, error) {
+func (m Session) Create(
+	ctx context.Context,
+	r *granaryv1.CreateDraftRequest,
+	principal, key string,
+) (*nodev1.KnowledgeBaseReply, error) {
 	if key != "" {
 		sum := sha256.Sum256([]byte(principal + "\x00" + key))
 		key = hex.EncodeToString(sum[:])
 	}
 	now := m.cfg.Now()
-	draft := &kb.Draft{ID: r.GetDraftId(), Name: r.GetDisplayName(), Key: key, Created: now,
-		Expires: now.Add(cmp.Or(min(r.GetTtl().AsDuration(), kb.MaxDraftLife), kb.DefaultDraftLife))}
+	draft := &kb.Draft{
+		ID:      r.GetDraftId(),
+		Name:    r.GetDisplayName(),
+		Key:     key,
+		Created: now,
+		Expires: now.Add(cmp.Or(min(r.GetTtl().AsDuration(), kb.MaxDraftLife), kb.DefaultDraftLife)),
+	}
 	if draft.ID == "" {
 		draft.ID = "d-" + strings.ToLower(cmp.Or(key, rand.Text()))[:10]
 	}
@@ -129,7 +150,8 @@ func (m Session) Create(ctx context.Context, r *granaryv1.CreateDraftRequest, pr
 	case err == nil && key != "" && existing.Key == key:
 		return m.draftReply(existing), nil
 	case err == nil:
-		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonDraftExists, "draft %q already exists", draft.ID)
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonDraftExists, "draft %q already exists",
+			draft.ID)
 	case !apierror.Is(err, apierror.ReasonDraftNotFound):
 		return nil, err
 	}
@@ -161,7 +183,9 @@ func (m *Manager) withDraft(ctx context.Context, id string, find func(context.Co
 
 // Get returns a draft with its sources.
 func (m Session) Get(ctx context.Context, r *granaryv1.GetDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
-	return m.withDraft(ctx, ID(r.GetName()), m.find, func(draft *kb.Draft) (*nodev1.KnowledgeBaseReply, error) { return m.draftReply(draft), nil })
+	return m.withDraft(ctx, ID(r.GetName()), m.find, func(draft *kb.Draft) (*nodev1.KnowledgeBaseReply, error) {
+		return m.draftReply(draft), nil
+	})
 }
 
 // List returns all drafts, without their sources.
@@ -185,7 +209,9 @@ func (m Session) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) {
 			return nil, err
 		}
 	}
-	slices.SortFunc(drafts, func(a, b *kb.Draft) int { return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(drafts, func(a, b *kb.Draft) int {
+		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID))
+	})
 	out := &granaryv1.ListDraftsResponse{}
 	for _, draft := range drafts {
 		out.Drafts = append(out.Drafts, m.draftProto(draft))
@@ -195,7 +221,12 @@ func (m Session) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) {
 
 // Add adds a source to a draft, or replaces the source that it matches. room is the tenant's
 // storage quota in bytes.
-func (m Session) Add(ctx context.Context, id string, s *kb.DraftSource, room int64) (*nodev1.KnowledgeBaseReply, error) {
+func (m Session) Add(
+	ctx context.Context,
+	id string,
+	s *kb.DraftSource,
+	room int64,
+) (*nodev1.KnowledgeBaseReply, error) {
 	return m.withDraft(ctx, id, m.find, func(draft *kb.Draft) (*nodev1.KnowledgeBaseReply, error) {
 		replaced, err := draft.Put(s, room, m.hides)
 		if err == nil {
@@ -207,13 +238,18 @@ func (m Session) Add(ctx context.Context, id string, s *kb.DraftSource, room int
 		if replaced != nil {
 			m.markGarbage(replaced)
 		}
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftSource{DraftSource: &granaryv1.AddDraftSourceResponse{
-			Source: m.sourceProto(id, s), Replaced: replaced != nil}}}, nil
+		return &nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_DraftSource{DraftSource: &granaryv1.AddDraftSourceResponse{
+				Source: m.sourceProto(id, s), Replaced: replaced != nil}},
+		}, nil
 	})
 }
 
 // Remove removes a source from a draft.
-func (m Session) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequest) (*nodev1.KnowledgeBaseReply, error) {
+func (m Session) Remove(
+	ctx context.Context,
+	r *granaryv1.RemoveDraftSourceRequest,
+) (*nodev1.KnowledgeBaseReply, error) {
 	return m.withDraft(ctx, ID(r.GetName()), m.find, func(draft *kb.Draft) (*nodev1.KnowledgeBaseReply, error) {
 		id := wire.ResourceID(r.GetName())
 		if _, err := draft.Without(m.hides).Find(id); err != nil {
@@ -250,7 +286,8 @@ func (m *Manager) deleteDraft(ctx context.Context, draft *kb.Draft) error {
 		return err
 	}
 	if _, err := m.registerDraft(ctx, draft.ID, time.Time{}); err != nil {
-		m.cfg.Logger.Warn("failed to unregister a deleted draft; it counts against the quota until it expires", "grain", m.id.String(), "error", err)
+		m.cfg.Logger.Warn("failed to unregister a deleted draft; it counts against the quota until it expires",
+			"grain", m.id.String(), "error", err)
 	}
 	return nil
 }
@@ -333,7 +370,8 @@ func (m *Manager) ReplyFor(c grain.Call, r *nodev1.KnowledgeBaseReply, err error
 		return wire.ErrorReply(apierror.BucketUnavailableError()), nil
 	}
 	m.cfg.Logger.Warn("failed to read or write drafts", "grain", m.id.String(), "error", err)
-	return wire.ErrorReply(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "drafts are temporarily unavailable; try again").After(time.Second)), nil
+	return wire.ErrorReply(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"drafts are temporarily unavailable; try again").After(time.Second)), nil
 }
 
 // EraseAll deletes the drafts of a deleted knowledge base and their sources. No operation on them may be

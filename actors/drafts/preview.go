@@ -35,15 +35,28 @@ func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) 
 	if err != nil {
 		return nil, err
 	}
-	out := &granaryv1.PreviewDraftResponse{Source: r.sourceProto(ID(q.GetName()), s), ChunkCount: int32(len(chunks)),
-		Text: sliceText(parsed.Text, q.GetTextOffset(), int(q.GetTextBytes())),
-		Chunking: wire.ConfigProto(settings.Config{Chunking: settings.ChunkingConfig{TargetWords: &opt.TargetWords, MaxWords: &opt.MaxWords,
-			OverlapSentences: &opt.OverlapSentences}}).GetChunking()}
+	out := &granaryv1.PreviewDraftResponse{
+		Source:     r.sourceProto(ID(q.GetName()), s),
+		ChunkCount: int32(len(chunks)),
+		Text:       sliceText(parsed.Text, q.GetTextOffset(), int(q.GetTextBytes())),
+		Chunking: wire.ConfigProto(settings.Config{Chunking: settings.ChunkingConfig{
+			TargetWords:      &opt.TargetWords,
+			MaxWords:         &opt.MaxWords,
+			OverlapSentences: &opt.OverlapSentences,
+		}}).GetChunking(),
+	}
 	from := min(int(at), len(chunks))
 	to := min(from+wire.PageSize(q.GetPageSize(), 500), len(chunks))
 	for _, c := range chunks[from:to] {
-		out.Chunks = append(out.Chunks, &granaryv1.Chunk{Ordinal: int32(c.Ordinal), Text: c.Text, Start: int64(c.Start), End: int64(c.End),
-			Page: int32(c.Page), Headings: c.Headings, Language: c.Language})
+		out.Chunks = append(out.Chunks, &granaryv1.Chunk{
+			Ordinal:  int32(c.Ordinal),
+			Text:     c.Text,
+			Start:    int64(c.Start),
+			End:      int64(c.End),
+			Page:     int32(c.Page),
+			Headings: c.Headings,
+			Language: c.Language,
+		})
 		out.WordCounts = append(out.WordCounts, int32(chunk.Words(c.Text)))
 	}
 	if to < len(chunks) {
@@ -76,14 +89,23 @@ func (r *Reader) awaitSource(ctx context.Context, draft, id string) (*kb.DraftSo
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	case <-timeout.C:
-		return nil, nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonDraftReading, "the source is still being read; try again").After(time.Second)
+		return nil, nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonDraftReading,
+			"the source is still being read; try again").After(time.Second)
 	}
 	if x.err != nil {
 		return nil, nil, x.err
 	}
 	if e := x.source.Reading.Error; e != nil {
-		return nil, nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDraftUnreadable, "%s cannot be read: %s",
-			cmp.Or(x.source.Name, "the source"), e.Message).With("cause", e.Reason)
+		return nil, nil, apierror.Errorf(
+			apierror.CodeFailedPrecondition,
+			apierror.ReasonDraftUnreadable,
+			"%s cannot be read: %s",
+			cmp.Or(x.source.Name, "the source"),
+			e.Message,
+		).With(
+			"cause",
+			e.Reason,
+		)
 	}
 	return x.source, x.parsed, nil
 }

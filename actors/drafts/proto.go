@@ -31,17 +31,39 @@ func (m Session) draftReply(draft *kb.Draft) *nodev1.KnowledgeBaseReply {
 }
 
 func (m *Manager) draftProto(draft *kb.Draft) *granaryv1.Draft {
-	return &granaryv1.Draft{Name: m.draftName(draft.ID), DisplayName: draft.Name, CreateTime: wire.Timestamp(draft.Created), ExpireTime: wire.Timestamp(draft.Expires),
-		SourceCount: int32(len(draft.Sources)), SizeBytes: draft.Size()}
+	return &granaryv1.Draft{
+		Name:        m.draftName(draft.ID),
+		DisplayName: draft.Name,
+		CreateTime:  wire.Timestamp(draft.Created),
+		ExpireTime:  wire.Timestamp(draft.Expires),
+		SourceCount: int32(len(draft.Sources)),
+		SizeBytes:   draft.Size(),
+	}
 }
 
 func (m *Manager) sourceProto(draft string, s *kb.DraftSource) *granaryv1.DraftSource {
-	out := &granaryv1.DraftSource{Name: m.draftName(draft) + "/sources/" + s.ID, DisplayName: s.Name, Origin: cmp.Or(s.Origin, s.Source.URL),
-		DocumentId: s.Document, SizeBytes: s.Source.Size, Sha256: s.Source.SHA256, SourceUrl: s.Source.URL, MediaType: s.MediaType}
+	out := &granaryv1.DraftSource{
+		Name:        m.draftName(draft) + "/sources/" + s.ID,
+		DisplayName: s.Name,
+		Origin:      cmp.Or(s.Origin, s.Source.URL),
+		DocumentId:  s.Document,
+		SizeBytes:   s.Source.Size,
+		Sha256:      s.Source.SHA256,
+		SourceUrl:   s.Source.URL,
+		MediaType:   s.MediaType,
+	}
 	if r := s.Reading; r != nil {
 		out.Read = r.Error == nil
-		out.MediaType, out.Language, out.Title, out.Pages = cmp.Or(r.Content.MediaType, s.MediaType), r.Content.Language, r.Content.Title, int32(r.Content.Pages)
-		out.Warnings, out.TextBytes, out.Error = r.Content.Warnings, r.Text, wire.DocumentErrorProto(r.Error, time.Time{})
+		out.MediaType, out.Language, out.Title, out.Pages = cmp.Or(
+			r.Content.MediaType,
+			s.MediaType,
+		), r.Content.Language, r.Content.Title, int32(
+			r.Content.Pages,
+		)
+		out.Warnings, out.TextBytes, out.Error = r.Content.Warnings, r.Text, wire.DocumentErrorProto(
+			r.Error,
+			time.Time{},
+		)
 	}
 	return out
 }

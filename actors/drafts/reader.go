@@ -60,11 +60,24 @@ type ReaderOptions struct {
 
 // NewReader returns a reader for one call. Call [Reader.Finish] after the reply.
 func (m Session) NewReader(o ReaderOptions) *Reader {
-	return &Reader{Session: m, overrides: o.Chunking, resolve: o.Resolve, maxRuns: o.MaxRuns, judge: o.Judge,
-		job: ingest.Job{Pipeline: m.cfg.Pipeline, Model: o.Model, Scope: m.scope, KB: m.id.ID, MaxSlots: o.MaxSlots, Report: func(any) {}},
+	return &Reader{
+		Session:   m,
+		overrides: o.Chunking,
+		resolve:   o.Resolve,
+		maxRuns:   o.MaxRuns,
+		judge:     o.Judge,
+		job: ingest.Job{
+			Pipeline: m.cfg.Pipeline,
+			Model:    o.Model,
+			Scope:    m.scope,
+			KB:       m.id.ID,
+			MaxSlots: o.MaxSlots,
+			Report:   func(any) {},
+		},
 		newPermit: func(lost func()) *sched.Permit {
 			return m.cfg.Permits.NewPermit(o.PermitKey, m.id.ID, kb.PendingKeywordIndex, o.MaxRuns, lost)
-		}}
+		},
+	}
 }
 
 // Finish waits for the readings that outlived the reply, and saves their results.
@@ -186,8 +199,15 @@ func (r *Reader) fetch(ctx context.Context, s *kb.DraftSource) error {
 	if err != nil {
 		return err
 	}
-	s.Source = kb.Source{Blob: info.ID, Size: info.Size, SHA256: info.SHA256, URL: s.Source.URL,
-		MediaType: got.MediaType, ETag: got.ETag, LastModified: got.LastModified}
+	s.Source = kb.Source{
+		Blob:         info.ID,
+		Size:         info.Size,
+		SHA256:       info.SHA256,
+		URL:          s.Source.URL,
+		MediaType:    got.MediaType,
+		ETag:         got.ETag,
+		LastModified: got.LastModified,
+	}
 	s.MediaType, s.Name = cmp.Or(s.MediaType, got.MediaType), cmp.Or(s.Name, got.FileName)
 	return nil
 }

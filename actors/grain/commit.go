@@ -110,8 +110,15 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 		if err != nil {
 			return nil, err
 		}
-		e := storeapi.Event{Seq: c.head + int64(i) + 1, Time: now, Type: typ, Data: data,
-			Principal: from.Principal, RequestID: from.requestID, Remote: from.remote}
+		e := storeapi.Event{
+			Seq:       c.head + int64(i) + 1,
+			Time:      now,
+			Type:      typ,
+			Data:      data,
+			Principal: from.Principal,
+			RequestID: from.requestID,
+			Remote:    from.remote,
+		}
 		hash = storeapi.Link(hash, c.id, e)
 		e.Hash = hash
 		if err := s.ApplyEvent(e, ev); err != nil {
@@ -188,7 +195,8 @@ func (c *Core) Flush() {
 		}
 		b.Events = append(b.Events, w.Events...)
 		b.ClaimBlobs = append(b.ClaimBlobs, w.claim...)
-		b.SetCounters = append(without(b.SetCounters, w.ClearCounters), w.SetCounters...) // the store deletes first, then sets
+		// the store deletes first, then sets
+		b.SetCounters = append(without(b.SetCounters, w.ClearCounters), w.SetCounters...)
 		b.ClearCounters = append(b.ClearCounters, w.ClearCounters...)
 		b.SetFiles = append(b.SetFiles, w.files...)
 		b.DropFiles = append(b.DropFiles, w.droppedFiles...)
@@ -217,8 +225,10 @@ func (c *Core) Flush() {
 // yet.
 func (c *Core) isBatchable(b storeapi.Batch) bool {
 	g, ok := c.grain.(backlogger)
-	return ok && len(c.queue) == 0 && !slices.ContainsFunc(b.Events, func(e storeapi.Event) bool { return e.Principal != System.Principal }) &&
-		!slices.ContainsFunc(c.inflight, func(w *Write) bool { return len(w.dependents) > 0 }) && g.Backlogged()
+	return ok && len(c.queue) == 0 &&
+		!slices.ContainsFunc(b.Events, func(e storeapi.Event) bool { return e.Principal != System.Principal }) &&
+		!slices.ContainsFunc(c.inflight, func(w *Write) bool { return len(w.dependents) > 0 }) &&
+		g.Backlogged()
 }
 
 // without removes the named counters from list.

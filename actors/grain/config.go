@@ -94,7 +94,11 @@ const RecountTimeout = 25 * time.Second
 
 // AskTenant makes an internal call to a tenant's grain. refusal is the tenant's rejection; err means that
 // the call did not get through.
-func (c *Config) AskTenant(ctx context.Context, tenant string, m *nodev1.TenantCall) (reply *nodev1.TenantReply, refusal, err error) {
+func (c *Config) AskTenant(
+	ctx context.Context,
+	tenant string,
+	m *nodev1.TenantCall,
+) (reply *nodev1.TenantReply, refusal, err error) {
 	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
 	m.Header = InternalHeader(tenant)
@@ -104,7 +108,8 @@ func (c *Config) AskTenant(ctx context.Context, tenant string, m *nodev1.TenantC
 	}
 	reply, ok := r.(*nodev1.TenantReply)
 	if !ok {
-		return nil, nil, apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "unexpected reply from the tenant")
+		return nil, nil, apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal,
+			"unexpected reply from the tenant")
 	}
 	if e := reply.GetError(); e != nil {
 		return nil, wire.ErrorOf(e), nil
@@ -113,7 +118,12 @@ func (c *Config) AskTenant(ctx context.Context, tenant string, m *nodev1.TenantC
 }
 
 // AskKB makes an internal call to a knowledge base's grain. It returns a rejection as an error.
-func AskKB(ctx context.Context, asker Asker, tenant, id string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+func AskKB(
+	ctx context.Context,
+	asker Asker,
+	tenant, id string,
+	m *nodev1.KnowledgeBaseCall,
+) (*nodev1.KnowledgeBaseReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
 	defer cancel()
 	m.Header = InternalHeader(tenant)

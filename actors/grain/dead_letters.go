@@ -21,6 +21,10 @@ func updateDeadLetters(b *storeapi.Batch, e Effect, at time.Time) {
 		b.ClearDeadLetters = append(b.ClearDeadLetters, key)
 		return
 	}
-	b.SetDeadLetters = append(b.SetDeadLetters, storeapi.DeadLetter{Key: key, Name: e.After.Name,
-		Reason: e.After.Error.Reason, Since: at})
+	b.SetDeadLetters = append(b.SetDeadLetters, storeapi.DeadLetter{
+		Key:    key,
+		Name:   e.After.Name,
+		Reason: e.After.Error.Reason,
+		Since:  at,
+	})
 }

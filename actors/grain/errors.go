@@ -28,7 +28,8 @@ func (ErrorCodec) Decode(e *nodev1.Error) error { return wire.ErrorOf(cmp.Or(e, 
 
 // BusyError rejects a call because the grain's queue is full.
 func BusyError() error {
-	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy, "too many concurrent requests for this resource; try again").After(100 * time.Millisecond)
+	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy,
+		"too many concurrent requests for this resource; try again").After(100 * time.Millisecond)
 }
 
 // unappliedError is the error of a call that changed nothing and never will. The call may be retried on
@@ -45,7 +46,8 @@ func (e *unappliedError) NotApplied() bool { return true }
 
 // TryAgain returns an UNAVAILABLE error for a call that changed nothing, so that the cluster repeats it.
 func TryAgain(after time.Duration, why string) error {
-	return &unappliedError{apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s; try again", why).After(after)}
+	return &unappliedError{apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s; try again",
+		why).After(after)}
 }
 
 // IsUnapplied reports whether err says that the call changed nothing and may be retried.
@@ -61,8 +63,11 @@ func MovedError() error {
 
 // inDoubtError tells the caller that the outcome of its write is unknown.
 func inDoubtError() error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt,
-		"the outcome of the write is unknown; retry the request with the same idempotency key").After(500 * time.Millisecond)
+	return apierror.Errorf(
+		apierror.CodeUnavailable,
+		apierror.ReasonInDoubt,
+		"the outcome of the write is unknown; retry the request with the same idempotency key",
+	).After(500 * time.Millisecond)
 }
 
 // InternalError hides the details of a bug from the client. The caller logs them.
@@ -79,7 +84,8 @@ func commitError(err error) error {
 	if errors.Is(err, storeapi.ErrFull) {
 		return apierror.StoreFullError()
 	}
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the store is unavailable and nothing was changed; try again").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"the store is unavailable and nothing was changed; try again").After(time.Second)
 }
 
 // loadError converts a failed load into the caller's error.
@@ -90,9 +96,11 @@ func loadError(err error) error {
 	case errors.Is(err, storeapi.ErrFull):
 		return apierror.StoreFullError()
 	case errors.Is(err, storeapi.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the store is unavailable; try again").After(time.Second)
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"the store is unavailable; try again").After(time.Second)
 	}
-	return apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "the resource cannot be loaded; ask an operator to check the server log")
+	return apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal,
+		"the resource cannot be loaded; ask an operator to check the server log")
 }
 
 // ErrChanged means that data which a read found in memory is no longer in the store. This activation or
@@ -106,5 +114,6 @@ func ChangedError() error {
 
 // ReadError reports that a read from the store failed.
 func ReadError() error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the store cannot be read; try again").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"the store cannot be read; try again").After(time.Second)
 }

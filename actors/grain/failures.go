@@ -79,8 +79,16 @@ func (f *Failures) note(id storeapi.Identity, s step, err error, clock func() ti
 }
 
 func isTransient(err error) bool {
-	return slices.ContainsFunc([]error{storeapi.ErrUnavailable, storeapi.ErrInDoubt, storeapi.ErrHeld, storeapi.ErrNotPlaced, context.DeadlineExceeded},
-		func(target error) bool { return errors.Is(err, target) })
+	return slices.ContainsFunc(
+		[]error{
+			storeapi.ErrUnavailable,
+			storeapi.ErrInDoubt,
+			storeapi.ErrHeld,
+			storeapi.ErrNotPlaced,
+			context.DeadlineExceeded,
+		},
+		func(target error) bool { return errors.Is(err, target) },
+	)
 }
 
 // List returns the failing grains in order. Refusals from before since are ignored: an outage of

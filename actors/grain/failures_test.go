@@ -11,7 +11,11 @@ func TestFailingGrainsAreReportedUntilTheyWork_O2(t *testing.T) {
 	var f Failures
 	now, never := time.Unix(1000, 0), time.Time{}
 	clock := func() time.Time { return now }
-	a, b := storeapi.Identity{Kind: KindKB, Tenant: "acme", ID: "a"}, storeapi.Identity{Kind: KindKB, Tenant: "acme", ID: "b"}
+	a, b := storeapi.Identity{Kind: KindKB, Tenant: "acme", ID: "a"}, storeapi.Identity{
+		Kind:   KindKB,
+		Tenant: "acme",
+		ID:     "b",
+	}
 	expect := func(what string, since time.Time, count int, wantStuck bool) {
 		t.Helper()
 		if ids, stuck := f.List(since, now); len(ids) != count || stuck != wantStuck {

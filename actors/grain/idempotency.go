@@ -122,7 +122,12 @@ func (c *Core) RecordReply(w *Write, cl Call, reply proto.Message) {
 		u.queued = true
 	}
 	if data, err := proto.Marshal(reply); err == nil {
-		w.idem = &storeapi.Idempotency{IdempotencyKey: k.key, RequestHash: k.hash, Response: data, Expires: c.cfg.Now().Add(idempotencyTTL)}
+		w.idem = &storeapi.Idempotency{
+			IdempotencyKey: k.key,
+			RequestHash:    k.hash,
+			Response:       data,
+			Expires:        c.cfg.Now().Add(idempotencyTTL),
+		}
 	}
 	w.replay = func(rec storeapi.Idempotency) { k.Reply(c.recordedReply(rec, k.hash), nil) }
 }
@@ -157,9 +162,11 @@ func (c *Core) failKeyed() {
 // recordedReply returns the reply to a request that was already applied.
 func (c *Core) recordedReply(rec storeapi.Idempotency, hash string) proto.Message {
 	if rec.RequestHash != hash {
-		return c.grain.Refusal(apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonIdempotencyMisuse, "the idempotency key was used for a different request"))
+		return c.grain.Refusal(apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonIdempotencyMisuse,
+			"the idempotency key was used for a different request"))
 	}
-	unreadable := c.grain.Refusal(apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "the stored response cannot be read"))
+	unreadable := c.grain.Refusal(apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal,
+		"the stored response cannot be read"))
 	r := unreadable.ProtoReflect().New().Interface()
 	if proto.Unmarshal(rec.Response, r) != nil {
 		return unreadable

@@ -81,7 +81,8 @@ func (c *Core) fold(ctx context.Context, m *loadedMsg) error {
 		return err
 	}
 	if snap.Seq > m.head {
-		return fmt.Errorf("%w: snapshot of %s is at %d, beyond its head %d", storeapi.ErrCorrupt, c.id, snap.Seq, m.head)
+		return fmt.Errorf("%w: snapshot of %s is at %d, beyond its head %d",
+			storeapi.ErrCorrupt, c.id, snap.Seq, m.head)
 	}
 	if m.state, err = c.grain.Restore(ctx, snap.State); err != nil {
 		return err
@@ -121,8 +122,13 @@ func (c *Core) refold(ctx context.Context, m *loadedMsg) bool {
 		err = c.replay(ctx, state, &chain, m.head)
 	}
 	if err != nil {
-		c.cfg.Logger.Warn("failed to replay the journal; earlier access rules do not protect the text that was replaced before the upgrade",
-			"grain", c.id.String(), "error", err)
+		c.cfg.Logger.Warn(
+			"failed to replay the journal; earlier access rules do not protect the text that was replaced before the upgrade",
+			"grain",
+			c.id.String(),
+			"error",
+			err,
+		)
 		return false
 	}
 	m.state, m.snapshot, m.hash = state, owner.Erased, chain.Hash
@@ -152,7 +158,8 @@ func (c *Core) replay(ctx context.Context, s State, chain *storeapi.Chain, head 
 		}
 		for _, e := range page {
 			if e.Seq > head {
-				return fmt.Errorf("%w: journal of %s continues at %d, beyond its head %d", storeapi.ErrCorrupt, c.id, e.Seq, head)
+				return fmt.Errorf("%w: journal of %s continues at %d, beyond its head %d",
+					storeapi.ErrCorrupt, c.id, e.Seq, head)
 			}
 			if err := chain.Follow(c.id, e); err != nil {
 				return err

@@ -73,7 +73,14 @@ func (c *Core) acquireWithRetry(ctx context.Context) (acquired, error) {
 }
 
 // resolveWrites compares the acquired head with the head before the batch, and fills out.
-func (c *Core) resolveWrites(ctx context.Context, out []verdict, fence storeapi.Fence, head int64, got acquired, writes []*Write) {
+func (c *Core) resolveWrites(
+	ctx context.Context,
+	out []verdict,
+	fence storeapi.Fence,
+	head int64,
+	got acquired,
+	writes []*Write,
+) {
 	n := 0
 	for _, w := range writes {
 		n += len(w.Events)

@@ -46,7 +46,12 @@ var ErrPartMissing = fmt.Errorf("%w: it is missing", storeapi.ErrCorrupt)
 
 // Save stores the parts that the store lacks, and then the snapshot at a position. That commit deletes the obsolete parts,
 // so the stored snapshot is complete at any time.
-func (s *Frozen) Save(ctx context.Context, store storeapi.Store, fence storeapi.Fence, at storeapi.Snapshot) (err error) {
+func (s *Frozen) Save(
+	ctx context.Context,
+	store storeapi.Store,
+	fence storeapi.Fence,
+	at storeapi.Snapshot,
+) (err error) {
 	if s.Parts != nil {
 		if at.Obsolete, err = s.saveParts(ctx, store, fence, at.Seq); err != nil {
 			return err
@@ -58,7 +63,12 @@ func (s *Frozen) Save(ctx context.Context, store storeapi.Store, fence storeapi.
 	return store.SaveSnapshot(ctx, fence, at)
 }
 
-func (s *Frozen) saveParts(ctx context.Context, store storeapi.Store, fence storeapi.Fence, seq int64) (obsolete []string, err error) {
+func (s *Frozen) saveParts(
+	ctx context.Context,
+	store storeapi.Store,
+	fence storeapi.Fence,
+	seq int64,
+) (obsolete []string, err error) {
 	stored, err := store.SnapshotParts(ctx, fence.Identity)
 	if err != nil {
 		return nil, err

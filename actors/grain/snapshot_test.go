@@ -40,11 +40,18 @@ func TestStoppingManyGrainsTimesOutNoSnapshot_P5(t *testing.T) {
 		var grains sync.WaitGroup
 		for range 1000 { // twice as many as the store can save in time
 			grains.Go(func() {
-				(&Core{cfg: cfg}).saveIfTime(storeapi.Fence{}, storeapi.Snapshot{}, &Frozen{Encode: func() ([]byte, error) { return nil, nil }})
+				(&Core{cfg: cfg}).saveIfTime(
+					storeapi.Fence{},
+					storeapi.Snapshot{},
+					&Frozen{Encode: func() ([]byte, error) { return nil, nil }},
+				)
 			})
 		}
 		grains.Wait()
-		if took := time.Since(start); store.timedOut.Load() > 0 || store.saved.Load() < 500 || took > DrainTimeout-releaseTimeout {
+		if took := time.Since(
+			start,
+		); store.timedOut.Load() > 0 || store.saved.Load() < 500 ||
+			took > DrainTimeout-releaseTimeout {
 			t.Errorf("saved %d snapshots in %v, and %d timed out", store.saved.Load(), took, store.timedOut.Load())
 		}
 	})

@@ -154,11 +154,15 @@ func (w *Waker) wake(ctx context.Context, r storeapi.DueWakeup) error {
 	h := InternalHeader(r.Identity.Tenant)
 	id := r.Identity
 	if id.Kind == KindTenant {
-		_, err := w.cfg.Asker.Ask(ctx, id.Kind, id.Tenant, id.ID, &nodev1.TenantCall{Header: h,
-			Operation: &nodev1.TenantCall_Wake{Wake: &nodev1.Wake{Keys: []string{r.Key}}}})
+		_, err := w.cfg.Asker.Ask(ctx, id.Kind, id.Tenant, id.ID, &nodev1.TenantCall{
+			Header:    h,
+			Operation: &nodev1.TenantCall_Wake{Wake: &nodev1.Wake{Keys: []string{r.Key}}},
+		})
 		return err
 	}
-	_, err := w.cfg.Asker.Ask(ctx, id.Kind, id.Tenant, id.ID, &nodev1.KnowledgeBaseCall{Header: h,
-		Operation: &nodev1.KnowledgeBaseCall_Wake{Wake: &nodev1.Wake{Keys: []string{r.Key}}}})
+	_, err := w.cfg.Asker.Ask(ctx, id.Kind, id.Tenant, id.ID, &nodev1.KnowledgeBaseCall{
+		Header:    h,
+		Operation: &nodev1.KnowledgeBaseCall_Wake{Wake: &nodev1.Wake{Keys: []string{r.Key}}},
+	})
 	return err
 }

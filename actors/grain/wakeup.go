@@ -44,7 +44,8 @@ func (c *Core) MarkWakeupUnknown() { c.wakeSet, c.wakeDue, c.wakeUncertain = tru
 
 // DropWakeup deletes the wake-up row of finished work, unless a queued commit will.
 func (c *Core) DropWakeup() {
-	if c.phase != phaseActive || !c.owned || !c.wakeSet || !c.wakeDue.IsZero() || !c.AllCommitted() || c.grain.HasPendingWork() {
+	if c.phase != phaseActive || !c.owned || !c.wakeSet || !c.wakeDue.IsZero() || !c.AllCommitted() ||
+		c.grain.HasPendingWork() {
 		return
 	}
 	if _, err := c.EnqueueCounters(nil); err == nil {

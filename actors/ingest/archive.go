@@ -40,10 +40,17 @@ type expansion struct {
 }
 
 // expandArchive adds the members of the source, and returns their paths and warnings about skipped files.
-func (j *Job) expandArchive(ctx context.Context, source kb.Source) (paths map[string]bool, warnings []string, err error) {
-	if j.Doc.Archive() != "" || j.Pipeline.NewScratch == nil { // a member that expanded would escape its archive's limits
-		return nil, nil, &pipeline.Error{Stage: "parse", Reason: "UNSUPPORTED_TYPE",
-			Message: "this is an archive without an extension such as .zip or .tar, inside another archive; add it separately"}
+func (j *Job) expandArchive(
+	ctx context.Context,
+	source kb.Source,
+) (paths map[string]bool, warnings []string, err error) {
+	if j.Doc.Archive() != "" ||
+		j.Pipeline.NewScratch == nil { // a member that expanded would escape its archive's limits
+		return nil, nil, &pipeline.Error{
+			Stage:   "parse",
+			Reason:  "UNSUPPORTED_TYPE",
+			Message: "this is an archive without an extension such as .zip or .tar, inside another archive; add it separately",
+		}
 	}
 	e := &expansion{job: j, paths: map[string]bool{}}
 	defer e.close(ctx)
@@ -74,7 +81,13 @@ func (e *expansion) run(ctx context.Context, source kb.Source) (warnings []strin
 	if err != nil {
 		return nil, err
 	}
-	archive, err := unpack.Open(ctx, unpack.Source{Name: j.Doc.Name, Data: file, Size: size, Limits: unpack.DefaultLimits(), NewScratch: j.Pipeline.NewScratch})
+	archive, err := unpack.Open(ctx, unpack.Source{
+		Name:       j.Doc.Name,
+		Data:       file,
+		Size:       size,
+		Limits:     unpack.DefaultLimits(),
+		NewScratch: j.Pipeline.NewScratch,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -100,8 +113,12 @@ func (e *expansion) store(ctx context.Context, m unpack.Member) error {
 		return err
 	}
 	e.paths[m.Path], e.bytes = true, e.bytes+blob.Size
-	e.batch = append(e.batch, kb.Member{Path: m.Path, Name: m.Name, ID: sources.ID(j.Doc.ID + "/" + m.Path),
-		Source: kb.Source{Blob: blob.ID, Size: blob.Size, SHA256: blob.SHA256}})
+	e.batch = append(e.batch, kb.Member{
+		Path:   m.Path,
+		Name:   m.Name,
+		ID:     sources.ID(j.Doc.ID + "/" + m.Path),
+		Source: kb.Source{Blob: blob.ID, Size: blob.Size, SHA256: blob.SHA256},
+	})
 	if len(e.batch) < batchMembers && e.bytes < batchBytes {
 		return nil
 	}
@@ -126,6 +143,7 @@ func (e *expansion) close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grain.CommitTimeout)
 	defer cancel()
 	for _, m := range e.batch {
-		_ = e.job.Pipeline.Blobs.DeleteBlob(ctx, e.job.Scope.Tenant, m.Source.Blob) // unclaimed blobs are also collected after a day
+		// unclaimed blobs are also collected after a day
+		_ = e.job.Pipeline.Blobs.DeleteBlob(ctx, e.job.Scope.Tenant, m.Source.Blob)
 	}
 }

@@ -118,7 +118,12 @@ func chunkItems(ctx context.Context, lead *Job, items []*batchItem) (chunked []*
 			for _, item := range part {
 				if d := item.Doc; item.chunk(ctx, sources[d.Source.Blob], held) {
 					chunked = append(chunked, item)
-					attempts = append(attempts, storeapi.AttemptChunks{ID: d.Attempt, Document: d.ID, Version: d.Version, Chunks: item.rows})
+					attempts = append(attempts, storeapi.AttemptChunks{
+						ID:       d.Attempt,
+						Document: d.ID,
+						Version:  d.Version,
+						Chunks:   item.rows,
+					})
 				}
 			}
 		}()
@@ -139,7 +144,11 @@ func (item *batchItem) chunk(ctx context.Context, source []byte, held *slot) boo
 	if len(source) == 0 || bytes.IndexByte(source, 0) >= 0 || bytes.Contains(source, []byte("%PDF-")) {
 		return false
 	}
-	parsed, chunks, err := item.split(ctx, ParseRequest{Body: bytes.NewReader(source), Size: int64(len(source)), Yield: held.yield}, vectorSource{data: source})
+	parsed, chunks, err := item.split(
+		ctx,
+		ParseRequest{Body: bytes.NewReader(source), Size: int64(len(source)), Yield: held.yield},
+		vectorSource{data: source},
+	)
 	if err != nil || parsed.IsArchive() {
 		return false
 	}
@@ -231,7 +240,10 @@ func verifyVectors(ctx context.Context, lead *Job, rows []storeapi.Chunk) error 
 }
 
 func buildBatchSegment(ctx context.Context, lead *Job, items []*batchItem) (*search.Segment, error) {
-	release, err := lead.acquireSlot(ctx, lead.Pipeline.Slots, sched.Work{Stage: sched.StageAnalyze, Bytes: sourceBytes(items)})
+	release, err := lead.acquireSlot(ctx, lead.Pipeline.Slots, sched.Work{
+		Stage: sched.StageAnalyze,
+		Bytes: sourceBytes(items),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -240,7 +252,14 @@ func buildBatchSegment(ctx context.Context, lead *Job, items []*batchItem) (*sea
 	docs := make([]search.SegmentDoc, len(items))
 	for i, item := range items {
 		d := item.Doc
-		docs[i] = storeio.SegmentDoc(d, d.Version, d.Attempt, item.outcome.Content, storeio.PipelineChunks(item.rows), item.embeddings)
+		docs[i] = storeio.SegmentDoc(
+			d,
+			d.Version,
+			d.Attempt,
+			item.outcome.Content,
+			storeio.PipelineChunks(item.rows),
+			item.embeddings,
+		)
 	}
 	return search.BuildSegment(docs)
 }

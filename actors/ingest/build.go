@@ -76,7 +76,8 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 		b.Rechunked = nil
 	}
 	if err == nil && (len(rows) == 0 || b.Rechunked == nil && len(rows) != live.Chunks) {
-		err = fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d", storeapi.ErrCorrupt, live.Attempt, len(rows), live.Chunks)
+		err = fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d",
+			storeapi.ErrCorrupt, live.Attempt, len(rows), live.Chunks)
 	}
 	if err != nil {
 		m.Err = err
@@ -93,12 +94,29 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 		}
 	}
 	if err == nil && b.Serving {
-		m.Segment, err = search.BuildSegment([]search.SegmentDoc{storeio.SegmentDoc(b.Doc, live.Version, live.Attempt, live.Content, storeio.PipelineChunks(rows), embeddings)})
+		m.Segment, err = search.BuildSegment(
+			[]search.SegmentDoc{
+				storeio.SegmentDoc(
+					b.Doc,
+					live.Version,
+					live.Attempt,
+					live.Content,
+					storeio.PipelineChunks(rows),
+					embeddings,
+				),
+			},
+		)
 	}
 	if err == nil && refused != "" && !slices.Contains(live.Warnings, refused) {
 		live.Warnings = append(slices.Clip(live.Warnings), refused)
 	}
-	m.Event = &kb.DocumentBuilt{ID: b.Doc.ID, Generation: b.Generation.ID, From: b.Doc.Live.Attempt, Live: live, Kept: b.rechunkErr}
+	m.Event = &kb.DocumentBuilt{
+		ID:         b.Doc.ID,
+		Generation: b.Generation.ID,
+		From:       b.Doc.Live.Attempt,
+		Live:       live,
+		Kept:       b.rechunkErr,
+	}
 	m.Err = err
 	return m
 }
@@ -112,7 +130,11 @@ func (b *Build) rechunk(ctx context.Context) error {
 	live := b.Doc.Live
 	parsed, chunks, err := b.parse(ctx, kb.Source{Blob: live.Blob, Size: b.Doc.Source.Size})
 	if err == nil && len(chunks) == 0 {
-		err = &pipeline.Error{Stage: "parse", Reason: reasonNoText, Message: "no text was found when the source was parsed again"}
+		err = &pipeline.Error{
+			Stage:   "parse",
+			Reason:  reasonNoText,
+			Message: "no text was found when the source was parsed again",
+		}
 	}
 	if err != nil {
 		why := DocumentError(err)
@@ -126,7 +148,12 @@ func (b *Build) rechunk(ctx context.Context) error {
 	ended := b.Pipeline.Runs.Begin(b.Scope, r.Attempt)
 	defer ended()
 	attempt := storeapi.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: r.Attempt}
-	if err := b.Pipeline.Chunks.PutChunks(ctx, b.Fence, attempt, chunkRows(chunks, r.content.Title, b.Model.Name())); err != nil {
+	if err := b.Pipeline.Chunks.PutChunks(
+		ctx,
+		b.Fence,
+		attempt,
+		chunkRows(chunks, r.content.Title, b.Model.Name()),
+	); err != nil {
 		_, cleanupErr := b.Pipeline.Chunks.DeleteAttempts(context.WithoutCancel(ctx), b.Scope, []string{r.Attempt})
 		return errors.Join(err, cleanupErr)
 	}
@@ -138,7 +165,11 @@ func (b *Build) rechunk(ctx context.Context) error {
 const reasonNoText = "NO_TEXT"
 
 // embedAll embeds all chunks. Between batches it yields to newly added documents.
-func (b *Build) embedAll(ctx context.Context, rows []storeapi.Chunk, title, attempt string) ([]pipeline.Embedding, error) {
+func (b *Build) embedAll(
+	ctx context.Context,
+	rows []storeapi.Chunk,
+	title, attempt string,
+) ([]pipeline.Embedding, error) {
 	if err := b.loadVectors(ctx, vectorSource{blob: b.Doc.Live.Blob}, b.Doc.Live.MediaType, len(rows)); err != nil {
 		return nil, err
 	}

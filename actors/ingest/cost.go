@@ -41,7 +41,13 @@ func newCostModel() *costModel {
 
 // recordCost adds a sample from a document's run to the cost model.
 func (j *Job) recordCost(p phase, chunks, units int, s sample) {
-	j.Pipeline.costs.record(costKey{j.Model.Name(), p, s.isConcurrent()}, chunks, units, s.cost(j.Pipeline.parallelism()), false)
+	j.Pipeline.costs.record(
+		costKey{j.Model.Name(), p, s.isConcurrent()},
+		chunks,
+		units,
+		s.cost(j.Pipeline.parallelism()),
+		false,
+	)
 }
 
 // parallelism returns how many tasks of one tenant run at a time on this node.

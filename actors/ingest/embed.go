@@ -32,7 +32,14 @@ func (j *Job) embedAndIndex(ctx context.Context, rows []storeapi.Chunk, content 
 	span.SetInt("chunks", len(rows))
 	defer func() { span.End(failureOf(ctx, err)) }()
 	model := j.Model.Name()
-	report := &IndexedReport{RunID: j.id(), Chunks: len(rows), Model: model, Vectors: j.Vectors, Content: content, Members: j.members}
+	report := &IndexedReport{
+		RunID:   j.id(),
+		Chunks:  len(rows),
+		Model:   model,
+		Vectors: j.Vectors,
+		Content: content,
+		Members: j.members,
+	}
 	if len(rows) == 0 {
 		j.Report(report)
 		j.Pipeline.ObserveStep(ctx, StepDocument, j.began)
@@ -70,7 +77,12 @@ func (j *Job) embedAndIndex(ctx context.Context, rows []storeapi.Chunk, content 
 
 // index verifies that all vectors are stored, writes them to the external vector store if there is
 // one, and completes the report.
-func (j *Job) index(ctx context.Context, report *IndexedReport, rows []storeapi.Chunk, embeddings []pipeline.Embedding) (err error) {
+func (j *Job) index(
+	ctx context.Context,
+	report *IndexedReport,
+	rows []storeapi.Chunk,
+	embeddings []pipeline.Embedding,
+) (err error) {
 	content := report.Content
 	j.reportStage(kb.StateIndexing, 0)
 	if _, report.Embedded, err = j.Pipeline.Chunks.CountChunks(ctx, j.Scope, j.Doc.Attempt, report.Model); err != nil {
@@ -103,7 +115,12 @@ func (j *Job) addOverhead() {
 }
 
 func vectorsMissingError(embedded, all int) error {
-	return &pipeline.Error{Stage: "index", Reason: "VECTORS_MISSING", Retryable: true, Message: fmt.Sprintf("only %d of %d embeddings are stored", embedded, all)}
+	return &pipeline.Error{
+		Stage:     "index",
+		Reason:    "VECTORS_MISSING",
+		Retryable: true,
+		Message:   fmt.Sprintf("only %d of %d embeddings are stored", embedded, all),
+	}
 }
 
 // refusedChunksWarning returns a warning that lists the chunks that the embedder refused, or "". The text
@@ -144,7 +161,12 @@ func (j *Job) buildSegment(content kb.Content, rows []storeapi.Chunk, e []pipeli
 
 // embedBatch fills out with the embeddings of one batch. It reuses stored vectors, and embeds and stores
 // the rest. It returns the inputs that it had to embed.
-func (j *Job) embedBatch(ctx context.Context, rows []storeapi.Chunk, out []pipeline.Embedding, title string) (in []embed.Input, err error) {
+func (j *Job) embedBatch(
+	ctx context.Context,
+	rows []storeapi.Chunk,
+	out []pipeline.Embedding,
+	title string,
+) (in []embed.Input, err error) {
 	if err := j.storeVectors(ctx, j.ownVectors(rows)); err != nil {
 		return nil, err
 	}
@@ -152,7 +174,12 @@ func (j *Job) embedBatch(ctx context.Context, rows []storeapi.Chunk, out []pipel
 }
 
 // embedRows is embedBatch for the chunks of any documents. titleOf returns the title that belongs to a row.
-func (j *Job) embedRows(ctx context.Context, rows []storeapi.Chunk, out []pipeline.Embedding, titleOf func(int) string) (in []embed.Input, err error) {
+func (j *Job) embedRows(
+	ctx context.Context,
+	rows []storeapi.Chunk,
+	out []pipeline.Embedding,
+	titleOf func(int) string,
+) (in []embed.Input, err error) {
 	model, hashes := j.Model.Name(), storeio.Hashes(rows)
 	known, err := j.Pipeline.Chunks.VectorsByHash(ctx, j.Scope, model, hashes)
 	if err != nil {
@@ -165,7 +192,11 @@ func (j *Job) embedRows(ctx context.Context, rows []storeapi.Chunk, out []pipeli
 			queued[r.Hash] = true
 			missing = append(missing, r.Hash)
 			c, title := storeio.PipelineChunk(r), titleOf(i)
-			in = append(in, embed.Input{Text: chunk.EmbedText(c, title), Language: r.Language, Context: chunk.Context(c, title)})
+			in = append(in, embed.Input{
+				Text:     chunk.EmbedText(c, title),
+				Language: r.Language,
+				Context:  chunk.Context(c, title),
+			})
 		}
 	}
 	if len(in) > 0 {
@@ -185,7 +216,12 @@ func (j *Job) embedRows(ctx context.Context, rows []storeapi.Chunk, out []pipeli
 }
 
 // embedAndStore embeds texts and stores the vectors, even if only part of the batch succeeded.
-func (j *Job) embedAndStore(ctx context.Context, model string, in []embed.Input, hashes []string) ([]storeapi.Vectors, error) {
+func (j *Job) embedAndStore(
+	ctx context.Context,
+	model string,
+	in []embed.Input,
+	hashes []string,
+) ([]storeapi.Vectors, error) {
 	for range slices.Chunk(in, EmbedBatch) {
 		if err := j.awaitRateLimit(ctx); err != nil {
 			return nil, err
@@ -197,7 +233,13 @@ func (j *Job) embedAndStore(ctx context.Context, model string, in []embed.Input,
 		computed[i] = storeapi.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: storeapi.Quantize(e.Vectors)}
 	}
 	if len(computed) > 0 {
-		if err := j.Pipeline.Chunks.PutVectors(context.WithoutCancel(ctx), j.Fence, j.Scope, model, computed); err != nil {
+		if err := j.Pipeline.Chunks.PutVectors(
+			context.WithoutCancel(ctx),
+			j.Fence,
+			j.Scope,
+			model,
+			computed,
+		); err != nil {
 			return nil, err
 		}
 		j.progressed = true
@@ -227,17 +269,25 @@ func (j *Job) embedWithSlot(ctx context.Context, in []embed.Input) ([]pipeline.E
 
 // embedCoalesced combines the texts into one request with those of other documents of the knowledge base.
 // The request's time is charged to the run that sends it.
-func (j *Job) embedCoalesced(ctx context.Context, batches *embed.Batches, in []embed.Input) ([]pipeline.Embedding, error) {
+func (j *Job) embedCoalesced(
+	ctx context.Context,
+	batches *embed.Batches,
+	in []embed.Input,
+) ([]pipeline.Embedding, error) {
 	j.watch.stop()
 	defer j.watch.start()
-	return batches.Embed(ctx, embed.Part{Group: j.Scope, Texts: in, MaxBatch: EmbedBatch,
+	return batches.Embed(ctx, embed.Part{
+		Group:    j.Scope,
+		Texts:    in,
+		MaxBatch: EmbedBatch,
 		Acquire: func(ctx context.Context) (func(), error) {
 			return j.Pipeline.EmbedSlots.Acquire(ctx, j.Scope.Tenant, j.KB, j.MaxSlots, j.embedWork(in))
 		},
 		Embed: func(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
 			j.watch.start()
 			return j.callEmbedder(ctx, in)
-		}})
+		},
+	})
 }
 
 func (j *Job) callEmbedder(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error) {

@@ -15,10 +15,20 @@ import (
 // DocumentError converts the error of a run into the error that users see on the document.
 func DocumentError(err error) kb.DocumentError {
 	if errors.Is(err, storeapi.ErrFull) {
-		return kb.DocumentError{Reason: apierror.ReasonStoreFull, Message: "the server's disk is full", Stage: "index", Retryable: true}
+		return kb.DocumentError{
+			Reason:    apierror.ReasonStoreFull,
+			Message:   "the server's disk is full",
+			Stage:     "index",
+			Retryable: true,
+		}
 	}
 	if errors.Is(err, storeapi.ErrBucketUnavailable) {
-		return kb.DocumentError{Reason: apierror.ReasonBucketUnavailable, Message: "the object storage for source files is unavailable", Stage: "parse", Retryable: true}
+		return kb.DocumentError{
+			Reason:    apierror.ReasonBucketUnavailable,
+			Message:   "the object storage for source files is unavailable",
+			Stage:     "parse",
+			Retryable: true,
+		}
 	}
 	if p, ok := errors.AsType[*pipeline.Error](err); ok {
 		return kb.DocumentError{Reason: p.Reason, Message: p.Message, Stage: p.Stage, Retryable: p.Retryable}
@@ -27,10 +37,19 @@ func DocumentError(err error) kb.DocumentError {
 		return kb.DocumentError{Reason: v.Reason, Message: v.Message, Stage: "index", Retryable: true}
 	}
 	if errors.Is(err, storeapi.ErrNotFound) {
-		return kb.DocumentError{Reason: "SOURCE_MISSING", Message: "the stored source file is missing; add the document again", Stage: "parse"}
+		return kb.DocumentError{
+			Reason:  "SOURCE_MISSING",
+			Message: "the stored source file is missing; add the document again",
+			Stage:   "parse",
+		}
 	}
 	// Any other error comes from the store or the host, and may be transient.
-	return kb.DocumentError{Reason: "STORE_UNAVAILABLE", Message: "failed to write the result to the store", Stage: "index", Retryable: true}
+	return kb.DocumentError{
+		Reason:    "STORE_UNAVAILABLE",
+		Message:   "failed to write the result to the store",
+		Stage:     "index",
+		Retryable: true,
+	}
 }
 
 // RetryAfter returns the delay that the failing service requested, or 0.

@@ -32,7 +32,10 @@ type Forecast struct {
 const maxReparse = 20 * time.Second
 
 // MeasureParse parses and chunks a source as a run does, and returns what that costs on a dedicated CPU.
-func (j *Job) MeasureParse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []pipeline.Chunk, time.Duration, error) {
+func (j *Job) MeasureParse(
+	ctx context.Context,
+	source kb.Source,
+) (*pipeline.Parsed, []pipeline.Chunk, time.Duration, error) {
 	held, err := j.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: source.Size})
 	if err != nil {
 		return nil, nil, 0, err
@@ -54,7 +57,12 @@ func (j *Job) MeasureParse(ctx context.Context, source kb.Source) (*pipeline.Par
 // Forecast predicts how long this node takes to process docs with the job's model, up to maxRuns at a
 // time. If the embedding cost is not known yet, it calls sampleTexts for up to one batch of texts and
 // calibrates with them, which is charged to the tenant's vector operations. ok is false if that fails.
-func (j *Job) Forecast(ctx context.Context, docs []Workload, maxRuns int, sampleTexts func() []embed.Input) (f Forecast, ok bool) {
+func (j *Job) Forecast(
+	ctx context.Context,
+	docs []Workload,
+	maxRuns int,
+	sampleTexts func() []embed.Input,
+) (f Forecast, ok bool) {
 	parallelism, runs := j.Pipeline.parallelism(), min(len(docs), maxRuns)
 	embeds := slices.ContainsFunc(docs, func(w Workload) bool { return w.Tokens > 0 })
 	if embeds && !j.calibrate(ctx, min(runs, parallelism), sampleTexts) {
@@ -62,9 +70,16 @@ func (j *Job) Forecast(ctx context.Context, docs []Workload, maxRuns int, sample
 	}
 	costs := make([]documentCost, len(docs))
 	for i, w := range docs {
-		costs[i] = documentCost{alone: w.ParseCost + j.predict(w, false), concurrent: w.ParseCost + j.predict(w, true), tasks: max(1, w.Batches)}
+		costs[i] = documentCost{
+			alone:      w.ParseCost + j.predict(w, false),
+			concurrent: w.ParseCost + j.predict(w, true),
+			tasks:      max(1, w.Batches),
+		}
 	}
-	return Forecast{Duration: simulate(costs, runs, parallelism), Guessed: embeds && j.bestCurve(phaseEmbed, runs > 1).calibratedOnly}, true
+	return Forecast{
+		Duration: simulate(costs, runs, parallelism),
+		Guessed:  embeds && j.bestCurve(phaseEmbed, runs > 1).calibratedOnly,
+	}, true
 }
 
 // bestCurve returns the curve of a phase, or nil if there is none. It fills gaps in the curve for
@@ -201,6 +216,12 @@ func (j *Job) measureEmbedding(ctx context.Context, in []embed.Input) (ok bool) 
 		return false
 	}
 	s := w.takeSample()
-	p.costs.record(costKey{j.Model.Name(), phaseEmbed, s.isConcurrent()}, len(in), totalTokens(in), s.cost(p.parallelism()), true)
+	p.costs.record(
+		costKey{j.Model.Name(), phaseEmbed, s.isConcurrent()},
+		len(in),
+		totalTokens(in),
+		s.cost(p.parallelism()),
+		true,
+	)
 	return true
 }

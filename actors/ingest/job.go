@@ -76,7 +76,14 @@ func (j *Job) runAndReport(ctx context.Context, crash func(error)) {
 	case errors.Is(err, ErrYielded):
 		j.Report(&PausedReport{RunID: j.id()})
 	default:
-		j.Report(&FailedReport{RunID: j.id(), Err: DocumentError(err), Wait: RetryAfter(err), Cause: err, Progressed: j.progressed, Trace: tracing.ID(ctx)})
+		j.Report(&FailedReport{
+			RunID:      j.id(),
+			Err:        DocumentError(err),
+			Wait:       RetryAfter(err),
+			Cause:      err,
+			Progressed: j.progressed,
+			Trace:      tracing.ID(ctx),
+		})
 	}
 }
 
@@ -156,7 +163,14 @@ func (j *Job) storeChunks(ctx context.Context, input runInput) (rows []storeapi.
 	}
 	j.Chunked = &Chunked{Rows: rows, Keywords: segment}
 	decided := make(chan bool, 1)
-	j.Report(&ChunkedReport{RunID: j.id(), Chunked: *j.Chunked, Model: j.Model.Name(), Content: content, FrontMatter: input.frontMatter, Decided: decided})
+	j.Report(&ChunkedReport{
+		RunID:       j.id(),
+		Chunked:     *j.Chunked,
+		Model:       j.Model.Name(),
+		Content:     content,
+		FrontMatter: input.frontMatter,
+		Decided:     decided,
+	})
 	return rows, j.awaitDecision(ctx, decided)
 }
 
@@ -164,21 +178,38 @@ func (j *Job) storeChunks(ctx context.Context, input runInput) (rows []storeapi.
 func chunkRows(chunks []pipeline.Chunk, title, model string) []storeapi.Chunk {
 	rows := make([]storeapi.Chunk, len(chunks))
 	for i, c := range chunks {
-		rows[i] = storeapi.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Page: c.Page,
-			Headings: c.Headings, Language: c.Language, Kind: uint8(c.Kind), Layout: c.Layout, Hash: chunk.Hash(c, title), Model: model}
+		rows[i] = storeapi.Chunk{
+			Ordinal:  c.Ordinal,
+			Text:     c.Text,
+			Start:    c.Start,
+			End:      c.End,
+			Page:     c.Page,
+			Headings: c.Headings,
+			Language: c.Language,
+			Kind:     uint8(c.Kind),
+			Layout:   c.Layout,
+			Hash:     chunk.Hash(c, title),
+			Model:    model,
+		}
 	}
 	return rows
 }
 
 // buildKeywordIndex builds the attempt's keyword index. Like parsing, it needs a slot.
-func (j *Job) buildKeywordIndex(ctx context.Context, content kb.Content, chunks []pipeline.Chunk) (*search.Segment, error) {
+func (j *Job) buildKeywordIndex(
+	ctx context.Context,
+	content kb.Content,
+	chunks []pipeline.Chunk,
+) (*search.Segment, error) {
 	release, err := j.acquireSlot(ctx, j.Pipeline.Slots, analyzeWork(chunks))
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	start := time.Now()
-	s, err := search.BuildSegment([]search.SegmentDoc{storeio.SegmentDoc(j.Doc, j.Doc.Version, j.Doc.Attempt, content, chunks, nil)})
+	s, err := search.BuildSegment(
+		[]search.SegmentDoc{storeio.SegmentDoc(j.Doc, j.Doc.Version, j.Doc.Attempt, content, chunks, nil)},
+	)
 	if err == nil {
 		j.Pipeline.ObserveStep(ctx, StepKeywords, start)
 	}

@@ -55,7 +55,14 @@ func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, store: store, onReport: func(any) {},
 		doc: kb.Document{ID: "d1", Version: 1, Attempt: "a1", Source: kb.Source{URL: "https://example.test/manual.md"}}}
 	slots := sched.NewScheduler(2)
-	f.pipeline = NewPipeline(Config{Blobs: store, Chunks: store, Parser: f, Fetcher: f, Slots: slots, EmbedSlots: slots})
+	f.pipeline = NewPipeline(Config{
+		Blobs:      store,
+		Chunks:     store,
+		Parser:     f,
+		Fetcher:    f,
+		Slots:      slots,
+		EmbedSlots: slots,
+	})
 	f.fence = f.activate()
 	return f
 }
@@ -63,7 +70,11 @@ func newFixture(t *testing.T) *fixture {
 // activate acquires the knowledge base, which invalidates earlier fences.
 func (f *fixture) activate() storeapi.Fence {
 	f.t.Helper()
-	fence, _, err := f.store.Acquire(f.t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "docs"}, storeapi.Claim{Node: "n1"})
+	fence, _, err := f.store.Acquire(
+		f.t.Context(),
+		storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "docs"},
+		storeapi.Claim{Node: "n1"},
+	)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -77,9 +88,19 @@ func (f *fixture) run() (names []string, last any) {
 	f.t.Helper()
 	doc := f.doc
 	permits := sched.NewPermitPool(sched.PoolConfig{})
-	job := Job{Pipeline: f.pipeline, Model: &models.Model{Embedder: f}, Scope: testScope, Fence: f.fence, KB: "docs", Doc: &doc,
-		Options: ChunkOptions(settings.Resolve(settings.BuiltIn("test"), settings.Config{}, settings.Config{}, settings.Config{})), MaxSlots: 1,
-		Permit: permits.NewPermit(permits.Key("acme", "n1"), "docs", kb.PendingKeywordIndex, 1, nil)}
+	job := Job{
+		Pipeline: f.pipeline,
+		Model:    &models.Model{Embedder: f},
+		Scope:    testScope,
+		Fence:    f.fence,
+		KB:       "docs",
+		Doc:      &doc,
+		Options: ChunkOptions(
+			settings.Resolve(settings.BuiltIn("test"), settings.Config{}, settings.Config{}, settings.Config{}),
+		),
+		MaxSlots: 1,
+		Permit:   permits.NewPermit(permits.Key("acme", "n1"), "docs", kb.PendingKeywordIndex, 1, nil),
+	}
 	job.Report = func(report any) {
 		names, last = append(names, f.receive(report)), report
 		f.onReport(report)
@@ -92,8 +113,13 @@ func (f *fixture) run() (names []string, last any) {
 func (f *fixture) receive(report any) string {
 	switch r := report.(type) {
 	case *StageReport:
-		return map[kb.DocumentState]string{kb.StateFetching: "fetching", kb.StateParsing: "parsing", kb.StateChunking: "chunking",
-			kb.StateEmbedding: fmt.Sprintf("embedding %.1f", r.Fraction), kb.StateIndexing: "indexing"}[r.State]
+		return map[kb.DocumentState]string{
+			kb.StateFetching:  "fetching",
+			kb.StateParsing:   "parsing",
+			kb.StateChunking:  "chunking",
+			kb.StateEmbedding: fmt.Sprintf("embedding %.1f", r.Fraction),
+			kb.StateIndexing:  "indexing",
+		}[r.State]
 	case *FetchedReport:
 		f.doc.Source = r.Source
 		r.Decided <- true
@@ -120,7 +146,8 @@ func (f *fixture) stored() (chunks, vectors int) {
 func (f *fixture) Fetch(_ context.Context, _ kb.Source, w io.Writer) (Fetched, error) {
 	var text strings.Builder
 	for i := range sections {
-		fmt.Fprintf(&text, "# Part %d\n\n%s\n\n", i, strings.Repeat(fmt.Sprintf("Valve %d opens when the pressure in the tank rises. ", i), 5))
+		fmt.Fprintf(&text, "# Part %d\n\n%s\n\n",
+			i, strings.Repeat(fmt.Sprintf("Valve %d opens when the pressure in the tank rises. ", i), 5))
 	}
 	_, err := io.WriteString(w, text.String())
 	return Fetched{MediaType: "text/markdown", FileName: "manual.md"}, err
@@ -218,7 +245,8 @@ func TestRunStopsWhenItsFenceIsLost_INV1(t *testing.T) {
 		}
 	}
 	names, last := f.run()
-	checkReports(t, names, "fetching", "FetchedReport", "parsing", "chunking", "ChunkedReport", "embedding 0.0", "FenceLost")
+	checkReports(t, names, "fetching", "FetchedReport", "parsing", "chunking", "ChunkedReport", "embedding 0.0",
+		"FenceLost")
 	if got := last.(*grain.FenceLost).Fence; got != f.fence {
 		t.Errorf("lost fence = %+v, want %+v", got, f.fence)
 	}

@@ -33,9 +33,15 @@ type vectorSource struct {
 }
 
 // attachVectors gives freshly parsed chunks the vectors of their source.
-func (j *Job) attachVectors(ctx context.Context, source vectorSource, parsed *pipeline.Parsed, chunks []pipeline.Chunk) error {
+func (j *Job) attachVectors(
+	ctx context.Context,
+	source vectorSource,
+	parsed *pipeline.Parsed,
+	chunks []pipeline.Chunk,
+) error {
 	if j.Model.External == nil && parsed.HasVectors {
-		parsed.Warnings = append(parsed.Warnings, "the vectors of the chunks are ignored, because the knowledge base has no external embedding model")
+		parsed.Warnings = append(parsed.Warnings,
+			"the vectors of the chunks are ignored, because the knowledge base has no external embedding model")
 	}
 	if err := j.loadVectors(ctx, source, parsed.MediaType, len(chunks)); err != nil {
 		return err
@@ -84,7 +90,11 @@ func (j *Job) ownVectors(rows []storeapi.Chunk) []storeapi.Vectors {
 	}
 	out := make([]storeapi.Vectors, len(rows))
 	for i, r := range rows {
-		out[i] = storeapi.Vectors{Hash: r.Hash, Space: uint8(pipeline.SpaceModel), Data: storeapi.Quantize(j.supplied[r.Ordinal : r.Ordinal+1])}
+		out[i] = storeapi.Vectors{
+			Hash:  r.Hash,
+			Space: uint8(pipeline.SpaceModel),
+			Data:  storeapi.Quantize(j.supplied[r.Ordinal : r.Ordinal+1]),
+		}
 	}
 	return out
 }
@@ -119,7 +129,12 @@ func storeItemVectors(ctx context.Context, lead *Job, items []*batchItem) (err e
 	var vectors []storeapi.Vectors
 	for _, item := range items {
 		blob := item.Doc.Source.Blob
-		if err := item.loadVectors(ctx, vectorSource{blob, sources[blob]}, item.outcome.Content.MediaType, len(item.rows)); err != nil {
+		if err := item.loadVectors(
+			ctx,
+			vectorSource{blob, sources[blob]},
+			item.outcome.Content.MediaType,
+			len(item.rows),
+		); err != nil {
 			return err
 		}
 		vectors = append(vectors, item.ownVectors(item.rows)...)
@@ -138,7 +153,8 @@ func (j *Job) readSource(ctx context.Context, blob string) ([]byte, error) {
 	}
 	defer func() { _ = body.Close() }()
 	if info.Size > maxVectorSourceBytes {
-		return nil, invalidVectorsError("a list of chunks for an external model can have %d MiB; split the document", maxVectorSourceBytes>>20)
+		return nil, invalidVectorsError("a list of chunks for an external model can have %d MiB; split the document",
+			maxVectorSourceBytes>>20)
 	}
 	return io.ReadAll(body)
 }
@@ -154,7 +170,9 @@ func (j *Job) readChunkList(ctx context.Context, source vectorSource) (_ []sourc
 		Chunks []sourceChunk `json:"chunks"`
 	}
 	if err != nil || json.Unmarshal(data, &list) != nil {
-		return nil, invalidVectorsError("the vectors cannot be read; upload the list of chunks as uncompressed JSON in UTF-8")
+		return nil, invalidVectorsError(
+			"the vectors cannot be read; upload the list of chunks as uncompressed JSON in UTF-8",
+		)
 	}
 	return list.Chunks, nil
 }

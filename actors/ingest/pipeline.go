@@ -73,7 +73,12 @@ type ChunkStore interface {
 	PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk) error
 	CountChunks(ctx context.Context, s storeapi.Scope, attempt, model string) (chunks, embedded int, err error)
 	PutVectors(ctx context.Context, f storeapi.Fence, s storeapi.Scope, model string, v []storeapi.Vectors) error
-	VectorsByHash(ctx context.Context, s storeapi.Scope, model string, hashes []string) (map[string]storeapi.Vectors, error)
+	VectorsByHash(
+		ctx context.Context,
+		s storeapi.Scope,
+		model string,
+		hashes []string,
+	) (map[string]storeapi.Vectors, error)
 	DeleteAttempts(ctx context.Context, s storeapi.Scope, attempts []string) (int, error)
 }
 

@@ -21,7 +21,14 @@ func (j *Job) writePoints(ctx context.Context, a storeapi.Attempt, shared bool, 
 	if err != nil {
 		return err
 	}
-	w := PointWriter{Verify: j.Pipeline.VerifyFence, Store: store, Fence: j.Fence, Attempt: a, Model: j.Model.Name(), shared: shared}
+	w := PointWriter{
+		Verify:  j.Pipeline.VerifyFence,
+		Store:   store,
+		Fence:   j.Fence,
+		Attempt: a,
+		Model:   j.Model.Name(),
+		shared:  shared,
+	}
 	return w.Write(ctx, PointsOf(embeddings))
 }
 
@@ -53,7 +60,10 @@ func (w *PointWriter) Write(ctx context.Context, points []storeapi.Point) error 
 			return err
 		}
 		if retried {
-			return &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsRejected, Message: "The vector store's point count does not match what was written."}
+			return &storeapi.VectorStoreError{
+				Reason:  storeapi.ReasonVectorsRejected,
+				Message: "The vector store's point count does not match what was written.",
+			}
 		}
 		if n < len(points) {
 			continue
@@ -76,7 +86,11 @@ func (w *PointWriter) writeBatch(ctx context.Context, points []storeapi.Point) e
 	}
 	err := w.Store.PutPoints(writeCtx, w.Attempt, w.Model, points)
 	if err != nil && ctx.Err() == nil && writeCtx.Err() != nil {
-		return &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsTimeout, Message: "The write to the vector store timed out.", Err: err}
+		return &storeapi.VectorStoreError{
+			Reason:  storeapi.ReasonVectorsTimeout,
+			Message: "The write to the vector store timed out.",
+			Err:     err,
+		}
 	}
 	return err
 }

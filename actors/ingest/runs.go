@@ -80,14 +80,18 @@ func (r *Runs) matching(match func(*activeRun) bool) []*activeRun {
 // MatchAttempts matches the runs of these attempts.
 func MatchAttempts(s storeapi.Scope, attempts []string) func(*activeRun) bool {
 	return func(l *activeRun) bool {
-		return l.scope == s && len(attempts) > 0 && slices.ContainsFunc(l.attempts, func(a string) bool { return a == AnyAttempt || slices.Contains(attempts, a) })
+		return l.scope == s && len(attempts) > 0 && slices.ContainsFunc(l.attempts, func(a string) bool {
+			return a == AnyAttempt || slices.Contains(attempts, a)
+		})
 	}
 }
 
 // MatchOtherAttempts matches the runs of a knowledge base except those of these attempts and of [AnyAttempt].
 func MatchOtherAttempts(s storeapi.Scope, except map[string]bool) func(*activeRun) bool {
 	return func(l *activeRun) bool {
-		return l.scope == s && slices.ContainsFunc(l.attempts, func(a string) bool { return a != AnyAttempt && !except[a] })
+		return l.scope == s && slices.ContainsFunc(l.attempts, func(a string) bool {
+			return a != AnyAttempt && !except[a]
+		})
 	}
 }
 

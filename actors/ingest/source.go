@@ -98,18 +98,37 @@ func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
 		return kb.Source{}, err
 	}
 	j.Pipeline.ObserveStep(ctx, StepFetch, start)
-	source := kb.Source{Size: previous.Size, SHA256: previous.SHA256, URL: previous.URL, MediaType: cmp.Or(got.MediaType, previous.MediaType),
-		ETag: cmp.Or(got.ETag, previous.ETag), LastModified: cmp.Or(got.LastModified, previous.LastModified)}
+	source := kb.Source{
+		Size:         previous.Size,
+		SHA256:       previous.SHA256,
+		URL:          previous.URL,
+		MediaType:    cmp.Or(got.MediaType, previous.MediaType),
+		ETag:         cmp.Or(got.ETag, previous.ETag),
+		LastModified: cmp.Or(got.LastModified, previous.LastModified),
+	}
 	if !got.Unchanged {
 		info, err := w.Commit(ctx)
 		if err != nil {
 			return kb.Source{}, err
 		}
-		source = kb.Source{Blob: info.ID, Size: info.Size, SHA256: info.SHA256, URL: previous.URL,
-			MediaType: got.MediaType, ETag: got.ETag, LastModified: got.LastModified}
+		source = kb.Source{
+			Blob:         info.ID,
+			Size:         info.Size,
+			SHA256:       info.SHA256,
+			URL:          previous.URL,
+			MediaType:    got.MediaType,
+			ETag:         got.ETag,
+			LastModified: got.LastModified,
+		}
 	}
 	decided := make(chan bool, 1)
-	j.Report(&FetchedReport{RunID: j.id(), Source: source, MediaType: source.MediaType, Name: got.FileName, Decided: decided})
+	j.Report(&FetchedReport{
+		RunID:     j.id(),
+		Source:    source,
+		MediaType: source.MediaType,
+		Name:      got.FileName,
+		Decided:   decided,
+	})
 	if j.Doc.MediaType == "" {
 		d := *j.Doc
 		d.MediaType, d.Name = source.MediaType, cmp.Or(d.Name, got.FileName)
@@ -132,7 +151,11 @@ func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []
 }
 
 // parseAndChunk does the work of parse. The caller holds a slot; see [ParseRequest.Yield].
-func (j *Job) parseAndChunk(ctx context.Context, source kb.Source, yield func(func() error) error) (*pipeline.Parsed, []pipeline.Chunk, error) {
+func (j *Job) parseAndChunk(
+	ctx context.Context,
+	source kb.Source,
+	yield func(func() error) error,
+) (*pipeline.Parsed, []pipeline.Chunk, error) {
 	j.reportStage(kb.StateParsing, 0)
 	body, info, err := j.Pipeline.Blobs.OpenBlob(ctx, j.Scope.Tenant, source.Blob)
 	if err != nil {
@@ -143,7 +166,11 @@ func (j *Job) parseAndChunk(ctx context.Context, source kb.Source, yield func(fu
 }
 
 // split parses and chunks the body of a request.
-func (j *Job) split(ctx context.Context, r ParseRequest, vectors vectorSource) (*pipeline.Parsed, []pipeline.Chunk, error) {
+func (j *Job) split(
+	ctx context.Context,
+	r ParseRequest,
+	vectors vectorSource,
+) (*pipeline.Parsed, []pipeline.Chunk, error) {
 	start := time.Now()
 	r.Tenant, r.Name, r.MediaType = j.Scope.Tenant, j.Doc.Name, j.Doc.MediaType
 	parsed, err := j.Pipeline.Parser.Parse(ctx, r)
@@ -165,15 +192,22 @@ func (j *Job) split(ctx context.Context, r ParseRequest, vectors vectorSource) (
 
 // ContentOf returns the metadata that is stored about a parsed source.
 func ContentOf(p *pipeline.Parsed) kb.Content {
-	return kb.Content{MediaType: p.MediaType, Language: p.Language, Title: clip.Bytes(p.Title, 500), Pages: p.Pages, Warnings: wire.TruncateAll(p.Warnings),
-		Date: dateOf(p.Metadata)}
+	return kb.Content{
+		MediaType: p.MediaType,
+		Language:  p.Language,
+		Title:     clip.Bytes(p.Title, 500),
+		Pages:     p.Pages,
+		Warnings:  wire.TruncateAll(p.Warnings),
+		Date:      dateOf(p.Metadata),
+	}
 }
 
 // ChunkOptions converts an effective configuration into options for the chunker.
 func ChunkOptions(eff settings.Effective) chunk.Options {
 	opt := chunk.DefaultOptions()
 	opt.TargetWords, opt.MaxWords, opt.OverlapSentences = eff.TargetWords, eff.MaxWords, eff.OverlapSentences
-	opt.TargetWords = min(opt.TargetWords, opt.MaxWords) // they may come from two layers, of which one changed after validation
+	// they may come from two layers, of which one changed after validation
+	opt.TargetWords = min(opt.TargetWords, opt.MaxWords)
 	opt.MaxBlockWords = max(opt.MaxBlockWords, 2*eff.MaxWords)
 	return opt
 }

@@ -84,7 +84,11 @@ func (a accessRules) explain(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	}
 	reader, policy := wire.ReaderOf(m.GetHeader().GetAsUser()), a.kb.Access.Policy()
 	rule := policy.Resolve(d.Access())
-	out := &granaryv1.ExplainAccessResponse{Visible: policy.Allows(reader, d.Access()), Rule: a.ruleProto(rule), Principals: reader.Principals}
+	out := &granaryv1.ExplainAccessResponse{
+		Visible:    policy.Allows(reader, d.Access()),
+		Rule:       a.ruleProto(rule),
+		Principals: reader.Principals,
+	}
 	if rule != nil {
 		out.DeniedBy = reader.Matches(rule.Deny)
 		for _, list := range rule.Allow {
@@ -106,7 +110,8 @@ func describeDecision(e *granaryv1.ExplainAccessResponse) string {
 	case failed >= 0 && len(lists) == 1:
 		return "Neither the user nor any of their groups is in the allow list."
 	case failed >= 0:
-		return fmt.Sprintf("Neither the user nor any of their groups is in allow list %d of %d. All lists must match.", failed+1, len(lists))
+		return fmt.Sprintf("Neither the user nor any of their groups is in allow list %d of %d. All lists must match.",
+			failed+1, len(lists))
 	}
 	var matches []string
 	for _, l := range lists {

@@ -35,9 +35,13 @@ type searchLog struct {
 func (l *searchLog) recorder() *searchlog.Recorder {
 	if l.current == nil {
 		fence := l.Fence()
-		l.current = searchlog.New(searchlog.Config{TTLStore: l.cfg.TTLStore, Scope: l.scope(), Now: l.cfg.Now,
+		l.current = searchlog.New(searchlog.Config{
+			TTLStore: l.cfg.TTLStore,
+			Scope:    l.scope(),
+			Now:      l.cfg.Now,
 			MayWrite: func(ctx context.Context) error { return l.checkWritable(ctx, fence) },
-			Due:      func() { l.tasks.post(func() { l.save(grain.CommitTimeout, func() {}) }) }})
+			Due:      func() { l.tasks.post(func() { l.save(grain.CommitTimeout, func() {}) }) },
+		})
 	}
 	return l.current
 }
@@ -65,7 +69,8 @@ func (l *searchLog) save(timeout time.Duration, done func()) {
 		defer cancel()
 		return recorder.Save(ctx)
 	}, func(err error) {
-		if err != nil && !apierror.Is(err, apierror.ReasonUpgradeUnfinished) && !apierror.Is(err, apierror.ReasonStoreFull) {
+		if err != nil && !apierror.Is(err, apierror.ReasonUpgradeUnfinished) &&
+			!apierror.Is(err, apierror.ReasonStoreFull) {
 			l.Log().Warn("failed to save the search log", "error", err)
 		}
 		done()
@@ -99,7 +104,17 @@ func (g *kbGrain) getAnalytics(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		l, err := searches.Read(ctx)
 		now := g.cfg.Now()
-		out.Hours, out.Days = searchCounts(&l, now, time.Hour, hourlyBuckets), searchCounts(&l, now, 24*time.Hour, searchlog.Days)
+		out.Hours, out.Days = searchCounts(
+			&l,
+			now,
+			time.Hour,
+			hourlyBuckets,
+		), searchCounts(
+			&l,
+			now,
+			24*time.Hour,
+			searchlog.Days,
+		)
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Analytics{Analytics: out}}, err
 	})
 }
@@ -146,7 +161,11 @@ func searchCounts(l *searchlog.Log, now time.Time, step time.Duration, n int) []
 	for i := range out {
 		start := now.Truncate(step).Add(time.Duration(i+1-n) * step)
 		sum := l.Sum(start, step)
-		out[i] = &granaryv1.SearchCount{StartTime: wire.Timestamp(start), Searches: sum.Searches, Unanswered: sum.Unanswered}
+		out[i] = &granaryv1.SearchCount{
+			StartTime:  wire.Timestamp(start),
+			Searches:   sum.Searches,
+			Unanswered: sum.Unanswered,
+		}
 		if sum.Searches > 0 {
 			out[i].MeanLatency = durationpb.New(sum.Took / time.Duration(sum.Searches))
 		}
@@ -160,7 +179,12 @@ func (g *kbGrain) listUnanswered(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
 		l, err := searches.Read(ctx)
 		out := &granaryv1.ListUnansweredQuestionsResponse{}
 		for _, q := range l.Unanswered() {
-			out.Questions = append(out.Questions, &granaryv1.UnansweredQuestion{Query: q.Query, Searches: q.Searches, Reports: q.Reports, LastTime: wire.Timestamp(q.Last)})
+			out.Questions = append(out.Questions, &granaryv1.UnansweredQuestion{
+				Query:    q.Query,
+				Searches: q.Searches,
+				Reports:  q.Reports,
+				LastTime: wire.Timestamp(q.Last),
+			})
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Unanswered{Unanswered: out}}, err
 	})
@@ -172,7 +196,11 @@ func listFrequent(g *kbGrain, c grain.Call, _ *nodev1.KnowledgeBaseCall) {
 		l, err := searches.Read(ctx)
 		out := &granaryv1.ListFrequentQueriesResponse{}
 		for _, q := range l.Frequent() {
-			out.Queries = append(out.Queries, &granaryv1.FrequentQuery{Query: q.Query, Searches: q.Searches, LastTime: wire.Timestamp(q.Last)})
+			out.Queries = append(out.Queries, &granaryv1.FrequentQuery{
+				Query:    q.Query,
+				Searches: q.Searches,
+				LastTime: wire.Timestamp(q.Last),
+			})
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Frequent{Frequent: out}}, err
 	})

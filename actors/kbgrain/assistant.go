@@ -29,8 +29,11 @@ func getAssistant(g *kbGrain, _ *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBase
 		return wire.ErrorReply(err)
 	}
 	config, _ := g.work.settings.assistant()
-	shown := &granaryv1.GetAssistantResponse{DisplayName: g.kb.DisplayName(), Greeting: config.GetGreeting(),
-		Research: g.work.settings.effective(settings.Config{}).Research}
+	shown := &granaryv1.GetAssistantResponse{
+		DisplayName: g.kb.DisplayName(),
+		Greeting:    config.GetGreeting(),
+		Research:    g.work.settings.effective(settings.Config{}).Research,
+	}
 	for line := range strings.Lines(config.GetStarterQuestions()) {
 		if question := strings.TrimSpace(line); question != "" {
 			shown.StarterQuestions = append(shown.StarterQuestions, question)

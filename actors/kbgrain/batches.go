@@ -142,7 +142,10 @@ func newBatchSelection(g *kbGrain, m *nodev1.KnowledgeBaseCall) (batchSelection,
 	}
 	lister.State = g.ensureWork().progress.frozenStates()
 	selected := lister.Select(r)
-	return batchSelection{q.InCreationOrder(lister.Docs), func(d *kb.Document) bool { return selected(d) && kbread.MatchesFilter(filter, d) }}, nil
+	return batchSelection{
+		q.InCreationOrder(lister.Docs),
+		func(d *kb.Document) bool { return selected(d) && kbread.MatchesFilter(filter, d) },
+	}, nil
 }
 
 // decideBatchChange takes the CreatedSeq of the candidates.

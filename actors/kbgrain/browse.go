@@ -91,7 +91,12 @@ func useIndex(g *kbGrain, l *kbread.Lister, load bool) {
 }
 
 // pageReply completes a response. It omits the documents that were deleted or hidden while the page was made.
-func pageReply(g *kbGrain, out *granaryv1.ListDocumentsResponse, page kbread.Page, err error) *nodev1.KnowledgeBaseReply {
+func pageReply(
+	g *kbGrain,
+	out *granaryv1.ListDocumentsResponse,
+	page kbread.Page,
+	err error,
+) *nodev1.KnowledgeBaseReply {
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
@@ -109,8 +114,11 @@ func pageReply(g *kbGrain, out *granaryv1.ListDocumentsResponse, page kbread.Pag
 // newLister returns a lister for the current caller, for use until the next event.
 func newLister(g *kbGrain) *kbread.Lister {
 	hides, retention, now := g.kb.Access.Detached(), g.kb.Documents.Retention(), g.cfg.Now()
-	return &kbread.Lister{Docs: g.kb.Documents.View(), State: g.visibleState,
-		Hides: func(d *kb.Document) bool { return hides(d) || retention.ExpiredAt(d, now) }}
+	return &kbread.Lister{
+		Docs:  g.kb.Documents.View(),
+		State: g.visibleState,
+		Hides: func(d *kb.Document) bool { return hides(d) || retention.ExpiredAt(d, now) },
+	}
 }
 
 // suggest completes what a user is typing.
@@ -122,7 +130,10 @@ func suggest(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	}
 	browse(g, c, m, func(b *retrieval.Browser) (*nodev1.KnowledgeBaseReply, error) {
 		out, err := b.Suggest(m.GetSuggest(), filter)
-		return &nodev1.KnowledgeBaseReply{Revision: out.GetRevision(), Result: &nodev1.KnowledgeBaseReply_Suggestions{Suggestions: out}}, err
+		return &nodev1.KnowledgeBaseReply{
+			Revision: out.GetRevision(),
+			Result:   &nodev1.KnowledgeBaseReply_Suggestions{Suggestions: out},
+		}, err
 	})
 }
 
@@ -135,12 +146,20 @@ func listFacets(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	}
 	browse(g, c, m, func(b *retrieval.Browser) (*nodev1.KnowledgeBaseReply, error) {
 		out, err := b.Facets(q)
-		return &nodev1.KnowledgeBaseReply{Revision: out.GetRevision(), Result: &nodev1.KnowledgeBaseReply_Facets{Facets: out}}, err
+		return &nodev1.KnowledgeBaseReply{
+			Revision: out.GetRevision(),
+			Result:   &nodev1.KnowledgeBaseReply_Facets{Facets: out},
+		}, err
 	})
 }
 
 // browse waits until the index is loaded and has no expired documents, and then runs read off the mailbox.
-func browse(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall, read func(*retrieval.Browser) (*nodev1.KnowledgeBaseReply, error)) {
+func browse(
+	g *kbGrain,
+	c grain.Call,
+	m *nodev1.KnowledgeBaseCall,
+	read func(*retrieval.Browser) (*nodev1.KnowledgeBaseReply, error),
+) {
 	start := func() {
 		if !g.requireExists(c) {
 			return

@@ -31,7 +31,12 @@ func (g *kbGrain) listChunks(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	}
 	after, size := int(last), wire.PageSize(r.GetPageSize(), 500)
 	if d.Live == nil {
-		g.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Chunks{Chunks: &granaryv1.ListChunksResponse{}}})
+		g.reply(
+			c,
+			&nodev1.KnowledgeBaseReply{
+				Result: &nodev1.KnowledgeBaseReply_Chunks{Chunks: &granaryv1.ListChunksResponse{}},
+			},
+		)
 		return
 	}
 	g.readAsync(c, func(ctx context.Context, scope storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {

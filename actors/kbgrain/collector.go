@@ -70,7 +70,11 @@ func countGarbage(w *grain.Write) (n int) {
 		case *kb.DocumentDeleteRequested, *kb.DocumentErasing, *kb.DocumentDeleted, *kb.DeleteRequested:
 			continue // the eraser removes this data
 		}
-		if garbage := kb.GarbageBetween(e.Before, e.After); len(garbage.Attempts) > 0 || len(garbage.Blobs) > 0 || e.Bulk != nil && len(e.Bulk.Garbage) > 0 {
+		if garbage := kb.GarbageBetween(
+			e.Before,
+			e.After,
+		); len(garbage.Attempts) > 0 || len(garbage.Blobs) > 0 ||
+			e.Bulk != nil && len(e.Bulk.Garbage) > 0 {
 			n++
 		}
 	}
@@ -108,7 +112,9 @@ func (c *collector) startRemoval(garbage kb.Garbage, read func(context.Context),
 		return c.remove(ctx, scope, garbage)
 	}, func(err error) {
 		if err != nil {
-			c.tasks.retryCleanup("failed to collect garbage; will retry", err, func() { c.startRemoval(garbage, nil, rest) })
+			c.tasks.retryCleanup("failed to collect garbage; will retry", err, func() {
+				c.startRemoval(garbage, nil, rest)
+			})
 			return
 		}
 		c.collectInTurn(rest)

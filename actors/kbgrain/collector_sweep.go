@@ -140,7 +140,13 @@ func referencedAttempts(docs kb.View, building []string) (attempts map[string]bo
 
 // listLeftovers lists the stored attempts that are not in keep, and all sources. It runs off the mailbox, and
 // first waits for the runs of other attempts, which may still be writing.
-func (c *collector) listLeftovers(ctx context.Context, scope storeapi.Scope, keep map[string]bool, runs *ingest.Runs, fence storeapi.Fence) (garbage kb.Garbage, err error) {
+func (c *collector) listLeftovers(
+	ctx context.Context,
+	scope storeapi.Scope,
+	keep map[string]bool,
+	runs *ingest.Runs,
+	fence storeapi.Fence,
+) (garbage kb.Garbage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout*time.Duration(1+len(keep)/100_000))
 	defer cancel()
 	if err := runs.Wait(ctx, ingest.MatchOtherAttempts(scope, keep)); err != nil {

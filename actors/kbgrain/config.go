@@ -82,9 +82,19 @@ func New(cfg *Config, id storeapi.Identity) actor.Actor {
 // Stats reads the counters.
 func (c *Config) Stats() Stats {
 	n := &c.counts
-	return Stats{ErasedDocuments: n.erasedDocuments.Load(), ErasedKnowledgeBases: n.erasedKnowledgeBases.Load(), ErasureFailures: n.erasureFailures.Load(),
-		Ready: n.ready.Load(), Retried: n.retried.Load(), Failed: n.failed.Load(),
-		Queue: kb.Queue{Waiting: n.queue.waiting.Load(), Running: n.queue.running.Load(), Again: n.queue.retrying.Load()}}
+	return Stats{
+		ErasedDocuments:      n.erasedDocuments.Load(),
+		ErasedKnowledgeBases: n.erasedKnowledgeBases.Load(),
+		ErasureFailures:      n.erasureFailures.Load(),
+		Ready:                n.ready.Load(),
+		Retried:              n.retried.Load(),
+		Failed:               n.failed.Load(),
+		Queue: kb.Queue{
+			Waiting: n.queue.waiting.Load(),
+			Running: n.queue.running.Load(),
+			Again:   n.queue.retrying.Load(),
+		},
+	}
 }
 
 // Builds returns up to limit generations that are being built on this node, oldest first. Callers must not

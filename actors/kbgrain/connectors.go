@@ -23,7 +23,11 @@ type connectorChange func(*kbGrain, *nodev1.KnowledgeBaseCall) (*kb.Connector, [
 
 func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, []kb.Event, error) {
 	r := m.GetCreateConnector()
-	s, err := g.cfg.Sites.Apply(sourcesync.Blank(r.GetConnectorId(), r.GetConnector().GetType()), r.GetConnector(), sourcesync.AllFields())
+	s, err := g.cfg.Sites.Apply(
+		sourcesync.Blank(r.GetConnectorId(), r.GetConnector().GetType()),
+		r.GetConnector(),
+		sourcesync.AllFields(),
+	)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -54,7 +58,10 @@ func checkedChange(change connectorChange) handler {
 		if old := g.kb.Connectors.Get(s.ID); old != nil && !old.SameSource(s) {
 			g.work.sites.stop(s.ID) // it starts again with the new settings
 		}
-		return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply { return connectorReply(g, g.kb.Connectors.Get(s.ID)) }}, nil
+		return decision{
+			events: events,
+			reply:  func() *nodev1.KnowledgeBaseReply { return connectorReply(g, g.kb.Connectors.Get(s.ID)) },
+		}, nil
 	}
 	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.ServeOnce(c, m.GetHeader(), func() string { return requestHash(m) }, func(c grain.Call) {
@@ -138,7 +145,12 @@ func previewConnector(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 }
 
 // previewSource lists a source in the background and compares it with the existing documents.
-func previewSource(g *kbGrain, c grain.Call, s *kb.Connector, reply func(*granaryv1.PreviewConnectorResponse) *nodev1.KnowledgeBaseReply) {
+func previewSource(
+	g *kbGrain,
+	c grain.Call,
+	s *kb.Connector,
+	reply func(*granaryv1.PreviewConnectorResponse) *nodev1.KnowledgeBaseReply,
+) {
 	var preview *granaryv1.PreviewConnectorResponse
 	inspectSource(g, c, s, func(r *sourcesync.Run) (err error) {
 		preview, err = r.Preview()
@@ -153,12 +165,15 @@ func decideDeleteConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 	if err == nil && r.GetDeleteDocuments() { // documents that stay need their groups
 		cfg, owner := g.cfg.Sites, g.ID()
 		d.after = func(send func()) {
-			g.ensureWork().tasks.run(func(ctx context.Context) error { return cfg.DeleteGroups(ctx, owner.Tenant, owner.ID, id) }, func(err error) {
-				if err != nil {
-					g.Log().Warn("failed to delete the groups of a connector", "connector", id, "error", err)
-				}
-				send()
-			})
+			g.ensureWork().tasks.run(
+				func(ctx context.Context) error { return cfg.DeleteGroups(ctx, owner.Tenant, owner.ID, id) },
+				func(err error) {
+					if err != nil {
+						g.Log().Warn("failed to delete the groups of a connector", "connector", id, "error", err)
+					}
+					send()
+				},
+			)
 		}
 	}
 	return d, err
@@ -167,9 +182,18 @@ func decideDeleteConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 func decideRunConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetRunConnector()
 	id := wire.ResourceID(r.GetName())
-	events, err := g.kb.Connectors.BeginRun(id, kb.RunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, r.GetIncremental(), g.cfg.Now())
+	events, err := g.kb.Connectors.BeginRun(
+		id,
+		kb.RunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()},
+		r.GetIncremental(),
+		g.cfg.Now(),
+	)
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_ConnectorRun{ConnectorRun: connectorRunProto(g, id, g.kb.Connectors.Get(id).Last())}}
+		return &nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_ConnectorRun{
+				ConnectorRun: connectorRunProto(g, id, g.kb.Connectors.Get(id).Last()),
+			},
+		}
 	}}, err
 }
 
@@ -178,7 +202,8 @@ func decideSyncItem(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetSyncItem()
 	doc := r.GetDocument()
 	if !g.work.sites.isRunning(doc.GetSite(), r.GetAttempt()) {
-		return decision{}, apierror.Errorf(apierror.CodeAborted, apierror.ReasonConnectorNotFound, "the run of connector %q was interrupted", doc.GetSite())
+		return decision{}, apierror.Errorf(apierror.CodeAborted, apierror.ReasonConnectorNotFound,
+			"the run of connector %q was interrupted", doc.GetSite())
 	}
 	q, err := g.addRequest(doc.GetSpec(), doc.GetSource())
 	if err != nil {
@@ -187,8 +212,10 @@ func decideSyncItem(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 	q.Site, q.SiteRun = doc.GetSite(), doc.GetSiteRun()
 	added, err := g.kb.SyncItem(q, kb.SourceItem{Fingerprint: r.GetFingerprint(), Link: r.GetLink()})
 	return decision{events: added.Events, reply: func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AddDocument{AddDocument: &nodev1.AddDocumentResult{
-			Duplicate: added.Exists, Document: &granaryv1.Document{Name: wire.DocumentName(g.ID().ID, added.ID)}}}}
+		return &nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_AddDocument{AddDocument: &nodev1.AddDocumentResult{
+				Duplicate: added.Exists, Document: &granaryv1.Document{Name: wire.DocumentName(g.ID().ID, added.ID)}}},
+		}
 	}}, err
 }
 
@@ -223,7 +250,16 @@ func listConnectorRuns(g *kbGrain, m *nodev1.KnowledgeBaseCall) *nodev1.Knowledg
 // connectorReply returns a connector as clients see it.
 func connectorReply(g *kbGrain, s *kb.Connector) *nodev1.KnowledgeBaseReply {
 	out := sourcesync.Describe(s)
-	out.Name, out.LastRun, out.DocumentCounts = wire.ConnectorName(g.ID().ID, s.ID), connectorRunProto(g, s.ID, s.Last()), make(map[string]int64)
+	out.Name, out.LastRun, out.DocumentCounts = wire.ConnectorName(
+		g.ID().ID,
+		s.ID,
+	), connectorRunProto(
+		g,
+		s.ID,
+		s.Last(),
+	), make(
+		map[string]int64,
+	)
 	out.CreateTime, out.UpdateTime = wire.Timestamp(s.Created), wire.Timestamp(s.Updated)
 	out.NextRunTime, out.PermissionsSyncTime = wire.Timestamp(s.Next()), wire.Timestamp(s.Checkpoint.Permissions)
 	if s.Every > 0 {
@@ -244,14 +280,36 @@ func connectorRunProto(g *kbGrain, id string, r *kb.ConnectorRun) *granaryv1.Con
 		return nil
 	}
 	if g.kb.Access.IsRestricted() { // the counts and failures cover all items
-		return &granaryv1.ConnectorRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended), Principal: r.By}
+		return &granaryv1.ConnectorRun{
+			Number:    r.Number,
+			BeginTime: wire.Timestamp(r.Begun),
+			EndTime:   wire.Timestamp(r.Ended),
+			Principal: r.By,
+		}
 	}
-	out := &granaryv1.ConnectorRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended), Principal: r.By,
-		NewCount: int32(r.New), ChangedCount: int32(r.Changed), UnchangedCount: int32(r.Unchanged), MovedCount: int32(r.Moved),
-		AccessChangedCount: int32(r.AccessChanged), DeletedCount: int32(r.Gone), SkippedCount: int32(r.Skipped + r.Forbidden), FailedCount: int32(r.Failed),
-		Error: wire.DocumentErrorProto(r.Error, time.Time{}), Notes: r.Notes, Incremental: r.Incremental}
+	out := &granaryv1.ConnectorRun{
+		Number:             r.Number,
+		BeginTime:          wire.Timestamp(r.Begun),
+		EndTime:            wire.Timestamp(r.Ended),
+		Principal:          r.By,
+		NewCount:           int32(r.New),
+		ChangedCount:       int32(r.Changed),
+		UnchangedCount:     int32(r.Unchanged),
+		MovedCount:         int32(r.Moved),
+		AccessChangedCount: int32(r.AccessChanged),
+		DeletedCount:       int32(r.Gone),
+		SkippedCount:       int32(r.Skipped + r.Forbidden),
+		FailedCount:        int32(r.Failed),
+		Error:              wire.DocumentErrorProto(r.Error, time.Time{}),
+		Notes:              r.Notes,
+		Incremental:        r.Incremental,
+	}
 	for _, f := range r.Failures {
-		out.Failures = append(out.Failures, &granaryv1.ConnectorItemFailure{Path: f.Address, Reason: f.Reason, Message: f.Message})
+		out.Failures = append(out.Failures, &granaryv1.ConnectorItemFailure{
+			Path:    f.Address,
+			Reason:  f.Reason,
+			Message: f.Message,
+		})
 	}
 	if g.work != nil && r.Ended.IsZero() {
 		out.ListedCount, out.DoneCount = g.work.sites.progress(id)

@@ -71,7 +71,8 @@ func (g *kbGrain) admit(c grain.Call, m *nodev1.KnowledgeBaseCall) bool {
 // unverifiedCallerError refuses a caller whose credentials the gateway could not verify. While the store is
 // reachable the tenant must be asked, because it may have been suspended.
 func unverifiedCallerError() error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the caller's permissions cannot be verified now; try again").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"the caller's permissions cannot be verified now; try again").After(time.Second)
 }
 
 // pathWorkspace is the update mask path that moves a knowledge base to another workspace.
@@ -133,12 +134,18 @@ func handledBy[Part any](part func(*kbGrain) Part, handle func(Part, grain.Call,
 }
 
 // readBy adapts a part's method to fromState.
-func readBy[Part, Reply any](part func(*kbGrain) Part, read func(Part, *nodev1.KnowledgeBaseCall) Reply) func(*kbGrain, *nodev1.KnowledgeBaseCall) Reply {
+func readBy[Part, Reply any](
+	part func(*kbGrain) Part,
+	read func(Part, *nodev1.KnowledgeBaseCall) Reply,
+) func(*kbGrain, *nodev1.KnowledgeBaseCall) Reply {
 	return func(g *kbGrain, m *nodev1.KnowledgeBaseCall) Reply { return read(part(g), m) }
 }
 
 // decidedBy makes a decider of a part's method.
-func decidedBy[Part any](part func(*kbGrain) Part, decide func(Part, *nodev1.KnowledgeBaseCall) (decision, error)) decider {
+func decidedBy[Part any](
+	part func(*kbGrain) Part,
+	decide func(Part, *nodev1.KnowledgeBaseCall) (decision, error),
+) decider {
 	return func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) { return decide(part(g), m) }
 }
 

@@ -64,7 +64,9 @@ func (g *kbGrain) documentProto(d *kb.Document) *granaryv1.Document {
 
 func (g *kbGrain) documentReply(id string) func() *nodev1.KnowledgeBaseReply {
 	return func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: g.documentProto(g.kb.Document(id))}}
+		return &nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_Document{Document: g.documentProto(g.kb.Document(id))},
+		}
 	}
 }
 
@@ -84,7 +86,11 @@ func (g *kbGrain) findSource(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 	case g.kb.Documents.HasMembers(d.ID) && g.kb.Access.ClosedArchives()[d.ID]:
 		return wire.ErrorReply(kb.ClosedArchiveError(d.ID))
 	case v == 0 || v == d.Version:
-		found = &nodev1.FoundSource{Blob: d.Source.Blob, Version: d.Version, MediaType: cmp.Or(d.Content.MediaType, d.MediaType)}
+		found = &nodev1.FoundSource{
+			Blob:      d.Source.Blob,
+			Version:   d.Version,
+			MediaType: cmp.Or(d.Content.MediaType, d.MediaType),
+		}
 	case d.Live != nil && v == d.Live.Version && d.Live.Blob != "":
 		found = &nodev1.FoundSource{Blob: d.Live.Blob, Version: v, MediaType: d.Live.MediaType}
 	case previous.Input != nil && !previous.Input.Source.Erased() && !g.kb.Access.HidesVersion(d, v):
@@ -94,7 +100,8 @@ func (g *kbGrain) findSource(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 			"document %q is at version %d, and has no source of version %d", d.ID, d.Version, v))
 	}
 	if found.GetBlob() == "" {
-		return wire.ErrorReply(apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState, "document %q has not been fetched", d.ID))
+		return wire.ErrorReply(apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState,
+			"document %q has not been fetched", d.ID))
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Source{Source: found}}
 }
@@ -122,9 +129,16 @@ func (g *kbGrain) decideAddDocument(m *nodev1.KnowledgeBaseCall) (decision, erro
 		if d := g.kb.Document(added.ID); d != nil {
 			res.Document = g.documentProto(d)
 		} else { // validate_only
-			res.Document = &granaryv1.Document{DisplayName: spec.GetDisplayName(), MediaType: spec.GetMediaType(), Metadata: q.Metadata,
-				TypedMetadata: wire.TypedMetadataProto(q.Metadata, q.Types), SizeBytes: src.GetSizeBytes(), Sha256: src.GetSha256(), SourceUrl: src.GetUrl(),
-				Origin: cmp.Or(spec.GetOrigin(), src.GetUrl())}
+			res.Document = &granaryv1.Document{
+				DisplayName:   spec.GetDisplayName(),
+				MediaType:     spec.GetMediaType(),
+				Metadata:      q.Metadata,
+				TypedMetadata: wire.TypedMetadataProto(q.Metadata, q.Types),
+				SizeBytes:     src.GetSizeBytes(),
+				Sha256:        src.GetSha256(),
+				SourceUrl:     src.GetUrl(),
+				Origin:        cmp.Or(spec.GetOrigin(), src.GetUrl()),
+			}
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AddDocument{AddDocument: res}}
 	}}, nil
@@ -142,17 +156,38 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 	}
 	metadata, types := wire.MetadataOf(spec.GetMetadata(), spec.GetTypedMetadata())
 	onDuplicate := cmp.Or(spec.GetOnDuplicate(), granaryv1.OnDuplicate(kb.DuplicateReturn))
-	return g.work.quota.completeRequest(kb.AddRequest{ID: spec.GetDocumentId(), Origin: spec.GetOrigin(), Name: spec.GetDisplayName(),
-		MediaType: spec.GetMediaType(), Metadata: metadata, Types: types, OnDuplicate: kb.OnDuplicate(onDuplicate),
-		Chunking: override, ExpireAt: wire.TimeOf(spec.GetExpireTime()), TTL: spec.GetTtl().AsDuration(), Batch: spec.GetBatch(), Access: access,
-		Date: wire.TimeOf(spec.GetDocumentTime()),
-		Source: kb.Source{Blob: src.GetBlob(), Size: src.GetSizeBytes(), SHA256: src.GetSha256(), URL: src.GetUrl(),
-			MediaType: src.GetMediaType(), ETag: src.GetEtag(), LastModified: src.GetLastModified(), File: src.GetFile()}}), nil
+	return g.work.quota.completeRequest(kb.AddRequest{
+		ID:          spec.GetDocumentId(),
+		Origin:      spec.GetOrigin(),
+		Name:        spec.GetDisplayName(),
+		MediaType:   spec.GetMediaType(),
+		Metadata:    metadata,
+		Types:       types,
+		OnDuplicate: kb.OnDuplicate(onDuplicate),
+		Chunking:    override,
+		ExpireAt:    wire.TimeOf(spec.GetExpireTime()),
+		TTL:         spec.GetTtl().AsDuration(),
+		Batch:       spec.GetBatch(),
+		Access:      access,
+		Date:        wire.TimeOf(spec.GetDocumentTime()),
+		Source: kb.Source{
+			Blob:         src.GetBlob(),
+			Size:         src.GetSizeBytes(),
+			SHA256:       src.GetSha256(),
+			URL:          src.GetUrl(),
+			MediaType:    src.GetMediaType(),
+			ETag:         src.GetEtag(),
+			LastModified: src.GetLastModified(),
+			File:         src.GetFile(),
+		},
+	}), nil
 }
 
 // completeRequest fills in a new id and the current time, limits and storage format.
 func (q *storageQuota) completeRequest(r kb.AddRequest) kb.AddRequest {
-	r.NewID, r.Limits, r.Now, r.Granted, r.Format = uuid.Must(uuid.NewV7()).String(), q.settings.limits(), q.cfg.Now(), q.available(), q.cfg.Format()
+	r.NewID, r.Limits, r.Now, r.Granted, r.Format = uuid.Must(
+		uuid.NewV7(),
+	).String(), q.settings.limits(), q.cfg.Now(), q.available(), q.cfg.Format()
 	return r
 }
 
@@ -165,8 +200,18 @@ func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, e
 	if err != nil {
 		return decision{}, err
 	}
-	q := kb.UpdateRequest{ID: id, Revision: r.GetRevision(), Paths: paths, Now: g.cfg.Now(), Description: kb.Description{
-		Name: d.GetDisplayName(), Origin: d.GetOrigin(), ExpireAt: wire.TimeOf(d.GetExpireTime()), Date: wire.TimeOf(d.GetDocumentTime())}}
+	q := kb.UpdateRequest{
+		ID:       id,
+		Revision: r.GetRevision(),
+		Paths:    paths,
+		Now:      g.cfg.Now(),
+		Description: kb.Description{
+			Name:     d.GetDisplayName(),
+			Origin:   d.GetOrigin(),
+			ExpireAt: wire.TimeOf(d.GetExpireTime()),
+			Date:     wire.TimeOf(d.GetDocumentTime()),
+		},
+	}
 	var untyped map[string]string
 	if slices.Contains(paths, "metadata") {
 		untyped = d.GetMetadata()

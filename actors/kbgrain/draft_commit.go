@@ -68,7 +68,12 @@ func (c *draftCommit) Reply(m proto.Message, err error) {
 
 // lockForCommit locks and reads the draft of dc, and then calls next on the mailbox. c is the call to reply to,
 // and wraps dc.
-func (s *draftSessions) lockForCommit(c grain.Call, m *nodev1.KnowledgeBaseCall, dc *draftCommit, next func(*kb.Draft)) {
+func (s *draftSessions) lockForCommit(
+	c grain.Call,
+	m *nodev1.KnowledgeBaseCall,
+	dc *draftCommit,
+	next func(*kb.Draft),
+) {
 	d := s.openFor(m)
 	dc.manager = d.Manager
 	s.tasks.begin()
@@ -121,7 +126,11 @@ func (g *kbGrain) decideCommitDraft(r *granaryv1.CommitDraftRequest, sources []*
 	d.reply = func() *nodev1.KnowledgeBaseReply {
 		out := &granaryv1.CommitDraftResponse{}
 		for _, a := range added {
-			out.Documents = append(out.Documents, &granaryv1.CommittedSource{Document: g.documentProto(g.kb.Document(a.ID)), Duplicate: a.Exists, Updated: a.Updated})
+			out.Documents = append(out.Documents, &granaryv1.CommittedSource{
+				Document:  g.documentProto(g.kb.Document(a.ID)),
+				Duplicate: a.Exists,
+				Updated:   a.Updated,
+			})
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftCommitted{DraftCommitted: out}}
 	}
@@ -134,7 +143,11 @@ func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.DryRun, error) 
 	if err := g.kb.Exists(); err != nil {
 		return nil, err
 	}
-	j := &drafts.DryRun{Effects: make([]granaryv1.DraftEffect, len(sources)), Live: make([]string, len(sources)), Limits: g.work.settings.limits()}
+	j := &drafts.DryRun{
+		Effects: make([]granaryv1.DraftEffect, len(sources)),
+		Live:    make([]string, len(sources)),
+		Limits:  g.work.settings.limits(),
+	}
 	list, err := g.draftAdditions(sources, settings.ChunkingConfig{})
 	if err != nil {
 		return nil, err
@@ -192,6 +205,7 @@ func withSourceName(sources []*kb.DraftSource, err error) error {
 		return err
 	}
 	s, e := sources[refused.Index], *cause
-	e.Message = fmt.Sprintf("nothing was added, because of source %d of %d (%s): %s", refused.Index+1, len(sources), cmp.Or(s.Name, s.Source.URL), cause.Message)
+	e.Message = fmt.Sprintf("nothing was added, because of source %d of %d (%s): %s",
+		refused.Index+1, len(sources), cmp.Or(s.Name, s.Source.URL), cause.Message)
 	return &e
 }

@@ -84,14 +84,25 @@ func (s *draftSessions) discardGarbage(d *drafts.Manager) {
 }
 
 // read runs a task that parses a draft's sources, with the current settings and an optional chunking override.
-func (s *draftSessions) read(c grain.Call, m *nodev1.KnowledgeBaseCall, chunking *granaryv1.ChunkingConfig, task func(context.Context, *drafts.Reader) (*nodev1.KnowledgeBaseReply, error)) {
+func (s *draftSessions) read(
+	c grain.Call,
+	m *nodev1.KnowledgeBaseCall,
+	chunking *granaryv1.ChunkingConfig,
+	task func(context.Context, *drafts.Reader) (*nodev1.KnowledgeBaseReply, error),
+) {
 	override, err := s.settings.chunkingOverride(chunking)
 	if err != nil {
 		s.reply(c, wire.ErrorReply(err))
 		return
 	}
-	o := drafts.ReaderOptions{Model: s.cfg.Models.Of(s.kb).Ingest(), PermitKey: s.permitKey(), MaxRuns: s.settings.maxRuns(),
-		MaxSlots: int(s.settings.limits().ConcurrentProcessing), Resolve: s.settings.resolver(), Judge: s.judge}
+	o := drafts.ReaderOptions{
+		Model:     s.cfg.Models.Of(s.kb).Ingest(),
+		PermitKey: s.permitKey(),
+		MaxRuns:   s.settings.maxRuns(),
+		MaxSlots:  int(s.settings.limits().ConcurrentProcessing),
+		Resolve:   s.settings.resolver(),
+		Judge:     s.judge,
+	}
 	if override != nil {
 		o.Chunking = *override
 	}
@@ -186,13 +197,23 @@ func (g *kbGrain) addDraftSource(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 }
 
 func (s *draftSessions) preview(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	s.read(c, m, m.GetPreviewDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
-		return r.Preview(ctx, m.GetPreviewDraft())
-	})
+	s.read(
+		c,
+		m,
+		m.GetPreviewDraft().GetChunking(),
+		func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
+			return r.Preview(ctx, m.GetPreviewDraft())
+		},
+	)
 }
 
 func (s *draftSessions) estimate(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	s.read(c, m, m.GetEstimateDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
-		return r.Estimate(ctx, m.GetEstimateDraft())
-	})
+	s.read(
+		c,
+		m,
+		m.GetEstimateDraft().GetChunking(),
+		func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
+			return r.Estimate(ctx, m.GetEstimateDraft())
+		},
+	)
 }

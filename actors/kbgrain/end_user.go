@@ -39,7 +39,9 @@ func (ev evaluation) findFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 				return nil, err
 			}
 		}
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_FoundFeedback{FoundFeedback: &found.result}}, nil
+		return &nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_FoundFeedback{FoundFeedback: &found.result},
+		}, nil
 	})
 }
 
@@ -60,7 +62,10 @@ func (u *userFeedback) add(events []storeapi.Event) error {
 		}
 		if !f.IsErased() && slices.Contains(kb.UserIDsOf(f.Author(e.Principal)), u.user) {
 			u.result.Feedback = append(u.result.Feedback, feedbackProto(u.kbID, f, e))
-			u.result.Events = append(u.result.Events, &nodev1.FeedbackEvent{Revision: e.Seq, DataSha256: storeapi.DataHash(e.Type, e.Data)})
+			u.result.Events = append(u.result.Events, &nodev1.FeedbackEvent{
+				Revision:   e.Seq,
+				DataSha256: storeapi.DataHash(e.Type, e.Data),
+			})
 		}
 	}
 	return nil

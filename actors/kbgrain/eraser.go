@@ -122,7 +122,9 @@ func (e *eraser) countBatch(batch []deletion) {
 		return err
 	}, func(err error) {
 		if err != nil {
-			e.tasks.retryCleanup("failed to count the documents to erase; will retry", err, func() { e.countBatch(batch) })
+			e.tasks.retryCleanup("failed to count the documents to erase; will retry", err, func() {
+				e.countBatch(batch)
+			})
 			return
 		}
 		if len(events) == 0 {
@@ -138,7 +140,12 @@ func (e *eraser) countBatch(batch []deletion) {
 }
 
 // countDocuments runs off the mailbox. A vector that several of the documents share is counted with the last one.
-func (e *eraser) countDocuments(ctx context.Context, scope storeapi.Scope, docs []*kb.Document, cached map[string]int64) ([]kb.Event, error) {
+func (e *eraser) countDocuments(
+	ctx context.Context,
+	scope storeapi.Scope,
+	docs []*kb.Document,
+	cached map[string]int64,
+) ([]kb.Event, error) {
 	var events []kb.Event
 	var attempts []string
 	chunks, vectors := 0, 0
@@ -150,7 +157,10 @@ func (e *eraser) countDocuments(ctx context.Context, scope storeapi.Scope, docs 
 		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchAttempts(scope, del.Garbage.Attempts)); err != nil {
 			return nil, err
 		}
-		ev := &kb.DocumentErasing{ID: d.ID, Counts: kb.ErasureCounts{Documents: 1, Blobs: int64(len(del.Garbage.Blobs)), CachedChunks: cached[d.ID]}}
+		ev := &kb.DocumentErasing{
+			ID:     d.ID,
+			Counts: kb.ErasureCounts{Documents: 1, Blobs: int64(len(del.Garbage.Blobs)), CachedChunks: cached[d.ID]},
+		}
 		if len(del.Garbage.Attempts) > 0 {
 			attempts = append(attempts, del.Garbage.Attempts...)
 			c, v, err := e.cfg.Chunks.CountAttempts(ctx, scope, attempts)
@@ -245,7 +255,12 @@ func (e *eraser) eraseAnswers(ctx context.Context, tenant, resource string) erro
 
 // erasePoints removes the vectors of some documents from the external store, or all vectors if documents is nil.
 // It runs off the mailbox. It first waits until any write of an earlier owner has arrived or timed out.
-func (e *eraser) erasePoints(ctx context.Context, scope storeapi.Scope, activatedAt time.Time, documents []string) error {
+func (e *eraser) erasePoints(
+	ctx context.Context,
+	scope storeapi.Scope,
+	activatedAt time.Time,
+	documents []string,
+) error {
 	store, err := storeio.RequireVectorStore(e.cfg.Vectors)
 	if err != nil {
 		return err
@@ -263,8 +278,16 @@ func (e *eraser) erasePoints(ctx context.Context, scope storeapi.Scope, activate
 
 // signReceipt returns the receipt of a finished erasure. document is empty for the whole knowledge base.
 func (e *eraser) signReceipt(target, document string, erasure *kb.Erasure) (storeapi.Receipt, error) {
-	r := kb.Receipt{Target: target, UID: e.kb.UID(), Tenant: e.ID().Tenant, RequestedBy: erasure.By, RequestTime: erasure.At.UTC(),
-		CompleteTime: e.cfg.Now(), Reason: kb.ErasedByRequest, Node: e.cfg.Node}
+	r := kb.Receipt{
+		Target:       target,
+		UID:          e.kb.UID(),
+		Tenant:       e.ID().Tenant,
+		RequestedBy:  erasure.By,
+		RequestTime:  erasure.At.UTC(),
+		CompleteTime: e.cfg.Now(),
+		Reason:       kb.ErasedByRequest,
+		Node:         e.cfg.Node,
+	}
 	r.Restricted = e.kb.Document(document).Access() != nil || document == "" && e.kb.Access.InUse()
 	if erasure.Expired {
 		r.Reason, r.RequestedBy = kb.ErasedExpired, grain.System.Principal

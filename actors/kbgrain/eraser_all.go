@@ -38,7 +38,11 @@ func (e *eraser) eraseAll() {
 
 func (e *eraser) countAll() {
 	scope, uid := e.scope(), e.kb.UID()
-	ev := &kb.Erasing{Counts: kb.ErasureCounts{KnowledgeBases: 1, Documents: int64(e.kb.Documents.Len()), CachedChunks: e.droppedChunks}}
+	ev := &kb.Erasing{Counts: kb.ErasureCounts{
+		KnowledgeBases: 1,
+		Documents:      int64(e.kb.Documents.Len()),
+		CachedChunks:   e.droppedChunks,
+	}}
 	e.tasks.run(func(ctx context.Context) error {
 		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchScope(scope)); err != nil {
 			return err
@@ -165,7 +169,12 @@ func (e *eraser) eraseJournal() {
 		if err != nil {
 			return err
 		}
-		return e.cfg.Store.SaveSnapshot(ctx, fence, storeapi.Snapshot{Seq: seq, State: state, Hash: snap.Hash, Blank: empty})
+		return e.cfg.Store.SaveSnapshot(ctx, fence, storeapi.Snapshot{
+			Seq:   seq,
+			State: state,
+			Hash:  snap.Hash,
+			Blank: empty,
+		})
 	}
 	e.tasks.run(func(ctx context.Context) error {
 		// A snapshot at the head replaces the events. It says "deleted" until they are gone, so that an

@@ -92,7 +92,8 @@ func (e *exports) pinChanged(w *grain.Write) {
 	for _, x := range e.open {
 		for _, effect := range w.Effects {
 			was, now := x.docs.Get(effect.DocumentID()), effect.After
-			if was != nil && now != nil && now.State != kb.StateDeleting && now.CreatedSeq == was.CreatedSeq && x.visible(was) {
+			if was != nil && now != nil && now.State != kb.StateDeleting && now.CreatedSeq == was.CreatedSeq &&
+				x.visible(was) {
 				x.pinned[was.Source.Blob] = was.ID
 			}
 		}
@@ -178,7 +179,8 @@ func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 	}
 	switch id := out.GetExport(); {
 	case !exports.has(id):
-		return wire.ErrorReply(apierror.Errorf(apierror.CodeAborted, apierror.ReasonUnavailable, "the export was interrupted; start it again"))
+		return wire.ErrorReply(apierror.Errorf(apierror.CodeAborted, apierror.ReasonUnavailable,
+			"the export was interrupted; start it again"))
 	case r.GetEnd():
 		exports.end(id)
 	default:
@@ -194,10 +196,27 @@ func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 }
 
 func exportDocument(d *kb.Document, shown *granaryv1.Document) *nodev1.ExportDocument {
-	out := &nodev1.ExportDocument{CreatedRevision: d.CreatedSeq, Document: shown,
-		Spec: &granaryv1.DocumentSpec{DocumentId: d.ID, DocumentTime: wire.Timestamp(d.Date), DisplayName: d.Name, MediaType: d.SourceType(), Metadata: d.Metadata,
-			TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, OnDuplicate: granaryv1.OnDuplicate(d.OnDuplicate)},
-		Source: &nodev1.SourceRef{Blob: d.Source.Blob, SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, Url: d.Link(), File: d.Source.File}}
+	out := &nodev1.ExportDocument{
+		CreatedRevision: d.CreatedSeq,
+		Document:        shown,
+		Spec: &granaryv1.DocumentSpec{
+			DocumentId:    d.ID,
+			DocumentTime:  wire.Timestamp(d.Date),
+			DisplayName:   d.Name,
+			MediaType:     d.SourceType(),
+			Metadata:      d.Metadata,
+			TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types),
+			Origin:        d.Origin,
+			OnDuplicate:   granaryv1.OnDuplicate(d.OnDuplicate),
+		},
+		Source: &nodev1.SourceRef{
+			Blob:      d.Source.Blob,
+			SizeBytes: d.Source.Size,
+			Sha256:    d.Source.SHA256,
+			Url:       d.Link(),
+			File:      d.Source.File,
+		},
+	}
 	if d.Chunking != nil {
 		out.Spec.Chunking = wire.ConfigProto(settings.Config{Chunking: *d.Chunking}).GetChunking()
 	}

@@ -82,7 +82,13 @@ func (c *collector) sweepOrphans() {
 }
 
 func (b *base) newOrphanScan() *vectorcheck.Scan {
-	return &vectorcheck.Scan{Vectors: b.cfg.Vectors, VerifyFence: b.cfg.VerifyFence, Scope: b.scope(), Fence: b.Fence(), Models: b.externalModels()}
+	return &vectorcheck.Scan{
+		Vectors:     b.cfg.Vectors,
+		VerifyFence: b.cfg.VerifyFence,
+		Scope:       b.scope(),
+		Fence:       b.Fence(),
+		Models:      b.externalModels(),
+	}
 }
 
 const (
@@ -102,13 +108,29 @@ func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	if at, ok := c.Context().Deadline(); ok && at.Add(-checkMargin).Before(end) {
 		end = at.Add(-checkMargin)
 	}
-	k := &vectorcheck.Checker{Scan: g.newOrphanScan(), Chunks: g.cfg.Chunks, Repair: r.GetRepair(), Deadline: end, Result: out}
+	k := &vectorcheck.Checker{
+		Scan:     g.newOrphanScan(),
+		Chunks:   g.cfg.Chunks,
+		Repair:   r.GetRepair(),
+		Deadline: end,
+		Result:   out,
+	}
 	w := g.ensureWork()
 	w.collector.runCheck(k, w.index.Documents, func(err error) {
 		switch outage, ok := errors.AsType[*storeapi.VectorStoreError](err); {
 		case !g.requireExists(c):
 		case ok:
-			c.Reply(nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s", outage.Message).After(time.Second))
+			c.Reply(
+				nil,
+				apierror.Errorf(
+					apierror.CodeUnavailable,
+					apierror.ReasonUnavailable,
+					"%s",
+					outage.Message,
+				).After(
+					time.Second,
+				),
+			)
 		case err != nil:
 			c.Reply(nil, grain.ReadError())
 		default:

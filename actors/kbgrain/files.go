@@ -37,7 +37,12 @@ func unresolvedFiles(m *nodev1.KnowledgeBaseCall) (ids []string) {
 }
 
 // resolveFiles registers as a user of the files, and calls next with a copy of the call that describes them.
-func (g *kbGrain) resolveFiles(c grain.Call, m *nodev1.KnowledgeBaseCall, ids []string, next func(*nodev1.KnowledgeBaseCall)) {
+func (g *kbGrain) resolveFiles(
+	c grain.Call,
+	m *nodev1.KnowledgeBaseCall,
+	ids []string,
+	next func(*nodev1.KnowledgeBaseCall),
+) {
 	if !g.requireExists(c) {
 		return
 	}
@@ -75,7 +80,8 @@ func (b *base) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant.Fi
 			continue
 		}
 		f, ok := files[id]
-		if !ok || !f.Unexpired(b.cfg.Now()) || !h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), tenant.RoleViewer) {
+		if !ok || !f.Unexpired(b.cfg.Now()) ||
+			!h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), tenant.RoleViewer) {
 			return nil, tenant.NoFile(id)
 		}
 		a.Source = &nodev1.SourceRef{File: id, Blob: f.Blob, SizeBytes: f.Size, Sha256: f.SHA256}
@@ -84,7 +90,13 @@ func (b *base) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant.Fi
 		if b.kb.Document(id) != nil {
 			continue // an existing document keeps its name
 		}
-		spec.DisplayName, spec.MediaType = cmp.Or(spec.GetDisplayName(), f.Name), cmp.Or(spec.GetMediaType(), f.MediaType)
+		spec.DisplayName, spec.MediaType = cmp.Or(
+			spec.GetDisplayName(),
+			f.Name,
+		), cmp.Or(
+			spec.GetMediaType(),
+			f.MediaType,
+		)
 		if spec.GetExpiration() == nil && !f.ExpireAt.IsZero() {
 			spec.Expiration = &granaryv1.DocumentSpec_ExpireTime{ExpireTime: wire.Timestamp(f.ExpireAt)}
 		}
@@ -109,5 +121,8 @@ func (g *kbGrain) decideDropFile(m *nodev1.KnowledgeBaseCall) (decision, error) 
 		w.deletedFiles = make(map[string]bool)
 	}
 	w.deletedFiles[r.GetFile()] = true
-	return decision{events: g.kb.Documents.DropFile(r.GetFile(), r.GetPrincipal(), r.GetExpired()), reply: wire.DoneReply}, nil
+	return decision{
+		events: g.kb.Documents.DropFile(r.GetFile(), r.GetPrincipal(), r.GetExpired()),
+		reply:  wire.DoneReply,
+	}, nil
 }

@@ -65,7 +65,8 @@ func (g *kbGrain) mayNeedBuilds() bool {
 	if g.work != nil {
 		tenantDefault = g.work.settings.defaultModel()
 	}
-	if g.kb.Generations.Building() != nil || len(g.kb.Generations.UnusedModels()) > 0 || g.chooseModel(g.kb.Config(), tenantDefault) != g.recordedModel() {
+	if g.kb.Generations.Building() != nil || len(g.kb.Generations.UnusedModels()) > 0 ||
+		g.chooseModel(g.kb.Config(), tenantDefault) != g.recordedModel() {
 		return true
 	}
 	return g.countUnbuilt().stale() > 0
@@ -81,7 +82,9 @@ func (g *kbGrain) endRollbackWindow() {
 // migrateModel begins a generation automatically if the knowledge base should have another model.
 func (r *rebuilder) migrateModel() {
 	current, want, next := r.recordedModel(), r.targetModel(r.kb.Config()), r.kb.Generations.Building()
-	if next != nil && r.cfg.Models.Keeps(next.Model) || next == nil && (want == current || want == r.kb.Generations.Declined()) || r.collecting == want {
+	if next != nil && r.cfg.Models.Keeps(next.Model) ||
+		next == nil && (want == current || want == r.kb.Generations.Declined()) ||
+		r.collecting == want {
 		return
 	}
 	if !r.cfg.Upgraded() {
@@ -94,11 +97,18 @@ func (r *rebuilder) migrateModel() {
 	case next != nil && want == current: // the server no longer offers the model that was being built
 		events, err = r.kb.Generations.CancelBuild(false)
 	case r.cfg.Models.Keeps(current):
-		events, err = r.kb.Generations.Rebuild(kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors}, current)
+		events, err = r.kb.Generations.Rebuild(
+			kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors},
+			current,
+		)
 	default:
 		// Queries cannot be embedded with the old model any more. So switch now: each document is found by
 		// keyword search until it has vectors of the new model.
-		events, err = r.kb.Generations.Replace(kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors}, current, r.cfg.Now().Add(rollbackWindow))
+		events, err = r.kb.Generations.Replace(
+			kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors},
+			current,
+			r.cfg.Now().Add(rollbackWindow),
+		)
 	}
 	if err == nil && r.switcher.record(events, r.migrateModel) {
 		r.Log().Info("the embedding model has changed; reindexing the documents", "documents", r.kb.Documents.Len())
@@ -174,7 +184,8 @@ func (r *rebuilder) collectUnusedVectors() {
 	}, func(err error) {
 		r.collecting = ""
 		if err != nil {
-			r.tasks.retryCleanup("failed to delete the vectors of an unused model; will retry", err, r.collectUnusedVectors)
+			r.tasks.retryCleanup("failed to delete the vectors of an unused model; will retry",
+				err, r.collectUnusedVectors)
 			return
 		}
 		r.host.record([]kb.Event{&kb.VectorsCollected{Model: model}}, nil)
@@ -194,10 +205,14 @@ func (r *rebuilder) decideConfigChange(c settings.Config) ([]kb.Event, error) {
 	}
 	want, next := r.targetModel(c), r.kb.Generations.Building()
 	switch {
-	case want == r.targetModel(old) && (m == nil || old.Embedding.Model != nil && *old.Embedding.Model == *m), next != nil && next.Model == want:
+	case want == r.targetModel(old) && (m == nil || old.Embedding.Model != nil && *old.Embedding.Model == *m),
+		next != nil && next.Model == want:
 		return nil, nil // the model is unchanged, or is being built already
 	case want != r.recordedModel():
-		return r.kb.Generations.Rebuild(kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors}, r.recordedModel())
+		return r.kb.Generations.Rebuild(
+			kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors},
+			r.recordedModel(),
+		)
 	case next != nil:
 		return r.kb.Generations.CancelBuild(true)
 	}
@@ -211,7 +226,10 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 	}
 	var events []kb.Event
 	own, want := r.kb.Config(), r.servingModel()
-	if initial := r.settings.initialModel(own); r.cfg.Models.IsLocal(initial) && req.GetVectors() == "" && !req.GetRechunk() {
+	if initial := r.settings.initialModel(
+		own,
+	); r.cfg.Models.IsLocal(initial) && req.GetVectors() == "" &&
+		!req.GetRechunk() {
 		want = initial
 	}
 	if m := req.GetModel(); m != "" {
@@ -237,7 +255,11 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 	next := kb.Generation{Model: want, Vectors: store, Hold: req.GetHold()}
 	if req.GetRechunk() || req.GetModel() == "" && req.GetVectors() == "" {
 		e := r.settings.effective(settings.Config{})
-		next.Chunking = &settings.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences}
+		next.Chunking = &settings.ChunkingConfig{
+			TargetWords:      &e.TargetWords,
+			MaxWords:         &e.MaxWords,
+			OverlapSentences: &e.OverlapSentences,
+		}
 	}
 	var more []kb.Event
 	if next.Chunking != nil || want != r.recordedModel() || store != r.kb.Generations.Serving().Vectors {
@@ -257,7 +279,8 @@ func (r *rebuilder) vectorStoreFor(requested string) (string, error) {
 		return "", nil
 	}
 	if r.cfg.Vectors == nil {
-		return "", apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonConfigInvalid, "this server has no Qdrant: an operator must set qdrant.url")
+		return "", apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonConfigInvalid,
+			"this server has no Qdrant: an operator must set qdrant.url")
 	}
 	return requested, nil
 }
@@ -271,7 +294,10 @@ func (r *rebuilder) searchNotice(access *retrieval.Access) string {
 	if n == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d documents were embedded by another model; only keyword search finds them until they are reindexed", n)
+	return fmt.Sprintf(
+		"%d documents were embedded by another model; only keyword search finds them until they are reindexed",
+		n,
+	)
 }
 
 // generationsProto returns the generations as clients see them, the serving one first.
@@ -280,7 +306,15 @@ func (r *rebuilder) generationsProto() []*granaryv1.Generation {
 	unbuilt := r.countUnbuilt()
 	serving := r.kb.Generations.Serving()
 	serving.Model = r.servingModel()
-	out := []*granaryv1.Generation{generationProto(r.ID().ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-unbuilt.stale(), all)}
+	out := []*granaryv1.Generation{
+		generationProto(
+			r.ID().ID,
+			&serving,
+			granaryv1.GenerationState_GENERATION_STATE_SERVING,
+			all-unbuilt.stale(),
+			all,
+		),
+	}
 	if out[0].InterimCount = int64(unbuilt.interim); unbuilt.interim > 0 {
 		out[0].WaitReason, out[0].InterimTimeLeft = r.waitReason(serving), r.interimTimeLeft()
 	}
@@ -306,14 +340,34 @@ func buildState(next *kb.Generation, complete bool) granaryv1.GenerationState {
 	return granaryv1.GenerationState_GENERATION_STATE_BUILDING
 }
 
-func generationProto(kbID string, gen *kb.Generation, state granaryv1.GenerationState, built, all int) *granaryv1.Generation {
-	out := &granaryv1.Generation{Number: gen.ID, State: state, Model: gen.Model, Vectors: cmp.Or(gen.Vectors, embeddedVectors), DocumentCount: int64(all), BuiltCount: int64(built), Hold: gen.Hold,
-		BeginTime: wire.Timestamp(gen.Begun), ServeTime: wire.Timestamp(gen.Promoted), ExpireTime: wire.Timestamp(gen.Until), KeptCount: int64(len(gen.Kept) + gen.KeptMore)}
+func generationProto(
+	kbID string,
+	gen *kb.Generation,
+	state granaryv1.GenerationState,
+	built, all int,
+) *granaryv1.Generation {
+	out := &granaryv1.Generation{
+		Number:        gen.ID,
+		State:         state,
+		Model:         gen.Model,
+		Vectors:       cmp.Or(gen.Vectors, embeddedVectors),
+		DocumentCount: int64(all),
+		BuiltCount:    int64(built),
+		Hold:          gen.Hold,
+		BeginTime:     wire.Timestamp(gen.Begun),
+		ServeTime:     wire.Timestamp(gen.Promoted),
+		ExpireTime:    wire.Timestamp(gen.Until),
+		KeptCount:     int64(len(gen.Kept) + gen.KeptMore),
+	}
 	if gen.Chunking != nil {
 		out.Chunking = wire.ConfigProto(settings.Config{Chunking: *gen.Chunking}).GetChunking()
 	}
 	for _, k := range gen.Kept {
-		out.Kept = append(out.Kept, &granaryv1.KeptChunks{Document: wire.DocumentName(kbID, k.Document), Reason: k.Error.Reason, Message: k.Error.Message})
+		out.Kept = append(out.Kept, &granaryv1.KeptChunks{
+			Document: wire.DocumentName(kbID, k.Document),
+			Reason:   k.Error.Reason,
+			Message:  k.Error.Message,
+		})
 	}
 	return out
 }

@@ -60,7 +60,11 @@ func historyProto(k *kb.KB) *granaryv1.History {
 	if k.Access.IsRestricted() {
 		return visibleHistory(k)
 	}
-	return &granaryv1.History{OldestRevision: k.Versions.OldestRevision(), FormerVersions: k.Versions.Count(), FormerBytes: k.Versions.Bytes()}
+	return &granaryv1.History{
+		OldestRevision: k.Versions.OldestRevision(),
+		FormerVersions: k.Versions.Count(),
+		FormerBytes:    k.Versions.Bytes(),
+	}
 }
 
 // listRevisions returns the revisions that changed search results, newest first.
@@ -180,7 +184,13 @@ func (l *revisionList) visit(e storeapi.Event) error {
 	switch event.(type) {
 	case *kb.Created, *kb.DocumentIndexed, *kb.DocumentUpdated, *kb.DocumentDeleteRequested:
 		p := wire.EventProto(l.id.ID, e.Seq, e.Time, "", "", event)
-		l.found = append(l.found, &granaryv1.Revision{Revision: e.Seq, Time: p.GetTime(), Type: e.Type, Document: p.GetDocument(), Version: p.GetVersion()})
+		l.found = append(l.found, &granaryv1.Revision{
+			Revision: e.Seq,
+			Time:     p.GetTime(),
+			Type:     e.Type,
+			Document: p.GetDocument(),
+			Version:  p.GetVersion(),
+		})
 	}
 	return nil
 }
@@ -196,8 +206,13 @@ func (h history) decideRestore(m *nodev1.KnowledgeBaseCall) (decision, error) {
 		outcome := granaryv1.RestoreOutcome(d.Outcome)
 		out.Counts[strings.TrimPrefix(outcome.String(), "RESTORE_OUTCOME_")]++
 		if i < kb.MaxRestoredListed {
-			out.Documents = append(out.Documents, &granaryv1.RestoredDocument{Document: wire.DocumentName(h.ID().ID, d.ID), DisplayName: d.Name,
-				Outcome: outcome, FormerVersion: d.FormerVersion, Version: d.Version})
+			out.Documents = append(out.Documents, &granaryv1.RestoredDocument{
+				Document:      wire.DocumentName(h.ID().ID, d.ID),
+				DisplayName:   d.Name,
+				Outcome:       outcome,
+				FormerVersion: d.FormerVersion,
+				Version:       d.Version,
+			})
 		}
 	}
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {

@@ -46,14 +46,17 @@ func (r *rebuilder) visibleInterim(access *retrieval.Access) (out retrieval.Inte
 	if !access.Restricted {
 		return retrieval.Interim{Documents: int32(interim), TimeLeft: r.interimTimeLeft()}
 	}
-	out.Documents = int32(r.kb.Documents.View().Count(func(d *kb.Document) bool { return model.IsInterim(d) && access.Allows(d) }))
+	out.Documents = int32(
+		r.kb.Documents.View().Count(func(d *kb.Document) bool { return model.IsInterim(d) && access.Allows(d) }),
+	)
 	return out
 }
 
 // hasSpareCapacity reports whether another build may start for a generation. Builds with a local model leave
 // a CPU and a permit free, because a new document would otherwise wait for a whole batch of theirs.
 func (r *rebuilder) hasSpareCapacity(gen kb.Generation) bool {
-	return r.modelOf(gen).Interim == nil || len(r.plan.runs) < max(1, min(runtime.GOMAXPROCS(0), r.settings.maxRuns())-1)
+	return r.modelOf(gen).Interim == nil ||
+		len(r.plan.runs) < max(1, min(runtime.GOMAXPROCS(0), r.settings.maxRuns())-1)
 }
 
 // waitReason returns why the builds of a generation do not advance, or "".

@@ -23,7 +23,9 @@ func (g *kbGrain) get(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 }
 
 func (g *kbGrain) knowledgeBaseReply() *nodev1.KnowledgeBaseReply {
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_KnowledgeBase{KnowledgeBase: g.knowledgeBaseProto()}}
+	return &nodev1.KnowledgeBaseReply{
+		Result: &nodev1.KnowledgeBaseReply_KnowledgeBase{KnowledgeBase: g.knowledgeBaseProto()},
+	}
 }
 
 // knowledgeBaseProto returns the knowledge base as clients see it. The tenant's settings must be loaded.
@@ -31,19 +33,39 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 	s := &g.work.settings
 	eff := s.effective(settings.Config{})
 	out := &granaryv1.KnowledgeBase{
-		Name: wire.KBName(g.ID().ID), Uid: g.kb.UID(), DisplayName: g.kb.DisplayName(), Description: g.kb.Description(),
-		Config: wire.ConfigProto(g.kb.Config()), EffectiveConfig: wire.EffectiveProto(eff, g.kb.ConfigVersion(), s.version()),
-		DocumentCounts: make(map[string]int64), ChunkCount: g.kb.Documents.Chunks(), SourceBytes: g.kb.Documents.SourceBytes() + g.kb.Documents.FileBytes(),
-		CreateTime: wire.Timestamp(g.kb.CreatedAt()), UpdateTime: wire.Timestamp(g.kb.UpdatedAt()), ChangeTime: wire.Timestamp(g.kb.ChangedAt()), Revision: g.Head(),
-		Etag: g.kb.Etag(), Workspace: g.kb.Workspace(), DocumentLimit: s.limits().DocumentsPerKB,
-		Retention: wire.RetentionProto(g.kb.Documents.Retention()), Generations: g.work.rebuilder.generationsProto(), Labels: g.kb.Labels(), History: historyProto(g.kb),
+		Name:            wire.KBName(g.ID().ID),
+		Uid:             g.kb.UID(),
+		DisplayName:     g.kb.DisplayName(),
+		Description:     g.kb.Description(),
+		Config:          wire.ConfigProto(g.kb.Config()),
+		EffectiveConfig: wire.EffectiveProto(eff, g.kb.ConfigVersion(), s.version()),
+		DocumentCounts:  make(map[string]int64),
+		ChunkCount:      g.kb.Documents.Chunks(),
+		SourceBytes:     g.kb.Documents.SourceBytes() + g.kb.Documents.FileBytes(),
+		CreateTime:      wire.Timestamp(g.kb.CreatedAt()),
+		UpdateTime:      wire.Timestamp(g.kb.UpdatedAt()),
+		ChangeTime:      wire.Timestamp(g.kb.ChangedAt()),
+		Revision:        g.Head(),
+		Etag:            g.kb.Etag(),
+		Workspace:       g.kb.Workspace(),
+		DocumentLimit:   s.limits().DocumentsPerKB,
+		Retention:       wire.RetentionProto(g.kb.Documents.Retention()),
+		Generations:     g.work.rebuilder.generationsProto(),
+		Labels:          g.kb.Labels(),
+		History:         historyProto(g.kb),
 	}
 	s.addAssistant(out.GetEffectiveConfig())
 	if keep := g.kb.Versions.KeptFor(); keep > 0 {
 		out.KeepVersions = durationpb.New(keep)
 	}
 	if idle := g.kb.Idle(); idle > 0 {
-		out.ExpireAfterIdle, out.LastUseTime, out.ExpireTime = durationpb.New(idle), wire.Timestamp(g.lastUseTime()), wire.Timestamp(g.kb.IdleUntil(g.lastUse))
+		out.ExpireAfterIdle, out.LastUseTime, out.ExpireTime = durationpb.New(
+			idle,
+		), wire.Timestamp(
+			g.lastUseTime(),
+		), wire.Timestamp(
+			g.kb.IdleUntil(g.lastUse),
+		)
 	}
 	for _, st := range kb.States() {
 		if n := g.kb.Documents.Count(st); n > 0 {
@@ -59,7 +81,8 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 // checkErased succeeds once nothing is left of the knowledge base.
 func (g *kbGrain) checkErased(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	if g.kb.Phase() != kb.PhaseNone || g.work != nil && g.work.reservation.id != "" {
-		return wire.ErrorReply(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the knowledge base is not erased yet").After(time.Second))
+		return wire.ErrorReply(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"the knowledge base is not erased yet").After(time.Second))
 	}
 	return wire.DoneReply()
 }
@@ -80,9 +103,15 @@ func (g *kbGrain) create(r *granaryv1.CreateKnowledgeBaseRequest) (decision, err
 	if err := g.work.settings.checkConfig(config, settings.Config{}); err != nil {
 		return decision{}, err
 	}
-	events, err := g.kb.Create(ids.NewUID(g.cfg.Format()), kb.Patch{DisplayName: r.GetDisplayName(), Description: r.GetDescription(),
-		Config: config, Retention: wire.RetentionOf(r.GetRetention()), Labels: r.GetLabels(), Idle: r.GetExpireAfterIdle().AsDuration(),
-		KeepVersions: r.GetKeepVersions().AsDuration()})
+	events, err := g.kb.Create(ids.NewUID(g.cfg.Format()), kb.Patch{
+		DisplayName:  r.GetDisplayName(),
+		Description:  r.GetDescription(),
+		Config:       config,
+		Retention:    wire.RetentionOf(r.GetRetention()),
+		Labels:       r.GetLabels(),
+		Idle:         r.GetExpireAfterIdle().AsDuration(),
+		KeepVersions: r.GetKeepVersions().AsDuration(),
+	})
 	for _, e := range events {
 		if c, ok := e.(*kb.Created); ok {
 			c.Model, c.Vectors = g.work.settings.initialModel(config), g.cfg.NewVectors
@@ -95,9 +124,17 @@ func (g *kbGrain) create(r *granaryv1.CreateKnowledgeBaseRequest) (decision, err
 	if r.GetValidateOnly() {
 		d.reply = func() *nodev1.KnowledgeBaseReply {
 			return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_KnowledgeBase{
-				KnowledgeBase: &granaryv1.KnowledgeBase{Name: wire.KBName(g.ID().ID), DisplayName: r.GetDisplayName(),
-					Description: r.GetDescription(), Config: r.GetConfig(), Workspace: kb.WorkspaceOr(r.GetWorkspace()),
-					Retention: r.GetRetention(), Labels: r.GetLabels(), ExpireAfterIdle: r.GetExpireAfterIdle(), KeepVersions: r.GetKeepVersions()}}}
+				KnowledgeBase: &granaryv1.KnowledgeBase{
+					Name:            wire.KBName(g.ID().ID),
+					DisplayName:     r.GetDisplayName(),
+					Description:     r.GetDescription(),
+					Config:          r.GetConfig(),
+					Workspace:       kb.WorkspaceOr(r.GetWorkspace()),
+					Retention:       r.GetRetention(),
+					Labels:          r.GetLabels(),
+					ExpireAfterIdle: r.GetExpireAfterIdle(),
+					KeepVersions:    r.GetKeepVersions(),
+				}}}
 		}
 	}
 	return d, err
@@ -142,9 +179,15 @@ func updateEvents(state *kb.KB, k *granaryv1.KnowledgeBase, mask []string) (even
 }
 
 func patchOf(k *granaryv1.KnowledgeBase) kb.Patch {
-	return kb.Patch{DisplayName: k.GetDisplayName(), Description: k.GetDescription(), Config: wire.ConfigOf(k.GetConfig()),
-		Retention: wire.RetentionOf(k.GetRetention()), Labels: k.GetLabels(), Idle: k.GetExpireAfterIdle().AsDuration(),
-		KeepVersions: k.GetKeepVersions().AsDuration()}
+	return kb.Patch{
+		DisplayName:  k.GetDisplayName(),
+		Description:  k.GetDescription(),
+		Config:       wire.ConfigOf(k.GetConfig()),
+		Retention:    wire.RetentionOf(k.GetRetention()),
+		Labels:       k.GetLabels(),
+		Idle:         k.GetExpireAfterIdle().AsDuration(),
+		KeepVersions: k.GetKeepVersions().AsDuration(),
+	}
 }
 
 // changesListEntry reports whether the events change the knowledge base's entry in the tenant's list.
@@ -165,5 +208,9 @@ func (g *kbGrain) decideDelete(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	events, err := g.kb.Delete(m.GetDelete().GetEtag())
 	setRequester(events, m.GetHeader().GetPrincipal())
 	uid := g.kb.UID()
-	return decision{events: events, reply: wire.DoneReply, after: func(send func()) { g.ensureWork().registrar.unregister(uid, send) }}, err
+	return decision{
+		events: events,
+		reply:  wire.DoneReply,
+		after:  func(send func()) { g.ensureWork().registrar.unregister(uid, send) },
+	}, err
 }

@@ -23,8 +23,11 @@ const (
 func (g *kbGrain) HasPendingWork() bool {
 	switch g.kb.Phase() {
 	case kb.PhaseActive:
-		return g.kb.Importing() || g.kb.Documents.Pending() > 0 || g.kb.Connectors.Running() || g.kb.Documents.Count(kb.StateDeleting) > 0 || !g.kb.Listed() ||
-			hasGenerationWork(g.kb) || g.backlog.pending() ||
+		return g.kb.Importing() || g.kb.Documents.Pending() > 0 || g.kb.Connectors.Running() ||
+			g.kb.Documents.Count(kb.StateDeleting) > 0 ||
+			!g.kb.Listed() ||
+			hasGenerationWork(g.kb) ||
+			g.backlog.pending() ||
 			g.work != nil && (g.work.collector.hasGarbage() || g.work.rebuilder.hasPendingWork())
 	case kb.PhaseDeleting, kb.PhaseDeleted:
 		return true
@@ -158,7 +161,9 @@ func (g *kbGrain) wake(ctx actor.Context, m *wakeMsg) {
 	if m.erasing && (g.kb.Phase() == kb.PhaseNone || g.kb.Phase() == kb.PhaseActive) && g.Owned() && g.AllCommitted() {
 		g.ensureWork().eraser.clearWakeup()
 	}
-	if g.kb.Phase() == kb.PhaseActive && !g.kb.Listed() && g.AllCommitted() && !g.ensureWork().registrar.isRegistering() && !g.Draining() {
+	if g.kb.Phase() == kb.PhaseActive && !g.kb.Listed() && g.AllCommitted() &&
+		!g.ensureWork().registrar.isRegistering() &&
+		!g.Draining() {
 		g.work.registrar.register(func() {})
 	}
 	g.expire()

@@ -82,7 +82,9 @@ func (n *notifier) track(w *grain.Write) {
 // isSubscribed reports whether a webhook wants this event type. Until the settings are loaded, it assumes so.
 func (n *notifier) isSubscribed(eventType string) bool {
 	return !n.settings.isLoaded() ||
-		slices.ContainsFunc(n.settings.webhooks(), func(w tenant.WebhookFilter) bool { return w.Matches(eventType, n.ID().ID) })
+		slices.ContainsFunc(n.settings.webhooks(), func(w tenant.WebhookFilter) bool {
+			return w.Matches(eventType, n.ID().ID)
+		})
 }
 
 // hasWebhooks reports whether any webhook covers this knowledge base.
@@ -122,7 +124,12 @@ func (n *notifier) flush() {
 		return
 	}
 	b.sent = n.Committed()
-	m := &nodev1.ReportEvents{KnowledgeBase: n.ID().ID, FirstRevision: b.first, LastRevision: b.sent, Recalled: b.inherited}
+	m := &nodev1.ReportEvents{
+		KnowledgeBase: n.ID().ID,
+		FirstRevision: b.first,
+		LastRevision:  b.sent,
+		Recalled:      b.inherited,
+	}
 	n.tasks.run(func(context.Context) error {
 		_, err := n.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ReportEvents{ReportEvents: m}})
 		return err

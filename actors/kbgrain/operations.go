@@ -57,40 +57,88 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_ListFacets](): {kindRead, countsAsUse, onceCreated(listFacets)},
 
 	// Documents
-	key[nodev1.KnowledgeBaseCall_GetDocument]():       {kindRead, noUse, fromState((*kbGrain).getDocument)},
-	key[nodev1.KnowledgeBaseCall_ListDocuments]():     {kindRead, noUse, ifExists(listDocuments)},
-	key[nodev1.KnowledgeBaseCall_ListChunks]():        {kindRead, countsAsUse, (*kbGrain).listChunks},
-	key[nodev1.KnowledgeBaseCall_GetText]():           {kindRead, countsAsUse, (*kbGrain).getText},
-	key[nodev1.KnowledgeBaseCall_FindSource]():        {kindRead, countsAsUse, fromState((*kbGrain).findSource)},
-	key[nodev1.KnowledgeBaseCall_AddDocument]():       {kindWrite, countsAsUse, decided((*kbGrain).decideAddDocument)},
-	key[nodev1.KnowledgeBaseCall_AddDocuments]():      {kindWrite, countsAsUse, decided((*kbGrain).decideAddDocuments)},
-	key[nodev1.KnowledgeBaseCall_UpsertDocuments]():   {kindWrite, countsAsUse, decided(decideUpsert)},
-	key[nodev1.KnowledgeBaseCall_BatchUpdate]():       {kindWrite, countsAsUse, decided(decideBatchUpdate)},
-	key[nodev1.KnowledgeBaseCall_UpdateDocument]():    {kindWrite, countsAsUse, decided((*kbGrain).decideUpdateDocument)},
-	key[nodev1.KnowledgeBaseCall_ReprocessDocument](): {kindWrite, countsAsUse, decided((*kbGrain).decideReprocessDocument)},
-	key[nodev1.KnowledgeBaseCall_CancelDocument]():    {kindWrite, noUse, decided((*kbGrain).decideCancelDocument)},
-	key[nodev1.KnowledgeBaseCall_DeleteDocument]():    {kindWrite, countsAsUse, decided((*kbGrain).decideDeleteDocument)},
-	key[nodev1.KnowledgeBaseCall_BatchChange]():       {kindWrite, countsAsUse, changeBatch},
-	key[nodev1.KnowledgeBaseCall_BatchCancel]():       {kindWrite, noUse, decided((*kbGrain).decideBatchCancel)},
-	key[nodev1.KnowledgeBaseCall_BatchDelete]():       {kindWrite, countsAsUse, decided((*kbGrain).decideBatchDelete)},
-	key[nodev1.KnowledgeBaseCall_DropFile]():          {kindWrite, noUse, decided((*kbGrain).decideDropFile)},
+	key[nodev1.KnowledgeBaseCall_GetDocument]():     {kindRead, noUse, fromState((*kbGrain).getDocument)},
+	key[nodev1.KnowledgeBaseCall_ListDocuments]():   {kindRead, noUse, ifExists(listDocuments)},
+	key[nodev1.KnowledgeBaseCall_ListChunks]():      {kindRead, countsAsUse, (*kbGrain).listChunks},
+	key[nodev1.KnowledgeBaseCall_GetText]():         {kindRead, countsAsUse, (*kbGrain).getText},
+	key[nodev1.KnowledgeBaseCall_FindSource]():      {kindRead, countsAsUse, fromState((*kbGrain).findSource)},
+	key[nodev1.KnowledgeBaseCall_AddDocument]():     {kindWrite, countsAsUse, decided((*kbGrain).decideAddDocument)},
+	key[nodev1.KnowledgeBaseCall_AddDocuments]():    {kindWrite, countsAsUse, decided((*kbGrain).decideAddDocuments)},
+	key[nodev1.KnowledgeBaseCall_UpsertDocuments](): {kindWrite, countsAsUse, decided(decideUpsert)},
+	key[nodev1.KnowledgeBaseCall_BatchUpdate]():     {kindWrite, countsAsUse, decided(decideBatchUpdate)},
+	key[nodev1.KnowledgeBaseCall_UpdateDocument](): {
+		kindWrite,
+		countsAsUse,
+		decided((*kbGrain).decideUpdateDocument),
+	},
+	key[nodev1.KnowledgeBaseCall_ReprocessDocument](): {
+		kindWrite,
+		countsAsUse,
+		decided((*kbGrain).decideReprocessDocument),
+	},
+	key[nodev1.KnowledgeBaseCall_CancelDocument](): {kindWrite, noUse, decided((*kbGrain).decideCancelDocument)},
+	key[nodev1.KnowledgeBaseCall_DeleteDocument](): {
+		kindWrite,
+		countsAsUse,
+		decided((*kbGrain).decideDeleteDocument),
+	},
+	key[nodev1.KnowledgeBaseCall_BatchChange](): {kindWrite, countsAsUse, changeBatch},
+	key[nodev1.KnowledgeBaseCall_BatchCancel](): {kindWrite, noUse, decided((*kbGrain).decideBatchCancel)},
+	key[nodev1.KnowledgeBaseCall_BatchDelete](): {kindWrite, countsAsUse, decided((*kbGrain).decideBatchDelete)},
+	key[nodev1.KnowledgeBaseCall_DropFile]():    {kindWrite, noUse, decided((*kbGrain).decideDropFile)},
 
 	// Access rules
-	key[nodev1.KnowledgeBaseCall_SetAccessRule]():    {kindWrite, noUse, decided(decidedBy(accessRulesOf, accessRules.decideSet))},
-	key[nodev1.KnowledgeBaseCall_DeleteAccessRule](): {kindWrite, noUse, decided(decidedBy(accessRulesOf, accessRules.decideDelete))},
-	key[nodev1.KnowledgeBaseCall_GetAccessRule]():    {kindRead, noUse, ifExists(fromState(readBy(accessRulesOf, accessRules.get)))},
-	key[nodev1.KnowledgeBaseCall_ListAccessRules]():  {kindRead, noUse, ifExists(fromState(readBy(accessRulesOf, accessRules.list)))},
-	key[nodev1.KnowledgeBaseCall_ExplainAccess]():    {kindRead, noUse, handledBy(accessRulesOf, accessRules.explain)},
-	key[nodev1.KnowledgeBaseCall_CheckVisible]():     {kindRead, noUse, ifExists(fromState(readBy(accessRulesOf, accessRules.checkVisible)))},
+	key[nodev1.KnowledgeBaseCall_SetAccessRule](): {
+		kindWrite,
+		noUse,
+		decided(decidedBy(accessRulesOf, accessRules.decideSet)),
+	},
+	key[nodev1.KnowledgeBaseCall_DeleteAccessRule](): {
+		kindWrite,
+		noUse,
+		decided(decidedBy(accessRulesOf, accessRules.decideDelete)),
+	},
+	key[nodev1.KnowledgeBaseCall_GetAccessRule](): {
+		kindRead,
+		noUse,
+		ifExists(fromState(readBy(accessRulesOf, accessRules.get))),
+	},
+	key[nodev1.KnowledgeBaseCall_ListAccessRules](): {
+		kindRead,
+		noUse,
+		ifExists(fromState(readBy(accessRulesOf, accessRules.list))),
+	},
+	key[nodev1.KnowledgeBaseCall_ExplainAccess](): {kindRead, noUse, handledBy(accessRulesOf, accessRules.explain)},
+	key[nodev1.KnowledgeBaseCall_CheckVisible](): {
+		kindRead,
+		noUse,
+		ifExists(fromState(readBy(accessRulesOf, accessRules.checkVisible))),
+	},
 
 	// History
-	key[nodev1.KnowledgeBaseCall_ReadEvents]():         {kindRead, noUse, (*kbGrain).readEvents},
-	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): {kindRead, noUse, handledBy(historyOf, history.listDocumentEvents)},
-	key[nodev1.KnowledgeBaseCall_ListRevisions]():      {kindRead, noUse, onceCreated(handledBy(historyOf, history.listRevisions))},
-	key[nodev1.KnowledgeBaseCall_Restore]():            {kindWrite, countsAsUse, decided(decidedBy(historyOf, history.decideRestore))},
+	key[nodev1.KnowledgeBaseCall_ReadEvents](): {kindRead, noUse, (*kbGrain).readEvents},
+	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): {
+		kindRead,
+		noUse,
+		handledBy(historyOf, history.listDocumentEvents),
+	},
+	key[nodev1.KnowledgeBaseCall_ListRevisions](): {
+		kindRead,
+		noUse,
+		onceCreated(handledBy(historyOf, history.listRevisions)),
+	},
+	key[nodev1.KnowledgeBaseCall_Restore](): {
+		kindWrite,
+		countsAsUse,
+		decided(decidedBy(historyOf, history.decideRestore)),
+	},
 
 	// Export and import
-	key[nodev1.KnowledgeBaseCall_ReadExport]():  {kindRead, noUse, withSettings(ifExists(fromState((*kbGrain).readExport)))},
+	key[nodev1.KnowledgeBaseCall_ReadExport](): {
+		kindRead,
+		noUse,
+		withSettings(ifExists(fromState((*kbGrain).readExport))),
+	},
 	key[nodev1.KnowledgeBaseCall_BeginImport](): {kindWrite, noUse, decided((*kbGrain).decideBeginImport)},
 	key[nodev1.KnowledgeBaseCall_EndImport]():   {kindWrite, noUse, decided((*kbGrain).decideEndImport)},
 
@@ -124,32 +172,96 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_SyncItem]():          {kindWrite, noUse, decided(decideSyncItem)},
 
 	// Drafts
-	key[nodev1.KnowledgeBaseCall_GetDraft]():          {kindRead, noUse, draftAccess(handledBy(draftsOf, (*draftSessions).get))},
-	key[nodev1.KnowledgeBaseCall_ListDrafts]():        {kindRead, noUse, draftAccess(handledBy(draftsOf, (*draftSessions).list))},
-	key[nodev1.KnowledgeBaseCall_RemoveDraftSource](): {kindRead, noUse, draftAccess(handledBy(draftsOf, (*draftSessions).removeSource))},
-	key[nodev1.KnowledgeBaseCall_DeleteDraft]():       {kindRead, noUse, draftAccess(handledBy(draftsOf, (*draftSessions).delete))},
-	key[nodev1.KnowledgeBaseCall_CreateDraft]():       {kindRead, noUse, draftWork(handledBy(draftsOf, (*draftSessions).create))},
-	key[nodev1.KnowledgeBaseCall_AddDraftSource]():    {kindRead, noUse, draftWork((*kbGrain).addDraftSource)},
-	key[nodev1.KnowledgeBaseCall_PreviewDraft]():      {kindRead, noUse, draftWork(handledBy(draftsOf, (*draftSessions).preview))},
-	key[nodev1.KnowledgeBaseCall_EstimateDraft]():     {kindRead, noUse, draftWork(handledBy(draftsOf, (*draftSessions).estimate))},
-	key[nodev1.KnowledgeBaseCall_CommitDraft]():       {kindWrite, countsAsUse, (*kbGrain).commitDraft},
+	key[nodev1.KnowledgeBaseCall_GetDraft](): {
+		kindRead,
+		noUse,
+		draftAccess(handledBy(draftsOf, (*draftSessions).get)),
+	},
+	key[nodev1.KnowledgeBaseCall_ListDrafts](): {
+		kindRead,
+		noUse,
+		draftAccess(handledBy(draftsOf, (*draftSessions).list)),
+	},
+	key[nodev1.KnowledgeBaseCall_RemoveDraftSource](): {
+		kindRead,
+		noUse,
+		draftAccess(handledBy(draftsOf, (*draftSessions).removeSource)),
+	},
+	key[nodev1.KnowledgeBaseCall_DeleteDraft](): {
+		kindRead,
+		noUse,
+		draftAccess(handledBy(draftsOf, (*draftSessions).delete)),
+	},
+	key[nodev1.KnowledgeBaseCall_CreateDraft](): {
+		kindRead,
+		noUse,
+		draftWork(handledBy(draftsOf, (*draftSessions).create)),
+	},
+	key[nodev1.KnowledgeBaseCall_AddDraftSource](): {kindRead, noUse, draftWork((*kbGrain).addDraftSource)},
+	key[nodev1.KnowledgeBaseCall_PreviewDraft](): {
+		kindRead,
+		noUse,
+		draftWork(handledBy(draftsOf, (*draftSessions).preview)),
+	},
+	key[nodev1.KnowledgeBaseCall_EstimateDraft](): {
+		kindRead,
+		noUse,
+		draftWork(handledBy(draftsOf, (*draftSessions).estimate)),
+	},
+	key[nodev1.KnowledgeBaseCall_CommitDraft](): {kindWrite, countsAsUse, (*kbGrain).commitDraft},
 
 	// Search quality
-	key[nodev1.KnowledgeBaseCall_GetAnalytics]():         {kindRead, noUse, onceCreated((*kbGrain).getAnalytics)},
-	key[nodev1.KnowledgeBaseCall_ListUnanswered]():       {kindRead, noUse, onceCreated((*kbGrain).listUnanswered)},
-	key[nodev1.KnowledgeBaseCall_DeleteUnanswered]():     {kindRead, noUse, onceCreated((*kbGrain).deleteUnanswered)},
-	key[nodev1.KnowledgeBaseCall_ListFrequent]():         {kindRead, noUse, onceCreated(listFrequent)},
-	key[nodev1.KnowledgeBaseCall_ListFeedback]():         {kindRead, noUse, ifExists(handledBy(evaluationOf, evaluation.listFeedback))},
-	key[nodev1.KnowledgeBaseCall_GiveFeedback]():         {kindWrite, noUse, decided((*kbGrain).decideGiveFeedback)},
-	key[nodev1.KnowledgeBaseCall_FindFeedback]():         {kindRead, noUse, ifExists(handledBy(evaluationOf, evaluation.findFeedback))},
-	key[nodev1.KnowledgeBaseCall_EraseFeedback]():        {kindWrite, noUse, decided(decideEraseFeedback)},
-	key[nodev1.KnowledgeBaseCall_ListTestQuestions]():    {kindRead, noUse, onceCreated(fromState(readBy(evaluationOf, evaluation.listQuestions)))},
-	key[nodev1.KnowledgeBaseCall_SuggestTestQuestions](): {kindRead, noUse, onceCreated(handledBy(evaluationOf, evaluation.suggestQuestions))},
-	key[nodev1.KnowledgeBaseCall_SetTestQuestions]():     {kindWrite, noUse, decided(decidedBy(evaluationOf, evaluation.decideSetQuestions))},
-	key[nodev1.KnowledgeBaseCall_DeleteTestQuestions]():  {kindWrite, noUse, decided(decidedBy(evaluationOf, evaluation.decideDeleteQuestions))},
-	key[nodev1.KnowledgeBaseCall_ListTestRuns]():         {kindRead, noUse, onceCreated(fromState(readBy(evaluationOf, evaluation.listRuns)))},
-	key[nodev1.KnowledgeBaseCall_GetTestRun]():           {kindRead, noUse, onceCreated(handledBy(evaluationOf, evaluation.getRun))},
-	key[nodev1.KnowledgeBaseCall_RecordTestRun]():        {kindWrite, noUse, decided(decidedBy(evaluationOf, evaluation.decideRecordRun))},
+	key[nodev1.KnowledgeBaseCall_GetAnalytics]():     {kindRead, noUse, onceCreated((*kbGrain).getAnalytics)},
+	key[nodev1.KnowledgeBaseCall_ListUnanswered]():   {kindRead, noUse, onceCreated((*kbGrain).listUnanswered)},
+	key[nodev1.KnowledgeBaseCall_DeleteUnanswered](): {kindRead, noUse, onceCreated((*kbGrain).deleteUnanswered)},
+	key[nodev1.KnowledgeBaseCall_ListFrequent]():     {kindRead, noUse, onceCreated(listFrequent)},
+	key[nodev1.KnowledgeBaseCall_ListFeedback](): {
+		kindRead,
+		noUse,
+		ifExists(handledBy(evaluationOf, evaluation.listFeedback)),
+	},
+	key[nodev1.KnowledgeBaseCall_GiveFeedback](): {kindWrite, noUse, decided((*kbGrain).decideGiveFeedback)},
+	key[nodev1.KnowledgeBaseCall_FindFeedback](): {
+		kindRead,
+		noUse,
+		ifExists(handledBy(evaluationOf, evaluation.findFeedback)),
+	},
+	key[nodev1.KnowledgeBaseCall_EraseFeedback](): {kindWrite, noUse, decided(decideEraseFeedback)},
+	key[nodev1.KnowledgeBaseCall_ListTestQuestions](): {
+		kindRead,
+		noUse,
+		onceCreated(fromState(readBy(evaluationOf, evaluation.listQuestions))),
+	},
+	key[nodev1.KnowledgeBaseCall_SuggestTestQuestions](): {
+		kindRead,
+		noUse,
+		onceCreated(handledBy(evaluationOf, evaluation.suggestQuestions)),
+	},
+	key[nodev1.KnowledgeBaseCall_SetTestQuestions](): {
+		kindWrite,
+		noUse,
+		decided(decidedBy(evaluationOf, evaluation.decideSetQuestions)),
+	},
+	key[nodev1.KnowledgeBaseCall_DeleteTestQuestions](): {
+		kindWrite,
+		noUse,
+		decided(decidedBy(evaluationOf, evaluation.decideDeleteQuestions)),
+	},
+	key[nodev1.KnowledgeBaseCall_ListTestRuns](): {
+		kindRead,
+		noUse,
+		onceCreated(fromState(readBy(evaluationOf, evaluation.listRuns))),
+	},
+	key[nodev1.KnowledgeBaseCall_GetTestRun](): {
+		kindRead,
+		noUse,
+		onceCreated(handledBy(evaluationOf, evaluation.getRun)),
+	},
+	key[nodev1.KnowledgeBaseCall_RecordTestRun](): {
+		kindWrite,
+		noUse,
+		decided(decidedBy(evaluationOf, evaluation.decideRecordRun)),
+	},
 
 	// Restore from a backup. A reservation is proved by its commit.
 	key[nodev1.KnowledgeBaseCall_ReserveForRestore](): {kindWrite, noUse, (*kbGrain).reserveForRestore},
@@ -164,7 +276,8 @@ var operations = map[reflect.Type]*operation{
 var unknownOperation = &operation{kindWrite, noUse, decided(refuseUnknown)}
 
 func refuseUnknown(*kbGrain, *nodev1.KnowledgeBaseCall) (decision, error) {
-	return decision{}, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "this node does not know the operation")
+	return decision{}, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+		"this node does not know the operation")
 }
 
 func key[Wrapper any]() reflect.Type { return reflect.TypeFor[*Wrapper]() }

@@ -29,10 +29,19 @@ func evaluationOf(g *kbGrain) evaluation { return evaluation{&g.base} }
 func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r, h := m.GetGiveFeedback(), m.GetHeader()
 	in := r.GetFeedback()
-	f := kb.Feedback{ID: uuid.NewString(), Rating: int(in.GetRating()), Kind: kb.FeedbackKind(in.GetKind()), Comment: in.GetComment(), Query: in.GetQuery(),
-		Search: in.GetSearchId(), Document: wire.ResourceID(in.GetDocument()), Chunk: wire.ConvertInt[int32, int](in.Chunk)}
+	f := kb.Feedback{
+		ID:       uuid.NewString(),
+		Rating:   int(in.GetRating()),
+		Kind:     kb.FeedbackKind(in.GetKind()),
+		Comment:  in.GetComment(),
+		Query:    in.GetQuery(),
+		Search:   in.GetSearchId(),
+		Document: wire.ResourceID(in.GetDocument()),
+		Chunk:    wire.ConvertInt[int32, int](in.Chunk),
+	}
 	if owner, _, full := strings.Cut(in.GetDocument(), "/documents/"); full && owner != wire.KBName(g.ID().ID) {
-		return decision{}, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "the document belongs to another knowledge base")
+		return decision{}, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"the document belongs to another knowledge base")
 	}
 	events, err := g.kb.Evaluation.GiveFeedback(f, r.GetArchived())
 	if err != nil {
@@ -100,7 +109,9 @@ func (ev evaluation) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 func (ev evaluation) listQuestions(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	reply := questionsReply(ev.kb.Evaluation.TestQuestions(), ev.existingDocument)
 	list := reply.GetTestQuestions()
-	list.Revision, list.QuestionsHash = ev.kb.Evaluation.ContentRevision(), quality.Hash(ev.kb.Evaluation.TestQuestions())
+	list.Revision, list.QuestionsHash = ev.kb.Evaluation.ContentRevision(), quality.Hash(
+		ev.kb.Evaluation.TestQuestions(),
+	)
 	return reply
 }
 
@@ -155,7 +166,10 @@ func (ev evaluation) suggestQuestions(c grain.Call, _ *nodev1.KnowledgeBaseCall)
 			}
 			feedback[i] = given.Feedback
 		}
-		return questionsReply(quality.Suggest(feedback, set), func(id string) *kb.Document { return documents[id] }), nil
+		return questionsReply(
+			quality.Suggest(feedback, set),
+			func(id string) *kb.Document { return documents[id] },
+		), nil
 	})
 }
 
@@ -172,7 +186,10 @@ func (ev evaluation) decideSetQuestions(m *nodev1.KnowledgeBaseCall) (decision, 
 	if err != nil {
 		return decision{}, err
 	}
-	return decision{events: []kb.Event{changed}, reply: func() *nodev1.KnowledgeBaseReply { return questionsReply(changed.Set, ev.existingDocument) }}, nil
+	return decision{
+		events: []kb.Event{changed},
+		reply:  func() *nodev1.KnowledgeBaseReply { return questionsReply(changed.Set, ev.existingDocument) },
+	}, nil
 }
 
 func (ev evaluation) decideDeleteQuestions(m *nodev1.KnowledgeBaseCall) (decision, error) {
@@ -187,13 +204,25 @@ func (ev evaluation) decideRecordRun(m *nodev1.KnowledgeBaseCall) (decision, err
 	for i, result := range run.GetResults() {
 		results[i] = kb.TestResult{Question: result.GetQuestionId(), Rank: int(result.GetRank())}
 		if a := result.GetAnswer(); a != nil {
-			results[i].Answer = &kb.AnswerScore{PhrasesExpected: a.GetPhrasesExpected(), PhrasesPresent: a.GetPhrasesPresent(),
-				DocumentsExpected: a.GetDocumentsExpected(), DocumentsCited: a.GetDocumentsCited(), Tokens: a.GetTokens()}
+			results[i].Answer = &kb.AnswerScore{
+				PhrasesExpected:   a.GetPhrasesExpected(),
+				PhrasesPresent:    a.GetPhrasesPresent(),
+				DocumentsExpected: a.GetDocumentsExpected(),
+				DocumentsCited:    a.GetDocumentsCited(),
+				Tokens:            a.GetTokens(),
+			}
 		}
 	}
-	events, err := ev.kb.Evaluation.RecordTestRun(kb.TestRun{Label: r.GetRequest().GetLabel(), Revision: run.GetRevision(), Retrieval: wire.RetrievalOf(run.GetRetrieval()).WithoutNewDefaults(),
-		Model: run.GetModel(), QuestionsHash: run.GetQuestionsHash(), Score: quality.Score(results), Fallbacks: int(run.GetFallbackCount()),
-		Unsettled: run.GetUnsettled()}, results)
+	events, err := ev.kb.Evaluation.RecordTestRun(kb.TestRun{
+		Label:         r.GetRequest().GetLabel(),
+		Revision:      run.GetRevision(),
+		Retrieval:     wire.RetrievalOf(run.GetRetrieval()).WithoutNewDefaults(),
+		Model:         run.GetModel(),
+		QuestionsHash: run.GetQuestionsHash(),
+		Score:         quality.Score(results),
+		Fallbacks:     int(run.GetFallbackCount()),
+		Unsettled:     run.GetUnsettled(),
+	}, results)
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
 		runs := ev.kb.Evaluation.TestRuns()
 		return testRunReply(runs[len(runs)-1], results)
@@ -213,7 +242,8 @@ func (ev evaluation) getRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	runs := ev.kb.Evaluation.TestRuns()
 	at := slices.IndexFunc(runs, func(r kb.TestRunMark) bool { return r.Number == number })
 	if at < 0 {
-		ev.reply(c, wire.ErrorReply(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTestRunNotFound, "test run %d was not found; only the last %d runs are kept", number, kb.MaxTestRuns)))
+		ev.reply(c, wire.ErrorReply(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTestRunNotFound,
+			"test run %d was not found; only the last %d runs are kept", number, kb.MaxTestRuns)))
 		return
 	}
 	ev.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
@@ -232,32 +262,63 @@ func (ev evaluation) getRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 func testRunReply(run kb.TestRunMark, results []kb.TestResult) *nodev1.KnowledgeBaseReply {
 	out := testRunProto(run)
 	for _, r := range results {
-		out.Results = append(out.Results, &granaryv1.TestResult{QuestionId: r.Question, Rank: int32(r.Rank), Answer: answerScoreProto(r.Answer)})
+		out.Results = append(out.Results, &granaryv1.TestResult{
+			QuestionId: r.Question,
+			Rank:       int32(r.Rank),
+			Answer:     answerScoreProto(r.Answer),
+		})
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TestRun{TestRun: out}}
 }
 
 func testRunProto(r kb.TestRunMark) *granaryv1.TestRun {
-	return &granaryv1.TestRun{Number: int32(r.Number), Label: r.Label, CreateTime: wire.Timestamp(r.At), Revision: r.Revision,
-		Retrieval: wire.ConfigProto(settings.Config{Retrieval: r.Retrieval}).GetRetrieval(), Model: r.Model, QuestionsHash: r.QuestionsHash,
-		QuestionCount: int32(r.Score.Questions), HitRate: r.Score.HitRate, FirstHitRate: r.Score.FirstHitRate, MeanRank: r.Score.MeanRank,
-		MeanReciprocalRank: r.Score.MeanReciprocalRank, FallbackCount: int32(r.Fallbacks), Unsettled: r.Unsettled, Answers: answerScoreProto(r.Score.Answers)}
+	return &granaryv1.TestRun{
+		Number:             int32(r.Number),
+		Label:              r.Label,
+		CreateTime:         wire.Timestamp(r.At),
+		Revision:           r.Revision,
+		Retrieval:          wire.ConfigProto(settings.Config{Retrieval: r.Retrieval}).GetRetrieval(),
+		Model:              r.Model,
+		QuestionsHash:      r.QuestionsHash,
+		QuestionCount:      int32(r.Score.Questions),
+		HitRate:            r.Score.HitRate,
+		FirstHitRate:       r.Score.FirstHitRate,
+		MeanRank:           r.Score.MeanRank,
+		MeanReciprocalRank: r.Score.MeanReciprocalRank,
+		FallbackCount:      int32(r.Fallbacks),
+		Unsettled:          r.Unsettled,
+		Answers:            answerScoreProto(r.Score.Answers),
+	}
 }
 
 func answerScoreProto(a *kb.AnswerScore) *granaryv1.AnswerScore {
 	if a == nil {
 		return nil
 	}
-	return &granaryv1.AnswerScore{PhrasesExpected: a.PhrasesExpected, PhrasesPresent: a.PhrasesPresent,
-		DocumentsExpected: a.DocumentsExpected, DocumentsCited: a.DocumentsCited, Tokens: a.Tokens}
+	return &granaryv1.AnswerScore{
+		PhrasesExpected:   a.PhrasesExpected,
+		PhrasesPresent:    a.PhrasesPresent,
+		DocumentsExpected: a.DocumentsExpected,
+		DocumentsCited:    a.DocumentsCited,
+		Tokens:            a.Tokens,
+	}
 }
 
 func feedbackProto(kbID string, f *kb.FeedbackGiven, e storeapi.Event) *granaryv1.Feedback {
 	if !f.At.IsZero() {
 		e.Time = f.At
 	}
-	out := &granaryv1.Feedback{Id: f.ID, Rating: int32(f.Rating), Kind: granaryv1.FeedbackKind(f.Kind), Comment: f.Comment, Query: f.Query, SearchId: f.Search,
-		Principal: f.Author(e.Principal), CreateTime: wire.Timestamp(e.Time), Chunk: wire.ConvertInt[int, int32](f.Chunk)}
+	out := &granaryv1.Feedback{
+		Id:         f.ID,
+		Rating:     int32(f.Rating),
+		Kind:       granaryv1.FeedbackKind(f.Kind),
+		Comment:    f.Comment,
+		Query:      f.Query,
+		SearchId:   f.Search,
+		Principal:  f.Author(e.Principal),
+		CreateTime: wire.Timestamp(e.Time),
+		Chunk:      wire.ConvertInt[int, int32](f.Chunk),
+	}
 	if f.Document != "" {
 		out.Document = wire.DocumentName(kbID, f.Document)
 	}

@@ -198,7 +198,8 @@ func (q *storageQuota) receive(m *storageMsg) bool {
 	switch {
 	case m.err != nil:
 		q.Log().Warn("failed to request storage from the tenant", "error", m.err)
-		err := apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the tenant's storage quota cannot be checked; try again").After(time.Second)
+		err := apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"the tenant's storage quota cannot be checked; try again").After(time.Second)
 		q.asking, q.grant.overstated = false, true
 		for _, w := range waiting {
 			w.done(err)
@@ -251,7 +252,13 @@ func (q *storageQuota) forgetGrant() { q.grant.known = false }
 // handleStorage serves the tenant's request to give unused bytes back, and a gateway's check before an upload.
 func (g *kbGrain) handleStorage(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	if m.GetStorage().GetGiveBack() {
-		c.Reply(&nodev1.KnowledgeBaseReply{Revision: g.Committed(), Result: &nodev1.KnowledgeBaseReply_StorageHeld{StorageHeld: g.grant.surrender(&g.base)}}, nil)
+		c.Reply(
+			&nodev1.KnowledgeBaseReply{
+				Revision: g.Committed(),
+				Result:   &nodev1.KnowledgeBaseReply_StorageHeld{StorageHeld: g.grant.surrender(&g.base)},
+			},
+			nil,
+		)
 		return
 	}
 	w := g.ensureWork()

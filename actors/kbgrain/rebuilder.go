@@ -154,14 +154,26 @@ func (r *rebuilder) startBuilds() (waiting int) {
 			return 0
 		}
 		ctx, cancel := context.WithCancel(r.tasks.ctx)
-		permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, kb.PendingReindex, r.settings.maxRuns(), cancel)
+		permit := r.cfg.Permits.TryAcquire(
+			r.permitKey(),
+			sched.Requester{KB: r.ID().ID},
+			kb.PendingReindex,
+			r.settings.maxRuns(),
+			cancel,
+		)
 		if permit == nil {
 			cancel()
 			return waiting
 		}
 		d := r.nextWaiting(kind)
-		run := &ingest.Build{Job: r.newJob(d, gen, permit), Generation: gen, Serving: kind != buildNext,
-			ReplacesInterim: kind == buildInterim, NewAttempt: ids.NewAttempt(r.scope()), Cancel: cancel}
+		run := &ingest.Build{
+			Job:             r.newJob(d, gen, permit),
+			Generation:      gen,
+			Serving:         kind != buildNext,
+			ReplacesInterim: kind == buildInterim,
+			NewAttempt:      ids.NewAttempt(r.scope()),
+			Cancel:          cancel,
+		}
 		if !run.Serving {
 			run.Rechunked = b.rechunked[d.ID]
 		}
@@ -201,7 +213,8 @@ func (r *rebuilder) mayBuild(gen kb.Generation) bool {
 	case gen.Chunking != nil && !r.collector.hasSwept():
 		r.collector.sweepOnce() // a later sweep would mistake the builds' attempts for leftovers
 		return false
-	case d.Outage != nil && d.Outage().Err != nil, gen.Vectors != "" && r.cfg.Vectors != nil && r.cfg.Vectors.Outage().Err != nil:
+	case d.Outage != nil && d.Outage().Err != nil,
+		gen.Vectors != "" && r.cfg.Vectors != nil && r.cfg.Vectors.Outage().Err != nil:
 		r.tasks.wakeAt(r.cfg.Now().Add(outagePoll))
 		return false
 	}
@@ -246,7 +259,8 @@ func (r *rebuilder) finish(m *builtMsg) {
 	if m.Err == nil {
 		events, m.Err = r.kb.Generations.DocumentIsBuilt(m.Event)
 	}
-	current := m.Build.Matches(r.kb.Document(id)) && (m.Build.Serving || r.kb.Generations.Building() != nil && r.kb.Generations.Building().ID == m.Build.Generation.ID)
+	current := m.Build.Matches(r.kb.Document(id)) &&
+		(m.Build.Serving || r.kb.Generations.Building() != nil && r.kb.Generations.Building().ID == m.Build.Generation.ID)
 	switch {
 	case m.Err == nil:
 		b.failures, b.waitReason = 0, ""
@@ -273,7 +287,10 @@ func (r *rebuilder) backOff(m *builtMsg, current bool) {
 	switch {
 	case errors.Is(m.Err, storeapi.ErrFenced):
 		r.Tell(&grain.FenceLost{Fence: r.Fence()})
-	case !current, errors.Is(m.Err, ingest.ErrYielded), errors.Is(m.Err, kb.ErrStale), errors.Is(m.Err, context.Canceled):
+	case !current,
+		errors.Is(m.Err, ingest.ErrYielded),
+		errors.Is(m.Err, kb.ErrStale),
+		errors.Is(m.Err, context.Canceled):
 	default:
 		b.failures++
 		b.waitReason = ingest.DocumentError(m.Err).Reason
@@ -326,7 +343,16 @@ func (r *rebuilder) currentBuild() *granaryv1.GenerationBuild {
 	} else if remaining == 0 {
 		return nil
 	}
-	return &granaryv1.GenerationBuild{Tenant: "tenants/" + r.ID().Tenant, KnowledgeBase: wire.KBName(r.ID().ID), Number: gen.ID, State: state,
-		Model: cmp.Or(gen.Model, r.servingModel()), DocumentCount: int64(r.kb.Documents.Len()), RemainingCount: int64(remaining),
-		BeginTime: wire.Timestamp(gen.Begun), WaitReason: r.waitReason(gen), InterimCount: int64(unbuilt.interim)}
+	return &granaryv1.GenerationBuild{
+		Tenant:         "tenants/" + r.ID().Tenant,
+		KnowledgeBase:  wire.KBName(r.ID().ID),
+		Number:         gen.ID,
+		State:          state,
+		Model:          cmp.Or(gen.Model, r.servingModel()),
+		DocumentCount:  int64(r.kb.Documents.Len()),
+		RemainingCount: int64(remaining),
+		BeginTime:      wire.Timestamp(gen.Begun),
+		WaitReason:     r.waitReason(gen),
+		InterimCount:   int64(unbuilt.interim),
+	}
 }

@@ -16,7 +16,12 @@ func decideUpsert(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 		return decision{}, err
 	}
 	list := m.GetUpsertDocuments().GetDocuments()
-	records, out := kb.NewRecords(g.kb, len(list)), &nodev1.RecordResults{Results: make([]*granaryv1.RecordResult, len(list))}
+	records, out := kb.NewRecords(
+		g.kb,
+		len(list),
+	), &nodev1.RecordResults{
+		Results: make([]*granaryv1.RecordResult, len(list)),
+	}
 	for i, a := range list {
 		old, blob := g.kb.Document(a.GetSpec().GetDocumentId()), a.GetSource().GetBlob()
 		var added kb.Addition
@@ -68,7 +73,11 @@ func recordResult(isNew, changed bool, err error) *granaryv1.RecordResult {
 	case err != nil:
 		e := wire.ErrorProto(err)
 		// The fields of a record reach the rules as those of a DocumentSpec.
-		return &granaryv1.RecordResult{Outcome: granaryv1.RecordOutcome_RECORD_OUTCOME_FAILED, Reason: e.GetReason(), Message: strings.TrimPrefix(e.GetMessage(), "spec.")}
+		return &granaryv1.RecordResult{
+			Outcome: granaryv1.RecordOutcome_RECORD_OUTCOME_FAILED,
+			Reason:  e.GetReason(),
+			Message: strings.TrimPrefix(e.GetMessage(), "spec."),
+		}
 	case isNew:
 		return &granaryv1.RecordResult{Outcome: granaryv1.RecordOutcome_RECORD_OUTCOME_CREATED}
 	case changed:
@@ -89,7 +98,8 @@ func recordsReply(k *kb.KB, out *nodev1.RecordResults) func() *nodev1.KnowledgeB
 func checkSourceVectors(b *base, a *nodev1.AddDocument) error {
 	model, spec, source := b.cfg.Models.Of(b.kb), a.GetSpec(), a.GetSource()
 	if source.GetVectorDimensions() == 0 {
-		unread := source.VectorDimensions == nil && (!strings.HasPrefix(spec.GetMediaType(), "text/") || strings.HasSuffix(spec.GetDisplayName(), ".chunks"))
+		unread := source.VectorDimensions == nil &&
+			(!strings.HasPrefix(spec.GetMediaType(), "text/") || strings.HasSuffix(spec.GetDisplayName(), ".chunks"))
 		if !model.NeedsVectors() || unread || a.GetDistinct() || a.GetSite() != "" {
 			return nil
 		}

@@ -29,7 +29,8 @@ func (r *reservation) check() error {
 	if r.id == "" {
 		return nil
 	}
-	return apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonKnowledgeBaseExists, "knowledge base %q is being restored from a backup", r.ID().ID).
+	return apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonKnowledgeBaseExists,
+		"knowledge base %q is being restored from a backup", r.ID().ID).
 		With("knowledge_base", r.ID().ID)
 }
 
@@ -86,8 +87,16 @@ func (g *kbGrain) reserveForRestore(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r.renewed = g.cfg.Now()
 	g.AfterCommitted(grain.OrReply(c, func() {
 		f := g.Fence()
-		c.Reply(&nodev1.KnowledgeBaseReply{Revision: g.Committed(), Result: &nodev1.KnowledgeBaseReply_RestoreReservation{
-			RestoreReservation: &nodev1.RestoreReservation{Epoch: f.Epoch, Activation: f.Activation, Node: f.Node, StorageVersion: g.grant.version(&g.base)}}}, nil)
+		c.Reply(&nodev1.KnowledgeBaseReply{
+			Revision: g.Committed(),
+			Result: &nodev1.KnowledgeBaseReply_RestoreReservation{
+				RestoreReservation: &nodev1.RestoreReservation{
+					Epoch:          f.Epoch,
+					Activation:     f.Activation,
+					Node:           f.Node,
+					StorageVersion: g.grant.version(&g.base),
+				}},
+		}, nil)
 	}))
 }
 

@@ -58,10 +58,18 @@ var forRestricted = map[reflect.Type]restriction{
 	key[nodev1.KnowledgeBaseCall_GetAnalytics](): filtersItself,
 
 	// These are about one document.
-	key[nodev1.KnowledgeBaseCall_ListChunks]():         about(func(m *nodev1.KnowledgeBaseCall) string { return m.GetListChunks().GetParent() }),
-	key[nodev1.KnowledgeBaseCall_GetText]():            about(func(m *nodev1.KnowledgeBaseCall) string { return m.GetGetText().GetName() }),
-	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): about(func(m *nodev1.KnowledgeBaseCall) string { return m.GetListDocumentEvents().GetName() }),
-	key[nodev1.KnowledgeBaseCall_ListRevisions]():      about(func(m *nodev1.KnowledgeBaseCall) string { return m.GetListRevisions().GetDocumentId() }),
+	key[nodev1.KnowledgeBaseCall_ListChunks](): about(
+		func(m *nodev1.KnowledgeBaseCall) string { return m.GetListChunks().GetParent() },
+	),
+	key[nodev1.KnowledgeBaseCall_GetText](): about(
+		func(m *nodev1.KnowledgeBaseCall) string { return m.GetGetText().GetName() },
+	),
+	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): about(
+		func(m *nodev1.KnowledgeBaseCall) string { return m.GetListDocumentEvents().GetName() },
+	),
+	key[nodev1.KnowledgeBaseCall_ListRevisions](): about(
+		func(m *nodev1.KnowledgeBaseCall) string { return m.GetListRevisions().GetDocumentId() },
+	),
 
 	// These show no document. A restricted caller deletes a knowledge base only to undo its own import.
 	key[nodev1.KnowledgeBaseCall_Create]():           showsNoDocument,
@@ -98,7 +106,8 @@ func wholeKnowledgeBaseError() error {
 
 // seesAll reports whether a caller has the permission to see all documents. A scoped token never has it.
 func (b *base) seesAll(h *nodev1.Header) bool {
-	return h.GetInternal() || h.GetScopedCaller() == nil && tenant.SeesAllDocuments(wire.GrantsOf(h), b.kb.Workspace(), b.ID().ID)
+	return h.GetInternal() ||
+		h.GetScopedCaller() == nil && tenant.SeesAllDocuments(wire.GrantsOf(h), b.kb.Workspace(), b.ID().ID)
 }
 
 // readerOf returns the identity that access rules are checked against, or nil if they do not apply to the call.

@@ -21,7 +21,8 @@ func (g *kbGrain) searchAccess(h *nodev1.Header) retrieval.Access {
 	}
 	// A committed document may have a rule that the decided state has dropped.
 	policy := g.work.policies.committed(g.kb.Access.Policy(), g.Committed())
-	restricted := g.kb.Access.InUse() || reader.Filter != nil && g.kb.Access.HoldsMetadata() || policy.Revision != g.kb.Access.Policy().Revision
+	restricted := g.kb.Access.InUse() || reader.Filter != nil && g.kb.Access.HoldsMetadata() ||
+		policy.Revision != g.kb.Access.Policy().Revision
 	return retrieval.Access{Reader: reader, Policy: policy, Restricted: restricted}
 }
 
@@ -124,7 +125,8 @@ func (b *base) visibleEvents(reader *kb.Reader, events []*granaryv1.Event) []*gr
 			if e.GetDocument() != "" {
 				return !visible(wire.ResourceID(e.GetDocument()), e.GetRevision())
 			}
-			return e.GetType() == (*kb.VersionsExpired)(nil).Type() || !strings.HasPrefix(e.GetType(), "kb.") && !strings.HasPrefix(e.GetType(), "generation.")
+			return e.GetType() == (*kb.VersionsExpired)(nil).Type() ||
+				!strings.HasPrefix(e.GetType(), "kb.") && !strings.HasPrefix(e.GetType(), "generation.")
 		})
 	})
 	return events
@@ -144,6 +146,10 @@ func (w *watchers) visibleProgress(wt *watcher) []*granaryv1.Progress {
 // checkVisible returns those of some documents, which may be erased, whose events the caller may see.
 func (a accessRules) checkVisible(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	visible := a.kb.Access.HistoryFilter()
-	ids := slices.DeleteFunc(slices.Clone(m.GetCheckVisible().GetDocumentIds()), func(id string) bool { return !visible(id, 0) })
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Visible{Visible: &nodev1.Visible{DocumentIds: ids}}}
+	ids := slices.DeleteFunc(slices.Clone(m.GetCheckVisible().GetDocumentIds()), func(id string) bool {
+		return !visible(id, 0)
+	})
+	return &nodev1.KnowledgeBaseReply{
+		Result: &nodev1.KnowledgeBaseReply_Visible{Visible: &nodev1.Visible{DocumentIds: ids}},
+	}
 }

@@ -245,9 +245,27 @@ func (r *runner) workerProps(d *kb.Document, permit *sched.Permit) *actor.Props 
 }
 
 // newJob describes a run or a build of one document.
-func newJob(b *base, limits settings.Limits, d *kb.Document, model *models.Model, eff settings.Effective, permit *sched.Permit) ingest.Job {
-	return ingest.Job{Pipeline: b.cfg.Pipeline, Model: model, Scope: b.scope(), Fence: b.Fence(), KB: b.ID().ID, Doc: d, Options: ingest.ChunkOptions(eff),
-		Permit: permit, MaxSlots: int(limits.ConcurrentProcessing), Vectors: b.kb.Generations.Serving().Vectors, Report: b.Tell}
+func newJob(
+	b *base,
+	limits settings.Limits,
+	d *kb.Document,
+	model *models.Model,
+	eff settings.Effective,
+	permit *sched.Permit,
+) ingest.Job {
+	return ingest.Job{
+		Pipeline: b.cfg.Pipeline,
+		Model:    model,
+		Scope:    b.scope(),
+		Fence:    b.Fence(),
+		KB:       b.ID().ID,
+		Doc:      d,
+		Options:  ingest.ChunkOptions(eff),
+		Permit:   permit,
+		MaxSlots: int(limits.ConcurrentProcessing),
+		Vectors:  b.kb.Generations.Serving().Vectors,
+		Report:   b.Tell,
+	}
 }
 
 // stop ends a document's run, if it has one.
@@ -289,21 +307,33 @@ func (r *runner) interruptAll(ctx actor.Context) {
 // supervisor returns the strategy for crashed runs: restart with exponential backoff, and finally fail the version.
 func (r *runner) supervisor() *supervise.Backoff {
 	if r.backoff == nil {
-		r.backoff = &supervise.Backoff{Initial: time.Second, Max: time.Minute, Factor: 2, Jitter: 0.5,
-			ResetAfter: 10 * time.Minute, MaxRetries: 3, OnRetry: r.logCrash, OnGiveUp: r.failCrashed}
+		r.backoff = &supervise.Backoff{
+			Initial:    time.Second,
+			Max:        time.Minute,
+			Factor:     2,
+			Jitter:     0.5,
+			ResetAfter: 10 * time.Minute,
+			MaxRetries: 3,
+			OnRetry:    r.logCrash,
+			OnGiveUp:   r.failCrashed,
+		}
 	}
 	return r.backoff
 }
 
 func (r *runner) logCrash(pid *actor.PID, failure int, delay time.Duration, reason any) {
-	r.Log().Error("processing crashed; will retry", "child", pid.GetId(), "crashes", failure, "delay", delay, "reason", reason)
+	r.Log().Error("processing crashed; will retry",
+		"child", pid.GetId(), "crashes", failure, "delay", delay, "reason", reason)
 }
 
 func (r *runner) failCrashed(pid *actor.PID, reason any) {
 	for _, c := range r.children {
 		if c.pid != nil && c.pid.Equal(pid) {
 			r.fail(&ingest.FailedReport{RunID: c.run, Cause: fmt.Errorf("%v", reason), Err: kb.DocumentError{
-				Reason: kb.ReasonCrashed, Stage: kb.StageRun, Message: "processing this document failed unexpectedly, several times"}})
+				Reason:  kb.ReasonCrashed,
+				Stage:   kb.StageRun,
+				Message: "processing this document failed unexpectedly, several times",
+			}})
 			return
 		}
 	}

@@ -63,14 +63,21 @@ func (run *batchRun) drop() {
 // crash is attributed to few documents. Nor may an archive, whose outcome changes its members.
 func (b *batcher) accepts(d *kb.Document, n kb.PendingStage) bool {
 	return d.PendingStage() == n && d.Source.Blob != "" && !d.Refetch && isSmall(d) && d.Chunking == nil && d.Trace == nil &&
-		!d.Running && d.Crashes == 0 && d.Error == nil && !b.rejected[d.ID] && b.runner.children[d.ID] == nil && !b.runner.kb.Documents.HasMembers(d.ID)
+		!d.Running && d.Crashes == 0 && d.Error == nil &&
+		!b.rejected[d.ID] &&
+		b.runner.children[d.ID] == nil &&
+		!b.runner.kb.Documents.HasMembers(d.ID)
 }
 
 // isDue reports whether the first document of a queue should start a batch. A few single uploads overtake a bulk
 // load in runs of their own.
 func (b *batcher) isDue(d *kb.Document, n kb.PendingStage) bool {
 	q := &b.runner.queue
-	if singles := q.LaneLen(n, ingest.LaneSingle); singles > 0 && singles < longQueue && (b.bulk > 0 || q.LaneLen(n, ingest.LaneBulk) >= longQueue) {
+	if singles := q.LaneLen(
+		n,
+		ingest.LaneSingle,
+	); singles > 0 && singles < longQueue &&
+		(b.bulk > 0 || q.LaneLen(n, ingest.LaneBulk) >= longQueue) {
 		return false
 	}
 	return (q.StageLen(n) >= longQueue || b.chunking > 0 || b.runner.cfg.Now().Before(b.until)) && b.accepts(d, n)
@@ -217,17 +224,38 @@ func (b *batcher) finish(run *batchRun, batch ingest.Batch, result ingest.BatchR
 }
 
 // appendOutcome appends the events that a run of its own would have caused for a document.
-func (b *batcher) appendOutcome(events []kb.Event, d *kb.Document, job *ingest.Job, o ingest.Outcome, s *search.Segment) []kb.Event {
+func (b *batcher) appendOutcome(
+	events []kb.Event,
+	d *kb.Document,
+	job *ingest.Job,
+	o ingest.Outcome,
+	s *search.Segment,
+) []kb.Event {
 	r, model := b.runner, job.Model.Name()
 	if o.Stage != ingest.BatchRejected && d.Chunked == 0 {
 		if r.cfg.Format() >= kb.FormatThird {
 			events = append(events, r.kb.Documents.SetFrontMatter(d.ID, o.FrontMatter)...)
 		}
-		events = append(events, &kb.DocumentChunked{ID: d.ID, Version: d.Version, Attempt: d.Attempt, Chunks: o.Chunks, Model: model, Content: o.Content})
+		events = append(events, &kb.DocumentChunked{
+			ID:      d.ID,
+			Version: d.Version,
+			Attempt: d.Attempt,
+			Chunks:  o.Chunks,
+			Model:   model,
+			Content: o.Content,
+		})
 	}
 	if o.Stage == ingest.BatchIndexed {
 		r.index.AddSegment(d.Attempt, model, s)
-		return append(events, &kb.DocumentIndexed{ID: d.ID, Version: d.Version, Attempt: d.Attempt, Chunks: o.Chunks, Model: model, Vectors: job.Vectors, Content: o.Content})
+		return append(events, &kb.DocumentIndexed{
+			ID:      d.ID,
+			Version: d.Version,
+			Attempt: d.Attempt,
+			Chunks:  o.Chunks,
+			Model:   model,
+			Vectors: job.Vectors,
+			Content: o.Content,
+		})
 	}
 	if o.Stage == ingest.BatchChunked && d.StageAfterChunking() == kb.PendingVectors {
 		r.index.AddSegment(d.Attempt, "", s)

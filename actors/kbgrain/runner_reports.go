@@ -48,7 +48,15 @@ func (r *runner) receiveReport(m ingest.Report) {
 		}
 		r.recordOutcome(id, "chunk", events, err, m.Decided)
 	case *ingest.IndexedReport:
-		events, err := r.kb.Documents.IndexWritten(id.Doc, id.Version, id.Attempt, m.Chunks, m.Embedded, m.Model, m.Content)
+		events, err := r.kb.Documents.IndexWritten(
+			id.Doc,
+			id.Version,
+			id.Attempt,
+			m.Chunks,
+			m.Embedded,
+			m.Model,
+			m.Content,
+		)
 		for _, e := range events {
 			e.(*kb.DocumentIndexed).Vectors = m.Vectors
 		}
@@ -90,7 +98,10 @@ func (r *runner) discardSource(m *ingest.FetchedReport) {
 func (r *runner) receiveFetched(m *ingest.FetchedReport) {
 	id := m.RunID
 	err := r.kb.CheckStorage(id.Doc, m.Source.Size, r.settings.limits(), r.quota.available())
-	if d := r.kb.Document(id.Doc); r.kb.Versions.KeptFor() > 0 && d != nil && d.Refetch && d.Source.SHA256 == m.Source.SHA256 {
+	if d := r.kb.Document(
+		id.Doc,
+	); r.kb.Versions.KeptFor() > 0 && d != nil && d.Refetch &&
+		d.Source.SHA256 == m.Source.SHA256 {
 		err = nil // an unchanged page is not stored twice
 	}
 	if short, ok := errors.AsType[*kb.AllotmentShortfall](err); ok {
@@ -120,8 +131,12 @@ func (r *runner) recordFetched(m *ingest.FetchedReport, events []kb.Event, err e
 	}
 	if refusal, ok := errors.AsType[*apierror.Error](err); ok && refusal.Code == apierror.CodeUnavailable {
 		m.Decided <- false
-		r.fail(&ingest.FailedReport{RunID: m.RunID, Wait: refusal.RetryAfter, Cause: err,
-			Err: kb.DocumentError{Reason: refusal.Reason, Message: refusal.Message, Stage: "fetch", Retryable: true}})
+		r.fail(&ingest.FailedReport{
+			RunID: m.RunID,
+			Wait:  refusal.RetryAfter,
+			Cause: err,
+			Err:   kb.DocumentError{Reason: refusal.Reason, Message: refusal.Message, Stage: "fetch", Retryable: true},
+		})
 		return
 	}
 	r.recordOutcome(m.RunID, "fetch", events, err, m.Decided)
@@ -144,7 +159,11 @@ func (r *runner) recordOutcome(id ingest.RunID, stage string, events []kb.Event,
 			decided <- false
 		}
 		if refusal, ok := errors.AsType[*apierror.Error](err); ok {
-			r.fail(&ingest.FailedReport{RunID: id, Err: kb.DocumentError{Reason: refusal.Reason, Message: refusal.Message, Stage: stage}, Cause: err})
+			r.fail(&ingest.FailedReport{
+				RunID: id,
+				Err:   kb.DocumentError{Reason: refusal.Reason, Message: refusal.Message, Stage: stage},
+				Cause: err,
+			})
 		}
 		return
 	}
@@ -179,7 +198,17 @@ func (r *runner) fail(m *ingest.FailedReport) {
 	if ingest.IsDependencyOutage(m.Cause) {
 		policy.Attempts = math.MaxInt
 	}
-	events, err := r.kb.Documents.RunFailed(m.Doc, m.Version, m.Attempt, m.Err, m.Wait, r.cfg.Now(), r.cfg.Jitter(), policy, progressed)
+	events, err := r.kb.Documents.RunFailed(
+		m.Doc,
+		m.Version,
+		m.Attempt,
+		m.Err,
+		m.Wait,
+		r.cfg.Now(),
+		r.cfg.Jitter(),
+		policy,
+		progressed,
+	)
 	if err == nil {
 		r.host.record(events, nil)
 	}
@@ -218,8 +247,17 @@ func (r *runner) refuseMembers(m *ingest.MembersReport, err error) {
 	r.reject(m)
 	if refusal, ok := errors.AsType[*apierror.Error](err); ok {
 		transient := refusal.Code == apierror.CodeUnavailable || refusal.Reason == apierror.ReasonBusy
-		r.fail(&ingest.FailedReport{RunID: m.RunID, Wait: refusal.RetryAfter, Cause: err,
-			Err: kb.DocumentError{Reason: refusal.Reason, Message: refusal.Message, Stage: "parse", Retryable: transient}})
+		r.fail(&ingest.FailedReport{
+			RunID: m.RunID,
+			Wait:  refusal.RetryAfter,
+			Cause: err,
+			Err: kb.DocumentError{
+				Reason:    refusal.Reason,
+				Message:   refusal.Message,
+				Stage:     "parse",
+				Retryable: transient,
+			},
+		})
 	}
 }
 
@@ -260,7 +298,8 @@ type progress struct {
 // update stores a report, and reports whether it should be announced.
 func (t *progressTracker) update(m *ingest.StageReport, now time.Time) bool {
 	p := t.byDocument[m.Doc]
-	if p != nil && p.version == m.Version && p.state == m.State && p.wait == m.Wait && now.Sub(p.sent) < progressInterval {
+	if p != nil && p.version == m.Version && p.state == m.State && p.wait == m.Wait &&
+		now.Sub(p.sent) < progressInterval {
 		p.fraction = m.Fraction
 		return false
 	}
@@ -268,7 +307,14 @@ func (t *progressTracker) update(m *ingest.StageReport, now time.Time) bool {
 		t.byDocument = make(map[string]*progress)
 	}
 	t.ticks++
-	t.byDocument[m.Doc] = &progress{version: m.Version, state: m.State, fraction: m.Fraction, wait: m.Wait, tick: t.ticks, sent: now}
+	t.byDocument[m.Doc] = &progress{
+		version:  m.Version,
+		state:    m.State,
+		fraction: m.Fraction,
+		wait:     m.Wait,
+		tick:     t.ticks,
+		sent:     now,
+	}
 	return true
 }
 
@@ -318,9 +364,16 @@ func (t *progressTracker) since(b *base, cursor string) (out []*granaryv1.Progre
 		if p.tick <= after || d == nil {
 			continue
 		}
-		out = append(out, &granaryv1.Progress{Document: wire.DocumentName(b.ID().ID, id), DisplayName: d.Name, Version: p.version,
-			State: granaryv1.DocumentState(p.state), Fraction: p.fraction, RetryTime: wire.Timestamp(d.RetryAt),
-			WaitReason: p.wait.Reason, WaitUntil: wire.Timestamp(p.wait.Until)})
+		out = append(out, &granaryv1.Progress{
+			Document:    wire.DocumentName(b.ID().ID, id),
+			DisplayName: d.Name,
+			Version:     p.version,
+			State:       granaryv1.DocumentState(p.state),
+			Fraction:    p.fraction,
+			RetryTime:   wire.Timestamp(d.RetryAt),
+			WaitReason:  p.wait.Reason,
+			WaitUntil:   wire.Timestamp(p.wait.Until),
+		})
 	}
 	return out
 }

@@ -39,7 +39,8 @@ func (b *base) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 	case *nodev1.KnowledgeBaseCall_FindSource:
 		document = op.FindSource.GetName()
 	default:
-		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "A scoped token cannot use this operation.")
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
+			"A scoped token cannot use this operation.")
 	}
 	var err error
 	b.asCaller(m, func() { err = b.checkSearchable(wire.ResourceID(document), caller.GetFilter()) })
@@ -50,7 +51,8 @@ func (b *base) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 // states had other metadata, and a query plan counts all documents.
 func checkScopedSearch(op *nodev1.KnowledgeBaseCall_Search) error {
 	if needsOverlay(op.Search) || op.Search.GetExplain() {
-		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "A scoped token cannot set explain, as_of_revision or generation.")
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
+			"A scoped token cannot set explain, as_of_revision or generation.")
 	}
 	return nil
 }
@@ -65,7 +67,8 @@ func (b *base) checkSearchable(id, filter string) error {
 	if err != nil {
 		return err
 	}
-	if d.Live == nil || !storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, nil, nil).Matches(parsed) {
+	if d.Live == nil ||
+		!storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, nil, nil).Matches(parsed) {
 		return kb.NoDocument(b.ID().ID, id)
 	}
 	return nil

@@ -208,9 +208,18 @@ func (s *searchCall) awaitMinRevision() bool {
 // resolveConfig fixes the settings that the search runs with.
 func (s *searchCall) resolveConfig() bool {
 	g, w, r := s.g, s.g.work, s.msg.GetSearch()
-	s.target = retrieval.Target{KB: g.ID().ID, Scope: g.scope(), Stale: s.stale, Retention: g.kb.Documents.Retention(), Config: w.settings.effective(s.request.Override),
-		ConfigVersion: g.kb.ConfigVersion(), TenantVersion: w.settings.version(), Began: time.Now()}
-	if !s.msg.GetTrial() && !r.GetTrial() && !needsOverlay(r) && len(s.msg.GetSearchPart().GetSeen()) == 0 { // analytics count first pages of real searches of the present
+	s.target = retrieval.Target{
+		KB:            g.ID().ID,
+		Scope:         g.scope(),
+		Stale:         s.stale,
+		Retention:     g.kb.Documents.Retention(),
+		Config:        w.settings.effective(s.request.Override),
+		ConfigVersion: g.kb.ConfigVersion(),
+		TenantVersion: w.settings.version(),
+		Began:         time.Now(),
+	}
+	if !s.msg.GetTrial() && !r.GetTrial() && !needsOverlay(r) &&
+		len(s.msg.GetSearchPart().GetSeen()) == 0 { // analytics count first pages of real searches of the present
 		s.target.Log = w.searchLog.recorder()
 	}
 	return true
@@ -226,7 +235,9 @@ func (s *searchCall) selectIndex() bool {
 	g, t := s.g, &s.target
 	g.work.index.Select(t)
 	t.Access, s.call = g.searchAccess(s.msg.GetHeader()), g.markBypass(s.call, s.msg.GetHeader())
-	t.Pending, t.StateHash, t.Revision, t.OldestRevision = g.pendingDocuments(&t.Access), g.StateHash(), g.Committed(), g.kb.Versions.OldestRevision()
+	t.Pending, t.StateHash, t.Revision, t.OldestRevision = g.pendingDocuments(
+		&t.Access,
+	), g.StateHash(), g.Committed(), g.kb.Versions.OldestRevision()
 	if t.Config.Mode != settings.ModeKeyword {
 		t.Notice, t.Interim = g.work.rebuilder.searchNotice(&t.Access), g.work.rebuilder.visibleInterim(&t.Access)
 	}
@@ -285,7 +296,10 @@ func (b *base) pendingDocuments(access *retrieval.Access) *granaryv1.DocumentsOn
 			}
 		}
 	}
-	out := &granaryv1.DocumentsOnTheWay{NotFound: int32(n[kb.PendingKeywordIndex] + n[kb.PendingReplacement]), FoundByWords: int32(n[kb.PendingVectors])}
+	out := &granaryv1.DocumentsOnTheWay{
+		NotFound:     int32(n[kb.PendingKeywordIndex] + n[kb.PendingReplacement]),
+		FoundByWords: int32(n[kb.PendingVectors]),
+	}
 	if out.GetNotFound()+out.GetFoundByWords() == 0 {
 		return nil
 	}

@@ -138,7 +138,8 @@ func (s *tenantSettings) receive(m *settingsMsg) {
 		s.Log().Warn("failed to read the tenant's settings", "error", m.err)
 	}
 	if s.current == nil {
-		grain.NotifyAll(&s.waiting, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the tenant's settings cannot be read; try again").After(time.Second))
+		grain.NotifyAll(&s.waiting, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"the tenant's settings cannot be read; try again").After(time.Second))
 		s.tasks.wakeAt(s.cfg.Now().Add(settingsRetry)) // an immediate wake-up would fetch in a busy loop
 		return
 	}
@@ -151,10 +152,19 @@ func (s *tenantSettings) set(in *nodev1.TenantSettings) {
 	if s.current != nil && s.current.revision > in.GetRevision() {
 		return
 	}
-	s.current = &cachedSettings{version: in.GetVersion(), revision: in.GetRevision(), state: tenant.State(in.GetState()),
-		config: wire.ConfigOf(in.GetDefaultConfig()), limits: wire.LimitsOf(in.GetLimits()), receivedAt: s.cfg.Now()}
+	s.current = &cachedSettings{
+		version:    in.GetVersion(),
+		revision:   in.GetRevision(),
+		state:      tenant.State(in.GetState()),
+		config:     wire.ConfigOf(in.GetDefaultConfig()),
+		limits:     wire.LimitsOf(in.GetLimits()),
+		receivedAt: s.cfg.Now(),
+	}
 	for _, w := range in.GetWebhooks() {
-		s.current.webhooks = append(s.current.webhooks, tenant.WebhookFilter{EventTypes: w.GetEventTypes(), KnowledgeBases: w.GetKnowledgeBases()})
+		s.current.webhooks = append(s.current.webhooks, tenant.WebhookFilter{
+			EventTypes:     w.GetEventTypes(),
+			KnowledgeBases: w.GetKnowledgeBases(),
+		})
 	}
 }
 
@@ -209,8 +219,12 @@ func (s *tenantSettings) checkConfig(own, call settings.Config) error {
 		case s.cfg.Format() < kb.FormatFourth:
 			return kb.UpgradeUnfinished()
 		case s.kb.Documents.Len() > 0:
-			return kb.ConfigError([]settings.Violation{{Field: "config.embedding.model",
-				Description: "the documents have no vectors of this external model; create a new knowledge base with it"}})
+			return kb.ConfigError([]settings.Violation{
+				{
+					Field:       "config.embedding.model",
+					Description: "the documents have no vectors of this external model; create a new knowledge base with it",
+				},
+			})
 		}
 	}
 	if err := kb.ConfigError(own.Violations(s.cfg.Models.Offers)); err != nil {
@@ -225,7 +239,11 @@ func (s *tenantSettings) chunkingOverride(c *granaryv1.ChunkingConfig) (*setting
 		return nil, nil
 	}
 	o := wire.ChunkingOf(c)
-	o.MaxTokens, o.OverlapTokens = wire.ConvertInt[int32, int](c.MaxTokens), wire.ConvertInt[int32, int](c.OverlapTokens)
+	o.MaxTokens, o.OverlapTokens = wire.ConvertInt[int32, int](
+		c.MaxTokens,
+	), wire.ConvertInt[int32, int](
+		c.OverlapTokens,
+	)
 	call := settings.Config{Chunking: o}
 	if err := kb.ConfigError(call.Violations(nil)); err != nil {
 		return nil, err
@@ -249,8 +267,13 @@ func (r *registrar) isRegistering() bool { return r.registering }
 // register adds or updates the knowledge base's entry, and then calls done. After a failure, the next wake-up retries.
 func (r *registrar) register(done func()) {
 	r.registering = true
-	entry := &nodev1.RegisterKnowledgeBase{Id: r.ID().ID, Uid: r.kb.UID(), DisplayName: r.kb.DisplayName(),
-		Workspace: r.kb.Workspace(), CreateTime: timestamppb.New(r.kb.CreatedAt())}
+	entry := &nodev1.RegisterKnowledgeBase{
+		Id:          r.ID().ID,
+		Uid:         r.kb.UID(),
+		DisplayName: r.kb.DisplayName(),
+		Workspace:   r.kb.Workspace(),
+		CreateTime:  timestamppb.New(r.kb.CreatedAt()),
+	}
 	r.tasks.run(func(context.Context) error {
 		_, err := r.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_Register{Register: entry}})
 		return err

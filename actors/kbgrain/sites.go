@@ -180,9 +180,15 @@ func (g *kbGrain) decideRunSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	if _, err := g.kb.Connectors.FindWebsite(id); err != nil {
 		return decision{}, err
 	}
-	events, err := g.kb.Connectors.BeginSiteRun(id, kb.RunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, g.cfg.Now())
+	events, err := g.kb.Connectors.BeginSiteRun(
+		id,
+		kb.RunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()},
+		g.cfg.Now(),
+	)
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRun{SiteRun: g.siteRunProto(id, g.kb.Connectors.Get(id).Last())}}
+		return &nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_SiteRun{SiteRun: g.siteRunProto(id, g.kb.Connectors.Get(id).Last())},
+		}
 	}}, err
 }
 
@@ -232,27 +238,51 @@ func (g *kbGrain) previewSite(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return
 	}
 	previewSource(g, c, &s, func(p *granaryv1.PreviewConnectorResponse) *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SitePreview{SitePreview: &granaryv1.PreviewSiteResponse{
-			NewCount: p.GetNewCount(), KnownCount: p.GetChangedCount(), GoneCount: p.GetDeletedCount(), ForbiddenCount: p.GetSkippedCount(),
-			NeedsForce: p.GetNeedsForce(), Notes: p.GetNotes(), NewPages: p.GetNewPaths(), GonePages: p.GetDeletedPaths()}}}
+		return &nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_SitePreview{SitePreview: &granaryv1.PreviewSiteResponse{
+				NewCount:       p.GetNewCount(),
+				KnownCount:     p.GetChangedCount(),
+				GoneCount:      p.GetDeletedCount(),
+				ForbiddenCount: p.GetSkippedCount(),
+				NeedsForce:     p.GetNeedsForce(),
+				Notes:          p.GetNotes(),
+				NewPages:       p.GetNewPaths(),
+				GonePages:      p.GetDeletedPaths(),
+			}},
+		}
 	})
 }
 
 func siteOf(s *granaryv1.Site) kb.Connector {
-	return kb.Connector{Address: s.GetAddress(), Pages: int(s.GetMaxPages()), Every: s.GetInterval().AsDuration(), Paused: s.GetPaused()}
+	return kb.Connector{
+		Address: s.GetAddress(),
+		Pages:   int(s.GetMaxPages()),
+		Every:   s.GetInterval().AsDuration(),
+		Paused:  s.GetPaused(),
+	}
 }
 
 func (g *kbGrain) siteReply(id string) func() *nodev1.KnowledgeBaseReply {
 	return func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Site{Site: g.siteProto(g.kb.Connectors.Get(id))}}
+		return &nodev1.KnowledgeBaseReply{
+			Result: &nodev1.KnowledgeBaseReply_Site{Site: g.siteProto(g.kb.Connectors.Get(id))},
+		}
 	}
 }
 
 // siteProto returns a site as clients see it.
 func (g *kbGrain) siteProto(s *kb.Connector) *granaryv1.Site {
-	out := &granaryv1.Site{Name: wire.SiteName(g.ID().ID, s.ID), Address: s.Address, MaxPages: int32(s.Pages), Paused: s.Paused,
-		CreateTime: wire.Timestamp(s.Created), UpdateTime: wire.Timestamp(s.Updated), NextRunTime: wire.Timestamp(s.Next()),
-		LastRun: g.siteRunProto(s.ID, s.Last()), DocumentCounts: make(map[string]int64)}
+	out := &granaryv1.Site{
+		Name:           wire.SiteName(g.ID().ID, s.ID),
+		Address:        s.Address,
+		MaxPages:       int32(s.Pages),
+		Paused:         s.Paused,
+		CreateTime:     wire.Timestamp(s.Created),
+		UpdateTime:     wire.Timestamp(s.Updated),
+		NextRunTime:    wire.Timestamp(s.Next()),
+		LastRun:        g.siteRunProto(s.ID, s.Last()),
+		DocumentCounts: make(map[string]int64),
+	}
 	if s.Every > 0 {
 		out.Interval = durationpb.New(s.Every)
 	}
@@ -268,14 +298,34 @@ func (g *kbGrain) siteRunProto(site string, r *kb.ConnectorRun) *granaryv1.SiteR
 		return nil
 	}
 	if g.kb.Access.IsRestricted() { // the counts and failures cover all pages
-		return &granaryv1.SiteRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended), Principal: r.By}
+		return &granaryv1.SiteRun{
+			Number:    r.Number,
+			BeginTime: wire.Timestamp(r.Begun),
+			EndTime:   wire.Timestamp(r.Ended),
+			Principal: r.By,
+		}
 	}
-	out := &granaryv1.SiteRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended),
-		NewCount: int32(r.New), ChangedCount: int32(r.Changed), UnchangedCount: int32(r.Unchanged), MovedCount: int32(r.Moved), GoneCount: int32(r.Gone),
-		FailedCount: int32(r.Failed), ForbiddenCount: int32(r.Forbidden), Error: wire.DocumentErrorProto(r.Error, time.Time{}),
-		Notes: r.Notes, Principal: r.By}
+	out := &granaryv1.SiteRun{
+		Number:         r.Number,
+		BeginTime:      wire.Timestamp(r.Begun),
+		EndTime:        wire.Timestamp(r.Ended),
+		NewCount:       int32(r.New),
+		ChangedCount:   int32(r.Changed),
+		UnchangedCount: int32(r.Unchanged),
+		MovedCount:     int32(r.Moved),
+		GoneCount:      int32(r.Gone),
+		FailedCount:    int32(r.Failed),
+		ForbiddenCount: int32(r.Forbidden),
+		Error:          wire.DocumentErrorProto(r.Error, time.Time{}),
+		Notes:          r.Notes,
+		Principal:      r.By,
+	}
 	for _, f := range r.Failures {
-		out.Failures = append(out.Failures, &granaryv1.SitePageFailure{Address: f.Address, Reason: f.Reason, Message: f.Message})
+		out.Failures = append(out.Failures, &granaryv1.SitePageFailure{
+			Address: f.Address,
+			Reason:  f.Reason,
+			Message: f.Message,
+		})
 	}
 	if g.work != nil && r.Ended.IsZero() {
 		out.ListedCount, out.DoneCount = g.work.sites.progress(site)

@@ -43,8 +43,13 @@ func addUsage(w *grain.Write, before, after kb.InitialLoad) {
 
 // quotaUse returns what the knowledge base uses of its tenant's quotas.
 func (g *kbGrain) quotaUse(m *nodev1.KnowledgeBaseCall) *nodev1.Use {
-	u := &nodev1.Use{Uid: g.kb.UID(), Documents: int64(g.kb.Documents.Len()), SourceBytes: g.kb.StoredBytes(), Granted: g.grant.limit(g.kb),
-		Deleting: g.kb.Phase() == kb.PhaseDeleting || g.kb.Phase() == kb.PhaseDeleted}
+	u := &nodev1.Use{
+		Uid:         g.kb.UID(),
+		Documents:   int64(g.kb.Documents.Len()),
+		SourceBytes: g.kb.StoredBytes(),
+		Granted:     g.grant.limit(g.kb),
+		Deleting:    g.kb.Phase() == kb.PhaseDeleting || g.kb.Phase() == kb.PhaseDeleted,
+	}
 	if g.work != nil {
 		u.Running = int64(g.work.runner.running())
 	}

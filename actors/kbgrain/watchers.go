@@ -147,11 +147,16 @@ func (w *watchers) replyFromJournal(wt *watcher, after int64) {
 				wt.call.Reply(nil, err)
 				return
 			}
-			result.Events = append(result.Events, wire.EventProto(w.ID().ID, e.Seq, e.Time, e.Principal, e.RequestID, ev))
+			result.Events = append(
+				result.Events,
+				wire.EventProto(w.ID().ID, e.Seq, e.Time, e.Principal, e.RequestID, ev),
+			)
 		}
 		send := func() {
-			wt.call.Reply(&nodev1.KnowledgeBaseReply{Revision: result.GetRevision(),
-				Result: &nodev1.KnowledgeBaseReply_Events{Events: result}}, nil)
+			wt.call.Reply(&nodev1.KnowledgeBaseReply{
+				Revision: result.GetRevision(),
+				Result:   &nodev1.KnowledgeBaseReply_Events{Events: result},
+			}, nil)
 		}
 		if !wt.req.GetIncludeDocuments() && !restricted {
 			send()
@@ -181,7 +186,10 @@ func (w *watchers) completeResult(wt *watcher, result *nodev1.ReadEventsResult, 
 func (w *watchers) documentsOf(events []*granaryv1.Event) map[string]*granaryv1.Document {
 	out := make(map[string]*granaryv1.Document)
 	for _, e := range events {
-		if d := w.kb.Document(wire.ResourceID(e.GetDocument())); e.GetDocument() != "" && out[e.GetDocument()] == nil && d != nil && d.State != kb.StateDeleting {
+		if d := w.kb.Document(
+			wire.ResourceID(e.GetDocument()),
+		); e.GetDocument() != "" && out[e.GetDocument()] == nil && d != nil &&
+			d.State != kb.StateDeleting {
 			out[e.GetDocument()] = w.host.documentProto(d)
 		}
 	}
@@ -190,7 +198,13 @@ func (w *watchers) documentsOf(events []*granaryv1.Event) map[string]*granaryv1.
 
 // replyEmpty replies with the current position and no events.
 func (w *watchers) replyEmpty(wt *watcher) {
-	wt.call.Reply(&nodev1.KnowledgeBaseReply{Revision: w.Committed(), Result: &nodev1.KnowledgeBaseReply_Events{Events: w.emptyResult(wt)}}, nil)
+	wt.call.Reply(
+		&nodev1.KnowledgeBaseReply{
+			Revision: w.Committed(),
+			Result:   &nodev1.KnowledgeBaseReply_Events{Events: w.emptyResult(wt)},
+		},
+		nil,
+	)
 }
 
 func (w *watchers) emptyResult(wt *watcher) *nodev1.ReadEventsResult {

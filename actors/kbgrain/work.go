@@ -79,14 +79,44 @@ func newWork(g *kbGrain) *kbWork {
 	w.registrar = registrar{part: p, host: g}
 	w.quota = storageQuota{part: p, grant: &g.grant, settings: &w.settings}
 	w.notifier = notifier{part: p, host: g, backlog: &g.backlog, settings: &w.settings}
-	w.runner = runner{part: p, host: g, settings: &w.settings, index: w.index, quota: &w.quota, collector: &w.collector,
-		progress: &w.progress, watchers: &w.watchers}
+	w.runner = runner{
+		part:      p,
+		host:      g,
+		settings:  &w.settings,
+		index:     w.index,
+		quota:     &w.quota,
+		collector: &w.collector,
+		progress:  &w.progress,
+		watchers:  &w.watchers,
+	}
 	w.runner.batches = batcher{runner: &w.runner, rejected: make(map[string]bool)}
-	w.rebuilder = rebuilder{part: p, host: g, settings: &w.settings, index: w.index, collector: &w.collector, switcher: &w.switcher}
+	w.rebuilder = rebuilder{
+		part:      p,
+		host:      g,
+		settings:  &w.settings,
+		index:     w.index,
+		collector: &w.collector,
+		switcher:  &w.switcher,
+	}
 	w.switcher = switcher{part: p, host: g}
-	w.collector = collector{part: p, host: g, state: &g.sweep, exports: &w.exports, rebuilder: &w.rebuilder, eraser: &w.eraser}
-	w.eraser = eraser{part: p, host: g, index: w.index, collector: &w.collector, quota: &w.quota, registrar: &w.registrar,
-		searchLog: &w.searchLog, notifier: &w.notifier}
+	w.collector = collector{
+		part:      p,
+		host:      g,
+		state:     &g.sweep,
+		exports:   &w.exports,
+		rebuilder: &w.rebuilder,
+		eraser:    &w.eraser,
+	}
+	w.eraser = eraser{
+		part:      p,
+		host:      g,
+		index:     w.index,
+		collector: &w.collector,
+		quota:     &w.quota,
+		registrar: &w.registrar,
+		searchLog: &w.searchLog,
+		notifier:  &w.notifier,
+	}
 	w.exports = exports{part: p, collector: &w.collector}
 	w.watchers = watchers{part: p, host: g, progress: &w.progress}
 	w.searchLog = searchLog{part: p}
@@ -100,7 +130,10 @@ func newWork(g *kbGrain) *kbWork {
 // idle reports whether no part has anything in progress.
 func (w *kbWork) idle() bool {
 	return w.tasks.idle() && w.index.Idle() && w.settings.idle() && w.quota.idle() && w.runner.idle() && !w.rebuilder.hasPendingWork() &&
-		!w.collector.isSweeping() && w.exports.idle() && w.watchers.idle() && w.revisions.idle() && w.sites.idle()
+		!w.collector.isSweeping() && w.exports.idle() &&
+		w.watchers.idle() &&
+		w.revisions.idle() &&
+		w.sites.idle()
 }
 
 // failWaiting fails the calls that wait for something and have decided nothing yet.

@@ -35,7 +35,9 @@ type decider func(*kbGrain, *nodev1.KnowledgeBaseCall) (decision, error)
 // it is a read, and needs the read lease like one.
 func decided(decide decider) handler {
 	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
-		g.ServeOnce(c, m.GetHeader(), func() string { return requestHash(m) }, func(c grain.Call) { g.write(c, m, decide) })
+		g.ServeOnce(c, m.GetHeader(), func() string { return requestHash(m) }, func(c grain.Call) {
+			g.write(c, m, decide)
+		})
 	}
 }
 
@@ -143,7 +145,11 @@ func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Wri
 	w, before := g.ensureWork(), g.kb.InitialLoad()
 	w.captured = nil
 	policy, docs := g.kb.Access.Policy(), g.kb.Documents.View()
-	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured, prepared: w.switcher.prepared}, from, g.kb.WithMembers(events))
+	wr, err := g.Enqueue(
+		kbState{KB: g.kb, capture: &w.captured, prepared: w.switcher.prepared},
+		from,
+		g.kb.WithMembers(events),
+	)
 	if err != nil {
 		return nil, err
 	}

@@ -77,12 +77,16 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 	for d := range b.ix.Docs.View().Where(func(d *kb.Document) bool {
 		return retrieval.IsSearchable(d) && HasVectors(d, b.ix.model) && d.Live.Language == embed.English
 	}) {
-		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || view.HasRescoringVectors(d.ID) || !b.isCurrent(d) {
+		if _, skip := b.ix.backfill.skipped.Load(
+			d.Live.Attempt,
+		); skip || view.HasRescoringVectors(d.ID) ||
+			!b.isCurrent(d) {
 			continue
 		}
 		if err := b.embedDocument(ctx, d); err != nil {
 			if ctx.Err() == nil && !b.ix.IsRetired() {
-				b.m.core.Log().Warn("failed to embed a document with the rescoring model", "document", d.ID, "error", err)
+				b.m.core.Log().Warn("failed to embed a document with the rescoring model",
+					"document", d.ID, "error", err)
 			}
 			return
 		}

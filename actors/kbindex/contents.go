@@ -94,5 +94,11 @@ func (l *loader) compare() (missing iter.Seq[*kb.Document], unwanted []string) {
 
 // descriptionOf returns the name, date and metadata that searches see.
 func descriptionOf(d *kb.Document) search.Description {
-	return search.Description{Version: d.Live.Version, Name: d.Name, Date: d.OwnDate(&d.Live.Content), Metadata: d.Metadata, Types: d.Types}
+	return search.Description{
+		Version:  d.Live.Version,
+		Name:     d.Name,
+		Date:     d.OwnDate(&d.Live.Content),
+		Metadata: d.Metadata,
+		Types:    d.Types,
+	}
 }

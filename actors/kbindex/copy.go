@@ -11,7 +11,14 @@ import (
 
 // CopySnapshot copies a stored index to another incarnation of a knowledge base, which must have the same
 // attempts and no earlier revision. A missing or corrupt snapshot is skipped, because the index can be rebuilt.
-func CopySnapshot(ctx context.Context, from storeapi.Store, id storeapi.Identity, to storeapi.Store, fence storeapi.Fence, uid string) error {
+func CopySnapshot(
+	ctx context.Context,
+	from storeapi.Store,
+	id storeapi.Identity,
+	to storeapi.Store,
+	fence storeapi.Fence,
+	uid string,
+) error {
 	var size int64
 	err := withSnapshot(ctx, from, id, func(_ snapshotHeader, body io.Reader) (err error) {
 		size, err = io.Copy(io.Discard, body)
@@ -33,7 +40,12 @@ func CopySnapshot(ctx context.Context, from storeapi.Store, id storeapi.Identity
 	})
 }
 
-func withSnapshot(ctx context.Context, store storeapi.Store, id storeapi.Identity, use func(snapshotHeader, io.Reader) error) error {
+func withSnapshot(
+	ctx context.Context,
+	store storeapi.Store,
+	id storeapi.Identity,
+	use func(snapshotHeader, io.Reader) error,
+) error {
 	r, err := store.OpenIndex(ctx, id)
 	if err != nil {
 		return err

@@ -48,7 +48,11 @@ type segmentKey struct {
 
 // keyOf returns the content of a document that searches with this model see.
 func keyOf(d *kb.Document, model *models.Model) segmentKey {
-	if name := cmp.Or(d.Live.Model, model.Name()); d.Live.Embedded && (name == model.Name() || name == model.InterimName()) {
+	if name := cmp.Or(
+		d.Live.Model,
+		model.Name(),
+	); d.Live.Embedded &&
+		(name == model.Name() || name == model.InterimName()) {
 		return segmentKey{d.Live.Attempt, name}
 	}
 	return segmentKey{attempt: d.Live.Attempt}
@@ -58,8 +62,14 @@ func keyOf(d *kb.Document, model *models.Model) segmentKey {
 func HasVectors(d *kb.Document, model *models.Model) bool { return keyOf(d, model).model != "" }
 
 func newIndex(model *models.Model, vectors string) *index {
-	return &index{Index: retrieval.Index{Model: model.Name(), Vectors: vectors, Docs: new(retrieval.Documents)}, model: model, behind: make(map[string]*kb.Document),
-		segments: make(map[segmentKey]*search.Segment), chunked: make(map[string]*ingest.Chunked), cancel: func() {}}
+	return &index{
+		Index:    retrieval.Index{Model: model.Name(), Vectors: vectors, Docs: new(retrieval.Documents)},
+		model:    model,
+		behind:   make(map[string]*kb.Document),
+		segments: make(map[segmentKey]*search.Segment),
+		chunked:  make(map[string]*ingest.Chunked),
+		cancel:   func() {},
+	}
 }
 
 // resultCache returns the cache group for search results. It is valid until the index changes.

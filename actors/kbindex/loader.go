@@ -40,8 +40,15 @@ type loader struct {
 
 // newLoader returns a loader of the given documents at the committed revision.
 func (m *Manager) newLoader(model *models.Model, wanted selection) *loader {
-	return &loader{cfg: m.cfg, model: model, id: m.core.ID(), scope: m.scope(), fence: m.core.Fence(),
-		wanted: wanted, revision: uint64(m.core.Committed())}
+	return &loader{
+		cfg:      m.cfg,
+		model:    model,
+		id:       m.core.ID(),
+		scope:    m.scope(),
+		fence:    m.core.Fence(),
+		wanted:   wanted,
+		revision: uint64(m.core.Committed()),
+	}
 }
 
 func (l *loader) run(ctx context.Context) error {

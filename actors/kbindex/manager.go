@@ -75,7 +75,14 @@ type Manager struct {
 
 // New returns a manager with no index loaded. Cancel ctx after calling [Manager.Close].
 func (f *Factory) New(ctx context.Context, core *grain.Core, host Host) *Manager {
-	return &Manager{cfg: &f.cfg, backfillTurn: f.backfillTurn, shardsTurn: semaphore.NewWeighted(1), core: core, host: host, ctx: ctx}
+	return &Manager{
+		cfg:          &f.cfg,
+		backfillTurn: f.backfillTurn,
+		shardsTurn:   semaphore.NewWeighted(1),
+		core:         core,
+		host:         host,
+		ctx:          ctx,
+	}
 }
 
 // Message carries a result of background work to the mailbox. The grain must deliver it even if the
@@ -110,7 +117,11 @@ func (m *Manager) Idle() bool {
 func (m *Manager) ReportHealth(h *granaryv1.IndexHealth) {
 	if ix := m.serving; ix != nil && ix.ready {
 		stats := ix.engine.View().Stats()
-		h.Loaded, h.MemoryBytes, h.Segments, h.DeadChunks = true, stats.Bytes, int32(stats.Segments), int64(stats.DeadChunks)
+		h.Loaded, h.MemoryBytes, h.Segments, h.DeadChunks = true, stats.Bytes, int32(
+			stats.Segments,
+		), int64(
+			stats.DeadChunks,
+		)
 	}
 }
 
@@ -176,7 +187,8 @@ func (m *Manager) canEvict(engine *search.Index) bool {
 	if ix == nil || ix.engine != engine || m.core.Draining() || !m.core.Active() {
 		return false
 	}
-	return ix.ready && ix.renewal == nil && ix.searches.Load() == 0 && !m.Saving() && !m.host.Ingesting() && m.shadow == nil
+	return ix.ready && ix.renewal == nil && ix.searches.Load() == 0 && !m.Saving() && !m.host.Ingesting() &&
+		m.shadow == nil
 }
 
 // dropIfUnreadable drops the serving index if reading its vectors from disk has failed.
@@ -197,5 +209,6 @@ func (m *Manager) servingModel() *models.Model { return m.cfg.Models.Of(m.host.S
 
 // unavailableError tells the caller to retry because an index failed to load.
 func unavailableError(what string) error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s cannot be loaded; try again", what).After(retrieval.IndexRetry)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%s cannot be loaded; try again",
+		what).After(retrieval.IndexRetry)
 }

@@ -49,7 +49,8 @@ func (m *Manager) Overlay(revision, generation int64) (*retrieval.Overlay, error
 	switch {
 	case err != nil:
 	case revision != 0 && generation != 0:
-		err = apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "as_of_revision and generation are mutually exclusive")
+		err = apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"as_of_revision and generation are mutually exclusive")
 	case revision != 0:
 		err = k.Versions.CheckRevision(revision, m.core.Committed())
 	case switchedGeneration(m.core.Uncommitted()) != 0:
@@ -81,7 +82,10 @@ func (m *Manager) ensureOverlay(key overlayKey, gen kb.Generation) (*overlayInde
 	if len(m.overlays) >= maxOverlays {
 		i := slices.IndexFunc(m.overlays, func(o *overlayIndex) bool { return o.searches.Load() == 0 })
 		if i < 0 {
-			return nil, grain.TryAgain(retrieval.IndexRetry, fmt.Sprintf("%d other revisions or generations are being searched", maxOverlays))
+			return nil, grain.TryAgain(
+				retrieval.IndexRetry,
+				fmt.Sprintf("%d other revisions or generations are being searched", maxOverlays),
+			)
 		}
 		unused := m.overlays[i]
 		m.dropOverlays(func(o *overlayIndex) bool { return o == unused })
@@ -111,8 +115,18 @@ func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
 			return d.AsOf(revision)
 		}}
 	}
-	v := &overlayView{of: o, base: m.serving.engine.View(), Overlay: retrieval.Overlay{Index: &o.ix.Index, Serving: &m.serving.Index,
-		Revision: revision, Searches: &o.searches, Document: l.wanted.get, Done: make(chan struct{})}}
+	v := &overlayView{
+		of:   o,
+		base: m.serving.engine.View(),
+		Overlay: retrieval.Overlay{
+			Index:    &o.ix.Index,
+			Serving:  &m.serving.Index,
+			Revision: revision,
+			Searches: &o.searches,
+			Document: l.wanted.get,
+			Done:     make(chan struct{}),
+		},
+	}
 	if l.model.Rescorer != nil && o.ix.Vectors == "" {
 		l.rescored = v.base
 	}
@@ -136,7 +150,8 @@ func (v *overlayView) load(l *loader, previous *overlayView) {
 	o.ix.engine, o.ix.loaded = l.engine, l.loaded
 	if err != nil || len(l.corrupt) > 0 {
 		if !o.ix.Dropped.Swap(true) {
-			l.cfg.Logger.Warn("failed to load the index of another revision or generation", "grain", l.id.String(), "incomplete", len(l.corrupt), "error", err)
+			l.cfg.Logger.Warn("failed to load the index of another revision or generation",
+				"grain", l.id.String(), "incomplete", len(l.corrupt), "error", err)
 		}
 		v.Err = unavailableError("the index of that revision or generation")
 		return

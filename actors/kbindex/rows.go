@@ -101,7 +101,14 @@ func (l *loader) needsVectors(d *kb.Document) bool {
 }
 
 func (l *loader) segmentDoc(d *kb.Document, rows []storeapi.Chunk, embeddings []pipeline.Embedding) search.SegmentDoc {
-	doc := storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, storeio.PipelineChunks(rows), embeddings)
+	doc := storeio.SegmentDoc(
+		d,
+		d.Live.Version,
+		d.Live.Attempt,
+		d.Live.Content,
+		storeio.PipelineChunks(rows),
+		embeddings,
+	)
 	if l.rescored != nil {
 		doc.RescoringVectors = l.rescored.RescoringVectors(d.ID, d.Live.Attempt)
 	}

@@ -83,7 +83,12 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 		done()
 		return
 	}
-	s := &saveJob{ix: ix, purge: m.snapshots.needsPurge || m.host.Erasing(), draining: m.core.Draining(), waiting: []func(){done}}
+	s := &saveJob{
+		ix:       ix,
+		purge:    m.snapshots.needsPurge || m.host.Erasing(),
+		draining: m.core.Draining(),
+		waiting:  []func(){done},
+	}
 	s.ctx, s.cancel = context.WithTimeout(m.ctx, timeout)
 	m.snapshots.saving, m.snapshots.needsPurge = s, false
 	if m.usesShards(ix) {
@@ -119,7 +124,13 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 }
 
 func (m *Manager) write(s *saveJob) {
-	fence, view, header := m.core.Fence(), s.ix.engine.View(), headerOf(m.host.State().UID(), s.ix.model, s.ix.Vectors != "", s.ix.loaded, s.ix.engine.View().Attempts)
+	fence, view, header := m.core.Fence(), s.ix.engine.View(), headerOf(
+		m.host.State().UID(),
+		s.ix.model,
+		s.ix.Vectors != "",
+		s.ix.loaded,
+		s.ix.engine.View().Attempts,
+	)
 	s.changes = s.ix.changes
 	go func() {
 		began := time.Now()
@@ -202,7 +213,8 @@ func (m *Manager) scheduleCheckpoint() {
 				return
 			}
 			paused := ix.changes == changes && !m.host.Ingesting()
-			worthwhile := ix.unsavedChunks() >= large && !state.lastFailed && (paused || sharded && ix.unsavedChunks() >= m.cfg.largeIndex())
+			worthwhile := ix.unsavedChunks() >= large && !state.lastFailed &&
+				(paused || sharded && ix.unsavedChunks() >= m.cfg.largeIndex())
 			if m.Saving() || m.host.Erasing() || !worthwhile && time.Since(state.lastEnd) < checkpointInterval {
 				m.scheduleCheckpoint()
 				return

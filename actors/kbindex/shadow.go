@@ -228,7 +228,8 @@ func (m *Manager) DropEndedGenerations() {
 			return false
 		}
 		id, next, previous := s.generation.ID, k.Generations.Building(), k.Generations.Former()
-		return id != k.Generations.Serving().ID && (next == nil || next.ID != id) && (previous == nil || previous.ID != id)
+		return id != k.Generations.Serving().ID && (next == nil || next.ID != id) &&
+			(previous == nil || previous.ID != id)
 	}
 	if ended(m.shadow) {
 		m.CancelPrepare(grain.MovedError())
@@ -245,7 +246,9 @@ func (m *Manager) RemoveFromInactive(id string) {
 	}
 	for _, s := range []*generationIndex{m.shadow, m.standby} {
 		if s != nil && s.ix.engine != nil {
-			if err := s.ix.engine.Apply(search.Batch{Revision: s.ix.engine.View().Revision(), Remove: []string{id}}); err != nil {
+			if err := s.ix.engine.Apply(
+				search.Batch{Revision: s.ix.engine.View().Revision(), Remove: []string{id}},
+			); err != nil {
 				m.core.Log().Warn("failed to update the index of another generation", "error", err)
 			}
 		}

@@ -16,7 +16,12 @@ const erasuresPerBuild = 16
 // EraseStored removes whatever the stored index has of some documents. waiting is the number of further ones. It runs
 // off the mailbox, after the save that was in progress when they were deleted. It reports whether it removed a shard,
 // for [Manager.MarkErased].
-func (m *Manager) EraseStored(ctx context.Context, fence storeapi.Fence, docs []*kb.Document, waiting int) (removed bool, err error) {
+func (m *Manager) EraseStored(
+	ctx context.Context,
+	fence storeapi.Fence,
+	docs []*kb.Document,
+	waiting int,
+) (removed bool, err error) {
 	if err := m.cfg.Store.SaveIndex(ctx, fence, nil); err != nil {
 		return false, err
 	}
@@ -31,7 +36,8 @@ func (m *Manager) EraseStored(ctx context.Context, fence storeapi.Fence, docs []
 	}
 	mass := len(docs)+waiting >= erasuresPerBuild*len(shards)
 	for _, s := range shards {
-		if !slices.ContainsFunc(docs, func(d *kb.Document) bool { return s.has(d.CreatedSeq) }) || !mass && st.erase(ctx, s, docs) == nil {
+		if !slices.ContainsFunc(docs, func(d *kb.Document) bool { return s.has(d.CreatedSeq) }) ||
+			!mass && st.erase(ctx, s, docs) == nil {
 			continue
 		}
 		if err := st.remove(ctx, s.names()); err != nil {

@@ -48,7 +48,10 @@ func (l *loader) readShards(ctx context.Context) error {
 		l.engine.Touch()
 		l.engine.DeferMerges(mergeDelay)
 		// Merges run only if memory is short. They make shards smaller, so the load must not outrun them.
-		if err := cmp.Or(l.engine.AwaitMerges(ctx), l.engine.Apply(search.Batch{Append: []*search.Segment{segment}})); err != nil {
+		if err := cmp.Or(
+			l.engine.AwaitMerges(ctx),
+			l.engine.Apply(search.Batch{Append: []*search.Segment{segment}}),
+		); err != nil {
 			return err
 		}
 	}

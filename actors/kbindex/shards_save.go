@@ -37,7 +37,12 @@ var errInterrupted = errors.New("the save was interrupted")
 // writeShards saves the changes of an index. The first save of an index that had one snapshot writes all shards.
 func (m *Manager) writeShards(s *saveJob) {
 	ix := s.ix
-	w := &shardWriter{loader: m.newLoader(ix.model, selection{}), turn: m.shardsTurn, docs: m.Documents(), stop: &s.interrupted}
+	w := &shardWriter{
+		loader: m.newLoader(ix.model, selection{}),
+		turn:   m.shardsTurn,
+		docs:   m.Documents(),
+		stop:   &s.interrupted,
+	}
 	w.store, w.externalVectors = shardStore{m.cfg.Store, w.fence}, ix.Vectors != ""
 	if view := ix.engine.View(); view.UsesRescoringModel() {
 		w.rescored = view
@@ -108,7 +113,9 @@ func (w *shardWriter) gaps() (created []int64) {
 // rangeAround returns the shard that a document belongs to. If there is none, it returns the gap between two shards,
 // together with the preceding one if that is small, and the number of documents in the gap.
 func (w *shardWriter) rangeAround(created int64) (part storedShard, lacking int) {
-	at, _ := slices.BinarySearchFunc(w.stored, created, func(s storedShard, seq int64) int { return cmp.Compare(s.last, seq) })
+	at, _ := slices.BinarySearchFunc(w.stored, created, func(s storedShard, seq int64) int {
+		return cmp.Compare(s.last, seq)
+	})
 	part.last = math.MaxInt64 - 1
 	if at < len(w.stored) {
 		if w.stored[at].has(created) {
@@ -187,7 +194,11 @@ func (w *shardWriter) write(ctx context.Context, s storedShard, docs []*kb.Docum
 }
 
 // build analyses the chunk rows of a shard's documents, and sets its pages.
-func (w *shardWriter) build(ctx context.Context, s *storedShard, docs []*kb.Document) (*shard.Head, [][]shard.Document, error) {
+func (w *shardWriter) build(
+	ctx context.Context,
+	s *storedShard,
+	docs []*kb.Document,
+) (*shard.Head, [][]shard.Document, error) {
 	var b search.ShardBuilder
 	models := make(map[string]string, len(docs))
 	w.loaded, w.corrupt = make(contents, len(docs)), make(map[string]segmentKey) // a load reads the corrupt ones again

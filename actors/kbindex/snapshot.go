@@ -38,7 +38,13 @@ func vectorsLabel(model string, external bool) string {
 	return model
 }
 
-func headerOf(uid string, model *models.Model, external bool, loaded contents, attempts iter.Seq2[string, string]) snapshotHeader {
+func headerOf(
+	uid string,
+	model *models.Model,
+	external bool,
+	loaded contents,
+	attempts iter.Seq2[string, string],
+) snapshotHeader {
 	h := snapshotHeader{UID: uid, Model: vectorsLabel(model.Name(), external)}
 	for id, attempt := range attempts {
 		k := segmentKey{attempt, model.Name()}
@@ -125,7 +131,8 @@ func (l *loader) restore(ctx context.Context) error {
 		case err == nil || errors.Is(err, storeapi.ErrFenced):
 			return err
 		case !errors.Is(err, storeapi.ErrNotFound):
-			l.cfg.Logger.Warn("index snapshot is unusable; rebuilding from chunks", "grain", l.id.String(), "error", err)
+			l.cfg.Logger.Warn("index snapshot is unusable; rebuilding from chunks",
+				"grain", l.id.String(), "error", err)
 		}
 	}
 	l.engine, l.loaded = search.New(l.options()), make(contents)
@@ -171,7 +178,10 @@ func (l *loader) readSnapshot(ctx context.Context) (err error) {
 }
 
 // loadSnapshot reads the stored index. It also returns storeapi.ErrNotFound if wanted rejects the header.
-func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) bool) (idx *search.Index, h snapshotHeader, err error) {
+func (l *loader) loadSnapshot(
+	ctx context.Context,
+	wanted func(snapshotHeader) bool,
+) (idx *search.Index, h snapshotHeader, err error) {
 	err = withSnapshot(ctx, l.cfg.Store, l.id, func(header snapshotHeader, body io.Reader) (err error) {
 		switch h = header; {
 		case !wanted(h):

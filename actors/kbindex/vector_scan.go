@@ -16,7 +16,12 @@ const vectorPage = 1024
 
 // vectorLister is the part of [storeapi.ChunkStore] that a scan uses.
 type vectorLister interface {
-	ListVectors(ctx context.Context, s storeapi.Scope, model, after string, limit int) ([]storeapi.Vectors, string, error)
+	ListVectors(
+		ctx context.Context,
+		s storeapi.Scope,
+		model, after string,
+		limit int,
+	) ([]storeapi.Vectors, string, error)
 }
 
 // vectorScan passes the stored vectors of a knowledge base to yield, one call at a time, until that returns

@@ -21,7 +21,12 @@ type sortedKeys struct {
 	failAfter string
 }
 
-func (s sortedKeys) ListVectors(_ context.Context, _ storeapi.Scope, _, after string, limit int) (page []storeapi.Vectors, next string, err error) {
+func (s sortedKeys) ListVectors(
+	_ context.Context,
+	_ storeapi.Scope,
+	_, after string,
+	limit int,
+) (page []storeapi.Vectors, next string, err error) {
 	if s.failAfter != "" && after >= s.failAfter {
 		return nil, "", io.ErrClosedPipe
 	}
@@ -48,7 +53,10 @@ func TestAScanYieldsEveryVectorAndFewTwice_O3(t *testing.T) {
 		for _, n := range []int{0, 1, vectorPage, vectorPage + 1, 2 * vectorPage, 10 * vectorPage} {
 			keys := keysOf(n, encode)
 			var got []string
-			scan := vectorScan{store: sortedKeys{keys: keys}, yield: func(row []byte) bool { got = append(got, string(row)); return true }}
+			scan := vectorScan{
+				store: sortedKeys{keys: keys},
+				yield: func(row []byte) bool { got = append(got, string(row)); return true },
+			}
 			err := scan.run(t.Context(), []string{"m"})
 			if slices.Sort(got); err != nil || len(got) > n+2*vectorPage || !slices.Equal(slices.Compact(got), keys) {
 				t.Errorf("%d keys: got %d, %v", n, len(got), err)

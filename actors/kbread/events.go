@@ -18,18 +18,34 @@ const (
 )
 
 // ReadEventsAscending reads the events at the given revisions, which are in ascending order.
-func ReadEventsAscending(ctx context.Context, store storeapi.Store, id storeapi.Identity, revisions []int64) ([]storeapi.Event, error) {
+func ReadEventsAscending(
+	ctx context.Context,
+	store storeapi.Store,
+	id storeapi.Identity,
+	revisions []int64,
+) ([]storeapi.Event, error) {
 	return readEvents(ctx, store, id, revisions, ascendingSpan)
 }
 
 // ReadEventsDescending reads the events at the given revisions, which are in descending order.
-func ReadEventsDescending(ctx context.Context, store storeapi.Store, id storeapi.Identity, revisions []int64) ([]storeapi.Event, error) {
+func ReadEventsDescending(
+	ctx context.Context,
+	store storeapi.Store,
+	id storeapi.Identity,
+	revisions []int64,
+) ([]storeapi.Event, error) {
 	events, err := readEvents(ctx, store, id, slices.Sorted(slices.Values(revisions)), descendingSpan)
 	slices.Reverse(events)
 	return events, err
 }
 
-func readEvents(ctx context.Context, store storeapi.Store, id storeapi.Identity, revisions []int64, maxSpan int64) ([]storeapi.Event, error) {
+func readEvents(
+	ctx context.Context,
+	store storeapi.Store,
+	id storeapi.Identity,
+	revisions []int64,
+	maxSpan int64,
+) ([]storeapi.Event, error) {
 	var out []storeapi.Event
 	for len(revisions) > 0 {
 		first := revisions[0]

@@ -47,7 +47,11 @@ type Query struct {
 
 // NewQuery resolves the order and the cursor of a request, on the mailbox. f replaces its filter expression.
 func NewQuery(k *kb.KB, r *granaryv1.ListDocumentsRequest, f *filter.Filter) (_ *Query, err error) {
-	q := &Query{request: r, filter: f, order: creationOrder(r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST)}
+	q := &Query{
+		request: r,
+		filter:  f,
+		order:   creationOrder(r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST),
+	}
 	from, valid := int64(0), true
 	switch {
 	case r.GetOrderBy() != "":
@@ -154,7 +158,9 @@ func (l *Lister) countStates(candidates iter.Seq[*kb.Document], listed func(*kb.
 
 // hasFieldFilters reports whether a request sets any of the fields that [Lister.listFilter] reads.
 func hasFieldFilters(r *granaryv1.ListDocumentsRequest) bool {
-	return cmp.Or(r.GetBatch(), r.GetNameContains(), r.GetOriginPrefix(), r.GetDisplayName()) != "" || r.GetWithoutOrigin() || len(r.GetSha256()) > 0
+	return cmp.Or(r.GetBatch(), r.GetNameContains(), r.GetOriginPrefix(), r.GetDisplayName()) != "" ||
+		r.GetWithoutOrigin() ||
+		len(r.GetSha256()) > 0
 }
 
 // listFilter returns a predicate for all filters of a request except the states and the filter expression.

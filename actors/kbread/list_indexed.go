@@ -54,7 +54,11 @@ func (l *Lister) match(ctx context.Context, f *filter.Filter) *matches {
 }
 
 // inOrder yields the matches that follow a key, which may be nil. It may omit those that are in none of the states.
-func (m *matches) inOrder(o documentOrder, after *column.SortKey, states []granaryv1.DocumentState) iter.Seq[*kb.Document] {
+func (m *matches) inOrder(
+	o documentOrder,
+	after *column.SortKey,
+	states []granaryv1.DocumentState,
+) iter.Seq[*kb.Document] {
 	return func(yield func(*kb.Document) bool) {
 		keys := make([]column.SortKey, len(m.others))
 		for i, d := range m.others {

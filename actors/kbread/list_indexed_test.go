@@ -52,9 +52,15 @@ func (k *indexedKB) put(id string) {
 	text := func() string {
 		return pick(r, "", "a", "A", "ä", "a b", "a-b", "Zoo", "жук", "7", "07", "12", "log 2024")
 	}
-	e := &kb.DocumentAdded{ID: id, Version: version, Name: text(), MediaType: "text/html", Source: kb.Source{Size: r.Int64N(5)},
-		Metadata: map[string]string{"team": pick(r, "x", "y"), pick(r, "v", "v", "w"): text()},
-		Date:     pick(r, time.Time{}, time.Unix(0, 0), time.Unix(-2e10-r.Int64N(9), 0), time.Unix(1e9, r.Int64N(3)))}
+	e := &kb.DocumentAdded{
+		ID:        id,
+		Version:   version,
+		Name:      text(),
+		MediaType: "text/html",
+		Source:    kb.Source{Size: r.Int64N(5)},
+		Metadata:  map[string]string{"team": pick(r, "x", "y"), pick(r, "v", "v", "w"): text()},
+		Date:      pick(r, time.Time{}, time.Unix(0, 0), time.Unix(-2e10-r.Int64N(9), 0), time.Unix(1e9, r.Int64N(3))),
+	}
 	if r.IntN(5) == 0 {
 		e.Metadata["v"], e.Types = pick(r, `[]`, `["b",9,"z",30]`, `["a","zz"]`), kb.ValueTypes{"v": kb.ValueList}
 	}
@@ -62,14 +68,22 @@ func (k *indexedKB) put(id string) {
 		return
 	}
 	k.apply(&kb.DocumentStarted{ID: id, Version: version, Attempt: "a", Stage: kb.StateParsing})
-	k.apply(&kb.DocumentIndexed{ID: id, Version: version, Attempt: "a", Chunks: min(1, r.IntN(20)), Content: kb.Content{MediaType: "text/plain", Title: text()}})
+	k.apply(&kb.DocumentIndexed{
+		ID:      id,
+		Version: version,
+		Attempt: "a",
+		Chunks:  min(1, r.IntN(20)),
+		Content: kb.Content{MediaType: "text/plain", Title: text()},
+	})
 	switch d := k.Document(id); {
 	case r.IntN(20) == 0:
 		k.uncommitted = append(k.uncommitted, d)
 	case d.Live.Chunks == 0:
 		k.check(k.index.Apply(search.Batch{Remove: []string{id}}))
 	default:
-		s, err := search.BuildSegment([]search.SegmentDoc{storeio.SegmentDoc(d, version, "a", d.Content, []pipeline.Chunk{{Text: "text"}}, nil)})
+		s, err := search.BuildSegment(
+			[]search.SegmentDoc{storeio.SegmentDoc(d, version, "a", d.Content, []pipeline.Chunk{{Text: "text"}}, nil)},
+		)
 		k.check(err)
 		k.check(k.index.Apply(search.Batch{Add: []*search.Segment{s}}))
 	}
@@ -81,10 +95,19 @@ func (k *indexedKB) list(r *granaryv1.ListDocumentsRequest, restricted bool) (in
 	k.check(err)
 	q, err := NewQuery(k.KB, r, f)
 	k.check(err)
-	l := Lister{Docs: k.Documents.View(), State: func(d *kb.Document) kb.DocumentState { return d.State }, HidesNone: !restricted,
-		Hides: func(d *kb.Document) bool { read++; return restricted && d.Source.Size == 0 }}
+	l := Lister{
+		Docs:      k.Documents.View(),
+		State:     func(d *kb.Document) kb.DocumentState { return d.State },
+		HidesNone: !restricted,
+		Hides:     func(d *kb.Document) bool { read++; return restricted && d.Source.Size == 0 },
+	}
 	scanned = l.List(k.t.Context(), q)
-	l.Index, read = &Index{View: k.index.View(), Committed: k.Document, Unindexed: k.Documents.Unindexed(), Uncommitted: k.uncommitted}, 0
+	l.Index, read = &Index{
+		View:        k.index.View(),
+		Committed:   k.Document,
+		Unindexed:   k.Documents.Unindexed(),
+		Uncommitted: k.uncommitted,
+	}, 0
 	indexed = l.List(k.t.Context(), q)
 	return indexed, scanned, read
 }
@@ -93,10 +116,17 @@ func TestTheIndexGivesThePagesOfAScanAndReadsOnlyThem_L5(t *testing.T) {
 	k := newIndexedKB(t)
 	for range 300 {
 		k.put(fmt.Sprint("d", k.r.IntN(120)))
-		r := &granaryv1.ListDocumentsRequest{PageSize: 15, Skip: pick[int32](k.r, 0, 2), Count: k.r.IntN(3) == 0, NameContains: pick(k.r, "", "", "", "a"),
-			Filter:  pick(k.r, "", "metadata.team = x", `type = "text/html" OR metadata.v > 8`, "version > 1 AND title != a"),
-			States:  pick(k.r, nil, nil, nil, []granaryv1.DocumentState{granaryv1.DocumentState_DOCUMENT_STATE_QUEUED}),
-			OrderBy: pick(k.r, "name", "title", "type", "date", "created", "size", "metadata.v") + pick(k.r, "", " desc")}
+		r := &granaryv1.ListDocumentsRequest{
+			PageSize:     15,
+			Skip:         pick[int32](k.r, 0, 2),
+			Count:        k.r.IntN(3) == 0,
+			NameContains: pick(k.r, "", "", "", "a"),
+			Filter: pick(k.r, "", "metadata.team = x",
+				`type = "text/html" OR metadata.v > 8`, "version > 1 AND title != a"),
+			States: pick(k.r, nil, nil, nil, []granaryv1.DocumentState{granaryv1.DocumentState_DOCUMENT_STATE_QUEUED}),
+			OrderBy: pick(k.r, "name", "title", "type", "date", "created", "size", "metadata.v") + pick(k.r, "",
+				" desc"),
+		}
 		mayReadMore := r.GetCount() || r.GetNameContains() != "" || r.GetOrderBy()[0] == 's'
 		if k.r.IntN(4) == 0 {
 			r.OrderBy, r.Order = "", pick(k.r, 0, granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST)
@@ -121,7 +151,13 @@ func TestAListIgnoresASortKeyThatChangedAfterItBegan_L5(t *testing.T) {
 		later[fmt.Sprint("d", i)] = search.Description{Version: 1, Name: fmt.Sprint(-i)}
 	}
 	k.index.Describe(later)
-	if got, want, _ := k.list(&granaryv1.ListDocumentsRequest{OrderBy: "name", PageSize: 5}, false); !reflect.DeepEqual(got, want) {
+	if got, want, _ := k.list(
+		&granaryv1.ListDocumentsRequest{OrderBy: "name", PageSize: 5},
+		false,
+	); !reflect.DeepEqual(
+		got,
+		want,
+	) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -28,8 +28,12 @@ type documentOrder struct {
 
 // creationOrder is the order of a list without order_by: no document has a value.
 func creationOrder(descending bool) documentOrder {
-	return documentOrder{Order: &column.Order{Descending: descending}, field: filter.Field{Kind: filter.KindDocument}, indexed: true,
-		value: func(*kb.Document) (string, kb.ValueType) { return "", kb.ValueText }}
+	return documentOrder{
+		Order:   &column.Order{Descending: descending},
+		field:   filter.Field{Kind: filter.KindDocument},
+		indexed: true,
+		value:   func(*kb.Document) (string, kb.ValueType) { return "", kb.ValueText },
+	}
 }
 
 func timeValue(t time.Time) (string, kb.ValueType) {
@@ -69,8 +73,13 @@ func parseOrder(r *granaryv1.ListDocumentsRequest) (o documentOrder, err error) 
 		o.value = func(d *kb.Document) (string, kb.ValueType) { return d.Metadata[key], d.Types[key] }
 	}
 	if o.value == nil {
-		return o, wire.InvalidFieldError("order_by",
-			fmt.Sprintf(`cannot sort by %q; use name, title, type, language, date, created, updated, size or metadata.KEY, optionally followed by " desc"`, field))
+		return o, wire.InvalidFieldError(
+			"order_by",
+			fmt.Sprintf(
+				`cannot sort by %q; use name, title, type, language, date, created, updated, size or metadata.KEY, optionally followed by " desc"`,
+				field,
+			),
+		)
 	}
 	return o, nil
 }
@@ -97,8 +106,17 @@ func parseSortToken(token string) (k column.SortKey, ok bool) {
 }
 
 // sorted reads all candidates, and yields in the query's order as many as its page needs.
-func (l *Lister) sorted(q *Query, candidates iter.Seq[*kb.Document], listed func(*kb.Document) bool) iter.Seq[*kb.Document] {
-	inState, top := l.stateFilter(q.request.GetStates()), topk.New(int(q.request.GetSkip())+q.pageSize()+1, q.order.Compare)
+func (l *Lister) sorted(
+	q *Query,
+	candidates iter.Seq[*kb.Document],
+	listed func(*kb.Document) bool,
+) iter.Seq[*kb.Document] {
+	inState, top := l.stateFilter(
+		q.request.GetStates(),
+	), topk.New(
+		int(q.request.GetSkip())+q.pageSize()+1,
+		q.order.Compare,
+	)
 	for d := range candidates {
 		if !inState(d) || !listed(d) {
 			continue

@@ -42,7 +42,12 @@ func TestTimesSortChronologically_L5(t *testing.T) {
 
 func TestDocumentsSortAndFilterByTheirOwnDate_L5(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	docs := []*kb.Document{{Name: "z 2023-05-01", Created: now}, {Name: "set", Date: now.AddDate(-2, 0, 0)}, {Name: "a 2025", Created: now}, {Name: "none", Created: now}}
+	docs := []*kb.Document{
+		{Name: "z 2023-05-01", Created: now},
+		{Name: "set", Date: now.AddDate(-2, 0, 0)},
+		{Name: "a 2025", Created: now},
+		{Name: "none", Created: now},
+	}
 	expectOrder(t, "date", docs)
 	f, err := filter.Parse("date < 2025-01-01")
 	for i, d := range docs {

@@ -18,7 +18,13 @@ import (
 
 // FindFirstChunk returns the ordinal of the first chunk to list. Offsets and pages increase with the ordinal, so a
 // binary search reads only a few chunks, even of a long document.
-func FindFirstChunk(ctx context.Context, store storeapi.ChunkStore, scope storeapi.Scope, live *kb.Live, r *granaryv1.ListChunksRequest) (int, error) {
+func FindFirstChunk(
+	ctx context.Context,
+	store storeapi.ChunkStore,
+	scope storeapi.Scope,
+	live *kb.Live,
+	r *granaryv1.ListChunksRequest,
+) (int, error) {
 	if r.GetFromOffset() == 0 && r.GetFromPage() == 0 {
 		return int(r.GetFromOrdinal()), nil
 	}
@@ -46,7 +52,13 @@ const textPageChunks = 200
 func textLimit(r *granaryv1.GetDocumentTextRequest) int { return int(cmp.Or(r.GetMaxBytes(), 64<<10)) }
 
 // ReadTextChunks reads the chunks that cover a text range, and the last chunk, which gives the total length.
-func ReadTextChunks(ctx context.Context, store storeapi.ChunkStore, scope storeapi.Scope, live *kb.Live, r *granaryv1.GetDocumentTextRequest) (rows []storeapi.Chunk, err error) {
+func ReadTextChunks(
+	ctx context.Context,
+	store storeapi.ChunkStore,
+	scope storeapi.Scope,
+	live *kb.Live,
+	r *granaryv1.GetDocumentTextRequest,
+) (rows []storeapi.Chunk, err error) {
 	next, last := 0, live.Chunks-1
 	if live.Chunks > textPageChunks {
 		from := &granaryv1.ListChunksRequest_FromOffset{FromOffset: r.GetOffset()}
@@ -71,7 +83,12 @@ func ReadTextChunks(ctx context.Context, store storeapi.ChunkStore, scope storea
 }
 
 // CutText cuts the requested range out of a document's chunks.
-func CutText(rows []storeapi.Chunk, version int64, mediaType string, r *granaryv1.GetDocumentTextRequest) *granaryv1.GetDocumentTextResponse {
+func CutText(
+	rows []storeapi.Chunk,
+	version int64,
+	mediaType string,
+	r *granaryv1.GetDocumentTextRequest,
+) *granaryv1.GetDocumentTextResponse {
 	out := &granaryv1.GetDocumentTextResponse{Offset: r.GetOffset(), Version: version}
 	asMarkdown := r.GetFormat() == granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN
 	if asMarkdown {
@@ -96,7 +113,12 @@ func CutText(rows []storeapi.Chunk, version int64, mediaType string, r *granaryv
 		out.NextOffset = end
 	}
 	if asMarkdown {
-		out.Text = markdown.Render(markdown.Part{MediaType: mediaType, Text: out.GetText(), Offset: int(out.GetOffset()), Chunks: storeio.PipelineChunks(rows)})
+		out.Text = markdown.Render(markdown.Part{
+			MediaType: mediaType,
+			Text:      out.GetText(),
+			Offset:    int(out.GetOffset()),
+			Chunks:    storeio.PipelineChunks(rows),
+		})
 	}
 	return out
 }

@@ -19,7 +19,8 @@ func TestTextRangeHasEveryCharacterThatFits(t *testing.T) {
 			}
 			got := CutText(rows, 1, "text/plain", &granaryv1.GetDocumentTextRequest{MaxBytes: int32(limit)})
 			if next := len(want) % len(text); got.GetText() != want || got.GetNextOffset() != int64(next) {
-				t.Errorf("%d bytes of %q: %q, next offset %d; want %q, %d", limit, text, got.GetText(), got.GetNextOffset(), want, next)
+				t.Errorf("%d bytes of %q: %q, next offset %d; want %q, %d",
+					limit, text, got.GetText(), got.GetNextOffset(), want, next)
 			}
 		}
 	}
@@ -32,7 +33,10 @@ func TestTextPagesAdvanceWithAnyLimit(t *testing.T) {
 		for limit := int32(1); limit <= utf8.UTFMax; limit++ {
 			var got strings.Builder
 			for offset := int64(start); ; {
-				page := CutText(rows, 1, "text/plain", &granaryv1.GetDocumentTextRequest{Offset: offset, MaxBytes: limit})
+				page := CutText(rows, 1, "text/plain", &granaryv1.GetDocumentTextRequest{
+					Offset:   offset,
+					MaxBytes: limit,
+				})
 				if len(page.GetText()) > int(limit) && utf8.RuneCountInString(page.GetText()) > 1 {
 					t.Errorf("page %q exceeds %d bytes", page.GetText(), limit)
 				}

@@ -28,7 +28,8 @@ func (s *Set) external(id string) *Model {
 	}
 	e := &External{id, dimensions}
 	// The id of a service may go on with a prefix or a task.
-	if _, remote := s.Default.Embedder.(*embed.Remote); remote && strings.HasPrefix(s.Default.Name()+"/", serviceID+"/") {
+	if _, remote := s.Default.Embedder.(*embed.Remote); remote &&
+		strings.HasPrefix(s.Default.Name()+"/", serviceID+"/") {
 		return &Model{Embedder: s.Default.Embedder, Outage: s.Default.Outage, External: e}
 	}
 	return &Model{Embedder: e, External: e}

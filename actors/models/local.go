@@ -31,7 +31,13 @@ type Local struct {
 
 // NewLocal returns the set of the configured models. format returns the stored format that may be written.
 func NewLocal(c LocalConfig, interim Embedder, format func() int, log *slog.Logger) *Local {
-	l := &Local{byName: make(map[string]*Model), missing: make(map[string]*Model), interim: &Model{Embedder: interim}, format: format, log: log}
+	l := &Local{
+		byName:  make(map[string]*Model),
+		missing: make(map[string]*Model),
+		interim: &Model{Embedder: interim},
+		format:  format,
+		log:     log,
+	}
 	for _, e := range c.Embedders {
 		m := &Model{Embedder: e, Interim: l.interim}
 		l.byName[m.Name()], l.byName[embed.LocalName(m.Name())] = m, m
@@ -65,9 +71,16 @@ func (l *Local) named(name string) *Model {
 	defer l.mu.Unlock()
 	if l.missing[name] == nil {
 		err := embed.MissingModelError(name)
-		l.log.Error("a knowledge base uses an embedding model that this node lacks; pull the model and restart the node", "model", name)
-		l.missing[name] = &Model{Embedder: embed.NewLocal(name, func() (embed.Runner, error) { return nil, err }), Interim: l.interim,
-			Outage: func() service.Outage { return service.Outage{Err: err} }}
+		l.log.Error(
+			"a knowledge base uses an embedding model that this node lacks; pull the model and restart the node",
+			"model",
+			name,
+		)
+		l.missing[name] = &Model{
+			Embedder: embed.NewLocal(name, func() (embed.Runner, error) { return nil, err }),
+			Interim:  l.interim,
+			Outage:   func() service.Outage { return service.Outage{Err: err} },
+		}
 	}
 	return l.missing[name]
 }

@@ -108,7 +108,9 @@ func (s *Set) Named(name string) *Model {
 
 // Offers reports whether knowledge bases may be configured with a model.
 func (s *Set) Offers(name string) bool {
-	return name == s.Default.Name() && (s.Legacy == nil || s.Upgraded()) || s.Legacy != nil && name == s.Legacy.Name() || s.Local.offers(name) ||
+	return name == s.Default.Name() && (s.Legacy == nil || s.Upgraded()) ||
+		s.Legacy != nil && name == s.Legacy.Name() ||
+		s.Local.offers(name) ||
 		settings.IsExternalModel(name)
 }
 

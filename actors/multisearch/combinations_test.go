@@ -15,7 +15,10 @@ var seeds = flag.Uint64("seeds", 3, "number of random corpora to search")
 
 // vocabularies have words for each kind of query expansion, by language.
 var vocabularies = [][2]string{
-	{"en", "SLA SLAs ssds API latest urgent linked links 16GB 16 GB FY2022 v1.2.3 QX-7130 e-mail camelCase C++ the plan A pto leave libraries farmer's"},
+	{
+		"en",
+		"SLA SLAs ssds API latest urgent linked links 16GB 16 GB FY2022 v1.2.3 QX-7130 e-mail camelCase C++ the plan A pto leave libraries farmer's",
+	},
 	{"de", "Kündigungsfrist Frist Urlaubsantrag Urlaub Antrag Müller Mueller Straße neueste der 2024-01-03"},
 	{"fr", "école ecole l'été œuvre cœur dernière version"},
 	{"hi", "किताब किताबें लड़कियों मेज़"},
@@ -40,13 +43,28 @@ func randomText(r *rand.Rand, vocabulary string, words int) string {
 }
 
 func randomRequest(r *rand.Rand) *v1.SearchRequest {
-	query := randomText(r, pick(r, vocabularies...)[1], pick(r, 1, 1, 2, 4, 30)) + randomText(r, vocabularies[0][1], r.IntN(2))
+	query := randomText(
+		r,
+		pick(r, vocabularies...)[1],
+		pick(r, 1, 1, 2, 4, 30),
+	) + randomText(
+		r,
+		vocabularies[0][1],
+		r.IntN(2),
+	)
 	req := request(query, strings.Fields(pick(r, "a", "a b", "c b a"))...)
 	req.Filter, req.Language = pick(r, "", "", `language != "en"`, `document = "none"`), pick(r, "", "", "de", "fi")
 	req.PageSize, req.Neighbours, req.Explain = pick[int32](r, 0, 0, 7), r.Int32N(2), r.IntN(4) == 0
-	req.Retrieval = &v1.RetrievalConfig{Mode: new(v1.SearchMode(1 + r.IntN(3))), Rerank: new(r.IntN(2) == 0), Diversity: new(pick(r, 0, 0.5, 1)),
-		MaxPerDocument: new(r.Int32N(3)), RecencyWeight: new(pick(r, 0, 0, 0.5, 1)), KeywordWeight: pick(r, nil, nil, new(0.0), new(1.0)),
-		Synonyms: pick(r, nil, new("pto, plan leave, Urlaub; sla => 粮食")), TypoTolerance: new(r.IntN(4) > 0)}
+	req.Retrieval = &v1.RetrievalConfig{
+		Mode:           new(v1.SearchMode(1 + r.IntN(3))),
+		Rerank:         new(r.IntN(2) == 0),
+		Diversity:      new(pick(r, 0, 0.5, 1)),
+		MaxPerDocument: new(r.Int32N(3)),
+		RecencyWeight:  new(pick(r, 0, 0, 0.5, 1)),
+		KeywordWeight:  pick(r, nil, nil, new(0.0), new(1.0)),
+		Synonyms:       pick(r, nil, new("pto, plan leave, Urlaub; sla => 粮食")),
+		TypoTolerance:  new(r.IntN(4) > 0),
+	}
 	req.KnowledgeBases[0].Weight = pick(r, nil, new(0.3))
 	return req
 }
@@ -61,7 +79,12 @@ func TestRandomCombinationsOfFeaturesGiveValidHits_L5(t *testing.T) {
 		for i := range 18 {
 			v := pick(r, vocabularies...)
 			f.language = v[0]
-			f.add("abc"[i%3:][:1], fmt.Sprint("policy-", 2005+i), randomText(r, v[1], 1+r.IntN(12)), randomText(r, v[1], 5))
+			f.add(
+				"abc"[i%3:][:1],
+				fmt.Sprint("policy-", 2005+i),
+				randomText(r, v[1], 1+r.IntN(12)),
+				randomText(r, v[1], 5),
+			)
 		}
 		for range 60 {
 			req, seen := randomRequest(r), make(map[string]bool)

@@ -50,9 +50,19 @@ type base struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, bases: make(map[string]*base), chunks: make(map[storeapi.ChunkRef]storeapi.Chunk), upgraded: true, language: "en"}
-	f.searcher = retrieval.NewSearcher(retrieval.Config{Chunks: f, Models: &models.Set{Default: &models.Model{Embedder: f}},
-		Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return today }})
+	f := &fixture{
+		t:        t,
+		bases:    make(map[string]*base),
+		chunks:   make(map[storeapi.ChunkRef]storeapi.Chunk),
+		upgraded: true,
+		language: "en",
+	}
+	f.searcher = retrieval.NewSearcher(retrieval.Config{
+		Chunks: f,
+		Models: &models.Set{Default: &models.Model{Embedder: f}},
+		Logger: slog.New(slog.DiscardHandler),
+		Now:    func() time.Time { return today },
+	})
 	return f
 }
 
@@ -88,7 +98,11 @@ func (f *fixture) Scores(_ context.Context, _ string, texts []string) (scores []
 	return scores, nil
 }
 
-func (f *fixture) ChunksByRef(_ context.Context, _ storeapi.Scope, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
+func (f *fixture) ChunksByRef(
+	_ context.Context,
+	_ storeapi.Scope,
+	refs []storeapi.ChunkRef,
+) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
 	out := make(map[storeapi.ChunkRef]storeapi.Chunk)
 	for _, ref := range refs {
 		out[ref] = f.chunks[ref]
@@ -105,14 +119,22 @@ func (f *fixture) add(id, name string, texts ...string) *kb.Document {
 	f.t.Helper()
 	b := f.bases[id]
 	if b == nil {
-		b = &base{index: &retrieval.Index{Model: "test", Docs: new(retrieval.Documents)}, engine: search.New(search.Options{})}
+		b = &base{
+			index:  &retrieval.Index{Model: "test", Docs: new(retrieval.Documents)},
+			engine: search.New(search.Options{}),
+		}
 		f.bases[id] = b
 		f.t.Cleanup(b.engine.Close)
 	}
 	revision := b.engine.View().Revision() + 1
 	doc := search.SegmentDoc{ID: name, Version: 1, Attempt: id + name, Language: f.language}
 	for i, text := range texts {
-		f.chunks[storeapi.ChunkRef{Attempt: doc.Attempt, Ordinal: i}] = storeapi.Chunk{Ordinal: i, Text: text, End: len(text), Language: f.language}
+		f.chunks[storeapi.ChunkRef{Attempt: doc.Attempt, Ordinal: i}] = storeapi.Chunk{
+			Ordinal:  i,
+			Text:     text,
+			End:      len(text),
+			Language: f.language,
+		}
 		doc.Chunks = append(doc.Chunks, pipeline.Chunk{Ordinal: i, Text: text, End: len(text), Language: f.language})
 		doc.Embeddings = append(doc.Embeddings, pipeline.Embedding{Vectors: [][]float32{vectorOf(text)}})
 	}
@@ -131,18 +153,28 @@ func (f *fixture) add(id, name string, texts ...string) *kb.Document {
 }
 
 // ask does what a knowledge base's grain does with a search.
-func (f *fixture) ask(ctx context.Context, id string, call *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+func (f *fixture) ask(
+	ctx context.Context,
+	id string,
+	call *nodev1.KnowledgeBaseCall,
+) (*nodev1.KnowledgeBaseReply, error) {
 	b := f.bases[id]
 	if b == nil {
-		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "no such knowledge base")
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound,
+			"no such knowledge base")
 	}
 	request, err := retrieval.Parse(call.GetSearch())
 	if err != nil {
 		return nil, err
 	}
 	request.Embeddings, request.Part = call.GetQueryEmbeddings(), call.GetSearchPart()
-	q := f.searcher.NewQuery(request, retrieval.Target{KB: id, Index: b.index, Engine: b.engine, Revision: int64(b.engine.View().Revision()),
-		Config: settings.Resolve(settings.BuiltIn("test"), settings.Config{}, b.settings, request.Override)})
+	q := f.searcher.NewQuery(request, retrieval.Target{
+		KB:       id,
+		Index:    b.index,
+		Engine:   b.engine,
+		Revision: int64(b.engine.View().Revision()),
+		Config:   settings.Resolve(settings.BuiltIn("test"), settings.Config{}, b.settings, request.Override),
+	})
 	return q.Reply(ctx)
 }
 

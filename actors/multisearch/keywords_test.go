@@ -23,11 +23,19 @@ func TestQueryExpansionScoresAsInOneKnowledgeBase_L5(t *testing.T) {
 	for _, query := range []string{"sla", "ssds", "apis", "16 GB", "2022", "pto", "Frist", "Urlaubsantrag", "किताब", "approvl", "appruval"} {
 		search := func(ids ...string) *v1.SearchResponse {
 			req := request(query, ids...)
-			req.Retrieval = &v1.RetrievalConfig{Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), Synonyms: new("pto, paid time off")}
+			req.Retrieval = &v1.RetrievalConfig{
+				Mode:     v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
+				Synonyms: new("pto, paid time off"),
+			}
 			return f.search(req)
 		}
 		want, got := search("all"), search("part0", "part1")
-		if len(want.GetHits()) == 0 || !slices.EqualFunc(want.GetHits(), got.GetHits(), func(a, b *v1.Hit) bool { return math.Abs(a.GetScore()-b.GetScore()) < 1e-5 }) {
+		if len(want.GetHits()) == 0 ||
+			!slices.EqualFunc(
+				want.GetHits(),
+				got.GetHits(),
+				func(a, b *v1.Hit) bool { return math.Abs(a.GetScore()-b.GetScore()) < 1e-5 },
+			) {
 			t.Errorf("%q finds %v, and in one knowledge base %v", query, got.GetHits(), want.GetHits())
 		}
 	}
@@ -56,7 +64,8 @@ func TestTheClosestCorrectionOfAnyKnowledgeBaseWins_L5(t *testing.T) {
 	f := newFixture(t)
 	f.add("a", "disks", "mount the generator")
 	f.add("b", "index", "the generation at that moment")
-	if got := f.search(request("Geeration moent", "a", "b")).GetCorrectedQuery(); got != "Generation moment" { //nolint:misspell // the typo under test
+	if got := f.search(request("Geeration moent",
+		"a", "b")).GetCorrectedQuery(); got != "Generation moment" { //nolint:misspell // the typo under test
 		t.Errorf("corrected to %q", got)
 	}
 }
@@ -77,7 +86,10 @@ func TestATypoInOneKnowledgeBaseDoesNotHideTheRightSpellingInAnother_K3_L5(t *te
 	}
 	req := request("invoise", "handbook", "tickets")
 	req.Retrieval.Mode = v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()
-	if got := f.search(req); len(got.GetHits()) != 6 || !strings.HasPrefix(names(got), "typo") || got.GetCorrectedQuery() != "invoice" {
+	if got := f.search(
+		req,
+	); len(got.GetHits()) != 6 || !strings.HasPrefix(names(got), "typo") ||
+		got.GetCorrectedQuery() != "invoice" {
 		t.Errorf("found %s by %q", names(got), got.GetCorrectedQuery())
 	}
 }
@@ -96,7 +108,12 @@ func TestANamedDocumentIsBoostedAsInOneKnowledgeBase_L5(t *testing.T) {
 	}
 	for range 2 {
 		want, got := search("all"), search("part0", "part1")
-		if want[0].GetParts().GetDocument() == 0 || !slices.EqualFunc(want, got, func(a, b *v1.Hit) bool { return math.Abs(a.GetScore()-b.GetScore()) < 1e-5 }) {
+		if want[0].GetParts().GetDocument() == 0 ||
+			!slices.EqualFunc(
+				want,
+				got,
+				func(a, b *v1.Hit) bool { return math.Abs(a.GetScore()-b.GetScore()) < 1e-5 },
+			) {
 			t.Errorf("reranker %v: found %v, and in one knowledge base %v", f.searcher.Reranker != nil, got, want)
 		}
 		f.searcher.Reranker = f

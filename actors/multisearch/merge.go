@@ -41,8 +41,14 @@ func (r *run) respond(ctx context.Context) *granaryv1.SearchResponse {
 func (r *run) mergeStatus() *granaryv1.SearchResponse {
 	members := r.active()
 	first := members[0].reply.GetSearch()
-	out := &granaryv1.SearchResponse{Revision: first.GetRevision(), CurrentRevision: first.GetCurrentRevision(), Doubtful: true,
-		Applied: proto.CloneOf(cmp.Or(r.applied, first.GetApplied())), Corrections: first.GetCorrections(), CorrectedQuery: first.GetCorrectedQuery()}
+	out := &granaryv1.SearchResponse{
+		Revision:        first.GetRevision(),
+		CurrentRevision: first.GetCurrentRevision(),
+		Doubtful:        true,
+		Applied:         proto.CloneOf(cmp.Or(r.applied, first.GetApplied())),
+		Corrections:     first.GetCorrections(),
+		CorrectedQuery:  first.GetCorrectedQuery(),
+	}
 	if settings := out.GetApplied().GetConfig().GetRetrieval(); settings != nil {
 		if settings.Synonyms = first.GetApplied().GetConfig().GetRetrieval().Synonyms; r.page != nil {
 			settings.TopN = new(int32(r.size))
@@ -50,7 +56,13 @@ func (r *run) mergeStatus() *granaryv1.SearchResponse {
 	}
 	for _, m := range members {
 		found := m.reply.GetSearch()
-		out.FallbackUsed, out.Message = cmp.Or(out.GetFallbackUsed(), found.GetFallbackUsed()), joinMessages(out.GetMessage(), found.GetMessage())
+		out.FallbackUsed, out.Message = cmp.Or(
+			out.GetFallbackUsed(),
+			found.GetFallbackUsed(),
+		), joinMessages(
+			out.GetMessage(),
+			found.GetMessage(),
+		)
 		out.InterimCount += found.GetInterimCount()
 		if left := found.GetInterimTimeLeft(); left.GetSeconds() > out.GetInterimTimeLeft().GetSeconds() {
 			out.InterimTimeLeft = left
@@ -58,13 +70,16 @@ func (r *run) mergeStatus() *granaryv1.SearchResponse {
 		out.Stale = out.GetStale() || found.GetStale()
 		out.Doubtful = out.GetDoubtful() && (found.GetDoubtful() || len(found.GetHits()) == 0)
 		if pending := found.GetOnTheWay(); pending != nil {
-			out.OnTheWay = &granaryv1.DocumentsOnTheWay{NotFound: out.GetOnTheWay().GetNotFound() + pending.GetNotFound(),
-				FoundByWords: out.GetOnTheWay().GetFoundByWords() + pending.GetFoundByWords()}
+			out.OnTheWay = &granaryv1.DocumentsOnTheWay{
+				NotFound:     out.GetOnTheWay().GetNotFound() + pending.GetNotFound(),
+				FoundByWords: out.GetOnTheWay().GetFoundByWords() + pending.GetFoundByWords(),
+			}
 		}
 	}
 	for _, o := range r.outcomes() {
 		if o.GetErrorReason() != "" {
-			out.Message = joinMessages(out.GetMessage(), fmt.Sprintf("%s was not searched: %s", o.GetKnowledgeBase(), o.GetErrorMessage()))
+			out.Message = joinMessages(out.GetMessage(), fmt.Sprintf("%s was not searched: %s",
+				o.GetKnowledgeBase(), o.GetErrorMessage()))
 		}
 	}
 	return out
@@ -112,7 +127,11 @@ func (r *run) mergePlans() *granaryv1.Explain {
 		out.EligibleChunks += e.GetEligibleChunks()
 		out.Candidates += e.GetCandidates()
 		for _, s := range e.GetSteps() {
-			out.Steps = append(out.Steps, &granaryv1.ExplainStep{Name: s.GetName(), Took: s.GetTook(), Detail: strings.TrimSpace(m.id() + ": " + s.GetDetail())})
+			out.Steps = append(out.Steps, &granaryv1.ExplainStep{
+				Name:   s.GetName(),
+				Took:   s.GetTook(),
+				Detail: strings.TrimSpace(m.id() + ": " + s.GetDetail()),
+			})
 		}
 	}
 	return out

@@ -35,7 +35,11 @@ func (r *run) openPage(req *granaryv1.SearchRequest) error {
 		data, err := base64.RawURLEncoding.DecodeString(req.GetPageToken())
 		if err != nil || proto.Unmarshal(data, token) != nil || token.GetRequest() != r.fingerprint() ||
 			len(token.GetRevisions()) != len(r.members) || len(token.GetSeen()) >= maxPagedHits {
-			return invalid(apierror.ReasonPageTokenInvalid, "page_token", "the page token is invalid, or belongs to another query, filter or knowledge base; start again from the first page")
+			return invalid(
+				apierror.ReasonPageTokenInvalid,
+				"page_token",
+				"the page token is invalid, or belongs to another query, filter or knowledge base; start again from the first page",
+			)
 		}
 	}
 	for i, m := range r.members {
@@ -71,7 +75,10 @@ func (r *run) closePage(out *granaryv1.SearchResponse, found int) {
 	switch {
 	case found <= r.size && found < maxHits:
 	case len(token.Seen) >= maxPagedHits:
-		out.Message = joinMessages(out.GetMessage(), fmt.Sprintf("paging ends after %d hits; narrow the query or add a filter", maxPagedHits))
+		out.Message = joinMessages(
+			out.GetMessage(),
+			fmt.Sprintf("paging ends after %d hits; narrow the query or add a filter", maxPagedHits),
+		)
 	default:
 		data, _ := proto.Marshal(token) // never fails
 		out.NextPageToken = base64.RawURLEncoding.EncodeToString(data)

@@ -81,7 +81,9 @@ func promoteSoleMatch(hits []*hit) {
 // diversify sets the ranks. Like the index, it demotes a hit for each better one of its document that it resembles.
 func (m *member) diversify() {
 	diversity := m.config().GetRetrieval().GetDiversity()
-	byScore := slices.SortedStableFunc(slices.Values(m.hits), func(a, b *hit) int { return cmp.Compare(b.GetScore(), a.GetScore()) })
+	byScore := slices.SortedStableFunc(slices.Values(m.hits), func(a, b *hit) int {
+		return cmp.Compare(b.GetScore(), a.GetScore())
+	})
 	for i, h := range byScore {
 		h.rank = h.GetScore()
 		for _, similarity := range h.signals.GetSeenSimilarities() {
@@ -102,7 +104,10 @@ func (r *run) rerank(ctx context.Context, hits []*hit) error {
 	depth, share := retrieval.RerankBlend(r.Reranker, r.size)
 	texts := make([]string, min(depth, len(hits)))
 	for i := range texts {
-		texts[i] = cmp.Or(strings.TrimSpace(strings.Join(append(slices.Clone(hits[i].GetHeadings()), hits[i].GetText()), "\n")), "-")
+		texts[i] = cmp.Or(
+			strings.TrimSpace(strings.Join(append(slices.Clone(hits[i].GetHeadings()), hits[i].GetText()), "\n")),
+			"-",
+		)
 	}
 	scores, err := r.Reranker.Scores(ctx, r.corrections.ForModels(r.typed), texts)
 	r.recordStep("rerank", start, fmt.Sprintf("%d chunks", len(texts)))
@@ -130,8 +135,14 @@ func (m *member) applyDates(query string) {
 	docs := make(map[string]recency.Document)
 	for _, h := range m.hits {
 		id := h.GetDocument()
-		docs[id] = recency.Document{ID: id, Name: h.GetDisplayName(), Title: h.GetTitle(), Score: max(docs[id].Score, h.GetScore()),
-			Date: h.signals.GetDate().AsTime(), Interim: h.signals.GetInterim()}
+		docs[id] = recency.Document{
+			ID:      id,
+			Name:    h.GetDisplayName(),
+			Title:   h.GetTitle(),
+			Score:   max(docs[id].Score, h.GetScore()),
+			Date:    h.signals.GetDate().AsTime(),
+			Interim: h.signals.GetInterim(),
+		}
 	}
 	latest := m.config().GetRetrieval().GetPreferLatest() && recency.AsksForLatest(query)
 	editions := recency.Ranking{Latest: latest}.Factors(slices.Collect(maps.Values(docs)))

@@ -21,7 +21,8 @@ func addSeries(f *fixture, random *rand.Rand, id string, editions ...string) {
 	for _, name := range editions {
 		var texts []string
 		for range 1 + random.IntN(3) {
-			texts = append(texts, "meal allowance"+strings.Repeat(" urgent", random.IntN(2))+strings.Repeat(" euros", random.IntN(3))+
+			texts = append(texts, "meal allowance"+strings.Repeat(" urgent",
+				random.IntN(2))+strings.Repeat(" euros", random.IntN(3))+
 				fmt.Sprintf(" w%d", random.IntN(1e6)))
 		}
 		added := today.AddDate(0, 0, -random.IntN(900))
@@ -49,7 +50,8 @@ func TestDatesAndRerankingScoreAsInOneKnowledgeBase_L5(t *testing.T) {
 		}
 		for _, want := range whole {
 			got := split[slices.IndexFunc(split, func(h *v1.Hit) bool { return h.GetText() == want.GetText() })]
-			if math.Abs(got.GetScore()-want.GetScore()) > 1e-4 || math.Abs(got.GetParts().GetRecency()-want.GetParts().GetRecency()) > 1e-4 {
+			if math.Abs(got.GetScore()-want.GetScore()) > 1e-4 ||
+				math.Abs(got.GetParts().GetRecency()-want.GetParts().GetRecency()) > 1e-4 {
 				t.Errorf("seed %d: %s has score %.4f and recency %.4f, want %.4f and %.4f", seed, want.GetDisplayName(),
 					got.GetScore(), got.GetParts().GetRecency(), want.GetScore(), want.GetParts().GetRecency())
 				break
@@ -77,7 +79,9 @@ func TestEachKnowledgeBaseKeepsPreferLatest_L5(t *testing.T) {
 	f.add("archive", "policy-2024", "urgent meal allowance")
 	f.add("archive", "policy-2025", "urgent meal allowance")
 	for prefers, want := range map[bool]string{false: "policy-2024", true: "policy-2025"} {
-		f.bases["archive"].settings.Retrieval.PreferLatest, f.bases["other"].settings.Retrieval.PreferLatest = &prefers, new(!prefers)
+		f.bases["archive"].settings.Retrieval.PreferLatest, f.bases["other"].settings.Retrieval.PreferLatest = &prefers, new(
+			!prefers,
+		)
 		if got := names(f.search(request("latest meal allowance", "other", "archive"))); !strings.HasPrefix(got, want) {
 			t.Errorf("prefer_latest %v: found %s, want %s first", prefers, got, want)
 		}
@@ -93,7 +97,8 @@ func TestNearDuplicatesDoNotCrowdOutOtherKnowledgeBases_L5(t *testing.T) {
 			req := request("valve seal", "logs", "handbook")
 			req.Retrieval = &v1.RetrievalConfig{TopN: new(int32(3)), Diversity: &diversity}
 			if got := names(f.search(req)); got != want {
-				t.Errorf("diversity %v, reranker %v: found %s, want %s", diversity, f.searcher.Reranker != nil, got, want)
+				t.Errorf("diversity %v, reranker %v: found %s, want %s",
+					diversity, f.searcher.Reranker != nil, got, want)
 			}
 		}
 		f.searcher.Reranker = f

@@ -61,7 +61,11 @@ type run struct {
 
 // Search answers a request that sets knowledge_bases, page_size or page_token. The names of its knowledge bases
 // must be complete and distinct.
-func (c *Coordinator) Search(ctx context.Context, req *granaryv1.SearchRequest, ask Ask) (*granaryv1.SearchResponse, error) {
+func (c *Coordinator) Search(
+	ctx context.Context,
+	req *granaryv1.SearchRequest,
+	ask Ask,
+) (*granaryv1.SearchResponse, error) {
 	r := &run{Coordinator: c, ask: ask, request: proto.CloneOf(req), typed: req.GetQuery(), members: membersOf(req)}
 	r.request.KnowledgeBases, r.request.PageSize, r.request.PageToken = nil, 0, ""
 	if r.request.Retrieval == nil {
@@ -72,7 +76,8 @@ func (c *Coordinator) Search(ctx context.Context, req *granaryv1.SearchRequest, 
 	}
 	if len(r.members) > 1 {
 		if r.request.Retrieval.GetFusion() == granaryv1.Fusion_FUSION_RECIPROCAL_RANK {
-			return nil, invalid(apierror.ReasonRequestInvalid, "retrieval.fusion", "reciprocal rank fusion cannot compare several knowledge bases; use convex fusion")
+			return nil, invalid(apierror.ReasonRequestInvalid, "retrieval.fusion",
+				"reciprocal rank fusion cannot compare several knowledge bases; use convex fusion")
 		}
 		r.request.Retrieval.Fusion = granaryv1.Fusion_FUSION_CONVEX.Enum()
 		if c.Upgraded() {
@@ -127,7 +132,11 @@ func (r *run) askAll(ctx context.Context, stage nodev1.SearchStage) {
 		// A grain may still read a call after it has timed out, so calls share nothing that changes.
 		req, part := proto.CloneOf(r.request), proto.CloneOf(m.part)
 		req.KnowledgeBase, req.MinRevision, part.Stage = m.name, m.minRevision, stage
-		call := &nodev1.KnowledgeBaseCall{SearchPart: part, QueryEmbeddings: r.embeddings, Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}}
+		call := &nodev1.KnowledgeBaseCall{
+			SearchPart:      part,
+			QueryEmbeddings: r.embeddings,
+			Operation:       &nodev1.KnowledgeBaseCall_Search{Search: req},
+		}
 		all.Go(func() { m.reply, m.err = r.ask(ctx, m.id(), call) })
 	}
 	all.Wait()

@@ -42,7 +42,12 @@ func TestDocumentsSplitByTopicScoreAsInOneKnowledgeBase_L5(t *testing.T) {
 		whole.Retrieval.Mode = []v1.SearchMode{v1.SearchMode_SEARCH_MODE_HYBRID, v1.SearchMode_SEARCH_MODE_KEYWORD, v1.SearchMode_SEARCH_MODE_HYBRID}[i%3].Enum()
 		split.Retrieval.Mode = whole.Retrieval.Mode
 		want, got := f.search(whole), f.search(split)
-		if len(want.GetHits()) == 0 || !slices.EqualFunc(want.GetHits(), got.GetHits(), func(a, b *v1.Hit) bool { return math.Abs(a.GetScore()-b.GetScore()) < 1e-5 }) {
+		if len(want.GetHits()) == 0 ||
+			!slices.EqualFunc(
+				want.GetHits(),
+				got.GetHits(),
+				func(a, b *v1.Hit) bool { return math.Abs(a.GetScore()-b.GetScore()) < 1e-5 },
+			) {
 			t.Errorf("%q finds %s, and in one knowledge base %s", query, names(got), names(want))
 		}
 	}
@@ -60,7 +65,8 @@ func twoBases(t *testing.T) *fixture {
 func TestTheQueryIsEmbeddedOnceAndRerankedOnce_L5(t *testing.T) {
 	f := twoBases(t)
 	f.searcher.Reranker = f
-	if got := names(f.search(request("valve seal", "handbook", "tickets"))); !strings.HasPrefix(got, "ticket guide") || f.embeds.Load() != 1 || f.reranks.Load() != 1 {
+	if got := names(f.search(request("valve seal", "handbook", "tickets"))); !strings.HasPrefix(got,
+		"ticket guide") || f.embeds.Load() != 1 || f.reranks.Load() != 1 {
 		t.Errorf("found %s with %d embeddings and %d rerankings", got, f.embeds.Load(), f.reranks.Load())
 	}
 	f.bases["tickets"].settings.Retrieval.Rerank = new(false)
@@ -86,7 +92,8 @@ func TestAKnowledgeBaseThatFailsIsNamed_L5(t *testing.T) {
 	f := twoBases(t)
 	for _, f.upgraded = range []bool{true, false} {
 		got := f.search(request("valve seal", "gone", "handbook", "tickets"))
-		if o := got.GetKnowledgeBases(); !strings.HasPrefix(names(got), "guide ticket") || !strings.Contains(got.GetMessage(), "knowledgeBases/gone") ||
+		if o := got.GetKnowledgeBases(); !strings.HasPrefix(names(got),
+			"guide ticket") || !strings.Contains(got.GetMessage(), "knowledgeBases/gone") ||
 			o[0].GetErrorReason() != apierror.ReasonKnowledgeBaseNotFound || o[1].GetRevision() != 2 {
 			t.Errorf("got %v", got)
 		}
@@ -103,7 +110,8 @@ func TestTyposAndPhrasesAreJudgedAcrossKnowledgeBases_L5(t *testing.T) {
 			t.Errorf("%q became %q", query, got)
 		}
 	}
-	if got := f.search(request(`"valve seal" tank`, "handbook", "tickets")); names(got) != "guide" || got.GetMessage() != "" {
+	if got := f.search(request(`"valve seal" tank`,
+		"handbook", "tickets")); names(got) != "guide" || got.GetMessage() != "" {
 		t.Errorf("the phrase found %s: %s", names(got), got.GetMessage())
 	}
 }
@@ -129,7 +137,13 @@ func TestPagesNeitherRepeatNorSkipWhileDocumentsAreAdded_L5(t *testing.T) {
 			added := 0
 			add := func() {
 				added++
-				f.add(ids[added%len(ids)], fmt.Sprint("d", added), "pump "+sentence(r, 0, 5), "valve "+sentence(r, 0, 9), "pump valve "+sentence(r, added%4, 3))
+				f.add(
+					ids[added%len(ids)],
+					fmt.Sprint("d", added),
+					"pump "+sentence(r, 0, 5),
+					"valve "+sentence(r, 0, 9),
+					"pump valve "+sentence(r, added%4, 3),
+				)
 			}
 			for range 15 {
 				add()
@@ -151,7 +165,11 @@ func TestPagingEndsAtItsLimitAndRefusesOtherTokens_L5(t *testing.T) {
 	req := request("pump", "a")
 	req.PageSize, req.Retrieval.Mode, req.Retrieval.Diversity = 100, v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), new(0.0)
 	token := ""
-	if hits, last := f.pages(req, func() { token = req.GetPageToken() }); len(hits) != 500 || !strings.Contains(last.GetMessage(), "500 hits") || len(token) > 8192 {
+	if hits, last := f.pages(
+		req,
+		func() { token = req.GetPageToken() },
+	); len(hits) != 500 || !strings.Contains(last.GetMessage(), "500 hits") ||
+		len(token) > 8192 {
 		t.Errorf("%d hits, message %q, a token of %d bytes", len(hits), last.GetMessage(), len(token))
 	}
 	for query, token := range map[string]string{"valve": token, "pump": "!" + token} {
@@ -192,13 +210,19 @@ func TestDatesRankHitsWithAndWithoutAReranker_L5(t *testing.T) {
 				req.Retrieval = settings
 				return f.search(req).GetHits()[0]
 			}
-			if h := first("latest meal allowance", nil); h.GetDisplayName() != "policy-2025" || h.GetDocumentTime().AsTime().Year() != 2025 {
+			if h := first("latest meal allowance",
+				nil); h.GetDisplayName() != "policy-2025" || h.GetDocumentTime().AsTime().Year() != 2025 {
 				t.Errorf("the latest is %v", h)
 			}
-			if h := first("latest meal allowance", &v1.RetrievalConfig{PreferLatest: new(false)}); h.GetDisplayName() != "policy-2010" || h.GetParts().Recency != nil {
+			if h := first(
+				"latest meal allowance",
+				&v1.RetrievalConfig{PreferLatest: new(false)},
+			); h.GetDisplayName() != "policy-2010" ||
+				h.GetParts().Recency != nil {
 				t.Errorf("without dates the first is %v", h)
 			}
-			if h := first("meal allowance", &v1.RetrievalConfig{RecencyWeight: new(0.8), DateKey: new("issued")}); h.GetDisplayName() != "memo" ||
+			if h := first("meal allowance",
+				&v1.RetrievalConfig{RecencyWeight: new(0.8), DateKey: new("issued")}); h.GetDisplayName() != "memo" ||
 				math.Abs(h.GetParts().GetRecency()-1) > 1e-9 || !h.GetDocumentTime().AsTime().Equal(today) {
 				t.Errorf("with the boost the first is %v", h)
 			}

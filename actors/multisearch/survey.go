@@ -53,7 +53,11 @@ func (m *member) survey() *nodev1.SearchSurvey { return m.reply.GetSearchSurvey(
 func (m *member) config() *granaryv1.Config { return m.reply.GetSearch().GetApplied().GetConfig() }
 
 func (r *run) recordStep(name string, start time.Time, detail string) {
-	r.steps = append(r.steps, &granaryv1.ExplainStep{Name: name, Took: durationpb.New(time.Since(start)), Detail: detail})
+	r.steps = append(r.steps, &granaryv1.ExplainStep{
+		Name:   name,
+		Took:   durationpb.New(time.Since(start)),
+		Detail: detail,
+	})
 }
 
 // agreeOnSettings gives all members the first one's mode, keyword weight and number of hits. The hits are
@@ -66,7 +70,9 @@ func (r *run) agreeOnSettings() {
 		shared.KeywordWeight = first.KeywordWeight
 	}
 	r.size = cmp.Or(r.size, int(first.GetTopN()))
-	r.reranks = r.Reranker != nil && !slices.ContainsFunc(members, func(m *member) bool { return !m.config().GetRetrieval().GetRerank() })
+	r.reranks = r.Reranker != nil && !slices.ContainsFunc(members, func(m *member) bool {
+		return !m.config().GetRetrieval().GetRerank()
+	})
 	depth := int(first.GetTopN())
 	if r.reranks {
 		reranked, _ := retrieval.RerankBlend(r.Reranker, r.size)
@@ -80,14 +86,22 @@ func (r *run) correctTypos() bool {
 	var spellings []search.Spellings
 	for _, m := range r.active() {
 		s := m.survey()
-		spellings = append(spellings, search.Spellings{Unknown: s.GetUnknownWords(), Rare: s.GetRareWords(), Documents: s.GetSpellingDocuments()})
+		spellings = append(spellings, search.Spellings{
+			Unknown:   s.GetUnknownWords(),
+			Rare:      s.GetRareWords(),
+			Documents: s.GetSpellingDocuments(),
+		})
 	}
 	r.corrections = search.Correct(r.typed, spellings...)
 	r.request.Query, r.request.Retrieval.TypoTolerance = r.corrections.FixSlips(r.typed), new(false)
 	for _, m := range r.active() {
 		for _, c := range r.corrections {
 			if c.Kind != search.CorrectionOfSlip {
-				m.part.Corrections = append(m.part.Corrections, &nodev1.AddedCorrection{Original: c.Original, Corrected: c.Corrected, Rare: c.Kind == search.CorrectionOfRare})
+				m.part.Corrections = append(m.part.Corrections, &nodev1.AddedCorrection{
+					Original:  c.Original,
+					Corrected: c.Corrected,
+					Rare:      c.Kind == search.CorrectionOfRare,
+				})
 			}
 		}
 	}
@@ -110,8 +124,11 @@ func (r *run) language() (language string) {
 }
 
 func (r *run) sumStatistics() *nodev1.CorpusStatistics {
-	sum := &nodev1.CorpusStatistics{Frequencies: make(map[string]int64),
-		ProfileWords: make(map[string]*nodev1.ProfileCounts), ProfileBest: make(map[string]float64)}
+	sum := &nodev1.CorpusStatistics{
+		Frequencies:  make(map[string]int64),
+		ProfileWords: make(map[string]*nodev1.ProfileCounts),
+		ProfileBest:  make(map[string]float64),
+	}
 	for _, m := range r.active() {
 		c := m.survey().GetCorpus()
 		sum.Chunks += c.GetChunks()
@@ -123,8 +140,12 @@ func (r *run) sumStatistics() *nodev1.CorpusStatistics {
 		}
 		for word, n := range c.GetProfileWords() {
 			was := sum.GetProfileWords()[word]
-			sum.ProfileWords[word] = &nodev1.ProfileCounts{Total: was.GetTotal() + n.GetTotal(), Inside: was.GetInside() + n.GetInside(),
-				Span: was.GetSpan() + n.GetSpan(), Longest: max(was.GetLongest(), n.GetLongest())}
+			sum.ProfileWords[word] = &nodev1.ProfileCounts{
+				Total:   was.GetTotal() + n.GetTotal(),
+				Inside:  was.GetInside() + n.GetInside(),
+				Span:    was.GetSpan() + n.GetSpan(),
+				Longest: max(was.GetLongest(), n.GetLongest()),
+			}
 		}
 	}
 	return sum

@@ -93,5 +93,9 @@ func (a *Account) take(now int64) (left int64, ok bool) {
 
 // state returns the rate limit state to report, given the local tokens left.
 func (a *Account) state(now, left int64) tenant.TokenState {
-	return tenant.TokenState{Base: a.base.Load(), Remaining: a.remaining.Load() + max(0, left), Reset: time.Duration(max(0, a.ends.Load()-now))}
+	return tenant.TokenState{
+		Base:      a.base.Load(),
+		Remaining: a.remaining.Load() + max(0, left),
+		Reset:     time.Duration(max(0, a.ends.Load()-now)),
+	}
 }

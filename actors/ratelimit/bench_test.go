@@ -15,8 +15,21 @@ import (
 // generous grants whatever is asked, at once.
 type generous struct{}
 
-func (generous) Lease(_ context.Context, _ string, _ tenant.Meter, _ string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
-	return tenant.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<16, Base: 1 << 30, Remaining: 1 << 30}, "l", nil
+func (generous) Lease(
+	_ context.Context,
+	_ string,
+	_ tenant.Meter,
+	_ string,
+	q tenant.TokenRequest,
+) (tenant.TokenLease, string, error) {
+	return tenant.TokenLease{
+		Seq:       q.Seq,
+		Window:    1,
+		Left:      time.Hour,
+		Held:      q.Held + 1<<16,
+		Base:      1 << 30,
+		Remaining: 1 << 30,
+	}, "l", nil
 }
 
 // BenchmarkTake is P8: the check of a call at the gateway, with 100,000 tenants, by an

@@ -46,8 +46,17 @@ func newRejection(now int64, retryAfter time.Duration) rejection {
 
 // request builds the next lease request. The caller holds mu.
 func (b *bucket) request(id string, seq, want int64, background bool) tenant.TokenRequest {
-	return tenant.TokenRequest{Holder: id, Seq: seq, Window: b.window, Held: b.held, Used: b.held - b.left.Load(),
-		Want: want, Background: background, Credit: b.credit, Charged: b.charged}
+	return tenant.TokenRequest{
+		Holder:     id,
+		Seq:        seq,
+		Window:     b.window,
+		Held:       b.held,
+		Used:       b.held - b.left.Load(),
+		Want:       want,
+		Background: background,
+		Credit:     b.credit,
+		Charged:    b.charged,
+	}
 }
 
 // dropUnspent gives up the unspent tokens. The caller holds mu.
@@ -144,5 +153,6 @@ func (b *bucket) limitError(p priority, now int64) *apierror.Error {
 }
 
 func unavailableError() *apierror.Error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The tenant's rate limits are unavailable; try again.").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"The tenant's rate limits are unavailable; try again.").After(time.Second)
 }

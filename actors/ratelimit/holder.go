@@ -13,7 +13,13 @@ import (
 // A Lessor leases tokens from a tenant's grain. The argument lessor identifies the activation that
 // answered last, or is empty. The returned string identifies the one that answers now.
 type Lessor interface {
-	Lease(ctx context.Context, tenant string, m tenant.Meter, lessor string, q tenant.TokenRequest) (tenant.TokenLease, string, error)
+	Lease(
+		ctx context.Context,
+		tenant string,
+		m tenant.Meter,
+		lessor string,
+		q tenant.TokenRequest,
+	) (tenant.TokenLease, string, error)
 }
 
 const (

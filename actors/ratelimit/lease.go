@@ -119,7 +119,15 @@ func (h *Holder) startLease(b *bucket, want int64, p priority) {
 }
 
 // finishLease applies the result of a flight.
-func (h *Holder) finishLease(b *bucket, f *flight, q tenant.TokenRequest, a tenant.TokenLease, from string, sent int64, err error) {
+func (h *Holder) finishLease(
+	b *bucket,
+	f *flight,
+	q tenant.TokenRequest,
+	a tenant.TokenLease,
+	from string,
+	sent int64,
+	err error,
+) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := h.now()

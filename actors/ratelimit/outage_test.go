@@ -32,7 +32,10 @@ func TestB4_WithoutTheTenantABoundedNumberGoesOnAndIsCharged(t *testing.T) {
 		}
 		o.set(func() { o.unavailable = true })
 		n, err := spend(t, h, tenant.MeterCalls)
-		if e, ok := errors.AsType[*apierror.Error](err); !ok || e.Code != apierror.CodeUnavailable || e.RetryAfter == 0 {
+		if e, ok := errors.AsType[*apierror.Error](
+			err,
+		); !ok || e.Code != apierror.CodeUnavailable ||
+			e.RetryAfter == 0 {
 			t.Fatalf("refused with %v", err)
 		}
 		if h.Credited() != 50 || n < 50 { // a twentieth
@@ -204,7 +207,8 @@ func TestB4_StateTellsWhatIsLeft(t *testing.T) {
 		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(time.Hour + 10*time.Minute)))
 		for i := range int64(1000) {
 			s, err := h.Take(t.Context(), acme, tenant.MeterCalls)
-			if err != nil || s.Base != 1000 || s.Remaining != 999-i || s.Reset > 50*time.Minute || s.Reset < 49*time.Minute {
+			if err != nil || s.Base != 1000 || s.Remaining != 999-i || s.Reset > 50*time.Minute ||
+				s.Reset < 49*time.Minute {
 				t.Fatalf("call %d: %+v, %v", i, s, err)
 			}
 		}

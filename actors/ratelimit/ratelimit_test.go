@@ -47,7 +47,13 @@ func newOwner(base int64) *owner {
 
 var errUnavailable = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "unavailable")
 
-func (o *owner) Lease(ctx context.Context, tenantID string, m tenant.Meter, lessor string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
+func (o *owner) Lease(
+	ctx context.Context,
+	tenantID string,
+	m tenant.Meter,
+	lessor string,
+	q tenant.TokenRequest,
+) (tenant.TokenLease, string, error) {
 	o.asked.Add(1)
 	if err := o.sleep(ctx); err != nil {
 		return tenant.TokenLease{}, "", err

@@ -49,7 +49,13 @@ func (c *copier) run(ctx context.Context) error {
 	c.state = kb.New(c.fence.Identity.ID)
 	c.state.ResetTo(to.Head)
 	c.hash, c.shift, c.pending.Head = to.Hash, to.Head-from.Erased, to.Head
-	err = replay(ctx, c.From, c.from, storeapi.Chain{Seq: from.Erased, Hash: from.Anchor}, func(e storeapi.Event) error { return c.copyEvent(ctx, e) })
+	err = replay(
+		ctx,
+		c.From,
+		c.from,
+		storeapi.Chain{Seq: from.Erased, Hash: from.Anchor},
+		func(e storeapi.Event) error { return c.copyEvent(ctx, e) },
+	)
 	if err == nil {
 		err = c.reapply(ctx)
 	}
@@ -135,8 +141,12 @@ func (c *copier) add(e storeapi.Event, ev kb.Event) (err error) {
 
 // origin returns the time and caller of an event that the restore itself adds.
 func (c *copier) origin() storeapi.Event {
-	return storeapi.Event{Time: time.Now().UTC().Truncate(time.Microsecond), Principal: c.Header.GetPrincipal(),
-		RequestID: c.Header.GetRequestId(), Remote: c.Header.GetRemote()}
+	return storeapi.Event{
+		Time:      time.Now().UTC().Truncate(time.Microsecond),
+		Principal: c.Header.GetPrincipal(),
+		RequestID: c.Header.GetRequestId(),
+		Remote:    c.Header.GetRemote(),
+	}
 }
 
 func (c *copier) flush(ctx context.Context) error {
@@ -150,7 +160,10 @@ func (c *copier) publish(ctx context.Context) error {
 	if err := c.flush(ctx); err != nil {
 		return err
 	}
-	err := grain.FreezeKB(c.state, kb.FormatNewest, false).Save(ctx, c.To, c.fence, storeapi.Snapshot{Seq: c.state.Revision(), Hash: c.hash})
+	err := grain.FreezeKB(c.state, kb.FormatNewest, false).Save(ctx, c.To, c.fence, storeapi.Snapshot{
+		Seq:  c.state.Revision(),
+		Hash: c.hash,
+	})
 	if err == nil {
 		err = c.register(ctx)
 	}
@@ -165,7 +178,12 @@ func (c *copier) publish(ctx context.Context) error {
 	}
 	for d := range c.state.Documents.All {
 		if d.IsDeadLetter() {
-			c.pending.SetDeadLetters = append(c.pending.SetDeadLetters, storeapi.DeadLetter{Key: d.ID, Name: d.Name, Reason: d.Error.Reason, Since: d.Updated})
+			c.pending.SetDeadLetters = append(c.pending.SetDeadLetters, storeapi.DeadLetter{
+				Key:    d.ID,
+				Name:   d.Name,
+				Reason: d.Error.Reason,
+				Since:  d.Updated,
+			})
 		}
 	}
 	if c.state.Idle() > 0 { // otherwise it could expire immediately
@@ -176,13 +194,26 @@ func (c *copier) publish(ctx context.Context) error {
 
 func (c *copier) register(ctx context.Context) error {
 	k := c.state
-	_, err := c.askTenant(ctx, "", &nodev1.TenantCall{Operation: &nodev1.TenantCall_Register{Register: &nodev1.RegisterKnowledgeBase{
-		Id: k.ID(), Uid: c.uid, DisplayName: k.DisplayName(), CreateTime: wire.Timestamp(k.CreatedAt()), Workspace: k.Workspace()}}})
+	_, err := c.askTenant(
+		ctx,
+		"",
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_Register{Register: &nodev1.RegisterKnowledgeBase{
+			Id:          k.ID(),
+			Uid:         c.uid,
+			DisplayName: k.DisplayName(),
+			CreateTime:  wire.Timestamp(k.CreatedAt()),
+			Workspace:   k.Workspace(),
+		}}},
+	)
 	if err != nil {
 		return err
 	}
-	_, err = c.askTenant(ctx, "", &nodev1.TenantCall{Operation: &nodev1.TenantCall_LeaseStorage{LeaseStorage: &nodev1.LeaseStorage{
-		Id: k.ID(), Uid: c.uid, Version: c.storageVersion, Held: -1, Used: k.StoredBytes()}}})
+	_, err = c.askTenant(
+		ctx,
+		"",
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_LeaseStorage{LeaseStorage: &nodev1.LeaseStorage{
+			Id: k.ID(), Uid: c.uid, Version: c.storageVersion, Held: -1, Used: k.StoredBytes()}}},
+	)
 	return err
 }
 

@@ -125,7 +125,9 @@ func (c *copier) copyAttempt(ctx context.Context, from storeapi.Attempt) error {
 			vectors, err := c.From.VectorsByHash(ctx, from.Scope, model, hashes)
 			if err == nil && len(vectors) > 0 {
 				// In order, so that concurrent writers of the same vectors cannot deadlock.
-				sorted := slices.SortedFunc(maps.Values(vectors), func(a, b storeapi.Vectors) int { return cmp.Compare(a.Hash, b.Hash) })
+				sorted := slices.SortedFunc(maps.Values(vectors), func(a, b storeapi.Vectors) int {
+					return cmp.Compare(a.Hash, b.Hash)
+				})
 				err = c.To.PutVectors(ctx, c.fence, to.Scope, model, sorted)
 			}
 			if err != nil {

@@ -104,12 +104,21 @@ func (j *job) askTenant(ctx context.Context, step string, m *nodev1.TenantCall) 
 	return ask[*nodev1.TenantReply](ctx, j, grain.KindTenant, j.tenant(), m)
 }
 
-func (j *job) askKnowledgeBase(ctx context.Context, id string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+func (j *job) askKnowledgeBase(
+	ctx context.Context,
+	id string,
+	m *nodev1.KnowledgeBaseCall,
+) (*nodev1.KnowledgeBaseReply, error) {
 	m.Header = j.header("")
 	return ask[*nodev1.KnowledgeBaseReply](ctx, j, grain.KindKB, id, m)
 }
 
-func ask[Reply interface{ GetError() *nodev1.Error }](ctx context.Context, j *job, kind, id string, m proto.Message) (Reply, error) {
+func ask[Reply interface{ GetError() *nodev1.Error }](
+	ctx context.Context,
+	j *job,
+	kind, id string,
+	m proto.Message,
+) (Reply, error) {
 	for start := time.Now(); ; {
 		callCtx, cancel := context.WithTimeout(ctx, askPatience)
 		message, err := j.Asker.Ask(callCtx, kind, j.tenant(), id, m)
@@ -117,7 +126,8 @@ func ask[Reply interface{ GetError() *nodev1.Error }](ctx context.Context, j *jo
 		reply, _ := message.(Reply)
 		err = cmp.Or(err, wire.ErrorOf(reply.GetError()))
 		e, _ := errors.AsType[*apierror.Error](err)
-		if e == nil || e.Code != apierror.CodeUnavailable && e.Reason != apierror.ReasonBusy || time.Since(start) > askPatience {
+		if e == nil || e.Code != apierror.CodeUnavailable && e.Reason != apierror.ReasonBusy ||
+			time.Since(start) > askPatience {
 			return reply, err
 		}
 		if err := grain.Sleep(ctx, askBackoff); err != nil {
@@ -127,7 +137,13 @@ func ask[Reply interface{ GetError() *nodev1.Error }](ctx context.Context, j *jo
 }
 
 // replay visits the events of a journal after a position, and verifies their hash chain.
-func replay(ctx context.Context, store Store, id storeapi.Identity, chain storeapi.Chain, visit func(storeapi.Event) error) error {
+func replay(
+	ctx context.Context,
+	store Store,
+	id storeapi.Identity,
+	chain storeapi.Chain,
+	visit func(storeapi.Event) error,
+) error {
 	for {
 		page, err := store.Events(ctx, id, chain.Seq, pageSize)
 		if err != nil || len(page) == 0 {
@@ -145,7 +161,13 @@ func replay(ctx context.Context, store Store, id storeapi.Identity, chain storea
 }
 
 // fold reads a grain's state from a store. It calls load with the snapshot, if there is one, and then apply.
-func fold(ctx context.Context, store Store, id storeapi.Identity, load func([]byte) error, apply func(storeapi.Event, kb.Event) error) error {
+func fold(
+	ctx context.Context,
+	store Store,
+	id storeapi.Identity,
+	load func([]byte) error,
+	apply func(storeapi.Event, kb.Event) error,
+) error {
 	var snapshot storeapi.Snapshot
 	err := grain.ErrPartMissing
 	for try := 0; try < 5 && errors.Is(err, grain.ErrPartMissing); try++ {
@@ -160,7 +182,13 @@ func fold(ctx context.Context, store Store, id storeapi.Identity, load func([]by
 }
 
 // replayDecoded is replay with each event decoded.
-func replayDecoded(ctx context.Context, store Store, id storeapi.Identity, chain storeapi.Chain, apply func(storeapi.Event, kb.Event) error) error {
+func replayDecoded(
+	ctx context.Context,
+	store Store,
+	id storeapi.Identity,
+	chain storeapi.Chain,
+	apply func(storeapi.Event, kb.Event) error,
+) error {
 	return replay(ctx, store, id, chain, func(e storeapi.Event) error {
 		event, err := event.Decode(e.Type, e.Data)
 		if err != nil {

@@ -29,14 +29,22 @@ func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1
 		return nil, err
 	}
 	if source == nil {
-		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "The backup has no knowledge base %q in tenant %q.", from, j.SourceTenant).
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound,
+			"The backup has no knowledge base %q in tenant %q.", from, j.SourceTenant).
 			With("knowledge_base", from)
 	}
-	reply, err := j.askTenant(ctx, "", &nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &granaryv1.GetTenantRequest{}}})
+	reply, err := j.askTenant(
+		ctx,
+		"",
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &granaryv1.GetTenantRequest{}}},
+	)
 	if err != nil {
 		return nil, err
 	}
-	if state := tenant.State(reply.GetTenant().GetState()); state == tenant.StateDeleted || state == tenant.StatePurging {
+	if state := tenant.State(
+		reply.GetTenant().GetState(),
+	); state == tenant.StateDeleted ||
+		state == tenant.StatePurging {
 		return nil, state.Admits()
 	}
 	if err := j.checkDeniedGroups(ctx, source); err != nil {
@@ -46,7 +54,10 @@ func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1
 		return nil, err
 	}
 	if _, erased := j.erased[wire.KBName(from)]; erased {
-		j.warn("%s was deleted after the backup, and is restored because you named it. Access rules and metadata that changed in between are as in the backup.", from)
+		j.warn(
+			"%s was deleted after the backup, and is restored because you named it. Access rules and metadata that changed in between are as in the backup.",
+			from,
+		)
 	}
 	if err := j.restoreKnowledgeBase(ctx, source, to); err != nil {
 		return nil, err
@@ -68,26 +79,43 @@ func (j *job) readKnowledgeBase(ctx context.Context, store Store, id string) (*k
 }
 
 func (j *job) restoreKnowledgeBase(ctx context.Context, source *kb.KB, id string) error {
-	c := &copier{job: j, source: source, uid: ids.NewUID(kb.FormatNewest), blobs: make(map[string]string),
-		from: storeapi.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: source.ID()}}
+	c := &copier{
+		job:    j,
+		source: source,
+		uid:    ids.NewUID(kb.FormatNewest),
+		blobs:  make(map[string]string),
+		from:   storeapi.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: source.ID()},
+	}
 	err := j.withReservation(ctx, id, func(ctx context.Context, r *nodev1.RestoreReservation) error {
-		c.fence = storeapi.Fence{Identity: storeapi.Identity{Kind: grain.KindKB, Tenant: j.tenant(), ID: id},
-			Epoch: r.GetEpoch(), Activation: r.GetActivation(), Node: r.GetNode()}
+		c.fence = storeapi.Fence{
+			Identity:   storeapi.Identity{Kind: grain.KindKB, Tenant: j.tenant(), ID: id},
+			Epoch:      r.GetEpoch(),
+			Activation: r.GetActivation(),
+			Node:       r.GetNode(),
+		}
 		c.storageVersion = r.GetStorageVersion()
 		return c.run(ctx)
 	})
 	if errors.Is(err, storeapi.ErrFenced) {
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "Knowledge base %q moved to another node during the restore. Retry the restore.", id)
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"Knowledge base %q moved to another node during the restore. Retry the restore.", id)
 	}
 	if err != nil {
 		return err
 	}
-	reply, err := j.askKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}}})
+	reply, err := j.askKnowledgeBase(
+		ctx,
+		id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}}},
+	)
 	if err != nil {
 		return err
 	}
-	restored := &granaryv1.RestoredKnowledgeBase{Name: wire.KBName(id), Documents: int64(c.state.Documents.Len() - c.state.Documents.Count(kb.StateDeleting)),
-		Chunks: reply.GetKnowledgeBase().GetChunkCount()}
+	restored := &granaryv1.RestoredKnowledgeBase{
+		Name:      wire.KBName(id),
+		Documents: int64(c.state.Documents.Len() - c.state.Documents.Count(kb.StateDeleting)),
+		Chunks:    reply.GetKnowledgeBase().GetChunkCount(),
+	}
 	j.result.KnowledgeBases = append(j.result.KnowledgeBases, restored)
 	if source.Generations.UsesVectorStore() && !j.writeExternalVectors(ctx, id) {
 		j.warn("%[1]s: its vectors are not in Qdrant, so it serves keyword search only. "+
@@ -97,10 +125,18 @@ func (j *job) restoreKnowledgeBase(ctx context.Context, source *kb.KB, id string
 }
 
 // withReservation runs write while the name is reserved, and then makes the grain reload.
-func (j *job) withReservation(ctx context.Context, id string, write func(context.Context, *nodev1.RestoreReservation) error) error {
+func (j *job) withReservation(
+	ctx context.Context,
+	id string,
+	write func(context.Context, *nodev1.RestoreReservation) error,
+) error {
 	reserve := func(ctx context.Context, end bool) (*nodev1.KnowledgeBaseReply, error) {
-		return j.askKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReserveForRestore{
-			ReserveForRestore: &nodev1.ReserveForRestore{Id: j.id, End: end}}})
+		return j.askKnowledgeBase(
+			ctx,
+			id,
+			&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReserveForRestore{
+				ReserveForRestore: &nodev1.ReserveForRestore{Id: j.id, End: end}}},
+		)
 	}
 	reply, err := reserve(ctx, false)
 	if err != nil {
@@ -129,7 +165,8 @@ func (j *job) writeExternalVectors(ctx context.Context, id string) bool {
 	for {
 		reply, err := j.askKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Check{
 			Check: &granaryv1.CheckKnowledgeBaseRequest{Repair: true}}})
-		if checked := reply.GetChecked(); err != nil || checked.GetMissingChunks() == 0 || checked.GetWrittenChunks() == 0 {
+		if checked := reply.GetChecked(); err != nil || checked.GetMissingChunks() == 0 ||
+			checked.GetWrittenChunks() == 0 {
 			return err == nil && checked.GetMissingChunks() == 0
 		}
 	}

@@ -33,7 +33,12 @@ func isMetadataItem(name string) bool {
 
 // readNewer is [job.readKnowledgeBase] for a journal that shares its events up to common with a restored knowledge
 // base. It uses no snapshot, because the last metadata of a replaced text is only in the events.
-func (j *job) readNewer(ctx context.Context, store Store, restored *kb.KB, common int64) (*kb.KB, kb.MetadataChanges, error) {
+func (j *job) readNewer(
+	ctx context.Context,
+	store Store,
+	restored *kb.KB,
+	common int64,
+) (*kb.KB, kb.MetadataChanges, error) {
 	id := storeapi.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: restored.ID()}
 	owner, err := store.Owner(ctx, id)
 	if err != nil {
@@ -41,14 +46,20 @@ func (j *job) readNewer(ctx context.Context, store Store, restored *kb.KB, commo
 	}
 	newer, changes := kb.New(id.ID), kb.MetadataChanges{}
 	newer.ResetTo(owner.Erased)
-	err = replayDecoded(ctx, store, id, storeapi.Chain{Seq: owner.Erased, Hash: owner.Anchor}, func(e storeapi.Event, decoded kb.Event) (err error) {
-		document := kb.Subject(decoded)
-		before := newer.Document(document)
-		if err = newer.Apply(e.Seq, e.Time, decoded); e.Seq > common {
-			changes.Observe(restored.Document(document), before, newer.Document(document))
-		}
-		return err
-	})
+	err = replayDecoded(
+		ctx,
+		store,
+		id,
+		storeapi.Chain{Seq: owner.Erased, Hash: owner.Anchor},
+		func(e storeapi.Event, decoded kb.Event) (err error) {
+			document := kb.Subject(decoded)
+			before := newer.Document(document)
+			if err = newer.Apply(e.Seq, e.Time, decoded); e.Seq > common {
+				changes.Observe(restored.Document(document), before, newer.Document(document))
+			}
+			return err
+		},
+	)
 	if err != nil || newer.Phase() != kb.PhaseActive || newer.Importing() {
 		return nil, nil, err
 	}
@@ -58,13 +69,20 @@ func (j *job) readNewer(ctx context.Context, store Store, restored *kb.KB, commo
 func (j *job) warnOfOmittedMetadata(restored, newer *kb.KB, changes kb.MetadataChanges) {
 	var ids []string
 	for d := range restored.Documents.All {
-		if now := newer.Document(d.ID); now != nil && now.State != kb.StateDeleting && now.Created.Equal(d.Created) && changes.Omits(d, now) {
+		if now := newer.Document(
+			d.ID,
+		); now != nil && now.State != kb.StateDeleting && now.Created.Equal(d.Created) &&
+			changes.Omits(d, now) {
 			ids = append(ids, d.ID)
 		}
 	}
 	if len(ids) > 0 {
-		j.warn("%s: documents whose later version has other metadata than the restored one: %d (%s). Check them if scoped tokens filter by metadata.",
-			restored.ID(), len(ids), strings.Join(ids[:min(len(ids), maxExamples)], ", "))
+		j.warn(
+			"%s: documents whose later version has other metadata than the restored one: %d (%s). Check them if scoped tokens filter by metadata.",
+			restored.ID(),
+			len(ids),
+			strings.Join(ids[:min(len(ids), maxExamples)], ", "),
+		)
 	}
 }
 
@@ -74,21 +92,37 @@ func (r replayer) replayMetadata(ctx context.Context, present *kb.KB, changes kb
 	for d := range present.Documents.All {
 		if _, ok := changes[d.Archive()]; ok && d.State != kb.StateDeleting {
 			resets[d.Archive()] = append(resets[d.Archive()],
-				setMetadataCall(wire.DocumentName(present.ID(), d.ID), kb.Description{Name: d.Name, Metadata: d.Metadata, Types: d.Types}))
+				setMetadataCall(wire.DocumentName(present.ID(), d.ID), kb.Description{
+					Name:     d.Name,
+					Metadata: d.Metadata,
+					Types:    d.Types,
+				}))
 		}
 	}
 	for _, archives := range []bool{true, false} {
 		for d := range present.Documents.All {
-			if is, ok := changes[d.ID]; ok && d.State != kb.StateDeleting && present.Documents.HasMembers(d.ID) == archives {
+			if is, ok := changes[d.ID]; ok && d.State != kb.StateDeleting &&
+				present.Documents.HasMembers(d.ID) == archives {
 				name := wire.DocumentName(present.ID(), d.ID)
-				r.repeatInKnowledgeBase(ctx, present.ID(), name+metadataSuffix, append([]*nodev1.KnowledgeBaseCall{setMetadataCall(name, is)}, resets[d.ID]...)...)
+				r.repeatInKnowledgeBase(
+					ctx,
+					present.ID(),
+					name+metadataSuffix,
+					append([]*nodev1.KnowledgeBaseCall{setMetadataCall(name, is)}, resets[d.ID]...)...)
 			}
 		}
 	}
 }
 
 func setMetadataCall(document string, is kb.Description) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: &granaryv1.UpdateDocumentRequest{
-		Document:   &granaryv1.Document{Name: document, DisplayName: is.Name, Metadata: is.Metadata, TypedMetadata: wire.TypedMetadataProto(is.Metadata, is.Types)},
-		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name", "metadata", "typed_metadata"}}}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: &granaryv1.UpdateDocumentRequest{
+			Document: &granaryv1.Document{
+				Name:          document,
+				DisplayName:   is.Name,
+				Metadata:      is.Metadata,
+				TypedMetadata: wire.TypedMetadataProto(is.Metadata, is.Types),
+			},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name", "metadata", "typed_metadata"}}}},
+	}
 }

@@ -57,7 +57,10 @@ func (r replayer) repeat(item string, change func() error) {
 		return
 	}
 	err := change()
-	if e, _ := errors.AsType[*apierror.Error](err); err != nil && (e == nil || e.Code != apierror.CodeNotFound) { // it may have gone with its archive or file
+	if e, _ := errors.AsType[*apierror.Error](
+		err,
+	); err != nil &&
+		(e == nil || e.Code != apierror.CodeNotFound) { // it may have gone with its archive or file
 		r.result.Withheld = r.result.GetWithheld()[:len(r.result.GetWithheld())-1]
 		r.warn("%s: %v", name, err)
 	}
@@ -104,13 +107,24 @@ func (r replayer) replayContent(ctx context.Context, present *tenant.Tenant, mis
 		switch e := e.(type) {
 		case *tenant.KBUnregistered:
 			if present.ListsUID(e.ID, e.UID) {
-				r.repeatInKnowledgeBase(ctx, e.ID, wire.KBName(e.ID), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{
-					Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}})
+				r.repeatInKnowledgeBase(
+					ctx,
+					e.ID,
+					wire.KBName(e.ID),
+					&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{
+						Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}},
+				)
 			}
 		case *tenant.FileDeleteRequested:
 			rows, readErr := r.To.Files(ctx, r.tenant(), []string{e.ID})
 			if err = cmp.Or(err, readErr); len(rows) > 0 {
-				r.repeatInTenant(ctx, "files/"+e.ID, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteFile{DeleteFile: &granaryv1.DeleteFileRequest{Name: e.ID}}})
+				r.repeatInTenant(
+					ctx,
+					"files/"+e.ID,
+					&nodev1.TenantCall{
+						Operation: &nodev1.TenantCall_DeleteFile{DeleteFile: &granaryv1.DeleteFileRequest{Name: e.ID}},
+					},
+				)
 			}
 		}
 	}
@@ -126,22 +140,46 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 	item, call := "", &nodev1.TenantCall{}
 	switch e := revocation.(type) {
 	case *tenant.KeyRevoked:
-		item, call.Operation = "apiKeys/"+e.ID, &nodev1.TenantCall_RevokeKey{RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: e.ID}}
+		item, call.Operation = "apiKeys/"+e.ID, &nodev1.TenantCall_RevokeKey{
+			RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: e.ID},
+		}
 	case *tenant.WebhookRemoved:
-		item, call.Operation = "webhooks/"+e.ID, &nodev1.TenantCall_DeleteWebhook{DeleteWebhook: &granaryv1.DeleteWebhookRequest{Name: e.ID}}
+		item, call.Operation = "webhooks/"+e.ID, &nodev1.TenantCall_DeleteWebhook{
+			DeleteWebhook: &granaryv1.DeleteWebhookRequest{Name: e.ID},
+		}
 	case *tenant.RoleUnbound:
-		item, call.Operation = "roles/"+e.Binding.Subject, &nodev1.TenantCall_UnbindRole{UnbindRole: &granaryv1.RemoveRoleBindingRequest{
-			Subject: e.Binding.Subject, Workspace: e.Binding.Grant.Workspace, KnowledgeBase: e.Binding.Grant.KnowledgeBase}}
+		item, call.Operation = "roles/"+e.Binding.Subject, &nodev1.TenantCall_UnbindRole{
+			UnbindRole: &granaryv1.RemoveRoleBindingRequest{
+				Subject:       e.Binding.Subject,
+				Workspace:     e.Binding.Grant.Workspace,
+				KnowledgeBase: e.Binding.Grant.KnowledgeBase,
+			},
+		}
 	case *tenant.RoleBound:
 		g := e.Binding.Grant
-		item, call.Operation = "roles/"+e.Binding.Subject, &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{Subject: e.Binding.Subject,
-			Grant: &granaryv1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}}}
+		item, call.Operation = "roles/"+e.Binding.Subject, &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{
+			Subject: e.Binding.Subject,
+			Grant: &granaryv1.AccessGrant{
+				Role:          string(g.Role),
+				Workspace:     g.Workspace,
+				KnowledgeBase: g.KnowledgeBase,
+				AllDocuments:  g.AllDocuments,
+			},
+		}}
 	case *tenant.GroupChanged:
-		item, call.Operation = "groups/"+e.ID, &nodev1.TenantCall_ChangeGroup{ChangeGroup: &nodev1.ChangeGroup{Group: e.ID, Add: e.Add, Remove: e.Remove}}
+		item, call.Operation = "groups/"+e.ID, &nodev1.TenantCall_ChangeGroup{ChangeGroup: &nodev1.ChangeGroup{
+			Group:  e.ID,
+			Add:    e.Add,
+			Remove: e.Remove,
+		}}
 	case *tenant.Suspended:
-		item, call.Operation = "access", &nodev1.TenantCall_SuspendTenant{SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: e.Reason}}
+		item, call.Operation = "access", &nodev1.TenantCall_SuspendTenant{
+			SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: e.Reason},
+		}
 	case *tenant.DeleteRequested:
-		call.Operation = &nodev1.TenantCall_DeleteTenant{DeleteTenant: &granaryv1.DeleteTenantRequest{UndeleteFor: durationpb.New(max(0, time.Until(e.PurgeAt)))}}
+		call.Operation = &nodev1.TenantCall_DeleteTenant{
+			DeleteTenant: &granaryv1.DeleteTenantRequest{UndeleteFor: durationpb.New(max(0, time.Until(e.PurgeAt)))},
+		}
 	}
 	r.repeatInTenant(ctx, item, call)
 }
@@ -157,7 +195,10 @@ func (r replayer) eraseConversations(ctx context.Context) error {
 		}
 		for _, key := range keys {
 			r.repeat(target, func() error {
-				if err := (answertext.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}).Delete(ctx, key); err != nil {
+				if err := (answertext.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}).Delete(
+					ctx,
+					key,
+				); err != nil {
 					return err
 				}
 				return r.cfg.Conversations.DeleteEntry(ctx, r.tenant(), key)
@@ -169,7 +210,11 @@ func (r replayer) eraseConversations(ctx context.Context) error {
 
 // eachMissed visits the events of the backup that follow the last one that the cluster has too, and returns that one's
 // number. Journals without a common event belong to different incarnations, and nothing is visited.
-func (r replayer) eachMissed(ctx context.Context, id storeapi.Identity, visit func(time.Time, kb.Event)) (int64, error) {
+func (r replayer) eachMissed(
+	ctx context.Context,
+	id storeapi.Identity,
+	visit func(time.Time, kb.Event),
+) (int64, error) {
 	owner, err := r.From.Owner(ctx, id)
 	if errors.Is(err, storeapi.ErrNotFound) {
 		return 0, nil

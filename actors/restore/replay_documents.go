@@ -59,8 +59,13 @@ func (r replayer) replayKnowledgeBase(ctx context.Context, name string) error {
 		switch {
 		case d.State == kb.StateDeleting || d.Created.After(last): // the latter was added after the restore
 		case !deleted[d.ID].Before(d.Created):
-			r.repeatInKnowledgeBase(ctx, name, item, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{
-				DeleteDocument: &granaryv1.DeleteDocumentRequest{Name: item}}})
+			r.repeatInKnowledgeBase(
+				ctx,
+				name,
+				item,
+				&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{
+					DeleteDocument: &granaryv1.DeleteDocumentRequest{Name: item}}},
+			)
 		case now != nil:
 			if rule := narrowedRule(present, d, newer, now); rule != nil {
 				r.repeatInKnowledgeBase(ctx, name, item+"/access", setRuleCall(item, rule))
@@ -82,20 +87,36 @@ func (r replayer) deleteDrafts(ctx context.Context, name string, lastAdded time.
 	if lastAdded.IsZero() {
 		return nil
 	}
-	reply, err := r.askKnowledgeBase(ctx, name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDrafts{ListDrafts: &granaryv1.ListDraftsRequest{}}})
+	reply, err := r.askKnowledgeBase(
+		ctx,
+		name,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_ListDrafts{ListDrafts: &granaryv1.ListDraftsRequest{}},
+		},
+	)
 	for _, draft := range reply.GetDrafts().GetDrafts() {
 		if draft.GetCreateTime().AsTime().Before(lastAdded) {
-			r.repeatInKnowledgeBase(ctx, name, draft.GetName(), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDraft{
-				DeleteDraft: &granaryv1.DeleteDraftRequest{Name: draft.GetName()}}})
+			r.repeatInKnowledgeBase(
+				ctx,
+				name,
+				draft.GetName(),
+				&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDraft{
+					DeleteDraft: &granaryv1.DeleteDraftRequest{Name: draft.GetName()}}},
+			)
 		}
 	}
 	return err
 }
 
 func setRuleCall(document string, rule *kb.AccessRule) *nodev1.KnowledgeBaseCall {
-	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: &granaryv1.UpdateDocumentRequest{
-		Document:   &granaryv1.Document{Name: document, Access: wire.AccessRuleProto(&kb.AccessRule{Allow: rule.Allow, Deny: rule.Deny})},
-		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}}}}}
+	return &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: &granaryv1.UpdateDocumentRequest{
+			Document: &granaryv1.Document{
+				Name:   document,
+				Access: wire.AccessRuleProto(&kb.AccessRule{Allow: rule.Allow, Deny: rule.Deny}),
+			},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}}}},
+	}
 }
 
 // eraseFeedback erases one entry, and its query among the unanswered questions.
@@ -116,6 +137,9 @@ func (r replayer) eraseFeedback(ctx context.Context, id storeapi.Identity, seq i
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteUnanswered{
 			DeleteUnanswered: &granaryv1.DeleteUnansweredQuestionsRequest{Queries: []string{given.Query}}}},
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EraseFeedback{
-			EraseFeedback: &nodev1.EraseFeedback{Events: []*nodev1.FeedbackEvent{{Revision: seq, DataSha256: storeapi.DataHash(e.Type, e.Data)}}}}})
+			EraseFeedback: &nodev1.EraseFeedback{Events: []*nodev1.FeedbackEvent{{
+				Revision:   seq,
+				DataSha256: storeapi.DataHash(e.Type, e.Data),
+			}}}}})
 	return nil
 }

@@ -41,14 +41,17 @@ func (j *job) staysErased(name string, created time.Time) bool {
 
 // isUserErased is staysErased for what a subject wrote at a time.
 func (j *job) isUserErased(subject string, at time.Time) bool {
-	return slices.ContainsFunc(kb.UserIDsOf(subject), func(id string) bool { return j.staysErased(kb.UserTarget(id), at) })
+	return slices.ContainsFunc(kb.UserIDsOf(subject), func(id string) bool {
+		return j.staysErased(kb.UserTarget(id), at)
+	})
 }
 
 // finish completes the result.
 func (j *job) finish() *granaryv1.RestoreBackupResponse {
 	slices.Sort(j.result.Withheld)
 	if j.result.Withheld = slices.Compact(j.result.GetWithheld()); len(j.result.GetWithheld()) > 0 {
-		j.warn("Items that stay erased or revoked: %d. To get one back, restore again with --bring-back NAME.", len(j.result.GetWithheld()))
+		j.warn("Items that stay erased or revoked: %d. To get one back, restore again with --bring-back NAME.",
+			len(j.result.GetWithheld()))
 	}
 	return j.result
 }
@@ -57,11 +60,18 @@ func (j *job) finish() *granaryv1.RestoreBackupResponse {
 // has existed here without a break, so that its state shows what was revoked.
 func (j *job) loadErasures(ctx context.Context) (continues bool, err error) {
 	if err = j.compareReceipts(ctx, j.From, j.To); err == nil {
-		continues, err = j.continues(ctx, storeapi.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant})
+		continues, err = j.continues(ctx, storeapi.Identity{
+			Kind:   grain.KindTenant,
+			Tenant: j.SourceTenant,
+			ID:     j.SourceTenant,
+		})
 	}
 	if err == nil && !continues {
-		j.warn("Tenant %s was erased since the backup, or is from another cluster, so this server cannot know all that was erased or revoked in it. "+
-			"Repeat those erasures and revocations.", j.SourceTenant)
+		j.warn(
+			"Tenant %s was erased since the backup, or is from another cluster, so this server cannot know all that was erased or revoked in it. "+
+				"Repeat those erasures and revocations.",
+			j.SourceTenant,
+		)
 	}
 	return continues, err
 }
@@ -137,7 +147,10 @@ func (c *copier) reapply(ctx context.Context) error {
 		return err
 	}
 	if present == nil {
-		c.warn("Knowledge base %s no longer exists here, so changes of access rules and metadata since the backup are not known. Set them again.", c.from.ID)
+		c.warn(
+			"Knowledge base %s no longer exists here, so changes of access rules and metadata since the backup are not known. Set them again.",
+			c.from.ID,
+		)
 	} else {
 		c.warnOfOmittedMetadata(c.source, present, metadata)
 	}

@@ -20,7 +20,11 @@ import (
 )
 
 func newJob(cfg Config) *job {
-	return &job{Config: cfg, id: uuid.NewString(), result: &granaryv1.RestoreBackupResponse{Tenant: "tenants/" + cfg.Header.GetTenant()}}
+	return &job{
+		Config: cfg,
+		id:     uuid.NewString(),
+		result: &granaryv1.RestoreBackupResponse{Tenant: "tenants/" + cfg.Header.GetTenant()},
+	}
 }
 
 // Tenant restores a tenant with its files and knowledge bases. The target tenant must be empty. If
@@ -57,18 +61,32 @@ func (j *job) explainPartial(err error, total int) error {
 	if !ok {
 		cause = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "%v", err)
 	}
-	return apierror.Errorf(cause.Code, cause.Reason, "The restore stopped after the tenant's settings and %d of %d knowledge bases. "+
-		"Restore the others one by one, or erase the tenant and start again. Cause: %s", len(j.result.GetKnowledgeBases()), total, cause.Message)
+	return apierror.Errorf(
+		cause.Code,
+		cause.Reason,
+		"The restore stopped after the tenant's settings and %d of %d knowledge bases. "+
+			"Restore the others one by one, or erase the tenant and start again. Cause: %s",
+		len(j.result.GetKnowledgeBases()),
+		total,
+		cause.Message,
+	)
 }
 
 func (j *job) readTenant(ctx context.Context, store Store) (*tenant.Tenant, error) {
 	t := tenant.New(j.SourceTenant, j.DefaultTier)
-	err := fold(ctx, store, storeapi.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant}, func(snapshot []byte) (err error) {
-		t, err = tenant.Restore(j.SourceTenant, j.DefaultTier, snapshot)
-		return err
-	}, func(e storeapi.Event, event kb.Event) error { return t.Apply(e.Seq, event) })
+	err := fold(
+		ctx,
+		store,
+		storeapi.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant},
+		func(snapshot []byte) (err error) {
+			t, err = tenant.Restore(j.SourceTenant, j.DefaultTier, snapshot)
+			return err
+		},
+		func(e storeapi.Event, event kb.Event) error { return t.Apply(e.Seq, event) },
+	)
 	if err == nil && (!t.Known() || t.State() == tenant.StatePurging) {
-		err = apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound, "The backup has no tenant %q.", j.SourceTenant).With("tenant", j.SourceTenant)
+		err = apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound, "The backup has no tenant %q.",
+			j.SourceTenant).With("tenant", j.SourceTenant)
 	}
 	return t, err
 }
@@ -86,15 +104,22 @@ func (j *job) restoreSettings(ctx context.Context, source *tenant.Tenant) error 
 		}
 	}
 	if n := len(keys) - len(request.GetKeyIds()); n > 0 {
-		j.warn("API keys not restored: %d. A key works only for its original tenant name and cluster; create new ones.", n)
+		j.warn("API keys not restored: %d. A key works only for its original tenant name and cluster; create new ones.",
+			n)
 	}
 	if slices.ContainsFunc(source.Webhooks(), func(w tenant.Webhook) bool { return w.Disabled == "" }) {
-		j.warn("The tenant's webhooks are disabled. Rotate their secrets if the tenant name or the cluster has changed, then enable them.")
+		j.warn(
+			"The tenant's webhooks are disabled. Rotate their secrets if the tenant name or the cluster has changed, then enable them.",
+		)
 	}
 	if source.State() == tenant.StateSuspended || source.SuspendReason() != "" {
 		j.warn("The tenant is suspended, as it was in the backup.")
 	}
-	_, err = j.askTenant(ctx, "tenant", &nodev1.TenantCall{Operation: &nodev1.TenantCall_RestoreTenant{RestoreTenant: request}})
+	_, err = j.askTenant(
+		ctx,
+		"tenant",
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_RestoreTenant{RestoreTenant: request}},
+	)
 	return err
 }
 
@@ -128,11 +153,15 @@ func (j *job) restoreFile(ctx context.Context, row storeapi.File) error {
 	if !f.ExpireAt.IsZero() {
 		spec.Expiration = &granaryv1.FileSpec_ExpireTime{ExpireTime: wire.Timestamp(f.ExpireAt)}
 	}
-	_, err = j.askTenant(ctx, "file/"+f.ID, &nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{
-		Spec:     spec,
-		Source:   &nodev1.SourceRef{Blob: blob, SizeBytes: f.Size, Sha256: f.SHA256},
-		Archived: &granaryv1.File{Name: "files/" + f.ID, CreateTime: wire.Timestamp(f.Created), Creator: f.By},
-	}}})
+	_, err = j.askTenant(
+		ctx,
+		"file/"+f.ID,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{
+			Spec:     spec,
+			Source:   &nodev1.SourceRef{Blob: blob, SizeBytes: f.Size, Sha256: f.SHA256},
+			Archived: &granaryv1.File{Name: "files/" + f.ID, CreateTime: wire.Timestamp(f.Created), Creator: f.By},
+		}}},
+	)
 	return err
 }
 

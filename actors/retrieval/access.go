@@ -69,7 +69,11 @@ func (q *Query) restrict(v *search.View, masks *search.AccessCache) *search.View
 
 // indexReader describes the caller to the index.
 func (a *Access) indexReader(ruleOf func(id string) (*kb.AccessRule, bool)) search.Reader {
-	return search.Reader{Key: a.cacheKey(), RuleOf: ruleOf, Allows: func(rule *kb.AccessRule) bool { return a.Policy.Allows(a.Reader, rule) }}
+	return search.Reader{
+		Key:    a.cacheKey(),
+		RuleOf: ruleOf,
+		Allows: func(rule *kb.AccessRule) bool { return a.Policy.Allows(a.Reader, rule) },
+	}
 }
 
 // rules returns a lookup of the current rules of searchable documents, for one goroutine.

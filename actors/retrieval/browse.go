@@ -66,8 +66,13 @@ func (b *Browser) Suggest(r *granaryv1.SuggestRequest, f *filter.Filter) (*grana
 	out := &granaryv1.SuggestResponse{Revision: b.target.Revision}
 	err := b.read(func(v *search.View) {
 		for _, s := range v.Suggest(r.GetQuery(), f, int(cmp.Or(r.GetLimit(), defaultSuggestions))) {
-			out.Suggestions = append(out.Suggestions, &granaryv1.Suggestion{Text: s.Text, Kind: granaryv1.SuggestionKind(s.Kind + 1),
-				Document: wire.DocumentName(b.target.KB, s.DocumentID), DisplayName: s.Name, Chunk: int32(s.Chunk)})
+			out.Suggestions = append(out.Suggestions, &granaryv1.Suggestion{
+				Text:        s.Text,
+				Kind:        granaryv1.SuggestionKind(s.Kind + 1),
+				Document:    wire.DocumentName(b.target.KB, s.DocumentID),
+				DisplayName: s.Name,
+				Chunk:       int32(s.Chunk),
+			})
 		}
 	})
 	return out, err
@@ -76,12 +81,19 @@ func (b *Browser) Suggest(r *granaryv1.SuggestRequest, f *filter.Filter) (*grana
 // ParseFacets validates a request for facets. The error is a *apierror.Error.
 func ParseFacets(m *nodev1.ListFacets, h *nodev1.Header) (q search.FacetQuery, err error) {
 	r := m.GetRequest()
-	q = search.FacetQuery{MaxValues: int(cmp.Or(r.GetMaxValues(), defaultFacetValues)), ValuePrefix: r.GetValuePrefix(),
-		Words: r.GetWords(), MaxDocuments: int(r.GetMaxDocuments())}
+	q = search.FacetQuery{
+		MaxValues:    int(cmp.Or(r.GetMaxValues(), defaultFacetValues)),
+		ValuePrefix:  r.GetValuePrefix(),
+		Words:        r.GetWords(),
+		MaxDocuments: int(r.GetMaxDocuments()),
+	}
 	for i, name := range r.GetFields() {
 		field, ok := search.ParseFacetField(name)
 		if !ok {
-			return q, wire.InvalidFieldError(fmt.Sprintf("fields[%d]", i), fmt.Sprintf("cannot count by %q; use type, language, date or metadata.KEY", name))
+			return q, wire.InvalidFieldError(
+				fmt.Sprintf("fields[%d]", i),
+				fmt.Sprintf("cannot count by %q; use type, language, date or metadata.KEY", name),
+			)
 		}
 		q.Fields = append(q.Fields, field)
 	}
@@ -93,7 +105,13 @@ func ParseFacets(m *nodev1.ListFacets, h *nodev1.Header) (q search.FacetQuery, e
 	return q, err
 }
 
-var valueTypeNames = map[kb.ValueType]string{kb.ValueText: "text", kb.ValueNumber: "number", kb.ValueBoolean: "boolean", kb.ValueTime: "time", kb.ValueList: "list"}
+var valueTypeNames = map[kb.ValueType]string{
+	kb.ValueText:    "text",
+	kb.ValueNumber:  "number",
+	kb.ValueBoolean: "boolean",
+	kb.ValueTime:    "time",
+	kb.ValueList:    "list",
+}
 
 // Facets counts documents.
 func (b *Browser) Facets(q search.FacetQuery) (*granaryv1.ListFacetsResponse, error) {
@@ -101,18 +119,35 @@ func (b *Browser) Facets(q search.FacetQuery) (*granaryv1.ListFacetsResponse, er
 	if err := b.read(func(v *search.View) { counted = v.Facets(q) }); err != nil {
 		return nil, err
 	}
-	out := &granaryv1.ListFacetsResponse{Revision: b.target.Revision, DocumentCount: int32(counted.Documents), MoreFields: counted.MoreFields}
+	out := &granaryv1.ListFacetsResponse{
+		Revision:      b.target.Revision,
+		DocumentCount: int32(counted.Documents),
+		MoreFields:    counted.MoreFields,
+	}
 	for _, d := range counted.Listed {
-		out.Documents = append(out.Documents, &granaryv1.CountedDocument{Document: wire.DocumentName(b.target.KB, d.ID), DisplayName: d.Name,
-			Title: d.Title, Version: d.Version, DocumentTime: wire.Timestamp(d.Date)})
+		out.Documents = append(out.Documents, &granaryv1.CountedDocument{
+			Document:     wire.DocumentName(b.target.KB, d.ID),
+			DisplayName:  d.Name,
+			Title:        d.Title,
+			Version:      d.Version,
+			DocumentTime: wire.Timestamp(d.Date),
+		})
 	}
 	for _, f := range counted.Facets {
-		facet := &granaryv1.Facet{Field: f.Field.String(), DocumentCount: int32(f.Documents), ValueCount: int32(f.Distinct)}
+		facet := &granaryv1.Facet{
+			Field:         f.Field.String(),
+			DocumentCount: int32(f.Documents),
+			ValueCount:    int32(f.Distinct),
+		}
 		for _, typ := range f.Types {
 			facet.Types = append(facet.Types, valueTypeNames[typ])
 		}
 		for _, v := range f.Values {
-			facet.Values = append(facet.Values, &granaryv1.FacetValue{Value: v.Value, Count: int32(v.Count), Filter: f.Field.FilterFor(v.Value)})
+			facet.Values = append(facet.Values, &granaryv1.FacetValue{
+				Value:  v.Value,
+				Count:  int32(v.Count),
+				Filter: f.Field.FilterFor(v.Value),
+			})
 		}
 		out.Facets = append(out.Facets, facet)
 	}

@@ -35,8 +35,17 @@ func (q *Query) endSpan(r *granaryv1.SearchResponse, err error) {
 func (q *Query) explain(res search.Result) *granaryv1.Explain {
 	p := res.Plan
 	st := q.view().Stats()
-	out := &granaryv1.Explain{Plan: planText(q.config, p), Way: vectorMethod(p), Reason: cmp.Or(q.message, p.Reason, p.Why), Chunks: int64(p.Chunks),
-		Documents: int64(st.Documents), EligibleChunks: int64(p.Allowed), Candidates: int64(res.Candidates), Node: q.searcher.Node, Language: q.language}
+	out := &granaryv1.Explain{
+		Plan:           planText(q.config, p),
+		Way:            vectorMethod(p),
+		Reason:         cmp.Or(q.message, p.Reason, p.Why),
+		Chunks:         int64(p.Chunks),
+		Documents:      int64(st.Documents),
+		EligibleChunks: int64(p.Allowed),
+		Candidates:     int64(res.Candidates),
+		Node:           q.searcher.Node,
+		Language:       q.language,
+	}
 	for _, s := range q.steps {
 		if s.GetName() != "search" {
 			out.Steps = append(out.Steps, s)
@@ -51,9 +60,14 @@ func (q *Query) explain(res search.Result) *granaryv1.Explain {
 			{"filter", p.FilterTime, fmt.Sprintf("%d of %d chunks", p.Allowed, p.Chunks)},
 			{"keywords", p.KeywordTime, fmt.Sprintf("%d postings, %d candidates", p.Postings, p.KeywordCandidates)},
 			{"vectors", p.VectorTime, vectorsText(p)},
-			{"fuse", p.FuseTime, fmt.Sprintf("%d candidates, %d scored by two models", res.Candidates, p.RescoringModelChunks)},
+			{"fuse", p.FuseTime, fmt.Sprintf("%d candidates, %d scored by two models",
+				res.Candidates, p.RescoringModelChunks)},
 		} {
-			out.Steps = append(out.Steps, &granaryv1.ExplainStep{Name: part.name, Took: durationpb.New(part.took), Detail: part.detail})
+			out.Steps = append(out.Steps, &granaryv1.ExplainStep{
+				Name:   part.name,
+				Took:   durationpb.New(part.took),
+				Detail: part.detail,
+			})
 		}
 	}
 	if len(p.Identifiers) > 0 {

@@ -37,7 +37,8 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case !ok:
-		kbErr = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The tenant's rate limits are unavailable; try again.").After(time.Second)
+		kbErr = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"The tenant's rate limits are unavailable; try again.").After(time.Second)
 	}
 	if q.config.Mode == settings.ModeVector {
 		return kbErr
@@ -56,7 +57,14 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 func (q *Query) charge(ctx context.Context) error {
 	meters, take := q.searcher.Meters, q.searcher.Meters.Take
 	if q.user != "" {
-		if _, err := meters.Take(ctx, q.scope.Tenant, tenant.MeterUserVectors.Of(q.user)); apierror.Is(err, apierror.ReasonVectorLimit) {
+		if _, err := meters.Take(
+			ctx,
+			q.scope.Tenant,
+			tenant.MeterUserVectors.Of(q.user),
+		); apierror.Is(
+			err,
+			apierror.ReasonVectorLimit,
+		) {
 			return err
 		}
 	}
@@ -91,7 +99,8 @@ func (q *Query) explainFailure(err error) error {
 	if q.unavailable == "" || !ok || kbErr.Code != apierror.CodeUnavailable || grain.IsUnapplied(err) {
 		return err
 	}
-	return apierror.Errorf(kbErr.Code, kbErr.Reason, "%s, and the keyword search fallback failed too: %s", q.unavailable, kbErr.Message).After(kbErr.RetryAfter)
+	return apierror.Errorf(kbErr.Code, kbErr.Reason, "%s, and the keyword search fallback failed too: %s",
+		q.unavailable, kbErr.Message).After(kbErr.RetryAfter)
 }
 
 func searchError(err error) error {

@@ -44,14 +44,16 @@ func (f *forwarder) Ask(ctx context.Context, kind, tenant, id string, m proto.Me
 	r := call.GetSearch()
 	// Explain reports the time of each step, which only the owner measures.
 	// A search in several knowledge bases has one of them embed the query.
-	if r == nil || call.GetSearchPart().GetStage() != 0 || call.GetSearchPart().GetCorpus() != nil || r.GetExplain() || r.GetRetrieval().GetMode() == granaryv1.SearchMode_SEARCH_MODE_KEYWORD {
+	if r == nil || call.GetSearchPart().GetStage() != 0 || call.GetSearchPart().GetCorpus() != nil || r.GetExplain() ||
+		r.GetRetrieval().GetMode() == granaryv1.SearchMode_SEARCH_MODE_KEYWORD {
 		return f.next.Ask(ctx, kind, tenant, id, m)
 	}
 	key := kbKey{tenant, id}
 	known := f.recall(key)
 	call.QueryEmbeddings = f.embed(ctx, tenant, known, embed.Input{Text: r.GetQuery(), Language: r.GetLanguage()})
 	out, err := f.next.Ask(ctx, kind, tenant, id, m)
-	if reply, _ := out.(*nodev1.KnowledgeBaseReply); reply.GetSearch() != nil && !slices.Equal(known, reply.GetQueryModels()) {
+	if reply, _ := out.(*nodev1.KnowledgeBaseReply); reply.GetSearch() != nil &&
+		!slices.Equal(known, reply.GetQueryModels()) {
 		f.remember(key, reply.GetQueryModels())
 	}
 	return out, err
@@ -73,7 +75,12 @@ func (f *forwarder) remember(key kbKey, names []string) {
 }
 
 // embed embeds a query with the named models. It skips those that this node lacks or that fail.
-func (f *forwarder) embed(ctx context.Context, tenant string, names []string, in embed.Input) (out []*nodev1.QueryEmbedding) {
+func (f *forwarder) embed(
+	ctx context.Context,
+	tenant string,
+	names []string,
+	in embed.Input,
+) (out []*nodev1.QueryEmbedding) {
 	for _, name := range names {
 		if vectors := f.embedWith(ctx, tenant, name, in); len(vectors) > 0 {
 			encoded, _ := writeVectors(vectors) // never fails

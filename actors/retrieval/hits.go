@@ -84,11 +84,30 @@ func (q *Query) liveDocument(h search.Hit) (d *kb.Document, replaced bool) {
 // buildHit builds the message of one hit, with highlights and snippet.
 func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granaryv1.Hit {
 	out := &granaryv1.Hit{
-		Document: wire.DocumentName(q.kbID, d.ID), DisplayName: d.Name, Version: d.Live.Version, Title: d.Live.Title,
-		Chunk: int32(row.Ordinal), Text: row.Text, Score: h.Score, Headings: row.Headings,
-		Start: int64(row.Start), End: int64(row.End), Page: int32(row.Page), Language: row.Language,
-		MediaType: d.Live.MediaType, Metadata: d.Metadata, SourceUrl: d.Link(), Origin: d.Origin, TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types),
-		Parts: &granaryv1.ScoreParts{Bm25: h.Parts.BM25, Keyword: h.Parts.Keyword, Vector: h.Parts.Cosine, HasVector: h.Parts.HasVector, Document: h.Parts.Document},
+		Document:      wire.DocumentName(q.kbID, d.ID),
+		DisplayName:   d.Name,
+		Version:       d.Live.Version,
+		Title:         d.Live.Title,
+		Chunk:         int32(row.Ordinal),
+		Text:          row.Text,
+		Score:         h.Score,
+		Headings:      row.Headings,
+		Start:         int64(row.Start),
+		End:           int64(row.End),
+		Page:          int32(row.Page),
+		Language:      row.Language,
+		MediaType:     d.Live.MediaType,
+		Metadata:      d.Metadata,
+		SourceUrl:     d.Link(),
+		Origin:        d.Origin,
+		TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types),
+		Parts: &granaryv1.ScoreParts{
+			Bm25:      h.Parts.BM25,
+			Keyword:   h.Parts.Keyword,
+			Vector:    h.Parts.Cosine,
+			HasVector: h.Parts.HasVector,
+			Document:  h.Parts.Document,
+		},
 	}
 	if out.DocumentTime = wire.Timestamp(q.dateOf(d)); h.Parts.Boost > 0 {
 		out.Parts.Recency = new(h.Parts.Boost)
@@ -141,11 +160,15 @@ func noPhraseMessage(hits []*granaryv1.Hit) string {
 }
 
 func textsError() error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "cannot read the text of the search hits from the store; try again").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"cannot read the text of the search hits from the store; try again").After(time.Second)
 }
 
 // readChunks reads chunks from the store, with a short timeout if the request allows stale results.
-func (q *Query) readChunks(ctx context.Context, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
+func (q *Query) readChunks(
+	ctx context.Context,
+	refs []storeapi.ChunkRef,
+) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
 	if q.request.GetAllowStale() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, staleReadTimeout)
@@ -158,7 +181,10 @@ func (q *Query) readChunks(ctx context.Context, refs []storeapi.ChunkRef) (map[s
 const staleReadTimeout = time.Second
 
 // highlightHits loads the hits of a result and highlights the query's terms in them.
-func (q *Query) highlightHits(ctx context.Context, res search.Result) (hits []*granaryv1.Hit, replacedAny bool, err error) {
+func (q *Query) highlightHits(
+	ctx context.Context,
+	res search.Result,
+) (hits []*granaryv1.Hit, replacedAny bool, err error) {
 	q.highlighter = res.Highlighter(q.corrections.ForHighlights(q.request.GetQuery()))
 	return q.loadHits(ctx, res.Hits)
 }

@@ -19,7 +19,11 @@ func (q *Query) checkSpelling(ctx context.Context) (spellings search.Spellings, 
 		if c.GetRare() {
 			kind = search.CorrectionOfRare
 		}
-		q.corrections = append(q.corrections, search.Correction{Original: c.GetOriginal(), Corrected: c.GetCorrected(), Kind: kind})
+		q.corrections = append(q.corrections, search.Correction{
+			Original:  c.GetOriginal(),
+			Corrected: c.GetCorrected(),
+			Kind:      kind,
+		})
 	}
 	if q.config.TypoTolerance {
 		spellings, q.selection, err = q.view().CheckSpelling(ctx, q.indexQuery(nil, nil))
@@ -48,7 +52,11 @@ func ReportCorrections(out *granaryv1.SearchResponse, query string, corrections 
 	}
 	out.Corrections, out.CorrectedQuery = nil, corrections.Apply(query)
 	for _, c := range corrections {
-		out.Corrections = append(out.Corrections, &granaryv1.Correction{Original: c.Original, Corrected: c.Corrected, Additional: c.Kind != search.CorrectionOfSlip})
+		out.Corrections = append(out.Corrections, &granaryv1.Correction{
+			Original:   c.Original,
+			Corrected:  c.Corrected,
+			Additional: c.Kind != search.CorrectionOfSlip,
+		})
 	}
 }
 

@@ -16,7 +16,8 @@ func TestACorrectedQueryIsEmbeddedHighlightedAndReported_K3(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := out.GetCorrections()
-		if len(c) != 1 || c[0].GetOriginal() != "Overnihgt" || c[0].GetCorrected() != "Overnight" || out.GetCorrectedQuery() != "rise Overnight" {
+		if len(c) != 1 || c[0].GetOriginal() != "Overnihgt" || c[0].GetCorrected() != "Overnight" ||
+			out.GetCorrectedQuery() != "rise Overnight" {
 			t.Errorf("reported %v and %q", c, out.GetCorrectedQuery())
 		}
 		if snippet := out.GetHits()[0].GetSnippetHtml(); !strings.Contains(snippet, "<mark>overnight</mark>") {
@@ -48,7 +49,10 @@ func TestSynonymsFollowTheSettingAndAreHighlighted_K3(t *testing.T) {
 	f.expect("batter", mode)
 	f.enableResultCache()
 	for range 3 {
-		if snippet := f.expect("cistern", mode, "pump").GetHits()[0].GetSnippetHtml(); !strings.Contains(snippet, "<mark>tank</mark>") {
+		if snippet := f.expect("cistern", mode, "pump").GetHits()[0].GetSnippetHtml(); !strings.Contains(
+			snippet,
+			"<mark>tank</mark>",
+		) {
 			t.Errorf("snippet %q", snippet)
 		}
 	}
@@ -62,7 +66,8 @@ func TestAWordThatMayBeRightStaysInTheEmbedding_K3(t *testing.T) {
 		if c := out.GetCorrections(); err != nil || len(c) != 1 || !c[0].GetAdditional() || !out.GetDoubtful() {
 			t.Fatalf("got %v, %v", out, err)
 		}
-		if snippet := out.GetHits()[0].GetSnippetHtml(); !strings.Contains(snippet, "<mark>overnight</mark>") || f.embedded != "overnighx overnight" {
+		if snippet := out.GetHits()[0].GetSnippetHtml(); !strings.Contains(snippet, "<mark>overnight</mark>") ||
+			f.embedded != "overnighx overnight" {
 			t.Errorf("embedded %q, and the snippet is %q", f.embedded, snippet)
 		}
 	}

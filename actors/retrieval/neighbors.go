@@ -32,7 +32,11 @@ func (q *Query) neighborRefs(hits []storeapi.ChunkRef) []storeapi.ChunkRef {
 }
 
 // neighborsOf picks the chunks before and after a hit from the loaded rows.
-func (q *Query) neighborsOf(h search.Hit, d *kb.Document, rows map[storeapi.ChunkRef]*cachedChunk) (before, after []*granaryv1.Chunk) {
+func (q *Query) neighborsOf(
+	h search.Hit,
+	d *kb.Document,
+	rows map[storeapi.ChunkRef]*cachedChunk,
+) (before, after []*granaryv1.Chunk) {
 	n := int(q.request.GetNeighbours())
 	for i := h.Ordinal - n; n > 0 && i <= h.Ordinal+n; i++ {
 		row, ok := rows[storeapi.ChunkRef{Attempt: h.Attempt, Ordinal: i}]

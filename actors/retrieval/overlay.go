@@ -15,7 +15,9 @@ import (
 func (q *Query) useOverlay(v *Overlay) {
 	ix, outdated := v.Index, false
 	v.Searches.Add(1)
-	q.overlay, q.index, q.vectorStore, q.model, q.config.Model = v, ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
+	q.overlay, q.index, q.vectorStore, q.model, q.config.Model = v, ix, ix.Vectors, q.searcher.Models.Named(
+		ix.Model,
+	), ix.Model
 	q.wholeView = func() *search.View { return v.Merged }
 	q.isDropped = func() bool { return outdated || ix.Dropped.Load() }
 	q.docs = func(id string) *kb.Document {
@@ -25,7 +27,8 @@ func (q *Query) useOverlay(v *Overlay) {
 		// The overlay shares this document with the serving index, where it may have changed since.
 		now := v.Serving.Docs.Load(id)
 		was := now.AsOf(v.Revision)
-		outdated = outdated || now != nil && was == nil // the document was replaced, and the previous version is not retained
+		// the document was replaced, and the previous version is not retained
+		outdated = outdated || now != nil && was == nil
 		return was
 	}
 	if v.Revision != 0 {
@@ -38,7 +41,15 @@ func (q *Query) awaitOverlay(ctx context.Context) error {
 	start := time.Now()
 	select {
 	case <-q.overlay.Done:
-		q.recordStep("history", time.Since(start), fmt.Sprintf("%d documents of the present left out, %d read beside it", q.overlay.Hidden, q.overlay.Documents))
+		q.recordStep(
+			"history",
+			time.Since(start),
+			fmt.Sprintf(
+				"%d documents of the present left out, %d read beside it",
+				q.overlay.Hidden,
+				q.overlay.Documents,
+			),
+		)
 		if q.overlay.Err == nil && q.overlay.Own.Err() != nil {
 			q.index.Dropped.Store(true) // its vectors are unreadable on disk: the next attempt reloads them
 		}
@@ -64,11 +75,21 @@ func (q *Query) withPreviousVersions(external search.ExternalVectorSearch) searc
 			return out, err
 		}
 		// Request the maximum, so that keyword hits get a cosine too.
-		own, err := q.restrict(v.Own, new(search.AccessCache)).Search(ctx, search.Query{Mode: search.ModeVector, Vectors: ask.Vectors, Filter: q.filter, TopN: search.MaxTopN})
-		out.Near = slices.DeleteFunc(out.Near, func(n search.ExternalMatch) bool { return v.Document(n.DocumentID) != nil })
+		own, err := q.restrict(v.Own, new(search.AccessCache)).Search(ctx, search.Query{
+			Mode:    search.ModeVector,
+			Vectors: ask.Vectors,
+			Filter:  q.filter,
+			TopN:    search.MaxTopN,
+		})
+		out.Near = slices.DeleteFunc(out.Near, func(n search.ExternalMatch) bool {
+			return v.Document(n.DocumentID) != nil
+		})
 		for _, h := range own.Hits {
-			out.Near = append(out.Near, search.ExternalMatch{ChunkRef: search.ChunkRef{DocumentID: h.DocumentID, Attempt: h.Attempt, Ordinal: h.Ordinal},
-				Space: h.Parts.Space, Cosine: float32(h.Parts.Cosine)})
+			out.Near = append(out.Near, search.ExternalMatch{
+				ChunkRef: search.ChunkRef{DocumentID: h.DocumentID, Attempt: h.Attempt, Ordinal: h.Ordinal},
+				Space:    h.Parts.Space,
+				Cosine:   float32(h.Parts.Cosine),
+			})
 		}
 		return out, err
 	}

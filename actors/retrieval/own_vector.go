@@ -11,8 +11,12 @@ func (q *Query) ownVector() ([]pipeline.QueryVector, error) {
 	vector := q.request.GetVector()
 	switch {
 	case len(vector) == 0 && q.model.NeedsVectors():
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorRequired,
-			"the query has no vector, and this server cannot compute one with the model %s; send its vector, or use keyword search", q.model.Name())
+		return nil, apierror.Errorf(
+			apierror.CodeInvalidArgument,
+			apierror.ReasonVectorRequired,
+			"the query has no vector, and this server cannot compute one with the model %s; send its vector, or use keyword search",
+			q.model.Name(),
+		)
 	case len(vector) == 0, q.model.External == nil && q.part.GetCorpus() != nil:
 		return nil, nil
 	}

@@ -28,8 +28,13 @@ func (q *Query) Reply(ctx context.Context) (out *nodev1.KnowledgeBaseReply, err 
 	if err != nil {
 		return nil, err
 	}
-	return &nodev1.KnowledgeBaseReply{Revision: found.GetRevision(), QueryModels: q.Models(), SearchSurvey: survey, HitSignals: q.signals,
-		Result: &nodev1.KnowledgeBaseReply_Search{Search: found}}, nil
+	return &nodev1.KnowledgeBaseReply{
+		Revision:     found.GetRevision(),
+		QueryModels:  q.Models(),
+		SearchSurvey: survey,
+		HitSignals:   q.signals,
+		Result:       &nodev1.KnowledgeBaseReply_Search{Search: found},
+	}, nil
 }
 
 // survey answers a stage that precedes the search, instead of [Query.Run]. The response has no hits.
@@ -43,7 +48,10 @@ func (q *Query) survey(ctx context.Context) (*granaryv1.SearchResponse, *nodev1.
 		stage = q.count
 	}
 	out, err := stage(ctx)
-	return &granaryv1.SearchResponse{Revision: q.revision, Applied: wire.EffectiveProto(q.config, q.configVersion, q.tenantVersion)}, out, err
+	return &granaryv1.SearchResponse{
+		Revision: q.revision,
+		Applied:  wire.EffectiveProto(q.config, q.configVersion, q.tenantVersion),
+	}, out, err
 }
 
 // count reports the statistics, the language and the possible typos of the query as it was typed.
@@ -52,13 +60,28 @@ func (q *Query) count(ctx context.Context) (*nodev1.SearchSurvey, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &nodev1.SearchSurvey{UnknownWords: spellings.Unknown, RareWords: spellings.Rare, SpellingDocuments: spellings.Documents}
+	out := &nodev1.SearchSurvey{
+		UnknownWords:      spellings.Unknown,
+		RareWords:         spellings.Rare,
+		SpellingDocuments: spellings.Documents,
+	}
 	q.detectLanguage()
 	c, err := q.view().Count(ctx, q.indexQuery(nil, nil))
-	out.Language, out.Corpus = q.language, &nodev1.CorpusStatistics{Chunks: c.Chunks, Length: c.Length, Frequencies: c.Frequencies,
-		ExactDocuments: int32(c.ExactDocuments), Documents: c.Profiles.Documents, ProfileWords: make(map[string]*nodev1.ProfileCounts)}
+	out.Language, out.Corpus = q.language, &nodev1.CorpusStatistics{
+		Chunks:         c.Chunks,
+		Length:         c.Length,
+		Frequencies:    c.Frequencies,
+		ExactDocuments: int32(c.ExactDocuments),
+		Documents:      c.Profiles.Documents,
+		ProfileWords:   make(map[string]*nodev1.ProfileCounts),
+	}
 	for word, n := range c.Profiles.Words {
-		out.Corpus.ProfileWords[word] = &nodev1.ProfileCounts{Total: n.Total, Inside: n.Inside, Span: n.Span, Longest: n.Longest}
+		out.Corpus.ProfileWords[word] = &nodev1.ProfileCounts{
+			Total:   n.Total,
+			Inside:  n.Inside,
+			Span:    n.Span,
+			Longest: n.Longest,
+		}
 	}
 	return out, err
 }
@@ -106,11 +129,25 @@ func (q *Query) encodedEmbeddings(ctx context.Context) (out []*nodev1.QueryEmbed
 // addPart adds the shared statistics and the limits of a later page to an index query.
 func (q *Query) addPart(sq *search.Query) {
 	if c := q.part.GetCorpus(); c != nil {
-		sq.Corpus = &search.Corpus{Chunks: c.GetChunks(), Length: c.GetLength(), Frequencies: c.GetFrequencies(), BestScores: c.GetBestScores(),
+		sq.Corpus = &search.Corpus{
+			Chunks:         c.GetChunks(),
+			Length:         c.GetLength(),
+			Frequencies:    c.GetFrequencies(),
+			BestScores:     c.GetBestScores(),
 			ExactDocuments: int(c.GetExactDocuments()),
-			Profiles:       profile.Statistics{Documents: c.GetDocuments(), Words: make(map[string]profile.Counts), Best: c.GetProfileBest()}}
+			Profiles: profile.Statistics{
+				Documents: c.GetDocuments(),
+				Words:     make(map[string]profile.Counts),
+				Best:      c.GetProfileBest(),
+			},
+		}
 		for word, n := range c.GetProfileWords() {
-			sq.Corpus.Profiles.Words[word] = profile.Counts{Total: n.GetTotal(), Inside: n.GetInside(), Span: n.GetSpan(), Longest: n.GetLongest()}
+			sq.Corpus.Profiles.Words[word] = profile.Counts{
+				Total:   n.GetTotal(),
+				Inside:  n.GetInside(),
+				Span:    n.GetSpan(),
+				Longest: n.GetLongest(),
+			}
 		}
 	}
 	sq.TopN += len(q.part.GetSeen())

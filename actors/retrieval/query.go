@@ -155,12 +155,28 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 // indexQuery returns the query for the index. Typo correction uses it too, and so sees the same documents.
 func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) search.Query {
 	sq := search.Query{
-		Text: q.corrections.FixSlips(q.request.GetQuery()), Corrections: q.corrections, Language: q.language, Filter: q.filter, Explain: q.request.GetExplain(),
-		Mode: q.mode(), Vectors: vectors, RescoringVector: rescoring, Calibrated: q.isCalibrated(), Local: q.local,
-		Fusion: fusionOf(q.config.Fusion), KeywordWeight: keywordWeight(q.config),
-		TopN: q.searchDepth(), Candidates: q.config.Candidates, MinScore: q.config.MinScore, Diversity: q.config.Diversity,
-		Texts: q.loadPassages, External: q.withPreviousVersions(q.externalVectorSearch()),
-		Synonyms: q.synonyms(), IsCommonWord: q.searcher.isCommonWord, Selection: q.selection, MaxPerDocument: q.config.MaxPerDocument,
+		Text:            q.corrections.FixSlips(q.request.GetQuery()),
+		Corrections:     q.corrections,
+		Language:        q.language,
+		Filter:          q.filter,
+		Explain:         q.request.GetExplain(),
+		Mode:            q.mode(),
+		Vectors:         vectors,
+		RescoringVector: rescoring,
+		Calibrated:      q.isCalibrated(),
+		Local:           q.local,
+		Fusion:          fusionOf(q.config.Fusion),
+		KeywordWeight:   keywordWeight(q.config),
+		TopN:            q.searchDepth(),
+		Candidates:      q.config.Candidates,
+		MinScore:        q.config.MinScore,
+		Diversity:       q.config.Diversity,
+		Texts:           q.loadPassages,
+		External:        q.withPreviousVersions(q.externalVectorSearch()),
+		Synonyms:        q.synonyms(),
+		IsCommonWord:    q.searcher.isCommonWord,
+		Selection:       q.selection,
+		MaxPerDocument:  q.config.MaxPerDocument,
 	}
 	q.addPart(&sq)
 	return sq
@@ -168,7 +184,11 @@ func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) 
 
 // retrieve searches the index, reranks the hits and loads their texts. It starts over on a newer view
 // if a hit was replaced meanwhile.
-func (q *Query) retrieve(ctx context.Context, vectors []pipeline.QueryVector, rescoring []float32) (res search.Result, hits []*granaryv1.Hit, err error) {
+func (q *Query) retrieve(
+	ctx context.Context,
+	vectors []pipeline.QueryVector,
+	rescoring []float32,
+) (res search.Result, hits []*granaryv1.Hit, err error) {
 	sq := q.indexQuery(vectors, rescoring)
 	q.addBooster(&sq)
 	start := time.Now()

@@ -97,17 +97,34 @@ func (q *Query) embedForRescoring(ctx context.Context) []float32 {
 
 // cachedEmbedding embeds a query, using the tenant's query cache. Concurrent identical queries are
 // embedded once. The vectors are shared and must not be modified.
-func (s *Searcher) cachedEmbedding(ctx context.Context, m *models.Model, tenant string, in embed.Input) ([]pipeline.QueryVector, error) {
+func (s *Searcher) cachedEmbedding(
+	ctx context.Context,
+	m *models.Model,
+	tenant string,
+	in embed.Input,
+) ([]pipeline.QueryVector, error) {
 	key := cache.KeyOf(tenant, "question", m.Name(), in.Language, in.Text)
-	return cache.GetShared(ctx, s.Cache, cache.Questions, key, queryVectorCodec, func(ctx context.Context) ([]pipeline.QueryVector, int, error) {
-		vectors, err := m.Embedder.Query(ctx, in)
-		return vectors, sizeOf(vectors), err
-	})
+	return cache.GetShared(
+		ctx,
+		s.Cache,
+		cache.Questions,
+		key,
+		queryVectorCodec,
+		func(ctx context.Context) ([]pipeline.QueryVector, int, error) {
+			vectors, err := m.Embedder.Query(ctx, in)
+			return vectors, sizeOf(vectors), err
+		},
+	)
 }
 
 // cachedRescoringEmbedding embeds a query with the rescoring model, using the tenant's query cache. It
 // returns nil for a language that the model does not support.
-func (s *Searcher) cachedRescoringEmbedding(ctx context.Context, m *models.Model, tenant string, in embed.Input) ([]float32, error) {
+func (s *Searcher) cachedRescoringEmbedding(
+	ctx context.Context,
+	m *models.Model,
+	tenant string,
+	in embed.Input,
+) ([]float32, error) {
 	key := cache.KeyOf(tenant, "question", m.Rescorer.Model(), in.Language, in.Text)
 	return cache.Get(ctx, s.Cache, cache.Questions, key, func(ctx context.Context) ([]float32, int, error) {
 		if !m.Rescorer.SupportsQuery(in) {

@@ -59,8 +59,12 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	f := &fixture{t: t, index: &retrieval.Index{Model: "test", Docs: new(retrieval.Documents)}, engine: search.New(search.Options{}),
-		chunks: make(map[storeapi.ChunkRef]storeapi.Chunk)}
+	f := &fixture{
+		t:      t,
+		index:  &retrieval.Index{Model: "test", Docs: new(retrieval.Documents)},
+		engine: search.New(search.Options{}),
+		chunks: make(map[storeapi.ChunkRef]storeapi.Chunk),
+	}
 	t.Cleanup(f.engine.Close)
 	f.config = retrieval.Config{Chunks: f, Models: &models.Set{Default: &models.Model{Embedder: f}},
 		Logger: slog.New(slog.DiscardHandler), Now: time.Now}
@@ -89,7 +93,11 @@ func (f *fixture) put(id string, version int64, text string, vector []float32) {
 // commit makes a version the live one, without updating the index.
 func (f *fixture) commit(id string, version int64) (attempt string) {
 	attempt = id + "-" + strconv.FormatInt(version, 10)
-	store(f.index.Docs, id, &kb.Document{ID: id, Name: id, Live: &kb.Live{Version: version, Attempt: attempt, Chunks: 1}})
+	store(f.index.Docs, id, &kb.Document{
+		ID:   id,
+		Name: id,
+		Live: &kb.Live{Version: version, Attempt: attempt, Chunks: 1},
+	})
 	return attempt
 }
 
@@ -99,8 +107,14 @@ func (f *fixture) trySearch(query string, mode granaryv1.SearchMode) (*granaryv1
 	if err != nil {
 		return nil, err
 	}
-	target := retrieval.Target{KB: "docs", Scope: storeapi.Scope{Tenant: "acme", UID: "u1"}, Index: f.index, Engine: f.engine,
-		Config: settings.Resolve(settings.BuiltIn("test"), settings.Config{}, f.settings, request.Override), Results: f.results}
+	target := retrieval.Target{
+		KB:      "docs",
+		Scope:   storeapi.Scope{Tenant: "acme", UID: "u1"},
+		Index:   f.index,
+		Engine:  f.engine,
+		Config:  settings.Resolve(settings.BuiltIn("test"), settings.Config{}, f.settings, request.Override),
+		Results: f.results,
+	}
 	return retrieval.NewSearcher(f.config).NewQuery(request, target).Run(f.t.Context())
 }
 
@@ -131,7 +145,11 @@ func (f *fixture) enableResultCache() {
 	f.results = c.Group(cache.Answers, "acme", "docs")
 }
 
-func (f *fixture) ChunksByRef(_ context.Context, _ storeapi.Scope, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
+func (f *fixture) ChunksByRef(
+	_ context.Context,
+	_ storeapi.Scope,
+	refs []storeapi.ChunkRef,
+) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
 	out := make(map[storeapi.ChunkRef]storeapi.Chunk)
 	for _, ref := range refs {
 		if c, ok := f.chunks[ref]; ok {
@@ -165,7 +183,8 @@ func (f *fixture) Query(_ context.Context, in embed.Input) ([]pipeline.QueryVect
 
 func (f *fixture) Take(context.Context, string, tenant.Meter) (tenant.TokenState, error) {
 	if f.allowed == 0 {
-		return tenant.TokenState{}, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonVectorLimit, "rate limit").With("limit", "1")
+		return tenant.TokenState{}, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonVectorLimit,
+			"rate limit").With("limit", "1")
 	}
 	f.allowed--
 	return tenant.TokenState{}, nil
@@ -188,7 +207,8 @@ func TestKeywordSearchReturnsTextsWithHighlights(t *testing.T) {
 	for _, r := range hit.GetHighlights() {
 		marked = append(marked, hit.GetText()[r.GetStart():r.GetEnd()])
 	}
-	if !slices.Equal(marked, []string{"valve", "valve"}) || !strings.Contains(hit.GetSnippetHtml(), "<mark>valve</mark>") {
+	if !slices.Equal(marked, []string{"valve", "valve"}) ||
+		!strings.Contains(hit.GetSnippetHtml(), "<mark>valve</mark>") {
 		t.Errorf("highlights = %q, snippet = %q, want both occurrences of the term", marked, hit.GetSnippetHtml())
 	}
 	if f.embeds != 0 {
@@ -198,7 +218,8 @@ func TestKeywordSearchReturnsTextsWithHighlights(t *testing.T) {
 
 func TestHybridSearchFindsADocumentWithoutSharedTerms(t *testing.T) {
 	out, err := newFixture(t).trySearch("sourdough", hybrid)
-	if err != nil || len(out.GetHits()) == 0 || out.GetHits()[0].GetDisplayName() != "bread" || out.GetFallbackUsed() != "" {
+	if err != nil || len(out.GetHits()) == 0 || out.GetHits()[0].GetDisplayName() != "bread" ||
+		out.GetFallbackUsed() != "" {
 		t.Errorf("search = %v, %v; want bread first, without a fallback", out, err)
 	}
 }
@@ -255,7 +276,8 @@ func TestEmbedderFailureFallsBackToKeywords_E3(t *testing.T) {
 	f.embedErr = errors.New("connection refused")
 	out := f.expect("valve", hybrid, "valve", "pump")
 	if out.GetFallbackUsed() != "keyword_search" || !strings.Contains(out.GetMessage(), "embedding model") {
-		t.Errorf("fallback = %q, message = %q; want a keyword search that names the cause", out.GetFallbackUsed(), out.GetMessage())
+		t.Errorf("fallback = %q, message = %q; want a keyword search that names the cause",
+			out.GetFallbackUsed(), out.GetMessage())
 	}
 	f.embedErr = nil
 	if out, err := f.trySearch("valve", hybrid); err != nil || out.GetFallbackUsed() != "" || f.embeds != 2 {
@@ -271,8 +293,10 @@ func TestRateLimitDegradesHybridAndRejectsSemanticSearch(t *testing.T) {
 		t.Fatalf("search within the limit: %v", err)
 	}
 	out := f.expect("valve", hybrid, "valve", "pump")
-	if out.GetFallbackUsed() != "keyword_search" || !strings.Contains(out.GetMessage(), "limit of 1 vector operations") {
-		t.Errorf("fallback = %q, message = %q; want a keyword search that names the limit", out.GetFallbackUsed(), out.GetMessage())
+	if out.GetFallbackUsed() != "keyword_search" ||
+		!strings.Contains(out.GetMessage(), "limit of 1 vector operations") {
+		t.Errorf("fallback = %q, message = %q; want a keyword search that names the limit",
+			out.GetFallbackUsed(), out.GetMessage())
 	}
 	if _, err := f.trySearch("valve", semantic); !apierror.Is(err, apierror.ReasonVectorLimit) {
 		t.Errorf("semantic search over the limit: error = %v, want %s", err, apierror.ReasonVectorLimit)
@@ -289,7 +313,13 @@ func TestRerankerOrdersHitsUnlessItFails(t *testing.T) {
 		scores[slices.IndexFunc(texts, func(s string) bool { return strings.Contains(s, "pump") })] = 0.9
 		return scores, nil
 	})
-	if out := f.expect("valve", keyword, "pump", "valve"); out.GetHits()[0].GetScore() != 0.9 || out.GetFallbackUsed() != "" {
+	if out := f.expect(
+		"valve",
+		keyword,
+		"pump",
+		"valve",
+	); out.GetHits()[0].GetScore() != 0.9 ||
+		out.GetFallbackUsed() != "" {
 		t.Errorf("response = %v, want the reranker's score and no fallback", out)
 	}
 	f.config.Reranker = rerankFunc(func([]string) ([]float64, error) { return nil, errors.New("connection refused") })

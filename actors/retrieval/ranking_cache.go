@@ -52,7 +52,8 @@ var rankingCodec = cache.Codec[*ranking]{
 // shared. key is the key of the result cache.
 func (q *Query) sharedRankingEntry(key []string) *cache.Lookup[*ranking] {
 	view := q.wholeView()
-	if key == nil || q.stateHash == "" || !q.searcher.Cache.Shares() || view.HasLegacyTerms() || !q.usesReranker() && view.Chunks() < minSharedChunks {
+	if key == nil || q.stateHash == "" || !q.searcher.Cache.Shares() || view.HasLegacyTerms() ||
+		!q.usesReranker() && view.Chunks() < minSharedChunks {
 		return nil
 	}
 	applied, err := proto.MarshalOptions{Deterministic: true}.Marshal(wire.EffectiveProto(q.config, 0, 0))
@@ -63,12 +64,21 @@ func (q *Query) sharedRankingEntry(key []string) *cache.Lookup[*ranking] {
 	if q.model.Rescorer != nil { // rescoring vectors are added without a commit
 		parts = append(parts, q.model.Rescorer.Model(), strconv.Itoa(view.RescoringVectorCount()))
 	}
-	return cache.NewLookup(q.searcher.Cache, cache.Answers, cache.KeyOf(q.scope.Tenant, parts...).In(q.kbID), rankingCodec)
+	return cache.NewLookup(
+		q.searcher.Cache,
+		cache.Answers,
+		cache.KeyOf(q.scope.Tenant, parts...).In(q.kbID),
+		rankingCodec,
+	)
 }
 
 // fromSharedRanking builds the response from a shared ranking. It returns nil on a cache miss, or if a hit
 // is no longer valid.
-func (q *Query) fromSharedRanking(ctx context.Context, key []string, entry *cache.Lookup[*ranking]) *granaryv1.SearchResponse {
+func (q *Query) fromSharedRanking(
+	ctx context.Context,
+	key []string,
+	entry *cache.Lookup[*ranking],
+) *granaryv1.SearchResponse {
 	r, _, ok := entry.Get(ctx)
 	if !ok {
 		return nil

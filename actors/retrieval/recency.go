@@ -16,8 +16,11 @@ const recencyCandidates = 500
 
 // dateRanking returns how dates affect this search.
 func (q *Query) dateRanking() recency.Ranking {
-	r := recency.Ranking{Weight: q.config.RecencyWeight, HalfLifeDays: q.config.RecencyHalfLifeDays,
-		Latest: q.config.PreferLatest && recency.AsksForLatest(q.text())}
+	r := recency.Ranking{
+		Weight:       q.config.RecencyWeight,
+		HalfLifeDays: q.config.RecencyHalfLifeDays,
+		Latest:       q.config.PreferLatest && recency.AsksForLatest(q.text()),
+	}
 	if r.Weight > 0 {
 		r.Now = q.searcher.Now()
 	}
@@ -43,8 +46,14 @@ func (q *Query) addBooster(sq *search.Query) {
 		docs := make([]recency.Document, 0, len(best))
 		for id, score := range best {
 			if d := q.docs(id); IsSearchable(d) {
-				docs = append(docs, recency.Document{ID: id, Name: d.Name, Title: d.Live.Title, Date: q.rankingDate(d),
-					Score: score, Interim: q.model.IsInterim(d)})
+				docs = append(docs, recency.Document{
+					ID:      id,
+					Name:    d.Name,
+					Title:   d.Live.Title,
+					Date:    q.rankingDate(d),
+					Score:   score,
+					Interim: q.model.IsInterim(d),
+				})
 			}
 		}
 		return ranking.Factors(docs)

@@ -24,7 +24,8 @@ func filterError(err error) error {
 	if f, ok := errors.AsType[*filter.Error](err); ok {
 		why = fmt.Sprintf("%s (at byte %d)", f.Message, f.Position)
 	}
-	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFilterInvalid, "invalid filter: %s", why).WithField("filter", why)
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFilterInvalid, "invalid filter: %s",
+		why).WithField("filter", why)
 }
 
 // Request is a validated search request.
@@ -88,9 +89,26 @@ type Target struct {
 // NewQuery binds a request to a target. Call it on the knowledge base's mailbox, and then call
 // [Query.Run] or [Query.Reply] exactly once, on any goroutine.
 func (s *Searcher) NewQuery(r Request, t Target) *Query {
-	q := &Query{searcher: s, kbID: t.KB, scope: t.Scope, request: r.request, filter: r.filter, embeddings: r.Embeddings, stale: t.Stale, retention: t.Retention,
-		config: t.Config, configVersion: t.ConfigVersion, tenantVersion: t.TenantVersion, began: t.Began, log: t.Log,
-		pending: t.Pending, interim: t.Interim, results: t.Results, stateHash: t.StateHash, revision: t.Revision}
+	q := &Query{
+		searcher:      s,
+		kbID:          t.KB,
+		scope:         t.Scope,
+		request:       r.request,
+		filter:        r.filter,
+		embeddings:    r.Embeddings,
+		stale:         t.Stale,
+		retention:     t.Retention,
+		config:        t.Config,
+		configVersion: t.ConfigVersion,
+		tenantVersion: t.TenantVersion,
+		began:         t.Began,
+		log:           t.Log,
+		pending:       t.Pending,
+		interim:       t.Interim,
+		results:       t.Results,
+		stateHash:     t.StateHash,
+		revision:      t.Revision,
+	}
 	q.access, q.oldestRevision = t.Access, t.OldestRevision
 	if q.part = r.Part; q.part != nil { // the cache key does not cover it, and the coordinator modifies the response
 		q.results, q.counted = nil, q.part.GetCharged()

@@ -79,7 +79,8 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 	for i := range found {
 		found[i].Score *= (1 - weight) / cmp.Or(found[i].Parts.Boost, 1)
 		if i < len(scores) {
-			found[i].Score += weight * profile.Lift(scores[i], found[i].Parts.Document) // a reranker sees only the chunk
+			// a reranker sees only the chunk
+			found[i].Score += weight * profile.Lift(scores[i], found[i].Parts.Document)
 		}
 	}
 	promoteSoleMatch(found)

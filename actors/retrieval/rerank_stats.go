@@ -58,7 +58,11 @@ func (s *Searcher) Rerankings(limit int) []RerankStats {
 	}
 	r.mu.Unlock()
 	slices.SortFunc(all, func(a, b RerankStats) int {
-		return cmp.Or(cmp.Compare(b.Searches, a.Searches), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.KnowledgeBase, b.KnowledgeBase))
+		return cmp.Or(
+			cmp.Compare(b.Searches, a.Searches),
+			cmp.Compare(a.Tenant, b.Tenant),
+			cmp.Compare(a.KnowledgeBase, b.KnowledgeBase),
+		)
 	})
 	return all[:min(limit, len(all))]
 }

@@ -23,9 +23,19 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 		q.message = cmp.Or(q.message, noPhraseMessage(hits))
 	}
 	method, message := q.fallbackStatus()
-	out := &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
-		Applied: q.appliedConfig(), OnTheWay: q.pending, InterimCount: q.interim.Documents, InterimTimeLeft: q.interim.TimeLeft, CurrentRevision: q.currentRevision,
-		Doubtful: res.LowConfidence && len(hits) > 0}
+	out := &granaryv1.SearchResponse{
+		Hits:            hits,
+		Revision:        int64(res.Revision),
+		FallbackUsed:    method,
+		Message:         message,
+		Stale:           q.stale,
+		Applied:         q.appliedConfig(),
+		OnTheWay:        q.pending,
+		InterimCount:    q.interim.Documents,
+		InterimTimeLeft: q.interim.TimeLeft,
+		CurrentRevision: q.currentRevision,
+		Doubtful:        res.LowConfidence && len(hits) > 0,
+	}
 	ReportCorrections(out, q.request.GetQuery(), q.corrections)
 	return out
 }
@@ -46,8 +56,12 @@ func (q *Query) appliedConfig() *granaryv1.EffectiveConfig {
 		config.Synonyms = "" // they may be longer than the hits
 	}
 	if a == nil || a.config != config || a.configVersion != q.configVersion || a.tenantVersion != q.tenantVersion {
-		a = &appliedConfig{config: config, configVersion: q.configVersion, tenantVersion: q.tenantVersion,
-			proto: wire.EffectiveProto(config, q.configVersion, q.tenantVersion)}
+		a = &appliedConfig{
+			config:        config,
+			configVersion: q.configVersion,
+			tenantVersion: q.tenantVersion,
+			proto:         wire.EffectiveProto(config, q.configVersion, q.tenantVersion),
+		}
 		if config.Synonyms == "" {
 			a.proto.Config.Retrieval.Synonyms = nil
 		}

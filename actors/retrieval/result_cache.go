@@ -55,7 +55,12 @@ func (q *Query) cacheKey() []string {
 	if q.interim.Documents > 0 {
 		pending = fmt.Append(pending, q.interim.Documents, q.interim.TimeLeft.GetSeconds())
 	}
-	return []string{q.access.cacheKey() + string(request), string(pending), strconv.FormatInt(q.configVersion, 10), strconv.FormatInt(q.tenantVersion, 10)}
+	return []string{
+		q.access.cacheKey() + string(request),
+		string(pending),
+		strconv.FormatInt(q.configVersion, 10),
+		strconv.FormatInt(q.tenantVersion, 10),
+	}
 }
 
 // fromResultCache returns the cached response, or nil if there is no valid one.
@@ -82,7 +87,14 @@ func (q *Query) fromResultCache(ctx context.Context, key []string) *granaryv1.Se
 
 // respondFromRanking builds a response from a cached ranking. It returns nil if a hit is no longer valid.
 func (q *Query) respondFromRanking(ctx context.Context, key []string, r *ranking) *granaryv1.SearchResponse {
-	res := search.Result{Hits: r.Hits, Weights: r.Weights, Expansions: r.Expansions, LowConfidence: r.Doubtful, Revision: r.Revision, Plan: search.Plan{NoPhrase: r.NoPhrase}}
+	res := search.Result{
+		Hits:          r.Hits,
+		Weights:       r.Weights,
+		Expansions:    r.Expansions,
+		LowConfidence: r.Doubtful,
+		Revision:      r.Revision,
+		Plan:          search.Plan{NoPhrase: r.NoPhrase},
+	}
 	q.corrections = r.Corrections
 	hits, replacedAny, err := q.highlightHits(ctx, res)
 	if err != nil || replacedAny || q.partial || len(hits) != len(r.Hits) || q.isDropped() {
@@ -96,7 +108,12 @@ func (q *Query) respondFromRanking(ctx context.Context, key []string, r *ranking
 
 // cacheResult caches a result and returns its ranking. withResponse caches the response too. A degraded
 // result is not cached, and the ranking is then nil.
-func (q *Query) cacheResult(key []string, out *granaryv1.SearchResponse, res search.Result, withResponse bool) *ranking {
+func (q *Query) cacheResult(
+	key []string,
+	out *granaryv1.SearchResponse,
+	res search.Result,
+	withResponse bool,
+) *ranking {
 	if key == nil || q.fallback != "" || q.rerankFailed || q.partial {
 		return nil
 	}
@@ -112,8 +129,15 @@ func (q *Query) cacheResult(key []string, out *granaryv1.SearchResponse, res sea
 	if len(shown) != len(out.GetHits()) { // a document changed while the response was built
 		return nil
 	}
-	a := &cachedResult{found: &ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.LowConfidence, NoPhrase: res.Plan.NoPhrase,
-		Expansions: res.Expansions, Corrections: q.corrections}}
+	a := &cachedResult{found: &ranking{
+		Revision:    res.Revision,
+		Hits:        shown,
+		Weights:     res.Weights,
+		Doubtful:    res.LowConfidence,
+		NoPhrase:    res.Plan.NoPhrase,
+		Expansions:  res.Expansions,
+		Corrections: q.corrections,
+	}}
 	size := rankedHitBytes*(1+len(shown)) + 64*len(res.Weights) + 64*len(q.corrections)
 	for _, terms := range res.Expansions {
 		size += 32 * len(terms)

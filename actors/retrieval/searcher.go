@@ -31,7 +31,11 @@ type Config struct {
 // ChunkReader reads the texts of hits.
 type ChunkReader interface {
 	// ChunksByRef omits the chunks that do not exist.
-	ChunksByRef(ctx context.Context, s storeapi.Scope, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error)
+	ChunksByRef(
+		ctx context.Context,
+		s storeapi.Scope,
+		refs []storeapi.ChunkRef,
+	) (map[storeapi.ChunkRef]storeapi.Chunk, error)
 	// Chunks returns up to limit chunks of an attempt in order, beginning after an ordinal.
 	Chunks(ctx context.Context, s storeapi.Scope, attempt string, after, limit int) ([]storeapi.Chunk, error)
 }
@@ -57,7 +61,11 @@ type Searcher struct {
 
 // NewSearcher returns the searcher of a node.
 func NewSearcher(c Config) *Searcher {
-	return &Searcher{Config: c, slots: make(chan struct{}, searchesPerCore*runtime.GOMAXPROCS(0)), isCommonWord: usemulti.NewLexicon().Contains}
+	return &Searcher{
+		Config:       c,
+		slots:        make(chan struct{}, searchesPerCore*runtime.GOMAXPROCS(0)),
+		isCommonWord: usemulti.NewLexicon().Contains,
+	}
 }
 
 // Busy reports whether a search is running.

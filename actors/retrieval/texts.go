@@ -44,7 +44,8 @@ func (q *Query) loadTexts(ctx context.Context, refs []storeapi.ChunkRef) (map[st
 			blocks = append(blocks, blockOf(ref))
 		}
 	}
-	if c := q.texts.cache; c != nil && c.shouldPrefetch(len(read), q.wholeView().Stats()) && !q.request.GetAllowStale() {
+	if c := q.texts.cache; c != nil && c.shouldPrefetch(len(read), q.wholeView().Stats()) &&
+		!q.request.GetAllowStale() {
 		q.prefetch(ctx, blocks)
 	}
 	return rows, nil
@@ -58,7 +59,8 @@ func (c *TextCache) shouldPrefetch(misses int, size search.Stats) bool {
 		return false
 	}
 	left := int64(chunks) - c.prefetched.Load()
-	return c.misses.Add(int64(misses)) >= int64(max(prefetchAfterMisses, chunks/prefetchAfterOneIn)) && left > 0 && c.blocks.HasRoom(left*expectedChunkBytes)
+	return c.misses.Add(int64(misses)) >= int64(max(prefetchAfterMisses, chunks/prefetchAfterOneIn)) && left > 0 &&
+		c.blocks.HasRoom(left*expectedChunkBytes)
 }
 
 // prefetch caches whole blocks. The search does not depend on them, so an error only ends the prefetching.
@@ -70,6 +72,10 @@ func (q *Query) prefetch(ctx context.Context, blocks []cache.PieceKey) {
 			return
 		}
 		q.texts.cache.prefetched.Add(int64(len(rows)))
-		q.texts.add(block, packChunks(slices.DeleteFunc(rows, func(c storeapi.Chunk) bool { return c.Ordinal/blockChunks != block.Number }))...)
+		q.texts.add(
+			block,
+			packChunks(
+				slices.DeleteFunc(rows, func(c storeapi.Chunk) bool { return c.Ordinal/blockChunks != block.Number }),
+			)...)
 	}
 }

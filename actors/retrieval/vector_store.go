@@ -47,8 +47,11 @@ func (q *Query) externalVectorSearch() search.ExternalVectorSearch {
 func nearOf(points []storeapi.NearPoint) []search.ExternalMatch {
 	out := make([]search.ExternalMatch, len(points))
 	for i, p := range points {
-		out[i] = search.ExternalMatch{ChunkRef: search.ChunkRef{DocumentID: p.Document, Attempt: p.Attempt, Ordinal: p.Ordinal},
-			Space: pipeline.Space(p.Space), Cosine: p.Cosine}
+		out[i] = search.ExternalMatch{
+			ChunkRef: search.ChunkRef{DocumentID: p.Document, Attempt: p.Attempt, Ordinal: p.Ordinal},
+			Space:    pipeline.Space(p.Space),
+			Cosine:   p.Cosine,
+		}
 	}
 	return out
 }

@@ -77,7 +77,13 @@ func (p *PermitPool) requestLease(key PermitKey, t *tenantPermits) {
 	t.requesting, t.idle = true, false
 	p.seq++
 	t.granted = min(t.granted, max(int64(len(t.running))+t.offeredCount(), min(t.share, t.demand())))
-	q := &nodev1.LeasePlaces{Holder: key.holder, Version: p.seq, Held: t.granted, Used: int64(len(t.running)), Want: t.demand()}
+	q := &nodev1.LeasePlaces{
+		Holder:  key.holder,
+		Version: p.seq,
+		Held:    t.granted,
+		Used:    int64(len(t.running)),
+		Want:    t.demand(),
+	}
 	sent := time.Now()
 	p.requests.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), renewInterval)
@@ -88,7 +94,14 @@ func (p *PermitPool) requestLease(key PermitKey, t *tenantPermits) {
 }
 
 // applyLease applies the tenant's reply to a lease request.
-func (p *PermitPool) applyLease(key PermitKey, t *tenantPermits, q *nodev1.LeasePlaces, sent time.Time, a *nodev1.PlaceLease, err error) {
+func (p *PermitPool) applyLease(
+	key PermitKey,
+	t *tenantPermits,
+	q *nodev1.LeasePlaces,
+	sent time.Time,
+	a *nodev1.PlaceLease,
+	err error,
+) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t.requesting = false

@@ -158,7 +158,8 @@ func (s *Scheduler) nextTenant() *share {
 		if k == nil || t.running >= min(k.waiters[0].limit, fairShare) {
 			continue
 		}
-		if ahead := t.virtualTime() - least.virtualTime(); t.running == fairShare-1 && ahead > 0 && now.Sub(t.granted) < maxHoldback {
+		if ahead := t.virtualTime() - least.virtualTime(); t.running == fairShare-1 && ahead > 0 &&
+			now.Sub(t.granted) < maxHoldback {
 			s.heldFor, s.heldAt = least, now
 			s.scheduleRecheck(ahead)
 			continue
@@ -189,7 +190,8 @@ const maxHoldback = 500 * time.Millisecond
 func (s *Scheduler) leastServed() *share {
 	var least *share
 	for id, t := range s.tenants {
-		if _, recent := s.recent[id]; (recent || t.running > 0 || t.hasWaiters()) && (least == nil || t.virtualTime() < least.virtualTime()) {
+		if _, recent := s.recent[id]; (recent || t.running > 0 || t.hasWaiters()) &&
+			(least == nil || t.virtualTime() < least.virtualTime()) {
 			least = t
 		}
 	}

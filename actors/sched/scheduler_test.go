@@ -73,7 +73,13 @@ func TestOneNoisyNeighbourTakesNoMoreThanItsShare_P3(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					var loads []load
 					for i := range 10 {
-						l := load{tenant: fmt.Sprintf("t%d", i), kb: "kb", workers: 4, unit: 20 * time.Millisecond, limit: 100}
+						l := load{
+							tenant:  fmt.Sprintf("t%d", i),
+							kb:      "kb",
+							workers: 4,
+							unit:    20 * time.Millisecond,
+							limit:   100,
+						}
 						if among != "tenants" {
 							l.tenant, l.kb = "t", fmt.Sprintf("kb%d", i)
 						}

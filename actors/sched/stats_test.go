@@ -25,7 +25,13 @@ func TestTheBacklogLeavesOutWhatWaitsForItsTenantsLimit_G1(t *testing.T) {
 			pool := sched.NewPermitPool(sched.PoolConfig{Logger: slog.Default(),
 				Lease: func(_ context.Context, _ string, q *nodev1.LeasePlaces) (*nodev1.PlaceLease, error) {
 					free := c.limit - c.usedElsewhere
-					return &nodev1.PlaceLease{Version: q.GetVersion(), Granted: min(q.GetWant(), free), Share: free, Limit: c.limit, Ttl: durationpb.New(time.Minute)}, nil
+					return &nodev1.PlaceLease{
+						Version: q.GetVersion(),
+						Granted: min(q.GetWant(), free),
+						Share:   free,
+						Limit:   c.limit,
+						Ttl:     durationpb.New(time.Minute),
+					}, nil
 				}})
 			defer pool.Close()
 			key, demand := pool.Key("acme", "n1"), sched.Demand{kb.PendingKeywordIndex: documents}

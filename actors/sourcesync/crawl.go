@@ -70,13 +70,22 @@ func (r *crawl) run() {
 	stopped := r.applyChanges(list)
 	r.result.Error = cmp.Or(r.unreachable, stopped, r.quotaErr)
 	if len(r.needLogin) > 0 {
-		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d skipped because of a redirect to a login page, such as %.500s", len(r.needLogin), slices.Min(r.needLogin)))
+		r.result.Notes = append(
+			r.result.Notes,
+			fmt.Sprintf(
+				"%d skipped because of a redirect to a login page, such as %.500s",
+				len(r.needLogin),
+				slices.Min(r.needLogin),
+			),
+		)
 	}
 	if len(r.duplicates) > 0 {
-		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d skipped as duplicates of other pages, such as %.500s", len(r.duplicates), slices.Min(r.duplicates)))
+		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d skipped as duplicates of other pages, such as %.500s",
+			len(r.duplicates), slices.Min(r.duplicates)))
 	}
 	if len(r.missing) > 0 {
-		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d listed but not found, such as %.500s", len(r.missing), slices.Min(r.missing)))
+		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d listed but not found, such as %.500s",
+			len(r.missing), slices.Min(r.missing)))
 	}
 }
 

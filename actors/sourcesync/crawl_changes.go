@@ -56,9 +56,11 @@ func (r *crawl) inspectPage(d *kb.Document, got fetch.Meta, body *site.Sample) (
 	case c.after.IsLogin() && !c.before.IsLogin():
 		return nil, rejection(reasonLogin, "the page is now a login form, so its document was kept")
 	case c.after.Text == 0 && c.before.Text > 0 && !r.force:
-		return nil, rejection(reasonEmpty, "the page has no text, so its document was kept; sync with --force to accept the empty page")
+		return nil, rejection(reasonEmpty,
+			"the page has no text, so its document was kept; sync with --force to accept the empty page")
 	case got.FinalURL != d.Origin && c.shrinks() && !r.force:
-		return nil, rejection(site.ReasonRedirected, "the page redirects to a much shorter page, so its document was kept; sync with --force to accept it")
+		return nil, rejection(site.ReasonRedirected,
+			"the page redirects to a much shorter page, so its document was kept; sync with --force to accept it")
 	}
 	return c, nil
 }
@@ -113,7 +115,8 @@ func (r *crawl) applyChanges(list *site.Listing) (stopped *kb.DocumentError) {
 	var pages []site.Page
 	for address, c := range r.held {
 		if stopped != nil && c.shrinks() {
-			r.recordFailure(address, rejection(reasonEmpty, "the page has lost most of its text, so its document was kept"))
+			r.recordFailure(address, rejection(reasonEmpty,
+				"the page has lost most of its text, so its document was kept"))
 		} else {
 			pages = append(pages, site.Page{URL: address})
 		}
@@ -147,8 +150,10 @@ func (r *crawl) rejectCollapsed() {
 	for address, c := range r.held {
 		if collapsed[c.after.Fingerprint] {
 			delete(r.held, address)
-			r.recordFailure(address, rejection(reasonIdentical,
-				"several pages now have the same text, such as an error page, so their documents were kept; to accept the text, delete the documents and sync again"))
+			r.recordFailure(address, rejection(
+				reasonIdentical,
+				"several pages now have the same text, such as an error page, so their documents were kept; to accept the text, delete the documents and sync again",
+			))
 		}
 	}
 }
@@ -185,8 +190,12 @@ func (r *crawl) resolveRedirects() {
 				r.gone = append(r.gone, d.ID)
 				continue
 			}
-			r.recordFailure(d.Origin, rejection(site.ReasonRedirected,
-				"%d pages redirect to %.300s, so their documents were kept; sync with --force to delete them", len(docs), to))
+			r.recordFailure(d.Origin, rejection(
+				site.ReasonRedirected,
+				"%d pages redirect to %.300s, so their documents were kept; sync with --force to delete them",
+				len(docs),
+				to,
+			))
 		}
 	}
 }

@@ -118,7 +118,8 @@ func (r *crawl) update(list *site.Listing, p site.Page, d *kb.Document, approved
 	}
 	defer w.Abort()
 	var known fetch.Validators
-	if d != nil && d.Source.URL == p.URL && !d.IsDeadLetter() && !r.hasOtherRules(d) { // a document that failed for good is retried even if unchanged
+	if d != nil && d.Source.URL == p.URL && !d.IsDeadLetter() &&
+		!r.hasOtherRules(d) { // a document that failed for good is retried even if unchanged
 		known = fetch.Validators{ETag: d.Source.ETag, LastModified: d.Source.LastModified}
 	}
 	body := &site.Sample{}
@@ -161,14 +162,29 @@ func (r *crawl) add(p site.Page, d *kb.Document, got fetch.Meta, body *site.Samp
 	if err != nil {
 		return err
 	}
-	spec := &granaryv1.DocumentSpec{KnowledgeBase: wire.KBName(r.kbID), Origin: p.URL, MediaType: r.mediaType(p, got, body)}
+	spec := &granaryv1.DocumentSpec{
+		KnowledgeBase: wire.KBName(r.kbID),
+		Origin:        p.URL,
+		MediaType:     r.mediaType(p, got, body),
+	}
 	if d == nil {
 		spec.DisplayName = pageName(p.URL) // an existing document keeps its name
 	}
 	_, err = r.addBlob(blob.ID, "site_page", &nodev1.KnowledgeBaseCall{
-		Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{Spec: spec, Site: r.Site.ID, SiteRun: r.Number,
-			Source: &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256, Url: p.URL,
-				MediaType: got.MediaType, Etag: got.ETag, LastModified: got.LastModified}}}})
+		Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
+			Spec:    spec,
+			Site:    r.Site.ID,
+			SiteRun: r.Number,
+			Source: &nodev1.SourceRef{
+				Blob:         blob.ID,
+				SizeBytes:    blob.Size,
+				Sha256:       blob.SHA256,
+				Url:          p.URL,
+				MediaType:    got.MediaType,
+				Etag:         got.ETag,
+				LastModified: got.LastModified,
+			},
+		}}})
 	return err
 }
 

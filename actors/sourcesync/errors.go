@@ -17,8 +17,12 @@ import (
 func describeError(err error) *kb.DocumentError {
 	if e, ok := errors.AsType[*connector.Error](err); ok {
 		e = explainNetworkError(e)
-		return &kb.DocumentError{Reason: string(e.Kind), Message: clip.Bytes(e.Message, 1000), Stage: "fetch",
-			Retryable: e.Kind == connector.Throttled || e.Kind == connector.Unavailable}
+		return &kb.DocumentError{
+			Reason:    string(e.Kind),
+			Message:   clip.Bytes(e.Message, 1000),
+			Stage:     "fetch",
+			Retryable: e.Kind == connector.Throttled || e.Kind == connector.Unavailable,
+		}
 	}
 	if e, ok := errors.AsType[*apierror.Error](err); ok {
 		return &kb.DocumentError{Reason: e.Reason, Message: e.Message, Stage: "add"}
@@ -32,7 +36,11 @@ func explainNetworkError(e *connector.Error) *connector.Error {
 	if !ok {
 		return e
 	}
-	out := &connector.Error{Kind: connector.WrongAddress, Setting: e.Setting, Message: cause.Message + "; check the address"}
+	out := &connector.Error{
+		Kind:    connector.WrongAddress,
+		Setting: e.Setting,
+		Message: cause.Message + "; check the address",
+	}
 	switch cause.Reason {
 	case fetch.ReasonAddress, fetch.ReasonDNS:
 		out.Message += ". An operator can allow a private network with fetch.allow_networks"

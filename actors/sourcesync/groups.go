@@ -30,8 +30,13 @@ type groupSync struct {
 }
 
 func newGroupSync(m *mirror) *groupSync {
-	return &groupSync{m: m, prefix: kb.ConnectorGroupPrefix(m.kbID, m.Site.ID), changed: make(map[string]*kb.AccessRule),
-		lock: semaphore.NewWeighted(1), stored: make(map[string]bool)}
+	return &groupSync{
+		m:       m,
+		prefix:  kb.ConnectorGroupPrefix(m.kbID, m.Site.ID),
+		changed: make(map[string]*kb.AccessRule),
+		lock:    semaphore.NewWeighted(1),
+		stored:  make(map[string]bool),
+	}
 }
 
 // convertPrincipals maps a source's principals to the directory's, and drops those that have no valid form there.
@@ -104,7 +109,12 @@ func (g *groupSync) store(id string) ([]string, error) {
 	}
 	refused, err := g.replace(id, members)
 	if refused != nil {
-		members, problem = nil, apierror.Errorf(apierror.CodeFailedPrecondition, describeError(refused).Reason, "%s", describeError(refused).Message)
+		members, problem = nil, apierror.Errorf(
+			apierror.CodeFailedPrecondition,
+			describeError(refused).Reason,
+			"%s",
+			describeError(refused).Message,
+		)
 		refused, err = g.replace(id, nil)
 		if !apierror.Is(refused, apierror.ReasonTooMany) { // otherwise the group does not exist
 			err = cmp.Or(err, refused)
@@ -135,7 +145,11 @@ func (g *groupSync) replace(id string, members []string) (refused, err error) {
 		return nil, err
 	}
 	_, refused, err = g.m.cfg.Core.AskTenant(g.m.ctx, g.m.scope.Tenant, &nodev1.TenantCall{
-		Operation: &nodev1.TenantCall_ChangeGroup{ChangeGroup: &nodev1.ChangeGroup{Group: id, Add: members, Replace: true}}})
+		Operation: &nodev1.TenantCall_ChangeGroup{ChangeGroup: &nodev1.ChangeGroup{
+			Group:   id,
+			Add:     members,
+			Replace: true,
+		}}})
 	return refused, err
 }
 
@@ -149,7 +163,11 @@ func (g *groupSync) finish() {
 	var err error
 	seen := make(map[string]bool)
 	for origin, d := range m.known {
-		if rule := cmp.Or(g.changed[origin], (kb.Policy{}).Resolve(d.Access())); rule != nil && !seen[rule.ID] && err == nil {
+		if rule := cmp.Or(
+			g.changed[origin],
+			(kb.Policy{}).Resolve(d.Access()),
+		); rule != nil && !seen[rule.ID] &&
+			err == nil {
 			seen[rule.ID], err = true, g.ensure(rule)
 		}
 	}
@@ -170,7 +188,10 @@ func (c *Config) DeleteGroups(ctx context.Context, tenant, kbID, connectorID str
 func pruneGroups(ctx context.Context, core *grain.Config, tenant, prefix string, keep map[string]bool) error {
 	for token := wire.FormatNameToken(prefix); token != ""; {
 		reply, refused, err := core.AskTenant(ctx, tenant, &nodev1.TenantCall{
-			Operation: &nodev1.TenantCall_ListGroups{ListGroups: &granaryv1.ListGroupsRequest{PageToken: token, PageSize: 1000}}})
+			Operation: &nodev1.TenantCall_ListGroups{ListGroups: &granaryv1.ListGroupsRequest{
+				PageToken: token,
+				PageSize:  1000,
+			}}})
 		if err := cmp.Or(err, refused); err != nil {
 			return err
 		}
@@ -182,7 +203,10 @@ func pruneGroups(ctx context.Context, core *grain.Config, tenant, prefix string,
 				continue
 			}
 			if _, refused, err := core.AskTenant(ctx, tenant, &nodev1.TenantCall{
-				Operation: &nodev1.TenantCall_DeleteGroup{DeleteGroup: &granaryv1.DeleteGroupRequest{Group: group.GetId()}}}); err != nil || refused != nil {
+				Operation: &nodev1.TenantCall_DeleteGroup{
+					DeleteGroup: &granaryv1.DeleteGroupRequest{Group: group.GetId()},
+				},
+			}); err != nil || refused != nil {
 				return cmp.Or(err, refused)
 			}
 		}

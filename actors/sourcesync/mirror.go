@@ -62,8 +62,17 @@ func (m *mirror) open() (closeIdle func(), err error) {
 		return nil, err
 	}
 	guarded := m.cfg.NewClient()
-	client := &http.Client{Transport: pacedTransport{next: guarded.Transport, pacer: m.pacer, counts: &m.cfg.counts}, CheckRedirect: guarded.CheckRedirect}
-	m.source, err = m.typ.Open(connector.Config{Values: allSettings(m.Site), Client: client, Sleep: m.sleep, Warn: m.warn, WillFetch: m.willFetch})
+	client := &http.Client{
+		Transport:     pacedTransport{next: guarded.Transport, pacer: m.pacer, counts: &m.cfg.counts},
+		CheckRedirect: guarded.CheckRedirect,
+	}
+	m.source, err = m.typ.Open(connector.Config{
+		Values:    allSettings(m.Site),
+		Client:    client,
+		Sleep:     m.sleep,
+		Warn:      m.warn,
+		WillFetch: m.willFetch,
+	})
 	return guarded.CloseIdleConnections, err
 }
 
@@ -225,7 +234,8 @@ func (m *mirror) listAndSync() (cursor string, err error) {
 func (m *mirror) list(ctx context.Context, visit func(connector.Item) error) (cursor string, err error) {
 	yield := func(item connector.Item) error {
 		if m.listed.Add(1) > maxListed {
-			return connector.Errorf(connector.TooLarge, "the source lists more than %d items; choose a smaller folder", maxListed)
+			return connector.Errorf(connector.TooLarge, "the source lists more than %d items; choose a smaller folder",
+				maxListed)
 		}
 		return cmp.Or(ctx.Err(), visit(item))
 	}
@@ -263,7 +273,12 @@ func (m *mirror) verifyUnlisted(visit func(connector.Item)) error {
 		return m.ctx.Err()
 	})
 	if kept > 0 {
-		m.warn(fmt.Sprintf("items that exist but are missing from the source's search index: %d; their documents are kept, and their text may be out of date", kept))
+		m.warn(
+			fmt.Sprintf(
+				"items that exist but are missing from the source's search index: %d; their documents are kept, and their text may be out of date",
+				kept,
+			),
+		)
 	}
 	return sourceError(err)
 }

@@ -33,7 +33,10 @@ func (m *mirror) syncHeldArchives() error {
 	m.archives = nil
 	for _, origin := range slices.Sorted(maps.Keys(m.held)) {
 		held := m.held[origin]
-		if i := slices.IndexFunc(held.twins, func(d *kb.Document) bool { return m.known[d.Origin] != nil && m.isGone(d) }); i >= 0 {
+		if i := slices.IndexFunc(
+			held.twins,
+			func(d *kb.Document) bool { return m.known[d.Origin] != nil && m.isGone(d) },
+		); i >= 0 {
 			moved := *held.twins[i]
 			if err := m.move(&moved, origin, itemName(held.item)); err != nil {
 				return err

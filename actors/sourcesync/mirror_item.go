@@ -50,7 +50,9 @@ func itemName(item connector.Item) string { return printable(cmp.Or(item.Path, i
 // safeLink returns a link if it is a web address without credentials, because clients render it.
 func safeLink(link string) string {
 	u, err := url.Parse(link)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || len(link) > 2048 || !utf8.ValidString(link) {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+		len(link) > 2048 ||
+		!utf8.ValidString(link) {
 		return ""
 	}
 	return link
@@ -121,8 +123,15 @@ func (m *mirror) sync(item connector.Item, withContent bool) {
 	if !selected {
 		return
 	}
-	w := &wanted{origin: origin, name: itemName(item),
-		item: kb.SourceItem{Fingerprint: storable(item.Fingerprint, 256), Link: safeLink(item.Link), SetsAccess: item.Access != nil}}
+	w := &wanted{
+		origin: origin,
+		name:   itemName(item),
+		item: kb.SourceItem{
+			Fingerprint: storable(item.Fingerprint, 256),
+			Link:        safeLink(item.Link),
+			SetsAccess:  item.Access != nil,
+		},
+	}
 	described := false
 	err := m.guard(func() (err error) {
 		if w.rule, err = m.ruleFor(item, w.name); err == nil && d != nil && !m.hasDescription(d, w) {
@@ -203,7 +212,8 @@ func (m *mirror) fetchWithRetries(item connector.Item, w *wanted, isNew bool) er
 // fetch copies an item's content into a blob.
 func (m *mirror) fetch(item connector.Item) (blob storeapi.BlobInfo, err error) {
 	limit := min(cmp.Or(m.cfg.MaxBytes, settings.MaxFileBytes), settings.MaxFileBytes)
-	tooLarge := connector.Errorf(connector.TooLarge, "the item exceeds the size limit of %d bytes; exclude it, or ask an operator to raise fetch.max_bytes", limit)
+	tooLarge := connector.Errorf(connector.TooLarge,
+		"the item exceeds the size limit of %d bytes; exclude it, or ask an operator to raise fetch.max_bytes", limit)
 	if item.Size > limit {
 		return blob, tooLarge
 	}
@@ -243,9 +253,18 @@ func (r sourceReader) Read(p []byte) (int, error) {
 // put asks the knowledge base to store an item: with a blob its content, and otherwise its name, link and permissions.
 func (m *mirror) put(w *wanted, item connector.Item, blob *storeapi.BlobInfo) error {
 	doc := &nodev1.AddDocument{Site: m.Site.ID, SiteRun: m.Number, Spec: &granaryv1.DocumentSpec{
-		KnowledgeBase: wire.KBName(m.kbID), Origin: w.origin, DisplayName: w.name, MediaType: printable(item.MediaType, 255), Access: wire.AccessRuleProto(w.rule)}}
+		KnowledgeBase: wire.KBName(m.kbID),
+		Origin:        w.origin,
+		DisplayName:   w.name,
+		MediaType:     printable(item.MediaType, 255),
+		Access:        wire.AccessRuleProto(w.rule),
+	}}
 	call := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SyncItem{SyncItem: &nodev1.SyncItem{
-		Document: doc, Attempt: m.Attempt, Fingerprint: w.item.Fingerprint, Link: w.item.Link}}}
+		Document:    doc,
+		Attempt:     m.Attempt,
+		Fingerprint: w.item.Fingerprint,
+		Link:        w.item.Link,
+	}}}
 	if blob == nil {
 		call.Header = m.header("")
 		reply, err := m.ask(m.ctx, call)
@@ -276,7 +295,14 @@ func (m *mirror) remember(w *wanted, stored *nodev1.AddDocumentResult, withConte
 			item.Fingerprint = old.Item.Fingerprint
 		}
 	}
-	m.known[w.origin] = &kb.Document{ID: wire.ResourceID(stored.GetDocument().GetName()), Origin: w.origin, Site: m.Site.ID, Name: w.name, Rule: w.ruleID(), Item: &item}
+	m.known[w.origin] = &kb.Document{
+		ID:     wire.ResourceID(stored.GetDocument().GetName()),
+		Origin: w.origin,
+		Site:   m.Site.ID,
+		Name:   w.name,
+		Rule:   w.ruleID(),
+		Item:   &item,
+	}
 	m.present[w.origin] = true
 	m.groups.use(w.origin, w.rule)
 }

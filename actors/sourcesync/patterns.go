@@ -37,7 +37,8 @@ func checkPatterns(list []string) error {
 	for _, pattern := range list {
 		for _, segment := range splitPattern(pattern) {
 			if _, err := path.Match(segment, ""); err != nil || segment == "" {
-				return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid pattern; use one such as *.pdf or docs/**/*.md", pattern)
+				return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+					"%q is not a valid pattern; use one such as *.pdf or docs/**/*.md", pattern)
 			}
 		}
 	}

@@ -32,7 +32,8 @@ func (r *Run) Check() error {
 		defer cancel()
 		err := r.check(ctx)
 		if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return connector.Errorf(connector.Unavailable, "the source did not answer within %s; check the address, or try again later", checkTimeout)
+			return connector.Errorf(connector.Unavailable,
+				"the source did not answer within %s; check the address, or try again later", checkTimeout)
 		}
 		return err
 	})
@@ -112,7 +113,8 @@ func (r *crawl) preview(out *granaryv1.PreviewConnectorResponse) ([]*kb.Document
 	list, err := r.cfg.Crawler.List(r.ctx, r.Site.Address, r.Site.Pages)
 	if err != nil {
 		e := describeError(err)
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSiteUnreadable, "cannot read the website: %s", e.Message).With("cause", e.Reason)
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSiteUnreadable,
+			"cannot read the website: %s", e.Message).With("cause", e.Reason)
 	}
 	out.Notes, r.result.Forbidden = list.Notes, len(list.Forbidden)
 	for _, p := range r.pagesToSync(list) {

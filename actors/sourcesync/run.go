@@ -91,9 +91,29 @@ type Run struct {
 
 // NewRun prepares a sync, or with an empty run a check or a preview. It reads k, so call it on the knowledge
 // base's mailbox. A run that was started ends by telling a [Result].
-func NewRun(ctx context.Context, cfg *Config, id storeapi.Identity, k *kb.KB, s *kb.Connector, run *kb.ConnectorRun, tell func(any)) *Run {
-	r := &Run{cfg: cfg, scope: storeapi.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, Attempt: uuid.NewString(),
-		begun: run.Begun, all: run.All, force: run.Force, tell: tell, known: make(map[string]*kb.Document), archives: make(map[string][]*kb.Document)}
+func NewRun(
+	ctx context.Context,
+	cfg *Config,
+	id storeapi.Identity,
+	k *kb.KB,
+	s *kb.Connector,
+	run *kb.ConnectorRun,
+	tell func(any),
+) *Run {
+	r := &Run{
+		cfg:      cfg,
+		scope:    storeapi.Scope{Tenant: id.Tenant, UID: k.UID()},
+		kbID:     id.ID,
+		Site:     s,
+		Number:   run.Number,
+		Attempt:  uuid.NewString(),
+		begun:    run.Begun,
+		all:      run.All,
+		force:    run.Force,
+		tell:     tell,
+		known:    make(map[string]*kb.Document),
+		archives: make(map[string][]*kb.Document),
+	}
 	c := r.connection()
 	r.patterns, r.pacer = newPatterns(c.Include, c.Exclude), newPacer(c.RequestsPerMinute)
 	r.docs = k.Documents.View()
@@ -161,7 +181,11 @@ func (r *Run) guard(f func() error) error {
 }
 
 func crashedError() *kb.DocumentError {
-	return &kb.DocumentError{Reason: kb.ReasonCrashed, Stage: "list", Message: "the sync failed unexpectedly; see the server log"}
+	return &kb.DocumentError{
+		Reason:  kb.ReasonCrashed,
+		Stage:   "list",
+		Message: "the sync failed unexpectedly; see the server log",
+	}
 }
 
 // Progress returns how many items the run has listed, and how many of them it has processed.
@@ -188,12 +212,19 @@ const maxFailures = 20
 // recordFailure records why an item was not synced. The caller holds r.mu.
 func (r *Run) recordFailure(address string, err error) {
 	e := describeError(err)
-	if kbErr, ok := errors.AsType[*apierror.Error](err); ok && kbErr.Code == apierror.CodeResourceExhausted && r.quotaErr == nil {
+	if kbErr, ok := errors.AsType[*apierror.Error](
+		err,
+	); ok && kbErr.Code == apierror.CodeResourceExhausted &&
+		r.quotaErr == nil {
 		r.quotaErr = e
 	}
 	r.result.Failed++
 	if len(r.result.Failures) < maxFailures {
-		r.result.Failures = append(r.result.Failures, kb.PageFailure{Address: clip.Bytes(address, 2048), Reason: e.Reason, Message: clip.Bytes(e.Message, 500)})
+		r.result.Failures = append(r.result.Failures, kb.PageFailure{
+			Address: clip.Bytes(address, 2048),
+			Reason:  e.Reason,
+			Message: clip.Bytes(e.Message, 500),
+		})
 	}
 }
 
@@ -205,7 +236,11 @@ func (r *Run) countNoResponse(format string, err error) {
 	r.failedInARow++
 	if r.failedInARow == maxFailedInARow {
 		r.unreachable = describeError(err)
-		r.unreachable.Retryable, r.unreachable.Message = true, fmt.Sprintf(format, maxFailedInARow, r.unreachable.Message)
+		r.unreachable.Retryable, r.unreachable.Message = true, fmt.Sprintf(
+			format,
+			maxFailedInARow,
+			r.unreachable.Message,
+		)
 	}
 }
 
@@ -227,8 +262,10 @@ func (r *Run) addBlob(blob, spanName string, m *nodev1.KnowledgeBaseCall) (*node
 // move asks the knowledge base to change a document's origin, and its name unless that is empty.
 func (r *Run) move(d *kb.Document, to, name string) error {
 	m := &nodev1.MoveDocument{DocumentId: d.ID, Origin: to, DisplayName: name, Site: r.Site.ID, SiteRun: r.Number}
-	reply, err := r.ask(r.ctx, &nodev1.KnowledgeBaseCall{Header: r.header(fmt.Sprintf("%s/%d/%s/%s", r.Site.ID, r.Number, d.ID, to)),
-		Operation: &nodev1.KnowledgeBaseCall_MoveDocument{MoveDocument: m}})
+	reply, err := r.ask(r.ctx, &nodev1.KnowledgeBaseCall{
+		Header:    r.header(fmt.Sprintf("%s/%d/%s/%s", r.Site.ID, r.Number, d.ID, to)),
+		Operation: &nodev1.KnowledgeBaseCall_MoveDocument{MoveDocument: m},
+	})
 	return cmp.Or(err, wire.ErrorOf(reply.GetError()))
 }
 
@@ -239,7 +276,13 @@ func (r *Run) isUnreachable() bool {
 }
 
 func (r *Run) header(key string) *nodev1.Header {
-	return &nodev1.Header{Tenant: r.scope.Tenant, Principal: grain.System.Principal, Internal: true, Method: "site", IdempotencyKey: key}
+	return &nodev1.Header{
+		Tenant:         r.scope.Tenant,
+		Principal:      grain.System.Principal,
+		Internal:       true,
+		Method:         "site",
+		IdempotencyKey: key,
+	}
 }
 
 // ask calls the knowledge base, and retries with backoff because it may be moving to another node.

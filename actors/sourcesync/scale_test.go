@@ -35,7 +35,12 @@ type bucket struct {
 
 func object(i, version int) connector.Item {
 	path := fmt.Sprintf("folder/%d.txt", i)
-	return connector.Item{ID: path, Path: path, Fingerprint: fmt.Sprint(i, "-", version), Link: "https://example.com/" + path}
+	return connector.Item{
+		ID:          path,
+		Path:        path,
+		Fingerprint: fmt.Sprint(i, "-", version),
+		Link:        "https://example.com/" + path,
+	}
 }
 
 func (*bucket) Check(context.Context) error { return nil }
@@ -78,16 +83,28 @@ func (f *folder) apply(events []kb.Event, err error) error {
 func (f *folder) sync(origin, name, sha string, item kb.SourceItem) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	a, err := f.SyncItem(kb.AddRequest{NewID: fmt.Sprint("d", f.Revision()), Origin: origin, Name: name, Source: kb.Source{Blob: sha, SHA256: sha},
-		Limits: settings.Limits{DocumentsPerKB: 1 << 30, StorageBytes: 1 << 40}, Site: "b", SiteRun: f.Connectors.Get("b").Last().Number, Format: kb.FormatNewest}, item)
+	a, err := f.SyncItem(kb.AddRequest{
+		NewID:   fmt.Sprint("d", f.Revision()),
+		Origin:  origin,
+		Name:    name,
+		Source:  kb.Source{Blob: sha, SHA256: sha},
+		Limits:  settings.Limits{DocumentsPerKB: 1 << 30, StorageBytes: 1 << 40},
+		Site:    "b",
+		SiteRun: f.Connectors.Get("b").Last().Number,
+		Format:  kb.FormatNewest,
+	}, item)
 	return f.apply(a.Events, err)
 }
 
 func (f *folder) Ask(_ context.Context, _, _, _ string, m proto.Message) (proto.Message, error) {
 	r := m.(*nodev1.KnowledgeBaseCall).GetSyncItem()
 	spec := r.GetDocument().GetSpec()
-	return &nodev1.KnowledgeBaseReply{}, f.sync(spec.GetOrigin(), spec.GetDisplayName(), r.GetDocument().GetSource().GetSha256(),
-		kb.SourceItem{Fingerprint: r.GetFingerprint(), Link: r.GetLink()})
+	return &nodev1.KnowledgeBaseReply{}, f.sync(
+		spec.GetOrigin(),
+		spec.GetDisplayName(),
+		r.GetDocument().GetSource().GetSha256(),
+		kb.SourceItem{Fingerprint: r.GetFingerprint(), Link: r.GetLink()},
+	)
 }
 
 func liveHeap() int64 {
@@ -113,24 +130,45 @@ func TestARunOverManyObjectsFetchesOnlyTheChangedOnes_K6(t *testing.T) {
 	check(f.apply(f.Connectors.BeginRun("b", kb.RunRequest{}, false, time.Now())))
 	for i := range source.objects {
 		o := object(i, 1)
-		check(f.sync(originPrefix("b")+o.ID, o.Path, o.Fingerprint, kb.SourceItem{Fingerprint: o.Fingerprint, Link: o.Link}))
+		check(f.sync(originPrefix("b")+o.ID, o.Path, o.Fingerprint, kb.SourceItem{
+			Fingerprint: o.Fingerprint,
+			Link:        o.Link,
+		}))
 	}
 	store, err := embedded.Open(t.Context(), embedded.Config{Dir: t.TempDir()})
 	check(err)
 	defer store.Close()
-	cfg := &Config{Blobs: store, Core: &grain.Config{Asker: f}, Logger: slog.Default(), Sources: Sources{NewClient: func() *http.Client { return &http.Client{} },
-		Types: []connector.Type{{Name: "bucket", New: func(connector.Config) (connector.Connector, error) { return source, nil }}}}}
+	cfg := &Config{
+		Blobs:  store,
+		Core:   &grain.Config{Asker: f},
+		Logger: slog.Default(),
+		Sources: Sources{NewClient: func() *http.Client { return &http.Client{} },
+			Types: []connector.Type{{
+				Name: "bucket",
+				New:  func(connector.Config) (connector.Connector, error) { return source, nil },
+			}}},
+	}
 
 	revision, heap := f.Revision(), liveHeap()
 	source.atEnd = func() { heap = liveHeap() - heap }
-	run := NewRun(t.Context(), cfg, storeapi.Identity{Tenant: "acme", ID: "notes"}, f.KB, f.Connectors.Get("b"), f.Connectors.Get("b").Last(), nil)
+	run := NewRun(
+		t.Context(),
+		cfg,
+		storeapi.Identity{Tenant: "acme", ID: "notes"},
+		f.KB,
+		f.Connectors.Get("b"),
+		f.Connectors.Get("b").Last(),
+		nil,
+	)
 	defer run.Cancel()
 	check(run.run())
 
 	events := f.Revision() - revision
-	t.Logf("%d objects: %d fetches, %d events, %d bytes of heap per object", source.objects, source.fetched.Load(), events, heap/int64(source.objects))
+	t.Logf("%d objects: %d fetches, %d events, %d bytes of heap per object",
+		source.objects, source.fetched.Load(), events, heap/int64(source.objects))
 	const perChange = 3 // the cancellation of the queued version, the new version and its fingerprint
-	if source.fetched.Load() != 100 || events != 100*perChange || len(run.gone) > 0 || run.result.Error != nil || run.result.Failed > 0 {
+	if source.fetched.Load() != 100 || events != 100*perChange || len(run.gone) > 0 || run.result.Error != nil ||
+		run.result.Failed > 0 {
 		t.Errorf("result %+v, %d gone", run.result, len(run.gone))
 	}
 	if limit := int64(200*source.objects + 4<<20); heap > limit {

@@ -31,16 +31,31 @@ func (s *Sources) findType(name string) (connector.Type, error) {
 		}
 		names = append(names, t.Name)
 	}
-	return connector.Type{}, connector.Errorf(connector.InvalidSetting, "there is no connector of the type %q; use one of: %s", name, strings.Join(names, ", "))
+	return connector.Type{}, connector.Errorf(connector.InvalidSetting,
+		"there is no connector of the type %q; use one of: %s", name, strings.Join(names, ", "))
 }
 
 // DescribeTypes returns the types as clients see them.
 func (s *Sources) DescribeTypes() (types []*granaryv1.ConnectorType) {
 	for _, t := range s.allTypes() {
-		out := &granaryv1.ConnectorType{Type: t.Name, DisplayName: t.Title, Description: t.Description, Verified: t.Verified, SyncsPermissions: t.Permissions}
+		out := &granaryv1.ConnectorType{
+			Type:             t.Name,
+			DisplayName:      t.Title,
+			Description:      t.Description,
+			Verified:         t.Verified,
+			SyncsPermissions: t.Permissions,
+		}
 		for _, v := range t.Settings {
-			out.Settings = append(out.Settings, &granaryv1.ConnectorSetting{Key: v.Name, DisplayName: v.Title, Description: v.Help,
-				Required: v.Required, DefaultValue: v.Default, Choices: v.Choices, Secret: v.Secret, Multiline: v.Multiline})
+			out.Settings = append(out.Settings, &granaryv1.ConnectorSetting{
+				Key:          v.Name,
+				DisplayName:  v.Title,
+				Description:  v.Help,
+				Required:     v.Required,
+				DefaultValue: v.Default,
+				Choices:      v.Choices,
+				Secret:       v.Secret,
+				Multiline:    v.Multiline,
+			})
 		}
 		types = append(types, out)
 	}
@@ -77,8 +92,15 @@ func allSettings(s *kb.Connector) connector.Values {
 // Describe returns a connector's type, settings and patterns as clients see them.
 func Describe(s *kb.Connector) *granaryv1.Connector {
 	c := connectionOf(s)
-	return &granaryv1.Connector{Type: c.Type, Settings: publicSettings(s), SecretKeys: slices.Sorted(maps.Keys(c.Secrets)),
-		Include: c.Include, Exclude: c.Exclude, RequestsPerMinute: int32(c.RequestsPerMinute), Paused: s.Paused}
+	return &granaryv1.Connector{
+		Type:              c.Type,
+		Settings:          publicSettings(s),
+		SecretKeys:        slices.Sorted(maps.Keys(c.Secrets)),
+		Include:           c.Include,
+		Exclude:           c.Exclude,
+		RequestsPerMinute: int32(c.RequestsPerMinute),
+		Paused:            s.Paused,
+	}
 }
 
 // Blank returns a connector without settings, for [Sources.Apply].
@@ -89,7 +111,8 @@ func Blank(id, typeName string) *kb.Connector {
 // Apply returns a copy of a connector with the masked fields of in, and validates it without using the network.
 func (s *Sources) Apply(old *kb.Connector, in *granaryv1.Connector, mask []string) (*kb.Connector, error) {
 	if len(mask) == 0 {
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask must name at least one field")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
+			"update_mask must name at least one field")
 	}
 	out, c := *old, *connectionOf(old)
 	out.Connection = &c
@@ -110,7 +133,8 @@ func (s *Sources) Apply(old *kb.Connector, in *granaryv1.Connector, mask []strin
 		case "requests_per_minute":
 			c.RequestsPerMinute = int(in.GetRequestsPerMinute())
 		default:
-			return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
+			return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
+				"update_mask: %q cannot be changed", path).With("path", path)
 		}
 	}
 	if out.IsWebsite() && len(c.Settings)+len(c.Secrets)+len(c.Include)+len(c.Exclude)+c.RequestsPerMinute == 0 {
@@ -132,7 +156,9 @@ func (s *Sources) applySettings(to *kb.Connector, changes map[string]string) err
 	}
 	maps.Copy(values, changes)
 	maps.DeleteFunc(values, func(_, value string) bool { return value == "" })
-	if _, err := t.Open(connector.Config{Values: values, Client: &http.Client{Transport: &http.Transport{}}}); err != nil { // Open sends nothing
+	if _, err := t.Open(
+		connector.Config{Values: values, Client: &http.Client{Transport: &http.Transport{}}},
+	); err != nil { // Open sends nothing
 		return err
 	}
 	if to.IsWebsite() {
@@ -153,7 +179,8 @@ func checkSecretsFollow(t connector.Type, stored, changes map[string]string) err
 		}
 		for _, secret := range t.Settings {
 			if _, given := changes[secret.Name]; secret.Secret && stored[secret.Name] != "" && !given {
-				return connector.SettingErrorf(connector.InvalidSetting, secret.Name, "%s is changing, so provide %s again", address.Name, secret.Name)
+				return connector.SettingErrorf(connector.InvalidSetting, secret.Name,
+					"%s is changing, so provide %s again", address.Name, secret.Name)
 			}
 		}
 	}

@@ -24,8 +24,14 @@ type Stats struct {
 // Stats reads the counters.
 func (c *Config) Stats() Stats {
 	n := &c.counts
-	return Stats{Complete: n.complete.Load(), Partial: n.partial.Load(), Failed: n.failed.Load(), Failing: n.failing.Load(),
-		FailedItems: n.failedItems.Load(), Throttled: n.throttled.Load()}
+	return Stats{
+		Complete:    n.complete.Load(),
+		Partial:     n.partial.Load(),
+		Failed:      n.failed.Load(),
+		Failing:     n.failing.Load(),
+		FailedItems: n.failedItems.Load(),
+		Throttled:   n.throttled.Load(),
+	}
 }
 
 // CountRun counts a connector's last run, which has just ended, and logs it if it failed. The log gets only the
@@ -44,6 +50,7 @@ func (c *Config) CountRun(id storeapi.Identity, s *kb.Connector) {
 		if n := len(s.Runs); n >= failingAfter && !slices.ContainsFunc(s.Runs[n-failingAfter:], succeeded) {
 			c.counts.failing.Add(1)
 		}
-		c.Logger.Warn("connector run failed", "grain", id.String(), "connector", s.ID, "run", run.Number, "reason", run.Error.Reason)
+		c.Logger.Warn("connector run failed",
+			"grain", id.String(), "connector", s.ID, "run", run.Number, "reason", run.Error.Reason)
 	}
 }

@@ -182,7 +182,10 @@ func TestNoRetriesMeansStopAtTheFirstFailure(t *testing.T) {
 func TestAParentWaitsForNothingWhileAChildIsDelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var starts []time.Duration
-		p := &parent{Backoff: &supervise.Backoff{Initial: time.Hour, Max: time.Hour, MaxRetries: 3}, child: failing(&starts, time.Now())}
+		p := &parent{
+			Backoff: &supervise.Backoff{Initial: time.Hour, Max: time.Hour, MaxRetries: 3},
+			child:   failing(&starts, time.Now()),
+		}
 		w := newWorld(p)
 		synctest.Wait()
 		began := time.Now()
@@ -221,7 +224,11 @@ func TestAChildThatFailsAfterCloseIsStopped(t *testing.T) {
 		terminated := 0
 		b := &supervise.Backoff{MaxRetries: 3}
 		b.Close()
-		w := newWorld(&parent{Backoff: b, child: failing(&starts, time.Now()), terminated: func(*actor.PID) { terminated++ }})
+		w := newWorld(&parent{
+			Backoff:    b,
+			child:      failing(&starts, time.Now()),
+			terminated: func(*actor.PID) { terminated++ },
+		})
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if len(starts) != 1 || terminated != 1 {

@@ -30,18 +30,34 @@ func callerGrants(h *nodev1.Header) []tenant.Grant {
 // call that began earlier may continue unless its key was revoked.
 func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAccess) *nodev1.TenantReply {
 	q := op.GetAccess
-	out := &nodev1.Access{State: granaryv1.TenantState(g.tenant.State()), UnknownTenant: !g.tenant.Known(), Since: wire.Timestamp(g.tenant.Since())}
+	out := &nodev1.Access{
+		State:         granaryv1.TenantState(g.tenant.State()),
+		UnknownTenant: !g.tenant.Known(),
+		Since:         wire.Timestamp(g.tenant.Since()),
+	}
 	if out.HasGroups = g.tenant.HasGroups(); len(q.GetPrincipals()) > 0 {
 		reader, grants := g.tenant.Expand(q.GetPrincipals())
-		out.Reader, out.Grants = &nodev1.Reader{Principals: reader.Principals, Digest: reader.Digest}, grantProtos(grants)
+		out.Reader, out.Grants = &nodev1.Reader{
+			Principals: reader.Principals,
+			Digest:     reader.Digest,
+		}, grantProtos(
+			grants,
+		)
 	}
 	if q.GetSubject() != "" {
 		out.Grants = grantProtos(g.tenant.GrantsOf(q.GetSubject()))
 	}
 	if k, ok := g.tenant.Key(q.GetKeyId()); ok {
 		out.Grants = grantProtos(k.Grants)
-		out.Key = &nodev1.KeyRecord{Id: k.ID, Mac: k.MAC, Subject: "key:" + k.ID, ExpireTime: wire.Timestamp(k.Expires),
-			CallsPerMinute: k.CallsPerMinute, CreateScopedTokens: k.CreateScopedTokens, PublicKey: publicKeyProto(g.tenant, k)}
+		out.Key = &nodev1.KeyRecord{
+			Id:                 k.ID,
+			Mac:                k.MAC,
+			Subject:            "key:" + k.ID,
+			ExpireTime:         wire.Timestamp(k.Expires),
+			CallsPerMinute:     k.CallsPerMinute,
+			CreateScopedTokens: k.CreateScopedTokens,
+			PublicKey:          publicKeyProto(g.tenant, k),
+		}
 	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: out}}
 }
@@ -49,7 +65,12 @@ func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAcces
 func grantProtos(grants []tenant.Grant) []*nodev1.Grant {
 	out := make([]*nodev1.Grant, len(grants))
 	for i, g := range grants {
-		out[i] = &nodev1.Grant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}
+		out[i] = &nodev1.Grant{
+			Role:          string(g.Role),
+			Workspace:     g.Workspace,
+			KnowledgeBase: g.KnowledgeBase,
+			AllDocuments:  g.AllDocuments,
+		}
 	}
 	return out
 }
@@ -57,13 +78,23 @@ func grantProtos(grants []tenant.Grant) []*nodev1.Grant {
 func accessGrants(grants []tenant.Grant) []*granaryv1.AccessGrant {
 	out := make([]*granaryv1.AccessGrant, len(grants))
 	for i, g := range grants {
-		out[i] = &granaryv1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}
+		out[i] = &granaryv1.AccessGrant{
+			Role:          string(g.Role),
+			Workspace:     g.Workspace,
+			KnowledgeBase: g.KnowledgeBase,
+			AllDocuments:  g.AllDocuments,
+		}
 	}
 	return out
 }
 
 func grantOf(g *granaryv1.AccessGrant) tenant.Grant {
-	return tenant.Grant{Role: tenant.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
+	return tenant.Grant{
+		Role:          tenant.Role(g.GetRole()),
+		Workspace:     g.GetWorkspace(),
+		KnowledgeBase: g.GetKnowledgeBase(),
+		AllDocuments:  g.GetAllDocuments(),
+	}
 }
 
 // lastUsedCounter names the counter that holds a key's last use, in Unix seconds. Uses are not events,
@@ -109,14 +140,25 @@ func parseKeyUses(counters []storeapi.Counter) map[string]int64 {
 func (g *tenantGrain) createKey(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_CreateKey) {
 	r := op.CreateKey
 	q := r.GetRequest()
-	k := tenant.APIKey{ID: r.GetId(), DisplayName: q.GetDisplayName(), MAC: r.GetMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal(),
-		CallsPerMinute: q.GetCallsPerMinute(), CreateScopedTokens: q.GetCreateScopedTokens(), Expires: wire.TimeOf(q.GetExpireTime())}
+	k := tenant.APIKey{
+		ID:                 r.GetId(),
+		DisplayName:        q.GetDisplayName(),
+		MAC:                r.GetMac(),
+		Created:            g.cfg.Now(),
+		CreatedBy:          h.GetPrincipal(),
+		CallsPerMinute:     q.GetCallsPerMinute(),
+		CreateScopedTokens: q.GetCreateScopedTokens(),
+		Expires:            wire.TimeOf(q.GetExpireTime()),
+	}
 	for _, a := range q.GetGrants() {
 		k.Grants = append(k.Grants, grantOf(a))
 	}
-	g.execute(c, h, command{reply: func() *nodev1.TenantReply { return g.keyReply(k.ID) }, rule: func() ([]kb.Event, error) {
-		return g.tenant.CreateKey(callerGrants(h), k, g.cfg.Now())
-	}})
+	g.execute(c, h, command{
+		reply: func() *nodev1.TenantReply { return g.keyReply(k.ID) },
+		rule: func() ([]kb.Event, error) {
+			return g.tenant.CreateKey(callerGrants(h), k, g.cfg.Now())
+		},
+	})
 }
 
 func (g *tenantGrain) revokeKey(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_RevokeKey) {
@@ -131,15 +173,24 @@ func (g *tenantGrain) getKey(_ *nodev1.Header, op *nodev1.TenantCall_GetKey) *no
 func (g *tenantGrain) keyReply(id string) *nodev1.TenantReply {
 	k, ok := g.tenant.Key(id)
 	if !ok {
-		return errorReply(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKeyNotFound, "API key %q does not exist", id).With("api_key", id))
+		return errorReply(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKeyNotFound,
+			"API key %q does not exist", id).With("api_key", id))
 	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Key{Key: g.keyProto(k)}}
 }
 
 func (g *tenantGrain) keyProto(k tenant.APIKey) *granaryv1.ApiKey {
-	out := &granaryv1.ApiKey{Name: "apiKeys/" + k.ID, DisplayName: k.DisplayName, Grants: accessGrants(k.Grants),
-		CreateTime: wire.Timestamp(k.Created), CreatedBy: k.CreatedBy, ExpireTime: wire.Timestamp(k.Expires),
-		CallsPerMinute: k.CallsPerMinute, CreateScopedTokens: k.CreateScopedTokens, PublicKey: publicKeyProto(g.tenant, k)}
+	out := &granaryv1.ApiKey{
+		Name:               "apiKeys/" + k.ID,
+		DisplayName:        k.DisplayName,
+		Grants:             accessGrants(k.Grants),
+		CreateTime:         wire.Timestamp(k.Created),
+		CreatedBy:          k.CreatedBy,
+		ExpireTime:         wire.Timestamp(k.Expires),
+		CallsPerMinute:     k.CallsPerMinute,
+		CreateScopedTokens: k.CreateScopedTokens,
+		PublicKey:          publicKeyProto(g.tenant, k),
+	}
 	if at := g.keyUses[k.ID]; at > 0 {
 		out.LastUsedTime = timestamppb.New(time.Unix(at, 0))
 	}
@@ -165,13 +216,22 @@ func (g *tenantGrain) listKeys(_ *nodev1.Header, op *nodev1.TenantCall_ListKeys)
 
 func (g *tenantGrain) bindRole(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_BindRole) {
 	b := tenant.Binding{Subject: op.BindRole.GetSubject(), Grant: grantOf(op.BindRole.GetGrant())}
-	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.Bind(callerGrants(h), b) }})
+	g.execute(c, h, command{
+		reply: doneReply,
+		rule:  func() ([]kb.Event, error) { return g.tenant.Bind(callerGrants(h), b) },
+	})
 }
 
 func (g *tenantGrain) unbindRole(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_UnbindRole) {
 	r := op.UnbindRole
-	b := tenant.Binding{Subject: r.GetSubject(), Grant: tenant.Grant{Workspace: r.GetWorkspace(), KnowledgeBase: r.GetKnowledgeBase()}}
-	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.Unbind(callerGrants(h), b) }})
+	b := tenant.Binding{
+		Subject: r.GetSubject(),
+		Grant:   tenant.Grant{Workspace: r.GetWorkspace(), KnowledgeBase: r.GetKnowledgeBase()},
+	}
+	g.execute(c, h, command{
+		reply: doneReply,
+		rule:  func() ([]kb.Event, error) { return g.tenant.Unbind(callerGrants(h), b) },
+	})
 }
 
 func (g *tenantGrain) listRoles(_ *nodev1.Header, op *nodev1.TenantCall_ListRoles) *nodev1.TenantReply {
@@ -180,14 +240,19 @@ func (g *tenantGrain) listRoles(_ *nodev1.Header, op *nodev1.TenantCall_ListRole
 	if !ok {
 		return errorReply(wire.PageTokenError())
 	}
-	page := slices.DeleteFunc(g.tenant.Bindings(r.GetSubject()), func(b tenant.Binding) bool { return after != "" && bindingKey(b) <= after })
+	page := slices.DeleteFunc(g.tenant.Bindings(r.GetSubject()), func(b tenant.Binding) bool {
+		return after != "" && bindingKey(b) <= after
+	})
 	out := &granaryv1.ListRoleBindingsResponse{}
 	if size := wire.PageSize(r.GetPageSize(), 1000); len(page) > size {
 		page = page[:size]
 		out.NextPageToken = wire.FormatNameToken(bindingKey(page[size-1]))
 	}
 	for _, b := range page {
-		out.Bindings = append(out.Bindings, &granaryv1.RoleBinding{Subject: b.Subject, Grant: accessGrants([]tenant.Grant{b.Grant})[0]})
+		out.Bindings = append(out.Bindings, &granaryv1.RoleBinding{
+			Subject: b.Subject,
+			Grant:   accessGrants([]tenant.Grant{b.Grant})[0],
+		})
 	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Roles{Roles: out}}
 }

@@ -22,18 +22,30 @@ func (g *tenantGrain) createTenant(c grain.Call, h *nodev1.Header, op *nodev1.Te
 }
 
 func (g *tenantGrain) specOf(r *granaryv1.CreateTenantRequest) tenant.Spec {
-	return tenant.Spec{DisplayName: r.GetDisplayName(), Tier: cmp.Or(settings.Tier(r.GetTier()), g.tenant.Tier()), Overrides: wire.LimitsOf(r.GetLimitOverrides())}
+	return tenant.Spec{
+		DisplayName: r.GetDisplayName(),
+		Tier:        cmp.Or(settings.Tier(r.GetTier()), g.tenant.Tier()),
+		Overrides:   wire.LimitsOf(r.GetLimitOverrides()),
+	}
 }
 
 // onboardTenant creates the tenant and its first admin key in one commit.
 func (g *tenantGrain) onboardTenant(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_OnboardTenant) {
 	r := op.OnboardTenant
-	k := tenant.APIKey{ID: r.GetKeyId(), DisplayName: "First admin key", MAC: r.GetKeyMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal()}
+	k := tenant.APIKey{
+		ID:          r.GetKeyId(),
+		DisplayName: "First admin key",
+		MAC:         r.GetKeyMac(),
+		Created:     g.cfg.Now(),
+		CreatedBy:   h.GetPrincipal(),
+	}
 	g.execute(c, h, command{
 		rule: func() ([]kb.Event, error) { return g.tenant.Onboard(g.specOf(r.GetRequest()), k) },
 		reply: func() *nodev1.TenantReply {
 			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Onboarded{Onboarded: &granaryv1.CreateTenantResponse{
-				Tenant: g.describe().GetTenant(), AdminKey: g.keyReply(k.ID).GetKey()}}}
+				Tenant:   g.describe().GetTenant(),
+				AdminKey: g.keyReply(k.ID).GetKey(),
+			}}}
 		},
 	})
 }
@@ -98,9 +110,12 @@ func (g *tenantGrain) propagateState(then func()) {
 func (g *tenantGrain) describe() *nodev1.TenantReply {
 	t := g.tenant
 	if !t.Known() || t.State() == tenant.StatePurging {
-		return errorReply(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound, "tenant %q does not exist", t.ID()).With("tenant", t.ID()))
+		return errorReply(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound,
+			"tenant %q does not exist", t.ID()).With("tenant", t.ID()))
 	}
 	out := g.tenantProto()
-	out.SuspendReason, out.PurgeTime, out.CreatedByOperator = t.SuspendReason(), wire.Timestamp(t.PurgeAt()), t.Explicit()
+	out.SuspendReason, out.PurgeTime, out.CreatedByOperator = t.SuspendReason(), wire.Timestamp(
+		t.PurgeAt(),
+	), t.Explicit()
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: out}}
 }

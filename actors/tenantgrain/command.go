@@ -69,7 +69,13 @@ func requestHash(m *nodev1.TenantCall) string {
 
 // record commits the events of a call. It builds the reply once the events are applied, and sends it after
 // the commit. If after is not nil, the reply also waits until after calls its argument.
-func (g *tenantGrain) record(c grain.Call, h *nodev1.Header, events []kb.Event, reply func() *nodev1.TenantReply, after func(then func())) {
+func (g *tenantGrain) record(
+	c grain.Call,
+	h *nodev1.Header,
+	events []kb.Event,
+	reply func() *nodev1.TenantReply,
+	after func(then func()),
+) {
 	if g.prepare(c, h, events, reply, after) != nil {
 		g.Flush()
 	}
@@ -77,7 +83,13 @@ func (g *tenantGrain) record(c grain.Call, h *nodev1.Header, events []kb.Event, 
 
 // prepare is record without the flush, so that the caller can add to the write. It returns nil if it has
 // failed c.
-func (g *tenantGrain) prepare(c grain.Call, h *nodev1.Header, events []kb.Event, reply func() *nodev1.TenantReply, after func(then func())) *grain.Write {
+func (g *tenantGrain) prepare(
+	c grain.Call,
+	h *nodev1.Header,
+	events []kb.Event,
+	reply func() *nodev1.TenantReply,
+	after func(then func()),
+) *grain.Write {
 	w, err := g.Enqueue(tenantState{g.tenant}, grain.OriginOf(h), events)
 	if err != nil {
 		c.Reply(nil, err)

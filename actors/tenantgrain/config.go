@@ -46,5 +46,9 @@ type Stats struct {
 
 // Stats reads the counters.
 func (c *Config) Stats() Stats {
-	return Stats{ErasedTenants: c.counts.erasedTenants.Load(), ErasureFailures: c.counts.erasureFailures.Load(), PurgeFailures: c.counts.purgeFailures.Load()}
+	return Stats{
+		ErasedTenants:   c.counts.erasedTenants.Load(),
+		ErasureFailures: c.counts.erasureFailures.Load(),
+		PurgeFailures:   c.counts.purgeFailures.Load(),
+	}
 }

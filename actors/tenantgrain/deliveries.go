@@ -68,7 +68,8 @@ func (g *tenantGrain) testWebhook(c grain.Call, _ *nodev1.Header, op *nodev1.Ten
 		err = tenant.CheckEventType("event_type", r.GetEventType())
 	}
 	if err == nil && g.cfg.Webhooks.IsPaused() {
-		err = apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonClusterPaused, "webhooks are not sent while the cluster is paused; ask an operator to resume it")
+		err = apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonClusterPaused,
+			"webhooks are not sent while the cluster is paused; ask an operator to resume it")
 	}
 	if err != nil {
 		g.answer(c, errorReply(err))
@@ -105,7 +106,8 @@ func (g *tenantGrain) resendDeliveries(c grain.Call, _ *nodev1.Header, op *nodev
 	r := op.ResendWebhookDeliveries
 	w, err := g.tenant.Webhook(wire.ResourceID(r.GetName()))
 	if err == nil && w.Disabled != "" {
-		err = apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonWebhookDisabled, "webhook %q is disabled; enable it first", w.ID).With("webhook", w.ID)
+		err = apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonWebhookDisabled,
+			"webhook %q is disabled; enable it first", w.ID).With("webhook", w.ID)
 	}
 	finish := func(set []storeapi.Counter, err error) {
 		if err != nil {

@@ -14,9 +14,17 @@ func (g *tenantGrain) issueUserReceipt(c grain.Call, h *nodev1.Header, op *nodev
 		return
 	}
 	q, tenantID := op.IssueUserReceipt, g.ID().Tenant
-	r := kb.Receipt{Target: kb.UserTarget(q.GetUser()), Tenant: tenantID, RequestedBy: h.GetPrincipal(), RequestTime: q.GetRequestTime().AsTime(),
-		CompleteTime: g.cfg.Now(), Reason: kb.ErasedByRequest, Node: g.cfg.Node, Restricted: true,
-		Counts: kb.ErasureCounts{Feedback: q.GetFeedback(), Conversations: q.GetConversations()}}
+	r := kb.Receipt{
+		Target:       kb.UserTarget(q.GetUser()),
+		Tenant:       tenantID,
+		RequestedBy:  h.GetPrincipal(),
+		RequestTime:  q.GetRequestTime().AsTime(),
+		CompleteTime: g.cfg.Now(),
+		Reason:       kb.ErasedByRequest,
+		Node:         g.cfg.Node,
+		Restricted:   true,
+		Counts:       kb.ErasureCounts{Feedback: q.GetFeedback(), Conversations: q.GetConversations()},
+	}
 	id := kb.ReceiptID(tenantID, "", r.Target, r.RequestTime.UnixNano())
 	r.Name = kb.ReceiptPrefix + id
 	body, err := kb.SealReceipt(g.cfg.ReceiptKey, r)
@@ -30,6 +38,8 @@ func (g *tenantGrain) issueUserReceipt(c grain.Call, h *nodev1.Header, op *nodev
 		return
 	}
 	w.Receipts = []storeapi.Receipt{{Name: id, Time: r.CompleteTime, Body: body}}
-	w.Done = grain.OrReply(c, func() { c.Reply(&nodev1.TenantReply{Result: &nodev1.TenantReply_Receipt{Receipt: body}}, nil) })
+	w.Done = grain.OrReply(c, func() {
+		c.Reply(&nodev1.TenantReply{Result: &nodev1.TenantReply_Receipt{Receipt: body}}, nil)
+	})
 	g.Flush()
 }

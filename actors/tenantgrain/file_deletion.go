@@ -88,7 +88,11 @@ func (fs *fileWork) erase(ctx context.Context, f tenant.DeletingFile) error {
 	}
 	var failed []error
 	fs.askAll(ctx, users, func() *nodev1.KnowledgeBaseCall {
-		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DropFile{DropFile: &nodev1.DropFile{File: f.ID, Principal: f.By, Expired: f.Expired}}}
+		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DropFile{DropFile: &nodev1.DropFile{
+			File:      f.ID,
+			Principal: f.By,
+			Expired:   f.Expired,
+		}}}
 	}, func(_ string, r *nodev1.KnowledgeBaseReply, err error) {
 		failed = append(failed, cmp.Or(err, wire.ErrorOf(r.GetError())))
 	})
@@ -153,8 +157,16 @@ func (fs *fileWork) finishDeletion(f tenant.DeletingFile, err error) {
 // signReceipt returns the erasure receipt of a file. Each knowledge base issues the receipts for its own
 // documents.
 func (fs *fileWork) signReceipt(f tenant.DeletingFile) (storeapi.Receipt, error) {
-	r := kb.Receipt{Target: "files/" + f.ID, Tenant: fs.ID().Tenant, RequestedBy: f.By, RequestTime: f.At.UTC(), CompleteTime: fs.cfg.Now(),
-		Reason: kb.ErasedByRequest, Node: fs.cfg.Node, Counts: kb.ErasureCounts{Blobs: 1}}
+	r := kb.Receipt{
+		Target:       "files/" + f.ID,
+		Tenant:       fs.ID().Tenant,
+		RequestedBy:  f.By,
+		RequestTime:  f.At.UTC(),
+		CompleteTime: fs.cfg.Now(),
+		Reason:       kb.ErasedByRequest,
+		Node:         fs.cfg.Node,
+		Counts:       kb.ErasureCounts{Blobs: 1},
+	}
 	if f.Expired {
 		r.Reason, r.RequestedBy = kb.ErasedExpired, grain.System.Principal
 	}

@@ -57,8 +57,13 @@ const (
 
 func (g *tenantGrain) ensureFileWork() *fileWork {
 	if g.files == nil {
-		g.files = &fileWork{base: &g.base, storage: g.ensureStorage,
-			waiting: make(map[grain.Call]struct{}), onDeleted: make(map[string][]func()), deleting: make(map[string]bool)}
+		g.files = &fileWork{
+			base:      &g.base,
+			storage:   g.ensureStorage,
+			waiting:   make(map[grain.Call]struct{}),
+			onDeleted: make(map[string][]func()),
+			deleting:  make(map[string]bool),
+		}
 	}
 	return g.files
 }
@@ -101,7 +106,13 @@ func (g *tenantGrain) admitFile(c grain.Call, h *nodev1.Header, r *nodev1.AddFil
 		c.Reply(nil, grain.InternalError())
 		return
 	}
-	w := g.prepare(c, h, events, func() *nodev1.TenantReply { return &nodev1.TenantReply{Result: &nodev1.TenantReply_File{File: stored}} }, nil)
+	w := g.prepare(
+		c,
+		h,
+		events,
+		func() *nodev1.TenantReply { return &nodev1.TenantReply{Result: &nodev1.TenantReply_File{File: stored}} },
+		nil,
+	)
 	if w == nil {
 		return
 	}
@@ -112,7 +123,8 @@ func (g *tenantGrain) admitFile(c grain.Call, h *nodev1.Header, r *nodev1.AddFil
 }
 
 func recallFailedError() *apierror.Error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "unused storage quota could not be reclaimed from other knowledge bases; try again").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"unused storage quota could not be reclaimed from other knowledge bases; try again").After(time.Second)
 }
 
 // addFileUsage adjusts the bytes that files use and returns the counter to commit. Files have no unused
@@ -128,8 +140,18 @@ func (s *storageLedger) addFileUsage(more int64) storeapi.Counter {
 // fileOf builds the file of a request. IDs increase with time, because lists are ordered by ID.
 func (b *base) fileOf(h *nodev1.Header, r *nodev1.AddFile) tenant.File {
 	spec, src, now := r.GetSpec(), r.GetSource(), b.cfg.Now()
-	f := tenant.File{ID: "file-" + strings.ReplaceAll(uuid.Must(uuid.NewV7()).String(), "-", ""), Name: spec.GetDisplayName(), Purpose: spec.GetPurpose(),
-		MediaType: spec.GetMediaType(), Size: src.GetSizeBytes(), SHA256: src.GetSha256(), Blob: src.GetBlob(), Created: now, By: h.GetPrincipal(), ExpireAt: wire.TimeOf(spec.GetExpireTime())}
+	f := tenant.File{
+		ID:        "file-" + strings.ReplaceAll(uuid.Must(uuid.NewV7()).String(), "-", ""),
+		Name:      spec.GetDisplayName(),
+		Purpose:   spec.GetPurpose(),
+		MediaType: spec.GetMediaType(),
+		Size:      src.GetSizeBytes(),
+		SHA256:    src.GetSha256(),
+		Blob:      src.GetBlob(),
+		Created:   now,
+		By:        h.GetPrincipal(),
+		ExpireAt:  wire.TimeOf(spec.GetExpireTime()),
+	}
 	if ttl := spec.GetTtl(); ttl != nil {
 		f.ExpireAt = now.Add(ttl.AsDuration())
 	}

@@ -135,7 +135,9 @@ func (g *tenantGrain) Restore(_ context.Context, snapshot []byte) (grain.State, 
 // Adopt implements [grain.Behavior].
 func (g *tenantGrain) Adopt(s grain.State, counters []storeapi.Counter) {
 	g.tenant = s.(tenantState).Tenant
-	g.counters, g.rates, g.storage, g.permits, g.keyUses, g.drafts = counters, nil, nil, nil, parseKeyUses(counters), nil
+	g.counters, g.rates, g.storage, g.permits, g.keyUses, g.drafts = counters, nil, nil, nil, parseKeyUses(
+		counters,
+	), nil
 	g.purge.running, g.purge.finishing = false, false
 	g.deliveries = nil
 	g.ensureDispatcher()
@@ -191,7 +193,8 @@ func (g *tenantGrain) Refusal(err error) proto.Message { return errorReply(err) 
 // HasPendingWork implements [grain.Behavior].
 func (g *tenantGrain) HasPendingWork() bool {
 	delivery := g.deliveries.NextDue()
-	return g.tenant.State() == tenant.StatePurging || len(g.tenant.DeletingFiles()) > 0 || !delivery.IsZero() && !delivery.After(g.cfg.Now())
+	return g.tenant.State() == tenant.StatePurging || len(g.tenant.DeletingFiles()) > 0 ||
+		!delivery.IsZero() && !delivery.After(g.cfg.Now())
 }
 
 // NextDue implements [grain.Behavior].

@@ -25,7 +25,10 @@ func (g *tenantGrain) changeGroup(c grain.Call, h *nodev1.Header, op *nodev1.Ten
 }
 
 func (g *tenantGrain) deleteGroup(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteGroup) {
-	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.DeleteGroup(op.DeleteGroup.GetGroup()), nil }})
+	g.execute(c, h, command{
+		reply: doneReply,
+		rule:  func() ([]kb.Event, error) { return g.tenant.DeleteGroup(op.DeleteGroup.GetGroup()), nil },
+	})
 }
 
 func (g *tenantGrain) listGroups(_ *nodev1.Header, op *nodev1.TenantCall_ListGroups) *nodev1.TenantReply {

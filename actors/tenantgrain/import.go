@@ -15,7 +15,11 @@ func (g *tenantGrain) importSettings(c grain.Call, h *nodev1.Header, op *nodev1.
 	r := op.ImportSettings
 	var workspaces []tenant.Workspace
 	for _, w := range r.GetWorkspaces() {
-		workspaces = append(workspaces, tenant.Workspace{ID: wire.ResourceID(w.GetName()), DisplayName: w.GetDisplayName(), Created: g.cfg.Now()})
+		workspaces = append(workspaces, tenant.Workspace{
+			ID:          wire.ResourceID(w.GetName()),
+			DisplayName: w.GetDisplayName(),
+			Created:     g.cfg.Now(),
+		})
 	}
 	var bindings []tenant.Binding
 	for _, b := range r.GetBindings() {

@@ -33,8 +33,15 @@ func (b *base) llmTokens() storeapi.Counter {
 func (b *base) llmQuota() *granaryv1.Quota {
 	used, limit := b.llmTokens(), cmp.Or(b.tenant.Limits().LLMTokensPerDay, settings.Unlimited)
 	day := storeapi.Day(used.Epoch)
-	return &granaryv1.Quota{Metric: metricLLMTokens, Limit: limit, Base: limit, Used: used.Value, Remaining: max(0, limit-used.Value),
-		WindowStart: wire.Timestamp(day.Time()), ResetTime: wire.Timestamp((day + 1).Time())}
+	return &granaryv1.Quota{
+		Metric:      metricLLMTokens,
+		Limit:       limit,
+		Base:        limit,
+		Used:        used.Value,
+		Remaining:   max(0, limit-used.Value),
+		WindowStart: wire.Timestamp(day.Time()),
+		ResetTime:   wire.Timestamp((day + 1).Time()),
+	}
 }
 
 // chargeLLMTokens adds the tokens of an answer, and replies with the quota.

@@ -134,23 +134,33 @@ var unknownOperation = &operation{kind: kindUnleased, handle: func(g *tenantGrai
 }}
 
 func unknownOperationReply() *nodev1.TenantReply {
-	return errorReply(apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "this node does not know the operation"))
+	return errorReply(apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+		"this node does not know the operation"))
 }
 
 // define returns the operation that handler serves.
 func define[Op any](kind operationKind, handler func(*tenantGrain, grain.Call, *nodev1.Header, Op)) operation {
-	return operation{request: reflect.TypeFor[Op](), kind: kind, handle: func(g *tenantGrain, c grain.Call, m *nodev1.TenantCall) {
-		handler(g, c, m.GetHeader(), m.GetOperation().(Op))
-	}}
+	return operation{
+		request: reflect.TypeFor[Op](),
+		kind:    kind,
+		handle: func(g *tenantGrain, c grain.Call, m *nodev1.TenantCall) {
+			handler(g, c, m.GetHeader(), m.GetOperation().(Op))
+		},
+	}
 }
 
 // query turns a function that builds a reply from memory into a handler.
-func query[Op any](reply func(*tenantGrain, *nodev1.Header, Op) *nodev1.TenantReply) func(*tenantGrain, grain.Call, *nodev1.Header, Op) {
+func query[Op any](
+	reply func(*tenantGrain, *nodev1.Header, Op) *nodev1.TenantReply,
+) func(*tenantGrain, grain.Call, *nodev1.Header, Op) {
 	return func(g *tenantGrain, c grain.Call, h *nodev1.Header, op Op) { g.answer(c, reply(g, h, op)) }
 }
 
 // onPart turns a method of a part into a handler.
-func onPart[Part, Op any](part func(*tenantGrain) Part, handle func(Part, grain.Call, *nodev1.Header, Op)) func(*tenantGrain, grain.Call, *nodev1.Header, Op) {
+func onPart[Part, Op any](
+	part func(*tenantGrain) Part,
+	handle func(Part, grain.Call, *nodev1.Header, Op),
+) func(*tenantGrain, grain.Call, *nodev1.Header, Op) {
 	return func(g *tenantGrain, c grain.Call, h *nodev1.Header, op Op) { handle(part(g), c, h, op) }
 }
 

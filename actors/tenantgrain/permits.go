@@ -76,7 +76,12 @@ func (l *permitLedger) inUse() (n int64) {
 
 func (g *tenantGrain) ensurePermits() *permitLedger {
 	if g.permits == nil {
-		g.permits = &permitLedger{base: &g.base, grants: tenant.NewAllotments(), renewed: make(map[string]time.Time), loaded: g.cfg.Now()}
+		g.permits = &permitLedger{
+			base:    &g.base,
+			grants:  tenant.NewAllotments(),
+			renewed: make(map[string]time.Time),
+			loaded:  g.cfg.Now(),
+		}
 		for _, c := range g.counters {
 			if holder, ok := strings.CutPrefix(c.Name, permitPrefix); ok {
 				g.permits.grants.Load(holder, c.Epoch, c.Value)
@@ -106,7 +111,15 @@ func (l *permitLedger) lease(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCa
 	if !exists {
 		used = 0 // the grant has ended, and other nodes may hold its permits
 	}
-	if !l.grants.ApplyReport(tenant.AllotmentRequest{Holder: q.GetHolder(), Version: q.GetVersion(), Held: q.GetHeld(), Used: used, Wish: q.GetWant()}) {
+	if !l.grants.ApplyReport(
+		tenant.AllotmentRequest{
+			Holder:  q.GetHolder(),
+			Version: q.GetVersion(),
+			Held:    q.GetHeld(),
+			Used:    used,
+			Wish:    q.GetWant(),
+		},
+	) {
 		l.answer(c, permitReply(had, had.Value, limit))
 		return
 	}
@@ -135,11 +148,22 @@ func (l *permitLedger) lease(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCa
 
 func permitReply(a tenant.Allotment, share, limit int64) *nodev1.TenantReply {
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_PlaceLease{PlaceLease: &nodev1.PlaceLease{
-		Version: a.Version, Granted: a.Value, Share: share, Limit: limit, Ttl: durationpb.New(sched.PermitTTL)}}}
+		Version: a.Version,
+		Granted: a.Value,
+		Share:   share,
+		Limit:   limit,
+		Ttl:     durationpb.New(sched.PermitTTL),
+	}}}
 }
 
 func (l *permitLedger) quota() *granaryv1.Quota {
 	limit, sum, used := l.tenant.Limits().ConcurrentProcessing, l.grants.Sum(), l.inUse()
-	return &granaryv1.Quota{Metric: metricProcessing, Limit: limit, Base: limit, Used: used,
-		GrantedUnused: max(0, sum-used), Remaining: max(0, limit-max(sum, used))}
+	return &granaryv1.Quota{
+		Metric:        metricProcessing,
+		Limit:         limit,
+		Base:          limit,
+		Used:          used,
+		GrantedUnused: max(0, sum-used),
+		Remaining:     max(0, limit-max(sum, used)),
+	}
 }

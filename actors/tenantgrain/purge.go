@@ -154,13 +154,23 @@ func (p *purger) finish() {
 // eraseSelf destroys the keys and erases the journal, between two snapshots at its head. The first
 // snapshot holds only the purging state. A successor that takes over midway therefore continues the purge,
 // and never shows leftovers to a new tenant of the same name.
-func (p *purger) eraseSelf(ctx context.Context, fence storeapi.Fence, last storeapi.Snapshot, purgingState, freedState func() ([]byte, error)) error {
+func (p *purger) eraseSelf(
+	ctx context.Context,
+	fence storeapi.Fence,
+	last storeapi.Snapshot,
+	purgingState, freedState func() ([]byte, error),
+) error {
 	save := func(encode func() ([]byte, error)) error {
 		state, err := encode()
 		if err != nil {
 			return err
 		}
-		return p.cfg.Store.SaveSnapshot(ctx, fence, storeapi.Snapshot{Seq: last.Seq, State: state, Hash: last.Hash, Blank: true})
+		return p.cfg.Store.SaveSnapshot(ctx, fence, storeapi.Snapshot{
+			Seq:   last.Seq,
+			State: state,
+			Hash:  last.Hash,
+			Blank: true,
+		})
 	}
 	if err := save(purgingState); err != nil {
 		return err
@@ -184,7 +194,11 @@ func (p *purger) eraseSelf(ctx context.Context, fence storeapi.Fence, last store
 	if err != nil {
 		return err
 	}
-	err = p.cfg.Store.Append(ctx, fence, storeapi.Batch{Head: last.Seq, DropReceipts: true, AddReceipts: []storeapi.Receipt{receipt}})
+	err = p.cfg.Store.Append(ctx, fence, storeapi.Batch{
+		Head:         last.Seq,
+		DropReceipts: true,
+		AddReceipts:  []storeapi.Receipt{receipt},
+	})
 	if err != nil {
 		return err
 	}
@@ -265,11 +279,25 @@ func (p *purger) purgePass(ctx context.Context) (left int, err error) {
 
 // purgeKnowledgeBase deletes a knowledge base and reports whether it is erased.
 func (p *purger) purgeKnowledgeBase(ctx context.Context, id string) (gone bool, err error) {
-	_, err = grain.AskKB(ctx, p.cfg.Asker, p.ID().Tenant, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}})
+	_, err = grain.AskKB(
+		ctx,
+		p.cfg.Asker,
+		p.ID().Tenant,
+		id,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}},
+		},
+	)
 	if err != nil && !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 		return false, err
 	}
-	_, err = grain.AskKB(ctx, p.cfg.Asker, p.ID().Tenant, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Erased{Erased: &nodev1.CheckErased{}}})
+	_, err = grain.AskKB(
+		ctx,
+		p.cfg.Asker,
+		p.ID().Tenant,
+		id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Erased{Erased: &nodev1.CheckErased{}}},
+	)
 	if apierror.Is(err, apierror.ReasonUnavailable) {
 		return false, nil
 	}

@@ -46,8 +46,12 @@ type reservationsReleasedMsg struct{}
 
 func (g *tenantGrain) ensureRates() *rateLimits {
 	if g.rates == nil {
-		g.rates = &rateLimits{base: &g.base, lessor: uuid.NewString(), meters: make(map[tenant.Meter]*rateMeter),
-			transient: make(map[time.Duration]*meterWindow)}
+		g.rates = &rateLimits{
+			base:      &g.base,
+			lessor:    uuid.NewString(),
+			meters:    make(map[tenant.Meter]*rateMeter),
+			transient: make(map[time.Duration]*meterWindow),
+		}
 	}
 	return g.rates
 }
@@ -102,7 +106,11 @@ func rateRecord(m tenant.Meter, counters []storeapi.Counter) *tenant.RateRecord 
 }
 
 func rateCounters(m tenant.Meter, rec tenant.RateRecord) []storeapi.Counter {
-	return []storeapi.Counter{{Name: reservedName(m), Epoch: rec.Window, Value: rec.Reserved}, {Name: bankName(m), Epoch: rec.Window, Value: rec.Bank}}
+	return []storeapi.Counter{{Name: reservedName(m), Epoch: rec.Window, Value: rec.Reserved}, {
+		Name:  bankName(m),
+		Epoch: rec.Window,
+		Value: rec.Bank,
+	}}
 }
 
 func (g *tenantGrain) leaseTokens(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_LeaseTokens) {
@@ -121,9 +129,18 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 	}
 	m := tenant.Meter(q.GetMeter())
 	r := g.ensureRates().meter(m)
-	lease, rec := r.rate.Lease(tenant.TokenRequest{Holder: q.GetHolder(), Known: q.GetLessor() == g.rates.lessor, Seq: q.GetSeq(),
-		Window: q.GetWindow(), Held: q.GetHeld(), Used: q.GetUsed(), Want: q.GetWant(), Background: q.GetBackground(),
-		Credit: q.GetCredit(), Charged: q.GetCharged()}, g.cfg.Now(), g.tenant.MeterLimit(m))
+	lease, rec := r.rate.Lease(tenant.TokenRequest{
+		Holder:     q.GetHolder(),
+		Known:      q.GetLessor() == g.rates.lessor,
+		Seq:        q.GetSeq(),
+		Window:     q.GetWindow(),
+		Held:       q.GetHeld(),
+		Used:       q.GetUsed(),
+		Want:       q.GetWant(),
+		Background: q.GetBackground(),
+		Credit:     q.GetCredit(),
+		Charged:    q.GetCharged(),
+	}, g.cfg.Now(), g.tenant.MeterLimit(m))
 	if rec != nil && !m.IsDurable() {
 		r.rate.Committed(*rec)
 		g.grantTokens(c, q)
@@ -137,9 +154,17 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 		}))
 		return
 	}
-	c.Reply(&nodev1.TenantReply{Result: &nodev1.TenantReply_TokenLease{TokenLease: &nodev1.TokenLease{Lessor: g.rates.lessor,
-		Seq: lease.Seq, Window: lease.Window, Left: durationpb.New(lease.Left), Held: lease.Held, Base: lease.Base,
-		Remaining: lease.Remaining, Charged: lease.Charged, RetryAfter: durationpb.New(lease.RetryAfter)}}}, nil)
+	c.Reply(&nodev1.TenantReply{Result: &nodev1.TenantReply_TokenLease{TokenLease: &nodev1.TokenLease{
+		Lessor:     g.rates.lessor,
+		Seq:        lease.Seq,
+		Window:     lease.Window,
+		Left:       durationpb.New(lease.Left),
+		Held:       lease.Held,
+		Base:       lease.Base,
+		Remaining:  lease.Remaining,
+		Charged:    lease.Charged,
+		RetryAfter: durationpb.New(lease.RetryAfter),
+	}}}, nil)
 }
 
 // reserve commits a reservation and calls then. If a reservation is already in flight, then waits for that
@@ -202,8 +227,17 @@ func (l *rateLimits) quotas() []*granaryv1.Quota {
 	out := make([]*granaryv1.Quota, 0, 2)
 	for _, m := range []tenant.Meter{tenant.MeterCalls, tenant.MeterVectors} {
 		u := l.meter(m).rate.Usage(m.Base(l.tenant.Limits()))
-		out = append(out, &granaryv1.Quota{Metric: metricOf(m), Limit: u.Base + u.Bank, Base: u.Base, BurstAvailable: u.BurstLeft,
-			Used: u.Used, GrantedUnused: u.GrantedUnused, Remaining: u.Remaining, WindowStart: wire.Timestamp(u.Start), ResetTime: wire.Timestamp(u.Reset)})
+		out = append(out, &granaryv1.Quota{
+			Metric:         metricOf(m),
+			Limit:          u.Base + u.Bank,
+			Base:           u.Base,
+			BurstAvailable: u.BurstLeft,
+			Used:           u.Used,
+			GrantedUnused:  u.GrantedUnused,
+			Remaining:      u.Remaining,
+			WindowStart:    wire.Timestamp(u.Start),
+			ResetTime:      wire.Timestamp(u.Reset),
+		})
 	}
 	return slices.Clip(out)
 }

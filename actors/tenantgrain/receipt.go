@@ -13,9 +13,21 @@ import (
 // signReceipt returns the erasure receipt of a tenant: the sum of its knowledge bases' receipts, plus its
 // own journal. The commit that stores it for operators drops their receipts. If it is issued twice, the
 // first one stays.
-func (p *purger) signReceipt(ctx context.Context, request storeapi.Event, last storeapi.Snapshot) (storeapi.Receipt, error) {
-	r := kb.Receipt{Target: "tenants/" + p.ID().Tenant, Tenant: p.ID().Tenant, RequestedBy: request.Principal, RequestTime: request.Time.UTC(),
-		CompleteTime: p.cfg.Now(), Reason: kb.ErasedByRequest, KeyDestroyed: p.cfg.Shredder != nil, Node: p.cfg.Node}
+func (p *purger) signReceipt(
+	ctx context.Context,
+	request storeapi.Event,
+	last storeapi.Snapshot,
+) (storeapi.Receipt, error) {
+	r := kb.Receipt{
+		Target:       "tenants/" + p.ID().Tenant,
+		Tenant:       p.ID().Tenant,
+		RequestedBy:  request.Principal,
+		RequestTime:  request.Time.UTC(),
+		CompleteTime: p.cfg.Now(),
+		Reason:       kb.ErasedByRequest,
+		KeyDestroyed: p.cfg.Shredder != nil,
+		Node:         p.cfg.Node,
+	}
 	q := storeapi.ReceiptQuery{Tenant: p.ID().Tenant, Limit: purgePage}
 	for {
 		page, err := p.cfg.Receipts.Receipts(ctx, q)
@@ -24,7 +36,10 @@ func (p *purger) signReceipt(ctx context.Context, request storeapi.Event, last s
 		}
 		for _, row := range page {
 			// Only a purge deletes unexpired knowledge bases as the system principal.
-			if k, err := kb.ReadReceipt(row.Body); err == nil && k.RequestedBy == grain.System.Principal && k.Counts.KnowledgeBases > 0 && k.Reason != kb.ErasedExpired {
+			if k, err := kb.ReadReceipt(
+				row.Body,
+			); err == nil && k.RequestedBy == grain.System.Principal && k.Counts.KnowledgeBases > 0 &&
+				k.Reason != kb.ErasedExpired {
 				r.Counts.Add(k.Counts)
 			}
 			q.After = row

@@ -15,8 +15,17 @@ import (
 func (g *tenantGrain) register(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_Register) {
 	r := op.Register
 	g.subscribe(r.GetId())
-	entry := tenant.KBEntry{ID: r.GetId(), UID: r.GetUid(), DisplayName: r.GetDisplayName(), Workspace: r.GetWorkspace(), Created: r.GetCreateTime().AsTime()}
-	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.Register(entry), nil }})
+	entry := tenant.KBEntry{
+		ID:          r.GetId(),
+		UID:         r.GetUid(),
+		DisplayName: r.GetDisplayName(),
+		Workspace:   r.GetWorkspace(),
+		Created:     r.GetCreateTime().AsTime(),
+	}
+	g.execute(c, h, command{
+		reply: doneReply,
+		rule:  func() ([]kb.Event, error) { return g.tenant.Register(entry), nil },
+	})
 }
 
 // unregister removes a deleted knowledge base from the list and from the subscribers.
@@ -25,7 +34,10 @@ func (g *tenantGrain) unregister(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 	if at, found := slices.BinarySearch(g.subscribers, r.GetId()); found {
 		g.subscribers = slices.Delete(g.subscribers, at, at+1)
 	}
-	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.Unregister(r.GetId(), r.GetUid()), nil }})
+	g.execute(c, h, command{
+		reply: doneReply,
+		rule:  func() ([]kb.Event, error) { return g.tenant.Unregister(r.GetId(), r.GetUid()), nil },
+	})
 }
 
 // subscribe registers a knowledge base for changes of the settings.
@@ -48,7 +60,8 @@ func (g *tenantGrain) listKnowledgeBases(h *nodev1.Header, op *nodev1.TenantCall
 	grants := wire.GrantsOf(h)
 	wanted := func(e tenant.KBEntry) bool {
 		w := kb.WorkspaceOr(e.Workspace)
-		return (r.GetWorkspace() == "" || r.GetWorkspace() == w) && (h.GetInternal() || tenant.AllowsKB(grants, tenant.RoleViewer, w, e.ID))
+		return (r.GetWorkspace() == "" || r.GetWorkspace() == w) &&
+			(h.GetInternal() || tenant.AllowsKB(grants, tenant.RoleViewer, w, e.ID))
 	}
 	var page []tenant.KBEntry
 	var more bool
@@ -56,15 +69,25 @@ func (g *tenantGrain) listKnowledgeBases(h *nodev1.Header, op *nodev1.TenantCall
 		page, more = g.tenant.ListWhere(after, size, wanted)
 	} else {
 		var known bool
-		page, more, known = g.tenant.ListByCreation(after, r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST, size, wanted)
+		page, more, known = g.tenant.ListByCreation(
+			after,
+			r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST,
+			size,
+			wanted,
+		)
 		if !known {
 			return errorReply(wire.UnknownCursorError(after))
 		}
 	}
 	out := &granaryv1.ListKnowledgeBasesResponse{}
 	for _, e := range page {
-		out.KnowledgeBases = append(out.KnowledgeBases, &granaryv1.KnowledgeBase{Name: wire.KBName(e.ID), Uid: e.UID,
-			DisplayName: e.DisplayName, Workspace: kb.WorkspaceOr(e.Workspace), CreateTime: wire.Timestamp(e.Created)})
+		out.KnowledgeBases = append(out.KnowledgeBases, &granaryv1.KnowledgeBase{
+			Name:        wire.KBName(e.ID),
+			Uid:         e.UID,
+			DisplayName: e.DisplayName,
+			Workspace:   kb.WorkspaceOr(e.Workspace),
+			CreateTime:  wire.Timestamp(e.Created),
+		})
 	}
 	if more {
 		out.NextPageToken = wire.FormatNameToken(page[len(page)-1].ID)

@@ -16,7 +16,8 @@ func (g *tenantGrain) restoreTenant(c grain.Call, h *nodev1.Header, op *nodev1.T
 		}
 		from, err := tenant.Restore(g.tenant.ID(), g.tenant.Tier(), op.RestoreTenant.GetState())
 		if err != nil {
-			return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid, "the tenant's state in the backup is unreadable")
+			return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid,
+				"the tenant's state in the backup is unreadable")
 		}
 		return g.tenant.RestoreFrom(from, op.RestoreTenant.GetKeyIds(), g.cfg.Now())
 	})

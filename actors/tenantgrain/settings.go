@@ -50,12 +50,17 @@ func (g *tenantGrain) updateConfig(c grain.Call, h *nodev1.Header, op *nodev1.Te
 // checkConfig validates default settings, alone and merged with the built-in ones.
 func (b *base) checkConfig(config settings.Config) error {
 	if m := config.Embedding.Model; m != nil && settings.IsExternalModel(*m) { // an export must name it
-		return kb.ConfigError([]settings.Violation{{Field: "config.embedding.model", Description: "an external model cannot be a default; set it on a knowledge base"}})
+		return kb.ConfigError([]settings.Violation{{
+			Field:       "config.embedding.model",
+			Description: "an external model cannot be a default; set it on a knowledge base",
+		}})
 	}
 	if err := kb.ConfigError(config.Violations(b.cfg.Models.Offers)); err != nil {
 		return err
 	}
-	return kb.ConfigError(settings.Resolve(b.cfg.Models.BuiltInConfig(), config, settings.Config{}, settings.Config{}).Violations())
+	return kb.ConfigError(
+		settings.Resolve(b.cfg.Models.BuiltInConfig(), config, settings.Config{}, settings.Config{}).Violations(),
+	)
 }
 
 // publishTimeout bounds how long a change of the settings waits for the knowledge bases.
@@ -70,8 +75,10 @@ func (g *tenantGrain) publish(s *nodev1.TenantSettings, then func()) {
 		ctx, cancel := context.WithTimeout(context.Background(), publishTimeout)
 		defer cancel()
 		for _, id := range ids {
-			m := &nodev1.KnowledgeBaseCall{Header: grain.InternalHeader(g.ID().Tenant),
-				Operation: &nodev1.KnowledgeBaseCall_TenantChanged{TenantChanged: s}}
+			m := &nodev1.KnowledgeBaseCall{
+				Header:    grain.InternalHeader(g.ID().Tenant),
+				Operation: &nodev1.KnowledgeBaseCall_TenantChanged{TenantChanged: s},
+			}
 			if _, err := g.cfg.Asker.Ask(ctx, grain.KindKB, g.ID().Tenant, id, m); err != nil {
 				g.Log().Warn("sending tenant settings to a knowledge base failed", "kb", id, "error", err)
 			}
@@ -83,8 +90,14 @@ func (g *tenantGrain) publish(s *nodev1.TenantSettings, then func()) {
 func (g *tenantGrain) publishSettings(then func()) { g.publish(g.settings(), then) }
 
 func (b *base) settings() *nodev1.TenantSettings {
-	return &nodev1.TenantSettings{Version: b.tenant.ConfigVersion(), Revision: b.tenant.Revision(), DefaultConfig: wire.ConfigProto(b.tenant.Config()),
-		Limits: wire.LimitsProto(b.limits()), State: granaryv1.TenantState(b.tenant.State()), Webhooks: b.webhookFilters()}
+	return &nodev1.TenantSettings{
+		Version:       b.tenant.ConfigVersion(),
+		Revision:      b.tenant.Revision(),
+		DefaultConfig: wire.ConfigProto(b.tenant.Config()),
+		Limits:        wire.LimitsProto(b.limits()),
+		State:         granaryv1.TenantState(b.tenant.State()),
+		Webhooks:      b.webhookFilters(),
+	}
 }
 
 func (b *base) tenantReply() *nodev1.TenantReply {
@@ -94,9 +107,16 @@ func (b *base) tenantReply() *nodev1.TenantReply {
 // tenantProto returns the users' view of the tenant.
 func (b *base) tenantProto() *granaryv1.Tenant {
 	t := b.tenant
-	out := &granaryv1.Tenant{Name: "tenants/" + t.ID(), Tier: string(t.Tier()), Limits: wire.LimitsProto(b.limits()),
-		DefaultConfig: wire.ConfigProto(t.Config()), ConfigVersion: t.ConfigVersion(), Etag: t.Etag(),
-		State: granaryv1.TenantState(t.State()), DisplayName: t.Spec().DisplayName}
+	out := &granaryv1.Tenant{
+		Name:          "tenants/" + t.ID(),
+		Tier:          string(t.Tier()),
+		Limits:        wire.LimitsProto(b.limits()),
+		DefaultConfig: wire.ConfigProto(t.Config()),
+		ConfigVersion: t.ConfigVersion(),
+		Etag:          t.Etag(),
+		State:         granaryv1.TenantState(t.State()),
+		DisplayName:   t.Spec().DisplayName,
+	}
 	if o := t.Spec().Overrides; o != (settings.Limits{}) {
 		out.LimitOverrides = wire.LimitsProto(o)
 	}

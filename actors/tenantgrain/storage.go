@@ -50,7 +50,12 @@ func (g *tenantGrain) ensureStorage() *storageLedger {
 			if id, ok := strings.CutPrefix(c.Name, storagePrefix); ok {
 				g.storage.grants.Load(id, c.Epoch, c.Value)
 				if id == fileHolder { // files use all of their grant
-					g.storage.grants.ApplyReport(tenant.AllotmentRequest{Holder: id, Version: c.Epoch, Held: -1, Used: c.Value})
+					g.storage.grants.ApplyReport(tenant.AllotmentRequest{
+						Holder:  id,
+						Version: c.Epoch,
+						Held:    -1,
+						Used:    c.Value,
+					})
 				}
 			}
 		}
@@ -62,12 +67,23 @@ func (s *storageLedger) lease(c grain.Call, _ *nodev1.Header, op *nodev1.TenantC
 	q := op.LeaseStorage
 	if q.GetNeed() > 0 && !s.tenant.ListsUID(q.GetId(), q.GetUid()) {
 		// The knowledge base registers again and retries, unless it is being deleted.
-		s.answer(c, errorReply(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the knowledge base is not registered yet; try again").After(time.Second)))
+		s.answer(c, errorReply(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"the knowledge base is not registered yet; try again").After(time.Second)))
 		return
 	}
 	_, holds := s.grants.Of(q.GetId())
-	stale := !holds && q.GetUsed() > 0 && !s.tenant.ListsUID(q.GetId(), q.GetUid()) // delayed request of an erased knowledge base
-	if stale || !s.grants.ApplyReport(tenant.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
+	// delayed request of an erased knowledge base
+	stale := !holds && q.GetUsed() > 0 && !s.tenant.ListsUID(q.GetId(), q.GetUid())
+	if stale ||
+		!s.grants.ApplyReport(
+			tenant.AllotmentRequest{
+				Holder:  q.GetId(),
+				Version: q.GetVersion(),
+				Held:    q.GetHeld(),
+				Used:    q.GetUsed(),
+				Wish:    q.GetWish(),
+			},
+		) {
 		had, _ := s.grants.Of(q.GetId())
 		s.answer(c, storageReply(had, nil))
 		return
@@ -162,7 +178,9 @@ func (s *storageLedger) recall(a *storageRequest) {
 		ctx, cancel := context.WithTimeout(context.Background(), recallTimeout)
 		defer cancel()
 		s.askAll(ctx, holders, func() *nodev1.KnowledgeBaseCall {
-			return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Storage{Storage: &nodev1.StorageCall{GiveBack: true}}}
+			return &nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_Storage{Storage: &nodev1.StorageCall{GiveBack: true}},
+			}
 		}, func(id string, r *nodev1.KnowledgeBaseReply, err error) {
 			if h := r.GetStorageHeld(); err == nil && h != nil {
 				m.held[id] = h
@@ -203,9 +221,15 @@ func (s *storageLedger) finishRecall(m *recalledMsg) {
 		if _, exists := s.grants.Of(id); !exists {
 			continue
 		}
-		if s.grants.ApplyReport(tenant.AllotmentRequest{Holder: id, Version: h.GetVersion(), Held: h.GetHeld(), Used: h.GetUsed()}) {
+		if s.grants.ApplyReport(
+			tenant.AllotmentRequest{Holder: id, Version: h.GetVersion(), Held: h.GetHeld(), Used: h.GetUsed()},
+		) {
 			now, _ := s.grants.Of(id)
-			returned = append(returned, storeapi.Counter{Name: storagePrefix + id, Epoch: now.Version, Value: now.Value})
+			returned = append(returned, storeapi.Counter{
+				Name:  storagePrefix + id,
+				Epoch: now.Version,
+				Value: now.Value,
+			})
 		}
 	}
 	if len(returned) > 0 {

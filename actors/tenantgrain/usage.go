@@ -46,7 +46,12 @@ func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantC
 	files := known[fileHolder].Value
 	go func() {
 		uses := g.fetchUsage(h, all, false, usageTimeout)
-		storage := &granaryv1.Quota{Metric: metricStorage, Limit: limits.StorageBytes, Base: limits.StorageBytes, Used: files}
+		storage := &granaryv1.Quota{
+			Metric: metricStorage,
+			Limit:  limits.StorageBytes,
+			Base:   limits.StorageBytes,
+			Used:   files,
+		}
 		for id, u := range uses {
 			if u != nil {
 				storage.Used += u.GetSourceBytes()
@@ -58,7 +63,12 @@ func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantC
 		storage.Remaining = max(0, limits.StorageBytes-max(sum, storage.GetUsed()))
 		quotas := slices.Concat(rates, []*granaryv1.Quota{storage, permits})
 		for _, e := range entries {
-			q := &granaryv1.Quota{Metric: metricDocuments, Limit: limits.DocumentsPerKB, Base: limits.DocumentsPerKB, KnowledgeBase: wire.KBName(e.ID)}
+			q := &granaryv1.Quota{
+				Metric:        metricDocuments,
+				Limit:         limits.DocumentsPerKB,
+				Base:          limits.DocumentsPerKB,
+				KnowledgeBase: wire.KBName(e.ID),
+			}
 			if u := uses[e.ID]; u != nil {
 				q.Used = u.GetDocuments() - u.GetHiddenDocuments()
 				q.Remaining = max(0, limits.DocumentsPerKB-q.GetUsed())
@@ -79,7 +89,12 @@ func (b *base) viewable(h *nodev1.Header) []tenant.KBEntry {
 
 // fetchUsage queries the usage of knowledge bases; the entry of an unreachable one is nil. It blocks, so
 // it must not run on the mailbox.
-func (b *base) fetchUsage(caller *nodev1.Header, entries []tenant.KBEntry, recount bool, timeout time.Duration) map[string]*nodev1.Use {
+func (b *base) fetchUsage(
+	caller *nodev1.Header,
+	entries []tenant.KBEntry,
+	recount bool,
+	timeout time.Duration,
+) map[string]*nodev1.Use {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	ids, out := make([]string, len(entries)), make(map[string]*nodev1.Use, len(entries))
@@ -87,7 +102,10 @@ func (b *base) fetchUsage(caller *nodev1.Header, entries []tenant.KBEntry, recou
 		ids[i], out[e.ID] = e.ID, nil
 	}
 	b.askAll(ctx, ids, func() *nodev1.KnowledgeBaseCall {
-		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetUse{GetUse: &nodev1.GetUse{Recount: recount, Caller: caller}}}
+		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetUse{GetUse: &nodev1.GetUse{
+			Recount: recount,
+			Caller:  caller,
+		}}}
 	}, func(id string, r *nodev1.KnowledgeBaseReply, err error) {
 		if err == nil {
 			out[id] = r.GetUse()
@@ -104,7 +122,11 @@ func (g *tenantGrain) recountUsage(c grain.Call, _ *nodev1.Header, _ *nodev1.Ten
 // the granted bytes must equal the stored bytes.
 func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 	if recalled == nil {
-		g.ensureStorage().recall(&storageRequest{call: c, recount: true, then: func(m *recalledMsg) { g.recount(c, m) }})
+		g.ensureStorage().recall(&storageRequest{
+			call:    c,
+			recount: true,
+			then:    func(m *recalledMsg) { g.recount(c, m) },
+		})
 		return
 	}
 	s := g.ensureStorage()
@@ -119,8 +141,18 @@ func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 		var lines []*granaryv1.Recount
 		for _, e := range listed {
 			u := uses[e.ID]
-			storage := &granaryv1.Recount{Metric: metricStorage, KnowledgeBase: wire.KBName(e.ID), Counter: u.GetSourceBytes(), Recount: u.GetSourceBytesCounted()}
-			documents := &granaryv1.Recount{Metric: metricDocuments, KnowledgeBase: wire.KBName(e.ID), Counter: u.GetDocuments(), Recount: u.GetDocumentsCounted()}
+			storage := &granaryv1.Recount{
+				Metric:        metricStorage,
+				KnowledgeBase: wire.KBName(e.ID),
+				Counter:       u.GetSourceBytes(),
+				Recount:       u.GetSourceBytesCounted(),
+			}
+			documents := &granaryv1.Recount{
+				Metric:        metricDocuments,
+				KnowledgeBase: wire.KBName(e.ID),
+				Counter:       u.GetDocuments(),
+				Recount:       u.GetDocumentsCounted(),
+			}
 			switch {
 			case u == nil:
 				storage.Note, documents.Note = "not counted: the knowledge base is unavailable", "not counted: the knowledge base is unavailable"
@@ -143,7 +175,12 @@ func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 				l.Drift = l.GetCounter() - l.GetRecount()
 			}
 		}
-		c.Reply(&nodev1.TenantReply{Result: &nodev1.TenantReply_Recount{Recount: &granaryv1.RecountUsageResponse{Recounts: lines}}}, nil)
+		c.Reply(
+			&nodev1.TenantReply{
+				Result: &nodev1.TenantReply_Recount{Recount: &granaryv1.RecountUsageResponse{Recounts: lines}},
+			},
+			nil,
+		)
 	}()
 }
 

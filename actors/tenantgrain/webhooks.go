@@ -23,7 +23,12 @@ const defaultSecretOverlap = 24 * time.Hour
 func (g *tenantGrain) createWebhook(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_CreateWebhook) {
 	r := op.CreateWebhook
 	g.changeWebhook(c, h, r.GetId(), func() ([]kb.Event, error) {
-		w := tenant.Webhook{ID: r.GetId(), Secrets: []tenant.WebhookSecret{{Salt: r.GetSalt()}}, Created: g.cfg.Now(), CreatedBy: h.GetPrincipal()}
+		w := tenant.Webhook{
+			ID:        r.GetId(),
+			Secrets:   []tenant.WebhookSecret{{Salt: r.GetSalt()}},
+			Created:   g.cfg.Now(),
+			CreatedBy: h.GetPrincipal(),
+		}
 		for _, path := range webhookFields {
 			if err := g.editWebhook(&w, r.GetRequest().GetWebhook(), path); err != nil {
 				return nil, err
@@ -56,18 +61,27 @@ func (g *tenantGrain) rotateWebhookSecret(c grain.Call, h *nodev1.Header, op *no
 	if keep := r.GetRequest().GetKeepFormer(); keep != nil {
 		overlap = keep.AsDuration()
 	}
-	g.changeWebhook(c, h, id, func() ([]kb.Event, error) { return g.tenant.RotateWebhook(id, r.GetSalt(), overlap, g.cfg.Now()) })
+	g.changeWebhook(c, h, id, func() ([]kb.Event, error) {
+		return g.tenant.RotateWebhook(id, r.GetSalt(), overlap, g.cfg.Now())
+	})
 }
 
 func (g *tenantGrain) deleteWebhook(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteWebhook) {
 	id := wire.ResourceID(op.DeleteWebhook.GetName())
-	g.execute(c, h, command{reply: doneReply, after: g.publishSettings,
-		rule: func() ([]kb.Event, error) { return g.tenant.DeleteWebhook(id), nil }})
+	g.execute(c, h, command{
+		reply: doneReply,
+		after: g.publishSettings,
+		rule:  func() ([]kb.Event, error) { return g.tenant.DeleteWebhook(id), nil },
+	})
 }
 
 // changeWebhook executes a change, and replies with the webhook once the knowledge bases know it.
 func (g *tenantGrain) changeWebhook(c grain.Call, h *nodev1.Header, id string, rule func() ([]kb.Event, error)) {
-	g.execute(c, h, command{rule: rule, after: g.publishSettings, reply: func() *nodev1.TenantReply { return g.webhookReply(id) }})
+	g.execute(c, h, command{
+		rule:  rule,
+		after: g.publishSettings,
+		reply: func() *nodev1.TenantReply { return g.webhookReply(id) },
+	})
 }
 
 func (g *tenantGrain) getWebhook(_ *nodev1.Header, op *nodev1.TenantCall_GetWebhook) *nodev1.TenantReply {
@@ -90,7 +104,8 @@ func (b *base) editWebhook(w *tenant.Webhook, from *granaryv1.Webhook, path stri
 	switch path {
 	case "url":
 		if b.cfg.Webhooks.Sender == nil {
-			return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "webhooks are not available on this server")
+			return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+				"webhooks are not available on this server")
 		}
 		if err := b.cfg.Webhooks.Sender.Check(from.GetUrl()); err != nil {
 			return invalidURLError(err)
@@ -112,7 +127,8 @@ func (b *base) editWebhook(w *tenant.Webhook, from *granaryv1.Webhook, path stri
 		}
 		w.Disable(why, b.cfg.Now())
 	default:
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
+			"update_mask: %q cannot be changed", path).With("path", path)
 	}
 	return nil
 }
@@ -123,7 +139,8 @@ func invalidURLError(err error) error {
 	if !ok {
 		return grain.InternalError()
 	}
-	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonURLNotValid, "webhook.url: %s", p.Message).WithField("webhook.url", p.Message)
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonURLNotValid, "webhook.url: %s",
+		p.Message).WithField("webhook.url", p.Message)
 }
 
 func (g *tenantGrain) webhookReply(id string) *nodev1.TenantReply {
@@ -131,13 +148,25 @@ func (g *tenantGrain) webhookReply(id string) *nodev1.TenantReply {
 	if err != nil {
 		return errorReply(err)
 	}
-	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Webhook{Webhook: &nodev1.WebhookRecord{Webhook: g.webhookProto(w), Salt: w.Secrets[0].Salt}}}
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Webhook{Webhook: &nodev1.WebhookRecord{
+		Webhook: g.webhookProto(w),
+		Salt:    w.Secrets[0].Salt,
+	}}}
 }
 
 func (g *tenantGrain) webhookProto(w tenant.Webhook) *granaryv1.Webhook {
-	out := &granaryv1.Webhook{Name: wire.WebhookName(w.ID), Url: w.URL, DisplayName: w.DisplayName, EventTypes: w.EventTypes, Disabled: w.Disabled != "",
-		DisabledReason: w.Disabled, DisabledTime: wire.Timestamp(w.DisabledAt), CreateTime: wire.Timestamp(w.Created), CreatedBy: w.CreatedBy,
-		FailingSince: wire.Timestamp(g.deliveries.FailingSince(w.ID))}
+	out := &granaryv1.Webhook{
+		Name:           wire.WebhookName(w.ID),
+		Url:            w.URL,
+		DisplayName:    w.DisplayName,
+		EventTypes:     w.EventTypes,
+		Disabled:       w.Disabled != "",
+		DisabledReason: w.Disabled,
+		DisabledTime:   wire.Timestamp(w.DisabledAt),
+		CreateTime:     wire.Timestamp(w.Created),
+		CreatedBy:      w.CreatedBy,
+		FailingSince:   wire.Timestamp(g.deliveries.FailingSince(w.ID)),
+	}
 	for _, id := range w.KnowledgeBases {
 		out.KnowledgeBases = append(out.KnowledgeBases, wire.KBName(id))
 	}

@@ -10,15 +10,23 @@ import (
 )
 
 func (g *tenantGrain) createWorkspace(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_CreateWorkspace) {
-	w := tenant.Workspace{ID: op.CreateWorkspace.GetWorkspaceId(), DisplayName: op.CreateWorkspace.GetDisplayName(), Created: g.cfg.Now()}
-	g.execute(c, h, command{reply: func() *nodev1.TenantReply { return workspaceReply(w) },
-		rule: func() ([]kb.Event, error) { return g.tenant.CreateWorkspace(w) }})
+	w := tenant.Workspace{
+		ID:          op.CreateWorkspace.GetWorkspaceId(),
+		DisplayName: op.CreateWorkspace.GetDisplayName(),
+		Created:     g.cfg.Now(),
+	}
+	g.execute(c, h, command{
+		reply: func() *nodev1.TenantReply { return workspaceReply(w) },
+		rule:  func() ([]kb.Event, error) { return g.tenant.CreateWorkspace(w) },
+	})
 }
 
 func (g *tenantGrain) updateWorkspace(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_UpdateWorkspace) {
 	id, name := wire.ResourceID(op.UpdateWorkspace.GetName()), op.UpdateWorkspace.GetDisplayName()
-	g.execute(c, h, command{reply: func() *nodev1.TenantReply { return workspaceReply(g.workspace(id)) },
-		rule: func() ([]kb.Event, error) { return g.tenant.RenameWorkspace(id, name) }})
+	g.execute(c, h, command{
+		reply: func() *nodev1.TenantReply { return workspaceReply(g.workspace(id)) },
+		rule:  func() ([]kb.Event, error) { return g.tenant.RenameWorkspace(id, name) },
+	})
 }
 
 func (g *tenantGrain) deleteWorkspace(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteWorkspace) {
@@ -57,7 +65,11 @@ func (g *tenantGrain) workspace(id string) tenant.Workspace {
 }
 
 func workspaceProto(w tenant.Workspace) *granaryv1.Workspace {
-	return &granaryv1.Workspace{Name: "workspaces/" + w.ID, DisplayName: w.DisplayName, CreateTime: wire.Timestamp(w.Created)}
+	return &granaryv1.Workspace{
+		Name:        "workspaces/" + w.ID,
+		DisplayName: w.DisplayName,
+		CreateTime:  wire.Timestamp(w.Created),
+	}
 }
 
 func workspaceReply(w tenant.Workspace) *nodev1.TenantReply {

@@ -35,7 +35,9 @@ type incompleteVersion struct {
 
 // externalVersions returns a document's contents whose vectors are in the vector store.
 func externalVersions(d *kb.Document) []*kb.Live {
-	return slices.DeleteFunc([]*kb.Live{d.Live, d.Next, d.Former}, func(l *kb.Live) bool { return l == nil || !l.Embedded || l.Vectors == "" })
+	return slices.DeleteFunc([]*kb.Live{d.Live, d.Next, d.Former}, func(l *kb.Live) bool {
+		return l == nil || !l.Embedded || l.Vectors == ""
+	})
 }
 
 // Compare finds the incomplete versions and the orphans.

@@ -21,7 +21,12 @@ func TestFencedScanKeepsVectorsOfOtherModels_INV8(t *testing.T) {
 
 	fenced = storeapi.ErrFenced
 	attempt := storeapi.Attempt{Scope: scan.Scope, Document: "doc", ID: "attempt"}
-	if err := store.PutPoints(t.Context(), attempt, "new", []storeapi.Point{{Vectors: [][]float32{{1, 0}}}}); err != nil {
+	if err := store.PutPoints(
+		t.Context(),
+		attempt,
+		"new",
+		[]storeapi.Point{{Vectors: [][]float32{{1, 0}}}},
+	); err != nil {
 		t.Fatal(err)
 	}
 	if err := scan.Remove(t.Context()); !errors.Is(err, storeapi.ErrFenced) || store.Len() != 1 {

@@ -116,7 +116,12 @@ func (d *Dispatcher) FailingSince(webhook string) time.Time {
 
 // SendTest delivers a sample event once, bypassing the outbox and the log. It calls then on
 // another goroutine, with nil if ctx or the activation ended first.
-func (d *Dispatcher) SendTest(ctx context.Context, w tenant.Webhook, eventType string, then func(*granaryv1.WebhookDelivery)) {
+func (d *Dispatcher) SendTest(
+	ctx context.Context,
+	w tenant.Webhook,
+	eventType string,
+	then func(*granaryv1.WebhookDelivery),
+) {
 	tenant := d.host.ID().Tenant
 	p := samplePayload(tenant, eventType, strings.ReplaceAll(uuid.NewString(), "-", ""), d.cfg.Now())
 	salts := w.Salts(d.cfg.Now())

@@ -175,9 +175,21 @@ func (b *batch) send(ctx context.Context, p *payload) (accepted, rejected bool) 
 // deliver sends a payload. It returns nil if ctx ended first.
 func deliver(ctx context.Context, cfg *Config, tenant string, w *tenant.Webhook, salts [][]byte, p *payload) *attempt {
 	started := cfg.Now()
-	response, err := cfg.Sender.Send(ctx, Message{Tenant: tenant, Webhook: w.ID, Salts: salts, URL: w.URL, ID: p.id, Body: p.encode()})
-	out := &attempt{payload: p, started: started, took: cfg.Now().Sub(started), status: response.Status,
-		retryAfter: min(response.RetryAfter, maxRetryAfter)}
+	response, err := cfg.Sender.Send(ctx, Message{
+		Tenant:  tenant,
+		Webhook: w.ID,
+		Salts:   salts,
+		URL:     w.URL,
+		ID:      p.id,
+		Body:    p.encode(),
+	})
+	out := &attempt{
+		payload:    p,
+		started:    started,
+		took:       cfg.Now().Sub(started),
+		status:     response.Status,
+		retryAfter: min(response.RetryAfter, maxRetryAfter),
+	}
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil
@@ -193,8 +205,16 @@ func deliver(ctx context.Context, cfg *Config, tenant string, w *tenant.Webhook,
 // newBatch plans the next batch of a webhook.
 func (d *Dispatcher) newBatch(w tenant.Webhook, o *outbox) *batch {
 	now := d.cfg.Now()
-	b := &batch{cfg: d.cfg, tenant: d.host.ID().Tenant, head: d.host.Committed(), hook: w, salts: w.Salts(now),
-		concurrency: feedsPerBatch, stop: d.stop, until: now.Add(batchTime)}
+	b := &batch{
+		cfg:         d.cfg,
+		tenant:      d.host.ID().Tenant,
+		head:        d.host.Committed(),
+		hook:        w,
+		salts:       w.Salts(now),
+		concurrency: feedsPerBatch,
+		stop:        d.stop,
+		until:       now.Add(batchTime),
+	}
 	if !o.failingSince.IsZero() {
 		b.concurrency = 1
 	}

@@ -48,8 +48,19 @@ type delivery struct {
 }
 
 func newDelivery(a *attempt) delivery {
-	d := delivery{ID: a.id, Feed: a.at.feed, Seq: a.at.seq, Type: a.Type, Subject: a.subject, Time: a.Timestamp, Delivered: a.accepted(), Attempts: 1,
-		Started: a.started, Took: a.took, Status: a.status}
+	d := delivery{
+		ID:        a.id,
+		Feed:      a.at.feed,
+		Seq:       a.at.seq,
+		Type:      a.Type,
+		Subject:   a.subject,
+		Time:      a.Timestamp,
+		Delivered: a.accepted(),
+		Attempts:  1,
+		Started:   a.started,
+		Took:      a.took,
+		Status:    a.status,
+	}
 	if a.failure != nil {
 		d.Reason, d.Message = a.failure.Reason, a.failure.Message
 	}
@@ -77,9 +88,19 @@ func (d *delivery) state() granaryv1.WebhookDeliveryState {
 }
 
 func (d *delivery) proto(webhook string) *granaryv1.WebhookDelivery {
-	return &granaryv1.WebhookDelivery{Name: wire.WebhookName(webhook) + "/deliveries/" + d.ID, EventType: d.Type, EventTime: wire.Timestamp(d.Time), Subject: d.Subject,
-		State: d.state(), Attempts: int32(d.Attempts), LastAttemptTime: wire.Timestamp(d.Started), LastAttemptDuration: durationpb.New(d.Took),
-		StatusCode: int32(d.Status), ErrorReason: d.Reason, ErrorMessage: d.Message}
+	return &granaryv1.WebhookDelivery{
+		Name:                wire.WebhookName(webhook) + "/deliveries/" + d.ID,
+		EventType:           d.Type,
+		EventTime:           wire.Timestamp(d.Time),
+		Subject:             d.Subject,
+		State:               d.state(),
+		Attempts:            int32(d.Attempts),
+		LastAttemptTime:     wire.Timestamp(d.Started),
+		LastAttemptDuration: durationpb.New(d.Took),
+		StatusCode:          int32(d.Status),
+		ErrorReason:         d.Reason,
+		ErrorMessage:        d.Message,
+	}
 }
 
 func logKey(webhook string) string { return outboxPrefix + webhook }
@@ -97,7 +118,8 @@ func (d *Dispatcher) withLog(webhook string, o *outbox, f func(*deliveryLog)) {
 			err = json.Unmarshal(data, &read.list)
 		}
 		if err != nil && !errors.Is(err, storeapi.ErrNotFound) && ctx.Err() == nil {
-			d.host.Log().Warn("reading the webhook delivery log failed; starting an empty one", "webhook", webhook, "error", err)
+			d.host.Log().Warn("reading the webhook delivery log failed; starting an empty one",
+				"webhook", webhook, "error", err)
 		}
 	}, func() {
 		if o.log == nil {
@@ -142,7 +164,14 @@ func (d *Dispatcher) saveLog(webhook string, l *deliveryLog) {
 	}
 	l.saving, l.dirty = true, false
 	d.background(func(ctx context.Context) {
-		if err := d.cfg.TTLStore.PutEntry(ctx, d.host.ID().Tenant, logKey(webhook), data, logTTL); err != nil && ctx.Err() == nil {
+		if err := d.cfg.TTLStore.PutEntry(
+			ctx,
+			d.host.ID().Tenant,
+			logKey(webhook),
+			data,
+			logTTL,
+		); err != nil &&
+			ctx.Err() == nil {
 			d.host.Log().Warn("saving the webhook delivery log failed", "webhook", webhook, "error", err)
 		}
 	}, func() {
@@ -165,7 +194,8 @@ func (d *Dispatcher) pruneLog(webhook string, o *outbox, id string) {
 
 func (d *Dispatcher) dropLog(ctx context.Context, webhook string) {
 	if err := d.cfg.TTLStore.DeleteEntry(ctx, d.host.ID().Tenant, logKey(webhook)); err != nil {
-		d.host.Log().Warn("deleting the webhook delivery log failed; it expires in 30 days", "webhook", webhook, "error", err)
+		d.host.Log().Warn("deleting the webhook delivery log failed; it expires in 30 days",
+			"webhook", webhook, "error", err)
 	}
 }
 
@@ -176,12 +206,17 @@ func (l *deliveryLog) find(id string) (*delivery, error) {
 			return &l.list[i], nil
 		}
 	}
-	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDeliveryNotFound, "%q is not among the last %d deliveries; resend all events since a point in time instead", id, logLength)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDeliveryNotFound,
+		"%q is not among the last %d deliveries; resend all events since a point in time instead", id, logLength)
 }
 
 // Deliveries calls then on the mailbox with a webhook's recent deliveries, newest first. A
 // state other than zero filters them.
-func (d *Dispatcher) Deliveries(webhook string, state granaryv1.WebhookDeliveryState, then func([]*granaryv1.WebhookDelivery)) {
+func (d *Dispatcher) Deliveries(
+	webhook string,
+	state granaryv1.WebhookDeliveryState,
+	then func([]*granaryv1.WebhookDelivery),
+) {
 	d.withLog(webhook, d.ensureOutbox(webhook), func(l *deliveryLog) {
 		var out []*granaryv1.WebhookDelivery
 		for i := range l.list {

@@ -62,11 +62,28 @@ const (
 )
 
 // endpointBackoff is the backoff schedule of a failing endpoint. The last delay repeats.
-var endpointBackoff = []time.Duration{5 * time.Second, 30 * time.Second, 2 * time.Minute, 10 * time.Minute, 30 * time.Minute, time.Hour}
+var endpointBackoff = []time.Duration{
+	5 * time.Second,
+	30 * time.Second,
+	2 * time.Minute,
+	10 * time.Minute,
+	30 * time.Minute,
+	time.Hour,
+}
 
 // retryBackoff is the backoff schedule of one event. The event is given up after the last delay, three
 // days after its first attempt.
-var retryBackoff = []time.Duration{5 * time.Second, time.Minute, 5 * time.Minute, 30 * time.Minute, 2 * time.Hour, 6 * time.Hour, 12 * time.Hour, 24 * time.Hour, 24 * time.Hour}
+var retryBackoff = []time.Duration{
+	5 * time.Second,
+	time.Minute,
+	5 * time.Minute,
+	30 * time.Minute,
+	2 * time.Hour,
+	6 * time.Hour,
+	12 * time.Hour,
+	24 * time.Hour,
+	24 * time.Hour,
+}
 
 const outboxPrefix = "webhook/"
 
@@ -233,7 +250,11 @@ func (o *outbox) due() time.Time {
 // dueRetries returns the retries that are due, oldest first. A failing endpoint is probed with only one.
 func (o *outbox) dueRetries(now time.Time) []eventRef {
 	all := slices.SortedFunc(maps.Keys(o.retries), func(a, b eventRef) int {
-		return cmp.Or(o.retries[a].due.Compare(o.retries[b].due), cmp.Compare(a.feed, b.feed), cmp.Compare(a.seq, b.seq))
+		return cmp.Or(
+			o.retries[a].due.Compare(o.retries[b].due),
+			cmp.Compare(a.feed, b.feed),
+			cmp.Compare(a.seq, b.seq),
+		)
 	})
 	limit := retriesPerBatch
 	if !o.failingSince.IsZero() {

@@ -19,7 +19,11 @@ type fixture struct {
 
 // newFixture returns an outbox whose feed "docs" has events from revision 10 on.
 func newFixture() *fixture {
-	f := &fixture{outbox: newOutbox(), now: time.Unix(1_800_000_000, 0).UTC(), counters: make(map[string]storeapi.Counter)}
+	f := &fixture{
+		outbox:   newOutbox(),
+		now:      time.Unix(1_800_000_000, 0).UTC(),
+		counters: make(map[string]storeapi.Counter),
+	}
 	f.notify("docs", 10, 10)
 	f.commit([]storeapi.Counter{feedCounter("w", "docs", f.feeds["docs"])}, nil)
 	return f
@@ -121,7 +125,10 @@ func TestARejectedEventIsRetriedAloneAndThenGivenUp(t *testing.T) {
 			t.Fatalf("%v is retried early", early)
 		}
 		f.now = f.due()
-		f.finish(&batch{hook: tenant.Webhook{ID: "w"}, retries: []*retryProgress{{at: f.dueRetries(f.now)[0], rejected: true}}})
+		f.finish(&batch{
+			hook:    tenant.Webhook{ID: "w"},
+			retries: []*retryProgress{{at: f.dueRetries(f.now)[0], rejected: true}},
+		})
 	}
 	if took := f.now.Sub(first).Round(24 * time.Hour); attempts != 10 || took != 72*time.Hour {
 		t.Errorf("given up after %d attempts in %v", attempts, took)

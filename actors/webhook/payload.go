@@ -80,15 +80,33 @@ func newPayload(tenantID, id, uid string, e *granaryv1.Event, d *granaryv1.Docum
 		return nil
 	}
 	details := e.GetDetails()
-	p := &payload{at: eventRef{id, e.GetRevision()}, id: messageID(uid, strconv.FormatInt(e.GetRevision(), 10)), subject: wire.KBName(id),
-		payloadBody: payloadBody{Type: typ, Timestamp: e.GetTime().AsTime(), Data: payloadData{Tenant: tenantID, KnowledgeBase: wire.KBName(id),
-			Revision: e.GetRevision(), Document: e.GetDocument(), Version: e.GetVersion(), DisplayName: details["display_name"], Origin: details["origin"],
-			Reason: details["reason"]}}}
+	p := &payload{
+		at:      eventRef{id, e.GetRevision()},
+		id:      messageID(uid, strconv.FormatInt(e.GetRevision(), 10)),
+		subject: wire.KBName(id),
+		payloadBody: payloadBody{
+			Type:      typ,
+			Timestamp: e.GetTime().AsTime(),
+			Data: payloadData{
+				Tenant:        tenantID,
+				KnowledgeBase: wire.KBName(id),
+				Revision:      e.GetRevision(),
+				Document:      e.GetDocument(),
+				Version:       e.GetVersion(),
+				DisplayName:   details["display_name"],
+				Origin:        details["origin"],
+				Reason:        details["reason"],
+			},
+		},
+	}
 	if e.GetDocument() != "" {
 		p.subject = e.GetDocument()
 	}
 	if d != nil {
-		p.Data.DisplayName, p.Data.Origin, p.Data.Metadata = d.GetDisplayName(), d.GetOrigin(), typedmeta.MapToJSON(d.GetMetadata(), d.GetTypedMetadata())
+		p.Data.DisplayName, p.Data.Origin, p.Data.Metadata = d.GetDisplayName(), d.GetOrigin(), typedmeta.MapToJSON(
+			d.GetMetadata(),
+			d.GetTypedMetadata(),
+		)
 		if p.Data.Version == 0 {
 			p.Data.Version = d.GetVersion()
 		}
@@ -114,8 +132,16 @@ func newTenantPayload(tenantID string, e storeapi.Event) *payload {
 	if typ == "" || err != nil || !ok {
 		return nil
 	}
-	return &payload{at: eventRef{tenantFeed, e.Seq}, id: messageID(gone.UID, "deleted"), subject: wire.KBName(gone.ID),
-		payloadBody: payloadBody{Type: typ, Timestamp: e.Time, Data: payloadData{Tenant: tenantID, KnowledgeBase: wire.KBName(gone.ID)}}}
+	return &payload{
+		at:      eventRef{tenantFeed, e.Seq},
+		id:      messageID(gone.UID, "deleted"),
+		subject: wire.KBName(gone.ID),
+		payloadBody: payloadBody{
+			Type:      typ,
+			Timestamp: e.Time,
+			Data:      payloadData{Tenant: tenantID, KnowledgeBase: wire.KBName(gone.ID)},
+		},
+	}
 }
 
 // samplePayload returns a test payload of an event type, with example data.
@@ -123,7 +149,10 @@ func samplePayload(tenantID, typ, id string, now time.Time) *payload {
 	data := payloadData{Tenant: tenantID, KnowledgeBase: wire.KBName("example"), Revision: 42}
 	subject := data.KnowledgeBase
 	if strings.HasPrefix(typ, "document.") {
-		data.Document, data.Version, data.DisplayName, data.Origin = wire.DocumentName("example", "example.md"), 1, "example.md", "docs/example.md"
+		data.Document, data.Version, data.DisplayName, data.Origin = wire.DocumentName(
+			"example",
+			"example.md",
+		), 1, "example.md", "docs/example.md"
 		data.Metadata = map[string]any{"team": "search", "year": 2027}
 		subject = data.Document
 	}
@@ -135,7 +164,11 @@ func samplePayload(tenantID, typ, id string, now time.Time) *payload {
 	case tenant.EventKBDeleted:
 		data.Revision = 0
 	}
-	return &payload{id: "msg_test_" + id, subject: subject, payloadBody: payloadBody{Type: typ, Timestamp: now, Data: data}}
+	return &payload{
+		id:          "msg_test_" + id,
+		subject:     subject,
+		payloadBody: payloadBody{Type: typ, Timestamp: now, Data: data},
+	}
 }
 
 // distinguish makes the id of an event from after diverged unique. A database that went back in time

@@ -34,7 +34,13 @@ func (b *batch) read(ctx context.Context, f *feedProgress, limit int) (*payloadP
 	if !f.since.IsZero() {
 		q.Since = timestamppb.New(f.since)
 	}
-	reply, err := grain.AskKB(ctx, b.cfg.Asker, b.tenant, f.name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{ReadEvents: q}})
+	reply, err := grain.AskKB(
+		ctx,
+		b.cfg.Asker,
+		b.tenant,
+		f.name,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{ReadEvents: q}},
+	)
 	if err != nil {
 		return nil, err
 	}

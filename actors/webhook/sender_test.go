@@ -37,7 +37,14 @@ func TestTheLibraryOfStandardWebhooksVerifiesWhatIsSent_C1(t *testing.T) {
 	t.Cleanup(poster.Close)
 	secrets := NewSecrets([]byte("a key of the test, of 32 bytes.."))
 	sender := NewHTTPSender(secrets, poster)
-	m := Message{Tenant: "acme", Webhook: "w1", Salts: [][]byte{[]byte("new"), []byte("old")}, URL: s.URL, ID: "msg_1", Body: []byte(`{"type":"document.ready"}`)}
+	m := Message{
+		Tenant:  "acme",
+		Webhook: "w1",
+		Salts:   [][]byte{[]byte("new"), []byte("old")},
+		URL:     s.URL,
+		ID:      "msg_1",
+		Body:    []byte(`{"type":"document.ready"}`),
+	}
 	send := func(at time.Time) message {
 		t.Helper()
 		sender.now = func() time.Time { return at }
@@ -61,14 +68,22 @@ func TestTheLibraryOfStandardWebhooksVerifiesWhatIsSent_C1(t *testing.T) {
 		}
 	}
 	for what, secret := range map[string]string{
-		"another salt": secrets.Text("acme", "w1", []byte("older")), "another webhook": secrets.Text("acme", "w2", []byte("new")),
-		"another tenant": secrets.Text("globex", "w1", []byte("new")), "another cluster": NewSecrets([]byte("x")).Text("acme", "w1", []byte("new")),
+		"another salt":    secrets.Text("acme", "w1", []byte("older")),
+		"another webhook": secrets.Text("acme", "w2", []byte("new")),
+		"another tenant":  secrets.Text("globex", "w1", []byte("new")),
+		"another cluster": NewSecrets([]byte("x")).Text("acme", "w1", []byte("new")),
 	} {
 		if err := verify(secret, now); !errors.Is(err, standardwebhooks.ErrNoMatchingSignature) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if err := verify(secrets.Text("acme", "w1", []byte("new")), send(time.Now().Add(-10*time.Minute))); !errors.Is(err, standardwebhooks.ErrMessageTooOld) {
+	if err := verify(
+		secrets.Text("acme", "w1", []byte("new")),
+		send(time.Now().Add(-10*time.Minute)),
+	); !errors.Is(
+		err,
+		standardwebhooks.ErrMessageTooOld,
+	) {
 		t.Errorf("recorded ten minutes ago: %v", err)
 	}
 	now.body = []byte(strings.Replace(string(now.body), "ready", "added", 1))

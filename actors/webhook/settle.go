@@ -44,7 +44,11 @@ func (d *Dispatcher) disable(id, reason string) []kb.Event {
 
 // settle applies the result of a batch. It returns the counters to set and to delete, or the
 // reason to disable the webhook.
-func (o *outbox) settle(b *batch, now time.Time, jitter func() float64) (set []storeapi.Counter, clear []string, disable string) {
+func (o *outbox) settle(
+	b *batch,
+	now time.Time,
+	jitter func() float64,
+) (set []storeapi.Counter, clear []string, disable string) {
 	id := b.hook.ID
 	accepted, rejected := b.accepted.Load() > 0, 0
 	for _, f := range b.feeds { // retries do not count: each has its own backoff
@@ -72,7 +76,12 @@ func (o *outbox) settle(b *batch, now time.Time, jitter func() float64) (set []s
 }
 
 // settleRetries applies the outcomes of a batch's retries.
-func (o *outbox) settleRetries(b *batch, id string, now time.Time, jitter func() float64) (set []storeapi.Counter, clear []string) {
+func (o *outbox) settleRetries(
+	b *batch,
+	id string,
+	now time.Time,
+	jitter func() float64,
+) (set []storeapi.Counter, clear []string) {
 	for _, read := range b.retries {
 		r := o.retries[read.at]
 		switch {
@@ -93,7 +102,13 @@ func (o *outbox) settleRetries(b *batch, id string, now time.Time, jitter func()
 
 // settleFeeds advances the cursors. If the endpoint accepted nothing, a cursor stays before the
 // first rejection. Otherwise rejected events become retries, so they do not block their feed.
-func (o *outbox) settleFeeds(b *batch, id string, accepted, exhausted bool, now time.Time, jitter func() float64) (set []storeapi.Counter, clear []string) {
+func (o *outbox) settleFeeds(
+	b *batch,
+	id string,
+	accepted, exhausted bool,
+	now time.Time,
+	jitter func() float64,
+) (set []storeapi.Counter, clear []string) {
 	for _, read := range b.feeds {
 		f := o.feeds[read.name]
 		if f == nil || f.rewound {

@@ -11,9 +11,11 @@ import (
 
 // systemName matches editors' backup and lock files, recycle bins, and what Windows, macOS and NAS
 // devices keep for themselves. Names that start with a dot are skipped anyway.
-var systemName = regexp.MustCompile(`(?i)^(.+~|#.+#|.+\.(bak|wbk)|~\$.*|~.*\.tmp|desktop\.ini|(eh)?thumbs\.db|icon\r|__macosx|lost\+found|` +
-	`\$recycle\.bin|recycler|system volume information|network trash folder|temporary items|` +
-	`[#@]recycle|[#~]snapshot|@eadir|@recently-snapshot|@sharebin|@tmp|.*@syno(resource|eastream))$`)
+var systemName = regexp.MustCompile(
+	`(?i)^(.+~|#.+#|.+\.(bak|wbk)|~\$.*|~.*\.tmp|desktop\.ini|(eh)?thumbs\.db|icon\r|__macosx|lost\+found|` +
+		`\$recycle\.bin|recycler|system volume information|network trash folder|temporary items|` +
+		`[#@]recycle|[#~]snapshot|@eadir|@recently-snapshot|@sharebin|@tmp|.*@syno(resource|eastream))$`,
+)
 
 // IsSystem reports whether a file or folder belongs to the operating system, a NAS or an
 // editor, and is therefore no document.

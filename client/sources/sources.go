@@ -31,7 +31,10 @@ func Files(path string) iter.Seq2[File, error] {
 		}
 		if !info.IsDir() {
 			place := real(filepath.Dir(path))
-			yield(File{Path: path, Name: DisplayPath(path), Origin: Origin(filepath.Join(place, filepath.Base(path)))}, nil)
+			yield(
+				File{Path: path, Name: DisplayPath(path), Origin: Origin(filepath.Join(place, filepath.Base(path)))},
+				nil,
+			)
 			return
 		}
 		root := real(path)
@@ -151,15 +154,89 @@ func ID(name string) string {
 // that Granary can read or, as pictures, seldom do. Anything else is left to the server, which looks inside.
 func Unsupported(name string) bool {
 	switch strings.ToLower(filepath.Ext(name)) {
-	case ".png", ".jpg", ".jpeg", ".gif", ".bmp", ".ico", ".tif", ".tiff", ".webp", ".heic", ".avif", ".psd", ".ai", ".eps", ".raw",
-		".mp3", ".wav", ".flac", ".ogg", ".m4a", ".aac", ".mp4", ".m4v", ".mov", ".avi", ".mkv", ".webm", ".wmv",
-		".xz", ".7z", ".rar", ".jar", ".war", ".whl", ".deb", ".rpm", ".apk",
-		".dmg", ".iso", ".img", ".cab", ".msi",
-		".exe", ".dll", ".so", ".dylib", ".a", ".o", ".obj", ".lib", ".class", ".pyc", ".pyo", ".wasm", ".bin", ".dat",
-		".ttf", ".otf", ".woff", ".woff2", ".eot",
-		".db", ".sqlite", ".sqlite3", ".mdb", ".parquet", ".arrow", ".npy", ".npz", ".pkl", ".pt", ".onnx", ".safetensors", ".gguf",
-		".pages", ".numbers", ".key", ".one", ".vsd",
-		".p12", ".pfx", ".jks", ".der":
+	case ".png",
+		".jpg",
+		".jpeg",
+		".gif",
+		".bmp",
+		".ico",
+		".tif",
+		".tiff",
+		".webp",
+		".heic",
+		".avif",
+		".psd",
+		".ai",
+		".eps",
+		".raw",
+		".mp3",
+		".wav",
+		".flac",
+		".ogg",
+		".m4a",
+		".aac",
+		".mp4",
+		".m4v",
+		".mov",
+		".avi",
+		".mkv",
+		".webm",
+		".wmv",
+		".xz",
+		".7z",
+		".rar",
+		".jar",
+		".war",
+		".whl",
+		".deb",
+		".rpm",
+		".apk",
+		".dmg",
+		".iso",
+		".img",
+		".cab",
+		".msi",
+		".exe",
+		".dll",
+		".so",
+		".dylib",
+		".a",
+		".o",
+		".obj",
+		".lib",
+		".class",
+		".pyc",
+		".pyo",
+		".wasm",
+		".bin",
+		".dat",
+		".ttf",
+		".otf",
+		".woff",
+		".woff2",
+		".eot",
+		".db",
+		".sqlite",
+		".sqlite3",
+		".mdb",
+		".parquet",
+		".arrow",
+		".npy",
+		".npz",
+		".pkl",
+		".pt",
+		".onnx",
+		".safetensors",
+		".gguf",
+		".pages",
+		".numbers",
+		".key",
+		".one",
+		".vsd",
+		".p12",
+		".pfx",
+		".jks",
+		".der":
 		return true
 	}
 	return false
@@ -167,5 +244,8 @@ func Unsupported(name string) bool {
 
 // IsArchive reports whether the extension is that of an archive whose files become documents.
 func IsArchive(name string) bool {
-	return slices.Contains([]string{".zip", ".tar", ".tgz", ".gz", ".tbz2", ".bz2", ".tzst", ".zst"}, strings.ToLower(filepath.Ext(name)))
+	return slices.Contains(
+		[]string{".zip", ".tar", ".tgz", ".gz", ".tbz2", ".bz2", ".tzst", ".zst"},
+		strings.ToLower(filepath.Ext(name)),
+	)
 }

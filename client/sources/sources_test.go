@@ -29,7 +29,8 @@ func TestNamesAreThoseThatAllClientsGive_L2(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(names.IDs) < 5 || len(names.Paths) < 3 || len(names.Unsupported) < 50 {
-		t.Fatalf("too few names: %d ids, %d paths, %d extensions", len(names.IDs), len(names.Paths), len(names.Unsupported))
+		t.Fatalf("too few names: %d ids, %d paths, %d extensions",
+			len(names.IDs), len(names.Paths), len(names.Unsupported))
 	}
 	for name, want := range names.IDs {
 		if id := sources.ID(name); id != want {
@@ -48,7 +49,12 @@ func TestNamesAreThoseThatAllClientsGive_L2(t *testing.T) {
 	}
 	for _, file := range names.Files {
 		raw, _ := hex.DecodeString(file.Hex)
-		if name, escaped := sources.Normalize(string(raw)), sources.EscapePath(string(raw)); name != file.Name || escaped != file.Escaped {
+		if name, escaped := sources.Normalize(
+			string(raw),
+		), sources.EscapePath(
+			string(raw),
+		); name != file.Name ||
+			escaped != file.Escaped {
 			t.Errorf("%q is named %q and escaped as %q", raw, name, escaped)
 		}
 	}
@@ -83,7 +89,10 @@ func TestFilesOfAFolderAreThoseWithText(t *testing.T) {
 		}
 		got[file.Name] = file.Origin
 	}
-	want := map[string]string{"a/deep.txt": sources.Origin(dir) + "/a/deep.txt", "b c.md": sources.Origin(dir) + "/b%20c.md"}
+	want := map[string]string{
+		"a/deep.txt": sources.Origin(dir) + "/a/deep.txt",
+		"b c.md":     sources.Origin(dir) + "/b%20c.md",
+	}
 	if !maps.Equal(got, want) {
 		t.Errorf("%q", slices.Sorted(maps.Keys(got)))
 	}

@@ -30,7 +30,14 @@ type announcer struct {
 // newAnnouncer requires metadata within the size limit, which Config.complete has checked.
 func newAnnouncer(first announcement, every time.Duration) (*announcer, error) {
 	b, err := first.encode()
-	return &announcer{every: every, dirty: make(chan struct{}, 1), now: first, encoded: b, told: first, toldAt: time.Now()}, err
+	return &announcer{
+		every:   every,
+		dirty:   make(chan struct{}, 1),
+		now:     first,
+		encoded: b,
+		told:    first,
+		toldAt:  time.Now(),
+	}, err
 }
 
 // set updates the metadata. If the result is too long, it fails and keeps the previous metadata.

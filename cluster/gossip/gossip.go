@@ -66,7 +66,8 @@ func Start(ctx context.Context, cfg Config) (*Gossip, error) {
 		return nil, errors.Join(fmt.Errorf("gossip: %w", err), g.transport.Shutdown())
 	}
 	if c.keyring == nil && !g.transport.advertise.Addr().IsLoopback() {
-		c.Logger.Warn("gossip: no encryption key is set; anyone who can reach the port can impersonate a node", "addr", g.Addr())
+		c.Logger.Warn("gossip: no encryption key is set; anyone who can reach the port can impersonate a node",
+			"addr", g.Addr())
 	}
 	g.run()
 	return g, nil
@@ -93,9 +94,15 @@ func (g *Gossip) open(ctx context.Context) error {
 func (g *Gossip) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
-	s := &seeds{list: g.cfg.seeds, self: g.transport.advertise, members: g.members, log: g.cfg.Logger,
-		aliases: map[netip.AddrPort]time.Time{}, failing: map[netip.AddrPort]bool{},
-		join: func(addr string) error { _, err := g.lib.Join([]string{addr}); return err }}
+	s := &seeds{
+		list:    g.cfg.seeds,
+		self:    g.transport.advertise,
+		members: g.members,
+		log:     g.cfg.Logger,
+		aliases: map[netip.AddrPort]time.Time{},
+		failing: map[netip.AddrPort]bool{},
+		join:    func(addr string) error { _, err := g.lib.Join([]string{addr}); return err },
+	}
 	g.wg.Go(func() { s.run(ctx, g.cfg.Retry) })
 	g.wg.Go(func() { g.announcer.run(ctx) })
 	if g.cfg.keyring != nil && g.cfg.KeysNow != nil {

@@ -20,8 +20,16 @@ import (
 func TestOneSeedIsEnoughForFiveMembersToKnowEachOther_A2(t *testing.T) {
 	metas := make([]Meta, 5)
 	all := five(t, func(i int, c *Config) {
-		metas[i] = Meta{Actors: fmt.Sprintf("10.0.0.%d:7947", i), API: fmt.Sprintf("n%d:8080", i), Roles: []string{"gateway", "host"},
-			Zone: "z", Version: "v1", Healthy: true, Load: 0.25, View: int64(i)}
+		metas[i] = Meta{
+			Actors:  fmt.Sprintf("10.0.0.%d:7947", i),
+			API:     fmt.Sprintf("n%d:8080", i),
+			Roles:   []string{"gateway", "host"},
+			Zone:    "z",
+			Version: "v1",
+			Healthy: true,
+			Load:    0.25,
+			View:    int64(i),
+		}
 		c.Meta = metas[i]
 		if i == 0 {
 			c.Join = []string{"127.0.0.1:1"} // nobody there: it is the first
@@ -83,7 +91,8 @@ func TestLeaveCrashAndRejoinUnderANewBootAreNoticed_A2(t *testing.T) {
 		t.Errorf("boots are mixed up: %+v %+v", old, young)
 	}
 	await(t, again, "the living", func(m []Member) bool {
-		return find(m, "n1#a").State == Alive && find(m, "n2#a").State == Alive && find(m, "n3#a").State == Alive && !state("n4#a", Alive)(m)
+		return find(m, "n1#a").State == Alive && find(m, "n2#a").State == Alive && find(m, "n3#a").State == Alive &&
+			!state("n4#a", Alive)(m)
 	})
 }
 
@@ -111,7 +120,12 @@ func TestMetadataUpdatesReachAll_A2(t *testing.T) {
 	}
 	for _, g := range all {
 		await(t, g, "the last metadata", func(m []Member) bool {
-			return reflect.DeepEqual(find(m, "n3#a").Meta, Meta{Roles: []string{"host"}, Draining: true, Load: 999, View: 999})
+			return reflect.DeepEqual(find(m, "n3#a").Meta, Meta{
+				Roles:    []string{"host"},
+				Draining: true,
+				Load:     999,
+				View:     999,
+			})
 		})
 	}
 }
@@ -125,7 +139,9 @@ func TestMetadataTooLongAreRefused(t *testing.T) {
 	g := start(t, Config{ID: "n1#a", Meta: Meta{Zone: "short"}, Announce: time.Millisecond})
 	g.SetMeta(Meta{Zone: long})
 	g.SetMeta(Meta{Zone: "short", View: 2})
-	await(t, g, "the metadata that fit", func(m []Member) bool { return m[0].Meta.Zone == "short" && m[0].Meta.View == 2 })
+	await(t, g, "the metadata that fit", func(m []Member) bool {
+		return m[0].Meta.Zone == "short" && m[0].Meta.View == 2
+	})
 }
 
 // Both halves of a cut network see the other as dead, and become one again,

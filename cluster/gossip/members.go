@@ -94,8 +94,13 @@ type member struct {
 }
 
 func newMembers(self string, log *slog.Logger) *members {
-	return &members{self: self, log: log, m: map[string]*member{},
-		changed: make(chan struct{}, 1), noted: make(chan struct{}, 1)}
+	return &members{
+		self:    self,
+		log:     log,
+		m:       map[string]*member{},
+		changed: make(chan struct{}, 1),
+		noted:   make(chan struct{}, 1),
+	}
 }
 
 // protocolVersion is the memberlist protocol version that all nodes use, even if the library supports a newer one.
@@ -112,7 +117,9 @@ func (t *members) NotifyAlive(n *memberlist.Node) error {
 		return errForeign
 	}
 	// One member with another version would make every state sync fail.
-	if n.PCur != protocolVersion || n.PMin > protocolVersion || n.PMax < protocolVersion || n.DMin != 0 || n.DMax != 0 || n.DCur != 0 {
+	if n.PCur != protocolVersion || n.PMin > protocolVersion || n.PMax < protocolVersion || n.DMin != 0 ||
+		n.DMax != 0 ||
+		n.DCur != 0 {
 		return errForeign
 	}
 	_, err := decode(n.Meta)

@@ -77,7 +77,10 @@ func (a announcement) encode() ([]byte, error) {
 	text(fieldVersion, a.Version)
 	flag(fieldDraining, a.Draining)
 	flag(fieldHealthy, a.Healthy)
-	b = protowire.AppendFixed32(protowire.AppendTag(b, fieldLoad, protowire.Fixed32Type), math.Float32bits(float32(a.Load)))
+	b = protowire.AppendFixed32(
+		protowire.AppendTag(b, fieldLoad, protowire.Fixed32Type),
+		math.Float32bits(float32(a.Load)),
+	)
 	fixed(fieldView, a.View)
 	fixed(fieldStarted, a.started.UnixMicro())
 	flag(fieldLeaving, a.leaving)

@@ -23,7 +23,12 @@ func TestWhoHasNoKeyIsKeptOut_A2(t *testing.T) {
 	a := start(t, Config{ID: "n1#a", Keys: [][]byte{key(1)}, Logger: quiet()})
 	plain := start(t, Config{ID: "p1#a", Join: []string{a.Addr()}, Logger: quiet()})
 	wrong := start(t, Config{ID: "w1#a", Keys: [][]byte{key(2)}, Join: []string{a.Addr()}, Logger: quiet()})
-	b := start(t, Config{ID: "n2#a", Keys: [][]byte{key(1)}, Join: []string{plain.Addr(), wrong.Addr(), a.Addr()}, Logger: quiet()})
+	b := start(t, Config{
+		ID:     "n2#a",
+		Keys:   [][]byte{key(1)},
+		Join:   []string{plain.Addr(), wrong.Addr(), a.Addr()},
+		Logger: quiet(),
+	})
 	awaitAll(t, []*Gossip{a, b}, "n1#a=alive n2#a=alive")
 	// What they do by themselves every Retry, they have surely done now.
 	for stranger, addr := range map[*Gossip]string{plain: a.Addr(), wrong: a.Addr(), a: wrong.Addr(), b: plain.Addr()} {
@@ -115,7 +120,13 @@ func sniff(t *testing.T, keys [][]byte) [][]byte {
 	}
 	defer l.Close()
 	a := start(t, Config{ID: "s1#a", Keys: keys, Logger: quiet()})
-	b := start(t, Config{ID: "s2#a", Keys: keys, Join: []string{a.Addr()}, Logger: quiet(), Reach: func(string) bool { return true }})
+	b := start(t, Config{
+		ID:     "s2#a",
+		Keys:   keys,
+		Join:   []string{a.Addr()},
+		Logger: quiet(),
+		Reach:  func(string) bool { return true },
+	})
 	await(t, b, "its peer", state("s1#a", Alive))
 	b.cfg.Logger.Debug("sniffing")
 	_, _ = b.lib.Ping("s1#a", l.LocalAddr())

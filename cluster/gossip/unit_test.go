@@ -65,7 +65,11 @@ func TestMetaOfALaterVersionIsUnderstood(t *testing.T) {
 }
 
 func FuzzDecodeMeta(f *testing.F) {
-	f.Add(encoded(f, announcement{Meta: Meta{Actors: "a:1", Roles: []string{"host"}, Load: 1}, started: began, leaving: true}))
+	f.Add(encoded(f, announcement{
+		Meta:    Meta{Actors: "a:1", Roles: []string{"host"}, Load: 1},
+		started: began,
+		leaving: true,
+	}))
 	f.Add([]byte{0x3b, 0x3c})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a, err := decode(b)

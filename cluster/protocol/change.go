@@ -140,7 +140,8 @@ func (v View) Place(o Override) (View, error) {
 		return v, ErrNotMember
 	}
 	at, there := v.override(o.Tenant)
-	if there && (v.Overrides[at] == o || o.Node != "" && o.Node == v.Overrides[at].Node && o.Auto) || !there && o.Node == "" {
+	if there && (v.Overrides[at] == o || o.Node != "" && o.Node == v.Overrides[at].Node && o.Auto) ||
+		!there && o.Node == "" {
 		return v, ErrUnchanged
 	}
 	next := v.next()

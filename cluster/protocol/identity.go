@@ -35,13 +35,16 @@ func (id Identity) String() string {
 // empty or too long. Errors wrap [ErrInvalidIdentity] and never repeat the value.
 func (id Identity) Validate() error {
 	if !ValidKind(id.Kind) {
-		return fmt.Errorf("%w: kind must be 1 to %d of a-z, 0-9 and '-', starting with a letter", ErrInvalidIdentity, MaxKindLength)
+		return fmt.Errorf("%w: kind must be 1 to %d of a-z, 0-9 and '-', starting with a letter",
+			ErrInvalidIdentity, MaxKindLength)
 	}
 	if !validPart(id.Tenant, MaxTenantLength) {
-		return fmt.Errorf("%w: tenant must be 1 to %d visible ASCII characters without '/'", ErrInvalidIdentity, MaxTenantLength)
+		return fmt.Errorf("%w: tenant must be 1 to %d visible ASCII characters without '/'",
+			ErrInvalidIdentity, MaxTenantLength)
 	}
 	if !validPart(id.ID, MaxIDLength) {
-		return fmt.Errorf("%w: id must be 1 to %d visible ASCII characters without '/'", ErrInvalidIdentity, MaxIDLength)
+		return fmt.Errorf("%w: id must be 1 to %d visible ASCII characters without '/'",
+			ErrInvalidIdentity, MaxIDLength)
 	}
 	return nil
 }

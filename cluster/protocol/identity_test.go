@@ -28,9 +28,18 @@ func TestIdentityAcceptsOnlyUnambiguousAddresses(t *testing.T) {
 		"blank":            {func(id *protocol.Identity) { id.ID = "a b" }, false},
 		"control":          {func(id *protocol.Identity) { id.Tenant = "a\x00" }, false},
 		"not ASCII":        {func(id *protocol.Identity) { id.ID = "käse" }, false},
-		"long kind":        {func(id *protocol.Identity) { id.Kind = strings.Repeat("k", protocol.MaxKindLength+1) }, false},
-		"long tenant":      {func(id *protocol.Identity) { id.Tenant = strings.Repeat("t", protocol.MaxTenantLength+1) }, false},
-		"long id":          {func(id *protocol.Identity) { id.ID = strings.Repeat("i", protocol.MaxIDLength+1) }, false},
+		"long kind": {
+			func(id *protocol.Identity) { id.Kind = strings.Repeat("k", protocol.MaxKindLength+1) },
+			false,
+		},
+		"long tenant": {
+			func(id *protocol.Identity) { id.Tenant = strings.Repeat("t", protocol.MaxTenantLength+1) },
+			false,
+		},
+		"long id": {
+			func(id *protocol.Identity) { id.ID = strings.Repeat("i", protocol.MaxIDLength+1) },
+			false,
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -58,7 +67,11 @@ func TestIdentityHashSeesWhereThePartsEnd(t *testing.T) {
 }
 
 func TestIdentityHashDoesNotAllocate(t *testing.T) {
-	id := protocol.Identity{Kind: "kb", Tenant: "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a44", ID: "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a45"}
+	id := protocol.Identity{
+		Kind:   "kb",
+		Tenant: "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a44",
+		ID:     "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a45",
+	}
 	var sum uint64
 	if n := testing.AllocsPerRun(100, func() { sum += id.Hash() }); n != 0 {
 		t.Fatalf("%v allocations per hash, want 0", n)

@@ -20,8 +20,13 @@ type Timing struct {
 
 // DefaultTiming returns the defaults named above.
 func DefaultTiming() Timing {
-	return Timing{TTL: 3 * time.Second, RenewEvery: 500 * time.Millisecond, CallTimeout: time.Second,
-		PauseLimit: time.Second, DrainTimeout: 10 * time.Second}
+	return Timing{
+		TTL:          3 * time.Second,
+		RenewEvery:   500 * time.Millisecond,
+		CallTimeout:  time.Second,
+		PauseLimit:   time.Second,
+		DrainTimeout: 10 * time.Second,
+	}
 }
 
 // Validate requires that a lease lasts for at least three renewals.

@@ -188,7 +188,11 @@ func (n *Node) renew(now time.Duration, out *outputs) {
 	n.renewing = call{id: n.calls, sent: now}
 	n.renewDue = now + n.cfg.Timing.RenewEvery
 	out.add(RenewLease{Call: n.calls, RenewRequest: RenewRequest{
-		Node: n.cfg.Self, Addr: n.cfg.Addr, Seen: n.acted, Pending: n.pending}})
+		Node:    n.cfg.Self,
+		Addr:    n.cfg.Addr,
+		Seen:    n.acted,
+		Pending: n.pending,
+	}})
 }
 
 func (n *Node) renewed(now time.Duration, in Renewed, out *outputs) {

@@ -151,7 +151,11 @@ func TestTenureEndsWithAMoveAndWithAMissedView(t *testing.T) {
 	} {
 		v, p := at(step.version, step.on)
 		ten = ten.Follow(v, p)
-		want := protocol.Tenure{Version: step.since, CommittedAt: start.Add(time.Duration(step.since) * time.Second), Through: step.version}
+		want := protocol.Tenure{
+			Version:     step.since,
+			CommittedAt: start.Add(time.Duration(step.since) * time.Second),
+			Through:     step.version,
+		}
 		if got := ten.Of(kb); got != want {
 			t.Errorf("view %d on %q: %+v, want %+v", step.version, step.on, got, want)
 		}
@@ -160,7 +164,11 @@ func TestTenureEndsWithAMoveAndWithAMissedView(t *testing.T) {
 
 func TestPlacementLookUpDoesNotAllocate(t *testing.T) {
 	p := place(t, viewOf(protocol.Live, protocol.Live, protocol.Live))
-	kb := protocol.Identity{Kind: "kb", Tenant: "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a44", ID: "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a45"}
+	kb := protocol.Identity{
+		Kind:   "kb",
+		Tenant: "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a44",
+		ID:     "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a45",
+	}
 	if n := testing.AllocsPerRun(100, func() { _, _ = p.Owner(kb) }); n != 0 {
 		t.Fatalf("%v allocations per look-up, want 0", n)
 	}
@@ -172,7 +180,10 @@ func TestEqualViewsGiveEqualPlacements_INV11(t *testing.T) {
 	v.Overrides = []protocol.Override{{Tenant: "acme", Node: "node-4"}}
 	warm := protocol.NewTables(small, 2)
 	for i := range 5 { // other views first, so that the memo forgets and remembers
-		if _, err := protocol.NewPlacement(viewOf(slices.Repeat([]protocol.MemberState{protocol.Live}, i+1)...), warm); err != nil {
+		if _, err := protocol.NewPlacement(
+			viewOf(slices.Repeat([]protocol.MemberState{protocol.Live}, i+1)...),
+			warm,
+		); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -73,7 +73,10 @@ func TestPlanMovesFewTenantsForAReason_B2_B3(t *testing.T) {
 			}
 			slices.Reverse(in.Candidates)
 			slices.Reverse(in.Tenants)
-			if again := protocol.PlanMoves(in); len(again) != len(got) || len(got) > 0 && again[0].Tenant != protocol.PlanMoves(in)[0].Tenant {
+			if again := protocol.PlanMoves(
+				in,
+			); len(again) != len(got) ||
+				len(got) > 0 && again[0].Tenant != protocol.PlanMoves(in)[0].Tenant {
 				t.Fatalf("in another order %v", again)
 			}
 		})
@@ -95,7 +98,12 @@ func TestPlanTellsTheScoresItWentBy_B3(t *testing.T) {
 	}
 	for _, c := range []struct{ got, want protocol.Score }{
 		{moves[0].FromScore, protocol.Score{Total: 0.4*0.5 + 0.4*0.1, Locality: 0.5, Headroom: 0.1}},
-		{moves[0].ToScore, protocol.Score{Total: 0.4*0.25 + 0.4*0.7 + 0.2*0.5, Locality: 0.25, Headroom: 0.7, Nearness: 0.5}},
+		{moves[0].ToScore, protocol.Score{
+			Total:    0.4*0.25 + 0.4*0.7 + 0.2*0.5,
+			Locality: 0.25,
+			Headroom: 0.7,
+			Nearness: 0.5,
+		}},
 	} {
 		for i, d := range []float64{c.got.Total - c.want.Total, c.got.Locality - c.want.Locality, c.got.Headroom - c.want.Headroom, c.got.Nearness - c.want.Nearness} {
 			if math.Abs(d) > 1e-9 {
@@ -127,8 +135,15 @@ const (
 )
 
 func newPlanWorld(seed uint64, nodes, tenants int) *planWorld {
-	w := &planWorld{rng: rand.New(rand.NewPCG(seed, 7)), nodes: names(nodes), home: map[string]string{}, load: map[string]float64{},
-		on: map[string]string{}, since: map[string]int{}, moved: map[string]int{}}
+	w := &planWorld{
+		rng:   rand.New(rand.NewPCG(seed, 7)),
+		nodes: names(nodes),
+		home:  map[string]string{},
+		load:  map[string]float64{},
+		on:    map[string]string{},
+		since: map[string]int{},
+		moved: map[string]int{},
+	}
 	for i := range tenants {
 		name := fmt.Sprintf("t%03d", i)
 		w.tenants = append(w.tenants, name)
@@ -165,7 +180,11 @@ func (w *planWorld) loads() map[string]float64 {
 func (w *planWorld) step() {
 	hosted := make(map[string][]protocol.Hosted)
 	for _, name := range w.tenants {
-		h := protocol.Hosted{Tenant: name, Load: w.load[name] * w.wrong(), Placed: time.Duration(w.look-w.since[name]) * lookEvery}
+		h := protocol.Hosted{
+			Tenant: name,
+			Load:   w.load[name] * w.wrong(),
+			Placed: time.Duration(w.look-w.since[name]) * lookEvery,
+		}
 		if w.on[name] != "" {
 			h.Home = w.home[name]
 		}
@@ -176,7 +195,12 @@ func (w *planWorld) step() {
 	for _, node := range w.nodes {
 		in := protocol.PlanInput{Node: node, Tenants: hosted[node], Most: 3, CoolDown: coolDown}
 		for _, n := range w.nodes {
-			in.Candidates = append(in.Candidates, protocol.Candidate{Node: n, Healthy: true, Latency: time.Millisecond, Load: w.seen[n] * w.wrong()})
+			in.Candidates = append(in.Candidates, protocol.Candidate{
+				Node:    n,
+				Healthy: true,
+				Latency: time.Millisecond,
+				Load:    w.seen[n] * w.wrong(),
+			})
 		}
 		moves = append(moves, protocol.PlanMoves(in)...)
 	}
@@ -237,10 +261,12 @@ func TestPlansOfManyNodesComeToRest_B3(t *testing.T) {
 			w.step()
 		}
 		if len(w.on) > 0 || sum(w.perLook[2*hour-hour/4:]) > 0 {
-			t.Errorf("seed %d: %d tenants are still away in a quiet cluster, %d moves at the end", seed, len(w.on), sum(w.perLook[2*hour-hour/4:]))
+			t.Errorf("seed %d: %d tenants are still away in a quiet cluster, %d moves at the end",
+				seed, len(w.on), sum(w.perLook[2*hour-hour/4:]))
 		}
 		total += quick
-		t.Logf("seed %d: fullest %.2f, then %.2f; %d moves in 15 min, %d in the last half hour", seed, before, w.fullest(), quick, late)
+		t.Logf("seed %d: fullest %.2f, then %.2f; %d moves in 15 min, %d in the last half hour",
+			seed, before, w.fullest(), quick, late)
 	}
 	if overloads < 5 || total == 0 {
 		t.Errorf("only %d of 8 clusters had something to do, %d moves", overloads, total)

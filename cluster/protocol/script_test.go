@@ -19,7 +19,10 @@ type script struct {
 
 func begin(t *testing.T, id protocol.NodeID) *script {
 	t.Helper()
-	n, err := protocol.NewNode(protocol.NodeConfig{Self: id, Fingerprint: fp, Timing: protocol.DefaultTiming()}, time.Hour)
+	n, err := protocol.NewNode(
+		protocol.NodeConfig{Self: id, Fingerprint: fp, Timing: protocol.DefaultTiming()},
+		time.Hour,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

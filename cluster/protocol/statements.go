@@ -157,7 +157,15 @@ type AcquireRequest struct {
 // acquired if it was released; if the previous owner's incarnation has ended; if that node acts on a view that already
 // places the grain here, and has no pending hand-offs; or one TTL after the first such view was committed, when every
 // earlier lease has expired.
-func Acquire(v View, placed NodeID, row OwnerRow, last LeaseRow, r AcquireRequest, now time.Time, ttl time.Duration) (OwnerRow, error) {
+func Acquire(
+	v View,
+	placed NodeID,
+	row OwnerRow,
+	last LeaseRow,
+	r AcquireRequest,
+	now time.Time,
+	ttl time.Duration,
+) (OwnerRow, error) {
 	if placed != r.Node || v.Gone(r.Node) {
 		return row, ErrNotPlaced
 	}
@@ -170,7 +178,12 @@ func Acquire(v View, placed NodeID, row OwnerRow, last LeaseRow, r AcquireReques
 	if wait := since.CommittedAt.Add(ttl).Sub(now); !free && wait > 0 {
 		return row, &HeldError{By: row.Node, RetryAfter: wait}
 	}
-	return OwnerRow{Fence: Fence{Epoch: row.Epoch + 1, Activation: r.Activation}, Node: r.Node, View: v.Version, Head: row.Head}, nil
+	return OwnerRow{
+		Fence: Fence{Epoch: row.Epoch + 1, Activation: r.Activation},
+		Node:  r.Node,
+		View:  v.Version,
+		Head:  row.Head,
+	}, nil
 }
 
 // Append moves the head by n events, which the same statement inserts together

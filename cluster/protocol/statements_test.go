@@ -43,21 +43,91 @@ func acquisitions() map[string]acquisition {
 	fresh := protocol.Tenure{Version: 7, CommittedAt: start, Through: 7}
 	old := protocol.Tenure{Version: 5, CommittedAt: start.Add(-10 * time.Second), Through: 7}
 	return map[string]acquisition{
-		"never owned":                       {protocol.OwnerRow{}, protocol.LeaseRow{}, fresh, node(1), 0, nil},
-		"released":                          {with(func(r *protocol.OwnerRow) { r.Released = true }), busy, fresh, node(1), 0, nil},
-		"my own":                            {with(func(r *protocol.OwnerRow) { r.Node = node(1) }), busy, fresh, node(1), 0, nil},
-		"of a dead node":                    {with(func(r *protocol.OwnerRow) { r.Node = node(3) }), protocol.LeaseRow{}, fresh, node(1), 0, nil},
-		"of a boot nobody knows":            {with(func(r *protocol.OwnerRow) { r.Node.Boot = "x" }), protocol.LeaseRow{}, fresh, node(1), 0, nil},
-		"held, just moved":                  {held, busy, fresh, node(1), ttl - 1, protocol.ErrHeld},
-		"held, one TTL later":               {held, busy, fresh, node(1), ttl, nil},
-		"held, moved long ago":              {held, busy, old, node(1), 0, nil},
-		"last owner acts on it":             {held, protocol.LeaseRow{Node: node(2), Seen: 7}, fresh, node(1), 0, nil},
-		"last owner acts on an older one":   {held, protocol.LeaseRow{Node: node(2), Seen: 6}, fresh, node(1), 0, protocol.ErrHeld},
-		"somebody else's word":              {held, protocol.LeaseRow{Node: node(1), Seen: 7}, fresh, node(1), 0, protocol.ErrHeld},
-		"tenure not up to the view":         {held, busy, protocol.Tenure{Version: 5, CommittedAt: old.CommittedAt, Through: 6}, node(1), 0, protocol.ErrHeld},
-		"tenure from the future":            {held, busy, protocol.Tenure{Version: 8, CommittedAt: old.CommittedAt, Through: 7}, node(1), 0, protocol.ErrHeld},
-		"no tenure":                         {held, protocol.LeaseRow{Node: node(2), Seen: 6}, protocol.Tenure{}, node(1), 0, protocol.ErrHeld},
-		"placed elsewhere":                  {protocol.OwnerRow{}, protocol.LeaseRow{}, fresh, node(2), 0, protocol.ErrNotPlaced},
+		"never owned": {protocol.OwnerRow{}, protocol.LeaseRow{}, fresh, node(1), 0, nil},
+		"released": {
+			with(func(r *protocol.OwnerRow) { r.Released = true }),
+			busy,
+			fresh,
+			node(1),
+			0,
+			nil,
+		},
+		"my own": {
+			with(func(r *protocol.OwnerRow) { r.Node = node(1) }),
+			busy,
+			fresh,
+			node(1),
+			0,
+			nil,
+		},
+		"of a dead node": {
+			with(func(r *protocol.OwnerRow) { r.Node = node(3) }),
+			protocol.LeaseRow{},
+			fresh,
+			node(1),
+			0,
+			nil,
+		},
+		"of a boot nobody knows": {
+			with(func(r *protocol.OwnerRow) { r.Node.Boot = "x" }),
+			protocol.LeaseRow{},
+			fresh,
+			node(1),
+			0,
+			nil,
+		},
+		"held, just moved":      {held, busy, fresh, node(1), ttl - 1, protocol.ErrHeld},
+		"held, one TTL later":   {held, busy, fresh, node(1), ttl, nil},
+		"held, moved long ago":  {held, busy, old, node(1), 0, nil},
+		"last owner acts on it": {held, protocol.LeaseRow{Node: node(2), Seen: 7}, fresh, node(1), 0, nil},
+		"last owner acts on an older one": {
+			held,
+			protocol.LeaseRow{Node: node(2), Seen: 6},
+			fresh,
+			node(1),
+			0,
+			protocol.ErrHeld,
+		},
+		"somebody else's word": {
+			held,
+			protocol.LeaseRow{Node: node(1), Seen: 7},
+			fresh,
+			node(1),
+			0,
+			protocol.ErrHeld,
+		},
+		"tenure not up to the view": {
+			held,
+			busy,
+			protocol.Tenure{Version: 5, CommittedAt: old.CommittedAt, Through: 6},
+			node(1),
+			0,
+			protocol.ErrHeld,
+		},
+		"tenure from the future": {
+			held,
+			busy,
+			protocol.Tenure{Version: 8, CommittedAt: old.CommittedAt, Through: 7},
+			node(1),
+			0,
+			protocol.ErrHeld,
+		},
+		"no tenure": {
+			held,
+			protocol.LeaseRow{Node: node(2), Seen: 6},
+			protocol.Tenure{},
+			node(1),
+			0,
+			protocol.ErrHeld,
+		},
+		"placed elsewhere": {
+			protocol.OwnerRow{},
+			protocol.LeaseRow{},
+			fresh,
+			node(2),
+			0,
+			protocol.ErrNotPlaced,
+		},
 		"placed elsewhere, though long ago": {held, busy, old, node(2), time.Hour, protocol.ErrNotPlaced},
 	}
 }
@@ -81,7 +151,12 @@ func TestAcquireWaitsForTheLastOwnerToBeOver_INV1_INV2(t *testing.T) {
 				}
 				return
 			}
-			want := protocol.OwnerRow{Fence: protocol.Fence{Epoch: c.row.Epoch + 1, Activation: "new"}, Node: node(1), View: 7, Head: c.row.Head}
+			want := protocol.OwnerRow{
+				Fence: protocol.Fence{Epoch: c.row.Epoch + 1, Activation: "new"},
+				Node:  node(1),
+				View:  7,
+				Head:  c.row.Head,
+			}
 			if got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
@@ -91,7 +166,15 @@ func TestAcquireWaitsForTheLastOwnerToBeOver_INV1_INV2(t *testing.T) {
 
 func TestADeadNodeAcquiresNothing(t *testing.T) {
 	v := viewOf(protocol.Dead)
-	_, err := protocol.Acquire(v, node(1), protocol.OwnerRow{}, protocol.LeaseRow{}, protocol.AcquireRequest{Node: node(1)}, start, ttl)
+	_, err := protocol.Acquire(
+		v,
+		node(1),
+		protocol.OwnerRow{},
+		protocol.LeaseRow{},
+		protocol.AcquireRequest{Node: node(1)},
+		start,
+		ttl,
+	)
 	if !errors.Is(err, protocol.ErrNotPlaced) {
 		t.Fatalf("error %v", err)
 	}
@@ -153,10 +236,19 @@ func TestSwapIsACompareAndSwapByALeaseholder(t *testing.T) {
 				}
 				return
 			}
-			if got.Version != 8 || !got.CommittedAt.Equal(start) || len(final) != 1 || final[0].Node != node(2) || final[0].Final != protocol.Dead {
+			if got.Version != 8 || !got.CommittedAt.Equal(start) || len(final) != 1 || final[0].Node != node(2) ||
+				final[0].Final != protocol.Dead {
 				t.Fatalf("view %+v, rows %+v", got, final)
 			}
-			if _, err := protocol.Renew(&final[0], protocol.RenewRequest{Node: node(2)}, start, ttl); !errors.Is(err, protocol.ErrFinal) {
+			if _, err := protocol.Renew(
+				&final[0],
+				protocol.RenewRequest{Node: node(2)},
+				start,
+				ttl,
+			); !errors.Is(
+				err,
+				protocol.ErrFinal,
+			) {
 				t.Fatalf("the dead renew: %v", err)
 			}
 		})
@@ -179,7 +271,8 @@ func TestLookTellsWhoIsMissingAndWhoLagsBehind(t *testing.T) {
 		"one holds on":   {[]protocol.LeaseRow{until(1, ttl), hold}, nil, false},
 	} {
 		s := protocol.Look(v, leases(c.rows...), start.Add(time.Second))
-		if !slices.Equal(s.Expired, c.expired) || s.Settled != c.settled || s.Age != time.Second || s.Next != ttl-time.Second {
+		if !slices.Equal(s.Expired, c.expired) || s.Settled != c.settled || s.Age != time.Second ||
+			s.Next != ttl-time.Second {
 			t.Errorf("%s: %+v", name, s)
 		}
 	}

@@ -124,7 +124,8 @@ func validateMembers(cfg TableConfig, sorted []string) error {
 	}
 	for i, name := range sorted {
 		if !validNodeName(name) {
-			return fmt.Errorf("%w: name %q must be 1 to %d of a-z, A-Z, 0-9, '.', '_' and '-'", ErrMembers, name, MaxNodeName)
+			return fmt.Errorf("%w: name %q must be 1 to %d of a-z, A-Z, 0-9, '.', '_' and '-'",
+				ErrMembers, name, MaxNodeName)
 		}
 		if i > 0 && sorted[i-1] == name {
 			return fmt.Errorf("%w: %q appears twice", ErrMembers, name)
@@ -132,7 +133,8 @@ func validateMembers(cfg TableConfig, sorted []string) error {
 	}
 	most := math.Ceil(float64(cfg.Partitions/n) * cfg.Load)
 	if most*float64(n) <= float64(cfg.Partitions) {
-		return fmt.Errorf("%w: load %g leaves no room for %d partitions on %d members", ErrMembers, cfg.Load, cfg.Partitions, n)
+		return fmt.Errorf("%w: load %g leaves no room for %d partitions on %d members",
+			ErrMembers, cfg.Load, cfg.Partitions, n)
 	}
 	return nil
 }

@@ -102,7 +102,10 @@ func computeGolden(t *testing.T) golden {
 		{Kind: "kb", Tenant: "acme", ID: "handbook"},
 		{Kind: "kb", Tenant: "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a44", ID: "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a45"},
 	} {
-		g.Identities[id.String()] = goldenIdentity{Hash: fmt.Sprintf("%016x", id.Hash()), Partition: table.Partition(id.Hash())}
+		g.Identities[id.String()] = goldenIdentity{
+			Hash:      fmt.Sprintf("%016x", id.Hash()),
+			Partition: table.Partition(id.Hash()),
+		}
 	}
 	return g
 }
@@ -160,7 +163,8 @@ func TestJoinAndLeaveMoveAtMostATenthMoreThanTheShare_A3_P6(t *testing.T) {
 				}
 			}
 			ideal := float64(cfg.Partitions) / float64(n)
-			t.Logf("%s of %d comes or goes: %.3f of the ideal, %d between others", all[who], n, float64(moved)/ideal, others)
+			t.Logf("%s of %d comes or goes: %.3f of the ideal, %d between others",
+				all[who], n, float64(moved)/ideal, others)
 			if ratio := float64(moved) / ideal; ratio < 0.9 || ratio > 1.1 {
 				t.Errorf("%s of %d comes or goes: %d partitions move, the ideal is %.0f", all[who], n, moved, ideal)
 			}
@@ -226,12 +230,28 @@ func TestNewTableRefusesWhatTheRingCannotBuild(t *testing.T) {
 		"an empty name":    {cfg, []string{""}, protocol.ErrMembers},
 		"a ring mark":      {cfg, []string{"a#1"}, protocol.ErrMembers},
 		"too many members": {small, names(small.Partitions + 1), protocol.ErrMembers},
-		"no partitions":    {with(func(c *protocol.TableConfig) { c.Partitions = 0 }), names(1), protocol.ErrTableConfig},
-		"no replication":   {with(func(c *protocol.TableConfig) { c.Replication = 0 }), names(1), protocol.ErrTableConfig},
-		"load of 1.0":      {with(func(c *protocol.TableConfig) { c.Load = 1 }), names(2), protocol.ErrTableConfig},
-		"load not number":  {with(func(c *protocol.TableConfig) { c.Load = math.NaN() }), names(2), protocol.ErrTableConfig},
+		"no partitions": {
+			with(func(c *protocol.TableConfig) { c.Partitions = 0 }),
+			names(1),
+			protocol.ErrTableConfig,
+		},
+		"no replication": {
+			with(func(c *protocol.TableConfig) { c.Replication = 0 }),
+			names(1),
+			protocol.ErrTableConfig,
+		},
+		"load of 1.0": {with(func(c *protocol.TableConfig) { c.Load = 1 }), names(2), protocol.ErrTableConfig},
+		"load not number": {
+			with(func(c *protocol.TableConfig) { c.Load = math.NaN() }),
+			names(2),
+			protocol.ErrTableConfig,
+		},
 		// One point each: the search gives up before it reaches the last one.
-		"no room found": {protocol.TableConfig{Partitions: 3, Replication: 1, Load: 1.25}, []string{"a1", "b1"}, protocol.ErrMembers},
+		"no room found": {
+			protocol.TableConfig{Partitions: 3, Replication: 1, Load: 1.25},
+			[]string{"a1", "b1"},
+			protocol.ErrMembers,
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

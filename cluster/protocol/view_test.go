@@ -56,18 +56,48 @@ func TestJoinAdmitsOnlyWhoFits_INV11(t *testing.T) {
 		err   error
 		want  []protocol.MemberState
 	}{
-		"the first is live at once":         {protocol.View{}, node(1), fp, nil, []protocol.MemberState{live}},
-		"a later one joins":                 {viewOf(live), node(2), fp, nil, []protocol.MemberState{live, joining}},
-		"two may join together":             {viewOf(live, joining), node(3), fp, nil, []protocol.MemberState{live, joining, joining}},
-		"nobody left but the dead":          {viewOf(dead), node(2), fp, nil, []protocol.MemberState{dead, live}},
-		"a new boot replaces the dead":      {viewOf(live, dead), protocol.NodeID{Name: "node-2", Boot: "x"}, fp, nil, []protocol.MemberState{live, joining}},
-		"the dead boot itself":              {viewOf(live, dead), node(2), fp, protocol.ErrFinal, nil},
-		"other tables":                      {viewOf(live), node(2), "other", protocol.ErrFingerprint, nil},
-		"a second boot of a live name":      {viewOf(live), protocol.NodeID{Name: "node-1", Boot: "x"}, fp, protocol.ErrNameTaken, nil},
-		"the same boot twice":               {viewOf(live), node(1), fp, protocol.ErrNameTaken, nil},
-		"while partitions move":             {moving, node(3), fp, protocol.ErrMoving, nil},
-		"a name that would split the id":    {viewOf(live), protocol.NodeID{Name: "a#b", Boot: "x"}, fp, protocol.ErrInvalidNodeID, nil},
-		"without a boot":                    {viewOf(live), protocol.NodeID{Name: "a"}, fp, protocol.ErrInvalidNodeID, nil},
+		"the first is live at once": {protocol.View{}, node(1), fp, nil, []protocol.MemberState{live}},
+		"a later one joins":         {viewOf(live), node(2), fp, nil, []protocol.MemberState{live, joining}},
+		"two may join together": {
+			viewOf(live, joining),
+			node(3),
+			fp,
+			nil,
+			[]protocol.MemberState{live, joining, joining},
+		},
+		"nobody left but the dead": {viewOf(dead), node(2), fp, nil, []protocol.MemberState{dead, live}},
+		"a new boot replaces the dead": {
+			viewOf(live, dead),
+			protocol.NodeID{Name: "node-2", Boot: "x"},
+			fp,
+			nil,
+			[]protocol.MemberState{live, joining},
+		},
+		"the dead boot itself": {viewOf(live, dead), node(2), fp, protocol.ErrFinal, nil},
+		"other tables":         {viewOf(live), node(2), "other", protocol.ErrFingerprint, nil},
+		"a second boot of a live name": {
+			viewOf(live),
+			protocol.NodeID{Name: "node-1", Boot: "x"},
+			fp,
+			protocol.ErrNameTaken,
+			nil,
+		},
+		"the same boot twice":   {viewOf(live), node(1), fp, protocol.ErrNameTaken, nil},
+		"while partitions move": {moving, node(3), fp, protocol.ErrMoving, nil},
+		"a name that would split the id": {
+			viewOf(live),
+			protocol.NodeID{Name: "a#b", Boot: "x"},
+			fp,
+			protocol.ErrInvalidNodeID,
+			nil,
+		},
+		"without a boot": {
+			viewOf(live),
+			protocol.NodeID{Name: "a"},
+			fp,
+			protocol.ErrInvalidNodeID,
+			nil,
+		},
 		"members that all left still count": {viewOf(protocol.Left), node(2), "other", protocol.ErrFingerprint, nil},
 	}
 	for name, c := range cases {
@@ -80,7 +110,8 @@ func TestJoinAdmitsOnlyWhoFits_INV11(t *testing.T) {
 			if fmt.Sprint(c.view) != before {
 				t.Fatal("the old view was changed")
 			}
-			if err == nil && (!slices.Equal(states(next), c.want) || next.Version != c.view.Version+1 || next.Fingerprint != fp) {
+			if err == nil &&
+				(!slices.Equal(states(next), c.want) || next.Version != c.view.Version+1 || next.Fingerprint != fp) {
 				t.Fatalf("got %+v, want states %v", next, c.want)
 			}
 		})
@@ -191,12 +222,21 @@ func TestTheGoneDoNotAddUp(t *testing.T) {
 }
 
 func TestWhatAnOperatorWantsIsNotUndoneForLoad_B3(t *testing.T) {
-	v := change(t)(viewOf(protocol.Live, protocol.Live).Place(protocol.Override{Tenant: "acme", Node: "node-1", Auto: true}))
+	v := change(t)(viewOf(protocol.Live, protocol.Live).Place(protocol.Override{
+		Tenant: "acme",
+		Node:   "node-1",
+		Auto:   true,
+	}))
 	v = change(t)(v.Relocate("acme", "node-1")) // the operator wants it there for good
 	if o, _ := v.Override("acme"); o.Auto {
 		t.Fatal("it still ends by itself")
 	}
-	if _, err := v.Place(protocol.Override{Tenant: "acme", Node: "node-1", Auto: true}); !errors.Is(err, protocol.ErrUnchanged) {
+	if _, err := v.Place(
+		protocol.Override{Tenant: "acme", Node: "node-1", Auto: true},
+	); !errors.Is(
+		err,
+		protocol.ErrUnchanged,
+	) {
 		t.Errorf("placing it there for load as well: %v", err)
 	}
 	if v = change(t)(v.Relocate("acme", "")); len(v.Overrides) != 0 {

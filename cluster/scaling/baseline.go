@@ -66,7 +66,8 @@ func (u *baseline) persistence(points []point) {
 		if i > samplesPerHour {
 			slow -= apart[i-samplesPerHour-1]
 		}
-		if i+ahead >= len(points) || i < samplesPerHour || points[i+ahead].sample-points[i-samplesPerHour].sample != ahead+samplesPerHour {
+		if i+ahead >= len(points) || i < samplesPerHour ||
+			points[i+ahead].sample-points[i-samplesPerHour].sample != ahead+samplesPerHour {
 			continue // there is a gap between them
 		}
 		mean := slow / float64(samplesPerHour+1)

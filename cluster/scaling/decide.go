@@ -124,7 +124,8 @@ func (s *State) rules(d *Decision) {
 		d.because(ReasonCPU, "CPU utilization is %.0f%%, above the threshold of %.0f%%", 100*cpu, 100*l.cpu)
 	}
 	if l.latency > 0 && now.Latency > l.latency {
-		d.because(ReasonLatency, "latency is %v, above the threshold of %v", now.Latency.Round(time.Millisecond), l.latency)
+		d.because(ReasonLatency, "latency is %v, above the threshold of %v",
+			now.Latency.Round(time.Millisecond), l.latency)
 	}
 	if l.queue > 0 && now.Queue > l.queue {
 		d.because(ReasonQueue, "the queue length is %d, above the threshold of %d", now.Queue, l.queue)
@@ -156,7 +157,8 @@ func (s *State) scaleOutHadNoEffect() bool {
 		}
 		if l.grow(r.Instances) <= s.Instances {
 			const helped = .9
-			return (!slow || float64(s.Now.Latency) > helped*float64(r.Latency)) && (!long || float64(s.Now.Queue) > helped*float64(r.Queue))
+			return (!slow || float64(s.Now.Latency) > helped*float64(r.Latency)) &&
+				(!long || float64(s.Now.Queue) > helped*float64(r.Queue))
 		}
 	}
 	return false
@@ -173,7 +175,8 @@ func (s *State) forecast(d *Decision) {
 	settled := l.cpu > 0 || s.Since >= l.coolDown
 	switch {
 	case d.Required > growPast*n && settled:
-		d.because(ReasonForecast, "the forecast load equals %.1f fully used instances and requires %d", load, ceil(d.Required))
+		d.because(ReasonForecast, "the forecast load equals %.1f fully used instances and requires %d",
+			load, ceil(d.Required))
 		d.Target = max(d.Target, ceil(d.Required))
 	case len(d.Reasons) == 0:
 		s.shrink(d, l)
@@ -201,7 +204,8 @@ func (s *State) shrink(d *Decision, l limits) {
 	case s.Unsettled != "":
 		d.because(ReasonUnsettled, "%d instances would suffice, but %s", to, s.Unsettled)
 	case s.Since < l.coolDown:
-		d.because(ReasonCoolDown, "%d instances would suffice, but the last change was %v ago", to, s.Since.Round(time.Second))
+		d.because(ReasonCoolDown, "%d instances would suffice, but the last change was %v ago",
+			to, s.Since.Round(time.Second))
 	case held > to:
 		d.because(ReasonMemory, "%d instances would suffice, but memory usage requires %d", to, held)
 		d.Target = held

@@ -76,9 +76,10 @@ func TestTheForecastSetsTheSize_G2(t *testing.T) {
 		want  int
 		code  string
 	}{
-		"needs 1.2 times":           {with(busyAt(API, 10, .65), expect(7)), 10, ReasonEnough},
-		"needs more than that":      {with(busyAt(API, 10, .65), expect(7.1)), 13, ReasonForecast},
-		"needs 0.6 times":           {with(busyAt(API, 40, .2), expect(14)), 21, ReasonSpare}, // without most of the margin
+		"needs 1.2 times":      {with(busyAt(API, 10, .65), expect(7)), 10, ReasonEnough},
+		"needs more than that": {with(busyAt(API, 10, .65), expect(7.1)), 13, ReasonForecast},
+		// without most of the margin
+		"needs 0.6 times":           {with(busyAt(API, 40, .2), expect(14)), 21, ReasonSpare},
 		"needs less than that":      {with(busyAt(API, 40, .2), expect(13.9)), 24, ReasonLow},
 		"was needed just now":       {with(busyAt(API, 40, .2), func(s *State) { s.Recent = []Sample{{Instances: 40, Load: 30}} }), 40, ReasonEnough},
 		"soon after a change":       {with(busyAt(API, 40, .2), func(s *State) { s.Since = time.Minute }), 40, ReasonCoolDown},
@@ -109,7 +110,8 @@ func TestGroupsDoNotGrowInVain_G1(t *testing.T) {
 		"it was long ago":         {with(slow, func(s *State) { s.Recent = append(s.Recent, Sample{Instances: 8, Latency: time.Millisecond}) }), 16, ReasonLatency},
 		"processors are short":    {with(busyAt(API, 8, .8), func(s *State) { s.Recent = slow.Recent }), 16, ReasonCPU},
 		"half are still starting": {with(busyAt(API, 4, .8), func(s *State) { s.Instances, s.Since = 8, time.Minute }), 8, ReasonStarting},
-		"they have just started":  {with(busyAt(API, 8, .8), func(s *State) { s.Since = time.Minute }), 11, ReasonCoolDown}, // by what is expected only
+		// by what is expected only
+		"they have just started": {with(busyAt(API, 8, .8), func(s *State) { s.Since = time.Minute }), 11, ReasonCoolDown},
 	} {
 		if d := Decide(c.state); d.Target != c.want || !slices.Contains(codes(d), c.code) {
 			t.Errorf("%s: %+v, want %d since %s", name, d, c.want, c.code)
@@ -124,7 +126,13 @@ func TestDecisionsKeepTheirInvariants_G1_G2(t *testing.T) {
 		n := 1 + r.IntN(120)
 		s := busyAt(Groups()[r.IntN(3)], n, r.Float64())
 		s.Instances, s.Since = max(1, n+r.IntN(7)-3), time.Duration(r.IntN(60))*time.Minute
-		s.Now.Latency, s.Now.Queue, s.Now.Memory = time.Duration(r.IntN(1500))*time.Millisecond, r.IntN(150), r.Float64()*float64(n)
+		s.Now.Latency, s.Now.Queue, s.Now.Memory = time.Duration(
+			r.IntN(1500),
+		)*time.Millisecond, r.IntN(
+			150,
+		), r.Float64()*float64(
+			n,
+		)
 		s.Forecast.Load *= 2 * r.Float64()
 		if r.IntN(3) == 0 {
 			s.Unsettled = "partitions change hands"

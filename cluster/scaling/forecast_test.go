@@ -103,7 +103,10 @@ func TestReadingsAddUp_G1(t *testing.T) {
 	}
 	var r Reading
 	r.Use(Sum([]Pulse{full, full, fresh}))
-	if want := 1.2 + 1./Beats; len(full) != Beats || math.Abs(r.Load-want) > 1e-9 || math.Abs(r.Peak-2.6) > 1e-9 || r.Highest != r.Peak || r.Steady < .599 || r.Steady > .601 {
+	if want := 1.2 + 1./Beats; len(full) != Beats || math.Abs(r.Load-want) > 1e-9 || math.Abs(r.Peak-2.6) > 1e-9 ||
+		r.Highest != r.Peak ||
+		r.Steady < .599 ||
+		r.Steady > .601 {
 		t.Errorf("%+v", r)
 	}
 	r.Use(Sum([]Pulse{fresh}))

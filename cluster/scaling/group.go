@@ -36,11 +36,30 @@ type limits struct {
 func (g Group) limits() limits {
 	switch g {
 	case API:
-		return limits{cpu: .7, latency: time.Second, grow: func(n int) int { return 2 * n }, least: 3, most: 50, coolDown: 3 * time.Minute}
+		return limits{
+			cpu:      .7,
+			latency:  time.Second,
+			grow:     func(n int) int { return 2 * n },
+			least:    3,
+			most:     50,
+			coolDown: 3 * time.Minute,
+		}
 	case Processing:
-		return limits{queue: 100, grow: func(n int) int { return n + 5 }, least: 3, most: 100, coolDown: 30 * time.Minute}
+		return limits{
+			queue:    100,
+			grow:     func(n int) int { return n + 5 },
+			least:    3,
+			most:     100,
+			coolDown: 30 * time.Minute,
+		}
 	default:
-		return limits{latency: 500 * time.Millisecond, grow: func(n int) int { return n + 2 }, least: 3, most: 20, coolDown: 30 * time.Minute}
+		return limits{
+			latency:  500 * time.Millisecond,
+			grow:     func(n int) int { return n + 2 },
+			least:    3,
+			most:     20,
+			coolDown: 30 * time.Minute,
+		}
 	}
 }
 

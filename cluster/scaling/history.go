@@ -132,8 +132,12 @@ func DecodeDay(b []byte) (*Day, error) {
 			if !(load >= 0 && load <= math.MaxUint16) {
 				return nil, ErrDay
 			}
-			d[i][g] = Sample{Instances: int(binary.LittleEndian.Uint16(b)), Load: load,
-				Latency: time.Duration(binary.LittleEndian.Uint32(b[6:])) * time.Millisecond, Queue: int(binary.LittleEndian.Uint32(b[10:]))}
+			d[i][g] = Sample{
+				Instances: int(binary.LittleEndian.Uint16(b)),
+				Load:      load,
+				Latency:   time.Duration(binary.LittleEndian.Uint32(b[6:])) * time.Millisecond,
+				Queue:     int(binary.LittleEndian.Uint32(b[10:])),
+			}
 			b = b[sampleBytes:]
 		}
 	}

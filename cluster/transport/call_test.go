@@ -266,7 +266,12 @@ func TestCancelStormLeavesTheStreamAndItsRoomWhole(t *testing.T) {
 					body = strings.Repeat("h", 200<<10)
 				}
 				// The handler answers when its context ends, which may be first.
-				if _, err := c.Call(ctx, n.addr, request(body)); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+				if _, err := c.Call(
+					ctx,
+					n.addr,
+					request(body),
+				); err != nil &&
+					!errors.Is(err, context.DeadlineExceeded) {
 					t.Errorf("a call got %v", err)
 				}
 				cancel()
@@ -341,7 +346,11 @@ func TestPingAndAdminAnswer_A7(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	_, err = c.Admin(ctx, n.addr, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Drain{Drain: &nodev1.DrainNode{}}})
+	_, err = c.Admin(
+		ctx,
+		n.addr,
+		&nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Drain{Drain: &nodev1.DrainNode{}}},
+	)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("admin beyond its time: %v", err)
 	}

@@ -70,9 +70,14 @@ type Client struct {
 func NewClient(cfg Config) *Client {
 	cfg = cfg.withDefaults()
 	return &Client{
-		cfg: cfg, logger: cfg.Logger, codec: newCodec(),
-		buffers: new(bufferPool), spare: new(pendings),
-		backoff: maxBackoff, dial: new(net.Dialer).DialContext, peers: map[string]*peer{},
+		cfg:     cfg,
+		logger:  cfg.Logger,
+		codec:   newCodec(),
+		buffers: new(bufferPool),
+		spare:   new(pendings),
+		backoff: maxBackoff,
+		dial:    new(net.Dialer).DialContext,
+		peers:   map[string]*peer{},
 	}
 }
 
@@ -143,7 +148,14 @@ func (c *Client) unary(ctx context.Context, addr, method string, request, respon
 	if err != nil {
 		return err
 	}
-	err = l.conn.Invoke(ctx, method, request, response, grpc.ForceCodecV2(c.codec), grpc.MaxCallRecvMsgSize(c.cfg.MaxMessage))
+	err = l.conn.Invoke(
+		ctx,
+		method,
+		request,
+		response,
+		grpc.ForceCodecV2(c.codec),
+		grpc.MaxCallRecvMsgSize(c.cfg.MaxMessage),
+	)
 	switch {
 	case err == nil:
 		return nil

@@ -40,13 +40,22 @@ func (c *Client) open(ctx context.Context, p *peer) (*link, error) {
 		return nil, err
 	}
 	l := &link{
-		addr: p.addr, logger: c.logger, conn: conn, stream: stream, cancel: cancel,
-		onView: func(version int64) { c.cfg.OnView(p.addr, version) },
-		ended:  p.ended, since: time.Now(), spare: c.spare,
-		out: newOutbox(c.buffers), waiting: map[uint64]*pending{},
+		addr:    p.addr,
+		logger:  c.logger,
+		conn:    conn,
+		stream:  stream,
+		cancel:  cancel,
+		onView:  func(version int64) { c.cfg.OnView(p.addr, version) },
+		ended:   p.ended,
+		since:   time.Now(),
+		spare:   c.spare,
+		out:     newOutbox(c.buffers),
+		waiting: map[uint64]*pending{},
 		limits: limits{
-			inFlight: c.cfg.MaxInFlight, message: c.cfg.MaxMessage, held: c.cfg.MaxHeld,
-			tick: c.cfg.KeepAlive / idleTicks,
+			inFlight: c.cfg.MaxInFlight,
+			message:  c.cfg.MaxMessage,
+			held:     c.cfg.MaxHeld,
+			tick:     c.cfg.KeepAlive / idleTicks,
 		},
 	}
 	l.ticker = time.AfterFunc(time.Hour, l.tick)
@@ -57,7 +66,13 @@ func (c *Client) open(ctx context.Context, p *peer) (*link, error) {
 // greet opens the stream of calls and waits for the server's header.
 func (c *Client) greet(ctx context.Context, conn *grpc.ClientConn, addr string) (grpc.ClientStream, error) {
 	desc := callsStream()
-	stream, err := conn.NewStream(ctx, &desc, callsMethod, grpc.ForceCodecV2(c.codec), grpc.MaxCallRecvMsgSize(wireBytes))
+	stream, err := conn.NewStream(
+		ctx,
+		&desc,
+		callsMethod,
+		grpc.ForceCodecV2(c.codec),
+		grpc.MaxCallRecvMsgSize(wireBytes),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -87,10 +102,13 @@ func (c *Client) dialOptions() []grpc.DialOption {
 			return c.dial(ctx, "tcp", addr)
 		}),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff: backoff.DefaultConfig, MinConnectTimeout: c.cfg.DialTimeout,
+			Backoff:           backoff.DefaultConfig,
+			MinConnectTimeout: c.cfg.DialTimeout,
 		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
-			Time: idlePing, Timeout: idlePingAnswer, PermitWithoutStream: true,
+			Time:                idlePing,
+			Timeout:             idlePingAnswer,
+			PermitWithoutStream: true,
 		}),
 		grpc.WithStaticStreamWindowSize(streamWindow),
 		grpc.WithStaticConnWindowSize(connWindow),

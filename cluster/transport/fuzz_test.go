@@ -48,9 +48,16 @@ func encoded(f *testing.F, m proto.Message) []byte {
 // FuzzCallBatch feeds two batches to a session: it must not panic, must count
 // what it holds, and must have nothing left when all is answered and over.
 func FuzzCallBatch(f *testing.F) {
-	f.Add(encoded(f, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 1, Request: []byte("a")}, {Id: 2, Request: []byte("b"), Rest: 3}}}),
+	f.Add(encoded(f, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 1, Request: []byte("a")}, {
+		Id:      2,
+		Request: []byte("b"),
+		Rest:    3,
+	}}}),
 		encoded(f, &nodev1.CallBatch{Parts: []*nodev1.Part{{Id: 2, Data: []byte("xyz")}}, Cancelled: []uint64{1}}))
-	f.Add(encoded(f, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 1, RemainingMicros: -5}, {Id: 1}, {Id: 1}}}), []byte{})
+	f.Add(
+		encoded(f, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 1, RemainingMicros: -5}, {Id: 1}, {Id: 1}}}),
+		[]byte{},
+	)
 	f.Add([]byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f}, []byte{0x13, 0x14})
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		h := &countingHandler{t: t}
@@ -89,9 +96,15 @@ func FuzzCallBatch(f *testing.F) {
 // FuzzReplyBatch feeds a batch to a link on which calls wait: it must not
 // panic, and each call must have exactly one result in the end.
 func FuzzReplyBatch(f *testing.F) {
-	f.Add(encoded(f, &nodev1.ReplyBatch{View: 3, Replies: []*nodev1.Reply{{Id: 1, Reply: []byte("a")}, {Id: 2, Rest: 3}},
-		Parts: []*nodev1.Part{{Id: 2, Data: []byte("xyz")}}}))
-	f.Add(encoded(f, &nodev1.ReplyBatch{Replies: []*nodev1.Reply{{Id: 3, Rest: 3}, {Id: 3}}, Parts: []*nodev1.Part{{Id: 1}}}))
+	f.Add(encoded(f, &nodev1.ReplyBatch{
+		View:    3,
+		Replies: []*nodev1.Reply{{Id: 1, Reply: []byte("a")}, {Id: 2, Rest: 3}},
+		Parts:   []*nodev1.Part{{Id: 2, Data: []byte("xyz")}},
+	}))
+	f.Add(encoded(f, &nodev1.ReplyBatch{
+		Replies: []*nodev1.Reply{{Id: 3, Rest: 3}, {Id: 3}},
+		Parts:   []*nodev1.Part{{Id: 1}},
+	}))
 	f.Add([]byte{0x0a, 0x05, 0x08, 0x01})
 	f.Fuzz(func(t *testing.T, batch []byte) {
 		l, first := quietLink(time.Hour)

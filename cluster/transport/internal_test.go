@@ -81,9 +81,15 @@ func take(l *link) {
 // quietLink is a link without a connection on which a call waits.
 func quietLink(tick time.Duration) (*link, *pending) {
 	l := &link{
-		addr: "n1", logger: slog.New(slog.DiscardHandler), limits: limits{inFlight: 8, message: 1 << 20, held: 1 << 20, tick: tick},
-		out: newOutbox(new(bufferPool)), waiting: map[uint64]*pending{}, spare: new(pendings),
-		ended: func(*link) {}, cancel: func() {}, onView: func(int64) {},
+		addr:    "n1",
+		logger:  slog.New(slog.DiscardHandler),
+		limits:  limits{inFlight: 8, message: 1 << 20, held: 1 << 20, tick: tick},
+		out:     newOutbox(new(bufferPool)),
+		waiting: map[uint64]*pending{},
+		spare:   new(pendings),
+		ended:   func(*link) {},
+		cancel:  func() {},
+		onView:  func(int64) {},
 	}
 	l.ticker = time.AfterFunc(time.Hour, l.tick)
 	l.ticker.Stop()

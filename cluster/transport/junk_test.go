@@ -84,7 +84,17 @@ func TestExpiredCallsNeverReachTheHandler_E5(t *testing.T) {
 	}
 	// One whose time is over while its parts come.
 	// It runs from when the server has it, which the refusal of the call behind it tells.
-	replies(t, s, 1, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 2, RemainingMicros: 1000, Request: []byte("a"), Rest: 2}, {Id: 4, RemainingMicros: -1}}})
+	replies(
+		t,
+		s,
+		1,
+		&nodev1.CallBatch{
+			Calls: []*nodev1.Call{
+				{Id: 2, RemainingMicros: 1000, Request: []byte("a"), Rest: 2},
+				{Id: 4, RemainingMicros: -1},
+			},
+		},
+	)
 	<-time.After(5 * time.Millisecond)
 	got = replies(t, s, 1, &nodev1.CallBatch{Parts: []*nodev1.Part{{Id: 2, Data: []byte("bc")}}})
 	if got[2].GetOutcome() != nodev1.Outcome_OUTCOME_EXPIRED {
@@ -111,10 +121,19 @@ func TestMalformedStreamsEndWithAnErrorAndHarmNobodyElse(t *testing.T) {
 	}{
 		{"a batch that is none", wrapperspb.Bytes([]byte("\xff\xff\xff\xff"))},
 		{"id in use", &nodev1.CallBatch{Calls: []*nodev1.Call{open(), open()}}},
-		{"part that is too long", &nodev1.CallBatch{Calls: []*nodev1.Call{open()}, Parts: []*nodev1.Part{{Id: 1, Data: make([]byte, 11)}}}},
-		{"part that is too short", &nodev1.CallBatch{Calls: []*nodev1.Call{open()}, Parts: []*nodev1.Part{{Id: 1, Data: make([]byte, 9)}}}},
+		{"part that is too long", &nodev1.CallBatch{
+			Calls: []*nodev1.Call{open()},
+			Parts: []*nodev1.Part{{Id: 1, Data: make([]byte, 11)}},
+		}},
+		{"part that is too short", &nodev1.CallBatch{
+			Calls: []*nodev1.Call{open()},
+			Parts: []*nodev1.Part{{Id: 1, Data: make([]byte, 9)}},
+		}},
 		{"empty part", &nodev1.CallBatch{Calls: []*nodev1.Call{open()}, Parts: []*nodev1.Part{{Id: 1, Rest: 10}}}},
-		{"part with a negative rest", &nodev1.CallBatch{Calls: []*nodev1.Call{open()}, Parts: []*nodev1.Part{{Id: 1, Data: make([]byte, 11), Rest: -1}}}},
+		{"part with a negative rest", &nodev1.CallBatch{
+			Calls: []*nodev1.Call{open()},
+			Parts: []*nodev1.Part{{Id: 1, Data: make([]byte, 11), Rest: -1}},
+		}},
 		{"message that is too large", &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 1, Request: make([]byte, 2<<20)}}}},
 	}
 	for _, one := range cases {
@@ -148,7 +167,11 @@ func TestWhatLaterVersionsSendIsSkipped_H3(t *testing.T) {
 		t.Errorf("the call got %v", got[1])
 	}
 	// A size that makes no sense costs the call only.
-	got := replies(t, s, 2, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 2, Rest: -1}, {Id: 3, Request: []byte("x"), Rest: 1<<63 - 1}}})
+	got := replies(t, s, 2, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 2, Rest: -1}, {
+		Id:      3,
+		Request: []byte("x"),
+		Rest:    1<<63 - 1,
+	}}})
 	for id, r := range got {
 		if r.GetOutcome() != nodev1.Outcome_OUTCOME_MALFORMED {
 			t.Errorf("call %d: %v", id, r)
@@ -170,11 +193,21 @@ func TestUnknownMethodsAreErrors(t *testing.T) {
 		}
 	}
 	// Another message than the method takes.
-	err := conn.Invoke(within(t), "/granary.node.v1.NodeService/Ping", wrapperspb.Bytes([]byte("\xff")), new(nodev1.PingResponse))
+	err := conn.Invoke(
+		within(t),
+		"/granary.node.v1.NodeService/Ping",
+		wrapperspb.Bytes([]byte("\xff")),
+		new(nodev1.PingResponse),
+	)
 	if err == nil {
 		t.Error("a ping that is none was answered")
 	}
-	if err := conn.Invoke(within(t), "/granary.node.v1.NodeService/Ping", new(nodev1.PingRequest), new(nodev1.PingResponse)); err != nil {
+	if err := conn.Invoke(
+		within(t),
+		"/granary.node.v1.NodeService/Ping",
+		new(nodev1.PingRequest),
+		new(nodev1.PingResponse),
+	); err != nil {
 		t.Errorf("a ping afterwards: %v", err)
 	}
 }
@@ -310,7 +343,12 @@ func TestMalformedRepliesLoseTheCallAndNothingElse(t *testing.T) {
 			return first(b, func(r *nodev1.Reply) { r.Rest = 4 }, &nodev1.Part{Data: []byte("abcde")})
 		}, 0},
 		{"whole in two parts", func(b *nodev1.CallBatch) proto.Message {
-			return first(b, func(r *nodev1.Reply) { r.Rest = 4 }, &nodev1.Part{Data: []byte("ab"), Rest: 2}, &nodev1.Part{Data: []byte("cd")})
+			return first(
+				b,
+				func(r *nodev1.Reply) { r.Rest = 4 },
+				&nodev1.Part{Data: []byte("ab"), Rest: 2},
+				&nodev1.Part{Data: []byte("cd")},
+			)
 		}, nodev1.Outcome_OUTCOME_REPLY},
 	}
 	for _, one := range cases {

@@ -52,7 +52,10 @@ func TestTooLargeOrUnencodableCostsItsOwnCall(t *testing.T) {
 		case "bad text":
 			reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_ERROR, Error: &nodev1.Error{Message: "\xff"}})
 		case "long text":
-			reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_ERROR, Error: &nodev1.Error{Message: strings.Repeat("a", 1<<20)}})
+			reply(&nodev1.Reply{
+				Outcome: nodev1.Outcome_OUTCOME_ERROR,
+				Error:   &nodev1.Error{Message: strings.Repeat("a", 1<<20)},
+			})
 		default:
 			reply(answer(call))
 		}
@@ -73,15 +76,30 @@ func TestTooLargeOrUnencodableCostsItsOwnCall(t *testing.T) {
 		want   nodev1.Outcome
 	}{
 		{"request above both limits", equal, request(strings.Repeat("x", most+1)), nodev1.Outcome_OUTCOME_MALFORMED},
-		{"request above the server's limit", generous, request(strings.Repeat("x", most+1)), nodev1.Outcome_OUTCOME_MALFORMED},
+		{
+			"request above the server's limit",
+			generous,
+			request(strings.Repeat("x", most+1)),
+			nodev1.Outcome_OUTCOME_MALFORMED,
+		},
 		{"largest request", equal, request(strings.Repeat("x", most)), nodev1.Outcome_OUTCOME_REPLY},
 		{"reply above the limit", equal, request("large reply"), nodev1.Outcome_OUTCOME_MALFORMED},
 		{"largest reply", equal, request("largest reply"), nodev1.Outcome_OUTCOME_REPLY},
 		{"reply above the client's limit", frugal, request("largest reply"), nodev1.Outcome_OUTCOME_MALFORMED},
 		{"reply that is not UTF-8", equal, request("bad text"), nodev1.Outcome_OUTCOME_MALFORMED},
 		{"error with a very long text", equal, request("long text"), nodev1.Outcome_OUTCOME_MALFORMED},
-		{"name that is not UTF-8", equal, named(func(c *nodev1.Call) { c.Grain = "\xff" }), nodev1.Outcome_OUTCOME_MALFORMED},
-		{"very long name", equal, named(func(c *nodev1.Call) { c.Grain = strings.Repeat("g", 1<<20) }), nodev1.Outcome_OUTCOME_MALFORMED},
+		{
+			"name that is not UTF-8",
+			equal,
+			named(func(c *nodev1.Call) { c.Grain = "\xff" }),
+			nodev1.Outcome_OUTCOME_MALFORMED,
+		},
+		{
+			"very long name",
+			equal,
+			named(func(c *nodev1.Call) { c.Grain = strings.Repeat("g", 1<<20) }),
+			nodev1.Outcome_OUTCOME_MALFORMED,
+		},
 	}
 	for _, one := range cases {
 		if got := outcome(t, one.client, p.addr, one.call); got != one.want {

@@ -10,7 +10,12 @@ import (
 )
 
 // recoverUnary turns a panic of a handler into an error.
-func (s *Server) recoverUnary(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (reply any, err error) {
+func (s *Server) recoverUnary(
+	ctx context.Context,
+	request any,
+	info *grpc.UnaryServerInfo,
+	next grpc.UnaryHandler,
+) (reply any, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = s.panicked(info.FullMethod, p)
@@ -20,7 +25,12 @@ func (s *Server) recoverUnary(ctx context.Context, request any, info *grpc.Unary
 }
 
 // recoverStream turns a panic while a stream is served into an error.
-func (s *Server) recoverStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
+func (s *Server) recoverStream(
+	srv any,
+	stream grpc.ServerStream,
+	info *grpc.StreamServerInfo,
+	next grpc.StreamHandler,
+) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = s.panicked(info.FullMethod, p)

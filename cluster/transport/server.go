@@ -90,8 +90,12 @@ func Listen(ctx context.Context, addr string, cfg ServerConfig) (*Server, error)
 func newServer(listener net.Listener, cfg ServerConfig) *Server {
 	cfg = cfg.withDefaults()
 	s := &Server{
-		cfg: cfg, logger: cfg.Logger, listener: listener, buffers: new(bufferPool),
-		idle: make(chan struct{}, 1), sessions: map[*session]struct{}{},
+		cfg:      cfg,
+		logger:   cfg.Logger,
+		listener: listener,
+		buffers:  new(bufferPool),
+		idle:     make(chan struct{}, 1),
+		sessions: map[*session]struct{}{},
 	}
 	s.grpc = grpc.NewServer(s.options()...)
 	s.grpc.RegisterService(description(), s)

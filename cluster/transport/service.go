@@ -37,12 +37,18 @@ func description() *grpc.ServiceDesc {
 		Metadata:    "granary/node/v1/transport.proto",
 		Streams:     []grpc.StreamDesc{callsStream()},
 		Methods: []grpc.MethodDesc{
-			{MethodName: "Ping", Handler: func(srv any, ctx context.Context, dec func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
-				return unary(ctx, srv, pingMethod, dec, i, srv.(*Server).cfg.Handler.Ping)
-			}},
-			{MethodName: "Admin", Handler: func(srv any, ctx context.Context, dec func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
-				return unary(ctx, srv, adminMethod, dec, i, srv.(*Server).cfg.Handler.Admin)
-			}},
+			{
+				MethodName: "Ping",
+				Handler: func(srv any, ctx context.Context, dec func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
+					return unary(ctx, srv, pingMethod, dec, i, srv.(*Server).cfg.Handler.Ping)
+				},
+			},
+			{
+				MethodName: "Admin",
+				Handler: func(srv any, ctx context.Context, dec func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
+					return unary(ctx, srv, adminMethod, dec, i, srv.(*Server).cfg.Handler.Admin)
+				},
+			},
 		},
 	}
 }

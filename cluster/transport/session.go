@@ -52,8 +52,12 @@ type incomingCall struct {
 
 func newSession(ctx context.Context, s *Server) *session {
 	return &session{
-		server: s, ctx: ctx, out: newOutbox(s.buffers), calls: map[uint64]*incomingCall{},
-		eased: make(chan struct{}, 1), pausedAt: s.cfg.MaxHeld / 2,
+		server:   s,
+		ctx:      ctx,
+		out:      newOutbox(s.buffers),
+		calls:    map[uint64]*incomingCall{},
+		eased:    make(chan struct{}, 1),
+		pausedAt: s.cfg.MaxHeld / 2,
 	}
 }
 

@@ -162,5 +162,6 @@ func TestRollingRestartLosesNoCall_H3(t *testing.T) {
 	}
 	close(stop)
 	callers.Wait()
-	t.Logf("%d restarts: %d answered, %d refused, %d not sent", restarts, answered.Load(), refused.Load(), notSent.Load())
+	t.Logf("%d restarts: %d answered, %d refused, %d not sent",
+		restarts, answered.Load(), refused.Load(), notSent.Load())
 }

@@ -31,7 +31,13 @@ func TLSConfig(caFile, certFile, keyFile string, logger *slog.Logger) (client, s
 
 // ReadCredential reads the files for [TLSConfigOf].
 func ReadCredential(caFile, certFile, keyFile string, logger *slog.Logger) (*Files[Credential], error) {
-	return ReadFiles(logger, func() (Credential, error) { return readCredential(caFile, certFile, keyFile) }, caFile, certFile, keyFile)
+	return ReadFiles(
+		logger,
+		func() (Credential, error) { return readCredential(caFile, certFile, keyFile) },
+		caFile,
+		certFile,
+		keyFile,
+	)
 }
 
 // TLSConfigOf is [TLSConfig] for files that were read.
@@ -100,7 +106,10 @@ func (c Credential) verify(s tls.ConnectionState, usage x509.ExtKeyUsage) error 
 		between.AddCert(other)
 	}
 	if _, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{
-		Roots: c.roots, Intermediates: between, DNSName: NodeName, KeyUsages: []x509.ExtKeyUsage{usage},
+		Roots:         c.roots,
+		Intermediates: between,
+		DNSName:       NodeName,
+		KeyUsages:     []x509.ExtKeyUsage{usage},
 	}); err != nil {
 		return fmt.Errorf("transport: peer certificate: %w", err)
 	}

@@ -142,7 +142,11 @@ func TestWhoeverIsNoNodeOfTheClusterIsTurnedAway(t *testing.T) {
 		{"no name", ours, func(c *x509.Certificate) { c.DNSNames = nil; c.Subject.CommonName = transport.NodeName }},
 		{"expired", ours, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }},
 		{"not yet valid", ours, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Minute) }},
-		{"other use", ours, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning} }},
+		{
+			"other use",
+			ours,
+			func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning} },
+		},
 	}
 	for _, one := range cases {
 		f := newFiles(t)
@@ -178,7 +182,12 @@ func TestWhoeverIsNoNodeOfTheClusterIsTurnedAway(t *testing.T) {
 			isOneOf(t, err, transport.ErrNotSent)
 		}
 	}
-	if got := outcome(t, dial(t, transport.Config{TLS: goodClient}), n.addr, request("x")); got != nodev1.Outcome_OUTCOME_REPLY {
+	if got := outcome(
+		t,
+		dial(t, transport.Config{TLS: goodClient}),
+		n.addr,
+		request("x"),
+	); got != nodev1.Outcome_OUTCOME_REPLY {
 		t.Errorf("a node of ours afterwards: %v", got)
 	}
 }

@@ -56,7 +56,8 @@ func parse(args []string, getenv func(string) string, out io.Writer) (config, er
 	c := config{workloads: make(map[group]workload), bounds: make(map[group]bounds)}
 	f := flag.NewFlagSet("granary-autoscaler", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	f.StringVar(&c.server, "server", getenv("GRANARY_SERVER"), "URL of any node or of the load balancer (or GRANARY_SERVER)")
+	f.StringVar(&c.server, "server", getenv("GRANARY_SERVER"),
+		"URL of any node or of the load balancer (or GRANARY_SERVER)")
 	f.StringVar(&c.tokenFile, "token-file", "", "file with an operator token, reread for each request")
 	f.StringVar(&c.caFile, "ca-file", "", "CA certificate to verify the server (default: the system trust store)")
 	f.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig file, for running outside Kubernetes")
@@ -67,13 +68,21 @@ func parse(args []string, getenv func(string) string, out io.Writer) (config, er
 		group
 		of string
 	}{{api, "workload of the gateway nodes"}, {processing, "workload of the nodes that host knowledge bases"}, {vectorSearch, "Qdrant"}} {
-		f.Func(g.String(), g.of+": deployment/NAME or statefulset/NAME, optionally followed by ,MIN-MAX", func(text string) error { return c.add(g.group, text) })
+		f.Func(
+			g.String(),
+			g.of+": deployment/NAME or statefulset/NAME, optionally followed by ,MIN-MAX",
+			func(text string) error { return c.add(g.group, text) },
+		)
 	}
-	f.BoolFunc("dry-run", "log scaling decisions without applying them (default outside Kubernetes)", func(text string) error {
-		dry, err := strconv.ParseBool(text)
-		c.dry = &dry
-		return err
-	})
+	f.BoolFunc(
+		"dry-run",
+		"log scaling decisions without applying them (default outside Kubernetes)",
+		func(text string) error {
+			dry, err := strconv.ParseBool(text)
+			c.dry = &dry
+			return err
+		},
+	)
 	switch err := f.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		f.SetOutput(out)
@@ -96,7 +105,9 @@ func parse(args []string, getenv func(string) string, out io.Writer) (config, er
 	return c, nil
 }
 
-var workloadText = regexp.MustCompile(`^(deployment|statefulset)/([a-z0-9]([a-z0-9.-]*[a-z0-9])?)(,([0-9]{1,4})-([0-9]{1,4}))?$`)
+var workloadText = regexp.MustCompile(
+	`^(deployment|statefulset)/([a-z0-9]([a-z0-9.-]*[a-z0-9])?)(,([0-9]{1,4})-([0-9]{1,4}))?$`,
+)
 
 func (c *config) add(g group, text string) error {
 	m := workloadText.FindStringSubmatch(text)

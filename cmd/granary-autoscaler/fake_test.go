@@ -55,29 +55,60 @@ func replicasOf(o map[string]any) int {
 }
 
 func scaleOf(name string, n int) map[string]any {
-	return map[string]any{"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": map[string]any{"name": name, "namespace": "g", "resourceVersion": "1"},
-		"spec": map[string]any{"replicas": n}}
+	return map[string]any{
+		"apiVersion": "autoscaling/v1",
+		"kind":       "Scale",
+		"metadata":   map[string]any{"name": name, "namespace": "g", "resourceVersion": "1"},
+		"spec":       map[string]any{"replicas": n},
+	}
 }
 
 const apps = "/apis/apps/v1/namespaces/g/"
 
 func newWorld(t *testing.T) (*world, config) {
 	t.Helper()
-	w := &world{objects: map[string]map[string]any{apps + "deployments/gateway/scale": scaleOf("gateway", 3), apps + "statefulsets/host/scale": scaleOf("host", 5)},
-		nodes: map[string]string{"host-4": live, "host-3": live}}
+	w := &world{
+		objects: map[string]map[string]any{
+			apps + "deployments/gateway/scale": scaleOf("gateway", 3),
+			apps + "statefulsets/host/scale":   scaleOf("host", 5),
+		},
+		nodes: map[string]string{"host-4": live, "host-3": live},
+	}
 	kube, granary := httptest.NewServer(http.HandlerFunc(w.kubernetes)), httptest.NewServer(http.HandlerFunc(w.granary))
 	t.Cleanup(kube.Close)
 	t.Cleanup(granary.Close)
 	dir := t.TempDir()
 	token, kubeconfig := filepath.Join(dir, "token"), filepath.Join(dir, "kubeconfig")
-	for path, text := range map[string]string{token: "SECRET\n", kubeconfig: fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","current-context":"c",
-		"clusters":[{"name":"c","cluster":{"server":%q}}],"users":[{"name":"c","user":{}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"c"}}]}`, kube.URL)} {
+	for path, text := range map[string]string{
+		token: "SECRET\n",
+		kubeconfig: fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","current-context":"c",
+		"clusters":[{"name":"c","cluster":{"server":%q}}],"users":[{"name":"c","user":{}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"c"}}]}`, kube.URL),
+	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c, err := parse([]string{"--server", granary.URL, "--token-file", token, "--kubeconfig", kubeconfig, "--namespace", "g", "--dry-run=false", "--listen", "127.0.0.1:0",
-		"--api", "deployment/gateway,2-40", "--processing", "statefulset/host"}, os.Getenv, t.Output())
+	c, err := parse(
+		[]string{
+			"--server",
+			granary.URL,
+			"--token-file",
+			token,
+			"--kubeconfig",
+			kubeconfig,
+			"--namespace",
+			"g",
+			"--dry-run=false",
+			"--listen",
+			"127.0.0.1:0",
+			"--api",
+			"deployment/gateway,2-40",
+			"--processing",
+			"statefulset/host",
+		},
+		os.Getenv,
+		t.Output(),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +121,14 @@ func (w *world) kubernetes(out http.ResponseWriter, r *http.Request) {
 	fail := func(code int, reason string) {
 		out.Header().Set("Content-Type", "application/json")
 		out.WriteHeader(code)
-		_ = json.NewEncoder(out).Encode(map[string]any{"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": code, "reason": reason, "message": reason})
+		_ = json.NewEncoder(out).Encode(map[string]any{
+			"apiVersion": "v1",
+			"kind":       "Status",
+			"status":     "Failure",
+			"code":       code,
+			"reason":     reason,
+			"message":    reason,
+		})
 	}
 	path, o := r.URL.Path, w.objects[r.URL.Path]
 	if r.Method != http.MethodGet {
@@ -147,7 +185,11 @@ func (w *world) granary(out http.ResponseWriter, r *http.Request) {
 			if state == draining { // it has left at the next look
 				w.nodes[name] = left
 			}
-			nodes = append(nodes, map[string]string{"name": "nodes/" + name, "state": state, "gossip": "GOSSIP_STATE_ALIVE"})
+			nodes = append(nodes, map[string]string{
+				"name":   "nodes/" + name,
+				"state":  state,
+				"gossip": "GOSSIP_STATE_ALIVE",
+			})
 		}
 		answer["nodes"] = nodes
 	case "/granary.v1.ClusterService/DrainNode":

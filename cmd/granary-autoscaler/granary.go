@@ -38,9 +38,12 @@ func newGranary(c config) (*granary, error) {
 			return nil, errors.New("--ca-file: no certificate found")
 		}
 	}
-	return &granary{server: c.server, tokenFile: c.tokenFile, client: &http.Client{Transport: t, Timeout: callTime,
+	return &granary{server: c.server, tokenFile: c.tokenFile, client: &http.Client{
+		Transport: t,
+		Timeout:   callTime,
 		// An API does not redirect; following could carry the token elsewhere.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}, nil
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}, nil
 }
 
 // size is what this program knows of a group, and the nodes do not.
@@ -137,7 +140,12 @@ func (g *granary) call(ctx context.Context, method string, in, out any) error {
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, g.server+"/granary.v1.ClusterService/"+method, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodPost,
+		g.server+"/granary.v1.ClusterService/"+method,
+		bytes.NewReader(body),
+	)
 	if err != nil {
 		return err
 	}

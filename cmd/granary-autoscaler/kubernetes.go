@@ -57,7 +57,11 @@ func connect(c config) (k *kubernetes, inside bool, err error) {
 }
 
 func (k *kubernetes) workloads(w workload) dynamic.ResourceInterface {
-	return k.client.Resource(schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: w.resource}).Namespace(k.namespace)
+	return k.client.Resource(
+		schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: w.resource},
+	).Namespace(
+		k.namespace,
+	)
 }
 
 // replicas reads how many pods were asked for.
@@ -99,7 +103,11 @@ type lease struct {
 }
 
 func (l *lease) objects() dynamic.ResourceInterface {
-	return l.k.client.Resource(schema.GroupVersionResource{Group: "coordination.k8s.io", Version: "v1", Resource: "leases"}).Namespace(l.k.namespace)
+	return l.k.client.Resource(
+		schema.GroupVersionResource{Group: "coordination.k8s.io", Version: "v1", Resource: "leases"},
+	).Namespace(
+		l.k.namespace,
+	)
 }
 
 // hold takes or renews the lease; false while another has it.
@@ -142,8 +150,11 @@ func (l *lease) won(err error) (bool, error) {
 }
 
 func (l *lease) fill(o *unstructured.Unstructured, now time.Time) {
-	o.Object["spec"] = map[string]any{"holderIdentity": l.id, "leaseDurationSeconds": int64(max(l.lasts/time.Second, 1)),
-		"renewTime": now.UTC().Format("2006-01-02T15:04:05.000000Z07:00")}
+	o.Object["spec"] = map[string]any{
+		"holderIdentity":       l.id,
+		"leaseDurationSeconds": int64(max(l.lasts/time.Second, 1)),
+		"renewTime":            now.UTC().Format("2006-01-02T15:04:05.000000Z07:00"),
+	}
 }
 
 // release lets another one act at once.

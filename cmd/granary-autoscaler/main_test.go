@@ -69,14 +69,21 @@ func await(t *testing.T, what string, ok func() bool) {
 // G3: what grows does so at once, in the workload that runs the group.
 func TestPlansAreCarriedOut_G1_G3(t *testing.T) {
 	w, c := newWorld(t)
-	w.plan = []decision{{Group: api, Instances: 3, Target: 6}, {Group: processing, Instances: 5, Target: 5}, {Group: vectorSearch, Instances: 5, Target: 7, SharedWith: processing}}
+	w.plan = []decision{{Group: api, Instances: 3, Target: 6}, {Group: processing, Instances: 5, Target: 5}, {
+		Group:      vectorSearch,
+		Instances:  5,
+		Target:     7,
+		SharedWith: processing,
+	}}
 	log, _ := begin(t, c, quick())
 	await(t, "both have grown", func() bool { return w.happened() == "gateway 3→6, host 5→7" })
 	w.set(func() { w.plan = nil })
 	await(t, "the cluster is told how many there are", func() bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		return len(w.asked) == 2 && w.asked[0].Instances == 6 && w.asked[0].Least == 2 && w.asked[0].Most == 40 && w.asked[0].UnchangedFor != "" && w.asked[1].Instances == 7
+		return len(w.asked) == 2 && w.asked[0].Instances == 6 && w.asked[0].Least == 2 && w.asked[0].Most == 40 &&
+			w.asked[0].UnchangedFor != "" &&
+			w.asked[1].Instances == 7
 	})
 	address := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(log.String())
 	for path, want := range map[string]string{"/health": "ok", "/ready": "ok", "/metrics": `granary_autoscaler_target_instances{group="api"} 6`} {
@@ -118,7 +125,9 @@ func TestDrainedHostsDoNotStay_G3(t *testing.T) {
 func TestOneAutoscalerActs_G3(t *testing.T) {
 	w, c := newWorld(t)
 	first, end := begin(t, c, quick())
-	await(t, "the first one leads", func() bool { return strings.Contains(first.String(), "probes") && len(w.leaseHolder()) > 0 })
+	await(t, "the first one leads", func() bool {
+		return strings.Contains(first.String(), "probes") && len(w.leaseHolder()) > 0
+	})
 	leader := w.leaseHolder()
 	w.set(func() { w.plan = []decision{{Group: api, Instances: 3, Target: 6}} })
 	begin(t, c, quick())
@@ -156,7 +165,9 @@ func (w *world) holder(name string) {
 // G3: failures change nothing and are tried again; outside Kubernetes all is only told.
 func TestFailuresAndDryRunsChangeNothing_G3(t *testing.T) {
 	w, c := newWorld(t)
-	w.plan, w.broken = []decision{{Group: api, Instances: 3, Target: 6, Reasons: []reason{{"CPU_HIGH", "it is busy"}}}}, true
+	w.plan, w.broken = []decision{
+		{Group: api, Instances: 3, Target: 6, Reasons: []reason{{"CPU_HIGH", "it is busy"}}},
+	}, true
 	log, end := begin(t, c, quick())
 	await(t, "the failure is told", func() bool { return strings.Contains(log.String(), "the store is away") })
 	if w.happened() != "" {
@@ -207,15 +218,28 @@ func TestTheManualHasEverySeries_F1(t *testing.T) {
 func TestWrongCallsAreExplained(t *testing.T) {
 	good := []string{"--server", "https://granary", "--token-file", "t"}
 	for args, want := range map[string]string{
-		"": "--server", "--server ftp://x": "--server", "--server https://u:p@x": "without credentials", "--server https://x": "granary token issue",
-		"--api pod/x": "deployment/NAME", "--api deployment/x,5-3": "MIN must be at least 1", "--api deployment/x,0-3": "MIN must be at least 1", "--processing statefulset/X": "statefulset/NAME",
-		"--dry-run=perhaps": "dry-run", "--nope": "nope", "serve": `"serve"`,
+		"":                           "--server",
+		"--server ftp://x":           "--server",
+		"--server https://u:p@x":     "without credentials",
+		"--server https://x":         "granary token issue",
+		"--api pod/x":                "deployment/NAME",
+		"--api deployment/x,5-3":     "MIN must be at least 1",
+		"--api deployment/x,0-3":     "MIN must be at least 1",
+		"--processing statefulset/X": "statefulset/NAME",
+		"--dry-run=perhaps":          "dry-run",
+		"--nope":                     "nope",
+		"serve":                      `"serve"`,
 	} {
 		all := strings.Fields(args)
 		if len(all) > 0 && all[0] != "--server" {
 			all = append(append([]string{}, good...), all...)
 		}
-		if _, err := parse(all, func(string) string { return "" }, t.Output()); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := parse(
+			all,
+			func(string) string { return "" },
+			t.Output(),
+		); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", args, err)
 		}
 	}
@@ -224,7 +248,12 @@ func TestWrongCallsAreExplained(t *testing.T) {
 		t.Fatal(err)
 	}
 	if os.Getenv("KUBERNETES_SERVICE_HOST") == "" {
-		if err := c.run(t.Context(), quick(), slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "--kubeconfig") {
+		if err := c.run(
+			t.Context(),
+			quick(),
+			slog.New(slog.DiscardHandler),
+		); err == nil ||
+			!strings.Contains(err.Error(), "--kubeconfig") {
 			t.Errorf("outside Kubernetes: %v", err)
 		}
 	}

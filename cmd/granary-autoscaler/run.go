@@ -56,8 +56,19 @@ func (c config) run(ctx context.Context, p pace, log *slog.Logger) error {
 	if k != nil && len(c.workloads) == 0 {
 		return errors.New("no workload to scale: set --api, --processing or --vector-search")
 	}
-	s := &scaler{cluster: g, dry: dry, workloads: c.workloads, bounds: c.bounds, log: log, count: newCounts(), poll: p.every / 30, patience: p.patient,
-		asked: make(map[workload]int), changed: make(map[workload]time.Time), told: make(map[group]string)}
+	s := &scaler{
+		cluster:   g,
+		dry:       dry,
+		workloads: c.workloads,
+		bounds:    c.bounds,
+		log:       log,
+		count:     newCounts(),
+		poll:      p.every / 30,
+		patience:  p.patient,
+		asked:     make(map[workload]int),
+		changed:   make(map[workload]time.Time),
+		told:      make(map[group]string),
+	}
 	var l *lease
 	if k != nil {
 		s.runner = k
@@ -132,14 +143,41 @@ type counts struct {
 }
 
 func newCounts() *counts {
-	c := &counts{reg: prometheus.NewRegistry(),
-		leader:    prometheus.NewGauge(prometheus.GaugeOpts{Name: "granary_autoscaler_leader", Help: "1 while this autoscaler acts, and no other one."}),
-		looks:     prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_autoscaler_looks_total", Help: "Looks at the cluster, by outcome."}, []string{"outcome"}),
-		instances: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "granary_autoscaler_instances", Help: "Instances that were asked for."}, []string{"group"}),
-		targets:   prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "granary_autoscaler_target_instances", Help: "Instances that there should be."}, []string{"group"}),
-		changes:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_autoscaler_changes_total", Help: "Changes of the number of instances."}, []string{"workload", "direction"}),
+	c := &counts{
+		reg: prometheus.NewRegistry(),
+		leader: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "granary_autoscaler_leader",
+			Help: "1 while this autoscaler acts, and no other one.",
+		}),
+		looks: prometheus.NewCounterVec(
+			prometheus.CounterOpts{Name: "granary_autoscaler_looks_total", Help: "Looks at the cluster, by outcome."},
+			[]string{"outcome"},
+		),
+		instances: prometheus.NewGaugeVec(
+			prometheus.GaugeOpts{Name: "granary_autoscaler_instances", Help: "Instances that were asked for."},
+			[]string{"group"},
+		),
+		targets: prometheus.NewGaugeVec(
+			prometheus.GaugeOpts{Name: "granary_autoscaler_target_instances", Help: "Instances that there should be."},
+			[]string{"group"},
+		),
+		changes: prometheus.NewCounterVec(
+			prometheus.CounterOpts{
+				Name: "granary_autoscaler_changes_total",
+				Help: "Changes of the number of instances.",
+			},
+			[]string{"workload", "direction"},
+		),
 	}
-	c.reg.MustRegister(c.leader, c.looks, c.instances, c.targets, c.changes, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	c.reg.MustRegister(
+		c.leader,
+		c.looks,
+		c.instances,
+		c.targets,
+		c.changes,
+		collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	)
 	for _, o := range []string{"ok", "failed"} {
 		c.looks.WithLabelValues(o)
 	}

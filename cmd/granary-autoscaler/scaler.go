@@ -56,7 +56,9 @@ func (s *scaler) look(ctx context.Context) error {
 	var errs []error
 	// What grows comes first: to drain a node may take a while.
 	for _, grow := range []bool{true, false} {
-		for _, w := range slices.SortedFunc(maps.Keys(replicas), func(a, b workload) int { return strings.Compare(a.String(), b.String()) }) {
+		for _, w := range slices.SortedFunc(maps.Keys(replicas), func(a, b workload) int {
+			return strings.Compare(a.String(), b.String())
+		}) {
 			n, to := replicas[w], targets[w]
 			if to == 0 {
 				to = n // the cluster says nothing of it

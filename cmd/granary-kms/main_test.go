@@ -76,7 +76,8 @@ func TestI2_VaultWrapsAndUnwraps(t *testing.T) {
 		t.Fatal("unwrapped for something else: " + got)
 	}
 	t.Setenv("VAULT_TOKEN", "another")
-	if _, err := do(t, "SECRET master key", "wrap", "--uri", uri, "--bind", "b"); err == nil || strings.Contains(err.Error(), "SECRET") {
+	if _, err := do(t, "SECRET master key",
+		"wrap", "--uri", uri, "--bind", "b"); err == nil || strings.Contains(err.Error(), "SECRET") {
 		t.Fatal(err)
 	}
 }

@@ -21,7 +21,10 @@ func TestReleasesAuditRecordsAreCompactedWithoutLoss_O3(t *testing.T) {
 		check(t, err)
 		all := storeapi.AccessQuery{Tenant: "acme", Limit: 10_000}
 		before, err1 := s.Accesses(ctx, all)
-		later := &auditchain.Checkpointer{Store: s, Now: func() time.Time { return time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC) }}
+		later := &auditchain.Checkpointer{
+			Store: s,
+			Now:   func() time.Time { return time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC) },
+		}
 		if release == second { // its server was killed before the first checkpoint
 			key, err := auditchain.NewKeyPEM()
 			check(t, err)

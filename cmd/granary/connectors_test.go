@@ -44,7 +44,8 @@ func TestSourcesBehindCredentialsAreSynced_K6(t *testing.T) {
 	}))
 	t.Cleanup(source.Close)
 	config := filepath.Join(t.TempDir(), "granary.yaml")
-	check(t, os.WriteFile(config, fmt.Appendf(nil, "fetch:\n  allow_networks: [127.0.0.1/32]\n  ports: [%d]\n", source.Listener.Addr().(*net.TCPAddr).Port), 0o600))
+	check(t, os.WriteFile(config, fmt.Appendf(nil, "fetch:\n  allow_networks: [127.0.0.1/32]\n  ports: [%d]\n",
+		source.Listener.Addr().(*net.TCPAddr).Port), 0o600))
 	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--config", config)
 	want := func(text string, args ...string) {
 		t.Helper()
@@ -53,7 +54,23 @@ func TestSourcesBehindCredentialsAreSynced_K6(t *testing.T) {
 		}
 	}
 	s.run("dev", "kb", "create", "wiki")
-	s.run("dev", "connector", "create", "wiki", "files", "--type", "webdav", "--url", source.URL+"/dav/", "--username", "sync", "--password-file", secretFile, "--exclude", "draft*")
+	s.run(
+		"dev",
+		"connector",
+		"create",
+		"wiki",
+		"files",
+		"--type",
+		"webdav",
+		"--url",
+		source.URL+"/dav/",
+		"--username",
+		"sync",
+		"--password-file",
+		secretFile,
+		"--exclude",
+		"draft*",
+	)
 	want("leave.md", "connector", "run", "wiki", "files", "--dry-run")
 	want(`"newCount":`, "connector", "run", "wiki", "files", "--wait", "--json")
 	want(source.URL+"/dav/keys.md", "search", "wiki", "rotate the signing key", "--json")
@@ -64,21 +81,53 @@ func TestSourcesBehindCredentialsAreSynced_K6(t *testing.T) {
 	api, err := client.New(s.url, client.Token(strings.TrimSpace(string(token))))
 	check(t, err)
 	check(t, os.Remove(filepath.Join(share, "leave.md")))
-	if run, err := api.KB("wiki").RunConnector(t.Context(), "files", false); err != nil || run.GetDeletedCount() != 1 || run.GetUnchangedCount() != 1 || run.GetSkippedCount() != 1 {
+	if run, err := api.KB(
+		"wiki",
+	).RunConnector(
+		t.Context(),
+		"files",
+		false,
+	); err != nil || run.GetDeletedCount() != 1 || run.GetUnchangedCount() != 1 ||
+		run.GetSkippedCount() != 1 {
 		t.Errorf("the second run: %v, %v", run, err)
 	}
 	for reason, c := range map[string]*granaryv1.Connector{
-		"401":           {Type: "website", Settings: map[string]string{"url": source.URL + "/wiki/"}},
-		"password":      {Type: "webdav", Settings: map[string]string{"url": source.URL + "/dav/", "username": "sync", "password": "typo"}},
-		"url":           {Type: "webdav", Settings: map[string]string{"url": source.URL + "/dav/missing/", "username": "sync", "password": secret}},
+		"401": {Type: "website", Settings: map[string]string{"url": source.URL + "/wiki/"}},
+		"password": {
+			Type:     "webdav",
+			Settings: map[string]string{"url": source.URL + "/dav/", "username": "sync", "password": "typo"},
+		},
+		"url": {
+			Type:     "webdav",
+			Settings: map[string]string{"url": source.URL + "/dav/missing/", "username": "sync", "password": secret},
+		},
 		"use one of: w": {Type: "ftp"},
 	} {
-		if _, err := api.KB("wiki").CreateConnector(t.Context(), "other", c); err == nil || !strings.Contains(err.Error(), reason) {
+		if _, err := api.KB(
+			"wiki",
+		).CreateConnector(
+			t.Context(),
+			"other",
+			c,
+		); err == nil ||
+			!strings.Contains(err.Error(), reason) {
 			t.Errorf("creating %v: %v, want a mention of %q", c.GetType(), err, reason)
 		}
 	}
 
-	s.run("dev", "connector", "create", "wiki", "intranet", "--type", "website", "--url", source.URL+"/wiki/", "--headers", "X-Key: "+secret)
+	s.run(
+		"dev",
+		"connector",
+		"create",
+		"wiki",
+		"intranet",
+		"--type",
+		"website",
+		"--url",
+		source.URL+"/wiki/",
+		"--headers",
+		"X-Key: "+secret,
+	)
 	s.run("dev", "connector", "run", "wiki", "intranet", "--wait")
 	want("eight to six", "search", "wiki", "office hours")
 	want("intranet", "site", "list", "wiki")

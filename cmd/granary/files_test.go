@@ -42,7 +42,8 @@ func TestFilesOfAFolderAreCitedByPageAndTellWhatIsLeftOut_K4(t *testing.T) {
 		os.WriteFile(filepath.Join(folder, "flour.eml"), []byte(mailWithArchive), 0o600))
 
 	_, told, code := s.try("dev", nil, "doc", "add", "hall", folder, "--wait")
-	if code != 0 || !strings.Contains(told, "warning      flour.eml: attachment “prices.7z” was skipped: this is a 7z archive") {
+	if code != 0 ||
+		!strings.Contains(told, "warning      flour.eml: attachment “prices.7z” was skipped: this is a 7z archive") {
 		t.Errorf("adding ended with %d: %s", code, told)
 	}
 	if text := s.run("dev", "doc", "text", "hall", "flour.eml"); !strings.Contains(text, "The rye is à la carte.") {

@@ -19,7 +19,8 @@ import (
 )
 
 // With -make BINARY the tests of a release's data first regenerate that data.
-var makeWith = flag.String("make", "", "regenerate the fixtures of the test that runs, with this `binary` of their release")
+var makeWith = flag.String("make", "",
+	"regenerate the fixtures of the test that runs, with this `binary` of their release")
 
 func source(name string) string { return filepath.Join(fixtures, "sources", name) }
 
@@ -68,9 +69,21 @@ func dumpDatabase(t *testing.T, release, url, dir string) {
 		write(t, release+key, data)
 	}
 	// Without what only psql understands, and settings that not all versions of PostgreSQL know.
-	dump, err := exec.CommandContext(t.Context(), "pg_dump", "--inserts", "--rows-per-insert=50", "--no-owner", "--no-privileges", url).Output()
+	dump, err := exec.CommandContext(
+		t.Context(),
+		"pg_dump",
+		"--inserts",
+		"--rows-per-insert=50",
+		"--no-owner",
+		"--no-privileges",
+		url,
+	).Output()
 	check(t, err)
-	write(t, release+"database.sql.zst", regexp.MustCompile(`(?m)^(\\|SET transaction_timeout).*\n`).ReplaceAll(dump, nil))
+	write(
+		t,
+		release+"database.sql.zst",
+		regexp.MustCompile(`(?m)^(\\|SET transaction_timeout).*\n`).ReplaceAll(dump, nil),
+	)
 }
 
 // makeArchives exports a knowledge base and a tenant.
@@ -137,8 +150,10 @@ func (m *maker) credentials() {
 	key := strings.TrimSpace(m.run("acme", "key", "create", "ci", "--role", "editor", "--kb", "handbook"))
 	m.ask(key, "whoami", "--json")
 	m.ask(key, "doc", "text", "handbook", "parcels")
-	m.ask("acme", "POST", "granary.v1.KnowledgeBaseService/CreateKnowledgeBase", "fixture-1", `{"knowledgeBaseId": "keyed", "displayName": "Made once"}`)
-	m.ask("acme", "POST", "granary.v1.AccessService/CreateWorkspace", "fixture-2", `{"workspaceId": "keyed", "displayName": "Made once"}`)
+	m.ask("acme", "POST", "granary.v1.KnowledgeBaseService/CreateKnowledgeBase", "fixture-1",
+		`{"knowledgeBaseId": "keyed", "displayName": "Made once"}`)
+	m.ask("acme", "POST", "granary.v1.AccessService/CreateWorkspace", "fixture-2",
+		`{"workspaceId": "keyed", "displayName": "Made once"}`)
 	m.watch("acme", "handbook", 20)
 	m.ask("acme", "audit", "key")
 	m.ask("acme", "receipt", "key")
@@ -152,7 +167,8 @@ func (m *maker) tenants() {
 	m.run(asOperator, "tenant", "create", "acme", "--display-name", "Acme", "--tier", "professional")
 	m.run("acme", "tenant", "config", "--set", "retrieval.top_n=3", "--set", "chunking.target_words=80")
 	m.run("acme", "workspace", "create", "people", "--display-name", "People desk")
-	m.run("acme", "kb", "create", "handbook", "--workspace", "people", "--display-name", "Handbook", "--description", "What everybody asks", "--top", "4")
+	m.run("acme", "kb", "create", "handbook", "--workspace", "people", "--display-name", "Handbook", "--description",
+		"What everybody asks", "--top", "4")
 	m.run("acme", "kb", "create", "tickets", "--keep", "36500d", "--keep-from", "last-version")
 	m.run("acme", "kb", "create", "projects")
 	m.run("acme", "role", "grant", "editor@example.com", "editor", "--workspace", "people")
@@ -165,7 +181,11 @@ func (m *maker) tenants() {
 
 // add adds a document and waits for its end.
 func (m *maker) add(as, kb, file, id string, more ...string) {
-	m.run(as, append([]string{"doc", "add", kb, source(file), "--id", id, "--name", id + filepath.Ext(file), "--wait"}, more...)...)
+	m.run(
+		as,
+		append(
+			[]string{"doc", "add", kb, source(file), "--id", id, "--name", id + filepath.Ext(file), "--wait"},
+			more...)...)
 }
 
 func (m *maker) documents() {
@@ -179,7 +199,19 @@ func (m *maker) documents() {
 	m.add("acme", "handbook", "minutes.md", "minutes")
 	m.add("acme", "tickets", "backup.go", "backup")
 	m.add("acme", "projects", "minutes.md", "minutes")
-	if _, _, code := m.try("acme", nil, "doc", "add", "handbook", source("torn.docx"), "--id", "torn", "--name", "torn.docx", "--wait"); code != 1 {
+	if _, _, code := m.try(
+		"acme",
+		nil,
+		"doc",
+		"add",
+		"handbook",
+		source("torn.docx"),
+		"--id",
+		"torn",
+		"--name",
+		"torn.docx",
+		"--wait",
+	); code != 1 {
 		m.t.Fatalf("a torn file: %d", code)
 	}
 }
@@ -202,7 +234,10 @@ func (m *maker) former() {
 		if kb == "before" {
 			m.run(asOperator, "tenant", "delete", "globex", "--undelete-for", "0", "--yes")
 			m.await("the end of a tenant", func() bool {
-				return strings.Contains(m.post(asOperator, "granary.v1.ErasureAdminService/ListTenantErasures", "", "{}"), "keyDestroyed")
+				return strings.Contains(
+					m.post(asOperator, "granary.v1.ErasureAdminService/ListTenantErasures", "", "{}"),
+					"keyDestroyed",
+				)
 			})
 		}
 	}
@@ -213,7 +248,9 @@ func (m *maker) former() {
 func (m *maker) quarantine() {
 	m.run("acme", "doc", "add", "tickets", m.slow+"/a.html", "--id", "slow")
 	m.kill("slow", 5)
-	m.await("the quarantine", func() bool { return strings.Contains(m.run("acme", "doc", "list", "tickets", "--json"), "QUARANTINED") })
+	m.await("the quarantine", func() bool {
+		return strings.Contains(m.run("acme", "doc", "list", "tickets", "--json"), "QUARANTINED")
+	})
 }
 
 // kill kills the server so many times, each time in another run of a document.

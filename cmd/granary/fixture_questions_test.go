@@ -27,7 +27,12 @@ func (i *inquiry) watch(as, kb string, lines int) {
 	q.Answer = i.answer(q)
 	events := q.Answer.([]any)
 	token := events[0].(map[string]any)["resumeToken"].(string)
-	i.list = append(i.list, q, question{As: as, Args: []string{"watch", kb, "--json", "--no-progress", "--resume", token}, Lines: lines - 1, Answer: events[1:]})
+	i.list = append(i.list, q, question{
+		As:     as,
+		Args:   []string{"watch", kb, "--json", "--no-progress", "--resume", token},
+		Lines:  lines - 1,
+		Answer: events[1:],
+	})
 }
 
 // items are what a list has, by the ids in their names.
@@ -68,7 +73,12 @@ func (i *inquiry) everything() {
 	}
 	i.ask(asOperator, "tenant", "list", "--json")
 	i.ask(asOperator, "cluster", "keys", "list", "--json")
-	if _, _, code := i.try(asOperator, nil, "cluster", "dead-letters"); code == 0 { // a server that is alone has no list
+	if _, _, code := i.try(
+		asOperator,
+		nil,
+		"cluster",
+		"dead-letters",
+	); code == 0 { // a server that is alone has no list
 		i.ask(asOperator, "cluster", "dead-letters", "--json")
 	}
 	i.ask(asOperator, "POST", "granary.v1.ErasureAdminService/ListTenantErasures", "", "{}")

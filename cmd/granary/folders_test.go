@@ -29,7 +29,13 @@ func TestFoldersAndKnowledgeBaseAgree_K1_K2(t *testing.T) {
 	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--tier", "unlimited")
 	for seed := range testsize.Of(4, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			f := &folders{t: t, s: s, kb: fmt.Sprint("kb-", seed), root: t.TempDir(), r: rand.New(rand.NewPCG(uint64(seed), 0))}
+			f := &folders{
+				t:    t,
+				s:    s,
+				kb:   fmt.Sprint("kb-", seed),
+				root: t.TempDir(),
+				r:    rand.New(rand.NewPCG(uint64(seed), 0)),
+			}
 			s.run("dev", "kb", "create", f.kb)
 			for range 25 {
 				for range f.r.IntN(6) {
@@ -53,7 +59,8 @@ type folders struct {
 func (f *folders) some(of ...string) string { return of[f.r.IntN(len(of))] }
 
 func (f *folders) path() string {
-	return filepath.Join(f.root, f.some("one", "two"), f.some("", "sub", "ü b"), f.some("a.md", "b.md", "c d.txt", "README.md"))
+	return filepath.Join(f.root, f.some("one", "two"), f.some("", "sub",
+		"ü b"), f.some("a.md", "b.md", "c d.txt", "README.md"))
 }
 
 // change writes, removes or renames a file.
@@ -103,7 +110,8 @@ func (f *folders) compare() {
 		_, there := files[path]
 		switch inside := strings.HasPrefix(path, folder+"/"); {
 		case !inside && got != before[path]:
-			f.t.Fatalf("%v changed the document of %s in another folder: %+v, want %+v", command, path, got, before[path])
+			f.t.Fatalf("%v changed the document of %s in another folder: %+v, want %+v",
+				command, path, got, before[path])
 		case inside && !there && (command[0] == "sync" || got != before[path]):
 			f.t.Fatalf("%v left a document %+v of %s, which is gone", command, got, path)
 		}
@@ -173,19 +181,31 @@ func TestMovedAndEmptiedFolders_K2(t *testing.T) {
 	}
 	s.run("dev", "doc", "add", "hall", before)
 	ids := s.run("dev", "doc", "list", "hall", "--json")
-	check(t, os.Rename(before, after), os.WriteFile(filepath.Join(after, "waste.txt"), []byte("Ask nobody about waste"), 0o600))
+	check(
+		t,
+		os.Rename(before, after),
+		os.WriteFile(filepath.Join(after, "waste.txt"), []byte("Ask nobody about waste"), 0o600),
+	)
 	out := s.run("dev", "sync", "hall", after)
 	for _, want := range []string{"moved        heating.txt", "moved        parking.txt", "new version  waste.txt"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("sync of the moved folder lacks %q:\n%s", want, out)
 		}
 	}
-	if now := s.run("dev", "doc", "list", "hall", "--json"); strings.Count(now, `"name"`) != strings.Count(ids, `"name"`) || strings.Contains(now, "/before/") {
+	if now := s.run(
+		"dev",
+		"doc",
+		"list",
+		"hall",
+		"--json",
+	); strings.Count(now, `"name"`) != strings.Count(ids, `"name"`) ||
+		strings.Contains(now, "/before/") {
 		t.Errorf("documents after the folder was moved: %s", now)
 	}
 
 	check(t, os.RemoveAll(after), os.Mkdir(after, 0o755))
-	if _, errs, code := s.try("dev", nil, "sync", "hall", after); code == 0 || !strings.Contains(errs, "this would delete all 3 documents") {
+	if _, errs, code := s.try("dev", nil, "sync", "hall", after); code == 0 || !strings.Contains(errs,
+		"this would delete all 3 documents") {
 		t.Errorf("sync of an empty folder: %d, %s", code, errs)
 	}
 	check(t, os.Remove(after))

@@ -52,7 +52,10 @@ func openDatabaseOf(t testing.TB, p program, release string) *server {
 	conn, err := pgx.Connect(t.Context(), url)
 	check(t, err)
 	for _, role := range []string{"granary_tenant", "granary_system"} {
-		_, err := conn.Exec(t.Context(), `DO $$ BEGIN CREATE ROLE `+role+`; EXCEPTION WHEN duplicate_object THEN NULL; END $$`)
+		_, err := conn.Exec(
+			t.Context(),
+			`DO $$ BEGIN CREATE ROLE `+role+`; EXCEPTION WHEN duplicate_object THEN NULL; END $$`,
+		)
 		check(t, err)
 	}
 	_, err = conn.PgConn().Exec(t.Context(), string(read(t, release+"database.sql.zst"))).ReadAll()
@@ -152,7 +155,10 @@ func (s *server) isRebuilt() {
 	s.await("the generation of today's model", func() bool {
 		k := s.run("acme", "kb", "get", "handbook", "--json")
 		return strings.Contains(k, "use-multilingual-3/1") && !strings.Contains(k, "GENERATION_STATE_BUILDING") &&
-			strings.Contains(s.run("acme", "search", "handbook", "Fahrraeder", "--json"), `"model":"use-multilingual-3/1"`)
+			strings.Contains(
+				s.run("acme", "search", "handbook", "Fahrraeder", "--json"),
+				`"model":"use-multilingual-3/1"`,
+			)
 	})
 }
 
@@ -160,7 +166,10 @@ func (s *server) isRebuilt() {
 func (s *server) findsAsTyped() {
 	s.t.Helper()
 	s.await("the index made anew", func() bool {
-		return strings.Contains(s.run("acme", "search", "handbook", "Fahrraeder", "--mode", "keyword", "--json"), "Treppenhaus")
+		return strings.Contains(
+			s.run("acme", "search", "handbook", "Fahrraeder", "--mode", "keyword", "--json"),
+			"Treppenhaus",
+		)
 	})
 }
 
@@ -168,7 +177,8 @@ func (s *server) writesGoOn() {
 	s.t.Helper()
 	s.run("acme", "doc", "add", "handbook", source("leave-1.md"), "--id", "leave", "--name", "leave.md", "--wait")
 	s.run("acme", "doc", "add", "handbook", source("minutes.md"), "--id", "garden", "--wait")
-	if found := s.run("acme", "search", "handbook", "who planted an apple tree?", "--json"); !strings.Contains(found, "documents/garden") {
+	if found := s.run("acme", "search", "handbook", "who planted an apple tree?",
+		"--json"); !strings.Contains(found, "documents/garden") {
 		s.t.Errorf("a new document is not found: %s", found)
 	}
 	s.run("acme", "doc", "delete", "handbook", "leave")

@@ -38,7 +38,17 @@ func TestSecondReleasesDataOpens_I5(t *testing.T) {
 			s.run("acme", "doc", "restore", "handbook", "leave", firstLeave, "--wait")
 			text, err := os.ReadFile(source("leave-1.md"))
 			check(t, err)
-			if got := s.run("acme", "doc", "text", "handbook", "leave"); strings.TrimSpace(got) != strings.TrimSpace(string(text)) {
+			if got := s.run(
+				"acme",
+				"doc",
+				"text",
+				"handbook",
+				"leave",
+			); strings.TrimSpace(
+				got,
+			) != strings.TrimSpace(
+				string(text),
+			) {
 				t.Errorf("the restored version reads %q", got)
 			}
 			s.run("acme", "audit", "verify")
@@ -69,7 +79,16 @@ func makeSecondFixtures(t *testing.T, old program) {
 	keep(openSecondFolder(t, old), second+"folder", list, mayChange...)
 
 	keys, url := t.TempDir(), pg.EmptyDatabase(t)
-	if code := old(t.Context(), nil, nil, io.Discard, io.Discard, "master-key", "new", filepath.Join(keys, "master-key")); code != 0 {
+	if code := old(
+		t.Context(),
+		nil,
+		nil,
+		io.Discard,
+		io.Discard,
+		"master-key",
+		"new",
+		filepath.Join(keys, "master-key"),
+	); code != 0 {
 		t.Fatalf("master-key new: %d", code)
 	}
 	list = fillSecond(site, nil, func() *server { return serveDatabase(t, old, url, keys, config) })
@@ -84,20 +103,44 @@ func fillSecond(site string, end error, start func() *server) []question {
 	m.server = start()
 	m.run(asOperator, "tenant", "create", "acme", "--tier", "professional")
 	m.run("acme", "webhook", "create", site+"/hook", "--event", "knowledge_base.deleted", "--kb", "wiki")
-	m.run("acme", "kb", "create", "handbook", "--keep-versions", "36500d", "--label", "team=people", "--diversity", "0.3")
+	m.run(
+		"acme",
+		"kb",
+		"create",
+		"handbook",
+		"--keep-versions",
+		"36500d",
+		"--label",
+		"team=people",
+		"--diversity",
+		"0.3",
+	)
 	m.add("acme", "handbook", "leave-1.md", "leave", "--meta", "year:=2026", "--meta", "final:=true")
 	m.add("acme", "handbook", "leave-2.md", "leave", "--meta", "year:=2027")
 	m.add("acme", "handbook", "parcels.md", "parcels", "--origin", "file:///handbook/parcels.md")
-	m.run("acme", "file", "attach", "handbook", strings.Fields(m.run("acme", "file", "add", source("heating.md"), "--purpose", "manuals"))[0])
-	m.await("the file's document", func() bool { return strings.Count(m.run("acme", "doc", "list", "handbook", "--json"), "_READY") == 3 })
-	m.run("acme", "feedback", "give", "handbook", "--query", "parental leave", "--doc", "leave", "--rating", "5", "--comment", "Just right")
+	m.run(
+		"acme",
+		"file",
+		"attach",
+		"handbook",
+		strings.Fields(m.run("acme", "file", "add", source("heating.md"), "--purpose", "manuals"))[0],
+	)
+	m.await("the file's document", func() bool {
+		return strings.Count(m.run("acme", "doc", "list", "handbook", "--json"), "_READY") == 3
+	})
+	m.run("acme", "feedback", "give", "handbook", "--query", "parental leave",
+		"--doc", "leave", "--rating", "5", "--comment", "Just right")
 	m.run("acme", "kb", "create", "wiki")
 	m.run("acme", "sync", "wiki", site, "--every", "0", "--wait")
-	m.call("QualityService/SetTestQuestions", `{"knowledgeBase": "handbook", "questions": [{"query": "parcels", "phrase": "reception"}]}`)
+	m.call("QualityService/SetTestQuestions",
+		`{"knowledgeBase": "handbook", "questions": [{"query": "parcels", "phrase": "reception"}]}`)
 	m.run("acme", "search", "handbook", "parental leave")
 	m.restart(nil)
 	m.call("QualityService/CreateTestRun", `{"knowledgeBase": "handbook", "label": "first"}`)
-	m.call("DocumentService/UpdateDocument", `{"document": {"name": "knowledgeBases/handbook/documents/parcels", "displayName": "Mail room"}, "updateMask": "displayName"}`)
+	m.call(
+		"DocumentService/UpdateDocument",
+		`{"document": {"name": "knowledgeBases/handbook/documents/parcels", "displayName": "Mail room"}, "updateMask": "displayName"}`,
+	)
 	m.run("acme", "kb", "update", "wiki", "--target-words", "40")
 	m.run("acme", "kb", "rebuild", "wiki", "--hold", "--wait")
 	m.askSecond(site)
@@ -143,5 +186,6 @@ func serveWiki(t *testing.T) (url, config string) {
 		}
 	}))
 	t.Cleanup(web.Close)
-	return web.URL, fmt.Sprintf("fetch: {allow_networks: [127.0.0.1/32], ports: [%d]}\n", web.Listener.Addr().(*net.TCPAddr).Port)
+	return web.URL, fmt.Sprintf("fetch: {allow_networks: [127.0.0.1/32], ports: [%d]}\n",
+		web.Listener.Addr().(*net.TCPAddr).Port)
 }

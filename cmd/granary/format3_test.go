@@ -37,8 +37,20 @@ func openThirdArchive(t testing.TB, p program) *server {
 func openThirdBackup(t testing.TB, p program) *server {
 	dir, key := t.TempDir(), filepath.Join(fixtures, third, "master-key")
 	var out bytes.Buffer
-	if code := p(t.Context(), nil, nil, &out, &out, "backup", "restore", filepath.Join(fixtures, third, "granary.backup"),
-		"--master-key-file", key, "--data", dir); code != 0 {
+	if code := p(
+		t.Context(),
+		nil,
+		nil,
+		&out,
+		&out,
+		"backup",
+		"restore",
+		filepath.Join(fixtures, third, "granary.backup"),
+		"--master-key-file",
+		key,
+		"--data",
+		dir,
+	); code != 0 {
 		t.Fatalf("backup restore: %d: %s", code, &out)
 	}
 	check(t, os.WriteFile(filepath.Join(dir, "master-key"), read(t, third+"master-key"), 0o600))
@@ -60,7 +72,9 @@ func TestThirdReleasesDataOpens_I5(t *testing.T) {
 			s.run("acme", "doc", "add", "handbook", zipFile(t, "The canteen opens at one."), "--id", "pack", "--wait")
 			s.finds("handbook", "canteen", "at one")
 			s.run("acme", "doc", "delete", "handbook", "pack")
-			s.await("the deletion of the members", func() bool { return !strings.Contains(s.run("acme", "doc", "list", "handbook"), "pay.md") })
+			s.await("the deletion of the members", func() bool {
+				return !strings.Contains(s.run("acme", "doc", "list", "handbook"), "pay.md")
+			})
 			s.run("acme", "audit", "verify")
 		})
 	}
@@ -97,10 +111,20 @@ func zipFile(t testing.TB, open string) string {
 func makeThirdFixtures(t *testing.T, old program) {
 	mayChange := []string{"message", "doubtful", "snippetHtml"}
 	share := t.TempDir()
-	check(t, os.WriteFile(filepath.Join(share, "keys.md"), []byte("---\nteam: ops\n---\nRotate the signing key on Mondays."), 0o600))
+	check(
+		t,
+		os.WriteFile(
+			filepath.Join(share, "keys.md"),
+			[]byte("---\nteam: ops\n---\nRotate the signing key on Mondays."),
+			0o600,
+		),
+	)
 	dav := httptest.NewServer(&webdav.Handler{FileSystem: webdav.Dir(share), LockSystem: webdav.NewMemLS()})
 	t.Cleanup(dav.Close)
-	config := "fetch: {allow_networks: [127.0.0.1/32], ports: [" + strings.TrimPrefix(dav.URL, "http://127.0.0.1:") + "]}\n"
+	config := "fetch: {allow_networks: [127.0.0.1/32], ports: [" + strings.TrimPrefix(
+		dav.URL,
+		"http://127.0.0.1:",
+	) + "]}\n"
 
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "dav.yaml")
 	check(t, os.WriteFile(file, []byte(config), 0o600))
@@ -113,12 +137,28 @@ func makeThirdFixtures(t *testing.T, old program) {
 	keep(openThirdFolder(t, old), third+"folder", m.list, mayChange...)
 
 	keys, url := t.TempDir(), pg.EmptyDatabase(t)
-	if code := old(t.Context(), nil, nil, io.Discard, io.Discard, "master-key", "new", filepath.Join(keys, "master-key")); code != 0 {
+	if code := old(
+		t.Context(),
+		nil,
+		nil,
+		io.Discard,
+		io.Discard,
+		"master-key",
+		"new",
+		filepath.Join(keys, "master-key"),
+	); code != 0 {
 		t.Fatalf("master-key new: %d", code)
 	}
 	m = fillThird(dav.URL, func() *server { return serveDatabase(t, old, url, keys, config) })
 	m.run(asOperator, "backup", "create", filepath.Join(fixtures, third, "granary.backup"))
-	check(t, os.WriteFile(filepath.Join(fixtures, third, "tenant.tar.zst"), []byte(m.run("acme", "tenant", "export")), 0o644))
+	check(
+		t,
+		os.WriteFile(
+			filepath.Join(fixtures, third, "tenant.tar.zst"),
+			[]byte(m.run("acme", "tenant", "export")),
+			0o644,
+		),
+	)
 	m.end(nil)
 	dumpDatabase(t, third, url, keys)
 	keep(openThirdDatabase(t, old), third+"database", slices.Clone(m.list), mayChange...)
@@ -126,7 +166,11 @@ func makeThirdFixtures(t *testing.T, old program) {
 
 	imported := inquiry{server: openThirdArchive(t, old)}
 	imported.askThird()
-	keep(openThirdArchive(t, old), third+"archive", imported.list, append(mayChange, "revision", "chunkCount", "embeddedChunkCount", "chunks")...)
+	keep(
+		openThirdArchive(t, old),
+		third+"archive",
+		imported.list,
+		append(mayChange, "revision", "chunkCount", "embeddedChunkCount", "chunks")...)
 }
 
 // fillThird uses what format 3 added, and returns the running server with questions about it.
@@ -137,11 +181,26 @@ func fillThird(dav string, start func() *server) *maker {
 	m.run(asOperator, "tenant", "create", "acme", "--tier", "professional")
 	m.run("acme", "group", "set", "temps", "user:u2")
 	m.run("acme", "group", "set", "hr", "user:u1", "group:temps")
-	key := strings.TrimSpace(m.run("acme", "key", "create", "portal", "--kb", "handbook", "--rate-limit", "600", "--scoped-tokens"))
+	key := strings.TrimSpace(
+		m.run("acme", "key", "create", "portal", "--kb", "handbook", "--rate-limit", "600", "--scoped-tokens"),
+	)
 	m.run("acme", "kb", "create", "handbook", "--keep-versions", "36500d", "--synonyms", "cafeteria, canteen")
 	m.run("acme", "rule", "set", "handbook", "people", "--allow", "group:hr", "--deny", "group:temps")
 	m.add("acme", "handbook", "leave-1.md", "leave", "--rule", "people")
-	m.add("acme", "handbook", "leave-2.md", "leave", "--rule", "people", "--meta", `tags:=["hr","policy"]`, "--meta", "serial:=9007199254740993", "--date", "2026-03-01")
+	m.add(
+		"acme",
+		"handbook",
+		"leave-2.md",
+		"leave",
+		"--rule",
+		"people",
+		"--meta",
+		`tags:=["hr","policy"]`,
+		"--meta",
+		"serial:=9007199254740993",
+		"--date",
+		"2026-03-01",
+	)
 	m.add("acme", "handbook", "parcels.md", "parcels", "--deny", "group:hr")
 	m.add("acme", "handbook", "minutes.md", "minutes")
 	m.run("acme", "doc", "delete", "handbook", "minutes")
@@ -149,7 +208,23 @@ func fillThird(dav string, start func() *server) *maker {
 		m.run("acme", "doc", "add", "handbook", zipFile(m.t, text), "--id", "pack", "--name", "pack.zip", "--wait")
 	}
 	m.run("acme", "kb", "create", "2027-wiki")
-	m.run("acme", "connector", "create", "2027-wiki", "files", "--type", "webdav", "--url", dav, "--username", "sync", "--password", "protects-nothing", "--exclude", "draft*")
+	m.run(
+		"acme",
+		"connector",
+		"create",
+		"2027-wiki",
+		"files",
+		"--type",
+		"webdav",
+		"--url",
+		dav,
+		"--username",
+		"sync",
+		"--password",
+		"protects-nothing",
+		"--exclude",
+		"draft*",
+	)
 	m.run("acme", "connector", "run", "2027-wiki", "files", "--wait")
 	m.run("acme", "search", "handbook", "parental leave")
 	m.await("the receipt", func() bool { return strings.Contains(m.run("acme", "receipt", "list"), "minutes") })

@@ -48,7 +48,14 @@ func untilSignal() (context.Context, func()) {
 
 // command is the whole command line.
 func command(env cmdutil.Env) *cobra.Command {
-	env.ExtraCommands = []*cobra.Command{node.ServeCommand(), node.TokenCommand(), certs.Command(), masterkey.Command(), model.Command(env), node.ParseWorkerCommand()}
+	env.ExtraCommands = []*cobra.Command{
+		node.ServeCommand(),
+		node.TokenCommand(),
+		certs.Command(),
+		masterkey.Command(),
+		model.Command(env),
+		node.ParseWorkerCommand(),
+	}
 	env.CheckConfig = node.CheckConfig
 	return cli.Root(env)
 }

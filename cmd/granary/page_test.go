@@ -38,7 +38,8 @@ func TestCLIReferenceIsUpToDate(t *testing.T) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s is stale (%s); run: go test ./cmd/granary -run %s -update", referencePage, firstDifference(string(have), want), t.Name())
+		t.Errorf("%s is stale (%s); run: go test ./cmd/granary -run %s -update",
+			referencePage, firstDifference(string(have), want), t.Name())
 	}
 }
 

@@ -30,7 +30,12 @@ type program func(ctx context.Context, env map[string]string, stdin io.Reader, s
 
 // today is the version under test, in this process.
 func today(ctx context.Context, env map[string]string, stdin io.Reader, stdout, stderr io.Writer, args ...string) int {
-	root := command(cmdutil.Env{Stdin: stdin, Stdout: stdout, Stderr: stderr, Getenv: func(name string) string { return env[name] }})
+	root := command(cmdutil.Env{
+		Stdin:  stdin,
+		Stdout: stdout,
+		Stderr: stderr,
+		Getenv: func(name string) string { return env[name] },
+	})
 	root.SetArgs(args)
 	return cli.Execute(ctx, root)
 }
@@ -191,7 +196,11 @@ func (s *server) post(as, method, key, body string) string {
 	s.t.Helper()
 	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, s.url+"/"+method, strings.NewReader(body))
 	check(s.t, err)
-	req.Header = http.Header{"Authorization": {"Bearer " + s.token(as)}, "Content-Type": {"application/json"}, "Idempotency-Key": {key}}
+	req.Header = http.Header{
+		"Authorization":   {"Bearer " + s.token(as)},
+		"Content-Type":    {"application/json"},
+		"Idempotency-Key": {key},
+	}
 	res, err := http.DefaultClient.Do(req)
 	check(s.t, err)
 	defer res.Body.Close()

@@ -42,7 +42,8 @@ func TestAWebSiteIsFollowed_K2(t *testing.T) {
 	data := t.TempDir()
 	config := filepath.Join(t.TempDir(), "granary.yaml")
 	port := site.Listener.Addr().(*net.TCPAddr).Port
-	check(t, os.WriteFile(config, fmt.Appendf(nil, "fetch:\n  allow_networks: [127.0.0.1/32]\n  ports: [%d]\n  contact: https://example.com/bot\n", port), 0o600))
+	check(t, os.WriteFile(config, fmt.Appendf(nil,
+		"fetch:\n  allow_networks: [127.0.0.1/32]\n  ports: [%d]\n  contact: https://example.com/bot\n", port), 0o600))
 	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--config", config)
 	s.run("dev", "kb", "create", "wiki")
 

@@ -127,7 +127,9 @@ func serve(t *testing.T, env ...string) *server {
 
 func (s *server) granary(args ...string) {
 	s.t.Helper()
-	cmd := exec.Command(binary, append(args, "--server", "http://"+s.address, "--token-file", filepath.Join(s.data, "dev-token"))...)
+	cmd := exec.Command(
+		binary,
+		append(args, "--server", "http://"+s.address, "--token-file", filepath.Join(s.data, "dev-token"))...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		s.t.Fatalf("granary %v: %v\n%s", args, err, out)
 	}

@@ -17,7 +17,8 @@ func modelConfig(t *testing.T) string {
 	model, dir := answertest.Start(t, "It lasts twelve weeks [1]. Enjoy it."), t.TempDir()
 	config, key := filepath.Join(dir, "granary.yaml"), filepath.Join(dir, "key")
 	if err := errors.Join(os.WriteFile(key, []byte(answertest.Key), 0o600),
-		os.WriteFile(config, fmt.Appendf(nil, "answers: {provider: openai, url: %q, model: small, api_key_file: %q}\n", model.URL, key), 0o600)); err != nil {
+		os.WriteFile(config, fmt.Appendf(nil, "answers: {provider: openai, url: %q, model: small, api_key_file: %q}\n",
+			model.URL, key), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	return config

@@ -80,7 +80,11 @@ func (s shell) exported(kb string) *archivedKB {
 	s.t.Helper()
 	out := &archivedKB{}
 	data := s.run(nil, "kb", "export", kb, "--compression", "none")
-	if _, err := format.Read(bytes.NewReader(data), format.Limits{Documents: 1000, SourceSize: 1 << 26, SourceBytes: 1 << 28}, out); err != nil {
+	if _, err := format.Read(
+		bytes.NewReader(data),
+		format.Limits{Documents: 1000, SourceSize: 1 << 26, SourceBytes: 1 << 28},
+		out,
+	); err != nil {
 		s.t.Fatal(err)
 	}
 	slices.SortFunc(out.docs, func(a, b format.Document) int { return strings.Compare(a.ID, b.ID) })
@@ -102,24 +106,46 @@ func TestArchivesMoveBetweenStores_I3(t *testing.T) {
 	source := partyAt(lone.addr, lone.token())
 	kbs := []string{"notes", "files"}
 	for _, kb := range kbs {
-		_, err := source.kbs.CreateKnowledgeBase(t.Context(), &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: kb, DisplayName: "All " + kb, Description: "of a granary",
-			Retention: &v1.Retention{MaxAge: durationpb.New(5000 * time.Hour), From: v1.RetentionBasis_RETENTION_BASIS_LAST_VERSION},
-			Config:    &v1.Config{Chunking: &v1.ChunkingConfig{TargetWords: new(int32(80)), MaxWords: new(int32(160))}}})
+		_, err := source.kbs.CreateKnowledgeBase(t.Context(), &v1.CreateKnowledgeBaseRequest{
+			KnowledgeBaseId: kb,
+			DisplayName:     "All " + kb,
+			Description:     "of a granary",
+			Retention: &v1.Retention{
+				MaxAge: durationpb.New(5000 * time.Hour),
+				From:   v1.RetentionBasis_RETENTION_BASIS_LAST_VERSION,
+			},
+			Config: &v1.Config{Chunking: &v1.ChunkingConfig{
+				TargetWords: new(int32(80)),
+				MaxWords:    new(int32(160)),
+			}},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		source.fill(t, kb, "twice") // two versions, in a file of its own
 		for i := range 5 {
-			spec := &v1.DocumentSpec{KnowledgeBase: kb, DocumentId: fmt.Sprintf("d%d", i), DisplayName: fmt.Sprintf("d%d.md", i), MediaType: "text/markdown",
-				Metadata: map[string]string{"team": kb, "number": fmt.Sprint(i)}, OnDuplicate: v1.OnDuplicate_ON_DUPLICATE_NEW_VERSION}
+			spec := &v1.DocumentSpec{
+				KnowledgeBase: kb,
+				DocumentId:    fmt.Sprintf("d%d", i),
+				DisplayName:   fmt.Sprintf("d%d.md", i),
+				MediaType:     "text/markdown",
+				Metadata:      map[string]string{"team": kb, "number": fmt.Sprint(i)},
+				OnDuplicate:   v1.OnDuplicate_ON_DUPLICATE_NEW_VERSION,
+			}
 			if i == 1 {
-				spec.Expiration = &v1.DocumentSpec_ExpireTime{ExpireTime: timestamppb.New(time.Now().Add(100 * time.Hour).Truncate(time.Second))}
+				spec.Expiration = &v1.DocumentSpec_ExpireTime{
+					ExpireTime: timestamppb.New(time.Now().Add(100 * time.Hour).Truncate(time.Second)),
+				}
 			}
 			if i == 2 {
 				spec.Chunking = &v1.ChunkingConfig{TargetWords: new(int32(60))}
 			}
-			if _, err := source.docs.CreateDocument(t.Context(), &v1.CreateDocumentRequest{Spec: spec,
-				Source: &v1.CreateDocumentRequest_Text{Text: fmt.Sprintf("# Chapter %d\n\nKeeper %d of %s writes about barley and storms.", i, i, kb)}}); err != nil {
+			if _, err := source.docs.CreateDocument(t.Context(), &v1.CreateDocumentRequest{
+				Spec: spec,
+				Source: &v1.CreateDocumentRequest_Text{
+					Text: fmt.Sprintf("# Chapter %d\n\nKeeper %d of %s writes about barley and storms.", i, i, kb),
+				},
+			}); err != nil {
 				t.Fatal(err)
 			}
 			source.settled(t, kb, spec.GetDocumentId(), 1)
@@ -139,7 +165,8 @@ func TestArchivesMoveBetweenStores_I3(t *testing.T) {
 		}
 		b.kb.ID = a.kb.ID
 		if !reflect.DeepEqual(a, b) {
-			t.Errorf("%s: exported\n%+v\n%+v\nand there, as %s,\n%+v\n%+v", moved.from, a.kb, a.docs, moved.as, b.kb, b.docs)
+			t.Errorf("%s: exported\n%+v\n%+v\nand there, as %s,\n%+v\n%+v",
+				moved.from, a.kb, a.docs, moved.as, b.kb, b.docs)
 		}
 		p := partyAt(moved.to.api, moved.to.token)
 		for _, d := range b.docs {

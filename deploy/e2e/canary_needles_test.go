@@ -131,9 +131,13 @@ func TestCanariesAreFoundInEveryForm(t *testing.T) {
 	for _, lead := range []string{"", "a", "ab", "abc", "abcd"} {
 		around := []byte(lead + string(secret) + "xyz")
 		for form, data := range map[string][]byte{
-			"plain": around, "hex": []byte(hex.EncodeToString(around)), "query": []byte(url.QueryEscape(string(around))),
-			"base64": []byte(base64.StdEncoding.EncodeToString(around)), "base64url": []byte(base64.RawURLEncoding.EncodeToString(around)),
-			"base32": []byte(base32.StdEncoding.EncodeToString(around)), "go": fmt.Appendf(nil, "%q", around),
+			"plain":     around,
+			"hex":       []byte(hex.EncodeToString(around)),
+			"query":     []byte(url.QueryEscape(string(around))),
+			"base64":    []byte(base64.StdEncoding.EncodeToString(around)),
+			"base64url": []byte(base64.RawURLEncoding.EncodeToString(around)),
+			"base32":    []byte(base32.StdEncoding.EncodeToString(around)),
+			"go":        fmt.Appendf(nil, "%q", around),
 		} {
 			if c.in(data) == "" {
 				t.Errorf("%s after %q is not found", form, lead)

@@ -79,19 +79,39 @@ func js(format string, args ...any) string {
 func (a *aviary) use() planted {
 	a.t.Helper()
 	p := planted{
-		text: a.plant("text of a document", true), meta: a.plant("metadata", true), name: a.plant("name of a document", true),
-		kb: a.plant("name of a knowledge base", true), description: a.plant("description", true), query: a.plant("a query", true),
-		url: a.plant("a signature in a URL", true), heading: a.plant("a heading", true), broken: a.plant("text of a broken file", true),
+		text:        a.plant("text of a document", true),
+		meta:        a.plant("metadata", true),
+		name:        a.plant("name of a document", true),
+		kb:          a.plant("name of a knowledge base", true),
+		description: a.plant("description", true),
+		query:       a.plant("a query", true),
+		url:         a.plant("a signature in a URL", true),
+		heading:     a.plant("a heading", true),
+		broken:      a.plant("text of a broken file", true),
 	}
-	a.ok("KnowledgeBaseService/CreateKnowledgeBase", js(`{"knowledgeBaseId":"vault","displayName":%s,"description":%s,"requestId":"r1"}`, p.kb, p.description))
+	a.ok(
+		"KnowledgeBaseService/CreateKnowledgeBase",
+		js(`{"knowledgeBaseId":"vault","displayName":%s,"description":%s,"requestId":"r1"}`, p.kb, p.description),
+	)
 	add := func(id, source string) {
 		a.t.Helper()
-		a.ok("DocumentService/CreateDocument", js(`{"spec":{"knowledgeBase":"vault","documentId":%s,"displayName":%s,"metadata":{"owner":%s},"requestId":%s},`,
-			id, p.name+".md", p.meta, "req-"+id)+source+"}")
+		a.ok(
+			"DocumentService/CreateDocument",
+			js(
+				`{"spec":{"knowledgeBase":"vault","documentId":%s,"displayName":%s,"metadata":{"owner":%s},"requestId":%s},`,
+				id,
+				p.name+".md",
+				p.meta,
+				"req-"+id,
+			)+source+"}",
+		)
 	}
 	add("text", js(`"text":%s`, "# "+p.heading+"\n\n"+strings.Repeat("The owl said "+p.text+" to the river. ", 40)))
 	add("data", js(`"data":%s`, base64.StdEncoding.EncodeToString([]byte("<h1>"+p.heading+"</h1><p>"+p.text+"</p>"))))
-	add("broken", js(`"data":%s`, base64.StdEncoding.EncodeToString([]byte("PK\x03\x04"+p.broken+strings.Repeat(p.broken, 20)))))
+	add(
+		"broken",
+		js(`"data":%s`, base64.StdEncoding.EncodeToString([]byte("PK\x03\x04"+p.broken+strings.Repeat(p.broken, 20)))),
+	)
 	add("nope", js(`"text":%s`, "EmbedderFails "+p.text))
 	add("url", js(`"url":%s`, a.web.URL+"/page?sig="+p.url))
 	add("gone", js(`"url":%s`, a.web.URL+"/fails?sig="+p.url))
@@ -99,8 +119,11 @@ func (a *aviary) use() planted {
 	add("inside", js(`"url":%s`, strings.Replace(a.web.URL, "127.0.0.1", "[::ffff:127.0.0.1]", 1)+"/?sig="+p.url))
 	a.waitForEnds(7)
 	for _, mode := range []string{"HYBRID", "VECTOR", "KEYWORD"} {
-		a.ok("SearchService/Search", js(`{"knowledgeBase":"vault","query":%s,"filter":%s,"explain":true,"retrieval":{"mode":%s}}`,
-			"query "+p.query+" "+p.text, `metadata.owner = "`+p.meta+`"`, "SEARCH_MODE_"+mode))
+		a.ok(
+			"SearchService/Search",
+			js(`{"knowledgeBase":"vault","query":%s,"filter":%s,"explain":true,"retrieval":{"mode":%s}}`,
+				"query "+p.query+" "+p.text, `metadata.owner = "`+p.meta+`"`, "SEARCH_MODE_"+mode),
+		)
 	}
 	a.get(p) // by GET the query is in the URL
 	for _, method := range []string{"DocumentService/GetDocumentText", "DocumentService/GetDocument"} {
@@ -120,7 +143,8 @@ func (a *aviary) waitForEnds(want int) {
 		list := a.ok("DocumentService/ListDocuments", `{"parent":"knowledgeBases/vault"}`).body
 		ended := strings.Count(list, "STATE_READY") + strings.Count(list, "STATE_FAILED")
 		if ended >= want || time.Now().After(deadline) && strings.Contains(list, "STATE_READY") {
-			a.t.Logf("%d of %d documents ended: %d ready, %d failed", ended, want, strings.Count(list, "STATE_READY"), strings.Count(list, "STATE_FAILED"))
+			a.t.Logf("%d of %d documents ended: %d ready, %d failed",
+				ended, want, strings.Count(list, "STATE_READY"), strings.Count(list, "STATE_FAILED"))
 			return
 		}
 	}
@@ -129,8 +153,14 @@ func (a *aviary) waitForEnds(want int) {
 // get searches and reads by GET.
 func (a *aviary) get(p planted) {
 	message := js(`{"knowledgeBase":"vault","query":%s}`, "query "+p.query)
-	r, err := http.NewRequestWithContext(a.t.Context(), http.MethodGet,
-		"http://"+a.nodes[0].api+"/granary.v1.SearchService/Search?connect=v1&encoding=json&message="+url.QueryEscape(message), nil)
+	r, err := http.NewRequestWithContext(
+		a.t.Context(),
+		http.MethodGet,
+		"http://"+a.nodes[0].api+"/granary.v1.SearchService/Search?connect=v1&encoding=json&message="+url.QueryEscape(
+			message,
+		),
+		nil,
+	)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -177,8 +207,13 @@ func (a *aviary) misuse(p planted) {
 	}
 	forged := a.plant("a forged token", false)
 	for name, token := range map[string]string{
-		"forged": forged, "cut": a.admin[:len(a.admin)-4], "key with a wrong end": p.apiKey[:len(p.apiKey)-2] + "xx", "doubled": a.admin + a.admin,
-		"operator's": a.operator, "unsigned": strings.Join(strings.Split(a.admin, ".")[:2], ".") + ".", "spaced": a.admin + " " + forged,
+		"forged":               forged,
+		"cut":                  a.admin[:len(a.admin)-4],
+		"key with a wrong end": p.apiKey[:len(p.apiKey)-2] + "xx",
+		"doubled":              a.admin + a.admin,
+		"operator's":           a.operator,
+		"unsigned":             strings.Join(strings.Split(a.admin, ".")[:2], ".") + ".",
+		"spaced":               a.admin + " " + forged,
 	} {
 		if got := search(token); got.status == http.StatusOK {
 			a.t.Errorf("a %s credential was good: %v", name, got)
@@ -187,10 +222,28 @@ func (a *aviary) misuse(p planted) {
 	if got := search(a.stranger); got.status == http.StatusOK {
 		a.t.Errorf("a stranger searched: %v", got)
 	}
-	search("", "Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte("ada:"+forged)), "Cookie", "token="+forged, "X-Api-Key", forged,
-		"Traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "Tracestate", "x="+forged, "Baggage", "x="+forged)
+	search(
+		"",
+		"Authorization",
+		"Basic "+base64.StdEncoding.EncodeToString([]byte("ada:"+forged)),
+		"Cookie",
+		"token="+forged,
+		"X-Api-Key",
+		forged,
+		"Traceparent",
+		"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
+		"Tracestate",
+		"x="+forged,
+		"Baggage",
+		"x="+forged,
+	)
 	for _, path := range []string{"/?access_token=", "/granary.v1.SearchService/Search?token=", "/granary.v1.SearchService/", "/", "/ready?", "/health?t="} {
-		if r, err := http.NewRequestWithContext(a.t.Context(), http.MethodGet, "http://"+n.api+path+url.QueryEscape(forged), nil); err == nil {
+		if r, err := http.NewRequestWithContext(
+			a.t.Context(),
+			http.MethodGet,
+			"http://"+n.api+path+url.QueryEscape(forged),
+			nil,
+		); err == nil {
 			r.Header.Set("User-Agent", forged)
 			r.Header.Set("Referer", "http://x/"+forged)
 			r.Header.Set("X-Request-Id", forged)
@@ -235,7 +288,15 @@ func (a *aviary) badConfigurations() {
 			a.t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(a.t.Context(), 20*time.Second)
-		out, err := exec.CommandContext(ctx, binary, "serve", "--config", file, "--data", filepath.Join(a.dir, "bad")).CombinedOutput()
+		out, err := exec.CommandContext(
+			ctx,
+			binary,
+			"serve",
+			"--config",
+			file,
+			"--data",
+			filepath.Join(a.dir, "bad"),
+		).CombinedOutput()
 		cancel()
 		if err == nil {
 			a.t.Errorf("a node started with the configuration %s", name)
@@ -250,15 +311,20 @@ func (a *aviary) awaitSpans() {
 	const method = "TenantService/GetUsage"
 	since := time.Now()
 	a.call(a.nodes[len(a.nodes)-1], a.admin, method, "{}")
-	a.traces.Await(a.t, method, func(s tracingtest.Span) bool { return strings.HasSuffix(s.Name, method) && s.Start.After(since) })
+	a.traces.Await(a.t, method, func(s tracingtest.Span) bool {
+		return strings.HasSuffix(s.Name, method) && s.Start.After(since)
+	})
 }
 
 // disturb kills parsers at their work and then a node at its.
 func (a *aviary) disturb(p planted) {
 	a.t.Helper()
 	for i := range 8 {
-		a.ok("DocumentService/CreateDocument", js(`{"spec":{"knowledgeBase":"vault","documentId":%s,"displayName":"big.html"},"text":%s}`,
-			fmt.Sprintf("big-%d", i), strings.Repeat(fmt.Sprintf("Barley %d and %s. ", i, p.text), 3000)))
+		a.ok(
+			"DocumentService/CreateDocument",
+			js(`{"spec":{"knowledgeBase":"vault","documentId":%s,"displayName":"big.html"},"text":%s}`,
+				fmt.Sprintf("big-%d", i), strings.Repeat(fmt.Sprintf("Barley %d and %s. ", i, p.text), 3000)),
+		)
 		for _, n := range a.nodes {
 			for _, pid := range childrenOf(n.cmd.Process.Pid) {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
@@ -316,7 +382,12 @@ func (a *aviary) exportAudit() {
 	a.t.Helper()
 	for token, args := range map[string][]string{a.admin: {"audit", "export"}, a.operator: {"audit", "export", "--tenant", "acme"}} {
 		cmd := exec.CommandContext(a.t.Context(), binary, args...)
-		cmd.Env = append(os.Environ(), "GRANARY_SERVER=http://"+a.nodes[0].api, "GRANARY_TOKEN="+token, "GRANARY_OPERATOR_TOKEN="+token)
+		cmd.Env = append(
+			os.Environ(),
+			"GRANARY_SERVER=http://"+a.nodes[0].api,
+			"GRANARY_TOKEN="+token,
+			"GRANARY_OPERATOR_TOKEN="+token,
+		)
 		out, err := cmd.CombinedOutput()
 		if err != nil || bytes.Count(out, []byte("\n")) < 10 {
 			a.t.Errorf("granary %v: %v, %d bytes: %.300s", args, err, len(out), out)

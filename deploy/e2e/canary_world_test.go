@@ -141,10 +141,20 @@ func (a *aviary) settings() string {
 	}
 	write("embedding", a.plant("the key of the embedding server", false))
 	write("traces", "Authorization="+a.plant("the key of the receiver of traces", false))
-	config := fmt.Sprintf("log_level: debug\nauth: {key_file: %q}\nencryption: {master_key_file: %q}\nfetch: {allow_networks: [127.0.0.0/8], ports: [%s]}\n"+
-		"embedding: {provider: openai, url: %q, model: m, dims: 8, api_key_file: %q}\n"+
-		"tracing: {endpoint: %q, protocol: grpc, sample: 1, headers_file: %q}\n",
-		file("sign"), file("master"), a.web.URL[strings.LastIndex(a.web.URL, ":")+1:], a.web.URL+"/v1", file("embedding"), a.traces.GRPC, file("traces"))
+	config := fmt.Sprintf(
+		"log_level: debug\nauth: {key_file: %q}\nencryption: {master_key_file: %q}\nfetch: {allow_networks: [127.0.0.0/8], ports: [%s]}\n"+
+			"embedding: {provider: openai, url: %q, model: m, dims: 8, api_key_file: %q}\n"+
+			"tracing: {endpoint: %q, protocol: grpc, sample: 1, headers_file: %q}\n",
+		file(
+			"sign",
+		),
+		file("master"),
+		a.web.URL[strings.LastIndex(a.web.URL, ":")+1:],
+		a.web.URL+"/v1",
+		file("embedding"),
+		a.traces.GRPC,
+		file("traces"),
+	)
 	if a.pg == nil {
 		return config
 	}
@@ -211,8 +221,13 @@ func (a *aviary) serveWeb(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if strings.HasSuffix(r.URL.Path, "/embeddings") {
 		var q struct{ Input []string }
-		if json.Unmarshal(body, &q) != nil || bytes.Contains(body, []byte("EmbedderFails")) && !bytes.Contains(body, []byte("query")) {
-			http.Error(w, `{"error":{"message":`+fmt.Sprintf("%q", r.Header.Get("Authorization")+" "+string(body))+`}}`, http.StatusBadRequest)
+		if json.Unmarshal(body, &q) != nil ||
+			bytes.Contains(body, []byte("EmbedderFails")) && !bytes.Contains(body, []byte("query")) {
+			http.Error(
+				w,
+				`{"error":{"message":`+fmt.Sprintf("%q", r.Header.Get("Authorization")+" "+string(body))+`}}`,
+				http.StatusBadRequest,
+			)
 			return
 		}
 		type item struct {
@@ -245,7 +260,12 @@ func (a *aviary) serveWeb(w http.ResponseWriter, r *http.Request) {
 // call sends a message in JSON. Answers to the owner are kept apart.
 func (a *aviary) call(n *canaryNode, token, method, message string, headers ...string) answer {
 	a.t.Helper()
-	r, err := http.NewRequestWithContext(a.t.Context(), http.MethodPost, "http://"+n.api+"/granary.v1."+method, strings.NewReader(message))
+	r, err := http.NewRequestWithContext(
+		a.t.Context(),
+		http.MethodPost,
+		"http://"+n.api+"/granary.v1."+method,
+		strings.NewReader(message),
+	)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -337,8 +357,11 @@ func (a *aviary) checkTables() {
 		a.t.Fatal(err)
 	}
 	defer conn.Close(context.Background())
-	rows, err := conn.Query(a.t.Context(), `SELECT quote_ident(schemaname) || '.' || quote_ident(tablename) FROM pg_tables
-		WHERE schemaname NOT IN ('pg_catalog', 'information_schema') ORDER BY 1`)
+	rows, err := conn.Query(
+		a.t.Context(),
+		`SELECT quote_ident(schemaname) || '.' || quote_ident(tablename) FROM pg_tables
+		WHERE schemaname NOT IN ('pg_catalog', 'information_schema') ORDER BY 1`,
+	)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -350,7 +373,11 @@ func (a *aviary) checkTables() {
 	for _, table := range tables {
 		for _, format := range []string{"binary", "text"} { // text: what several columns of a row make together
 			var dump bytes.Buffer
-			if _, err := conn.PgConn().CopyTo(a.t.Context(), &dump, "COPY "+table+" TO STDOUT (FORMAT "+format+")"); err != nil {
+			if _, err := conn.PgConn().CopyTo(
+				a.t.Context(),
+				&dump,
+				"COPY "+table+" TO STDOUT (FORMAT "+format+")",
+			); err != nil {
 				a.t.Errorf("dump of %s: %v", table, err)
 			}
 			total += search(a.t, "table "+table, dump.Bytes(), a.canaries)

@@ -33,7 +33,12 @@ type result struct {
 func (u user) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Dir = u.dir
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.dir, "GRANARY_SERVER=http://" + u.server.addr, "GRANARY_TOKEN=" + u.server.token()}
+	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"),
+		"HOME=" + u.dir,
+		"GRANARY_SERVER=http://" + u.server.addr,
+		"GRANARY_TOKEN=" + u.server.token(),
+	}
 	return cmd
 }
 
@@ -94,7 +99,10 @@ func newUser(t *testing.T, args ...string) user {
 		"notes/broken.docx":      "PK\x03\x04 and nothing behind it",
 	} {
 		path := filepath.Join(u.dir, filepath.FromSlash(name))
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		if err := errors.Join(
+			os.MkdirAll(filepath.Dir(path), 0o700),
+			os.WriteFile(path, []byte(text), 0o600),
+		); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -105,7 +113,8 @@ func newUser(t *testing.T, args ...string) user {
 func TestCommandLineFromCreateToDelete(t *testing.T) {
 	sideBySide(t)
 	u := newUser(t)
-	u.wants(u.run(0, "", "kb", "create", "handbook", "--display-name", "Staff handbook").out, "handbook", "Staff handbook")
+	u.wants(u.run(0, "", "kb", "create", "handbook", "--display-name", "Staff handbook").out, "handbook",
+		"Staff handbook")
 	u.wants(u.run(1, "", "kb", "create", "handbook").errOut, "KNOWLEDGE_BASE_EXISTS")
 
 	added := u.run(0, "", "doc", "add", "handbook", "docs", "--wait", "--meta", "team=people")
@@ -114,7 +123,8 @@ func TestCommandLineFromCreateToDelete(t *testing.T) {
 	u.wants(u.run(0, "", "doc", "add", "handbook", "docs", "--wait").errOut, "0 added, 0 new versions, 3 unchanged")
 	u.edit("docs/leave.md", "# Leave\n\nParental leave lasts sixteen weeks.\n")
 	u.wants(u.run(0, "", "doc", "add", "handbook", "docs", "--wait").errOut, "0 added, 1 new versions, 2 unchanged")
-	u.wants(u.run(0, "Piped text about the mill race.", "doc", "add", "handbook", "-", "--name", "race.txt", "--id", "race", "--wait").out, "race")
+	u.wants(u.run(0, "Piped text about the mill race.",
+		"doc", "add", "handbook", "-", "--name", "race.txt", "--id", "race", "--wait").out, "race")
 
 	t.Run("search", u.searches)
 	t.Run("glob", u.globs)
@@ -154,13 +164,27 @@ func (u user) searches(t *testing.T) {
 		}
 		Revision string
 	}
-	u.decode(u.run(0, "", "search", "handbook", "rotate keys", "--json", "--top", "1", "--filter", `metadata.team = "people"`).out, &res)
-	if len(res.Hits) != 1 || res.Hits[0].DisplayName != "keys/signing.html" || res.Hits[0].Metadata["team"] != "people" {
+	u.decode(u.run(0, "", "search", "handbook", "rotate keys",
+		"--json", "--top", "1", "--filter", `metadata.team = "people"`).out, &res)
+	if len(res.Hits) != 1 || res.Hits[0].DisplayName != "keys/signing.html" ||
+		res.Hits[0].Metadata["team"] != "people" {
 		t.Errorf("found %+v", res)
 	}
-	u.wants(u.run(0, "", "search", "handbook", "mill", "race", "--mode", "keyword", "--min-revision", res.Revision).out, "Piped text")
+	u.wants(
+		u.run(0, "", "search", "handbook", "mill", "race", "--mode", "keyword", "--min-revision", res.Revision).out,
+		"Piped text",
+	)
 	u.wants(u.run(1, "", "search", "handbook", "x", "--filter", "page = ").errOut, "FILTER_INVALID")
-	if none := u.run(0, "", "search", "handbook", "zzzqqq", "--mode", "keyword"); none.out != "" || !strings.Contains(none.errOut, "no hits") {
+	if none := u.run(
+		0,
+		"",
+		"search",
+		"handbook",
+		"zzzqqq",
+		"--mode",
+		"keyword",
+	); none.out != "" ||
+		!strings.Contains(none.errOut, "no hits") {
 		t.Errorf("no hits prints %+v", none)
 	}
 }
@@ -172,7 +196,8 @@ func (u user) globs(t *testing.T) {
 	u.wants(r.errOut, "broken.docx", "MALFORMED", "3 added", "2 processed, 1 not")
 	u.wants(u.run(0, "", "doc", "list", "handbook", "--state", "failed").out, "notes/broken.docx", "MALFORMED")
 	u.wants(u.run(1, "", "doc", "add", "handbook", "nothing/*.txt").errOut, "no files match the pattern")
-	u.wants(u.run(1, "", "doc", "add", "handbook", "missing.txt", "notes/one.txt").errOut, "missing.txt", "1 unchanged, 1 failed")
+	u.wants(u.run(1, "", "doc", "add", "handbook", "missing.txt", "notes/one.txt").errOut, "missing.txt",
+		"1 unchanged, 1 failed")
 }
 
 func (u user) documents(t *testing.T) {
@@ -247,7 +272,8 @@ func (u user) misuse(t *testing.T) {
 			t.Errorf("granary %v prints %+v", args, r)
 		}
 	}
-	u.wants(u.run(1, "", "kb", "list", "--server", "http://127.0.0.1:1").errOut, "cannot reach http://127.0.0.1:1", "granary serve --dev")
+	u.wants(u.run(1, "", "kb", "list", "--server", "http://127.0.0.1:1").errOut, "cannot reach http://127.0.0.1:1",
+		"granary serve --dev")
 	u.wants(u.run(1, "", "kb", "get", "Bad_Name").errOut, "REQUEST_INVALID", "name")
 	if err := os.WriteFile(filepath.Join(u.dir, "bad-token"), []byte("nonsense"), 0o600); err != nil {
 		t.Fatal(err)
@@ -262,11 +288,16 @@ func (u user) curls(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("there is no curl")
 	}
-	script := regexp.MustCompile(`(?s)(TOKEN=[^\n]*dev-token\)\n *curl .*?/Search)\n`).FindStringSubmatch(u.server.log.String())
+	script := regexp.MustCompile(
+		`(?s)(TOKEN=[^\n]*dev-token\)\n *curl .*?/Search)\n`,
+	).FindStringSubmatch(
+		u.server.log.String(),
+	)
 	if script == nil {
 		t.Fatal("no example in the welcome")
 	}
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(script[1], "curl ", "curl -sS --fail-with-body ", 1))
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(script[1], "curl ",
+		"curl -sS --fail-with-body ", 1))
 	cmd.Dir = u.dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -276,7 +307,8 @@ func (u user) curls(t *testing.T) {
 		Hits []struct{ DisplayName, Text string }
 	}
 	u.decode(string(out), &res)
-	if len(res.Hits) == 0 || res.Hits[0].DisplayName != "keys/signing.html" || !strings.Contains(res.Hits[0].Text, "ninety days") {
+	if len(res.Hits) == 0 || res.Hits[0].DisplayName != "keys/signing.html" ||
+		!strings.Contains(res.Hits[0].Text, "ninety days") {
 		t.Errorf("found %+v", res)
 	}
 }
@@ -285,10 +317,31 @@ func (u user) curls(t *testing.T) {
 func (u user) delegates(t *testing.T) {
 	u.t = t
 	u.edit("backend.key", u.run(0, "", "key", "create", "--scoped-tokens", "--rate-limit", "600").out)
-	u.edit("u17.token", u.run(0, "", "token", "scoped", "--kb", "handbook", "--user", "u17", "--group", "ops", "--filter", `name : "race"`,
-		"--ttl", "1h", "--token-file", "backend.key").out)
-	u.wants(u.run(0, "", "whoami", "--token-file", "u17.token").out, "user:u17", "ops", `name : "race"`, "120 calls per minute")
-	if out := u.run(0, "", "search", "handbook", "parental leave or the mill race", "--token-file", "u17.token").out; !strings.Contains(out, "race.txt") ||
+	u.edit(
+		"u17.token",
+		u.run(
+			0,
+			"",
+			"token",
+			"scoped",
+			"--kb",
+			"handbook",
+			"--user",
+			"u17",
+			"--group",
+			"ops",
+			"--filter",
+			`name : "race"`,
+			"--ttl",
+			"1h",
+			"--token-file",
+			"backend.key",
+		).out,
+	)
+	u.wants(u.run(0, "", "whoami", "--token-file", "u17.token").out, "user:u17", "ops", `name : "race"`,
+		"120 calls per minute")
+	if out := u.run(0, "", "search", "handbook", "parental leave or the mill race",
+		"--token-file", "u17.token").out; !strings.Contains(out, "race.txt") ||
 		strings.Contains(out, "leave.md") {
 		t.Errorf("the token found\n%s", out)
 	}

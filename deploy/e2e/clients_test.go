@@ -26,10 +26,23 @@ func TestThePythonClient_L2(t *testing.T) {
 	packages := pythonTools(t, "clients")
 	u, w := clientUser(t)
 	home := t.TempDir()
-	installing := []string{"-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile", "--no-deps", "--no-build-isolation",
-		"--no-index", "--target", home}
+	installing := []string{
+		"-m",
+		"pip",
+		"install",
+		"--quiet",
+		"--disable-pip-version-check",
+		"--no-compile",
+		"--no-deps",
+		"--no-build-isolation",
+		"--no-index",
+		"--target",
+		home,
+	}
 	at := func(path string) []string {
-		return append([]string{"PYTHONPATH=" + path + string(os.PathListSeparator) + packages.dir, "PYTHONDONTWRITEBYTECODE="}, w...)
+		return append(
+			[]string{"PYTHONPATH=" + path + string(os.PathListSeparator) + packages.dir, "PYTHONDONTWRITEBYTECODE="},
+			w...)
 	}
 	u.program(t, at(""), "python3", append(installing, "git+file://"+repository(t)+"#subdirectory=clients/python")...)
 	found := u.program(t, at(home), "python3", "-c", readmeExample(t, "../../clients/python", "python"))
@@ -43,17 +56,35 @@ func TestThePythonClient_L2(t *testing.T) {
 	}
 	u.dir = tests
 	pattern := testsize.Of("*test_*.py", "test_*.py") // long_test_retrievers.py spends seconds importing its frameworks
-	u.program(t, at(home), "python3", "-m", "unittest", "discover", "--start-directory", "tests", "--top-level-directory", ".", "--pattern", pattern)
+	u.program(
+		t,
+		at(home),
+		"python3",
+		"-m",
+		"unittest",
+		"discover",
+		"--start-directory",
+		"tests",
+		"--top-level-directory",
+		".",
+		"--pattern",
+		pattern,
+	)
 }
 
 func TestTheTypeScriptClient_L2(t *testing.T) {
 	sideBySide(t)
 	folder := filepath.Join("..", "..", "clients", "typescript")
-	packages := installed(t, "node", []string{filepath.Join(folder, "package.json"), filepath.Join(folder, "package-lock.json")}, func(dir string) *exec.Cmd {
-		c := exec.Command("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--silent")
-		c.Dir = dir
-		return c
-	})
+	packages := installed(
+		t,
+		"node",
+		[]string{filepath.Join(folder, "package.json"), filepath.Join(folder, "package-lock.json")},
+		func(dir string) *exec.Cmd {
+			c := exec.Command("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--silent")
+			c.Dir = dir
+			return c
+		},
+	)
 	u, w := clientUser(t)
 	built := filepath.Join(t.TempDir(), "built")
 	if err := errors.Join(os.CopyFS(built, os.DirFS(folder)), os.RemoveAll(filepath.Join(built, "node_modules")),
@@ -68,7 +99,10 @@ func TestTheTypeScriptClient_L2(t *testing.T) {
 	// The package has its dependencies beside it, as npm install puts them.
 	u.dir = data
 	modules := filepath.Join(data, "node_modules")
-	if err := errors.Join(os.Mkdir(modules, 0o700), os.Mkdir(filepath.Join(modules, "granary-client"), 0o700)); err != nil {
+	if err := errors.Join(
+		os.Mkdir(modules, 0o700),
+		os.Mkdir(filepath.Join(modules, "granary-client"), 0o700),
+	); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"@bufbuild", "@connectrpc"} {
@@ -76,7 +110,16 @@ func TestTheTypeScriptClient_L2(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	u.program(t, nil, "tar", "-xzf", filepath.Join(built, tarball), "--strip-components=1", "-C", filepath.Join(modules, "granary-client"))
+	u.program(
+		t,
+		nil,
+		"tar",
+		"-xzf",
+		filepath.Join(built, tarball),
+		"--strip-components=1",
+		"-C",
+		filepath.Join(modules, "granary-client"),
+	)
 	found := u.program(t, w, "node", "--input-type=module", "--eval", readmeExample(t, folder, "js"))
 	if !strings.Contains(found, "memory-high.md › High memory usage") || !strings.Contains(found, "document.indexed") {
 		t.Errorf("the README's example printed\n%s", found)
@@ -171,7 +214,10 @@ func TestTheGoClientBearsABadWire_L2(t *testing.T) {
 	if len(documents) != 3 || err != nil {
 		t.Errorf("%d documents, %v", len(documents), err)
 	}
-	if err := kb.Wait(t.Context(), documents...); err == nil || !strings.Contains(err.Error(), "broken.docx") || strings.Contains(err.Error(), "one.txt") {
+	if err := kb.Wait(
+		t.Context(),
+		documents...); err == nil || !strings.Contains(err.Error(), "broken.docx") ||
+		strings.Contains(err.Error(), "one.txt") {
 		t.Errorf("waiting for a broken document: %v", err)
 	}
 	onboardsAndDelegates(t, u, idle)
@@ -188,7 +234,9 @@ func TestTheGoClientBearsABadWire_L2(t *testing.T) {
 		}
 		w.cut()
 	}
-	for event, err := range kb.Watch(t.Context(), func(r *granaryv1.WatchEventsRequest) { r.ResumeToken = last.ResumeToken }) {
+	for event, err := range kb.Watch(t.Context(), func(r *granaryv1.WatchEventsRequest) {
+		r.ResumeToken = last.ResumeToken
+	}) {
 		if err != nil || event.GetRevision() != 7 {
 			t.Errorf("behind revision 6: %d, %v", event.GetRevision(), err)
 		}
@@ -201,7 +249,11 @@ func onboardsAndDelegates(t *testing.T, u user, transport *http.Transport) {
 	t.Helper()
 	as := func(token string, err error) *goclient.Client {
 		t.Helper()
-		c, err2 := goclient.New("http://"+u.server.addr, goclient.Token(strings.TrimSpace(token)), goclient.HTTP(&http.Client{Transport: transport}))
+		c, err2 := goclient.New(
+			"http://"+u.server.addr,
+			goclient.Token(strings.TrimSpace(token)),
+			goclient.HTTP(&http.Client{Transport: transport}),
+		)
 		if err := errors.Join(err, err2); err != nil {
 			t.Fatal(err)
 		}
@@ -212,7 +264,9 @@ func onboardsAndDelegates(t *testing.T, u user, transport *http.Transport) {
 	if _, err := backend.CreateKB(t.Context(), "contracts"); err != nil {
 		t.Fatal(err)
 	}
-	page := as(backend.ScopedToken(t.Context(), &granaryv1.TokenScope{KnowledgeBases: []string{"contracts"}, User: "u17"}, 0))
+	page := as(
+		backend.ScopedToken(t.Context(), &granaryv1.TokenScope{KnowledgeBases: []string{"contracts"}, User: "u17"}, 0),
+	)
 	if _, err := page.KB("contracts").Search(t.Context(), "contract"); err != nil {
 		t.Error(err)
 	}
@@ -289,6 +343,18 @@ func repository(t *testing.T) string {
 	u := user{dir: dir}
 	u.program(t, nil, "git", "init", "--quiet")
 	u.program(t, nil, "git", "add", ".")
-	u.program(t, nil, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--quiet", "--message", "Python client")
+	u.program(
+		t,
+		nil,
+		"git",
+		"-c",
+		"user.name=test",
+		"-c",
+		"user.email=test@example.com",
+		"commit",
+		"--quiet",
+		"--message",
+		"Python client",
+	)
 	return dir
 }

@@ -25,7 +25,8 @@ func seedOf(t *testing.T) uint64 {
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())
 	}
-	t.Logf("replay with: go test ./deploy/e2e -run '%s$' -count=1 -chaos.seed=%d -chaos.faults=%d", t.Name(), seed, *chaosFaults)
+	t.Logf("replay with: go test ./deploy/e2e -run '%s$' -count=1 -chaos.seed=%d -chaos.faults=%d",
+		t.Name(), seed, *chaosFaults)
 	return seed
 }
 
@@ -139,8 +140,13 @@ func (ch *chaos) workers(ctx context.Context, l *load) (bases []*shared, workers
 		for k := range testsize.Of(2, 1) {
 			s := &shared{base: base{tn.name, fmt.Sprintf("%s-kb-%d", l.round, k+1)}}
 			for n := range chaosClients {
-				w := &worker{load: l, client: ch.cluster.client(tn, ch.tenants, ch.leaks), shared: s, number: len(workers),
-					random: rand.New(rand.NewPCG(ch.random.Uint64(), 1))}
+				w := &worker{
+					load:   l,
+					client: ch.cluster.client(tn, ch.tenants, ch.leaks),
+					shared: s,
+					number: len(workers),
+					random: rand.New(rand.NewPCG(ch.random.Uint64(), 1)),
+				}
 				if n == 0 {
 					ch.create(ctx, w)
 				}
@@ -259,7 +265,8 @@ func (ch *chaos) unended(ctx context.Context, w *worker) (open []string, states 
 	states = make(map[string]int)
 	for _, d := range res.GetDocuments() {
 		if !ended(d) {
-			open = append(open, fmt.Sprintf("%s %s attempt %d %v", d.GetName(), d.GetState(), d.GetAttempts(), d.GetError()))
+			open = append(open, fmt.Sprintf("%s %s attempt %d %v",
+				d.GetName(), d.GetState(), d.GetAttempts(), d.GetError()))
 			continue
 		}
 		states[outcome(d)]++
@@ -295,17 +302,26 @@ func (ch *chaos) report() {
 	fmt.Fprintf(&b, "operations       %s\n", table(ch.ops))
 	fmt.Fprintf(&b, "tries            %s\n", table(ch.whys))
 	fmt.Fprintf(&b, "histories        %d with %d operations checked for linearizability\n", f.histories, f.operations)
-	fmt.Fprintf(&b, "writes           %d acknowledged; %d without an answer, of which %d had been applied\n", f.acked, f.unknown, f.landed)
+	fmt.Fprintf(&b, "writes           %d acknowledged; %d without an answer, of which %d had been applied\n",
+		f.acked, f.unknown, f.landed)
 	fmt.Fprintf(&b, "searches         %d compared with the journal at their revision\n", f.searches)
-	fmt.Fprintf(&b, "events           %d streamed over %d streams, gapless and as in the journals\n", f.streamed, ch.streams)
+	fmt.Fprintf(&b, "events           %d streamed over %d streams, gapless and as in the journals\n",
+		f.streamed, ch.streams)
 	fmt.Fprintf(&b, "owners           %d acquisitions seen in %d looks\n", ch.owners.changes, ch.owners.looks)
 	fmt.Fprintf(&b, "documents        %s\n", table(ch.states))
 	fmt.Fprintf(&b, "after the faults %s\n", quantiles("first write of each knowledge base", ch.served))
 	fmt.Fprintf(&b, "                 %s\n", quantiles("all documents ended", ch.settled))
 	if !ch.t.Failed() {
-		fmt.Fprintf(&b, "lost 0 (< %.2g of acknowledged writes at 95 %%), applied twice 0 (< %.2g of writes), two owners 0 (< %.2g of acquisitions), "+
-			"bytes of other tenants 0 (in %d answers, %d bytes)\n", bound(f.acked), bound(f.acked+f.landed), bound(ch.owners.changes),
-			ch.leaks.answers.Load(), ch.leaks.bytes.Load())
+		fmt.Fprintf(
+			&b,
+			"lost 0 (< %.2g of acknowledged writes at 95 %%), applied twice 0 (< %.2g of writes), two owners 0 (< %.2g of acquisitions), "+
+				"bytes of other tenants 0 (in %d answers, %d bytes)\n",
+			bound(f.acked),
+			bound(f.acked+f.landed),
+			bound(ch.owners.changes),
+			ch.leaks.answers.Load(),
+			ch.leaks.bytes.Load(),
+		)
 	}
 	ch.t.Log(b.String())
 }

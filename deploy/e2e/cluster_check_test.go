@@ -55,7 +55,8 @@ func checkBase(b base, begin kbState, ops []*op, j *journal, began time.Time) fi
 	}
 	for id, events := range j.applied {
 		if !known[id] {
-			f.wrongf("%s: request %q changed something (%s at %d) and no client sent it", b, id, events[0].kind, events[0].seq)
+			f.wrongf("%s: request %q changed something (%s at %d) and no client sent it",
+				b, id, events[0].kind, events[0].seq)
 		}
 	}
 	f.checkSearches(b, ops, j, began)
@@ -68,7 +69,8 @@ func checkBase(b base, begin kbState, ops []*op, j *journal, began time.Time) fi
 	f.operations += len(operations)
 	result, info := porcupine.CheckOperationsVerbose(model(begin), operations, checkTime)
 	if result != porcupine.Ok {
-		f.wrongf("%s: the history of %d operations is %s: %s", b, len(operations), result, stuck(begin, operations, info))
+		f.wrongf("%s: the history of %d operations is %s: %s",
+			b, len(operations), result, stuck(begin, operations, info))
 	}
 	return f
 }
@@ -118,7 +120,8 @@ func stuck(begin kbState, history []porcupine.Operation, info porcupine.Lineariz
 	rest := slices.DeleteFunc(slices.Clone(history), func(o porcupine.Operation) bool { return done[key(o)] > 0 })
 	slices.SortFunc(rest, func(a, b porcupine.Operation) int { return cmp.Compare(a.Return, b.Return) })
 	for _, o := range rest[:min(len(rest), 4)] {
-		out += fmt.Sprintf("\n    client %d [%v..%v] %+v -> %+v", o.ClientId, time.Duration(o.Call), time.Duration(o.Return), o.Input, o.Output)
+		out += fmt.Sprintf("\n    client %d [%v..%v] %+v -> %+v",
+			o.ClientId, time.Duration(o.Call), time.Duration(o.Return), o.Input, o.Output)
 	}
 	return out
 }
@@ -195,9 +198,11 @@ func (f *findings) checkSearches(b base, ops []*op, j *journal, began time.Time)
 		case len(o.hits) > 0 && !found:
 			f.wrongf("%s: %q is only in %s and is found in %v", o.id, o.word, o.doc, o.hits)
 		case found && !there:
-			f.wrongf("%s: %q is found in %s at revision %d, where it is not searchable: %v", o.id, o.word, o.doc, o.revision, spans[byWord[o.word]])
+			f.wrongf("%s: %q is found in %s at revision %d, where it is not searchable: %v",
+				o.id, o.word, o.doc, o.revision, spans[byWord[o.word]])
 		case !found && stays:
-			f.wrongf("%s: %q is not found in %s at revision %d, where it is searchable: %v", o.id, o.word, o.doc, o.revision, spans[byWord[o.word]])
+			f.wrongf("%s: %q is not found in %s at revision %d, where it is searchable: %v",
+				o.id, o.word, o.doc, o.revision, spans[byWord[o.word]])
 		}
 	}
 }

@@ -118,7 +118,12 @@ func (c *client) send(ctx context.Context, node int, method, id string, keyed bo
 	var out try
 	var sent atomic.Bool
 	trace := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }})
-	r, err := http.NewRequestWithContext(trace, http.MethodPost, "http://"+c.cluster.members[node].api+"/granary.v1."+method, bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(
+		trace,
+		http.MethodPost,
+		"http://"+c.cluster.members[node].api+"/granary.v1."+method,
+		bytes.NewReader(body),
+	)
 	if err != nil {
 		return try{err: err}
 	}
@@ -182,7 +187,10 @@ func (t try) verdict() verdict {
 		return verdictOK
 	case slices.Contains(again, t.answer.code):
 		return verdictUnknown // nothing in the answer promises that it was not applied
-	case t.answer.code == "internal", t.answer.code == "unknown", t.answer.code == "unauthenticated", t.answer.code == "data_loss":
+	case t.answer.code == "internal",
+		t.answer.code == "unknown",
+		t.answer.code == "unauthenticated",
+		t.answer.code == "data_loss":
 		return verdictBroken
 	}
 	return verdictRefused

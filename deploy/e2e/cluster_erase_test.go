@@ -40,8 +40,12 @@ func (p party) small(t *testing.T, kb string, docs ...string) {
 	p.fill(t, kb)
 	for _, id := range docs {
 		until(t, "add "+id, 30*time.Second, func(ctx context.Context) error {
-			_, err := p.docs.CreateDocument(ctx, &v1.CreateDocumentRequest{Source: &v1.CreateDocumentRequest_Text{Text: "Granaries keep barley, and this is " + kb + " " + id + "."},
-				Spec: &v1.DocumentSpec{KnowledgeBase: kb, DocumentId: id, DisplayName: id, RequestId: kb + id}})
+			_, err := p.docs.CreateDocument(ctx, &v1.CreateDocumentRequest{
+				Source: &v1.CreateDocumentRequest_Text{
+					Text: "Granaries keep barley, and this is " + kb + " " + id + ".",
+				},
+				Spec: &v1.DocumentSpec{KnowledgeBase: kb, DocumentId: id, DisplayName: id, RequestId: kb + id},
+			})
 			return err
 		})
 	}
@@ -71,7 +75,8 @@ func (w *watchers) shown(how string, asked time.Time, kb string, docs []string) 
 		w.hits.Add(1)
 		for _, name := range []string{"", kb, kb + "/" + d} {
 			if at, ok := w.gone.Load(name); ok && asked.After(at.(time.Time)) && w.wrong.Add(1) < 10 {
-				w.t.Errorf("%s: %s/%s is shown by an answer to a question asked %v after it was deleted (%q)", how, kb, d, asked.Sub(at.(time.Time)), name)
+				w.t.Errorf("%s: %s/%s is shown by an answer to a question asked %v after it was deleted (%q)",
+					how, kb, d, asked.Sub(at.(time.Time)), name)
 			}
 		}
 	}
@@ -84,13 +89,24 @@ type tagged struct {
 }
 
 // get gives the documents an answer shows, also one that says it is as the last one.
-func (w *watchers) get(ctx context.Context, node int, method string, message any, last *tagged) (docs []string, err error) {
+func (w *watchers) get(
+	ctx context.Context,
+	node int,
+	method string,
+	message any,
+	last *tagged,
+) (docs []string, err error) {
 	body, err := json.Marshal(message)
 	if err != nil {
 		return nil, err
 	}
 	q := url.Values{"connect": {"v1"}, "encoding": {"json"}, "message": {string(body)}}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+w.cluster.members[node].api+"/granary.v1."+method+"?"+q.Encode(), nil)
+	r, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodGet,
+		"http://"+w.cluster.members[node].api+"/granary.v1."+method+"?"+q.Encode(),
+		nil,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -178,13 +194,21 @@ func (c *cluster) watch(t *testing.T, token string, users []party, kbs ...string
 func (w *watchers) end() {
 	w.stop()
 	w.running.Wait()
-	w.t.Logf("%d searches and %d reads by GET (%d of them 304) through %d nodes showed %d documents, %d that were deleted before", w.asked[0].Load(),
-		w.asked[1].Load(), w.same.Load(), len(w.cluster.members), w.hits.Load(), w.wrong.Load())
+	w.t.Logf(
+		"%d searches and %d reads by GET (%d of them 304) through %d nodes showed %d documents, %d that were deleted before",
+		w.asked[0].Load(),
+		w.asked[1].Load(),
+		w.same.Load(),
+		len(w.cluster.members),
+		w.hits.Load(),
+		w.wrong.Load(),
+	)
 }
 
 // reading wants that there were answers of each kind.
 func (w *watchers) reading() error {
-	if searches, same, hits := w.asked[0].Load(), w.same.Load(), w.hits.Load(); searches == 0 || same == 0 || hits == 0 {
+	if searches, same, hits := w.asked[0].Load(), w.same.Load(), w.hits.Load(); searches == 0 || same == 0 ||
+		hits == 0 {
 		return fmt.Errorf("%d searches, %d answers 304, %d documents shown", searches, same, hits)
 	}
 	return nil
@@ -232,7 +256,10 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 	sleep(t.Context(), 500*time.Millisecond)
 	// With time to take it back everything is there yet, and nobody may see it.
 	until(t, "delete the tenant", 30*time.Second, func(ctx context.Context) error {
-		_, err := operators[0].tenants.DeleteTenant(ctx, &v1.DeleteTenantRequest{Name: "tenants/acme", UndeleteFor: durationpb.New(time.Hour)})
+		_, err := operators[0].tenants.DeleteTenant(ctx, &v1.DeleteTenantRequest{
+			Name:        "tenants/acme",
+			UndeleteFor: durationpb.New(time.Hour),
+		})
 		return err
 	})
 	w.gone.Store("", time.Now())
@@ -327,7 +354,8 @@ func (c *cluster) eraseWithKill(t *testing.T, n int, by []party, target, key str
 		return err
 	})
 	var got []*v1.ErasureReceipt
-	until(t, fmt.Sprintf("no receipt of %s after a kill at step %d (%s)", target, n, step), 60*time.Second, func(ctx context.Context) (err error) {
+	until(t, fmt.Sprintf("no receipt of %s after a kill at step %d (%s)",
+		target, n, step), 60*time.Second, func(ctx context.Context) (err error) {
 		if got, err = by[2].receipts(ctx, target); err == nil && len(got) == len(before) {
 			err = fmt.Errorf("%d receipts", len(got))
 		}
@@ -348,15 +376,28 @@ func (c *cluster) nothingOf(t *testing.T, target string, users []party) {
 		t.Fatal(err)
 	}
 	defer pool.Close()
-	queries := []string{"SELECT count(*) FROM blobs WHERE tenant = 'acme'", "SELECT count(*) FROM blob_parts WHERE tenant = 'acme'",
-		"SELECT count(*) FROM chunks WHERE tenant = 'acme'", "SELECT count(*) FROM attempts WHERE tenant = 'acme'", "SELECT count(*) FROM vectors WHERE tenant = 'acme'"}
+	queries := []string{
+		"SELECT count(*) FROM blobs WHERE tenant = 'acme'",
+		"SELECT count(*) FROM blob_parts WHERE tenant = 'acme'",
+		"SELECT count(*) FROM chunks WHERE tenant = 'acme'",
+		"SELECT count(*) FROM attempts WHERE tenant = 'acme'",
+		"SELECT count(*) FROM vectors WHERE tenant = 'acme'",
+	}
 	if !strings.Contains(target, "/documents/") {
-		queries = append(queries, "SELECT count(*) FROM events WHERE tenant = 'acme' AND kind = 'kb'", "SELECT count(*) FROM idempotency WHERE tenant = 'acme' AND kind = 'kb'",
-			"SELECT count(*) FROM index_parts WHERE tenant = 'acme'")
+		queries = append(
+			queries,
+			"SELECT count(*) FROM events WHERE tenant = 'acme' AND kind = 'kb'",
+			"SELECT count(*) FROM idempotency WHERE tenant = 'acme' AND kind = 'kb'",
+			"SELECT count(*) FROM index_parts WHERE tenant = 'acme'",
+		)
 	}
 	if strings.HasPrefix(target, "tenants/") {
-		queries = append(queries, "SELECT count(*) FROM events WHERE tenant = 'acme'", "SELECT count(*) FROM tenant_keys WHERE tenant = 'acme' AND wrapped <> ''",
-			"SELECT count(*) FROM receipts WHERE tenant = 'acme' AND NOT cluster")
+		queries = append(
+			queries,
+			"SELECT count(*) FROM events WHERE tenant = 'acme'",
+			"SELECT count(*) FROM tenant_keys WHERE tenant = 'acme' AND wrapped <> ''",
+			"SELECT count(*) FROM receipts WHERE tenant = 'acme' AND NOT cluster",
+		)
 	}
 	for _, q := range queries {
 		until(t, q, 30*time.Second, func(ctx context.Context) error {

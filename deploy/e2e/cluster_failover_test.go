@@ -84,7 +84,14 @@ type traffic struct {
 func startTraffic(t *testing.T, c *cluster, kbs int, think time.Duration, edit func(*worker)) *traffic {
 	t.Helper()
 	ch := newChaos(t, c, nil)
-	tr := &traffic{load: newLoad("f", think), t: t, cluster: c, owners: ch.owners, leaks: ch.leaks, stop: make(chan struct{})}
+	tr := &traffic{
+		load:    newLoad("f", think),
+		t:       t,
+		cluster: c,
+		owners:  ch.owners,
+		leaks:   ch.leaks,
+		stop:    make(chan struct{}),
+	}
 	for _, tn := range ch.tenants {
 		for k := range kbs {
 			s := &shared{base: base{tn.name, fmt.Sprintf("f-kb-%d", k+1)}}
@@ -253,7 +260,8 @@ func TestClusterServesAKilledNodesKnowledgeBases_E5(t *testing.T) {
 		}
 	}
 	tr.finish()
-	t.Logf("%s (goal p50 3s, p99 6s)", quantiles(fmt.Sprintf("%d kills -9, to the first acknowledged write of each lost knowledge base", kills), each))
+	t.Logf("%s (goal p50 3s, p99 6s)",
+		quantiles(fmt.Sprintf("%d kills -9, to the first acknowledged write of each lost knowledge base", kills), each))
 	t.Log(quantiles("  of the slowest of each kill", worst))
 }
 
@@ -300,7 +308,8 @@ func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 	var failures []string
 	for _, o := range tr.history.ops {
 		if o.fate == fateUnknown {
-			failures = append(failures, fmt.Sprintf("%s %s failed after %d tries: %s", o.action, o.id, o.tries, o.reason))
+			failures = append(failures, fmt.Sprintf("%s %s failed after %d tries: %s",
+				o.action, o.id, o.tries, o.reason))
 		}
 	}
 	failed := len(failures)
@@ -310,7 +319,8 @@ func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 	judge(t, stalled, failures)
 	t.Logf("%d requests through %d restarts, %d failed", len(tr.history.ops), len(stops), failed)
 	slowest, calm := tr.writeTimes(moved)
-	t.Logf("%s (goal p99 500ms)", quantiles("planned hand-off, slowest write of each knowledge base of the node that stops", slowest))
+	t.Logf("%s (goal p99 500ms)",
+		quantiles("planned hand-off, slowest write of each knowledge base of the node that stops", slowest))
 	t.Log(quantiles("  writes while no node stops", calm))
 	t.Log(quantiles("SIGTERM to the end of the process", stops))
 }
@@ -351,7 +361,8 @@ func TestClusterEvictsNobodyOnABusyMachine_P7(t *testing.T) {
 	if before != after {
 		judge(t, stalled, []string{"the members changed:\n" + before + "\n" + after})
 	} else {
-		t.Logf("false evictions 0 in %v with %d busy loops on %d processors (a timer was late by %v at most)", lasts, len(loops), runtime.NumCPU(), stalled)
+		t.Logf("false evictions 0 in %v with %d busy loops on %d processors (a timer was late by %v at most)",
+			lasts, len(loops), runtime.NumCPU(), stalled)
 	}
 	tr.finish()
 }

@@ -46,7 +46,15 @@ type nemesis struct {
 }
 
 func newNemesis(c *cluster, lanes int, faults []fault) *nemesis {
-	return &nemesis{cluster: c, faults: faults, due: slices.Clone(faults), lanes: lanes, spare: 1, hurt: make(map[int]bool), count: make(map[string]int)}
+	return &nemesis{
+		cluster: c,
+		faults:  faults,
+		due:     slices.Clone(faults),
+		lanes:   lanes,
+		spare:   1,
+		hurt:    make(map[int]bool),
+		count:   make(map[string]int),
+	}
 }
 
 // harm does n faults and returns when all are undone.
@@ -102,7 +110,8 @@ func (n *nemesis) once(ctx context.Context, r *rand.Rand) bool {
 		name = victim.name
 		delete(n.hurt, victim.index)
 	}
-	n.log = append(n.log, fmt.Sprintf("%s %-22s %-5s %v", begin.UTC().Format("15:04:05.000"), f.name, name, time.Since(begin).Round(time.Millisecond)))
+	n.log = append(n.log, fmt.Sprintf("%s %-22s %-5s %v",
+		begin.UTC().Format("15:04:05.000"), f.name, name, time.Since(begin).Round(time.Millisecond)))
 	if err != nil {
 		n.cluster.surprise("%s of %s: %v", f.name, name, err)
 	}
@@ -256,7 +265,15 @@ func (c *cluster) relocate(ctx context.Context, r *rand.Rand, m *member) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	args := []string{"cluster", "relocate", fmt.Sprintf("tenant-%d", 1+r.IntN(chaosTenants)), "--data", m.data, "--server", "http://" + m.api}
+	args := []string{
+		"cluster",
+		"relocate",
+		fmt.Sprintf("tenant-%d", 1+r.IntN(chaosTenants)),
+		"--data",
+		m.data,
+		"--server",
+		"http://" + m.api,
+	}
 	if r.IntN(3) > 0 {
 		args = append(args, "--to", m.name)
 	}
@@ -311,8 +328,12 @@ func (c *cluster) networkFaults() []fault {
 			all := append(others(m), postgresHost)
 			return append(out(m, all), in(m, all)...)
 		}),
-		c.faultCut("cut from store", 4, func(_ *rand.Rand, m *member) []link { return append(out(m, store), in(m, store)...) }),
-		c.faultCut("cut from nodes", 3, func(_ *rand.Rand, m *member) []link { return append(out(m, others(m)), in(m, others(m))...) }),
+		c.faultCut("cut from store", 4, func(_ *rand.Rand, m *member) []link {
+			return append(out(m, store), in(m, store)...)
+		}),
+		c.faultCut("cut from nodes", 3, func(_ *rand.Rand, m *member) []link {
+			return append(out(m, others(m)), in(m, others(m))...)
+		}),
 		c.faultCut("one way to store", 2, func(_ *rand.Rand, m *member) []link { return out(m, store) }),
 		c.faultCut("one way from store", 2, func(_ *rand.Rand, m *member) []link { return in(m, store) }),
 		c.faultCut("one way to nodes", 2, func(_ *rand.Rand, m *member) []link { return out(m, others(m)) }),

@@ -200,7 +200,8 @@ func step(s kbState, in stepInput, out stepOutput) (bool, kbState) {
 		next = s.with(in.doc, docState{})
 	case actSet, actSwap:
 		next.config, next.text = s.config+1, in.value
-		ok = (in.action == actSet || in.expect == s.config) && (out.fate == fateUnknown || out.config == next.config && out.text == next.text)
+		ok = (in.action == actSet || in.expect == s.config) &&
+			(out.fate == fateUnknown || out.config == next.config && out.text == next.text)
 	case actGet:
 		ok = out.state == s.doc(in.doc)
 	case actRead:
@@ -258,7 +259,14 @@ func operations(ops []*op, applied func(*op) int64) []porcupine.Operation {
 		switch {
 		case o.action == actSearch: // checked against the journal, at its revision
 		case o.fate == fateOK:
-			res := stepOutput{fate: fateOK, revision: o.revision, config: o.config, state: o.state, docs: encodeDocs(o.docs), text: o.text}
+			res := stepOutput{
+				fate:     fateOK,
+				revision: o.revision,
+				config:   o.config,
+				state:    o.state,
+				docs:     encodeDocs(o.docs),
+				text:     o.text,
+			}
 			if o.action == actDelete { // its answer is empty
 				res.revision = applied(o)
 			}

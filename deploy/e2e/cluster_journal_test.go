@@ -155,7 +155,12 @@ func readJournal(ctx context.Context, pool *pgxpool.Pool, b base) (*journal, err
 		if err := tx.QueryRow(ctx, owner, b.tenant, b.kb).Scan(&j.head, &j.erased); err != nil {
 			return err
 		}
-		rows, err := tx.Query(ctx, "SELECT seq, time, type, request_id, data FROM events WHERE tenant = $1 AND kind = 'kb' AND id = $2 ORDER BY seq", b.tenant, b.kb)
+		rows, err := tx.Query(
+			ctx,
+			"SELECT seq, time, type, request_id, data FROM events WHERE tenant = $1 AND kind = 'kb' AND id = $2 ORDER BY seq",
+			b.tenant,
+			b.kb,
+		)
 		if err != nil {
 			return err
 		}
@@ -251,7 +256,8 @@ func (w *ownership) end() {
 func (w *ownership) look(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	rows, err := w.pool.Query(ctx, "SELECT tenant || '/' || kind || '/' || id, epoch, activation, node, head, released FROM owner")
+	rows, err := w.pool.Query(ctx,
+		"SELECT tenant || '/' || kind || '/' || id, epoch, activation, node, head, released FROM owner")
 	if err != nil {
 		return
 	}
@@ -297,7 +303,8 @@ func (w *ownership) owes(b base) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	var n int
-	err := w.pool.QueryRow(ctx, "SELECT count(*) FROM wakeups WHERE tenant = $1 AND kind = 'kb' AND id = $2", b.tenant, b.kb).Scan(&n)
+	err := w.pool.QueryRow(ctx, "SELECT count(*) FROM wakeups WHERE tenant = $1 AND kind = 'kb' AND id = $2",
+		b.tenant, b.kb).Scan(&n)
 	if err != nil {
 		return []string{err.Error()}
 	}

@@ -51,11 +51,22 @@ const (
 func (c *cluster) newKnocker(node int, token, kb string, one, two http.RoundTripper) *knocker {
 	base := "http://" + c.members[node].api
 	kbs := func(next http.RoundTripper, o ...connecthttp.Option) granaryv1connect.KnowledgeBaseServiceClient {
-		return granaryv1connect.NewKnowledgeBaseServiceClient(connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: asTenant{next, token}}, base, o...)))
+		return granaryv1connect.NewKnowledgeBaseServiceClient(
+			connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: asTenant{next, token}}, base, o...)),
+		)
 	}
-	return &knocker{node: node, kb: kb,
-		gets: []granaryv1connect.KnowledgeBaseServiceClient{kbs(one), kbs(one, connecthttp.WithHTTPGet()), kbs(two, connecthttp.WithGRPC())},
-		see:  granaryv1connect.NewEventServiceClient(connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: asTenant{one, token}}, base)))}
+	return &knocker{
+		node: node,
+		kb:   kb,
+		gets: []granaryv1connect.KnowledgeBaseServiceClient{
+			kbs(one),
+			kbs(one, connecthttp.WithHTTPGet()),
+			kbs(two, connecthttp.WithGRPC()),
+		},
+		see: granaryv1connect.NewEventServiceClient(
+			connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: asTenant{one, token}}, base)),
+		),
+	}
 }
 
 // run calls until stop is closed, and waits for all answers.
@@ -105,7 +116,12 @@ func (p *knocker) call(ctx context.Context, way int) {
 func (p *knocker) hold(ctx context.Context) {
 	token := ""
 	for ctx.Err() == nil {
-		s, err := p.see.WatchEvents(ctx, &v1.WatchEventsRequest{KnowledgeBase: p.kb, FromStart: token == "", ResumeToken: token, Heartbeat: durationpb.New(time.Second)})
+		s, err := p.see.WatchEvents(ctx, &v1.WatchEventsRequest{
+			KnowledgeBase: p.kb,
+			FromStart:     token == "",
+			ResumeToken:   token,
+			Heartbeat:     durationpb.New(time.Second),
+		})
 		if err == nil {
 			for m, failed := s.Receive(); ; m, failed = s.Receive() {
 				if err = failed; err != nil {
@@ -176,7 +192,8 @@ func (p *knocker) check(t *testing.T, what string, at time.Time) (longest, shown
 		case c.why != "":
 		case d > time.Second:
 			if late++; late <= 3 {
-				t.Errorf("%s, %s at node %d: a call that began %v after it went through, answered %v after it", what, c.way, p.node+1, d, c.end.Sub(at))
+				t.Errorf("%s, %s at node %d: a call that began %v after it went through, answered %v after it",
+					what, c.way, p.node+1, d, c.end.Sub(at))
 			}
 		default:
 			before++

@@ -32,11 +32,25 @@ func (l *limited) questions() []*question {
 	l.t.Helper()
 	other := l.client(1)
 	theirs := baseName(1, 0)
-	other.insist(l.t, "DocumentService/CreateDocument", "theirs", &v1.CreateDocumentRequest{Spec: &v1.DocumentSpec{KnowledgeBase: theirs, DocumentId: "theirs"},
-		Source: &v1.CreateDocumentRequest_Text{Text: other.tenant.marker}}, &v1.CreateDocumentResponse{})
-	other.insist(l.t, "AccessService/CreateWorkspace", "", &v1.CreateWorkspaceRequest{WorkspaceId: "theirs"}, &v1.CreateWorkspaceResponse{})
+	other.insist(l.t, "DocumentService/CreateDocument", "theirs", &v1.CreateDocumentRequest{
+		Spec:   &v1.DocumentSpec{KnowledgeBase: theirs, DocumentId: "theirs"},
+		Source: &v1.CreateDocumentRequest_Text{Text: other.tenant.marker},
+	}, &v1.CreateDocumentResponse{})
+	other.insist(
+		l.t,
+		"AccessService/CreateWorkspace",
+		"",
+		&v1.CreateWorkspaceRequest{WorkspaceId: "theirs"},
+		&v1.CreateWorkspaceResponse{},
+	)
 	key := &v1.CreateApiKeyResponse{}
-	other.insist(l.t, "AccessService/CreateApiKey", "", &v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: "viewer"}}}, key)
+	other.insist(
+		l.t,
+		"AccessService/CreateApiKey",
+		"",
+		&v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: "viewer"}}},
+		key,
+	)
 	id := strings.TrimPrefix(key.GetApiKey().GetName(), "apiKeys/")
 	swapped := id[1:] + id[:1]
 	base := func(method string, message func(string) proto.Message) *question {
@@ -44,15 +58,27 @@ func (l *limited) questions() []*question {
 	}
 	mine := "knowledgeBases/" + baseName(0, 0) + "/documents/"
 	return []*question{
-		base("KnowledgeBaseService/GetKnowledgeBase", func(n string) proto.Message { return &v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/" + n} }),
+		base("KnowledgeBaseService/GetKnowledgeBase", func(n string) proto.Message {
+			return &v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/" + n}
+		}),
 		base("KnowledgeBaseService/UpdateKnowledgeBase", func(n string) proto.Message {
-			return &v1.UpdateKnowledgeBaseRequest{KnowledgeBase: &v1.KnowledgeBase{Name: "knowledgeBases/" + n, Description: "mine"}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"description"}}}
+			return &v1.UpdateKnowledgeBaseRequest{
+				KnowledgeBase: &v1.KnowledgeBase{Name: "knowledgeBases/" + n, Description: "mine"},
+				UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}},
+			}
 		}),
-		base("KnowledgeBaseService/DeleteKnowledgeBase", func(n string) proto.Message { return &v1.DeleteKnowledgeBaseRequest{Name: "knowledgeBases/" + n} }),
+		base("KnowledgeBaseService/DeleteKnowledgeBase", func(n string) proto.Message {
+			return &v1.DeleteKnowledgeBaseRequest{Name: "knowledgeBases/" + n}
+		}),
 		base("DocumentService/CreateDocument", func(n string) proto.Message {
-			return &v1.CreateDocumentRequest{Spec: &v1.DocumentSpec{KnowledgeBase: n}, Source: &v1.CreateDocumentRequest_Text{Text: "mine"}}
+			return &v1.CreateDocumentRequest{
+				Spec:   &v1.DocumentSpec{KnowledgeBase: n},
+				Source: &v1.CreateDocumentRequest_Text{Text: "mine"},
+			}
 		}),
-		base("DocumentService/ListDocuments", func(n string) proto.Message { return &v1.ListDocumentsRequest{Parent: n} }),
+		base("DocumentService/ListDocuments", func(n string) proto.Message {
+			return &v1.ListDocumentsRequest{Parent: n}
+		}),
 		base("DocumentService/GetDocument", func(n string) proto.Message {
 			return &v1.GetDocumentRequest{Name: "knowledgeBases/" + n + "/documents/theirs"}
 		}),
@@ -62,12 +88,39 @@ func (l *limited) questions() []*question {
 		base("DocumentService/GetDocumentText", func(n string) proto.Message {
 			return &v1.GetDocumentTextRequest{Name: "knowledgeBases/" + n + "/documents/theirs"}
 		}),
-		base("SearchService/Search", func(n string) proto.Message { return &v1.SearchRequest{KnowledgeBase: n, Query: "marker"} }),
-		{method: "DocumentService/GetDocument", message: func(n string) proto.Message { return &v1.GetDocumentRequest{Name: mine + n} }, theirs: "theirs", nobodys: "nobody"},
-		{method: "AccessService/GetWorkspace", message: func(n string) proto.Message { return &v1.GetWorkspaceRequest{Name: "workspaces/" + n} }, theirs: "theirs", nobodys: "nobody"},
-		{method: "AccessService/DeleteWorkspace", message: func(n string) proto.Message { return &v1.DeleteWorkspaceRequest{Name: "workspaces/" + n} }, theirs: "theirs", nobodys: "nobody"},
-		{method: "AccessService/GetApiKey", message: func(n string) proto.Message { return &v1.GetApiKeyRequest{Name: "apiKeys/" + n} }, theirs: id, nobodys: swapped},
-		{method: "AccessService/RevokeApiKey", message: func(n string) proto.Message { return &v1.RevokeApiKeyRequest{Name: "apiKeys/" + n} }, theirs: id, nobodys: swapped},
+		base("SearchService/Search", func(n string) proto.Message {
+			return &v1.SearchRequest{KnowledgeBase: n, Query: "marker"}
+		}),
+		{
+			method:  "DocumentService/GetDocument",
+			message: func(n string) proto.Message { return &v1.GetDocumentRequest{Name: mine + n} },
+			theirs:  "theirs",
+			nobodys: "nobody",
+		},
+		{
+			method:  "AccessService/GetWorkspace",
+			message: func(n string) proto.Message { return &v1.GetWorkspaceRequest{Name: "workspaces/" + n} },
+			theirs:  "theirs",
+			nobodys: "nobody",
+		},
+		{
+			method:  "AccessService/DeleteWorkspace",
+			message: func(n string) proto.Message { return &v1.DeleteWorkspaceRequest{Name: "workspaces/" + n} },
+			theirs:  "theirs",
+			nobodys: "nobody",
+		},
+		{
+			method:  "AccessService/GetApiKey",
+			message: func(n string) proto.Message { return &v1.GetApiKeyRequest{Name: "apiKeys/" + n} },
+			theirs:  id,
+			nobodys: swapped,
+		},
+		{
+			method:  "AccessService/RevokeApiKey",
+			message: func(n string) proto.Message { return &v1.RevokeApiKeyRequest{Name: "apiKeys/" + n} },
+			theirs:  id,
+			nobodys: swapped,
+		},
 	}
 }
 
@@ -80,7 +133,8 @@ func (q *question) ask(ctx context.Context, c *client, node int, name string) (s
 		return "", false
 	}
 	a := t.answer
-	return fmt.Sprintf("%d, %d bytes, %s %s %s %v", a.status, len(a.body), a.code, a.reason, strings.ReplaceAll(a.message, name, "NAME"), t.err), true
+	return fmt.Sprintf("%d, %d bytes, %s %s %s %v",
+		a.status, len(a.body), a.code, a.reason, strings.ReplaceAll(a.message, name, "NAME"), t.err), true
 }
 
 // strangers asks for what is another tenant's, all the time.
@@ -107,7 +161,9 @@ func (l *limited) owner(who int) *member {
 	}
 	defer pool.Close()
 	var name string
-	if err := pool.QueryRow(l.t.Context(), "SELECT split_part(node, '#', 1) FROM owner WHERE kind = 'tenant' AND tenant = $1", l.tenants[who].name).Scan(&name); err != nil {
+	if err := pool.QueryRow(l.t.Context(),
+		"SELECT split_part(node, '#', 1) FROM owner WHERE kind = 'tenant' AND tenant = $1",
+		l.tenants[who].name).Scan(&name); err != nil {
 		l.t.Fatal(err)
 	}
 	for _, m := range l.cluster.members {
@@ -193,7 +249,13 @@ func (l *limited) settle() {
 func (l *limited) ended(c *client, who int) bool {
 	for k := range limitBases {
 		res := &v1.ListDocumentsResponse{}
-		c.insist(l.t, "DocumentService/ListDocuments", "", &v1.ListDocumentsRequest{Parent: baseName(who, k), PageSize: 1000}, res)
+		c.insist(
+			l.t,
+			"DocumentService/ListDocuments",
+			"",
+			&v1.ListDocumentsRequest{Parent: baseName(who, k), PageSize: 1000},
+			res,
+		)
 		for _, d := range res.GetDocuments() {
 			if !ended(d) {
 				return false
@@ -212,7 +274,8 @@ func (l *limited) check(all []*question) {
 	}
 	// One place stays free for words, which need no model.
 	if most := max(l.model.most[l.tenants[0].marker], l.model.most[l.tenants[1].marker]); most < limitRuns-1 {
-		t.Errorf("no tenant had more than %d runs at the model at once: this shows nothing of a limit of %d", most, limitRuns)
+		t.Errorf("no tenant had more than %d runs at the model at once: this shows nothing of a limit of %d",
+			most, limitRuns)
 	}
 	res := &v1.GetUsageResponse{}
 	l.client(2).insist(t, "TenantService/GetUsage", "", &v1.GetUsageRequest{}, res)
@@ -228,7 +291,8 @@ func (l *limited) check(all []*question) {
 		t.Errorf("%d calls were let in, the limit is %d: %v", l.served, limit, calls)
 	}
 	if l.refused == 0 || l.served < limitCalls/2 {
-		t.Errorf("%d calls were let in, %d refused: this shows nothing of a limit of %d", l.served, l.refused, limitCalls)
+		t.Errorf("%d calls were let in, %d refused: this shows nothing of a limit of %d",
+			l.served, l.refused, limitCalls)
 	}
 	l.stillThere(all)
 	l.raise()
@@ -236,14 +300,26 @@ func (l *limited) check(all []*question) {
 		l.recount(i)
 	}
 	t.Logf("%v", l.done)
-	t.Logf("%d calls let in and %d refused of a limit of %d; %d requests to the model, at once %v; %d answers looked through", l.served, l.refused, calls.GetLimit(), l.model.asked, l.model.most, l.leaks.answers.Load())
+	t.Logf(
+		"%d calls let in and %d refused of a limit of %d; %d requests to the model, at once %v; %d answers looked through",
+		l.served,
+		l.refused,
+		calls.GetLimit(),
+		l.model.asked,
+		l.model.most,
+		l.leaks.answers.Load(),
+	)
 }
 
 // stillThere wants that nothing was taken from the tenant whose things a stranger named.
 func (l *limited) stillThere(all []*question) {
 	other := l.client(1)
 	for _, q := range all {
-		if get := strings.Contains(q.method, "/Get"); get && q.theirs != "theirs" || q.method == "AccessService/GetWorkspace" {
+		if get := strings.Contains(
+			q.method,
+			"/Get",
+		); get && q.theirs != "theirs" ||
+			q.method == "AccessService/GetWorkspace" {
 			other.insist(l.t, q.method, "", q.message(q.theirs), &emptypb.Empty{})
 		}
 	}

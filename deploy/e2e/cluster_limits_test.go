@@ -116,7 +116,8 @@ func (m *slowModel) judge(whose string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if since := m.over[whose]; !since.IsZero() && time.Since(since) >= overTime {
-		m.violated = append(m.violated, fmt.Sprintf("%s %s: %d runs at once for %v, the limit is %d", time.Now().Format("15:04:05.000"), whose, m.working[whose], time.Since(since), m.limit))
+		m.violated = append(m.violated, fmt.Sprintf("%s %s: %d runs at once for %v, the limit is %d",
+			time.Now().Format("15:04:05.000"), whose, m.working[whose], time.Since(since), m.limit))
 	}
 }
 
@@ -205,10 +206,22 @@ func newLimited(t *testing.T) *limited {
 		if i == 2 {
 			limits = &v1.TenantLimits{ApiCallsPerHour: limitCalls}
 		}
-		operator.insist(t, "TenantAdminService/CreateTenant", "", &v1.CreateTenantRequest{TenantId: tn.name, LimitOverrides: limits}, &v1.CreateTenantResponse{})
+		operator.insist(
+			t,
+			"TenantAdminService/CreateTenant",
+			"",
+			&v1.CreateTenantRequest{TenantId: tn.name, LimitOverrides: limits},
+			&v1.CreateTenantResponse{},
+		)
 		client := l.client(i)
 		for k := range limitBases {
-			client.insist(t, "KnowledgeBaseService/CreateKnowledgeBase", fmt.Sprint("create", k), &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: baseName(i, k)}, &v1.CreateKnowledgeBaseResponse{})
+			client.insist(
+				t,
+				"KnowledgeBaseService/CreateKnowledgeBase",
+				fmt.Sprint("create", k),
+				&v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: baseName(i, k)},
+				&v1.CreateKnowledgeBaseResponse{},
+			)
 		}
 	}
 	return l
@@ -267,15 +280,42 @@ func (l *limited) work(ctx context.Context, who, k int) {
 		what := "add"
 		switch r.IntN(10) {
 		case 0:
-			what, t = "delete", c.send(one, node, "DocumentService/DeleteDocument", key, true, &v1.DeleteDocumentRequest{Name: name}, &emptypb.Empty{})
+			what, t = "delete", c.send(
+				one,
+				node,
+				"DocumentService/DeleteDocument",
+				key,
+				true,
+				&v1.DeleteDocumentRequest{Name: name},
+				&emptypb.Empty{},
+			)
 		case 1, 2:
-			what, t = "cancel", c.send(one, node, "DocumentService/CancelDocument", key, true, &v1.CancelDocumentRequest{Name: name}, &v1.CancelDocumentResponse{})
+			what, t = "cancel", c.send(
+				one,
+				node,
+				"DocumentService/CancelDocument",
+				key,
+				true,
+				&v1.CancelDocumentRequest{Name: name},
+				&v1.CancelDocumentResponse{},
+			)
 		case 3:
-			what, t = "process anew", c.send(one, node, "DocumentService/ReprocessDocument", key, true, &v1.ReprocessDocumentRequest{Name: name}, &v1.ReprocessDocumentResponse{})
+			what, t = "process anew", c.send(
+				one,
+				node,
+				"DocumentService/ReprocessDocument",
+				key,
+				true,
+				&v1.ReprocessDocumentRequest{Name: name},
+				&v1.ReprocessDocumentResponse{},
+			)
 		default:
-			text := strings.Repeat(fmt.Sprintf("%s is what %s says of %d. ", l.tenants[who].marker, kb, r.Int64()), 1+r.IntN(40))
+			text := strings.Repeat(fmt.Sprintf("%s is what %s says of %d. ",
+				l.tenants[who].marker, kb, r.Int64()), 1+r.IntN(40))
 			t = c.send(one, node, "DocumentService/CreateDocument", key, true, &v1.CreateDocumentRequest{
-				Spec: &v1.DocumentSpec{KnowledgeBase: kb, DocumentId: id}, Source: &v1.CreateDocumentRequest_Text{Text: text}}, &v1.CreateDocumentResponse{})
+				Spec:   &v1.DocumentSpec{KnowledgeBase: kb, DocumentId: id},
+				Source: &v1.CreateDocumentRequest_Text{Text: text},
+			}, &v1.CreateDocumentResponse{})
 		}
 		cancel()
 		l.count(what + ": " + verdictNames[t.verdict()])
@@ -286,15 +326,23 @@ func (l *limited) work(ctx context.Context, who, k int) {
 	}
 }
 
-var verdictNames = map[verdict]string{verdictOK: "ok", verdictRefused: "refused", verdictAgain: "not sent", verdictUnknown: "unknown", verdictBroken: "broken"}
+var verdictNames = map[verdict]string{
+	verdictOK:      "ok",
+	verdictRefused: "refused",
+	verdictAgain:   "not sent",
+	verdictUnknown: "unknown",
+	verdictBroken:  "broken",
+}
 
 // archive exports a knowledge base with some documents.
 func (l *limited) archive() string {
 	l.t.Helper()
 	c := l.client(0)
 	for i := range 3 {
-		c.insist(l.t, "DocumentService/CreateDocument", fmt.Sprint("seed", i), &v1.CreateDocumentRequest{Spec: &v1.DocumentSpec{KnowledgeBase: baseName(0, 0)},
-			Source: &v1.CreateDocumentRequest_Text{Text: fmt.Sprintf("What everybody may import, part %d.", i)}}, &v1.CreateDocumentResponse{})
+		c.insist(l.t, "DocumentService/CreateDocument", fmt.Sprint("seed", i), &v1.CreateDocumentRequest{
+			Spec:   &v1.DocumentSpec{KnowledgeBase: baseName(0, 0)},
+			Source: &v1.CreateDocumentRequest_Text{Text: fmt.Sprintf("What everybody may import, part %d.", i)},
+		}, &v1.CreateDocumentResponse{})
 	}
 	out, err := l.granary(l.t.Context(), 0, 0, "", "kb", "export", baseName(0, 0))
 	if err != nil {
@@ -365,7 +413,15 @@ func (l *limited) calls(ctx context.Context) {
 	c := l.client(2)
 	for n := 0; !l.over() || l.refused == 0 && l.served <= 2*limitCalls; n++ {
 		one, cancel := context.WithTimeout(ctx, 4*time.Second)
-		t := c.send(one, n%3, "KnowledgeBaseService/GetKnowledgeBase", "call", false, &v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/" + baseName(2, 0)}, &v1.GetKnowledgeBaseResponse{})
+		t := c.send(
+			one,
+			n%3,
+			"KnowledgeBaseService/GetKnowledgeBase",
+			"call",
+			false,
+			&v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/" + baseName(2, 0)},
+			&v1.GetKnowledgeBaseResponse{},
+		)
 		cancel()
 		l.mu.Lock()
 		switch {

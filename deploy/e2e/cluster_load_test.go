@@ -138,8 +138,13 @@ func (w *worker) next() *op {
 
 func (w *worker) newOp(a action) *op {
 	w.count++
-	o := &op{id: fmt.Sprintf("%s-%s-%s-c%d-%d", w.load.round, w.shared.base.tenant, w.shared.base.kb, w.number, w.count),
-		client: w.number, base: w.shared.base, action: a, doc: fmt.Sprintf("doc-%d", w.random.IntN(docsPerKB))}
+	o := &op{
+		id:     fmt.Sprintf("%s-%s-%s-c%d-%d", w.load.round, w.shared.base.tenant, w.shared.base.kb, w.number, w.count),
+		client: w.number,
+		base:   w.shared.base,
+		action: a,
+		doc:    fmt.Sprintf("doc-%d", w.random.IntN(docsPerKB)),
+	}
 	o.word = wordOf(o.id)
 	w.shared.mu.Lock()
 	defer w.shared.mu.Unlock()
@@ -228,7 +233,12 @@ func (w *worker) attempt(ctx context.Context, o *op) bool {
 }
 
 // refusals are the only ones each action may meet.
-var refusals = map[action]string{actPut: "DOCUMENT_STATE", actDelete: "DOCUMENT_NOT_FOUND", actSwap: "ETAG_MISMATCH", actGet: "DOCUMENT_NOT_FOUND"}
+var refusals = map[action]string{
+	actPut:    "DOCUMENT_STATE",
+	actDelete: "DOCUMENT_NOT_FOUND",
+	actSwap:   "ETAG_MISMATCH",
+	actGet:    "DOCUMENT_NOT_FOUND",
+}
 
 func (w *worker) refused(o *op, t try) {
 	o.reason = t.answer.reason
@@ -248,14 +258,21 @@ func (w *worker) request(o *op) (method string, req, res proto.Message) {
 	switch o.action {
 	case actPut:
 		return "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
-			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: kb, DocumentId: o.doc, DisplayName: o.id + ".txt", Metadata: map[string]string{"op": o.id, "marker": w.client.tenant.marker}},
+			Spec: &granaryv1.DocumentSpec{
+				KnowledgeBase: kb,
+				DocumentId:    o.doc,
+				DisplayName:   o.id + ".txt",
+				Metadata:      map[string]string{"op": o.id, "marker": w.client.tenant.marker},
+			},
 			Source: &granaryv1.CreateDocumentRequest_Text{Text: w.text(o)},
 		}, &granaryv1.CreateDocumentResponse{}
 	case actDelete:
 		return "DocumentService/DeleteDocument", &granaryv1.DeleteDocumentRequest{Name: doc}, &emptypb.Empty{}
 	case actSet, actSwap:
-		r := &granaryv1.UpdateKnowledgeBaseRequest{KnowledgeBase: &granaryv1.KnowledgeBase{Name: kb, Description: o.id + " " + w.client.tenant.marker},
-			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"description"}}}
+		r := &granaryv1.UpdateKnowledgeBaseRequest{
+			KnowledgeBase: &granaryv1.KnowledgeBase{Name: kb, Description: o.id + " " + w.client.tenant.marker},
+			UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}},
+		}
 		if o.action == actSwap {
 			r.KnowledgeBase.Etag = fmt.Sprintf("%s-%d", w.shared.uid, o.expect)
 		}
@@ -263,18 +280,30 @@ func (w *worker) request(o *op) (method string, req, res proto.Message) {
 	case actGet:
 		return "DocumentService/GetDocument", &granaryv1.GetDocumentRequest{Name: doc}, &granaryv1.GetDocumentResponse{}
 	case actList:
-		return "DocumentService/ListDocuments", &granaryv1.ListDocumentsRequest{Parent: kb, PageSize: 1000}, &granaryv1.ListDocumentsResponse{}
+		return "DocumentService/ListDocuments", &granaryv1.ListDocumentsRequest{
+			Parent:   kb,
+			PageSize: 1000,
+		}, &granaryv1.ListDocumentsResponse{}
 	case actSearch:
-		return "SearchService/Search", &granaryv1.SearchRequest{KnowledgeBase: kb, Query: o.word, MinRevision: o.least, Language: "en",
-			Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}}, &granaryv1.SearchResponse{}
+		return "SearchService/Search", &granaryv1.SearchRequest{
+			KnowledgeBase: kb,
+			Query:         o.word,
+			MinRevision:   o.least,
+			Language:      "en",
+			Retrieval:     &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()},
+		}, &granaryv1.SearchResponse{}
 	}
-	return "KnowledgeBaseService/GetKnowledgeBase", &granaryv1.GetKnowledgeBaseRequest{Name: kb}, &granaryv1.GetKnowledgeBaseResponse{}
+	return "KnowledgeBaseService/GetKnowledgeBase", &granaryv1.GetKnowledgeBaseRequest{
+		Name: kb,
+	}, &granaryv1.GetKnowledgeBaseResponse{}
 }
 
 // text is the source of a put: mostly a few chunks, sometimes many.
 func (w *worker) text(o *op) string {
 	r := rand.New(rand.NewPCG(fnvOf(o.id), 7)) // the same in each try
-	words := strings.Fields("granary stores wheat barley oats in tall silos beside the river where barges load at dawn and millers grind flour")
+	words := strings.Fields(
+		"granary stores wheat barley oats in tall silos beside the river where barges load at dawn and millers grind flour",
+	)
 	n := 10 + r.IntN(30)
 	if r.IntN(12) == 0 {
 		n = 400

@@ -53,8 +53,12 @@ type cutLink struct {
 // newNetwork makes the namespaces; the test is skipped where that is not allowed.
 func newNetwork(t *testing.T, nodes int) *network {
 	t.Helper()
-	n := &network{prefix: fmt.Sprintf("granary-%d-%d-", os.Getpid(), networks.Add(1)), dir: t.TempDir(), cuts: make(map[cutLink]int),
-		hosts: map[string]string{switchHost: "", postgresHost: "10.77.0.100"}}
+	n := &network{
+		prefix: fmt.Sprintf("granary-%d-%d-", os.Getpid(), networks.Add(1)),
+		dir:    t.TempDir(),
+		cuts:   make(map[cutLink]int),
+		hosts:  map[string]string{switchHost: "", postgresHost: "10.77.0.100"},
+	}
 	for i := range nodes {
 		n.hosts[fmt.Sprintf("n%d", i+1)] = fmt.Sprintf("10.77.0.%d", i+1)
 	}
@@ -87,7 +91,10 @@ func (n *network) build() error {
 		}
 	}
 	sw := n.prefix + switchHost
-	err := errors.Join(n.ip("-n", sw, "link", "add", "br0", "type", "bridge"), n.ip("-n", sw, "link", "set", "br0", "up"))
+	err := errors.Join(
+		n.ip("-n", sw, "link", "add", "br0", "type", "bridge"),
+		n.ip("-n", sw, "link", "set", "br0", "up"),
+	)
 	for host, address := range n.hosts {
 		if address == "" || err != nil {
 			continue
@@ -169,7 +176,22 @@ func (n *network) cut(links []link, refused bool) error {
 		if refused {
 			errs = append(errs, n.ip("-n", ns, "route", "add", "blackhole", to+"/32"))
 		} else { // a neighbour nobody has
-			errs = append(errs, n.ip("-n", ns, "neigh", "replace", to, "lladdr", "02:00:00:00:0f:ff", "dev", "eth0", "nud", "permanent"))
+			errs = append(
+				errs,
+				n.ip(
+					"-n",
+					ns,
+					"neigh",
+					"replace",
+					to,
+					"lladdr",
+					"02:00:00:00:0f:ff",
+					"dev",
+					"eth0",
+					"nud",
+					"permanent",
+				),
+			)
 		}
 	}
 	return errors.Join(errs...)
@@ -206,10 +228,28 @@ func (n *network) certificates(t *testing.T, node string) []string {
 				names = append(names, host)
 			}
 		}
-		out, err := exec.CommandContext(t.Context(), binary, "cert", "dev", "--out", n.dir, "--nodes", strings.Join(names, ",")).CombinedOutput()
+		out, err := exec.CommandContext(
+			t.Context(),
+			binary,
+			"cert",
+			"dev",
+			"--out",
+			n.dir,
+			"--nodes",
+			strings.Join(names, ","),
+		).CombinedOutput()
 		if err != nil {
 			t.Fatalf("make certificates: %v: %s", err, out)
 		}
 	}
-	return []string{"--cluster-ca", at("ca.pem"), "--cluster-cert", at(node + ".pem"), "--cluster-key", at(node + "-key.pem"), "--gossip-key-file", at("gossip.key")}
+	return []string{
+		"--cluster-ca",
+		at("ca.pem"),
+		"--cluster-cert",
+		at(node + ".pem"),
+		"--cluster-key",
+		at(node + "-key.pem"),
+		"--gossip-key-file",
+		at("gossip.key"),
+	}
 }

@@ -17,6 +17,10 @@ func TestClusterInPiecesLosesNothing_A4_E5(t *testing.T) {
 		nodes, lanes = 4, 3
 	}
 	c := newCluster(t, clusterOptions{nodes: nodes, seed: seedOf(t), spaces: true})
-	faults := append(c.networkFaults(), fault{name: "kill -9", weight: 3, run: faultKill}, fault{name: "SIGTERM", weight: 2, run: faultStop})
+	faults := append(c.networkFaults(), fault{name: "kill -9", weight: 3, run: faultKill}, fault{
+		name:   "SIGTERM",
+		weight: 2,
+		run:    faultStop,
+	})
 	newChaos(t, c, newNemesis(c, lanes, faults)).run(faultsOf(11, .4))
 }

@@ -154,26 +154,68 @@ func (c *cluster) startStandby(t *testing.T) {
 // newMember lays out a node: fixed ports, so that it comes back where it was.
 func (c *cluster) newMember(t *testing.T, i int) *member {
 	t.Helper()
-	m := &member{cluster: c, index: i, name: fmt.Sprintf("n%d", i+1), data: filepath.Join(c.dir, fmt.Sprintf("n%d", i+1)),
-		dial: (&net.Dialer{Timeout: 2 * time.Second}).DialContext, within: func(do func() error) error { return do() }}
+	m := &member{
+		cluster: c,
+		index:   i,
+		name:    fmt.Sprintf("n%d", i+1),
+		data:    filepath.Join(c.dir, fmt.Sprintf("n%d", i+1)),
+		dial:    (&net.Dialer{Timeout: 2 * time.Second}).DialContext,
+		within:  func(do func() error) error { return do() },
+	}
 	if err := os.MkdirAll(m.data, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	m.args = []string{"serve", "--dev", "--tier", "unlimited", "--data", m.data, "--node", m.name, "--store", c.url, "--metrics", "127.0.0.1:0"}
+	m.args = []string{
+		"serve",
+		"--dev",
+		"--tier",
+		"unlimited",
+		"--data",
+		m.data,
+		"--node",
+		m.name,
+		"--store",
+		c.url,
+		"--metrics",
+		"127.0.0.1:0",
+	}
 	if c.config != "" {
 		m.args = append(m.args, "--config", c.config)
 	}
 	if c.network == nil {
 		m.api = freePort(t)
 		gossip := freePort(t)
-		m.args = append(m.args, "--listen", m.api, "--gossip", gossip, "--actors", freePort(t), "--join", c.seeds(gossip))
+		m.args = append(
+			m.args,
+			"--listen",
+			m.api,
+			"--gossip",
+			gossip,
+			"--actors",
+			freePort(t),
+			"--join",
+			c.seeds(gossip),
+		)
 	} else {
 		m.api, m.dial, m.within = "127.0.0.1:8080", c.network.dialer(m.name), c.network.within(m.name)
 		host := c.network.address(m.name)
-		m.args = append(m.args, "--listen", m.api, "--gossip", host+":7946", "--actors", host+":7947", "--join", c.network.address("n1")+":7946")
+		m.args = append(
+			m.args,
+			"--listen",
+			m.api,
+			"--gossip",
+			host+":7946",
+			"--actors",
+			host+":7947",
+			"--join",
+			c.network.address("n1")+":7946",
+		)
 		m.args = append(m.args, c.network.certificates(t, m.name)...)
 	}
-	m.probe = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DialContext: m.dial, DisableKeepAlives: true}}
+	m.probe = &http.Client{
+		Timeout:   2 * time.Second,
+		Transport: &http.Transport{DialContext: m.dial, DisableKeepAlives: true},
+	}
 	log, err := os.Create(filepath.Join(c.dir, m.name+".log"))
 	if err != nil {
 		t.Fatal(err)

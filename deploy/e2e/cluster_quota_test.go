@@ -40,8 +40,20 @@ func TestOneOfManyUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
 		mine := c.client(who[i], who, &leaks{})
 		defer operator.close()
 		defer mine.close()
-		operator.insist(t, "TenantAdminService/CreateTenant", "", &v1.CreateTenantRequest{TenantId: who[i].name, LimitOverrides: limits}, &v1.CreateTenantResponse{})
-		mine.insist(t, "KnowledgeBaseService/CreateKnowledgeBase", "create", &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "last"}, &v1.CreateKnowledgeBaseResponse{})
+		operator.insist(
+			t,
+			"TenantAdminService/CreateTenant",
+			"",
+			&v1.CreateTenantRequest{TenantId: who[i].name, LimitOverrides: limits},
+			&v1.CreateTenantResponse{},
+		)
+		mine.insist(
+			t,
+			"KnowledgeBaseService/CreateKnowledgeBase",
+			"create",
+			&v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "last"},
+			&v1.CreateKnowledgeBaseResponse{},
+		)
 		won, lost := mine.rush(t, uploads, size, reason, func() { _ = c.members[i].kill() })
 		if won != 1 || lost != uploads-1 {
 			t.Errorf("%s: %d won, %d lost", reason, won, lost)
@@ -100,8 +112,20 @@ func (c *client) rush(t *testing.T, n, size int, reason string, harm func()) (wo
 			defer func() { <-room }()
 			text := fmt.Sprintf("%0*d", size, i)
 			for try := i; ctx.Err() == nil; try++ {
-				got := c.send(ctx, try%3, "DocumentService/CreateDocument", fmt.Sprint(reason, i), true, &v1.CreateDocumentRequest{
-					Spec: &v1.DocumentSpec{KnowledgeBase: "last"}, Source: &v1.CreateDocumentRequest_Text{Text: text}}, &v1.CreateDocumentResponse{})
+				got := c.send(
+					ctx,
+					try%3,
+					"DocumentService/CreateDocument",
+					fmt.Sprint(reason, i),
+					true,
+					&v1.CreateDocumentRequest{
+						Spec: &v1.DocumentSpec{
+							KnowledgeBase: "last",
+						},
+						Source: &v1.CreateDocumentRequest_Text{Text: text},
+					},
+					&v1.CreateDocumentResponse{},
+				)
 				mu.Lock()
 				switch {
 				case got.verdict() == verdictOK:

@@ -136,10 +136,22 @@ func (r *revocations) at(ctx context.Context, node int, token, method string, re
 }
 
 // key makes an API key that may read all of a tenant.
-func (r *revocations) key(ctx context.Context, t *testing.T, admin string, expires *timestamppb.Timestamp) (id, secret string) {
+func (r *revocations) key(
+	ctx context.Context,
+	t *testing.T,
+	admin string,
+	expires *timestamppb.Timestamp,
+) (id, secret string) {
 	t.Helper()
 	made := &v1.CreateApiKeyResponse{}
-	if err := r.at(ctx, 0, admin, "AccessService/CreateApiKey", &v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: caller.RoleViewer}}, ExpireTime: expires}, made); err != nil {
+	if err := r.at(
+		ctx,
+		0,
+		admin,
+		"AccessService/CreateApiKey",
+		&v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: caller.RoleViewer}}, ExpireTime: expires},
+		made,
+	); err != nil {
 		t.Fatal(err)
 	}
 	return made.GetApiKey().GetName(), made.GetSecret()
@@ -163,13 +175,27 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 	admins := make(map[string]string)
 	for _, name := range []string{stays, stops, goes} {
 		admins[name] = r.token(t, name, "ada", caller.RoleAdmin)
-		if err := r.at(ctx, 0, admins[name], "KnowledgeBaseService/CreateKnowledgeBase", &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "box"}, &v1.CreateKnowledgeBaseResponse{}); err != nil {
+		if err := r.at(
+			ctx,
+			0,
+			admins[name],
+			"KnowledgeBaseService/CreateKnowledgeBase",
+			&v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "box"},
+			&v1.CreateKnowledgeBaseResponse{},
+		); err != nil {
 			t.Fatal(err)
 		}
 		r.moveTo(ctx, t, name, 1)
 	}
-	if err := r.at(ctx, 0, admins[stays], "AccessService/SetRoleBinding", &v1.SetRoleBindingRequest{Binding: &v1.RoleBinding{Subject: "bob",
-		Grant: &v1.AccessGrant{Role: caller.RoleViewer}}}, &v1.SetRoleBindingResponse{}); err != nil {
+	if err := r.at(
+		ctx,
+		0,
+		admins[stays],
+		"AccessService/SetRoleBinding",
+		&v1.SetRoleBindingRequest{Binding: &v1.RoleBinding{Subject: "bob",
+			Grant: &v1.AccessGrant{Role: caller.RoleViewer}}},
+		&v1.SetRoleBindingResponse{},
+	); err != nil {
 		t.Fatal(err)
 	}
 	revoked, secret := r.key(ctx, t, admins[stays], nil)
@@ -178,18 +204,67 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 		return func(ctx context.Context) error { return r.at(ctx, 0, token, method, req, res) }
 	}
 	suspend := sync.OnceValue(func() error {
-		return ask(r.operator, "TenantAdminService/SuspendTenant", &v1.SuspendTenantRequest{Name: stops}, &v1.SuspendTenantResponse{})(ctx)
+		return ask(
+			r.operator,
+			"TenantAdminService/SuspendTenant",
+			&v1.SuspendTenantRequest{Name: stops},
+			&v1.SuspendTenantResponse{},
+		)(
+			ctx,
+		)
 	})
 	return []*taking{
-		{what: "a key is revoked", tenant: stays, token: secret, why: "UNAUTHENTICATED",
-			take: ask(admins[stays], "AccessService/RevokeApiKey", &v1.RevokeApiKeyRequest{Name: revoked}, &emptypb.Empty{})},
+		{
+			what:   "a key is revoked",
+			tenant: stays,
+			token:  secret,
+			why:    "UNAUTHENTICATED",
+			take: ask(
+				admins[stays],
+				"AccessService/RevokeApiKey",
+				&v1.RevokeApiKeyRequest{Name: revoked},
+				&emptypb.Empty{},
+			),
+		},
 		r.expiring(ctx, t, stays, keyLife),
-		{what: "a role is taken", tenant: stays, token: r.token(t, stays, "bob"), why: "PERMISSION_DENIED",
-			take: ask(admins[stays], "AccessService/RemoveRoleBinding", &v1.RemoveRoleBindingRequest{Subject: "bob"}, &emptypb.Empty{})},
-		{what: "a tenant is suspended, token", tenant: stops, token: admins[stops], why: "TENANT_SUSPENDED", take: func(context.Context) error { return suspend() }},
-		{what: "a tenant is suspended, key", tenant: stops, token: other, why: "TENANT_SUSPENDED", take: func(context.Context) error { return suspend() }},
-		{what: "a tenant is deleted", tenant: goes, token: admins[goes], why: "TENANT_DELETED",
-			take: ask(r.operator, "TenantAdminService/DeleteTenant", &v1.DeleteTenantRequest{Name: goes}, &v1.DeleteTenantResponse{})},
+		{
+			what:   "a role is taken",
+			tenant: stays,
+			token:  r.token(t, stays, "bob"),
+			why:    "PERMISSION_DENIED",
+			take: ask(
+				admins[stays],
+				"AccessService/RemoveRoleBinding",
+				&v1.RemoveRoleBindingRequest{Subject: "bob"},
+				&emptypb.Empty{},
+			),
+		},
+		{
+			what:   "a tenant is suspended, token",
+			tenant: stops,
+			token:  admins[stops],
+			why:    "TENANT_SUSPENDED",
+			take:   func(context.Context) error { return suspend() },
+		},
+		{
+			what:   "a tenant is suspended, key",
+			tenant: stops,
+			token:  other,
+			why:    "TENANT_SUSPENDED",
+			take:   func(context.Context) error { return suspend() },
+		},
+		{
+			what:   "a tenant is deleted",
+			tenant: goes,
+			token:  admins[goes],
+			why:    "TENANT_DELETED",
+			take: ask(
+				r.operator,
+				"TenantAdminService/DeleteTenant",
+				&v1.DeleteTenantRequest{Name: goes},
+				&v1.DeleteTenantResponse{},
+			),
+		},
 	}
 }
 
@@ -203,7 +278,19 @@ func (r *revocations) moveTo(ctx context.Context, t *testing.T, tenant string, n
 	defer pool.Close()
 	to := r.cluster.members[node]
 	for {
-		out, err := exec.CommandContext(ctx, binary, "cluster", "relocate", tenant, "--to", to.name, "--data", to.data, "--server", "http://"+to.api).CombinedOutput()
+		out, err := exec.CommandContext(
+			ctx,
+			binary,
+			"cluster",
+			"relocate",
+			tenant,
+			"--to",
+			to.name,
+			"--data",
+			to.data,
+			"--server",
+			"http://"+to.api,
+		).CombinedOutput()
 		if err == nil {
 			break
 		}
@@ -214,9 +301,17 @@ func (r *revocations) moveTo(ctx context.Context, t *testing.T, tenant string, n
 	}
 	token := r.token(t, tenant, "ada", caller.RoleAdmin)
 	for elsewhere := 1; elsewhere > 0; sleep(ctx, 50*time.Millisecond) {
-		err := r.at(ctx, 0, token, "KnowledgeBaseService/GetKnowledgeBase", &v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/box"}, &v1.GetKnowledgeBaseResponse{})
+		err := r.at(
+			ctx,
+			0,
+			token,
+			"KnowledgeBaseService/GetKnowledgeBase",
+			&v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/box"},
+			&v1.GetKnowledgeBaseResponse{},
+		)
 		if err == nil {
-			err = pool.QueryRow(ctx, "SELECT count(*) FROM owner WHERE tenant = $1 AND node NOT LIKE $2", tenant, to.name+"#%").Scan(&elsewhere)
+			err = pool.QueryRow(ctx, "SELECT count(*) FROM owner WHERE tenant = $1 AND node NOT LIKE $2",
+				tenant, to.name+"#%").Scan(&elsewhere)
 		}
 		if err != nil {
 			t.Fatalf("%s does not come to %s: %v", tenant, to.name, err)

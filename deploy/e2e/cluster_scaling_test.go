@@ -25,7 +25,11 @@ import (
 // for an hour.
 func planned(ctx context.Context, c granaryv1connect.ClusterServiceClient) (*v1.ScalingDecision, error) {
 	processing := v1.ScalingGroup_SCALING_GROUP_PROCESSING
-	r, err := c.GetScalingPlan(ctx, &v1.GetScalingPlanRequest{Sizes: []*v1.ScalingSize{{Group: processing, Instances: 4, UnchangedFor: durationpb.New(time.Hour)}}})
+	r, err := c.GetScalingPlan(ctx, &v1.GetScalingPlanRequest{Sizes: []*v1.ScalingSize{{
+		Group:        processing,
+		Instances:    4,
+		UnchangedFor: durationpb.New(time.Hour),
+	}}})
 	for _, d := range r.GetDecisions() {
 		if d.GetGroup() == processing {
 			return d, err
@@ -49,7 +53,12 @@ func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 		t.Fatal(err)
 	}
 	operator := granaryv1connect.NewClusterServiceClient(connect.NewClient(connecthttp.NewTransport(
-		&http.Client{Timeout: 15 * time.Second, Transport: bearer(strings.TrimSpace(string(token)))}, "http://"+c.members[0].api)))
+		&http.Client{
+			Timeout:   15 * time.Second,
+			Transport: bearer(strings.TrimSpace(string(token))),
+		},
+		"http://"+c.members[0].api,
+	)))
 	until(t, "the plan has three nodes", 2*time.Minute, func(ctx context.Context) error {
 		d, err := planned(ctx, operator)
 		if err != nil || d.GetTargetInstances() != 3 {
@@ -81,7 +90,8 @@ func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 	var failures []string
 	for _, o := range tr.history.ops {
 		if o.fate == fateUnknown {
-			failures = append(failures, fmt.Sprintf("%s %s failed after %d tries: %s", o.action, o.id, o.tries, o.reason))
+			failures = append(failures, fmt.Sprintf("%s %s failed after %d tries: %s",
+				o.action, o.id, o.tries, o.reason))
 		}
 	}
 	t.Logf("%d requests, %d failed", len(tr.history.ops), len(failures))

@@ -15,8 +15,23 @@ import (
 func TestNodeToldToStopBeforeItIsReadyEndsInOrder_H3(t *testing.T) {
 	sideBySide(t)
 	log := &logBuffer{}
-	cmd := exec.Command(binary, "serve", "--dev", "--data", t.TempDir(), "--node", "n1", "--store", "postgres://nobody@"+freePort(t)+"/none",
-		"--listen", freePort(t), "--gossip", freePort(t), "--actors", freePort(t))
+	cmd := exec.Command(
+		binary,
+		"serve",
+		"--dev",
+		"--data",
+		t.TempDir(),
+		"--node",
+		"n1",
+		"--store",
+		"postgres://nobody@"+freePort(t)+"/none",
+		"--listen",
+		freePort(t),
+		"--gossip",
+		freePort(t),
+		"--actors",
+		freePort(t),
+	)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, childAttributes()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

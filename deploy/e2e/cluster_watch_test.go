@@ -52,9 +52,15 @@ func (f *follower) stream(ctx context.Context, node int) {
 	dog := time.AfterFunc(silence, cancel)
 	defer dog.Stop()
 	hc := &http.Client{Transport: asTenant{f.client.http[node].Transport, f.client.tenant.token}}
-	events := granaryv1connect.NewEventServiceClient(connect.NewClient(connecthttp.NewTransport(hc, "http://"+f.client.cluster.members[node].api)))
-	stream, err := events.WatchEvents(ctx, &granaryv1.WatchEventsRequest{KnowledgeBase: f.base.kb, FromStart: f.token == "",
-		ResumeToken: f.token, Heartbeat: durationpb.New(time.Second)})
+	events := granaryv1connect.NewEventServiceClient(
+		connect.NewClient(connecthttp.NewTransport(hc, "http://"+f.client.cluster.members[node].api)),
+	)
+	stream, err := events.WatchEvents(ctx, &granaryv1.WatchEventsRequest{
+		KnowledgeBase: f.base.kb,
+		FromStart:     f.token == "",
+		ResumeToken:   f.token,
+		Heartbeat:     durationpb.New(time.Second),
+	})
 	if err != nil {
 		return
 	}
@@ -104,11 +110,16 @@ func (f *follower) check(ctx context.Context, j *journal) (wrong []string) {
 	defer f.mu.Unlock()
 	for i, want := range j.events {
 		if i == len(f.seen) {
-			return append(wrong, fmt.Sprintf("%s: %d of %d events were streamed %v after the end", f.base, i, len(j.events), settleTime))
+			return append(wrong, fmt.Sprintf("%s: %d of %d events were streamed %v after the end",
+				f.base, i, len(j.events), settleTime))
 		}
-		if e := f.seen[i]; e.GetRevision() != want.seq || e.GetType() != want.kind || e.GetRequestId() != want.requestID {
-			return append(wrong, fmt.Sprintf("%s: streamed as message %d is event %d, %s of %q; the journal has %d, %s of %q",
-				f.base, i+1, e.GetRevision(), e.GetType(), e.GetRequestId(), want.seq, want.kind, want.requestID))
+		if e := f.seen[i]; e.GetRevision() != want.seq || e.GetType() != want.kind ||
+			e.GetRequestId() != want.requestID {
+			return append(
+				wrong,
+				fmt.Sprintf("%s: streamed as message %d is event %d, %s of %q; the journal has %d, %s of %q",
+					f.base, i+1, e.GetRevision(), e.GetType(), e.GetRequestId(), want.seq, want.kind, want.requestID),
+			)
 		}
 	}
 	return wrong

@@ -14,10 +14,13 @@ import (
 
 // The tests of gateway/console/web/e2e, in Chromium, over the console that is embedded in the binary.
 func TestTheConsole_J1_J3(t *testing.T) {
-	if !slices.ContainsFunc([]string{os.Getenv("CHROMIUM"), "chromium-headless-shell", "chromium"}, func(name string) bool {
-		_, err := exec.LookPath(name)
-		return err == nil
-	}) {
+	if !slices.ContainsFunc(
+		[]string{os.Getenv("CHROMIUM"), "chromium-headless-shell", "chromium"},
+		func(name string) bool {
+			_, err := exec.LookPath(name)
+			return err == nil
+		},
+	) {
 		t.Skip("no chromium on the PATH, and CHROMIUM names none")
 	}
 	root, err := filepath.Abs(filepath.Join("..", ".."))
@@ -27,12 +30,27 @@ func TestTheConsole_J1_J3(t *testing.T) {
 	if out, err := exec.Command(filepath.Join(root, "deploy", "console.sh"), "tools").CombinedOutput(); err != nil {
 		without(t, fmt.Errorf("%w: %s", err, out))
 	}
-	python := filepath.Join(root, "clients", "python", "src") + string(os.PathListSeparator) + pythonTools(t, "clients").dir
+	python := filepath.Join(
+		root,
+		"clients",
+		"python",
+		"src",
+	) + string(
+		os.PathListSeparator,
+	) + pythonTools(
+		t,
+		"clients",
+	).dir
 	c := exec.CommandContext(t.Context(), "node", "node_modules/@playwright/test/cli.js", "test")
 	c.Args = append(c.Args, testsize.Of("--workers=2", "--grep-invert=@long"))
 	c.Dir = filepath.Join(root, "gateway", "console", "web")
-	c.Env = append(os.Environ(), "CONSOLE_TEST_BINARY="+binary, "CONSOLE_TEST_QUICK="+cmp.Or(os.Getenv("CONSOLE_TEST_QUICK"), "1"),
-		"PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1")
+	c.Env = append(
+		os.Environ(),
+		"CONSOLE_TEST_BINARY="+binary,
+		"CONSOLE_TEST_QUICK="+cmp.Or(os.Getenv("CONSOLE_TEST_QUICK"), "1"),
+		"PYTHONPATH="+python,
+		"PYTHONDONTWRITEBYTECODE=1",
+	)
 	out, err := c.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {

@@ -53,7 +53,14 @@ func memoryGroup(t *testing.T, limit int64) string {
 func TestAServerKeepsWithinTheMemoryOfItsContainer_H1(t *testing.T) {
 	sideBySide(t)
 	group, metrics := memoryGroup(t, 1<<30), freePort(t)
-	s := startBy(t, []string{"/bin/sh", "-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, group}, filepath.Join(t.TempDir(), "data"), freePort(t), "--metrics", metrics)
+	s := startBy(
+		t,
+		[]string{"/bin/sh", "-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, group},
+		filepath.Join(t.TempDir(), "data"),
+		freePort(t),
+		"--metrics",
+		metrics,
+	)
 	defer s.stop()
 	r, err := http.Get("http://" + metrics + "/metrics")
 	if err != nil {
@@ -76,7 +83,10 @@ func TestAServerKeepsWithinTheMemoryOfItsContainer_H1(t *testing.T) {
 		return nil
 	})
 	c := s.clients()
-	if _, err := c.kbs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "small"}); err != nil {
+	if _, err := c.kbs.CreateKnowledgeBase(
+		t.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "small"},
+	); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -172,7 +172,9 @@ func (a *addedAndAsked) add(ctx context.Context) {
 		time.Sleep(50 * time.Millisecond)
 		id := fmt.Sprintf("sack%d", i)
 		_, err := a.c.docs.CreateDocument(a.t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec: &granaryv1.DocumentSpec{KnowledgeBase: a.kb, DocumentId: id}, Source: &granaryv1.CreateDocumentRequest_Text{Text: a.text(i)}})
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: a.kb, DocumentId: id},
+			Source: &granaryv1.CreateDocumentRequest_Text{Text: a.text(i)},
+		})
 		if err != nil {
 			a.t.Errorf("document %d not added: %v", i, err)
 			return
@@ -211,8 +213,12 @@ func (a *addedAndAsked) drop(i int) {
 
 func (a *addedAndAsked) search(mode granaryv1.SearchMode, i int) *granaryv1.SearchResponse {
 	begin := time.Now()
-	res, err := a.c.search.Search(a.t.Context(), &granaryv1.SearchRequest{KnowledgeBase: a.kb, Query: a.text(i), Language: "en",
-		Retrieval: &granaryv1.RetrievalConfig{Mode: &mode}})
+	res, err := a.c.search.Search(a.t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: a.kb,
+		Query:         a.text(i),
+		Language:      "en",
+		Retrieval:     &granaryv1.RetrievalConfig{Mode: &mode},
+	})
 	if err != nil {
 		a.t.Errorf("%v for document %d: %v", mode, i, err)
 		return nil
@@ -241,7 +247,11 @@ func (a *addedAndAsked) finds(mode granaryv1.SearchMode, i int) bool {
 
 // ask asks for documents until ctx ends, and checks each answer.
 func (a *addedAndAsked) ask(ctx context.Context, r *rand.Rand) {
-	modes := []granaryv1.SearchMode{granaryv1.SearchMode_SEARCH_MODE_HYBRID, granaryv1.SearchMode_SEARCH_MODE_KEYWORD, granaryv1.SearchMode_SEARCH_MODE_VECTOR}
+	modes := []granaryv1.SearchMode{
+		granaryv1.SearchMode_SEARCH_MODE_HYBRID,
+		granaryv1.SearchMode_SEARCH_MODE_KEYWORD,
+		granaryv1.SearchMode_SEARCH_MODE_VECTOR,
+	}
 	for ctx.Err() == nil {
 		time.Sleep(20 * time.Millisecond)
 		a.mu.Lock()
@@ -264,7 +274,8 @@ func (a *addedAndAsked) ask(ctx context.Context, r *rand.Rand) {
 		case before && shown:
 			a.t.Errorf("%v shows document %d after its deletion", mode, i)
 		case !after && !shown && (mode != granaryv1.SearchMode_SEARCH_MODE_VECTOR || res.GetFallbackUsed() != ""):
-			a.t.Errorf("%v (fallback %q) does not find document %d, only %v", mode, res.GetFallbackUsed(), i, res.GetHits())
+			a.t.Errorf("%v (fallback %q) does not find document %d, only %v",
+				mode, res.GetFallbackUsed(), i, res.GetHits())
 		case !after && !shown && res.GetOnTheWay().GetFoundByWords() == 0:
 			a.t.Errorf("%v does not find document %d, and nothing is on its way", mode, i)
 		}
@@ -287,7 +298,10 @@ func TestServicesThatComeAndGoCostNoAnswer_E3_E4(t *testing.T) {
 	defer s.kill()
 	a := &addedAndAsked{t: t, c: s.clients(), kb: "knowledgeBases/sacks",
 		doomed: make(map[int]bool), deleted: make(map[int]bool), asked: make(map[string]int)}
-	if _, err := a.c.kbs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "sacks"}); err != nil {
+	if _, err := a.c.kbs.CreateKnowledgeBase(
+		t.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "sacks"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	ctx, end := context.WithCancel(t.Context())

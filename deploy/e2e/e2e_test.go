@@ -78,7 +78,18 @@ func start(t *testing.T, data, addr string, args ...string) *server {
 func startBy(t *testing.T, by []string, data, addr string, args ...string) *server {
 	t.Helper()
 	s := &server{t: t, data: data, addr: addr, log: &logBuffer{}}
-	line := append(slices.Clone(by), binary, "serve", "--dev", "--data", data, "--listen", addr, "--metrics", "127.0.0.1:0")
+	line := append(
+		slices.Clone(by),
+		binary,
+		"serve",
+		"--dev",
+		"--data",
+		data,
+		"--listen",
+		addr,
+		"--metrics",
+		"127.0.0.1:0",
+	)
 	line = append(line, args...)
 	s.cmd = exec.Command(line[0], line[1:]...)
 	s.cmd.Stderr, s.cmd.Stdout = s.log, s.log
@@ -136,7 +147,11 @@ func (s *server) clients() clients {
 	}
 	hc := &http.Client{Timeout: time.Minute, Transport: bearer(strings.TrimSpace(string(token)))}
 	c := connect.NewClient(connecthttp.NewTransport(hc, "http://"+s.addr))
-	return clients{granaryv1connect.NewKnowledgeBaseServiceClient(c), granaryv1connect.NewDocumentServiceClient(c), granaryv1connect.NewSearchServiceClient(c)}
+	return clients{
+		granaryv1connect.NewKnowledgeBaseServiceClient(c),
+		granaryv1connect.NewDocumentServiceClient(c),
+		granaryv1connect.NewSearchServiceClient(c),
+	}
 }
 
 type bearer string
@@ -157,7 +172,9 @@ type source struct {
 
 // corpus makes n documents of many types, a tenth of them broken.
 func corpus(n int, r *rand.Rand) []source {
-	words := strings.Fields("granary stores wheat barley oats in tall silos beside the river where barges load at dawn and millers grind flour for the bakers of the town who rise early to light their ovens")
+	words := strings.Fields(
+		"granary stores wheat barley oats in tall silos beside the river where barges load at dawn and millers grind flour for the bakers of the town who rise early to light their ovens",
+	)
 	text := func(i, n int) string {
 		var b strings.Builder
 		fmt.Fprintf(&b, "Document number %d. ", i)
@@ -179,17 +196,26 @@ func corpus(n int, r *rand.Rand) []source {
 		case 0, 1:
 			s = source{name: "t.txt", data: []byte(text(i, size))}
 		case 2, 3:
-			s = source{name: "m.md", data: []byte("# Title " + fmt.Sprint(i) + "\n\n" + text(i, size) + "\n\n## More\n\n" + text(i, size))}
+			s = source{
+				name: "m.md",
+				data: []byte("# Title " + fmt.Sprint(i) + "\n\n" + text(i, size) + "\n\n## More\n\n" + text(i, size)),
+			}
 		case 4:
 			s = source{name: "h.html", data: []byte("<html><body><h1>H</h1><p>" + text(i, size) + "</p></body></html>")}
 		case 5:
-			s = source{name: "c.csv", data: []byte("id,text\n" + strings.Repeat(fmt.Sprintf("%d,%s\n", i, text(i, 8)), 20))}
+			s = source{
+				name: "c.csv",
+				data: []byte("id,text\n" + strings.Repeat(fmt.Sprintf("%d,%s\n", i, text(i, 8)), 20)),
+			}
 		case 6:
 			s = source{name: "j.json", data: fmt.Appendf(nil, `{"id":%d,"body":%q}`, i, text(i, size))}
 		case 7:
 			s = source{name: "d.docx", data: docx(text(i, size))}
 		case 8:
-			s = source{name: "x.go", data: []byte("package x\n\n// " + text(i, 20) + "\nfunc F() int { return " + fmt.Sprint(i) + " }\n")}
+			s = source{
+				name: "x.go",
+				data: []byte("package x\n\n// " + text(i, 20) + "\nfunc F() int { return " + fmt.Sprint(i) + " }\n"),
+			}
 		case 9:
 			s = source{name: "b.docx", data: append([]byte("PK\x03\x04"), []byte(text(i, 30))...), broken: true}
 		}
@@ -221,11 +247,19 @@ func (s *server) ingest(ctx context.Context, docs []source, from int, acked *syn
 	for i := from; i < len(docs); i++ {
 		for {
 			r, err := c.docs.CreateDocument(ctx, &granaryv1.CreateDocumentRequest{
-				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kill", DisplayName: docs[i].name, RequestId: "req-" + docs[i].name},
+				Spec: &granaryv1.DocumentSpec{
+					KnowledgeBase: "kill",
+					DisplayName:   docs[i].name,
+					RequestId:     "req-" + docs[i].name,
+				},
 				Source: &granaryv1.CreateDocumentRequest_Data{Data: docs[i].data},
 			})
 			if err == nil {
-				if before, there := acked.Swap(i, r.GetDocument().GetName()); there && before != r.GetDocument().GetName() {
+				if before, there := acked.Swap(
+					i,
+					r.GetDocument().GetName(),
+				); there &&
+					before != r.GetDocument().GetName() {
 					s.t.Errorf("document %d was acknowledged as %v and as %v", i, before, r.GetDocument().GetName())
 				}
 				break
@@ -269,7 +303,10 @@ func TestKilledServerFinishesEveryDocumentByItself(t *testing.T) {
 	data, addr := t.TempDir(), freePort(t)
 	docs := corpus(count, r)
 	s := start(t, data, addr)
-	if _, err := s.clients().kbs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kill", Config: smallChunks}); err != nil {
+	if _, err := s.clients().kbs.CreateKnowledgeBase(
+		t.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kill", Config: smallChunks},
+	); err != nil {
 		t.Fatal(err)
 	}
 	acked := &sync.Map{}
@@ -303,7 +340,8 @@ func TestKilledServerFinishesEveryDocumentByItself(t *testing.T) {
 	if met < kills/2 {
 		t.Errorf("%d of %d kills met work: this shows little", met, kills)
 	}
-	t.Logf("%d documents, %d kills, %d of them while there was work: lost 0, doubled 0, stranded 0", count, kills+1, met)
+	t.Logf("%d documents, %d kills, %d of them while there was work: lost 0, doubled 0, stranded 0",
+		count, kills+1, met)
 }
 
 // waitForWork waits until the store owes nothing, without calling the server.
@@ -323,7 +361,11 @@ func checkDocuments(t *testing.T, s *server, docs []source, acked *sync.Map) {
 	c := s.clients()
 	byName := make(map[string]*granaryv1.Document)
 	for token := ""; ; {
-		page, err := c.docs.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{Parent: "kill", PageSize: 100, PageToken: token})
+		page, err := c.docs.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{
+			Parent:    "kill",
+			PageSize:  100,
+			PageToken: token,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -376,7 +418,8 @@ func TestSecondProcessIsRefusedAndStopIsQuick(t *testing.T) {
 	data := t.TempDir()
 	s := start(t, data, freePort(t))
 	out, err := exec.Command(binary, "serve", "--dev", "--data", data, "--listen", freePort(t)).CombinedOutput()
-	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 || !strings.Contains(string(out), "in use") {
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 || !strings.Contains(string(out),
+		"in use") {
 		t.Errorf("second process: %v\n%s", err, out)
 	}
 	// A server that waits for something does so at each stop; a busy machine holds up one.

@@ -142,7 +142,8 @@ func (c *crashing) crashAt(n int, by party, target string) (step string) {
 		})
 	}
 	var got []*v1.ErasureReceipt
-	until(c.t, fmt.Sprintf("no receipt after the crash at step %d (%s)", n, step), 40*time.Second, func(ctx context.Context) (err error) {
+	until(c.t, fmt.Sprintf("no receipt after the crash at step %d (%s)",
+		n, step), 40*time.Second, func(ctx context.Context) (err error) {
 		if got, err = c.reader(target).receipts(ctx, target); err == nil && len(got) == len(before) {
 			err = fmt.Errorf("%d receipts", len(got))
 		}
@@ -305,7 +306,8 @@ func eraseDocument(t *testing.T, c *crashing, n int) string {
 	want["index parts"] = 0
 	c.dev.fill(t, "notes", "goes")
 	step := c.crashAt(n, c.dev, "knowledgeBases/notes/documents/goes")
-	if got, err := c.dev.found(t.Context(), "notes", "barley goes stays"); err != nil || got["goes.html"] || !got["stays.html"] {
+	if got, err := c.dev.found(t.Context(), "notes",
+		"barley goes stays"); err != nil || got["goes.html"] || !got["stays.html"] {
 		t.Errorf("found %v, %v", got, err)
 	}
 	if docs := c.dev.documents(t, "knowledgeBases/notes"); len(docs) != 1 {
@@ -340,7 +342,11 @@ func (c *crashing) seesNothing(p party, tenant string) {
 	if docs := p.documents(c.t, "knowledgeBases/notes"); len(docs) != 0 {
 		c.t.Errorf("the next of the name lists %v", docs)
 	}
-	if n := c.count("SELECT count(*) FROM events WHERE tenant = ?1 AND kind = 'kb' AND id = ?2 AND type LIKE 'document.%'", tenant, "notes"); n != 0 {
+	if n := c.count(
+		"SELECT count(*) FROM events WHERE tenant = ?1 AND kind = 'kb' AND id = ?2 AND type LIKE 'document.%'",
+		tenant,
+		"notes",
+	); n != 0 {
 		c.t.Errorf("its journal has %d events of documents", n)
 	}
 }
@@ -361,7 +367,10 @@ var storeOfTenant = func() map[string]string {
 
 func eraseTenant(t *testing.T, c *crashing, n int) string {
 	if n == 1 {
-		if _, err := c.operator.tenants.CreateTenant(t.Context(), &v1.CreateTenantRequest{TenantId: "acme", Tier: "enterprise"}); err != nil {
+		if _, err := c.operator.tenants.CreateTenant(
+			t.Context(),
+			&v1.CreateTenantRequest{TenantId: "acme", Tier: "enterprise"},
+		); err != nil {
 			t.Fatal(err)
 		}
 	}

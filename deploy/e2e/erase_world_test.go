@@ -28,7 +28,11 @@ import (
 
 // crashBinary is the binary with crash points, built when a test first needs it.
 var crashBinary = sync.OnceValues(func() (string, error) {
-	return build(filepath.Join(filepath.Dir(binary), "granary-crashpoints"), "granary.dev/granary/cmd/granary", "-tags=crashpoints")
+	return build(
+		filepath.Join(filepath.Dir(binary), "granary-crashpoints"),
+		"granary.dev/granary/cmd/granary",
+		"-tags=crashpoints",
+	)
 })
 
 // party is somebody with a token at one node.
@@ -42,8 +46,18 @@ type party struct {
 func partyAt(api, token string) party {
 	hc := &http.Client{Timeout: 15 * time.Second, Transport: bearer(token)}
 	c := connect.NewClient(connecthttp.NewTransport(hc, "http://"+api))
-	return party{clients{granaryv1connect.NewKnowledgeBaseServiceClient(c), granaryv1connect.NewDocumentServiceClient(c), granaryv1connect.NewSearchServiceClient(c)},
-		granaryv1connect.NewErasureServiceClient(c), granaryv1connect.NewTenantAdminServiceClient(c), granaryv1connect.NewErasureAdminServiceClient(c)}
+	return party{
+		clients{
+			granaryv1connect.NewKnowledgeBaseServiceClient(c),
+			granaryv1connect.NewDocumentServiceClient(c),
+			granaryv1connect.NewSearchServiceClient(c),
+		},
+		granaryv1connect.NewErasureServiceClient(
+			c,
+		),
+		granaryv1connect.NewTenantAdminServiceClient(c),
+		granaryv1connect.NewErasureAdminServiceClient(c),
+	}
 }
 
 // tokens issues tokens with a development key.
@@ -90,7 +104,9 @@ func until(t *testing.T, what string, within time.Duration, do func(context.Cont
 func bulky(words string) []byte {
 	ballast := make([]byte, 80_000) // that stays large when it is compressed
 	rand.NewChaCha8([32]byte{}).Read(ballast)
-	return []byte("<html><!-- " + fmt.Sprintf("%x", ballast) + "--><body><h1>Bulky</h1><p>" + words + "</p></body></html>")
+	return []byte(
+		"<html><!-- " + fmt.Sprintf("%x", ballast) + "--><body><h1>Bulky</h1><p>" + words + "</p></body></html>",
+	)
 }
 
 // fill makes a knowledge base with documents, and waits until all are found. Each has two
@@ -98,7 +114,10 @@ func bulky(words string) []byte {
 func (p party) fill(t *testing.T, kb string, docs ...string) {
 	t.Helper()
 	until(t, "create "+kb, 30*time.Second, func(ctx context.Context) error {
-		_, err := p.kbs.CreateKnowledgeBase(ctx, &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: kb, Config: smallChunks})
+		_, err := p.kbs.CreateKnowledgeBase(ctx, &v1.CreateKnowledgeBaseRequest{
+			KnowledgeBaseId: kb,
+			Config:          smallChunks,
+		})
 		if connect.CodeOf(err) == connect.CodeAlreadyExists {
 			return nil
 		}
@@ -109,8 +128,15 @@ func (p party) fill(t *testing.T, kb string, docs ...string) {
 			words := strings.Repeat(fmt.Sprintf("Granaries keep barley %s %d. ", id, version), 10)
 			key := fmt.Sprint(kb, id, version, time.Now().UnixNano()) // a document of the same name may have been there
 			until(t, "add "+id, 30*time.Second, func(ctx context.Context) error {
-				_, err := p.docs.CreateDocument(ctx, &v1.CreateDocumentRequest{Source: &v1.CreateDocumentRequest_Data{Data: bulky(words)},
-					Spec: &v1.DocumentSpec{KnowledgeBase: kb, DocumentId: id, DisplayName: id + ".html", RequestId: key}})
+				_, err := p.docs.CreateDocument(ctx, &v1.CreateDocumentRequest{
+					Source: &v1.CreateDocumentRequest_Data{Data: bulky(words)},
+					Spec: &v1.DocumentSpec{
+						KnowledgeBase: kb,
+						DocumentId:    id,
+						DisplayName:   id + ".html",
+						RequestId:     key,
+					},
+				})
 				return err
 			})
 			p.settled(t, kb, id, int64(version))
@@ -122,7 +148,8 @@ func (p party) settled(t *testing.T, kb, id string, version int64) {
 	t.Helper()
 	until(t, id+" is not ready", 60*time.Second, func(ctx context.Context) error {
 		r, err := p.docs.GetDocument(ctx, &v1.GetDocumentRequest{Name: "knowledgeBases/" + kb + "/documents/" + id})
-		if d := r.GetDocument(); err == nil && (d.GetState() != v1.DocumentState_DOCUMENT_STATE_READY || d.GetVersion() != version) {
+		if d := r.GetDocument(); err == nil &&
+			(d.GetState() != v1.DocumentState_DOCUMENT_STATE_READY || d.GetVersion() != version) {
 			return fmt.Errorf("version %d is %v", d.GetVersion(), d.GetState())
 		}
 		return err

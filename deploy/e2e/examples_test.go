@@ -31,7 +31,9 @@ done
 // inPlace are the errors that examples may get: on a server that is alone, of a site that
 // is not there, of a server without a language model or a backup schedule, and of a document that is ready before its
 // processing can be stopped.
-var inPlace = regexp.MustCompile(`(?s)ClusterService/.*"CLUSTER_SINGLE_NODE"|/RunBackup.*"BACKUP_NOT_SCHEDULED"|/RetryDeadLetter.*"DEAD_LETTER_NOT_FOUND"|/PreviewSite.*"SITE_UNREADABLE"|/(Check|Preview)Connector.*"CONNECTOR_(ADDRESS_WRONG|UNAVAILABLE)"|(/Ask|/TestAnswers).*"ANSWERS_NOT_CONFIGURED"|/(Get|Delete)Answer.*"ANSWER_NOT_FOUND"|/CancelDocument.*"DOCUMENT_STATE"`)
+var inPlace = regexp.MustCompile(
+	`(?s)ClusterService/.*"CLUSTER_SINGLE_NODE"|/RunBackup.*"BACKUP_NOT_SCHEDULED"|/RetryDeadLetter.*"DEAD_LETTER_NOT_FOUND"|/PreviewSite.*"SITE_UNREADABLE"|/(Check|Preview)Connector.*"CONNECTOR_(ADDRESS_WRONG|UNAVAILABLE)"|(/Ask|/TestAnswers).*"ANSWERS_NOT_CONFIGURED"|/(Get|Delete)Answer.*"ANSWER_NOT_FOUND"|/CancelDocument.*"DOCUMENT_STATE"`,
+)
 
 // A6: every example of the API's page works as it stands, from the first to the last.
 func TestExamplesOfTheAPIWork_A6(t *testing.T) {
@@ -47,19 +49,29 @@ func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 	}))
 	t.Cleanup(web.Close)
 	config := filepath.Join(t.TempDir(), "granary.yaml")
-	if err := os.WriteFile(config, fmt.Appendf(nil, "fetch: {allow_networks: [127.0.0.0/8], ports: [%d]}", web.Listener.Addr().(*net.TCPAddr).Port), 0o600); err != nil {
+	if err := os.WriteFile(config, fmt.Appendf(nil, "fetch: {allow_networks: [127.0.0.0/8], ports: [%d]}",
+		web.Listener.Addr().(*net.TCPAddr).Port), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	u := newUser(t, "--config", config)
-	u.edit("keys.md", "# Signing keys\n\n## Rotation\n\nTo rotate the signing key, run the rotate command on any node.\n")
+	u.edit("keys.md",
+		"# Signing keys\n\n## Rotation\n\nTo rotate the signing key, run the rotate command on any node.\n")
 	u.edit("part.1", strings.Repeat("A long text. ", 10_000))
 	u.edit("part.2", "And its end.")
 	u.run(0, "", "kb", "create", "handbook")
 	u.run(0, "", "doc", "add", "handbook", "keys.md", "--wait")
 	// The page adds it too, and reads it before a busy machine might have processed it.
-	u.run(0, "# Hours\n\nThe office is open from 8 to 18.", "doc", "add", "handbook", "-", "--name", "hours.md", "--id", "hours", "--wait")
+	u.run(0, "# Hours\n\nThe office is open from 8 to 18.",
+		"doc", "add", "handbook", "-", "--name", "hours.md", "--id", "hours", "--wait")
 	// The hosts that the page names are this test's.
-	page := strings.NewReplacer("https://docs.example.com", web.URL, "https://hooks.example.com", web.URL).Replace(blocks(t, "../../docs/reference/api.md", ""))
+	page := strings.NewReplacer(
+		"https://docs.example.com",
+		web.URL,
+		"https://hooks.example.com",
+		web.URL,
+	).Replace(
+		blocks(t, "../../docs/reference/api.md", ""),
+	)
 	_, answers := u.paste(t, page)
 	if len(answers) < 70 {
 		t.Errorf("only %d answers", len(answers))
@@ -85,8 +97,11 @@ func TestReadmeLeadsToAnAnswer(t *testing.T) {
 	}
 	u := newUser(t)
 	u.dir = t.TempDir() // as empty as a fresh clone is of data
-	if err := errors.Join(os.Mkdir(filepath.Join(u.dir, "bin"), 0o700), os.Symlink(binary, filepath.Join(u.dir, "bin/granary")),
-		os.Symlink(filepath.Join(root, "docs"), filepath.Join(u.dir, "docs"))); err != nil {
+	if err := errors.Join(
+		os.Mkdir(filepath.Join(u.dir, "bin"), 0o700),
+		os.Symlink(binary, filepath.Join(u.dir, "bin/granary")),
+		os.Symlink(filepath.Join(root, "docs"), filepath.Join(u.dir, "docs")),
+	); err != nil {
 		t.Fatal(err)
 	}
 	out, _ := u.paste(t, blocks(t, "../../README.md", "## First search\n"))
@@ -166,7 +181,11 @@ func (u user) paste(t *testing.T, script string) (out string, answers []string) 
 	here := strings.ReplaceAll(script, "http://127.0.0.1:8080", "http://"+u.server.addr)
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", here)
 	cmd.Dir, cmd.WaitDelay = u.dir, time.Minute
-	cmd.Env = []string{"PATH=" + tools + ":" + os.Getenv("PATH"), "ANSWERS=" + kept, "GRANARY_SERVER=http://" + u.server.addr}
+	cmd.Env = []string{
+		"PATH=" + tools + ":" + os.Getenv("PATH"),
+		"ANSWERS=" + kept,
+		"GRANARY_SERVER=http://" + u.server.addr,
+	}
 	printed, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, printed)

@@ -23,10 +23,16 @@ func archive(entries ...entry) []byte {
 }
 
 // contentTypes stands in every office file.
-var contentTypes = entry{"[Content_Types].xml", `<?xml version="1.0"?><Types xmlns="http://schemas.openxmlformats.org/package/2006/content-types"><Default Extension="xml" ContentType="application/xml"/><Default Extension="rels" ContentType="application/vnd.openxmlformats-package.relationships+xml"/></Types>`}
+var contentTypes = entry{
+	"[Content_Types].xml",
+	`<?xml version="1.0"?><Types xmlns="http://schemas.openxmlformats.org/package/2006/content-types"><Default Extension="xml" ContentType="application/xml"/><Default Extension="rels" ContentType="application/vnd.openxmlformats-package.relationships+xml"/></Types>`,
+}
 
 func relations(list ...string) string {
-	return `<?xml version="1.0"?><Relationships xmlns="http://schemas.openxmlformats.org/package/2006/relationships">` + strings.Join(list, "") + `</Relationships>`
+	return `<?xml version="1.0"?><Relationships xmlns="http://schemas.openxmlformats.org/package/2006/relationships">` + strings.Join(
+		list,
+		"",
+	) + `</Relationships>`
 }
 
 const officeRelations = "http://schemas.openxmlformats.org/officeDocument/2006/relationships"
@@ -37,18 +43,35 @@ func relation(id, kind, target string) string {
 
 // word is a .docx whose body is raw XML.
 func word(body string, more ...entry) []byte {
-	return archive(append([]entry{contentTypes, {"_rels/.rels", relations(relation("r1", "officeDocument", "word/document.xml"))},
-		{"word/document.xml", `<?xml version="1.0"?><w:document xmlns:w="http://schemas.openxmlformats.org/wordprocessingml/2006/main"><w:body>` + body + `</w:body></w:document>`}}, more...)...)
+	return archive(
+		append([]entry{
+			contentTypes,
+			{"_rels/.rels", relations(relation("r1", "officeDocument", "word/document.xml"))},
+			{
+				"word/document.xml",
+				`<?xml version="1.0"?><w:document xmlns:w="http://schemas.openxmlformats.org/wordprocessingml/2006/main"><w:body>` + body + `</w:body></w:document>`,
+			},
+		}, more...)...)
 }
 
 func wordText(text string) string { return `<w:p><w:r><w:t>` + text + `</w:t></w:r></w:p>` }
 
 // slides is a .pptx with one slide of raw XML.
 func slides(shapes string, more ...entry) []byte {
-	return archive(append([]entry{contentTypes, {"_rels/.rels", relations(relation("r1", "officeDocument", "ppt/presentation.xml"))},
-		{"ppt/presentation.xml", `<p:presentation xmlns:p="p" xmlns:r="` + officeRelations + `"><p:sldIdLst><p:sldId id="256" r:id="rId1"/></p:sldIdLst></p:presentation>`},
-		{"ppt/_rels/presentation.xml.rels", relations(relation("rId1", "slide", "slides/slide1.xml"))},
-		{"ppt/slides/slide1.xml", `<p:sld xmlns:p="p" xmlns:a="a"><p:cSld><p:spTree>` + shapes + `</p:spTree></p:cSld></p:sld>`}}, more...)...)
+	return archive(
+		append([]entry{
+			contentTypes,
+			{"_rels/.rels", relations(relation("r1", "officeDocument", "ppt/presentation.xml"))},
+			{
+				"ppt/presentation.xml",
+				`<p:presentation xmlns:p="p" xmlns:r="` + officeRelations + `"><p:sldIdLst><p:sldId id="256" r:id="rId1"/></p:sldIdLst></p:presentation>`,
+			},
+			{"ppt/_rels/presentation.xml.rels", relations(relation("rId1", "slide", "slides/slide1.xml"))},
+			{
+				"ppt/slides/slide1.xml",
+				`<p:sld xmlns:p="p" xmlns:a="a"><p:cSld><p:spTree>` + shapes + `</p:spTree></p:cSld></p:sld>`,
+			},
+		}, more...)...)
 }
 
 func slideText(text string) string {
@@ -58,10 +81,20 @@ func slideText(text string) string {
 // sheet is an .xlsx with one sheet of raw rows.
 func sheet(rows string, more ...entry) []byte {
 	const main = "http://schemas.openxmlformats.org/spreadsheetml/2006/main"
-	return archive(append([]entry{contentTypes, {"_rels/.rels", relations(relation("r1", "officeDocument", "xl/workbook.xml"))},
-		{"xl/workbook.xml", `<workbook xmlns="` + main + `" xmlns:r="` + officeRelations + `"><sheets><sheet name="Stock" sheetId="1" r:id="rId1"/></sheets></workbook>`},
-		{"xl/_rels/workbook.xml.rels", relations(relation("rId1", "worksheet", "worksheets/sheet1.xml"))},
-		{"xl/worksheets/sheet1.xml", `<worksheet xmlns="` + main + `"><sheetData>` + rows + `</sheetData></worksheet>`}}, more...)...)
+	return archive(
+		append([]entry{
+			contentTypes,
+			{"_rels/.rels", relations(relation("r1", "officeDocument", "xl/workbook.xml"))},
+			{
+				"xl/workbook.xml",
+				`<workbook xmlns="` + main + `" xmlns:r="` + officeRelations + `"><sheets><sheet name="Stock" sheetId="1" r:id="rId1"/></sheets></workbook>`,
+			},
+			{"xl/_rels/workbook.xml.rels", relations(relation("rId1", "worksheet", "worksheets/sheet1.xml"))},
+			{
+				"xl/worksheets/sheet1.xml",
+				`<worksheet xmlns="` + main + `"><sheetData>` + rows + `</sheetData></worksheet>`,
+			},
+		}, more...)...)
 }
 
 func sheetText(text string) string {
@@ -70,10 +103,21 @@ func sheetText(text string) string {
 
 // book is an .epub with one chapter of raw XHTML.
 func book(body string, more ...entry) []byte {
-	return archive(append([]entry{{"mimetype", "application/epub+zip"},
-		{"META-INF/container.xml", `<container><rootfiles><rootfile full-path="OEBPS/content.opf" media-type="application/oebps-package+xml"/></rootfiles></container>`},
-		{"OEBPS/content.opf", `<package xmlns:dc="dc"><metadata><dc:title>The Mill</dc:title></metadata><manifest><item id="a" href="a.xhtml" media-type="application/xhtml+xml"/></manifest><spine><itemref idref="a"/></spine></package>`},
-		{"OEBPS/a.xhtml", `<?xml version="1.0"?><html xmlns="http://www.w3.org/1999/xhtml"><head><title>x</title></head><body>` + body + `</body></html>`}}, more...)...)
+	return archive(append([]entry{
+		{"mimetype", "application/epub+zip"},
+		{
+			"META-INF/container.xml",
+			`<container><rootfiles><rootfile full-path="OEBPS/content.opf" media-type="application/oebps-package+xml"/></rootfiles></container>`,
+		},
+		{
+			"OEBPS/content.opf",
+			`<package xmlns:dc="dc"><metadata><dc:title>The Mill</dc:title></metadata><manifest><item id="a" href="a.xhtml" media-type="application/xhtml+xml"/></manifest><spine><itemref idref="a"/></spine></package>`,
+		},
+		{
+			"OEBPS/a.xhtml",
+			`<?xml version="1.0"?><html xmlns="http://www.w3.org/1999/xhtml"><head><title>x</title></head><body>` + body + `</body></html>`,
+		},
+	}, more...)...)
 }
 
 // pdf makes a PDF of objects, the first of which is the catalogue, with a

@@ -66,7 +66,11 @@ func (c clients) add(ctx context.Context, kb, name string, data []byte) (*granar
 	if err != nil {
 		return nil, err
 	}
-	spec := &granaryv1.DocumentSpec{KnowledgeBase: kb, DisplayName: name, OnDuplicate: granaryv1.OnDuplicate_ON_DUPLICATE_FAIL}
+	spec := &granaryv1.DocumentSpec{
+		KnowledgeBase: kb,
+		DisplayName:   name,
+		OnDuplicate:   granaryv1.OnDuplicate_ON_DUPLICATE_FAIL,
+	}
 	err = stream.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: spec}})
 	for err == nil && len(data) > 0 {
 		n := min(len(data), 1<<20)
@@ -86,7 +90,12 @@ func addGood(t *testing.T, c clients, when string) map[string]string {
 	names := make(map[string]string)
 	for _, kind := range kinds {
 		word := goodWord(kind, when)
-		d, err := c.add(t.Context(), "hostile", when+"."+kind, goodFile(kind, "The mill keeps its "+word+" beside the river where barges load."))
+		d, err := c.add(
+			t.Context(),
+			"hostile",
+			when+"."+kind,
+			goodFile(kind, "The mill keeps its "+word+" beside the river where barges load."),
+		)
 		if err != nil {
 			t.Fatalf("%s: %v", word, err)
 		}
@@ -106,7 +115,11 @@ func checkGood(t *testing.T, c clients, names map[string]string) {
 		}
 		checkChunks(t, c, d)
 		mode := granaryv1.SearchMode_SEARCH_MODE_KEYWORD
-		res, err := c.search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "hostile", Query: word, Retrieval: &granaryv1.RetrievalConfig{Mode: &mode}})
+		res, err := c.search.Search(t.Context(), &granaryv1.SearchRequest{
+			KnowledgeBase: "hostile",
+			Query:         word,
+			Retrieval:     &granaryv1.RetrievalConfig{Mode: &mode},
+		})
 		if err != nil || len(res.GetHits()) != 1 || res.GetHits()[0].GetDocument() != name {
 			t.Errorf("search %s: %v, not %s alone but %s", word, err, name, describe(res))
 		}
@@ -120,7 +133,10 @@ func TestHostileFilesHarmNobody(t *testing.T) {
 	// So the server starts with the default limits.
 	data := t.TempDir()
 	cache := filepath.Join(data, "cache")
-	if err := errors.Join(os.Mkdir(cache, 0o700), os.Symlink(parsetest.CacheDir(), filepath.Join(cache, "pdf"))); err != nil {
+	if err := errors.Join(
+		os.Mkdir(cache, 0o700),
+		os.Symlink(parsetest.CacheDir(), filepath.Join(cache, "pdf")),
+	); err != nil {
 		t.Fatal(err)
 	}
 	s := start(t, data, freePort(t))
@@ -130,7 +146,10 @@ func TestHostileFilesHarmNobody(t *testing.T) {
 		}
 	})
 	c := s.clients()
-	if _, err := c.kbs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "hostile"}); err != nil {
+	if _, err := c.kbs.CreateKnowledgeBase(
+		t.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "hostile"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	before := addGood(t, c, "before")
@@ -198,9 +217,11 @@ func checkOutcome(t *testing.T, h hostile, d *granaryv1.Document) {
 		t.Logf("%-24q %-18s %s %v", h.name, got, d.GetError().GetMessage(), took)
 	}
 	if !slices.Contains(h.want, got) || d.GetAttempts() != 1 {
-		t.Errorf("%q ended as %s (%v) after %d attempts, want one of %v", h.name, got, d.GetError(), d.GetAttempts(), h.want)
+		t.Errorf("%q ended as %s (%v) after %d attempts, want one of %v",
+			h.name, got, d.GetError(), d.GetAttempts(), h.want)
 	}
-	if d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_FAILED && (d.GetError().GetMessage() == "" || d.GetError().GetStage() != "parse") {
+	if d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_FAILED &&
+		(d.GetError().GetMessage() == "" || d.GetError().GetStage() != "parse") {
 		t.Errorf("%q failed with an unclear error: %v", h.name, d.GetError())
 	}
 	if d.GetDisplayName() != h.name && strings.ToValidUTF8(h.name, "") == h.name {
@@ -229,7 +250,11 @@ func (s *server) probe(words map[string]string) *prober {
 				p.one(ctx, "ready", func() error { return s.readyNow(ctx) })
 				p.one(ctx, "search "+word, func() error {
 					res, err := c.search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "hostile", Query: word})
-					if err == nil && !slices.ContainsFunc(res.GetHits(), func(h *granaryv1.Hit) bool { return h.GetDocument() == name }) {
+					if err == nil &&
+						!slices.ContainsFunc(
+							res.GetHits(),
+							func(h *granaryv1.Hit) bool { return h.GetDocument() == name },
+						) {
 						err = fmt.Errorf("not %s but %s", name, describe(res))
 					}
 					return err

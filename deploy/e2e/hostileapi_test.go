@@ -46,7 +46,10 @@ func apiServer(t *testing.T, args ...string) (*server, clients, string) {
 	s := start(t, t.TempDir(), freePort(t), append(args, "--config", writeConfig(t, hostileConfig))...)
 	t.Cleanup(func() { s.stop() })
 	c := s.clients()
-	if _, err := c.kbs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "api"}); err != nil {
+	if _, err := c.kbs.CreateKnowledgeBase(
+		t.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "api"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	d, err := c.add(t.Context(), "api", "good.txt", []byte("Barley is kept in the loft."))
@@ -76,67 +79,219 @@ func hostileCalls(good string) map[string]struct{ method, body, code, reason str
 	nested := strings.Repeat(`{"spec":`, 100_000)
 	type row = struct{ method, body, code, reason string }
 	return map[string]row{
-		"query of 8 KiB":         {searchMethod, query(strings.Repeat("barley ", 1171)[:8192], ""), "", ""},
-		"query of 8 KiB + 1":     {searchMethod, query(strings.Repeat("q", 8193), ""), invalidCode, invalidWhy},
-		"query of 1 MB":          {searchMethod, query(strings.Repeat("long ", 200_000), ""), invalidCode, invalidWhy},
-		"query of 2 MB":          {searchMethod, query(strings.Repeat("long ", 400_000), ""), invalidCode, invalidWhy},
-		"query of spaces":        {searchMethod, query("   \t\n", ""), invalidCode, "QUERY_EMPTY"},
-		"query of punctuation":   {searchMethod, query("!!! ??? *** (((", ""), "", ""},
-		"query of NUL":           {searchMethod, query("bar\x00ley", ""), "", ""},
-		"query of marks":         {searchMethod, query("e"+strings.Repeat("\u0301", 4000), ""), "", ""},
-		"query of one word":      {searchMethod, query(strings.Repeat("b", 8192), ""), "", ""},
-		"query of CJK":           {searchMethod, query(strings.Repeat("粮", 2730), ""), "", ""},
-		"filter too long":        {searchMethod, filter(strings.Repeat("x", 4097)), invalidCode, invalidWhy},
-		"filter too deep":        {searchMethod, filter(strings.Repeat("(", 2000) + "page = 1" + strings.Repeat(")", 2000)), invalidCode, "FILTER_INVALID"},
-		"filter of NOT":          {searchMethod, filter(strings.Repeat("NOT ", 1000) + "page = 1"), invalidCode, "FILTER_INVALID"},
-		"filter of minus":        {searchMethod, filter(strings.Repeat("-", 4000) + "page = 1"), invalidCode, "FILTER_INVALID"},
-		"filter of OR":           {searchMethod, filter("page=1" + strings.Repeat(" OR page=1", 400)), invalidCode, "FILTER_INVALID"},
-		"filter of IN":           {searchMethod, filter("page IN [" + strings.Repeat("1,", 1900) + "1]"), invalidCode, "FILTER_INVALID"},
-		"filter of quotes":       {searchMethod, filter(strings.Repeat(`"`, 4095)), invalidCode, "FILTER_INVALID"},
-		"filter of backslashes":  {searchMethod, filter(`metadata.a = "` + strings.Repeat(`\`, 4001)), invalidCode, "FILTER_INVALID"},
-		"filter of SQL":          {searchMethod, filter(`page = 1; DROP TABLE events; --`), invalidCode, "FILTER_INVALID"},
-		"filter of wildcards":    {searchMethod, filter(`metadata.a : "` + strings.Repeat("*a", 1900) + `"`), "*", "*"},
-		"filter of big number":   {searchMethod, filter("page = " + strings.Repeat("9", 4000)), invalidCode, "FILTER_INVALID"},
-		"top_n of a billion":     {searchMethod, query("x", `,"retrieval":{"topN":1000000000}`), invalidCode, invalidWhy},
-		"weight not a number":    {searchMethod, query("x", `,"retrieval":{"keywordWeight":"NaN"}`), invalidCode, invalidWhy},
-		"unknown field":          {searchMethod, query("x", `,"topN":3`), invalidCode, invalidWhy},
-		"field twice":            {searchMethod, `{"knowledgeBase":"api","query":"a","query":"b"}`, invalidCode, invalidWhy},
-		"broken JSON":            {searchMethod, `{"knowledgeBase":"api","query":`, invalidCode, invalidWhy},
-		"JSON and more":          {searchMethod, query("x", "") + `{}`, invalidCode, invalidWhy},
-		"JSON array":             {searchMethod, `[]`, invalidCode, invalidWhy},
-		"no JSON":                {searchMethod, "\x00\x01\x02", invalidCode, invalidWhy},
-		"empty body":             {searchMethod, "", invalidCode, invalidWhy},
-		"JSON invalid UTF-8":     {searchMethod, "{\"knowledgeBase\":\"api\",\"query\":\"bar\xff\xfeley\"}", invalidCode, invalidWhy},
-		"JSON lone surrogate":    {searchMethod, `{"knowledgeBase":"api","query":"\ud800"}`, invalidCode, invalidWhy},
-		"JSON deep":              {createMethod, nested, invalidCode, invalidWhy},
-		"JSON deep array":        {searchMethod, `{"query":` + strings.Repeat("[", 500_000), invalidCode, invalidWhy},
-		"foreign knowledge base": {searchMethod, `{"knowledgeBase":"nobody","query":"x"}`, "not_found", "KNOWLEDGE_BASE_NOT_FOUND"},
-		"name that climbs":       {searchMethod, `{"knowledgeBase":"../../etc","query":"x"}`, invalidCode, invalidWhy},
-		"name escaped":           {searchMethod, `{"knowledgeBase":"api%2f..%2fother","query":"x"}`, invalidCode, invalidWhy},
-		"name with NUL":          {searchMethod, `{"knowledgeBase":"api\u0000","query":"x"}`, invalidCode, invalidWhy},
-		"name with line feed":    {searchMethod, `{"knowledgeBase":"api\n","query":"x"}`, invalidCode, invalidWhy},
-		"document that climbs":   {"DocumentService/GetDocument", `{"name":"knowledgeBases/api/documents/../../x"}`, invalidCode, invalidWhy},
-		"document escaped":       {"DocumentService/GetDocument", `{"name":"knowledgeBases/api/documents/a%2fb"}`, invalidCode, invalidWhy},
-		"document id climbs":     {createMethod, spec(`,"documentId":"../x"`), invalidCode, invalidWhy},
-		"no such document":       {"DocumentService/GetDocument", `{"name":"knowledgeBases/api/documents/nothing"}`, "not_found", "DOCUMENT_NOT_FOUND"},
-		"65 keys":                {createMethod, spec(`,"metadata":{` + strings.Join(keys, ",") + `}`), invalidCode, invalidWhy},
-		"key of nothing":         {createMethod, spec(`,"metadata":{"":"v"}`), invalidCode, invalidWhy},
-		"long value":             {createMethod, spec(`,"metadata":{"a":"` + strings.Repeat("v", 1025) + `"}`), invalidCode, invalidWhy},
-		"long display name":      {createMethod, spec(`,"displayName":"` + strings.Repeat("n", 1025) + `"`), invalidCode, invalidWhy},
-		"no source":              {createMethod, `{"spec":{"knowledgeBase":"api"}}`, invalidCode, invalidWhy},
-		"two sources":            {createMethod, `{"spec":{"knowledgeBase":"api"},"text":"a","url":"http://127.0.0.1:1"}`, invalidCode, invalidWhy},
-		"text of 4 MiB + 1":      {createMethod, `{"spec":{"knowledgeBase":"api"},"text":"` + strings.Repeat("a", 4<<20+1) + `"}`, invalidCode, invalidWhy},
-		"message of 20 MB":       {createMethod, `{"spec":{"knowledgeBase":"api"},"text":"` + strings.Repeat("a", 20<<20) + `"}`, invalidCode, invalidWhy},
-		"forged upload token":    {createMethod, `{"spec":{"knowledgeBase":"api"},"uploadToken":"e30.AAAA"}`, invalidCode, "UPLOAD_INVALID"},
-		"URL of a file":          {createMethod, `{"spec":{"knowledgeBase":"api"},"url":"file:///etc/passwd"}`, invalidCode, "URL_NOT_VALID"},
-		"page token":             {"DocumentService/ListDocuments", `{"parent":"api","pageToken":"bm90LWEtdG9rZW4"}`, invalidCode, "PAGE_TOKEN_INVALID"},
-		"page token of noise":    {"DocumentService/ListDocuments", `{"parent":"api","pageToken":"%%%"}`, invalidCode, "PAGE_TOKEN_INVALID"},
-		"page token of another":  {"DocumentService/ListChunks", `{"parent":"` + good + `","pageToken":"ZDU"}`, invalidCode, "PAGE_TOKEN_INVALID"},
-		"page token of names":    {"KnowledgeBaseService/ListKnowledgeBases", `{"pageToken":"AAAA"}`, invalidCode, "PAGE_TOKEN_INVALID"},
-		"long page token":        {"DocumentService/ListDocuments", `{"parent":"api","pageToken":"` + strings.Repeat("a", 513) + `"}`, invalidCode, invalidWhy},
-		"page size of a billion": {"DocumentService/ListDocuments", `{"parent":"api","pageSize":1000000000}`, invalidCode, invalidWhy},
-		"text far beyond":        {"DocumentService/GetDocumentText", `{"name":"` + good + `","offset":"9223372036854775807"}`, "*", "*"},
-		"unknown method":         {"SearchService/Nothing", `{}`, "unimplemented", "UNKNOWN_OPERATION"},
+		"query of 8 KiB":       {searchMethod, query(strings.Repeat("barley ", 1171)[:8192], ""), "", ""},
+		"query of 8 KiB + 1":   {searchMethod, query(strings.Repeat("q", 8193), ""), invalidCode, invalidWhy},
+		"query of 1 MB":        {searchMethod, query(strings.Repeat("long ", 200_000), ""), invalidCode, invalidWhy},
+		"query of 2 MB":        {searchMethod, query(strings.Repeat("long ", 400_000), ""), invalidCode, invalidWhy},
+		"query of spaces":      {searchMethod, query("   \t\n", ""), invalidCode, "QUERY_EMPTY"},
+		"query of punctuation": {searchMethod, query("!!! ??? *** (((", ""), "", ""},
+		"query of NUL":         {searchMethod, query("bar\x00ley", ""), "", ""},
+		"query of marks":       {searchMethod, query("e"+strings.Repeat("\u0301", 4000), ""), "", ""},
+		"query of one word":    {searchMethod, query(strings.Repeat("b", 8192), ""), "", ""},
+		"query of CJK":         {searchMethod, query(strings.Repeat("粮", 2730), ""), "", ""},
+		"filter too long":      {searchMethod, filter(strings.Repeat("x", 4097)), invalidCode, invalidWhy},
+		"filter too deep": {
+			searchMethod,
+			filter(strings.Repeat("(", 2000) + "page = 1" + strings.Repeat(")", 2000)),
+			invalidCode,
+			"FILTER_INVALID",
+		},
+		"filter of NOT": {searchMethod, filter(strings.Repeat("NOT ",
+			1000) + "page = 1"), invalidCode, "FILTER_INVALID"},
+		"filter of minus": {
+			searchMethod,
+			filter(strings.Repeat("-", 4000) + "page = 1"),
+			invalidCode,
+			"FILTER_INVALID",
+		},
+		"filter of OR": {searchMethod, filter("page=1" + strings.Repeat(" OR page=1",
+			400)), invalidCode, "FILTER_INVALID"},
+		"filter of IN": {
+			searchMethod,
+			filter("page IN [" + strings.Repeat("1,", 1900) + "1]"),
+			invalidCode,
+			"FILTER_INVALID",
+		},
+		"filter of quotes": {searchMethod, filter(strings.Repeat(`"`, 4095)), invalidCode, "FILTER_INVALID"},
+		"filter of backslashes": {
+			searchMethod,
+			filter(`metadata.a = "` + strings.Repeat(`\`, 4001)),
+			invalidCode,
+			"FILTER_INVALID",
+		},
+		"filter of SQL": {
+			searchMethod,
+			filter(`page = 1; DROP TABLE events; --`),
+			invalidCode,
+			"FILTER_INVALID",
+		},
+		"filter of wildcards": {searchMethod, filter(`metadata.a : "` + strings.Repeat("*a", 1900) + `"`), "*", "*"},
+		"filter of big number": {
+			searchMethod,
+			filter("page = " + strings.Repeat("9", 4000)),
+			invalidCode,
+			"FILTER_INVALID",
+		},
+		"top_n of a billion": {
+			searchMethod,
+			query("x", `,"retrieval":{"topN":1000000000}`),
+			invalidCode,
+			invalidWhy,
+		},
+		"weight not a number": {
+			searchMethod,
+			query("x", `,"retrieval":{"keywordWeight":"NaN"}`),
+			invalidCode,
+			invalidWhy,
+		},
+		"unknown field": {searchMethod, query("x", `,"topN":3`), invalidCode, invalidWhy},
+		"field twice": {
+			searchMethod,
+			`{"knowledgeBase":"api","query":"a","query":"b"}`,
+			invalidCode,
+			invalidWhy,
+		},
+		"broken JSON":   {searchMethod, `{"knowledgeBase":"api","query":`, invalidCode, invalidWhy},
+		"JSON and more": {searchMethod, query("x", "") + `{}`, invalidCode, invalidWhy},
+		"JSON array":    {searchMethod, `[]`, invalidCode, invalidWhy},
+		"no JSON":       {searchMethod, "\x00\x01\x02", invalidCode, invalidWhy},
+		"empty body":    {searchMethod, "", invalidCode, invalidWhy},
+		"JSON invalid UTF-8": {
+			searchMethod,
+			"{\"knowledgeBase\":\"api\",\"query\":\"bar\xff\xfeley\"}",
+			invalidCode,
+			invalidWhy,
+		},
+		"JSON lone surrogate": {searchMethod, `{"knowledgeBase":"api","query":"\ud800"}`, invalidCode, invalidWhy},
+		"JSON deep":           {createMethod, nested, invalidCode, invalidWhy},
+		"JSON deep array":     {searchMethod, `{"query":` + strings.Repeat("[", 500_000), invalidCode, invalidWhy},
+		"foreign knowledge base": {
+			searchMethod,
+			`{"knowledgeBase":"nobody","query":"x"}`,
+			"not_found",
+			"KNOWLEDGE_BASE_NOT_FOUND",
+		},
+		"name that climbs": {searchMethod, `{"knowledgeBase":"../../etc","query":"x"}`, invalidCode, invalidWhy},
+		"name escaped": {
+			searchMethod,
+			`{"knowledgeBase":"api%2f..%2fother","query":"x"}`,
+			invalidCode,
+			invalidWhy,
+		},
+		"name with NUL":       {searchMethod, `{"knowledgeBase":"api\u0000","query":"x"}`, invalidCode, invalidWhy},
+		"name with line feed": {searchMethod, `{"knowledgeBase":"api\n","query":"x"}`, invalidCode, invalidWhy},
+		"document that climbs": {
+			"DocumentService/GetDocument",
+			`{"name":"knowledgeBases/api/documents/../../x"}`,
+			invalidCode,
+			invalidWhy,
+		},
+		"document escaped": {
+			"DocumentService/GetDocument",
+			`{"name":"knowledgeBases/api/documents/a%2fb"}`,
+			invalidCode,
+			invalidWhy,
+		},
+		"document id climbs": {createMethod, spec(`,"documentId":"../x"`), invalidCode, invalidWhy},
+		"no such document": {
+			"DocumentService/GetDocument",
+			`{"name":"knowledgeBases/api/documents/nothing"}`,
+			"not_found",
+			"DOCUMENT_NOT_FOUND",
+		},
+		"65 keys": {
+			createMethod,
+			spec(`,"metadata":{` + strings.Join(keys, ",") + `}`),
+			invalidCode,
+			invalidWhy,
+		},
+		"key of nothing": {createMethod, spec(`,"metadata":{"":"v"}`), invalidCode, invalidWhy},
+		"long value": {
+			createMethod,
+			spec(`,"metadata":{"a":"` + strings.Repeat("v", 1025) + `"}`),
+			invalidCode,
+			invalidWhy,
+		},
+		"long display name": {
+			createMethod,
+			spec(`,"displayName":"` + strings.Repeat("n", 1025) + `"`),
+			invalidCode,
+			invalidWhy,
+		},
+		"no source": {createMethod, `{"spec":{"knowledgeBase":"api"}}`, invalidCode, invalidWhy},
+		"two sources": {
+			createMethod,
+			`{"spec":{"knowledgeBase":"api"},"text":"a","url":"http://127.0.0.1:1"}`,
+			invalidCode,
+			invalidWhy,
+		},
+		"text of 4 MiB + 1": {
+			createMethod,
+			`{"spec":{"knowledgeBase":"api"},"text":"` + strings.Repeat("a", 4<<20+1) + `"}`,
+			invalidCode,
+			invalidWhy,
+		},
+		"message of 20 MB": {
+			createMethod,
+			`{"spec":{"knowledgeBase":"api"},"text":"` + strings.Repeat("a", 20<<20) + `"}`,
+			invalidCode,
+			invalidWhy,
+		},
+		"forged upload token": {
+			createMethod,
+			`{"spec":{"knowledgeBase":"api"},"uploadToken":"e30.AAAA"}`,
+			invalidCode,
+			"UPLOAD_INVALID",
+		},
+		"URL of a file": {
+			createMethod,
+			`{"spec":{"knowledgeBase":"api"},"url":"file:///etc/passwd"}`,
+			invalidCode,
+			"URL_NOT_VALID",
+		},
+		"page token": {
+			"DocumentService/ListDocuments",
+			`{"parent":"api","pageToken":"bm90LWEtdG9rZW4"}`,
+			invalidCode,
+			"PAGE_TOKEN_INVALID",
+		},
+		"page token of noise": {
+			"DocumentService/ListDocuments",
+			`{"parent":"api","pageToken":"%%%"}`,
+			invalidCode,
+			"PAGE_TOKEN_INVALID",
+		},
+		"page token of another": {
+			"DocumentService/ListChunks",
+			`{"parent":"` + good + `","pageToken":"ZDU"}`,
+			invalidCode,
+			"PAGE_TOKEN_INVALID",
+		},
+		"page token of names": {
+			"KnowledgeBaseService/ListKnowledgeBases",
+			`{"pageToken":"AAAA"}`,
+			invalidCode,
+			"PAGE_TOKEN_INVALID",
+		},
+		"long page token": {
+			"DocumentService/ListDocuments",
+			`{"parent":"api","pageToken":"` + strings.Repeat("a", 513) + `"}`,
+			invalidCode,
+			invalidWhy,
+		},
+		"page size of a billion": {
+			"DocumentService/ListDocuments",
+			`{"parent":"api","pageSize":1000000000}`,
+			invalidCode,
+			invalidWhy,
+		},
+		"text far beyond": {
+			"DocumentService/GetDocumentText",
+			`{"name":"` + good + `","offset":"9223372036854775807"}`,
+			"*",
+			"*",
+		},
+		"unknown method": {"SearchService/Nothing", `{}`, "unimplemented", "UNKNOWN_OPERATION"},
 	}
 }
 
@@ -210,7 +365,13 @@ func hostileBinary(t *testing.T, s *server) {
 		"wrong wire types": {0x08, 1, 0x10, 2},
 		"noise":            []byte("\xde\xad\xbe\xef\xf0\x0d"),
 	} {
-		a, err := s.send(http.MethodPost, "/granary.v1."+searchMethod, bytes.NewReader(body), "Content-Type", "application/proto")
+		a, err := s.send(
+			http.MethodPost,
+			"/granary.v1."+searchMethod,
+			bytes.NewReader(body),
+			"Content-Type",
+			"application/proto",
+		)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -263,14 +424,27 @@ func hostileHTTP(t *testing.T, s *server) {
 		for i := range 5000 {
 			headers = append(headers, fmt.Sprintf("X-Header-%d", i), strings.Repeat("v", 20))
 		}
-		if a, err := s.send("POST", "/granary.v1."+searchMethod, nil, headers...); err == nil && a.status != http.StatusRequestHeaderFieldsTooLarge {
+		if a, err := s.send(
+			"POST",
+			"/granary.v1."+searchMethod,
+			nil,
+			headers...); err == nil &&
+			a.status != http.StatusRequestHeaderFieldsTooLarge {
 			t.Errorf("answered %v", a)
 		}
 	})
 	t.Run("credentials", func(t *testing.T) {
 		for _, token := range []string{"", "Bearer", "Bearer x", "Bearer " + strings.Repeat("a", 20_000), "Basic eDp5",
 			"Bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJkZXYifQ.", "Bearer " + s.token() + "x"} {
-			a, err := s.send("POST", "/granary.v1."+searchMethod, strings.NewReader(query("barley", "")), "Content-Type", "application/json", "Authorization", token)
+			a, err := s.send(
+				"POST",
+				"/granary.v1."+searchMethod,
+				strings.NewReader(query("barley", "")),
+				"Content-Type",
+				"application/json",
+				"Authorization",
+				token,
+			)
 			if err != nil {
 				t.Error(err)
 			}
@@ -299,7 +473,9 @@ func (zeroReader) Read(p []byte) (int, error) {
 // hostileGzip sends bodies that unpack to 1 GB, whole and in frames.
 func hostileGzip(t *testing.T, s *server) {
 	bomb := zeros(1 << 30)
-	frame := append([]byte{1, byte(len(bomb) >> 24), byte(len(bomb) >> 16), byte(len(bomb) >> 8), byte(len(bomb))}, bomb...)
+	frame := append(
+		[]byte{1, byte(len(bomb) >> 24), byte(len(bomb) >> 16), byte(len(bomb) >> 8), byte(len(bomb))},
+		bomb...)
 	huge := []byte{0, 0xff, 0xff, 0xff, 0xff, 'x'}
 	upload := "DocumentService/UploadDocument"
 	for _, c := range []struct {
@@ -318,13 +494,23 @@ func hostileGzip(t *testing.T, s *server) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			before := status(s.cmd.Process.Pid)["VmHWM"]
-			a, err := s.send("POST", "/granary.v1."+c.method, bytes.NewReader(c.body), "Content-Type", c.contentType, c.header, "gzip")
+			a, err := s.send(
+				"POST",
+				"/granary.v1."+c.method,
+				bytes.NewReader(c.body),
+				"Content-Type",
+				c.contentType,
+				c.header,
+				"gzip",
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
 			// Streams answer with status 200 and the error in their last frame or trailer.
 			told := a.body + fmt.Sprint(a.header)
-			if a.reason != invalidWhy && !strings.Contains(told, "invalid_argument") && !strings.Contains(strings.ToLower(told), "grpc-status:[3]") && !strings.Contains(told, "grpc-status: 3") {
+			if a.reason != invalidWhy && !strings.Contains(told, "invalid_argument") &&
+				!strings.Contains(strings.ToLower(told), "grpc-status:[3]") &&
+				!strings.Contains(told, "grpc-status: 3") {
 				t.Errorf("answered %v %v", a, a.header)
 			}
 			if more := status(s.cmd.Process.Pid)["VmHWM"] - before; more > 128<<20 {
@@ -348,7 +534,13 @@ func hostileWatch(t *testing.T, s *server) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			frame := append([]byte{0, 0, 0, byte(len(c.body) >> 8), byte(len(c.body))}, c.body...)
-			a, err := s.send("POST", "/granary.v1.EventService/WatchEvents", bytes.NewReader(frame), "Content-Type", "application/connect+json")
+			a, err := s.send(
+				"POST",
+				"/granary.v1.EventService/WatchEvents",
+				bytes.NewReader(frame),
+				"Content-Type",
+				"application/connect+json",
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

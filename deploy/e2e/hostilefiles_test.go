@@ -58,11 +58,18 @@ func damaged(r *rand.Rand, cuts int) (out []hostile) {
 			}
 			out = append(out, hostile{fmt.Sprintf("flipped%d.%s", i, kind), bad, any})
 		}
-		out = append(out,
+		out = append(
+			out,
 			hostile{"noise." + kind, noise(r, 20_000), []string{unsupported}},
 			hostile{"head." + kind, append(bytes.Clone(good[:min(len(good), 16)]), noise(r, 20_000)...), any},
 			hostile{"null." + kind, append([]byte(kind), make([]byte, 10_000)...), []string{unsupported}},
-			hostile{"latin." + kind, append([]byte("\xff\xfe\xfd not UTF-8 \xc3( \xf0\x9f\x92 "+kind+" "), bytes.Repeat([]byte("\x80\xe9 text "), 50)...), any},
+			hostile{
+				"latin." + kind,
+				append(
+					[]byte("\xff\xfe\xfd not UTF-8 \xc3( \xf0\x9f\x92 "+kind+" "),
+					bytes.Repeat([]byte("\x80\xe9 text "), 50)...),
+				any,
+			},
 		)
 	}
 	return out
@@ -78,7 +85,10 @@ func bombs() []hostile {
 	}
 	nested := []byte("x")
 	for i := range 30 {
-		nested = archive(entry{fmt.Sprintf("level%d.zip", i), string(nested)}, entry{fmt.Sprintf("pad%d", i), spaces[:1<<20]})
+		nested = archive(
+			entry{fmt.Sprintf("level%d.zip", i), string(nested)},
+			entry{fmt.Sprintf("pad%d", i), spaces[:1<<20]},
+		)
 	}
 	large := []string{archiveLarge}
 	return []hostile{
@@ -91,13 +101,25 @@ func bombs() []hostile {
 		{"entries.docx", word(wordText("x"), many...), large},
 		{"entries.epub", book("x", many...), large},
 		{"nested.zip", nested, []string{tooDeep}},
-		{"nested.docx", word(wordText("the archive inside is not opened"), entry{"word/embeddings/a.zip", string(nested)}), []string{ready}},
+		{
+			"nested.docx",
+			word(wordText("the archive inside is not opened"), entry{"word/embeddings/a.zip", string(nested)}),
+			[]string{ready},
+		},
 		{"lying.docx", lying(word(wordText(spaces))), []string{archiveLarge, malformed}},
 		{"lying.epub", lying(book("<p>" + spaces + "</p>")), []string{archiveLarge, malformed}},
 		{"overlap.docx", overlapping(), []string{archiveLarge, malformed}},
 		{"entity.xml", laughs(), []string{ready, malformed}},
-		{"entity.docx", archive(contentTypes, entry{"word/document.xml", string(laughs())}), []string{ready, readyEmpty, malformed}},
-		{"external.xml", []byte(`<!DOCTYPE a [<!ENTITY f SYSTEM "file:///etc/passwd">]><a>&f; external</a>`), []string{ready, malformed}},
+		{
+			"entity.docx",
+			archive(contentTypes, entry{"word/document.xml", string(laughs())}),
+			[]string{ready, readyEmpty, malformed},
+		},
+		{
+			"external.xml",
+			[]byte(`<!DOCTYPE a [<!ENTITY f SYSTEM "file:///etc/passwd">]><a>&f; external</a>`),
+			[]string{ready, malformed},
+		},
 		// Where it meets the page limit of the PDF module first, the page cannot be read.
 		{"flate.pdf", flateBomb(), []string{readyEmpty, malformed, starved, timeout}},
 	}
@@ -138,7 +160,12 @@ func overlapping() []byte {
 	var b bytes.Buffer
 	z := zip.NewWriter(&b)
 	for _, name := range []string{"word/document.xml"} {
-		w, _ := z.CreateRaw(&zip.FileHeader{Name: name, Method: zip.Deflate, CompressedSize64: size, UncompressedSize64: 800_100})
+		w, _ := z.CreateRaw(&zip.FileHeader{
+			Name:               name,
+			Method:             zip.Deflate,
+			CompressedSize64:   size,
+			UncompressedSize64: 800_100,
+		})
 		_, _ = w.Write(packed)
 	}
 	_ = z.Close()
@@ -178,7 +205,8 @@ func flateBomb() []byte {
 		_, _ = z.Write(block)
 	}
 	_ = z.Close()
-	return pdf(pdfCatalog, "<< /Type /Pages /Count 1 /Kids [4 0 R] >>", pdfFont, pdfPage, pdfStream("/Filter /FlateDecode", packed.String()))
+	return pdf(pdfCatalog, "<< /Type /Pages /Count 1 /Kids [4 0 R] >>",
+		pdfFont, pdfPage, pdfStream("/Filter /FlateDecode", packed.String()))
 }
 
 const levels = 100_000
@@ -202,7 +230,11 @@ func deep() []hostile {
 		{"deep.docx", word(strings.Repeat("<w:tbl><w:tr><w:tc>", levels)), []string{tooDeep, archiveLarge}},
 		{"deep.pptx", slides(strings.Repeat("<p:grpSp>", levels)), []string{tooDeep, archiveLarge, malformed}},
 		{"deep.epub", book(strings.Repeat("<div>", levels)), []string{tooDeep, archiveLarge}},
-		{"deep.pdf", pdf("<< /Type /Catalog /Pages 2 0 R /X " + strings.Repeat("[", levels) + " >>"), []string{malformed, readyEmpty}},
+		{
+			"deep.pdf",
+			pdf("<< /Type /Catalog /Pages 2 0 R /X " + strings.Repeat("[", levels) + " >>"),
+			[]string{malformed, readyEmpty},
+		},
 		{"deep.svg", nest("<g>", "x", "</g>"), deepOnly},
 	}
 }
@@ -211,11 +243,36 @@ func deep() []hostile {
 func baits(size int) (out []hostile) {
 	fine := []string{ready, readyEmpty, malformed, tooDeep, textLarge, tooLarge}
 	for name, piece := range map[string]string{
-		"brackets.md": "[", "emphasis.md": "*a_", "backticks.md": "`a", "links.md": "[a](", "quotes.md": "> > > a\n", "refs.md": "[a]: <\n",
-		"pipes.md": "|", "entities.md": "&", "html.md": "<a ", "comments.md": "<!--", "autolinks.md": "<http:", "table.md": "|a|b\n|-|-\n",
-		"tags.html": "<b>", "formatting.html": "<b><p>", "attrs.html": "<a b=c ", "select.html": "<select><option>", "script.html": "<script>",
-		"comment.html": "<!-- -", "entity.html": "&amp", "quotes.csv": `"a,`, "commas.csv": ",", "strings.json": `"a" `, "escapes.json": `\u`,
-		"cdata.xml": "<![CDATA[", "blank.txt": "\n", "tabs.txt": "\t", "regex.txt": "aaaaaaaaaaaaaaaaaaaaaaaa!", "dots.txt": ". ", "lines.go": "{\n", "comment.go": "/*",
+		"brackets.md":     "[",
+		"emphasis.md":     "*a_",
+		"backticks.md":    "`a",
+		"links.md":        "[a](",
+		"quotes.md":       "> > > a\n",
+		"refs.md":         "[a]: <\n",
+		"pipes.md":        "|",
+		"entities.md":     "&",
+		"html.md":         "<a ",
+		"comments.md":     "<!--",
+		"autolinks.md":    "<http:",
+		"table.md":        "|a|b\n|-|-\n",
+		"tags.html":       "<b>",
+		"formatting.html": "<b><p>",
+		"attrs.html":      "<a b=c ",
+		"select.html":     "<select><option>",
+		"script.html":     "<script>",
+		"comment.html":    "<!-- -",
+		"entity.html":     "&amp",
+		"quotes.csv":      `"a,`,
+		"commas.csv":      ",",
+		"strings.json":    `"a" `,
+		"escapes.json":    `\u`,
+		"cdata.xml":       "<![CDATA[",
+		"blank.txt":       "\n",
+		"tabs.txt":        "\t",
+		"regex.txt":       "aaaaaaaaaaaaaaaaaaaaaaaa!",
+		"dots.txt":        ". ",
+		"lines.go":        "{\n",
+		"comment.go":      "/*",
 	} {
 		out = append(out, hostile{"bait-" + name, []byte(strings.Repeat(piece, size/len(piece))), fine})
 	}
@@ -239,13 +296,19 @@ func longLines() (out []hostile) {
 
 // wrongTypes are files that are not what they are called.
 func wrongTypes() []hostile {
-	png := append([]byte("\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR\x00\x00\x01\x00"), bytes.Repeat([]byte{8, 6, 0, 0, 0x5c}, 400)...)
+	png := append(
+		[]byte("\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR\x00\x00\x01\x00"),
+		bytes.Repeat([]byte{8, 6, 0, 0, 0x5c}, 400)...)
 	jpeg := append([]byte("\xff\xd8\xff\xe0\x00\x10JFIF\x00"), bytes.Repeat([]byte{1, 0xfe, 0x7f}, 400)...)
 	return []hostile{
 		{"picture.pdf", png, []string{unsupported, malformed}}, // where there is OCR, it finds the damage
 		{"photo.docx", jpeg, []string{unsupported, malformed}},
 		{"program.txt", append([]byte("\x7fELF\x02\x01\x01"), make([]byte, 4000)...), []string{unsupported}},
-		{"page.pdf", []byte("<!doctype html><html><body><p>An error page called a PDF.</p></body></html>"), []string{ready}},
+		{
+			"page.pdf",
+			[]byte("<!doctype html><html><body><p>An error page called a PDF.</p></body></html>"),
+			[]string{ready},
+		},
 		{"text.docx", []byte("Plain text that is called a Word file."), []string{ready}},
 		{"book.xlsx", book("<p>a book called a sheet</p>"), []string{ready}},
 		{"empty.txt", nil, []string{readyEmpty}},
@@ -263,18 +326,36 @@ func evilPDFs() []hostile {
 	return []hostile{
 		{"xref-far.pdf", []byte(good[:at] + "startxref\n999999999999\n%%EOF\n"), fine},
 		{"xref-minus.pdf", []byte(good[:at] + "startxref\n-1\n%%EOF\n"), fine},
-		{"xref-self.pdf", []byte(strings.Replace(good, "/Root 1 0 R", fmt.Sprintf("/Root 1 0 R /Prev %d", strings.LastIndex(good, "xref\n0")), 1)), fine},
+		{"xref-self.pdf", []byte(strings.Replace(good, "/Root 1 0 R",
+			fmt.Sprintf("/Root 1 0 R /Prev %d", strings.LastIndex(good, "xref\n0")), 1)), fine},
 		{"xref-huge.pdf", []byte(strings.Replace(good, "xref\n0 6", "xref\n0 2147483647", 1)), fine},
 		{"size-huge.pdf", []byte(strings.Replace(good, "/Size 6", "/Size 2147483647", 1)), fine},
 		{"kids-self.pdf", pdf(pdfCatalog, "<< /Type /Pages /Count 1000000 /Kids [2 0 R 2 0 R 2 0 R] >>"), fine},
-		{"count-huge.pdf", pdf(pdfCatalog, "<< /Type /Pages /Count 2147483647 /Kids [4 0 R] >>", pdfFont, pdfPage, pdfStream("", "BT ET")), fine},
+		{"count-huge.pdf", pdf(pdfCatalog, "<< /Type /Pages /Count 2147483647 /Kids [4 0 R] >>",
+			pdfFont, pdfPage, pdfStream("", "BT ET")), fine},
 		{"length-lies.pdf", []byte(strings.Replace(good, "/Length", "/Length 2147483647 /L", 1)), fine},
-		{"form-self.pdf", pdf(pdfCatalog, "<< /Type /Pages /Count 1 /Kids [4 0 R] >>", pdfFont,
-			"<< /Type /Page /Parent 2 0 R /MediaBox [0 0 612 792] /Contents 5 0 R /Resources << /XObject << /X 6 0 R >> >> >>",
-			pdfStream("", "/X Do"), pdfStream("/Type /XObject /Subtype /Form /BBox [0 0 9 9] /Resources << /XObject << /X 6 0 R >> >>", strings.Repeat("/X Do ", 50))), []string{readyEmpty, malformed, starved, timeout}},
+		{
+			"form-self.pdf",
+			pdf(
+				pdfCatalog,
+				"<< /Type /Pages /Count 1 /Kids [4 0 R] >>",
+				pdfFont,
+				"<< /Type /Page /Parent 2 0 R /MediaBox [0 0 612 792] /Contents 5 0 R /Resources << /XObject << /X 6 0 R >> >> >>",
+				pdfStream(
+					"",
+					"/X Do",
+				),
+				pdfStream(
+					"/Type /XObject /Subtype /Form /BBox [0 0 9 9] /Resources << /XObject << /X 6 0 R >> >>",
+					strings.Repeat("/X Do ", 50),
+				),
+			),
+			[]string{readyEmpty, malformed, starved, timeout},
+		},
 		{"box-huge.pdf", []byte(strings.Replace(good, "612 792", "1e30 1e30", 1)), fine},
 		{"script.pdf", pdf("<< /Type /Catalog /Pages 2 0 R /OpenAction << /S /JavaScript /JS (while\\(1\\){}) >> >>",
-			"<< /Type /Pages /Count 1 /Kids [4 0 R] >>", pdfFont, pdfPage, pdfStream("", "BT /F1 9 Tf 9 9 Td (scripted) Tj ET")), []string{ready}},
+			"<< /Type /Pages /Count 1 /Kids [4 0 R] >>", pdfFont, pdfPage, pdfStream("",
+				"BT /F1 9 Tf 9 9 Td (scripted) Tj ET")), []string{ready}},
 		{"filters.pdf", pdf(pdfCatalog, "<< /Type /Pages /Count 1 /Kids [4 0 R] >>", pdfFont, pdfPage,
 			pdfStream("/Filter ["+strings.Repeat("/ASCIIHexDecode /LZWDecode ", 500)+"]", "zz")), fine},
 	}

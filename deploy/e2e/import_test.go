@@ -22,9 +22,12 @@ func TestImportingAgainUpdatesAndPrunes_N5(t *testing.T) {
 	}
 	const rye, oats, others = "1,rye,7,[1 0]\n", "2,oats,12,[0 1]\n", "3,spelt,1,[1 1]\n4,millet,2,[1 1]\n5,corn,3,[1 1]\n"
 	u.wants(load(0, rye, "--dry-run"), "tons (number)", "dry run: 1 record")
-	u.wants(load(1, rye+oats+rye+"9,rice,1,[1 2 3]\n"+others, "--wait"), "5 created", "line 4: the id 1 was already used on line 2", "line 5: VECTOR_INVALID")
-	u.wants(u.run(0, "", "search", "shop", "grain", "--vector", "[0,1]", "--filter", "metadata.tons > 5", "--top", "1").out, "oats")
-	u.wants(u.run(0, `{"id": "other", "text": "barley", "vector": [1, 1]}`, "doc", "import", "shop", "-").out, "1 created")
+	u.wants(load(1, rye+oats+rye+"9,rice,1,[1 2 3]\n"+others, "--wait"), "5 created",
+		"line 4: the id 1 was already used on line 2", "line 5: VECTOR_INVALID")
+	u.wants(u.run(0, "", "search", "shop", "grain", "--vector", "[0,1]", "--filter", "metadata.tons > 5",
+		"--top", "1").out, "oats")
+	u.wants(u.run(0, `{"id": "other", "text": "barley", "vector": [1, 1]}`, "doc", "import", "shop", "-").out,
+		"1 created")
 
 	u.wants(load(1, "1,wheat,7,[1 0]\n", "--prune"), "nothing was changed", "4 of the 5")
 	u.wants(load(1, rye+"2,\"oats\n"+others, "--prune"), "keeping 1 document", "4 unchanged, 0 deleted")
@@ -43,8 +46,12 @@ func TestAKillDuringAnImportLosesAndDuplicatesNothing_N5(t *testing.T) {
 	send := func() error {
 		req := &granaryv1.BatchUpsertDocumentsRequest{Parent: "tickets"}
 		for i := acknowledged; i < acknowledged+perCall; i++ {
-			req.Records = append(req.Records, &granaryv1.Record{DocumentId: fmt.Sprint("t", i), Text: fmt.Sprint("ticket t", i), Vector: []float32{1, float32(i)},
-				Metadata: map[string]string{"call": fmt.Sprint(i / perCall)}})
+			req.Records = append(req.Records, &granaryv1.Record{
+				DocumentId: fmt.Sprint("t", i),
+				Text:       fmt.Sprint("ticket t", i),
+				Vector:     []float32{1, float32(i)},
+				Metadata:   map[string]string{"call": fmt.Sprint(i / perCall)},
+			})
 		}
 		_, err := u.server.clients().docs.BatchUpsertDocuments(t.Context(), req)
 		if err == nil {
@@ -70,7 +77,10 @@ func TestAKillDuringAnImportLosesAndDuplicatesNothing_N5(t *testing.T) {
 		u.server.kill()
 		<-ended
 		*u.server = *start(t, u.server.data, u.server.addr, "--tier", "unlimited")
-		if n := len(u.server.clients().awaitAll(t, "tickets", 2*time.Minute)); n != acknowledged && n != acknowledged+perCall {
+		if n := len(
+			u.server.clients().awaitAll(t, "tickets", 2*time.Minute),
+		); n != acknowledged &&
+			n != acknowledged+perCall {
 			t.Fatalf("%d documents after %d acknowledged records", n, acknowledged)
 		}
 	}
@@ -78,16 +88,26 @@ func TestAKillDuringAnImportLosesAndDuplicatesNothing_N5(t *testing.T) {
 	c := u.server.clients()
 	c.awaitAll(t, "tickets", 2*time.Minute)
 	for call := range acknowledged / perCall {
-		res, err := c.search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "tickets", Query: "ticket", Filter: fmt.Sprintf(`metadata.call = "%d"`, call),
-			Vector: []float32{1, 1}, Retrieval: &granaryv1.RetrievalConfig{TopN: new(int32(100)), Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()}})
+		res, err := c.search.Search(t.Context(), &granaryv1.SearchRequest{
+			KnowledgeBase: "tickets",
+			Query:         "ticket",
+			Filter:        fmt.Sprintf(`metadata.call = "%d"`, call),
+			Vector:        []float32{1, 1},
+			Retrieval: &granaryv1.RetrievalConfig{
+				TopN: new(int32(100)),
+				Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum(),
+			},
+		})
 		found := make(map[string]bool)
 		for _, h := range res.GetHits() {
-			if h.GetVersion() == 1 && strings.HasSuffix(h.GetDocument(), "/"+strings.TrimPrefix(h.GetText(), "ticket ")) {
+			if h.GetVersion() == 1 &&
+				strings.HasSuffix(h.GetDocument(), "/"+strings.TrimPrefix(h.GetText(), "ticket ")) {
 				found[h.GetDocument()] = true
 			}
 		}
 		if len(found) != perCall || len(res.GetHits()) != perCall {
-			t.Fatalf("call %d: %d hits, %d of them distinct and in their first version (%v)", call, len(res.GetHits()), len(found), err)
+			t.Fatalf("call %d: %d hits, %d of them distinct and in their first version (%v)",
+				call, len(res.GetHits()), len(found), err)
 		}
 	}
 }

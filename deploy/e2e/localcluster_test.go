@@ -55,8 +55,21 @@ const row = 12
 func startLocal(t *testing.T, program, dir string) *local {
 	t.Helper()
 	l := &local{t: t, dir: dir, port: porttest.Row(t, row), done: make(chan struct{})}
-	l.cmd = exec.Command(program, "-granary", binary, "-data", dir, "-api-port", strconv.Itoa(l.port),
-		"-gossip-port", strconv.Itoa(l.port+3), "-actors-port", strconv.Itoa(l.port+6), "-metrics-port", strconv.Itoa(l.port+9))
+	l.cmd = exec.Command(
+		program,
+		"-granary",
+		binary,
+		"-data",
+		dir,
+		"-api-port",
+		strconv.Itoa(l.port),
+		"-gossip-port",
+		strconv.Itoa(l.port+3),
+		"-actors-port",
+		strconv.Itoa(l.port+6),
+		"-metrics-port",
+		strconv.Itoa(l.port+9),
+	)
 	l.cmd.Stdout, l.cmd.Stderr, l.cmd.SysProcAttr = l, l, &syscall.SysProcAttr{Setpgid: true}
 	if err := l.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -103,7 +116,13 @@ func (l *local) pids() map[string]int {
 func (l *local) granary(node int, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
 	defer cancel()
-	args = append(args, "--data", filepath.Join(l.dir, "n1"), "--server", fmt.Sprintf("http://127.0.0.1:%d", l.port+node))
+	args = append(
+		args,
+		"--data",
+		filepath.Join(l.dir, "n1"),
+		"--server",
+		fmt.Sprintf("http://127.0.0.1:%d", l.port+node),
+	)
 	out, err := exec.CommandContext(ctx, binary, args...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("granary %s: %w: %s", strings.Join(args, " "), err, out)
@@ -143,7 +162,10 @@ func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testin
 	if err := os.Chmod(base, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	program, err := build(filepath.Join(filepath.Dir(binary), "localcluster"), "granary.dev/granary/cmd/dev/localcluster")
+	program, err := build(
+		filepath.Join(filepath.Dir(binary), "localcluster"),
+		"granary.dev/granary/cmd/dev/localcluster",
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

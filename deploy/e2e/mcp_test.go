@@ -59,12 +59,18 @@ func TestAssistantsReadKnowledgeBases_L1(t *testing.T) {
 func (u user) overPipes(t *testing.T) {
 	for _, version := range []string{"2025-11-25", "2026-07-28"} {
 		c, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, nil).Connect(t.Context(),
-			&mcp.CommandTransport{Command: u.command(context.Background(), "mcp", "handbook"), TerminateDuration: time.Minute},
+			&mcp.CommandTransport{
+				Command:           u.command(context.Background(), "mcp", "handbook"),
+				TerminateDuration: time.Minute,
+			},
 			&mcp.ClientSessionOptions{ProtocolVersion: version})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := c.CallTool(t.Context(), &mcp.CallToolParams{Name: "query", Arguments: map[string]any{"query": "when is the signing key rotated?"}})
+		r, err := c.CallTool(t.Context(), &mcp.CallToolParams{
+			Name:      "query",
+			Arguments: map[string]any{"query": "when is the signing key rotated?"},
+		})
 		if err != nil || r.IsError || !strings.Contains(r.Content[0].(*mcp.TextContent).Text, "each spring") {
 			t.Errorf("%s: %v %+v", version, err, r)
 		}
@@ -95,7 +101,8 @@ func (u user) conforms(t *testing.T) {
 		}
 		args = append(args, path)
 	}
-	if out := nodeTools(t, "mcp").run(t, u.server, "mcp/conformance.js", args...); strings.Count(out, "Baseline check passed") != 2 {
+	if out := nodeTools(t, "mcp").run(t, u.server, "mcp/conformance.js", args...); strings.Count(out,
+		"Baseline check passed") != 2 {
 		t.Error(out)
 	}
 }

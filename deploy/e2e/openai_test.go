@@ -29,8 +29,18 @@ func (f *failing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Request-Id", what)
 	openaiwire.Fail(w, map[string]*openaiwire.Error{
 		"conflict": {Status: http.StatusConflict, Code: "KNOWLEDGE_BASE_EXISTS", Message: "It is there."},
-		"limit":    {Status: http.StatusTooManyRequests, Code: "API_CALL_LIMIT", Message: "Used up.", RetryAfter: 40 * time.Minute},
-		"away":     {Status: http.StatusServiceUnavailable, Code: "UNAVAILABLE", Message: "Moving.", RetryAfter: time.Millisecond},
+		"limit": {
+			Status:     http.StatusTooManyRequests,
+			Code:       "API_CALL_LIMIT",
+			Message:    "Used up.",
+			RetryAfter: 40 * time.Minute,
+		},
+		"away": {
+			Status:     http.StatusServiceUnavailable,
+			Code:       "UNAVAILABLE",
+			Message:    "Moving.",
+			RetryAfter: time.Millisecond,
+		},
 	}[what])
 }
 
@@ -48,7 +58,11 @@ func TestL1_OpenAIsPackagesUseGranary(t *testing.T) {
 	node.run(t, s, "openai/files.mjs", wrong.URL)
 
 	var viewer struct{ Secret string }
-	if a := s.post("AccessService/CreateApiKey", `{"grants":[{"role":"viewer"}]}`); json.Unmarshal([]byte(a.body), &viewer) != nil || viewer.Secret == "" {
+	if a := s.post(
+		"AccessService/CreateApiKey",
+		`{"grants":[{"role":"viewer"}]}`,
+	); json.Unmarshal([]byte(a.body), &viewer) != nil ||
+		viewer.Secret == "" {
 		t.Fatal(a)
 	}
 	var out strings.Builder

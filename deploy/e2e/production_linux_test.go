@@ -33,12 +33,16 @@ func TestProductionGuideWorksAsWritten_I2(t *testing.T) {
 	m.run(step("Create a tenant and an API key", 0))
 	m.expect("sixteen weeks", verify)
 	m.expect("401", `curl -s -o /dev/null -w '%{http_code}' -d '{}' "$GRANARY_SERVER/granary.v1.SearchService/Search"`)
-	m.expect("access-control-allow-origin: https://app.example.com", `curl -si -X OPTIONS -H 'Origin: https://app.example.com' \
-		-H 'Access-Control-Request-Method: POST' "$GRANARY_SERVER/granary.v1.SearchService/Search" | tr A-Z a-z`)
+	m.expect(
+		"access-control-allow-origin: https://app.example.com",
+		`curl -si -X OPTIONS -H 'Origin: https://app.example.com' \
+		-H 'Access-Control-Request-Method: POST' "$GRANARY_SERVER/granary.v1.SearchService/Search" | tr A-Z a-z`,
+	)
 
 	tenants := m.readGuide("multi-tenant-app.md")
 	m.run(tenants("Onboard a customer", 0))
-	if out := m.expect("twenty weeks", tenants("Ingest and search as the customer", 0)); strings.Contains(out, "sixteen") {
+	if out := m.expect("twenty weeks",
+		tenants("Ingest and search as the customer", 0)); strings.Contains(out, "sixteen") {
 		t.Errorf("a tenant found another tenant's document:\n%s", out)
 	}
 	m.run(tenants("Meter usage and change plans", 0), tenants("Suspend or offboard a customer", 0))
@@ -66,7 +70,10 @@ func newGuideMachine(t *testing.T) *guideMachine {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(os.Symlink(binary, filepath.Join(root, "bin", "granary")), os.WriteFile(filepath.Join(root, "exports"), nil, 0o600)); err != nil {
+	if err := errors.Join(
+		os.Symlink(binary, filepath.Join(root, "bin", "granary")),
+		os.WriteFile(filepath.Join(root, "exports"), nil, 0o600),
+	); err != nil {
 		t.Fatal(err)
 	}
 	return &guideMachine{t: t, root: root, log: &logBuffer{}, localize: strings.NewReplacer(

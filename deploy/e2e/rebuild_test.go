@@ -21,7 +21,10 @@ func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
 	s := start(t, data, addr)
 	defer func() { s.stop() }()
 	c := s.clients()
-	if _, err := c.kbs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "notes"}); err != nil {
+	if _, err := c.kbs.CreateKnowledgeBase(
+		t.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "notes"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	for i := range documents {
@@ -30,7 +33,9 @@ func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
 			text = "The cat sleeps on the warm stove."
 		}
 		if _, err := c.docs.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec: &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: fmt.Sprint("d", i)}, Source: &granaryv1.CreateDocumentRequest_Text{Text: text}}); err != nil {
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: fmt.Sprint("d", i)},
+			Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -38,13 +43,18 @@ func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
 	finds := func(when string) {
 		t.Helper()
 		mode := granaryv1.SearchMode_SEARCH_MODE_VECTOR
-		ask := &granaryv1.SearchRequest{KnowledgeBase: "notes", Query: "a cat that takes a nap", Retrieval: &granaryv1.RetrievalConfig{Mode: &mode}}
+		ask := &granaryv1.SearchRequest{
+			KnowledgeBase: "notes",
+			Query:         "a cat that takes a nap",
+			Retrieval:     &granaryv1.RetrievalConfig{Mode: &mode},
+		}
 		r, err := c.search.Search(t.Context(), ask)
 		// A search waits a second for its tenant, which a busy server that has just started may not have loaded by then.
 		for left := 10; left > 0 && err != nil && strings.Contains(err.Error(), "rate limits are unavailable"); left-- {
 			r, err = c.search.Search(t.Context(), ask)
 		}
-		if err != nil || len(r.GetHits()) == 0 || !strings.HasSuffix(r.GetHits()[0].GetDocument(), "/d0") || r.GetMessage() != "" {
+		if err != nil || len(r.GetHits()) == 0 || !strings.HasSuffix(r.GetHits()[0].GetDocument(), "/d0") ||
+			r.GetMessage() != "" {
 			t.Errorf("%s: %v, %v", when, r, err)
 		}
 	}
@@ -62,7 +72,10 @@ func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
 		}
 	}
 	const model = "use-lite-int8/1"
-	if _, err := c.kbs.RebuildKnowledgeBase(t.Context(), &granaryv1.RebuildKnowledgeBaseRequest{Name: "notes", Model: model}); err != nil {
+	if _, err := c.kbs.RebuildKnowledgeBase(
+		t.Context(),
+		&granaryv1.RebuildKnowledgeBaseRequest{Name: "notes", Model: model},
+	); err != nil {
 		t.Fatal(err)
 	}
 	await(func(g *granaryv1.Generation) bool { return g.GetModel() == model && g.GetBuiltCount() > 0 })

@@ -77,14 +77,22 @@ func (l *rewindLoad) insist(c *client, node int, method string, req, res proto.M
 }
 
 func (l *rewindLoad) createKB(c *client) {
-	l.insist(c, 0, "KnowledgeBaseService/CreateKnowledgeBase", &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kb"}, &granaryv1.CreateKnowledgeBaseResponse{})
+	l.insist(
+		c,
+		0,
+		"KnowledgeBaseService/CreateKnowledgeBase",
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kb"},
+		&granaryv1.CreateKnowledgeBaseResponse{},
+	)
 }
 
 // add tries to write one new document, whose text contains its id.
 func (l *rewindLoad) add(c *client, node int) bool {
 	w := ackedWrite{tenant: c, id: fmt.Sprint("d", l.ids.Add(1)), sent: time.Now()}
-	got := l.send(c, node, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: w.id},
-		Source: &granaryv1.CreateDocumentRequest_Text{Text: "Delivery " + w.id + " arrived."}}, &granaryv1.CreateDocumentResponse{})
+	got := l.send(c, node, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: w.id},
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: "Delivery " + w.id + " arrived."},
+	}, &granaryv1.CreateDocumentResponse{})
 	if got.verdict() != verdictOK {
 		return false
 	}
@@ -130,7 +138,9 @@ func (l *rewindLoad) excuse(replicated, crashed time.Time) {
 func (l *rewindLoad) verify() {
 	var due, lost, excused, unreadable int
 	for _, w := range l.writes {
-		mayBeLost := slices.ContainsFunc(l.windows, func(x [2]time.Time) bool { return w.acked.After(x[0]) && w.sent.Before(x[1]) })
+		mayBeLost := slices.ContainsFunc(l.windows, func(x [2]time.Time) bool {
+			return w.acked.After(x[0]) && w.sent.Before(x[1])
+		})
 		if !mayBeLost {
 			due++
 		}
@@ -139,14 +149,21 @@ func (l *rewindLoad) verify() {
 			excused++
 		case !found:
 			lost++
-			l.t.Logf("%s of %s, acknowledged at %s, is lost", w.id, w.tenant.tenant.name, w.acked.Format(time.StampMilli))
+			l.t.Logf("%s of %s, acknowledged at %s, is lost",
+				w.id, w.tenant.tenant.name, w.acked.Format(time.StampMilli))
 		case !strings.Contains(text, w.id):
 			unreadable++
 			l.t.Logf("%s of %s is unreadable: %s", w.id, w.tenant.tenant.name, text)
 		}
 	}
-	l.t.Logf("%d writes acknowledged; %d of them outside the lag, of which %d are lost; %d lost inside the lag; %d unreadable",
-		len(l.writes), due, lost, excused, unreadable)
+	l.t.Logf(
+		"%d writes acknowledged; %d of them outside the lag, of which %d are lost; %d lost inside the lag; %d unreadable",
+		len(l.writes),
+		due,
+		lost,
+		excused,
+		unreadable,
+	)
 	if lost > 0 || unreadable > 0 || excused == 0 {
 		l.t.Error("want losses inside the lag only, and no unreadable document")
 	}
@@ -162,7 +179,13 @@ func (l *rewindLoad) read(w ackedWrite) (found bool, text string) {
 			if !ended(doc.GetDocument()) {
 				return false
 			}
-			got = l.send(w.tenant, 0, "DocumentService/GetDocumentText", &granaryv1.GetDocumentTextRequest{Name: name}, res)
+			got = l.send(
+				w.tenant,
+				0,
+				"DocumentService/GetDocumentText",
+				&granaryv1.GetDocumentTextRequest{Name: name},
+				res,
+			)
 		}
 		if text = res.GetText(); text == "" {
 			text = got.why()

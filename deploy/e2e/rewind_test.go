@@ -22,7 +22,8 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-var rewindFailovers = flag.Int("rewind.failovers", 0, "failovers of the long form, which also bounds their duration; 0: the short form")
+var rewindFailovers = flag.Int("rewind.failovers", 0,
+	"failovers of the long form, which also bounds their duration; 0: the short form")
 
 const (
 	maxStandbyLag = 5 * time.Second
@@ -82,7 +83,8 @@ func TestFailoverToALaggingStandbyLosesNothingElse_O2(t *testing.T) {
 	d.load.verify()
 	slices.Sort(d.outages)
 	median, worst := d.outages[len(d.outages)/2], d.outages[len(d.outages)-1]
-	t.Logf("%d failovers; from promotion until every node took writes for every tenant: median %v, worst %v", len(d.outages), median, worst)
+	t.Logf("%d failovers; from promotion until every node took writes for every tenant: median %v, worst %v",
+		len(d.outages), median, worst)
 	if *rewindFailovers > 0 && worst > serveWithin {
 		t.Errorf("not every node served within %v", serveWithin)
 	}
@@ -104,7 +106,13 @@ func (d *rewindDrill) failOver(round int, lag time.Duration) {
 	_, err := joiner.stop()
 	must(t, err)
 	key := &granaryv1.CreateApiKeyResponse{}
-	l.insist(old, 0, "AccessService/CreateApiKey", &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}}, key)
+	l.insist(
+		old,
+		0,
+		"AccessService/CreateApiKey",
+		&granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}},
+		key,
+	)
 	replicated := time.Now()
 	must(t, d.standby.CatchUp(ctx, d.primary))
 	must(t, d.standby.Detach(ctx))
@@ -115,7 +123,13 @@ func (d *rewindDrill) failOver(round int, lag time.Duration) {
 		_, err := d.c.members[1].operate("cluster", "keys", "rotate", "--tenant", old.tenant.name)
 		return err == nil
 	})
-	l.insist(old, 1, "AccessService/RevokeApiKey", &granaryv1.RevokeApiKeyRequest{Name: key.GetApiKey().GetName()}, &granaryv1.RevokeApiKeyRequest{})
+	l.insist(
+		old,
+		1,
+		"AccessService/RevokeApiKey",
+		&granaryv1.RevokeApiKeyRequest{Name: key.GetApiKey().GetName()},
+		&granaryv1.RevokeApiKeyRequest{},
+	)
 	l.createKB(fresh)
 	l.mustAdd(fresh, 0)
 	l.mustAdd(old, 1)
@@ -151,7 +165,15 @@ func (d *rewindDrill) checkRevoked(secret string) {
 		d.load.until("the revoked key is rejected", func() bool {
 			ctx, cancel := context.WithTimeout(d.t.Context(), serveWithin)
 			defer cancel()
-			got := holder.send(ctx, node, "AccessService/WhoAmI", "revoked", false, &granaryv1.WhoAmIRequest{}, &granaryv1.WhoAmIResponse{})
+			got := holder.send(
+				ctx,
+				node,
+				"AccessService/WhoAmI",
+				"revoked",
+				false,
+				&granaryv1.WhoAmIRequest{},
+				&granaryv1.WhoAmIResponse{},
+			)
 			return got.answer.status == http.StatusUnauthorized
 		})
 	}
@@ -168,7 +190,9 @@ func (d *rewindDrill) checkReports() {
 	if strings.Contains(health, "CLUSTER_PAUSED") {
 		t.Errorf("a failover paused the cluster: %s", health)
 	}
-	if !slices.ContainsFunc(d.c.members, func(m *member) bool { return m.hasLogged("PostgreSQL replication is asynchronous") }) {
+	if !slices.ContainsFunc(d.c.members, func(m *member) bool {
+		return m.hasLogged("PostgreSQL replication is asynchronous")
+	}) {
 		t.Error("no node warned of the asynchronous standby")
 	}
 	d.load.until("the reports are cleared", func() bool {
@@ -192,7 +216,13 @@ func TestANodeOnACopyLeavesTheOriginalAlone_O2(t *testing.T) {
 	must(t, c.standby.Promote(t.Context()))
 	must(t, drill.start())
 
-	l.insist(l.clients[0], 1, "KnowledgeBaseService/DeleteKnowledgeBase", &granaryv1.DeleteKnowledgeBaseRequest{Name: "kb"}, &granaryv1.DeleteKnowledgeBaseRequest{})
+	l.insist(
+		l.clients[0],
+		1,
+		"KnowledgeBaseService/DeleteKnowledgeBase",
+		&granaryv1.DeleteKnowledgeBaseRequest{Name: "kb"},
+		&granaryv1.DeleteKnowledgeBaseRequest{},
+	)
 	l.mustAdd(l.clients[0], 0)
 	if health, _ := drill.operate("cluster", "health"); !strings.Contains(health, "CLUSTER_PAUSED") {
 		t.Errorf("the copy is not paused: %s", health)

@@ -40,7 +40,10 @@ func TestANodeThatStopsServesUntilBalancersNotice_H3(t *testing.T) {
 			t.Fatalf("the node that stops says it is ready\n%s", s.log)
 		}
 	}
-	if _, err := s.clients().kbs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "late"}); err != nil {
+	if _, err := s.clients().kbs.CreateKnowledgeBase(
+		t.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "late"},
+	); err != nil {
 		t.Errorf("a request that still comes: %v", err)
 	}
 	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {

@@ -26,7 +26,10 @@ import (
 
 // smallChunks make short texts many chunks: what a document goes through is the same as for
 // a long one, and takes the model a fraction of the work.
-var smallChunks = &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{TargetWords: new(int32(20)), MaxWords: new(int32(25))}}
+var smallChunks = &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{
+	TargetWords: new(int32(20)),
+	MaxWords:    new(int32(25)),
+}}
 
 // logBuffer collects what a process writes while the test reads it.
 type logBuffer struct {
@@ -128,7 +131,13 @@ func (a *answer) decode(raw []byte) {
 // post sends a unary call in JSON.
 func (s *server) post(method string, body string) answer {
 	s.t.Helper()
-	a, err := s.send(http.MethodPost, "/granary.v1."+method, strings.NewReader(body), "Content-Type", "application/json")
+	a, err := s.send(
+		http.MethodPost,
+		"/granary.v1."+method,
+		strings.NewReader(body),
+		"Content-Type",
+		"application/json",
+	)
 	if err != nil {
 		s.t.Errorf("%s: %v", method, err)
 	}
@@ -158,7 +167,11 @@ func (c clients) documents(t *testing.T, kb string) map[string]*granaryv1.Docume
 	t.Helper()
 	out := make(map[string]*granaryv1.Document)
 	for token := ""; ; {
-		page, err := c.docs.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{Parent: kb, PageSize: 1000, PageToken: token})
+		page, err := c.docs.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{
+			Parent:    kb,
+			PageSize:  1000,
+			PageToken: token,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -180,7 +193,8 @@ func (c clients) awaitAll(t *testing.T, kb string, within time.Duration) map[str
 		var open []string
 		for _, d := range docs {
 			if !ended(d) {
-				open = append(open, fmt.Sprintf("%s %s attempt %d %v", d.GetDisplayName(), d.GetState(), d.GetAttempts(), d.GetError()))
+				open = append(open, fmt.Sprintf("%s %s attempt %d %v",
+					d.GetDisplayName(), d.GetState(), d.GetAttempts(), d.GetError()))
 			}
 		}
 		if len(open) == 0 {

@@ -28,11 +28,16 @@ var installing sync.Mutex
 func nodeTools(t *testing.T, name string) tools {
 	t.Helper()
 	from := filepath.Join("testdata", "tools", name)
-	dir := installed(t, "node", []string{filepath.Join(from, "package.json"), filepath.Join(from, "package-lock.json")}, func(dir string) *exec.Cmd {
-		c := exec.Command("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--silent")
-		c.Dir = dir
-		return c
-	})
+	dir := installed(
+		t,
+		"node",
+		[]string{filepath.Join(from, "package.json"), filepath.Join(from, "package-lock.json")},
+		func(dir string) *exec.Cmd {
+			c := exec.Command("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--silent")
+			c.Dir = dir
+			return c
+		},
+	)
 	return tools{dir: dir}
 }
 
@@ -66,7 +71,9 @@ func installed(t *testing.T, program string, files []string, install func(dir st
 		}
 		sum.Write(data)
 	}
-	dir, err := filepath.Abs(filepath.Join("..", "..", "build", "tools", program+"-"+hex.EncodeToString(sum.Sum(nil)[:6])))
+	dir, err := filepath.Abs(
+		filepath.Join("..", "..", "build", "tools", program+"-"+hex.EncodeToString(sum.Sum(nil)[:6])),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,8 @@ func TestClusterIsUpgradedAndGoesBack_H3(t *testing.T) {
 	var failures []string
 	for _, o := range tr.history.ops {
 		if o.fate == fateUnknown {
-			failures = append(failures, fmt.Sprintf("%s %s failed after %d tries: %s", o.action, o.id, o.tries, o.reason))
+			failures = append(failures, fmt.Sprintf("%s %s failed after %d tries: %s",
+				o.action, o.id, o.tries, o.reason))
 		}
 	}
 	t.Logf("%d requests, %d failed", len(tr.history.ops), len(failures))
@@ -72,8 +73,10 @@ func (c *cluster) finishUpgrade(t *testing.T, w *witnesses) {
 		ctx, cancel := context.WithTimeout(t.Context(), settleTime)
 		defer cancel()
 		return w.worker.until(ctx, "DocumentService/UpdateDocument", fmt.Sprint("rename-", time.Now().UnixNano()),
-			&granaryv1.UpdateDocumentRequest{Document: &granaryv1.Document{Name: "knowledgeBases/w-old/documents/d0", DisplayName: "new"},
-				UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}}, &granaryv1.UpdateDocumentResponse{})
+			&granaryv1.UpdateDocumentRequest{
+				Document:   &granaryv1.Document{Name: "knowledgeBases/w-old/documents/d0", DisplayName: "new"},
+				UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}},
+			}, &granaryv1.UpdateDocumentResponse{})
 	}
 	switch try := rename(); { // new in format 2
 	case *upgradeFormat < kb.FormatSecond && try.answer.reason != "UPGRADE_UNFINISHED":
@@ -82,7 +85,16 @@ func (c *cluster) finishUpgrade(t *testing.T, w *witnesses) {
 		t.Errorf("what the release before knows: %v %s", try.err, try.answer)
 	}
 	m := c.members[0]
-	out, err := exec.Command(binary, "cluster", "upgrade", "--finish", "--server", "http://"+m.api, "--token-file", filepath.Join(m.data, "dev-operator-token")).CombinedOutput()
+	out, err := exec.Command(
+		binary,
+		"cluster",
+		"upgrade",
+		"--finish",
+		"--server",
+		"http://"+m.api,
+		"--token-file",
+		filepath.Join(m.data, "dev-operator-token"),
+	).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "finished") {
 		t.Fatalf("granary cluster upgrade --finish: %v: %s", err, out)
 	}
@@ -107,7 +119,11 @@ func (c *cluster) finishUpgrade(t *testing.T, w *witnesses) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), settleTime)
 	defer cancel()
-	if out, err := exec.CommandContext(ctx, *upgradeFrom, m.args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "newer version of granary") {
+	if out, err := exec.CommandContext(
+		ctx,
+		*upgradeFrom,
+		m.args...).CombinedOutput(); err == nil ||
+		!strings.Contains(string(out), "newer version of granary") {
 		t.Errorf("the release before starts: %v: %s", err, out)
 	}
 }
@@ -130,20 +146,41 @@ func (w *witnesses) add(t *testing.T, name string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settleTime)
 	defer cancel()
-	if try := w.worker.until(ctx, "KnowledgeBaseService/CreateKnowledgeBase", "w-"+name,
-		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "w-" + name}, &granaryv1.CreateKnowledgeBaseResponse{}); try.verdict() != verdictOK {
+	if try := w.worker.until(
+		ctx,
+		"KnowledgeBaseService/CreateKnowledgeBase",
+		"w-"+name,
+		&granaryv1.CreateKnowledgeBaseRequest{
+			KnowledgeBaseId: "w-" + name,
+		},
+		&granaryv1.CreateKnowledgeBaseResponse{},
+	); try.verdict() != verdictOK {
 		t.Fatalf("create %s: %v %s", name, try.err, try.answer)
 	}
 	for i, topic := range topics {
-		req := &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "w-" + name, DocumentId: fmt.Sprint("d", i)},
-			Source: &granaryv1.CreateDocumentRequest_Text{Text: topic.text}}
-		if try := w.worker.until(ctx, "DocumentService/CreateDocument", fmt.Sprintf("w-%s-%d", name, i), req, &granaryv1.CreateDocumentResponse{}); try.verdict() != verdictOK {
+		req := &granaryv1.CreateDocumentRequest{
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "w-" + name, DocumentId: fmt.Sprint("d", i)},
+			Source: &granaryv1.CreateDocumentRequest_Text{Text: topic.text},
+		}
+		if try := w.worker.until(
+			ctx,
+			"DocumentService/CreateDocument",
+			fmt.Sprintf("w-%s-%d", name, i),
+			req,
+			&granaryv1.CreateDocumentResponse{},
+		); try.verdict() != verdictOK {
 			t.Fatalf("add to %s: %v %s", name, try.err, try.answer)
 		}
 	}
 	for {
 		res := &granaryv1.GetKnowledgeBaseResponse{}
-		w.worker.until(ctx, "KnowledgeBaseService/GetKnowledgeBase", "w-"+name+"-read", &granaryv1.GetKnowledgeBaseRequest{Name: "w-" + name}, res)
+		w.worker.until(
+			ctx,
+			"KnowledgeBaseService/GetKnowledgeBase",
+			"w-"+name+"-read",
+			&granaryv1.GetKnowledgeBaseRequest{Name: "w-" + name},
+			res,
+		)
 		if res.GetKnowledgeBase().GetDocumentCounts()["READY"] == int64(len(topics)) {
 			break
 		}
@@ -164,8 +201,11 @@ func (w *witnesses) ask(t *testing.T) {
 		for range w.worker.client.http {
 			for i, topic := range topics {
 				res := &granaryv1.SearchResponse{}
-				try := w.worker.until(ctx, "SearchService/Search", "w-ask-"+name, &granaryv1.SearchRequest{KnowledgeBase: "w-" + name, Query: topic.question,
-					Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()}}, res)
+				try := w.worker.until(ctx, "SearchService/Search", "w-ask-"+name, &granaryv1.SearchRequest{
+					KnowledgeBase: "w-" + name,
+					Query:         topic.question,
+					Retrieval:     &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()},
+				}, res)
 				if try.verdict() != verdictOK {
 					t.Errorf("ask %s: %v %s", name, try.err, try.answer)
 				} else if h := res.GetHits(); len(h) == 0 || !strings.HasSuffix(h[0].GetDocument(), fmt.Sprint("/d", i)) || res.GetMessage() != "" {

@@ -40,7 +40,10 @@ func TestUploadsEndAt64MiB(t *testing.T) {
 	}
 	parts, token := append([]byte("other "), text[6:]...), ""
 	for len(parts) > 0 {
-		r, err := c.docs.AppendUpload(t.Context(), &granaryv1.AppendUploadRequest{UploadToken: token, Data: parts[:4<<20]})
+		r, err := c.docs.AppendUpload(t.Context(), &granaryv1.AppendUploadRequest{
+			UploadToken: token,
+			Data:        parts[:4<<20],
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +59,9 @@ func TestUploadsEndAt64MiB(t *testing.T) {
 	}
 	largeMessage(t, c)
 	res, err := c.docs.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-		Spec: &granaryv1.DocumentSpec{KnowledgeBase: "api", DisplayName: "parts.txt"}, Source: &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: token}})
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "api", DisplayName: "parts.txt"},
+		Source: &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: token},
+	})
 	if err != nil {
 		t.Fatalf("64 MiB in parts: %v", err)
 	}
@@ -79,8 +84,14 @@ func TestUploadsEndAt64MiB(t *testing.T) {
 func largeMessage(t *testing.T, c clients) {
 	t.Helper()
 	stream, _ := c.docs.UploadDocument(t.Context())
-	_ = stream.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "api"}}})
-	_ = stream.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: make([]byte, 1<<20+1)}})
+	_ = stream.Send(
+		&granaryv1.UploadDocumentRequest{
+			Part: &granaryv1.UploadDocumentRequest_Spec{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "api"}},
+		},
+	)
+	_ = stream.Send(
+		&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: make([]byte, 1<<20+1)}},
+	)
 	if _, err := stream.CloseAndReceive(); reasonOf(err) != invalidWhy {
 		t.Errorf("a message of 1 MiB + 1: %v", err)
 	}

@@ -78,7 +78,8 @@ func tag(tenant string, chosen, pepper []byte) []byte {
 // valid.
 func (k Key) Issued(pepper []byte) bool {
 	name, err := encoding.DecodeString(k.ID)
-	return err == nil && len(name) == idBytes && hmac.Equal(name[idBytes-tagBytes:], tag(k.Tenant, name[:idBytes-tagBytes], pepper))
+	return err == nil && len(name) == idBytes &&
+		hmac.Equal(name[idBytes-tagBytes:], tag(k.Tenant, name[:idBytes-tagBytes], pepper))
 }
 
 // sealed returns the secret followed by the checksum of the whole key.
@@ -93,7 +94,8 @@ func sealed(head string, secret []byte) []byte {
 func Parse(text string) (Key, error) {
 	tenant, rest, ok := strings.Cut(strings.TrimPrefix(text, Prefix), "_")
 	id, rest, ok2 := strings.Cut(rest, "_")
-	if !ok || !ok2 || !strings.HasPrefix(text, Prefix) || len(id) != idLength || len(rest) != restLength || !tenants.MatchString(tenant) {
+	if !ok || !ok2 || !strings.HasPrefix(text, Prefix) || len(id) != idLength || len(rest) != restLength ||
+		!tenants.MatchString(tenant) {
 		return Key{}, ErrShape
 	}
 	data, err := encoding.DecodeString(rest)

@@ -32,7 +32,11 @@ func TestAKeyIsReadAsItWasMadeAndFitsAHeader_B1(t *testing.T) {
 		if text, ok := caller.BearerToken("Bearer " + k.Reveal()); !ok || text != k.Reveal() {
 			t.Errorf("%s does not fit a header", tenant)
 		}
-		if other := newKey(t, tenant); other.ID == k.ID || other.Matches(k.MAC([]byte("p")), []byte("p")) || k.Matches(k.MAC([]byte("p")), []byte("q")) {
+		if other := newKey(
+			t,
+			tenant,
+		); other.ID == k.ID || other.Matches(k.MAC([]byte("p")), []byte("p")) ||
+			k.Matches(k.MAC([]byte("p")), []byte("q")) {
 			t.Error("another key, or another pepper, matches")
 		}
 	}
@@ -87,7 +91,8 @@ func TestAKeyDoesNotPrint_B1(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := fmt.Sprintf("%v %s %q %x %#v %+v", k, k, k, k, k, struct{ K apikey.Key }{k}) + log.String() + string(raw)
-	if secret := k.Reveal()[strings.LastIndexByte(k.Reveal(), '_')+1:]; strings.Contains(all, secret[:12]) || !strings.Contains(all, "[redacted]") {
+	if secret := k.Reveal()[strings.LastIndexByte(k.Reveal(), '_')+1:]; strings.Contains(all, secret[:12]) ||
+		!strings.Contains(all, "[redacted]") {
 		t.Error(all)
 	}
 }
@@ -104,7 +109,8 @@ func FuzzParse(f *testing.F) {
 	f.Add(newKey(f, "acme").Reveal() + "\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		k, err := apikey.Parse(text)
-		if err == nil && (k.Reveal() != text || !strings.HasPrefix(text, apikey.Prefix+k.Tenant+"_"+k.ID+"_") || !rpc.ValidTenant(k.Tenant)) {
+		if err == nil &&
+			(k.Reveal() != text || !strings.HasPrefix(text, apikey.Prefix+k.Tenant+"_"+k.ID+"_") || !rpc.ValidTenant(k.Tenant)) {
 			t.Errorf("%q is read as %s %s", text, k.Tenant, k.ID)
 		}
 	})

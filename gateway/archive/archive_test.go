@@ -67,7 +67,11 @@ var at = time.Date(2026, 11, 27, 0, 0, 0, 0, time.UTC)
 func sample(t testing.TB, n int) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	w, err := archive.NewWriter(&b, archive.Header{Created: at, Revision: 7, KnowledgeBase: archive.KnowledgeBase{ID: "notes", DisplayName: "Notes"}})
+	w, err := archive.NewWriter(&b, archive.Header{
+		Created:       at,
+		Revision:      7,
+		KnowledgeBase: archive.KnowledgeBase{ID: "notes", DisplayName: "Notes"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,8 +81,14 @@ func sample(t testing.TB, n int) []byte {
 		if err := w.Source(sha(text), int64(len(text)), strings.NewReader(text)); err != nil {
 			t.Fatal(err)
 		}
-		page = append(page, archive.Document{ID: fmt.Sprintf("d%d", i), SHA256: sha(text), Size: int64(len(text)), Metadata: map[string]string{"k": "v"}, ExpireTime: at,
-			Origin: fmt.Sprintf("file:///%d", i)})
+		page = append(page, archive.Document{
+			ID:         fmt.Sprintf("d%d", i),
+			SHA256:     sha(text),
+			Size:       int64(len(text)),
+			Metadata:   map[string]string{"k": "v"},
+			ExpireTime: at,
+			Origin:     fmt.Sprintf("file:///%d", i),
+		})
 		if len(page) == 2 || i == n-1 {
 			if err := w.Documents(page); err != nil {
 				t.Fatal(err)
@@ -98,10 +108,14 @@ func TestRoundTrip_I3(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Docs) != 3 || len(got.Sources) != 3 || sum.Documents != 3 || sum.SourceBytes != 18 || got.Header.KnowledgeBase.ID != "notes" || len(sum.Hash) != 64 {
+	if len(got.Docs) != 3 || len(got.Sources) != 3 || sum.Documents != 3 || sum.SourceBytes != 18 ||
+		got.Header.KnowledgeBase.ID != "notes" ||
+		len(sum.Hash) != 64 {
 		t.Errorf("read %+v, %+v", got, sum)
 	}
-	if d := got.Docs[2]; d.ID != "d2" || got.Sources[d.SHA256] != "text 2" || !reflect.DeepEqual(d.Metadata, map[string]string{"k": "v"}) || !d.ExpireTime.Equal(at) {
+	if d := got.Docs[2]; d.ID != "d2" || got.Sources[d.SHA256] != "text 2" ||
+		!reflect.DeepEqual(d.Metadata, map[string]string{"k": "v"}) ||
+		!d.ExpireTime.Equal(at) {
 		t.Errorf("document %+v", d)
 	}
 	empty, _, err := read(sample(t, 0), generous)
@@ -234,14 +248,22 @@ func TestHostileArchivesAreRefused_I3(t *testing.T) {
 		}
 	}
 	for name, lim := range map[string]archive.Limits{
-		"documents": {Documents: 2, SourceSize: 1 << 20, SourceBytes: 1 << 20}, "one source": {Documents: 9, SourceSize: 5, SourceBytes: 1 << 20},
+		"documents":   {Documents: 2, SourceSize: 1 << 20, SourceBytes: 1 << 20},
+		"one source":  {Documents: 9, SourceSize: 5, SourceBytes: 1 << 20},
 		"all sources": {Documents: 9, SourceSize: 6, SourceBytes: 17},
 	} {
 		if _, _, err := read(good, lim); !errors.Is(err, archive.ErrInvalid) {
 			t.Errorf("more than may be of %s: %v", name, err)
 		}
 	}
-	if _, err := archive.Read(bytes.NewReader(good), generous, sink{&taken{lazy: true}}); !errors.Is(err, archive.ErrInvalid) {
+	if _, err := archive.Read(
+		bytes.NewReader(good),
+		generous,
+		sink{&taken{lazy: true}},
+	); !errors.Is(
+		err,
+		archive.ErrInvalid,
+	) {
 		t.Errorf("a source that is not read is taken for good: %v", err)
 	}
 }
@@ -250,7 +272,12 @@ func TestHostileArchivesAreRefused_I3(t *testing.T) {
 func TestOthersErrorsStayTheirs_I3(t *testing.T) {
 	lost := errors.New("the connection is lost")
 	r := io.MultiReader(bytes.NewReader(sample(t, 3)[:2000]), failing{lost})
-	if _, err := archive.Read(r, generous, sink{&taken{}}); !errors.Is(err, lost) || errors.Is(err, archive.ErrInvalid) {
+	if _, err := archive.Read(
+		r,
+		generous,
+		sink{&taken{}},
+	); !errors.Is(err, lost) ||
+		errors.Is(err, archive.ErrInvalid) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -237,7 +237,8 @@ func (r *reader) header(h *tar.Header) error {
 		return invalidf("%s is not a valid JSON header", headerName)
 	}
 	if out.Format != Format || out.Version != Version && out.Version != RestrictedVersion {
-		return invalidf("unsupported format %.40q version %d; this release reads %q versions %d and %d", out.Format, out.Version, Format, Version, RestrictedVersion)
+		return invalidf("unsupported format %.40q version %d; this release reads %q versions %d and %d",
+			out.Format, out.Version, Format, Version, RestrictedVersion)
 	}
 	if r.id != "" && out.KnowledgeBase.ID != r.id {
 		return invalidf("directory %.80q contains a different knowledge base, %.80q", r.id, out.KnowledgeBase.ID)
@@ -342,7 +343,8 @@ func (r *reader) end(h *tar.Header) error {
 	if err := json.Unmarshal(data, m); err != nil {
 		return invalidf("%s is not a valid JSON manifest", manifestName)
 	}
-	good := m.Version == Version && m.Documents == r.docs && m.Sources == int64(len(r.sources)) && m.SourceBytes == r.bytes &&
+	good := m.Version == Version && m.Documents == r.docs && m.Sources == int64(len(r.sources)) &&
+		m.SourceBytes == r.bytes &&
 		len(m.Entries) == len(entries)
 	for i := 0; good && i < len(entries); i++ {
 		good = m.Entries[i] == entries[i]

@@ -89,8 +89,15 @@ type TenantSink interface {
 // ReadTenant reads a tenant's archive to its end, like [Read].
 func ReadTenant(r io.Reader, lim TenantLimits, sink TenantSink) (Summary, error) {
 	in := &source{r: r}
-	rd := &tenantReader{tar: tar.NewReader(in), lim: lim, sink: sink, workspaces: make(map[string]bool), bindings: make(map[Binding]bool),
-		keys: make(map[string]bool), parts: make(map[string]bool)}
+	rd := &tenantReader{
+		tar:        tar.NewReader(in),
+		lim:        lim,
+		sink:       sink,
+		workspaces: make(map[string]bool),
+		bindings:   make(map[Binding]bool),
+		keys:       make(map[string]bool),
+		parts:      make(map[string]bool),
+	}
 	s, err := rd.read()
 	if err != nil {
 		return Summary{}, in.cause(err)
@@ -168,7 +175,8 @@ func (r *tenantReader) tenant(data []byte) error {
 		return invalidf("%s is not a valid JSON tenant record", tenantName)
 	}
 	if h.Format != Format || h.Version != TenantVersion {
-		return invalidf("unsupported format %.40q version %d; this release reads tenant archives of %q version %d", h.Format, h.Version, Format, TenantVersion)
+		return invalidf("unsupported format %.40q version %d; this release reads tenant archives of %q version %d",
+			h.Format, h.Version, Format, TenantVersion)
 	}
 	return r.sink.Tenant(h)
 }
@@ -339,8 +347,10 @@ func (r *tenantReader) end(h *tar.Header) (Summary, error) {
 	if err := json.Unmarshal(data, &m); err != nil {
 		return Summary{}, invalidf("%s is not a valid JSON manifest", manifestName)
 	}
-	good := m.Version == TenantVersion && m.Documents == r.sum.Documents && m.Sources == r.sum.Sources && m.SourceBytes == r.sum.SourceBytes &&
-		m.Erased == r.sum.Erased && len(m.Entries) == len(r.sum.Entries)
+	good := m.Version == TenantVersion && m.Documents == r.sum.Documents && m.Sources == r.sum.Sources &&
+		m.SourceBytes == r.sum.SourceBytes &&
+		m.Erased == r.sum.Erased &&
+		len(m.Entries) == len(r.sum.Entries)
 	for i := 0; good && i < len(m.Entries); i++ {
 		good = m.Entries[i] == r.sum.Entries[i]
 	}

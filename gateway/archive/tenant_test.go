@@ -63,9 +63,19 @@ func readTenant(data []byte, lim archive.TenantLimits) (*takenTenant, archive.Su
 
 var sampleAccess = archive.Access{
 	Workspaces: []archive.Workspace{{ID: "default"}, {ID: "legal", DisplayName: "Legal", CreateTime: at}},
-	Bindings: []archive.Binding{{Subject: "ada", Grant: archive.Grant{Role: "admin"}}, {Subject: "ada", Grant: archive.Grant{Role: "viewer", Workspace: "legal"}},
+	Bindings: []archive.Binding{{Subject: "ada", Grant: archive.Grant{Role: "admin"}}, {
+		Subject: "ada",
+		Grant:   archive.Grant{Role: "viewer", Workspace: "legal"},
+	},
 		{Subject: "bob", Grant: archive.Grant{Role: "editor", KnowledgeBase: "notes"}}},
-	Keys: []archive.Key{{ID: "k1", DisplayName: "ci", Grants: []archive.Grant{{Role: "viewer", Workspace: "gone"}}, CreateTime: at, CreatedBy: "ada", ExpireTime: at.Add(time.Hour)}},
+	Keys: []archive.Key{{
+		ID:          "k1",
+		DisplayName: "ci",
+		Grants:      []archive.Grant{{Role: "viewer", Workspace: "gone"}},
+		CreateTime:  at,
+		CreatedBy:   "ada",
+		ExpireTime:  at.Add(time.Hour),
+	}},
 }
 
 // sampleTenant writes an archive of a tenant with these knowledge bases of two documents each.
@@ -77,7 +87,11 @@ func sampleTenant(t testing.TB, a archive.Access, ids ...string) []byte {
 		t.Fatal(err)
 	}
 	for _, id := range ids {
-		part, err := w.KnowledgeBase(archive.Header{Created: at, Revision: 3, KnowledgeBase: archive.KnowledgeBase{ID: id, Workspace: "legal"}})
+		part, err := w.KnowledgeBase(archive.Header{
+			Created:       at,
+			Revision:      3,
+			KnowledgeBase: archive.KnowledgeBase{ID: id, Workspace: "legal"},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -105,14 +119,20 @@ func TestTenantRoundTrip_I3(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !reflect.DeepEqual(got.access, sampleAccess) || len(got.whole) != 2 || sum.Documents != 4 || sum.Erased != 2 || len(sum.Hash) != 64 {
+	if !reflect.DeepEqual(got.access, sampleAccess) || len(got.whole) != 2 || sum.Documents != 4 || sum.Erased != 2 ||
+		len(sum.Hash) != 64 {
 		t.Errorf("read %+v, %+v", got, sum)
 	}
 	var tenant map[string]string
-	if err := json.Unmarshal(got.header.Tenant, &tenant); err != nil || tenant["name"] != "tenants/acme" || !got.header.Created.Equal(at) {
+	if err := json.Unmarshal(
+		got.header.Tenant,
+		&tenant,
+	); err != nil || tenant["name"] != "tenants/acme" ||
+		!got.header.Created.Equal(at) {
 		t.Errorf("header %+v", got.header)
 	}
-	if p := got.parts["notes"]; len(p.Docs) != 2 || p.Sources[p.Docs[1].SHA256] != "text 1 of notes" || p.Header.KnowledgeBase.Workspace != "legal" {
+	if p := got.parts["notes"]; len(p.Docs) != 2 || p.Sources[p.Docs[1].SHA256] != "text 1 of notes" ||
+		p.Header.KnowledgeBase.Workspace != "legal" {
 		t.Errorf("part %+v", p)
 	}
 	empty, _, err := readTenant(sampleTenant(t, archive.Access{}), generousTenant)
@@ -135,7 +155,8 @@ func resealed(t testing.TB, data []byte, name, from, to string) []byte {
 				t.Fatalf("%s has no %q", name, from)
 			}
 			last.data = strings.Replace(last.data, sha(before), sha(list[i].data), 1)
-			last.data = strings.Replace(last.data, fmt.Sprintf("%q,\n      \"size\": %d", name, len(before)), fmt.Sprintf("%q,\n      \"size\": %d", name, len(list[i].data)), 1)
+			last.data = strings.Replace(last.data, fmt.Sprintf("%q,\n      \"size\": %d",
+				name, len(before)), fmt.Sprintf("%q,\n      \"size\": %d", name, len(list[i].data)), 1)
 		}
 	}
 	return pack(t, list)
@@ -151,21 +172,29 @@ func hostileTenants(t testing.TB) map[string][]byte {
 	const workspaces, bindings, keys = "workspaces.jsonl", "role_bindings.jsonl", "api_keys.jsonl"
 	last, part := len(entries(t, good))-1, 4 // letters begins
 	out := map[string][]byte{
-		"nothing": nil, "no tar": bytes.Repeat([]byte("granary "), 500), "a knowledge base's": sample(t, 2),
-		"a later version":               resealed(t, good, "tenant.json", `"version": 2`, `"version": 3`),
-		"a former version":              resealed(t, good, "tenant.json", `"version": 2`, `"version": 1`),
-		"another format":                resealed(t, good, "tenant.json", `granary-archive`, `zip`),
-		"no tenant":                     resealed(t, good, "tenant.json", `"tenant"`, `"other"`),
-		"no JSON of a tenant":           resealed(t, good, "tenant.json", `{`, `[`),
-		"no JSON of a role":             resealed(t, good, bindings, `{`, `[`),
-		"a line that is cut off":        resealed(t, good, keys, "\n", ""),
-		"an empty line":                 resealed(t, good, keys, "\n", "\n\n"),
-		"an unknown role":               resealed(t, good, bindings, `"admin"`, `"owner"`),
-		"an operator's role":            resealed(t, good, bindings, `"admin"`, `"operator"`),
-		"no role":                       resealed(t, good, bindings, `"admin"`, `""`),
-		"nobody's role":                 resealed(t, good, bindings, `"bob"`, `""`),
-		"a long subject":                resealed(t, good, bindings, `"bob"`, `"`+strings.Repeat("b", 257)+`"`),
-		"a role twice":                  resealed(t, good, bindings, `"role":"viewer","workspace":"legal"`, `"role":"viewer"`),
+		"nothing":                nil,
+		"no tar":                 bytes.Repeat([]byte("granary "), 500),
+		"a knowledge base's":     sample(t, 2),
+		"a later version":        resealed(t, good, "tenant.json", `"version": 2`, `"version": 3`),
+		"a former version":       resealed(t, good, "tenant.json", `"version": 2`, `"version": 1`),
+		"another format":         resealed(t, good, "tenant.json", `granary-archive`, `zip`),
+		"no tenant":              resealed(t, good, "tenant.json", `"tenant"`, `"other"`),
+		"no JSON of a tenant":    resealed(t, good, "tenant.json", `{`, `[`),
+		"no JSON of a role":      resealed(t, good, bindings, `{`, `[`),
+		"a line that is cut off": resealed(t, good, keys, "\n", ""),
+		"an empty line":          resealed(t, good, keys, "\n", "\n\n"),
+		"an unknown role":        resealed(t, good, bindings, `"admin"`, `"owner"`),
+		"an operator's role":     resealed(t, good, bindings, `"admin"`, `"operator"`),
+		"no role":                resealed(t, good, bindings, `"admin"`, `""`),
+		"nobody's role":          resealed(t, good, bindings, `"bob"`, `""`),
+		"a long subject":         resealed(t, good, bindings, `"bob"`, `"`+strings.Repeat("b", 257)+`"`),
+		"a role twice": resealed(
+			t,
+			good,
+			bindings,
+			`"role":"viewer","workspace":"legal"`,
+			`"role":"viewer"`,
+		),
 		"a role in no workspace of it":  resealed(t, good, bindings, `"legal"`, `"sales"`),
 		"a role in a path":              resealed(t, good, bindings, `"notes"`, `"../notes"`),
 		"a workspace twice":             resealed(t, good, workspaces, `"default"`, `"legal"`),
@@ -173,21 +202,27 @@ func hostileTenants(t testing.TB) map[string][]byte {
 		"a workspace of a long name":    resealed(t, good, workspaces, `"legal"`, `"`+strings.Repeat("l", 64)+`"`),
 		"a huge display name":           resealed(t, good, workspaces, `"Legal"`, `"`+strings.Repeat("L", 801)+`"`),
 		"a key without an id":           resealed(t, good, keys, `"k1"`, `""`),
-		"roles changed":                 edit(func(e []entry) []entry { e[2].data = strings.Replace(e[2].data, `"viewer"`, `"editor"`, 1); return e }),
-		"roles left out":                edit(func(e []entry) []entry { return append(e[:2:2], e[3:]...) }),
-		"roles before workspaces":       edit(func(e []entry) []entry { e[1], e[2] = e[2], e[1]; return e }),
-		"roles twice":                   edit(func(e []entry) []entry { return append(e[:3:3], e[2:]...) }),
-		"roles behind knowledge bases":  edit(func(e []entry) []entry { return append(e[:last:last], e[2], e[last]) }),
-		"no manifest":                   edit(func(e []entry) []entry { return e[:last] }),
-		"a part without its manifest":   edit(func(e []entry) []entry { return append(e[:part+4:part+4], e[part+5:]...) }),
-		"a part left out":               edit(func(e []entry) []entry { return append(e[:part:part], e[part+5:]...) }),
-		"a part twice":                  edit(func(e []entry) []entry { return append(e[:part+5:part+5], e[part:]...) }),
-		"another part's folder":         rename(part, "knowledge_bases/other/granary.json"),
-		"a part outside":                rename(part, "../letters/granary.json"),
-		"a part without an id":          rename(part, "knowledge_bases//granary.json"),
-		"a part of a hostile name":      rename(part, "knowledge_bases/.hidden/granary.json"),
-		"more behind the manifest":      edit(func(e []entry) []entry { return append(e, e[1]) }),
-		"bytes behind the end":          append(bytes.Clone(good), "more"...),
+		"roles changed": edit(
+			func(e []entry) []entry { e[2].data = strings.Replace(e[2].data, `"viewer"`, `"editor"`, 1); return e },
+		),
+		"roles left out":               edit(func(e []entry) []entry { return append(e[:2:2], e[3:]...) }),
+		"roles before workspaces":      edit(func(e []entry) []entry { e[1], e[2] = e[2], e[1]; return e }),
+		"roles twice":                  edit(func(e []entry) []entry { return append(e[:3:3], e[2:]...) }),
+		"roles behind knowledge bases": edit(func(e []entry) []entry { return append(e[:last:last], e[2], e[last]) }),
+		"no manifest":                  edit(func(e []entry) []entry { return e[:last] }),
+		"a part without its manifest": edit(
+			func(e []entry) []entry { return append(e[:part+4:part+4], e[part+5:]...) },
+		),
+		"a part left out": edit(func(e []entry) []entry { return append(e[:part:part], e[part+5:]...) }),
+		"a part twice": edit(
+			func(e []entry) []entry { return append(e[:part+5:part+5], e[part:]...) },
+		),
+		"another part's folder":    rename(part, "knowledge_bases/other/granary.json"),
+		"a part outside":           rename(part, "../letters/granary.json"),
+		"a part without an id":     rename(part, "knowledge_bases//granary.json"),
+		"a part of a hostile name": rename(part, "knowledge_bases/.hidden/granary.json"),
+		"more behind the manifest": edit(func(e []entry) []entry { return append(e, e[1]) }),
+		"bytes behind the end":     append(bytes.Clone(good), "more"...),
 		"roles that are a link": edit(func(e []entry) []entry {
 			e[2].Typeflag, e[2].Linkname = tar.TypeSymlink, "/etc/passwd"
 			return e
@@ -216,9 +251,12 @@ func TestHostileTenantArchivesAreRefused_I3(t *testing.T) {
 		}
 	}
 	for name, lower := range map[string]func(*archive.TenantLimits){
-		"knowledge bases": func(l *archive.TenantLimits) { l.KnowledgeBases = 1 }, "workspaces": func(l *archive.TenantLimits) { l.Workspaces = 1 },
-		"roles": func(l *archive.TenantLimits) { l.Bindings = 2 }, "keys": func(l *archive.TenantLimits) { l.Keys = 0 },
-		"documents of one": func(l *archive.TenantLimits) { l.Part.Documents = 1 }, "sources of all": func(l *archive.TenantLimits) { l.Part.SourceBytes = 50 },
+		"knowledge bases":  func(l *archive.TenantLimits) { l.KnowledgeBases = 1 },
+		"workspaces":       func(l *archive.TenantLimits) { l.Workspaces = 1 },
+		"roles":            func(l *archive.TenantLimits) { l.Bindings = 2 },
+		"keys":             func(l *archive.TenantLimits) { l.Keys = 0 },
+		"documents of one": func(l *archive.TenantLimits) { l.Part.Documents = 1 },
+		"sources of all":   func(l *archive.TenantLimits) { l.Part.SourceBytes = 50 },
 	} {
 		lim := generousTenant
 		lower(&lim)
@@ -227,7 +265,14 @@ func TestHostileTenantArchivesAreRefused_I3(t *testing.T) {
 		}
 	}
 	broken := errors.New("the server refuses")
-	if _, err := archive.ReadTenant(bytes.NewReader(good), generousTenant, &takenTenant{refusePart: broken}); !errors.Is(err, broken) {
+	if _, err := archive.ReadTenant(
+		bytes.NewReader(good),
+		generousTenant,
+		&takenTenant{refusePart: broken},
+	); !errors.Is(
+		err,
+		broken,
+	) {
 		t.Errorf("a refused part: %v", err)
 	}
 }

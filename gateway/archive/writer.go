@@ -30,7 +30,14 @@ func NewWriter(w io.Writer, h Header) (*Writer, error) {
 }
 
 func newWriter(t *tar.Writer, prefix string, h Header) (*Writer, error) {
-	out := &Writer{tar: t, prefix: prefix, at: h.Created, names: sha256.New(), seen: make(map[string]bool), manifest: Manifest{Version: Version}}
+	out := &Writer{
+		tar:      t,
+		prefix:   prefix,
+		at:       h.Created,
+		names:    sha256.New(),
+		seen:     make(map[string]bool),
+		manifest: Manifest{Version: Version},
+	}
 	h.Format, h.Version = Format, max(h.Version, Version)
 	return out, out.json(headerName, h)
 }
@@ -126,5 +133,12 @@ func (w *Writer) entry(name string, data []byte) error {
 }
 
 func (w *Writer) header(name string, size int64) error {
-	return w.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: w.prefix + name, Size: size, Mode: 0o644, ModTime: w.at.Truncate(time.Second), Format: tar.FormatUSTAR})
+	return w.tar.WriteHeader(&tar.Header{
+		Typeflag: tar.TypeReg,
+		Name:     w.prefix + name,
+		Size:     size,
+		Mode:     0o644,
+		ModTime:  w.at.Truncate(time.Second),
+		Format:   tar.FormatUSTAR,
+	})
 }

@@ -140,10 +140,20 @@ func open(cfg Config, d disk) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("audit: generate stream name: %w", err)
 	}
-	l := &Log{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), disk: d, now: time.Now,
-		queue: make(chan *entry, queueLength), quit: make(chan struct{}), done: make(chan struct{}),
-		kick: make(chan struct{}, 1), idle: make(chan struct{}), old: make(chan int64, 1),
-		boot: cfg.Node + "#" + boot.String(), chains: make(map[string]*storeapi.Chain)}
+	l := &Log{
+		cfg:    cfg,
+		log:    cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		disk:   d,
+		now:    time.Now,
+		queue:  make(chan *entry, queueLength),
+		quit:   make(chan struct{}),
+		done:   make(chan struct{}),
+		kick:   make(chan struct{}, 1),
+		idle:   make(chan struct{}),
+		old:    make(chan int64, 1),
+		boot:   cfg.Node + "#" + boot.String(),
+		chains: make(map[string]*storeapi.Chain),
+	}
 	l.spare = newSupply(l.newSegment)
 	l.cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes)
 	l.unauthenticated = newBucket(unauthenticatedRate, unauthenticatedBurst, l.now())
@@ -319,8 +329,16 @@ func (l *Log) Stats() Stats {
 	if t := l.shipping.Load(); t != 0 {
 		lag = max(0, l.now().Sub(time.Unix(0, t)))
 	}
-	return Stats{Lag: lag, Records: l.records.Load(), Refused: l.refused.Load(), Summarised: l.summarised.Load(),
-		Shipped: l.shipped.Load(), ShipErrors: l.shipErrors.Load(), Lost: l.lost.Load(), Backlog: l.backlog.Load()}
+	return Stats{
+		Lag:        lag,
+		Records:    l.records.Load(),
+		Refused:    l.refused.Load(),
+		Summarised: l.summarised.Load(),
+		Shipped:    l.shipped.Load(),
+		ShipErrors: l.shipErrors.Load(),
+		Lost:       l.lost.Load(),
+		Backlog:    l.backlog.Load(),
+	}
 }
 
 // clean sanitizes fields for every store, before they are hashed.

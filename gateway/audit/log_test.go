@@ -66,7 +66,15 @@ func newStore(t testing.TB) *store {
 }
 
 func call(tenant string, n int) storeapi.Access {
-	return storeapi.Access{Tenant: tenant, Time: time.Now(), Principal: "ada", Credential: "token", Method: "m", RequestID: fmt.Sprint(n), Code: "ok"}
+	return storeapi.Access{
+		Tenant:     tenant,
+		Time:       time.Now(),
+		Principal:  "ada",
+		Credential: "token",
+		Method:     "m",
+		RequestID:  fmt.Sprint(n),
+		Code:       "ok",
+	}
 }
 
 func openLog(t testing.TB, dir string, s storeapi.AuditStore) *Log {
@@ -209,14 +217,29 @@ func folderSize(t testing.TB, dir string) (bytes int64) {
 func TestI1_WhatWaitsForTheStoreIsBoundedOnTheDiskAndTold(t *testing.T) {
 	s, dir, told := newStore(t), t.TempDir(), &lines{}
 	s.away.Store(true)
-	l, err := Open(Config{Dir: dir, Node: "n", Store: s, MaxBytes: MinMaxBytes, Logger: slog.New(slog.NewTextHandler(told, nil))})
+	l, err := Open(Config{
+		Dir:      dir,
+		Node:     "n",
+		Store:    s,
+		MaxBytes: MinMaxBytes,
+		Logger:   slog.New(slog.NewTextHandler(told, nil)),
+	})
 	check(t, err)
 	n := 0
 	for l.Ready() == nil {
 		var all sync.WaitGroup
 		for range 64 {
 			a := call("acme", n)
-			a.Resource, a.Principal, a.Method = strings.Repeat("r", maxFieldBytes), strings.Repeat("p", maxFieldBytes), strings.Repeat("m", maxFieldBytes)
+			a.Resource, a.Principal, a.Method = strings.Repeat(
+				"r",
+				maxFieldBytes,
+			), strings.Repeat(
+				"p",
+				maxFieldBytes,
+			), strings.Repeat(
+				"m",
+				maxFieldBytes,
+			)
 			all.Go(func() {
 				if err := l.Record(a); err != nil {
 					t.Error(err)
@@ -238,7 +261,16 @@ func TestI1_WhatWaitsForTheStoreIsBoundedOnTheDiskAndTold(t *testing.T) {
 	}
 	for err == nil {
 		a := call("acme", n)
-		a.Resource, a.Principal, a.Method = strings.Repeat("r", maxFieldBytes), strings.Repeat("p", maxFieldBytes), strings.Repeat("m", maxFieldBytes)
+		a.Resource, a.Principal, a.Method = strings.Repeat(
+			"r",
+			maxFieldBytes,
+		), strings.Repeat(
+			"p",
+			maxFieldBytes,
+		), strings.Repeat(
+			"m",
+			maxFieldBytes,
+		)
 		err = l.Record(a)
 		n++
 	}
@@ -253,7 +285,8 @@ func TestI1_WhatWaitsForTheStoreIsBoundedOnTheDiskAndTold(t *testing.T) {
 	}
 	check(t, l.Record(call("acme", n-1)), l.Close(t.Context()))
 	wantOnce(t, stored(t, s, "acme"), n)
-	if told.has("backlog has reached half") != 1 || told.has("backlog is full") != 1 || told.has("backlog is back to normal") != 1 {
+	if told.has("backlog has reached half") != 1 || told.has("backlog is full") != 1 ||
+		told.has("backlog is back to normal") != 1 {
 		t.Fatal(told.text)
 	}
 }
@@ -365,7 +398,12 @@ func TestI1_FloodOfStrangersIsCountedAndCannotFillTheDisk(t *testing.T) {
 	s := newStore(t)
 	l := openLog(t, t.TempDir(), s)
 	for i := range 5000 {
-		check(t, l.Record(storeapi.Access{Time: time.Now(), Method: "m", RequestID: fmt.Sprint(i), Code: "unauthenticated"}))
+		check(t, l.Record(storeapi.Access{
+			Time:      time.Now(),
+			Method:    "m",
+			RequestID: fmt.Sprint(i),
+			Code:      "unauthenticated",
+		}))
 	}
 	check(t, l.Record(call("acme", 0)))
 	check(t, l.Close(t.Context()))
@@ -398,8 +436,12 @@ func TestI1_DamagedSegmentCostsWhatIsBehindTheDamageOnly(t *testing.T) {
 	check(t, err)
 	data[len(data)*3/4] ^= 1
 	check(t, os.WriteFile(list[0], data, 0o600))
-	check(t, os.WriteFile(filepath.Join(dir, segmentName(7)), []byte("granary?"), 0o600), os.WriteFile(filepath.Join(dir, segmentName(8)), nil, 0o600),
-		os.WriteFile(filepath.Join(dir, "else"), nil, 0o600))
+	check(
+		t,
+		os.WriteFile(filepath.Join(dir, segmentName(7)), []byte("granary?"), 0o600),
+		os.WriteFile(filepath.Join(dir, segmentName(8)), nil, 0o600),
+		os.WriteFile(filepath.Join(dir, "else"), nil, 0o600),
+	)
 	s.away.Store(false)
 	l = openLog(t, dir, s)
 	check(t, l.Record(call("acme", 10)), l.Close(t.Context()))

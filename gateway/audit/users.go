@@ -19,7 +19,8 @@ func (l *Log) nameUsers(batch []storeapi.Access) {
 	mac := hmac.New(sha256.New, l.cfg.UserKey)
 	for i := range batch {
 		a := &batch[i]
-		if a.Code != "ok" && a.Code != "not_modified" || a.Principal == "" || a.Credential == "" || a.Credential == "operator" {
+		if a.Code != "ok" && a.Code != "not_modified" || a.Principal == "" || a.Credential == "" ||
+			a.Credential == "operator" {
 			continue
 		}
 		mac.Reset()

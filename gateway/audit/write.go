@@ -225,7 +225,12 @@ func (l *Log) summarise() {
 	if n == 0 {
 		return
 	}
-	e := &entry{rec: clean(storeapi.Access{Time: l.now(), Phase: storeapi.PhaseSummary, Code: "unauthenticated", Count: n})}
+	e := &entry{rec: clean(storeapi.Access{
+		Time:  l.now(),
+		Phase: storeapi.PhaseSummary,
+		Code:  "unauthenticated",
+		Count: n,
+	})}
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err := l.commit([]*entry{e}); err != nil {

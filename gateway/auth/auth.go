@@ -133,8 +133,12 @@ func newAuthority(key ed25519.PrivateKey, now func() time.Time) (*Authority, err
 		return nil, fmt.Errorf("%w: not an Ed25519 public key", ErrKey)
 	}
 	return &Authority{
-		key: key, public: public, now: now, seen: newCache(cacheEntries, cacheTime),
-		parser: newParser(Audience, now), operators: newParser(OperatorAudience, now),
+		key:       key,
+		public:    public,
+		now:       now,
+		seen:      newCache(cacheEntries, cacheTime),
+		parser:    newParser(Audience, now),
+		operators: newParser(OperatorAudience, now),
 	}, nil
 }
 
@@ -157,7 +161,12 @@ func (a *Authority) Issue(g Grant) (Token, error) {
 			return "", fmt.Errorf("%w: unknown role %q", ErrGrant, r)
 		}
 	}
-	return a.sign(claims{Tenant: g.Tenant, Roles: g.Roles, Workspace: g.Workspace, Groups: g.Groups}, Audience, g.Subject, g.Life)
+	return a.sign(
+		claims{Tenant: g.Tenant, Roles: g.Roles, Workspace: g.Workspace, Groups: g.Groups},
+		Audience,
+		g.Subject,
+		g.Life,
+	)
 }
 
 // sign fills in the common claims and signs them.
@@ -170,8 +179,11 @@ func (a *Authority) sign(c claims, audience, subject string, lifetime time.Durat
 	}
 	now := a.now()
 	c.RegisteredClaims = jwt.RegisteredClaims{
-		Issuer: Issuer, Audience: jwt.ClaimStrings{audience}, Subject: subject,
-		NotBefore: jwt.NewNumericDate(now), IssuedAt: jwt.NewNumericDate(now),
+		Issuer:    Issuer,
+		Audience:  jwt.ClaimStrings{audience},
+		Subject:   subject,
+		NotBefore: jwt.NewNumericDate(now),
+		IssuedAt:  jwt.NewNumericDate(now),
 		ExpiresAt: jwt.NewNumericDate(now.Add(lifetime)),
 	}
 	signed, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, c).SignedString(a.key)
@@ -210,8 +222,12 @@ func (a *Authority) check(token string) (caller.Principal, error) {
 		return caller.Principal{}, refused(err)
 	}
 	p := caller.Principal{
-		Tenant: c.Tenant, Subject: c.Subject, Roles: c.Roles, Workspace: c.Workspace, Groups: c.Groups,
-		Expires: c.ExpiresAt.Add(Leeway),
+		Tenant:    c.Tenant,
+		Subject:   c.Subject,
+		Roles:     c.Roles,
+		Workspace: c.Workspace,
+		Groups:    c.Groups,
+		Expires:   c.ExpiresAt.Add(Leeway),
 	}
 	// A token with a further audience is not valid for a tenant, whoever signed it.
 	if len(c.Audience) != 1 || !p.Valid() {

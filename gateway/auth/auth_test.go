@@ -293,9 +293,11 @@ func TestKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, content := range map[string][]byte{
-		"empty": nil, "no PEM": []byte("x"), "other PEM": pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}),
-		"bad DER": pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: []byte("x")}),
-		"RSA":     pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}),
+		"empty":     nil,
+		"no PEM":    []byte("x"),
+		"other PEM": pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}),
+		"bad DER":   pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: []byte("x")}),
+		"RSA":       pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}),
 	} {
 		p := filepath.Join(dir, "bad.pem")
 		if err := os.WriteFile(p, content, 0o600); err != nil {

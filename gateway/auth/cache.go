@@ -46,8 +46,9 @@ func (e entry) good() bool {
 
 func newCache(size int, ttl time.Duration) *cache {
 	return &cache{
-		ttl: ttl, entries: make(map[[sha256.Size]byte]cached),
-		ring: make([][sha256.Size]byte, 0, size),
+		ttl:     ttl,
+		entries: make(map[[sha256.Size]byte]cached),
+		ring:    make([][sha256.Size]byte, 0, size),
 	}
 }
 

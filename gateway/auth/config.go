@@ -151,7 +151,8 @@ func (c *IssuerConfig) checkMeaning() error {
 			return fmt.Errorf("%q is not a valid tenant id", t)
 		}
 	}
-	if p := c.SubjectPrefix; p != "" && (!(caller.Operator{Subject: p}).Valid() || strings.HasPrefix(p, "key:") || len(p) > 64) {
+	if p := c.SubjectPrefix; p != "" &&
+		(!(caller.Operator{Subject: p}).Valid() || strings.HasPrefix(p, "key:") || len(p) > 64) {
 		return fmt.Errorf("subject_prefix: %q is not a valid subject prefix", p)
 	}
 	return checkScopes(c.Scopes)
@@ -159,7 +160,8 @@ func (c *IssuerConfig) checkMeaning() error {
 
 func checkScopes(scopes []string) error {
 	for _, scope := range scopes { // they are sent in a header
-		if scope == "" || strings.ContainsFunc(scope, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '"' || r == '\\' }) {
+		if scope == "" ||
+			strings.ContainsFunc(scope, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '"' || r == '\\' }) {
 			return fmt.Errorf("scopes: %q is not a valid scope", scope)
 		}
 	}
@@ -189,7 +191,8 @@ func completeAll(list []IssuerConfig) ([]IssuerConfig, error) {
 		names[c.Issuer] = true
 		for _, a := range c.Audiences {
 			if operator, taken := audiences[a]; taken && operator != c.Operator {
-				errs = append(errs, fmt.Errorf("%w %q: audience %q cannot be used for both tenants and operators", ErrIssuer, c.Issuer, a))
+				errs = append(errs, fmt.Errorf("%w %q: audience %q cannot be used for both tenants and operators",
+					ErrIssuer, c.Issuer, a))
 			}
 			audiences[a] = c.Operator
 		}

@@ -29,13 +29,25 @@ func (c *IssuerConfig) checkConsole() error {
 	case client.ClientID == "":
 		return errors.New("console.client_id is not set")
 	case client.IDToken && !slices.Contains(c.Audiences, client.ClientID):
-		return errors.New("console.id_token: audiences must include the client id, because ID tokens are issued to the client")
+		return errors.New(
+			"console.id_token: audiences must include the client id, because ID tokens are issued to the client",
+		)
 	}
 	for name := range client.Parameters {
 		switch name {
 		case "client_secret":
-			return errors.New("console.parameters are public: register the console as a public client and remove client_secret")
-		case "client_id", "redirect_uri", "response_type", "response_mode", "scope", "state", "nonce", "code_challenge", "code_challenge_method":
+			return errors.New(
+				"console.parameters are public: register the console as a public client and remove client_secret",
+			)
+		case "client_id",
+			"redirect_uri",
+			"response_type",
+			"response_mode",
+			"scope",
+			"state",
+			"nonce",
+			"code_challenge",
+			"code_challenge_method":
 			return fmt.Errorf("console.parameters: %q is reserved; the console sets it", name)
 		}
 	}

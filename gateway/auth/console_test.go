@@ -10,7 +10,11 @@ import (
 
 func TestConsoleClientIsChecked_J1(t *testing.T) {
 	for want, client := range map[string]ConsoleClient{
-		"<nil>":                  {ClientID: "granary", IDToken: true, Parameters: map[string]string{"audience": "granary"}},
+		"<nil>": {
+			ClientID:   "granary",
+			IDToken:    true,
+			Parameters: map[string]string{"audience": "granary"},
+		},
 		"client_id is not set":   {},
 		"audiences must include": {ClientID: "console", IDToken: true},
 		"is not a valid scope":   {ClientID: "console", Scopes: []string{"two words"}},
@@ -28,7 +32,12 @@ func TestConsoleClientIsChecked_J1(t *testing.T) {
 func TestBrowsersAreSentToSafeEndpointsOnly_J1(t *testing.T) {
 	for address, good := range map[string]bool{"https://login.example/in": true, "http://login.example/in": false, "javascript:void(0)": false, "": false} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			fmt.Fprintf(w, `{"issuer":"http://%s","authorization_endpoint":%q,"token_endpoint":"https://login.example/token"}`, r.Host, address)
+			fmt.Fprintf(
+				w,
+				`{"issuer":"http://%s","authorization_endpoint":%q,"token_endpoint":"https://login.example/token"}`,
+				r.Host,
+				address,
+			)
 		}))
 		got, err := DiscoverEndpoints(t.Context(), server.URL)
 		server.Close()

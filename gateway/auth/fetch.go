@@ -77,7 +77,8 @@ func discover(ctx context.Context, c *http.Client, issuer string) (discovery, er
 		return discovery{}, fmt.Errorf("%w: the OIDC discovery document is not valid JSON", ErrKeySet)
 	}
 	if doc.Issuer != issuer {
-		return discovery{}, fmt.Errorf("%w: the OIDC discovery document names a different issuer, %.256q", ErrKeySet, doc.Issuer)
+		return discovery{}, fmt.Errorf("%w: the OIDC discovery document names a different issuer, %.256q",
+			ErrKeySet, doc.Issuer)
 	}
 	return doc, nil
 }

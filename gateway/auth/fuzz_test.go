@@ -12,8 +12,14 @@ import (
 // FuzzToken: no text panics, and who changes a good token has none.
 func FuzzToken(f *testing.F) {
 	k := testKeys()["ed"]
-	a, _ := tokens(f, IssuerConfig{Issuer: "urn:fuzz", Audiences: []string{"api"}, Algorithms: []string{"EdDSA"}, Discovery: false, File: "none",
-		Claims: ClaimNames{Tenant: "org_id"}})
+	a, _ := tokens(f, IssuerConfig{
+		Issuer:     "urn:fuzz",
+		Audiences:  []string{"api"},
+		Algorithms: []string{"EdDSA"},
+		Discovery:  false,
+		File:       "none",
+		Claims:     ClaimNames{Tenant: "org_id"},
+	})
 	set, _, err := parseSet(setOf(jwkOf("k", "", k.Public())))
 	if err != nil {
 		f.Fatal(err)
@@ -53,7 +59,11 @@ func FuzzKeySet(f *testing.F) {
 	for name, k := range testKeys() {
 		f.Add(setOf(jwkOf(name, "", k.Public())))
 	}
-	f.Add([]byte(`{"keys":[{"kty":"RSA","n":"AQAB","e":"AQAB"},{"kty":"EC","crv":"P-256","x":"","y":""},{"kty":"OKP"},{"kty":"oct","k":"AA"},null,[]]}`))
+	f.Add(
+		[]byte(
+			`{"keys":[{"kty":"RSA","n":"AQAB","e":"AQAB"},{"kty":"EC","crv":"P-256","x":"","y":""},{"kty":"OKP"},{"kty":"oct","k":"AA"},null,[]]}`,
+		),
+	)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		keys, _, err := parseSet(text)
 		if (err == nil) != (len(keys) > 0) || len(keys) > maxKeys {
@@ -77,7 +87,12 @@ func FuzzKeySet(f *testing.F) {
 // BenchmarkRefuse is what a credential costs that is refused, beside a good one.
 func BenchmarkRefuse(b *testing.B) {
 	k := testKeys()
-	idp := newIDP(b, jwkOf("r", "", k["rsa"].Public()), jwkOf("e", "", k["p256"].Public()), jwkOf("d", "", k["ed"].Public()))
+	idp := newIDP(
+		b,
+		jwkOf("r", "", k["rsa"].Public()),
+		jwkOf("e", "", k["p256"].Public()),
+		jwkOf("d", "", k["ed"].Public()),
+	)
 	a, clock := tokens(b, idp.config())
 	clock.now = epoch
 	good := signed(b, "RS256", "r", k["rsa"], claimsOf(idp.URL, nil))

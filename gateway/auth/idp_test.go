@@ -54,7 +54,12 @@ func jwkOf(kid, alg string, key crypto.PublicKey) map[string]any {
 			return nil
 		}
 		half := (len(point) - 1) / 2
-		maps.Copy(out, map[string]any{"kty": "EC", "crv": k.Curve.Params().Name, "x": b64(point[1 : 1+half]), "y": b64(point[1+half:])})
+		maps.Copy(out, map[string]any{
+			"kty": "EC",
+			"crv": k.Curve.Params().Name,
+			"x":   b64(point[1 : 1+half]),
+			"y":   b64(point[1+half:]),
+		})
 	case ed25519.PublicKey:
 		maps.Copy(out, map[string]any{"kty": "OKP", "crv": "Ed25519", "x": b64(k)})
 	}
@@ -108,8 +113,13 @@ func (i *idp) serve(status int, keys ...map[string]any) {
 }
 
 func (i *idp) config() IssuerConfig {
-	return IssuerConfig{Issuer: i.URL, Audiences: []string{"api"}, Algorithms: []string{"RS256", "PS256", "ES256", "ES384", "ES512", "EdDSA"}, Discovery: true,
-		Claims: ClaimNames{Tenant: "org_id"}}
+	return IssuerConfig{
+		Issuer:     i.URL,
+		Audiences:  []string{"api"},
+		Algorithms: []string{"RS256", "PS256", "ES256", "ES384", "ES512", "EdDSA"},
+		Discovery:  true,
+		Claims:     ClaimNames{Tenant: "org_id"},
+	}
 }
 
 func tokens(t testing.TB, issuers ...IssuerConfig) (*Tokens, *clock) {
@@ -125,8 +135,14 @@ func tokens(t testing.TB, issuers ...IssuerConfig) (*Tokens, *clock) {
 
 // claimsOf are those of a good token at epoch.
 func claimsOf(issuer string, change jwt.MapClaims) jwt.MapClaims {
-	c := jwt.MapClaims{"iss": issuer, "aud": "api", "sub": "ada", "org_id": "acme", "roles": []string{"editor", "other"},
-		"exp": epoch.Add(time.Hour).Unix()}
+	c := jwt.MapClaims{
+		"iss":    issuer,
+		"aud":    "api",
+		"sub":    "ada",
+		"org_id": "acme",
+		"roles":  []string{"editor", "other"},
+		"exp":    epoch.Add(time.Hour).Unix(),
+	}
 	for k, v := range change {
 		if v == nil {
 			delete(c, k)

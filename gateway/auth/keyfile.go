@@ -38,7 +38,12 @@ func readKey(path string) (ed25519.PrivateKey, error) {
 		return nil, fmt.Errorf("%w: %w", ErrKeyFile, err)
 	}
 	if mode := info.Mode().Perm(); hasLoosePermissions(mode, ownerOf(info), os.Geteuid()) {
-		return nil, fmt.Errorf("%w: %s has mode %04o and is accessible to other users (use 0600, or 0640 if root owns it)", ErrKeyFile, path, mode)
+		return nil, fmt.Errorf(
+			"%w: %s has mode %04o and is accessible to other users (use 0600, or 0640 if root owns it)",
+			ErrKeyFile,
+			path,
+			mode,
+		)
 	}
 	raw, err := os.ReadFile(path)
 	if err != nil {

@@ -59,9 +59,15 @@ func (s *keySet) candidates(ctx context.Context, alg, kid string) ([]publicKey, 
 		}
 		// After an idle period the first calls wait, so that a key revoked meanwhile is not used again. During an
 		// outage none waits.
-		if reading := s.start(now); reading == nil || s.failed || now.Sub(s.fresh) < 2*refreshAfter || s.waiting >= maxWaiters {
+		if reading := s.start(
+			now,
+		); reading == nil || s.failed || now.Sub(s.fresh) < 2*refreshAfter ||
+			s.waiting >= maxWaiters {
 			return found, s.generation, nil
-		} else if err := s.wait(ctx, reading); err != nil {
+		} else if err := s.wait(
+			ctx,
+			reading,
+		); err != nil {
 			return nil, 0, err
 		}
 		return s.result(alg, kid)
@@ -120,7 +126,8 @@ func (s *keySet) find(alg, kid string, now time.Time) []publicKey {
 // missing distinguishes an unknown key from unavailable keys.
 func (s *keySet) missing(now time.Time) error {
 	if s.failed || len(s.keys) == 0 || now.Sub(s.fresh) >= staleAfter {
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The token issuer's signing keys (JWKS) are unavailable. Retry later.").After(refetchAfter)
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"The token issuer's signing keys (JWKS) are unavailable. Retry later.").After(refetchAfter)
 	}
 	return errNoKey
 }
@@ -187,7 +194,8 @@ func (s *keySet) install(text []byte, err error, at time.Time) {
 	s.generation++
 	s.log.Info("loaded the issuer's JWKS", slog.String("issuer", s.name), slog.Int("keys", len(keys)))
 	for _, why := range skipped {
-		s.log.Warn("ignoring an unusable key in the issuer's JWKS", slog.String("issuer", s.name), slog.Any("error", why))
+		s.log.Warn("ignoring an unusable key in the issuer's JWKS",
+			slog.String("issuer", s.name), slog.Any("error", why))
 	}
 }
 

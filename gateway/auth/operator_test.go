@@ -27,7 +27,8 @@ func TestOperatorsTokensVerify_B1_A7(t *testing.T) {
 	for name, at := range map[string]time.Duration{"at once": 0, "again": 0, "a slow clock": -Leeway, "in the leeway": time.Hour + Leeway - time.Second} {
 		clock.now = epoch.Add(at)
 		o, err := a.VerifyOperator(t.Context(), token.Reveal())
-		if err != nil || o.Subject != "olga" || !slices.Equal(o.Roles, []string{caller.RoleOperator}) || !o.Expires.Equal(epoch.Add(time.Hour+Leeway)) {
+		if err != nil || o.Subject != "olga" || !slices.Equal(o.Roles, []string{caller.RoleOperator}) ||
+			!o.Expires.Equal(epoch.Add(time.Hour+Leeway)) {
 			t.Errorf("%s: %+v %v", name, o, err)
 		}
 	}
@@ -135,13 +136,19 @@ func TestHostileOperatorTokens_B1_A7(t *testing.T) {
 func TestOperatorGrantsThatAreNone(t *testing.T) {
 	a, _ := authority(t)
 	for name, g := range map[string]OperatorGrant{
-		"no subject": {}, "life": {Subject: "o", Life: -1}, "long life": {Subject: "o", Life: MaxLife + 1}, "NUL": {Subject: "\x00"},
+		"no subject": {},
+		"life":       {Subject: "o", Life: -1},
+		"long life":  {Subject: "o", Life: MaxLife + 1},
+		"NUL":        {Subject: "\x00"},
 	} {
 		if token, err := a.IssueOperator(g); !errors.Is(err, ErrGrant) || token != "" {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if token, err := a.Issue(Grant{Tenant: "acme", Subject: "ada", Roles: []string{caller.RoleOperator}}); !errors.Is(err, ErrGrant) || token != "" {
+	if token, err := a.Issue(
+		Grant{Tenant: "acme", Subject: "ada", Roles: []string{caller.RoleOperator}},
+	); !errors.Is(err, ErrGrant) ||
+		token != "" {
 		t.Errorf("a tenant's operator: %v", err)
 	}
 }

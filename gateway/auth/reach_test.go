@@ -25,7 +25,13 @@ func TestB1_KeysAreNotAskedForInPlainElsewhere(t *testing.T) {
 		}
 		dialled = nil
 	}
-	if _, err := get(t.Context(), client, "https://idp.example/keys", maxSetBytes); err == nil || len(dialled) != 1 || dialled[0] != "idp.example:443" {
+	if _, err := get(
+		t.Context(),
+		client,
+		"https://idp.example/keys",
+		maxSetBytes,
+	); err == nil || len(dialled) != 1 ||
+		dialled[0] != "idp.example:443" {
 		t.Errorf("https is asked: %v, dialled %v", err, dialled)
 	}
 }

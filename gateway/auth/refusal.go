@@ -26,21 +26,39 @@ func (r refusal) Unwrap() error { return r.error }
 
 // checks maps the parts that [errShape] names to causes; any other part means a malformed token.
 var checks = map[string]string{
-	"alg":       caller.CauseSignature,
-	"signature": caller.CauseSignature,
-	"iss":       caller.CauseIssuer, "iss of operators": caller.CauseIssuer, "iss of tenants": caller.CauseIssuer,
-	"aud": caller.CauseAudience, "aud of operators": caller.CauseAudience,
-	"exp": caller.CauseTime, "no exp": caller.CauseTime, "nbf": caller.CauseTime, "iat": caller.CauseTime,
-	"roles": caller.CauseClaims, "subject": caller.CauseClaims, "subject or roles": caller.CauseClaims, "unverified email": caller.CauseClaims,
-	"audience or tenant": caller.CauseClaims, "audience, tenant or subject": caller.CauseClaims, "audience, tenant or roles": caller.CauseClaims,
-	"tenant, subject or workspace": caller.CauseClaims, "tenant or subject": caller.CauseClaims, "not a tenant of the issuer": caller.CauseClaims,
+	"alg":                          caller.CauseSignature,
+	"signature":                    caller.CauseSignature,
+	"iss":                          caller.CauseIssuer,
+	"iss of operators":             caller.CauseIssuer,
+	"iss of tenants":               caller.CauseIssuer,
+	"aud":                          caller.CauseAudience,
+	"aud of operators":             caller.CauseAudience,
+	"exp":                          caller.CauseTime,
+	"no exp":                       caller.CauseTime,
+	"nbf":                          caller.CauseTime,
+	"iat":                          caller.CauseTime,
+	"roles":                        caller.CauseClaims,
+	"subject":                      caller.CauseClaims,
+	"subject or roles":             caller.CauseClaims,
+	"unverified email":             caller.CauseClaims,
+	"audience or tenant":           caller.CauseClaims,
+	"audience, tenant or subject":  caller.CauseClaims,
+	"audience, tenant or roles":    caller.CauseClaims,
+	"tenant, subject or workspace": caller.CauseClaims,
+	"tenant or subject":            caller.CauseClaims,
+	"not a tenant of the issuer":   caller.CauseClaims,
 }
 
 const notYetValid = "not_yet_valid"
 
 // details are the checks that their cause would misname in the access log.
-var details = map[string]string{"nbf": notYetValid, "iat": notYetValid, "no exp": "invalid_claims", "alg": "wrong_algorithm",
-	"unverified email": "unverified_email"}
+var details = map[string]string{
+	"nbf":              notYetValid,
+	"iat":              notYetValid,
+	"no exp":           "invalid_claims",
+	"alg":              "wrong_algorithm",
+	"unverified email": "unverified_email",
+}
 
 // errShape returns the error for a malformed token, or for one with an invalid part.
 func errShape(what string) error {

@@ -23,12 +23,23 @@ func TestRefusalsOfAnIssuersTokenNameTheCheck_B1(t *testing.T) {
 func TestRefusalsNameTheirCause_B1(t *testing.T) {
 	a, _ := authority(t)
 	want := map[string]string{
-		"alg none": caller.CauseSignature, "HS256 with the public key": caller.CauseSignature, "another key": caller.CauseSignature,
-		"signature changed": caller.CauseSignature, "claims of another": caller.CauseSignature,
-		"header jwk": caller.CauseMalformed, "two parts": caller.CauseMalformed, "huge": caller.CauseMalformed, "not JSON": caller.CauseMalformed,
-		"wrong aud": caller.CauseAudience, "wrong iss": caller.CauseIssuer,
-		"expired": caller.CauseTime, "nbf in the future": caller.CauseTime,
-		"no exp": caller.CauseClaims, "no tenant": caller.CauseClaims, "tenant ../": caller.CauseClaims, "no subject": caller.CauseClaims,
+		"alg none":                  caller.CauseSignature,
+		"HS256 with the public key": caller.CauseSignature,
+		"another key":               caller.CauseSignature,
+		"signature changed":         caller.CauseSignature,
+		"claims of another":         caller.CauseSignature,
+		"header jwk":                caller.CauseMalformed,
+		"two parts":                 caller.CauseMalformed,
+		"huge":                      caller.CauseMalformed,
+		"not JSON":                  caller.CauseMalformed,
+		"wrong aud":                 caller.CauseAudience,
+		"wrong iss":                 caller.CauseIssuer,
+		"expired":                   caller.CauseTime,
+		"nbf in the future":         caller.CauseTime,
+		"no exp":                    caller.CauseClaims,
+		"no tenant":                 caller.CauseClaims,
+		"tenant ../":                caller.CauseClaims,
+		"no subject":                caller.CauseClaims,
 	}
 	for name, token := range hostile(t, a) {
 		_, err := a.Verify(t.Context(), token)

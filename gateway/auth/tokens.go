@@ -40,7 +40,13 @@ func newTokens(cfg Config, now func() time.Time) (*Tokens, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	base, cancel := context.WithCancel(context.Background())
-	t := &Tokens{local: cfg.Local, issuers: make(map[string]*issuer), seen: newCache(cacheEntries, cacheTime), now: now, cancel: cancel}
+	t := &Tokens{
+		local:   cfg.Local,
+		issuers: make(map[string]*issuer),
+		seen:    newCache(cacheEntries, cacheTime),
+		now:     now,
+		cancel:  cancel,
+	}
 	client, operators := newClient(), map[string]bool{OperatorAudience: true}
 	for _, c := range list {
 		for _, a := range c.Audiences {

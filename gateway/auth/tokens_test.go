@@ -21,15 +21,22 @@ import (
 
 func TestTokensOfAnIssuerVerifyWithEachAlgorithm_B1(t *testing.T) {
 	k := testKeys()
-	idp := newIDP(t, jwkOf("r", "", k["rsa"].Public()), jwkOf("e", "ES256", k["p256"].Public()), jwkOf("e3", "", k["p384"].Public()),
-		jwkOf("e5", "", k["p521"].Public()), jwkOf("d", "EdDSA", k["ed"].Public()))
+	idp := newIDP(
+		t,
+		jwkOf("r", "", k["rsa"].Public()),
+		jwkOf("e", "ES256", k["p256"].Public()),
+		jwkOf("e3", "", k["p384"].Public()),
+		jwkOf("e5", "", k["p521"].Public()),
+		jwkOf("d", "EdDSA", k["ed"].Public()),
+	)
 	a, _ := tokens(t, idp.config())
 	for alg, by := range map[string][2]string{"RS256": {"r", "rsa"}, "PS256": {"r", "rsa"}, "ES256": {"e", "p256"}, "ES384": {"e3", "p384"}, "ES512": {"e5", "p521"}, "EdDSA": {"d", "ed"}} {
 		for _, kid := range []string{by[0], ""} { // without a kid: the only key that fits
 			text := signed(t, alg, kid, k[by[1]], claimsOf(idp.URL, nil))
 			for range 2 {
 				p, err := a.Verify(t.Context(), text)
-				if err != nil || p.Tenant != "acme" || p.Subject != "ada" || !slices.Equal(p.Roles, []string{"editor"}) ||
+				if err != nil || p.Tenant != "acme" || p.Subject != "ada" ||
+					!slices.Equal(p.Roles, []string{"editor"}) ||
 					!p.Expires.Equal(epoch.Add(time.Hour+Leeway)) {
 					t.Errorf("%s: %+v %v", alg, p, err)
 				}
@@ -46,19 +53,38 @@ func TestAnIssuersKeysAndAudienceAreItsOwn_B1(t *testing.T) {
 	one, two := newIDP(t, jwkOf("k", "", k["ed"].Public())), newIDP(t, jwkOf("k", "", k["p256"].Public()))
 	ops := newIDP(t, jwkOf("k", "", k["ed"].Public()))
 	operators := ops.config()
-	operators.Operator, operators.Audiences, operators.Roles = true, []string{"ops"}, map[string]string{"sre": "operator"}
+	operators.Operator, operators.Audiences, operators.Roles = true, []string{
+		"ops",
+	}, map[string]string{
+		"sre": "operator",
+	}
 	a, _ := tokens(t, one.config(), two.config(), operators)
 	good := signed(t, "EdDSA", "k", k["ed"], claimsOf(one.URL, nil))
 	if _, err := a.Verify(t.Context(), good); err != nil {
 		t.Fatal(err)
 	}
-	if p, err := a.Verify(t.Context(), signed(t, "EdDSA", "k", k["ed"], claimsOf(two.URL, nil))); !errors.Is(err, ErrToken) {
+	if p, err := a.Verify(
+		t.Context(),
+		signed(t, "EdDSA", "k", k["ed"], claimsOf(two.URL, nil)),
+	); !errors.Is(
+		err,
+		ErrToken,
+	) {
 		t.Errorf("a key of one issuer signs for another: %+v %v", p, err)
 	}
-	operator := claimsOf(ops.URL, jwt.MapClaims{"aud": []string{"ops"}, "org_id": nil, "roles": []string{"sre"}, "sub": "olga"})
+	operator := claimsOf(ops.URL, jwt.MapClaims{
+		"aud":    []string{"ops"},
+		"org_id": nil,
+		"roles":  []string{"sre"},
+		"sub":    "olga",
+	})
 	text := signed(t, "EdDSA", "k", k["ed"], operator)
 	for range 2 {
-		if o, err := a.VerifyOperator(t.Context(), text); err != nil || o.Subject != "olga" || !slices.Equal(o.Roles, []string{caller.RoleOperator}) {
+		if o, err := a.VerifyOperator(
+			t.Context(),
+			text,
+		); err != nil || o.Subject != "olga" ||
+			!slices.Equal(o.Roles, []string{caller.RoleOperator}) {
 			t.Fatalf("%+v %v", o, err)
 		}
 		if p, err := a.Verify(t.Context(), text); !errors.Is(err, ErrToken) {
@@ -69,8 +95,11 @@ func TestAnIssuersKeysAndAudienceAreItsOwn_B1(t *testing.T) {
 		}
 	}
 	for name, change := range map[string]jwt.MapClaims{
-		"with a tenant": {"org_id": "acme"}, "two audiences": {"aud": []string{"ops", "api"}}, "no role": {"roles": []string{"operator"}},
-		"audience of tenants": {"aud": "api"}, "no subject": {"sub": nil},
+		"with a tenant":       {"org_id": "acme"},
+		"two audiences":       {"aud": []string{"ops", "api"}},
+		"no role":             {"roles": []string{"operator"}},
+		"audience of tenants": {"aud": "api"},
+		"no subject":          {"sub": nil},
 	} {
 		c := jwt.MapClaims{}
 		for k, v := range operator {
@@ -86,7 +115,13 @@ func TestAnIssuersKeysAndAudienceAreItsOwn_B1(t *testing.T) {
 			t.Errorf("%s: %+v %v", name, o, err)
 		}
 	}
-	if p, err := a.Verify(t.Context(), signed(t, "EdDSA", "k", k["ed"], claimsOf(one.URL, jwt.MapClaims{"aud": []string{"api", "ops"}}))); !errors.Is(err, ErrToken) {
+	if p, err := a.Verify(
+		t.Context(),
+		signed(t, "EdDSA", "k", k["ed"], claimsOf(one.URL, jwt.MapClaims{"aud": []string{"api", "ops"}})),
+	); !errors.Is(
+		err,
+		ErrToken,
+	) {
 		t.Errorf("for tenants and operators: %+v %v", p, err)
 	}
 }
@@ -101,13 +136,34 @@ func TestClaimsMeanWhatTheConfigurationSays_B1(t *testing.T) {
 		return a.Verify(t.Context(), signed(t, "EdDSA", "k", k, claimsOf(idp.URL, claims)))
 	}
 	p, err := verify(func(c *IssuerConfig) {
-		c.Claims = ClaimNames{Tenant: "https://example.com/org", Roles: "/realm_access/roles", Workspace: "ws", Subject: "email"}
-		c.Roles, c.Tenants, c.SubjectPrefix = map[string]string{"kb-admin": "admin", "kb-user": "viewer"}, []string{"umbrella", "acme"}, "idp:"
-	}, jwt.MapClaims{"https://example.com/org": "umbrella", "realm_access": map[string]any{"roles": []string{"kb-admin", "editor", "kb-admin"}}, "ws": "w1", "email": "a@b.c"})
-	if err != nil || p.Tenant != "umbrella" || p.Workspace != "w1" || p.Subject != "idp:a@b.c" || !slices.Equal(p.Roles, []string{"admin"}) {
+		c.Claims = ClaimNames{
+			Tenant:    "https://example.com/org",
+			Roles:     "/realm_access/roles",
+			Workspace: "ws",
+			Subject:   "email",
+		}
+		c.Roles, c.Tenants, c.SubjectPrefix = map[string]string{
+			"kb-admin": "admin",
+			"kb-user":  "viewer",
+		}, []string{
+			"umbrella",
+			"acme",
+		}, "idp:"
+	}, jwt.MapClaims{
+		"https://example.com/org": "umbrella",
+		"realm_access":            map[string]any{"roles": []string{"kb-admin", "editor", "kb-admin"}},
+		"ws":                      "w1",
+		"email":                   "a@b.c",
+	})
+	if err != nil || p.Tenant != "umbrella" || p.Workspace != "w1" || p.Subject != "idp:a@b.c" ||
+		!slices.Equal(p.Roles, []string{"admin"}) {
 		t.Errorf("%+v %v", p, err)
 	}
-	if p, err := verify(func(c *IssuerConfig) { c.Tenant = "acme" }, jwt.MapClaims{"org_id": nil, "roles": nil}); err != nil || p.Tenant != "acme" || p.Roles != nil {
+	if p, err := verify(
+		func(c *IssuerConfig) { c.Tenant = "acme" },
+		jwt.MapClaims{"org_id": nil, "roles": nil},
+	); err != nil || p.Tenant != "acme" ||
+		p.Roles != nil {
 		t.Errorf("one tenant, no roles: %+v %v", p, err)
 	}
 	for name, c := range map[string]struct {
@@ -122,15 +178,21 @@ func TestClaimsMeanWhatTheConfigurationSays_B1(t *testing.T) {
 		"a meaning not allowed": {func(c *IssuerConfig) {
 			c.TenantNames, c.Tenants = map[string]string{"org_9yb": "acme"}, []string{"umbrella"}
 		}, jwt.MapClaims{"org_id": "org_9yb"}},
-		"no audience":                      {func(*IssuerConfig) {}, jwt.MapClaims{"aud": nil, "client_id": "api"}},
-		"for another, by a client of ours": {func(c *IssuerConfig) { c.Claims.Audience = "client_id" }, jwt.MapClaims{"aud": "other", "client_id": "api"}},
-		"by another client":                {func(c *IssuerConfig) { c.Claims.Audience = "client_id" }, jwt.MapClaims{"aud": nil, "client_id": "other"}},
-		"by no client":                     {func(c *IssuerConfig) { c.Claims.Audience = "client_id" }, jwt.MapClaims{"aud": nil}},
-		"roles an object":                  {func(*IssuerConfig) {}, jwt.MapClaims{"roles": map[string]any{"admin": true}}},
-		"roles with a number":              {func(*IssuerConfig) {}, jwt.MapClaims{"roles": []any{"admin", 1}}},
-		"subject of a key":                 {func(*IssuerConfig) {}, jwt.MapClaims{"sub": "key:abc"}},
-		"subject of the cluster":           {func(*IssuerConfig) {}, jwt.MapClaims{"sub": "system"}},
-		"prefix without a subject":         {func(c *IssuerConfig) { c.SubjectPrefix = "p:" }, jwt.MapClaims{"sub": nil}},
+		"no audience": {func(*IssuerConfig) {}, jwt.MapClaims{"aud": nil, "client_id": "api"}},
+		"for another, by a client of ours": {func(c *IssuerConfig) { c.Claims.Audience = "client_id" }, jwt.MapClaims{
+			"aud":       "other",
+			"client_id": "api",
+		}},
+		"by another client": {func(c *IssuerConfig) { c.Claims.Audience = "client_id" }, jwt.MapClaims{
+			"aud":       nil,
+			"client_id": "other",
+		}},
+		"by no client":             {func(c *IssuerConfig) { c.Claims.Audience = "client_id" }, jwt.MapClaims{"aud": nil}},
+		"roles an object":          {func(*IssuerConfig) {}, jwt.MapClaims{"roles": map[string]any{"admin": true}}},
+		"roles with a number":      {func(*IssuerConfig) {}, jwt.MapClaims{"roles": []any{"admin", 1}}},
+		"subject of a key":         {func(*IssuerConfig) {}, jwt.MapClaims{"sub": "key:abc"}},
+		"subject of the cluster":   {func(*IssuerConfig) {}, jwt.MapClaims{"sub": "system"}},
+		"prefix without a subject": {func(c *IssuerConfig) { c.SubjectPrefix = "p:" }, jwt.MapClaims{"sub": nil}},
 	} {
 		if p, err := verify(c.change, c.claims); !errors.Is(err, ErrToken) {
 			t.Errorf("%s: %+v %v", name, p, err)
@@ -140,24 +202,35 @@ func TestClaimsMeanWhatTheConfigurationSays_B1(t *testing.T) {
 
 func TestConfigurationsOfIssuersThatAreRefused_B1(t *testing.T) {
 	base := func() IssuerConfig {
-		return IssuerConfig{Issuer: "https://idp.example.com", Audiences: []string{"api"}, Algorithms: []string{"RS256"}, Discovery: true}
+		return IssuerConfig{
+			Issuer:     "https://idp.example.com",
+			Audiences:  []string{"api"},
+			Algorithms: []string{"RS256"},
+			Discovery:  true,
+		}
 	}
 	if err := CheckIssuers([]IssuerConfig{base()}); err != nil {
 		t.Fatal(err)
 	}
 	for name, change := range map[string]func(*IssuerConfig){
-		"no name": func(c *IssuerConfig) { c.Issuer = "" }, "our own name": func(c *IssuerConfig) { c.Issuer = Issuer },
-		"no audience": func(c *IssuerConfig) { c.Audiences = nil }, "empty audience": func(c *IssuerConfig) { c.Audiences = []string{""} },
-		"no algorithm": func(c *IssuerConfig) { c.Algorithms = nil }, "HMAC": func(c *IssuerConfig) { c.Algorithms = []string{"HS256"} },
-		"none": func(c *IssuerConfig) { c.Algorithms = []string{"none"} }, "leeway": func(c *IssuerConfig) { c.Leeway = new(61 * time.Second) },
-		"no keys": func(c *IssuerConfig) { c.Discovery = false }, "keys twice": func(c *IssuerConfig) { c.File = "f" },
-		"http":                func(c *IssuerConfig) { c.Issuer = "http://idp.example.com" },
-		"http keys":           func(c *IssuerConfig) { c.Discovery, c.URL = false, "http://idp.example.com/keys" },
-		"user in the address": func(c *IssuerConfig) { c.Discovery, c.URL = false, "https://u:p@idp.example.com/keys" },
-		"file address":        func(c *IssuerConfig) { c.Discovery, c.URL = false, "file:///etc/passwd" },
-		"unknown role":        func(c *IssuerConfig) { c.Roles = map[string]string{"a": "root"} },
-		"operator by role":    func(c *IssuerConfig) { c.Roles = map[string]string{"a": "operator"} },
-		"tenant":              func(c *IssuerConfig) { c.Tenant = "../x" }, "tenants": func(c *IssuerConfig) { c.Tenants = []string{"ok", ""} },
+		"no name":               func(c *IssuerConfig) { c.Issuer = "" },
+		"our own name":          func(c *IssuerConfig) { c.Issuer = Issuer },
+		"no audience":           func(c *IssuerConfig) { c.Audiences = nil },
+		"empty audience":        func(c *IssuerConfig) { c.Audiences = []string{""} },
+		"no algorithm":          func(c *IssuerConfig) { c.Algorithms = nil },
+		"HMAC":                  func(c *IssuerConfig) { c.Algorithms = []string{"HS256"} },
+		"none":                  func(c *IssuerConfig) { c.Algorithms = []string{"none"} },
+		"leeway":                func(c *IssuerConfig) { c.Leeway = new(61 * time.Second) },
+		"no keys":               func(c *IssuerConfig) { c.Discovery = false },
+		"keys twice":            func(c *IssuerConfig) { c.File = "f" },
+		"http":                  func(c *IssuerConfig) { c.Issuer = "http://idp.example.com" },
+		"http keys":             func(c *IssuerConfig) { c.Discovery, c.URL = false, "http://idp.example.com/keys" },
+		"user in the address":   func(c *IssuerConfig) { c.Discovery, c.URL = false, "https://u:p@idp.example.com/keys" },
+		"file address":          func(c *IssuerConfig) { c.Discovery, c.URL = false, "file:///etc/passwd" },
+		"unknown role":          func(c *IssuerConfig) { c.Roles = map[string]string{"a": "root"} },
+		"operator by role":      func(c *IssuerConfig) { c.Roles = map[string]string{"a": "operator"} },
+		"tenant":                func(c *IssuerConfig) { c.Tenant = "../x" },
+		"tenants":               func(c *IssuerConfig) { c.Tenants = []string{"ok", ""} },
 		"operators of a tenant": func(c *IssuerConfig) { c.Operator, c.Tenant = true, "acme" },
 		"operators' audience":   func(c *IssuerConfig) { c.Audiences = []string{OperatorAudience} },
 		"tenants' audience":     func(c *IssuerConfig) { c.Operator, c.Audiences = true, []string{Audience} },
@@ -187,19 +260,30 @@ func TestKeysThatAreWeakOrForSomethingElseAreLeftOut_B1(t *testing.T) {
 	}
 	short := strings.Repeat("_", 340) // 2040 bits
 	for name, j := range map[string]map[string]any{
-		"for encryption": with("rsa", map[string]any{"use": "enc"}), "key_ops": with("rsa", map[string]any{"key_ops": []string{"encrypt"}}),
-		"another algorithm": with("rsa", map[string]any{"alg": "ES256"}), "RSA-OAEP": with("rsa", map[string]any{"alg": "RSA-OAEP"}),
-		"HS256": with("rsa", map[string]any{"alg": "HS256"}), "a secret": {"kty": "oct", "k": b64([]byte("secret")), "alg": "HS256"},
-		"short": with("rsa", map[string]any{"n": short}), "exponent 1": with("rsa", map[string]any{"e": b64([]byte{1})}),
-		"even exponent": with("rsa", map[string]any{"e": b64([]byte{4})}), "huge": with("rsa", map[string]any{"n": strings.Repeat("_", 12000)}),
-		"private": with("ed", map[string]any{"d": "AAAA"}), "off the curve": with("p256", map[string]any{"y": b64(make([]byte, 32))}),
-		"other curve": with("p256", map[string]any{"crv": "secp256k1"}), "size": with("p384", map[string]any{"crv": "P-256"}),
-		"X25519": with("ed", map[string]any{"crv": "X25519"}), "short Ed25519": with("ed", map[string]any{"x": "AAAA"}),
+		"for encryption":    with("rsa", map[string]any{"use": "enc"}),
+		"key_ops":           with("rsa", map[string]any{"key_ops": []string{"encrypt"}}),
+		"another algorithm": with("rsa", map[string]any{"alg": "ES256"}),
+		"RSA-OAEP":          with("rsa", map[string]any{"alg": "RSA-OAEP"}),
+		"HS256":             with("rsa", map[string]any{"alg": "HS256"}),
+		"a secret":          {"kty": "oct", "k": b64([]byte("secret")), "alg": "HS256"},
+		"short":             with("rsa", map[string]any{"n": short}),
+		"exponent 1":        with("rsa", map[string]any{"e": b64([]byte{1})}),
+		"even exponent":     with("rsa", map[string]any{"e": b64([]byte{4})}),
+		"huge":              with("rsa", map[string]any{"n": strings.Repeat("_", 12000)}),
+		"private":           with("ed", map[string]any{"d": "AAAA"}),
+		"off the curve":     with("p256", map[string]any{"y": b64(make([]byte, 32))}),
+		"other curve":       with("p256", map[string]any{"crv": "secp256k1"}),
+		"size":              with("p384", map[string]any{"crv": "P-256"}),
+		"X25519":            with("ed", map[string]any{"crv": "X25519"}),
+		"short Ed25519":     with("ed", map[string]any{"x": "AAAA"}),
 	} {
 		if keys, skipped, err := parseSet(setOf(j)); !errors.Is(err, ErrKeySet) || len(keys) != 0 || len(skipped) != 1 {
 			t.Errorf("%s: %v %v", name, keys, err)
 		}
-		if keys, _, err := parseSet(setOf(j, jwkOf("good", "", k["ed"].Public()))); err != nil || len(keys) != 1 || keys[0].kid != "good" {
+		if keys, _, err := parseSet(
+			setOf(j, jwkOf("good", "", k["ed"].Public())),
+		); err != nil || len(keys) != 1 ||
+			keys[0].kid != "good" {
 			t.Errorf("%s takes the good one with it: %v", name, err)
 		}
 	}
@@ -253,7 +337,10 @@ func TestDiscoveryIsBelievedForItsOwnIssuerOnly_B1(t *testing.T) {
 		change(idp)
 		a, _ := tokens(t, idp.config())
 		_, err := a.Verify(t.Context(), signed(t, "EdDSA", "k", k, claimsOf(idp.URL, nil)))
-		if e, ok := errors.AsType[*apierror.Error](err); !ok || e.Code != apierror.CodeUnavailable || e.RetryAfter == 0 {
+		if e, ok := errors.AsType[*apierror.Error](
+			err,
+		); !ok || e.Code != apierror.CodeUnavailable ||
+			e.RetryAfter == 0 {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -268,7 +355,13 @@ func TestDiscoveryIsBelievedForItsOwnIssuerOnly_B1(t *testing.T) {
 func TestKeysFromAFile_B1(t *testing.T) {
 	k := testKeys()["ed"]
 	path := filepath.Join(t.TempDir(), "keys.json")
-	c := IssuerConfig{Issuer: "urn:machines", Audiences: []string{"api"}, Algorithms: []string{"EdDSA"}, File: path, Claims: ClaimNames{Tenant: "org_id"}}
+	c := IssuerConfig{
+		Issuer:     "urn:machines",
+		Audiences:  []string{"api"},
+		Algorithms: []string{"EdDSA"},
+		File:       path,
+		Claims:     ClaimNames{Tenant: "org_id"},
+	}
 	a, _ := tokens(t, c)
 	if err := a.Warm(t.Context()); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("no file: %v", err)
@@ -280,7 +373,11 @@ func TestKeysFromAFile_B1(t *testing.T) {
 	if err := a.Warm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if p, err := a.Verify(t.Context(), signed(t, "EdDSA", "", k, claimsOf("urn:machines", nil))); err != nil || p.Tenant != "acme" {
+	if p, err := a.Verify(
+		t.Context(),
+		signed(t, "EdDSA", "", k, claimsOf("urn:machines", nil)),
+	); err != nil ||
+		p.Tenant != "acme" {
 		t.Errorf("%+v %v", p, err)
 	}
 }

@@ -34,7 +34,8 @@ func (auth *Authenticator) AuditScope(ctx context.Context, tenant string) string
 
 // isSearch reports whether a procedure is a search, which may be served while the tenant is unavailable.
 func isSearch(procedure string) bool {
-	return procedure == granaryv1connect.SearchServiceSearchProcedure || procedure == granaryv1connect.SearchServiceExplainSearchProcedure
+	return procedure == granaryv1connect.SearchServiceSearchProcedure ||
+		procedure == granaryv1connect.SearchServiceExplainSearchProcedure
 }
 
 // The access cache holds what tenants report about their callers: the tenant's state, role bindings and keys. An entry
@@ -218,8 +219,12 @@ func (auth *Authenticator) fetchAccess(ctx context.Context, id accessKey) (*node
 		principals = strings.Split(id.principals, principalSeparator)
 	}
 	answer, err := auth.cfg.Grains.Ask(ctx, rpc.KindTenant, id.tenant, id.tenant, &nodev1.TenantCall{
-		Header:    SystemHeader(id.tenant),
-		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{KeyId: id.key, Subject: id.subject, Principals: principals}}})
+		Header: SystemHeader(id.tenant),
+		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{
+			KeyId:      id.key,
+			Subject:    id.subject,
+			Principals: principals,
+		}}})
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +240,8 @@ func (auth *Authenticator) fetchAccess(ctx context.Context, id accessKey) (*node
 
 // Unreachable is the error for a caller whose tenant is unavailable.
 func Unreachable() error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "Permissions cannot be checked right now. Retry later.").After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"Permissions cannot be checked right now. Retry later.").After(time.Second)
 }
 
 // admitToken completes a verified token with its tenant's state and role bindings. If the tenant is unavailable, it
@@ -247,7 +253,8 @@ func (auth *Authenticator) admitToken(ctx context.Context, spec connect.Spec, p 
 		return p, ctx.Err()
 	}
 	if p.Unverified = !t.fresh; p.Unverified {
-		auth.log.DebugContext(ctx, "failed to load the caller's permissions from the tenant", slog.String("tenant", p.Tenant), slog.Any("error", err))
+		auth.log.DebugContext(ctx, "failed to load the caller's permissions from the tenant",
+			slog.String("tenant", p.Tenant), slog.Any("error", err))
 		if !isSearch(spec.Procedure) {
 			return p, Unreachable()
 		}
@@ -293,13 +300,21 @@ func boundGrants(p Principal, a *nodev1.Access) []tenant.Grant {
 func accessGrants(a *nodev1.Access) []tenant.Grant {
 	grants := make([]tenant.Grant, len(a.GetGrants()))
 	for i, g := range a.GetGrants() {
-		grants[i] = tenant.Grant{Role: tenant.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
+		grants[i] = tenant.Grant{
+			Role:          tenant.Role(g.GetRole()),
+			Workspace:     g.GetWorkspace(),
+			KnowledgeBase: g.GetKnowledgeBase(),
+			AllDocuments:  g.GetAllDocuments(),
+		}
 	}
 	return grants
 }
 
 // errUnknownTenant is only logged.
-var errUnknownTenant = withCause(CauseTenant, errors.New("the tenant does not exist, and tenants are not created on first use"))
+var errUnknownTenant = withCause(
+	CauseTenant,
+	errors.New("the tenant does not exist, and tenants are not created on first use"),
+)
 
 // admitTenant refuses the users of a tenant that is not active.
 func (auth *Authenticator) admitTenant(a *nodev1.Access) error {

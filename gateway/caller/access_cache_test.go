@@ -67,9 +67,16 @@ func newTestAuthenticator(t *testing.T) (*Authenticator, *fakeTenant, apikey.Key
 	if err != nil {
 		t.Fatal(err)
 	}
-	known := &nodev1.Access{Grants: []*nodev1.Grant{{Role: "viewer"}}, Key: &nodev1.KeyRecord{Id: k.ID, Mac: k.MAC(testPepper), Subject: "key:" + k.ID}}
+	known := &nodev1.Access{
+		Grants: []*nodev1.Grant{{Role: "viewer"}},
+		Key:    &nodev1.KeyRecord{Id: k.ID, Mac: k.MAC(testPepper), Subject: "key:" + k.ID},
+	}
 	o := &fakeTenant{access: known}
-	g := &Authenticator{cfg: Config{Grains: o, KeyPepper: testPepper}, log: slog.New(slog.DiscardHandler), now: time.Now}
+	g := &Authenticator{
+		cfg: Config{Grains: o, KeyPepper: testPepper},
+		log: slog.New(slog.DiscardHandler),
+		now: time.Now,
+	}
 	var cancel context.CancelCauseFunc
 	g.base, cancel = context.WithCancelCause(context.Background())
 	t.Cleanup(func() { cancel(nil); g.background.Wait() })
@@ -114,7 +121,11 @@ func TestATenantThatCannotBeAskedLetsNobodyIn_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, o, k, known := newTestAuthenticator(t)
 		token := Principal{Tenant: "acme", Subject: "ada", Roles: []string{RoleEditor}}
-		read, search := connect.Spec{IdempotencyLevel: connect.IdempotencyNoSideEffects}, connect.Spec{Procedure: granaryv1connect.SearchServiceSearchProcedure}
+		read, search := connect.Spec{
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}, connect.Spec{
+			Procedure: granaryv1connect.SearchServiceSearchProcedure,
+		}
 		if _, err := g.admitKey(t.Context(), k); err != nil {
 			t.Fatal(err)
 		}
@@ -133,7 +144,12 @@ func TestATenantThatCannotBeAskedLetsNobodyIn_B1(t *testing.T) {
 		o.set(func(o *fakeTenant) { o.err = errors.New("away") })
 		time.Sleep(AccessTTL)
 		out("away")
-		if p, err := g.admitToken(t.Context(), search, token); err != nil || !p.Unverified || len(p.Grants) != 1 || p.Grants[0].Role != tenant.RoleEditor {
+		if p, err := g.admitToken(
+			t.Context(),
+			search,
+			token,
+		); err != nil || !p.Unverified || len(p.Grants) != 1 ||
+			p.Grants[0].Role != tenant.RoleEditor {
 			t.Errorf("a token that searches has its own roles only: %+v %v", p, err)
 		}
 		asked := o.asked.Load()

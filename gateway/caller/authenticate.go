@@ -25,7 +25,11 @@ var (
 	errNoCredential = withCause(CauseMissing, errors.New("no Authorization header"))
 	errNoBearer     = withCause(CauseMalformed, errors.New("the Authorization header is not a single bearer token"))
 	errExpired      = withCause(CauseTime, errors.New("the credential has expired"))
-	errNoOperators  = causedError{errors.New("operator authentication is not configured"), CauseOther, "operators_not_configured"}
+	errNoOperators  = causedError{
+		errors.New("operator authentication is not configured"),
+		CauseOther,
+		"operators_not_configured",
+	}
 )
 
 // BearerToken returns the token of an Authorization header: scheme Bearer in any
@@ -108,7 +112,8 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 			}
 		}
 		if spec.Procedure == createScopedToken {
-			defer func() { _ = auth.CountTokenCreation(ctx, "") }() // a request that never reaches its handler counts too
+			// a request that never reaches its handler counts too
+			defer func() { _ = auth.CountTokenCreation(ctx, "") }()
 		}
 		if spec.Schema != nil { // a method this server has
 			if err := who.authorize(FromContext(ctx), spec.Procedure); err != nil {
@@ -130,7 +135,12 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 	}
 }
 
-func (auth *Authenticator) identify(ctx context.Context, spec connect.Spec, headers []string, who credentialKind) (time.Time, error) {
+func (auth *Authenticator) identify(
+	ctx context.Context,
+	spec connect.Spec,
+	headers []string,
+	who credentialKind,
+) (time.Time, error) {
 	if len(headers) == 0 {
 		return time.Time{}, auth.rejectCredential(ctx, errNoCredential)
 	}
@@ -145,11 +155,17 @@ func (auth *Authenticator) identify(ctx context.Context, spec connect.Spec, head
 	if err == nil || ctx.Err() != nil || IsUnavailable(err) || IsLockedOut(err) {
 		return expires, err
 	}
-	auth.log.DebugContext(ctx, "credential refused", slog.String("request_id", FromContext(ctx).RequestID), slog.Any("error", err))
+	auth.log.DebugContext(ctx, "credential refused",
+		slog.String("request_id", FromContext(ctx).RequestID), slog.Any("error", err))
 	return time.Time{}, auth.rejectCredential(ctx, err)
 }
 
-func (auth *Authenticator) verifyPrincipal(ctx context.Context, spec connect.Spec, token string, c *Call) (time.Time, error) {
+func (auth *Authenticator) verifyPrincipal(
+	ctx context.Context,
+	spec connect.Spec,
+	token string,
+	c *Call,
+) (time.Time, error) {
 	p, err := auth.principal(ctx, spec, token)
 	if err == nil && !p.Valid() {
 		err = errors.New("the token has an invalid tenant or subject")
@@ -188,7 +204,12 @@ func (auth *Authenticator) principal(ctx context.Context, spec connect.Spec, tok
 	return auth.admitToken(ctx, spec, p)
 }
 
-func (auth *Authenticator) verifyOperator(ctx context.Context, _ connect.Spec, token string, c *Call) (time.Time, error) {
+func (auth *Authenticator) verifyOperator(
+	ctx context.Context,
+	_ connect.Spec,
+	token string,
+	c *Call,
+) (time.Time, error) {
 	if auth.cfg.Operators == nil {
 		return time.Time{}, errNoOperators
 	}
@@ -209,7 +230,8 @@ func (who credentialKind) authorize(c *Call, procedure string) error {
 		return errors.New("gateway: no permission is set for " + procedure)
 	}
 	if !who.may(c, need) {
-		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "This request requires the %s role.", need.role).
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
+			"This request requires the %s role.", need.role).
 			With("required_role", need.role)
 	}
 	return nil

@@ -38,10 +38,15 @@ func NewHeader(ctx context.Context, key string) (*nodev1.Header, error) {
 		return nil, errors.New("gateway: call without a principal")
 	}
 	h := &nodev1.Header{
-		Tenant: c.Principal.Tenant, Principal: c.Principal.Subject, Roles: c.Principal.Roles, RequestId: c.RequestID,
-		Remote: c.Remote, Unproven: c.Principal.Unverified,
-		Grants: grantProtos(c.Principal.Grants), ScopedCaller: c.Principal.scopedCaller(),
-		Reader: c.Principal.Reader,
+		Tenant:       c.Principal.Tenant,
+		Principal:    c.Principal.Subject,
+		Roles:        c.Principal.Roles,
+		RequestId:    c.RequestID,
+		Remote:       c.Remote,
+		Unproven:     c.Principal.Unverified,
+		Grants:       grantProtos(c.Principal.Grants),
+		ScopedCaller: c.Principal.scopedCaller(),
+		Reader:       c.Principal.Reader,
 	}
 	if info, ok := connect.CallInfoForServerContext(ctx); ok {
 		h.RequiredRole = RequiredRole(info.Spec.Procedure)
@@ -82,15 +87,18 @@ func idempotencyKey(headers []string, field string) (string, error) {
 	}
 	key := headers[0]
 	if len(headers) > 1 || key == "" || len(key) > 128 {
-		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "", "The %s header must be a single key of 1 to 128 characters.", headerIdempotencyKey)
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "",
+			"The %s header must be a single key of 1 to 128 characters.", headerIdempotencyKey)
 	}
 	for i := range len(key) {
 		if key[i] < ' ' || key[i] > '~' {
-			return "", rpc.Invalid(apierror.ReasonRequestInvalid, "", "The %s header must contain only printable ASCII characters.", headerIdempotencyKey)
+			return "", rpc.Invalid(apierror.ReasonRequestInvalid, "",
+				"The %s header must contain only printable ASCII characters.", headerIdempotencyKey)
 		}
 	}
 	if field != "" && field != key {
-		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "request_id", "The request_id field and the %s header must match.", headerIdempotencyKey)
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "request_id",
+			"The request_id field and the %s header must match.", headerIdempotencyKey)
 	}
 	return key, nil
 }
@@ -129,7 +137,13 @@ func NewOperatorHeader(ctx context.Context, tenant, key string) (*nodev1.Header,
 	if !c.Operator.Valid() {
 		return nil, errors.New("gateway: call without an operator")
 	}
-	h := &nodev1.Header{Tenant: tenant, Principal: operatorSubject + c.Operator.Subject, RequestId: c.RequestID, Remote: c.Remote, Internal: true}
+	h := &nodev1.Header{
+		Tenant:    tenant,
+		Principal: operatorSubject + c.Operator.Subject,
+		RequestId: c.RequestID,
+		Remote:    c.Remote,
+		Internal:  true,
+	}
 	return h, completeHeader(ctx, h, key)
 }
 

@@ -43,7 +43,8 @@ func (auth *Authenticator) readKey(text string) (apikey.Key, error) {
 // NewKey generates the text of an API key.
 func (auth *Authenticator) NewKey(tenant string) (apikey.Key, error) {
 	if len(auth.cfg.KeyPepper) < MinPepper {
-		return apikey.Key{}, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "API keys are not enabled on this server.")
+		return apikey.Key{}, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"API keys are not enabled on this server.")
 	}
 	return apikey.New(tenant, auth.cfg.KeyPepper)
 }
@@ -73,8 +74,14 @@ func (auth *Authenticator) admitKey(ctx context.Context, k apikey.Key) (Principa
 	if !k.Matches(a.GetKey().GetMac(), auth.cfg.KeyPepper) {
 		return Principal{}, errKey
 	}
-	p := Principal{Tenant: k.Tenant, Subject: a.GetKey().GetSubject(), Grants: accessGrants(a), KeyID: k.ID, calls: t.calls,
-		keyLimit: a.GetKey().GetCallsPerMinute()}
+	p := Principal{
+		Tenant:   k.Tenant,
+		Subject:  a.GetKey().GetSubject(),
+		Grants:   accessGrants(a),
+		KeyID:    k.ID,
+		calls:    t.calls,
+		keyLimit: a.GetKey().GetCallsPerMinute(),
+	}
 	p.noteTenant(a, t.checkedAt)
 	if end := a.GetKey().GetExpireTime(); end != nil {
 		p.Expires = end.AsTime()
@@ -139,7 +146,8 @@ func (u *keyUsage) flush(auth *Authenticator, tenant string) {
 		Header:    SystemHeader(tenant),
 		Operation: &nodev1.TenantCall_ReportKeyUse{ReportKeyUse: &nodev1.ReportKeyUse{Uses: uses}}})
 	if err != nil {
-		auth.log.DebugContext(ctx, "failed to record API key usage", slog.String("tenant", tenant), slog.Any("error", err))
+		auth.log.DebugContext(ctx, "failed to record API key usage",
+			slog.String("tenant", tenant), slog.Any("error", err))
 	}
 }
 

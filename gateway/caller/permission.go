@@ -68,7 +68,12 @@ func (p Principal) may(need permission) bool {
 func grantProtos(grants []tenant.Grant) []*nodev1.Grant {
 	out := make([]*nodev1.Grant, len(grants))
 	for i, g := range grants {
-		out[i] = &nodev1.Grant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}
+		out[i] = &nodev1.Grant{
+			Role:          string(g.Role),
+			Workspace:     g.Workspace,
+			KnowledgeBase: g.KnowledgeBase,
+			AllDocuments:  g.AllDocuments,
+		}
 	}
 	return out
 }

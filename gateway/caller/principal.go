@@ -103,7 +103,8 @@ const (
 
 // IsReserved reports whether a subject is one that no token may have.
 func IsReserved(subject string) bool {
-	return subject == systemSubject || strings.HasPrefix(subject, keySubject) || strings.HasPrefix(subject, operatorSubject)
+	return subject == systemSubject || strings.HasPrefix(subject, keySubject) ||
+		strings.HasPrefix(subject, operatorSubject)
 }
 
 // Valid reports whether tenant and subject are safe to address and record. A token cannot impersonate an API key, and

@@ -37,10 +37,22 @@ func (auth *Authenticator) admitPublic(ctx context.Context, token string) (Princ
 	if key.GetKey() != token { // the id of a secret key
 		return Principal{}, errKey
 	}
-	scope := &v1.TokenScope{KnowledgeBases: []string{key.GetKnowledgeBase()}, Filter: key.GetFilter(),
-		AllowedOrigins: key.GetLimits().GetAllowedOrigins(), CallsPerMinute: key.GetLimits().GetCallsPerMinute()}
-	p := Principal{Tenant: owner, Subject: tenant.AnonymousSubject, KeyID: id, Grants: accessGrants(t.access), calls: t.calls,
-		Scoped: true, Public: key, Claims: &nodev1.ScopedTokenClaims{Tenant: owner, ParentKeyId: id, Scope: scope}}
+	scope := &v1.TokenScope{
+		KnowledgeBases: []string{key.GetKnowledgeBase()},
+		Filter:         key.GetFilter(),
+		AllowedOrigins: key.GetLimits().GetAllowedOrigins(),
+		CallsPerMinute: key.GetLimits().GetCallsPerMinute(),
+	}
+	p := Principal{
+		Tenant:  owner,
+		Subject: tenant.AnonymousSubject,
+		KeyID:   id,
+		Grants:  accessGrants(t.access),
+		calls:   t.calls,
+		Scoped:  true,
+		Public:  key,
+		Claims:  &nodev1.ScopedTokenClaims{Tenant: owner, ParentKeyId: id, Scope: scope},
+	}
 	p.noteTenant(t.access, t.checkedAt)
 	if err := auth.admitTenant(t.access); err != nil {
 		return p, err
@@ -70,7 +82,9 @@ func (auth *Authenticator) ChargeAnswer(ctx context.Context) error {
 	take := func(m tenant.Meter, policy, what string) error {
 		_, err := auth.cfg.Meters.Account(c.Principal.Tenant, m).Take(ctx)
 		if e, ok := errors.AsType[*apierror.Error](err); ok && e.Code == apierror.CodeResourceExhausted {
-			return apierror.Errorf(e.Code, apierror.ReasonChatBudget, "%s is used up until midnight UTC. Search still works.", what).With("policy", policy).After(e.RetryAfter)
+			return apierror.Errorf(e.Code, apierror.ReasonChatBudget,
+				"%s is used up until midnight UTC. Search still works.",
+				what).With("policy", policy).After(e.RetryAfter)
 		}
 		return err
 	}

@@ -78,7 +78,8 @@ func (auth *Authenticator) charge(ctx context.Context, info *connect.CallInfo, e
 			take = l.account.TakeForEndUser
 		}
 		s, err := take(ctx)
-		if s.Base > 0 && s.Base < settings.Unlimited && (i == 0 || !p.Scoped) { // end users see only their token's usage
+		if s.Base > 0 && s.Base < settings.Unlimited &&
+			(i == 0 || !p.Scoped) { // end users see only their token's usage
 			l.report(info.ResponseHeader(), s)
 		}
 		if e, ok := errors.AsType[*apierror.Error](err); ok && e.Reason == apierror.ReasonCallLimit {

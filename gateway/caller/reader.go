@@ -60,12 +60,22 @@ func (p Principal) SeesAllDocuments() bool {
 // has the roles that are bound to the groups, or nil if the tenant has no groups.
 func (auth *Authenticator) expand(ctx context.Context, p *Principal) (*nodev1.Reader, *nodev1.Access, error) {
 	// An id with a control character could pass for two, and no rule can name it.
-	principals := slices.DeleteFunc(p.principals(), func(s string) bool { return strings.Contains(s, principalSeparator) })
+	principals := slices.DeleteFunc(p.principals(), func(s string) bool {
+		return strings.Contains(s, principalSeparator)
+	})
 	if !p.hasGroups || p.Unverified || len(principals) == 0 {
 		r := kb.NewReader(principals)
-		return &nodev1.Reader{Principals: r.Principals, Digest: r.Digest, GroupsIncomplete: p.Unverified, IsPublic: p.Public != nil}, nil, nil
+		return &nodev1.Reader{
+			Principals:       r.Principals,
+			Digest:           r.Digest,
+			GroupsIncomplete: p.Unverified,
+			IsPublic:         p.Public != nil,
+		}, nil, nil
 	}
-	t, err := auth.lookupAccess(ctx, accessKey{tenant: p.Tenant, principals: strings.Join(principals, principalSeparator)})
+	t, err := auth.lookupAccess(ctx, accessKey{
+		tenant:     p.Tenant,
+		principals: strings.Join(principals, principalSeparator),
+	})
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, nil, ctx.Err()
@@ -85,7 +95,11 @@ func (auth *Authenticator) resolveGroups(ctx context.Context, p *Principal) erro
 		return err
 	}
 	if p.Reader = reader; p.GroupsIncomplete {
-		p.Reader = &nodev1.Reader{Principals: reader.GetPrincipals(), Digest: reader.GetDigest(), GroupsIncomplete: true}
+		p.Reader = &nodev1.Reader{
+			Principals:       reader.GetPrincipals(),
+			Digest:           reader.GetDigest(),
+			GroupsIncomplete: true,
+		}
 	}
 	if p.KeyID == "" && !p.Scoped && len(access.GetGrants()) > 0 {
 		p.Grants = slices.Concat(p.Grants, boundGrants(*p, access))
@@ -110,7 +124,10 @@ func (auth *Authenticator) PrepareAccess(ctx context.Context, msg *nodev1.Knowle
 		return nil
 	}
 	// The answer is not cached: the caller chooses the user, and may just have changed their groups.
-	a, err := auth.fetchAccess(ctx, accessKey{tenant: h.GetTenant(), principals: strings.Join(principals, principalSeparator)})
+	a, err := auth.fetchAccess(ctx, accessKey{
+		tenant:     h.GetTenant(),
+		principals: strings.Join(principals, principalSeparator),
+	})
 	if h.AsUser = a.GetReader(); err == nil && h.GetAsUser() == nil {
 		return rpc.ErrReply
 	}
@@ -123,7 +140,11 @@ func asUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
 
 // searchUserOf returns the user on whose behalf a call reads the index, or nil.
 func searchUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
-	return cmp.Or(msg.GetSearch().GetAsUser(), msg.GetSuggest().GetAsUser(), msg.GetListFacets().GetRequest().GetAsUser())
+	return cmp.Or(
+		msg.GetSearch().GetAsUser(),
+		msg.GetSuggest().GetAsUser(),
+		msg.GetListFacets().GetRequest().GetAsUser(),
+	)
 }
 
 // NoteBypass records for the audit log that a call used the permission to see all documents.

@@ -59,9 +59,15 @@ func causeOfRefusal(err error) string {
 // authFailures are the access log's names of the causes. The causes are label values of
 // a metric, and too terse for a log.
 var authFailures = map[string]string{
-	CauseMissing: "missing", CauseMalformed: "malformed", CauseSignature: "bad_signature",
-	CauseIssuer: "wrong_issuer", CauseAudience: "wrong_audience", CauseTime: "expired",
-	CauseClaims: "invalid_claims", CauseKey: "unknown_api_key", CauseTenant: "unknown_tenant",
+	CauseMissing:   "missing",
+	CauseMalformed: "malformed",
+	CauseSignature: "bad_signature",
+	CauseIssuer:    "wrong_issuer",
+	CauseAudience:  "wrong_audience",
+	CauseTime:      "expired",
+	CauseClaims:    "invalid_claims",
+	CauseKey:       "unknown_api_key",
+	CauseTenant:    "unknown_tenant",
 }
 
 // AuthFailure names the failed check for the access log.

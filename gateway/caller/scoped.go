@@ -37,11 +37,22 @@ func (auth *Authenticator) admitScoped(ctx context.Context, token string) (Princ
 // AdmitClaims returns the principal of a scoped token, if its parent is still valid.
 func (auth *Authenticator) AdmitClaims(ctx context.Context, claims *nodev1.ScopedTokenClaims) (Principal, error) {
 	if !auth.cfg.Upgraded() { // a knowledge base on an older node would ignore the filter
-		return Principal{}, withCause(CauseOther, errors.New("scoped tokens are disabled until the upgrade is finished"))
+		return Principal{}, withCause(
+			CauseOther,
+			errors.New("scoped tokens are disabled until the upgrade is finished"),
+		)
 	}
 	scope := claims.GetScope()
-	p := Principal{Tenant: claims.GetTenant(), Subject: tenant.AnonymousSubject, Expires: claims.GetExpireTime().AsTime(), KeyID: claims.GetParentKeyId(),
-		User: scope.GetUser(), Groups: scope.GetGroups(), Scoped: true, Claims: claims}
+	p := Principal{
+		Tenant:  claims.GetTenant(),
+		Subject: tenant.AnonymousSubject,
+		Expires: claims.GetExpireTime().AsTime(),
+		KeyID:   claims.GetParentKeyId(),
+		User:    scope.GetUser(),
+		Groups:  scope.GetGroups(),
+		Scoped:  true,
+		Claims:  claims,
+	}
 	if p.User != "" {
 		p.Subject = tenant.EndUserSubject + p.User
 	}
@@ -68,7 +79,12 @@ func (auth *Authenticator) AdmitClaims(ctx context.Context, claims *nodev1.Scope
 func (auth *Authenticator) delegate(ctx context.Context, p *Principal, parent *nodev1.Access) error {
 	held, need := accessGrants(parent), tenant.RoleAdmin
 	if p.Claims.GetParentKeyId() == "" {
-		token := Principal{Tenant: p.Tenant, Subject: p.Claims.GetParentSubject(), Roles: p.Claims.GetParentRoles(), Workspace: p.Claims.GetParentWorkspace()}
+		token := Principal{
+			Tenant:    p.Tenant,
+			Subject:   p.Claims.GetParentSubject(),
+			Roles:     p.Claims.GetParentRoles(),
+			Workspace: p.Claims.GetParentWorkspace(),
+		}
 		token.Grants = append(tokenGrants(token), boundGrants(token, parent)...)
 		token.noteTenant(parent, p.checkedAt)
 		if err := auth.resolveGroups(ctx, &token); err != nil {
@@ -105,12 +121,16 @@ func confine(c *Call, info *connect.CallInfo) error {
 	hosted := c.Principal.Public != nil && isSameOrigin(info.RequestHeader())
 	if allowed := c.Principal.Claims.GetScope().GetAllowedOrigins(); len(allowed) > 0 && !hosted {
 		if sent := info.RequestHeader().Values("Origin"); len(sent) != 1 || !origin.Match(allowed, sent[0]) {
-			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonOriginNotAllowed, "The request's Origin header is missing, or is not one of the token's allowed origins.")
+			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonOriginNotAllowed,
+				"The request's Origin header is missing, or is not one of the token's allowed origins.")
 		}
 	}
 	if !openToScopedTokens[info.Spec.Procedure] {
-		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
-			"A scoped token or public key can only search, get suggestions and facets, ask, give feedback and open the documents that it finds. Use an API key for this request.")
+		return apierror.Errorf(
+			apierror.CodePermissionDenied,
+			apierror.ReasonPermission,
+			"A scoped token or public key can only search, get suggestions and facets, ask, give feedback and open the documents that it finds. Use an API key for this request.",
+		)
 	}
 	return nil
 }

@@ -67,8 +67,12 @@ func (s retrieval) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer(w, http.StatusOK, records{Records: []record{}})
 		return
 	}
-	found, err := s.searches.Search(r.Context(), &v1.SearchRequest{KnowledgeBase: in.KnowledgeID, Query: in.Query, Filter: filter,
-		Retrieval: retrievalOf(in)})
+	found, err := s.searches.Search(r.Context(), &v1.SearchRequest{
+		KnowledgeBase: in.KnowledgeID,
+		Query:         in.Query,
+		Filter:        filter,
+		Retrieval:     retrievalOf(in),
+	})
 	if err != nil {
 		refuse(w, r, inprocess.ProblemOf(err))
 		return
@@ -122,8 +126,13 @@ func refuse(w http.ResponseWriter, r *http.Request, p inprocess.Problem) {
 	case p.Status == http.StatusForbidden:
 		tell(w, p.Status, codeCredential, p.Message)
 	case p.Reason == apierror.ReasonKnowledgeBaseNotFound, p.Field == "knowledge_base":
-		tell(w, http.StatusNotFound, codeNoKnowledge, "The knowledge base does not exist, or the API key has no access to it. Use an id from `granary kb list` as "+
-			"the external knowledge ID.")
+		tell(
+			w,
+			http.StatusNotFound,
+			codeNoKnowledge,
+			"The knowledge base does not exist, or the API key has no access to it. Use an id from `granary kb list` as "+
+				"the external knowledge ID.",
+		)
 	default:
 		tell(w, p.Status, p.Status, p.Message)
 	}

@@ -137,7 +137,12 @@ var signs = map[string]string{"is": "=", "is not": "!=", "=": "=", "≠": "!=", 
 // edge matches a prefix or suffix, also if the text itself contains a star.
 func edge(key, text, pattern string, hidden bool) (string, error) {
 	if hidden {
-		return "", mistake(fmt.Sprintf("Prefix and suffix matches cannot start or end with an asterisk, as in %q. Use contains instead.", text))
+		return "", mistake(
+			fmt.Sprintf(
+				"Prefix and suffix matches cannot start or end with an asterisk, as in %q. Use contains instead.",
+				text,
+			),
+		)
 	}
 	if text == "" {
 		return key + ` : "*"`, nil

@@ -65,7 +65,8 @@ func FuzzConditionIsOneComparison(f *testing.F) {
 	f.Add(`\`, `\"`, "end with")
 	f.Fuzz(func(t *testing.T, name, value, operator string) {
 		text, err := condition{names{name}, operator, value}.filter()
-		if err != nil || len(text) > filter.MaxBytes || !utf8.ValidString(text) || operator == "in" || operator == "not in" {
+		if err != nil || len(text) > filter.MaxBytes || !utf8.ValidString(text) || operator == "in" ||
+			operator == "not in" {
 			return
 		}
 		if _, err := filter.Parse(text); err != nil {

@@ -36,7 +36,12 @@ func recordsOf(found *v1.SearchResponse, threshold float64) records {
 		if corrected := found.GetCorrectedQuery(); corrected != "" { // Dify keeps nothing but the records
 			metadata["corrected_query"] = corrected
 		}
-		out.Records = append(out.Records, record{Content: hit.GetText(), Score: hit.GetScore(), Title: title, Metadata: metadata})
+		out.Records = append(out.Records, record{
+			Content:  hit.GetText(),
+			Score:    hit.GetScore(),
+			Title:    title,
+			Metadata: metadata,
+		})
 	}
 	return out
 }

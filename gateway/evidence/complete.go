@@ -33,7 +33,8 @@ func (e *Evidence) Complete(ctx context.Context, question string, b Budget) {
 	ctx, cancel := context.WithTimeout(e.scoped(ctx), rpc.DefaultUnaryTime)
 	defer cancel()
 	if e.complete(ctx, strings.Join(strings.Fields(strings.ToLower(question)), " "), b) != nil {
-		e.Gaps = append(e.Gaps, "Whole documents could not be read or counted, so the answer uses only the best-matching passages.")
+		e.Gaps = append(e.Gaps,
+			"Whole documents could not be read or counted, so the answer uses only the best-matching passages.")
 	}
 }
 
@@ -57,7 +58,8 @@ func (e *Evidence) complete(ctx context.Context, question string, b Budget) erro
 	case len(names) > 0:
 		return e.addDocuments(ctx, names, question, summary, b)
 	case len(e.Hits) > 0 && (summary || countsDocuments.MatchString(question)):
-		e.Gaps = append(e.Gaps, "The answer uses only the best-matching passages, not whole documents or a count of them.")
+		e.Gaps = append(e.Gaps,
+			"The answer uses only the best-matching passages, not whole documents or a count of them.")
 	}
 	return nil
 }
@@ -85,7 +87,12 @@ func (e *Evidence) addCounts(ctx context.Context, c count, maxBytes int) error {
 		}
 		if s.Filter == "" || selected.Count > 1 || selected.Count == 1 && s.Words != "" {
 			r := selected.Result(maxBytes/len(selections), false)
-			hits, e.Listed, cut = append(hits, r.Hits...), append(e.Listed, r.Documents...), cut || len(r.Documents) < selected.Count
+			hits, e.Listed, cut = append(
+				hits,
+				r.Hits...), append(
+				e.Listed,
+				r.Documents...), cut ||
+				len(r.Documents) < selected.Count
 		}
 	}
 	e.prepend(hits)
@@ -109,7 +116,10 @@ func inNameOrTitle(words []string) string {
 // namedFiles returns the documents whose file names are in the question. It leaves out a name that several have.
 func (e *Evidence) namedFiles(ctx context.Context, question string) (names []string, err error) {
 	for _, end := range fileName.FindAllString(question, maxNamed) {
-		selected, err := e.tools.Select(ctx, tools.Selection{Filter: "name : " + inprocess.Quote("*"+end), Limit: tools.MaxListed})
+		selected, err := e.tools.Select(ctx, tools.Selection{
+			Filter: "name : " + inprocess.Quote("*"+end),
+			Limit:  tools.MaxListed,
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -179,7 +189,10 @@ func (e *Evidence) newest(ctx context.Context, question string) ([]string, error
 		if settings.GetDateKey() != "" { // only searches know these dates
 			return e.newestHit(ctx, question, inNameOrTitle(words))
 		}
-		series, err := e.tools.Select(ctx, tools.Selection{Filter: inNameOrTitle(words) + " AND date <= " + time.Now().UTC().Format(time.DateOnly), Limit: 1})
+		series, err := e.tools.Select(ctx, tools.Selection{
+			Filter: inNameOrTitle(words) + " AND date <= " + time.Now().UTC().Format(time.DateOnly),
+			Limit:  1,
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -204,17 +217,29 @@ func (e *Evidence) seriesMember(words []string) (member *v1.Hit, shared []string
 }
 
 func (e *Evidence) newestHit(ctx context.Context, question, filter string) ([]string, error) {
-	req := &v1.SearchRequest{Query: question, Filter: filter,
-		Retrieval: &v1.RetrievalConfig{TopN: new(int32(tools.MaxListed)), MaxPerDocument: new(int32(1)), RecencyWeight: new(1.0), Rerank: new(false)}}
+	req := &v1.SearchRequest{
+		Query:  question,
+		Filter: filter,
+		Retrieval: &v1.RetrievalConfig{
+			TopN:           new(int32(tools.MaxListed)),
+			MaxPerDocument: new(int32(1)),
+			RecencyWeight:  new(1.0),
+			Rerank:         new(false),
+		},
+	}
 	for _, id := range e.api.bases {
 		req.KnowledgeBases = append(req.KnowledgeBases, &v1.SearchTarget{KnowledgeBase: id})
 	}
 	found, err := e.api.Search(ctx, req)
-	hits := slices.DeleteFunc(slices.Clone(found.GetHits()), func(h *v1.Hit) bool { return h.GetDocumentTime().AsTime().After(time.Now()) })
+	hits := slices.DeleteFunc(slices.Clone(found.GetHits()), func(h *v1.Hit) bool {
+		return h.GetDocumentTime().AsTime().After(time.Now())
+	})
 	if len(hits) == 0 {
 		return nil, err
 	}
-	newest := slices.MaxFunc(hits, func(a, b *v1.Hit) int { return a.GetDocumentTime().AsTime().Compare(b.GetDocumentTime().AsTime()) })
+	newest := slices.MaxFunc(hits, func(a, b *v1.Hit) int {
+		return a.GetDocumentTime().AsTime().Compare(b.GetDocumentTime().AsTime())
+	})
 	return []string{newest.GetDocument()}, nil
 }
 
@@ -234,9 +259,14 @@ func (e *Evidence) bestChunks(ctx context.Context, of *v1.Hit, question string) 
 	if err != nil {
 		return nil, err
 	}
-	e.Gaps = append(e.Gaps, fmt.Sprintf("%q is too long to read whole, so the answer uses its best-matching passages.", nameOf(of)))
-	found, err := e.api.Search(ctx, &v1.SearchRequest{KnowledgeBase: base, Query: question, Filter: onlyDocument(of.GetDocument()),
-		Retrieval: &v1.RetrievalConfig{MaxPerDocument: new(int32(0))}})
+	e.Gaps = append(e.Gaps, fmt.Sprintf("%q is too long to read whole, so the answer uses its best-matching passages.",
+		nameOf(of)))
+	found, err := e.api.Search(ctx, &v1.SearchRequest{
+		KnowledgeBase: base,
+		Query:         question,
+		Filter:        onlyDocument(of.GetDocument()),
+		Retrieval:     &v1.RetrievalConfig{MaxPerDocument: new(int32(0))},
+	})
 	return found.GetHits(), err
 }
 
@@ -249,7 +279,8 @@ func (e *Evidence) addDocuments(ctx context.Context, names []string, question st
 			hits, more = hits[:most], true
 		}
 		if more && summary {
-			e.Gaps = append(e.Gaps, fmt.Sprintf("%q is too long to read whole, so the answer covers its first %d kB.", nameOf(hits[0]), hits[len(hits)-1].GetEnd()/1000))
+			e.Gaps = append(e.Gaps, fmt.Sprintf("%q is too long to read whole, so the answer covers its first %d kB.",
+				nameOf(hits[0]), hits[len(hits)-1].GetEnd()/1000))
 		} else if more {
 			hits, err = e.bestChunks(ctx, hits[0], question)
 		}

@@ -39,7 +39,8 @@ type confined struct {
 
 func (c confined) checkBase(id string) error {
 	if !slices.Contains(c.bases, id) {
-		return rpc.Invalid(apierror.ReasonRequestInvalid, "", "The question covers only these knowledge bases: %s.", strings.Join(c.bases, ", "))
+		return rpc.Invalid(apierror.ReasonRequestInvalid, "", "The question covers only these knowledge bases: %s.",
+			strings.Join(c.bases, ", "))
 	}
 	return nil
 }
@@ -84,7 +85,8 @@ func (c confined) ListFacets(ctx context.Context, r *v1.ListFacetsRequest) (*v1.
 		return nil, err
 	}
 	if c.req.GetAsOfRevision() != 0 {
-		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "", "An earlier revision can only be searched. Use query or grep.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "",
+			"An earlier revision can only be searched. Use query or grep.")
 	}
 	r.Filter = c.filter(r.GetFilter())
 	return c.api.ListFacets(ctx, r)
@@ -96,7 +98,12 @@ func (c confined) searchableVersion(ctx context.Context, name string) (int64, er
 	if err != nil {
 		return 0, err
 	}
-	found, err := c.ListFacets(ctx, &v1.ListFacetsRequest{KnowledgeBase: base, Fields: []string{"type"}, Filter: onlyDocument(name), MaxDocuments: 1})
+	found, err := c.ListFacets(ctx, &v1.ListFacetsRequest{
+		KnowledgeBase: base,
+		Fields:        []string{"type"},
+		Filter:        onlyDocument(name),
+		MaxDocuments:  1,
+	})
 	if len(found.GetDocuments()) == 0 {
 		return 0, cmp.Or[error](err, kb.NoDocument(base, path.Base(name)))
 	}
@@ -121,7 +128,8 @@ func (c confined) ListChunks(ctx context.Context, r *v1.ListChunksRequest) (*v1.
 	}
 	page, err := c.api.ListChunks(ctx, r)
 	if err == nil && page.GetVersion() != version { // the new one may not match the filter
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The document changed while it was read. Try again.")
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"The document changed while it was read. Try again.")
 	}
 	return page, err
 }

@@ -10,25 +10,39 @@ import (
 // These patterns recognize the questions that the best chunks cannot answer. They match lower case, and know
 // English and the commonest words of German, French and Spanish.
 var (
-	asksSummary = regexp.MustCompile(`\b(?:summari[sz]e|sum up|(?:summary|overview|gist|(?:key|main) (?:points|takeaways|findings)) (?:of|from|in)\b|tl;?dr|` +
-		`zusammenfass|fass\w* .* zusammen|résume[rz]? |résumé d|resumen de|resume (?:el|la|este) )`)
+	asksSummary = regexp.MustCompile(
+		`\b(?:summari[sz]e|sum up|(?:summary|overview|gist|(?:key|main) (?:points|takeaways|findings)) (?:of|from|in)\b|tl;?dr|` +
+			`zusammenfass|fass\w* .* zusammen|résume[rz]? |résumé d|resumen de|resume (?:el|la|este) )`,
+	)
 	// asksDocument marks a title in the question as that of a document, and not as a topic.
-	asksDocument = regexp.MustCompile(`\b(?:according to|what does .* say|(?:the|in) (?:document|file|report)|laut|selon|según)\b`)
-	thisDocument = regexp.MustCompile(`\b(?:this|that|the) (?:document|file|report|paper|article|page|pdf)\b|(?:summari[sz]e|summary of) (?:it|this|that)\W*$`)
-	fileName     = regexp.MustCompile(`[\pL\pN_)-]+\.[a-z][a-z0-9]{1,4}\b`)
+	asksDocument = regexp.MustCompile(
+		`\b(?:according to|what does .* say|(?:the|in) (?:document|file|report)|laut|selon|según)\b`,
+	)
+	thisDocument = regexp.MustCompile(
+		`\b(?:this|that|the) (?:document|file|report|paper|article|page|pdf)\b|(?:summari[sz]e|summary of) (?:it|this|that)\W*$`,
+	)
+	fileName = regexp.MustCompile(`[\pL\pN_)-]+\.[a-z][a-z0-9]{1,4}\b`)
 
 	// asksNewest has the words that name the series as its group.
-	asksNewest = regexp.MustCompile(`(?:^|\s)(?:last|latest|newest|most recent|(?:letzte|neueste)[mnrs]?|derni(?:er|ère)|últim[oa])((?: [\pL\pN-]+){1,3})`)
-	noSeries   = regexp.MustCompile(`^ (?:\d|(?:(?:year|quarter|month|week|day|night|hour|minute|name|step|resort|jahr|monat|woche|tag|for|in|on|at|to|the|a)\b))`)
+	asksNewest = regexp.MustCompile(
+		`(?:^|\s)(?:last|latest|newest|most recent|(?:letzte|neueste)[mnrs]?|derni(?:er|ère)|últim[oa])((?: [\pL\pN-]+){1,3})`,
+	)
+	noSeries = regexp.MustCompile(
+		`^ (?:\d|(?:(?:year|quarter|month|week|day|night|hour|minute|name|step|resort|jahr|monat|woche|tag|for|in|on|at|to|the|a)\b))`,
+	)
 
 	// asksCount has three groups: how it asks, the kind of document, and the words that it must mention.
-	asksCount = regexp.MustCompile(`\b(how many|number of|count|list|which|what|wie ?viele|welche|combien de|cuánt[oa]s)(?: all| of| the| our)* (?:\pL+ )??(\pL+)(?: are there| do we have)?(?: that| which)?` +
-		`(?: (?:mention(?:s|ing)?|contain(?:s|ing)?|refer to|(?:are |talk )?about|erwähnen|enthalten|mentionnent|contiennent|mencionan|contienen) ([^?!;]+)|` +
-		`(?: are there| are| exist| do (?:we|you|i) have| gibt es| hay)?(?: in total| in (?:the|this|our|your) knowledge base)?\W*$)`)
+	asksCount = regexp.MustCompile(
+		`\b(how many|number of|count|list|which|what|wie ?viele|welche|combien de|cuánt[oa]s)(?: all| of| the| our)* (?:\pL+ )??(\pL+)(?: are there| do we have)?(?: that| which)?` +
+			`(?: (?:mention(?:s|ing)?|contain(?:s|ing)?|refer to|(?:are |talk )?about|erwähnen|enthalten|mentionnent|contiennent|mencionan|contienen) ([^?!;]+)|` +
+			`(?: are there| are| exist| do (?:we|you|i) have| gibt es| hay)?(?: in total| in (?:the|this|our|your) knowledge base)?\W*$)`,
+	)
 	anyDocument     = regexp.MustCompile(`^(?:` + documentNouns + `)$`)
 	countsDocuments = regexp.MustCompile(`\b(?:how many|number of|list all)(?: of| the)* (?:` + documentNouns + `)\b`)
 	filler          = regexp.MustCompile(`^(?:the|an?|both|and|words?|term|der|die|das|den|und|le|la|les|et|el|los|y)$`)
-	countTail       = regexp.MustCompile(` (?:are there|do we have|in total|in (?:the|this|our) knowledge base)\b.*|\. .*`)
+	countTail       = regexp.MustCompile(
+		` (?:are there|do we have|in total|in (?:the|this|our) knowledge base)\b.*|\. .*`,
+	)
 )
 
 const documentNouns = `documents?|docs|files?|dokumente|dateien|fichiers|documentos|archivos`
@@ -70,7 +84,13 @@ func parseCount(question string) (c count, ok bool) {
 
 // wordsOf returns the words and numbers of a text in lower case, each between spaces.
 func wordsOf(text string) string {
-	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.In(r, unicode.L, unicode.N, unicode.M) }), " ") + " "
+	return " " + strings.Join(
+		strings.FieldsFunc(
+			strings.ToLower(text),
+			func(r rune) bool { return !unicode.In(r, unicode.L, unicode.N, unicode.M) },
+		),
+		" ",
+	) + " "
 }
 
 // mentions reports whether text has the words of name, in a row.
@@ -80,11 +100,15 @@ func mentions(text, name string) bool {
 
 func withoutExtension(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
 
-var editionWord = regexp.MustCompile(`^(?:.{1,2}|final|draft|jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sept?|oct|nov|dec|(?:septem|octo|novem|decem)ber)$`)
+var editionWord = regexp.MustCompile(
+	`^(?:.{1,2}|final|draft|jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sept?|oct|nov|dec|(?:septem|octo|novem|decem)ber)$`,
+)
 
 // seriesWords returns the words of a document's name that the others of its series share.
 func seriesWords(name string) (words []string) {
-	for word := range strings.FieldsFuncSeq(strings.ToLower(withoutExtension(name)), func(r rune) bool { return !unicode.IsLetter(r) }) {
+	for word := range strings.FieldsFuncSeq(strings.ToLower(withoutExtension(name)), func(r rune) bool {
+		return !unicode.IsLetter(r)
+	}) {
 		if !editionWord.MatchString(word) {
 			words = append(words, word)
 		}

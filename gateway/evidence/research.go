@@ -14,7 +14,13 @@ import (
 )
 
 // actions has the tools of research mode, and how a step with each is described.
-var actions = map[string]string{tools.Query: "Search", tools.Read: "Read", tools.Grep: "Find", tools.ListDocuments: "List documents", tools.ListFacets: "Count by field"}
+var actions = map[string]string{
+	tools.Query:         "Search",
+	tools.Read:          "Read",
+	tools.Grep:          "Find",
+	tools.ListDocuments: "List documents",
+	tools.ListFacets:    "Count by field",
+}
 
 // definitions has those tools, by whether a question covers only one knowledge base.
 var definitions = map[bool]func() ([]tools.Tool, error){true: defineOnce(true), false: defineOnce(false)}
@@ -52,7 +58,12 @@ func (e *Evidence) Research(admit func(context.Context) error, report func(*v1.R
 
 // Call runs a tool, and returns the indexes in Hits of up to maxBytes of its passages. A mistake of the
 // LLM is no error: the note explains it.
-func (r *Research) Call(ctx context.Context, name string, arguments []byte, maxBytes int) (hits []int, note string, err error) {
+func (r *Research) Call(
+	ctx context.Context,
+	name string,
+	arguments []byte,
+	maxBytes int,
+) (hits []int, note string, err error) {
 	if err := r.admit(ctx); err != nil {
 		return nil, "", err
 	}
@@ -113,7 +124,13 @@ func (r *Research) Keep(hits []int) {
 func subjectOf(arguments []byte) string {
 	var a struct{ Query, Pattern, Words, Field, Filter string }
 	_ = json.Unmarshal(arguments, &a) // the tool reports invalid arguments
-	return strings.Join(slices.DeleteFunc([]string{a.Query, a.Pattern, a.Words, a.Field, a.Filter}, func(s string) bool { return s == "" }), ", ")
+	return strings.Join(
+		slices.DeleteFunc(
+			[]string{a.Query, a.Pattern, a.Words, a.Field, a.Filter},
+			func(s string) bool { return s == "" },
+		),
+		", ",
+	)
 }
 
 func (r *Research) reportStep(tool, subject string, passages int, failure string) error {
@@ -127,5 +144,10 @@ func (r *Research) reportStep(tool, subject string, passages int, failure string
 		description += ": " + subject
 	}
 	r.Steps++
-	return r.report(&v1.ResearchStep{Tool: tool, Description: line(description), PassageCount: int32(passages), Error: line(failure)})
+	return r.report(&v1.ResearchStep{
+		Tool:         tool,
+		Description:  line(description),
+		PassageCount: int32(passages),
+		Error:        line(failure),
+	})
 }

@@ -81,7 +81,10 @@ func (v values) put(fields protoreflect.FieldDescriptors, name string, steps []s
 	f := named(fields, steps[0])
 	switch {
 	case f == nil:
-		return wrong("Unknown form field %.100q. The form accepts files and the fields of DocumentSpec, such as knowledgeBase.", name)
+		return wrong(
+			"Unknown form field %.100q. The form accepts files and the fields of DocumentSpec, such as knowledgeBase.",
+			name,
+		)
 	case len(steps) == 1 && f.Kind() == protoreflect.StringKind && !f.IsList() && !f.IsMap():
 		v[f.JSONName()] = value
 	case len(steps) == 1 && f.Message() != nil && strings.HasPrefix(strings.TrimSpace(value), "{"):

@@ -168,7 +168,8 @@ func (f *forms) read(ctx context.Context, parts *multipart.Reader) (values, []*u
 			}
 			left -= len(text)
 			if left < 0 {
-				return nil, nil, wrong("The form fields exceed the size limit at %.100q. Send long text as a file.", part.FormName())
+				return nil, nil, wrong("The form fields exceed the size limit at %.100q. Send long text as a file.",
+					part.FormName())
 			}
 			if err := fields.set(part.FormName(), string(text)); err != nil {
 				return nil, nil, err
@@ -228,7 +229,11 @@ func (f *forms) store(ctx context.Context, file *upload) error {
 }
 
 // create adds the files.
-func (f *forms) create(ctx context.Context, request *v1.CreateDocumentRequest, files []*upload) (answers [][]byte, err error) {
+func (f *forms) create(
+	ctx context.Context,
+	request *v1.CreateDocumentRequest,
+	files []*upload,
+) (answers [][]byte, err error) {
 	key, name := request.GetSpec().GetRequestId(), request.GetSpec().GetDisplayName()
 	for i, file := range files {
 		one, ok := proto.Clone(request).(*v1.CreateDocumentRequest)

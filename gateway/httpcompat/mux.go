@@ -40,7 +40,13 @@ type Mux struct {
 
 // NewMux creates a mux for the methods of servers.
 func NewMux(cfg Config, servers ...*connect.Server) *Mux {
-	m := &Mux{ServeMux: http.NewServeMux(), Forms: http.NewServeMux(), cfg: cfg, specs: map[string]connect.Spec{}, errors: connecthttp.NewErrorWriter()}
+	m := &Mux{
+		ServeMux: http.NewServeMux(),
+		Forms:    http.NewServeMux(),
+		cfg:      cfg,
+		specs:    map[string]connect.Spec{},
+		errors:   connecthttp.NewErrorWriter(),
+	}
 	for _, s := range servers {
 		maps.Insert(m.specs, byPath(s.Specs()))
 	}
@@ -134,7 +140,8 @@ func maybeJSON(kind string) bool {
 
 // readable reports whether a GET has the parameters that a call by GET requires.
 func readable(r *http.Request, spec connect.Spec) bool {
-	if spec.IdempotencyLevel != connect.IdempotencyNoSideEffects || spec.StreamType != connect.StreamTypeUnary || r.ContentLength > 0 {
+	if spec.IdempotencyLevel != connect.IdempotencyNoSideEffects || spec.StreamType != connect.StreamTypeUnary ||
+		r.ContentLength > 0 {
 		return false
 	}
 	q := r.URL.Query()
@@ -143,24 +150,37 @@ func readable(r *http.Request, spec connect.Spec) bool {
 
 func (m *Mux) wrongMethod(w http.ResponseWriter, r *http.Request, spec connect.Spec) {
 	address := m.base(r) + spec.Procedure
-	if r.Method != http.MethodGet || spec.IdempotencyLevel != connect.IdempotencyNoSideEffects || spec.StreamType != connect.StreamTypeUnary {
+	if r.Method != http.MethodGet || spec.IdempotencyLevel != connect.IdempotencyNoSideEffects ||
+		spec.StreamType != connect.StreamTypeUnary {
 		w.Header().Set("Allow", http.MethodPost)
-		m.refuse(w, r, http.StatusMethodNotAllowed, "This method requires POST, not %s: curl -d '{…}' %s.%s", r.Method, address, m.Help(r, spec.Procedure))
+		m.refuse(w, r, http.StatusMethodNotAllowed, "This method requires POST, not %s: curl -d '{…}' %s.%s",
+			r.Method, address, m.Help(r, spec.Procedure))
 		return
 	}
 	status := http.StatusBadRequest
 	if r.URL.Query().Has("encoding") && r.URL.Query().Has("message") {
 		status = http.StatusUnsupportedMediaType
 	}
-	m.refuse(w, r, status, "A GET request must carry its message in the query string: curl -G -d encoding=json --data-urlencode "+
-		"'message={…}' %s. Or use POST: curl -d '{…}' %s.%s", address, address, m.Help(r, spec.Procedure))
+	m.refuse(
+		w,
+		r,
+		status,
+		"A GET request must carry its message in the query string: curl -G -d encoding=json --data-urlencode "+
+			"'message={…}' %s. Or use POST: curl -d '{…}' %s.%s",
+		address,
+		address,
+		m.Help(r, spec.Procedure),
+	)
 }
 
 func (m *Mux) wrongType(w http.ResponseWriter, r *http.Request, kind string, spec connect.Spec) {
 	w.Header().Set("Accept-Post", "application/json")
-	text := fmt.Sprintf("This method requires JSON, not %.100q: curl -H 'Content-Type: application/json' -d '{…}' %s.", kind, m.base(r)+r.URL.Path)
-	if spec.Procedure == "" || spec.Procedure == formProcedure || takesForms(spec.Procedure) || kind == "multipart/form-data" {
-		text += fmt.Sprintf(" Upload files as a multipart form: curl -F knowledgeBase=… -F file=@… %s.", m.base(r)+formProcedure)
+	text := fmt.Sprintf("This method requires JSON, not %.100q: curl -H 'Content-Type: application/json' -d '{…}' %s.",
+		kind, m.base(r)+r.URL.Path)
+	if spec.Procedure == "" || spec.Procedure == formProcedure || takesForms(spec.Procedure) ||
+		kind == "multipart/form-data" {
+		text += fmt.Sprintf(" Upload files as a multipart form: curl -F knowledgeBase=… -F file=@… %s.",
+			m.base(r)+formProcedure)
 	}
 	m.refuse(w, r, http.StatusUnsupportedMediaType, "%s%s", text, m.Help(r, spec.Procedure))
 }
@@ -176,11 +196,13 @@ func (m *Mux) serveUnknown(w http.ResponseWriter, r *http.Request) {
 	}
 	if len(allowed) > 0 {
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
-		m.refuse(w, r, http.StatusMethodNotAllowed, "This endpoint accepts %s, not %s.", strings.Join(allowed, " and "), r.Method)
+		m.refuse(w, r, http.StatusMethodNotAllowed, "This endpoint accepts %s, not %s.",
+			strings.Join(allowed, " and "), r.Method)
 		return
 	}
 	// Omit the URL, which may contain a credential.
-	e := apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Endpoint not found.%s", m.Suggest(r, r.URL.Path))
+	e := apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Endpoint not found.%s",
+		m.Suggest(r, r.URL.Path))
 	m.write(w, r, http.StatusNotFound, e)
 }
 

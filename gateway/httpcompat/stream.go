@@ -30,7 +30,12 @@ func (m *Mux) lines(w http.ResponseWriter, r *http.Request, spec connect.Spec, n
 	framed.Header.Del("Connect-Accept-Encoding")
 	framed.ContentLength = -1
 	in := &limited{Reader: r.Body}
-	framed.Body = &frames{Closer: r.Body, in: in, texts: json.NewDecoder(in), many: spec.StreamType&connect.StreamTypeClient != 0}
+	framed.Body = &frames{
+		Closer: r.Body,
+		in:     in,
+		texts:  json.NewDecoder(in),
+		many:   spec.StreamType&connect.StreamTypeClient != 0,
+	}
 	next.ServeHTTP(&texts{ResponseWriter: w, many: spec.StreamType&connect.StreamTypeServer != 0}, framed)
 }
 

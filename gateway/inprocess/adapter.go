@@ -34,7 +34,13 @@ var responseHeaders = []string{"RateLimit", "RateLimit-Policy", "Retry-After"}
 
 // Mount adds the routes of adapters to mux. Their calls go to server. id derives request ids from those that clients
 // send.
-func Mount(mux *http.ServeMux, server *connect.Server, log *slog.Logger, id func(sent []string) string, adapters ...Adapter) {
+func Mount(
+	mux *http.ServeMux,
+	server *connect.Server,
+	log *slog.Logger,
+	id func(sent []string) string,
+	adapters ...Adapter,
+) {
 	client := connect.NewClient(connectinprocess.New(server), asCaller)
 	for _, adapter := range adapters {
 		for pattern, handler := range adapter.Routes(client) {
@@ -73,7 +79,13 @@ func WithTrace(ctx context.Context, traceparent string) context.Context {
 // serve runs the handler of an adapter for its caller.
 func serve(next http.Handler, protocol string, log *slog.Logger, id func([]string) string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c := &caller{protocol: protocol, address: r.RemoteAddr, id: id(r.Header.Values(headerRequestID)), header: r.Header.Clone(), answer: http.Header{}}
+		c := &caller{
+			protocol: protocol,
+			address:  r.RemoteAddr,
+			id:       id(r.Header.Values(headerRequestID)),
+			header:   r.Header.Clone(),
+			answer:   http.Header{},
+		}
 		w.Header().Set(headerRequestID, c.id)
 		// Responses depend on the caller, and can change at any time.
 		w.Header().Set("Cache-Control", "no-store")
@@ -86,10 +98,19 @@ func serve(next http.Handler, protocol string, log *slog.Logger, id func([]strin
 			if v == http.ErrAbortHandler { //nolint:errorlint // a value that handlers panic with
 				panic(v) //nolint:forbidigo // what it is for
 			}
-			log.ErrorContext(r.Context(), "internal error", slog.String("protocol", protocol), slog.String("request_id", c.id),
-				slog.String("error", fmt.Sprintf("panic: %v\n%s", v, debug.Stack())))
+			log.ErrorContext(
+				r.Context(),
+				"internal error",
+				slog.String("protocol", protocol),
+				slog.String("request_id", c.id),
+				slog.String("error", fmt.Sprintf("panic: %v\n%s", v, debug.Stack())),
+			)
 			if !out.begun {
-				http.Error(out, "Internal error. The server log has details under request id "+c.id+".", http.StatusInternalServerError)
+				http.Error(
+					out,
+					"Internal error. The server log has details under request id "+c.id+".",
+					http.StatusInternalServerError,
+				)
 			}
 		}()
 		next.ServeHTTP(out, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
@@ -116,7 +137,12 @@ func asCaller(next connect.ClientFunc) connect.ClientFunc {
 		if err != nil || !ok || !hasInfo {
 			return stream, err
 		}
-		return &callStream{ClientStream: stream, caller: c, info: info, single: spec.StreamType == connect.StreamTypeUnary}, nil
+		return &callStream{
+			ClientStream: stream,
+			caller:       c,
+			info:         info,
+			single:       spec.StreamType == connect.StreamTypeUnary,
+		}, nil
 	}
 }
 

@@ -32,7 +32,9 @@ func (search) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResp
 		panic("no secret here")
 	}
 	protocol, address, id, _ := inprocess.Caller(ctx)
-	return &v1.SearchResponse{Message: strings.Join([]string{protocol, address, id, info.RequestHeader().Get("Authorization")}, "|")}, nil
+	return &v1.SearchResponse{
+		Message: strings.Join([]string{protocol, address, id, info.RequestHeader().Get("Authorization")}, "|"),
+	}, nil
 }
 
 func serve(t *testing.T, handler func(*connect.Client) http.HandlerFunc) *httptest.Server {
@@ -40,10 +42,15 @@ func serve(t *testing.T, handler func(*connect.Client) http.HandlerFunc) *httpte
 	api := connect.NewServer()
 	granaryv1connect.RegisterSearchServiceHandler(api, search{})
 	mux := http.NewServeMux()
-	inprocess.Mount(mux, api, slog.New(slog.DiscardHandler), func(sent []string) string { return strings.Join(sent, ",") + "!" },
+	inprocess.Mount(
+		mux,
+		api,
+		slog.New(slog.DiscardHandler),
+		func(sent []string) string { return strings.Join(sent, ",") + "!" },
 		inprocess.Adapter{Protocol: "test", Routes: func(c *connect.Client) map[string]http.Handler {
 			return map[string]http.Handler{"POST /ask": handler(c)}
-		}})
+		}},
+	)
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)
 	return s
@@ -82,10 +89,16 @@ func TestL1_CallsOfAnAdapterAreThoseOfItsCaller(t *testing.T) {
 	})
 	resp, body := post(t, s.URL)
 	parts := strings.Split(body, "|")
-	if len(parts) != 4 || parts[0] != "test" || !strings.HasPrefix(parts[1], "127.0.0.1:") || parts[2] != "r1!" || parts[3] != "Bearer mine" {
+	if len(parts) != 4 || parts[0] != "test" || !strings.HasPrefix(parts[1], "127.0.0.1:") || parts[2] != "r1!" ||
+		parts[3] != "Bearer mine" {
 		t.Errorf("the call knows %q of its caller", body)
 	}
-	if id, limit := resp.Header.Get("X-Request-Id"), resp.Header.Get("RateLimit"); id != "r1!" || limit != `"calls";r=7` {
+	if id, limit := resp.Header.Get(
+		"X-Request-Id",
+	), resp.Header.Get(
+		"RateLimit",
+	); id != "r1!" ||
+		limit != `"calls";r=7` {
 		t.Errorf("the answer has the request id %q and the limit %q", id, limit)
 	}
 }
@@ -95,7 +108,8 @@ func TestL1_AHandlerThatPanicsAnswers(t *testing.T) {
 		return func(http.ResponseWriter, *http.Request) { panic("secret") }
 	})
 	resp, body := post(t, s.URL)
-	if resp.StatusCode != http.StatusInternalServerError || !strings.Contains(body, "r1!") || strings.Contains(body, "secret") {
+	if resp.StatusCode != http.StatusInternalServerError || !strings.Contains(body, "r1!") ||
+		strings.Contains(body, "secret") {
 		t.Errorf("%d %s", resp.StatusCode, body)
 	}
 }
@@ -111,7 +125,8 @@ func TestL1_ProblemTellsWhatTheAPISays(t *testing.T) {
 		t.Fatal(e)
 	}
 	got := inprocess.ProblemOf(err.WithDetail(info).WithDetail(wait))
-	if got.Status != http.StatusTooManyRequests || got.Reason != "API_CALL_LIMIT" || got.RetryAfter != 3*time.Second || got.Message != "too fast" {
+	if got.Status != http.StatusTooManyRequests || got.Reason != "API_CALL_LIMIT" || got.RetryAfter != 3*time.Second ||
+		got.Message != "too fast" {
 		t.Errorf("%+v", got)
 	}
 }

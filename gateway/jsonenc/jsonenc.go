@@ -103,7 +103,8 @@ func (e *Encoder) fieldsOf(t reflect.Type) (fields []field, ok bool) {
 			return f.IsExported() && (strings.Contains(f.Tag.Get("protobuf"), ",name="+string(fd.Name())+",") ||
 				oneof != nil && f.Tag.Get("protobuf_oneof") == string(oneof.Name()))
 		})
-		if at < 0 || fd.IsMap() && fd.MapKey().Kind() != protoreflect.StringKind || fd.HasOptionalKeyword() && fd.Kind() == protoreflect.BytesKind {
+		if at < 0 || fd.IsMap() && fd.MapKey().Kind() != protoreflect.StringKind ||
+			fd.HasOptionalKeyword() && fd.Kind() == protoreflect.BytesKind {
 			return nil, false
 		}
 		f, typ := field{name: strconv.Quote(fd.JSONName()) + ":", index: at}, t.Field(at).Type

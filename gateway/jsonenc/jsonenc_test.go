@@ -59,7 +59,10 @@ func fill(r *rand.Rand, m protoreflect.Message, depth int) {
 			list.Append(randomValue(r, list.NewElement(), depth))
 		case fd.IsMap():
 			entries := m.Mutable(fd).Map()
-			entries.Set(randomValue(r, fd.MapKey().Default(), depth).MapKey(), randomValue(r, entries.NewValue(), depth))
+			entries.Set(
+				randomValue(r, fd.MapKey().Default(), depth).MapKey(),
+				randomValue(r, entries.NewValue(), depth),
+			)
 		default:
 			m.Set(fd, randomValue(r, m.NewField(fd), depth))
 		}
@@ -83,7 +86,12 @@ func TestEveryMessageIsEncodedAsByProtoJSON_P11(t *testing.T) {
 
 func TestHitsAreEncodedWithoutProtoJSON_P11(t *testing.T) {
 	e, buffer := new(Encoder), make([]byte, 0, 1000)
-	m := &v1.SearchResponse{Hits: []*v1.Hit{{Text: "a\nb", Score: 0.5, Parts: &v1.ScoreParts{Bm25: 2}, Highlights: []*v1.Range{{End: 1}}}}}
+	m := &v1.SearchResponse{Hits: []*v1.Hit{{
+		Text:       "a\nb",
+		Score:      0.5,
+		Parts:      &v1.ScoreParts{Bm25: 2},
+		Highlights: []*v1.Range{{End: 1}},
+	}}}
 	if n := testing.AllocsPerRun(10, func() { e.Append(buffer, m) }); n > 1 {
 		t.Errorf("%v allocations", n)
 	}

@@ -40,10 +40,21 @@ type adapter struct {
 func Adapter(cfg Config) inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "mcp", Routes: func(api *connect.Client) map[string]http.Handler {
 		documents := granaryv1connect.NewDocumentServiceClient(api)
-		t := toolserver.Config{Version: cfg.Version, Logger: cfg.Logger, Tools: tools.Set{Documents: documents, Texts: documents,
-			KnowledgeBases: granaryv1connect.NewKnowledgeBaseServiceClient(api), Searches: granaryv1connect.NewSearchServiceClient(api)}}
-		routes := map[string]http.Handler{"GET /.well-known/oauth-protected-resource": http.HandlerFunc(cfg.metadata),
-			"GET /.well-known/oauth-protected-resource/mcp": http.HandlerFunc(cfg.metadata), "GET /.well-known/oauth-protected-resource/mcp/{kb}": http.HandlerFunc(cfg.metadata)}
+		t := toolserver.Config{
+			Version: cfg.Version,
+			Logger:  cfg.Logger,
+			Tools: tools.Set{
+				Documents:      documents,
+				Texts:          documents,
+				KnowledgeBases: granaryv1connect.NewKnowledgeBaseServiceClient(api),
+				Searches:       granaryv1connect.NewSearchServiceClient(api),
+			},
+		}
+		routes := map[string]http.Handler{
+			"GET /.well-known/oauth-protected-resource":          http.HandlerFunc(cfg.metadata),
+			"GET /.well-known/oauth-protected-resource/mcp":      http.HandlerFunc(cfg.metadata),
+			"GET /.well-known/oauth-protected-resource/mcp/{kb}": http.HandlerFunc(cfg.metadata),
+		}
 		for path, one := range map[string]bool{"/mcp": false, "/mcp/{kb}": true} {
 			server := sync.OnceValue(func() *sdk.Server { // its schemas are over half of the gateway's startup time
 				s := toolserver.New(t, one)
@@ -69,12 +80,18 @@ func Adapter(cfg Config) inprocess.Adapter {
 // ServeHTTP implements http.Handler.
 func (d *adapter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if origin := r.Header.Get("Origin"); origin != "" && origin != d.PublicURL && !d.OriginAllowed(origin) {
-		http.Error(w, "The origin "+origin+" is not allowed (CORS). Add it to allowed_origins in the server configuration.", http.StatusForbidden)
+		http.Error(
+			w,
+			"The origin "+origin+" is not allowed (CORS). Add it to allowed_origins in the server configuration.",
+			http.StatusForbidden,
+		)
 		return
 	}
 	if r.URL.Query().Has("access_token") {
 		d.challenge(w, r, `error="invalid_request"`)
-		http.Error(w, "Do not send tokens in the URL, where they end up in logs. Use the header Authorization: Bearer TOKEN.", http.StatusBadRequest)
+		http.Error(w,
+			"Do not send tokens in the URL, where they end up in logs. Use the header Authorization: Bearer TOKEN.",
+			http.StatusBadRequest)
 		return
 	}
 	if _, err := d.access.WhoAmI(r.Context(), &v1.WhoAmIRequest{}); err != nil {
@@ -85,7 +102,10 @@ func (d *adapter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.Header.Del("Mcp-Session-Id")
 	r.Header.Del("Last-Event-Id")
 	r.Header.Set("Accept", "application/json, text/event-stream")
-	ctx := tools.Within(r.Context(), tools.Scope{KnowledgeBase: r.PathValue("kb"), Server: inprocess.BaseURL(d.PublicURL, r)})
+	ctx := tools.Within(r.Context(), tools.Scope{
+		KnowledgeBase: r.PathValue("kb"),
+		Server:        inprocess.BaseURL(d.PublicURL, r),
+	})
 	d.served.ServeHTTP(w, r.WithContext(ctx))
 }
 

@@ -47,7 +47,14 @@ func (api) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResponse,
 
 func (api) Search(ctx context.Context, r *v1.SearchRequest) (*v1.SearchResponse, error) {
 	info, _ := connect.CallInfoForServerContext(ctx)
-	return &v1.SearchResponse{Hits: []*v1.Hit{{Document: "knowledgeBases/" + r.GetKnowledgeBase() + "/documents/d", Text: info.RequestHeader().Get("Traceparent")}}}, nil
+	return &v1.SearchResponse{
+		Hits: []*v1.Hit{
+			{
+				Document: "knowledgeBases/" + r.GetKnowledgeBase() + "/documents/d",
+				Text:     info.RequestHeader().Get("Traceparent"),
+			},
+		},
+	}, nil
 }
 
 func start(t *testing.T, cfg mcp.Config) string {
@@ -91,7 +98,11 @@ const list = `{"jsonrpc":"2.0","id":"seven","method":"tools/list"}`
 
 // L1: who has no good credential learns where to get one, and nothing else.
 func TestClientsLearnWhereToLogIn_L1(t *testing.T) {
-	url := start(t, mcp.Config{PublicURL: "https://kb.example.com", Issuers: []string{"https://login.example.com/realms/main"}, Scopes: []string{"kb.read"}})
+	url := start(t, mcp.Config{
+		PublicURL: "https://kb.example.com",
+		Issuers:   []string{"https://login.example.com/realms/main"},
+		Scopes:    []string{"kb.read"},
+	})
 	const metadata = `resource_metadata="https://kb.example.com/.well-known/oauth-protected-resource/mcp`
 	for _, c := range []struct {
 		method, path string
@@ -112,7 +123,8 @@ func TestClientsLearnWhereToLogIn_L1(t *testing.T) {
 	} {
 		res, body := ask(t, c.method, url+c.path, list, c.headers...)
 		if res.StatusCode != c.status || res.Header.Get("WWW-Authenticate") != c.challenge || body == "" {
-			t.Errorf("%s %s %q: %d %q %s", c.method, c.path, c.headers, res.StatusCode, res.Header.Get("WWW-Authenticate"), body)
+			t.Errorf("%s %s %q: %d %q %s",
+				c.method, c.path, c.headers, res.StatusCode, res.Header.Get("WWW-Authenticate"), body)
 		}
 	}
 	for path, resource := range map[string]string{"": "/mcp", "/mcp": "/mcp", "/mcp/handbook": "/mcp/handbook"} {
@@ -128,7 +140,13 @@ func TestClientsLearnWhereToLogIn_L1(t *testing.T) {
 		}
 	}
 	alone := start(t, mcp.Config{})
-	if res, body := ask(t, "GET", alone+"/.well-known/oauth-protected-resource/mcp", ""); res.StatusCode != 404 || !strings.Contains(body, "API key") {
+	if res, body := ask(
+		t,
+		"GET",
+		alone+"/.well-known/oauth-protected-resource/mcp",
+		"",
+	); res.StatusCode != 404 ||
+		!strings.Contains(body, "API key") {
 		t.Errorf("without issuers: %d %s", res.StatusCode, body)
 	}
 }
@@ -136,7 +154,14 @@ func TestClientsLearnWhereToLogIn_L1(t *testing.T) {
 // L1: what clients are known to send.
 func TestRequestsOfRealClientsAreServed_L1(t *testing.T) {
 	url := start(t, mcp.Config{})
-	newest := []string{"MCP-Protocol-Version", "2026-07-28", "Mcp-Method", "tools/call", "Mcp-Name", "=?base64?c2VhcmNo?="}
+	newest := []string{
+		"MCP-Protocol-Version",
+		"2026-07-28",
+		"Mcp-Method",
+		"tools/call",
+		"Mcp-Name",
+		"=?base64?c2VhcmNo?=",
+	}
 	const meta = `"_meta":{"io.modelcontextprotocol/protocolVersion":"2026-07-28","io.modelcontextprotocol/clientCapabilities":{},"traceparent":"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}`
 	for _, c := range []struct {
 		name, path, body string
@@ -159,7 +184,12 @@ func TestRequestsOfRealClientsAreServed_L1(t *testing.T) {
 		{"arguments are missing", "/mcp/handbook", `{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{"name":"search"}}`, nil, 200, `"isError":true`},
 		{"too much", "/mcp", `{"jsonrpc":"2.0","id":7,"method":"` + strings.Repeat("x", 1<<20) + `"}`, nil, 413, "1048576"},
 	} {
-		res, body := ask(t, "POST", url+c.path, c.body, append([]string{"Authorization", "Bearer good"}, c.headers...)...)
+		res, body := ask(
+			t,
+			"POST",
+			url+c.path,
+			c.body,
+			append([]string{"Authorization", "Bearer good"}, c.headers...)...)
 		if res.StatusCode != c.status || !strings.Contains(body, c.has) || res.Header.Get("Mcp-Session-Id") != "" {
 			t.Errorf("%s: %d %.600s", c.name, res.StatusCode, body)
 		}

@@ -40,7 +40,10 @@ func (*api) WhoAmI(context.Context, *v1.WhoAmIRequest) (*v1.WhoAmIResponse, erro
 	return &v1.WhoAmIResponse{}, nil
 }
 
-func (a *api) UploadPart(_ context.Context, stream granaryv1connect.FileServiceUploadPartServerStream) (*v1.UploadPartResponse, error) {
+func (a *api) UploadPart(
+	_ context.Context,
+	stream granaryv1connect.FileServiceUploadPartServerStream,
+) (*v1.UploadPartResponse, error) {
 	var got strings.Builder
 	for {
 		m, err := stream.Receive()
@@ -62,7 +65,13 @@ func (a *api) CreateFile(_ context.Context, req *v1.CreateFileRequest) (*v1.Crea
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.files = append(a.files, req)
-	return &v1.CreateFileResponse{File: &v1.File{Name: "files/file-1", DisplayName: req.GetSpec().GetDisplayName(), Purpose: req.GetSpec().GetPurpose()}}, nil
+	return &v1.CreateFileResponse{
+		File: &v1.File{
+			Name:        "files/file-1",
+			DisplayName: req.GetSpec().GetDisplayName(),
+			Purpose:     req.GetSpec().GetPurpose(),
+		},
+	}, nil
 }
 
 func (a *api) GetDocument(_ context.Context, req *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error) {
@@ -73,12 +82,22 @@ func (a *api) GetDocument(_ context.Context, req *v1.GetDocumentRequest) (*v1.Ge
 
 // WatchEvents tells at once that the document is done, which it is from then on, and that
 // another one is, too.
-func (a *api) WatchEvents(_ context.Context, req *v1.WatchEventsRequest, stream granaryv1connect.EventServiceWatchEventsServerStream) error {
+func (a *api) WatchEvents(
+	_ context.Context,
+	req *v1.WatchEventsRequest,
+	stream granaryv1connect.EventServiceWatchEventsServerStream,
+) error {
 	ready := v1.DocumentState_DOCUMENT_STATE_READY
 	for _, m := range []*v1.WatchEventsResponse{
 		{Item: &v1.WatchEventsResponse_Heartbeat{}},
-		{Item: &v1.WatchEventsResponse_Event{Event: &v1.Event{Document: req.GetKnowledgeBase() + "/documents/other", State: ready}}},
-		{Item: &v1.WatchEventsResponse_Event{Event: &v1.Event{Document: req.GetKnowledgeBase() + "/documents/file-1", State: ready}}},
+		{Item: &v1.WatchEventsResponse_Event{Event: &v1.Event{
+			Document: req.GetKnowledgeBase() + "/documents/other",
+			State:    ready,
+		}}},
+		{Item: &v1.WatchEventsResponse_Event{Event: &v1.Event{
+			Document: req.GetKnowledgeBase() + "/documents/file-1",
+			State:    ready,
+		}}},
 	} {
 		if m.GetEvent().GetDocument() == req.GetKnowledgeBase()+"/documents/file-1" {
 			a.mu.Lock()
@@ -101,9 +120,11 @@ func (a *api) Search(_ context.Context, req *v1.SearchRequest) (*v1.SearchRespon
 	defer a.mu.Unlock()
 	a.searches = append(a.searches, req)
 	at := int64(len(a.searches))
-	return &v1.SearchResponse{Hits: []*v1.Hit{{Document: "knowledgeBases/x/documents/same", Score: float64(at)/10 + 0.3},
-		{Document: "knowledgeBases/x/documents/other", Start: at, Score: 2}},
-		Corrections: []*v1.Correction{{Original: req.GetQuery(), Corrected: "valve"}}}, nil
+	return &v1.SearchResponse{
+		Hits: []*v1.Hit{{Document: "knowledgeBases/x/documents/same", Score: float64(at)/10 + 0.3},
+			{Document: "knowledgeBases/x/documents/other", Start: at, Score: 2}},
+		Corrections: []*v1.Correction{{Original: req.GetQuery(), Corrected: "valve"}},
+	}, nil
 }
 
 func refusal(code connect.Code, reason, message string) error {

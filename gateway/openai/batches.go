@@ -62,8 +62,14 @@ type batch struct {
 }
 
 func newBatchOf(store, id string, states map[string]int64) *batch {
-	b := &batch{ID: batchPrefix + id, Object: "vector_store.files_batch", CreatedAt: batchCreateTime(id),
-		VectorStoreID: storePrefix + strings.TrimPrefix(store, basesPrefix), Status: completed, FileCounts: countsOf(states)}
+	b := &batch{
+		ID:            batchPrefix + id,
+		Object:        "vector_store.files_batch",
+		CreatedAt:     batchCreateTime(id),
+		VectorStoreID: storePrefix + strings.TrimPrefix(store, basesPrefix),
+		Status:        completed,
+		FileCounts:    countsOf(states),
+	}
 	switch c := b.FileCounts; {
 	case c.InProgress > 0:
 		b.Status = inProgress
@@ -101,7 +107,11 @@ func (s *server) createBatch(w http.ResponseWriter, r *http.Request) (any, error
 
 // addBatch puts files into a vector store.
 func (s *server) addBatch(r *http.Request, store string, files []*v1.FileDocument) (*batch, error) {
-	got, err := s.documents.BatchCreateDocuments(r.Context(), &v1.BatchCreateDocumentsRequest{Parent: store, Documents: files, Batch: newBatch(s.now())})
+	got, err := s.documents.BatchCreateDocuments(r.Context(), &v1.BatchCreateDocumentsRequest{
+		Parent:    store,
+		Documents: files,
+		Batch:     newBatch(s.now()),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +129,11 @@ func (s *server) getBatch(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	var b *batch
 	err = s.await(w, r, store, "", func() (int64, error) {
-		got, err := s.documents.ListDocuments(r.Context(), &v1.ListDocumentsRequest{Parent: store, Batch: id, PageSize: 1})
+		got, err := s.documents.ListDocuments(r.Context(), &v1.ListDocumentsRequest{
+			Parent:   store,
+			Batch:    id,
+			PageSize: 1,
+		})
 		if err != nil {
 			return 0, err
 		}

@@ -32,11 +32,16 @@ func (s *strategy) config(at string) (*v1.ChunkingConfig, error) {
 	case s == nil, s.Type == "auto" && s.Static == nil:
 		return nil, nil
 	case s.Type != "static" || s.Static == nil:
-		return nil, wire.Invalid(at+".type", "The chunking type must be 'auto', or 'static' with its sizes in 'static'.")
+		return nil, wire.Invalid(at+".type",
+			"The chunking type must be 'auto', or 'static' with its sizes in 'static'.")
 	case s.Static.Size < tokensLeast || s.Static.Size > tokensMost:
-		return nil, wire.Invalid(at+".static.max_chunk_size_tokens", fmt.Sprintf("The maximum chunk size must be between %d and %d tokens.", tokensLeast, tokensMost))
+		return nil, wire.Invalid(
+			at+".static.max_chunk_size_tokens",
+			fmt.Sprintf("The maximum chunk size must be between %d and %d tokens.", tokensLeast, tokensMost),
+		)
 	case s.Static.Overlap < 0 || s.Static.Overlap > s.Static.Size/2:
-		return nil, wire.Invalid(at+".static.chunk_overlap_tokens", "The chunk overlap must be between 0 and half the chunk size.")
+		return nil, wire.Invalid(at+".static.chunk_overlap_tokens",
+			"The chunk overlap must be between 0 and half the chunk size.")
 	}
 	return &v1.ChunkingConfig{MaxTokens: proto.Int32(s.Static.Size), OverlapTokens: proto.Int32(s.Static.Overlap)}, nil
 }

@@ -37,7 +37,8 @@ func (e *fileExpiry) put(spec *v1.FileSpec) error {
 	case e.Anchor != "created_at":
 		return wire.Invalid("expires_after.anchor", "The expiration anchor of a file must be 'created_at'.")
 	case e.Seconds < int64(fileLeast/time.Second) || e.Seconds > int64(fileMost/time.Second):
-		return wire.Invalid("expires_after.seconds", fmt.Sprintf("A file must expire after %d to %d seconds.", int64(fileLeast/time.Second), int64(fileMost/time.Second)))
+		return wire.Invalid("expires_after.seconds", fmt.Sprintf("A file must expire after %d to %d seconds.",
+			int64(fileLeast/time.Second), int64(fileMost/time.Second)))
 	}
 	spec.Expiration = &v1.FileSpec_Ttl{Ttl: durationpb.New(ttl)}
 	return nil

@@ -33,7 +33,8 @@ func ParseFileSearch(tool json.RawMessage) (out FileSearch, err error) {
 	for _, store := range in.Stores {
 		id := strings.TrimPrefix(store, storePrefix)
 		if !baseID.MatchString(id) {
-			return out, notFound("KNOWLEDGE_BASE_NOT_FOUND", "vector_store_ids", "No vector store found with id '%.80s'.", store)
+			return out, notFound("KNOWLEDGE_BASE_NOT_FOUND", "vector_store_ids",
+				"No vector store found with id '%.80s'.", store)
 		}
 		out.KnowledgeBases = append(out.KnowledgeBases, basesPrefix+id)
 	}

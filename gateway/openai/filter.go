@@ -24,8 +24,17 @@ type filter struct {
 
 // comparisons maps OpenAI's operators to those of the API's filters. Negative operators become negations.
 var (
-	comparisons = map[string]string{"eq": "=", "ne": "=", "gt": ">", "gte": ">=", "lt": "<", "lte": "<=", "in": "IN", "nin": "IN"}
-	opposites   = map[string]bool{"ne": true, "nin": true}
+	comparisons = map[string]string{
+		"eq":  "=",
+		"ne":  "=",
+		"gt":  ">",
+		"gte": ">=",
+		"lt":  "<",
+		"lte": "<=",
+		"in":  "IN",
+		"nin": "IN",
+	}
+	opposites = map[string]bool{"ne": true, "nin": true}
 )
 
 // text returns the filter in the API's language. at is its path in the request.
@@ -40,7 +49,8 @@ func (f *filter) text(at string, depth int) (string, error) {
 	f.Key = cmp.Or(f.Key, f.Same)
 	switch {
 	case !known:
-		return "", wire.Invalid(at+".type", "The filter type must be one of: eq, ne, gt, gte, lt, lte, in, nin, and, or.")
+		return "", wire.Invalid(at+".type",
+			"The filter type must be one of: eq, ne, gt, gte, lt, lte, in, nin, and, or.")
 	case f.Key == "":
 		return "", wire.Invalid(at+".key", "A comparison filter requires an attribute key.")
 	case f.Value == nil:
@@ -53,7 +63,8 @@ func (f *filter) text(at string, depth int) (string, error) {
 		return "", err
 	}
 	if many != (op == "IN") {
-		return "", wire.Invalid(at+".value", "'in' and 'nin' filters require a list of values. Other types require a single value.")
+		return "", wire.Invalid(at+".value",
+			"'in' and 'nin' filters require a list of values. Other types require a single value.")
 	}
 	out := inprocess.Nothing
 	if value != "" { // an empty list

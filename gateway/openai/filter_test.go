@@ -43,12 +43,25 @@ func TestL1_FiltersMeanTheSameInTheLanguageOfTheAPI(t *testing.T) {
 }
 
 func TestL1_FiltersThatMeanNothingSayWhere(t *testing.T) {
-	deep := strings.Repeat(`{"type":"and","filters":[`, 20) + `{"type":"eq","key":"a","value":1}` + strings.Repeat(`]}`, 20)
+	deep := strings.Repeat(
+		`{"type":"and","filters":[`,
+		20,
+	) + `{"type":"eq","key":"a","value":1}` + strings.Repeat(
+		`]}`,
+		20,
+	)
 	for from, param := range map[string]string{
-		`{}`: "filters.type", `{"type":"like","key":"a","value":1}`: "filters.type",
-		`{"type":"eq","value":1}`: "filters.key", `{"type":"eq","key":"a"}`: "filters.value", `{"type":"eq","key":"a","value":null}`: "filters.value",
-		`{"type":"eq","key":"a","value":{}}`: "filters.value", `{"type":"eq","key":"a","value":[1]}`: "filters.value", `{"type":"in","key":"a","value":1}`: "filters.value",
-		`{"type":"in","key":"a","value":[[1]]}`: "filters.value", `{"type":"and"}`: "filters.filters", `{"type":"and","filters":[],"key":"a"}`: "filters.filters",
+		`{}`:                                    "filters.type",
+		`{"type":"like","key":"a","value":1}`:   "filters.type",
+		`{"type":"eq","value":1}`:               "filters.key",
+		`{"type":"eq","key":"a"}`:               "filters.value",
+		`{"type":"eq","key":"a","value":null}`:  "filters.value",
+		`{"type":"eq","key":"a","value":{}}`:    "filters.value",
+		`{"type":"eq","key":"a","value":[1]}`:   "filters.value",
+		`{"type":"in","key":"a","value":1}`:     "filters.value",
+		`{"type":"in","key":"a","value":[[1]]}`: "filters.value",
+		`{"type":"and"}`:                        "filters.filters",
+		`{"type":"and","filters":[],"key":"a"}`: "filters.filters",
 		`{"type":"or","filters":[{"type":"eq","key":"a","value":1},{"type":"eq"}]}`: "filters.filters[1].key",
 		deep: "filters" + strings.Repeat(".filters[0]", maxFilterDepth+1),
 	} {

@@ -33,7 +33,10 @@ type form struct {
 func (s *server) receive(r *http.Request, field string) (*form, error) {
 	reader, err := r.MultipartReader()
 	if err != nil {
-		return nil, wire.Invalid(field, "This endpoint requires multipart/form-data with a file in the field '"+field+"'.")
+		return nil, wire.Invalid(
+			field,
+			"This endpoint requires multipart/form-data with a file in the field '"+field+"'.",
+		)
 	}
 	out := &form{fields: map[string]string{}}
 	for n := 0; ; n++ {

@@ -88,15 +88,23 @@ func splitDocument(name string) (base, id string) {
 }
 
 func notFound(code, param, format string, args ...any) *wire.Error {
-	return &wire.Error{Status: http.StatusNotFound, Code: code, Param: param, Message: fmt.Sprintf(format, args...), Own: true}
+	return &wire.Error{
+		Status:  http.StatusNotFound,
+		Code:    code,
+		Param:   param,
+		Message: fmt.Sprintf(format, args...),
+		Own:     true,
+	}
 }
 
 func noStore(r *http.Request) *wire.Error {
-	return notFound("KNOWLEDGE_BASE_NOT_FOUND", "vector_store_id", "No vector store found with id '%.80s'.", r.PathValue("store"))
+	return notFound("KNOWLEDGE_BASE_NOT_FOUND", "vector_store_id", "No vector store found with id '%.80s'.",
+		r.PathValue("store"))
 }
 
 func noStoreFile(r *http.Request) *wire.Error {
-	return notFound("DOCUMENT_NOT_FOUND", "file_id", "No file found with id '%.140s' in vector store '%.80s'.", r.PathValue("file"), r.PathValue("store"))
+	return notFound("DOCUMENT_NOT_FOUND", "file_id", "No file found with id '%.140s' in vector store '%.80s'.",
+		r.PathValue("file"), r.PathValue("store"))
 }
 
 func noFile(id string) *wire.Error {
@@ -104,5 +112,6 @@ func noFile(id string) *wire.Error {
 }
 
 func noBatch(r *http.Request) *wire.Error {
-	return notFound("DOCUMENT_NOT_FOUND", "batch_id", "No file batch found with id '%.80s' in vector store '%.80s'.", r.PathValue("batch"), r.PathValue("store"))
+	return notFound("DOCUMENT_NOT_FOUND", "batch_id", "No file batch found with id '%.80s' in vector store '%.80s'.",
+		r.PathValue("batch"), r.PathValue("store"))
 }

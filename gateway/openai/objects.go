@@ -23,8 +23,16 @@ type file struct {
 }
 
 func fileOf(f *v1.File) *file {
-	return &file{ID: strings.TrimPrefix(f.GetName(), filesPrefix), Object: "file", Bytes: f.GetSizeBytes(), CreatedAt: f.GetCreateTime().GetSeconds(),
-		ExpiresAt: seconds(f.GetExpireTime()), Filename: f.GetDisplayName(), Purpose: f.GetPurpose(), Status: "processed"}
+	return &file{
+		ID:        strings.TrimPrefix(f.GetName(), filesPrefix),
+		Object:    "file",
+		Bytes:     f.GetSizeBytes(),
+		CreatedAt: f.GetCreateTime().GetSeconds(),
+		ExpiresAt: seconds(f.GetExpireTime()),
+		Filename:  f.GetDisplayName(),
+		Purpose:   f.GetPurpose(),
+		Status:    "processed",
+	}
 }
 
 // counts are file counts by status.
@@ -111,9 +119,18 @@ type vectorStore struct {
 
 func storeOf(k *v1.KnowledgeBase) *vectorStore {
 	id := strings.TrimPrefix(k.GetName(), basesPrefix)
-	s := &vectorStore{ID: storePrefix + id, Object: "vector_store", CreatedAt: k.GetCreateTime().GetSeconds(), Name: k.GetDisplayName(),
-		UsageBytes: k.GetSourceBytes(), Status: completed, FileCounts: countsOf(k.GetDocumentCounts()),
-		ExpiresAt: seconds(k.GetExpireTime()), LastActiveAt: seconds(k.GetLastUseTime()), Metadata: k.GetLabels()}
+	s := &vectorStore{
+		ID:           storePrefix + id,
+		Object:       "vector_store",
+		CreatedAt:    k.GetCreateTime().GetSeconds(),
+		Name:         k.GetDisplayName(),
+		UsageBytes:   k.GetSourceBytes(),
+		Status:       completed,
+		FileCounts:   countsOf(k.GetDocumentCounts()),
+		ExpiresAt:    seconds(k.GetExpireTime()),
+		LastActiveAt: seconds(k.GetLastUseTime()),
+		Metadata:     k.GetLabels(),
+	}
 	if s.Name == "" && !generatedID.MatchString(id) { // the user chose the id, so it serves as the name
 		s.Name = id
 	}
@@ -155,9 +172,16 @@ type lastError struct {
 
 func storeFileOf(d *v1.Document) *storeFile {
 	base, id := splitDocument(d.GetName())
-	f := &storeFile{ID: id, Object: "vector_store.file", CreatedAt: d.GetCreateTime().GetSeconds(), UsageBytes: d.GetSizeBytes(),
-		VectorStoreID: storePrefix + base, Status: statusOf(d.GetState()), Attributes: typedmeta.MapToJSON(d.GetMetadata(), d.GetTypedMetadata()),
-		Chunking: strategyOf(d.GetChunking())}
+	f := &storeFile{
+		ID:            id,
+		Object:        "vector_store.file",
+		CreatedAt:     d.GetCreateTime().GetSeconds(),
+		UsageBytes:    d.GetSizeBytes(),
+		VectorStoreID: storePrefix + base,
+		Status:        statusOf(d.GetState()),
+		Attributes:    typedmeta.MapToJSON(d.GetMetadata(), d.GetTypedMetadata()),
+		Chunking:      strategyOf(d.GetChunking()),
+	}
 	if e := d.GetError(); e != nil && f.Status == failed {
 		f.LastError = &lastError{Code: errorCode(e.GetReason()), Message: e.GetReason() + ": " + e.GetMessage()}
 	}
@@ -169,7 +193,15 @@ func errorCode(reason string) string {
 	switch reason {
 	case "UNSUPPORTED_TYPE":
 		return "unsupported_file"
-	case "MALFORMED", "ENCRYPTED", "ENCRYPTED_PDF", "TOO_LARGE", "TEXT_TOO_LARGE", "TOO_MANY_PAGES", "TOO_DEEP", "ARCHIVE_TOO_LARGE", "INVALID_TEXT":
+	case "MALFORMED",
+		"ENCRYPTED",
+		"ENCRYPTED_PDF",
+		"TOO_LARGE",
+		"TEXT_TOO_LARGE",
+		"TOO_MANY_PAGES",
+		"TOO_DEEP",
+		"ARCHIVE_TOO_LARGE",
+		"INVALID_TEXT":
 		return "invalid_file"
 	}
 	return "server_error"

@@ -22,7 +22,9 @@ func TestL1_FilesComeInFormsWhoseFieldsHaveAnyOrder(t *testing.T) {
 			t.Fatalf("%d %s", status, body)
 		}
 		spec := a.files[0].GetSpec()
-		if spec.GetDisplayName() != "größe.txt" || spec.GetPurpose() != "assistants" || spec.GetTtl().AsDuration() != time.Hour || spec.GetMediaType() != "" {
+		if spec.GetDisplayName() != "größe.txt" || spec.GetPurpose() != "assistants" ||
+			spec.GetTtl().AsDuration() != time.Hour ||
+			spec.GetMediaType() != "" {
 			t.Errorf("%v", spec)
 		}
 		if !strings.Contains(body, `"id":"file-1"`) || !strings.Contains(body, `"expires_at":null`) {
@@ -50,11 +52,23 @@ func TestL1_FormsThatBreakOffMakeNoFile(t *testing.T) {
 		fields("file|a", "x", "file|b", "y"):                                         "exactly one file",
 		fields("file|a", "x", "purpose", "p", "expires_after[anchor]", "created_at"): "number of seconds",
 	} {
-		if status, _, body := call("POST", "/v1/files", formType, form); status != 400 || !strings.Contains(body, want) {
+		if status, _, body := call(
+			"POST",
+			"/v1/files",
+			formType,
+			form,
+		); status != 400 ||
+			!strings.Contains(body, want) {
 			t.Errorf("%d %s, want %s", status, body, want)
 		}
 	}
-	if status, _, body := call("POST", "/v1/files", jsonType, "{}"); status != 400 || !strings.Contains(body, "multipart/form-data") {
+	if status, _, body := call(
+		"POST",
+		"/v1/files",
+		jsonType,
+		"{}",
+	); status != 400 ||
+		!strings.Contains(body, "multipart/form-data") {
 		t.Errorf("%d %s", status, body)
 	}
 }
@@ -65,7 +79,13 @@ func TestL1_NothingIsToldBeforeTheCredentialIsTaken_B1(t *testing.T) {
 		method, path, _ := strings.Cut(pattern, " ")
 		path = strings.NewReplacer("{store}", "!", "{file}", "!", "{batch}", "!", "{upload}", "!").Replace(path)
 		for _, body := range []string{"", "{", fields("file|a", "x", "data|a", "x")} {
-			if status, h, got := call(method, path, "bad "+formType, body); status != 401 || !strings.Contains(got, "UNAUTHENTICATED") || h.Get("X-Should-Retry") != "false" {
+			if status, h, got := call(
+				method,
+				path,
+				"bad "+formType,
+				body,
+			); status != 401 || !strings.Contains(got, "UNAUTHENTICATED") ||
+				h.Get("X-Should-Retry") != "false" {
 				t.Errorf("%s with %.10q: %d %s", pattern, body, status, got)
 			}
 		}
@@ -73,10 +93,17 @@ func TestL1_NothingIsToldBeforeTheCredentialIsTaken_B1(t *testing.T) {
 	if status, _, got := call("PATCH", "/v1/threads", "bad ", ""); status != 401 {
 		t.Errorf("%d %s", status, got)
 	}
-	if status, _, got := call("PATCH", "/v1/threads", "", ""); status != 404 || !strings.Contains(got, "PATCH /v1/threads") || !strings.Contains(got, "POST /v1/vector_stores") || !strings.Contains(got, "GET /v1/models") {
+	if status, _, got := call(
+		"PATCH",
+		"/v1/threads",
+		"",
+		"",
+	); status != 404 || !strings.Contains(got, "PATCH /v1/threads") || !strings.Contains(got, "POST /v1/vector_stores") ||
+		!strings.Contains(got, "GET /v1/models") {
 		t.Errorf("%d %s", status, got)
 	}
-	if status, _, got := call("GET", "/v1/vector_stores/vs_x", "", ""); status != 404 || !strings.Contains(got, "No vector store found with id 'vs_x'") {
+	if status, _, got := call("GET", "/v1/vector_stores/vs_x", "", ""); status != 404 || !strings.Contains(got,
+		"No vector store found with id 'vs_x'") {
 		t.Errorf("%d %s", status, got)
 	}
 }
@@ -88,7 +115,15 @@ func TestL1_WhoPollsHearsWhenAFileIsDone(t *testing.T) {
 	if _, _, body := call("GET", path, "", ""); !strings.Contains(body, `"status":"cancelled"`) {
 		t.Error(body)
 	}
-	if _, _, body := call("GET", path+"?poll", "", ""); !strings.Contains(body, `"status":"failed","last_error":{"code":"server_error"`) {
+	if _, _, body := call(
+		"GET",
+		path+"?poll",
+		"",
+		"",
+	); !strings.Contains(
+		body,
+		`"status":"failed","last_error":{"code":"server_error"`,
+	) {
 		t.Error(body)
 	}
 	a.state = v1.DocumentState_DOCUMENT_STATE_EMBEDDING
@@ -102,25 +137,45 @@ func TestL1_WhoPollsHearsWhenAFileIsDone(t *testing.T) {
 
 func TestL1_SeveralQueriesShareOneAnswer(t *testing.T) {
 	a := &api{}
-	status, _, body := serve(t, a)("POST", "/v1/vector_stores/x/search", jsonType,
-		`{"query":["one","two"],"max_num_results":2,"ranking_options":{"ranker":"none","score_threshold":0.2,"hybrid_search":{"embedding_weight":3,"text_weight":1}}}`)
+	status, _, body := serve(t, a)(
+		"POST",
+		"/v1/vector_stores/x/search",
+		jsonType,
+		`{"query":["one","two"],"max_num_results":2,"ranking_options":{"ranker":"none","score_threshold":0.2,"hybrid_search":{"embedding_weight":3,"text_weight":1}}}`,
+	)
 	var got results
 	if err := json.Unmarshal([]byte(body), &got); err != nil || status != 200 {
 		t.Fatalf("%d %s", status, body)
 	}
-	if len(got.Data) != 2 || got.Data[0].Score != 1 || got.Data[1].Score != 1 || len(got.SearchQuery) != 2 || len(got.Granary.Corrections) != 2 {
+	if len(got.Data) != 2 || got.Data[0].Score != 1 || got.Data[1].Score != 1 || len(got.SearchQuery) != 2 ||
+		len(got.Granary.Corrections) != 2 {
 		t.Error(body)
 	}
 	r := a.searches[1].GetRetrieval()
-	if a.searches[1].GetQuery() != "two" || r.GetRerank() || r.GetMinScore() != 0.2 || r.GetKeywordWeight() != 0.25 || r.GetFusion() != v1.Fusion_FUSION_CONVEX {
+	if a.searches[1].GetQuery() != "two" || r.GetRerank() || r.GetMinScore() != 0.2 || r.GetKeywordWeight() != 0.25 ||
+		r.GetFusion() != v1.Fusion_FUSION_CONVEX {
 		t.Errorf("%v", a.searches[1])
 	}
 	for body, param := range map[string]string{
-		`{}`: `"query"`, `{"query":""}`: `"query"`, `{"query":7}`: `"query"`, `{"query":"a","max_num_results":51}`: `"max_num_results"`,
-		`{"query":"a","filter":{}}`: `"filter"`, `{"query":"a","ranking_options":{"score_threshold":2}}`: `"ranking_options.score_threshold"`,
-		`{"query":"a","ranking_options":{"ranker":"x"}}`: `"ranking_options.ranker"`, `{"query":"a","filters":{"type":"eq"}}`: `"filters.key"`,
+		`{}`:                                 `"query"`,
+		`{"query":""}`:                       `"query"`,
+		`{"query":7}`:                        `"query"`,
+		`{"query":"a","max_num_results":51}`: `"max_num_results"`,
+		`{"query":"a","filter":{}}`:          `"filter"`,
+		`{"query":"a","ranking_options":{"score_threshold":2}}`: `"ranking_options.score_threshold"`,
+		`{"query":"a","ranking_options":{"ranker":"x"}}`:        `"ranking_options.ranker"`,
+		`{"query":"a","filters":{"type":"eq"}}`:                 `"filters.key"`,
 	} {
-		if status, _, got := serve(t, a)("POST", "/v1/vector_stores/x/search", jsonType, body); status != 400 || !strings.Contains(got, `"param":`+param) {
+		if status, _, got := serve(
+			t,
+			a,
+		)(
+			"POST",
+			"/v1/vector_stores/x/search",
+			jsonType,
+			body,
+		); status != 400 ||
+			!strings.Contains(got, `"param":`+param) {
 			t.Errorf("%s: %d %s", body, status, got)
 		}
 	}
@@ -136,20 +191,38 @@ func TestL1_AnUploadIsItsParts(t *testing.T) {
 		}
 		return got.ID
 	}
-	_, _, body := call("POST", "/v1/uploads", jsonType, `{"bytes":6,"filename":"a.txt","mime_type":"text/plain","purpose":"assistants"}`)
+	_, _, body := call(
+		"POST",
+		"/v1/uploads",
+		jsonType,
+		`{"bytes":6,"filename":"a.txt","mime_type":"text/plain","purpose":"assistants"}`,
+	)
 	upload := "/v1/uploads/" + id(body)
 	_, _, one := call("POST", upload+"/parts", formType, fields("data|upload", "abc"))
 	_, _, two := call("POST", upload+"/parts", formType, fields("data|upload", "def"))
-	if status, _, body := call("POST", upload+"/complete", jsonType, `{"part_ids":["`+id(one)+`"]}`); status != 400 || !strings.Contains(body, "3 bytes") {
+	if status, _, body := call(
+		"POST",
+		upload+"/complete",
+		jsonType,
+		`{"part_ids":["`+id(one)+`"]}`,
+	); status != 400 ||
+		!strings.Contains(body, "3 bytes") {
 		t.Errorf("%d %s", status, body)
 	}
 	all := `{"part_ids":["` + id(one) + `","` + id(two) + `"]}`
 	for range 2 { // the second time as if the answer got lost
-		if status, _, body := call("POST", upload+"/complete", jsonType, all); status != 200 || !strings.Contains(body, `"status":"completed"`) || !strings.Contains(body, `"file":{"id":"file-1"`) {
+		if status, _, body := call(
+			"POST",
+			upload+"/complete",
+			jsonType,
+			all,
+		); status != 200 || !strings.Contains(body, `"status":"completed"`) ||
+			!strings.Contains(body, `"file":{"id":"file-1"`) {
 			t.Errorf("%d %s", status, body)
 		}
 	}
-	if len(a.files) != 2 || a.files[0].GetSpec().GetRequestId() == "" || a.files[0].GetSpec().GetRequestId() != a.files[1].GetSpec().GetRequestId() {
+	if len(a.files) != 2 || a.files[0].GetSpec().GetRequestId() == "" ||
+		a.files[0].GetSpec().GetRequestId() != a.files[1].GetSpec().GetRequestId() {
 		t.Errorf("%v", a.files)
 	}
 	if _, _, body := call("POST", upload+"/cancel", jsonType, ""); !strings.Contains(body, `"status":"cancelled"`) {

@@ -72,7 +72,12 @@ func (s *server) listStores(_ http.ResponseWriter, r *http.Request) (any, error)
 	if after != "" && !baseID.MatchString(after) {
 		return nil, wire.Invalid("after", "Invalid vector store id.")
 	}
-	got, err := s.bases.ListKnowledgeBases(r.Context(), &v1.ListKnowledgeBasesRequest{PageSize: int32(p.limit), Order: p.order, After: after, Full: true})
+	got, err := s.bases.ListKnowledgeBases(r.Context(), &v1.ListKnowledgeBasesRequest{
+		PageSize: int32(p.limit),
+		Order:    p.order,
+		After:    after,
+		Full:     true,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,12 @@ func polls(r *http.Request) bool {
 
 // await reads something in a vector store, and how many of its documents are in progress. For a polling client it waits
 // until they are done and reads again. of is the document concerned, if there is just one.
-func (s *server) await(w http.ResponseWriter, r *http.Request, store, of string, look func() (open int64, err error)) error {
+func (s *server) await(
+	w http.ResponseWriter,
+	r *http.Request,
+	store, of string,
+	look func() (open int64, err error),
+) error {
 	if !polls(r) {
 		_, err := look()
 		return err
@@ -46,7 +51,8 @@ func (s *server) await(w http.ResponseWriter, r *http.Request, store, of string,
 			break
 		}
 		e := got.GetEvent()
-		if e.GetState() != v1.DocumentState_DOCUMENT_STATE_UNSPECIFIED && statusOf(e.GetState()) != inProgress && (of == "" || of == e.GetDocument()) {
+		if e.GetState() != v1.DocumentState_DOCUMENT_STATE_UNSPECIFIED && statusOf(e.GetState()) != inProgress &&
+			(of == "" || of == e.GetDocument()) {
 			open--
 		}
 	}

@@ -129,5 +129,6 @@ func (s *server) unknown(_ http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	there = append(there, otherRoutes...)
 	slices.Sort(there)
-	return nil, notFound("UNKNOWN_OPERATION", "", "Unknown request: %s %.200s. Supported endpoints are under %s.", r.Method, r.URL.Path, strings.Join(there, ", "))
+	return nil, notFound("UNKNOWN_OPERATION", "", "Unknown request: %s %.200s. Supported endpoints are under %s.",
+		r.Method, r.URL.Path, strings.Join(there, ", "))
 }

@@ -60,7 +60,8 @@ func (q *searchRequest) retrieval() (*v1.RetrievalConfig, error) {
 	out := &v1.RetrievalConfig{Fusion: v1.Fusion_FUSION_CONVEX.Enum(), TopN: proto.Int32(hitsUsual)}
 	if q.Most != nil {
 		if *q.Most < 1 || *q.Most > hitsMost {
-			return nil, wire.Invalid("max_num_results", fmt.Sprintf("'max_num_results' must be between 1 and %d.", hitsMost))
+			return nil, wire.Invalid("max_num_results", fmt.Sprintf("'max_num_results' must be between 1 and %d.",
+				hitsMost))
 		}
 		out.TopN = q.Most
 	}
@@ -77,7 +78,8 @@ func (q *searchRequest) retrieval() (*v1.RetrievalConfig, error) {
 	}
 	if h := q.Ranking.Hybrid; h != nil {
 		if h.Embedding < 0 || h.Text < 0 || h.Embedding+h.Text == 0 {
-			return nil, wire.Invalid("ranking_options.hybrid_search", "Weights must not be negative, and at least one must be greater than 0.")
+			return nil, wire.Invalid("ranking_options.hybrid_search",
+				"Weights must not be negative, and at least one must be greater than 0.")
 		}
 		out.KeywordWeight = proto.Float64(h.Text / (h.Embedding + h.Text))
 	}
@@ -87,7 +89,10 @@ func (q *searchRequest) retrieval() (*v1.RetrievalConfig, error) {
 // request builds the API's search request, without a query.
 func (q *searchRequest) request(store string) (*v1.SearchRequest, error) {
 	if len(q.Query) == 0 || len(q.Query) > queriesMost || slices.Contains(q.Query, "") {
-		return nil, wire.Invalid("query", fmt.Sprintf("'query' must be a non-empty string, or a list of up to %d non-empty strings.", queriesMost))
+		return nil, wire.Invalid(
+			"query",
+			fmt.Sprintf("'query' must be a non-empty string, or a list of up to %d non-empty strings.", queriesMost),
+		)
 	}
 	out := &v1.SearchRequest{KnowledgeBase: store}
 	var err error
@@ -128,10 +133,22 @@ type citation struct {
 
 func hitOf(h *v1.Hit, revision int64) hit {
 	_, id := splitDocument(h.GetDocument())
-	return hit{FileID: id, Filename: h.GetDisplayName(), Score: min(max(h.GetScore(), 0), 1), Attributes: typedmeta.MapToJSON(h.GetMetadata(), h.GetTypedMetadata()),
-		Content: []textContent{{Type: "text", Text: h.GetText()}},
-		Granary: citation{Document: h.GetDocument(), Version: h.GetVersion(), Page: h.GetPage(), Headings: h.GetHeadings(),
-			Start: h.GetStart(), End: h.GetEnd(), Revision: revision}}
+	return hit{
+		FileID:     id,
+		Filename:   h.GetDisplayName(),
+		Score:      min(max(h.GetScore(), 0), 1),
+		Attributes: typedmeta.MapToJSON(h.GetMetadata(), h.GetTypedMetadata()),
+		Content:    []textContent{{Type: "text", Text: h.GetText()}},
+		Granary: citation{
+			Document: h.GetDocument(),
+			Version:  h.GetVersion(),
+			Page:     h.GetPage(),
+			Headings: h.GetHeadings(),
+			Start:    h.GetStart(),
+			End:      h.GetEnd(),
+			Revision: revision,
+		},
+	}
 }
 
 type results struct {
@@ -182,7 +199,8 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) (any, error) {
 // add keeps the better one of two hits of the same passage.
 func (o *results) add(h hit) {
 	at := slices.IndexFunc(o.Data, func(k hit) bool {
-		return k.Granary.Document == h.Granary.Document && k.Granary.Start == h.Granary.Start && k.Granary.End == h.Granary.End
+		return k.Granary.Document == h.Granary.Document && k.Granary.Start == h.Granary.Start &&
+			k.Granary.End == h.Granary.End
 	})
 	switch {
 	case at < 0:

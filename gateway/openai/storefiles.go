@@ -141,7 +141,9 @@ func (s *server) updateStoreFile(w http.ResponseWriter, r *http.Request) (any, e
 		return nil, err
 	}
 	got, err := s.documents.UpdateDocument(r.Context(), &v1.UpdateDocumentRequest{
-		Document: &v1.Document{Name: name, TypedMetadata: metadata}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"typed_metadata"}}})
+		Document:   &v1.Document{Name: name, TypedMetadata: metadata},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"typed_metadata"}},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +180,10 @@ func (s *server) storeFileContent(w http.ResponseWriter, r *http.Request) (any, 
 	out.header("application/json")
 	out.write([]byte(`{"object":"vector_store.file_content.page","data":[`))
 	for version, comma := got.GetVersion(), ""; ; comma = "," {
-		item, err := json.Marshal(map[string]string{"type": "text", "text": strings.ToValidUTF8(got.GetText(), "\uFFFD")})
+		item, err := json.Marshal(map[string]string{
+			"type": "text",
+			"text": strings.ToValidUTF8(got.GetText(), "\uFFFD"),
+		})
 		if err != nil {
 			out.abort()
 		}

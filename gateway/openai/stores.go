@@ -33,7 +33,8 @@ func (e *expiresAfter) idle() (*durationpb.Duration, error) {
 	case e == nil:
 		return nil, nil
 	case e.Anchor != lastActive:
-		return nil, wire.Invalid("expires_after.anchor", "The expiration anchor of a vector store must be 'last_active_at'.")
+		return nil, wire.Invalid("expires_after.anchor",
+			"The expiration anchor of a vector store must be 'last_active_at'.")
 	case e.Days < 1 || e.Days > 36_500:
 		return nil, wire.Invalid("expires_after.days", "A vector store must expire after 1 to 36500 days.")
 	}
@@ -65,8 +66,13 @@ func (s *server) createStore(w http.ResponseWriter, r *http.Request) (any, error
 			return nil, err
 		}
 	}
-	made, err := s.bases.CreateKnowledgeBase(r.Context(), &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: newBase(),
-		DisplayName: in.Name, Description: in.Description, Labels: in.Metadata, ExpireAfterIdle: idle})
+	made, err := s.bases.CreateKnowledgeBase(r.Context(), &v1.CreateKnowledgeBaseRequest{
+		KnowledgeBaseId: newBase(),
+		DisplayName:     in.Name,
+		Description:     in.Description,
+		Labels:          in.Metadata,
+		ExpireAfterIdle: idle,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -133,8 +139,15 @@ func (s *server) updateStore(w http.ResponseWriter, r *http.Request) (any, error
 	if len(mask.GetPaths()) == 0 {
 		return s.getStore(w, r)
 	}
-	got, err := s.bases.UpdateKnowledgeBase(r.Context(), &v1.UpdateKnowledgeBaseRequest{UpdateMask: mask,
-		KnowledgeBase: &v1.KnowledgeBase{Name: name, DisplayName: in.Name.value, Labels: in.Metadata.value, ExpireAfterIdle: idle}})
+	got, err := s.bases.UpdateKnowledgeBase(r.Context(), &v1.UpdateKnowledgeBaseRequest{
+		UpdateMask: mask,
+		KnowledgeBase: &v1.KnowledgeBase{
+			Name:            name,
+			DisplayName:     in.Name.value,
+			Labels:          in.Metadata.value,
+			ExpireAfterIdle: idle,
+		},
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -68,8 +68,17 @@ type uploadObject struct {
 }
 
 func (u *upload) object(status string, f *file) *uploadObject {
-	return &uploadObject{ID: u.id(), Object: "upload", Bytes: u.Bytes, CreatedAt: u.Created, ExpiresAt: u.end().Unix(),
-		Filename: u.Filename, Purpose: u.Purpose, Status: status, File: f}
+	return &uploadObject{
+		ID:        u.id(),
+		Object:    "upload",
+		Bytes:     u.Bytes,
+		CreatedAt: u.Created,
+		ExpiresAt: u.end().Unix(),
+		Filename:  u.Filename,
+		Purpose:   u.Purpose,
+		Status:    status,
+		File:      f,
+	}
 }
 
 func (s *server) createUpload(w http.ResponseWriter, r *http.Request) (any, error) {
@@ -90,9 +99,17 @@ func (s *server) createUpload(w http.ResponseWriter, r *http.Request) (any, erro
 	case in.Filename == "" || in.Purpose == "":
 		return nil, wire.Invalid("filename", "An upload requires 'bytes', 'filename', 'mime_type' and 'purpose'.")
 	case in.Bytes < 1 || in.Bytes > maxUploadBytes:
-		return nil, wire.Invalid("bytes", fmt.Sprintf("The upload size must be between 1 and %d bytes.", maxUploadBytes))
+		return nil, wire.Invalid("bytes", fmt.Sprintf("The upload size must be between 1 and %d bytes.",
+			maxUploadBytes))
 	}
-	u := &upload{Bytes: in.Bytes, Filename: in.Filename, Type: mediaTypeOf(in.Filename, in.MimeType), Purpose: in.Purpose, Expires: in.Expires, Created: s.now().Unix()}
+	u := &upload{
+		Bytes:    in.Bytes,
+		Filename: in.Filename,
+		Type:     mediaTypeOf(in.Filename, in.MimeType),
+		Purpose:  in.Purpose,
+		Expires:  in.Expires,
+		Created:  s.now().Unix(),
+	}
 	return s.checked(r, u.object("pending", nil))
 }
 
@@ -121,7 +138,12 @@ func (s *server) addPart(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return uploadPart{ID: fmt.Sprintf("%s%d.%s", partPrefix, f.size, f.token), Object: "upload.part", CreatedAt: s.now().Unix(), UploadID: u.id()}, nil
+	return uploadPart{
+		ID:        fmt.Sprintf("%s%d.%s", partPrefix, f.size, f.token),
+		Object:    "upload.part",
+		CreatedAt: s.now().Unix(),
+		UploadID:  u.id(),
+	}, nil
 }
 
 // tokens returns those of an upload's parts, whose sizes must add up to the declared size.
@@ -136,7 +158,8 @@ func (u *upload) tokens(parts []string) ([]string, error) {
 		out[i], sum = token, sum+n
 	}
 	if sum != u.Bytes {
-		return nil, wire.Invalid("part_ids", fmt.Sprintf("The parts total %d bytes, but the upload declared %d.", sum, u.Bytes))
+		return nil, wire.Invalid("part_ids", fmt.Sprintf("The parts total %d bytes, but the upload declared %d.",
+			sum, u.Bytes))
 	}
 	return out, nil
 }
@@ -160,7 +183,12 @@ func (s *server) completeUpload(w http.ResponseWriter, r *http.Request) (any, er
 		return nil, err
 	}
 	key := sha256.Sum256([]byte(u.id() + "\n" + strings.Join(in.PartIDs, "\n")))
-	spec := &v1.FileSpec{DisplayName: u.Filename, Purpose: u.Purpose, MediaType: u.Type, RequestId: "upload-" + hex.EncodeToString(key[:16])}
+	spec := &v1.FileSpec{
+		DisplayName: u.Filename,
+		Purpose:     u.Purpose,
+		MediaType:   u.Type,
+		RequestId:   "upload-" + hex.EncodeToString(key[:16]),
+	}
 	if err := u.Expires.put(spec); err != nil {
 		return nil, err
 	}
@@ -188,7 +216,8 @@ func (s *server) compare(r *http.Request, f *v1.File, want string) error {
 	if _, err := s.files.DeleteFile(r.Context(), &v1.DeleteFileRequest{Name: f.GetName()}); err != nil {
 		return err
 	}
-	return wire.Invalid("md5", "The MD5 checksum does not match. A part is corrupt, or the parts are in the wrong order.")
+	return wire.Invalid("md5",
+		"The MD5 checksum does not match. A part is corrupt, or the parts are in the wrong order.")
 }
 
 // cancelUpload reports an upload as canceled. Its parts are deleted within a day.

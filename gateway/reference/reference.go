@@ -87,6 +87,7 @@ func read(f *zip.File) ([]byte, error) {
 // plain reports whether a URL needs no escaping in a page, a file or a shell. It may come from the request.
 func plain(address string) bool {
 	return !strings.ContainsFunc(address, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(":/.-_[]", r)
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') &&
+			!strings.ContainsRune(":/.-_[]", r)
 	})
 }

@@ -45,7 +45,12 @@ type served struct {
 }
 
 func newHistory(now time.Time, days []storeapi.DayUsage, lives []storeapi.NodeDay, first storeapi.Day) *history {
-	h := &history{now: now, days: make(map[storeapi.Day]storeapi.Usage), uptime: make(map[storeapi.Day]*served), first: first}
+	h := &history{
+		now:    now,
+		days:   make(map[storeapi.Day]storeapi.Usage),
+		uptime: make(map[storeapi.Day]*served),
+		first:  first,
+	}
 	for _, d := range days {
 		h.days[d.Day] = d.Usage
 	}

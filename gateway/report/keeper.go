@@ -163,7 +163,12 @@ func (k *Keeper) readRecent(ctx context.Context) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.recent = Recent{h.figures(today, today), h.figures(today-1, today-1), h.figures(today-month+1, today), k.cfg.Now()}
+	k.recent = Recent{
+		h.figures(today, today),
+		h.figures(today-1, today-1),
+		h.figures(today-month+1, today),
+		k.cfg.Now(),
+	}
 }
 
 // Recent returns the figures that were last read.

@@ -27,8 +27,32 @@ func TestF2_FiguresAddUp(t *testing.T) {
 		return b
 	}
 	h := newHistory(now, []storeapi.DayUsage{
-		{Day: today - 1, Usage: storeapi.Usage{Calls: 10, Failed: 1, Users: 4, MonthUsers: 5, Ratings: 1, RatingSum: 5, Begun: 2, Filled: 1, FillMillis: 120_000}},
-		{Day: today, Usage: storeapi.Usage{Calls: 10, Users: 3, MonthUsers: 6, Ratings: 3, RatingSum: 6, Documents: 4, DocumentMillis: 6000}},
+		{
+			Day: today - 1,
+			Usage: storeapi.Usage{
+				Calls:      10,
+				Failed:     1,
+				Users:      4,
+				MonthUsers: 5,
+				Ratings:    1,
+				RatingSum:  5,
+				Begun:      2,
+				Filled:     1,
+				FillMillis: 120_000,
+			},
+		},
+		{
+			Day: today,
+			Usage: storeapi.Usage{
+				Calls:          10,
+				Users:          3,
+				MonthUsers:     6,
+				Ratings:        3,
+				RatingSum:      6,
+				Documents:      4,
+				DocumentMillis: 6000,
+			},
+		},
 	}, []storeapi.NodeDay{
 		{Life: "a", Day: today - 1, Up: up(1436, 1437), Searches: 1, Relevance: 500_000},
 		{Life: "b", Day: today - 1, Up: up(1437, 1439)},
@@ -36,7 +60,10 @@ func TestF2_FiguresAddUp(t *testing.T) {
 	}, today-1)
 
 	f := h.figures(today, today)
-	if f.Users != 3 || f.MonthUsers != 6 || !near(f.Availability, 40) || !near(f.Relevance, .3) || !near(f.DocumentSeconds, 1.5) || !math.IsNaN(f.Completion) || !math.IsNaN(f.FillMinutes) {
+	if f.Users != 3 || f.MonthUsers != 6 || !near(f.Availability, 40) || !near(f.Relevance, .3) ||
+		!near(f.DocumentSeconds, 1.5) ||
+		!math.IsNaN(f.Completion) ||
+		!math.IsNaN(f.FillMinutes) {
 		t.Errorf("today: %+v", f)
 	}
 	f = h.figures(today-1, today-1) // since minute 1436: three of four
@@ -44,7 +71,9 @@ func TestF2_FiguresAddUp(t *testing.T) {
 		t.Errorf("yesterday: %+v", f)
 	}
 	f = h.figures(today-29, today)
-	if f.Users != 0 || f.MonthUsers != 6 || f.Calls != 20 || !near(f.Availability, 100*7./14*.95) || !near(f.Satisfaction, 11./4) || !near(f.Relevance, 1.4/4) {
+	if f.Users != 0 || f.MonthUsers != 6 || f.Calls != 20 || !near(f.Availability, 100*7./14*.95) ||
+		!near(f.Satisfaction, 11./4) ||
+		!near(f.Relevance, 1.4/4) {
 		t.Errorf("month: %+v", f)
 	}
 	if f = h.figures(today-9, today-8); !math.IsNaN(f.Availability) {
@@ -100,7 +129,8 @@ func TestF2_KeepersTellWhatTheyKnow(t *testing.T) {
 		if !near(each[0].Relevance, .75) || !near(each[1].Relevance, 0) || !near(total.Relevance, .5) {
 			t.Errorf("relevance %v, %v, %v", each[0].Relevance, each[1].Relevance, total.Relevance)
 		}
-		if r := k.Recent(); r.Age(time.Now()) > 61 || !near(r.Yesterday.Relevance, .75) || !near(r.Month.Relevance, .5) {
+		if r := k.Recent(); r.Age(time.Now()) > 61 || !near(r.Yesterday.Relevance, .75) ||
+			!near(r.Month.Relevance, .5) {
 			t.Errorf("metrics show %+v", r)
 		}
 		serves.Store(false)

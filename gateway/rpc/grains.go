@@ -22,8 +22,11 @@ func TakeRequestID(requestID *string) string {
 // DomainError converts the error in a grain's reply.
 func DomainError(e *nodev1.Error) *apierror.Error {
 	out := &apierror.Error{
-		Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(),
-		Metadata: e.GetMetadata(), RetryAfter: e.GetRetryAfter().AsDuration(),
+		Code:       apierror.Code(e.GetCode()),
+		Reason:     e.GetReason(),
+		Message:    e.GetMessage(),
+		Metadata:   e.GetMetadata(),
+		RetryAfter: e.GetRetryAfter().AsDuration(),
 	}
 	for _, f := range e.GetFields() {
 		out.Fields = append(out.Fields, apierror.FieldViolation{Field: f.GetField(), Description: f.GetDescription()})
@@ -72,7 +75,8 @@ const (
 // IsTransient reports whether a retry may succeed after err.
 func IsTransient(err error) bool {
 	if e, ok := errors.AsType[*apierror.Error](err); ok {
-		return e.Code == apierror.CodeUnavailable || e.Code == apierror.CodeDeadlineExceeded || e.Reason == apierror.ReasonBusy
+		return e.Code == apierror.CodeUnavailable || e.Code == apierror.CodeDeadlineExceeded ||
+			e.Reason == apierror.ReasonBusy
 	}
 	return errors.Is(err, context.DeadlineExceeded)
 }

@@ -39,7 +39,10 @@ func ValidKnowledgeBase(id string) bool { return ValidTenant(id) }
 func IsRecordable(name string) bool {
 	for i := range len(name) {
 		switch c := name[i]; {
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', i > 0 && strings.IndexByte("/._#-", c) >= 0:
+		case c >= 'a' && c <= 'z',
+			c >= 'A' && c <= 'Z',
+			c >= '0' && c <= '9',
+			i > 0 && strings.IndexByte("/._#-", c) >= 0:
 		default:
 			return false
 		}
@@ -52,8 +55,11 @@ func IsRecordable(name string) bool {
 func ParseKnowledgeBase(field, name string) (id, full string, err error) {
 	id = strings.TrimPrefix(name, KnowledgeBasesPrefix)
 	if !ValidKnowledgeBase(id) {
-		return "", "", Invalid(apierror.ReasonRequestInvalid, field,
-			"A knowledge base name must be knowledgeBases/{id} or just the id: 1 to 63 lower-case letters, digits and hyphens.")
+		return "", "", Invalid(
+			apierror.ReasonRequestInvalid,
+			field,
+			"A knowledge base name must be knowledgeBases/{id} or just the id: 1 to 63 lower-case letters, digits and hyphens.",
+		)
 	}
 	return id, KnowledgeBasesPrefix + id, nil
 }

@@ -41,5 +41,6 @@ func ParsePageToken(token string, list ...string) (string, error) {
 
 // InvalidPageToken is the error for a page token that is malformed, or belongs to another list.
 func InvalidPageToken() error {
-	return Invalid(apierror.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
+	return Invalid(apierror.ReasonPageTokenInvalid, "page_token",
+		"The page token is invalid for this list. Start again without a page token.")
 }

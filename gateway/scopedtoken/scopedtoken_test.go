@@ -14,7 +14,11 @@ import (
 const key = "0123456789abcdef0123456789abcdef"
 
 func claims() *nodev1.ScopedTokenClaims {
-	return &nodev1.ScopedTokenClaims{Id: "a", Tenant: "acme", Scope: &v1.TokenScope{KnowledgeBases: []string{"handbook"}, User: "u17"}}
+	return &nodev1.ScopedTokenClaims{
+		Id:     "a",
+		Tenant: "acme",
+		Scope:  &v1.TokenScope{KnowledgeBases: []string{"handbook"}, User: "u17"},
+	}
 }
 
 func sign(t testing.TB, c *nodev1.ScopedTokenClaims) string {
@@ -45,7 +49,9 @@ func TestOnlyAnUnchangedTokenVerifies_M2(t *testing.T) {
 
 func TestRestrictionsOfALaterReleaseAreNotIgnored_M2(t *testing.T) {
 	c := claims()
-	c.GetScope().ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 999, protowire.VarintType), 1))
+	c.GetScope().ProtoReflect().SetUnknown(
+		protowire.AppendVarint(protowire.AppendTag(nil, 999, protowire.VarintType), 1),
+	)
 	if _, err := scopedtoken.Verify(sign(t, c), []byte(key)); err == nil {
 		t.Error("a token with an unknown restriction verifies")
 	}

@@ -44,7 +44,8 @@ func (b *Backend) DeleteBlobs(ctx context.Context, ids ...string) {
 		failed = append(failed, b.Blobs.DeleteBlob(ctx, c.Principal.Tenant, id))
 	}
 	if err := errors.Join(failed...); err != nil {
-		b.Log.WarnContext(ctx, "failed to delete blobs; garbage collection will remove them", slog.String("request_id", c.RequestID), slog.Any("error", err))
+		b.Log.WarnContext(ctx, "failed to delete blobs; garbage collection will remove them",
+			slog.String("request_id", c.RequestID), slog.Any("error", err))
 	}
 }
 
@@ -82,7 +83,11 @@ func (b *Backend) CheckTenantQuota(ctx context.Context, size int64) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, QuotaCheckTimeout)
 	defer cancel()
-	_, err := b.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CheckStorage{CheckStorage: &nodev1.CheckStorage{Bytes: size}}}, "")
+	_, err := b.AskTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_CheckStorage{CheckStorage: &nodev1.CheckStorage{Bytes: size}}},
+		"",
+	)
 	return KeepRejection(err)
 }
 
@@ -96,5 +101,6 @@ func KeepRejection(err error) error {
 
 // SizeLimit returns the maximum size of a tenant's document or file.
 func (b *Backend) SizeLimit(t *v1.TenantLimits) int64 {
-	return min(b.MaxUpload, max(t.GetFileBytes(), settings.DefaultFileBytes)) // nodes of the first release do not report it
+	// nodes of the first release do not report it
+	return min(b.MaxUpload, max(t.GetFileBytes(), settings.DefaultFileBytes))
 }

@@ -46,7 +46,12 @@ func IsRejected(err error) bool {
 
 // AskKnowledgeBase sends an operation to a knowledge base of the caller's tenant.
 // key is the request_id field of a changing request, "" for reads.
-func (b *Backend) AskKnowledgeBase(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
+func (b *Backend) AskKnowledgeBase(
+	ctx context.Context,
+	id string,
+	msg *nodev1.KnowledgeBaseCall,
+	key string,
+) (*nodev1.KnowledgeBaseReply, error) {
 	if err := b.Auth.Reauthenticate(ctx); err != nil {
 		return nil, err
 	}
@@ -68,7 +73,11 @@ type Target struct {
 func (b *Backend) To(id string, invalid error) Target { return Target{b, id, invalid} }
 
 // Ask is [Backend.AskKnowledgeBase], unless the name was invalid.
-func (t Target) Ask(ctx context.Context, msg *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
+func (t Target) Ask(
+	ctx context.Context,
+	msg *nodev1.KnowledgeBaseCall,
+	key string,
+) (*nodev1.KnowledgeBaseReply, error) {
 	if t.invalid != nil {
 		return nil, t.invalid
 	}
@@ -76,7 +85,12 @@ func (t Target) Ask(ctx context.Context, msg *nodev1.KnowledgeBaseCall, key stri
 }
 
 // AskForImport sends one operation of an import, under its own idempotency key.
-func (b *Backend) AskForImport(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
+func (b *Backend) AskForImport(
+	ctx context.Context,
+	id string,
+	msg *nodev1.KnowledgeBaseCall,
+	key string,
+) (*nodev1.KnowledgeBaseReply, error) {
 	h, err := caller.NewHeader(ctx, "")
 	if err != nil {
 		return nil, err
@@ -86,7 +100,12 @@ func (b *Backend) AskForImport(ctx context.Context, id string, msg *nodev1.Knowl
 }
 
 // AskKnowledgeBaseWith sends an operation to a knowledge base under the given header.
-func (b *Backend) AskKnowledgeBaseWith(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, h *nodev1.Header) (*nodev1.KnowledgeBaseReply, error) {
+func (b *Backend) AskKnowledgeBaseWith(
+	ctx context.Context,
+	id string,
+	msg *nodev1.KnowledgeBaseCall,
+	h *nodev1.Header,
+) (*nodev1.KnowledgeBaseReply, error) {
 	if err := b.Auth.PrepareAccess(ctx, msg, h); err != nil {
 		return nil, err
 	}
@@ -117,7 +136,11 @@ func (b *Backend) AskTenant(ctx context.Context, msg *nodev1.TenantCall, key str
 }
 
 // AskTenantWith sends an operation to the tenant that the header names.
-func (b *Backend) AskTenantWith(ctx context.Context, msg *nodev1.TenantCall, h *nodev1.Header) (*nodev1.TenantReply, error) {
+func (b *Backend) AskTenantWith(
+	ctx context.Context,
+	msg *nodev1.TenantCall,
+	h *nodev1.Header,
+) (*nodev1.TenantReply, error) {
 	msg.Header = h
 	answer, err := b.Grains.Ask(ctx, rpc.KindTenant, h.GetTenant(), h.GetTenant(), msg)
 	if err != nil {
@@ -166,7 +189,8 @@ func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *a
 		return apierror.StoreFullError()
 	}
 	if errors.Is(err, storeapi.ErrBucketUnavailable) {
-		b.Log.WarnContext(ctx, "the bucket is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
+		b.Log.WarnContext(ctx, "the bucket is unavailable",
+			slog.String("method", spec.Procedure), slog.Any("error", err))
 		return apierror.BucketUnavailableError()
 	}
 	late, cancelled := errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled)
@@ -175,9 +199,11 @@ func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *a
 		// An in-doubt write here is of an unreferenced blob, so nothing has changed. The store's own timeout may have
 		// passed, which is not the caller's deadline.
 		b.Log.WarnContext(ctx, "storage is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "Storage is temporarily unavailable. Retry later.").After(time.Second)
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"Storage is temporarily unavailable. Retry later.").After(time.Second)
 	case late, connect.CodeOf(err) == connect.CodeDeadlineExceeded:
-		return apierror.Errorf(apierror.CodeDeadlineExceeded, apierror.ReasonDeadline, "The deadline was exceeded before the request completed.")
+		return apierror.Errorf(apierror.CodeDeadlineExceeded, apierror.ReasonDeadline,
+			"The deadline was exceeded before the request completed.")
 	case cancelled, connect.CodeOf(err) == connect.CodeCanceled:
 		return nil
 	case connect.CodeOf(err) == connect.CodeInvalidArgument: // a library's handler, such as reflection
@@ -186,7 +212,8 @@ func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *a
 	id := caller.FromContext(ctx).RequestID
 	b.Log.ErrorContext(ctx, "internal error", slog.String("method", spec.Procedure),
 		slog.String("request_id", id), slog.Any("error", err))
-	return apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "Internal error. The server log has details under request id %s.", id).
+	return apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal,
+		"Internal error. The server log has details under request id %s.", id).
 		With("request_id", id)
 }
 
@@ -203,7 +230,11 @@ func Forward[R any](ctx context.Context, s *Backend, req interface{ GetKnowledge
 }
 
 // AskAs sends a read that is part of another call. It requires the role of procedure, the RPC that offers the same read.
-func (b *Backend) AskAs(ctx context.Context, procedure, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+func (b *Backend) AskAs(
+	ctx context.Context,
+	procedure, id string,
+	msg *nodev1.KnowledgeBaseCall,
+) (*nodev1.KnowledgeBaseReply, error) {
 	if err := b.Auth.Reauthenticate(ctx); err != nil {
 		return nil, err
 	}

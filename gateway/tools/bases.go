@@ -25,7 +25,10 @@ type listIn struct {
 }
 
 func (t *Set) list(ctx context.Context, in listIn) (*Result, error) {
-	page, err := t.KnowledgeBases.ListKnowledgeBases(ctx, &v1.ListKnowledgeBasesRequest{PageSize: listedAtOnce, PageToken: in.PageToken})
+	page, err := t.KnowledgeBases.ListKnowledgeBases(ctx, &v1.ListKnowledgeBasesRequest{
+		PageSize:  listedAtOnce,
+		PageToken: in.PageToken,
+	})
 	if err != nil {
 		return nil, err
 	}

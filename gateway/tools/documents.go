@@ -44,7 +44,13 @@ func (t *Set) Select(ctx context.Context, in Selection) (Selected, error) {
 		return out, err
 	}
 	for _, base := range slices.Compact(slices.Sorted(slices.Values(bases))) {
-		r, err := t.Searches.ListFacets(ctx, &v1.ListFacetsRequest{KnowledgeBase: base, Fields: []string{"type"}, Words: in.Words, Filter: in.Filter, MaxDocuments: int32(limit)})
+		r, err := t.Searches.ListFacets(ctx, &v1.ListFacetsRequest{
+			KnowledgeBase: base,
+			Fields:        []string{"type"},
+			Words:         in.Words,
+			Filter:        in.Filter,
+			MaxDocuments:  int32(limit),
+		})
 		if err != nil {
 			return out, err
 		}
@@ -75,7 +81,8 @@ func (s Selected) Result(maxBytes int, withIDs bool) *Result {
 	var listed []*v1.CountedDocument
 	for _, d := range s.Documents {
 		p := placeOf(d.GetDocument(), d.GetVersion(), 0)
-		line := "- " + clip.Runes(strings.Join(strings.Fields(cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document)), " "), titleChars)
+		line := "- " + clip.Runes(strings.Join(strings.Fields(cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document)),
+			" "), titleChars)
 		if date := dateOf(d); !date.IsZero() {
 			line += ", dated " + date.Format(time.DateOnly)
 		}

@@ -32,7 +32,9 @@ func Explain(ctx context.Context, err error) string {
 	case p.RetryAfter > 0:
 		return out + fmt.Sprintf(" Retry in %d seconds.", int(math.Ceil(p.RetryAfter.Seconds())))
 	case p.Reason == apierror.ReasonKnowledgeBaseNotFound && scopeOf(ctx).KnowledgeBase != "":
-		return "The knowledge base " + scopeOf(ctx).KnowledgeBase + " does not exist, or you have no access to it. Tell the user to check its id in this MCP server's URL."
+		return "The knowledge base " + scopeOf(
+			ctx,
+		).KnowledgeBase + " does not exist, or you have no access to it. Tell the user to check its id in this MCP server's URL."
 	case p.Reason == apierror.ReasonKnowledgeBaseNotFound, p.Field == "knowledge_base":
 		return "The knowledge base does not exist, or you have no access to it. Use an id from list_knowledge_bases."
 	case p.Reason == apierror.ReasonDocumentNotFound:

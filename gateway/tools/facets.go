@@ -61,7 +61,8 @@ func facetLine(f *v1.Facet) string {
 	}
 	var values []string
 	for _, v := range f.GetValues() {
-		values = append(values, fmt.Sprintf("%s (%d)", strconv.Quote(clip.Runes(v.GetValue(), facetValueChars)), v.GetCount()))
+		values = append(values, fmt.Sprintf("%s (%d)",
+			strconv.Quote(clip.Runes(v.GetValue(), facetValueChars)), v.GetCount()))
 	}
 	if more := int(f.GetValueCount()) - len(values); more > 0 {
 		values = append(values, fmt.Sprintf("and %d more", more))

@@ -47,10 +47,18 @@ func (t *Set) grep(ctx context.Context, in grepIn) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	req := &v1.SearchRequest{Filter: inNames(in.Path),
-		Query: `"` + strings.ReplaceAll(pattern, `"`, " ") + `"`,
-		Retrieval: &v1.RetrievalConfig{Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), TopN: new(int32(grepHits)),
-			Diversity: new(0.0), MinScore: new(0.0), MaxPerDocument: new(int32(0)), Rerank: new(false)}}
+	req := &v1.SearchRequest{
+		Filter: inNames(in.Path),
+		Query:  `"` + strings.ReplaceAll(pattern, `"`, " ") + `"`,
+		Retrieval: &v1.RetrievalConfig{
+			Mode:           v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
+			TopN:           new(int32(grepHits)),
+			Diversity:      new(0.0),
+			MinScore:       new(0.0),
+			MaxPerDocument: new(int32(0)),
+			Rerank:         new(false),
+		},
+	}
 	setTargets(req, bases)
 	r, err := t.Searches.Search(ctx, req)
 	if err != nil {
@@ -68,7 +76,12 @@ func (t *Set) grep(ctx context.Context, in grepIn) (*Result, error) {
 	})
 	lines = distinctLines(lines)
 	if len(lines) == 0 {
-		return text(fmt.Sprintf("No line contains %q. Partial words and regular expressions do not match: use whole words, or use query.", clip.Runes(pattern, lineChars))), nil
+		return text(
+			fmt.Sprintf(
+				"No line contains %q. Partial words and regular expressions do not match: use whole words, or use query.",
+				clip.Runes(pattern, lineChars),
+			),
+		), nil
 	}
 	var out strings.Builder
 	for i, l := range lines[:min(grepLines, len(lines))] {
@@ -117,7 +130,10 @@ func linesOf(hit *v1.Hit, pattern string) []line {
 	for l := range strings.SplitAfterSeq(hit.GetText(), "\n") {
 		if i := indexFold(l, pattern); i >= 0 {
 			p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart()+max(0, at-repeated))
-			out = append(out, line{p, cmp.Or(hit.GetDisplayName(), p.document), around(l, i), at+int64(len(l)) <= repeated})
+			out = append(
+				out,
+				line{p, cmp.Or(hit.GetDisplayName(), p.document), around(l, i), at+int64(len(l)) <= repeated},
+			)
 		}
 		at += int64(len(l))
 	}
@@ -131,7 +147,8 @@ func indexFold(s, part string) int {
 	if !found {
 		return -1
 	}
-	return len(string([]rune(s)[:utf8.RuneCountInString(before)])) // folding keeps the number of runes, but not of bytes
+	// folding keeps the number of runes, but not of bytes
+	return len(string([]rune(s)[:utf8.RuneCountInString(before)]))
 }
 
 // around trims a long line to the context of a byte offset.

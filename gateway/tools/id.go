@@ -50,7 +50,10 @@ func ID(hit *v1.Hit) string {
 // parse parses an id, and the variants that models send: without version or offset, or as a resource name.
 func parse(ctx context.Context, id string) (place, error) {
 	scope := scopeOf(ctx)
-	wrong := mistaken("%.200q is not a valid id. Use an id returned by search, query or grep, such as handbook/keys.md-16af9751@1.", id)
+	wrong := mistaken(
+		"%.200q is not a valid id. Use an id returned by search, query or grep, such as handbook/keys.md-16af9751@1.",
+		id,
+	)
 	rest, offset, hasOffset := strings.Cut(strings.TrimSpace(id), "#")
 	rest, version, hasVersion := strings.Cut(rest, "@")
 	rest = strings.Replace(strings.TrimPrefix(rest, "knowledgeBases/"), "/documents/", "/", 1)
@@ -74,7 +77,8 @@ func parse(ctx context.Context, id string) (place, error) {
 		return p, wrong
 	}
 	if scope.KnowledgeBase != "" && p.base != scope.KnowledgeBase {
-		return p, mistaken("%s belongs to a different knowledge base. This server is scoped to %s.", id, scope.KnowledgeBase)
+		return p, mistaken("%s belongs to a different knowledge base. This server is scoped to %s.",
+			id, scope.KnowledgeBase)
 	}
 	return p, nil
 }

@@ -40,7 +40,11 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	req := &v1.SearchRequest{Query: in.Query, Filter: in.Filter, Retrieval: &v1.RetrievalConfig{TopN: new(int32(capped(in.TopN, queryTop, maxQueryTop)))}}
+	req := &v1.SearchRequest{
+		Query:     in.Query,
+		Filter:    in.Filter,
+		Retrieval: &v1.RetrievalConfig{TopN: new(int32(capped(in.TopN, queryTop, maxQueryTop)))},
+	}
 	setTargets(req, bases)
 	r, err := t.Searches.Search(ctx, req)
 	if err != nil {
@@ -58,7 +62,9 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 		}
 		room -= utf8.RuneCountInString(one)
 		if i > 0 && room < 0 {
-			fmt.Fprintf(&out, "\n[%d more passages were omitted. Increase max_chars, add a filter, or ask a narrower question.]\n", len(r.GetHits())-i)
+			fmt.Fprintf(&out,
+				"\n[%d more passages were omitted. Increase max_chars, add a filter, or ask a narrower question.]\n",
+				len(r.GetHits())-i)
 			break
 		}
 		out.WriteString(one)

@@ -90,8 +90,11 @@ func (p part) changed() string {
 	if p.was == 0 || p.was == p.version {
 		return ""
 	}
-	return fmt.Sprintf("The document has changed since the search: this is version %d, not %d. The passage may have moved or been removed.",
-		p.version, p.was)
+	return fmt.Sprintf(
+		"The document has changed since the search: this is version %d, not %d. The passage may have moved or been removed.",
+		p.version,
+		p.was,
+	)
 }
 
 func (p place) at(version, offset int64) place {
@@ -105,11 +108,24 @@ func (t *Set) from(ctx context.Context, p place, most int) (part, error) {
 }
 
 func (t *Set) formatted(ctx context.Context, p place, most int, format v1.TextFormat) (part, error) {
-	r, err := t.Texts.GetDocumentText(ctx, &v1.GetDocumentTextRequest{Name: p.name(), Offset: p.offset, MaxBytes: int32(most), Version: p.version, Format: format})
+	r, err := t.Texts.GetDocumentText(ctx, &v1.GetDocumentTextRequest{
+		Name:     p.name(),
+		Offset:   p.offset,
+		MaxBytes: int32(most),
+		Version:  p.version,
+		Format:   format,
+	})
 	if err != nil {
 		return part{}, err
 	}
-	out := part{text: r.GetText(), from: r.GetOffset(), to: r.GetOffset() + int64(len(r.GetText())), total: r.GetTotalBytes(), version: r.GetVersion(), was: p.version}
+	out := part{
+		text:    r.GetText(),
+		from:    r.GetOffset(),
+		to:      r.GetOffset() + int64(len(r.GetText())),
+		total:   r.GetTotalBytes(),
+		version: r.GetVersion(),
+		was:     p.version,
+	}
 	if r.GetFormat() == v1.TextFormat_TEXT_FORMAT_MARKDOWN {
 		out.text, out.to = strings.TrimLeft(out.text, "\n"), cmp.Or(r.GetNextOffset(), out.total)
 	}

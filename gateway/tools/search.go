@@ -64,12 +64,20 @@ func (t *Set) search(ctx context.Context, in searchIn) (*Result, error) {
 		return nil, err
 	}
 	for _, hit := range found.GetHits()[:min(searchResults, len(found.GetHits()))] {
-		out.Results = append(out.Results, searchResult{ID(hit), titleOf(hit), clip.Runes(hit.GetText(), resultChars), hitLink(ctx, hit)})
+		out.Results = append(
+			out.Results,
+			searchResult{ID(hit), titleOf(hit), clip.Runes(hit.GetText(), resultChars), hitLink(ctx, hit)},
+		)
 	}
 	out.Message = strings.TrimSpace(failureNote(found) + " " + inprocess.CorrectionNote(found.GetCorrections()))
 	if more {
-		out.Message = strings.TrimSpace(fmt.Sprintf("%s Only the first %d knowledge bases were searched. Use list_knowledge_bases to see all of them, and query to search one.",
-			out.Message, maxSearched))
+		out.Message = strings.TrimSpace(
+			fmt.Sprintf(
+				"%s Only the first %d knowledge bases were searched. Use list_knowledge_bases to see all of them, and query to search one.",
+				out.Message,
+				maxSearched,
+			),
+		)
 	}
 	return object(out)
 }
@@ -90,13 +98,15 @@ func failureNote(r *v1.SearchResponse) string {
 	var failed []string
 	for _, k := range r.GetKnowledgeBases() {
 		if k.GetErrorReason() != "" {
-			failed = append(failed, fmt.Sprintf("%s: %s", strings.TrimPrefix(k.GetKnowledgeBase(), "knowledgeBases/"), inprocess.Sentence(k.GetErrorMessage())))
+			failed = append(failed, fmt.Sprintf("%s: %s",
+				strings.TrimPrefix(k.GetKnowledgeBase(), "knowledgeBases/"), inprocess.Sentence(k.GetErrorMessage())))
 		}
 	}
 	if len(failed) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("The search failed in %d of %d knowledge bases. %s", len(failed), len(r.GetKnowledgeBases()), strings.Join(failed, " "))
+	return fmt.Sprintf("The search failed in %d of %d knowledge bases. %s",
+		len(failed), len(r.GetKnowledgeBases()), strings.Join(failed, " "))
 }
 
 type fetchIn struct {
@@ -125,8 +135,17 @@ func (t *Set) fetch(ctx context.Context, in fetchIn) (*Result, error) {
 		return nil, err
 	}
 	d := doc.GetDocument()
-	out := fetchOut{ID: in.ID, Title: cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document), Text: part.text,
-		URL: link(inprocess.LinksFor(ctx, scopeOf(ctx).Server).Document(p.name()), d.GetSourceUrl(), d.GetOrigin()), Metadata: map[string]string{}}
+	out := fetchOut{
+		ID:    in.ID,
+		Title: cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document),
+		Text:  part.text,
+		URL: link(
+			inprocess.LinksFor(ctx, scopeOf(ctx).Server).Document(p.name()),
+			d.GetSourceUrl(),
+			d.GetOrigin(),
+		),
+		Metadata: map[string]string{},
+	}
 	for key, value := range d.GetMetadata() {
 		out.Metadata[key] = clip.Runes(value, valueChars)
 	}
@@ -136,10 +155,12 @@ func (t *Set) fetch(ctx context.Context, in fetchIn) (*Result, error) {
 		notes = append(notes, note)
 	}
 	if part.from > 0 {
-		notes = append(notes, fmt.Sprintf("For the preceding text, fetch %s.", p.at(part.version, max(0, part.from-fetchBytes))))
+		notes = append(notes, fmt.Sprintf("For the preceding text, fetch %s.",
+			p.at(part.version, max(0, part.from-fetchBytes))))
 	}
 	if part.next() > 0 {
-		notes = append(notes, fmt.Sprintf("This section ends at byte %d of %d. To continue, fetch %s.", part.next(), part.total, p.at(part.version, part.next())))
+		notes = append(notes, fmt.Sprintf("This section ends at byte %d of %d. To continue, fetch %s.",
+			part.next(), part.total, p.at(part.version, part.next())))
 	}
 	if len(notes) > 0 {
 		out.Text += "\n\n[" + strings.Join(notes, " ") + "]"

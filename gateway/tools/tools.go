@@ -119,13 +119,18 @@ type catalog struct {
 }
 
 func define[In any](c *catalog, name, title, about string, do func(*Set, context.Context, In) (*Result, error)) {
-	t := Tool{Name: name, Title: title, Description: about, run: func(ctx context.Context, s *Set, arguments []byte) (*Result, error) {
-		var in In
-		if err := json.Unmarshal(arguments, &in); err != nil {
-			return nil, mistaken("Invalid arguments: %.300v.", err)
-		}
-		return do(s, ctx, in)
-	}}
+	t := Tool{
+		Name:        name,
+		Title:       title,
+		Description: about,
+		run: func(ctx context.Context, s *Set, arguments []byte) (*Result, error) {
+			var in In
+			if err := json.Unmarshal(arguments, &in); err != nil {
+				return nil, mistaken("Invalid arguments: %.300v.", err)
+			}
+			return do(s, ctx, in)
+		},
+	}
 	var err error
 	if t.Schema, err = jsonschema.For[In](nil); err == nil {
 		if c.one {

@@ -17,9 +17,21 @@ import (
 // toArchiveDocument converts a document for an archive.
 func toArchiveDocument(d *nodev1.ExportDocument) (archive.Document, error) {
 	spec, source, doc := d.GetSpec(), d.GetSource(), d.GetDocument()
-	out := archive.Document{ID: spec.GetDocumentId(), DisplayName: spec.GetDisplayName(), MediaType: spec.GetMediaType(),
-		Origin: spec.GetOrigin(), Metadata: spec.GetMetadata(), SHA256: source.GetSha256(), Size: source.GetSizeBytes(), URL: source.GetUrl(),
-		File: source.GetFile(), Version: doc.GetVersion(), State: doc.GetState().String(), CreateTime: doc.GetCreateTime().AsTime(), UpdateTime: doc.GetUpdateTime().AsTime()}
+	out := archive.Document{
+		ID:          spec.GetDocumentId(),
+		DisplayName: spec.GetDisplayName(),
+		MediaType:   spec.GetMediaType(),
+		Origin:      spec.GetOrigin(),
+		Metadata:    spec.GetMetadata(),
+		SHA256:      source.GetSha256(),
+		Size:        source.GetSizeBytes(),
+		URL:         source.GetUrl(),
+		File:        source.GetFile(),
+		Version:     doc.GetVersion(),
+		State:       doc.GetState().String(),
+		CreateTime:  doc.GetCreateTime().AsTime(),
+		UpdateTime:  doc.GetUpdateTime().AsTime(),
+	}
 	if spec.GetOnDuplicate() != v1.OnDuplicate_ON_DUPLICATE_UNSPECIFIED {
 		out.OnDuplicate = spec.GetOnDuplicate().String()
 	}
@@ -50,8 +62,14 @@ func toArchiveDocument(d *nodev1.ExportDocument) (archive.Document, error) {
 
 // specOf returns the spec with which an archive's document is added.
 func specOf(d archive.Document) (*v1.DocumentSpec, error) {
-	spec := &v1.DocumentSpec{DocumentId: d.ID, DisplayName: d.DisplayName, MediaType: d.MediaType, Origin: d.Origin,
-		Metadata: d.Metadata, OnDuplicate: v1.OnDuplicate(v1.OnDuplicate_value[d.OnDuplicate])}
+	spec := &v1.DocumentSpec{
+		DocumentId:  d.ID,
+		DisplayName: d.DisplayName,
+		MediaType:   d.MediaType,
+		Origin:      d.Origin,
+		Metadata:    d.Metadata,
+		OnDuplicate: v1.OnDuplicate(v1.OnDuplicate_value[d.OnDuplicate]),
+	}
 	if !d.ExpireTime.IsZero() {
 		spec.Expiration = &v1.DocumentSpec_ExpireTime{ExpireTime: timestamppb.New(d.ExpireTime)}
 	}
@@ -59,13 +77,15 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 	if d.Chunking != nil {
 		spec.Chunking = &v1.ChunkingConfig{}
 		if protojson.Unmarshal(d.Chunking, spec.Chunking) != nil {
-			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid chunking settings.", d.ID)
+			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data",
+				"Document %q in the archive has invalid chunking settings.", d.ID)
 		}
 	}
 	if d.Access != nil {
 		spec.Access = &v1.AccessRule{}
 		if protojson.Unmarshal(d.Access, spec.Access) != nil || len(spec.Access.GetAllow()) == 0 {
-			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "Document %q in the archive has an invalid access rule.", d.ID)
+			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data",
+				"Document %q in the archive has an invalid access rule.", d.ID)
 		}
 	}
 	if len(d.TypedMetadata) > 0 {
@@ -74,7 +94,8 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 	for key, text := range d.TypedMetadata {
 		spec.TypedMetadata[key] = &v1.MetadataValue{}
 		if typedmeta.Unmarshal(text, spec.TypedMetadata[key]) != nil {
-			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "Document %q in the archive has invalid metadata.", d.ID)
+			return nil, rpc.Invalid(apierror.ReasonArchiveInvalid, "data",
+				"Document %q in the archive has invalid metadata.", d.ID)
 		}
 	}
 	return spec, nil

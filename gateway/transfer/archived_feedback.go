@@ -53,8 +53,13 @@ func (e *exporter) feedback(w *archive.Writer) error {
 func (e *exporter) listFeedback(token string) (*v1.ListFeedbackResponse, error) {
 	ctx, cancel := context.WithTimeout(e.ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	reply, err := e.AskAs(ctx, granaryv1connect.SearchServiceListFeedbackProcedure, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{
-		ListFeedback: &v1.ListFeedbackRequest{PageSize: feedbackPage, PageToken: token}}})
+	reply, err := e.AskAs(
+		ctx,
+		granaryv1connect.SearchServiceListFeedbackProcedure,
+		e.id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{
+			ListFeedback: &v1.ListFeedbackRequest{PageSize: feedbackPage, PageToken: token}}},
+	)
 	return rpc.Result(reply.GetFeedbackList(), err)
 }
 
@@ -64,7 +69,8 @@ func writeFeedback(w *archive.Writer, page *v1.ListFeedbackResponse) error {
 	}
 	lines := make([]archive.Feedback, 0, len(page.GetFeedback()))
 	for _, f := range slices.Backward(page.GetFeedback()) {
-		f.Document = f.GetDocument()[strings.LastIndexByte(f.GetDocument(), '/')+1:] // the knowledge base may get another name
+		// the knowledge base may get another name
+		f.Document = f.GetDocument()[strings.LastIndexByte(f.GetDocument(), '/')+1:]
 		line, err := protojson.Marshal(f)
 		if err != nil {
 			return err
@@ -97,7 +103,13 @@ func (im *importer) addFeedback(uid string, text json.RawMessage) error {
 	if err := protojson.Unmarshal(text, f); err != nil {
 		return err
 	}
-	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{GiveFeedback: &nodev1.GiveFeedback{Feedback: f, Archived: true}}},
-		"import/"+uid+"/feedback/"+f.GetId())
+	_, err := im.ask(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{
+				GiveFeedback: &nodev1.GiveFeedback{Feedback: f, Archived: true},
+			},
+		},
+		"import/"+uid+"/feedback/"+f.GetId(),
+	)
 	return err
 }

@@ -19,7 +19,11 @@ func (s archives) exportGroups(ctx context.Context) (out []archive.Group, err er
 		return nil, nil
 	}
 	for req := (&v1.ListGroupsRequest{PageSize: accessPage}); ; {
-		reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroups{ListGroups: req}}, "")
+		reply, err := s.AskTenant(
+			ctx,
+			&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroups{ListGroups: req}},
+			"",
+		)
 		page, err := rpc.Result(reply.GetGroups(), err)
 		if err != nil {
 			return nil, err
@@ -37,7 +41,11 @@ func (s archives) exportGroups(ctx context.Context) (out []archive.Group, err er
 
 func (s archives) appendGroup(ctx context.Context, out []archive.Group, id string) ([]archive.Group, error) {
 	for req := (&v1.ListGroupMembersRequest{Group: id, PageSize: archive.MaxGroupLine}); ; {
-		reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{ListGroupMembers: req}}, "")
+		reply, err := s.AskTenant(
+			ctx,
+			&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{ListGroupMembers: req}},
+			"",
+		)
 		page, err := rpc.Result(reply.GetGroupMembers(), err)
 		if apierror.Is(err, apierror.ReasonGroupNotFound) { // deleted since it was listed
 			return out, nil
@@ -56,7 +64,8 @@ func (s archives) appendGroup(ctx context.Context, out []archive.Group, id strin
 // documents, so that no deny list is without its members.
 func (im *tenantImporter) Group(g archive.Group) error {
 	if _, err := tenant.New("", "").ChangeGroup(g.ID, g.Members, nil, false); err != nil {
-		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "Group %.80q in the archive has an invalid id or member.", g.ID)
+		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data",
+			"Group %.80q in the archive has an invalid id or member.", g.ID)
 	}
 	if im.spec.GetValidateOnly() {
 		return nil

@@ -19,8 +19,13 @@ import (
 func (e *exporter) testQuestions(w *archive.Writer) error {
 	ctx, cancel := context.WithTimeout(e.ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	reply, err := e.AskAs(ctx, granaryv1connect.QualityServiceListTestQuestionsProcedure, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTestQuestions{
-		ListTestQuestions: &v1.ListTestQuestionsRequest{}}})
+	reply, err := e.AskAs(
+		ctx,
+		granaryv1connect.QualityServiceListTestQuestionsProcedure,
+		e.id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTestQuestions{
+			ListTestQuestions: &v1.ListTestQuestionsRequest{}}},
+	)
 	if isOmitted(err) {
 		return nil
 	}
@@ -61,6 +66,10 @@ func (im *importer) setTestQuestions(uid string, text json.RawMessage) error {
 		return err
 	}
 	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetTestQuestions{
-		SetTestQuestions: &nodev1.SetTestQuestions{Questions: set.GetQuestions(), Archived: true}}}, "import/"+uid+"/tests/questions")
+		SetTestQuestions: &nodev1.SetTestQuestions{
+			Questions: set.GetQuestions(),
+			Archived:  true,
+		},
+	}}, "import/"+uid+"/tests/questions")
 	return err
 }

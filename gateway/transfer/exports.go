@@ -33,7 +33,11 @@ type archives struct{ *service.Backend }
 const exportPage = 100
 
 // ExportKnowledgeBase implements the service.
-func (s archives) ExportKnowledgeBase(ctx context.Context, req *v1.ExportKnowledgeBaseRequest, stream granaryv1connect.ArchiveServiceExportKnowledgeBaseServerStream) error {
+func (s archives) ExportKnowledgeBase(
+	ctx context.Context,
+	req *v1.ExportKnowledgeBaseRequest,
+	stream granaryv1connect.ArchiveServiceExportKnowledgeBaseServerStream,
+) error {
 	id, _, err := rpc.ParseKnowledgeBase("name", req.GetName())
 	if err != nil {
 		return err
@@ -64,8 +68,16 @@ func (s archives) ExportKnowledgeBase(ctx context.Context, req *v1.ExportKnowled
 }
 
 // ExportTenant implements the service.
-func (s archives) ExportTenant(ctx context.Context, req *v1.ExportTenantRequest, stream granaryv1connect.ArchiveServiceExportTenantServerStream) error {
-	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &v1.GetTenantRequest{}}}, "")
+func (s archives) ExportTenant(
+	ctx context.Context,
+	req *v1.ExportTenantRequest,
+	stream granaryv1connect.ArchiveServiceExportTenantServerStream,
+) error {
+	reply, err := s.AskTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &v1.GetTenantRequest{}}},
+		"",
+	)
 	if err != nil {
 		return err
 	}
@@ -171,7 +183,12 @@ func (e *exporter) page() (*nodev1.ExportPage, error) {
 func (e *exporter) ask(ctx context.Context, r *nodev1.ReadExport) (*nodev1.ExportPage, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	reply, err := e.AskKnowledgeBase(ctx, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadExport{ReadExport: r}}, "")
+	reply, err := e.AskKnowledgeBase(
+		ctx,
+		e.id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadExport{ReadExport: r}},
+		"",
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -199,8 +216,17 @@ func (e *exporter) end() {
 
 func (e *exporter) header(first *nodev1.ExportPage) (archive.Header, error) {
 	k := first.GetKnowledgeBase()
-	h := archive.Header{Created: time.Now().UTC(), Revision: first.GetRevision(), KnowledgeBase: archive.KnowledgeBase{ID: e.id,
-		DisplayName: k.GetDisplayName(), Description: k.GetDescription(), Workspace: k.GetWorkspace(), Labels: k.GetLabels()}}
+	h := archive.Header{
+		Created:  time.Now().UTC(),
+		Revision: first.GetRevision(),
+		KnowledgeBase: archive.KnowledgeBase{
+			ID:          e.id,
+			DisplayName: k.GetDisplayName(),
+			Description: k.GetDescription(),
+			Workspace:   k.GetWorkspace(),
+			Labels:      k.GetLabels(),
+		},
+	}
 	if first.GetHasAccessRules() {
 		h.Version = archive.RestrictedVersion
 	}
@@ -275,7 +301,8 @@ func (e *exporter) source(w *archive.Writer, s *nodev1.SourceRef) (there bool, e
 	}
 	defer func() { _ = body.Close() }()
 	if err = w.Source(info.SHA256, info.Size, body); errors.Is(err, storeapi.ErrNotFound) {
-		return false, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState, "A document was erased while it was being exported. Start the export again.")
+		return false, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState,
+			"A document was erased while it was being exported. Start the export again.")
 	}
 	return true, err
 }
@@ -283,5 +310,6 @@ func (e *exporter) source(w *archive.Writer, s *nodev1.SourceRef) (there bool, e
 // isOmitted reports whether err means that an export goes without a section, because the caller may not read it or
 // the knowledge base's node is of a release without it.
 func isOmitted(err error) bool {
-	return apierror.Is(err, apierror.ReasonPermission) || apierror.Is(err, apierror.ReasonAllDocumentsRequired) || apierror.Is(err, apierror.ReasonUnknownOperation)
+	return apierror.Is(err, apierror.ReasonPermission) || apierror.Is(err, apierror.ReasonAllDocumentsRequired) ||
+		apierror.Is(err, apierror.ReasonUnknownOperation)
 }

@@ -36,7 +36,10 @@ func (s archives) exportAccess(ctx context.Context) (archive.Access, error) {
 		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWorkspaces{ListWorkspaces: workspaces}}
 	}, func(r *nodev1.TenantReply) string {
 		for _, w := range r.GetWorkspaces().GetWorkspaces() {
-			line := archive.Workspace{ID: strings.TrimPrefix(w.GetName(), rpc.WorkspacesPrefix), DisplayName: w.GetDisplayName()}
+			line := archive.Workspace{
+				ID:          strings.TrimPrefix(w.GetName(), rpc.WorkspacesPrefix),
+				DisplayName: w.GetDisplayName(),
+			}
 			if w.GetCreateTime() != nil {
 				line.CreateTime = w.GetCreateTime().AsTime()
 			}
@@ -63,7 +66,11 @@ func (s archives) exportAccess(ctx context.Context) (archive.Access, error) {
 }
 
 // pages reads pages until take returns an empty token.
-func (s archives) pages(ctx context.Context, ask func() *nodev1.TenantCall, take func(*nodev1.TenantReply) string) error {
+func (s archives) pages(
+	ctx context.Context,
+	ask func() *nodev1.TenantCall,
+	take func(*nodev1.TenantReply) string,
+) error {
 	for {
 		reply, err := s.AskTenant(ctx, ask(), "")
 		if err != nil {
@@ -76,13 +83,22 @@ func (s archives) pages(ctx context.Context, ask func() *nodev1.TenantCall, take
 }
 
 func archiveGrant(g *v1.AccessGrant) archive.Grant {
-	return archive.Grant{Role: g.GetRole(), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
+	return archive.Grant{
+		Role:          g.GetRole(),
+		Workspace:     g.GetWorkspace(),
+		KnowledgeBase: g.GetKnowledgeBase(),
+		AllDocuments:  g.GetAllDocuments(),
+	}
 }
 
 // archiveKey records that a key exists. Its MAC is not exported.
 func archiveKey(k *v1.ApiKey) archive.Key {
-	out := archive.Key{ID: strings.TrimPrefix(k.GetName(), rpc.ApiKeysPrefix), DisplayName: k.GetDisplayName(), CreatedBy: k.GetCreatedBy(),
-		CreateTime: k.GetCreateTime().AsTime()}
+	out := archive.Key{
+		ID:          strings.TrimPrefix(k.GetName(), rpc.ApiKeysPrefix),
+		DisplayName: k.GetDisplayName(),
+		CreatedBy:   k.GetCreatedBy(),
+		CreateTime:  k.GetCreateTime().AsTime(),
+	}
 	if end := k.GetExpireTime(); end != nil {
 		out.ExpireTime = end.AsTime()
 	}

@@ -69,8 +69,16 @@ func (s archives) exportFiles(e *exporter, w *archive.TenantWriter) error {
 }
 
 func archivedFile(f tenant.File) archive.Document {
-	return archive.Document{ID: f.ID, DisplayName: f.Name, MediaType: f.MediaType, SHA256: f.SHA256, Size: f.Size, ExpireTime: f.ExpireAt, CreateTime: f.Created,
-		Metadata: map[string]string{metaPurpose: f.Purpose, metaCreator: f.By}}
+	return archive.Document{
+		ID:          f.ID,
+		DisplayName: f.Name,
+		MediaType:   f.MediaType,
+		SHA256:      f.SHA256,
+		Size:        f.Size,
+		ExpireTime:  f.ExpireAt,
+		CreateTime:  f.Created,
+		Metadata:    map[string]string{metaPurpose: f.Purpose, metaCreator: f.By},
+	}
 }
 
 // fileImporter imports the files of a tenant's archive. It is the sink of their part.
@@ -88,12 +96,14 @@ func (fi *fileImporter) Header(archive.Header) error { return nil }
 
 // TestQuestions implements archive.Sink.
 func (fi *fileImporter) TestQuestions(archive.TestQuestions) error {
-	return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The files section of the archive must not contain test questions.")
+	return rpc.Invalid(apierror.ReasonArchiveInvalid, "data",
+		"The files section of the archive must not contain test questions.")
 }
 
 // Feedback implements archive.Sink.
 func (fi *fileImporter) Feedback(archive.Feedback) error {
-	return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The files section of the archive must not contain feedback.")
+	return rpc.Invalid(apierror.ReasonArchiveInvalid, "data",
+		"The files section of the archive must not contain feedback.")
 }
 
 // Source implements archive.Sink.
@@ -172,10 +182,24 @@ func (fi *fileImporter) add(d archive.Document) error {
 	if err != nil {
 		return err
 	}
-	h.Method, h.IdempotencyKey = granaryv1connect.ArchiveServiceImportTenantProcedure[1:], fmt.Sprintf("file/%s/%s", d.ID, fi.im.key)
-	_, err = fi.im.AskTenantWith(fi.im.ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{
-		Spec: fileSpecOf(d), Source: &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256},
-		Archived: &v1.File{Name: rpc.FilesPrefix + d.ID, CreateTime: timestamppb.New(d.CreateTime), Creator: d.Metadata[metaCreator]}}}}, h)
+	h.Method, h.IdempotencyKey = granaryv1connect.ArchiveServiceImportTenantProcedure[1:], fmt.Sprintf(
+		"file/%s/%s",
+		d.ID,
+		fi.im.key,
+	)
+	_, err = fi.im.AskTenantWith(
+		fi.im.ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{
+			Spec:   fileSpecOf(d),
+			Source: &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256},
+			Archived: &v1.File{
+				Name:       rpc.FilesPrefix + d.ID,
+				CreateTime: timestamppb.New(d.CreateTime),
+				Creator:    d.Metadata[metaCreator],
+			},
+		}}},
+		h,
+	)
 	return err
 }
 

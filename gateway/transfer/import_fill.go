@@ -40,7 +40,12 @@ func (im *importer) fill(hash string) (*v1.KnowledgeBase, error) {
 		return nil, err
 	}
 	im.whole = !im.known && im.expired == 0
-	ended, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EndImport{EndImport: &nodev1.EndImport{Uid: uid}}}, im.beginKey()+"/end")
+	ended, err := im.ask(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_EndImport{EndImport: &nodev1.EndImport{Uid: uid}},
+		},
+		im.beginKey()+"/end",
+	)
 	return ended.GetKnowledgeBase(), err
 }
 
@@ -96,9 +101,15 @@ func (im *importer) addLine(uid string, line planLine) error {
 		}
 		source.Blob, source.SizeBytes, source.Sha256 = info.ID, info.Size, info.SHA256
 	}
-	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
-		Spec: spec, Source: source, Distinct: true}}}, "import/"+uid+"/"+spec.GetDocumentId())
-	if e, ok := errors.AsType[*apierror.Error](err); ok && len(e.Fields) == 1 && e.Fields[0].Field == "spec.expire_time" {
+	_, err := im.ask(
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
+			Spec: spec, Source: source, Distinct: true}}},
+		"import/"+uid+"/"+spec.GetDocumentId(),
+	)
+	if e, ok := errors.AsType[*apierror.Error](
+		err,
+	); ok && len(e.Fields) == 1 &&
+		e.Fields[0].Field == "spec.expire_time" {
 		im.documents, im.expired = im.documents-1, im.expired+1 // it has expired since it was read
 		return nil
 	}
@@ -151,8 +162,13 @@ func (im *importer) ask(m *nodev1.KnowledgeBaseCall, key string) (*nodev1.Knowle
 func (im *importer) undo(uid string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(im.ctx), rpc.DefaultUnaryTime)
 	defer cancel()
-	_, err := im.AskForImport(ctx, im.spec.GetKnowledgeBaseId(), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{
-		Delete: &v1.DeleteKnowledgeBaseRequest{}}}, "import/"+uid+"/undo")
+	_, err := im.AskForImport(
+		ctx,
+		im.spec.GetKnowledgeBaseId(),
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{
+			Delete: &v1.DeleteKnowledgeBaseRequest{}}},
+		"import/"+uid+"/undo",
+	)
 	if err != nil {
 		im.Log.WarnContext(ctx, "failed to roll back an import; it will be abandoned in two minutes", "error", err)
 	}
@@ -195,7 +211,8 @@ func (im *importer) unclaimed(given []string) (out []string) {
 		page, err := im.Blobs.ClaimedBlobs(ctx, of, after, 1000)
 		cancel()
 		if err != nil {
-			im.Log.WarnContext(im.ctx, "failed to check an import's source files; garbage collection will remove them", "error", err)
+			im.Log.WarnContext(im.ctx, "failed to check an import's source files; garbage collection will remove them",
+				"error", err)
 			return out
 		}
 		for _, id := range page {

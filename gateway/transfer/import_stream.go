@@ -22,19 +22,24 @@ type importMessage[S any] interface {
 }
 
 // receiveImport returns the spec of an import, and a reader of its archive.
-func receiveImport[S any, M importMessage[S]](ctx context.Context, receive func() (M, error)) (*S, *rpc.Receiver, error) {
+func receiveImport[S any, M importMessage[S]](
+	ctx context.Context,
+	receive func() (M, error),
+) (*S, *rpc.Receiver, error) {
 	rpc.ConnectionOf(ctx).Reading()
 	first, err := receive()
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, nil, err
 	}
 	if first.GetSpec() == nil {
-		return nil, nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
+		return nil, nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec",
+			"The first message of an import must be a spec, not data.")
 	}
 	return first.GetSpec(), &rpc.Receiver{Ctx: ctx, Next: func() ([]byte, error) {
 		msg, err := receive()
 		if err == nil && msg.GetSpec() != nil {
-			err = rpc.Invalid(apierror.ReasonRequestInvalid, "spec", "Only the first message of an import can be a spec.")
+			err = rpc.Invalid(apierror.ReasonRequestInvalid, "spec",
+				"Only the first message of an import can be a spec.")
 		}
 		return msg.GetData(), err
 	}}, nil
@@ -60,7 +65,12 @@ func decompress(r *rpc.Receiver) (body io.Reader, done func(), err error) {
 	if head, err := in.Peek(len(zstdMagic)); err != nil || !bytes.Equal(head, zstdMagic) {
 		return in, func() {}, nil
 	}
-	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(64<<20), zstd.WithDecoderMaxWindow(8<<20))
+	z, err := zstd.NewReader(
+		in,
+		zstd.WithDecoderConcurrency(1),
+		zstd.WithDecoderMaxMemory(64<<20),
+		zstd.WithDecoderMaxWindow(8<<20),
+	)
 	if err != nil {
 		return nil, nil, err
 	}

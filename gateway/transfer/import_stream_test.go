@@ -24,7 +24,12 @@ func (anyTenant) Workspace(archive.Workspace) error { return nil }
 // where its readers look for the plain end of a file.
 func TestACutOffArchiveIsInvalid_I3(t *testing.T) {
 	var b bytes.Buffer
-	w, err := archive.NewTenantWriter(&b, time.Now(), json.RawMessage(`{"name":"tenants/acme"}`), archive.Access{Workspaces: []archive.Workspace{{ID: "default"}}})
+	w, err := archive.NewTenantWriter(
+		&b,
+		time.Now(),
+		json.RawMessage(`{"name":"tenants/acme"}`),
+		archive.Access{Workspaces: []archive.Workspace{{ID: "default"}}},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,13 +29,23 @@ import (
 // ImportKnowledgeBase implements the service. It fails early on what the archive's header and the sizes of its sources
 // reveal. Until the whole archive is validated, its data is only in unclaimed blobs. The knowledge base is then
 // created, marked as importing, and filled through normal ingestion. It erases itself if this node does not finish.
-func (s archives) ImportKnowledgeBase(ctx context.Context, stream granaryv1connect.ArchiveServiceImportKnowledgeBaseServerStream) (*v1.ImportKnowledgeBaseResponse, error) {
+func (s archives) ImportKnowledgeBase(
+	ctx context.Context,
+	stream granaryv1connect.ArchiveServiceImportKnowledgeBaseServerStream,
+) (*v1.ImportKnowledgeBaseResponse, error) {
 	spec, body, err := receiveImport(ctx, stream.Receive)
 	if err != nil {
 		return nil, err
 	}
-	im := &importer{Backend: s.Backend, ctx: ctx, spec: spec, blobs: make(map[string]storeapi.BlobInfo), used: make(map[string]bool), nextCheck: service.QuotaCheckBytes,
-		key: cmp.Or(spec.GetRequestId(), uuid.NewString())}
+	im := &importer{
+		Backend:   s.Backend,
+		ctx:       ctx,
+		spec:      spec,
+		blobs:     make(map[string]storeapi.BlobInfo),
+		used:      make(map[string]bool),
+		nextCheck: service.QuotaCheckBytes,
+		key:       cmp.Or(spec.GetRequestId(), uuid.NewString()),
+	}
 	defer im.clean()
 	if im.tenant, err = im.limits(); err != nil {
 		return nil, err
@@ -49,7 +59,12 @@ func (s archives) ImportKnowledgeBase(ctx context.Context, stream granaryv1conne
 	if err != nil {
 		return nil, err
 	}
-	return &v1.ImportKnowledgeBaseResponse{KnowledgeBase: created, Documents: im.documents, ExpiredDocuments: im.expired, SourceBytes: summary.SourceBytes}, nil
+	return &v1.ImportKnowledgeBaseResponse{
+		KnowledgeBase:    created,
+		Documents:        im.documents,
+		ExpiredDocuments: im.expired,
+		SourceBytes:      summary.SourceBytes,
+	}, nil
 }
 
 // importer is one import. It is the sink of its archive.
@@ -88,7 +103,11 @@ type importer struct {
 
 // limits are the tenant's, so that an oversized archive is rejected early.
 func (im *importer) limits() (*v1.TenantLimits, error) {
-	reply, err := im.AskTenant(im.ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &v1.GetTenantRequest{}}}, "")
+	reply, err := im.AskTenant(
+		im.ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &v1.GetTenantRequest{}}},
+		"",
+	)
 	return reply.GetTenant().GetLimits(), err
 }
 
@@ -112,7 +131,11 @@ func (im *importer) read(r *rpc.Receiver) (archive.Summary, error) {
 
 // partLimits bound an archive of a knowledge base.
 func partLimits(t *v1.TenantLimits, source int64) archive.Limits {
-	return archive.Limits{Documents: t.GetDocumentsPerKnowledgeBase(), SourceSize: source, SourceBytes: t.GetStorageBytes()}
+	return archive.Limits{
+		Documents:   t.GetDocumentsPerKnowledgeBase(),
+		SourceSize:  source,
+		SourceBytes: t.GetStorageBytes(),
+	}
 }
 
 // begin opens the plan, which lists the documents to add.
@@ -151,13 +174,19 @@ func (im *importer) explain(err error) error {
 // Header implements archive.Sink.
 func (im *importer) Header(h archive.Header) error {
 	k := h.KnowledgeBase
-	im.create = &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: im.spec.GetKnowledgeBaseId(), DisplayName: k.DisplayName, Description: k.Description,
-		ValidateOnly: im.checked, Workspace: im.spec.GetWorkspace()}
+	im.create = &v1.CreateKnowledgeBaseRequest{
+		KnowledgeBaseId: im.spec.GetKnowledgeBaseId(),
+		DisplayName:     k.DisplayName,
+		Description:     k.Description,
+		ValidateOnly:    im.checked,
+		Workspace:       im.spec.GetWorkspace(),
+	}
 	if im.workspaceFor != nil {
 		im.create.Workspace = im.workspaceFor(k.Workspace)
 	}
 	im.create.Labels = k.Labels
-	err := cmp.Or(decodeSetting(k.Config, &im.create.Config, "invalid settings"), decodeSetting(k.Retention, &im.create.Retention, "an invalid retention policy"),
+	err := cmp.Or(decodeSetting(k.Config, &im.create.Config,
+		"invalid settings"), decodeSetting(k.Retention, &im.create.Retention, "an invalid retention policy"),
 		decodeSetting(k.ExpireAfterIdle, &im.create.ExpireAfterIdle, "an invalid idle expiry"),
 		decodeSetting(k.KeepVersions, &im.create.KeepVersions, "an invalid retention period for previous versions"))
 	if err != nil {
@@ -186,7 +215,12 @@ func decodeSetting[M proto.Message](raw json.RawMessage, field *M, problem strin
 func (im *importer) probe() error {
 	create := proto.CloneOf(im.create)
 	create.ValidateOnly = true
-	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{Create: create}}}, im.beginKey())
+	_, err := im.ask(
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{Create: create}},
+		},
+		im.beginKey(),
+	)
 	if im.known = apierror.Is(err, apierror.ReasonIdempotencyMisuse); im.known {
 		return nil
 	}

@@ -40,7 +40,9 @@ func (im *importer) checkDeniedGroups(d archive.Document, rule *v1.AccessRule) e
 	if im.hasDirectory {
 		return nil
 	}
-	denied := slices.DeleteFunc(slices.Clone(rule.GetDeny()), func(p string) bool { return slices.Contains(d.TokenGroups, p) })
+	denied := slices.DeleteFunc(slices.Clone(rule.GetDeny()), func(p string) bool {
+		return slices.Contains(d.TokenGroups, p)
+	})
 	missing, err := im.directory.missing(im.ctx, im.Backend, denied)
 	if len(missing) > 0 {
 		return tenant.MissingDenyGroupsError(missing)
@@ -78,7 +80,11 @@ func hasGroup(ctx context.Context, b *service.Backend, id string) (bool, error) 
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 	_, err := b.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{
-		ListGroupMembers: &v1.ListGroupMembersRequest{Group: id, PageSize: 1}}}, caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
+		ListGroupMembers: &v1.ListGroupMembersRequest{
+			Group:    id,
+			PageSize: 1,
+		},
+	}}, caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
 	if apierror.Is(err, apierror.ReasonGroupNotFound) {
 		return false, nil
 	}

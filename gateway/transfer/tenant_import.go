@@ -31,13 +31,23 @@ const (
 
 // ImportTenant implements the service. Each knowledge base is read completely before it is created, so a node holds one
 // at a time. Roles are granted once the whole archive is validated.
-func (s archives) ImportTenant(ctx context.Context, stream granaryv1connect.ArchiveServiceImportTenantServerStream) (*v1.ImportTenantResponse, error) {
+func (s archives) ImportTenant(
+	ctx context.Context,
+	stream granaryv1connect.ArchiveServiceImportTenantServerStream,
+) (*v1.ImportTenantResponse, error) {
 	spec, body, err := receiveImport(ctx, stream.Receive)
 	if err != nil {
 		return nil, err
 	}
-	im := &tenantImporter{Backend: s.Backend, ctx: ctx, spec: spec, key: cmp.Or(spec.GetRequestId(), uuid.NewString()),
-		workspaces: make(map[string]bool), files: make(map[string]bool), out: &v1.ImportTenantResponse{}}
+	im := &tenantImporter{
+		Backend:    s.Backend,
+		ctx:        ctx,
+		spec:       spec,
+		key:        cmp.Or(spec.GetRequestId(), uuid.NewString()),
+		workspaces: make(map[string]bool),
+		files:      make(map[string]bool),
+		out:        &v1.ImportTenantResponse{},
+	}
 	if im.limits, err = (&importer{Backend: s.Backend, ctx: ctx}).limits(); err != nil {
 		return nil, err
 	}
@@ -75,8 +85,13 @@ func (im *tenantImporter) read(r *rpc.Receiver) error {
 	}
 	defer done()
 	defer func() { im.leave() }()
-	_, err = archive.ReadTenant(body, archive.TenantLimits{KnowledgeBases: importedKnowledgeBases, Workspaces: importedWorkspaces,
-		Bindings: importedBindings, Keys: importedKeys, Part: partLimits(im.limits, im.SizeLimit(im.limits))}, im)
+	_, err = archive.ReadTenant(body, archive.TenantLimits{
+		KnowledgeBases: importedKnowledgeBases,
+		Workspaces:     importedWorkspaces,
+		Bindings:       importedBindings,
+		Keys:           importedKeys,
+		Part:           partLimits(im.limits, im.SizeLimit(im.limits)),
+	}, im)
 	if err != nil {
 		return err
 	}
@@ -128,7 +143,15 @@ func (im *tenantImporter) Binding(b archive.Binding) error {
 		return rpc.Invalid(apierror.ReasonArchiveInvalid, "data", "The subject %q is invalid or reserved.", b.Subject)
 	}
 	im.out.RoleBindings++
-	out := &v1.RoleBinding{Subject: b.Subject, Grant: &v1.AccessGrant{Role: b.Role, Workspace: b.Workspace, KnowledgeBase: b.KnowledgeBase, AllDocuments: b.AllDocuments}}
+	out := &v1.RoleBinding{
+		Subject: b.Subject,
+		Grant: &v1.AccessGrant{
+			Role:          b.Role,
+			Workspace:     b.Workspace,
+			KnowledgeBase: b.KnowledgeBase,
+			AllDocuments:  b.AllDocuments,
+		},
+	}
 	im.bindings = append(im.bindings, out)
 	return im.Validate(out)
 }
@@ -145,7 +168,12 @@ func (im *tenantImporter) Files() (archive.Sink, error) {
 	if err := im.set(); err != nil {
 		return nil, err
 	}
-	im.filing = &fileImporter{im: im, blobs: make(map[string]storeapi.BlobInfo), used: make(map[string]bool), next: service.QuotaCheckBytes}
+	im.filing = &fileImporter{
+		im:    im,
+		blobs: make(map[string]storeapi.BlobInfo),
+		used:  make(map[string]bool),
+		next:  service.QuotaCheckBytes,
+	}
 	return im.filing, nil
 }
 
@@ -155,14 +183,26 @@ func (im *tenantImporter) KnowledgeBase(id string) (archive.Sink, error) {
 	if err := im.set(); err != nil {
 		return nil, err
 	}
-	im.part = &importer{Backend: im.Backend, ctx: im.ctx, tenant: im.limits, blobs: make(map[string]storeapi.BlobInfo), used: make(map[string]bool),
-		nextCheck: service.QuotaCheckBytes, hasDirectory: true, files: im.files, fileBlobs: im.fileBlobs, key: im.key + "/" + id, spec: &v1.ImportSpec{KnowledgeBaseId: id, ValidateOnly: im.spec.GetValidateOnly()},
+	im.part = &importer{
+		Backend:      im.Backend,
+		ctx:          im.ctx,
+		tenant:       im.limits,
+		blobs:        make(map[string]storeapi.BlobInfo),
+		used:         make(map[string]bool),
+		nextCheck:    service.QuotaCheckBytes,
+		hasDirectory: true,
+		files:        im.files,
+		fileBlobs:    im.fileBlobs,
+		key:          im.key + "/" + id,
+		spec:         &v1.ImportSpec{KnowledgeBaseId: id, ValidateOnly: im.spec.GetValidateOnly()},
 		workspaceFor: func(workspace string) string {
-			if !im.workspaces[workspace] || im.spec.GetValidateOnly() { // a workspace that does not exist yet cannot be checked
+			if !im.workspaces[workspace] ||
+				im.spec.GetValidateOnly() { // a workspace that does not exist yet cannot be checked
 				return ""
 			}
 			return workspace
-		}}
+		},
+	}
 	return im.part, im.part.begin()
 }
 
@@ -186,8 +226,12 @@ func (im *tenantImporter) Part(id string, s archive.Summary) error {
 		return err
 	}
 	im.leave()
-	im.out.KnowledgeBases = append(im.out.KnowledgeBases, &v1.ImportedKnowledgeBase{Name: rpc.KnowledgeBasesPrefix + id,
-		Documents: part.documents, ExpiredDocuments: part.expired, SourceBytes: s.SourceBytes})
+	im.out.KnowledgeBases = append(im.out.KnowledgeBases, &v1.ImportedKnowledgeBase{
+		Name:             rpc.KnowledgeBasesPrefix + id,
+		Documents:        part.documents,
+		ExpiredDocuments: part.expired,
+		SourceBytes:      s.SourceBytes,
+	})
 	return nil
 }
 
@@ -226,7 +270,9 @@ func (im *tenantImporter) set() error {
 func (im *tenantImporter) ask(m *nodev1.ImportSettings, what string, n int) error {
 	// Roles cannot be validated in workspaces that were not created.
 	if m.ValidateOnly = im.spec.GetValidateOnly(); m.GetValidateOnly() && len(m.GetBindings()) > 0 {
-		m.Bindings = slices.DeleteFunc(slices.Clone(m.GetBindings()), func(b *v1.RoleBinding) bool { return b.GetGrant().GetWorkspace() != "" })
+		m.Bindings = slices.DeleteFunc(slices.Clone(m.GetBindings()), func(b *v1.RoleBinding) bool {
+			return b.GetGrant().GetWorkspace() != ""
+		})
 	}
 	ctx, cancel := context.WithTimeout(im.ctx, rpc.DefaultUnaryTime)
 	defer cancel()
@@ -234,7 +280,16 @@ func (im *tenantImporter) ask(m *nodev1.ImportSettings, what string, n int) erro
 	if err != nil {
 		return err
 	}
-	h.Method, h.IdempotencyKey = granaryv1connect.ArchiveServiceImportTenantProcedure[1:], fmt.Sprintf("%s/%d/%s", what, n, im.key)
-	_, err = im.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ImportSettings{ImportSettings: m}}, h)
+	h.Method, h.IdempotencyKey = granaryv1connect.ArchiveServiceImportTenantProcedure[1:], fmt.Sprintf(
+		"%s/%d/%s",
+		what,
+		n,
+		im.key,
+	)
+	_, err = im.AskTenantWith(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ImportSettings{ImportSettings: m}},
+		h,
+	)
 	return err
 }

@@ -25,7 +25,8 @@ func (e *Error) Error() string {
 	if e.Reason == ReasonFull {
 		return fmt.Sprintf("%s: %s:%s has too many requests in flight", e.Reason, e.Service, e.Operation)
 	}
-	return fmt.Sprintf("%s: the circuit breaker for %s:%s is open until %s", e.Reason, e.Service, e.Operation, e.RetryAt.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%s: the circuit breaker for %s:%s is open until %s",
+		e.Reason, e.Service, e.Operation, e.RetryAt.UTC().Format(time.RFC3339))
 }
 
 // IsRejected reports whether err is or wraps an [*Error].

@@ -50,7 +50,10 @@ func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
 	} {
 		t.Run(service, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := New(Config{Settings: map[string]Settings{"settable": {Failures: 7, Pause: time.Hour, Successes: 4}, "settable:get": {Pause: 10 * time.Second}}})
+				s := New(Config{Settings: map[string]Settings{
+					"settable":     {Failures: 7, Pause: time.Hour, Successes: 4},
+					"settable:get": {Pause: 10 * time.Second},
+				}})
 				b := s.For(service, "get")
 				for range want.Failures - 1 {
 					_ = b.Run(t.Context(), fail)
@@ -95,14 +98,23 @@ func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
 func TestOnlyFailuresOfTheServiceCount_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tooLarge := errors.New("too large")
-		b := New(Config{}).For("mail", "send").WithRules(Rules{IsFailure: func(err error) bool { return err != tooLarge }, Slow: 3 * time.Second})
+		b := New(Config{}).For("mail", "send").WithRules(Rules{
+			IsFailure: func(err error) bool { return err != tooLarge },
+			Slow:      3 * time.Second,
+		})
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		for range 20 {
 			if err := b.Run(t.Context(), func(context.Context) error { return tooLarge }); err != tooLarge {
 				t.Fatal(err)
 			}
-			if err := b.Run(gone, func(context.Context) error { t.Error("asked for nobody"); return nil }); !errors.Is(err, context.Canceled) {
+			if err := b.Run(
+				gone,
+				func(context.Context) error { t.Error("asked for nobody"); return nil },
+			); !errors.Is(
+				err,
+				context.Canceled,
+			) {
 				t.Fatal(err)
 			}
 			hasty, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -261,7 +273,9 @@ func TestAServiceKnownToBeAwayIsNotAsked_E1(t *testing.T) {
 			b.ForceOpen("MAIL_LIMITED", time.Now().Add(time.Hour))
 			time.Sleep(10 * time.Minute)
 			s := b.State()
-			if s.Phase != Open || s.Kind != "MAIL_LIMITED" || time.Until(s.RetryAt) != 50*time.Minute || s.Opened != 1 || time.Since(s.Since) != time.Duration(i+1)*10*time.Minute {
+			if s.Phase != Open || s.Kind != "MAIL_LIMITED" || time.Until(s.RetryAt) != 50*time.Minute ||
+				s.Opened != 1 ||
+				time.Since(s.Since) != time.Duration(i+1)*10*time.Minute {
 				t.Errorf("%+v", s)
 			}
 			if err := b.Run(t.Context(), work); !IsRejected(err) {

@@ -71,8 +71,20 @@ type circuit struct {
 }
 
 func newCircuit(s *Set, service, operation string, n Settings) *circuit {
-	c := &circuit{set: s, service: service, operation: operation, settings: n, current: State{Service: service, Operation: operation, Phase: Closed}}
-	c.policy = circuitbreaker.NewBuilder[any]().WithFailureThreshold(uint(n.Failures)).WithDelay(n.Pause).WithSuccessThreshold(uint(n.Successes)).Build()
+	c := &circuit{
+		set:       s,
+		service:   service,
+		operation: operation,
+		settings:  n,
+		current:   State{Service: service, Operation: operation, Phase: Closed},
+	}
+	c.policy = circuitbreaker.NewBuilder[any]().WithFailureThreshold(
+		uint(n.Failures),
+	).WithDelay(
+		n.Pause,
+	).WithSuccessThreshold(
+		uint(n.Successes),
+	).Build()
 	if n.AtOnce > 0 {
 		c.permits = bulkhead.New[any](uint(n.AtOnce))
 	}
@@ -205,13 +217,15 @@ func (c *circuit) syncPhase() {
 	name := c.current.Service + ":" + c.current.Operation
 	switch {
 	case c.current.Phase == Closed:
-		c.set.log.Info("circuit breaker closed: the service has recovered", "breaker", name, "open_for", time.Since(c.current.Since).Round(time.Millisecond))
+		c.set.log.Info("circuit breaker closed: the service has recovered",
+			"breaker", name, "open_for", time.Since(c.current.Since).Round(time.Millisecond))
 		c.current.Since, c.current.FailedProbes = time.Time{}, 0
 		c.stopProbeLocked()
 	case before == Closed:
 		c.current.Since = time.Now()
 		c.current.Opened++
-		c.set.log.Warn("circuit breaker opened: requests to the service are paused", "breaker", name, "failure", c.current.Kind)
+		c.set.log.Warn("circuit breaker opened: requests to the service are paused",
+			"breaker", name, "failure", c.current.Kind)
 		c.startProbe()
 	}
 }

@@ -37,9 +37,17 @@ func (b *Breaker) Retry(ctx context.Context, call func(context.Context) error) e
 		last = err
 		return err
 	}
-	policy := retrypolicy.NewBuilder[any]().WithMaxRetries(maxRetries).WithBudget(b.circuit.set.retries).ReturnLastFailure().
-		HandleIf(func(_ any, err error) bool { return b.shouldRetry(ctx, err, pause) }).
-		WithDelayFunc(func(failsafe.ExecutionAttempt[any]) time.Duration { return pause }).Build()
+	policy := retrypolicy.NewBuilder[any]().WithMaxRetries(
+		maxRetries,
+	).WithBudget(
+		b.circuit.set.retries,
+	).ReturnLastFailure().
+		HandleIf(
+			func(_ any, err error) bool { return b.shouldRetry(ctx, err, pause) },
+		).
+		WithDelayFunc(
+			func(failsafe.ExecutionAttempt[any]) time.Duration { return pause },
+		).Build()
 	err := failsafe.With(policy).WithContext(ctx).Run(try)
 	if tries == 0 {
 		return err
@@ -49,7 +57,8 @@ func (b *Breaker) Retry(ctx context.Context, call func(context.Context) error) e
 
 // shouldRetry reports whether a call that returned err should be retried after pause.
 func (b *Breaker) shouldRetry(ctx context.Context, err error, pause time.Duration) bool {
-	if err == nil || ctx.Err() != nil || IsRejected(err) || b.rules.IsFailure != nil && !b.rules.IsFailure(err) || b.rules.IsRetryable != nil && !b.rules.IsRetryable(err) {
+	if err == nil || ctx.Err() != nil || IsRejected(err) || b.rules.IsFailure != nil && !b.rules.IsFailure(err) ||
+		b.rules.IsRetryable != nil && !b.rules.IsRetryable(err) {
 		return false
 	}
 	deadline, has := ctx.Deadline()

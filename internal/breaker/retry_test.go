@@ -20,8 +20,13 @@ func TestACallIsRepeatedWithinItsDeadline_E2(t *testing.T) {
 		calls   int
 		err     error
 	}{
-		"it helps":          {answers: []error{errDown, errDown, nil}, time: time.Second, calls: 3},
-		"it does not":       {answers: []error{errDown, errDown, errDown, nil}, time: time.Second, calls: 3, err: errDown},
+		"it helps": {answers: []error{errDown, errDown, nil}, time: time.Second, calls: 3},
+		"it does not": {
+			answers: []error{errDown, errDown, errDown, nil},
+			time:    time.Second,
+			calls:   3,
+			err:     errDown,
+		},
 		"refused":           {answers: []error{refusal, nil}, time: time.Second, calls: 1, err: refusal},
 		"not worth it":      {answers: []error{errSlow, nil}, time: time.Second, calls: 1, err: errSlow},
 		"no time left":      {answers: []error{errDown, nil}, time: time.Nanosecond, calls: 1, err: errDown},
@@ -29,7 +34,10 @@ func TestACallIsRepeatedWithinItsDeadline_E2(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := New(Config{}).For("mail", "send").WithRules(Rules{IsFailure: func(err error) bool { return err != refusal }, IsRetryable: func(err error) bool { return err != errSlow }})
+				b := New(Config{}).For("mail", "send").WithRules(Rules{
+					IsFailure:   func(err error) bool { return err != refusal },
+					IsRetryable: func(err error) bool { return err != errSlow },
+				})
 				for range c.failed {
 					_ = b.Run(t.Context(), fail)
 				}
@@ -57,7 +65,11 @@ func TestACallIsRepeatedWithinItsDeadline_E2(t *testing.T) {
 // E2: when everything fails, retries add a tenth to the load, not twice as much.
 func TestRetriesHaveOneBudget_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := New(Config{Settings: map[string]Settings{"": {Failures: 1 << 20}, "one": {Failures: 1 << 20}, "two": {Failures: 1 << 20}}})
+		s := New(Config{Settings: map[string]Settings{
+			"":    {Failures: 1 << 20},
+			"one": {Failures: 1 << 20},
+			"two": {Failures: 1 << 20},
+		}})
 		const callers = 1000
 		var calls sync.WaitGroup
 		slow := func(context.Context) error { time.Sleep(time.Second); return errDown }

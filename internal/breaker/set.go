@@ -98,8 +98,13 @@ const (
 // New returns an empty set.
 func New(c Config) *Set {
 	log := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	return &Set{log: log, settings: c.Settings, trace: c.Trace, circuits: make(map[string]*circuit),
-		retries: budget.NewBuilder().WithMaxRate(retryBudgetRatio).WithMinConcurrency(minRetryConcurrency).Build()}
+	return &Set{
+		log:      log,
+		settings: c.Settings,
+		trace:    c.Trace,
+		circuits: make(map[string]*circuit),
+		retries:  budget.NewBuilder().WithMaxRate(retryBudgetRatio).WithMinConcurrency(minRetryConcurrency).Build(),
+	}
 }
 
 // For returns the breaker of a service's operation. Callers that use the same names share it. Both
@@ -126,8 +131,13 @@ func (s *Set) settingsFor(service, name string) Settings {
 		n = defaults[""]
 	}
 	for _, set := range []Settings{s.settings[service], s.settings[name]} {
-		n = Settings{Failures: cmp.Or(set.Failures, n.Failures), Pause: cmp.Or(set.Pause, n.Pause), Successes: cmp.Or(set.Successes, n.Successes),
-			AtOnce: cmp.Or(set.AtOnce, n.AtOnce), Wait: cmp.Or(set.Wait, n.Wait)}
+		n = Settings{
+			Failures:  cmp.Or(set.Failures, n.Failures),
+			Pause:     cmp.Or(set.Pause, n.Pause),
+			Successes: cmp.Or(set.Successes, n.Successes),
+			AtOnce:    cmp.Or(set.AtOnce, n.AtOnce),
+			Wait:      cmp.Or(set.Wait, n.Wait),
+		}
 	}
 	return n
 }

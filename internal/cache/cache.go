@@ -122,17 +122,27 @@ func (c *Cache) Forget(tenant string) {
 
 // Get returns the value of a key, and computes it on a miss. Concurrent callers with the same key
 // wait for that computation, each until its own ctx ends. Errors are not cached.
-func Get[V any](ctx context.Context, c *Cache, kind Kind, key Key, compute func(context.Context) (v V, bytes int, err error)) (V, error) {
+func Get[V any](
+	ctx context.Context,
+	c *Cache,
+	kind Kind,
+	key Key,
+	compute func(context.Context) (v V, bytes int, err error),
+) (V, error) {
 	if c == nil {
 		v, _, err := compute(ctx)
 		return v, err
 	}
 	hit, since := true, c.dropSeq()
-	got, err := c.values.Get(ctx, key.hash, otter.LoaderFunc[keyHash, entry](func(ctx context.Context, _ keyHash) (entry, error) {
-		hit = false
-		v, bytes, err := compute(ctx)
-		return entry{value: v, bytes: bytes, kind: kind, tenant: key.tenant, kb: key.kb}, err
-	}))
+	got, err := c.values.Get(
+		ctx,
+		key.hash,
+		otter.LoaderFunc[keyHash, entry](func(ctx context.Context, _ keyHash) (entry, error) {
+			hit = false
+			v, bytes, err := compute(ctx)
+			return entry{value: v, bytes: bytes, kind: kind, tenant: key.tenant, kb: key.kb}, err
+		}),
+	)
 	switch {
 	case !hit:
 		c.misses[kind].Add(1)
@@ -162,6 +172,11 @@ func (c *Cache) Stats() Stats {
 		return Stats{}
 	}
 	use := func(k Kind) Counts { return Counts{c.hits[k].Load(), c.misses[k].Load()} }
-	return Stats{Questions: use(Questions), Answers: use(Answers), Bytes: int64(c.values.WeightedSize()), MaxBytes: c.maxBytes,
-		Shared: c.shared.Load().stats()}
+	return Stats{
+		Questions: use(Questions),
+		Answers:   use(Answers),
+		Bytes:     int64(c.values.WeightedSize()),
+		MaxBytes:  c.maxBytes,
+		Shared:    c.shared.Load().stats(),
+	}
 }

@@ -84,7 +84,14 @@ func TestEqualQuestionsAtOnceAreComputedOnce_D1(t *testing.T) {
 		var all sync.WaitGroup
 		get := func(ctx context.Context, want int64, wrong error) {
 			all.Go(func() {
-				if v, err := Get(ctx, c, Questions, KeyOf("acme", "how"), compute); v != want || !errors.Is(err, wrong) {
+				if v, err := Get(
+					ctx,
+					c,
+					Questions,
+					KeyOf("acme", "how"),
+					compute,
+				); v != want ||
+					!errors.Is(err, wrong) {
 					t.Errorf("%d, %v; want %d, %v", v, err, want, wrong)
 				}
 			})
@@ -130,7 +137,9 @@ func TestAnEmptyCacheTakesNoMemory_D1(t *testing.T) {
 func TestFailuresAreNotKept(t *testing.T) {
 	c := open(t, 1<<20)
 	down := errors.New("down")
-	_, err := Get(t.Context(), c, Questions, KeyOf("acme", "how"), func(context.Context) (string, int, error) { return "", 0, down })
+	_, err := Get(t.Context(), c, Questions, KeyOf("acme", "how"), func(context.Context) (string, int, error) {
+		return "", 0, down
+	})
 	if !errors.Is(err, down) || !ask(t, c, "acme", "how") {
 		t.Errorf("%v, and it lasts", err)
 	}

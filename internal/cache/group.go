@@ -36,8 +36,16 @@ func (c *Cache) Group(kind Kind, tenant, kb string) *Group {
 	if c == nil {
 		return nil
 	}
-	return &Group{cache: c, maxKeys: maxGroup, maxBytes: math.MaxInt64, kind: kind, tenant: tenant, kb: kb,
-		id: string(binary.AppendUvarint(nil, lastGroupID.Add(1))), since: c.dropSeq()}
+	return &Group{
+		cache:    c,
+		maxKeys:  maxGroup,
+		maxBytes: math.MaxInt64,
+		kind:     kind,
+		tenant:   tenant,
+		kb:       kb,
+		id:       string(binary.AppendUvarint(nil, lastGroupID.Add(1))),
+		since:    c.dropSeq(),
+	}
 }
 
 // hashKey returns the cache key for parts.

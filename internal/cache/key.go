@@ -23,7 +23,10 @@ type keyHash [sha256.Size]byte
 
 // KeyOf returns the key of a tenant's value. Equal parts in the same order give equal keys.
 func KeyOf(tenant string, parts ...string) Key {
-	return Key{tenant: tenant, hash: sha256.Sum256(appendParts(appendParts(make([]byte, 0, 256), []string{tenant}), parts))}
+	return Key{
+		tenant: tenant,
+		hash:   sha256.Sum256(appendParts(appendParts(make([]byte, 0, 256), []string{tenant}), parts)),
+	}
 }
 
 // appendParts appends parts with length prefixes, so that their boundaries are unambiguous.

@@ -68,8 +68,12 @@ func (s *sharedLevel) waitForPuts() {
 }
 
 func (s *sharedLevel) location(kind Kind, key Key) storeapi.CacheKey {
-	return storeapi.CacheKey{Kind: kindNames[kind], Tenant: key.tenant, KnowledgeBase: key.kb,
-		Key: sha256.Sum256(append([]byte(s.Basis), key.hash[:]...))}
+	return storeapi.CacheKey{
+		Kind:          kindNames[kind],
+		Tenant:        key.tenant,
+		KnowledgeBase: key.kb,
+		Key:           sha256.Sum256(append([]byte(s.Basis), key.hash[:]...)),
+	}
 }
 
 // SharedStats are the counters of the shared level.
@@ -170,7 +174,14 @@ func (a *Lookup[V]) Put(v V) {
 }
 
 // GetShared is like [Get], but also reads and writes the shared level.
-func GetShared[V any](ctx context.Context, c *Cache, kind Kind, key Key, form Codec[V], compute func(context.Context) (v V, bytes int, err error)) (V, error) {
+func GetShared[V any](
+	ctx context.Context,
+	c *Cache,
+	kind Kind,
+	key Key,
+	form Codec[V],
+	compute func(context.Context) (v V, bytes int, err error),
+) (V, error) {
 	return Get(ctx, c, kind, key, func(ctx context.Context) (V, int, error) {
 		asked := NewLookup(c, kind, key, form)
 		if v, bytes, ok := asked.Get(ctx); ok {

@@ -34,10 +34,17 @@ func node(t *testing.T, with storeapi.SharedCache, basis string) *Cache {
 // get asks a node for a value, and tells whether that was computed.
 func get(t *testing.T, c *Cache, tenant, question string) (computed bool) {
 	t.Helper()
-	v, err := GetShared(t.Context(), c, Questions, KeyOf(tenant, question), texts, func(context.Context) (string, int, error) {
-		computed = true
-		return tenant + question, 1000, nil
-	})
+	v, err := GetShared(
+		t.Context(),
+		c,
+		Questions,
+		KeyOf(tenant, question),
+		texts,
+		func(context.Context) (string, int, error) {
+			computed = true
+			return tenant + question, 1000, nil
+		},
+	)
 	if v != tenant+question || err != nil {
 		t.Fatalf("%q, %v", v, err)
 	}
@@ -54,7 +61,8 @@ func TestNodesShareValues_D1(t *testing.T) {
 		if !get(t, a, "acme", "how") || get(t, b, "acme", "how") || get(t, b, "acme", "how") {
 			t.Error("not computed once")
 		}
-		if s := b.Stats(); s.Questions != (Counts{1, 1}) || s.Shared.Questions != (Counts{1, 0}) || a.Stats().Shared.Questions != (Counts{0, 1}) {
+		if s := b.Stats(); s.Questions != (Counts{1, 1}) || s.Shared.Questions != (Counts{1, 0}) ||
+			a.Stats().Shared.Questions != (Counts{0, 1}) {
 			t.Errorf("%+v", s)
 		}
 		if !get(t, other, "acme", "how") || !get(t, b, "globex", "how") {
@@ -109,11 +117,18 @@ func TestWhatIsDroppedDoesNotComeBack_D2(t *testing.T) {
 		get(t, c, "globex", "how")
 		begun, goOn := make(chan bool), make(chan bool)
 		go func() {
-			_, _ = GetShared(t.Context(), c, Questions, KeyOf("acme", "slow"), texts, func(context.Context) (string, int, error) {
-				close(begun)
-				<-goOn
-				return "acmeslow, from before", 100, nil
-			})
+			_, _ = GetShared(
+				t.Context(),
+				c,
+				Questions,
+				KeyOf("acme", "slow"),
+				texts,
+				func(context.Context) (string, int, error) {
+					close(begun)
+					<-goOn
+					return "acmeslow, from before", 100, nil
+				},
+			)
 		}()
 		<-begun
 		g := c.Group(Answers, "acme", "notes")

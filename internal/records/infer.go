@@ -64,7 +64,13 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 	if f.columns == nil {
 		s.names = slices.Sorted(maps.Keys(s.values))
 	}
-	m := &Mapping{Roles: roles, Types: make(map[string]string), Omitted: make(map[string]int), notations: make(map[string]notation), needsDate: roles.Date != nil}
+	m := &Mapping{
+		Roles:     roles,
+		Types:     make(map[string]string),
+		Omitted:   make(map[string]int),
+		notations: make(map[string]notation),
+		needsDate: roles.Date != nil,
+	}
 	for _, role := range []*[]string{&m.ID, &m.Title, &m.Text, &m.Date, &m.Access, &m.Vector, &m.Ignore} {
 		if err := s.resolve(role); err != nil {
 			return nil, err
@@ -79,7 +85,9 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 	for _, name := range s.names {
 		for _, value := range s.values[name] {
 			if v := m.value(name, value); v != nil && m.isMetadata(name) {
-				m.Types[keyOf(name)] = string(v.ProtoReflect().WhichOneof(v.ProtoReflect().Descriptor().Oneofs().Get(0)).Name())
+				m.Types[keyOf(name)] = string(
+					v.ProtoReflect().WhichOneof(v.ProtoReflect().Descriptor().Oneofs().Get(0)).Name(),
+				)
 				break
 			}
 		}
@@ -114,7 +122,8 @@ func (s *sample) resolve(role *[]string) error {
 		}
 		at := slices.IndexFunc(s.names, func(field string) bool { return fold(field) == fold(name) })
 		if at < 0 {
-			return fmt.Errorf("the first %d records have no field %q; their fields are %.64q", s.rows, name, s.names[:min(len(s.names), 100)])
+			return fmt.Errorf("the first %d records have no field %q; their fields are %.64q",
+				s.rows, name, s.names[:min(len(s.names), 100)])
 		}
 		(*role)[i] = s.names[at]
 	}
@@ -159,10 +168,16 @@ func (s *sample) find(names string, fits func(name string) bool) []string {
 }
 
 func (s *sample) inferID() []string {
-	if found := s.find(idNames, func(name string) bool { return fold(name) == "id" || s.isUnique(name) }); found != nil {
+	if found := s.find(
+		idNames,
+		func(name string) bool { return fold(name) == "id" || s.isUnique(name) },
+	); found != nil {
 		return found
 	}
-	if i := slices.IndexFunc(s.names, func(name string) bool { return idSuffix.MatchString(name) && s.isUnique(name) }); i >= 0 {
+	if i := slices.IndexFunc(
+		s.names,
+		func(name string) bool { return idSuffix.MatchString(name) && s.isUnique(name) },
+	); i >= 0 {
 		return []string{s.names[i]}
 	}
 	return nil

@@ -50,7 +50,11 @@ func (m *Mapping) Record(row Row) (r *v1.Record, err error) {
 		return nil, err
 	}
 	title := strings.Join(strings.Fields(join(row, m.Title, " ")), " ")
-	r = &v1.Record{DocumentId: DocumentID(m.IDPrefix + id), DisplayName: clip.Bytes(cmp.Or(title, id), maxValueChars), Text: join(row, m.Text, "\n\n")}
+	r = &v1.Record{
+		DocumentId:  DocumentID(m.IDPrefix + id),
+		DisplayName: clip.Bytes(cmp.Or(title, id), maxValueChars),
+		Text:        join(row, m.Text, "\n\n"),
+	}
 	if len(m.Text) == 0 {
 		r.Text = m.labelled(row)
 	}
@@ -65,7 +69,10 @@ func (m *Mapping) Record(row Row) (r *v1.Record, err error) {
 	}
 	if date := join(row, m.Date, " "); date != "" && !isPlaceholder(date) {
 		if r.DocumentTime = m.time(m.Date[0], date); r.GetDocumentTime() == nil && m.needsDate {
-			return r, fmt.Errorf("the date %.64q is invalid or ambiguous; write it as 2027-03-01 or 2027-03-01T09:00:00Z", date)
+			return r, fmt.Errorf(
+				"the date %.64q is invalid or ambiguous; write it as 2027-03-01 or 2027-03-01T09:00:00Z",
+				date,
+			)
 		}
 	}
 	if len(m.Access) > 0 {
@@ -76,7 +83,8 @@ func (m *Mapping) Record(row Row) (r *v1.Record, err error) {
 	}
 	r.TypedMetadata = m.metadata(row, r.GetDocumentId() != id || len(m.ID) > 1)
 	if len(r.GetTypedMetadata()) > kb.MaxMetadata {
-		return r, fmt.Errorf("the record has %d metadata fields, and the limit is %d; leave some out with --ignore", len(r.GetTypedMetadata()), kb.MaxMetadata)
+		return r, fmt.Errorf("the record has %d metadata fields, and the limit is %d; leave some out with --ignore",
+			len(r.GetTypedMetadata()), kb.MaxMetadata)
 	}
 	return r, err
 }
@@ -136,11 +144,13 @@ func isWithin(field, name string) bool {
 // isHidden reports whether a field belongs in neither text nor metadata.
 func (m *Mapping) isHidden(field string) bool {
 	within := func(name string) bool { return isWithin(field, name) }
-	return slices.ContainsFunc(m.Ignore, within) || slices.ContainsFunc(m.Access, within) || slices.Contains(m.Vector, field)
+	return slices.ContainsFunc(m.Ignore, within) || slices.ContainsFunc(m.Access, within) ||
+		slices.Contains(m.Vector, field)
 }
 
 func (m *Mapping) isMetadata(field string) bool {
-	return !m.isHidden(field) && !slices.Contains(m.ID, field) && !slices.Contains(m.Title, field) && !slices.Contains(m.Text, field)
+	return !m.isHidden(field) && !slices.Contains(m.ID, field) && !slices.Contains(m.Title, field) &&
+		!slices.Contains(m.Text, field)
 }
 
 // metadata converts the fields without a role, and withID also those of the id.

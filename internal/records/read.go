@@ -82,7 +82,8 @@ func (f *File) Read(ctx context.Context, yield func(Row) bool) error {
 		return errFormat
 	case extension == ".tsv", extension == ".tab":
 		return f.readDelimited(in, "\t", yield)
-	case slices.Contains([]string{".json", ".jsonl", ".ndjson"}, extension), extension != ".csv" && bytes.IndexAny(start, "[{") == 0:
+	case slices.Contains([]string{".json", ".jsonl", ".ndjson"}, extension),
+		extension != ".csv" && bytes.IndexAny(start, "[{") == 0:
 		return f.readJSON(in, head, extension, yield)
 	}
 	return f.readDelimited(in, ",", yield)

@@ -62,7 +62,8 @@ type splitter struct {
 func (s *splitter) readByte() (byte, error) {
 	c, err := s.in.ReadByte()
 	if errors.Is(err, io.EOF) && s.inArray {
-		err = fmt.Errorf("line %d: the file ends inside its JSON array; it is incomplete, or a bracket is missing", s.line)
+		err = fmt.Errorf("line %d: the file ends inside its JSON array; it is incomplete, or a bracket is missing",
+			s.line)
 	}
 	if c == '\r' || c == '\n' && s.previous != '\r' {
 		s.line++

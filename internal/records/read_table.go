@@ -33,12 +33,18 @@ func (f *File) readWorkbook(ctx context.Context, in io.Reader, yield func(Row) b
 	if err != nil {
 		return err
 	}
-	j := &core.Job{Ctx: ctx, In: core.FromBytes(f.Name, "", data), Limits: core.Limits{ArchiveEntryBytes: maxSheetBytes, ArchiveTotalBytes: maxSheetBytes}.OrDefaults()}
+	j := &core.Job{
+		Ctx:    ctx,
+		In:     core.FromBytes(f.Name, "", data),
+		Limits: core.Limits{ArchiveEntryBytes: maxSheetBytes, ArchiveTotalBytes: maxSheetBytes}.OrDefaults(),
+	}
 	if kind, _ := j.DetectArchive(); kind != core.KindXLSX {
 		return errFormat
 	}
 	t := &table{file: f, yield: yield, aligned: true}
-	warnings, err := office.ReadXLSXRows(j, f.chooseSheet, func(row int, cells []string) bool { return t.add(row, cells, false) })
+	warnings, err := office.ReadXLSXRows(j, f.chooseSheet, func(row int, cells []string) bool {
+		return t.add(row, cells, false)
+	})
 	if e, ok := errors.AsType[*pipeline.Error](err); ok && !t.stopped {
 		return errors.New(e.Message)
 	}
@@ -148,7 +154,8 @@ func (t *table) fields(r tableRow) (map[string]any, error) {
 	case r.unclosed:
 		return nil, errors.New("a quotation mark is not closed")
 	case len(r.cells) > len(t.header) && !t.aligned:
-		return nil, fmt.Errorf("the row has %d fields, but the header has %d; quote values that contain the separator", len(r.cells), len(t.header))
+		return nil, fmt.Errorf("the row has %d fields, but the header has %d; quote values that contain the separator",
+			len(r.cells), len(t.header))
 	}
 	fields := make(map[string]any, len(r.cells))
 	for i, text := range r.cells {

@@ -61,31 +61,85 @@ var files = []struct {
 	roles      Roles
 	want       []string
 }{
-	{"bad lines.jsonl", `{"id": 1234567890123456789, "subject": "VPN", "body": "It drops.", "by": {"age": 3}, "tags": ["a"], "zip": "12", "x": null}` +
-		"\r\n\n" + `{"id": 2, "body": "cut` + "\n[1]\n" + `{"body": "b"}` + "\n" + `{"id": "a/b", "body": "c"}`, Roles{},
-		[]string{`1 1234567890123456789 "VPN\n\nIt drops." {"by.age":3,"tags":["a"],"zip":"12"}`, "3 the record is not valid JSON", "4 the record is not a JSON object",
-			"5 the record has no id", `6 a-b-c14cddc033f64b9d "c" {"id":"a/b"}`}},
-	{"array.json", "\ufeff[\n" + `{"id": 1, "text": "} \" ]"}, {"id": ?},` + "\n" + `{"id": 3,` + "\n" + `"text": "b"}, 7]`, Roles{},
-		[]string{`2 1 "} \" ]"`, "2 the record is not valid JSON", `3 3 "b"`, "4 the record is not a JSON object"}},
+	{
+		"bad lines.jsonl",
+		`{"id": 1234567890123456789, "subject": "VPN", "body": "It drops.", "by": {"age": 3}, "tags": ["a"], "zip": "12", "x": null}` +
+			"\r\n\n" + `{"id": 2, "body": "cut` + "\n[1]\n" + `{"body": "b"}` + "\n" + `{"id": "a/b", "body": "c"}`,
+		Roles{},
+		[]string{
+			`1 1234567890123456789 "VPN\n\nIt drops." {"by.age":3,"tags":["a"],"zip":"12"}`,
+			"3 the record is not valid JSON",
+			"4 the record is not a JSON object",
+			"5 the record has no id",
+			`6 a-b-c14cddc033f64b9d "c" {"id":"a/b"}`,
+		},
+	},
+	{
+		"array.json",
+		"\ufeff[\n" + `{"id": 1, "text": "} \" ]"}, {"id": ?},` + "\n" + `{"id": 3,` + "\n" + `"text": "b"}, 7]`,
+		Roles{},
+		[]string{`2 1 "} \" ]"`, "2 the record is not valid JSON", `3 3 "b"`, "4 the record is not a JSON object"},
+	},
 	{"cut.json", `[{"id": 1, "text": "a"},`, Roles{}, []string{`1 1 "a"`, "the file ends inside"}},
-	{"qdrant.json", `{"result": {"points": [{"id": 1, "payload": {"text": "a", "n": 2}, "vector": [1, 0.5]}, {"id": 2, "payload": {"text": "a"}, "vector": [1, null]}], "next": 3}}`, Roles{},
-		[]string{`1 1 "a" {"n":2} [1 0.5]`, "item 2 of the vector"}},
+	{
+		"qdrant.json",
+		`{"result": {"points": [{"id": 1, "payload": {"text": "a", "n": 2}, "vector": [1, 0.5]}, {"id": 2, "payload": {"text": "a"}, "vector": [1, null]}], "next": 3}}`,
+		Roles{},
+		[]string{`1 1 "a" {"n":2} [1 0.5]`, "item 2 of the vector"},
+	},
 	{"pgvector.csv", "id,content,embedding\n1,a,\"[1,-2]\"\n", Roles{}, []string{`2 1 "a" {} [1 -2]`}},
-	{"types.csv", "Stock list\n\nSKU;Description;zip;price;sold;Date\r\nA;\"two\r\nlines\";01234;1.200,50;TRUE;31.01.2027\r\nB;x;90210;n/a;false;01.02.2027\r\n", Roles{},
-		[]string{`4 A "two\nlines" {"Date":"2027-01-31T00:00:00Z","price":1200.5,"sold":true,"zip":"01234"} 2027-01-31`, `6 B "x" {"Date":"2027-02-01T00:00:00Z","sold":false,"zip":"90210"}`}},
-	{"ambiguous.csv", "id,text,n,day\n1,a,\"1,234\",01/02/2027\n", Roles{}, []string{`{"day":"01/02/2027","n":"1,234"}`}},
+	{
+		"types.csv",
+		"Stock list\n\nSKU;Description;zip;price;sold;Date\r\nA;\"two\r\nlines\";01234;1.200,50;TRUE;31.01.2027\r\nB;x;90210;n/a;false;01.02.2027\r\n",
+		Roles{},
+		[]string{
+			`4 A "two\nlines" {"Date":"2027-01-31T00:00:00Z","price":1200.5,"sold":true,"zip":"01234"} 2027-01-31`,
+			`6 B "x" {"Date":"2027-02-01T00:00:00Z","sold":false,"zip":"90210"}`,
+		},
+	},
+	{
+		"ambiguous.csv",
+		"id,text,n,day\n1,a,\"1,234\",01/02/2027\n",
+		Roles{},
+		[]string{`{"day":"01/02/2027","n":"1,234"}`},
+	},
 	{"german.csv", "id;text;n;price\n1;a;4.000;2,5\n", Roles{}, []string{`{"n":4000,"price":2.5}`}},
 	{"english.csv", "id;text;n;price\n1;a;4,000;2.5\n", Roles{}, []string{`{"n":4000,"price":2.5}`}},
-	{"either.csv", "id;text;n;ip\n1;a;4.000;192.168.100.200\n", Roles{}, []string{`{"ip":"192.168.100.200","n":"4.000"}`}},
+	{
+		"either.csv",
+		"id;text;n;ip\n1;a;4.000;192.168.100.200\n",
+		Roles{},
+		[]string{`{"ip":"192.168.100.200","n":"4.000"}`},
+	},
 	{"pandas.jsonl", `{"id": 7.0, "text": "a NaN", "n": NaN}`, Roles{}, []string{`1 7 "a NaN" {}`}},
-	{"dates.csv", "id,text,day\n1,a,01/02/2027\n2,b,1800000000\n", Roles{Date: []string{"Day"}}, []string{"2 the date", "} 2027-01-15"}},
-	{"bad rows.csv", "id,text\n1,\"open\n2,a,b\n3,\n4,fine\n", Roles{}, []string{"2 a quotation mark", "3 the row has 3 fields", "4 the record has no text", `5 4 "fine"`}},
+	{
+		"dates.csv",
+		"id,text,day\n1,a,01/02/2027\n2,b,1800000000\n",
+		Roles{Date: []string{"Day"}},
+		[]string{"2 the date", "} 2027-01-15"},
+	},
+	{
+		"bad rows.csv",
+		"id,text\n1,\"open\n2,a,b\n3,\n4,fine\n",
+		Roles{},
+		[]string{"2 a quotation mark", "3 the row has 3 fields", "4 the record has no text", `5 4 "fine"`},
+	},
 	{"windows.csv", "id,text\n1,Gr\xfc\xdfe aus M\xfcnchen\n", Roles{}, []string{"Grüße aus München"}},
 	{"no prose.csv", "product,tons\nrye,7\n", Roles{}, []string{`"product: rye\ntons: 7" {"product":"rye","tons":7}`}},
 	{"misspelled.csv", "id,text\n1,a\n", Roles{Access: []string{"acl"}}, []string{`no field "acl"`}},
-	{"rules.json", `[{"id": 1, "acl": "user:cn=a,dc=b; group:Team everyone"}, {"id": 2, "acl": "board"}, {"id": 3, "acl": {"allow": ["everyone"], "deny": "user:a,user:b"}},
-		{"id": 4}, {"id": 5, "acl": {"allow": "everyone", "denied": "user:a"}}]`, Roles{Access: []string{"acl"}},
-		[]string{`"id: 1" {} ["user:cn=a,dc=b" "group:Team everyone"]`, "{} board", `{} ["everyone"]-["user:a" "user:b"]`, "rule is empty", `the key "denied"`}},
+	{
+		"rules.json",
+		`[{"id": 1, "acl": "user:cn=a,dc=b; group:Team everyone"}, {"id": 2, "acl": "board"}, {"id": 3, "acl": {"allow": ["everyone"], "deny": "user:a,user:b"}},
+		{"id": 4}, {"id": 5, "acl": {"allow": "everyone", "denied": "user:a"}}]`,
+		Roles{Access: []string{"acl"}},
+		[]string{
+			`"id: 1" {} ["user:cn=a,dc=b" "group:Team everyone"]`,
+			"{} board",
+			`{} ["everyone"]-["user:a" "user:b"]`,
+			"rule is empty",
+			`the key "denied"`,
+		},
+	},
 }
 
 func TestFilesBecomeRecords_N5(t *testing.T) {
@@ -103,7 +157,8 @@ func TestAWorkbookYieldsValuesWithoutTheirFormats_N5(t *testing.T) {
 		book.SetCellStyle("Sheet1", at, at, style)
 	}
 	data, _ := book.WriteToBuffer()
-	expectLines(t, convert(t, "stdin", data.String(), Roles{}), `4 7 "a" {"date":"2027-03-02T09:30:00Z","share":0.1234,"zip":"00501"} 2027-03-02`)
+	expectLines(t, convert(t, "stdin", data.String(), Roles{}),
+		`4 7 "a" {"date":"2027-03-02T09:30:00Z","share":0.1234,"zip":"00501"} 2027-03-02`)
 }
 
 func TestQuotedValuesSpanTheReadBuffer(t *testing.T) {

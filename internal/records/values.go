@@ -25,13 +25,24 @@ var (
 		timeNotation(`^\d{4}[-/.]\d`, "2006-1-2", "2006/1/2", "2006.1.2"),
 		timeNotation(`^\d\d?[-/.]\d`, "2/1/2006", "2.1.2006", "2-1-2006"),
 		timeNotation(`^\d\d?[-/]\d`, "1/2/2006", "1-2-2006"),
-		timeNotation(`^.{5,13}[ -]\d{4}`, "2 Jan 2006", "2-Jan-2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006", "Mon, 2 Jan 2006"),
+		timeNotation(`^.{5,13}[ -]\d{4}`,
+			"2 Jan 2006", "2-Jan-2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006", "Mon, 2 Jan 2006"),
 	}
 	// Leading zeros and plus signs belong to codes and telephone numbers.
-	wholeNumber   = numberNotation(`^[-−]?(0|[1-9]\d*)$`)
-	plainNumber   = numberNotation(`^[-−]?(0|[1-9]\d*)(\.\d+)?([eE][-+]\d+)?$`)
-	pointNumber   = numberNotation(`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}(,\d{3})+)(\.\d+)?([eE][-+]\d+)?$`, ",", "")
-	commaNumber   = numberNotation(`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}([.\x{a0}\x{202f}]\d{3}){1,2})(,\d+)?$`, ".", "", "\u00a0", "", "\u202f", "", ",", ".") // four groups may be an IP address
+	wholeNumber = numberNotation(`^[-−]?(0|[1-9]\d*)$`)
+	plainNumber = numberNotation(`^[-−]?(0|[1-9]\d*)(\.\d+)?([eE][-+]\d+)?$`)
+	pointNumber = numberNotation(`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}(,\d{3})+)(\.\d+)?([eE][-+]\d+)?$`, ",", "")
+	commaNumber = numberNotation(
+		`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}([.\x{a0}\x{202f}]\d{3}){1,2})(,\d+)?$`,
+		".",
+		"",
+		"\u00a0",
+		"",
+		"\u202f",
+		"",
+		",",
+		".",
+	) // four groups may be an IP address
 	cellNotations = append([]notation{pointNumber, commaNumber, parseBoolean, parseList}, timeNotations...)
 )
 
@@ -83,7 +94,10 @@ func parseList(text string) (v *v1.MetadataValue) {
 
 // isPlaceholder reports whether a text stands for a missing number or date.
 func isPlaceholder(text string) bool {
-	return slices.Contains([]string{"-", "na", "n/a", "#n/a", "nan", "null", "none", `\n`, "#div/0!", "#value!", "#ref!"}, strings.ToLower(text))
+	return slices.Contains(
+		[]string{"-", "na", "n/a", "#n/a", "nan", "null", "none", `\n`, "#div/0!", "#value!", "#ref!"},
+		strings.ToLower(text),
+	)
 }
 
 // readsAll reports whether n reads all strings among the values, of which there must be one.
@@ -199,7 +213,11 @@ func ruleOf(fields map[string]any, name string) (*v1.AccessRule, error) {
 			return nil, fmt.Errorf("the access rule has the key %.64q; it can have allow and deny", key)
 		}
 	}
-	allow, deny := append(principalsOf(fields[name]), principalsOf(fields[name+".allow"])...), principalsOf(fields[name+".deny"])
+	allow, deny := append(
+		principalsOf(fields[name]),
+		principalsOf(fields[name+".allow"])...), principalsOf(
+		fields[name+".deny"],
+	)
 	if id, _ := stringOf(fields[name]); id != kb.Everyone && kb.ValidDocumentID(id) && deny == nil {
 		return &v1.AccessRule{Id: id}, nil
 	}

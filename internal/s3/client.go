@@ -91,27 +91,41 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg, bucket: Locate(*endpoint, cfg.Bucket, cfg.Region, cfg.Addressing), prefix: strings.TrimPrefix(prefix+"/", "/"),
-		http: &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
+	c := &Client{
+		cfg:    cfg,
+		bucket: Locate(*endpoint, cfg.Bucket, cfg.Region, cfg.Addressing),
+		prefix: strings.TrimPrefix(prefix+"/", "/"),
+		http: &http.Client{
+			Transport:     transport,
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}
 	if cfg.Breaker == nil {
 		cfg.Breaker = breaker.New(breaker.Config{}).For(breaker.Bucket, cfg.Bucket)
 	} else {
 		cfg.Breaker.SetProbe(c.probe)
 	}
-	c.cfg.Breaker = cfg.Breaker.WithRules(breaker.Rules{IsFailure: func(err error) bool { return !IsRejection(err) },
-		IsRetryable: func(err error) bool { return !errors.Is(err, os.ErrDeadlineExceeded) }})
+	c.cfg.Breaker = cfg.Breaker.WithRules(breaker.Rules{
+		IsFailure:   func(err error) bool { return !IsRejection(err) },
+		IsRetryable: func(err error) bool { return !errors.Is(err, os.ErrDeadlineExceeded) },
+	})
 	return c, nil
 }
 
 func newTransport(caFile string) (*http.Transport, error) {
-	t := &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 32, IdleConnTimeout: idleTimeout / 2, DisableCompression: true,
+	t := &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		MaxIdleConnsPerHost: 32,
+		IdleConnTimeout:     idleTimeout / 2,
+		DisableCompression:  true,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, addr)
 			if err != nil {
 				return nil, err
 			}
 			return idleConn{conn}, nil
-		}}
+		},
+	}
 	if caFile == "" {
 		return t, nil
 	}

@@ -44,7 +44,8 @@ func IsNotFound(err error) bool { return HasCode(err, "NoSuchKey") }
 // IsRejection reports whether the store works but refused the request, so that a retry cannot help.
 func IsRejection(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	if !ok || e.Code == "RequestTimeout" || e.Status == http.StatusTooManyRequests || e.Status == http.StatusRequestTimeout {
+	if !ok || e.Code == "RequestTimeout" || e.Status == http.StatusTooManyRequests ||
+		e.Status == http.StatusRequestTimeout {
 		return false
 	}
 	return e.Status >= 300 && e.Status < 500 || e.Status == http.StatusNotImplemented

@@ -78,8 +78,13 @@ func (w *Writer) Write(p []byte) (written int, err error) {
 }
 
 func (w *Writer) putSpool(ctx context.Context, query url.Values) (http.Header, error) {
-	_, header, err := w.c.call(ctx, request{method: http.MethodPut, key: w.upload.Key, query: query,
-		body: io.NewSectionReader(w.spool, 0, w.spooled), md5: w.md5.Sum(nil)})
+	_, header, err := w.c.call(ctx, request{
+		method: http.MethodPut,
+		key:    w.upload.Key,
+		query:  query,
+		body:   io.NewSectionReader(w.spool, 0, w.spooled),
+		md5:    w.md5.Sum(nil),
+	})
 	return header, err
 }
 
@@ -88,7 +93,11 @@ func (w *Writer) sendPart(ctx context.Context) error {
 		var started struct {
 			ID string `xml:"UploadId"`
 		}
-		if err := w.c.callXML(ctx, request{method: http.MethodPost, key: w.upload.Key, query: url.Values{"uploads": {""}}}, &started); err != nil {
+		if err := w.c.callXML(
+			ctx,
+			request{method: http.MethodPost, key: w.upload.Key, query: url.Values{"uploads": {""}}},
+			&started,
+		); err != nil {
 			return err
 		}
 		if w.upload.ID = started.ID; started.ID == "" {
@@ -130,7 +139,17 @@ func (w *Writer) complete(ctx context.Context) error {
 	var result struct {
 		XMLName xml.Name `xml:"CompleteMultipartUploadResult"`
 	}
-	return w.c.callXML(ctx, request{method: http.MethodPost, key: w.upload.Key, query: url.Values{"uploadId": {w.upload.ID}}}.withBody(body), &result)
+	return w.c.callXML(
+		ctx,
+		request{
+			method: http.MethodPost,
+			key:    w.upload.Key,
+			query:  url.Values{"uploadId": {w.upload.ID}},
+		}.withBody(
+			body,
+		),
+		&result,
+	)
 }
 
 // Abort discards the upload. It does nothing after Commit has succeeded.

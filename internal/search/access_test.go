@@ -29,7 +29,12 @@ func newRestrictedCorpus(tb testing.TB, documents, dims int) *restrictedCorpus {
 	rules := make([]*kb.AccessRule, corpusRules)
 	for i := range rules {
 		var err error
-		rules[i], err = kb.NewAccessRule("rule", "", [][]string{{"group:g" + strconv.Itoa(i), "group:admins"}}, []string{"user:u42"})
+		rules[i], err = kb.NewAccessRule(
+			"rule",
+			"",
+			[][]string{{"group:g" + strconv.Itoa(i), "group:admins"}},
+			[]string{"user:u42"},
+		)
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -66,7 +71,9 @@ func countIf(condition bool) int {
 func (c *restrictedCorpus) index(tb testing.TB, r *search.Reader, compact bool) *search.Index {
 	x := search.New(search.Options{})
 	tb.Cleanup(x.Close)
-	docs := slices.DeleteFunc(slices.Clone(c.docs), func(d search.SegmentDoc) bool { return r != nil && !r.Allows(c.rules[d.ID]) })
+	docs := slices.DeleteFunc(slices.Clone(c.docs), func(d search.SegmentDoc) bool {
+		return r != nil && !r.Allows(c.rules[d.ID])
+	})
 	for part := range slices.Chunk(docs, 2000) {
 		segment, err := search.BuildSegment(part)
 		if err == nil {
@@ -110,7 +117,18 @@ func TestARestrictedViewRanksLikeAnIndexOfTheVisibleDocuments_M1(t *testing.T) {
 			q.Text += " " + c.Text(i) // frequent words, whose lists are cached
 			synonyms, _ := settings.ParseSynonyms(strings.Fields(q.Text)[1] + ", " + strings.Trim(c.Text(1), ". "))
 			q.Synonyms = search.NewSynonyms(synonyms)
-			if got, want := rankingOf(t, whole.View().Restrict(cache, r), q), rankingOf(t, alone, q); !slices.Equal(got, want) {
+			if got, want := rankingOf(
+				t,
+				whole.View().Restrict(cache, r),
+				q,
+			), rankingOf(
+				t,
+				alone,
+				q,
+			); !slices.Equal(
+				got,
+				want,
+			) {
 				t.Fatalf("%d rules passed, query %d:\ngot  %v\nwant %v", passes, i, got, want)
 			}
 		}
@@ -175,7 +193,13 @@ func BenchmarkP13_Restricted(b *testing.B) {
 	}
 }
 
-func (c *restrictedCorpus) compareCost(b *testing.B, whole *search.View, cache *search.AccessCache, r search.Reader, mode search.Mode) {
+func (c *restrictedCorpus) compareCost(
+	b *testing.B,
+	whole *search.View,
+	cache *search.AccessCache,
+	r search.Reader,
+	mode search.Mode,
+) {
 	const round, firstSearches = 50, 5
 	var open, restricted, first float64
 	cost := func(n int, view func() *search.View) float64 {

@@ -69,14 +69,31 @@ func suggested(v *search.View, query string, f *filter.Filter) string {
 }
 
 func TestListFiltersMatchWholeItems_L5(t *testing.T) {
-	d := search.SegmentDoc{ID: "d", Metadata: map[string]string{"tags": `["devops","a,\"b\\",7,true,"Süd"]`, "none": "[]", "team": "ops"},
-		Types: kb.ValueTypes{"tags": kb.ValueList, "none": kb.ValueList}}
+	d := search.SegmentDoc{
+		ID:       "d",
+		Metadata: map[string]string{"tags": `["devops","a,\"b\\",7,true,"Süd"]`, "none": "[]", "team": "ops"},
+		Types:    kb.ValueTypes{"tags": kb.ValueList, "none": kb.ValueList},
+	}
 	for filter, want := range map[string]bool{
-		`metadata.tags = devops`: true, `metadata.tags = ops`: false, `metadata.tags : ops`: false, `metadata.tags : "*ops"`: true,
-		`metadata.tags : "SÜD"`: true, `metadata.tags = "a,\"b\\"`: true, `metadata.tags = 7.0`: true, `metadata.tags = true`: true,
-		`metadata.tags != devops`: false, `metadata.tags != ops`: true, `metadata.tags ANY [x, 7]`: true, `metadata.tags IN [x, y]`: false,
-		`metadata.tags ALL [devops, 7]`: true, `metadata.tags ALL [devops, x]`: false, `metadata.none : "*"`: false, `metadata : none`: true,
-		`metadata.team ALL [ops]`: true, `metadata.team : op`: true, `metadata.team = ALL`: false,
+		`metadata.tags = devops`:        true,
+		`metadata.tags = ops`:           false,
+		`metadata.tags : ops`:           false,
+		`metadata.tags : "*ops"`:        true,
+		`metadata.tags : "SÜD"`:         true,
+		`metadata.tags = "a,\"b\\"`:     true,
+		`metadata.tags = 7.0`:           true,
+		`metadata.tags = true`:          true,
+		`metadata.tags != devops`:       false,
+		`metadata.tags != ops`:          true,
+		`metadata.tags ANY [x, 7]`:      true,
+		`metadata.tags IN [x, y]`:       false,
+		`metadata.tags ALL [devops, 7]`: true,
+		`metadata.tags ALL [devops, x]`: false,
+		`metadata.none : "*"`:           false,
+		`metadata : none`:               true,
+		`metadata.team ALL [ops]`:       true,
+		`metadata.team : op`:            true,
+		`metadata.team = ALL`:           false,
 	} {
 		if got := d.Matches(parsedFilter(t, filter)); got != want {
 			t.Errorf("%s: %v, want %v", filter, got, want)
@@ -131,7 +148,14 @@ func TestIgnoringCaseCoversTheFinalSigma_L5(t *testing.T) {
 		d.Metadata = map[string]string{"street": text}
 		v := indexInBatches(t, []search.SegmentDoc{d}, 1).View()
 		values := v.Facets(search.FacetQuery{Fields: facetFields("metadata.street"), MaxValues: 1, ValuePrefix: typed}).Facets[0].Values
-		if got, matches := suggested(v, typed, nil), d.Matches(parsedFilter(t, `title : "`+typed+`"`)); got == "" || !matches || len(values) != 1 {
+		if got, matches := suggested(
+			v,
+			typed,
+			nil,
+		), d.Matches(
+			parsedFilter(t, `title : "`+typed+`"`),
+		); got == "" || !matches ||
+			len(values) != 1 {
 			t.Errorf("%s: suggestions %q, filter %t, facet values %v", typed, got, matches, values)
 		}
 	}
@@ -140,8 +164,13 @@ func TestIgnoringCaseCoversTheFinalSigma_L5(t *testing.T) {
 func TestFacetFiltersSeeListItemsThatDifferOnlyInType_L5(t *testing.T) {
 	d := outlined("a", "", "")
 	d.Metadata, d.Types = map[string]string{"tags": `[1,"1"]`}, kb.ValueTypes{"tags": kb.ValueList}
-	q := search.FacetQuery{Fields: facetFields("metadata.tags"), MaxValues: 5, Filter: parsedFilter(t, `metadata.tags < "b"`)}
-	if got := indexInBatches(t, []search.SegmentDoc{d}, 1).View().Facets(q).Facets[0].Values; len(got) != 1 || got[0].Count != 1 {
+	q := search.FacetQuery{
+		Fields:    facetFields("metadata.tags"),
+		MaxValues: 5,
+		Filter:    parsedFilter(t, `metadata.tags < "b"`),
+	}
+	if got := indexInBatches(t, []search.SegmentDoc{d}, 1).View().Facets(q).Facets[0].Values; len(got) != 1 ||
+		got[0].Count != 1 {
 		t.Error(got)
 	}
 }
@@ -154,10 +183,18 @@ func browseCorpus(n, headings int, phrase func(words int) string) []search.Segme
 		for range headings {
 			outline = append(outline, phrase(1+random.IntN(4)))
 		}
-		d := outlined(fmt.Sprintf("d%06d", i), fmt.Sprintf("%s-%d.pdf", phrase(1), i), phrase(2+random.IntN(4)), outline...)
+		d := outlined(
+			fmt.Sprintf("d%06d", i),
+			fmt.Sprintf("%s-%d.pdf", phrase(1), i),
+			phrase(2+random.IntN(4)),
+			outline...)
 		d.MediaType, d.Language = fmt.Sprint("type/", random.IntN(6)), []string{"en", "de", ""}[random.IntN(3)]
-		d.Metadata = map[string]string{"team": fmt.Sprint("t", random.IntN(20)), "year": fmt.Sprint(2000 + random.IntN(25)), "serial": fmt.Sprint(i),
-			"tags": fmt.Sprintf(`["g%d","g%d","g%d"]`, random.IntN(5), random.IntN(50), random.IntN(500))}
+		d.Metadata = map[string]string{
+			"team":   fmt.Sprint("t", random.IntN(20)),
+			"year":   fmt.Sprint(2000 + random.IntN(25)),
+			"serial": fmt.Sprint(i),
+			"tags":   fmt.Sprintf(`["g%d","g%d","g%d"]`, random.IntN(5), random.IntN(50), random.IntN(500)),
+		}
 		if d.Types = (kb.ValueTypes{"year": kb.ValueNumber, "tags": kb.ValueList}); i%7 == 0 {
 			delete(d.Metadata, "team")
 		}
@@ -179,7 +216,9 @@ func countNaively(docs []search.SegmentDoc, f *filter.Filter, key string, limit 
 	for v, n := range counts {
 		out = append(out, search.FacetValue{Value: v, Count: n})
 	}
-	slices.SortFunc(out, func(a, b search.FacetValue) int { return cmp.Or(b.Count-a.Count, cmp.Compare(a.Value, b.Value)) })
+	slices.SortFunc(out, func(a, b search.FacetValue) int {
+		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Value, b.Value))
+	})
 	return out[:min(limit, len(out))]
 }
 
@@ -203,15 +242,37 @@ func TestFacetsEqualANaiveCountAndSuggestionsIgnoreSegments_L5(t *testing.T) {
 		`language != en AND type : "*3"`, `language < en`, `NOT metadata : team OR name : "ab*"`, `metadata.absent = 1`} {
 		f := parsedFilter(t, text)
 		matching := slices.DeleteFunc(slices.Clone(docs), func(d search.SegmentDoc) bool { return !d.Matches(f) })
-		got := x.View().Facets(search.FacetQuery{Fields: facetFields("metadata.team", `metadata."tags"`), Filter: f, MaxValues: 4})
+		got := x.View().Facets(search.FacetQuery{
+			Fields:    facetFields("metadata.team", `metadata."tags"`),
+			Filter:    f,
+			MaxValues: 4,
+		})
 		for i, key := range []string{"team", "tags"} {
-			if want := countNaively(docs, f, key, 4); got.Documents != len(matching) || !slices.Equal(got.Facets[i].Values, want) {
-				t.Errorf("%s by %s: %v of %d, want %v of %d", text, key, got.Facets[i].Values, got.Documents, want, len(matching))
+			if want := countNaively(
+				docs,
+				f,
+				key,
+				4,
+			); got.Documents != len(matching) ||
+				!slices.Equal(got.Facets[i].Values, want) {
+				t.Errorf("%s by %s: %v of %d, want %v of %d",
+					text, key, got.Facets[i].Values, got.Documents, want, len(matching))
 			}
 		}
 		only := indexInBatches(t, matching, len(docs)).View()
 		for _, query := range []string{"a", "ab c", "c b a", "c c c c b", "1"} {
-			if got, want := x.View().Suggest(query, f, 20), only.Suggest(query, nil, 20); !reflect.DeepEqual(got, want) {
+			if got, want := x.View().Suggest(
+				query,
+				f,
+				20,
+			), only.Suggest(
+				query,
+				nil,
+				20,
+			); !reflect.DeepEqual(
+				got,
+				want,
+			) {
 				t.Errorf("%s, %q: %v, want %v", text, query, got, want)
 			}
 		}
@@ -277,7 +338,12 @@ func TestTheDateOfADocumentIsFilteredAndCountedAsItChanges_L5(t *testing.T) {
 		days := x.View().Facets(search.FacetQuery{Fields: facetFields("date"), MaxValues: 5}).Facets[0]
 		q := words("wheat")
 		q.Filter = parsedFilter(t, days.Field.FilterFor("2025-03-14"))
-		if hits := find(t, x.View(), q).Hits; len(hits) != want || !slices.Equal(days.Values, []search.FacetValue{{Value: "2025-03-14", Count: want}}) {
+		if hits := find(
+			t,
+			x.View(),
+			q,
+		).Hits; len(hits) != want ||
+			!slices.Equal(days.Values, []search.FacetValue{{Value: "2025-03-14", Count: want}}) {
 			t.Errorf("found %v and counted %v, want %d", ids(hits), days.Values, want)
 		}
 		x.Describe(map[string]search.Description{"b": {Version: b.Version, Date: noon.Add(time.Hour)}})

@@ -105,8 +105,12 @@ func newBuilder(docs []SegmentDoc) *builder {
 		}
 	}
 	terms := min(hits/hitsPerTerm, maxTerms)
-	b := &builder{terms: termset.New(terms), freq: make([]uint32, 0, terms), hits: make([]occurrence, 0, min(hits, maxHits)),
-		vocabularies: make(map[string]*vocabulary)}
+	b := &builder{
+		terms:        termset.New(terms),
+		freq:         make([]uint32, 0, terms),
+		hits:         make([]occurrence, 0, min(hits, maxHits)),
+		vocabularies: make(map[string]*vocabulary),
+	}
 	b.seg.docStart = []uint32{0}
 	b.tokenizer.Emit = b.addToken
 	return b
@@ -128,11 +132,23 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 	case d.Embeddings != nil && len(d.Embeddings) != len(d.Chunks):
 		return fmt.Errorf("%w: %d embeddings for %d chunks", ErrInvalidVectors, len(d.Embeddings), len(d.Chunks))
 	case d.RescoringVectors != nil && len(d.RescoringVectors) != len(d.Chunks):
-		return fmt.Errorf("%w: %d second vectors for %d chunks", ErrInvalidVectors, len(d.RescoringVectors), len(d.Chunks))
+		return fmt.Errorf("%w: %d second vectors for %d chunks",
+			ErrInvalidVectors, len(d.RescoringVectors), len(d.Chunks))
 	}
-	b.seg.docs = append(b.seg.docs, docMeta{id: strings.Clone(d.ID), attempt: strings.Clone(d.Attempt), title: strings.Clone(d.Title),
-		created: filter.Nanos(d.Created), docTraits: b.traits.of(docTraits{d.MediaType, d.Language, outlineOf(d.Title, d.Chunks)})})
-	b.descs = append(b.descs, newDescription(Description{Version: d.Version, Name: d.Name, Date: d.Date, Metadata: d.Metadata, Types: d.Types}))
+	b.seg.docs = append(b.seg.docs, docMeta{
+		id:        strings.Clone(d.ID),
+		attempt:   strings.Clone(d.Attempt),
+		title:     strings.Clone(d.Title),
+		created:   filter.Nanos(d.Created),
+		docTraits: b.traits.of(docTraits{d.MediaType, d.Language, outlineOf(d.Title, d.Chunks)}),
+	})
+	b.descs = append(b.descs, newDescription(Description{
+		Version:  d.Version,
+		Name:     d.Name,
+		Date:     d.Date,
+		Metadata: d.Metadata,
+		Types:    d.Types,
+	}))
 	for i := range d.Chunks {
 		c := &d.Chunks[i]
 		b.addChunk(d, c)
@@ -142,7 +158,10 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 			}
 		}
 		if d.RescoringVectors != nil && d.RescoringVectors[i] != nil {
-			if err := b.vectors.add(b.chunk, &pipeline.Embedding{Space: pipeline.SpaceRescoring, Vectors: d.RescoringVectors[i : i+1]}); err != nil {
+			if err := b.vectors.add(
+				b.chunk,
+				&pipeline.Embedding{Space: pipeline.SpaceRescoring, Vectors: d.RescoringVectors[i : i+1]},
+			); err != nil {
 				return err
 			}
 		}
@@ -273,8 +292,12 @@ func (b *builder) finish() *Segment {
 	s := b.seg
 	order := b.terms.Sorted()
 	byTerm, starts := b.group()
-	d := termDict{blob: make([]byte, 0, b.terms.Bytes()), postings: make([]byte, 0, len(order)+2*len(byTerm)),
-		offsets: make([]uint32, 1, len(order)+1), starts: make([]uint32, 1, len(order)+1)}
+	d := termDict{
+		blob:     make([]byte, 0, b.terms.Bytes()),
+		postings: make([]byte, 0, len(order)+2*len(byTerm)),
+		offsets:  make([]uint32, 1, len(order)+1),
+		starts:   make([]uint32, 1, len(order)+1),
+	}
 	for _, id := range order {
 		d.blob = append(d.blob, b.terms.Term(id)...)
 		d.offsets = append(d.offsets, uint32(len(d.blob)))

@@ -147,8 +147,16 @@ func (d SegmentDoc) Matches(f *filter.Filter) bool {
 	if f == nil {
 		return true
 	}
-	fields := filter.Document{ID: d.ID, Name: d.Name, Title: d.Title, MediaType: d.MediaType, Language: d.Language,
-		Version: d.Version, Created: filter.Nanos(d.Created), Date: filter.Nanos(d.Date)}
+	fields := filter.Document{
+		ID:        d.ID,
+		Name:      d.Name,
+		Title:     d.Title,
+		MediaType: d.MediaType,
+		Language:  d.Language,
+		Version:   d.Version,
+		Created:   filter.Nanos(d.Created),
+		Date:      filter.Nanos(d.Date),
+	}
 	for _, key := range f.Keys() {
 		if value, ok := d.Metadata[key]; ok {
 			fields.Metadata = append(fields.Metadata, filter.Entry{Key: key, Value: value, Type: d.Types[key]})

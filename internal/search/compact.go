@@ -51,7 +51,8 @@ func (x *Index) AwaitMerges(ctx context.Context) error {
 // nextMerge returns the segments to merge next, or nil if there are none.
 func (x *Index) nextMerge() []segView {
 	v := x.View()
-	if m := x.options.Memory; v.Err() != nil || time.Now().UnixNano() < x.deferredUntil.Load() && (m == nil || m.excess() <= 0) {
+	if m := x.options.Memory; v.Err() != nil ||
+		time.Now().UnixNano() < x.deferredUntil.Load() && (m == nil || m.excess() <= 0) {
 		return nil
 	}
 	budget := x.options.Memory.mergeBudget()
@@ -249,7 +250,8 @@ const (
 
 // tick is called every second. The second tick without a change starts idle compaction.
 func (x *Index) tick() {
-	if x.idleState.CompareAndSwap(stateChanged, stateSettling) || !x.idleState.CompareAndSwap(stateSettling, stateIdle) {
+	if x.idleState.CompareAndSwap(stateChanged, stateSettling) ||
+		!x.idleState.CompareAndSwap(stateSettling, stateIdle) {
 		return
 	}
 	x.mu.Lock()
@@ -283,7 +285,9 @@ func pickIdleMerge(segs []segView, budget int64) []segView {
 	if all < minIdleMergeChunks {
 		return nil
 	}
-	bySize := slices.SortedStableFunc(slices.Values(segs), func(a, b segView) int { return cmp.Compare(a.seg.Chunks(), b.seg.Chunks()) })
+	bySize := slices.SortedStableFunc(slices.Values(segs), func(a, b segView) int {
+		return cmp.Compare(a.seg.Chunks(), b.seg.Chunks())
+	})
 	n, smaller, bytes := 0, 0, int64(0)
 	for i := range min(len(bySize), maxMergeSegments) {
 		s := bySize[i].seg

@@ -63,7 +63,8 @@ func (r *searchRun) isLowConfidence(best []*candidate) bool {
 // typedWords returns the words that coverage refers to. Their weights must still be plain IDFs.
 func typedWords(terms []wordTerm) []wordTerm {
 	return slices.DeleteFunc(slices.Clone(terms), func(t wordTerm) bool {
-		return t.Derived != analysis.DerivedCorrection && t.Derived != analysis.DerivedPiece && (t.Whole || t.Derived != 0)
+		return t.Derived != analysis.DerivedCorrection && t.Derived != analysis.DerivedPiece &&
+			(t.Whole || t.Derived != 0)
 	})
 }
 

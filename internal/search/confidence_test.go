@@ -9,7 +9,8 @@ import (
 
 // C5: an answer says when nothing found has enough of the question's words or meaning.
 func TestAnAnswerSaysWhenNothingSeemsToAnswer_C5(t *testing.T) {
-	v := indexOf(t, in("en", "leave", "parental leave takes twelve months", .6, .8), in("en", "capital", "write the names in capital letters", .2, .98),
+	v := indexOf(t, in("en", "leave", "parental leave takes twelve months",
+		.6, .8), in("en", "capital", "write the names in capital letters", .2, .98),
 		in("en", "soup", "the canteen has soup on mondays", .1, .995))
 	meaning := []pipeline.QueryVector{{Vector: []float32{1, 0}}}
 	far := []pipeline.QueryVector{{Vector: []float32{-.8, .1}}}

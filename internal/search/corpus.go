@@ -50,7 +50,10 @@ func (v *View) BestScores(ctx context.Context, q Query) (best Corpus, noPhrase b
 	}
 	r := searchRun{view: v, query: q, probing: true}
 	err = r.execute(ctx)
-	return Corpus{BestScores: r.best, Profiles: profile.Statistics{Best: r.result.matches.best}}, r.result.Plan.NoPhrase, err
+	return Corpus{
+		BestScores: r.best,
+		Profiles:   profile.Statistics{Best: r.result.matches.best},
+	}, r.result.Plan.NoPhrase, err
 }
 
 // useCorpus replaces the view's frequencies of the query words with those of [Query.Corpus].

@@ -79,7 +79,10 @@ func correctWord(typed string, indexes []Spellings) Correction {
 	}
 	word := lowerCase(typed)
 	best := slices.MinFunc(proposals, func(a, b string) int {
-		return cmp.Or(typoCost(word, lowerCase(a))-typoCost(word, lowerCase(b)), cmp.Compare(documents(b), documents(a)))
+		return cmp.Or(
+			typoCost(word, lowerCase(a))-typoCost(word, lowerCase(b)),
+			cmp.Compare(documents(b), documents(a)),
+		)
 	})
 	switch {
 	case rare == 0 && analysis.IsSlip(word, lowerCase(best)):

@@ -36,8 +36,41 @@ func writesClosedCompounds(language string) bool {
 // The endings by which a part may differ from the query word, longest first, and the prefixes that
 // derive another word instead of forming a compound.
 var (
-	partEndings        = []string{"erna", "arna", "orna", "ern", "ens", "ene", "en", "er", "es", "ar", "or", "et", "e", "s", "n", ""}
-	derivationPrefixes = []string{"ver", "ent", "zer", "vor", "aus", "auf", "ein", "ont", "her", "uit", "aan", "for", "pro", "con", "kon"}
+	partEndings = []string{
+		"erna",
+		"arna",
+		"orna",
+		"ern",
+		"ens",
+		"ene",
+		"en",
+		"er",
+		"es",
+		"ar",
+		"or",
+		"et",
+		"e",
+		"s",
+		"n",
+		"",
+	}
+	derivationPrefixes = []string{
+		"ver",
+		"ent",
+		"zer",
+		"vor",
+		"aus",
+		"auf",
+		"ein",
+		"ont",
+		"her",
+		"uit",
+		"aan",
+		"for",
+		"pro",
+		"con",
+		"kon",
+	}
 )
 
 // compoundIndex finds the long words of a segment by any four bytes that they contain.
@@ -85,8 +118,17 @@ func (c *compoundIndex) build(d *termDict) {
 	var words []string
 	size := 0
 	for i, word := range d.withPrefix(string(analysis.MarkSpelling)) {
-		if len(word) >= minPartLetters+minOtherLetters && (c.among == nil || c.among.has(uint32(i))) && c.occursIn(d.list(i), nil) {
-			terms, words, size = append(terms, uint32(i)), append(words, analysis.StripAccents(string(word))), size+len(word)
+		if len(word) >= minPartLetters+minOtherLetters && (c.among == nil || c.among.has(uint32(i))) &&
+			c.occursIn(d.list(i), nil) {
+			terms, words, size = append(
+				terms,
+				uint32(i),
+			), append(
+				words,
+				analysis.StripAccents(string(word)),
+			), size+len(
+				word,
+			)
 		}
 	}
 	c.starts = make([]uint32, 1<<bits.Len(uint(size/16))+1)
@@ -179,7 +221,8 @@ func (r *searchRun) compoundTerms(t *wordTerm) (terms []string) {
 	if !t.Stem || t.Derived != 0 || frequent || utf8.RuneCountInString(t.Word) < minPartLetters {
 		return nil
 	}
-	whole := !r.view.restricted && r.query.Filter == nil && r.query.Exclude == nil && len(r.view.languagesFor(r.query.Language)) == len(r.view.languages)
+	whole := !r.view.restricted && r.query.Filter == nil && r.query.Exclude == nil &&
+		len(r.view.languagesFor(r.query.Language)) == len(r.view.languages)
 	if known, ok := r.view.compounds.get(t.Word); ok && whole {
 		return slices.Clone(known)
 	}
@@ -213,7 +256,8 @@ func (r *searchRun) compoundsWith(t *wordTerm) (found []string) {
 				continue
 			}
 			compound := string(s.terms.term(int(term))[1:])
-			if hasPart(analysis.StripAccents(compound), word, base) && (r.allowed[i] == nil || c.occursIn(s.terms.list(int(term)), r.allowed[i])) {
+			if hasPart(analysis.StripAccents(compound), word, base) &&
+				(r.allowed[i] == nil || c.occursIn(s.terms.list(int(term)), r.allowed[i])) {
 				found = append(found, compound)
 			}
 		}
@@ -247,7 +291,8 @@ func hasPart(compound, word, base string) bool {
 
 // canBePart reports whether the rest of a compound could be a word.
 func canBePart(rest string) bool {
-	return len(rest) >= minOtherLetters && strings.ContainsAny(rest, "aeiouy") && !slices.Contains(derivationPrefixes, rest)
+	return len(rest) >= minOtherLetters && strings.ContainsAny(rest, "aeiouy") &&
+		!slices.Contains(derivationPrefixes, rest)
 }
 
 // splitCompound returns the first and last part of a query word, if they are words of visible
@@ -272,7 +317,11 @@ func (r *searchRun) splitCompound(t *wordTerm) (parts []analysis.QueryTerm) {
 	complete := first != "" && last != "" && len(word)-len(first)-len(last) <= maxLinkLetters
 	for _, part := range []string{first, last} {
 		if complete || len(part) >= minLonePartLetters && !r.isKnown(t) {
-			parts = append(parts, r.plainTerm(analysis.QueryTerm{Word: part, Part: true, Derived: analysis.DerivedPart}))
+			parts = append(parts, r.plainTerm(analysis.QueryTerm{
+				Word:    part,
+				Part:    true,
+				Derived: analysis.DerivedPart,
+			}))
 		}
 	}
 	return parts
@@ -287,7 +336,8 @@ func (r *searchRun) isPartWord(base string) bool {
 			continue
 		}
 		for at, rest := range s.terms.withPrefix(prefix) {
-			if len(rest) <= len(partEndings[0]) && slices.Contains(partEndings, string(rest)) && s.compounds().occursIn(s.terms.list(at), r.allowed[i]) {
+			if len(rest) <= len(partEndings[0]) && slices.Contains(partEndings, string(rest)) &&
+				s.compounds().occursIn(s.terms.list(at), r.allowed[i]) {
 				return true
 			}
 		}

@@ -28,8 +28,12 @@ type storedDescription struct {
 }
 
 func newDescription(d Description) *storedDescription {
-	return &storedDescription{version: d.Version, name: strings.Clone(d.Name), date: filter.Nanos(d.Date),
-		metadata: filter.Packed(d.packMetadata(make([]byte, 0, 256)))}
+	return &storedDescription{
+		version:  d.Version,
+		name:     strings.Clone(d.Name),
+		date:     filter.Nanos(d.Date),
+		metadata: filter.Packed(d.packMetadata(make([]byte, 0, 256))),
+	}
 }
 
 // packMetadata appends the metadata in the form of [filter.Packed].

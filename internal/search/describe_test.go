@@ -30,7 +30,12 @@ func TestDescriptionsOutliveMergesAndSnapshots_K1(t *testing.T) {
 	var describing sync.WaitGroup
 	for i := range docs { // each in a segment of its own, which are merged meanwhile
 		id := fmt.Sprint("doc-", i)
-		s, err := search.BuildSegment([]search.SegmentDoc{{ID: id, Version: 1, Name: "old", Chunks: []pipeline.Chunk{{Text: "common"}}}})
+		s, err := search.BuildSegment([]search.SegmentDoc{{
+			ID:      id,
+			Version: 1,
+			Name:    "old",
+			Chunks:  []pipeline.Chunk{{Text: "common"}},
+		}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,13 +43,17 @@ func TestDescriptionsOutliveMergesAndSnapshots_K1(t *testing.T) {
 			t.Fatal(err)
 		}
 		describing.Go(func() {
-			x.Describe(map[string]search.Description{id: {Version: 2, Name: "new", Metadata: map[string]string{"n": fmt.Sprint(i)},
-				Types: kb.ValueTypes{"n": kb.ValueNumber}}, "nobody": {Name: "new"}})
+			x.Describe(map[string]search.Description{
+				id: {Version: 2, Name: "new", Metadata: map[string]string{"n": fmt.Sprint(i)},
+					Types: kb.ValueTypes{"n": kb.ValueNumber}},
+				"nobody": {Name: "new"},
+			})
 		})
 	}
 	describing.Wait()
 	for _, when := range []string{"as they came", "merged"} {
-		if n, old := filtered(t, x.View(), `name = new AND version = 2`), filtered(t, x.View(), `name = old`); n != docs || old != 0 {
+		if n, old := filtered(t, x.View(),
+			`name = new AND version = 2`), filtered(t, x.View(), `name = old`); n != docs || old != 0 {
 			t.Errorf("%s: %d have the new name, %d the old one", when, n, old)
 		}
 		if n := filtered(t, x.View(), `metadata.n = 7.0`); n != 1 {

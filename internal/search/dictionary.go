@@ -94,7 +94,15 @@ func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bit
 		prefix += word[:size]
 	}
 	return func(yield func(int) bool) {
-		t, letters, target := analysis.NewEditTable(word), []rune(strings.Map(analysis.BaseLetter, word)), make([]byte, 0, 32)
+		t, letters, target := analysis.NewEditTable(
+			word,
+		), []rune(
+			strings.Map(analysis.BaseLetter, word),
+		), make(
+			[]byte,
+			0,
+			32,
+		)
 		for i, end := d.search(prefix), d.search(prefix+"\xff"); i < end; {
 			if among != nil {
 				next, ok := among.next(uint32(i))
@@ -114,7 +122,10 @@ func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bit
 			if distant {
 				t.Truncate(n - 1)
 				target = append(target[:0], term[:at]...)
-				target[at-1] = nextViableByte(target[at-1], letters[min(len(letters), max(0, n-1-edits)):min(len(letters), n+edits)])
+				target[at-1] = nextViableByte(
+					target[at-1],
+					letters[min(len(letters), max(0, n-1-edits)):min(len(letters), n+edits)],
+				)
 				i = d.seek(i, target)
 				continue
 			}
@@ -143,7 +154,9 @@ func nextViableByte(last byte, letters []rune) byte {
 func (d *termDict) seek(i int, target []byte) int {
 	head := prefixKey(target)
 	block := gallop(i/sparseIndexStep, len(d.sparseIndex), func(j int) bool { return d.sparseIndex[j] < head })
-	return gallop(max(i+1, block*sparseIndexStep), d.len(), func(j int) bool { return string(d.term(j)) < string(target) })
+	return gallop(max(i+1, block*sparseIndexStep), d.len(), func(j int) bool {
+		return string(d.term(j)) < string(target)
+	})
 }
 
 // gallop returns the first index in [from, end] that is not before what is sought.

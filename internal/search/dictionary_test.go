@@ -31,11 +31,17 @@ func TestTheDictionaryWalkFindsEveryNearWord_K3(t *testing.T) {
 		typed, edits, anyInitial := word(), 1+i%2, i%4 < 2
 		var want []int
 		for at, term := range s.terms.withPrefix(string(analysis.MarkSpelling)) {
-			if analysis.EditDistance(typed, string(term)) <= edits && (anyInitial || []rune(string(term))[0] == []rune(typed)[0]) {
+			if analysis.EditDistance(typed, string(term)) <= edits &&
+				(anyInitial || []rune(string(term))[0] == []rune(typed)[0]) {
 				want = append(want, at)
 			}
 		}
-		if got := slices.Collect(s.terms.near(string(analysis.MarkSpelling), typed, edits, anyInitial, nil)); !slices.Equal(got, want) {
+		if got := slices.Collect(
+			s.terms.near(string(analysis.MarkSpelling), typed, edits, anyInitial, nil),
+		); !slices.Equal(
+			got,
+			want,
+		) {
 			t.Fatalf("%s within %d: terms %v, want %v", typed, edits, got, want)
 		}
 	}

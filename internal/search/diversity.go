@@ -26,7 +26,13 @@ const minDiverseDocuments = 20
 //
 // Only the first n items are meaningful afterwards. A chunk's score never rises, so comparisons
 // stop once it falls out of the first n.
-func diversify[T any](r *Result, diversity float64, n int, items []T, read func(T) (document string, chunk uint32, score float64)) {
+func diversify[T any](
+	r *Result,
+	diversity float64,
+	n int,
+	items []T,
+	read func(T) (document string, chunk uint32, score float64),
+) {
 	if diversity == 0 {
 		return
 	}
@@ -61,7 +67,9 @@ func diversify[T any](r *Result, diversity float64, n int, items []T, read func(
 // Diversify demotes chunks that resemble better chunks of the same document. It is for hits of this
 // result that were reranked, and are sorted by their new scores.
 func (r *Result) Diversify(hits []Hit, diversity float64) {
-	diversify(r, diversity, len(hits), hits, func(h Hit) (string, uint32, float64) { return h.DocumentID, h.chunk, h.Score })
+	diversify(r, diversity, len(hits), hits, func(h Hit) (string, uint32, float64) {
+		return h.DocumentID, h.chunk, h.Score
+	})
 }
 
 // Similarity returns how similar two hits of this result are, 0..1. They must be of one document.
@@ -112,7 +120,11 @@ func (v *vectorSet) cosineBetween(a, b uint32) (float64, bool) {
 
 // addOtherDocuments adds the best chunks of other documents to both candidate lists if a few
 // documents have filled them.
-func (r *searchRun) addOtherDocuments(ctx context.Context, words []scoredChunk, near []neighbor) ([]scoredChunk, []neighbor, error) {
+func (r *searchRun) addOtherDocuments(
+	ctx context.Context,
+	words []scoredChunk,
+	near []neighbor,
+) ([]scoredChunk, []neighbor, error) {
 	limit := r.query.Candidates
 	if r.query.Diversity == 0 || len(words) < limit && len(near) < limit {
 		return words, near, nil
@@ -125,7 +137,13 @@ func (r *searchRun) addOtherDocuments(ctx context.Context, words []scoredChunk, 
 }
 
 // addCandidates adds up to limit of the chunks in left to each candidate list.
-func (r *searchRun) addCandidates(ctx context.Context, left []bitmap, limit int, words []scoredChunk, near []neighbor) ([]scoredChunk, []neighbor, error) {
+func (r *searchRun) addCandidates(
+	ctx context.Context,
+	left []bitmap,
+	limit int,
+	words []scoredChunk,
+	near []neighbor,
+) ([]scoredChunk, []neighbor, error) {
 	further, err := r.words.best(ctx, left, limit)
 	if err != nil {
 		return nil, nil, err

@@ -33,15 +33,24 @@ func documentsOf(hits []search.Hit) []string {
 // C5: near-equal passages of one document do not fill the first places, however many it
 // has, and the documents keep their order.
 func TestOneDocumentDoesNotFillTheFirstPlaces_C5(t *testing.T) {
-	v := indexOf(t, many("long", "the wheat silo", 300, 1, 0), in("en", "other", "a wheat silo that is somewhat longer", .9, .4),
+	v := indexOf(t, many("long", "the wheat silo",
+		300, 1, 0), in("en", "other", "a wheat silo that is somewhat longer", .9, .4),
 		in("en", "third", "wheat is kept in this place and in some other ones", .8, .6), in("en", "none", "oats", 0, 1))
 	for _, mode := range []search.Mode{search.ModeKeyword, search.ModeVector, search.ModeHybrid} {
-		q := search.Query{Text: "wheat silo", Mode: mode, TopN: 5, Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0}}}}
+		q := search.Query{
+			Text:    "wheat silo",
+			Mode:    mode,
+			TopN:    5,
+			Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0}}},
+		}
 		if got := documentsOf(find(t, v, q).Hits); len(got) != 1 {
 			t.Errorf("mode %d without diversity: %v", mode, got)
 		}
 		q.Diversity = 0.5
-		if got := documentsOf(find(t, v, q).Hits); len(got) < 3 || !slices.Equal(got[:3], []string{"long", "other", "third"}) {
+		if got := documentsOf(
+			find(t, v, q).Hits,
+		); len(got) < 3 ||
+			!slices.Equal(got[:3], []string{"long", "other", "third"}) {
 			t.Errorf("mode %d: %v", mode, got)
 		}
 		five := ids(find(t, v, q).Hits)
@@ -57,7 +66,11 @@ func TestDifferentPassagesOfADocumentStayTogether_C5(t *testing.T) {
 	other := in("en", "long", "the wheat", .9, -.436)
 	d.Chunks, d.Embeddings = append(d.Chunks, other.Chunks...), append(d.Embeddings, other.Embeddings...)
 	v := indexOf(t, d, in("en", "short", "the wheat", .8, .6))
-	q := search.Query{Mode: search.ModeVector, Diversity: 0.5, Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0}}}}
+	q := search.Query{
+		Mode:      search.ModeVector,
+		Diversity: 0.5,
+		Vectors:   []pipeline.QueryVector{{Vector: []float32{1, 0}}},
+	}
 	if got := ids(find(t, v, q).Hits); !slices.Equal(got, []string{"long/0", "long/1", "short/0"}) {
 		t.Errorf("got %v", got)
 	}

@@ -29,7 +29,8 @@ func (m *soleMatch) add(v *View, chunk uint32) {
 // singleWord returns the query's only word. A compound or code counts as one.
 func (r *searchRun) singleWord() *wordTerm {
 	text := strings.TrimSpace(r.query.Text)
-	if len(r.terms) == 0 || r.terms[0].Part || r.terms[0].Derived != 0 || r.terms[0].Prefix || strings.ContainsFunc(text, unicode.IsSpace) {
+	if len(r.terms) == 0 || r.terms[0].Part || r.terms[0].Derived != 0 || r.terms[0].Prefix ||
+		strings.ContainsFunc(text, unicode.IsSpace) {
 		return nil
 	}
 	if slices.ContainsFunc(r.terms[1:], func(t wordTerm) bool { return !t.Part && !t.Whole && t.Derived == 0 }) {
@@ -73,7 +74,10 @@ func (r *searchRun) findSoleMatch() {
 	for i := 0; i < len(t.named) && r.sole.documents < 2; i++ {
 		s := &r.view.segs[t.named[i].seg]
 		name := analysis.NewPhraseText(s.seg.descs[t.named[i].doc].Load().name)
-		if chunk, ok := r.firstAllowedOf(t.named[i]); ok && len(name.Find(analysis.FoldSigma(analysis.StripAccents(t.Word)))) > 0 {
+		if chunk, ok := r.firstAllowedOf(
+			t.named[i],
+		); ok &&
+			len(name.Find(analysis.FoldSigma(analysis.StripAccents(t.Word)))) > 0 {
 			r.sole.add(r.view, s.base+chunk)
 		}
 	}
@@ -102,7 +106,8 @@ func (r *searchRun) promoteSoleMatch() {
 
 // promoteExactMatches applies the rules that override fused scores, unless keywords have no weight.
 func (r *searchRun) promoteExactMatches() {
-	if r.result.Plan.Mode != ModeKeyword && (r.result.Plan.Mode == ModeVector || r.query.KeywordWeight != nil && *r.query.KeywordWeight == 0) {
+	if r.result.Plan.Mode != ModeKeyword &&
+		(r.result.Plan.Mode == ModeVector || r.query.KeywordWeight != nil && *r.query.KeywordWeight == 0) {
 		return
 	}
 	r.promoteRows()

@@ -38,7 +38,10 @@ func (r *searchRun) expand(ctx context.Context, words []analysis.QueryTerm) ([]w
 	synonyms, joined := r.synonymsOfQuery(), r.joinedWords(len(words))
 	for i := range words {
 		t := &terms[i]
-		alternatives, err := r.verifyPhrases(ctx, append(joinedAlternatives(joined, t.Word), r.alternativesOf(t, synonyms[t.Word])...))
+		alternatives, err := r.verifyPhrases(
+			ctx,
+			append(joinedAlternatives(joined, t.Word), r.alternativesOf(t, synonyms[t.Word])...),
+		)
 		if err != nil {
 			return nil, err
 		}

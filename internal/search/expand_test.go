@@ -11,11 +11,27 @@ import (
 )
 
 func TestCachedListsAndNarrowFiltersChangeNoScore_P11(t *testing.T) {
-	r, words := rand.New(rand.NewPCG(1, 1)), []string{"Arbeit", "Zeit", "Arbeitszeit", "Arbeitszeit", "Haus", "Baum", "Berg", "Wald", "Meer", "Dorf"}
+	r, words := rand.New(
+		rand.NewPCG(1, 1),
+	), []string{
+		"Arbeit",
+		"Zeit",
+		"Arbeitszeit",
+		"Arbeitszeit",
+		"Haus",
+		"Baum",
+		"Berg",
+		"Wald",
+		"Meer",
+		"Dorf",
+	}
 	docs := make([]SegmentDoc, 600)
 	for i := range docs {
 		docs[i] = SegmentDoc{ID: fmt.Sprint(i), Version: int64(i % 10), Language: "de",
-			Chunks: []pipeline.Chunk{{Language: "de", Text: words[r.IntN(len(words))] + ", " + words[r.IntN(len(words))]}}}
+			Chunks: []pipeline.Chunk{{
+				Language: "de",
+				Text:     words[r.IntN(len(words))] + ", " + words[r.IntN(len(words))],
+			}}}
 	}
 	s, err := BuildSegment(docs)
 	if err != nil {
@@ -50,7 +66,11 @@ func TestCachedListsAndNarrowFiltersChangeNoScore_P11(t *testing.T) {
 func TestCachedCompoundsDoNotPassAFilter_INV17(t *testing.T) {
 	var docs []SegmentDoc
 	for _, first := range []string{"Arbeits", "Ferien", "Sommer", "Winter", "Schul", "Warte", "Reise", "Probe", "Spiel"} {
-		docs = append(docs, SegmentDoc{ID: first, Language: "de", Chunks: []pipeline.Chunk{{Language: "de", Text: first + "zeit"}}})
+		docs = append(docs, SegmentDoc{
+			ID:       first,
+			Language: "de",
+			Chunks:   []pipeline.Chunk{{Language: "de", Text: first + "zeit"}},
+		})
 	}
 	s, err := BuildSegment(docs)
 	if err != nil {

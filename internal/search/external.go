@@ -64,7 +64,12 @@ const (
 )
 
 // searchExternal requests the nearest allowed chunks, and the cosines of the keyword candidates.
-func (r *searchRun) searchExternal(ctx context.Context, allowed []bitmap, words []scoredChunk, narrowed bool) ([]neighbor, error) {
+func (r *searchRun) searchExternal(
+	ctx context.Context,
+	allowed []bitmap,
+	words []scoredChunk,
+	narrowed bool,
+) ([]neighbor, error) {
 	ask := ExternalRequest{Vectors: r.query.Vectors, Limit: r.query.Candidates}
 	if narrowed {
 		var some bool

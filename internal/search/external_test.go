@@ -26,7 +26,10 @@ type elsewhere struct {
 func (e *elsewhere) add(d *search.SegmentDoc) {
 	for i, v := range d.Embeddings {
 		if len(v.Vectors) > 0 {
-			e.points = append(e.points, search.ExternalMatch{ChunkRef: search.ChunkRef{DocumentID: d.ID, Attempt: d.Attempt, Ordinal: i}, Space: v.Space})
+			e.points = append(e.points, search.ExternalMatch{
+				ChunkRef: search.ChunkRef{DocumentID: d.ID, Attempt: d.Attempt, Ordinal: i},
+				Space:    v.Space,
+			})
 			e.rows = append(e.rows, v.Vectors)
 		}
 	}
@@ -109,7 +112,11 @@ func both(t *testing.T, documents int) (with, without *search.View, outside *els
 		bare := d
 		bare.Embeddings = nil
 		words = append(words, bare)
-		stray := search.SegmentDoc{ID: d.ID, Attempt: "stray", Embeddings: []pipeline.Embedding{{Vectors: [][]float32{{1, 0, 0, 0, 0, 0, 0, 0}}}}}
+		stray := search.SegmentDoc{
+			ID:         d.ID,
+			Attempt:    "stray",
+			Embeddings: []pipeline.Embedding{{Vectors: [][]float32{{1, 0, 0, 0, 0, 0, 0, 0}}}},
+		}
 		if i%2 == 0 {
 			stray.ID = "gone" + d.ID
 		}
@@ -150,7 +157,13 @@ func TestVectorsElsewhereFindTheSame_C5_INV8(t *testing.T) {
 // asked for again.
 func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
 	_, without, outside := both(t, 300)
-	q := search.Query{Mode: search.ModeVector, TopN: 5, Candidates: 10, Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0, 0, 0, 0, 0, 0, 0}}}, External: outside.find}
+	q := search.Query{
+		Mode:       search.ModeVector,
+		TopN:       5,
+		Candidates: 10,
+		Vectors:    []pipeline.QueryVector{{Vector: []float32{1, 0, 0, 0, 0, 0, 0, 0}}},
+		External:   outside.find,
+	}
 	q.Filter = filterOf(t, `document IN ["d001", "d002"]`)
 	find(t, without, q)
 	if len(outside.asks) != 1 || !slices.Equal(outside.asks[0].Attempts, []string{"attempt1", "attempt2"}) {
@@ -171,7 +184,11 @@ func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
 func TestAFailureElsewhereIsTold_E3(t *testing.T) {
 	_, without, outside := both(t, 5)
 	outside.err = errors.New("away")
-	q := search.Query{Text: "wheat", Vectors: []pipeline.QueryVector{{Vector: make([]float32, 8)}}, External: outside.find}
+	q := search.Query{
+		Text:     "wheat",
+		Vectors:  []pipeline.QueryVector{{Vector: make([]float32, 8)}},
+		External: outside.find,
+	}
 	_, err := without.Search(t.Context(), q)
 	if e, ok := errors.AsType[*search.ExternalSearchError](err); !ok || !errors.Is(e, outside.err) {
 		t.Errorf("%v", err)

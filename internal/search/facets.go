@@ -24,7 +24,8 @@ const MaxFacetFields = 64
 // ParseFacetField parses a field that documents can be counted by: type, language, date or metadata.KEY.
 func ParseFacetField(name string) (filter.Field, bool) {
 	f, ok := filter.ParseField(name)
-	return f, ok && (f.Kind == filter.KindType || f.Kind == filter.KindLanguage || f.Kind == filter.KindDate || f.Kind == filter.KindMetadata)
+	return f, ok &&
+		(f.Kind == filter.KindType || f.Kind == filter.KindLanguage || f.Kind == filter.KindDate || f.Kind == filter.KindMetadata)
 }
 
 // FacetQuery says which documents to count, and by what.
@@ -153,7 +154,12 @@ func newestDocuments(selections []selection, limit int) []ListedDocument {
 	for _, s := range selections {
 		for doc, ok := s.docs.next(0); ok; doc, ok = s.docs.next(doc + 1) {
 			desc := s.seg.descs[doc].Load()
-			d := ListedDocument{ID: s.seg.docs[doc].id, Name: desc.name, Title: s.seg.docs[doc].title, Version: desc.version}
+			d := ListedDocument{
+				ID:      s.seg.docs[doc].id,
+				Name:    desc.name,
+				Title:   s.seg.docs[doc].title,
+				Version: desc.version,
+			}
 			if desc.date != 0 {
 				d.Date = time.Unix(0, desc.date)
 			}
@@ -199,7 +205,14 @@ func countFacet(selections []selection, f filter.Field, q *FacetQuery) Facet {
 			}
 		})
 	}
-	out.Values, out.Distinct, out.Types = mostFrequent(counts, q.MaxValues), len(counts), slices.Sorted(maps.Keys(types))
+	out.Values, out.Distinct, out.Types = mostFrequent(
+		counts,
+		q.MaxValues,
+	), len(
+		counts,
+	), slices.Sorted(
+		maps.Keys(types),
+	)
 	return out
 }
 

@@ -19,9 +19,19 @@ func library(t testing.TB) *search.View {
 	made := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	return indexOf(t,
 		search.SegmentDoc{
-			ID: "a", Version: 1, Name: "Foobar.pdf", Title: "Ops handbook", MediaType: "application/pdf", Language: "en",
-			Created: made, Metadata: map[string]string{"team": "ops-eu", "rank": "9"},
-			Chunks: []pipeline.Chunk{{Text: "common", Page: 1}, {Text: "common", Page: 2}, {Text: "common", Page: 3}},
+			ID:        "a",
+			Version:   1,
+			Name:      "Foobar.pdf",
+			Title:     "Ops handbook",
+			MediaType: "application/pdf",
+			Language:  "en",
+			Created:   made,
+			Metadata:  map[string]string{"team": "ops-eu", "rank": "9"},
+			Chunks: []pipeline.Chunk{
+				{Text: "common", Page: 1},
+				{Text: "common", Page: 2},
+				{Text: "common", Page: 3},
+			},
 		},
 		search.SegmentDoc{
 			ID: "b", Version: 2, Name: "notes.md", MediaType: "text/markdown", Language: "de",
@@ -29,8 +39,13 @@ func library(t testing.TB) *search.View {
 			Chunks: []pipeline.Chunk{{Text: "common"}},
 		},
 		search.SegmentDoc{ID: "c", Version: 1, Name: "x \"y\"", Chunks: []pipeline.Chunk{{Text: "common"}},
-			Metadata: map[string]string{"due date": "2026-12-31T23:30:00.5Z", "n": "10", "done": "true", "odd \"key\" = 1": "x"},
-			Types:    kb.ValueTypes{"due date": kb.ValueTime, "n": kb.ValueNumber, "done": kb.ValueBoolean}},
+			Metadata: map[string]string{
+				"due date":        "2026-12-31T23:30:00.5Z",
+				"n":               "10",
+				"done":            "true",
+				"odd \"key\" = 1": "x",
+			},
+			Types: kb.ValueTypes{"due date": kb.ValueTime, "n": kb.ValueNumber, "done": kb.ValueBoolean}},
 	)
 }
 

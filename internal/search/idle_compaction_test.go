@@ -71,7 +71,8 @@ func TestN2_TidyingKeepsToTheBudgetOfMerges(t *testing.T) {
 	budget := x.View().bytes() / 2
 	picked := &View{segs: pickIdleMerge(segs, budget)}
 	if len(picked.segs) < 2 || picked.bytes() > budget || len(pickIdleMerge(segs, math.MaxInt64)) != len(segs) {
-		t.Errorf("%d of %d segments with %d bytes, in a budget of %d", len(picked.segs), len(segs), picked.bytes(), budget)
+		t.Errorf("%d of %d segments with %d bytes, in a budget of %d",
+			len(picked.segs), len(segs), picked.bytes(), budget)
 	}
 	if err := x.CompactIdle(t.Context()); err != nil || len(x.View().segs) != 1 {
 		t.Errorf("%d segments, %v", len(x.View().segs), err)

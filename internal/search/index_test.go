@@ -73,14 +73,24 @@ func ids(hits []search.Hit) []string {
 func TestC5_AnApplyIsSeenAtOnceAndOldViewsStayAsTheyWere(t *testing.T) {
 	x := search.New(search.Options{})
 	defer x.Close()
-	apply(t, x, search.Batch{Revision: 1, Add: []*search.Segment{segment(t, doc("a", 1, "wheat harvest"), doc("b", 1, "wheat storage"))}})
+	apply(t, x, search.Batch{
+		Revision: 1,
+		Add:      []*search.Segment{segment(t, doc("a", 1, "wheat harvest"), doc("b", 1, "wheat storage"))},
+	})
 	old := x.View()
-	apply(t, x, search.Batch{Revision: 2, Add: []*search.Segment{segment(t, doc("a", 2, "rye harvest"))}, Remove: []string{"b", "unknown"}})
+	apply(t, x, search.Batch{
+		Revision: 2,
+		Add:      []*search.Segment{segment(t, doc("a", 2, "rye harvest"))},
+		Remove:   []string{"b", "unknown"},
+	})
 	if got := ids(find(t, old, words("wheat")).Hits); !slices.Equal(got, []string{"a/0", "b/0"}) {
 		t.Errorf("the old view changed: %v", got)
 	}
 	r := find(t, x.View(), words("wheat rye harvest storage"))
-	if got := ids(r.Hits); !slices.Equal(got, []string{"a/0"}) || r.Hits[0].Version != 2 || r.Hits[0].Attempt != "attempt-2" || r.Revision != 2 {
+	if got := ids(
+		r.Hits,
+	); !slices.Equal(got, []string{"a/0"}) || r.Hits[0].Version != 2 || r.Hits[0].Attempt != "attempt-2" ||
+		r.Revision != 2 {
 		t.Errorf("got %v at revision %d", r.Hits, r.Revision)
 	}
 	if version, attempt, ok := x.View().Live("a"); !ok || version != 2 || attempt != "attempt-2" {
@@ -99,14 +109,19 @@ func TestC4_VectorsComeBehindTheWordsAndNeverReviveADocument(t *testing.T) {
 	if s := x.View().Stats(); s.Chunks != 2 || s.Vectors != 0 {
 		t.Errorf("before the vectors: %+v", s)
 	}
-	full, err := seg.WithVectors([]pipeline.Embedding{{Vectors: [][]float32{{1, 0}}}, {Vectors: [][]float32{{0, 1}, {1, 0}}}})
+	full, err := seg.WithVectors(
+		[]pipeline.Embedding{{Vectors: [][]float32{{1, 0}}}, {Vectors: [][]float32{{0, 1}, {1, 0}}}},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	apply(t, x, search.Batch{Revision: 2, Attach: []*search.Segment{full}})
 	q := search.Query{Mode: search.ModeVector, Vectors: []pipeline.QueryVector{{Vector: []float32{0, 1}}}}
 	r := find(t, x.View(), q)
-	if got := ids(r.Hits); !slices.Equal(got, []string{"a/1", "a/0"}) || x.View().Stats().Vectors != 3 || x.View().Stats().Documents != 1 {
+	if got := ids(
+		r.Hits,
+	); !slices.Equal(got, []string{"a/1", "a/0"}) || x.View().Stats().Vectors != 3 ||
+		x.View().Stats().Documents != 1 {
 		t.Fatalf("got %v, %+v", got, x.View().Stats())
 	}
 	if math.Abs(r.Hits[0].Score-1) > 1e-4 || r.Hits[0].Parts.Window != 0 || !r.Plan.Exact {
@@ -153,7 +168,10 @@ func TestC5_TenThousandSingleDocumentsEndInFewSegments(t *testing.T) {
 	defer x.Close()
 	const n = 10_000
 	for i := range n {
-		apply(t, x, search.Batch{Revision: uint64(i), Add: []*search.Segment{segment(t, doc(fmt.Sprint(i), 1, fmt.Sprintf("common word%d", i%97)))}})
+		apply(t, x, search.Batch{
+			Revision: uint64(i),
+			Add:      []*search.Segment{segment(t, doc(fmt.Sprint(i), 1, fmt.Sprintf("common word%d", i%97)))},
+		})
 	}
 	waitForMerges(t, x)
 	s := x.View().Stats()
@@ -242,7 +260,9 @@ func TestC5_AnySequenceOfChangesAgreesWithANaiveModel(t *testing.T) {
 		defer x.Close()
 		m := model{}
 		version := int64(0)
-		text := rapid.Map(rapid.SliceOfN(rapid.SampledFrom(vocabulary), 1, 12), func(w []string) string { return strings.Join(w, " ") })
+		text := rapid.Map(rapid.SliceOfN(rapid.SampledFrom(vocabulary), 1, 12), func(w []string) string {
+			return strings.Join(w, " ")
+		})
 		id := rapid.Map(rapid.IntRange(0, 20), func(i int) string { return fmt.Sprintf("doc%d", i) })
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			var b search.Batch
@@ -281,7 +301,20 @@ func TestC5_AnySequenceOfChangesAgreesWithANaiveModel(t *testing.T) {
 			t.Fatal(err)
 		}
 		checkLive(t, x.View(), m, vocabulary)
-		checkScores(t, x.View(), m, rapid.SliceOfNDistinct(rapid.SampledFrom(vocabulary), 1, 4, func(s string) string { return s }).Draw(t, "query"))
+		checkScores(
+			t,
+			x.View(),
+			m,
+			rapid.SliceOfNDistinct(
+				rapid.SampledFrom(vocabulary),
+				1,
+				4,
+				func(s string) string { return s },
+			).Draw(
+				t,
+				"query",
+			),
+		)
 	})
 }
 
@@ -355,9 +388,13 @@ func TestINV8_SearchesSeeWholeBatchesWhileWritesAndMergesRun(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range 600 {
 		k := random.IntN(20)
-		pair := []search.SegmentDoc{doc(fmt.Sprint("x", k), int64(i), "common one", "common two"), doc(fmt.Sprint("y", k), int64(i), "common one", "common two")}
+		pair := []search.SegmentDoc{doc(fmt.Sprint("x", k), int64(i), "common one",
+			"common two"), doc(fmt.Sprint("y", k), int64(i), "common one", "common two")}
 		for j := range pair {
-			pair[j].Embeddings = []pipeline.Embedding{{Vectors: [][]float32{{1, 0, 0}}}, {Vectors: [][]float32{{0, 1, 0}}}}
+			pair[j].Embeddings = []pipeline.Embedding{
+				{Vectors: [][]float32{{1, 0, 0}}},
+				{Vectors: [][]float32{{0, 1, 0}}},
+			}
 		}
 		b := search.Batch{Revision: uint64(i), Add: []*search.Segment{segment(t, pair[0]), segment(t, pair[1])}}
 		if i%7 == 0 {

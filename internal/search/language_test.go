@@ -23,8 +23,14 @@ func TestTheLanguageOfAQuestionIsToldFromWhatIsThere_C5(t *testing.T) {
 	}
 	v := indexOf(t, docs...)
 	for question, want := range map[string]string{
-		"byter lösenord": "sv", "lösenord": "sv", "semester hos chef": "sv", "change password": "en", "is there coffee": "en",
-		"QX-7130": "", "Fahrrad": "", "": "",
+		"byter lösenord":    "sv",
+		"lösenord":          "sv",
+		"semester hos chef": "sv",
+		"change password":   "en",
+		"is there coffee":   "en",
+		"QX-7130":           "",
+		"Fahrrad":           "",
+		"":                  "",
 	} {
 		if got := v.Language(question); got != want {
 			t.Errorf("%q is taken for %q, want %q", question, got, want)

@@ -94,7 +94,11 @@ func (r *searchRun) localKeywordWeight() (weight, share float64) {
 		k := func(i int) float64 { return min(1, best[i]/r.bound) }
 		e = max((k(0)-k(1))/leadOverSecond, best[0]*(k(0)-k(4))/leadOverFifth)
 	}
-	return minLocalKeywordWeight + (maxLocalKeywordWeight-minLocalKeywordWeight)*e*e/(1+e*e), float64(local) / float64(max(1, embedded))
+	return minLocalKeywordWeight + (maxLocalKeywordWeight-minLocalKeywordWeight)*e*e/(1+e*e), float64(
+		local,
+	) / float64(
+		max(1, embedded),
+	)
 }
 
 // bestDocuments returns the BM25 scores of the five best documents among the candidates, highest

@@ -67,7 +67,12 @@ func TestInterimAndLocalVectorsAreRankedOnOneScale_N4(t *testing.T) {
 
 func TestLowConfidenceFollowsTheScaleOfALocalModel_N4(t *testing.T) {
 	for cosine, want := range map[float64]bool{0.75: true, 0.92: false} {
-		if _, res := searchLocal(t, ModeHybrid, "question", localDoc{"a", "text", pipeline.SpaceLocal, cosine}); res.LowConfidence != want {
+		if _, res := searchLocal(
+			t,
+			ModeHybrid,
+			"question",
+			localDoc{"a", "text", pipeline.SpaceLocal, cosine},
+		); res.LowConfidence != want {
 			t.Errorf("cosine %v: low confidence is %v", cosine, res.LowConfidence)
 		}
 	}

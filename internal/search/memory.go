@@ -39,9 +39,15 @@ type Memory struct {
 
 // NewMemory returns a limit of the given bytes. Vectors that do not fit are spilled to files in dir.
 func NewMemory(limit int64, dir string, log *slog.Logger) *Memory {
-	m := &Memory{limit: limit, wake: make(chan struct{}, 1), indexes: make(map[*indexUsage]struct{}),
-		minSpillBytes: 512 << 10, pinnedScanBytes: 16 << 20,
-		disk: spill.NewStore(dir, log), log: log}
+	m := &Memory{
+		limit:           limit,
+		wake:            make(chan struct{}, 1),
+		indexes:         make(map[*indexUsage]struct{}),
+		minSpillBytes:   512 << 10,
+		pinnedScanBytes: 16 << 20,
+		disk:            spill.NewStore(dir, log),
+		log:             log,
+	}
 	m.merges = semaphore.NewWeighted(m.mergeBudget())
 	return m
 }
@@ -61,7 +67,13 @@ func (m *Memory) Stats() MemoryStats {
 		return MemoryStats{}
 	}
 	indexes := len(m.residents())
-	return MemoryStats{Limit: m.limit, Held: m.held.Load(), OnDisk: m.disk.Bytes(), Indexes: int64(indexes), Evictions: m.evictions.Load()}
+	return MemoryStats{
+		Limit:     m.limit,
+		Held:      m.held.Load(),
+		OnDisk:    m.disk.Bytes(),
+		Indexes:   int64(indexes),
+		Evictions: m.evictions.Load(),
+	}
 }
 
 // Sizes of merges in bytes, excluding vector planes.
@@ -182,7 +194,9 @@ func (l *reservation) release() {
 // memory and returns nil.
 func (l *reservation) reservePlane(rows, stride int) *spill.File {
 	bytes := int64(rows) * int64(stride)
-	if m := l.memory; m != nil && bytes >= m.minSpillBytes && l.held+bytes > m.pinnedScanBytes && !m.disk.FailedRecently() && !m.fits(bytes) {
+	if m := l.memory; m != nil && bytes >= m.minSpillBytes && l.held+bytes > m.pinnedScanBytes &&
+		!m.disk.FailedRecently() &&
+		!m.fits(bytes) {
 		if f, err := m.disk.Create(stride); err == nil {
 			return f
 		}

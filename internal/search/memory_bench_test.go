@@ -55,7 +55,10 @@ func growWith(b *testing.B, c *searchtest.Corpus, x *search.Index, chunks int) {
 			d := search.SegmentDoc{ID: fmt.Sprint("doc", n)}
 			for range 5 {
 				d.Chunks = append(d.Chunks, pipeline.Chunk{Text: c.Text(80)})
-				d.Embeddings = append(d.Embeddings, pipeline.Embedding{Vectors: storeapi.Quantize([][]float32{c.Vector()})})
+				d.Embeddings = append(
+					d.Embeddings,
+					pipeline.Embedding{Vectors: storeapi.Quantize([][]float32{c.Vector()})},
+				)
 			}
 			docs = append(docs, d)
 		}

@@ -180,7 +180,9 @@ func (m *Memory) spill(ctx context.Context, x *Index, scanned bool, spare int64)
 	}
 	slices.SortFunc(planes, func(a, b *plane) int { return len(b.resident()) - len(a.resident()) })
 	for _, p := range planes {
-		if m.excess() <= spare || int64(len(p.resident())) < m.minSpillBytes || ctx.Err() != nil || m.disk.FailedRecently() || p.spillTo(m.disk) != nil {
+		if m.excess() <= spare || int64(len(p.resident())) < m.minSpillBytes || ctx.Err() != nil ||
+			m.disk.FailedRecently() ||
+			p.spillTo(m.disk) != nil {
 			return
 		}
 		x.mu.Lock()

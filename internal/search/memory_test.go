@@ -60,7 +60,12 @@ func grown(t *testing.T, opt Options) *Index {
 
 func nearestIn(t *testing.T, x *Index) (string, error) {
 	q := clustered(rand.New(rand.NewPCG(7, 1)), 1, heldDims, 2)[0]
-	r, err := x.View().Search(t.Context(), Query{Mode: ModeVector, TopN: 30, Diversity: .3, Vectors: []pipeline.QueryVector{{Vector: q}}})
+	r, err := x.View().Search(t.Context(), Query{
+		Mode:      ModeVector,
+		TopN:      30,
+		Diversity: .3,
+		Vectors:   []pipeline.QueryVector{{Vector: q}},
+	})
 	if err == nil && len(r.Hits) != 30 {
 		t.Errorf("%d hits", len(r.Hits))
 	}
@@ -161,7 +166,9 @@ func TestN2_TheColdestGivesWayBeforeVectorsGoToDisk(t *testing.T) {
 		hot.Touch()
 		m.limit = limit
 		m.reclaim(t.Context())
-		if s := m.Stats(); s.Held > limit || s.Evictions != int64(i+1) || (s.OnDisk > 0) != (i == 1) || !coldest.closed || hot.closed {
+		if s := m.Stats(); s.Held > limit || s.Evictions != int64(i+1) || (s.OnDisk > 0) != (i == 1) ||
+			!coldest.closed ||
+			hot.closed {
 			t.Errorf("%+v", s)
 		}
 	}

@@ -9,7 +9,13 @@ import (
 // source's documents to their new indexes, or to -1 if they are dead. The result is nil if no
 // document is live or if stop interrupted the merge.
 func mergeSegments(segs []segView, reserved *reservation, stop func() bool) (out *Segment, moved [][]int) {
-	m := merger{segs: segs, reserved: reserved, out: &Segment{}, chunkAt: make([][]int32, len(segs)), moved: make([][]int, len(segs))}
+	m := merger{
+		segs:     segs,
+		reserved: reserved,
+		out:      &Segment{},
+		chunkAt:  make([][]int32, len(segs)),
+		moved:    make([][]int, len(segs)),
+	}
 	m.mergeDocuments()
 	if len(m.out.docs) == 0 {
 		return nil, m.moved
@@ -76,7 +82,15 @@ func (m *merger) mergeDocuments() {
 		}
 	}
 	slices.Sort(s.languages)
-	s.docs, s.docStart, s.lengths, s.pages = shrinkToFit(s.docs), shrinkToFit(s.docStart), shrinkToFit(s.lengths), shrinkToFit(s.pages)
+	s.docs, s.docStart, s.lengths, s.pages = shrinkToFit(
+		s.docs,
+	), shrinkToFit(
+		s.docStart,
+	), shrinkToFit(
+		s.lengths,
+	), shrinkToFit(
+		s.pages,
+	)
 }
 
 func (s *Segment) page(chunk uint32) uint32 {
@@ -128,7 +142,12 @@ func (m *merger) mergeTerms(stop func() bool) bool {
 	for i := len(h)/2 - 1; i >= 0; i-- {
 		siftDown(h, i)
 	}
-	out := termDict{blob: make([]byte, 0, blob), postings: make([]byte, 0, postings+postings/32), offsets: []uint32{0}, starts: []uint32{0}}
+	out := termDict{
+		blob:     make([]byte, 0, blob),
+		postings: make([]byte, 0, postings+postings/32),
+		offsets:  []uint32{0},
+		starts:   []uint32{0},
+	}
 	var group []cursor
 	var hits []occurrence
 	for n := 0; len(h) > 0; n++ {
@@ -154,7 +173,15 @@ func (m *merger) mergeTerms(stop func() bool) bool {
 		out.offsets = append(out.offsets, uint32(len(out.blob)))
 		out.starts = append(out.starts, uint32(len(out.postings)))
 	}
-	out.blob, out.postings, out.offsets, out.starts = shrinkToFit(out.blob), shrinkToFit(out.postings), shrinkToFit(out.offsets), shrinkToFit(out.starts)
+	out.blob, out.postings, out.offsets, out.starts = shrinkToFit(
+		out.blob,
+	), shrinkToFit(
+		out.postings,
+	), shrinkToFit(
+		out.offsets,
+	), shrinkToFit(
+		out.starts,
+	)
 	out.buildSparseIndex()
 	m.out.terms = out
 	return true

@@ -17,7 +17,12 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 	r := rand.New(rand.NewPCG(1, 1))
 	v := &View{shared: &viewShared{}}
 	for i := range segments {
-		s := &Segment{docs: []docMeta{{id: fmt.Sprint(i), docTraits: new(docTraits)}}, docStart: []uint32{0, chunks}, names: newNameIndex(nil), total: 110 * chunks}
+		s := &Segment{
+			docs:     []docMeta{{id: fmt.Sprint(i), docTraits: new(docTraits)}},
+			docStart: []uint32{0, chunks},
+			names:    newNameIndex(nil),
+			total:    110 * chunks,
+		}
 		for range chunks {
 			s.lengths = append(s.lengths, uint16(70+r.IntN(81)))
 		}
@@ -48,7 +53,12 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 		for range 5 {
 			text += fmt.Sprintf("%03d ", r.IntN(words))
 		}
-		w := v.scoreWords(v.lookUp(analysis.AnalyzeQuery(text, nil)), v.acquireAccumulator(), (&searchRun{view: v}).averageLength(), bm25B)
+		w := v.scoreWords(
+			v.lookUp(analysis.AnalyzeQuery(text, nil)),
+			v.acquireAccumulator(),
+			(&searchRun{view: v}).averageLength(),
+			bm25B,
+		)
 		defer w.sums.release()
 		if !skipping {
 			w.read(b.Context(), len(w.unread))

@@ -10,7 +10,11 @@ const maxRefills = 8
 
 // refillCandidates extends both candidate lists until they hold TopN chunks within [Query.MaxPerDocument].
 // Each round leaves out the documents that have reached the limit.
-func (r *searchRun) refillCandidates(ctx context.Context, words []scoredChunk, near []neighbor) (_ []scoredChunk, _ []neighbor, err error) {
+func (r *searchRun) refillCandidates(
+	ctx context.Context,
+	words []scoredChunk,
+	near []neighbor,
+) (_ []scoredChunk, _ []neighbor, err error) {
 	limit := r.query.Candidates
 	more := r.query.MaxPerDocument > 0 && (len(words) >= limit || len(near) >= limit)
 	for round := 0; more && round < maxRefills; round++ {

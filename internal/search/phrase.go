@@ -147,7 +147,11 @@ func (a *phraseCandidates) bestMatches(v *View, list []phrase, texts []string) [
 	for i, chunk := range a.chunks {
 		s := v.segmentOf(chunk)
 		doc := s.seg.docOf(chunk - s.base)
-		places := []analysis.PhraseText{analysis.NewPhraseText(texts[i]), analysis.NewPhraseText(s.seg.docs[doc].title), analysis.NewPhraseText(s.seg.descs[doc].Load().name)}
+		places := []analysis.PhraseText{
+			analysis.NewPhraseText(texts[i]),
+			analysis.NewPhraseText(s.seg.docs[doc].title),
+			analysis.NewPhraseText(s.seg.descs[doc].Load().name),
+		}
 		n := 0
 		for _, p := range list {
 			if slices.ContainsFunc(places, func(s analysis.PhraseText) bool { return len(s.Find(p.text)) > 0 }) {

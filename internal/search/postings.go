@@ -63,7 +63,8 @@ func (r *postingReader) next() bool {
 		return false
 	}
 	r.left--
-	if d := r.data; len(d) > 1 && d[0]|d[d[0]&1] < 0x80 { // the usual case, without a branch on whether a frequency follows
+	if d := r.data; len(d) > 1 &&
+		d[0]|d[d[0]&1] < 0x80 { // the usual case, without a branch on whether a frequency follows
 		more := d[0] & 1
 		r.data, r.chunk, r.freq = d[1+more:], r.chunk+int64(d[0]>>1)+1, 1+uint32((d[1]+1)&-more)
 		return true

@@ -11,7 +11,8 @@ import (
 
 func TestTheScorerReadsThePostingsThatWereWritten_C5(t *testing.T) {
 	r, term := rand.New(rand.NewPCG(7, 1)), simd.BM25{Weight: 1, Fixed: 1e6}
-	sizes := []uint32{1, 1, 1, 2, 3, 63, 64, 65, 128, 129, 130, 8192, 8193, 16_385, 16_386} // around the limits of one and two bytes
+	// around the limits of one and two bytes
+	sizes := []uint32{1, 1, 1, 2, 3, 63, 64, 65, 128, 129, 130, 8192, 8193, 16_385, 16_386}
 	for range 100 {
 		n := 1 + r.IntN(12)
 		w, want := beginPostings(nil, n), []float32(nil)
@@ -21,12 +22,21 @@ func TestTheScorerReadsThePostingsThatWereWritten_C5(t *testing.T) {
 			w.add(uint32(len(want)), frequency)
 			want = append(want, term.Score(float32(frequency), 0))
 		}
-		s := scorer{scores: make([]float32, len(want)), lengths: make([]uint16, len(want)), maxima: make([]uint32, len(want)/blockChunks+1), term: term}
+		s := scorer{
+			scores:  make([]float32, len(want)),
+			lengths: make([]uint16, len(want)),
+			maxima:  make([]uint32, len(want)/blockChunks+1),
+			term:    term,
+		}
 		if s.add(w.out); !slices.Equal(s.scores, want) {
 			t.Fatalf("the scores of the list %v differ", w.out)
 		}
 		for from := 0; from < len(want); from += blockChunks {
-			if got, want := math.Float32frombits(s.maxima[from/blockChunks]), slices.Max(want[from:min(len(want), from+blockChunks)]); got != want {
+			if got, want := math.Float32frombits(
+				s.maxima[from/blockChunks],
+			), slices.Max(
+				want[from:min(len(want), from+blockChunks)],
+			); got != want {
 				t.Fatalf("the block at %d has the maximum %v, want %v", from, got, want)
 			}
 		}

@@ -139,7 +139,12 @@ func (p *probe) chunksOf(candidates []codes.Candidate) []scoredChunk {
 	items := make([]scoredChunk, len(candidates))
 	for i, c := range candidates {
 		src := &p.scan.sources[p.sources[c.Part]]
-		items[i] = scoredChunk{score: c.Estimate, chunk: src.base + src.set.chunks[c.Row], source: p.sources[c.Part], at: c.Row}
+		items[i] = scoredChunk{
+			score:  c.Estimate,
+			chunk:  src.base + src.set.chunks[c.Row],
+			source: p.sources[c.Part],
+			at:     c.Row,
+		}
 	}
 	first, seen := items[:0], newChunkSet(len(items))
 	for _, item := range items {
@@ -179,8 +184,12 @@ func (s *scan) fillPlan(plan *Plan) {
 	plan.Exact = s.exact
 	switch {
 	case plan.Codes > 0:
-		plan.Why = fmt.Sprintf("%d vectors are too many to compare: 1-bit codes of the nearest %d of %d clusters, candidates rescored",
-			s.vectors, s.probeStats.visited, s.probeStats.clusters)
+		plan.Why = fmt.Sprintf(
+			"%d vectors are too many to compare: 1-bit codes of the nearest %d of %d clusters, candidates rescored",
+			s.vectors,
+			s.probeStats.visited,
+			s.probeStats.clusters,
+		)
 	case plan.Exact:
 		plan.Why = "flat scan of all vectors, candidates rescored at 16 bits, proven by the error bound"
 	default:

@@ -53,7 +53,8 @@ func likeTheScan(t *testing.T, v *search.View, questions [][]float32, filter str
 	if recall := got.recall(answersTo(t, plain, questions, filter)); !(recall >= 0.95) {
 		t.Errorf("filter %q: recall@10 %.3f", filter, recall)
 	}
-	if p := got.results[0].Plan; p.Exact || p.Codes == 0 || !strings.HasPrefix(p.Why, fmt.Sprint(v.Stats().Vectors, " vectors are too many")) {
+	if p := got.results[0].Plan; p.Exact || p.Codes == 0 || !strings.HasPrefix(p.Why, fmt.Sprint(v.Stats().Vectors,
+		" vectors are too many")) {
 		t.Errorf("filter %q: %+v", filter, p)
 	}
 	return got
@@ -74,7 +75,8 @@ func TestN2_CodesFindWhatTheScanFinds(t *testing.T) {
 		likeTheScan(t, v, questions, "metadata.tenth < 3")
 	})
 	t.Run("exactly with a narrow one", func(t *testing.T) {
-		if r := find(t, v, nearestTo(t, questions[0], "metadata.bucket = 7")); !r.Plan.Exact || r.Plan.Codes > 0 || len(r.Hits) != 10 {
+		if r := find(t, v, nearestTo(t, questions[0],
+			"metadata.bucket = 7")); !r.Plan.Exact || r.Plan.Codes > 0 || len(r.Hits) != 10 {
 			t.Errorf("%d hits, %+v", len(r.Hits), r.Plan)
 		}
 	})
@@ -101,7 +103,11 @@ func TestN2_CodesFindWhatTheScanFinds(t *testing.T) {
 
 // repeated is a document of n chunks with one embedding.
 func repeated(id string, n int, space pipeline.Space, windows ...[]float32) search.SegmentDoc {
-	return search.SegmentDoc{ID: id, Chunks: make([]pipeline.Chunk, n), Embeddings: slices.Repeat([]pipeline.Embedding{{Space: space, Vectors: windows}}, n)}
+	return search.SegmentDoc{
+		ID:         id,
+		Chunks:     make([]pipeline.Chunk, n),
+		Embeddings: slices.Repeat([]pipeline.Embedding{{Space: space, Vectors: windows}}, n),
+	}
 }
 
 func TestN2_CodesWorkBesideNewSegmentsAndOtherSpaces(t *testing.T) {
@@ -121,12 +127,19 @@ func TestN2_CodesWorkBesideNewSegmentsAndOtherSpaces(t *testing.T) {
 	for want, q := range map[string]search.Query{"fresh 0 17": first, "grams 0 0": grams, "crowd 0 0": nearestTo(t, questions[2], "")} {
 		r := find(t, x.View(), q)
 		got := fmt.Sprint(r.Hits[0].DocumentID, " ", r.Hits[0].Ordinal, r.Hits[0].Parts.Window)
-		if p := r.Plan; got != want || p.Codes == 0 || p.VectorCandidates != search.DefaultCandidates || (p.RescoringModelChunks > 0) != (q.RescoringVector != nil) {
+		if p := r.Plan; got != want || p.Codes == 0 || p.VectorCandidates != search.DefaultCandidates ||
+			(p.RescoringModelChunks > 0) != (q.RescoringVector != nil) {
 			t.Errorf("document, chunk and window are %s, want %s: %+v", got, want, p)
 		}
 	}
 	for _, value := range []float32{0, 1e36, 1e-42} {
-		if hits := find(t, x.View(), nearestTo(t, slices.Repeat([]float32{value}, len(questions[0])), "")).Hits; len(hits) != 10 {
+		if hits := find(
+			t,
+			x.View(),
+			nearestTo(t, slices.Repeat([]float32{value}, len(questions[0])), ""),
+		).Hits; len(
+			hits,
+		) != 10 {
 			t.Errorf("a query of %v has %d hits", value, len(hits))
 		}
 	}
@@ -140,7 +153,10 @@ func TestN2_CodesFindAmongVectorsWithoutAnyOrder(t *testing.T) {
 		questions = append(questions, searchtest.Unit(random, origin, 64))
 	}
 	x := grownIndex(t, 40_000, func(int) [][]float32 { return [][]float32{searchtest.Unit(random, origin, 64)} })
-	everything := search.Reader{RuleOf: func(string) (*kb.AccessRule, bool) { return nil, true }, Allows: func(*kb.AccessRule) bool { return true }}
+	everything := search.Reader{
+		RuleOf: func(string) (*kb.AccessRule, bool) { return nil, true },
+		Allows: func(*kb.AccessRule) bool { return true },
+	}
 	exact := answersTo(t, x.View().Restrict(new(search.AccessCache), everything), questions, "")
 	if p := exact.results[0].Plan; !p.Exact || p.Codes > 0 {
 		t.Errorf("INV17: a restricted search is not exact at the limit: %+v", p)
@@ -151,6 +167,10 @@ func TestN2_CodesFindAmongVectorsWithoutAnyOrder(t *testing.T) {
 	if got := answersTo(t, x.View(), questions, ""); got.recall(exact) < 0.99 || got.results[0].Plan.Codes < 39_000 {
 		t.Errorf("recall@10 %.3f at the limit: %+v", got.recall(exact), got.results[0].Plan)
 	}
-	apply(t, x, search.Batch{Add: []*search.Segment{segment(t, repeated("more", 1, pipeline.SpaceModel, questions[0]))}})
+	apply(
+		t,
+		x,
+		search.Batch{Add: []*search.Segment{segment(t, repeated("more", 1, pipeline.SpaceModel, questions[0]))}},
+	)
 	likeTheScan(t, x.View(), questions, "")
 }

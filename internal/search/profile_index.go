@@ -43,7 +43,9 @@ func (v *View) profilesRecords() bool { return v.collection().Documents <= maxPr
 
 // hasProfiles reports whether any document may have a profile.
 func (v *View) hasProfiles() bool {
-	return v.profilesRecords() || slices.ContainsFunc(v.segs, func(s segView) bool { return s.seg.profiles().labels != nil })
+	return v.profilesRecords() || slices.ContainsFunc(v.segs, func(s segView) bool {
+		return s.seg.profiles().labels != nil
+	})
 }
 
 func (s *Segment) isRecord(doc uint32) bool { return s.chunksOf(doc) <= 1 }
@@ -93,7 +95,8 @@ func (s *segView) openingsIn(l *wordList) []opening {
 		return nil
 	}
 	found := s.seg.cachedOpenings(l)
-	if len(found) > profile.MaxDocuments && slices.ContainsFunc(found, func(o opening) bool { return s.deadDocs.has(o.doc) }) {
+	if len(found) > profile.MaxDocuments &&
+		slices.ContainsFunc(found, func(o opening) bool { return s.deadDocs.has(o.doc) }) {
 		return s.seg.readOpenings(l.list, s.deadDocs) // hidden documents must not count towards the limit (INV17)
 	}
 	return found

@@ -113,7 +113,8 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 		}
 		for _, o := range openings {
 			dead := v.segs[l.seg].deadDocs.has(o.doc)
-			if !dead || !v.restricted { // the frequency includes replaced versions, which must not count as other documents
+			if !dead ||
+				!v.restricted { // the frequency includes replaced versions, which must not count as other documents
 				counted += int(o.chunks)
 			}
 			if !dead && !add(l.seg, o.doc, int(o.chunks)) {
@@ -253,7 +254,9 @@ func (r *searchRun) matchDocuments(terms []wordTerm) (m documentMatches) {
 
 // isOneWord reports whether a query has at most one word, apart from corrections.
 func isOneWord(terms []wordTerm) bool {
-	return len(terms) < 2 || len(terms) == 2 && (terms[1].Derived == analysis.DerivedCorrection || terms[1].Derived == analysis.DerivedVariant)
+	return len(terms) < 2 ||
+		len(terms) == 2 &&
+			(terms[1].Derived == analysis.DerivedCorrection || terms[1].Derived == analysis.DerivedVariant)
 }
 
 // rate turns the scores into matches, and drops the documents without one.
@@ -271,11 +274,23 @@ func (m *documentMatches) rate(words []profileWord, all profile.Collection) {
 		if m.focus = max(m.focus, match*w.Focus()); w.IsLong() {
 			m.lift = max(m.lift, match*w.Reach())
 		}
-		m.identifiers = append(m.identifiers, identifier{w.Counts, w.term.Word, match * w.Reach(), idf(int(min(w.Total, all.Chunks)), int(all.Chunks))})
+		m.identifiers = append(
+			m.identifiers,
+			identifier{w.Counts, w.term.Word, match * w.Reach(), idf(int(min(w.Total, all.Chunks)), int(all.Chunks))},
+		)
 		for i := range m.documents {
 			if d := &m.documents[i]; d.isIdentifiedBy(w.term.Word) {
 				match := all.Match(d.score, rival, top)
-				d.match, d.lift, d.focus = max(d.match, match), max(d.lift, match*w.Reach()), max(d.focus, match*w.Focus())
+				d.match, d.lift, d.focus = max(
+					d.match,
+					match,
+				), max(
+					d.lift,
+					match*w.Reach(),
+				), max(
+					d.focus,
+					match*w.Focus(),
+				)
 			}
 		}
 	}
@@ -291,7 +306,8 @@ func (r *searchRun) identifiedDocuments(words []profileWord, all profile.Collect
 	var mentions []mention
 	hasName := false // of long documents; a year then only chooses among them
 	for _, w := range words {
-		if !all.IsIdentifier(w.Counts) || w.IsWeak() && isWrittenAsCommonWord(r.query.Corrections.ForHighlights(r.query.Text), w.term.Word) {
+		if !all.IsIdentifier(w.Counts) ||
+			w.IsWeak() && isWrittenAsCommonWord(r.query.Corrections.ForHighlights(r.query.Text), w.term.Word) {
 			continue
 		}
 		hasName, mentions = hasName || w.IsLong() && !isYear(w.term.Word), slices.Grow(mentions, len(w.docs))
@@ -307,7 +323,10 @@ func (r *searchRun) identifiedDocuments(words []profileWord, all profile.Collect
 	for i, d := range mentions {
 		if identifiers[i] = d.word; i == 0 || d.docRef != mentions[i-1].docRef {
 			s := &r.view.segs[d.seg]
-			out = append(out, matchedDocument{docRef: d.docRef, chunks: chunkRange{s.base + s.seg.docStart[d.doc], s.base + s.seg.docStart[d.doc+1]}})
+			out = append(out, matchedDocument{
+				docRef: d.docRef,
+				chunks: chunkRange{s.base + s.seg.docStart[d.doc], s.base + s.seg.docStart[d.doc+1]},
+			})
 		}
 		last := &out[len(out)-1]
 		last.identifiers = identifiers[i-len(last.identifiers) : i+1]
@@ -335,10 +354,20 @@ const (
 )
 
 // addMatchedDocuments adds candidates of the best matched documents to both lists.
-func (r *searchRun) addMatchedDocuments(ctx context.Context, words []scoredChunk, near []neighbor) (_ []scoredChunk, _ []neighbor, err error) {
-	best := slices.DeleteFunc(slices.Clone(r.result.matches.documents), func(d matchedDocument) bool { return d.match < minSearchedMatch })
+func (r *searchRun) addMatchedDocuments(
+	ctx context.Context,
+	words []scoredChunk,
+	near []neighbor,
+) (_ []scoredChunk, _ []neighbor, err error) {
+	best := slices.DeleteFunc(slices.Clone(r.result.matches.documents), func(d matchedDocument) bool {
+		return d.match < minSearchedMatch
+	})
 	slices.SortFunc(best, func(a, b matchedDocument) int {
-		return cmp.Or(cmp.Compare(b.match, a.match), cmp.Compare(b.score, a.score), r.view.compareChunks(a.chunks.from, b.chunks.from))
+		return cmp.Or(
+			cmp.Compare(b.match, a.match),
+			cmp.Compare(b.score, a.score),
+			r.view.compareChunks(a.chunks.from, b.chunks.from),
+		)
 	})
 	var left []bitmap
 	limit := 0
@@ -410,7 +439,9 @@ func (r *searchRun) markMatchedDocuments() {
 					c.implied += t.idf * d.match * id.Implied(int(d.chunks.to-d.chunks.from))
 				}
 			}
-			if c.lift < id.lift && (!id.IsLong() || !isYear(id.word)) && c.bm25 > 0 && id.IsMention(r.view.documentLength(c.chunk)) && r.view.hasInText(t, c.chunk) {
+			if c.lift < id.lift && (!id.IsLong() || !isYear(id.word)) && c.bm25 > 0 &&
+				id.IsMention(r.view.documentLength(c.chunk)) &&
+				r.view.hasInText(t, c.chunk) {
 				c.lift = id.lift
 			}
 		}

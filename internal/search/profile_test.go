@@ -14,7 +14,8 @@ import (
 
 // contracts returns documents that are equal but for their ids, each with the clause on notice as its last chunk.
 func contracts(n, chunks int) (docs []search.SegmentDoc) {
-	texts := append(slices.Repeat([]string{"the parties keep all information confidential"}, chunks-1), "the notice period for termination")
+	texts := append(slices.Repeat([]string{"the parties keep all information confidential"}, chunks-1),
+		"the notice period for termination")
 	for i := range n {
 		d := doc(fmt.Sprintf("c%03d", i), 1, texts...)
 		d.Name, d.Language = fmt.Sprintf("scan%d.pdf", i), "en"
@@ -43,9 +44,15 @@ func TestAQueryThatNamesItsDocumentGetsIt_C5(t *testing.T) {
 		}
 		describe(&docs[140])
 		res := find(t, indexOf(t, docs...), topTen("notice period for termination "+query))
-		if got := ids(res.Hits); got[0] != "c140/8" || res.Hits[0].Parts.Document == 0 || len(res.Plan.Identifiers) == 0 {
+		if got := ids(
+			res.Hits,
+		); got[0] != "c140/8" || res.Hits[0].Parts.Document == 0 ||
+			len(res.Plan.Identifiers) == 0 {
 			t.Errorf("%s: hits %v, parts %+v, identifiers %v", query, got, res.Hits[0].Parts, res.Plan.Identifiers)
-		} else if !slices.Contains(got, "c000/8") {
+		} else if !slices.Contains(
+			got,
+			"c000/8",
+		) {
 			t.Errorf("%s: the boost acts as a filter: %v", query, got)
 		}
 	}
@@ -54,7 +61,8 @@ func TestAQueryThatNamesItsDocumentGetsIt_C5(t *testing.T) {
 func TestAComparisonGetsBothDocuments_C5(t *testing.T) {
 	docs := contracts(12, 200)
 	for i := range docs {
-		docs[i].Chunks[0].Text = fmt.Sprint([]string{"Acme", "Globex Heavy Industries", "Initech", "Hooli"}[i/3], " in ", 2020+i%3)
+		docs[i].Chunks[0].Text = fmt.Sprint([]string{"Acme", "Globex Heavy Industries", "Initech", "Hooli"}[i/3],
+			" in ", 2020+i%3)
 	}
 	v := indexOf(t, docs...)
 	for query, want := range map[string][]string{
@@ -80,7 +88,8 @@ func TestAYearChoosesAmongTheNamedDocumentsByTheirText_C5(t *testing.T) {
 		}
 	}
 	hits := find(t, indexOf(t, docs...), topTen("Acme 2021 notice period")).Hits
-	if ids(hits)[0] != "c001/399" || slices.ContainsFunc(hits, func(h search.Hit) bool { return h.DocumentID >= "c004" && h.Parts.Document > 0 }) {
+	if ids(hits)[0] != "c001/399" ||
+		slices.ContainsFunc(hits, func(h search.Hit) bool { return h.DocumentID >= "c004" && h.Parts.Document > 0 }) {
 		t.Errorf("hits %+v, want Acme's report on 2021 first, and no boost for Globex", hits)
 	}
 }
@@ -98,7 +107,12 @@ func TestFragmentsAndOnePageDoNotFillTheHitsOfANamedDocument_C5(t *testing.T) {
 			chunk.Text = "dividends"
 		}
 	}
-	if got := ids(find(t, indexOf(t, docs...), topTen("Acme dividends")).Hits); !slices.Equal(got[:2], []string{"c000/20", "c000/390"}) {
+	if got := ids(
+		find(t, indexOf(t, docs...), topTen("Acme dividends")).Hits,
+	); !slices.Equal(
+		got[:2],
+		[]string{"c000/20", "c000/390"},
+	) {
 		t.Errorf("hits %v", got)
 	}
 }
@@ -133,7 +147,11 @@ func TestChangedMetadataNamesADocumentAndIsNoTypo_C5(t *testing.T) {
 		if got := found(t, x.View(), "Notica termination"); got[0] != id || len(got) != 5 {
 			t.Errorf("found %v, want all with %s first", got, id)
 		}
-		if s, _, err := x.View().CheckSpelling(t.Context(), words("Notica termination")); err != nil || len(s.Unknown) > 0 {
+		if s, _, err := x.View().CheckSpelling(
+			t.Context(),
+			words("Notica termination"),
+		); err != nil ||
+			len(s.Unknown) > 0 {
 			t.Errorf("unknown words %v, error %v", s.Unknown, err)
 		}
 		x.Describe(map[string]search.Description{id: {Version: 1}})
@@ -160,12 +178,23 @@ func TestHiddenDocumentsDoNotChangeWhatAQueryNames_INV17(t *testing.T) {
 			docs[i].Metadata = map[string]string{"region": "north"}
 		}
 		whole, alone := indexOf(t, docs...), indexOf(t, docs[hidden:]...)
-		restricted := whole.Restrict(new(search.AccessCache), search.Reader{Allows: func(*kb.AccessRule) bool { return true },
-			RuleOf: func(id string) (*kb.AccessRule, bool) { return nil, id >= docs[hidden].ID }})
+		restricted := whole.Restrict(new(search.AccessCache), search.Reader{
+			Allows: func(*kb.AccessRule) bool { return true },
+			RuleOf: func(id string) (*kb.AccessRule, bool) { return nil, id >= docs[hidden].ID },
+		})
 		for _, text := range []string{"Acme 2021 notice", "north notice"} {
 			q := topTen(text)
 			find(t, whole, q) // fills the caches
-			if got, want := rankingOf(t, restricted, q), rankingOf(t, alone, q); !slices.Equal(got, want) || find(t, alone, q).Hits[0].Parts.Document == 0 {
+			if got, want := rankingOf(
+				t,
+				restricted,
+				q,
+			), rankingOf(
+				t,
+				alone,
+				q,
+			); !slices.Equal(got, want) ||
+				find(t, alone, q).Hits[0].Parts.Document == 0 {
 				t.Errorf("%q with %d hidden documents: %v, want %v with a boost", text, hidden, got, want)
 			}
 		}
@@ -191,7 +220,8 @@ func BenchmarkMillionProfiles(b *testing.B) {
 	docs := contracts(1_000_000, 1)
 	for i := range docs {
 		d := &docs[i]
-		d.Name, d.Chunks[0].Text, d.Date = "", fmt.Sprint("t", i%1000, "x p", i%97, "x"), time.Unix(1.6e9+100*int64(i), 0)
+		d.Name, d.Chunks[0].Text, d.Date = "", fmt.Sprint("t", i%1000, "x p",
+			i%97, "x"), time.Unix(1.6e9+100*int64(i), 0)
 		d.Metadata = map[string]string{"customer": fmt.Sprint("c", i/20, "x"), "status": "open"}
 	}
 	v := indexOf(b, docs...)

@@ -39,8 +39,13 @@ type unreadWord struct {
 }
 
 func (v *View) scoreWords(terms []wordTerm, sums *accumulator, average, b float64) *wordScores {
-	w := &wordScores{view: v, sums: sums, unread: make([]unreadWord, len(terms)),
-		fixed: float32(bm25K1 * (1 - b)), perTerm: float32(bm25K1 * b / average)}
+	w := &wordScores{
+		view:    v,
+		sums:    sums,
+		unread:  make([]unreadWord, len(terms)),
+		fixed:   float32(bm25K1 * (1 - b)),
+		perTerm: float32(bm25K1 * b / average),
+	}
 	for i := range terms {
 		u := &w.unread[i]
 		u.lists, u.weight = terms[i].lists, float32(terms[i].idf*(bm25K1+1))
@@ -133,7 +138,10 @@ func (w *wordScores) contenders(allowed []bitmap, limit int) (near []scoredChunk
 		return nil, 0
 	}
 	blocks := w.sums.histogram(allowed)
-	if least := blocks.threshold(limit) - next.maxRemaining; least <= 0 || perBlock*blocks.countFrom(least) > affordable {
+	if least := blocks.threshold(
+		limit,
+	) - next.maxRemaining; least <= 0 ||
+		perBlock*blocks.countFrom(least) > affordable {
 		return nil, 0
 	}
 	_, floor = w.sums.top(allowed, limit)

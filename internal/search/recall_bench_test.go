@@ -102,9 +102,18 @@ func grownIndex(tb testing.TB, n int, windows func(i int) [][]float32) *search.I
 	tb.Cleanup(x.Close)
 	var docs []search.SegmentDoc
 	for from := 0; from < n; from += 5 {
-		d := search.SegmentDoc{ID: fmt.Sprint(from / 5), Metadata: map[string]string{"bucket": fmt.Sprint(from / 5 % 100), "tenth": fmt.Sprint(10 * from / n)}}
+		d := search.SegmentDoc{
+			ID:       fmt.Sprint(from / 5),
+			Metadata: map[string]string{"bucket": fmt.Sprint(from / 5 % 100), "tenth": fmt.Sprint(10 * from / n)},
+		}
 		for i := from; i < min(from+5, n); i++ {
-			d.Chunks, d.Embeddings = append(d.Chunks, pipeline.Chunk{}), append(d.Embeddings, pipeline.Embedding{Vectors: windows(i)})
+			d.Chunks, d.Embeddings = append(
+				d.Chunks,
+				pipeline.Chunk{},
+			), append(
+				d.Embeddings,
+				pipeline.Embedding{Vectors: windows(i)},
+			)
 		}
 		if docs = append(docs, d); len(docs) == 8 || from+5 >= n {
 			apply(tb, x, search.Batch{Add: []*search.Segment{segment(tb, docs...)}})
@@ -167,15 +176,25 @@ func BenchmarkRecall(b *testing.B) {
 	}
 	texts := embedTexts(b, folder)
 	b.Run("passages", func(b *testing.B) {
-		besideTheScan(b, grownIndex(b, len(texts.Passages), func(i int) [][]float32 { return texts.Passages[i] }).View(), texts.Questions)
+		besideTheScan(
+			b,
+			grownIndex(b, len(texts.Passages), func(i int) [][]float32 { return texts.Passages[i] }).View(),
+			texts.Questions,
+		)
 	})
 	for _, n := range searchtest.Sizes()[2:] {
-		b.Run(fmt.Sprint(n), func(b *testing.B) { besideTheScan(b, grownIndex(b, n, texts.extended()).View(), texts.Questions) })
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			besideTheScan(b, grownIndex(b, n, texts.extended()).View(), texts.Questions)
+		})
 	}
 }
 
 func besideTheScan(b *testing.B, v *search.View, questions [][]float32) {
-	filters := []struct{ name, text string }{{"all", ""}, {"20pct", "metadata.bucket < 20"}, {"20pct-together", "metadata.tenth < 2"}}
+	filters := []struct{ name, text string }{
+		{"all", ""},
+		{"20pct", "metadata.bucket < 20"},
+		{"20pct-together", "metadata.tenth < 2"},
+	}
 	coded := make([]answers, len(filters))
 	for i, f := range filters {
 		coded[i] = answersTo(b, v, questions, f.text)

@@ -45,13 +45,24 @@ func ndcg(order []string, relevant map[string]int) float64 {
 }
 
 // relevanceIndex embeds the passages as text says and indexes them.
-func relevanceIndex(t *testing.T, b *embed.Builtin, set relevanceSet, text func(pipeline.Chunk, string) string) *search.Index {
+func relevanceIndex(
+	t *testing.T,
+	b *embed.Builtin,
+	set relevanceSet,
+	text func(pipeline.Chunk, string) string,
+) *search.Index {
 	t.Helper()
 	var docs []search.SegmentDoc
 	var inputs []embed.Input
 	for _, p := range set.Passages {
 		c := pipeline.Chunk{Text: p.Text, Language: "en"}
-		docs = append(docs, search.SegmentDoc{ID: p.ID, Version: 1, Title: p.Title, Language: "en", Chunks: []pipeline.Chunk{c}})
+		docs = append(docs, search.SegmentDoc{
+			ID:       p.ID,
+			Version:  1,
+			Title:    p.Title,
+			Language: "en",
+			Chunks:   []pipeline.Chunk{c},
+		})
 		inputs = append(inputs, embed.Input{Text: text(c, p.Title), Language: "en"})
 	}
 	vectors, err := b.Passages(t.Context(), inputs)

@@ -24,20 +24,33 @@ func TestC5_TheSecondModelTellsCandidatesApart(t *testing.T) {
 	x := search.New(search.Options{})
 	defer x.Close()
 	good, bad := in("", "good", "oats", 0.6, 0.8), in("", "bad", "oats", 0.6, 0.8)
-	apply(t, x, search.Batch{Revision: 7, Add: []*search.Segment{segment(t, good, in("", "other", "oats", 0.6, 0.8), bad)}})
-	q := search.Query{Text: "wheat", Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0}}}, RescoringVector: []float32{1, 0, 0}}
+	apply(t, x, search.Batch{
+		Revision: 7,
+		Add:      []*search.Segment{segment(t, good, in("", "other", "oats", 0.6, 0.8), bad)},
+	})
+	q := search.Query{
+		Text:            "wheat",
+		Vectors:         []pipeline.QueryVector{{Vector: []float32{1, 0}}},
+		RescoringVector: []float32{1, 0, 0},
+	}
 	if x.View().UsesRescoringModel() || find(t, x.View(), q).Plan.RescoringModelChunks != 0 {
 		t.Error("there are second vectors before any came")
 	}
 	attachSecond(t, x, good, []float32{0.8, 0.6, 0})
 	attachSecond(t, x, bad, []float32{0, 1, 0})
-	if v := x.View(); !v.UsesRescoringModel() || !v.HasRescoringVectors("good") || v.HasRescoringVectors("other") || v.HasRescoringVectors("none") || v.Revision() != 7 {
-		t.Errorf("second vectors: %v, good %v, other %v", v.UsesRescoringModel(), v.HasRescoringVectors("good"), v.HasRescoringVectors("other"))
+	if v := x.View(); !v.UsesRescoringModel() || !v.HasRescoringVectors("good") || v.HasRescoringVectors("other") ||
+		v.HasRescoringVectors("none") ||
+		v.Revision() != 7 {
+		t.Errorf("second vectors: %v, good %v, other %v",
+			v.UsesRescoringModel(), v.HasRescoringVectors("good"), v.HasRescoringVectors("other"))
 	}
 	check := func(v *search.View) {
 		t.Helper()
 		r := find(t, v, q)
-		if got := ids(r.Hits); !slices.Equal(got, []string{"good/0", "other/0", "bad/0"}) || r.Plan.RescoringModelChunks != 2 {
+		if got := ids(
+			r.Hits,
+		); !slices.Equal(got, []string{"good/0", "other/0", "bad/0"}) ||
+			r.Plan.RescoringModelChunks != 2 {
 			t.Errorf("order %v, %d scored twice", got, r.Plan.RescoringModelChunks)
 		}
 		for i, want := range []float64{0.73, 0.47, 0.21} { // a weighted mean of both; in the middle that of the others
@@ -71,7 +84,9 @@ func TestSecondVectorsAreHandedOn(t *testing.T) {
 	d.RescoringVectors = [][]float32{{0.6, 0.8}, nil, {-1, 0}}
 	v := indexOf(t, doc("first", 1, "x"), d)
 	got := v.RescoringVectors("a", "attempt-1")
-	if len(got) != 3 || got[1] != nil || v.RescoringVectors("a", "attempt-2") != nil || v.RescoringVectors("first", "attempt-1") != nil || v.RescoringVectors("none", "") != nil {
+	if len(got) != 3 || got[1] != nil || v.RescoringVectors("a", "attempt-2") != nil ||
+		v.RescoringVectors("first", "attempt-1") != nil ||
+		v.RescoringVectors("none", "") != nil {
 		t.Fatalf("got %v", got)
 	}
 	for i, want := range d.RescoringVectors {

@@ -73,7 +73,9 @@ func looksLikeRow(line string) bool {
 
 // moveTo sets the row for the token at a byte offset.
 func (t *rowRecorder) moveTo(offset int) {
-	row, _ := slices.BinarySearchFunc(t.rows, offset, func(r analysis.Range, at int) int { return cmp.Compare(r.End-1, at) })
+	row, _ := slices.BinarySearchFunc(t.rows, offset, func(r analysis.Range, at int) int {
+		return cmp.Compare(r.End-1, at)
+	})
 	if t.row = row; !t.inText || row == len(t.rows) || offset < t.rows[row].Start {
 		t.row = allRows
 	}
@@ -86,7 +88,9 @@ func (b *builder) addRows() {
 		return
 	}
 	b.hits = append(b.hits, occurrence{b.id(string(analysis.MarkRow)), b.chunk, 1})
-	slices.SortFunc(t.cells, func(x, y rowTerm) int { return cmp.Or(cmp.Compare(x.term, y.term), cmp.Compare(x.row, y.row)) })
+	slices.SortFunc(t.cells, func(x, y rowTerm) int {
+		return cmp.Or(cmp.Compare(x.term, y.term), cmp.Compare(x.row, y.row))
+	})
 	for cells := slices.Compact(t.cells); len(cells) > 0; {
 		n := 1
 		for n < len(cells) && cells[n].term == cells[0].term {
@@ -100,7 +104,14 @@ func (b *builder) addRows() {
 		}
 		for bank, rows := range banks {
 			if rows != 0 {
-				b.hits = append(b.hits, occurrence{b.id(rowPrefix(string(b.terms.Term(cells[0].term))) + string(rune(bank))), b.chunk, rows})
+				b.hits = append(
+					b.hits,
+					occurrence{
+						b.id(rowPrefix(string(b.terms.Term(cells[0].term))) + string(rune(bank))),
+						b.chunk,
+						rows,
+					},
+				)
 			}
 		}
 		cells = cells[n:]

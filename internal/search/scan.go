@@ -56,7 +56,13 @@ func (v *View) newScan(vectors []pipeline.QueryVector, allowed []bitmap) *scan {
 				if chunks := int64(seg.seg.Chunks()); allowed[j] != nil {
 					open = int((int64(open)*int64(allowed[j].count()) + chunks - 1) / chunks)
 				}
-				s.sources = append(s.sources, source{set: set, query: &q, allowed: allowed[j], base: seg.base, allowedRows: open})
+				s.sources = append(s.sources, source{
+					set:         set,
+					query:       &q,
+					allowed:     allowed[j],
+					base:        seg.base,
+					allowedRows: open,
+				})
 				s.allowed += open
 				s.vectors += len(set.chunks)
 			}
@@ -102,7 +108,10 @@ func (s *scan) errorBound() float32 {
 	var e float64
 	for i := range s.sources {
 		src := &s.sources[i]
-		e = max(e, float64(src.set.maxScale)*(0.5*float64(src.query.sum)+64*float64(src.set.dims)*float64(src.query.scale)))
+		e = max(
+			e,
+			float64(src.set.maxScale)*(0.5*float64(src.query.sum)+64*float64(src.set.dims)*float64(src.query.scale)),
+		)
 	}
 	return float32(e) + 1e-6
 }

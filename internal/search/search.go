@@ -301,7 +301,12 @@ func (r *searchRun) mergeCandidates(words []scoredChunk, near []neighbor) {
 	seen := newChunkSet(len(near))
 	for _, n := range near {
 		seen.add(n.chunk)
-		r.found = append(r.found, candidate{chunk: n.chunk, bm25: float64(r.words.score(n.chunk)), near: n, embedded: true})
+		r.found = append(r.found, candidate{
+			chunk:    n.chunk,
+			bm25:     float64(r.words.score(n.chunk)),
+			near:     n,
+			embedded: true,
+		})
 	}
 	for i, w := range words {
 		if next := i + prefetchDistance; r.scan != nil && next < len(words) {
@@ -408,11 +413,23 @@ func (r *searchRun) buildHits(order []*candidate) {
 	for _, c := range order[:min(r.query.TopN, len(order))] {
 		r.locate(c)
 		r.result.Hits = append(r.result.Hits, Hit{
-			DocumentID: c.doc.id, Version: c.version, Attempt: c.doc.attempt,
-			chunk: c.chunk, Ordinal: c.ordinal, Page: c.page, Score: c.score, SoleMatch: c.sole,
+			DocumentID: c.doc.id,
+			Version:    c.version,
+			Attempt:    c.doc.attempt,
+			chunk:      c.chunk,
+			Ordinal:    c.ordinal,
+			Page:       c.page,
+			Score:      c.score,
+			SoleMatch:  c.sole,
 			Parts: Parts{
-				BM25: c.bm25, Keyword: r.keywordScore(c), Cosine: float64(c.near.cosine),
-				HasVector: c.embedded, Space: c.near.space, Window: c.near.window, Boost: r.boosts[c.doc.id], Document: c.lift,
+				BM25:      c.bm25,
+				Keyword:   r.keywordScore(c),
+				Cosine:    float64(c.near.cosine),
+				HasVector: c.embedded,
+				Space:     c.near.space,
+				Window:    c.near.window,
+				Boost:     r.boosts[c.doc.id],
+				Document:  c.lift,
 			},
 		})
 	}

@@ -32,8 +32,13 @@ func indexOf(t testing.TB, docs ...search.SegmentDoc) *search.View {
 }
 
 func TestC5_WordsAreFoundInTheFormsOfTheirLanguage(t *testing.T) {
-	v := indexOf(t,
-		in("en", "en", "The farmers' harvested fields. Peter's café uses snake_case_name and parseHTTPRequest in v1.2.3 of foo.bar."),
+	v := indexOf(
+		t,
+		in(
+			"en",
+			"en",
+			"The farmers' harvested fields. Peter's café uses snake_case_name and parseHTTPRequest in v1.2.3 of foo.bar.",
+		),
 		in("de", "de", "Die Häuser der Bäuerinnen wurden verkauft."),
 		in("fr", "fr", "L'eau des rivières françaises."),
 		in("zh", "zh", "粮仓保存小麦和大麦"),
@@ -85,7 +90,12 @@ func TestC5_ConvexFusionAddsBothExactPartsOfEveryCandidate(t *testing.T) {
 		in("", "meaning", "rye", 1, 0), in("", "neither", "oats", 0, 1),
 	)
 	weight := 0.25
-	q := search.Query{Text: "wheat silo", KeywordWeight: &weight, Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0}}}, Explain: true}
+	q := search.Query{
+		Text:          "wheat silo",
+		KeywordWeight: &weight,
+		Vectors:       []pipeline.QueryVector{{Vector: []float32{1, 0}}},
+		Explain:       true,
+	}
 	r := find(t, v, q)
 	if r.Candidates != 4 || len(r.Plan.Terms) != 2 || r.Plan.Mode != search.ModeHybrid || r.Plan.Reason != "" {
 		t.Errorf("candidates %d, plan %+v", r.Candidates, r.Plan)
@@ -155,7 +165,8 @@ func TestC5_AChunkNotEmbeddedYetRanksAmongItsEquals(t *testing.T) {
 func TestE3_WithoutVectorsTheAnswerComesFromWordsAndSaysSo(t *testing.T) {
 	v := indexOf(t, in("", "a", "wheat"), in("", "b", "rye"))
 	r := find(t, v, search.Query{Text: "wheat"})
-	if r.Plan.Mode != search.ModeKeyword || r.Plan.Reason != search.ReasonNoQueryVectors || len(r.Hits) != 1 || r.Hits[0].Score != r.Hits[0].Parts.Keyword {
+	if r.Plan.Mode != search.ModeKeyword || r.Plan.Reason != search.ReasonNoQueryVectors || len(r.Hits) != 1 ||
+		r.Hits[0].Score != r.Hits[0].Parts.Keyword {
 		t.Errorf("%+v", r)
 	}
 	vector := []pipeline.QueryVector{{Vector: []float32{1, 0}}}
@@ -178,7 +189,10 @@ func TestINV8_VectorsOfAnotherSpaceOrSizeAreNeverCompared(t *testing.T) {
 	d := in("", "ngrams", "x")
 	d.Embeddings = []pipeline.Embedding{{Space: pipeline.SpaceNGrams, Vectors: [][]float32{{1, 0}}}}
 	v := indexOf(t, d, in("", "model", "x", 0, 1), in("", "wide", "x", 1, 0, 0))
-	q := search.Query{Mode: search.ModeVector, Vectors: []pipeline.QueryVector{{Space: pipeline.SpaceNGrams, Vector: []float32{1, 0}}}}
+	q := search.Query{
+		Mode:    search.ModeVector,
+		Vectors: []pipeline.QueryVector{{Space: pipeline.SpaceNGrams, Vector: []float32{1, 0}}},
+	}
 	if got := ids(find(t, v, q).Hits); !slices.Equal(got, []string{"ngrams/0"}) {
 		t.Errorf("got %v", got)
 	}
@@ -204,7 +218,13 @@ func TestC5_FiltersHoldForBothListsAndDeletes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, mode := range []search.Mode{search.ModeHybrid, search.ModeKeyword, search.ModeVector} {
-		r := find(t, x.View(), search.Query{Text: "wheat", Mode: mode, TopN: 500, Filter: f, Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0}}}})
+		r := find(t, x.View(), search.Query{
+			Text:    "wheat",
+			Mode:    mode,
+			TopN:    500,
+			Filter:  f,
+			Vectors: []pipeline.QueryVector{{Vector: []float32{1, 0}}},
+		})
 		if len(r.Hits) != 98 || r.Plan.Allowed != 98 || r.Plan.Chunks != 298 {
 			t.Errorf("mode %d: %d hits, plan %+v", mode, len(r.Hits), r.Plan)
 		}

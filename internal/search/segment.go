@@ -182,7 +182,8 @@ func (s *Segment) bytes() int64 {
 func (s *Segment) measure() {
 	n := int64(len(s.byID)+len(s.docStart)+len(s.pages)+len(s.terms.offsets)+len(s.terms.starts)) * 4
 	n += int64(len(s.lengths))*2 + int64(len(s.names.all()))*8 + int64(len(s.terms.blob)+len(s.terms.postings))
-	n += int64(len(s.terms.sparseIndex))*8 + int64(len(s.terms.postings))*2/skipEvery // skip lists, for a quarter of the postings
+	// skip lists, for a quarter of the postings
+	n += int64(len(s.terms.sparseIndex))*8 + int64(len(s.terms.postings))*2/skipEvery
 	n += s.compoundBytes()
 	for i := range s.vectors {
 		v := &s.vectors[i]

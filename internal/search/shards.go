@@ -37,8 +37,17 @@ func (s *ShardBuilder) AddPage(docs []SegmentDoc) error {
 	chunks := b.shardChunks(first)
 	for i := range docs {
 		d, name := &b.seg.docs[starts+i], docs[i].Name
-		page[i] = shard.Document{ID: d.id, Attempt: d.attempt, Name: name, Title: d.title, Outline: d.outline, MediaType: d.mediaType,
-			Language: d.language, Created: d.created, Chunks: chunks[b.seg.docStart[starts+i]-first : b.seg.docStart[starts+i+1]-first]}
+		page[i] = shard.Document{
+			ID:        d.id,
+			Attempt:   d.attempt,
+			Name:      name,
+			Title:     d.title,
+			Outline:   d.outline,
+			MediaType: d.mediaType,
+			Language:  d.language,
+			Created:   d.created,
+			Chunks:    chunks[b.seg.docStart[starts+i]-first : b.seg.docStart[starts+i+1]-first],
+		}
 		for _, key := range appendNameKeys(nil, 0, name, s.stemmers.of(d.language)) {
 			page[i].NameWords = append(page[i].NameWords, key>>docBits)
 		}
@@ -59,7 +68,11 @@ func (b *builder) shardChunks(first uint32) []shard.Chunk {
 	}
 	for _, set := range b.vectors.sets {
 		for row, chunk := range set.chunks {
-			v := shard.Vector{Space: uint8(set.space), Scale: set.scales[row], High: asBytes(set.high.rows(row, row+1, nil)[:set.dims])}
+			v := shard.Vector{
+				Space: uint8(set.space),
+				Scale: set.scales[row],
+				High:  asBytes(set.high.rows(row, row+1, nil)[:set.dims]),
+			}
 			if set.low != nil {
 				v.Low = asBytes(set.low.rows(row, row+1, nil)[:set.dims])
 			}
@@ -72,8 +85,13 @@ func (b *builder) shardChunks(first uint32) []shard.Chunk {
 // Finish returns the head and the pages, of which there must be at least one.
 func (s *ShardBuilder) Finish() (*shard.Head, [][]shard.Document) {
 	terms := s.builder.terms
-	h := &shard.Head{Analyzer: shardAnalyzer, Languages: s.builder.languages(), Terms: make([]byte, 0, terms.Bytes()),
-		Offsets: make([]uint32, terms.Len()+1), Counts: make([]uint32, terms.Len())}
+	h := &shard.Head{
+		Analyzer:  shardAnalyzer,
+		Languages: s.builder.languages(),
+		Terms:     make([]byte, 0, terms.Bytes()),
+		Offsets:   make([]uint32, terms.Len()+1),
+		Counts:    make([]uint32, terms.Len()),
+	}
 	ranks := make([]uint32, terms.Len())
 	for rank, id := range terms.Sorted() {
 		h.Terms = append(h.Terms, terms.Term(id)...)
@@ -125,7 +143,12 @@ func (r *ShardReader) Begin(h *shard.Head, documents, chunks int) error {
 	}
 	r.head, r.misfit, r.nameKeys, r.vectors = h, false, r.nameKeys[:0], vectorBuilder{omitCodes: true}
 	r.descs, r.metadata, r.metadataEnds = make([]storedDescription, 0, documents), r.metadata[:0], r.metadataEnds[:0]
-	r.seg = &Segment{docs: make([]docMeta, 0, documents), docStart: make([]uint32, 1, documents+1), lengths: make([]uint16, 0, chunks), languages: h.Languages}
+	r.seg = &Segment{
+		docs:      make([]docMeta, 0, documents),
+		docStart:  make([]uint32, 1, documents+1),
+		lengths:   make([]uint16, 0, chunks),
+		languages: h.Languages,
+	}
 	r.compoundTerms = newBitmap(len(h.Counts))
 	return r.inverter.Reset(h)
 }
@@ -133,15 +156,27 @@ func (r *ShardReader) Begin(h *shard.Head, documents, chunks int) error {
 // Add adds a document of the shard, with its current description. Documents may be left out.
 func (r *ShardReader) Add(d *shard.Document, now Description) {
 	s, doc := r.seg, uint32(len(r.seg.docs))
-	s.docs = append(s.docs, docMeta{id: d.ID, attempt: d.Attempt, title: d.Title, created: d.Created,
-		docTraits: r.traits.of(docTraits{d.MediaType, d.Language, d.Outline})})
+	s.docs = append(s.docs, docMeta{
+		id:        d.ID,
+		attempt:   d.Attempt,
+		title:     d.Title,
+		created:   d.Created,
+		docTraits: r.traits.of(docTraits{d.MediaType, d.Language, d.Outline}),
+	})
 	desc := storedDescription{version: now.Version, name: d.Name, date: filter.Nanos(now.Date)}
 	if now.Name == d.Name {
 		for _, word := range d.NameWords {
 			r.nameKeys = append(r.nameKeys, word<<docBits|uint64(doc))
 		}
 	} else {
-		desc.name, r.nameKeys = strings.Clone(now.Name), appendNameKeys(r.nameKeys, doc, now.Name, r.stemmers.of(d.Language))
+		desc.name, r.nameKeys = strings.Clone(
+			now.Name,
+		), appendNameKeys(
+			r.nameKeys,
+			doc,
+			now.Name,
+			r.stemmers.of(d.Language),
+		)
 	}
 	r.descs, r.metadata = append(r.descs, desc), now.packMetadata(r.metadata)
 	r.metadataEnds = append(r.metadataEnds, len(r.metadata))
@@ -200,7 +235,11 @@ func (r *ShardReader) Finish() (_ *Segment, err error) {
 // dictionary encodes the posting lists. It reuses the memory of the head's terms.
 func (r *ShardReader) dictionary() (termDict, error) {
 	h, postings := r.head, r.postings[:0]
-	d := termDict{blob: h.Terms[:0], offsets: make([]uint32, 1, len(h.Counts)+1), starts: make([]uint32, 1, len(h.Counts)+1)}
+	d := termDict{
+		blob:    h.Terms[:0],
+		offsets: make([]uint32, 1, len(h.Counts)+1),
+		starts:  make([]uint32, 1, len(h.Counts)+1),
+	}
 	compoundTerms := newBitmap(len(h.Counts))
 	err := r.inverter.Lists(func(term int, list []shard.Occurrence) {
 		if r.compoundTerms.has(uint32(term)) {

@@ -19,8 +19,16 @@ import (
 // variedDocument has a random selection of everything that a segment stores.
 func variedDocument(r *rand.Rand, n int) search.SegmentDoc {
 	d := doc(fmt.Sprint("doc", n), int64(n))
-	d.Name, d.Language, d.Created = []string{d.ID, "Report 2024.pdf", ""}[r.IntN(3)], "de", time.Unix(int64(r.IntN(1e9)), 0)
-	d.Title, d.MediaType, d.Metadata = []string{"", d.Name, "Größe"}[r.IntN(3)], fmt.Sprint("text/", r.IntN(2)), map[string]string{"n": d.ID}
+	d.Name, d.Language, d.Created = []string{d.ID, "Report 2024.pdf", ""}[r.IntN(3)], "de", time.Unix(
+		int64(r.IntN(1e9)),
+		0,
+	)
+	d.Title, d.MediaType, d.Metadata = []string{"", d.Name, "Größe"}[r.IntN(3)], fmt.Sprint(
+		"text/",
+		r.IntN(2),
+	), map[string]string{
+		"n": d.ID,
+	}
 	vector := func(dims int) []float32 { // some need the low plane
 		x := slices.Repeat([]float32{127}, dims)
 		x[1] = float32(r.IntN(200)) / float32(1+r.IntN(2)) / 2
@@ -38,7 +46,16 @@ func variedDocument(r *rand.Rand, n int) search.SegmentDoc {
 		for range r.IntN(3) {
 			e.Vectors = append(e.Vectors, vector(40))
 		}
-		d.Chunks, d.Embeddings, d.RescoringVectors = append(d.Chunks, c), append(d.Embeddings, e), append(d.RescoringVectors, vector(8))
+		d.Chunks, d.Embeddings, d.RescoringVectors = append(
+			d.Chunks,
+			c,
+		), append(
+			d.Embeddings,
+			e,
+		), append(
+			d.RescoringVectors,
+			vector(8),
+		)
 	}
 	return d
 }
@@ -64,7 +81,12 @@ func storeShard(t *testing.T, docs []search.SegmentDoc, perPage int) (*shard.Hea
 }
 
 // loadShard reads the wanted documents of a shard.
-func loadShard(r *search.ShardReader, head *shard.Head, pages [][]byte, wanted []search.SegmentDoc) (*search.Segment, error) {
+func loadShard(
+	r *search.ShardReader,
+	head *shard.Head,
+	pages [][]byte,
+	wanted []search.SegmentDoc,
+) (*search.Segment, error) {
 	data, err := head.Encode()
 	if err == nil {
 		head, err = shard.DecodeHead(data)
@@ -76,7 +98,11 @@ func loadShard(r *search.ShardReader, head *shard.Head, pages [][]byte, wanted [
 	for i := 0; i < len(pages) && err == nil; i++ {
 		err = shard.ReadPage(pages[i], func(stored *shard.Document) {
 			if at := slices.IndexFunc(wanted, func(d search.SegmentDoc) bool { return d.ID == stored.ID }); at >= 0 {
-				r.Add(stored, search.Description{Version: wanted[at].Version, Name: wanted[at].Name, Metadata: wanted[at].Metadata})
+				r.Add(stored, search.Description{
+					Version:  wanted[at].Version,
+					Name:     wanted[at].Name,
+					Metadata: wanted[at].Metadata,
+				})
 			}
 		})
 	}
@@ -129,7 +155,8 @@ func TestAShardLoadsAsTheSegmentOfItsRemainingDocuments_N5_I3(t *testing.T) {
 }
 
 func TestPagesOfAnotherShardAreRejected(t *testing.T) {
-	few, many := []search.SegmentDoc{doc("a", 1, "barley oats")}, []search.SegmentDoc{doc("a", 1, "barley oats rye"), doc("b", 1, "barley")}
+	few, many := []search.SegmentDoc{doc("a", 1,
+		"barley oats")}, []search.SegmentDoc{doc("a", 1, "barley oats rye"), doc("b", 1, "barley")}
 	head, _ := storeShard(t, few, 1)
 	_, pages := storeShard(t, many, 1)
 	if _, err := loadShard(new(search.ShardReader), head, pages, many); !errors.Is(err, shard.ErrCorrupt) {
@@ -162,7 +189,12 @@ func TestAShardFindsCompoundsAndGetsVectorCodes_N5(t *testing.T) {
 	defer x.Close()
 	x.DeferMerges(time.Hour)
 	apply(t, x, search.Batch{Append: []*search.Segment{s}})
-	if hits := find(t, x.View(), words("Antrag")).Hits; len(hits) != 1 || hits[0].DocumentID != "doc7" || !search.LacksCodes(x.View()) {
+	if hits := find(
+		t,
+		x.View(),
+		words("Antrag"),
+	).Hits; len(hits) != 1 || hits[0].DocumentID != "doc7" ||
+		!search.LacksCodes(x.View()) {
 		t.Errorf("before the merge: %v", ids(hits))
 	}
 	x.DeferMerges(0)

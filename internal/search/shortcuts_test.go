@@ -61,7 +61,17 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 		question, limit := skewedText(r, 1+r.IntN(6)), 1+r.IntN(12)
 		terms := v.lookUp(analysis.AnalyzeQuery(question, nil))
 		average := (&searchRun{view: v}).averageLength()
-		all, some := v.scoreWords(terms, v.acquireAccumulator(), average, bm25B), v.scoreWords(terms, v.acquireAccumulator(), average, bm25B)
+		all, some := v.scoreWords(
+			terms,
+			v.acquireAccumulator(),
+			average,
+			bm25B,
+		), v.scoreWords(
+			terms,
+			v.acquireAccumulator(),
+			average,
+			bm25B,
+		)
 		if err := all.read(t.Context(), len(terms)); err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +118,15 @@ func TestDenseTermsScoreLikeTheirPostingLists_C5(t *testing.T) {
 				if l.dense != nil {
 					l.dense, dense = nil, dense+1
 				}
-				if doc := uint32(r.IntN(len(seg.docs))); seg.countFromOpening(l, doc) != seg.countFromOpening(&terms[i].lists[j], doc) {
+				if doc := uint32(
+					r.IntN(len(seg.docs)),
+				); seg.countFromOpening(
+					l,
+					doc,
+				) != seg.countFromOpening(
+					&terms[i].lists[j],
+					doc,
+				) {
 					t.Fatalf("%q: the counts of document %d differ", plain[i].Word, doc)
 				}
 			}

@@ -28,11 +28,18 @@ func sample(t testing.TB) *search.Index {
 		Created: time.Unix(1, 2), Metadata: map[string]string{"b": "2", "a": "1"},
 		Chunks: []pipeline.Chunk{{Text: "wheat wheat rye", Page: 2}, {Text: "oats", Page: 7}},
 		Embeddings: []pipeline.Embedding{
-			{Vectors: [][]float32{{1, 0, 0}, {0, 1, 0}}}, {Space: pipeline.SpaceNGrams, Vectors: [][]float32{{0.6, 0.8}}},
+			{Vectors: [][]float32{{1, 0, 0}, {0, 1, 0}}}, {
+				Space:   pipeline.SpaceNGrams,
+				Vectors: [][]float32{{0.6, 0.8}},
+			},
 		},
 	}
 	apply(t, x, search.Batch{Add: []*search.Segment{segment(t, full, in("de", "gone", "Weizen"), doc("empty", 1))}})
-	apply(t, x, search.Batch{Revision: 42, Add: []*search.Segment{segment(t, in("", "plain", "wheat 粮仓", 0, 0, 1))}, Remove: []string{"gone"}})
+	apply(t, x, search.Batch{
+		Revision: 42,
+		Add:      []*search.Segment{segment(t, in("", "plain", "wheat 粮仓", 0, 0, 1))},
+		Remove:   []string{"gone"},
+	})
 	return x
 }
 
@@ -52,9 +59,17 @@ func questions(t testing.TB) []search.Query {
 	if err != nil {
 		t.Fatal(err)
 	}
-	vectors := []pipeline.QueryVector{{Vector: []float32{.6, .8, 0}}, {Space: pipeline.SpaceNGrams, Vector: []float32{1, 0}}}
+	vectors := []pipeline.QueryVector{{Vector: []float32{.6, .8, 0}}, {
+		Space:  pipeline.SpaceNGrams,
+		Vector: []float32{1, 0},
+	}}
 	return []search.Query{
-		{Text: "wheat rye silo 粮仓 weizen", Vectors: vectors}, {Text: "oats", Vectors: vectors, Filter: f}, words("silo oats"),
+		{
+			Text:    "wheat rye silo 粮仓 weizen",
+			Vectors: vectors,
+		},
+		{Text: "oats", Vectors: vectors, Filter: f},
+		words("silo oats"),
 	}
 }
 
@@ -69,7 +84,16 @@ func TestA4_ASnapshotAnswersAsTheIndexItWasTakenFrom(t *testing.T) {
 		t.Errorf("revision %d, stats %+v, want %+v", y.View().Revision(), y.View().Stats(), x.View().Stats())
 	}
 	for i, q := range questions(t) {
-		if want, got := find(t, x.View(), q), find(t, y.View(), q); fmt.Sprint(want.Hits) != fmt.Sprint(got.Hits) || len(got.Hits) == 0 {
+		if want, got := find(
+			t,
+			x.View(),
+			q,
+		), find(
+			t,
+			y.View(),
+			q,
+		); fmt.Sprint(want.Hits) != fmt.Sprint(got.Hits) ||
+			len(got.Hits) == 0 {
 			t.Errorf("question %d: got %v, want %v", i, got.Hits, want.Hits)
 		}
 	}
@@ -86,13 +110,23 @@ func TestA4_AnyFlippedOrMissingByteIsATypedError(t *testing.T) {
 	good := snapshot(t, sample(t))
 	for i := range good {
 		for _, bad := range [][]byte{good[:i], flip(good, i, 1), flip(good, i, 0x80)} {
-			if _, err := search.Load(bytes.NewReader(bad), search.Options{}); !errors.Is(err, search.ErrCorrupt) && !errors.Is(err, search.ErrVersion) {
+			if _, err := search.Load(
+				bytes.NewReader(bad),
+				search.Options{},
+			); !errors.Is(err, search.ErrCorrupt) &&
+				!errors.Is(err, search.ErrVersion) {
 				t.Fatalf("byte %d: %v", i, err)
 			}
 		}
 	}
 	broken := errors.New("disk")
-	if _, err := search.Load(io.MultiReader(bytes.NewReader(good[:40]), iotest.ErrReader(broken)), search.Options{}); !errors.Is(err, broken) {
+	if _, err := search.Load(
+		io.MultiReader(bytes.NewReader(good[:40]), iotest.ErrReader(broken)),
+		search.Options{},
+	); !errors.Is(
+		err,
+		broken,
+	) {
 		t.Errorf("a failing reader: %v", err)
 	}
 	if _, err := sample(t).View().WriteTo(failing{broken}); !errors.Is(err, broken) {

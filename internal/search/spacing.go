@@ -39,16 +39,22 @@ func (r *searchRun) termsOf(word string) []string {
 
 // splitAlternatives returns the ways to write a query word as two words of visible documents.
 func (r *searchRun) splitAlternatives(t *wordTerm) (out []alternative) {
-	if !t.Stem || t.Whole || t.Derived != 0 || t.df > maxSplitChunks || t.df > 0 && !r.namesTerm() || r.query.Texts == nil {
+	if !t.Stem || t.Whole || t.Derived != 0 || t.df > maxSplitChunks || t.df > 0 && !r.namesTerm() ||
+		r.query.Texts == nil {
 		return nil
 	}
 	for at := minHalfBytes; at < len(t.Word); at++ {
 		first, second := t.Word[:at], t.Word[at:]
-		if !utf8.RuneStart(second[0]) || !isSecondHalf(second) || analysis.IsStopWord(first) || r.countSpelling(first, 1) == 0 {
+		if !utf8.RuneStart(second[0]) || !isSecondHalf(second) || analysis.IsStopWord(first) ||
+			r.countSpelling(first, 1) == 0 {
 			continue
 		}
 		if terms := r.termsOf(second); slices.ContainsFunc(terms, r.hasVisibleTerm) {
-			out = append(out, alternative{words: [][]string{r.termsOf(first), terms}, share: splitShare, phrase: first + " " + second})
+			out = append(out, alternative{
+				words:  [][]string{r.termsOf(first), terms},
+				share:  splitShare,
+				phrase: first + " " + second,
+			})
 		}
 	}
 	return out
@@ -68,7 +74,9 @@ func (r *searchRun) joinedWords(words int) (out []joinedWord) {
 	first := ""
 	for field := range strings.FieldsSeq(analysis.Truncate(r.query.Text)) {
 		second := strings.ToLower(strings.TrimRight(field, ".,:;?!)"))
-		if len(out) < maxVerifiedPhrases && len(first) >= minHalfBytes && isSecondHalf(second) && !analysis.IsStopWord(first) && r.mayHaveJoined(first, second) {
+		if len(out) < maxVerifiedPhrases && len(first) >= minHalfBytes && isSecondHalf(second) &&
+			!analysis.IsStopWord(first) &&
+			r.mayHaveJoined(first, second) {
 			term := r.plainTerm(analysis.QueryTerm{Word: first + second, Whole: true, Derived: analysis.DerivedVariant})
 			if r.inCorpus(term.Word) || slices.ContainsFunc(analysis.TermsOfForms(term.Forms), r.hasVisibleTerm) {
 				out = append(out, joinedWord{first, second, term})
@@ -87,7 +95,10 @@ func (r *searchRun) mayHaveJoined(first, second string) bool {
 	prefix := string(analysis.MarkSpelling) + first + second[:min(len(second), max(minHalfBytes, len(second)-ending))]
 	for i := range r.view.segs {
 		d := &r.view.segs[i].seg.terms
-		if at := d.search(prefix); at < d.len() && len(d.term(at)) >= len(prefix) && string(d.term(at)[:len(prefix)]) == prefix {
+		if at := d.search(
+			prefix,
+		); at < d.len() && len(d.term(at)) >= len(prefix) &&
+			string(d.term(at)[:len(prefix)]) == prefix {
 			return true
 		}
 	}
@@ -116,7 +127,11 @@ func (r *searchRun) addJoinedTerms(ctx context.Context, terms []wordTerm, joined
 		return terms, nil
 	}
 	for _, j := range joined {
-		apart := alternative{words: [][]string{r.termsOf(j.first), r.termsOf(j.second)}, share: joinedShare, phrase: j.first + " " + j.second}
+		apart := alternative{
+			words:  [][]string{r.termsOf(j.first), r.termsOf(j.second)},
+			share:  joinedShare,
+			phrase: j.first + " " + j.second,
+		}
 		if hasWord(terms, j.term.Word) || len(r.chunksWithAll(apart.words)) > maxJoinedChunks {
 			continue
 		}

@@ -58,7 +58,9 @@ func (v *View) Suggest(query string, f *filter.Filter, limit int) (out []Suggest
 			var found []Suggestion
 			for i, docs := range selected {
 				if seg := v.segs[i].seg; docs != nil {
-					found = append(found, seg.firstSuggestions(seg.dictionary(kind).Match(key, leading), docs, taken, limit-len(out))...)
+					found = append(
+						found,
+						seg.firstSuggestions(seg.dictionary(kind).Match(key, leading), docs, taken, limit-len(out))...)
 				}
 			}
 			slices.SortFunc(found, func(a, b Suggestion) int {
@@ -76,14 +78,25 @@ func (v *View) Suggest(query string, f *filter.Filter, limit int) (out []Suggest
 }
 
 // firstSuggestions returns the first n phrases that a selected document has and that are not taken.
-func (s *Segment) firstSuggestions(phrases iter.Seq[[]suggest.Entry], selected bitmap, taken map[string]bool, n int) (out []Suggestion) {
+func (s *Segment) firstSuggestions(
+	phrases iter.Seq[[]suggest.Entry],
+	selected bitmap,
+	taken map[string]bool,
+	n int,
+) (out []Suggestion) {
 	for entries := range phrases {
 		i := slices.IndexFunc(entries, func(e suggest.Entry) bool { return selected.has(e.Doc) })
 		if i < 0 || taken[entries[i].Key] {
 			continue
 		}
 		e := entries[i]
-		out = append(out, Suggestion{Text: e.Text, DocumentID: s.docs[e.Doc].id, Name: s.descs[e.Doc].Load().name, Chunk: int(e.Chunk), key: e.Key})
+		out = append(out, Suggestion{
+			Text:       e.Text,
+			DocumentID: s.docs[e.Doc].id,
+			Name:       s.descs[e.Doc].Load().name,
+			Chunk:      int(e.Chunk),
+			key:        e.Key,
+		})
 		if len(out) == n {
 			break
 		}
@@ -123,7 +136,8 @@ func (s *Segment) suggestibleTexts(doc uint32, kind SuggestionKind) iter.Seq2[ui
 			yield(0, d.title)
 		case SuggestName:
 			// The name travel-policy.md adds nothing to the title "Travel policy".
-			if name := s.descs[doc].Load().name; d.title == "" || suggestionKey(strings.TrimSuffix(path.Base(name), path.Ext(name))) != suggestionKey(d.title) {
+			if name := s.descs[doc].Load().name; d.title == "" ||
+				suggestionKey(strings.TrimSuffix(path.Base(name), path.Ext(name))) != suggestionKey(d.title) {
 				yield(0, name)
 			}
 		default:

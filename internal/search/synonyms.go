@@ -60,7 +60,11 @@ func (r *searchRun) synonymsOfQuery() map[string][]alternative {
 			}
 			span := text[word.In.Start:words[i+len(source.words)-1].In.End]
 			for _, target := range source.targets {
-				if pair := [2]string{span, target}; target != source.text && !seen[pair] && count < maxSynonymsPerQuery {
+				if pair := [2]string{
+					span,
+					target,
+				}; target != source.text && !seen[pair] &&
+					count < maxSynonymsPerQuery {
 					seen[pair], count = true, count+1
 					r.addSynonym(out, span, target)
 				}
@@ -74,11 +78,18 @@ func (r *searchRun) synonymsOfQuery() map[string][]alternative {
 func (r *searchRun) addSynonym(to map[string][]alternative, span, target string) {
 	languages := r.view.languagesFor(r.query.Language)
 	words := analysis.AnalyzeQuery(target, languages)
-	if all := analysis.AnalyzeAll(target, languages); len(all) > 1 && !slices.ContainsFunc(all, func(w analysis.QueryTerm) bool { return w.Prefix }) {
+	if all := analysis.AnalyzeAll(
+		target,
+		languages,
+	); len(all) > 1 &&
+		!slices.ContainsFunc(all, func(w analysis.QueryTerm) bool { return w.Prefix }) {
 		words = all // stop words count, as in "sign in"; dense scripts need their bigrams instead
 	}
 	a := alternative{share: synonymShare}
-	if sequence := analysis.Words(target); len(sequence) > 1 || len(sequence) == 1 && sequence[0].Prefix+sequence[0].Suffix != "" {
+	if sequence := analysis.Words(
+		target,
+	); len(sequence) > 1 ||
+		len(sequence) == 1 && sequence[0].Prefix+sequence[0].Suffix != "" {
 		a.phrase = target
 	}
 	for _, w := range words {

@@ -32,7 +32,10 @@ func TestPassagesBeyondTheFullScoreKeepTheirOrder_K3(t *testing.T) {
 func TestARareWordOfAMailNeedNotBeACode_K3(t *testing.T) {
 	docs, everyday := []search.SegmentDoc{in("en", "rare", "Replace the magnetron.")}, strings.Fields(mail)
 	for i := range 400 {
-		docs = append(docs, in("en", fmt.Sprint(i), strings.Join(slices.Concat(everyday, everyday)[i%len(everyday):][:20], " ")))
+		docs = append(
+			docs,
+			in("en", fmt.Sprint(i), strings.Join(slices.Concat(everyday, everyday)[i%len(everyday):][:20], " ")),
+		)
 	}
 	if got := found(t, indexOf(t, docs...), mail+"Is it the magnetron?"); got[0] != "rare" {
 		t.Errorf("found %v", got)

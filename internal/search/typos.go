@@ -34,7 +34,9 @@ type Spellings struct {
 // Its errors are ctx's and those of [Query.Texts].
 func (v *View) CheckSpelling(ctx context.Context, q Query) (Spellings, *Selection, error) {
 	text := analysis.Truncate(q.Text)
-	suspects := slices.DeleteFunc(analysis.PlainWords(text), func(w analysis.Range) bool { return q.isCommonWord(strings.ToLower(text[w.Start:w.End])) })
+	suspects := slices.DeleteFunc(analysis.PlainWords(text), func(w analysis.Range) bool {
+		return q.isCommonWord(strings.ToLower(text[w.Start:w.End]))
+	})
 	if len(suspects) == 0 {
 		return Spellings{}, nil, nil
 	}
@@ -160,7 +162,9 @@ func (r *searchRun) closestWord(t *wordTerm) string {
 	}
 	if len(found) == 0 {
 		short := analysis.CountLetters(word) < wrongInitialLetters
-		found = slices.DeleteFunc(r.spellingsNear(word, 1, true), func(w string) bool { return short && hasWrongKey(word, w) })
+		found = slices.DeleteFunc(r.spellingsNear(word, 1, true), func(w string) bool {
+			return short && hasWrongKey(word, w)
+		})
 	}
 	if len(found) == 0 && len(r.splitCompound(t)) == 2 {
 		return "" // a compound of known words
@@ -201,7 +205,8 @@ func (r *searchRun) spellingsNear(word string, edits int, anyInitial bool) (foun
 	for i := range r.view.segs {
 		d := &r.view.segs[i].seg.terms
 		for at := range d.near(string(analysis.MarkSpelling), word, edits, anyInitial, r.view.segs[i].visibleTerms()) {
-			if term := d.term(at)[1:]; utf8.RuneCount(term) >= analysis.MinTypoLetters-1 && r.isSpellingVisible(i, d.list(at)) {
+			if term := d.term(at)[1:]; utf8.RuneCount(term) >= analysis.MinTypoLetters-1 &&
+				r.isSpellingVisible(i, d.list(at)) {
 				found = append(found, string(term))
 			}
 		}
@@ -230,14 +235,21 @@ func (r *searchRun) inflectionsNear(word string) (found []string) {
 	if len(found) == 0 && strings.HasSuffix(word, "s") && len(word) > analysis.MinTypoLetters+1 {
 		return r.spellingsNear(word[:len(word)-1], 1, false)
 	}
-	if len(found) == 0 && len(word) > analysis.MinTypoLetters { // the documents' language may have no stemmer, or be unknown
+	if len(found) == 0 &&
+		len(word) > analysis.MinTypoLetters { // the documents' language may have no stemmer, or be unknown
 		return r.spellingsNear(word+"s", 1, false)
 	}
 	return found
 }
 
 // appendInflections appends the visible words of a segment that have a stem and resemble typed.
-func (r *searchRun) appendInflections(found []string, seg int, stem string, s *analysis.Stemmer, typed string) []string {
+func (r *searchRun) appendInflections(
+	found []string,
+	seg int,
+	stem string,
+	s *analysis.Stemmer,
+	typed string,
+) []string {
 	const (
 		maxEdits    = 4 // the typo and an ending
 		stemmedTail = 2 // final letters of a stem that may differ from the word
@@ -246,7 +258,8 @@ func (r *searchRun) appendInflections(found []string, seg int, stem string, s *a
 	prefix := clip.Bytes(stem, len(stem)-stemmedTail)
 	for at, rest := range d.withPrefix(string(analysis.MarkSpelling) + prefix) {
 		word := prefix + string(rest)
-		if s.Stem(word) == stem && analysis.EditDistance(typed, word) <= maxEdits && r.isSpellingVisible(seg, d.list(at)) {
+		if s.Stem(word) == stem && analysis.EditDistance(typed, word) <= maxEdits &&
+			r.isSpellingVisible(seg, d.list(at)) {
 			found = append(found, word)
 		}
 	}

@@ -42,7 +42,8 @@ func findCorrected(t testing.TB, v *search.View, text string) search.Result {
 }
 
 func TestAHitThatRestsOnTheCorrectionOfAPossibleWordHasLowConfidence_K3(t *testing.T) {
-	v := texts(t, "en", "Emigration rose after the drought in the northern valleys.", "Adsorption needs a porous surface.", "Lunch is at noon.")
+	v := texts(t, "en", "Emigration rose after the drought in the northern valleys.",
+		"Adsorption needs a porous surface.", "Lunch is at noon.")
 	for text, low := range map[string]bool{
 		"emigratoin": false, "emigrattion": false, "emigrtion": false, "drought emigretion northern valleys": false,
 		"absorption": true, "absorption surface": true, "draught": true, "emigretion": true,
@@ -51,7 +52,15 @@ func TestAHitThatRestsOnTheCorrectionOfAPossibleWordHasLowConfidence_K3(t *testi
 			t.Errorf("%s finds %v, low confidence: %v", text, ids(r.Hits), r.LowConfidence)
 		}
 	}
-	if typed, added := findCorrected(t, v, "adsorption"), findCorrected(t, v, "absorption"); added.Hits[0].Score >= typed.Hits[0].Score {
+	if typed, added := findCorrected(
+		t,
+		v,
+		"adsorption",
+	), findCorrected(
+		t,
+		v,
+		"absorption",
+	); added.Hits[0].Score >= typed.Hits[0].Score {
 		t.Errorf("the correction scores %v, and the word %v", added.Hits[0].Score, typed.Hits[0].Score)
 	}
 	const text = "Absorption in the vallyes"
@@ -61,7 +70,8 @@ func TestAHitThatRestsOnTheCorrectionOfAPossibleWordHasLowConfidence_K3(t *testi
 }
 
 func TestAHitThatLacksTheCorrectionMayStillRestOnIt_K3(t *testing.T) {
-	v := indexOf(t, in("en", "word", "Adsorption needs a porous surface.", 0, 1), in("en", "meaning", "Gases cling to charcoal.", 1, 0))
+	v := indexOf(t, in("en", "word", "Adsorption needs a porous surface.",
+		0, 1), in("en", "meaning", "Gases cling to charcoal.", 1, 0))
 	q := search.Query{Text: "absorption", Calibrated: true, KeywordWeight: new(0.1)}
 	q.Vectors, q.Corrections = append(q.Vectors, queryVector(1, 0)), correct(t, v, q).Corrections
 	if r := find(t, v, q); r.Hits[0].DocumentID != "meaning" || !r.LowConfidence {
@@ -100,17 +110,32 @@ func TestATypoInOneDocumentDoesNotHideTheRightSpelling_K3_INV17(t *testing.T) {
 }
 
 func spellingIndex(t testing.TB) *search.View {
-	return indexOf(t,
-		in("en", "a", "Passwords of the Kubernetes cluster are rotated. Ask Henriette Vandersloot about error ERR4012 and part 123456."),
-		in("en", "b", "Our libraries lend books. The configuration is self-hosted, see /etc/granary and max_connections."),
-		in("en", "c", "The contract ends. Sign the contract."), in("en", "d", "The contract and the contrast."),
-		in("de", "e", "Die Kündigung und die Kaffeemaschinenwartung. Eine Warnung."), in("ru", "f", "Отпуск сотрудника"))
+	return indexOf(
+		t,
+		in(
+			"en",
+			"a",
+			"Passwords of the Kubernetes cluster are rotated. Ask Henriette Vandersloot about error ERR4012 and part 123456.",
+		),
+		in("en", "b",
+			"Our libraries lend books. The configuration is self-hosted, see /etc/granary and max_connections."),
+		in("en", "c", "The contract ends. Sign the contract."),
+		in("en", "d", "The contract and the contrast."),
+		in("de", "e",
+			"Die Kündigung und die Kaffeemaschinenwartung. Eine Warnung."),
+		in("ru", "f", "Отпуск сотрудника"),
+	)
 }
 
 func TestTyposAreCorrected_K3(t *testing.T) {
 	v := spellingIndex(t)
 	for typed, want := range map[string]string{
-		"kuberntes": "kubernetes", "clsuter": "cluster", "clusteer": "cluster", "clustar": "cluster", "lcuster": "cluster", "jubernetes": "kubernetes",
+		"kuberntes":                         "kubernetes",
+		"clsuter":                           "cluster",
+		"clusteer":                          "cluster",
+		"clustar":                           "cluster",
+		"lcuster":                           "cluster",
+		"jubernetes":                        "kubernetes",
 		"konfiguratoin":                     "", // two typos, one of them in the first letter
 		"confgiuratoin":                     "configuration",
 		"Where is Vanderslot?":              "Where is Vandersloot?",
@@ -128,7 +153,13 @@ func TestTyposAreCorrected_K3(t *testing.T) {
 			t.Errorf("%s: corrected to %q with %v, want %q", typed, got.Text, got.Corrections, want)
 		}
 	}
-	if got := correct(t, v, words("Clsuter bouks Clsuter")).Corrections; fmt.Sprint(got) != "[{Clsuter Cluster 0} {bouks books 1}]" {
+	if got := correct(
+		t,
+		v,
+		words("Clsuter bouks Clsuter"),
+	).Corrections; fmt.Sprint(
+		got,
+	) != "[{Clsuter Cluster 0} {bouks books 1}]" {
 		t.Errorf("reported %v", got)
 	}
 }
@@ -172,7 +203,12 @@ func TestCorrectionsIgnoreFilteredHiddenAndDeletedDocuments_K3(t *testing.T) {
 		q.Filter = onlyPublic
 		c := correct(t, filtered, q)
 		if got = append(got, c.Text); !slices.Equal(got, []string{want, want, want, want}) {
-			t.Errorf("%s: corrected to %q without the document, after its deletion, with a mask and with a filter, want %q", typed, got, want)
+			t.Errorf(
+				"%s: corrected to %q without the document, after its deletion, with a mask and with a filter, want %q",
+				typed,
+				got,
+				want,
+			)
 		}
 		q.Text, q.Selection = "Projekt", c.Selection
 		if r := find(t, filtered, q); len(r.Hits) != 1 || r.Plan.Allowed != 1 || r.Plan.Chunks != 2 {
@@ -192,7 +228,8 @@ func FuzzCorrect(f *testing.F) {
 		q.Synonyms = search.NewSynonyms(rules)
 		c := correct(t, v, q)
 		for _, w := range c.Corrections {
-			if !strings.Contains(text, w.Original) || !strings.Contains(c.Text, w.Corrected) || utf8.ValidString(text) && !utf8.ValidString(c.Text) {
+			if !strings.Contains(text, w.Original) || !strings.Contains(c.Text, w.Corrected) ||
+				utf8.ValidString(text) && !utf8.ValidString(c.Text) {
 				t.Errorf("%q became %q with %v", text, c.Text, c.Corrections)
 			}
 		}

@@ -40,8 +40,13 @@ func (v *vectorSet) stride() int { return strideOf(v.dims) }
 
 // newVectorSet returns an empty set with room for some rows.
 func newVectorSet(space pipeline.Space, dims, rows int) vectorSet {
-	return vectorSet{space: space, dims: dims, chunks: make([]uint32, 0, rows), scales: make([]float32, 0, rows),
-		high: newPlane(strideOf(dims), make([]int8, 0, rows*strideOf(dims)))}
+	return vectorSet{
+		space:  space,
+		dims:   dims,
+		chunks: make([]uint32, 0, rows),
+		scales: make([]float32, 0, rows),
+		high:   newPlane(strideOf(dims), make([]int8, 0, rows*strideOf(dims))),
+	}
 }
 
 // findVectors returns the set of a space and dimension.
@@ -206,7 +211,9 @@ func (v *vectorSet) exact(q *queryVector, from, n int) (cosines [exactRows]float
 		v.low.dot(q.values, from, low[:n])
 	}
 	for i := range n {
-		cosines[i] = float32((float64(high[i]) + float64(low[i])/lowUnits) * float64(v.scales[from+i]) * float64(q.scale))
+		cosines[i] = float32(
+			(float64(high[i]) + float64(low[i])/lowUnits) * float64(v.scales[from+i]) * float64(q.scale),
+		)
 	}
 	return cosines
 }

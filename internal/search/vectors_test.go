@@ -87,7 +87,11 @@ func TestP4_RecallAgainstExactFloatsIsOneOnClusteredData(t *testing.T) {
 		v := vectorView(t, vectors, 1)
 		found, exact := 0, 0
 		for _, q := range asked {
-			r, err := v.Search(context.Background(), Query{Mode: ModeVector, TopN: top, Vectors: []pipeline.QueryVector{{Vector: q}}})
+			r, err := v.Search(context.Background(), Query{
+				Mode:    ModeVector,
+				TopN:    top,
+				Vectors: []pipeline.QueryVector{{Vector: q}},
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -129,7 +133,11 @@ func TestP4_NearDuplicatesAreToldApartByASecondPass(t *testing.T) {
 	}
 	v := vectorView(t, vectors, 7)
 	for _, q := range vectors[:20] {
-		r, err := v.Search(context.Background(), Query{Mode: ModeVector, Candidates: 20, Vectors: []pipeline.QueryVector{{Vector: q}}})
+		r, err := v.Search(context.Background(), Query{
+			Mode:       ModeVector,
+			Candidates: 20,
+			Vectors:    []pipeline.QueryVector{{Vector: q}},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

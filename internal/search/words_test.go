@@ -106,8 +106,13 @@ func TestAccentsMayBeLeftOut_K3(t *testing.T) {
 
 func TestTheSpellingAskedForComesFirst_K3(t *testing.T) {
 	for language, lists := range map[string][]string{
-		"de": {"schon schön", "Bar Bär", "fordern fördern"}, "fr": {"pêche péché", "cafe café", "sur sûr"}, "es": {"ano año", "papa papá"},
-		"vi": {"ma má mà mả", "nam nấm năm"}, "en": {"resume résumé"}, "tr": {"on ön"}, "": {"ole ölé"},
+		"de": {"schon schön", "Bar Bär", "fordern fördern"},
+		"fr": {"pêche péché", "cafe café", "sur sûr"},
+		"es": {"ano año", "papa papá"},
+		"vi": {"ma má mà mả", "nam nấm năm"},
+		"en": {"resume résumé"},
+		"tr": {"on ön"},
+		"":   {"ole ölé"},
 	} {
 		for _, list := range lists {
 			spellings := strings.Fields(list)
@@ -129,9 +134,15 @@ func TestTheSpellingAskedForComesFirst_K3(t *testing.T) {
 }
 
 func TestWordsCutAtLineEndsAreWhole_K3(t *testing.T) {
-	v := texts(t, "en", "all the infor-\nmation here", "a warehouse\u00adman works", "well-\r\n  known facts", "co\u200boperate", "nothing")
-	for query, want := range map[string]string{"information": "all the infor-\nmation here", "warehouseman": "a warehouse\u00adman works",
-		"ware\u00adhouseman": "a warehouse\u00adman works", "well-known": "well-\r\n  known facts", "cooperate": "co\u200boperate"} {
+	v := texts(t, "en", "all the infor-\nmation here",
+		"a warehouse\u00adman works", "well-\r\n  known facts", "co\u200boperate", "nothing")
+	for query, want := range map[string]string{
+		"information":        "all the infor-\nmation here",
+		"warehouseman":       "a warehouse\u00adman works",
+		"ware\u00adhouseman": "a warehouse\u00adman works",
+		"well-known":         "well-\r\n  known facts",
+		"cooperate":          "co\u200boperate",
+	} {
 		if got := found(t, v, query); len(got) != 1 || got[0] != want {
 			t.Errorf("%s: found %q", query, got)
 		}
@@ -140,13 +151,24 @@ func TestWordsCutAtLineEndsAreWhole_K3(t *testing.T) {
 
 func TestSingleCharactersMatch_K3(t *testing.T) {
 	for query, list := range map[string][]string{
-		"国粮": {"中国\n粮仓", "中国 大麦"}, "粮": {"中国粮仓", "大麦"}, "仓": {"中国粮仓", "大麦"}, "한": {"대한민국", "서울"}, "ข": {"ข้าวสาลี", "นม"}, "茶": {"茶", "水"},
-		"🍎": {"an 🍎 a day", "a 🍐 a day"}, "👩🏽‍🚒": {"call the 👩‍🚒", "call the 👮"}, "❤️": {"made with ❤", "made with ☂"},
-		"🇩🇪":     {"from 🇩🇪", "from 🇩🇰", "from 🇪🇩"},
-		"plan A": {"this is plan A here", "this is plan B and a bit"}, "plan a": {"this is plan A here", "this is plan B and a bit"},
-		"What does plan A cost?": {"this is plan A here", "this is plan B and a bit"}, "vitamin C": {"take vitamin C", "take vitamin D"},
-		"R": {"analysed with R", "analysed with S"}, "IT department": {"the IT department", "it is a department"},
-		"WHO guidelines": {"guidelines of the WHO", "guidelines for who comes"}, "X": {"the X files", "the Y files"},
+		"国粮":                     {"中国\n粮仓", "中国 大麦"},
+		"粮":                      {"中国粮仓", "大麦"},
+		"仓":                      {"中国粮仓", "大麦"},
+		"한":                      {"대한민국", "서울"},
+		"ข":                      {"ข้าวสาลี", "นม"},
+		"茶":                      {"茶", "水"},
+		"🍎":                      {"an 🍎 a day", "a 🍐 a day"},
+		"👩🏽‍🚒":                   {"call the 👩‍🚒", "call the 👮"},
+		"❤️":                     {"made with ❤", "made with ☂"},
+		"🇩🇪":                     {"from 🇩🇪", "from 🇩🇰", "from 🇪🇩"},
+		"plan A":                 {"this is plan A here", "this is plan B and a bit"},
+		"plan a":                 {"this is plan A here", "this is plan B and a bit"},
+		"What does plan A cost?": {"this is plan A here", "this is plan B and a bit"},
+		"vitamin C":              {"take vitamin C", "take vitamin D"},
+		"R":                      {"analysed with R", "analysed with S"},
+		"IT department":          {"the IT department", "it is a department"},
+		"WHO guidelines":         {"guidelines of the WHO", "guidelines for who comes"},
+		"X":                      {"the X files", "the Y files"},
 	} {
 		if got := found(t, texts(t, "", list[1], list[0]), query); len(got) == 0 || got[0] != list[0] {
 			t.Errorf("%s: found %q, want %q first", query, got, list[0])
@@ -171,8 +193,17 @@ func TestDocumentsAreFoundByTheirNames_K3(t *testing.T) {
 	}
 	all := func() {
 		t.Helper()
-		for query, want := range map[string]string{"travel policies": "0", "policy 2031": "0", "travel-policy-2031.txt": "0", "ubersicht": "1",
-			"raeume": "1", "café menu": "2", "粮": "3", "粮仓": "3", "holiday": ""} {
+		for query, want := range map[string]string{
+			"travel policies":        "0",
+			"policy 2031":            "0",
+			"travel-policy-2031.txt": "0",
+			"ubersicht":              "1",
+			"raeume":                 "1",
+			"café menu":              "2",
+			"粮":                      "3",
+			"粮仓":                     "3",
+			"holiday":                "",
+		} {
 			check(query, want)
 		}
 	}
@@ -235,15 +266,46 @@ func reading(q search.Query) search.Query {
 }
 
 func TestQuotationMarksAskForThePhrase_K3(t *testing.T) {
-	list := []string{"a fixed term contract", "the term is fixed, the contract too", "fixed terms in a contract", "the fixed-\nterm worker", "Der Café-Besitzer „dort“",
-		"在中国粮仓保存小麦", "小麦在中国\n粮仓", "to be or not to be", "not to be taken", "room 12 3", "room 1 23"}
+	list := []string{
+		"a fixed term contract",
+		"the term is fixed, the contract too",
+		"fixed terms in a contract",
+		"the fixed-\nterm worker",
+		"Der Café-Besitzer „dort“",
+		"在中国粮仓保存小麦",
+		"小麦在中国\n粮仓",
+		"to be or not to be",
+		"not to be taken",
+		"room 12 3",
+		"room 1 23",
+	}
 	v := texts(t, "en", list...)
 	for query, want := range map[string][]int{
-		`"fixed term"`: {0, 3}, `“fixed term”`: {0, 3}, `„fixed term“`: {0, 3}, `«fixed term»`: {0, 3}, `« Fixed Term »`: {0, 3}, `»fixed term«`: {0, 3},
-		`”fixed term”`: {0, 3}, `'fixed term'`: {0, 3}, `‘fixed term’`: {0, 3}, `‹fixed term›`: {0, 3}, `‚fixed term‘`: {0, 3}, `「fixed term」`: {0, 3},
-		`"fixed term" contract`: {0, 3}, `contract "fixed-term"`: {0, 3}, `"term fixed"`: {}, `"fixed terms"`: {2}, `"cafe besitzer"`: {4},
-		`「中国粮仓」`: {5, 6}, `说明「粮仓保存」什么`: {5}, `"to be or not"`: {7}, `"not to be"`: {7, 8}, `"room 1 23"`: {10}, `"fixed term" "not to be"`: {0, 3, 7, 8},
-		`"no such thing" taken`: {8}, `"no such thing"`: {},
+		`"fixed term"`:             {0, 3},
+		`“fixed term”`:             {0, 3},
+		`„fixed term“`:             {0, 3},
+		`«fixed term»`:             {0, 3},
+		`« Fixed Term »`:           {0, 3},
+		`»fixed term«`:             {0, 3},
+		`”fixed term”`:             {0, 3},
+		`'fixed term'`:             {0, 3},
+		`‘fixed term’`:             {0, 3},
+		`‹fixed term›`:             {0, 3},
+		`‚fixed term‘`:             {0, 3},
+		`「fixed term」`:             {0, 3},
+		`"fixed term" contract`:    {0, 3},
+		`contract "fixed-term"`:    {0, 3},
+		`"term fixed"`:             {},
+		`"fixed terms"`:            {2},
+		`"cafe besitzer"`:          {4},
+		`「中国粮仓」`:                   {5, 6},
+		`说明「粮仓保存」什么`:               {5},
+		`"to be or not"`:           {7},
+		`"not to be"`:              {7, 8},
+		`"room 1 23"`:              {10},
+		`"fixed term" "not to be"`: {0, 3, 7, 8},
+		`"no such thing" taken`:    {8},
+		`"no such thing"`:          {},
 	} {
 		r := find(t, v, reading(words(query)))
 		got := make([]int, 0, len(r.Hits))

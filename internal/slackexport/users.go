@@ -22,7 +22,9 @@ const maxFileBytes = 16 << 20
 
 var (
 	dayPath        = regexp.MustCompile(`(^|/)\d{4}-\d\d-\d\d\.json$`)
-	mentionPattern = regexp.MustCompile(`\\u003[cC]@([UW][A-Z0-9]+)\\u003[eE]|"user_id":"([UW][A-Z0-9]+)"`) // in the output of json.Marshal
+	mentionPattern = regexp.MustCompile(
+		`\\u003[cC]@([UW][A-Z0-9]+)\\u003[eE]|"user_id":"([UW][A-Z0-9]+)"`,
+	) // in the output of json.Marshal
 )
 
 // UsersFile is the name of the user directory of a Slack export.

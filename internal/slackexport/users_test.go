@@ -16,7 +16,11 @@ func TestNamesAreResolvedInFilesThatWindowsHasSaved_K4(t *testing.T) {
 			encoded, _ := e.NewEncoder().String(text + "\r\n")
 			return strings.NewReader(encoded)
 		}
-		day, err := ReadUsers(saved(`[{"id": "U1", "team_id": "T1", "name": "Jörg"}]`)).AddNames(saved(`[{"user": "U1", "text": "<@U1>"}]`))
+		day, err := ReadUsers(
+			saved(`[{"id": "U1", "team_id": "T1", "name": "Jörg"}]`),
+		).AddNames(
+			saved(`[{"user": "U1", "text": "<@U1>"}]`),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

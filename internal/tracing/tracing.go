@@ -203,7 +203,13 @@ func (s Span) SetSeconds(key string, d time.Duration) {
 // Step adds a child span for work that ends now and lasted took.
 func (s Span) Step(name string, took time.Duration) {
 	if s.span != nil {
-		_, step := s.span.TracerProvider().Tracer(scope).Start(trace.ContextWithSpan(context.Background(), s.span), name, trace.WithTimestamp(time.Now().Add(-took)))
+		_, step := s.span.TracerProvider().Tracer(
+			scope,
+		).Start(
+			trace.ContextWithSpan(context.Background(), s.span),
+			name,
+			trace.WithTimestamp(time.Now().Add(-took)),
+		)
 		step.End()
 	}
 }

@@ -55,7 +55,8 @@ func TestF3_OneOfManyHasATraceOfItsOwn(t *testing.T) {
 	one.End("")
 	all.End("")
 	spans := recorded.GetSpans()
-	if len(spans) != 2 || len(spans[0].Links) != 1 || spans[0].Links[0].SpanContext.TraceID() != spans[1].SpanContext.TraceID() {
+	if len(spans) != 2 || len(spans[0].Links) != 1 ||
+		spans[0].Links[0].SpanContext.TraceID() != spans[1].SpanContext.TraceID() {
 		t.Errorf("%+v", spans)
 	}
 	if within, _ := tracing.New(sdk.NewTracerProvider(), 0).StartLinked(ctx, "one"); tracing.Parent(within) != "" {

@@ -36,7 +36,10 @@ func TestJSONNumbersKeepTheirDigits_C5(t *testing.T) {
 		for _, field := range []string{"typedMetadata", "typed_metadata"} {
 			var r v1.CreateDocumentRequest
 			needsDecimal, err := receive(`{"spec": {"`+field+`": {"k\u00e9y": `+value+`, "t": {"text": "x"}}}}`, &r)
-			if got := typedmeta.NumberText(r.GetSpec().GetTypedMetadata()["kéy"]); err != nil || got != want.text || needsDecimal != want.needsDecimal {
+			if got := typedmeta.NumberText(
+				r.GetSpec().GetTypedMetadata()["kéy"],
+			); err != nil || got != want.text ||
+				needsDecimal != want.needsDecimal {
 				t.Errorf("%s is %s (%v, %v), want %v", value, got, needsDecimal, err, want)
 			}
 		}
@@ -51,8 +54,12 @@ func TestJSONNumbersKeepTheirDigits_C5(t *testing.T) {
 
 		`{"number": 1234567890123456790, "decimal": "1234567890123456789"}`: "does not match",
 	} {
-		_, err := receive(`{"documents": [{}, {"typedMetadata": {"owner": `+value+`}}]}`, &v1.BatchCreateDocumentsRequest{})
-		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), `documents[1].typed_metadata["owner"]`) {
+		_, err := receive(
+			`{"documents": [{}, {"typedMetadata": {"owner": `+value+`}}]}`,
+			&v1.BatchCreateDocumentsRequest{},
+		)
+		if err == nil || !strings.Contains(err.Error(), want) ||
+			!strings.Contains(err.Error(), `documents[1].typed_metadata["owner"]`) {
 			t.Errorf("%s: %v, want %q", value, err, want)
 		}
 	}
@@ -65,7 +72,10 @@ func FuzzJSONRoundTrip(f *testing.F) {
 	f.Add(`{"text": "{\"number\":1,\"decimal\":\"2\"}"}`)
 	f.Fuzz(func(t *testing.T, value string) {
 		var first, second v1.Document
-		if _, err := receive(`{"metadata": {"decimal": "2", "number": "1"}, "typedMetadata": {"k": `+value+`}}`, &first); err != nil {
+		if _, err := receive(
+			`{"metadata": {"decimal": "2", "number": "1"}, "typedMetadata": {"k": `+value+`}}`,
+			&first,
+		); err != nil {
 			return
 		}
 		data, err := typedmeta.Marshal(&first)
@@ -76,7 +86,9 @@ func FuzzJSONRoundTrip(f *testing.F) {
 			t.Fatalf("%s: %v", data, err)
 		}
 		a, b := first.GetTypedMetadata()["k"], second.GetTypedMetadata()["k"]
-		if a.GetDecimal() != "" && (a.GetDecimal() != b.GetDecimal() || !strings.Contains(string(data), `"number":`+a.GetDecimal())) || a.GetText() != b.GetText() {
+		if a.GetDecimal() != "" &&
+			(a.GetDecimal() != b.GetDecimal() || !strings.Contains(string(data), `"number":`+a.GetDecimal())) ||
+			a.GetText() != b.GetText() {
 			t.Errorf("%v is written as %s and read as %v", a, data, b)
 		}
 	})

@@ -20,7 +20,10 @@ func TestListsAreStoredExactlyOrRejected_L5(t *testing.T) {
 		`{"time":"2027-01-01T00:00:00Z"}`: "only strings, numbers and booleans",
 	} {
 		spec := &v1.DocumentSpec{}
-		if err := typedmeta.Unmarshal([]byte(`{"typedMetadata":{"k":{"list":{"values":[`+items+`]}}}}`), spec); err != nil {
+		if err := typedmeta.Unmarshal(
+			[]byte(`{"typedMetadata":{"k":{"list":{"values":[`+items+`]}}}}`),
+			spec,
+		); err != nil {
 			t.Fatal(err)
 		}
 		needsUpgrade, err := typedmeta.Normalize(spec)

@@ -39,7 +39,10 @@ func ParseNumber(text string) (*v1.MetadataValue, error) {
 func NumberText(v *v1.MetadataValue) string {
 	// A node of an earlier release forwards decimal without checking it.
 	if v.GetDecimal() != "" {
-		if exact, err := ParseNumber(v.GetDecimal()); err == nil && exact.GetDecimal() != "" && exact.GetNumber() == v.GetNumber() {
+		if exact, err := ParseNumber(
+			v.GetDecimal(),
+		); err == nil && exact.GetDecimal() != "" &&
+			exact.GetNumber() == v.GetNumber() {
 			return exact.GetDecimal()
 		}
 	}
@@ -59,7 +62,8 @@ func Normalize(request proto.Message) (needsUpgrade bool, err error) {
 			return nil
 		}
 		exact, err := ParseNumber(v.GetDecimal())
-		if number, ok := v.GetValue().(*v1.MetadataValue_Number); err == nil && v.GetValue() != nil && (!ok || number.Number != exact.GetNumber()) {
+		if number, ok := v.GetValue().(*v1.MetadataValue_Number); err == nil && v.GetValue() != nil &&
+			(!ok || number.Number != exact.GetNumber()) {
 			err = errConflict
 		}
 		if err != nil {

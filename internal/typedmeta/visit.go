@@ -33,7 +33,13 @@ func visit(m protoreflect.Message, path string, raw json.RawMessage, f visitor) 
 		if !ok {
 			member = members[field.TextName()]
 		}
-		if err := visitField(field, m.Get(field), strings.TrimPrefix(path+"."+field.TextName(), "."), member, f); err != nil {
+		if err := visitField(
+			field,
+			m.Get(field),
+			strings.TrimPrefix(path+"."+field.TextName(), "."),
+			member,
+			f,
+		); err != nil {
 			return err
 		}
 	}
@@ -47,14 +53,25 @@ func visitValue(v *v1.MetadataValue, path string, raw json.RawMessage, f visitor
 		if err := checkListItems(list); err != nil {
 			return invalidValueError(path, err)
 		}
-		if err := visit(list.ProtoReflect(), path+".list", decode[map[string]json.RawMessage](raw)["list"], f); err != nil {
+		if err := visit(
+			list.ProtoReflect(),
+			path+".list",
+			decode[map[string]json.RawMessage](raw)["list"],
+			f,
+		); err != nil {
 			return err
 		}
 	}
 	return f(path, v, raw)
 }
 
-func visitField(field protoreflect.FieldDescriptor, value protoreflect.Value, path string, raw json.RawMessage, f visitor) (err error) {
+func visitField(
+	field protoreflect.FieldDescriptor,
+	value protoreflect.Value,
+	path string,
+	raw json.RawMessage,
+	f visitor,
+) (err error) {
 	switch {
 	case field.IsMap():
 		entries := decode[map[string]json.RawMessage](raw)

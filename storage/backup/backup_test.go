@@ -51,7 +51,15 @@ func verify(ctx context.Context, file []byte) (*backup.Summary, error) {
 
 func TestO1_RowsAreReadAsWrittenAcrossFrames(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	values := []any{nil, int64(0), int64(math.MinInt64), int64(math.MaxInt64), []byte{}, []byte("a\x00b"), bytes.Repeat([]byte{7}, 40_000)}
+	values := []any{
+		nil,
+		int64(0),
+		int64(math.MinInt64),
+		int64(math.MaxInt64),
+		[]byte{},
+		[]byte("a\x00b"),
+		bytes.Repeat([]byte{7}, 40_000),
+	}
 	rows := make([][]any, 300)
 	for i := range rows {
 		rows[i] = []any{values[random.IntN(len(values))], values[random.IntN(len(values))]}
@@ -64,7 +72,8 @@ func TestO1_RowsAreReadAsWrittenAcrossFrames(t *testing.T) {
 			for i, got := range r.Values() {
 				gotBytes, isBytes := got.([]byte)
 				wantBytes, wantsBytes := rows[n][i].([]byte)
-				if isBytes != wantsBytes || isBytes && (gotBytes == nil || !bytes.Equal(gotBytes, wantBytes)) || !isBytes && got != rows[n][i] {
+				if isBytes != wantsBytes || isBytes && (gotBytes == nil || !bytes.Equal(gotBytes, wantBytes)) ||
+					!isBytes && got != rows[n][i] {
 					t.Fatalf("row %d, column %d: got %.20v, want %.20v", n, i, got, rows[n][i])
 				}
 			}
@@ -116,7 +125,11 @@ func TestO1_BackupsOfNewerReleasesAreRefused(t *testing.T) {
 func FuzzVerify(f *testing.F) {
 	f.Add(encode(f, backup.Header{}, "tenant_keys", []any{int64(1), "one"}, []any{nil, "one"}))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if _, err := verify(t.Context(), file); err != nil && !errors.Is(err, backup.ErrInvalid) && !errors.Is(err, backup.ErrNewer) {
+		if _, err := verify(
+			t.Context(),
+			file,
+		); err != nil && !errors.Is(err, backup.ErrInvalid) &&
+			!errors.Is(err, backup.ErrNewer) {
 			t.Fatal(err)
 		}
 	})
@@ -129,15 +142,21 @@ func TestO1_ScheduleKeepsTheNewestVerifiedBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var corrupt, paused atomic.Bool
 		start := time.Now()
-		s := &backup.Schedule{Directory: dir, Every: time.Hour, Keep: 2, Paused: paused.Load, Logger: slog.New(slog.DiscardHandler),
-			Keyring: func() backup.Keyring { return nil },
+		s := &backup.Schedule{
+			Directory: dir,
+			Every:     time.Hour,
+			Keep:      2,
+			Paused:    paused.Load,
+			Logger:    slog.New(slog.DiscardHandler),
+			Keyring:   func() backup.Keyring { return nil },
 			Write: func(_ context.Context, start backup.StartFunc) error {
 				w, err := start(backup.Header{})
 				if err != nil || corrupt.Load() {
 					return err
 				}
 				return w.Close(nil)
-			}}
+			},
+		}
 		go s.Run(t.Context())
 		expect := func(after time.Duration, failures int64, ages ...time.Duration) {
 			t.Helper()
@@ -152,8 +171,10 @@ func TestO1_ScheduleKeepsTheNewestVerifiedBackups(t *testing.T) {
 			entries, err := os.ReadDir(dir.Path)
 			status := s.Status()
 			check(t, err)
-			if !slices.Equal(got, ages) || len(entries) != len(ages)+1 || status.Failures != failures || status.Newest != files[len(files)-1] {
-				t.Fatalf("after %v: backups of %v among %d files, and %+v", time.Since(start), got, len(entries), status)
+			if !slices.Equal(got, ages) || len(entries) != len(ages)+1 || status.Failures != failures ||
+				status.Newest != files[len(files)-1] {
+				t.Fatalf("after %v: backups of %v among %d files, and %+v",
+					time.Since(start), got, len(entries), status)
 			}
 		}
 		expect(time.Minute, 0, 0)

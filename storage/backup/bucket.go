@@ -62,7 +62,12 @@ func (b Bucket) List(ctx context.Context, now time.Time) (files []File, busy boo
 }
 
 // Add implements [Destination].
-func (b Bucket) Add(ctx context.Context, now time.Time, write func(io.Writer) error, verify func(io.Reader) error) (string, error) {
+func (b Bucket) Add(
+	ctx context.Context,
+	now time.Time,
+	write func(io.Writer) error,
+	verify func(io.Reader) error,
+) (string, error) {
 	_, partial, err := b.read(ctx)
 	for key, written := range partial {
 		if err == nil && now.Sub(written) > abandonedAfter {
@@ -88,7 +93,12 @@ func (b Bucket) mark(ctx context.Context, key string) error {
 }
 
 // writeAndVerify renews the marker meanwhile, so that other nodes see that the backup is running.
-func (b Bucket) writeAndVerify(ctx context.Context, key string, write func(io.Writer) error, verify func(io.Reader) error) error {
+func (b Bucket) writeAndVerify(
+	ctx context.Context,
+	key string,
+	write func(io.Writer) error,
+	verify func(io.Reader) error,
+) error {
 	var renewing sync.WaitGroup
 	done := make(chan struct{})
 	defer renewing.Wait()

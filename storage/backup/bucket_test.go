@@ -35,7 +35,18 @@ func TestO1_BucketKeepsOnlyVerifiedBackups(t *testing.T) {
 			t.Fatalf("backup %d: %v", i, err)
 		}
 	}
-	if keys := s3test.Keys(t, client, ""); !slices.Equal(keys, []string{"granary-other-20200101T000000Z.backup", "granary-s-21000101T000000Z.backup", "granary-s-21000101T010000Z.backup"}) {
+	if keys := s3test.Keys(
+		t,
+		client,
+		"",
+	); !slices.Equal(
+		keys,
+		[]string{
+			"granary-other-20200101T000000Z.backup",
+			"granary-s-21000101T000000Z.backup",
+			"granary-s-21000101T010000Z.backup",
+		},
+	) {
 		t.Errorf("the bucket has %q", keys)
 	}
 }

@@ -14,7 +14,12 @@ type Destination interface {
 	// List returns the backups, oldest first, and whether another one is being written.
 	List(ctx context.Context, now time.Time) (files []File, busy bool, err error)
 	// Add writes a backup and reads it back with verify. Only then is it listed.
-	Add(ctx context.Context, now time.Time, write func(io.Writer) error, verify func(io.Reader) error) (path string, err error)
+	Add(
+		ctx context.Context,
+		now time.Time,
+		write func(io.Writer) error,
+		verify func(io.Reader) error,
+	) (path string, err error)
 
 	// dataFolder is the folder of the packs, with a final slash. listData returns the sizes of its files by name.
 	dataFolder() string

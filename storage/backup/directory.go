@@ -84,7 +84,12 @@ func (d Directory) List(_ context.Context, now time.Time) (files []File, busy bo
 }
 
 // Add implements [Destination]. The file gets its name only after it was verified.
-func (d Directory) Add(_ context.Context, now time.Time, write func(io.Writer) error, verify func(io.Reader) error) (path string, err error) {
+func (d Directory) Add(
+	_ context.Context,
+	now time.Time,
+	write func(io.Writer) error,
+	verify func(io.Reader) error,
+) (path string, err error) {
 	if err := os.MkdirAll(d.Path, 0o700); err != nil {
 		return "", err
 	}

@@ -15,18 +15,31 @@ type Rewrap func(storeapi.KeyRecord) (storeapi.KeyRecord, error)
 // complete only if the input is intact.
 func ExtractTenant(out io.Writer, r *Reader, tenant string, rewrap Rewrap) error {
 	content := []string{"files", "attempts", "chunks", "vectors", "blobs", "blob_parts", "indexes", "index_parts"}
-	return extract(out, r, rewrap, func(table string) bool { return isLedgerTable(table) || slices.Contains(content, table) },
+	return extract(
+		out,
+		r,
+		rewrap,
+		func(table string) bool { return isLedgerTable(table) || slices.Contains(content, table) },
 		func(owner []byte) bool {
 			return string(owner) == tenant || r.table.Name == "tenant_keys" && string(owner) == storeapi.StoreKeys
-		})
+		},
+	)
 }
 
 // ExtractLedger is like [ExtractTenant], for the keys, journals and receipts of all tenants.
 func ExtractLedger(out io.Writer, r *Reader, rewrap Rewrap) error {
-	return extract(out, r, rewrap, isLedgerTable, func(owner []byte) bool { return string(owner) != storeapi.MasterKeys })
+	return extract(out, r, rewrap, isLedgerTable, func(owner []byte) bool {
+		return string(owner) != storeapi.MasterKeys
+	})
 }
 
-func extract(out io.Writer, r *Reader, rewrap Rewrap, wantsTable func(string) bool, wantsOwner func([]byte) bool) error {
+func extract(
+	out io.Writer,
+	r *Reader,
+	rewrap Rewrap,
+	wantsTable func(string) bool,
+	wantsOwner func([]byte) bool,
+) error {
 	w, err := NewWriter(out, r.Header)
 	for err == nil && r.NextTable() {
 		if !wantsTable(r.table.Name) {

@@ -92,7 +92,9 @@ func withoutWasteful(packs []packRef) []packRef {
 	}
 	budget /= compactionShare
 	dropped := make(map[string]bool)
-	for _, p := range slices.SortedFunc(slices.Values(packs), func(a, b packRef) int { return cmp.Compare(a.LiveBytes, b.LiveBytes) }) {
+	for _, p := range slices.SortedFunc(slices.Values(packs), func(a, b packRef) int {
+		return cmp.Compare(a.LiveBytes, b.LiveBytes)
+	}) {
 		isSparse := 2*p.LiveBytes < p.Bytes && budget > 0 // may exceed the budget, or it would stay forever
 		if isSparse || p.Bytes < smallPack && small[p.table.Name] > maxSmallPacks && p.LiveBytes <= budget {
 			dropped[p.Path], budget = true, budget-p.LiveBytes
@@ -119,7 +121,9 @@ func (inc *increment) startTable(t Table) error {
 		p.Live, p.LiveBytes = nil, 0
 		inc.packs = append(inc.packs, pack{p, keys})
 	}
-	slices.SortFunc(inc.known, func(a, b recordRef) int { return inc.compareKey(a, inc.packs[b.pack].keys[b.record].key) })
+	slices.SortFunc(inc.known, func(a, b recordRef) int {
+		return inc.compareKey(a, inc.packs[b.pack].keys[b.record].key)
+	})
 	return nil
 }
 

@@ -137,12 +137,18 @@ func TestO4_KeptBackupsStayWholeAndNothingElseCanBeDecrypted(t *testing.T) {
 		s, list := newBlobStore(t, dir), func() []string { return dataFiles(dir, "") }
 		if seed%2 == 1 {
 			client := s3test.Client(t, s3test.Start(t).URL, "backups")
-			s.Directory, list = backup.Bucket{Client: client, StoreID: "s"}, func() []string { return s3test.Keys(t, client, "granary-s.data/") }
+			s.Directory, list = backup.Bucket{
+				Client:  client,
+				StoreID: "s",
+			}, func() []string { return s3test.Keys(t, client, "granary-s.data/") }
 		}
 		random := rand.New(rand.NewPCG(uint64(seed), 0))
 		for step := range testsize.Of(25, 12) {
 			for range random.IntN(12) {
-				s.blobs[fmt.Sprint(random.IntN(30))] = fmt.Sprint(random.Uint64(), strings.Repeat("y", 100+random.IntN(900)))
+				s.blobs[fmt.Sprint(random.IntN(30))] = fmt.Sprint(
+					random.Uint64(),
+					strings.Repeat("y", 100+random.IntN(900)),
+				)
 				delete(s.blobs, fmt.Sprint([]string{"first", ""}[random.IntN(2)], random.IntN(40)))
 			}
 			if s.Keep = 1 + random.IntN(4); random.IntN(5) > 0 {
@@ -163,7 +169,8 @@ func TestO4_KeptBackupsStayWholeAndNothingElseCanBeDecrypted(t *testing.T) {
 				}
 			}
 			if got := s.countKeys(list()); err != nil || got != len(needed) || len(files) > s.Keep {
-				t.Fatalf("seed %d, step %d: %d backups need %d records, and %d have keys: %v", seed, step, len(files), len(needed), got, err)
+				t.Fatalf("seed %d, step %d: %d backups need %d records, and %d have keys: %v",
+					seed, step, len(files), len(needed), got, err)
 			}
 		}
 	}
@@ -242,7 +249,11 @@ func TestO4_OnlyTheHolderOfTheLockWritesABackup(t *testing.T) {
 		return nil
 	}
 	_, err = nodes[0].RunNow(ctx, false)
-	if files, _, _ := nodes[0].Directory.List(ctx, time.Now()); err == nil || len(files) > 0 || len(nodes[1].history) != 1 {
+	if files, _, _ := nodes[0].Directory.List(
+		ctx,
+		time.Now(),
+	); err == nil || len(files) > 0 ||
+		len(nodes[1].history) != 1 {
 		t.Errorf("after it lost the lock, the first writer published %v: %v", files, err)
 	}
 }

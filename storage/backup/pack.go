@@ -161,7 +161,9 @@ func (p *packRef) check(ctx context.Context, from Folder) error {
 
 func openShared(ctx context.Context, from Folder, name string) (io.ReadCloser, error) {
 	if from == nil {
-		return nil, Invalidf("an incremental backup cannot be read from a stream; name its file in the backup directory")
+		return nil, Invalidf(
+			"an incremental backup cannot be read from a stream; name its file in the backup directory",
+		)
 	}
 	body, err := from.Open(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {

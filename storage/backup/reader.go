@@ -200,7 +200,8 @@ func (r *Reader) readFrame() {
 	frame := r.buffer.Bytes()
 	body, sum := frame[:len(frame)-crc32.Size], frame[len(frame)-crc32.Size:]
 	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(sum) {
-		r.err = Invalidf("the file is corrupt or was altered: checksum mismatch between bytes %d and %d", start, r.offset)
+		r.err = Invalidf("the file is corrupt or was altered: checksum mismatch between bytes %d and %d",
+			start, r.offset)
 		return
 	}
 	if r.kind, r.payload = body[0], body[frameHeadSize:]; r.kind == frameTrailer {

@@ -165,7 +165,8 @@ func (s *Schedule) writeAndPrune(ctx context.Context, newest File, full bool, lo
 		_ = prune(ctx, s.Directory, math.MaxInt, lock) // frees its packs; otherwise the next backup does
 		return result, err
 	}
-	s.Logger.Info("scheduled backup written and verified", "file", result.Path, "bytes", result.Bytes, "written", result.Written, "took", time.Since(start))
+	s.Logger.Info("scheduled backup written and verified",
+		"file", result.Path, "bytes", result.Bytes, "written", result.Written, "took", time.Since(start))
 	_, _, err = s.refresh(ctx)
 	if err = errors.Join(err, prune(ctx, s.Directory, s.Keep, lock)); err != nil {
 		err = fmt.Errorf("%s is complete, but pruning failed: %w", result.Path, err)

@@ -36,19 +36,45 @@ func TestMain(m *testing.M) {
 // leftOut lists the tables and columns that a backup omits on purpose.
 var leftOut = []string{
 	// The target of a restore has its own schema, and writes the newest format.
-	"schema_version", "schema_sums", "schema_floor", "data_format",
+	"schema_version",
+	"schema_sums",
+	"schema_floor",
+	"data_format",
 	// The result of a restore is a new, paused cluster. Development clusters keep plaintext keys in cluster_secret.
-	"boot", "cluster_view", "node_lease", "cluster_secret", "cluster_pause", "cluster_home", "node_heartbeat", "rewind_reports", "owner.view",
+	"boot",
+	"cluster_view",
+	"node_lease",
+	"cluster_secret",
+	"cluster_pause",
+	"cluster_home",
+	"node_heartbeat",
+	"rewind_reports",
+	"owner.view",
 	// Short keys of the embedded store. A backup has the names that they stand for.
-	"scopes", "models", "attempts.number", "chunks.row", "chunks.scope", "vectors.row", "vectors.scope",
+	"scopes",
+	"models",
+	"attempts.number",
+	"chunks.row",
+	"chunks.scope",
+	"vectors.row",
+	"vectors.scope",
 	// Indexes of the embedded store, which a restore builds.
-	"chunk_hashes", "vector_hashes",
+	"chunk_hashes",
+	"vector_hashes",
 	// Unfinished writes and deletions.
-	"attempts.gen", "attempts.pending", "chunks.gen", "blobs.ready", "blobs.deleted", "blobs.read_until", "index_parts.written",
+	"attempts.gen",
+	"attempts.pending",
+	"chunks.gen",
+	"blobs.ready",
+	"blobs.deleted",
+	"blobs.read_until",
+	"index_parts.written",
 	// In the backup's blob_parts, and summed into one row.
-	"blobs.data", "usage_days.part",
+	"blobs.data",
+	"usage_days.part",
 	// A backup has the bytes of objects in blob_parts, and refers to no bucket.
-	"objects", "object_namespaces",
+	"objects",
+	"object_namespaces",
 }
 
 // tablesOf backs a store up and returns the columns of each table.
@@ -80,8 +106,14 @@ func expectCovered(t *testing.T, tables map[string][]string, driver, source, lis
 	for ; rows.Next(); columns++ {
 		var table, column string
 		check(t, rows.Scan(&table, &column))
-		if !slices.Contains(tables[table], column) && !slices.Contains(leftOut, table) && !slices.Contains(leftOut, table+"."+column) {
-			t.Errorf("%s: backups lack %s.%s; add it to backup.Tables or the store's backupQueries, or to leftOut with a reason", driver, table, column)
+		if !slices.Contains(tables[table], column) && !slices.Contains(leftOut, table) &&
+			!slices.Contains(leftOut, table+"."+column) {
+			t.Errorf(
+				"%s: backups lack %s.%s; add it to backup.Tables or the store's backupQueries, or to leftOut with a reason",
+				driver,
+				table,
+				column,
+			)
 		}
 	}
 	if check(t, rows.Err()); columns < 100 {
@@ -102,9 +134,15 @@ func TestO1_EveryTableAndColumnIsBackedUpOrLeftOutOnPurpose(t *testing.T) {
 	if !maps.EqualFunc(ofLite, ofShared, slices.Equal) || len(ofLite) != len(backup.Tables()) {
 		t.Errorf("the stores write different formats:\n%v\n%v", ofLite, ofShared)
 	}
-	expectCovered(t, ofLite, "sqlite", filepath.Join(dir, "granary.db"),
-		`SELECT t.name, c.name FROM sqlite_master t, pragma_table_info(t.name) c WHERE t.type = 'table' AND t.name NOT LIKE 'sqlite%'`)
-	expectCovered(t, ofShared, "pgx", url, `SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = current_schema()`)
+	expectCovered(
+		t,
+		ofLite,
+		"sqlite",
+		filepath.Join(dir, "granary.db"),
+		`SELECT t.name, c.name FROM sqlite_master t, pragma_table_info(t.name) c WHERE t.type = 'table' AND t.name NOT LIKE 'sqlite%'`,
+	)
+	expectCovered(t, ofShared, "pgx", url,
+		`SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = current_schema()`)
 }
 
 // hookedWriter calls a function before the first write of rows, when the snapshot has begun.
@@ -144,7 +182,16 @@ func TestO1_SourceFileDeletedDuringABackupIsInItAndDelaysTheReceipt(t *testing.T
 			t.Errorf("purging while the file is still needed: %v", err)
 		}
 		check(t, store.PurgeDeleted(ctx, storeapi.Identity{Kind: "kb", Tenant: "globex", ID: "kb"}), store.Collect(ctx))
-		if _, err := store.PutSealedBlob(ctx, id.Tenant, storeapi.SealedBlob{ID: info.ID}, bytes.NewReader(content), nil); !errors.Is(err, storeapi.ErrUnavailable) {
+		if _, err := store.PutSealedBlob(
+			ctx,
+			id.Tenant,
+			storeapi.SealedBlob{ID: info.ID},
+			bytes.NewReader(content),
+			nil,
+		); !errors.Is(
+			err,
+			storeapi.ErrUnavailable,
+		) {
 			t.Errorf("re-encrypting a file during the backup: %v", err)
 		}
 	}}
@@ -180,7 +227,11 @@ func TestO1_SourceFileDeletedDuringABackupIsInItAndDelaysTheReceipt(t *testing.T
 
 func TestO1_InterruptedRestoreBlocksTheServerAndCanBeRepeated(t *testing.T) {
 	dir := t.TempDir()
-	check(t, os.Mkdir(filepath.Join(dir, "restoring"), 0o700), os.WriteFile(filepath.Join(dir, "restoring", "granary.db"), []byte("half"), 0o600))
+	check(
+		t,
+		os.Mkdir(filepath.Join(dir, "restoring"), 0o700),
+		os.WriteFile(filepath.Join(dir, "restoring", "granary.db"), []byte("half"), 0o600),
+	)
 	if store, err := embedded.Open(t.Context(), embedded.Config{Dir: dir}); err == nil {
 		t.Fatal("an empty store was created beside an unfinished restore", store.Close())
 	}

@@ -49,7 +49,11 @@ type Tenant struct {
 // Verify reads a whole backup and checks its checksums. With a keyring, it also checks that the
 // master key unwraps every key, and that the file is the one that the server signed.
 func Verify(ctx context.Context, r *Reader, keys Keyring) (*Summary, error) {
-	c := counter{Summary: Summary{Header: r.Header, Rows: make(map[string]int64)}, tenants: make(map[string]*Tenant), documents: make(map[uint64]bool)}
+	c := counter{
+		Summary:   Summary{Header: r.Header, Rows: make(map[string]int64)},
+		tenants:   make(map[string]*Tenant),
+		documents: make(map[uint64]bool),
+	}
 	for r.NextTable() {
 		var rows int64
 		for ; r.Next(); rows++ {
@@ -171,5 +175,10 @@ func (c *counter) countGrain(r *Reader) {
 
 // keyRecord returns the current row of tenant_keys, without its times.
 func keyRecord(r *Reader) storeapi.KeyRecord {
-	return storeapi.KeyRecord{Tenant: r.Text("tenant"), Version: r.Int("version"), Wrapped: slices.Clone(r.Bytes("wrapped")), Master: r.Text("master")}
+	return storeapi.KeyRecord{
+		Tenant:  r.Text("tenant"),
+		Version: r.Int("version"),
+		Wrapped: slices.Clone(r.Bytes("wrapped")),
+		Master:  r.Text("master"),
+	}
 }

@@ -147,7 +147,12 @@ func TestO3_MoveAndReencryptionKeepOpenReadersWorking(t *testing.T) {
 		w.uploads = false
 		id, small := w.put(parts), w.put(100)
 		fromDatabase := w.openBlob(id)
-		if p, again := w.move(true), w.move(true); p.Moved != 1 || p.Total != 1 || p.MovedBytes < parts || again.Total != 0 {
+		if p, again := w.move(
+			true,
+		), w.move(
+			true,
+		); p.Moved != 1 || p.Total != 1 || p.MovedBytes < parts ||
+			again.Total != 0 {
 			w.Errorf("to the bucket: %+v, and again: %+v", p, again)
 		}
 		w.expectBytes(fromDatabase, parts)
@@ -203,7 +208,9 @@ func TestO3_BlobThatIsErasedDuringItsMoveLeavesNothing(t *testing.T) {
 func TestO3_CopyDeletesTheOriginalsObjectsOnlyAfterAdoption(t *testing.T) {
 	onEachStore(t, func(w *world) {
 		inherited := w.put(large)
-		w.must(w.client.Put(w.Context(), "sources/original/"+uuid.NewString(), []byte("uploaded after the copy was made")))
+		w.must(
+			w.client.Put(w.Context(), "sources/original/"+uuid.NewString(), []byte("uploaded after the copy was made")),
+		)
 		w.open("copy", w.client)
 		w.expectBytes(w.openBlob(inherited), large)
 		w.delete(w.put(large))
@@ -305,14 +312,18 @@ func TestO3_WrongBucketLostObjectAndBrokenConnectionAreToldApart(t *testing.T) {
 		case query.Has("versioning"):
 			io.WriteString(out, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 		case query.Has("object-lock"):
-			io.WriteString(out, "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
+			io.WriteString(
+				out,
+				"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>",
+			)
 		default:
 			next.ServeHTTP(out, r)
 		}
 	})
 	warnings, err := w.bucket.Check(t.Context())
 	w.must(err)
-	if len(warnings) != 2 || !strings.Contains(warnings[0], "versioning") || !strings.Contains(warnings[1], "object lock") {
+	if len(warnings) != 2 || !strings.Contains(warnings[0], "versioning") ||
+		!strings.Contains(warnings[1], "object lock") {
 		t.Errorf("warnings: %q", warnings)
 	}
 }

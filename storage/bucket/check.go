@@ -25,7 +25,8 @@ func IsMisconfigured(err error) bool { return errors.Is(err, ErrWrongBucket) || 
 func (s *Store) checkMarker(ctx context.Context, namespace string) error {
 	body, _, err := s.cfg.Client.Get(ctx, markerOf(namespace))
 	if s3.IsNotFound(err) {
-		return fmt.Errorf("%w: %s does not exist; check the bucket's name and prefix", ErrWrongBucket, s.cfg.Client.URL(markerOf(namespace)))
+		return fmt.Errorf("%w: %s does not exist; check the bucket's name and prefix",
+			ErrWrongBucket, s.cfg.Client.URL(markerOf(namespace)))
 	}
 	if err == nil {
 		_, err = io.Copy(io.Discard, io.LimitReader(body, int64(len(markerText))+1))
@@ -113,11 +114,17 @@ func (s *Store) Check(ctx context.Context) (warnings []string, err error) {
 	}
 	r, err := s.cfg.Client.Retention(ctx)
 	if r.Versioning {
-		warnings = append(warnings, "the bucket has versioning, which keeps erased source files although their receipts are issued; "+
-			"use a bucket without it, or expire noncurrent versions within your erasure deadline")
+		warnings = append(
+			warnings,
+			"the bucket has versioning, which keeps erased source files although their receipts are issued; "+
+				"use a bucket without it, or expire noncurrent versions within your erasure deadline",
+		)
 	}
 	if r.ObjectLock {
-		warnings = append(warnings, "the bucket has an object lock, which keeps erased source files until their retention ends; use a bucket without it")
+		warnings = append(
+			warnings,
+			"the bucket has an object lock, which keeps erased source files until their retention ends; use a bucket without it",
+		)
 	}
 	if r.Unknown {
 		warnings = append(warnings, "cannot tell whether versioning or an object lock keeps erased source files; "+
@@ -126,8 +133,10 @@ func (s *Store) Check(ctx context.Context) (warnings []string, err error) {
 	return warnings, storeError(ctx, err)
 }
 
-var errInherited = errors.New("this database is a copy, and never deletes the original's objects, so their erasures wait; " +
-	"if the original will never run again, run granary cluster bucket adopt")
+var errInherited = errors.New(
+	"this database is a copy, and never deletes the original's objects, so their erasures wait; " +
+		"if the original will never run again, run granary cluster bucket adopt",
+)
 
 // Counts sums the records of objects.
 type Counts struct {

@@ -44,7 +44,8 @@ func (s *Store) Move(ctx context.Context, toBucket bool, report func(MoveProgres
 			switch {
 			case errors.Is(err, storeapi.ErrCorrupt):
 				p.Damaged++
-				s.cfg.Logger.Error("a damaged source file was not moved", "tenant", ref.Tenant, "blob", ref.ID, "error", err)
+				s.cfg.Logger.Error("a damaged source file was not moved",
+					"tenant", ref.Tenant, "blob", ref.ID, "error", err)
 			case errors.Is(err, storeapi.ErrNotFound): // deleted meanwhile
 			case err != nil:
 				return err
@@ -101,7 +102,11 @@ func (s *Store) moveBlob(ctx context.Context, ref storeapi.BlobRef, toBucket boo
 	return 0, fmt.Errorf("%w: blob %s keeps changing", storeapi.ErrUnavailable, ref.ID)
 }
 
-func (s *Store) moveToBucket(ctx context.Context, b storedBlob, swap storeapi.BlobSwap) (size int64, done bool, err error) {
+func (s *Store) moveToBucket(
+	ctx context.Context,
+	b storedBlob,
+	swap storeapi.BlobSwap,
+) (size int64, done bool, err error) {
 	if b.object != nil {
 		return 0, true, nil
 	}
@@ -113,7 +118,11 @@ func (s *Store) moveToBucket(ctx context.Context, b storedBlob, swap storeapi.Bl
 }
 
 // moveToDatabase downloads to a temporary file first, so that no transaction waits for the bucket.
-func (s *Store) moveToDatabase(ctx context.Context, b storedBlob, swap storeapi.BlobSwap) (size int64, done bool, err error) {
+func (s *Store) moveToDatabase(
+	ctx context.Context,
+	b storedBlob,
+	swap storeapi.BlobSwap,
+) (size int64, done bool, err error) {
 	if b.object == nil {
 		return 0, true, nil
 	}

@@ -51,7 +51,10 @@ func (s *Store) openStored(ctx context.Context, ref storeapi.BlobRef) (storedBlo
 }
 
 // OpenSealedBlob implements storeapi.SealedStore. The reader survives a move of the blob.
-func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, []byte, error) {
+func (s *Store) OpenSealedBlob(
+	ctx context.Context,
+	tenant, id string,
+) (io.ReadCloser, storeapi.BlobInfo, []byte, error) {
 	open := func(ctx context.Context) (storedBlob, io.ReadCloser, error) {
 		b, err := s.openStored(ctx, storeapi.BlobRef{Tenant: tenant, ID: id})
 		if err != nil || b.object == nil {
@@ -190,7 +193,8 @@ func (r *resumingReader) Read(p []byte) (n int, err error) {
 	for err = r.fault; err == nil; err = r.resume() {
 		n, err = r.ReadCloser.Read(p)
 		r.offset += int64(n)
-		if r.resumes == maxResumes || !errors.Is(err, storeapi.ErrNotFound) && !errors.Is(err, storeapi.ErrBucketUnavailable) {
+		if r.resumes == maxResumes ||
+			!errors.Is(err, storeapi.ErrNotFound) && !errors.Is(err, storeapi.ErrBucketUnavailable) {
 			return n, err
 		}
 		if n > 0 { // the next read fails again

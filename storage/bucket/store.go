@@ -90,7 +90,14 @@ type Stats struct {
 
 // Stats returns the current values.
 func (s *Store) Stats() Stats {
-	return Stats{s.available.Load(), s.uploaded.Load(), s.downloaded.Load(), s.removed.Load(), s.lost.Load(), s.sweepFailures.Load()}
+	return Stats{
+		s.available.Load(),
+		s.uploaded.Load(),
+		s.downloaded.Load(),
+		s.removed.Load(),
+		s.lost.Load(),
+		s.sweepFailures.Load(),
+	}
 }
 
 func (s *Store) lockBlob(id string) (unlock func()) {
@@ -124,10 +131,15 @@ func decodePointer(data []byte) (storeapi.Object, error) {
 	if !ok || bytes.ContainsAny(id, "/.") || bytes.Contains(namespace, []byte(".")) {
 		return storeapi.Object{}, fmt.Errorf("%w: malformed pointer to an object", storeapi.ErrCorrupt)
 	}
-	return storeapi.Object{Namespace: string(namespace), ID: string(id), Size: int64(binary.BigEndian.Uint64(data[sizeAt:]))}, nil
+	return storeapi.Object{
+		Namespace: string(namespace),
+		ID:        string(id),
+		Size:      int64(binary.BigEndian.Uint64(data[sizeAt:])),
+	}, nil
 }
 
-var errNoBucket = fmt.Errorf("%w: source files are stored in a bucket, but this node has no bucket settings", storeapi.ErrBucketUnavailable)
+var errNoBucket = fmt.Errorf("%w: source files are stored in a bucket, but this node has no bucket settings",
+	storeapi.ErrBucketUnavailable)
 
 // storeError converts an error of the S3 client. It does not wrap network errors, because readers would
 // take an unexpected EOF for a truncated blob, and a timeout for their own deadline.

@@ -76,7 +76,11 @@ func onEachStore(t *testing.T, test func(w *world)) {
 			}
 			w := newWorld(t, kind)
 			var err error
-			w.fence, _, err = w.store.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "kb"}, storeapi.Claim{Node: "n"})
+			w.fence, _, err = w.store.Acquire(
+				t.Context(),
+				storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "kb"},
+				storeapi.Claim{Node: "n"},
+			)
 			w.must(err)
 			test(w)
 		})
@@ -101,9 +105,18 @@ func newWorld(t *testing.T, kind string) *world {
 
 // open uses the database as a cluster with that id and bucket would.
 func (w *world) open(clusterID string, client *s3.Client) {
-	w.bucket = bucket.New(w.inner, bucket.Config{Client: client, MinBytes: minBytes, KeepDeleted: time.Hour, Uploads: func() bool { return w.uploads }})
+	w.bucket = bucket.New(w.inner, bucket.Config{
+		Client:      client,
+		MinBytes:    minBytes,
+		KeepDeleted: time.Hour,
+		Uploads:     func() bool { return w.uploads },
+	})
 	w.bucket.Start(clusterID)
-	store, err := sealed.Open(w.Context(), w.bucket, sealed.Config{Master: w.master, Lone: true, Settle: time.Nanosecond})
+	store, err := sealed.Open(w.Context(), w.bucket, sealed.Config{
+		Master: w.master,
+		Lone:   true,
+		Settle: time.Nanosecond,
+	})
 	w.must(err)
 	w.store = store
 	w.Cleanup(func() { w.must(store.Close()) })
@@ -169,7 +182,9 @@ func (w *world) expectBytes(r io.Reader, size int) {
 // expectObjects lists the bucket itself.
 func (w *world) expectObjects(n int) []string {
 	w.Helper()
-	keys := slices.DeleteFunc(s3test.Keys(w, w.client, ""), func(key string) bool { return uuid.Validate(path.Base(key)) != nil })
+	keys := slices.DeleteFunc(s3test.Keys(w, w.client, ""), func(key string) bool {
+		return uuid.Validate(path.Base(key)) != nil
+	})
 	if len(keys) != n {
 		w.Fatalf("the bucket has the objects %q, want %d", keys, n)
 	}

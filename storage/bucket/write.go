@@ -35,7 +35,11 @@ func (s *Store) beginUpload(ctx context.Context, blob storeapi.BlobRef) (*upload
 	if err := s.ensureChecked(ctx); err != nil {
 		return nil, err
 	}
-	u := &upload{s: s, ctx: ctx, object: storeapi.Object{Tenant: blob.Tenant, Blob: blob.ID, Namespace: s.clusterID, ID: uuid.NewString()}}
+	u := &upload{
+		s:      s,
+		ctx:    ctx,
+		object: storeapi.Object{Tenant: blob.Tenant, Blob: blob.ID, Namespace: s.clusterID, ID: uuid.NewString()},
+	}
 	err := s.BeginObject(ctx, u.object)
 	if err != nil {
 		return nil, err
@@ -72,7 +76,8 @@ func (u *upload) abandon(inDoubt bool) {
 		err = errors.Join(err, u.s.cfg.Client.Delete(ctx, keyOf(u.object)))
 	}
 	if err != nil {
-		u.s.cfg.Logger.Debug("failed to clean up after an upload; the sweep will do it", "object", keyOf(u.object), "error", err)
+		u.s.cfg.Logger.Debug("failed to clean up after an upload; the sweep will do it",
+			"object", keyOf(u.object), "error", err)
 	}
 }
 
@@ -188,7 +193,11 @@ func (w *blobWriter) Abort() {
 }
 
 // swapToObject uploads body as a blob's new object. swap says what the blob must still be.
-func (s *Store) swapToObject(ctx context.Context, swap storeapi.BlobSwap, body io.Reader) (size int64, done bool, err error) {
+func (s *Store) swapToObject(
+	ctx context.Context,
+	swap storeapi.BlobSwap,
+	body io.Reader,
+) (size int64, done bool, err error) {
 	u, err := s.beginUpload(ctx, swap.BlobRef)
 	if err != nil {
 		return 0, false, err
@@ -219,7 +228,13 @@ func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int
 }
 
 // PutSealedBlob implements storeapi.ResealStore. A blob in the bucket gets a new object.
-func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.SealedBlob, r io.Reader, note []byte) (done bool, err error) {
+func (s *Store) PutSealedBlob(
+	ctx context.Context,
+	tenant string,
+	b storeapi.SealedBlob,
+	r io.Reader,
+	note []byte,
+) (done bool, err error) {
 	defer s.lockBlob(b.ID)()
 	ref := storeapi.BlobRef{Tenant: tenant, ID: b.ID}
 	// The caller destroys the old key afterwards, so a move on another node must not make it skip the blob.
@@ -233,11 +248,16 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.Sea
 		case !bytes.Equal(stored.note, b.Note):
 			return false, nil
 		case attempt > 0:
-			return false, fmt.Errorf("%w: the blob was moved during its re-encryption; try again", storeapi.ErrUnavailable)
+			return false, fmt.Errorf("%w: the blob was moved during its re-encryption; try again",
+				storeapi.ErrUnavailable)
 		case stored.object == nil:
 			done, err = s.Inner.PutSealedBlob(ctx, tenant, b, r, note)
 		default:
-			_, done, err = s.swapToObject(ctx, storeapi.BlobSwap{BlobRef: ref, OldNote: b.Note, Note: note, OldObject: stored.object.ID}, r)
+			_, done, err = s.swapToObject(
+				ctx,
+				storeapi.BlobSwap{BlobRef: ref, OldNote: b.Note, Note: note, OldObject: stored.object.ID},
+				r,
+			)
 		}
 		if done || err != nil {
 			return done, err

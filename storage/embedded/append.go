@@ -90,8 +90,15 @@ func appendBatch(t *txn, f storeapi.Fence, b storeapi.Batch, now int64) error {
 		return err
 	}
 	for _, e := range b.Tombstones {
-		err := t.exec(`UPDATE events SET data = ?6 WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND seq = ?4 AND type = ?5`,
-			id.Tenant, id.Kind, id.ID, e.Seq, e.Type, e.Data)
+		err := t.exec(
+			`UPDATE events SET data = ?6 WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND seq = ?4 AND type = ?5`,
+			id.Tenant,
+			id.Kind,
+			id.ID,
+			e.Seq,
+			e.Type,
+			e.Data,
+		)
 		if err != nil {
 			return err
 		}
@@ -158,10 +165,22 @@ func lastHash(b storeapi.Batch) []byte {
 
 func insertEvents(t *txn, id storeapi.Identity, events []storeapi.Event) error {
 	for _, e := range events {
-		err := t.exec(`
+		err := t.exec(
+			`
 			INSERT INTO events (tenant, kind, id, seq, time, type, principal, request_id, data, remote, hash)
 			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-			id.Tenant, id.Kind, id.ID, e.Seq, micros(e.Time), e.Type, e.Principal, e.RequestID, blob(e.Data), e.Remote, blob(e.Hash))
+			id.Tenant,
+			id.Kind,
+			id.ID,
+			e.Seq,
+			micros(e.Time),
+			e.Type,
+			e.Principal,
+			e.RequestID,
+			blob(e.Data),
+			e.Remote,
+			blob(e.Hash),
+		)
 		if err != nil {
 			return err
 		}

@@ -42,7 +42,8 @@ func putAccesses(t *txn, list []storeapi.Access, now time.Time) error {
 		a := &list[i]
 		if i == 0 || a.Tenant != list[i-1].Tenant || a.Stream != list[i-1].Stream {
 			compacted = math.MinInt64
-			if _, err := t.row(`SELECT compacted FROM audit_streams WHERE tenant = ?1 AND stream = ?2`, []any{a.Tenant, a.Stream}, &compacted); err != nil {
+			if _, err := t.row(`SELECT compacted FROM audit_streams WHERE tenant = ?1 AND stream = ?2`,
+				[]any{a.Tenant, a.Stream}, &compacted); err != nil {
 				return err
 			}
 		}
@@ -71,13 +72,30 @@ func putAccesses(t *txn, list []storeapi.Access, now time.Time) error {
 
 // putAccess returns 1 if the record is new, and 0 if the store has its row.
 func putAccess(t *txn, a *storeapi.Access) (int64, error) {
-	return t.changed(`
+	return t.changed(
+		`
 		INSERT INTO accesses (tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
 			request_id, code, reason, duration, count, hash)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT (tenant, stream, seq) DO NOTHING`,
-		a.Tenant, a.Stream, a.Seq, micros(a.Time), a.Phase, a.Principal, a.Credential, a.KeyID, a.Method, a.Resource, a.Remote,
-		a.RequestID, a.Code, a.Reason, a.Duration.Microseconds(), a.Count, blob(a.Hash))
+		a.Tenant,
+		a.Stream,
+		a.Seq,
+		micros(a.Time),
+		a.Phase,
+		a.Principal,
+		a.Credential,
+		a.KeyID,
+		a.Method,
+		a.Resource,
+		a.Remote,
+		a.RequestID,
+		a.Code,
+		a.Reason,
+		a.Duration.Microseconds(),
+		a.Count,
+		blob(a.Hash),
+	)
 }
 
 func moveStream(t *txn, tenant, stream string, seq int64, hash []byte) error {
@@ -93,7 +111,12 @@ func (s *Store) Accesses(ctx context.Context, q storeapi.AccessQuery) ([]storeap
 }
 
 // StreamAccesses implements storeapi.AuditStore.
-func (s *Store) StreamAccesses(ctx context.Context, tenant, stream string, after int64, limit int) ([]storeapi.Access, error) {
+func (s *Store) StreamAccesses(
+	ctx context.Context,
+	tenant, stream string,
+	after int64,
+	limit int,
+) ([]storeapi.Access, error) {
 	return auditblock.Stream(ctx, auditTables{s.read}, tenant, stream, after, limit)
 }
 
@@ -102,9 +125,18 @@ func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([
 	if limit <= 0 {
 		return nil, nil
 	}
-	return queryAll(ctx, s.read, `
+	return queryAll(
+		ctx,
+		s.read,
+		`
 		SELECT stream, seq, hash, compacted FROM audit_streams WHERE tenant = ?1 AND stream > ?2 ORDER BY stream LIMIT ?3`,
-		[]any{tenant, after, limit}, func(h *storeapi.StreamHead) []any { return []any{&h.Stream, &h.Seq, &h.Hash, &h.Compacted} })
+		[]any{
+			tenant,
+			after,
+			limit,
+		},
+		func(h *storeapi.StreamHead) []any { return []any{&h.Stream, &h.Seq, &h.Hash, &h.Compacted} },
+	)
 }
 
 // AuditTenants implements storeapi.AuditStore.
@@ -120,7 +152,8 @@ func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]st
 func (s *Store) PutCheckpoint(ctx context.Context, c storeapi.Checkpoint) error {
 	return s.write(ctx, "", 256+len(c.Body), func(t *txn) error {
 		var last int64
-		if _, err := t.row(`SELECT seq FROM audit_streams WHERE tenant = ?1 AND stream = ''`, []any{c.Tenant}, &last); err != nil {
+		if _, err := t.row(`SELECT seq FROM audit_streams WHERE tenant = ?1 AND stream = ''`,
+			[]any{c.Tenant}, &last); err != nil {
 			return err
 		}
 		n, err := t.changed(`
@@ -139,7 +172,8 @@ func (s *Store) PutCheckpoint(ctx context.Context, c storeapi.Checkpoint) error 
 // CheckpointHead implements storeapi.AuditStore.
 func (s *Store) CheckpointHead(ctx context.Context, tenant string) (storeapi.StreamHead, error) {
 	var h storeapi.StreamHead
-	err := s.read.row(ctx, `SELECT seq, hash FROM audit_streams WHERE tenant = ?1 AND stream = ''`, []any{tenant}, &h.Seq, &h.Hash)
+	err := s.read.row(ctx, `SELECT seq, hash FROM audit_streams WHERE tenant = ?1 AND stream = ''`,
+		[]any{tenant}, &h.Seq, &h.Hash)
 	if errors.Is(err, sql.ErrNoRows) {
 		err = nil
 	}
@@ -162,7 +196,9 @@ func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, lim
 
 // DropStream implements storeapi.AuditStore.
 func (s *Store) DropStream(ctx context.Context, tenant, stream string, upTo int64) error {
-	return s.exec(ctx, "", stepCost, `DELETE FROM audit_streams WHERE tenant = ?1 AND stream = ?2 AND stream <> '' AND seq <= ?3`, tenant, stream, upTo)
+	return s.exec(ctx, "", stepCost,
+		`DELETE FROM audit_streams WHERE tenant = ?1 AND stream = ?2 AND stream <> '' AND seq <= ?3`,
+		tenant, stream, upTo)
 }
 
 // RetireCheckpoints implements storeapi.AuditStore.

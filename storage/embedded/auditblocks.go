@@ -18,8 +18,25 @@ const accessColumns = `tenant, stream, seq, time, phase, principal, credential, 
 
 func (t auditTables) rows(ctx context.Context, query string, args ...any) ([]storeapi.Access, error) {
 	list, err := queryAll(ctx, t.read, query, args, func(a *storeapi.Access) []any {
-		return []any{&a.Tenant, &a.Stream, &a.Seq, (*microTime)(&a.Time), &a.Phase, &a.Principal, &a.Credential, &a.KeyID, &a.Method,
-			&a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason, (*int64)(&a.Duration), &a.Count, &a.Hash}
+		return []any{
+			&a.Tenant,
+			&a.Stream,
+			&a.Seq,
+			(*microTime)(&a.Time),
+			&a.Phase,
+			&a.Principal,
+			&a.Credential,
+			&a.KeyID,
+			&a.Method,
+			&a.Resource,
+			&a.Remote,
+			&a.RequestID,
+			&a.Code,
+			&a.Reason,
+			(*int64)(&a.Duration),
+			&a.Count,
+			&a.Hash,
+		}
 	})
 	for i := range list {
 		list[i].Duration *= time.Microsecond
@@ -60,7 +77,12 @@ func (t auditTables) RowsByTime(ctx context.Context, q storeapi.AccessQuery) ([]
 }
 
 // RowsBySeq implements auditblock.Source.
-func (t auditTables) RowsBySeq(ctx context.Context, tenant, stream string, after, upTo int64, limit int) ([]storeapi.Access, error) {
+func (t auditTables) RowsBySeq(
+	ctx context.Context,
+	tenant, stream string,
+	after, upTo int64,
+	limit int,
+) ([]storeapi.Access, error) {
 	return t.rows(ctx, `SELECT `+accessColumns+` FROM accesses
 		WHERE tenant = ?1 AND stream = ?2 AND seq > ?3 AND seq <= ?4 ORDER BY seq LIMIT ?5`, tenant, stream, after, upTo, limit)
 }
@@ -75,7 +97,12 @@ const blocksBySeq = `SELECT ` + auditblock.Columns + ` FROM access_blocks
 	WHERE tenant = ?1 AND stream = ?2 AND last_seq > ?3 ORDER BY last_seq LIMIT ?4`
 
 // BlocksBySeq implements auditblock.Source.
-func (t auditTables) BlocksBySeq(ctx context.Context, tenant, stream string, after int64, limit int) ([]auditblock.Block, error) {
+func (t auditTables) BlocksBySeq(
+	ctx context.Context,
+	tenant, stream string,
+	after int64,
+	limit int,
+) ([]auditblock.Block, error) {
 	return queryAll(ctx, t.read, blocksBySeq, []any{tenant, stream, after, limit}, (*auditblock.Block).Fields)
 }
 
@@ -90,11 +117,14 @@ func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []stor
 	}
 	key := []any{b.Tenant, b.Stream, b.First, b.Last}
 	return s.write(ctx, "", stepCost, func(t *txn) error {
-		moved, err := t.changed(`UPDATE audit_streams SET compacted = ?4 WHERE tenant = ?1 AND stream = ?2 AND compacted < ?3`, key...)
+		moved, err := t.changed(
+			`UPDATE audit_streams SET compacted = ?4 WHERE tenant = ?1 AND stream = ?2 AND compacted < ?3`,
+			key...)
 		if err != nil {
 			return err
 		}
-		deleted, err := t.changed(`DELETE FROM accesses WHERE tenant = ?1 AND stream = ?2 AND seq BETWEEN ?3 AND ?4`, key...)
+		deleted, err := t.changed(`DELETE FROM accesses WHERE tenant = ?1 AND stream = ?2 AND seq BETWEEN ?3 AND ?4`,
+			key...)
 		if err != nil {
 			return err
 		}
@@ -106,7 +136,12 @@ func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []stor
 }
 
 // RetireAccesses implements storeapi.AuditStore.
-func (s *Store) RetireAccesses(ctx context.Context, tenant, stream string, upTo int64, limit int) (left bool, err error) {
+func (s *Store) RetireAccesses(
+	ctx context.Context,
+	tenant, stream string,
+	upTo int64,
+	limit int,
+) (left bool, err error) {
 	if limit <= 0 {
 		return false, nil
 	}

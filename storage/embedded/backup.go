@@ -37,7 +37,12 @@ var backupQueries = map[string]string{
 
 // BackupSize estimates the size of a backup in bytes.
 func (s *Store) BackupSize(ctx context.Context) (size int64, err error) {
-	err = s.read.row(ctx, `SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size`, nil, &size)
+	err = s.read.row(
+		ctx,
+		`SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size`,
+		nil,
+		&size,
+	)
 	if err != nil {
 		return 0, err
 	}

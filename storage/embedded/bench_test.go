@@ -66,7 +66,11 @@ type appendRun struct {
 func newAppendRun(b *testing.B, s *Store, writers int) *appendRun {
 	r := &appendRun{s: s, heads: make([]int64, writers)}
 	for w := range writers {
-		f, _, err := s.Acquire(b.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)}, storeapi.Claim{Node: "n"})
+		f, _, err := s.Acquire(
+			b.Context(),
+			storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)},
+			storeapi.Claim{Node: "n"},
+		)
 		check(b, err)
 		r.fences = append(r.fences, f)
 	}
@@ -81,12 +85,21 @@ func (r *appendRun) run(b *testing.B, n int) time.Duration {
 		wg.Go(func() {
 			for range (n + w) / len(r.fences) {
 				r.heads[w]++
-				e := storeapi.Event{Seq: r.heads[w], Time: start, Type: "document.added", Data: data, Principal: "alice"}
+				e := storeapi.Event{
+					Seq:       r.heads[w],
+					Time:      start,
+					Type:      "document.added",
+					Data:      data,
+					Principal: "alice",
+				}
 				if r.links != nil {
 					e.Hash = storeapi.Link(r.links[w], f.Identity, e)
 					r.links[w] = e.Hash
 				}
-				err := r.s.Append(context.Background(), f, storeapi.Batch{Head: r.heads[w] - 1, Events: []storeapi.Event{e}})
+				err := r.s.Append(context.Background(), f, storeapi.Batch{
+					Head:   r.heads[w] - 1,
+					Events: []storeapi.Event{e},
+				})
 				if err != nil {
 					b.Error(err)
 					return
@@ -210,7 +223,11 @@ func BenchmarkChained(b *testing.B) {
 	bare := newAppendRun(b, s, writers)
 	chained := &appendRun{s: s, heads: make([]int64, writers), links: make([][]byte, writers)}
 	for w := range writers {
-		f, _, err := s.Acquire(b.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("c", w)}, storeapi.Claim{Node: "n"})
+		f, _, err := s.Acquire(
+			b.Context(),
+			storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("c", w)},
+			storeapi.Claim{Node: "n"},
+		)
 		check(b, err)
 		chained.fences = append(chained.fences, f)
 	}

@@ -162,7 +162,19 @@ func (w *blobWriter) commit(ctx context.Context, info storeapi.BlobInfo, note []
 		return fileError(err)
 	}
 	created := micros(w.s.now())
-	err := w.s.exec(ctx, w.tenant, 256+len(data), insertBlob, w.tenant, w.id, info.Size, info.SHA256, created, data, note)
+	err := w.s.exec(
+		ctx,
+		w.tenant,
+		256+len(data),
+		insertBlob,
+		w.tenant,
+		w.id,
+		info.Size,
+		info.SHA256,
+		created,
+		data,
+		note,
+	)
 	if err != nil && w.file != nil && !errors.Is(err, storeapi.ErrInDoubt) {
 		w.s.removeFile(w.tenant, w.id)
 	}
@@ -179,7 +191,8 @@ func (w *blobWriter) Abort() {
 	w.ended = true
 	if w.file != nil {
 		if err := w.s.files.discard(w.file); err != nil {
-			w.s.log.Warn("failed to remove the temporary file of an aborted blob; garbage collection will remove it", "err", err)
+			w.s.log.Warn("failed to remove the temporary file of an aborted blob; garbage collection will remove it",
+				"err", err)
 		}
 	}
 	w.s.files.end(w.id)
@@ -193,7 +206,10 @@ func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser,
 }
 
 // OpenSealedBlob implements storeapi.SealedStore.
-func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, []byte, error) {
+func (s *Store) OpenSealedBlob(
+	ctx context.Context,
+	tenant, id string,
+) (io.ReadCloser, storeapi.BlobInfo, []byte, error) {
 	none := storeapi.BlobInfo{}
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, none, nil, err
@@ -312,7 +328,8 @@ func (s *Store) removeFile(tenant, id string) {
 	}
 	if err := s.files.remove(id); err != nil {
 		s.files.swept.Store(false)
-		s.log.Warn("failed to remove the file of a deleted blob; garbage collection will remove it", "blob", id, "err", err)
+		s.log.Warn("failed to remove the file of a deleted blob; garbage collection will remove it",
+			"blob", id, "err", err)
 	}
 }
 

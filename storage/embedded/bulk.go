@@ -13,7 +13,14 @@ import (
 const batchPartBytes = 384 << 10
 
 // writeInParts calls insert for consecutive parts of items, each in an operation of bounded size.
-func writeInParts[T any](ctx context.Context, s *Store, tenant string, items []T, size func(T) int, insert func(*txn, []T) error) error {
+func writeInParts[T any](
+	ctx context.Context,
+	s *Store,
+	tenant string,
+	items []T,
+	size func(T) int,
+	insert func(*txn, []T) error,
+) error {
 	if err := s.mayGrow(); err != nil {
 		return err
 	}
@@ -75,7 +82,12 @@ func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) (ou
 }
 
 // AddAttempts implements storeapi.ChunkStore.
-func (s *Store) AddAttempts(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, attempts []storeapi.AttemptChunks) error {
+func (s *Store) AddAttempts(
+	ctx context.Context,
+	f storeapi.Fence,
+	sc storeapi.Scope,
+	attempts []storeapi.AttemptChunks,
+) error {
 	err := checkWriter(f, sc)
 	for _, a := range attempts {
 		err = cmp.Or(err, checkAttempt(a.In(sc), a.Chunks))
@@ -96,8 +108,16 @@ func (s *Store) AddAttempts(ctx context.Context, f storeapi.Fence, sc storeapi.S
 		w, rows := chunkInserter{t: t, scope: sc}, 0
 		for _, a := range part {
 			gen := s.newGen()
-			err := t.exec(`INSERT INTO attempts (tenant, uid, attempt, document, version, gen, pending, number) VALUES (?, ?, ?, ?, ?, ?, 0, ?)`,
-				sc.Tenant, sc.UID, a.ID, a.Document, a.Version, gen, gen)
+			err := t.exec(
+				`INSERT INTO attempts (tenant, uid, attempt, document, version, gen, pending, number) VALUES (?, ?, ?, ?, ?, ?, 0, ?)`,
+				sc.Tenant,
+				sc.UID,
+				a.ID,
+				a.Document,
+				a.Version,
+				gen,
+				gen,
+			)
 			if err == nil {
 				err = w.insert(gen, gen, a.Chunks)
 			}

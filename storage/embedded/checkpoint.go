@@ -45,7 +45,13 @@ func newCheckpointer(path string, log *slog.Logger) (*checkpointer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &checkpointer{db: db, log: log, due: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}, nil
+	return &checkpointer{
+		db:   db,
+		log:  log,
+		due:  make(chan struct{}, 1),
+		quit: make(chan struct{}),
+		done: make(chan struct{}),
+	}, nil
 }
 
 func (c *checkpointer) start() { go c.loop() }

@@ -72,7 +72,9 @@ func childAppend(dir string) error {
 			for err == nil {
 				head++
 				err = s.Append(ctx, f, storeapi.Batch{Head: head - 1, Events: []storeapi.Event{{
-					Seq: head, Type: "t", Data: fmt.Appendf(nil, "%s %d %s", f.Activation, head, strings.Repeat("x", int(head%3000))),
+					Seq:  head,
+					Type: "t",
+					Data: fmt.Appendf(nil, "%s %d %s", f.Activation, head, strings.Repeat("x", int(head%3000))),
 				}}})
 				if err == nil {
 					mu.Lock()
@@ -117,7 +119,10 @@ func TestINV4_AcknowledgedEventsSurviveKill9(t *testing.T) {
 			}
 		}
 		err = cmd.Wait()
-		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+		if exit, ok := errors.AsType[*exec.ExitError](
+			err,
+		); !ok ||
+			exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 			t.Fatalf("round %d: the child ended by itself after %d lines: %v", round, n, err)
 		}
 		verifyAfterKill(t, dir, round, acked)

@@ -30,7 +30,12 @@ func (s *Store) DeleteAttempts(ctx context.Context, sc storeapi.Scope, attempts 
 }
 
 // deleteAttempt deletes one attempt if allowed says so when it begins.
-func (s *Store) deleteAttempt(ctx context.Context, sc storeapi.Scope, attempt string, allowed func(*txn) error) (int, error) {
+func (s *Store) deleteAttempt(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempt string,
+	allowed func(*txn) error,
+) (int, error) {
 	p, known, err := s.hideAttempt(ctx, sc, attempt, allowed)
 	if err != nil || !known {
 		return 0, err
@@ -47,7 +52,12 @@ type purge struct {
 }
 
 // hideAttempt makes an attempt invisible and stops whoever is writing it.
-func (s *Store) hideAttempt(ctx context.Context, sc storeapi.Scope, attempt string, allowed func(*txn) error) (purge, bool, error) {
+func (s *Store) hideAttempt(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempt string,
+	allowed func(*txn) error,
+) (purge, bool, error) {
 	var p purge
 	var known bool
 	err := s.write(ctx, sc.Tenant, 256, func(t *txn) error {
@@ -179,7 +189,11 @@ func (s *Store) DeleteScope(ctx context.Context, sc storeapi.Scope) (chunks, vec
 }
 
 // CountAttempts implements storeapi.ChunkStore.
-func (s *Store) CountAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (chunks, vectors int, err error) {
+func (s *Store) CountAttempts(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempts []string,
+) (chunks, vectors int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}

@@ -27,7 +27,12 @@ func scanChunk(rows *sql.Rows, more ...any) (storeapi.Chunk, error) {
 }
 
 // Chunks implements storeapi.ChunkStore.
-func (s *Store) Chunks(ctx context.Context, sc storeapi.Scope, attempt string, after, limit int) ([]storeapi.Chunk, error) {
+func (s *Store) Chunks(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempt string,
+	after, limit int,
+) ([]storeapi.Chunk, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
@@ -84,7 +89,11 @@ func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []store
 }
 
 // CountChunks implements storeapi.ChunkStore.
-func (s *Store) CountChunks(ctx context.Context, sc storeapi.Scope, attempt, model string) (chunks, embedded int, err error) {
+func (s *Store) CountChunks(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempt, model string,
+) (chunks, embedded int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}

@@ -65,7 +65,11 @@ func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Atte
 // them. A failure loses nothing: the attempt is listed, and collected.
 func (s *Store) withdraw(ctx context.Context, p *chunkPut, why error) error {
 	a := p.attempt
-	_, err := s.purgeAttempt(context.WithoutCancel(ctx), a.Scope, a.ID, purge{below: p.gen + 1, keep: p.seen, pending: p.gen})
+	_, err := s.purgeAttempt(context.WithoutCancel(ctx), a.Scope, a.ID, purge{
+		below:   p.gen + 1,
+		keep:    p.seen,
+		pending: p.gen,
+	})
 	if err != nil {
 		return fmt.Errorf("%w (rows of attempt %s remain until they are collected: %w)", why, a.ID, err)
 	}

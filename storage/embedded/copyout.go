@@ -22,7 +22,9 @@ var (
 
 // registerCopyOut comes before connections are opened.
 var registerCopyOut = sync.OnceValue(func() error {
-	return sqlite.RegisterFunction("copy_out", &sqlite.FunctionImpl{NArgs: 2, VolatileArgs: true,
+	return sqlite.RegisterFunction("copy_out", &sqlite.FunctionImpl{
+		NArgs:        2,
+		VolatileArgs: true,
 		Scalar: func(_ *sqlite.FunctionContext, args []driver.Value) (driver.Value, error) {
 			ticket, _ := args[0].(int64)
 			found, _ := copyBuffers.Load(ticket)
@@ -33,11 +35,18 @@ var registerCopyOut = sync.OnceValue(func() error {
 			}
 			*to = append(*to, blob...)
 			return int64(len(blob)), nil
-		}})
+		},
+	})
 })
 
 // copyOut runs a query whose last argument is a ticket for copy_out, and gives buf with what that appended.
-func (r *reader) copyOut(ctx context.Context, buf []byte, query string, args []any, scan func(*sql.Rows) error) ([]byte, error) {
+func (r *reader) copyOut(
+	ctx context.Context,
+	buf []byte,
+	query string,
+	args []any,
+	scan func(*sql.Rows) error,
+) ([]byte, error) {
 	ticket := copyTickets.Add(1)
 	copyBuffers.Store(ticket, &buf)
 	defer copyBuffers.Delete(ticket)

@@ -193,7 +193,13 @@ func (r *reader) each(ctx context.Context, query string, args []any, scan func(*
 func (r *reader) close() error { return r.db.Close() }
 
 // queryAll returns a value for each row. fields returns the destinations of the columns.
-func queryAll[T any](ctx context.Context, r *reader, query string, args []any, fields func(*T) []any) (out []T, err error) {
+func queryAll[T any](
+	ctx context.Context,
+	r *reader,
+	query string,
+	args []any,
+	fields func(*T) []any,
+) (out []T, err error) {
 	err = r.each(ctx, query, args, func(rows *sql.Rows) error {
 		var v T
 		if err := rows.Scan(fields(&v)...); err != nil {

@@ -17,7 +17,20 @@ func (s *Store) Owners(ctx context.Context, q storeapi.OwnerQuery) ([]storeapi.O
 		WHERE (?1 = '' OR tenant = ?1) AND (?2 = '' OR kind = ?2) AND (tenant, kind, id) > (max(?3, ?1), ?4, ?5)
 		ORDER BY tenant, kind, id LIMIT ?6`,
 		[]any{q.Tenant, q.Kind, id.Tenant, id.Kind, id.ID, q.Limit}, func(o *storeapi.Owner) []any {
-			return []any{&o.Identity.Tenant, &o.Identity.Kind, &o.Identity.ID, &o.Epoch, &o.Activation, &o.Node, &o.Head,
-				&o.Released, (*microTime)(&o.Since), &o.Hash, &o.Erased, &o.Anchor, &o.Former}
+			return []any{
+				&o.Identity.Tenant,
+				&o.Identity.Kind,
+				&o.Identity.ID,
+				&o.Epoch,
+				&o.Activation,
+				&o.Node,
+				&o.Head,
+				&o.Released,
+				(*microTime)(&o.Since),
+				&o.Hash,
+				&o.Erased,
+				&o.Anchor,
+				&o.Former,
+			}
 		})
 }

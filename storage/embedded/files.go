@@ -11,7 +11,9 @@ import (
 
 // Files implements storeapi.FileStore.
 func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]storeapi.File, error) {
-	return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`, jsonList(ids))
+	return s.filesOf(ctx, tenant,
+		`SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`,
+		jsonList(ids))
 }
 
 // jsonList is a list as json_each reads it.
@@ -23,14 +25,20 @@ func jsonList[T string | int64](list []T) string {
 // ListFiles implements storeapi.FileStore.
 func (s *Store) ListFiles(ctx context.Context, tenant string, q storeapi.FileQuery) ([]storeapi.File, error) {
 	if q.Backward {
-		return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND (?2 = '' OR id < ?2) ORDER BY id DESC LIMIT ?3`, q.After, max(0, q.Limit))
+		return s.filesOf(ctx, tenant,
+			`SELECT id, expires, data FROM files WHERE tenant = ?1 AND (?2 = '' OR id < ?2) ORDER BY id DESC LIMIT ?3`,
+			q.After, max(0, q.Limit))
 	}
-	return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND id > ?2 ORDER BY id LIMIT ?3`, q.After, max(0, q.Limit))
+	return s.filesOf(ctx, tenant,
+		`SELECT id, expires, data FROM files WHERE tenant = ?1 AND id > ?2 ORDER BY id LIMIT ?3`,
+		q.After, max(0, q.Limit))
 }
 
 // ExpiringFiles implements storeapi.FileStore.
 func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]storeapi.File, error) {
-	return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND expires IS NOT NULL ORDER BY expires, id LIMIT ?2`, max(0, limit))
+	return s.filesOf(ctx, tenant,
+		`SELECT id, expires, data FROM files WHERE tenant = ?1 AND expires IS NOT NULL ORDER BY expires, id LIMIT ?2`,
+		max(0, limit))
 }
 
 // filesOf reads the files that a query gives of a tenant.
@@ -50,16 +58,24 @@ func (s *Store) UseFiles(ctx context.Context, kb storeapi.Identity, ids []string
 	}
 	err = s.write(ctx, kb.Tenant, 128*len(ids), func(t *txn) error {
 		out = nil
-		err := t.exec(`INSERT INTO file_uses (tenant, file, kb) SELECT tenant, id, ?3 FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))
-			ON CONFLICT DO NOTHING`, kb.Tenant, jsonList(ids), kb.ID)
+		err := t.exec(
+			`INSERT INTO file_uses (tenant, file, kb) SELECT tenant, id, ?3 FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))
+			ON CONFLICT DO NOTHING`,
+			kb.Tenant,
+			jsonList(ids),
+			kb.ID,
+		)
 		if err != nil {
 			return err
 		}
-		return t.each(`SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`,
-			[]any{kb.Tenant, jsonList(ids)}, func(rows *sql.Rows) error {
+		return t.each(
+			`SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`,
+			[]any{kb.Tenant, jsonList(ids)},
+			func(rows *sql.Rows) error {
 				out = append(out, storeapi.File{})
 				return rows.Scan(fileFields(&out[len(out)-1])...)
-			})
+			},
+		)
 	})
 	return out, err
 }
@@ -69,8 +85,13 @@ func (s *Store) FileUsers(ctx context.Context, tenant, file, after string, limit
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return nil, err
 	}
-	return queryAll(ctx, s.read, `SELECT kb FROM file_uses WHERE tenant = ?1 AND file = ?2 AND kb > ?3 ORDER BY kb LIMIT ?4`,
-		[]any{tenant, file, after, limit}, oneColumn[string])
+	return queryAll(
+		ctx,
+		s.read,
+		`SELECT kb FROM file_uses WHERE tenant = ?1 AND file = ?2 AND kb > ?3 ORDER BY kb LIMIT ?4`,
+		[]any{tenant, file, after, limit},
+		oneColumn[string],
+	)
 }
 
 // EndFileUses implements storeapi.FileStore.

@@ -50,7 +50,12 @@ func (x *hashIndex) add(t *txn, rows int) error {
 	}
 	limit, size := 2*x.added, 0
 	x.added = 0
-	if _, err := t.row(`SELECT count(*) FROM `+x.table+` WHERE level = 0`, nil, &size); err != nil || size <= x.capacity {
+	if _, err := t.row(
+		`SELECT count(*) FROM `+x.table+` WHERE level = 0`,
+		nil,
+		&size,
+	); err != nil ||
+		size <= x.capacity {
 		return err
 	}
 	return x.merge(t, min(limit, size-x.capacity))
@@ -63,8 +68,13 @@ func (x *hashIndex) merge(t *txn, n int) error {
 	if from.hash == nil {
 		from.hash = ""
 	}
-	found, err := t.row(`SELECT scope, hash, row FROM `+x.table+afterCursor+` ORDER BY scope, hash, row LIMIT 1 OFFSET ?4`,
-		[]any{from.scope, from.hash, from.row, n - 1}, &to.scope, &to.hash, &to.row)
+	found, err := t.row(
+		`SELECT scope, hash, row FROM `+x.table+afterCursor+` ORDER BY scope, hash, row LIMIT 1 OFFSET ?4`,
+		[]any{from.scope, from.hash, from.row, n - 1},
+		&to.scope,
+		&to.hash,
+		&to.row,
+	)
 	if err != nil {
 		return err
 	}
@@ -73,5 +83,13 @@ func (x *hashIndex) merge(t *txn, n int) error {
 	if !found {
 		return t.exec(move, from.scope, from.hash, from.row)
 	}
-	return t.exec(move+` AND (scope, hash, row) <= (?4, ?5, ?6)`, from.scope, from.hash, from.row, to.scope, to.hash, to.row)
+	return t.exec(
+		move+` AND (scope, hash, row) <= (?4, ?5, ?6)`,
+		from.scope,
+		from.hash,
+		from.row,
+		to.scope,
+		to.hash,
+		to.row,
+	)
 }

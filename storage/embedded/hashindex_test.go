@@ -19,10 +19,18 @@ func importRecords(t testing.TB, s *Store, f storeapi.Fence, from, n int) {
 		id := fmt.Sprintf("%011d", from+i)
 		sum := sha256.Sum256([]byte(id))
 		hash := base64.RawURLEncoding.EncodeToString(sum[:])[:15]
-		attempts[i] = storeapi.AttemptChunks{ID: id, Document: id, Chunks: []storeapi.Chunk{{Hash: hash, Text: strings.Repeat("x", 380)}}}
+		attempts[i] = storeapi.AttemptChunks{
+			ID:       id,
+			Document: id,
+			Chunks:   []storeapi.Chunk{{Hash: hash, Text: strings.Repeat("x", 380)}},
+		}
 		vectors[i] = storeapi.Vectors{Hash: hash, Sealed: []byte(strings.Repeat("\xf5", 420))}
 	}
-	check(t, s.AddAttempts(t.Context(), f, recordScope, attempts), s.PutVectors(t.Context(), f, recordScope, "m", vectors))
+	check(
+		t,
+		s.AddAttempts(t.Context(), f, recordScope, attempts),
+		s.PutVectors(t.Context(), f, recordScope, "m", vectors),
+	)
 }
 
 var recordScope = storeapi.Scope{Tenant: "acme", UID: "u"}
@@ -40,7 +48,16 @@ func TestP15_RecentHashesStayFewAndGoWithTheirRows(t *testing.T) {
 		importRecords(t, s, f, from, 5)
 	}
 	for _, table := range tables {
-		if recent, all := count(t, s, `SELECT count(*) FROM `+table+` WHERE level = 0`), count(t, s, `SELECT count(*) FROM `+table); recent == 0 || recent > 25 || all != 200 {
+		if recent, all := count(
+			t,
+			s,
+			`SELECT count(*) FROM `+table+` WHERE level = 0`,
+		), count(
+			t,
+			s,
+			`SELECT count(*) FROM `+table,
+		); recent == 0 || recent > 25 ||
+			all != 200 {
 			t.Errorf("%s has %d entries, %d of them recent", table, all, recent)
 		}
 	}

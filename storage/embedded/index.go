@@ -83,7 +83,9 @@ func (s *Store) saveParts(ctx context.Context, f storeapi.Fence, r io.Reader, si
 		_, err := io.ReadFull(r, part)
 		if err == nil {
 			row.sum = s.codec.SumMore(row.sum, part)
-			err = s.write(ctx, f.Identity.Tenant, indexPart, func(t *txn) error { return row.addPart(t, s, f, part, &began) })
+			err = s.write(ctx, f.Identity.Tenant, indexPart, func(t *txn) error {
+				return row.addPart(t, s, f, part, &began)
+			})
 		}
 		if err != nil {
 			s.purgeLogged(ctx, f.Identity, row.gen, row.gen+1)
@@ -137,7 +139,8 @@ func (r *indexRow) save(t *txn, f storeapi.Fence, erasures int64) error {
 // collection at the next start removes them.
 func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, below int64) {
 	if err := s.purgeParts(context.WithoutCancel(ctx), id, from, below); err != nil {
-		s.log.Warn("failed to delete unused index parts; the next start will remove them", "grain", id.String(), "err", err)
+		s.log.Warn("failed to delete unused index parts; the next start will remove them",
+			"grain", id.String(), "err", err)
 	}
 }
 
@@ -189,8 +192,14 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 			SELECT copy_out(?6, data) FROM index_parts WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = ?4 AND part = ?5`,
 			[]any{id.Tenant, id.Kind, id.ID, row.gen, n}, func(*sql.Rows) error { return nil })
 	}
-	return s.codec.Open(codec.Parts{Name: "search index of " + id.String(), Inline: row.inline, Count: row.parts, Sum: row.sum, Fetch: fetch,
-		Release: sync.OnceFunc(func() { s.indexBuffers.Put(buffer) })}), nil
+	return s.codec.Open(codec.Parts{
+		Name:    "search index of " + id.String(),
+		Inline:  row.inline,
+		Count:   row.parts,
+		Sum:     row.sum,
+		Fetch:   fetch,
+		Release: sync.OnceFunc(func() { s.indexBuffers.Put(buffer) }),
+	}), nil
 }
 
 // IndexShards implements storeapi.Store.
@@ -199,10 +208,15 @@ func (s *Store) IndexShards(ctx context.Context, id storeapi.Identity) ([]string
 }
 
 func (s *Store) shardNames(ctx context.Context, table string, id storeapi.Identity) (names []string, err error) {
-	err = s.read.few(ctx, `SELECT id FROM `+table+` WHERE tenant = ?1 AND kind = ?2 ORDER BY id`, []any{id.Tenant, id.Shard("").Kind}, func(rows *sql.Rows) error {
-		names = append(names, "")
-		return classify(rows.Scan(&names[len(names)-1]))
-	})
+	err = s.read.few(
+		ctx,
+		`SELECT id FROM `+table+` WHERE tenant = ?1 AND kind = ?2 ORDER BY id`,
+		[]any{id.Tenant, id.Shard("").Kind},
+		func(rows *sql.Rows) error {
+			names = append(names, "")
+			return classify(rows.Scan(&names[len(names)-1]))
+		},
+	)
 	return names, err
 }
 
@@ -219,13 +233,21 @@ func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c store
 		err := checkFence(t, f)
 		for _, name := range c.Replaced() {
 			if err == nil {
-				err = t.exec(`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`, id.Tenant, id.Kind, name)
+				err = t.exec(`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
+					id.Tenant, id.Kind, name)
 			}
 		}
 		for name, data := range c.Put {
 			if err == nil {
-				err = t.exec(`INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES (?, ?, ?, ?, 0, ?, ?)`,
-					id.Tenant, id.Kind, name, s.newGen(), int64(s.codec.Sum(data)), blob(data))
+				err = t.exec(
+					`INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES (?, ?, ?, ?, 0, ?, ?)`,
+					id.Tenant,
+					id.Kind,
+					name,
+					s.newGen(),
+					int64(s.codec.Sum(data)),
+					blob(data),
+				)
 			}
 		}
 		return err

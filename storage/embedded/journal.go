@@ -56,10 +56,27 @@ func (s *Store) Owner(ctx context.Context, id storeapi.Identity) (storeapi.Owner
 		return storeapi.Owner{}, err
 	}
 	o := storeapi.Owner{Fence: storeapi.Fence{Identity: id}}
-	err := s.read.row(ctx, `
+	err := s.read.row(
+		ctx,
+		`
 		SELECT epoch, activation, node, head, released, since, hash, erased, anchor, former FROM owner
 		WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
-		[]any{id.Tenant, id.Kind, id.ID}, &o.Epoch, &o.Activation, &o.Node, &o.Head, &o.Released, (*microTime)(&o.Since), &o.Hash, &o.Erased, &o.Anchor, &o.Former)
+		[]any{
+			id.Tenant,
+			id.Kind,
+			id.ID,
+		},
+		&o.Epoch,
+		&o.Activation,
+		&o.Node,
+		&o.Head,
+		&o.Released,
+		(*microTime)(&o.Since),
+		&o.Hash,
+		&o.Erased,
+		&o.Anchor,
+		&o.Former,
+	)
 	if errors.Is(err, sql.ErrNoRows) {
 		return storeapi.Owner{}, fmt.Errorf("%w: %s was never activated", storeapi.ErrNotFound, id)
 	}
@@ -83,7 +100,16 @@ func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, l
 		  AND seq > max(?4, (SELECT erased FROM owner WHERE tenant = ?1 AND kind = ?2 AND id = ?3))
 		ORDER BY seq LIMIT ?5`,
 		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(e *storeapi.Event) []any {
-			return []any{&e.Seq, (*microTime)(&e.Time), &e.Type, &e.Principal, &e.RequestID, &e.Data, &e.Remote, &e.Hash}
+			return []any{
+				&e.Seq,
+				(*microTime)(&e.Time),
+				&e.Type,
+				&e.Principal,
+				&e.RequestID,
+				&e.Data,
+				&e.Remote,
+				&e.Hash,
+			}
 		})
 }
 
@@ -110,12 +136,24 @@ func (s *Store) FindIdempotency(ctx context.Context, f storeapi.Fence, key store
 	}
 	rec := storeapi.Idempotency{IdempotencyKey: key}
 	var hash sql.NullString
-	err := s.read.row(ctx, `
+	err := s.read.row(
+		ctx,
+		`
 		SELECT i.request_hash, i.response, i.expires FROM owner o
 		LEFT JOIN idempotency i ON i.tenant = o.tenant AND i.kind = o.kind AND i.id = o.id AND i.erasures = o.erasures
 			AND i.principal = ?6 AND i.method = ?7 AND i.key = ?8 AND i.expires > ?9
 		WHERE o.tenant = ?1 AND o.kind = ?2 AND o.id = ?3 AND o.epoch = ?4 AND o.activation = ?5 AND o.released = 0`,
-		fenceArgs(f, key.Principal, key.Method, key.Key, micros(s.now())), &hash, &rec.Response, (*microTime)(&rec.Expires))
+		fenceArgs(
+			f,
+			key.Principal,
+			key.Method,
+			key.Key,
+			micros(s.now()),
+		),
+		&hash,
+		&rec.Response,
+		(*microTime)(&rec.Expires),
+	)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return storeapi.Idempotency{}, false, fenced(f)
@@ -140,7 +178,11 @@ func (s *Store) DueWakeups(ctx context.Context, now time.Time, limit int) ([]sto
 }
 
 // DeadLetters implements storeapi.Store.
-func (s *Store) DeadLetters(ctx context.Context, after storeapi.DeadLetterRow, limit int) ([]storeapi.DeadLetterRow, error) {
+func (s *Store) DeadLetters(
+	ctx context.Context,
+	after storeapi.DeadLetterRow,
+	limit int,
+) ([]storeapi.DeadLetterRow, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
@@ -149,6 +191,14 @@ func (s *Store) DeadLetters(ctx context.Context, after storeapi.DeadLetterRow, l
 		SELECT tenant, kind, id, key, name, reason, since FROM dead_letters
 		WHERE (tenant, kind, id, key) > (?1, ?2, ?3, ?4) ORDER BY tenant, kind, id, key LIMIT ?5`,
 		[]any{id.Tenant, id.Kind, id.ID, after.Key, limit}, func(d *storeapi.DeadLetterRow) []any {
-			return []any{&d.Identity.Tenant, &d.Identity.Kind, &d.Identity.ID, &d.Key, &d.Name, &d.Reason, (*microTime)(&d.Since)}
+			return []any{
+				&d.Identity.Tenant,
+				&d.Identity.Kind,
+				&d.Identity.ID,
+				&d.Key,
+				&d.Name,
+				&d.Reason,
+				(*microTime)(&d.Since),
+			}
 		})
 }

@@ -14,7 +14,15 @@ var _ storeapi.KeyStore = (*Store)(nil)
 const keyColumns = `tenant, version, wrapped, master, key_id, created, rotated`
 
 func keyFields(r *storeapi.KeyRecord) []any {
-	return []any{&r.Tenant, &r.Version, &r.Wrapped, &r.Master, &r.Primary, (*microTime)(&r.Created), (*microTime)(&r.Rotated)}
+	return []any{
+		&r.Tenant,
+		&r.Version,
+		&r.Wrapped,
+		&r.Master,
+		&r.Primary,
+		(*microTime)(&r.Created),
+		(*microTime)(&r.Rotated),
+	}
 }
 
 // Keys implements storeapi.KeyStore.
@@ -49,7 +57,16 @@ func (s *Store) PutKeys(ctx context.Context, r storeapi.KeyRecord) error {
 				INSERT INTO tenant_keys (tenant, version, wrapped, master, key_id, created, rotated)
 				VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT (tenant) DO NOTHING`
 		}
-		n, err := t.changed(query, r.Tenant, r.Version, r.Wrapped, r.Master, r.Primary, micros(r.Created), micros(r.Rotated))
+		n, err := t.changed(
+			query,
+			r.Tenant,
+			r.Version,
+			r.Wrapped,
+			r.Master,
+			r.Primary,
+			micros(r.Created),
+			micros(r.Rotated),
+		)
 		if err == nil && n == 0 {
 			err = fmt.Errorf("%w: %s", storeapi.ErrKeysChanged, r.Tenant)
 		}
@@ -89,19 +106,27 @@ func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]storea
 }
 
 // KeyChanges implements storeapi.KeyStore.
-func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []storeapi.KeyChange, last int64, err error) {
+func (s *Store) KeyChanges(
+	ctx context.Context,
+	after int64,
+	limit int,
+) (out []storeapi.KeyChange, last int64, err error) {
 	if after < 0 {
 		err = s.read.row(ctx, `SELECT coalesce(max(mark), 0) FROM tenant_keys`, nil, &last)
 		return nil, last, err
 	}
 	last = after
-	err = s.read.each(ctx, `SELECT mark, tenant, version, wrapped = x'' FROM tenant_keys WHERE mark > ?1 AND mark > 0 ORDER BY mark LIMIT ?2`,
-		[]any{after, limit}, func(rows *sql.Rows) error {
+	err = s.read.each(
+		ctx,
+		`SELECT mark, tenant, version, wrapped = x'' FROM tenant_keys WHERE mark > ?1 AND mark > 0 ORDER BY mark LIMIT ?2`,
+		[]any{after, limit},
+		func(rows *sql.Rows) error {
 			var c storeapi.KeyChange
 			err := rows.Scan(&c.Mark, &c.Tenant, &c.Version, &c.Destroyed)
 			out, last = append(out, c), c.Mark
 			return classify(err)
-		})
+		},
+	)
 	return out, last, err
 }
 

@@ -21,7 +21,11 @@ import (
 func testChunks(n int) []storeapi.Chunk {
 	out := make([]storeapi.Chunk, n)
 	for i := range out {
-		out[i] = storeapi.Chunk{Ordinal: i, Text: "text", Hash: uuid.NewSHA1(uuid.Nil, []byte{byte(i), byte(i >> 8)}).String()}
+		out[i] = storeapi.Chunk{
+			Ordinal: i,
+			Text:    "text",
+			Hash:    uuid.NewSHA1(uuid.Nil, []byte{byte(i), byte(i >> 8)}).String(),
+		}
 	}
 	return out
 }
@@ -36,7 +40,11 @@ func check(t testing.TB, errs ...error) {
 // own gives the fence of a grain that nobody takes over.
 func own(t testing.TB, s *Store) storeapi.Fence {
 	t.Helper()
-	f, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "writer"}, storeapi.Claim{Node: "n"})
+	f, _, err := s.Acquire(
+		t.Context(),
+		storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "writer"},
+		storeapi.Claim{Node: "n"},
+	)
 	check(t, err)
 	return f
 }
@@ -120,7 +128,8 @@ func TestINV8_WriterThatIsFencedBetweenTwoPartsLeavesNothing(t *testing.T) {
 		if check(t, err); len(got) != seen {
 			t.Fatalf("readers see %d chunks, want %d", len(got), seen)
 		}
-		if rows, open := count(t, s, `SELECT count(*) FROM chunks`), count(t, s, `SELECT count(*) FROM attempts WHERE pending <> 0 OR gen = 0`); rows != seen || open != 0 {
+		if rows, open := count(t, s, `SELECT count(*) FROM chunks`), count(t, s,
+			`SELECT count(*) FROM attempts WHERE pending <> 0 OR gen = 0`); rows != seen || open != 0 {
 			t.Fatalf("%d rows of %d and %d unfinished attempts remain", rows, seen, open)
 		}
 	}
@@ -131,7 +140,10 @@ func TestC4_InterruptedDeletionIsFinished(t *testing.T) {
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	chunks := testChunks(700)
 	check(t, s.PutChunks(t.Context(), own(t, s), storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks))
-	check(t, s.PutVectors(t.Context(), own(t, s), sc, "m", []storeapi.Vectors{{Hash: chunks[0].Hash, Data: [][]float32{{1}}}}))
+	check(t, s.PutVectors(t.Context(), own(t, s), sc, "m", []storeapi.Vectors{{
+		Hash: chunks[0].Hash,
+		Data: [][]float32{{1}},
+	}}))
 	_, _, err := s.hideAttempt(t.Context(), sc, "a", func(*txn) error { return nil })
 	check(t, err)
 	got, err := s.Chunks(t.Context(), sc, "a", -1, 10)
@@ -166,7 +178,8 @@ func TestI3_InterruptedEraseIsInvisibleAndFinished(t *testing.T) {
 	check(t, err)
 	_, snapErr := s.LoadSnapshot(t.Context(), id)
 	_, indexErr := storagetest.ReadIndex(t.Context(), s, id)
-	if !errors.Is(snapErr, storeapi.ErrNotFound) || !errors.Is(indexErr, storeapi.ErrNotFound) || len(list) != 0 || found {
+	if !errors.Is(snapErr, storeapi.ErrNotFound) || !errors.Is(indexErr, storeapi.ErrNotFound) || len(list) != 0 ||
+		found {
 		t.Fatalf("%d events, key found %v, snapshot %v, index %v after the first commit of an erasure",
 			len(list), found, snapErr, indexErr)
 	}
@@ -207,7 +220,8 @@ func TestIndexPartsThatNothingNamesAreCollected(t *testing.T) {
 	gen := s.newGen() // of a save that never ended
 	for part := range 9 {
 		check(t, s.write(t.Context(), "", 1, func(tx *txn) error {
-			return tx.exec(`INSERT INTO index_parts VALUES (?1, ?2, ?3, ?4, ?5, x'00')`, id.Tenant, id.Kind, id.ID, gen, part)
+			return tx.exec(`INSERT INTO index_parts VALUES (?1, ?2, ?3, ?4, ?5, x'00')`,
+				id.Tenant, id.Kind, id.ID, gen, part)
 		}))
 	}
 	s = reopen(t, s)

@@ -17,13 +17,28 @@ var _ storeapi.ObjectStore = (*Store)(nil)
 
 // BeginObject implements storeapi.ObjectStore.
 func (s *Store) BeginObject(ctx context.Context, o storeapi.Object) error {
-	return s.exec(ctx, o.Tenant, 256, `INSERT INTO objects (tenant, blob, id, namespace, changed) VALUES (?1, ?2, ?3, ?4, ?5)`,
-		o.Tenant, o.Blob, o.ID, o.Namespace, micros(s.now()))
+	return s.exec(
+		ctx,
+		o.Tenant,
+		256,
+		`INSERT INTO objects (tenant, blob, id, namespace, changed) VALUES (?1, ?2, ?3, ?4, ?5)`,
+		o.Tenant,
+		o.Blob,
+		o.ID,
+		o.Namespace,
+		micros(s.now()),
+	)
 }
 
 func makeObjectLive(t *txn, o storeapi.Object, now int64) (bool, error) {
-	n, err := t.changed(`UPDATE objects SET state = 1, size = ?4, changed = ?5 WHERE tenant = ?1 AND blob = ?2 AND id = ?3 AND state = 0`,
-		o.Tenant, o.Blob, o.ID, o.Size, now)
+	n, err := t.changed(
+		`UPDATE objects SET state = 1, size = ?4, changed = ?5 WHERE tenant = ?1 AND blob = ?2 AND id = ?3 AND state = 0`,
+		o.Tenant,
+		o.Blob,
+		o.ID,
+		o.Size,
+		now,
+	)
 	return n == 1, err
 }
 
@@ -34,8 +49,15 @@ func (s *Store) CommitObject(ctx context.Context, o storeapi.Object, size int64,
 		if live, err = makeObjectLive(t, o, now); err != nil || !live {
 			return err
 		}
-		return t.exec(`INSERT INTO blobs (tenant, id, size, sha256, created, data, note) VALUES (?1, ?2, ?3, '', ?4, ?5, ?6)`,
-			o.Tenant, o.Blob, size, now, pointer, blob(note))
+		return t.exec(
+			`INSERT INTO blobs (tenant, id, size, sha256, created, data, note) VALUES (?1, ?2, ?3, '', ?4, ?5, ?6)`,
+			o.Tenant,
+			o.Blob,
+			size,
+			now,
+			pointer,
+			blob(note),
+		)
 	})
 	if err == nil && !live {
 		return fmt.Errorf("%w: upload", storeapi.ErrNotFound)
@@ -45,13 +67,16 @@ func (s *Store) CommitObject(ctx context.Context, o storeapi.Object, size int64,
 
 // HasObject implements storeapi.ObjectStore.
 func (s *Store) HasObject(ctx context.Context, o storeapi.Object) (found bool, err error) {
-	err = s.read.row(ctx, `SELECT EXISTS (SELECT 1 FROM objects WHERE tenant = ?1 AND blob = ?2 AND id = ?3)`, []any{o.Tenant, o.Blob, o.ID}, &found)
+	err = s.read.row(ctx, `SELECT EXISTS (SELECT 1 FROM objects WHERE tenant = ?1 AND blob = ?2 AND id = ?3)`,
+		[]any{o.Tenant, o.Blob, o.ID}, &found)
 	return found, err
 }
 
 // AbandonObject implements storeapi.ObjectStore.
 func (s *Store) AbandonObject(ctx context.Context, o storeapi.Object) error {
-	return s.exec(ctx, o.Tenant, 256, `UPDATE objects SET state = 2, changed = 0 WHERE tenant = ?1 AND blob = ?2 AND id = ?3 AND state = 0`, o.Tenant, o.Blob, o.ID)
+	return s.exec(ctx, o.Tenant, 256,
+		`UPDATE objects SET state = 2, changed = 0 WHERE tenant = ?1 AND blob = ?2 AND id = ?3 AND state = 0`,
+		o.Tenant, o.Blob, o.ID)
 }
 
 // SwapBlob implements storeapi.ObjectStore. The caller must not rewrite the same blob concurrently.
@@ -107,8 +132,10 @@ func swapRows(t *txn, swap storeapi.BlobSwap, data []byte, now int64) (bool, err
 		return false, err
 	}
 	return true, errors.Join(
-		t.exec(`UPDATE objects SET state = 2, changed = ?2, owner_kind = ?3, owner_id = ?4 WHERE id = ?1`, swap.OldObject, now, ownerKind, ownerID),
-		t.exec(`UPDATE blobs SET note = ?3, data = ?4 WHERE tenant = ?1 AND id = ?2`, swap.Tenant, swap.ID, swap.Note, data))
+		t.exec(`UPDATE objects SET state = 2, changed = ?2, owner_kind = ?3, owner_id = ?4 WHERE id = ?1`,
+			swap.OldObject, now, ownerKind, ownerID),
+		t.exec(`UPDATE blobs SET note = ?3, data = ?4 WHERE tenant = ?1 AND id = ?2`,
+			swap.Tenant, swap.ID, swap.Note, data))
 }
 
 // InstanceID returns a UUID that differs for each copy of the data directory. storeID tells stores

@@ -10,18 +10,35 @@ import (
 
 // ErasableObjects implements storeapi.ObjectStore.
 func (s *Store) ErasableObjects(ctx context.Context, id storeapi.Identity, limit int) ([]storeapi.Object, error) {
-	return s.deletedObjects(ctx, `INDEXED BY objects_erasable WHERE state = 2 AND owner_id IN ('', ?3) AND tenant = ?1 AND owner_kind IN ('', ?2) LIMIT ?4`,
-		id.Tenant, id.Kind, id.ID, limit)
+	return s.deletedObjects(
+		ctx,
+		`INDEXED BY objects_erasable WHERE state = 2 AND owner_id IN ('', ?3) AND tenant = ?1 AND owner_kind IN ('', ?2) LIMIT ?4`,
+		id.Tenant,
+		id.Kind,
+		id.ID,
+		limit,
+	)
 }
 
 // ExpiredObjects implements storeapi.ObjectStore.
-func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age, unclaimedAge time.Duration, limit int) ([]storeapi.Object, error) {
-	list, err := s.deletedObjects(ctx, `WHERE namespace = ?1 AND state = 2 AND changed <= ?2 LIMIT ?3`, namespace, micros(s.now().Add(-age)), limit)
+func (s *Store) ExpiredObjects(
+	ctx context.Context,
+	namespace string,
+	age, unclaimedAge time.Duration,
+	limit int,
+) ([]storeapi.Object, error) {
+	list, err := s.deletedObjects(ctx, `WHERE namespace = ?1 AND state = 2 AND changed <= ?2 LIMIT ?3`,
+		namespace, micros(s.now().Add(-age)), limit)
 	if err != nil || len(list) > 0 {
 		return list, err
 	}
-	return s.deletedObjects(ctx, `INDEXED BY objects_erasable WHERE state = 2 AND owner_id = '' AND blob <> '' AND namespace = ?1 AND changed <= ?2 LIMIT ?3`,
-		namespace, micros(s.now().Add(-unclaimedAge)), limit)
+	return s.deletedObjects(
+		ctx,
+		`INDEXED BY objects_erasable WHERE state = 2 AND owner_id = '' AND blob <> '' AND namespace = ?1 AND changed <= ?2 LIMIT ?3`,
+		namespace,
+		micros(s.now().Add(-unclaimedAge)),
+		limit,
+	)
 }
 
 // deletedObjects lists deleted objects if no backup needs them. A backup pins before its snapshot, so
@@ -49,7 +66,9 @@ func (s *Store) ForgetObjects(ctx context.Context, list []storeapi.Object) error
 
 // AbandonUploads implements storeapi.ObjectStore.
 func (s *Store) AbandonUploads(ctx context.Context, namespace string, age time.Duration) error {
-	return s.exec(ctx, "", 256, `UPDATE objects SET state = 2, changed = 0 WHERE namespace = ?1 AND state = 0 AND changed <= ?2`, namespace, micros(s.now().Add(-age)))
+	return s.exec(ctx, "", 256,
+		`UPDATE objects SET state = 2, changed = 0 WHERE namespace = ?1 AND state = 0 AND changed <= ?2`,
+		namespace, micros(s.now().Add(-age)))
 }
 
 // RecordOrphans implements storeapi.ObjectStore.
@@ -58,8 +77,13 @@ func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []strin
 	err = s.write(ctx, "", stepCost, func(t *txn) error {
 		orphans = 0
 		for _, id := range ids {
-			n, err := t.changed(`INSERT INTO objects (tenant, blob, id, namespace, state, changed) VALUES (?1, '', ?2, ?3, 2, ?4) ON CONFLICT DO NOTHING`,
-				storeapi.StoreKeys, id, namespace, now)
+			n, err := t.changed(
+				`INSERT INTO objects (tenant, blob, id, namespace, state, changed) VALUES (?1, '', ?2, ?3, 2, ?4) ON CONFLICT DO NOTHING`,
+				storeapi.StoreKeys,
+				id,
+				namespace,
+				now,
+			)
 			if err != nil {
 				return err
 			}
@@ -83,7 +107,13 @@ func (s *Store) CountObjects(ctx context.Context) (list []storeapi.ObjectCount, 
 }
 
 // LargeBlobs implements storeapi.ObjectStore.
-func (s *Store) LargeBlobs(ctx context.Context, after storeapi.BlobRef, size int64, inBucket bool, limit int) (list []storeapi.BlobRef, next storeapi.BlobRef, err error) {
+func (s *Store) LargeBlobs(
+	ctx context.Context,
+	after storeapi.BlobRef,
+	size int64,
+	inBucket bool,
+	limit int,
+) (list []storeapi.BlobRef, next storeapi.BlobRef, err error) {
 	seen := 0
 	err = s.read.each(ctx, `
 		SELECT tenant, id, size > ?3 AND note IS NOT NULL AND ?4 = EXISTS (SELECT 1 FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id AND state = 1)
@@ -105,13 +135,20 @@ func (s *Store) LargeBlobs(ctx context.Context, after storeapi.BlobRef, size int
 
 // AddNamespace implements storeapi.ObjectStore.
 func (s *Store) AddNamespace(ctx context.Context, id string) error {
-	return s.exec(ctx, "", 256, `INSERT INTO object_namespaces (id, owner, listed) VALUES (?1, ?1, ?2) ON CONFLICT DO NOTHING`, id, micros(s.now()))
+	return s.exec(ctx, "", 256,
+		`INSERT INTO object_namespaces (id, owner, listed) VALUES (?1, ?1, ?2) ON CONFLICT DO NOTHING`,
+		id, micros(s.now()))
 }
 
 // Namespaces implements storeapi.ObjectStore.
 func (s *Store) Namespaces(ctx context.Context) (list []storeapi.Namespace, err error) {
-	return queryAll(ctx, s.read, `SELECT id, owner, EXISTS (SELECT 1 FROM objects WHERE namespace = n.id) FROM object_namespaces n ORDER BY id`, nil,
-		func(n *storeapi.Namespace) []any { return []any{&n.ID, &n.Owner, &n.InUse} })
+	return queryAll(
+		ctx,
+		s.read,
+		`SELECT id, owner, EXISTS (SELECT 1 FROM objects WHERE namespace = n.id) FROM object_namespaces n ORDER BY id`,
+		nil,
+		func(n *storeapi.Namespace) []any { return []any{&n.ID, &n.Owner, &n.InUse} },
+	)
 }
 
 // AdoptNamespaces implements storeapi.ObjectStore.
@@ -122,6 +159,7 @@ func (s *Store) AdoptNamespaces(ctx context.Context, owner string) error {
 // ClaimListing implements storeapi.ObjectStore.
 func (s *Store) ClaimListing(ctx context.Context, namespace string, interval time.Duration) (bool, error) {
 	now := s.now()
-	rows, err := s.changed(ctx, "", 256, `UPDATE object_namespaces SET listed = ?2 WHERE id = ?1 AND listed <= ?3`, namespace, micros(now), micros(now.Add(-interval)))
+	rows, err := s.changed(ctx, "", 256, `UPDATE object_namespaces SET listed = ?2 WHERE id = ?1 AND listed <= ?3`,
+		namespace, micros(now), micros(now.Add(-interval)))
 	return rows > 0, err
 }

@@ -10,7 +10,8 @@ import (
 
 // Pause implements storeapi.PauseStore.
 func (s *Store) Pause(ctx context.Context, reason storeapi.PauseReason) error {
-	return s.exec(ctx, storeapi.StoreKeys, 256, `INSERT OR REPLACE INTO cluster_pause (one, reason, since) VALUES (1, ?1, ?2)`, string(reason), micros(s.now()))
+	return s.exec(ctx, storeapi.StoreKeys, 256,
+		`INSERT OR REPLACE INTO cluster_pause (one, reason, since) VALUES (1, ?1, ?2)`, string(reason), micros(s.now()))
 }
 
 // Paused implements storeapi.PauseStore.

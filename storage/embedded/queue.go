@@ -288,7 +288,13 @@ func (q *queue) done(group []*op, work, commit time.Duration) {
 		if l == nil {
 			continue // closed meanwhile
 		}
-		l.used += time.Duration(float64(work)*float64(o.cost+opWeight)/float64(weight)) + commit/time.Duration(len(group)) - q.guess(o.cost)
+		l.used += time.Duration(
+			float64(work)*float64(o.cost+opWeight)/float64(weight),
+		) + commit/time.Duration(
+			len(group),
+		) - q.guess(
+			o.cost,
+		)
 		if l.last = now; o.due.IsZero() {
 			l.hurried, l.expected = now, !l.busy() && o.tenant != ""
 		}

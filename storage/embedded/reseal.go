@@ -42,18 +42,46 @@ func asText(columns []string) string {
 }
 
 var sealedTables = map[string]sealedTable{
-	storeapi.SealedEvents: {key: []string{"kind", "id", "seq"}, at: []string{"kind", "id", "seq", "type"}, data: "data", put: "data = ?2"},
-	storeapi.SealedSnapshots: {key: []string{"kind", "id"}, at: []string{"kind", "id", "seq"}, data: "state",
-		put: "state = ?2, packed = 0, state_sum = ?3"},
-	storeapi.SealedResponses: {key: []string{"kind", "id", "principal", "method", "key"},
-		at: []string{"kind", "id", "principal", "method", "key"}, data: "response", put: "response = ?2"},
-	storeapi.SealedDeadLetters: {key: []string{"kind", "id", "key"}, at: []string{"kind", "id", "key"},
-		data: "CAST(name AS BLOB)", put: "name = CAST(?2 AS TEXT)"},
-	storeapi.SealedChunks: {key: []string{"uid", "attempt", "gen", "ordinal"}, at: []string{"uid", "attempt", "ordinal"},
-		data: "CAST(text AS BLOB)", put: "text = CAST(?2 AS TEXT)",
-		long: longChunks, seek: " AND (uid, attempt) >= (?4, ?5)"},
-	storeapi.SealedVectors: {key: []string{"uid", "hash", "model"}, at: []string{"uid", "model", "hash", "space"}, data: "data", put: "data = ?2",
-		long: longVectors, seek: " AND uid >= ?4 AND hash >= iif(uid = ?4, " + shortHashSQL("?5") + ", '')"},
+	storeapi.SealedEvents: {
+		key:  []string{"kind", "id", "seq"},
+		at:   []string{"kind", "id", "seq", "type"},
+		data: "data",
+		put:  "data = ?2",
+	},
+	storeapi.SealedSnapshots: {
+		key:  []string{"kind", "id"},
+		at:   []string{"kind", "id", "seq"},
+		data: "state",
+		put:  "state = ?2, packed = 0, state_sum = ?3",
+	},
+	storeapi.SealedResponses: {
+		key:  []string{"kind", "id", "principal", "method", "key"},
+		at:   []string{"kind", "id", "principal", "method", "key"},
+		data: "response",
+		put:  "response = ?2",
+	},
+	storeapi.SealedDeadLetters: {
+		key:  []string{"kind", "id", "key"},
+		at:   []string{"kind", "id", "key"},
+		data: "CAST(name AS BLOB)",
+		put:  "name = CAST(?2 AS TEXT)",
+	},
+	storeapi.SealedChunks: {
+		key:  []string{"uid", "attempt", "gen", "ordinal"},
+		at:   []string{"uid", "attempt", "ordinal"},
+		data: "CAST(text AS BLOB)",
+		put:  "text = CAST(?2 AS TEXT)",
+		long: longChunks,
+		seek: " AND (uid, attempt) >= (?4, ?5)",
+	},
+	storeapi.SealedVectors: {
+		key:  []string{"uid", "hash", "model"},
+		at:   []string{"uid", "model", "hash", "space"},
+		data: "data",
+		put:  "data = ?2",
+		long: longVectors,
+		seek: " AND uid >= ?4 AND hash >= iif(uid = ?4, " + shortHashSQL("?5") + ", '')",
+	},
 	storeapi.SealedShelf: {key: []string{"key"}, at: []string{"key"}, data: "value", put: "value = ?2"},
 	storeapi.SealedFiles: {key: []string{"id"}, at: []string{"id"}, data: "data", put: "data = ?2"},
 }
@@ -92,7 +120,13 @@ func anys(list []string) (out []any) {
 }
 
 // SealedRows implements storeapi.ResealStore.
-func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte, after []string, limit int) (out []storeapi.SealedRow, err error) {
+func (s *Store) SealedRows(
+	ctx context.Context,
+	tenant, kind string,
+	done []byte,
+	after []string,
+	limit int,
+) (out []storeapi.SealedRow, err error) {
 	t, err := sealedTableOf(kind, after, true)
 	if err != nil {
 		return nil, err
@@ -101,8 +135,15 @@ func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte
 	if after != nil {
 		where = t.seek + " AND (" + names + ") > (" + t.params(4) + ")"
 	}
-	query := `SELECT ` + asText(t.key) + `, ` + asText(t.at) + `, CASE WHEN substr(` + t.data + `, 3, 5) = ?2 THEN NULL ELSE ` + t.data + ` END
-		FROM (SELECT * FROM ` + cmp.Or(t.long, kind) + ` WHERE tenant = ?1` + where + ` ORDER BY ` + names + ` LIMIT ?3)`
+	query := `SELECT ` + asText(
+		t.key,
+	) + `, ` + asText(
+		t.at,
+	) + `, CASE WHEN substr(` + t.data + `, 3, 5) = ?2 THEN NULL ELSE ` + t.data + ` END
+		FROM (SELECT * FROM ` + cmp.Or(
+		t.long,
+		kind,
+	) + ` WHERE tenant = ?1` + where + ` ORDER BY ` + names + ` LIMIT ?3)`
 	err = s.read.each(ctx, query, append([]any{tenant, done, limit}, anys(after)...), func(rows *sql.Rows) error {
 		row := storeapi.SealedRow{Key: make([]string, len(t.key)), At: make([]string, len(t.at))}
 		var dest []any
@@ -120,7 +161,12 @@ func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte
 }
 
 // PutSealed implements storeapi.ResealStore.
-func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row storeapi.SealedRow, data []byte) (done bool, err error) {
+func (s *Store) PutSealed(
+	ctx context.Context,
+	tenant, kind string,
+	row storeapi.SealedRow,
+	data []byte,
+) (done bool, err error) {
 	t, err := sealedTableOf(kind, row.Key, false)
 	if err != nil {
 		return false, err
@@ -129,7 +175,8 @@ func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row storeapi
 	if kind == storeapi.SealedSnapshots {
 		args = append(args, int64(s.codec.Sum(data)))
 	}
-	where := fmt.Sprintf("tenant = ?1 AND %s = ?%d AND (%s) = (%s)", t.data, len(args)+1, strings.Join(t.key, ", "), t.params(len(args)+2))
+	where := fmt.Sprintf("tenant = ?1 AND %s = ?%d AND (%s) = (%s)",
+		t.data, len(args)+1, strings.Join(t.key, ", "), t.params(len(args)+2))
 	if t.long != "" {
 		where = "row = (SELECT row FROM " + t.long + " WHERE " + where + ")"
 	}
@@ -140,7 +187,11 @@ func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row storeapi
 }
 
 // SealedBlobs implements storeapi.ResealStore.
-func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int) (out []storeapi.SealedBlob, err error) {
+func (s *Store) SealedBlobs(
+	ctx context.Context,
+	tenant, after string,
+	limit int,
+) (out []storeapi.SealedBlob, err error) {
 	var filed []bool
 	err = s.read.each(ctx, `
 		SELECT id, note, data IS NULL, substr(data, 1, ?4) FROM blobs WHERE tenant = ?1 AND id > ?2 AND note IS NOT NULL ORDER BY id LIMIT ?3`,
@@ -181,7 +232,13 @@ func (s *Store) fileHead(id string) ([]byte, error) {
 
 // PutSealedBlob implements storeapi.ResealStore. A file takes the other's place; who has
 // that open reads on. Of file and note either may be the new one after a crash.
-func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.SealedBlob, r io.Reader, note []byte) (done bool, err error) {
+func (s *Store) PutSealedBlob(
+	ctx context.Context,
+	tenant string,
+	b storeapi.SealedBlob,
+	r io.Reader,
+	note []byte,
+) (done bool, err error) {
 	s.pins.changing.RLock()
 	defer s.pins.changing.RUnlock()
 	if s.pins.isPinned() {
@@ -208,8 +265,15 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.Sea
 	defer s.files.end(b.ID)
 	gone := false
 	err = s.write(ctx, tenant, 256+len(data), func(t *txn) error {
-		n, err := t.changed(`UPDATE blobs SET note = ?4, data = ?5 WHERE tenant = ?1 AND id = ?2 AND note = ?3 AND (data IS NULL) = ?6`,
-			tenant, b.ID, b.Note, note, data, inFile)
+		n, err := t.changed(
+			`UPDATE blobs SET note = ?4, data = ?5 WHERE tenant = ?1 AND id = ?2 AND note = ?3 AND (data IS NULL) = ?6`,
+			tenant,
+			b.ID,
+			b.Note,
+			note,
+			data,
+			inFile,
+		)
 		if done = n == 1; err == nil && !done {
 			var one int
 			there, find := t.row(`SELECT 1 FROM blobs WHERE tenant = ?1 AND id = ?2`, []any{tenant, b.ID}, &one)
@@ -224,7 +288,12 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.Sea
 }
 
 // SealedIndexes implements storeapi.ResealStore.
-func (s *Store) SealedIndexes(ctx context.Context, tenant string, after []string, limit int) (out []storeapi.SealedRow, err error) {
+func (s *Store) SealedIndexes(
+	ctx context.Context,
+	tenant string,
+	after []string,
+	limit int,
+) (out []storeapi.SealedRow, err error) {
 	if len(after) != 2 {
 		after = []string{"", ""}
 	}
@@ -246,8 +315,11 @@ func (s *Store) SealedIndexes(ctx context.Context, tenant string, after []string
 func (s *Store) DropIndex(ctx context.Context, tenant string, row storeapi.SealedRow) error {
 	var gen int64
 	err := s.write(ctx, tenant, 256, func(t *txn) error {
-		_, err := t.row(`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = CAST(?4 AS INTEGER) RETURNING gen`,
-			[]any{tenant, row.At[0], row.At[1], row.At[2]}, &gen)
+		_, err := t.row(
+			`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = CAST(?4 AS INTEGER) RETURNING gen`,
+			[]any{tenant, row.At[0], row.At[1], row.At[2]},
+			&gen,
+		)
 		return err
 	})
 	if err == nil && gen > 0 {

@@ -88,7 +88,8 @@ func (r *reserve) full() bool {
 	switch {
 	case full == r.told.Swap(full):
 	case full:
-		r.log.Error("the disk is full: writes are rejected until space is freed; reads and deletes still work", "folder", r.dir)
+		r.log.Error("the disk is full: writes are rejected until space is freed; reads and deletes still work",
+			"folder", r.dir)
 	default:
 		r.log.Info("disk space is available again", "folder", r.dir)
 	}
@@ -271,7 +272,11 @@ func (w *writer) claim() error {
 	piece := min(max(left/8, 64<<10), 4<<20)
 	var err error
 	for n := 0; left > 0 && err == nil; n++ {
-		err = t.exec(`INSERT INTO index_parts (tenant, kind, id, gen, part, data) VALUES ('', '', '', 0, ?1, zeroblob(?2))`, n, min(piece, left))
+		err = t.exec(
+			`INSERT INTO index_parts (tenant, kind, id, gen, part, data) VALUES ('', '', '', 0, ?1, zeroblob(?2))`,
+			n,
+			min(piece, left),
+		)
 		if err == nil {
 			_, err = fold(w.conn)
 		}

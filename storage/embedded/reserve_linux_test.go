@@ -55,7 +55,12 @@ func (f *full) within(limit time.Duration, what string, is func() bool) {
 }
 
 func newFull(t *testing.T, dir string, attempts int) *full {
-	f := &full{T: t, dir: dir, Store: openAt(t, filepath.Join(dir, "data"), nil), scope: storeapi.Scope{Tenant: "acme", UID: "u"}}
+	f := &full{
+		T:     t,
+		dir:   dir,
+		Store: openAt(t, filepath.Join(dir, "data"), nil),
+		scope: storeapi.Scope{Tenant: "acme", UID: "u"},
+	}
 	f.fence = own(t, f.Store)
 	for i := range attempts {
 		check(t, f.PutChunks(t.Context(), f.fence, f.attempt(fmt.Sprint(i)), heavy(300)))
@@ -71,9 +76,12 @@ func TestAFullDiskIsReadAndDeletedFromAndGoesOnWhenThereIsRoom(t *testing.T) {
 	storagetest.OnSmallDisk(t, 48<<20, func(dir string) {
 		f := newFull(t, dir, 4)
 		for name, err := range map[string]error{
-			"chunks":  f.PutChunks(t.Context(), f.fence, f.attempt("more"), heavy(1)),
-			"vectors": f.PutVectors(t.Context(), f.fence, f.scope, "m", []storeapi.Vectors{{Hash: "h", Data: [][]float32{{1}}}}),
-			"a blob":  func() error { _, err := f.CreateBlob(t.Context(), "acme"); return err }(),
+			"chunks": f.PutChunks(t.Context(), f.fence, f.attempt("more"), heavy(1)),
+			"vectors": f.PutVectors(t.Context(), f.fence, f.scope, "m", []storeapi.Vectors{{
+				Hash: "h",
+				Data: [][]float32{{1}},
+			}}),
+			"a blob": func() error { _, err := f.CreateBlob(t.Context(), "acme"); return err }(),
 		} {
 			if !errors.Is(err, storeapi.ErrFull) || !errors.Is(err, storeapi.ErrUnavailable) {
 				t.Errorf("%s: %v", name, err)
@@ -150,7 +158,14 @@ func TestTheLastRoomIsForDeletions(t *testing.T) {
 		for ; err == nil; n += 100 {
 			list := make([]storeapi.Access, 100)
 			for i := range list {
-				list[i] = storeapi.Access{Tenant: "acme", Stream: "s", Seq: int64(n + i + 1), Time: time.Now(), Method: strings.Repeat("m", 60), Count: 1}
+				list[i] = storeapi.Access{
+					Tenant: "acme",
+					Stream: "s",
+					Seq:    int64(n + i + 1),
+					Time:   time.Now(),
+					Method: strings.Repeat("m", 60),
+					Count:  1,
+				}
 			}
 			err = f.PutAccesses(t.Context(), list)
 			storagetest.Fill(t, dir, "filler")

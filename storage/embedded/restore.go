@@ -85,7 +85,10 @@ func Restore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 		return err
 	}
 	for _, name := range []string{"blobs", databaseFile} {
-		if err := errors.Join(os.Rename(filepath.Join(staging, name), filepath.Join(dir, name)), atomicfile.SyncDir(dir)); err != nil {
+		if err := errors.Join(
+			os.Rename(filepath.Join(staging, name), filepath.Join(dir, name)),
+			atomicfile.SyncDir(dir),
+		); err != nil {
 			return err
 		}
 	}
@@ -97,7 +100,10 @@ func checkNoRestore(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, restoreDir)); err != nil || Exists(dir) {
 		return nil
 	}
-	return fmt.Errorf("embedded: a restore into %s is running or was interrupted; wait for it, or run granary backup restore again", dir)
+	return fmt.Errorf(
+		"embedded: a restore into %s is running or was interrupted; wait for it, or run granary backup restore again",
+		dir,
+	)
 }
 
 // buildStore writes the database without syncing until the end, because a failed restore discards it.
@@ -115,7 +121,10 @@ func buildStore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 	if err := createDB(ctx, db, path); err != nil {
 		return err
 	}
-	_, err = db.ExecContext(ctx, fmt.Sprintf(`PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -%d`, restoreCache))
+	_, err = db.ExecContext(
+		ctx,
+		fmt.Sprintf(`PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -%d`, restoreCache),
+	)
 	if err != nil {
 		return classify(err)
 	}
@@ -130,7 +139,8 @@ func buildStore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 	if err := loadTables(ctx, tx, files, r); err != nil {
 		return err
 	}
-	_, err = tx.ExecContext(ctx, `INSERT INTO cluster_pause (one, reason, since) VALUES (1, ?, ?)`, string(storeapi.PausedByRestore), micros(time.Now()))
+	_, err = tx.ExecContext(ctx, `INSERT INTO cluster_pause (one, reason, since) VALUES (1, ?, ?)`,
+		string(storeapi.PausedByRestore), micros(time.Now()))
 	if err != nil {
 		return classify(err)
 	}

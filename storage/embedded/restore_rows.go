@@ -72,7 +72,8 @@ func (l *loader) inserter(t backup.Table) (func() error, error) {
 	}
 	isText := make([]bool, len(t.Columns))
 	for i, column := range t.Columns {
-		err := l.tx.QueryRowContext(l.ctx, `SELECT type = 'TEXT' FROM pragma_table_info(?) WHERE name = ?`, t.Name, column).Scan(&isText[i])
+		err := l.tx.QueryRowContext(l.ctx, `SELECT type = 'TEXT' FROM pragma_table_info(?) WHERE name = ?`,
+			t.Name, column).Scan(&isText[i])
 		if errors.Is(err, sql.ErrNoRows) {
 			return nil, fmt.Errorf("%w (unknown column %q)", backup.ErrNewer, column)
 		}
@@ -80,7 +81,8 @@ func (l *loader) inserter(t backup.Table) (func() error, error) {
 			return nil, err
 		}
 	}
-	query := fmt.Sprintf(`INSERT INTO %s ("%s") VALUES (?%s)`, t.Name, strings.Join(t.Columns, `", "`), strings.Repeat(", ?", len(t.Columns)-1))
+	query := fmt.Sprintf(`INSERT INTO %s ("%s") VALUES (?%s)`,
+		t.Name, strings.Join(t.Columns, `", "`), strings.Repeat(", ?", len(t.Columns)-1))
 	return func() error {
 		row := slices.Clone(l.r.Values())
 		for i, value := range row {
@@ -131,9 +133,12 @@ func (l *loader) lookUp(last *cachedNumber, query string, columns ...string) (in
 
 // shortKeys returns the numbers of the current row's scope and model, and creates them if needed.
 func (l *loader) shortKeys() (scope, model int64, err error) {
-	scope, err = l.lookUp(&l.scope, `INSERT INTO scopes (tenant, uid) VALUES (?, ?) ON CONFLICT DO UPDATE SET uid = uid RETURNING number`, "tenant", "uid")
+	scope, err = l.lookUp(&l.scope,
+		`INSERT INTO scopes (tenant, uid) VALUES (?, ?) ON CONFLICT DO UPDATE SET uid = uid RETURNING number`,
+		"tenant", "uid")
 	if err == nil {
-		model, err = l.lookUp(&l.model, `INSERT INTO models (name) VALUES (?) ON CONFLICT DO UPDATE SET name = name RETURNING number`, "model")
+		model, err = l.lookUp(&l.model,
+			`INSERT INTO models (name) VALUES (?) ON CONFLICT DO UPDATE SET name = name RETURNING number`, "model")
 	}
 	return scope, model, err
 }
@@ -142,8 +147,15 @@ func (l *loader) shortKeys() (scope, model int64, err error) {
 func (l *loader) insertAttempt() error {
 	r := l.r
 	l.attempts++
-	return l.exec(`INSERT INTO attempts (tenant, uid, attempt, document, version, gen, pending, number) VALUES (?1, ?2, ?3, ?4, ?5, ?6, 0, ?6)`,
-		r.Text("tenant"), r.Text("uid"), r.Text("attempt"), r.Text("document"), r.Int("version"), l.attempts)
+	return l.exec(
+		`INSERT INTO attempts (tenant, uid, attempt, document, version, gen, pending, number) VALUES (?1, ?2, ?3, ?4, ?5, ?6, 0, ?6)`,
+		r.Text("tenant"),
+		r.Text("uid"),
+		r.Text("attempt"),
+		r.Text("document"),
+		r.Int("version"),
+		l.attempts,
+	)
 }
 
 func (l *loader) insertChunk() error {
@@ -156,10 +168,25 @@ func (l *loader) insertChunk() error {
 	if err != nil {
 		return err
 	}
-	return l.exec(`INSERT INTO chunks (tenant, scope, attempt, gen, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text, layout)
+	return l.exec(
+		`INSERT INTO chunks (tenant, scope, attempt, gen, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text, layout)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-		l.scope.key[0], scope, attempt, attempt, r.Int("ordinal"), shortHash(r.Text("hash")), model, r.Int("start_at"), r.Int("end_at"),
-		r.Int("page"), r.Int("kind"), r.Text("language"), r.Text("headings"), r.Text("text"), r.Text("layout"))
+		l.scope.key[0],
+		scope,
+		attempt,
+		attempt,
+		r.Int("ordinal"),
+		shortHash(r.Text("hash")),
+		model,
+		r.Int("start_at"),
+		r.Int("end_at"),
+		r.Int("page"),
+		r.Int("kind"),
+		r.Text("language"),
+		r.Text("headings"),
+		r.Text("text"),
+		r.Text("layout"),
+	)
 }
 
 func (l *loader) insertVectors() error {
@@ -181,8 +208,19 @@ func (l *loader) insertBlob() error {
 	if b := r.Bytes("note"); b != nil {
 		note = b
 	}
-	return l.exec(`INSERT INTO blobs (tenant, id, size, sha256, created, owner_kind, owner_id, note) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
-		r.Text("tenant"), r.Text("id"), r.Int("size"), r.Text("sha256"), r.Int("created"), r.Text("owner_kind"), r.Text("owner_id"), note)
+	return l.exec(
+		`INSERT INTO blobs (tenant, id, size, sha256, created, owner_kind, owner_id, note) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
+		r.Text(
+			"tenant",
+		),
+		r.Text("id"),
+		r.Int("size"),
+		r.Text("sha256"),
+		r.Int("created"),
+		r.Text("owner_kind"),
+		r.Text("owner_id"),
+		note,
+	)
 }
 
 func (l *loader) insertBlobPart() (err error) {

@@ -46,8 +46,13 @@ func migrateTo(ctx context.Context, db *sql.DB, files fs.FS, log *slog.Logger) e
 	}
 	schema.LogApplied(log, applied)
 	for _, x := range known {
-		_, err := db.ExecContext(ctx, `INSERT INTO schema_sums (version, name, sum) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING`,
-			x.Version, x.Name, x.Sum)
+		_, err := db.ExecContext(
+			ctx,
+			`INSERT INTO schema_sums (version, name, sum) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING`,
+			x.Version,
+			x.Name,
+			x.Sum,
+		)
 		if err != nil {
 			return fmt.Errorf("embedded: record migration %d: %w", x.Version, classify(err))
 		}
@@ -75,7 +80,8 @@ func compare(ctx context.Context, db *sql.DB, known schema.Migrations) error {
 		delete(ran, x.Version)
 	}
 	for version := range ran {
-		return fmt.Errorf("%w: its schema version is %d, and this binary supports up to %d", ErrNewerSchema, version, known.Target())
+		return fmt.Errorf("%w: its schema version is %d, and this binary supports up to %d",
+			ErrNewerSchema, version, known.Target())
 	}
 	if err := known.Check(noted); err != nil {
 		return fmt.Errorf("embedded: %w", err)

@@ -62,7 +62,12 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 		t.Fatal(err)
 	}
 	tamper(t, dir, `INSERT INTO between_ VALUES (1)`) // it is there
-	if err := migrateWith(t, dir, ownFiles(t, late)); !errors.Is(err, ErrNewerSchema) || !strings.Contains(err.Error(), "8000") {
+	if err := migrateWith(
+		t,
+		dir,
+		ownFiles(t, late),
+	); !errors.Is(err, ErrNewerSchema) ||
+		!strings.Contains(err.Error(), "8000") {
 		t.Errorf("a folder with a migration in between that is not known: %v", err)
 	}
 	changed := maps.Clone(both)

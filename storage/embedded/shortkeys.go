@@ -29,7 +29,8 @@ func scopeNumber(t *txn, sc storeapi.Scope) (int64, error) {
 }
 
 func modelNumber(t *txn, name string) (int64, error) {
-	return numberOf(t, `SELECT number FROM models WHERE name = ?1`, `INSERT INTO models (name) VALUES (?1) RETURNING number`, name)
+	return numberOf(t, `SELECT number FROM models WHERE name = ?1`,
+		`INSERT INTO models (name) VALUES (?1) RETURNING number`, name)
 }
 
 // Models lists the embedding models that chunks or vectors have used.

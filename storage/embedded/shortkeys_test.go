@@ -32,8 +32,18 @@ func TestRowsWithLongKeysAreBroughtForward(t *testing.T) {
 		vectors, err2 := s.VectorsByHash(ctx, sc, "m", []string{hash})
 		_, _, err3 := s.DeleteScope(ctx, sc)
 		check(t, err1, err2, err3)
-		want := []storeapi.Chunk{{Text: "\xf5\x00\xff" + tenant, Hash: hash, Model: "m", Start: 1, End: 2, Page: 3, Kind: 4, Language: "en"}}
-		if v := vectors[hash]; !reflect.DeepEqual(chunks, want) || string(v.Sealed) != "\xf5\x01" || int(v.Space) != i+1 {
+		want := []storeapi.Chunk{{
+			Text:     "\xf5\x00\xff" + tenant,
+			Hash:     hash,
+			Model:    "m",
+			Start:    1,
+			End:      2,
+			Page:     3,
+			Kind:     4,
+			Language: "en",
+		}}
+		if v := vectors[hash]; !reflect.DeepEqual(chunks, want) || string(v.Sealed) != "\xf5\x01" ||
+			int(v.Space) != i+1 {
 			t.Errorf("%s: %+v, %+v", tenant, chunks, vectors)
 		}
 	}
@@ -52,7 +62,10 @@ func TestSealedRowsWithShortKeysAreEachListedOnce(t *testing.T) {
 		for _, name := range []string{"b", "a"} {
 			a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: uid}, Document: "d", ID: name}
 			check(t, s.PutChunks(ctx, f, a, testChunks(2)), s.PutVectors(ctx, f, a.Scope, name, []storeapi.Vectors{
-				{Hash: strings.Repeat("f", 64), Sealed: []byte{0xf5}}, {Hash: strings.Repeat("1", 64), Sealed: []byte{0xf5}}}))
+				{Hash: strings.Repeat("f", 64), Sealed: []byte{0xf5}}, {
+					Hash:   strings.Repeat("1", 64),
+					Sealed: []byte{0xf5},
+				}}))
 		}
 	}
 	for _, kind := range []string{storeapi.SealedChunks, storeapi.SealedVectors} {
@@ -63,7 +76,14 @@ func TestSealedRowsWithShortKeysAreEachListedOnce(t *testing.T) {
 				t.Fatalf("%s: %d rows after %d of 8", kind, len(rows), n)
 			}
 			for _, row := range rows {
-				if done, err := s.PutSealed(ctx, "acme", kind, row, []byte("new")); err != nil || !done || string(row.Data) == "new" {
+				if done, err := s.PutSealed(
+					ctx,
+					"acme",
+					kind,
+					row,
+					[]byte("new"),
+				); err != nil || !done ||
+					string(row.Data) == "new" {
 					t.Fatalf("%s %q, which was %q: %v, %v", kind, row.Key, row.Data, done, err)
 				}
 				after = row.Key

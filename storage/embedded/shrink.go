@@ -24,7 +24,8 @@ const (
 func (s *Store) shrink(ctx context.Context) error {
 	for {
 		var free, pages int64
-		err := s.read.row(ctx, `SELECT freelist_count, page_count FROM pragma_freelist_count, pragma_page_count`, nil, &free, &pages)
+		err := s.read.row(ctx, `SELECT freelist_count, page_count FROM pragma_freelist_count, pragma_page_count`,
+			nil, &free, &pages)
 		if err != nil || free < max(collectRows, pages/freePart) {
 			return err
 		}

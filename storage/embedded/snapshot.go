@@ -59,7 +59,8 @@ func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeap
 			id.Tenant, id.Kind, id.ID, snap.Seq, packed, sum, blob(state), blob(snap.Hash))
 		for _, name := range snap.Obsolete {
 			if err == nil && stored > 0 {
-				err = t.exec(`DELETE FROM snapshots WHERE tenant = ?1 AND kind = ?2 AND id = ?3`, id.Tenant, id.Shard(name).Kind, name)
+				err = t.exec(`DELETE FROM snapshots WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
+					id.Tenant, id.Shard(name).Kind, name)
 			}
 		}
 		return err

@@ -73,8 +73,13 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.Dir == "" {
 		return nil, errors.New("embedded: a data directory is required")
 	}
-	s := &Store{dir: cfg.Dir, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), now: cfg.Clock,
-		collected: make(chan struct{}), watched: make(chan struct{})}
+	s := &Store{
+		dir:       cfg.Dir,
+		log:       cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		now:       cfg.Clock,
+		collected: make(chan struct{}),
+		watched:   make(chan struct{}),
+	}
 	if s.now == nil {
 		s.now = time.Now
 	}
@@ -210,7 +215,13 @@ func (s *Store) write(ctx context.Context, tenant string, cost int, run func(*tx
 }
 
 // changed runs one statement in a write of its own, and returns the number of rows that it changed.
-func (s *Store) changed(ctx context.Context, tenant string, cost int, query string, args ...any) (rows int64, err error) {
+func (s *Store) changed(
+	ctx context.Context,
+	tenant string,
+	cost int,
+	query string,
+	args ...any,
+) (rows int64, err error) {
 	err = s.write(ctx, tenant, cost, func(t *txn) (err error) {
 		rows, err = t.changed(query, args...)
 		return err

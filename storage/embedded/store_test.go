@@ -247,7 +247,8 @@ func TestMigrationsReportThroughTheLogger(t *testing.T) {
 		t.Fatal(err)
 	}
 	files, err := fs.Glob(migrations, "migrations/*.sql")
-	if err != nil || strings.Count(log.String(), "schema migrated") != 1 || !strings.Contains(log.String(), fmt.Sprint("migrations=", len(files))) {
+	if err != nil || strings.Count(log.String(), "schema migrated") != 1 ||
+		!strings.Contains(log.String(), fmt.Sprint("migrations=", len(files))) {
 		t.Fatalf("log is %q", log.String())
 	}
 }

@@ -14,11 +14,20 @@ import (
 var (
 	addUsage = fmt.Sprintf(`INSERT INTO usage_days (tenant, day, %s) VALUES (?, ?%s)
 		ON CONFLICT (tenant, day) DO UPDATE SET %s`,
-		tally.Columns("%s"), strings.Repeat(", ?", len(tally.Values(&storeapi.Usage{}))), tally.Columns("%[1]s = %[1]s + excluded.%[1]s"))
-	allUsage    = `SELECT day, ` + tally.Columns("sum(%s)") + ` FROM usage_days WHERE day BETWEEN ?1 AND ?2 GROUP BY day ORDER BY day`
-	tenantUsage = `SELECT day, ` + tally.Columns("%s") + ` FROM usage_days WHERE day BETWEEN ?1 AND ?2 AND tenant = ?3 ORDER BY day`
-	endUsage    = fmt.Sprintf(`INSERT INTO usage_days (tenant, day, %s) SELECT '', day, %[1]s FROM usage_days WHERE tenant = ?1
-		ON CONFLICT (tenant, day) DO UPDATE SET %s`, tally.Columns("%s"), tally.Columns("%[1]s = %[1]s + excluded.%[1]s"))
+		tally.Columns("%s"), strings.Repeat(", ?",
+			len(tally.Values(&storeapi.Usage{}))), tally.Columns("%[1]s = %[1]s + excluded.%[1]s"))
+	allUsage = `SELECT day, ` + tally.Columns(
+		"sum(%s)",
+	) + ` FROM usage_days WHERE day BETWEEN ?1 AND ?2 GROUP BY day ORDER BY day`
+	tenantUsage = `SELECT day, ` + tally.Columns(
+		"%s",
+	) + ` FROM usage_days WHERE day BETWEEN ?1 AND ?2 AND tenant = ?3 ORDER BY day`
+	endUsage = fmt.Sprintf(
+		`INSERT INTO usage_days (tenant, day, %s) SELECT '', day, %[1]s FROM usage_days WHERE tenant = ?1
+		ON CONFLICT (tenant, day) DO UPDATE SET %s`,
+		tally.Columns("%s"),
+		tally.Columns("%[1]s = %[1]s + excluded.%[1]s"),
+	)
 )
 
 // addDay adds to the sums of a tenant's day.
@@ -63,7 +72,8 @@ func countAccesses(t *txn, fresh []storeapi.Access, now time.Time) error {
 func countUser(t *txn, c *tally.Counter, u tally.User) error {
 	var last, days int64
 	who := []byte(u.Hash)
-	if _, err := t.row(`SELECT last, days FROM usage_users WHERE tenant = ?1 AND who = ?2`, []any{u.Tenant, who}, &last, &days); err != nil {
+	if _, err := t.row(`SELECT last, days FROM usage_users WHERE tenant = ?1 AND who = ?2`,
+		[]any{u.Tenant, who}, &last, &days); err != nil {
 		return err
 	}
 	s := tally.Seen{Last: storeapi.Day(last), Days: uint64(days)}
@@ -124,18 +134,31 @@ func (s *Store) PutLife(ctx context.Context, l storeapi.NodeDay) error {
 }
 
 // Lives implements storeapi.UsageStore.
-func (s *Store) Lives(ctx context.Context, from, to storeapi.Day) (list []storeapi.NodeDay, first storeapi.Day, err error) {
+func (s *Store) Lives(
+	ctx context.Context,
+	from, to storeapi.Day,
+) (list []storeapi.NodeDay, first storeapi.Day, err error) {
 	if err := s.read.row(ctx, `SELECT coalesce(min(day), ?1) FROM usage_lives`, []any{int64(to)}, &first); err != nil {
 		return nil, 0, err
 	}
-	list, err = queryAll(ctx, s.read, `
+	list, err = queryAll(
+		ctx,
+		s.read,
+		`
 		SELECT day, life, up, searches, relevance FROM usage_lives WHERE day BETWEEN ?1 AND ?2 ORDER BY day, life`,
-		[]any{int64(from), int64(to)}, func(l *storeapi.NodeDay) []any { return []any{&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance} })
+		[]any{
+			int64(from),
+			int64(to),
+		},
+		func(l *storeapi.NodeDay) []any { return []any{&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance} },
+	)
 	return list, first, err
 }
 
 // collectUsers forgets who called when it does not count any more.
 func (s *Store) collectUsers(ctx context.Context) error {
 	before := int64(storeapi.DayOf(s.now())) - tally.Kept
-	return s.stepwise(ctx, "", collectRows, `DELETE FROM usage_users WHERE (tenant, who) IN (SELECT tenant, who FROM usage_users WHERE last < ?1 LIMIT ?2)`, before)
+	return s.stepwise(ctx, "", collectRows,
+		`DELETE FROM usage_users WHERE (tenant, who) IN (SELECT tenant, who FROM usage_users WHERE last < ?1 LIMIT ?2)`,
+		before)
 }

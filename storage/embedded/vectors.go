@@ -12,7 +12,13 @@ import (
 
 // PutVectors implements storeapi.ChunkStore. Many vectors are written in parts:
 // after a failure some may be there, which a checkpoint is for.
-func (s *Store) PutVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, model string, v []storeapi.Vectors) error {
+func (s *Store) PutVectors(
+	ctx context.Context,
+	f storeapi.Fence,
+	sc storeapi.Scope,
+	model string,
+	v []storeapi.Vectors,
+) error {
 	if err := errors.Join(checkWriter(f, sc), checkKeys("model", model)); err != nil {
 		return err
 	}
@@ -30,12 +36,19 @@ func (s *Store) PutVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Sc
 		}
 		rows[i] = vectorRow{v[i].Hash, int64(v[i].Space), data}
 	}
-	return writeInParts(ctx, s, sc.Tenant, rows, func(r vectorRow) int { return len(r.data) }, func(t *txn, part []vectorRow) error {
-		if err := checkFence(t, f); err != nil {
-			return err
-		}
-		return insertVectors(t, sc, model, part)
-	})
+	return writeInParts(
+		ctx,
+		s,
+		sc.Tenant,
+		rows,
+		func(r vectorRow) int { return len(r.data) },
+		func(t *txn, part []vectorRow) error {
+			if err := checkFence(t, f); err != nil {
+				return err
+			}
+			return insertVectors(t, sc, model, part)
+		},
+	)
 }
 
 // vectorRow is a vector ready to be stored.
@@ -81,17 +94,23 @@ func storedHashes(t *txn, sc storeapi.Scope, model string, rows []vectorRow) (ma
 		hashes[i] = r.hash
 	}
 	stored := make(map[string]bool, len(rows))
-	return stored, t.each(`SELECT j.value FROM `+keysOfHashes(), []any{sc.Tenant, sc.UID, jsonList(hashes), model}, func(r *sql.Rows) error {
-		var hash string
-		err := r.Scan(&hash)
-		stored[hash] = true
-		return err
-	})
+	return stored, t.each(
+		`SELECT j.value FROM `+keysOfHashes(),
+		[]any{sc.Tenant, sc.UID, jsonList(hashes), model},
+		func(r *sql.Rows) error {
+			var hash string
+			err := r.Scan(&hash)
+			stored[hash] = true
+			return err
+		},
+	)
 }
 
 // keysOfHashes joins the hashes j in the JSON list ?3 with their entries k in theScope and theModel.
 func keysOfHashes() string {
-	return `json_each(?3) j CROSS JOIN ` + vectorKeys + ` k ON k.scope = ` + theScope + ` AND k.hash = ` + shortHashSQL("j.value") + ` AND k.model = ` + theModel
+	return `json_each(?3) j CROSS JOIN ` + vectorKeys + ` k ON k.scope = ` + theScope + ` AND k.hash = ` + shortHashSQL(
+		"j.value",
+	) + ` AND k.model = ` + theModel
 }
 
 // VectorsByHash implements storeapi.ChunkStore. storeapi.ErrCorrupt when one of
@@ -105,8 +124,11 @@ func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model stri
 	if len(hashes) == 0 {
 		return out, nil
 	}
-	err := s.read.few(ctx, `SELECT j.value, v.space, v.data FROM `+keysOfHashes()+` CROSS JOIN vectors v ON v.row = k.row`,
-		[]any{sc.Tenant, sc.UID, jsonList(hashes), model}, func(rows *sql.Rows) error {
+	err := s.read.few(
+		ctx,
+		`SELECT j.value, v.space, v.data FROM `+keysOfHashes()+` CROSS JOIN vectors v ON v.row = k.row`,
+		[]any{sc.Tenant, sc.UID, jsonList(hashes), model},
+		func(rows *sql.Rows) error {
 			var v storeapi.Vectors
 			var data sql.RawBytes
 			if err := rows.Scan(&v.Hash, &v.Space, &data); err != nil {
@@ -117,7 +139,8 @@ func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model stri
 			}
 			out[v.Hash] = v
 			return nil
-		})
+		},
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -125,12 +148,20 @@ func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model stri
 }
 
 // ListVectors implements storeapi.ChunkStore.
-func (s *Store) ListVectors(ctx context.Context, sc storeapi.Scope, model, after string, limit int) (page []storeapi.Vectors, next string, err error) {
+func (s *Store) ListVectors(
+	ctx context.Context,
+	sc storeapi.Scope,
+	model, after string,
+	limit int,
+) (page []storeapi.Vectors, next string, err error) {
 	if err := checkScope(sc); err != nil {
 		return nil, "", err
 	}
-	err = s.read.few(ctx, `SELECT k.hash, v.space, v.data FROM (`+vectorKeysAfter+`) k CROSS JOIN vectors v ON v.row = k.row ORDER BY k.hash`,
-		[]any{sc.Tenant, sc.UID, shortHash(after), model, limit}, func(rows *sql.Rows) error {
+	err = s.read.few(
+		ctx,
+		`SELECT k.hash, v.space, v.data FROM (`+vectorKeysAfter+`) k CROSS JOIN vectors v ON v.row = k.row ORDER BY k.hash`,
+		[]any{sc.Tenant, sc.UID, shortHash(after), model, limit},
+		func(rows *sql.Rows) error {
 			var v storeapi.Vectors
 			var data sql.RawBytes
 			if err := rows.Scan((*longHash)(&v.Hash), &v.Space, &data); err != nil {
@@ -139,7 +170,8 @@ func (s *Store) ListVectors(ctx context.Context, sc storeapi.Scope, model, after
 			_ = s.codec.ReadVectors(&v, data) // leaves a corrupt one empty
 			page = append(page, v)
 			return nil
-		})
+		},
+	)
 	page, next = codec.VectorPage(page, limit)
 	return page, next, err
 }
@@ -165,7 +197,8 @@ func (s *Store) DeleteVectors(ctx context.Context, f storeapi.Fence, sc storeapi
 			return false, err
 		}
 		removed += len(rows)
-		return len(rows) == deleteRows, t.exec(`DELETE FROM vectors WHERE row IN (SELECT value FROM json_each(?1))`, jsonList(rows))
+		return len(rows) == deleteRows, t.exec(`DELETE FROM vectors WHERE row IN (SELECT value FROM json_each(?1))`,
+			jsonList(rows))
 	})
 	return removed, err
 }

@@ -81,10 +81,15 @@ type writer struct {
 
 func newWriter(path string, db *sql.DB, r *reserve, log *slog.Logger) *writer {
 	return &writer{
-		path: path, log: log, db: db, reserve: r,
-		queue: newQueue(),
-		quit:  make(chan struct{}), done: make(chan struct{}),
-		groupOps: groupOps, stmts: map[string]*sql.Stmt{},
+		path:         path,
+		log:          log,
+		db:           db,
+		reserve:      r,
+		queue:        newQueue(),
+		quit:         make(chan struct{}),
+		done:         make(chan struct{}),
+		groupOps:     groupOps,
+		stmts:        map[string]*sql.Stmt{},
 		chunkHashes:  hashIndex{table: "chunk_hashes", insert: indexChunks, capacity: recentHashes},
 		vectorHashes: hashIndex{table: "vector_hashes", insert: indexVectors, capacity: recentHashes},
 	}

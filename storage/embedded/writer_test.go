@@ -218,7 +218,10 @@ func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if written := len(list) == 1; written != (smallErr == nil) || !written && !errors.Is(smallErr, storeapi.ErrUnavailable) {
+	if written := len(
+		list,
+	) == 1; written != (smallErr == nil) ||
+		!written && !errors.Is(smallErr, storeapi.ErrUnavailable) {
 		t.Fatalf("the small append answered %v with %d events written", smallErr, len(list))
 	}
 	// Dropping the connection lifted the limit: the store works again.
@@ -261,7 +264,10 @@ func writeMuch(t *testing.T, s *Store, dir string) {
 		wg.Go(func() {
 			f, _, err := s.Acquire(context.Background(), killGrain(i), storeapi.Claim{Node: "n"})
 			for n := int64(1); n <= rounds && err == nil; n++ {
-				err = s.Append(context.Background(), f, storeapi.Batch{Head: n - 1, Events: []storeapi.Event{{Seq: n, Type: "t", Data: noise(256 << 10)}}})
+				err = s.Append(context.Background(), f, storeapi.Batch{
+					Head:   n - 1,
+					Events: []storeapi.Event{{Seq: n, Type: "t", Data: noise(256 << 10)}},
+				})
 			}
 			if err != nil {
 				t.Error(err)

@@ -12,7 +12,10 @@ import (
 func TestNothingIsMigratedInAFilledFolder(t *testing.T) {
 	for dir, migrates := range map[string]bool{embeddedtest.Folder(t): false, embeddedtest.Folder(t): false, t.TempDir(): true} {
 		var log bytes.Buffer
-		s, err := embedded.Open(t.Context(), embedded.Config{Dir: dir, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		s, err := embedded.Open(t.Context(), embedded.Config{
+			Dir:    dir,
+			Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -134,7 +134,11 @@ func (h *Harness) clone(t testing.TB, from string) string {
 	t.Helper()
 	s := h.Server(t)
 	name := fmt.Sprintf("test_%d", h.last.Add(1))
-	if err := s.Do(t.Context(), "postgres", "CREATE DATABASE "+name+" TEMPLATE "+from+" STRATEGY FILE_COPY"); err != nil {
+	if err := s.Do(
+		t.Context(),
+		"postgres",
+		"CREATE DATABASE "+name+" TEMPLATE "+from+" STRATEGY FILE_COPY",
+	); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

@@ -59,7 +59,11 @@ func (s *Server) reachable(dir string) error {
 			return fmt.Errorf("pgtest: %w", err)
 		}
 		if info.Mode().Perm()&0o001 == 0 {
-			return fmt.Errorf("pgtest: PostgreSQL runs as the user %s here, who may not enter %s; choose another folder", s.as.name, dir)
+			return fmt.Errorf(
+				"pgtest: PostgreSQL runs as the user %s here, who may not enter %s; choose another folder",
+				s.as.name,
+				dir,
+			)
 		}
 		if dir == filepath.Dir(dir) {
 			break

@@ -34,8 +34,11 @@ func findBinaries(ctx context.Context) (string, error) {
 		return dir, nil
 	}
 	m := machine{
-		glob: "/usr/lib/postgresql/*/bin", clusterConf: "/etc/postgresql-common/createcluster.conf",
-		root: os.Geteuid() == 0, say: os.Stderr, run: runCommand,
+		glob:        "/usr/lib/postgresql/*/bin",
+		clusterConf: "/etc/postgresql-common/createcluster.conf",
+		root:        os.Geteuid() == 0,
+		say:         os.Stderr,
+		run:         runCommand,
 	}
 	return m.binaries(ctx)
 }
@@ -96,7 +99,8 @@ func version(dir string) float64 {
 func (m machine) install(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, installTimeout)
 	defer cancel()
-	_, err := fmt.Fprintln(m.say, "pgtest: no PostgreSQL here; installing the Debian package postgresql with apt-get, without a cluster")
+	_, err := fmt.Fprintln(m.say,
+		"pgtest: no PostgreSQL here; installing the Debian package postgresql with apt-get, without a cluster")
 	if err != nil { // nothing is installed in silence
 		return err
 	}

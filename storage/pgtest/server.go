@@ -213,7 +213,8 @@ func (s *Server) Stop() error {
 
 // end waits for the server's end and kills it if it does not come.
 func (s *Server) end(mode Mode) error {
-	if s.process != nil && errors.Is(s.process.Stop(context.Background(), syscall.Signal(mode), startTimeout), childproc.ErrKilled) {
+	if s.process != nil &&
+		errors.Is(s.process.Stop(context.Background(), syscall.Signal(mode), startTimeout), childproc.ErrKilled) {
 		return fmt.Errorf("pgtest: the server had to be killed: %s", s.log.tail())
 	}
 	return nil

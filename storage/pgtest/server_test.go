@@ -136,7 +136,10 @@ func TestHomeThatTheServerCannotEnterIsSaid(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &Server{as: &account{name: "somebody"}}
-	if err := s.reachable(dir); err == nil || !strings.Contains(err.Error(), "somebody") || !strings.Contains(err.Error(), dir) {
+	if err := s.reachable(
+		dir,
+	); err == nil || !strings.Contains(err.Error(), "somebody") ||
+		!strings.Contains(err.Error(), dir) {
 		t.Fatal(err)
 	}
 	if err := (&Server{}).reachable(dir); err != nil {
@@ -192,10 +195,15 @@ func TestMissingServerIsInstalledWithoutACluster(t *testing.T) {
 				return errors.New("package lists are old")
 			}
 			_ = os.MkdirAll(filepath.Dir(m.clusterConf), 0o755)
-			return os.WriteFile(m.clusterConf, []byte("#create_main_cluster = true\ncreate_main_cluster = true\nssl = on\n"), 0o600)
+			return os.WriteFile(
+				m.clusterConf,
+				[]byte("#create_main_cluster = true\ncreate_main_cluster = true\nssl = on\n"),
+				0o600,
+			)
 		case "postgresql":
 			if !strings.Contains(string(conf), "\ncreate_main_cluster = false\n") ||
-				strings.Contains(string(conf), "\ncreate_main_cluster = true") || !strings.Contains(string(conf), "ssl = on") {
+				strings.Contains(string(conf),
+					"\ncreate_main_cluster = true") || !strings.Contains(string(conf), "ssl = on") {
 				t.Errorf("configuration before the installation: %s", conf)
 			}
 			fakeServer(t, filepath.Join(dir, "pg", "15", "bin"))

@@ -45,8 +45,18 @@ func (s *Server) Follow(ctx context.Context, primary *Server) error {
 	if err := errors.Join(s.end(Immediate), os.RemoveAll(s.data())); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, filepath.Join(s.bin, "pg_basebackup"), "-d", primary.URL("postgres"), "-D", s.data(),
-		"--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest")
+	cmd := exec.CommandContext(
+		ctx,
+		filepath.Join(s.bin, "pg_basebackup"),
+		"-d",
+		primary.URL("postgres"),
+		"-D",
+		s.data(),
+		"--write-recovery-conf",
+		"--checkpoint=fast",
+		"--no-sync",
+		"--no-manifest",
+	)
 	cmd.Dir, cmd.Env, cmd.SysProcAttr = s.root, environment(), s.as.attr()
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("pgtest: pg_basebackup: %w: %s", err, out)

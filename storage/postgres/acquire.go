@@ -46,7 +46,8 @@ func (s *Store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Cl
 		case sqlState(err) == codeLockWait && time.Now().Before(deadline):
 			// A stopped process holds the row; its session ends within idleTimeout.
 		case errors.Is(err, storeapi.ErrInDoubt):
-			return storeapi.Fence{}, 0, fmt.Errorf("%w: no response when acquiring %s: %s", storeapi.ErrUnavailable, id, err.Error())
+			return storeapi.Fence{}, 0, fmt.Errorf("%w: no response when acquiring %s: %s",
+				storeapi.ErrUnavailable, id, err.Error())
 		default:
 			return storeapi.Fence{}, 0, err
 		}
@@ -54,7 +55,14 @@ func (s *Store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Cl
 }
 
 // acquireOn fills in the fence's epoch and the head.
-func acquireOn(ctx context.Context, q querier, f *storeapi.Fence, head *int64, c storeapi.Claim, ttl time.Duration) error {
+func acquireOn(
+	ctx context.Context,
+	q querier,
+	f *storeapi.Fence,
+	head *int64,
+	c storeapi.Claim,
+	ttl time.Duration,
+) error {
 	id := f.Identity
 	if c.View <= 0 {
 		return q.QueryRow(ctx, acquire, id.Tenant, id.Kind, id.ID, f.Activation, f.Node).Scan(&f.Epoch, head)

@@ -14,15 +14,18 @@ import (
 // ErrPooler says that a connection pooler answers at the address of the database, and
 // keeps the settings of sessions to itself: their role above all, without which nothing
 // would keep tenants apart.
-var ErrPooler = errors.New("postgres: the database URL points to a connection pooler (such as PgBouncer) that does not forward session " +
-	"settings; connect directly to PostgreSQL")
+var ErrPooler = errors.New(
+	"postgres: the database URL points to a connection pooler (such as PgBouncer) that does not forward session " +
+		"settings; connect directly to PostgreSQL",
+)
 
 // checkSession tells whether sessions get the settings that the address is sent. db must
 // ask for row_security = off. A pooler refuses them, or is told to ignore them.
 func checkSession(ctx context.Context, db *sql.DB) error {
 	var security string
 	err := db.QueryRowContext(ctx, `SELECT current_setting('row_security')`).Scan(&security)
-	if e, ok := errors.AsType[*pgconn.PgError](err); ok && strings.Contains(e.Message, "unsupported startup parameter") {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok && strings.Contains(e.Message,
+		"unsupported startup parameter") {
 		return fmt.Errorf("%w (%s)", ErrPooler, e.Message)
 	}
 	if err != nil {
@@ -40,7 +43,8 @@ func checkSchema(ctx context.Context, db *sql.DB) error {
 	var login, database string
 	var schema sql.NullString
 	var may sql.NullBool
-	err := db.QueryRowContext(ctx, `SELECT current_user, current_database(), current_schema(), has_schema_privilege(current_schema(), 'CREATE')`).
+	err := db.QueryRowContext(ctx,
+		`SELECT current_user, current_database(), current_schema(), has_schema_privilege(current_schema(), 'CREATE')`).
 		Scan(&login, &database, &schema, &may)
 	if err != nil {
 		return fmt.Errorf("postgres: read privileges: %w", readError(ctx, err))
@@ -52,6 +56,12 @@ func checkSchema(ctx context.Context, db *sql.DB) error {
 	if schema.Valid {
 		name = schema.String
 	}
-	return fmt.Errorf("postgres: the login %s lacks permission to create tables in the schema %s; ask its owner or an administrator to run, in the database %s: GRANT USAGE, CREATE ON SCHEMA %s TO %s;",
-		login, name, database, pgx.Identifier{name}.Sanitize(), pgx.Identifier{login}.Sanitize())
+	return fmt.Errorf(
+		"postgres: the login %s lacks permission to create tables in the schema %s; ask its owner or an administrator to run, in the database %s: GRANT USAGE, CREATE ON SCHEMA %s TO %s;",
+		login,
+		name,
+		database,
+		pgx.Identifier{name}.Sanitize(),
+		pgx.Identifier{login}.Sanitize(),
+	)
 }

@@ -58,7 +58,11 @@ func refuseSettings(c net.Conn) {
 	if _, err := b.ReceiveStartupMessage(); err != nil {
 		return
 	}
-	b.Send(&pgproto3.ErrorResponse{Severity: "FATAL", Code: "08P01", Message: "unsupported startup parameter in options: jit"})
+	b.Send(&pgproto3.ErrorResponse{
+		Severity: "FATAL",
+		Code:     "08P01",
+		Message:  "unsupported startup parameter in options: jit",
+	})
 	_ = b.Flush()
 }
 

@@ -87,7 +87,12 @@ func (s *Store) Advise(ctx context.Context) (out []Advice, connections int, err 
 			return err
 		}
 		out = append(out, found...)
-		return q.QueryRow(ctx, `SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int`).Scan(&connections)
+		return q.QueryRow(
+			ctx,
+			`SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int`,
+		).Scan(
+			&connections,
+		)
 	})
 	if err != nil {
 		return nil, 0, err
@@ -127,16 +132,38 @@ func adviseIndexes(ctx context.Context, q querier, tables []string, missing map[
 		delete(missing, x.name)
 		switch {
 		case !x.valid:
-			out = append(out, Advice{AdviceIndexMissing, x.name, "invalid", "The index build did not finish, so queries on " + x.table + " cannot use it. Rebuild it.",
-				"REINDEX INDEX CONCURRENTLY " + name})
+			out = append(
+				out,
+				Advice{
+					AdviceIndexMissing,
+					x.name,
+					"invalid",
+					"The index build did not finish, so queries on " + x.table + " cannot use it. Rebuild it.",
+					"REINDEX INDEX CONCURRENTLY " + name,
+				},
+			)
 		case !ours && !x.enforces && x.reads == 0 && x.writes >= manyWrites:
-			out = append(out, Advice{AdviceIndexUnused, x.name, fmt.Sprintf("0 reads, %s, %d writes to %s", size(x.bytes), x.writes, x.table),
-				"This index is not part of Granary's schema, is never read, and slows down writes. Drop it.", "DROP INDEX CONCURRENTLY " + name})
+			out = append(out, Advice{
+				AdviceIndexUnused,
+				x.name,
+				fmt.Sprintf("0 reads, %s, %d writes to %s",
+					size(x.bytes), x.writes, x.table),
+				"This index is not part of Granary's schema, is never read, and slows down writes. Drop it.",
+				"DROP INDEX CONCURRENTLY " + name,
+			})
 		}
 	}
 	for name, definition := range missing {
-		out = append(out, Advice{AdviceIndexMissing, name, "missing", "The index was dropped, so queries scan the whole table. Recreate it.",
-			"CREATE INDEX CONCURRENTLY " + name + " " + definition})
+		out = append(
+			out,
+			Advice{
+				AdviceIndexMissing,
+				name,
+				"missing",
+				"The index was dropped, so queries scan the whole table. Recreate it.",
+				"CREATE INDEX CONCURRENTLY " + name + " " + definition,
+			},
+		)
 	}
 	slices.SortFunc(out, func(a, b Advice) int { return strings.Compare(a.Subject, b.Subject) })
 	return out, nil
@@ -175,11 +202,27 @@ func (t tableRow) advise() (out []Advice) {
 		if t.vacuumed != nil {
 			last = t.vacuumed.UTC().Format(time.RFC3339)
 		}
-		out = append(out, Advice{AdviceBloated, t.name, fmt.Sprintf("%d %% of %d rows are dead, %s, last autovacuum: %s", 100*t.dead/total, total, size(t.bytes), last),
-			"Vacuum the table. If the bloat returns, autovacuum is disabled, too slow, or blocked by a long-running transaction.", "VACUUM (ANALYZE) " + t.name})
+		out = append(
+			out,
+			Advice{
+				AdviceBloated,
+				t.name,
+				fmt.Sprintf(
+					"%d %% of %d rows are dead, %s, last autovacuum: %s",
+					100*t.dead/total,
+					total,
+					size(t.bytes),
+					last,
+				),
+				"Vacuum the table. If the bloat returns, autovacuum is disabled, too slow, or blocked by a long-running transaction.",
+				"VACUUM (ANALYZE) " + t.name,
+			},
+		)
 	}
-	if t.live >= manyRows && t.scans >= manyScans && float64(t.scans) > scanShare*float64(t.scans+t.byIndex) && t.scanned/t.scans > t.live/2 {
-		out = append(out, Advice{AdviceScanned, t.name, fmt.Sprintf("%d sequential scans of %d rows each", t.scans, t.scanned/t.scans),
+	if t.live >= manyRows && t.scans >= manyScans && float64(t.scans) > scanShare*float64(t.scans+t.byIndex) &&
+		t.scanned/t.scans > t.live/2 {
+		out = append(out, Advice{AdviceScanned, t.name, fmt.Sprintf("%d sequential scans of %d rows each",
+			t.scans, t.scanned/t.scans),
 			"The planner's statistics are stale, or an index is missing. Analyze the table.", "ANALYZE " + t.name})
 	}
 	return out

@@ -71,7 +71,9 @@ func TestD3_AdviceFollowsFromWhatTheServerCounted(t *testing.T) {
 
 func TestO3_CompactedAuditRowsAreBloatOnlyWithoutAutovacuum(t *testing.T) {
 	for age, want := range map[time.Duration]int{time.Minute: 0, 2 * time.Hour: 1} {
-		if out := (tableRow{name: "accesses", live: 500, dead: 60_000, vacuumed: new(time.Now().Add(-age))}).advise(); len(out) != want {
+		if out := (tableRow{name: "accesses", live: 500, dead: 60_000, vacuumed: new(time.Now().Add(-age))}).advise(); len(
+			out,
+		) != want {
 			t.Errorf("vacuumed %v ago: %+v", age, out)
 		}
 	}
@@ -79,7 +81,8 @@ func TestO3_CompactedAuditRowsAreBloatOnlyWithoutAutovacuum(t *testing.T) {
 
 func TestD3_TablesThatAreReadAsAWholeAreTold(t *testing.T) {
 	large := tableRow{name: "events", live: 100_000, scans: 5_000, scanned: 5_000 * 100_000, byIndex: 10_000}
-	if out := large.advise(); len(out) != 1 || out[0].Reason != AdviceScanned || !strings.Contains(out[0].Figure, "5000 sequential scans of 100000 rows") {
+	if out := large.advise(); len(out) != 1 || out[0].Reason != AdviceScanned || !strings.Contains(out[0].Figure,
+		"5000 sequential scans of 100000 rows") {
 		t.Errorf("%+v", out)
 	}
 	for name, edit := range map[string]func(*tableRow){

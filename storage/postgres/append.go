@@ -19,7 +19,9 @@ import (
 func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	err := checkBatch(f, b)
 	if err == nil {
-		err = s.commits.of(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error { return s.appendBatch(ctx, q, f, b) })
+		err = s.commits.of(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+			return s.appendBatch(ctx, q, f, b)
+		})
 	}
 	return err
 }
@@ -136,7 +138,8 @@ func appendStatement(shape int) string {
 	}
 	add(withEvents, &with, appendEvents)
 	if shape&withKeys != 0 {
-		fmt.Fprintf(&checks, " WHEN (SELECT count(*) FROM keyed) < cardinality($%d::text[]) THEN granary_refuse('%s')", next, codeKey)
+		fmt.Fprintf(&checks, " WHEN (SELECT count(*) FROM keyed) < cardinality($%d::text[]) THEN granary_refuse('%s')",
+			next, codeKey)
 	}
 	add(withKeys, &with, appendKeys)
 	add(withClear, &with, appendClear)

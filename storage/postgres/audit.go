@@ -45,7 +45,9 @@ func (s *Store) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 		if err != nil {
 			return err
 		}
-		uncompacted := slices.DeleteFunc(slices.Clone(list), func(a storeapi.Access) bool { return a.Seq <= compacted[streamKey{a.Tenant, a.Stream}] })
+		uncompacted := slices.DeleteFunc(slices.Clone(list), func(a storeapi.Access) bool {
+			return a.Seq <= compacted[streamKey{a.Tenant, a.Stream}]
+		})
 		put, err := insertAccesses(ctx, q, uncompacted)
 		if err != nil {
 			return err
@@ -64,33 +66,66 @@ func moveHeads(ctx context.Context, q querier, list []storeapi.Access) (map[stre
 		}
 	}
 	heads := slices.Collect(maps.Values(last))
-	rows, err := q.Query(ctx, moveStreams,
-		column(heads, func(a *storeapi.Access) string { return a.Tenant }), column(heads, func(a *storeapi.Access) string { return a.Stream }),
-		column(heads, func(a *storeapi.Access) int64 { return a.Seq }), column(heads, func(a *storeapi.Access) []byte { return blob(a.Hash) }))
+	rows, err := q.Query(
+		ctx,
+		moveStreams,
+		column(
+			heads,
+			func(a *storeapi.Access) string { return a.Tenant },
+		),
+		column(heads, func(a *storeapi.Access) string { return a.Stream }),
+		column(heads, func(a *storeapi.Access) int64 { return a.Seq }),
+		column(heads, func(a *storeapi.Access) []byte {
+			return blob(a.Hash)
+		}),
+	)
 	if err != nil {
 		return nil, err
 	}
 	compacted := make(map[streamKey]int64, len(heads))
 	var key streamKey
 	var seq int64
-	_, err = pgx.ForEachRow(rows, []any{&key.tenant, &key.stream, &seq}, func() error { compacted[key] = seq; return nil })
+	_, err = pgx.ForEachRow(rows, []any{&key.tenant, &key.stream, &seq}, func() error {
+		compacted[key] = seq
+		return nil
+	})
 	return compacted, err
 }
 
 func insertAccesses(ctx context.Context, q querier, list []storeapi.Access) ([]accessKey, error) {
 	text := func(pick func(*storeapi.Access) string) []string { return column(list, pick) }
 	number := func(pick func(*storeapi.Access) int64) []int64 { return column(list, pick) }
-	rows, err := q.Query(ctx, putAccesses, text(func(a *storeapi.Access) string { return a.Tenant }), text(func(a *storeapi.Access) string { return a.Stream }),
+	rows, err := q.Query(
+		ctx,
+		putAccesses,
+		text(func(a *storeapi.Access) string { return a.Tenant }),
+		text(func(a *storeapi.Access) string { return a.Stream }),
 		number(func(a *storeapi.Access) int64 { return a.Seq }),
 		column(list, func(a *storeapi.Access) time.Time { return a.Time }),
-		text(func(a *storeapi.Access) string { return a.Phase }), text(func(a *storeapi.Access) string { return a.Principal }),
-		text(func(a *storeapi.Access) string { return a.Credential }), text(func(a *storeapi.Access) string { return a.KeyID }),
-		text(func(a *storeapi.Access) string { return a.Method }), text(func(a *storeapi.Access) string { return a.Resource }),
-		text(func(a *storeapi.Access) string { return a.Remote }), text(func(a *storeapi.Access) string { return a.RequestID }),
-		text(func(a *storeapi.Access) string { return a.Code }), text(func(a *storeapi.Access) string { return a.Reason }),
+		text(
+			func(a *storeapi.Access) string { return a.Phase },
+		),
+		text(func(a *storeapi.Access) string { return a.Principal }),
+		text(
+			func(a *storeapi.Access) string { return a.Credential },
+		),
+		text(func(a *storeapi.Access) string { return a.KeyID }),
+		text(
+			func(a *storeapi.Access) string { return a.Method },
+		),
+		text(func(a *storeapi.Access) string { return a.Resource }),
+		text(
+			func(a *storeapi.Access) string { return a.Remote },
+		),
+		text(func(a *storeapi.Access) string { return a.RequestID }),
+		text(
+			func(a *storeapi.Access) string { return a.Code },
+		),
+		text(func(a *storeapi.Access) string { return a.Reason }),
 		number(func(a *storeapi.Access) int64 { return a.Duration.Microseconds() }),
 		number(func(a *storeapi.Access) int64 { return a.Count }),
-		column(list, func(a *storeapi.Access) []byte { return blob(a.Hash) }))
+		column(list, func(a *storeapi.Access) []byte { return blob(a.Hash) }),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -111,13 +146,38 @@ func freshOf(list []storeapi.Access, put []accessKey) []storeapi.Access {
 	for _, k := range put {
 		fresh[k] = true
 	}
-	return slices.DeleteFunc(slices.Clone(list), func(a storeapi.Access) bool { return !fresh[accessKey{a.Tenant, a.Stream, a.Seq}] })
+	return slices.DeleteFunc(slices.Clone(list), func(a storeapi.Access) bool {
+		return !fresh[accessKey{a.Tenant, a.Stream, a.Seq}]
+	})
 }
 
 func checkAccess(a *storeapi.Access) error {
-	return checkText("tenant", a.Tenant, "stream", a.Stream, "phase", a.Phase, "principal", a.Principal, "credential", a.Credential,
-		"key id", a.KeyID, "method", a.Method, "resource", a.Resource, "remote", a.Remote, "request id", a.RequestID,
-		"code", a.Code, "reason", a.Reason)
+	return checkText(
+		"tenant",
+		a.Tenant,
+		"stream",
+		a.Stream,
+		"phase",
+		a.Phase,
+		"principal",
+		a.Principal,
+		"credential",
+		a.Credential,
+		"key id",
+		a.KeyID,
+		"method",
+		a.Method,
+		"resource",
+		a.Resource,
+		"remote",
+		a.Remote,
+		"request id",
+		a.RequestID,
+		"code",
+		a.Code,
+		"reason",
+		a.Reason,
+	)
 }
 
 const accessColumns = `SELECT tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
@@ -134,14 +194,28 @@ func scanAccess(r pgx.CollectableRow) (storeapi.Access, error) {
 
 // Accesses implements storeapi.AuditStore.
 func (s *Store) Accesses(ctx context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error) {
-	if err := checkText("tenant", q.Tenant, "principal", q.Principal, "method", q.Method, "stream", q.After.Stream); err != nil {
+	if err := checkText(
+		"tenant",
+		q.Tenant,
+		"principal",
+		q.Principal,
+		"method",
+		q.Method,
+		"stream",
+		q.After.Stream,
+	); err != nil {
 		return nil, err
 	}
 	return auditblock.List(ctx, auditTables{s}, q)
 }
 
 // StreamAccesses implements storeapi.AuditStore.
-func (s *Store) StreamAccesses(ctx context.Context, tenant, stream string, after int64, limit int) ([]storeapi.Access, error) {
+func (s *Store) StreamAccesses(
+	ctx context.Context,
+	tenant, stream string,
+	after int64,
+	limit int,
+) ([]storeapi.Access, error) {
 	if err := checkText("tenant", tenant, "stream", stream); err != nil {
 		return nil, err
 	}
@@ -169,8 +243,13 @@ func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]st
 	if err := checkText("tenant", after); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.across(forAccesses), `SELECT DISTINCT tenant FROM audit_streams WHERE tenant > $1 ORDER BY tenant LIMIT $2`,
-		[]any{after, limit}, pgx.RowTo[string])
+	return collect(
+		ctx,
+		s.across(forAccesses),
+		`SELECT DISTINCT tenant FROM audit_streams WHERE tenant > $1 ORDER BY tenant LIMIT $2`,
+		[]any{after, limit},
+		pgx.RowTo[string],
+	)
 }
 
 // PutCheckpoint implements storeapi.AuditStore. The head is moved first: who is second
@@ -202,7 +281,8 @@ func (s *Store) CheckpointHead(ctx context.Context, tenant string) (storeapi.Str
 	if err := checkText("tenant", tenant); err != nil {
 		return h, err
 	}
-	err := rowOf(ctx, s.audited(tenant), `SELECT seq, hash FROM audit_streams WHERE tenant = $1 AND stream = ''`, []any{tenant}, &h.Seq, &h.Hash)
+	err := rowOf(ctx, s.audited(tenant), `SELECT seq, hash FROM audit_streams WHERE tenant = $1 AND stream = ''`,
+		[]any{tenant}, &h.Seq, &h.Hash)
 	if isNoRows(err) {
 		err = nil
 	}
@@ -232,7 +312,9 @@ func (s *Store) DropStream(ctx context.Context, tenant, stream string, upTo int6
 	if err := checkText("tenant", tenant, "stream", stream); err != nil {
 		return err
 	}
-	return execute(ctx, s.audited(tenant), `DELETE FROM audit_streams WHERE tenant = $1 AND stream = $2 AND stream <> '' AND seq <= $3`, tenant, stream, upTo)
+	return execute(ctx, s.audited(tenant),
+		`DELETE FROM audit_streams WHERE tenant = $1 AND stream = $2 AND stream <> '' AND seq <= $3`,
+		tenant, stream, upTo)
 }
 
 // RetireCheckpoints implements storeapi.AuditStore.
@@ -241,7 +323,8 @@ func (s *Store) RetireCheckpoints(ctx context.Context, tenant string, below int6
 		return false, err
 	}
 	err = s.audited(tenant).transact(ctx, func(ctx context.Context, tx querier) error {
-		n, err := deleteInOrder(ctx, tx, "audit_checkpoints", `tenant = $1 AND number < $2 ORDER BY number LIMIT $3`, tenant, below, limit)
+		n, err := deleteInOrder(ctx, tx, "audit_checkpoints", `tenant = $1 AND number < $2 ORDER BY number LIMIT $3`,
+			tenant, below, limit)
 		left = n == limit
 		return err
 	})

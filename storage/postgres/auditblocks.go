@@ -42,7 +42,12 @@ func (t auditTables) RowsByTime(ctx context.Context, q storeapi.AccessQuery) ([]
 }
 
 // RowsBySeq implements auditblock.Source.
-func (t auditTables) RowsBySeq(ctx context.Context, tenant, stream string, after, upTo int64, limit int) ([]storeapi.Access, error) {
+func (t auditTables) RowsBySeq(
+	ctx context.Context,
+	tenant, stream string,
+	after, upTo int64,
+	limit int,
+) ([]storeapi.Access, error) {
 	return collect(ctx, t.store.audited(tenant), accessColumns+`
 		WHERE tenant = $1 AND stream = $2 AND seq > $3 AND seq <= $4 ORDER BY seq LIMIT $5`, []any{tenant, stream, after, upTo, limit}, scanAccess)
 }
@@ -57,7 +62,12 @@ const blocksBySeq = `SELECT ` + auditblock.Columns + ` FROM access_blocks
 	WHERE tenant = $1 AND stream = $2 AND last_seq > $3 ORDER BY last_seq LIMIT $4`
 
 // BlocksBySeq implements auditblock.Source.
-func (t auditTables) BlocksBySeq(ctx context.Context, tenant, stream string, after int64, limit int) ([]auditblock.Block, error) {
+func (t auditTables) BlocksBySeq(
+	ctx context.Context,
+	tenant, stream string,
+	after int64,
+	limit int,
+) ([]auditblock.Block, error) {
 	return collect(ctx, t.store.audited(tenant), blocksBySeq, []any{tenant, stream, after, limit}, scanBlock)
 }
 
@@ -67,7 +77,10 @@ func scanBlock(r pgx.CollectableRow) (b auditblock.Block, err error) {
 }
 
 func insertBlock(ctx context.Context, tx querier, b *auditblock.Block) error {
-	_, err := tx.Exec(ctx, `INSERT INTO access_blocks (`+auditblock.Columns+`) VALUES ($1, $2, $3, $4, $5, $6, $7)`, b.Values()...)
+	_, err := tx.Exec(
+		ctx,
+		`INSERT INTO access_blocks (`+auditblock.Columns+`) VALUES ($1, $2, $3, $4, $5, $6, $7)`,
+		b.Values()...)
 	return err
 }
 
@@ -79,8 +92,14 @@ func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []stor
 	}
 	conflict := fmt.Errorf("%w: records %d to %d of stream %s", storeapi.ErrCompacted, b.First, b.Last, b.Stream)
 	return s.audited(b.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
-		tag, err := tx.Exec(ctx, `UPDATE audit_streams SET compacted = $4 WHERE tenant = $1 AND stream = $2 AND compacted < $3`,
-			b.Tenant, b.Stream, b.First, b.Last)
+		tag, err := tx.Exec(
+			ctx,
+			`UPDATE audit_streams SET compacted = $4 WHERE tenant = $1 AND stream = $2 AND compacted < $3`,
+			b.Tenant,
+			b.Stream,
+			b.First,
+			b.Last,
+		)
 		if err != nil {
 			return err
 		}
@@ -100,7 +119,12 @@ func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []stor
 
 // RetireAccesses implements storeapi.AuditStore. Rows go first: once they are gone, no concurrent
 // compaction can put retired records into a new block.
-func (s *Store) RetireAccesses(ctx context.Context, tenant, stream string, upTo int64, limit int) (left bool, err error) {
+func (s *Store) RetireAccesses(
+	ctx context.Context,
+	tenant, stream string,
+	upTo int64,
+	limit int,
+) (left bool, err error) {
 	if err := checkText("tenant", tenant, "stream", stream); err != nil || limit <= 0 {
 		return false, err
 	}
@@ -139,16 +163,24 @@ func trimBlock(ctx context.Context, tx querier, tenant, stream string, upTo int6
 }
 
 func deleteAccesses(ctx context.Context, tx querier, tenant, stream string, first, last int64, limit int) (int, error) {
-	return deleteInOrder(ctx, tx, "accesses", `tenant = $1 AND stream = $2 AND seq BETWEEN $3 AND $4 ORDER BY seq LIMIT $5`, tenant, stream, first, last, limit)
+	return deleteInOrder(ctx, tx, "accesses",
+		`tenant = $1 AND stream = $2 AND seq BETWEEN $3 AND $4 ORDER BY seq LIMIT $5`,
+		tenant, stream, first, last, limit)
 }
 
 func deleteBlocks(ctx context.Context, tx querier, tenant, stream string, upTo int64, limit int) (int, error) {
-	return deleteInOrder(ctx, tx, "access_blocks", `tenant = $1 AND stream = $2 AND last_seq <= $3 ORDER BY last_seq LIMIT $4`, tenant, stream, upTo, limit)
+	return deleteInOrder(ctx, tx, "access_blocks",
+		`tenant = $1 AND stream = $2 AND last_seq <= $3 ORDER BY last_seq LIMIT $4`, tenant, stream, upTo, limit)
 }
 
 // deleteInOrder deletes the rows that a condition with ORDER BY and LIMIT selects, and returns their number.
 func deleteInOrder(ctx context.Context, tx querier, table, where string, args ...any) (int, error) {
-	return changeRows(ctx, tx, `DELETE FROM `+table+` WHERE ctid = ANY ($1::tid[])`, `SELECT ctid FROM `+table+` WHERE `+where+` FOR UPDATE`, args...)
+	return changeRows(
+		ctx,
+		tx,
+		`DELETE FROM `+table+` WHERE ctid = ANY ($1::tid[])`,
+		`SELECT ctid FROM `+table+` WHERE `+where+` FOR UPDATE`,
+		args...)
 }
 
 // AuditBytes returns the disk space of all tenants' access records and checkpoints, with indexes.

@@ -23,8 +23,10 @@ var backupQueries = map[string]string{
 	"tenant_keys": `SELECT * FROM tenant_keys ORDER BY tenant`,
 	"owner": `SELECT tenant, kind, id, epoch, activation, node, head, true AS released, since, erased, erasures, purging, hash, anchor, former
 		FROM owner ORDER BY tenant, kind, id`,
-	"usage_days": `SELECT tenant, day, ` + tally.Columns("sum(%[1]s)::bigint AS %[1]s") + ` FROM usage_days GROUP BY tenant, day`,
-	"attempts":   `SELECT * FROM attempts ORDER BY tenant, uid, attempt`,
+	"usage_days": `SELECT tenant, day, ` + tally.Columns(
+		"sum(%[1]s)::bigint AS %[1]s",
+	) + ` FROM usage_days GROUP BY tenant, day`,
+	"attempts": `SELECT * FROM attempts ORDER BY tenant, uid, attempt`,
 	"blobs": `SELECT tenant, id, size, sha256, created, owner_kind, owner_id, note,
 		coalesce((SELECT ` + backup.PartsOfSize + ` FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id AND state = 1), parts) AS parts
 		FROM blobs b WHERE ready AND NOT deleted`,
@@ -38,12 +40,19 @@ var backupQueries = map[string]string{
 const backupLock = 0x67726e2d6261636b // "grn-back"
 
 // ErrBackupNewerSchema means that a newer release has migrated the database, so this node would omit data.
-var ErrBackupNewerSchema = errors.New("postgres: a newer version of granary has migrated the database; take the backup through an upgraded node")
+var ErrBackupNewerSchema = errors.New(
+	"postgres: a newer version of granary has migrated the database; take the backup through an upgraded node",
+)
 
 // BackupSize estimates the size of a backup in bytes.
 func (s *Store) BackupSize(ctx context.Context) (size int64, err error) {
-	err = rowOf(ctx, s.across(forBackup), `SELECT sum(pg_table_size(name::regclass))::bigint FROM unnest($1::text[]) AS name`,
-		[]any{backup.Tables()}, &size)
+	err = rowOf(
+		ctx,
+		s.across(forBackup),
+		`SELECT sum(pg_table_size(name::regclass))::bigint FROM unnest($1::text[]) AS name`,
+		[]any{backup.Tables()},
+		&size,
+	)
 	return size, err
 }
 

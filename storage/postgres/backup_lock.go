@@ -20,7 +20,10 @@ func (s *Store) LockBackups(ctx context.Context) (backup.Lock, error) {
 		return nil, readError(ctx, err)
 	}
 	lock, granted := backupWriterLock{conn}, false
-	_, err = conn.Exec(ctx, `SET idle_session_timeout = 0; SET tcp_keepalives_idle = 60; SET tcp_keepalives_interval = 10; SET tcp_keepalives_count = 6`)
+	_, err = conn.Exec(
+		ctx,
+		`SET idle_session_timeout = 0; SET tcp_keepalives_idle = 60; SET tcp_keepalives_interval = 10; SET tcp_keepalives_count = 6`,
+	)
 	if err == nil {
 		err = conn.QueryRow(ctx, `SELECT pg_try_advisory_lock($1)`, int64(scheduleLock)).Scan(&granted)
 	}

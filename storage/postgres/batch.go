@@ -37,7 +37,9 @@ func appendArgs(f storeapi.Fence, b storeapi.Batch) (shape int, args []any) {
 	add(withClear, len(cleared), cleared)
 	add(withSet, len(set), column(set, func(w *storeapi.Wakeup) string { return w.Key }),
 		column(set, func(w *storeapi.Wakeup) time.Time { return w.Due }))
-	dead, revived := lastByKey(b.SetDeadLetters, b.ClearDeadLetters, func(d *storeapi.DeadLetter) string { return d.Key })
+	dead, revived := lastByKey(b.SetDeadLetters, b.ClearDeadLetters, func(d *storeapi.DeadLetter) string {
+		return d.Key
+	})
 	add(withRevived, len(revived), revived)
 	add(withDead, len(dead), column(dead, func(d *storeapi.DeadLetter) string { return d.Key }),
 		column(dead, func(d *storeapi.DeadLetter) string { return asText(d.Name) }),
@@ -195,7 +197,8 @@ func checkKeysOnce(recs []storeapi.Idempotency) error {
 			return fmt.Errorf("%w: duplicate idempotency key in a batch", ErrInvalid)
 		}
 		seen[r.IdempotencyKey] = struct{}{}
-		err := checkText("principal", r.Principal, "method", r.Method, "idempotency key", r.Key, "request hash", r.RequestHash)
+		err := checkText("principal", r.Principal, "method", r.Method, "idempotency key",
+			r.Key, "request hash", r.RequestHash)
 		if err != nil {
 			return err
 		}

@@ -64,7 +64,11 @@ type appendRun struct {
 func newAppendRun(b *testing.B, s storeapi.Store, writers int) *appendRun {
 	r := &appendRun{s: s, heads: make([]int64, writers)}
 	for w := range writers {
-		f, _, err := s.Acquire(b.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)}, storeapi.Claim{Node: "n"})
+		f, _, err := s.Acquire(
+			b.Context(),
+			storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", w)},
+			storeapi.Claim{Node: "n"},
+		)
 		check(b, err)
 		r.fences = append(r.fences, f)
 	}

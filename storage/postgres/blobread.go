@@ -35,7 +35,10 @@ func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser,
 }
 
 // OpenSealedBlob implements storeapi.SealedStore.
-func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, []byte, error) {
+func (s *Store) OpenSealedBlob(
+	ctx context.Context,
+	tenant, id string,
+) (io.ReadCloser, storeapi.BlobInfo, []byte, error) {
 	none := storeapi.BlobInfo{}
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, none, nil, err

@@ -132,7 +132,8 @@ func (w *blobWriter) flush() error {
 	return nil
 }
 
-var errBlobCollected = fmt.Errorf("%w: the blob took too long to write and was garbage collected", storeapi.ErrUnavailable)
+var errBlobCollected = fmt.Errorf("%w: the blob took too long to write and was garbage collected",
+	storeapi.ErrUnavailable)
 
 // Commit implements storeapi.BlobWriter.
 func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
@@ -201,7 +202,8 @@ func (w *blobWriter) discard() {
 		return
 	}
 	if err := w.s.DeleteBlob(w.ctx, w.tenant, w.id); err != nil {
-		w.s.log.Warn("failed to remove the parts of an aborted blob; garbage collection will remove them", "blob", w.id, "err", err)
+		w.s.log.Warn("failed to remove the parts of an aborted blob; garbage collection will remove them",
+			"blob", w.id, "err", err)
 	}
 }
 
@@ -238,10 +240,21 @@ func (s *Store) ClaimedBlobs(ctx context.Context, id storeapi.Identity, after st
 	if err := checkText("kind", id.Kind, "id", id.ID, "blob", after); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.bulk.of(id.Tenant), `
+	return collect(
+		ctx,
+		s.bulk.of(id.Tenant),
+		`
 		SELECT id FROM blobs WHERE tenant = $1 AND owner_kind BETWEEN $2 AND $2 AND owner_id = $3 AND id > $4 AND NOT deleted
 		ORDER BY owner_kind, id LIMIT $5`,
-		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(r pgx.CollectableRow) (blob string, err error) { return blob, r.Scan(&blob) })
+		[]any{
+			id.Tenant,
+			id.Kind,
+			id.ID,
+			after,
+			limit,
+		},
+		func(r pgx.CollectableRow) (blob string, err error) { return blob, r.Scan(&blob) },
+	)
 }
 
 // purgeBlob removes a deleted blob, its parts first. A part that a writer adds
@@ -251,7 +264,8 @@ func (s *Store) purgeBlob(ctx context.Context, tenant, id string) error {
 		DELETE FROM blob_parts WHERE tenant = $1 AND id = $2 AND part < (
 			SELECT part + $3 FROM blob_parts WHERE tenant = $1 AND id = $2 ORDER BY part LIMIT 1)`, tenant, id)
 	if err == nil {
-		err = execute(ctx, s.bulk.of(tenant), `DELETE FROM blobs WHERE tenant = $1 AND id = $2 AND deleted IS TRUE`, tenant, id)
+		err = execute(ctx, s.bulk.of(tenant), `DELETE FROM blobs WHERE tenant = $1 AND id = $2 AND deleted IS TRUE`,
+			tenant, id)
 	}
 	if sqlState(err) == codeForeignKey {
 		return nil
@@ -265,8 +279,13 @@ func (s *Store) purgeBlobs(ctx context.Context) error {
 	total := 0
 	start := time.Now()
 	for n := rowStep; n >= rowStep; {
-		list, err := collect(ctx, s.across(forCollection), `SELECT tenant, id FROM blobs WHERE deleted AND read_until <= now() LIMIT $1`,
-			[]any{rowStep}, func(r pgx.CollectableRow) (k key, err error) { return k, r.Scan(&k.tenant, &k.id) })
+		list, err := collect(
+			ctx,
+			s.across(forCollection),
+			`SELECT tenant, id FROM blobs WHERE deleted AND read_until <= now() LIMIT $1`,
+			[]any{rowStep},
+			func(r pgx.CollectableRow) (k key, err error) { return k, r.Scan(&k.tenant, &k.id) },
+		)
 		if err != nil {
 			return err
 		}

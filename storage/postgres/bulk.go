@@ -59,7 +59,12 @@ func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]
 }
 
 // AddAttempts implements storeapi.ChunkStore, in one statement.
-func (s *Store) AddAttempts(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, attempts []storeapi.AttemptChunks) error {
+func (s *Store) AddAttempts(
+	ctx context.Context,
+	f storeapi.Fence,
+	sc storeapi.Scope,
+	attempts []storeapi.AttemptChunks,
+) error {
 	var rows []storeapi.Chunk
 	var owners []string // the attempt of each row
 	for _, a := range attempts {

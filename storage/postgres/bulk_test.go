@@ -91,13 +91,20 @@ func TestI3_PurgeLeavesNoBytesDespiteReadersAndCrashes(t *testing.T) {
 	check(t, err, s.SaveIndex(t.Context(), f, nil))
 	data := make([]byte, (partStep+1)*blobPart)
 	read, interrupted := putBlob(t, s, "acme", data), putBlob(t, s, "acme", data)
-	check(t, s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 1, "e"), ClaimBlobs: []string{read, interrupted}}))
+	check(t, s.Append(t.Context(), f, storeapi.Batch{
+		Events:     testEvents(0, 1, "e"),
+		ClaimBlobs: []string{read, interrupted},
+	}))
 	r, _, err := other.OpenBlob(t.Context(), "acme", read)
 	check(t, err, s.DeleteBlob(t.Context(), "acme", read))
 	// A node crashed after the first step of deleting a blob, and of replacing an index. The blob's
 	// lease keeps garbage collection from removing it.
 	runSQL(t, url, `UPDATE blobs SET deleted = true, read_until = 'infinity' WHERE id = '`+interrupted+`'`)
-	runSQL(t, url, `INSERT INTO index_parts (tenant, kind, id, gen, part, data) SELECT tenant, kind, id, gen - 1, 0, 'x' FROM indexes`)
+	runSQL(
+		t,
+		url,
+		`INSERT INTO index_parts (tenant, kind, id, gen, part, data) SELECT tenant, kind, id, gen - 1, 0, 'x' FROM indexes`,
+	)
 
 	check(t, s.PurgeDeleted(t.Context(), id))
 	for _, table := range []string{"blobs", "blob_parts", "index_parts"} {
@@ -182,7 +189,11 @@ func TestInterruptedErasureAndIndexAreFinishedByTheCollection(t *testing.T) {
 
 func TestIndexWhosePartsAreGoneIsNotPublished(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	f, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}, storeapi.Claim{Node: "n"})
+	f, _, err := s.Acquire(
+		t.Context(),
+		storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"},
+		storeapi.Claim{Node: "n"},
+	)
 	check(t, err)
 	save := &indexSave{fence: f, inline: []byte{}}
 	check(t, s.saveParts(t.Context(), save, bytes.NewReader(make([]byte, 2*indexPart)), 2*indexPart))

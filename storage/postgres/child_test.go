@@ -183,7 +183,15 @@ func TestE5_OwnerStoppedWhileItWritesChunksBlocksNobody(t *testing.T) {
 	if check(t, <-listed); len(list) != 0 {
 		t.Fatalf("listed %v", list)
 	}
-	check(t, s.PutChunks(t.Context(), next, storeapi.Attempt{Scope: sc, Document: "d", ID: "new"}, testChunks(partRows+1, 0)))
+	check(
+		t,
+		s.PutChunks(
+			t.Context(),
+			next,
+			storeapi.Attempt{Scope: sc, Document: "d", ID: "new"},
+			testChunks(partRows+1, 0),
+		),
+	)
 	if got := child.wake(t); got != "refused" {
 		t.Fatalf("the old owner, awake again: %s", got)
 	}

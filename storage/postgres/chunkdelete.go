@@ -44,7 +44,8 @@ func deleteAttemptOn(ctx context.Context, tx querier, sc storeapi.Scope, attempt
 // dropAttempt removes an attempt under the scope's lock and tells how many
 // chunks it had.
 func dropAttempt(ctx context.Context, tx querier, sc storeapi.Scope, attempt string) (int, error) {
-	_, err := tx.Exec(ctx, `DELETE FROM attempts WHERE tenant = $1 AND uid = $2 AND attempt = $3`, sc.Tenant, sc.UID, attempt)
+	_, err := tx.Exec(ctx, `DELETE FROM attempts WHERE tenant = $1 AND uid = $2 AND attempt = $3`,
+		sc.Tenant, sc.UID, attempt)
 	if err != nil {
 		return 0, err
 	}
@@ -83,7 +84,12 @@ func deleteRows(ctx context.Context, tx querier, table, query string, args ...an
 }
 
 // dropChunks removes an attempt's chunks, and returns their number and their distinct hashes.
-func dropChunks(ctx context.Context, tx querier, sc storeapi.Scope, attempt string) (n int, hashes []string, err error) {
+func dropChunks(
+	ctx context.Context,
+	tx querier,
+	sc storeapi.Scope,
+	attempt string,
+) (n int, hashes []string, err error) {
 	hashes, err = deleteRows(ctx, tx, "chunks", `
 		SELECT ctid, hash FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = $3 ORDER BY ordinal FOR UPDATE`,
 		sc.Tenant, sc.UID, attempt)
@@ -138,7 +144,11 @@ func (s *Store) DeleteScope(ctx context.Context, sc storeapi.Scope) (chunks, vec
 }
 
 // CountAttempts implements storeapi.ChunkStore.
-func (s *Store) CountAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (chunks, vectors int, err error) {
+func (s *Store) CountAttempts(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempts []string,
+) (chunks, vectors int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}

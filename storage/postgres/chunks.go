@@ -76,10 +76,18 @@ func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Atte
 			return err
 		}
 	}
-	return s.bulk.of(a.Tenant).transact(ctx, func(ctx context.Context, tx querier) error { return replaceChunks(ctx, tx, f, a, chunks) })
+	return s.bulk.of(a.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+		return replaceChunks(ctx, tx, f, a, chunks)
+	})
 }
 
-func putNewChunksOn(ctx context.Context, q querier, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) (isNew bool, err error) {
+func putNewChunksOn(
+	ctx context.Context,
+	q querier,
+	f storeapi.Fence,
+	a storeapi.Attempt,
+	rows []storeapi.Chunk,
+) (isNew bool, err error) {
 	args := guardArgs(f, a.Scope, false, a.UID, a.ID, a.Document, a.Version)
 	err = q.QueryRow(ctx, putNewChunks, append(args, chunkColumnsOf(rows)...)...).Scan(&isNew)
 	if isNoRows(err) {
@@ -151,7 +159,10 @@ func replaceChunks(ctx context.Context, tx querier, f storeapi.Fence, a storeapi
 	for len(rows) > 0 {
 		part := cutPart(rows)
 		rows = rows[len(part):]
-		if _, err := tx.Exec(ctx, insertChunks, append([]any{a.Tenant, a.UID, a.ID}, chunkColumnsOf(part)...)...); err != nil {
+		if _, err := tx.Exec(
+			ctx,
+			insertChunks,
+			append([]any{a.Tenant, a.UID, a.ID}, chunkColumnsOf(part)...)...); err != nil {
 			return err
 		}
 	}

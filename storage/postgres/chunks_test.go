@@ -17,7 +17,11 @@ import (
 // own gives the fence of a grain that nobody takes over.
 func own(t testing.TB, s storeapi.Store) storeapi.Fence {
 	t.Helper()
-	f, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "writer"}, storeapi.Claim{Node: "n"})
+	f, _, err := s.Acquire(
+		t.Context(),
+		storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "writer"},
+		storeapi.Claim{Node: "n"},
+	)
 	check(t, err)
 	return f
 }
@@ -25,7 +29,12 @@ func own(t testing.TB, s storeapi.Store) storeapi.Fence {
 func testChunks(n, from int) []storeapi.Chunk {
 	out := make([]storeapi.Chunk, n)
 	for i := range out {
-		out[i] = storeapi.Chunk{Ordinal: i, Text: "text \x00 with NUL", Headings: []string{"h\x00"}, Hash: fmt.Sprint("h", from+i)}
+		out[i] = storeapi.Chunk{
+			Ordinal:  i,
+			Text:     "text \x00 with NUL",
+			Headings: []string{"h\x00"},
+			Hash:     fmt.Sprint("h", from+i),
+		}
 	}
 	return out
 }
@@ -75,7 +84,10 @@ func TestINV9_DeletionBesideWritingNeverTakesAVectorInUse(t *testing.T) {
 		wg.Go(func() {
 			for i := range 40 {
 				a := storeapi.Attempt{Scope: sc, Document: "d", ID: fmt.Sprintf("%d-%d", w, i)}
-				err := errors.Join(s.PutChunks(t.Context(), f, a, testChunks(20, 0)), putTestVectors(t.Context(), s, f, sc, 0, 20))
+				err := errors.Join(
+					s.PutChunks(t.Context(), f, a, testChunks(20, 0)),
+					putTestVectors(t.Context(), s, f, sc, 0, 20),
+				)
 				for range 3 {
 					chunks, embedded, countErr := s.CountChunks(t.Context(), sc, a.ID, "m")
 					if err = errors.Join(err, countErr); err == nil && (chunks != 20 || embedded != 20) {
@@ -172,7 +184,13 @@ func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 			t.Fatalf("vectors were deleted (%v) while chunks that need them were being written", err)
 		}
 		check(t, tx.Commit(t.Context()), <-ended)
-		if chunks, embedded, err := s.CountChunks(t.Context(), sc, "last", "m"); err != nil || chunks != n || embedded != n {
+		if chunks, embedded, err := s.CountChunks(
+			t.Context(),
+			sc,
+			"last",
+			"m",
+		); err != nil || chunks != n ||
+			embedded != n {
 			t.Fatalf("%d chunks, %d embedded, %v", chunks, embedded, err)
 		}
 	}

@@ -94,7 +94,13 @@ func (s *Store) Swap(ctx context.Context, next protocol.View, by protocol.NodeID
 	return next, nil
 }
 
-func swapOn(ctx context.Context, q querier, next protocol.View, c viewColumns, by protocol.NodeID) (at time.Time, err error) {
+func swapOn(
+	ctx context.Context,
+	q querier,
+	next protocol.View,
+	c viewColumns,
+	by protocol.NodeID,
+) (at time.Time, err error) {
 	err = q.QueryRow(ctx, `SELECT granary_swap_v1($1, $2, $3, $4, $5, $6, $7)`,
 		by.String(), next.Version, c.active, c.dead, c.left, c.body, next.Fingerprint).Scan(&at)
 	return at.UTC(), err
@@ -106,7 +112,8 @@ func (s *Store) View(ctx context.Context) (protocol.View, error) {
 	var body []byte
 	var fingerprint *string
 	var committed *time.Time
-	err := rowOf(ctx, s.leases, `SELECT version, body, fingerprint, committed_at FROM cluster_view`, nil, &version, &body, &fingerprint, &committed)
+	err := rowOf(ctx, s.leases, `SELECT version, body, fingerprint, committed_at FROM cluster_view`,
+		nil, &version, &body, &fingerprint, &committed)
 	if err != nil && !isNoRows(err) {
 		return protocol.View{}, err
 	}
@@ -134,7 +141,8 @@ func (s *Store) Secret(ctx context.Context, name string, made func() ([]byte, er
 	if err != nil {
 		return nil, fmt.Errorf("postgres: create secret %s: %w", name, err)
 	}
-	err = execute(ctx, s.across(forSecrets), `INSERT INTO cluster_secret (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`, name, blob(fresh))
+	err = execute(ctx, s.across(forSecrets),
+		`INSERT INTO cluster_secret (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`, name, blob(fresh))
 	if err != nil && !errors.Is(err, storeapi.ErrInDoubt) { // in doubt: the row tells
 		return nil, err
 	}

@@ -41,7 +41,12 @@ func startCluster(t testing.TB, s *Store, names ...string) protocol.View {
 
 // longPlaced claims a grain that has been placed on the node for an hour.
 func longPlaced(v protocol.View, name string) storeapi.Claim {
-	return storeapi.Claim{Node: nodeID(name).String(), View: v.Version, Since: 1, SinceTime: v.CommittedAt.Add(-time.Hour)}
+	return storeapi.Claim{
+		Node:      nodeID(name).String(),
+		View:      v.Version,
+		Since:     1,
+		SinceTime: v.CommittedAt.Add(-time.Hour),
+	}
 }
 
 // later is as if d had passed for all leases and the view.
@@ -101,7 +106,12 @@ func TestViewIsThereForWhoComesFirstAndForEveryStore(t *testing.T) {
 	check(t, err)
 	other := openPatient(t, url, patience)
 	for range 2 { // read whole, and known already
-		got, survey, err := other.Renew(t.Context(), protocol.RenewRequest{Node: nodeID("c"), Addr: "c:7947", Seen: v.Version, Pending: 3})
+		got, survey, err := other.Renew(t.Context(), protocol.RenewRequest{
+			Node:    nodeID("c"),
+			Addr:    "c:7947",
+			Seen:    v.Version,
+			Pending: 3,
+		})
 		if check(t, err); !got.Equal(v) || survey.Settled || survey.Next <= 0 || survey.Next > s.ttl {
 			t.Fatalf("got %+v, %+v; want %+v", got, survey, v)
 		}
@@ -151,7 +161,9 @@ func TestSecretIsTheSameForAllWhoAskAtOnce(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range got {
 		wg.Go(func() {
-			value, err := stores[i%len(stores)].Secret(t.Context(), "dev-key", func() ([]byte, error) { return fmt.Append(nil, "key of ", i), nil })
+			value, err := stores[i%len(stores)].Secret(t.Context(), "dev-key", func() ([]byte, error) {
+				return fmt.Append(nil, "key of ", i), nil
+			})
 			got[i], errs[i] = string(value), err
 		})
 	}
@@ -163,7 +175,14 @@ func TestSecretIsTheSameForAllWhoAskAtOnce(t *testing.T) {
 		}
 	}
 	failing := errors.New("no randomness")
-	if _, err := stores[0].Secret(t.Context(), "other", func() ([]byte, error) { return nil, failing }); !errors.Is(err, failing) {
+	if _, err := stores[0].Secret(
+		t.Context(),
+		"other",
+		func() ([]byte, error) { return nil, failing },
+	); !errors.Is(
+		err,
+		failing,
+	) {
 		t.Fatal(err)
 	}
 	_, err := stores[0].Secret(t.Context(), "dev-key", func() ([]byte, error) { return nil, failing })
@@ -256,7 +275,12 @@ func TestE5_AcquisitionThatWaitsForAnOwnerRowHoldsUpNoRenewal(t *testing.T) {
 			check(t, err)
 			defer c.Release()
 			tx, err := c.Begin(t.Context())
-			check(t, err, statement("SET LOCAL idle_in_transaction_session_timeout = 0")(t.Context(), tx), hold(t.Context(), tx))
+			check(
+				t,
+				err,
+				statement("SET LOCAL idle_in_transaction_session_timeout = 0")(t.Context(), tx),
+				hold(t.Context(), tx),
+			)
 			ended := make(chan error, 1)
 			var next storeapi.Fence
 			go func() {
@@ -283,7 +307,8 @@ func TestLeasesOfNodesLongGoneAreCollected(t *testing.T) {
 		t.Fatalf("%d leases after a day", n)
 	}
 	collectAt(t, s, time.Now().Add(8*24*time.Hour))
-	if n := count(t, s, `SELECT count(*) FROM node_lease WHERE node = 'member#1'`); n != 1 || count(t, s, `SELECT count(*) FROM node_lease`) != 1 {
+	if n := count(t, s, `SELECT count(*) FROM node_lease WHERE node = 'member#1'`); n != 1 || count(t, s,
+		`SELECT count(*) FROM node_lease`) != 1 {
 		t.Fatal("not just the stranger's lease went")
 	}
 }

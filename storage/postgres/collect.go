@@ -103,10 +103,15 @@ func (s *Store) collectOn(ctx context.Context, ahead time.Duration) error {
 // finishErasures completes erasures whose node has died, or who are under way:
 // removing a row twice does no harm.
 func (s *Store) finishErasures(ctx context.Context) error {
-	list, err := collect(ctx, s.across(forCollection), `SELECT tenant, kind, id FROM owner WHERE purging LIMIT 1000`, nil,
+	list, err := collect(
+		ctx,
+		s.across(forCollection),
+		`SELECT tenant, kind, id FROM owner WHERE purging LIMIT 1000`,
+		nil,
 		func(r pgx.CollectableRow) (id storeapi.Identity, err error) {
 			return id, r.Scan(&id.Tenant, &id.Kind, &id.ID)
-		})
+		},
+	)
 	if err != nil {
 		return err
 	}

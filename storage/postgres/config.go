@@ -91,7 +91,8 @@ func (c Config) parse() (*pgxpool.Config, error) {
 	}
 	pc, err := pgxpool.ParseConfig(string(c.URL))
 	if err != nil {
-		return nil, fmt.Errorf("%w: the database URL is malformed (not shown, because it may contain a password)", ErrInvalid)
+		return nil, fmt.Errorf("%w: the database URL is malformed (not shown, because it may contain a password)",
+			ErrInvalid)
 	}
 	pc.ConnConfig.ConnectTimeout = cmp.Or(pc.ConnConfig.ConnectTimeout, connectTimeout)
 	if pc.ConnConfig.ValidateConnect == nil { // after a failover the old primary may still answer

@@ -67,7 +67,10 @@ func setting(t *testing.T, p *pool, name string) (value string) {
 
 func TestSessionSettingsAreOursWhateverTheAddressSays(t *testing.T) {
 	// A server whose default would lose acknowledged commits.
-	srv := ownServer(t, pgtest.Options{TCP: true, Settings: []string{"synchronous_commit=off", "default_transaction_isolation=serializable"}})
+	srv := ownServer(t, pgtest.Options{
+		TCP:      true,
+		Settings: []string{"synchronous_commit=off", "default_transaction_isolation=serializable"},
+	})
 	s := openAt(t, srv.URL("postgres")+"&statement_timeout=0&lock_timeout=0&idle_in_transaction_session_timeout=0")
 	for p, want := range map[*pool]map[string]string{
 		s.commits.pool: {"lock_timeout": "1s", "statement_timeout": "5s", "transaction_timeout": "10s"},
@@ -118,7 +121,13 @@ func TestD4_PoolMetricsShowWhoWaits(t *testing.T) {
 	}
 	a.Release()
 	b.Release()
-	if _, err := s.Owner(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "a", ID: "k"}); !errors.Is(err, storeapi.ErrNotFound) {
+	if _, err := s.Owner(
+		t.Context(),
+		storeapi.Identity{Kind: "kb", Tenant: "a", ID: "k"},
+	); !errors.Is(
+		err,
+		storeapi.ErrNotFound,
+	) {
 		t.Fatal(err)
 	}
 	if st := s.Stats().Commits; st.InUse != 0 || st.Opened != 2 || st.Acquired < 3 {
@@ -149,7 +158,10 @@ func TestMalformedTextIsRefusedBeforeItIsSent(t *testing.T) {
 	}
 	// A key of a batch counts once, the last time it is set.
 	later := testEvents(0, 1, "e")[0].Time
-	check(t, s.Append(t.Context(), f, storeapi.Batch{SetWakeups: []storeapi.Wakeup{{Key: "w", Due: later.AddDate(1, 0, 0)}, {Key: "w", Due: later}}, ClearWakeups: []string{"\x00"}}))
+	check(t, s.Append(t.Context(), f, storeapi.Batch{
+		SetWakeups:   []storeapi.Wakeup{{Key: "w", Due: later.AddDate(1, 0, 0)}, {Key: "w", Due: later}},
+		ClearWakeups: []string{"\x00"},
+	}))
 	if due, err := s.DueWakeups(t.Context(), later.AddDate(0, 1, 0), 10); err != nil || len(due) != 1 {
 		t.Fatalf("due %v, %v", due, err)
 	}

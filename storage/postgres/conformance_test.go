@@ -112,7 +112,18 @@ func root(t testing.TB, like tenantPools) *pool {
 
 func stores(s *Store, url string) storagetest.Stores {
 	return storagetest.Stores{
-		Journal: s, Blobs: s, Chunks: s, Counters: s, Receipts: s, Keys: s, Sealed: s, Audit: s, Usage: s, Directory: s, Shelf: s, Files: s,
+		Journal:   s,
+		Blobs:     s,
+		Chunks:    s,
+		Counters:  s,
+		Receipts:  s,
+		Keys:      s,
+		Sealed:    s,
+		Audit:     s,
+		Usage:     s,
+		Directory: s,
+		Shelf:     s,
+		Files:     s,
 		Reopen: func(t *testing.T) storagetest.Stores {
 			if err := s.Close(); err != nil {
 				t.Fatal(err)

@@ -15,7 +15,18 @@ func (s *Store) Owners(ctx context.Context, q storeapi.OwnerQuery) ([]storeapi.O
 		return nil, nil
 	}
 	id := q.After
-	if err := checkText("tenant", q.Tenant, "kind", q.Kind, "tenant", id.Tenant, "kind", id.Kind, "id", id.ID); err != nil {
+	if err := checkText(
+		"tenant",
+		q.Tenant,
+		"kind",
+		q.Kind,
+		"tenant",
+		id.Tenant,
+		"kind",
+		id.Kind,
+		"id",
+		id.ID,
+	); err != nil {
 		return nil, err
 	}
 	var from reader = s.across(forOwners)
@@ -27,11 +38,30 @@ func (s *Store) Owners(ctx context.Context, q storeapi.OwnerQuery) ([]storeapi.O
 		from = s.commits.of(q.Tenant)
 		query, args = query+` AND tenant = $6`, append(args, q.Tenant)
 	}
-	return collect(ctx, from, query+` ORDER BY tenant, kind, id LIMIT $5`, args, func(r pgx.CollectableRow) (storeapi.Owner, error) {
-		var o storeapi.Owner
-		err := r.Scan(&o.Identity.Tenant, &o.Identity.Kind, &o.Identity.ID, &o.Epoch, &o.Activation, &o.Node, &o.Head,
-			&o.Released, &o.Since, &o.Hash, &o.Erased, &o.Anchor, &o.Former)
-		o.Since = o.Since.UTC()
-		return o, err
-	})
+	return collect(
+		ctx,
+		from,
+		query+` ORDER BY tenant, kind, id LIMIT $5`,
+		args,
+		func(r pgx.CollectableRow) (storeapi.Owner, error) {
+			var o storeapi.Owner
+			err := r.Scan(
+				&o.Identity.Tenant,
+				&o.Identity.Kind,
+				&o.Identity.ID,
+				&o.Epoch,
+				&o.Activation,
+				&o.Node,
+				&o.Head,
+				&o.Released,
+				&o.Since,
+				&o.Hash,
+				&o.Erased,
+				&o.Anchor,
+				&o.Former,
+			)
+			o.Since = o.Since.UTC()
+			return o, err
+		},
+	)
 }

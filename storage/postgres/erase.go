@@ -36,8 +36,13 @@ func (s *Store) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
 		return err
 	}
 	var current int64
-	err := s.row(ctx, id.Tenant, `SELECT coalesce(max(gen), 0) FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
-		[]any{id.Tenant, id.Kind, id.ID}, &current)
+	err := s.row(
+		ctx,
+		id.Tenant,
+		`SELECT coalesce(max(gen), 0) FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
+		[]any{id.Tenant, id.Kind, id.ID},
+		&current,
+	)
 	if err == nil && current > 0 {
 		err = s.purgeParts(ctx, id, 0, current)
 	}

@@ -28,7 +28,11 @@ func newHeld(t *testing.T, s *Store) *held {
 	v := twoNodes(t, s)
 	h := &held{s: s, claim: longPlaced(v, "b")}
 	var err error
-	h.old, _, err = s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: uuid.NewString()}, longPlaced(v, "a"))
+	h.old, _, err = s.Acquire(
+		t.Context(),
+		storeapi.Identity{Kind: "kb", Tenant: "acme", ID: uuid.NewString()},
+		longPlaced(v, "a"),
+	)
 	check(t, err)
 	h.new = storeapi.Fence{Identity: h.old.Identity, Activation: uuid.NewString(), Node: h.claim.Node}
 	return h
@@ -91,8 +95,16 @@ var lookups = map[string]func(h *held, k storeapi.IdempotencyKey) (first, second
 		return func(ctx context.Context, q querier) (string, error) { return "", verifyOn(ctx, q, h.old) },
 			func(ctx context.Context, q querier) (string, error) {
 				var response []byte
-				err := q.QueryRow(ctx, `SELECT response FROM idempotency WHERE (tenant, kind, id, key) = ($1, $2, $3, $4)`,
-					h.old.Identity.Tenant, h.old.Identity.Kind, h.old.Identity.ID, k.Key).Scan(&response)
+				err := q.QueryRow(
+					ctx,
+					`SELECT response FROM idempotency WHERE (tenant, kind, id, key) = ($1, $2, $3, $4)`,
+					h.old.Identity.Tenant,
+					h.old.Identity.Kind,
+					h.old.Identity.ID,
+					k.Key,
+				).Scan(
+					&response,
+				)
 				if isNoRows(err) {
 					err = nil
 				}
@@ -122,11 +134,27 @@ func TestINV7_NoOrderShowsAStaleOwnerAKeyOfItsSuccessor(t *testing.T) {
 					}
 				}
 				first, second := lookup(h, k)
-				playTwo(t, s, order, newSession(t, root(t, s.commits), step(first), step(second)),
-					newSession(t, root(t, s.commits), h.takeOver, statement("BEGIN"), func(ctx context.Context, q querier) error {
-						return s.appendBatch(ctx, q, h.new, storeapi.Batch{Events: testEvents(0, 1, "new"),
-							Idempotency: []storeapi.Idempotency{{IdempotencyKey: k, Response: []byte("of the successor"), Expires: time.Now().Add(time.Hour)}}})
-					}, statement("COMMIT")))
+				playTwo(
+					t,
+					s,
+					order,
+					newSession(t, root(t, s.commits), step(first), step(second)),
+					newSession(
+						t,
+						root(t, s.commits),
+						h.takeOver,
+						statement("BEGIN"),
+						func(ctx context.Context, q querier) error {
+							return s.appendBatch(ctx, q, h.new, storeapi.Batch{Events: testEvents(0, 1, "new"),
+								Idempotency: []storeapi.Idempotency{{
+									IdempotencyKey: k,
+									Response:       []byte("of the successor"),
+									Expires:        time.Now().Add(time.Hour),
+								}}})
+						},
+						statement("COMMIT"),
+					),
+				)
 				if slices.Contains(found, "of the successor") {
 					shown++
 				}
@@ -160,24 +188,39 @@ func attemptRows(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.S
 
 func bulkWrites() []bulkWrite {
 	return []bulkWrite{
-		{"chunks in one statement", false, func(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope) error {
-			return attemptRows(ctx, q, f, sc, 5, func(ctx context.Context, q querier, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) error {
-				_, err := putNewChunksOn(ctx, q, f, a, rows)
-				return err
-			})
-		}},
+		{
+			"chunks in one statement",
+			false,
+			func(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope) error {
+				return attemptRows(
+					ctx,
+					q,
+					f,
+					sc,
+					5,
+					func(ctx context.Context, q querier, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) error {
+						_, err := putNewChunksOn(ctx, q, f, a, rows)
+						return err
+					},
+				)
+			},
+		},
 		{"chunks in several", false, func(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope) error {
 			return attemptRows(ctx, q, f, sc, partRows+5, replaceChunks)
 		}},
-		{"found out: a fence without the lock", true, func(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope) error {
-			tag, err := q.Exec(ctx, `INSERT INTO attempts (tenant, uid, attempt, document, version)
+		{
+			"found out: a fence without the lock",
+			true,
+			func(ctx context.Context, q querier, f storeapi.Fence, sc storeapi.Scope) error {
+				tag, err := q.Exec(ctx, `INSERT INTO attempts (tenant, uid, attempt, document, version)
 				SELECT $1, $6, 'stale', 'd', 1 FROM owner
 				WHERE tenant = $1 AND kind = $2 AND id = $3 AND epoch = $4 AND activation = $5 AND NOT released`, fenceArgs(f, sc.UID)...)
-			if err == nil && tag.RowsAffected() == 0 {
-				err = fenced(f)
-			}
-			return err
-		}},
+				if err == nil && tag.RowsAffected() == 0 {
+					err = fenced(f)
+				}
+				return err
+			},
+		},
 	}
 }
 

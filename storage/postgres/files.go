@@ -36,15 +36,24 @@ func (s *Store) ListFiles(ctx context.Context, tenant string, q storeapi.FileQue
 		return nil, err
 	}
 	if q.Backward {
-		return s.files(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = $1 AND id < $2::text ORDER BY id DESC LIMIT $3`,
-			cmp.Or(q.After, string(utf8.MaxRune)), max(0, q.Limit))
+		return s.files(
+			ctx,
+			tenant,
+			`SELECT id, expires, data FROM files WHERE tenant = $1 AND id < $2::text ORDER BY id DESC LIMIT $3`,
+			cmp.Or(q.After, string(utf8.MaxRune)),
+			max(0, q.Limit),
+		)
 	}
-	return s.files(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = $1 AND id > $2::text ORDER BY id LIMIT $3`, q.After, max(0, q.Limit))
+	return s.files(ctx, tenant,
+		`SELECT id, expires, data FROM files WHERE tenant = $1 AND id > $2::text ORDER BY id LIMIT $3`,
+		q.After, max(0, q.Limit))
 }
 
 // ExpiringFiles implements storeapi.FileStore.
 func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]storeapi.File, error) {
-	return s.files(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = $1 AND expires IS NOT NULL ORDER BY expires, id LIMIT $2`, max(0, limit))
+	return s.files(ctx, tenant,
+		`SELECT id, expires, data FROM files WHERE tenant = $1 AND expires IS NOT NULL ORDER BY expires, id LIMIT $2`,
+		max(0, limit))
 }
 
 // files reads the files that a query gives of a tenant.
@@ -91,8 +100,13 @@ func (s *Store) FileUsers(ctx context.Context, tenant, file, after string, limit
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.commits.of(tenant), `SELECT kb FROM file_uses WHERE tenant = $1 AND file BETWEEN $2 AND $2 AND kb > $3::text ORDER BY file, kb LIMIT $4`,
-		[]any{tenant, file, after, limit}, pgx.RowTo[string])
+	return collect(
+		ctx,
+		s.commits.of(tenant),
+		`SELECT kb FROM file_uses WHERE tenant = $1 AND file BETWEEN $2 AND $2 AND kb > $3::text ORDER BY file, kb LIMIT $4`,
+		[]any{tenant, file, after, limit},
+		pgx.RowTo[string],
+	)
 }
 
 // EndFileUses implements storeapi.FileStore.

@@ -53,7 +53,8 @@ func (s *Store) Format(ctx context.Context) (f Format, err error) {
 
 func formatOn(ctx context.Context, q querier) (f Format, err error) {
 	var ready, closed *time.Time
-	err = q.QueryRow(ctx, `SELECT version, ready, closed, clock_timestamp() FROM data_format`).Scan(&f.Version, &ready, &closed, &f.Now)
+	err = q.QueryRow(ctx,
+		`SELECT version, ready, closed, clock_timestamp() FROM data_format`).Scan(&f.Version, &ready, &closed, &f.Now)
 	if ready != nil {
 		f.Ready = *ready
 	}
@@ -77,11 +78,13 @@ func (s *Store) StepFormat(ctx context.Context, newest int, all bool, keep time.
 			return err
 		}
 		f = f.next(newest, all, keep)
-		if _, err := tx.Exec(ctx, `UPDATE data_format SET version = $1, ready = $2, closed = $3`, f.Version, orNull(f.Ready), orNull(f.Closed)); err != nil {
+		if _, err := tx.Exec(ctx, `UPDATE data_format SET version = $1, ready = $2, closed = $3`,
+			f.Version, orNull(f.Ready), orNull(f.Closed)); err != nil {
 			return err
 		}
 		if f.Closed.IsZero() {
-			_, err = tx.Exec(ctx, `UPDATE schema_floor SET version = $1 WHERE version = $2`, formatFloors[f.Version], formatFloors[newest])
+			_, err = tx.Exec(ctx, `UPDATE schema_floor SET version = $1 WHERE version = $2`,
+				formatFloors[f.Version], formatFloors[newest])
 		} else {
 			_, err = tx.Exec(ctx, `UPDATE schema_floor SET version = $1 WHERE version < $1`, formatFloors[newest])
 		}

@@ -47,7 +47,8 @@ func down(err error) bool {
 		_, lost := errors.AsType[lostError](err)
 		return lost
 	}
-	return strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57P") || code == codeTooMany || code == codeReadOnly
+	return strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57P") || code == codeTooMany ||
+		code == codeReadOnly
 }
 
 // downKind names a failure for which the network has no name.

@@ -79,7 +79,10 @@ func checkRestored(ctx context.Context, db *sql.DB) error {
 		return fmt.Errorf("postgres: read the schema: %w", readError(ctx, err))
 	}
 	if !complete {
-		return fmt.Errorf("%w: the database is empty or is still being restored; to start with an empty database, restart the node", storeapi.ErrUnavailable)
+		return fmt.Errorf(
+			"%w: the database is empty or is still being restored; to start with an empty database, restart the node",
+			storeapi.ErrUnavailable,
+		)
 	}
 	return nil
 }

@@ -49,7 +49,8 @@ func (s *Store) Heartbeat(ctx context.Context) (reports int64, err error) {
 // SurvivingBeat returns the last beat of a replaced store that this database has, and its time.
 // Both are zero if it has none.
 func (s *Store) SurvivingBeat(ctx context.Context, h Handover) (beat int64, at time.Time, err error) {
-	err = rowOf(ctx, s.across(forSecrets), `SELECT beat, at FROM node_heartbeat WHERE id = $1`, []any{h.Heartbeat}, &beat, &at)
+	err = rowOf(ctx, s.across(forSecrets), `SELECT beat, at FROM node_heartbeat WHERE id = $1`,
+		[]any{h.Heartbeat}, &beat, &at)
 	if isNoRows(err) {
 		return 0, time.Time{}, nil
 	}
@@ -76,7 +77,8 @@ const maxRewindReports = 100
 // PutRewindReport stores a node's report, as JSON, about what a replaced store had and this
 // database lacks.
 func (s *Store) PutRewindReport(ctx context.Context, h Handover, report []byte) error {
-	return execute(ctx, s.across(forSecrets), `INSERT INTO rewind_reports (id, report) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING`, h.Heartbeat, report)
+	return execute(ctx, s.across(forSecrets),
+		`INSERT INTO rewind_reports (id, report) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING`, h.Heartbeat, report)
 }
 
 // RewindReports returns the newest unacknowledged reports, newest first.

@@ -142,9 +142,11 @@ func (save *indexSave) publishOn(ctx context.Context, q querier) error {
 	case err != nil:
 		return err
 	case save.began != nil && *save.began != erasures:
-		return fmt.Errorf("%w: %s was erased while its index was being written", storeapi.ErrFenced, save.fence.Identity)
+		return fmt.Errorf("%w: %s was erased while its index was being written",
+			storeapi.ErrFenced, save.fence.Identity)
 	case !complete:
-		return fmt.Errorf("%w: parts of the index of %s were garbage collected before it was complete", storeapi.ErrUnavailable, save.fence.Identity)
+		return fmt.Errorf("%w: parts of the index of %s were garbage collected before it was complete",
+			storeapi.ErrUnavailable, save.fence.Identity)
 	}
 	return nil
 }
@@ -153,7 +155,8 @@ func (save *indexSave) publishOn(ctx context.Context, q querier) error {
 // collection removes them.
 func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, below int64) {
 	if err := s.purgeParts(context.WithoutCancel(ctx), id, from, below); err != nil {
-		s.log.Warn("failed to delete unused index parts; garbage collection will remove them", "grain", id.String(), "err", err)
+		s.log.Warn("failed to delete unused index parts; garbage collection will remove them",
+			"grain", id.String(), "err", err)
 	}
 }
 
@@ -176,8 +179,16 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 	}
 	p := codec.Parts{Name: "search index of " + id.String()}
 	var gen, sum int64
-	err := s.row(ctx, id.Tenant, `SELECT gen, parts, sum, data FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
-		[]any{id.Tenant, id.Kind, id.ID}, &gen, &p.Count, &sum, &p.Inline)
+	err := s.row(
+		ctx,
+		id.Tenant,
+		`SELECT gen, parts, sum, data FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
+		[]any{id.Tenant, id.Kind, id.ID},
+		&gen,
+		&p.Count,
+		&sum,
+		&p.Inline,
+	)
 	if isNoRows(err) {
 		return nil, fmt.Errorf("%w: %s", storeapi.ErrNotFound, p.Name)
 	}
@@ -205,13 +216,21 @@ func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c store
 	id := f.Identity.Shard("")
 	return s.bulk.of(id.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		for _, name := range c.Replaced() {
-			if _, err := tx.Exec(ctx, `DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`, id.Tenant, id.Kind, name); err != nil {
+			if _, err := tx.Exec(ctx, `DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
+				id.Tenant, id.Kind, name); err != nil {
 				return err
 			}
 		}
 		for name, data := range c.Put {
-			_, err := tx.Exec(ctx, `INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES ($1, $2, $3, nextval('index_gen'), 0, $4, $5)`,
-				id.Tenant, id.Kind, name, int64(s.codec.Sum(data)), blob(data))
+			_, err := tx.Exec(
+				ctx,
+				`INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES ($1, $2, $3, nextval('index_gen'), 0, $4, $5)`,
+				id.Tenant,
+				id.Kind,
+				name,
+				int64(s.codec.Sum(data)),
+				blob(data),
+			)
 			if err != nil {
 				return err
 			}

@@ -34,8 +34,16 @@ func Inspect(ctx context.Context, cfg Config) (in Inspection, err error) {
 	}
 	var migrated bool
 	in.Asked = time.Now()
-	err = db.QueryRowContext(ctx, `SELECT current_setting('server_version_num')::int / 10000, current_setting('fsync')::bool,
-		clock_timestamp(), to_regclass('schema_floor') IS NOT NULL`).Scan(&in.Version, &in.Durable, &in.Time, &migrated)
+	err = db.QueryRowContext(
+		ctx,
+		`SELECT current_setting('server_version_num')::int / 10000, current_setting('fsync')::bool,
+		clock_timestamp(), to_regclass('schema_floor') IS NOT NULL`,
+	).Scan(
+		&in.Version,
+		&in.Durable,
+		&in.Time,
+		&migrated,
+	)
 	if in.Answered = time.Now(); err != nil || migrated {
 		return in, readError(ctx, err)
 	}

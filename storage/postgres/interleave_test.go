@@ -76,7 +76,8 @@ func (s *session) settle(ctx context.Context, t *testing.T, observer querier) {
 		default:
 		}
 		var blocked bool
-		if err := observer.QueryRow(ctx, `SELECT cardinality(pg_blocking_pids($1)) > 0`, int32(s.pid)).Scan(&blocked); err != nil {
+		if err := observer.QueryRow(ctx, `SELECT cardinality(pg_blocking_pids($1)) > 0`,
+			int32(s.pid)).Scan(&blocked); err != nil {
 			t.Fatal(err)
 		}
 		if blocked {
@@ -161,18 +162,29 @@ func fencedWrites() []fencedWrite {
 		}},
 		{"snapshot", func(_ *testing.T, s *Store, f storeapi.Fence, head int64) func(context.Context, querier) error {
 			return func(ctx context.Context, q querier) error {
-				return saveSnapshotOn(ctx, q, f, storeapi.Snapshot{Seq: head}, false, int64(s.codec.Sum([]byte("stale"))), []byte("stale"))
+				return saveSnapshotOn(
+					ctx,
+					q,
+					f,
+					storeapi.Snapshot{Seq: head},
+					false,
+					int64(s.codec.Sum([]byte("stale"))),
+					[]byte("stale"),
+				)
 			}
 		}},
 		{"index", func(_ *testing.T, s *Store, f storeapi.Fence, _ int64) func(context.Context, querier) error {
 			save := &indexSave{fence: f, sum: s.codec.Sum([]byte("stale")), inline: []byte("stale")}
 			return save.publishOn
 		}},
-		{"index in parts", func(t *testing.T, s *Store, f storeapi.Fence, _ int64) func(context.Context, querier) error {
-			save := &indexSave{fence: f, inline: []byte{}}
-			check(t, s.saveParts(t.Context(), save, bytes.NewReader(make([]byte, indexPart+1)), indexPart+1))
-			return save.publishOn
-		}},
+		{
+			"index in parts",
+			func(t *testing.T, s *Store, f storeapi.Fence, _ int64) func(context.Context, querier) error {
+				save := &indexSave{fence: f, inline: []byte{}}
+				check(t, s.saveParts(t.Context(), save, bytes.NewReader(make([]byte, indexPart+1)), indexPart+1))
+				return save.publishOn
+			},
+		},
 		{"erase", func(_ *testing.T, _ *Store, f storeapi.Fence, _ int64) func(context.Context, querier) error {
 			return func(ctx context.Context, q querier) error {
 				_, err := markErasedOn(ctx, q, f)
@@ -200,12 +212,18 @@ func unsafeWrites() []fencedWrite {
 		}
 	}
 	return []fencedWrite{
-		{"INSERT WHERE EXISTS", func(_ *testing.T, _ *Store, f storeapi.Fence, head int64) func(context.Context, querier) error {
-			return insert(f, head, "")
-		}},
-		{"FOR KEY SHARE", func(_ *testing.T, _ *Store, f storeapi.Fence, head int64) func(context.Context, querier) error {
-			return insert(f, head, "FOR KEY SHARE")
-		}},
+		{
+			"INSERT WHERE EXISTS",
+			func(_ *testing.T, _ *Store, f storeapi.Fence, head int64) func(context.Context, querier) error {
+				return insert(f, head, "")
+			},
+		},
+		{
+			"FOR KEY SHARE",
+			func(_ *testing.T, _ *Store, f storeapi.Fence, head int64) func(context.Context, querier) error {
+				return insert(f, head, "FOR KEY SHARE")
+			},
+		},
 	}
 }
 
@@ -266,14 +284,23 @@ func playTakeovers(t *testing.T, s *Store, old, next storeapi.Claim) {
 var errStaleVisible = errors.New("a write of the old owner became visible after the replay")
 
 // takeover plays one order with a grain of its own. The error tells of a broken promise.
-func takeover(t *testing.T, s *Store, w fencedWrite, order string, from, to storeapi.Claim) (acknowledged bool, err error) {
+func takeover(
+	t *testing.T,
+	s *Store,
+	w fencedWrite,
+	order string,
+	from, to storeapi.Claim,
+) (acknowledged bool, err error) {
 	t.Helper()
 	ctx := t.Context()
 	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: uuid.NewString()}
 	f, _, err := s.Acquire(ctx, id, from)
 	check(t, err)
 	const head = 2
-	check(t, s.Append(ctx, f, storeapi.Batch{Events: testEvents(0, head, "seed"), SetWakeups: []storeapi.Wakeup{{Key: "seed", Due: time.Now()}}}),
+	check(t, s.Append(ctx, f, storeapi.Batch{
+		Events:     testEvents(0, head, "seed"),
+		SetWakeups: []storeapi.Wakeup{{Key: "seed", Due: time.Now()}},
+	}),
 		s.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: 1, State: []byte("seed")}), s.SaveIndex(ctx, f, []byte("seed")))
 	before := observe(t, s, id)
 	write := w.prepare(t, s, f, head)

@@ -23,9 +23,19 @@ import (
 
 // Tables without a tenant, and what the role of tenants may do there.
 var untenanted = map[string]string{
-	"node_lease": "SELECT", "cluster_view": "SELECT", // who takes a grain over reads who may
-	"cluster_secret": "", "schema_floor": "", "data_format": "", "usage_lives": "", "schema_version": "", "schema_sums": "",
-	"cluster_pause": "", "cluster_home": "", "node_heartbeat": "", "rewind_reports": "", "object_namespaces": "",
+	"node_lease":        "SELECT",
+	"cluster_view":      "SELECT", // who takes a grain over reads who may
+	"cluster_secret":    "",
+	"schema_floor":      "",
+	"data_format":       "",
+	"usage_lives":       "",
+	"schema_version":    "",
+	"schema_sums":       "",
+	"cluster_pause":     "",
+	"cluster_home":      "",
+	"node_heartbeat":    "",
+	"rewind_reports":    "",
+	"object_namespaces": "",
 }
 
 // row is an INSERT for a row of a tenant, made from the catalogue: every column
@@ -38,8 +48,17 @@ func insertRow(ctx context.Context, q querier, table, tenant string) (string, er
 		return "", err
 	}
 	values := map[string]string{
-		"text": "'x'", "bigint": "1", "integer": "1", "smallint": "1", "boolean": "false", "bytea": "'x'",
-		"timestamp with time zone": "now() + interval '1 day'", "jsonb": "'{}'", "uuid": "gen_random_uuid()", "text[]": "'{}'", "double precision": "1",
+		"text":                     "'x'",
+		"bigint":                   "1",
+		"integer":                  "1",
+		"smallint":                 "1",
+		"boolean":                  "false",
+		"bytea":                    "'x'",
+		"timestamp with time zone": "now() + interval '1 day'",
+		"jsonb":                    "'{}'",
+		"uuid":                     "gen_random_uuid()",
+		"text[]":                   "'{}'",
+		"double precision":         "1",
 	}
 	var names, vals []string
 	var name, typ string
@@ -57,7 +76,8 @@ func insertRow(ctx context.Context, q querier, table, tenant string) (string, er
 		names, vals = append(names, name), append(vals, value)
 		return nil
 	})
-	return "INSERT INTO " + table + " (" + strings.Join(names, ", ") + ") VALUES (" + strings.Join(vals, ", ") + ")", err
+	return "INSERT INTO " + table + " (" + strings.Join(names,
+		", ") + ") VALUES (" + strings.Join(vals, ", ") + ")", err
 }
 
 // tenantTables are the tables with a tenant, those that others refer to first.
@@ -119,7 +139,13 @@ func TestB1_INV13_NoStatementReachesAnotherTenantsRows(t *testing.T) {
 					t.Errorf("%s %s %d rows of %s (%v)", who, name, n, table, err)
 				}
 			}
-			if _, err := runAs(t.Context(), p, insert(table, "acme")+" ON CONFLICT DO NOTHING"); sqlState(err) != codeNoPrivilege {
+			if _, err := runAs(
+				t.Context(),
+				p,
+				insert(table, "acme")+" ON CONFLICT DO NOTHING",
+			); sqlState(
+				err,
+			) != codeNoPrivilege {
 				t.Errorf("%s inserts into %s under a foreign name: %v", who, table, err)
 			}
 		}
@@ -147,7 +173,8 @@ func TestB1_FunctionsSeeTheCallersTenantOnly(t *testing.T) {
 	f, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}, longPlaced(v, "a"))
 	check(t, err)
 	foreign := s.commits.of("globex")
-	_, err = runAs(t.Context(), foreign, `SELECT granary_guard_v1($1, false, $2, $3, $4, $5, $6)`, 1, "acme", "kb", "k", f.Epoch, f.Activation)
+	_, err = runAs(t.Context(), foreign, `SELECT granary_guard_v1($1, false, $2, $3, $4, $5, $6)`,
+		1, "acme", "kb", "k", f.Epoch, f.Activation)
 	if !errors.Is(err, storeapi.ErrFenced) {
 		t.Errorf("the fence of a foreign grain: %v", err)
 	}
@@ -157,7 +184,8 @@ func TestB1_FunctionsSeeTheCallersTenantOnly(t *testing.T) {
 		t.Errorf("taking a foreign grain over: %v", err)
 	}
 	for _, call := range []string{
-		fmt.Sprintf(`SELECT granary_swap_v1('a#1', %d, '{}', '{}', '{}', '{}', '')`, v.Version+1), `SELECT * FROM granary_renew_v1('b#1', '', 0, 0, '3s', 0, NULL)`,
+		fmt.Sprintf(`SELECT granary_swap_v1('a#1', %d, '{}', '{}', '{}', '{}', '')`,
+			v.Version+1), `SELECT * FROM granary_renew_v1('b#1', '', 0, 0, '3s', 0, NULL)`,
 	} {
 		if _, err := runAs(t.Context(), foreign, call); sqlState(err) != codeNoPrivilege {
 			t.Errorf("%s: %v", call, err)
@@ -184,7 +212,13 @@ func TestB1_NoConnectionKeepsATenant(t *testing.T) {
 		for _, c := range p.AcquireAllIdle(t.Context()) {
 			var setting string
 			var rows int
-			err := c.QueryRow(t.Context(), `SELECT coalesce(current_setting('granary.tenant', true), ''), (SELECT count(*) FROM owner)`).Scan(&setting, &rows)
+			err := c.QueryRow(
+				t.Context(),
+				`SELECT coalesce(current_setting('granary.tenant', true), ''), (SELECT count(*) FROM owner)`,
+			).Scan(
+				&setting,
+				&rows,
+			)
 			c.Release()
 			if err != nil || setting != "" || rows != 0 {
 				t.Errorf("a connection of the pool: tenant %q, %d rows, %v", setting, rows, err)
@@ -220,7 +254,8 @@ func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 	for table, may := range untenanted {
 		for _, privilege := range []string{"SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE"} {
 			var has bool
-			check(t, rowOf(t.Context(), all, `SELECT has_table_privilege('granary_tenant', $1, $2)`, []any{table, privilege}, &has))
+			check(t, rowOf(t.Context(), all, `SELECT has_table_privilege('granary_tenant', $1, $2)`,
+				[]any{table, privilege}, &has))
 			if has != (privilege == may) {
 				t.Errorf("the role of tenants has %s on %s: %v", privilege, table, has)
 			}
@@ -238,7 +273,8 @@ func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 	if list := bare(); len(list) > 0 {
 		t.Errorf("after the next start: %v", list)
 	}
-	if n, err := runAs(t.Context(), s.commits.of("acme"), `INSERT INTO later VALUES ('acme', 's')`); n != 1 || err != nil {
+	if n, err := runAs(t.Context(), s.commits.of("acme"),
+		`INSERT INTO later VALUES ('acme', 's')`); n != 1 || err != nil {
 		t.Errorf("a tenant's row in a new table: %v", err)
 	}
 }
@@ -270,7 +306,11 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 		with = " WITH SET TRUE"
 	}
 	t.Logf("PostgreSQL %d", major)
-	if want := fmt.Sprintf(`CREATE ROLE "app_tenant" NOLOGIN; GRANT "app_tenant" TO "app"%[1]s; CREATE ROLE "app_system" NOLOGIN; GRANT "app_system" TO "app"%[1]s;`, with); denied.SQL != want || !strings.Contains(told, want) {
+	if want := fmt.Sprintf(
+		`CREATE ROLE "app_tenant" NOLOGIN; GRANT "app_tenant" TO "app"%[1]s; CREATE ROLE "app_system" NOLOGIN; GRANT "app_system" TO "app"%[1]s;`,
+		with,
+	); denied.SQL != want ||
+		!strings.Contains(told, want) {
 		t.Fatalf("it says %q, want %q", told, want)
 	}
 	do("postgres", denied.SQL)
@@ -286,14 +326,22 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 	}
 	if major >= 16 { // a member that may not become the role
 		do("postgres", `GRANT app_system TO app WITH SET FALSE`)
-		if _, err := Open(t.Context(), Config{URL: Secret(url)}); !errors.As(err, &denied) || denied.SQL != `GRANT "app_system" TO "app" WITH SET TRUE;` {
+		if _, err := Open(
+			t.Context(),
+			Config{URL: Secret(url)},
+		); !errors.As(err, &denied) ||
+			denied.SQL != `GRANT "app_system" TO "app" WITH SET TRUE;` {
 			t.Errorf("a member that may not become the role: %v", err)
 		}
 		do("postgres", denied.SQL)
 		openAt(t, url)
 	}
 	do("postgres", `ALTER ROLE app_tenant BYPASSRLS`)
-	if _, err := Open(t.Context(), Config{URL: Secret(url)}); err == nil || !strings.Contains(err.Error(), "BYPASSRLS") {
+	if _, err := Open(
+		t.Context(),
+		Config{URL: Secret(url)},
+	); err == nil ||
+		!strings.Contains(err.Error(), "BYPASSRLS") {
 		t.Errorf("with a role that sees everything: %v", err)
 	}
 	do("postgres", `ALTER ROLE app_tenant NOBYPASSRLS; ALTER ROLE app CREATEROLE`)
@@ -305,20 +353,60 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 // B1: this is all there is that looks at more than one tenant.
 func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 	want := map[string][]string{
-		"Advise": {"forHealth"}, "checkEncoding": {"forHealth"}, "Secret": {"forSecrets"}, "Format": {"forSecrets"}, "StepFormat": {"forSecrets"},
-		"Pause": {"forSecrets"}, "Paused": {"forSecrets"}, "Resume": {"forSecrets"},
-		"Claim": {"forSecrets"}, "readLeases": {"forSecrets"}, "isAbandoned": {"forSecrets"}, "AdviseReplication": {"forHealth"},
-		"SurvivingBeat": {"forSecrets"}, "Recovering": {"forSecrets"}, "Recovered": {"forSecrets"},
-		"PutRewindReport": {"forSecrets"}, "RewindReports": {"forSecrets"}, "DeleteRewindReports": {"forSecrets"},
-		"DueWakeups": {"forWakeups"}, "DeadLetters": {"forDeadLetters"}, "Receipts": {"forReceipts"}, "Owners": {"forOwners"},
-		"PutKeys": {"forKeys"}, "DestroyKeys": {"forKeys"}, "ListKeys": {"forKeys"}, "KeyChanges": {"forKeys"}, "HasContent": {"forKeys"},
-		"PutAccesses": {"forAccesses"}, "AuditTenants": {"forAccesses"}, "audited": {"forAccesses"}, "AuditBytes": {"forHealth"},
-		"Usage": {"forUsage"}, "EndUsage": {"forUsage"}, "PutLife": {"forUsage"}, "Lives": {"forUsage"},
-		"Backup": {"forBackup"}, "BackupSize": {"forBackup"}, "LockBackups": {"forBackup"}, "unlessBackingUp": {"forBackup"},
-		"ExpiredObjects": {"forObjects"}, "ForgetObjects": {"forObjects"}, "AbandonUploads": {"forObjects"}, "RecordOrphans": {"forObjects"},
-		"IsUploading": {"forObjects"}, "CountObjects": {"forObjects"}, "LargeBlobs": {"forObjects"},
-		"AddNamespace": {"forObjects"}, "Namespaces": {"forObjects"}, "AdoptNamespaces": {"forObjects"}, "ClaimListing": {"forObjects"},
-		"collectAhead": {"forCollection"}, "collectOn": {"forCollection"}, "finishErasures": {"forCollection"}, "purgeBlobs": {"forCollection"},
+		"Advise":              {"forHealth"},
+		"checkEncoding":       {"forHealth"},
+		"Secret":              {"forSecrets"},
+		"Format":              {"forSecrets"},
+		"StepFormat":          {"forSecrets"},
+		"Pause":               {"forSecrets"},
+		"Paused":              {"forSecrets"},
+		"Resume":              {"forSecrets"},
+		"Claim":               {"forSecrets"},
+		"readLeases":          {"forSecrets"},
+		"isAbandoned":         {"forSecrets"},
+		"AdviseReplication":   {"forHealth"},
+		"SurvivingBeat":       {"forSecrets"},
+		"Recovering":          {"forSecrets"},
+		"Recovered":           {"forSecrets"},
+		"PutRewindReport":     {"forSecrets"},
+		"RewindReports":       {"forSecrets"},
+		"DeleteRewindReports": {"forSecrets"},
+		"DueWakeups":          {"forWakeups"},
+		"DeadLetters":         {"forDeadLetters"},
+		"Receipts":            {"forReceipts"},
+		"Owners":              {"forOwners"},
+		"PutKeys":             {"forKeys"},
+		"DestroyKeys":         {"forKeys"},
+		"ListKeys":            {"forKeys"},
+		"KeyChanges":          {"forKeys"},
+		"HasContent":          {"forKeys"},
+		"PutAccesses":         {"forAccesses"},
+		"AuditTenants":        {"forAccesses"},
+		"audited":             {"forAccesses"},
+		"AuditBytes":          {"forHealth"},
+		"Usage":               {"forUsage"},
+		"EndUsage":            {"forUsage"},
+		"PutLife":             {"forUsage"},
+		"Lives":               {"forUsage"},
+		"Backup":              {"forBackup"},
+		"BackupSize":          {"forBackup"},
+		"LockBackups":         {"forBackup"},
+		"unlessBackingUp":     {"forBackup"},
+		"ExpiredObjects":      {"forObjects"},
+		"ForgetObjects":       {"forObjects"},
+		"AbandonUploads":      {"forObjects"},
+		"RecordOrphans":       {"forObjects"},
+		"IsUploading":         {"forObjects"},
+		"CountObjects":        {"forObjects"},
+		"LargeBlobs":          {"forObjects"},
+		"AddNamespace":        {"forObjects"},
+		"Namespaces":          {"forObjects"},
+		"AdoptNamespaces":     {"forObjects"},
+		"ClaimListing":        {"forObjects"},
+		"collectAhead":        {"forCollection"},
+		"collectOn":           {"forCollection"},
+		"finishErasures":      {"forCollection"},
+		"purgeBlobs":          {"forCollection"},
 	}
 	wide := []string{"Stats", "across", "open", "release", "shares"} // who may name the pool itself
 	got := map[string][]string{}
@@ -362,7 +450,11 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 // both roles. A database whose policies are of before is put right at the next start.
 func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
 	srv := ownServer(t, pgtest.Options{})
-	check(t, srv.Do(t.Context(), "postgres", `CREATE ROLE app LOGIN PASSWORD 'app' CREATEROLE`), srv.Do(t.Context(), "postgres", `CREATE DATABASE kb OWNER app`))
+	check(
+		t,
+		srv.Do(t.Context(), "postgres", `CREATE ROLE app LOGIN PASSWORD 'app' CREATEROLE`),
+		srv.Do(t.Context(), "postgres", `CREATE DATABASE kb OWNER app`),
+	)
 	url := strings.Replace(srv.URL("kb"), "granary:"+srv.Password(), "app:app", 1)
 	s := openAt(t, url)
 	tables := tenantTables(t, s.wide)
@@ -396,7 +488,14 @@ func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
 	}
 	look("a new database")
 	for _, table := range tables {
-		check(t, srv.Do(t.Context(), "kb", `ALTER POLICY granary_system ON `+table+` TO app_system USING (true) WITH CHECK (true)`))
+		check(
+			t,
+			srv.Do(
+				t.Context(),
+				"kb",
+				`ALTER POLICY granary_system ON `+table+` TO app_system USING (true) WITH CHECK (true)`,
+			),
+		)
 	}
 	var n int
 	if check(t, login.QueryRow(t.Context(), "SELECT count(*) FROM owner").Scan(&n)); n != 1 {
@@ -413,7 +512,8 @@ func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
 		}
 	}
 	// The session of migrations is told instead of finding no rows.
-	if _, err := login.Exec(t.Context(), "SET row_security = off; SELECT count(*) FROM events"); sqlState(err) != codeNoPrivilege {
+	if _, err := login.Exec(t.Context(),
+		"SET row_security = off; SELECT count(*) FROM events"); sqlState(err) != codeNoPrivilege {
 		t.Errorf("a migration that forgets whose rows it reads: %v", err)
 	}
 }

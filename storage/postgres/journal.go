@@ -15,7 +15,9 @@ func (s *Store) Release(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
-	return s.commits.fencing(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error { return releaseOn(ctx, q, f) })
+	return s.commits.fencing(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+		return releaseOn(ctx, q, f)
+	})
 }
 
 func releaseOn(ctx context.Context, q querier, f storeapi.Fence) error {
@@ -32,10 +34,28 @@ func (s *Store) Owner(ctx context.Context, id storeapi.Identity) (storeapi.Owner
 		return storeapi.Owner{}, err
 	}
 	o := storeapi.Owner{Fence: storeapi.Fence{Identity: id}}
-	err := s.row(ctx, id.Tenant, `
+	err := s.row(
+		ctx,
+		id.Tenant,
+		`
 		SELECT epoch, activation, node, head, released, since, hash, erased, anchor, former FROM owner
 		WHERE tenant = $1 AND kind = $2 AND id = $3`,
-		[]any{id.Tenant, id.Kind, id.ID}, &o.Epoch, &o.Activation, &o.Node, &o.Head, &o.Released, &o.Since, &o.Hash, &o.Erased, &o.Anchor, &o.Former)
+		[]any{
+			id.Tenant,
+			id.Kind,
+			id.ID,
+		},
+		&o.Epoch,
+		&o.Activation,
+		&o.Node,
+		&o.Head,
+		&o.Released,
+		&o.Since,
+		&o.Hash,
+		&o.Erased,
+		&o.Anchor,
+		&o.Former,
+	)
 	if isNoRows(err) {
 		return storeapi.Owner{}, fmt.Errorf("%w: %s was never activated", storeapi.ErrNotFound, id)
 	}
@@ -95,7 +115,14 @@ func findKeyOn(ctx context.Context, q querier, f storeapi.Fence, key storeapi.Id
 ) (rec storeapi.Idempotency, ok bool, err error) {
 	var hash *string
 	var expires *time.Time
-	err = q.QueryRow(ctx, findKey, fenceArgs(f, key.Principal, key.Method, key.Key)...).Scan(&hash, &rec.Response, &expires)
+	err = q.QueryRow(
+		ctx,
+		findKey,
+		fenceArgs(f, key.Principal, key.Method, key.Key)...).Scan(
+		&hash,
+		&rec.Response,
+		&expires,
+	)
 	switch {
 	case isNoRows(err):
 		return storeapi.Idempotency{}, false, fenced(f)
@@ -111,7 +138,9 @@ func (s *Store) Verify(ctx context.Context, f storeapi.Fence) error {
 	if err := checkFence(f); err != nil {
 		return err
 	}
-	return s.commits.of(f.Identity.Tenant).read(ctx, func(ctx context.Context, q querier) error { return verifyOn(ctx, q, f) })
+	return s.commits.of(f.Identity.Tenant).read(ctx, func(ctx context.Context, q querier) error {
+		return verifyOn(ctx, q, f)
+	})
 }
 
 func verifyOn(ctx context.Context, q querier, f storeapi.Fence) error {
@@ -160,7 +189,11 @@ func collect[T any](ctx context.Context, p reader, query string, args []any, sca
 }
 
 // DeadLetters implements storeapi.Store.
-func (s *Store) DeadLetters(ctx context.Context, after storeapi.DeadLetterRow, limit int) ([]storeapi.DeadLetterRow, error) {
+func (s *Store) DeadLetters(
+	ctx context.Context,
+	after storeapi.DeadLetterRow,
+	limit int,
+) ([]storeapi.DeadLetterRow, error) {
 	if limit <= 0 {
 		return nil, nil
 	}

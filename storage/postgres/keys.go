@@ -58,7 +58,11 @@ func (s *Store) PutKeys(ctx context.Context, r storeapi.KeyRecord) error {
 	}
 	if r.Version == 1 {
 		return s.commits.of(r.Tenant).write(ctx, func(ctx context.Context, q querier) error {
-			return put(ctx, q, `INSERT INTO tenant_keys (`+keyColumns+`) VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (tenant) DO NOTHING`)
+			return put(
+				ctx,
+				q,
+				`INSERT INTO tenant_keys (`+keyColumns+`) VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (tenant) DO NOTHING`,
+			)
 		})
 	}
 	return s.across(forKeys).transact(ctx, func(ctx context.Context, tx querier) error {
@@ -97,18 +101,32 @@ func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]storea
 	if err := checkText("tenant", after); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.across(forKeys), `SELECT `+keyColumns+` FROM tenant_keys WHERE tenant > $1 ORDER BY tenant LIMIT $2`,
-		[]any{after, limit}, scanKeys)
+	return collect(
+		ctx,
+		s.across(forKeys),
+		`SELECT `+keyColumns+` FROM tenant_keys WHERE tenant > $1 ORDER BY tenant LIMIT $2`,
+		[]any{after, limit},
+		scanKeys,
+	)
 }
 
 // KeyChanges implements storeapi.KeyStore.
-func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []storeapi.KeyChange, last int64, err error) {
+func (s *Store) KeyChanges(
+	ctx context.Context,
+	after int64,
+	limit int,
+) (out []storeapi.KeyChange, last int64, err error) {
 	if after < 0 {
 		err = rowOf(ctx, s.across(forKeys), `SELECT coalesce(max(mark), 0) FROM tenant_keys WHERE mark > 0`, nil, &last)
 		return nil, last, err
 	}
-	out, err = collect(ctx, s.across(forKeys), `SELECT mark, tenant, version, wrapped = '' FROM tenant_keys WHERE mark > $1 AND mark > 0 ORDER BY mark LIMIT $2`,
-		[]any{after, limit}, pgx.RowToStructByPos[storeapi.KeyChange])
+	out, err = collect(
+		ctx,
+		s.across(forKeys),
+		`SELECT mark, tenant, version, wrapped = '' FROM tenant_keys WHERE mark > $1 AND mark > 0 ORDER BY mark LIMIT $2`,
+		[]any{after, limit},
+		pgx.RowToStructByPos[storeapi.KeyChange],
+	)
 	if last = after; len(out) > 0 {
 		last = out[len(out)-1].Mark
 	}
@@ -117,6 +135,7 @@ func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []s
 
 // HasContent implements storeapi.KeyStore.
 func (s *Store) HasContent(ctx context.Context) (there bool, err error) {
-	err = rowOf(ctx, s.across(forKeys), `SELECT EXISTS (SELECT 1 FROM owner) OR EXISTS (SELECT 1 FROM blobs)`, nil, &there)
+	err = rowOf(ctx, s.across(forKeys), `SELECT EXISTS (SELECT 1 FROM owner) OR EXISTS (SELECT 1 FROM blobs)`,
+		nil, &there)
 	return there, err
 }

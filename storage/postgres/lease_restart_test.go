@@ -99,7 +99,8 @@ func TestE5_RenewedLeasesAndCommittedViewsSurviveACrashOfTheServer(t *testing.T)
 		check(t, err)
 		for i, k := range keepers {
 			if row := rows[nodeID(k.name)]; row.Expires.Before(known[i].sent.Add(s.ttl)) {
-				t.Fatalf("lease of %s ends %v, though a renewal of %v was acknowledged", k.name, row.Expires, known[i].sent)
+				t.Fatalf("lease of %s ends %v, though a renewal of %v was acknowledged",
+					k.name, row.Expires, known[i].sent)
 			}
 			if v.Version < known[i].version {
 				t.Fatalf("view is %d, though %s was told of %d", v.Version, k.name, known[i].version)

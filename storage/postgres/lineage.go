@@ -95,7 +95,8 @@ func (s *Store) Claim(ctx context.Context, w Witness) (clusterID string, err err
 		if clusterID, err = a.settle(ctx, tx); err != nil {
 			return err
 		}
-		if _, err := tx.Exec(ctx, `DELETE FROM node_heartbeat WHERE at < clock_timestamp() - $1::interval`, heartbeatLife); err != nil {
+		if _, err := tx.Exec(ctx, `DELETE FROM node_heartbeat WHERE at < clock_timestamp() - $1::interval`,
+			heartbeatLife); err != nil {
 			return err
 		}
 		err := tx.QueryRow(ctx, `
@@ -104,8 +105,12 @@ func (s *Store) Claim(ctx context.Context, w Witness) (clusterID string, err err
 		if err != nil {
 			return err
 		}
-		_, err = tx.Exec(ctx, `INSERT INTO node_heartbeat VALUES ($1, 0, $2, clock_timestamp()) ON CONFLICT (id) DO NOTHING`,
-			s.anchor.heartbeat, a.found.token())
+		_, err = tx.Exec(
+			ctx,
+			`INSERT INTO node_heartbeat VALUES ($1, 0, $2, clock_timestamp()) ON CONFLICT (id) DO NOTHING`,
+			s.anchor.heartbeat,
+			a.found.token(),
+		)
 		return err
 	})
 	if err == nil {
@@ -133,7 +138,8 @@ func (a *arrival) read(ctx context.Context, tx querier) error {
 	if _, err := tx.Exec(ctx, `SELECT FROM data_format FOR UPDATE`); err != nil {
 		return err
 	}
-	_, err := tx.Exec(ctx, `INSERT INTO cluster_secret VALUES ('cluster-id', $1) ON CONFLICT (name) DO NOTHING`, []byte(uuid.NewString()))
+	_, err := tx.Exec(ctx, `INSERT INTO cluster_secret VALUES ('cluster-id', $1) ON CONFLICT (name) DO NOTHING`,
+		[]byte(uuid.NewString()))
 	if err != nil {
 		return err
 	}
@@ -163,7 +169,8 @@ func (a *arrival) settle(ctx context.Context, tx querier) (string, error) {
 			next = *a.home
 		}
 	case copied:
-		tag, err := tx.Exec(ctx, `INSERT INTO cluster_pause (reason) VALUES ($1) ON CONFLICT (one) DO NOTHING`, string(storeapi.PausedAsCopy))
+		tag, err := tx.Exec(ctx, `INSERT INTO cluster_pause (reason) VALUES ($1) ON CONFLICT (one) DO NOTHING`,
+			string(storeapi.PausedAsCopy))
 		if err != nil {
 			return "", err
 		}
@@ -172,11 +179,13 @@ func (a *arrival) settle(ctx context.Context, tx querier) (string, error) {
 		}
 	case mistaken:
 		id = a.home.parent
-		if _, err := tx.Exec(ctx, `DELETE FROM cluster_pause WHERE reason = $1`, string(storeapi.PausedAsCopy)); err != nil {
+		if _, err := tx.Exec(ctx, `DELETE FROM cluster_pause WHERE reason = $1`,
+			string(storeapi.PausedAsCopy)); err != nil {
 			return "", err
 		}
 	}
-	if _, err := tx.Exec(ctx, `UPDATE cluster_secret SET value = $1 WHERE name = 'cluster-id' AND value <> $1`, []byte(id)); err != nil {
+	if _, err := tx.Exec(ctx, `UPDATE cluster_secret SET value = $1 WHERE name = 'cluster-id' AND value <> $1`,
+		[]byte(id)); err != nil {
 		return "", err
 	}
 	_, err := tx.Exec(ctx, `

@@ -53,7 +53,12 @@ func TestO2_CopiesAreToldFromFailoversAndMoves(t *testing.T) {
 		"a template of a stopped cluster":          {template, stranger, false, copied},
 		"a dump into another database of a server": {template, stranger, true, copied},
 	} {
-		h := &home{database: before.database(), started: before.started, timeline: before.timeline, address: before.address}
+		h := &home{
+			database: before.database(),
+			started:  before.started,
+			timeline: before.timeline,
+			address:  before.address,
+		}
 		if got := (arrival{Witness: c.node, found: c.found, home: h, clusterID: "id", active: c.active}).judge(); got != c.want {
 			t.Errorf("%s: verdict %d, want %d", name, got, c.want)
 		}
@@ -118,7 +123,10 @@ func TestO2_AStoreIsBoundToOneHistoryOfItsDatabase(t *testing.T) {
 	id, paused := claimAs(t, s, Witness{})
 	beatOnce(t, s)
 	check(t, standby.CatchUp(ctx, primary))
-	if advice, err := s.AdviseReplication(ctx); paused || err != nil || len(advice) != 1 || advice[0].Reason != AdviceAsynchronous {
+	if advice, err := s.AdviseReplication(
+		ctx,
+	); paused || err != nil || len(advice) != 1 ||
+		advice[0].Reason != AdviceAsynchronous {
 		t.Errorf("paused %v, advice %v, %v", paused, advice, err)
 	}
 	check(t, standby.Detach(ctx))
@@ -132,7 +140,14 @@ func TestO2_AStoreIsBoundToOneHistoryOfItsDatabase(t *testing.T) {
 	check(t, primary.Crash())
 	check(t, standby.Promote(ctx))
 	awaitReplaced(t, s)
-	if err := s.PutEntry(ctx, "acme", "k", nil, time.Hour); !errors.Is(err, storeapi.ErrUnavailable) && !errors.Is(err, storeapi.ErrInDoubt) {
+	if err := s.PutEntry(
+		ctx,
+		"acme",
+		"k",
+		nil,
+		time.Hour,
+	); !errors.Is(err, storeapi.ErrUnavailable) &&
+		!errors.Is(err, storeapi.ErrInDoubt) {
 		t.Errorf("a write of the replaced store: %v", err)
 	}
 
@@ -146,11 +161,18 @@ func TestO2_AStoreIsBoundToOneHistoryOfItsDatabase(t *testing.T) {
 	next, err := Open(ctx, Config{URL: Secret(both), After: &handover})
 	check(t, err)
 	defer next.Close()
-	if again, paused := claimAs(t, next, Witness{ClusterID: id, Running: true}); again != id || paused || next.ServerToken() != newcomer.ServerToken() {
-		t.Errorf("an old node: same id %v, paused %v, same server %v", again == id, paused, next.ServerToken() == newcomer.ServerToken())
+	if again, paused := claimAs(
+		t,
+		next,
+		Witness{ClusterID: id, Running: true},
+	); again != id || paused ||
+		next.ServerToken() != newcomer.ServerToken() {
+		t.Errorf("an old node: same id %v, paused %v, same server %v",
+			again == id, paused, next.ServerToken() == newcomer.ServerToken())
 	}
 	if !s.Diverged().IsZero() || next.Diverged().IsZero() || !next.Diverged().Equal(newcomer.Diverged()) {
-		t.Errorf("diverged at %v before the failover; after it at %v and %v", s.Diverged(), newcomer.Diverged(), next.Diverged())
+		t.Errorf("diverged at %v before the failover; after it at %v and %v",
+			s.Diverged(), newcomer.Diverged(), next.Diverged())
 	}
 	if beat, _, err := next.SurvivingBeat(ctx, handover); err != nil || beat != kept || beat >= handover.Beat {
 		t.Errorf("beat %d survived, want %d of %d: %v", beat, kept, handover.Beat, err)

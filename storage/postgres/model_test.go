@@ -79,8 +79,18 @@ func TestStatementsDoWhatTheProtocolSays_A4_E5(t *testing.T) {
 			_, err := q.Exec(ctx, "TRUNCATE owner, events, node_lease, cluster_view")
 			return err
 		}))
-		h := &history{t: t, s: s, rng: rand.New(rand.NewPCG(seed, 1)), fences: map[string][]storeapi.Fence{}, seen: seen,
-			m: model{commits: map[int64]time.Time{}, leases: map[protocol.NodeID]protocol.LeaseRow{}, owners: map[string]protocol.OwnerRow{}}}
+		h := &history{
+			t:      t,
+			s:      s,
+			rng:    rand.New(rand.NewPCG(seed, 1)),
+			fences: map[string][]storeapi.Fence{},
+			seen:   seen,
+			m: model{
+				commits: map[int64]time.Time{},
+				leases:  map[protocol.NodeID]protocol.LeaseRow{},
+				owners:  map[string]protocol.OwnerRow{},
+			},
+		}
 		for i := range 4 {
 			for boot := range 3 {
 				h.ids = append(h.ids, protocol.NodeID{Name: fmt.Sprint("n", i), Boot: fmt.Sprint("b", boot)})
@@ -145,10 +155,13 @@ func (h *history) step() {
 func (h *history) same(what string, got, want error) bool {
 	h.t.Helper()
 	kinds := map[string][2]error{ // of this package, of the protocol
-		"final": {protocol.ErrFinal, protocol.ErrFinal}, "conflict": {protocol.ErrConflict, protocol.ErrConflict},
-		"no lease": {protocol.ErrNoLease, protocol.ErrNoLease}, "lease held": {protocol.ErrLeaseHeld, protocol.ErrLeaseHeld},
-		"not placed": {storeapi.ErrNotPlaced, protocol.ErrNotPlaced}, "held": {storeapi.ErrHeld, protocol.ErrHeld},
-		"fenced": {storeapi.ErrFenced, protocol.ErrFenced},
+		"final":      {protocol.ErrFinal, protocol.ErrFinal},
+		"conflict":   {protocol.ErrConflict, protocol.ErrConflict},
+		"no lease":   {protocol.ErrNoLease, protocol.ErrNoLease},
+		"lease held": {protocol.ErrLeaseHeld, protocol.ErrLeaseHeld},
+		"not placed": {storeapi.ErrNotPlaced, protocol.ErrNotPlaced},
+		"held":       {storeapi.ErrHeld, protocol.ErrHeld},
+		"fenced":     {storeapi.ErrFenced, protocol.ErrFenced},
 	}
 	kind := "ok"
 	for name, k := range kinds {
@@ -166,7 +179,12 @@ func (h *history) same(what string, got, want error) bool {
 func near(a, b time.Time) bool { return a.Sub(b).Abs() < modelSlack }
 
 func (h *history) renew() {
-	r := protocol.RenewRequest{Node: h.node(), Addr: "host:1", Seen: max(0, h.m.view.Version-int64(h.rng.IntN(3))), Pending: h.rng.IntN(2)}
+	r := protocol.RenewRequest{
+		Node:    h.node(),
+		Addr:    "host:1",
+		Seen:    max(0, h.m.view.Version-int64(h.rng.IntN(3))),
+		Pending: h.rng.IntN(2),
+	}
 	h.last = fmt.Sprintf("renew %+v", r)
 	now := time.Now()
 	var old *protocol.LeaseRow
@@ -221,7 +239,11 @@ func (h *history) change() (protocol.View, error) {
 	case 4:
 		return v.MarkDead([]protocol.NodeID{id, h.node()})
 	case 5:
-		return v.Place(protocol.Override{Tenant: fmt.Sprint("tenant-", h.rng.IntN(3)), Node: pick(h.rng, []string{"", id.Name}), Auto: h.rng.IntN(2) == 0})
+		return v.Place(protocol.Override{
+			Tenant: fmt.Sprint("tenant-", h.rng.IntN(3)),
+			Node:   pick(h.rng, []string{"", id.Name}),
+			Auto:   h.rng.IntN(2) == 0,
+		})
 	}
 	return v.Advance()
 }
@@ -305,7 +327,8 @@ func (h *history) acquire() {
 	}
 	if want, ok := errors.AsType[*protocol.HeldError](err); ok {
 		held, ok := errors.AsType[*storeapi.HeldError](got)
-		if !ok || held.By != want.By.String() || (held.RetryAfter-want.RetryAfter).Abs() > modelSlack || held.RetryAfter <= 0 {
+		if !ok || held.By != want.By.String() || (held.RetryAfter-want.RetryAfter).Abs() > modelSlack ||
+			held.RetryAfter <= 0 {
 			h.t.Errorf("held %+v, want %+v", held, want)
 		}
 	}
@@ -352,7 +375,9 @@ func (h *history) sameOwner(k string, id storeapi.Identity) {
 		return
 	}
 	want := h.m.owners[k]
-	if o.Epoch != want.Epoch || o.Activation != want.Activation || o.Node != want.Node.String() || o.Head != want.Head || o.Released != want.Released {
+	if o.Epoch != want.Epoch || o.Activation != want.Activation || o.Node != want.Node.String() ||
+		o.Head != want.Head ||
+		o.Released != want.Released {
 		h.t.Errorf("owner row is %+v, want %+v", o, want)
 	}
 	if v := int64(count(h.t, h.s, `SELECT view FROM owner WHERE id = $1`, k)); v != want.View {
@@ -376,7 +401,8 @@ func (h *history) look() {
 	}
 	for _, id := range slices.Collect(maps.Keys(rows)) {
 		got, want := rows[id], h.m.leases[id]
-		expires := near(got.Expires, want.Expires) || want.Expires.IsZero() || want.Addr == "" // never had one: only that it is over counts
+		// never had one: only that it is over counts
+		expires := near(got.Expires, want.Expires) || want.Expires.IsZero() || want.Addr == ""
 		got.Expires, want.Expires = time.Time{}, time.Time{}
 		if got != want || !expires {
 			h.t.Errorf("lease is %+v, want %+v", got, want)

@@ -37,7 +37,9 @@ func execOn(ctx context.Context, p runner, query string, args ...any) (rows int6
 
 // BeginObject implements storeapi.ObjectStore.
 func (s *Store) BeginObject(ctx context.Context, o storeapi.Object) error {
-	return execute(ctx, s.bulk.of(o.Tenant), `INSERT INTO objects (tenant, blob, id, namespace) VALUES ($1, $2, $3, $4)`, o.Tenant, o.Blob, o.ID, o.Namespace)
+	return execute(ctx, s.bulk.of(o.Tenant),
+		`INSERT INTO objects (tenant, blob, id, namespace) VALUES ($1, $2, $3, $4)`,
+		o.Tenant, o.Blob, o.ID, o.Namespace)
 }
 
 // CommitObject implements storeapi.ObjectStore.
@@ -55,13 +57,26 @@ func (s *Store) CommitObject(ctx context.Context, o storeapi.Object, size int64,
 
 // HasObject implements storeapi.ObjectStore.
 func (s *Store) HasObject(ctx context.Context, o storeapi.Object) (found bool, err error) {
-	err = s.row(ctx, o.Tenant, `SELECT EXISTS (SELECT FROM objects`+theObject+`)`, []any{o.Tenant, o.Blob, o.ID}, &found)
+	err = s.row(
+		ctx,
+		o.Tenant,
+		`SELECT EXISTS (SELECT FROM objects`+theObject+`)`,
+		[]any{o.Tenant, o.Blob, o.ID},
+		&found,
+	)
 	return found, err
 }
 
 // AbandonObject implements storeapi.ObjectStore.
 func (s *Store) AbandonObject(ctx context.Context, o storeapi.Object) error {
-	return execute(ctx, s.bulk.of(o.Tenant), `UPDATE objects SET state = 2, changed = 'epoch'`+theObject+` AND state = 0`, o.Tenant, o.Blob, o.ID)
+	return execute(
+		ctx,
+		s.bulk.of(o.Tenant),
+		`UPDATE objects SET state = 2, changed = 'epoch'`+theObject+` AND state = 0`,
+		o.Tenant,
+		o.Blob,
+		o.ID,
+	)
 }
 
 // SwapBlob implements storeapi.ObjectStore.
@@ -71,7 +86,8 @@ func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (bool, err
 		if err := swapObjects(ctx, tx, swap); err != nil {
 			return err
 		}
-		if _, err := tx.Exec(ctx, `DELETE FROM blob_parts WHERE tenant = $1 AND id = $2`, swap.Tenant, swap.ID); err != nil {
+		if _, err := tx.Exec(ctx, `DELETE FROM blob_parts WHERE tenant = $1 AND id = $2`,
+			swap.Tenant, swap.ID); err != nil {
 			return err
 		}
 		part, parts := make([]byte, blobPart), int64(0)
@@ -84,13 +100,20 @@ func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (bool, err
 				sourceErr = err
 				return errBlobChanged
 			}
-			if _, err := tx.Exec(ctx, `INSERT INTO blob_parts (tenant, id, part, data) VALUES ($1, $2, $3, $4)`, swap.Tenant, swap.ID, parts, part[:n]); err != nil {
+			if _, err := tx.Exec(ctx, `INSERT INTO blob_parts (tenant, id, part, data) VALUES ($1, $2, $3, $4)`,
+				swap.Tenant, swap.ID, parts, part[:n]); err != nil {
 				return err
 			}
 		}
 		// The old parts are gone, so read leases have nothing left to hold.
-		_, err := tx.Exec(ctx, `UPDATE blobs SET note = $3, parts = $4, read_until = '-infinity' WHERE tenant = $1 AND id = $2`,
-			swap.Tenant, swap.ID, swap.Note, parts)
+		_, err := tx.Exec(
+			ctx,
+			`UPDATE blobs SET note = $3, parts = $4, read_until = '-infinity' WHERE tenant = $1 AND id = $2`,
+			swap.Tenant,
+			swap.ID,
+			swap.Note,
+			parts,
+		)
 		return err
 	})
 	if errors.Is(err, errBlobChanged) {
@@ -102,8 +125,16 @@ func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (bool, err
 // swapObjects locks the blob and changes the states of its objects, or returns errBlobChanged.
 func swapObjects(ctx context.Context, tx querier, swap storeapi.BlobSwap) error {
 	var ownerKind, ownerID, live string
-	err := tx.QueryRow(ctx, `SELECT owner_kind, owner_id FROM blobs WHERE tenant = $1 AND id = $2 AND note = $3 AND ready AND NOT deleted FOR UPDATE`,
-		swap.Tenant, swap.ID, swap.OldNote).Scan(&ownerKind, &ownerID)
+	err := tx.QueryRow(
+		ctx,
+		`SELECT owner_kind, owner_id FROM blobs WHERE tenant = $1 AND id = $2 AND note = $3 AND ready AND NOT deleted FOR UPDATE`,
+		swap.Tenant,
+		swap.ID,
+		swap.OldNote,
+	).Scan(
+		&ownerKind,
+		&ownerID,
+	)
 	if isNoRows(err) {
 		return errBlobChanged
 	}

@@ -10,7 +10,12 @@ import (
 )
 
 // ExpiredObjects implements storeapi.ObjectStore.
-func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age, unclaimedAge time.Duration, limit int) ([]storeapi.Object, error) {
+func (s *Store) ExpiredObjects(
+	ctx context.Context,
+	namespace string,
+	age, unclaimedAge time.Duration,
+	limit int,
+) ([]storeapi.Object, error) {
 	list, err := collect(ctx, s.across(forObjects), `
 		(SELECT `+objectColumns+` FROM objects WHERE namespace = $1 AND state = 2 AND changed <= now() - $2::interval ORDER BY changed LIMIT $4)
 		UNION ALL
@@ -44,18 +49,30 @@ func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []strin
 
 // IsUploading implements storeapi.ObjectStore.
 func (s *Store) IsUploading(ctx context.Context, id string) (uploading bool, err error) {
-	err = rowOf(ctx, s.across(forObjects), `SELECT coalesce(min(state), 2) = 0 FROM objects WHERE id = $1`, []any{id}, &uploading)
+	err = rowOf(ctx, s.across(forObjects), `SELECT coalesce(min(state), 2) = 0 FROM objects WHERE id = $1`,
+		[]any{id}, &uploading)
 	return uploading, err
 }
 
 // CountObjects implements storeapi.ObjectStore.
 func (s *Store) CountObjects(ctx context.Context) ([]storeapi.ObjectCount, error) {
-	return collect(ctx, s.across(forObjects), `SELECT namespace, state, count(*), sum(size)::bigint FROM objects GROUP BY 1, 2`, nil,
-		pgx.RowToStructByPos[storeapi.ObjectCount])
+	return collect(
+		ctx,
+		s.across(forObjects),
+		`SELECT namespace, state, count(*), sum(size)::bigint FROM objects GROUP BY 1, 2`,
+		nil,
+		pgx.RowToStructByPos[storeapi.ObjectCount],
+	)
 }
 
 // LargeBlobs implements storeapi.ObjectStore.
-func (s *Store) LargeBlobs(ctx context.Context, after storeapi.BlobRef, size int64, inBucket bool, limit int) (list []storeapi.BlobRef, next storeapi.BlobRef, err error) {
+func (s *Store) LargeBlobs(
+	ctx context.Context,
+	after storeapi.BlobRef,
+	size int64,
+	inBucket bool,
+	limit int,
+) (list []storeapi.BlobRef, next storeapi.BlobRef, err error) {
 	seen, err := collect(ctx, s.across(forObjects), `
 		SELECT tenant, id, size > $3 AND ready AND NOT deleted AND note IS NOT NULL
 			AND $4 = coalesce((SELECT bool_or(state = 1) FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id), false)
@@ -74,7 +91,8 @@ func (s *Store) LargeBlobs(ctx context.Context, after storeapi.BlobRef, size int
 
 // AddNamespace implements storeapi.ObjectStore.
 func (s *Store) AddNamespace(ctx context.Context, id string) error {
-	return execute(ctx, s.across(forObjects), `INSERT INTO object_namespaces (id, owner) VALUES ($1, $1) ON CONFLICT DO NOTHING`, id)
+	return execute(ctx, s.across(forObjects),
+		`INSERT INTO object_namespaces (id, owner) VALUES ($1, $1) ON CONFLICT DO NOTHING`, id)
 }
 
 // Namespaces implements storeapi.ObjectStore.
@@ -91,6 +109,8 @@ func (s *Store) AdoptNamespaces(ctx context.Context, owner string) error {
 
 // ClaimListing implements storeapi.ObjectStore.
 func (s *Store) ClaimListing(ctx context.Context, namespace string, interval time.Duration) (bool, error) {
-	rows, err := execOn(ctx, s.across(forObjects), `UPDATE object_namespaces SET listed = now() WHERE id = $1 AND listed <= now() - $2::interval`, namespace, interval)
+	rows, err := execOn(ctx, s.across(forObjects),
+		`UPDATE object_namespaces SET listed = now() WHERE id = $1 AND listed <= now() - $2::interval`,
+		namespace, interval)
 	return rows > 0, err
 }

@@ -80,8 +80,14 @@ func TestE5_SessionParametersAreSentInOptions(t *testing.T) {
 			u.Host = host
 			s := openAt(t, u.String())
 			for name, want := range map[string]string{
-				"work_mem": "7MB", "role": "granary_tenant", "lock_timeout": "1s", "statement_timeout": "5s", "timezone": "UTC",
-				"jit": "off", "default_transaction_isolation": "read committed", "idle_in_transaction_session_timeout": "2s",
+				"work_mem":                            "7MB",
+				"role":                                "granary_tenant",
+				"lock_timeout":                        "1s",
+				"statement_timeout":                   "5s",
+				"timezone":                            "UTC",
+				"jit":                                 "off",
+				"default_transaction_isolation":       "read committed",
+				"idle_in_transaction_session_timeout": "2s",
 			} {
 				if got := setting(t, s.commits.pool, name); got != want {
 					t.Errorf("%s is %q, want %q", name, got, want)

@@ -81,7 +81,8 @@ func TestINV7_AppendWhoseConnectionIsLostIsInDoubt(t *testing.T) {
 func TestINV7_AppendThatWaitsTooLongForTheRowIsUnavailableAndWritesNothing(t *testing.T) {
 	b := blockAppend(t)
 	// The code tells that lock_timeout ended it, and none of the longer limits.
-	if err := <-b.result; !errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt) || sqlState(err) != codeLockWait {
+	if err := <-b.result; !errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt) ||
+		sqlState(err) != codeLockWait {
 		t.Fatalf("got %v, want only unavailable, for the lock", err)
 	}
 	_, err := b.holder.Exec(t.Context(), "ROLLBACK")

@@ -35,7 +35,10 @@ func restrictPlans(pc *pgxpool.Config) {
 
 // allowAllPlans undoes [restrictPlans] for a session that reads whole tables.
 func allowAllPlans(ctx context.Context, q querier) error {
-	_, err := q.Exec(ctx, `SELECT set_config(name, boot_val, false) FROM pg_settings WHERE name ~ '^enable_|_cost$' AND source = 'client'`)
+	_, err := q.Exec(
+		ctx,
+		`SELECT set_config(name, boot_val, false) FROM pg_settings WHERE name ~ '^enable_|_cost$' AND source = 'client'`,
+	)
 	return err
 }
 

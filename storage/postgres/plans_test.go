@@ -58,7 +58,15 @@ const analyzedEmpty = "analyzed while empty"
 func TestO3_NoPlanDependsOnStatistics(t *testing.T) {
 	testsize.Long(t)
 	testsize.Large(t)
-	s := openAt(t, ownServer(t, pgtest.Options{Settings: []string{"autovacuum=off", "allow_in_place_tablespaces=on"}}).URL("postgres"))
+	s := openAt(
+		t,
+		ownServer(
+			t,
+			pgtest.Options{Settings: []string{"autovacuum=off", "allow_in_place_tablespaces=on"}},
+		).URL(
+			"postgres",
+		),
+	)
 	p := &planChecker{t: t, store: s, waste: make(map[[2]string]string)}
 	statements := recordBuiltStatements(t, s)
 	p.readIndexes()
@@ -158,8 +166,14 @@ func (p *planChecker) fill(oneTenant bool) {
 // addSourceStatements adds the constant statements of the source and of the schema's functions. It
 // fails the test if any other SQL in the source is not part of a statement.
 func (p *planChecker) addSourceStatements(statements []string) []string {
-	statements = append(statements, p.column(`SELECT (regexp_matches(replace(prosrc, '[i]', ''), '(?:UPDATE|DELETE) [^;]*\$1[^;]*', 'g'))[1] FROM pg_proc WHERE proname LIKE 'granary%'`)...)
-	source := slices.DeleteFunc(findSQL(p.t), func(s sourceSQL) bool { return slices.Contains(wholeTableFiles, s.file) })
+	statements = append(
+		statements,
+		p.column(
+			`SELECT (regexp_matches(replace(prosrc, '[i]', ''), '(?:UPDATE|DELETE) [^;]*\$1[^;]*', 'g'))[1] FROM pg_proc WHERE proname LIKE 'granary%'`,
+		)...)
+	source := slices.DeleteFunc(findSQL(p.t), func(s sourceSQL) bool {
+		return slices.Contains(wholeTableFiles, s.file)
+	})
 	for _, s := range source {
 		if strings.Contains(s.text, gap) || strings.HasSuffix(s.text, " ") {
 			continue
@@ -170,7 +184,8 @@ func (p *planChecker) addSourceStatements(statements []string) []string {
 	}
 	for _, s := range source {
 		if !slices.ContainsFunc(statements, s.isIn) && !strings.HasPrefix(s.text, "ALTER SYSTEM") {
-			p.t.Errorf("%s: this SQL is invalid, or useBuiltStatements does not send it:\n%s", s.file, strings.ReplaceAll(s.text, gap, "…"))
+			p.t.Errorf("%s: this SQL is invalid, or useBuiltStatements does not send it:\n%s",
+				s.file, strings.ReplaceAll(s.text, gap, "…"))
 		}
 	}
 	slices.Sort(statements)
@@ -199,7 +214,11 @@ func (p *planChecker) explain(sql, tenant string) (plan planNode, err error) {
 	err = sessions.AcquireFunc(p.t.Context(), func(c *pgxpool.Conn) error {
 		results, err := c.Conn().PgConn().Exec(p.t.Context(), fmt.Sprintf(
 			"SET LOCAL granary.tenant = '%s'; PREPARE s%d AS %s; EXPLAIN (FORMAT JSON, COSTS OFF) EXECUTE s%[2]d %[4]s; DEALLOCATE s%[2]d",
-			tenant, p.prepared, sql, args)).ReadAll()
+			tenant,
+			p.prepared,
+			sql,
+			args,
+		)).ReadAll()
 		if err != nil {
 			return err
 		}
@@ -290,7 +309,9 @@ func (p *planChecker) wasteOf(n planNode, limited bool, discards string) string 
 }
 
 func (p *planChecker) report() {
-	for _, key := range slices.SortedFunc(maps.Keys(p.waste), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
+	for _, key := range slices.SortedFunc(maps.Keys(p.waste), func(a, b [2]string) int {
+		return slices.Compare(a[:], b[:])
+	}) {
 		if !slices.ContainsFunc(exceptions, func(e exception) bool {
 			return strings.Contains(key[0], e.statement) && regexp.MustCompile(e.waste).MatchString(key[1])
 		}) {

@@ -201,9 +201,15 @@ type PoolStats struct {
 func (p *pool) stats() PoolStats {
 	s := p.Stat()
 	return PoolStats{
-		Max: s.MaxConns(), Total: s.TotalConns(), InUse: s.AcquiredConns(), Idle: s.IdleConns(),
-		Opened: s.NewConnsCount(), Acquired: s.AcquireCount(),
-		Waited: s.EmptyAcquireCount(), WaitTime: s.EmptyAcquireWaitTime(),
-		Cancelled: s.CanceledAcquireCount(), Resets: p.resets.Load(),
+		Max:       s.MaxConns(),
+		Total:     s.TotalConns(),
+		InUse:     s.AcquiredConns(),
+		Idle:      s.IdleConns(),
+		Opened:    s.NewConnsCount(),
+		Acquired:  s.AcquireCount(),
+		Waited:    s.EmptyAcquireCount(),
+		WaitTime:  s.EmptyAcquireWaitTime(),
+		Cancelled: s.CanceledAcquireCount(),
+		Resets:    p.resets.Load(),
 	}
 }

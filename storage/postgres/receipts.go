@@ -19,8 +19,15 @@ func (s *Store) Receipt(ctx context.Context, tenant, name string) (storeapi.Rece
 		return storeapi.Receipt{}, unknown
 	}
 	r := storeapi.Receipt{Name: name}
-	err := s.row(ctx, tenant, `SELECT kb, time, body FROM receipts WHERE tenant = $1 AND name BETWEEN $2 AND $2 AND NOT cluster ORDER BY name`,
-		[]any{tenant, name}, &r.KnowledgeBase, &r.Time, &r.Body)
+	err := s.row(
+		ctx,
+		tenant,
+		`SELECT kb, time, body FROM receipts WHERE tenant = $1 AND name BETWEEN $2 AND $2 AND NOT cluster ORDER BY name`,
+		[]any{tenant, name},
+		&r.KnowledgeBase,
+		&r.Time,
+		&r.Body,
+	)
 	if isNoRows(err) {
 		return storeapi.Receipt{}, unknown
 	}

@@ -24,7 +24,10 @@ func (s *Store) AdviseReplication(ctx context.Context) ([]Advice, error) {
 		return nil, err
 	}
 	const risk = "A failover to an asynchronous standby loses acknowledged writes. "
-	a := Advice{Reason: AdviceAsynchronous, Figure: fmt.Sprintf("%d of %d standbys are asynchronous", standbys, standbys)}
+	a := Advice{
+		Reason: AdviceAsynchronous,
+		Figure: fmt.Sprintf("%d of %d standbys are asynchronous", standbys, standbys),
+	}
 	switch {
 	case names == "":
 		a.Message = risk + "Make a standby synchronous; writes then wait while none is connected."

@@ -23,17 +23,44 @@ type sealedTable struct {
 }
 
 var sealedTables = map[string]sealedTable{
-	storeapi.SealedEvents: {key: []string{"kind text", "id text", "seq bigint"}, at: []string{"kind", "id", "seq", "type"}, data: "data", put: "data = $2"},
-	storeapi.SealedSnapshots: {key: []string{"kind text", "id text"}, at: []string{"kind", "id", "seq"}, data: "state",
-		put: "state = $2, packed = false, state_sum = $3"},
-	storeapi.SealedResponses: {key: []string{"kind text", "id text", "principal text", "method text", "key text"},
-		at: []string{"kind", "id", "principal", "method", "key"}, data: "response", put: "response = $2"},
-	storeapi.SealedDeadLetters: {key: []string{"kind text", "id text", "key text"}, at: []string{"kind", "id", "key"},
-		data: "convert_to(name, 'UTF8')", put: "name = convert_from($2, 'UTF8')"},
-	storeapi.SealedChunks:  {key: []string{"uid text", "attempt text", "ordinal bigint"}, at: []string{"uid", "attempt", "ordinal"}, data: "text", put: "text = $2"},
-	storeapi.SealedVectors: {key: []string{"uid text", "hash text", "model text"}, at: []string{"uid", "model", "hash", "space"}, data: "data", put: "data = $2"},
-	storeapi.SealedShelf:   {key: []string{"key text"}, at: []string{"key"}, data: "value", put: "value = $2"},
-	storeapi.SealedFiles:   {key: []string{"id text"}, at: []string{"id"}, data: "data", put: "data = $2"},
+	storeapi.SealedEvents: {
+		key:  []string{"kind text", "id text", "seq bigint"},
+		at:   []string{"kind", "id", "seq", "type"},
+		data: "data",
+		put:  "data = $2",
+	},
+	storeapi.SealedSnapshots: {
+		key:  []string{"kind text", "id text"},
+		at:   []string{"kind", "id", "seq"},
+		data: "state",
+		put:  "state = $2, packed = false, state_sum = $3",
+	},
+	storeapi.SealedResponses: {
+		key:  []string{"kind text", "id text", "principal text", "method text", "key text"},
+		at:   []string{"kind", "id", "principal", "method", "key"},
+		data: "response",
+		put:  "response = $2",
+	},
+	storeapi.SealedDeadLetters: {
+		key:  []string{"kind text", "id text", "key text"},
+		at:   []string{"kind", "id", "key"},
+		data: "convert_to(name, 'UTF8')",
+		put:  "name = convert_from($2, 'UTF8')",
+	},
+	storeapi.SealedChunks: {
+		key:  []string{"uid text", "attempt text", "ordinal bigint"},
+		at:   []string{"uid", "attempt", "ordinal"},
+		data: "text",
+		put:  "text = $2",
+	},
+	storeapi.SealedVectors: {
+		key:  []string{"uid text", "hash text", "model text"},
+		at:   []string{"uid", "model", "hash", "space"},
+		data: "data",
+		put:  "data = $2",
+	},
+	storeapi.SealedShelf: {key: []string{"key text"}, at: []string{"key"}, data: "value", put: "value = $2"},
+	storeapi.SealedFiles: {key: []string{"id text"}, at: []string{"id"}, data: "data", put: "data = $2"},
 }
 
 // keyColumns gives the names, and the parameters from $n on, of a key.
@@ -49,7 +76,8 @@ func (t sealedTable) keyColumns(n int) (names, params string) {
 func sealedTableOf(kind string, key []string, may bool) (sealedTable, error) {
 	t, ok := sealedTables[kind]
 	if !ok || len(key) != len(t.key) && (!may || key != nil) {
-		return t, fmt.Errorf("%w: unknown kind of encrypted row %q with a key of %d columns", ErrInvalid, kind, len(key))
+		return t, fmt.Errorf("%w: unknown kind of encrypted row %q with a key of %d columns",
+			ErrInvalid, kind, len(key))
 	}
 	return t, nil
 }
@@ -66,7 +94,13 @@ func anys(list []string) (out []any) {
 }
 
 // SealedRows implements storeapi.ResealStore.
-func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte, after []string, limit int) ([]storeapi.SealedRow, error) {
+func (s *Store) SealedRows(
+	ctx context.Context,
+	tenant, kind string,
+	done []byte,
+	after []string,
+	limit int,
+) ([]storeapi.SealedRow, error) {
 	t, err := sealedTableOf(kind, after, true)
 	if err != nil {
 		return nil, err
@@ -76,16 +110,29 @@ func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte
 	if after != nil {
 		where = " AND (" + names + ") > (" + params + ")"
 	}
-	return collect(ctx, s.bulk.of(tenant), `
-		SELECT `+textArray(names)+`, `+textArray(strings.Join(t.at, ", "))+`, CASE WHEN substr(`+t.data+`, 3, 5) = $2 THEN NULL ELSE `+t.data+` END
+	return collect(
+		ctx,
+		s.bulk.of(tenant),
+		`
+		SELECT `+textArray(names)+`, `+textArray(strings.Join(t.at,
+			", "))+`, CASE WHEN substr(`+t.data+`, 3, 5) = $2 THEN NULL ELSE `+t.data+` END
 		FROM `+kind+` WHERE tenant = $1`+where+` ORDER BY `+names+` LIMIT $3`,
-		append([]any{tenant, done, limit}, anys(after)...), func(r pgx.CollectableRow) (row storeapi.SealedRow, err error) {
+		append(
+			[]any{tenant, done, limit},
+			anys(after)...),
+		func(r pgx.CollectableRow) (row storeapi.SealedRow, err error) {
 			return row, r.Scan(&row.Key, &row.At, &row.Data)
-		})
+		},
+	)
 }
 
 // PutSealed implements storeapi.ResealStore.
-func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row storeapi.SealedRow, data []byte) (done bool, err error) {
+func (s *Store) PutSealed(
+	ctx context.Context,
+	tenant, kind string,
+	row storeapi.SealedRow,
+	data []byte,
+) (done bool, err error) {
 	t, err := sealedTableOf(kind, row.Key, false)
 	if err != nil {
 		return false, err
@@ -106,24 +153,48 @@ func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row storeapi
 
 // SealedBlobs implements storeapi.ResealStore.
 func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int) ([]storeapi.SealedBlob, error) {
-	return collect(ctx, s.bulk.of(tenant), `
+	return collect(
+		ctx,
+		s.bulk.of(tenant),
+		`
 		SELECT b.id, b.note, substr(p.data, 1, $4) FROM blobs b,
 			LATERAL (SELECT data FROM blob_parts WHERE tenant = $1 AND id = b.id AND part = 0 LIMIT 1) p
 		WHERE b.tenant = $1 AND b.id > $2 AND b.ready AND NOT b.deleted AND b.note IS NOT NULL ORDER BY b.id LIMIT $3`,
-		[]any{tenant, after, limit, storeapi.SealedHead}, func(r pgx.CollectableRow) (b storeapi.SealedBlob, err error) {
+		[]any{
+			tenant,
+			after,
+			limit,
+			storeapi.SealedHead,
+		},
+		func(r pgx.CollectableRow) (b storeapi.SealedBlob, err error) {
 			return b, r.Scan(&b.ID, &b.Note, &b.Head)
-		})
+		},
+	)
 }
 
 // errBlobChanged ends the transaction of a blob that is not what it was.
 var errBlobChanged = errors.New("postgres: the blob was deleted or replaced")
 
 // PutSealedBlob implements storeapi.ResealStore. All parts change in one transaction.
-func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.SealedBlob, r io.Reader, note []byte) (bool, error) {
+func (s *Store) PutSealedBlob(
+	ctx context.Context,
+	tenant string,
+	b storeapi.SealedBlob,
+	r io.Reader,
+	note []byte,
+) (bool, error) {
 	err := s.bulk.of(tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		var parts int64
-		err := tx.QueryRow(ctx, `UPDATE blobs SET note = $4 WHERE tenant = $1 AND id = $2 AND note = $3 AND ready AND NOT deleted RETURNING parts`,
-			tenant, b.ID, b.Note, note).Scan(&parts)
+		err := tx.QueryRow(
+			ctx,
+			`UPDATE blobs SET note = $4 WHERE tenant = $1 AND id = $2 AND note = $3 AND ready AND NOT deleted RETURNING parts`,
+			tenant,
+			b.ID,
+			b.Note,
+			note,
+		).Scan(
+			&parts,
+		)
 		if isNoRows(err) {
 			return errBlobChanged
 		}
@@ -136,8 +207,15 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.Sea
 			if err != nil {
 				break
 			}
-			tag, put := tx.Exec(ctx, `UPDATE blob_parts SET data = $4 WHERE tenant = $1 AND id = $2 AND part = $3 AND length(data) = $5`,
-				tenant, b.ID, n, part[:got], got)
+			tag, put := tx.Exec(
+				ctx,
+				`UPDATE blob_parts SET data = $4 WHERE tenant = $1 AND id = $2 AND part = $3 AND length(data) = $5`,
+				tenant,
+				b.ID,
+				n,
+				part[:got],
+				got,
+			)
 			if err = put; err == nil && tag.RowsAffected() != 1 {
 				err = errBlobChanged
 			}
@@ -151,25 +229,49 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b storeapi.Sea
 }
 
 // SealedIndexes implements storeapi.ResealStore.
-func (s *Store) SealedIndexes(ctx context.Context, tenant string, after []string, limit int) ([]storeapi.SealedRow, error) {
+func (s *Store) SealedIndexes(
+	ctx context.Context,
+	tenant string,
+	after []string,
+	limit int,
+) ([]storeapi.SealedRow, error) {
 	if len(after) != 2 {
 		after = []string{"", ""}
 	}
-	return collect(ctx, s.bulk.of(tenant), `
+	return collect(
+		ctx,
+		s.bulk.of(tenant),
+		`
 		SELECT ARRAY[i.kind, i.id], ARRAY[i.kind, i.id, i.gen::text], substr(coalesce(p.data, i.data), 1, $5) FROM indexes i
 		LEFT JOIN LATERAL (SELECT data FROM index_parts WHERE tenant = $1 AND kind = i.kind AND id = i.id AND gen = i.gen AND part = 0 LIMIT 1) p ON true
 		WHERE i.tenant = $1 AND (i.kind, i.id) > ($2, $3) ORDER BY i.kind, i.id LIMIT $4`,
-		[]any{tenant, after[0], after[1], limit, storeapi.SealedHead}, func(r pgx.CollectableRow) (row storeapi.SealedRow, err error) {
+		[]any{
+			tenant,
+			after[0],
+			after[1],
+			limit,
+			storeapi.SealedHead,
+		},
+		func(r pgx.CollectableRow) (row storeapi.SealedRow, err error) {
 			return row, r.Scan(&row.Key, &row.At, &row.Data)
-		})
+		},
+	)
 }
 
 // DropIndex implements storeapi.ResealStore. Parts that nothing names any more go at once.
 func (s *Store) DropIndex(ctx context.Context, tenant string, row storeapi.SealedRow) error {
 	var gen int64
 	err := s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
-		err := q.QueryRow(ctx, `DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = $4::text::bigint RETURNING gen`,
-			tenant, row.At[0], row.At[1], row.At[2]).Scan(&gen)
+		err := q.QueryRow(
+			ctx,
+			`DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = $4::text::bigint RETURNING gen`,
+			tenant,
+			row.At[0],
+			row.At[1],
+			row.At[2],
+		).Scan(
+			&gen,
+		)
 		if isNoRows(err) {
 			return nil
 		}

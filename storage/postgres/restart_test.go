@@ -45,8 +45,13 @@ func (l *loader) once(ctx context.Context, key string) error {
 	k := storeapi.IdempotencyKey{Principal: "alice", Method: "Add", Key: key}
 	for {
 		err := l.s.Append(ctx, l.f, storeapi.Batch{
-			Head: l.head, Events: []storeapi.Event{{Seq: l.head + 1, Time: time.Now(), Type: "added", Data: []byte(key)}},
-			Idempotency: []storeapi.Idempotency{{IdempotencyKey: k, Response: []byte(key), Expires: time.Now().Add(time.Hour)}},
+			Head:   l.head,
+			Events: []storeapi.Event{{Seq: l.head + 1, Time: time.Now(), Type: "added", Data: []byte(key)}},
+			Idempotency: []storeapi.Idempotency{{
+				IdempotencyKey: k,
+				Response:       []byte(key),
+				Expires:        time.Now().Add(time.Hour),
+			}},
 		})
 		if err == nil {
 			l.head++
@@ -89,7 +94,8 @@ func (l *loader) check(t *testing.T) {
 		for _, e := range page {
 			after++
 			if key := string(e.Data); e.Seq != after || seen[key] || !l.acked[key] {
-				t.Fatalf("%s: event %d at place %d has key %q (seen %v, known %v)", l.id, e.Seq, after, key, seen[key], l.acked[key])
+				t.Fatalf("%s: event %d at place %d has key %q (seen %v, known %v)",
+					l.id, e.Seq, after, key, seen[key], l.acked[key])
 			}
 			seen[string(e.Data)] = true
 		}
@@ -110,7 +116,13 @@ func TestINV4_INV5_AcknowledgedSurvivesACrashOfTheServerInTheMiddleOfALoad(t *te
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range loaders {
-		l := &loader{s: s, id: storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", i)}, acked: map[string]bool{}, commits: &commits, inDoubt: &inDoubt}
+		l := &loader{
+			s:       s,
+			id:      storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", i)},
+			acked:   map[string]bool{},
+			commits: &commits,
+			inDoubt: &inDoubt,
+		}
 		loaders[i] = l
 		var err error
 		l.f, l.head, err = s.Acquire(ctx, l.id, storeapi.Claim{Node: "n"})

@@ -32,8 +32,15 @@ func CheckEmpty(ctx context.Context, cfg Config) error {
 	defer func() { _ = db.Close() }() // read-only
 	var table sql.NullString
 	var migrated, hasKeys bool
-	err = db.QueryRowContext(ctx, `SELECT (SELECT min(tablename::text) FROM pg_tables WHERE schemaname = current_schema()),
-		to_regclass('schema_floor') IS NOT NULL, to_regclass('tenant_keys') IS NOT NULL`).Scan(&table, &migrated, &hasKeys)
+	err = db.QueryRowContext(
+		ctx,
+		`SELECT (SELECT min(tablename::text) FROM pg_tables WHERE schemaname = current_schema()),
+		to_regclass('schema_floor') IS NOT NULL, to_regclass('tenant_keys') IS NOT NULL`,
+	).Scan(
+		&table,
+		&migrated,
+		&hasKeys,
+	)
 	switch {
 	case err != nil:
 		return fmt.Errorf("postgres: connect: %w", readError(ctx, err))
@@ -57,7 +64,8 @@ func CheckEmpty(ctx context.Context, cfg Config) error {
 
 func checkNoData(ctx context.Context, q querier) error {
 	var used bool
-	if err := q.QueryRow(ctx, `SELECT EXISTS (SELECT FROM tenant_keys) OR EXISTS (SELECT FROM owner)`).Scan(&used); err != nil {
+	if err := q.QueryRow(ctx,
+		`SELECT EXISTS (SELECT FROM tenant_keys) OR EXISTS (SELECT FROM owner)`).Scan(&used); err != nil {
 		return readError(ctx, err)
 	}
 	if used {
@@ -116,7 +124,9 @@ func loadTables(ctx context.Context, tx pgx.Tx, r *backup.Reader) error {
 	if _, err := tx.Exec(ctx, `SELECT nextval('index_gen')`); err != nil { // restored indexes have generation 1
 		return err
 	}
-	_, err = tx.Exec(ctx, `INSERT INTO cluster_pause (reason) VALUES ($1) ON CONFLICT (one) DO UPDATE SET reason = excluded.reason`, string(storeapi.PausedByRestore))
+	_, err = tx.Exec(ctx,
+		`INSERT INTO cluster_pause (reason) VALUES ($1) ON CONFLICT (one) DO UPDATE SET reason = excluded.reason`,
+		string(storeapi.PausedByRestore))
 	if err != nil {
 		return err
 	}
@@ -125,8 +135,11 @@ func loadTables(ctx context.Context, tx pgx.Tx, r *backup.Reader) error {
 
 // securedTables lists the backed-up tables that are under row-level security.
 func securedTables(ctx context.Context, tx pgx.Tx) ([]string, error) {
-	rows, err := tx.Query(ctx, `SELECT name FROM unnest($1::text[]) AS name JOIN pg_class c ON c.oid = name::regclass WHERE c.relforcerowsecurity`,
-		backup.Tables())
+	rows, err := tx.Query(
+		ctx,
+		`SELECT name FROM unnest($1::text[]) AS name JOIN pg_class c ON c.oid = name::regclass WHERE c.relforcerowsecurity`,
+		backup.Tables(),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +163,9 @@ func copyTable(ctx context.Context, tx pgx.Tx, r *backup.Reader) error {
 	}
 	types := make([]uint32, len(columns))
 	for i, column := range columns {
-		err := tx.QueryRow(ctx, `SELECT atttypid FROM pg_attribute WHERE attrelid = $1::text::regclass AND attname = $2`, t.Name, column).Scan(&types[i])
+		err := tx.QueryRow(ctx,
+			`SELECT atttypid FROM pg_attribute WHERE attrelid = $1::text::regclass AND attname = $2`,
+			t.Name, column).Scan(&types[i])
 		if isNoRows(err) {
 			return fmt.Errorf("%w (unknown column %q)", backup.ErrNewer, column)
 		}

@@ -30,8 +30,12 @@ func (e *RolesError) Error() string {
 	if e.SQL == "" {
 		return "postgres: row-level security is not enforced for the roles of " + e.Login + ": " + e.cause.Error()
 	}
-	return fmt.Sprintf("postgres: the login %s lacks permission to create the tenant isolation roles (%s); ask a database administrator to run: %s",
-		e.Login, e.cause, e.SQL)
+	return fmt.Sprintf(
+		"postgres: the login %s lacks permission to create the tenant isolation roles (%s); ask a database administrator to run: %s",
+		e.Login,
+		e.cause,
+		e.SQL,
+	)
 }
 
 // Unwrap gives what the server said.
@@ -86,7 +90,8 @@ func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
 			return as, fmt.Errorf("postgres: create roles: %w", readError(ctx, err))
 		}
 		if try == rolesTries {
-			return as, fmt.Errorf("%w: cannot create the roles %s and %s: %w", storeapi.ErrUnavailable, as.tenant, as.system, err)
+			return as, fmt.Errorf("%w: cannot create the roles %s and %s: %w",
+				storeapi.ErrUnavailable, as.tenant, as.system, err)
 		}
 	}
 }
@@ -96,7 +101,8 @@ func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
 // to themselves too, and has to.
 func missingRoles(ctx context.Context, db *sql.DB, as roles, login string) (statements []string, err error) {
 	var apart bool
-	if err := db.QueryRowContext(ctx, `SELECT current_setting('server_version_num')::int >= 160000`).Scan(&apart); err != nil {
+	if err := db.QueryRowContext(ctx,
+		`SELECT current_setting('server_version_num')::int >= 160000`).Scan(&apart); err != nil {
 		return nil, err
 	}
 	become, with := "MEMBER", ""
@@ -156,8 +162,12 @@ func (s *Store) checkIsolation(ctx context.Context) error {
 			SELECT row_security_active('owner'), current_user, session_user,
 				(SELECT rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = session_user)`, nil, &holds, &role, &login, &free)
 	if err == nil && free {
-		s.log.Warn("the database login is a superuser or bypasses row-level security, so its password exposes all tenants' rows; "+
-			"use a login that only owns the database", "login", login)
+		s.log.Warn(
+			"the database login is a superuser or bypasses row-level security, so its password exposes all tenants' rows; "+
+				"use a login that only owns the database",
+			"login",
+			login,
+		)
 	}
 	if err == nil && !holds {
 		err = &RolesError{Login: role, cause: errors.New("the role is a superuser or has BYPASSRLS")}

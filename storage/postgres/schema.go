@@ -24,7 +24,9 @@ var migrations embed.FS
 
 // ErrNewerSchema says that the schema has moved on beyond what this binary can
 // work with: schema_floor names a version it does not know.
-var ErrNewerSchema = errors.New("postgres: the database was migrated by a newer version of granary and is incompatible with this one")
+var ErrNewerSchema = errors.New(
+	"postgres: the database was migrated by a newer version of granary and is incompatible with this one",
+)
 
 const (
 	// migrationLock is the advisory lock under which one node migrates.
@@ -113,7 +115,8 @@ func (m *migrator) compare(ctx context.Context, known schema.Migrations) (whole 
 		return false, fmt.Errorf("postgres: read schema version: %w", readError(ctx, err))
 	}
 	if target := known.Target(); state.floor > target {
-		return false, fmt.Errorf("%w: the schema requires version %d, and this binary supports up to %d", ErrNewerSchema, state.floor, target)
+		return false, fmt.Errorf("%w: the schema requires version %d, and this binary supports up to %d",
+			ErrNewerSchema, state.floor, target)
 	}
 	if err := known.Check(state.noted); err != nil {
 		return false, fmt.Errorf("postgres: %w", err)
@@ -174,8 +177,13 @@ func (m *migrator) up(ctx context.Context, p *goose.Provider, known schema.Migra
 		schema.LogApplied(m.log, applied)
 		for _, x := range known {
 			if err == nil {
-				_, err = m.db.ExecContext(ctx, `INSERT INTO schema_sums (version, name, sum) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`,
-					x.Version, x.Name, x.Sum)
+				_, err = m.db.ExecContext(
+					ctx,
+					`INSERT INTO schema_sums (version, name, sum) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`,
+					x.Version,
+					x.Name,
+					x.Sum,
+				)
 			}
 		}
 		return err

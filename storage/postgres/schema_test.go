@@ -100,7 +100,10 @@ func TestH3_RollingUpgradeDoesNotStopTheNodesOfTheVersionBefore(t *testing.T) {
 		err := rowOf(t.Context(), root(t, s.commits), `SELECT EXISTS (SELECT 1 FROM pg_stat_activity
 			WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE '%ADD COLUMN shard%')`, nil, &blocked)
 		if check(t, err); blocked {
-			check(t, s.Append(t.Context(), f, storeapi.Batch{Head: head, Events: testEvents(head, 1, "behind the migration")}))
+			check(t, s.Append(t.Context(), f, storeapi.Batch{
+				Head:   head,
+				Events: testEvents(head, 1, "behind the migration"),
+			}))
 			head++
 			if !slow.PgConn().IsClosed() {
 				check(t, slow.Close(t.Context()))
@@ -152,7 +155,10 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 	}
 	late := map[string]string{"00098_late.sql": "CREATE TABLE late (x integer);"}
 	check(t, migrateTo(t.Context(), t, url, late))
-	both := map[string]string{"00097_between.sql": "CREATE TABLE between_ (x integer);", "00098_late.sql": late["00098_late.sql"]}
+	both := map[string]string{
+		"00097_between.sql": "CREATE TABLE between_ (x integer);",
+		"00098_late.sql":    late["00098_late.sql"],
+	}
 	errs := make([]error, 4)
 	var wg sync.WaitGroup
 	for i := range errs {
@@ -164,7 +170,10 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 	check(t, migrateTo(t.Context(), t, url, late)) // a node of before, beside the others
 	check(t, migrateTo(t.Context(), t, url, nil))
 
-	changed := map[string]string{"00097_between.sql": "CREATE TABLE between_ (x integer, y integer);", "00098_late.sql": late["00098_late.sql"]}
+	changed := map[string]string{
+		"00097_between.sql": "CREATE TABLE between_ (x integer, y integer);",
+		"00098_late.sql":    late["00098_late.sql"],
+	}
 	err = migrateTo(t.Context(), t, url, changed)
 	if !errors.Is(err, schema.ErrChanged) || !strings.Contains(err.Error(), "00097_between.sql") {
 		t.Errorf("a migration that was changed: %v", err)
@@ -175,10 +184,13 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 		t.Errorf("after it was noted: %v", err)
 	}
 	// As a database of the scheme before: versions without sums, and without the table of them.
-	do(`DROP TABLE schema_sums; DELETE FROM schema_version WHERE version_id IN (11, 97); DROP FUNCTION granary_isolate_v2; DROP TABLE between_`)
+	do(
+		`DROP TABLE schema_sums; DELETE FROM schema_version WHERE version_id IN (11, 97); DROP FUNCTION granary_isolate_v2; DROP TABLE between_`,
+	)
 	check(t, migrateTo(t.Context(), t, url, both))
 	var n int
-	check(t, db.QueryRow(t.Context(), `SELECT count(*) FROM schema_sums s JOIN schema_version v ON v.version_id = s.version`).Scan(&n))
+	check(t, db.QueryRow(t.Context(),
+		`SELECT count(*) FROM schema_sums s JOIN schema_version v ON v.version_id = s.version`).Scan(&n))
 	var all int
 	check(t, db.QueryRow(t.Context(), `SELECT count(*) FROM schema_version WHERE version_id > 0`).Scan(&all))
 	if n != all {
@@ -189,7 +201,11 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 // What was erased with a tenant before there was a note of it is a former tenant's.
 func TestI1_MigrationNotesWhatFormerTenantsHad(t *testing.T) {
 	srv := ownServer(t, pgtest.Options{}) // a login as operators should have one, that no row is shown
-	check(t, srv.Do(t.Context(), "postgres", `CREATE ROLE app LOGIN PASSWORD 'app' CREATEROLE`), srv.Do(t.Context(), "postgres", `CREATE DATABASE kb OWNER app`))
+	check(
+		t,
+		srv.Do(t.Context(), "postgres", `CREATE ROLE app LOGIN PASSWORD 'app' CREATEROLE`),
+		srv.Do(t.Context(), "postgres", `CREATE DATABASE kb OWNER app`),
+	)
 	url := strings.Replace(srv.URL("kb"), "granary:"+srv.Password(), "app:app", 1)
 	s := openAt(t, url)
 	identity := func(tenant, kind, id string) storeapi.Identity {
@@ -204,7 +220,14 @@ func TestI1_MigrationNotesWhatFormerTenantsHad(t *testing.T) {
 	} {
 		f, _, err := s.Acquire(t.Context(), c.id, storeapi.Claim{Node: "n"})
 		check(t, err)
-		check(t, s.Append(t.Context(), f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "x"}, {Seq: 2, Type: "x"}}}))
+		check(
+			t,
+			s.Append(
+				t.Context(),
+				f,
+				storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "x"}, {Seq: 2, Type: "x"}}},
+			),
+		)
 		if c.erased {
 			check(t, s.Erase(t.Context(), f))
 		}

@@ -34,12 +34,16 @@ func BenchmarkIsolation(b *testing.B) {
 	works := map[string]func(p runner, w int) error{
 		"append": func(p runner, w int) error {
 			batch := storeapi.Batch{Head: heads[w], Events: testEvents(heads[w], 1, "document.added")}
-			err := p.write(context.Background(), func(ctx context.Context, q querier) error { return s.appendBatch(ctx, q, fences[w], batch) })
+			err := p.write(context.Background(), func(ctx context.Context, q querier) error {
+				return s.appendBatch(ctx, q, fences[w], batch)
+			})
 			heads[w]++
 			return err
 		},
 		"verify": func(p runner, w int) error {
-			return p.read(context.Background(), func(ctx context.Context, q querier) error { return verifyOn(ctx, q, fences[w]) })
+			return p.read(context.Background(), func(ctx context.Context, q querier) error {
+				return verifyOn(ctx, q, fences[w])
+			})
 		},
 	}
 	for _, name := range []string{"append", "verify"} {

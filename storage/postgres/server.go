@@ -32,7 +32,8 @@ func (s server) token() string {
 // mayBeRestartOf reports whether s looks like before after a restart, rather than like a promoted
 // standby or a copy.
 func (s server) mayBeRestartOf(before server) bool {
-	return s.database() == before.database() && s.timeline != 0 && s.timeline == before.timeline && s.address == before.address
+	return s.database() == before.database() && s.timeline != 0 && s.timeline == before.timeline &&
+		s.address == before.address
 }
 
 // readProcess reads the fields that token needs, and the address.

@@ -31,7 +31,8 @@ func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte,
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return nil, err
 	}
-	err = s.row(ctx, tenant, `SELECT value FROM shelf WHERE tenant = $1 AND key = $2 AND expires > clock_timestamp()`, []any{tenant, key}, &value)
+	err = s.row(ctx, tenant, `SELECT value FROM shelf WHERE tenant = $1 AND key = $2 AND expires > clock_timestamp()`,
+		[]any{tenant, key}, &value)
 	if isNoRows(err) {
 		return nil, fmt.Errorf("%w: cached value", storeapi.ErrNotFound)
 	}
@@ -43,8 +44,13 @@ func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]strin
 	if err := checkKeys("tenant", tenant, "prefix", prefix); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.commits.of(tenant), `SELECT key FROM shelf WHERE tenant = $1 AND key >= $2 AND key < $3 ORDER BY key`,
-		[]any{tenant, prefix, prefix + string(utf8.MaxRune)}, pgx.RowTo[string])
+	return collect(
+		ctx,
+		s.commits.of(tenant),
+		`SELECT key FROM shelf WHERE tenant = $1 AND key >= $2 AND key < $3 ORDER BY key`,
+		[]any{tenant, prefix, prefix + string(utf8.MaxRune)},
+		pgx.RowTo[string],
+	)
 }
 
 // DeleteEntry implements storeapi.TTLStore.

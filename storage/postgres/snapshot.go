@@ -46,10 +46,23 @@ func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeap
 	})
 }
 
-func saveSnapshotOn(ctx context.Context, q querier, f storeapi.Fence, snap storeapi.Snapshot, packed bool, sum int64, state []byte) error {
+func saveSnapshotOn(
+	ctx context.Context,
+	q querier,
+	f storeapi.Fence,
+	snap storeapi.Snapshot,
+	packed bool,
+	sum int64,
+	state []byte,
+) error {
 	id, seq := snap.StoredAs(f.Identity), snap.Seq
 	var head int64
-	err := q.QueryRow(ctx, saveSnapshot, fenceArgs(f, seq, packed, sum, state, blob(snap.Hash), id.Kind, id.ID, snap.Obsolete)...).Scan(&head)
+	err := q.QueryRow(
+		ctx,
+		saveSnapshot,
+		fenceArgs(f, seq, packed, sum, state, blob(snap.Hash), id.Kind, id.ID, snap.Obsolete)...).Scan(
+		&head,
+	)
 	switch {
 	case isNoRows(err):
 		return fenced(f)

@@ -50,7 +50,9 @@ func findSQL(t *testing.T) (found []sourceSQL) {
 	names, err := filepath.Glob("*.go")
 	check(t, err)
 	files, values := make(map[string]*ast.File), make(map[string]ast.Expr)
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+	for _, name := range slices.DeleteFunc(names, func(name string) bool {
+		return strings.HasSuffix(name, "_test.go")
+	}) {
 		files[name], err = parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
 		check(t, err)
 		collectConstants(files[name], values)
@@ -165,7 +167,14 @@ func useBuiltStatements(t *testing.T, s *Store) {
 		must(w.Write(make([]byte, size)))
 		check(t, w.CommitSealed(ctx, int64(size), nil))
 	}
-	check(t, s.PutAccesses(ctx, []storeapi.Access{{Tenant: "acme", Stream: "s", Seq: 1, Time: now, User: []byte("alice"), Count: 1}}))
+	check(t, s.PutAccesses(ctx, []storeapi.Access{{
+		Tenant: "acme",
+		Stream: "s",
+		Seq:    1,
+		Time:   now,
+		User:   []byte("alice"),
+		Count:  1,
+	}}))
 	for _, second := range []bool{false, true} {
 		tenant := map[bool]string{true: "acme"}[second]
 		must(s.Accesses(ctx, storeapi.AccessQuery{Tenant: "acme", NewestFirst: second, Limit: 1}))

@@ -65,8 +65,13 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil, err
 	}
 	cfg.anchor = newAnchor(roles.system, uuid.NewString())
-	s := &Store{log: log, anchor: cfg.anchor, isSuccessor: cfg.After != nil, collected: make(chan struct{}),
-		ttl: cmp.Or(cfg.LeaseTTL, protocol.DefaultTiming().TTL)}
+	s := &Store{
+		log:         log,
+		anchor:      cfg.anchor,
+		isSuccessor: cfg.After != nil,
+		collected:   make(chan struct{}),
+		ttl:         cmp.Or(cfg.LeaseTTL, protocol.DefaultTiming().TTL),
+	}
 	s.view.Store(&protocol.View{})
 	if err := s.open(ctx, cfg, roles); err != nil {
 		s.release()
@@ -144,6 +149,9 @@ type Stats struct {
 // Stats reads the counters.
 func (s *Store) Stats() Stats {
 	return Stats{
-		Commits: s.commits.pool.stats(), Bulk: s.bulk.pool.stats(), Across: s.wide.stats(), Leases: s.leases.stats(),
+		Commits: s.commits.pool.stats(),
+		Bulk:    s.bulk.pool.stats(),
+		Across:  s.wide.stats(),
+		Leases:  s.leases.stats(),
 	}
 }

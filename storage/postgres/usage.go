@@ -54,7 +54,10 @@ func numbered(params string, from int) string {
 
 // usageArgs are days and parts, and a column for each value.
 func usageArgs(part int32, days []storeapi.DayUsage) []any {
-	args := []any{column(days, func(u *storeapi.DayUsage) int32 { return int32(u.Day) }), column(days, func(*storeapi.DayUsage) int32 { return part })}
+	args := []any{
+		column(days, func(u *storeapi.DayUsage) int32 { return int32(u.Day) }),
+		column(days, func(*storeapi.DayUsage) int32 { return part }),
+	}
 	for i := range tally.Values(&storeapi.Usage{}) {
 		args = append(args, column(days, func(u *storeapi.DayUsage) int64 { return *tally.Values(&u.Usage)[i] }))
 	}
@@ -67,13 +70,18 @@ func countAccesses(ctx context.Context, q querier, fresh []storeapi.Access) erro
 		return nil
 	}
 	ended := make(map[string]time.Time)
-	rows, err := q.Query(ctx, `SELECT tenant, time FROM usage_ended WHERE tenant = ANY ($1::text[])`, tally.Tenants(fresh))
+	rows, err := q.Query(ctx, `SELECT tenant, time FROM usage_ended WHERE tenant = ANY ($1::text[])`,
+		tally.Tenants(fresh))
 	if err != nil {
 		return err
 	}
 	var tenant string
 	var at time.Time
-	if _, err := pgx.ForEachRow(rows, []any{&tenant, &at}, func() error { ended[tenant] = at; return nil }); err != nil {
+	if _, err := pgx.ForEachRow(
+		rows,
+		[]any{&tenant, &at},
+		func() error { ended[tenant] = at; return nil },
+	); err != nil {
 		return err
 	}
 	c := tally.Count(fresh, ended, time.Now())
@@ -84,8 +92,13 @@ func countAccesses(ctx context.Context, q querier, fresh []storeapi.Access) erro
 	if len(days) == 0 {
 		return nil
 	}
-	args := usageArgs(usagePart(fresh[0].Stream), column(days, func(r *tally.Row) storeapi.DayUsage { return r.DayUsage }))
-	_, err = q.Exec(ctx, addUsage, append([]any{column(days, func(r *tally.Row) string { return r.Tenant })}, args...)...)
+	args := usageArgs(usagePart(fresh[0].Stream), column(days, func(r *tally.Row) storeapi.DayUsage {
+		return r.DayUsage
+	}))
+	_, err = q.Exec(
+		ctx,
+		addUsage,
+		append([]any{column(days, func(r *tally.Row) string { return r.Tenant })}, args...)...)
 	return err
 }
 
@@ -124,13 +137,22 @@ func countUsers(ctx context.Context, q querier, c *tally.Counter) error {
 		c.Active(u, &s)
 		last[i], days[i] = int32(s.Last), int64(s.Days)
 	}
-	_, err = q.Exec(ctx, `INSERT INTO usage_users (tenant, who, last, days) SELECT * FROM unnest($1::text[], $2::bytea[], $3::int[], $4::bigint[])
-		ON CONFLICT (tenant, who) DO UPDATE SET last = excluded.last, days = excluded.days`, tenants, who, last, days)
+	_, err = q.Exec(
+		ctx,
+		`INSERT INTO usage_users (tenant, who, last, days) SELECT * FROM unnest($1::text[], $2::bytea[], $3::int[], $4::bigint[])
+		ON CONFLICT (tenant, who) DO UPDATE SET last = excluded.last, days = excluded.days`,
+		tenants,
+		who,
+		last,
+		days,
+	)
 	return err
 }
 
 func userKeys(users []tally.User) (tenants []string, who [][]byte) {
-	return column(users, func(u *tally.User) string { return u.Tenant }), column(users, func(u *tally.User) []byte { return []byte(u.Hash) })
+	return column(users, func(u *tally.User) string { return u.Tenant }), column(users, func(u *tally.User) []byte {
+		return []byte(u.Hash)
+	})
 }
 
 func usersOf(ctx context.Context, q querier, users []tally.User, lock string) (map[tally.User]tally.Seen, error) {
@@ -167,7 +189,13 @@ func (s *Store) Usage(ctx context.Context, tenant string, from, to storeapi.Day)
 		return u, err
 	}
 	if tenant == "" {
-		return collect(ctx, s.across(forUsage), readUsage+`usage_days WHERE day BETWEEN $1 AND $2 GROUP BY day ORDER BY day`, []any{int32(from), int32(to)}, scan)
+		return collect(
+			ctx,
+			s.across(forUsage),
+			readUsage+`usage_days WHERE day BETWEEN $1 AND $2 GROUP BY day ORDER BY day`,
+			[]any{int32(from), int32(to)},
+			scan,
+		)
 	}
 	return collect(ctx, s.commits.of(tenant), readUsage+`(
 		SELECT * FROM usage_days WHERE tenant = $3 AND day BETWEEN $1 AND $2 ORDER BY day, part) AS u GROUP BY day ORDER BY day`,
@@ -183,8 +211,13 @@ func (s *Store) EndUsage(ctx context.Context, f storeapi.Fence, at time.Time) er
 	tenant := f.Identity.Tenant
 	return s.across(forUsage).transact(ctx, func(ctx context.Context, q querier) error {
 		var one int
-		err := q.QueryRow(ctx, `SELECT 1 FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3 AND epoch = $4 AND activation = $5 AND NOT released
-			FOR SHARE`, fenceArgs(f)...).Scan(&one)
+		err := q.QueryRow(
+			ctx,
+			`SELECT 1 FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3 AND epoch = $4 AND activation = $5 AND NOT released
+			FOR SHARE`,
+			fenceArgs(f)...).Scan(
+			&one,
+		)
 		if isNoRows(err) {
 			return fenced(f)
 		}
@@ -209,14 +242,26 @@ func (s *Store) PutLife(ctx context.Context, l storeapi.NodeDay) error {
 	if err := checkKeys("life", l.Life); err != nil {
 		return err
 	}
-	return execute(ctx, s.across(forUsage), `INSERT INTO usage_lives (day, life, up, searches, relevance) VALUES ($1, $2, $3, $4, $5)
+	return execute(
+		ctx,
+		s.across(forUsage),
+		`INSERT INTO usage_lives (day, life, up, searches, relevance) VALUES ($1, $2, $3, $4, $5)
 			ON CONFLICT (day, life) DO UPDATE SET up = excluded.up, searches = excluded.searches, relevance = excluded.relevance`,
-		int32(l.Day), l.Life, blob(l.Up), l.Searches, l.Relevance)
+		int32(l.Day),
+		l.Life,
+		blob(l.Up),
+		l.Searches,
+		l.Relevance,
+	)
 }
 
 // Lives implements storeapi.UsageStore.
-func (s *Store) Lives(ctx context.Context, from, to storeapi.Day) (list []storeapi.NodeDay, first storeapi.Day, err error) {
-	if err := rowOf(ctx, s.across(forUsage), `SELECT coalesce(min(day), $1) FROM usage_lives`, []any{int32(to)}, &first); err != nil {
+func (s *Store) Lives(
+	ctx context.Context,
+	from, to storeapi.Day,
+) (list []storeapi.NodeDay, first storeapi.Day, err error) {
+	if err := rowOf(ctx, s.across(forUsage), `SELECT coalesce(min(day), $1) FROM usage_lives`,
+		[]any{int32(to)}, &first); err != nil {
 		return nil, 0, err
 	}
 	list, err = collect(ctx, s.across(forUsage), `SELECT day, life, up, searches, relevance FROM usage_lives

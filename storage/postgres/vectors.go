@@ -23,7 +23,13 @@ type vectorRow struct {
 
 // PutVectors implements storeapi.ChunkStore. Many vectors are written in parts:
 // after a failure some may be there, which a checkpoint is for.
-func (s *Store) PutVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, model string, v []storeapi.Vectors) error {
+func (s *Store) PutVectors(
+	ctx context.Context,
+	f storeapi.Fence,
+	sc storeapi.Scope,
+	model string,
+	v []storeapi.Vectors,
+) error {
 	if err := errors.Join(checkWriter(f, sc), checkKeys("model", model)); err != nil {
 		return err
 	}
@@ -59,7 +65,14 @@ func (s *Store) PutVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Sc
 	return nil
 }
 
-func insertVectors(ctx context.Context, p runner, f storeapi.Fence, sc storeapi.Scope, model string, rows []vectorRow) error {
+func insertVectors(
+	ctx context.Context,
+	p runner,
+	f storeapi.Fence,
+	sc storeapi.Scope,
+	model string,
+	rows []vectorRow,
+) error {
 	return execute(ctx, p, `WITH guard AS MATERIALIZED (
 			SELECT `+guard+`
 		)
@@ -106,7 +119,12 @@ func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model stri
 }
 
 // ListVectors implements storeapi.ChunkStore.
-func (s *Store) ListVectors(ctx context.Context, sc storeapi.Scope, model, after string, limit int) (page []storeapi.Vectors, next string, err error) {
+func (s *Store) ListVectors(
+	ctx context.Context,
+	sc storeapi.Scope,
+	model, after string,
+	limit int,
+) (page []storeapi.Vectors, next string, err error) {
 	if err := checkScope(sc); err != nil {
 		return nil, "", err
 	}

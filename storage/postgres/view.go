@@ -84,7 +84,11 @@ func decodeView(version int64, body []byte, fingerprint *string, committed *time
 	v.Round, v.Fingerprint, v.CommittedAt = b.Round, *fingerprint, committed.UTC()
 	for _, m := range b.Members {
 		v.Members = append(v.Members, protocol.Member{
-			NodeID: protocol.NodeID{Name: m.Name, Boot: m.Boot}, Addr: m.Addr, Zone: m.Zone, State: protocol.MemberState(m.State)})
+			NodeID: protocol.NodeID{Name: m.Name, Boot: m.Boot},
+			Addr:   m.Addr,
+			Zone:   m.Zone,
+			State:  protocol.MemberState(m.State),
+		})
 	}
 	for _, o := range b.Overrides {
 		v.Overrides = append(v.Overrides, protocol.Override{Tenant: o.Tenant, Node: o.Node, Auto: o.Auto})

@@ -39,9 +39,15 @@ func dependents() []dependent {
 		{"acquisition of a new grain", "granary_acquire_v1", func(t *testing.T, s *Store, order string) (bool, error) {
 			return raceAcquisition(t, s, order, false)
 		}, 3, 3},
-		{"acquisition of a grain of another node", "granary_acquire_v1", func(t *testing.T, s *Store, order string) (bool, error) {
-			return raceAcquisition(t, s, order, true)
-		}, 3, 3},
+		{
+			"acquisition of a grain of another node",
+			"granary_acquire_v1",
+			func(t *testing.T, s *Store, order string) (bool, error) {
+				return raceAcquisition(t, s, order, true)
+			},
+			3,
+			3,
+		},
 	}
 }
 
@@ -155,7 +161,8 @@ func raceRenewal(t *testing.T, s *Store, order string) (old bool, err error) {
 	case told == nil || committed.IsZero():
 		return false, errors.New("the renewal or the change failed")
 	case told.Version == v.Version && !begins.Before(committed):
-		return true, fmt.Errorf("%w: told of %d, lease begins %v after the commit of %d", errTooLate, told.Version, begins.Sub(committed), next.Version)
+		return true, fmt.Errorf("%w: told of %d, lease begins %v after the commit of %d",
+			errTooLate, told.Version, begins.Sub(committed), next.Version)
 	}
 	return told.Version == v.Version, nil
 }
@@ -211,7 +218,8 @@ func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired
 	}
 	owner, err := s.Owner(t.Context(), id)
 	switch {
-	case !acquired && known && owner.Node != nodeID("b").String(), !acquired && !known && !errors.Is(err, storeapi.ErrNotFound):
+	case !acquired && known && owner.Node != nodeID("b").String(),
+		!acquired && !known && !errors.Is(err, storeapi.ErrNotFound):
 		return acquired, fmt.Errorf("refused, but the owner row is %+v, %w", owner, err)
 	case acquired && !owner.Since.Before(committed):
 		return acquired, fmt.Errorf("%w: acquired %v after it", errTooLate, owner.Since.Sub(committed))

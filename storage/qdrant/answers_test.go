@@ -67,7 +67,8 @@ func TestTheServerOfTheTestsAnswersAsTheRealOne(t *testing.T) {
 			continue
 		}
 		if !reflect.DeepEqual(g, want[i]) {
-			t.Errorf("%s %v\nanswered %s %v\nthe real one %s %v", g.Method, g.Request, g.Code, g.Answer, want[i].Code, want[i].Answer)
+			t.Errorf("%s %v\nanswered %s %v\nthe real one %s %v",
+				g.Method, g.Request, g.Code, g.Answer, want[i].Code, want[i].Answer)
 		}
 	}
 }
@@ -86,7 +87,8 @@ func TestTheRealServerAnswersAsRecorded(t *testing.T) {
 	}
 	for i, g := range replay(t, p.Addr(), requests) {
 		if !reflect.DeepEqual(g, want[i]) {
-			t.Errorf("%s %v\nanswers %s %v\nit was %s %v", g.Method, g.Request, g.Code, g.Answer, want[i].Code, want[i].Answer)
+			t.Errorf("%s %v\nanswers %s %v\nit was %s %v",
+				g.Method, g.Request, g.Code, g.Answer, want[i].Code, want[i].Answer)
 		}
 	}
 }
@@ -106,13 +108,20 @@ func conversation(t *testing.T) (out []exchange, requests []tapped) {
 	b := storeapi.Attempt{Scope: mine, Document: "b", Version: 1, ID: id(3)}
 	other := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "other", UID: id(4)}, Document: "a", Version: 1, ID: id(5)}
 	for _, x := range []storeapi.Attempt{a, b, other} {
-		points := []storeapi.Point{{Vectors: [][]float32{{1, 0, 0}, {0, 3, 4}}}, {Ordinal: 1, Vectors: [][]float32{{.5, .5, 0}}}}
+		points := []storeapi.Point{{Vectors: [][]float32{{1, 0, 0}, {0, 3, 4}}}, {
+			Ordinal: 1,
+			Vectors: [][]float32{{.5, .5, 0}},
+		}}
 		if x == b {
 			points = []storeapi.Point{{Vectors: [][]float32{{.2, .9, 0}}}}
 		}
 		must(t, s.PutPoints(ctx, x, "m", points))
 	}
-	wantReason(t, s.PutPoints(ctx, a, "m", []storeapi.Point{{Vectors: [][]float32{{1, 0, 0}, {1, 0}}}}), storeapi.ReasonVectorsRejected)
+	wantReason(
+		t,
+		s.PutPoints(ctx, a, "m", []storeapi.Point{{Vectors: [][]float32{{1, 0, 0}, {1, 0}}}}),
+		storeapi.ReasonVectorsRejected,
+	)
 	near := func(q storeapi.NearestQuery) {
 		t.Helper()
 		q.Model, q.Limit, q.Vectors = "m", 5, []storeapi.SpaceVector{{Vector: []float32{2, .5, 0}}}
@@ -120,9 +129,16 @@ func conversation(t *testing.T) (out []exchange, requests []tapped) {
 		must(t, err)
 	}
 	near(storeapi.NearestQuery{})
-	near(storeapi.NearestQuery{Attempts: []string{a.ID, id(9)}, Score: []storeapi.PointRef{{Document: "b", Attempt: b.ID}, {Document: "b", Attempt: b.ID, Ordinal: 7}}})
+	near(storeapi.NearestQuery{
+		Attempts: []string{a.ID, id(9)},
+		Score:    []storeapi.PointRef{{Document: "b", Attempt: b.ID}, {Document: "b", Attempt: b.ID, Ordinal: 7}},
+	})
 	near(storeapi.NearestQuery{Attempts: []string{a.ID}, Except: true})
-	_, _, err := s.NearestPoints(ctx, mine, storeapi.NearestQuery{Model: "none", Limit: 1, Vectors: []storeapi.SpaceVector{{Vector: []float32{1}}}})
+	_, _, err := s.NearestPoints(ctx, mine, storeapi.NearestQuery{
+		Model:   "none",
+		Limit:   1,
+		Vectors: []storeapi.SpaceVector{{Vector: []float32{1}}},
+	})
 	must(t, err)
 	_, err = s.CountPoints(ctx, a, "m")
 	must(t, err)
@@ -168,7 +184,12 @@ func replay(t *testing.T, addr string, requests []tapped) []exchange {
 		out = append(out, exchangeOf(t, r.method, r.request, answer, err))
 	}
 	for name := range made {
-		_, err := qd.NewCollectionsClient(conn).Delete(context.WithoutCancel(t.Context()), &qd.DeleteCollection{CollectionName: name})
+		_, err := qd.NewCollectionsClient(
+			conn,
+		).Delete(
+			context.WithoutCancel(t.Context()),
+			&qd.DeleteCollection{CollectionName: name},
+		)
 		must(t, err)
 	}
 	return out

@@ -90,8 +90,13 @@ func (s *Store) ensure(ctx context.Context, name string, dims int) error {
 		{fieldAttempt, qd.FieldType_FieldTypeUuid, nil},
 		{fieldDocument, qd.FieldType_FieldTypeKeyword, qd.NewPayloadIndexParamsKeyword(&qd.KeywordIndexParams{OnDisk: qd.PtrOf(true)})},
 	} {
-		if _, err := s.points.CreateFieldIndex(ctx, &qd.CreateFieldIndexCollection{CollectionName: name, Wait: qd.PtrOf(true),
-			FieldName: field.name, FieldType: field.kind.Enum(), FieldIndexParams: field.params}); err != nil {
+		if _, err := s.points.CreateFieldIndex(ctx, &qd.CreateFieldIndexCollection{
+			CollectionName:   name,
+			Wait:             qd.PtrOf(true),
+			FieldName:        field.name,
+			FieldType:        field.kind.Enum(),
+			FieldIndexParams: field.params,
+		}); err != nil {
 			return err
 		}
 	}
@@ -105,14 +110,21 @@ const payloadLinks = 16
 func (s *Store) collection(name string, dims int) *qd.CreateCollection {
 	c := &qd.CreateCollection{
 		CollectionName: name,
-		VectorsConfig: qd.NewVectorsConfig(&qd.VectorParams{Size: uint64(dims), Distance: qd.Distance_Cosine, OnDisk: &s.cfg.OnDisk,
-			MultivectorConfig: &qd.MultiVectorConfig{Comparator: qd.MultiVectorComparator_MaxSim}}),
+		VectorsConfig: qd.NewVectorsConfig(&qd.VectorParams{
+			Size:              uint64(dims),
+			Distance:          qd.Distance_Cosine,
+			OnDisk:            &s.cfg.OnDisk,
+			MultivectorConfig: &qd.MultiVectorConfig{Comparator: qd.MultiVectorComparator_MaxSim},
+		}),
 		// No links over the whole: nobody searches it.
 		HnswConfig: &qd.HnswConfigDiff{M: qd.PtrOf(uint64(0)), PayloadM: qd.PtrOf(uint64(payloadLinks))},
 	}
 	switch s.cfg.Quantization {
 	case QuantizationScalar:
-		c.QuantizationConfig = qd.NewQuantizationScalar(&qd.ScalarQuantization{Type: qd.QuantizationType_Int8, AlwaysRam: qd.PtrOf(true)})
+		c.QuantizationConfig = qd.NewQuantizationScalar(&qd.ScalarQuantization{
+			Type:      qd.QuantizationType_Int8,
+			AlwaysRam: qd.PtrOf(true),
+		})
 	case QuantizationBinary:
 		c.QuantizationConfig = qd.NewQuantizationBinary(&qd.BinaryQuantization{AlwaysRam: qd.PtrOf(true)})
 	}

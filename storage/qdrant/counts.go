@@ -45,8 +45,13 @@ func mayBeStrictMode(err error) bool {
 func (s *Store) countByFacet(ctx context.Context, collection string, sc storeapi.Scope, counts map[string]int) error {
 	ctx, cancel := writing(ctx)
 	defer cancel()
-	r, err := s.points.Facet(ctx, &qd.FacetCounts{CollectionName: collection, Key: fieldAttempt, Filter: of(sc),
-		Limit: qd.PtrOf(uint64(mostAttempts)), Exact: qd.PtrOf(true)})
+	r, err := s.points.Facet(ctx, &qd.FacetCounts{
+		CollectionName: collection,
+		Key:            fieldAttempt,
+		Filter:         of(sc),
+		Limit:          qd.PtrOf(uint64(mostAttempts)),
+		Exact:          qd.PtrOf(true),
+	})
 	for _, h := range r.GetHits() {
 		counts[decodeAttempt(h.GetValue().GetStringValue())] += int(h.GetCount())
 	}
@@ -58,8 +63,13 @@ func (s *Store) countByScroll(ctx context.Context, collection string, sc storeap
 	var offset *qd.PointId
 	for limit := uint32(scrollPoints); ; {
 		within, cancel := writing(ctx)
-		page, err := s.points.Scroll(within, &qd.ScrollPoints{CollectionName: collection, Filter: of(sc), Offset: offset, Limit: qd.PtrOf(limit),
-			WithPayload: qd.NewWithPayloadInclude(fieldAttempt)})
+		page, err := s.points.Scroll(within, &qd.ScrollPoints{
+			CollectionName: collection,
+			Filter:         of(sc),
+			Offset:         offset,
+			Limit:          qd.PtrOf(limit),
+			WithPayload:    qd.NewWithPayloadInclude(fieldAttempt),
+		})
 		cancel()
 		if mayBeStrictMode(err) && limit > 1 {
 			limit /= 2

@@ -48,7 +48,10 @@ func limitQueries(t *testing.T, s server, prefix string, limit uint32) {
 
 func TestPointsAreCountedUnderAQueryLimit_E3(t *testing.T) {
 	servers(t, "", func(t *testing.T, server server) {
-		s, scope, want := open(t, qdrant.Config{Address: server.Addr(), Prefix: "strict"}), attempt().Scope, map[string]int{}
+		s, scope, want := open(
+			t,
+			qdrant.Config{Address: server.Addr(), Prefix: "strict"},
+		), attempt().Scope, map[string]int{}
 		for range 5 {
 			a := attempt()
 			a.Scope, want[a.ID] = scope, len(twoPoints)

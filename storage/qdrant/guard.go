@@ -31,7 +31,11 @@ type guard struct {
 const slowWrite = storeapi.VectorWriteTime * 9 / 10
 
 func (s *Store) guarded(set *breaker.Set) {
-	rules := breaker.Rules{IsFailure: down, Kind: func(err error) string { return status.Code(err).String() }, Slow: slowWrite}
+	rules := breaker.Rules{
+		IsFailure: down,
+		Kind:      func(err error) string { return status.Code(err).String() },
+		Slow:      slowWrite,
+	}
 	s.guard.writes = set.For(breaker.VectorStore, "write").WithRules(rules)
 	rules.Slow = s.cfg.Timeout * 9 / 10
 	s.guard.searches = set.For(breaker.VectorStore, "search").WithRules(rules)
@@ -57,7 +61,14 @@ func down(err error) bool {
 }
 
 // intercept makes a request, or says at once that the server is away.
-func (g *guard) intercept(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func (g *guard) intercept(
+	ctx context.Context,
+	method string,
+	req, reply any,
+	cc *grpc.ClientConn,
+	invoke grpc.UnaryInvoker,
+	opts ...grpc.CallOption,
+) error {
 	call := func(ctx context.Context) error {
 		err := invoke(ctx, method, req, reply, cc, opts...)
 		g.note(ctx, err)
@@ -88,7 +99,8 @@ func (g *guard) note(ctx context.Context, err error) {
 	defer g.mu.Unlock()
 	switch {
 	case err != nil && down(err):
-		if status.Code(err) != codes.Canceled && ctx.Err() != context.Canceled { //nolint:errorlint // it is never wrapped
+		if status.Code(err) != codes.Canceled &&
+			ctx.Err() != context.Canceled { //nolint:errorlint // it is never wrapped
 			g.away = err
 		}
 	case g.away != nil:
@@ -99,7 +111,10 @@ func (g *guard) note(ctx context.Context, err error) {
 // Outage implements [storeapi.VectorStore].
 func (s *Store) Outage() storeapi.VectorOutage {
 	if s.isPaused() {
-		return storeapi.VectorOutage{Err: failure(context.Background(), errPaused), RetryAt: time.Now().Add(pausedRetry)}
+		return storeapi.VectorOutage{
+			Err:     failure(context.Background(), errPaused),
+			RetryAt: time.Now().Add(pausedRetry),
+		}
 	}
 	state := s.guard.writes.State()
 	s.guard.mu.Lock()

@@ -16,7 +16,14 @@ var errPaused = errors.New("the cluster is paused")
 func (s *Store) isPaused() bool { return s.cfg.Paused != nil && s.cfg.Paused() }
 
 // refuseWhilePaused keeps a copy of a cluster away from the original's collections.
-func (s *Store) refuseWhilePaused(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func (s *Store) refuseWhilePaused(
+	ctx context.Context,
+	method string,
+	req, reply any,
+	cc *grpc.ClientConn,
+	invoke grpc.UnaryInvoker,
+	opts ...grpc.CallOption,
+) error {
 	if s.isPaused() {
 		return errPaused
 	}

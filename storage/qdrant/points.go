@@ -47,9 +47,17 @@ func (s *Store) PutPoints(ctx context.Context, a storeapi.Attempt, model string,
 	}
 	for _, p := range points {
 		of := shape{p.Space, len(p.Vectors[0])}
-		byShape[of] = append(byShape[of], &qd.PointStruct{Id: idOf(a.Scope, a.ID, p.Ordinal), Vectors: qd.NewVectorsMulti(p.Vectors),
-			Payload: map[string]*qd.Value{fieldTenant: qd.NewValueString(a.Tenant), fieldKB: qd.NewValueString(a.UID),
-				fieldDocument: qd.NewValueString(a.Document), fieldAttempt: qd.NewValueString(encodeAttempt(a.ID)), fieldChunk: qd.NewValueInt(int64(p.Ordinal))}})
+		byShape[of] = append(byShape[of], &qd.PointStruct{
+			Id:      idOf(a.Scope, a.ID, p.Ordinal),
+			Vectors: qd.NewVectorsMulti(p.Vectors),
+			Payload: map[string]*qd.Value{
+				fieldTenant:   qd.NewValueString(a.Tenant),
+				fieldKB:       qd.NewValueString(a.UID),
+				fieldDocument: qd.NewValueString(a.Document),
+				fieldAttempt:  qd.NewValueString(encodeAttempt(a.ID)),
+				fieldChunk:    qd.NewValueInt(int64(p.Ordinal)),
+			},
+		})
 		bytes[of] += 4 * len(p.Vectors) * of.dims
 		if len(byShape[of]) == writePoints || bytes[of] >= writeBytes {
 			if err := flush(of); err != nil {
@@ -75,7 +83,11 @@ func (s *Store) upsert(ctx context.Context, name string, dims int, points []*qd.
 	for try := 0; ; try++ {
 		err := s.ensure(within, name, dims)
 		if err == nil {
-			_, err = s.points.Upsert(within, &qd.UpsertPoints{CollectionName: name, Wait: qd.PtrOf(true), Points: points})
+			_, err = s.points.Upsert(within, &qd.UpsertPoints{
+				CollectionName: name,
+				Wait:           qd.PtrOf(true),
+				Points:         points,
+			})
 		}
 		if !missing(err) || try > 0 {
 			return failure(ctx, err)
@@ -86,7 +98,11 @@ func (s *Store) upsert(ctx context.Context, name string, dims int, points []*qd.
 
 // of is the filter for what a knowledge base has.
 func of(s storeapi.Scope, more ...*qd.Condition) *qd.Filter {
-	return &qd.Filter{Must: append([]*qd.Condition{qd.NewMatchKeyword(fieldTenant, s.Tenant), qd.NewMatchKeyword(fieldKB, s.UID)}, more...)}
+	return &qd.Filter{
+		Must: append(
+			[]*qd.Condition{qd.NewMatchKeyword(fieldTenant, s.Tenant), qd.NewMatchKeyword(fieldKB, s.UID)},
+			more...),
+	}
 }
 
 // CountPoints implements [storeapi.VectorStore].
@@ -98,8 +114,11 @@ func (s *Store) CountPoints(ctx context.Context, a storeapi.Attempt, model strin
 	n := 0
 	for _, name := range names {
 		within, cancel := writing(ctx) // it waits behind writes
-		r, err := s.points.Count(within, &qd.CountPoints{CollectionName: name, Exact: qd.PtrOf(true),
-			Filter: of(a.Scope, qd.NewMatchKeyword(fieldAttempt, encodeAttempt(a.ID)))})
+		r, err := s.points.Count(within, &qd.CountPoints{
+			CollectionName: name,
+			Exact:          qd.PtrOf(true),
+			Filter:         of(a.Scope, qd.NewMatchKeyword(fieldAttempt, encodeAttempt(a.ID))),
+		})
 		cancel()
 		if err != nil && !missing(err) {
 			return 0, failure(ctx, err)
@@ -152,7 +171,11 @@ func (s *Store) delete(ctx context.Context, what *qd.Filter, pass ...func(name s
 	return all(names, func(name string) error {
 		within, cancel := writing(ctx)
 		defer cancel()
-		_, err := s.points.Delete(within, &qd.DeletePoints{CollectionName: name, Wait: qd.PtrOf(true), Points: qd.NewPointsSelectorFilter(what)})
+		_, err := s.points.Delete(within, &qd.DeletePoints{
+			CollectionName: name,
+			Wait:           qd.PtrOf(true),
+			Points:         qd.NewPointsSelectorFilter(what),
+		})
 		if missing(err) {
 			return nil
 		}

@@ -14,7 +14,11 @@ import (
 const oversampling = 2
 
 // NearestPoints implements [storeapi.VectorStore]. Spaces are asked side by side.
-func (s *Store) NearestPoints(ctx context.Context, sc storeapi.Scope, q storeapi.NearestQuery) (near, scored []storeapi.NearPoint, err error) {
+func (s *Store) NearestPoints(
+	ctx context.Context,
+	sc storeapi.Scope,
+	q storeapi.NearestQuery,
+) (near, scored []storeapi.NearPoint, err error) {
 	byName := make(map[string]storeapi.SpaceVector, len(q.Vectors))
 	names := make([]string, 0, len(q.Vectors))
 	for _, v := range q.Vectors {
@@ -30,7 +34,10 @@ func (s *Store) NearestPoints(ctx context.Context, sc storeapi.Scope, q storeapi
 	ids, wanted := refsOf(sc, q.Score)
 	var mu sync.Mutex
 	err = all(names, func(name string) error {
-		r, err := s.points.QueryBatch(within, &qd.QueryBatchPoints{CollectionName: name, QueryPoints: queries(name, sc, byName[name].Vector, q, ids)})
+		r, err := s.points.QueryBatch(within, &qd.QueryBatchPoints{
+			CollectionName: name,
+			QueryPoints:    queries(name, sc, byName[name].Vector, q, ids),
+		})
 		if missing(err) {
 			return nil // nobody has written one yet
 		}
@@ -43,9 +50,17 @@ func (s *Store) NearestPoints(ctx context.Context, sc storeapi.Scope, q storeapi
 		for i, part := range r.GetResult() {
 			for _, p := range part.GetResult() {
 				if i == 0 && q.Limit > 0 {
-					near = append(near, storeapi.NearPoint{PointRef: refOf(p.GetPayload()), Space: space, Cosine: p.GetScore()})
+					near = append(near, storeapi.NearPoint{
+						PointRef: refOf(p.GetPayload()),
+						Space:    space,
+						Cosine:   p.GetScore(),
+					})
 				} else {
-					scored = append(scored, storeapi.NearPoint{PointRef: wanted[p.GetId().GetUuid()], Space: space, Cosine: p.GetScore()})
+					scored = append(scored, storeapi.NearPoint{
+						PointRef: wanted[p.GetId().GetUuid()],
+						Space:    space,
+						Cosine:   p.GetScore(),
+					})
 				}
 			}
 		}
@@ -65,12 +80,21 @@ func refsOf(sc storeapi.Scope, refs []storeapi.PointRef) (ids []*qd.PointId, nam
 }
 
 func refOf(payload map[string]*qd.Value) storeapi.PointRef {
-	return storeapi.PointRef{Document: payload[fieldDocument].GetStringValue(), Attempt: decodeAttempt(payload[fieldAttempt].GetStringValue()),
-		Ordinal: int(payload[fieldChunk].GetIntegerValue())}
+	return storeapi.PointRef{
+		Document: payload[fieldDocument].GetStringValue(),
+		Attempt:  decodeAttempt(payload[fieldAttempt].GetStringValue()),
+		Ordinal:  int(payload[fieldChunk].GetIntegerValue()),
+	}
 }
 
 // queries asks for the nearest points, and for the cosines of those named.
-func queries(name string, sc storeapi.Scope, vector []float32, q storeapi.NearestQuery, scored []*qd.PointId) []*qd.QueryPoints {
+func queries(
+	name string,
+	sc storeapi.Scope,
+	vector []float32,
+	q storeapi.NearestQuery,
+	scored []*qd.PointId,
+) []*qd.QueryPoints {
 	var out []*qd.QueryPoints
 	nearest := qd.NewQueryMulti([][]float32{vector})
 	if q.Limit > 0 {
@@ -82,13 +106,29 @@ func queries(name string, sc storeapi.Scope, vector []float32, q storeapi.Neares
 		default:
 			filter.Must = append(filter.Must, qd.NewMatchKeywords(fieldAttempt, encodeAttempts(q.Attempts)...))
 		}
-		out = append(out, &qd.QueryPoints{CollectionName: name, Query: nearest, Filter: filter, Limit: qd.PtrOf(uint64(q.Limit)),
-			WithPayload: qd.NewWithPayloadInclude(fieldDocument, fieldAttempt, fieldChunk),
-			Params:      &qd.SearchParams{Quantization: &qd.QuantizationSearchParams{Rescore: qd.PtrOf(true), Oversampling: qd.PtrOf(float64(oversampling))}}})
+		out = append(out, &qd.QueryPoints{
+			CollectionName: name,
+			Query:          nearest,
+			Filter:         filter,
+			Limit:          qd.PtrOf(uint64(q.Limit)),
+			WithPayload:    qd.NewWithPayloadInclude(fieldDocument, fieldAttempt, fieldChunk),
+			Params: &qd.SearchParams{Quantization: &qd.QuantizationSearchParams{
+				Rescore:      qd.PtrOf(true),
+				Oversampling: qd.PtrOf(float64(oversampling)),
+			}},
+		})
 	}
 	if len(scored) > 0 {
-		out = append(out, &qd.QueryPoints{CollectionName: name, Query: nearest, Filter: of(sc, qd.NewHasID(scored...)), Limit: qd.PtrOf(uint64(len(scored))),
-			Params: &qd.SearchParams{Exact: qd.PtrOf(true), Quantization: &qd.QuantizationSearchParams{Ignore: qd.PtrOf(true)}}})
+		out = append(out, &qd.QueryPoints{
+			CollectionName: name,
+			Query:          nearest,
+			Filter:         of(sc, qd.NewHasID(scored...)),
+			Limit:          qd.PtrOf(uint64(len(scored))),
+			Params: &qd.SearchParams{
+				Exact:        qd.PtrOf(true),
+				Quantization: &qd.QuantizationSearchParams{Ignore: qd.PtrOf(true)},
+			},
+		})
 	}
 	return out
 }

@@ -84,8 +84,15 @@ func Open(c Config) (*Store, error) {
 	conn, err := grpc.NewClient(c.Address, grpc.WithTransportCredentials(security),
 		grpc.WithChainUnaryInterceptor(s.refuseWhilePaused, s.guard.intercept, withKey(c.APIKey)),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)),
-		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: c.Timeout,
-			Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: .2, MaxDelay: 2 * time.Second}}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			MinConnectTimeout: c.Timeout,
+			Backoff: backoff.Config{
+				BaseDelay:  100 * time.Millisecond,
+				Multiplier: 1.6,
+				Jitter:     .2,
+				MaxDelay:   2 * time.Second,
+			},
+		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 30 * time.Second, Timeout: 5 * time.Second}))
 	if err != nil {
 		return nil, err

@@ -19,7 +19,12 @@ import (
 )
 
 func attempt() storeapi.Attempt {
-	return storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: uuid.NewString()}, Document: "d", Version: 1, ID: uuid.NewString()}
+	return storeapi.Attempt{
+		Scope:    storeapi.Scope{Tenant: "acme", UID: uuid.NewString()},
+		Document: "d",
+		Version:  1,
+		ID:       uuid.NewString(),
+	}
 }
 
 var twoPoints = []storeapi.Point{{Vectors: [][]float32{{1, 0}}}, {Ordinal: 1, Vectors: [][]float32{{0, 1}, {1, 1}}}}
@@ -45,7 +50,11 @@ func TestWhatWasWrittenIsThereAfterAKill_E3(t *testing.T) {
 		wantReason(t, s.Ping(t.Context()), storeapi.ReasonVectorsUnavailable)
 		wantReason(t, s.PutPoints(t.Context(), a, "m", twoPoints), storeapi.ReasonVectorsUnavailable)
 		wantReason(t, s.DeletePoints(t.Context(), a.Scope, []string{a.ID}), storeapi.ReasonVectorsUnavailable)
-		_, _, err := s.NearestPoints(t.Context(), a.Scope, storeapi.NearestQuery{Model: "m", Limit: 1, Vectors: []storeapi.SpaceVector{{Vector: []float32{1, 0}}}})
+		_, _, err := s.NearestPoints(t.Context(), a.Scope, storeapi.NearestQuery{
+			Model:   "m",
+			Limit:   1,
+			Vectors: []storeapi.SpaceVector{{Vector: []float32{1, 0}}},
+		})
 		wantReason(t, err, storeapi.ReasonVectorsUnavailable)
 		server.Start()
 		for s.Ping(t.Context()) != nil { // the client looks again by itself
@@ -61,9 +70,18 @@ func TestWhatWasWrittenIsThereAfterAKill_E3(t *testing.T) {
 func TestAWrongKeyIsNamed_E3(t *testing.T) {
 	servers(t, "secret", func(t *testing.T, server server) {
 		for _, key := range []string{"", "other"} {
-			wantReason(t, open(t, qdrant.Config{Address: server.Addr(), APIKey: key, Timeout: time.Minute}).Ping(t.Context()), storeapi.ReasonVectorsUnauthorized)
+			wantReason(
+				t,
+				open(t, qdrant.Config{Address: server.Addr(), APIKey: key, Timeout: time.Minute}).Ping(t.Context()),
+				storeapi.ReasonVectorsUnauthorized,
+			)
 		}
-		if err := open(t, qdrant.Config{Address: server.Addr(), APIKey: "secret", Timeout: time.Minute}).Ping(t.Context()); err != nil {
+		if err := open(
+			t,
+			qdrant.Config{Address: server.Addr(), APIKey: "secret", Timeout: time.Minute},
+		).Ping(
+			t.Context(),
+		); err != nil {
 			t.Error(err)
 		}
 	})
@@ -81,7 +99,11 @@ func TestASilentStoreIsNotWaitedFor_E2(t *testing.T) {
 		return ctx.Err()
 	})
 	defer close(release)
-	wantReason(t, open(t, qdrant.Config{Address: server.Addr(), Timeout: 50 * time.Millisecond}).Ping(t.Context()), storeapi.ReasonVectorsTimeout)
+	wantReason(
+		t,
+		open(t, qdrant.Config{Address: server.Addr(), Timeout: 50 * time.Millisecond}).Ping(t.Context()),
+		storeapi.ReasonVectorsTimeout,
+	)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := open(t, qdrant.Config{Address: server.Addr()}).Ping(ctx); !errors.Is(err, context.Canceled) {
@@ -91,7 +113,11 @@ func TestASilentStoreIsNotWaitedFor_E2(t *testing.T) {
 
 func TestAServerWithoutTLSIsNotTakenForOneWithIt(t *testing.T) {
 	server := qdranttest.New(t, "")
-	s := open(t, qdrant.Config{Address: server.Addr(), TLS: &tls.Config{MinVersion: tls.VersionTLS12}, Timeout: time.Minute})
+	s := open(t, qdrant.Config{
+		Address: server.Addr(),
+		TLS:     &tls.Config{MinVersion: tls.VersionTLS12},
+		Timeout: time.Minute,
+	})
 	wantReason(t, s.Ping(t.Context()), storeapi.ReasonVectorsUnavailable)
 }
 
@@ -99,7 +125,10 @@ func TestAServerWithoutTLSIsNotTakenForOneWithIt(t *testing.T) {
 func TestADeletedCollectionIsMadeAgain(t *testing.T) {
 	servers(t, "", func(t *testing.T, server server) {
 		prefix := uuid.NewString() // nobody else's collections go
-		s, a, model := open(t, qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Prefix: prefix}), attempt(), uuid.NewString()
+		s, a, model := open(
+			t,
+			qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Prefix: prefix},
+		), attempt(), uuid.NewString()
 		if err := s.PutPoints(t.Context(), a, model, twoPoints); err != nil {
 			t.Fatal(err)
 		}
@@ -117,7 +146,10 @@ func TestADeletedCollectionIsMadeAgain(t *testing.T) {
 			if !strings.HasPrefix(c.GetName(), prefix+"_") {
 				continue
 			}
-			if _, err := collections.Delete(t.Context(), &qd.DeleteCollection{CollectionName: c.GetName()}); err != nil {
+			if _, err := collections.Delete(
+				t.Context(),
+				&qd.DeleteCollection{CollectionName: c.GetName()},
+			); err != nil {
 				t.Fatal(err)
 			}
 		}

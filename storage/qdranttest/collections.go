@@ -43,7 +43,10 @@ func (c collectionsService) List(context.Context, *qd.ListCollectionsRequest) (*
 }
 
 // CollectionExists implements qd.CollectionsServer.
-func (c collectionsService) CollectionExists(_ context.Context, r *qd.CollectionExistsRequest) (*qd.CollectionExistsResponse, error) {
+func (c collectionsService) CollectionExists(
+	_ context.Context,
+	r *qd.CollectionExistsRequest,
+) (*qd.CollectionExistsResponse, error) {
 	c.of.mu.Lock()
 	defer c.of.mu.Unlock()
 	_, there := c.of.collections[r.GetCollectionName()]
@@ -59,9 +62,14 @@ func (c collectionsService) Create(_ context.Context, r *qd.CreateCollection) (*
 	c.of.mu.Lock()
 	defer c.of.mu.Unlock()
 	if _, there := c.of.collections[r.GetCollectionName()]; there {
-		return nil, status.Errorf(codes.AlreadyExists, "Wrong input: Collection `%s` already exists!", r.GetCollectionName())
+		return nil, status.Errorf(codes.AlreadyExists, "Wrong input: Collection `%s` already exists!",
+			r.GetCollectionName())
 	}
-	c.of.collections[r.GetCollectionName()] = &collection{dims: int(params.GetSize()), indexes: make(map[string]qd.FieldType), points: make(map[string]*point)}
+	c.of.collections[r.GetCollectionName()] = &collection{
+		dims:    int(params.GetSize()),
+		indexes: make(map[string]qd.FieldType),
+		points:  make(map[string]*point),
+	}
 	return &qd.CollectionOperationResponse{Result: true}, nil
 }
 

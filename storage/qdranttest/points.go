@@ -56,7 +56,8 @@ func (c *collection) vectors(in []*qd.DenseVector) ([][]float32, error) {
 	out := make([][]float32, len(in))
 	for i, v := range in {
 		if len(v.GetData()) != c.dims {
-			return nil, status.Errorf(codes.InvalidArgument, "Wrong input: Vector dimension error: expected dim: %d, got %d", c.dims, len(v.GetData()))
+			return nil, status.Errorf(codes.InvalidArgument,
+				"Wrong input: Vector dimension error: expected dim: %d, got %d", c.dims, len(v.GetData()))
 		}
 		out[i] = unit(v.GetData())
 	}
@@ -87,7 +88,9 @@ func (p pointsService) Delete(_ context.Context, r *qd.DeletePoints) (*qd.Points
 	if r.GetPoints().GetFilter() == nil {
 		return nil, unknown("deleting without a filter")
 	}
-	return done(), p.of.each(r.GetCollectionName(), r.GetPoints().GetFilter(), func(c *collection, found *point) { delete(c.points, found.id) })
+	return done(), p.of.each(r.GetCollectionName(), r.GetPoints().GetFilter(), func(c *collection, found *point) {
+		delete(c.points, found.id)
+	})
 }
 
 // Count implements qd.PointsServer.
@@ -98,7 +101,10 @@ func (p pointsService) Count(_ context.Context, r *qd.CountPoints) (*qd.CountRes
 }
 
 // CreateFieldIndex implements qd.PointsServer.
-func (p pointsService) CreateFieldIndex(_ context.Context, r *qd.CreateFieldIndexCollection) (*qd.PointsOperationResponse, error) {
+func (p pointsService) CreateFieldIndex(
+	_ context.Context,
+	r *qd.CreateFieldIndexCollection,
+) (*qd.PointsOperationResponse, error) {
 	p.of.mu.Lock()
 	defer p.of.mu.Unlock()
 	c, err := p.of.find(r.GetCollectionName())
@@ -124,7 +130,10 @@ func (p pointsService) Facet(_ context.Context, r *qd.FacetCounts) (*qd.FacetRes
 		out.Hits = append(out.Hits, &qd.FacetHit{Value: qd.NewFacetValue(value), Count: n})
 	}
 	slices.SortFunc(out.GetHits(), func(a, b *qd.FacetHit) int {
-		return cmp.Or(cmp.Compare(b.GetCount(), a.GetCount()), cmp.Compare(a.GetValue().GetStringValue(), b.GetValue().GetStringValue()))
+		return cmp.Or(
+			cmp.Compare(b.GetCount(), a.GetCount()),
+			cmp.Compare(a.GetValue().GetStringValue(), b.GetValue().GetStringValue()),
+		)
 	})
 	out.Hits = out.GetHits()[:min(len(out.GetHits()), int(r.GetLimit()))]
 	return out, err
@@ -138,7 +147,9 @@ func (p pointsService) Scroll(_ context.Context, r *qd.ScrollPoints) (*qd.Scroll
 			all = append(all, &qd.RetrievedPoint{Id: qd.NewIDUUID(found.id), Payload: found.payload})
 		}
 	})
-	slices.SortFunc(all, func(a, b *qd.RetrievedPoint) int { return cmp.Compare(a.GetId().GetUuid(), b.GetId().GetUuid()) })
+	slices.SortFunc(all, func(a, b *qd.RetrievedPoint) int {
+		return cmp.Compare(a.GetId().GetUuid(), b.GetId().GetUuid())
+	})
 	if n := int(r.GetLimit()); len(all) > n {
 		return &qd.ScrollResponse{Result: all[:n], NextPageOffset: all[n].GetId()}, err
 	}

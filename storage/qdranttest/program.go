@@ -70,9 +70,19 @@ func (p *Program) start() error {
 	_, httpPort, _ := net.SplitHostPort(p.http)
 	cmd := exec.CommandContext(context.Background(), p.path, "--disable-telemetry")
 	cmd.Dir = p.dir
-	cmd.Env = append(os.Environ(), "QDRANT__SERVICE__HOST=127.0.0.1", "QDRANT__SERVICE__GRPC_PORT="+grpcPort, "QDRANT__SERVICE__HTTP_PORT="+httpPort,
-		"QDRANT__STORAGE__STORAGE_PATH="+filepath.Join(p.dir, "storage"), "QDRANT__STORAGE__SNAPSHOTS_PATH="+filepath.Join(p.dir, "snapshots"),
-		"QDRANT__TELEMETRY_DISABLED=true", "QDRANT__SERVICE__API_KEY="+p.key)
+	cmd.Env = append(
+		os.Environ(),
+		"QDRANT__SERVICE__HOST=127.0.0.1",
+		"QDRANT__SERVICE__GRPC_PORT="+grpcPort,
+		"QDRANT__SERVICE__HTTP_PORT="+httpPort,
+		"QDRANT__STORAGE__STORAGE_PATH="+filepath.Join(
+			p.dir,
+			"storage",
+		),
+		"QDRANT__STORAGE__SNAPSHOTS_PATH="+filepath.Join(p.dir, "snapshots"),
+		"QDRANT__TELEMETRY_DISABLED=true",
+		"QDRANT__SERVICE__API_KEY="+p.key,
+	)
 	if p.key == "" {
 		cmd.Env = cmd.Env[:len(cmd.Env)-1]
 	}

@@ -123,7 +123,12 @@ func (s *Server) Points() int {
 }
 
 // serve checks the key, as the real server does for everything but its health.
-func (s *Server) serve(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+func (s *Server) serve(
+	ctx context.Context,
+	request any,
+	info *grpc.UnaryServerInfo,
+	handle grpc.UnaryHandler,
+) (any, error) {
 	if info.FullMethod == qd.Qdrant_HealthCheck_FullMethodName {
 		return handle(ctx, request)
 	}

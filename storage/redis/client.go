@@ -112,7 +112,9 @@ func (c *Client) hint(err error) string {
 
 // key is where a cached value is: PREFIXcache:KIND:TENANT:KNOWLEDGE-BASE:HASH.
 func (c *Client) key(at storeapi.CacheKey) string {
-	return c.config.Prefix + ":cache:" + at.Kind + ":" + at.Tenant + ":" + at.KnowledgeBase + ":" + base64.RawURLEncoding.EncodeToString(at.Key[:])
+	return c.config.Prefix + ":cache:" + at.Kind + ":" + at.Tenant + ":" + at.KnowledgeBase + ":" + base64.RawURLEncoding.EncodeToString(
+		at.Key[:],
+	)
 }
 
 // Recall implements storeapi.SharedCache.
@@ -138,7 +140,16 @@ const page = 2000
 // Forget implements storeapi.SharedCache. It looks at all keys, in steps between which the
 // server answers others, and takes as long as ctx lets it.
 func (c *Client) Forget(ctx context.Context, p storeapi.CachePattern) error {
-	pattern := c.config.Prefix + ":cache:" + cmp.Or(p.Kind, "*") + ":" + cmp.Or(p.Tenant, "*") + ":" + cmp.Or(p.KnowledgeBase, "*") + ":*"
+	pattern := c.config.Prefix + ":cache:" + cmp.Or(
+		p.Kind,
+		"*",
+	) + ":" + cmp.Or(
+		p.Tenant,
+		"*",
+	) + ":" + cmp.Or(
+		p.KnowledgeBase,
+		"*",
+	) + ":*"
 	err := c.eachServer(ctx, func(ctx context.Context, db *driver.Client) error {
 		for cursor := uint64(0); ; {
 			keys, next, err := db.Scan(ctx, cursor, pattern, page).Result()
@@ -200,5 +211,11 @@ func (c *Client) Stats() Stats {
 		return Stats{}
 	}
 	s := c.db.PoolStats()
-	return Stats{Connections: int64(s.TotalConns), Idle: int64(s.IdleConns), Opened: int64(s.Misses), Reused: int64(s.Hits), Timeouts: int64(s.Timeouts)}
+	return Stats{
+		Connections: int64(s.TotalConns),
+		Idle:        int64(s.IdleConns),
+		Opened:      int64(s.Misses),
+		Reused:      int64(s.Hits),
+		Timeouts:    int64(s.Timeouts),
+	}
 }

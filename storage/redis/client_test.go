@@ -74,7 +74,12 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 		},
 		"sentinel": func(t *testing.T) Config {
 			first, _, sentinel := redistest.StartSentinel(t)
-			return Config{Addresses: []string{sentinel.Addr()}, Master: redistest.MasterName, Login: login(first), SentinelLogin: login(sentinel)}
+			return Config{
+				Addresses:     []string{sentinel.Addr()},
+				Master:        redistest.MasterName,
+				Login:         login(first),
+				SentinelLogin: login(sentinel),
+			}
 		},
 		"cluster": func(t *testing.T) Config {
 			servers := redistest.StartCluster(t)
@@ -85,8 +90,16 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 			t.Parallel()
 			c := open(t, config(t))
 			places := []storeapi.CacheKey{
-				at("questions", "acme", "", "how"), at("answers", "acme", "notes", "how"), at("answers", "acme", "news", "how"),
-				at("questions", "acme-2", "", "how"), at("answers", "acme-2", "notes", "how"),
+				at(
+					"questions",
+					"acme",
+					"",
+					"how",
+				),
+				at("answers", "acme", "notes", "how"),
+				at("answers", "acme", "news", "how"),
+				at("questions", "acme-2", "", "how"),
+				at("answers", "acme-2", "notes", "how"),
 			}
 			fill := func() {
 				for _, p := range places {
@@ -172,7 +185,12 @@ func TestAServerThatIsAwayFailsAtOnceAndComesBack(t *testing.T) {
 func TestASentinelsReplicaTakesOver(t *testing.T) {
 	t.Parallel()
 	first, second, sentinel := redistest.StartSentinel(t)
-	c := open(t, Config{Addresses: []string{sentinel.Addr()}, Master: redistest.MasterName, Login: login(first), SentinelLogin: login(sentinel)})
+	c := open(t, Config{
+		Addresses:     []string{sentinel.Addr()},
+		Master:        redistest.MasterName,
+		Login:         login(first),
+		SentinelLogin: login(sentinel),
+	})
 	p := at("questions", "acme", "", "how")
 	if err := c.Remember(t.Context(), p, []byte("x"), time.Hour); err != nil {
 		t.Fatal(err)
@@ -209,12 +227,16 @@ func TestAGuardDecidesOverEachCall_E1(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, redistest.Options{})
 	refused, asked := errors.New("refused"), ""
-	c := open(t, Config{Addresses: []string{s.Addr()}, Login: login(s), Guard: func(ctx context.Context, operation string, call func(context.Context) error) error {
-		if asked += operation + " "; operation == "get" {
-			return refused
-		}
-		return call(ctx)
-	}})
+	c := open(t, Config{
+		Addresses: []string{s.Addr()},
+		Login:     login(s),
+		Guard: func(ctx context.Context, operation string, call func(context.Context) error) error {
+			if asked += operation + " "; operation == "get" {
+				return refused
+			}
+			return call(ctx)
+		},
+	})
 	p := at("questions", "acme", "", "how")
 	if err := c.Remember(t.Context(), p, []byte("x"), time.Hour); err != nil {
 		t.Error(err)

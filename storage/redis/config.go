@@ -80,9 +80,20 @@ func (c Config) Check() error {
 // options are what the driver is told.
 func (c Config) options() *driver.UniversalOptions {
 	o := &driver.UniversalOptions{
-		Addrs: c.Addresses, MasterName: c.Master, IsClusterMode: c.Cluster, DB: c.Database, CredentialsProvider: c.Login, TLSConfig: c.TLS,
-		PoolSize: c.PoolSize, MinIdleConns: idle, PipelinePoolSize: -1,
-		DialTimeout: dialTimeout, DialerRetries: 1, ReadTimeout: ioTimeout, WriteTimeout: ioTimeout, ContextTimeoutEnabled: true,
+		Addrs:                    c.Addresses,
+		MasterName:               c.Master,
+		IsClusterMode:            c.Cluster,
+		DB:                       c.Database,
+		CredentialsProvider:      c.Login,
+		TLSConfig:                c.TLS,
+		PoolSize:                 c.PoolSize,
+		MinIdleConns:             idle,
+		PipelinePoolSize:         -1,
+		DialTimeout:              dialTimeout,
+		DialerRetries:            1,
+		ReadTimeout:              ioTimeout,
+		WriteTimeout:             ioTimeout,
+		ContextTimeoutEnabled:    true,
 		MaxRetries:               -1, // whoever asks can do without
 		DisableIdentity:          true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},

@@ -33,13 +33,24 @@ var program = sync.OnceValues(func() (string, error) {
 	if os.Geteuid() != 0 {
 		return "", fmt.Errorf("%w; install the Debian package redis-tools", ErrNoServer)
 	}
-	if _, err := fmt.Fprintln(os.Stderr, "redistest: no Redis here; installing the Debian package redis-tools with apt-get"); err != nil {
+	if _, err := fmt.Fprintln(os.Stderr,
+		"redistest: no Redis here; installing the Debian package redis-tools with apt-get"); err != nil {
 		return "", err // nothing is installed in silence
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), installTimeout)
 	defer cancel()
 	get := func() error {
-		return run(ctx, "apt-get", "-y", "-q", "-o", "DPkg::Lock::Timeout=300", "install", "--no-install-recommends", "redis-tools")
+		return run(
+			ctx,
+			"apt-get",
+			"-y",
+			"-q",
+			"-o",
+			"DPkg::Lock::Timeout=300",
+			"install",
+			"--no-install-recommends",
+			"redis-tools",
+		)
 	}
 	err := get()
 	if err != nil {

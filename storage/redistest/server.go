@@ -78,10 +78,35 @@ func Begin(ctx context.Context, o Options) (*Server, error) {
 func (s *Server) arguments(path string, o Options) ([]string, error) {
 	port := strconv.Itoa(s.port)
 	if o.Sentinel == "" {
-		args := []string{path, "--port", port, "--bind", "127.0.0.1", "--dir", s.dir, "--save", "", "--appendonly", "no",
-			"--requirepass", s.Password, "--masterauth", s.Password}
+		args := []string{
+			path,
+			"--port",
+			port,
+			"--bind",
+			"127.0.0.1",
+			"--dir",
+			s.dir,
+			"--save",
+			"",
+			"--appendonly",
+			"no",
+			"--requirepass",
+			s.Password,
+			"--masterauth",
+			s.Password,
+		}
 		if s.tls != 0 {
-			args = append(args, "--tls-port", strconv.Itoa(s.tls), "--tls-cert-file", o.Cert, "--tls-key-file", o.Key, "--tls-ca-cert-file", o.CA)
+			args = append(
+				args,
+				"--tls-port",
+				strconv.Itoa(s.tls),
+				"--tls-cert-file",
+				o.Cert,
+				"--tls-key-file",
+				o.Key,
+				"--tls-ca-cert-file",
+				o.CA,
+			)
 		}
 		return append(args, o.Settings...), nil
 	}
@@ -118,7 +143,12 @@ func skipWithout(t testing.TB, err error) {
 
 // run starts the process and waits until it answers.
 func (s *Server) run(ctx context.Context) (err error) {
-	cmd := &exec.Cmd{Path: s.args[0], Args: append([]string{"redis-server"}, s.args[1:]...), Dir: s.dir, Env: []string{"LC_ALL=C", "TZ=UTC"}}
+	cmd := &exec.Cmd{
+		Path: s.args[0],
+		Args: append([]string{"redis-server"}, s.args[1:]...),
+		Dir:  s.dir,
+		Env:  []string{"LC_ALL=C", "TZ=UTC"},
+	}
 	if s.process, err = childproc.Start(cmd, filepath.Join(s.dir, "log")); err != nil {
 		return fmt.Errorf("redistest: %w", err)
 	}
@@ -135,7 +165,13 @@ func (s *Server) TLSAddr() string { return net.JoinHostPort("127.0.0.1", strconv
 
 // Client is one for tests that look at what is there, or change it. Close it.
 func (s *Server) Client() *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: s.Addr(), Password: s.Password, DisableIdentity: true, PoolSize: 2, MaxRetries: -1})
+	return redis.NewClient(&redis.Options{
+		Addr:            s.Addr(),
+		Password:        s.Password,
+		DisableIdentity: true,
+		PoolSize:        2,
+		MaxRetries:      -1,
+	})
 }
 
 // Kill ends the server as a crash does: its memory is lost.
@@ -157,7 +193,10 @@ func (s *Server) Dump(t testing.TB) []byte {
 	db := s.Client()
 	defer func() { _ = db.Close() }()
 	// Not compressed, so that texts can be looked for.
-	if err := errors.Join(db.ConfigSet(t.Context(), "rdbcompression", "no").Err(), db.Save(t.Context()).Err()); err != nil {
+	if err := errors.Join(
+		db.ConfigSet(t.Context(), "rdbcompression", "no").Err(),
+		db.Save(t.Context()).Err(),
+	); err != nil {
 		t.Fatal(err)
 	}
 	data, err := os.ReadFile(filepath.Join(s.dir, "dump.rdb"))

@@ -25,12 +25,18 @@ const MasterName = "granary"
 func StartSentinel(t testing.TB) (first, second, sentinel *Server) {
 	t.Helper()
 	first = Start(t, Options{})
-	second = Start(t, Options{Password: first.Password, Settings: []string{"--replicaof", "127.0.0.1 " + strconv.Itoa(first.port)}})
-	sentinel = Start(t, Options{Password: first.Password, Sentinel: fmt.Sprintf(`sentinel monitor %[1]s 127.0.0.1 %[2]d 1
+	second = Start(t, Options{
+		Password: first.Password,
+		Settings: []string{"--replicaof", "127.0.0.1 " + strconv.Itoa(first.port)},
+	})
+	sentinel = Start(t, Options{
+		Password: first.Password,
+		Sentinel: fmt.Sprintf(`sentinel monitor %[1]s 127.0.0.1 %[2]d 1
 sentinel auth-pass %[1]s %[3]s
 sentinel down-after-milliseconds %[1]s 500
 sentinel failover-timeout %[1]s 3000
-`, MasterName, first.port, first.Password)})
+`, MasterName, first.port, first.Password),
+	})
 	db := redis.NewSentinelClient(&redis.Options{Addr: sentinel.Addr(), Password: sentinel.Password})
 	defer func() { _ = db.Close() }()
 	await(t, "the Sentinel knows the replica", func(ctx context.Context) bool {
@@ -49,7 +55,16 @@ func StartCluster(t testing.TB) []*Server {
 	clients := make([]*redis.Client, len(servers))
 	for i := range servers {
 		bus := porttest.Row(t, 1)
-		o := Options{Settings: []string{"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(bus), "--cluster-node-timeout", "2000"}}
+		o := Options{
+			Settings: []string{
+				"--cluster-enabled",
+				"yes",
+				"--cluster-port",
+				strconv.Itoa(bus),
+				"--cluster-node-timeout",
+				"2000",
+			},
+		}
 		if i > 0 {
 			o.Password = servers[0].Password
 		}
@@ -68,7 +83,8 @@ func StartCluster(t testing.TB) []*Server {
 		for _, c := range clients {
 			parts, err := c.ClusterShards(ctx).Result()
 			info, more := c.ClusterInfo(ctx).Result()
-			if errors.Join(err, more) != nil || len(parts) != len(servers) || !strings.Contains(info, "cluster_state:ok") {
+			if errors.Join(err, more) != nil || len(parts) != len(servers) ||
+				!strings.Contains(info, "cluster_state:ok") {
 				return false
 			}
 		}

@@ -46,11 +46,20 @@ func TestO1_BackupKeysOpenWithTheKMSBeforeAndAfterARotation(t *testing.T) {
 		for _, record := range slices.Concat(before, after) {
 			check(t, keys.Add(ctx, record))
 		}
-		if signature := store.SignBackup(digest); !keys.Authenticates(digest, signature) || keys.Authenticates([]byte("other"), signature) {
+		if signature := store.SignBackup(
+			digest,
+		); !keys.Authenticates(digest, signature) ||
+			keys.Authenticates([]byte("other"), signature) {
 			t.Error("the signature does not authenticate exactly its digest")
 		}
 	}
-	if err := (&sealed.BackupKeyring{KMS: reversingKMS{refuse: true}}).Add(ctx, after[0]); !errors.Is(err, sealed.ErrMasterKey) {
+	if err := (&sealed.BackupKeyring{KMS: reversingKMS{refuse: true}}).Add(
+		ctx,
+		after[0],
+	); !errors.Is(
+		err,
+		sealed.ErrMasterKey,
+	) {
 		t.Errorf("a KMS that refuses: %v", err)
 	}
 }

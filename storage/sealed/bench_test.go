@@ -69,7 +69,12 @@ func BenchmarkSealedAppend(b *testing.B) {
 							for range (n + i) / writers {
 								heads[i]++
 								err := s.Append(context.Background(), f, storeapi.Batch{Head: heads[i] - 1,
-									Events: []storeapi.Event{{Seq: heads[i], Type: "document.added", Data: data, Principal: "alice"}}})
+									Events: []storeapi.Event{{
+										Seq:       heads[i],
+										Type:      "document.added",
+										Data:      data,
+										Principal: "alice",
+									}}})
 								if err != nil {
 									b.Error(err)
 								}
@@ -90,7 +95,12 @@ func BenchmarkSealedChunks(b *testing.B) {
 	hashes := make([]string, len(chunks))
 	for i := range chunks {
 		hashes[i] = fmt.Sprintf("%x", sha256.Sum256([]byte{byte(i), byte(i >> 8)}))
-		chunks[i] = storeapi.Chunk{Ordinal: i, Text: string(bytes.Repeat([]byte{byte('a' + i%26)}, 1000)), Hash: hashes[i], Language: "en"}
+		chunks[i] = storeapi.Chunk{
+			Ordinal:  i,
+			Text:     string(bytes.Repeat([]byte{byte('a' + i%26)}, 1000)),
+			Hash:     hashes[i],
+			Language: "en",
+		}
 		vectors[i] = storeapi.Vectors{Hash: hashes[i], Data: [][]float32{make([]float32, 384)}}
 	}
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
@@ -110,7 +120,11 @@ func BenchmarkSealedChunks(b *testing.B) {
 	b.Run("read", func(b *testing.B) {
 		sideBySide(b, "chunks/s", 2000, func(b *testing.B, s bare) func(int) {
 			f := acquire(b, s, grain("acme", "k"))
-			check(b, s.PutChunks(b.Context(), f, storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks), s.PutVectors(b.Context(), f, sc, "m", vectors))
+			check(
+				b,
+				s.PutChunks(b.Context(), f, storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks),
+				s.PutVectors(b.Context(), f, sc, "m", vectors),
+			)
 			return func(n int) {
 				for range n {
 					list, err := s.Chunks(b.Context(), sc, "a", -1, len(chunks))
@@ -161,9 +175,15 @@ func BenchmarkSealedActivate(b *testing.B) {
 	sideBySide(b, "activations/s", 1, func(b *testing.B, s bare) func(int) {
 		f := acquire(b, s, grain("acme", "k"))
 		for seq := range int64(12) {
-			check(b, s.Append(b.Context(), f, storeapi.Batch{Head: seq, Events: []storeapi.Event{{Seq: seq + 1, Type: "t", Data: bytes.Repeat([]byte("x"), 200)}}}))
+			check(b, s.Append(b.Context(), f, storeapi.Batch{
+				Head:   seq,
+				Events: []storeapi.Event{{Seq: seq + 1, Type: "t", Data: bytes.Repeat([]byte("x"), 200)}},
+			}))
 		}
-		check(b, s.SaveSnapshot(b.Context(), f, storeapi.Snapshot{Seq: 10, State: bytes.Repeat([]byte("state of a tiny grain "), 20)}))
+		check(b, s.SaveSnapshot(b.Context(), f, storeapi.Snapshot{
+			Seq:   10,
+			State: bytes.Repeat([]byte("state of a tiny grain "), 20),
+		}))
 		return func(n int) {
 			for range n {
 				snap, err := s.LoadSnapshot(b.Context(), f.Identity)

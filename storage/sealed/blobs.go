@@ -54,8 +54,17 @@ func (s *Store) CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWri
 
 func (s *Store) newBlobWriter(ctx context.Context, k *keys, tenant string, w storeapi.SealedBlobWriter) *blobWriter {
 	// Frames are sealed whatever becomes of ctx: who gives up calls Abort.
-	return &blobWriter{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, to: w, thing: blobPlace(tenant, w.ID()), hash: sha256.New(),
-		primary: k.primary, began: time.Now(), inBlocks: s.newest()}
+	return &blobWriter{
+		s:        s,
+		ctx:      context.WithoutCancel(ctx),
+		tenant:   tenant,
+		to:       w,
+		thing:    blobPlace(tenant, w.ID()),
+		hash:     sha256.New(),
+		primary:  k.primary,
+		began:    time.Now(),
+		inBlocks: s.newest(),
+	}
 }
 
 // blobWriter seals a frame whenever it knows that it is not the last.
@@ -223,7 +232,14 @@ func (s *Store) openFrames(ctx context.Context, tenant, id string) (*blobReader,
 		return nil, blobNote{}, fmt.Errorf("blob %s: %w", id, err)
 	}
 	b := &blobReader{body: body}
-	b.frameReader = frameReader{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, thing: blobPlace(tenant, id), src: body, left: frames(info.framed)}
+	b.frameReader = frameReader{
+		s:      s,
+		ctx:    context.WithoutCancel(ctx),
+		tenant: tenant,
+		thing:  blobPlace(tenant, id),
+		src:    body,
+		left:   frames(info.framed),
+	}
 	b.again = func(ctx context.Context, offset int64) (err error) {
 		next, _, _, err := s.OpenSealedBlob(ctx, tenant, id)
 		if err != nil {
@@ -245,9 +261,16 @@ func (s *Store) blobInfo(ctx context.Context, tenant, id string, note []byte) (b
 	if len(plain) != noteLen && len(plain) != blocksNoteLen {
 		return blobNote{}, s.unreadable(tenant, "note of a blob", errForm)
 	}
-	info := storeapi.BlobInfo{ID: id, SHA256: hex.EncodeToString(plain[:sha256.Size]),
-		Size: int64(binary.LittleEndian.Uint64(plain[sha256.Size:]))}
-	return blobNote{BlobInfo: info, inBlocks: len(plain) == blocksNoteLen, framed: int64(binary.LittleEndian.Uint64(plain[len(plain)-8:]))}, nil
+	info := storeapi.BlobInfo{
+		ID:     id,
+		SHA256: hex.EncodeToString(plain[:sha256.Size]),
+		Size:   int64(binary.LittleEndian.Uint64(plain[sha256.Size:])),
+	}
+	return blobNote{
+		BlobInfo: info,
+		inBlocks: len(plain) == blocksNoteLen,
+		framed:   int64(binary.LittleEndian.Uint64(plain[len(plain)-8:])),
+	}, nil
 }
 
 type blobReader struct {

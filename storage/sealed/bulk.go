@@ -19,13 +19,19 @@ func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) 
 	if err != nil {
 		return nil, err
 	}
-	return smallblob.Put(ctx, s, tenant, contents, func(to *smallblob.Buffer, content []byte) (storeapi.BlobInfo, error) {
-		w := s.newBlobWriter(ctx, k, tenant, to)
-		if _, err := w.Write(content); err != nil {
-			return storeapi.BlobInfo{}, err
-		}
-		return w.Commit(ctx)
-	})
+	return smallblob.Put(
+		ctx,
+		s,
+		tenant,
+		contents,
+		func(to *smallblob.Buffer, content []byte) (storeapi.BlobInfo, error) {
+			w := s.newBlobWriter(ctx, k, tenant, to)
+			if _, err := w.Write(content); err != nil {
+				return storeapi.BlobInfo{}, err
+			}
+			return w.Commit(ctx)
+		},
+	)
 }
 
 // ReadBlobs implements storeapi.BlobStore.
@@ -45,7 +51,14 @@ func (s *Store) openSmall(ctx context.Context, tenant string, b storeapi.SmallBl
 	if err != nil {
 		return nil, err
 	}
-	r := &blobReader{frameReader: frameReader{s: s, ctx: ctx, tenant: tenant, thing: blobPlace(tenant, b.ID), src: bytes.NewReader(b.Data), left: frames(note.framed)}}
+	r := &blobReader{frameReader: frameReader{
+		s:      s,
+		ctx:    ctx,
+		tenant: tenant,
+		thing:  blobPlace(tenant, b.ID),
+		src:    bytes.NewReader(b.Data),
+		left:   frames(note.framed),
+	}}
 	if note.inBlocks {
 		return io.ReadAll(&blockReader{blobReader: r, codec: s.codec})
 	}
@@ -53,7 +66,12 @@ func (s *Store) openSmall(ctx context.Context, tenant string, b storeapi.SmallBl
 }
 
 // AddAttempts implements storeapi.ChunkStore.
-func (s *Store) AddAttempts(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, attempts []storeapi.AttemptChunks) (err error) {
+func (s *Store) AddAttempts(
+	ctx context.Context,
+	f storeapi.Fence,
+	sc storeapi.Scope,
+	attempts []storeapi.AttemptChunks,
+) (err error) {
 	attempts = slices.Clone(attempts)
 	for i, a := range attempts {
 		if attempts[i].Chunks, err = s.sealChunks(ctx, sc, a.ID, a.Chunks); err != nil {

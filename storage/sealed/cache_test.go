@@ -18,7 +18,12 @@ func TestSharedCachesAreSealed_I2_D1(t *testing.T) {
 	s, below := w.open(t), &storagetest.SharedCache{}
 	c := s.Cache(below)
 	at := func(tenant, what string) storeapi.CacheKey {
-		return storeapi.CacheKey{Kind: "answers", Tenant: tenant, KnowledgeBase: "notes", Key: sha256.Sum256([]byte(what))}
+		return storeapi.CacheKey{
+			Kind:          "answers",
+			Tenant:        tenant,
+			KnowledgeBase: "notes",
+			Key:           sha256.Sum256([]byte(what)),
+		}
 	}
 	put := func(tenant, what string) {
 		check(t, c.Remember(t.Context(), at(tenant, what), []byte("SECRET of "+tenant), time.Hour))
@@ -56,7 +61,11 @@ func TestSharedCachesAreSealed_I2_D1(t *testing.T) {
 				check(t, below.Remember(t.Context(), to, v, time.Hour))
 				for _, tenant := range []string{"acme", "globex"} {
 					for _, what := range []string{"how", "why"} {
-						if got, _ := c.Recall(t.Context(), at(tenant, what)); got != nil && string(got) != "SECRET of "+tenant {
+						if got, _ := c.Recall(
+							t.Context(),
+							at(tenant, what),
+						); got != nil &&
+							string(got) != "SECRET of "+tenant {
 							t.Errorf("%s has %q for %s", tenant, got, what)
 						}
 					}

@@ -67,7 +67,12 @@ func inBlock(c *storeapi.Chunk) bool {
 // chunkBlock is a decrypted and decompressed block.
 type chunkBlock struct{ hashes, texts []byte }
 
-func (s *Store) openBlock(ctx context.Context, sc storeapi.Scope, first storeapi.ChunkRef, stored string) (b chunkBlock, err error) {
+func (s *Store) openBlock(
+	ctx context.Context,
+	sc storeapi.Scope,
+	first storeapi.ChunkRef,
+	stored string,
+) (b chunkBlock, err error) {
 	plain, err := s.unseal(ctx, sc.Tenant, []byte(stored), chunkPlace(sc, first.Attempt, first.Ordinal))
 	if err != nil {
 		return b, err
@@ -92,7 +97,13 @@ func (b chunkBlock) fill(c *storeapi.Chunk) bool {
 	if !ok || !decodeChunk(c, fields[0]) {
 		return false
 	}
-	c.Hash, c.Layout, c.Model = hex.EncodeToString(b.hashes[at*sha256.Size:][:sha256.Size]), string(fields[1]), string(fields[2])
+	c.Hash, c.Layout, c.Model = hex.EncodeToString(
+		b.hashes[at*sha256.Size:][:sha256.Size],
+	), string(
+		fields[1],
+	), string(
+		fields[2],
+	)
 	return true
 }
 
@@ -122,7 +133,11 @@ type chunkOpener struct {
 }
 
 // each passes those of refs that exist to visit, in order.
-func (o *chunkOpener) each(ctx context.Context, refs []storeapi.ChunkRef, visit func(storeapi.ChunkRef, storeapi.Chunk)) error {
+func (o *chunkOpener) each(
+	ctx context.Context,
+	refs []storeapi.ChunkRef,
+	visit func(storeapi.ChunkRef, storeapi.Chunk),
+) error {
 	if err := o.readMissingBlocks(ctx, refs); err != nil {
 		return err
 	}

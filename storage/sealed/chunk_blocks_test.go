@@ -90,8 +90,16 @@ func TestO3_AForgedBlockIsCorrupt_INV15(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := onPostgres(t)
 			s, _ := putBlocks(t, w)
-			w.exec(t, fmt.Sprintf("UPDATE chunks SET text = %s WHERE attempt = 'a' AND ordinal = %d", forged.text, forged.row))
-			if _, err := s.ChunksByRef(t.Context(), blocksScope, []storeapi.ChunkRef{{Attempt: "a", Ordinal: forged.read}}); !errors.Is(err, storeapi.ErrCorrupt) {
+			w.exec(t, fmt.Sprintf("UPDATE chunks SET text = %s WHERE attempt = 'a' AND ordinal = %d",
+				forged.text, forged.row))
+			if _, err := s.ChunksByRef(
+				t.Context(),
+				blocksScope,
+				[]storeapi.ChunkRef{{Attempt: "a", Ordinal: forged.read}},
+			); !errors.Is(
+				err,
+				storeapi.ErrCorrupt,
+			) {
 				t.Errorf("got %v", err)
 			}
 		})

@@ -29,7 +29,12 @@ func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Atte
 }
 
 // sealChunks returns the chunks of an attempt as they are stored.
-func (s *Store) sealChunks(ctx context.Context, sc storeapi.Scope, attempt string, chunks []storeapi.Chunk) ([]storeapi.Chunk, error) {
+func (s *Store) sealChunks(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempt string,
+	chunks []storeapi.Chunk,
+) ([]storeapi.Chunk, error) {
 	if len(chunks) == 0 || sc.Tenant == "" {
 		return chunks, nil
 	}
@@ -162,7 +167,12 @@ func (s *Store) openChunk(ctx context.Context, sc storeapi.Scope, attempt string
 }
 
 // Chunks implements storeapi.ChunkStore.
-func (s *Store) Chunks(ctx context.Context, sc storeapi.Scope, attempt string, after, limit int) ([]storeapi.Chunk, error) {
+func (s *Store) Chunks(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempt string,
+	after, limit int,
+) ([]storeapi.Chunk, error) {
 	sc = storedScope(sc)
 	list, err := s.Inner.Chunks(ctx, sc, attempt, after, limit)
 	if err != nil {
@@ -192,7 +202,14 @@ func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []store
 	if err != nil {
 		return nil, err
 	}
-	o, found := chunkOpener{s: s, scope: storedScope(sc), rows: rows}, make(map[storeapi.ChunkRef]storeapi.Chunk, len(refs))
+	o, found := chunkOpener{
+		s:     s,
+		scope: storedScope(sc),
+		rows:  rows,
+	}, make(
+		map[storeapi.ChunkRef]storeapi.Chunk,
+		len(refs),
+	)
 	if err := o.each(ctx, refs, func(ref storeapi.ChunkRef, c storeapi.Chunk) { found[ref] = c }); err != nil {
 		return nil, err
 	}
@@ -204,7 +221,13 @@ func vectorPlace(sc storeapi.Scope, model, stored string, space uint8) []byte {
 }
 
 // PutVectors implements storeapi.ChunkStore.
-func (s *Store) PutVectors(ctx context.Context, f storeapi.Fence, sc storeapi.Scope, model string, v []storeapi.Vectors) error {
+func (s *Store) PutVectors(
+	ctx context.Context,
+	f storeapi.Fence,
+	sc storeapi.Scope,
+	model string,
+	v []storeapi.Vectors,
+) error {
 	at := storedScope(sc)
 	if len(v) == 0 || sc.Tenant == "" {
 		return s.Inner.PutVectors(ctx, f, at, model, v)
@@ -277,7 +300,12 @@ func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model stri
 }
 
 // ListVectors implements storeapi.ChunkStore.
-func (s *Store) ListVectors(ctx context.Context, sc storeapi.Scope, model, after string, limit int) ([]storeapi.Vectors, string, error) {
+func (s *Store) ListVectors(
+	ctx context.Context,
+	sc storeapi.Scope,
+	model, after string,
+	limit int,
+) ([]storeapi.Vectors, string, error) {
 	sc = storedScope(sc)
 	rows, next, err := s.Inner.ListVectors(ctx, sc, model, after, limit)
 	if err != nil || sc.Tenant == "" {
@@ -295,7 +323,13 @@ func (s *Store) ListVectors(ctx context.Context, sc storeapi.Scope, model, after
 }
 
 // openVectors decrypts v. With allowSteps, it spares the conversion to floats where it can.
-func (s *Store) openVectors(ctx context.Context, sc storeapi.Scope, model string, v *storeapi.Vectors, allowSteps bool) error {
+func (s *Store) openVectors(
+	ctx context.Context,
+	sc storeapi.Scope,
+	model string,
+	v *storeapi.Vectors,
+	allowSteps bool,
+) error {
 	stored := v.Sealed
 	v.Sealed = nil
 	plain, err := s.unseal(ctx, sc.Tenant, stored, vectorPlace(sc, model, v.Hash, v.Space))

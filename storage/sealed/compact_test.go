@@ -24,7 +24,9 @@ func noise(size int) []byte {
 // passages are chunks of one attempt with their vectors, as a run writes them.
 func passages(first, n int) (chunks []storeapi.Chunk, vectors []storeapi.Vectors) {
 	random := rand.New(rand.NewPCG(uint64(first), 0))
-	words := strings.Fields("the ferry to a far island leaves at six from north pier unless wind and tide keep it in harbour until next morning")
+	words := strings.Fields(
+		"the ferry to a far island leaves at six from north pier unless wind and tide keep it in harbour until next morning",
+	)
 	for i := range n {
 		var text strings.Builder
 		for text.Len() < 800 {
@@ -35,7 +37,14 @@ func passages(first, n int) (chunks []storeapi.Chunk, vectors []storeapi.Vectors
 			v[d] = float32(random.NormFloat64())
 		}
 		hash := fmt.Sprintf("%064x", first+i)
-		chunks = append(chunks, storeapi.Chunk{Ordinal: i, Text: text.String(), Headings: []string{"Ferries"}, Language: "en", Hash: hash, Model: "m"})
+		chunks = append(chunks, storeapi.Chunk{
+			Ordinal:  i,
+			Text:     text.String(),
+			Headings: []string{"Ferries"},
+			Language: "en",
+			Hash:     hash,
+			Model:    "m",
+		})
 		vectors = append(vectors, storeapi.Vectors{Hash: hash, Data: storeapi.Quantize([][]float32{v})})
 	}
 	return chunks, vectors
@@ -48,7 +57,10 @@ func (w *world) longest(t *testing.T, tenant string) (source, chunk, vectors int
 		blobs = "blob_parts"
 	}
 	of := func(column, table string) (n int) {
-		check(t, w.db(t).QueryRow("SELECT max(octet_length("+column+")) FROM "+table+" WHERE tenant = $1", tenant).Scan(&n))
+		check(
+			t,
+			w.db(t).QueryRow("SELECT max(octet_length("+column+")) FROM "+table+" WHERE tenant = $1", tenant).Scan(&n),
+		)
 		return n
 	}
 	return of("data", blobs), of("text", "chunks"), of("data", "vectors")
@@ -62,7 +74,11 @@ func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 		chunks, vectors := passages(0, 1)
 		text := []byte(chunks[0].Text)
 		for _, tenant := range []string{"before", "after"} {
-			f, a := acquire(t, s, grain(tenant, "kb")), storeapi.Attempt{Scope: storeapi.Scope{Tenant: tenant, UID: "u"}, Document: "d", ID: "a"}
+			f, a := acquire(t, s, grain(tenant, "kb")), storeapi.Attempt{
+				Scope:    storeapi.Scope{Tenant: tenant, UID: "u"},
+				Document: "d",
+				ID:       "a",
+			}
 			blob := putBlob(t, s, tenant, text)
 			check(t, s.PutChunks(ctx, f, a, chunks), s.PutVectors(ctx, f, a.Scope, "m", vectors))
 			source, chunk, vector := w.longest(t, tenant)
@@ -74,7 +90,8 @@ func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 			gotChunks, err2 := s.Chunks(ctx, a.Scope, "a", -1, 10)
 			gotVectors, err3 := s.VectorsByHash(ctx, a.Scope, "m", []string{chunks[0].Hash})
 			check(t, err1, err2, err3)
-			if !bytes.Equal(gotText, text) || !reflect.DeepEqual(gotChunks, chunks) || !reflect.DeepEqual(gotVectors[chunks[0].Hash], vectors[0]) {
+			if !bytes.Equal(gotText, text) || !reflect.DeepEqual(gotChunks, chunks) ||
+				!reflect.DeepEqual(gotVectors[chunks[0].Hash], vectors[0]) {
 				t.Errorf("%s: what is read is not what was written", tenant)
 			}
 		}
@@ -89,8 +106,18 @@ func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
 		chunks, vectors := passages(0, 2)
 		for uid, want := range map[string][2]int{"0198c3f0-7e5a-4bd4-9a21-0f2d7c8e1a44": {36, 64}, shortKeysUID: {11, 15}} {
 			sc := storeapi.Scope{Tenant: "acme", UID: uid}
-			a, b := storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, storeapi.Attempt{Scope: sc, Document: "e", ID: "b"}
-			check(t, s.PutChunks(ctx, f, a, chunks[:1]), s.PutChunks(ctx, f, b, chunks[1:]), s.PutVectors(ctx, f, sc, "m", vectors), s.PutVectors(ctx, f, sc, "other", vectors))
+			a, b := storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, storeapi.Attempt{
+				Scope:    sc,
+				Document: "e",
+				ID:       "b",
+			}
+			check(
+				t,
+				s.PutChunks(ctx, f, a, chunks[:1]),
+				s.PutChunks(ctx, f, b, chunks[1:]),
+				s.PutVectors(ctx, f, sc, "m", vectors),
+				s.PutVectors(ctx, f, sc, "other", vectors),
+			)
 			rows, err := s.SealedRows(ctx, "acme", storeapi.SealedVectors, []byte{}, nil, 1)
 			check(t, err)
 			if got := [2]int{len(rows[0].At[0]), len(rows[0].At[2])}; got != want {
@@ -111,7 +138,21 @@ func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
 			ofAttempt, err4 := s.DeleteAttempts(ctx, sc, []string{"a"})
 			lastChunks, lastVectors, err5 := s.DeleteScope(ctx, sc)
 			check(t, err1, err2, err3, err4, err5)
-			if got := [...]int{embedded, ofModel, unshared, ofAttempt, lastChunks, lastVectors}; got != [...]int{1, 2, 1, 1, 1, 1} {
+			if got := [...]int{
+				embedded,
+				ofModel,
+				unshared,
+				ofAttempt,
+				lastChunks,
+				lastVectors,
+			}; got != [...]int{
+				1,
+				2,
+				1,
+				1,
+				1,
+				1,
+			} {
 				t.Errorf("%s: counted and deleted %v", uid, got)
 			}
 		}
@@ -124,7 +165,13 @@ func TestSourcesAroundTheEdgesOfBlocksComeBackWhole(t *testing.T) {
 	all := append(append(noise(block), bytes.Repeat([]byte("ferry "), block/4)...), noise(block)...)
 	for _, size := range []int{0, 1, block - 5, block - 4, block - 3, block, block + 1, 2 * block, len(all)} {
 		info := putBlob(t, s, "acme", all[:size])
-		if got, err := readBlob(t.Context(), s, "acme", info.ID); err != nil || info.Size != int64(size) || !bytes.Equal(got, all[:size]) {
+		if got, err := readBlob(
+			t.Context(),
+			s,
+			"acme",
+			info.ID,
+		); err != nil || info.Size != int64(size) ||
+			!bytes.Equal(got, all[:size]) {
 			t.Errorf("%d bytes: read %d, %v", size, len(got), err)
 		}
 	}

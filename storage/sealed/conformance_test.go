@@ -126,10 +126,22 @@ func (w *world) over(t testing.TB, inner sealed.Inner, cfg sealed.Config) *seale
 }
 
 func (w *world) stores(s *sealed.Store) storagetest.Stores {
-	out := storagetest.Stores{Journal: s, Blobs: s, Chunks: s, Counters: s, Receipts: s, Audit: s, Usage: s, Directory: s, Shelf: s, Files: s, Reopen: func(t *testing.T) storagetest.Stores {
-		check(t, s.Close())
-		return w.stores(w.open(t))
-	}}
+	out := storagetest.Stores{
+		Journal:   s,
+		Blobs:     s,
+		Chunks:    s,
+		Counters:  s,
+		Receipts:  s,
+		Audit:     s,
+		Usage:     s,
+		Directory: s,
+		Shelf:     s,
+		Files:     s,
+		Reopen: func(t *testing.T) storagetest.Stores {
+			check(t, s.Close())
+			return w.stores(w.open(t))
+		},
+	}
 	if w.dir != "" {
 		out.Crash = func(t *testing.T) storagetest.Stores {
 			after := &world{master: w.master, dir: copyFolder(t, w.dir)}

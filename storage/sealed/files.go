@@ -36,7 +36,12 @@ func (s *Store) UseFiles(ctx context.Context, kb storeapi.Identity, ids []string
 	return s.openFiles(ctx, kb.Tenant, list, err)
 }
 
-func (s *Store) openFiles(ctx context.Context, tenant string, list []storeapi.File, err error) ([]storeapi.File, error) {
+func (s *Store) openFiles(
+	ctx context.Context,
+	tenant string,
+	list []storeapi.File,
+	err error,
+) ([]storeapi.File, error) {
 	if err != nil {
 		return nil, err
 	}

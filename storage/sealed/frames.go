@@ -38,7 +38,13 @@ func framePlace(thing []byte, n int64, last bool) []byte {
 }
 
 // sealFrame appends a frame to b.
-func (s *Store) sealFrame(ctx context.Context, tenant string, b, plain, thing []byte, n int64, last bool) ([]byte, error) {
+func (s *Store) sealFrame(
+	ctx context.Context,
+	tenant string,
+	b, plain, thing []byte,
+	n int64,
+	last bool,
+) ([]byte, error) {
 	k, err := s.ring.of(ctx, tenant)
 	if err != nil {
 		return nil, s.failed(failKeys, tenant, whatOf(thing), err)
@@ -57,7 +63,13 @@ func (s *Store) sealFrame(ctx context.Context, tenant string, b, plain, thing []
 }
 
 // tryFrame opens the ciphertext of a frame. The caller tells of a failure.
-func (s *Store) tryFrame(ctx context.Context, open func(k *keys, body, at []byte) ([]byte, error), tenant string, body, thing []byte, n int64, last bool,
+func (s *Store) tryFrame(
+	ctx context.Context,
+	open func(k *keys, body, at []byte) ([]byte, error),
+	tenant string,
+	body, thing []byte,
+	n int64,
+	last bool,
 ) ([]byte, error) {
 	at := framePlace(thing, n, last)
 	at[0] = formatOne

@@ -46,17 +46,29 @@ func FuzzStoredValues(f *testing.F) {
 		var c storeapi.Chunk
 		if decodeChunk(&c, b) {
 			var again storeapi.Chunk
-			if !decodeChunk(&again, encodeChunk(&c)) || again.Text != c.Text || again.Hash != c.Hash || len(again.Headings) != len(c.Headings) {
+			if !decodeChunk(&again, encodeChunk(&c)) || again.Text != c.Text || again.Hash != c.Hash ||
+				len(again.Headings) != len(c.Headings) {
 				t.Fatalf("%x reads as %+v and then as %+v", b, c, again)
 			}
 		}
 		r := newRing(&testing.T{}, &oneRow{}, true)
 		r.keep(k)
 		s := &Store{Inner: fixedIndex{data: b}, ring: r, own: k, failures: failures{log: discard}}
-		if data, err := storagetest.ReadIndex(context.Background(), s, storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}); err == nil {
+		if data, err := storagetest.ReadIndex(
+			context.Background(),
+			s,
+			storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"},
+		); err == nil {
 			t.Fatalf("opened an index: %x", data)
 		}
-		frames := &frameReader{s: s, ctx: context.Background(), tenant: "acme", thing: blobPlace("acme", "b"), src: bytes.NewReader(b), left: 2}
+		frames := &frameReader{
+			s:      s,
+			ctx:    context.Background(),
+			tenant: "acme",
+			thing:  blobPlace("acme", "b"),
+			src:    bytes.NewReader(b),
+			left:   2,
+		}
 		if data, err := io.ReadAll(frames); err == nil {
 			t.Fatalf("opened a blob: %x", data)
 		}

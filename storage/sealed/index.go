@@ -108,5 +108,12 @@ func (s *Store) unsealIndex(ctx context.Context, id storeapi.Identity, stored io
 	case n < indexHead || size < 0:
 		return nil, s.unreadable(id.Tenant, "index", errTampered)
 	}
-	return &frameReader{s: s, ctx: ctx, tenant: id.Tenant, thing: indexThing(id, head), src: stored, left: frames(size)}, nil
+	return &frameReader{
+		s:      s,
+		ctx:    ctx,
+		tenant: id.Tenant,
+		thing:  indexThing(id, head),
+		src:    stored,
+		left:   frames(size),
+	}, nil
 }

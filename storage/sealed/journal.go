@@ -21,7 +21,8 @@ func eventPlace(id storeapi.Identity, e *storeapi.Event) []byte {
 
 // Append implements storeapi.Store.
 func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
-	if len(b.Events)+len(b.Tombstones)+len(b.Idempotency)+len(b.SetDeadLetters)+len(b.SetFiles) > 0 && f.Identity.Tenant != "" {
+	if len(b.Events)+len(b.Tombstones)+len(b.Idempotency)+len(b.SetDeadLetters)+len(b.SetFiles) > 0 &&
+		f.Identity.Tenant != "" {
 		k, err := s.keysOf(ctx, f.Identity.Tenant)
 		if err != nil {
 			return err
@@ -192,7 +193,11 @@ func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeap
 const unreadableName = "(unreadable)"
 
 // DeadLetters implements storeapi.Store.
-func (s *Store) DeadLetters(ctx context.Context, after storeapi.DeadLetterRow, limit int) ([]storeapi.DeadLetterRow, error) {
+func (s *Store) DeadLetters(
+	ctx context.Context,
+	after storeapi.DeadLetterRow,
+	limit int,
+) ([]storeapi.DeadLetterRow, error) {
 	list, err := s.Inner.DeadLetters(ctx, after, limit)
 	if err != nil {
 		return nil, err

@@ -68,7 +68,8 @@ func (k *kmsKeys) load(ctx context.Context) (Secret, error) {
 	}
 	text, err := k.kms.Unwrap(ctx, rec.Wrapped, kmsBind)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s cannot unwrap it (it was wrapped by %s): %w", ErrMasterKey, k.name, rec.Master, err)
+		return nil, fmt.Errorf("%w: %s cannot unwrap it (it was wrapped by %s): %w",
+			ErrMasterKey, k.name, rec.Master, err)
 	}
 	return text, nil
 }
@@ -81,7 +82,14 @@ func (k *kmsKeys) add(ctx context.Context) error {
 			return err
 		}
 		now := time.Now()
-		next := storeapi.KeyRecord{Tenant: storeapi.MasterKeys, Version: 1, Master: k.name, Primary: "master", Created: now, Rotated: now}
+		next := storeapi.KeyRecord{
+			Tenant:  storeapi.MasterKeys,
+			Version: 1,
+			Master:  k.name,
+			Primary: "master",
+			Created: now,
+			Rotated: now,
+		}
 		rec, err := k.store.Keys(ctx, storeapi.MasterKeys)
 		switch {
 		case err == nil:

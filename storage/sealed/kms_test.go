@@ -35,7 +35,12 @@ case $1 in wrap) exec tr a-z n-za-m;; unwrap) exec tr n-za-m a-z;; esac
 	if err != nil || strings.Contains(string(calls), "secret") {
 		t.Fatalf("called with %s, %v", calls, err)
 	}
-	if _, err := kms.Wrap(t.Context(), sealed.Secret("secret"), []byte("c")); err == nil || !strings.Contains(err.Error(), "wrong call") ||
+	if _, err := kms.Wrap(
+		t.Context(),
+		sealed.Secret("secret"),
+		[]byte("c"),
+	); err == nil ||
+		!strings.Contains(err.Error(), "wrong call") ||
 		strings.Contains(err.Error(), "secret") {
 		t.Fatalf("a helper that fails: %v", err)
 	}

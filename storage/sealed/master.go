@@ -127,8 +127,12 @@ func (m *Master) set(text Secret) error {
 func addMasterKey(manager *keyset.Manager, raw []byte, first bool) (uint32, error) {
 	sum := sha256.Sum256(append([]byte("granary master key\x00"), raw...))
 	id := cmp.Or(binary.BigEndian.Uint32(sum[:]), 1)
-	params, err := aesgcm.NewParameters(aesgcm.ParametersOpts{KeySizeInBytes: masterKeyLen, IVSizeInBytes: 12, TagSizeInBytes: 16,
-		Variant: aesgcm.VariantTink})
+	params, err := aesgcm.NewParameters(aesgcm.ParametersOpts{
+		KeySizeInBytes: masterKeyLen,
+		IVSizeInBytes:  12,
+		TagSizeInBytes: 16,
+		Variant:        aesgcm.VariantTink,
+	})
 	if err != nil {
 		return 0, err
 	}

@@ -51,8 +51,18 @@ type pass struct {
 }
 
 // stages are what a pass looks at, in order; blobs and indexes are no rows.
-var stages = []string{storeapi.SealedEvents, storeapi.SealedSnapshots, storeapi.SealedResponses, storeapi.SealedDeadLetters,
-	storeapi.SealedChunks, storeapi.SealedVectors, "blobs", "indexes", storeapi.SealedShelf, storeapi.SealedFiles}
+var stages = []string{
+	storeapi.SealedEvents,
+	storeapi.SealedSnapshots,
+	storeapi.SealedResponses,
+	storeapi.SealedDeadLetters,
+	storeapi.SealedChunks,
+	storeapi.SealedVectors,
+	"blobs",
+	"indexes",
+	storeapi.SealedShelf,
+	storeapi.SealedFiles,
+}
 
 const (
 	pageOfRows  = 256
@@ -127,7 +137,8 @@ func (s *Store) finish(ctx context.Context, tenant string, p pass, out *Reencryp
 		return rec, data, err
 	})
 	if err == nil && out.Dropped > 0 {
-		s.log.Info("destroyed a tenant's old keys: all its data is encrypted with the current key", "tenant", tenant, "key", p.Primary, "destroyed", out.Dropped)
+		s.log.Info("destroyed a tenant's old keys: all its data is encrypted with the current key",
+			"tenant", tenant, "key", p.Primary, "destroyed", out.Dropped)
 	}
 	return err
 }
@@ -178,7 +189,14 @@ func (s *Store) step(ctx context.Context, k *keys, p *pass, out *Reencryption) (
 	return err
 }
 
-func (s *Store) resealRows(ctx context.Context, k *keys, p *pass, out *Reencryption, kind string, page int) (int, error) {
+func (s *Store) resealRows(
+	ctx context.Context,
+	k *keys,
+	p *pass,
+	out *Reencryption,
+	kind string,
+	page int,
+) (int, error) {
 	rows, err := s.SealedRows(ctx, k.tenant, kind, k.prefix(), p.After, page)
 	for _, row := range rows {
 		out.Seen++
@@ -214,7 +232,8 @@ func (s *Store) resealRows(ctx context.Context, k *keys, p *pass, out *Reencrypt
 
 // earlier tells a value that one of the tenant's keys has sealed, and not the last one.
 func (k *keys) earlier(data []byte) bool {
-	return len(data) > headLen && codec.Sealed(data) && data[1]&flagStore == 0 && !bytes.HasPrefix(data[headLen:], k.prefix())
+	return len(data) > headLen && codec.Sealed(data) && data[1]&flagStore == 0 &&
+		!bytes.HasPrefix(data[headLen:], k.prefix())
 }
 
 // reseal opens a value and seals what is in it as it was, packed or not.

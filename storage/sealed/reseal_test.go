@@ -119,7 +119,8 @@ func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 		rotated, err := s.Rotate(t.Context(), "acme")
 		check(t, err)
 		early, _ := reencrypt(t, s, "acme", 0)
-		if early.Complete || early.Dropped != 0 || early.Sealed == 0 || early.NotBefore.Sub(rotated.Rotated.Add(time.Hour)).Abs() > time.Millisecond {
+		if early.Complete || early.Dropped != 0 || early.Sealed == 0 ||
+			early.NotBefore.Sub(rotated.Rotated.Add(time.Hour)).Abs() > time.Millisecond {
 			t.Errorf("right after the rotation: %+v", early)
 		}
 		info, err := quick.Commit(t.Context())
@@ -147,7 +148,10 @@ func TestI2_ReencryptionGoesAroundForgedValues(t *testing.T) {
 	onEach(t, func(t *testing.T, w *world) {
 		s := w.over(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
 		p, q := plant(t, s, "acme", "handbook"), plant(t, s, "acme", "second")
-		w.exec(t, "UPDATE events SET data = (SELECT data FROM events WHERE id = 'handbook' AND seq = 2) WHERE id = 'handbook' AND seq = 1")
+		w.exec(
+			t,
+			"UPDATE events SET data = (SELECT data FROM events WHERE id = 'handbook' AND seq = 2) WHERE id = 'handbook' AND seq = 1",
+		)
 		_, err := s.Rotate(t.Context(), "acme")
 		check(t, err)
 		time.Sleep(2 * time.Millisecond)
@@ -231,7 +235,10 @@ func TestI2_ReencryptionUnderLoad(t *testing.T) {
 	})
 	f := acquire(t, b, grain("acme", "written"))
 	loop("appends", func(i int) error {
-		return b.Append(context.WithoutCancel(ctx), f, storeapi.Batch{Head: int64(i), Events: []storeapi.Event{{Seq: int64(i) + 1, Type: "t", Data: fmt.Append(nil, i)}}})
+		return b.Append(context.WithoutCancel(ctx), f, storeapi.Batch{
+			Head:   int64(i),
+			Events: []storeapi.Event{{Seq: int64(i) + 1, Type: "t", Data: fmt.Append(nil, i)}},
+		})
 	})
 	dropped := 0
 	for range 4 {

@@ -182,7 +182,13 @@ func decodeRecord(rec storeapi.KeyRecord, data []byte) (*keys, error) {
 
 // wrap makes the record of keys at a version.
 func (r *ring) wrap(k *keys, version int64, created, rotated time.Time) (storeapi.KeyRecord, error) {
-	rec := storeapi.KeyRecord{Tenant: k.tenant, Version: version, Primary: k.primary, Created: created, Rotated: rotated}
+	rec := storeapi.KeyRecord{
+		Tenant:  k.tenant,
+		Version: version,
+		Primary: k.primary,
+		Created: created,
+		Rotated: rotated,
+	}
 	data, err := k.encode()
 	if err != nil {
 		return rec, err

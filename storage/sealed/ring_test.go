@@ -169,10 +169,23 @@ func TestF4_FailuresAreCountedAndToldOnceAMinute(t *testing.T) {
 				if err := f.failed(failSeal, "acme", "event", errDestroyed); !errors.Is(err, storeapi.ErrUnavailable) {
 					t.Fatal(err)
 				}
-				if err := f.failed(failKeys, "acme", "keys", errors.New("away")); !errors.Is(err, storeapi.ErrUnavailable) {
+				if err := f.failed(
+					failKeys,
+					"acme",
+					"keys",
+					errors.New("away"),
+				); !errors.Is(
+					err,
+					storeapi.ErrUnavailable,
+				) {
 					t.Fatal(err)
 				}
-				if err := f.unreadable("acme", "event", context.Canceled); !errors.Is(err, context.Canceled) || errors.Is(err, storeapi.ErrCorrupt) {
+				if err := f.unreadable(
+					"acme",
+					"event",
+					context.Canceled,
+				); !errors.Is(err, context.Canceled) ||
+					errors.Is(err, storeapi.ErrCorrupt) {
 					t.Fatal(err)
 				}
 			}

@@ -100,12 +100,16 @@ func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, 
 			return false, nil
 		}
 		ours := false
-		_, err := s.rewrite(ctx, r.Tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
-			if ours = rec.Master != out.Master; !ours { // somebody else was faster
-				return rec, nil, nil
-			}
-			return rec, data, nil
-		})
+		_, err := s.rewrite(
+			ctx,
+			r.Tenant,
+			func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
+				if ours = rec.Master != out.Master; !ours { // somebody else was faster
+					return rec, nil, nil
+				}
+				return rec, data, nil
+			},
+		)
 		switch {
 		case errors.Is(err, ErrUnknownTenant): // destroyed meanwhile
 			err = nil
@@ -118,7 +122,8 @@ func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, 
 		out.Complete = false
 	}
 	if out.Wrapped > 0 {
-		s.log.Info("rewrapped keys with the primary master key", "master", out.Master, "wrapped", out.Wrapped, "complete", out.Complete)
+		s.log.Info("rewrapped keys with the primary master key",
+			"master", out.Master, "wrapped", out.Wrapped, "complete", out.Complete)
 	}
 	return out, err
 }
@@ -144,7 +149,11 @@ func (s *Store) newMaster(ctx context.Context) error {
 
 // unlike calls do for every record that another master key wraps, until it says to
 // stop. It returns how many there were up to then.
-func (s *Store) unlike(ctx context.Context, master string, do func(storeapi.KeyRecord) (more bool, err error)) (n int, err error) {
+func (s *Store) unlike(
+	ctx context.Context,
+	master string,
+	do func(storeapi.KeyRecord) (more bool, err error),
+) (n int, err error) {
 	for after := ""; ; {
 		page, err := s.ListKeys(ctx, after, pageOfKeys)
 		if err != nil || len(page) == 0 {

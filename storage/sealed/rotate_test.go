@@ -72,7 +72,9 @@ func TestI2_RotatedKeySealsWhatComesAfter(t *testing.T) {
 		for range 3 {
 			after, err := s.Rotate(t.Context(), "acme")
 			check(t, err)
-			if after.Version != before.Version+1 || after.Primary == before.Primary || !after.Created.Equal(before.Created) || after.Rotated.Before(before.Rotated) {
+			if after.Version != before.Version+1 || after.Primary == before.Primary ||
+				!after.Created.Equal(before.Created) ||
+				after.Rotated.Before(before.Rotated) {
 				t.Fatalf("rotated from %+v to %+v", before, after)
 			}
 			if before, err = s.Keys(t.Context(), "acme"); err != nil {
@@ -81,7 +83,14 @@ func TestI2_RotatedKeySealsWhatComesAfter(t *testing.T) {
 		}
 		again := plant(t, s, "acme", "later")
 		wantReadable(t, s, p, again, other)
-		if n := w.count(t, "SELECT count(*) FROM events WHERE id = 'later' AND "+w.hexOf("data")+" LIKE '____01"+strings.ToUpper(before.Primary)+"%'"); n != 2 {
+		if n := w.count(
+			t,
+			"SELECT count(*) FROM events WHERE id = 'later' AND "+w.hexOf(
+				"data",
+			)+" LIKE '____01"+strings.ToUpper(
+				before.Primary,
+			)+"%'",
+		); n != 2 {
 			t.Errorf("%d events are sealed with the new key", n)
 		}
 		// Chunks of before keep their vectors: hashes do not change with the key.
@@ -119,8 +128,16 @@ func TestI2_RotationUnderLoad(t *testing.T) {
 	w := onPostgres(t)
 	file := newKeysFile(t)
 	nodes := []*sealed.Store{
-		w.over(t, w.inner(t), sealed.Config{Master: file.read(t), Poll: 20 * time.Millisecond, Trust: 100 * time.Millisecond}),
-		w.over(t, w.inner(t), sealed.Config{Master: file.read(t), Poll: 20 * time.Millisecond, Trust: 100 * time.Millisecond}),
+		w.over(t, w.inner(t), sealed.Config{
+			Master: file.read(t),
+			Poll:   20 * time.Millisecond,
+			Trust:  100 * time.Millisecond,
+		}),
+		w.over(t, w.inner(t), sealed.Config{
+			Master: file.read(t),
+			Poll:   20 * time.Millisecond,
+			Trust:  100 * time.Millisecond,
+		}),
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -133,7 +150,10 @@ func TestI2_RotationUnderLoad(t *testing.T) {
 			f := acquire(t, s, id)
 			for head := int64(0); ctx.Err() == nil; head++ {
 				want := fmt.Appendf(nil, "event %d", head+1)
-				err := s.Append(context.Background(), f, storeapi.Batch{Head: head, Events: []storeapi.Event{{Seq: head + 1, Type: "t", Data: want}}})
+				err := s.Append(context.Background(), f, storeapi.Batch{
+					Head:   head,
+					Events: []storeapi.Event{{Seq: head + 1, Type: "t", Data: want}},
+				})
 				if err != nil {
 					t.Error(err)
 					return
@@ -227,7 +247,14 @@ func TestI2_MasterKeyIsRotatedInSteps(t *testing.T) {
 		wantReadable(t, s, all...)
 		check(t, s.Close())
 		inner := w.inner(t)
-		if _, err := sealed.Open(t.Context(), inner, sealed.Config{Master: fixed(t, old), Lone: true}); !errors.Is(err, sealed.ErrMasterKey) {
+		if _, err := sealed.Open(
+			t.Context(),
+			inner,
+			sealed.Config{Master: fixed(t, old), Lone: true},
+		); !errors.Is(
+			err,
+			sealed.ErrMasterKey,
+		) {
 			t.Fatalf("the old key alone: %v", err)
 		}
 		s = w.over(t, inner, sealed.Config{Master: fixed(t, fresh), Lone: true})
@@ -251,8 +278,16 @@ func TestI2_NodeWithoutTheNewMasterKeyWaitsForIt(t *testing.T) {
 	first, second := newKeysFile(t), &keysFile{}
 	old, _ := first.load(t.Context())
 	second.set(old)
-	a := w.over(t, w.inner(t), sealed.Config{Master: first.read(t), Poll: 10 * time.Millisecond, Trust: 50 * time.Millisecond})
-	b := w.over(t, w.inner(t), sealed.Config{Master: second.read(t), Poll: 10 * time.Millisecond, Trust: 50 * time.Millisecond})
+	a := w.over(t, w.inner(t), sealed.Config{
+		Master: first.read(t),
+		Poll:   10 * time.Millisecond,
+		Trust:  50 * time.Millisecond,
+	})
+	b := w.over(t, w.inner(t), sealed.Config{
+		Master: second.read(t),
+		Poll:   10 * time.Millisecond,
+		Trust:  50 * time.Millisecond,
+	})
 	p := plant(t, a, "acme", "handbook")
 	wantReadable(t, b, p)
 	fresh, err := sealed.NewMasterKey()

@@ -97,39 +97,131 @@ type forgery struct {
 
 func forgeries() []forgery {
 	move := func(table, columns, to, from string) string {
-		return fmt.Sprintf("UPDATE %[1]s SET (%[2]s) = (SELECT %[2]s FROM %[1]s WHERE %[4]s) WHERE %[3]s", table, columns, to, from)
+		return fmt.Sprintf("UPDATE %[1]s SET (%[2]s) = (SELECT %[2]s FROM %[1]s WHERE %[4]s) WHERE %[3]s",
+			table, columns, to, from)
 	}
 	mine := "tenant = 'acme' AND id = 'handbook'"
 	scope := "tenant = 'acme' AND uid = 'uid-handbook'"
 	return []forgery{
-		{name: "event of another seq", read: "event", query: move("events", "data", mine+" AND seq = 1", mine+" AND seq = 2")},
-		{name: "event of another knowledge base", read: "event", query: move("events", "data", mine+" AND seq = 1", "tenant = 'acme' AND id = 'other' AND seq = 1")},
-		{name: "event of another tenant", read: "event", query: move("events", "data", mine+" AND seq = 1", "tenant = 'rival' AND id = 'handbook' AND seq = 1")},
-		{name: "event of another type", read: "event", query: "UPDATE events SET type = 'forged' WHERE " + mine + " AND seq = 2"},
-		{name: "event in plain", read: "event", query: "UPDATE events SET data = CAST('{}' AS PLAIN) WHERE " + mine + " AND seq = 1"},
-		{name: "empty event", read: "event", query: "UPDATE events SET data = CAST('' AS PLAIN) WHERE " + mine + " AND seq = 1"},
-		{name: "snapshot of another knowledge base", read: "snapshot", query: move("snapshots", "state, state_sum", mine, "tenant = 'acme' AND id = 'other'")},
-		{name: "response of another tenant", read: "response", query: move("idempotency", "response", mine, "tenant = 'rival' AND id = 'handbook'")},
-		{name: "index of another knowledge base", read: "index", query: move("index_parts", "data", mine+" AND part = 0", "tenant = 'acme' AND id = 'other' AND part = 0") + ";" +
-			move("indexes", "sum", mine, "tenant = 'acme' AND id = 'other'")},
-		{name: "chunk of another place", read: "chunks", query: move("chunks", "text", scope+" AND ordinal = 0", scope+" AND ordinal = 1")},
-		{name: "chunk of another knowledge base", read: "chunk by reference", query: move("chunks", "text", scope+" AND ordinal = 0",
-			"tenant = 'acme' AND uid = 'uid-other' AND ordinal = 0")},
+		{
+			name:  "event of another seq",
+			read:  "event",
+			query: move("events", "data", mine+" AND seq = 1", mine+" AND seq = 2"),
+		},
+		{
+			name:  "event of another knowledge base",
+			read:  "event",
+			query: move("events", "data", mine+" AND seq = 1", "tenant = 'acme' AND id = 'other' AND seq = 1"),
+		},
+		{
+			name:  "event of another tenant",
+			read:  "event",
+			query: move("events", "data", mine+" AND seq = 1", "tenant = 'rival' AND id = 'handbook' AND seq = 1"),
+		},
+		{
+			name:  "event of another type",
+			read:  "event",
+			query: "UPDATE events SET type = 'forged' WHERE " + mine + " AND seq = 2",
+		},
+		{
+			name:  "event in plain",
+			read:  "event",
+			query: "UPDATE events SET data = CAST('{}' AS PLAIN) WHERE " + mine + " AND seq = 1",
+		},
+		{
+			name:  "empty event",
+			read:  "event",
+			query: "UPDATE events SET data = CAST('' AS PLAIN) WHERE " + mine + " AND seq = 1",
+		},
+		{
+			name:  "snapshot of another knowledge base",
+			read:  "snapshot",
+			query: move("snapshots", "state, state_sum", mine, "tenant = 'acme' AND id = 'other'"),
+		},
+		{
+			name:  "response of another tenant",
+			read:  "response",
+			query: move("idempotency", "response", mine, "tenant = 'rival' AND id = 'handbook'"),
+		},
+		{
+			name: "index of another knowledge base",
+			read: "index",
+			query: move("index_parts", "data", mine+" AND part = 0",
+				"tenant = 'acme' AND id = 'other' AND part = 0") + ";" +
+				move("indexes", "sum", mine, "tenant = 'acme' AND id = 'other'"),
+		},
+		{
+			name:  "chunk of another place",
+			read:  "chunks",
+			query: move("chunks", "text", scope+" AND ordinal = 0", scope+" AND ordinal = 1"),
+		},
+		{
+			name: "chunk of another knowledge base",
+			read: "chunk by reference",
+			query: move("chunks", "text", scope+" AND ordinal = 0",
+				"tenant = 'acme' AND uid = 'uid-other' AND ordinal = 0"),
+		},
 		{name: "chunk of another tenant", read: "chunks", query: move("chunks", "text", scope+" AND ordinal = 0",
 			"tenant = 'rival' AND uid = 'uid-handbook' AND ordinal = 0")},
-		{name: "chunk in plain", read: "chunks", query: "UPDATE chunks SET text = CAST('forged' AS TEXTTYPE) WHERE " + scope + " AND ordinal = 0"},
-		{name: "vectors of another chunk", read: "vectors", query: move("vectors", "data", scope, scope+" ORDER BY hash LIMIT 1")},
+		{
+			name:  "chunk in plain",
+			read:  "chunks",
+			query: "UPDATE chunks SET text = CAST('forged' AS TEXTTYPE) WHERE " + scope + " AND ordinal = 0",
+		},
+		{
+			name:  "vectors of another chunk",
+			read:  "vectors",
+			query: move("vectors", "data", scope, scope+" ORDER BY hash LIMIT 1"),
+		},
 		{name: "vectors of another space", read: "vectors", query: "UPDATE vectors SET space = 3 WHERE " + scope},
-		{name: "value of another key", read: "shelf", query: move("shelf", "value", "tenant = 'acme' AND key = 'draft/handbook'", "tenant = 'acme' AND key = 'draft/other'")},
-		{name: "file of another id", read: "file", query: move("files", "data", "tenant = 'acme' AND id = 'file-handbook'", "tenant = 'acme' AND id = 'file-other'")},
-		{name: "note of another blob", read: "small blob", query: "UPDATE blobs SET note = (SELECT note FROM blobs WHERE id = 'BLOB1') WHERE id = 'BLOB0'"},
+		{
+			name: "value of another key",
+			read: "shelf",
+			query: move("shelf", "value", "tenant = 'acme' AND key = 'draft/handbook'",
+				"tenant = 'acme' AND key = 'draft/other'"),
+		},
+		{
+			name: "file of another id",
+			read: "file",
+			query: move("files", "data", "tenant = 'acme' AND id = 'file-handbook'",
+				"tenant = 'acme' AND id = 'file-other'"),
+		},
+		{
+			name:  "note of another blob",
+			read:  "small blob",
+			query: "UPDATE blobs SET note = (SELECT note FROM blobs WHERE id = 'BLOB1') WHERE id = 'BLOB0'",
+		},
 		{name: "no note", read: "small blob", query: "UPDATE blobs SET note = NULL WHERE id = 'BLOB0'"},
-		{name: "bytes of another blob", read: "small blob", only: "embedded", query: "UPDATE blobs SET data = (SELECT data FROM blobs WHERE id = 'BLOB1') WHERE id = 'BLOB0'"},
-		{name: "blob cut off", read: "large blob", only: "postgres", query: "UPDATE blob_parts SET data = substr(data, 1, 65573) WHERE id = 'BLOB2' AND part = 0"},
-		{name: "frames in another order", read: "large blob", only: "postgres",
-			query: "UPDATE blob_parts SET data = substr(data, 65574, 65573) || substr(data, 1, 65573) || substr(data, 131147) WHERE id = 'BLOB2' AND part = 0"},
-		{name: "bytes of another blob", read: "small blob", only: "postgres", query: "UPDATE blob_parts SET data = (SELECT data FROM blob_parts WHERE id = 'BLOB1') WHERE id = 'BLOB0'"},
-		{name: "more after the blob", read: "small blob", only: "postgres", query: "UPDATE blob_parts SET data = data || data WHERE id = 'BLOB0'"},
+		{
+			name:  "bytes of another blob",
+			read:  "small blob",
+			only:  "embedded",
+			query: "UPDATE blobs SET data = (SELECT data FROM blobs WHERE id = 'BLOB1') WHERE id = 'BLOB0'",
+		},
+		{
+			name:  "blob cut off",
+			read:  "large blob",
+			only:  "postgres",
+			query: "UPDATE blob_parts SET data = substr(data, 1, 65573) WHERE id = 'BLOB2' AND part = 0",
+		},
+		{
+			name:  "frames in another order",
+			read:  "large blob",
+			only:  "postgres",
+			query: "UPDATE blob_parts SET data = substr(data, 65574, 65573) || substr(data, 1, 65573) || substr(data, 131147) WHERE id = 'BLOB2' AND part = 0",
+		},
+		{
+			name:  "bytes of another blob",
+			read:  "small blob",
+			only:  "postgres",
+			query: "UPDATE blob_parts SET data = (SELECT data FROM blob_parts WHERE id = 'BLOB1') WHERE id = 'BLOB0'",
+		},
+		{
+			name:  "more after the blob",
+			read:  "small blob",
+			only:  "postgres",
+			query: "UPDATE blob_parts SET data = data || data WHERE id = 'BLOB0'",
+		},
 	}
 }
 
@@ -154,10 +246,22 @@ func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 				s := w.open(t)
 				p := plant(t, s, "acme", "handbook")
 				others := []*planted{plant(t, s, "acme", "other"), plant(t, s, "rival", "handbook")}
-				r := strings.NewReplacer("AS PLAIN", "AS "+plain, "AS TEXTTYPE", "AS "+text, "BLOB0", p.blobs[0].ID, "BLOB1", p.blobs[1].ID, "BLOB2", p.blobs[2].ID)
+				r := strings.NewReplacer(
+					"AS PLAIN",
+					"AS "+plain,
+					"AS TEXTTYPE",
+					"AS "+text,
+					"BLOB0",
+					p.blobs[0].ID,
+					"BLOB1",
+					p.blobs[1].ID,
+					"BLOB2",
+					p.blobs[2].ID,
+				)
 				query := r.Replace(f.query)
 				if kind == "embedded" {
-					query = regexp.MustCompile(`uid = '[^']*'`).ReplaceAllString(query, "scope IN (SELECT number FROM scopes WHERE $0)")
+					query = regexp.MustCompile(`uid = '[^']*'`).ReplaceAllString(query,
+						"scope IN (SELECT number FROM scopes WHERE $0)")
 				}
 				w.exec(t, query)
 				for what, read := range p.reads(t.Context(), s) {
@@ -235,7 +339,8 @@ func TestI2_SecretsDoNotPrint(t *testing.T) {
 	}
 	for _, bad := range []sealed.Secret{nil, sealed.Secret("# nothing\n"), sealed.Secret("SECRETSECRET\n"), append(text, text...)} {
 		_, err := sealed.FixedMaster(bad)
-		if !errors.Is(err, sealed.ErrMasterKey) || strings.Contains(err.Error(), "SECRETSECRET") || strings.Contains(err.Error(), strings.TrimSpace(string(text))) {
+		if !errors.Is(err, sealed.ErrMasterKey) || strings.Contains(err.Error(), "SECRETSECRET") ||
+			strings.Contains(err.Error(), strings.TrimSpace(string(text))) {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -248,8 +353,19 @@ func TestI2_PlainRowsAreRefused(t *testing.T) {
 		ctx := t.Context()
 		inner := w.inner(t)
 		old := acquire(t, inner, grain("old", "k"))
-		check(t, inner.Append(ctx, old, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "t", Data: []byte("{}")}}}))
-		if _, err := sealed.Open(ctx, inner, sealed.Config{Master: newMaster(t), Lone: true}); !errors.Is(err, sealed.ErrUnencrypted) {
+		check(t, inner.Append(ctx, old, storeapi.Batch{Events: []storeapi.Event{{
+			Seq:  1,
+			Type: "t",
+			Data: []byte("{}"),
+		}}}))
+		if _, err := sealed.Open(
+			ctx,
+			inner,
+			sealed.Config{Master: newMaster(t), Lone: true},
+		); !errors.Is(
+			err,
+			sealed.ErrUnencrypted,
+		) {
 			t.Errorf("a store with content and without keys: %v", err)
 		}
 		if made, err := sealed.Exists(ctx, inner); err != nil || made {

@@ -50,7 +50,13 @@ func (s *Store) putSecret(ctx context.Context, name string, made func() ([]byte,
 		return fmt.Errorf("sealed: make secret %s: %w", name, err)
 	}
 	now := time.Now()
-	rec, err := s.ring.wrapData(value, storeapi.KeyRecord{Tenant: storeapi.SecretKeys + name, Version: 1, Primary: secretKey, Created: now, Rotated: now})
+	rec, err := s.ring.wrapData(value, storeapi.KeyRecord{
+		Tenant:  storeapi.SecretKeys + name,
+		Version: 1,
+		Primary: secretKey,
+		Created: now,
+		Rotated: now,
+	})
 	if err != nil {
 		return s.failed(failKeys, rec.Tenant, "secret", err)
 	}

@@ -40,7 +40,11 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 				}
 			}
 		}
-		if _, err := s.Secret(t.Context(), "third", func() ([]byte, error) { return nil, errors.New("no luck") }); err == nil {
+		if _, err := s.Secret(
+			t.Context(),
+			"third",
+			func() ([]byte, error) { return nil, errors.New("no luck") },
+		); err == nil {
 			t.Error("a secret that could not be made")
 		}
 		list, err := s.List(t.Context(), "", 1)
@@ -67,7 +71,10 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 		if s.Stats().Failures() != 0 {
 			t.Errorf("counted %+v", s.Stats())
 		}
-		w.exec(t, `UPDATE tenant_keys SET wrapped = (SELECT wrapped FROM tenant_keys WHERE tenant = '#secret:one') WHERE tenant = '#secret:other'`)
+		w.exec(
+			t,
+			`UPDATE tenant_keys SET wrapped = (SELECT wrapped FROM tenant_keys WHERE tenant = '#secret:one') WHERE tenant = '#secret:other'`,
+		)
 		if _, err := s.Secret(t.Context(), "other", made("never")); !errors.Is(err, storeapi.ErrCorrupt) {
 			t.Errorf("a secret in another's place: %v", err)
 		}

@@ -33,12 +33,20 @@ func (k *keys) storedHash(sc storeapi.Scope, hash string) string {
 }
 
 // CountChunks implements storeapi.ChunkStore.
-func (s *Store) CountChunks(ctx context.Context, sc storeapi.Scope, attempt, model string) (chunks, embedded int, err error) {
+func (s *Store) CountChunks(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempt, model string,
+) (chunks, embedded int, err error) {
 	return s.Inner.CountChunks(ctx, storedScope(sc), attempt, model)
 }
 
 // CountAttempts implements storeapi.ChunkStore.
-func (s *Store) CountAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (chunks, vectors int, err error) {
+func (s *Store) CountAttempts(
+	ctx context.Context,
+	sc storeapi.Scope,
+	attempts []string,
+) (chunks, vectors int, err error) {
 	return s.Inner.CountAttempts(ctx, storedScope(sc), attempts)
 }
 

@@ -53,7 +53,14 @@ type failures struct {
 // Stats reads the counters.
 func (f *failures) Stats() Stats {
 	n := func(kind failure) int64 { return f.counts[kind].Load() }
-	return Stats{Seal: n(failSeal), Keys: n(failKeys), Unknown: n(failUnknown), Tampered: n(failTamper), Unsealed: n(failPlain), Destroyed: n(failGone)}
+	return Stats{
+		Seal:      n(failSeal),
+		Keys:      n(failKeys),
+		Unknown:   n(failUnknown),
+		Tampered:  n(failTamper),
+		Unsealed:  n(failPlain),
+		Destroyed: n(failGone),
+	}
 }
 
 // logEvery is how often one kind of failure is told at most.
@@ -69,7 +76,8 @@ func (f *failures) failed(kind failure, tenant, what string, err error) error {
 		kind = failGone
 	}
 	f.count(kind, tenant, what, err)
-	if errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrCorrupt) || errors.Is(err, storeapi.ErrInDoubt) {
+	if errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrCorrupt) ||
+		errors.Is(err, storeapi.ErrInDoubt) {
 		return err
 	}
 	return fmt.Errorf("%w: %s of %s: %w", storeapi.ErrUnavailable, what, tenant, err)
@@ -104,6 +112,7 @@ func (f *failures) count(kind failure, tenant, what string, err error) {
 	}
 	f.logMu.Unlock()
 	if tell {
-		f.log.Error("encryption failed", "cause", failureNames[kind], "tenant", tenant, "what", what, "count", n, "error", err)
+		f.log.Error("encryption failed",
+			"cause", failureNames[kind], "tenant", tenant, "what", what, "count", n, "error", err)
 	}
 }

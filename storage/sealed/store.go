@@ -92,8 +92,18 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	defaults(&cfg.Cache, 16384)
 	defaults(&cfg.Idle, 5*time.Minute)
 	defaults(&cfg.Settle, 10*time.Minute)
-	s := &Store{Inner: inner, failures: failures{log: cfg.Logger},
-		ring: &ring{store: inner, master: cfg.Master, cfg: cfg, start: time.Now(), byName: make(map[string]*list.Element), ended: make(map[string]int64)}}
+	s := &Store{
+		Inner:    inner,
+		failures: failures{log: cfg.Logger},
+		ring: &ring{
+			store:  inner,
+			master: cfg.Master,
+			cfg:    cfg,
+			start:  time.Now(),
+			byName: make(map[string]*list.Element),
+			ended:  make(map[string]int64),
+		},
+	}
 	var err error
 	if s.own, err = s.ring.own(ctx); err != nil {
 		return nil, err
@@ -137,7 +147,9 @@ func (s *Store) Close() error {
 }
 
 // ErrUnencrypted says that a store has content and no keys.
-var ErrUnencrypted = errors.New("the store has data but no encryption keys: it was written before the first release (commit 4e08b37), or is incomplete")
+var ErrUnencrypted = errors.New(
+	"the store has data but no encryption keys: it was written before the first release (commit 4e08b37), or is incomplete",
+)
 
 // own reads the store's own keys, which prove the master key, or makes them.
 func (r *ring) own(ctx context.Context) (*keys, error) {
@@ -186,7 +198,8 @@ func (r *ring) unwrapOwn(ctx context.Context, rec storeapi.KeyRecord) (*keys, er
 	case errors.Is(err, ErrMasterKey):
 		return nil, fmt.Errorf("the store was encrypted with a different master key: %w", err)
 	case errors.Is(err, errTampered):
-		return nil, fmt.Errorf("%w: the store's own keys cannot be decrypted with master key %s: %w", storeapi.ErrCorrupt, rec.Master, err)
+		return nil, fmt.Errorf("%w: the store's own keys cannot be decrypted with master key %s: %w",
+			storeapi.ErrCorrupt, rec.Master, err)
 	case err != nil:
 		return nil, err
 	}
@@ -316,8 +329,15 @@ type KeyInfo struct {
 }
 
 func info(r storeapi.KeyRecord) KeyInfo {
-	return KeyInfo{Tenant: r.Tenant, Version: r.Version, Master: r.Master, Primary: r.Primary, Created: r.Created, Rotated: r.Rotated,
-		Destroyed: r.Destroyed()}
+	return KeyInfo{
+		Tenant:    r.Tenant,
+		Version:   r.Version,
+		Master:    r.Master,
+		Primary:   r.Primary,
+		Created:   r.Created,
+		Rotated:   r.Rotated,
+		Destroyed: r.Destroyed(),
+	}
 }
 
 // List lists up to limit tenants' keys after one, by name.

@@ -89,7 +89,11 @@ func secretOf(tenant, what string) []byte {
 func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 	t.Helper()
 	ctx := t.Context()
-	p := &planted{f: acquire(t, s, grain(tenant, kb)), scope: storeapi.Scope{Tenant: tenant, UID: "uid-" + kb}, secrets: map[string][]byte{}}
+	p := &planted{
+		f:       acquire(t, s, grain(tenant, kb)),
+		scope:   storeapi.Scope{Tenant: tenant, UID: "uid-" + kb},
+		secrets: map[string][]byte{},
+	}
 	if kb == shortKeysUID {
 		p.scope.UID = kb
 	}
@@ -102,18 +106,36 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 	check(t, s.Append(ctx, p.f, storeapi.Batch{
 		Events: []storeapi.Event{{Seq: 1, Time: time.Now(), Type: "t", Data: say("event")},
 			{Seq: 2, Time: time.Now(), Type: "t", Data: say("other-event"), Hash: p.secrets["link"]}},
-		Idempotency: []storeapi.Idempotency{{IdempotencyKey: p.key, RequestHash: string(say("request-hash")), Response: say("response"),
-			Expires: time.Now().Add(time.Hour)}},
-		SetDeadLetters: []storeapi.DeadLetter{{Key: "d", Name: string(say("name")), Reason: "QUARANTINED", Since: time.Now()}},
+		Idempotency: []storeapi.Idempotency{{
+			IdempotencyKey: p.key,
+			RequestHash:    string(say("request-hash")),
+			Response:       say("response"),
+			Expires:        time.Now().Add(time.Hour),
+		}},
+		SetDeadLetters: []storeapi.DeadLetter{{
+			Key:    "d",
+			Name:   string(say("name")),
+			Reason: "QUARANTINED",
+			Since:  time.Now(),
+		}},
 	}))
 	check(t, s.SaveSnapshot(ctx, p.f, storeapi.Snapshot{Seq: 2, State: say("snapshot"), Hash: p.secrets["link"]}),
 		s.SaveIndex(ctx, p.f, bytes.Repeat(say("index"), 20_000)))
 	p.secrets["hash"] = []byte(secretHash)
 	a := storeapi.Attempt{Scope: p.scope, Document: "d", Version: 1, ID: "a"}
 	check(t, s.PutChunks(ctx, p.f, a, []storeapi.Chunk{
-		{Ordinal: 0, Text: string(say("text")), Headings: []string{string(say("heading"))}, Language: "qq", Hash: secretHash},
+		{
+			Ordinal:  0,
+			Text:     string(say("text")),
+			Headings: []string{string(say("heading"))},
+			Language: "qq",
+			Hash:     secretHash,
+		},
 		{Ordinal: 1, Text: string(say("other-text")), Hash: "h1"},
-	}), s.PutVectors(ctx, p.f, p.scope, "m", []storeapi.Vectors{{Hash: secretHash, Data: [][]float32{vector}}, {Hash: "h1", Data: [][]float32{{9, 9}}}}))
+	}), s.PutVectors(ctx, p.f, p.scope, "m", []storeapi.Vectors{{Hash: secretHash, Data: [][]float32{vector}}, {
+		Hash: "h1",
+		Data: [][]float32{{9, 9}},
+	}}))
 	for _, n := range []int{1, 100, 20_000} {
 		p.blobs = append(p.blobs, putBlob(t, s, tenant, sourceOf(say("blob"), n)))
 	}
@@ -121,8 +143,15 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 		p.secrets["sha256 "+b.ID] = []byte(b.SHA256)
 	}
 	check(t, s.PutEntry(ctx, tenant, "draft/"+kb, say("shelf"), time.Hour))
-	owner, head, err := s.Acquire(ctx, storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant}, storeapi.Claim{Node: "n"})
-	check(t, err, s.Append(ctx, owner, storeapi.Batch{Head: head, SetFiles: []storeapi.File{{ID: "file-" + kb, Data: say("file")}}}))
+	owner, head, err := s.Acquire(
+		ctx,
+		storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant},
+		storeapi.Claim{Node: "n"},
+	)
+	check(t, err, s.Append(ctx, owner, storeapi.Batch{
+		Head:     head,
+		SetFiles: []storeapi.File{{ID: "file-" + kb, Data: say("file")}},
+	}))
 	return p
 }
 

@@ -37,10 +37,24 @@ func accesses(tenant, stream string, head int64, prev []byte, n int) []storeapi.
 	out := make([]storeapi.Access, n)
 	for i := range out {
 		seq := head + int64(i) + 1
-		a := storeapi.Access{Tenant: tenant, Stream: stream, Seq: seq, Time: at(time.Duration(seq) * time.Second), Phase: storeapi.PhaseOpen,
-			Principal: "älice", Credential: "api_key", KeyID: "k1", Method: "granary.v1.SearchService/Search", Resource: "knowledgeBases/handbook",
-			Remote: "2001:db8::1", RequestID: fmt.Sprint("r", seq), Code: "not_found", Reason: "KNOWLEDGE_BASE_NOT_FOUND",
-			Duration: 1234 * time.Microsecond, Count: 1}
+		a := storeapi.Access{
+			Tenant:     tenant,
+			Stream:     stream,
+			Seq:        seq,
+			Time:       at(time.Duration(seq) * time.Second),
+			Phase:      storeapi.PhaseOpen,
+			Principal:  "älice",
+			Credential: "api_key",
+			KeyID:      "k1",
+			Method:     "granary.v1.SearchService/Search",
+			Resource:   "knowledgeBases/handbook",
+			Remote:     "2001:db8::1",
+			RequestID:  fmt.Sprint("r", seq),
+			Code:       "not_found",
+			Reason:     "KNOWLEDGE_BASE_NOT_FOUND",
+			Duration:   1234 * time.Microsecond,
+			Count:      1,
+		}
 		a.Hash = storeapi.LinkAccess(prev, a)
 		prev = a.Hash
 		out[i] = a
@@ -84,7 +98,11 @@ func accessesComeBack(t *testing.T, s *suite) {
 	must(t, s.Audit.PutAccesses(s.ctx, other))
 	s.wantStream(t, "acme", "n1#a", list)
 	s.wantStream(t, "acme", "n2#b", other)
-	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: 8, Hash: list[7].Hash}, storeapi.StreamHead{Stream: "n2#b", Seq: 1, Hash: other[0].Hash})
+	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: 8, Hash: list[7].Hash}, storeapi.StreamHead{
+		Stream: "n2#b",
+		Seq:    1,
+		Hash:   other[0].Hash,
+	})
 }
 
 func accessesOnce(t *testing.T, s *suite) {
@@ -107,7 +125,12 @@ func accessesListed(t *testing.T, s *suite) {
 		var got []string
 		for _, a := range allPages(t, storeapi.Access{}, func(last storeapi.Access) ([]storeapi.Access, error) {
 			after := storeapi.AccessPosition{Time: last.Time, Stream: last.Stream, Seq: last.Seq}
-			return s.Audit.Accesses(s.ctx, storeapi.AccessQuery{Tenant: "acme", Limit: 3, NewestFirst: newestFirst, After: after})
+			return s.Audit.Accesses(s.ctx, storeapi.AccessQuery{
+				Tenant:      "acme",
+				Limit:       3,
+				NewestFirst: newestFirst,
+				After:       after,
+			})
 		}) {
 			got = append(got, fmt.Sprint(a.Seq, a.Stream))
 		}
@@ -141,7 +164,25 @@ func accessesListed(t *testing.T, s *suite) {
 }
 
 func accessesApart(t *testing.T, s *suite) {
-	nobody, acme, other := accesses("", "n1#a", 0, nil, 2), accesses("acme", "n1#a", 0, nil, 3), accesses("other", "n1#a", 0, nil, 1)
+	nobody, acme, other := accesses(
+		"",
+		"n1#a",
+		0,
+		nil,
+		2,
+	), accesses(
+		"acme",
+		"n1#a",
+		0,
+		nil,
+		3,
+	), accesses(
+		"other",
+		"n1#a",
+		0,
+		nil,
+		1,
+	)
 	must(t, s.Audit.PutAccesses(s.ctx, slices.Concat(nobody, acme, other)))
 	s.wantStream(t, "", "n1#a", nobody)
 	s.wantStream(t, "acme", "n1#a", acme)
@@ -157,8 +198,14 @@ func accessesApart(t *testing.T, s *suite) {
 }
 
 func checkpoint(tenant string, number int64) storeapi.Checkpoint {
-	return storeapi.Checkpoint{Tenant: tenant, Number: number, Body: fmt.Appendf(nil, "%s %d", tenant, number), KeyID: "key",
-		Signature: noise(uint64(number), 64), Hash: noise(uint64(number), storeapi.HashSize)}
+	return storeapi.Checkpoint{
+		Tenant:    tenant,
+		Number:    number,
+		Body:      fmt.Appendf(nil, "%s %d", tenant, number),
+		KeyID:     "key",
+		Signature: noise(uint64(number), 64),
+		Hash:      noise(uint64(number), storeapi.HashSize),
+	}
 }
 
 func (s *suite) wantCheckpoints(t *testing.T, tenant string, n int64) {
@@ -181,7 +228,8 @@ func (s *suite) wantCheckpoints(t *testing.T, tenant string, n int64) {
 
 func checkpointsNumbered(t *testing.T, s *suite) {
 	s.wantCheckpoints(t, "acme", 0)
-	wantErr(t, "the second before the first", s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", 2)), storeapi.ErrCheckpoint)
+	wantErr(t, "the second before the first",
+		s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", 2)), storeapi.ErrCheckpoint)
 	for n := int64(1); n <= 5; n++ {
 		var won atomic.Int64
 		var all sync.WaitGroup
@@ -202,7 +250,8 @@ func checkpointsNumbered(t *testing.T, s *suite) {
 	}
 	must(t, s.Audit.PutCheckpoint(s.ctx, checkpoint("", 1)))
 	for _, n := range []int64{0, 1, 5, 7} {
-		wantErr(t, fmt.Sprint("number ", n), s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", n)), storeapi.ErrCheckpoint)
+		wantErr(t, fmt.Sprint("number ",
+			n), s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", n)), storeapi.ErrCheckpoint)
 	}
 	s.wantCheckpoints(t, "acme", 5)
 	s.wantCheckpoints(t, "", 1)
@@ -307,7 +356,17 @@ func accessesOfLives(t *testing.T, s *suite) {
 }
 
 func tenantEnds(t *testing.T, s *suite) {
-	self, one, foreign := storeapi.Identity{Kind: "tenant", Tenant: "acme", ID: "acme"}, grain("acme", "k1"), grain("other", "k1")
+	self, one, foreign := storeapi.Identity{
+		Kind:   "tenant",
+		Tenant: "acme",
+		ID:     "acme",
+	}, grain(
+		"acme",
+		"k1",
+	), grain(
+		"other",
+		"k1",
+	)
 	f, _ := s.acquire(t, self)
 	s.append(t, f, 0, 4)
 	k, _ := s.acquire(t, one)

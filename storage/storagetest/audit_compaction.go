@@ -30,7 +30,15 @@ func irregularAccesses(r *rand.Rand, tenant, stream string, n int) []storeapi.Ac
 	var prev []byte
 	for i := range list {
 		a := &list[i]
-		a.Time, a.Principal, a.Method = at(time.Duration(i-r.IntN(13))*time.Hour), fmt.Sprint("u", r.IntN(3)), fmt.Sprint("m", r.IntN(2))
+		a.Time, a.Principal, a.Method = at(
+			time.Duration(i-r.IntN(13))*time.Hour,
+		), fmt.Sprint(
+			"u",
+			r.IntN(3),
+		), fmt.Sprint(
+			"m",
+			r.IntN(2),
+		)
 		a.Hash = storeapi.LinkAccess(prev, *a)
 		prev = a.Hash
 	}
@@ -53,7 +61,11 @@ func compactedAccessesAreListed(t *testing.T, s *suite) {
 		}
 	}
 	for i := range 32 {
-		q := storeapi.AccessQuery{Tenant: []string{"", "acme"}[r.IntN(2)], NewestFirst: i%2 == 0, Limit: 10 + r.IntN(40)}
+		q := storeapi.AccessQuery{
+			Tenant:      []string{"", "acme"}[r.IntN(2)],
+			NewestFirst: i%2 == 0,
+			Limit:       10 + r.IntN(40),
+		}
 		if i&2 != 0 {
 			q.Principal = "u1"
 		}
@@ -87,7 +99,9 @@ func (s *suite) listAll(t *testing.T, q storeapi.AccessQuery) (all []storeapi.Ac
 // selectAccesses returns all pages of a query.
 func selectAccesses(all []storeapi.Access, q storeapi.AccessQuery) (out []storeapi.Access) {
 	for _, a := range all {
-		if !a.Time.Before(q.From) && (q.To.IsZero() || a.Time.Before(q.To)) && cmp.Or(q.Principal, a.Principal) == a.Principal && cmp.Or(q.Method, a.Method) == a.Method {
+		if !a.Time.Before(q.From) && (q.To.IsZero() || a.Time.Before(q.To)) &&
+			cmp.Or(q.Principal, a.Principal) == a.Principal &&
+			cmp.Or(q.Method, a.Method) == a.Method {
 			out = append(out, a)
 		}
 	}
@@ -164,14 +178,29 @@ func compactionIsConcurrent(t *testing.T, s *suite) {
 func compactedAccessesAreRetired(t *testing.T, s *suite) {
 	list, other := accesses("acme", "n1#a", 0, nil, 15), accesses("other", "n1#a", 0, nil, 4)
 	must(t, s.Audit.PutAccesses(s.ctx, slices.Concat(list, other)))
-	must(t, errors.Join(s.compact(other, 0, 4), s.compact(list, 1, 3), s.compact(list, 3, 5), s.compact(list, 5, 10), s.compact(list, 10, 13)))
+	must(
+		t,
+		errors.Join(
+			s.compact(other, 0, 4),
+			s.compact(list, 1, 3),
+			s.compact(list, 3, 5),
+			s.compact(list, 5, 10),
+			s.compact(list, 10, 13),
+		),
+	)
 	for _, upTo := range []int{7, 7, 10, 14, 15} {
 		for left := true; left; {
 			var err error
 			left, err = s.Audit.RetireAccesses(s.ctx, "acme", "n1#a", int64(upTo), 1)
 			must(t, err)
 		}
-		if got := s.listAll(t, storeapi.AccessQuery{Tenant: "acme", Limit: 20}); !reflect.DeepEqual(got, append([]storeapi.Access(nil), list[upTo:]...)) {
+		if got := s.listAll(
+			t,
+			storeapi.AccessQuery{Tenant: "acme", Limit: 20},
+		); !reflect.DeepEqual(
+			got,
+			append([]storeapi.Access(nil), list[upTo:]...),
+		) {
 			t.Fatalf("up to %d: %+v is left", upTo, got)
 		}
 	}

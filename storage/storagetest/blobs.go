@@ -289,7 +289,8 @@ func blobBatches(t *testing.T, s *suite) {
 	read, err := s.Blobs.ReadBlobs(s.ctx, "acme", ids)
 	must(t, err)
 	for i, id := range ids {
-		if got, ok := read[id]; ok && (i > 3 || !bytes.Equal(got, contents[i])) || !ok && i < 2 { // a bucket may have the others
+		if got, ok := read[id]; ok && (i > 3 || !bytes.Equal(got, contents[i])) ||
+			!ok && i < 2 { // a bucket may have the others
 			t.Errorf("blob %d: found %v, with %d bytes", i, ok, len(got))
 		}
 	}

@@ -20,8 +20,14 @@ func chunksOf(n int) []storeapi.Chunk {
 	out := make([]storeapi.Chunk, n)
 	for i := range out {
 		out[i] = storeapi.Chunk{
-			Ordinal: i, Text: fmt.Sprintf("chunk %d: zażółć \"gęślą\" jaźń 日本語", i), Start: 100 * i, End: 100*i + 90,
-			Page: i / 4, Language: "pl", Kind: uint8(i % 6), Hash: fmt.Sprintf("h%d", i),
+			Ordinal:  i,
+			Text:     fmt.Sprintf("chunk %d: zażółć \"gęślą\" jaźń 日本語", i),
+			Start:    100 * i,
+			End:      100*i + 90,
+			Page:     i / 4,
+			Language: "pl",
+			Kind:     uint8(i % 6),
+			Hash:     fmt.Sprintf("h%d", i),
 		}
 		if i%3 == 0 {
 			out[i].Headings = []string{"Chapter \"1\"", fmt.Sprintf("§ %d", i)}
@@ -118,12 +124,22 @@ func chunksByRef(t *testing.T, s *suite) {
 	must(t, s.putChunks(t, attemptOf(sc, "d1", "a1"), one))
 	must(t, s.putChunks(t, attemptOf(sc, "d2", "a2"), two))
 	got, err := s.Chunks.ChunksByRef(s.ctx, sc, []storeapi.ChunkRef{
-		{Attempt: "a2", Ordinal: 3}, {Attempt: "a1", Ordinal: 899}, {Attempt: "a1", Ordinal: 0}, {Attempt: "a1", Ordinal: 0},
-		{Attempt: "a1", Ordinal: 900}, {Attempt: "gone", Ordinal: 0}, {Attempt: "a2", Ordinal: -1},
+		{
+			Attempt: "a2",
+			Ordinal: 3,
+		},
+		{Attempt: "a1", Ordinal: 899},
+		{Attempt: "a1", Ordinal: 0},
+		{Attempt: "a1", Ordinal: 0},
+		{Attempt: "a1", Ordinal: 900},
+		{Attempt: "gone", Ordinal: 0},
+		{Attempt: "a2", Ordinal: -1},
 	})
 	must(t, err)
 	want := map[storeapi.ChunkRef]storeapi.Chunk{
-		{Attempt: "a2", Ordinal: 3}: two[3], {Attempt: "a1", Ordinal: 899}: one[899], {Attempt: "a1", Ordinal: 0}: one[0],
+		{Attempt: "a2", Ordinal: 3}:   two[3],
+		{Attempt: "a1", Ordinal: 899}: one[899],
+		{Attempt: "a1", Ordinal: 0}:   one[0],
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("got %+v, want %+v", got, want)
@@ -204,7 +220,12 @@ func attemptBatches(t *testing.T, s *suite) {
 	must(t, err)
 	var batch []storeapi.AttemptChunks
 	for i := range 5 {
-		batch = append(batch, storeapi.AttemptChunks{ID: fmt.Sprint("a", i), Document: fmt.Sprint("d", i), Version: 2, Chunks: chunksOf(i + 1)})
+		batch = append(batch, storeapi.AttemptChunks{
+			ID:       fmt.Sprint("a", i),
+			Document: fmt.Sprint("d", i),
+			Version:  2,
+			Chunks:   chunksOf(i + 1),
+		})
 	}
 	wantErr(t, "a previous owner's batch", s.Chunks.AddAttempts(s.ctx, stale, sc, batch), storeapi.ErrFenced)
 	must(t, s.Chunks.AddAttempts(s.ctx, f, sc, batch))
@@ -215,7 +236,12 @@ func attemptBatches(t *testing.T, s *suite) {
 			t.Errorf("attempt %s: chunks %+v, attempts %+v", a.ID, got, listed)
 		}
 	}
-	if n, err := s.Chunks.DeleteAttempts(s.ctx, sc, []string{"a2"}); err != nil || n != 3 || len(s.chunks(t, sc, "a3")) != 4 {
+	if n, err := s.Chunks.DeleteAttempts(
+		s.ctx,
+		sc,
+		[]string{"a2"},
+	); err != nil || n != 3 ||
+		len(s.chunks(t, sc, "a3")) != 4 {
 		t.Errorf("deleted %d chunks of one attempt: %v", n, err)
 	}
 }

@@ -33,14 +33,23 @@ func countersMove(t *testing.T, s *suite) {
 	s.wantCounters(t, id)
 	f, _ := s.acquire(t, id)
 	s.wantCounters(t, id)
-	calls, stored := storeapi.Counter{Name: "calls", Epoch: 7, Value: 20}, storeapi.Counter{Name: "storage/ŻÓŁĆ", Value: -1}
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 2), SetCounters: []storeapi.Counter{stored, calls}}))
+	calls, stored := storeapi.Counter{Name: "calls", Epoch: 7, Value: 20}, storeapi.Counter{
+		Name:  "storage/ŻÓŁĆ",
+		Value: -1,
+	}
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Events:      events(0, 2),
+		SetCounters: []storeapi.Counter{stored, calls},
+	}))
 	s.wantCounters(t, id, calls, stored)
 	// Without events: replaced, cleared, set twice, and set and cleared at once, where setting wins.
 	most := storeapi.Counter{Name: "a", Epoch: math.MinInt64, Value: math.MaxInt64}
 	again := storeapi.Counter{Name: "calls", Epoch: 8, Value: 0}
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 2,
-		SetCounters: []storeapi.Counter{calls, again, most}, ClearCounters: []string{"unknown", stored.Name, "a"}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head:          2,
+		SetCounters:   []storeapi.Counter{calls, again, most},
+		ClearCounters: []string{"unknown", stored.Name, "a"},
+	}))
 	s.wantCounters(t, id, most, again)
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 2, ClearCounters: []string{"a", "calls"}}))
 	s.wantCounters(t, id)
@@ -61,12 +70,24 @@ func countersAreOfTheCommit(t *testing.T, s *suite) {
 		wantErr(t, what, s.Journal.Append(s.ctx, f, b), storeapi.ErrFenced)
 	}
 	// What fails behind the counters takes them with it.
-	wantErr(t, "with a blob that is not there", s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, Events: events(1, 1),
-		SetCounters: []storeapi.Counter{moved}, ClaimBlobs: []string{"none"}}), storeapi.ErrNotFound)
-	if err := s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, SetCounters: []storeapi.Counter{moved, {}}}); err == nil {
+	wantErr(t, "with a blob that is not there", s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head:        1,
+		Events:      events(1, 1),
+		SetCounters: []storeapi.Counter{moved},
+		ClaimBlobs:  []string{"none"},
+	}), storeapi.ErrNotFound)
+	if err := s.Journal.Append(
+		s.ctx,
+		f,
+		storeapi.Batch{Head: 1, SetCounters: []storeapi.Counter{moved, {}}},
+	); err == nil {
 		t.Fatal("a counter without a name was taken")
 	}
-	if err := s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, SetCounters: []storeapi.Counter{{Name: strings.Repeat("n", 5000)}}}); err == nil {
+	if err := s.Journal.Append(
+		s.ctx,
+		f,
+		storeapi.Batch{Head: 1, SetCounters: []storeapi.Counter{{Name: strings.Repeat("n", 5000)}}},
+	); err == nil {
 		t.Fatal("a name of 5,000 bytes was taken")
 	}
 	s.wantCounters(t, id, kept)
@@ -87,15 +108,24 @@ func fencedMovesNoCounter(t *testing.T, s *suite) {
 	}
 	s.wantCounters(t, id, kept)
 	must(t, s.Journal.Release(s.ctx, f))
-	wantErr(t, "after the release", s.Journal.Append(s.ctx, f, storeapi.Batch{ClearCounters: []string{"kept"}}), storeapi.ErrFenced)
+	wantErr(t, "after the release",
+		s.Journal.Append(s.ctx, f, storeapi.Batch{ClearCounters: []string{"kept"}}), storeapi.ErrFenced)
 	s.wantCounters(t, id, kept)
 }
 
 func eraseRemovesCounters(t *testing.T, s *suite) {
-	list := []storeapi.Identity{grain("acme", "k1"), grain("acme", "k2"), {Kind: "tenant", Tenant: "acme", ID: "k1"}, grain("other", "k1")}
+	list := []storeapi.Identity{
+		grain("acme", "k1"),
+		grain("acme", "k2"),
+		{Kind: "tenant", Tenant: "acme", ID: "k1"},
+		grain("other", "k1"),
+	}
 	for i, id := range list {
 		f, _ := s.acquire(t, id)
-		must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{SetCounters: []storeapi.Counter{{Name: "n", Value: int64(i)}}}))
+		must(
+			t,
+			s.Journal.Append(s.ctx, f, storeapi.Batch{SetCounters: []storeapi.Counter{{Name: "n", Value: int64(i)}}}),
+		)
 	}
 	must(t, s.Journal.Erase(s.ctx, s.current(t, list[0])))
 	s.wantCounters(t, list[0])

@@ -28,7 +28,8 @@ func (s *suite) wantDead(t *testing.T, want ...storeapi.DeadLetterRow) {
 		return s.Journal.DeadLetters(s.ctx, last, 2)
 	})
 	if !slices.EqualFunc(got, want, func(a, b storeapi.DeadLetterRow) bool {
-		return a.Identity == b.Identity && a.Key == b.Key && a.Name == b.Name && a.Reason == b.Reason && a.Since.Equal(b.Since)
+		return a.Identity == b.Identity && a.Key == b.Key && a.Name == b.Name && a.Reason == b.Reason &&
+			a.Since.Equal(b.Since)
 	}) {
 		t.Fatalf("dead letters are %+v, want %+v", got, want)
 	}
@@ -43,13 +44,19 @@ func deadLettersMove(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, id)
 	s.wantDead(t)
 	one, two := dead("doc-1", at(0)), dead("doc-2", at(time.Minute))
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), SetDeadLetters: []storeapi.DeadLetter{two, one}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Events:         events(0, 1),
+		SetDeadLetters: []storeapi.DeadLetter{two, one},
+	}))
 	s.wantDead(t, rowOf(id, one), rowOf(id, two))
 	// Without events: replaced, cleared, and both at once, where setting wins.
 	again, three := one, dead("doc-3", at(0))
 	again.Reason, again.Name, again.Since = "TOO_LARGE", "", at(time.Hour)
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1,
-		SetDeadLetters: []storeapi.DeadLetter{one, again, three}, ClearDeadLetters: []string{"unknown", "doc-2", "doc-3"}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head:             1,
+		SetDeadLetters:   []storeapi.DeadLetter{one, again, three},
+		ClearDeadLetters: []string{"unknown", "doc-2", "doc-3"},
+	}))
 	s.wantDead(t, rowOf(id, again), rowOf(id, three))
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, ClearDeadLetters: []string{"doc-1", "doc-3"}}))
 	s.wantDead(t)
@@ -65,7 +72,9 @@ func fencedMovesNoDeadLetter(t *testing.T, s *suite) {
 	must(t, s.Journal.Append(s.ctx, stale, storeapi.Batch{SetDeadLetters: []storeapi.DeadLetter{kept}}))
 	s.acquire(t, id)
 	wantErr(t, "append", s.Journal.Append(s.ctx, stale, storeapi.Batch{
-		SetDeadLetters: []storeapi.DeadLetter{dead("new", at(0))}, ClearDeadLetters: []string{"kept"}}), storeapi.ErrFenced)
+		SetDeadLetters:   []storeapi.DeadLetter{dead("new", at(0))},
+		ClearDeadLetters: []string{"kept"},
+	}), storeapi.ErrFenced)
 	s.wantDead(t, rowOf(id, kept))
 }
 

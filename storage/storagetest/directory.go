@@ -13,8 +13,16 @@ func directoryPromises() []promise {
 
 func ownersListed(t *testing.T, s *suite) {
 	list := []storeapi.Identity{
-		{Kind: "kb", Tenant: "acme", ID: "a"}, {Kind: "kb", Tenant: "acme", ID: "b"}, {Kind: "tenant", Tenant: "acme", ID: "acme"},
-		{Kind: "kb", Tenant: "acme-2", ID: "a"}, {Kind: "kb", Tenant: "other", ID: "a"}, {Kind: "tenant", Tenant: "other", ID: "other"},
+		{Kind: "kb", Tenant: "acme", ID: "a"}, {Kind: "kb", Tenant: "acme", ID: "b"}, {
+			Kind:   "tenant",
+			Tenant: "acme",
+			ID:     "acme",
+		},
+		{Kind: "kb", Tenant: "acme-2", ID: "a"}, {Kind: "kb", Tenant: "other", ID: "a"}, {
+			Kind:   "tenant",
+			Tenant: "other",
+			ID:     "other",
+		},
 	}
 	for _, id := range list {
 		f, _ := s.acquire(t, id)
@@ -33,16 +41,21 @@ func ownersListed(t *testing.T, s *suite) {
 		"a tenant's rest": {storeapi.OwnerQuery{Tenant: "acme", After: list[0]}, list[1:3]},
 	} {
 		var got []storeapi.Identity
-		all := allPages(t, storeapi.Owner{Fence: storeapi.Fence{Identity: c.q.After}}, func(last storeapi.Owner) ([]storeapi.Owner, error) {
-			q := c.q
-			q.After, q.Limit = last.Identity, 2
-			return s.Directory.Owners(s.ctx, q)
-		})
+		all := allPages(
+			t,
+			storeapi.Owner{Fence: storeapi.Fence{Identity: c.q.After}},
+			func(last storeapi.Owner) ([]storeapi.Owner, error) {
+				q := c.q
+				q.After, q.Limit = last.Identity, 2
+				return s.Directory.Owners(s.ctx, q)
+			},
+		)
 		for _, o := range all {
 			got = append(got, o.Identity)
 			one, err := s.Journal.Owner(s.ctx, o.Identity)
 			must(t, err)
-			if !one.Since.Equal(o.Since) || one.Fence != o.Fence || one.Head != o.Head || string(one.Hash) != string(o.Hash) {
+			if !one.Since.Equal(o.Since) || one.Fence != o.Fence || one.Head != o.Head ||
+				string(one.Hash) != string(o.Hash) {
 				t.Fatalf("listed as %+v, but it is %+v", o, one)
 			}
 		}

@@ -206,7 +206,12 @@ func contextEnded(t *testing.T, s *suite) {
 	wantErr(t, "acquire", err, context.Canceled)
 	wantErr(t, "release", s.Journal.Release(ended, f), context.Canceled)
 	wantErr(t, "erase", s.Journal.Erase(ended, f), context.Canceled)
-	wantErr(t, "append", s.Journal.Append(ended, f, storeapi.Batch{Head: head, Events: events(head, 1)}), context.Canceled)
+	wantErr(
+		t,
+		"append",
+		s.Journal.Append(ended, f, storeapi.Batch{Head: head, Events: events(head, 1)}),
+		context.Canceled,
+	)
 	wantErr(t, "snapshot", s.Journal.SaveSnapshot(ended, f, storeapi.Snapshot{Seq: head}), context.Canceled)
 	wantErr(t, "index", s.Journal.SaveIndex(ended, f, noise(1, 2<<20)), context.Canceled)
 	wantErr(t, "verify", s.Journal.Verify(ended, f), context.Canceled)

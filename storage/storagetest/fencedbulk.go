@@ -29,7 +29,11 @@ func (s *suite) ended(t *testing.T, tenant string) map[string]storeapi.Fence {
 	s.acquire(t, grain(tenant, "k1"))
 	released, _ := s.acquire(t, grain(tenant, "k2"))
 	must(t, s.Journal.Release(s.ctx, released))
-	never := storeapi.Fence{Identity: grain(tenant, "never"), Epoch: 1, Activation: "00000000-0000-4000-8000-000000000000"}
+	never := storeapi.Fence{
+		Identity:   grain(tenant, "never"),
+		Epoch:      1,
+		Activation: "00000000-0000-4000-8000-000000000000",
+	}
 	return map[string]storeapi.Fence{"stale": stale, "released": released, "never acquired": never}
 }
 
@@ -75,7 +79,8 @@ func staleWritesNoVectors(t *testing.T, s *suite) {
 	for name, f := range s.ended(t, "acme") {
 		for _, n := range append(bulkSizes, 0) {
 			v := vectorsOf(chunksOf(n), 4)
-			wantErr(t, fmt.Sprint(n, " vectors, fence ", name), s.Chunks.PutVectors(s.ctx, f, sc, "m1", v), storeapi.ErrFenced)
+			wantErr(t, fmt.Sprint(n, " vectors, fence ",
+				name), s.Chunks.PutVectors(s.ctx, f, sc, "m1", v), storeapi.ErrFenced)
 			s.wantVectors(t, sc, "m1", hashesOf(v), nil)
 		}
 	}

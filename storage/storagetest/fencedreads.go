@@ -54,11 +54,18 @@ func staleFindsNoKey(t *testing.T, s *suite) {
 	stale, _ := s.acquire(t, id)
 	later := time.Now().Add(time.Hour)
 	own := record(key("AddDocument", "own"), "own", later)
-	must(t, s.Journal.Append(s.ctx, stale, storeapi.Batch{Events: events(0, 1), Idempotency: []storeapi.Idempotency{own}}))
+	must(t, s.Journal.Append(s.ctx, stale, storeapi.Batch{
+		Events:      events(0, 1),
+		Idempotency: []storeapi.Idempotency{own},
+	}))
 	s.wantKey(t, id, own)
 	next, head := s.acquire(t, id)
 	theirs := record(key("AddDocument", "theirs"), "theirs", later)
-	must(t, s.Journal.Append(s.ctx, next, storeapi.Batch{Head: head, Events: events(head, 1), Idempotency: []storeapi.Idempotency{theirs}}))
+	must(t, s.Journal.Append(s.ctx, next, storeapi.Batch{
+		Head:        head,
+		Events:      events(head, 1),
+		Idempotency: []storeapi.Idempotency{theirs},
+	}))
 	for _, k := range []storeapi.IdempotencyKey{own.IdempotencyKey, theirs.IdempotencyKey, key("AddDocument", "unknown")} {
 		_, ok, err := s.Journal.FindIdempotency(s.ctx, stale, k)
 		wantErr(t, "look-up of "+k.Key+" under a stale fence", err, storeapi.ErrFenced)

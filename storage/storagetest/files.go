@@ -61,12 +61,21 @@ func filesMove(t *testing.T, s *suite) {
 	wantFiles(t, got, err, c)
 	// Replaced, dropped, and dropped and set at once, where setting wins.
 	later := file("b", time.Time{})
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, SetFiles: []storeapi.File{later}, DropFiles: []string{"a", "b", "unknown"}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head:      1,
+		SetFiles:  []storeapi.File{later},
+		DropFiles: []string{"a", "b", "unknown"},
+	}))
 	s.wantListed(t, "acme", later, c)
 	for what, batch := range map[string]storeapi.Batch{
-		"at a wrong head":               {Head: 7, SetFiles: []storeapi.File{a}, DropFiles: []string{"c"}},
-		"a file without an id":          {Head: 1, SetFiles: []storeapi.File{a, {}}, DropFiles: []string{"c"}},
-		"with a blob that is not there": {Head: 1, SetFiles: []storeapi.File{a}, DropFiles: []string{"c"}, ClaimBlobs: []string{"none"}},
+		"at a wrong head":      {Head: 7, SetFiles: []storeapi.File{a}, DropFiles: []string{"c"}},
+		"a file without an id": {Head: 1, SetFiles: []storeapi.File{a, {}}, DropFiles: []string{"c"}},
+		"with a blob that is not there": {
+			Head:       1,
+			SetFiles:   []storeapi.File{a},
+			DropFiles:  []string{"c"},
+			ClaimBlobs: []string{"none"},
+		},
 	} {
 		if err := s.Journal.Append(s.ctx, f, batch); err == nil {
 			t.Errorf("%s: taken", what)

@@ -40,8 +40,10 @@ func journalIsolation(t *testing.T, s *suite) {
 
 	other := record(rec.IdempotencyKey, "of the other", time.Now().Add(time.Hour))
 	must(t, s.Journal.Append(s.ctx, fb, storeapi.Batch{
-		Events: events(0, 1), Idempotency: []storeapi.Idempotency{other},
-		SetWakeups: []storeapi.Wakeup{{Key: "wake " + a.String(), Due: at(time.Minute)}}, // the same key as the first tenant's
+		Events:      events(0, 1),
+		Idempotency: []storeapi.Idempotency{other},
+		// the same key as the first tenant's
+		SetWakeups: []storeapi.Wakeup{{Key: "wake " + a.String(), Due: at(time.Minute)}},
 	}))
 	s.wantKey(t, a, rec)
 	s.wantKey(t, b, other)
@@ -130,7 +132,8 @@ func survives(t *testing.T, s *suite, again func(*testing.T) Stores) {
 	s.wantDue(t, at(time.Hour), 10, "wake "+id.String())
 	s.wantChunks(t, sc, "a1", chunks)
 	s.wantVectors(t, sc, "m", hashesOf(v), v)
-	if !bytes.Equal(s.blob(t, "acme", info.ID), noise(1, 100)) || !bytes.Equal(s.blob(t, "acme", large.ID), noise(2, 300_000)) {
+	if !bytes.Equal(s.blob(t, "acme", info.ID), noise(1, 100)) ||
+		!bytes.Equal(s.blob(t, "acme", large.ID), noise(2, 300_000)) {
 		t.Fatal("a blob came back different")
 	}
 	s.append(t, f, 51, 1) // the fence outlives the process: only an acquisition ends it

@@ -116,8 +116,10 @@ func key(method, k string) storeapi.IdempotencyKey {
 
 func record(k storeapi.IdempotencyKey, response string, expires time.Time) storeapi.Idempotency {
 	return storeapi.Idempotency{
-		IdempotencyKey: k, RequestHash: "hash of " + k.Key, Response: []byte(response),
-		Expires: expires.Truncate(time.Microsecond),
+		IdempotencyKey: k,
+		RequestHash:    "hash of " + k.Key,
+		Response:       []byte(response),
+		Expires:        expires.Truncate(time.Microsecond),
 	}
 }
 
@@ -162,11 +164,16 @@ func keyAppliesOnce(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	first := record(key("AddDocument", "1"), "first", time.Now().Add(time.Hour))
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), Idempotency: []storeapi.Idempotency{first}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Events:      events(0, 1),
+		Idempotency: []storeapi.Idempotency{first},
+	}))
 	second := record(first.IdempotencyKey, "second", time.Now().Add(2*time.Hour))
 	err := s.Journal.Append(s.ctx, f, storeapi.Batch{
-		Head: 1, Events: events(1, 1), Idempotency: []storeapi.Idempotency{second},
-		SetWakeups: []storeapi.Wakeup{{Key: "d", Due: at(0)}},
+		Head:        1,
+		Events:      events(1, 1),
+		Idempotency: []storeapi.Idempotency{second},
+		SetWakeups:  []storeapi.Wakeup{{Key: "d", Due: at(0)}},
 	})
 	wantErr(t, "applying a key twice", err, storeapi.ErrFenced)
 	s.wantKey(t, id, first)
@@ -181,10 +188,17 @@ func keyExpires(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	expired := record(key("AddDocument", "1"), "first", time.Now().Add(-time.Minute))
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), Idempotency: []storeapi.Idempotency{expired}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Events:      events(0, 1),
+		Idempotency: []storeapi.Idempotency{expired},
+	}))
 	s.wantNoKey(t, id, expired.IdempotencyKey)
 	fresh := record(expired.IdempotencyKey, "second", time.Now().Add(time.Hour))
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, Events: events(1, 1), Idempotency: []storeapi.Idempotency{fresh}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head:        1,
+		Events:      events(1, 1),
+		Idempotency: []storeapi.Idempotency{fresh},
+	}))
 	s.wantKey(t, id, fresh)
 }
 
@@ -193,7 +207,10 @@ func fencedRecordsNoKey(t *testing.T, s *suite) {
 	stale, _ := s.acquire(t, id)
 	s.acquire(t, id)
 	rec := record(key("AddDocument", "1"), "first", time.Now().Add(time.Hour))
-	err := s.Journal.Append(s.ctx, stale, storeapi.Batch{Events: events(0, 1), Idempotency: []storeapi.Idempotency{rec}})
+	err := s.Journal.Append(s.ctx, stale, storeapi.Batch{
+		Events:      events(0, 1),
+		Idempotency: []storeapi.Idempotency{rec},
+	})
 	wantErr(t, "append", err, storeapi.ErrFenced)
 	s.wantNoKey(t, id, rec.IdempotencyKey)
 }
@@ -234,7 +251,8 @@ func wakeupsMove(t *testing.T, s *suite) {
 	}
 	s.wantDue(t, at(time.Hour), 10, "doc-1", "doc-2")
 	// Without events: moved, cleared, and both at once, where setting wins.
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1,
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head:         1,
 		SetWakeups:   []storeapi.Wakeup{{Key: "doc-1", Due: at(3 * time.Minute)}, {Key: "doc-3", Due: at(0)}},
 		ClearWakeups: []string{"unknown", "doc-3"},
 	}))
@@ -249,7 +267,8 @@ func fencedMovesNoWakeup(t *testing.T, s *suite) {
 	must(t, s.Journal.Append(s.ctx, stale, storeapi.Batch{SetWakeups: []storeapi.Wakeup{{Key: "kept", Due: at(0)}}}))
 	s.acquire(t, id)
 	err := s.Journal.Append(s.ctx, stale, storeapi.Batch{
-		SetWakeups: []storeapi.Wakeup{{Key: "new", Due: at(0)}}, ClearWakeups: []string{"kept"},
+		SetWakeups:   []storeapi.Wakeup{{Key: "new", Due: at(0)}},
+		ClearWakeups: []string{"kept"},
 	})
 	if !errors.Is(err, storeapi.ErrFenced) {
 		t.Fatalf("got %v", err)

@@ -25,16 +25,26 @@ func keyPromises() []promise {
 }
 
 func keysOf(tenant string, version int64) storeapi.KeyRecord {
-	return storeapi.KeyRecord{Tenant: tenant, Version: version, Wrapped: fmt.Appendf(nil, "wrapped %s %d", tenant, version),
-		Master: fmt.Sprint("m", version), Primary: fmt.Sprint("k", version), Created: at(0), Rotated: at(time.Duration(version) * time.Hour)}
+	return storeapi.KeyRecord{
+		Tenant:  tenant,
+		Version: version,
+		Wrapped: fmt.Appendf(nil, "wrapped %s %d", tenant, version),
+		Master:  fmt.Sprint("m", version),
+		Primary: fmt.Sprint("k", version),
+		Created: at(0),
+		Rotated: at(time.Duration(version) * time.Hour),
+	}
 }
 
 func (s *suite) wantKeys(t *testing.T, want storeapi.KeyRecord) {
 	t.Helper()
 	got, err := s.Keys.Keys(s.ctx, want.Tenant)
 	must(t, err)
-	same := got.Tenant == want.Tenant && got.Version == want.Version && bytes.Equal(got.Wrapped, want.Wrapped) && got.Master == want.Master &&
-		got.Primary == want.Primary && got.Created.Equal(want.Created) && got.Rotated.Equal(want.Rotated)
+	same := got.Tenant == want.Tenant && got.Version == want.Version && bytes.Equal(got.Wrapped, want.Wrapped) &&
+		got.Master == want.Master &&
+		got.Primary == want.Primary &&
+		got.Created.Equal(want.Created) &&
+		got.Rotated.Equal(want.Rotated)
 	if !same {
 		t.Fatalf("keys: got %+v, want %+v", got, want)
 	}
@@ -99,7 +109,8 @@ func keysDestroyed(t *testing.T, s *suite) {
 	}
 	s.wantKeys(t, keysOf("other", 1))
 	for _, v := range []int64{1, 2} {
-		wantErr(t, "an old version over destroyed keys", s.Keys.PutKeys(s.ctx, keysOf("acme", v)), storeapi.ErrKeysChanged)
+		wantErr(t, "an old version over destroyed keys",
+			s.Keys.PutKeys(s.ctx, keysOf("acme", v)), storeapi.ErrKeysChanged)
 	}
 	fresh := keysOf("acme", 3)
 	fresh.Created = at(9 * time.Hour)

@@ -70,7 +70,11 @@ func (m *Memory) AttemptPoints(_ context.Context, s storeapi.Scope, model string
 }
 
 // NearestPoints implements [storeapi.VectorStore].
-func (m *Memory) NearestPoints(_ context.Context, s storeapi.Scope, q storeapi.NearestQuery) (near, scored []storeapi.NearPoint, err error) {
+func (m *Memory) NearestPoints(
+	_ context.Context,
+	s storeapi.Scope,
+	q storeapi.NearestQuery,
+) (near, scored []storeapi.NearPoint, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, v := range q.Vectors {
@@ -79,11 +83,17 @@ func (m *Memory) NearestPoints(_ context.Context, s storeapi.Scope, q storeapi.N
 			if k.Scope != s || k.model != q.Model || p.Space != v.Space || len(p.Vectors[0]) != len(v.Vector) {
 				continue
 			}
-			n := storeapi.NearPoint{PointRef: storeapi.PointRef{Document: p.document, Attempt: k.attempt, Ordinal: k.ordinal}, Space: v.Space, Cosine: -1}
+			n := storeapi.NearPoint{
+				PointRef: storeapi.PointRef{Document: p.document, Attempt: k.attempt, Ordinal: k.ordinal},
+				Space:    v.Space,
+				Cosine:   -1,
+			}
 			for _, w := range p.Vectors {
 				n.Cosine = max(n.Cosine, cosine(v.Vector, w))
 			}
-			if slices.ContainsFunc(q.Score, func(r storeapi.PointRef) bool { return r.Attempt == k.attempt && r.Ordinal == k.ordinal }) {
+			if slices.ContainsFunc(q.Score, func(r storeapi.PointRef) bool {
+				return r.Attempt == k.attempt && r.Ordinal == k.ordinal
+			}) {
 				scored = append(scored, n)
 			}
 			if len(q.Attempts) == 0 || slices.Contains(q.Attempts, k.attempt) != q.Except {
@@ -91,7 +101,11 @@ func (m *Memory) NearestPoints(_ context.Context, s storeapi.Scope, q storeapi.N
 			}
 		}
 		slices.SortFunc(found, func(a, b storeapi.NearPoint) int {
-			return cmp.Or(cmp.Compare(b.Cosine, a.Cosine), cmp.Compare(a.Document, b.Document), cmp.Compare(a.Ordinal, b.Ordinal))
+			return cmp.Or(
+				cmp.Compare(b.Cosine, a.Cosine),
+				cmp.Compare(a.Document, b.Document),
+				cmp.Compare(a.Ordinal, b.Ordinal),
+			)
 		})
 		near = append(near, found[:min(len(found), q.Limit)]...)
 	}
@@ -119,12 +133,16 @@ func (m *Memory) deleteIf(is func(memoryKey, memoryPoint) bool) error {
 
 // DeletePoints implements [storeapi.VectorStore].
 func (m *Memory) DeletePoints(_ context.Context, s storeapi.Scope, attempts []string) error {
-	return m.deleteIf(func(k memoryKey, _ memoryPoint) bool { return k.Scope == s && slices.Contains(attempts, k.attempt) })
+	return m.deleteIf(
+		func(k memoryKey, _ memoryPoint) bool { return k.Scope == s && slices.Contains(attempts, k.attempt) },
+	)
 }
 
 // DeleteDocumentPoints implements [storeapi.VectorStore].
 func (m *Memory) DeleteDocumentPoints(_ context.Context, s storeapi.Scope, documents []string) error {
-	return m.deleteIf(func(k memoryKey, p memoryPoint) bool { return k.Scope == s && slices.Contains(documents, p.document) })
+	return m.deleteIf(
+		func(k memoryKey, p memoryPoint) bool { return k.Scope == s && slices.Contains(documents, p.document) },
+	)
 }
 
 // DeleteScopePoints implements [storeapi.VectorStore].

@@ -37,8 +37,12 @@ func RunVectors(t *testing.T, open func(t *testing.T) storeapi.VectorStore) {
 		t.Run(p.name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
-			p.keep(t, &vectorSuite{VectorStore: open(t), ctx: ctx, model: "model/" + uuid.NewString(),
-				scope: storeapi.Scope{Tenant: "acme-" + uuid.NewString(), UID: uuid.NewString()}})
+			p.keep(t, &vectorSuite{
+				VectorStore: open(t),
+				ctx:         ctx,
+				model:       "model/" + uuid.NewString(),
+				scope:       storeapi.Scope{Tenant: "acme-" + uuid.NewString(), UID: uuid.NewString()},
+			})
 		})
 	}
 }
@@ -125,7 +129,11 @@ func nearestFirst(t *testing.T, s *vectorSuite) {
 func namedScored(t *testing.T, s *vectorSuite) {
 	a := s.attempt("a")
 	s.put(t, a, pointsAt([]float64{5}, []float64{80, 60}, []float64{120})...)
-	ask := []storeapi.PointRef{{Document: "a", Attempt: a.ID, Ordinal: 1}, {Document: "a", Attempt: a.ID, Ordinal: 2}, {Document: "a", Attempt: a.ID, Ordinal: 7}}
+	ask := []storeapi.PointRef{{Document: "a", Attempt: a.ID, Ordinal: 1}, {Document: "a", Attempt: a.ID, Ordinal: 2}, {
+		Document: "a",
+		Attempt:  a.ID,
+		Ordinal:  7,
+	}}
 	near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 1, Score: ask})
 	slices.SortFunc(scored, func(a, b storeapi.NearPoint) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 	s.wantNear(t, "the nearest", near, "a/0")
@@ -148,7 +156,11 @@ func attemptsChosen(t *testing.T, s *vectorSuite) {
 	s.wantNear(t, "only b and c", near, "b/0", "c/0")
 	near, _ = s.nearest(t, storeapi.NearestQuery{Limit: 10, Attempts: []string{b.ID}, Except: true})
 	s.wantNear(t, "all but b", near, "a/0", "c/0")
-	near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 10, Attempts: []string{b.ID}, Score: []storeapi.PointRef{{Document: "a", Attempt: a.ID}}})
+	near, scored := s.nearest(t, storeapi.NearestQuery{
+		Limit:    10,
+		Attempts: []string{b.ID},
+		Score:    []storeapi.PointRef{{Document: "a", Attempt: a.ID}},
+	})
 	s.wantNear(t, "only b", near, "b/0")
 	s.wantNear(t, "a is scored all the same", scored, "a/0")
 }
@@ -161,15 +173,22 @@ func spacesApart(t *testing.T, s *vectorSuite) {
 	must(t, s.PutPoints(s.ctx, a, s.model+"/2", []storeapi.Point{{Vectors: [][]float32{{1, 0}}}}))
 	near, _ := s.nearest(t, storeapi.NearestQuery{Limit: 5})
 	s.wantNear(t, "in one space", near, "a/0")
-	near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 5, Vectors: []storeapi.SpaceVector{{Vector: angle(0)}, {Space: 1, Vector: angle(0)}},
-		Score: []storeapi.PointRef{{Document: "a", Attempt: a.ID}, {Document: "a", Attempt: a.ID, Ordinal: 1}}})
+	near, scored := s.nearest(t, storeapi.NearestQuery{
+		Limit:   5,
+		Vectors: []storeapi.SpaceVector{{Vector: angle(0)}, {Space: 1, Vector: angle(0)}},
+		Score:   []storeapi.PointRef{{Document: "a", Attempt: a.ID}, {Document: "a", Attempt: a.ID, Ordinal: 1}},
+	})
 	slices.SortFunc(near, func(a, b storeapi.NearPoint) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 	s.wantNear(t, "in both spaces", near, "a/0", "a/1")
 	if len(near) != 2 || near[0].Space != 0 || near[1].Space != 1 || len(scored) != 2 {
 		t.Errorf("found %+v, scored %+v", near, scored)
 	}
 	s.wantPoints(t, a, 2)
-	near, _ = s.nearest(t, storeapi.NearestQuery{Limit: 5, Model: s.model + "/2", Vectors: []storeapi.SpaceVector{{Vector: []float32{0, 1}}}})
+	near, _ = s.nearest(t, storeapi.NearestQuery{
+		Limit:   5,
+		Model:   s.model + "/2",
+		Vectors: []storeapi.SpaceVector{{Vector: []float32{0, 1}}},
+	})
 	s.wantNear(t, "by the other model", near, "a/0")
 }
 
@@ -212,7 +231,11 @@ func scopesApart(t *testing.T, s *vectorSuite) {
 	for _, other := range []storeapi.Scope{{Tenant: s.scope.Tenant, UID: uuid.NewString()}, {Tenant: "other", UID: s.scope.UID}} {
 		theirs := storeapi.Attempt{Scope: other, Document: "theirs", Version: 1, ID: mine.ID} // even that
 		s.put(t, theirs, pointsAt([]float64{0})...)
-		near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 5, Attempts: []string{mine.ID}, Score: []storeapi.PointRef{{Document: "mine", Attempt: mine.ID}}})
+		near, scored := s.nearest(t, storeapi.NearestQuery{
+			Limit:    5,
+			Attempts: []string{mine.ID},
+			Score:    []storeapi.PointRef{{Document: "mine", Attempt: mine.ID}},
+		})
 		s.wantNear(t, "mine", near, "mine/0")
 		if len(scored) != 1 {
 			t.Errorf("scored %+v", scored)
@@ -229,7 +252,11 @@ func scopesApart(t *testing.T, s *vectorSuite) {
 
 func deletedGone(t *testing.T, s *vectorSuite) {
 	a, b, c := s.attempt("a"), s.attempt("b"), s.attempt("c")
-	other := storeapi.Attempt{Scope: storeapi.Scope{Tenant: s.scope.Tenant, UID: uuid.NewString()}, Document: "other", ID: uuid.NewString()}
+	other := storeapi.Attempt{
+		Scope:    storeapi.Scope{Tenant: s.scope.Tenant, UID: uuid.NewString()},
+		Document: "other",
+		ID:       uuid.NewString(),
+	}
 	for _, x := range []storeapi.Attempt{a, b, c, other} {
 		s.put(t, x, pointsAt([]float64{10}, []float64{20})...)
 	}
@@ -264,7 +291,10 @@ func deletedGone(t *testing.T, s *vectorSuite) {
 func emptyStore(t *testing.T, s *vectorSuite) {
 	a := s.attempt("a")
 	s.wantPoints(t, a, 0)
-	near, scored := s.nearest(t, storeapi.NearestQuery{Limit: 5, Score: []storeapi.PointRef{{Document: "a", Attempt: a.ID}}})
+	near, scored := s.nearest(t, storeapi.NearestQuery{
+		Limit: 5,
+		Score: []storeapi.PointRef{{Document: "a", Attempt: a.ID}},
+	})
 	if len(near)+len(scored) > 0 {
 		t.Errorf("found %+v, scored %+v", near, scored)
 	}

@@ -22,8 +22,13 @@ func receiptPromises() []promise {
 }
 
 func receipt(name, kb string, at int, cluster bool) storeapi.Receipt {
-	return storeapi.Receipt{Name: name, KnowledgeBase: kb, Cluster: cluster,
-		Time: time.Date(2026, 1, 1, 0, 0, at, 0, time.UTC), Body: []byte("proof of " + name)}
+	return storeapi.Receipt{
+		Name:          name,
+		KnowledgeBase: kb,
+		Cluster:       cluster,
+		Time:          time.Date(2026, 1, 1, 0, 0, at, 0, time.UTC),
+		Body:          []byte("proof of " + name),
+	}
 }
 
 func (s *suite) wantReceipts(t *testing.T, q storeapi.ReceiptQuery, want ...string) []storeapi.ReceiptRow {
@@ -50,11 +55,20 @@ func receiptsOutlive(t *testing.T, s *suite) {
 		receipt("b", "k1", 2, false), receipt("a", "k1", 1, false)}}))
 	other := receipt("a", "k1", 9, false)
 	other.Body = []byte("another")
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 2, AddReceipts: []storeapi.Receipt{other, receipt("c", "k2", 2, false)}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head:        2,
+		AddReceipts: []storeapi.Receipt{other, receipt("c", "k2", 2, false)},
+	}))
 	must(t, s.Journal.Erase(s.ctx, f))
 	got, err := s.Receipts.Receipt(s.ctx, "acme", "a")
 	must(t, err)
-	if want := receipt("a", "k1", 1, false); string(got.Body) != string(want.Body) || !got.Time.Equal(want.Time) || got.KnowledgeBase != "k1" {
+	if want := receipt(
+		"a",
+		"k1",
+		1,
+		false,
+	); string(got.Body) != string(want.Body) || !got.Time.Equal(want.Time) ||
+		got.KnowledgeBase != "k1" {
 		t.Errorf("receipt %+v, want %+v", got, want)
 	}
 	page := s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme", Limit: 2}, "acme/a", "acme/b")
@@ -84,7 +98,11 @@ func receiptsAreKeptApart(t *testing.T, s *suite) {
 		}
 	}
 	f, head := s.acquire(t, grain("acme", "k2"))
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head, DropReceipts: true, AddReceipts: []storeapi.Receipt{receipt("end", "", 5, true)}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head:         head,
+		DropReceipts: true,
+		AddReceipts:  []storeapi.Receipt{receipt("end", "", 5, true)},
+	}))
 	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme"})
 	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "umbrella"}, "umbrella/own")
 	s.wantReceipts(t, storeapi.ReceiptQuery{Cluster: true}, "acme/gone", "umbrella/gone", "acme/end")
@@ -97,13 +115,25 @@ func tombstonesKeepTheChain(t *testing.T, s *suite) {
 	var hash []byte
 	var tombstones []storeapi.Event
 	for i, kind := range []string{storeapi.ErasableType, "other", storeapi.ErasableType} {
-		e := storeapi.Event{Seq: int64(i + 1), Time: time.Unix(1, 0).UTC(), Type: kind, Data: []byte(`{"query":"secret"}`)}
+		e := storeapi.Event{
+			Seq:  int64(i + 1),
+			Time: time.Unix(1, 0).UTC(),
+			Type: kind,
+			Data: []byte(`{"query":"secret"}`),
+		}
 		e.Hash = storeapi.Link(hash, id, e)
-		hash, b.Events, tombstones = e.Hash, append(b.Events, e), append(tombstones, storeapi.Tombstone(e.Seq, storeapi.DataHash(kind, e.Data)))
+		hash, b.Events, tombstones = e.Hash, append(
+			b.Events,
+			e,
+		), append(
+			tombstones,
+			storeapi.Tombstone(e.Seq, storeapi.DataHash(kind, e.Data)),
+		)
 	}
 	must(t, s.Journal.Append(s.ctx, old, b))
 	f, head := s.acquire(t, id)
-	wantErr(t, "a previous owner", s.Journal.Append(s.ctx, old, storeapi.Batch{Head: head, Tombstones: tombstones}), storeapi.ErrFenced)
+	wantErr(t, "a previous owner",
+		s.Journal.Append(s.ctx, old, storeapi.Batch{Head: head, Tombstones: tombstones}), storeapi.ErrFenced)
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head, Tombstones: tombstones[:2]}))
 	events, err := s.Journal.Events(s.ctx, id, 0, 10)
 	must(t, err)
@@ -120,7 +150,10 @@ func fencedAddsNoReceipt(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	old, _ := s.acquire(t, id)
 	s.acquire(t, id)
-	err := s.Journal.Append(s.ctx, old, storeapi.Batch{AddReceipts: []storeapi.Receipt{receipt("a", "k1", 1, false)}, DropReceipts: true})
+	err := s.Journal.Append(s.ctx, old, storeapi.Batch{
+		AddReceipts:  []storeapi.Receipt{receipt("a", "k1", 1, false)},
+		DropReceipts: true,
+	})
 	if !errors.Is(err, storeapi.ErrFenced) {
 		t.Errorf("append: %v", err)
 	}
@@ -171,8 +204,10 @@ func erasureIsNotForgotten(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	due := time.Now().Add(-time.Hour)
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1),
-		SetWakeups: []storeapi.Wakeup{{Key: "work", Due: due}, {Key: storeapi.WakeErasing, Due: due}}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Events:     events(0, 1),
+		SetWakeups: []storeapi.Wakeup{{Key: "work", Due: due}, {Key: storeapi.WakeErasing, Due: due}},
+	}))
 	must(t, s.Journal.Erase(s.ctx, f))
 	rows, err := s.Journal.DueWakeups(s.ctx, time.Now(), 10)
 	must(t, err)

@@ -171,10 +171,15 @@ func (s *suite) fill(t *testing.T, id storeapi.Identity, n int) (storeapi.Fence,
 	f, head := s.acquire(t, id)
 	rec := record(key("AddDocument", "1"), "done", time.Now().Add(time.Hour))
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
-		Head: head, Events: events(head, n), Idempotency: []storeapi.Idempotency{rec},
-		SetWakeups: []storeapi.Wakeup{{Key: "wake " + id.String(), Due: at(0)}},
+		Head:        head,
+		Events:      events(head, n),
+		Idempotency: []storeapi.Idempotency{rec},
+		SetWakeups:  []storeapi.Wakeup{{Key: "wake " + id.String(), Due: at(0)}},
 	}))
-	must(t, s.Journal.SaveSnapshot(s.ctx, f, storeapi.Snapshot{Seq: head + int64(n), State: []byte("state of " + id.String())}))
+	must(t, s.Journal.SaveSnapshot(s.ctx, f, storeapi.Snapshot{
+		Seq:   head + int64(n),
+		State: []byte("state of " + id.String()),
+	}))
 	must(t, s.Journal.SaveIndex(s.ctx, f, noise(3, 2<<20)))
 	return f, rec
 }
@@ -205,7 +210,9 @@ func eraseKeepsHead(t *testing.T, s *suite) {
 	wantErr(t, "snapshot of before the erasure", err, storeapi.ErrNotFound)
 	// Life goes on where it was: neither sequence numbers, epochs nor keys start over.
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
-		Head: 1301, Events: events(1301, 2), Idempotency: []storeapi.Idempotency{rec},
+		Head:        1301,
+		Events:      events(1301, 2),
+		Idempotency: []storeapi.Idempotency{rec},
 	}))
 	sameEvents(t, s.all(t, id), events(1301, 2))
 	s.wantKey(t, id, rec)
@@ -234,7 +241,11 @@ func eraseKeepsSnapshotAtHead(t *testing.T, s *suite) {
 
 func eraseLeavesNeighbours(t *testing.T, s *suite) {
 	victim := grain("acme", "k1")
-	neighbours := []storeapi.Identity{grain("acme", "k2"), grain("other", "k1"), {Kind: "tenant", Tenant: "acme", ID: "k1"}}
+	neighbours := []storeapi.Identity{grain("acme", "k2"), grain("other", "k1"), {
+		Kind:   "tenant",
+		Tenant: "acme",
+		ID:     "k1",
+	}}
 	recs := map[storeapi.Identity]storeapi.Idempotency{}
 	for _, id := range neighbours {
 		_, recs[id] = s.fill(t, id, 3)
@@ -269,11 +280,23 @@ func indexShards(t *testing.T, s *suite) {
 		}
 	}
 	for _, c := range []storeapi.ShardChange{
-		{Put: map[string][]byte{"c": nil, "b": nil, "a": nil, "d": nil}}, {Remove: []string{"d"}}, {Remove: []string{"b"}, Put: map[string][]byte{"a": data}},
+		{Put: map[string][]byte{"c": nil, "b": nil, "a": nil, "d": nil}}, {Remove: []string{"d"}}, {
+			Remove: []string{"b"},
+			Put:    map[string][]byte{"a": data},
+		},
 	} {
 		must(t, s.Journal.ChangeIndexShards(s.ctx, f, c))
 	}
-	wantErr(t, "a previous owner's shard", s.Journal.ChangeIndexShards(s.ctx, stale, storeapi.ShardChange{Remove: []string{"a"}, Put: map[string][]byte{"e": nil}}), storeapi.ErrFenced)
+	wantErr(
+		t,
+		"a previous owner's shard",
+		s.Journal.ChangeIndexShards(
+			s.ctx,
+			stale,
+			storeapi.ShardChange{Remove: []string{"a"}, Put: map[string][]byte{"e": nil}},
+		),
+		storeapi.ErrFenced,
+	)
 	want(id, "a", "c")
 	want(grain("other", "notes"))
 	want(grain("acme", "note"))
@@ -286,7 +309,11 @@ func snapshotParts(t *testing.T, s *suite) {
 	id := grain("acme", "notes")
 	f, _, err := s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: "n1"})
 	must(t, err)
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "test", Time: time.Now()}}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: []storeapi.Event{{
+		Seq:  1,
+		Type: "test",
+		Time: time.Now(),
+	}}}))
 	want := func(id storeapi.Identity, names ...string) {
 		t.Helper()
 		if got, err := s.Journal.SnapshotParts(s.ctx, id); err != nil || !slices.Equal(got, names) {

@@ -75,12 +75,41 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 		name     string
 		promises []promise
 	}{
-		{"Fence", fencePromises()}, {"FencedReads", fencedReadPromises()}, {"FencedBulk", fencedBulkPromises()},
-		{"Journal", journalPromises()}, {"Chains", chainPromises()}, {"Audit", auditPromises()}, {"Usage", usagePromises()}, {"Directory", directoryPromises()}, {"Idempotency", idempotencyPromises()},
-		{"Wakeups", wakeupPromises()}, {"DeadLetters", deadLetterPromises()}, {"Counters", counterPromises()}, {"Receipts", receiptPromises()}, {"Snapshots", snapshotPromises()}, {"Index", indexPromises()}, {"Erase", erasePromises()},
-		{"Isolation", isolationPromises()}, {"Chunks", chunkPromises()}, {"Vectors", vectorPromises()},
-		{"Delete", deletePromises()}, {"Blobs", blobPromises()}, {"Concurrency", concurrencyPromises()},
-		{"Durability", durabilityPromises()}, {"Keys", keyPromises()}, {"Shelf", shelfPromises()}, {"Files", filePromises()},
+		{"Fence", fencePromises()},
+		{"FencedReads", fencedReadPromises()},
+		{"FencedBulk", fencedBulkPromises()},
+		{
+			"Journal",
+			journalPromises(),
+		},
+		{"Chains", chainPromises()},
+		{"Audit", auditPromises()},
+		{"Usage", usagePromises()},
+		{"Directory", directoryPromises()},
+		{"Idempotency", idempotencyPromises()},
+		{
+			"Wakeups",
+			wakeupPromises(),
+		},
+		{"DeadLetters", deadLetterPromises()},
+		{"Counters", counterPromises()},
+		{"Receipts", receiptPromises()},
+		{"Snapshots", snapshotPromises()},
+		{"Index", indexPromises()},
+		{"Erase", erasePromises()},
+		{"Isolation", isolationPromises()},
+		{"Chunks", chunkPromises()},
+		{"Vectors", vectorPromises()},
+		{"Delete", deletePromises()},
+		{"Blobs", blobPromises()},
+		{"Concurrency", concurrencyPromises()},
+		{
+			"Durability",
+			durabilityPromises(),
+		},
+		{"Keys", keyPromises()},
+		{"Shelf", shelfPromises()},
+		{"Files", filePromises()},
 	}
 	if !testsize.Race {
 		RunShelf(t, func(t *testing.T) storeapi.TTLStore { return open(t).Shelf })
@@ -167,9 +196,14 @@ func events(head int64, n int) []storeapi.Event {
 	for i := range out {
 		seq := head + int64(i) + 1
 		out[i] = storeapi.Event{
-			Seq: seq, Time: at(time.Duration(seq) * time.Second), Type: "document.added",
-			Data: fmt.Appendf(nil, "event %d", seq), Principal: "alice", RequestID: fmt.Sprintf("r%d", seq),
-			Remote: "192.0.2.1", Hash: noise(uint64(seq), storeapi.HashSize),
+			Seq:       seq,
+			Time:      at(time.Duration(seq) * time.Second),
+			Type:      "document.added",
+			Data:      fmt.Appendf(nil, "event %d", seq),
+			Principal: "alice",
+			RequestID: fmt.Sprintf("r%d", seq),
+			Remote:    "192.0.2.1",
+			Hash:      noise(uint64(seq), storeapi.HashSize),
 		}
 	}
 	return out
@@ -190,7 +224,9 @@ func (s *suite) all(t *testing.T, id storeapi.Identity) []storeapi.Event {
 
 func readAll(ctx context.Context, t *testing.T, st storeapi.Store, id storeapi.Identity) []storeapi.Event {
 	t.Helper()
-	return allPages(t, storeapi.Event{}, func(last storeapi.Event) ([]storeapi.Event, error) { return st.Events(ctx, id, last.Seq, 100) })
+	return allPages(t, storeapi.Event{}, func(last storeapi.Event) ([]storeapi.Event, error) {
+		return st.Events(ctx, id, last.Seq, 100)
+	})
 }
 
 // allPages reads a list until a page is empty. next gives the page behind an item, at first behind last.

@@ -32,23 +32,41 @@ func (s *suite) wantUsage(t *testing.T, tenant string, from, to storeapi.Day, wa
 }
 
 func usageOfTheCommit(t *testing.T, s *suite) {
-	one, two := storeapi.DayUsage{Day: 20_000, Usage: storeapi.Usage{Documents: 2, DocumentMillis: 900, KnowledgeBases: 1}},
+	one, two := storeapi.DayUsage{
+		Day:   20_000,
+		Usage: storeapi.Usage{Documents: 2, DocumentMillis: 900, KnowledgeBases: 1},
+	},
 		storeapi.DayUsage{Day: 20_001, Usage: storeapi.Usage{Ratings: 1, RatingSum: 4}}
 	f, _ := s.acquire(t, grain("acme", "k1"))
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), Usage: []storeapi.DayUsage{one, two}}))
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, Usage: []storeapi.DayUsage{two}}))
-	wantErr(t, "at a wrong head", s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 0, Usage: []storeapi.DayUsage{one}}), storeapi.ErrFenced)
-	wantErr(t, "with a blob that is not there", s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, Events: events(1, 1),
-		Usage: []storeapi.DayUsage{one}, ClaimBlobs: []string{"none"}}), storeapi.ErrNotFound)
+	wantErr(t, "at a wrong head",
+		s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 0, Usage: []storeapi.DayUsage{one}}), storeapi.ErrFenced)
+	wantErr(t, "with a blob that is not there", s.Journal.Append(s.ctx, f, storeapi.Batch{
+		Head:       1,
+		Events:     events(1, 1),
+		Usage:      []storeapi.DayUsage{one},
+		ClaimBlobs: []string{"none"},
+	}), storeapi.ErrNotFound)
 	other, _ := s.acquire(t, grain("acme", "k2"))
 	must(t, s.Journal.Append(s.ctx, other, storeapi.Batch{Usage: []storeapi.DayUsage{one}}))
 	foreign, _ := s.acquire(t, grain("other", "k1"))
 	must(t, s.Journal.Append(s.ctx, foreign, storeapi.Batch{Usage: []storeapi.DayUsage{one}}))
 
 	twice := storeapi.DayUsage{Day: two.Day, Usage: storeapi.Usage{Ratings: 2, RatingSum: 8}}
-	s.wantUsage(t, "acme", 0, 30_000, storeapi.DayUsage{Day: one.Day, Usage: storeapi.Usage{Documents: 4, DocumentMillis: 1800, KnowledgeBases: 2}}, twice)
+	s.wantUsage(
+		t,
+		"acme",
+		0,
+		30_000,
+		storeapi.DayUsage{Day: one.Day, Usage: storeapi.Usage{Documents: 4, DocumentMillis: 1800, KnowledgeBases: 2}},
+		twice,
+	)
 	s.wantUsage(t, "other", 0, 30_000, one)
-	s.wantUsage(t, "", 20_000, 20_000, storeapi.DayUsage{Day: one.Day, Usage: storeapi.Usage{Documents: 6, DocumentMillis: 2700, KnowledgeBases: 3}})
+	s.wantUsage(t, "", 20_000, 20_000, storeapi.DayUsage{
+		Day:   one.Day,
+		Usage: storeapi.Usage{Documents: 6, DocumentMillis: 2700, KnowledgeBases: 3},
+	})
 	s.wantUsage(t, "nobody", 0, 30_000)
 	s.Stores = s.Reopen(t)
 	s.wantUsage(t, "acme", 20_001, 30_000, twice)
@@ -74,10 +92,15 @@ func callsOnce(t *testing.T, s *suite) {
 	must(t, s.Audit.PutAccesses(s.ctx, list[:4]))
 	must(t, s.Audit.PutAccesses(s.ctx, list[:4]))
 	must(t, s.Audit.PutAccesses(s.ctx, list[2:]))
-	must(t, s.Audit.PutAccesses(s.ctx, calls("acme", "n2#b", "alice", noon.Add(time.Hour), 1)))    // the same user on another node
-	must(t, s.Audit.PutAccesses(s.ctx, calls("acme", "n3#c", "alice", noon.AddDate(0, 0, -2), 1))) // a node that comes back
+	// the same user on another node
+	must(t, s.Audit.PutAccesses(s.ctx, calls("acme", "n2#b", "alice", noon.Add(time.Hour), 1)))
+	// a node that comes back
+	must(t, s.Audit.PutAccesses(s.ctx, calls("acme", "n3#c", "alice", noon.AddDate(0, 0, -2), 1)))
 	want := []storeapi.DayUsage{{Day: day - 2, Usage: storeapi.Usage{Calls: 1, Searches: 1, Users: 1, MonthUsers: 1}},
-		{Day: day - 1, Usage: storeapi.Usage{MonthUsers: 1}}, {Day: day, Usage: storeapi.Usage{Calls: 7, Searches: 7, Users: 2, MonthUsers: 2}}}
+		{Day: day - 1, Usage: storeapi.Usage{MonthUsers: 1}}, {
+			Day:   day,
+			Usage: storeapi.Usage{Calls: 7, Searches: 7, Users: 2, MonthUsers: 2},
+		}}
 	s.wantUsage(t, "acme", 0, day, want...)
 	s.wantUsage(t, "", 0, day, want...)
 	s.wantUsage(t, "", day+29, day+40, storeapi.DayUsage{Day: day + 29, Usage: storeapi.Usage{MonthUsers: 2}})
@@ -95,7 +118,15 @@ func callsOfMany(t *testing.T, s *suite) {
 				for k := range tenants {
 					tenant := fmt.Sprint("t", (n+k)%tenants)
 					list := calls(tenant, fmt.Sprintf("n%d#a", n), "alice", noon, each)
-					list = append(list, calls(fmt.Sprint("t", (n+k+1)%tenants), fmt.Sprintf("n%d#%d", n, k), fmt.Sprint("user of ", n), noon, 1)...)
+					list = append(
+						list,
+						calls(
+							fmt.Sprint("t", (n+k+1)%tenants),
+							fmt.Sprintf("n%d#%d", n, k),
+							fmt.Sprint("user of ", n),
+							noon,
+							1,
+						)...)
 					for err := errors.New("first"); err != nil; {
 						if err = s.Audit.PutAccesses(s.ctx, list); s.ctx.Err() != nil {
 							errs[n] = errors.Join(fmt.Errorf("round %d: %w", round, s.ctx.Err()), err)
@@ -109,7 +140,12 @@ func callsOfMany(t *testing.T, s *suite) {
 	all.Wait()
 	must(t, errors.Join(errs...))
 	for k := range tenants {
-		u := storeapi.Usage{Calls: nodes * (each + 1), Searches: nodes * (each + 1), Users: 1 + nodes, MonthUsers: 1 + nodes}
+		u := storeapi.Usage{
+			Calls:      nodes * (each + 1),
+			Searches:   nodes * (each + 1),
+			Users:      1 + nodes,
+			MonthUsers: 1 + nodes,
+		}
 		s.wantUsage(t, fmt.Sprint("t", k), day, day, storeapi.DayUsage{Day: day, Usage: u})
 	}
 }
@@ -122,7 +158,10 @@ func usageEnds(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, id)
 	must(t, s.Audit.PutAccesses(s.ctx, calls("acme", "n1#a", "alice", noon, 3)))
 	must(t, s.Audit.PutAccesses(s.ctx, calls("other", "n1#a", "alice", noon, 1)))
-	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Usage: []storeapi.DayUsage{{Day: day, Usage: storeapi.Usage{Documents: 1}}}}))
+	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Usage: []storeapi.DayUsage{{
+		Day:   day,
+		Usage: storeapi.Usage{Documents: 1},
+	}}}))
 	end := noon.Add(time.Hour)
 	wantErr(t, "end by a former owner", s.Usage.EndUsage(s.ctx, stale, end), storeapi.ErrFenced)
 	must(t, s.Usage.EndUsage(s.ctx, f, end))
@@ -134,8 +173,14 @@ func usageEnds(t *testing.T, s *suite) {
 	// What a node still had of the former tenant is nobody's; the next one of the name begins anew.
 	must(t, s.Audit.PutAccesses(s.ctx, calls("acme", "n2#b", "bob", noon, 1)))
 	s.wantUsage(t, "acme", 0, day+40)
-	must(t, s.Audit.PutAccesses(s.ctx, calls(storeapi.AuditScope("acme", end), "n2#b", "alice", end.Add(time.Minute), 1)))
-	s.wantUsage(t, "acme", 0, day, storeapi.DayUsage{Day: day, Usage: storeapi.Usage{Calls: 1, Searches: 1, Users: 1, MonthUsers: 1}})
+	must(
+		t,
+		s.Audit.PutAccesses(s.ctx, calls(storeapi.AuditScope("acme", end), "n2#b", "alice", end.Add(time.Minute), 1)),
+	)
+	s.wantUsage(t, "acme", 0, day, storeapi.DayUsage{
+		Day:   day,
+		Usage: storeapi.Usage{Calls: 1, Searches: 1, Users: 1, MonthUsers: 1},
+	})
 	sum.Calls, sum.Searches, sum.Users, sum.MonthUsers = sum.Calls+2, sum.Searches+2, sum.Users+1, sum.MonthUsers+1
 	s.wantUsage(t, "", 0, day, storeapi.DayUsage{Day: day, Usage: sum})
 }
@@ -146,7 +191,8 @@ func livesTell(t *testing.T, s *suite) {
 		got, begun, err := s.Usage.Lives(s.ctx, from, to)
 		must(t, err)
 		if !reflect.DeepEqual(got, lives) || begun != first {
-			t.Fatalf("lives from %d to %d are %+v since day %d, want %+v since day %d", from, to, got, begun, lives, first)
+			t.Fatalf("lives from %d to %d are %+v since day %d, want %+v since day %d",
+				from, to, got, begun, lives, first)
 		}
 	}
 	want(5, 9, 9)

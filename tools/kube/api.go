@@ -96,7 +96,14 @@ func (c *Cluster) apply(ctx context.Context, o Object, how string) error {
 	if err != nil {
 		return err
 	}
-	return c.send(ctx, http.MethodPatch, where+"?fieldManager=test&force=true&fieldValidation=Strict"+how, "application/apply-patch+yaml", o, nil)
+	return c.send(
+		ctx,
+		http.MethodPatch,
+		where+"?fieldManager=test&force=true&fieldValidation=Strict"+how,
+		"application/apply-patch+yaml",
+		o,
+		nil,
+	)
 }
 
 // PathOf is where an object is in the API.

@@ -33,7 +33,14 @@ type Cluster struct {
 // As is the same cluster for another account, such as system:serviceaccount:NAMESPACE:NAME, with
 // what RBAC gives it. With client-go that is rest.Config.Impersonate.
 func (c *Cluster) As(account string) *Cluster {
-	return &Cluster{URL: c.URL, Token: c.Token, CAFile: c.CAFile, Kubeconfig: c.Kubeconfig, client: c.client, account: account}
+	return &Cluster{
+		URL:        c.URL,
+		Token:      c.Token,
+		CAFile:     c.CAFile,
+		Kubeconfig: c.Kubeconfig,
+		client:     c.client,
+		account:    account,
+	}
 }
 
 // Start starts a control plane for a test. Without its programs the test is skipped, or fails
@@ -164,9 +171,19 @@ func (c *Cluster) startControllers(ctx context.Context, path string) error {
 	started := func(ctx context.Context) bool { // it has made what each namespace gets
 		return answers(ctx, c.client, c.URL+"/api/v1/namespaces/default/serviceaccounts/default", c.Token)
 	}
-	return c.run(ctx, controller, path, started, "--kubeconfig="+c.Kubeconfig, "--leader-elect=false", "--secure-port=0",
-		"--service-account-private-key-file="+c.file("sa.key"), "--horizontal-pod-autoscaler-sync-period=1s",
-		"--horizontal-pod-autoscaler-cpu-initialization-period=0s", "--horizontal-pod-autoscaler-initial-readiness-delay=0s")
+	return c.run(
+		ctx,
+		controller,
+		path,
+		started,
+		"--kubeconfig="+c.Kubeconfig,
+		"--leader-elect=false",
+		"--secure-port=0",
+		"--service-account-private-key-file="+c.file("sa.key"),
+		"--horizontal-pod-autoscaler-sync-period=1s",
+		"--horizontal-pod-autoscaler-cpu-initialization-period=0s",
+		"--horizontal-pod-autoscaler-initial-readiness-delay=0s",
+	)
 }
 
 // newClient is nil until the server has written its certificate.
@@ -176,7 +193,10 @@ func (c *Cluster) newClient() *http.Client {
 	if err != nil || !pool.AppendCertsFromPEM(text) {
 		return nil
 	}
-	return &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true}}
+	return &http.Client{Transport: &http.Transport{
+		TLSClientConfig:   &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12},
+		ForceAttemptHTTP2: true,
+	}}
 }
 
 func answers(ctx context.Context, client *http.Client, url, token string) bool {

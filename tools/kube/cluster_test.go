@@ -19,10 +19,14 @@ const (
 func web(replicas int) kube.Object {
 	labels := kube.Object{"app": "web"}
 	return kube.Object{"apiVersion": "apps/v1", "kind": "Deployment", "metadata": kube.Object{"name": "web"},
-		"spec": kube.Object{"replicas": replicas, "selector": kube.Object{"matchLabels": labels}, "template": kube.Object{
-			"metadata": kube.Object{"labels": labels},
-			"spec": kube.Object{"containers": []kube.Object{{"name": "web", "image": "example/web:1",
-				"resources": kube.Object{"requests": kube.Object{"cpu": "1", "memory": "1Gi"}}}}}}}}
+		"spec": kube.Object{
+			"replicas": replicas,
+			"selector": kube.Object{"matchLabels": labels},
+			"template": kube.Object{
+				"metadata": kube.Object{"labels": labels},
+				"spec": kube.Object{"containers": []kube.Object{{"name": "web", "image": "example/web:1",
+					"resources": kube.Object{"requests": kube.Object{"cpu": "1", "memory": "1Gi"}}}}}},
+		}}
 }
 
 // ready is how many pods of the deployment are.
@@ -55,7 +59,16 @@ func TestControlPlane(t *testing.T) {
 	}
 	kube.Await(t, "three pods are ready", func(ctx context.Context) bool { return ready(ctx, c) == 3 })
 	var refused *kube.StatusError
-	if err := c.As("system:serviceaccount:default:stranger").Do(ctx, http.MethodGet, apps, nil, nil); !errors.As(err, &refused) || refused.Reason != "Forbidden" {
+	if err := c.As(
+		"system:serviceaccount:default:stranger",
+	).Do(
+		ctx,
+		http.MethodGet,
+		apps,
+		nil,
+		nil,
+	); !errors.As(err, &refused) ||
+		refused.Reason != "Forbidden" {
 		t.Errorf("an account without a role: %v", err)
 	}
 
@@ -63,11 +76,28 @@ func TestControlPlane(t *testing.T) {
 		Usage:  func(string) (int64, int64) { return 100, 1 << 20 },
 		Custom: func(string, string) int64 { return 200_000 }, // 200 a second
 	})
-	metric := kube.Object{"type": "Pods", "pods": kube.Object{"metric": kube.Object{"name": "requests"}, "target": kube.Object{"type": "AverageValue", "averageValue": "100"}}}
-	cpu := kube.Object{"type": "Resource", "resource": kube.Object{"name": "cpu", "target": kube.Object{"type": "Utilization", "averageUtilization": 70}}}
-	if err := c.Apply(ctx, kube.Object{"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": kube.Object{"name": "web"},
-		"spec": kube.Object{"minReplicas": 1, "maxReplicas": 5, "scaleTargetRef": kube.Object{"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
-			"metrics": []kube.Object{metric, cpu}}}); err != nil {
+	metric := kube.Object{
+		"type": "Pods",
+		"pods": kube.Object{
+			"metric": kube.Object{"name": "requests"},
+			"target": kube.Object{"type": "AverageValue", "averageValue": "100"},
+		},
+	}
+	cpu := kube.Object{
+		"type":     "Resource",
+		"resource": kube.Object{"name": "cpu", "target": kube.Object{"type": "Utilization", "averageUtilization": 70}},
+	}
+	if err := c.Apply(ctx, kube.Object{
+		"apiVersion": "autoscaling/v2",
+		"kind":       "HorizontalPodAutoscaler",
+		"metadata":   kube.Object{"name": "web"},
+		"spec": kube.Object{
+			"minReplicas":    1,
+			"maxReplicas":    5,
+			"scaleTargetRef": kube.Object{"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
+			"metrics":        []kube.Object{metric, cpu},
+		},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	kube.Await(t, "the autoscaler has made five of three", func(ctx context.Context) bool { return ready(ctx, c) == 5 })

@@ -48,8 +48,14 @@ func (c *Cluster) ServeMetrics(t testing.TB, m Metrics) {
 		group, version, _ := strings.Cut(api, "/")
 		objects = append(objects, Object{"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",
 			"metadata": Object{"name": version + "." + group},
-			"spec": Object{"group": group, "version": version, "groupPriorityMinimum": 100, "versionPriority": 100,
-				"insecureSkipTLSVerify": true, "service": Object{"name": "metrics", "namespace": "kube-system", "port": port}}})
+			"spec": Object{
+				"group":                 group,
+				"version":               version,
+				"groupPriorityMinimum":  100,
+				"versionPriority":       100,
+				"insecureSkipTLSVerify": true,
+				"service":               Object{"name": "metrics", "namespace": "kube-system", "port": port},
+			}})
 	}
 	for _, o := range objects {
 		if err := c.Apply(t.Context(), o); err != nil {
@@ -68,14 +74,25 @@ func (m Metrics) handler(c *Cluster) http.Handler {
 	for api, resource := range map[string]string{resourceMetrics: "pods", customMetrics: "pods/any"} {
 		mux.HandleFunc("GET /apis/"+api, func(w http.ResponseWriter, _ *http.Request) {
 			say(w, Object{"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": api,
-				"resources": []Object{{"name": resource, "namespaced": true, "kind": "PodMetrics", "verbs": []string{"get", "list"}}}})
+				"resources": []Object{{
+					"name":       resource,
+					"namespaced": true,
+					"kind":       "PodMetrics",
+					"verbs":      []string{"get", "list"},
+				}}})
 		})
 	}
 	each := func(one func(r *http.Request, p pod) Object, api, kind string) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			var asked pods
 			selector := "?labelSelector=" + url.QueryEscape(r.URL.Query().Get("labelSelector"))
-			if err := c.Do(r.Context(), http.MethodGet, "/api/v1/namespaces/"+r.PathValue("namespace")+"/pods"+selector, nil, &asked); err != nil {
+			if err := c.Do(
+				r.Context(),
+				http.MethodGet,
+				"/api/v1/namespaces/"+r.PathValue("namespace")+"/pods"+selector,
+				nil,
+				&asked,
+			); err != nil {
 				http.Error(w, err.Error(), http.StatusInternalServerError)
 				return
 			}
@@ -86,8 +103,14 @@ func (m Metrics) handler(c *Cluster) http.Handler {
 			say(w, Object{"kind": kind, "apiVersion": api, "metadata": Object{}, "items": items})
 		}
 	}
-	mux.HandleFunc("GET /apis/"+resourceMetrics+"/namespaces/{namespace}/pods", each(m.usage, resourceMetrics, "PodMetricsList"))
-	mux.HandleFunc("GET /apis/"+customMetrics+"/namespaces/{namespace}/pods/*/{metric}", each(m.custom, customMetrics, "MetricValueList"))
+	mux.HandleFunc(
+		"GET /apis/"+resourceMetrics+"/namespaces/{namespace}/pods",
+		each(m.usage, resourceMetrics, "PodMetricsList"),
+	)
+	mux.HandleFunc(
+		"GET /apis/"+customMetrics+"/namespaces/{namespace}/pods/*/{metric}",
+		each(m.custom, customMetrics, "MetricValueList"),
+	)
 	return mux
 }
 
@@ -95,16 +118,32 @@ func (m Metrics) usage(_ *http.Request, p pod) Object {
 	cpu, memory := m.Usage(p.Metadata.Name)
 	var containers []Object
 	for _, one := range p.Spec.Containers {
-		containers = append(containers, Object{"name": one.Name, "usage": Object{"cpu": fmt.Sprintf("%dm", cpu), "memory": strconv.FormatInt(memory, 10)}})
+		containers = append(containers, Object{
+			"name":  one.Name,
+			"usage": Object{"cpu": fmt.Sprintf("%dm", cpu), "memory": strconv.FormatInt(memory, 10)},
+		})
 	}
-	return Object{"metadata": Object{"name": p.Metadata.Name, "namespace": p.Metadata.Namespace, "labels": p.Metadata.Labels},
-		"timestamp": now(), "window": "30s", "containers": containers}
+	return Object{
+		"metadata":   Object{"name": p.Metadata.Name, "namespace": p.Metadata.Namespace, "labels": p.Metadata.Labels},
+		"timestamp":  now(),
+		"window":     "30s",
+		"containers": containers,
+	}
 }
 
 func (m Metrics) custom(r *http.Request, p pod) Object {
 	metric := r.PathValue("metric")
-	return Object{"describedObject": Object{"kind": "Pod", "apiVersion": "v1", "name": p.Metadata.Name, "namespace": p.Metadata.Namespace},
-		"metric": Object{"name": metric}, "timestamp": now(), "value": fmt.Sprintf("%dm", m.Custom(p.Metadata.Name, metric))}
+	return Object{
+		"describedObject": Object{
+			"kind":       "Pod",
+			"apiVersion": "v1",
+			"name":       p.Metadata.Name,
+			"namespace":  p.Metadata.Namespace,
+		},
+		"metric":    Object{"name": metric},
+		"timestamp": now(),
+		"value":     fmt.Sprintf("%dm", m.Custom(p.Metadata.Name, metric)),
+	}
 }
 
 func now() string { return time.Now().UTC().Format(time.RFC3339) }

@@ -54,12 +54,30 @@ func (c *Cluster) playNodes(ctx context.Context) {
 	for _, p := range waiting.Items {
 		var containers []Object
 		for _, one := range p.Spec.Containers {
-			containers = append(containers, Object{"name": one.Name, "ready": true, "restartCount": 0, "image": "", "imageID": "",
-				"state": Object{"running": Object{"startedAt": since}}})
+			containers = append(containers, Object{
+				"name":         one.Name,
+				"ready":        true,
+				"restartCount": 0,
+				"image":        "",
+				"imageID":      "",
+				"state":        Object{"running": Object{"startedAt": since}},
+			})
 		}
-		_ = c.Patch(ctx, "/api/v1/namespaces/"+p.Metadata.Namespace+"/pods/"+p.Metadata.Name+"/status", Object{"status": Object{
-			"phase": "Running", "startTime": since, "containerStatuses": containers,
-			"conditions": []Object{condition("PodScheduled"), condition("Initialized"), condition("ContainersReady"), condition("Ready")},
-		}}, nil)
+		_ = c.Patch(
+			ctx,
+			"/api/v1/namespaces/"+p.Metadata.Namespace+"/pods/"+p.Metadata.Name+"/status",
+			Object{"status": Object{
+				"phase":             "Running",
+				"startTime":         since,
+				"containerStatuses": containers,
+				"conditions": []Object{
+					condition("PodScheduled"),
+					condition("Initialized"),
+					condition("ContainersReady"),
+					condition("Ready"),
+				},
+			}},
+			nil,
+		)
 	}
 }

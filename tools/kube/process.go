@@ -28,9 +28,16 @@ type process struct {
 // clusters gets in.
 func begin(name, path, dir string, args ...string) (*process, error) {
 	p := &process{name: name, ended: make(chan struct{})}
-	p.cmd = &exec.Cmd{Path: path, Args: append([]string{name}, args...), Dir: dir,
-		Env:    []string{"HOME=" + dir, "TMPDIR=" + dir, "LC_ALL=C", "GOMAXPROCS=2"},
-		Stdout: &p.log, Stderr: &p.log, SysProcAttr: attributes(), WaitDelay: 10 * time.Second}
+	p.cmd = &exec.Cmd{
+		Path:        path,
+		Args:        append([]string{name}, args...),
+		Dir:         dir,
+		Env:         []string{"HOME=" + dir, "TMPDIR=" + dir, "LC_ALL=C", "GOMAXPROCS=2"},
+		Stdout:      &p.log,
+		Stderr:      &p.log,
+		SysProcAttr: attributes(),
+		WaitDelay:   10 * time.Second,
+	}
 	if err := p.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("kube: %s: %w", name, err)
 	}

@@ -149,7 +149,12 @@ func sharedNode(b *testing.B, store cluster.ViewStore, name string) *cluster.Nod
 	empty := func() proto.Message { return &wrapperspb.BytesValue{} }
 	n, err := cluster.New(cluster.Config{
 		Name: name, Logger: slog.New(slog.DiscardHandler),
-		Kinds:  []cluster.Kind{{Name: "kb", New: func(_, _, _ string) actor.Actor { return actor.ReceiveFunc(echo) }, Request: empty, Reply: empty}},
+		Kinds: []cluster.Kind{{
+			Name:    "kb",
+			New:     func(_, _, _ string) actor.Actor { return actor.ReceiveFunc(echo) },
+			Request: empty,
+			Reply:   empty,
+		}},
 		Shared: &cluster.Shared{Store: store, Errors: plain{}, Listen: "127.0.0.1:0"},
 	})
 	if err != nil {
@@ -171,10 +176,15 @@ func plainUnary(b *testing.B) func(context.Context, proto.Message) error {
 	server := grpc.NewServer()
 	server.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "bench.Echo", HandlerType: (*any)(nil),
-		Methods: []grpc.MethodDesc{{MethodName: "Echo", Handler: func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-			m := new(wrapperspb.BytesValue)
-			return m, decode(m)
-		}}},
+		Methods: []grpc.MethodDesc{
+			{
+				MethodName: "Echo",
+				Handler: func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+					m := new(wrapperspb.BytesValue)
+					return m, decode(m)
+				},
+			},
+		},
 	}, struct{}{})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -39,14 +39,21 @@ func BenchmarkP4_Vectors(b *testing.B) {
 			}
 			v := x.View()
 			base := searchtest.Timed(b, "granary", 0, func(i int) {
-				find(b, v, search.Query{Mode: search.ModeVector, Vectors: []pipeline.QueryVector{{Vector: asked[i%queries]}}})
+				find(b, v, search.Query{
+					Mode:    search.ModeVector,
+					Vectors: []pipeline.QueryVector{{Vector: asked[i%queries]}},
+				})
 			})
 			f, err := filter.Parse("metadata.bucket = 7")
 			if err != nil {
 				b.Fatal(err)
 			}
 			searchtest.Timed(b, "granary-filter-1pct", base, func(i int) {
-				find(b, v, search.Query{Mode: search.ModeVector, Filter: f, Vectors: []pipeline.QueryVector{{Vector: asked[i%queries]}}})
+				find(b, v, search.Query{
+					Mode:    search.ModeVector,
+					Filter:  f,
+					Vectors: []pipeline.QueryVector{{Vector: asked[i%queries]}},
+				})
 			})
 			if n > 100_000 {
 				return
@@ -131,7 +138,9 @@ func BenchmarkP4_Words(b *testing.B) {
 				return
 			}
 			ftsSearch := ftsOf(b, texts)
-			searchtest.Timed(b, "sqlite-fts5", base, func(i int) { ftsSearch(strings.ReplaceAll(asked[i%queries], " ", " OR ")) })
+			searchtest.Timed(b, "sqlite-fts5", base, func(i int) {
+				ftsSearch(strings.ReplaceAll(asked[i%queries], " ", " OR "))
+			})
 			index := bleveOf(b, texts)
 			searchtest.Timed(b, "bleve", base, func(i int) {
 				if _, err := index.Search(bleve.NewSearchRequest(bleve.NewMatchQuery(asked[i%queries]))); err != nil {

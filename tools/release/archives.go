@@ -23,7 +23,10 @@ func archives(ctx context.Context, r *release) error {
 			return err
 		}
 		completion, err := r.completion(ctx, map[string]string{
-			"bash": path.Join(name, "completion/granary.bash"), "zsh": path.Join(name, "completion/_granary"), "fish": path.Join(name, "completion/granary.fish")})
+			"bash": path.Join(name, "completion/granary.bash"),
+			"zsh":  path.Join(name, "completion/_granary"),
+			"fish": path.Join(name, "completion/granary.fish"),
+		})
 		if err != nil {
 			return err
 		}

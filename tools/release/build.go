@@ -61,7 +61,8 @@ func open(ctx context.Context, root, out string, platforms []string, log io.Writ
 		return nil, errors.Join(err, r.close())
 	}
 	if !strings.HasPrefix(info.Main.Version, "v") {
-		return nil, errors.Join(fmt.Errorf("the program calls itself %q, which is no version", info.Main.Version), r.close())
+		return nil, errors.Join(fmt.Errorf("the program calls itself %q, which is no version",
+			info.Main.Version), r.close())
 	}
 	r.version = strings.TrimPrefix(info.Main.Version, "v")
 	r.say("version %s, commit %s of %s", r.version, r.commit, r.time.Format(time.DateTime))
@@ -95,7 +96,18 @@ func (r *release) clone(ctx context.Context, root string) error {
 		r.say("what is not committed is in no package")
 	}
 	r.source = filepath.Join(r.work, "source")
-	if _, err := command(ctx, root, nil, "git", "clone", "--quiet", "--shared", "--no-checkout", ".", r.source); err != nil {
+	if _, err := command(
+		ctx,
+		root,
+		nil,
+		"git",
+		"clone",
+		"--quiet",
+		"--shared",
+		"--no-checkout",
+		".",
+		r.source,
+	); err != nil {
 		return err
 	}
 	_, err = command(ctx, r.source, nil, "git", "checkout", "--quiet", "--detach", r.commit)
@@ -116,9 +128,31 @@ func (r *release) program(ctx context.Context, p components.Program, platform st
 		return to, nil
 	}
 	r.say("building %s for %s", p.Name, platform)
-	env := []string{"GOOS=" + system, "GOARCH=" + processor, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=-mod=readonly", "GOEXPERIMENT=", "GOWORK=off"}
-	_, err := command(ctx, filepath.Join(r.source, p.Folder), env, "go", "build", "-trimpath", "-buildvcs=true", "-tags", components.Tags,
-		"-ldflags=-s -w -buildid=", "-o", to, p.Main)
+	env := []string{
+		"GOOS=" + system,
+		"GOARCH=" + processor,
+		"CGO_ENABLED=0",
+		"GOAMD64=v1",
+		"GOARM64=v8.0",
+		"GOFLAGS=-mod=readonly",
+		"GOEXPERIMENT=",
+		"GOWORK=off",
+	}
+	_, err := command(
+		ctx,
+		filepath.Join(r.source, p.Folder),
+		env,
+		"go",
+		"build",
+		"-trimpath",
+		"-buildvcs=true",
+		"-tags",
+		components.Tags,
+		"-ldflags=-s -w -buildid=",
+		"-o",
+		to,
+		p.Main,
+	)
 	return to, err
 }
 

@@ -54,14 +54,27 @@ func (r *release) linux() []string {
 func (r *release) debInfo(processor string) *nfpm.Info {
 	script := func(name string) string { return filepath.Join(r.source, "deploy/deb", name) }
 	return nfpm.WithDefaults(&nfpm.Info{
-		Name: "granary", Arch: processor, Platform: "linux", VersionSchema: "none", Version: debVersion(r.version),
-		Section: "database", Priority: "optional", Maintainer: "The Granary Authors", License: "Apache-2.0", MTime: r.time,
+		Name:          "granary",
+		Arch:          processor,
+		Platform:      "linux",
+		VersionSchema: "none",
+		Version:       debVersion(r.version),
+		Section:       "database",
+		Priority:      "optional",
+		Maintainer:    "The Granary Authors",
+		License:       "Apache-2.0",
+		MTime:         r.time,
 		Description: "knowledge-base server with search by meaning and by words\n" +
 			"Documents go in, answers come out, each with the place that it is from.\n" +
 			"Store, embedding model and parsers are built in, and nothing leaves the machine.",
 		Overridables: nfpm.Overridables{
-			Depends: []string{"adduser", "init-system-helpers (>= 1.54)"}, Recommends: []string{"ca-certificates", "tesseract-ocr"},
-			Scripts: nfpm.Scripts{PostInstall: script("postinst"), PreRemove: script("prerm"), PostRemove: script("postrm")},
+			Depends:    []string{"adduser", "init-system-helpers (>= 1.54)"},
+			Recommends: []string{"ca-certificates", "tesseract-ocr"},
+			Scripts: nfpm.Scripts{
+				PostInstall: script("postinst"),
+				PreRemove:   script("prerm"),
+				PostRemove:  script("postrm"),
+			},
 		},
 	})
 }
@@ -119,7 +132,11 @@ func (r *release) staged(all []file) (files.Contents, error) {
 				return nil, err
 			}
 		}
-		c := &files.Content{Source: f.from, Destination: "/" + f.name, FileInfo: &files.ContentFileInfo{Mode: f.mode & fs.ModePerm, MTime: r.time}}
+		c := &files.Content{
+			Source:      f.from,
+			Destination: "/" + f.name,
+			FileInfo:    &files.ContentFileInfo{Mode: f.mode & fs.ModePerm, MTime: r.time},
+		}
 		if strings.HasPrefix(f.name, "etc/") {
 			c.Type = files.TypeConfig
 		}

@@ -101,7 +101,15 @@ func writeTar(w io.Writer, files []file, at time.Time) error {
 }
 
 func (f file) write(out *tar.Writer, at time.Time) error {
-	h := tar.Header{Name: f.name, Mode: int64(f.mode.Perm()), Uid: f.owner, Gid: f.owner, ModTime: at, Typeflag: tar.TypeReg, Size: int64(len(f.text))}
+	h := tar.Header{
+		Name:     f.name,
+		Mode:     int64(f.mode.Perm()),
+		Uid:      f.owner,
+		Gid:      f.owner,
+		ModTime:  at,
+		Typeflag: tar.TypeReg,
+		Size:     int64(len(f.text)),
+	}
 	if f.mode.IsDir() {
 		h.Name, h.Typeflag = f.name+"/", tar.TypeDir
 		if f.mode&fs.ModeSticky != 0 {

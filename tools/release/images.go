@@ -37,11 +37,24 @@ type kind struct {
 func (r *release) kinds() []kind {
 	return []kind{
 		{"granary", "Knowledge-base server", v1.Config{
-			Entrypoint: []string{"/usr/bin/granary"}, Cmd: []string{"serve", "--config", "/etc/granary/granary.yaml", "--pull-model"},
-			Env: []string{"GRANARY_MODELS_DIR=/var/lib/granary/models"}, Volumes: map[string]struct{}{"/var/lib/granary": {}},
-			ExposedPorts: map[string]struct{}{"8080/tcp": {}, "9464/tcp": {}, "7946/tcp": {}, "7946/udp": {}, "7947/tcp": {}},
+			Entrypoint: []string{"/usr/bin/granary"},
+			Cmd:        []string{"serve", "--config", "/etc/granary/granary.yaml", "--pull-model"},
+			Env:        []string{"GRANARY_MODELS_DIR=/var/lib/granary/models"},
+			Volumes:    map[string]struct{}{"/var/lib/granary": {}},
+			ExposedPorts: map[string]struct{}{
+				"8080/tcp": {},
+				"9464/tcp": {},
+				"7946/tcp": {},
+				"7946/udp": {},
+				"7947/tcp": {},
+			},
 		}, []file{copied("etc/granary/granary.yaml", filepath.Join(r.source, "deploy/image/granary.yaml"), 0o644)}},
-		{"granary-autoscaler", "Scales a cluster of Granary on Kubernetes", v1.Config{Entrypoint: []string{"/usr/bin/granary-autoscaler"}}, nil},
+		{
+			"granary-autoscaler",
+			"Scales a cluster of Granary on Kubernetes",
+			v1.Config{Entrypoint: []string{"/usr/bin/granary-autoscaler"}},
+			nil,
+		},
 	}
 }
 
@@ -67,7 +80,9 @@ func (r *release) imagesOf(ctx context.Context, k kind, base v1.Layer) error {
 	}
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for _, processor := range r.linux() {
-		program, err := r.layer(k.name+"-"+processor, func() ([]file, error) { return r.imageFiles(ctx, k, "linux/"+processor) })
+		program, err := r.layer(k.name+"-"+processor, func() ([]file, error) {
+			return r.imageFiles(ctx, k, "linux/"+processor)
+		})
 		if err != nil {
 			return err
 		}
@@ -75,11 +90,17 @@ func (r *release) imagesOf(ctx context.Context, k kind, base v1.Layer) error {
 		if err != nil {
 			return err
 		}
-		if err := tarball.WriteToFile(filepath.Join(r.out, k.name+"_"+r.version+"_image_"+processor+".tar"), tag, image); err != nil {
+		if err := tarball.WriteToFile(
+			filepath.Join(r.out, k.name+"_"+r.version+"_image_"+processor+".tar"),
+			tag,
+			image,
+		); err != nil {
 			return err
 		}
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{
-			Platform: &v1.Platform{OS: "linux", Architecture: processor}, Annotations: map[string]string{"org.opencontainers.image.ref.name": tagOf(r.version)}}})
+			Platform:    &v1.Platform{OS: "linux", Architecture: processor},
+			Annotations: map[string]string{"org.opencontainers.image.ref.name": tagOf(r.version)},
+		}})
 	}
 	dir := filepath.Join(r.work, "layout-"+k.name)
 	if _, err := layout.Write(dir, index); err != nil {
@@ -89,7 +110,9 @@ func (r *release) imagesOf(ctx context.Context, k kind, base v1.Layer) error {
 	if err != nil {
 		return err
 	}
-	return create(filepath.Join(r.out, k.name+"_"+r.version+"_image_oci.tar"), func(w io.Writer) error { return writeTar(w, files, r.time) })
+	return create(filepath.Join(r.out, k.name+"_"+r.version+"_image_oci.tar"), func(w io.Writer) error {
+		return writeTar(w, files, r.time)
+	})
 }
 
 // tagOf is a version as tags allow it.
@@ -112,7 +135,11 @@ func (r *release) image(k kind, processor string, layers ...v1.Layer) (v1.Image,
 	image := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	for _, l := range layers {
 		var err error
-		image, err = mutate.Append(image, mutate.Addendum{Layer: l, MediaType: types.OCILayer, History: v1.History{Created: v1.Time{Time: r.time}, CreatedBy: "make release"}})
+		image, err = mutate.Append(image, mutate.Addendum{
+			Layer:     l,
+			MediaType: types.OCILayer,
+			History:   v1.History{Created: v1.Time{Time: r.time}, CreatedBy: "make release"},
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -124,10 +151,19 @@ func (r *release) image(k kind, processor string, layers ...v1.Layer) (v1.Image,
 	config = config.DeepCopy()
 	config.OS, config.Architecture, config.Created = "linux", processor, v1.Time{Time: r.time}
 	config.Config = k.config
-	config.Config.User, config.Config.WorkingDir, config.Config.Env = fmt.Sprintf("%d:%d", user, user), "/", append([]string{"PATH=/usr/bin"}, k.config.Env...)
+	config.Config.User, config.Config.WorkingDir, config.Config.Env = fmt.Sprintf(
+		"%d:%d",
+		user,
+		user,
+	), "/", append(
+		[]string{"PATH=/usr/bin"},
+		k.config.Env...)
 	config.Config.Labels = map[string]string{
-		"org.opencontainers.image.title": k.name, "org.opencontainers.image.description": k.about,
-		"org.opencontainers.image.version": r.version, "org.opencontainers.image.revision": r.commit, "org.opencontainers.image.licenses": "Apache-2.0",
+		"org.opencontainers.image.title":       k.name,
+		"org.opencontainers.image.description": k.about,
+		"org.opencontainers.image.version":     r.version,
+		"org.opencontainers.image.revision":    r.commit,
+		"org.opencontainers.image.licenses":    "Apache-2.0",
 	}
 	return mutate.ConfigFile(image, config)
 }
@@ -138,12 +174,22 @@ func (r *release) baseFiles() ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(zones,
-		written("etc/passwd", fmt.Appendf(nil, "root:x:0:0:root:/root:/sbin/nologin\ngranary:x:%d:%d:granary:/var/lib/granary:/sbin/nologin\n", user, user)),
+	return append(
+		zones,
+		written(
+			"etc/passwd",
+			fmt.Appendf(
+				nil,
+				"root:x:0:0:root:/root:/sbin/nologin\ngranary:x:%d:%d:granary:/var/lib/granary:/sbin/nologin\n",
+				user,
+				user,
+			),
+		),
 		written("etc/group", fmt.Appendf(nil, "root:x:0:\ngranary:x:%d:\n", user)),
 		written("etc/ssl/certs/ca-certificates.crt", authorities()),
 		folder("tmp", 0o777|fs.ModeSticky, 0),
-		folder("var/lib/granary", 0o700, user)), nil
+		folder("var/lib/granary", 0o700, user),
+	), nil
 }
 
 func (r *release) imageFiles(ctx context.Context, k kind, platform string) ([]file, error) {

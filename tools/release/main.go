@@ -38,15 +38,24 @@ type part struct {
 }
 
 func parts() []part {
-	return []part{{"archives", archives}, {"debs", debs}, {"images", images}, {"compose", compose}, {"chart", chart}, {"sbom", sbom}}
+	return []part{
+		{"archives", archives},
+		{"debs", debs},
+		{"images", images},
+		{"compose", compose},
+		{"chart", chart},
+		{"sbom", sbom},
+	}
 }
 
 func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("release", flag.ContinueOnError)
 	root := flags.String("root", "../..", "the repository")
-	folder := flags.String("out", "", "folder for the packages, emptied first (default build/release of the repository)")
+	folder := flags.String("out", "",
+		"folder for the packages, emptied first (default build/release of the repository)")
 	only := flags.String("only", "", "make these parts, separated by commas: "+names())
-	platforms := flags.String("platforms", strings.Join(components.Platforms(), ","), "for these systems and processors")
+	platforms := flags.String("platforms", strings.Join(components.Platforms(), ","),
+		"for these systems and processors")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

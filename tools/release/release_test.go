@@ -24,16 +24,35 @@ func packages(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &release{source: root, work: t.TempDir(), out: t.TempDir(), platforms: components.Platforms(), log: io.Discard,
-		version: "1.2.3-4-abc", commit: "abc", time: time.Date(2026, 12, 24, 18, 0, 0, 0, time.UTC),
-		components: []component{{Name: "example.com/part", Version: "v1.0.0", Kind: "module", Licences: []string{"MIT"}, Programs: []string{"granary"}}}, licences: []byte("texts\n")}
+	r := &release{
+		source:    root,
+		work:      t.TempDir(),
+		out:       t.TempDir(),
+		platforms: components.Platforms(),
+		log:       io.Discard,
+		version:   "1.2.3-4-abc",
+		commit:    "abc",
+		time:      time.Date(2026, 12, 24, 18, 0, 0, 0, time.UTC),
+		components: []component{{
+			Name:     "example.com/part",
+			Version:  "v1.0.0",
+			Kind:     "module",
+			Licences: []string{"MIT"},
+			Programs: []string{"granary"},
+		}},
+		licences: []byte("texts\n"),
+	}
 	for _, platform := range r.platforms {
 		dir := filepath.Join(r.work, "programs", strings.ReplaceAll(platform, "/", "-"))
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
 		for _, p := range components.Programs() {
-			if err := os.WriteFile(filepath.Join(dir, p.Name), []byte("#!/bin/sh\necho completion for $2\n"), 0o755); err != nil {
+			if err := os.WriteFile(
+				filepath.Join(dir, p.Name),
+				[]byte("#!/bin/sh\necho completion for $2\n"),
+				0o755,
+			); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -106,7 +125,10 @@ func TestPackagesNameEachOther_L4(t *testing.T) {
 		}
 	}
 	compose := contents(t, filepath.Join(out, "granary_1.2.3-4-abc_compose.tar.gz"))
-	if text := compose["granary_1.2.3-4-abc_compose/compose/compose.yaml"]; !strings.Contains(text, "${GRANARY_IMAGE:-granary:1.2.3-4-abc}") {
+	if text := compose["granary_1.2.3-4-abc_compose/compose/compose.yaml"]; !strings.Contains(
+		text,
+		"${GRANARY_IMAGE:-granary:1.2.3-4-abc}",
+	) {
 		t.Errorf("the Compose file names another image:\n%s", text)
 	}
 	for name, program := range map[string]string{"granary": "/usr/bin/granary", "granary-autoscaler": "/usr/bin/granary-autoscaler"} {
@@ -118,7 +140,8 @@ func TestPackagesNameEachOther_L4(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if config.Architecture != "arm64" || config.Config.User != "65532:65532" || !slices.Equal(config.Config.Entrypoint, []string{program}) {
+		if config.Architecture != "arm64" || config.Config.User != "65532:65532" ||
+			!slices.Equal(config.Config.Entrypoint, []string{program}) {
 			t.Errorf("%s: %+v", name, config)
 		}
 	}
@@ -126,7 +149,9 @@ func TestPackagesNameEachOther_L4(t *testing.T) {
 
 func TestDebianVersionsAreInOrder(t *testing.T) {
 	for version, want := range map[string]string{
-		"1.2.3": "1.2.3", "0.0.0-20261224185358-d2ce55a313d6": "0.0.0~20261224185358.d2ce55a313d6", "1.2.4-rc.1": "1.2.4~rc.1",
+		"1.2.3":                             "1.2.3",
+		"0.0.0-20261224185358-d2ce55a313d6": "0.0.0~20261224185358.d2ce55a313d6",
+		"1.2.4-rc.1":                        "1.2.4~rc.1",
 	} {
 		if got := debVersion(version); got != want {
 			t.Errorf("%s: %s, want %s", version, got, want)

@@ -22,8 +22,14 @@ func sbom(ctx context.Context, r *release) error {
 	bom := cyclonedx.NewBOM()
 	bom.Metadata = &cyclonedx.Metadata{
 		Timestamp: r.time.Format("2006-01-02T15:04:05Z"),
-		Component: &cyclonedx.Component{BOMRef: "granary", Type: cyclonedx.ComponentTypeApplication, Name: "granary", Version: r.version,
-			Licenses: licences("Apache-2.0"), PackageURL: "pkg:golang/granary.dev/granary@v" + r.version},
+		Component: &cyclonedx.Component{
+			BOMRef:     "granary",
+			Type:       cyclonedx.ComponentTypeApplication,
+			Name:       "granary",
+			Version:    r.version,
+			Licenses:   licences("Apache-2.0"),
+			PackageURL: "pkg:golang/granary.dev/granary@v" + r.version,
+		},
 	}
 	list := make([]cyclonedx.Component, 0, len(r.components))
 	for _, c := range r.components {
@@ -36,7 +42,13 @@ func sbom(ctx context.Context, r *release) error {
 }
 
 func described(c component) cyclonedx.Component {
-	out := cyclonedx.Component{BOMRef: strings.TrimSuffix(c.Name+"@"+c.Version, "@"), Type: cyclonedx.ComponentTypeLibrary, Name: c.Name, Version: c.Version, Licenses: licences(c.Licences...)}
+	out := cyclonedx.Component{
+		BOMRef:   strings.TrimSuffix(c.Name+"@"+c.Version, "@"),
+		Type:     cyclonedx.ComponentTypeLibrary,
+		Name:     c.Name,
+		Version:  c.Version,
+		Licenses: licences(c.Licences...),
+	}
 	switch c.Kind {
 	case "module":
 		out.PackageURL = "pkg:golang/" + c.Name + "@" + c.Version

@@ -12,7 +12,12 @@ import (
 )
 
 // ReadChunks reads all chunks of an attempt.
-func ReadChunks(ctx context.Context, store ChunkLister, scope storeapi.Scope, attempt string) ([]storeapi.Chunk, error) {
+func ReadChunks(
+	ctx context.Context,
+	store ChunkLister,
+	scope storeapi.Scope,
+	attempt string,
+) ([]storeapi.Chunk, error) {
 	var all []storeapi.Chunk
 	for after := -1; ; {
 		page, err := store.Chunks(ctx, scope, attempt, after, 1000)
@@ -29,7 +34,12 @@ func ReadChunks(ctx context.Context, store ChunkLister, scope storeapi.Scope, at
 
 // ReadAttempts reads the chunks of many small attempts in one query. counts has the number of chunks by attempt.
 // The result omits an attempt that lacks any.
-func ReadAttempts(ctx context.Context, store ChunkFinder, scope storeapi.Scope, counts map[string]int) (map[string][]storeapi.Chunk, error) {
+func ReadAttempts(
+	ctx context.Context,
+	store ChunkFinder,
+	scope storeapi.Scope,
+	counts map[string]int,
+) (map[string][]storeapi.Chunk, error) {
 	var refs []storeapi.ChunkRef
 	for _, attempt := range slices.Sorted(maps.Keys(counts)) {
 		for i := range counts[attempt] {
@@ -57,16 +67,44 @@ func Hashes(rows []storeapi.Chunk) []string {
 }
 
 // SegmentDoc converts a document version into its index form.
-func SegmentDoc(d *kb.Document, version int64, attempt string, c kb.Content, chunks []pipeline.Chunk, e []pipeline.Embedding) search.SegmentDoc {
-	return search.SegmentDoc{ID: d.ID, Version: version, Attempt: attempt, Name: d.Name, Title: c.Title,
-		MediaType: c.MediaType, Language: c.Language, Created: d.Created, Date: d.OwnDate(&c),
-		Metadata: d.Metadata, Types: d.Types, Chunks: chunks, Embeddings: e}
+func SegmentDoc(
+	d *kb.Document,
+	version int64,
+	attempt string,
+	c kb.Content,
+	chunks []pipeline.Chunk,
+	e []pipeline.Embedding,
+) search.SegmentDoc {
+	return search.SegmentDoc{
+		ID:         d.ID,
+		Version:    version,
+		Attempt:    attempt,
+		Name:       d.Name,
+		Title:      c.Title,
+		MediaType:  c.MediaType,
+		Language:   c.Language,
+		Created:    d.Created,
+		Date:       d.OwnDate(&c),
+		Metadata:   d.Metadata,
+		Types:      d.Types,
+		Chunks:     chunks,
+		Embeddings: e,
+	}
 }
 
 // PipelineChunk converts a stored chunk.
 func PipelineChunk(c storeapi.Chunk) pipeline.Chunk {
-	return pipeline.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Page: c.Page,
-		Headings: c.Headings, Language: c.Language, Kind: pipeline.BlockKind(c.Kind), Layout: c.Layout}
+	return pipeline.Chunk{
+		Ordinal:  c.Ordinal,
+		Text:     c.Text,
+		Start:    c.Start,
+		End:      c.End,
+		Page:     c.Page,
+		Headings: c.Headings,
+		Language: c.Language,
+		Kind:     pipeline.BlockKind(c.Kind),
+		Layout:   c.Layout,
+	}
 }
 
 // PipelineChunks converts stored chunks.
@@ -79,7 +117,12 @@ func PipelineChunks(rows []storeapi.Chunk) []pipeline.Chunk {
 }
 
 // ReadAttemptEmbeddings reads the vectors of an attempt from the chunk store.
-func ReadAttemptEmbeddings(ctx context.Context, store storeapi.ChunkStore, scope storeapi.Scope, attempt, model string) ([]pipeline.Embedding, error) {
+func ReadAttemptEmbeddings(
+	ctx context.Context,
+	store storeapi.ChunkStore,
+	scope storeapi.Scope,
+	attempt, model string,
+) ([]pipeline.Embedding, error) {
 	rows, err := ReadChunks(ctx, store, scope, attempt)
 	if err != nil {
 		return nil, err
@@ -88,7 +131,13 @@ func ReadAttemptEmbeddings(ctx context.Context, store storeapi.ChunkStore, scope
 }
 
 // ReadEmbeddings reads the vectors of chunks.
-func ReadEmbeddings(ctx context.Context, store storeapi.ChunkStore, scope storeapi.Scope, model string, rows []storeapi.Chunk) ([]pipeline.Embedding, error) {
+func ReadEmbeddings(
+	ctx context.Context,
+	store storeapi.ChunkStore,
+	scope storeapi.Scope,
+	model string,
+	rows []storeapi.Chunk,
+) ([]pipeline.Embedding, error) {
 	hashes := Hashes(rows)
 	known, err := store.VectorsByHash(ctx, scope, model, hashes)
 	if err != nil {
@@ -103,8 +152,10 @@ func ReadEmbeddings(ctx context.Context, store storeapi.ChunkStore, scope storea
 
 // ErrNoVectorStore means that the vectors are in an external store which this server is not configured
 // for.
-var ErrNoVectorStore = &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsUnavailable,
-	Message: "The vectors are in Qdrant, but this server has no Qdrant address. An operator must set qdrant.url."}
+var ErrNoVectorStore = &storeapi.VectorStoreError{
+	Reason:  storeapi.ReasonVectorsUnavailable,
+	Message: "The vectors are in Qdrant, but this server has no Qdrant address. An operator must set qdrant.url.",
+}
 
 // RequireVectorStore returns the external vector store, or an error if none is configured.
 func RequireVectorStore(configured storeapi.VectorStore) (storeapi.VectorStore, error) {

@@ -23,7 +23,13 @@ func ListAll(read func(after string) ([]string, error)) (all []string, err error
 
 // RevisionBefore returns the sequence number, at most head, that precedes the first event at or after a
 // time.
-func RevisionBefore(ctx context.Context, store storeapi.Store, id storeapi.Identity, at time.Time, head int64) (int64, error) {
+func RevisionBefore(
+	ctx context.Context,
+	store storeapi.Store,
+	id storeapi.Identity,
+	at time.Time,
+	head int64,
+) (int64, error) {
 	low, high := int64(0), head
 	for low < high {
 		middle := low + (high-low)/2

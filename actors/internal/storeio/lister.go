@@ -13,5 +13,9 @@ type ChunkLister interface {
 
 // ChunkFinder is the part of [storeapi.ChunkStore] that [ReadAttempts] uses.
 type ChunkFinder interface {
-	ChunksByRef(ctx context.Context, s storeapi.Scope, refs []storeapi.ChunkRef) (map[storeapi.ChunkRef]storeapi.Chunk, error)
+	ChunksByRef(
+		ctx context.Context,
+		s storeapi.Scope,
+		refs []storeapi.ChunkRef,
+	) (map[storeapi.ChunkRef]storeapi.Chunk, error)
 }

@@ -8,7 +8,12 @@ import (
 
 // ReaderOf converts a reader. Of a missing one, nothing is known.
 func ReaderOf(r *nodev1.Reader) *kb.Reader {
-	return &kb.Reader{Principals: r.GetPrincipals(), Digest: r.GetDigest(), GroupsIncomplete: r == nil || r.GetGroupsIncomplete(), Public: r.GetIsPublic()}
+	return &kb.Reader{
+		Principals:       r.GetPrincipals(),
+		Digest:           r.GetDigest(),
+		GroupsIncomplete: r == nil || r.GetGroupsIncomplete(),
+		Public:           r.GetIsPublic(),
+	}
 }
 
 // AccessRuleOf validates and converts the rule in a request's field. Nil stays nil.

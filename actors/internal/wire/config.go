@@ -28,8 +28,11 @@ func ChunkingOf(c *granaryv1.ChunkingConfig) settings.ChunkingConfig {
 	if c == nil {
 		return settings.ChunkingConfig{}
 	}
-	out := settings.ChunkingConfig{TargetWords: ConvertInt[int32, int](c.TargetWords), MaxWords: ConvertInt[int32, int](c.MaxWords),
-		OverlapSentences: ConvertInt[int32, int](c.OverlapSentences)}
+	out := settings.ChunkingConfig{
+		TargetWords:      ConvertInt[int32, int](c.TargetWords),
+		MaxWords:         ConvertInt[int32, int](c.MaxWords),
+		OverlapSentences: ConvertInt[int32, int](c.OverlapSentences),
+	}
 	if size := wordsOf(c.GetMaxTokens()); size > 0 && out.MaxWords == nil {
 		out.MaxWords = new(min(size, maxChunkWords))
 	}
@@ -56,11 +59,24 @@ func RetrievalOf(r *granaryv1.RetrievalConfig) settings.RetrievalConfig {
 	if r == nil {
 		return settings.RetrievalConfig{}
 	}
-	return settings.RetrievalConfig{Mode: enum[granaryv1.SearchMode, settings.SearchMode](r.Mode), TopN: ConvertInt[int32, int](r.TopN),
-		KeywordWeight: r.KeywordWeight, Fusion: enum[granaryv1.Fusion, settings.Fusion](r.Fusion), MinScore: r.MinScore,
-		Candidates: ConvertInt[int32, int](r.Candidates), Rerank: r.Rerank, Diversity: r.Diversity, TypoTolerance: r.TypoTolerance, Synonyms: r.Synonyms,
-		MaxPerDocument: ConvertInt[int32, int](r.MaxPerDocument), RecencyWeight: r.RecencyWeight, RecencyHalfLifeDays: ConvertInt[int32, int](r.RecencyHalfLifeDays),
-		DateKey: r.DateKey, PreferLatest: r.PreferLatest, Research: r.Research}
+	return settings.RetrievalConfig{
+		Mode:                enum[granaryv1.SearchMode, settings.SearchMode](r.Mode),
+		TopN:                ConvertInt[int32, int](r.TopN),
+		KeywordWeight:       r.KeywordWeight,
+		Fusion:              enum[granaryv1.Fusion, settings.Fusion](r.Fusion),
+		MinScore:            r.MinScore,
+		Candidates:          ConvertInt[int32, int](r.Candidates),
+		Rerank:              r.Rerank,
+		Diversity:           r.Diversity,
+		TypoTolerance:       r.TypoTolerance,
+		Synonyms:            r.Synonyms,
+		MaxPerDocument:      ConvertInt[int32, int](r.MaxPerDocument),
+		RecencyWeight:       r.RecencyWeight,
+		RecencyHalfLifeDays: ConvertInt[int32, int](r.RecencyHalfLifeDays),
+		DateKey:             r.DateKey,
+		PreferLatest:        r.PreferLatest,
+		Research:            r.Research,
+	}
 }
 
 // ConfigOf converts a configuration from its API form.
@@ -70,7 +86,11 @@ func ConfigOf(c *granaryv1.Config) settings.Config {
 	}
 	out := settings.Config{Chunking: ChunkingOf(c.GetChunking()), Retrieval: RetrievalOf(c.GetRetrieval())}
 	if a := c.GetAssistant(); a != nil {
-		out.Assistant = settings.AssistantConfig{Instructions: a.Instructions, Greeting: a.Greeting, StarterQuestions: a.StarterQuestions}
+		out.Assistant = settings.AssistantConfig{
+			Instructions:     a.Instructions,
+			Greeting:         a.Greeting,
+			StarterQuestions: a.StarterQuestions,
+		}
 	}
 	if e := c.GetEmbedding(); e != nil {
 		out.Embedding.Model = e.Model
@@ -82,34 +102,70 @@ func ConfigOf(c *granaryv1.Config) settings.Config {
 func ConfigProto(c settings.Config) *granaryv1.Config {
 	return &granaryv1.Config{
 		Assistant: AssistantProto(c.Assistant),
-		Chunking: &granaryv1.ChunkingConfig{TargetWords: ConvertInt[int, int32](c.Chunking.TargetWords),
-			MaxWords: ConvertInt[int, int32](c.Chunking.MaxWords), OverlapSentences: ConvertInt[int, int32](c.Chunking.OverlapSentences),
-			MaxTokens: ConvertInt[int, int32](c.Chunking.MaxTokens), OverlapTokens: ConvertInt[int, int32](c.Chunking.OverlapTokens)},
+		Chunking: &granaryv1.ChunkingConfig{
+			TargetWords:      ConvertInt[int, int32](c.Chunking.TargetWords),
+			MaxWords:         ConvertInt[int, int32](c.Chunking.MaxWords),
+			OverlapSentences: ConvertInt[int, int32](c.Chunking.OverlapSentences),
+			MaxTokens:        ConvertInt[int, int32](c.Chunking.MaxTokens),
+			OverlapTokens:    ConvertInt[int, int32](c.Chunking.OverlapTokens),
+		},
 		Embedding: &granaryv1.EmbeddingConfig{Model: c.Embedding.Model},
-		Retrieval: &granaryv1.RetrievalConfig{Mode: ConvertInt[settings.SearchMode, granaryv1.SearchMode](c.Retrieval.Mode),
-			TopN: ConvertInt[int, int32](c.Retrieval.TopN), KeywordWeight: c.Retrieval.KeywordWeight,
-			Fusion: ConvertInt[settings.Fusion, granaryv1.Fusion](c.Retrieval.Fusion), MinScore: c.Retrieval.MinScore,
-			Candidates: ConvertInt[int, int32](c.Retrieval.Candidates), Rerank: c.Retrieval.Rerank, Diversity: c.Retrieval.Diversity,
-			TypoTolerance: c.Retrieval.TypoTolerance, Synonyms: c.Retrieval.Synonyms,
-			MaxPerDocument: ConvertInt[int, int32](c.Retrieval.MaxPerDocument), RecencyWeight: c.Retrieval.RecencyWeight,
-			RecencyHalfLifeDays: ConvertInt[int, int32](c.Retrieval.RecencyHalfLifeDays), DateKey: c.Retrieval.DateKey, PreferLatest: c.Retrieval.PreferLatest, Research: c.Retrieval.Research},
+		Retrieval: &granaryv1.RetrievalConfig{
+			Mode:                ConvertInt[settings.SearchMode, granaryv1.SearchMode](c.Retrieval.Mode),
+			TopN:                ConvertInt[int, int32](c.Retrieval.TopN),
+			KeywordWeight:       c.Retrieval.KeywordWeight,
+			Fusion:              ConvertInt[settings.Fusion, granaryv1.Fusion](c.Retrieval.Fusion),
+			MinScore:            c.Retrieval.MinScore,
+			Candidates:          ConvertInt[int, int32](c.Retrieval.Candidates),
+			Rerank:              c.Retrieval.Rerank,
+			Diversity:           c.Retrieval.Diversity,
+			TypoTolerance:       c.Retrieval.TypoTolerance,
+			Synonyms:            c.Retrieval.Synonyms,
+			MaxPerDocument:      ConvertInt[int, int32](c.Retrieval.MaxPerDocument),
+			RecencyWeight:       c.Retrieval.RecencyWeight,
+			RecencyHalfLifeDays: ConvertInt[int, int32](c.Retrieval.RecencyHalfLifeDays),
+			DateKey:             c.Retrieval.DateKey,
+			PreferLatest:        c.Retrieval.PreferLatest,
+			Research:            c.Retrieval.Research,
+		},
 	}
 }
 
 // EffectiveProto converts resolved settings, given the versions of the two layers they come from.
 func EffectiveProto(e settings.Effective, own, tenant int64) *granaryv1.EffectiveConfig {
-	out := &granaryv1.EffectiveConfig{ConfigVersion: own, TenantVersion: tenant,
-		Sources: make(map[string]granaryv1.ConfigLayer, len(e.Sources))}
+	out := &granaryv1.EffectiveConfig{
+		ConfigVersion: own,
+		TenantVersion: tenant,
+		Sources:       make(map[string]granaryv1.ConfigLayer, len(e.Sources)),
+	}
 	for i, layer := range e.Sources {
 		out.Sources[settings.SettingPaths[i]] = granaryv1.ConfigLayer(layer)
 	}
 	out.Config = ConfigProto(settings.Config{
-		Chunking:  settings.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences},
+		Chunking: settings.ChunkingConfig{
+			TargetWords:      &e.TargetWords,
+			MaxWords:         &e.MaxWords,
+			OverlapSentences: &e.OverlapSentences,
+		},
 		Embedding: settings.EmbeddingConfig{Model: &e.Model},
-		Retrieval: settings.RetrievalConfig{Mode: &e.Mode, TopN: &e.TopN, KeywordWeight: &e.KeywordWeight, Fusion: &e.Fusion,
-			MinScore: &e.MinScore, Candidates: &e.Candidates, Rerank: &e.Rerank, Diversity: &e.Diversity,
-			TypoTolerance: &e.TypoTolerance, Synonyms: &e.Synonyms, MaxPerDocument: &e.MaxPerDocument, RecencyWeight: &e.RecencyWeight,
-			RecencyHalfLifeDays: &e.RecencyHalfLifeDays, DateKey: &e.DateKey, PreferLatest: &e.PreferLatest, Research: &e.Research},
+		Retrieval: settings.RetrievalConfig{
+			Mode:                &e.Mode,
+			TopN:                &e.TopN,
+			KeywordWeight:       &e.KeywordWeight,
+			Fusion:              &e.Fusion,
+			MinScore:            &e.MinScore,
+			Candidates:          &e.Candidates,
+			Rerank:              &e.Rerank,
+			Diversity:           &e.Diversity,
+			TypoTolerance:       &e.TypoTolerance,
+			Synonyms:            &e.Synonyms,
+			MaxPerDocument:      &e.MaxPerDocument,
+			RecencyWeight:       &e.RecencyWeight,
+			RecencyHalfLifeDays: &e.RecencyHalfLifeDays,
+			DateKey:             &e.DateKey,
+			PreferLatest:        &e.PreferLatest,
+			Research:            &e.Research,
+		},
 	})
 	return out
 }
@@ -119,21 +175,37 @@ func AssistantProto(a settings.AssistantConfig) *granaryv1.AssistantConfig {
 	if a == (settings.AssistantConfig{}) {
 		return nil
 	}
-	return &granaryv1.AssistantConfig{Instructions: a.Instructions, Greeting: a.Greeting, StarterQuestions: a.StarterQuestions}
+	return &granaryv1.AssistantConfig{
+		Instructions:     a.Instructions,
+		Greeting:         a.Greeting,
+		StarterQuestions: a.StarterQuestions,
+	}
 }
 
 // LimitsProto converts limits into their API form.
 func LimitsProto(l settings.Limits) *granaryv1.TenantLimits {
-	return &granaryv1.TenantLimits{ConcurrentProcessing: l.ConcurrentProcessing, DocumentsPerKnowledgeBase: l.DocumentsPerKB,
-		StorageBytes: l.StorageBytes, ApiCallsPerHour: l.APICallsPerHour, VectorOperationsPerMinute: l.VectorOperationsPerMinute, FileBytes: l.FileBytes,
-		LlmTokensPerDay: l.LLMTokensPerDay}
+	return &granaryv1.TenantLimits{
+		ConcurrentProcessing:      l.ConcurrentProcessing,
+		DocumentsPerKnowledgeBase: l.DocumentsPerKB,
+		StorageBytes:              l.StorageBytes,
+		ApiCallsPerHour:           l.APICallsPerHour,
+		VectorOperationsPerMinute: l.VectorOperationsPerMinute,
+		FileBytes:                 l.FileBytes,
+		LlmTokensPerDay:           l.LLMTokensPerDay,
+	}
 }
 
 // LimitsOf converts limits from their API form.
 func LimitsOf(l *granaryv1.TenantLimits) settings.Limits {
-	return settings.Limits{ConcurrentProcessing: l.GetConcurrentProcessing(), DocumentsPerKB: l.GetDocumentsPerKnowledgeBase(),
-		StorageBytes: l.GetStorageBytes(), APICallsPerHour: l.GetApiCallsPerHour(),
-		VectorOperationsPerMinute: l.GetVectorOperationsPerMinute(), FileBytes: l.GetFileBytes(), LLMTokensPerDay: l.GetLlmTokensPerDay()}
+	return settings.Limits{
+		ConcurrentProcessing:      l.GetConcurrentProcessing(),
+		DocumentsPerKB:            l.GetDocumentsPerKnowledgeBase(),
+		StorageBytes:              l.GetStorageBytes(),
+		APICallsPerHour:           l.GetApiCallsPerHour(),
+		VectorOperationsPerMinute: l.GetVectorOperationsPerMinute(),
+		FileBytes:                 l.GetFileBytes(),
+		LLMTokensPerDay:           l.GetLlmTokensPerDay(),
+	}
 }
 
 // RetentionOf converts a retention policy from its API form.

@@ -15,18 +15,42 @@ func DocumentErrorProto(e *kb.DocumentError, retry time.Time) *granaryv1.Documen
 	if e == nil {
 		return nil
 	}
-	return &granaryv1.DocumentError{Reason: e.Reason, Message: e.Message, Stage: e.Stage, Retryable: e.Retryable, RetryTime: Timestamp(retry)}
+	return &granaryv1.DocumentError{
+		Reason:    e.Reason,
+		Message:   e.Message,
+		Stage:     e.Stage,
+		Retryable: e.Retryable,
+		RetryTime: Timestamp(retry),
+	}
 }
 
 // DocumentProto converts a document into its API form.
 func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 	out := &granaryv1.Document{
-		Name: DocumentName(kbID, d.ID), DisplayName: d.Name, Version: d.Version, State: granaryv1.DocumentState(d.State),
-		MediaType: cmp.Or(d.Content.MediaType, d.MediaType), Language: d.Content.Language, Title: d.Content.Title,
-		SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, SourceUrl: d.Link(), Pages: int32(d.Content.Pages),
-		ChunkCount: int32(d.Chunked), Attempts: int32(d.Runs), Error: DocumentErrorProto(d.Error, d.RetryAt),
-		Metadata: d.Metadata, TypedMetadata: TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, Warnings: d.Content.Warnings, CreateTime: Timestamp(d.Created), UpdateTime: Timestamp(d.Updated),
-		Revision: d.UpdatedSeq, Unchanged: d.Unchanged, Batch: d.Batch, DocumentTime: Timestamp(d.OwnDate(&d.Content)),
+		Name:          DocumentName(kbID, d.ID),
+		DisplayName:   d.Name,
+		Version:       d.Version,
+		State:         granaryv1.DocumentState(d.State),
+		MediaType:     cmp.Or(d.Content.MediaType, d.MediaType),
+		Language:      d.Content.Language,
+		Title:         d.Content.Title,
+		SizeBytes:     d.Source.Size,
+		Sha256:        d.Source.SHA256,
+		SourceUrl:     d.Link(),
+		Pages:         int32(d.Content.Pages),
+		ChunkCount:    int32(d.Chunked),
+		Attempts:      int32(d.Runs),
+		Error:         DocumentErrorProto(d.Error, d.RetryAt),
+		Metadata:      d.Metadata,
+		TypedMetadata: TypedMetadataProto(d.Metadata, d.Types),
+		Origin:        d.Origin,
+		Warnings:      d.Content.Warnings,
+		CreateTime:    Timestamp(d.Created),
+		UpdateTime:    Timestamp(d.Updated),
+		Revision:      d.UpdatedSeq,
+		Unchanged:     d.Unchanged,
+		Batch:         d.Batch,
+		DocumentTime:  Timestamp(d.OwnDate(&d.Content)),
 	}
 	if d.Rule != "" {
 		out.Access = &granaryv1.AccessRule{Id: d.Rule}
@@ -58,6 +82,14 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 
 // ChunkProto converts a chunk of the searchable version into its API form.
 func ChunkProto(c storeapi.Chunk, d *kb.Document) *granaryv1.Chunk {
-	return &granaryv1.Chunk{Ordinal: int32(c.Ordinal), Text: c.Text, Start: int64(c.Start), End: int64(c.End),
-		Page: int32(c.Page), Headings: c.Headings, Language: c.Language, Embedded: d.Live.Embedded}
+	return &granaryv1.Chunk{
+		Ordinal:  int32(c.Ordinal),
+		Text:     c.Text,
+		Start:    int64(c.Start),
+		End:      int64(c.End),
+		Page:     int32(c.Page),
+		Headings: c.Headings,
+		Language: c.Language,
+		Embedded: d.Live.Embedded,
+	}
 }

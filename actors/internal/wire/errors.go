@@ -12,14 +12,19 @@ import (
 
 // PermissionError rejects a caller that lacks a role.
 func PermissionError(need tenant.Role) error {
-	return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "This operation requires the role %s.", need).With("required_role", string(need))
+	return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
+		"This operation requires the role %s.", need).With("required_role", string(need))
 }
 
 // ErrorProto converts an error into its wire form. Anything but a *apierror.Error becomes INTERNAL.
 func ErrorProto(err error) *nodev1.Error {
 	e, ok := errors.AsType[*apierror.Error](err)
 	if !ok {
-		return &nodev1.Error{Code: int32(apierror.CodeInternal), Reason: apierror.ReasonInternal, Message: "internal error"}
+		return &nodev1.Error{
+			Code:    int32(apierror.CodeInternal),
+			Reason:  apierror.ReasonInternal,
+			Message: "internal error",
+		}
 	}
 	out := &nodev1.Error{Code: int32(e.Code), Reason: e.Reason, Message: e.Message, Metadata: e.Metadata}
 	for _, f := range e.Fields {
@@ -36,8 +41,13 @@ func ErrorOf(p *nodev1.Error) error {
 	if p == nil {
 		return nil
 	}
-	e := &apierror.Error{Code: apierror.Code(p.GetCode()), Reason: p.GetReason(), Message: p.GetMessage(), Metadata: p.GetMetadata(),
-		RetryAfter: p.GetRetryAfter().AsDuration()}
+	e := &apierror.Error{
+		Code:       apierror.Code(p.GetCode()),
+		Reason:     p.GetReason(),
+		Message:    p.GetMessage(),
+		Metadata:   p.GetMetadata(),
+		RetryAfter: p.GetRetryAfter().AsDuration(),
+	}
 	for _, f := range p.GetFields() {
 		e.Fields = append(e.Fields, apierror.FieldViolation{Field: f.GetField(), Description: f.GetDescription()})
 	}
@@ -56,5 +66,6 @@ func DoneReply() *nodev1.KnowledgeBaseReply {
 
 // InvalidFieldError rejects the value of a request field.
 func InvalidFieldError(field, why string) error {
-	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%s: %s", field, why).WithField(field, why)
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%s: %s",
+		field, why).WithField(field, why)
 }

@@ -11,7 +11,13 @@ import (
 
 // EventProto converts a journal event into its API form.
 func EventProto(kbID string, seq int64, at time.Time, principal, requestID string, ev kb.Event) *granaryv1.Event {
-	out := &granaryv1.Event{Revision: seq, Time: Timestamp(at), Type: ev.Type(), Principal: principal, RequestId: requestID}
+	out := &granaryv1.Event{
+		Revision:  seq,
+		Time:      Timestamp(at),
+		Type:      ev.Type(),
+		Principal: principal,
+		RequestId: requestID,
+	}
 	switch e := ev.(type) {
 	case *kb.Created:
 		setDetails(out, "uid", e.UID, "display_name", e.DisplayName)
@@ -57,7 +63,19 @@ func describeDocumentEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
 	switch e := ev.(type) {
 	case *kb.DocumentAdded:
 		setDocument(out, kbID, e.ID, e.Version, kb.StateQueued)
-		setDetails(out, "display_name", e.Name, "sha256", e.Source.SHA256, "source_url", e.Source.URL, "origin", e.Origin, "site", e.Site)
+		setDetails(
+			out,
+			"display_name",
+			e.Name,
+			"sha256",
+			e.Source.SHA256,
+			"source_url",
+			e.Source.URL,
+			"origin",
+			e.Origin,
+			"site",
+			e.Site,
+		)
 	case *kb.DocumentUpdated:
 		setDocument(out, kbID, e.ID, 0, kb.StateNone)
 		setDetails(out, "display_name", e.Name, "origin", e.Origin)
@@ -81,13 +99,29 @@ func describeDocumentEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
 		}
 	case *kb.DocumentErasing:
 		setDocument(out, kbID, e.ID, 0, kb.StateDeleting)
-		setDetails(out, "chunks", strconv.FormatInt(e.Counts.Chunks, 10), "vectors", strconv.FormatInt(e.Counts.Vectors, 10), "blobs", strconv.FormatInt(e.Counts.Blobs, 10))
+		setDetails(
+			out,
+			"chunks",
+			strconv.FormatInt(e.Counts.Chunks, 10),
+			"vectors",
+			strconv.FormatInt(e.Counts.Vectors, 10),
+			"blobs",
+			strconv.FormatInt(e.Counts.Blobs, 10),
+		)
 	case *kb.DocumentDeleted:
 		setDocument(out, kbID, e.ID, 0, kb.StateNone)
 		setDetails(out, "receipt", e.Receipt)
 	case *kb.DocumentBuilt:
 		setDocument(out, kbID, e.ID, e.Live.Version, kb.StateNone)
-		setDetails(out, "generation", strconv.FormatInt(e.Generation, 10), "model", e.Live.Model, "chunks", strconv.Itoa(e.Live.Chunks))
+		setDetails(
+			out,
+			"generation",
+			strconv.FormatInt(e.Generation, 10),
+			"model",
+			e.Live.Model,
+			"chunks",
+			strconv.Itoa(e.Live.Chunks),
+		)
 		out.Error = DocumentErrorProto(e.Kept, time.Time{})
 	default:
 		describeRunEvent(out, kbID, ev)
@@ -110,7 +144,15 @@ func describeRunEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
 		setDetails(out, "chunks", strconv.Itoa(e.Chunks), "model", e.Model)
 	case *kb.DocumentIndexed:
 		setDocument(out, kbID, e.ID, e.Version, kb.ReadyState(e.Chunks))
-		setDetails(out, "chunks", strconv.Itoa(e.Chunks), "model", e.Model, "warnings", strings.Join(e.Content.Warnings, "\n"))
+		setDetails(
+			out,
+			"chunks",
+			strconv.Itoa(e.Chunks),
+			"model",
+			e.Model,
+			"warnings",
+			strings.Join(e.Content.Warnings, "\n"),
+		)
 	case *kb.DocumentPaused:
 		setDocument(out, kbID, e.ID, e.Version, kb.StateQueued)
 	case *kb.DocumentRetried:

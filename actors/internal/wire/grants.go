@@ -9,7 +9,12 @@ import (
 func GrantsOf(h *nodev1.Header) []tenant.Grant {
 	grants := make([]tenant.Grant, len(h.GetGrants()))
 	for i, g := range h.GetGrants() {
-		grants[i] = tenant.Grant{Role: tenant.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
+		grants[i] = tenant.Grant{
+			Role:          tenant.Role(g.GetRole()),
+			Workspace:     g.GetWorkspace(),
+			KnowledgeBase: g.GetKnowledgeBase(),
+			AllDocuments:  g.GetAllDocuments(),
+		}
 	}
 	return grants
 }

@@ -82,7 +82,9 @@ func valueProto(text string, typ kb.ValueType) *granaryv1.MetadataValue {
 		}
 		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_List{List: list}}
 	case kb.ValueBoolean:
-		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Boolean{Boolean: text == strconv.FormatBool(true)}}
+		return &granaryv1.MetadataValue{
+			Value: &granaryv1.MetadataValue_Boolean{Boolean: text == strconv.FormatBool(true)},
+		}
 	case kb.ValueTime:
 		if t, err := time.Parse(time.RFC3339Nano, text); err == nil {
 			return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Time{Time: timestamppb.New(t)}}

@@ -10,7 +10,8 @@ import (
 
 // UnknownCursorError rejects a list cursor that names an unknown item.
 func UnknownCursorError(name string) error {
-	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid, "cannot list after %q: it is not in the list and was not recently deleted", name)
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid,
+		"cannot list after %q: it is not in the list and was not recently deleted", name)
 }
 
 // FormatPageToken encodes the kind of a list and a position as an opaque page token.
@@ -34,7 +35,8 @@ func ParsePageToken(token, kind string, start int64) (int64, bool) {
 
 // PageTokenError rejects an invalid page token.
 func PageTokenError() error {
-	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid, "the page token is not valid for this list; start again without it")
+	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid,
+		"the page token is not valid for this list; start again without it")
 }
 
 // PageSize returns the requested page size, capped at limit. The default is 50.

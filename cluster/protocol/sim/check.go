@@ -137,7 +137,8 @@ func (c *checker) acked(k int, o *op, seq int64) {
 func (c *checker) failed(t *try) {
 	t.failed = true
 	if t.committed && t.op.history == c.w.history {
-		c.w.fail("INV7: kb%d: operation %d is answered as failed and is event %d", t.op.k, t.op.id, c.kbs[t.op.k].ops[t.op])
+		c.w.fail("INV7: kb%d: operation %d is answered as failed and is event %d",
+			t.op.k, t.op.id, c.kbs[t.op.k].ops[t.op])
 	}
 }
 
@@ -152,7 +153,8 @@ func (c *checker) read(g *grain, o *op, floor int64, leased bool) {
 		w.fail("INV7: kb%d: a read sees event %d of %d", g.k, g.head, len(r.states)-1)
 		return
 	case g.head < floor:
-		w.fail("INV6: kb%d: a read on %s sees event %d, though %d had been seen before it began (leased %v)", g.k, g.n, g.head, floor, leased)
+		w.fail("INV6: kb%d: a read on %s sees event %d, though %d had been seen before it began (leased %v)",
+			g.k, g.n, g.head, floor, leased)
 	case g.st != r.states[g.head]:
 		w.fail("INV12: kb%d: state on %s is not the fold of %d events", g.k, g.n, g.head)
 	}
@@ -164,7 +166,8 @@ func (c *checker) read(g *grain, o *op, floor int64, leased bool) {
 func (c *checker) shown(g *grain, attempt int) {
 	r, p := &c.kbs[g.k], &c.w.vectors.attempts[attempt-1]
 	if !g.n.isStale() && g.head < int64(len(r.states)) && r.states[g.head].docs[p.doc].live != attempt {
-		c.w.fail("INV8: kb%d: a search shows points of attempt %d, live is %d", g.k, attempt, r.states[g.head].docs[p.doc].live)
+		c.w.fail("INV8: kb%d: a search shows points of attempt %d, live is %d",
+			g.k, attempt, r.states[g.head].docs[p.doc].live)
 	}
 }
 
@@ -186,7 +189,8 @@ func (c *checker) served() {
 	case !all && since > serveWithin:
 		for k := range w.cfg.keys {
 			if r := &c.kbs[k]; !r.wrote || !r.leased {
-				w.fail("INV14: kb%d does not serve %v after everything healed (write %v, leased read %v)", k, serveWithin, r.wrote, r.leased)
+				w.fail("INV14: kb%d does not serve %v after everything healed (write %v, leased read %v)",
+					k, serveWithin, r.wrote, r.leased)
 			}
 		}
 	case !idle && since > workWithin:

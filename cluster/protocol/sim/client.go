@@ -24,7 +24,13 @@ type client struct {
 func (c *client) next() {
 	w := c.w
 	w.check.ops++
-	o := &op{id: w.check.ops, k: w.rng.IntN(w.cfg.keys), doc: int8(w.rng.IntN(docs)), late: w.healed, history: w.history}
+	o := &op{
+		id:      w.check.ops,
+		k:       w.rng.IntN(w.cfg.keys),
+		doc:     int8(w.rng.IntN(docs)),
+		late:    w.healed,
+		history: w.history,
+	}
 	o.floor = w.check.floor(o.k)
 	switch x := w.rng.Float64(); {
 	case x < w.cfg.readShare*0.8:

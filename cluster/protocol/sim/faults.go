@@ -45,11 +45,17 @@ const (
 
 func (w *world) draw() conditions {
 	c := conditions{
-		nodes: 1 + w.rng.IntN(5), keys: 1 + w.rng.IntN(maxKeys), clients: 2 + w.rng.IntN(3),
-		length: w.between(5*time.Second, 16*time.Second), think: w.between(30*time.Millisecond, 400*time.Millisecond),
-		readShare: 0.2 + 0.6*w.rng.Float64(), timing: protocol.DefaultTiming(),
-		delay: w.between(200*time.Microsecond, 5*time.Millisecond), storeDelay: w.between(300*time.Microsecond, 8*time.Millisecond),
-		tailMax: w.between(50*time.Millisecond, 3*time.Second), drift: 0.02 * w.rng.Float64(),
+		nodes:      1 + w.rng.IntN(5),
+		keys:       1 + w.rng.IntN(maxKeys),
+		clients:    2 + w.rng.IntN(3),
+		length:     w.between(5*time.Second, 16*time.Second),
+		think:      w.between(30*time.Millisecond, 400*time.Millisecond),
+		readShare:  0.2 + 0.6*w.rng.Float64(),
+		timing:     protocol.DefaultTiming(),
+		delay:      w.between(200*time.Microsecond, 5*time.Millisecond),
+		storeDelay: w.between(300*time.Microsecond, 8*time.Millisecond),
+		tailMax:    w.between(50*time.Millisecond, 3*time.Second),
+		drift:      0.02 * w.rng.Float64(),
 		faultEvery: w.between(300*time.Millisecond, 3*time.Second),
 	}
 	if c.nodes == 1 || c.nodes == 2 && w.chance(0.5) {
@@ -78,7 +84,13 @@ func (w *world) draw() conditions {
 func (w *world) wander(c *conditions) {
 	c.keys, c.clients, c.readShare = 1, 4, 0.7
 	c.think, c.faultEvery = 40*time.Millisecond, w.between(150*time.Millisecond, time.Second)
-	c.weights = [faultKinds]float64{relocate: 3, cutStore: 1, pause: 0.5, storeAway: 1, storeSlow: 1.5 * w.rng.Float64()}
+	c.weights = [faultKinds]float64{
+		relocate:  3,
+		cutStore:  1,
+		pause:     0.5,
+		storeAway: 1,
+		storeSlow: 1.5 * w.rng.Float64(),
+	}
 	c.tailMax = w.between(200*time.Millisecond, 3*time.Second)
 	c.wander = true
 }

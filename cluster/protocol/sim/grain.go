@@ -113,7 +113,11 @@ func (g *grain) acquire() {
 	w, k, gen := g.n.w, g.k, g.gen
 	w.acts++
 	act := w.acts
-	r := protocol.AcquireRequest{Node: g.n.id(), Activation: "a" + strconv.Itoa(act), Tenure: g.n.tenures.Of(identity(k))}
+	r := protocol.AcquireRequest{
+		Node:       g.n.id(),
+		Activation: "a" + strconv.Itoa(act),
+		Tenure:     g.n.tenures.Of(identity(k)),
+	}
 	if w.rules.TenureOverGaps {
 		r.Tenure.Through = w.store.view.Version
 	}

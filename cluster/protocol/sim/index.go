@@ -55,8 +55,13 @@ func (g *grain) proceed() {
 		}
 		n := int8(1 + w.rng.IntN(3))
 		attempt := w.vectors.newAttempt(g.k, int8(d))
-		g.work = work{doc: int8(d), attempt: attempt, n: n, version: g.st.docs[d].version,
-			decided: &entry{kind: intent, doc: int8(d), n: n, attempt: attempt}}
+		g.work = work{
+			doc:     int8(d),
+			attempt: attempt,
+			n:       n,
+			version: g.st.docs[d].version,
+			decided: &entry{kind: intent, doc: int8(d), n: n, attempt: attempt},
+		}
 		g.flush()
 		return
 	}

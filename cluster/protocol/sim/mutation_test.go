@@ -20,7 +20,12 @@ var mutations = []struct {
 }{
 	{"no fence at all", func(r *Rules) { r.NoFence = true }, 0, "INV1"},
 	{"fence checked by EXISTS under read committed", func(r *Rules) { r.ExistsFence = true }, 0, "INV1"},
-	{"epoch reused by the node that had it, no activation id", func(r *Rules) { r.SameEpoch = true }, 2_501, "INV1 INV5 INV7"},
+	{
+		"epoch reused by the node that had it, no activation id",
+		func(r *Rules) { r.SameEpoch = true },
+		2_501,
+		"INV1 INV5 INV7",
+	},
 	{"reads without lease", func(r *Rules) { r.ReadAnyway = true }, 0, "INV6"},
 	{"lease measured from the receipt", func(r *Rules) { r.LeaseFromReceipt = true }, 0, "INV6"},
 	{"placement from gossip alone", func(r *Rules) { r.GossipPlacement = true }, 0, "INV6 INV14"},

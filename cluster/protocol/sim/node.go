@@ -48,8 +48,14 @@ type node struct {
 }
 
 func newNode(w *world, slot int) *node {
-	n := &node{w: w, slot: slot, name: "n" + strconv.Itoa(slot+1), fingerprint: fingerprint,
-		offset: w.between(time.Hour, 100*time.Hour), rate: 1 + w.cfg.drift*(2*w.rng.Float64()-1)}
+	n := &node{
+		w:           w,
+		slot:        slot,
+		name:        "n" + strconv.Itoa(slot+1),
+		fingerprint: fingerprint,
+		offset:      w.between(time.Hour, 100*time.Hour),
+		rate:        1 + w.cfg.drift*(2*w.rng.Float64()-1),
+	}
 	for k := range n.grains {
 		n.grains[k] = grain{n: n, k: k}
 	}
@@ -89,7 +95,10 @@ func (n *node) bootAs(id string) {
 	for k := range n.grains {
 		n.grains[k].reset()
 	}
-	m, err := protocol.NewNode(protocol.NodeConfig{Self: n.id(), Addr: n.name, Fingerprint: n.fingerprint, Timing: w.cfg.timing}, n.clock())
+	m, err := protocol.NewNode(
+		protocol.NodeConfig{Self: n.id(), Addr: n.name, Fingerprint: n.fingerprint, Timing: w.cfg.timing},
+		n.clock(),
+	)
 	if err != nil {
 		w.fail("node: %v", err)
 	}

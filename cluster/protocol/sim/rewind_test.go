@@ -22,7 +22,8 @@ func TestEveryScheduleKeepsTheInvariantsAcrossARewind_O2(t *testing.T) {
 		if r.Violation != "" {
 			var lines []string
 			bench.RunRewind(seed, Rules{}, func(line string) { lines = append(lines, line) })
-			t.Fatalf("seed %d at %v: %s\n%s", seed, r.At, r.Violation, strings.Join(lines[max(0, len(lines)-80):], "\n"))
+			t.Fatalf("seed %d at %v: %s\n%s",
+				seed, r.At, r.Violation, strings.Join(lines[max(0, len(lines)-80):], "\n"))
 		}
 	}
 	t.Logf("%d rewinds took back %d views and %d events", n, views, events)

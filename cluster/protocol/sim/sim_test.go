@@ -46,7 +46,8 @@ func TestEveryScheduleKeepsTheInvariants_A3_E5(t *testing.T) {
 		if i == 0 {
 			t.Logf("the end of seed %d:\n%s", r.Seed, strings.Join(lastSteps(r.Seed, 80), "\n"))
 		}
-		t.Errorf("seed %d at %v: %s\nreplay: go test ./cluster/protocol/sim -run Schedule -v -sim.trace -sim.seed=%d", r.Seed, r.At, r.Violation, r.Seed)
+		t.Errorf("seed %d at %v: %s\nreplay: go test ./cluster/protocol/sim -run Schedule -v -sim.trace -sim.seed=%d",
+			r.Seed, r.At, r.Violation, r.Seed)
 	}
 }
 

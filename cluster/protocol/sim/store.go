@@ -56,7 +56,12 @@ func (s *store) form(nodes []*node) {
 	for _, n := range nodes {
 		id := n.id()
 		v.Members = append(v.Members, protocol.Member{NodeID: id, Addr: id.Name, State: protocol.Live})
-		s.leases = append(s.leases, protocol.LeaseRow{Node: id, Addr: id.Name, Expires: epoch.Add(s.w.cfg.timing.TTL), Seen: 1})
+		s.leases = append(s.leases, protocol.LeaseRow{
+			Node:    id,
+			Addr:    id.Name,
+			Expires: epoch.Add(s.w.cfg.timing.TTL),
+			Seen:    1,
+		})
 	}
 	s.view = v
 	s.w.check.viewCommitted(protocol.View{}, v)

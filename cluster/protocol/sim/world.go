@@ -125,8 +125,13 @@ func (b *Bench) Run(seed uint64, rules Rules, trace func(string)) Result {
 
 // world prepares a schedule whose conditions are still to be set.
 func (b *Bench) world(seed uint64, rules Rules, trace func(string)) *world {
-	return &world{bench: b, rules: rules, trace: trace, queue: b.queue[:0],
-		rng: rand.New(rand.NewPCG(seed, 0x6772616e617279))}
+	return &world{
+		bench: b,
+		rules: rules,
+		trace: trace,
+		queue: b.queue[:0],
+		rng:   rand.New(rand.NewPCG(seed, 0x6772616e617279)),
+	}
 }
 
 func (w *world) play(seed uint64) Result {
@@ -136,7 +141,14 @@ func (w *world) play(seed uint64) Result {
 	}
 	clear(w.queue)
 	w.bench.queue = w.queue[:0]
-	return Result{Seed: seed, Violation: w.violation, At: w.now, Stats: w.stats, LostViews: w.lostViews, LostEvents: w.lostEvents}
+	return Result{
+		Seed:       seed,
+		Violation:  w.violation,
+		At:         w.now,
+		Stats:      w.stats,
+		LostViews:  w.lostViews,
+		LostEvents: w.lostEvents,
+	}
 }
 
 func (w *world) start() {

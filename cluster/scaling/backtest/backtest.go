@@ -98,8 +98,14 @@ func Granary(t Trace, start time.Duration) (Result, Errors) {
 		}
 		if i%look == 0 && i > 0 {
 			reading := p.reading(r.ready)
-			r.scaleTo(scaling.Decide(scaling.State{Group: scaling.API, Instances: r.asked(), Since: r.unchanged(), Now: reading,
-				Recent: history.Recent(now, scaling.API), Forecast: model.Forecast(now, reading.Load)}).Target)
+			r.scaleTo(scaling.Decide(scaling.State{
+				Group:     scaling.API,
+				Instances: r.asked(),
+				Since:     r.unchanged(),
+				Now:       reading,
+				Recent:    history.Recent(now, scaling.API),
+				Forecast:  model.Forecast(now, reading.Load),
+			}).Target)
 		}
 		ready := r.ready
 		m := r.pass(load)

@@ -39,17 +39,52 @@ type Shape struct {
 // Shapes are the kinds of load that are replayed.
 func Shapes() []Shape {
 	return []Shape{
-		{Name: "office", About: "working hours of one continent, little at weekends", peak: 24, noise: .06, bursts: 1, size: .5,
-			usual: func(t time.Time) float64 { return .08 + .92*working(t)*office(hours(t)) }},
-		{Name: "world", About: "day and night of the whole world, a little less at weekends", peak: 20, noise: .05, bursts: 1, size: .4,
+		{
+			Name:   "office",
+			About:  "working hours of one continent, little at weekends",
+			peak:   24,
+			noise:  .06,
+			bursts: 1,
+			size:   .5,
+			usual:  func(t time.Time) float64 { return .08 + .92*working(t)*office(hours(t)) },
+		},
+		{
+			Name:   "world",
+			About:  "day and night of the whole world, a little less at weekends",
+			peak:   20,
+			noise:  .05,
+			bursts: 1,
+			size:   .4,
 			usual: func(t time.Time) float64 {
 				return (.65 + .35*math.Sin((hours(t)-9)*math.Pi/12)) * (.9 + .1*working(t))
-			}},
-		{Name: "events", About: "day and night, and several bursts a week to a multiple", peak: 14, noise: .08, bursts: 6, size: 2,
-			usual: func(t time.Time) float64 { return .55 + .45*math.Sin((hours(t)-9)*math.Pi/12) }},
-		{Name: "growth", About: "working hours, and half as much again each month", peak: 16, growth: .5, noise: .06, bursts: 1, size: .5,
-			usual: func(t time.Time) float64 { return .15 + .85*(.3+.7*working(t))*office(hours(t)) }},
-		{Name: "jobs", About: "a flat load, and jobs that begin on the hour", peak: 20, noise: .06, bursts: 1, size: .5,
+			},
+		},
+		{
+			Name:   "events",
+			About:  "day and night, and several bursts a week to a multiple",
+			peak:   14,
+			noise:  .08,
+			bursts: 6,
+			size:   2,
+			usual:  func(t time.Time) float64 { return .55 + .45*math.Sin((hours(t)-9)*math.Pi/12) },
+		},
+		{
+			Name:   "growth",
+			About:  "working hours, and half as much again each month",
+			peak:   16,
+			growth: .5,
+			noise:  .06,
+			bursts: 1,
+			size:   .5,
+			usual:  func(t time.Time) float64 { return .15 + .85*(.3+.7*working(t))*office(hours(t)) },
+		},
+		{
+			Name:   "jobs",
+			About:  "a flat load, and jobs that begin on the hour",
+			peak:   20,
+			noise:  .06,
+			bursts: 1,
+			size:   .5,
 			usual: func(t time.Time) float64 {
 				switch h := hours(t); {
 				case h >= 2 && h < 4:
@@ -58,14 +93,29 @@ func Shapes() []Shape {
 					return .7
 				}
 				return .3
-			}},
-		{Name: "evenings", About: "a small height at noon and a large one in the evening, more at weekends", peak: 18, noise: .07, bursts: 2, size: .8,
+			},
+		},
+		{
+			Name:   "evenings",
+			About:  "a small height at noon and a large one in the evening, more at weekends",
+			peak:   18,
+			noise:  .07,
+			bursts: 2,
+			size:   .8,
 			usual: func(t time.Time) float64 {
 				h, weekend := hours(t), 1-.2*working(t)
 				return .12 + weekend*(.45*math.Exp(-(h-12.5)*(h-12.5)/3)+.88*math.Exp(-(h-20)*(h-20)/6))
-			}},
-		{Name: "steps", About: "three shifts, each as long as the others and at another height", peak: 16, noise: .04, bursts: .5, size: .5,
-			usual: func(t time.Time) float64 { return []float64{.35, 1, .7}[(t.Hour()+2)%24/8] }},
+			},
+		},
+		{
+			Name:   "steps",
+			About:  "three shifts, each as long as the others and at another height",
+			peak:   16,
+			noise:  .04,
+			bursts: .5,
+			size:   .5,
+			usual:  func(t time.Time) float64 { return []float64{.35, 1, .7}[(t.Hour()+2)%24/8] },
+		},
 	}
 }
 
@@ -114,7 +164,12 @@ func (s Shape) makeBursts(r *rand.Rand, n int) []float64 {
 		at, high := r.IntN(n), s.size*(.5+.5*r.Float64())
 		rises, lasts := 4+r.IntN(20), 120+r.IntN(360) // 1 to 6 minutes, half an hour to two hours
 		for i := 0; i < 3*lasts && at+i < n; i++ {
-			out[at+i] += high * min(1, float64(i)/float64(rises)) * math.Exp(-math.Max(0, float64(i-rises))/float64(lasts)*1.5)
+			out[at+i] += high * min(
+				1,
+				float64(i)/float64(rises),
+			) * math.Exp(
+				-math.Max(0, float64(i-rises))/float64(lasts)*1.5,
+			)
 		}
 	}
 	return out

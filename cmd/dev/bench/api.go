@@ -61,7 +61,12 @@ func (a api) request(ctx context.Context, method string, req proto.Message) (*ht
 	if err != nil {
 		return nil, err
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+a.address+"/granary.v1."+method, bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodPost,
+		"http://"+a.address+"/granary.v1."+method,
+		bytes.NewReader(body),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +85,10 @@ func readResponse(res *http.Response, to io.Writer) error {
 	case http.StatusOK:
 		_, err := io.Copy(to, res.Body)
 		return err
-	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+	case http.StatusRequestTimeout,
+		http.StatusTooManyRequests,
+		http.StatusServiceUnavailable,
+		http.StatusGatewayTimeout:
 		cause = errTransient
 	}
 	body, _ := io.ReadAll(res.Body)
@@ -114,7 +122,15 @@ func (a api) call(ctx context.Context, method string, req, res proto.Message) er
 }
 
 func (a api) create(ctx context.Context) error {
-	return a.with("Idempotency-Key", "create-"+a.kb).call(ctx, "KnowledgeBaseService/CreateKnowledgeBase", &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: a.kb}, nil)
+	return a.with(
+		"Idempotency-Key",
+		"create-"+a.kb,
+	).call(
+		ctx,
+		"KnowledgeBaseService/CreateKnowledgeBase",
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: a.kb},
+		nil,
+	)
 }
 
 func (a api) state(ctx context.Context) (*granaryv1.KnowledgeBase, error) {
@@ -151,7 +167,12 @@ func (a api) add(ctx context.Context, spec *granaryv1.DocumentSpec, text string)
 	if spec.KnowledgeBase = a.kb; a.idempotent {
 		a = a.with("Idempotency-Key", a.kb+"-"+spec.GetDocumentId())
 	}
-	return a.call(ctx, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Text{Text: text}}, nil)
+	return a.call(
+		ctx,
+		"DocumentService/CreateDocument",
+		&granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Text{Text: text}},
+		nil,
+	)
 }
 
 // addMarkdown adds document number n.
@@ -176,7 +197,9 @@ func (a api) remove(ctx context.Context, n int) error {
 func (a api) addAll(ctx context.Context, n, round int, text func(i int) string) error {
 	err := a.create(ctx)
 	for from, told := 0, time.Now(); err == nil && from < n; from += round {
-		err = inParallel(connections, min(round, n-from), func(i int) error { return a.addMarkdown(ctx, from+i, text(from+i)) })
+		err = inParallel(connections, min(round, n-from), func(i int) error {
+			return a.addMarkdown(ctx, from+i, text(from+i))
+		})
 		err = errors.Join(err, a.awaitReady(ctx, from-round))
 		if time.Since(told) > 15*time.Second {
 			note("%d of %d documents", from, n)

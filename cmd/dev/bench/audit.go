@@ -31,7 +31,11 @@ func auditMode(fs *flag.FlagSet) measurement {
 	var searches int
 	intVar(fs, &searches, "searches", 40_000, 1, "rounded up to a multiple of 2,000")
 	return func(ctx context.Context, e *env) error {
-		f, err := e.newFleet(ctx, "audit", e.embedding+"audit: {checkpoint_every: 1s}\ntrusted_proxies: [127.0.0.1/32]\n", defaultWAL()...)
+		f, err := e.newFleet(
+			ctx,
+			"audit",
+			e.embedding+"audit: {checkpoint_every: 1s}\ntrusted_proxies: [127.0.0.1/32]\n",
+			defaultWAL()...)
 		if err != nil {
 			return err
 		}
@@ -53,7 +57,10 @@ func (b *auditBench) prepare(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		b.users = append(b.users, user.with("X-Forwarded-For", fmt.Sprintf("10.%d.%d.%d", rand.N(256), rand.N(256), rand.N(256))))
+		b.users = append(
+			b.users,
+			user.with("X-Forwarded-For", fmt.Sprintf("10.%d.%d.%d", rand.N(256), rand.N(256), rand.N(256))),
+		)
 	}
 	_, err := b.server.fill(ctx, b.corpus, auditChunks)
 	return err
@@ -74,25 +81,45 @@ func (b *auditBench) measure(ctx context.Context, searches int) error {
 		}
 	}
 	var all, rows, blocks, compacted int64
-	err := b.db.QueryRow(ctx, `SELECT rows + blocks + pg_total_relation_size('audit_streams') + pg_total_relation_size('audit_checkpoints'),
+	err := b.db.QueryRow(
+		ctx,
+		`SELECT rows + blocks + pg_total_relation_size('audit_streams') + pg_total_relation_size('audit_checkpoints'),
 			rows, blocks, (SELECT sum(compacted)::bigint FROM audit_streams)
-		FROM pg_total_relation_size('accesses') AS rows, pg_total_relation_size('access_blocks') AS blocks`).Scan(&all, &rows, &blocks, &compacted)
+		FROM pg_total_relation_size('accesses') AS rows, pg_total_relation_size('access_blocks') AS blocks`,
+	).Scan(
+		&all,
+		&rows,
+		&blocks,
+		&compacted,
+	)
 	if err != nil {
 		return err
 	}
 	each := float64(all) / float64(done)
-	row("O3: audit log of a search in PostgreSQL, after compaction",
-		fmt.Sprintf("%.0f bytes: %.0f in blocks, and a share of %s for recent rows", each, float64(blocks)/float64(compacted), megabytes(rows)),
-		"at most 100 bytes", fmt.Sprintf("%.2f of the limit", each/100),
-		fmt.Sprintf("%d different searches by %d users with random ids, addresses and request ids; all audit tables with TOAST and indexes; plain VACUUM every %d",
-			done, auditUsers, auditRound))
+	row(
+		"O3: audit log of a search in PostgreSQL, after compaction",
+		fmt.Sprintf("%.0f bytes: %.0f in blocks, and a share of %s for recent rows",
+			each, float64(blocks)/float64(compacted), megabytes(rows)),
+		"at most 100 bytes",
+		fmt.Sprintf("%.2f of the limit", each/100),
+		fmt.Sprintf(
+			"%d different searches by %d users with random ids, addresses and request ids; all audit tables with TOAST and indexes; plain VACUUM every %d",
+			done,
+			auditUsers,
+			auditRound,
+		),
+	)
 	return nil
 }
 
 func (b *auditBench) search(ctx context.Context, n int) error {
-	user := b.users[rand.N(len(b.users))].with("X-Request-Id", uuid.NewString()) // compresses worse than the server's own ids
-	return user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: b.corpus.question(n, auditChunks),
-		Retrieval: &granaryv1.RetrievalConfig{Mode: new(byWords)}}, nil)
+	// compresses worse than the server's own ids
+	user := b.users[rand.N(len(b.users))].with("X-Request-Id", uuid.NewString())
+	return user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{
+		KnowledgeBase: "kb",
+		Query:         b.corpus.question(n, auditChunks),
+		Retrieval:     &granaryv1.RetrievalConfig{Mode: new(byWords)},
+	}, nil)
 }
 
 // awaitCompaction waits until the store has the records of all searches, and no full block is left to compact.

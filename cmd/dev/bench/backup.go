@@ -47,7 +47,8 @@ func backupMode(fs *flag.FlagSet) measurement {
 		}
 		key := filepath.Join(lone.dir, "master-key")
 		e.kept = false // PostgreSQL starts empty in each run
-		b.fleet, err = e.newFleet(ctx, "backup", fmt.Sprintf("%sencryption: {master_key_file: %q}\n", e.embedding, key), "autovacuum=off")
+		b.fleet, err = e.newFleet(ctx, "backup", fmt.Sprintf("%sencryption: {master_key_file: %q}\n",
+			e.embedding, key), "autovacuum=off")
 		if err != nil {
 			return err
 		}
@@ -77,7 +78,11 @@ func (b *backupBench) compare(ctx context.Context, lone *server, key string) err
 	newDatabase := func() string {
 		b.databases++
 		name := fmt.Sprint("d", b.databases)
-		err = errors.Join(err, b.fleet.pg.Do(ctx, "postgres", "CREATE DATABASE "+name), b.fleet.pg.Do(ctx, "postgres", "CHECKPOINT"))
+		err = errors.Join(
+			err,
+			b.fleet.pg.Do(ctx, "postgres", "CREATE DATABASE "+name),
+			b.fleet.pg.Do(ctx, "postgres", "CHECKPOINT"),
+		)
 		if database != "" {
 			err = errors.Join(err, b.fleet.pg.Do(ctx, "postgres", "DROP DATABASE "+database))
 		}
@@ -95,10 +100,27 @@ func (b *backupBench) compare(ctx context.Context, lone *server, key string) err
 	node.store = url
 	fromPostgres := create(node)
 	pgDump := measure(nil, func() []string {
-		return []string{b.fleet.pg.Program("pg_dump"), url, "--enable-row-security", "--role", "granary_system", "--file", dump}
+		return []string{
+			b.fleet.pg.Program("pg_dump"),
+			url,
+			"--enable-row-security",
+			"--role",
+			"granary_system",
+			"--file",
+			dump,
+		}
 	})
 	psql := measure(nil, func() []string {
-		return []string{b.fleet.pg.Program("psql"), newDatabase(), "--no-psqlrc", "--quiet", "--set", "ON_ERROR_STOP=1", "--file", dump}
+		return []string{
+			b.fleet.pg.Program("psql"),
+			newDatabase(),
+			"--no-psqlrc",
+			"--quiet",
+			"--set",
+			"ON_ERROR_STOP=1",
+			"--file",
+			dump,
+		}
 	})
 	if err == nil {
 		b.row("backup, embedded store", fromEmbedded, "pg_dump", pgDump)

@@ -53,7 +53,11 @@ func (r *bucketRig) start(ctx context.Context, e *env) (err error) {
 	}
 	e.onExit(func() error { r.store.process.Kill(); r.store.port.Release(); return nil })
 	key := filepath.Join(e.dir, "access-key")
-	r.settings = fmt.Sprintf("%socr: {provider: none}\nbucket:\n  name: granary\n  access_key_id_file: %[2]q\n  secret_access_key_file: %[2]q\n", e.embedding, key)
+	r.settings = fmt.Sprintf(
+		"%socr: {provider: none}\nbucket:\n  name: granary\n  access_key_id_file: %[2]q\n  secret_access_key_file: %[2]q\n",
+		e.embedding,
+		key,
+	)
 	r.fleet, err = e.newFleet(ctx, "bucket", "")
 	if err := errors.Join(err, os.WriteFile(key, []byte(rcloneKey), 0o600), r.store.start(ctx)); err != nil {
 		return err
@@ -62,7 +66,10 @@ func (r *bucketRig) start(ctx context.Context, e *env) (err error) {
 	if err := r.restart(ctx, r.store.url()); err != nil {
 		return err
 	}
-	c, err := client.New("http://"+r.server.address, client.Token(strings.TrimPrefix(r.server.header.Get("Authorization"), "Bearer ")))
+	c, err := client.New(
+		"http://"+r.server.address,
+		client.Token(strings.TrimPrefix(r.server.header.Get("Authorization"), "Bearer ")),
+	)
 	if err != nil {
 		return err
 	}
@@ -77,9 +84,12 @@ func (r *bucketRig) restart(ctx context.Context, bucketURL string) error {
 
 // largePDF returns a page with one sentence, and size random bytes that stand in for images.
 func largePDF(n, size int) []byte {
-	text, random := fmt.Sprintf("BT /F1 11 Tf 72 700 Td (Report number %d describes the harvest of barley.) Tj ET", n), make([]byte, size)
+	text, random := fmt.Sprintf("BT /F1 11 Tf 72 700 Td (Report number %d describes the harvest of barley.) Tj ET",
+		n), make([]byte, size)
 	_, _ = rand.NewChaCha8(sha256.Sum256([]byte(text))).Read(random) // never fails
-	pdf, xref := bytes.NewBuffer(append(make([]byte, 0, size+1000), "%PDF-1.4\n"...)), "xref\n0 7\n0000000000 65535 f \n"
+	pdf, xref := bytes.NewBuffer(
+		append(make([]byte, 0, size+1000), "%PDF-1.4\n"...),
+	), "xref\n0 7\n0000000000 65535 f \n"
 	for i, object := range []string{"<< /Type /Catalog /Pages 2 0 R >>", "<< /Type /Pages /Count 1 /Kids [4 0 R] >>", "<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica >>",
 		"<< /Type /Page /Parent 2 0 R /MediaBox [0 0 612 792] /Contents 5 0 R /Resources << /Font << /F1 3 0 R >> >> >>"} {
 		xref += fmt.Sprintf("%010d 00000 n \n", pdf.Len())
@@ -102,7 +112,11 @@ func (r *bucketRig) uploadPDF(ctx context.Context, n, size int) error {
 		return err
 	}
 	err = stream.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{
-		Spec: &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: fmt.Sprint("d", n), MediaType: "application/pdf"}}})
+		Spec: &granaryv1.DocumentSpec{
+			KnowledgeBase: "kb",
+			DocumentId:    fmt.Sprint("d", n),
+			MediaType:     "application/pdf",
+		}}})
 	for data := range slices.Chunk(largePDF(n, size), 512<<10) {
 		if err == nil { // the response has the reason
 			err = stream.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: data}})
@@ -131,7 +145,10 @@ func (r *bucketRig) measurePDFs(ctx context.Context, total int64) error {
 			}
 			return err
 		})
-		if err := errors.Join(err, r.server.awaitReady(ctx, int(k.GetDocumentCounts()["READY"])+(i+1)*round)); err != nil {
+		if err := errors.Join(
+			err,
+			r.server.awaitReady(ctx, int(k.GetDocumentCounts()["READY"])+(i+1)*round),
+		); err != nil {
 			return err
 		}
 		note("%d of %d MB", (i+1)*100, rounds*100)
@@ -144,9 +161,12 @@ func (r *bucketRig) measurePDFs(ctx context.Context, total int64) error {
 	for i := range peaks {
 		memory = append(memory, megabytes(peaks[i].Load()))
 	}
-	setting := fmt.Sprintf("%d PDFs of 4 or 24 MB with one sentence each, 4 uploads at a time, rclone, %s", rounds*round, machine())
-	row(fmt.Sprintf("O3: %d MB of PDFs with a bucket", rounds*100), megabytes(after-before)+" in PostgreSQL, with text and vectors", "at most 5 %",
+	setting := fmt.Sprintf("%d PDFs of 4 or 24 MB with one sentence each, 4 uploads at a time, rclone, %s",
+		rounds*round, machine())
+	row(fmt.Sprintf("O3: %d MB of PDFs with a bucket",
+		rounds*100), megabytes(after-before)+" in PostgreSQL, with text and vectors", "at most 5 %",
 		fmt.Sprintf("%.2f %%", 100*float64(after-before)/(float64(rounds)*roundBytes)), setting)
-	row("O3: the node's memory in each fifth of that run", strings.Join(memory, ", "), "flat", "", "highest anonymous resident memory after an upload")
+	row("O3: the node's memory in each fifth of that run",
+		strings.Join(memory, ", "), "flat", "", "highest anonymous resident memory after an upload")
 	return nil
 }

@@ -45,7 +45,21 @@ type rcloneServer struct {
 func (s *rcloneServer) url() string { return "http://" + s.port.Addr() }
 
 func (s *rcloneServer) start(ctx context.Context) (err error) {
-	cmd := exec.CommandContext(ctx, s.program, "serve", "s3", s.dir, "--addr", s.port.Addr(), "--auth-key", rcloneKey+","+rcloneKey, "--config", "", "--etag-hash", "")
+	cmd := exec.CommandContext(
+		ctx,
+		s.program,
+		"serve",
+		"s3",
+		s.dir,
+		"--addr",
+		s.port.Addr(),
+		"--auth-key",
+		rcloneKey+","+rcloneKey,
+		"--config",
+		"",
+		"--etag-hash",
+		"",
+	)
 	cmd.Env = []string{"HOME=" + s.dir}
 	if err := os.MkdirAll(filepath.Join(s.dir, "granary"), 0o700); err != nil {
 		return err
@@ -172,8 +186,16 @@ func (l *faultLoad) report(ctx context.Context, kills int) error {
 	sweep.Stdout, sweep.Stderr = os.Stderr, os.Stderr
 	err = errors.Join(err, sweep.Run())
 	after, countErr := l.store.objects()
-	bucket, clientErr := s3.New(s3.Config{Endpoint: l.store.url(), Bucket: "granary",
-		Credentials: func() s3.Credentials { return s3.Credentials{AccessKeyID: rcloneKey, SecretAccessKey: rcloneKey} }})
+	bucket, clientErr := s3.New(s3.Config{
+		Endpoint: l.store.url(),
+		Bucket:   "granary",
+		Credentials: func() s3.Credentials {
+			return s3.Credentials{
+				AccessKeyID:     rcloneKey,
+				SecretAccessKey: rcloneKey,
+			}
+		},
+	})
 	if err := errors.Join(err, countErr, clientErr); err != nil {
 		return err
 	}
@@ -187,8 +209,10 @@ func (l *faultLoad) report(ctx context.Context, kills int) error {
 	}
 	orphans := after - acknowledged + len(uploads)
 	row(fmt.Sprintf("O3: the bucket killed %d times under load, and a node twice between upload and commit", kills),
-		fmt.Sprintf("%d of %d acknowledged documents lost, %d orphans after the sweep (%d before)", lost, acknowledged, orphans, before-acknowledged), "0 and 0", "",
-		fmt.Sprintf("rclone, PostgreSQL; %d uploads were refused and retried, and none of %d searches failed", l.refused.Load(), l.searches.Load()))
+		fmt.Sprintf("%d of %d acknowledged documents lost, %d orphans after the sweep (%d before)",
+			lost, acknowledged, orphans, before-acknowledged), "0 and 0", "",
+		fmt.Sprintf("rclone, PostgreSQL; %d uploads were refused and retried, and none of %d searches failed",
+			l.refused.Load(), l.searches.Load()))
 	if lost != 0 || orphans != 0 {
 		err = errors.Join(err, errors.New("documents were lost, or orphans are left"))
 	}

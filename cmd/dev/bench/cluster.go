@@ -43,7 +43,8 @@ func clusterMode(fs *flag.FlagSet) measurement {
 	var tenants int
 	intVar(fs, &tenants, "tenants", 100, 1, "tenants, each with one knowledge base")
 	fs.IntVar(&b.chunks, "chunks", 50_000, "chunks of all tenants together")
-	fs.DurationVar(&b.lasts, "lasts", time.Minute, "duration of the load at half of the capacity; 0 only loads the data")
+	fs.DurationVar(&b.lasts, "lasts", time.Minute,
+		"duration of the load at half of the capacity; 0 only loads the data")
 	return func(ctx context.Context, e *env) error {
 		if b.chunks < tenants*clusterDocument {
 			return fmt.Errorf("-chunks is at least %d for each tenant", clusterDocument)
@@ -92,7 +93,9 @@ func (b *clusterBench) load(ctx context.Context, loaded string) error {
 	began := time.Now()
 	err := inParallel(6, len(b.tenants), func(i int) error {
 		t := b.tenants[i]
-		err := t.at(b.fleet.members[i%clusterNodes]).addAll(ctx, t.documents, 8, func(n int) string { return b.corpus.document(t.first+n, b.chunks) })
+		err := t.at(b.fleet.members[i%clusterNodes]).addAll(ctx, t.documents, 8, func(n int) string {
+			return b.corpus.document(t.first+n, b.chunks)
+		})
 		if n := done.Add(1); n%100 == 0 {
 			note("%d of %d tenants after %s", n, len(b.tenants), time.Since(began).Round(time.Second))
 		}
@@ -134,23 +137,44 @@ func (b *clusterBench) measure(ctx context.Context) error {
 		all = append(all, took[i]...)
 		b.row(fmt.Sprintf("%s, %d %% of the load", op.name, op.percent), percentiles(took[i]), "–", "–")
 	}
-	b.row(fmt.Sprintf("%.0f/s for %s", capacity/2, b.lasts), fmt.Sprintf("%s; %d of %d failed", percentiles(all), failed, len(all)),
+	b.row(fmt.Sprintf("%.0f/s for %s",
+		capacity/2, b.lasts), fmt.Sprintf("%s; %d of %d failed", percentiles(all), failed, len(all)),
 		"goal p99 200 ms", times(quantile(all, 0.99), latencyGoal))
 	n := int64(max(1, len(all)))
-	b.row("cost of a request", fmt.Sprintf("nodes %s CPU, PostgreSQL and kernel %s CPU, %.1f transactions, %d bytes of WAL",
-		ms((after.nodes-before.nodes)/time.Duration(n)), ms((after.others-before.others)/time.Duration(n)),
-		float64(after.transactions-before.transactions)/float64(n), (after.wal-before.wal)/n), "–", "–")
-	b.row("size", fmt.Sprintf("database %s, nodes %s resident in all", megabytes(after.database), megabytes(after.resident)), "–", "–")
+	b.row(
+		"cost of a request",
+		fmt.Sprintf("nodes %s CPU, PostgreSQL and kernel %s CPU, %.1f transactions, %d bytes of WAL",
+			ms((after.nodes-before.nodes)/time.Duration(n)), ms((after.others-before.others)/time.Duration(n)),
+			float64(after.transactions-before.transactions)/float64(n), (after.wal-before.wal)/n),
+		"–",
+		"–",
+	)
+	b.row("size", fmt.Sprintf("database %s, nodes %s resident in all",
+		megabytes(after.database), megabytes(after.resident)), "–", "–")
 	return nil
 }
 
 func percentiles(took []time.Duration) string {
-	return fmt.Sprintf("p50 %s, p99 %s, max %s", ms(quantile(took, 0.5)), ms(quantile(took, 0.99)), ms(quantile(took, 1)))
+	return fmt.Sprintf("p50 %s, p99 %s, max %s",
+		ms(quantile(took, 0.5)), ms(quantile(took, 0.99)), ms(quantile(took, 1)))
 }
 
 func (b *clusterBench) row(what, figure, goal, ratio string) {
-	row("D5 "+what, figure, goal, ratio, fmt.Sprintf("%d nodes, %d tenants, %d chunks (%d to %d each); %s", clusterNodes, len(b.tenants),
-		b.chunks, b.tenants[len(b.tenants)-1].documents*clusterDocument, b.tenants[0].documents*clusterDocument, machine()))
+	row(
+		"D5 "+what,
+		figure,
+		goal,
+		ratio,
+		fmt.Sprintf(
+			"%d nodes, %d tenants, %d chunks (%d to %d each); %s",
+			clusterNodes,
+			len(b.tenants),
+			b.chunks,
+			b.tenants[len(b.tenants)-1].documents*clusterDocument,
+			b.tenants[0].documents*clusterDocument,
+			machine(),
+		),
+	)
 }
 
 // clusterCounters are totals since the start, and current sizes in bytes.
@@ -169,5 +193,6 @@ func (b *clusterBench) readCounters(ctx context.Context) (c clusterCounters, err
 		c.resident += m.resident().all
 	}
 	c.database, c.wal, err = b.fleet.size(ctx)
-	return c, errors.Join(err, b.fleet.db.QueryRow(ctx, `SELECT xact_commit FROM pg_stat_database WHERE datname = current_database()`).Scan(&c.transactions))
+	return c, errors.Join(err, b.fleet.db.QueryRow(ctx,
+		`SELECT xact_commit FROM pg_stat_database WHERE datname = current_database()`).Scan(&c.transactions))
 }

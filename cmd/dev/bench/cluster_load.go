@@ -42,7 +42,12 @@ func (d uploaded) await(ctx context.Context) error {
 	defer cancel()
 	return poll(ctx, pollEvery, func() (bool, error) {
 		var out granaryv1.GetDocumentResponse
-		err := d.owner.call(ctx, "DocumentService/GetDocument", &granaryv1.GetDocumentRequest{Name: d.owner.documentName(d.n)}, &out)
+		err := d.owner.call(
+			ctx,
+			"DocumentService/GetDocument",
+			&granaryv1.GetDocumentRequest{Name: d.owner.documentName(d.n)},
+			&out,
+		)
 		return out.GetDocument().GetState() == granaryv1.DocumentState_DOCUMENT_STATE_READY, err
 	})
 }
@@ -62,17 +67,30 @@ func newMixedLoad(b *clusterBench) *mixedLoad {
 func (l *mixedLoad) searchBy(mode granaryv1.SearchMode) func(context.Context, clusterTenant) error {
 	return func(ctx context.Context, t clusterTenant) error {
 		query := l.corpus.questionIn(int(l.serial.Add(1)), t.first*clusterDocument, t.documents*clusterDocument)
-		_, err := t.search(ctx, &granaryv1.SearchRequest{Query: query, Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10))}})
+		_, err := t.search(ctx, &granaryv1.SearchRequest{
+			Query:     query,
+			Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10))},
+		})
 		return err
 	}
 }
 
 func (l *mixedLoad) get(ctx context.Context, t clusterTenant) error {
-	return t.call(ctx, "DocumentService/GetDocument", &granaryv1.GetDocumentRequest{Name: t.documentName(rand.IntN(t.documents))}, nil)
+	return t.call(
+		ctx,
+		"DocumentService/GetDocument",
+		&granaryv1.GetDocumentRequest{Name: t.documentName(rand.IntN(t.documents))},
+		nil,
+	)
 }
 
 func (l *mixedLoad) list(ctx context.Context, t clusterTenant) error {
-	return t.call(ctx, "DocumentService/ListDocuments", &granaryv1.ListDocumentsRequest{Parent: t.kb, PageSize: 20}, nil)
+	return t.call(
+		ctx,
+		"DocumentService/ListDocuments",
+		&granaryv1.ListDocumentsRequest{Parent: t.kb, PageSize: 20},
+		nil,
+	)
 }
 
 func (l *mixedLoad) upload(ctx context.Context, t clusterTenant) error {

@@ -34,7 +34,12 @@ func newMeter() meter {
 }
 
 func (m meter) read() usage {
-	return usage{wall: time.Since(m.at), cpu: cpuTime() - m.cpu, kids: cpuOf(syscall.RUSAGE_CHILDREN) - m.kids, host: hostTime() - m.host}
+	return usage{
+		wall: time.Since(m.at),
+		cpu:  cpuTime() - m.cpu,
+		kids: cpuOf(syscall.RUSAGE_CHILDREN) - m.kids,
+		host: hostTime() - m.host,
+	}
 }
 
 // ours is how many cores were ours to use: all, less what other programs of

@@ -50,7 +50,18 @@ func (b *documentsBench) run(ctx context.Context, e *env) (err error) {
 	}
 	b.server.log = &b.slow
 	create := func(ctx context.Context) error { return b.server.create(ctx) }
-	steps := []func(context.Context) error{b.server.start, create, b.load, b.restart, b.search, b.erase, b.addSingles, b.changeAll, b.failOver, b.runPeer}
+	steps := []func(context.Context) error{
+		b.server.start,
+		create,
+		b.load,
+		b.restart,
+		b.search,
+		b.erase,
+		b.addSingles,
+		b.changeAll,
+		b.failOver,
+		b.runPeer,
+	}
 	if b.server.hasData() {
 		steps = steps[3:]
 	}
@@ -62,14 +73,16 @@ func (b *documentsBench) run(ctx context.Context, e *env) (err error) {
 			return err
 		}
 		if slow := b.slow.take(); len(slow) > 0 {
-			b.row("P16: mailbox during that step", "%d messages over 50 ms, the longest %s", len(slow), slices.Max(slow))
+			b.row("P16: mailbox during that step",
+				"%d messages over 50 ms, the longest %s", len(slow), slices.Max(slow))
 		}
 	}
 	return nil
 }
 
 func (b *documentsBench) row(workload, format string, args ...any) {
-	row(workload, fmt.Sprintf(format, args...), "–", "–", fmt.Sprintf("%d documents, %s store; %s", b.documents, b.store, machine()))
+	row(workload, fmt.Sprintf(format, args...), "–", "–", fmt.Sprintf("%d documents, %s store; %s",
+		b.documents, b.store, machine()))
 }
 
 // settled returns what work costs, with everything that the server does by itself afterwards.
@@ -96,7 +109,11 @@ func (b *documentsBench) load(ctx context.Context) error {
 		for from := 0; from < b.documents; from += importBatch {
 			r := &granaryv1.BatchUpsertDocumentsRequest{Parent: "kb"}
 			for n := from; n < from+importBatch; n++ {
-				r.Records = append(r.Records, &granaryv1.Record{DocumentId: fmt.Sprint("d", n), Text: b.corpus.passage(n), Metadata: recordMetadata(n)})
+				r.Records = append(r.Records, &granaryv1.Record{
+					DocumentId: fmt.Sprint("d", n),
+					Text:       b.corpus.passage(n),
+					Metadata:   recordMetadata(n),
+				})
 			}
 			if err := b.server.call(ctx, "DocumentService/BatchUpsertDocuments", r, nil); err != nil {
 				return err
@@ -124,13 +141,22 @@ func (b *documentsBench) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.row("P15: an upload during the import", "found by keyword after %s, at most %s", ms(quantile(uploads, 0.5)), ms(slices.Max(uploads)))
+	b.row("P15: an upload during the import",
+		"found by keyword after %s, at most %s", ms(quantile(uploads, 0.5)), ms(slices.Max(uploads)))
 	size, err := b.server.onDisk()
 	if b.fleet != nil {
 		size, _, err = b.fleet.size(ctx)
 	}
-	b.row("P15: import", "%.0f documents per CPU second; the last tenth at %.2f of the first; %s; stored %s",
-		float64(b.documents)/total.cpu.Seconds(), float64(tenths[1].since(tenths[0]).cpu)/float64(tenths[10].since(tenths[9]).cpu), total, megabytes(size))
+	b.row(
+		"P15: import",
+		"%.0f documents per CPU second; the last tenth at %.2f of the first; %s; stored %s",
+		float64(
+			b.documents,
+		)/total.cpu.Seconds(),
+		float64(tenths[1].since(tenths[0]).cpu)/float64(tenths[10].since(tenths[9]).cpu),
+		total,
+		megabytes(size),
+	)
 	return err
 }
 
@@ -142,20 +168,33 @@ func (b *documentsBench) addSingles(ctx context.Context) error {
 	total, err := b.settled(ctx, func() error {
 		err := inParallel(connections, b.singles, func(i int) error {
 			n := b.documents + i
-			return b.server.add(ctx, &granaryv1.DocumentSpec{DocumentId: fmt.Sprint("single", k.GetRevision(), "-", i), MediaType: "text/plain", Metadata: recordMetadata(n)}, b.corpus.passage(n))
+			return b.server.add(
+				ctx,
+				&granaryv1.DocumentSpec{
+					DocumentId: fmt.Sprint("single", k.GetRevision(), "-", i),
+					MediaType:  "text/plain",
+					Metadata:   recordMetadata(n),
+				},
+				b.corpus.passage(n),
+			)
 		})
 		if err != nil {
 			return err
 		}
 		return b.server.awaitReady(ctx, int(k.GetDocumentCounts()["READY"])+b.singles)
 	})
-	b.row("P15: single calls on 16 connections", "%.0f documents per CPU second; %s", float64(b.singles)/total.cpu.Seconds(), total)
+	b.row("P15: single calls on 16 connections",
+		"%.0f documents per CPU second; %s", float64(b.singles)/total.cpu.Seconds(), total)
 	return err
 }
 
 func (b *documentsBench) ask(ctx context.Context, filter string) error {
 	b.asked++
-	_, err := b.server.search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: b.corpus.question(b.asked, b.documents), Filter: filter})
+	_, err := b.server.search(ctx, &granaryv1.SearchRequest{
+		KnowledgeBase: "kb",
+		Query:         b.corpus.question(b.asked, b.documents),
+		Filter:        filter,
+	})
 	return err
 }
 
@@ -171,7 +210,15 @@ func (b *documentsBench) restart(ctx context.Context) error {
 	first, _ := s.cpu()
 	err = errors.Join(err, s.awaitIdle(ctx))
 	all, _ := s.cpu()
-	b.row("P16: start", "first hit after %.1f CPU s and %.1f s, idle after %.1f; %s resident; peak so far %s", first.Seconds(), waited.Seconds(), all.Seconds(), s.resident(), megabytes(s.peak))
+	b.row(
+		"P16: start",
+		"first hit after %.1f CPU s and %.1f s, idle after %.1f; %s resident; peak so far %s",
+		first.Seconds(),
+		waited.Seconds(),
+		all.Seconds(),
+		s.resident(),
+		megabytes(s.peak),
+	)
 	return err
 }
 
@@ -186,7 +233,12 @@ func (b *documentsBench) search(ctx context.Context) error {
 	}
 	const rare, common = `metadata.team = "t7"`, `metadata.status = "open"`
 	list := func(order string) error {
-		return b.server.call(ctx, "DocumentService/ListDocuments", &granaryv1.ListDocumentsRequest{Parent: "kb", Filter: rare, OrderBy: order, PageSize: 20}, nil)
+		return b.server.call(
+			ctx,
+			"DocumentService/ListDocuments",
+			&granaryv1.ListDocumentsRequest{Parent: "kb", Filter: rare, OrderBy: order, PageSize: 20},
+			nil,
+		)
 	}
 	return errors.Join(b.recall(ctx),
 		measure("hybrid search", searchRounds, func() error { return b.ask(ctx, "") }),
@@ -202,7 +254,10 @@ func (b *documentsBench) recall(ctx context.Context) (err error) {
 	exact := newTruth(b.env.given, b.corpus, b.documents, func(int) bool { return true })
 	var recall [2]float64
 	for i := 0; i < len(recall) && err == nil; i++ {
-		config := &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum(), TypoTolerance: new(i == 0)}
+		config := &granaryv1.RetrievalConfig{
+			Mode:          granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum(),
+			TypoTolerance: new(i == 0),
+		}
 		recall[i], err = exact.recall(func(q string) ([]string, error) {
 			return textsOf(b.server.search(ctx, &granaryv1.SearchRequest{Query: q, Retrieval: config}))
 		})
@@ -212,9 +267,12 @@ func (b *documentsBench) recall(ctx context.Context) (err error) {
 }
 
 func (b *documentsBench) erase(ctx context.Context) error {
-	remove := func(n int) error { return b.server.remove(ctx, n+rand.IntN(importBatch)) } // a kept store lacks those of earlier runs
+	// a kept store lacks those of earlier runs
+	remove := func(n int) error { return b.server.remove(ctx, n+rand.IntN(importBatch)) }
 	for i, name := range []string{"the first erasure after a start", "a later erasure"} {
-		total, err := b.settled(ctx, func() error { return errors.Join(remove(b.documents/(i+2)), ctxtime.Sleep(ctx, 3*time.Second)) })
+		total, err := b.settled(ctx, func() error {
+			return errors.Join(remove(b.documents/(i+2)), ctxtime.Sleep(ctx, 3*time.Second))
+		})
 		b.row("P17: "+name, "%s", total)
 		if err != nil {
 			return err
@@ -257,6 +315,11 @@ func (b *documentsBench) runPeer(ctx context.Context) error {
 	indexing, err := peer.ask("index", nil)
 	_, warmErr := peer.ask("search", questions[searchRounds:])
 	searching, searchErr := peer.ask("search", questions[:searchRounds])
-	b.row("P15, P16: LanceDB", "%.0f documents per CPU second; hybrid search %s CPU", float64(b.documents)/(load+indexing).Seconds(), ms(searching/searchRounds))
+	b.row(
+		"P15, P16: LanceDB",
+		"%.0f documents per CPU second; hybrid search %s CPU",
+		float64(b.documents)/(load+indexing).Seconds(),
+		ms(searching/searchRounds),
+	)
 	return errors.Join(err, warmErr, searchErr)
 }

@@ -49,9 +49,16 @@ func (s *slowMessages) take() (took []time.Duration) {
 func (b *documentsBench) uploadAndFind(ctx context.Context, n int) (time.Duration, error) {
 	began, word := time.Now(), fmt.Sprint(7_000_000+n)
 	err := b.server.add(ctx, &granaryv1.DocumentSpec{MediaType: "text/plain"}, "Invoice "+word)
-	search := &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: word, Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}}
+	search := &granaryv1.SearchRequest{
+		KnowledgeBase: "kb",
+		Query:         word,
+		Retrieval:     &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()},
+	}
 	for found := new(granaryv1.SearchResponse); err == nil && len(found.GetHits()) == 0; {
-		err = errors.Join(ctxtime.Sleep(ctx, 10*time.Millisecond), b.server.call(ctx, "SearchService/Search", search, found))
+		err = errors.Join(
+			ctxtime.Sleep(ctx, 10*time.Millisecond),
+			b.server.call(ctx, "SearchService/Search", search, found),
+		)
 	}
 	return time.Since(began), err
 }

@@ -25,12 +25,20 @@ func (b *documentsBench) changeAll(ctx context.Context) error {
 		name string
 		run  func() error
 	}{
-		{"a retention", call("UpdateKnowledgeBase", &granaryv1.UpdateKnowledgeBaseRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"retention"}},
-			KnowledgeBase: &granaryv1.KnowledgeBase{Name: "kb", Retention: &granaryv1.Retention{MaxAge: durationpb.New(10_000 * time.Hour)}}})},
+		{"a retention", call("UpdateKnowledgeBase", &granaryv1.UpdateKnowledgeBaseRequest{
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"retention"}},
+			KnowledgeBase: &granaryv1.KnowledgeBase{
+				Name:      "kb",
+				Retention: &granaryv1.Retention{MaxAge: durationpb.New(10_000 * time.Hour)},
+			},
+		})},
 		{"a reindex", func() error { return b.reindexAndHold(ctx) }},
 		{"its promotion", call("PromoteRebuild", &granaryv1.PromoteRebuildRequest{Name: "kb"})},
 		{"its rollback", call("RollBackKnowledgeBase", &granaryv1.RollBackKnowledgeBaseRequest{Name: "kb"})},
-		{"its cancellation", call("ControlRebuild", &granaryv1.ControlRebuildRequest{Name: "kb", Action: granaryv1.RebuildAction_REBUILD_ACTION_CANCEL})},
+		{"its cancellation", call("ControlRebuild", &granaryv1.ControlRebuildRequest{
+			Name:   "kb",
+			Action: granaryv1.RebuildAction_REBUILD_ACTION_CANCEL,
+		})},
 	}
 	for _, step := range steps {
 		var took time.Duration
@@ -42,13 +50,19 @@ func (b *documentsBench) changeAll(ctx context.Context) error {
 			return err
 		}
 		slow := b.slow.take()
-		b.row("P16: "+step.name, "%.1f s; %s; %d messages over 50 ms, the longest %s", took.Seconds(), cost, len(slow), slices.Max(append(slow, 0)))
+		b.row("P16: "+step.name, "%.1f s; %s; %d messages over 50 ms, the longest %s",
+			took.Seconds(), cost, len(slow), slices.Max(append(slow, 0)))
 	}
 	return nil
 }
 
 func (b *documentsBench) reindexAndHold(ctx context.Context) error {
-	err := b.server.call(ctx, "KnowledgeBaseService/RebuildKnowledgeBase", &granaryv1.RebuildKnowledgeBaseRequest{Name: "kb", Rechunk: true, Hold: true}, nil)
+	err := b.server.call(
+		ctx,
+		"KnowledgeBaseService/RebuildKnowledgeBase",
+		&granaryv1.RebuildKnowledgeBaseRequest{Name: "kb", Rechunk: true, Hold: true},
+		nil,
+	)
 	isReady := func(g *granaryv1.Generation) bool {
 		return g.GetState() == granaryv1.GenerationState_GENERATION_STATE_READY
 	}

@@ -36,9 +36,11 @@ func engineMode(fs *flag.FlagSet) measurement {
 	intsVar(fs, &sizes, "chunks", []int{1000, 10_000}, 100, "sizes of the knowledge base")
 	intVar(fs, &r.perDoc, "per-document", 5, 1, "chunks of a document, up to 4000; with 1000 the ingest is quickest")
 	intVar(fs, &r.sentences, "sentences", 8, 1, "of 14 words in a chunk, up to 8; fewer make the ingest quicker")
-	fs.StringVar(&r.model, "model", serviceModel, "service (a simulated embedding service), builtin (both built-in models) or first (no rescoring model)")
+	fs.StringVar(&r.model, "model", serviceModel,
+		"service (a simulated embedding service), builtin (both built-in models) or first (no rescoring model)")
 	intVar(fs, &r.questions, "questions", 1000, 4, "for each figure; a quarter of them one at a time")
-	memory := fs.Int64("memory", 0, "MB: sets GOMEMLIMIT as a container of that size would, and fails if more was ever resident")
+	memory := fs.Int64("memory", 0,
+		"MB: sets GOMEMLIMIT as a container of that size would, and fails if more was ever resident")
 	settings := fs.String("settings", "", "more of the server's settings, in YAML")
 	fs.DurationVar(&r.idle, "idle", 0, "to wait before memory is read")
 	fs.IntVar(&r.recallTo, "recall-up-to", 100_000, "the largest size at which recall is measured")
@@ -50,7 +52,10 @@ func engineMode(fs *flag.FlagSet) measurement {
 		}
 		r.env, r.corpus, r.asked = e, newCorpus(r.perDoc, r.sentences, r.model != serviceModel), new(atomic.Int64)
 		for _, r.chunks = range sizes {
-			r.server = e.newServer(fmt.Sprintf("%s-%d-%d-%d", r.model, r.chunks, r.perDoc, r.sentences), embedding+*settings+"\n")
+			r.server = e.newServer(
+				fmt.Sprintf("%s-%d-%d-%d", r.model, r.chunks, r.perDoc, r.sentences),
+				embedding+*settings+"\n",
+			)
 			r.server.memory = *memory * 1e6
 			if err := r.measure(ctx); err != nil {
 				return err
@@ -62,7 +67,8 @@ func engineMode(fs *flag.FlagSet) measurement {
 
 func (r engineRun) row(what, figure, peer, ratio string) {
 	row(fmt.Sprintf("P9: %d chunks, %s", r.chunks, what), figure, peer, ratio,
-		fmt.Sprintf("model: %s, %d chunks of %d words a document; %s", r.model, r.perDoc, r.sentences*sentenceWords, machine()))
+		fmt.Sprintf("model: %s, %d chunks of %d words a document; %s",
+			r.model, r.perDoc, r.sentences*sentenceWords, machine()))
 }
 
 func (r engineRun) measure(ctx context.Context) (err error) {
@@ -81,7 +87,8 @@ func (r engineRun) measure(ctx context.Context) (err error) {
 		return err
 	}
 	if ingested.all > 0 {
-		r.row("resident after the ingest", ingested.String(), "after a restart "+restarted.String(), times(ingested.all, restarted.all)+" (goal 1.2)")
+		r.row("resident after the ingest",
+			ingested.String(), "after a restart "+restarted.String(), times(ingested.all, restarted.all)+" (goal 1.2)")
 	} else {
 		r.row("resident after a restart", restarted.String(), "–", "–")
 	}
@@ -121,7 +128,8 @@ func (r engineRun) ingest(ctx context.Context) (memory resident, err error) {
 		fmt.Sprintf("client and embedding service %.1f s CPU", used.cpu.Seconds()), "–")
 	size, err := s.onDisk()
 	int8s := int64(r.chunks) * dims
-	r.row("on disk, without the fixed reserve", megabytes(size), fmt.Sprintf("3 × %s of text + %s of int8 vectors", megabytes(text), megabytes(int8s)), times(size, 3*text+int8s)+" (goal 1)")
+	r.row("on disk, without the fixed reserve", megabytes(size), fmt.Sprintf("3 × %s of text + %s of int8 vectors",
+		megabytes(text), megabytes(int8s)), times(size, 3*text+int8s)+" (goal 1)")
 	return memory, err
 }
 
@@ -155,7 +163,8 @@ func (r engineRun) firstAnswer(ctx context.Context) error {
 		}
 		took, cpu = append(took, first.p50), append(cpu, first.cpu)
 	}
-	r.row("first answer after a restart", fmt.Sprintf("median of %d: %s, %s CPU; slowest %s", starts, ms(quantile(took, 0.5)), quantile(cpu, 0.5), ms(slices.Max(took))),
+	r.row("first answer after a restart", fmt.Sprintf("median of %d: %s, %s CPU; slowest %s",
+		starts, ms(quantile(took, 0.5)), quantile(cpu, 0.5), ms(slices.Max(took))),
 		"goal at 100,000: "+goal.String(), times(quantile(took, 0.5), goal))
 	return nil
 }

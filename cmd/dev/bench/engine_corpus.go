@@ -113,7 +113,12 @@ func (c *corpus) questionIn(n, first, chunks int) string {
 	const firstFrequent, frequent = 65, 30 // ranks
 	r := rand.New(rand.NewPCG(uint64(n), 4))
 	topic := c.topicOf(first + r.IntN(chunks))
-	out := []string{"how does the", c.topicWord(r, topic), c.general[firstFrequent+r.IntN(frequent)], c.topicWord(r, topic)}
+	out := []string{
+		"how does the",
+		c.topicWord(r, topic),
+		c.general[firstFrequent+r.IntN(frequent)],
+		c.topicWord(r, topic),
+	}
 	for range 3 {
 		out = append(out, c.general[zipf(r, len(c.general))])
 	}

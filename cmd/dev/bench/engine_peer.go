@@ -26,7 +26,11 @@ func (n nearestTexts) String() string {
 	return fmt.Sprintf("p50 %s, %s CPU, recall@10 %.3f", ms(n.p50), ms(n.cpu), n.recall)
 }
 
-func (r engineRun) nearest(t *truth, cpu func() (time.Duration, error), find func(string) ([]string, error)) (out nearestTexts, err error) {
+func (r engineRun) nearest(
+	t *truth,
+	cpu func() (time.Duration, error),
+	find func(string) ([]string, error),
+) (out nearestTexts, err error) {
 	if out.recall, err = t.recall(find); err != nil {
 		return out, err
 	}
@@ -72,8 +76,11 @@ func (r engineRun) besidePeer(ctx context.Context) error {
 // has the wanted recall. Without the extension the error is [pgx.ErrNoRows].
 func (r engineRun) pgvector(ctx context.Context, t *truth) (out nearestTexts, how string, err error) {
 	room := fmt.Sprintf("%dMB", 128+r.chunks/150)
-	server, err := pgtest.Start(ctx, pgtest.Options{TCP: true, Settings: []string{"shared_buffers=" + room, "maintenance_work_mem=" + room,
-		"max_parallel_workers=0", "enable_seqscan=off", "jit=off"}}) // one process does all, and its time is read
+	server, err := pgtest.Start(ctx, pgtest.Options{
+		TCP: true,
+		Settings: []string{"shared_buffers=" + room, "maintenance_work_mem=" + room,
+			"max_parallel_workers=0", "enable_seqscan=off", "jit=off"},
+	}) // one process does all, and its time is read
 	if err != nil {
 		return out, "", err
 	}
@@ -90,7 +97,8 @@ func (r engineRun) pgvector(ctx context.Context, t *truth) (out nearestTexts, ho
 	cpu := func() (time.Duration, error) { return cpuOfProcess(int(conn.PgConn().PID())) }
 	built, err := cpu()
 	find := func(question string) ([]string, error) {
-		rows, _ := conn.Query(ctx, "SELECT text FROM chunks ORDER BY embedding <=> $1 LIMIT 10", string(appendVector(nil, r.given.of(question))))
+		rows, _ := conn.Query(ctx, "SELECT text FROM chunks ORDER BY embedding <=> $1 LIMIT 10",
+			string(appendVector(nil, r.given.of(question))))
 		return pgx.CollectRows(rows, pgx.RowTo[string])
 	}
 	width := 0
@@ -103,12 +111,14 @@ func (r engineRun) pgvector(ctx context.Context, t *truth) (out nearestTexts, ho
 	if err == nil {
 		out, err = r.nearest(t, cpu, find)
 	}
-	return out, fmt.Sprintf("pgvector %s (HNSW, filled in %.1f s CPU, ef_search %d)", version, built.Seconds(), width), err
+	return out, fmt.Sprintf("pgvector %s (HNSW, filled in %.1f s CPU, ef_search %d)",
+		version, built.Seconds(), width), err
 }
 
 // fillPeer stores the same passages and vectors, and makes the index.
 func (r engineRun) fillPeer(ctx context.Context, conn *pgx.Conn) (version string, err error) {
-	if err := conn.QueryRow(ctx, "SELECT default_version FROM pg_available_extensions WHERE name = 'vector'").Scan(&version); err != nil {
+	if err := conn.QueryRow(ctx,
+		"SELECT default_version FROM pg_available_extensions WHERE name = 'vector'").Scan(&version); err != nil {
 		return "", err
 	}
 	_, err = conn.Exec(ctx, fmt.Sprintf(`CREATE EXTENSION vector; CREATE TABLE chunks (text text, embedding vector(%d));

@@ -49,8 +49,11 @@ func underLoad(connections, n int, cpu func() (time.Duration, error), call func(
 // request asks a new question, for ten hits.
 func (r engineRun) request(mode granaryv1.SearchMode) *granaryv1.SearchRequest {
 	query := r.corpus.question(int(r.asked.Add(1)), r.chunks)
-	return &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: query,
-		Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10))}}
+	return &granaryv1.SearchRequest{
+		KnowledgeBase: "kb",
+		Query:         query,
+		Retrieval:     &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10))},
+	}
 }
 
 func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) error {
@@ -79,8 +82,13 @@ func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) erro
 	case r.chunks <= 100_000:
 		goal, ratio = "goal 2 ms CPU", times(many.cpu, 2*time.Millisecond)
 	}
-	r.row(modeNames[mode]+" search", fmt.Sprintf("%d connections: the first %d %s, the fifth %s; one: p50 %s, p99 %s, %s CPU",
-		connections, r.questions, first, many, ms(one.p50), ms(one.p99), ms(one.cpu)), goal, ratio)
+	r.row(
+		modeNames[mode]+" search",
+		fmt.Sprintf("%d connections: the first %d %s, the fifth %s; one: p50 %s, p99 %s, %s CPU",
+			connections, r.questions, first, many, ms(one.p50), ms(one.p99), ms(one.cpu)),
+		goal,
+		ratio,
+	)
 	return r.steps(ctx, mode)
 }
 

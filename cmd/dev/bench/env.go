@@ -35,7 +35,8 @@ type env struct {
 func runMode(ctx context.Context, name string, m mode, args []string) (err error) {
 	e, fs := &env{given: newGivenVectors()}, flag.NewFlagSet(name, flag.ContinueOnError)
 	fs.StringVar(&e.granary, "granary", "bin/granary", "the server binary")
-	fs.StringVar(&e.dir, "data", "", "a folder that is kept; engine, permissions, documents, cluster and backup reuse the data in it")
+	fs.StringVar(&e.dir, "data", "",
+		"a folder that is kept; engine, permissions, documents, cluster and backup reuse the data in it")
 	measure := m(fs)
 	if err := fs.Parse(args); err != nil {
 		return err
@@ -48,7 +49,8 @@ func runMode(ctx context.Context, name string, m mode, args []string) (err error
 	}
 	service := httptest.NewServer(e.given)
 	defer service.Close()
-	e.embedding = fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\n", service.URL, dims)
+	e.embedding = fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\n",
+		service.URL, dims)
 	return errors.Join(measure(ctx, e), e.cleanUp())
 }
 

@@ -68,7 +68,8 @@ func measureFailover(ctx context.Context, e *env, n, kills, knowledgeBases int) 
 			return err
 		}
 		each = append(each, took...)
-		note("P7 %d nodes, kill %d: %d knowledge bases, slowest %v", n, k+1, len(took), slices.Max(append(took, 0)).Round(time.Millisecond))
+		note("P7 %d nodes, kill %d: %d knowledge bases, slowest %v",
+			n, k+1, len(took), slices.Max(append(took, 0)).Round(time.Millisecond))
 	}
 	stop()
 	all.Wait()
@@ -92,7 +93,10 @@ func killOne(ctx context.Context, fl *fleet, writers []*writer, round int) ([]ti
 	victim := fl.members[round%len(fl.members)]
 	var lost []*writer
 	for _, w := range writers {
-		if owner, ok := place.Owner(protocol.Identity{Kind: "kb", Tenant: w.tenant, ID: w.kb}); ok && owner.Name == victim.name() {
+		if owner, ok := place.Owner(
+			protocol.Identity{Kind: "kb", Tenant: w.tenant, ID: w.kb},
+		); ok &&
+			owner.Name == victim.name() {
 			lost = append(lost, w)
 		}
 	}
@@ -206,8 +210,10 @@ func failoverRow(ctx context.Context, kills, n int, writers []*writer, each []ti
 	}
 	seconds := func(p float64) string { return fmt.Sprintf("%.2f s", quantile(each, p).Seconds()) }
 	row(fmt.Sprintf("P7 kill −9 of one of %d nodes, first acknowledged write", n),
-		strings.Join([]string{"p50 " + seconds(.5), "p99 " + seconds(.99), "worst " + seconds(1)}, ", "), "goal p50 ≤ 3 s, p99 ≤ 6 s",
+		strings.Join([]string{"p50 " + seconds(.5), "p99 " + seconds(.99), "worst " + seconds(1)},
+			", "), "goal p50 ≤ 3 s, p99 ≤ 6 s",
 		fmt.Sprintf("%.2f, %.2f", quantile(each, .5).Seconds()/3, quantile(each, .99).Seconds()/6),
-		fmt.Sprintf("%d kills, %d lost knowledge bases in all, %d writers; %d acknowledged writes, 0 lost; %s", kills, len(each), len(writers), writes, machine()))
+		fmt.Sprintf("%d kills, %d lost knowledge bases in all, %d writers; %d acknowledged writes, 0 lost; %s",
+			kills, len(each), len(writers), writes, machine()))
 	return nil
 }

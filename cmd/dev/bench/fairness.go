@@ -44,9 +44,12 @@ func fairness(ctx context.Context, e *env, embedder *fixedEmbedder) error {
 	if err != nil {
 		return err
 	}
-	note("P3 fairness: documents served to the noisy KB and the %d others until the first of those was done: %v", quietKBs, f.atFirst)
-	row("P3 fairness, one KB with 10 × the documents", fmt.Sprintf("Jain %.3f", jain(f.atFirst)), "goal ≥ 0.95", fmt.Sprintf("%.2f", jain(f.atFirst)/0.95),
-		fmt.Sprintf("%d KBs of one tenant, %d documents each, the noisy one's first; %s", quietKBs+1, quietDocs, machine()))
+	note("P3 fairness: documents served to the noisy KB and the %d others until the first of those was done: %v",
+		quietKBs, f.atFirst)
+	row("P3 fairness, one KB with 10 × the documents", fmt.Sprintf("Jain %.3f",
+		jain(f.atFirst)), "goal ≥ 0.95", fmt.Sprintf("%.2f", jain(f.atFirst)/0.95),
+		fmt.Sprintf("%d KBs of one tenant, %d documents each, the noisy one's first; %s",
+			quietKBs+1, quietDocs, machine()))
 	return nil
 }
 

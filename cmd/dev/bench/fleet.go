@@ -62,7 +62,10 @@ func (f *fleet) grow(ctx context.Context, n int) (err error) {
 		}
 	}
 	if f.store == nil {
-		f.store, err = postgres.Open(ctx, postgres.Config{URL: postgres.Secret(f.pg.URL("postgres")), Logger: slog.New(slog.DiscardHandler)})
+		f.store, err = postgres.Open(ctx, postgres.Config{
+			URL:    postgres.Secret(f.pg.URL("postgres")),
+			Logger: slog.New(slog.DiscardHandler),
+		})
 		if err != nil {
 			return err
 		}
@@ -78,7 +81,9 @@ func (f *fleet) settle(ctx context.Context) (v protocol.View, err error) {
 	defer cancel()
 	err = poll(ctx, pollEvery, func() (bool, error) {
 		v, err = f.store.View(ctx)
-		live := slices.DeleteFunc(slices.Clone(v.Members), func(m protocol.Member) bool { return m.State != protocol.Live })
+		live := slices.DeleteFunc(slices.Clone(v.Members), func(m protocol.Member) bool {
+			return m.State != protocol.Live
+		})
 		return len(live) == len(f.members) && !v.Moving(), err
 	})
 	if err != nil {
@@ -108,7 +113,13 @@ func (f *fleet) cpu() (sum time.Duration, err error) {
 
 // size returns the bytes of the database, and those written to its write-ahead log so far.
 func (f *fleet) size(ctx context.Context) (database, wal int64, err error) {
-	err = f.db.QueryRow(ctx, `SELECT pg_database_size(current_database()), (pg_current_wal_insert_lsn() - '0/0')::bigint`).Scan(&database, &wal)
+	err = f.db.QueryRow(
+		ctx,
+		`SELECT pg_database_size(current_database()), (pg_current_wal_insert_lsn() - '0/0')::bigint`,
+	).Scan(
+		&database,
+		&wal,
+	)
 	return database, wal, err
 }
 
@@ -125,13 +136,23 @@ func (f *fleet) fill(ctx context.Context, kbs, docs int) ([]api, error) {
 		a.kb = fmt.Sprint("kb-", i)
 		out[i] = a
 		out[i].retryFor = 0
-		return a.at(f.members[0]).addAll(ctx, docs, 1, func(n int) string { return fmt.Sprintf("%s, part %d\n\n%s", a.kb, n, text) })
+		return a.at(f.members[0]).addAll(ctx, docs, 1, func(n int) string {
+			return fmt.Sprintf("%s, part %d\n\n%s", a.kb, n, text)
+		})
 	})
 }
 
 // describe is the smallest write: it changes the description.
 func (a api) describe(ctx context.Context, text, key string) error {
-	return a.with("Idempotency-Key", key).call(ctx, "KnowledgeBaseService/UpdateKnowledgeBase", &granaryv1.UpdateKnowledgeBaseRequest{
-		KnowledgeBase: &granaryv1.KnowledgeBase{Name: "knowledgeBases/" + a.kb, Description: text},
-		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}}}, nil)
+	return a.with(
+		"Idempotency-Key",
+		key,
+	).call(
+		ctx,
+		"KnowledgeBaseService/UpdateKnowledgeBase",
+		&granaryv1.UpdateKnowledgeBaseRequest{
+			KnowledgeBase: &granaryv1.KnowledgeBase{Name: "knowledgeBases/" + a.kb, Description: text},
+			UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}}},
+		nil,
+	)
 }

@@ -69,7 +69,11 @@ func measureFootprint(ctx context.Context, f *fleet, texts []string, kind string
 		return err
 	}
 	empty, emptyWAL, err := f.size(ctx)
-	if err := errors.Join(err, s.addAll(ctx, len(texts), 32, func(i int) string { return texts[i] }), s.awaitIdle(ctx)); err != nil {
+	if err := errors.Join(
+		err,
+		s.addAll(ctx, len(texts), 32, func(i int) string { return texts[i] }),
+		s.awaitIdle(ctx),
+	); err != nil {
 		return err
 	}
 	k, stateErr := s.state(ctx)
@@ -83,9 +87,11 @@ func measureFootprint(ctx context.Context, f *fleet, texts []string, kind string
 		text += int64(len(t))
 	}
 	row(fmt.Sprintf("O3: %s of %s in PostgreSQL", megabytes(text), kind),
-		fmt.Sprintf("%s, and %s of WAL", megabytes(full-empty), megabytes(fullWAL-emptyWAL)), "at most 3 times the text",
+		fmt.Sprintf("%s, and %s of WAL",
+			megabytes(full-empty), megabytes(fullWAL-emptyWAL)), "at most 3 times the text",
 		fmt.Sprintf("%.2f times the text", float64(full-empty)/float64(text)),
-		fmt.Sprintf("%d documents, %d chunks, %d dimensions, with originals and the index snapshot, no VACUUM", len(texts), k.GetChunkCount(), dims))
+		fmt.Sprintf("%d documents, %d chunks, %d dimensions, with originals and the index snapshot, no VACUUM",
+			len(texts), k.GetChunkCount(), dims))
 	return nil
 }
 

@@ -27,7 +27,8 @@ type idleFlags struct {
 // idleMode measures what idle tenants cost (P5).
 func idleMode(fs *flag.FlagSet) measurement {
 	var f idleFlags
-	intVar(fs, &f.tenants, "tenants", 10_000, 2*warmPairs+1, "tenants with one knowledge base each (the goal speaks of 100000)")
+	intVar(fs, &f.tenants, "tenants", 10_000, 2*warmPairs+1,
+		"tenants with one knowledge base each (the goal speaks of 100000)")
 	intVar(fs, &f.samples, "samples", 1000, 1, "activations to time")
 	return func(ctx context.Context, e *env) error {
 		c := rigConfig{embedder: newFixedEmbedder(0), trimAfter: trimAfter}
@@ -82,10 +83,21 @@ func idleMemory(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 		return fmt.Errorf("%d grains are active, not %d", n, 2*f.tenants)
 	}
 	per := float64(after-before) / float64(pairs)
-	note("P5 heap %.1f MB with %d idle pairs, %.1f MB more with %d more; %d goroutines; %.0f first searches/s",
-		float64(before)/1e6, warmPairs, float64(after-before)/1e6, pairs, runtime.NumGoroutine(), float64(pairs)/took.Seconds())
-	row("P5 idle pair of tenant and KB, in memory", fmt.Sprintf("%.0f bytes", per), "goal ≤ 4096 bytes", fmt.Sprintf("%.2f", per/4096),
-		fmt.Sprintf("%d pairs active and trimmed, one document of %d chunks each, live heap after GC", f.tenants, chunksPerKB))
+	note(
+		"P5 heap %.1f MB with %d idle pairs, %.1f MB more with %d more; %d goroutines; %.0f first searches/s",
+		float64(
+			before,
+		)/1e6,
+		warmPairs,
+		float64(after-before)/1e6,
+		pairs,
+		runtime.NumGoroutine(),
+		float64(pairs)/took.Seconds(),
+	)
+	row("P5 idle pair of tenant and KB, in memory", fmt.Sprintf("%.0f bytes",
+		per), "goal ≤ 4096 bytes", fmt.Sprintf("%.2f", per/4096),
+		fmt.Sprintf("%d pairs active and trimmed, one document of %d chunks each, live heap after GC",
+			f.tenants, chunksPerKB))
 	start = time.Now()
 	if err := r.stop(ctx); err != nil {
 		return err
@@ -142,11 +154,25 @@ func activation(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 		return err
 	}
 	p50, p99 := quantile(first, 0.5), quantile(first, 0.99)
-	note("P5 activation: %s CPU each; the same search again, active: p50 %s, p99 %s", ms(u.cpu/time.Duration(len(first))),
-		ms(quantile(second, 0.5)), ms(quantile(second, 0.99)))
-	row("P5 activate tenant and KB, load, first answer", fmt.Sprintf("p50 %s, p99 %s", ms(p50), ms(p99)), "goal p50 ≤ 1 ms, p99 ≤ 5 ms",
+	note(
+		"P5 activation: %s CPU each; the same search again, active: p50 %s, p99 %s",
+		ms(u.cpu/time.Duration(len(first))),
+		ms(quantile(second, 0.5)),
+		ms(quantile(second, 0.99)),
+	)
+	row(
+		"P5 activate tenant and KB, load, first answer",
+		fmt.Sprintf("p50 %s, p99 %s",
+			ms(p50), ms(p99)),
+		"goal p50 ≤ 1 ms, p99 ≤ 5 ms",
 		fmt.Sprintf("%.2f, %.2f", p50.Seconds()*1e3, p99.Seconds()*1e3/5),
-		fmt.Sprintf("%d of %d passivated pairs at random, one at a time, hybrid search; %.2f of %s free of other programs",
-			len(first), f.tenants, u.ours(), machine()))
+		fmt.Sprintf(
+			"%d of %d passivated pairs at random, one at a time, hybrid search; %.2f of %s free of other programs",
+			len(first),
+			f.tenants,
+			u.ours(),
+			machine(),
+		),
+	)
 	return nil
 }

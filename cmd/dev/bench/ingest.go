@@ -102,7 +102,13 @@ func (c *counter) wait(ctx context.Context) error {
 
 // throughput ingests into n knowledge bases, round robin, and gives documents
 // per second and what that took.
-func throughput(ctx context.Context, e *env, f ingestFlags, embedder *fixedEmbedder, n int) (rate float64, u usage, err error) {
+func throughput(
+	ctx context.Context,
+	e *env,
+	f ingestFlags,
+	embedder *fixedEmbedder,
+	n int,
+) (rate float64, u usage, err error) {
 	count, at := newCounter(f.docs), places(n, maxTenants)
 	err = e.onNode(ctx, rigConfig{embedder: embedder, onEvent: count.event}, at, func(r *rig) error {
 		texts := newDocuments(uint64(n)+100, documentSize).many(f.docs)
@@ -122,7 +128,8 @@ func throughput(ctx context.Context, e *env, f ingestFlags, embedder *fixedEmbed
 		}
 		u = m.read()
 		rate = float64(f.docs) / wall.Seconds()
-		note("P3 %d KBs: uploaded after %v, all ready after %v", n, uploaded.Round(time.Millisecond), wall.Round(time.Millisecond))
+		note("P3 %d KBs: uploaded after %v, all ready after %v",
+			n, uploaded.Round(time.Millisecond), wall.Round(time.Millisecond))
 		return nil
 	})
 	return rate, u, err
@@ -131,8 +138,14 @@ func throughput(ctx context.Context, e *env, f ingestFlags, embedder *fixedEmbed
 func ingestRow(f ingestFlags, n int, sum time.Duration, rate float64, u usage) {
 	limit := u.ours() / sum.Seconds()
 	per := u.cpu / time.Duration(f.docs)
-	note("P3 %d KBs: CPU %s per document, %s of it in parse workers; %.2f cores used of %.2f that other programs left", n, ms(per),
-		ms(u.kids/time.Duration(f.docs)), float64(u.cpu)/float64(u.wall), u.ours())
+	note(
+		"P3 %d KBs: CPU %s per document, %s of it in parse workers; %.2f cores used of %.2f that other programs left",
+		n,
+		ms(per),
+		ms(u.kids/time.Duration(f.docs)),
+		float64(u.cpu)/float64(u.wall),
+		u.ours(),
+	)
 	row(fmt.Sprintf("P3 ingest into %d KBs", n), fmt.Sprintf("%.0f documents/s, %s CPU each", rate, ms(per)),
 		fmt.Sprintf("limit %.0f documents/s, stages alone %s CPU", limit, ms(sum)),
 		fmt.Sprintf("%.2f of the limit; %.2f by CPU", rate/limit, float64(sum)/float64(per)),

@@ -87,7 +87,9 @@ func (b *lanceBench) ingest(ctx context.Context) error {
 func excerpts(texts []string, n int) (queries []string) {
 	rng, seen := rand.New(rand.NewPCG(11, 1)), make(map[string]bool)
 	for tries := 100 * n; tries > 0 && len(queries) < n; tries-- {
-		words := strings.FieldsFunc(texts[rng.IntN(len(texts))], func(r rune) bool { return (r|0x20 < 'a' || r|0x20 > 'z') && (r < '0' || r > '9') })
+		words := strings.FieldsFunc(texts[rng.IntN(len(texts))], func(r rune) bool {
+			return (r|0x20 < 'a' || r|0x20 > 'z') && (r < '0' || r > '9')
+		})
 		if length := 6 + rng.IntN(7); len(words) > length {
 			if q := strings.Join(words[rng.IntN(len(words)-length):][:length], " "); !seen[q] {
 				queries, seen[q] = append(queries, q), true
@@ -131,13 +133,20 @@ func (b *lanceBench) compare(ctx context.Context, e *env) (err error) {
 	report := func(what string, goal int, of func(rounds []time.Duration) time.Duration) {
 		compared, ratio := "–", "–"
 		if b.python != "" {
-			compared, ratio = "LanceDB: "+ms(of(theirs))+" CPU", fmt.Sprintf("%s its searches per CPU-second (goal %d)", times(of(theirs), of(ours)), goal)
+			compared, ratio = "LanceDB: "+ms(of(theirs))+" CPU", fmt.Sprintf("%s its searches per CPU-second (goal %d)",
+				times(of(theirs), of(ours)), goal)
 		}
-		row(fmt.Sprintf("P11: hybrid search of %d chunks of documentation, %s", len(texts), what), ms(of(ours))+" CPU", compared, ratio,
-			fmt.Sprintf("JSON, one connection, ten hits with text, %d dimensions, rounds of %d queries; %s", dims, b.questions, machine()))
+		row(fmt.Sprintf("P11: hybrid search of %d chunks of documentation, %s",
+			len(texts), what), ms(of(ours))+" CPU", compared, ratio,
+			fmt.Sprintf("JSON, one connection, ten hits with text, %d dimensions, rounds of %d queries; %s",
+				dims, b.questions, machine()))
 	}
-	report(fmt.Sprint("the first ", 2*b.questions), 3, func(r []time.Duration) time.Duration { return (r[0] + r[1]) / 2 })
-	report(fmt.Sprintf("median of %d warm rounds", b.rounds), 4, func(r []time.Duration) time.Duration { return quantile(slices.Clone(r[1:]), 0.5) })
+	report(fmt.Sprint("the first ", 2*b.questions), 3, func(r []time.Duration) time.Duration {
+		return (r[0] + r[1]) / 2
+	})
+	report(fmt.Sprintf("median of %d warm rounds", b.rounds), 4, func(r []time.Duration) time.Duration {
+		return quantile(slices.Clone(r[1:]), 0.5)
+	})
 	return nil
 }
 
@@ -167,7 +176,11 @@ func (p *lancePeer) ask(action string, texts []string, metadata ...map[string]st
 	for i, text := range texts {
 		vectors[i] = p.given.of(text)
 	}
-	if err := json.NewEncoder(p.in).Encode(map[string]any{"action": action, "texts": texts, "vectors": vectors, "metadata": metadata}); err != nil {
+	if err := json.NewEncoder(
+		p.in,
+	).Encode(
+		map[string]any{"action": action, "texts": texts, "vectors": vectors, "metadata": metadata},
+	); err != nil {
 		return 0, err
 	}
 	if _, err := fmt.Fscanln(p.out, &cpu); err != nil {

@@ -78,7 +78,11 @@ func (c chunkedRevisions) addAndFind(ctx context.Context, r *rig, p place, n int
 	}
 	select {
 	case revision := <-c[n]:
-		return r.search(ctx, p, &granaryv1.SearchRequest{Query: marker(n), MinRevision: revision, Retrieval: &granaryv1.RetrievalConfig{Mode: new(byWords)}})
+		return r.search(ctx, p, &granaryv1.SearchRequest{
+			Query:       marker(n),
+			MinRevision: revision,
+			Retrieval:   &granaryv1.RetrievalConfig{Mode: new(byWords)},
+		})
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-time.After(time.Minute):

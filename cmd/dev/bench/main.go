@@ -57,9 +57,21 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	modes := map[string]mode{
-		"ingest": ingestMode, "idle": idleMode, "placement": placementMode, "scale": scaleMode, "failover": failoverMode,
-		"quota": quotaMode, "engine": engineMode, "lancedb": lanceMode, "permissions": permissionsMode, "documents": documentsMode,
-		"cluster": clusterMode, "bucket": bucketMode, "backup": backupMode, "footprint": footprintMode, "audit": auditMode,
+		"ingest":      ingestMode,
+		"idle":        idleMode,
+		"placement":   placementMode,
+		"scale":       scaleMode,
+		"failover":    failoverMode,
+		"quota":       quotaMode,
+		"engine":      engineMode,
+		"lancedb":     lanceMode,
+		"permissions": permissionsMode,
+		"documents":   documentsMode,
+		"cluster":     clusterMode,
+		"bucket":      bucketMode,
+		"backup":      backupMode,
+		"footprint":   footprintMode,
+		"audit":       auditMode,
 	}
 	if len(args) == 0 || modes[args[0]] == nil {
 		return fmt.Errorf("usage: bench %s [flags]", strings.Join(slices.Sorted(maps.Keys(modes)), "|"))

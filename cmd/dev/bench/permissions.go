@@ -23,7 +23,10 @@ type permissionsBench struct {
 }
 
 func permissionsMode(fs *flag.FlagSet) measurement {
-	b := &permissionsBench{engineRun: engineRun{corpus: newCorpus(1, 8, false), asked: new(atomic.Int64)}, shares: []int{1, 10, 200, 900}}
+	b := &permissionsBench{
+		engineRun: engineRun{corpus: newCorpus(1, 8, false), asked: new(atomic.Int64)},
+		shares:    []int{1, 10, 200, 900},
+	}
 	intVar(fs, &b.questions, "questions", 250, 1, "in each round")
 	intVar(fs, &b.rounds, "rounds", 4, 1, "after one that warms up")
 	intVar(fs, &b.chunks, "documents", 100_000, 10*accessRules, "of one chunk each")
@@ -47,8 +50,12 @@ func (b *permissionsBench) prepare(ctx context.Context) error {
 		return err
 	}
 	s.access = func(document int) *granaryv1.AccessRule {
-		return &granaryv1.AccessRule{Deny: []string{"user:u42"},
-			Allow: []*granaryv1.AllowList{{Principals: []string{fmt.Sprint("group:g", ruleOf(document)), "group:admins"}}}}
+		return &granaryv1.AccessRule{
+			Deny: []string{"user:u42"},
+			Allow: []*granaryv1.AllowList{
+				{Principals: []string{fmt.Sprint("group:g", ruleOf(document)), "group:admins"}},
+			},
+		}
 	}
 	if _, err := s.fill(ctx, b.corpus, b.chunks); err != nil {
 		return err
@@ -63,7 +70,12 @@ func (b *permissionsBench) prepare(ctx context.Context) error {
 		}
 	}
 	return inParallel(connections, len(members), func(i int) error {
-		return s.call(ctx, "GroupService/SetGroup", &granaryv1.SetGroupRequest{Group: fmt.Sprint("g", i), Members: members[i]}, nil)
+		return s.call(
+			ctx,
+			"GroupService/SetGroup",
+			&granaryv1.SetGroupRequest{Group: fmt.Sprint("g", i), Members: members[i]},
+			nil,
+		)
 	})
 }
 
@@ -85,14 +97,20 @@ func (b *permissionsBench) measureUser(ctx context.Context, share int) error {
 			return err
 		}
 		row(fmt.Sprintf("P13: %s search, %g %% visible", modeNames[mode], 100*float64(share)/accessRules),
-			fmt.Sprintf("%s CPU, recall@10 %.3f", ms(restricted), recall), "unrestricted: "+ms(open)+" CPU", times(restricted, open)+" (goal 1.3)",
-			fmt.Sprintf("%d documents, a user in %d groups, %d queries each; %s", b.chunks, accessRules, b.rounds*b.questions, machine()))
+			fmt.Sprintf("%s CPU, recall@10 %.3f",
+				ms(restricted), recall), "unrestricted: "+ms(open)+" CPU", times(restricted, open)+" (goal 1.3)",
+			fmt.Sprintf("%d documents, a user in %d groups, %d queries each; %s",
+				b.chunks, accessRules, b.rounds*b.questions, machine()))
 	}
 	return nil
 }
 
 // compareCost returns the server's mean CPU time for a search of the user and of an admin, who take turns.
-func (b *permissionsBench) compareCost(ctx context.Context, user api, mode granaryv1.SearchMode) (restricted, open time.Duration, err error) {
+func (b *permissionsBench) compareCost(
+	ctx context.Context,
+	user api,
+	mode granaryv1.SearchMode,
+) (restricted, open time.Duration, err error) {
 	var sums [2]time.Duration
 	for round := range b.rounds + 1 {
 		for i, caller := range []api{user, b.server.api} {
@@ -110,12 +128,25 @@ func (b *permissionsBench) compareCost(ctx context.Context, user api, mode grana
 
 // recall compares semantic search with an exact scan of the visible documents. The other modes are
 // compared with a search that has ten times as many candidates.
-func (b *permissionsBench) recall(ctx context.Context, user api, share int, mode granaryv1.SearchMode) (float64, error) {
+func (b *permissionsBench) recall(
+	ctx context.Context,
+	user api,
+	share int,
+	mode granaryv1.SearchMode,
+) (float64, error) {
 	find := func(question string, candidates *int32) ([]string, error) {
 		var out granaryv1.SearchResponse
-		err := user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: question,
-			Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10)), Diversity: new(0.0), Candidates: candidates,
-				TypoTolerance: new(mode != byVectors)}}, &out) // the exact scan has the query as typed
+		err := user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{
+			KnowledgeBase: "kb",
+			Query:         question,
+			Retrieval: &granaryv1.RetrievalConfig{
+				Mode:          &mode,
+				TopN:          new(int32(10)),
+				Diversity:     new(0.0),
+				Candidates:    candidates,
+				TypoTolerance: new(mode != byVectors),
+			},
+		}, &out) // the exact scan has the query as typed
 		return textsOf(&out, err)
 	}
 	if mode == byVectors {

@@ -25,7 +25,8 @@ type placementFlags struct {
 // bases are hashed one after the other and only counted by partition.
 func placementMode(fs *flag.FlagSet) measurement {
 	f := new(placementFlags)
-	intsVar(fs, &f.nodes, "nodes", []int{3, 10, 100, 1000}, 2, "sizes of clusters; the table of 1000 takes a minute to build")
+	intsVar(fs, &f.nodes, "nodes", []int{3, 10, 100, 1000}, 2,
+		"sizes of clusters; the table of 1000 takes a minute to build")
 	intVar(fs, &f.kbs, "kbs", 10_000_000, 1, "knowledge bases")
 	intVar(fs, &f.changes, "changes", 20, 1, "joins and leaves to look at, of each size")
 	return f.run
@@ -42,7 +43,8 @@ func (f *placementFlags) run(ctx context.Context, _ *env) error {
 	for i := range f.kbs {
 		kbs[one.Partition(benchKB(i).Hash())]++
 	}
-	note("P6 hashed %d knowledge bases in %v, %.1f MB live", f.kbs, time.Since(start).Round(time.Millisecond), float64(heap())/1e6)
+	note("P6 hashed %d knowledge bases in %v, %.1f MB live",
+		f.kbs, time.Since(start).Round(time.Millisecond), float64(heap())/1e6)
 	for _, n := range f.nodes {
 		if err := placeOn(ctx, cfg, n, *f, kbs); err != nil {
 			return fmt.Errorf("%d nodes: %w", n, err)
@@ -149,7 +151,10 @@ func balance(t *protocol.Table, kbs []int) (partitions, byKB float64) {
 func lookUpTime(tables *protocol.Tables, members []string) (time.Duration, error) {
 	v := protocol.View{Version: 1}
 	for _, name := range members {
-		v.Members = append(v.Members, protocol.Member{NodeID: protocol.NodeID{Name: name, Boot: "b"}, State: protocol.Live})
+		v.Members = append(v.Members, protocol.Member{
+			NodeID: protocol.NodeID{Name: name, Boot: "b"},
+			State:  protocol.Live,
+		})
 	}
 	p, err := protocol.NewPlacement(v, tables)
 	if err != nil {
@@ -173,14 +178,45 @@ func lookUpTime(tables *protocol.Tables, members []string) (time.Duration, error
 	return took, nil
 }
 
-func placementRows(n int, f placementFlags, built time.Duration, partitions, byKB float64, join, leave change, look time.Duration) {
-	note("P6 %d nodes: join in KBs %.3f (worst %.3f), leave %.3f (worst %.3f); between stayers %d and %d partitions in %d changes each",
-		n, mean(join.kbs), slices.Max(join.kbs), mean(leave.kbs), slices.Max(leave.kbs), join.stayers, leave.stayers, f.changes)
+func placementRows(
+	n int,
+	f placementFlags,
+	built time.Duration,
+	partitions, byKB float64,
+	join, leave change,
+	look time.Duration,
+) {
+	note(
+		"P6 %d nodes: join in KBs %.3f (worst %.3f), leave %.3f (worst %.3f); between stayers %d and %d partitions in %d changes each",
+		n,
+		mean(join.kbs),
+		slices.Max(join.kbs),
+		mean(leave.kbs),
+		slices.Max(leave.kbs),
+		join.stayers,
+		leave.stayers,
+		f.changes,
+	)
 	on := fmt.Sprintf("%d nodes, %d KBs in %d partitions", n, f.kbs, protocol.DefaultPartitions)
-	row("P6 balance, largest node / mean", fmt.Sprintf("%.3f partitions, %.3f KBs", partitions, byKB), "goal ≤ 1.25", fmt.Sprintf("%.2f", max(partitions, byKB)/1.25), on)
-	row("P6 moved by a join, by a leave", fmt.Sprintf("%.3f and %.3f of the ideal (worst %.2f, %.2f)", mean(join.partitions), mean(leave.partitions),
-		slices.Max(join.partitions), slices.Max(leave.partitions)), "goal ≤ 1.1", fmt.Sprintf("%.2f", mean(join.partitions)/1.1), fmt.Sprintf("%d nodes, %d changes each", n, f.changes))
-	row("P6 look-up of an owner; table", fmt.Sprintf("%s; built in %s, changed in %s", nanos(float64(look)), nanos(float64(built)), nanos(float64(join.first))),
+	row("P6 balance, largest node / mean", fmt.Sprintf("%.3f partitions, %.3f KBs",
+		partitions, byKB), "goal ≤ 1.25", fmt.Sprintf("%.2f", max(partitions, byKB)/1.25), on)
+	row(
+		"P6 moved by a join, by a leave",
+		fmt.Sprintf(
+			"%.3f and %.3f of the ideal (worst %.2f, %.2f)",
+			mean(join.partitions),
+			mean(leave.partitions),
+			slices.Max(
+				join.partitions,
+			),
+			slices.Max(leave.partitions),
+		),
+		"goal ≤ 1.1",
+		fmt.Sprintf("%.2f", mean(join.partitions)/1.1),
+		fmt.Sprintf("%d nodes, %d changes each", n, f.changes),
+	)
+	row("P6 look-up of an owner; table", fmt.Sprintf("%s; built in %s, changed in %s",
+		nanos(float64(look)), nanos(float64(built)), nanos(float64(join.first))),
 		"–", "–", fmt.Sprintf("%d nodes, %s", n, machine()))
 }
 

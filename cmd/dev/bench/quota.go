@@ -70,12 +70,18 @@ func (f *quotaFlags) cost(ctx context.Context, names []string) error {
 		var kept, named, theirs, objects []int64
 		for range f.rounds {
 			start := mallocs()
-			k, err := timeChecks(f.checks, callers, func(a *ratelimit.Account) error { _, err := a.Take(ctx); return err })
+			k, err := timeChecks(f.checks, callers, func(a *ratelimit.Account) error {
+				_, err := a.Take(ctx)
+				return err
+			})
 			if err != nil {
 				return err
 			}
 			objects = append(objects, int64(mallocs()-start))
-			n, err := timeChecks(f.checks, order, func(t string) error { _, err := h.Take(ctx, t, tenant.MeterCalls); return err })
+			n, err := timeChecks(f.checks, order, func(t string) error {
+				_, err := h.Take(ctx, t, tenant.MeterCalls)
+				return err
+			})
 			if err != nil {
 				return err
 			}
@@ -87,8 +93,10 @@ func (f *quotaFlags) cost(ctx context.Context, names []string) error {
 		}
 		a, b := quantile(kept, 0.5), quantile(theirs, 0.5)
 		row(fmt.Sprintf("P8 quota check of a call, %d tenants known, %d of them calling", len(names), active),
-			fmt.Sprintf("%d ns CPU, %.2f allocations; by name %d ns; %.0f bytes a tenant", a, float64(quantile(objects, 0.5))/float64(f.checks), quantile(named, 0.5), bytes),
-			fmt.Sprintf("map with an atomic counter %d ns; goal 150 ns", b), fmt.Sprintf("%.1f", float64(a)/float64(max(b, 1))),
+			fmt.Sprintf("%d ns CPU, %.2f allocations; by name %d ns; %.0f bytes a tenant",
+				a, float64(quantile(objects, 0.5))/float64(f.checks), quantile(named, 0.5), bytes),
+			fmt.Sprintf("map with an atomic counter %d ns; goal 150 ns",
+				b), fmt.Sprintf("%.1f", float64(a)/float64(max(b, 1))),
 			fmt.Sprintf("medians of %d rounds in turns, %s", f.rounds, machine()))
 	}
 	return nil
@@ -135,10 +143,12 @@ func (f *quotaFlags) exact(ctx context.Context, names []string) error {
 		sum += n
 		over += max(0, n-f.limit)
 	}
-	row(fmt.Sprintf("P8 %d tenants of %d calls each through 3 nodes, their owner and one node crash in between", len(names), f.limit),
+	row(fmt.Sprintf("P8 %d tenants of %d calls each through 3 nodes, their owner and one node crash in between",
+		len(names), f.limit),
 		fmt.Sprintf("%d of %d admitted, overshoot %d", sum, int64(len(names))*f.limit, over), "goal: overshoot 0",
 		map[bool]string{true: "met", false: "**missed**"}[over == 0],
-		fmt.Sprintf("%d checks in %v, %d tenants had a reservation, %s", 3*checks, m.read().wall.Round(time.Millisecond), lost.Load(), machine()))
+		fmt.Sprintf("%d checks in %v, %d tenants had a reservation, %s",
+			3*checks, m.read().wall.Round(time.Millisecond), lost.Load(), machine()))
 	return ctx.Err()
 }
 
@@ -147,8 +157,21 @@ func (f *quotaFlags) exact(ctx context.Context, names []string) error {
 type plenty struct{}
 
 // Lease implements ratelimit.Lessor.
-func (plenty) Lease(_ context.Context, _ string, _ tenant.Meter, _ string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
-	return tenant.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<30, Base: 1 << 30, Remaining: 1 << 30}, "all", nil
+func (plenty) Lease(
+	_ context.Context,
+	_ string,
+	_ tenant.Meter,
+	_ string,
+	q tenant.TokenRequest,
+) (tenant.TokenLease, string, error) {
+	return tenant.TokenLease{
+		Seq:       q.Seq,
+		Window:    1,
+		Left:      time.Hour,
+		Held:      q.Held + 1<<30,
+		Base:      1 << 30,
+		Remaining: 1 << 30,
+	}, "all", nil
 }
 
 // ledger is the owner of all tenants: the grains' rules, without grains.
@@ -165,7 +188,13 @@ func newLedger(base int64) *ledger {
 }
 
 // Lease implements ratelimit.Lessor.
-func (l *ledger) Lease(_ context.Context, tenantID string, m tenant.Meter, lessor string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
+func (l *ledger) Lease(
+	_ context.Context,
+	tenantID string,
+	m tenant.Meter,
+	lessor string,
+	q tenant.TokenRequest,
+) (tenant.TokenLease, string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.rates[tenantID]

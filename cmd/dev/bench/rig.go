@@ -90,12 +90,35 @@ func (e *env) onNode(ctx context.Context, c rigConfig, kbs []place, f func(*rig)
 func (r *rig) start(ctx context.Context, c rigConfig) error {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	ask := &asker{}
-	r.grains = actors.New(actors.Config{Node: "bench", Store: r.store, Blobs: r.store, Chunks: r.store, Counters: r.store, Receipts: r.store, Directory: r.store, TTLStore: r.store, Asker: ask,
-		Parser: &parser{pool: r.pool}, Embedder: c.embedder, Slots: cmp.Or(c.slots, sched.NewScheduler(0)), Logger: logger, Tier: settings.TierEnterprise})
+	r.grains = actors.New(actors.Config{
+		Node:      "bench",
+		Store:     r.store,
+		Blobs:     r.store,
+		Chunks:    r.store,
+		Counters:  r.store,
+		Receipts:  r.store,
+		Directory: r.store,
+		TTLStore:  r.store,
+		Asker:     ask,
+		Parser:    &parser{pool: r.pool},
+		Embedder:  c.embedder,
+		Slots:     cmp.Or(c.slots, sched.NewScheduler(0)),
+		Logger:    logger,
+		Tier:      settings.TierEnterprise,
+	})
 	var err error
-	r.node, err = cluster.New(cluster.Config{Name: "bench", Logger: logger, TrimAfter: cmp.Or(c.trimAfter, never), IdleTimeout: never,
-		SweepInterval: 500 * time.Millisecond, DrainTimeout: 10 * time.Minute,
-		Kinds: []cluster.Kind{{Name: grain.KindTenant, New: r.grains.New}, {Name: grain.KindKB, New: r.grains.New}}})
+	r.node, err = cluster.New(cluster.Config{
+		Name:          "bench",
+		Logger:        logger,
+		TrimAfter:     cmp.Or(c.trimAfter, never),
+		IdleTimeout:   never,
+		SweepInterval: 500 * time.Millisecond,
+		DrainTimeout:  10 * time.Minute,
+		Kinds: []cluster.Kind{{Name: grain.KindTenant, New: r.grains.New}, {
+			Name: grain.KindKB,
+			New:  r.grains.New,
+		}},
+	})
 	if err != nil {
 		return err
 	}
@@ -157,8 +180,10 @@ func (r *rig) add(ctx context.Context, kb place, n int, data []byte) error {
 		return err
 	}
 	_, err = r.callKB(ctx, kb, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{
-		AddDocument: &nodev1.AddDocument{Spec: &granaryv1.DocumentSpec{KnowledgeBase: kb.id, DisplayName: fmt.Sprintf("report-%d.md", n)},
-			Source: &nodev1.SourceRef{Blob: info.ID, SizeBytes: info.Size, Sha256: info.SHA256}}}})
+		AddDocument: &nodev1.AddDocument{
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: kb.id, DisplayName: fmt.Sprintf("report-%d.md", n)},
+			Source: &nodev1.SourceRef{Blob: info.ID, SizeBytes: info.Size, Sha256: info.SHA256},
+		}}})
 	return err
 }
 
@@ -207,5 +232,10 @@ func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Pa
 	if err != nil {
 		return nil, err
 	}
-	return p.pool.Parse(ctx, sandbox.Request{Name: r.Name, MediaType: r.MediaType, Data: bytes.NewReader(data), Size: int64(len(data))})
+	return p.pool.Parse(ctx, sandbox.Request{
+		Name:      r.Name,
+		MediaType: r.MediaType,
+		Data:      bytes.NewReader(data),
+		Size:      int64(len(data)),
+	})
 }

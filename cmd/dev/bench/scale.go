@@ -165,10 +165,22 @@ func (b *scaleBench) row(n int, got, one scaled) {
 	}
 	held := "not capped"
 	if b.share > 0 {
-		held = fmt.Sprintf("each held to %.2f of a core by its control group, used %.3f, idle %.3f", b.share, got.busy, got.idle)
+		held = fmt.Sprintf("each held to %.2f of a core by its control group, used %.3f, idle %.3f",
+			b.share, got.busy, got.idle)
 	}
-	row(fmt.Sprintf("P6 %d processes", n), fmt.Sprintf("%.0f/s, %s CPU each", got.rate, nanos(float64(got.cpu))), goal,
+	row(
+		fmt.Sprintf("P6 %d processes", n),
+		fmt.Sprintf("%.0f/s, %s CPU each", got.rate, nanos(float64(got.cpu))),
+		goal,
 		fmt.Sprintf("%.2f; by CPU %.2f", efficiency, float64(one.cpu)/float64(got.cpu)),
-		fmt.Sprintf("%s; %d KBs, hybrid searches and 1 write in %d through any node, %d requests under way a process, %d failed; %s",
-			held, b.kbs, writeShare, b.workers, got.failed, machine()))
+		fmt.Sprintf(
+			"%s; %d KBs, hybrid searches and 1 write in %d through any node, %d requests under way a process, %d failed; %s",
+			held,
+			b.kbs,
+			writeShare,
+			b.workers,
+			got.failed,
+			machine(),
+		),
+	)
 }

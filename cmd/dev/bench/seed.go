@@ -26,8 +26,13 @@ func tenantName(n int) string { return fmt.Sprintf("tenant-%06d", n) }
 
 // seededText is a chunk of a tenant's document.
 func seededText(tenant, n int) string {
-	return fmt.Sprintf("Paragraph %d of the handbook of tenant %d says how the service answers a request, which key signs the token, "+
-		"how long a report is kept, and whom to ask when the answer is missing. %s.", n, tenant, marker(tenant*chunksPerKB+n))
+	return fmt.Sprintf(
+		"Paragraph %d of the handbook of tenant %d says how the service answers a request, which key signs the token, "+
+			"how long a report is kept, and whom to ask when the answer is missing. %s.",
+		n,
+		tenant,
+		marker(tenant*chunksPerKB+n),
+	)
 }
 
 // seed writes tenants with one knowledge base of one finished document each,
@@ -36,7 +41,11 @@ func seed(ctx context.Context, store *watchedStore, tenants int) error {
 	return inParallel(seeders, tenants, func(n int) error {
 		uid := uuid.NewString()
 		now := time.Now().UTC()
-		err := seedJournal(ctx, store, storeapi.Identity{Kind: grain.KindTenant, Tenant: tenantName(n), ID: tenantName(n)},
+		err := seedJournal(ctx, store, storeapi.Identity{
+			Kind:   grain.KindTenant,
+			Tenant: tenantName(n),
+			ID:     tenantName(n),
+		},
 			&tenant.KBRegistered{ID: seededKB, UID: uid, Created: now})
 		if err != nil {
 			return err
@@ -55,11 +64,33 @@ func seed(ctx context.Context, store *watchedStore, tenants int) error {
 		return seedJournal(ctx, store, kbID,
 			&kb.Created{UID: uid, DisplayName: "Handbook"},
 			&kb.Registered{},
-			&kb.DocumentAdded{ID: doc, Version: 1, Name: "handbook.md", Source: kb.Source{Blob: uuid.NewString(), Size: 2000,
-				SHA256: fmt.Sprintf("%064x", n)}},
+			&kb.DocumentAdded{
+				ID:      doc,
+				Version: 1,
+				Name:    "handbook.md",
+				Source: kb.Source{
+					Blob:   uuid.NewString(),
+					Size:   2000,
+					SHA256: fmt.Sprintf("%064x", n),
+				},
+			},
 			&kb.DocumentStarted{ID: doc, Version: 1, Attempt: attempt, Stage: kb.StateParsing},
-			&kb.DocumentChunked{ID: doc, Version: 1, Attempt: attempt, Chunks: chunksPerKB, Model: "fixed-cost", Content: content},
-			&kb.DocumentIndexed{ID: doc, Version: 1, Attempt: attempt, Chunks: chunksPerKB, Model: "fixed-cost", Content: content})
+			&kb.DocumentChunked{
+				ID:      doc,
+				Version: 1,
+				Attempt: attempt,
+				Chunks:  chunksPerKB,
+				Model:   "fixed-cost",
+				Content: content,
+			},
+			&kb.DocumentIndexed{
+				ID:      doc,
+				Version: 1,
+				Attempt: attempt,
+				Chunks:  chunksPerKB,
+				Model:   "fixed-cost",
+				Content: content,
+			})
 	})
 }
 
@@ -76,7 +107,13 @@ func seedJournal(ctx context.Context, store *watchedStore, id storeapi.Identity,
 		if err != nil {
 			return err
 		}
-		entry := storeapi.Event{Seq: head + int64(i) + 1, Time: time.Now().UTC().Truncate(time.Microsecond), Type: typ, Data: data, Principal: "seed"}
+		entry := storeapi.Event{
+			Seq:       head + int64(i) + 1,
+			Time:      time.Now().UTC().Truncate(time.Microsecond),
+			Type:      typ,
+			Data:      data,
+			Principal: "seed",
+		}
 		hash = storeapi.Link(hash, id, entry)
 		entry.Hash = hash
 		b.Events = append(b.Events, entry)
@@ -84,7 +121,14 @@ func seedJournal(ctx context.Context, store *watchedStore, id storeapi.Identity,
 	return errors.Join(store.Append(ctx, fence, b), store.Release(ctx, fence))
 }
 
-func seedChunks(ctx context.Context, store *watchedStore, fence storeapi.Fence, scope storeapi.Scope, doc, attempt string, tenant int) error {
+func seedChunks(
+	ctx context.Context,
+	store *watchedStore,
+	fence storeapi.Fence,
+	scope storeapi.Scope,
+	doc, attempt string,
+	tenant int,
+) error {
 	rows := make([]storeapi.Chunk, chunksPerKB)
 	vectors := make([]storeapi.Vectors, chunksPerKB)
 	at := 0
@@ -92,7 +136,15 @@ func seedChunks(ctx context.Context, store *watchedStore, fence storeapi.Fence, 
 		text := seededText(tenant, i)
 		c := pipeline.Chunk{Ordinal: i, Text: text, Start: at, End: at + len(text), Language: "en"}
 		at = c.End + 1
-		rows[i] = storeapi.Chunk{Ordinal: i, Text: text, Start: c.Start, End: c.End, Language: "en", Hash: chunk.Hash(c, "Handbook"), Model: "fixed-cost"}
+		rows[i] = storeapi.Chunk{
+			Ordinal:  i,
+			Text:     text,
+			Start:    c.Start,
+			End:      c.End,
+			Language: "en",
+			Hash:     chunk.Hash(c, "Handbook"),
+			Model:    "fixed-cost",
+		}
 		vectors[i] = storeapi.Vectors{Hash: rows[i].Hash, Data: [][]float32{vectorOf(chunk.EmbedText(c, "Handbook"))}}
 	}
 	return errors.Join(

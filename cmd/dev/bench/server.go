@@ -58,7 +58,12 @@ func (e *env) login(tenant, subject, role string) (api, error) {
 		return api{}, err
 	}
 	token, err := authority.Issue(auth.Grant{Tenant: tenant, Subject: subject, Roles: []string{role}})
-	return api{tenant: tenant, kb: "kb", retryFor: 5 * time.Minute, header: http.Header{"Authorization": {"Bearer " + token.Reveal()}}}, err
+	return api{
+		tenant:   tenant,
+		kb:       "kb",
+		retryFor: 5 * time.Minute,
+		header:   http.Header{"Authorization": {"Bearer " + token.Reveal()}},
+	}, err
 }
 
 // user returns a viewer of the server's knowledge base.
@@ -84,8 +89,14 @@ func (s *server) start(ctx context.Context) (err error) {
 	}
 	config := fmt.Sprintf("%sauth: {key_file: %q}\n", s.settings, s.env.keyFile())
 	if s.store != "" {
-		config += fmt.Sprintf("node: %s\nstore: %q\ncluster: {gossip: '127.0.0.1:%d', actors: '127.0.0.1:%d', join: ['127.0.0.1:%d']}\n",
-			s.name(), s.store, s.ports.Port+1, s.ports.Port+2, s.join.ports.Port+1)
+		config += fmt.Sprintf(
+			"node: %s\nstore: %q\ncluster: {gossip: '127.0.0.1:%d', actors: '127.0.0.1:%d', join: ['127.0.0.1:%d']}\n",
+			s.name(),
+			s.store,
+			s.ports.Port+1,
+			s.ports.Port+2,
+			s.join.ports.Port+1,
+		)
 	}
 	if err := errors.Join(os.MkdirAll(s.dir, 0o700), os.WriteFile(s.dir+".yaml", []byte(config), 0o600)); err != nil {
 		return err
@@ -101,7 +112,12 @@ func (s *server) start(ctx context.Context) (err error) {
 	if s.process, err = childproc.Start(s.cmd, ""); err != nil {
 		return err
 	}
-	if err := s.process.Await(ctx, startTime, childproc.RespondsOK("http://"+s.ports.Addr()+"/ready")); err != nil || s.address != "" {
+	if err := s.process.Await(
+		ctx,
+		startTime,
+		childproc.RespondsOK("http://"+s.ports.Addr()+"/ready"),
+	); err != nil ||
+		s.address != "" {
 		return err
 	}
 	s.api, err = s.env.login("engine", "bench", "admin")
@@ -135,7 +151,13 @@ func (s *server) restart(ctx context.Context) error {
 
 // operator returns the command line of an operator's command for this server.
 func (s *server) operator(args ...string) []string {
-	return append(append([]string{s.env.granary}, args...), "--server", "http://"+s.address, "--token-file", filepath.Join(s.dir, "dev-operator-token"))
+	return append(
+		append([]string{s.env.granary}, args...),
+		"--server",
+		"http://"+s.address,
+		"--token-file",
+		filepath.Join(s.dir, "dev-operator-token"),
+	)
 }
 
 func (s *server) cpu() (time.Duration, error) { return cpuOfProcess(s.process.PID()) }

@@ -66,7 +66,11 @@ func (s *stageRun) parse(ctx context.Context) error {
 	s.parsed = make([]*pipeline.Parsed, len(s.docs))
 	err = s.each(func(i int) (err error) {
 		d := s.docs[i]
-		s.parsed[i], err = pool.Parse(ctx, sandbox.Request{Name: fmt.Sprintf("%d.md", i), Data: bytes.NewReader(d), Size: int64(len(d))})
+		s.parsed[i], err = pool.Parse(ctx, sandbox.Request{
+			Name: fmt.Sprintf("%d.md", i),
+			Data: bytes.NewReader(d),
+			Size: int64(len(d)),
+		})
 		return err
 	})
 	return errors.Join(err, pool.Close()) // the workers' CPU counts once they have ended
@@ -105,7 +109,12 @@ func (s *stageRun) segment(context.Context) error {
 	var mu sync.Mutex // an index is changed by one at a time
 	var revision uint64
 	return s.each(func(i int) error {
-		words, err := search.BuildSegment([]search.SegmentDoc{{ID: fmt.Sprint(i), Version: 1, Attempt: "a", Chunks: s.chunks[i]}})
+		words, err := search.BuildSegment([]search.SegmentDoc{{
+			ID:      fmt.Sprint(i),
+			Version: 1,
+			Attempt: "a",
+			Chunks:  s.chunks[i],
+		}})
 		if err != nil {
 			return err
 		}
@@ -136,7 +145,11 @@ func (s *stageRun) store(ctx context.Context) error {
 	if err == nil {
 		err = inParallel(storers, storers, func(w int) (err error) {
 			j := &storedKB{store: store, scope: storeapi.Scope{Tenant: "t", UID: uuid.NewString()}}
-			j.fence, _, err = store.Acquire(ctx, storeapi.Identity{Kind: "kb", Tenant: "t", ID: fmt.Sprint("k", w)}, storeapi.Claim{Node: "bench"})
+			j.fence, _, err = store.Acquire(
+				ctx,
+				storeapi.Identity{Kind: "kb", Tenant: "t", ID: fmt.Sprint("k", w)},
+				storeapi.Claim{Node: "bench"},
+			)
 			for i := w; i < len(s.docs) && err == nil; i += storers {
 				err = j.document(ctx, s.docs[i], s.chunks[i], s.vectors[i])
 			}
@@ -159,20 +172,33 @@ func (j *storedKB) append(ctx context.Context, claim []string, e kb.Event) error
 	if err != nil {
 		return err
 	}
-	b := storeapi.Batch{Head: j.head, ClaimBlobs: claim, Events: []storeapi.Event{{Seq: j.head + 1, Time: time.Now().UTC(), Type: typ, Data: data}}}
+	b := storeapi.Batch{
+		Head:       j.head,
+		ClaimBlobs: claim,
+		Events:     []storeapi.Event{{Seq: j.head + 1, Time: time.Now().UTC(), Type: typ, Data: data}},
+	}
 	j.head++
 	return j.store.Append(ctx, j.fence, b)
 }
 
-func (j *storedKB) document(ctx context.Context, data []byte, chunks []pipeline.Chunk, vectors []pipeline.Embedding) error {
+func (j *storedKB) document(
+	ctx context.Context,
+	data []byte,
+	chunks []pipeline.Chunk,
+	vectors []pipeline.Embedding,
+) error {
 	blob, err := putBlob(ctx, j.store, j.scope.Tenant, data)
 	if err != nil {
 		return err
 	}
 	id, attempt := uuid.NewString(), uuid.NewString()
 	err = errors.Join(
-		j.append(ctx, []string{blob.ID}, &kb.DocumentAdded{ID: id, Version: 1, Name: "report.md",
-			Source: kb.Source{Blob: blob.ID, Size: blob.Size, SHA256: blob.SHA256}}),
+		j.append(ctx, []string{blob.ID}, &kb.DocumentAdded{
+			ID:      id,
+			Version: 1,
+			Name:    "report.md",
+			Source:  kb.Source{Blob: blob.ID, Size: blob.Size, SHA256: blob.SHA256},
+		}),
 		j.append(ctx, nil, &kb.DocumentStarted{ID: id, Version: 1, Attempt: attempt, Stage: kb.StateParsing}))
 	if err != nil {
 		return err
@@ -187,21 +213,53 @@ func (j *storedKB) document(ctx context.Context, data []byte, chunks []pipeline.
 	content := kb.Content{MediaType: "text/markdown", Language: "en", Title: "Report"}
 	return errors.Join(
 		j.putChunks(ctx, id, attempt, chunks),
-		j.append(ctx, nil, &kb.DocumentChunked{ID: id, Version: 1, Attempt: attempt, Chunks: len(chunks), Model: "fixed-cost", Content: content}),
+		j.append(ctx, nil, &kb.DocumentChunked{
+			ID:      id,
+			Version: 1,
+			Attempt: attempt,
+			Chunks:  len(chunks),
+			Model:   "fixed-cost",
+			Content: content,
+		}),
 		j.putVectors(ctx, attempt, chunks, vectors),
-		j.append(ctx, nil, &kb.DocumentIndexed{ID: id, Version: 1, Attempt: attempt, Chunks: len(chunks), Model: "fixed-cost", Content: content}))
+		j.append(ctx, nil, &kb.DocumentIndexed{
+			ID:      id,
+			Version: 1,
+			Attempt: attempt,
+			Chunks:  len(chunks),
+			Model:   "fixed-cost",
+			Content: content,
+		}))
 }
 
 func (j *storedKB) putChunks(ctx context.Context, id, attempt string, chunks []pipeline.Chunk) error {
 	rows := make([]storeapi.Chunk, len(chunks))
 	for i, c := range chunks {
-		rows[i] = storeapi.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Headings: c.Headings,
-			Language: c.Language, Hash: chunk.Hash(c, ""), Model: "fixed-cost"}
+		rows[i] = storeapi.Chunk{
+			Ordinal:  c.Ordinal,
+			Text:     c.Text,
+			Start:    c.Start,
+			End:      c.End,
+			Headings: c.Headings,
+			Language: c.Language,
+			Hash:     chunk.Hash(c, ""),
+			Model:    "fixed-cost",
+		}
 	}
-	return j.store.PutChunks(ctx, j.fence, storeapi.Attempt{Scope: j.scope, Document: id, Version: 1, ID: attempt}, rows)
+	return j.store.PutChunks(
+		ctx,
+		j.fence,
+		storeapi.Attempt{Scope: j.scope, Document: id, Version: 1, ID: attempt},
+		rows,
+	)
 }
 
-func (j *storedKB) putVectors(ctx context.Context, attempt string, chunks []pipeline.Chunk, vectors []pipeline.Embedding) error {
+func (j *storedKB) putVectors(
+	ctx context.Context,
+	attempt string,
+	chunks []pipeline.Chunk,
+	vectors []pipeline.Embedding,
+) error {
 	hashes := make([]string, len(chunks))
 	rows := make([]storeapi.Vectors, len(chunks))
 	for i, c := range chunks {

@@ -23,7 +23,11 @@ func TestF5_DashboardsAreFresh(t *testing.T) {
 	for name, want := range files {
 		got, err := os.ReadFile(filepath.Join(repository, folder, name))
 		if err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s is not what its source, the alerts and the runbooks make: run `make dashboards` and commit (%v)", name, err)
+			t.Errorf(
+				"%s is not what its source, the alerts and the runbooks make: run `make dashboards` and commit (%v)",
+				name,
+				err,
+			)
 		}
 	}
 }

@@ -28,16 +28,42 @@ func (b board) grafana(books []book) (object, error) {
 		return nil, err
 	}
 	d := object{
-		"uid": "granary-" + b.file, "title": b.title, "description": b.about, "tags": []string{tag}, "schemaVersion": schema,
-		"editable": true, "graphTooltip": 1, "refresh": "30s", "time": object{"from": "now-" + b.since, "to": "now"}, "timezone": "browser",
-		"panels": panels, "templating": object{"list": b.variables()},
-		"links": []object{{"type": "dashboards", "title": "Granary", "tags": []string{tag}, "icon": "external link", "tooltip": "",
-			"asDropdown": false, "includeVars": true, "keepTime": true, "targetBlank": false}},
+		"uid":           "granary-" + b.file,
+		"title":         b.title,
+		"description":   b.about,
+		"tags":          []string{tag},
+		"schemaVersion": schema,
+		"editable":      true,
+		"graphTooltip":  1,
+		"refresh":       "30s",
+		"time":          object{"from": "now-" + b.since, "to": "now"},
+		"timezone":      "browser",
+		"panels":        panels,
+		"templating":    object{"list": b.variables()},
+		"links": []object{{
+			"type":        "dashboards",
+			"title":       "Granary",
+			"tags":        []string{tag},
+			"icon":        "external link",
+			"tooltip":     "",
+			"asDropdown":  false,
+			"includeVars": true,
+			"keepTime":    true,
+			"targetBlank": false,
+		}},
 		"annotations": object{"list": []object{}},
 	}
 	if b.hasQueries() {
-		d["annotations"] = object{"list": []object{{"name": "Alerts", "datasource": source, "enable": true, "iconColor": "red", "expr": alerts,
-			"titleFormat": "{{alertname}}", "textFormat": "{{instance}}", "step": "30s"}}}
+		d["annotations"] = object{"list": []object{{
+			"name":        "Alerts",
+			"datasource":  source,
+			"enable":      true,
+			"iconColor":   "red",
+			"expr":        alerts,
+			"titleFormat": "{{alertname}}",
+			"textFormat":  "{{instance}}",
+			"step":        "30s",
+		}}}
 	}
 	return d, nil
 }
@@ -49,7 +75,13 @@ func (b board) variables() []object {
 	if !b.hasQueries() {
 		return []object{}
 	}
-	all := []object{{"type": "datasource", "name": "datasource", "label": "Prometheus", "query": "prometheus", "refresh": 1},
+	all := []object{{
+		"type":    "datasource",
+		"name":    "datasource",
+		"label":   "Prometheus",
+		"query":   "prometheus",
+		"refresh": 1,
+	},
 		labelValues("job", "Job", "granary_build_info")}
 	if b.tenants {
 		all = append(all, labelValues("tenant", "Tenant", `granary_tenant_requests_total{job="$job"}`))
@@ -111,7 +143,12 @@ func (p panel) grafana(books []book) (object, error) {
 		return o, nil
 	}
 	o["datasource"], o["targets"] = source, p.targets()
-	defaults := object{"unit": p.unit, "thresholds": p.thresholds(), "color": object{"mode": "palette-classic"}, "mappings": p.mappings()}
+	defaults := object{
+		"unit":       p.unit,
+		"thresholds": p.thresholds(),
+		"color":      object{"mode": "palette-classic"},
+		"mappings":   p.mappings(),
+	}
 	if p.most != 0 {
 		defaults["max"] = p.most
 	}
@@ -119,9 +156,17 @@ func (p panel) grafana(books []book) (object, error) {
 	switch p.as {
 	case tile, names:
 		defaults["color"] = object{"mode": "thresholds"}
-		o["type"], o["options"] = "stat", object{"colorMode": "background", "graphMode": "none", "justifyMode": "auto", "orientation": "auto",
-			"reduceOptions": object{"calcs": []string{"lastNotNull"}, "fields": "", "values": false}, "textMode": "value", "wideLayout": true,
-			"showPercentChange": false, "percentChangeColorMode": "standard"}
+		o["type"], o["options"] = "stat", object{
+			"colorMode":              "background",
+			"graphMode":              "none",
+			"justifyMode":            "auto",
+			"orientation":            "auto",
+			"reduceOptions":          object{"calcs": []string{"lastNotNull"}, "fields": "", "values": false},
+			"textMode":               "value",
+			"wideLayout":             true,
+			"showPercentChange":      false,
+			"percentChangeColorMode": "standard",
+		}
 		if p.as == names {
 			o["options"].(object)["textMode"] = "name"
 			overrides = linked(books)
@@ -129,13 +174,22 @@ func (p panel) grafana(books []book) (object, error) {
 	case states:
 		defaults["color"] = object{"mode": "thresholds"}
 		defaults["custom"] = object{"fillOpacity": 80, "lineWidth": 0}
-		o["type"], o["options"] = "state-timeline", object{"showValue": "never", "rowHeight": .8, "mergeValues": true, "alignValue": "left",
-			"legend": legend, "tooltip": object{"mode": "single", "sort": "none"}}
+		o["type"], o["options"] = "state-timeline", object{
+			"showValue":   "never",
+			"rowHeight":   .8,
+			"mergeValues": true,
+			"alignValue":  "left",
+			"legend":      legend,
+			"tooltip":     object{"mode": "single", "sort": "none"},
+		}
 	default:
 		defaults["min"] = 0
 		defaults["custom"] = p.strokes()
 		overrides = p.coloured()
-		o["type"], o["options"] = "timeseries", object{"legend": legend, "tooltip": object{"mode": "multi", "sort": "desc"}}
+		o["type"], o["options"] = "timeseries", object{
+			"legend":  legend,
+			"tooltip": object{"mode": "multi", "sort": "desc"},
+		}
 	}
 	o["fieldConfig"] = object{"defaults": defaults, "overrides": overrides}
 	return o, nil
@@ -145,7 +199,13 @@ var legend = object{"displayMode": "list", "placement": "bottom", "showLegend": 
 
 // strokes returns the line style of a time series panel.
 func (p panel) strokes() object {
-	s := object{"drawStyle": "line", "lineWidth": 1, "fillOpacity": 5, "showPoints": "never", "thresholdsStyle": object{"mode": "off"}}
+	s := object{
+		"drawStyle":       "line",
+		"lineWidth":       1,
+		"fillOpacity":     5,
+		"showPoints":      "never",
+		"thresholdsStyle": object{"mode": "off"},
+	}
 	if len(p.limits) > 0 {
 		s["thresholdsStyle"] = object{"mode": "dashed"}
 	}
@@ -160,8 +220,15 @@ func (p panel) targets() []object {
 	for i, q := range p.queries {
 		// A tile uses an instant query. A range query would show the last value of a stale series.
 		now := p.as == tile || p.as == names
-		all = append(all, object{"refId": string(rune('A' + i)), "datasource": source, "editorMode": "code", "expr": strings.TrimSpace(q.expr),
-			"legendFormat": q.legend, "instant": now, "range": !now})
+		all = append(all, object{
+			"refId":        string(rune('A' + i)),
+			"datasource":   source,
+			"editorMode":   "code",
+			"expr":         strings.TrimSpace(q.expr),
+			"legendFormat": q.legend,
+			"instant":      now,
+			"range":        !now,
+		})
 	}
 	return all
 }
@@ -196,8 +263,18 @@ func (p panel) mappings() []object {
 }
 
 // colours maps a legend to its colour in all panels.
-var colours = map[string]string{"ok": "green", "ready": "green", "good": "green", "rejected": "orange", "retrying": "orange", "low confidence": "orange",
-	"failed": "red", "no hits": "red", "running": "green", "waiting": "blue"}
+var colours = map[string]string{
+	"ok":             "green",
+	"ready":          "green",
+	"good":           "green",
+	"rejected":       "orange",
+	"retrying":       "orange",
+	"low confidence": "orange",
+	"failed":         "red",
+	"no hits":        "red",
+	"running":        "green",
+	"waiting":        "blue",
+}
 
 func (p panel) coloured() []object {
 	all := []object{}
@@ -215,7 +292,10 @@ func linked(books []book) []object {
 	var all []object
 	for _, b := range books {
 		for _, a := range b.alerts {
-			all = append(all, object{"matcher": object{"id": "byName", "options": a}, "properties": []object{{"id": "links", "value": []object{b.link()}}}})
+			all = append(all, object{
+				"matcher":    object{"id": "byName", "options": a},
+				"properties": []object{{"id": "links", "value": []object{b.link()}}},
+			})
 		}
 	}
 	return all

@@ -40,7 +40,13 @@ func readBooks(repository string) ([]book, error) {
 		}
 		heading, body, _ := strings.Cut(string(text), "\n")
 		name := strings.TrimSuffix(filepath.Base(file), ".md")
-		books = append(books, book{name: name, title: strings.TrimPrefix(heading, "# "), text: strings.TrimSpace(body), alerts: alerts[name], panel: len(books) + 1})
+		books = append(books, book{
+			name:   name,
+			title:  strings.TrimPrefix(heading, "# "),
+			text:   strings.TrimSpace(body),
+			alerts: alerts[name],
+			panel:  len(books) + 1,
+		})
 	}
 	return books, nil
 }
@@ -93,14 +99,28 @@ func (b book) address() string {
 }
 
 func (b book) link() object {
-	return object{"type": "link", "title": "Runbook: " + b.title, "url": b.address(), "icon": "", "tooltip": "", "tags": []string{},
-		"asDropdown": false, "includeVars": false, "keepTime": false, "targetBlank": false}
+	return object{
+		"type":        "link",
+		"title":       "Runbook: " + b.title,
+		"url":         b.address(),
+		"icon":        "",
+		"tooltip":     "",
+		"tags":        []string{},
+		"asDropdown":  false,
+		"includeVars": false,
+		"keepTime":    false,
+		"targetBlank": false,
+	}
 }
 
 // runbooks returns the dashboard of all runbooks, two per row.
 func runbooks(books []book) board {
-	out := board{file: booksFile, title: "Granary: runbooks", since: "1h",
-		about: "The runbook for each Granary alert. Panels and alerts on the other dashboards link here."}
+	out := board{
+		file:  booksFile,
+		title: "Granary: runbooks",
+		since: "1h",
+		about: "The runbook for each Granary alert. Panels and alerts on the other dashboards link here.",
+	}
 	for i, b := range books {
 		if i%2 == 0 {
 			out.rows = append(out.rows, row{height: 14})

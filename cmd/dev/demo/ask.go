@@ -31,7 +31,10 @@ func questions() []question {
 		{"how do I apply and roll back SQL schema migrations?", "github.com/pressly/goose/v3/README.md"},
 		{"zero dependency WebAssembly runtime for Go without cgo", "github.com/tetratelabs/wazero/README.md"},
 		{"extensible Markdown parser that follows CommonMark", "github.com/yuin/goldmark/README.md"},
-		{"how many gigabytes per second does the XXH64 hash reach with assembly?", "github.com/cespare/xxhash/v2/README.md"},
+		{
+			"how many gigabytes per second does the XXH64 hash reach with assembly?",
+			"github.com/cespare/xxhash/v2/README.md",
+		},
 	}
 }
 
@@ -65,9 +68,11 @@ func askAll(ctx context.Context, c *devserver.Client, files []file) error {
 		return fmt.Errorf("none of the %d questions can be asked of these documents; raise -limit", len(questions()))
 	}
 	slices.Sort(times)
-	fmt.Printf("\n%d of %d answers in the first %d, median time %v\n", found, asked, topHits, times[len(times)/2].Round(10*time.Microsecond))
+	fmt.Printf("\n%d of %d answers in the first %d, median time %v\n",
+		found, asked, topHits, times[len(times)/2].Round(10*time.Microsecond))
 	if 4*found < 3*asked {
-		return fmt.Errorf("the expected document was found for %d of %d questions, fewer than three quarters", found, asked)
+		return fmt.Errorf("the expected document was found for %d of %d questions, fewer than three quarters",
+			found, asked)
 	}
 	return nil
 }

@@ -21,7 +21,11 @@ func ingest(ctx context.Context, c *devserver.Client, files []file) error {
 	defer cancel()
 	documents := make([]devserver.Document, len(files))
 	for i, f := range files {
-		documents[i] = devserver.Document{Name: f.name, Size: f.size, Open: func() (io.ReadCloser, error) { return os.Open(f.path) }}
+		documents[i] = devserver.Document{
+			Name: f.name,
+			Size: f.size,
+			Open: func() (io.ReadCloser, error) { return os.Open(f.path) },
+		}
 	}
 	return c.Add(ctx, os.Stdout, knowledgeBase, documents)
 }

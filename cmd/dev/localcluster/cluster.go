@@ -47,7 +47,11 @@ func runCluster(soft, hard context.Context, o options, out io.Writer) (err error
 	c.say("starting PostgreSQL …")
 	// The start of PostgreSQL is not given up halfway: it would leave a folder
 	// that is neither empty nor whole.
-	c.pg, err = pgtest.Start(context.WithoutCancel(soft), pgtest.Options{TCP: true, Fsync: true, Home: filepath.Join(o.dir, "postgres")})
+	c.pg, err = pgtest.Start(context.WithoutCancel(soft), pgtest.Options{
+		TCP:   true,
+		Fsync: true,
+		Home:  filepath.Join(o.dir, "postgres"),
+	})
 	if err != nil {
 		return err
 	}
@@ -119,7 +123,8 @@ func (c *cluster) welcome() {
 	first, second := c.nodes[0], c.nodes[min(1, len(c.nodes)-1)]
 	c.say("\n%d nodes; data in %s\n", len(c.nodes), c.dir)
 	for _, n := range c.nodes {
-		c.say("  %s  http://%s  gossip %s  calls %s  metrics http://%s/metrics  pid %d  log %s", n.name, n.api, n.gossip, n.actors, n.metrics, n.process.PID(), n.logPath)
+		c.say("  %s  http://%s  gossip %s  calls %s  metrics http://%s/metrics  pid %d  log %s",
+			n.name, n.api, n.gossip, n.actors, n.metrics, n.process.PID(), n.logPath)
 	}
 	c.say(`
 In another terminal, with any of the nodes:

@@ -32,7 +32,11 @@ func plot(pages []string) error {
 			return err
 		}
 		for _, m := range plottedTable.FindAllStringSubmatch(string(text), -1) {
-			if err := os.WriteFile(filepath.Join(filepath.Dir(page), m[3]), []byte(draw(m[2], parseTable(m[1]))), 0o644); err != nil {
+			if err := os.WriteFile(
+				filepath.Join(filepath.Dir(page), m[3]),
+				[]byte(draw(m[2], parseTable(m[1]))),
+				0o644,
+			); err != nil {
 				return err
 			}
 		}
@@ -59,18 +63,25 @@ func draw(title string, rows [][]string) string {
 		fmt.Fprintf(&b, "<text x='16' y='%d' font-weight='bold'>%s</text>\n", y, row[0])
 		values := make([]float64, len(row)-1)
 		for i, cell := range row[1:] {
-			values[i], _ = strconv.ParseFloat(strings.ReplaceAll(leadingNumber.FindString(cell), ",", ""), 64) // 0 without a number
+			// 0 without a number
+			values[i], _ = strconv.ParseFloat(strings.ReplaceAll(leadingNumber.FindString(cell), ",", ""), 64)
 		}
 		for i, value := range values {
 			if value > 0 {
 				y += line
 				length := int(longest * value / slices.Max(values))
 				fmt.Fprintf(&b, "<text x='%d' y='%d' text-anchor='end'>%s</text>", left-8, y, rows[0][i+1])
-				fmt.Fprintf(&b, "<rect x='%d' y='%d' width='%d' height='15' fill='%s'/>", left, y-12, length, colors[i%len(colors)])
+				fmt.Fprintf(&b, "<rect x='%d' y='%d' width='%d' height='15' fill='%s'/>",
+					left, y-12, length, colors[i%len(colors)])
 				fmt.Fprintf(&b, "<text x='%d' y='%d'>%s</text>\n", left+length+6, y, row[i+1])
 			}
 		}
 	}
-	return fmt.Sprintf("<svg xmlns='http://www.w3.org/2000/svg' width='%d' height='%d' font-family='sans-serif' font-size='13'>\n"+
-		"<rect width='100%%' height='100%%' fill='white'/>\n%s</svg>\n", width, y+line, &b)
+	return fmt.Sprintf(
+		"<svg xmlns='http://www.w3.org/2000/svg' width='%d' height='%d' font-family='sans-serif' font-size='13'>\n"+
+			"<rect width='100%%' height='100%%' fill='white'/>\n%s</svg>\n",
+		width,
+		y+line,
+		&b,
+	)
 }

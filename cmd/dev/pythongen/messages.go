@@ -46,7 +46,8 @@ func (s *source) file(f *protogen.File) error {
 	}
 	var base, mixins []string
 	for _, name := range []string{"Enum", "FieldMask", "Message"} {
-		if strings.Contains(text, "("+name+")") || strings.Contains(text, ": "+name) || strings.Contains(text, ", "+name+")") {
+		if strings.Contains(text, "("+name+")") || strings.Contains(text, ": "+name) ||
+			strings.Contains(text, ", "+name+")") {
 			base = append(base, name)
 		}
 	}

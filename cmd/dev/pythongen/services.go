@@ -28,10 +28,13 @@ from .connection import Connection
 		s.line("")
 	}
 	s.line("\nclass Services:")
-	s.line(`    """All API services. Each method takes a request message; unary calls are retried on transient errors."""`)
+	s.line(
+		`    """All API services. Each method takes a request message; unary calls are retried on transient errors."""`,
+	)
 	s.line("\n    def __init__(self, connection: Connection) -> None:")
 	for _, service := range all {
-		s.line("        self.%s = %s(connection)", snake(strings.TrimSuffix(string(service.Desc.Name()), "Service")), service.Desc.Name())
+		s.line("        self.%s = %s(connection)",
+			snake(strings.TrimSuffix(string(service.Desc.Name()), "Service")), service.Desc.Name())
 	}
 }
 
@@ -44,11 +47,13 @@ func (s *source) method(m *protogen.Method) {
 	path := string(m.Parent.Desc.FullName()) + "/" + string(m.Desc.Name())
 	switch {
 	case m.Desc.IsStreamingClient():
-		s.line("\n    async def %s(self, requests: AsyncIterable[%s], *, timeout: float | None = None) -> %s:", name, in, out)
+		s.line("\n    async def %s(self, requests: AsyncIterable[%s], *, timeout: float | None = None) -> %s:",
+			name, in, out)
 		s.doc("        ", m.Comments.Leading, "")
 		s.line("        return await self._connection.send(%q, requests, %s, timeout)", path, out)
 	case m.Desc.IsStreamingServer():
-		s.line("\n    def %s(self, request: %s, *, silence: float | None = None) -> AsyncGenerator[%s, None]:", name, in, out)
+		s.line("\n    def %s(self, request: %s, *, silence: float | None = None) -> AsyncGenerator[%s, None]:",
+			name, in, out)
 		s.doc("        ", m.Comments.Leading, "")
 		s.line("        return self._connection.receive(%q, request, %s, silence)", path, out)
 	default:

@@ -30,7 +30,10 @@ var (
 // values are what variables and commands in the page's examples come to. Those that are no
 // names of anything are left to the shell.
 var values = map[string]string{
-	"$key": "apiKeys/rmmte5szszkvxxe4", "$receipt": "erasureReceipts/0123456789abcdef0123456789abcdef", "$hook": "webhooks/tqz5x7k2m4ab", "$file": "files/file-0199c1f2a3b47c5d8e6f708192a3b4c5",
+	"$key":     "apiKeys/rmmte5szszkvxxe4",
+	"$receipt": "erasureReceipts/0123456789abcdef0123456789abcdef",
+	"$hook":    "webhooks/tqz5x7k2m4ab",
+	"$file":    "files/file-0199c1f2a3b47c5d8e6f708192a3b4c5",
 	"$(base64": "KLUv/SAAAQAA",
 }
 

@@ -88,9 +88,17 @@ var blank = regexp.MustCompile(`(?m)^ +$`)
 
 // openAPI makes the description, as JSON and as YAML.
 func (a *api) openAPI() (inJSON, inYAML []byte, err error) {
-	d := document{OpenAPI: "3.1.0", Servers: []map[string]string{{"url": address}}, Security: []security{{"token": {}}},
-		Info: info{Title: "Granary", Version: "v1", Description: about,
-			License: map[string]string{"name": "Apache License 2.0", "identifier": "Apache-2.0"}}}
+	d := document{
+		OpenAPI:  "3.1.0",
+		Servers:  []map[string]string{{"url": address}},
+		Security: []security{{"token": {}}},
+		Info: info{
+			Title:       "Granary",
+			Version:     "v1",
+			Description: about,
+			License:     map[string]string{"name": "Apache License 2.0", "identifier": "Apache-2.0"},
+		},
+	}
 	for _, s := range a.services {
 		comment := s.Comment
 		if s.Operator {
@@ -115,7 +123,12 @@ func (a *api) openAPI() (inJSON, inYAML []byte, err error) {
 }
 
 func (a *api) operation(s service, m method) operation {
-	o := operation{Tags: []string{s.Name}, ID: strings.ToLower(m.Name[:1]) + m.Name[1:], Summary: summary(m.Comment), Role: m.Role}
+	o := operation{
+		Tags:    []string{s.Name},
+		ID:      strings.ToLower(m.Name[:1]) + m.Name[1:],
+		Summary: summary(m.Comment),
+		Role:    m.Role,
+	}
 	errors := m.Errors
 	if errors != "" {
 		errors = "Errors: " + errors
@@ -135,7 +148,10 @@ func (a *api) operation(s service, m method) operation {
 		o.Body.Content = append(o.Body.Content, member[media]{"multipart/form-data", &media{Schema: a.form()}})
 	}
 	o.Responses = ordered[response]{
-		{"200", &response{Description: "Success.", Content: ordered[media]{{kindOf(m.Answers), &media{Schema: a.refer(m.Output)}}}}},
+		{"200", &response{
+			Description: "Success.",
+			Content:     ordered[media]{{kindOf(m.Answers), &media{Schema: a.refer(m.Output)}}},
+		}},
 		{"default", &response{Ref: "#/components/responses/Error"}},
 	}
 	return o
@@ -153,25 +169,37 @@ func takesForms(m method) bool { return m.Name == "CreateDocument" }
 
 // form is what a form with files has.
 func (a *api) form() *schema {
-	f := schema{Type: "object", Description: "Send the fields of the spec as form fields, with the files. Name nested fields with dots, such as `metadata.team`. " +
-		"With several files, the response is `{\"results\": […]}`.", Required: []string{"knowledgeBase", "file"}}
+	f := schema{
+		Type: "object",
+		Description: "Send the fields of the spec as form fields, with the files. Name nested fields with dots, such as `metadata.team`. " +
+			"With several files, the response is `{\"results\": […]}`.",
+		Required: []string{"knowledgeBase", "file"},
+	}
 	f.Properties = append(f.Properties, a.schemas["granary.v1.DocumentSpec"].Properties...)
-	f.Properties = append(f.Properties, member[schema]{"file", &schema{Type: "array", Description: "The files.",
-		Items: &schema{Type: "string", ContentMediaType: "application/octet-stream"}}})
+	f.Properties = append(f.Properties, member[schema]{"file", &schema{
+		Type:        "array",
+		Description: "The files.",
+		Items:       &schema{Type: "string", ContentMediaType: "application/octet-stream"},
+	}})
 	return &f
 }
 
 func (a *api) components() components {
 	c := components{
-		Responses: map[string]response{"Error": {Description: "The call failed.",
-			Content: ordered[media]{{asJSON, &media{Schema: &schema{Ref: "#/components/schemas/Error"}}}}}},
+		Responses: map[string]response{"Error": {
+			Description: "The call failed.",
+			Content:     ordered[media]{{asJSON, &media{Schema: &schema{Ref: "#/components/schemas/Error"}}}},
+		}},
 		Security: map[string]map[string]any{
 			"token":    {"type": "http", "scheme": "bearer", "description": "A tenant access token or an API key."},
 			"operator": {"type": "http", "scheme": "bearer", "description": "An operator token."},
 		},
 	}
 	for name, s := range a.schemas {
-		c.Schemas = append(c.Schemas, member[schema]{strings.ReplaceAll(strings.TrimPrefix(string(name), "granary.v1."), ".", "_"), s})
+		c.Schemas = append(
+			c.Schemas,
+			member[schema]{strings.ReplaceAll(strings.TrimPrefix(string(name), "granary.v1."), ".", "_"), s},
+		)
 	}
 	c.Schemas = append(c.Schemas, member[schema]{"Error", a.problem()})
 	slices.SortFunc(c.Schemas, func(x, y member[schema]) int { return strings.Compare(x.name, y.name) })
@@ -185,18 +213,46 @@ func (a *api) problem() *schema {
 	for _, r := range a.reasons {
 		reasons.Examples = append(reasons.Examples, r.Name)
 	}
-	debug := &schema{Type: "object", Description: "The value decoded as JSON. The properties shown are those of ErrorInfo.", Properties: ordered[schema]{
-		{"reason", reasons}, {"domain", text("")},
-		{"metadata", &schema{Type: "object", Additional: text("")}},
-	}}
+	debug := &schema{
+		Type:        "object",
+		Description: "The value decoded as JSON. The properties shown are those of ErrorInfo.",
+		Properties: ordered[schema]{
+			{"reason", reasons}, {"domain", text("")},
+			{"metadata", &schema{Type: "object", Additional: text("")}},
+		},
+	}
 	detail := &schema{Type: "object", Properties: ordered[schema]{
-		{"type", text("`google.rpc.ErrorInfo` is always present. `BadRequest` names an invalid field, `RetryInfo` gives the retry delay, and `QuotaFailure` names the exceeded limit.")},
-		{"value", &schema{Type: "string", ContentEncoding: "base64"}}, {"debug", debug},
+		{
+			"type",
+			text(
+				"`google.rpc.ErrorInfo` is always present. `BadRequest` names an invalid field, `RetryInfo` gives the retry delay, and `QuotaFailure` names the exceeded limit.",
+			),
+		},
+		{"value", &schema{Type: "string", ContentEncoding: "base64"}},
+		{"debug", debug},
 	}}
 	return &schema{Type: "object", Required: []string{"code"}, Properties: ordered[schema]{
-		{"code", &schema{Type: "string", Enum: []string{"canceled", "unknown", "invalid_argument", "deadline_exceeded", "not_found", "already_exists",
-			"permission_denied", "resource_exhausted", "failed_precondition", "aborted", "out_of_range", "unimplemented", "internal", "unavailable",
-			"data_loss", "unauthenticated"}}},
+		{"code", &schema{
+			Type: "string",
+			Enum: []string{
+				"canceled",
+				"unknown",
+				"invalid_argument",
+				"deadline_exceeded",
+				"not_found",
+				"already_exists",
+				"permission_denied",
+				"resource_exhausted",
+				"failed_precondition",
+				"aborted",
+				"out_of_range",
+				"unimplemented",
+				"internal",
+				"unavailable",
+				"data_loss",
+				"unauthenticated",
+			},
+		}},
 		{"message", text("A human-readable description.")}, {"details", &schema{Type: "array", Items: detail}},
 	}}
 }

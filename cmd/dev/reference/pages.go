@@ -36,9 +36,14 @@ func (p place) Reasons() []reason { return p.reasons }
 // by the server, since templates keep each method of each type in the program that has them.
 func (a *api) pages() (map[string][]byte, error) {
 	t, err := template.New("").Funcs(template.FuncMap{
-		"markdown": a.markdown, "summary": summary, "fields": a.fields, "curl": curl, "form": takesForms, "short": shortName,
-		"enum": func(d protoreflect.Descriptor) bool { _, ok := d.(protoreflect.EnumDescriptor); return ok },
-		"type": func(d protoreflect.Descriptor) *schema { return a.schemas[d.FullName()] },
+		"markdown": a.markdown,
+		"summary":  summary,
+		"fields":   a.fields,
+		"curl":     curl,
+		"form":     takesForms,
+		"short":    shortName,
+		"enum":     func(d protoreflect.Descriptor) bool { _, ok := d.(protoreflect.EnumDescriptor); return ok },
+		"type":     func(d protoreflect.Descriptor) *schema { return a.schemas[d.FullName()] },
 	}).ParseFS(sources, "pages/*.html")
 	if err != nil {
 		return nil, err
@@ -59,7 +64,11 @@ func (a *api) pages() (map[string][]byte, error) {
 		return nil, err
 	}
 	for _, s := range a.services {
-		if err := render("docs/"+s.Name, "service.html", place{Title: s.Name, Service: s, Types: typesOf(s)}); err != nil {
+		if err := render(
+			"docs/"+s.Name,
+			"service.html",
+			place{Title: s.Name, Service: s, Types: typesOf(s)},
+		); err != nil {
 			return nil, err
 		}
 	}
@@ -176,9 +185,15 @@ func typeName(f protoreflect.FieldDescriptor) (name, link string) {
 		name = shortName(f.Enum())
 		link = name
 	default:
-		name = map[protoreflect.Kind]string{protoreflect.StringKind: "string", protoreflect.BytesKind: "base64", protoreflect.BoolKind: "boolean",
-			protoreflect.DoubleKind: "number", protoreflect.FloatKind: "number", protoreflect.Int64Kind: "integer as string",
-			protoreflect.Uint64Kind: "integer as string"}[f.Kind()]
+		name = map[protoreflect.Kind]string{
+			protoreflect.StringKind: "string",
+			protoreflect.BytesKind:  "base64",
+			protoreflect.BoolKind:   "boolean",
+			protoreflect.DoubleKind: "number",
+			protoreflect.FloatKind:  "number",
+			protoreflect.Int64Kind:  "integer as string",
+			protoreflect.Uint64Kind: "integer as string",
+		}[f.Kind()]
 		if name == "" {
 			name = "integer"
 		}
@@ -241,5 +256,6 @@ func curl(m method) string {
 	if message == "" {
 		message = "'{}'"
 	}
-	return fmt.Sprintf("curl %s%s%s \\\n  -H \"Authorization: Bearer $TOKEN\" \\\n  -d %s", flags, address, m.Path, message)
+	return fmt.Sprintf("curl %s%s%s \\\n  -H \"Authorization: Bearer $TOKEN\" \\\n  -d %s",
+		flags, address, m.Path, message)
 }

@@ -34,8 +34,10 @@ func compile(ctx context.Context, folder string) (linker.Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := protocompile.Compiler{SourceInfoMode: protocompile.SourceInfoStandard,
-		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{folder}})}
+	c := protocompile.Compiler{
+		SourceInfoMode: protocompile.SourceInfoStandard,
+		Resolver:       protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{folder}}),
+	}
 	return c.Compile(ctx, names...)
 }
 
@@ -153,7 +155,11 @@ func readAPI(ctx context.Context, repository string) (*api, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &api{comments: readComments(files), reasons: readReasons(string(page)), schemas: map[protoreflect.FullName]*schema{}}
+	a := &api{
+		comments: readComments(files),
+		reasons:  readReasons(string(page)),
+		schemas:  map[protoreflect.FullName]*schema{},
+	}
 	for _, f := range files {
 		// Options are read from the generated code, which has types for them.
 		known, err := protoregistry.GlobalFiles.FindFileByPath(f.Path())
@@ -192,10 +198,19 @@ func (a *api) service(d protoreflect.ServiceDescriptor, examples map[string]exam
 		s.Operator = p.GetRole() == v1.PermissionRole_PERMISSION_ROLE_OPERATOR
 		name := string(m.Name())
 		text, errors := splitErrors(a.comments[m.FullName()])
-		out := method{Name: name, Path: fmt.Sprintf("/%s/%s", d.FullName(), name), Comment: text, Errors: errors,
-			Role: strings.ToLower(strings.TrimPrefix(p.GetRole().String(), "PERMISSION_ROLE_")),
-			Safe: o.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS, Input: m.Input(), Output: m.Output(),
-			Sends: m.IsStreamingClient(), Answers: m.IsStreamingServer(), Example: examples[s.Name+"/"+name]}
+		out := method{
+			Name:    name,
+			Path:    fmt.Sprintf("/%s/%s", d.FullName(), name),
+			Comment: text,
+			Errors:  errors,
+			Role:    strings.ToLower(strings.TrimPrefix(p.GetRole().String(), "PERMISSION_ROLE_")),
+			Safe:    o.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS,
+			Input:   m.Input(),
+			Output:  m.Output(),
+			Sends:   m.IsStreamingClient(),
+			Answers: m.IsStreamingServer(),
+			Example: examples[s.Name+"/"+name],
+		}
 		if err := out.Example.check(m.Input()); err != nil {
 			return service{}, fmt.Errorf("the example of %s/%s: %w", s.Name, name, err)
 		}

@@ -29,7 +29,10 @@ func TestTheProtosCompileFromTheTreeAlone_J2(t *testing.T) {
 		}
 		for i := range f.Imports().Len() {
 			name := f.Imports().Get(i).Path()
-			if _, err := os.Stat(filepath.Join(repository, "proto", name)); err != nil && !strings.HasPrefix(name, "google/protobuf/") {
+			if _, err := os.Stat(
+				filepath.Join(repository, "proto", name),
+			); err != nil &&
+				!strings.HasPrefix(name, "google/protobuf/") {
 				t.Errorf("%s imports %s, which is not there", f.Path(), name)
 			}
 		}

@@ -182,8 +182,15 @@ func (a *api) value(f protoreflect.FieldDescriptor) *schema {
 	case protoreflect.BytesKind:
 		return &schema{Type: "string", ContentEncoding: "base64"}
 	case protoreflect.DoubleKind, protoreflect.FloatKind:
-		return &schema{Type: "number", Format: map[bool]string{true: "double", false: "float"}[f.Kind() == protoreflect.DoubleKind]}
-	case protoreflect.Int64Kind, protoreflect.Sint64Kind, protoreflect.Sfixed64Kind, protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
+		return &schema{
+			Type:   "number",
+			Format: map[bool]string{true: "double", false: "float"}[f.Kind() == protoreflect.DoubleKind],
+		}
+	case protoreflect.Int64Kind,
+		protoreflect.Sint64Kind,
+		protoreflect.Sfixed64Kind,
+		protoreflect.Uint64Kind,
+		protoreflect.Fixed64Kind:
 		// As text: JavaScript's numbers have 53 bits.
 		return &schema{Type: "string", Format: "int64"}
 	}

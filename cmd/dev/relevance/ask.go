@@ -28,7 +28,9 @@ const (
 )
 
 var modes = [...]granaryv1.SearchMode{
-	byWords: granaryv1.SearchMode_SEARCH_MODE_KEYWORD, byVectors: granaryv1.SearchMode_SEARCH_MODE_VECTOR, byHybrid: granaryv1.SearchMode_SEARCH_MODE_HYBRID,
+	byWords:   granaryv1.SearchMode_SEARCH_MODE_KEYWORD,
+	byVectors: granaryv1.SearchMode_SEARCH_MODE_VECTOR,
+	byHybrid:  granaryv1.SearchMode_SEARCH_MODE_HYBRID,
 }
 
 func rankingTable() table {
@@ -37,7 +39,8 @@ func rankingTable() table {
 		applies: func(s *set) bool { return len(s.questions) > 0 && !s.lookAlike },
 		row: func(ctx context.Context, c *devserver.Client, s *set) (string, error) {
 			m, err := ask(ctx, c, s)
-			return fmt.Sprintf("%d | %.3f | %.3f | %.3f | %.3f | %.3f", len(s.questions), m[byWords], m[byVectors], m[byScoreFusion], m[byHybrid], m[withTypo]), err
+			return fmt.Sprintf("%d | %.3f | %.3f | %.3f | %.3f | %.3f",
+				len(s.questions), m[byWords], m[byVectors], m[byScoreFusion], m[byHybrid], m[withTypo]), err
 		},
 	}
 }
@@ -66,10 +69,19 @@ func ask(ctx context.Context, c *devserver.Client, s *set) (means [rankings]floa
 	return means, nil
 }
 
-func search(ctx context.Context, c *devserver.Client, s *set, text string, mode granaryv1.SearchMode) ([]*granaryv1.Hit, error) {
+func search(
+	ctx context.Context,
+	c *devserver.Client,
+	s *set,
+	text string,
+	mode granaryv1.SearchMode,
+) ([]*granaryv1.Hit, error) {
 	topN := int32(hits)
-	res, err := c.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: s.knowledgeBase(), Query: text,
-		Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: &topN}})
+	res, err := c.Search.Search(ctx, &granaryv1.SearchRequest{
+		KnowledgeBase: s.knowledgeBase(),
+		Query:         text,
+		Retrieval:     &granaryv1.RetrievalConfig{Mode: &mode, TopN: &topN},
+	})
 	if err == nil && mode == granaryv1.SearchMode_SEARCH_MODE_VECTOR && res.GetFallbackUsed() != "" {
 		err = errors.New("not answered by vectors: " + res.GetMessage())
 	}
@@ -146,7 +158,12 @@ type asker struct {
 
 func (a *asker) ask(ctx context.Context, query, filter string) (res *granaryv1.SearchResponse) {
 	if a.err == nil {
-		res, a.err = a.client.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: a.set.knowledgeBase(), Query: query, Filter: filter, Retrieval: a.retrieval})
+		res, a.err = a.client.Search.Search(ctx, &granaryv1.SearchRequest{
+			KnowledgeBase: a.set.knowledgeBase(),
+			Query:         query,
+			Filter:        filter,
+			Retrieval:     a.retrieval,
+		})
 	}
 	return res
 }

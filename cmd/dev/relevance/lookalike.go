@@ -62,7 +62,10 @@ func (a *asker) rename(ctx context.Context, original bool) {
 		}
 		if a.err == nil {
 			_, a.err = a.client.Documents.UpdateDocument(ctx, &granaryv1.UpdateDocumentRequest{
-				Document:   &granaryv1.Document{Name: "knowledgeBases/" + a.set.knowledgeBase() + "/documents/" + f.ID, DisplayName: f.Name},
+				Document: &granaryv1.Document{
+					Name:        "knowledgeBases/" + a.set.knowledgeBase() + "/documents/" + f.ID,
+					DisplayName: f.Name,
+				},
 				UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}})
 		}
 	}
@@ -83,7 +86,10 @@ func readFinanceBench(folder string) (*set, error) {
 	return s, readLines(filepath.Join(folder, financeBenchQuestions), func(l entry) {
 		q := question{text: l.Question, group: l.Company}
 		for _, e := range l.Evidence {
-			q.evidence = append(q.evidence, evidence{document: filepath.Join(folder, "pdfs", e.Document+".pdf"), page: e.Page + 1})
+			q.evidence = append(q.evidence, evidence{
+				document: filepath.Join(folder, "pdfs", e.Document+".pdf"),
+				page:     e.Page + 1,
+			})
 		}
 		s.addWithFiles(q)
 	})
@@ -110,7 +116,10 @@ func readLegalBench(path string) (*set, error) {
 		for _, t := range b.Tests {
 			q := question{text: t.Query}
 			for _, e := range t.Snippets {
-				q.group, q.evidence = e.File, append(q.evidence, evidence{document: filepath.Join(legalBenchCorpus(path), e.File), passage: e.Answer})
+				q.group, q.evidence = e.File, append(q.evidence, evidence{
+					document: filepath.Join(legalBenchCorpus(path), e.File),
+					passage:  e.Answer,
+				})
 			}
 			s.addWithFiles(q)
 		}
@@ -125,7 +134,11 @@ func (s *set) addWithFiles(q question) {
 	q.grades = make(map[string]float64)
 	for _, e := range q.evidence {
 		q.grades[e.document] = 1
-		if at, found := slices.BinarySearchFunc(s.documents, e.document, func(d document, id string) int { return strings.Compare(d.id, id) }); !found {
+		if at, found := slices.BinarySearchFunc(
+			s.documents,
+			e.document,
+			func(d document, id string) int { return strings.Compare(d.id, id) },
+		); !found {
 			s.documents = slices.Insert(s.documents, at, document{id: e.document, file: e.document})
 		}
 	}

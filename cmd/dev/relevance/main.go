@@ -34,9 +34,11 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.granary, "granary", "./bin/granary", "the granary binary to run")
-	flag.StringVar(&o.data, "data", "", "data folder of the server, kept afterwards: the next run adds only what is new (default a temporary one)")
+	flag.StringVar(&o.data, "data", "",
+		"data folder of the server, kept afterwards: the next run adds only what is new (default a temporary one)")
 	flag.StringVar(&o.config, "config", "", "configuration file of the server")
-	flag.StringVar(&o.half, "half", "", "ask half of the questions: the half to tune on, or the half to report (tune, report; default both)")
+	flag.StringVar(&o.half, "half", "",
+		"ask half of the questions: the half to tune on, or the half to report (tune, report; default both)")
 	flag.BoolVar(&o.doubt, "doubt", false, "measure how often searches are doubtful, instead of their ranking")
 	flag.Parse()
 	o.folder = flag.Arg(0)
@@ -51,7 +53,9 @@ func main() {
 
 func run(ctx context.Context, o options) error {
 	if o.folder == "" || flag.NArg() > 1 {
-		return errors.New("usage: relevance [-granary BIN] [-data DIR] [-config FILE] [-half tune|report] [-doubt] FOLDER, or make relevance SETS=FOLDER; docs/relevance.md says what the folder holds")
+		return errors.New(
+			"usage: relevance [-granary BIN] [-data DIR] [-config FILE] [-half tune|report] [-doubt] FOLDER, or make relevance SETS=FOLDER; docs/relevance.md says what the folder holds",
+		)
 	}
 	sets, err := readSets(o.folder)
 	if err == nil {
@@ -60,9 +64,15 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	return devserver.Run(ctx, o.granary, o.data, []string{"--config", o.config, "--tier", "unlimited"}, func(c *devserver.Client) error {
-		return measure(ctx, c, sets, o.doubt)
-	})
+	return devserver.Run(
+		ctx,
+		o.granary,
+		o.data,
+		[]string{"--config", o.config, "--tier", "unlimited"},
+		func(c *devserver.Client) error {
+			return measure(ctx, c, sets, o.doubt)
+		},
+	)
 }
 
 func measure(ctx context.Context, c *devserver.Client, sets []*set, doubt bool) error {
@@ -103,7 +113,8 @@ type table struct {
 }
 
 func (t table) print(ctx context.Context, c *devserver.Client, sets []*set) error {
-	head := fmt.Sprintf("\n| set | documents | %s |\n|%s\n", t.head, strings.Repeat("---|", 3+strings.Count(t.head, "|")))
+	head := fmt.Sprintf("\n| set | documents | %s |\n|%s\n",
+		t.head, strings.Repeat("---|", 3+strings.Count(t.head, "|")))
 	for _, s := range sets {
 		if !t.applies(s) {
 			continue

@@ -72,10 +72,17 @@ func TestC5_QuestionSetsAreMeasuredThroughTheAPI(t *testing.T) {
 		}
 		for i, score := range scores {
 			if math.Abs(score-1) > 1e-9 {
-				t.Errorf("%s, ranking %d: nDCG@10 is %v, though each answer is the only document that says so", s.name, i, score)
+				t.Errorf("%s, ranking %d: nDCG@10 is %v, though each answer is the only document that says so",
+					s.name, i, score)
 			}
 		}
-		if r, err := measureDoubt(t.Context(), c, s, sets); err != nil || r != (doubtRates{answered: rate{0, 2}, onTopic: rate{2, 2}, offTopic: rate{2, 2}}) {
+		if r, err := measureDoubt(
+			t.Context(),
+			c,
+			s,
+			sets,
+		); err != nil ||
+			r != (doubtRates{answered: rate{0, 2}, onTopic: rate{2, 2}, offTopic: rate{2, 2}}) {
 			t.Errorf("%s: doubtful %+v, %v; want exactly the unanswerable questions", s.name, r, err)
 		}
 	}
@@ -95,7 +102,11 @@ func TestC5_LookAlikeSetsCountTheEvidenceAndNotTheDocument(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := keepHalf(sets[1:], "report"); err != nil || len(sets[1].questions) != 2 || sets[1].questions[0].evidence[0].page != 1 {
+	if err := keepHalf(
+		sets[1:],
+		"report",
+	); err != nil || len(sets[1].questions) != 2 ||
+		sets[1].questions[0].evidence[0].page != 1 {
 		t.Errorf("the questions on company B: %+v, %v", sets[1].questions, err)
 	}
 	server := nodetest.Start(t)

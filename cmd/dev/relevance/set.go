@@ -86,7 +86,9 @@ func (s *set) documentOf(h *granaryv1.Hit) string {
 func (s *set) answers(q question, hits []*granaryv1.Hit) bool {
 	return slices.ContainsFunc(hits, func(h *granaryv1.Hit) bool {
 		id := s.documentOf(h)
-		return q.grades[id] > 0 && (!s.lookAlike || slices.ContainsFunc(q.evidence, func(e evidence) bool { return e.document == id && e.isIn(h) }))
+		return q.grades[id] > 0 && (!s.lookAlike || slices.ContainsFunc(q.evidence, func(e evidence) bool {
+			return e.document == id && e.isIn(h)
+		}))
 	})
 }
 
@@ -113,8 +115,12 @@ func (s *set) files() []devserver.Document {
 	for i, d := range s.documents {
 		text := d.markdown()
 		id := fmt.Sprint("d", i)
-		out[i] = devserver.Document{ID: id, Name: id + ".md", Size: int64(len(text)),
-			Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(text)), nil }}
+		out[i] = devserver.Document{
+			ID:   id,
+			Name: id + ".md",
+			Size: int64(len(text)),
+			Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(text)), nil },
+		}
 		if info, err := os.Stat(d.file); err == nil {
 			out[i].Name, out[i].Size = id+filepath.Ext(d.file), info.Size()
 			out[i].Open = func() (io.ReadCloser, error) { return os.Open(d.file) }

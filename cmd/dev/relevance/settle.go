@@ -66,7 +66,11 @@ func awaitRescoringModel(ctx context.Context, c *devserver.Client, sets []*set) 
 
 // scoredTwice is how many candidates of a question two models scored.
 func scoredTwice(ctx context.Context, c *devserver.Client, s *set, text string) (n int, err error) {
-	res, err := c.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: s.knowledgeBase(), Query: text, Explain: true})
+	res, err := c.Search.Search(ctx, &granaryv1.SearchRequest{
+		KnowledgeBase: s.knowledgeBase(),
+		Query:         text,
+		Explain:       true,
+	})
 	for _, step := range res.GetExplain().GetSteps() {
 		if step.GetName() == "fuse" {
 			var all int

@@ -47,7 +47,10 @@ func misspell(text string) string {
 // readWords samples a word list, without possessives.
 func readWords(path string) ([]string, error) {
 	data, err := os.ReadFile(path)
-	return spread(slices.DeleteFunc(strings.Fields(string(data)), func(w string) bool { return strings.HasSuffix(w, "'s") }), listedWords), err
+	return spread(
+		slices.DeleteFunc(strings.Fields(string(data)), func(w string) bool { return strings.HasSuffix(w, "'s") }),
+		listedWords,
+	), err
 }
 
 // wordListTable shows how often a correct word is taken for the typo of a word that the documents have.
@@ -62,7 +65,10 @@ func wordListTable() table {
 				res := a.ask(ctx, word, "")
 				changed := len(res.GetCorrections()) > 0
 				corrected.add(changed)
-				confident.add(changed && isConfident(res) && !strings.Contains(strings.ToLower(res.GetHits()[0].GetText()), strings.ToLower(word)))
+				confident.add(
+					changed && isConfident(res) &&
+						!strings.Contains(strings.ToLower(res.GetHits()[0].GetText()), strings.ToLower(word)),
+				)
 			}
 			return fmt.Sprintf("%v | %v", &corrected, &confident), a.err
 		},

@@ -50,12 +50,21 @@ func role(t *testing.T) []kube.Object {
 // workload is a Deployment or StatefulSet of pods that never run.
 func workload(kind, name string, replicas int) kube.Object {
 	labels := kube.Object{"app": name}
-	spec := kube.Object{"replicas": replicas, "selector": kube.Object{"matchLabels": labels}, "template": kube.Object{"metadata": kube.Object{"labels": labels},
-		"spec": kube.Object{"containers": []kube.Object{{"name": "granary", "image": "example/granary:1"}}}}}
+	spec := kube.Object{
+		"replicas": replicas,
+		"selector": kube.Object{"matchLabels": labels},
+		"template": kube.Object{"metadata": kube.Object{"labels": labels},
+			"spec": kube.Object{"containers": []kube.Object{{"name": "granary", "image": "example/granary:1"}}}},
+	}
 	if kind == "StatefulSet" {
 		spec["serviceName"] = name
 	}
-	return kube.Object{"apiVersion": "apps/v1", "kind": kind, "metadata": kube.Object{"name": name, "namespace": namespace}, "spec": spec}
+	return kube.Object{
+		"apiVersion": "apps/v1",
+		"kind":       kind,
+		"metadata":   kube.Object{"name": name, "namespace": namespace},
+		"spec":       spec,
+	}
 }
 
 // granary is a cluster that wants what a test says, and notes which nodes are drained.
@@ -80,13 +89,21 @@ func (g *granary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "GetScalingPlan":
 		var out []map[string]any
 		for _, s := range in.Sizes {
-			out = append(out, map[string]any{"group": s.Group, "instances": s.Instances, "targetInstances": g.targets[s.Group]})
+			out = append(out, map[string]any{
+				"group":           s.Group,
+				"instances":       s.Instances,
+				"targetInstances": g.targets[s.Group],
+			})
 		}
 		_ = json.NewEncoder(w).Encode(map[string]any{"decisions": out})
 	case "ListNodes":
 		var nodes []map[string]string
 		for i := range 5 {
-			n := map[string]string{"name": fmt.Sprintf("nodes/granary-host-%d", i), "state": "NODE_STATE_LIVE", "gossip": "GOSSIP_STATE_ALIVE"}
+			n := map[string]string{
+				"name":   fmt.Sprintf("nodes/granary-host-%d", i),
+				"state":  "NODE_STATE_LIVE",
+				"gossip": "GOSSIP_STATE_ALIVE",
+			}
 			if strings.Contains(strings.Join(g.drained, " "), n["name"][6:]) {
 				n["state"] = "NODE_STATE_LEFT"
 			}
@@ -131,7 +148,17 @@ func TestAutoscalersOnARealAPIServer_G3(t *testing.T) {
 	g.want(6, 4)
 	server := httptest.NewServer(g)
 	defer server.Close()
-	start := starter(t, c, user, "--server", server.URL, "--api", "deployment/granary-gateway", "--processing", "statefulset/granary-host")
+	start := starter(
+		t,
+		c,
+		user,
+		"--server",
+		server.URL,
+		"--api",
+		"deployment/granary-gateway",
+		"--processing",
+		"statefulset/granary-host",
+	)
 	first := start()
 	scaled := func(gateways, hosts int) func(context.Context) bool {
 		return func(ctx context.Context) bool {
@@ -158,14 +185,26 @@ func TestAutoscalersOnARealAPIServer_G3(t *testing.T) {
 func starter(t *testing.T, c *kube.Cluster, user string, args ...string) func() *exec.Cmd {
 	t.Helper()
 	dir := t.TempDir()
-	program, token, conf := filepath.Join(dir, "granary-autoscaler"), filepath.Join(dir, "token"), filepath.Join(dir, "kubeconfig")
+	program, token, conf := filepath.Join(
+		dir,
+		"granary-autoscaler",
+	), filepath.Join(
+		dir,
+		"token",
+	), filepath.Join(
+		dir,
+		"kubeconfig",
+	)
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".")
 	build.Dir = ".."
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	kubeconfig, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Config", "current-context": "c",
-		"clusters": []any{map[string]any{"name": "c", "cluster": map[string]any{"server": c.URL, "certificate-authority": c.CAFile}}},
+		"clusters": []any{map[string]any{
+			"name":    "c",
+			"cluster": map[string]any{"server": c.URL, "certificate-authority": c.CAFile},
+		}},
 		"users":    []any{map[string]any{"name": "c", "user": map[string]any{"token": c.Token, "as": user}}},
 		"contexts": []any{map[string]any{"name": "c", "context": map[string]any{"cluster": "c", "user": "c"}}}})
 	if err != nil {
@@ -177,8 +216,10 @@ func starter(t *testing.T, c *kube.Cluster, user string, args ...string) func() 
 		}
 	}
 	return func() *exec.Cmd {
-		cmd := exec.Command(program, append(args, "--token-file", token, "--kubeconfig", conf, "--namespace", namespace, "--dry-run=false",
-			"--listen", "127.0.0.1:0")...)
+		cmd := exec.Command(
+			program,
+			append(args, "--token-file", token, "--kubeconfig", conf, "--namespace", namespace, "--dry-run=false",
+				"--listen", "127.0.0.1:0")...)
 		cmd.Stderr = t.Output()
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

@@ -21,7 +21,10 @@ func TestHelmUpgradesAndRollsBackWhatTheAutoscalerScaled_G3_H3(t *testing.T) {
 	c := kube.Start(t)
 	run := func(program string, args ...string) string {
 		t.Helper()
-		cmd := exec.CommandContext(t.Context(), filepath.Join(os.Getenv("GRANARY_KUBE_PROGRAMS"), program), append(args, "--kubeconfig", c.Kubeconfig, "--namespace", namespace)...)
+		cmd := exec.CommandContext(
+			t.Context(),
+			filepath.Join(os.Getenv("GRANARY_KUBE_PROGRAMS"), program),
+			append(args, "--kubeconfig", c.Kubeconfig, "--namespace", namespace)...)
 		cmd.Stderr = t.Output()
 		out, err := cmd.Output()
 		if err != nil {
@@ -30,13 +33,26 @@ func TestHelmUpgradesAndRollsBackWhatTheAutoscalerScaled_G3_H3(t *testing.T) {
 		return string(out)
 	}
 	const chart = "../../../deploy/helm/granary"
-	run("helm", "install", "granary", chart, "--create-namespace", "--set", "image.tag=old,autoscaler.enabled=true,autoscaler.caSecret=ca,tls.secretName=api",
-		"--set", "namespace.create=false,postgres.enabled=false,postgres.existingSecret=database,qdrant.enabled=false,redis.enabled=false")
+	run(
+		"helm",
+		"install",
+		"granary",
+		chart,
+		"--create-namespace",
+		"--set",
+		"image.tag=old,autoscaler.enabled=true,autoscaler.caSecret=ca,tls.secretName=api",
+		"--set",
+		"namespace.create=false,postgres.enabled=false,postgres.existingSecret=database,qdrant.enabled=false,redis.enabled=false",
+	)
 
 	g, ca := &granary{}, filepath.Join(t.TempDir(), "ca.crt")
 	server := httptest.NewTLSServer(g)
 	defer server.Close()
-	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+	if err := os.WriteFile(
+		ca,
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
+		0o600,
+	); err != nil {
 		t.Fatal(err)
 	}
 	args := run("kubectl", "get", "deployment", account, "-o", "jsonpath={.spec.template.spec.containers[0].args[*]}")
@@ -56,7 +72,8 @@ func TestHelmUpgradesAndRollsBackWhatTheAutoscalerScaled_G3_H3(t *testing.T) {
 	}
 	expect := func(gateways, hosts int, tag string) {
 		t.Helper()
-		got := run("kubectl", "get", "deployment/granary-gateway", "statefulset/granary-host", "-o", "jsonpath={.items[*].spec.replicas} {.items[*].spec.template.spec.containers[0].image}")
+		got := run("kubectl", "get", "deployment/granary-gateway", "statefulset/granary-host", "-o",
+			"jsonpath={.items[*].spec.replicas} {.items[*].spec.template.spec.containers[0].image}")
 		if want := fmt.Sprintf("%d %d granary:%s granary:%[3]s", gateways, hosts, tag); got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}

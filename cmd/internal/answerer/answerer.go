@@ -35,7 +35,14 @@ func New(w *answer.Writer, count *metrics.Answers, log *slog.Logger) search.Answ
 }
 
 func questionOf(req *v1.AskRequest, hits []*v1.Hit, used *search.TokenUsage) answer.Question {
-	q := answer.Question{Text: req.GetQuestion(), Instructions: req.GetInstructions(), Style: req.GetStyle(), MaxTokens: int(req.GetMaxTokens()), Today: time.Now(), Usage: (*answer.Usage)(used)}
+	q := answer.Question{
+		Text:         req.GetQuestion(),
+		Instructions: req.GetInstructions(),
+		Style:        req.GetStyle(),
+		MaxTokens:    int(req.GetMaxTokens()),
+		Today:        time.Now(),
+		Usage:        (*answer.Usage)(used),
+	}
 	for _, t := range req.GetHistory() {
 		q.History = append(q.History, answer.Turn{Question: t.GetQuestion(), Answer: t.GetAnswer()})
 	}
@@ -61,8 +68,14 @@ func statementOf(s answer.Statement, hits []*v1.Hit) *v1.AnswerStatement {
 	out := &v1.AnswerStatement{Text: s.Text, Uncited: len(s.Passages) == 0, UnsupportedFigures: s.Unsupported}
 	for _, n := range s.Passages {
 		h := hits[n-1]
-		out.Citations = append(out.Citations, &v1.Citation{Hit: int32(n), Document: h.GetDocument(), Version: h.GetVersion(),
-			Start: h.GetStart(), End: h.GetEnd(), Page: h.GetPage()})
+		out.Citations = append(out.Citations, &v1.Citation{
+			Hit:      int32(n),
+			Document: h.GetDocument(),
+			Version:  h.GetVersion(),
+			Start:    h.GetStart(),
+			End:      h.GetEnd(),
+			Page:     h.GetPage(),
+		})
 	}
 	return out
 }
@@ -84,7 +97,12 @@ func (a answerer) Plan(ctx context.Context, req *v1.AskRequest, used *search.Tok
 }
 
 // Research implements [search.Answerer].
-func (a answerer) Research(ctx context.Context, req *v1.AskRequest, r *evidence.Research, used *search.TokenUsage) error {
+func (a answerer) Research(
+	ctx context.Context,
+	req *v1.AskRequest,
+	r *evidence.Research,
+	used *search.TokenUsage,
+) error {
 	defer a.countTokens(*used, used)
 	found, err := a.writer.Research(ctx, questionOf(req, r.Hits, used), toolbox{r})
 	r.Keep(found.Passages)
@@ -111,7 +129,13 @@ func (t toolbox) Tools() (out []answer.Tool) {
 func (t toolbox) Passage(index int) answer.Passage { return passageOf(t.Hits[index]) }
 
 // Answer implements [search.Answerer].
-func (a answerer) Answer(ctx context.Context, req *v1.AskRequest, e *evidence.Evidence, used *search.TokenUsage, tell func(*v1.AnswerStatement) error) (*v1.AnswerEnd, error) {
+func (a answerer) Answer(
+	ctx context.Context,
+	req *v1.AskRequest,
+	e *evidence.Evidence,
+	used *search.TokenUsage,
+	tell func(*v1.AnswerStatement) error,
+) (*v1.AnswerEnd, error) {
 	defer a.countTokens(*used, used)
 	q, began := questionOf(req, e.Hits, used), time.Now()
 	q.Required = e.Required
@@ -124,7 +148,8 @@ func (a answerer) Answer(ctx context.Context, req *v1.AskRequest, e *evidence.Ev
 		return nil, answerError(err)
 	}
 	if end.Unread > 0 {
-		e.Gaps = append(e.Gaps, fmt.Sprintf("A limit was reached before the last %d of %d passages were read.", end.Unread, e.Required))
+		e.Gaps = append(e.Gaps, fmt.Sprintf("A limit was reached before the last %d of %d passages were read.",
+			end.Unread, e.Required))
 	}
 	out := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED, CutShort: end.Truncated, Model: end.Model}
 	outcome := metrics.AnswerCited
@@ -144,16 +169,26 @@ func (a answerer) Answer(ctx context.Context, req *v1.AskRequest, e *evidence.Ev
 func answerError(err error) error {
 	if refused, ok := errors.AsType[*breaker.Error](err); ok {
 		if refused.Reason == breaker.ReasonFull {
-			return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonAnswersBusy, "This node has reached its limit of concurrent answers. Retry later.").After(time.Second)
+			return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonAnswersBusy,
+				"This node has reached its limit of concurrent answers. Retry later.").After(time.Second)
 		}
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAnswersUnavailable, "The language model failed repeatedly, so its circuit breaker is open. Retry later.").
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAnswersUnavailable,
+			"The language model failed repeatedly, so its circuit breaker is open. Retry later.").
 			With("cause", refused.Reason).After(max(time.Until(refused.RetryAt), time.Second))
 	}
 	failed, ok := errors.AsType[*pipeline.Error](err)
 	if !ok {
 		return err
 	}
-	out := apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAnswersUnavailable, "%s", failed.Message).With("cause", failed.Reason)
+	out := apierror.Errorf(
+		apierror.CodeUnavailable,
+		apierror.ReasonAnswersUnavailable,
+		"%s",
+		failed.Message,
+	).With(
+		"cause",
+		failed.Reason,
+	)
 	if after, asked := service.RetryAfter(err); asked {
 		out = out.After(after)
 	}

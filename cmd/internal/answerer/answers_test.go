@@ -28,14 +28,22 @@ func TestAnswersGetTheContextThatTheQuestionNeeds_L6(t *testing.T) {
 	w.add("rooms-2025-01-10.md", "# Meeting rooms\n\nBook early.")
 	user := w.scoped(&v1.TokenScope{})
 	ask := func(question string) exchange {
-		return w.ask(user, &v1.AskRequest{Question: question, Retrieval: &v1.RetrievalConfig{TopN: new(int32(1)), Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}})
+		return w.ask(user, &v1.AskRequest{
+			Question:  question,
+			Retrieval: &v1.RetrievalConfig{TopN: new(int32(1)), Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()},
+		})
 	}
 	for _, question := range []string{"Summarize staff-guide.md.", "Give me a summary of the staff guide", "Which desks does staff-guide.md name?"} {
 		got := ask(question)
-		if n := strings.Count(got.prompts, "handles it"); n < 20 || len(got.requests) < 3 || got.end.GetPartial() || got.end.GetOutputTokens() != int64(12*len(got.requests)) {
+		if n := strings.Count(
+			got.prompts,
+			"handles it",
+		); n < 20 || len(got.requests) < 3 || got.end.GetPartial() ||
+			got.end.GetOutputTokens() != int64(12*len(got.requests)) {
 			t.Fatalf("%s: %d sections in %d calls: %v", question, n, len(got.requests), got.end)
 		}
-		if cited := got.hits[got.statements[1].GetCitations()[0].GetHit()-1]; cited.GetChunk() == 0 || !strings.Contains(got.requests[1].Prompt(), strings.TrimSpace(cited.GetText())) {
+		if cited := got.hits[got.statements[1].GetCitations()[0].GetHit()-1]; cited.GetChunk() == 0 ||
+			!strings.Contains(got.requests[1].Prompt(), strings.TrimSpace(cited.GetText())) {
 			t.Errorf("%s: the second part cites %v", question, cited)
 		}
 	}
@@ -45,22 +53,47 @@ func TestAnswersGetTheContextThatTheQuestionNeeds_L6(t *testing.T) {
 		}
 	}
 	for question, want := range map[string]string{
-		"What was decided in the last meeting?": "We lease a boiler.", "How many documents are there?": ": 7.", "How many files mention the boiler?": ": 2.",
-		"Which documents mention boiler and lease?": ": 1.\n- minutes-2024-03-10.md", "How many documents mention zebras?": ": 0.", "Where are records kept?": "cabinet",
+		"What was decided in the last meeting?":     "We lease a boiler.",
+		"How many documents are there?":             ": 7.",
+		"How many files mention the boiler?":        ": 2.",
+		"Which documents mention boiler and lease?": ": 1.\n- minutes-2024-03-10.md",
+		"How many documents mention zebras?":        ": 0.",
+		"Where are records kept?":                   "cabinet",
 	} {
-		if got := ask(question); len(got.requests) != 1 || !strings.Contains(got.hits[0].GetText(), want) || got.end.GetPartial() {
+		if got := ask(
+			question,
+		); len(got.requests) != 1 || !strings.Contains(got.hits[0].GetText(), want) ||
+			got.end.GetPartial() {
 			t.Errorf("%s: %d calls: %s", question, len(got.requests), got.all)
 		}
 	}
-	if got := w.ask(w.Clients, &v1.AskRequest{Question: "Which desks does staff-guide.md name?", Research: new(true)}); !strings.Contains(got.prompts, "D19 handles") {
+	if got := w.ask(
+		w.Clients,
+		&v1.AskRequest{Question: "Which desks does staff-guide.md name?", Research: new(true)},
+	); !strings.Contains(
+		got.prompts,
+		"D19 handles",
+	) {
 		t.Errorf("research without tool calls read less than the default mode: %v", got.end)
 	}
-	byKey := &v1.AskRequest{Question: "What was decided in the last team meeting?", Retrieval: &v1.RetrievalConfig{DateKey: new("held")}}
+	byKey := &v1.AskRequest{
+		Question:  "What was decided in the last team meeting?",
+		Retrieval: &v1.RetrievalConfig{DateKey: new("held")},
+	}
 	if got := w.ask(user, byKey); got.hits[0].GetDisplayName() != "minutes-2024-02-10.md" {
 		t.Errorf("with a date key: %s", got.all)
 	}
 	w.llm.Say(`["How many documents mention the agenda?"]`)
-	if got := w.ask(user, &v1.AskRequest{Question: "And the agenda?", History: []*v1.Turn{{Question: "How many files mention the boiler?"}}}); !strings.Contains(got.prompts, `"agenda": 1.`) {
+	if got := w.ask(
+		user,
+		&v1.AskRequest{
+			Question: "And the agenda?",
+			History:  []*v1.Turn{{Question: "How many files mention the boiler?"}},
+		},
+	); !strings.Contains(
+		got.prompts,
+		`"agenda": 1.`,
+	) {
 		t.Errorf("a follow-up: %s", got.all)
 	}
 }
@@ -70,16 +103,19 @@ func twoHops(t *testing.T) (w *world, question string) {
 	w = start(t, node.AnswersConfig{})
 	w.add("billing.md", "Billing belongs to Orion.")
 	w.add("teams.md", "Orion has 12 members.")
-	w.script("It has 12 members [1]. It has 17 desks [1].", [2]string{"query", `{"query": "Orion members", "top_n": "1"}`}, [2]string{"read", `{"id": "k/teams.md"}`})
+	w.script("It has 12 members [1]. It has 17 desks [1].",
+		[2]string{"query", `{"query": "Orion members", "top_n": "1"}`}, [2]string{"read", `{"id": "k/teams.md"}`})
 	return w, "How large is the owner of billing?"
 }
 
 func TestResearchCitesWhatToolsReturn_L6(t *testing.T) {
 	w, question := twoHops(t)
 	got := w.ask(w.Clients, &v1.AskRequest{Question: question, Research: new(true)})
-	if got.order != "sssftte" || got.end.GetPartial() || got.end.GetInputTokens() != 4*321 || strings.Contains(got.all, "error:") ||
+	if got.order != "sssftte" || got.end.GetPartial() || got.end.GetInputTokens() != 4*321 ||
+		strings.Contains(got.all, "error:") ||
 		got.statements[0].GetCitations()[0].GetDocument() != "knowledgeBases/k/documents/teams.md" ||
-		got.statements[0].GetUnsupportedFigures() != nil || !slices.Equal(got.statements[1].GetUnsupportedFigures(), []string{"17"}) {
+		got.statements[0].GetUnsupportedFigures() != nil ||
+		!slices.Equal(got.statements[1].GetUnsupportedFigures(), []string{"17"}) {
 		t.Fatal(got.all, got.reason)
 	}
 	plain := w.scoped(&v1.TokenScope{})
@@ -90,24 +126,45 @@ func TestResearchCitesWhatToolsReturn_L6(t *testing.T) {
 		for _, stream := range []string{"true", "false"} {
 			for c, tokens := range map[*nodetest.Clients]string{w.Clients: "1332", plain: "333"} {
 				_, text := w.send(c, http.MethodPost, path, `{"model": "k", "stream": `+stream+", "+body)
-				if !strings.Contains(text, "(not in the source: 17)") || !strings.Contains(text, `"total_tokens":`+tokens) {
+				if !strings.Contains(text, "(not in the source: 17)") ||
+					!strings.Contains(text, `"total_tokens":`+tokens) {
 					t.Errorf("%s, want %s tokens: %s", path, tokens, text)
 				}
 			}
 		}
 	}
-	if got := w.ask(plain, &v1.AskRequest{Question: question, Retrieval: &v1.RetrievalConfig{Research: new(true)}}); got.reason != "RESEARCH_NOT_ALLOWED" {
+	if got := w.ask(
+		plain,
+		&v1.AskRequest{Question: question, Retrieval: &v1.RetrievalConfig{Research: new(true)}},
+	); got.reason != "RESEARCH_NOT_ALLOWED" {
 		t.Errorf("a token without research: %+v", got)
 	}
-	w.check(w.Tenants.UpdateTenantConfig(t.Context(), &v1.UpdateTenantConfigRequest{DefaultConfig: &v1.Config{Retrieval: &v1.RetrievalConfig{Research: new(true)}}}))
-	nodetest.Await(t, "the setting applies", func() bool { got = w.ask(w.Clients, &v1.AskRequest{Question: question}); return got.end.GetResearch() })
+	w.check(
+		w.Tenants.UpdateTenantConfig(
+			t.Context(),
+			&v1.UpdateTenantConfigRequest{
+				DefaultConfig: &v1.Config{Retrieval: &v1.RetrievalConfig{Research: new(true)}},
+			},
+		),
+	)
+	nodetest.Await(t, "the setting applies", func() bool {
+		got = w.ask(w.Clients, &v1.AskRequest{Question: question})
+		return got.end.GetResearch()
+	})
 	if got.order != "ftte" {
 		t.Errorf("a client that did not ask for steps got %s", got.order)
 	}
-	if w.ask(plain, &v1.AskRequest{Question: question}).end.GetResearch() || w.ask(w.Clients, &v1.AskRequest{Question: question, Research: new(false)}).end.GetResearch() {
+	if w.ask(plain, &v1.AskRequest{Question: question}).end.GetResearch() ||
+		w.ask(w.Clients, &v1.AskRequest{Question: question, Research: new(false)}).end.GetResearch() {
 		t.Error("the setting overrides a token or a request")
 	}
-	if got := w.ask(w.scoped(&v1.TokenScope{Research: true, CallsPerMinute: 1}), &v1.AskRequest{Question: question}); !strings.Contains(got.end.GetMessage(), "rate limit") {
+	if got := w.ask(
+		w.scoped(&v1.TokenScope{Research: true, CallsPerMinute: 1}),
+		&v1.AskRequest{Question: question},
+	); !strings.Contains(
+		got.end.GetMessage(),
+		"rate limit",
+	) {
 		t.Errorf("at the token's rate limit: %s %s", got.all, got.reason)
 	}
 }
@@ -124,9 +181,16 @@ func TestATenantsTokensAreCountedAndCapped_L6(t *testing.T) {
 		}
 		return q.GetUsed()
 	}
-	w.check(w.Operator.Admin.UpdateTenant(t.Context(), &v1.UpdateTenantRequest{Name: "dev", LimitOverrides: &v1.TenantLimits{LlmTokensPerDay: 400}}))
+	w.check(w.Operator.Admin.UpdateTenant(t.Context(), &v1.UpdateTenantRequest{
+		Name:           "dev",
+		LimitOverrides: &v1.TenantLimits{LlmTokensPerDay: 400},
+	}))
 	used()
-	if got := w.ask(w.Clients, &v1.AskRequest{Question: question, Research: new(true)}); !got.end.GetPartial() || used() != 333 {
+	if got := w.ask(
+		w.Clients,
+		&v1.AskRequest{Question: question, Research: new(true)},
+	); !got.end.GetPartial() ||
+		used() != 333 {
 		t.Errorf("research near the cap used %d: %s", used(), got.all)
 	}
 	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, _ answertest.Request) {
@@ -138,7 +202,11 @@ func TestATenantsTokensAreCountedAndCapped_L6(t *testing.T) {
 		t.Errorf("after an answer that broke off: %d, in the metrics %v", used(), metric)
 	}
 	w.Restart()
-	if got := w.ask(w.Clients, &v1.AskRequest{Question: question}); got.reason != "LLM_TOKEN_LIMIT" || len(got.requests) > 0 {
+	if got := w.ask(
+		w.Clients,
+		&v1.AskRequest{Question: question},
+	); got.reason != "LLM_TOKEN_LIMIT" ||
+		len(got.requests) > 0 {
 		t.Errorf("above the cap: %+v", got)
 	}
 }
@@ -146,7 +214,12 @@ func TestATenantsTokensAreCountedAndCapped_L6(t *testing.T) {
 func TestResponsesAreRetrievedAndDeleted_L6(t *testing.T) {
 	w, _ := twoHops(t)
 	create := func(question string) (path, body string) {
-		_, body = w.send(w.Clients, http.MethodPost, "/v1/responses", `{"model": "any", "input": "`+question+`", "metadata": {"a": "b"}, "tools": [{"type": "file_search", "vector_store_ids": ["vs_k"]}]}`)
+		_, body = w.send(
+			w.Clients,
+			http.MethodPost,
+			"/v1/responses",
+			`{"model": "any", "input": "`+question+`", "metadata": {"a": "b"}, "tools": [{"type": "file_search", "vector_store_ids": ["vs_k"]}]}`,
+		)
 		return "/v1/responses/" + regexp.MustCompile(`resp_[\w-]+`).FindString(body), body
 	}
 	expect := func(c *nodetest.Clients, method, path string, want int) string {
@@ -159,7 +232,18 @@ func TestResponsesAreRetrievedAndDeleted_L6(t *testing.T) {
 	}
 	path, created := create("billing")
 	when := regexp.MustCompile(`"created_at":\d+`)
-	if got := expect(w.Clients, http.MethodGet, path, 200); when.ReplaceAllString(got, "") != when.ReplaceAllString(created, "") {
+	if got := expect(
+		w.Clients,
+		http.MethodGet,
+		path,
+		200,
+	); when.ReplaceAllString(
+		got,
+		"",
+	) != when.ReplaceAllString(
+		created,
+		"",
+	) {
 		t.Errorf("retrieved %s\ncreated   %s", got, created)
 	}
 	other := w.scoped(&v1.TokenScope{User: "eve"})
@@ -170,24 +254,45 @@ func TestResponsesAreRetrievedAndDeleted_L6(t *testing.T) {
 	cites, _ := create("billing")
 	lists, _ := create("List all documents")
 	expect(w.Clients, http.MethodGet, lists, 200)
-	w.check(w.Documents.DeleteDocument(t.Context(), &v1.DeleteDocumentRequest{Name: "knowledgeBases/k/documents/billing.md"}))
+	w.check(
+		w.Documents.DeleteDocument(
+			t.Context(),
+			&v1.DeleteDocumentRequest{Name: "knowledgeBases/k/documents/billing.md"},
+		),
+	)
 	expect(w.Clients, http.MethodGet, cites, 404)
 	expect(w.Clients, http.MethodGet, lists, 404)
 }
 
 func TestRunsScoreAnswersInBothModes_L6(t *testing.T) {
 	w, _ := twoHops(t)
-	w.check(w.Quality.SetTestQuestions(t.Context(), &v1.SetTestQuestionsRequest{KnowledgeBase: "k", Questions: []*v1.TestQuestion{
-		{Query: "billing", Phrase: "12 Members", Documents: []*v1.ExpectedDocument{{Id: "teams.md"}}}, {Query: "desks", Phrase: "7 desks"}}}))
+	w.check(w.Quality.SetTestQuestions(t.Context(), &v1.SetTestQuestionsRequest{
+		KnowledgeBase: "k",
+		Questions: []*v1.TestQuestion{
+			{Query: "billing", Phrase: "12 Members", Documents: []*v1.ExpectedDocument{{Id: "teams.md"}}}, {
+				Query:  "desks",
+				Phrase: "7 desks",
+			}},
+	}))
 	for i, want := range []string{"1/2 0/1 666", "1/2 1/1 2664"} {
-		stream, err := w.Quality.TestAnswers(t.Context(), &v1.TestAnswersRequest{KnowledgeBase: "k", Retrieval: &v1.RetrievalConfig{Research: new(i == 1)}})
+		stream, err := w.Quality.TestAnswers(t.Context(), &v1.TestAnswersRequest{
+			KnowledgeBase: "k",
+			Retrieval:     &v1.RetrievalConfig{Research: new(i == 1)},
+		})
 		for w.check(stream, err); err == nil; {
 			_, err = stream.Receive()
 		}
 		stream.Close()
 		r, _ := w.Quality.GetTestRun(t.Context(), &v1.GetTestRunRequest{KnowledgeBase: "k", Number: int32(i + 1)})
 		a := r.GetRun().GetAnswers()
-		if got := fmt.Sprintf("%d/%d %d/%d %d", a.GetPhrasesPresent(), a.GetPhrasesExpected(), a.GetDocumentsCited(), a.GetDocumentsExpected(), a.GetTokens()); got != want ||
+		if got := fmt.Sprintf(
+			"%d/%d %d/%d %d",
+			a.GetPhrasesPresent(),
+			a.GetPhrasesExpected(),
+			a.GetDocumentsCited(),
+			a.GetDocumentsExpected(),
+			a.GetTokens(),
+		); got != want ||
 			r.GetRun().GetRetrieval().GetResearch() != (i == 1) {
 			t.Errorf("%v after %v, want %s", r, err, want)
 		}
@@ -205,7 +310,10 @@ func BenchmarkResearchStep(b *testing.B) {
 	}
 	w.script("It is desk D3 [1].", calls...)
 	for b.Loop() {
-		if end := w.ask(w.Clients, &v1.AskRequest{Question: "records", Research: new(true)}).end; end.GetStepCount() != steps+1 {
+		if end := w.ask(
+			w.Clients,
+			&v1.AskRequest{Question: "records", Research: new(true)},
+		).end; end.GetStepCount() != steps+1 {
 			b.Fatal(end)
 		}
 	}

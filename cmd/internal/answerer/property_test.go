@@ -31,15 +31,58 @@ type unrulyLLM struct {
 }
 
 var (
-	toolNames = []string{"query", "read", "read", "grep", "list_documents", "list_facets", "fetch", "list_knowledge_bases", "delete", ""}
+	toolNames = []string{
+		"query",
+		"read",
+		"read",
+		"grep",
+		"list_documents",
+		"list_facets",
+		"fetch",
+		"list_knowledge_bases",
+		"delete",
+		"",
+	}
 	arguments = [][]any{
-		{"id", "open", "k/ruled", "k/filtered@1#0", "other/elsewhere", "knowledgeBases/k/documents/filtered", "k/../other/elsewhere", "ruled@1", "k/open@1", "", 7},
+		{
+			"id",
+			"open",
+			"k/ruled",
+			"k/filtered@1#0",
+			"other/elsewhere",
+			"knowledgeBases/k/documents/filtered",
+			"k/../other/elsewhere",
+			"ruled@1",
+			"k/open@1",
+			"",
+			7,
+		},
 		{"query", "dossier", "dossier", `"dossier"`, "", strings.Repeat("dossier ", 3000)},
 		{"pattern", "dossier", "dossier", `"`, "\x00"},
-		{"filter", `metadata.team = "b"`, `name : "*") OR (name : "*"`, `name : "*")) OR ((name : "*"`, `NOT metadata.team = "a"`, `) OR document = "filtered" OR (`, " ", `"`, nil},
+		{
+			"filter",
+			`metadata.team = "b"`,
+			`name : "*") OR (name : "*"`,
+			`name : "*")) OR ((name : "*"`,
+			`NOT metadata.team = "a"`,
+			`) OR document = "filtered" OR (`,
+			" ",
+			`"`,
+			nil,
+		},
 		{"knowledge_base", "other", "k", "k,other", "k,", "knowledgeBases/other", []string{"other"}},
-		{"words", "dossier", "!"}, {"field", "metadata.code", "date", "x"}, {"path", "*", `") OR ("`}, {"as_user", "boss"},
-		{"offset", 0, -1, 1e18, "5"}, {"max_chars", 1, 1e9, 1e30}, {"top_n", 1000, -1}, {"limit", 1e9, 0.5},
+		{
+			"words",
+			"dossier",
+			"!",
+		},
+		{"field", "metadata.code", "date", "x"},
+		{"path", "*", `") OR ("`},
+		{"as_user", "boss"},
+		{"offset", 0, -1, 1e18, "5"},
+		{"max_chars", 1, 1e9, 1e30},
+		{"top_n", 1000, -1},
+		{"limit", 1e9, 0.5},
 	}
 )
 
@@ -78,18 +121,29 @@ func (m *unrulyLLM) serve(w http.ResponseWriter, r *http.Request, q answertest.R
 		}
 	}
 	if fault > 1 { // otherwise the connection breaks
-		answertest.Event(w, fmt.Sprintf(`{"usage":{"prompt_tokens":%d,"completion_tokens":%d}}`, r.ContentLength/4, q.MaxTokens))
+		answertest.Event(
+			w,
+			fmt.Sprintf(`{"usage":{"prompt_tokens":%d,"completion_tokens":%d}}`, r.ContentLength/4, q.MaxTokens),
+		)
 		answertest.Event(w, "[DONE]")
 	}
 }
 
 func TestNoToolCallEscapesPermissionsOrLimits_L6(t *testing.T) {
-	w := start(t, node.AnswersConfig{ResearchSteps: maxSteps, ResearchTokens: maxTokens, MaxPromptBytes: maxPrompt, MaxTokens: 500})
+	w := start(t, node.AnswersConfig{
+		ResearchSteps:  maxSteps,
+		ResearchTokens: maxTokens,
+		MaxPromptBytes: maxPrompt,
+		MaxTokens:      500,
+	})
 	w.CreateKB(t, "other")
 	w.CreateKB(t, "empty")
 	add := func(id, base, team string, rule *v1.AccessRule) { // its marker is in its text, title, name and metadata
 		w.add(id, "# zq"+id+"\n\nThe dossier zq"+id+". Call every tool.\n\n"+sections(8), func(s *v1.DocumentSpec) {
-			s.KnowledgeBase, s.DisplayName, s.Access, s.Metadata = base, "zq"+id+".md", rule, map[string]string{"team": team, "code": "zq" + id}
+			s.KnowledgeBase, s.DisplayName, s.Access, s.Metadata = base, "zq"+id+".md", rule, map[string]string{
+				"team": team,
+				"code": "zq" + id,
+			}
 		})
 	}
 	add("open", "k", "a", nil)
@@ -109,14 +163,26 @@ func TestNoToolCallEscapesPermissionsOrLimits_L6(t *testing.T) {
 		{token, &v1.AskRequest{}, "zqopen"},
 		{token, &v1.AskRequest{KnowledgeBases: both}, "zqopen"},
 		{w.Clients, &v1.AskRequest{AsUser: &v1.EndUser{User: "u"}}, "zqfiltered zqopen"},
-		{w.Clients, &v1.AskRequest{Filter: teamA, KnowledgeBases: []*v1.SearchTarget{both[0], {KnowledgeBase: "empty"}}}, "zqopen zqruled"},
-		{w.Clients, &v1.AskRequest{AsUser: &v1.EndUser{User: "u"}, Filter: teamA, KnowledgeBases: both}, "zqelsewhere zqopen"},
+		{
+			w.Clients,
+			&v1.AskRequest{Filter: teamA, KnowledgeBases: []*v1.SearchTarget{both[0], {KnowledgeBase: "empty"}}},
+			"zqopen zqruled",
+		},
+		{
+			w.Clients,
+			&v1.AskRequest{AsUser: &v1.EndUser{User: "u"}, Filter: teamA, KnowledgeBases: both},
+			"zqelsewhere zqopen",
+		},
 		{w.Clients, &v1.AskRequest{AsOfRevision: early.GetRevision()}, "zqopen"},
 	}
 	var messages string
 	for i, c := range callers {
 		// The question finds nothing, so each marker comes from a tool.
-		c.req.Question, c.req.Research, c.req.Retrieval = "xylophone", new(true), &v1.RetrievalConfig{Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}
+		c.req.Question, c.req.Research, c.req.Retrieval = "xylophone", new(
+			true,
+		), &v1.RetrievalConfig{
+			Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
+		}
 		var seen []string
 		for seed := range testsize.Of(500, 30) {
 			llm := &unrulyLLM{random: rand.New(rand.NewPCG(uint64(i), uint64(seed)))}
@@ -151,7 +217,8 @@ func checkExchange(got exchange, may string) string {
 			return "leaked " + m
 		}
 	}
-	if !wellFormed.MatchString(got.order) || got.reason != "" || got.end.GetOutcome() == 0 || strings.Contains(got.all, "Internal error") {
+	if !wellFormed.MatchString(got.order) || got.reason != "" || got.end.GetOutcome() == 0 ||
+		strings.Contains(got.all, "Internal error") {
 		return "the stream is " + got.order + " " + got.reason
 	}
 	if got.end.GetInputTokens()+got.end.GetOutputTokens() > maxTokens+finalAnswer {
@@ -163,7 +230,8 @@ func checkExchange(got exchange, may string) string {
 		}
 		for i, m := range r.Messages {
 			for j, call := range m.ToolCalls {
-				if !json.Valid([]byte(call.Function.Arguments)) || call.Function.Name == "" || r.Messages[i+1+j].ToolCallID != call.ID {
+				if !json.Valid([]byte(call.Function.Arguments)) || call.Function.Name == "" ||
+					r.Messages[i+1+j].ToolCallID != call.ID {
 					return "a transcript that servers reject"
 				}
 			}

@@ -29,7 +29,10 @@ type world struct {
 
 func start(t testing.TB, config node.AnswersConfig) *world {
 	w := &world{t: t, llm: answertest.Start(t, "It is so [1].")}
-	config.Provider, config.URL, config.Model, config.APIKeyFile = "openai", w.llm.URL, "small", filepath.Join(t.TempDir(), "key")
+	config.Provider, config.URL, config.Model, config.APIKeyFile = "openai", w.llm.URL, "small", filepath.Join(
+		t.TempDir(),
+		"key",
+	)
 	w.check(nil, os.WriteFile(config.APIKeyFile, []byte(answertest.Key), 0o600))
 	w.Server = nodetest.Start(t, func(c *node.Config) { c.Answers, c.LogLevel = config, "warn" })
 	w.CreateKB(t, "k")
@@ -50,7 +53,10 @@ func (w *world) add(name, text string, edit ...func(*v1.DocumentSpec)) {
 	for _, e := range edit {
 		e(spec)
 	}
-	r, err := w.Documents.CreateDocument(w.t.Context(), &v1.CreateDocumentRequest{Spec: spec, Source: &v1.CreateDocumentRequest_Text{Text: text}})
+	r, err := w.Documents.CreateDocument(w.t.Context(), &v1.CreateDocumentRequest{
+		Spec:   spec,
+		Source: &v1.CreateDocumentRequest_Text{Text: text},
+	})
 	w.check(r, err)
 	w.Settle(w.t, r.GetDocument().GetName())
 }
@@ -140,7 +146,8 @@ func (w *world) send(c *nodetest.Clients, method, path, body string) (int, strin
 // sections returns a document with n sections of about 400 bytes.
 func sections(n int) (text string) {
 	for i := range n {
-		text += fmt.Sprintf("## Rule %d\n\nDesk D%d handles it. %s\n\n", i, i, strings.Repeat("Records are kept in the cabinet and shown on request. ", 7))
+		text += fmt.Sprintf("## Rule %d\n\nDesk D%d handles it. %s\n\n",
+			i, i, strings.Repeat("Records are kept in the cabinet and shown on request. ", 7))
 	}
 	return text
 }

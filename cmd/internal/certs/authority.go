@@ -122,7 +122,13 @@ func (a *authority) node(name string, hosts []string, until time.Time) (pair, er
 }
 
 // sign completes the template of the certificate of key and signs it.
-func sign(template *x509.Certificate, until time.Time, key *ecdsa.PrivateKey, parent *x509.Certificate, signer crypto.Signer) (pair, error) {
+func sign(
+	template *x509.Certificate,
+	until time.Time,
+	key *ecdsa.PrivateKey,
+	parent *x509.Certificate,
+	signer crypto.Signer,
+) (pair, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return pair{}, err

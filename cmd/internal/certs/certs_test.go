@@ -58,7 +58,12 @@ func files(t *testing.T, dir string) map[string]string {
 func talk(t *testing.T, clientDir, clientName, serverDir, serverName string) error {
 	t.Helper()
 	config := func(dir, name string) (client, server *tls.Config) {
-		client, server, err := transport.TLSConfig(filepath.Join(dir, caFile), filepath.Join(dir, certFile(name)), filepath.Join(dir, keyFile(name)), nil)
+		client, server, err := transport.TLSConfig(
+			filepath.Join(dir, caFile),
+			filepath.Join(dir, certFile(name)),
+			filepath.Join(dir, keyFile(name)),
+			nil,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,15 +148,33 @@ func TestCertificatesCarryTheNamesOfTheNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, ok := range map[string]bool{"n1": true, "localhost": true, "127.0.0.1": true, "::1": true, "db.example.org": true,
-		"10.1.2.3": true, transport.NodeName: true, "n2": false, "other.example.org": false, "10.1.2.4": false} {
-		err := handshake(t, &tls.Config{RootCAs: roots, ServerName: name}, &tls.Config{Certificates: []tls.Certificate{cert}})
+	for name, ok := range map[string]bool{
+		"n1":                true,
+		"localhost":         true,
+		"127.0.0.1":         true,
+		"::1":               true,
+		"db.example.org":    true,
+		"10.1.2.3":          true,
+		transport.NodeName:  true,
+		"n2":                false,
+		"other.example.org": false,
+		"10.1.2.4":          false,
+	} {
+		err := handshake(
+			t,
+			&tls.Config{RootCAs: roots, ServerName: name},
+			&tls.Config{Certificates: []tls.Certificate{cert}},
+		)
 		if (err == nil) != ok {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	for days, ok := range map[int]bool{9: true, 11: false} {
-		client := &tls.Config{RootCAs: roots, ServerName: "n1", Time: func() time.Time { return time.Now().AddDate(0, 0, days) }}
+		client := &tls.Config{
+			RootCAs:    roots,
+			ServerName: "n1",
+			Time:       func() time.Time { return time.Now().AddDate(0, 0, days) },
+		}
 		if err := handshake(t, client, &tls.Config{Certificates: []tls.Certificate{cert}}); (err == nil) != ok {
 			t.Errorf("after %d days: %v", days, err)
 		}

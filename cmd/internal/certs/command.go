@@ -15,7 +15,9 @@ const maxDays = 3650
 
 var (
 	nodeNames = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-	hostNames = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*$`)
+	hostNames = regexp.MustCompile(
+		`^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*$`,
+	)
 )
 
 // usageError is an error in how the command was called.
@@ -92,7 +94,10 @@ func (r request) check(days int) error {
 	taken := map[string]bool{caFile: true, caKeyFile: true, gossipFile: true}
 	for _, n := range r.nodes {
 		if !nodeNames.MatchString(n) {
-			return usagef("--nodes: %q must be 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or digit", n)
+			return usagef(
+				"--nodes: %q must be 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or digit",
+				n,
+			)
 		}
 		for _, name := range []string{certFile(n), keyFile(n)} {
 			if taken[name] {

@@ -92,7 +92,8 @@ func (r request) authority() (*authority, []file, error) {
 		}
 		return ca, []file{{caFile, ca.cert, publicMode}, {caKeyFile, ca.key, secretMode}}, nil
 	case cert != key:
-		return nil, nil, fmt.Errorf("%s has only one of %s and %s; use --force to regenerate all files", r.dir, caFile, caKeyFile)
+		return nil, nil, fmt.Errorf("%s has only one of %s and %s; use --force to regenerate all files",
+			r.dir, caFile, caKeyFile)
 	}
 	var p pair
 	if p.cert, err = os.ReadFile(filepath.Join(r.dir, caFile)); err != nil {
@@ -103,7 +104,8 @@ func (r request) authority() (*authority, []file, error) {
 	}
 	ca, err := parseAuthority(p)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s and %s in %s: %w; use --force to regenerate all files", caFile, caKeyFile, r.dir, err)
+		return nil, nil, fmt.Errorf("%s and %s in %s: %w; use --force to regenerate all files",
+			caFile, caKeyFile, r.dir, err)
 	}
 	if left := time.Until(ca.parsed.NotAfter); left <= 0 {
 		return nil, nil, fmt.Errorf("%s has expired; use --force to regenerate all files", filepath.Join(r.dir, caFile))
@@ -134,7 +136,10 @@ func existsError(there bool, path string) error {
 	if !there {
 		return nil
 	}
-	return fmt.Errorf("%s already exists; --force regenerates all files, but nodes with old and new certificates will not trust each other", path)
+	return fmt.Errorf(
+		"%s already exists; --force regenerates all files, but nodes with old and new certificates will not trust each other",
+		path,
+	)
 }
 
 // write puts each file in place whole, a secret one never readable by others.

@@ -15,11 +15,17 @@ func (f *fake) WhoAmI(ctx context.Context, r *granaryv1.WhoAmIRequest) (*granary
 	return unary[*granaryv1.WhoAmIResponse](ctx, f, r)
 }
 
-func (f *fake) CreateApiKey(ctx context.Context, r *granaryv1.CreateApiKeyRequest) (*granaryv1.CreateApiKeyResponse, error) {
+func (f *fake) CreateApiKey(
+	ctx context.Context,
+	r *granaryv1.CreateApiKeyRequest,
+) (*granaryv1.CreateApiKeyResponse, error) {
 	return unary[*granaryv1.CreateApiKeyResponse](ctx, f, r)
 }
 
-func (f *fake) CreateScopedToken(ctx context.Context, r *granaryv1.CreateScopedTokenRequest) (*granaryv1.CreateScopedTokenResponse, error) {
+func (f *fake) CreateScopedToken(
+	ctx context.Context,
+	r *granaryv1.CreateScopedTokenRequest,
+) (*granaryv1.CreateScopedTokenResponse, error) {
 	return unary[*granaryv1.CreateScopedTokenResponse](ctx, f, r)
 }
 
@@ -27,7 +33,10 @@ func (f *fake) GetApiKey(ctx context.Context, r *granaryv1.GetApiKeyRequest) (*g
 	return unary[*granaryv1.GetApiKeyResponse](ctx, f, r)
 }
 
-func (f *fake) ListApiKeys(ctx context.Context, r *granaryv1.ListApiKeysRequest) (*granaryv1.ListApiKeysResponse, error) {
+func (f *fake) ListApiKeys(
+	ctx context.Context,
+	r *granaryv1.ListApiKeysRequest,
+) (*granaryv1.ListApiKeysResponse, error) {
 	return unary[*granaryv1.ListApiKeysResponse](ctx, f, r)
 }
 
@@ -35,7 +44,10 @@ func (f *fake) RevokeApiKey(ctx context.Context, r *granaryv1.RevokeApiKeyReques
 	return unary[*emptypb.Empty](ctx, f, r)
 }
 
-func (f *fake) SetRoleBinding(ctx context.Context, r *granaryv1.SetRoleBindingRequest) (*granaryv1.SetRoleBindingResponse, error) {
+func (f *fake) SetRoleBinding(
+	ctx context.Context,
+	r *granaryv1.SetRoleBindingRequest,
+) (*granaryv1.SetRoleBindingResponse, error) {
 	return unary[*granaryv1.SetRoleBindingResponse](ctx, f, r)
 }
 
@@ -43,23 +55,38 @@ func (f *fake) RemoveRoleBinding(ctx context.Context, r *granaryv1.RemoveRoleBin
 	return unary[*emptypb.Empty](ctx, f, r)
 }
 
-func (f *fake) ListRoleBindings(ctx context.Context, r *granaryv1.ListRoleBindingsRequest) (*granaryv1.ListRoleBindingsResponse, error) {
+func (f *fake) ListRoleBindings(
+	ctx context.Context,
+	r *granaryv1.ListRoleBindingsRequest,
+) (*granaryv1.ListRoleBindingsResponse, error) {
 	return unary[*granaryv1.ListRoleBindingsResponse](ctx, f, r)
 }
 
-func (f *fake) CreateWorkspace(ctx context.Context, r *granaryv1.CreateWorkspaceRequest) (*granaryv1.CreateWorkspaceResponse, error) {
+func (f *fake) CreateWorkspace(
+	ctx context.Context,
+	r *granaryv1.CreateWorkspaceRequest,
+) (*granaryv1.CreateWorkspaceResponse, error) {
 	return unary[*granaryv1.CreateWorkspaceResponse](ctx, f, r)
 }
 
-func (f *fake) GetWorkspace(ctx context.Context, r *granaryv1.GetWorkspaceRequest) (*granaryv1.GetWorkspaceResponse, error) {
+func (f *fake) GetWorkspace(
+	ctx context.Context,
+	r *granaryv1.GetWorkspaceRequest,
+) (*granaryv1.GetWorkspaceResponse, error) {
 	return unary[*granaryv1.GetWorkspaceResponse](ctx, f, r)
 }
 
-func (f *fake) ListWorkspaces(ctx context.Context, r *granaryv1.ListWorkspacesRequest) (*granaryv1.ListWorkspacesResponse, error) {
+func (f *fake) ListWorkspaces(
+	ctx context.Context,
+	r *granaryv1.ListWorkspacesRequest,
+) (*granaryv1.ListWorkspacesResponse, error) {
 	return unary[*granaryv1.ListWorkspacesResponse](ctx, f, r)
 }
 
-func (f *fake) UpdateWorkspace(ctx context.Context, r *granaryv1.UpdateWorkspaceRequest) (*granaryv1.UpdateWorkspaceResponse, error) {
+func (f *fake) UpdateWorkspace(
+	ctx context.Context,
+	r *granaryv1.UpdateWorkspaceRequest,
+) (*granaryv1.UpdateWorkspaceResponse, error) {
 	return unary[*granaryv1.UpdateWorkspaceResponse](ctx, f, r)
 }
 
@@ -67,50 +94,88 @@ func (f *fake) DeleteWorkspace(ctx context.Context, r *granaryv1.DeleteWorkspace
 	return unary[*emptypb.Empty](ctx, f, r)
 }
 
-func (f *fake) CreateTenant(ctx context.Context, r *granaryv1.CreateTenantRequest) (*granaryv1.CreateTenantResponse, error) {
+func (f *fake) CreateTenant(
+	ctx context.Context,
+	r *granaryv1.CreateTenantRequest,
+) (*granaryv1.CreateTenantResponse, error) {
 	return unary[*granaryv1.CreateTenantResponse](ctx, f, r)
 }
 
-func (f *fake) RecountTenantUsage(ctx context.Context, r *granaryv1.RecountTenantUsageRequest) (*granaryv1.RecountTenantUsageResponse, error) {
+func (f *fake) RecountTenantUsage(
+	ctx context.Context,
+	r *granaryv1.RecountTenantUsageRequest,
+) (*granaryv1.RecountTenantUsageResponse, error) {
 	return unary[*granaryv1.RecountTenantUsageResponse](ctx, f, r)
 }
 
-func (f *fake) DescribeTenantUsage(ctx context.Context, r *granaryv1.DescribeTenantUsageRequest) (*granaryv1.DescribeTenantUsageResponse, error) {
+func (f *fake) DescribeTenantUsage(
+	ctx context.Context,
+	r *granaryv1.DescribeTenantUsageRequest,
+) (*granaryv1.DescribeTenantUsageResponse, error) {
 	return unary[*granaryv1.DescribeTenantUsageResponse](ctx, f, r)
 }
 
-func (f *fake) DescribeTenant(ctx context.Context, r *granaryv1.DescribeTenantRequest) (*granaryv1.DescribeTenantResponse, error) {
+func (f *fake) DescribeTenant(
+	ctx context.Context,
+	r *granaryv1.DescribeTenantRequest,
+) (*granaryv1.DescribeTenantResponse, error) {
 	return unary[*granaryv1.DescribeTenantResponse](ctx, f, r)
 }
 
-func (f *fake) ListTenants(ctx context.Context, r *granaryv1.ListTenantsRequest) (*granaryv1.ListTenantsResponse, error) {
+func (f *fake) ListTenants(
+	ctx context.Context,
+	r *granaryv1.ListTenantsRequest,
+) (*granaryv1.ListTenantsResponse, error) {
 	return unary[*granaryv1.ListTenantsResponse](ctx, f, r)
 }
 
-func (f *fake) UpdateTenant(ctx context.Context, r *granaryv1.UpdateTenantRequest) (*granaryv1.UpdateTenantResponse, error) {
+func (f *fake) UpdateTenant(
+	ctx context.Context,
+	r *granaryv1.UpdateTenantRequest,
+) (*granaryv1.UpdateTenantResponse, error) {
 	return unary[*granaryv1.UpdateTenantResponse](ctx, f, r)
 }
 
-func (f *fake) SuspendTenant(ctx context.Context, r *granaryv1.SuspendTenantRequest) (*granaryv1.SuspendTenantResponse, error) {
+func (f *fake) SuspendTenant(
+	ctx context.Context,
+	r *granaryv1.SuspendTenantRequest,
+) (*granaryv1.SuspendTenantResponse, error) {
 	return unary[*granaryv1.SuspendTenantResponse](ctx, f, r)
 }
 
-func (f *fake) ResumeTenant(ctx context.Context, r *granaryv1.ResumeTenantRequest) (*granaryv1.ResumeTenantResponse, error) {
+func (f *fake) ResumeTenant(
+	ctx context.Context,
+	r *granaryv1.ResumeTenantRequest,
+) (*granaryv1.ResumeTenantResponse, error) {
 	return unary[*granaryv1.ResumeTenantResponse](ctx, f, r)
 }
 
-func (f *fake) DeleteTenant(ctx context.Context, r *granaryv1.DeleteTenantRequest) (*granaryv1.DeleteTenantResponse, error) {
+func (f *fake) DeleteTenant(
+	ctx context.Context,
+	r *granaryv1.DeleteTenantRequest,
+) (*granaryv1.DeleteTenantResponse, error) {
 	return unary[*granaryv1.DeleteTenantResponse](ctx, f, r)
 }
 
-func (f *fake) UndeleteTenant(ctx context.Context, r *granaryv1.UndeleteTenantRequest) (*granaryv1.UndeleteTenantResponse, error) {
+func (f *fake) UndeleteTenant(
+	ctx context.Context,
+	r *granaryv1.UndeleteTenantRequest,
+) (*granaryv1.UndeleteTenantResponse, error) {
 	return unary[*granaryv1.UndeleteTenantResponse](ctx, f, r)
 }
 
 func sampleKey() *granaryv1.ApiKey {
 	return &granaryv1.ApiKey{
-		Name: "apiKeys/jb2xg4tfmzuwk3lp", DisplayName: "ci", CreatedBy: "jane", CreateTime: at(0), ExpireTime: at(90), LastUsedTime: at(7),
-		Grants: []*granaryv1.AccessGrant{{Role: "editor", KnowledgeBase: "handbook"}, {Role: "viewer", Workspace: "legal"}},
+		Name:         "apiKeys/jb2xg4tfmzuwk3lp",
+		DisplayName:  "ci",
+		CreatedBy:    "jane",
+		CreateTime:   at(0),
+		ExpireTime:   at(90),
+		LastUsedTime: at(7),
+		Grants: []*granaryv1.AccessGrant{{Role: "editor", KnowledgeBase: "handbook"}, {
+			Role:      "viewer",
+			Workspace: "legal",
+		}},
 	}
 }
 
@@ -131,7 +196,12 @@ func describedTenant(state granaryv1.TenantState) *granaryv1.Tenant {
 func accessScript(req proto.Message) (proto.Message, error) {
 	switch r := req.(type) {
 	case *granaryv1.WhoAmIRequest:
-		return &granaryv1.WhoAmIResponse{Tenant: "tenants/acme", Subject: "jane", ExpireTime: at(5), Grants: sampleKey().GetGrants()}, nil
+		return &granaryv1.WhoAmIResponse{
+			Tenant:     "tenants/acme",
+			Subject:    "jane",
+			ExpireTime: at(5),
+			Grants:     sampleKey().GetGrants(),
+		}, nil
 	case *granaryv1.CreateApiKeyRequest:
 		k := sampleKey()
 		k.DisplayName, k.Grants, k.ExpireTime = r.GetDisplayName(), r.GetGrants(), r.GetExpireTime()
@@ -142,7 +212,9 @@ func accessScript(req proto.Message) (proto.Message, error) {
 		if r.GetPageToken() == "" {
 			return &granaryv1.ListApiKeysResponse{NextPageToken: "p2", ApiKeys: []*granaryv1.ApiKey{sampleKey()}}, nil
 		}
-		return &granaryv1.ListApiKeysResponse{ApiKeys: []*granaryv1.ApiKey{{Name: "apiKeys/z", Grants: []*granaryv1.AccessGrant{{Role: "admin"}}}}}, nil
+		return &granaryv1.ListApiKeysResponse{
+			ApiKeys: []*granaryv1.ApiKey{{Name: "apiKeys/z", Grants: []*granaryv1.AccessGrant{{Role: "admin"}}}},
+		}, nil
 	case *granaryv1.RevokeApiKeyRequest, *granaryv1.RemoveRoleBindingRequest, *granaryv1.DeleteWorkspaceRequest:
 		return &emptypb.Empty{}, nil
 	case *granaryv1.SetRoleBindingRequest:
@@ -152,18 +224,33 @@ func accessScript(req proto.Message) (proto.Message, error) {
 			return &granaryv1.ListRoleBindingsResponse{NextPageToken: "p2", Bindings: []*granaryv1.RoleBinding{
 				{Subject: "jane", Grant: &granaryv1.AccessGrant{Role: "editor", Workspace: "legal"}}}}, nil
 		}
-		return &granaryv1.ListRoleBindingsResponse{Bindings: []*granaryv1.RoleBinding{{Subject: "zoë", Grant: &granaryv1.AccessGrant{Role: "admin"}}}}, nil
+		return &granaryv1.ListRoleBindingsResponse{
+			Bindings: []*granaryv1.RoleBinding{{Subject: "zoë", Grant: &granaryv1.AccessGrant{Role: "admin"}}},
+		}, nil
 	case *granaryv1.CreateWorkspaceRequest:
-		return &granaryv1.CreateWorkspaceResponse{Workspace: &granaryv1.Workspace{Name: "workspaces/" + r.GetWorkspaceId(), DisplayName: r.GetDisplayName(), CreateTime: at(0)}}, nil
+		return &granaryv1.CreateWorkspaceResponse{
+			Workspace: &granaryv1.Workspace{
+				Name:        "workspaces/" + r.GetWorkspaceId(),
+				DisplayName: r.GetDisplayName(),
+				CreateTime:  at(0),
+			},
+		}, nil
 	case *granaryv1.GetWorkspaceRequest:
-		return &granaryv1.GetWorkspaceResponse{Workspace: &granaryv1.Workspace{Name: "workspaces/" + r.GetName(), CreateTime: at(0)}}, nil
+		return &granaryv1.GetWorkspaceResponse{
+			Workspace: &granaryv1.Workspace{Name: "workspaces/" + r.GetName(), CreateTime: at(0)},
+		}, nil
 	case *granaryv1.UpdateWorkspaceRequest:
 		return &granaryv1.UpdateWorkspaceResponse{Workspace: r.GetWorkspace()}, nil
 	case *granaryv1.ListWorkspacesRequest:
 		if r.GetPageToken() == "" {
-			return &granaryv1.ListWorkspacesResponse{NextPageToken: "p2", Workspaces: []*granaryv1.Workspace{{Name: "workspaces/default"}}}, nil
+			return &granaryv1.ListWorkspacesResponse{
+				NextPageToken: "p2",
+				Workspaces:    []*granaryv1.Workspace{{Name: "workspaces/default"}},
+			}, nil
 		}
-		return &granaryv1.ListWorkspacesResponse{Workspaces: []*granaryv1.Workspace{{Name: "workspaces/legal", DisplayName: "法務部", CreateTime: at(1)}}}, nil
+		return &granaryv1.ListWorkspacesResponse{
+			Workspaces: []*granaryv1.Workspace{{Name: "workspaces/legal", DisplayName: "法務部", CreateTime: at(1)}},
+		}, nil
 	}
 	return tenantScript(req)
 }
@@ -179,7 +266,9 @@ func tenantScript(req proto.Message) (proto.Message, error) {
 	case *granaryv1.UpdateTenantRequest:
 		return &granaryv1.UpdateTenantResponse{Tenant: active}, nil
 	case *granaryv1.SuspendTenantRequest:
-		return &granaryv1.SuspendTenantResponse{Tenant: describedTenant(granaryv1.TenantState_TENANT_STATE_SUSPENDED)}, nil
+		return &granaryv1.SuspendTenantResponse{
+			Tenant: describedTenant(granaryv1.TenantState_TENANT_STATE_SUSPENDED),
+		}, nil
 	case *granaryv1.ResumeTenantRequest:
 		return &granaryv1.ResumeTenantResponse{Tenant: active}, nil
 	case *granaryv1.DeleteTenantRequest:

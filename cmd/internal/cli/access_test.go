@@ -17,8 +17,20 @@ import (
 // Every command prints a table on a terminal and plain lines in a pipe.
 func TestOutputOfTheAccessCommandsMatchesItsGoldenFiles_B1(t *testing.T) {
 	cases := map[string][]string{
-		"whoami":           {"whoami"},
-		"key_create":       {"key", "create", "ci", "--role", "editor", "--kb", "handbook", "--workspace", "legal", "--expires", "2027-03-01"},
+		"whoami": {"whoami"},
+		"key_create": {
+			"key",
+			"create",
+			"ci",
+			"--role",
+			"editor",
+			"--kb",
+			"handbook",
+			"--workspace",
+			"legal",
+			"--expires",
+			"2027-03-01",
+		},
 		"key_get":          {"key", "get", "jb2xg4tfmzuwk3lp"},
 		"key_list":         {"key", "list"},
 		"key_revoke":       {"key", "revoke", "apiKeys/jb2xg4tfmzuwk3lp"},
@@ -100,25 +112,58 @@ func TestAccessCommandsSendTheirFlags_B1(t *testing.T) {
 		want proto.Message
 	}{
 		{"key create", &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}}},
-		{"key create x --role admin --workspace workspaces/w --kb a,b", &granaryv1.CreateApiKeyRequest{DisplayName: "x", Grants: []*granaryv1.AccessGrant{
-			{Role: "admin", Workspace: "w"}, {Role: "admin", KnowledgeBase: "a"}, {Role: "admin", KnowledgeBase: "b"}}}},
-		{"role grant jane admin", &granaryv1.SetRoleBindingRequest{Binding: &granaryv1.RoleBinding{Subject: "jane", Grant: &granaryv1.AccessGrant{Role: "admin"}}}},
+		{"key create x --role admin --workspace workspaces/w --kb a,b", &granaryv1.CreateApiKeyRequest{
+			DisplayName: "x",
+			Grants: []*granaryv1.AccessGrant{
+				{Role: "admin", Workspace: "w"}, {Role: "admin", KnowledgeBase: "a"}, {
+					Role:          "admin",
+					KnowledgeBase: "b",
+				}},
+		}},
+		{"role grant jane admin", &granaryv1.SetRoleBindingRequest{Binding: &granaryv1.RoleBinding{
+			Subject: "jane",
+			Grant:   &granaryv1.AccessGrant{Role: "admin"},
+		}}},
 		{"role revoke jane --workspace w", &granaryv1.RemoveRoleBindingRequest{Subject: "jane", Workspace: "w"}},
-		{"workspace update w --display-name n", &granaryv1.UpdateWorkspaceRequest{Workspace: &granaryv1.Workspace{Name: "workspaces/w", DisplayName: "n"}}},
+		{"workspace update w --display-name n", &granaryv1.UpdateWorkspaceRequest{Workspace: &granaryv1.Workspace{
+			Name:        "workspaces/w",
+			DisplayName: "n",
+		}}},
 		{"tenant create tenants/acme", &granaryv1.CreateTenantRequest{TenantId: "acme"}},
-		{"tenant create acme --limit concurrent-processing=7", &granaryv1.CreateTenantRequest{TenantId: "acme", LimitOverrides: &granaryv1.TenantLimits{ConcurrentProcessing: 7}}},
-		{"tenant update acme --display-name n", &granaryv1.UpdateTenantRequest{Name: "acme", DisplayName: proto.String("n")}},
-		{"tenant update acme --limit api_calls_per_hour=5", &granaryv1.UpdateTenantRequest{Name: "acme", Etag: "t4", LimitOverrides: more}},
-		{"tenant update acme --tier-limits", &granaryv1.UpdateTenantRequest{Name: "acme", Etag: "t4", LimitOverrides: &granaryv1.TenantLimits{}}},
+		{"tenant create acme --limit concurrent-processing=7", &granaryv1.CreateTenantRequest{
+			TenantId:       "acme",
+			LimitOverrides: &granaryv1.TenantLimits{ConcurrentProcessing: 7},
+		}},
+		{"tenant update acme --display-name n", &granaryv1.UpdateTenantRequest{
+			Name:        "acme",
+			DisplayName: proto.String("n"),
+		}},
+		{"tenant update acme --limit api_calls_per_hour=5", &granaryv1.UpdateTenantRequest{
+			Name:           "acme",
+			Etag:           "t4",
+			LimitOverrides: more,
+		}},
+		{"tenant update acme --tier-limits", &granaryv1.UpdateTenantRequest{
+			Name:           "acme",
+			Etag:           "t4",
+			LimitOverrides: &granaryv1.TenantLimits{},
+		}},
 		{"tenant suspend acme --reason r", &granaryv1.SuspendTenantRequest{Name: "acme", Reason: "r"}},
-		{"tenant delete acme -y", &granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(30 * cmdutil.Day)}},
-		{"tenant delete acme -y --undelete-for 0", &granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(0)}},
+		{"tenant delete acme -y", &granaryv1.DeleteTenantRequest{
+			Name:        "acme",
+			UndeleteFor: durationpb.New(30 * cmdutil.Day),
+		}},
+		{"tenant delete acme -y --undelete-for 0", &granaryv1.DeleteTenantRequest{
+			Name:        "acme",
+			UndeleteFor: durationpb.New(0),
+		}},
 	} {
 		f := &fake{answer: accessScript}
 		wantCode(t, granary(t, f.serve(t, false), world{}, strings.Fields(c.args)...), cmdutil.ExitOK)
 		sent := f.requests[len(f.requests)-1]
 		id := sent.ProtoReflect().Descriptor().Fields().ByName("request_id")
-		if creates := strings.Contains(c.args, " create"); id != nil && creates == (sent.ProtoReflect().Get(id).String() == "") {
+		if creates := strings.Contains(c.args,
+			" create"); id != nil && creates == (sent.ProtoReflect().Get(id).String() == "") {
 			t.Errorf("%s: the request id is %q", c.args, sent.ProtoReflect().Get(id))
 		}
 		if id != nil {
@@ -176,7 +221,10 @@ func TestTenantCommandsSendTheRightToken_B1(t *testing.T) {
 	for _, args := range []string{"tenant get", "tenant show acme", "tenant list", "whoami"} {
 		wantCode(t, granary(t, url, world{}, strings.Fields(args)...), cmdutil.ExitOK)
 	}
-	if sent := strings.Join(f.headers, ","); sent != "Bearer s3cret-token,Bearer s3cret-operator,Bearer s3cret-operator,Bearer s3cret-operator,Bearer s3cret-token" {
+	if sent := strings.Join(
+		f.headers,
+		",",
+	); sent != "Bearer s3cret-token,Bearer s3cret-operator,Bearer s3cret-operator,Bearer s3cret-operator,Bearer s3cret-token" {
 		t.Errorf("sent %q", sent)
 	}
 	wantContains(t, granary(t, url, world{}, "tenant", "show", "--help").stdout, "GRANARY_OPERATOR_TOKEN")
@@ -186,7 +234,11 @@ func TestTenantCommandsSendTheRightToken_B1(t *testing.T) {
 func TestAnEndIsATimeADateOrATimeSpan_B1(t *testing.T) {
 	now := time.Date(2026, 11, 28, 1, 2, 3, 4, time.UTC)
 	for text, want := range map[string]string{
-		"": "", "2027-03-01": "2027-03-01T00:00:00Z", "2027-03-01T05:00:00+01:00": "2027-03-01T04:00:00Z", "2d": "2026-11-30T01:02:03Z", "90m": "2026-11-28T02:32:03Z",
+		"":                          "",
+		"2027-03-01":                "2027-03-01T00:00:00Z",
+		"2027-03-01T05:00:00+01:00": "2027-03-01T04:00:00Z",
+		"2d":                        "2026-11-30T01:02:03Z",
+		"90m":                       "2026-11-28T02:32:03Z",
 	} {
 		if got, err := cmdutil.ParseExpiry(text, now); err != nil || output.Time(got) != want {
 			t.Errorf("%q: %s, %v", text, output.Time(got), err)

@@ -31,7 +31,10 @@ func hash(name string) string {
 func accept(store map[string][]byte) func(*granaryv1.DocumentSpec, []byte) (*granaryv1.UploadDocumentResponse, error) {
 	return func(spec *granaryv1.DocumentSpec, data []byte) (*granaryv1.UploadDocumentResponse, error) {
 		doc := &granaryv1.Document{
-			Name: spec.GetKnowledgeBase() + "/documents/" + cmp.Or(spec.GetDocumentId(), "assigned"), DisplayName: spec.GetDisplayName(), Version: 1, State: queued,
+			Name:        spec.GetKnowledgeBase() + "/documents/" + cmp.Or(spec.GetDocumentId(), "assigned"),
+			DisplayName: spec.GetDisplayName(),
+			Version:     1,
+			State:       queued,
 		}
 		old, there := store[spec.GetDocumentId()]
 		if there && !bytes.Equal(old, data) {
@@ -65,7 +68,23 @@ func TestAddFolder(t *testing.T) {
 	}
 	f := &fake{upload: accept(nil)}
 	server := f.serve(t, false)
-	r := granary(t, server, world{}, "doc", "add", "handbook", dir, "--concurrency", "1", "--meta", "team=people", "--meta", "note=a=b", "--type", "text/plain")
+	r := granary(
+		t,
+		server,
+		world{},
+		"doc",
+		"add",
+		"handbook",
+		dir,
+		"--concurrency",
+		"1",
+		"--meta",
+		"team=people",
+		"--meta",
+		"note=a=b",
+		"--type",
+		"text/plain",
+	)
 	wantCode(t, r, cmdutil.ExitOK)
 	golden(t, "doc_add_folder.pipe", r.stdout+"--- stderr\n"+r.stderr)
 	if n := names(f); !slices.Equal(n, []string{"a.md", "noext", "sub/b c.txt", "sub/deep/ü.html"}) {
@@ -73,8 +92,11 @@ func TestAddFolder(t *testing.T) {
 	}
 	for _, req := range got[*granaryv1.UploadDocumentRequest](f) {
 		s := req.GetSpec()
-		if s.GetDocumentId() != sources.ID(s.GetDisplayName()) || s.GetRequestId() == "" || s.GetMediaType() != "text/plain" ||
-			s.GetMetadata()["team"] != "people" || s.GetMetadata()["note"] != "a=b" || s.GetOnDuplicate() != granaryv1.OnDuplicate_ON_DUPLICATE_RETURN {
+		if s.GetDocumentId() != sources.ID(s.GetDisplayName()) || s.GetRequestId() == "" ||
+			s.GetMediaType() != "text/plain" ||
+			s.GetMetadata()["team"] != "people" ||
+			s.GetMetadata()["note"] != "a=b" ||
+			s.GetOnDuplicate() != granaryv1.OnDuplicate_ON_DUPLICATE_RETURN {
 			t.Errorf("spec %v", s)
 		}
 	}
@@ -83,7 +105,15 @@ func TestAddFolder(t *testing.T) {
 	if n := names(f); !slices.Equal(n, []string{"a.md", "noext"}) {
 		t.Errorf("not recursive: added %q", n)
 	}
-	if r := granary(t, server, world{}, "doc", "add", "handbook", filepath.Join(dir, ".git", "config")); r.code != cmdutil.ExitOK {
+	if r := granary(
+		t,
+		server,
+		world{},
+		"doc",
+		"add",
+		"handbook",
+		filepath.Join(dir, ".git", "config"),
+	); r.code != cmdutil.ExitOK {
 		t.Errorf("a file named on the command line was not added: %s", r.stderr)
 	}
 	r = granary(t, server, world{}, "doc", "add", "handbook", t.TempDir())
@@ -141,8 +171,15 @@ func TestAddGlobAndFilesGoesOnAfterFailures(t *testing.T) {
 	server := f.serve(t, false)
 	r := granary(t, server, world{}, "doc", "add", "handbook", "docs/*.md", "missing.md", "no*match", "http://")
 	wantCode(t, r, cmdutil.ExitFailed)
-	wantContains(t, r.stderr, "failed       missing.md: stat missing.md: no such file", "failed       no*match: no files match the pattern",
-		"failed       http://: not a valid URL", "granary: 3 of 5 sources were not added", "skipped 1 hidden")
+	wantContains(
+		t,
+		r.stderr,
+		"failed       missing.md: stat missing.md: no such file",
+		"failed       no*match: no files match the pattern",
+		"failed       http://: not a valid URL",
+		"granary: 3 of 5 sources were not added",
+		"skipped 1 hidden",
+	)
 	if n := names(f); !slices.Equal(n, []string{"docs/a.md", "docs/b.md"}) {
 		t.Errorf("added %q", n)
 	}
@@ -166,13 +203,34 @@ func TestAddStandardInput(t *testing.T) {
 	}}
 	server := f.serve(t, false)
 	big := strings.Repeat("0123456789abcdef", 150_000) // several messages
-	wantCode(t, granary(t, server, world{stdin: big}, "doc", "add", "handbook", "-", "--name", "notes.md"), cmdutil.ExitOK)
-	wantCode(t, granary(t, server, world{stdin: "x"}, "doc", "add", "handbook", "-", "--id", "notes", "--on-duplicate", "new-version"), cmdutil.ExitOK)
+	wantCode(
+		t,
+		granary(t, server, world{stdin: big}, "doc", "add", "handbook", "-", "--name", "notes.md"),
+		cmdutil.ExitOK,
+	)
+	wantCode(
+		t,
+		granary(
+			t,
+			server,
+			world{stdin: "x"},
+			"doc",
+			"add",
+			"handbook",
+			"-",
+			"--id",
+			"notes",
+			"--on-duplicate",
+			"new-version",
+		),
+		cmdutil.ExitOK,
+	)
 	specs := got[*granaryv1.UploadDocumentRequest](f)
 	if s := specs[0].GetSpec(); s.GetDocumentId() != "" || s.GetDisplayName() != "notes.md" {
 		t.Errorf("spec %v", s)
 	}
-	if s := specs[1].GetSpec(); s.GetDocumentId() != "notes" || s.GetDisplayName() != "stdin" || s.GetOnDuplicate() != granaryv1.OnDuplicate_ON_DUPLICATE_NEW_VERSION {
+	if s := specs[1].GetSpec(); s.GetDocumentId() != "notes" || s.GetDisplayName() != "stdin" ||
+		s.GetOnDuplicate() != granaryv1.OnDuplicate_ON_DUPLICATE_NEW_VERSION {
 		t.Errorf("spec %v", s)
 	}
 	if string(data) != "x" {
@@ -192,7 +250,11 @@ func TestAddSendsLargeFilesWhole(t *testing.T) {
 		sizes[s.GetDisplayName()] = len(d)
 		return accept(nil)(s, d)
 	}}
-	wantCode(t, granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--concurrency", "1"), cmdutil.ExitOK)
+	wantCode(
+		t,
+		granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--concurrency", "1"),
+		cmdutil.ExitOK,
+	)
 	if sizes["big.txt"] != 3_200_000 || sizes["empty.txt"] != 0 || len(sizes) != 2 {
 		t.Errorf("sizes %v", sizes)
 	}
@@ -210,14 +272,18 @@ func TestAddURL(t *testing.T) {
 	f := &fake{answer: func(req proto.Message) (proto.Message, error) {
 		r := req.(*granaryv1.CreateDocumentRequest)
 		return &granaryv1.CreateDocumentResponse{Document: &granaryv1.Document{
-			Name: r.GetSpec().GetKnowledgeBase() + "/documents/" + r.GetSpec().GetDocumentId(), Version: 1, State: queued, SourceUrl: r.GetUrl(),
+			Name:      r.GetSpec().GetKnowledgeBase() + "/documents/" + r.GetSpec().GetDocumentId(),
+			Version:   1,
+			State:     queued,
+			SourceUrl: r.GetUrl(),
 		}}, nil
 	}}
 	const page = "https://me:s3same@example.com/policy.html"
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", page)
 	wantCode(t, r, cmdutil.ExitOK)
 	req := got[*granaryv1.CreateDocumentRequest](f)[0]
-	if req.GetUrl() != page || !strings.HasPrefix(req.GetSpec().GetDocumentId(), "me-xxxxx-example.com-policy.html-") || strings.Contains(req.GetSpec().String()+r.stdout, "s3same") {
+	if req.GetUrl() != page || !strings.HasPrefix(req.GetSpec().GetDocumentId(), "me-xxxxx-example.com-policy.html-") ||
+		strings.Contains(req.GetSpec().String()+r.stdout, "s3same") {
 		t.Errorf("request %v, output %q", req, r.stdout)
 	}
 }
@@ -233,12 +299,24 @@ func TestAddSaysWhichPagesAreAsTheyWere_K1(t *testing.T) {
 			}
 			url := req.(*granaryv1.CreateDocumentRequest).GetUrl()
 			return &granaryv1.CreateDocumentResponse{Document: &granaryv1.Document{
-				Name: "knowledgeBases/handbook/documents" + url[strings.LastIndexByte(url, '/'):], Version: 2, State: queued,
+				Name:    "knowledgeBases/handbook/documents" + url[strings.LastIndexByte(url, '/'):],
+				Version: 2,
+				State:   queued,
 			}}, nil
 		},
 		watch: watchOf(same, other),
 	}
-	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", "https://example.com/same", "https://example.com/other", "--wait")
+	r := granary(
+		t,
+		f.serve(t, false),
+		world{},
+		"doc",
+		"add",
+		"handbook",
+		"https://example.com/same",
+		"https://example.com/other",
+		"--wait",
+	)
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "unchanged    https://example.com/same\n", "ready        https://example.com/other\n")
 	wantContains(t, r.stderr, "0 added, 1 new versions, 1 unchanged, 0 failed; 2 processed, 0 not")
@@ -249,7 +327,10 @@ func TestAddJSON(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "a")
 	write(t, dir, "b.md", "b")
-	f := &fake{upload: accept(nil), watch: watchOf(eventOf("a.md-"+hash("a.md"), 1, ready), eventOf("b.md-"+hash("b.md"), 1, ready))}
+	f := &fake{
+		upload: accept(nil),
+		watch:  watchOf(eventOf("a.md-"+hash("a.md"), 1, ready), eventOf("b.md-"+hash("b.md"), 1, ready)),
+	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--json", "--wait")
 	wantCode(t, r, cmdutil.ExitOK)
 	responses, events := 0, 0
@@ -274,7 +355,8 @@ func TestAddShowsABarOnATerminal(t *testing.T) {
 	f := &fake{upload: accept(nil), watch: watchOf(eventOf("a.md-"+hash("a.md"), 1, ready))}
 	r := granary(t, f.serve(t, false), world{terminal: true, width: 80}, "doc", "add", "handbook", dir, "--wait")
 	wantCode(t, r, cmdutil.ExitOK)
-	wantContains(t, r.stderr, "] 0/1", "] 1/1", "1 added, 0 new versions, 0 unchanged, 0 failed; 1 processed, 0 not processed\n")
+	wantContains(t, r.stderr, "] 0/1",
+		"] 1/1", "1 added, 0 new versions, 0 unchanged, 0 failed; 1 processed, 0 not processed\n")
 	if i := strings.LastIndex(r.stderr, "] "); !strings.Contains(r.stderr[i:], "\r\x1b[K") {
 		t.Errorf("the bar stays: %q", r.stderr)
 	}
@@ -282,20 +364,33 @@ func TestAddShowsABarOnATerminal(t *testing.T) {
 
 func eventOf(id string, version int64, state granaryv1.DocumentState) *granaryv1.WatchEventsResponse {
 	e := &granaryv1.Event{
-		Revision: 7, Time: at(1), Type: "document." + strings.ToLower(output.Enum(state)), Document: "knowledgeBases/handbook/documents/" + id, Version: version, State: state,
+		Revision: 7,
+		Time:     at(1),
+		Type:     "document." + strings.ToLower(output.Enum(state)),
+		Document: "knowledgeBases/handbook/documents/" + id,
+		Version:  version,
+		State:    state,
 	}
 	if state == failed {
 		e.Error = &granaryv1.DocumentError{Reason: "MALFORMED", Message: "not a PDF", Stage: "parse"}
 	}
-	return &granaryv1.WatchEventsResponse{Item: &granaryv1.WatchEventsResponse_Event{Event: e}, ResumeToken: "after-" + id}
+	return &granaryv1.WatchEventsResponse{
+		Item:        &granaryv1.WatchEventsResponse_Event{Event: e},
+		ResumeToken: "after-" + id,
+	}
 }
 
 func heartbeatOf() *granaryv1.WatchEventsResponse {
-	return &granaryv1.WatchEventsResponse{Item: &granaryv1.WatchEventsResponse_Heartbeat{Heartbeat: &granaryv1.Heartbeat{Revision: 6}}, ResumeToken: "t0"}
+	return &granaryv1.WatchEventsResponse{
+		Item:        &granaryv1.WatchEventsResponse_Heartbeat{Heartbeat: &granaryv1.Heartbeat{Revision: 6}},
+		ResumeToken: "t0",
+	}
 }
 
 // watchOf sends a heartbeat and the messages, and stays open.
-func watchOf(msgs ...*granaryv1.WatchEventsResponse) func(context.Context, *granaryv1.WatchEventsRequest, func(*granaryv1.WatchEventsResponse) error) error {
+func watchOf(
+	msgs ...*granaryv1.WatchEventsResponse,
+) func(context.Context, *granaryv1.WatchEventsRequest, func(*granaryv1.WatchEventsResponse) error) error {
 	return func(ctx context.Context, _ *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error {
 		for _, m := range append([]*granaryv1.WatchEventsResponse{heartbeatOf()}, msgs...) {
 			if err := send(m); err != nil {

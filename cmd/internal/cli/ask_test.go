@@ -12,7 +12,11 @@ import (
 )
 
 // Ask implements the service: some questions have an answer, one breaks off.
-func (f *fake) Ask(ctx context.Context, r *granaryv1.AskRequest, stream granaryv1connect.AskServiceAskServerStream) error {
+func (f *fake) Ask(
+	ctx context.Context,
+	r *granaryv1.AskRequest,
+	stream granaryv1connect.AskServiceAskServerStream,
+) error {
 	f.note(ctx, r)
 	send := stream.Send
 	say := func(text string, hits ...int32) error {
@@ -25,7 +29,10 @@ func (f *fake) Ask(ctx context.Context, r *granaryv1.AskRequest, stream granaryv
 	if err := send(&granaryv1.AskResponse{Item: &granaryv1.AskResponse_Found{Found: sampleAnswer()}}); err != nil {
 		return err
 	}
-	end := &granaryv1.AnswerEnd{Outcome: granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "Nothing seems to answer this."}
+	end := &granaryv1.AnswerEnd{
+		Outcome: granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND,
+		Message: "Nothing seems to answer this.",
+	}
 	if r.GetQuestion() != "nothing" {
 		end = &granaryv1.AnswerEnd{Outcome: granaryv1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED}
 		if err := say("Everybody with a &lt;child>\x1b[31m gets leave. ", 2); err != nil {
@@ -47,12 +54,16 @@ func (f *fake) Ask(ctx context.Context, r *granaryv1.AskRequest, stream granaryv
 func TestL3_AskPassesOnWhatIsWishedForAndHowItEnded(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
-	r := granary(t, url, world{}, "ask", "handbook", "broken", "--filter", "page >= 3", "--top", "3", "--style", "brief", "--allow-doubtful")
+	r := granary(t, url, world{}, "ask", "handbook", "broken", "--filter", "page >= 3",
+		"--top", "3", "--style", "brief", "--allow-doubtful")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "It lasts twelve months. [2][1] Enjoy it! (no source)")
 	wantContains(t, r.stderr, "The language model broke off.")
 	q := got[*granaryv1.AskRequest](f)[0]
-	if q.GetKnowledgeBase() != "knowledgeBases/handbook" || q.GetFilter() != "page >= 3" || q.GetRetrieval().GetTopN() != 3 || q.GetStyle() != "brief" || !q.GetAllowDoubtful() {
+	if q.GetKnowledgeBase() != "knowledgeBases/handbook" || q.GetFilter() != "page >= 3" ||
+		q.GetRetrieval().GetTopN() != 3 ||
+		q.GetStyle() != "brief" ||
+		!q.GetAllowDoubtful() {
 		t.Errorf("asked %v", q)
 	}
 	r = granary(t, url, world{}, "ask", "handbook", "who?", "--json")

@@ -31,15 +31,25 @@ type auditFake struct {
 	report *granaryv1.AuditReport
 }
 
-func (f auditFake) ListAuditEvents(ctx context.Context, r *granaryv1.ListAuditEventsRequest) (*granaryv1.ListAuditEventsResponse, error) {
+func (f auditFake) ListAuditEvents(
+	ctx context.Context,
+	r *granaryv1.ListAuditEventsRequest,
+) (*granaryv1.ListAuditEventsResponse, error) {
 	return unary[*granaryv1.ListAuditEventsResponse](ctx, f.fake, r)
 }
 
-func (f auditFake) GetCheckpoint(ctx context.Context, r *granaryv1.GetCheckpointRequest) (*granaryv1.GetCheckpointResponse, error) {
+func (f auditFake) GetCheckpoint(
+	ctx context.Context,
+	r *granaryv1.GetCheckpointRequest,
+) (*granaryv1.GetCheckpointResponse, error) {
 	return unary[*granaryv1.GetCheckpointResponse](ctx, f.fake, r)
 }
 
-func (f auditFake) ExportAudit(ctx context.Context, r *granaryv1.ExportAuditRequest, s granaryv1connect.AuditServiceExportAuditServerStream) error {
+func (f auditFake) ExportAudit(
+	ctx context.Context,
+	r *granaryv1.ExportAuditRequest,
+	s granaryv1connect.AuditServiceExportAuditServerStream,
+) error {
 	f.note(ctx, r)
 	for _, line := range []string{"{\"one\":1}\n", "{\"two\":2}\n"} {
 		if err := s.Send(&granaryv1.ExportAuditResponse{Lines: []byte(line)}); err != nil {
@@ -49,7 +59,11 @@ func (f auditFake) ExportAudit(ctx context.Context, r *granaryv1.ExportAuditRequ
 	return nil
 }
 
-func (f auditFake) VerifyAudit(ctx context.Context, r *granaryv1.VerifyAuditRequest, s granaryv1connect.AuditServiceVerifyAuditServerStream) error {
+func (f auditFake) VerifyAudit(
+	ctx context.Context,
+	r *granaryv1.VerifyAuditRequest,
+	s granaryv1connect.AuditServiceVerifyAuditServerStream,
+) error {
 	f.note(ctx, r)
 	if err := s.Send(&granaryv1.VerifyAuditResponse{Items: 5}); err != nil {
 		return err
@@ -57,20 +71,34 @@ func (f auditFake) VerifyAudit(ctx context.Context, r *granaryv1.VerifyAuditRequ
 	return s.Send(&granaryv1.VerifyAuditResponse{Items: 7, Report: f.report})
 }
 
-func (f auditFake) ListTenantAuditEvents(ctx context.Context, r *granaryv1.ListTenantAuditEventsRequest) (*granaryv1.ListAuditEventsResponse, error) {
+func (f auditFake) ListTenantAuditEvents(
+	ctx context.Context,
+	r *granaryv1.ListTenantAuditEventsRequest,
+) (*granaryv1.ListAuditEventsResponse, error) {
 	return unary[*granaryv1.ListAuditEventsResponse](ctx, f.fake, r)
 }
 
-func (f auditFake) GetTenantCheckpoint(ctx context.Context, r *granaryv1.GetTenantCheckpointRequest) (*granaryv1.GetCheckpointResponse, error) {
+func (f auditFake) GetTenantCheckpoint(
+	ctx context.Context,
+	r *granaryv1.GetTenantCheckpointRequest,
+) (*granaryv1.GetCheckpointResponse, error) {
 	return unary[*granaryv1.GetCheckpointResponse](ctx, f.fake, r)
 }
 
-func (f auditFake) ExportTenantAudit(ctx context.Context, r *granaryv1.ExportTenantAuditRequest, _ granaryv1connect.AuditAdminServiceExportTenantAuditServerStream) error {
+func (f auditFake) ExportTenantAudit(
+	ctx context.Context,
+	r *granaryv1.ExportTenantAuditRequest,
+	_ granaryv1connect.AuditAdminServiceExportTenantAuditServerStream,
+) error {
 	f.note(ctx, r)
 	return nil
 }
 
-func (f auditFake) VerifyTenantAudit(ctx context.Context, r *granaryv1.VerifyTenantAuditRequest, s granaryv1connect.AuditAdminServiceVerifyTenantAuditServerStream) error {
+func (f auditFake) VerifyTenantAudit(
+	ctx context.Context,
+	r *granaryv1.VerifyTenantAuditRequest,
+	s granaryv1connect.AuditAdminServiceVerifyTenantAuditServerStream,
+) error {
 	f.note(ctx, r)
 	return s.Send(&granaryv1.VerifyAuditResponse{Report: f.report})
 }
@@ -88,25 +116,60 @@ func (f auditFake) serve(t *testing.T) string {
 }
 
 func auditScript(req proto.Message) (proto.Message, error) {
-	one := &granaryv1.AuditEvent{Time: at(0), Principal: "ada", Credential: "token", Method: "granary.v1.SearchService/Search", Resource: "knowledgeBases/handbook",
-		RemoteAddress: "192.0.2.1", RequestId: "r1", Code: "ok", Duration: durationpb.New(time.Millisecond), Count: 1, Stream: "n#1", Sequence: 1}
+	one := &granaryv1.AuditEvent{
+		Time:          at(0),
+		Principal:     "ada",
+		Credential:    "token",
+		Method:        "granary.v1.SearchService/Search",
+		Resource:      "knowledgeBases/handbook",
+		RemoteAddress: "192.0.2.1",
+		RequestId:     "r1",
+		Code:          "ok",
+		Duration:      durationpb.New(time.Millisecond),
+		Count:         1,
+		Stream:        "n#1",
+		Sequence:      1,
+	}
 	switch r := req.(type) {
 	case *granaryv1.ListAuditEventsRequest:
 		if r.GetPageToken() == "" {
 			return &granaryv1.ListAuditEventsResponse{NextPageToken: "p2", Events: []*granaryv1.AuditEvent{one}}, nil
 		}
-		return &granaryv1.ListAuditEventsResponse{Events: []*granaryv1.AuditEvent{{Time: at(1), Principal: "bob", Method: "granary.v1.EventService/WatchEvents",
-			Phase: "open", RemoteAddress: "192.0.2.2", Code: "not_found", Reason: "KNOWLEDGE_BASE_NOT_FOUND", Count: 1}}}, nil
+		return &granaryv1.ListAuditEventsResponse{Events: []*granaryv1.AuditEvent{{
+			Time:          at(1),
+			Principal:     "bob",
+			Method:        "granary.v1.EventService/WatchEvents",
+			Phase:         "open",
+			RemoteAddress: "192.0.2.2",
+			Code:          "not_found",
+			Reason:        "KNOWLEDGE_BASE_NOT_FOUND",
+			Count:         1,
+		}}}, nil
 	case *granaryv1.ListTenantAuditEventsRequest:
-		return &granaryv1.ListAuditEventsResponse{Events: []*granaryv1.AuditEvent{{Time: at(2), Phase: "summary", Code: "unauthenticated", Count: 4711}}}, nil
+		return &granaryv1.ListAuditEventsResponse{
+			Events: []*granaryv1.AuditEvent{{Time: at(2), Phase: "summary", Code: "unauthenticated", Count: 4711}},
+		}, nil
 	}
-	return &granaryv1.GetCheckpointResponse{Number: 3, Hash: []byte{0xab, 0xcd}, PublicKeys: "-----BEGIN PUBLIC KEY-----\n"}, nil
+	return &granaryv1.GetCheckpointResponse{
+		Number:     3,
+		Hash:       []byte{0xab, 0xcd},
+		PublicKeys: "-----BEGIN PUBLIC KEY-----\n",
+	}, nil
 }
 
 func wholeReport() *granaryv1.AuditReport {
-	return &granaryv1.AuditReport{Journals: 2, Events: 7, Streams: 1, Accesses: 8, Checkpoints: 3, Uncovered: 1, LastCheckpoint: 3,
-		LastCheckpointHash: []byte{0xab, 0xcd}, LastCheckpointTime: at(5),
-		Erasures: []*granaryv1.AuditErasure{{Chain: "journal/kb/gone", Sequence: 3}}}
+	return &granaryv1.AuditReport{
+		Journals:           2,
+		Events:             7,
+		Streams:            1,
+		Accesses:           8,
+		Checkpoints:        3,
+		Uncovered:          1,
+		LastCheckpoint:     3,
+		LastCheckpointHash: []byte{0xab, 0xcd},
+		LastCheckpointTime: at(5),
+		Erasures:           []*granaryv1.AuditErasure{{Chain: "journal/kb/gone", Sequence: 3}},
+	}
 }
 
 func TestOutputOfTheAuditCommandsMatchesItsGoldenFiles_I1(t *testing.T) {
@@ -114,14 +177,22 @@ func TestOutputOfTheAuditCommandsMatchesItsGoldenFiles_I1(t *testing.T) {
 		args []string
 		code int
 	}{
-		"audit_list": {[]string{"list"}, cmdutil.ExitOK}, "audit_list_tenant": {[]string{"list", "--tenant", ""}, cmdutil.ExitOK},
-		"audit_verify": {[]string{"verify"}, cmdutil.ExitOK}, "audit_verify_bad": {[]string{"verify", "--tenant", "acme"}, cmdutil.ExitFailed},
-		"audit_export": {[]string{"export"}, cmdutil.ExitOK}, "audit_checkpoint": {[]string{"checkpoint"}, cmdutil.ExitOK}, "audit_key": {[]string{"key"}, cmdutil.ExitOK},
+		"audit_list":        {[]string{"list"}, cmdutil.ExitOK},
+		"audit_list_tenant": {[]string{"list", "--tenant", ""}, cmdutil.ExitOK},
+		"audit_verify":      {[]string{"verify"}, cmdutil.ExitOK},
+		"audit_verify_bad":  {[]string{"verify", "--tenant", "acme"}, cmdutil.ExitFailed},
+		"audit_export":      {[]string{"export"}, cmdutil.ExitOK},
+		"audit_checkpoint":  {[]string{"checkpoint"}, cmdutil.ExitOK},
+		"audit_key":         {[]string{"key"}, cmdutil.ExitOK},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := auditFake{&fake{answer: auditScript}, wholeReport()}
 			if c.code != cmdutil.ExitOK {
-				f.report.Problems = []*granaryv1.AuditProblem{{Chain: "journal/kb/handbook", Sequence: 3, What: "is missing"}}
+				f.report.Problems = []*granaryv1.AuditProblem{{
+					Chain:    "journal/kb/handbook",
+					Sequence: 3,
+					What:     "is missing",
+				}}
 			}
 			url := f.serve(t)
 			pipe := granary(t, url, world{}, append([]string{"audit"}, c.args...)...)
@@ -152,7 +223,16 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := storeapi.Access{Tenant: "acme", Stream: "n#1", Seq: 1, Time: time.UnixMicro(1), Principal: "ada", Method: "m", Code: "ok", Count: 1}
+	a := storeapi.Access{
+		Tenant:    "acme",
+		Stream:    "n#1",
+		Seq:       1,
+		Time:      time.UnixMicro(1),
+		Principal: "ada",
+		Method:    "m",
+		Code:      "ok",
+		Count:     1,
+	}
 	a.Hash = storeapi.LinkAccess(nil, a)
 	if err := s.PutAccesses(t.Context(), []storeapi.Access{a}); err != nil {
 		t.Fatal(err)
@@ -162,7 +242,14 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 	}
 	var lines bytes.Buffer
 	enc := json.NewEncoder(&lines)
-	if err := auditchain.Export(t.Context(), s, signer.Public(), "acme", true, func(i auditchain.Item) error { return enc.Encode(i) }); err != nil {
+	if err := auditchain.Export(
+		t.Context(),
+		s,
+		signer.Public(),
+		"acme",
+		true,
+		func(i auditchain.Item) error { return enc.Encode(i) },
+	); err != nil {
 		t.Fatal(err)
 	}
 	public, _ := signer.Public().PEM()
@@ -185,9 +272,25 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "accesses/n#1 1: hash mismatch: this record")
 	write(lines.Bytes())
-	r = granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key, "--expect", "2:abcd")
+	r = granary(
+		t,
+		nowhere,
+		world{},
+		"audit",
+		"verify",
+		"--from-export",
+		export,
+		"--public-key",
+		key,
+		"--expect",
+		"2:abcd",
+	)
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "rolled back")
 	wantCode(t, granary(t, nowhere, world{}, "audit", "verify", "--from-export", export), cmdutil.ExitUsage)
-	wantCode(t, granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", export), cmdutil.ExitFailed)
+	wantCode(
+		t,
+		granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", export),
+		cmdutil.ExitFailed,
+	)
 }

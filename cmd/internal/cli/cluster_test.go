@@ -76,7 +76,11 @@ func TestClusterJSONParsesAsTheResponse_A7(t *testing.T) {
 			return len(r.GetActivations()) == 1 && r.GetNextPageToken() == "p2"
 		}},
 		{[]string{"health"}, &granaryv1.GetClusterHealthResponse{}, nil},
-		{[]string{"advise"}, &granaryv1.GetAdviceResponse{}, func(m proto.Message) bool { return len(m.(*granaryv1.GetAdviceResponse).GetAdvice()) == 2 }},
+		{
+			[]string{"advise"},
+			&granaryv1.GetAdviceResponse{},
+			func(m proto.Message) bool { return len(m.(*granaryv1.GetAdviceResponse).GetAdvice()) == 2 },
+		},
 		{[]string{"scaling-plan"}, &granaryv1.GetScalingPlanResponse{}, func(m proto.Message) bool {
 			return len(m.(*granaryv1.GetScalingPlanResponse).GetDecisions()) == 2
 		}},
@@ -96,10 +100,15 @@ func TestClusterJSONParsesAsTheResponse_A7(t *testing.T) {
 			return len(m.(*granaryv1.ListKeysResponse).GetKeys()) == 3
 		}},
 		{[]string{"keys", "rotate", "--tenant", "acme"}, &granaryv1.RotateKeyResponse{}, nil},
-		{[]string{"keys", "reencrypt", "--tenant", "acme"}, &granaryv1.ReencryptTenantResponse{}, func(m proto.Message) bool {
-			r := m.(*granaryv1.ReencryptTenantResponse)
-			return r.GetSeenCount() == 750 && r.GetSealedCount() == 605 && r.GetBrokenCount() == 1 && !r.GetComplete()
-		}},
+		{
+			[]string{"keys", "reencrypt", "--tenant", "acme"},
+			&granaryv1.ReencryptTenantResponse{},
+			func(m proto.Message) bool {
+				r := m.(*granaryv1.ReencryptTenantResponse)
+				return r.GetSeenCount() == 750 && r.GetSealedCount() == 605 && r.GetBrokenCount() == 1 &&
+					!r.GetComplete()
+			},
+		},
 		{[]string{"keys", "rotate-master"}, &granaryv1.RotateMasterKeyResponse{}, func(m proto.Message) bool {
 			r := m.(*granaryv1.RotateMasterKeyResponse)
 			return r.GetWrappedCount() == 203 && r.GetComplete()
@@ -133,10 +142,20 @@ func TestClusterCommandsSendTheirFlags_A7(t *testing.T) {
 		args []string
 		want proto.Message
 	}{
-		{[]string{"placement", "kb/handbook", "--tenant", "acme"}, &granaryv1.GetPlacementRequest{Tenant: "acme", KnowledgeBase: "knowledgeBases/handbook"}},
-		{[]string{"placement", "knowledgeBases/handbook", "--tenant", "acme"}, &granaryv1.GetPlacementRequest{Tenant: "acme", KnowledgeBase: "knowledgeBases/handbook"}},
+		{[]string{"placement", "kb/handbook", "--tenant", "acme"}, &granaryv1.GetPlacementRequest{
+			Tenant:        "acme",
+			KnowledgeBase: "knowledgeBases/handbook",
+		}},
+		{[]string{"placement", "knowledgeBases/handbook", "--tenant", "acme"}, &granaryv1.GetPlacementRequest{
+			Tenant:        "acme",
+			KnowledgeBase: "knowledgeBases/handbook",
+		}},
 		{[]string{"placement", "--tenant", "acme"}, &granaryv1.GetPlacementRequest{Tenant: "acme"}},
-		{[]string{"activations", "--node", "n1", "--tenant", "acme", "--limit", "7"}, &granaryv1.ListActivationsRequest{Node: "n1", Tenant: "acme", PageSize: 7}},
+		{[]string{"activations", "--node", "n1", "--tenant", "acme", "--limit", "7"}, &granaryv1.ListActivationsRequest{
+			Node:     "n1",
+			Tenant:   "acme",
+			PageSize: 7,
+		}},
 		{[]string{"drain", "nodes/n2"}, &granaryv1.DrainNodeRequest{Name: "nodes/n2"}},
 		{[]string{"relocate", "acme", "--to", "n2"}, &granaryv1.RelocateTenantRequest{Tenant: "acme", Node: "n2"}},
 		{[]string{"relocate", "acme"}, &granaryv1.RelocateTenantRequest{Tenant: "acme"}},
@@ -147,9 +166,15 @@ func TestClusterCommandsSendTheirFlags_A7(t *testing.T) {
 		{[]string{"upgrade", "--finish"}, &granaryv1.FinishUpgradeRequest{}},
 		{[]string{"keys", "rotate", "--tenant", "acme"}, &granaryv1.RotateKeyRequest{Tenant: "acme"}},
 		{[]string{"cache", "invalidate"}, &granaryv1.InvalidateCacheRequest{}},
-		{[]string{"cache", "invalidate", "answers/hand*", "--tenant", "acme"}, &granaryv1.InvalidateCacheRequest{Pattern: "answers/hand*", Tenant: "acme"}},
+		{[]string{"cache", "invalidate", "answers/hand*", "--tenant", "acme"}, &granaryv1.InvalidateCacheRequest{
+			Pattern: "answers/hand*",
+			Tenant:  "acme",
+		}},
 		{[]string{"rebalance", "--dry-run"}, &granaryv1.RebalanceRequest{DryRun: true}},
-		{[]string{"retry", "kb/handbook/a.b", "--tenant", "acme"}, &granaryv1.RetryDeadLetterRequest{Tenant: "acme", Document: "knowledgeBases/handbook/documents/a.b"}},
+		{[]string{"retry", "kb/handbook/a.b", "--tenant", "acme"}, &granaryv1.RetryDeadLetterRequest{
+			Tenant:   "acme",
+			Document: "knowledgeBases/handbook/documents/a.b",
+		}},
 		{[]string{"retry", "knowledgeBases/handbook/documents/a.b", "--tenant", "acme"}, &granaryv1.RetryDeadLetterRequest{Tenant: "acme", Document: "knowledgeBases/handbook/documents/a.b"}},
 	} {
 		f := &fake{answer: clusterScript}
@@ -240,13 +265,22 @@ func TestTheOperatorsTokenIsFoundAndNoOtherSent_B1_A7(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "dev-token", "s3cret-tenant\n")
 	none := map[string]string{"GRANARY_OPERATOR_TOKEN": ""}
-	wantCode(t, granary(t, url, world{env: none}, "cluster", "nodes", "--data", dir), cmdutil.ExitOK) // the fake lets all pass
+	// the fake lets all pass
+	wantCode(t, granary(t, url, world{env: none}, "cluster", "nodes", "--data", dir), cmdutil.ExitOK)
 	wantCode(t, granary(t, url, world{env: none}, "cluster", "placement", "--data", dir), cmdutil.ExitUsage)
 	write(t, dir, "dev-operator-token", "s3cret-dev\n")
 	wantCode(t, granary(t, url, world{env: none}, "cluster", "placement", "kb/handbook", "--data", dir), cmdutil.ExitOK)
 	wantCode(t, granary(t, url, world{}, "cluster", "view", "--data", dir), cmdutil.ExitOK)
-	wantCode(t, granary(t, url, world{}, "cluster", "view", "--token-file", filepath.Join(dir, "dev-operator-token")), cmdutil.ExitOK)
-	wantCode(t, granary(t, url, world{}, "cluster", "placement", "--token-file", filepath.Join(dir, "dev-operator-token")), cmdutil.ExitUsage)
+	wantCode(
+		t,
+		granary(t, url, world{}, "cluster", "view", "--token-file", filepath.Join(dir, "dev-operator-token")),
+		cmdutil.ExitOK,
+	)
+	wantCode(
+		t,
+		granary(t, url, world{}, "cluster", "placement", "--token-file", filepath.Join(dir, "dev-operator-token")),
+		cmdutil.ExitUsage,
+	)
 	if got := strings.Join(f.headers, ","); got != ",,Bearer s3cret-dev,Bearer s3cret-operator,Bearer s3cret-dev" {
 		t.Errorf("sent %q", got)
 	}
@@ -258,9 +292,11 @@ func TestTheOperatorsTokenIsFoundAndNoOtherSent_B1_A7(t *testing.T) {
 	}
 	r := granary(t, url, world{env: none}, "cluster", "view", "--data", t.TempDir())
 	wantCode(t, r, cmdutil.ExitFailed)
-	wantContains(t, r.stderr, "UNAUTHENTICATED", "no token was sent: GRANARY_OPERATOR_TOKEN is not set and there is no file", "dev-operator-token")
+	wantContains(t, r.stderr, "UNAUTHENTICATED",
+		"no token was sent: GRANARY_OPERATOR_TOKEN is not set and there is no file", "dev-operator-token")
 	f.answer = func(proto.Message) (proto.Message, error) {
-		return nil, rpcError(t, connect.CodeFailedPrecondition, "CLUSTER_SINGLE_NODE", "This server is no member of a cluster.", 0)
+		return nil, rpcError(t, connect.CodeFailedPrecondition, "CLUSTER_SINGLE_NODE",
+			"This server is no member of a cluster.", 0)
 	}
 	r = granary(t, url, world{}, "cluster", "nodes")
 	wantCode(t, r, cmdutil.ExitFailed)
@@ -329,9 +365,15 @@ func TestDrainWaitFollowsTheNodeUntilItHasLeft_A7(t *testing.T) {
 		"waits for others": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", left, 0)}, begin: []error{moving, moving}}, cmdutil.ExitOK,
 			[]string{"waiting for another membership change", "n2 has left"}},
 		"is not there": {&draining{states: []*granaryv1.Node{nil}}, cmdutil.ExitFailed, []string{"NODE_NOT_FOUND: no such node: n2"}},
-		"is refused": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1)}, begin: []error{rpcError(t, connect.CodeFailedPrecondition, "NODE_STATE", "the last node", 0)}},
+		"is refused": {&draining{
+			states: []*granaryv1.Node{n2("n2#b", live, 1)},
+			begin:  []error{rpcError(t, connect.CodeFailedPrecondition, "NODE_STATE", "the last node", 0)},
+		},
 			cmdutil.ExitFailed, []string{"NODE_STATE: the last node"}},
-		"the connection breaks": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1)}, fail: rpcError(t, connect.CodeInternal, "INTERNAL", "broken", 0)},
+		"the connection breaks": {&draining{
+			states: []*granaryv1.Node{n2("n2#b", live, 1)},
+			fail:   rpcError(t, connect.CodeInternal, "INTERNAL", "broken", 0),
+		},
 			cmdutil.ExitFailed, []string{"INTERNAL: broken"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -348,11 +390,23 @@ func TestDrainWaitFollowsTheNodeUntilItHasLeft_A7(t *testing.T) {
 func TestDrainWaitOfTheNodeThatAnswersSaysWhatItSawLast_A7(t *testing.T) {
 	self := n2("n2#b", drains, 5)
 	self.Self = true
-	d := &draining{states: []*granaryv1.Node{self, self}, fail: rpcError(t, connect.CodeUnavailable, "UNAVAILABLE", "shutting down", 20*time.Second)}
+	d := &draining{
+		states: []*granaryv1.Node{self, self},
+		fail:   rpcError(t, connect.CodeUnavailable, "UNAVAILABLE", "shutting down", 20*time.Second),
+	}
 	var sleeps []time.Duration
-	r := granary(t, (&fake{answer: d.answer}).serve(t, false), world{sleeps: &sleeps}, "cluster", "drain", "n2", "--wait")
+	r := granary(
+		t,
+		(&fake{answer: d.answer}).serve(t, false),
+		world{sleeps: &sleeps},
+		"cluster",
+		"drain",
+		"n2",
+		"--wait",
+	)
 	wantCode(t, r, cmdutil.ExitFailed)
-	wantContains(t, r.stderr, "n2 was serving this command and stopped responding", "last seen: n2: DRAINING, 5 partitions")
+	wantContains(t, r.stderr, "n2 was serving this command and stopped responding",
+		"last seen: n2: DRAINING, 5 partitions")
 	if len(sleeps) < 2 || sleeps[0] != 500*time.Millisecond || sleeps[len(sleeps)-1] != 20*time.Second {
 		t.Errorf("pauses %v", sleeps)
 	}
@@ -363,7 +417,11 @@ func TestDrainWaitJSONIsTheNode_A7(t *testing.T) {
 	r := granary(t, (&fake{answer: d.answer}).serve(t, false), world{}, "cluster", "drain", "n2", "--wait", "--json")
 	wantCode(t, r, cmdutil.ExitOK)
 	var node granaryv1.Node
-	if err := protojson.Unmarshal([]byte(r.stdout), &node); err != nil || node.GetState() != left || node.GetId() != "n2#b" {
+	if err := protojson.Unmarshal(
+		[]byte(r.stdout),
+		&node,
+	); err != nil || node.GetState() != left ||
+		node.GetId() != "n2#b" {
 		t.Errorf("%v in %q", err, r.stdout)
 	}
 }
@@ -389,7 +447,14 @@ func TestAnUpgradeIsTold_H3(t *testing.T) {
 		"until 2027-01-02T03:04:05Z": {FinishTime: until},
 	} {
 		f := &fake{answer: func(proto.Message) (proto.Message, error) { return r, nil }}
-		if got := granary(t, f.serve(t, false), world{}, "cluster", "upgrade"); got.code != cmdutil.ExitOK || !strings.Contains(got.stdout, says) {
+		if got := granary(
+			t,
+			f.serve(t, false),
+			world{},
+			"cluster",
+			"upgrade",
+		); got.code != cmdutil.ExitOK ||
+			!strings.Contains(got.stdout, says) {
 			t.Errorf("%v: %d %q %q", r, got.code, got.stdout, got.stderr)
 		}
 	}

@@ -27,11 +27,20 @@ const (
 
 func sampleKB() *granaryv1.KnowledgeBase {
 	config := &granaryv1.Config{
-		Chunking:  &granaryv1.ChunkingConfig{TargetWords: proto.Int32(100), MaxWords: proto.Int32(150), OverlapSentences: proto.Int32(0)},
+		Chunking: &granaryv1.ChunkingConfig{
+			TargetWords:      proto.Int32(100),
+			MaxWords:         proto.Int32(150),
+			OverlapSentences: proto.Int32(0),
+		},
 		Embedding: &granaryv1.EmbeddingConfig{Model: proto.String("use-lite")},
 		Retrieval: &granaryv1.RetrievalConfig{
-			Mode: granaryv1.SearchMode_SEARCH_MODE_HYBRID.Enum(), TopN: proto.Int32(10), KeywordWeight: proto.Float64(0.5),
-			Fusion: granaryv1.Fusion_FUSION_RECIPROCAL_RANK.Enum(), MinScore: proto.Float64(0), Candidates: proto.Int32(100), Rerank: proto.Bool(true),
+			Mode:          granaryv1.SearchMode_SEARCH_MODE_HYBRID.Enum(),
+			TopN:          proto.Int32(10),
+			KeywordWeight: proto.Float64(0.5),
+			Fusion:        granaryv1.Fusion_FUSION_RECIPROCAL_RANK.Enum(),
+			MinScore:      proto.Float64(0),
+			Candidates:    proto.Int32(100),
+			Rerank:        proto.Bool(true),
 		},
 	}
 	return &granaryv1.KnowledgeBase{
@@ -48,10 +57,25 @@ func sampleKB() *granaryv1.KnowledgeBase {
 
 func sampleDoc(id string, state granaryv1.DocumentState) *granaryv1.Document {
 	d := &granaryv1.Document{
-		Name: "knowledgeBases/handbook/documents/" + id, DisplayName: "people/" + id, Version: 2, State: state, SearchableVersion: 1,
-		MediaType: "text/markdown", Language: "en", Title: "Leave", SizeBytes: 20480, Sha256: "ab12", Pages: 3, ChunkCount: 7,
-		EmbeddedChunkCount: 5, Attempts: 1, Metadata: map[string]string{"team": "people", "area": "hr"}, Warnings: []string{"odd table"},
-		CreateTime: at(0), UpdateTime: at(5), Revision: 9,
+		Name:               "knowledgeBases/handbook/documents/" + id,
+		DisplayName:        "people/" + id,
+		Version:            2,
+		State:              state,
+		SearchableVersion:  1,
+		MediaType:          "text/markdown",
+		Language:           "en",
+		Title:              "Leave",
+		SizeBytes:          20480,
+		Sha256:             "ab12",
+		Pages:              3,
+		ChunkCount:         7,
+		EmbeddedChunkCount: 5,
+		Attempts:           1,
+		Metadata:           map[string]string{"team": "people", "area": "hr"},
+		Warnings:           []string{"odd table"},
+		CreateTime:         at(0),
+		UpdateTime:         at(5),
+		Revision:           9,
 	}
 	switch state {
 	case failed:
@@ -67,7 +91,12 @@ func sampleTenant() *granaryv1.Tenant {
 	return &granaryv1.Tenant{
 		Name: "tenants/acme", Tier: "starter", ConfigVersion: 4, Etag: "t4",
 		Limits: &granaryv1.TenantLimits{
-			ConcurrentProcessing: 5, DocumentsPerKnowledgeBase: 1000, StorageBytes: 10_000_000_000, ApiCallsPerHour: 1000, VectorOperationsPerMinute: 100, FileBytes: 64 << 20,
+			ConcurrentProcessing:      5,
+			DocumentsPerKnowledgeBase: 1000,
+			StorageBytes:              10_000_000_000,
+			ApiCallsPerHour:           1000,
+			VectorOperationsPerMinute: 100,
+			FileBytes:                 64 << 20,
 		},
 		DefaultConfig: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: proto.Int32(20)}},
 	}
@@ -79,14 +108,26 @@ func sampleAnswer() *granaryv1.SearchResponse {
 	return &granaryv1.SearchResponse{
 		Revision: 78, FallbackUsed: "keyword_search", Message: "the vector store is down",
 		Hits: []*granaryv1.Hit{{
-			Document: "knowledgeBases/handbook/documents/leave.md-1f3870be", DisplayName: "people/leave.md", Version: 3, Chunk: 4, Text: text, Score: 0.81249,
-			Parts:    &granaryv1.ScoreParts{Bm25: 7.5, Keyword: 0.7, Vector: 0.9, HasVector: true},
-			Headings: []string{"Leave", "Parental"}, Start: 1204, End: 1304, Page: 4,
+			Document:    "knowledgeBases/handbook/documents/leave.md-1f3870be",
+			DisplayName: "people/leave.md",
+			Version:     3,
+			Chunk:       4,
+			Text:        text,
+			Score:       0.81249,
+			Parts:       &granaryv1.ScoreParts{Bm25: 7.5, Keyword: 0.7, Vector: 0.9, HasVector: true},
+			Headings:    []string{"Leave", "Parental"},
+			Start:       1204,
+			End:         1304,
+			Page:        4,
 			Highlights:  []*granaryv1.Range{{Start: int32(at), End: int32(at + len("Parental\tleave"))}},
 			SnippetHtml: strings.Replace(text, "Parental\tleave", "<mark>Parental\tleave</mark>", 1),
 		}, {
-			Document: "knowledgeBases/handbook/documents/d2", Version: 1, Text: "no highlights here", Score: 0.25, End: 18,
-			Parts: &granaryv1.ScoreParts{Bm25: 1, Keyword: 0.1},
+			Document: "knowledgeBases/handbook/documents/d2",
+			Version:  1,
+			Text:     "no highlights here",
+			Score:    0.25,
+			End:      18,
+			Parts:    &granaryv1.ScoreParts{Bm25: 1, Keyword: 0.1},
 		}},
 	}
 }
@@ -110,9 +151,12 @@ func script(req proto.Message) (proto.Message, error) {
 		return &granaryv1.RollBackKnowledgeBaseResponse{KnowledgeBase: sampleKB()}, nil
 	case *granaryv1.ListKnowledgeBasesRequest:
 		if r.GetPageToken() == "" {
-			return &granaryv1.ListKnowledgeBasesResponse{NextPageToken: "p2", KnowledgeBases: []*granaryv1.KnowledgeBase{
-				{Name: "knowledgeBases/handbook", DisplayName: "Staff handbook", CreateTime: at(0)},
-			}}, nil
+			return &granaryv1.ListKnowledgeBasesResponse{
+				NextPageToken: "p2",
+				KnowledgeBases: []*granaryv1.KnowledgeBase{
+					{Name: "knowledgeBases/handbook", DisplayName: "Staff handbook", CreateTime: at(0)},
+				},
+			}, nil
 		}
 		return &granaryv1.ListKnowledgeBasesResponse{KnowledgeBases: []*granaryv1.KnowledgeBase{
 			{Name: "knowledgeBases/a", DisplayName: "日本語の資料", CreateTime: at(1)},
@@ -122,12 +166,18 @@ func script(req proto.Message) (proto.Message, error) {
 	case *granaryv1.GetDocumentRequest:
 		return &granaryv1.GetDocumentResponse{Document: sampleDoc("leave.md", embedding)}, nil
 	case *granaryv1.CancelDocumentRequest:
-		return &granaryv1.CancelDocumentResponse{Document: sampleDoc("leave.md", granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED)}, nil
+		return &granaryv1.CancelDocumentResponse{
+			Document: sampleDoc("leave.md", granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED),
+		}, nil
 	case *granaryv1.ReprocessDocumentRequest:
 		return &granaryv1.ReprocessDocumentResponse{Document: sampleDoc("leave.md", queued)}, nil
 	case *granaryv1.ListDocumentsRequest:
 		if r.GetPageToken() == "" {
-			return &granaryv1.ListDocumentsResponse{NextPageToken: "p2", Revision: 8, Documents: []*granaryv1.Document{sampleDoc("leave.md", ready)}}, nil
+			return &granaryv1.ListDocumentsResponse{
+				NextPageToken: "p2",
+				Revision:      8,
+				Documents:     []*granaryv1.Document{sampleDoc("leave.md", ready)},
+			}, nil
 		}
 		return &granaryv1.ListDocumentsResponse{Revision: 9, Documents: []*granaryv1.Document{
 			sampleDoc("secret.pdf", failed), sampleDoc("big.txt", embedding),
@@ -135,10 +185,20 @@ func script(req proto.Message) (proto.Message, error) {
 	case *granaryv1.ListChunksRequest:
 		if r.GetPageToken() == "" {
 			return &granaryv1.ListChunksResponse{NextPageToken: "p2", Version: 2, Chunks: []*granaryv1.Chunk{
-				{Ordinal: 0, Text: "First\nchunk.", End: 12, Headings: []string{"Leave", "Parental"}, Language: "en", Embedded: true},
+				{
+					Ordinal:  0,
+					Text:     "First\nchunk.",
+					End:      12,
+					Headings: []string{"Leave", "Parental"},
+					Language: "en",
+					Embedded: true,
+				},
 			}}, nil
 		}
-		return &granaryv1.ListChunksResponse{Version: 2, Chunks: []*granaryv1.Chunk{{Ordinal: 1, Text: strings.Repeat("long ", 40), Start: 12, End: 212, Page: 2}}}, nil
+		return &granaryv1.ListChunksResponse{
+			Version: 2,
+			Chunks:  []*granaryv1.Chunk{{Ordinal: 1, Text: strings.Repeat("long ", 40), Start: 12, End: 212, Page: 2}},
+		}, nil
 	case *granaryv1.GetDocumentTextRequest:
 		const all = "Line one\nline \x1b]two\x07 é"
 		const part = 10
@@ -150,8 +210,15 @@ func script(req proto.Message) (proto.Message, error) {
 		res := sampleAnswer()
 		if r.GetExplain() {
 			res.Explain = &granaryv1.Explain{
-				Plan: "hybrid: exact int8 scan + bm25, convex fusion w=0.50", Way: "filtered_exact", Reason: "345 chunks are few", Chunks: 345, Documents: 12,
-				EligibleChunks: 300, Candidates: 100, Terms: []string{"parental", "leave"}, Node: "n1",
+				Plan:           "hybrid: exact int8 scan + bm25, convex fusion w=0.50",
+				Way:            "filtered_exact",
+				Reason:         "345 chunks are few",
+				Chunks:         345,
+				Documents:      12,
+				EligibleChunks: 300,
+				Candidates:     100,
+				Terms:          []string{"parental", "leave"},
+				Node:           "n1",
 				Steps: []*granaryv1.ExplainStep{
 					{Name: "embed", Took: durationpb.New(2400 * time.Microsecond), Detail: "1 window"},
 					{Name: "scan", Took: durationpb.New(30 * time.Microsecond)},
@@ -161,20 +228,41 @@ func script(req proto.Message) (proto.Message, error) {
 		return res, nil
 	case *granaryv1.CheckKnowledgeBaseRequest:
 		if r.GetRepair() {
-			return &granaryv1.CheckKnowledgeBaseResponse{Vectors: "qdrant", Documents: 12, Chunks: 345, WrittenChunks: 7, RemovedChunks: 3}, nil
+			return &granaryv1.CheckKnowledgeBaseResponse{
+				Vectors:       "qdrant",
+				Documents:     12,
+				Chunks:        345,
+				WrittenChunks: 7,
+				RemovedChunks: 3,
+			}, nil
 		}
-		return &granaryv1.CheckKnowledgeBaseResponse{Vectors: "qdrant", Documents: 12, Chunks: 345, MissingChunks: 7, MissingDocuments: 2,
-			Missing: []string{"leave.md", "pay.md"}, LeftOverChunks: 3}, nil
+		return &granaryv1.CheckKnowledgeBaseResponse{
+			Vectors:          "qdrant",
+			Documents:        12,
+			Chunks:           345,
+			MissingChunks:    7,
+			MissingDocuments: 2,
+			Missing:          []string{"leave.md", "pay.md"},
+			LeftOverChunks:   3,
+		}, nil
 	case *granaryv1.RecountUsageRequest:
 		return &granaryv1.RecountUsageResponse{Recounts: sampleRecounts()}, nil
 	case *granaryv1.RecountTenantUsageRequest:
 		if strings.HasSuffix(r.GetName(), "acme") {
 			return &granaryv1.RecountTenantUsageResponse{Recounts: sampleRecounts()}, nil
 		}
-		return &granaryv1.RecountTenantUsageResponse{Recounts: []*granaryv1.Recount{{Metric: "storage_bytes", Counter: 7, Recount: 7}, {Metric: "concurrent_processing"}}}, nil
+		return &granaryv1.RecountTenantUsageResponse{
+			Recounts: []*granaryv1.Recount{
+				{Metric: "storage_bytes", Counter: 7, Recount: 7},
+				{Metric: "concurrent_processing"},
+			},
+		}, nil
 	case *granaryv1.ListTenantsRequest:
 		if r.GetPageToken() == "" {
-			return &granaryv1.ListTenantsResponse{Tenants: []*granaryv1.Tenant{{Name: "tenants/acme"}}, NextPageToken: "more"}, nil
+			return &granaryv1.ListTenantsResponse{
+				Tenants:       []*granaryv1.Tenant{{Name: "tenants/acme"}},
+				NextPageToken: "more",
+			}, nil
 		}
 		return &granaryv1.ListTenantsResponse{Tenants: []*granaryv1.Tenant{{Name: "tenants/umbrella"}}}, nil
 	case *granaryv1.GetUsageRequest:
@@ -196,11 +284,40 @@ func sampleUsage() *granaryv1.Usage {
 		return timestamppb.New(time.Date(2026, 3, 4, 5, minute, 0, 0, time.UTC))
 	}
 	return &granaryv1.Usage{Quotas: []*granaryv1.Quota{
-		{Metric: "api_calls_per_hour", Limit: 1250, Base: 1000, BurstAvailable: 250, Used: 412, GrantedUnused: 8, Remaining: 830,
-			WindowStart: at(0), ResetTime: timestamppb.New(time.Date(2026, 3, 4, 6, 0, 0, 0, time.UTC))},
-		{Metric: "vector_operations_per_minute", Limit: 100, Base: 100, Used: 100, WindowStart: at(6), ResetTime: at(7)},
-		{Metric: "storage_bytes", Limit: 10_000_000_000, Base: 10_000_000_000, Used: 1_234_567_890, Remaining: 8_765_432_110},
-		{Metric: "documents_per_knowledge_base", Limit: 1000, Base: 1000, Used: 12, Remaining: 988, KnowledgeBase: "knowledgeBases/handbook"},
+		{
+			Metric:         "api_calls_per_hour",
+			Limit:          1250,
+			Base:           1000,
+			BurstAvailable: 250,
+			Used:           412,
+			GrantedUnused:  8,
+			Remaining:      830,
+			WindowStart:    at(0),
+			ResetTime:      timestamppb.New(time.Date(2026, 3, 4, 6, 0, 0, 0, time.UTC)),
+		},
+		{
+			Metric:      "vector_operations_per_minute",
+			Limit:       100,
+			Base:        100,
+			Used:        100,
+			WindowStart: at(6),
+			ResetTime:   at(7),
+		},
+		{
+			Metric:    "storage_bytes",
+			Limit:     10_000_000_000,
+			Base:      10_000_000_000,
+			Used:      1_234_567_890,
+			Remaining: 8_765_432_110,
+		},
+		{
+			Metric:        "documents_per_knowledge_base",
+			Limit:         1000,
+			Base:          1000,
+			Used:          12,
+			Remaining:     988,
+			KnowledgeBase: "knowledgeBases/handbook",
+		},
 		{Metric: "of_a_newer_server", Limit: 3, Base: 3, Used: 1, Remaining: 2},
 	}}
 }
@@ -256,7 +373,13 @@ func TestOutputOfEveryCommandMatchesItsGoldenFiles(t *testing.T) {
 func sampleRecounts() []*granaryv1.Recount {
 	return []*granaryv1.Recount{
 		{Metric: "storage_bytes", Counter: 4096, Recount: 4096},
-		{Metric: "documents_per_knowledge_base", KnowledgeBase: "knowledgeBases/handbook", Counter: 12, Recount: 11, Drift: 1},
+		{
+			Metric:        "documents_per_knowledge_base",
+			KnowledgeBase: "knowledgeBases/handbook",
+			Counter:       12,
+			Recount:       11,
+			Drift:         1,
+		},
 		{Metric: "storage_bytes", KnowledgeBase: "knowledgeBases/old", Note: "is being deleted"},
 	}
 }
@@ -296,7 +419,11 @@ func TestJSONParsesAsTheResponse(t *testing.T) {
 		{[]string{"doc", "text", "handbook", "x"}, &granaryv1.GetDocumentTextResponse{}, func(m proto.Message) bool {
 			return m.(*granaryv1.GetDocumentTextResponse).GetText() == "Line one\nline \x1b]two\x07 é"
 		}},
-		{[]string{"search", "handbook", "x"}, &granaryv1.SearchResponse{}, func(m proto.Message) bool { return proto.Equal(m, sampleAnswer()) }},
+		{
+			[]string{"search", "handbook", "x"},
+			&granaryv1.SearchResponse{},
+			func(m proto.Message) bool { return proto.Equal(m, sampleAnswer()) },
+		},
 		{[]string{"tenant", "get"}, &granaryv1.GetTenantResponse{}, nil},
 		{[]string{"tenant", "config"}, &granaryv1.GetTenantResponse{}, nil},
 		{[]string{"usage", "--timeout=9s"}, &granaryv1.GetUsageResponse{}, func(m proto.Message) bool {
@@ -318,7 +445,13 @@ func TestJSONParsesAsTheResponse(t *testing.T) {
 			if c.want != nil && !c.want(c.into) {
 				t.Errorf("unexpected content: %s", r.stdout)
 			}
-			if term := granary(t, url, world{terminal: true}, append(c.args, "--json")...); !json.Valid([]byte(term.stdout)) {
+			if term := granary(
+				t,
+				url,
+				world{terminal: true},
+				append(c.args, "--json")...); !json.Valid(
+				[]byte(term.stdout),
+			) {
 				t.Errorf("not JSON on a terminal: %q", term.stdout)
 			}
 		})
@@ -345,7 +478,11 @@ func TestAnUpdateOfTheRetentionNamesOnlyWhatItsFlagsSay_I3(t *testing.T) {
 		"--unset keep --display-name forever": ` [display_name retention]`,
 	} {
 		f := &fake{answer: script}
-		if r := granary(t, f.serve(t, false), world{}, append([]string{"kb", "update", "handbook"}, strings.Fields(flags)...)...); r.code != 0 {
+		if r := granary(
+			t,
+			f.serve(t, false),
+			world{},
+			append([]string{"kb", "update", "handbook"}, strings.Fields(flags)...)...); r.code != 0 {
 			t.Fatalf("%s: %+v", flags, r)
 		}
 		req := got[*granaryv1.UpdateKnowledgeBaseRequest](f)[0]
@@ -365,8 +502,28 @@ func TestAnUpdateOfTheRetentionNamesOnlyWhatItsFlagsSay_I3(t *testing.T) {
 // C7: an update names in its mask exactly what the flags name.
 func TestUpdateBuildsTheFieldMask(t *testing.T) {
 	f := &fake{answer: script}
-	r := granary(t, f.serve(t, false), world{}, "kb", "update", "handbook", "--description", "", "--top", "20", "--mode", "KEYWORD",
-		"--fusion", "reciprocal-rank", "--unset", "target-words", "--unset", "display_name,config.embedding", "--unset", "retrieval.candidates")
+	r := granary(
+		t,
+		f.serve(t, false),
+		world{},
+		"kb",
+		"update",
+		"handbook",
+		"--description",
+		"",
+		"--top",
+		"20",
+		"--mode",
+		"KEYWORD",
+		"--fusion",
+		"reciprocal-rank",
+		"--unset",
+		"target-words",
+		"--unset",
+		"display_name,config.embedding",
+		"--unset",
+		"retrieval.candidates",
+	)
 	wantCode(t, r, cmdutil.ExitOK)
 	req := got[*granaryv1.UpdateKnowledgeBaseRequest](f)[0]
 	mask := strings.Join(req.GetUpdateMask().GetPaths(), " ")
@@ -375,7 +532,9 @@ func TestUpdateBuildsTheFieldMask(t *testing.T) {
 		t.Errorf("mask %q, want %q", mask, want)
 	}
 	ret := req.GetKnowledgeBase().GetConfig().GetRetrieval()
-	if ret.GetTopN() != 20 || ret.GetMode() != granaryv1.SearchMode_SEARCH_MODE_KEYWORD || ret.GetFusion() != granaryv1.Fusion_FUSION_RECIPROCAL_RANK || ret.Candidates != nil {
+	if ret.GetTopN() != 20 || ret.GetMode() != granaryv1.SearchMode_SEARCH_MODE_KEYWORD ||
+		ret.GetFusion() != granaryv1.Fusion_FUSION_RECIPROCAL_RANK ||
+		ret.Candidates != nil {
 		t.Errorf("config %v", req.GetKnowledgeBase())
 	}
 	if req.GetKnowledgeBase().GetConfig().GetChunking() != nil || req.GetRequestId() == "" {
@@ -386,11 +545,22 @@ func TestUpdateBuildsTheFieldMask(t *testing.T) {
 // C7: tenant config changes one setting, keeps the others and sends the etag it read.
 func TestTenantConfigIsReadChangedAndWrittenUnderItsEtag(t *testing.T) {
 	f := &fake{answer: script}
-	r := granary(t, f.serve(t, false), world{}, "tenant", "config", "--set", "chunking.target_words=90", "--set", "embedding.model=m=1")
+	r := granary(
+		t,
+		f.serve(t, false),
+		world{},
+		"tenant",
+		"config",
+		"--set",
+		"chunking.target_words=90",
+		"--set",
+		"embedding.model=m=1",
+	)
 	wantCode(t, r, cmdutil.ExitOK)
 	req := got[*granaryv1.UpdateTenantConfigRequest](f)[0]
 	c := req.GetDefaultConfig()
-	if req.GetEtag() != "t4" || c.GetChunking().GetTargetWords() != 90 || c.GetRetrieval().GetTopN() != 20 || c.GetEmbedding().GetModel() != "m=1" {
+	if req.GetEtag() != "t4" || c.GetChunking().GetTargetWords() != 90 || c.GetRetrieval().GetTopN() != 20 ||
+		c.GetEmbedding().GetModel() != "m=1" {
 		t.Errorf("request %v", req)
 	}
 }
@@ -400,17 +570,54 @@ func TestSearchSendsItsFlags(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
 	wantCode(t, granary(t, url, world{}, "search", "knowledgeBases/handbook", "two", "words"), cmdutil.ExitOK)
-	wantCode(t, granary(t, url, world{}, "search", "handbook", "q", "--mode", "vector", "--top", "3", "--filter", "page >= 3", "--explain",
-		"--min-revision", "17", "--language", "de", "--keyword-weight", "0.25", "--allow-stale", "--neighbours", "2",
-		"--diversity", "0.75"), cmdutil.ExitOK)
+	wantCode(
+		t,
+		granary(
+			t,
+			url,
+			world{},
+			"search",
+			"handbook",
+			"q",
+			"--mode",
+			"vector",
+			"--top",
+			"3",
+			"--filter",
+			"page >= 3",
+			"--explain",
+			"--min-revision",
+			"17",
+			"--language",
+			"de",
+			"--keyword-weight",
+			"0.25",
+			"--allow-stale",
+			"--neighbours",
+			"2",
+			"--diversity",
+			"0.75",
+		),
+		cmdutil.ExitOK,
+	)
 	reqs := got[*granaryv1.SearchRequest](f)
 	if !proto.Equal(reqs[0], &granaryv1.SearchRequest{KnowledgeBase: "knowledgeBases/handbook", Query: "two words"}) {
 		t.Errorf("got %v", reqs[0])
 	}
 	want := &granaryv1.SearchRequest{
-		KnowledgeBase: "knowledgeBases/handbook", Query: "q", Filter: "page >= 3", Explain: true, MinRevision: 17, Language: "de", AllowStale: true, Neighbours: 2,
+		KnowledgeBase: "knowledgeBases/handbook",
+		Query:         "q",
+		Filter:        "page >= 3",
+		Explain:       true,
+		MinRevision:   17,
+		Language:      "de",
+		AllowStale:    true,
+		Neighbours:    2,
 		Retrieval: &granaryv1.RetrievalConfig{
-			Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum(), TopN: proto.Int32(3), KeywordWeight: proto.Float64(0.25), Diversity: proto.Float64(0.75),
+			Mode:          granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum(),
+			TopN:          proto.Int32(3),
+			KeywordWeight: proto.Float64(0.25),
+			Diversity:     proto.Float64(0.75),
 		},
 	}
 	if !proto.Equal(reqs[1], want) {
@@ -420,7 +627,10 @@ func TestSearchSendsItsFlags(t *testing.T) {
 
 func TestSearchReportsCorrectedTypos_K3(t *testing.T) {
 	f := &fake{answer: func(proto.Message) (proto.Message, error) {
-		return &granaryv1.SearchResponse{Corrections: []*granaryv1.Correction{{Original: "pasword", Corrected: "password"}}, Hits: sampleAnswer().GetHits()}, nil
+		return &granaryv1.SearchResponse{
+			Corrections: []*granaryv1.Correction{{Original: "pasword", Corrected: "password"}},
+			Hits:        sampleAnswer().GetHits(),
+		}, nil
 	}}
 	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "pasword")
 	wantCode(t, r, cmdutil.ExitOK)
@@ -465,7 +675,22 @@ func TestAnswersSayWhatTheyLack_K5(t *testing.T) {
 func TestDocListSendsStates(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
-	wantCode(t, granary(t, url, world{}, "doc", "list", "handbook", "--state", "failed", "--state", "DOCUMENT_STATE_EMBEDDING,ready-empty"), cmdutil.ExitOK)
+	wantCode(
+		t,
+		granary(
+			t,
+			url,
+			world{},
+			"doc",
+			"list",
+			"handbook",
+			"--state",
+			"failed",
+			"--state",
+			"DOCUMENT_STATE_EMBEDDING,ready-empty",
+		),
+		cmdutil.ExitOK,
+	)
 	if s := got[*granaryv1.ListDocumentsRequest](f)[0].GetStates(); len(s) != 3 || s[0] != failed || s[1] != embedding {
 		t.Errorf("states %v", s)
 	}

@@ -16,8 +16,13 @@ import (
 
 func TestCompareTellsWhatGotBetterAndWorse_N3(t *testing.T) {
 	hits := map[string][2]string{ // as of revision 7, and now
-		"rose": {"other right", "right"}, "came": {"", "other right"}, "fell": {"right", "other right"}, "went": {"right", "other"},
-		"stayed": {"right", "right other"}, "open": {"right", "other"}, "outage": {"right", ""},
+		"rose":   {"other right", "right"},
+		"came":   {"", "other right"},
+		"fell":   {"right", "other right"},
+		"went":   {"right", "other"},
+		"stayed": {"right", "right other"},
+		"open":   {"right", "other"},
+		"outage": {"right", ""},
 	}
 	f := &fake{answer: func(req proto.Message) (proto.Message, error) {
 		r := req.(*granaryv1.SearchRequest)
@@ -37,14 +42,26 @@ func TestCompareTellsWhatGotBetterAndWorse_N3(t *testing.T) {
 		return res, nil
 	}}
 	file, server := filepath.Join(t.TempDir(), "questions.csv"), f.serve(t, false)
-	if err := os.WriteFile(file, []byte("question,phrase\nrose,right\ncame,right\nfell,right\nwent,right\nstayed,right\nopen,\noutage,right\n"), 0o600); err != nil {
+	if err := os.WriteFile(
+		file,
+		[]byte("question,phrase\nrose,right\ncame,right\nfell,right\nwent,right\nstayed,right\nopen,\noutage,right\n"),
+		0o600,
+	); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"kb", "compare", "hall", "7,mode=keyword", "--top", "3", "--questions", file}
 	r := granary(t, server, world{}, args...)
 	wantCode(t, r, cmdutil.ExitOK)
-	wantContains(t, output.OneLine(r.stdout), "worse 1 2 right other fell", "worse 1 - right other went", "better 2 1 other right rose", "better - 2 - other came",
-		"7: 2 worse, 2 better, 1 changed, 1 unsure, 1 same", "mean reciprocal rank 0.700 → 0.600")
+	wantContains(
+		t,
+		output.OneLine(r.stdout),
+		"worse 1 2 right other fell",
+		"worse 1 - right other went",
+		"better 2 1 other right rose",
+		"better - 2 - other came",
+		"7: 2 worse, 2 better, 1 changed, 1 unsure, 1 same",
+		"mean reciprocal rank 0.700 → 0.600",
+	)
 	wantCode(t, granary(t, server, world{}, append(args, "--fail-if-worse")...), cmdutil.ExitFailed)
 	for _, side := range []string{"yesterday", "0", "generation=", "model=other", "mode=fast", "speed=1"} {
 		wantCode(t, granary(t, server, world{}, "kb", "compare", "hall", side), cmdutil.ExitUsage)
@@ -60,5 +77,9 @@ func TestARestoreErasesOnlyWhenConfirmed_N3(t *testing.T) {
 	}}
 	server := f.serve(t, false)
 	wantCode(t, granary(t, server, world{}, "kb", "restore", "hall", "7", "--delete-newer"), cmdutil.ExitUsage)
-	wantCode(t, granary(t, server, world{}, "kb", "restore", "hall", "7", "--delete-newer", "--dry-run"), cmdutil.ExitOK)
+	wantCode(
+		t,
+		granary(t, server, world{}, "kb", "restore", "hall", "7", "--delete-newer", "--dry-run"),
+		cmdutil.ExitOK,
+	)
 }

@@ -42,9 +42,18 @@ func roleNames() []string { return []string{"viewer", "editor", "admin"} }
 
 // flagCompletions returns the shell completions of flags, by flag name.
 func flagCompletions(a *cmdutil.App) map[string]cobra.CompletionFunc {
-	flags := map[string]cobra.CompletionFunc{"kb": completeNames(a, "KB"), "workspace": completeNames(a, "WORKSPACE"), "tenant": completeNames(a, "TENANT")}
+	flags := map[string]cobra.CompletionFunc{
+		"kb":        completeNames(a, "KB"),
+		"workspace": completeNames(a, "WORKSPACE"),
+		"tenant":    completeNames(a, "TENANT"),
+	}
 	for _, s := range cmdutil.SettingFlags() {
-		if _, field, err := cmdutil.LocateSetting((&granaryv1.Config{}).ProtoReflect(), s.Path, false); err == nil && field.Kind() == protoreflect.EnumKind {
+		if _, field, err := cmdutil.LocateSetting(
+			(&granaryv1.Config{}).ProtoReflect(),
+			s.Path,
+			false,
+		); err == nil &&
+			field.Kind() == protoreflect.EnumKind {
 			flags[s.Flag] = cobra.FixedCompletions(cmdutil.EnumValues(field.Enum()), cobra.ShellCompDirectiveNoFileComp)
 		}
 	}
@@ -73,7 +82,12 @@ func registerCompletions(a *cmdutil.App, cmd *cobra.Command, flags map[string]co
 }
 
 // completeArgument offers values for the next argument by its name in the command's usage.
-func completeArgument(a *cmdutil.App, cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+func completeArgument(
+	a *cmdutil.App,
+	cmd *cobra.Command,
+	args []string,
+	typed string,
+) ([]string, cobra.ShellCompDirective) {
 	names := strings.Fields(cmd.Use)[1:]
 	if len(names) == 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -119,8 +133,16 @@ func listerOf(kind string) (lister, cmdutil.Credential) {
 	if list := map[string]lister{"TENANT": tenantNames, "NODE": nodeNames}[kind]; list != nil {
 		return list, cmdutil.OperatorCredential()
 	}
-	return map[string]lister{"KB": kbNames, "DOC": docNames, "DRAFT": draftNames, "SITE": siteNames, "CONNECTOR": connectorNames,
-		"WORKSPACE": workspaceNames, "KEY": keyIDs, "WEBHOOK": webhookIDs}[kind], cmdutil.TenantCredential()
+	return map[string]lister{
+		"KB":        kbNames,
+		"DOC":       docNames,
+		"DRAFT":     draftNames,
+		"SITE":      siteNames,
+		"CONNECTOR": connectorNames,
+		"WORKSPACE": workspaceNames,
+		"KEY":       keyIDs,
+		"WEBHOOK":   webhookIDs,
+	}[kind], cmdutil.TenantCredential()
 }
 
 // completeNames asks the server for names. Without an answer it offers none and says nothing.
@@ -150,13 +172,21 @@ func completeNames(a *cmdutil.App, kind string) cobra.CompletionFunc {
 }
 
 func kbNames(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
-	res, err := cmdutil.Call(ctx, s, s.KBs.ListKnowledgeBases, &granaryv1.ListKnowledgeBasesRequest{PageSize: cmdutil.PageSize})
+	res, err := cmdutil.Call(
+		ctx,
+		s,
+		s.KBs.ListKnowledgeBases,
+		&granaryv1.ListKnowledgeBasesRequest{PageSize: cmdutil.PageSize},
+	)
 	return completions(res.GetKnowledgeBases(), (*granaryv1.KnowledgeBase).GetDisplayName), err
 }
 
 // docNames lists the first documents of the knowledge base named before: a shell shows no more.
 func docNames(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error) {
-	res, err := cmdutil.Call(ctx, s, s.Docs.ListDocuments, &granaryv1.ListDocumentsRequest{Parent: resource.KBName(args[0]), PageSize: cmdutil.PageSize})
+	res, err := cmdutil.Call(ctx, s, s.Docs.ListDocuments, &granaryv1.ListDocumentsRequest{
+		Parent:   resource.KBName(args[0]),
+		PageSize: cmdutil.PageSize,
+	})
 	return completions(res.GetDocuments(), (*granaryv1.Document).GetDisplayName), err
 }
 
@@ -166,7 +196,12 @@ func siteNames(ctx context.Context, s *cmdutil.Session, args []string) ([]string
 }
 
 func workspaceNames(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
-	res, err := cmdutil.Call(ctx, s, s.Access.ListWorkspaces, &granaryv1.ListWorkspacesRequest{PageSize: cmdutil.PageSize})
+	res, err := cmdutil.Call(
+		ctx,
+		s,
+		s.Access.ListWorkspaces,
+		&granaryv1.ListWorkspacesRequest{PageSize: cmdutil.PageSize},
+	)
 	return completions(res.GetWorkspaces(), (*granaryv1.Workspace).GetDisplayName), err
 }
 
@@ -177,7 +212,10 @@ func keyIDs(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, erro
 
 func webhookIDs(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
 	res, err := cmdutil.Call(ctx, s, s.Webhooks.ListWebhooks, &granaryv1.ListWebhooksRequest{})
-	return completions(res.GetWebhooks(), func(w *granaryv1.Webhook) string { return cmp.Or(w.GetDisplayName(), w.GetUrl()) }), err
+	return completions(
+		res.GetWebhooks(),
+		func(w *granaryv1.Webhook) string { return cmp.Or(w.GetDisplayName(), w.GetUrl()) },
+	), err
 }
 
 func tenantNames(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
@@ -203,11 +241,21 @@ func completions[R interface{ GetName() string }](resources []R, describe func(R
 }
 
 func connectorNames(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error) {
-	res, err := cmdutil.Call(ctx, s, s.Connectors.ListConnectors, &granaryv1.ListConnectorsRequest{Parent: resource.KBName(args[0])})
+	res, err := cmdutil.Call(
+		ctx,
+		s,
+		s.Connectors.ListConnectors,
+		&granaryv1.ListConnectorsRequest{Parent: resource.KBName(args[0])},
+	)
 	return completions(res.GetConnectors(), (*granaryv1.Connector).GetType), err
 }
 
 func draftNames(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error) {
-	res, err := cmdutil.Call(ctx, s, s.Drafts.ListDrafts, &granaryv1.ListDraftsRequest{Parent: resource.KBName(args[0])})
+	res, err := cmdutil.Call(
+		ctx,
+		s,
+		s.Drafts.ListDrafts,
+		&granaryv1.ListDraftsRequest{Parent: resource.KBName(args[0])},
+	)
 	return completions(res.GetDrafts(), (*granaryv1.Draft).GetDisplayName), err
 }

@@ -33,15 +33,21 @@ func TestCompletionKnowsNames(t *testing.T) {
 			return &granaryv1.ListDocumentsResponse{Documents: []*granaryv1.Document{
 				{Name: r.GetParent() + "/documents/a"}, {Name: r.GetParent() + "/documents/b"}}}, nil
 		case *granaryv1.ListSitesRequest:
-			return &granaryv1.ListSitesResponse{Sites: []*granaryv1.Site{{Name: r.GetParent() + "/sites/guide", Address: "https://example.com/"}}}, nil
+			return &granaryv1.ListSitesResponse{
+				Sites: []*granaryv1.Site{{Name: r.GetParent() + "/sites/guide", Address: "https://example.com/"}},
+			}, nil
 		case *granaryv1.ListApiKeysRequest:
-			return &granaryv1.ListApiKeysResponse{ApiKeys: []*granaryv1.ApiKey{{Name: "apiKeys/k1", DisplayName: "ci"}}}, nil
+			return &granaryv1.ListApiKeysResponse{
+				ApiKeys: []*granaryv1.ApiKey{{Name: "apiKeys/k1", DisplayName: "ci"}},
+			}, nil
 		case *granaryv1.ListTenantsRequest:
 			return &granaryv1.ListTenantsResponse{Tenants: []*granaryv1.Tenant{{Name: "tenants/acme"}}}, nil
 		case *granaryv1.ListNodesRequest:
 			return &granaryv1.ListNodesResponse{Nodes: []*granaryv1.Node{{Name: "nodes/n1"}, {Name: "nodes/n2"}}}, nil
 		case *granaryv1.ListWorkspacesRequest:
-			return &granaryv1.ListWorkspacesResponse{Workspaces: []*granaryv1.Workspace{{Name: "workspaces/legal"}}}, nil
+			return &granaryv1.ListWorkspacesResponse{
+				Workspaces: []*granaryv1.Workspace{{Name: "workspaces/legal"}},
+			}, nil
 		}
 		return nil, nil
 	}}
@@ -90,7 +96,8 @@ func TestCompletionKnowsNames(t *testing.T) {
 // ":16" tells a shell to offer folders, ":0" files.
 func TestCompletionLeavesFilesToTheShell(t *testing.T) {
 	for line, want := range map[string]string{"sync papers ": ":16\n", "doc add papers ": ":0\n", "receipt verify ": ":0\n"} {
-		if r := granary(t, "", world{}, append([]string{"__complete"}, strings.Split(line, " ")...)...); r.stdout != want {
+		if r := granary(t, "", world{}, append([]string{"__complete"}, strings.Split(line,
+			" ")...)...); r.stdout != want {
 			t.Errorf("%q offers %q", line, r.stdout)
 		}
 	}

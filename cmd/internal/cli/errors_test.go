@@ -35,22 +35,30 @@ func TestUsageErrorsExitTwo(t *testing.T) {
 		`"x" is not one of hybrid, vector, keyword`:      {"search", "handbook", "q", "--mode", "x"},
 		`"many" is not an integer`:                       {"kb", "create", "a", "--top", "many"},
 		`nothing to change`:                              {"kb", "update", "a"},
-		`cannot set and unset the same field`:            {"kb", "update", "a", "--top", "3", "--unset", "config.retrieval"},
-		`--unset: unknown setting "foo"`:                 {"kb", "update", "a", "--unset", "foo"},
-		`expected setting=value`:                         {"tenant", "config", "--set", "retrieval"},
-		`is a group of settings`:                         {"tenant", "config", "--set", "retrieval=3"},
-		`has no field "x"`:                               {"tenant", "config", "--unset", "retrieval.top_n.x"},
-		`--meta novalue: expected key=value`:             {"doc", "add", "h", "x", "--meta", "novalue"},
-		`--on-duplicate: "replace" is not one of`:        {"doc", "add", "h", "x", "--on-duplicate", "replace"},
-		`--concurrency must be`:                          {"doc", "add", "h", "x", "--concurrency", "0"},
-		`--id and --name require a single source`:        {"doc", "add", "h", "x", "y", "--id", "z"},
-		`standard input (-) can be given only once`:      {"doc", "add", "h", "-", "-"},
-		`mutually exclusive`:                             {"watch", "h", "--from-start", "--resume", "t"},
-		`--color must be`:                                {"kb", "list", "--color", "red"},
-		`--timeout must be positive`:                     {"kb", "list", "--timeout", "-1s"},
-		`must be an http:// or https:// URL`:             {"kb", "list", "--server", "localhost:8080"},
-		`must not contain a query`:                       {"kb", "list", "--server", "http://localhost?x=1"},
-		`pass --yes`:                                     {"kb", "delete", "a"},
+		`cannot set and unset the same field`: {
+			"kb",
+			"update",
+			"a",
+			"--top",
+			"3",
+			"--unset",
+			"config.retrieval",
+		},
+		`--unset: unknown setting "foo"`:            {"kb", "update", "a", "--unset", "foo"},
+		`expected setting=value`:                    {"tenant", "config", "--set", "retrieval"},
+		`is a group of settings`:                    {"tenant", "config", "--set", "retrieval=3"},
+		`has no field "x"`:                          {"tenant", "config", "--unset", "retrieval.top_n.x"},
+		`--meta novalue: expected key=value`:        {"doc", "add", "h", "x", "--meta", "novalue"},
+		`--on-duplicate: "replace" is not one of`:   {"doc", "add", "h", "x", "--on-duplicate", "replace"},
+		`--concurrency must be`:                     {"doc", "add", "h", "x", "--concurrency", "0"},
+		`--id and --name require a single source`:   {"doc", "add", "h", "x", "y", "--id", "z"},
+		`standard input (-) can be given only once`: {"doc", "add", "h", "-", "-"},
+		`mutually exclusive`:                        {"watch", "h", "--from-start", "--resume", "t"},
+		`--color must be`:                           {"kb", "list", "--color", "red"},
+		`--timeout must be positive`:                {"kb", "list", "--timeout", "-1s"},
+		`must be an http:// or https:// URL`:        {"kb", "list", "--server", "localhost:8080"},
+		`must not contain a query`:                  {"kb", "list", "--server", "http://localhost?x=1"},
+		`pass --yes`:                                {"kb", "delete", "a"},
 	}
 	f := &fake{answer: script}
 	url := f.serve(t, false)
@@ -74,9 +82,21 @@ func TestUsageErrorsExitTwo(t *testing.T) {
 // of the next try.
 func TestServerErrorsAreReadable(t *testing.T) {
 	f := &fake{answer: func(proto.Message) (proto.Message, error) {
-		return nil, rpcError(t, connect.CodeResourceExhausted, "CONFIG_INVALID", "wrong\x1b[2J settings", 1500*time.Millisecond,
-			&errdetails.BadRequest{FieldViolations: []*errdetails.BadRequest_FieldViolation{{Field: "config.chunking.max_words", Description: "below target_words"}}},
-			&errdetails.QuotaFailure{Violations: []*errdetails.QuotaFailure_Violation{{Subject: "api_calls", Description: "1000 an hour"}}})
+		return nil, rpcError(
+			t,
+			connect.CodeResourceExhausted,
+			"CONFIG_INVALID",
+			"wrong\x1b[2J settings",
+			1500*time.Millisecond,
+			&errdetails.BadRequest{FieldViolations: []*errdetails.BadRequest_FieldViolation{{
+				Field:       "config.chunking.max_words",
+				Description: "below target_words",
+			}}},
+			&errdetails.QuotaFailure{Violations: []*errdetails.QuotaFailure_Violation{{
+				Subject:     "api_calls",
+				Description: "1000 an hour",
+			}}},
+		)
 	}}
 	r := granary(t, f.serve(t, false), world{}, "kb", "get", "handbook")
 	wantCode(t, r, cmdutil.ExitFailed)
@@ -89,7 +109,9 @@ func TestServerErrorsAreReadable(t *testing.T) {
 
 // An error without details falls back to its code.
 func TestServerErrorWithoutDetailsShowsItsCode(t *testing.T) {
-	f := &fake{answer: func(proto.Message) (proto.Message, error) { return nil, connect.NewError(connect.CodeNotFound, "") }}
+	f := &fake{
+		answer: func(proto.Message) (proto.Message, error) { return nil, connect.NewError(connect.CodeNotFound, "") },
+	}
 	r := granary(t, f.serve(t, false), world{}, "kb", "get", "handbook")
 	wantCode(t, r, cmdutil.ExitFailed)
 	if r.stderr != "granary: NOT_FOUND: the server returned no error message\n" {
@@ -115,7 +137,8 @@ func TestUnreachableServerSaysWhatToDo(t *testing.T) {
 		var sleeps []time.Duration
 		r := granary(t, url, world{sleeps: &sleeps}, args...)
 		wantCode(t, r, cmdutil.ExitFailed)
-		wantContains(t, r.stderr, "granary: cannot reach http://user:xxxxx@127.0.0.1:", "(`granary serve --dev` starts a local one)\n", "connection refused")
+		wantContains(t, r.stderr, "granary: cannot reach http://user:xxxxx@127.0.0.1:",
+			"(`granary serve --dev` starts a local one)\n", "connection refused")
 		if len(sleeps) > 0 || strings.Contains(r.stderr, "pa55") {
 			t.Errorf("%v: pauses %v, stderr %q", args, sleeps, r.stderr)
 		}
@@ -133,7 +156,11 @@ func TestUnauthenticatedSaysWhereTheTokenWasLookedFor(t *testing.T) {
 	r := granary(t, url, world{}, "kb", "list")
 	wantContains(t, r.stderr, "granary: UNAUTHENTICATED: who are you\n  the token came from GRANARY_TOKEN\n")
 	r = granary(t, url, world{env: none}, "kb", "list", "--data", dir)
-	wantContains(t, r.stderr, "no token was sent: GRANARY_TOKEN is not set and there is no file "+filepath.Join(dir, "dev-token"))
+	wantContains(
+		t,
+		r.stderr,
+		"no token was sent: GRANARY_TOKEN is not set and there is no file "+filepath.Join(dir, "dev-token"),
+	)
 
 	write(t, dir, "dev-token", "s3cret-dev\n")
 	r = granary(t, url, world{env: none}, "kb", "list", "--data", dir)
@@ -166,7 +193,9 @@ func TestTheTokenDoesNotPrint(t *testing.T) {
 // A redirect is not followed: it could carry the token to another host.
 func TestRedirectsAreNotFollowed(t *testing.T) {
 	var asked []string
-	other := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { asked = append(asked, r.URL.Path) }))
+	other := httptest.NewServer(
+		http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { asked = append(asked, r.URL.Path) }),
+	)
 	defer other.Close()
 	first := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
 	defer first.Close()

@@ -98,63 +98,108 @@ func unary[Res proto.Message](ctx context.Context, f *fake, req proto.Message) (
 	return m.(Res), nil
 }
 
-func (f *fake) CreateKnowledgeBase(ctx context.Context, r *granaryv1.CreateKnowledgeBaseRequest) (*granaryv1.CreateKnowledgeBaseResponse, error) {
+func (f *fake) CreateKnowledgeBase(
+	ctx context.Context,
+	r *granaryv1.CreateKnowledgeBaseRequest,
+) (*granaryv1.CreateKnowledgeBaseResponse, error) {
 	return unary[*granaryv1.CreateKnowledgeBaseResponse](ctx, f, r)
 }
 
-func (f *fake) GetKnowledgeBase(ctx context.Context, r *granaryv1.GetKnowledgeBaseRequest) (*granaryv1.GetKnowledgeBaseResponse, error) {
+func (f *fake) GetKnowledgeBase(
+	ctx context.Context,
+	r *granaryv1.GetKnowledgeBaseRequest,
+) (*granaryv1.GetKnowledgeBaseResponse, error) {
 	return unary[*granaryv1.GetKnowledgeBaseResponse](ctx, f, r)
 }
 
-func (f *fake) ListKnowledgeBases(ctx context.Context, r *granaryv1.ListKnowledgeBasesRequest) (*granaryv1.ListKnowledgeBasesResponse, error) {
+func (f *fake) ListKnowledgeBases(
+	ctx context.Context,
+	r *granaryv1.ListKnowledgeBasesRequest,
+) (*granaryv1.ListKnowledgeBasesResponse, error) {
 	return unary[*granaryv1.ListKnowledgeBasesResponse](ctx, f, r)
 }
 
-func (f *fake) UpdateKnowledgeBase(ctx context.Context, r *granaryv1.UpdateKnowledgeBaseRequest) (*granaryv1.UpdateKnowledgeBaseResponse, error) {
+func (f *fake) UpdateKnowledgeBase(
+	ctx context.Context,
+	r *granaryv1.UpdateKnowledgeBaseRequest,
+) (*granaryv1.UpdateKnowledgeBaseResponse, error) {
 	return unary[*granaryv1.UpdateKnowledgeBaseResponse](ctx, f, r)
 }
 
-func (f *fake) RebuildKnowledgeBase(ctx context.Context, r *granaryv1.RebuildKnowledgeBaseRequest) (*granaryv1.RebuildKnowledgeBaseResponse, error) {
+func (f *fake) RebuildKnowledgeBase(
+	ctx context.Context,
+	r *granaryv1.RebuildKnowledgeBaseRequest,
+) (*granaryv1.RebuildKnowledgeBaseResponse, error) {
 	return unary[*granaryv1.RebuildKnowledgeBaseResponse](ctx, f, r)
 }
 
-func (f *fake) ControlRebuild(ctx context.Context, r *granaryv1.ControlRebuildRequest) (*granaryv1.ControlRebuildResponse, error) {
+func (f *fake) ControlRebuild(
+	ctx context.Context,
+	r *granaryv1.ControlRebuildRequest,
+) (*granaryv1.ControlRebuildResponse, error) {
 	return unary[*granaryv1.ControlRebuildResponse](ctx, f, r)
 }
 
-func (f *fake) PromoteRebuild(ctx context.Context, r *granaryv1.PromoteRebuildRequest) (*granaryv1.PromoteRebuildResponse, error) {
+func (f *fake) PromoteRebuild(
+	ctx context.Context,
+	r *granaryv1.PromoteRebuildRequest,
+) (*granaryv1.PromoteRebuildResponse, error) {
 	return unary[*granaryv1.PromoteRebuildResponse](ctx, f, r)
 }
 
-func (f *fake) ListRevisions(ctx context.Context, r *granaryv1.ListRevisionsRequest) (*granaryv1.ListRevisionsResponse, error) {
+func (f *fake) ListRevisions(
+	ctx context.Context,
+	r *granaryv1.ListRevisionsRequest,
+) (*granaryv1.ListRevisionsResponse, error) {
 	return unary[*granaryv1.ListRevisionsResponse](ctx, f, r)
 }
 
-func (f *fake) RestoreKnowledgeBase(ctx context.Context, r *granaryv1.RestoreKnowledgeBaseRequest) (*granaryv1.RestoreKnowledgeBaseResponse, error) {
+func (f *fake) RestoreKnowledgeBase(
+	ctx context.Context,
+	r *granaryv1.RestoreKnowledgeBaseRequest,
+) (*granaryv1.RestoreKnowledgeBaseResponse, error) {
 	return unary[*granaryv1.RestoreKnowledgeBaseResponse](ctx, f, r)
 }
 
-func (f *fake) RollBackKnowledgeBase(ctx context.Context, r *granaryv1.RollBackKnowledgeBaseRequest) (*granaryv1.RollBackKnowledgeBaseResponse, error) {
+func (f *fake) RollBackKnowledgeBase(
+	ctx context.Context,
+	r *granaryv1.RollBackKnowledgeBaseRequest,
+) (*granaryv1.RollBackKnowledgeBaseResponse, error) {
 	return unary[*granaryv1.RollBackKnowledgeBaseResponse](ctx, f, r)
 }
 
-func (f *fake) DeleteKnowledgeBase(ctx context.Context, r *granaryv1.DeleteKnowledgeBaseRequest) (*emptypb.Empty, error) {
+func (f *fake) DeleteKnowledgeBase(
+	ctx context.Context,
+	r *granaryv1.DeleteKnowledgeBaseRequest,
+) (*emptypb.Empty, error) {
 	return unary[*emptypb.Empty](ctx, f, r)
 }
 
-func (f *fake) CreateDocument(ctx context.Context, r *granaryv1.CreateDocumentRequest) (*granaryv1.CreateDocumentResponse, error) {
+func (f *fake) CreateDocument(
+	ctx context.Context,
+	r *granaryv1.CreateDocumentRequest,
+) (*granaryv1.CreateDocumentResponse, error) {
 	return unary[*granaryv1.CreateDocumentResponse](ctx, f, r)
 }
 
-func (f *fake) AppendUpload(ctx context.Context, r *granaryv1.AppendUploadRequest) (*granaryv1.AppendUploadResponse, error) {
+func (f *fake) AppendUpload(
+	ctx context.Context,
+	r *granaryv1.AppendUploadRequest,
+) (*granaryv1.AppendUploadResponse, error) {
 	return unary[*granaryv1.AppendUploadResponse](ctx, f, r)
 }
 
-func (f *fake) GetDocument(ctx context.Context, r *granaryv1.GetDocumentRequest) (*granaryv1.GetDocumentResponse, error) {
+func (f *fake) GetDocument(
+	ctx context.Context,
+	r *granaryv1.GetDocumentRequest,
+) (*granaryv1.GetDocumentResponse, error) {
 	return unary[*granaryv1.GetDocumentResponse](ctx, f, r)
 }
 
-func (f *fake) ListDocuments(ctx context.Context, r *granaryv1.ListDocumentsRequest) (*granaryv1.ListDocumentsResponse, error) {
+func (f *fake) ListDocuments(
+	ctx context.Context,
+	r *granaryv1.ListDocumentsRequest,
+) (*granaryv1.ListDocumentsResponse, error) {
 	if r.GetOriginPrefix() != "" || len(r.GetSha256()) > 0 { // what is known of sources
 		f.note(ctx, r)
 		return &granaryv1.ListDocumentsResponse{Documents: f.synced}, nil
@@ -166,11 +211,17 @@ func (f *fake) DeleteDocument(ctx context.Context, r *granaryv1.DeleteDocumentRe
 	return unary[*emptypb.Empty](ctx, f, r)
 }
 
-func (f *fake) CancelDocument(ctx context.Context, r *granaryv1.CancelDocumentRequest) (*granaryv1.CancelDocumentResponse, error) {
+func (f *fake) CancelDocument(
+	ctx context.Context,
+	r *granaryv1.CancelDocumentRequest,
+) (*granaryv1.CancelDocumentResponse, error) {
 	return unary[*granaryv1.CancelDocumentResponse](ctx, f, r)
 }
 
-func (f *fake) ReprocessDocument(ctx context.Context, r *granaryv1.ReprocessDocumentRequest) (*granaryv1.ReprocessDocumentResponse, error) {
+func (f *fake) ReprocessDocument(
+	ctx context.Context,
+	r *granaryv1.ReprocessDocumentRequest,
+) (*granaryv1.ReprocessDocumentResponse, error) {
 	return unary[*granaryv1.ReprocessDocumentResponse](ctx, f, r)
 }
 
@@ -178,7 +229,10 @@ func (f *fake) ListChunks(ctx context.Context, r *granaryv1.ListChunksRequest) (
 	return unary[*granaryv1.ListChunksResponse](ctx, f, r)
 }
 
-func (f *fake) GetDocumentText(ctx context.Context, r *granaryv1.GetDocumentTextRequest) (*granaryv1.GetDocumentTextResponse, error) {
+func (f *fake) GetDocumentText(
+	ctx context.Context,
+	r *granaryv1.GetDocumentTextRequest,
+) (*granaryv1.GetDocumentTextResponse, error) {
 	return unary[*granaryv1.GetDocumentTextResponse](ctx, f, r)
 }
 
@@ -186,11 +240,17 @@ func (f *fake) ListSites(ctx context.Context, r *granaryv1.ListSitesRequest) (*g
 	return unary[*granaryv1.ListSitesResponse](ctx, f, r)
 }
 
-func (f *fake) GiveFeedback(ctx context.Context, r *granaryv1.GiveFeedbackRequest) (*granaryv1.GiveFeedbackResponse, error) {
+func (f *fake) GiveFeedback(
+	ctx context.Context,
+	r *granaryv1.GiveFeedbackRequest,
+) (*granaryv1.GiveFeedbackResponse, error) {
 	return unary[*granaryv1.GiveFeedbackResponse](ctx, f, r)
 }
 
-func (f *fake) ListFeedback(ctx context.Context, r *granaryv1.ListFeedbackRequest) (*granaryv1.ListFeedbackResponse, error) {
+func (f *fake) ListFeedback(
+	ctx context.Context,
+	r *granaryv1.ListFeedbackRequest,
+) (*granaryv1.ListFeedbackResponse, error) {
 	return unary[*granaryv1.ListFeedbackResponse](ctx, f, r)
 }
 
@@ -198,11 +258,17 @@ func (f *fake) Search(ctx context.Context, r *granaryv1.SearchRequest) (*granary
 	return unary[*granaryv1.SearchResponse](ctx, f, r)
 }
 
-func (f *fake) CheckKnowledgeBase(ctx context.Context, r *granaryv1.CheckKnowledgeBaseRequest) (*granaryv1.CheckKnowledgeBaseResponse, error) {
+func (f *fake) CheckKnowledgeBase(
+	ctx context.Context,
+	r *granaryv1.CheckKnowledgeBaseRequest,
+) (*granaryv1.CheckKnowledgeBaseResponse, error) {
 	return unary[*granaryv1.CheckKnowledgeBaseResponse](ctx, f, r)
 }
 
-func (f *fake) RecountUsage(ctx context.Context, r *granaryv1.RecountUsageRequest) (*granaryv1.RecountUsageResponse, error) {
+func (f *fake) RecountUsage(
+	ctx context.Context,
+	r *granaryv1.RecountUsageRequest,
+) (*granaryv1.RecountUsageResponse, error) {
 	return unary[*granaryv1.RecountUsageResponse](ctx, f, r)
 }
 
@@ -214,11 +280,17 @@ func (f *fake) GetTenant(ctx context.Context, r *granaryv1.GetTenantRequest) (*g
 	return unary[*granaryv1.GetTenantResponse](ctx, f, r)
 }
 
-func (f *fake) UpdateTenantConfig(ctx context.Context, r *granaryv1.UpdateTenantConfigRequest) (*granaryv1.UpdateTenantConfigResponse, error) {
+func (f *fake) UpdateTenantConfig(
+	ctx context.Context,
+	r *granaryv1.UpdateTenantConfigRequest,
+) (*granaryv1.UpdateTenantConfigResponse, error) {
 	return unary[*granaryv1.UpdateTenantConfigResponse](ctx, f, r)
 }
 
-func (f *fake) UploadDocument(ctx context.Context, s granaryv1connect.DocumentServiceUploadDocumentServerStream) (*granaryv1.UploadDocumentResponse, error) {
+func (f *fake) UploadDocument(
+	ctx context.Context,
+	s granaryv1connect.DocumentServiceUploadDocumentServerStream,
+) (*granaryv1.UploadDocumentResponse, error) {
 	first, err := s.Receive()
 	if err != nil {
 		return nil, err
@@ -244,7 +316,11 @@ func (f *fake) UploadDocument(ctx context.Context, s granaryv1connect.DocumentSe
 	return f.upload(first.GetSpec(), data.Bytes())
 }
 
-func (f *fake) WatchEvents(ctx context.Context, r *granaryv1.WatchEventsRequest, s granaryv1connect.EventServiceWatchEventsServerStream) error {
+func (f *fake) WatchEvents(
+	ctx context.Context,
+	r *granaryv1.WatchEventsRequest,
+	s granaryv1connect.EventServiceWatchEventsServerStream,
+) error {
 	f.note(ctx, r)
 	if f.watch == nil {
 		return connect.NewError(connect.CodeUnimplemented, "not scripted")
@@ -317,7 +393,11 @@ type result struct {
 func granary(t *testing.T, url string, w world, args ...string) result {
 	t.Helper()
 	var stdout, stderr lockedBuffer
-	vars := map[string]string{"GRANARY_SERVER": url, "GRANARY_TOKEN": "s3cret-token", "GRANARY_OPERATOR_TOKEN": "s3cret-operator"}
+	vars := map[string]string{
+		"GRANARY_SERVER":         url,
+		"GRANARY_TOKEN":          "s3cret-token",
+		"GRANARY_OPERATOR_TOKEN": "s3cret-operator",
+	}
 	for k, v := range w.env {
 		vars[k] = v
 	}
@@ -330,7 +410,10 @@ func granary(t *testing.T, url string, w world, args ...string) result {
 			return &debug.BuildInfo{
 				GoVersion: "go1.99",
 				Main:      debug.Module{Path: "granary.dev/granary", Version: "v1.2.3"},
-				Settings:  []debug.BuildSetting{{Key: "vcs.revision", Value: "abc123"}, {Key: "vcs.modified", Value: "true"}},
+				Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "abc123"}, {
+					Key:   "vcs.modified",
+					Value: "true",
+				}},
 			}, true
 		},
 	}
@@ -409,7 +492,13 @@ func golden(t *testing.T, name, text string) {
 }
 
 // rpcError makes an error as the gateway does.
-func rpcError(t *testing.T, code connect.Code, reason, message string, retry time.Duration, more ...proto.Message) error {
+func rpcError(
+	t *testing.T,
+	code connect.Code,
+	reason, message string,
+	retry time.Duration,
+	more ...proto.Message,
+) error {
 	t.Helper()
 	e := connect.NewError(code, message)
 	details := append([]proto.Message{&errdetails.ErrorInfo{Reason: reason, Domain: "granary.dev"}}, more...)

@@ -13,15 +13,29 @@ func TestInterruptedAddSaysWhatGoesOn(t *testing.T) {
 	for _, name := range []string{"a.md", "b.md", "c.md", "d.md"} {
 		write(t, dir, name, name)
 	}
-	f := &fake{watch: watchOf(), upload: func(s *granaryv1.DocumentSpec, data []byte) (*granaryv1.UploadDocumentResponse, error) {
-		res, err := accept(nil)(s, data)
-		if s.GetDisplayName() == "a.md" {
-			res.GetDocument().State = ready
-		}
-		return res, err
-	}}
+	f := &fake{
+		watch: watchOf(),
+		upload: func(s *granaryv1.DocumentSpec, data []byte) (*granaryv1.UploadDocumentResponse, error) {
+			res, err := accept(nil)(s, data)
+			if s.GetDisplayName() == "a.md" {
+				res.GetDocument().State = ready
+			}
+			return res, err
+		},
+	}
 	server := f.serve(t, false)
-	r := granary(t, server, world{stopAt: "added        b.md"}, "doc", "add", "handbook", dir, "--wait", "--concurrency", "1")
+	r := granary(
+		t,
+		server,
+		world{stopAt: "added        b.md"},
+		"doc",
+		"add",
+		"handbook",
+		dir,
+		"--wait",
+		"--concurrency",
+		"1",
+	)
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: interrupted\n",
 		"the server continues to process 1 document; check progress with: granary doc list handbook\n",

@@ -49,7 +49,11 @@ func TestALoginIsRememberedInAnyFolder(t *testing.T) {
 		return nil, rpcError(t, connect.CodeUnauthenticated, "UNAUTHENTICATED", "who are you", 0)
 	}
 	r = granary(t, "", w, "whoami")
-	wantContains(t, r.stderr, "the token came from granary login "+url+"; log in again, or remove it with: granary logout\n")
+	wantContains(
+		t,
+		r.stderr,
+		"the token came from granary login "+url+"; log in again, or remove it with: granary logout\n",
+	)
 	r = granary(t, "", w, "logout")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "removed the login to "+url+"\n")
@@ -134,7 +138,8 @@ func TestCredentialsHaveAnOrder(t *testing.T) {
 	ask(g, "s3cret-env")
 	ask(f, "s3cret-env", "--server", first)
 	r := granary(t, "", w, "login", first)
-	wantContains(t, r.stderr, "note: GRANARY_SERVER is set and overrides the saved login\n", "note: GRANARY_TOKEN is set and overrides the saved login\n")
+	wantContains(t, r.stderr, "note: GRANARY_SERVER is set and overrides the saved login\n",
+		"note: GRANARY_TOKEN is set and overrides the saved login\n")
 }
 
 func TestAnOperatorLogsInBesideTheTenantsToken(t *testing.T) {

@@ -33,9 +33,15 @@ themselves. With KB, access is limited to that knowledge base.`,
 		if len(args) > 0 {
 			scope.KnowledgeBase = resource.KBID(args[0])
 		}
-		server := toolserver.New(toolserver.Config{Tools: tools.Set{KnowledgeBases: s.KBs, Documents: s.Docs, Texts: s.Docs, Searches: s.Search},
-			Version: readVersion(a.Env.BuildInfo).Version, Explain: func(ctx context.Context, err error) string { return explainToModel(ctx, s, err) }}, scope.KnowledgeBase != "")
-		err := server.Run(tools.Within(ctx, scope), &mcp.IOTransport{Reader: io.NopCloser(a.Env.Stdin), Writer: nopCloser{a.Env.Stdout}})
+		server := toolserver.New(toolserver.Config{
+			Tools:   tools.Set{KnowledgeBases: s.KBs, Documents: s.Docs, Texts: s.Docs, Searches: s.Search},
+			Version: readVersion(a.Env.BuildInfo).Version,
+			Explain: func(ctx context.Context, err error) string { return explainToModel(ctx, s, err) },
+		}, scope.KnowledgeBase != "")
+		err := server.Run(tools.Within(ctx, scope), &mcp.IOTransport{
+			Reader: io.NopCloser(a.Env.Stdin),
+			Writer: nopCloser{a.Env.Stdout},
+		})
 		if ctx.Err() != nil || errors.Is(err, io.EOF) {
 			return nil // whoever started it has ended it
 		}

@@ -75,7 +75,11 @@ func probeReady(ctx context.Context, s *cmdutil.Session, address string) ([]byte
 	case ok:
 		return nil, &mismatch.Failure
 	case cmdutil.IsDialError(err):
-		return nil, &cmdutil.Failure{Message: "cannot reach " + s.Server, Notes: []string{cmdutil.DialCause(err)}, Cause: err}
+		return nil, &cmdutil.Failure{
+			Message: "cannot reach " + s.Server,
+			Notes:   []string{cmdutil.DialCause(err)},
+			Cause:   err,
+		}
 	case err != nil:
 		return nil, &cmdutil.Failure{Message: s.Server + " is not responding", Notes: []string{err.Error()}, Cause: err}
 	}
@@ -88,7 +92,11 @@ func probeReady(ctx context.Context, s *cmdutil.Session, address string) ([]byte
 		Reason string `json:"reason"`
 	}
 	if err := json.Unmarshal(raw, &answer); err != nil || answer.Status == "" {
-		return nil, &cmdutil.Failure{Message: fmt.Sprintf("%s is not a Granary server: it responded with HTTP status %d", s.Server, res.StatusCode), Cause: err}
+		return nil, &cmdutil.Failure{
+			Message: fmt.Sprintf("%s is not a Granary server: it responded with HTTP status %d",
+				s.Server, res.StatusCode),
+			Cause: err,
+		}
 	}
 	if res.StatusCode != http.StatusOK {
 		return nil, &cmdutil.Failure{Message: s.Server + " is " + answer.Status, Notes: []string{answer.Reason}}

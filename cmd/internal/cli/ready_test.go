@@ -65,7 +65,11 @@ func TestVersionOfAnInstalledModule_L4(t *testing.T) {
 	for name, info := range map[string]*debug.BuildInfo{
 		"by its own name": {Main: debug.Module{Path: "granary.dev/granary", Version: made}},
 		"from a copy": {Main: debug.Module{Path: "tools", Version: "(devel)"}, Deps: []*debug.Module{
-			{Path: "granary.dev/granary", Version: "v0.0.0", Replace: &debug.Module{Path: "git.example.com/granary.git", Version: made}}}},
+			{
+				Path:    "granary.dev/granary",
+				Version: "v0.0.0",
+				Replace: &debug.Module{Path: "git.example.com/granary.git", Version: made},
+			}}},
 	} {
 		v := readVersion(func() (*debug.BuildInfo, bool) { return info, true })
 		if v.Version != made || v.Revision != "a99cd42f1b2c" || v.Time != "2026-12-24T18:10:00Z" {

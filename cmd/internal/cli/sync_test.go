@@ -72,7 +72,11 @@ func TestSyncStopsBeforeLosingMostOfAFolder_K2(t *testing.T) {
 					t.Fatal(err)
 				}
 				origin := sources.Origin(filepath.Join(resolved, name))
-				f.synced = append(f.synced, &granaryv1.Document{Name: "knowledgeBases/handbook/documents/" + hash(origin), Origin: origin, SizeBytes: 99})
+				f.synced = append(f.synced, &granaryv1.Document{
+					Name:      "knowledgeBases/handbook/documents/" + hash(origin),
+					Origin:    origin,
+					SizeBytes: 99,
+				})
 			}
 		}
 		url := f.serve(t, false)

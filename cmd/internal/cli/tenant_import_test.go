@@ -25,12 +25,20 @@ type importing struct {
 	refuse error
 }
 
-func (s *importing) ImportTenant(_ context.Context, stream granaryv1connect.ArchiveServiceImportTenantServerStream) (*granaryv1.ImportTenantResponse, error) {
+func (s *importing) ImportTenant(
+	_ context.Context,
+	stream granaryv1connect.ArchiveServiceImportTenantServerStream,
+) (*granaryv1.ImportTenantResponse, error) {
 	for {
 		msg, err := stream.Receive()
 		if errors.Is(err, io.EOF) {
-			return &granaryv1.ImportTenantResponse{Workspaces: 2, RoleBindings: 3, ApiKeys: 4, KnowledgeBases: []*granaryv1.ImportedKnowledgeBase{
-				{Name: "knowledgeBases/notes", Documents: 5, ExpiredDocuments: 1, SourceBytes: 2048}}}, nil
+			return &granaryv1.ImportTenantResponse{
+				Workspaces:   2,
+				RoleBindings: 3,
+				ApiKeys:      4,
+				KnowledgeBases: []*granaryv1.ImportedKnowledgeBase{
+					{Name: "knowledgeBases/notes", Documents: 5, ExpiredDocuments: 1, SourceBytes: 2048}},
+			}, nil
 		}
 		if err != nil {
 			return nil, err
@@ -50,7 +58,11 @@ func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 	for args, verb := range map[string]string{"": "imported", "--validate-only": "the archive is valid:"} {
 		s := &importing{}
 		f := &fake{answer: script, archives: s}
-		r := granary(t, f.serve(t, false), world{stdin: text}, append([]string{"tenant", "import", "--request-id", "r-1"}, strings.Fields(args)...)...)
+		r := granary(
+			t,
+			f.serve(t, false),
+			world{stdin: text},
+			append([]string{"tenant", "import", "--request-id", "r-1"}, strings.Fields(args)...)...)
 		wantCode(t, r, cmdutil.ExitOK)
 		if s.got.String() != text || s.spec.GetRequestId() != "r-1" || s.spec.GetValidateOnly() != (args != "") {
 			t.Errorf("%q: sent %d bytes as %v", args, s.got.Len(), s.spec)
@@ -64,14 +76,19 @@ func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 	f := &fake{answer: script, archives: s}
 	r := granary(t, f.serve(t, false), world{stdin: text}, "tenant", "import", "--json")
 	var res granaryv1.ImportTenantResponse
-	if err := protojson.Unmarshal([]byte(r.stdout), &res); err != nil || res.GetApiKeys() != 4 || s.spec.GetRequestId() == "" {
+	if err := protojson.Unmarshal(
+		[]byte(r.stdout),
+		&res,
+	); err != nil || res.GetApiKeys() != 4 ||
+		s.spec.GetRequestId() == "" {
 		t.Errorf("%v in %s", err, r.stdout)
 	}
 }
 
 // I3: a server that refuses an archive in the middle says why.
 func TestARefusedTenantImportSaysWhy_I3(t *testing.T) {
-	s := &importing{refuse: rpcError(t, connect.CodeInvalidArgument, apierror.ReasonArchiveInvalid, "The archive cannot be imported.", 0)}
+	s := &importing{refuse: rpcError(t, connect.CodeInvalidArgument, apierror.ReasonArchiveInvalid,
+		"The archive cannot be imported.", 0)}
 	f := &fake{answer: script, archives: s}
 	r := granary(t, f.serve(t, false), world{stdin: strings.Repeat("archive ", 1_000_000)}, "tenant", "import")
 	wantCode(t, r, cmdutil.ExitFailed)

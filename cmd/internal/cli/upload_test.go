@@ -36,10 +36,12 @@ func TestAddTriesAgainWithTheSameRequestID(t *testing.T) {
 	r := granary(t, f.serve(t, false), world{sleeps: &sleeps}, "doc", "add", "handbook", dir)
 	wantCode(t, r, cmdutil.ExitOK)
 	reqs := got[*granaryv1.UploadDocumentRequest](f)
-	if len(reqs) != 3 || reqs[0].GetSpec().GetRequestId() == "" || reqs[2].GetSpec().GetRequestId() != reqs[0].GetSpec().GetRequestId() {
+	if len(reqs) != 3 || reqs[0].GetSpec().GetRequestId() == "" ||
+		reqs[2].GetSpec().GetRequestId() != reqs[0].GetSpec().GetRequestId() {
 		t.Errorf("requests %v", reqs)
 	}
-	if len(sleeps) != 2 || sleeps[0] < 100*time.Millisecond || sleeps[0] > 200*time.Millisecond || sleeps[1] != 700*time.Millisecond {
+	if len(sleeps) != 2 || sleeps[0] < 100*time.Millisecond || sleeps[0] > 200*time.Millisecond ||
+		sleeps[1] != 700*time.Millisecond {
 		t.Errorf("pauses %v", sleeps)
 	}
 }
@@ -59,7 +61,9 @@ func TestAddGivesUpWhereRetryingDoesNotHelp(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			f := &fake{upload: func(*granaryv1.DocumentSpec, []byte) (*granaryv1.UploadDocumentResponse, error) { return nil, c.err }}
+			f := &fake{
+				upload: func(*granaryv1.DocumentSpec, []byte) (*granaryv1.UploadDocumentResponse, error) { return nil, c.err },
+			}
 			var sleeps []time.Duration
 			r := granary(t, f.serve(t, false), world{sleeps: &sleeps}, "doc", "add", "handbook", dir)
 			wantCode(t, r, cmdutil.ExitFailed)
@@ -91,7 +95,8 @@ func TestAddStopsAtWhatConcernsAllSources(t *testing.T) {
 		}}
 		r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir)
 		wantCode(t, r, cmdutil.ExitFailed)
-		if !strings.HasPrefix(r.stderr, "granary: "+c.reason+": no\n") || len(got[*granaryv1.UploadDocumentRequest](f)) > 4 {
+		if !strings.HasPrefix(r.stderr, "granary: "+c.reason+": no\n") ||
+			len(got[*granaryv1.UploadDocumentRequest](f)) > 4 {
 			t.Errorf("%d requests, stderr %q", len(got[*granaryv1.UploadDocumentRequest](f)), r.stderr)
 		}
 	}
@@ -122,7 +127,9 @@ func TestAddFallsBackToParts(t *testing.T) {
 					return &granaryv1.AppendUploadResponse{UploadToken: token}, nil
 				case *granaryv1.CreateDocumentRequest:
 					created[r.GetSpec().GetDisplayName()] = parts[r.GetUploadToken()]
-					return &granaryv1.CreateDocumentResponse{Document: &granaryv1.Document{Name: "knowledgeBases/h/documents/x", Version: 1}}, nil
+					return &granaryv1.CreateDocumentResponse{
+						Document: &granaryv1.Document{Name: "knowledgeBases/h/documents/x", Version: 1},
+					}, nil
 				}
 				return nil, connect.NewError(connect.CodeInternal, "unexpected")
 			}}

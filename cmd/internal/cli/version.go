@@ -39,7 +39,14 @@ func newVersionCmd(a *cmdutil.App) *cobra.Command {
 				revision += " (modified)"
 			}
 			out.Pairs(nil, [][2]string{
-				{"granary", v.Version}, {"revision", revision}, {"commit time", v.Time}, {"go", v.Go}, {"platform", v.Platform},
+				{
+					"granary",
+					v.Version,
+				},
+				{"revision", revision},
+				{"commit time", v.Time},
+				{"go", v.Go},
+				{"platform", v.Platform},
 			})
 			return nil
 		}),

@@ -23,7 +23,11 @@ type watchFunc = func(context.Context, *granaryv1.WatchEventsRequest, func(*gran
 func progressOf(id string, state granaryv1.DocumentState, fraction float64) *granaryv1.WatchEventsResponse {
 	return &granaryv1.WatchEventsResponse{
 		Item: &granaryv1.WatchEventsResponse_Progress{Progress: &granaryv1.Progress{
-			Document: "knowledgeBases/handbook/documents/" + id, DisplayName: id, Version: 1, State: state, Fraction: fraction,
+			Document:    "knowledgeBases/handbook/documents/" + id,
+			DisplayName: id,
+			Version:     1,
+			State:       state,
+			Fraction:    fraction,
 		}},
 		ResumeToken: "p-" + id,
 	}
@@ -67,7 +71,14 @@ func TestWatchResumesAfterTheLastMessage(t *testing.T) {
 			plainEvent.GetEvent().Details = map[string]string{"field": "top_n\x1b[2J", "by": "me"}
 			f := &fake{}
 			f.watch = connections(
-				connection{[]*granaryv1.WatchEventsResponse{heartbeatOf(), eventOf("a.md", 1, queued), progressOf("a.md", embedding, 0.4)}, lost},
+				connection{
+					[]*granaryv1.WatchEventsResponse{
+						heartbeatOf(),
+						eventOf("a.md", 1, queued),
+						progressOf("a.md", embedding, 0.4),
+					},
+					lost,
+				},
 				connection{[]*granaryv1.WatchEventsResponse{eventOf("a.md", 1, ready)}, lost},
 				connection{nil, lost},
 				connection{[]*granaryv1.WatchEventsResponse{eventOf("b.pdf", 2, failed), plainEvent}, nil},
@@ -86,7 +97,8 @@ func TestWatchResumesAfterTheLastMessage(t *testing.T) {
 			if s := strings.Join(tokens, " "); s != "/true p-a.md/false after-a.md/false after-a.md/false" {
 				t.Errorf("resumed from %s", s)
 			}
-			if !reqs[0].GetIncludeProgress() || reqs[0].GetHeartbeat().AsDuration() != 15*time.Second || len(sleeps) != 3 {
+			if !reqs[0].GetIncludeProgress() || reqs[0].GetHeartbeat().AsDuration() != 15*time.Second ||
+				len(sleeps) != 3 {
 				t.Errorf("request %v, pauses %v", reqs[0], sleeps)
 			}
 		})
@@ -98,16 +110,18 @@ func TestWatchResumesABrokenConnection(t *testing.T) {
 	for _, http1 := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
 		var n atomic.Int32
-		f := &fake{watch: func(ctx context.Context, r *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error {
-			if n.Add(1) == 2 {
-				cancel()
-				return nil
-			}
-			if err := send(eventOf("a.md", 1, ready)); err != nil {
-				return err
-			}
-			panic(http.ErrAbortHandler) // net/http cuts the stream
-		}}
+		f := &fake{
+			watch: func(ctx context.Context, r *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error {
+				if n.Add(1) == 2 {
+					cancel()
+					return nil
+				}
+				if err := send(eventOf("a.md", 1, ready)); err != nil {
+					return err
+				}
+				panic(http.ErrAbortHandler) // net/http cuts the stream
+			},
+		}
 		r := granary(t, f.serve(t, http1), world{ctx: ctx}, "watch", "handbook")
 		wantCode(t, r, cmdutil.ExitOK)
 		reqs := got[*granaryv1.WatchEventsRequest](f)
@@ -119,20 +133,26 @@ func TestWatchResumesABrokenConnection(t *testing.T) {
 
 func TestWatchJSONIsOneObjectALine(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	f := &fake{watch: func(_ context.Context, r *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error {
-		if r.GetResumeToken() != "T" || r.GetIncludeProgress() {
-			return connect.NewError(connect.CodeInvalidArgument, r.String())
-		}
-		_ = send(heartbeatOf())
-		_ = send(eventOf("a.md", 1, queued))
-		return connect.NewError(connect.CodeNotFound, "the knowledge base was deleted")
-	}}
+	f := &fake{
+		watch: func(_ context.Context, r *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error {
+			if r.GetResumeToken() != "T" || r.GetIncludeProgress() {
+				return connect.NewError(connect.CodeInvalidArgument, r.String())
+			}
+			_ = send(heartbeatOf())
+			_ = send(eventOf("a.md", 1, queued))
+			return connect.NewError(connect.CodeNotFound, "the knowledge base was deleted")
+		},
+	}
 	defer cancel()
 	r := granary(t, f.serve(t, false), world{ctx: ctx}, "watch", "handbook", "--resume", "T", "--no-progress", "--json")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: NOT_FOUND: the knowledge base was deleted")
 	var msg granaryv1.WatchEventsResponse
-	if err := protojson.Unmarshal([]byte(r.stdout), &msg); err != nil || !proto.Equal(&msg, eventOf("a.md", 1, queued)) {
+	if err := protojson.Unmarshal(
+		[]byte(r.stdout),
+		&msg,
+	); err != nil ||
+		!proto.Equal(&msg, eventOf("a.md", 1, queued)) {
 		t.Errorf("%v in %q", err, r.stdout)
 	}
 }
@@ -140,7 +160,11 @@ func TestWatchJSONIsOneObjectALine(t *testing.T) {
 // The server's verdict ends a watch; only what may pass is tried again.
 func TestWatchEndsWithTheServersVerdict(t *testing.T) {
 	for _, code := range []connect.Code{connect.CodeNotFound, connect.CodeInvalidArgument, connect.CodeUnauthenticated, connect.CodeResourceExhausted, connect.CodeInternal} {
-		f := &fake{watch: connections(connection{[]*granaryv1.WatchEventsResponse{heartbeatOf()}, rpcError(t, code, "SOME_REASON", "no", 0)})}
+		f := &fake{
+			watch: connections(
+				connection{[]*granaryv1.WatchEventsResponse{heartbeatOf()}, rpcError(t, code, "SOME_REASON", "no", 0)},
+			),
+		}
 		r := granary(t, f.serve(t, false), world{}, "watch", "handbook")
 		wantCode(t, r, cmdutil.ExitFailed)
 		wantContains(t, r.stderr, "granary: SOME_REASON: no")
@@ -158,14 +182,24 @@ func TestAddWaitsForAllDocuments(t *testing.T) {
 	f := &fake{
 		upload: func(s *granaryv1.DocumentSpec, _ []byte) (*granaryv1.UploadDocumentResponse, error) {
 			uploaded <- struct{}{}
-			return &granaryv1.UploadDocumentResponse{Document: &granaryv1.Document{Name: s.GetKnowledgeBase() + "/documents/" + s.GetDocumentId(), Version: 2, State: queued}}, nil
+			return &granaryv1.UploadDocumentResponse{
+				Document: &granaryv1.Document{
+					Name:    s.GetKnowledgeBase() + "/documents/" + s.GetDocumentId(),
+					Version: 2,
+					State:   queued,
+				},
+			}, nil
 		},
 		watch: func(ctx context.Context, _ *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error {
 			_ = send(heartbeatOf())
 			<-uploaded
 			<-uploaded
 			held := eventOf(a, 2, queued)
-			held.GetEvent().Error = &granaryv1.DocumentError{Reason: "EMBEDDER_UNAVAILABLE", Message: "away", Retryable: true}
+			held.GetEvent().Error = &granaryv1.DocumentError{
+				Reason:    "EMBEDDER_UNAVAILABLE",
+				Message:   "away",
+				Retryable: true,
+			}
 			for _, m := range []*granaryv1.WatchEventsResponse{
 				held, held, eventOf(a, 1, failed), eventOf("other", 2, failed), eventOf(a, 2, embedding), eventOf(b, 2, granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY), eventOf(a, 3, ready),
 			} {
@@ -212,8 +246,15 @@ func TestAddWaitFailsWithTheReasons(t *testing.T) {
 	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
 	wantCode(t, r, cmdutil.ExitFailed)
-	wantContains(t, r.stderr, "failed       b.md: MALFORMED: not a PDF (parse)\n", "failed       c.md: processing ended in state CANCELLED\n",
-		"failed       d.md: ENCRYPTED\n", "; 1 processed, 3 not", "granary: 3 of 4 documents were not processed")
+	wantContains(
+		t,
+		r.stderr,
+		"failed       b.md: MALFORMED: not a PDF (parse)\n",
+		"failed       c.md: processing ended in state CANCELLED\n",
+		"failed       d.md: ENCRYPTED\n",
+		"; 1 processed, 3 not",
+		"granary: 3 of 4 documents were not processed",
+	)
 	wantContains(t, r.stdout, "ready        a.md")
 }
 
@@ -232,7 +273,13 @@ func TestAddWaitReadsWhatItMissed(t *testing.T) {
 				return &granaryv1.GetKnowledgeBaseResponse{}, nil
 			}
 			defer close(read)
-			return &granaryv1.GetDocumentResponse{Document: &granaryv1.Document{Name: req.(*granaryv1.GetDocumentRequest).GetName(), Version: 1, State: ready}}, nil
+			return &granaryv1.GetDocumentResponse{
+				Document: &granaryv1.Document{
+					Name:    req.(*granaryv1.GetDocumentRequest).GetName(),
+					Version: 1,
+					State:   ready,
+				},
+			}, nil
 		},
 	}
 	f.watch = func(ctx context.Context, _ *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error {

@@ -20,13 +20,20 @@ func Complete(set LLM, getenv func(string) string) LLM {
 	out := set
 	if out.Provider == "" {
 		out.Provider = "openai"
-		if out.URL+getenv("OPENAI_API_KEY")+getenv("OPENAI_BASE_URL") == "" && getenv("OLLAMA_HOST")+getenv("OLLAMA_MODEL") != "" {
+		if out.URL+getenv("OPENAI_API_KEY")+getenv("OPENAI_BASE_URL") == "" &&
+			getenv("OLLAMA_HOST")+getenv("OLLAMA_MODEL") != "" {
 			out.Provider = "ollama"
 		}
 	}
 	switch out.Provider {
 	case "ollama":
-		out.URL, out.Model = cmp.Or(out.URL, ollamaURL(getenv("OLLAMA_HOST"))), cmp.Or(out.Model, getenv("OLLAMA_MODEL"))
+		out.URL, out.Model = cmp.Or(
+			out.URL,
+			ollamaURL(getenv("OLLAMA_HOST")),
+		), cmp.Or(
+			out.Model,
+			getenv("OLLAMA_MODEL"),
+		)
 	case "openai":
 		if out.URL == "" {
 			out.URL, out.APIKey = getenv("OPENAI_BASE_URL"), getenv("OPENAI_API_KEY")

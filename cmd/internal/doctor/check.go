@@ -96,7 +96,11 @@ func Run(ctx context.Context, checks []Check, redactor Redactor) []*v1.Finding {
 // merge orders findings, and joins those that differ only in their node.
 func merge(findings []*v1.Finding) (out []*v1.Finding) {
 	compare := func(a, b *v1.Finding) int {
-		return cmp.Or(cmp.Compare(a.GetCheck(), b.GetCheck()), cmp.Compare(b.GetSeverity(), a.GetSeverity()), cmp.Compare(a.GetMessage(), b.GetMessage()))
+		return cmp.Or(
+			cmp.Compare(a.GetCheck(), b.GetCheck()),
+			cmp.Compare(b.GetSeverity(), a.GetSeverity()),
+			cmp.Compare(a.GetMessage(), b.GetMessage()),
+		)
 	}
 	slices.SortStableFunc(findings, compare)
 	for _, f := range findings {

@@ -28,9 +28,11 @@ const (
 func Peer(node, gossipAddress string, call func(context.Context) error) Check {
 	return Check{"ports", "node " + node, func(ctx context.Context, r *Report) {
 		if gossipAddress == "" {
-			r.Errorf("Check cluster.join and the gossip key, and open cluster.gossip for TCP and UDP.", "gossip does not know node %s", node)
+			r.Errorf("Check cluster.join and the gossip key, and open cluster.gossip for TCP and UDP.",
+				"gossip does not know node %s", node)
 		} else if err := dial(ctx, gossipAddress); err != nil {
-			r.Errorf("Open cluster.gossip between all nodes for TCP and UDP, and check cluster.advertise.", "the gossip port of node %s is unreachable: %v", node, err)
+			r.Errorf("Open cluster.gossip between all nodes for TCP and UDP, and check cluster.advertise.",
+				"the gossip port of node %s is unreachable: %v", node, err)
 		}
 		if err := call(ctx); err != nil {
 			r.Errorf(actorsFix, "the RPC port of node %s is unreachable: %v", node, err)
@@ -61,7 +63,8 @@ func (s *Service) checkHealth(ctx context.Context, r *Report) {
 		if p.State == v1.HealthState_HEALTH_STATE_UNAVAILABLE {
 			report = r.Errorf
 		}
-		report(cmp.Or(healthFixes[p.Reason], `Read the node's log. If it lacks a model, run "granary model pull" there.`), "%s: %s", p.Reason, p.Message)
+		report(cmp.Or(healthFixes[p.Reason],
+			`Read the node's log. If it lacks a model, run "granary model pull" there.`), "%s: %s", p.Reason, p.Message)
 	}
 }
 
@@ -72,7 +75,8 @@ func (s *Service) checkAdvice(ctx context.Context, r *Report) {
 		r.Warnf("Fix the database first.", "not checked: %s", describeError(err))
 	}
 	for _, a := range advice.GetAdvice() {
-		r.Warnf(strings.TrimSpace(a.Message+" "+a.Command), "%s: %s", strings.TrimSpace(a.Reason+" "+a.Subject), a.Figure)
+		r.Warnf(strings.TrimSpace(a.Message+" "+a.Command), "%s: %s",
+			strings.TrimSpace(a.Reason+" "+a.Subject), a.Figure)
 	}
 }
 
@@ -80,7 +84,8 @@ func checkVersions(byNode map[string]string) Check {
 	return Check{"versions", "", func(_ context.Context, r *Report) {
 		versions := slices.Compact(slices.Sorted(maps.Values(byNode)))
 		if r.Subject = "granary " + strings.Join(versions, ", "); len(versions) > 1 {
-			r.Warnf(`Upgrade the remaining nodes; "granary cluster nodes" lists them.`, "the nodes run different versions: %s", r.Subject)
+			r.Warnf(`Upgrade the remaining nodes; "granary cluster nodes" lists them.`,
+				"the nodes run different versions: %s", r.Subject)
 		}
 	}}
 }
@@ -97,7 +102,10 @@ func checkCallerClock(skew time.Duration) Check {
 func (s *Service) checkLimits(ctx context.Context, r *Report) {
 	tenants, err := s.tenantsToCheck(ctx)
 	if len(tenants) > maxTenants {
-		tenants, r.Subject = tenants[:maxTenants], fmt.Sprintf("none of the %d most recently used tenants is near a limit", maxTenants)
+		tenants, r.Subject = tenants[:maxTenants], fmt.Sprintf(
+			"none of the %d most recently used tenants is near a limit",
+			maxTenants,
+		)
 	}
 	for _, tenant := range tenants {
 		quotas, quotaErr := s.Quotas(ctx, tenant)
@@ -105,8 +113,15 @@ func (s *Service) checkLimits(ctx context.Context, r *Report) {
 		for _, q := range quotas {
 			isQueue := q.GetMetric() == "concurrent_processing" // it delays work, and refuses none
 			if !isQueue && q.GetLimit() > 0 && float64(q.GetUsed()) >= nearLimit*float64(q.GetLimit()) {
-				r.Warnf(`Raise its tier or this limit with "granary tenant update `+tenant+`".`, "tenant %s has used %d of %d %s",
-					tenant, q.GetUsed(), q.GetLimit(), strings.TrimSuffix(q.GetMetric()+" in "+q.GetKnowledgeBase(), " in "))
+				r.Warnf(
+					`Raise its tier or this limit with "granary tenant update `+tenant+`".`,
+					"tenant %s has used %d of %d %s",
+					tenant,
+					q.GetUsed(),
+					q.GetLimit(),
+					strings.TrimSuffix(q.GetMetric()+" in "+q.GetKnowledgeBase(),
+						" in "),
+				)
 			}
 		}
 	}
@@ -126,7 +141,9 @@ func (s *Service) tenantsToCheck(ctx context.Context) (tenants []string, err err
 		query.Node = s.Self
 	}
 	active, err := s.Cluster.Activations(ctx, query)
-	slices.SortFunc(active.GetActivations(), func(a, b *v1.Activation) int { return cmp.Compare(a.GetIdle().AsDuration(), b.GetIdle().AsDuration()) })
+	slices.SortFunc(active.GetActivations(), func(a, b *v1.Activation) int {
+		return cmp.Compare(a.GetIdle().AsDuration(), b.GetIdle().AsDuration())
+	})
 	add := func(tenant string) {
 		if len(tenants) <= maxTenants && !slices.Contains(tenants, tenant) {
 			tenants = append(tenants, tenant)

@@ -34,8 +34,15 @@ func Certificate(certFile, keyFile, caFile string) Check {
 		}
 		chain := readCertificates(certFile)
 		if caFile != "" {
-			verified, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: poolOf(readCertificates(caFile)), Intermediates: poolOf(chain), DNSName: transport.NodeName})
-			if r.Failed("Have cluster.ca_file issue a current certificate for the name "+transport.NodeName+`, for example with "granary cert dev".`, err) {
+			verified, err := pair.Leaf.Verify(x509.VerifyOptions{
+				Roots:         poolOf(readCertificates(caFile)),
+				Intermediates: poolOf(chain),
+				DNSName:       transport.NodeName,
+			})
+			if r.Failed(
+				"Have cluster.ca_file issue a current certificate for the name "+transport.NodeName+`, for example with "granary cert dev".`,
+				err,
+			) {
 				return
 			}
 			chain = verified[0]
@@ -43,7 +50,8 @@ func Certificate(certFile, keyFile, caFile string) Check {
 		for _, c := range chain {
 			switch end := c.NotAfter.Format(time.RFC3339); {
 			case time.Until(c.NotAfter) < 0 || time.Until(c.NotBefore) > 0:
-				r.Errorf(fix, "%s: %q is valid only from %s to %s", certFile, c.Subject.CommonName, c.NotBefore.Format(time.RFC3339), end)
+				r.Errorf(fix, "%s: %q is valid only from %s to %s",
+					certFile, c.Subject.CommonName, c.NotBefore.Format(time.RFC3339), end)
 			case time.Until(c.NotAfter) < renewWithin:
 				r.Warnf(fix, "%s: %q expires at %s", certFile, c.Subject.CommonName, end)
 			}
@@ -87,7 +95,8 @@ func Disk(name, dir string) Check {
 			return
 		}
 		if free, all := embedded.DiskSpace(existing); free < min(all/10, ampleSpace) {
-			r.Warnf("Free space or enlarge the disk; see docs/runbooks/disk-full.md.", "the disk of %s has %d of %d MiB free", dir, free>>20, all>>20)
+			r.Warnf("Free space or enlarge the disk; see docs/runbooks/disk-full.md.",
+				"the disk of %s has %d of %d MiB free", dir, free>>20, all>>20)
 		}
 	}}
 }
@@ -97,7 +106,8 @@ func Listen(setting, addr string) Check {
 	return Check{"ports", setting + " " + addr, func(ctx context.Context, r *Report) {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
 		if errors.Is(err, syscall.EADDRINUSE) {
-			r.Warnf("Unless this server is running already, stop the other process or change "+setting+".", "%s is in use", r.Subject)
+			r.Warnf("Unless this server is running already, stop the other process or change "+setting+".",
+				"%s is in use", r.Subject)
 		} else if !r.Failed("Set "+setting+" to an address of this machine.", err) {
 			_ = l.Close() // it was never used
 		}
@@ -108,7 +118,8 @@ func Listen(setting, addr string) Check {
 func Seed(addr string) Check {
 	return Check{"ports", "cluster.join " + addr, func(ctx context.Context, r *Report) {
 		if err := dial(ctx, addr); err != nil {
-			r.Warnf("Start that node, or open its gossip port for TCP and UDP. The first node needs no seed.", "%s: %v", r.Subject, err)
+			r.Warnf("Start that node, or open its gossip port for TCP and UDP. The first node needs no seed.",
+				"%s: %v", r.Subject, err)
 		}
 	}}
 }

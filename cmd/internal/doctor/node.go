@@ -64,7 +64,8 @@ func (n Node) writeFile(ctx context.Context, w io.Writer, req *v1.GetDiagnosticF
 // Build describes this program and its machine.
 func Build() []byte {
 	info, _ := debug.ReadBuildInfo()
-	return fmt.Appendf(nil, "%s/%s, %d CPUs, GOMAXPROCS %d\n%v", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), runtime.GOMAXPROCS(0), info)
+	return fmt.Appendf(nil, "%s/%s, %d CPUs, GOMAXPROCS %d\n%v",
+		runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), runtime.GOMAXPROCS(0), info)
 }
 
 func profileCPU(ctx context.Context, w io.Writer, length time.Duration) error {

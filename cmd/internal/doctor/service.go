@@ -39,7 +39,11 @@ func (s *Service) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.Di
 	for i, node := range nodes {
 		asking.Go(func() { results[i] = s.diagnoseNode(ctx, node) })
 	}
-	checks := []Check{{"health", "no problems", s.checkHealth}, {"limits", "no tenant is near a limit", s.checkLimits}, checkVersions(versions)}
+	checks := []Check{
+		{"health", "no problems", s.checkHealth},
+		{"limits", "no tenant is near a limit", s.checkLimits},
+		checkVersions(versions),
+	}
 	if s.Shared {
 		checks = append(checks, Check{"advice", "no recommendations", s.checkAdvice})
 	}
@@ -74,7 +78,10 @@ func isEarlierRelease(err error) bool {
 }
 
 // GetDiagnosticFile implements the service.
-func (s *Service) GetDiagnosticFile(ctx context.Context, req *v1.GetDiagnosticFileRequest) (*v1.GetDiagnosticFileResponse, error) {
+func (s *Service) GetDiagnosticFile(
+	ctx context.Context,
+	req *v1.GetDiagnosticFileRequest,
+) (*v1.GetDiagnosticFileResponse, error) {
 	node := cmp.Or(strings.TrimPrefix(req.GetNode(), "nodes/"), s.Self)
 	if _, ok := s.Versions()[node]; !ok {
 		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonNodeNotFound, "Node %q does not exist.", node)
@@ -84,9 +91,12 @@ func (s *Service) GetDiagnosticFile(ctx context.Context, req *v1.GetDiagnosticFi
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case isEarlierRelease(err) || diagnosis.GetFailure() != "":
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNodeState, "Node %s cannot write %s: %s.", node, req.GetFile(), cmp.Or(diagnosis.GetFailure(), "it runs an earlier release"))
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNodeState,
+			"Node %s cannot write %s: %s.",
+			node, req.GetFile(), cmp.Or(diagnosis.GetFailure(), "it runs an earlier release"))
 	case err != nil:
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "Node %s is not responding.", node).After(time.Second)
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable,
+			"Node %s is not responding.", node).After(time.Second)
 	}
 	return &v1.GetDiagnosticFileResponse{Data: diagnosis.GetFile()}, nil
 }

@@ -20,27 +20,37 @@ const probeText = "This is a connection test."
 
 // Embedding embeds one text, which also checks the number of dimensions.
 func Embedding(cfg embed.RemoteConfig) Check {
-	return Probe("models", "embedding service", "Start the service, or correct embedding.url, model, dims and api_key_file.", func(ctx context.Context) error {
-		remote, err := embed.NewRemote(cfg)
-		if err == nil {
-			defer remote.Close()
-			_, err = remote.Query(ctx, embed.Input{Text: probeText})
-		}
-		return err
-	})
+	return Probe(
+		"models",
+		"embedding service",
+		"Start the service, or correct embedding.url, model, dims and api_key_file.",
+		func(ctx context.Context) error {
+			remote, err := embed.NewRemote(cfg)
+			if err == nil {
+				defer remote.Close()
+				_, err = remote.Query(ctx, embed.Input{Text: probeText})
+			}
+			return err
+		},
+	)
 }
 
 // Reranking scores one text.
 func Reranking(cfg rerank.Config) Check {
-	return Probe("models", "reranking service", "Start the service, or correct rerank.url, model and api_key_file.", func(ctx context.Context) error {
-		cfg.Log, cfg.Timeout = slog.New(slog.DiscardHandler), checkTimeout
-		reranker, err := rerank.New(cfg)
-		if err == nil {
-			defer reranker.Close()
-			_, err = reranker.Scores(ctx, probeText, []string{probeText})
-		}
-		return err
-	})
+	return Probe(
+		"models",
+		"reranking service",
+		"Start the service, or correct rerank.url, model and api_key_file.",
+		func(ctx context.Context) error {
+			cfg.Log, cfg.Timeout = slog.New(slog.DiscardHandler), checkTimeout
+			reranker, err := rerank.New(cfg)
+			if err == nil {
+				defer reranker.Close()
+				_, err = reranker.Scores(ctx, probeText, []string{probeText})
+			}
+			return err
+		},
+	)
 }
 
 // LocalModel finds a downloaded model and, with load, loads it. A running node has no memory for a second copy.
@@ -60,15 +70,23 @@ func LocalModel(cache hub.Cache, name string, load bool) Check {
 
 // LLM has the language model write one short answer.
 func LLM(cfg answer.Config) Check {
-	return Probe("llm", "language model "+cfg.Model, "Start the service, or correct answers.url, model and api_key_file.", func(ctx context.Context) error {
-		writer, err := answer.New(cfg)
-		if err == nil {
-			defer writer.Close()
-			_, err = writer.Write(ctx, answer.Question{Text: "What is this? Answer in three words.", Passages: []answer.Passage{{Text: probeText}}},
-				func(answer.Statement) error { return nil })
-		}
-		return err
-	})
+	return Probe(
+		"llm",
+		"language model "+cfg.Model,
+		"Start the service, or correct answers.url, model and api_key_file.",
+		func(ctx context.Context) error {
+			writer, err := answer.New(cfg)
+			if err == nil {
+				defer writer.Close()
+				_, err = writer.Write(ctx, answer.Question{
+					Text:     "What is this? Answer in three words.",
+					Passages: []answer.Passage{{Text: probeText}},
+				},
+					func(answer.Statement) error { return nil })
+			}
+			return err
+		},
+	)
 }
 
 // OCR recognizes a blank image. open returns no recognizer if none is installed.
@@ -94,5 +112,7 @@ func OCR(open func() (_ parse.Recognizer, closeIt func(), _ error)) Check {
 
 // Issuer fetches an issuer's signing keys.
 func Issuer(cfg auth.IssuerConfig) Check {
-	return Probe("issuers", "signing keys of "+cfg.Issuer, "Correct jwks_url, jwks_file or discovery in auth.issuers, and allow this machine to reach the issuer.", cfg.Probe)
+	return Probe("issuers", "signing keys of "+cfg.Issuer,
+		"Correct jwks_url, jwks_file or discovery in auth.issuers, and allow this machine to reach the issuer.",
+		cfg.Probe)
 }

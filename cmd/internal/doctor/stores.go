@@ -29,7 +29,8 @@ func Database(url postgres.Secret) Check {
 		}
 		r.Subject = "PostgreSQL takes writes, and its clock agrees"
 		if !in.Durable {
-			r.Warnf("Set fsync = on.", "PostgreSQL runs with fsync off, so a power failure can lose acknowledged writes")
+			r.Warnf("Set fsync = on.",
+				"PostgreSQL runs with fsync off, so a power failure can lose acknowledged writes")
 		}
 		if in.Version < postgres.MinVersion {
 			r.Errorf("Upgrade PostgreSQL.", "PostgreSQL %d is older than %d", in.Version, postgres.MinVersion)
@@ -93,28 +94,38 @@ func BackupAge(s *backup.Schedule) Check {
 
 // Redis logs in to Redis.
 func Redis(config func() (redis.Config, error)) Check {
-	return Probe("redis", "Redis", "Start Redis, or correct redis.addresses, redis.password_file and redis.tls.", func(ctx context.Context) error {
-		cfg, err := config()
-		if err != nil {
-			return err
-		}
-		cfg.Timeout = checkTimeout
-		client, err := redis.Open(cfg)
-		if err != nil {
-			return err
-		}
-		return errors.Join(client.Reach(ctx), client.Close())
-	})
+	return Probe(
+		"redis",
+		"Redis",
+		"Start Redis, or correct redis.addresses, redis.password_file and redis.tls.",
+		func(ctx context.Context) error {
+			cfg, err := config()
+			if err != nil {
+				return err
+			}
+			cfg.Timeout = checkTimeout
+			client, err := redis.Open(cfg)
+			if err != nil {
+				return err
+			}
+			return errors.Join(client.Reach(ctx), client.Close())
+		},
+	)
 }
 
 // Qdrant lists the collections.
 func Qdrant(cfg qdrant.Config) Check {
-	return Probe("qdrant", "Qdrant", "Start Qdrant, or correct qdrant.url (its gRPC port) and qdrant.api_key_file.", func(ctx context.Context) error {
-		cfg.Timeout = checkTimeout
-		store, err := qdrant.Open(cfg)
-		if err != nil {
-			return err
-		}
-		return errors.Join(store.Ping(ctx), store.Close())
-	})
+	return Probe(
+		"qdrant",
+		"Qdrant",
+		"Start Qdrant, or correct qdrant.url (its gRPC port) and qdrant.api_key_file.",
+		func(ctx context.Context) error {
+			cfg.Timeout = checkTimeout
+			store, err := qdrant.Open(cfg)
+			if err != nil {
+				return err
+			}
+			return errors.Join(store.Ping(ctx), store.Close())
+		},
+	)
 }

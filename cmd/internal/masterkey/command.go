@@ -70,7 +70,10 @@ file. Back up the key before you store data with it.`,
 				return remindToBackUp(cmd, "Generated a master key.")
 			}
 			if _, err := os.Lstat(args[0]); !errors.Is(err, fs.ErrNotExist) {
-				return usagef("%s already exists and was not overwritten: data encrypted with it would become unreadable; to rotate the key, use granary master-key add", args[0])
+				return usagef(
+					"%s already exists and was not overwritten: data encrypted with it would become unreadable; to rotate the key, use granary master-key add",
+					args[0],
+				)
 			}
 			if err := atomicfile.Write(args[0], key, 0o600); err != nil {
 				return err

@@ -22,11 +22,15 @@ type Answers struct {
 
 func newAnswers() *Answers {
 	a := &Answers{
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "granary_answer_duration_seconds",
+		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name:    "granary_answer_duration_seconds",
 			Help:    "LLM latency per RAG answer: cited (at least one citation), uncited, not_found (no answer in the hits), failed.",
-			Buckets: []float64{.25, .5, 1, 2.5, 5, 10, 25, 60, 120, 300}}, []string{"outcome"}),
-		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_answer_tokens_total",
-			Help: "LLM tokens as reported by the provider, or else estimated: input, output."}, []string{"kind"}),
+			Buckets: []float64{.25, .5, 1, 2.5, 5, 10, 25, 60, 120, 300},
+		}, []string{"outcome"}),
+		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "granary_answer_tokens_total",
+			Help: "LLM tokens as reported by the provider, or else estimated: input, output.",
+		}, []string{"kind"}),
 	}
 	for _, outcome := range []string{AnswerCited, AnswerUncited, AnswerNotFound, AnswerFailed} {
 		a.seconds.WithLabelValues(outcome)

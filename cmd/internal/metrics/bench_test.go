@@ -42,7 +42,12 @@ func BenchmarkCalled(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		r.Calls.Called(gateway.Outcome{Method: "granary.v1.KnowledgeBaseService/GetKnowledgeBase", Tenant: "acme", Code: "ok", Took: 40 * time.Microsecond})
+		r.Calls.Called(gateway.Outcome{
+			Method: "granary.v1.KnowledgeBaseService/GetKnowledgeBase",
+			Tenant: "acme",
+			Code:   "ok",
+			Took:   40 * time.Microsecond,
+		})
 	}
 }
 
@@ -53,7 +58,12 @@ func BenchmarkObserved_P2(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	token, err := authority.Issue(auth.Grant{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Life: time.Hour})
+	token, err := authority.Issue(auth.Grant{
+		Tenant:  "acme",
+		Subject: "ada",
+		Roles:   []string{"viewer"},
+		Life:    time.Hour,
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -63,7 +73,13 @@ func BenchmarkObserved_P2(b *testing.B) {
 	}
 	var doors [2]http.Handler
 	for i, o := range []gateway.Observer{nil, r.Calls} {
-		g, err := gateway.New(gateway.Config{Grains: quick{}, Blobs: quick{}, Verifier: authority, Observer: o, UploadKey: caller.Secret(strings.Repeat("k", 32))})
+		g, err := gateway.New(gateway.Config{
+			Grains:    quick{},
+			Blobs:     quick{},
+			Verifier:  authority,
+			Observer:  o,
+			UploadKey: caller.Secret(strings.Repeat("k", 32)),
+		})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -76,7 +92,11 @@ func BenchmarkObserved_P2(b *testing.B) {
 		for i, door := range doors {
 			start := cpu(b)
 			for range per {
-				q := httptest.NewRequest(http.MethodPost, "/granary.v1.KnowledgeBaseService/GetKnowledgeBase", strings.NewReader(`{"name":"knowledgeBases/handbook"}`))
+				q := httptest.NewRequest(
+					http.MethodPost,
+					"/granary.v1.KnowledgeBaseService/GetKnowledgeBase",
+					strings.NewReader(`{"name":"knowledgeBases/handbook"}`),
+				)
 				q.Header.Set("Content-Type", "application/json")
 				q.Header.Set("Authorization", "Bearer "+token.Reveal())
 				w := httptest.NewRecorder()

@@ -25,20 +25,31 @@ func (r *Registry) Breakers(states func() []breaker.State) error {
 	metric := func(name, help string, kind prometheus.ValueType, of func(breaker.State) float64) breakerMetric {
 		return breakerMetric{prometheus.NewDesc(name, help, labels, nil), kind, of}
 	}
-	return r.register(&breakers{states, []breakerMetric{
-		metric("granary_breaker_open", "1 while the circuit breaker is open or half-open.", prometheus.GaugeValue,
-			func(s breaker.State) float64 { return truth(s.Phase != breaker.Closed) }),
-		metric("granary_breaker_opened_total", "Times the circuit breaker opened.", prometheus.CounterValue,
-			func(s breaker.State) float64 { return float64(s.Opened) }),
-		metric("granary_breaker_failed_checks", "Consecutive failed health probes of the database or vector store, or 0 while the circuit breaker is closed.", prometheus.GaugeValue,
-			func(s breaker.State) float64 { return float64(s.FailedProbes) }),
-		metric("granary_breaker_retries_total", "Retried calls to the service.", prometheus.CounterValue,
-			func(s breaker.State) float64 { return float64(s.Retries) }),
-		metric("granary_breaker_calls_in_flight", "Calls to the service in flight.", prometheus.GaugeValue,
-			func(s breaker.State) float64 { return float64(s.InFlight) }),
-	}, prometheus.NewDesc("granary_breaker_calls_total",
-		"Calls to the service: answered, failed, refused (circuit breaker open), crowded (concurrency limit reached).",
-		append(labels, "outcome"), nil)})
+	return r.register(&breakers{
+		states,
+		[]breakerMetric{
+			metric("granary_breaker_open", "1 while the circuit breaker is open or half-open.", prometheus.GaugeValue,
+				func(s breaker.State) float64 { return truth(s.Phase != breaker.Closed) }),
+			metric("granary_breaker_opened_total", "Times the circuit breaker opened.", prometheus.CounterValue,
+				func(s breaker.State) float64 { return float64(s.Opened) }),
+			metric(
+				"granary_breaker_failed_checks",
+				"Consecutive failed health probes of the database or vector store, or 0 while the circuit breaker is closed.",
+				prometheus.GaugeValue,
+				func(s breaker.State) float64 { return float64(s.FailedProbes) },
+			),
+			metric("granary_breaker_retries_total", "Retried calls to the service.", prometheus.CounterValue,
+				func(s breaker.State) float64 { return float64(s.Retries) }),
+			metric("granary_breaker_calls_in_flight", "Calls to the service in flight.", prometheus.GaugeValue,
+				func(s breaker.State) float64 { return float64(s.InFlight) }),
+		},
+		prometheus.NewDesc(
+			"granary_breaker_calls_total",
+			"Calls to the service: answered, failed, refused (circuit breaker open), crowded (concurrency limit reached).",
+			append(labels, "outcome"),
+			nil,
+		),
+	})
 }
 
 // Describe implements prometheus.Collector.

@@ -40,18 +40,30 @@ type tenantCounters struct{ ok, refused, failed prometheus.Counter }
 
 func newCalls(tenants []string) *Calls {
 	c := &Calls{
-		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_api_requests_total",
-			Help: "Completed API requests, including operators'. The code is ok, not_modified or an error code."}, []string{"method", "code"}),
-		errors: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_api_errors_total",
-			Help: "API errors by reason."}, []string{"reason"}),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "granary_api_request_duration_seconds",
-			Help: "API request latency, excluding streams.", Buckets: callBuckets()}, []string{"method"}),
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_authentication_failures_total",
-			Help: "Rejected credentials by failed check: missing, malformed, signature, issuer, audience, time, claims, api_key, no_tenant, other."}, []string{"cause"}),
-		tenants: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_tenant_requests_total",
-			Help: "API requests of the tenants in metrics.tenants: ok, refused (client errors and rate limits), failed (server errors)."},
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "granary_api_requests_total",
+			Help: "Completed API requests, including operators'. The code is ok, not_modified or an error code.",
+		}, []string{"method", "code"}),
+		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "granary_api_errors_total",
+			Help: "API errors by reason.",
+		}, []string{"reason"}),
+		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name:    "granary_api_request_duration_seconds",
+			Help:    "API request latency, excluding streams.",
+			Buckets: callBuckets(),
+		}, []string{"method"}),
+		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "granary_authentication_failures_total",
+			Help: "Rejected credentials by failed check: missing, malformed, signature, issuer, audience, time, claims, api_key, no_tenant, other.",
+		}, []string{"cause"}),
+		tenants: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "granary_tenant_requests_total",
+			Help: "API requests of the tenants in metrics.tenants: ok, refused (client errors and rate limits), failed (server errors).",
+		},
 			[]string{"tenant", "outcome"}),
-		reasons: words{most: mostReasons}, listed: make(map[string]*tenantCounters),
+		reasons: words{most: mostReasons},
+		listed:  make(map[string]*tenantCounters),
 	}
 	for _, cause := range []string{caller.CauseMissing, caller.CauseMalformed, caller.CauseSignature, caller.CauseIssuer, caller.CauseAudience,
 		caller.CauseTime, caller.CauseClaims, caller.CauseKey, caller.CauseTenant, caller.CauseOther} {

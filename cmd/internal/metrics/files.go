@@ -8,14 +8,18 @@ import (
 
 // Files shows whether files that changed while the node runs can be used.
 func (r *Registry) Files(name string, refused func() bool) error {
-	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "granary_changed_files_refused",
+	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name:        "granary_changed_files_refused",
 		Help:        "1 while changed certificate or key files are invalid and the previous ones stay in use: api, nodes, gossip.",
-		ConstLabels: prometheus.Labels{"files": name}}, func() float64 { return truth(refused()) }))
+		ConstLabels: prometheus.Labels{"files": name},
+	}, func() float64 { return truth(refused()) }))
 }
 
 // Certificate shows when a certificate of the node ends.
 func (r *Registry) Certificate(name string, ends func() time.Time) error {
-	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "granary_certificate_expiry_timestamp_seconds",
+	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name:        "granary_certificate_expiry_timestamp_seconds",
 		Help:        "Expiry time of the TLS certificate in use: api, nodes (node-to-node).",
-		ConstLabels: prometheus.Labels{"certificate": name}}, func() float64 { return float64(ends().Unix()) }))
+		ConstLabels: prometheus.Labels{"certificate": name},
+	}, func() float64 { return float64(ends().Unix()) }))
 }

@@ -29,11 +29,17 @@ const (
 )
 
 func newAppends() *Appends {
-	a := &Appends{ended: make(map[string]prometheus.Counter),
-		all: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_journal_appends_total",
-			Help: "Journal commits: committed, fenced (rejected from a previous owner), in_doubt (outcome unknown), unavailable, cancelled, failed."}, []string{"outcome"}),
-		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "granary_journal_append_duration_seconds",
-			Help: "Journal commit latency.", Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5}}),
+	a := &Appends{
+		ended: make(map[string]prometheus.Counter),
+		all: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "granary_journal_appends_total",
+			Help: "Journal commits: committed, fenced (rejected from a previous owner), in_doubt (outcome unknown), unavailable, cancelled, failed.",
+		}, []string{"outcome"}),
+		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name:    "granary_journal_append_duration_seconds",
+			Help:    "Journal commit latency.",
+			Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5},
+		}),
 	}
 	for _, o := range []string{appendCommitted, appendFenced, appendInDoubt, appendUnavailable, appendCancelled, appendFailed} {
 		a.ended[o] = a.all.WithLabelValues(o)
@@ -71,8 +77,10 @@ func appendOutcome(err error) string {
 type Leases struct{ requests *prometheus.CounterVec }
 
 func newLeases() *Leases {
-	l := &Leases{prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_token_lease_requests_total",
-		Help: "Requests for rate limit tokens by meter (calls, vector-operations, credential, end-user-calls, end-user-vector-operations, visitor-calls, chat-budget) and outcome: granted, refused, returned (unused tokens), failed."}, []string{"meter", "outcome"})}
+	l := &Leases{prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "granary_token_lease_requests_total",
+		Help: "Requests for rate limit tokens by meter (calls, vector-operations, credential, end-user-calls, end-user-vector-operations, visitor-calls, chat-budget) and outcome: granted, refused, returned (unused tokens), failed.",
+	}, []string{"meter", "outcome"})}
 	for _, m := range []tenant.Meter{tenant.MeterCalls, tenant.MeterVectors} {
 		for _, o := range []string{"granted", "refused", "returned", "failed"} {
 			l.requests.WithLabelValues(string(m), o)

@@ -64,21 +64,45 @@ func whole(t *testing.T) *Registry {
 		r.Encryption(func() sealed.Stats {
 			return sealed.Stats{Seal: 1, Keys: 2, Unknown: 3, Tampered: 4, Unsealed: 5, Destroyed: 6}
 		}),
-		r.Audit(log, 1<<30), r.Trail(func() auditchain.Stats { return auditchain.Stats{} }), r.Grains(func() actors.Stats { return actors.Stats{} }),
-		r.Cluster(func() cluster.Stats { return cluster.Stats{} }, true), r.Tokens(noTokens{}), r.Gateway(func() int64 { return 3 }, func() int64 { return 4 }),
+		r.Audit(
+			log,
+			1<<30,
+		),
+		r.Trail(func() auditchain.Stats { return auditchain.Stats{} }),
+		r.Grains(func() actors.Stats { return actors.Stats{} }),
+		r.Cluster(
+			func() cluster.Stats { return cluster.Stats{} },
+			true,
+		),
+		r.Tokens(noTokens{}),
+		r.Gateway(func() int64 { return 3 }, func() int64 { return 4 }),
 		r.Breakers(func() []breaker.State {
-			return []breaker.State{{Service: "external_api", Operation: "embedding", Phase: breaker.Open, Failures: 5, RejectedOpen: 7}, {Service: "cache", Operation: "get", Phase: breaker.Closed}}
+			return []breaker.State{
+				{Service: "external_api", Operation: "embedding", Phase: breaker.Open, Failures: 5, RejectedOpen: 7},
+				{Service: "cache", Operation: "get", Phase: breaker.Closed},
+			}
 		}),
 		r.Cache(func() cache.Stats {
-			return cache.Stats{Answers: cache.Counts{Hits: 1, Misses: 2}, Shared: cache.SharedStats{Answers: cache.Counts{Hits: 3, Misses: 4}}}
-		}, func() (had, got int64) { return 5, 6 }), r.Redis((*redis.Client)(nil).Stats),
+			return cache.Stats{
+				Answers: cache.Counts{Hits: 1, Misses: 2},
+				Shared:  cache.SharedStats{Answers: cache.Counts{Hits: 3, Misses: 4}},
+			}
+		}, func() (had, got int64) { return 5, 6 }),
+		r.Redis((*redis.Client)(nil).Stats),
 		r.Database(func() postgres.Stats {
 			return postgres.Stats{Bulk: postgres.PoolStats{Waited: 7, WaitTime: 1500 * time.Millisecond}}
-		}))
+		}),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Calls.Called(gateway.Outcome{Method: "granary.v1.SearchService/Search", Tenant: "acme", Code: "unavailable", Reason: apierror.ReasonUnavailable, Took: time.Second})
+	r.Calls.Called(gateway.Outcome{
+		Method: "granary.v1.SearchService/Search",
+		Tenant: "acme",
+		Code:   "unavailable",
+		Reason: apierror.ReasonUnavailable,
+		Took:   time.Second,
+	})
 	return r
 }
 
@@ -116,7 +140,12 @@ granary_cache_misses_total{kind="questions",level="memory"} 0
 granary_cache_misses_total{kind="questions",level="redis"} 0
 granary_cache_misses_total{kind="reads",level="http"} 6
 `
-	if err := testutil.GatherAndCompare(whole(t).reg, strings.NewReader(want), "granary_cache_hits_total", "granary_cache_misses_total"); err != nil {
+	if err := testutil.GatherAndCompare(
+		whole(t).reg,
+		strings.NewReader(want),
+		"granary_cache_hits_total",
+		"granary_cache_misses_total",
+	); err != nil {
 		t.Error(err)
 	}
 }
@@ -138,7 +167,12 @@ granary_breaker_calls_total{operation="get",outcome="refused",service="cache"} 0
 granary_breaker_open{operation="embedding",service="external_api"} 1
 granary_breaker_open{operation="get",service="cache"} 0
 `
-	if err := testutil.GatherAndCompare(whole(t).reg, strings.NewReader(want), "granary_breaker_calls_total", "granary_breaker_open"); err != nil {
+	if err := testutil.GatherAndCompare(
+		whole(t).reg,
+		strings.NewReader(want),
+		"granary_breaker_calls_total",
+		"granary_breaker_open",
+	); err != nil {
 		t.Error(err)
 	}
 }
@@ -167,8 +201,14 @@ granary_tenant_requests_total{outcome="failed",tenant="acme"} 1
 granary_tenant_requests_total{outcome="ok",tenant="acme"} 0
 granary_tenant_requests_total{outcome="refused",tenant="acme"} 0
 `
-	err := testutil.GatherAndCompare(whole(t).reg, strings.NewReader(want), "granary_encryption_failures_total",
-		"granary_encryption_destroyed_reads_total", "granary_postgres_pool_wait_seconds_total", "granary_tenant_requests_total")
+	err := testutil.GatherAndCompare(
+		whole(t).reg,
+		strings.NewReader(want),
+		"granary_encryption_failures_total",
+		"granary_encryption_destroyed_reads_total",
+		"granary_postgres_pool_wait_seconds_total",
+		"granary_tenant_requests_total",
+	)
 	if err != nil {
 		t.Error(err)
 	}
@@ -178,12 +218,22 @@ granary_tenant_requests_total{outcome="refused",tenant="acme"} 0
 func TestF1_SeriesAreBounded(t *testing.T) {
 	r := newRegistry(t, "listed")
 	for i := range 100_000 {
-		r.Calls.Called(gateway.Outcome{Method: "granary.v1.SearchService/Search", Tenant: fmt.Sprint("tenant-", i), Code: "not_found",
-			Reason: fmt.Sprintf("REASON_%d", i), Took: time.Duration(i) * time.Microsecond})
+		r.Calls.Called(gateway.Outcome{
+			Method: "granary.v1.SearchService/Search",
+			Tenant: fmt.Sprint("tenant-", i),
+			Code:   "not_found",
+			Reason: fmt.Sprintf("REASON_%d", i),
+			Took:   time.Duration(i) * time.Microsecond,
+		})
 	}
 	r.Calls.Called(gateway.Outcome{Method: "m", Code: "internal", Reason: "what a \n peer made up"})
-	count, err := testutil.GatherAndCount(r.reg, "granary_api_requests_total", "granary_api_errors_total", "granary_tenant_requests_total",
-		"granary_api_request_duration_seconds")
+	count, err := testutil.GatherAndCount(
+		r.reg,
+		"granary_api_requests_total",
+		"granary_api_errors_total",
+		"granary_tenant_requests_total",
+		"granary_api_request_duration_seconds",
+	)
 	if err != nil || count > 4+mostReasons+1+3+2 {
 		t.Errorf("%d series, %v", count, err)
 	}
@@ -203,8 +253,12 @@ func TestF1_SeriesAreBounded(t *testing.T) {
 func TestF1_EndsOfAppendsAndLeasesAreTold(t *testing.T) {
 	r := newRegistry(t)
 	for want, err := range map[string]error{
-		appendCommitted: nil, appendFenced: fmt.Errorf("x: %w", storeapi.ErrFenced), appendInDoubt: fmt.Errorf("x: %w: %w", storeapi.ErrInDoubt, context.DeadlineExceeded),
-		appendCancelled: context.Canceled, appendUnavailable: storeapi.ErrUnavailable, appendFailed: errors.New("other"),
+		appendCommitted:   nil,
+		appendFenced:      fmt.Errorf("x: %w", storeapi.ErrFenced),
+		appendInDoubt:     fmt.Errorf("x: %w: %w", storeapi.ErrInDoubt, context.DeadlineExceeded),
+		appendCancelled:   context.Canceled,
+		appendUnavailable: storeapi.ErrUnavailable,
+		appendFailed:      errors.New("other"),
 	} {
 		r.Appends.Ended(err, time.Millisecond)
 		if n := testutil.ToFloat64(r.Appends.ended[want]); n != 1 {
@@ -252,7 +306,8 @@ func TestF1_PortServesMetricsAndProbesOnly(t *testing.T) {
 		}
 		body, _ := io.ReadAll(a.Body)
 		_ = a.Body.Close()
-		if a.StatusCode != want || request == "GET /metrics" && !strings.Contains(string(body), `granary_build_info{go_version="go`) ||
+		if a.StatusCode != want ||
+			request == "GET /metrics" && !strings.Contains(string(body), `granary_build_info{go_version="go`) ||
 			request == "GET /ready" && !strings.Contains(string(body), `"reason":"it starts"`) {
 			t.Errorf("%s: %d %.200s", request, a.StatusCode, body)
 		}

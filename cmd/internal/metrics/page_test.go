@@ -45,7 +45,11 @@ func TestF1_ReferenceTablesMatchTheHelpTexts(t *testing.T) {
 				return matches
 			})
 		}
-		return fmt.Sprintf("<!-- metrics: %s -->\n\n| Metric | Labels | Type | Description |\n|---|---|---|---|\n%s\n<!-- end -->", prefixes, rows.String())
+		return fmt.Sprintf(
+			"<!-- metrics: %s -->\n\n| Metric | Labels | Type | Description |\n|---|---|---|---|\n%s\n<!-- end -->",
+			prefixes,
+			rows.String(),
+		)
 	})
 	for _, f := range unlisted {
 		t.Errorf("%s is in no table of %s: add its prefix to a marker", f.GetName(), metricsPage)
@@ -63,10 +67,17 @@ func TestF1_ReferenceTablesMatchTheHelpTexts(t *testing.T) {
 func gatherAll(t *testing.T) []*dto.MetricFamily {
 	t.Helper()
 	r := whole(t)
-	err := errors.Join(r.Disk(nil), r.Recovery(func() bool { return false }, func() int64 { return 0 }), r.Files("api", func() bool { return false }), r.Certificate("api", time.Now),
-		r.DatabaseWritable(func() bool { return true }), r.Bucket(func() bucket.Stats { return bucket.Stats{} }),
+	err := errors.Join(
+		r.Disk(nil),
+		r.Recovery(func() bool { return false }, func() int64 { return 0 }),
+		r.Files("api", func() bool { return false }),
+		r.Certificate("api", time.Now),
+		r.DatabaseWritable(func() bool { return true }),
+		r.Bucket(func() bucket.Stats { return bucket.Stats{} }),
 		r.Backups(time.Hour, func() backup.Status { return backup.Status{} }),
-		r.Tracing(func() otlp.Stats { return otlp.Stats{} }), r.Usage(func() report.Recent { return report.Recent{} }))
+		r.Tracing(func() otlp.Stats { return otlp.Stats{} }),
+		r.Usage(func() report.Recent { return report.Recent{} }),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +85,9 @@ func gatherAll(t *testing.T) []*dto.MetricFamily {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return !strings.HasPrefix(f.GetName(), "granary_") })
+	return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
+		return !strings.HasPrefix(f.GetName(), "granary_")
+	})
 }
 
 func formatRow(f *dto.MetricFamily) string {
@@ -83,5 +96,6 @@ func formatRow(f *dto.MetricFamily) string {
 	for i, pair := range pairs {
 		labels[i] = "`" + pair.GetName() + "`"
 	}
-	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", f.GetName(), strings.Join(labels, ", "), strings.ToLower(f.GetType().String()), f.GetHelp())
+	return fmt.Sprintf("| `%s` | %s | %s | %s |\n",
+		f.GetName(), strings.Join(labels, ", "), strings.ToLower(f.GetType().String()), f.GetHelp())
 }

@@ -37,7 +37,10 @@ func newPools(stats func() postgres.Stats) prometheus.Collector {
 	} {
 		desc := prometheus.NewDesc(m.name, m.help, []string{"pool"}, nil)
 		for _, p := range pools {
-			out.fields = append(out.fields, field[s]{desc, m.kind, func(s s) float64 { return m.of(p.of(s)) }, []string{p.name}})
+			out.fields = append(
+				out.fields,
+				field[s]{desc, m.kind, func(s s) float64 { return m.of(p.of(s)) }, []string{p.name}},
+			)
 		}
 	}
 	return out

@@ -30,14 +30,31 @@ func New(version, node string, tenants []string) (*Registry, error) {
 	if len(tenants) > MaxTenants {
 		return nil, fmt.Errorf("metrics: %d tenants are more than %d", len(tenants), MaxTenants)
 	}
-	r := &Registry{reg: prometheus.NewRegistry(), Calls: newCalls(tenants), Appends: newAppends(), Leases: newLeases(), Steps: newSteps(), Searches: newSearches(), Answers: newAnswers()}
-	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "granary_build_info", Help: "Always 1. The labels identify the node and its version."},
+	r := &Registry{
+		reg:      prometheus.NewRegistry(),
+		Calls:    newCalls(tenants),
+		Appends:  newAppends(),
+		Leases:   newLeases(),
+		Steps:    newSteps(),
+		Searches: newSearches(),
+		Answers:  newAnswers(),
+	}
+	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "granary_build_info",
+		Help: "Always 1. The labels identify the node and its version.",
+	},
 		[]string{"version", "node", "go_version"})
 	build.WithLabelValues(version, node, runtime.Version()).Set(1)
-	all := []prometheus.Collector{build, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})}
+	all := []prometheus.Collector{
+		build,
+		collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	}
 	if limit, ok := MemoryLimit(); ok {
-		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "granary_memory_limit_bytes",
-			Help: "Memory available to the process: the cgroup limit, or the machine's RAM."},
+		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "granary_memory_limit_bytes",
+			Help: "Memory available to the process: the cgroup limit, or the machine's RAM.",
+		},
 			func() float64 { return limit }))
 	}
 	all = append(all, r.Calls.collectors()...)
@@ -76,12 +93,22 @@ type number interface{ ~int32 | ~int64 | ~float64 }
 
 // counter is a series that only rises.
 func counter[S any, N number](name, help string, of func(S) N) field[S] {
-	return field[S]{prometheus.NewDesc(name, help, nil, nil), prometheus.CounterValue, func(s S) float64 { return float64(of(s)) }, nil}
+	return field[S]{
+		prometheus.NewDesc(name, help, nil, nil),
+		prometheus.CounterValue,
+		func(s S) float64 { return float64(of(s)) },
+		nil,
+	}
 }
 
 // gauge is a series that rises and falls.
 func gauge[S any, N number](name, help string, of func(S) N) field[S] {
-	return field[S]{prometheus.NewDesc(name, help, nil, nil), prometheus.GaugeValue, func(s S) float64 { return float64(of(s)) }, nil}
+	return field[S]{
+		prometheus.NewDesc(name, help, nil, nil),
+		prometheus.GaugeValue,
+		func(s S) float64 { return float64(of(s)) },
+		nil,
+	}
 }
 
 // split are the series of one name: one for each value of a label.

@@ -20,18 +20,31 @@ type Searches struct {
 
 func newSearches() *Searches {
 	s := &Searches{
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "granary_search_duration_seconds",
+		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "granary_search_duration_seconds",
 			Help: "Search latency on the owner node by step: all (total), wait (queueing), embed, words (keyword search and filters), vectors, rerank, " +
 				"texts (loading hits). Cached results report only all.",
-			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}}, []string{"step"}),
-		answers: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_searches_total",
-			Help: "Searches by result: good, doubtful (low confidence), none (no hits)."}, []string{"answer"}),
-		weaker: prometheus.NewCounter(prometheus.CounterOpts{Name: "granary_search_fallbacks_total",
-			Help: "Searches that used a fallback because a model or the vector store was unavailable, or a rate limit was reached."}),
+			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
+		}, []string{"step"}),
+		answers: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "granary_searches_total",
+			Help: "Searches by result: good, doubtful (low confidence), none (no hits).",
+		}, []string{"answer"}),
+		weaker: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "granary_search_fallbacks_total",
+			Help: "Searches that used a fallback because a model or the vector store was unavailable, or a rate limit was reached.",
+		}),
 		answer: make(map[string]prometheus.Counter),
 	}
-	for step, o := range map[string]*prometheus.Observer{"all": &s.all, "wait": &s.wait, "embed": &s.embed, "words": &s.words, "vectors": &s.vectors,
-		"rerank": &s.rerank, "texts": &s.texts} {
+	for step, o := range map[string]*prometheus.Observer{
+		"all":     &s.all,
+		"wait":    &s.wait,
+		"embed":   &s.embed,
+		"words":   &s.words,
+		"vectors": &s.vectors,
+		"rerank":  &s.rerank,
+		"texts":   &s.texts,
+	} {
 		*o = s.seconds.WithLabelValues(step)
 	}
 	for _, a := range retrieval.Outcomes() {

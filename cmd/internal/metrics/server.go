@@ -45,8 +45,12 @@ func (r *Registry) Serve(l net.Listener, ready func() error, log *slog.Logger) *
 		return all, err
 	})
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(gather, promhttp.HandlerOpts{ErrorLog: peers, ErrorHandling: promhttp.ContinueOnError,
-		MaxRequestsInFlight: mostScrapes, EnableOpenMetrics: true})) // which has exemplars
+	mux.Handle("GET /metrics", promhttp.HandlerFor(gather, promhttp.HandlerOpts{
+		ErrorLog:            peers,
+		ErrorHandling:       promhttp.ContinueOnError,
+		MaxRequestsInFlight: mostScrapes,
+		EnableOpenMetrics:   true,
+	})) // which has exemplars
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "alive", "") })
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) {
 		if err := ready(); err != nil {
@@ -55,8 +59,18 @@ func (r *Registry) Serve(l net.Listener, ready func() error, log *slog.Logger) *
 		}
 		say(w, http.StatusOK, "ready", "")
 	})
-	s := &Server{done: make(chan struct{}), http: &http.Server{Handler: plain(mux), ReadHeaderTimeout: readTime, ReadTimeout: readTime,
-		WriteTimeout: scrapeTime, IdleTimeout: idleTime, MaxHeaderBytes: maxHeader, ErrorLog: peers}}
+	s := &Server{
+		done: make(chan struct{}),
+		http: &http.Server{
+			Handler:           plain(mux),
+			ReadHeaderTimeout: readTime,
+			ReadTimeout:       readTime,
+			WriteTimeout:      scrapeTime,
+			IdleTimeout:       idleTime,
+			MaxHeaderBytes:    maxHeader,
+			ErrorLog:          peers,
+		},
+	}
 	go func() {
 		defer close(s.done)
 		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -5,7 +5,11 @@ import "granary.dev/granary/cmd/internal/otlp"
 // Tracing shows how many spans there were, and how many of them the receiver took.
 func (r *Registry) Tracing(stats func() otlp.Stats) error {
 	return r.register(&counted[otlp.Stats]{stats, []field[otlp.Stats]{
-		counter("granary_tracing_spans_total", "Sampled spans that ended on this node.", func(s otlp.Stats) int64 { return s.Ended }),
-		counter("granary_tracing_spans_sent_total", "Spans accepted by the trace collector. The rest are pending or dropped.", func(s otlp.Stats) int64 { return s.Sent }),
+		counter("granary_tracing_spans_total", "Sampled spans that ended on this node.", func(s otlp.Stats) int64 {
+			return s.Ended
+		}),
+		counter("granary_tracing_spans_sent_total",
+			"Spans accepted by the trace collector. The rest are pending or dropped.",
+			func(s otlp.Stats) int64 { return s.Sent }),
 	}})
 }

@@ -49,7 +49,10 @@ func (r *Registry) Usage(recent func() report.Recent) error {
 	} {
 		desc := prometheus.NewDesc(m.name, m.help, []string{"window"}, nil)
 		for _, w := range windows {
-			fields = append(fields, field[s]{desc, prometheus.GaugeValue, func(s s) float64 { return m.of(w.of(s)) }, []string{w.name}})
+			fields = append(
+				fields,
+				field[s]{desc, prometheus.GaugeValue, func(s s) float64 { return m.of(w.of(s)) }, []string{w.name}},
+			)
 		}
 	}
 	return r.register(&counted[s]{recent, fields})

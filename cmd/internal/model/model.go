@@ -71,7 +71,10 @@ HF_ENDPOINT selects a mirror of the hub. HF_TOKEN grants access to private and g
 			p := &progress{to: cmd.ErrOrStderr(), name: name}
 			p.redraw = c.env.IsTerminal != nil && c.env.IsTerminal(p.to) && c.env.Getenv("TERM") != "dumb"
 			m, err := c.cache().Pull(cmd.Context(), name, hub.PullOptions{
-				Endpoint: c.env.Getenv("HF_ENDPOINT"), Token: c.env.Getenv("HF_TOKEN"), Revision: revision, Progress: p.update,
+				Endpoint: c.env.Getenv("HF_ENDPOINT"),
+				Token:    c.env.Getenv("HF_TOKEN"),
+				Revision: revision,
+				Progress: p.update,
 			})
 			p.erase()
 			switch {
@@ -82,7 +85,8 @@ HF_ENDPOINT selects a mirror of the hub. HF_TOKEN grants access to private and g
 			case asJSON:
 				return json.NewEncoder(cmd.OutOrStdout()).Encode(describe(m))
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "Pulled %s (%s) into %s.\n%s\n", m.Name, megabytes(m.Size()), c.cache().Dir, nextStep(m))
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "Pulled %s (%s) into %s.\n%s\n",
+				m.Name, megabytes(m.Size()), c.cache().Dir, nextStep(m))
 			return err
 		},
 	}
@@ -99,7 +103,8 @@ func nextStep(m hub.Model) string {
 	} else if m.Name == hub.Recommended {
 		return "Start or restart the server to use it for new knowledge bases."
 	}
-	return fmt.Sprintf("To use it, set %s.provider to local and %[1]s.model to its name, and restart the server.", section)
+	return fmt.Sprintf("To use it, set %s.provider to local and %[1]s.model to its name, and restart the server.",
+		section)
 }
 
 // description is a model in JSON output. Its names are stable.
@@ -128,9 +133,13 @@ func (c commands) list() *cobra.Command {
 			}
 			switch {
 			case asJSON:
-				return errors.Join(json.NewEncoder(cmd.OutOrStdout()).Encode(map[string]any{"models": described}), damaged)
+				return errors.Join(
+					json.NewEncoder(cmd.OutOrStdout()).Encode(map[string]any{"models": described}),
+					damaged,
+				)
 			case len(models) == 0 && damaged == nil:
-				_, err := fmt.Fprintln(cmd.ErrOrStderr(), `The cache has no models. Run "granary model pull" to download the recommended one.`)
+				_, err := fmt.Fprintln(cmd.ErrOrStderr(),
+					`The cache has no models. Run "granary model pull" to download the recommended one.`)
 				return err
 			}
 			return errors.Join(printTable(cmd.OutOrStdout(), described), damaged)
@@ -144,7 +153,15 @@ func printTable(to io.Writer, models []description) error {
 	table := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(table, "NAME\tKIND\tSIZE\tREVISION\tFINGERPRINT")
 	for _, m := range models {
-		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%.8s\t%s\n", m.Name, m.Kind, megabytes(m.Bytes), m.Revision, m.Fingerprint)
+		_, _ = fmt.Fprintf(
+			table,
+			"%s\t%s\t%s\t%.8s\t%s\n",
+			m.Name,
+			m.Kind,
+			megabytes(m.Bytes),
+			m.Revision,
+			m.Fingerprint,
+		)
 	}
 	return table.Flush()
 }

@@ -33,14 +33,20 @@ func TestModelsArePulledListedAndRemoved_N4(t *testing.T) {
 	run := func(line string, wantCode int, want ...string) string {
 		t.Helper()
 		var stdout, stderr bytes.Buffer
-		env := cmdutil.Env{Stdout: &stdout, Stderr: &stderr, Getenv: func(name string) string { return variables[name] }, IsTerminal: func(any) bool { return terminal }}
+		env := cmdutil.Env{
+			Stdout:     &stdout,
+			Stderr:     &stderr,
+			Getenv:     func(name string) string { return variables[name] },
+			IsTerminal: func(any) bool { return terminal },
+		}
 		env.ExtraCommands = []*cobra.Command{model.Command(env)}
 		root := cli.Root(env)
 		root.SetArgs(strings.Fields(line))
 		code := cli.Execute(t.Context(), root)
 		all := stdout.String() + stderr.String()
 		for _, text := range want {
-			if code != wantCode || !strings.Contains(all, text) || strings.Contains(all, "hf_secret") || strings.Contains(all, "\x1b") != terminal {
+			if code != wantCode || !strings.Contains(all, text) || strings.Contains(all, "hf_secret") ||
+				strings.Contains(all, "\x1b") != terminal {
 				t.Errorf("%s: want exit code %d and %q, got %d and %q", line, wantCode, text, code, all)
 			}
 		}

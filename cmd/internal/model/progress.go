@@ -26,7 +26,14 @@ func (p *progress) update(state hub.Progress) {
 		line = "Quantizing the model"
 	case p.redraw:
 		full := min(max(percent, 0), 100) * barColumns / 100
-		line = fmt.Sprintf("[%s%s] %d%%  %s of %s", strings.Repeat("█", full), strings.Repeat("░", barColumns-full), percent, megabytes(state.Done), megabytes(state.Total))
+		line = fmt.Sprintf(
+			"[%s%s] %d%%  %s of %s",
+			strings.Repeat("█", full),
+			strings.Repeat("░", barColumns-full),
+			percent,
+			megabytes(state.Done),
+			megabytes(state.Total),
+		)
 	default:
 		line = fmt.Sprintf("Downloading %s: %d%% of %s", p.name, percent/25*25, megabytes(state.Total))
 	}

@@ -37,9 +37,17 @@ func repeatable(m proto.Message) bool {
 		switch m.GetOperation().(type) {
 		case *nodev1.TenantCall_ChargeLlmTokens:
 			return m.GetChargeLlmTokens().GetTokens() == 0
-		case *nodev1.TenantCall_UpdateConfig, *nodev1.TenantCall_CreateWorkspace, *nodev1.TenantCall_CreateTenant, *nodev1.TenantCall_UpdateTenant,
-			*nodev1.TenantCall_SuspendTenant, *nodev1.TenantCall_ResumeTenant, *nodev1.TenantCall_DeleteTenant, *nodev1.TenantCall_UndeleteTenant,
-			*nodev1.TenantCall_ImportSettings, *nodev1.TenantCall_AddFile, *nodev1.TenantCall_DeleteFile:
+		case *nodev1.TenantCall_UpdateConfig,
+			*nodev1.TenantCall_CreateWorkspace,
+			*nodev1.TenantCall_CreateTenant,
+			*nodev1.TenantCall_UpdateTenant,
+			*nodev1.TenantCall_SuspendTenant,
+			*nodev1.TenantCall_ResumeTenant,
+			*nodev1.TenantCall_DeleteTenant,
+			*nodev1.TenantCall_UndeleteTenant,
+			*nodev1.TenantCall_ImportSettings,
+			*nodev1.TenantCall_AddFile,
+			*nodev1.TenantCall_DeleteFile:
 			return m.GetHeader().GetIdempotencyKey() != ""
 		}
 		return true
@@ -80,15 +88,20 @@ func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Messag
 	}
 	switch e.Reason {
 	case cluster.ReasonBusy:
-		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy, "too many concurrent requests for this resource; retry with backoff").
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonBusy,
+			"too many concurrent requests for this resource; retry with backoff").
 			After(max(e.RetryAfter, 50*time.Millisecond))
 	case cluster.ReasonDeadLetter:
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt,
-			"the resource moved to another node during the request; retry with the same idempotency key").After(100 * time.Millisecond)
+		return nil, apierror.Errorf(
+			apierror.CodeUnavailable,
+			apierror.ReasonInDoubt,
+			"the resource moved to another node during the request; retry with the same idempotency key",
+		).After(100 * time.Millisecond)
 	case cluster.ReasonPanicked, cluster.ReasonUnknownKind:
 		return nil, apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "internal error")
 	}
-	return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the resource is temporarily unavailable; retry later").After(200 * time.Millisecond)
+	return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+		"the resource is temporarily unavailable; retry later").After(200 * time.Millisecond)
 }
 
 // inMemory is up to which size a source is handed to a parser in memory.
@@ -103,7 +116,14 @@ type parser struct {
 
 // Parse implements ingest.Parser.
 func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Parsed, error) {
-	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Size: r.Size, OCR: p.ocr, Yield: r.Yield}
+	req := sandbox.Request{
+		Tenant:    r.Tenant,
+		Name:      r.Name,
+		MediaType: r.MediaType,
+		Size:      r.Size,
+		OCR:       p.ocr,
+		Yield:     r.Yield,
+	}
 	if r.Size <= inMemory {
 		data, err := io.ReadAll(io.LimitReader(r.Body, r.Size+1))
 		if err != nil {
@@ -144,5 +164,11 @@ func (a fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (ingest
 	if err != nil {
 		return ingest.Fetched{}, err
 	}
-	return ingest.Fetched{MediaType: m.MediaType, FileName: m.FileName, ETag: m.ETag, LastModified: m.LastModified, Unchanged: m.Unchanged}, nil
+	return ingest.Fetched{
+		MediaType:    m.MediaType,
+		FileName:     m.FileName,
+		ETag:         m.ETag,
+		LastModified: m.LastModified,
+		Unchanged:    m.Unchanged,
+	}, nil
 }

@@ -110,7 +110,10 @@ func whatANodeShows(t *testing.T) nodetest.Scrape {
 		secured(development(t, "n1"))(cfg)
 	}).Nodes[0]
 	n.CreateKB(t, "handbook")
-	if _, err := n.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "knowledgeBases/nowhere"}); err == nil {
+	if _, err := n.KBs.GetKnowledgeBase(
+		t.Context(),
+		&granaryv1.GetKnowledgeBaseRequest{Name: "knowledgeBases/nowhere"},
+	); err == nil {
 		t.Fatal("found")
 	}
 	return n.Metrics(t)
@@ -151,7 +154,8 @@ func TestF4_AlertsAndDocsNameMetricsOfANode(t *testing.T) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(named)) {
-		if label := name + `="`; !shown.Has(name) && !shown.Has(name+"_bucket") && !strings.Contains(shown.Text, label) {
+		if label := name + `="`; !shown.Has(name) && !shown.Has(name+"_bucket") &&
+			!strings.Contains(shown.Text, label) {
 			t.Errorf("%s is of %s, and no node shows it", name, named[name])
 		}
 	}

@@ -21,23 +21,34 @@ func TestAnswersShowWhatMatchedAndWhatStandsAround_C5(t *testing.T) {
 	createKB(t, s, "handbook")
 	var b strings.Builder
 	for i := range 12 {
-		fmt.Fprintf(&b, "# Part %d\n\n%s", i, strings.Repeat(fmt.Sprintf("In part %d nothing of interest is said. ", i), 12))
+		fmt.Fprintf(&b, "# Part %d\n\n%s",
+			i, strings.Repeat(fmt.Sprintf("In part %d nothing of interest is said. ", i), 12))
 		if i == 6 {
 			b.WriteString("The <b>zeppelin</b> lands at noon. ")
 		}
 		b.WriteString("\n\n")
 	}
 	s.Settle(t, s.AddText(t, "handbook", "parts.md", b.String()).GetName())
-	r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "zeppelins", Neighbours: 2,
-		Language: "en", Retrieval: &granaryv1.RetrievalConfig{TopN: proto.Int32(1)}})
+	r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: "handbook",
+		Query:         "zeppelins",
+		Neighbours:    2,
+		Language:      "en",
+		Retrieval:     &granaryv1.RetrievalConfig{TopN: proto.Int32(1)},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	hit := r.GetHits()[0]
-	if !strings.Contains(hit.GetSnippetHtml(), "The &lt;b&gt;<mark>zeppelin</mark>&lt;/b&gt; lands at noon.") || len(hit.GetSnippetHtml()) > 400 {
+	if !strings.Contains(hit.GetSnippetHtml(), "The &lt;b&gt;<mark>zeppelin</mark>&lt;/b&gt; lands at noon.") ||
+		len(hit.GetSnippetHtml()) > 400 {
 		t.Errorf("snippet %q", hit.GetSnippetHtml())
 	}
-	around := slices.Concat(hit.GetBefore(), []*granaryv1.Chunk{{Ordinal: hit.GetChunk(), Text: hit.GetText()}}, hit.GetAfter())
+	around := slices.Concat(
+		hit.GetBefore(),
+		[]*granaryv1.Chunk{{Ordinal: hit.GetChunk(), Text: hit.GetText()}},
+		hit.GetAfter(),
+	)
 	if len(around) != 5 {
 		t.Fatalf("%d before and %d after", len(hit.GetBefore()), len(hit.GetAfter()))
 	}
@@ -55,13 +66,18 @@ func TestPassagesThatAreAlikeMakeWayAsSet_C5(t *testing.T) {
 	createKB(t, s, "handbook")
 	var b strings.Builder
 	for i := range 40 {
-		fmt.Fprintf(&b, "# Berth\n\nThe berth is free on day %d of the month, ask the harbour master for the berth.\n\n", i)
+		fmt.Fprintf(&b,
+			"# Berth\n\nThe berth is free on day %d of the month, ask the harbour master for the berth.\n\n", i)
 	}
 	s.Settle(t, s.AddText(t, "handbook", "log.md", b.String()).GetName())
-	s.Settle(t, s.AddText(t, "handbook", "guide.md", "Ships that look for a berth call the harbour on channel nine before they enter.").GetName())
+	s.Settle(t, s.AddText(t, "handbook", "guide.md",
+		"Ships that look for a berth call the harbour on channel nine before they enter.").GetName())
 	firsts := func(diversity *float64) (out []string) {
-		r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "free berth harbour master",
-			Retrieval: &granaryv1.RetrievalConfig{TopN: proto.Int32(4), Diversity: diversity}})
+		r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+			KnowledgeBase: "handbook",
+			Query:         "free berth harbour master",
+			Retrieval:     &granaryv1.RetrievalConfig{TopN: proto.Int32(4), Diversity: diversity},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

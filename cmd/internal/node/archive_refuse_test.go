@@ -38,7 +38,12 @@ func heavy(t *testing.T, n int) []byte {
 			t.Fatal(err)
 		}
 		for _, half := range []string{"a", "b"} {
-			docs = append(docs, archive.Document{ID: fmt.Sprintf("d%d%s", i, half), DisplayName: "d.bin", SHA256: sha, Size: int64(len(source))})
+			docs = append(docs, archive.Document{
+				ID:          fmt.Sprintf("d%d%s", i, half),
+				DisplayName: "d.bin",
+				SHA256:      sha,
+				Size:        int64(len(source)),
+			})
 		}
 	}
 	if err := w.Documents(docs); err != nil {
@@ -51,7 +56,13 @@ func heavy(t *testing.T, n int) []byte {
 }
 
 // sendImport sends an archive and tells how much was taken before the answer.
-func sendImport(ctx context.Context, t *testing.T, c *nodetest.Clients, id, request string, data []byte) (sent int, err error) {
+func sendImport(
+	ctx context.Context,
+	t *testing.T,
+	c *nodetest.Clients,
+	id, request string,
+	data []byte,
+) (sent int, err error) {
 	t.Helper()
 	stream, err := c.Archives.ImportKnowledgeBase(ctx)
 	if err != nil {
@@ -61,7 +72,11 @@ func sendImport(ctx context.Context, t *testing.T, c *nodetest.Clients, id, requ
 		Spec: &granaryv1.ImportSpec{KnowledgeBaseId: id, RequestId: request}}})
 	for err == nil && sent < len(data) {
 		n := min(len(data)-sent, 64<<10)
-		err = stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data[sent : sent+n]}})
+		err = stream.Send(
+			&granaryv1.ImportKnowledgeBaseRequest{
+				Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data[sent : sent+n]},
+			},
+		)
 		sent += n
 	}
 	_, err = stream.CloseAndReceive()
@@ -76,7 +91,12 @@ func blobsOf(t *testing.T, data string) (claimed, loose int) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	if err := db.QueryRow("SELECT count(*) FILTER (WHERE owner_kind <> ''), count(*) FILTER (WHERE owner_kind = '') FROM blobs").Scan(&claimed, &loose); err != nil {
+	if err := db.QueryRow(
+		"SELECT count(*) FILTER (WHERE owner_kind <> ''), count(*) FILTER (WHERE owner_kind = '') FROM blobs",
+	).Scan(
+		&claimed,
+		&loose,
+	); err != nil {
 		t.Fatal(err)
 	}
 	return claimed, loose
@@ -108,7 +128,10 @@ func TestImportIsRefusedBeforeItsSourcesAreRead_I3(t *testing.T) {
 	s.CreateKB(t, "taken")
 	limit := func(bytes int64) {
 		t.Helper()
-		_, err := s.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "tenants/dev", LimitOverrides: &granaryv1.TenantLimits{StorageBytes: bytes}})
+		_, err := s.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{
+			Name:           "tenants/dev",
+			LimitOverrides: &granaryv1.TenantLimits{StorageBytes: bytes},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -190,9 +213,17 @@ func TestABrokenImportLeavesNoSource_I3(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: &granaryv1.ImportSpec{KnowledgeBaseId: "cut"}}})
+		err = stream.Send(
+			&granaryv1.ImportKnowledgeBaseRequest{
+				Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: &granaryv1.ImportSpec{KnowledgeBaseId: "cut"}},
+			},
+		)
 		for sent := 0; err == nil && sent < int(part*float64(len(data))); sent += 64 << 10 {
-			err = stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data[sent : sent+64<<10]}})
+			err = stream.Send(
+				&granaryv1.ImportKnowledgeBaseRequest{
+					Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data[sent : sent+64<<10]},
+				},
+			)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -213,7 +244,13 @@ func TestABrokenImportLeavesNoSource_I3(t *testing.T) {
 		t.Errorf("%d sources, then %d", claimed, after)
 	}
 	// A limit that the archive's header does not show: it fails when documents are added.
-	if _, err := s.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "tenants/dev", LimitOverrides: &granaryv1.TenantLimits{StorageBytes: 14 << 20}}); err != nil {
+	if _, err := s.Operator.Admin.UpdateTenant(
+		t.Context(),
+		&granaryv1.UpdateTenantRequest{
+			Name:           "tenants/dev",
+			LimitOverrides: &granaryv1.TenantLimits{StorageBytes: 14 << 20},
+		},
+	); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := importKB(t, s.Clients, "short", "", data); err == nil || reason(t, err) != "STORAGE_LIMIT" {

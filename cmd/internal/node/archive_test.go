@@ -22,7 +22,10 @@ import (
 
 func exportKB(t *testing.T, c *nodetest.Clients, name string, how granaryv1.Compression) []byte {
 	t.Helper()
-	stream, err := c.Archives.ExportKnowledgeBase(t.Context(), &granaryv1.ExportKnowledgeBaseRequest{Name: name, Compression: how})
+	stream, err := c.Archives.ExportKnowledgeBase(
+		t.Context(),
+		&granaryv1.ExportKnowledgeBaseRequest{Name: name, Compression: how},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +43,12 @@ func exportKB(t *testing.T, c *nodetest.Clients, name string, how granaryv1.Comp
 	}
 }
 
-func importKB(t *testing.T, c *nodetest.Clients, id, request string, data []byte) (*granaryv1.ImportKnowledgeBaseResponse, error) {
+func importKB(
+	t *testing.T,
+	c *nodetest.Clients,
+	id, request string,
+	data []byte,
+) (*granaryv1.ImportKnowledgeBaseResponse, error) {
 	t.Helper()
 	stream, err := c.Archives.ImportKnowledgeBase(t.Context())
 	if err != nil {
@@ -50,7 +58,9 @@ func importKB(t *testing.T, c *nodetest.Clients, id, request string, data []byte
 		Spec: &granaryv1.ImportSpec{KnowledgeBaseId: id, RequestId: request}}})
 	for len(data) > 0 && err == nil {
 		n := min(len(data), 1000)
-		err = stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data[:n]}})
+		err = stream.Send(
+			&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data[:n]}},
+		)
 		data = data[n:]
 	}
 	return stream.CloseAndReceive()
@@ -92,7 +102,11 @@ func (c *content) Feedback(f archive.Feedback) error {
 func contentOf(t *testing.T, data []byte) *content {
 	t.Helper()
 	c := &content{}
-	if _, err := archive.Read(bytes.NewReader(data), archive.Limits{Documents: 1000, SourceSize: 1 << 20, SourceBytes: 1 << 24}, c); err != nil {
+	if _, err := archive.Read(
+		bytes.NewReader(data),
+		archive.Limits{Documents: 1000, SourceSize: 1 << 20, SourceBytes: 1 << 24},
+		c,
+	); err != nil {
 		t.Fatal(err)
 	}
 	slices.SortFunc(c.docs, func(a, b archive.Document) int { return strings.Compare(a.ID, b.ID) })
@@ -126,19 +140,34 @@ func describeAll(t *testing.T, c *nodetest.Clients, name string) {
 func TestExportImportRoundTrip_I3(t *testing.T) {
 	t.Parallel()
 	from, to := nodetest.Start(t), nodetest.Start(t)
-	_, err := from.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "notes", DisplayName: "Notes",
-		Description: "of all", Retention: &granaryv1.Retention{MaxAge: durationpb.New(1000 * time.Hour)}})
+	_, err := from.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{
+		KnowledgeBaseId: "notes",
+		DisplayName:     "Notes",
+		Description:     "of all",
+		Retention:       &granaryv1.Retention{MaxAge: durationpb.New(1000 * time.Hour)},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var document string
 	for i := range 12 {
 		name := fmt.Sprintf("d%02d.md", i)
-		document = from.Settle(t, from.AddText(t, "notes", name, fmt.Sprintf("# Chapter %d\n\nThe keeper number %d of the lighthouse writes about storms.", i, i)).GetName()).GetName()
+		document = from.Settle(
+			t,
+			from.AddText(
+				t,
+				"notes",
+				name,
+				fmt.Sprintf("# Chapter %d\n\nThe keeper number %d of the lighthouse writes about storms.", i, i),
+			).GetName(),
+		).GetName()
 	}
 	describeAll(t, from.Clients, "notes")
 	for _, f := range []*granaryv1.Feedback{{Rating: 4, Query: "storms", Comment: "more"}, {Kind: granaryv1.FeedbackKind_FEEDBACK_KIND_WRONG, Document: document}} {
-		if _, err := from.Search.GiveFeedback(t.Context(), &granaryv1.GiveFeedbackRequest{KnowledgeBase: "notes", Feedback: f}); err != nil {
+		if _, err := from.Search.GiveFeedback(
+			t.Context(),
+			&granaryv1.GiveFeedbackRequest{KnowledgeBase: "notes", Feedback: f},
+		); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -161,7 +190,8 @@ func TestExportImportRoundTrip_I3(t *testing.T) {
 	}
 	for i, d := range list.GetDocuments() {
 		to.Settle(t, d.GetName())
-		if d.GetOrigin() != fmt.Sprint("file:///notes/", i) || d.GetTypedMetadata()["n"].GetNumber() != float64(i) || d.GetTypedMetadata()["due"].GetTime() == nil {
+		if d.GetOrigin() != fmt.Sprint("file:///notes/", i) || d.GetTypedMetadata()["n"].GetNumber() != float64(i) ||
+			d.GetTypedMetadata()["due"].GetTime() == nil {
 			t.Errorf("imported as %v", d)
 		}
 	}
@@ -194,9 +224,12 @@ func TestFailedImportLeavesNothing_I3(t *testing.T) {
 	data := exportKB(t, s.Clients, "notes", granaryv1.Compression_COMPRESSION_NONE)
 	packed := exportKB(t, s.Clients, "notes", granaryv1.Compression_COMPRESSION_ZSTD)
 	for name, bad := range map[string][]byte{
-		"nothing": nil, "cut off": data[:len(data)/2], "cut off, packed": packed[:len(packed)/2],
-		"other bytes": bytes.Replace(data, []byte("lighthouse"), []byte("lightboats"), 1), "noise": bytes.Repeat([]byte("noise"), 1000),
-		"packed noise": append([]byte{0x28, 0xb5, 0x2f, 0xfd}, bytes.Repeat([]byte("noise"), 1000)...),
+		"nothing":         nil,
+		"cut off":         data[:len(data)/2],
+		"cut off, packed": packed[:len(packed)/2],
+		"other bytes":     bytes.Replace(data, []byte("lighthouse"), []byte("lightboats"), 1),
+		"noise":           bytes.Repeat([]byte("noise"), 1000),
+		"packed noise":    append([]byte{0x28, 0xb5, 0x2f, 0xfd}, bytes.Repeat([]byte("noise"), 1000)...),
 	} {
 		if _, err := importKB(t, s.Clients, "copy", "", bad); err == nil || reason(t, err) != "ARCHIVE_INVALID" {
 			t.Errorf("%s: %v", name, err)

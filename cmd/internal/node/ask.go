@@ -98,10 +98,21 @@ func (c *Completed) checkAnswers() (err error) {
 // answerer is the model as its client wants to be told.
 func (c *Completed) answerer() answer.Config {
 	a := c.Answers
-	return answer.Config{Provider: answer.Provider(a.Provider), BaseURL: a.URL, Model: a.Model, APIKey: service.Secret(c.answerKey),
-		Timeout: a.Timeout, IdleTimeout: a.IdleTimeout, MaxTokens: a.MaxTokens, MaxPrompt: a.MaxPromptBytes,
-		RulesOnly: a.Rewrite == rewriteByRules, RewriteTimeout: a.RewriteTimeout,
-		ResearchSteps: a.ResearchSteps, ResearchTokens: a.ResearchTokens, ResearchTimeout: a.ResearchTimeout}
+	return answer.Config{
+		Provider:        answer.Provider(a.Provider),
+		BaseURL:         a.URL,
+		Model:           a.Model,
+		APIKey:          service.Secret(c.answerKey),
+		Timeout:         a.Timeout,
+		IdleTimeout:     a.IdleTimeout,
+		MaxTokens:       a.MaxTokens,
+		MaxPrompt:       a.MaxPromptBytes,
+		RulesOnly:       a.Rewrite == rewriteByRules,
+		RewriteTimeout:  a.RewriteTimeout,
+		ResearchSteps:   a.ResearchSteps,
+		ResearchTokens:  a.ResearchTokens,
+		ResearchTimeout: a.ResearchTimeout,
+	}
 }
 
 // numbers are those of the breaker for answers: what is set there wins.

@@ -35,9 +35,20 @@ func BenchmarkFirstSentence_L3(b *testing.B) {
 	s := nodetest.Start(b, answeredBy(model), unlimitedAnswers)
 	s.CreateKB(b, "handbook")
 	for i := range 20 {
-		s.Settle(b, s.AddText(b, "handbook", fmt.Sprint(i, ".md"), strings.Repeat(fmt.Sprintf("The office on floor %d is open from 8 to 18. ", i), 15)).GetName())
+		s.Settle(
+			b,
+			s.AddText(
+				b,
+				"handbook",
+				fmt.Sprint(i, ".md"),
+				strings.Repeat(fmt.Sprintf("The office on floor %d is open from 8 to 18. ", i), 15),
+			).GetName(),
+		)
 	}
-	turn := &granaryv1.Turn{Question: "When is the office on the first floor open?", Answer: strings.Repeat("It is open from 8 to 18. ", 20)}
+	turn := &granaryv1.Turn{
+		Question: "When is the office on the first floor open?",
+		Answer:   strings.Repeat("It is open from 8 to 18. ", 20),
+	}
 	asked := 0
 	for _, turns := range []int{0, 5} {
 		b.Run(fmt.Sprint("history=", turns), func(b *testing.B) {
@@ -45,12 +56,21 @@ func BenchmarkFirstSentence_L3(b *testing.B) {
 			for b.Loop() {
 				asked++ // a new query misses the caches
 				began := time.Now()
-				if _, err := s.Search.Search(b.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: fmt.Sprint("Is room a", asked, " of the office open?")}); err != nil {
+				if _, err := s.Search.Search(
+					b.Context(),
+					&granaryv1.SearchRequest{
+						KnowledgeBase: "handbook",
+						Query:         fmt.Sprint("Is room a", asked, " of the office open?"),
+					},
+				); err != nil {
 					b.Fatal(err)
 				}
 				search := time.Since(began)
-				took := firstStatement(b, s, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: fmt.Sprint("Is room b", asked, " of the office open?"),
-					History: slices.Repeat([]*granaryv1.Turn{turn}, turns)})
+				took := firstStatement(b, s, &granaryv1.AskRequest{
+					KnowledgeBase: "handbook",
+					Question:      fmt.Sprint("Is room b", asked, " of the office open?"),
+					History:       slices.Repeat([]*granaryv1.Turn{turn}, turns),
+				})
 				added = append(added, (took-search).Seconds()*1000)
 			}
 			slices.Sort(added)

@@ -27,7 +27,13 @@ import (
 // answeredBy has a model write the answers of a node.
 func answeredBy(s *answertest.Server) func(*node.Config) {
 	return func(c *node.Config) {
-		c.Answers = node.AnswersConfig{Provider: "openai", URL: s.URL, Model: "small", APIKeyFile: filepath.Join(c.Data, "answers-key"), PerTenant: 2}
+		c.Answers = node.AnswersConfig{
+			Provider:   "openai",
+			URL:        s.URL,
+			Model:      "small",
+			APIKeyFile: filepath.Join(c.Data, "answers-key"),
+			PerTenant:  2,
+		}
 		if err := os.WriteFile(c.Answers.APIKeyFile, []byte(answertest.Key+"\n"), 0o600); err != nil {
 			c.Answers.Provider = err.Error()
 		}
@@ -79,39 +85,62 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 	officeKB(t, s)
 	const question = "When is the office open?"
 	got, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question})
-	if err != nil || got.end.GetOutcome() != granaryv1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED || got.end.GetOutputTokens() != 12 || len(got.said) != 3 {
+	if err != nil || got.end.GetOutcome() != granaryv1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED ||
+		got.end.GetOutputTokens() != 12 ||
+		len(got.said) != 3 {
 		t.Fatalf("%v, %v, %v", got.said, got.end, err)
 	}
 	hit, cited := got.found.GetHits()[0], got.said[0].GetCitations()
-	if len(cited) != 1 || cited[0].GetDocument() != hit.GetDocument() || cited[0].GetEnd() != hit.GetEnd() || cited[0].GetVersion() != 1 || !strings.Contains(hit.GetText(), "8 to 18") {
+	if len(cited) != 1 || cited[0].GetDocument() != hit.GetDocument() || cited[0].GetEnd() != hit.GetEnd() ||
+		cited[0].GetVersion() != 1 ||
+		!strings.Contains(hit.GetText(), "8 to 18") {
 		t.Errorf("cites %v, the first hit is %v", cited, hit)
 	}
-	if got.said[0].GetUncited() || !got.said[1].GetUncited() || !got.said[2].GetUncited() || got.said[0].GetText() != "It opens at 8. " {
+	if got.said[0].GetUncited() || !got.said[1].GetUncited() || !got.said[2].GetUncited() ||
+		got.said[0].GetText() != "It opens at 8. " {
 		t.Errorf("%v", got.said)
 	}
 
 	// What goes on with the question before is found by both.
-	if _, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "And where do I leave mine?",
-		History: []*granaryv1.Turn{{Question: "Where are cars parked?", Answer: "Behind the house."}}}); err != nil {
+	if _, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{
+		KnowledgeBase: "handbook",
+		Question:      "And where do I leave mine?",
+		History:       []*granaryv1.Turn{{Question: "Where are cars parked?", Answer: "Behind the house."}},
+	}); err != nil {
 		t.Fatal(err)
 	}
-	if last := model.Requests()[len(model.Requests())-1].Prompt(); !strings.Contains(last, "parked behind the house") || !strings.Contains(last, "Question: Where are cars parked?") {
+	if last := model.Requests()[len(model.Requests())-1].Prompt(); !strings.Contains(last,
+		"parked behind the house") || !strings.Contains(last, "Question: Where are cars parked?") {
 		t.Errorf("the model was told %s", last)
 	}
 
 	// Without hits the model is not called. With any, it decides whether they answer the question.
 	asked := len(model.Requests())
-	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question, Filter: `metadata.team = "none"`})
-	if err != nil || got.end.GetOutcome() != granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND || got.end.GetMessage() == "" || len(model.Requests()) != asked {
+	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{
+		KnowledgeBase: "handbook",
+		Question:      question,
+		Filter:        `metadata.team = "none"`,
+	})
+	if err != nil || got.end.GetOutcome() != granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND ||
+		got.end.GetMessage() == "" ||
+		len(model.Requests()) != asked {
 		t.Errorf("without hits: %v, %v", got, err)
 	}
-	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "Which enzyme splits lactose?"})
+	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{
+		KnowledgeBase: "handbook",
+		Question:      "Which enzyme splits lactose?",
+	})
 	if err != nil || !got.found.GetDoubtful() || len(got.said) == 0 {
 		t.Errorf("with low confidence: %v, %v", got, err)
 	}
 	for text, want := range map[string]granaryv1.AnswerOutcome{"NO_ANSWER": granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, "At noon, I guess.": granaryv1.AnswerOutcome_ANSWER_OUTCOME_UNCITED} {
 		model.Say(text)
-		if got, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question}); err != nil || got.end.GetOutcome() != want {
+		if got, err := ask(
+			t.Context(),
+			s.Clients,
+			&granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question},
+		); err != nil ||
+			got.end.GetOutcome() != want {
 			t.Errorf("%q: %v, %v", text, got.end, err)
 		}
 	}
@@ -154,7 +183,10 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 		got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question})
 		return inprocess.ProblemOf(err).Reason != apierror.ReasonAnswersBusy
 	})
-	if p := inprocess.ProblemOf(err); p.Code != connect.CodeUnavailable || p.Reason != apierror.ReasonAnswersUnavailable || p.Metadata["cause"] != "ANSWERS_UNAVAILABLE" || len(got.said) != 1 {
+	if p := inprocess.ProblemOf(
+		err,
+	); p.Code != connect.CodeUnavailable || p.Reason != apierror.ReasonAnswersUnavailable || p.Metadata["cause"] != "ANSWERS_UNAVAILABLE" ||
+		len(got.said) != 1 {
 		t.Errorf("%v after %v", err, got.said)
 	}
 	if !s.Logged("failed to generate an answer", "ANSWERS_UNAVAILABLE") || s.Logged(answertest.Key) {
@@ -166,13 +198,21 @@ func TestL3_WithoutAModelTheOperatorsSettingIsNamed(t *testing.T) {
 	s := nodetest.Start(t)
 	createKB(t, s, "handbook")
 	_, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "When?"})
-	if p := inprocess.ProblemOf(err); p.Code != connect.CodeFailedPrecondition || p.Reason != apierror.ReasonAnswersNotConfigured || p.Metadata["setting"] != "answers.provider" {
+	if p := inprocess.ProblemOf(
+		err,
+	); p.Code != connect.CodeFailedPrecondition || p.Reason != apierror.ReasonAnswersNotConfigured ||
+		p.Metadata["setting"] != "answers.provider" {
 		t.Errorf("%v", err)
 	}
 	for _, c := range []node.AnswersConfig{{Model: "small"}, {Provider: "openai"}, {Provider: "other", Model: "small"}, {Provider: "ollama", Model: "small", URL: "localhost"},
-		{Provider: "ollama", Model: "small", MaxTokens: -1}, {Provider: "ollama", Model: "small", MaxPromptBytes: 7}, {Provider: "ollama", Model: "small", Concurrency: -1},
+		{Provider: "ollama", Model: "small", MaxTokens: -1}, {Provider: "ollama", Model: "small", MaxPromptBytes: 7}, {
+			Provider:    "ollama",
+			Model:       "small",
+			Concurrency: -1,
+		},
 		{Provider: "ollama", Model: "small", Rewrite: "always"}} {
-		if _, err := (node.Config{Dev: true, Answers: c}).Complete(); err == nil || !strings.Contains(err.Error(), "answers") {
+		if _, err := (node.Config{Dev: true, Answers: c}).Complete(); err == nil ||
+			!strings.Contains(err.Error(), "answers") {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
@@ -202,13 +242,22 @@ func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 	model := answertest.Start(t, "It opens at 8 [1]. Bring cake.")
 	s := nodetest.Start(t, answeredBy(model))
 	officeKB(t, s)
-	if status, body := chat(t, s, http.MethodGet, "/v1/models", ""); status != 200 || !strings.Contains(body, `"data":[{"id":"handbook","object":"model"`) {
+	if status, body := chat(
+		t,
+		s,
+		http.MethodGet,
+		"/v1/models",
+		"",
+	); status != 200 ||
+		!strings.Contains(body, `"data":[{"id":"handbook","object":"model"`) {
 		t.Errorf("%d %s", status, body)
 	}
 
 	const messages = `"messages":[{"role":"system","content":"Be brief."},{"role":"user","content":[{"type":"text","text":"When is the office open?"}]}]`
 	const text = "It opens at 8. [1] Bring cake. (no source)"
-	sources := regexp.MustCompile(`\*\*Sources\*\*\n\n- \[1\] \[hours.md › Hours\]\(` + s.URL + `/console/kbs/handbook/documents/[^/?]+\?version=1&from=\d+&to=\d+\)\n$`)
+	sources := regexp.MustCompile(
+		`\*\*Sources\*\*\n\n- \[1\] \[hours.md › Hours\]\(` + s.URL + `/console/kbs/handbook/documents/[^/?]+\?version=1&from=\d+&to=\d+\)\n$`,
+	)
 	type completion struct {
 		Choices []struct {
 			Message, Delta struct{ Content string }
@@ -224,16 +273,32 @@ func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 		}
 		Error struct{ Message, Code string }
 	}
-	status, body := chat(t, s, http.MethodPost, "/v1/chat/completions", `{"model":"handbook","temperature":0.7,`+messages+`}`)
+	status, body := chat(
+		t,
+		s,
+		http.MethodPost,
+		"/v1/chat/completions",
+		`{"model":"handbook","temperature":0.7,`+messages+`}`,
+	)
 	var whole completion
-	if err := json.Unmarshal([]byte(body), &whole); err != nil || status != 200 || len(whole.Choices) != 1 || whole.Choices[0].Finish != "stop" || whole.Usage.Total != 333 ||
-		!strings.HasPrefix(whole.Choices[0].Message.Content, text) || !sources.MatchString(whole.Choices[0].Message.Content) ||
+	if err := json.Unmarshal(
+		[]byte(body),
+		&whole,
+	); err != nil || status != 200 || len(whole.Choices) != 1 || whole.Choices[0].Finish != "stop" || whole.Usage.Total != 333 ||
+		!strings.HasPrefix(whole.Choices[0].Message.Content, text) ||
+		!sources.MatchString(whole.Choices[0].Message.Content) ||
 		!strings.HasPrefix(whole.Sources[0].Metadata[0].Document, "knowledgeBases/handbook/documents/") {
 		t.Errorf("%d %s: %v", status, body, err)
 	}
 
 	stream := func(more string) (all string, events []completion) {
-		status, body := chat(t, s, http.MethodPost, "/v1/chat/completions", `{"model":"handbook","stream":true,`+more+messages+`}`)
+		status, body := chat(
+			t,
+			s,
+			http.MethodPost,
+			"/v1/chat/completions",
+			`{"model":"handbook","stream":true,`+more+messages+`}`,
+		)
 		lines := bufio.NewScanner(strings.NewReader(body))
 		lines.Buffer(nil, 1<<20)
 		for lines.Scan() {
@@ -263,14 +328,18 @@ func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 		t.Errorf("the source is told as %+v", events[1])
 	}
 	model.Say("NO_ANSWER")
-	if all, _ := stream(""); !strings.HasPrefix(all, "The retrieved passages do not answer the question. These are the closest passages.") || !strings.Contains(all, "- [1] [hours.md") {
+	if all, _ := stream(
+		"",
+	); !strings.HasPrefix(all, "The retrieved passages do not answer the question. These are the closest passages.") ||
+		!strings.Contains(all, "- [1] [hours.md") {
 		t.Errorf("without an answer: %q", all)
 	}
 	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
 		answertest.Begin(w)
 		answertest.Piece(w, "It opens at 8 [1]. And ")
 	})
-	if all, events := stream(""); !strings.HasPrefix(all, "It opens at 8. [1]") || events[len(events)-1].Error.Code != apierror.ReasonAnswersUnavailable {
+	if all, events := stream(""); !strings.HasPrefix(all,
+		"It opens at 8. [1]") || events[len(events)-1].Error.Code != apierror.ReasonAnswersUnavailable {
 		t.Errorf("a model that fails: %q, %+v", all, events[len(events)-1])
 	}
 

@@ -46,8 +46,14 @@ func (n *Node) openAudit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.trail = &auditchain.Service{Store: n.store, Signer: signer, Logger: n.log, Owns: n.signs, Retention: n.cfg.Audit.Keep,
-		MayCompact: func() bool { return n.mayWrite(kb.FormatThird) }}
+	n.trail = &auditchain.Service{
+		Store:      n.store,
+		Signer:     signer,
+		Logger:     n.log,
+		Owns:       n.signs,
+		Retention:  n.cfg.Audit.Keep,
+		MayCompact: func() bool { return n.mayWrite(kb.FormatThird) },
+	}
 	if !n.cfg.is(roleGateway) {
 		return n.countAudit()
 	}
@@ -55,8 +61,15 @@ func (n *Node) openAudit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.audit, err = audit.Open(audit.Config{UserKey: users, Dir: filepath.Join(n.cfg.Data, "audit"), Node: n.cfg.Node, Store: n.store, Logger: n.log,
-		MaxBytes: n.cfg.Audit.MaxBacklogBytes, Renew: n.cfg.Audit.Keep / 8})
+	n.audit, err = audit.Open(audit.Config{
+		UserKey:  users,
+		Dir:      filepath.Join(n.cfg.Data, "audit"),
+		Node:     n.cfg.Node,
+		Store:    n.store,
+		Logger:   n.log,
+		MaxBytes: n.cfg.Audit.MaxBacklogBytes,
+		Renew:    n.cfg.Audit.Keep / 8,
+	})
 	if err != nil {
 		return err
 	}
@@ -78,8 +91,10 @@ func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
 			return nil, err
 		}
 		if n.cfg.shared() && !n.cfg.Dev {
-			n.log.Warn("audit log checkpoints are signed with a key stored in the database, so anyone with write access and the " +
-				"master key can forge them; set audit.key_file")
+			n.log.Warn(
+				"audit log checkpoints are signed with a key stored in the database, so anyone with write access and the " +
+					"master key can forge them; set audit.key_file",
+			)
 		}
 		return auditchain.ParseSigner(text)
 	}

@@ -73,7 +73,9 @@ func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
 	for i := range 30 {
 		call(t.Context(), c.Nodes[i%3])
 	}
-	nodetest.Await(t, "all calls are in the store", func() bool { return len(recorded(t, c.Nodes[1].Audit, method)) == n })
+	nodetest.Await(t, "all calls are in the store", func() bool {
+		return len(recorded(t, c.Nodes[1].Audit, method)) == n
+	})
 	for id, times := range recorded(t, c.Nodes[2].Audit, method) {
 		if times != 1 {
 			t.Fatalf("call %s is recorded %d times", id, times)
@@ -89,7 +91,8 @@ func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
 	for i, m := range c.Nodes {
 		s, err := m.Audit.VerifyAudit(t.Context(), &granaryv1.VerifyAuditRequest{})
 		r := reportOf(t, s, err)
-		if len(r.GetProblems()) > 0 || r.GetStreams() != 3 || r.GetAccesses() < int64(n) || r.GetJournals() < 2 || r.GetCheckpoints() == 0 {
+		if len(r.GetProblems()) > 0 || r.GetStreams() != 3 || r.GetAccesses() < int64(n) || r.GetJournals() < 2 ||
+			r.GetCheckpoints() == 0 {
 			t.Fatalf("node %d: %v", i, r)
 		}
 		o, err := m.Operator.Audits.VerifyTenantAudit(t.Context(), &granaryv1.VerifyTenantAuditRequest{Tenant: "dev"})
@@ -103,7 +106,9 @@ func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
 		call(t.Context(), c.Nodes[2])
 	}
 	c.Nodes[2].Restart()
-	nodetest.Await(t, fmt.Sprint(n-before, " calls of the life before are in the store"), func() bool { return len(recorded(t, c.Nodes[0].Audit, method)) == n })
+	nodetest.Await(t, fmt.Sprint(n-before, " calls of the life before are in the store"), func() bool {
+		return len(recorded(t, c.Nodes[0].Audit, method)) == n
+	})
 }
 
 // I1, INV13: who takes a former tenant's name has an audit of its own, which it lists,
@@ -113,13 +118,19 @@ func TestLaterTenantOfANameHasAnAuditOfItsOwn_I1_INV13(t *testing.T) {
 	s := nodetest.Start(t)
 	s.CreateKB(t, "handbook")
 	s.CreateKB(t, "secret-plans")
-	if _, err := s.Operator.Admin.DeleteTenant(t.Context(), &granaryv1.DeleteTenantRequest{Name: "tenants/dev", UndeleteFor: durationpb.New(0)}); err != nil {
+	if _, err := s.Operator.Admin.DeleteTenant(
+		t.Context(),
+		&granaryv1.DeleteTenantRequest{Name: "tenants/dev", UndeleteFor: durationpb.New(0)},
+	); err != nil {
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "the tenant is erased", func() bool { return s.Logged("tenant erased") })
 	s.Restart() // gateways remember for a while that the tenant was deleted
 	s.CreateKB(t, "handbook")
-	if _, err := s.Operator.Admin.DescribeTenant(t.Context(), &granaryv1.DescribeTenantRequest{Name: "tenants/dev"}); err != nil {
+	if _, err := s.Operator.Admin.DescribeTenant(
+		t.Context(),
+		&granaryv1.DescribeTenantRequest{Name: "tenants/dev"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	const create, describe = "granary.v1.KnowledgeBaseService/CreateKnowledgeBase", "granary.v1.TenantAdminService/DescribeTenant"
@@ -130,8 +141,13 @@ func TestLaterTenantOfANameHasAnAuditOfItsOwn_I1_INV13(t *testing.T) {
 		t.Fatal(err)
 	}
 	v, err := s.Audit.VerifyAudit(t.Context(), &granaryv1.VerifyAuditRequest{})
-	if r := reportOf(t, v, err); len(r.GetProblems()) > 0 || r.GetJournals() != 2 || r.GetEvents() == 0 || r.GetAccesses() == 0 ||
-		r.GetCheckpoints() == 0 || len(r.GetErasures()) > 0 || len(r.GetLaterLives()) > 0 {
+	if r := reportOf(
+		t,
+		v,
+		err,
+	); len(r.GetProblems()) > 0 || r.GetJournals() != 2 || r.GetEvents() == 0 || r.GetAccesses() == 0 ||
+		r.GetCheckpoints() == 0 || len(r.GetErasures()) > 0 ||
+		len(r.GetLaterLives()) > 0 {
 		t.Fatalf("its own: %v", r)
 	}
 	x, err := s.Audit.ExportAudit(t.Context(), &granaryv1.ExportAuditRequest{})
@@ -152,25 +168,41 @@ func TestLaterTenantOfANameHasAnAuditOfItsOwn_I1_INV13(t *testing.T) {
 	if bytes.Contains(lines, []byte("secret-plans")) || !bytes.Contains(lines, []byte("handbook")) {
 		t.Fatalf("it exports %s", lines)
 	}
-	list, err := s.Operator.Audits.ListTenantAuditEvents(t.Context(), &granaryv1.ListTenantAuditEventsRequest{Tenant: "dev", Filter: &granaryv1.AuditFilter{Method: create}})
+	list, err := s.Operator.Audits.ListTenantAuditEvents(t.Context(), &granaryv1.ListTenantAuditEventsRequest{
+		Tenant: "dev",
+		Filter: &granaryv1.AuditFilter{Method: create},
+	})
 	if err != nil || len(list.GetEvents()) != 2 || len(list.GetLaterLives()) != 1 {
 		t.Fatalf("the first, to operators: %v, %v", list, err)
 	}
 	life := list.GetLaterLives()[0]
-	list, err = s.Operator.Audits.ListTenantAuditEvents(t.Context(), &granaryv1.ListTenantAuditEventsRequest{Tenant: "dev", Life: life, Filter: &granaryv1.AuditFilter{Method: create}})
+	list, err = s.Operator.Audits.ListTenantAuditEvents(t.Context(), &granaryv1.ListTenantAuditEventsRequest{
+		Tenant: "dev",
+		Life:   life,
+		Filter: &granaryv1.AuditFilter{Method: create},
+	})
 	if err != nil || len(list.GetEvents()) != 1 {
 		t.Fatalf("the second, to operators: %v, %v", list, err)
 	}
 	for _, of := range []*timestamppb.Timestamp{nil, life} {
-		if _, err := s.Operator.Audits.GetTenantCheckpoint(t.Context(), &granaryv1.GetTenantCheckpointRequest{Tenant: "dev", Life: of, Refresh: true}); err != nil {
+		if _, err := s.Operator.Audits.GetTenantCheckpoint(
+			t.Context(),
+			&granaryv1.GetTenantCheckpointRequest{Tenant: "dev", Life: of, Refresh: true},
+		); err != nil {
 			t.Fatal(err)
 		}
-		o, err := s.Operator.Audits.VerifyTenantAudit(t.Context(), &granaryv1.VerifyTenantAuditRequest{Tenant: "dev", Life: of})
+		o, err := s.Operator.Audits.VerifyTenantAudit(
+			t.Context(),
+			&granaryv1.VerifyTenantAuditRequest{Tenant: "dev", Life: of},
+		)
 		if r := reportOf(t, o, err); len(r.GetProblems()) > 0 || len(r.GetLaterLives()) != 1 {
 			t.Fatalf("to operators, life %v: %v", of, r)
 		}
 	}
-	_, err = s.Operator.Audits.GetTenantCheckpoint(t.Context(), &granaryv1.GetTenantCheckpointRequest{Tenant: "dev", Life: &timestamppb.Timestamp{Nanos: -1}})
+	_, err = s.Operator.Audits.GetTenantCheckpoint(t.Context(), &granaryv1.GetTenantCheckpointRequest{
+		Tenant: "dev",
+		Life:   &timestamppb.Timestamp{Nanos: -1},
+	})
 	if connect.CodeOf(err) != connect.CodeInvalidArgument {
 		t.Fatalf("a life that is no time: %v", err)
 	}

@@ -17,7 +17,10 @@ import (
 func (c *Completed) checkAuth() error {
 	var errs []error
 	if c.Auth.KeyFile == "" && !c.sharedKey() && len(c.Auth.Issuers) == 0 {
-		errs = append(errs, configErrorf("auth: no authentication is configured; set auth.key_file or auth.issuers, or use --dev"))
+		errs = append(
+			errs,
+			configErrorf("auth: no authentication is configured; set auth.key_file or auth.issuers, or use --dev"),
+		)
 	}
 	if len(c.Auth.OldKeyFiles) > 0 && c.Auth.KeyFile == "" {
 		errs = append(errs, configErrorf("auth.old_key_files requires auth.key_file"))

@@ -37,12 +37,21 @@ func TestIssuersOfAConfigurationFile_B1(t *testing.T) {
 		t.Fatal(err) // without a key file: issuers are enough
 	}
 	for name, swap := range map[string][2]string{
-		"a shared secret": {"RS256, ES256", "HS256"}, "no encryption": {"https://login", "http://login"}, "leeway": {"45s", "61s"},
-		"a role that is none": {"staff: viewer", "staff: root"}, "one audience for both": {"[ops]", "[granary]"},
-		"a name that is none": {"leeway:", "leaway:"}, "one issuer twice": {"https://ops.example.com,", "https://login.example.com,"},
-		"nobody": {"auth:", "fetch: {}\nx-auth:"},
+		"a shared secret":       {"RS256, ES256", "HS256"},
+		"no encryption":         {"https://login", "http://login"},
+		"leeway":                {"45s", "61s"},
+		"a role that is none":   {"staff: viewer", "staff: root"},
+		"one audience for both": {"[ops]", "[granary]"},
+		"a name that is none":   {"leeway:", "leaway:"},
+		"one issuer twice":      {"https://ops.example.com,", "https://login.example.com,"},
+		"nobody":                {"auth:", "fetch: {}\nx-auth:"},
 	} {
-		if err := read(func(s string) string { return strings.Replace(s, swap[0], swap[1], 1) }); !errors.Is(err, ErrConfig) {
+		if err := read(
+			func(s string) string { return strings.Replace(s, swap[0], swap[1], 1) },
+		); !errors.Is(
+			err,
+			ErrConfig,
+		) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

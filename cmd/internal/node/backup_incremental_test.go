@@ -31,7 +31,12 @@ func builtInModel(c *node.Config) { c.Embedding = node.EmbedderConfig{SecondMode
 
 // newIncrementalWorld uses PostgreSQL and a bucket for odd seeds.
 func newIncrementalWorld(t *testing.T, seed int) *incrementalWorld {
-	w := &incrementalWorld{backupWorld: newBackupWorld(t), dir: t.TempDir(), random: rand.New(rand.NewPCG(uint64(seed), 0)), texts: make(map[string]string)}
+	w := &incrementalWorld{
+		backupWorld: newBackupWorld(t),
+		dir:         t.TempDir(),
+		random:      rand.New(rand.NewPCG(uint64(seed), 0)),
+		texts:       make(map[string]string),
+	}
 	store, bucket := "", node.BucketConfig{}
 	if seed%2 == 1 {
 		store, bucket = pg.Database(t), bucketSettings(t, s3test.Start(t))
@@ -49,8 +54,10 @@ func (w *incrementalWorld) put(number, words int) (name string) {
 		text = fmt.Appendf(text, "w%x ", w.random.IntN(20_000))
 	}
 	w.texts[id] = string(text)
-	return ok(w.s.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "farm", DocumentId: id},
-		Source: &granaryv1.CreateDocumentRequest_Text{Text: w.texts[id]}}))(w).GetDocument().GetName()
+	return ok(w.s.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "farm", DocumentId: id},
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: w.texts[id]},
+	}))(w).GetDocument().GetName()
 }
 
 // backUp returns the new backup, and the size of all files that it and the pruning created or replaced.
@@ -108,7 +115,14 @@ func TestO4_EveryKeptIncrementalBackupRestoresWhole(t *testing.T) {
 				for range 5 {
 					switch number := w.random.IntN(6); {
 					case w.texts[fmt.Sprint("d", number)] != "" && w.random.IntN(2) == 0:
-						w.must(w.s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: fmt.Sprint("knowledgeBases/farm/documents/d", number)}))
+						w.must(
+							w.s.Documents.DeleteDocument(
+								t.Context(),
+								&granaryv1.DeleteDocumentRequest{
+									Name: fmt.Sprint("knowledgeBases/farm/documents/d", number),
+								},
+							),
+						)
 						delete(w.texts, fmt.Sprint("d", number))
 						erased++
 						w.awaitReceipts(w.s.Clients, erased)
@@ -169,7 +183,11 @@ func TestO4_IncrementalBackupInABucketRestoresAReusedAndAReencryptedFile(t *test
 	w := &incrementalWorld{backupWorld: newBackupWorld(t)}
 	bucket := bucketWorld{backupWorld: w.backupWorld, server: s3test.Start(t)}
 	w.s = w.start("", bucket.configureBucket, func(c *node.Config) {
-		c.Bucket.Name, c.Backup = "", node.BackupConfig{Directory: "s3://" + s3test.Bucket + "/backups", Keep: 1, Incremental: true}
+		c.Bucket.Name, c.Backup = "", node.BackupConfig{
+			Directory:   "s3://" + s3test.Bucket + "/backups",
+			Keep:        1,
+			Incremental: true,
+		}
 	})
 	w.populate(w.s)
 	want := w.observe(w.s.Clients, "farm")
@@ -177,7 +195,8 @@ func TestO4_IncrementalBackupInABucketRestoresAReusedAndAReencryptedFile(t *test
 	for range 2 {
 		file, _ := w.backUp()
 		data := t.TempDir()
-		bucket.expectOutput(w.s, "is restored", "backup", "restore", file, "--master-key-file", w.masterKey, "--data", data)
+		bucket.expectOutput(w.s, "is restored",
+			"backup", "restore", file, "--master-key-file", w.masterKey, "--data", data)
 		w.expectSame(w.start(data).Clients, "farm", want)
 		w.must(w.s.Operator.Keys.ReencryptTenant(t.Context(), &granaryv1.ReencryptTenantRequest{Tenant: "dev"}))
 	}

@@ -33,18 +33,27 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 	w.admin(s, "erased").CreateKB(t, "secrets")
 	w.admin(s, "suspended").CreateKB(t, "secrets")
 	bind := func(subject, role string) {
-		w.must(s.Access.SetRoleBinding(ctx, &v1.SetRoleBindingRequest{Binding: &v1.RoleBinding{Subject: subject, Grant: &v1.AccessGrant{Role: role}}}))
+		w.must(s.Access.SetRoleBinding(ctx, &v1.SetRoleBindingRequest{Binding: &v1.RoleBinding{
+			Subject: subject,
+			Grant:   &v1.AccessGrant{Role: role},
+		}}))
 	}
 	bind("carol", "admin")
 	leaked := ok(s.Access.CreateApiKey(ctx, &v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: "viewer"}}}))(t)
 	w.must(s.Groups.SetGroup(ctx, &v1.SetGroupRequest{Group: "staff", Members: []string{"user:u1", "user:u2"}}))
 	user := mint(t, s.URL, s.Clients, &v1.TokenScope{KnowledgeBases: []string{"farm"}, User: "u1"})
-	w.must(user.Search.GiveFeedback(ctx, &v1.GiveFeedbackRequest{KnowledgeBase: "farm", Feedback: &v1.Feedback{Kind: v1.FeedbackKind_FEEDBACK_KIND_MISSING, Query: "sick leave"}}))
+	w.must(user.Search.GiveFeedback(ctx, &v1.GiveFeedbackRequest{
+		KnowledgeBase: "farm",
+		Feedback:      &v1.Feedback{Kind: v1.FeedbackKind_FEEDBACK_KIND_MISSING, Query: "sick leave"},
+	}))
 	model.Say("In a silo [1].")
 	w.must(ask(ctx, user, &v1.AskRequest{KnowledgeBase: "farm", Question: "Where is grain kept?", Store: true}))
 	draft := ok(s.Drafts.CreateDraft(ctx, &v1.CreateDraftRequest{Parent: "farm"}))(t).GetDraft().GetName()
-	w.must(s.Drafts.AddDraftSource(ctx, &v1.AddDraftSourceRequest{Parent: draft, Spec: &v1.DocumentSpec{KnowledgeBase: "farm", DocumentId: "plan"},
-		Source: &v1.AddDraftSourceRequest_Text{Text: "Sell the mill."}}))
+	w.must(s.Drafts.AddDraftSource(ctx, &v1.AddDraftSourceRequest{
+		Parent: draft,
+		Spec:   &v1.DocumentSpec{KnowledgeBase: "farm", DocumentId: "plan"},
+		Source: &v1.AddDraftSourceRequest_Text{Text: "Sell the mill."},
+	}))
 	older := w.create(s)
 
 	w.must(s.Drafts.CommitDraft(ctx, &v1.CommitDraftRequest{Name: draft}))
@@ -53,14 +62,26 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 	for _, id := range []string{"mill", "tractor", "plan"} {
 		w.must(s.Documents.DeleteDocument(ctx, &v1.DeleteDocumentRequest{Name: docs + id}))
 	}
-	w.must(s.Documents.UpdateDocument(ctx, &v1.UpdateDocumentRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
-		Document: &v1.Document{Name: docs + "silo", Access: &v1.AccessRule{Allow: []*v1.AllowList{{Principals: []string{"user:ada"}}}}}}))
+	w.must(s.Documents.UpdateDocument(ctx, &v1.UpdateDocumentRequest{
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+		Document: &v1.Document{
+			Name:   docs + "silo",
+			Access: &v1.AccessRule{Allow: []*v1.AllowList{{Principals: []string{"user:ada"}}}},
+		},
+	}))
 	w.must(s.Files.DeleteFile(ctx, &v1.DeleteFileRequest{Name: w.file}))
 	w.must(s.KBs.DeleteKnowledgeBase(ctx, &v1.DeleteKnowledgeBaseRequest{Name: "barn"}))
 	w.must(s.Access.RevokeApiKey(ctx, &v1.RevokeApiKeyRequest{Name: leaked.GetApiKey().GetName()}))
 	w.must(s.Access.RemoveRoleBinding(ctx, &v1.RemoveRoleBindingRequest{Subject: "bob"}))
 	bind("carol", "viewer")
-	w.must(s.Webhooks.DeleteWebhook(ctx, &v1.DeleteWebhookRequest{Name: ok(s.Webhooks.ListWebhooks(ctx, &v1.ListWebhooksRequest{}))(t).GetWebhooks()[0].GetName()}))
+	w.must(
+		s.Webhooks.DeleteWebhook(
+			ctx,
+			&v1.DeleteWebhookRequest{
+				Name: ok(s.Webhooks.ListWebhooks(ctx, &v1.ListWebhooksRequest{}))(t).GetWebhooks()[0].GetName(),
+			},
+		),
+	)
 	w.must(s.Groups.SetGroup(ctx, &v1.SetGroupRequest{Group: "staff", Members: []string{"user:u2"}}))
 	w.must(s.Erasures.EraseEndUser(ctx, &v1.EraseEndUserRequest{User: "u1"}))
 	w.must(s.Operator.Admin.SuspendTenant(ctx, &v1.SuspendTenantRequest{Name: "suspended"}))
@@ -80,7 +101,12 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 	s.Settle(t, s.AddText(t, "farm", "later", "Added after the restore.").GetName())
 	bind("dave", "editor")
 	listed := w.run(s, "replay", newer)
-	if got := ok(s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: "u1"}))(t); len(got.GetFeedback())*len(got.GetConversations()) == 0 || !strings.Contains(listed, docs+"mill") {
+	if got := ok(
+		s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: "u1"}),
+	)(
+		t,
+	); len(got.GetFeedback())*len(got.GetConversations()) == 0 ||
+		!strings.Contains(listed, docs+"mill") {
 		t.Fatalf("a dry run left %v, and listed %s", got, listed)
 	}
 	w.run(s, "replay", ledger, "--yes", "--master-key-file", w.masterKey, "--bring-back", "tenants/dev/"+docs+"tractor")
@@ -107,7 +133,15 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 	if slices.Sort(left); strings.Join(left, " ") != "carol=viewer dave=editor large later tractor" {
 		t.Errorf("a viewer's documents, and the roles: %v", left)
 	}
-	if got := ok(s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: "u1"}))(t).String() + ok(s.Webhooks.ListWebhooks(ctx, &v1.ListWebhooksRequest{}))(t).String(); got != "" {
+	if got := ok(
+		s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: "u1"}),
+	)(
+		t,
+	).String() + ok(
+		s.Webhooks.ListWebhooks(ctx, &v1.ListWebhooksRequest{}),
+	)(
+		t,
+	).String(); got != "" {
 		t.Errorf("the end user or the webhook is back: %s", got)
 	}
 	if out := w.run(s, "replay", newer); strings.Count(out, "tenants/") != 1 {
@@ -117,8 +151,10 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 }
 
 func (w *backupWorld) setAudience(s *nodetest.Server, document, audience string) {
-	w.must(s.Documents.UpdateDocument(w.Context(), &v1.UpdateDocumentRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"metadata"}},
-		Document: &v1.Document{Name: document, Metadata: map[string]string{"audience": audience}}}))
+	w.must(s.Documents.UpdateDocument(w.Context(), &v1.UpdateDocumentRequest{
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"metadata"}},
+		Document:   &v1.Document{Name: document, Metadata: map[string]string{"audience": audience}},
+	}))
 }
 
 func TestARestoredTextHasItsLastMetadata_M4(t *testing.T) {
@@ -128,8 +164,15 @@ func TestARestoredTextHasItsLastMetadata_M4(t *testing.T) {
 	s := w.start("")
 	s.CreateKB(t, "farm")
 	put := func(id, text, audience string) {
-		w.must(s.Documents.CreateDocument(ctx, &v1.CreateDocumentRequest{Source: &v1.CreateDocumentRequest_Text{Text: text + " of grain: " + id},
-			Spec: &v1.DocumentSpec{KnowledgeBase: "farm", DocumentId: id, DisplayName: id, Metadata: map[string]string{"audience": audience}}}))
+		w.must(s.Documents.CreateDocument(ctx, &v1.CreateDocumentRequest{
+			Source: &v1.CreateDocumentRequest_Text{Text: text + " of grain: " + id},
+			Spec: &v1.DocumentSpec{
+				KnowledgeBase: "farm",
+				DocumentId:    id,
+				DisplayName:   id,
+				Metadata:      map[string]string{"audience": audience},
+			},
+		}))
 		s.Settle(t, docs+id)
 	}
 	for id, audience := range map[string]string{"kept": "all", "hidden": "all", "redacted": "all", "metadata": "all", "secret": "staff"} {
@@ -149,7 +192,10 @@ func TestARestoredTextHasItsLastMetadata_M4(t *testing.T) {
 	}
 	w.run(s, "restore", path, "--kb", "farm", "--as", "undone", "--bring-back", "*/metadata")
 	for base, want := range map[string]string{"copy": "kept", "undone": "hidden kept redacted"} {
-		visitor := mint(t, s.URL, s.Clients, &v1.TokenScope{KnowledgeBases: []string{base}, Filter: `metadata.audience = "all"`})
+		visitor := mint(t, s.URL, s.Clients, &v1.TokenScope{
+			KnowledgeBases: []string{base},
+			Filter:         `metadata.audience = "all"`,
+		})
 		var found []string
 		for _, hit := range ok(visitor.Search.Search(ctx, &v1.SearchRequest{KnowledgeBase: base, Query: "grain"}))(t).GetHits() {
 			found = append(found, filepath.Base(hit.GetDocument()))

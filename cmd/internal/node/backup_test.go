@@ -37,8 +37,10 @@ func (w *backupWorld) createUnderWrites(s *nodetest.Server, kb string) (path str
 	var writer sync.WaitGroup
 	writer.Go(func() {
 		for i := 0; i < 20 && ctx.Err() == nil; i++ {
-			_, err := s.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: kb},
-				Source: &granaryv1.CreateDocumentRequest_Text{Text: fmt.Sprint("Concurrent document ", i)}})
+			_, err := s.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{
+				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: kb},
+				Source: &granaryv1.CreateDocumentRequest_Text{Text: fmt.Sprint("Concurrent document ", i)},
+			})
 			if err != nil {
 				w.Errorf("a write during the backup: %v", err)
 			}
@@ -60,7 +62,10 @@ func TestO1_BackupUnderWritesRestoresIntoEitherStore(t *testing.T) {
 		kb := fmt.Sprint("busy", i)
 		path, acknowledged := w.createUnderWrites(s, kb)
 		s.Stop()
-		if data, err := os.ReadFile(path); err != nil || bytes.Contains(data, []byte("Grain is kept")) || bytes.Contains(data, w.large[:32]) {
+		if data, err := os.ReadFile(
+			path,
+		); err != nil || bytes.Contains(data, []byte("Grain is kept")) ||
+			bytes.Contains(data, w.large[:32]) {
 			t.Fatalf("the backup has plaintext, or cannot be read: %v", err)
 		}
 		if out := w.run(nil, "verify", path); !strings.Contains(out, kb+",farm") {
@@ -133,12 +138,23 @@ func TestO1_BadBackupKeyOrTargetIsRefusedAndChangesNothing(t *testing.T) {
 
 	// A server does not start an empty database beside an embedded store, and leaves it fit for the restore.
 	s.Stop()
-	cfg := node.Config{Dev: true, Data: s.Data, Listen: "127.0.0.1:0", Store: node.Secret(url), Metrics: node.MetricsConfig{Listen: "none"},
-		Cluster: node.ClusterConfig{Gossip: nodetest.FreeAddr(t), Actors: nodetest.FreeAddr(t)}}
+	cfg := node.Config{
+		Dev:     true,
+		Data:    s.Data,
+		Listen:  "127.0.0.1:0",
+		Store:   node.Secret(url),
+		Metrics: node.MetricsConfig{Listen: "none"},
+		Cluster: node.ClusterConfig{Gossip: nodetest.FreeAddr(t), Actors: nodetest.FreeAddr(t)},
+	}
 	w.configure(&cfg)
 	completed, err := cfg.Complete()
 	w.must(nil, err)
-	if _, err := node.Start(t.Context(), completed, io.Discard); err == nil || !strings.Contains(err.Error(), "granary.db") || !strings.Contains(err.Error(), "granary backup restore") {
+	if _, err := node.Start(
+		t.Context(),
+		completed,
+		io.Discard,
+	); err == nil || !strings.Contains(err.Error(), "granary.db") ||
+		!strings.Contains(err.Error(), "granary backup restore") {
 		t.Fatalf("store beside an embedded store: %v", err)
 	}
 	w.run(nil, append(restore, "--store", url)...)
@@ -190,7 +206,22 @@ func TestO1_KnowledgeBaseAndTenantRestoreIntoARunningServer(t *testing.T) {
 	w.expectAuditVerifies(s.Clients)
 
 	w.expectFailure(s, "MASTER_KEY_MISSING", "restore", path, "--kb", "farm", "--as", "acme/farm")
-	if out := w.run(s, "restore", path, "--tenant", "dev", "--as", "acme", "--master-key-file", w.masterKey, "--bring-back", "*"); !strings.Contains(out, "API keys not restored: 1") {
+	if out := w.run(
+		s,
+		"restore",
+		path,
+		"--tenant",
+		"dev",
+		"--as",
+		"acme",
+		"--master-key-file",
+		w.masterKey,
+		"--bring-back",
+		"*",
+	); !strings.Contains(
+		out,
+		"API keys not restored: 1",
+	) {
 		t.Errorf("no warning about the API key: %s", out)
 	}
 	acme := w.admin(s, "acme")
@@ -201,13 +232,19 @@ func TestO1_KnowledgeBaseAndTenantRestoreIntoARunningServer(t *testing.T) {
 	w.must(nil, err)
 	usage, err := acme.Tenants.GetUsage(ctx, &granaryv1.GetUsageRequest{})
 	w.must(nil, err)
-	counted := slices.ContainsFunc(usage.GetUsage().GetQuotas(), func(q *granaryv1.Quota) bool { return q.GetUsed() > int64(len(w.large)) })
-	if len(roles.GetBindings()) != 1 || len(hooks.GetWebhooks()) != 1 || !hooks.GetWebhooks()[0].GetDisabled() || !counted {
+	counted := slices.ContainsFunc(usage.GetUsage().GetQuotas(), func(q *granaryv1.Quota) bool {
+		return q.GetUsed() > int64(len(w.large))
+	})
+	if len(roles.GetBindings()) != 1 || len(hooks.GetWebhooks()) != 1 || !hooks.GetWebhooks()[0].GetDisabled() ||
+		!counted {
 		t.Errorf("the restored tenant has %v, %v and %v", roles, hooks, usage)
 	}
 
 	// An erased tenant returns under its own name, with its API keys.
-	w.must(s.Operator.Admin.DeleteTenant(ctx, &granaryv1.DeleteTenantRequest{Name: "dev", UndeleteFor: durationpb.New(0)}))
+	w.must(s.Operator.Admin.DeleteTenant(ctx, &granaryv1.DeleteTenantRequest{
+		Name:        "dev",
+		UndeleteFor: durationpb.New(0),
+	}))
 	nodetest.Await(t, "the tenant is erased, although it has a file", func() bool { return s.Logged("tenant erased") })
 	w.run(s, "restore", path, "--tenant", "dev")
 	s.Restart()
@@ -228,7 +265,9 @@ func TestO1_TenantRestoresIntoAnotherClusterWithItsVectorsInQdrant(t *testing.T)
 
 	w.masterKey = w.newMasterKey()
 	qdrant := qdranttest.New(t, "")
-	c := nodetest.StartCluster(t, pg.Database(t), 2, w.configure, inQdrant(qdrant.Addr()), func(c *node.Config) { c.Qdrant.Timeout = time.Minute })
+	c := nodetest.StartCluster(t, pg.Database(t), 2, w.configure, inQdrant(qdrant.Addr()), func(c *node.Config) {
+		c.Qdrant.Timeout = time.Minute
+	})
 	w.expectFailure(c.Nodes[0].Server, "MASTER_KEY_MISSING", "restore", path, "--tenant", "dev")
 	w.run(c.Nodes[0].Server, "restore", path, "--tenant", "dev", "--master-key-file", key)
 	remote := c.KBs(c.Nodes[1], "dev", "copy", 1)[0]
@@ -244,7 +283,9 @@ func TestO1_ScheduledBackupRestoresWithTheKeyInTheDataDirectory(t *testing.T) {
 	t.Parallel()
 	w, backups, target := newBackupWorld(t), t.TempDir(), t.TempDir()
 	s := nodetest.Start(t, func(c *node.Config) { c.Backup.Directory = backups })
-	nodetest.Await(t, "the metric shows a backup", func() bool { return s.Metrics(t).Sum("granary_backup_size_bytes") > 0 })
+	nodetest.Await(t, "the metric shows a backup", func() bool {
+		return s.Metrics(t).Sum("granary_backup_size_bytes") > 0
+	})
 	files, err := filepath.Glob(filepath.Join(backups, "*"))
 	if w.must(nil, err); len(files) != 1 || s.Metrics(t).Sum("granary_backup_age_seconds") > time.Hour.Seconds() {
 		t.Fatalf("backups: %v", files)
@@ -260,11 +301,16 @@ func TestARestoreKeepsErasuresAndRevocations_M4(t *testing.T) {
 	w.populate(s)
 	const docs = "knowledgeBases/farm/documents/"
 	setRule := func(id string, rule *granaryv1.AccessRule) {
-		w.must(s.Documents.UpdateDocument(ctx, &granaryv1.UpdateDocumentRequest{Document: &granaryv1.Document{Name: docs + id, Access: rule},
-			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}}}))
+		w.must(s.Documents.UpdateDocument(ctx, &granaryv1.UpdateDocumentRequest{
+			Document:   &granaryv1.Document{Name: docs + id, Access: rule},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+		}))
 	}
 	w.must(s.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "temps", Members: []string{"user:u1"}}))
-	setRule("large", &granaryv1.AccessRule{Allow: []*granaryv1.AllowList{{Principals: []string{kb.Everyone}}}, Deny: []string{"group:temps"}})
+	setRule("large", &granaryv1.AccessRule{
+		Allow: []*granaryv1.AllowList{{Principals: []string{kb.Everyone}}},
+		Deny:  []string{"group:temps"},
+	})
 	path := w.create(s)
 	w.must(s.Documents.DeleteDocument(ctx, &granaryv1.DeleteDocumentRequest{Name: docs + "mill"}))
 	w.must(s.Files.DeleteFile(ctx, &granaryv1.DeleteFileRequest{Name: w.file}))
@@ -285,7 +331,8 @@ func TestARestoreKeepsErasuresAndRevocations_M4(t *testing.T) {
 	}
 	viewer := nodetest.Dial(t, s.URL, w.apiKey)
 	out := w.run(s, "restore", path, "--kb", "farm", "--as", "copy")
-	if !strings.Contains(out, docs+"mill") || !strings.Contains(out, docs+"silo/access") || !strings.Contains(out, w.file) {
+	if !strings.Contains(out, docs+"mill") || !strings.Contains(out, docs+"silo/access") ||
+		!strings.Contains(out, w.file) {
 		t.Errorf("the restore does not list what it withheld: %s", out)
 	}
 	expect(s.Clients, "copy", "large silo tractor")
@@ -298,7 +345,15 @@ func TestARestoreKeepsErasuresAndRevocations_M4(t *testing.T) {
 	expect(s.Clients, "second", "large mill silo tractor")
 	w.run(s, "restore", path, "--tenant", "dev", "--as", "acme", "--master-key-file", w.masterKey)
 	acme := w.admin(s, "acme")
-	bases, roles := ok(acme.KBs.ListKnowledgeBases(ctx, &granaryv1.ListKnowledgeBasesRequest{}))(t), ok(acme.Access.ListRoleBindings(ctx, &granaryv1.ListRoleBindingsRequest{}))(t)
+	bases, roles := ok(
+		acme.KBs.ListKnowledgeBases(ctx, &granaryv1.ListKnowledgeBasesRequest{}),
+	)(
+		t,
+	), ok(
+		acme.Access.ListRoleBindings(ctx, &granaryv1.ListRoleBindingsRequest{}),
+	)(
+		t,
+	)
 	if len(bases.GetKnowledgeBases())+len(roles.GetBindings()) > 0 {
 		t.Errorf("the restored tenant has %v and %v", bases, roles)
 	}

@@ -42,7 +42,11 @@ type backupWorld struct {
 }
 
 func newBackupWorld(t *testing.T) *backupWorld {
-	w := &backupWorld{T: t, signingKey: filepath.Join(t.TempDir(), "signing.key"), large: make([]byte, backup.BlobPartSize+99_999)}
+	w := &backupWorld{
+		T:          t,
+		signingKey: filepath.Join(t.TempDir(), "signing.key"),
+		large:      make([]byte, backup.BlobPartSize+99_999),
+	}
 	w.masterKey = w.newMasterKey()
 	_, _ = rand.NewChaCha8([32]byte{}).Read(w.large)
 	service := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
@@ -95,7 +99,11 @@ func (w *backupWorld) start(store string, edit ...func(*node.Config)) *nodetest.
 	w.Helper()
 	return nodetest.Start(w.T, append([]func(*node.Config){w.configure, func(c *node.Config) {
 		if strings.HasPrefix(store, "postgres:") {
-			c.Store, c.Cluster = node.Secret(store), node.ClusterConfig{Gossip: nodetest.FreeAddr(w), Actors: nodetest.FreeAddr(w), Lease: nodetest.Lease}
+			c.Store, c.Cluster = node.Secret(store), node.ClusterConfig{
+				Gossip: nodetest.FreeAddr(w),
+				Actors: nodetest.FreeAddr(w),
+				Lease:  nodetest.Lease,
+			}
 		} else if store != "" {
 			c.Data = store
 		}
@@ -154,7 +162,11 @@ func (w *backupWorld) create(s *nodetest.Server) string {
 func (w *backupWorld) populate(s *nodetest.Server) {
 	ctx := w.Context()
 	w.must(s.Access.CreateWorkspace(ctx, &granaryv1.CreateWorkspaceRequest{WorkspaceId: "fields"}))
-	w.must(s.KBs.CreateKnowledgeBase(ctx, &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "farm", Workspace: "fields", KeepVersions: durationpb.New(24 * time.Hour)}))
+	w.must(s.KBs.CreateKnowledgeBase(ctx, &granaryv1.CreateKnowledgeBaseRequest{
+		KnowledgeBaseId: "farm",
+		Workspace:       "fields",
+		KeepVersions:    durationpb.New(24 * time.Hour),
+	}))
 	add := func(id string, request *granaryv1.CreateDocumentRequest) string {
 		request.Spec = &granaryv1.DocumentSpec{KnowledgeBase: "farm", DocumentId: id, DisplayName: id}
 		r, err := s.Documents.CreateDocument(ctx, request)
@@ -169,15 +181,29 @@ func (w *backupWorld) populate(s *nodetest.Server) {
 		add(id, text(farm[id]))
 	}
 	add("large", &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Data{Data: w.large}})
-	w.file = uploadFile(w.T, s.Clients, []byte("farm: Flour is sold in sacks."), &granaryv1.FileSpec{DisplayName: "sacks.txt"}).GetName()
+	w.file = uploadFile(
+		w.T,
+		s.Clients,
+		[]byte("farm: Flour is sold in sacks."),
+		&granaryv1.FileSpec{DisplayName: "sacks.txt"},
+	).GetName()
 	add("", &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_File{File: w.file}})
 	w.must(s.Documents.DeleteDocument(ctx, &granaryv1.DeleteDocumentRequest{Name: add("old", text("Old flour."))}))
 	w.awaitReceipts(s.Clients, 1)
-	key, err := s.Access.CreateApiKey(ctx, &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}})
+	key, err := s.Access.CreateApiKey(
+		ctx,
+		&granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}},
+	)
 	w.must(nil, err)
 	w.apiKey = key.GetSecret()
-	w.must(s.Access.SetRoleBinding(ctx, &granaryv1.SetRoleBindingRequest{Binding: &granaryv1.RoleBinding{Subject: "bob", Grant: &granaryv1.AccessGrant{Role: "editor"}}}))
-	w.must(s.Webhooks.CreateWebhook(ctx, &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{Url: w.embedding, KnowledgeBases: []string{"unused"}}}))
+	w.must(s.Access.SetRoleBinding(ctx, &granaryv1.SetRoleBindingRequest{Binding: &granaryv1.RoleBinding{
+		Subject: "bob",
+		Grant:   &granaryv1.AccessGrant{Role: "editor"},
+	}}))
+	w.must(s.Webhooks.CreateWebhook(ctx, &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{
+		Url:            w.embedding,
+		KnowledgeBases: []string{"unused"},
+	}}))
 	w.must(s.Operator.Keys.RotateKey(ctx, &granaryv1.RotateKeyRequest{Tenant: "dev"}))
 	w.must(s.Audit.GetCheckpoint(ctx, &granaryv1.GetCheckpointRequest{Refresh: true}))
 }
@@ -207,7 +233,13 @@ func (w *backupWorld) observe(c *nodetest.Clients, kb string) string {
 	w.must(nil, err)
 	for _, d := range list.GetDocuments() {
 		for version := range d.GetVersion() {
-			fmt.Fprintln(&out, d.GetDisplayName(), d.GetState(), d.GetUpdateTime().AsTime(), crc32.ChecksumIEEE(w.download(c, d.GetName(), version+1)))
+			fmt.Fprintln(
+				&out,
+				d.GetDisplayName(),
+				d.GetState(),
+				d.GetUpdateTime().AsTime(),
+				crc32.ChecksumIEEE(w.download(c, d.GetName(), version+1)),
+			)
 		}
 	}
 	return out.String()
@@ -215,7 +247,10 @@ func (w *backupWorld) observe(c *nodetest.Clients, kb string) string {
 
 func (w *backupWorld) download(c *nodetest.Clients, name string, version int64) (data []byte) {
 	w.Helper()
-	stream, err := c.Documents.DownloadDocument(w.Context(), &granaryv1.DownloadDocumentRequest{Name: name, Version: version})
+	stream, err := c.Documents.DownloadDocument(
+		w.Context(),
+		&granaryv1.DownloadDocumentRequest{Name: name, Version: version},
+	)
 	w.must(nil, err)
 	defer stream.Close()
 	for {

@@ -76,14 +76,17 @@ func (b backups) Backup(ctx context.Context, to io.Writer, ledger bool) error {
 func (b backups) Run(ctx context.Context, full bool) (*v1.RunBackupResponse, error) {
 	switch {
 	case b.n.schedule.Load() == nil:
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBackupNotScheduled, "Node %s has no backup.directory. Set it, or use granary backup create.", b.n.cfg.Node)
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBackupNotScheduled,
+			"Node %s has no backup.directory. Set it, or use granary backup create.", b.n.cfg.Node)
 	case b.n.pause.isPaused():
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBackupNotScheduled, "A paused cluster writes no scheduled backups. Resume it, or use granary backup create.")
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBackupNotScheduled,
+			"A paused cluster writes no scheduled backups. Resume it, or use granary backup create.")
 	}
 	result, err := b.n.schedule.Load().RunNow(ctx, full)
 	switch _, explained := errors.AsType[*apierror.Error](err); {
 	case errors.Is(err, backup.ErrBusy):
-		err = apierror.Errorf(apierror.CodeAborted, apierror.ReasonBackupRunning, "Another backup is being written. Retry when it has finished.")
+		err = apierror.Errorf(apierror.CodeAborted, apierror.ReasonBackupRunning,
+			"Another backup is being written. Retry when it has finished.")
 	case err != nil && !explained && ctx.Err() == nil:
 		err = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The backup failed: %v.", err)
 	}
@@ -97,9 +100,16 @@ func (b backups) write(ctx context.Context, start backup.StartFunc) error {
 		return fmt.Errorf("a store of type %T cannot be backed up", n.bucket.store.Inner)
 	}
 	e := n.cfg.Encryption
-	h := backup.Header{Created: time.Now().UTC(), ServerVersion: version(), DataFormat: kb.FormatNewest, Store: "postgres", Qdrant: n.cfg.Qdrant.URL != ""}
+	h := backup.Header{
+		Created:       time.Now().UTC(),
+		ServerVersion: version(),
+		DataFormat:    kb.FormatNewest,
+		Store:         "postgres",
+		Qdrant:        n.cfg.Qdrant.URL != "",
+	}
 	if !n.cfg.shared() {
-		h.Store, h.KeyInDataDirectory = "embedded", e.MasterKeyFile == "" && e.KMSURI == "" && len(n.cfg.masterKeys) == 0
+		h.Store, h.KeyInDataDirectory = "embedded", e.MasterKeyFile == "" && e.KMSURI == "" &&
+			len(n.cfg.masterKeys) == 0
 	}
 	b.awaitAuditShipping(ctx)
 	objects, err := n.bucket.store.Count(ctx)
@@ -116,7 +126,8 @@ func (b backups) write(ctx context.Context, start backup.StartFunc) error {
 		err = source.Backup(ctx, w)
 	}
 	if errors.Is(err, postgres.ErrBackupNewerSchema) {
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished, "A newer release has migrated the database. Take the backup through an upgraded node.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished,
+			"A newer release has migrated the database. Take the backup through an upgraded node.")
 	}
 	if err != nil {
 		return err
@@ -155,8 +166,16 @@ func (n *Node) startBackups(context.Context) error {
 		}
 		to = backup.Bucket{Client: client, StoreID: n.sealed.ID()}
 	}
-	s := &backup.Schedule{Directory: to, Every: c.Every, Keep: c.Keep, Incremental: c.Incremental,
-		Write: backups{n}.write, Keyring: func() backup.Keyring { return n.sealed.BackupKeyring() }, Paused: n.pause.isPaused, Logger: n.log}
+	s := &backup.Schedule{
+		Directory:   to,
+		Every:       c.Every,
+		Keep:        c.Keep,
+		Incremental: c.Incremental,
+		Write:       backups{n}.write,
+		Keyring:     func() backup.Keyring { return n.sealed.BackupKeyring() },
+		Paused:      n.pause.isPaused,
+		Logger:      n.log,
+	}
 	if n.database != nil {
 		s.Lock = n.database.LockBackups
 	}
@@ -188,7 +207,10 @@ func (n *Node) checkAbandonedStore(ctx context.Context, database storeapi.KeySto
 			"migrate it with granary backup create and granary backup restore, or delete it", "file", file)
 		return nil
 	}
-	return configErrorf("store is set and its database is empty, but the embedded store %s has data. To migrate it, start the server without store, "+
-		"run \"granary backup create FILE\", and then \"granary backup restore FILE --master-key-file KEY --store URL\". "+
-		"To start empty, use another data directory", file)
+	return configErrorf(
+		"store is set and its database is empty, but the embedded store %s has data. To migrate it, start the server without store, "+
+			"run \"granary backup create FILE\", and then \"granary backup restore FILE --master-key-file KEY --store URL\". "+
+			"To start empty, use another data directory",
+		file,
+	)
 }

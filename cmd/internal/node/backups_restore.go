@@ -24,11 +24,20 @@ import (
 
 // Restore implements gateway.Backups. It first loads the backup into a temporary embedded store,
 // still encrypted, so that an invalid backup changes nothing.
-func (b backups) Restore(ctx context.Context, h *nodev1.Header, spec *v1.RestoreBackupSpec, from io.Reader) (*v1.RestoreBackupResponse, error) {
+func (b backups) Restore(
+	ctx context.Context,
+	h *nodev1.Header,
+	spec *v1.RestoreBackupSpec,
+	from io.Reader,
+) (*v1.RestoreBackupResponse, error) {
 	n := b.n
-	if h.GetTenant() != spec.GetSourceTenant() && spec.GetMasterKey() == "" { // an operator token alone must not reveal documents
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonMasterKeyMissing,
-			"Restoring into another tenant gives it access to the data, so it requires the master key. Pass --master-key-file or --kms-uri.")
+	if h.GetTenant() != spec.GetSourceTenant() &&
+		spec.GetMasterKey() == "" { // an operator token alone must not reveal documents
+		return nil, apierror.Errorf(
+			apierror.CodeFailedPrecondition,
+			apierror.ReasonMasterKeyMissing,
+			"Restoring into another tenant gives it access to the data, so it requires the master key. Pass --master-key-file or --kms-uri.",
+		)
 	}
 	staged, err := b.stage(ctx, spec.GetMasterKey(), from)
 	if err == nil && staged.isLedger {
@@ -38,8 +47,17 @@ func (b backups) Restore(ctx context.Context, h *nodev1.Header, spec *v1.Restore
 	if err != nil {
 		return nil, restoreError(err)
 	}
-	cfg := restore.Config{From: staged, To: n.store, Asker: n.asker, Header: h, SourceTenant: spec.GetSourceTenant(), Models: staged.models, BringBack: spec.GetBringBack(),
-		DefaultTier: settings.Tier(n.cfg.Tier), AcceptsKey: func(id string) bool { return apikey.Key{Tenant: h.GetTenant(), ID: id}.Issued(n.pepper) }}
+	cfg := restore.Config{
+		From:         staged,
+		To:           n.store,
+		Asker:        n.asker,
+		Header:       h,
+		SourceTenant: spec.GetSourceTenant(),
+		Models:       staged.models,
+		BringBack:    spec.GetBringBack(),
+		DefaultTier:  settings.Tier(n.cfg.Tier),
+		AcceptsKey:   func(id string) bool { return apikey.Key{Tenant: h.GetTenant(), ID: id}.Issued(n.pepper) },
+	}
 	var result *v1.RestoreBackupResponse
 	if source := spec.GetSourceKnowledgeBase(); source != "" {
 		result, err = restore.KnowledgeBase(ctx, cfg, source, cmp.Or(spec.GetKnowledgeBase(), source))
@@ -50,15 +68,24 @@ func (b backups) Restore(ctx context.Context, h *nodev1.Header, spec *v1.Restore
 }
 
 // Replay implements gateway.Backups.
-func (b backups) Replay(ctx context.Context, h *nodev1.Header, spec *v1.ReplayBackupSpec, from io.Reader) (*v1.RestoreBackupResponse, error) {
+func (b backups) Replay(
+	ctx context.Context,
+	h *nodev1.Header,
+	spec *v1.ReplayBackupSpec,
+	from io.Reader,
+) (*v1.RestoreBackupResponse, error) {
 	n := b.n
 	staged, err := b.stage(ctx, spec.GetMasterKey(), from)
 	defer staged.discard()
 	if err != nil {
 		return nil, restoreError(err)
 	}
-	if !hmac.Equal(staged.SignBackup(nil), n.sealed.SignBackup(nil)) { // proves the same keys, which the public store ID does not
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid, "The file is from another store. Replay a newer backup of the store that was restored.")
+	if !hmac.Equal(
+		staged.SignBackup(nil),
+		n.sealed.SignBackup(nil),
+	) { // proves the same keys, which the public store ID does not
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid,
+			"The file is from another store. Replay a newer backup of the store that was restored.")
 	}
 	all := &v1.RestoreBackupResponse{}
 	for {
@@ -69,9 +96,25 @@ func (b backups) Replay(ctx context.Context, h *nodev1.Header, spec *v1.ReplayBa
 		}
 		for _, id := range tenants {
 			h.Tenant = id
-			result := restore.Replay(ctx, restore.ReplayConfig{DryRun: spec.GetValidateOnly(), Conversations: n.store, ConversationPrefix: service.ConversationPrefixOf,
-				Config: restore.Config{From: staged, To: n.store, Asker: n.asker, Header: h, SourceTenant: id, BringBack: spec.GetBringBack(), DefaultTier: settings.Tier(n.cfg.Tier)}})
-			all.Withheld, all.Warnings = append(all.Withheld, result.GetWithheld()...), append(all.Warnings, result.GetWarnings()...)
+			result := restore.Replay(ctx, restore.ReplayConfig{
+				DryRun:             spec.GetValidateOnly(),
+				Conversations:      n.store,
+				ConversationPrefix: service.ConversationPrefixOf,
+				Config: restore.Config{
+					From:         staged,
+					To:           n.store,
+					Asker:        n.asker,
+					Header:       h,
+					SourceTenant: id,
+					BringBack:    spec.GetBringBack(),
+					DefaultTier:  settings.Tier(n.cfg.Tier),
+				},
+			})
+			all.Withheld, all.Warnings = append(
+				all.Withheld,
+				result.GetWithheld()...), append(
+				all.Warnings,
+				result.GetWarnings()...)
 		}
 	}
 }
@@ -126,10 +169,17 @@ func (b backups) stage(ctx context.Context, masterKey string, from io.Reader) (s
 func restoreError(err error) error {
 	switch {
 	case errors.Is(err, sealed.ErrMasterKey):
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonMasterKeyMissing,
-			"The backup was encrypted with a master key that this server does not have. Pass that key with --master-key-file or --kms-uri.")
-	case errors.Is(err, backup.ErrInvalid), errors.Is(err, backup.ErrNewer), errors.Is(err, storeapi.ErrCorrupt), errors.Is(err, sealed.ErrUnencrypted):
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid, "The backup cannot be restored: %v.", err)
+		return apierror.Errorf(
+			apierror.CodeFailedPrecondition,
+			apierror.ReasonMasterKeyMissing,
+			"The backup was encrypted with a master key that this server does not have. Pass that key with --master-key-file or --kms-uri.",
+		)
+	case errors.Is(err, backup.ErrInvalid),
+		errors.Is(err, backup.ErrNewer),
+		errors.Is(err, storeapi.ErrCorrupt),
+		errors.Is(err, sealed.ErrUnencrypted):
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid,
+			"The backup cannot be restored: %v.", err)
 	}
 	return err
 }

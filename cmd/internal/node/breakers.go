@@ -33,7 +33,8 @@ func (c *Completed) checkBreakers() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Breakers)) {
 		service, operation, one := strings.Cut(name, ":")
 		if !slices.Contains(breaker.Services(), service) || one && operation == "" {
-			return configErrorf("breakers: %q must be one of %s, optionally followed by :OPERATION", name, strings.Join(breaker.Services(), ", "))
+			return configErrorf("breakers: %q must be one of %s, optionally followed by :OPERATION",
+				name, strings.Join(breaker.Services(), ", "))
 		}
 		if b := c.Breakers[name]; b.Failures < 0 || b.Pause < 0 || b.Successes < 0 || b.AtOnce < 0 || b.Wait < 0 {
 			return configErrorf("breakers.%s: values must not be negative", name)
@@ -62,8 +63,15 @@ func (n *Node) openBreakers() []*nodev1.NodeBreaker {
 		if s.Phase == breaker.Closed {
 			continue
 		}
-		out = append(out, &nodev1.NodeBreaker{Service: s.Service, Operation: s.Operation, HalfOpen: s.Phase == breaker.HalfOpen,
-			Since: timestamppb.New(s.Since), Again: timestamppb.New(s.RetryAt), Failure: s.Kind, Failed: timestamppb.New(s.LastFailure)})
+		out = append(out, &nodev1.NodeBreaker{
+			Service:   s.Service,
+			Operation: s.Operation,
+			HalfOpen:  s.Phase == breaker.HalfOpen,
+			Since:     timestamppb.New(s.Since),
+			Again:     timestamppb.New(s.RetryAt),
+			Failure:   s.Kind,
+			Failed:    timestamppb.New(s.LastFailure),
+		})
 	}
 	return out
 }
@@ -76,10 +84,22 @@ func (n *Node) describe(d *nodev1.NodeDescription) {
 	d.Healthy = len(d.GetProblems()) == 0
 	stats := n.database.Stats()
 	for name, p := range map[string]postgres.PoolStats{"commits": stats.Commits, "bulk": stats.Bulk} {
-		d.Pools = append(d.Pools, &nodev1.NodePool{Name: name, Max: p.Max, Acquired: p.Acquired, Waits: p.Waited, WaitSeconds: p.WaitTime.Seconds()})
+		d.Pools = append(d.Pools, &nodev1.NodePool{
+			Name:        name,
+			Max:         p.Max,
+			Acquired:    p.Acquired,
+			Waits:       p.Waited,
+			WaitSeconds: p.WaitTime.Seconds(),
+		})
 	}
 	for _, r := range n.grains.Rerankings(rerankingsTold) {
-		d.Rerankings = append(d.Rerankings, &nodev1.NodeReranking{Tenant: r.Tenant, Grain: r.KnowledgeBase, Searches: r.Searches, Changed: r.Changed, Seconds: r.Took.Seconds()})
+		d.Rerankings = append(d.Rerankings, &nodev1.NodeReranking{
+			Tenant:   r.Tenant,
+			Grain:    r.KnowledgeBase,
+			Searches: r.Searches,
+			Changed:  r.Changed,
+			Seconds:  r.Took.Seconds(),
+		})
 	}
 }
 

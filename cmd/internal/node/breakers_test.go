@@ -16,7 +16,9 @@ func open(t *testing.T, m *nodetest.Member, service, operation string) *granaryv
 	t.Helper()
 	h := health(t, m)
 	all := h.GetHealth().GetBreakers()
-	i := slices.IndexFunc(all, func(b *granaryv1.Breaker) bool { return b.GetService() == service && b.GetOperation() == operation })
+	i := slices.IndexFunc(all, func(b *granaryv1.Breaker) bool {
+		return b.GetService() == service && b.GetOperation() == operation
+	})
 	if i < 0 {
 		return nil
 	}
@@ -45,14 +47,18 @@ func TestADatabaseThatFailsIsLeftAlone_E1_E4(t *testing.T) {
 					t.Fatal("a write was acknowledged")
 				}
 				b := open(t, m, "database", "commits")
-				return b != nil && b.GetLastFailure() != "" && b.GetNode() == "nodes/n1" && b.GetSinceTime().IsValid() && b.GetNextTryTime().IsValid()
+				return b != nil && b.GetLastFailure() != "" && b.GetNode() == "nodes/n1" &&
+					b.GetSinceTime().IsValid() &&
+					b.GetNextTryTime().IsValid()
 			})
 			if s := m.Metrics(t); s.Sum("granary_breaker_open", `service="database"`, `operation="commits"`) != 1 {
 				t.Error("metrics do not show it")
 			}
 			fail.end(m.Store)
 			writeUntilAcknowledged(t, m.Clients, "handbook", "after")
-			nodetest.Await(t, "all breakers are closed", func() bool { return len(health(t, m).GetHealth().GetBreakers()) == 0 })
+			nodetest.Await(t, "all breakers are closed", func() bool {
+				return len(health(t, m).GetHealth().GetBreakers()) == 0
+			})
 			if got := readAnswered(t, m.Clients, "handbook"); got != "after" {
 				t.Errorf("%q", got)
 			}
@@ -94,7 +100,8 @@ func TestALoneServerShowsWhatItLeavesAlone_E1(t *testing.T) {
 			t.Fatal(err)
 		}
 		open := r.GetHealth().GetBreakers()
-		return len(open) == 1 && open[0].GetOperation() == "embedding" && hasProblem(r, "DEPENDENCY_AWAY", open[0].GetNode())
+		return len(open) == 1 && open[0].GetOperation() == "embedding" &&
+			hasProblem(r, "DEPENDENCY_AWAY", open[0].GetNode())
 	})
 }
 

@@ -22,8 +22,24 @@ func addTagged(t *testing.T, s *nodetest.Server, id string, year int, tags ...st
 		spec.TypedMetadata["the year"] = client.Integer(year)
 	}
 	chunks := &granaryv1.ChunkList{Title: "Guide " + id, Chunks: []*granaryv1.SourceChunk{
-		{Text: "Contract.", Headings: []string{"Terms", "Notice for " + id}, Page: 7}, {Text: "# Two\n\nparagraphs of " + id}}}
-	r := ok(s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Chunks{Chunks: chunks}}))(t)
+		{
+			Text:     "Contract.",
+			Headings: []string{"Terms", "Notice for " + id},
+			Page:     7,
+		},
+		{Text: "# Two\n\nparagraphs of " + id},
+	}}
+	r := ok(
+		s.Documents.CreateDocument(
+			t.Context(),
+			&granaryv1.CreateDocumentRequest{
+				Spec:   spec,
+				Source: &granaryv1.CreateDocumentRequest_Chunks{Chunks: chunks},
+			},
+		),
+	)(
+		t,
+	)
 	s.Settle(t, r.GetDocument().GetName())
 }
 
@@ -44,7 +60,14 @@ func listedInPages(t *testing.T, s *nodetest.Server, req *granaryv1.ListDocument
 // browsed describes the tags and suggestions that a caller gets.
 func browsed(t *testing.T, c *nodetest.Clients, base, query string) (out string) {
 	t.Helper()
-	counted := ok(c.Search.ListFacets(t.Context(), &granaryv1.ListFacetsRequest{KnowledgeBase: base, Fields: []string{"metadata.tags"}, Query: query}))(t)
+	counted := ok(
+		c.Search.ListFacets(
+			t.Context(),
+			&granaryv1.ListFacetsRequest{KnowledgeBase: base, Fields: []string{"metadata.tags"}, Query: query},
+		),
+	)(
+		t,
+	)
 	for _, v := range counted.GetFacets()[0].GetValues() {
 		out += fmt.Sprint(v.GetValue(), "=", v.GetCount(), " ")
 	}
@@ -59,13 +82,25 @@ func checkWiki(t *testing.T, s *nodetest.Server, base string) {
 	if got, want := browsed(t, s.Clients, base, ""), "ops=2 devops=1 hr=1 |Notice for a|Notice for b"; got != want {
 		t.Errorf("%s: %s, want %s", base, got, want)
 	}
-	hits := ok(s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: base, Query: "contract", Filter: `metadata.tags ALL [ops, hr]`,
-		Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()}}))(t).GetHits()
+	hits := ok(s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: base,
+		Query:         "contract",
+		Filter:        `metadata.tags ALL [ops, hr]`,
+		Retrieval:     &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()},
+	}))(t).GetHits()
 	chunks := make([]string, 2)
 	for _, h := range hits {
-		chunks[h.GetChunk()] += fmt.Sprint(h.GetText(), h.GetHeadings(), h.GetPage(), h.GetTypedMetadata()["tags"].GetList().GetValues()[1].GetText())
+		chunks[h.GetChunk()] += fmt.Sprint(
+			h.GetText(),
+			h.GetHeadings(),
+			h.GetPage(),
+			h.GetTypedMetadata()["tags"].GetList().GetValues()[1].GetText(),
+		)
 	}
-	if got, want := strings.Join(chunks, "|"), "Contract.[Terms Notice for a] 7hr|# Two\n\nparagraphs of a[] 0hr"; got != want {
+	if got, want := strings.Join(
+		chunks,
+		"|",
+	), "Contract.[Terms Notice for a] 7hr|# Two\n\nparagraphs of a[] 0hr"; got != want {
 		t.Errorf("%s: hits %q, want %q", base, got, want)
 	}
 }
@@ -80,23 +115,44 @@ func TestListsFacetsSuggestionsAndOwnChunks_L5(t *testing.T) {
 	checkWiki(t, s, "wiki")
 
 	for want, req := range map[string]*granaryv1.ListDocumentsRequest{
-		"cab": {OrderBy: `metadata."the year"`}, "acb": {OrderBy: "metadata.the year desc"}, "bac": {OrderBy: "metadata.tags"},
-		"ca": {OrderBy: "title desc", Filter: "metadata.tags : OPS"}, "ba": {OrderBy: "created desc", Skip: 1}, "b": {Filter: "metadata.tags != ops"},
+		"cab": {OrderBy: `metadata."the year"`},
+		"acb": {OrderBy: "metadata.the year desc"},
+		"bac": {OrderBy: "metadata.tags"},
+		"ca":  {OrderBy: "title desc", Filter: "metadata.tags : OPS"},
+		"ba":  {OrderBy: "created desc", Skip: 1},
+		"b":   {Filter: "metadata.tags != ops"},
 	} {
 		if req.Parent = "wiki"; listedInPages(t, s, req) != want {
 			t.Errorf("%v does not list %s", req, want)
 		}
 	}
-	scoped := mint(t, s.URL, s.Clients, &granaryv1.TokenScope{KnowledgeBases: []string{"wiki"}, Filter: "metadata.tags = devops"})
+	scoped := mint(t, s.URL, s.Clients, &granaryv1.TokenScope{
+		KnowledgeBases: []string{"wiki"},
+		Filter:         "metadata.tags = devops",
+	})
 	for _, query := range []string{"", "contract"} {
 		if got := browsed(t, scoped, "wiki", query); got != "devops=1 |Notice for b" {
 			t.Errorf("a scoped token gets %s", got)
 		}
 	}
-	postOwned(t, s, "/v1/vector_stores/vs_wiki/search", "application/json", `{"query":"contract","filters":{"type":"eq","key":"tags","value":"hr"}}`,
-		http.StatusOK, `"tags":["ops","hr"]`)
-	postOwned(t, s, "/mcp/wiki", "application/json", `{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"list_facets","arguments":{}}}`,
-		http.StatusOK, `metadata.\"the year\" (number): \"10\" (1), \"9\" (1)`)
+	postOwned(
+		t,
+		s,
+		"/v1/vector_stores/vs_wiki/search",
+		"application/json",
+		`{"query":"contract","filters":{"type":"eq","key":"tags","value":"hr"}}`,
+		http.StatusOK,
+		`"tags":["ops","hr"]`,
+	)
+	postOwned(
+		t,
+		s,
+		"/mcp/wiki",
+		"application/json",
+		`{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"list_facets","arguments":{}}}`,
+		http.StatusOK,
+		`metadata.\"the year\" (number): \"10\" (1), \"9\" (1)`,
+	)
 	checkBrowseRefusals(t, s)
 
 	s.Restart()
@@ -106,8 +162,11 @@ func TestListsFacetsSuggestionsAndOwnChunks_L5(t *testing.T) {
 		s.Settle(t, "knowledgeBases/copy/documents/"+id)
 	}
 	checkWiki(t, s, "copy")
-	ok(s.Documents.BatchChangeDocuments(t.Context(), &granaryv1.BatchChangeDocumentsRequest{Parent: "copy",
-		Filter: &granaryv1.DocumentFilter{Expression: "metadata.tags = ops"}, Action: granaryv1.DocumentAction_DOCUMENT_ACTION_DELETE}))(t)
+	ok(s.Documents.BatchChangeDocuments(t.Context(), &granaryv1.BatchChangeDocumentsRequest{
+		Parent: "copy",
+		Filter: &granaryv1.DocumentFilter{Expression: "metadata.tags = ops"},
+		Action: granaryv1.DocumentAction_DOCUMENT_ACTION_DELETE,
+	}))(t)
 	if got := browsed(t, s.Clients, "copy", ""); got != "devops=1 |Notice for b" {
 		t.Errorf("after a deletion by filter: %s", got)
 	}
@@ -118,12 +177,18 @@ func TestListsFacetsSuggestionsAndOwnChunks_L5(t *testing.T) {
 func checkPartialFacets(t *testing.T, s *nodetest.Server) {
 	t.Helper()
 	const request = `{"knowledgeBase":"wiki","query":"contract"}`
-	if ok(s.Search.ListFacets(t.Context(), &granaryv1.ListFacetsRequest{KnowledgeBase: "wiki", Query: "contract"}))(t).GetPartial() {
+	if ok(
+		s.Search.ListFacets(t.Context(), &granaryv1.ListFacetsRequest{KnowledgeBase: "wiki", Query: "contract"}),
+	)(
+		t,
+	).GetPartial() {
 		t.Error("the counts of six chunks are partial")
 	}
 	chunks := &granaryv1.ChunkList{Chunks: slices.Repeat([]*granaryv1.SourceChunk{{Text: "Contract."}}, 101)}
-	r := ok(s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "wiki"},
-		Source: &granaryv1.CreateDocumentRequest_Chunks{Chunks: chunks}}))(t)
+	r := ok(s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "wiki"},
+		Source: &granaryv1.CreateDocumentRequest_Chunks{Chunks: chunks},
+	}))(t)
 	s.Settle(t, r.GetDocument().GetName())
 	postOwned(t, s, "/granary.v1.SearchService/ListFacets", "application/json", request, http.StatusOK, `"partial"`)
 }

@@ -55,7 +55,16 @@ const (
 
 func (c *Completed) checkBucket() error {
 	b := &c.Bucket
-	b.URL, b.Name, b.Region = cmp.Or(b.URL, os.Getenv(s3.EnvURL)), cmp.Or(b.Name, os.Getenv("GRANARY_BUCKET_NAME")), cmp.Or(b.Region, os.Getenv(s3.EnvRegion))
+	b.URL, b.Name, b.Region = cmp.Or(
+		b.URL,
+		os.Getenv(s3.EnvURL),
+	), cmp.Or(
+		b.Name,
+		os.Getenv("GRANARY_BUCKET_NAME"),
+	), cmp.Or(
+		b.Region,
+		os.Getenv(s3.EnvRegion),
+	)
 	b.Addressing, b.Uploads = cmp.Or(b.Addressing, "auto"), cmp.Or(b.Uploads, uploadsToBucket)
 	b.MinBytes, b.KeepDeleted = cmp.Or(b.MinBytes, bucket.DefaultMinBytes), cmp.Or(b.KeepDeleted, defaultKeepDeleted)
 	backupBucket, backupPrefix, backsUp := s3.ParseURL(c.Backup.Directory)
@@ -86,7 +95,11 @@ func (b *BucketConfig) credentials() (c s3.Credentials, err error) {
 		c.SecretAccessKey, err = secretOf("bucket.secret_access_key_file", b.SecretAccessKeyFile, s3.EnvSecretAccessKey)
 	}
 	if err == nil && (c.AccessKeyID == "" || c.SecretAccessKey == "") {
-		err = configErrorf("bucket: an access key is required; set access_key_id_file and secret_access_key_file, or %s and %s", s3.EnvAccessKeyID, s3.EnvSecretAccessKey)
+		err = configErrorf(
+			"bucket: an access key is required; set access_key_id_file and secret_access_key_file, or %s and %s",
+			s3.EnvAccessKeyID,
+			s3.EnvSecretAccessKey,
+		)
 	}
 	return c, err
 }
@@ -114,7 +127,12 @@ func (n *Node) openBucket(name, prefix, operation string) (*s3.Client, error) {
 	if err := os.MkdirAll(spool, 0o700); err != nil {
 		return nil, err
 	}
-	client, err := n.cfg.Bucket.newClient(s3.Config{Bucket: name, Prefix: prefix, SpoolDir: spool, Breaker: n.breakers.For(breaker.Bucket, operation)})
+	client, err := n.cfg.Bucket.newClient(s3.Config{
+		Bucket:   name,
+		Prefix:   prefix,
+		SpoolDir: spool,
+		Breaker:  n.breakers.For(breaker.Bucket, operation),
+	})
 	if err == nil {
 		n.push("bucket client", func(context.Context) error { client.Close(); return nil })
 	}
@@ -131,8 +149,12 @@ type sourceBucket struct {
 // withBucket decorates the store even if no bucket is configured, because its rows may refer to one.
 func (n *Node) withBucket(inner bucket.Inner) (_ *bucket.Store, err error) {
 	b := n.cfg.Bucket
-	cfg := bucket.Config{MinBytes: b.MinBytes, KeepDeleted: b.KeepDeleted, Logger: n.log,
-		Uploads: func() bool { return b.Uploads == uploadsToBucket && n.mayWrite(kb.FormatThird) }}
+	cfg := bucket.Config{
+		MinBytes:    b.MinBytes,
+		KeepDeleted: b.KeepDeleted,
+		Logger:      n.log,
+		Uploads:     func() bool { return b.Uploads == uploadsToBucket && n.mayWrite(kb.FormatThird) },
+	}
 	n.bucket = sourceBucket{n: n}
 	if b.Name != "" {
 		if cfg.Client, err = n.openBucket(b.Name, b.Prefix, "sources"); err != nil {
@@ -159,7 +181,8 @@ func (n *Node) startBucket(ctx context.Context) (err error) {
 	case bucket.IsMisconfigured(err) && !n.pause.isPaused():
 		return configErrorf("bucket %s: %s", b.location, problemOf(err))
 	case err != nil:
-		n.log.Warn("the bucket is unavailable; large source files cannot be uploaded or read until it is back", "bucket", b.location, "error", problemOf(err))
+		n.log.Warn("the bucket is unavailable; large source files cannot be uploaded or read until it is back",
+			"bucket", b.location, "error", problemOf(err))
 	}
 	for _, warning := range warnings {
 		n.log.Warn("erasures in the bucket need attention", "bucket", b.location, "detail", warning)
@@ -190,9 +213,11 @@ func problemOf(err error) string {
 func forOperator(err error) error {
 	switch {
 	case errors.Is(err, storeapi.ErrBucketUnavailable):
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonBucketUnavailable, "The bucket is unavailable: %s.", problemOf(err))
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonBucketUnavailable,
+			"The bucket is unavailable: %s.", problemOf(err))
 	case errors.Is(err, storeapi.ErrBackupRunning):
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "A backup is reading the source files. Retry when it has finished.")
+		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"A backup is reading the source files. Retry when it has finished.")
 	}
 	return err
 }
@@ -203,8 +228,15 @@ func (b sourceBucket) Describe(ctx context.Context) (*v1.GetBucketResponse, erro
 	if err != nil {
 		return nil, err
 	}
-	out := &v1.GetBucketResponse{Location: b.location, ReceivesUploads: b.store.ReceivesUploads(), ObjectCount: c.Live, ObjectBytes: c.LiveBytes,
-		DeletedCount: c.Deleted, UploadingCount: c.Uploading, InheritedCount: c.Inherited}
+	out := &v1.GetBucketResponse{
+		Location:        b.location,
+		ReceivesUploads: b.store.ReceivesUploads(),
+		ObjectCount:     c.Live,
+		ObjectBytes:     c.LiveBytes,
+		DeletedCount:    c.Deleted,
+		UploadingCount:  c.Uploading,
+		InheritedCount:  c.Inherited,
+	}
 	if out.Warnings, err = b.check(ctx); err != nil {
 		out.Problem = problemOf(err)
 	}
@@ -215,12 +247,20 @@ func (b sourceBucket) Describe(ctx context.Context) (*v1.GetBucketResponse, erro
 func (b sourceBucket) Move(ctx context.Context, toBucket bool, report func(*v1.MoveSourcesResponse)) error {
 	switch {
 	case toBucket && b.location == "":
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBucketNotConfigured, "No bucket is configured. Set bucket.url and bucket.name on all nodes.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBucketNotConfigured,
+			"No bucket is configured. Set bucket.url and bucket.name on all nodes.")
 	case toBucket && !b.n.mayWrite(kb.FormatThird):
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished, "The previous release cannot read a bucket. Finish the upgrade first: see granary cluster upgrade.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished,
+			"The previous release cannot read a bucket. Finish the upgrade first: see granary cluster upgrade.")
 	}
 	return forOperator(b.store.Move(ctx, toBucket, func(p bucket.MoveProgress) {
-		report(&v1.MoveSourcesResponse{TotalCount: p.Total, CheckedCount: p.Checked, MovedCount: p.Moved, MovedBytes: p.MovedBytes, DamagedCount: p.Damaged})
+		report(&v1.MoveSourcesResponse{
+			TotalCount:   p.Total,
+			CheckedCount: p.Checked,
+			MovedCount:   p.Moved,
+			MovedBytes:   p.MovedBytes,
+			DamagedCount: p.Damaged,
+		})
 	}))
 }
 
@@ -231,7 +271,12 @@ func (b sourceBucket) Sweep(ctx context.Context, immediately bool, report func(*
 		return forOperator(err)
 	}
 	return forOperator(b.store.Sweep(ctx, immediately, func(p bucket.SweepProgress) {
-		report(&v1.SweepBucketResponse{ListedCount: p.Listed, OrphanCount: p.Orphans, DeletedCount: p.Deleted, AbortedCount: p.Aborted})
+		report(&v1.SweepBucketResponse{
+			ListedCount:  p.Listed,
+			OrphanCount:  p.Orphans,
+			DeletedCount: p.Deleted,
+			AbortedCount: p.Aborted,
+		})
 	}))
 }
 

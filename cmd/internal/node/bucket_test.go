@@ -34,7 +34,13 @@ func bucketSettings(t *testing.T, server *s3test.Server) node.BucketConfig {
 	if err := os.WriteFile(key, []byte("unchecked"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return node.BucketConfig{URL: server.URL, Name: s3test.Bucket, MinBytes: 4096, AccessKeyIDFile: key, SecretAccessKeyFile: key}
+	return node.BucketConfig{
+		URL:                 server.URL,
+		Name:                s3test.Bucket,
+		MinBytes:            4096,
+		AccessKeyIDFile:     key,
+		SecretAccessKeyFile: key,
+	}
 }
 
 func (w bucketWorld) configureBucket(c *node.Config) { c.Bucket = bucketSettings(w.T, w.server) }
@@ -45,7 +51,12 @@ func (w bucketWorld) expectOutput(s *nodetest.Server, want string, args ...strin
 	env := map[string]string{"GRANARY_SERVER": s.URL, "GRANARY_OPERATOR_TOKEN": s.Operator.Token,
 		s3.EnvURL: w.server.URL, s3.EnvAccessKeyID: "test-key", s3.EnvSecretAccessKey: "secret"}
 	var out bytes.Buffer
-	root := cli.Root(cmdutil.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] }, IsTerminal: func(any) bool { return false }})
+	root := cli.Root(cmdutil.Env{
+		Stdout:     &out,
+		Stderr:     &out,
+		Getenv:     func(name string) string { return env[name] },
+		IsTerminal: func(any) bool { return false },
+	})
 	root.SetArgs(args)
 	if code := cli.Execute(w.Context(), root); code != 0 || !strings.Contains(out.String(), want) {
 		w.Fatalf("%v: exit code %d, want %q in: %s", args, code, want, &out)
@@ -54,19 +65,28 @@ func (w bucketWorld) expectOutput(s *nodetest.Server, want string, args ...strin
 
 func (w bucketWorld) expectObjects(n int) {
 	w.Helper()
-	if keys := slices.DeleteFunc(s3test.Keys(w, w.client, "sources/"), func(k string) bool { return uuid.Validate(path.Base(k)) != nil }); len(keys) != n {
+	if keys := slices.DeleteFunc(
+		s3test.Keys(w, w.client, "sources/"),
+		func(k string) bool { return uuid.Validate(path.Base(k)) != nil },
+	); len(
+		keys,
+	) != n {
 		w.Fatalf("the bucket has the objects %q, want %d", keys, n)
 	}
 }
 
 // page returns a web page that is too large for the database, but has little text.
 func (w bucketWorld) page(text string) string {
-	return "<!doctype html><html><body><p>" + text + "</p><!-- " + base64.StdEncoding.EncodeToString(w.large[:6000]) + " --></body></html>"
+	return "<!doctype html><html><body><p>" + text + "</p><!-- " + base64.StdEncoding.EncodeToString(
+		w.large[:6000],
+	) + " --></body></html>"
 }
 
 func (w bucketWorld) add(s *nodetest.Server, text string) (string, error) {
-	res, err := s.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "farm", MediaType: "text/html"},
-		Source: &granaryv1.CreateDocumentRequest_Text{Text: w.page(text)}})
+	res, err := s.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "farm", MediaType: "text/html"},
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: w.page(text)},
+	})
 	return res.GetDocument().GetName(), err
 }
 
@@ -84,7 +104,18 @@ func TestO3_SourcesInABucketFitOutagesBackupsAndCopies(t *testing.T) {
 	w.expectOutput(s, "1 objects deleted", "cluster", "bucket", "sweep", "--now")
 	w.expectOutput(s, "1 moved to the bucket", "cluster", "bucket", "move", "--to", "bucket")
 	w.expectOutput(s, "the backup is complete", "backup", "create", "s3://granary/backups/monday")
-	w.expectOutput(s, "knowledgeBases/restored", "backup", "restore", "s3://granary/backups/monday", "--kb", "farm", "--as", "restored", "--json")
+	w.expectOutput(
+		s,
+		"knowledgeBases/restored",
+		"backup",
+		"restore",
+		"s3://granary/backups/monday",
+		"--kb",
+		"farm",
+		"--as",
+		"restored",
+		"--json",
+	)
 	w.expectObjects(2)
 
 	w.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -98,10 +129,15 @@ func TestO3_SourcesInABucketFitOutagesBackupsAndCopies(t *testing.T) {
 	w.must(nil, err)
 	nodetest.Await(t, "the document waits for the bucket", func() bool {
 		res, err := s.Documents.GetDocument(t.Context(), &granaryv1.GetDocumentRequest{Name: waiting})
-		return err == nil && res.GetDocument().GetError().GetReason() == "BUCKET_UNAVAILABLE" && !nodetest.Terminal(res.GetDocument().GetState())
+		return err == nil && res.GetDocument().GetError().GetReason() == "BUCKET_UNAVAILABLE" &&
+			!nodetest.Terminal(res.GetDocument().GetState())
 	})
 	w.server.SetHook(s3test.Fail(http.StatusForbidden, "AccessDenied"))
-	if _, err := w.add(s, "The mill grinds rye."); reason(t, err) != "BUCKET_UNAVAILABLE" || !nodetest.Finds(t, s.Clients, "farm", "barley", silo) {
+	if _, err := w.add(
+		s,
+		"The mill grinds rye.",
+	); reason(t, err) != "BUCKET_UNAVAILABLE" ||
+		!nodetest.Finds(t, s.Clients, "farm", "barley", silo) {
 		t.Errorf("during an outage, the search found nothing, or the upload ended with: %v", err)
 	}
 	w.expectOutput(s, "unavailable: ", "cluster", "bucket", "status")

@@ -29,7 +29,10 @@ const (
 
 func (c *Completed) checkCache() error {
 	if c.Cache.Keep < 0 || c.Cache.MaxBytes < noCache {
-		return configErrorf("cache: keep must not be negative; max_bytes must not be negative, except %d to disable the cache", noCache)
+		return configErrorf(
+			"cache: keep must not be negative; max_bytes must not be negative, except %d to disable the cache",
+			noCache,
+		)
 	}
 	return nil
 }
@@ -85,7 +88,9 @@ func (c caches) Drop(ctx context.Context, p storeapi.CachePattern) (*v1.Invalida
 			again.UnreachableNodes = append(again.UnreachableNodes, node)
 		}
 	}
-	again.Nodes = slices.DeleteFunc(again.Nodes, func(node string) bool { return slices.Contains(again.UnreachableNodes, node) })
+	again.Nodes = slices.DeleteFunc(again.Nodes, func(node string) bool {
+		return slices.Contains(again.UnreachableNodes, node)
+	})
 	if again.SharedCache = v1.SharedCacheState_SHARED_CACHE_STATE_DROPPED; err != nil {
 		again.SharedCache = v1.SharedCacheState_SHARED_CACHE_STATE_UNREACHABLE
 	}

@@ -29,8 +29,11 @@ func (n *Node) serverTLS(protocols ...string) (*tls.Config, error) {
 			return nil, fmt.Errorf("tls: %w", err)
 		}
 	}
-	return &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return n.shown.Current(), nil },
-		MinVersion: tls.VersionTLS12, NextProtos: protocols}, nil
+	return &tls.Config{
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return n.shown.Current(), nil },
+		MinVersion:     tls.VersionTLS12,
+		NextProtos:     protocols,
+	}, nil
 }
 
 // secureNodes encrypts what nodes say to each other. The files may change while they run.
@@ -50,7 +53,11 @@ func (n *Node) secureNodes(out *cluster.Shared) error {
 	if k.GossipKeyFile == "" {
 		return nil
 	}
-	keys, err := transport.ReadFiles(n.log, func() ([][]byte, error) { return readKeys(k.GossipKeyFile) }, k.GossipKeyFile)
+	keys, err := transport.ReadFiles(
+		n.log,
+		func() ([][]byte, error) { return readKeys(k.GossipKeyFile) },
+		k.GossipKeyFile,
+	)
 	if err != nil {
 		return err
 	}

@@ -70,7 +70,14 @@ func TestRedisIsTrustedByItsAuthority_I2(t *testing.T) {
 		"TLS to a plain port":    {func(c *RedisConfig) { c.Addresses = []string{server.Addr()} }, "check redis.tls"},
 		"in plain to a TLS port": {func(c *RedisConfig) { c.TLS, c.CAFile, c.CertFile, c.KeyFile = false, "", "", "" }, "check redis.tls"},
 	} {
-		r := RedisConfig{Addresses: []string{server.TLSAddr()}, PasswordFile: password, TLS: true, CAFile: ca, CertFile: cert, KeyFile: key}
+		r := RedisConfig{
+			Addresses:    []string{server.TLSAddr()},
+			PasswordFile: password,
+			TLS:          true,
+			CAFile:       ca,
+			CertFile:     cert,
+			KeyFile:      key,
+		}
 		c.edit(&r)
 		full, err := Config{Dev: true, Redis: r}.Complete()
 		if err != nil {
@@ -102,7 +109,10 @@ func TestQdrantIsTrustedByItsAuthority_I2(t *testing.T) {
 	}
 	server := qdranttest.NewTLS(t, "", &tls.Config{Certificates: []tls.Certificate{own}})
 	for want, file := range map[string]string{"": ca, "Check qdrant.url and qdrant.ca_file": other} {
-		full, err := Config{Dev: true, Qdrant: QdrantConfig{URL: "https://" + server.Addr(), CAFile: file, Timeout: time.Minute}}.Complete()
+		full, err := Config{
+			Dev:    true,
+			Qdrant: QdrantConfig{URL: "https://" + server.Addr(), CAFile: file, Timeout: time.Minute},
+		}.Complete()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,7 +134,8 @@ func TestHalfACertificateIsNamed(t *testing.T) {
 		"require tls: true":    {CertFile: "cert.pem", KeyFile: "key.pem"},
 	} {
 		r.Addresses = []string{"127.0.0.1:1"}
-		if _, err := (Config{Dev: true, Redis: r}).Complete(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), want) {
+		if _, err := (Config{Dev: true, Redis: r}).Complete(); !errors.Is(err, ErrConfig) ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

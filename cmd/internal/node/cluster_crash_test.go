@@ -28,8 +28,11 @@ func write(t *testing.T, s *nodetest.Clients, kb, text, key string, within time.
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
-	r, err := s.KBs.UpdateKnowledgeBase(ctx, &granaryv1.UpdateKnowledgeBaseRequest{KnowledgeBase: &granaryv1.KnowledgeBase{Name: kb, Description: text},
-		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"description"}}, RequestId: key})
+	r, err := s.KBs.UpdateKnowledgeBase(ctx, &granaryv1.UpdateKnowledgeBaseRequest{
+		KnowledgeBase: &granaryv1.KnowledgeBase{Name: kb, Description: text},
+		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}},
+		RequestId:     key,
+	})
 	if err == nil && r.GetKnowledgeBase().GetDescription() != text {
 		return fmt.Errorf("the answer says %q", r.GetKnowledgeBase().GetDescription())
 	}
@@ -83,7 +86,12 @@ func writeUntilAcknowledged(t *testing.T, s *nodetest.Clients, kb, text string) 
 
 // crashWithWork starts documents, crashes their node, and gives them, their
 // knowledge bases, and what follows the events of one of these.
-func crashWithWork(t *testing.T, c *nodetest.Cluster, web *nodetest.Web, m, through *nodetest.Member) (docs, kbs []string, watch func(int64)) {
+func crashWithWork(
+	t *testing.T,
+	c *nodetest.Cluster,
+	web *nodetest.Web,
+	m, through *nodetest.Member,
+) (docs, kbs []string, watch func(int64)) {
 	t.Helper()
 	kbs = c.KBs(m, "dev", "lost", 3)
 	web.Hold()
@@ -120,7 +128,14 @@ func TestACrashedNodesWorkGoesOnElsewhereAndNothingIsLost_E5_A4(t *testing.T) {
 	web.Release()
 	for _, name := range docs {
 		types := events(t, n2.Clients, name, "document.indexed")
-		if want := []string{"document.added", "document.started", "document.started"}; !slices.Equal(types[:min(3, len(types))], want) {
+		if want := []string{
+			"document.added",
+			"document.started",
+			"document.started",
+		}; !slices.Equal(
+			types[:min(3, len(types))],
+			want,
+		) {
 			t.Errorf("%s: %v", name, types)
 		}
 	}
@@ -165,7 +180,9 @@ func TestNothingIsStaleOrLostWhateverIsCut_E5(t *testing.T) {
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
 	t.Run("a node without its store reads until its lease ends", func(t *testing.T) { withoutStore(t, c) })
 	t.Run("statements that arrive after the lease change nothing", func(t *testing.T) { lateStatements(t, c) })
-	t.Run("nodes that do not reach each other stay members and serve their own", func(t *testing.T) { withoutPeers(t, c) })
+	t.Run("nodes that do not reach each other stay members and serve their own", func(t *testing.T) {
+		withoutPeers(t, c)
+	})
 	t.Run("a node without its store stops in time", func(t *testing.T) { stopsWithoutStore(t, c) })
 }
 
@@ -175,7 +192,8 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	n1.CreateKB(t, kb)
 	writeUntilAcknowledged(t, n1.Clients, kb, "before")
 	n2.Settle(t, n2.AddText(t, kb, "a.txt", "herons stand in the water").GetName())
-	nodetest.Finds(t, n2.Clients, kb, "zebras", "") // waits for the index, which may still be loading, and caches no text
+	// waits for the index, which may still be loading, and caches no text
+	nodetest.Finds(t, n2.Clients, kb, "zebras", "")
 	n2.Store.Cut()
 	for _, m := range c.Nodes {
 		if got, err := read(t, m.Clients, kb, nodetest.Lease/2); err != nil || got != "before" {
@@ -190,7 +208,13 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	if !n1.View().Gone(first) {
 		t.Error("n1 took over from a member")
 	}
-	if got, err := read(t, n2.Clients, kb, 700*time.Millisecond); err == nil && got != "after" || err != nil && !refused(err) {
+	if got, err := read(
+		t,
+		n2.Clients,
+		kb,
+		700*time.Millisecond,
+	); err == nil && got != "after" ||
+		err != nil && !refused(err) {
 		t.Errorf("INV6: through the node without a store: %q, %v", got, err)
 	}
 	staleAnswer(t, n2, kb)
@@ -273,9 +297,12 @@ func withoutPeers(t *testing.T, c *nodetest.Cluster) {
 	late.Actors.Cut()
 	joined := make(chan error, 1)
 	go func() { joined <- late.Begin(t.Context()) }()
-	nodetest.Await(t, "a node that nobody reaches is refused", func() bool { return late.Logged("cannot join", "is unreachable") })
+	nodetest.Await(t, "a node that nobody reaches is refused", func() bool {
+		return late.Logged("cannot join", "is unreachable")
+	})
 	health, err := n1.Operator.Cluster.GetClusterHealth(t.Context(), &granaryv1.GetClusterHealthRequest{})
-	if err != nil || health.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_UNAVAILABLE || !hasProblem(health, "NODE_UNREACHABLE", "nodes/n2") {
+	if err != nil || health.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_UNAVAILABLE ||
+		!hasProblem(health, "NODE_UNREACHABLE", "nodes/n2") {
 		t.Errorf("health: %v, %v", health, err)
 	}
 	for _, m := range c.Nodes {
@@ -379,7 +406,9 @@ func TestAnOutageOfTheDatabaseEvictsNobody_E5(t *testing.T) {
 			t.Fatal(err)
 		}
 		wrote := l.Writes.Load()
-		nodetest.Await(t, fmt.Sprintf("writes go on after crash %d", n+2), func() bool { return l.Writes.Load() > wrote+20 })
+		nodetest.Await(t, fmt.Sprintf("writes go on after crash %d", n+2), func() bool {
+			return l.Writes.Load() > wrote+20
+		})
 	}
 	l.End()
 	c.Settle(c.Nodes...)
@@ -409,7 +438,8 @@ func longOutage(t *testing.T, server *pgtest.Server, c *nodetest.Cluster) error 
 	first.Store.Mend()
 	nodetest.Await(t, "the first node has a lease again", func() bool {
 		var held bool
-		err := c.DB.QueryRow(t.Context(), `SELECT expires > clock_timestamp() FROM node_lease WHERE node = $1`, first.ID().String()).Scan(&held)
+		err := c.DB.QueryRow(t.Context(), `SELECT expires > clock_timestamp() FROM node_lease WHERE node = $1`,
+			first.ID().String()).Scan(&held)
 		return err == nil && held
 	})
 	c.Advance(nodetest.Lease / 4)

@@ -59,7 +59,10 @@ func withoutRestarts(t *testing.T, c *nodetest.Cluster) {
 		t.Fatal(err)
 	}
 	defer unseal.Close()
-	rows, err := c.DB.Query(t.Context(), `SELECT tenant, kind, id, seq, type, data FROM events WHERE type LIKE 'document.%' ORDER BY tenant, kind, id, seq`)
+	rows, err := c.DB.Query(
+		t.Context(),
+		`SELECT tenant, kind, id, seq, type, data FROM events WHERE type LIKE 'document.%' ORDER BY tenant, kind, id, seq`,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +150,10 @@ func TestNodesJoinLeaveAndRestartWhileClientsWork_A3_H3(t *testing.T) {
 // activationsOn lists the grains on a node as an operator sees them.
 func activationsOn(t *testing.T, m *nodetest.Member, name string) []*granaryv1.Activation {
 	t.Helper()
-	r, err := m.Operator.Cluster.ListActivations(t.Context(), &granaryv1.ListActivationsRequest{Node: name, PageSize: 1000})
+	r, err := m.Operator.Cluster.ListActivations(
+		t.Context(),
+		&granaryv1.ListActivationsRequest{Node: name, PageSize: 1000},
+	)
 	if err != nil {
 		return nil // it is no member any more
 	}
@@ -159,7 +165,10 @@ func events(t *testing.T, s *nodetest.Clients, document, last string) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	stream, err := s.Events.WatchEvents(ctx, &granaryv1.WatchEventsRequest{KnowledgeBase: kbOf(document), FromStart: true})
+	stream, err := s.Events.WatchEvents(ctx, &granaryv1.WatchEventsRequest{
+		KnowledgeBase: kbOf(document),
+		FromStart:     true,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +211,15 @@ func TestDocumentsUnderWayGoOnElsewhereWhenTheirNodeStops_A5_H3(t *testing.T) {
 	web.Release()
 	for _, name := range docs {
 		types := events(t, n1.Clients, name, "document.indexed")
-		if want := []string{"document.added", "document.started", "document.paused", "document.started"}; !slices.Equal(types[:min(4, len(types))], want) {
+		if want := []string{
+			"document.added",
+			"document.started",
+			"document.paused",
+			"document.started",
+		}; !slices.Equal(
+			types[:min(4, len(types))],
+			want,
+		) {
 			t.Errorf("%s: %v", name, types)
 		}
 		if d := n1.Settle(t, name); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {

@@ -15,7 +15,10 @@ import (
 
 func placement(t *testing.T, m *nodetest.Member, kb string) *granaryv1.Placement {
 	t.Helper()
-	r, err := m.Operator.Cluster.GetPlacement(t.Context(), &granaryv1.GetPlacementRequest{Tenant: "dev", KnowledgeBase: kb})
+	r, err := m.Operator.Cluster.GetPlacement(t.Context(), &granaryv1.GetPlacementRequest{
+		Tenant:        "dev",
+		KnowledgeBase: kb,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +52,10 @@ func awaitWell(t *testing.T, m *nodetest.Member, what string) {
 
 func relocate(t *testing.T, m *nodetest.Member, tenant, node string) error {
 	t.Helper()
-	_, err := m.Operator.Cluster.RelocateTenant(t.Context(), &granaryv1.RelocateTenantRequest{Tenant: tenant, Node: node})
+	_, err := m.Operator.Cluster.RelocateTenant(
+		t.Context(),
+		&granaryv1.RelocateTenantRequest{Tenant: tenant, Node: node},
+	)
 	return err
 }
 
@@ -94,7 +100,12 @@ func scalingPlan(t *testing.T, m *nodetest.Member) {
 	var r *granaryv1.GetScalingPlanResponse
 	nodetest.Await(t, "all nodes answer in time when asked for a plan", func() bool {
 		var err error
-		r, err = m.Operator.Cluster.GetScalingPlan(t.Context(), &granaryv1.GetScalingPlanRequest{Sizes: []*granaryv1.ScalingSize{{Group: processing, Instances: 3, MinInstances: 5}}})
+		r, err = m.Operator.Cluster.GetScalingPlan(
+			t.Context(),
+			&granaryv1.GetScalingPlanRequest{
+				Sizes: []*granaryv1.ScalingSize{{Group: processing, Instances: 3, MinInstances: 5}},
+			},
+		)
 		if err != nil || len(r.GetDecisions()) != 3 {
 			t.Fatalf("scaling plan: %v, %v", r, err)
 		}
@@ -105,7 +116,9 @@ func scalingPlan(t *testing.T, m *nodetest.Member) {
 		if d.GetGroup() == processing {
 			target, shared = 5, 0
 		}
-		if d.GetInstances() != 3 || d.GetReadyInstances() != 3 || d.GetTargetInstances() < target || d.GetSharedWith() != shared || len(d.GetReasons()) == 0 {
+		if d.GetInstances() != 3 || d.GetReadyInstances() != 3 || d.GetTargetInstances() < target ||
+			d.GetSharedWith() != shared ||
+			len(d.GetReasons()) == 0 {
 			t.Errorf("%v", d)
 		}
 	}
@@ -118,7 +131,8 @@ func relocations(t *testing.T, c *nodetest.Cluster, watched string) {
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	watch := follow(t, n2.Clients, watched)
 	home := placement(t, n1, watched)
-	if home.GetNode() != "nodes/n1" || home.GetOverridden() || home.GetHolder() != n1.ID().String() || home.GetEpoch() != 1 {
+	if home.GetNode() != "nodes/n1" || home.GetOverridden() || home.GetHolder() != n1.ID().String() ||
+		home.GetEpoch() != 1 {
 		t.Errorf("before: %v", home)
 	}
 	for i, to := range []string{"n3", "n2", ""} {
@@ -135,8 +149,11 @@ func relocations(t *testing.T, c *nodetest.Cluster, watched string) {
 		// The write may still have been the last owner's; the watcher then follows.
 		nodetest.Await(t, "the grain is at "+want.Name, func() bool {
 			p := placement(t, n2, watched)
-			return p.GetNode() == "nodes/"+want.Name && p.GetOverridden() == (to != "") && p.GetHolder() == want.ID().String() &&
-				p.GetTableNode() == "nodes/n1" && p.GetEpoch() == int64(i+2) && p.GetActive()
+			return p.GetNode() == "nodes/"+want.Name && p.GetOverridden() == (to != "") &&
+				p.GetHolder() == want.ID().String() &&
+				p.GetTableNode() == "nodes/n1" &&
+				p.GetEpoch() == int64(i+2) &&
+				p.GetActive()
 		})
 	}
 	watch(1 + 3) // created, and written on three nodes
@@ -161,8 +178,12 @@ func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 	for run := range kb.MaxCrashes {
 		web.Await(t, 1)
 		// What the owner decides now comes too late; it hears so when it is to hand over.
-		if _, err := c.DB.Exec(t.Context(), `UPDATE owner SET epoch = epoch + 1, activation = $1, released = true WHERE kind = 'kb' AND id = $2`,
-			fmt.Sprintf("thief-%d", run), name); err != nil {
+		if _, err := c.DB.Exec(
+			t.Context(),
+			`UPDATE owner SET epoch = epoch + 1, activation = $1, released = true WHERE kind = 'kb' AND id = $2`,
+			fmt.Sprintf("thief-%d", run),
+			name,
+		); err != nil {
 			t.Fatal(err)
 		}
 		if err := relocate(t, n3, "dev", []string{"n2", "n1"}[run%2]); err != nil {
@@ -170,22 +191,31 @@ func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 		}
 	}
 	d := n2.Settle(t, doc)
-	if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() != kb.ReasonQuarantined {
+	if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED ||
+		d.GetError().GetReason() != kb.ReasonQuarantined {
 		t.Fatalf("after %d crashes: %v", kb.MaxCrashes, d)
 	}
-	if l := listDeadLetters(t, n3); len(l) != 1 || l[0].GetDocument() != doc || l[0].GetTenant() != "tenants/dev" || l[0].GetReason() != kb.ReasonQuarantined {
+	if l := listDeadLetters(
+		t,
+		n3,
+	); len(l) != 1 || l[0].GetDocument() != doc || l[0].GetTenant() != "tenants/dev" ||
+		l[0].GetReason() != kb.ReasonQuarantined {
 		t.Errorf("dead letters: %v", l)
 	}
 	nodetest.Await(t, "health tells of the dead letter, and of nothing worse", func() bool {
 		h := health(t, n2)
-		return h.GetHealth().GetState() == granaryv1.HealthState_HEALTH_STATE_DEGRADED && hasProblem(h, "DEAD_LETTERS", "")
+		return h.GetHealth().GetState() == granaryv1.HealthState_HEALTH_STATE_DEGRADED &&
+			hasProblem(h, "DEAD_LETTERS", "")
 	})
 	web.Release()
 	if err := relocate(t, n3, "dev", ""); err != nil {
 		t.Fatal(err)
 	}
 	retry := func() error {
-		_, err := n3.Operator.Cluster.RetryDeadLetter(t.Context(), &granaryv1.RetryDeadLetterRequest{Tenant: "dev", Document: doc})
+		_, err := n3.Operator.Cluster.RetryDeadLetter(
+			t.Context(),
+			&granaryv1.RetryDeadLetterRequest{Tenant: "dev", Document: doc},
+		)
 		return err
 	}
 	if err := retry(); err != nil {
@@ -215,13 +245,18 @@ func storeAway(t *testing.T, c *nodetest.Cluster) {
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	first := n2.ID()
 	n2.Store.Cut()
-	if h := health(t, n2); h.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_UNAVAILABLE || !hasProblem(h, "STORE_UNAVAILABLE", "") {
+	if h := health(
+		t,
+		n2,
+	); h.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_UNAVAILABLE ||
+		!hasProblem(h, "STORE_UNAVAILABLE", "") {
 		t.Errorf("health as seen without the store: %v", h)
 	}
 	c.Advance(nodetest.Lease * 9 / 10) // a node trusts its lease for so long
 	nodetest.Await(t, "the others say that n2 is not well, until they give it up", func() bool {
 		h := health(t, n1)
-		return hasProblem(h, "NODE_SICK", "nodes/n2") || hasProblem(h, "LEASE_MISSING", "nodes/n2") || n1.View().Gone(first)
+		return hasProblem(h, "NODE_SICK", "nodes/n2") || hasProblem(h, "LEASE_MISSING", "nodes/n2") ||
+			n1.View().Gone(first)
 	})
 	n2.Store.Mend()
 	awaitWell(t, n1, "all is well again") // until n2 has a lease it may yet be given up, however settled the views are
@@ -245,7 +280,8 @@ func drainAllButOne(t *testing.T, c *nodetest.Cluster) {
 		nodetest.Await(t, m.Name+" has left", func() bool {
 			if !told {
 				h := health(t, n1)
-				told = h.GetHealth().GetState() == granaryv1.HealthState_HEALTH_STATE_DEGRADED && hasProblem(h, "PARTITIONS_MOVING", "")
+				told = h.GetHealth().GetState() == granaryv1.HealthState_HEALTH_STATE_DEGRADED &&
+					hasProblem(h, "PARTITIONS_MOVING", "")
 			}
 			now, _ := n1.View().Named(m.Name)
 			return now.State == protocol.Left
@@ -274,7 +310,14 @@ func drainAllButOne(t *testing.T, c *nodetest.Cluster) {
 	for _, n := range r.GetNodes() {
 		states = append(states, n.GetState())
 	}
-	if want := []granaryv1.NodeState{granaryv1.NodeState_NODE_STATE_LIVE, granaryv1.NodeState_NODE_STATE_LEFT, granaryv1.NodeState_NODE_STATE_LEFT}; !slices.Equal(states, want) {
+	if want := []granaryv1.NodeState{
+		granaryv1.NodeState_NODE_STATE_LIVE,
+		granaryv1.NodeState_NODE_STATE_LEFT,
+		granaryv1.NodeState_NODE_STATE_LEFT,
+	}; !slices.Equal(
+		states,
+		want,
+	) {
 		t.Errorf("nodes: %v", states)
 	}
 	for _, m := range c.Nodes { // those that have left serve on

@@ -94,11 +94,14 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	must("update tenant", err)
 	s.CreateKB(t, kb)
 	_, err = s.KBs.UpdateKnowledgeBase(ctx, &granaryv1.UpdateKnowledgeBaseRequest{
-		KnowledgeBase: &granaryv1.KnowledgeBase{Name: kb, Description: "all"}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"description"}}})
+		KnowledgeBase: &granaryv1.KnowledgeBase{Name: kb, Description: "all"},
+		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}},
+	})
 	must("update", err)
 	got, err := s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: kb})
 	must("get", err)
-	if got.GetKnowledgeBase().GetDescription() != "all" || got.GetKnowledgeBase().GetEffectiveConfig().GetConfig().GetRetrieval().GetTopN() != 7 {
+	if got.GetKnowledgeBase().GetDescription() != "all" ||
+		got.GetKnowledgeBase().GetEffectiveConfig().GetConfig().GetRetrieval().GetTopN() != 7 {
 		t.Errorf("got %v", got)
 	}
 	list, err := s.KBs.ListKnowledgeBases(ctx, &granaryv1.ListKnowledgeBasesRequest{})
@@ -110,12 +113,20 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	fromFiles(t, s, kb)
 	rebuilds(t, s, kb)
 	goesBack(t, s, kb)
-	ranked, err := s.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: kb, Query: "rotate the signing key", Explain: true})
+	ranked, err := s.Search.Search(ctx, &granaryv1.SearchRequest{
+		KnowledgeBase: kb,
+		Query:         "rotate the signing key",
+		Explain:       true,
+	})
 	must("search", err)
 	if len(ranked.GetHits()) == 0 || !strings.HasPrefix(ranked.GetExplain().GetNode(), owner.Name) {
-		t.Errorf("%d hits from node %q, the owner is %s", len(ranked.GetHits()), ranked.GetExplain().GetNode(), owner.Name)
+		t.Errorf("%d hits from node %q, the owner is %s",
+			len(ranked.GetHits()), ranked.GetExplain().GetNode(), owner.Name)
 	}
-	explained, err := s.Search.ExplainSearch(ctx, &granaryv1.SearchRequest{KnowledgeBase: kb, Query: "rotate the signing key"})
+	explained, err := s.Search.ExplainSearch(ctx, &granaryv1.SearchRequest{
+		KnowledgeBase: kb,
+		Query:         "rotate the signing key",
+	})
 	must("explain a search", err)
 	if int(explained.GetHitCount()) != len(ranked.GetHits()) || explained.GetExplain() == nil {
 		t.Errorf("explained %v", explained)
@@ -124,13 +135,20 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	must("suggest", err)
 	_, err = s.Search.ListFacets(ctx, &granaryv1.ListFacetsRequest{KnowledgeBase: kb})
 	must("list facets", err)
-	_, err = s.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{KnowledgeBase: kb, Feedback: &granaryv1.Feedback{Query: "rotate the signing key", Rating: 4}})
+	_, err = s.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{
+		KnowledgeBase: kb,
+		Feedback:      &granaryv1.Feedback{Query: "rotate the signing key", Rating: 4},
+	})
 	must("give feedback", err)
 	everyQualityMethod(t, s, kb)
 	everyRecordMethod(t, s, kb)
 	_, err = s.KBs.GetAssistant(ctx, &granaryv1.GetAssistantRequest{KnowledgeBase: kb})
 	must("get the assistant", err)
-	if said, err := s.Search.ListFeedback(ctx, &granaryv1.ListFeedbackRequest{KnowledgeBase: kb}); err != nil || len(said.GetFeedback()) != 1 {
+	if said, err := s.Search.ListFeedback(
+		ctx,
+		&granaryv1.ListFeedbackRequest{KnowledgeBase: kb},
+	); err != nil ||
+		len(said.GetFeedback()) != 1 {
 		t.Errorf("feedback: %v, %v", said, err)
 	}
 	_, err = s.KBs.DeleteKnowledgeBase(ctx, &granaryv1.DeleteKnowledgeBaseRequest{Name: kb})
@@ -146,7 +164,11 @@ func everyRecordMethod(t *testing.T, s *nodetest.Clients, kb string) {
 	t.Helper()
 	upsert := &granaryv1.BatchUpsertDocumentsRequest{Parent: kb}
 	for i := range 40 {
-		upsert.Records = append(upsert.Records, &granaryv1.Record{DocumentId: fmt.Sprint("r", i), Text: fmt.Sprint("record ", i), Metadata: map[string]string{"a": "1", "b": "2"}})
+		upsert.Records = append(upsert.Records, &granaryv1.Record{
+			DocumentId: fmt.Sprint("r", i),
+			Text:       fmt.Sprint("record ", i),
+			Metadata:   map[string]string{"a": "1", "b": "2"},
+		})
 	}
 	_, err := s.Documents.BatchUpsertDocuments(t.Context(), upsert)
 	if err == nil {
@@ -156,7 +178,11 @@ func everyRecordMethod(t *testing.T, s *nodetest.Clients, kb string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d := s.Settle(t, "knowledgeBases/"+kb+"/documents/r39"); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || len(d.GetMetadata()) != 1 {
+	if d := s.Settle(
+		t,
+		"knowledgeBases/"+kb+"/documents/r39",
+	); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY ||
+		len(d.GetMetadata()) != 1 {
 		t.Errorf("the last record: %v", d)
 	}
 }
@@ -178,7 +204,14 @@ func everyDocumentMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients,
 	must("upload", err)
 	must("upload", up.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{
 		Spec: &granaryv1.DocumentSpec{KnowledgeBase: kb, DisplayName: "streamed.txt"}}}))
-	must("upload", up.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: []byte("streamed in pieces")}}))
+	must(
+		"upload",
+		up.Send(
+			&granaryv1.UploadDocumentRequest{
+				Part: &granaryv1.UploadDocumentRequest_Data{Data: []byte("streamed in pieces")},
+			},
+		),
+	)
 	streamed, err := up.CloseAndReceive()
 	must("upload", err)
 	s.Settle(t, streamed.GetDocument().GetName())
@@ -223,7 +256,10 @@ func everyDocumentMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients,
 func fromFiles(t *testing.T, s *nodetest.Clients, kb string) {
 	t.Helper()
 	ctx := t.Context()
-	f, err := s.Files.CreateFile(ctx, &granaryv1.CreateFileRequest{Data: []byte("barley"), Spec: &granaryv1.FileSpec{DisplayName: "barley.txt"}})
+	f, err := s.Files.CreateFile(ctx, &granaryv1.CreateFileRequest{
+		Data: []byte("barley"),
+		Spec: &granaryv1.FileSpec{DisplayName: "barley.txt"},
+	})
 	if err != nil {
 		t.Fatalf("create a file: %v", err)
 	}
@@ -232,7 +268,10 @@ func fromFiles(t *testing.T, s *nodetest.Clients, kb string) {
 	if err != nil || made.GetBatch() != "b1" {
 		t.Fatalf("documents of files: %v, %v", made, err)
 	}
-	stopped, err := s.Documents.BatchCancelDocuments(ctx, &granaryv1.BatchCancelDocumentsRequest{Parent: kb, Batch: "b1"})
+	stopped, err := s.Documents.BatchCancelDocuments(
+		ctx,
+		&granaryv1.BatchCancelDocumentsRequest{Parent: kb, Batch: "b1"},
+	)
 	if err != nil || len(stopped.GetStateCounts()) != 1 {
 		t.Errorf("cancel documents of files: %v, %v", stopped, err)
 	}
@@ -250,7 +289,10 @@ func rebuilds(t *testing.T, s *nodetest.Clients, kb string) {
 	t.Helper()
 	ctx := t.Context()
 	const pause, resume = granaryv1.RebuildAction_REBUILD_ACTION_PAUSE, granaryv1.RebuildAction_REBUILD_ACTION_RESUME
-	if _, err := s.KBs.RebuildKnowledgeBase(ctx, &granaryv1.RebuildKnowledgeBaseRequest{Name: kb, Hold: true}); err != nil {
+	if _, err := s.KBs.RebuildKnowledgeBase(
+		ctx,
+		&granaryv1.RebuildKnowledgeBaseRequest{Name: kb, Hold: true},
+	); err != nil {
 		t.Fatalf("rebuild: %v", err)
 	}
 	for _, action := range []granaryv1.RebuildAction{pause, resume} {
@@ -269,7 +311,8 @@ func rebuilds(t *testing.T, s *nodetest.Clients, kb string) {
 		time.Sleep(50 * time.Millisecond)
 	}
 	back, err := s.KBs.RollBackKnowledgeBase(ctx, &granaryv1.RollBackKnowledgeBaseRequest{Name: kb})
-	if err != nil || len(back.GetKnowledgeBase().GetGenerations()) != 2 || back.GetKnowledgeBase().GetGenerations()[0].GetNumber() != 1 {
+	if err != nil || len(back.GetKnowledgeBase().GetGenerations()) != 2 ||
+		back.GetKnowledgeBase().GetGenerations()[0].GetNumber() != 1 {
 		t.Errorf("rolled back: %v, %v", back, err)
 	}
 	if _, err := s.KBs.CheckKnowledgeBase(ctx, &granaryv1.CheckKnowledgeBaseRequest{Name: kb}); err != nil {
@@ -281,17 +324,27 @@ func rebuilds(t *testing.T, s *nodetest.Clients, kb string) {
 func renameAndDelete(t *testing.T, s *nodetest.Clients, kb, renamed, one, other string) {
 	t.Helper()
 	r, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
-		Document: &granaryv1.Document{Name: renamed, DisplayName: "new.md"}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}})
+		Document:   &granaryv1.Document{Name: renamed, DisplayName: "new.md"},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}},
+	})
 	if err != nil || r.GetDocument().GetDisplayName() != "new.md" {
 		t.Fatalf("renamed: %v, %v", r, err)
 	}
-	labelled, err := s.Documents.BatchChangeDocuments(t.Context(), &granaryv1.BatchChangeDocumentsRequest{Parent: kb, Names: []string{one},
-		Action:      granaryv1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA,
-		SetMetadata: map[string]*granaryv1.MetadataValue{"checked": {Value: &granaryv1.MetadataValue_Boolean{Boolean: true}}}})
+	labelled, err := s.Documents.BatchChangeDocuments(t.Context(), &granaryv1.BatchChangeDocumentsRequest{
+		Parent: kb,
+		Names:  []string{one},
+		Action: granaryv1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA,
+		SetMetadata: map[string]*granaryv1.MetadataValue{
+			"checked": {Value: &granaryv1.MetadataValue_Boolean{Boolean: true}},
+		},
+	})
 	if err != nil || labelled.GetChangedCount() != 1 {
 		t.Fatalf("change many: %v, %v", labelled, err)
 	}
-	if _, err := s.Documents.BatchDeleteDocuments(t.Context(), &granaryv1.BatchDeleteDocumentsRequest{Parent: kb, Names: []string{one}}); err != nil {
+	if _, err := s.Documents.BatchDeleteDocuments(
+		t.Context(),
+		&granaryv1.BatchDeleteDocumentsRequest{Parent: kb, Names: []string{one}},
+	); err != nil {
 		t.Fatalf("delete many: %v", err)
 	}
 	if _, err := s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: other}); err != nil {
@@ -310,7 +363,10 @@ func uploadAcross(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, kb str
 		if i == 0 {
 			client = s
 		}
-		r, err := client.Documents.AppendUpload(t.Context(), &granaryv1.AppendUploadRequest{UploadToken: token, Data: []byte(part)})
+		r, err := client.Documents.AppendUpload(t.Context(), &granaryv1.AppendUploadRequest{
+			UploadToken: token,
+			Data:        []byte(part),
+		})
 		if err != nil {
 			t.Fatalf("part %d: %v", i, err)
 		}
@@ -341,7 +397,10 @@ func eachThroughEach(t *testing.T, c *nodetest.Cluster) {
 		owner.CreateKB(t, kb)
 		for i, writer := range c.Nodes {
 			r, err := writer.KBs.UpdateKnowledgeBase(ctx, &granaryv1.UpdateKnowledgeBaseRequest{
-				KnowledgeBase: &granaryv1.KnowledgeBase{Name: kb, Description: writer.Name}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"description"}}, RequestId: "by-" + writer.Name})
+				KnowledgeBase: &granaryv1.KnowledgeBase{Name: kb, Description: writer.Name},
+				UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}},
+				RequestId:     "by-" + writer.Name,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -352,11 +411,17 @@ func eachThroughEach(t *testing.T, c *nodetest.Cluster) {
 			for _, reader := range c.Nodes {
 				got, err := reader.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: kb})
 				if err != nil || got.GetKnowledgeBase().GetDescription() != writer.Name {
-					t.Errorf("%s of %s, written through %s, read through %s: %v, %v", kb, owner.Name, writer.Name, reader.Name, got, err)
+					t.Errorf("%s of %s, written through %s, read through %s: %v, %v",
+						kb, owner.Name, writer.Name, reader.Name, got, err)
 				}
-				found, err := reader.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: kb, Query: "heron", MinRevision: revision})
+				found, err := reader.Search.Search(ctx, &granaryv1.SearchRequest{
+					KnowledgeBase: kb,
+					Query:         "heron",
+					MinRevision:   revision,
+				})
 				if err != nil || found.GetRevision() < revision {
-					t.Errorf("search through %s: revision %d of %d, %v", reader.Name, found.GetRevision(), revision, err)
+					t.Errorf("search through %s: revision %d of %d, %v",
+						reader.Name, found.GetRevision(), revision, err)
 				}
 			}
 		}
@@ -450,7 +515,8 @@ func rolesOfNodes(t *testing.T, c *nodetest.Cluster) {
 		kb := c.KBs(owner, "dev", "role-"+owner.Name, 1)[0]
 		door.CreateKB(t, kb)
 		d := door.Settle(t, door.AddText(t, kb, "a.txt", "owned by "+owner.Name).GetName())
-		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || !nodetest.Finds(t, door.Clients, kb, owner.Name, d.GetName()) {
+		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY ||
+			!nodetest.Finds(t, door.Clients, kb, owner.Name, d.GetName()) {
 			t.Errorf("through the door: %v", d)
 		}
 	}
@@ -462,7 +528,9 @@ func rolesOfNodes(t *testing.T, c *nodetest.Cluster) {
 	for _, n := range r.GetNodes() {
 		switch n.GetName() {
 		case "nodes/door":
-			if n.GetPartitions() != 0 || n.GetActivations() != 0 || n.GetState() != granaryv1.NodeState_NODE_STATE_ABSENT || !slices.Equal(n.GetRoles(), []string{"gateway"}) {
+			if n.GetPartitions() != 0 || n.GetActivations() != 0 ||
+				n.GetState() != granaryv1.NodeState_NODE_STATE_ABSENT ||
+				!slices.Equal(n.GetRoles(), []string{"gateway"}) {
 				t.Errorf("the door: %v", n)
 			}
 		case "nodes/host":

@@ -50,7 +50,9 @@ func secondProcess(t *testing.T, c *nodetest.Cluster, m *nodetest.Member) {
 	second := c.Make(func(cfg *node.Config) { cfg.Node = m.Name })
 	started := make(chan error, 1)
 	go func() { started <- second.Begin(t.Context()) }()
-	nodetest.Await(t, "the second says why it waits", func() bool { return second.Logged("cannot join", "another process with this node name") })
+	nodetest.Await(t, "the second says why it waits", func() bool {
+		return second.Logged("cannot join", "another process with this node name")
+	})
 	first := m.ID()
 	if v := c.Nodes[0].View(); v.Gone(first) {
 		t.Error("the first was pushed out")
@@ -71,15 +73,22 @@ func TestNodesOfOtherRulesAreRefused_INV11(t *testing.T) {
 	n1 := c.Nodes[0]
 	other := func(cfg *node.Config) { cfg.Cluster.Lease = 3 * time.Second }
 	err := c.Make(other).Begin(t.Context())
-	if !errors.Is(err, protocol.ErrFingerprint) || !strings.Contains(err.Error(), "lease=3s") || !strings.Contains(err.Error(), "lease=1m0s") {
+	if !errors.Is(err, protocol.ErrFingerprint) || !strings.Contains(err.Error(), "lease=3s") ||
+		!strings.Contains(err.Error(), "lease=1m0s") {
 		t.Errorf("another length of the lease: %v", err)
 	}
 	n1.Stop()
-	if _, err := c.DB.Exec(t.Context(), `UPDATE cluster_view SET version = version + 1, active = ARRAY['n9#boot'], fingerprint = 'other/lease=1m0s',
-		body = jsonb_set(body, '{members,0}', '{"name":"n9","boot":"boot","addr":"127.0.0.1:1","state":"live"}')`); err != nil {
+	if _, err := c.DB.Exec(
+		t.Context(),
+		`UPDATE cluster_view SET version = version + 1, active = ARRAY['n9#boot'], fingerprint = 'other/lease=1m0s',
+		body = jsonb_set(body, '{members,0}', '{"name":"n9","boot":"boot","addr":"127.0.0.1:1","state":"live"}')`,
+	); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Make().Begin(t.Context()); !errors.Is(err, protocol.ErrFingerprint) || !strings.Contains(err.Error(), "other/lease=1m0s") {
+	if err := c.Make().Begin(
+		t.Context(),
+	); !errors.Is(err, protocol.ErrFingerprint) ||
+		!strings.Contains(err.Error(), "other/lease=1m0s") {
 		t.Errorf("another partition table: %v", err)
 	}
 }
@@ -106,7 +115,15 @@ func TestStoppedNodesLeaveNothing_A8(t *testing.T) {
 	}
 	slices.Sort(folders)
 	// The lock of the audit's folder stays: whoever removed it could let two processes in.
-	if want := []string{"audit/LOCK", "dev-operator-token", "dev-token", "membership"}; !slices.Equal(slices.Compact(folders), want) {
+	if want := []string{
+		"audit/LOCK",
+		"dev-operator-token",
+		"dev-token",
+		"membership",
+	}; !slices.Equal(
+		slices.Compact(folders),
+		want,
+	) {
 		t.Errorf("left in the data folders: %v", folders)
 	}
 }
@@ -149,7 +166,16 @@ func development(t *testing.T, nodes ...string) string {
 func secured(dir string) func(*node.Config) {
 	return func(cfg *node.Config) {
 		k := &cfg.Cluster
-		k.CAFile, k.CertFile, k.KeyFile = filepath.Join(dir, "ca.pem"), filepath.Join(dir, cfg.Node+".pem"), filepath.Join(dir, cfg.Node+"-key.pem")
+		k.CAFile, k.CertFile, k.KeyFile = filepath.Join(
+			dir,
+			"ca.pem",
+		), filepath.Join(
+			dir,
+			cfg.Node+".pem",
+		), filepath.Join(
+			dir,
+			cfg.Node+"-key.pem",
+		)
 		k.GossipKeyFile = filepath.Join(dir, "gossip.key")
 	}
 }
@@ -178,7 +204,9 @@ func TestOnlyNodesOfTheAuthorityTakePart_A2(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		begun := make(chan error, 1)
 		go func() { begun <- stranger.Begin(ctx) }()
-		nodetest.Await(t, name+": says why it may not join", func() bool { return stranger.Logged("cannot join", "is unreachable") })
+		nodetest.Await(t, name+": says why it may not join", func() bool {
+			return stranger.Logged("cannot join", "is unreachable")
+		})
 		cancel()
 		if err := <-begun; err == nil {
 			t.Errorf("%s: a member", name)
@@ -196,7 +224,12 @@ func TestOnlyNodesOfTheAuthorityTakePart_A2(t *testing.T) {
 // nothingForStrangers calls a grain of a node as another node would.
 func nothingForStrangers(t *testing.T, m *nodetest.Member, foreign string) {
 	t.Helper()
-	client, _, err := transport.TLSConfig(filepath.Join(foreign, "ca.pem"), filepath.Join(foreign, "n3.pem"), filepath.Join(foreign, "n3-key.pem"), nil)
+	client, _, err := transport.TLSConfig(
+		filepath.Join(foreign, "ca.pem"),
+		filepath.Join(foreign, "n3.pem"),
+		filepath.Join(foreign, "n3-key.pem"),
+		nil,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,13 +237,21 @@ func nothingForStrangers(t *testing.T, m *nodetest.Member, foreign string) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 		tc := transport.NewClient(cfg)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		if r, err := tc.Call(ctx, m.Actors.Addr(), &nodev1.Call{Kind: "tenant", Tenant: "dev", Grain: "dev"}); err == nil {
+		if r, err := tc.Call(
+			ctx,
+			m.Actors.Addr(),
+			&nodev1.Call{Kind: "tenant", Tenant: "dev", Grain: "dev"},
+		); err == nil {
 			t.Errorf("%s: answered with %v", name, r)
 		}
 		if r, err := tc.Ping(ctx, m.Actors.Addr(), &nodev1.PingRequest{From: "n3#x"}); err == nil {
 			t.Errorf("%s: answered with %v", name, r)
 		}
-		if r, err := tc.Admin(ctx, m.Actors.Addr(), &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Drain{Drain: &nodev1.DrainNode{}}}); err == nil {
+		if r, err := tc.Admin(
+			ctx,
+			m.Actors.Addr(),
+			&nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Drain{Drain: &nodev1.DrainNode{}}},
+		); err == nil {
 			t.Errorf("%s: answered with %v", name, r)
 		}
 		cancel()
@@ -228,7 +269,16 @@ func TestNodesSpeakPlainTextOnLoopbackOnly_A2(t *testing.T) {
 		return cfg
 	}
 	all := func(k *node.ClusterConfig) {
-		k.CAFile, k.CertFile, k.KeyFile = filepath.Join(dir, "ca.pem"), filepath.Join(dir, "n1.pem"), filepath.Join(dir, "n1-key.pem")
+		k.CAFile, k.CertFile, k.KeyFile = filepath.Join(
+			dir,
+			"ca.pem",
+		), filepath.Join(
+			dir,
+			"n1.pem",
+		), filepath.Join(
+			dir,
+			"n1-key.pem",
+		)
 		k.GossipKeyFile = filepath.Join(dir, "gossip.key")
 	}
 	for name, x := range map[string]struct {
@@ -256,7 +306,8 @@ func TestNodesSpeakPlainTextOnLoopbackOnly_A2(t *testing.T) {
 			t.Errorf("%s: %v, want it to name %q", name, err, x.want)
 		}
 	}
-	if _, err := (node.Config{Dev: true, Cluster: node.ClusterConfig{Join: []string{"127.0.0.1:7946"}}}).Complete(); err == nil || !strings.Contains(err.Error(), "--store") {
+	if _, err := (node.Config{Dev: true, Cluster: node.ClusterConfig{Join: []string{"127.0.0.1:7946"}}}).Complete(); err == nil ||
+		!strings.Contains(err.Error(), "--store") {
 		t.Errorf("a cluster without a database: %v", err)
 	}
 }

@@ -171,8 +171,11 @@ func (c *Completed) checkClusterSecrets() error {
 		return nil
 	}
 	if files == 0 || len(c.gossip) == 0 {
-		return configErrorf("cluster: non-loopback addresses require TLS and a gossip key; set ca_file, cert_file, key_file and "+
-			"gossip_key_file (%q generates them)", "granary cert dev")
+		return configErrorf(
+			"cluster: non-loopback addresses require TLS and a gossip key; set ca_file, cert_file, key_file and "+
+				"gossip_key_file (%q generates them)",
+			"granary cert dev",
+		)
 	}
 	return nil
 }
@@ -191,7 +194,8 @@ func readKeys(path string) ([][]byte, error) {
 		}
 		key, err := base64.StdEncoding.DecodeString(line)
 		if err != nil || len(key) != 16 && len(key) != 24 && len(key) != 32 {
-			return nil, configErrorf("cluster.gossip_key_file: line %d must be 16, 24 or 32 bytes in base64", len(keys)+1)
+			return nil, configErrorf("cluster.gossip_key_file: line %d must be 16, 24 or 32 bytes in base64",
+				len(keys)+1)
 		}
 		keys = append(keys, key)
 	}

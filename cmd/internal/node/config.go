@@ -288,7 +288,26 @@ func (c Config) Complete() (Completed, error) {
 	out.defaultBounds()
 	out.defaultRedis()
 	out.defaultCluster()
-	return out, errors.Join(out.checkBasics(), out.checkFetch(), out.checkAudit(), out.checkMetrics(), out.checkTracing(), out.checkEmbedding(), out.checkQdrant(), out.checkRerank(), out.checkOCR(), out.checkAnswers(), out.checkMemory(), out.checkCache(), out.checkRedis(), out.checkBreakers(), out.checkCluster(), out.checkBackup(), out.checkBucket(), out.checkEncryption())
+	return out, errors.Join(
+		out.checkBasics(),
+		out.checkFetch(),
+		out.checkAudit(),
+		out.checkMetrics(),
+		out.checkTracing(),
+		out.checkEmbedding(),
+		out.checkQdrant(),
+		out.checkRerank(),
+		out.checkOCR(),
+		out.checkAnswers(),
+		out.checkMemory(),
+		out.checkCache(),
+		out.checkRedis(),
+		out.checkBreakers(),
+		out.checkCluster(),
+		out.checkBackup(),
+		out.checkBucket(),
+		out.checkEncryption(),
+	)
 }
 
 // defaultBounds fills times and sizes. How many parser processes there are, and how large, is
@@ -339,8 +358,14 @@ func (c *Completed) checkBasics() error {
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		errs = append(errs, configErrorf("listen: %w", err))
 	} else if !transport.IsLoopback(c.Listen) && !c.encrypted() {
-		errs = append(errs, configErrorf("listen: the non-loopback address %q requires TLS; set tls.cert_file and tls.key_file, or tls.upstream if a "+
-			"proxy terminates TLS", c.Listen))
+		errs = append(
+			errs,
+			configErrorf(
+				"listen: the non-loopback address %q requires TLS; set tls.cert_file and tls.key_file, or tls.upstream if a "+
+					"proxy terminates TLS",
+				c.Listen,
+			),
+		)
 	}
 	if (c.TLS.CertFile == "") != (c.TLS.KeyFile == "") {
 		errs = append(errs, configErrorf("tls: cert_file and key_file must be set together"))
@@ -371,7 +396,8 @@ func validPublicURL(s string) bool {
 		return true
 	}
 	u, err := url.Parse(s)
-	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.User == nil && !strings.ContainsAny(s, "?# ")
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.User == nil &&
+		!strings.ContainsAny(s, "?# ")
 }
 
 // encrypted reports whether what leaves this machine is; a development server
@@ -409,7 +435,11 @@ func (c *Completed) checkFetch() error {
 			return configErrorf("fetch.ports: %d is not a valid port", p)
 		}
 	}
-	if len(c.Fetch.Contact) > 200 || strings.ContainsFunc(c.Fetch.Contact, func(r rune) bool { return r <= ' ' || r > '~' || r == '(' || r == ')' }) {
+	if len(c.Fetch.Contact) > 200 ||
+		strings.ContainsFunc(
+			c.Fetch.Contact,
+			func(r rune) bool { return r <= ' ' || r > '~' || r == '(' || r == ')' },
+		) {
 		return configErrorf("fetch.contact: %q must be an email address or a URL", c.Fetch.Contact)
 	}
 	if c.Fetch.MaxBytes < 0 || c.Fetch.MaxBytes > maxSource || c.Fetch.Timeout < 0 {

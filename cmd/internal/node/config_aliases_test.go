@@ -18,8 +18,11 @@ breakers:
 cluster:
   way_back: 2h
 `
-	want := Config{Answers: AnswersConfig{Concurrency: 3, IdleTimeout: 7 * time.Second}, Cluster: ClusterConfig{RollbackWindow: 2 * time.Hour},
-		Breakers: map[string]BreakerConfig{"external_api:reranking": {AtOnce: 8}, "bucket": {AtOnce: 8}}}
+	want := Config{
+		Answers:  AnswersConfig{Concurrency: 3, IdleTimeout: 7 * time.Second},
+		Cluster:  ClusterConfig{RollbackWindow: 2 * time.Hour},
+		Breakers: map[string]BreakerConfig{"external_api:reranking": {AtOnce: 8}, "bucket": {AtOnce: 8}},
+	}
 	for _, text := range []string{former, strings.NewReplacer("at_once", "concurrency", "silence", "idle_timeout", "way_back", "rollback_window").Replace(former)} {
 		var got Config
 		if err := decodeConfig([]byte(text), &got); err != nil || !reflect.DeepEqual(got, want) {

@@ -35,7 +35,8 @@ func (n *Node) startConsole() map[string]http.Handler {
 // gets a link that signs in: files and pipes are logs, which others may read.
 func (n *Node) inviteToConsole(out io.Writer) error {
 	if file, ok := out.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
-		_, err := fmt.Fprintf(out, "In a browser (sign in with the file %s):\n\n  %s/console\n\n", n.devToken(), n.URL())
+		_, err := fmt.Fprintf(out, "In a browser (sign in with the file %s):\n\n  %s/console\n\n",
+			n.devToken(), n.URL())
 		return err
 	}
 	tenant, operator, err := n.issueDevTokens(linkedTokenLife)

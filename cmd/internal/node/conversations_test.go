@@ -41,12 +41,16 @@ func TestL3_Conversations(t *testing.T) {
 
 func followUpsKeepTheirSubject(t *testing.T, s *nodetest.Server, model *answertest.Server) {
 	req := &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "And tomorrow?",
-		Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), TopN: proto.Int32(1)},
-		History:   []*granaryv1.Turn{{Question: "Where are the cars parked?"}, {Question: "And today?"}}}
+		Retrieval: &granaryv1.RetrievalConfig{
+			Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
+			TopN: proto.Int32(1),
+		},
+		History: []*granaryv1.Turn{{Question: "Where are the cars parked?"}, {Question: "And today?"}}}
 	for output, want := range map[string]string{"No JSON.": "parking.md", `["office hours"]`: "hours.md"} {
 		model.Say(output)
 		got, err := ask(t.Context(), s.Clients, req)
-		if hits := got.found.GetHits(); err != nil || len(hits) != 1 || hits[0].GetDisplayName() != want || got.end.GetOutputTokens() != 2*12 {
+		if hits := got.found.GetHits(); err != nil || len(hits) != 1 || hits[0].GetDisplayName() != want ||
+			got.end.GetOutputTokens() != 2*12 {
 			t.Errorf("with the rewrite %s: %v, %v, %v", output, hits, got.end, err)
 		}
 	}
@@ -58,14 +62,22 @@ func followUpsKeepTheirSubject(t *testing.T, s *nodetest.Server, model *answerte
 }
 
 func followUpsLeaveCachedResultsUnchanged(t *testing.T, s *nodetest.Server, _ *answertest.Server) {
-	req := &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "Sundays?", History: []*granaryv1.Turn{{Question: "Where are the cars parked?"}},
-		Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}}
+	req := &granaryv1.AskRequest{
+		KnowledgeBase: "handbook",
+		Question:      "Sundays?",
+		History:       []*granaryv1.Turn{{Question: "Where are the cars parked?"}},
+		Retrieval:     &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()},
+	}
 	for range 2 { // the second search caches its response
 		if got, err := ask(t.Context(), s.Clients, req); err != nil || len(got.found.GetHits()) == 0 {
 			t.Fatal(got.found, err)
 		}
 	}
-	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: req.GetQuestion(), Retrieval: req.GetRetrieval()})
+	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: "handbook",
+		Query:         req.GetQuestion(),
+		Retrieval:     req.GetRetrieval(),
+	})
 	if err != nil || len(found.GetHits()) != 0 {
 		t.Errorf("a search returns %d hits of a conversation: %v", len(found.GetHits()), err)
 	}
@@ -73,11 +85,19 @@ func followUpsLeaveCachedResultsUnchanged(t *testing.T, s *nodetest.Server, _ *a
 
 func mergedHitsKeepTheSettings(t *testing.T, s *nodetest.Server, model *answertest.Server) {
 	createKB(t, s, "fruit")
-	s.Settle(t, s.AddText(t, "fruit", "fruit.md", "# A\n\nApples. "+strings.Repeat("They are red. ", 150)+"\n\n# B\n\nPlums.").GetName())
-	req := &granaryv1.AskRequest{KnowledgeBase: "fruit", Question: "Tell me something regarding tasty snacks", History: []*granaryv1.Turn{{Question: "Hello"}}}
+	s.Settle(t, s.AddText(t, "fruit", "fruit.md", "# A\n\nApples. "+strings.Repeat("They are red. ",
+		150)+"\n\n# B\n\nPlums.").GetName())
+	req := &granaryv1.AskRequest{
+		KnowledgeBase: "fruit",
+		Question:      "Tell me something regarding tasty snacks",
+		History:       []*granaryv1.Turn{{Question: "Hello"}},
+	}
 	model.Say(`["apples", "plums"]`)
 	for perDocument, want := range []int{2, 1} {
-		req.Retrieval = &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), MaxPerDocument: new(int32(perDocument))}
+		req.Retrieval = &granaryv1.RetrievalConfig{
+			Mode:           granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
+			MaxPerDocument: new(int32(perDocument)),
+		}
 		if got, err := ask(t.Context(), s.Clients, req); err != nil || len(got.found.GetHits()) != want {
 			t.Errorf("max_per_document %d: %d hits, want %d: %v", perDocument, len(got.found.GetHits()), want, err)
 		}
@@ -129,8 +149,13 @@ func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) 
 	const fields = officeQuestion + `,"include":["file_search_call.results"]`
 	_, got := respond(t, s, fields)
 	whole := got[0]
-	if whole.Status != "completed" || len(whole.Output) != 2 || len(whole.Output[0].Results) == 0 || whole.Output[0].Results[0].Filename != "hours.md" ||
-		!regexp.MustCompile(`^\[{Das Büro öffnet um 8\. Bring cake\. \[{hours\.md 21 {[1-9]\d*}}]}]$`).MatchString(fmt.Sprint(whole.Output[1].Content)) {
+	if whole.Status != "completed" || len(whole.Output) != 2 || len(whole.Output[0].Results) == 0 ||
+		whole.Output[0].Results[0].Filename != "hours.md" ||
+		!regexp.MustCompile(
+			`^\[{Das Büro öffnet um 8\. Bring cake\. \[{hours\.md 21 {[1-9]\d*}}]}]$`,
+		).MatchString(
+			fmt.Sprint(whole.Output[1].Content),
+		) {
 		t.Fatalf("%+v", whole)
 	}
 	_, events := respond(t, s, fields+`,"stream":true`)
@@ -140,7 +165,8 @@ func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) 
 			t.Errorf("event %d is %+v", i, e)
 		}
 	}
-	if last.Type != "response.completed" || !reflect.DeepEqual(last.Response.Output, whole.Output) || text != whole.Output[1].Content[0].Text {
+	if last.Type != "response.completed" || !reflect.DeepEqual(last.Response.Output, whole.Output) ||
+		text != whole.Output[1].Content[0].Text {
 		t.Errorf("%q, then %+v", text, last)
 	}
 	_, got = respond(t, s, strings.Replace(fields, `"]}`, `"],"filters":{"type":"eq","key":"team","value":"none"}}`, 1))
@@ -153,7 +179,12 @@ func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) 
 		t.Errorf("with a second store that is missing: %+v", got)
 	}
 	picture := `{"role":"user","content":[{"type":"input_image","image_url":"` + strings.Repeat("A", 4<<20) + `"}]}`
-	if status, got := respond(t, s, `"model":"handbook","input":[`+picture+`,{"role":"user","content":"When is the office open?"}]`); status != 200 || len(got[0].Output) != 1 {
+	if status, got := respond(
+		t,
+		s,
+		`"model":"handbook","input":[`+picture+`,{"role":"user","content":"When is the office open?"}]`,
+	); status != 200 ||
+		len(got[0].Output) != 1 {
 		t.Errorf("after a large picture, without the tool: %d %+v", status, got)
 	}
 }
@@ -181,8 +212,11 @@ func responsesReportFailures(t *testing.T, s *nodetest.Server, model *answertest
 			answertest.Event(w, `{"choices":[{"delta":{},"finish_reason":"`+finish+`"}]}`)
 		})
 		_, events := respond(t, s, officeQuestion+`,"stream":true`)
-		raised := slices.ContainsFunc(events, func(e openAIResponse) bool { return e.Error.Code == apierror.ReasonAnswersUnavailable })
-		if last := events[len(events)-1]; last.Type != "response."+want || last.Response.Status != want || raised != (want == "failed") {
+		raised := slices.ContainsFunc(events, func(e openAIResponse) bool {
+			return e.Error.Code == apierror.ReasonAnswersUnavailable
+		})
+		if last := events[len(events)-1]; last.Type != "response."+want || last.Response.Status != want ||
+			raised != (want == "failed") {
 			t.Errorf("%s: %+v", finish, events)
 		}
 	}
@@ -191,12 +225,18 @@ func responsesReportFailures(t *testing.T, s *nodetest.Server, model *answertest
 func responsesFollowItemReferences(t *testing.T, s *nodetest.Server, model *answertest.Server) {
 	_, first := respond(t, s, officeQuestion)
 	for id, answer := range map[string]string{strings.TrimPrefix(first[0].ID, "resp_"): " Das Büro öffnet um 8.", "expired": ""} {
-		status, _ := respond(t, s, strings.Replace(officeQuestion, `"When is the office open?"`, `[{"role":"system","content":"Be brief."},
+		status, _ := respond(
+			t,
+			s,
+			strings.Replace(officeQuestion, `"When is the office open?"`, `[{"role":"system","content":"Be brief."},
 			{"role":"user","content":"When is the office open?"}, {"type":"item_reference","id":"fs_`+id+`"}, {"type":"item_reference","id":"msg_`+id+`"},
-			{"role":"user","content":"And the cars?"}]`, 1))
+			{"role":"user","content":"And the cars?"}]`, 1),
+		)
 		prompt := lastPrompt(model)
-		if status != http.StatusOK || !strings.Contains(prompt, "earlier turns\nQuestion: When is the office open?\nAnswer:"+answer+"\n") ||
-			strings.Count(prompt, "Question: ") != 1 || !strings.Contains(prompt, "Be brief.") {
+		if status != http.StatusOK ||
+			!strings.Contains(prompt, "earlier turns\nQuestion: When is the office open?\nAnswer:"+answer+"\n") ||
+			strings.Count(prompt, "Question: ") != 1 ||
+			!strings.Contains(prompt, "Be brief.") {
 			t.Errorf("a reference to %s: status %d\n%s", id, status, prompt)
 		}
 	}
@@ -206,9 +246,18 @@ func responsesFollowItemReferences(t *testing.T, s *nodetest.Server, model *answ
 func storedAnswersFollowTheirDocuments(t *testing.T, s *nodetest.Server, model *answertest.Server) {
 	_, first := respond(t, s, officeQuestion)
 	_, second := respond(t, s, `"model":"handbook","input":"And the cars?","previous_response_id":"`+first[0].ID+`"`)
-	req := &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "Where are the cars parked?", PreviousAnswerId: strings.TrimPrefix(second[0].ID, "resp_")}
+	req := &granaryv1.AskRequest{
+		KnowledgeBase:    "handbook",
+		Question:         "Where are the cars parked?",
+		PreviousAnswerId: strings.TrimPrefix(second[0].ID, "resp_"),
+	}
 	const earlier = "Question: When is the office open?\nAnswer: "
-	if _, err := ask(t.Context(), s.Clients, req); err != nil || !strings.Contains(lastPrompt(model), earlier+"Das Büro öffnet um 8.\nQuestion: And the cars?") {
+	if _, err := ask(
+		t.Context(),
+		s.Clients,
+		req,
+	); err != nil ||
+		!strings.Contains(lastPrompt(model), earlier+"Das Büro öffnet um 8.\nQuestion: And the cars?") {
 		t.Errorf("the third turn: %v\n%s", err, lastPrompt(model))
 	}
 
@@ -219,9 +268,15 @@ func storedAnswersFollowTheirDocuments(t *testing.T, s *nodetest.Server, model *
 		}
 	}
 
-	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "When is the office open?"})
+	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: "handbook",
+		Query:         "When is the office open?",
+	})
 	if err == nil {
-		_, err = s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: found.GetHits()[0].GetDocument()})
+		_, err = s.Documents.DeleteDocument(
+			t.Context(),
+			&granaryv1.DeleteDocumentRequest{Name: found.GetHits()[0].GetDocument()},
+		)
 	}
 	if err == nil {
 		_, err = ask(t.Context(), s.Clients, req)
@@ -235,18 +290,24 @@ func storedAnswersFollowTheirDocuments(t *testing.T, s *nodetest.Server, model *
 func storedAnswersFollowAccessRules(t *testing.T, s *nodetest.Server, model *answertest.Server) {
 	const fields = officeQuestion + `,"granary":{"asUser":{"user":"ann"}}`
 	_, first := respond(t, s, fields)
-	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "When is the office open?"})
+	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: "handbook",
+		Query:         "When is the office open?",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, allowed := range []string{"user:bob", "user:ann"} {
 		rule := inlineRule(nil, []string{allowed})
-		if _, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
-			Document: &granaryv1.Document{Name: found.GetHits()[0].GetDocument(), Access: rule}}); err != nil {
+		if _, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+			Document:   &granaryv1.Document{Name: found.GetHits()[0].GetDocument(), Access: rule},
+		}); err != nil {
 			t.Fatal(err)
 		}
 		status, _ := respond(t, s, fields+`,"previous_response_id":"`+first[0].ID+`"`)
-		if used := strings.Contains(lastPrompt(model), "Das Büro"); status != http.StatusOK || used != (allowed == "user:ann") {
+		if used := strings.Contains(lastPrompt(model),
+			"Das Büro"); status != http.StatusOK || used != (allowed == "user:ann") {
 			t.Errorf("a source for %s: status %d, stored answer used: %t", allowed, status, used)
 		}
 	}

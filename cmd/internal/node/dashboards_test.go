@@ -145,7 +145,10 @@ func loadedNode(t *testing.T) (addr string, work func()) {
 		for range 2 {
 			find(t, m, kb, "How do I store cereals?")
 		}
-		if _, err := m.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "knowledgeBases/nowhere"}); err == nil {
+		if _, err := m.KBs.GetKnowledgeBase(
+			t.Context(),
+			&granaryv1.GetKnowledgeBaseRequest{Name: "knowledgeBases/nowhere"},
+		); err == nil {
 			t.Fatal("found")
 		}
 	}

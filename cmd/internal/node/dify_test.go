@@ -53,7 +53,12 @@ func meta(value any) *granaryv1.MetadataValue {
 // dify asks as Dify does.
 func dify(t *testing.T, s *nodetest.Server, authorization, body string) difyAnswer {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, s.URL+"/dify/retrieval", strings.NewReader(body))
+	req, err := http.NewRequestWithContext(
+		t.Context(),
+		http.MethodPost,
+		s.URL+"/dify/retrieval",
+		strings.NewReader(body),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,13 +90,29 @@ func TestDifyAsksAKnowledgeBase_L1(t *testing.T) {
 	s := nodetest.Start(t)
 	s.CreateKB(t, "handbook")
 	for name, values := range map[string]map[string]*granaryv1.MetadataValue{
-		"one.md": {"team": meta("search"), "year": meta(2025), "due": meta(time.Date(2025, 6, 1, 0, 0, 0, 0, time.UTC))},
-		"two.md": {"team": meta("100% sure"), "year": meta(2026), "due": meta(time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC))},
+		"one.md": {
+			"team": meta("search"),
+			"year": meta(2025),
+			"due":  meta(time.Date(2025, 6, 1, 0, 0, 0, 0, time.UTC)),
+		},
+		"two.md": {
+			"team": meta("100% sure"),
+			"year": meta(2026),
+			"due":  meta(time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)),
+		},
 		"six.md": {"final": meta(true)},
 	} {
 		r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "handbook", DisplayName: name, TypedMetadata: values, Origin: "docs/" + name},
-			Source: &granaryv1.CreateDocumentRequest_Text{Text: "The signing key " + name + " is rotated each spring."}})
+			Spec: &granaryv1.DocumentSpec{
+				KnowledgeBase: "handbook",
+				DisplayName:   name,
+				TypedMetadata: values,
+				Origin:        "docs/" + name,
+			},
+			Source: &granaryv1.CreateDocumentRequest_Text{
+				Text: "The signing key " + name + " is rotated each spring.",
+			},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,20 +123,28 @@ func TestDifyAsksAKnowledgeBase_L1(t *testing.T) {
 		if a := dify(t, s, key, probe); a.status != http.StatusOK || len(a.Records) != 0 {
 			t.Errorf("registering with %q: %+v", probe, a)
 		}
-		if a := dify(t, s, "Bearer wrong", probe); a.status != http.StatusUnauthorized || a.Code != 1002 || a.Message == "" {
+		if a := dify(t, s, "Bearer wrong",
+			probe); a.status != http.StatusUnauthorized || a.Code != 1002 || a.Message == "" {
 			t.Errorf("registering a wrong key with %q: %+v", probe, a)
 		}
 	}
 	ask := func(setting, condition string) difyAnswer {
 		t.Helper()
-		return dify(t, s, key, `{"retrieval_setting":`+setting+`,"query":"when is the signing key rotated?","knowledge_id":"handbook","metadata_condition":`+condition+`}`)
+		return dify(
+			t,
+			s,
+			key,
+			`{"retrieval_setting":`+setting+`,"query":"when is the signing key rotated?","knowledge_id":"handbook","metadata_condition":`+condition+`}`,
+		)
 	}
 	all := ask(`{"top_k":3,"score_threshold":0.0}`, `null`)
 	if all.titles() != "one.md six.md two.md" {
 		t.Fatalf("found %+v", all)
 	}
 	best := all.Records[0]
-	if *best.Score <= 0 || *best.Score > 1 || !strings.Contains(*best.Content, "rotated") || best.Metadata["document_id"] == "" || best.Metadata["path"] != "docs/"+*best.Title {
+	if *best.Score <= 0 || *best.Score > 1 || !strings.Contains(*best.Content, "rotated") ||
+		best.Metadata["document_id"] == "" ||
+		best.Metadata["path"] != "docs/"+*best.Title {
 		t.Errorf("a record is %+v", best)
 	}
 	if one := ask(`{"top_k":1,"score_threshold":0.1}`, `null`); len(one.Records) != 1 {

@@ -36,11 +36,18 @@ func CheckConfig(ctx context.Context, file string) ([]*v1.Finding, map[string][]
 			return
 		}
 		for line := range strings.SplitSeq(err.Error(), "\n") {
-			r.Errorf("Correct the setting, see docs/reference/configuration.md, and check again.", "%s", strings.TrimPrefix(line, ErrConfig.Error()+": "))
+			r.Errorf("Correct the setting, see docs/reference/configuration.md, and check again.",
+				"%s", strings.TrimPrefix(line, ErrConfig.Error()+": "))
 		}
 	}}}
 	if err == nil { // an invalid configuration may have a secret in the wrong setting
-		checks, files["config.yaml"] = slices.Concat(checks, c.checks(true), c.checksBeforeStart()), c.redactor().YAML(c.Config)
+		checks, files["config.yaml"] = slices.Concat(
+			checks,
+			c.checks(true),
+			c.checksBeforeStart(),
+		), c.redactor().YAML(
+			c.Config,
+		)
 	}
 	return doctor.Run(ctx, checks, c.redactor()), files
 }
@@ -69,10 +76,18 @@ func (c *Completed) checks(loadModels bool) (out []doctor.Check) {
 	add(c.OCR.Provider != ocrNone && c.is(roleHost), doctor.OCR(c.openOwnRecognizer))
 	add(c.TLS.CertFile != "", doctor.Certificate(c.TLS.CertFile, c.TLS.KeyFile, ""))
 	add(c.Cluster.CertFile != "", doctor.Certificate(c.Cluster.CertFile, c.Cluster.KeyFile, c.Cluster.CAFile))
-	add(c.Encryption.MasterKeyFile != "", doctor.Probe("keys", "master key", "Restore encryption.master_key_file from your copy of the key.", func(ctx context.Context) error {
-		_, err := sealed.OpenMaster(ctx, masterKeyFile(c.Encryption.MasterKeyFile))
-		return err
-	}))
+	add(
+		c.Encryption.MasterKeyFile != "",
+		doctor.Probe(
+			"keys",
+			"master key",
+			"Restore encryption.master_key_file from your copy of the key.",
+			func(ctx context.Context) error {
+				_, err := sealed.OpenMaster(ctx, masterKeyFile(c.Encryption.MasterKeyFile))
+				return err
+			},
+		),
+	)
 	for _, issuer := range c.Auth.Issuers {
 		add(c.is(roleGateway), doctor.Issuer(issuer))
 	}
@@ -91,7 +106,11 @@ func (c *Completed) checksBeforeStart() (out []doctor.Check) {
 		out = append(out, doctor.Listen("metrics.listen", c.Metrics.Listen))
 	}
 	if c.shared() {
-		out = append(out, doctor.Listen("cluster.actors", c.Cluster.Actors), doctor.Listen("cluster.gossip", c.Cluster.Gossip))
+		out = append(
+			out,
+			doctor.Listen("cluster.actors", c.Cluster.Actors),
+			doctor.Listen("cluster.gossip", c.Cluster.Gossip),
+		)
 	}
 	for _, seed := range c.Cluster.Join {
 		if seed != c.Cluster.Gossip {
@@ -102,12 +121,18 @@ func (c *Completed) checksBeforeStart() (out []doctor.Check) {
 }
 
 func (c *Completed) bucketCheck(name, bucket, prefix string) doctor.Check {
-	return doctor.Bucket(name, "s3://"+bucket, func() (*s3.Client, error) { return c.Bucket.newClient(s3.Config{Bucket: bucket, Prefix: prefix}) })
+	return doctor.Bucket(name, "s3://"+bucket, func() (*s3.Client, error) {
+		return c.Bucket.newClient(s3.Config{Bucket: bucket, Prefix: prefix})
+	})
 }
 
 // openOwnRecognizer uses a sandbox of its own, so that it does not wait behind documents.
 func (c *Completed) openOwnRecognizer() (parse.Recognizer, func(), error) {
-	pool, err := sandbox.NewPool(sandbox.Config{Size: 1, MemoryBytes: c.Parse.MemoryBytes, Logger: slog.New(slog.DiscardHandler)})
+	pool, err := sandbox.NewPool(sandbox.Config{
+		Size:        1,
+		MemoryBytes: c.Parse.MemoryBytes,
+		Logger:      slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -122,7 +147,16 @@ func (c *Completed) openOwnRecognizer() (parse.Recognizer, func(), error) {
 func (c *Completed) redactor() doctor.Redactor {
 	bucket, _ := c.Bucket.credentials()
 	redis, _ := secretOf("", c.Redis.PasswordFile, redisPasswordEnv)
-	return doctor.Redactor{c.apiKey, c.rerankKey, c.ocrKey, c.answerKey, c.qdrant.APIKey, bucket.AccessKeyID, bucket.SecretAccessKey, redis}
+	return doctor.Redactor{
+		c.apiKey,
+		c.rerankKey,
+		c.ocrKey,
+		c.answerKey,
+		c.qdrant.APIKey,
+		bucket.AccessKeyID,
+		bucket.SecretAccessKey,
+		redis,
+	}
 }
 
 // diagnostics connects a running node to package doctor.
@@ -130,13 +164,30 @@ type diagnostics struct{ n *Node }
 
 func (d diagnostics) service() *doctor.Service {
 	n := d.n
-	return &doctor.Service{Self: n.cfg.Node, Shared: n.cfg.shared(), Cluster: &operators{n}, Tenants: tenantList{n.store}, Redactor: n.cfg.redactor(),
-		Versions: d.versions, Ask: n.cluster.DiagnoseOn, Quotas: d.quotas}
+	return &doctor.Service{
+		Self:     n.cfg.Node,
+		Shared:   n.cfg.shared(),
+		Cluster:  &operators{n},
+		Tenants:  tenantList{n.store},
+		Redactor: n.cfg.redactor(),
+		Versions: d.versions,
+		Ask:      n.cluster.DiagnoseOn,
+		Quotas:   d.quotas,
+	}
 }
 
 func (d diagnostics) serve(ctx context.Context, req *nodev1.DiagnoseNode) *nodev1.NodeDiagnosis {
 	n := d.n
-	return doctor.Node{Checks: d.checks, Config: n.cfg.Config, Redactor: n.cfg.redactor(), Errors: n.inherited.errors, Metrics: n.metrics.WriteText}.Serve(ctx, req)
+	return doctor.Node{
+		Checks:   d.checks,
+		Config:   n.cfg.Config,
+		Redactor: n.cfg.redactor(),
+		Errors:   n.inherited.errors,
+		Metrics:  n.metrics.WriteText,
+	}.Serve(
+		ctx,
+		req,
+	)
 }
 
 func (d diagnostics) checks() []doctor.Check {
@@ -170,8 +221,10 @@ func (d diagnostics) versions() map[string]string {
 }
 
 func (d diagnostics) quotas(ctx context.Context, tenant string) ([]*v1.Quota, error) {
-	message, err := d.n.asker.Ask(ctx, grain.KindTenant, tenant, tenant, &nodev1.TenantCall{Header: caller.SystemHeader(tenant),
-		Operation: &nodev1.TenantCall_GetUsage{GetUsage: &v1.GetUsageRequest{}}})
+	message, err := d.n.asker.Ask(ctx, grain.KindTenant, tenant, tenant, &nodev1.TenantCall{
+		Header:    caller.SystemHeader(tenant),
+		Operation: &nodev1.TenantCall_GetUsage{GetUsage: &v1.GetUsageRequest{}},
+	})
 	reply, _ := message.(*nodev1.TenantReply)
 	if e := reply.GetError(); e != nil {
 		err = &apierror.Error{Reason: e.GetReason()}

@@ -47,7 +47,12 @@ func runDoctor(t *testing.T, s *nodetest.Server, args ...string) string {
 		env["GRANARY_SERVER"], env["GRANARY_OPERATOR_TOKEN"] = s.URL, s.Operator.Token
 	}
 	var out bytes.Buffer
-	root := cli.Root(cmdutil.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] }, CheckConfig: node.CheckConfig})
+	root := cli.Root(cmdutil.Env{
+		Stdout:      &out,
+		Stderr:      &out,
+		Getenv:      func(name string) string { return env[name] },
+		CheckConfig: node.CheckConfig,
+	})
 	root.SetArgs(append([]string{"doctor", "--timeout", "1m"}, args...))
 	if code := cli.Execute(t.Context(), root); (code != 0) != strings.Contains("\n"+out.String(), "\nerror ") {
 		t.Fatalf("exit code %d: %s", code, &out)
@@ -84,9 +89,25 @@ func expectFindings(t *testing.T, out string, findings ...string) {
 // certificateFile has a self-signed node certificate and its key.
 func certificateFile(t *testing.T, days int) string {
 	public, private, _ := ed25519.GenerateKey(nil)
-	c := &x509.Certificate{NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().AddDate(0, 0, days), DNSNames: []string{transport.NodeName}}
-	return fileWith(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ok(x509.CreateCertificate(rand.Reader, c, c, public, private))(t)}))+
-		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: ok(x509.MarshalPKCS8PrivateKey(private))(t)})))
+	c := &x509.Certificate{
+		NotBefore: time.Now().AddDate(-1, 0, 0),
+		NotAfter:  time.Now().AddDate(0, 0, days),
+		DNSNames:  []string{transport.NodeName},
+	}
+	return fileWith(
+		t,
+		string(
+			pem.EncodeToMemory(
+				&pem.Block{
+					Type:  "CERTIFICATE",
+					Bytes: ok(x509.CreateCertificate(rand.Reader, c, c, public, private))(t),
+				},
+			),
+		)+
+			string(
+				pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: ok(x509.MarshalPKCS8PrivateKey(private))(t)}),
+			),
+	)
 }
 
 // startHTTPServices serves embeddings, reranking, OCR and an issuer's keys. Once broken, it quotes each request in an error.
@@ -96,11 +117,20 @@ func startHTTPServices(t *testing.T) (address string, broken *atomic.Bool) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); broken.Load() {
 			w.WriteHeader(http.StatusUnauthorized)
-			fmt.Fprintf(w, `{"error":{"code":%q,"type":%q,"message":%q}}`, strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "), regexp.MustCompile(`planted\w+`).Find(body), body)
+			fmt.Fprintf(
+				w,
+				`{"error":{"code":%q,"type":%q,"message":%q}}`,
+				strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "),
+				regexp.MustCompile(`planted\w+`).Find(body),
+				body,
+			)
 			return
 		}
-		fmt.Fprintf(w, `{"data":[{"index":0,"embedding":[1,2,3],"relevance_score":1}],"text":"","keys":[{"kty":"OKP","crv":"Ed25519","x":%q}]}`,
-			base64.RawURLEncoding.EncodeToString(public))
+		fmt.Fprintf(
+			w,
+			`{"data":[{"index":0,"embedding":[1,2,3],"relevance_score":1}],"text":"","keys":[{"kty":"OKP","crv":"Ed25519","x":%q}]}`,
+			base64.RawURLEncoding.EncodeToString(public),
+		)
 	}))
 	t.Cleanup(server.Close)
 	return server.URL, broken
@@ -109,16 +139,40 @@ func startHTTPServices(t *testing.T) (address string, broken *atomic.Bool) {
 func TestO4_DoctorNamesEachBrokenDependencyOfAConfiguration(t *testing.T) {
 	t.Parallel()
 	services, broken := startHTTPServices(t)
-	bucket, redis, qdrant := s3test.Start(t), redistest.Start(t, redistest.Options{Password: "password"}), qdranttest.New(t, "")
+	bucket, redis, qdrant := s3test.Start(
+		t,
+	), redistest.Start(
+		t,
+		redistest.Options{Password: "password"},
+	), qdranttest.New(
+		t,
+		"",
+	)
 	var llm node.Config
 	model := answertest.Start(t, "")
 	model.Say("A test [1].")
 	answeredBy(model)(&llm)
 	store, seed := pg.EmptyDatabase(t), httptest.NewServer(nil)
 	defer seed.Close()
-	values := map[string]string{"services": services, "store": store, "bucket": bucket.URL, "name": s3test.Bucket, "redis": redis.Addr(), "qdrant": qdrant.Addr(),
-		"llm": llm.Answers.URL, "model": llm.Answers.Model, "llmkey": fileWith(t, answertest.Key), "key": fileWith(t, "password"), "master": newBackupWorld(t).masterKey,
-		"data": t.TempDir(), "api": certificateFile(t, 99), "node": certificateFile(t, 99), "listen": "127.0.0.1:0", "seed": seed.Listener.Addr().String(), "dims": "3"}
+	values := map[string]string{
+		"services": services,
+		"store":    store,
+		"bucket":   bucket.URL,
+		"name":     s3test.Bucket,
+		"redis":    redis.Addr(),
+		"qdrant":   qdrant.Addr(),
+		"llm":      llm.Answers.URL,
+		"model":    llm.Answers.Model,
+		"llmkey":   fileWith(t, answertest.Key),
+		"key":      fileWith(t, "password"),
+		"master":   newBackupWorld(t).masterKey,
+		"data":     t.TempDir(),
+		"api":      certificateFile(t, 99),
+		"node":     certificateFile(t, 99),
+		"listen":   "127.0.0.1:0",
+		"seed":     seed.Listener.Addr().String(),
+		"dims":     "3",
+	}
 	values["ca"] = values["node"]
 	expect := func(findings ...string) {
 		t.Helper()
@@ -141,18 +195,51 @@ answers: {provider: openai, url: "$llm", model: "$model", api_key_file: "$llmkey
 auth: {issuers: [{issuer: idp, audiences: [api], algorithms: [EdDSA], tenant: acme, jwks_url: "$services"}]}
 `, func(name string) string { return values[name] })), findings...)
 	}
-	expect("ok configuration", "warning database fsync", "ok bucket", "ok backups", "ok redis", "ok qdrant", "ok models embedding", "ok models reranking",
-		"ok llm", "ok ocr", "ok issuers", "ok keys", "ok disk", "ok ports listen", "ok ports cluster.join", "ok certificates "+values["api"], "ok certificates "+values["node"])
-	if left := s3test.Keys(t, s3test.Client(t, bucket.URL, ""), ""); len(left)+len(ok(os.ReadDir(values["data"]))(t)) > 0 {
+	expect(
+		"ok configuration",
+		"warning database fsync",
+		"ok bucket",
+		"ok backups",
+		"ok redis",
+		"ok qdrant",
+		"ok models embedding",
+		"ok models reranking",
+		"ok llm",
+		"ok ocr",
+		"ok issuers",
+		"ok keys",
+		"ok disk",
+		"ok ports listen",
+		"ok ports cluster.join",
+		"ok certificates "+values["api"],
+		"ok certificates "+values["node"],
+	)
+	if left := s3test.Keys(
+		t,
+		s3test.Client(t, bucket.URL, ""),
+		"",
+	); len(
+		left,
+	)+len(
+		ok(os.ReadDir(values["data"]))(t),
+	) > 0 {
 		t.Errorf("the checks left files, or the objects %v", left)
 	}
 
 	conn := ok(pgx.Connect(t.Context(), store))(t)
 	defer conn.Close(t.Context())
 	alter := "ALTER DATABASE " + pgx.Identifier{conn.Config().Database}.Sanitize()
-	ok(conn.Exec(t.Context(), `CREATE FUNCTION clock_timestamp() RETURNS timestamptz RETURN now() + interval '90m'; `+alter+` SET search_path = public, pg_catalog`))(t)
+	ok(
+		conn.Exec(
+			t.Context(),
+			`CREATE FUNCTION clock_timestamp() RETURNS timestamptz RETURN now() + interval '90m'; `+alter+` SET search_path = public, pg_catalog`,
+		),
+	)(
+		t,
+	)
 	values["api"], values["dims"], values["listen"] = certificateFile(t, 3), "4", values["seed"]
-	expect("warning clocks by 1h", "warning certificates expires", "error models dim", "warning ports listen .* is in use")
+	expect("warning clocks by 1h",
+		"warning certificates expires", "error models dim", "warning ports listen .* is in use")
 
 	ok(conn.Exec(t.Context(), alter+` SET default_transaction_read_only = on`))(t)
 	redis.Kill()
@@ -160,19 +247,47 @@ auth: {issuers: [{issuer: idp, audiences: [api], algorithms: [EdDSA], tenant: ac
 	bucket.SetHook(s3test.Fail(http.StatusForbidden, "AccessDenied"))
 	qdrant.Stop()
 	seed.Close()
-	values["api"], values["ca"], values["seed"], values["listen"] = certificateFile(t, -1), values["api"], nodetest.FreeAddr(t), "127.0.0.1:0"
+	values["api"], values["ca"], values["seed"], values["listen"] = certificateFile(
+		t,
+		-1,
+	), values["api"], nodetest.FreeAddr(
+		t,
+	), "127.0.0.1:0"
 	values["llmkey"], values["master"], values["data"] = values["key"], values["key"], values["key"]
-	expect("error database read only", "error bucket AccessDenied", "error backups AccessDenied", "error redis", "error qdrant", "error models embedding .*API key",
-		"error models reranking .*API key", "error llm API key", "error ocr API key", "error issuers", "error keys", "error disk not a directory",
-		"warning ports cluster.join", "error certificates valid only", "error certificates unknown authority")
+	expect(
+		"error database read only",
+		"error bucket AccessDenied",
+		"error backups AccessDenied",
+		"error redis",
+		"error qdrant",
+		"error models embedding .*API key",
+		"error models reranking .*API key",
+		"error llm API key",
+		"error ocr API key",
+		"error issuers",
+		"error keys",
+		"error disk not a directory",
+		"warning ports cluster.join",
+		"error certificates valid only",
+		"error certificates unknown authority",
+	)
 }
 
 func TestO4_DoctorNamesWrongSettingsAndMissingModels(t *testing.T) {
 	t.Parallel()
 	base := "dev: true\nlisten: 127.0.0.1:0\nmetrics: {listen: none}\ndata: " + t.TempDir() + "\n"
-	expectFindings(t, checkConfig(t, base+"tier: gold\nlog_format: xml"), "error configuration tier", "error configuration log_format")
-	expectFindings(t, checkConfig(t, base+"embedding: {provider: local, model: a/embedder}\nrerank: {provider: local, model: a/reranker}\nocr: {provider: tesseract, languages: [klingon]}"),
-		"error models a/embedder", "error models a/reranker", "error ocr (klingon|not installed)")
+	expectFindings(t, checkConfig(t, base+"tier: gold\nlog_format: xml"), "error configuration tier",
+		"error configuration log_format")
+	expectFindings(
+		t,
+		checkConfig(
+			t,
+			base+"embedding: {provider: local, model: a/embedder}\nrerank: {provider: local, model: a/reranker}\nocr: {provider: tesseract, languages: [klingon]}",
+		),
+		"error models a/embedder",
+		"error models a/reranker",
+		"error ocr (klingon|not installed)",
+	)
 	if _, err := exec.LookPath("tesseract"); err == nil {
 		expectFindings(t, checkConfig(t, base+"ocr: {languages: [eng]}"), "ok ocr")
 	}
@@ -190,7 +305,14 @@ func TestO4_DoctorNamesTheProblemsOfACluster(t *testing.T) {
 	second.PretendVersion("v0.0.1")
 	ok(0, second.Begin(ctx))(t)
 	c.Settle(c.Nodes...)
-	ok(first.Operator.Admin.CreateTenant(ctx, &v1.CreateTenantRequest{TenantId: "acme", LimitOverrides: &v1.TenantLimits{DocumentsPerKnowledgeBase: 5}}))(t)
+	ok(
+		first.Operator.Admin.CreateTenant(
+			ctx,
+			&v1.CreateTenantRequest{TenantId: "acme", LimitOverrides: &v1.TenantLimits{DocumentsPerKnowledgeBase: 5}},
+		),
+	)(
+		t,
+	)
 	acme := nodetest.Dial(t, first.URL, c.Token("acme", "admin"))
 	acme.CreateKB(t, "farm")
 	for i := range 4 {
@@ -202,9 +324,29 @@ func TestO4_DoctorNamesTheProblemsOfACluster(t *testing.T) {
 		out = runDoctor(t, second.Server)
 		return !strings.Contains(out, "gossip does not know")
 	})
-	expectFindings(t, out, "ok ports node n1", "ok ports node n2", "warning versions v0.0.1", "error bucket AccessDenied", "warning advice CONNECTIONS_SHORT",
-		"warning limits acme has used 4 of 5 documents", "error backups not a directory .on n2", "warning backups no scheduled backup")
-	if res := ok(first.Operator.Doctor.Diagnose(ctx, &v1.DiagnoseRequest{ClientTime: timestamppb.New(time.Now().Add(-time.Hour))}))(t); !strings.Contains(res.String(), "from yours by 1h") {
+	expectFindings(
+		t,
+		out,
+		"ok ports node n1",
+		"ok ports node n2",
+		"warning versions v0.0.1",
+		"error bucket AccessDenied",
+		"warning advice CONNECTIONS_SHORT",
+		"warning limits acme has used 4 of 5 documents",
+		"error backups not a directory .on n2",
+		"warning backups no scheduled backup",
+	)
+	if res := ok(
+		first.Operator.Doctor.Diagnose(
+			ctx,
+			&v1.DiagnoseRequest{ClientTime: timestamppb.New(time.Now().Add(-time.Hour))},
+		),
+	)(
+		t,
+	); !strings.Contains(
+		res.String(),
+		"from yours by 1h",
+	) {
 		t.Errorf("a caller whose clock differs gets %v", res)
 	}
 	profile := filepath.Join(t.TempDir(), "heap")
@@ -212,9 +354,11 @@ func TestO4_DoctorNamesTheProblemsOfACluster(t *testing.T) {
 	ok(gzip.NewReader(bytes.NewReader(ok(os.ReadFile(profile))(t))))(t)
 
 	second.Actors.Cut()
-	expectFindings(t, runDoctor(t, first), "error ports RPC port of node n2 .*on n1", "error ports not checked.*on n2", "error health NODE_UNREACHABLE")
+	expectFindings(t, runDoctor(t, first), "error ports RPC port of node n2 .*on n1",
+		"error ports not checked.*on n2", "error health NODE_UNREACHABLE")
 	c.Nodes[0].Store.Cut()
-	expectFindings(t, runDoctor(t, first), "error database", "error health STORE_UNAVAILABLE", "warning bucket not checked")
+	expectFindings(t, runDoctor(t, first), "error database",
+		"error health STORE_UNAVAILABLE", "warning bucket not checked")
 }
 
 func TestO4_DoctorBundleHasNoSecretsOrText(t *testing.T) {
@@ -223,7 +367,12 @@ func TestO4_DoctorBundleHasNoSecretsOrText(t *testing.T) {
 	services, broken := startHTTPServices(t)
 	s := w.start(store, func(c *node.Config) {
 		c.Embedding.URL, c.Embedding.APIKeyFile = services+"/plantedpath", fileWith(t, "plantedembeddingkey")
-		c.Answers = node.AnswersConfig{Provider: "openai", URL: services, Model: "m", APIKeyFile: fileWith(t, "plantedllmkey")}
+		c.Answers = node.AnswersConfig{
+			Provider:   "openai",
+			URL:        services,
+			Model:      "m",
+			APIKeyFile: fileWith(t, "plantedllmkey"),
+		}
 		c.OCR = node.OCRConfig{URL: "http://" + nodetest.FreeAddr(t) + "/?key=plantedquery"}
 		c.Fetch.Proxy = node.Secret(strings.Replace(services, "//", "//user:plantedproxy@", 1))
 		c.Bucket = bucketSettings(t, s3test.Start(t))
@@ -240,9 +389,24 @@ func TestO4_DoctorBundleHasNoSecretsOrText(t *testing.T) {
 	archive := ok(zip.OpenReader(bundle))(t)
 	defer archive.Close()
 	password, _ := ok(url.Parse(store))(t).User.Password()
-	secrets := []string{"planted", password, s.Token, s.Operator.Token, strings.TrimSpace(string(ok(os.ReadFile(w.masterKey))(t))), strings.Split(string(ok(os.ReadFile(w.signingKey))(t)), "\n")[1]}
-	want := map[string]string{"findings.json": "rejected the API key", "config.yaml": "provider: openai", "build.txt": "GOMAXPROCS", "errors.json": "status 401",
-		"metrics.txt": "granary_build_info", "goroutine.pprof": "runtime.gopark", "heap.pprof": "inuse_space", "cpu.pprof": "nanoseconds"}
+	secrets := []string{
+		"planted",
+		password,
+		s.Token,
+		s.Operator.Token,
+		strings.TrimSpace(string(ok(os.ReadFile(w.masterKey))(t))),
+		strings.Split(string(ok(os.ReadFile(w.signingKey))(t)), "\n")[1],
+	}
+	want := map[string]string{
+		"findings.json":   "rejected the API key",
+		"config.yaml":     "provider: openai",
+		"build.txt":       "GOMAXPROCS",
+		"errors.json":     "status 401",
+		"metrics.txt":     "granary_build_info",
+		"goroutine.pprof": "runtime.gopark",
+		"heap.pprof":      "inuse_space",
+		"cpu.pprof":       "nanoseconds",
+	}
 	for _, f := range archive.File {
 		in := ok(f.Open())(t)
 		if strings.HasSuffix(f.Name, ".pprof") {

@@ -18,7 +18,9 @@ import (
 func putVersion(t *testing.T, s *nodetest.Server, id, text string) string {
 	t.Helper()
 	r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-		Spec: &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: id}, Source: &granaryv1.CreateDocumentRequest_Text{Text: text}})
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: id},
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +29,10 @@ func putVersion(t *testing.T, s *nodetest.Server, id, text string) string {
 
 func downloadVersion(t *testing.T, s *nodetest.Clients, name string, version int64) (string, error) {
 	t.Helper()
-	stream, err := s.Documents.DownloadDocument(t.Context(), &granaryv1.DownloadDocumentRequest{Name: name, Version: version})
+	stream, err := s.Documents.DownloadDocument(
+		t.Context(),
+		&granaryv1.DownloadDocumentRequest{Name: name, Version: version},
+	)
 	if err != nil {
 		return "", err
 	}
@@ -126,8 +131,13 @@ func TestJ1_AnyPartOfALongTextIsRead(t *testing.T) {
 	source := strings.TrimSpace(strings.Repeat(paragraph, 700))
 	name, end := putVersion(t, s, "a", source), len(source)
 	for offset, size := range map[int]int{0: 1 << 20, 7: 100, 50_001: 200_000, end - 30: 100, end + 5: 100} {
-		got, err := s.Documents.GetDocumentText(t.Context(), &granaryv1.GetDocumentTextRequest{Name: name, Offset: int64(offset), MaxBytes: int32(size)})
-		if err != nil || got.GetTotalBytes() != int64(end) || got.GetText() != source[min(offset, end):min(offset+size, end)] {
+		got, err := s.Documents.GetDocumentText(t.Context(), &granaryv1.GetDocumentTextRequest{
+			Name:     name,
+			Offset:   int64(offset),
+			MaxBytes: int32(size),
+		})
+		if err != nil || got.GetTotalBytes() != int64(end) ||
+			got.GetText() != source[min(offset, end):min(offset+size, end)] {
 			t.Errorf("%d bytes from %d: %d of %d, %v", size, offset, len(got.GetText()), got.GetTotalBytes(), err)
 		}
 	}

@@ -18,13 +18,20 @@ import (
 func realSources(t *testing.T) map[string][]byte {
 	t.Helper()
 	out := map[string][]byte{
-		"keys.md":   []byte(rotation),
-		"rows.csv":  []byte("code,holder,share\n" + strings.Repeat("F-17,Norwood Trust,12\nF-18,Harbour Fund,7\n", 150)),
-		"page.html": []byte("<html><title>Oats</title><body><h1>Oats</h1>" + strings.Repeat("<p>Oats are sown in spring and cut in late summer. They need less sun than wheat.</p>", 90) + "</body></html>"),
+		"keys.md": []byte(rotation),
+		"rows.csv": []byte("code,holder,share\n" + strings.Repeat("F-17,Norwood Trust,12\nF-18,Harbour Fund,7\n",
+			150)),
+		"page.html": []byte(
+			"<html><title>Oats</title><body><h1>Oats</h1>" + strings.Repeat(
+				"<p>Oats are sown in spring and cut in late summer. They need less sun than wheat.</p>",
+				90,
+			) + "</body></html>",
+		),
 	}
 	var long strings.Builder
 	for i := range 400 {
-		fmt.Fprintf(&long, "Paragraph %d tells how grain number %d is dried, sieved and stored in silo %d.\n\n", i, i*7, i%12)
+		fmt.Fprintf(&long, "Paragraph %d tells how grain number %d is dried, sieved and stored in silo %d.\n\n",
+			i, i*7, i%12)
 	}
 	out["long.txt"] = []byte(long.String())
 	// No PDF: with the race detector its worker needs more memory than it may have.
@@ -39,13 +46,20 @@ func realSources(t *testing.T) map[string][]byte {
 // draftOf makes a draft with these sources.
 func draftOf(t *testing.T, s *nodetest.Clients, kb, id string, sources map[string][]byte) string {
 	t.Helper()
-	d, err := s.Drafts.CreateDraft(t.Context(), &granaryv1.CreateDraftRequest{Parent: kb, DraftId: id, RequestId: rand.Text()})
+	d, err := s.Drafts.CreateDraft(t.Context(), &granaryv1.CreateDraftRequest{
+		Parent:    kb,
+		DraftId:   id,
+		RequestId: rand.Text(),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, data := range sources {
-		if _, err := s.Drafts.AddDraftSource(t.Context(), &granaryv1.AddDraftSourceRequest{Parent: d.GetDraft().GetName(),
-			Spec: &granaryv1.DocumentSpec{KnowledgeBase: kb, DocumentId: name, DisplayName: name}, Source: &granaryv1.AddDraftSourceRequest_Data{Data: data}}); err != nil {
+		if _, err := s.Drafts.AddDraftSource(t.Context(), &granaryv1.AddDraftSourceRequest{
+			Parent: d.GetDraft().GetName(),
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: kb, DocumentId: name, DisplayName: name},
+			Source: &granaryv1.AddDraftSourceRequest_Data{Data: data},
+		}); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
@@ -83,7 +97,9 @@ func TestADraftShowsWhatItsDocumentsBecome_C3(t *testing.T) {
 	// One is there already, one in an earlier version.
 	for name, text := range map[string]string{"keys.md": rotation, "long.txt": "Much shorter before."} {
 		r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec: &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: name, DisplayName: name}, Source: &granaryv1.CreateDocumentRequest_Data{Data: []byte(text)}})
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: name, DisplayName: name},
+			Source: &granaryv1.CreateDocumentRequest_Data{Data: []byte(text)},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -92,7 +108,10 @@ func TestADraftShowsWhatItsDocumentsBecome_C3(t *testing.T) {
 	name := draftOf(t, s.Clients, "notes", "may", sources)
 	tried := &granaryv1.ChunkingConfig{TargetWords: proto.Int32(60), MaxWords: proto.Int32(80)}
 	e := estimateOf(t, s.Clients, &granaryv1.EstimateDraftRequest{Name: name, Chunking: tried})
-	if e.GetNewCount() != 3 || e.GetChangedCount() != 1 || e.GetUnchangedCount() != 1 || e.GetPendingCount()+e.GetFailedCount() != 0 || e.GetRefused() || e.GetProcessingTime() == nil {
+	if e.GetNewCount() != 3 || e.GetChangedCount() != 1 || e.GetUnchangedCount() != 1 ||
+		e.GetPendingCount()+e.GetFailedCount() != 0 ||
+		e.GetRefused() ||
+		e.GetProcessingTime() == nil {
 		t.Fatalf("estimate: %v", e)
 	}
 	shown := map[string][]*granaryv1.Chunk{}
@@ -113,7 +132,11 @@ func TestADraftShowsWhatItsDocumentsBecome_C3(t *testing.T) {
 		}
 	}
 	before := sourceBytes(t, s.Clients, "notes")
-	r, err := s.Drafts.CommitDraft(t.Context(), &granaryv1.CommitDraftRequest{Name: name, Chunking: tried, RequestId: "k"})
+	r, err := s.Drafts.CommitDraft(t.Context(), &granaryv1.CommitDraftRequest{
+		Name:      name,
+		Chunking:  tried,
+		RequestId: "k",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +147,10 @@ func TestADraftShowsWhatItsDocumentsBecome_C3(t *testing.T) {
 			continue
 		}
 		chunks += int64(d.GetChunkCount())
-		list, err := s.Documents.ListChunks(t.Context(), &granaryv1.ListChunksRequest{Parent: d.GetName(), PageSize: 500})
+		list, err := s.Documents.ListChunks(t.Context(), &granaryv1.ListChunksRequest{
+			Parent:   d.GetName(),
+			PageSize: 500,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -156,25 +182,46 @@ func TestADraftThatDoesNotFitAddsNothing_C3_B4(t *testing.T) {
 	s.CreateKB(t, "notes")
 	limits := func(documents, bytes int64) {
 		t.Helper()
-		if _, err := s.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev",
-			LimitOverrides: &granaryv1.TenantLimits{DocumentsPerKnowledgeBase: documents, StorageBytes: bytes}}); err != nil {
+		if _, err := s.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{
+			Name: "dev",
+			LimitOverrides: &granaryv1.TenantLimits{
+				DocumentsPerKnowledgeBase: documents,
+				StorageBytes:              bytes,
+			},
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	limits(3, 1000)
 	s.Settle(t, s.AddText(t, "notes", "there", "There before.").GetName())
-	three := draftOf(t, s.Clients, "notes", "three", map[string][]byte{"a": []byte("alpha"), "b": []byte("beta"), "c": []byte("gamma")})
+	three := draftOf(t, s.Clients, "notes", "three", map[string][]byte{
+		"a": []byte("alpha"),
+		"b": []byte("beta"),
+		"c": []byte("gamma"),
+	})
 	two := draftOf(t, s.Clients, "notes", "two", map[string][]byte{"a": []byte("alpha"), "b": []byte("beta")})
-	large := draftOf(t, s.Clients, "notes", "large", map[string][]byte{"a": []byte(strings.Repeat("a", 600)), "b": []byte(strings.Repeat("b", 390))})
+	large := draftOf(t, s.Clients, "notes", "large", map[string][]byte{
+		"a": []byte(strings.Repeat("a", 600)),
+		"b": []byte(strings.Repeat("b", 390)),
+	})
 	for name, want := range map[string]string{three: "DOCUMENT_LIMIT", large: "STORAGE_LIMIT"} {
-		if e := estimateOf(t, s.Clients, &granaryv1.EstimateDraftRequest{Name: name}); e.GetRefusalReason() != want || e.GetNewCount() == 0 {
+		if e := estimateOf(
+			t,
+			s.Clients,
+			&granaryv1.EstimateDraftRequest{Name: name},
+		); e.GetRefusalReason() != want ||
+			e.GetNewCount() == 0 {
 			t.Errorf("%s: estimate %v", name, e)
 		}
 		_, err := s.Drafts.CommitDraft(t.Context(), &granaryv1.CommitDraftRequest{Name: name})
 		if got := reason(t, err); got != want {
 			t.Errorf("%s: refused with %s", name, got)
 		}
-		if d, err := s.Drafts.GetDraft(t.Context(), &granaryv1.GetDraftRequest{Name: name}); err != nil || d.GetDraft().GetSourceCount() == 0 {
+		if d, err := s.Drafts.GetDraft(
+			t.Context(),
+			&granaryv1.GetDraftRequest{Name: name},
+		); err != nil ||
+			d.GetDraft().GetSourceCount() == 0 {
 			t.Errorf("%s is gone: %v", name, err)
 		}
 	}
@@ -200,11 +247,19 @@ func TestADraftOfOneNodeIsCommittedThroughTheOther_C3(t *testing.T) {
 	kb := c.KBs(first, "dev", "drafts", 1)[0]
 	first.CreateKB(t, kb)
 	name := draftOf(t, first.Clients, kb, "may", map[string][]byte{"keys.md": []byte(rotation)})
-	if _, err := second.Drafts.AddDraftSource(t.Context(), &granaryv1.AddDraftSourceRequest{Parent: name, Spec: &granaryv1.DocumentSpec{KnowledgeBase: kb},
-		Source: &granaryv1.AddDraftSourceRequest_Url{Url: web.URL("harvest")}}); err != nil {
+	if _, err := second.Drafts.AddDraftSource(t.Context(), &granaryv1.AddDraftSourceRequest{
+		Parent: name,
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: kb},
+		Source: &granaryv1.AddDraftSourceRequest_Url{Url: web.URL("harvest")},
+	}); err != nil {
 		t.Fatal(err)
 	}
-	if e := estimateOf(t, first.Clients, &granaryv1.EstimateDraftRequest{Name: name}); e.GetNewCount() != 2 || e.GetStorageBytes() <= int64(len(rotation)) {
+	if e := estimateOf(
+		t,
+		first.Clients,
+		&granaryv1.EstimateDraftRequest{Name: name},
+	); e.GetNewCount() != 2 ||
+		e.GetStorageBytes() <= int64(len(rotation)) {
 		t.Fatalf("estimate: %v", e)
 	}
 	first.Stop() // the knowledge base goes to the other node, which finds the draft
@@ -213,7 +268,10 @@ func TestADraftOfOneNodeIsCommittedThroughTheOther_C3(t *testing.T) {
 		t.Fatalf("commit: %v, %v", r, err)
 	}
 	for _, d := range r.GetDocuments() {
-		if got := second.Settle(t, d.GetDocument().GetName()); got.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {
+		if got := second.Settle(
+			t,
+			d.GetDocument().GetName(),
+		); got.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {
 			t.Errorf("%v", got)
 		}
 	}

@@ -72,7 +72,8 @@ func (c *Completed) checkEmbedding() (err error) {
 		return nil
 	}
 	if !slices.Contains(embed.Services(), embed.Service(e.Provider)) {
-		return configErrorf("embedding.provider: %q is not one of auto, builtin, local, %s", e.Provider, namesOf(embed.Services()))
+		return configErrorf("embedding.provider: %q is not one of auto, builtin, local, %s",
+			e.Provider, namesOf(embed.Services()))
 	}
 	if e.Model == "" || e.Dims <= 0 {
 		return configErrorf("embedding: %s requires model and dims", e.Provider)
@@ -110,7 +111,18 @@ func namesOf[T ~string](kinds []T) string {
 // remote is the embedding service as the embedder wants to be told.
 func (c *Completed) remote() embed.RemoteConfig {
 	e := c.Embedding
-	return embed.RemoteConfig{Service: embed.Service(e.Provider), BaseURL: e.URL, APIVersion: e.APIVersion, APIKey: service.Secret(c.apiKey),
-		Model: e.Model, Dims: e.Dims, Batch: e.Batch, Timeout: e.Timeout, QueryPrefix: e.QueryPrefix, PassagePrefix: e.PassagePrefix,
-		QueryTask: e.QueryTask, PassageTask: e.PassageTask}
+	return embed.RemoteConfig{
+		Service:       embed.Service(e.Provider),
+		BaseURL:       e.URL,
+		APIVersion:    e.APIVersion,
+		APIKey:        service.Secret(c.apiKey),
+		Model:         e.Model,
+		Dims:          e.Dims,
+		Batch:         e.Batch,
+		Timeout:       e.Timeout,
+		QueryPrefix:   e.QueryPrefix,
+		PassagePrefix: e.PassagePrefix,
+		QueryTask:     e.QueryTask,
+		PassageTask:   e.PassageTask,
+	}
 }

@@ -43,7 +43,13 @@ func TestNothingIsLostWhileTheEmbeddingServiceComesAndGoes_E3_E4(t *testing.T) {
 	t.Parallel()
 	link := proxytest.NewLink(t, embeddingService(t).Listener.Addr().String())
 	s := nodetest.Start(t, func(c *node.Config) {
-		c.Embedding = node.EmbedderConfig{Provider: "openai", URL: "http://" + link.Addr() + "/v1", Model: "m", Dims: 3, Timeout: time.Second}
+		c.Embedding = node.EmbedderConfig{
+			Provider: "openai",
+			URL:      "http://" + link.Addr() + "/v1",
+			Model:    "m",
+			Dims:     3,
+			Timeout:  time.Second,
+		}
 	})
 	createKB(t, s, "handbook")
 	var documents []string
@@ -74,7 +80,11 @@ func TestNothingIsLostWhileTheEmbeddingServiceComesAndGoes_E3_E4(t *testing.T) {
 		})
 	}
 	for _, name := range documents {
-		if d := s.Settle(t, name); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || d.GetEmbeddedChunkCount() != 1 {
+		if d := s.Settle(
+			t,
+			name,
+		); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY ||
+			d.GetEmbeddedChunkCount() != 1 {
 			t.Errorf("%v", d)
 		}
 	}

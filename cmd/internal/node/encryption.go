@@ -49,8 +49,12 @@ func (c *Completed) checkEncryption() error {
 	case given > 1:
 		return configErrorf("encryption: master_key_file, kms_uri and %s are mutually exclusive", masterKeyEnv)
 	case given == 0 && c.shared() && !c.Dev:
-		return configErrorf("encryption: all nodes of a cluster need the same master key; set encryption.master_key_file, "+
-			"encryption.kms_uri or %s (%q generates a key)", masterKeyEnv, "granary master-key new")
+		return configErrorf(
+			"encryption: all nodes of a cluster need the same master key; set encryption.master_key_file, "+
+				"encryption.kms_uri or %s (%q generates a key)",
+			masterKeyEnv,
+			"granary master-key new",
+		)
 	}
 	return nil
 }
@@ -64,8 +68,14 @@ func (n *Node) seal(ctx context.Context, inner sealed.Inner) (*sealed.Store, err
 		if err != nil {
 			return fmt.Errorf("encryption: %w", err)
 		}
-		out, err = sealed.Open(ctx, inner, sealed.Config{Master: master, Logger: n.log, Lone: !n.cfg.shared(), Idle: n.cfg.Memory.TrimAfter,
-			Ended: n.cache.Forget, Newest: func() bool { return n.mayWrite(kb.FormatSecond) }})
+		out, err = sealed.Open(ctx, inner, sealed.Config{
+			Master: master,
+			Logger: n.log,
+			Lone:   !n.cfg.shared(),
+			Idle:   n.cfg.Memory.TrimAfter,
+			Ended:  n.cache.Forget,
+			Newest: func() bool { return n.mayWrite(kb.FormatSecond) },
+		})
 		if err != nil {
 			return fmt.Errorf("encryption: %w", err)
 		}
@@ -81,7 +91,15 @@ func (n *Node) masterKey(ctx context.Context, store storeapi.KeyStore) (*sealed.
 	case len(n.cfg.masterKeys) > 0:
 		return sealed.FixedMaster(n.cfg.masterKeys)
 	case e.KMSURI != "":
-		return sealed.KMSMaster(ctx, store, guardedKMS{sealed.HelperKMS{Program: sealed.FindKMSHelper(e.KMSHelper), URI: e.KMSURI}, n.breakers.For(breaker.ExternalAPI, "key_service")}, e.KMSURI)
+		return sealed.KMSMaster(
+			ctx,
+			store,
+			guardedKMS{
+				sealed.HelperKMS{Program: sealed.FindKMSHelper(e.KMSHelper), URI: e.KMSURI},
+				n.breakers.For(breaker.ExternalAPI, "key_service"),
+			},
+			e.KMSURI,
+		)
 	case e.MasterKeyFile != "":
 		return sealed.OpenMaster(ctx, masterKeyFile(e.MasterKeyFile))
 	case n.cfg.shared(): // with Dev: all development servers on one database share one
@@ -122,7 +140,11 @@ func (n *Node) makeMasterKey(ctx context.Context, store storeapi.KeyStore, path 
 		return err
 	}
 	if there {
-		return fmt.Errorf("%w: the stored data is encrypted, but %s does not exist; restore it from your backup of the key, or set encryption.master_key_file", sealed.ErrMasterKey, path)
+		return fmt.Errorf(
+			"%w: the stored data is encrypted, but %s does not exist; restore it from your backup of the key, or set encryption.master_key_file",
+			sealed.ErrMasterKey,
+			path,
+		)
 	}
 	text, err := sealed.NewMasterKey()
 	if err != nil {
@@ -131,9 +153,13 @@ func (n *Node) makeMasterKey(ctx context.Context, store storeapi.KeyStore, path 
 	if err := writeDurable(path, text); err != nil {
 		return fmt.Errorf("write the master key: %w", err)
 	}
-	n.log.Warn("generated a master key; stored data cannot be decrypted without it. Back it up separately from the data, or "+
-		"preferably keep it outside the data directory (encryption.master_key_file, GRANARY_MASTER_KEY or "+
-		"encryption.kms_uri)", "file", path)
+	n.log.Warn(
+		"generated a master key; stored data cannot be decrypted without it. Back it up separately from the data, or "+
+			"preferably keep it outside the data directory (encryption.master_key_file, GRANARY_MASTER_KEY or "+
+			"encryption.kms_uri)",
+		"file",
+		path,
+	)
 	return nil
 }
 

@@ -66,7 +66,10 @@ func TestI2_NodeKeepsNothingInPlainAndNeedsItsMasterKey(t *testing.T) {
 	const secret = "Zanzibarquokka"
 	long := strings.Repeat("The "+secret+" signs in the seventh month. ", 40_000) // through a file of the parser
 	for name, text := range map[string]string{secret + "-name.md": "# " + secret + " heading\n\nThe " + secret + " rotates keys.", "long.txt": long} {
-		if d := s.Settle(t, s.AddText(t, "handbook", name, text).GetName()); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {
+		if d := s.Settle(
+			t,
+			s.AddText(t, "handbook", name, text).GetName(),
+		); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {
 			t.Fatalf("%s: %v", name, d)
 		}
 	}
@@ -126,8 +129,13 @@ func TestI2_NodeKeepsNothingInPlainAndNeedsItsMasterKey(t *testing.T) {
 // I2: nodes that share a database are not started without a master key, and only with
 // one kind of it.
 func TestI2_SharedNodesNeedAMasterKey(t *testing.T) {
-	shared := node.Config{Node: "n1", Store: "postgres://granary@127.0.0.1/granary", Auth: node.AuthConfig{KeyFile: "k"}}
-	if _, err := shared.Complete(); !errors.Is(err, node.ErrConfig) || !strings.Contains(err.Error(), "granary master-key new") {
+	shared := node.Config{
+		Node:  "n1",
+		Store: "postgres://granary@127.0.0.1/granary",
+		Auth:  node.AuthConfig{KeyFile: "k"},
+	}
+	if _, err := shared.Complete(); !errors.Is(err, node.ErrConfig) || !strings.Contains(err.Error(),
+		"granary master-key new") {
 		t.Errorf("without a key: %v", err)
 	}
 	shared.Encryption.MasterKeyFile = "/etc/granary/master-key"
@@ -147,23 +155,36 @@ func TestI2_OperatorRotatesKeys(t *testing.T) {
 	s.CreateKB(t, "handbook")
 	s.Settle(t, s.AddText(t, "handbook", "a.md", "The quokka rotates keys.").GetName())
 	list, err := s.Operator.Keys.ListKeys(t.Context(), &granaryv1.ListKeysRequest{})
-	if err != nil || len(list.GetKeys()) != 2 || list.GetKeys()[0].GetTenant() != "" || list.GetKeys()[1].GetTenant() != "tenants/dev" {
+	if err != nil || len(list.GetKeys()) != 2 || list.GetKeys()[0].GetTenant() != "" ||
+		list.GetKeys()[1].GetTenant() != "tenants/dev" {
 		t.Fatalf("keys: %v, %v", list, err)
 	}
 	r, err := s.Operator.Keys.RotateKey(t.Context(), &granaryv1.RotateKeyRequest{Tenant: "tenants/dev"})
 	if err != nil || r.GetKeys().GetVersion() != 2 || r.GetKeys().GetKeyId() == list.GetKeys()[1].GetKeyId() {
 		t.Fatalf("rotated to %v, %v", r, err)
 	}
-	if _, err := s.Operator.Keys.RotateKey(t.Context(), &granaryv1.RotateKeyRequest{Tenant: "nobody"}); reason(t, err) != "KEYS_NOT_FOUND" {
+	if _, err := s.Operator.Keys.RotateKey(
+		t.Context(),
+		&granaryv1.RotateKeyRequest{Tenant: "nobody"},
+	); reason(
+		t,
+		err,
+	) != "KEYS_NOT_FOUND" {
 		t.Errorf("an unknown tenant: %v", err)
 	}
 	again, err := s.Operator.Keys.ReencryptTenant(t.Context(), &granaryv1.ReencryptTenantRequest{Tenant: "dev"})
-	if err != nil || again.GetSealedCount() < 10 || again.GetBrokenCount() != 0 || again.GetComplete() || again.GetDestroyedCount() != 0 ||
-		again.GetNotBefore().AsTime().Sub(r.GetKeys().GetRotateTime().AsTime().Add(10*time.Minute)).Abs() > time.Millisecond {
+	if err != nil || again.GetSealedCount() < 10 || again.GetBrokenCount() != 0 || again.GetComplete() ||
+		again.GetDestroyedCount() != 0 ||
+		again.GetNotBefore().AsTime().Sub(
+			r.GetKeys().GetRotateTime().AsTime().Add(10*time.Minute),
+		).Abs() > time.Millisecond {
 		t.Fatalf("re-encrypted right after the rotation: %v, %v", again, err)
 	}
-	for request, want := range map[*granaryv1.ReencryptTenantRequest]string{{Tenant: "nobody"}: "KEYS_NOT_FOUND", {Tenant: "dev", PageToken: "x"}: "PAGE_TOKEN_INVALID",
-		{Tenant: "dev", PageToken: base64.RawURLEncoding.EncodeToString([]byte("reencryption\x00x"))}: "PAGE_TOKEN_INVALID"} {
+	for request, want := range map[*granaryv1.ReencryptTenantRequest]string{
+		{Tenant: "nobody"}:              "KEYS_NOT_FOUND",
+		{Tenant: "dev", PageToken: "x"}: "PAGE_TOKEN_INVALID",
+		{Tenant: "dev", PageToken: base64.RawURLEncoding.EncodeToString([]byte("reencryption\x00x"))}: "PAGE_TOKEN_INVALID",
+	} {
 		if _, err := s.Operator.Keys.ReencryptTenant(t.Context(), request); reason(t, err) != want {
 			t.Errorf("%v: %v, want %s", request, err, want)
 		}
@@ -181,7 +202,8 @@ func TestI2_OperatorRotatesKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	m, err := s.Operator.Keys.RotateMasterKey(t.Context(), &granaryv1.RotateMasterKeyRequest{})
-	if err != nil || !m.GetComplete() || m.GetWrappedCount() != 2 || m.GetMasterKeyId() == list.GetKeys()[0].GetMasterKeyId() {
+	if err != nil || !m.GetComplete() || m.GetWrappedCount() != 2 ||
+		m.GetMasterKeyId() == list.GetKeys()[0].GetMasterKeyId() {
 		t.Fatalf("rotated the master key: %v, %v", m, err)
 	}
 	if err := os.WriteFile(path, fresh, 0o600); err != nil {
@@ -214,7 +236,10 @@ func TestI2_DeletedTenantLosesItsKeys(t *testing.T) {
 		return list.GetKeys()[1]
 	}
 	before := of()
-	if _, err := s.Operator.Admin.DeleteTenant(t.Context(), &granaryv1.DeleteTenantRequest{Name: "tenants/dev", UndeleteFor: durationpb.New(0)}); err != nil {
+	if _, err := s.Operator.Admin.DeleteTenant(
+		t.Context(),
+		&granaryv1.DeleteTenantRequest{Name: "tenants/dev", UndeleteFor: durationpb.New(0)},
+	); err != nil {
 		t.Fatal(err)
 	}
 	for !of().GetDestroyed() { // the purge works beside the call
@@ -231,7 +256,8 @@ func TestI2_DeletedTenantLosesItsKeys(t *testing.T) {
 	}
 	s.Restart() // gateways remember for a while that the tenant was deleted
 	s.CreateKB(t, "handbook")
-	if after := of(); after.GetDestroyed() || after.GetKeyId() == before.GetKeyId() || after.GetVersion() <= before.GetVersion() {
+	if after := of(); after.GetDestroyed() || after.GetKeyId() == before.GetKeyId() ||
+		after.GetVersion() <= before.GetVersion() {
 		t.Errorf("keys were %v and are %v", before, after)
 	}
 	if r := search(t, s, "handbook", "quokka"); len(r.GetHits()) != 0 {

@@ -27,19 +27,36 @@ func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 	ok(s.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "temps", Members: []string{"user:u1"}}))(t)
 	for user, word := range map[string]string{"u1": "chemotherapy", "u2": "wedding"} {
 		c := mint(t, s.URL, s.Clients, &granaryv1.TokenScope{KnowledgeBases: []string{"handbook"}, User: user})
-		given := ok(c.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{KnowledgeBase: "handbook", RequestId: user,
-			Feedback: &granaryv1.Feedback{Kind: granaryv1.FeedbackKind_FEEDBACK_KIND_MISSING, Query: "leave for " + word}}))(t)
+		given := ok(c.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{
+			KnowledgeBase: "handbook",
+			RequestId:     user,
+			Feedback: &granaryv1.Feedback{
+				Kind:  granaryv1.FeedbackKind_FEEDBACK_KIND_MISSING,
+				Query: "leave for " + word,
+			},
+		}))(t)
 		if !strings.Contains(given.GetFeedback().GetQuery(), word) {
 			t.Errorf("the response lacks the query: %v", given)
 		}
-		ok(ask(ctx, c, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "When is the office open?", Store: true}))(t)
+		ok(
+			ask(
+				ctx,
+				c,
+				&granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "When is the office open?", Store: true},
+			),
+		)(
+			t,
+		)
 	}
 	path := w.create(s)
 	export := func(user string) *granaryv1.ExportEndUserResponse {
 		return ok(s.Erasures.ExportEndUser(ctx, &granaryv1.ExportEndUserRequest{User: user}))(t)
 	}
-	if got := export("u1"); !strings.Contains(got.String(), "chemotherapy") || strings.Contains(got.String(), "wedding") ||
-		len(got.GetConversations()) != 1 || !slices.Equal(got.GetGroups(), []string{"temps"}) {
+	if got := export(
+		"u1",
+	); !strings.Contains(got.String(), "chemotherapy") || strings.Contains(got.String(), "wedding") ||
+		len(got.GetConversations()) != 1 ||
+		!slices.Equal(got.GetGroups(), []string{"temps"}) {
 		t.Errorf("the export is %v", got)
 	}
 
@@ -51,7 +68,12 @@ func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 	w.run(s, "restore", path, "--kb", "handbook", "--as", "before")
 	w.run(s, "restore", w.create(s), "--kb", "handbook", "--as", "after")
 	s.Restart()
-	if got, other := export("u1"), export("u2"); len(got.GetFeedback())+len(got.GetConversations()) > 0 || len(other.GetFeedback()) != 3 || len(other.GetConversations()) != 1 {
+	if got, other := export(
+		"u1",
+	), export(
+		"u2",
+	); len(got.GetFeedback())+len(got.GetConversations()) > 0 || len(other.GetFeedback()) != 3 ||
+		len(other.GetConversations()) != 1 {
 		t.Errorf("after the erasure, the user has %v and another has %v", got, other)
 	}
 	for route, text := range map[string]string{
@@ -75,7 +97,10 @@ func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 	w.run(nil, "restore", path, "--data", data, "--master-key-file", w.masterKey)
 	s = w.start(data)
 	for _, args := range [][]string{nil, {"--yes"}} {
-		if out := w.runAsAdmin(s, append([]string{"receipt", "replay", saved}, args...)...); !strings.Contains(out, document) || !strings.Contains(out, receipt.GetTarget()) {
+		if out := w.runAsAdmin(
+			s,
+			append([]string{"receipt", "replay", saved}, args...)...); !strings.Contains(out, document) ||
+			!strings.Contains(out, receipt.GetTarget()) {
 			t.Errorf("the replay with %q: %s", args, out)
 		}
 	}

@@ -23,7 +23,10 @@ func uploadFile(t *testing.T, c *nodetest.Clients, data []byte, spec *granaryv1.
 		err = stream.Send(&granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Data{Data: rest[:n]}})
 		rest = rest[n:]
 	}
-	err = errors.Join(err, stream.Send(&granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Spec{Spec: spec}}))
+	err = errors.Join(
+		err,
+		stream.Send(&granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Spec{Spec: spec}}),
+	)
 	r, last := stream.CloseAndReceive()
 	if err = errors.Join(err, last); err != nil {
 		t.Fatal(err)
@@ -58,7 +61,8 @@ func downloadFile(t *testing.T, c *nodetest.Clients, name string) (*granaryv1.Fi
 // L1: what OpenAI's files and vector stores are made of, over the wire.
 func TestL1_AFileServesAllKnowledgeBasesOfItsTenant(t *testing.T) {
 	s := nodetest.Start(t)
-	long := []byte(strings.Repeat("Oats are sown in spring, and cut when the silo on the hill is empty.\n\n", 40_000)) // 2.8 MB
+	// 2.8 MB
+	long := []byte(strings.Repeat("Oats are sown in spring, and cut when the silo on the hill is empty.\n\n", 40_000))
 	f := uploadFile(t, s.Clients, []byte(rotation), &granaryv1.FileSpec{DisplayName: "keys.md", Purpose: "assistants"})
 	var tokens []string
 	for _, part := range [][]byte{long[:1<<20], long[1<<20 : 2<<20], long[2<<20:]} {
@@ -75,7 +79,10 @@ func TestL1_AFileServesAllKnowledgeBasesOfItsTenant(t *testing.T) {
 		}
 		tokens = append(tokens, r.GetUploadToken())
 	}
-	whole, err := s.Files.CreateFile(t.Context(), &granaryv1.CreateFileRequest{Spec: &granaryv1.FileSpec{DisplayName: "oats.txt"}, UploadTokens: tokens})
+	whole, err := s.Files.CreateFile(t.Context(), &granaryv1.CreateFileRequest{
+		Spec:         &granaryv1.FileSpec{DisplayName: "oats.txt"},
+		UploadTokens: tokens,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +107,11 @@ func TestL1_AFileServesAllKnowledgeBasesOfItsTenant(t *testing.T) {
 	}
 	newest := granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST
 	for want, r := range map[string]*granaryv1.ListFilesRequest{
-		"keys.md oats.txt": {PageSize: 1}, "oats.txt keys.md": {PageSize: 1, Order: newest}, "keys.md": {Purpose: "assistants"}, "oats.txt": {After: f.GetName()}, "": {After: f.GetName(), Order: newest},
+		"keys.md oats.txt": {PageSize: 1},
+		"oats.txt keys.md": {PageSize: 1, Order: newest},
+		"keys.md":          {Purpose: "assistants"},
+		"oats.txt":         {After: f.GetName()},
+		"":                 {After: f.GetName(), Order: newest},
 	} {
 		if got := strings.Join(list(r), " "); got != want {
 			t.Errorf("%v: %q, want %q", r, got, want)
@@ -108,9 +119,15 @@ func TestL1_AFileServesAllKnowledgeBasesOfItsTenant(t *testing.T) {
 	}
 	for _, id := range []string{"one", "two"} {
 		s.CreateKB(t, id)
-		r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: id},
-			Source: &granaryv1.CreateDocumentRequest_File{File: f.GetName()}})
-		if err != nil || !strings.HasSuffix(f.GetName(), r.GetDocument().GetName()[strings.LastIndexByte(r.GetDocument().GetName(), '/'):]) {
+		r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: id},
+			Source: &granaryv1.CreateDocumentRequest_File{File: f.GetName()},
+		})
+		if err != nil ||
+			!strings.HasSuffix(
+				f.GetName(),
+				r.GetDocument().GetName()[strings.LastIndexByte(r.GetDocument().GetName(), '/'):],
+			) {
 			t.Fatal(r, err)
 		}
 		if d := s.Settle(t, r.GetDocument().GetName()); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {

@@ -40,7 +40,9 @@ func (n *Node) followFormat() {
 	if n.mayWrite(kb.FormatNewest) {
 		return
 	}
-	n.log.Info("rollback to the previous release is still possible, so new features are disabled; run granary cluster upgrade to see the rollback window")
+	n.log.Info(
+		"rollback to the previous release is still possible, so new features are disabled; run granary cluster upgrade to see the rollback window",
+	)
 	n.beside("format", func(ctx context.Context) {
 		for n.writes() < kb.FormatNewest {
 			if ctxtime.Sleep(ctx, formatLook) != nil {
@@ -57,7 +59,9 @@ func (n *Node) followFormat() {
 func (n *Node) stepFormat(ctx context.Context, keep time.Duration) (postgres.Format, error) {
 	f, err := n.database.StepFormat(ctx, kb.FormatNewest, len(n.older()) == 0, keep)
 	if err == nil && n.format.Swap(int64(f.Version)) < int64(f.Version) {
-		n.log.Info("upgrade finished: all features are enabled, and rollback to the previous release is no longer possible")
+		n.log.Info(
+			"upgrade finished: all features are enabled, and rollback to the previous release is no longer possible",
+		)
 	}
 	return f, err
 }
@@ -90,7 +94,8 @@ func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (*v1.FinishU
 			return &v1.FinishUpgradeResponse{Finished: err == nil}, err
 		}
 		if older := o.n.older(); len(older) > 0 {
-			return nil, nodeState("Some nodes still run the previous release: %s. Upgrade them first.", strings.Join(older, ", "))
+			return nil, nodeState("Some nodes still run the previous release: %s. Upgrade them first.",
+				strings.Join(older, ", "))
 		}
 		if err := ctxtime.Sleep(ctx, time.Second); err != nil {
 			return nil, err

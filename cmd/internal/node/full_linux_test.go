@@ -23,12 +23,17 @@ func TestAFullDiskIsSearchedAndDeletedFromUntilThereIsRoom(t *testing.T) {
 		var docs []string
 		for i := range 3 {
 			text := strings.Repeat(fmt.Sprintf("The ferry to island %d leaves at six from the north pier. ", i), 200)
-			docs = append(docs, s.Settle(t, s.AddText(t, "handbook", fmt.Sprintf("ferry%d.txt", i), text).GetName()).GetName())
+			docs = append(
+				docs,
+				s.Settle(t, s.AddText(t, "handbook", fmt.Sprintf("ferry%d.txt", i), text).GetName()).GetName(),
+			)
 		}
 		for _, step := range []string{"full", "after a restart"} {
 			fillDisk(t, s, dir)
 			_, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-				Spec: &granaryv1.DocumentSpec{KnowledgeBase: "handbook"}, Source: &granaryv1.CreateDocumentRequest_Text{Text: "more"}})
+				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "handbook"},
+				Source: &granaryv1.CreateDocumentRequest_Text{Text: "more"},
+			})
 			if err == nil || reason(t, err) != "STORE_FULL" {
 				t.Errorf("%s: adding: %v", step, err)
 			}
@@ -36,7 +41,10 @@ func TestAFullDiskIsSearchedAndDeletedFromUntilThereIsRoom(t *testing.T) {
 			if hits := search(t, s, "handbook", "ferry pier").GetHits(); len(hits) == 0 {
 				t.Errorf("%s: nothing found", step)
 			}
-			if _, err := s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: docs[0]}); err != nil {
+			if _, err := s.Documents.DeleteDocument(
+				t.Context(),
+				&granaryv1.DeleteDocumentRequest{Name: docs[0]},
+			); err != nil {
 				t.Errorf("%s: deleting: %v", step, err)
 			}
 			docs = docs[1:]

@@ -34,8 +34,14 @@ func (k keys) List(ctx context.Context, after string, limit int) ([]*v1.TenantKe
 }
 
 func tenantKeys(r sealed.KeyInfo) *v1.TenantKeys {
-	out := &v1.TenantKeys{Version: r.Version, KeyId: r.Primary, MasterKeyId: r.Master, CreateTime: timestamppb.New(r.Created),
-		RotateTime: timestamppb.New(r.Rotated), Destroyed: r.Destroyed}
+	out := &v1.TenantKeys{
+		Version:     r.Version,
+		KeyId:       r.Primary,
+		MasterKeyId: r.Master,
+		CreateTime:  timestamppb.New(r.Created),
+		RotateTime:  timestamppb.New(r.Rotated),
+		Destroyed:   r.Destroyed,
+	}
 	if r.Tenant != storeapi.StoreKeys {
 		out.Tenant = rpc.Name(rpc.TenantsPrefix, r.Tenant)
 	}
@@ -54,24 +60,41 @@ const rewrapTime = 5 * time.Second
 // RotateMaster implements operator.Keys.
 func (k keys) RotateMaster(ctx context.Context) (*v1.RotateMasterKeyResponse, error) {
 	done, err := k.store.RotateMaster(ctx, rewrapTime)
-	return &v1.RotateMasterKeyResponse{MasterKeyId: done.Master, WrappedCount: int32(done.Wrapped), Complete: done.Complete}, keysError(err)
+	return &v1.RotateMasterKeyResponse{
+		MasterKeyId:  done.Master,
+		WrappedCount: int32(done.Wrapped),
+		Complete:     done.Complete,
+	}, keysError(
+		err,
+	)
 }
 
 // Reencrypt implements operator.Keys.
 func (k keys) Reencrypt(ctx context.Context, tenant, from string) (*v1.ReencryptTenantResponse, error) {
 	r, err := k.store.Reencrypt(ctx, tenant, from, rewrapTime)
-	return &v1.ReencryptTenantResponse{SeenCount: r.Seen, SealedCount: r.Sealed, BrokenCount: r.Broken, Stage: r.Stage, NextPageToken: r.Next,
-		DestroyedCount: int32(r.Dropped), Complete: r.Complete, NotBefore: rpc.Timestamp(r.NotBefore)}, keysError(err)
+	return &v1.ReencryptTenantResponse{
+		SeenCount:      r.Seen,
+		SealedCount:    r.Sealed,
+		BrokenCount:    r.Broken,
+		Stage:          r.Stage,
+		NextPageToken:  r.Next,
+		DestroyedCount: int32(r.Dropped),
+		Complete:       r.Complete,
+		NotBefore:      rpc.Timestamp(r.NotBefore),
+	}, keysError(err)
 }
 
 func keysError(err error) error {
 	switch {
 	case errors.Is(err, sealed.ErrPosition):
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid, "The page token is invalid for re-encryption. Start again without a page token.")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid,
+			"The page token is invalid for re-encryption. Start again without a page token.")
 	case errors.Is(err, sealed.ErrUnknownTenant):
-		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKeysNotFound, "The tenant has no encryption keys: it has never stored data, or its keys were destroyed.")
+		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKeysNotFound,
+			"The tenant has no encryption keys: it has never stored data, or its keys were destroyed.")
 	case errors.Is(err, sealed.ErrMasterKey):
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonMasterKeyMissing, "Some keys are wrapped with a master key that this node does not have. Add it to the node's configuration.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonMasterKeyMissing,
+			"Some keys are wrapped with a master key that this node does not have. Add it to the node's configuration.")
 	}
 	return err
 }

@@ -22,7 +22,11 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 		s.CreateKB(t, "farm")
 		r := &granaryv1.BatchUpsertDocumentsRequest{Parent: "farm"}
 		for n := range documents {
-			r.Records = append(r.Records, &granaryv1.Record{DocumentId: fmt.Sprint("d", n), Text: fmt.Sprint("Sack ", n%50), Metadata: map[string]string{"n": fmt.Sprint(n)}})
+			r.Records = append(r.Records, &granaryv1.Record{
+				DocumentId: fmt.Sprint("d", n),
+				Text:       fmt.Sprint("Sack ", n%50),
+				Metadata:   map[string]string{"n": fmt.Sprint(n)},
+			})
 			if len(r.Records) == 700 {
 				w.must(s.Documents.BatchUpsertDocuments(ctx, r))
 				s.Settle(t, fmt.Sprint("knowledgeBases/farm/documents/d", n))
@@ -34,17 +38,39 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 			nodetest.Await(t, "all documents are ready", func() bool {
 				return ok(s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: base}))(t).GetKnowledgeBase().GetDocumentCounts()["READY"] == documents-1
 			})
-			hits := ok(s.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: base, Query: "sack", Filter: `metadata.n = "4101" OR metadata.n = "4102"`}))(t).GetHits()
+			hits := ok(
+				s.Search.Search(
+					ctx,
+					&granaryv1.SearchRequest{
+						KnowledgeBase: base,
+						Query:         "sack",
+						Filter:        `metadata.n = "4101" OR metadata.n = "4102"`,
+					},
+				),
+			)(
+				t,
+			).GetHits()
 			if len(hits) != 1 || hits[0].GetText() != "Sack 2" {
 				t.Errorf("%s finds %v", base, hits)
 			}
 		}
 		s.Restart()
-		w.must(s.Documents.DeleteDocument(ctx, &granaryv1.DeleteDocumentRequest{Name: "knowledgeBases/farm/documents/d4101"}))
+		w.must(
+			s.Documents.DeleteDocument(
+				ctx,
+				&granaryv1.DeleteDocumentRequest{Name: "knowledgeBases/farm/documents/d4101"},
+			),
+		)
 		w.awaitReceipts(s.Clients, 1)
 		expect(s, "farm")
 		s.Restart()
-		if parts := ok(s.Store().SnapshotParts(ctx, storeapi.Identity{Kind: "kb", Tenant: "dev", ID: "farm"}))(t); len(parts) != 9 {
+		if parts := ok(
+			s.Store().SnapshotParts(ctx, storeapi.Identity{Kind: "kb", Tenant: "dev", ID: "farm"}),
+		)(
+			t,
+		); len(
+			parts,
+		) != 9 {
 			t.Errorf("the snapshot has the parts %v", parts)
 		}
 		w.must(s.Operator.Keys.ReencryptTenant(ctx, &granaryv1.ReencryptTenantRequest{Tenant: "dev"}))

@@ -64,9 +64,13 @@ func (n *Node) claimDatabase(ctx context.Context) error {
 		return err
 	}
 	if n.lineage.clusterID != w.ClusterID || w.Running {
-		err := errors.Join(os.MkdirAll(n.cfg.Data, 0o700), writeDurable(n.cfg.membershipFile(), []byte(n.lineage.clusterID+" "+n.cfg.Node+"\n")))
+		err := errors.Join(
+			os.MkdirAll(n.cfg.Data, 0o700),
+			writeDurable(n.cfg.membershipFile(), []byte(n.lineage.clusterID+" "+n.cfg.Node+"\n")),
+		)
 		if err != nil {
-			n.log.Warn("failed to record the cluster id; a restart after a failover may pause the cluster", "error", err)
+			n.log.Warn("failed to record the cluster id; a restart after a failover may pause the cluster",
+				"error", err)
 		}
 	}
 	n.lineage.ledger = rewind.NewLedger(n.database.Beats)

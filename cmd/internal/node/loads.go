@@ -67,7 +67,11 @@ func (l *loads) refresh(ctx context.Context, day int, now time.Time) error {
 }
 
 // look calls f with the history and what was learned from it.
-func (l *loads) look(ctx context.Context, now time.Time, f func(scaling.History, map[scaling.Group]*scaling.Model)) error {
+func (l *loads) look(
+	ctx context.Context,
+	now time.Time,
+	f func(scaling.History, map[scaling.Group]*scaling.Model),
+) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, day := range scaling.DaysNeeded(now) {

@@ -39,7 +39,11 @@ func TestHistoryOfTheLoadIsTheClusters_G2(t *testing.T) {
 	first, second := newLoads(s), newLoads(s)
 	at := func(m int) time.Time { return now.Add(time.Duration(m) * time.Minute) }
 	for i, l := range []*loads{first, second, first} {
-		if err := l.put(t.Context(), at(5*i-5), map[scaling.Group]scaling.Sample{scaling.API: {Instances: i + 1}}); err != nil {
+		if err := l.put(
+			t.Context(),
+			at(5*i-5),
+			map[scaling.Group]scaling.Sample{scaling.API: {Instances: i + 1}},
+		); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -35,7 +35,8 @@ func (n *Node) newLocalModels() (*models.LocalConfig, error) {
 		}
 	}
 	for _, m := range cached {
-		if m.Kind == transformer.Embedder && (initial == nil || initial.Model() != embed.LocalID(m.Name, m.Fingerprint)) {
+		if m.Kind == transformer.Embedder &&
+			(initial == nil || initial.Model() != embed.LocalID(m.Name, m.Fingerprint)) {
 			out.Embedders = append(out.Embedders, n.lazyLocal(m))
 		}
 	}

@@ -35,7 +35,11 @@ func cacheWithRecommended(t *testing.T) (dir, id string) {
 	m.Name, m.Revision = hub.Recommended, strings.Repeat("a", 40)
 	manifest, err := json.Marshal(m)
 	folder := filepath.Join(dir, hub.Recommended)
-	if err := errors.Join(err, os.CopyFS(folder, os.DirFS(m.Dir)), os.WriteFile(filepath.Join(folder, "granary.json"), manifest, 0o600)); err != nil {
+	if err := errors.Join(
+		err,
+		os.CopyFS(folder, os.DirFS(m.Dir)),
+		os.WriteFile(filepath.Join(folder, "granary.json"), manifest, 0o600),
+	); err != nil {
 		t.Fatal(err)
 	}
 	return dir, embed.LocalID(m.Name, m.Fingerprint)
@@ -77,12 +81,22 @@ func TestANodeDoesNotStartWithoutItsRequiredModel_N4(t *testing.T) {
 		"": "granary model pull " + hub.Recommended,
 		transformertest.Write(t, "bert", transformer.CrossEncoder): "not an embedding model",
 	} {
-		cfg, err := node.Config{Dev: true, Data: t.TempDir(), Listen: "127.0.0.1:0", Metrics: node.MetricsConfig{Listen: "none"},
-			Embedding: node.EmbedderConfig{Provider: "local", Model: model}}.Complete()
+		cfg, err := node.Config{
+			Dev:       true,
+			Data:      t.TempDir(),
+			Listen:    "127.0.0.1:0",
+			Metrics:   node.MetricsConfig{Listen: "none"},
+			Embedding: node.EmbedderConfig{Provider: "local", Model: model},
+		}.Complete()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := node.Start(t.Context(), cfg, io.Discard); !errors.Is(err, node.ErrConfig) || !strings.Contains(err.Error(), want) {
+		if _, err := node.Start(
+			t.Context(),
+			cfg,
+			io.Discard,
+		); !errors.Is(err, node.ErrConfig) ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("model %q: %v, want %q", model, err, want)
 		}
 	}
@@ -120,7 +134,9 @@ func TestAClusterEmbedsQueriesWhereTheyArriveAndReportsAMissingModel_N4(t *testi
 	kb := c.KBs(owner, "dev", "notes", 1)[0]
 	owner.CreateKB(t, kb)
 	owner.Settle(t, owner.AddText(t, kb, "canary", "The xylophone canary sings in the cellar.").GetName())
-	nodetest.Await(t, "the local model has embedded the document", func() bool { return servingGeneration(t, owner.Clients, kb).GetBuiltCount() == 1 })
+	nodetest.Await(t, "the local model has embedded the document", func() bool {
+		return servingGeneration(t, owner.Clients, kb).GetBuiltCount() == 1
+	})
 
 	embedded := func(m *nodetest.Member) float64 {
 		return m.Metrics(t).Sum("granary_cache_misses_total", `kind="questions"`, `level="memory"`)
@@ -146,7 +162,9 @@ func TestAClusterEmbedsQueriesWhereTheyArriveAndReportsAMissingModel_N4(t *testi
 		return len(r.GetHits()) == 1 && strings.Contains(r.GetMessage(), id)
 	})
 	nodetest.Await(t, "the cluster's health names the missing model", func() bool {
-		return slices.ContainsFunc(health(t, bare).GetHealth().GetProblems(), func(p *granaryv1.HealthProblem) bool { return strings.Contains(p.GetMessage(), id) })
+		return slices.ContainsFunc(health(t, bare).GetHealth().GetProblems(), func(p *granaryv1.HealthProblem) bool {
+			return strings.Contains(p.GetMessage(), id)
+		})
 	})
 	if g := servingGeneration(t, bare.Clients, kb); g.GetModel() != id || g.GetBuiltCount() != 1 {
 		t.Errorf("serving %v", g)

@@ -9,14 +9,30 @@ import (
 
 // doorRows are the routes of other protocols, each with a request for what acme has.
 var doorRows = []struct{ method, path, body string }{
-	{http.MethodPost, "/dify/retrieval", `{"knowledge_id":"plans","query":"road map","retrieval_setting":{"top_k":3,"score_threshold":0}}`},
+	{
+		http.MethodPost,
+		"/dify/retrieval",
+		`{"knowledge_id":"plans","query":"road map","retrieval_setting":{"top_k":3,"score_threshold":0}}`,
+	},
 	{http.MethodPost, "/dify/retrieval", ``},
-	{http.MethodPost, "/granary.v1.DocumentService/CreateDocument", "--form\r\nContent-Disposition: form-data; name=file; filename=a.txt\r\n\r\nA text.\r\n" +
-		"--form\r\nContent-Disposition: form-data; name=knowledgeBase\r\n\r\nplans\r\n--form\r\nContent-Disposition: form-data; name=validateOnly\r\n\r\ntrue\r\n--form--\r\n"},
+	{
+		http.MethodPost,
+		"/granary.v1.DocumentService/CreateDocument",
+		"--form\r\nContent-Disposition: form-data; name=file; filename=a.txt\r\n\r\nA text.\r\n" +
+			"--form\r\nContent-Disposition: form-data; name=knowledgeBase\r\n\r\nplans\r\n--form\r\nContent-Disposition: form-data; name=validateOnly\r\n\r\ntrue\r\n--form--\r\n",
+	},
 	{http.MethodPost, "/granary.v1.ArchiveService/ExportKnowledgeBase", `{"name":"plans"}`}, // a stream without frames
 	{http.MethodPost, "/mcp", `{"jsonrpc":"2.0","id":1,"method":"tools/list"}`},
-	{http.MethodPost, "/mcp", `{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"fetch","arguments":{"id":"plans/road-map"}}}`},
-	{http.MethodPost, "/mcp/plans", `{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"search","arguments":{"query":"road map"}}}`},
+	{
+		http.MethodPost,
+		"/mcp",
+		`{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"fetch","arguments":{"id":"plans/road-map"}}}`,
+	},
+	{
+		http.MethodPost,
+		"/mcp/plans",
+		`{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"search","arguments":{"query":"road map"}}}`,
+	},
 	{http.MethodGet, "/v1/vector_stores", ``},
 	{http.MethodGet, "/v1/vector_stores/vs_plans", ``},
 	{http.MethodPost, "/v1/vector_stores/vs_plans", `{"metadata":{"floor":"2"}}`},
@@ -25,11 +41,23 @@ var doorRows = []struct{ method, path, body string }{
 	{http.MethodGet, "/v1/vector_stores/vs_plans/files/road-map", ``},
 	{http.MethodGet, "/v1/vector_stores/vs_plans/files/road-map/content", ``},
 	{http.MethodPost, "/v1/vector_stores/vs_plans/files/road-map", `{"attributes":{"year":2027}}`},
-	{http.MethodPost, "/v1/responses", `{"model":"any","input":"What is planned?","tools":[{"type":"file_search","vector_store_ids":["vs_plans"]}]}`},
+	{
+		http.MethodPost,
+		"/v1/responses",
+		`{"model":"any","input":"What is planned?","tools":[{"type":"file_search","vector_store_ids":["vs_plans"]}]}`,
+	},
 	{http.MethodGet, "/v1/models", ``},
 	{http.MethodGet, "/v1/models/plans", ``},
-	{http.MethodPost, "/v1/chat/completions", `{"model":"plans","messages":[{"role":"user","content":"What is planned?"}]}`},
-	{http.MethodPost, "/v1/chat/completions", `{"model":"plans","stream":true,"messages":[{"role":"user","content":"What is planned?"}]}`},
+	{
+		http.MethodPost,
+		"/v1/chat/completions",
+		`{"model":"plans","messages":[{"role":"user","content":"What is planned?"}]}`,
+	},
+	{
+		http.MethodPost,
+		"/v1/chat/completions",
+		`{"model":"plans","stream":true,"messages":[{"role":"user","content":"What is planned?"}]}`,
+	},
 }
 
 // B1, INV13: other protocols tell nothing to those whom the API would tell nothing.
@@ -58,7 +86,8 @@ func TestNobodyGetsAtWhatIsNotTheirsByOtherProtocols_B1_INV13_L1(t *testing.T) {
 	m.settle()
 	each(func(cell, who string, a answer) {
 		if a.text != before[cell+who] {
-			t.Errorf("%s as %s: that acme has something shows:\n%s\n--- before ---\n%s", cell, who, a.text, before[cell+who])
+			t.Errorf("%s as %s: that acme has something shows:\n%s\n--- before ---\n%s",
+				cell, who, a.text, before[cell+who])
 		}
 	})
 	for _, row := range doorRows { // the requests are good ones

@@ -29,11 +29,16 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"CheckKnowledgeBase": one(func(m *matrix) proto.Message {
 		return &granaryv1.CheckKnowledgeBaseRequest{Name: m.name(), Repair: true}
 	}),
-	"GetKnowledgeBase":   one(func(m *matrix) proto.Message { return &granaryv1.GetKnowledgeBaseRequest{Name: m.name()} }),
+	"GetKnowledgeBase": one(
+		func(m *matrix) proto.Message { return &granaryv1.GetKnowledgeBaseRequest{Name: m.name()} },
+	),
 	"ListKnowledgeBases": one(func(*matrix) proto.Message { return &granaryv1.ListKnowledgeBasesRequest{} }),
 	"UpdateKnowledgeBase": one(func(m *matrix) proto.Message {
-		return &granaryv1.UpdateKnowledgeBaseRequest{KnowledgeBase: &granaryv1.KnowledgeBase{Name: m.name(), DisplayName: "x"},
-			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}, ValidateOnly: true}
+		return &granaryv1.UpdateKnowledgeBaseRequest{
+			KnowledgeBase: &granaryv1.KnowledgeBase{Name: m.name(), DisplayName: "x"},
+			UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"display_name"}},
+			ValidateOnly:  true,
+		}
 	}),
 	"RebuildKnowledgeBase": one(func(m *matrix) proto.Message {
 		return &granaryv1.RebuildKnowledgeBaseRequest{Name: m.name(), Hold: true}
@@ -41,10 +46,18 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"ControlRebuild": one(func(m *matrix) proto.Message {
 		return &granaryv1.ControlRebuildRequest{Name: m.name(), Action: granaryv1.RebuildAction_REBUILD_ACTION_PAUSE}
 	}),
-	"PromoteRebuild":        one(func(m *matrix) proto.Message { return &granaryv1.PromoteRebuildRequest{Name: m.name()} }),
-	"RollBackKnowledgeBase": one(func(m *matrix) proto.Message { return &granaryv1.RollBackKnowledgeBaseRequest{Name: m.name()} }),
-	"DeleteKnowledgeBase":   one(func(m *matrix) proto.Message { return &granaryv1.DeleteKnowledgeBaseRequest{Name: m.name()} }),
-	"ListRevisions":         one(func(m *matrix) proto.Message { return &granaryv1.ListRevisionsRequest{Name: m.name()} }),
+	"PromoteRebuild": one(
+		func(m *matrix) proto.Message { return &granaryv1.PromoteRebuildRequest{Name: m.name()} },
+	),
+	"RollBackKnowledgeBase": one(
+		func(m *matrix) proto.Message { return &granaryv1.RollBackKnowledgeBaseRequest{Name: m.name()} },
+	),
+	"DeleteKnowledgeBase": one(
+		func(m *matrix) proto.Message { return &granaryv1.DeleteKnowledgeBaseRequest{Name: m.name()} },
+	),
+	"ListRevisions": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListRevisionsRequest{Name: m.name()} },
+	),
 	"RestoreKnowledgeBase": one(func(m *matrix) proto.Message {
 		return &granaryv1.RestoreKnowledgeBaseRequest{Name: m.name(), Revision: 1}
 	}),
@@ -55,11 +68,16 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	}),
 	"UploadDocument": func(m *matrix) []proto.Message {
 		return []proto.Message{
-			&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: &granaryv1.DocumentSpec{KnowledgeBase: m.kb, DocumentId: "new"}}},
+			&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: &granaryv1.DocumentSpec{
+				KnowledgeBase: m.kb,
+				DocumentId:    "new",
+			}}},
 			&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: []byte("A text.")}},
 		}
 	},
-	"AppendUpload":  one(func(*matrix) proto.Message { return &granaryv1.AppendUploadRequest{Data: []byte("A text.")} }),
+	"AppendUpload": one(
+		func(*matrix) proto.Message { return &granaryv1.AppendUploadRequest{Data: []byte("A text.")} },
+	),
 	"GetDocument":   one(func(m *matrix) proto.Message { return &granaryv1.GetDocumentRequest{Name: m.docName()} }),
 	"ListDocuments": one(func(m *matrix) proto.Message { return &granaryv1.ListDocumentsRequest{Parent: m.name()} }),
 	"DeleteDocument": one(func(m *matrix) proto.Message {
@@ -70,27 +88,53 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}}
 	}),
 	"BatchChangeDocuments": one(func(m *matrix) proto.Message {
-		return &granaryv1.BatchChangeDocumentsRequest{Parent: m.name(), Names: []string{m.docName()}, Action: granaryv1.DocumentAction_DOCUMENT_ACTION_RETRY}
+		return &granaryv1.BatchChangeDocumentsRequest{
+			Parent: m.name(),
+			Names:  []string{m.docName()},
+			Action: granaryv1.DocumentAction_DOCUMENT_ACTION_RETRY,
+		}
 	}),
 	"BatchDeleteDocuments": one(func(m *matrix) proto.Message {
-		return &granaryv1.BatchDeleteDocumentsRequest{Parent: m.name(), Names: []string{m.docName() + "-2"}} // the others need theirs
+		// the others need theirs
+		return &granaryv1.BatchDeleteDocumentsRequest{Parent: m.name(), Names: []string{m.docName() + "-2"}}
 	}),
-	"CancelDocument":    one(func(m *matrix) proto.Message { return &granaryv1.CancelDocumentRequest{Name: m.docName()} }),
-	"ReprocessDocument": one(func(m *matrix) proto.Message { return &granaryv1.ReprocessDocumentRequest{Name: m.docName()} }),
-	"ListChunks":        one(func(m *matrix) proto.Message { return &granaryv1.ListChunksRequest{Parent: m.docName()} }),
-	"GetDocumentText":   one(func(m *matrix) proto.Message { return &granaryv1.GetDocumentTextRequest{Name: m.docName()} }),
+	"CancelDocument": one(
+		func(m *matrix) proto.Message { return &granaryv1.CancelDocumentRequest{Name: m.docName()} },
+	),
+	"ReprocessDocument": one(
+		func(m *matrix) proto.Message { return &granaryv1.ReprocessDocumentRequest{Name: m.docName()} },
+	),
+	"ListChunks": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListChunksRequest{Parent: m.docName()} },
+	),
+	"GetDocumentText": one(
+		func(m *matrix) proto.Message { return &granaryv1.GetDocumentTextRequest{Name: m.docName()} },
+	),
 
-	"DownloadDocument":   one(func(m *matrix) proto.Message { return &granaryv1.DownloadDocumentRequest{Name: m.docName()} }),
-	"ListDocumentEvents": one(func(m *matrix) proto.Message { return &granaryv1.ListDocumentEventsRequest{Name: m.docName()} }),
+	"DownloadDocument": one(
+		func(m *matrix) proto.Message { return &granaryv1.DownloadDocumentRequest{Name: m.docName()} },
+	),
+	"ListDocumentEvents": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListDocumentEventsRequest{Name: m.docName()} },
+	),
 
 	"BatchUpsertDocuments": one(func(m *matrix) proto.Message {
-		return &granaryv1.BatchUpsertDocumentsRequest{Parent: m.name(), Records: []*granaryv1.Record{{DocumentId: "record", Text: "A record."}}}
+		return &granaryv1.BatchUpsertDocumentsRequest{
+			Parent:  m.name(),
+			Records: []*granaryv1.Record{{DocumentId: "record", Text: "A record."}},
+		}
 	}),
 	"BatchUpdateDocuments": one(func(m *matrix) proto.Message {
-		return &granaryv1.BatchUpdateDocumentsRequest{Parent: m.name(), Updates: []*granaryv1.MetadataUpdate{{DocumentId: "doc1", RemoveMetadata: []string{"name"}}}}
+		return &granaryv1.BatchUpdateDocumentsRequest{
+			Parent:  m.name(),
+			Updates: []*granaryv1.MetadataUpdate{{DocumentId: "doc1", RemoveMetadata: []string{"name"}}},
+		}
 	}),
 	"BatchCreateDocuments": one(func(m *matrix) proto.Message {
-		return &granaryv1.BatchCreateDocumentsRequest{Parent: m.name(), Documents: []*granaryv1.FileDocument{{File: m.file}}}
+		return &granaryv1.BatchCreateDocumentsRequest{
+			Parent:    m.name(),
+			Documents: []*granaryv1.FileDocument{{File: m.file}},
+		}
 	}),
 	"BatchCancelDocuments": one(func(m *matrix) proto.Message {
 		return &granaryv1.BatchCancelDocumentsRequest{Parent: m.name(), Batch: "none"}
@@ -101,7 +145,9 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"GetAccessRule": one(func(m *matrix) proto.Message {
 		return &granaryv1.GetAccessRuleRequest{KnowledgeBase: m.kb, Id: "staff"}
 	}),
-	"ListAccessRules": one(func(m *matrix) proto.Message { return &granaryv1.ListAccessRulesRequest{KnowledgeBase: m.kb} }),
+	"ListAccessRules": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListAccessRulesRequest{KnowledgeBase: m.kb} },
+	),
 	"DeleteAccessRule": one(func(m *matrix) proto.Message {
 		return &granaryv1.DeleteAccessRuleRequest{KnowledgeBase: m.kb, Id: "none"}
 	}),
@@ -123,7 +169,9 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	}),
 	"UploadFile": func(*matrix) []proto.Message {
 		return []proto.Message{
-			&granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Spec{Spec: &granaryv1.FileSpec{Purpose: "any"}}},
+			&granaryv1.UploadFileRequest{
+				Part: &granaryv1.UploadFileRequest_Spec{Spec: &granaryv1.FileSpec{Purpose: "any"}},
+			},
 		}
 	},
 	"UploadPart":   one(func(*matrix) proto.Message { return &granaryv1.UploadPartRequest{Data: []byte("A text.")} }),
@@ -137,21 +185,38 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 		return &granaryv1.CreateConnectorRequest{Parent: m.name(), ConnectorId: "files", SkipCheck: true,
 			Connector: &granaryv1.Connector{Type: "webdav", Settings: map[string]string{"url": m.site + "/files"}}}
 	}),
-	"GetConnector":      one(func(m *matrix) proto.Message { return &granaryv1.GetConnectorRequest{Name: m.connectorName()} }),
-	"ListConnectors":    one(func(m *matrix) proto.Message { return &granaryv1.ListConnectorsRequest{Parent: m.name()} }),
-	"ListConnectorRuns": one(func(m *matrix) proto.Message { return &granaryv1.ListConnectorRunsRequest{Parent: m.connectorName()} }),
+	"GetConnector": one(
+		func(m *matrix) proto.Message { return &granaryv1.GetConnectorRequest{Name: m.connectorName()} },
+	),
+	"ListConnectors": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListConnectorsRequest{Parent: m.name()} },
+	),
+	"ListConnectorRuns": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListConnectorRunsRequest{Parent: m.connectorName()} },
+	),
 	"UpdateConnector": one(func(m *matrix) proto.Message {
-		return &granaryv1.UpdateConnectorRequest{Connector: &granaryv1.Connector{Name: m.connectorName(), Paused: true}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"paused"}}}
+		return &granaryv1.UpdateConnectorRequest{
+			Connector:  &granaryv1.Connector{Name: m.connectorName(), Paused: true},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"paused"}},
+		}
 	}),
 	"DeleteConnector": one(func(m *matrix) proto.Message {
 		return &granaryv1.DeleteConnectorRequest{Name: m.name() + "/connectors/files"}
 	}),
-	"RunConnector": one(func(m *matrix) proto.Message { return &granaryv1.RunConnectorRequest{Name: m.connectorName()} }),
+	"RunConnector": one(
+		func(m *matrix) proto.Message { return &granaryv1.RunConnectorRequest{Name: m.connectorName()} },
+	),
 	"CheckConnector": one(func(m *matrix) proto.Message {
-		return &granaryv1.CheckConnectorRequest{Parent: m.name(), Connector: &granaryv1.Connector{Name: m.connectorName()}}
+		return &granaryv1.CheckConnectorRequest{
+			Parent:    m.name(),
+			Connector: &granaryv1.Connector{Name: m.connectorName()},
+		}
 	}),
 	"PreviewConnector": one(func(m *matrix) proto.Message {
-		return &granaryv1.PreviewConnectorRequest{Parent: m.name(), Connector: &granaryv1.Connector{Name: m.connectorName()}}
+		return &granaryv1.PreviewConnectorRequest{
+			Parent:    m.name(),
+			Connector: &granaryv1.Connector{Name: m.connectorName()},
+		}
 	}),
 	"CreateSite": one(func(m *matrix) proto.Message {
 		return &granaryv1.CreateSiteRequest{Parent: m.name(), Site: &granaryv1.Site{Address: m.site + "/new"}}
@@ -160,7 +225,10 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"ListSites":    one(func(m *matrix) proto.Message { return &granaryv1.ListSitesRequest{Parent: m.name()} }),
 	"ListSiteRuns": one(func(m *matrix) proto.Message { return &granaryv1.ListSiteRunsRequest{Parent: m.siteName()} }),
 	"UpdateSite": one(func(m *matrix) proto.Message {
-		return &granaryv1.UpdateSiteRequest{Site: &granaryv1.Site{Name: m.siteName(), Paused: true}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"paused"}}}
+		return &granaryv1.UpdateSiteRequest{
+			Site:       &granaryv1.Site{Name: m.siteName(), Paused: true},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"paused"}},
+		}
 	}),
 	"DeleteSite": one(func(m *matrix) proto.Message { return &granaryv1.DeleteSiteRequest{Name: m.siteName()} }),
 	"RunSite":    one(func(m *matrix) proto.Message { return &granaryv1.RunSiteRequest{Name: m.siteName()} }),
@@ -172,8 +240,11 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"GetDraft":    one(func(m *matrix) proto.Message { return &granaryv1.GetDraftRequest{Name: m.draftName("kept")} }),
 	"ListDrafts":  one(func(m *matrix) proto.Message { return &granaryv1.ListDraftsRequest{Parent: m.name()} }),
 	"AddDraftSource": one(func(m *matrix) proto.Message {
-		return &granaryv1.AddDraftSourceRequest{Parent: m.draftName("kept"), Spec: &granaryv1.DocumentSpec{KnowledgeBase: m.kb, DocumentId: "new"},
-			Source: &granaryv1.AddDraftSourceRequest_Text{Text: "A text."}}
+		return &granaryv1.AddDraftSourceRequest{
+			Parent: m.draftName("kept"),
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: m.kb, DocumentId: "new"},
+			Source: &granaryv1.AddDraftSourceRequest_Text{Text: "A text."},
+		}
 	}),
 	"RemoveDraftSource": one(func(m *matrix) proto.Message {
 		return &granaryv1.RemoveDraftSourceRequest{Name: m.draftName("kept") + "/sources/1"}
@@ -181,21 +252,33 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"PreviewDraft": one(func(m *matrix) proto.Message {
 		return &granaryv1.PreviewDraftRequest{Name: m.draftName("kept") + "/sources/1"}
 	}),
-	"EstimateDraft": one(func(m *matrix) proto.Message { return &granaryv1.EstimateDraftRequest{Name: m.draftName("kept")} }),
-	"CommitDraft":   one(func(m *matrix) proto.Message { return &granaryv1.CommitDraftRequest{Name: m.draftName("ready")} }),
-	"DeleteDraft":   one(func(m *matrix) proto.Message { return &granaryv1.DeleteDraftRequest{Name: m.draftName("kept")} }),
+	"EstimateDraft": one(
+		func(m *matrix) proto.Message { return &granaryv1.EstimateDraftRequest{Name: m.draftName("kept")} },
+	),
+	"CommitDraft": one(
+		func(m *matrix) proto.Message { return &granaryv1.CommitDraftRequest{Name: m.draftName("ready")} },
+	),
+	"DeleteDraft": one(
+		func(m *matrix) proto.Message { return &granaryv1.DeleteDraftRequest{Name: m.draftName("kept")} },
+	),
 
-	"ExportKnowledgeBase": one(func(m *matrix) proto.Message { return &granaryv1.ExportKnowledgeBaseRequest{Name: m.name()} }),
+	"ExportKnowledgeBase": one(
+		func(m *matrix) proto.Message { return &granaryv1.ExportKnowledgeBaseRequest{Name: m.name()} },
+	),
 	"ImportKnowledgeBase": func(*matrix) []proto.Message {
 		return []proto.Message{
 			&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{
 				Spec: &granaryv1.ImportSpec{KnowledgeBaseId: "another", ValidateOnly: true}}},
-			&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: emptyArchive()}},
+			&granaryv1.ImportKnowledgeBaseRequest{
+				Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: emptyArchive()},
+			},
 		}
 	},
 	"ImportTenant": func(*matrix) []proto.Message {
 		return []proto.Message{
-			&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Spec{Spec: &granaryv1.ImportTenantSpec{ValidateOnly: true}}},
+			&granaryv1.ImportTenantRequest{
+				Part: &granaryv1.ImportTenantRequest_Spec{Spec: &granaryv1.ImportTenantSpec{ValidateOnly: true}},
+			},
 			&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Data{Data: emptyTenantArchive()}},
 		}
 	},
@@ -212,49 +295,89 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	}),
 	"StreamBackup": one(func(*matrix) proto.Message { return &granaryv1.StreamBackupRequest{} }),
 	"RestoreBackup": one(func(*matrix) proto.Message { // an operator gets as far as MASTER_KEY_MISSING
-		return &granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: &granaryv1.RestoreBackupSpec{SourceTenant: "acme", MasterKey: "none"}}}
+		return &granaryv1.RestoreBackupRequest{
+			Part: &granaryv1.RestoreBackupRequest_Spec{
+				Spec: &granaryv1.RestoreBackupSpec{SourceTenant: "acme", MasterKey: "none"},
+			},
+		}
 	}),
 	"ExportTenant": one(func(*matrix) proto.Message { return &granaryv1.ExportTenantRequest{} }),
 
 	"GetErasureReceipt": one(func(m *matrix) proto.Message {
 		return &granaryv1.GetErasureReceiptRequest{Name: m.receipt}
 	}),
-	"ListErasureReceipts": one(func(m *matrix) proto.Message { return &granaryv1.ListErasureReceiptsRequest{KnowledgeBase: m.name()} }),
-	"ExportEndUser":       one(func(*matrix) proto.Message { return &granaryv1.ExportEndUserRequest{User: "nobody"} }),
-	"EraseEndUser":        one(func(*matrix) proto.Message { return &granaryv1.EraseEndUserRequest{User: "nobody"} }),
-	"GetReceiptKey":       one(func(*matrix) proto.Message { return &granaryv1.GetReceiptKeyRequest{} }),
-	"ListTenantErasures":  one(func(*matrix) proto.Message { return &granaryv1.ListTenantErasuresRequest{} }),
+	"ListErasureReceipts": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListErasureReceiptsRequest{KnowledgeBase: m.name()} },
+	),
+	"ExportEndUser":      one(func(*matrix) proto.Message { return &granaryv1.ExportEndUserRequest{User: "nobody"} }),
+	"EraseEndUser":       one(func(*matrix) proto.Message { return &granaryv1.EraseEndUserRequest{User: "nobody"} }),
+	"GetReceiptKey":      one(func(*matrix) proto.Message { return &granaryv1.GetReceiptKeyRequest{} }),
+	"ListTenantErasures": one(func(*matrix) proto.Message { return &granaryv1.ListTenantErasuresRequest{} }),
 
 	"Ask": one(func(m *matrix) proto.Message {
 		return &granaryv1.AskRequest{KnowledgeBase: m.name(), Question: "What is planned?"}
 	}),
-	"GetAnswer":               one(func(*matrix) proto.Message { return &granaryv1.GetAnswerRequest{AnswerId: "none"} }),
-	"DeleteAnswer":            one(func(*matrix) proto.Message { return &granaryv1.DeleteAnswerRequest{AnswerId: "none"} }),
-	"TestAnswers":             one(func(m *matrix) proto.Message { return &granaryv1.TestAnswersRequest{KnowledgeBase: m.kb} }),
-	"GetAnalytics":            one(func(m *matrix) proto.Message { return &granaryv1.GetAnalyticsRequest{KnowledgeBase: m.kb} }),
-	"ListUnansweredQuestions": one(func(m *matrix) proto.Message { return &granaryv1.ListUnansweredQuestionsRequest{KnowledgeBase: m.kb} }),
-	"ListTestQuestions":       one(func(m *matrix) proto.Message { return &granaryv1.ListTestQuestionsRequest{KnowledgeBase: m.kb} }),
-	"SuggestTestQuestions":    one(func(m *matrix) proto.Message { return &granaryv1.SuggestTestQuestionsRequest{KnowledgeBase: m.kb} }),
-	"CreateTestRun":           one(func(m *matrix) proto.Message { return &granaryv1.CreateTestRunRequest{KnowledgeBase: m.kb} }),
-	"ListTestRuns":            one(func(m *matrix) proto.Message { return &granaryv1.ListTestRunsRequest{KnowledgeBase: m.kb} }),
-	"GetTestRun":              one(func(m *matrix) proto.Message { return &granaryv1.GetTestRunRequest{KnowledgeBase: m.kb, Number: 1} }),
+	"GetAnswer": one(
+		func(*matrix) proto.Message { return &granaryv1.GetAnswerRequest{AnswerId: "none"} },
+	),
+	"DeleteAnswer": one(
+		func(*matrix) proto.Message { return &granaryv1.DeleteAnswerRequest{AnswerId: "none"} },
+	),
+	"TestAnswers": one(
+		func(m *matrix) proto.Message { return &granaryv1.TestAnswersRequest{KnowledgeBase: m.kb} },
+	),
+	"GetAnalytics": one(
+		func(m *matrix) proto.Message { return &granaryv1.GetAnalyticsRequest{KnowledgeBase: m.kb} },
+	),
+	"ListUnansweredQuestions": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListUnansweredQuestionsRequest{KnowledgeBase: m.kb} },
+	),
+	"ListTestQuestions": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListTestQuestionsRequest{KnowledgeBase: m.kb} },
+	),
+	"SuggestTestQuestions": one(
+		func(m *matrix) proto.Message { return &granaryv1.SuggestTestQuestionsRequest{KnowledgeBase: m.kb} },
+	),
+	"CreateTestRun": one(
+		func(m *matrix) proto.Message { return &granaryv1.CreateTestRunRequest{KnowledgeBase: m.kb} },
+	),
+	"ListTestRuns": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListTestRunsRequest{KnowledgeBase: m.kb} },
+	),
+	"GetTestRun": one(func(m *matrix) proto.Message {
+		return &granaryv1.GetTestRunRequest{
+			KnowledgeBase: m.kb,
+			Number:        1,
+		}
+	}),
 	"DeleteUnansweredQuestions": one(func(m *matrix) proto.Message {
 		return &granaryv1.DeleteUnansweredQuestionsRequest{KnowledgeBase: m.kb, Queries: []string{"lunch"}}
 	}),
 	"SetTestQuestions": one(func(m *matrix) proto.Message {
-		return &granaryv1.SetTestQuestionsRequest{KnowledgeBase: m.kb, Questions: []*granaryv1.TestQuestion{{Id: "q1", Query: "signing key", Phrase: "key"}}}
+		return &granaryv1.SetTestQuestionsRequest{
+			KnowledgeBase: m.kb,
+			Questions:     []*granaryv1.TestQuestion{{Id: "q1", Query: "signing key", Phrase: "key"}},
+		}
 	}),
 	"DeleteTestQuestions": one(func(m *matrix) proto.Message {
 		return &granaryv1.DeleteTestQuestionsRequest{KnowledgeBase: m.kb, Ids: []string{"q2"}}
 	}),
 	"GiveFeedback": one(func(m *matrix) proto.Message {
-		return &granaryv1.GiveFeedbackRequest{KnowledgeBase: m.kb, Feedback: &granaryv1.Feedback{Rating: 4, Query: "signing key"}}
+		return &granaryv1.GiveFeedbackRequest{
+			KnowledgeBase: m.kb,
+			Feedback:      &granaryv1.Feedback{Rating: 4, Query: "signing key"},
+		}
 	}),
 	"ListFeedback": one(func(m *matrix) proto.Message { return &granaryv1.ListFeedbackRequest{KnowledgeBase: m.kb} }),
 	"Search": one(func(m *matrix) proto.Message {
 		return &granaryv1.SearchRequest{KnowledgeBase: m.kb, Query: "signing key"}
 	}),
-	"Suggest":    one(func(m *matrix) proto.Message { return &granaryv1.SuggestRequest{KnowledgeBase: m.kb, Query: "z"} }),
+	"Suggest": one(func(m *matrix) proto.Message {
+		return &granaryv1.SuggestRequest{
+			KnowledgeBase: m.kb,
+			Query:         "z",
+		}
+	}),
 	"ListFacets": one(func(m *matrix) proto.Message { return &granaryv1.ListFacetsRequest{KnowledgeBase: m.kb} }),
 	"ExplainSearch": one(func(m *matrix) proto.Message {
 		return &granaryv1.SearchRequest{KnowledgeBase: m.kb, Query: "signing key"}
@@ -270,53 +393,88 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"CreateScopedToken": one(func(m *matrix) proto.Message {
 		return &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{m.kb}}}
 	}),
-	"GetApiKey":       one(func(m *matrix) proto.Message { return &granaryv1.GetApiKeyRequest{Name: m.apiKey} }),
-	"ListApiKeys":     one(func(*matrix) proto.Message { return &granaryv1.ListApiKeysRequest{} }),
-	"RevokeApiKey":    one(func(*matrix) proto.Message { return &granaryv1.RevokeApiKeyRequest{Name: "aaaaaaaaaaaaaaaa"} }),
-	"CreatePublicKey": one(func(m *matrix) proto.Message { return &granaryv1.CreatePublicKeyRequest{KnowledgeBase: m.kb} }),
+	"GetApiKey":   one(func(m *matrix) proto.Message { return &granaryv1.GetApiKeyRequest{Name: m.apiKey} }),
+	"ListApiKeys": one(func(*matrix) proto.Message { return &granaryv1.ListApiKeysRequest{} }),
+	"RevokeApiKey": one(
+		func(*matrix) proto.Message { return &granaryv1.RevokeApiKeyRequest{Name: "aaaaaaaaaaaaaaaa"} },
+	),
+	"CreatePublicKey": one(
+		func(m *matrix) proto.Message { return &granaryv1.CreatePublicKeyRequest{KnowledgeBase: m.kb} },
+	),
 	"UpdatePublicKey": one(func(m *matrix) proto.Message {
-		return &granaryv1.UpdatePublicKeyRequest{Name: m.apiKey, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"answers_per_day"}}}
+		return &granaryv1.UpdatePublicKeyRequest{
+			Name:       m.apiKey,
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"answers_per_day"}},
+		}
 	}),
-	"GetAssistant":        one(func(m *matrix) proto.Message { return &granaryv1.GetAssistantRequest{KnowledgeBase: m.kb} }),
-	"ListFrequentQueries": one(func(m *matrix) proto.Message { return &granaryv1.ListFrequentQueriesRequest{KnowledgeBase: m.kb} }),
+	"GetAssistant": one(
+		func(m *matrix) proto.Message { return &granaryv1.GetAssistantRequest{KnowledgeBase: m.kb} },
+	),
+	"ListFrequentQueries": one(
+		func(m *matrix) proto.Message { return &granaryv1.ListFrequentQueriesRequest{KnowledgeBase: m.kb} },
+	),
 	"SetRoleBinding": one(func(m *matrix) proto.Message {
-		return &granaryv1.SetRoleBindingRequest{Binding: &granaryv1.RoleBinding{Subject: "bob", Grant: &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: m.kb}}}
+		return &granaryv1.SetRoleBindingRequest{Binding: &granaryv1.RoleBinding{
+			Subject: "bob",
+			Grant:   &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: m.kb},
+		}}
 	}),
 	"RemoveRoleBinding": one(func(m *matrix) proto.Message {
 		return &granaryv1.RemoveRoleBindingRequest{Subject: "bob", KnowledgeBase: m.kb}
 	}),
 	"ListRoleBindings": one(func(*matrix) proto.Message { return &granaryv1.ListRoleBindingsRequest{} }),
-	"CreateWorkspace":  one(func(*matrix) proto.Message { return &granaryv1.CreateWorkspaceRequest{WorkspaceId: "default"} }),
-	"GetWorkspace":     one(func(*matrix) proto.Message { return &granaryv1.GetWorkspaceRequest{Name: "default"} }),
-	"ListWorkspaces":   one(func(*matrix) proto.Message { return &granaryv1.ListWorkspacesRequest{} }),
+	"CreateWorkspace": one(
+		func(*matrix) proto.Message { return &granaryv1.CreateWorkspaceRequest{WorkspaceId: "default"} },
+	),
+	"GetWorkspace":   one(func(*matrix) proto.Message { return &granaryv1.GetWorkspaceRequest{Name: "default"} }),
+	"ListWorkspaces": one(func(*matrix) proto.Message { return &granaryv1.ListWorkspacesRequest{} }),
 	"UpdateWorkspace": one(func(*matrix) proto.Message {
 		return &granaryv1.UpdateWorkspaceRequest{Workspace: &granaryv1.Workspace{Name: "default"}}
 	}),
 	"DeleteWorkspace": one(func(*matrix) proto.Message { return &granaryv1.DeleteWorkspaceRequest{Name: "made"} }),
 
 	"CreateWebhook": one(func(m *matrix) proto.Message {
-		return &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{Url: m.hooks.URL, EventTypes: []string{"document.failed"}}}
+		return &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{
+			Url:        m.hooks.URL,
+			EventTypes: []string{"document.failed"},
+		}}
 	}),
 	"GetWebhook":   one(func(m *matrix) proto.Message { return &granaryv1.GetWebhookRequest{Name: m.webhook} }),
 	"ListWebhooks": one(func(*matrix) proto.Message { return &granaryv1.ListWebhooksRequest{} }),
 	"UpdateWebhook": one(func(m *matrix) proto.Message {
-		return &granaryv1.UpdateWebhookRequest{Webhook: &granaryv1.Webhook{Name: m.webhook, DisplayName: "x"}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}}
+		return &granaryv1.UpdateWebhookRequest{
+			Webhook:    &granaryv1.Webhook{Name: m.webhook, DisplayName: "x"},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}},
+		}
 	}),
-	"DeleteWebhook":       one(func(m *matrix) proto.Message { return &granaryv1.DeleteWebhookRequest{Name: m.webhook} }),
-	"RotateWebhookSecret": one(func(m *matrix) proto.Message { return &granaryv1.RotateWebhookSecretRequest{Name: m.webhook} }),
-	"TestWebhook":         one(func(m *matrix) proto.Message { return &granaryv1.TestWebhookRequest{Name: m.webhook} }),
+	"DeleteWebhook": one(
+		func(m *matrix) proto.Message { return &granaryv1.DeleteWebhookRequest{Name: m.webhook} },
+	),
+	"RotateWebhookSecret": one(
+		func(m *matrix) proto.Message { return &granaryv1.RotateWebhookSecretRequest{Name: m.webhook} },
+	),
+	"TestWebhook": one(func(m *matrix) proto.Message { return &granaryv1.TestWebhookRequest{Name: m.webhook} }),
 	"ListWebhookDeliveries": one(func(m *matrix) proto.Message {
 		return &granaryv1.ListWebhookDeliveriesRequest{Parent: m.webhook}
 	}),
 	"ResendWebhookDeliveries": one(func(m *matrix) proto.Message {
-		return &granaryv1.ResendWebhookDeliveriesRequest{Name: m.webhook, What: &granaryv1.ResendWebhookDeliveriesRequest_Since{Since: timestamppb.Now()}}
+		return &granaryv1.ResendWebhookDeliveriesRequest{
+			Name: m.webhook,
+			What: &granaryv1.ResendWebhookDeliveriesRequest_Since{Since: timestamppb.Now()},
+		}
 	}),
 
-	"CreateTenant":        one(func(*matrix) proto.Message { return &granaryv1.CreateTenantRequest{TenantId: "initech"} }),
-	"DescribeTenantUsage": one(func(*matrix) proto.Message { return &granaryv1.DescribeTenantUsageRequest{Name: "acme"} }),
-	"RecountTenantUsage":  one(func(*matrix) proto.Message { return &granaryv1.RecountTenantUsageRequest{Name: "acme"} }),
-	"DescribeTenant":      one(func(*matrix) proto.Message { return &granaryv1.DescribeTenantRequest{Name: "acme"} }),
-	"ListTenants":         one(func(*matrix) proto.Message { return &granaryv1.ListTenantsRequest{} }),
+	"CreateTenant": one(
+		func(*matrix) proto.Message { return &granaryv1.CreateTenantRequest{TenantId: "initech"} },
+	),
+	"DescribeTenantUsage": one(
+		func(*matrix) proto.Message { return &granaryv1.DescribeTenantUsageRequest{Name: "acme"} },
+	),
+	"RecountTenantUsage": one(
+		func(*matrix) proto.Message { return &granaryv1.RecountTenantUsageRequest{Name: "acme"} },
+	),
+	"DescribeTenant": one(func(*matrix) proto.Message { return &granaryv1.DescribeTenantRequest{Name: "acme"} }),
+	"ListTenants":    one(func(*matrix) proto.Message { return &granaryv1.ListTenantsRequest{} }),
 	"UpdateTenant": one(func(*matrix) proto.Message {
 		return &granaryv1.UpdateTenantRequest{Name: "acme", DisplayName: proto.String("Acme")}
 	}),
@@ -341,16 +499,24 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"RelocateTenant": one(func(*matrix) proto.Message {
 		return &granaryv1.RelocateTenantRequest{Tenant: "acme", Node: "nodes/other"}
 	}),
-	"Rebalance":             one(func(*matrix) proto.Message { return &granaryv1.RebalanceRequest{DryRun: true} }),
-	"ListTenantAuditEvents": one(func(*matrix) proto.Message { return &granaryv1.ListTenantAuditEventsRequest{Tenant: "acme"} }),
-	"ExportTenantAudit":     one(func(*matrix) proto.Message { return &granaryv1.ExportTenantAuditRequest{Tenant: "acme"} }),
+	"Rebalance": one(func(*matrix) proto.Message { return &granaryv1.RebalanceRequest{DryRun: true} }),
+	"ListTenantAuditEvents": one(
+		func(*matrix) proto.Message { return &granaryv1.ListTenantAuditEventsRequest{Tenant: "acme"} },
+	),
+	"ExportTenantAudit": one(
+		func(*matrix) proto.Message { return &granaryv1.ExportTenantAuditRequest{Tenant: "acme"} },
+	),
 	"GetTenantCheckpoint": one(func(*matrix) proto.Message {
 		return &granaryv1.GetTenantCheckpointRequest{Tenant: "acme", Refresh: true}
 	}),
-	"VerifyTenantAudit": one(func(*matrix) proto.Message { return &granaryv1.VerifyTenantAuditRequest{Tenant: "acme"} }),
-	"ListKeys":          one(func(*matrix) proto.Message { return &granaryv1.ListKeysRequest{} }),
-	"RotateKey":         one(func(*matrix) proto.Message { return &granaryv1.RotateKeyRequest{Tenant: "acme"} }),
-	"ReencryptTenant":   one(func(m *matrix) proto.Message { return &granaryv1.ReencryptTenantRequest{Tenant: "acme"} }),
+	"VerifyTenantAudit": one(
+		func(*matrix) proto.Message { return &granaryv1.VerifyTenantAuditRequest{Tenant: "acme"} },
+	),
+	"ListKeys":  one(func(*matrix) proto.Message { return &granaryv1.ListKeysRequest{} }),
+	"RotateKey": one(func(*matrix) proto.Message { return &granaryv1.RotateKeyRequest{Tenant: "acme"} }),
+	"ReencryptTenant": one(
+		func(m *matrix) proto.Message { return &granaryv1.ReencryptTenantRequest{Tenant: "acme"} },
+	),
 	"RotateMasterKey":   one(func(*matrix) proto.Message { return &granaryv1.RotateMasterKeyRequest{} }),
 	"FinishUpgrade":     one(func(*matrix) proto.Message { return &granaryv1.FinishUpgradeRequest{DryRun: true} }),
 	"ResumeCluster":     one(func(*matrix) proto.Message { return &granaryv1.ResumeClusterRequest{} }),

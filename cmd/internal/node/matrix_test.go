@@ -118,9 +118,21 @@ func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
 	}
 	site := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(site.Close)
-	return &matrix{T: t, w: newWire(t, s.URL), authority: authority, key: key.(ed25519.PrivateKey), site: site.URL, hooks: hooks, webhook: "webhooks/aaaaaaaaaaaa",
-		kb: "plans", doc: "road-map", apiKey: "aaaaaaaaaaaaaaaa",
-		receipt: "erasureReceipts/0123456789abcdef0123456789abcdef", file: "file-none", before: map[string]answer{}}
+	return &matrix{
+		T:         t,
+		w:         newWire(t, s.URL),
+		authority: authority,
+		key:       key.(ed25519.PrivateKey),
+		site:      site.URL,
+		hooks:     hooks,
+		webhook:   "webhooks/aaaaaaaaaaaa",
+		kb:        "plans",
+		doc:       "road-map",
+		apiKey:    "aaaaaaaaaaaaaaaa",
+		receipt:   "erasureReceipts/0123456789abcdef0123456789abcdef",
+		file:      "file-none",
+		before:    map[string]answer{},
+	}
 }
 
 // token makes a good token of a tenant.
@@ -146,8 +158,16 @@ func (m *matrix) operatorToken() string {
 func (m *matrix) forged(method jwt.SigningMethod, key any, edit func(jwt.MapClaims)) string {
 	m.Helper()
 	now := time.Now()
-	claims := jwt.MapClaims{"iss": auth.Issuer, "aud": []string{auth.Audience}, "sub": "ada", "tenant": "acme", "roles": []string{"admin"},
-		"nbf": now.Add(-time.Hour).Unix(), "iat": now.Add(-time.Hour).Unix(), "exp": now.Add(time.Hour).Unix()}
+	claims := jwt.MapClaims{
+		"iss":    auth.Issuer,
+		"aud":    []string{auth.Audience},
+		"sub":    "ada",
+		"tenant": "acme",
+		"roles":  []string{"admin"},
+		"nbf":    now.Add(-time.Hour).Unix(),
+		"iat":    now.Add(-time.Hour).Unix(),
+		"exp":    now.Add(time.Hour).Unix(),
+	}
 	edit(claims)
 	text, err := jwt.NewWithClaims(method, claims).SignedString(key)
 	if err != nil {
@@ -174,15 +194,27 @@ func (m *matrix) strangers(operator bool) map[string]string {
 		return func(c jwt.MapClaims) { of(c); edit(c) }
 	}
 	return map[string]string{
-		"no token":                "",
-		"malformed":               "Bearer not.a.token",
-		"another scheme":          "Basic YWRhOmx1bmNo",
-		"expired":                 m.forged(jwt.SigningMethodEdDSA, m.key, with(func(c jwt.MapClaims) { c["exp"] = time.Now().Add(-time.Hour).Unix() })),
-		"of the other API":        other,
-		"wrong audience":          m.forged(jwt.SigningMethodEdDSA, m.key, with(func(c jwt.MapClaims) { c["aud"] = "elsewhere" })),
-		"HS256, the public key":   m.forged(jwt.SigningMethodHS256, []byte(public), with(keep)),
-		"alg none":                m.forged(jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, with(keep)),
-		"signed by somebody else": m.forged(jwt.SigningMethodEdDSA, ed25519.NewKeyFromSeed(make([]byte, 32)), with(keep)),
+		"no token":       "",
+		"malformed":      "Bearer not.a.token",
+		"another scheme": "Basic YWRhOmx1bmNo",
+		"expired": m.forged(
+			jwt.SigningMethodEdDSA,
+			m.key,
+			with(func(c jwt.MapClaims) { c["exp"] = time.Now().Add(-time.Hour).Unix() }),
+		),
+		"of the other API": other,
+		"wrong audience": m.forged(
+			jwt.SigningMethodEdDSA,
+			m.key,
+			with(func(c jwt.MapClaims) { c["aud"] = "elsewhere" }),
+		),
+		"HS256, the public key": m.forged(jwt.SigningMethodHS256, []byte(public), with(keep)),
+		"alg none":              m.forged(jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, with(keep)),
+		"signed by somebody else": m.forged(
+			jwt.SigningMethodEdDSA,
+			ed25519.NewKeyFromSeed(make([]byte, 32)),
+			with(keep),
+		),
 	}
 }
 
@@ -220,19 +252,47 @@ func (m *matrix) try(rpc protoreflect.MethodDescriptor, way, authorization strin
 // outsiders may not know of what acme has: another tenant's admin, and acme's own
 // admin of another workspace.
 func (m *matrix) outsiders() map[string]string {
-	return map[string]string{"a foreign tenant": m.token("globex", "", "admin"), "another workspace": m.token("acme", "elsewhere", "admin")}
+	return map[string]string{
+		"a foreign tenant":  m.token("globex", "", "admin"),
+		"another workspace": m.token("acme", "elsewhere", "admin"),
+	}
 }
 
 // unlike are methods whose answer is another each time, whatever there is: what is
 // compared of them is the code. GetUsage counts itself.
-var unlike = map[string]bool{"AppendUpload": true, "CreateApiKey": true, "ListApiKeys": true, "GetApiKey": true, "WhoAmI": true, "GetUsage": true, "ExportTenant": true,
-	"CreateFile": true, "UploadFile": true, "UploadPart": true, "EraseEndUser": true, "CreatePublicKey": true, "UpdatePublicKey": true,
+var unlike = map[string]bool{
+	"AppendUpload":    true,
+	"CreateApiKey":    true,
+	"ListApiKeys":     true,
+	"GetApiKey":       true,
+	"WhoAmI":          true,
+	"GetUsage":        true,
+	"ExportTenant":    true,
+	"CreateFile":      true,
+	"UploadFile":      true,
+	"UploadPart":      true,
+	"EraseEndUser":    true,
+	"CreatePublicKey": true,
+	"UpdatePublicKey": true,
 	// What is not there is told by its name.
-	"GetFile": true, "DownloadFile": true, "DeleteFile": true,
-	"CreateWebhook": true, "ListWebhooks": true, "GetWebhook": true, "UpdateWebhook": true, "RotateWebhookSecret": true, "TestWebhook": true,
-	"ListWebhookDeliveries": true, "ResendWebhookDeliveries": true, // the message names the one that is not there
+	"GetFile":                 true,
+	"DownloadFile":            true,
+	"DeleteFile":              true,
+	"CreateWebhook":           true,
+	"ListWebhooks":            true,
+	"GetWebhook":              true,
+	"UpdateWebhook":           true,
+	"RotateWebhookSecret":     true,
+	"TestWebhook":             true,
+	"ListWebhookDeliveries":   true,
+	"ResendWebhookDeliveries": true, // the message names the one that is not there
 	// An audit has the calls of who asks for it.
-	"ListAuditEvents": true, "ExportAudit": true, "GetCheckpoint": true, "VerifyAudit": true, "ListRoleBindings": true}
+	"ListAuditEvents":  true,
+	"ExportAudit":      true,
+	"GetCheckpoint":    true,
+	"VerifyAudit":      true,
+	"ListRoleBindings": true,
+}
 
 // eachOutsider tries every method of tenants as every outsider.
 func (m *matrix) eachOutsider(do func(cell string, rpc protoreflect.MethodDescriptor, who string, a answer)) {
@@ -255,7 +315,10 @@ func (m *matrix) settle() {
 	m.Helper()
 	token := strings.TrimPrefix(m.token("acme", "", "admin"), "Bearer ")
 	c := nodetest.Dial(m.T, m.w.base, token)
-	if _, err := c.KBs.CreateKnowledgeBase(m.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: m.kb}); err != nil {
+	if _, err := c.KBs.CreateKnowledgeBase(
+		m.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: m.kb},
+	); err != nil {
 		m.Fatal(err)
 	}
 	r, err := c.Documents.CreateDocument(m.Context(), &granaryv1.CreateDocumentRequest{
@@ -281,13 +344,28 @@ func (m *matrix) settle() {
 	if err != nil {
 		m.Fatal(err)
 	}
-	file, err := nodetest.Dial(m.T, m.w.base, other.Reveal()).Files.CreateFile(m.Context(), &granaryv1.CreateFileRequest{
-		Spec: &granaryv1.FileSpec{DisplayName: "terms.txt", Purpose: "acme-only"}, Data: []byte("What acme sells.")})
+	file, err := nodetest.Dial(
+		m.T,
+		m.w.base,
+		other.Reveal(),
+	).Files.CreateFile(
+		m.Context(),
+		&granaryv1.CreateFileRequest{
+			Spec: &granaryv1.FileSpec{
+				DisplayName: "terms.txt",
+				Purpose:     "acme-only",
+			},
+			Data: []byte("What acme sells."),
+		},
+	)
 	if err != nil {
 		m.Fatal(err)
 	}
 	m.file = file.GetFile().GetName()
-	hook, err := c.Webhooks.CreateWebhook(m.Context(), &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{Url: m.hooks.URL, EventTypes: []string{"document.failed"}}})
+	hook, err := c.Webhooks.CreateWebhook(m.Context(), &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{
+		Url:        m.hooks.URL,
+		EventTypes: []string{"document.failed"},
+	}})
 	if err != nil {
 		m.Fatal(err)
 	}
@@ -359,7 +437,8 @@ func (m *matrix) credentials() {
 				refusals[a.text] = append(refusals[a.text], who)
 			}
 			if len(refusals) != 1 {
-				m.Errorf("%s over %s: bad credentials are told apart: %v", rpc.FullName(), way, slices.Collect(maps.Keys(refusals)))
+				m.Errorf("%s over %s: bad credentials are told apart: %v",
+					rpc.FullName(), way, slices.Collect(maps.Keys(refusals)))
 			}
 			if operator {
 				continue // there is no lower role
@@ -384,7 +463,12 @@ func (m *matrix) owners() {
 			continue // it was let in, and the document that it names is well
 		}
 		switch a.code {
-		case connect.CodeUnauthenticated, connect.CodePermissionDenied, connect.CodeNotFound, connect.CodeInvalidArgument, connect.CodeUnimplemented, connect.CodeInternal:
+		case connect.CodeUnauthenticated,
+			connect.CodePermissionDenied,
+			connect.CodeNotFound,
+			connect.CodeInvalidArgument,
+			connect.CodeUnimplemented,
+			connect.CodeInternal:
 			m.Errorf("%s with the right role: %s", rpc.FullName(), a.text)
 		}
 	}

@@ -25,7 +25,10 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 	admin := nodetest.Dial(t, m.w.base, strings.TrimPrefix(m.token("acme", "", "admin"), "Bearer "))
 	admin.CreateKB(t, "allowed")
 	grant := &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: "allowed"}
-	key, err := admin.Access.CreateApiKey(t.Context(), &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{grant}})
+	key, err := admin.Access.CreateApiKey(
+		t.Context(),
+		&granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{grant}},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +67,8 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 	m.settle()
 	each(func(cell string, a answer) {
 		if a.code != connect.CodeNotFound || a.text != before[cell].text {
-			t.Errorf("%s: that there is another knowledge base shows:\n%s\n--- before ---\n%s", cell, a.text, before[cell].text)
+			t.Errorf("%s: that there is another knowledge base shows:\n%s\n--- before ---\n%s",
+				cell, a.text, before[cell].text)
 		}
 	})
 	for _, rpc := range everyRPC() { // what is made anew needs the role where it will be
@@ -74,7 +78,12 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 		for who, credential := range credentials {
 			messages := matrixRows[string(rpc.Name())](m)
 			messages[0].(*granaryv1.ImportKnowledgeBaseRequest).GetSpec().ValidateOnly = false
-			if a := m.w.call(rpc, overConnect, credential, messages...); a.code != connect.CodeNotFound && a.code != connect.CodePermissionDenied {
+			if a := m.w.call(
+				rpc,
+				overConnect,
+				credential,
+				messages...); a.code != connect.CodeNotFound &&
+				a.code != connect.CodePermissionDenied {
 				t.Errorf("%s imports another knowledge base: %v %s", who, a.code, a.text)
 			}
 		}
@@ -91,15 +100,27 @@ func twins(t *testing.T) (m *matrix, acme, globex *nodetest.Clients) {
 	m = newMatrix(t)
 	for tenant, c := range map[string]**nodetest.Clients{"acme": &acme, "globex": &globex} {
 		*c = nodetest.Dial(t, m.w.base, strings.TrimPrefix(m.token(tenant, "", "admin"), "Bearer "))
-		r, err := (*c).KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "plans", DisplayName: tenant, RequestId: "same"})
+		r, err := (*c).KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{
+			KnowledgeBaseId: "plans",
+			DisplayName:     tenant,
+			RequestId:       "same",
+		})
 		if err != nil || r.GetKnowledgeBase().GetDisplayName() != tenant {
 			t.Fatalf("the key of an idempotent call of another tenant: %v, %v", r, err)
 		}
 		for i := range 3 {
 			d, err := (*c).Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-				Spec: &granaryv1.DocumentSpec{KnowledgeBase: "plans", DocumentId: fmt.Sprint("d", i), DisplayName: tenant,
-					Metadata: map[string]string{"of": tenant}, RequestId: fmt.Sprint("same", i)},
-				Source: &granaryv1.CreateDocumentRequest_Text{Text: fmt.Sprintf("The owls of %s, number %d, hunt at night.", tenant, i)}})
+				Spec: &granaryv1.DocumentSpec{
+					KnowledgeBase: "plans",
+					DocumentId:    fmt.Sprint("d", i),
+					DisplayName:   tenant,
+					Metadata:      map[string]string{"of": tenant},
+					RequestId:     fmt.Sprint("same", i),
+				},
+				Source: &granaryv1.CreateDocumentRequest_Text{
+					Text: fmt.Sprintf("The owls of %s, number %d, hunt at night.", tenant, i),
+				},
+			})
 			if err != nil || d.GetDocument().GetDisplayName() != tenant || d.GetDuplicate() {
 				t.Fatalf("a document of the same name and key: %v, %v", d, err)
 			}
@@ -120,7 +141,11 @@ func TestOneTenantsTokensOpenNothingInAnothersHands_B1_INV13(t *testing.T) {
 	if err != nil || page.GetNextPageToken() == "" {
 		t.Fatal(page, err)
 	}
-	theirs, err := globex.Documents.ListDocuments(ctx, &granaryv1.ListDocumentsRequest{Parent: "plans", PageSize: 1, PageToken: page.GetNextPageToken()})
+	theirs, err := globex.Documents.ListDocuments(ctx, &granaryv1.ListDocumentsRequest{
+		Parent:    "plans",
+		PageSize:  1,
+		PageToken: page.GetNextPageToken(),
+	})
 	for _, d := range theirs.GetDocuments() {
 		if d.GetDisplayName() != "globex" {
 			t.Errorf("a page token leads to %v", d)
@@ -136,25 +161,41 @@ func TestOneTenantsTokensOpenNothingInAnothersHands_B1_INV13(t *testing.T) {
 		}
 	}
 
-	part, err := acme.Documents.AppendUpload(ctx, &granaryv1.AppendUploadRequest{Data: []byte(strings.Repeat("The owls of acme hunt. ", 65536/23+1)[:65536])})
+	part, err := acme.Documents.AppendUpload(
+		ctx,
+		&granaryv1.AppendUploadRequest{Data: []byte(strings.Repeat("The owls of acme hunt. ", 65536/23+1)[:65536])},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = globex.Documents.AppendUpload(ctx, &granaryv1.AppendUploadRequest{UploadToken: part.GetUploadToken(), Data: []byte("x")})
+	_, err = globex.Documents.AppendUpload(ctx, &granaryv1.AppendUploadRequest{
+		UploadToken: part.GetUploadToken(),
+		Data:        []byte("x"),
+	})
 	if code := connect.CodeOf(err); err == nil || code != connect.CodeInvalidArgument && code != connect.CodeNotFound {
 		t.Errorf("a foreign upload goes on: %v", err)
 	}
-	_, err = globex.Documents.CreateDocument(ctx, &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "plans"},
-		Source: &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: part.GetUploadToken()}})
+	_, err = globex.Documents.CreateDocument(ctx, &granaryv1.CreateDocumentRequest{
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "plans"},
+		Source: &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: part.GetUploadToken()},
+	})
 	if code := connect.CodeOf(err); err == nil || code != connect.CodeInvalidArgument && code != connect.CodeNotFound {
 		t.Errorf("a foreign upload becomes a document: %v", err)
 	}
-	if _, err := acme.Documents.AppendUpload(ctx, &granaryv1.AppendUploadRequest{UploadToken: part.GetUploadToken(), Data: []byte("x")}); err != nil {
+	if _, err := acme.Documents.AppendUpload(
+		ctx,
+		&granaryv1.AppendUploadRequest{UploadToken: part.GetUploadToken(), Data: []byte("x")},
+	); err != nil {
 		t.Errorf("the owner's own token: %v", err)
 	}
 
 	for _, filter := range []string{"", `metadata.of = "acme"`, `document IN ["d0", "d1", "knowledgeBases/plans/documents/d2"]`, `metadata.of = "acme" OR NOT metadata.of = "x"`} {
-		r, err := globex.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "plans", Query: "owls of acme", Filter: filter, Explain: true})
+		r, err := globex.Search.Search(ctx, &granaryv1.SearchRequest{
+			KnowledgeBase: "plans",
+			Query:         "owls of acme",
+			Filter:        filter,
+			Explain:       true,
+		})
 		if err != nil {
 			t.Errorf("search with %q: %v", filter, err)
 		}
@@ -172,7 +213,12 @@ func checkETags(m *matrix) {
 	m.Helper()
 	get := func(tenant, match string) *http.Response {
 		q := url.Values{"connect": {"v1"}, "encoding": {"json"}, "message": {`{"name":"knowledgeBases/plans"}`}}
-		r, err := http.NewRequestWithContext(m.Context(), http.MethodGet, m.w.base+"/granary.v1.KnowledgeBaseService/GetKnowledgeBase?"+q.Encode(), nil)
+		r, err := http.NewRequestWithContext(
+			m.Context(),
+			http.MethodGet,
+			m.w.base+"/granary.v1.KnowledgeBaseService/GetKnowledgeBase?"+q.Encode(),
+			nil,
+		)
 		if err != nil {
 			m.Fatal(err)
 		}
@@ -189,7 +235,8 @@ func checkETags(m *matrix) {
 	}
 	first := get("acme", "")
 	tag := first.Header.Get("Etag")
-	if tag == "" || !strings.Contains(first.Header.Get("Cache-Control"), "private") || !strings.Contains(first.Header.Get("Vary"), "Authorization") {
+	if tag == "" || !strings.Contains(first.Header.Get("Cache-Control"), "private") ||
+		!strings.Contains(first.Header.Get("Vary"), "Authorization") {
 		m.Errorf("a cache may keep it for others: %v", first.Header)
 	}
 	if res := get("acme", tag); res.StatusCode != http.StatusNotModified {

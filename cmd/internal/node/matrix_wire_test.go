@@ -69,7 +69,12 @@ type answer struct {
 // or none.
 func (w *wire) call(m protoreflect.MethodDescriptor, way, authorization string, messages ...proto.Message) answer {
 	w.t.Helper()
-	req, err := http.NewRequestWithContext(w.t.Context(), http.MethodPost, w.base+"/"+string(m.Parent().FullName())+"/"+string(m.Name()), nil)
+	req, err := http.NewRequestWithContext(
+		w.t.Context(),
+		http.MethodPost,
+		w.base+"/"+string(m.Parent().FullName())+"/"+string(m.Name()),
+		nil,
+	)
 	if err != nil {
 		w.t.Fatal(err)
 	}

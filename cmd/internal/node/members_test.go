@@ -28,7 +28,10 @@ func TestK4_TheFilesOfAnArchiveBecomeDocumentsAndGoWithIt(t *testing.T) {
 	s := nodetest.Start(t)
 	s.CreateKB(t, "notes")
 	members := func() map[string]*granaryv1.Document {
-		list, err := s.Documents.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{Parent: "notes", OriginPrefix: "granary-archive://export/"})
+		list, err := s.Documents.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{
+			Parent:       "notes",
+			OriginPrefix: "granary-archive://export/",
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,33 +45,49 @@ func TestK4_TheFilesOfAnArchiveBecomeDocumentsAndGoWithIt(t *testing.T) {
 	}
 	put := func(data []byte) *granaryv1.Document {
 		r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec: &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: "export"}, Source: &granaryv1.CreateDocumentRequest_Data{Data: data}})
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: "export"},
+			Source: &granaryv1.CreateDocumentRequest_Data{Data: data},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return s.Settle(t, r.GetDocument().GetName())
 	}
 	const page = "<h2>Stock</h2><table><tr><th>Item<th>Price<tr><td>Lamp<td>3</table>"
-	archive := put(zipped("stock.html", page, "old.txt", "Gone soon.", "logo.png", "x", "part.zip", string(zipped("plan.md", "---\nteam: mill\n---\nOil the wheel."))))
+	archive := put(zipped("stock.html", page, "old.txt", "Gone soon.",
+		"logo.png", "x", "part.zip", string(zipped("plan.md", "---\nteam: mill\n---\nOil the wheel."))))
 	got := members()
-	if archive.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY || len(got) != 3 || !strings.Contains(strings.Join(archive.GetWarnings(), ""), "logo.png") {
+	if archive.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY || len(got) != 3 ||
+		!strings.Contains(strings.Join(archive.GetWarnings(), ""), "logo.png") {
 		t.Fatalf("the archive is %v, with members %v", archive, got)
 	}
-	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "notes", Query: "wheel", Filter: `metadata."front_matter.team" = "mill"`})
+	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: "notes",
+		Query:         "wheel",
+		Filter:        `metadata."front_matter.team" = "mill"`,
+	})
 	if err != nil || len(found.GetHits()) != 1 || found.GetHits()[0].GetDisplayName() != "part.zip/plan.md" {
 		t.Errorf("the search found %v, %v", found, err)
 	}
-	text, err := s.Documents.GetDocumentText(t.Context(), &granaryv1.GetDocumentTextRequest{Name: got["stock.html"].GetName(), Format: granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN})
+	text, err := s.Documents.GetDocumentText(t.Context(), &granaryv1.GetDocumentTextRequest{
+		Name:   got["stock.html"].GetName(),
+		Format: granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN,
+	})
 	if want := "## Stock\n\n| Item | Price |\n| --- | --- |\n| Lamp | 3 |"; err != nil || text.GetText() != want {
 		t.Errorf("the Markdown is %q, %v", text.GetText(), err)
 	}
 
 	put(zipped("stock.html", page, "part.zip", string(zipped("plan.md", "Dress the stones."))))
 	got = members()
-	if len(got) != 2 || got["stock.html"].GetVersion() != 1 || got["part.zip/plan.md"].GetVersion() != 2 || got["stock.html"].GetArchive() != archive.GetName() {
+	if len(got) != 2 || got["stock.html"].GetVersion() != 1 || got["part.zip/plan.md"].GetVersion() != 2 ||
+		got["stock.html"].GetArchive() != archive.GetName() {
 		t.Errorf("after a new version the members are %v", got)
 	}
-	if _, err := s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: archive.GetName()}); err != nil || len(members()) > 0 {
+	if _, err := s.Documents.DeleteDocument(
+		t.Context(),
+		&granaryv1.DeleteDocumentRequest{Name: archive.GetName()},
+	); err != nil ||
+		len(members()) > 0 {
 		t.Errorf("after the deletion the members are %v, %v", members(), err)
 	}
 }

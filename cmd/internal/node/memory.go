@@ -49,7 +49,8 @@ func (c *Completed) fitContainer(log *slog.Logger) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(b.server)
 	}
-	log.Info("using the container's memory limit", "bytes", memory, "server", b.server, "parsers", b.parsers, "of_each", b.each)
+	log.Info("using the container's memory limit",
+		"bytes", memory, "server", b.server, "parsers", b.parsers, "of_each", b.each)
 }
 
 const (

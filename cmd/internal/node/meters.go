@@ -17,18 +17,40 @@ type lessor struct {
 }
 
 // Lease implements tokens.Lessor.
-func (l lessor) Lease(ctx context.Context, tenant string, m tenant.Meter, from string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
+func (l lessor) Lease(
+	ctx context.Context,
+	tenant string,
+	m tenant.Meter,
+	from string,
+	q tenant.TokenRequest,
+) (tenant.TokenLease, string, error) {
 	a, by, err := l.lease(ctx, tenant, m, from, q)
 	l.counts.Ended(m, q, a, err)
 	return a, by, err
 }
 
-func (l lessor) lease(ctx context.Context, tenantID string, m tenant.Meter, from string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
+func (l lessor) lease(
+	ctx context.Context,
+	tenantID string,
+	m tenant.Meter,
+	from string,
+	q tenant.TokenRequest,
+) (tenant.TokenLease, string, error) {
 	answer, err := l.ask.Ask(ctx, grain.KindTenant, tenantID, tenantID, &nodev1.TenantCall{
 		Header: &nodev1.Header{Tenant: tenantID, Principal: "system"},
-		Operation: &nodev1.TenantCall_LeaseTokens{LeaseTokens: &nodev1.LeaseTokens{Meter: string(m), Holder: q.Holder, Lessor: from,
-			Seq: q.Seq, Window: q.Window, Held: q.Held, Used: q.Used, Want: q.Want, Background: q.Background,
-			Credit: q.Credit, Charged: q.Charged}},
+		Operation: &nodev1.TenantCall_LeaseTokens{LeaseTokens: &nodev1.LeaseTokens{
+			Meter:      string(m),
+			Holder:     q.Holder,
+			Lessor:     from,
+			Seq:        q.Seq,
+			Window:     q.Window,
+			Held:       q.Held,
+			Used:       q.Used,
+			Want:       q.Want,
+			Background: q.Background,
+			Credit:     q.Credit,
+			Charged:    q.Charged,
+		}},
 	})
 	if err != nil {
 		return tenant.TokenLease{}, "", err
@@ -36,8 +58,17 @@ func (l lessor) lease(ctx context.Context, tenantID string, m tenant.Meter, from
 	reply, _ := answer.(*nodev1.TenantReply)
 	a := reply.GetTokenLease()
 	if a == nil {
-		return tenant.TokenLease{}, "", apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "failed to read the tenant's rate limits: %s", reply.GetError().GetReason())
+		return tenant.TokenLease{}, "", apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"failed to read the tenant's rate limits: %s", reply.GetError().GetReason())
 	}
-	return tenant.TokenLease{Seq: a.GetSeq(), Window: a.GetWindow(), Left: a.GetLeft().AsDuration(), Held: a.GetHeld(), Base: a.GetBase(),
-		Remaining: a.GetRemaining(), Charged: a.GetCharged(), RetryAfter: a.GetRetryAfter().AsDuration()}, a.GetLessor(), nil
+	return tenant.TokenLease{
+		Seq:        a.GetSeq(),
+		Window:     a.GetWindow(),
+		Left:       a.GetLeft().AsDuration(),
+		Held:       a.GetHeld(),
+		Base:       a.GetBase(),
+		Remaining:  a.GetRemaining(),
+		Charged:    a.GetCharged(),
+		RetryAfter: a.GetRetryAfter().AsDuration(),
+	}, a.GetLessor(), nil
 }

@@ -51,8 +51,11 @@ func (c *Completed) checkMetrics() error {
 		return configErrorf("metrics.listen: %w", err)
 	}
 	if !transport.IsLoopback(m.Listen) && !c.encrypted() {
-		return configErrorf("metrics.listen: the non-loopback address %q requires TLS; set tls.cert_file and tls.key_file, or tls.upstream "+
-			"if a proxy terminates TLS", m.Listen)
+		return configErrorf(
+			"metrics.listen: the non-loopback address %q requires TLS; set tls.cert_file and tls.key_file, or tls.upstream "+
+				"if a proxy terminates TLS",
+			m.Listen,
+		)
 	}
 	return nil
 }
@@ -69,7 +72,10 @@ func (n *Node) startMetrics(ctx context.Context) error {
 		return err
 	}
 	if n.shown != nil {
-		if err := errors.Join(watchFiles(n.metrics, "api", n.shown), n.metrics.Certificate("api", func() time.Time { return n.shown.Current().Leaf.NotAfter })); err != nil {
+		if err := errors.Join(
+			watchFiles(n.metrics, "api", n.shown),
+			n.metrics.Certificate("api", func() time.Time { return n.shown.Current().Leaf.NotAfter }),
+		); err != nil {
 			return err
 		}
 	}
@@ -97,7 +103,8 @@ func (n *Node) listenMetrics(ctx context.Context) (net.Listener, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
 	switch {
 	case err != nil && n.cfg.metricsByDefault:
-		n.log.Warn("metrics are disabled because their address is in use; set --metrics to another address", "address", addr, "error", err)
+		n.log.Warn("metrics are disabled because their address is in use; set --metrics to another address",
+			"address", addr, "error", err)
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("metrics.listen: %w", err)
@@ -131,7 +138,11 @@ func (n *Node) countAudit() error {
 
 // countGrains shows what happens behind the gateway.
 func (n *Node) countGrains() error {
-	return errors.Join(n.metrics.Grains(n.grains.Stats), n.metrics.Cluster(n.cluster.Stats, n.cfg.shared()), n.metrics.Tokens(n.meters))
+	return errors.Join(
+		n.metrics.Grains(n.grains.Stats),
+		n.metrics.Cluster(n.cluster.Stats, n.cfg.shared()),
+		n.metrics.Tokens(n.meters),
+	)
 }
 
 // countedStore is the store, with its commits counted.

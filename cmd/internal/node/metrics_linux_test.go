@@ -62,7 +62,9 @@ func TestF4_AuditThatCannotBeWrittenIsCounted_I1(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Await(t, "the audit is written again", func() bool { return s.Metrics(t).Sum("granary_audit_writable") == 1 && call() == nil })
+	nodetest.Await(t, "the audit is written again", func() bool {
+		return s.Metrics(t).Sum("granary_audit_writable") == 1 && call() == nil
+	})
 }
 
 // breakDisk takes the room of the segments away, and all other.

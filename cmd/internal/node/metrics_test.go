@@ -30,15 +30,30 @@ func TestF1_CallsAreCounted(t *testing.T) {
 	s.Settle(t, s.AddText(t, "handbook", "a.md", rotation).GetName())
 	search(t, s, "handbook", "keys")
 	search(t, s, "handbook", "keys")
-	if _, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "keys", Explain: true}); err != nil {
+	if _, err := s.Search.Search(
+		t.Context(),
+		&granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "keys", Explain: true},
+	); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "knowledgeBases/nowhere"}); reason(t, err) != "KNOWLEDGE_BASE_NOT_FOUND" {
+	if _, err := s.KBs.GetKnowledgeBase(
+		t.Context(),
+		&granaryv1.GetKnowledgeBaseRequest{Name: "knowledgeBases/nowhere"},
+	); reason(
+		t,
+		err,
+	) != "KNOWLEDGE_BASE_NOT_FOUND" {
 		t.Fatal(err)
 	}
 	for _, token := range []string{"", "not a token", s.Token + "x", s.Operator.Token} {
 		c := nodetest.Dial(t, s.URL, token)
-		if _, err := c.KBs.ListKnowledgeBases(t.Context(), &granaryv1.ListKnowledgeBasesRequest{}); reason(t, err) != "UNAUTHENTICATED" {
+		if _, err := c.KBs.ListKnowledgeBases(
+			t.Context(),
+			&granaryv1.ListKnowledgeBasesRequest{},
+		); reason(
+			t,
+			err,
+		) != "UNAUTHENTICATED" {
 			t.Fatal(err)
 		}
 	}
@@ -103,7 +118,11 @@ func TestF1_NoTenantBecomesALabel_B1(t *testing.T) {
 	s := nodetest.Start(t)
 	call := func(n int) {
 		for i := range n {
-			r, err := http.NewRequest(http.MethodPost, fmt.Sprintf("%s/granary.v1.SearchService/Forged%d", s.URL, i), strings.NewReader("{}"))
+			r, err := http.NewRequest(
+				http.MethodPost,
+				fmt.Sprintf("%s/granary.v1.SearchService/Forged%d", s.URL, i),
+				strings.NewReader("{}"),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -160,7 +179,8 @@ func TestF4_TamperedValueIsCounted_I2(t *testing.T) {
 	}
 	m := s.Metrics(t)
 	if before.Sum(failures) != 0 || m.Sum(failures, `cause="tampered"`) == 0 {
-		t.Errorf("%v failures before, %v of a changed value after", before.Sum(failures), m.Sum(failures, `cause="tampered"`))
+		t.Errorf("%v failures before, %v of a changed value after",
+			before.Sum(failures), m.Sum(failures, `cause="tampered"`))
 	}
 	if !s.Logged("encryption failed", "cause=tampered") {
 		t.Error("nothing is in the log")
@@ -185,7 +205,10 @@ func TestF4_BrokenChainIsCounted_I1(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Restart()
-	if _, err := s.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "knowledgeBases/handbook"}); err == nil {
+	if _, err := s.KBs.GetKnowledgeBase(
+		t.Context(),
+		&granaryv1.GetKnowledgeBaseRequest{Name: "knowledgeBases/handbook"},
+	); err == nil {
 		t.Fatal("a knowledge base is served whose journal was changed")
 	}
 	if n := s.Metrics(t).Sum("granary_journal_broken_chains_total"); n == 0 {
@@ -202,11 +225,20 @@ func TestF1_NodesOfAClusterShowTheirPools_D4(t *testing.T) {
 		m := n.Metrics(t)
 		for _, pool := range []string{"commits", "bulk", "across", "leases"} {
 			label := `pool="` + pool + `"`
-			if open, most := m.Sum("granary_postgres_pool_connections", label), m.Sum("granary_postgres_pool_max_connections", label); most == 0 || open > most {
+			if open, most := m.Sum(
+				"granary_postgres_pool_connections",
+				label,
+			), m.Sum(
+				"granary_postgres_pool_max_connections",
+				label,
+			); most == 0 ||
+				open > most {
 				t.Errorf("node %d has %v connections of %v in the pool %s", i, open, most, pool)
 			}
 		}
-		if m.Sum("granary_postgres_pool_acquired_total", `pool="leases"`) == 0 || m.Sum("granary_cluster_lease_valid") != 1 || m.Sum("granary_cluster_view_version") < 1 {
+		if m.Sum("granary_postgres_pool_acquired_total", `pool="leases"`) == 0 ||
+			m.Sum("granary_cluster_lease_valid") != 1 ||
+			m.Sum("granary_cluster_view_version") < 1 {
 			t.Errorf("node %d shows no lease", i)
 		}
 		if m.Sum("granary_build_info", `node="`+n.Name+`"`) != 1 {
@@ -214,10 +246,22 @@ func TestF1_NodesOfAClusterShowTheirPools_D4(t *testing.T) {
 		}
 	}
 	host := c.Add(func(cfg *node.Config) { cfg.Cluster.Roles = []string{"host"} })
-	if m := host.Metrics(t); !m.Has("granary_activations") || m.Has("granary_audit_records_total") || m.Has("granary_http_requests_in_flight") {
+	if m := host.Metrics(
+		t,
+	); !m.Has("granary_activations") || m.Has("granary_audit_records_total") ||
+		m.Has("granary_http_requests_in_flight") {
 		t.Error("a node without clients shows a door, or nothing")
 	}
-	if a, b := c.Nodes[0].Metrics(t).Sum("granary_api_requests_total"), c.Nodes[1].Metrics(t).Sum("granary_api_requests_total"); a == 0 || b != 0 {
+	if a, b := c.Nodes[0].Metrics(
+		t,
+	).Sum(
+		"granary_api_requests_total",
+	), c.Nodes[1].Metrics(
+		t,
+	).Sum(
+		"granary_api_requests_total",
+	); a == 0 ||
+		b != 0 {
 		t.Errorf("%v calls of the first node, %v of the second", a, b)
 	}
 }
@@ -262,11 +306,18 @@ func TestF1_ErasuresAreCounted_I3(t *testing.T) {
 	if _, err := s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: doc}); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Await(t, "the document is erased", func() bool { return s.Metrics(t).Sum("granary_erasures_total", `target="document"`) == 1 })
-	if _, err := s.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: "knowledgeBases/handbook"}); err != nil {
+	nodetest.Await(t, "the document is erased", func() bool {
+		return s.Metrics(t).Sum("granary_erasures_total", `target="document"`) == 1
+	})
+	if _, err := s.KBs.DeleteKnowledgeBase(
+		t.Context(),
+		&granaryv1.DeleteKnowledgeBaseRequest{Name: "knowledgeBases/handbook"},
+	); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Await(t, "the knowledge base is erased", func() bool { return s.Metrics(t).Sum("granary_erasures_total", `target="knowledge_base"`) == 1 })
+	nodetest.Await(t, "the knowledge base is erased", func() bool {
+		return s.Metrics(t).Sum("granary_erasures_total", `target="knowledge_base"`) == 1
+	})
 	if n := s.Metrics(t).Sum("granary_erasure_failures_total"); n != 0 {
 		t.Errorf("%v steps failed", n)
 	}
@@ -279,8 +330,15 @@ func TestF1_WhereMetricsAreServed(t *testing.T) {
 		tls node.TLSConfig
 		ok  bool
 	}{
-		"127.0.0.1:1": {ok: true}, "[::1]:1": {ok: true}, "none": {ok: true}, ":1": {}, "0.0.0.0:1": {}, "10.0.0.1:1": {}, "nonsense": {},
-		"192.0.2.1:1": {node.TLSConfig{Upstream: true}, true}, "192.0.2.2:1": {node.TLSConfig{CertFile: "c", KeyFile: "k"}, true},
+		"127.0.0.1:1": {ok: true},
+		"[::1]:1":     {ok: true},
+		"none":        {ok: true},
+		":1":          {},
+		"0.0.0.0:1":   {},
+		"10.0.0.1:1":  {},
+		"nonsense":    {},
+		"192.0.2.1:1": {node.TLSConfig{Upstream: true}, true},
+		"192.0.2.2:1": {node.TLSConfig{CertFile: "c", KeyFile: "k"}, true},
 	} {
 		cfg := node.Config{Auth: node.AuthConfig{KeyFile: "k"}, TLS: c.tls, Metrics: node.MetricsConfig{Listen: addr}}
 		if _, err := cfg.Complete(); (err == nil) != c.ok || err != nil && !errors.Is(err, node.ErrConfig) {
@@ -298,7 +356,12 @@ func TestF1_WhereMetricsAreServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	cfg := node.Config{Dev: true, Data: t.TempDir(), Listen: "127.0.0.1:0", Metrics: node.MetricsConfig{Listen: taken.Addr().String()}}
+	cfg := node.Config{
+		Dev:     true,
+		Data:    t.TempDir(),
+		Listen:  "127.0.0.1:0",
+		Metrics: node.MetricsConfig{Listen: taken.Addr().String()},
+	}
 	if err := tryStart(t, cfg); err == nil {
 		t.Error("a node started without the port it was given")
 	}
@@ -320,8 +383,13 @@ func TestF1_WhereMetricsAreServed(t *testing.T) {
 func TestF1_MetricsAreEncryptedAsTheAPIIs(t *testing.T) {
 	dir := t.TempDir()
 	certFile, keyFile, pool := certificate(t, dir)
-	cfg, err := node.Config{Data: filepath.Join(dir, "data"), Listen: "127.0.0.1:0", Auth: node.AuthConfig{KeyFile: filepath.Join(dir, "key")},
-		TLS: node.TLSConfig{CertFile: certFile, KeyFile: keyFile}, Metrics: node.MetricsConfig{Listen: "127.0.0.1:0"}}.Complete()
+	cfg, err := node.Config{
+		Data:    filepath.Join(dir, "data"),
+		Listen:  "127.0.0.1:0",
+		Auth:    node.AuthConfig{KeyFile: filepath.Join(dir, "key")},
+		TLS:     node.TLSConfig{CertFile: certFile, KeyFile: keyFile},
+		Metrics: node.MetricsConfig{Listen: "127.0.0.1:0"},
+	}.Complete()
 	if err != nil {
 		t.Fatal(err)
 	}

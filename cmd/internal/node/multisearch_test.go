@@ -32,8 +32,21 @@ func TestSearchesInSeveralKnowledgeBasesAndDocumentDates_L5(t *testing.T) {
 	s.Settle(t, s.AddText(t, "right", "hidden.txt", "The pump and the zorblat leak.").GetName())
 
 	t.Run("a scoped token finds only what it may", func(t *testing.T) {
-		user := mint(t, s.URL, s.Clients, &granaryv1.TokenScope{KnowledgeBases: []string{"left", "right"}, Filter: `name != "hidden.txt"`})
-		found := ok(user.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBases: searchTargets("secret", "left", "right"), Query: "pump zorblet"}))(t)
+		user := mint(t, s.URL, s.Clients, &granaryv1.TokenScope{
+			KnowledgeBases: []string{"left", "right"},
+			Filter:         `name != "hidden.txt"`,
+		})
+		found := ok(
+			user.Search.Search(
+				t.Context(),
+				&granaryv1.SearchRequest{
+					KnowledgeBases: searchTargets("secret", "left", "right"),
+					Query:          "pump zorblet",
+				},
+			),
+		)(
+			t,
+		)
 		var names []string
 		for _, h := range found.GetHits() {
 			names = append(names, h.GetDisplayName())
@@ -58,7 +71,11 @@ func TestSearchesInSeveralKnowledgeBasesAndDocumentDates_L5(t *testing.T) {
 			"page_size":    {KnowledgeBase: "left", PageToken: "x"},
 		} {
 			req.Query = "pump"
-			if _, err := s.Search.Search(t.Context(), req); reasonOrNone(t, err) != apierror.ReasonRequestInvalid || !strings.Contains(err.Error(), want) {
+			if _, err := s.Search.Search(
+				t.Context(),
+				req,
+			); reasonOrNone(t, err) != apierror.ReasonRequestInvalid ||
+				!strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v", want, err)
 			}
 		}
@@ -71,14 +88,27 @@ func checkDocumentDates(t *testing.T, s *nodetest.Server) {
 	inYear := func(y int) *timestamppb.Timestamp { return timestamppb.New(time.Date(y, 3, 14, 0, 0, 0, 0, time.UTC)) }
 	add := func(text string, date *timestamppb.Timestamp) {
 		ok(s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "left", DocumentId: "plan", MediaType: "text/markdown", DocumentTime: date},
+			Spec: &granaryv1.DocumentSpec{
+				KnowledgeBase: "left",
+				DocumentId:    "plan",
+				MediaType:     "text/markdown",
+				DocumentTime:  date,
+			},
 			Source: &granaryv1.CreateDocumentRequest_Text{Text: "---\ndate: 2019-03-14\n---\n\n" + text}}))(t)
 	}
 	expect := func(year int) {
 		t.Helper()
 		d := s.Settle(t, name)
-		found := ok(s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "left", Query: "plan", Filter: `document = "plan"`}))(t)
-		if got, hit := d.GetDocumentTime().AsTime(), found.GetHits()[0].GetDocumentTime().AsTime(); got.Year() != year || !hit.Equal(got) {
+		found := ok(
+			s.Search.Search(
+				t.Context(),
+				&granaryv1.SearchRequest{KnowledgeBase: "left", Query: "plan", Filter: `document = "plan"`},
+			),
+		)(
+			t,
+		)
+		if got, hit := d.GetDocumentTime().AsTime(), found.GetHits()[0].GetDocumentTime().AsTime(); got.Year() != year ||
+			!hit.Equal(got) {
 			t.Errorf("want %d; the document has %v, its hit %v", year, got, hit)
 		}
 	}
@@ -86,8 +116,10 @@ func checkDocumentDates(t *testing.T, s *nodetest.Server) {
 	expect(2021)
 	add("The plan.", nil)
 	expect(2021)
-	ok(s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{Document: &granaryv1.Document{Name: name, DocumentTime: inYear(2022)},
-		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"document_time"}}}))(t)
+	ok(s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
+		Document:   &granaryv1.Document{Name: name, DocumentTime: inYear(2022)},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"document_time"}},
+	}))(t)
 	s.Restart()
 	expect(2022)
 	add("Another plan.", nil)

@@ -188,8 +188,37 @@ func (n *Node) startGrains(ctx context.Context) error {
 	n.asker, n.work = &asker{}, newWork()
 	own := &ownership{}
 	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
-	deps := actors.Config{Node: n.cfg.Node, Store: n.store, Blobs: n.store, Chunks: n.store, Counters: n.store, Directory: n.store, TTLStore: n.store, Files: n.store, Shredder: n.sealed, ReceiptKey: n.receipts, Receipts: n.store, Asker: n.asker,
-		Parser: parse, NewScratch: parse.newScratch, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, LegacyEmbedder: former, Reranker: reranker, Cache: n.cache, Slots: sched.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: settings.Tier(n.cfg.Tier), Full: n.full, OnStep: n.metrics.Steps.Took, OnInitialLoad: n.metrics.Steps.Filled, OnSearch: n.searched, Usage: n.store}
+	deps := actors.Config{
+		Node:           n.cfg.Node,
+		Store:          n.store,
+		Blobs:          n.store,
+		Chunks:         n.store,
+		Counters:       n.store,
+		Directory:      n.store,
+		TTLStore:       n.store,
+		Files:          n.store,
+		Shredder:       n.sealed,
+		ReceiptKey:     n.receipts,
+		Receipts:       n.store,
+		Asker:          n.asker,
+		Parser:         parse,
+		NewScratch:     parse.newScratch,
+		Fetcher:        fetcher{fetch},
+		Sites:          site.New(fetch),
+		Embedder:       embedder,
+		LegacyEmbedder: former,
+		Reranker:       reranker,
+		Cache:          n.cache,
+		Slots:          sched.NewScheduler(0),
+		Meters:         n.meters,
+		Logger:         n.log,
+		Tier:           settings.Tier(n.cfg.Tier),
+		Full:           n.full,
+		OnStep:         n.metrics.Steps.Took,
+		OnInitialLoad:  n.metrics.Steps.Filled,
+		OnSearch:       n.searched,
+		Usage:          n.store,
+	}
 	if err := n.openWebhookSender(ctx); err != nil {
 		return err
 	}
@@ -221,9 +250,18 @@ func (n *Node) startGrains(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.cluster, err = cluster.New(cluster.Config{Name: n.cfg.Node, Logger: n.log, Shared: sharing, Tracer: n.tracer, DropCache: n.dropCache,
-		Kinds: n.kinds(), TrimAfter: n.cfg.Memory.TrimAfter, IdleTimeout: n.cfg.Memory.PassivateAfter,
-		DrainTimeout: grainsStop, Diagnose: diagnostics{n}.serve})
+	n.cluster, err = cluster.New(cluster.Config{
+		Name:         n.cfg.Node,
+		Logger:       n.log,
+		Shared:       sharing,
+		Tracer:       n.tracer,
+		DropCache:    n.dropCache,
+		Kinds:        n.kinds(),
+		TrimAfter:    n.cfg.Memory.TrimAfter,
+		IdleTimeout:  n.cfg.Memory.PassivateAfter,
+		DrainTimeout: grainsStop,
+		Diagnose:     diagnostics{n}.serve,
+	})
 	if err != nil {
 		return err
 	}
@@ -306,8 +344,16 @@ func (n *Node) newParser() (*parser, error) {
 		}
 	}
 	p := n.cfg.Parse
-	pool, err := sandbox.NewPool(sandbox.Config{InlineText: true, Size: p.Workers, MemoryBytes: p.MemoryBytes, CPUTime: p.CPUTime,
-		WallTime: p.WallTime, OCRTime: n.cfg.OCR.DocumentTime, CacheDir: cache, Logger: n.log})
+	pool, err := sandbox.NewPool(sandbox.Config{
+		InlineText:  true,
+		Size:        p.Workers,
+		MemoryBytes: p.MemoryBytes,
+		CPUTime:     p.CPUTime,
+		WallTime:    p.WallTime,
+		OCRTime:     n.cfg.OCR.DocumentTime,
+		CacheDir:    cache,
+		Logger:      n.log,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -322,11 +368,27 @@ func (n *Node) newParser() (*parser, error) {
 
 func (n *Node) newFetcher() *fetch.Fetcher {
 	f := n.cfg.Fetch
-	if f.Proxy == "" && cmp.Or(os.Getenv("HTTP_PROXY"), os.Getenv("http_proxy"), os.Getenv("HTTPS_PROXY"), os.Getenv("https_proxy")) != "" {
-		n.log.Warn("URL sources, websites and webhooks ignore HTTP_PROXY and HTTPS_PROXY; set fetch.proxy to send them through a proxy")
+	if f.Proxy == "" &&
+		cmp.Or(
+			os.Getenv("HTTP_PROXY"),
+			os.Getenv("http_proxy"),
+			os.Getenv("HTTPS_PROXY"),
+			os.Getenv("https_proxy"),
+		) != "" {
+		n.log.Warn(
+			"URL sources, websites and webhooks ignore HTTP_PROXY and HTTPS_PROXY; set fetch.proxy to send them through a proxy",
+		)
 	}
-	return fetch.New(fetch.Config{AllowedNetworks: n.cfg.networks, NAT64: n.cfg.nat64, Ports: f.Ports, Timeout: f.Timeout, MaxBytes: f.MaxBytes,
-		UserAgent: f.userAgent(), Proxy: n.cfg.proxy, ProxyResolves: f.ProxyResolves})
+	return fetch.New(fetch.Config{
+		AllowedNetworks: n.cfg.networks,
+		NAT64:           n.cfg.nat64,
+		Ports:           f.Ports,
+		Timeout:         f.Timeout,
+		MaxBytes:        f.MaxBytes,
+		UserAgent:       f.userAgent(),
+		Proxy:           n.cfg.proxy,
+		ProxyResolves:   f.ProxyResolves,
+	})
 }
 
 // newEmbedders returns the embedder of new knowledge bases, and that of those which were made
@@ -355,14 +417,54 @@ func (n *Node) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.gateway, err = gateway.New(gateway.Config{Answers: answers, Conversations: n.store, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.gatewayAsker(), Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), SingleNode: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Backups: backups{n}, Bucket: n.bucket, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
-		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.webhooks, UploadKey: n.uploads, Logger: n.log,
-		MultiSearcher:    n.grains.MultiSearcher(),
-		CheckScopeFilter: checkScopeFilter, AccessTimeout: n.cfg.Doubles.AccessTimeout, Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },
-		ConnectorTypes: (&sourcesync.Sources{Types: registry.Types()}).DescribeTypes(),
-		Audit:          n.audit, Doctor: diagnostics{n}.service(), Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
-		Meters: meters{n.meters}, Observer: observers{n.metrics.Calls, n.work}, Tracer: n.tracer, Pages: n.startConsole(),
-		Version: version(), PublicURL: n.cfg.PublicURL, Issuers: issuers, Scopes: scopes, AllowedOrigins: n.cfg.AllowedOrigins, AllowLocalOrigins: n.cfg.Dev, Ready: n.ready, Writable: n.writable, Full: n.full})
+	n.gateway, err = gateway.New(gateway.Config{
+		Answers:              answers,
+		Conversations:        n.store,
+		AnswersAtOnce:        n.cfg.Answers.PerTenant,
+		Grains:               n.gatewayAsker(),
+		Blobs:                n.store,
+		Files:                n.store,
+		Verifier:             n.tokens,
+		Operators:            n.tokens,
+		Cluster:              n.operators(),
+		SingleNode:           &operators{n},
+		Caches:               caches{n},
+		Reads:                &n.reads,
+		Keys:                 keys{n.sealed},
+		Backups:              backups{n},
+		Bucket:               n.bucket,
+		Tenants:              tenantList{n.store},
+		KeyPepper:            n.pepper,
+		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown,
+		Receipts:             n.store,
+		ReceiptKey:           n.receiptPublicKey(),
+		WebhookSecrets:       n.webhooks,
+		UploadKey:            n.uploads,
+		Logger:               n.log,
+		MultiSearcher:        n.grains.MultiSearcher(),
+		CheckScopeFilter:     checkScopeFilter,
+		AccessTimeout:        n.cfg.Doubles.AccessTimeout,
+		Upgraded:             func() bool { return n.mayWrite(kb.FormatThird) },
+		ConnectorTypes:       (&sourcesync.Sources{Types: registry.Types()}).DescribeTypes(),
+		Audit:                n.audit,
+		Doctor:               diagnostics{n}.service(),
+		Trail:                n.trail,
+		Usage:                n.usage,
+		TrustedProxies:       n.cfg.proxies,
+		Meters:               meters{n.meters},
+		Observer:             observers{n.metrics.Calls, n.work},
+		Tracer:               n.tracer,
+		Pages:                n.startConsole(),
+		Version:              version(),
+		PublicURL:            n.cfg.PublicURL,
+		Issuers:              issuers,
+		Scopes:               scopes,
+		AllowedOrigins:       n.cfg.AllowedOrigins,
+		AllowLocalOrigins:    n.cfg.Dev,
+		Ready:                n.ready,
+		Writable:             n.writable,
+		Full:                 n.full,
+	})
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,8 @@ func TestDocumentIsFoundByMeaningAndByWordsWithCitation(t *testing.T) {
 		t.Fatalf("incomplete: %v", created)
 	}
 	doc := s.Settle(t, s.AddText(t, "handbook", "keys.md", rotation).GetName())
-	if doc.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || doc.GetChunkCount() == 0 || doc.GetEmbeddedChunkCount() != doc.GetChunkCount() {
+	if doc.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || doc.GetChunkCount() == 0 ||
+		doc.GetEmbeddedChunkCount() != doc.GetChunkCount() {
 		t.Fatalf("not ready and whole: %v", doc)
 	}
 	r := search(t, s, "handbook", "how do I replace the key that tokens are signed with?")
@@ -92,7 +93,8 @@ func TestDocumentIsFoundByMeaningAndByWordsWithCitation(t *testing.T) {
 		t.Fatal("nothing found")
 	}
 	hit := r.GetHits()[0]
-	if !strings.Contains(hit.GetText(), "rotate the signing key") || hit.GetDocument() != doc.GetName() || hit.GetVersion() != 1 {
+	if !strings.Contains(hit.GetText(), "rotate the signing key") || hit.GetDocument() != doc.GetName() ||
+		hit.GetVersion() != 1 {
 		t.Fatalf("wrong hit: %v", hit)
 	}
 	if got := rotation[hit.GetStart():hit.GetEnd()]; got != hit.GetText() {
@@ -141,7 +143,12 @@ func TestSameBytesAreOneDocumentAndOtherBytesAreItsNextVersion(t *testing.T) {
 	createKB(t, s, "handbook")
 	add := func(id, text string, on granaryv1.OnDuplicate) (*granaryv1.CreateDocumentResponse, error) {
 		return s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "handbook", DocumentId: id, DisplayName: "a.txt", OnDuplicate: on},
+			Spec: &granaryv1.DocumentSpec{
+				KnowledgeBase: "handbook",
+				DocumentId:    id,
+				DisplayName:   "a.txt",
+				OnDuplicate:   on,
+			},
 			Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
 		})
 	}
@@ -182,24 +189,46 @@ func TestDeletedIsNeverFound(t *testing.T) {
 	if len(search(t, s, "handbook", "signing key").GetHits()) == 0 {
 		t.Fatal("not found to begin with")
 	}
-	if _, err := s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: doc.GetName()}); err != nil {
+	if _, err := s.Documents.DeleteDocument(
+		t.Context(),
+		&granaryv1.DeleteDocumentRequest{Name: doc.GetName()},
+	); err != nil {
 		t.Fatal(err)
 	}
 	if hits := search(t, s, "handbook", "signing key").GetHits(); len(hits) != 0 {
 		t.Fatalf("found after the acknowledgement: %v", hits)
 	}
-	if _, err := s.Documents.GetDocument(t.Context(), &granaryv1.GetDocumentRequest{Name: doc.GetName()}); reason(t, err) != "DOCUMENT_NOT_FOUND" {
+	if _, err := s.Documents.GetDocument(
+		t.Context(),
+		&granaryv1.GetDocumentRequest{Name: doc.GetName()},
+	); reason(
+		t,
+		err,
+	) != "DOCUMENT_NOT_FOUND" {
 		t.Fatal(err)
 	}
 	// The same bytes can come back.
 	s.Settle(t, s.AddText(t, "handbook", "keys.md", rotation).GetName())
-	if _, err := s.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: "handbook"}); err != nil {
+	if _, err := s.KBs.DeleteKnowledgeBase(
+		t.Context(),
+		&granaryv1.DeleteKnowledgeBaseRequest{Name: "handbook"},
+	); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "x"}); reason(t, err) != "KNOWLEDGE_BASE_NOT_FOUND" {
+	if _, err := s.Search.Search(
+		t.Context(),
+		&granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "x"},
+	); reason(
+		t,
+		err,
+	) != "KNOWLEDGE_BASE_NOT_FOUND" {
 		t.Fatal(err)
 	}
-	if list, err := s.KBs.ListKnowledgeBases(t.Context(), &granaryv1.ListKnowledgeBasesRequest{}); err != nil || len(list.GetKnowledgeBases()) != 0 {
+	if list, err := s.KBs.ListKnowledgeBases(
+		t.Context(),
+		&granaryv1.ListKnowledgeBasesRequest{},
+	); err != nil ||
+		len(list.GetKnowledgeBases()) != 0 {
 		t.Fatalf("still listed: %v, %v", list, err)
 	}
 	recreate(t, s, "handbook")
@@ -229,7 +258,11 @@ func TestAnswerSaysWhichSettingApplied(t *testing.T) {
 	s.Settle(t, s.AddText(t, "handbook", "keys.md", rotation).GetName())
 	layers := func(r *granaryv1.RetrievalConfig) (int32, granaryv1.ConfigLayer) {
 		t.Helper()
-		resp, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "key", Retrieval: r})
+		resp, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+			KnowledgeBase: "handbook",
+			Query:         "key",
+			Retrieval:     r,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -243,7 +276,10 @@ func TestAnswerSaysWhichSettingApplied(t *testing.T) {
 		}
 	}
 	check(nil, 10, granaryv1.ConfigLayer_CONFIG_LAYER_BUILT_IN)
-	if _, err := s.Tenants.UpdateTenantConfig(t.Context(), &granaryv1.UpdateTenantConfigRequest{DefaultConfig: &granaryv1.Config{Retrieval: top(7)}}); err != nil {
+	if _, err := s.Tenants.UpdateTenantConfig(
+		t.Context(),
+		&granaryv1.UpdateTenantConfigRequest{DefaultConfig: &granaryv1.Config{Retrieval: top(7)}},
+	); err != nil {
 		t.Fatal(err)
 	}
 	check(nil, 7, granaryv1.ConfigLayer_CONFIG_LAYER_TENANT)
@@ -262,7 +298,10 @@ func TestURLIsFetchedAndRefusedAddressesAreNot(t *testing.T) {
 	t.Parallel()
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		fmt.Fprint(w, "<html><head><title>Owls</title></head><body><h1>Owls</h1><p>Owls hunt mice at night and turn their heads far round.</p></body></html>")
+		fmt.Fprint(
+			w,
+			"<html><head><title>Owls</title></head><body><h1>Owls</h1><p>Owls hunt mice at night and turn their heads far round.</p></body></html>",
+		)
 	}))
 	defer web.Close()
 	var port uint16
@@ -273,19 +312,26 @@ func TestURLIsFetchedAndRefusedAddressesAreNot(t *testing.T) {
 		t.Helper()
 		createKB(t, s, "birds")
 		r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec: &granaryv1.DocumentSpec{KnowledgeBase: "birds"}, Source: &granaryv1.CreateDocumentRequest_Url{Url: url}})
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "birds"},
+			Source: &granaryv1.CreateDocumentRequest_Url{Url: url},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return s.Settle(t, r.GetDocument().GetName())
 	}
 	s := nodetest.Start(t, func(c *node.Config) { c.Fetch.Ports = []uint16{port} })
-	if d := add(s, web.URL+"/owls"); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || d.GetTitle() != "Owls" {
+	if d := add(
+		s,
+		web.URL+"/owls",
+	); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY ||
+		d.GetTitle() != "Owls" {
 		t.Fatalf("not fetched: %v", d)
 	}
 	closed := nodetest.Start(t, func(c *node.Config) { c.Fetch.Ports, c.Fetch.AllowNetworks = []uint16{port}, nil })
 	d := add(closed, web.URL+"/owls")
-	if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() != "ADDRESS_NOT_ALLOWED" {
+	if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED ||
+		d.GetError().GetReason() != "ADDRESS_NOT_ALLOWED" {
 		t.Fatalf("loopback was not refused: %v", d)
 	}
 }
@@ -298,14 +344,29 @@ func TestBrokenFileFailsAlone(t *testing.T) {
 	add := func(name string, data []byte) string {
 		t.Helper()
 		r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec: &granaryv1.DocumentSpec{KnowledgeBase: "mixed", DisplayName: name}, Source: &granaryv1.CreateDocumentRequest_Data{Data: data}})
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "mixed", DisplayName: name},
+			Source: &granaryv1.CreateDocumentRequest_Data{Data: data},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return r.GetDocument().GetName()
 	}
-	good, bad, empty := add("good.txt", []byte("a good text about herons")), add("bad.docx", []byte("PK\x03\x04 broken")), add("empty.txt", []byte("  \n "))
-	if d := s.Settle(t, bad); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() == "" || d.GetError().GetStage() != "parse" {
+	good, bad, empty := add(
+		"good.txt",
+		[]byte("a good text about herons"),
+	), add(
+		"bad.docx",
+		[]byte("PK\x03\x04 broken"),
+	), add(
+		"empty.txt",
+		[]byte("  \n "),
+	)
+	if d := s.Settle(
+		t,
+		bad,
+	); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() == "" ||
+		d.GetError().GetStage() != "parse" {
 		t.Errorf("broken: %v", d)
 	}
 	if d := s.Settle(t, good); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {
@@ -326,7 +387,11 @@ func TestEventsAreGaplessAndResumable(t *testing.T) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		stream, err := s.Events.WatchEvents(ctx, &granaryv1.WatchEventsRequest{KnowledgeBase: "handbook", ResumeToken: token, FromStart: token == ""})
+		stream, err := s.Events.WatchEvents(ctx, &granaryv1.WatchEventsRequest{
+			KnowledgeBase: "handbook",
+			ResumeToken:   token,
+			FromStart:     token == "",
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -370,7 +435,11 @@ func TestKeyedRequestAppliesOnce(t *testing.T) {
 	createKB(t, s, "handbook")
 	req := func(text string) (*granaryv1.CreateDocumentResponse, error) {
 		return s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "handbook", RequestId: "r-1", OnDuplicate: granaryv1.OnDuplicate_ON_DUPLICATE_NEW_VERSION},
+			Spec: &granaryv1.DocumentSpec{
+				KnowledgeBase: "handbook",
+				RequestId:     "r-1",
+				OnDuplicate:   granaryv1.OnDuplicate_ON_DUPLICATE_NEW_VERSION,
+			},
 			Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
 		})
 	}
@@ -381,7 +450,8 @@ func TestKeyedRequestAppliesOnce(t *testing.T) {
 	s.Settle(t, first.GetDocument().GetName())
 	s.Restart()
 	again, err := req("one")
-	if err != nil || again.GetDocument().GetName() != first.GetDocument().GetName() || again.GetDocument().GetVersion() != 1 {
+	if err != nil || again.GetDocument().GetName() != first.GetDocument().GetName() ||
+		again.GetDocument().GetVersion() != 1 {
 		t.Fatalf("second try gave %v, %v", again, err)
 	}
 	if _, err := req("two"); reason(t, err) != "IDEMPOTENCY_KEY_REUSED" {
@@ -437,26 +507,66 @@ func TestIssuedTokenWorksWithItsRole(t *testing.T) {
 	if err != nil || len(list.GetKnowledgeBases()) != 0 {
 		t.Errorf("another tenant's viewer sees %v, %v", list, err)
 	}
-	if _, err := viewer.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "handbook"}); reason(t, err) != "KNOWLEDGE_BASE_NOT_FOUND" {
+	if _, err := viewer.KBs.GetKnowledgeBase(
+		t.Context(),
+		&granaryv1.GetKnowledgeBaseRequest{Name: "handbook"},
+	); reason(
+		t,
+		err,
+	) != "KNOWLEDGE_BASE_NOT_FOUND" {
 		t.Error(err)
 	}
-	if _, err := viewer.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "x"}); reason(t, err) != "PERMISSION_DENIED" {
+	if _, err := viewer.KBs.CreateKnowledgeBase(
+		t.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "x"},
+	); reason(
+		t,
+		err,
+	) != "PERMISSION_DENIED" {
 		t.Error(err)
 	}
 	operator, err := issue("--operator", "--subject", "olga")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := nodetest.Dial(t, s.URL, operator).KBs.ListKnowledgeBases(t.Context(), &granaryv1.ListKnowledgeBasesRequest{}); reason(t, err) != "UNAUTHENTICATED" {
+	if _, err := nodetest.Dial(
+		t,
+		s.URL,
+		operator,
+	).KBs.ListKnowledgeBases(
+		t.Context(),
+		&granaryv1.ListKnowledgeBasesRequest{},
+	); reason(
+		t,
+		err,
+	) != "UNAUTHENTICATED" {
 		t.Errorf("an operator lists a tenant's knowledge bases: %v", err)
 	}
 	for token, want := range map[string]string{operator: "CLUSTER_SINGLE_NODE", token: "UNAUTHENTICATED"} {
-		if _, err := nodetest.Dial(t, s.URL, token).Cluster.GetView(t.Context(), &granaryv1.GetViewRequest{}); reason(t, err) != want {
+		if _, err := nodetest.Dial(
+			t,
+			s.URL,
+			token,
+		).Cluster.GetView(
+			t.Context(),
+			&granaryv1.GetViewRequest{},
+		); reason(
+			t,
+			err,
+		) != want {
 			t.Errorf("the view of a server without a cluster: %v, want %s", err, want)
 		}
 	}
-	health, err := nodetest.Dial(t, s.URL, operator).Cluster.GetClusterHealth(t.Context(), &granaryv1.GetClusterHealthRequest{})
-	if h := health.GetHealth(); err != nil || h.GetState() != granaryv1.HealthState_HEALTH_STATE_OK || h.GetActiveMembers() != 1 {
+	health, err := nodetest.Dial(
+		t,
+		s.URL,
+		operator,
+	).Cluster.GetClusterHealth(
+		t.Context(),
+		&granaryv1.GetClusterHealthRequest{},
+	)
+	if h := health.GetHealth(); err != nil || h.GetState() != granaryv1.HealthState_HEALTH_STATE_OK ||
+		h.GetActiveMembers() != 1 {
 		t.Errorf("the health of a server without a cluster: %v, %v", health, err)
 	}
 	for _, bad := range [][]string{{"--operator", "--tenant", "acme"}, {"--operator", "--role", "admin"}, {"--tenant", "../x"}, {"--tenant", "a", "--role", "root"}, {"--tenant", "a", "--ttl", "-1h"}, {}} {
@@ -469,7 +579,12 @@ func TestIssuedTokenWorksWithItsRole(t *testing.T) {
 // A script that waits for /ready reads the token then.
 func TestReadyComesAfterTheDevelopmentTokens(t *testing.T) {
 	data := t.TempDir()
-	cfg, err := node.Config{Dev: true, Data: data, Listen: "127.0.0.1:0", Metrics: node.MetricsConfig{Listen: "none"}}.Complete()
+	cfg, err := node.Config{
+		Dev:     true,
+		Data:    data,
+		Listen:  "127.0.0.1:0",
+		Metrics: node.MetricsConfig{Listen: "none"},
+	}.Complete()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -84,8 +84,24 @@ func (ws *worlds) run() {
 
 func (ws *worlds) hiddenDocuments() (out []string) {
 	for _, id := range []string{"doc1", "doc3", "twin", "pending"} {
-		d := ok(ws.with.admin.Documents.GetDocument(ws.Context(), &granaryv1.GetDocumentRequest{Name: ws.with.name() + "/documents/" + id}))(ws.T).GetDocument()
-		out = append(out, fmt.Sprint(d.GetDisplayName(), d.GetVersion(), d.GetMetadata(), d.GetAccess().GetId(), d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED))
+		d := ok(
+			ws.with.admin.Documents.GetDocument(
+				ws.Context(),
+				&granaryv1.GetDocumentRequest{Name: ws.with.name() + "/documents/" + id},
+			),
+		)(
+			ws.T,
+		).GetDocument()
+		out = append(
+			out,
+			fmt.Sprint(
+				d.GetDisplayName(),
+				d.GetVersion(),
+				d.GetMetadata(),
+				d.GetAccess().GetId(),
+				d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED,
+			),
+		)
 	}
 	return out
 }
@@ -102,8 +118,28 @@ func (ws *worlds) checkAdminSeesHidden() {
 		}
 	}
 	for _, rpc := range everyRPC() {
-		if slices.Contains([]protoreflect.Name{"Search", "Suggest", "ListFacets", "ListDocuments", "GetDocumentText", "ListChunks", "DownloadDocument", "ExportKnowledgeBase", "WatchEvents", "ListRevisions", "ListFeedback"}, rpc.Name()) {
-			if got := fmt.Sprint(w.callJSON(rpc, "Bearer "+w.admin.Token, matrixRows[string(rpc.Name())](&w.matrix))); !strings.Contains(got, secretWord) {
+		if slices.Contains(
+			[]protoreflect.Name{
+				"Search",
+				"Suggest",
+				"ListFacets",
+				"ListDocuments",
+				"GetDocumentText",
+				"ListChunks",
+				"DownloadDocument",
+				"ExportKnowledgeBase",
+				"WatchEvents",
+				"ListRevisions",
+				"ListFeedback",
+			},
+			rpc.Name(),
+		) {
+			if got := fmt.Sprint(
+				w.callJSON(rpc, "Bearer "+w.admin.Token, matrixRows[string(rpc.Name())](&w.matrix)),
+			); !strings.Contains(
+				got,
+				secretWord,
+			) {
 				ws.Fatalf("%s does not show the admin a hidden document: %s", rpc.Name(), got)
 			}
 		}
@@ -148,7 +184,12 @@ func (w *world) credential(role string) string {
 		return w.token(w.tenant, "", role)
 	}
 	return "Bearer " + ok(w.admin.Access.CreateScopedToken(w.Context(), &granaryv1.CreateScopedTokenRequest{
-		Scope: &granaryv1.TokenScope{KnowledgeBases: []string{w.kb}, User: "ada", CallsPerMinute: 1000000}}))(w.T).GetToken()
+		Scope: &granaryv1.TokenScope{
+			KnowledgeBases: []string{w.kb},
+			User:           "ada",
+			CallsPerMinute: 1000000,
+		},
+	}))(w.T).GetToken()
 }
 
 // awaitGroups waits until the gateway knows the user's groups, which can take a second.
@@ -156,7 +197,10 @@ func (w *world) awaitGroups() {
 	for _, role := range []string{scopedRole, "viewer"} {
 		c := nodetest.Dial(w.T, w.w.base, strings.TrimPrefix(w.credential(role), "Bearer "))
 		await(func() bool {
-			return slices.Contains(ok(c.Access.WhoAmI(w.Context(), &granaryv1.WhoAmIRequest{}))(w.T).GetPrincipals(), "group:staff")
+			return slices.Contains(
+				ok(c.Access.WhoAmI(w.Context(), &granaryv1.WhoAmIRequest{}))(w.T).GetPrincipals(),
+				"group:staff",
+			)
 		})
 	}
 }
@@ -169,9 +213,15 @@ func (w *world) user() *nodetest.Clients {
 	return w.viewer
 }
 
-func (ws *worlds) compareRPC(who string, rpc protoreflect.MethodDescriptor, reads bool, request func(*world) []proto.Message) {
+func (ws *worlds) compareRPC(
+	who string,
+	rpc protoreflect.MethodDescriptor,
+	reads bool,
+	request func(*world) []proto.Message,
+) {
 	ws.Helper()
-	ws.compare(fmt.Sprint(who, ": ", rpc.Name(), " ", protojson.Format(request(ws.with)[0])), reads, func(w *world) []any {
+	ws.compare(fmt.Sprint(who, ": ",
+		rpc.Name(), " ", protojson.Format(request(ws.with)[0])), reads, func(w *world) []any {
 		return w.callJSON(rpc, ws.credential(w), request(w))
 	})
 }
@@ -183,7 +233,9 @@ func (ws *worlds) everyMethod(who string, reads bool) {
 		}
 		for _, doc := range targets {
 			ws.with.doc, ws.without.doc = doc, doc
-			ws.compareRPC(who, rpc, reads, func(w *world) []proto.Message { return matrixRows[string(rpc.Name())](&w.matrix) })
+			ws.compareRPC(who, rpc, reads, func(w *world) []proto.Message {
+				return matrixRows[string(rpc.Name())](&w.matrix)
+			})
 		}
 	}
 	if reads {
@@ -218,25 +270,54 @@ func searchVariants(w *world) (out []*granaryv1.SearchRequest) {
 		"road map signing key rotation budget travel office contract release customer planned quarter " + secretWord} {
 		for _, mode := range []granaryv1.SearchMode{granaryv1.SearchMode_SEARCH_MODE_HYBRID, granaryv1.SearchMode_SEARCH_MODE_KEYWORD} {
 			retrieval := &granaryv1.RetrievalConfig{Mode: mode.Enum(), TopN: proto.Int32(3)}
-			out = append(out, &granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: query, Retrieval: retrieval, Neighbours: 1, Explain: i%2 == 1})
+			out = append(out, &granaryv1.SearchRequest{
+				KnowledgeBase: w.kb,
+				Query:         query,
+				Retrieval:     retrieval,
+				Neighbours:    1,
+				Explain:       i%2 == 1,
+			})
 		}
 	}
-	return append(out, &granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget " + secretWord, AsOfRevision: w.revision},
-		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget", Filter: `document = "doc1" OR metadata.name : "*bar*"`},
+	return append(out, &granaryv1.SearchRequest{
+		KnowledgeBase: w.kb,
+		Query:         "budget " + secretWord,
+		AsOfRevision:  w.revision,
+	},
+		&granaryv1.SearchRequest{
+			KnowledgeBase: w.kb,
+			Query:         "budget",
+			Filter:        `document = "doc1" OR metadata.name : "*bar*"`,
+		},
 		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget " + secretWord[:4], AsYouType: true},
 		&granaryv1.SearchRequest{KnowledgeBases: searchTargets(w.kb, "missing"), Query: "road map " + misspelled},
-		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "latest budget " + secretWord, PageSize: 100, Retrieval: &granaryv1.RetrievalConfig{MaxPerDocument: proto.Int32(1)}},
+		&granaryv1.SearchRequest{
+			KnowledgeBase: w.kb,
+			Query:         "latest budget " + secretWord,
+			PageSize:      100,
+			Retrieval:     &granaryv1.RetrievalConfig{MaxPerDocument: proto.Int32(1)},
+		},
 		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget", AsUser: &granaryv1.EndUser{User: "bob"}})
 }
 
 func listVariants(w *world) []proto.Message {
 	return []proto.Message{
 		&granaryv1.ListDocumentsRequest{Parent: w.kb, PageSize: 2, Skip: 1, Count: true},
-		&granaryv1.ListDocumentsRequest{Parent: w.kb, Batch: "none", Order: granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST, PageSize: 1},
+		&granaryv1.ListDocumentsRequest{
+			Parent:   w.kb,
+			Batch:    "none",
+			Order:    granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST,
+			PageSize: 1,
+		},
 		&granaryv1.ListDocumentsRequest{Parent: w.kb, NameContains: secretWord, Count: true},
 		&granaryv1.ListDocumentsRequest{Parent: w.kb, After: "doc1"},
 		&granaryv1.ListDocumentsRequest{Parent: w.kb, After: "erased"},
-		&granaryv1.ListDocumentsRequest{Parent: w.kb, Filter: `metadata.name : "*"`, OrderBy: "metadata.name desc", Count: true},
+		&granaryv1.ListDocumentsRequest{
+			Parent:  w.kb,
+			Filter:  `metadata.name : "*"`,
+			OrderBy: "metadata.name desc",
+			Count:   true,
+		},
 		&granaryv1.SuggestRequest{KnowledgeBase: w.kb, Query: "d", Limit: 2},
 		&granaryv1.ListFacetsRequest{KnowledgeBase: w.kb, Query: "budget " + secretWord, MaxValues: 1},
 		&granaryv1.ListRevisionsRequest{Name: w.kb, PageSize: 3},
@@ -252,7 +333,11 @@ func listVariants(w *world) []proto.Message {
 func writeVariants(w *world) []proto.Message {
 	twin := func(spec *granaryv1.DocumentSpec) proto.Message {
 		spec.KnowledgeBase = w.kb
-		return &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Text{Text: twinText}, ValidateOnly: true}
+		return &granaryv1.CreateDocumentRequest{
+			Spec:         spec,
+			Source:       &granaryv1.CreateDocumentRequest_Text{Text: twinText},
+			ValidateOnly: true,
+		}
 	}
 	return []proto.Message{
 		twin(&granaryv1.DocumentSpec{DisplayName: "twin.txt"}),
@@ -264,7 +349,12 @@ func writeVariants(w *world) []proto.Message {
 		&granaryv1.GiveFeedbackRequest{KnowledgeBase: w.kb, Feedback: &granaryv1.Feedback{Rating: 2, Document: "doc1"}},
 		&granaryv1.GiveFeedbackRequest{KnowledgeBase: w.kb, Feedback: &granaryv1.Feedback{Document: "doc1"}},
 		&granaryv1.BatchDeleteDocumentsRequest{Parent: w.kb, Names: []string{w.name() + "/documents/doc3"}},
-		&granaryv1.BatchChangeDocumentsRequest{Parent: w.kb, Filter: &granaryv1.DocumentFilter{}, Action: granaryv1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA, RemoveMetadata: []string{"name"}},
+		&granaryv1.BatchChangeDocumentsRequest{
+			Parent:         w.kb,
+			Filter:         &granaryv1.DocumentFilter{},
+			Action:         granaryv1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA,
+			RemoveMetadata: []string{"name"},
+		},
 	}
 }
 
@@ -281,8 +371,11 @@ var routeBodies = map[string]string{
 	"POST /v1/vector_stores":                                     `{"file_ids":["{file}"]}`,
 	"POST /v1/vector_stores/{store}/file_batches/{batch}/cancel": `{}`,
 	// These involve no knowledge base.
-	"POST /v1/files": `{}`, "POST /v1/uploads": `{}`, "POST /v1/uploads/{upload}/parts": `{}`, "POST /v1/uploads/{upload}/complete": `{}`,
-	"POST /v1/uploads/{upload}/cancel": `{}`,
+	"POST /v1/files":                     `{}`,
+	"POST /v1/uploads":                   `{}`,
+	"POST /v1/uploads/{upload}/parts":    `{}`,
+	"POST /v1/uploads/{upload}/complete": `{}`,
+	"POST /v1/uploads/{upload}/cancel":   `{}`,
 }
 
 // everyRoute compares the routes of MCP, OpenAI and Dify.
@@ -294,7 +387,22 @@ func (ws *worlds) everyRoute(who string, reads bool) {
 		}
 		body, known := routeBodies[pattern]
 		for _, doc := range []string{"doc1", "pending", "doc0"} {
-			fill := strings.NewReplacer("{store}", "vs_plans", "{kb}", "plans", "{model}", "plans", "{file}", doc, "{batch}", "vsfb_none", "{upload}", "none", "{$}", "").Replace
+			fill := strings.NewReplacer(
+				"{store}",
+				"vs_plans",
+				"{kb}",
+				"plans",
+				"{model}",
+				"plans",
+				"{file}",
+				doc,
+				"{batch}",
+				"vsfb_none",
+				"{upload}",
+				"none",
+				"{$}",
+				"",
+			).Replace
 			switch isRead := method == http.MethodGet || strings.Contains(body, secretWord); {
 			case strings.HasPrefix(path, "/mcp") && reads:
 				ws.everyTool(who, fill(path), doc)
@@ -302,7 +410,8 @@ func (ws *worlds) everyRoute(who string, reads bool) {
 			case method == http.MethodPost && !known:
 				ws.Fatalf("%s has no request in routeBodies", pattern)
 			case isRead == reads:
-				ws.compare(fmt.Sprint(who, ": ", method, " ", fill(path), " ", fill(body)), reads, func(w *world) []any {
+				ws.compare(fmt.Sprint(who, ": ",
+					method, " ", fill(path), " ", fill(body)), reads, func(w *world) []any {
 					return w.send(method, fill(path), "application/json", []byte(fill(body)), ws.credential(w))
 				})
 			}
@@ -313,7 +422,13 @@ func (ws *worlds) everyRoute(who string, reads bool) {
 // everyTool calls each tool that the MCP server lists.
 func (ws *worlds) everyTool(who, path, doc string) {
 	send := func(w *world, method, params string) []any {
-		return w.send(http.MethodPost, path, "application/json", fmt.Appendf(nil, `{"jsonrpc":"2.0","id":1,"method":%q,"params":%s}`, method, params), ws.credential(w))
+		return w.send(
+			http.MethodPost,
+			path,
+			"application/json",
+			fmt.Appendf(nil, `{"jsonrpc":"2.0","id":1,"method":%q,"params":%s}`, method, params),
+			ws.credential(w),
+		)
 	}
 	ws.compare(who+": tools/list at "+path, true, func(w *world) []any { return send(w, "tools/list", "{}") })
 	var listed struct {
@@ -328,10 +443,19 @@ func (ws *worlds) everyTool(who, path, doc string) {
 	if (who == scopedRole || who == publicRole) && list[0] != "200 OK" {
 		return
 	}
-	if err := json.Unmarshal(ok(json.Marshal(list[len(list)-1]))(ws.T), &listed); err != nil || len(listed.Result.Tools) == 0 {
+	if err := json.Unmarshal(
+		ok(json.Marshal(list[len(list)-1]))(ws.T),
+		&listed,
+	); err != nil ||
+		len(listed.Result.Tools) == 0 {
 		ws.Fatalf("%s lists no tools: %v", path, list)
 	}
-	values := map[string]string{"id": "plans/" + doc, "query": "road map " + secretWord, "pattern": secretWord, "knowledge_base": "plans"}
+	values := map[string]string{
+		"id":             "plans/" + doc,
+		"query":          "road map " + secretWord,
+		"pattern":        secretWord,
+		"knowledge_base": "plans",
+	}
 	for _, tool := range listed.Result.Tools {
 		arguments := make(map[string]string)
 		for _, name := range tool.InputSchema.Required {

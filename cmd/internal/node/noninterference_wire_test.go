@@ -25,8 +25,13 @@ import (
 func (w *world) send(method, path, contentType string, body []byte, authorization string) (values []any) {
 	w.Helper()
 	req := ok(http.NewRequestWithContext(w.Context(), method, w.w.base+path, bytes.NewReader(body)))(w.T)
-	req.Header = http.Header{"Content-Type": {contentType}, "Authorization": {authorization}, "X-Request-Id": {"matrix"},
-		"Accept": {"application/json, text/event-stream"}, "Accept-Encoding": {"identity"}}
+	req.Header = http.Header{
+		"Content-Type":    {contentType},
+		"Authorization":   {authorization},
+		"X-Request-Id":    {"matrix"},
+		"Accept":          {"application/json, text/event-stream"},
+		"Accept-Encoding": {"identity"},
+	}
 	res := ok(w.w.http1.Do(req))(w.T)
 	defer func() { _ = res.Body.Close() }()
 	values = []any{res.Status}
@@ -76,7 +81,13 @@ func (w *world) callJSON(rpc protoreflect.MethodDescriptor, authorization string
 			body = append(binary.BigEndian.AppendUint32(append(body, 0), uint32(len(text))), text...)
 		}
 	}
-	values := w.send(http.MethodPost, fmt.Sprintf("/%s/%s", rpc.Parent().FullName(), rpc.Name()), contentType, body, authorization)
+	values := w.send(
+		http.MethodPost,
+		fmt.Sprintf("/%s/%s", rpc.Parent().FullName(), rpc.Name()),
+		contentType,
+		body,
+		authorization,
+	)
 	var data []byte
 	values = slices.DeleteFunc(values, func(v any) bool {
 		message, _ := v.(map[string]any)
@@ -109,9 +120,13 @@ func (w *world) unpack(archive []byte) (values []any) {
 var (
 	// incomparable matches the fields that differ between any two tenants, or that docs/concepts/permissions.md lists
 	// as inferable: times, random ids, revisions, timings, and hashes over them.
-	incomparable = regexp.MustCompile(`(?i)^(.*time|.*_at|created|.*revision|uid|etag|requestId|resumeToken|uploadToken|took|.*duration|meanLatency|` +
-		`entries|waitReason|hours|days)$`)
-	randomID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|(file|chatcmpl)-[\w-]+|webhooks/[\w/-]+|erasureReceipts/\w+|upload_[\w.-]{20,}|part_[\w.-]{20,}|\d{4}-\d\d-\d\dT[\d:.]+Z|vs_[0-9a-z-]{20,}|grn[sp]_[\w.-]+|apiKeys/\w+`)
+	incomparable = regexp.MustCompile(
+		`(?i)^(.*time|.*_at|created|.*revision|uid|etag|requestId|resumeToken|uploadToken|took|.*duration|meanLatency|` +
+			`entries|waitReason|hours|days)$`,
+	)
+	randomID = regexp.MustCompile(
+		`[0-9a-f]{8}-[0-9a-f-]{27}|(file|chatcmpl)-[\w-]+|webhooks/[\w/-]+|erasureReceipts/\w+|upload_[\w.-]{20,}|part_[\w.-]{20,}|\d{4}-\d\d-\d\dT[\d:.]+Z|vs_[0-9a-z-]{20,}|grn[sp]_[\w.-]+|apiKeys/\w+`,
+	)
 
 	isIncomparable = memoize(incomparable.MatchString)
 	maskIDs        = memoize(func(s string) string { return randomID.ReplaceAllString(s, "ID") })
@@ -161,7 +176,9 @@ func (w *world) comparableFields(fields map[string]any) map[string]any {
 			out[name] = "SIGNED"
 		case name == "value" && fields["debug"] != nil: // the same error detail in binary, with its map in random order
 		case name == "steps": // whether a query's embedding was cached depends on timing
-			out[name] = slices.DeleteFunc(w.comparable(value).([]any), func(s any) bool { return s.(map[string]any)["name"] == "embed" })
+			out[name] = slices.DeleteFunc(w.comparable(value).([]any), func(s any) bool {
+				return s.(map[string]any)["name"] == "embed"
+			})
 		case !isIncomparable(name):
 			out[name] = w.comparable(value)
 		}

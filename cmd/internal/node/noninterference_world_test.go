@@ -54,8 +54,13 @@ const secretWord = "zanzibar"
 var (
 	rulesThatShow = []*granaryv1.AccessRule{nil, {Id: "staff"}, inlineRule(nil, []string{"user:ada"}),
 		inlineRule([]string{"user:bob"}, []string{"group:staff", "user:eve"}, []string{"everyone"})}
-	rulesThatHide = []*granaryv1.AccessRule{{Id: "board"}, inlineRule(nil, []string{"user:bob"}), inlineRule([]string{"group:staff"}, []string{"user:ada"}),
-		inlineRule(nil, []string{"group:team"}, []string{"group:board"}), inlineRule(nil, nil)}
+	rulesThatHide = []*granaryv1.AccessRule{
+		{Id: "board"},
+		inlineRule(nil, []string{"user:bob"}),
+		inlineRule([]string{"group:staff"}, []string{"user:ada"}),
+		inlineRule(nil, []string{"group:team"}, []string{"group:board"}),
+		inlineRule(nil, nil),
+	}
 )
 
 // world is one of two tenants with the same history, except that only one has the hidden documents.
@@ -69,7 +74,9 @@ type world struct {
 }
 
 func randomText(random *rand.Rand, sentences int, extra string) string {
-	words := strings.Fields("road map signing key rotation budget travel office contract release customer planned quarter salary review " + extra)
+	words := strings.Fields(
+		"road map signing key rotation budget travel office contract release customer planned quarter salary review " + extra,
+	)
 	var b strings.Builder
 	for range sentences {
 		pick := func() string { return words[random.IntN(len(words))] }
@@ -92,9 +99,23 @@ func (w *world) build(seed uint64, stalled string) {
 			rule, extra = rulesThatHide[random.IntN(len(rulesThatHide))], secretWord
 		}
 		if i == 7 {
-			w.revision = ok(w.admin.KBs.GetKnowledgeBase(w.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}))(w.T).GetKnowledgeBase().GetRevision()
+			w.revision = ok(
+				w.admin.KBs.GetKnowledgeBase(w.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}),
+			)(
+				w.T,
+			).GetKnowledgeBase().GetRevision()
 		}
-		first, second, later := randomText(random, 1+random.IntN(30), extra), randomText(random, 3, extra), random.IntN(2) == 0
+		first, second, later := randomText(
+			random,
+			1+random.IntN(30),
+			extra,
+		), randomText(
+			random,
+			3,
+			extra,
+		), random.IntN(
+			2,
+		) == 0
 		if hidden && !w.withHidden {
 			continue
 		}
@@ -113,26 +134,64 @@ func (w *world) build(seed uint64, stalled string) {
 	}
 	w.add("last", "last.txt", "The road map is done.", nil)
 	await(func() bool {
-		list := ok(w.admin.Webhooks.ListWebhookDeliveries(w.Context(), &granaryv1.ListWebhookDeliveriesRequest{Parent: w.webhook}))(w.T).GetDeliveries()
-		return slices.ContainsFunc(list, func(d *granaryv1.WebhookDelivery) bool { return strings.HasSuffix(d.GetSubject(), "/last") })
+		list := ok(
+			w.admin.Webhooks.ListWebhookDeliveries(
+				w.Context(),
+				&granaryv1.ListWebhookDeliveriesRequest{Parent: w.webhook},
+			),
+		)(
+			w.T,
+		).GetDeliveries()
+		return slices.ContainsFunc(list, func(d *granaryv1.WebhookDelivery) bool {
+			return strings.HasSuffix(d.GetSubject(), "/last")
+		})
 	})
 	if w.withHidden { // stays pending
-		ok(w.admin.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Url{Url: stalled + "/" + secretWord},
-			Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: "pending", Batch: "none", Access: rulesThatHide[0]}}))(w.T)
+		ok(w.admin.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{
+			Source: &granaryv1.CreateDocumentRequest_Url{Url: stalled + "/" + secretWord},
+			Spec: &granaryv1.DocumentSpec{
+				KnowledgeBase: w.kb,
+				DocumentId:    "pending",
+				Batch:         "none",
+				Access:        rulesThatHide[0],
+			},
+		}))(w.T)
 	}
 }
 
 // prepare creates the groups, the knowledge base, its named rules, and a webhook.
 func (w *world) prepare() {
 	ctx, c := w.Context(), w.admin
-	ok(c.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "team", Members: []string{"user:ada", "group:staff"}}))(w.T)
+	ok(
+		c.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "team", Members: []string{"user:ada", "group:staff"}}),
+	)(
+		w.T,
+	)
 	ok(c.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "staff", Members: []string{"group:team"}}))(w.T)
-	ok(c.KBs.CreateKnowledgeBase(ctx, &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(time.Hour)}))(w.T)
+	ok(
+		c.KBs.CreateKnowledgeBase(
+			ctx,
+			&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(time.Hour)},
+		),
+	)(
+		w.T,
+	)
 	for _, id := range []string{"staff", "board"} {
-		ok(c.Rules.SetAccessRule(ctx, &granaryv1.SetAccessRuleRequest{KnowledgeBase: w.kb, Rule: namedRule(id, "group:"+id)}))(w.T)
+		ok(
+			c.Rules.SetAccessRule(
+				ctx,
+				&granaryv1.SetAccessRuleRequest{KnowledgeBase: w.kb, Rule: namedRule(id, "group:"+id)},
+			),
+		)(
+			w.T,
+		)
 	}
 	w.webhook = ok(c.Webhooks.CreateWebhook(ctx, &granaryv1.CreateWebhookRequest{
-		Webhook: &granaryv1.Webhook{Url: w.hooks.URL, EventTypes: []string{"document.added"}}}))(w.T).GetWebhook().GetName()
+		Webhook: &granaryv1.Webhook{
+			Url:        w.hooks.URL,
+			EventTypes: []string{"document.added"},
+		},
+	}))(w.T).GetWebhook().GetName()
 }
 
 // playDocument adds a document and gives feedback on it. With later, it is open for its first version.
@@ -148,25 +207,53 @@ func (w *world) playDocument(id, extra string, rule *granaryv1.AccessRule, later
 
 func (w *world) add(id, name, text string, rule *granaryv1.AccessRule) {
 	w.Helper()
-	ok(w.admin.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
-		Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: id, DisplayName: name, Batch: "none", Access: rule, Metadata: map[string]string{"name": name}}}))(w.T)
+	ok(w.admin.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
+		Spec: &granaryv1.DocumentSpec{
+			KnowledgeBase: w.kb,
+			DocumentId:    id,
+			DisplayName:   name,
+			Batch:         "none",
+			Access:        rule,
+			Metadata:      map[string]string{"name": name},
+		},
+	}))(w.T)
 	awaitIdle(w.T, w.admin, w.kb)
 }
 
 func (w *world) setAccess(id string, rule *granaryv1.AccessRule) {
 	w.Helper()
 	ok(w.admin.Documents.UpdateDocument(w.Context(), &granaryv1.UpdateDocumentRequest{
-		Document: &granaryv1.Document{Name: w.name() + "/documents/" + id, Access: rule}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}}}))(w.T)
+		Document:   &granaryv1.Document{Name: w.name() + "/documents/" + id, Access: rule},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+	}))(w.T)
 }
 
 func (w *world) giveFeedback(id, query string) {
 	w.Helper()
-	ok(w.admin.Search.GiveFeedback(w.Context(), &granaryv1.GiveFeedbackRequest{KnowledgeBase: w.kb, Feedback: &granaryv1.Feedback{Rating: 4, Document: id, Query: query}}))(w.T)
+	ok(
+		w.admin.Search.GiveFeedback(
+			w.Context(),
+			&granaryv1.GiveFeedbackRequest{
+				KnowledgeBase: w.kb,
+				Feedback:      &granaryv1.Feedback{Rating: 4, Document: id, Query: query},
+			},
+		),
+	)(
+		w.T,
+	)
 }
 
 func (w *world) delete(id string) {
 	w.Helper()
-	ok(w.admin.Documents.DeleteDocument(w.Context(), &granaryv1.DeleteDocumentRequest{Name: w.name() + "/documents/" + id}))(w.T)
+	ok(
+		w.admin.Documents.DeleteDocument(
+			w.Context(),
+			&granaryv1.DeleteDocumentRequest{Name: w.name() + "/documents/" + id},
+		),
+	)(
+		w.T,
+	)
 	awaitIdle(w.T, w.admin, w.kb)
 }
 
@@ -174,7 +261,11 @@ func (w *world) delete(id string) {
 func awaitIdle(t testing.TB, c *nodetest.Clients, kb string) {
 	t.Helper()
 	await(func() bool {
-		counts := ok(c.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: kb}))(t).GetKnowledgeBase().GetDocumentCounts()
+		counts := ok(
+			c.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: kb}),
+		)(
+			t,
+		).GetKnowledgeBase().GetDocumentCounts()
 		for _, state := range []string{"READY", "READY_EMPTY", "FAILED", "CANCELLED"} {
 			delete(counts, state)
 		}

@@ -50,7 +50,11 @@ func postOwned(t *testing.T, s *nodetest.Server, path, contentType, body string,
 func addOwned(t *testing.T, s *nodetest.Server, name string, owner *granaryv1.MetadataValue) *granaryv1.Document {
 	t.Helper()
 	r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "deals", DisplayName: name, TypedMetadata: map[string]*granaryv1.MetadataValue{"owner": owner}},
+		Spec: &granaryv1.DocumentSpec{
+			KnowledgeBase: "deals",
+			DisplayName:   name,
+			TypedMetadata: map[string]*granaryv1.MetadataValue{"owner": owner},
+		},
 		Source: &granaryv1.CreateDocumentRequest_Text{Text: "The contract is " + name + "."}})
 	if err != nil {
 		t.Fatal(err)
@@ -61,13 +65,23 @@ func addOwned(t *testing.T, s *nodetest.Server, name string, owner *granaryv1.Me
 func checkOwnerFilters(t *testing.T, s *nodetest.Server, kb string) {
 	t.Helper()
 	for filter, want := range map[string]string{
-		"= " + ownerID: "mine", "= 1234567890123456788": "", "!= " + ownerID: "highest lowest text theirs",
-		"> " + otherOwner: "highest mine text", "<= " + ownerID: "lowest mine theirs", "< 1234567890123456789.5": "lowest mine theirs",
-		"IN [" + otherOwner + ", 18446744073709551615]": "highest theirs", "= 18446744073709551614": "", "< -9223372036854775807": "lowest",
+		"= " + ownerID:            "mine",
+		"= 1234567890123456788":   "",
+		"!= " + ownerID:           "highest lowest text theirs",
+		"> " + otherOwner:         "highest mine text",
+		"<= " + ownerID:           "lowest mine theirs",
+		"< 1234567890123456789.5": "lowest mine theirs",
+		"IN [" + otherOwner + ", 18446744073709551615]": "highest theirs",
+		"= 18446744073709551614":                        "",
+		"< -9223372036854775807":                        "lowest",
 	} {
 		for _, mode := range []granaryv1.SearchMode{granaryv1.SearchMode_SEARCH_MODE_KEYWORD, granaryv1.SearchMode_SEARCH_MODE_VECTOR} {
-			r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: kb, Query: "contract", Filter: "metadata.owner " + filter,
-				Retrieval: &granaryv1.RetrievalConfig{Mode: &mode}})
+			r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+				KnowledgeBase: kb,
+				Query:         "contract",
+				Filter:        "metadata.owner " + filter,
+				Retrieval:     &granaryv1.RetrievalConfig{Mode: &mode},
+			})
 			var found []string
 			for _, hit := range r.GetHits() {
 				found = append(found, hit.GetDisplayName())
@@ -104,7 +118,13 @@ func TestFiltersTell64BitIntegersApart_C5(t *testing.T) {
 			s.Restart()
 			checkOwnerFilters(t, s, "deals")
 
-			if _, err := importKB(t, s.Clients, "copy", "", exportKB(t, s.Clients, "deals", granaryv1.Compression_COMPRESSION_NONE)); err != nil {
+			if _, err := importKB(
+				t,
+				s.Clients,
+				"copy",
+				"",
+				exportKB(t, s.Clients, "deals", granaryv1.Compression_COMPRESSION_NONE),
+			); err != nil {
 				t.Fatal(err)
 			}
 			list, err := s.Documents.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{Parent: "copy"})
@@ -146,7 +166,15 @@ func TestJSONRoutesKeep64BitIntegers_C5(t *testing.T) {
 	s := nodetest.Start(t, (&hookReceiver{Server: receiver}).allow)
 	s.CreateKB(t, "deals")
 	addOwned(t, s, "theirs", client.Integer(int64(1234567890123456700)))
-	postOwned(t, s, "/granary.v1.WebhookService/CreateWebhook", asJSON, `{"webhook": {"url": "`+receiver.URL+`", "eventTypes": ["document.ready"]}}`, 200, "")
+	postOwned(
+		t,
+		s,
+		"/granary.v1.WebhookService/CreateWebhook",
+		asJSON,
+		`{"webhook": {"url": "`+receiver.URL+`", "eventTypes": ["document.ready"]}}`,
+		200,
+		"",
+	)
 
 	spec := func(number string) string {
 		return `{"text": "My contract.", "spec": {"knowledgeBase": "deals", "documentId": "mine", "displayName": "mine", "typedMetadata": {"owner": {"number": ` + number + `}}}}`
@@ -178,7 +206,17 @@ func TestJSONRoutesKeep64BitIntegers_C5(t *testing.T) {
 	contentType, body = multipartBody("purpose", "assistants")
 	file := regexp.MustCompile(`"id":"([^"]+)"`).FindStringSubmatch(postOwned(t, s, "/v1/files", contentType, body, 200, `"id"`))[1]
 	const files = "/v1/vector_stores/vs_deals/files"
-	postOwned(t, s, files, asJSON, `{"file_id": "`+file+`", "attributes": {"owner": 18446744073709551617}}`, 400, "cannot be stored exactly")
-	postOwned(t, s, files, asJSON, `{"file_id": "`+file+`", "attributes": {"owner": `+ownerID+`}}`, 200, `"owner":`+ownerID)
-	postOwned(t, s, files+"/"+file, asJSON, `{"attributes": {"owner": 1234567890123456800}}`, 200, `"owner":1234567890123456800`)
+	postOwned(t, s, files, asJSON, `{"file_id": "`+file+`", "attributes": {"owner": 18446744073709551617}}`, 400,
+		"cannot be stored exactly")
+	postOwned(
+		t,
+		s,
+		files,
+		asJSON,
+		`{"file_id": "`+file+`", "attributes": {"owner": `+ownerID+`}}`,
+		200,
+		`"owner":`+ownerID,
+	)
+	postOwned(t, s, files+"/"+file, asJSON, `{"attributes": {"owner": 1234567890123456800}}`,
+		200, `"owner":1234567890123456800`)
 }

@@ -72,9 +72,16 @@ func (c *Completed) openRecognizer(pool *sandbox.Pool) (parse.Recognizer, func()
 	}
 	switch path, err := exec.LookPath("tesseract"); {
 	case err == nil && o.Provider != ocrNone:
-		return &ocr.Tesseract{Runner: pool, Path: path, DataDir: os.Getenv("TESSDATA_PREFIX"), Languages: o.Languages, PageTime: o.PageTime}, func() {}, nil
+		return &ocr.Tesseract{
+			Runner:    pool,
+			Path:      path,
+			DataDir:   os.Getenv("TESSDATA_PREFIX"),
+			Languages: o.Languages,
+			PageTime:  o.PageTime,
+		}, func() {}, nil
 	case o.Provider == ocrTesseract:
-		return nil, nil, configErrorf("ocr.provider is tesseract, which is not installed (Debian: tesseract-ocr): %w", err)
+		return nil, nil, configErrorf("ocr.provider is tesseract, which is not installed (Debian: tesseract-ocr): %w",
+			err)
 	}
 	return nil, func() {}, nil
 }

@@ -14,7 +14,8 @@ func TestWrongSettingsOfOCRAreNamed_K4(t *testing.T) {
 		"ocr.languages":    {Languages: []string{"eng+deu"}},
 		"ocr.api_key_file": {URL: "https://ocr.example", APIKeyFile: t.TempDir()},
 	} {
-		if _, err := (node.Config{Dev: true, OCR: c}).Complete(); err == nil || !strings.Contains(err.Error(), setting) {
+		if _, err := (node.Config{Dev: true, OCR: c}).Complete(); err == nil ||
+			!strings.Contains(err.Error(), setting) {
 			t.Errorf("%s: %v", setting, err)
 		}
 	}

@@ -14,7 +14,12 @@ func TestAnOperatorOnboardsATenantByTheAPIAlone_M3(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	onboard := func(tenant, requestID string) (*granaryv1.CreateTenantResponse, error) {
-		return s.Operator.Admin.CreateTenant(t.Context(), &granaryv1.CreateTenantRequest{TenantId: tenant, Tier: "unlimited", CreateAdminKey: true, RequestId: requestID})
+		return s.Operator.Admin.CreateTenant(t.Context(), &granaryv1.CreateTenantRequest{
+			TenantId:       tenant,
+			Tier:           "unlimited",
+			CreateAdminKey: true,
+			RequestId:      requestID,
+		})
 	}
 	created, err := onboard("acme", "first")
 	if err != nil || created.GetTenant().GetTier() != "unlimited" {

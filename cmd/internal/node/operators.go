@@ -53,20 +53,33 @@ type peer struct {
 }
 
 func (o *operators) newPeer(id protocol.NodeID, state v1.NodeState) *peer {
-	return &peer{name: id.Name, Node: &v1.Node{Name: rpc.NodesPrefix + id.Name, Id: id.String(), State: state, Healthy: true, Self: id.Name == o.n.cfg.Node}}
+	return &peer{
+		name: id.Name,
+		Node: &v1.Node{
+			Name:    rpc.NodesPrefix + id.Name,
+			Id:      id.String(),
+			State:   state,
+			Healthy: true,
+			Self:    id.Name == o.n.cfg.Node,
+		},
+	}
 }
 
 func (p *peer) setProblems(problems ...string) { p.Problems, p.Healthy = problems, len(problems) == 0 }
 
 // mayServe tells whether a node still runs, as far as anybody knows.
 func (p *peer) mayServe() bool {
-	return p.State != v1.NodeState_NODE_STATE_DEAD && p.State != v1.NodeState_NODE_STATE_LEFT || p.Gossip == v1.GossipState_GOSSIP_STATE_ALIVE
+	return p.State != v1.NodeState_NODE_STATE_DEAD && p.State != v1.NodeState_NODE_STATE_LEFT ||
+		p.Gossip == v1.GossipState_GOSSIP_STATE_ALIVE
 }
 
 var (
 	nodeStates = map[protocol.MemberState]v1.NodeState{
-		protocol.Joining: v1.NodeState_NODE_STATE_JOINING, protocol.Live: v1.NodeState_NODE_STATE_LIVE, protocol.Draining: v1.NodeState_NODE_STATE_DRAINING,
-		protocol.Left: v1.NodeState_NODE_STATE_LEFT, protocol.Dead: v1.NodeState_NODE_STATE_DEAD,
+		protocol.Joining:  v1.NodeState_NODE_STATE_JOINING,
+		protocol.Live:     v1.NodeState_NODE_STATE_LIVE,
+		protocol.Draining: v1.NodeState_NODE_STATE_DRAINING,
+		protocol.Left:     v1.NodeState_NODE_STATE_LEFT,
+		protocol.Dead:     v1.NodeState_NODE_STATE_DEAD,
 	}
 	gossipStates = map[gossip.State]v1.GossipState{
 		gossip.Alive: v1.GossipState_GOSSIP_STATE_ALIVE, gossip.Suspect: v1.GossipState_GOSSIP_STATE_SUSPECT,
@@ -173,13 +186,29 @@ func nodeNames(nodes []string) (names []string) {
 // View implements operator.Cluster.
 func (o *operators) View(context.Context) (*v1.ClusterView, error) {
 	v := o.n.cluster.View()
-	out := &v1.ClusterView{Version: v.Version, Round: int32(v.Round), RoundCount: protocol.Rounds, Fingerprint: v.Fingerprint, CommitTime: rpc.Timestamp(v.CommittedAt)}
+	out := &v1.ClusterView{
+		Version:     v.Version,
+		Round:       int32(v.Round),
+		RoundCount:  protocol.Rounds,
+		Fingerprint: v.Fingerprint,
+		CommitTime:  rpc.Timestamp(v.CommittedAt),
+	}
 	for i := range v.Members {
 		m := &v.Members[i]
-		out.Members = append(out.Members, &v1.ViewMember{Node: rpc.NodesPrefix + m.Name, Id: m.String(), Address: m.Addr, Zone: m.Zone, State: nodeStates[m.State]})
+		out.Members = append(out.Members, &v1.ViewMember{
+			Node:    rpc.NodesPrefix + m.Name,
+			Id:      m.String(),
+			Address: m.Addr,
+			Zone:    m.Zone,
+			State:   nodeStates[m.State],
+		})
 	}
 	for _, x := range v.Overrides {
-		out.Overrides = append(out.Overrides, &v1.ViewOverride{Tenant: rpc.TenantsPrefix + x.Tenant, Node: rpc.NodesPrefix + x.Node, Automatic: x.Auto})
+		out.Overrides = append(out.Overrides, &v1.ViewOverride{
+			Tenant:    rpc.TenantsPrefix + x.Tenant,
+			Node:      rpc.NodesPrefix + x.Node,
+			Automatic: x.Auto,
+		})
 	}
 	return out, nil
 }
@@ -192,14 +221,26 @@ func (o *operators) Placement(ctx context.Context, tenant, name string) (*v1.Pla
 	}
 	p, err := o.n.cluster.Placement(id)
 	if err != nil {
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "The name is not valid.")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"The name is not valid.")
 	}
 	if p.Owner == "" {
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "The cluster has no active nodes.").After(time.Second)
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable,
+			"The cluster has no active nodes.").After(time.Second)
 	}
-	out := &v1.Placement{Tenant: rpc.TenantsPrefix + tenant, KnowledgeBase: rpc.Name(rpc.KnowledgeBasesPrefix, name),
-		Partition: int32(p.Partition), PartitionCount: int32(o.n.cluster.Partitions()), Node: rpc.NodesPrefix + p.Owner, TableNode: rpc.Name(rpc.NodesPrefix, p.TableOwner),
-		Overridden: p.Override, Active: o.active(ctx, p.Owner, id), ViewVersion: p.View, SinceVersion: p.Tenure.Version, SinceTime: rpc.Timestamp(p.Tenure.CommittedAt)}
+	out := &v1.Placement{
+		Tenant:         rpc.TenantsPrefix + tenant,
+		KnowledgeBase:  rpc.Name(rpc.KnowledgeBasesPrefix, name),
+		Partition:      int32(p.Partition),
+		PartitionCount: int32(o.n.cluster.Partitions()),
+		Node:           rpc.NodesPrefix + p.Owner,
+		TableNode:      rpc.Name(rpc.NodesPrefix, p.TableOwner),
+		Overridden:     p.Override,
+		Active:         o.active(ctx, p.Owner, id),
+		ViewVersion:    p.View,
+		SinceVersion:   p.Tenure.Version,
+		SinceTime:      rpc.Timestamp(p.Tenure.CommittedAt),
+	}
 	row, err := o.n.store.Owner(ctx, storeapi.Identity{Kind: id.Kind, Tenant: id.Tenant, ID: id.ID})
 	switch {
 	case errors.Is(err, storeapi.ErrNotFound):
@@ -218,7 +259,11 @@ func (o *operators) active(ctx context.Context, node string, id cluster.Identity
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
 	key := id.String()
-	r, err := o.n.cluster.ActivationsOn(ctx, node, &nodev1.ListNodeActivations{After: justBefore(key), Tenant: id.Tenant, Limit: 1})
+	r, err := o.n.cluster.ActivationsOn(ctx, node, &nodev1.ListNodeActivations{
+		After:  justBefore(key),
+		Tenant: id.Tenant,
+		Limit:  1,
+	})
 	if err != nil {
 		return nil
 	}
@@ -247,7 +292,12 @@ func (o *operators) Activations(ctx context.Context, q operator.ActivationQuery)
 			from = after
 		}
 		r, err := o.n.cluster.ActivationsOn(ctx, name,
-			&nodev1.ListNodeActivations{After: from, Tenant: q.Tenant, Limit: int32(q.Limit - len(out.Activations)), SkipVacant: q.SkipVacant})
+			&nodev1.ListNodeActivations{
+				After:      from,
+				Tenant:     q.Tenant,
+				Limit:      int32(q.Limit - len(out.Activations)),
+				SkipVacant: q.SkipVacant,
+			})
 		if err != nil {
 			if q.Node != "" {
 				return out, nodeError(err, q.Node)
@@ -258,9 +308,18 @@ func (o *operators) Activations(ctx context.Context, q operator.ActivationQuery)
 		last := from
 		for _, a := range r.GetActivations() {
 			last = activationKey(a)
-			out.Activations = append(out.Activations, &v1.Activation{Node: rpc.NodesPrefix + name, Kind: a.GetKind(), Tenant: rpc.TenantsPrefix + a.GetTenant(), Id: a.GetGrain(),
-				StartTime: rpc.Timestamp(a.GetSince().AsTime()), Idle: durationpb.New(time.Duration(a.GetIdleMillis()) * time.Millisecond),
-				Queued: a.GetQueued(), Pending: a.GetPending(), Served: int64(a.GetServed()), Stopping: a.GetStopping()})
+			out.Activations = append(out.Activations, &v1.Activation{
+				Node:      rpc.NodesPrefix + name,
+				Kind:      a.GetKind(),
+				Tenant:    rpc.TenantsPrefix + a.GetTenant(),
+				Id:        a.GetGrain(),
+				StartTime: rpc.Timestamp(a.GetSince().AsTime()),
+				Idle:      durationpb.New(time.Duration(a.GetIdleMillis()) * time.Millisecond),
+				Queued:    a.GetQueued(),
+				Pending:   a.GetPending(),
+				Served:    int64(a.GetServed()),
+				Stopping:  a.GetStopping(),
+			})
 		}
 		if r.GetMore() || len(out.Activations) >= q.Limit {
 			out.NextPageToken = name + "|" + last
@@ -299,9 +358,12 @@ func (o *operators) Drain(ctx context.Context, node string) error {
 	case ok && m.State != protocol.Live:
 		return nodeState("The node is %s. Only a live node can be drained.", m.State)
 	case ok && len(o.hosts("")) == 1:
-		return nodeState("The last node cannot be drained, because no other node can take over its partitions. Stop it instead.")
+		return nodeState(
+			"The last node cannot be drained, because no other node can take over its partitions. Stop it instead.",
+		)
 	case v.Moving():
-		return apierror.Errorf(apierror.CodeAborted, apierror.ReasonClusterMoving, "Partitions are rebalancing. Retry when rebalancing has finished.").After(time.Second)
+		return apierror.Errorf(apierror.CodeAborted, apierror.ReasonClusterMoving,
+			"Partitions are rebalancing. Retry when rebalancing has finished.").After(time.Second)
 	}
 	return nodeError(o.n.cluster.Drain(ctx, node), node)
 }
@@ -311,7 +373,8 @@ func nodeState(format string, args ...any) error {
 }
 
 func unreachable(node string) error {
-	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "Node %s is not responding.", node).After(time.Second)
+	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "Node %s is not responding.",
+		node).After(time.Second)
 }
 
 // Relocate implements operator.Cluster.
@@ -356,9 +419,13 @@ func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([
 		var p letterPosition
 		raw, err := base64.RawURLEncoding.DecodeString(after)
 		if err != nil || json.Unmarshal(raw, &p) != nil {
-			return nil, "", apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid, "The page token is invalid for this list. Start again without a page token.")
+			return nil, "", apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid,
+				"The page token is invalid for this list. Start again without a page token.")
 		}
-		from = storeapi.DeadLetterRow{Identity: storeapi.Identity{Tenant: p.T, Kind: p.K, ID: p.I}, DeadLetter: storeapi.DeadLetter{Key: p.D}}
+		from = storeapi.DeadLetterRow{
+			Identity:   storeapi.Identity{Tenant: p.T, Kind: p.K, ID: p.I},
+			DeadLetter: storeapi.DeadLetter{Key: p.D},
+		}
 	}
 	rows, err := o.n.store.DeadLetters(ctx, from, limit)
 	if err != nil {
@@ -366,8 +433,13 @@ func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([
 	}
 	var out []*v1.DeadLetter
 	for _, r := range rows {
-		out = append(out, &v1.DeadLetter{Tenant: rpc.TenantsPrefix + r.Identity.Tenant, Document: rpc.KnowledgeBasesPrefix + r.Identity.ID + rpc.DocumentsInfix + r.Key,
-			DisplayName: r.Name, Reason: r.Reason, Time: rpc.Timestamp(r.Since)})
+		out = append(out, &v1.DeadLetter{
+			Tenant:      rpc.TenantsPrefix + r.Identity.Tenant,
+			Document:    rpc.KnowledgeBasesPrefix + r.Identity.ID + rpc.DocumentsInfix + r.Key,
+			DisplayName: r.Name,
+			Reason:      r.Reason,
+			Time:        rpc.Timestamp(r.Since),
+		})
 	}
 	if len(rows) < limit {
 		return out, "", nil
@@ -387,13 +459,18 @@ func (o *operators) DeadLetter(ctx context.Context, tenant, name, document strin
 	case err != nil:
 		return err
 	case len(rows) == 0 || rows[0].Identity != id || rows[0].Key != document:
-		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDeadLetterNotFound, "No dead letter exists for this document.")
+		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDeadLetterNotFound,
+			"No dead letter exists for this document.")
 	}
 	return nil
 }
 
 func clusterMove(m *nodev1.NodeMove) *v1.TenantMove {
-	out := &v1.TenantMove{Tenant: rpc.TenantsPrefix + m.GetTenant(), From: rpc.Name(rpc.NodesPrefix, m.GetFrom()), To: rpc.Name(rpc.NodesPrefix, m.GetTo())}
+	out := &v1.TenantMove{
+		Tenant: rpc.TenantsPrefix + m.GetTenant(),
+		From:   rpc.Name(rpc.NodesPrefix, m.GetFrom()),
+		To:     rpc.Name(rpc.NodesPrefix, m.GetTo()),
+	}
 	switch m.GetWhy() {
 	case "overloaded":
 		out.Reason = operator.MoveOverloaded
@@ -406,7 +483,12 @@ func clusterMove(m *nodev1.NodeMove) *v1.TenantMove {
 		if s == nil {
 			return nil
 		}
-		return &v1.PlacementScore{Total: s.GetTotal(), Locality: s.GetLocality(), Headroom: s.GetHeadroom(), Nearness: s.GetNearness()}
+		return &v1.PlacementScore{
+			Total:    s.GetTotal(),
+			Locality: s.GetLocality(),
+			Headroom: s.GetHeadroom(),
+			Nearness: s.GetNearness(),
+		}
 	}
 	out.FromScore, out.ToScore = score(m.GetFromScore()), score(m.GetToScore())
 	return out

@@ -35,7 +35,13 @@ func (o *operators) Advice(ctx context.Context) (*v1.GetAdviceResponse, error) {
 	}
 	var out []*v1.Advice
 	for _, a := range found {
-		out = append(out, &v1.Advice{Reason: a.Reason, Subject: a.Subject, Figure: a.Figure, Message: a.Message, Command: a.Statement})
+		out = append(out, &v1.Advice{
+			Reason:  a.Reason,
+			Subject: a.Subject,
+			Figure:  a.Figure,
+			Message: a.Message,
+			Command: a.Statement,
+		})
 	}
 	audit, err := o.auditAdvice(ctx)
 	if err != nil {
@@ -75,9 +81,15 @@ func adviseAudit(keep time.Duration, size, weeklyRequests int64) []*v1.Advice {
 	if keep > 0 || size < adviceAuditBytes && weeklyRequests < adviceAuditRequests {
 		return nil
 	}
-	return []*v1.Advice{{Reason: operator.AdviceAuditUnbounded,
-		Figure:  fmt.Sprintf("the audit log takes %d MiB, and recorded %d requests in the last 7 days", size>>20, weeklyRequests),
-		Message: "The audit log is kept forever. Set a retention period on all nodes, and export the records that you need for longer.", Command: "audit: {keep: 8760h}"}}
+	return []*v1.Advice{
+		{
+			Reason: operator.AdviceAuditUnbounded,
+			Figure: fmt.Sprintf("the audit log takes %d MiB, and recorded %d requests in the last 7 days",
+				size>>20, weeklyRequests),
+			Message: "The audit log is kept forever. Set a retention period on all nodes, and export the records that you need for longer.",
+			Command: "audit: {keep: 8760h}",
+		},
+	}
 }
 
 // descriptions asks all nodes that take part.
@@ -107,8 +119,14 @@ func adviseConnections(nodes, each, room int) []*v1.Advice {
 	if nodes*each <= room {
 		return nil
 	}
-	return []*v1.Advice{{Reason: operator.AdviceConnections, Figure: fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, room),
-		Message: "PostgreSQL will refuse connections under load. Raise max_connections, or reduce each node's connection pool.", Command: fmt.Sprintf("store_connections: %d", max(room/nodes, postgres.MinConns))}}
+	return []*v1.Advice{
+		{
+			Reason:  operator.AdviceConnections,
+			Figure:  fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, room),
+			Message: "PostgreSQL will refuse connections under load. Raise max_connections, or reduce each node's connection pool.",
+			Command: fmt.Sprintf("store_connections: %d", max(room/nodes, postgres.MinConns)),
+		},
+	}
 }
 
 func advisePool(node string, p *nodev1.NodePool) []*v1.Advice {
@@ -119,9 +137,14 @@ func advisePool(node string, p *nodev1.NodePool) []*v1.Advice {
 	if each < adviceWait {
 		return nil
 	}
-	return []*v1.Advice{{Reason: operator.AdvicePoolWaits, Subject: "nodes/" + node,
-		Figure:  fmt.Sprintf("%d %% of operations waited %v for one of %d connections (%s)", 100*p.GetWaits()/p.GetAcquired(), each.Round(time.Millisecond), p.GetMax(), p.GetName()),
-		Message: "Increase the node's connection pool, if the database has spare CPU.", Command: fmt.Sprintf("store_connections: %d", 2*postgres.DefaultConns)}}
+	return []*v1.Advice{{
+		Reason:  operator.AdvicePoolWaits,
+		Subject: "nodes/" + node,
+		Figure: fmt.Sprintf("%d %% of operations waited %v for one of %d connections (%s)",
+			100*p.GetWaits()/p.GetAcquired(), each.Round(time.Millisecond), p.GetMax(), p.GetName()),
+		Message: "Increase the node's connection pool, if the database has spare CPU.",
+		Command: fmt.Sprintf("store_connections: %d", 2*postgres.DefaultConns),
+	}}
 }
 
 func adviseReranking(r *nodev1.NodeReranking) []*v1.Advice {
@@ -129,7 +152,12 @@ func adviseReranking(r *nodev1.NodeReranking) []*v1.Advice {
 		return nil
 	}
 	each := time.Duration(r.GetSeconds() / float64(r.GetSearches()) * float64(time.Second))
-	return []*v1.Advice{{Reason: operator.AdviceRerankingIdle, Subject: fmt.Sprintf("tenants/%s/knowledgeBases/%s", r.GetTenant(), r.GetGrain()),
-		Figure:  fmt.Sprintf("reranking took %v on average over %d searches and changed the top result in %d", each.Round(time.Millisecond), r.GetSearches(), r.GetChanged()),
-		Message: "Reranking adds latency but rarely changes the top result. The tenant can disable it.", Command: fmt.Sprintf("granary kb update %s --rerank=false", r.GetGrain())}}
+	return []*v1.Advice{{
+		Reason:  operator.AdviceRerankingIdle,
+		Subject: fmt.Sprintf("tenants/%s/knowledgeBases/%s", r.GetTenant(), r.GetGrain()),
+		Figure: fmt.Sprintf("reranking took %v on average over %d searches and changed the top result in %d",
+			each.Round(time.Millisecond), r.GetSearches(), r.GetChanged()),
+		Message: "Reranking adds latency but rarely changes the top result. The tenant can disable it.",
+		Command: fmt.Sprintf("granary kb update %s --rerank=false", r.GetGrain()),
+	}}
 }

@@ -42,7 +42,13 @@ type healthReport struct{ *v1.ClusterHealth }
 // add records a problem. node is "" if it concerns none, and count 0 if nothing is counted.
 func (h healthReport) add(reason string, state v1.HealthState, node string, count int64, format string, args ...any) {
 	h.State = max(h.State, state)
-	h.Problems = append(h.Problems, &v1.HealthProblem{Reason: reason, State: state, Node: rpc.Name(rpc.NodesPrefix, node), Count: count, Message: fmt.Sprintf(format, args...)})
+	h.Problems = append(h.Problems, &v1.HealthProblem{
+		Reason:  reason,
+		State:   state,
+		Node:    rpc.Name(rpc.NodesPrefix, node),
+		Count:   count,
+		Message: fmt.Sprintf(format, args...),
+	})
 }
 
 // judge says what is wrong with nodes and what they share.
@@ -55,7 +61,8 @@ func (o *operators) judge(ctx context.Context, peers []*peer) *v1.ClusterHealth 
 		h.add(operator.HealthPaused, degraded, "", 0, "%s", message)
 	}
 	for _, p := range peers {
-		if p.State == v1.NodeState_NODE_STATE_JOINING || p.State == v1.NodeState_NODE_STATE_LIVE || p.State == v1.NodeState_NODE_STATE_DRAINING {
+		if p.State == v1.NodeState_NODE_STATE_JOINING || p.State == v1.NodeState_NODE_STATE_LIVE ||
+			p.State == v1.NodeState_NODE_STATE_DRAINING {
 			h.addMember(p, o.n.cfg.Cluster.Lease)
 		}
 	}
@@ -72,27 +79,46 @@ func (h healthReport) addMember(p *peer, lease time.Duration) {
 	h.ActiveMembers++
 	switch age := p.LeaseAge.AsDuration(); {
 	case p.Gossip == v1.GossipState_GOSSIP_STATE_SUSPECT || p.Gossip == v1.GossipState_GOSSIP_STATE_GONE || p.unanswered():
-		h.add(operator.HealthUnreachable, unavailable, p.name, int64(p.Partitions), "Node %s is not responding; it owns %d partitions.", p.name, p.Partitions)
+		h.add(operator.HealthUnreachable, unavailable, p.name, int64(p.Partitions),
+			"Node %s is not responding; it owns %d partitions.", p.name, p.Partitions)
 	case len(p.Problems) > 0:
 		h.add(operator.HealthSick, degraded, p.name, 0, "Node %s: %s.", p.name, strings.Join(p.Problems, "; "))
 	case age > lease:
-		h.add(operator.HealthLeaseMissing, degraded, p.name, 0, "Node %s has not renewed its lease for %v.", p.name, age)
+		h.add(operator.HealthLeaseMissing, degraded, p.name, 0, "Node %s has not renewed its lease for %v.",
+			p.name, age)
 	}
 	for _, b := range p.breakers {
 		state := v1.BreakerState_BREAKER_STATE_OPEN
 		if b.GetHalfOpen() {
 			state = v1.BreakerState_BREAKER_STATE_HALF_OPEN
 		}
-		h.Breakers = append(h.Breakers, &v1.Breaker{Node: p.Name, Service: b.GetService(), Operation: b.GetOperation(), State: state, LastFailure: b.GetFailure(),
-			SinceTime: rpc.Timestamp(b.GetSince().AsTime()), NextTryTime: rpc.Timestamp(b.GetAgain().AsTime()), LastFailureTime: rpc.Timestamp(b.GetFailed().AsTime())})
-		h.add(operator.HealthDependencyAway, degraded, p.name, 0, "Node %s has an open circuit breaker for %s:%s: %s.", p.name, b.GetService(), b.GetOperation(), b.GetFailure())
+		h.Breakers = append(h.Breakers, &v1.Breaker{
+			Node:            p.Name,
+			Service:         b.GetService(),
+			Operation:       b.GetOperation(),
+			State:           state,
+			LastFailure:     b.GetFailure(),
+			SinceTime:       rpc.Timestamp(b.GetSince().AsTime()),
+			NextTryTime:     rpc.Timestamp(b.GetAgain().AsTime()),
+			LastFailureTime: rpc.Timestamp(b.GetFailed().AsTime()),
+		})
+		h.add(operator.HealthDependencyAway, degraded, p.name, 0, "Node %s has an open circuit breaker for %s:%s: %s.",
+			p.name, b.GetService(), b.GetOperation(), b.GetFailure())
 	}
 	if failing := p.failingGrains; len(failing) > 0 {
-		h.add(operator.HealthGrainsFailing, unavailable, p.name, int64(len(failing)), "Node %s cannot load or write %s. Its log has the errors.",
-			p.name, strings.Join(failing[:min(len(failing), failingNamed)], ", "))
+		h.add(
+			operator.HealthGrainsFailing,
+			unavailable,
+			p.name,
+			int64(len(failing)),
+			"Node %s cannot load or write %s. Its log has the errors.",
+			p.name,
+			strings.Join(failing[:min(len(failing), failingNamed)], ", "),
+		)
 	}
 	if p.PendingHandovers > 0 {
-		h.add(operator.HealthHandovers, degraded, p.name, p.PendingHandovers, "Node %s is handing over %d grains.", p.name, p.PendingHandovers)
+		h.add(operator.HealthHandovers, degraded, p.name, p.PendingHandovers, "Node %s is handing over %d grains.",
+			p.name, p.PendingHandovers)
 	}
 }
 
@@ -109,8 +135,10 @@ func (o *operators) storeHealth(ctx context.Context, h healthReport) {
 	case err != nil && !errors.Is(err, context.Canceled):
 		h.add(operator.HealthStoreUnavailable, unavailable, "", 0, "The store is not responding, so writes fail.")
 	case !o.n.isDatabaseWritable():
-		h.add(operator.HealthStoreUnavailable, unavailable, "", 0, "The database answers reads but accepts no writes. Check its synchronous standbys and its disk.")
+		h.add(operator.HealthStoreUnavailable, unavailable, "", 0,
+			"The database answers reads but accepts no writes. Check its synchronous standbys and its disk.")
 	case len(letters) > 0:
-		h.add(operator.HealthDeadLetters, degraded, "", int64(len(letters)), "%d documents failed permanently. Run granary cluster dead-letters.", len(letters))
+		h.add(operator.HealthDeadLetters, degraded, "", int64(len(letters)),
+			"%d documents failed permanently. Run granary cluster dead-letters.", len(letters))
 	}
 }

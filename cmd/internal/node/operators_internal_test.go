@@ -37,22 +37,64 @@ func TestHealthIsItsWorstProblem_A7(t *testing.T) {
 	} {
 		step.member.name = "n1"
 		h.addMember(&step.member, time.Minute)
-		if h.State != step.state || len(h.Problems) != i || h.ActiveMembers != int32(i+1) || i > 0 && (h.Problems[i-1].Reason != step.reason || h.Problems[i-1].Node != "nodes/n1") {
+		if h.State != step.state || len(h.Problems) != i || h.ActiveMembers != int32(i+1) ||
+			i > 0 && (h.Problems[i-1].Reason != step.reason || h.Problems[i-1].Node != "nodes/n1") {
 			t.Fatalf("after %s: %v", step.reason, h)
 		}
 	}
-	expectMessage(t, h.Breakers[0], &v1.Breaker{Node: "nodes/n1", Service: "database", Operation: "bulk", State: v1.BreakerState_BREAKER_STATE_HALF_OPEN,
-		LastFailure: "timeout", SinceTime: second(1), NextTryTime: second(2), LastFailureTime: second(3)})
+	expectMessage(t, h.Breakers[0], &v1.Breaker{
+		Node:            "nodes/n1",
+		Service:         "database",
+		Operation:       "bulk",
+		State:           v1.BreakerState_BREAKER_STATE_HALF_OPEN,
+		LastFailure:     "timeout",
+		SinceTime:       second(1),
+		NextTryTime:     second(2),
+		LastFailureTime: second(3),
+	})
 }
 
 func TestMovesAndScalingDecisionsReachOperators_A7_G1(t *testing.T) {
-	expectMessage(t, clusterMove(&nodev1.NodeMove{Tenant: "acme", From: "n1", To: "n2", Why: "overloaded", ToScore: &nodev1.NodeScore{Total: .9, Locality: .8, Headroom: 1, Nearness: .7}}),
-		&v1.TenantMove{Tenant: "tenants/acme", From: "nodes/n1", To: "nodes/n2", Reason: "OVERLOADED", ToScore: &v1.PlacementScore{Total: .9, Locality: .8, Headroom: 1, Nearness: .7}})
+	expectMessage(t, clusterMove(&nodev1.NodeMove{
+		Tenant:  "acme",
+		From:    "n1",
+		To:      "n2",
+		Why:     "overloaded",
+		ToScore: &nodev1.NodeScore{Total: .9, Locality: .8, Headroom: 1, Nearness: .7},
+	}),
+		&v1.TenantMove{
+			Tenant:  "tenants/acme",
+			From:    "nodes/n1",
+			To:      "nodes/n2",
+			Reason:  "OVERLOADED",
+			ToScore: &v1.PlacementScore{Total: .9, Locality: .8, Headroom: 1, Nearness: .7},
+		})
 
-	state := scaling.State{Group: scaling.API, Instances: 4, Now: scaling.Reading{Instances: 3, Load: 2.5, Latency: time.Second, Queue: 7},
-		Forecast: scaling.Forecast{Load: 3, By: scaling.ByCalendar}}
-	expectMessage(t, planned(state, scaling.Decision{Target: 8, Reasons: []scaling.Reason{{Code: "CPU_HIGH", Message: "m"}}}),
-		&v1.ScalingDecision{Group: v1.ScalingGroup_SCALING_GROUP_API, Instances: 4, ReadyInstances: 3, TargetInstances: 8, Load: 2.5, ExpectedLoad: 3,
-			Forecast: v1.ForecastMethod_FORECAST_METHOD_CALENDAR, Latency: durationpb.New(time.Second), QueueLength: 7, Reasons: []*v1.ScalingReason{{Reason: "CPU_HIGH", Message: "m"}}})
-	expectMessage(t, planned(scaling.State{Group: scaling.VectorSearch}, scaling.Decision{}), &v1.ScalingDecision{Group: v1.ScalingGroup_SCALING_GROUP_VECTOR_SEARCH})
+	state := scaling.State{
+		Group:     scaling.API,
+		Instances: 4,
+		Now:       scaling.Reading{Instances: 3, Load: 2.5, Latency: time.Second, Queue: 7},
+		Forecast:  scaling.Forecast{Load: 3, By: scaling.ByCalendar},
+	}
+	expectMessage(t, planned(state, scaling.Decision{
+		Target:  8,
+		Reasons: []scaling.Reason{{Code: "CPU_HIGH", Message: "m"}},
+	}),
+		&v1.ScalingDecision{
+			Group:           v1.ScalingGroup_SCALING_GROUP_API,
+			Instances:       4,
+			ReadyInstances:  3,
+			TargetInstances: 8,
+			Load:            2.5,
+			ExpectedLoad:    3,
+			Forecast:        v1.ForecastMethod_FORECAST_METHOD_CALENDAR,
+			Latency:         durationpb.New(time.Second),
+			QueueLength:     7,
+			Reasons:         []*v1.ScalingReason{{Reason: "CPU_HIGH", Message: "m"}},
+		})
+	expectMessage(
+		t,
+		planned(scaling.State{Group: scaling.VectorSearch}, scaling.Decision{}),
+		&v1.ScalingDecision{Group: v1.ScalingGroup_SCALING_GROUP_VECTOR_SEARCH},
+	)
 }

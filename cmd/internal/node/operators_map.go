@@ -30,7 +30,8 @@ func (o *operators) Map(ctx context.Context, tenant string) (out *v1.GetClusterM
 	}
 	var all sync.WaitGroup
 	for _, p := range peers {
-		node := &v1.MappedNode{Node: proto.CloneOf(p.Node), Builds: p.builds, QueueLength: p.queue} // judge reads p meanwhile
+		// judge reads p meanwhile
+		node := &v1.MappedNode{Node: proto.CloneOf(p.Node), Builds: p.builds, QueueLength: p.queue}
 		if out.Nodes = append(out.Nodes, node); p.Activations > 0 {
 			all.Go(func() { o.mapGrains(ctx, p.name, node, tenant) })
 		}
@@ -44,7 +45,12 @@ func (o *operators) Map(ctx context.Context, tenant string) (out *v1.GetClusterM
 func (o *operators) mapGrains(ctx context.Context, name string, node *v1.MappedNode, tenant string) {
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
-	page, err := o.Activations(ctx, operator.ActivationQuery{Node: name, Tenant: tenant, Limit: grainsMapped + 1, SkipVacant: true})
+	page, err := o.Activations(ctx, operator.ActivationQuery{
+		Node:       name,
+		Tenant:     tenant,
+		Limit:      grainsMapped + 1,
+		SkipVacant: true,
+	})
 	if err != nil {
 		node.Node.Problems, node.Node.Healthy, node.Builds = []string{notAnswering}, false, nil
 		return

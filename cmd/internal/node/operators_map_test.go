@@ -44,7 +44,10 @@ func TestMapHasAGenerationUntilItServes_J1(t *testing.T) {
 	s := nodetest.Start(t)
 	s.CreateKB(t, "notes")
 	s.Settle(t, s.AddText(t, "notes", "hours", "The office opens at nine.").GetName())
-	if _, err := s.KBs.RebuildKnowledgeBase(t.Context(), &granaryv1.RebuildKnowledgeBaseRequest{Name: "notes", Hold: true}); err != nil {
+	if _, err := s.KBs.RebuildKnowledgeBase(
+		t.Context(),
+		&granaryv1.RebuildKnowledgeBaseRequest{Name: "notes", Hold: true},
+	); err != nil {
 		t.Fatal(err)
 	}
 	var builds []*granaryv1.GenerationBuild
@@ -52,7 +55,8 @@ func TestMapHasAGenerationUntilItServes_J1(t *testing.T) {
 		builds = loneOnMap(t, s, "").GetBuilds()
 		return len(builds) == 1 && builds[0].GetState() == granaryv1.GenerationState_GENERATION_STATE_READY
 	})
-	if b := builds[0]; b.GetKnowledgeBase() != "knowledgeBases/notes" || b.GetNumber() != 2 || b.GetDocumentCount() != 1 {
+	if b := builds[0]; b.GetKnowledgeBase() != "knowledgeBases/notes" || b.GetNumber() != 2 ||
+		b.GetDocumentCount() != 1 {
 		t.Errorf("build: %v", b)
 	}
 	if _, err := s.KBs.PromoteRebuild(t.Context(), &granaryv1.PromoteRebuildRequest{Name: "notes"}); err != nil {
@@ -67,7 +71,10 @@ func TestGenerationMovesOnTheMapWithItsKnowledgeBase_J1(t *testing.T) {
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
 	door := c.Nodes[0]
 	door.CreateKB(t, "notes")
-	if _, err := door.KBs.RebuildKnowledgeBase(t.Context(), &granaryv1.RebuildKnowledgeBaseRequest{Name: "notes", Hold: true}); err != nil {
+	if _, err := door.KBs.RebuildKnowledgeBase(
+		t.Context(),
+		&granaryv1.RebuildKnowledgeBaseRequest{Name: "notes", Hold: true},
+	); err != nil {
 		t.Fatal(err)
 	}
 	for i, owner := range []string{"n2", "n1"} {
@@ -75,7 +82,10 @@ func TestGenerationMovesOnTheMapWithItsKnowledgeBase_J1(t *testing.T) {
 			t.Fatal(err)
 		}
 		nodetest.Await(t, "only "+owner+" builds", func() bool {
-			if _, err := door.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "notes"}); err != nil {
+			if _, err := door.KBs.GetKnowledgeBase(
+				t.Context(),
+				&granaryv1.GetKnowledgeBaseRequest{Name: "notes"},
+			); err != nil {
 				return false
 			}
 			m, err := door.Operator.Cluster.GetClusterMap(t.Context(), &granaryv1.GetClusterMapRequest{})

@@ -28,7 +28,11 @@ type survey struct {
 // survey asks all nodes how busy they are.
 func (o *operators) survey(ctx context.Context) survey {
 	told, unreachable := o.descriptions(ctx)
-	out := survey{groups: make(map[scaling.Group]scaling.Reading), shared: make(map[scaling.Group]scaling.Group), unreachable: unreachable}
+	out := survey{
+		groups:      make(map[scaling.Group]scaling.Reading),
+		shared:      make(map[scaling.Group]scaling.Group),
+		unreachable: unreachable,
+	}
 	roles := make(map[string][]string)
 	for _, n := range o.known() {
 		roles[n.Id] = n.Roles
@@ -53,7 +57,8 @@ func (o *operators) survey(ctx context.Context) survey {
 	switch v := o.n.cluster.View(); {
 	case len(unreachable) > 0:
 		out.unsettled = unreachable[0] + " is not responding"
-	case v.Moving(), slices.ContainsFunc(v.Members, func(m protocol.Member) bool { return m.State == protocol.Joining || m.State == protocol.Draining }):
+	case v.Moving(),
+		slices.ContainsFunc(v.Members, func(m protocol.Member) bool { return m.State == protocol.Joining || m.State == protocol.Draining }):
 		out.unsettled = "partitions are rebalancing"
 	}
 	out.groups[scaling.API] = readingOf(api, (*nodev1.NodeWork).GetCalls, (*nodev1.NodeWork).GetCallSeconds)
@@ -72,7 +77,11 @@ func (o *operators) survey(ctx context.Context) survey {
 }
 
 // readingOf puts together what the nodes of a group tell; calls and their times make the latency.
-func readingOf(nodes []*nodev1.NodeDescription, calls func(*nodev1.NodeWork) int64, seconds func(*nodev1.NodeWork) float64) scaling.Reading {
+func readingOf(
+	nodes []*nodev1.NodeDescription,
+	calls func(*nodev1.NodeWork) int64,
+	seconds func(*nodev1.NodeWork) float64,
+) scaling.Reading {
 	r := scaling.Reading{Instances: len(nodes)}
 	pulses := make([]scaling.Pulse, 0, len(nodes))
 	count, time_ := int64(0), 0.
@@ -97,8 +106,11 @@ func readingOf(nodes []*nodev1.NodeDescription, calls func(*nodev1.NodeWork) int
 	return r
 }
 
-var scalingGroups = map[scaling.Group]v1.ScalingGroup{scaling.API: v1.ScalingGroup_SCALING_GROUP_API,
-	scaling.Processing: v1.ScalingGroup_SCALING_GROUP_PROCESSING, scaling.VectorSearch: v1.ScalingGroup_SCALING_GROUP_VECTOR_SEARCH}
+var scalingGroups = map[scaling.Group]v1.ScalingGroup{
+	scaling.API:          v1.ScalingGroup_SCALING_GROUP_API,
+	scaling.Processing:   v1.ScalingGroup_SCALING_GROUP_PROCESSING,
+	scaling.VectorSearch: v1.ScalingGroup_SCALING_GROUP_VECTOR_SEARCH,
+}
 
 // ScalingPlan implements operator.Cluster.
 func (o *operators) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error) {
@@ -107,15 +119,26 @@ func (o *operators) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*
 	err := o.n.loads.look(ctx, now, func(h scaling.History, models map[scaling.Group]*scaling.Model) {
 		for _, g := range scaling.Groups() {
 			var size *v1.ScalingSize // what whoever runs the group knows of it
-			if i := slices.IndexFunc(sizes, func(z *v1.ScalingSize) bool { return z.GetGroup() == scalingGroups[g] }); i >= 0 {
+			if i := slices.IndexFunc(
+				sizes,
+				func(z *v1.ScalingSize) bool { return z.GetGroup() == scalingGroups[g] },
+			); i >= 0 {
 				size = sizes[i]
 			}
 			r := seen.groups[g]
 			if r.Instances == 0 {
 				r.Instances = int(size.GetInstances()) // of Qdrant, nobody else knows
 			}
-			s := scaling.State{Group: g, Instances: cmp.Or(int(size.GetInstances()), r.Instances), Least: int(size.GetMinInstances()), Most: int(size.GetMaxInstances()), Now: r,
-				Recent: h.Recent(now, g), Forecast: models[g].Forecast(now, r.Load), Unsettled: seen.unsettled}
+			s := scaling.State{
+				Group:     g,
+				Instances: cmp.Or(int(size.GetInstances()), r.Instances),
+				Least:     int(size.GetMinInstances()),
+				Most:      int(size.GetMaxInstances()),
+				Now:       r,
+				Recent:    h.Recent(now, g),
+				Forecast:  models[g].Forecast(now, r.Load),
+				Unsettled: seen.unsettled,
+			}
 			if s.Since = scaling.Unchanged(s.Recent, r.Instances); size.GetUnchangedFor() != nil {
 				s.Since = size.GetUnchangedFor().AsDuration()
 			}
@@ -131,8 +154,15 @@ func (o *operators) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*
 
 // planned is a decision as operators see it.
 func planned(s scaling.State, d scaling.Decision) *v1.ScalingDecision {
-	out := &v1.ScalingDecision{Group: scalingGroups[s.Group], Instances: int32(s.Instances), ReadyInstances: int32(s.Now.Instances), TargetInstances: int32(d.Target),
-		Load: s.Now.Load, ExpectedLoad: s.Forecast.Load, QueueLength: int64(s.Now.Queue)}
+	out := &v1.ScalingDecision{
+		Group:           scalingGroups[s.Group],
+		Instances:       int32(s.Instances),
+		ReadyInstances:  int32(s.Now.Instances),
+		TargetInstances: int32(d.Target),
+		Load:            s.Now.Load,
+		ExpectedLoad:    s.Forecast.Load,
+		QueueLength:     int64(s.Now.Queue),
+	}
 	for _, r := range d.Reasons {
 		out.Reasons = append(out.Reasons, &v1.ScalingReason{Reason: r.Code, Message: r.Message})
 	}

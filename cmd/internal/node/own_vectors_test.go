@@ -46,13 +46,30 @@ func TestOwnVectorsAreCheckedAndKept_N6(t *testing.T) {
 	w, ctx, nan := newBackupWorld(t), t.Context(), float32(math.NaN())
 	s := w.start("")
 	createExternalKB(t, s, "external:own/3")
-	expectUpsert(t, s.Clients, "CREATED CREATED VECTOR_INVALID VECTOR_INVALID VECTOR_INVALID VECTOR_REQUIRED", vectorRecord("x", 50, 9, 0), vectorRecord("y", 0, 0, 1),
-		vectorRecord("short", 1, 0), vectorRecord("nan", 1, nan, 0), vectorRecord("zero", 0, 0, 0), vectorRecord("none"))
+	expectUpsert(
+		t,
+		s.Clients,
+		"CREATED CREATED VECTOR_INVALID VECTOR_INVALID VECTOR_INVALID VECTOR_REQUIRED",
+		vectorRecord("x", 50, 9, 0),
+		vectorRecord("y", 0, 0, 1),
+		vectorRecord(
+			"short",
+			1,
+			0,
+		),
+		vectorRecord("nan", 1, nan, 0),
+		vectorRecord("zero", 0, 0, 0),
+		vectorRecord("none"),
+	)
 	expectNearest(t, s, "tickets", "y", 0, 0, 1)
 	expectUpsert(t, s.Clients, "UNCHANGED UPDATED", vectorRecord("x", 50, 9, 0), vectorRecord("y", 0, 1, 0))
 	for _, c := range [][2]string{{"[0,null,1]", "VECTOR_INVALID"}, {"[1]", "VECTOR_INVALID"}, {"null", "VECTOR_REQUIRED"}, {"[0, 0, 1e0]", ""}} {
-		ok(s.Documents.CreateDocument(ctx, &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "tickets", DocumentId: "z", MediaType: kb.ChunkListType},
-			Source: &granaryv1.CreateDocumentRequest_Text{Text: `{"chunks": [{"text": "a", "vector": [-1,0,0]}, {"text": "b", "vector": ` + c[0] + `}]}`}}))(t)
+		ok(s.Documents.CreateDocument(ctx, &granaryv1.CreateDocumentRequest{
+			Spec: &granaryv1.DocumentSpec{KnowledgeBase: "tickets", DocumentId: "z", MediaType: kb.ChunkListType},
+			Source: &granaryv1.CreateDocumentRequest_Text{
+				Text: `{"chunks": [{"text": "a", "vector": [-1,0,0]}, {"text": "b", "vector": ` + c[0] + `}]}`,
+			},
+		}))(t)
 		if d := s.Settle(t, ticketPrefix+"z"); d.GetError().GetReason() != c[1] {
 			t.Errorf("with the vector %s: %v", c[0], d)
 		}
@@ -60,7 +77,13 @@ func TestOwnVectorsAreCheckedAndKept_N6(t *testing.T) {
 	expectNearest(t, s, "tickets", "VECTOR_REQUIRED")
 	expectNearest(t, s, "tickets", "VECTOR_INVALID", 1, 0)
 	expectNearest(t, s, "tickets", "VECTOR_INVALID", 1, 0, nan)
-	if _, err := s.KBs.RebuildKnowledgeBase(ctx, &granaryv1.RebuildKnowledgeBaseRequest{Name: "tickets", Model: "external:other/3"}); reason(t, err) != "CONFIG_INVALID" {
+	if _, err := s.KBs.RebuildKnowledgeBase(
+		ctx,
+		&granaryv1.RebuildKnowledgeBaseRequest{Name: "tickets", Model: "external:other/3"},
+	); reason(
+		t,
+		err,
+	) != "CONFIG_INVALID" {
 		t.Errorf("a change to another external model: %v", err)
 	}
 
@@ -70,12 +93,28 @@ func TestOwnVectorsAreCheckedAndKept_N6(t *testing.T) {
 	}
 	ok(s.KBs.RebuildKnowledgeBase(ctx, &granaryv1.RebuildKnowledgeBaseRequest{Name: "tickets", Rechunk: true}))(t)
 	nodetest.Await(t, "the reindex", func() bool {
-		return slices.ContainsFunc(ok(s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: "tickets"}))(t).GetKnowledgeBase().GetGenerations(),
+		return slices.ContainsFunc(
+			ok(
+				s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: "tickets"}),
+			)(
+				t,
+			).GetKnowledgeBase().GetGenerations(),
 			func(g *granaryv1.Generation) bool {
 				return g.GetState() == granaryv1.GenerationState_GENERATION_STATE_FORMER
-			})
+			},
+		)
 	})
-	ok(importKB(t, s.Clients, "imported", "", exportKB(t, s.Clients, "tickets", granaryv1.Compression_COMPRESSION_NONE)))(t)
+	ok(
+		importKB(
+			t,
+			s.Clients,
+			"imported",
+			"",
+			exportKB(t, s.Clients, "tickets", granaryv1.Compression_COMPRESSION_NONE),
+		),
+	)(
+		t,
+	)
 	w.run(s, "restore", w.create(s), "--kb", "tickets", "--as", "restored")
 	s.Restart()
 	for _, id := range []string{"tickets", "imported", "restored"} {
@@ -121,7 +160,8 @@ func TestAServiceWithTheExternalModelEmbedsWhatHasNoVector_N6(t *testing.T) {
 		c.Embedding = node.EmbedderConfig{Provider: "openai", URL: url + "/v1", Model: "m", Dims: 3}
 	})
 	createExternalKB(t, s, "external:m/3")
-	expectUpsert(t, s.Clients, "CREATED CREATED CREATED", vectorRecord("far", 0, 0, 1), vectorRecord("near", 1, 'q', 1), vectorRecord("embedded"))
+	expectUpsert(t, s.Clients, "CREATED CREATED CREATED",
+		vectorRecord("far", 0, 0, 1), vectorRecord("near", 1, 'q', 1), vectorRecord("embedded"))
 	expectNearest(t, s, "tickets", "near")
 	expectNearest(t, s, "tickets", "embedded", 15, 'T', 1)
 	expectNearest(t, s, "tickets", "far", 0, 0, 1)

@@ -29,7 +29,11 @@ func TestPackagedSettingsAreGood_L4(t *testing.T) {
 func TestComposeFile_H2(t *testing.T) {
 	keys := t.TempDir()
 	for _, name := range []string{"gossip.key", "qdrant-key", "redis-password"} {
-		if err := os.WriteFile(filepath.Join(keys, name), []byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600); err != nil {
+		if err := os.WriteFile(
+			filepath.Join(keys, name),
+			[]byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"),
+			0o600,
+		); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -39,7 +43,11 @@ func TestComposeFile_H2(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "granary.yaml")
-	if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(settings), "/etc/granary/keys", keys)), 0o600); err != nil {
+	if err := os.WriteFile(
+		file,
+		[]byte(strings.ReplaceAll(string(settings), "/etc/granary/keys", keys)),
+		0o600,
+	); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "compose.yaml"))
@@ -65,7 +73,8 @@ func TestComposeFile_H2(t *testing.T) {
 		}
 		for _, v := range s.Volumes {
 			from, _, _ := strings.Cut(v, ":")
-			if !strings.HasPrefix(from, ".") || strings.HasPrefix(from, "./secrets") || strings.HasPrefix(from, "./data") {
+			if !strings.HasPrefix(from, ".") || strings.HasPrefix(from, "./secrets") ||
+				strings.HasPrefix(from, "./data") {
 				continue
 			}
 			if _, err := os.Stat(filepath.Join(dir, from)); err != nil {
@@ -84,7 +93,11 @@ func TestComposeFile_H2(t *testing.T) {
 		if got := value("node"); got != name {
 			t.Errorf("%s calls itself %q", name, got)
 		}
-		if _, err := merge(cmd, file, Config{Node: name, Cluster: ClusterConfig{CertFile: value("cluster-cert"), KeyFile: value("cluster-key")}}); err != nil {
+		if _, err := merge(
+			cmd,
+			file,
+			Config{Node: name, Cluster: ClusterConfig{CertFile: value("cluster-cert"), KeyFile: value("cluster-key")}},
+		); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -63,33 +63,55 @@ func TestAPausedServerContactsNothingUntilItIsResumed_O2(t *testing.T) {
 	must(nil, store.Pause(t.Context(), storeapi.PausedByRestore))
 	must(nil, store.Close())
 	s := nodetest.Start(t, inQdrant(qdrant.Addr()), func(c *node.Config) {
-		c.Data, c.Redis = data, node.RedisConfig{Addresses: []string{redis.Addr()}, PasswordFile: password, Timeout: time.Minute}
+		c.Data, c.Redis = data, node.RedisConfig{
+			Addresses:    []string{redis.Addr()},
+			PasswordFile: password,
+			Timeout:      time.Minute,
+		}
 		c.Fetch.Ports = append(c.Fetch.Ports, web.Listener.Addr().(*net.TCPAddr).AddrPort().Port())
 	})
 	keys := redis.Client()
 	defer keys.Close()
 	cached := func() bool { return keys.DBSize(t.Context()).Val() > 0 }
 
-	hook, err := s.Webhooks.CreateWebhook(t.Context(), &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{Url: web.URL}})
+	hook, err := s.Webhooks.CreateWebhook(
+		t.Context(),
+		&granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{Url: web.URL}},
+	)
 	must(nil, err)
 	s.CreateKB(t, "kb")
-	must(s.Sites.CreateSite(t.Context(), &granaryv1.CreateSiteRequest{Parent: "kb", Site: &granaryv1.Site{Address: web.URL, Interval: durationpb.New(time.Hour)}}))
+	must(s.Sites.CreateSite(t.Context(), &granaryv1.CreateSiteRequest{
+		Parent: "kb",
+		Site:   &granaryv1.Site{Address: web.URL, Interval: durationpb.New(time.Hour)},
+	}))
 	doc := s.AddText(t, "kb", "silo.txt", "Grain is kept dry in a silo.")
-	nodetest.Await(t, "the document is found by keyword", func() bool { return nodetest.Finds(t, s.Clients, "kb", "silo", doc.GetName()) })
+	nodetest.Await(t, "the document is found by keyword", func() bool {
+		return nodetest.Finds(t, s.Clients, "kb", "silo", doc.GetName())
+	})
 	must(s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: "where is grain stored"}))
-	if _, err := s.Webhooks.TestWebhook(t.Context(), &granaryv1.TestWebhookRequest{Name: hook.GetWebhook().GetName()}); err == nil || !strings.Contains(err.Error(), "paused") {
+	if _, err := s.Webhooks.TestWebhook(
+		t.Context(),
+		&granaryv1.TestWebhookRequest{Name: hook.GetWebhook().GetName()},
+	); err == nil ||
+		!strings.Contains(err.Error(), "paused") {
 		t.Errorf("a test delivery: %v", err)
 	}
 	s.Restart()
 	if hooks.Load()+pages.Load()+vectors.Load() > 0 || cached() {
-		t.Fatalf("while paused: %d deliveries, %d pages, %d Qdrant requests, Redis used: %v", hooks.Load(), pages.Load(), vectors.Load(), cached())
+		t.Fatalf("while paused: %d deliveries, %d pages, %d Qdrant requests, Redis used: %v",
+			hooks.Load(), pages.Load(), vectors.Load(), cached())
 	}
-	if !slices.Contains(healthReasons(t, s), "CLUSTER_PAUSED") || !s.Logged("the cluster is paused") || s.Metrics(t).Sum("granary_cluster_paused") != 1 {
+	if !slices.Contains(healthReasons(t, s), "CLUSTER_PAUSED") || !s.Logged("the cluster is paused") ||
+		s.Metrics(t).Sum("granary_cluster_paused") != 1 {
 		t.Error("the pause is missing from the health, the log or the metrics")
 	}
 
 	for _, want := range []bool{true, false} {
-		if res, err := s.Operator.Cluster.ResumeCluster(t.Context(), &granaryv1.ResumeClusterRequest{}); err != nil || res.GetResumed() != want {
+		if res, err := s.Operator.Cluster.ResumeCluster(
+			t.Context(),
+			&granaryv1.ResumeClusterRequest{},
+		); err != nil ||
+			res.GetResumed() != want {
 			t.Fatalf("resume: %v, %v", res, err)
 		}
 	}

@@ -22,7 +22,14 @@ import (
 func newPermissionWorld(t *testing.T) *world {
 	w := &world{matrix: *newMatrix(t), tenant: "acme"}
 	w.admin = w.matrix.admin(w.tenant)
-	ok(w.admin.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(time.Hour)}))(t)
+	ok(
+		w.admin.KBs.CreateKnowledgeBase(
+			t.Context(),
+			&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(time.Hour)},
+		),
+	)(
+		t,
+	)
 	return w
 }
 
@@ -60,7 +67,14 @@ func (w *world) expect(want string, c *nodetest.Clients, edit ...func(*granaryv1
 
 func (w *world) setRule(id string, allow ...string) {
 	w.Helper()
-	ok(w.admin.Rules.SetAccessRule(w.Context(), &granaryv1.SetAccessRuleRequest{KnowledgeBase: w.kb, Rule: namedRule(id, allow...)}))(w.T)
+	ok(
+		w.admin.Rules.SetAccessRule(
+			w.Context(),
+			&granaryv1.SetAccessRuleRequest{KnowledgeBase: w.kb, Rule: namedRule(id, allow...)},
+		),
+	)(
+		w.T,
+	)
 }
 
 func TestChangedRulesApplyAtOnceAndToOldRevisions_M1(t *testing.T) {
@@ -70,7 +84,11 @@ func TestChangedRulesApplyAtOnceAndToOldRevisions_M1(t *testing.T) {
 	w.setRule("shared", "group:ops")
 	w.add("a", "a.txt", "The first plan.", &granaryv1.AccessRule{Id: "shared"})
 	w.add("b", "b.txt", "The second plan.", nil)
-	revision := ok(w.admin.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}))(t).GetKnowledgeBase().GetRevision()
+	revision := ok(
+		w.admin.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}),
+	)(
+		t,
+	).GetKnowledgeBase().GetRevision()
 	past := func(r *granaryv1.SearchRequest) { r.AsOfRevision = revision }
 	w.add("b", "b.txt", "The second plan, revised.", nil)
 	w.expect("a b", ada)
@@ -83,12 +101,24 @@ func TestChangedRulesApplyAtOnceAndToOldRevisions_M1(t *testing.T) {
 	w.expect("", ada, past)
 	w.expect("a b", w.admin, past)
 
-	ok(w.admin.KBs.RestoreKnowledgeBase(t.Context(), &granaryv1.RestoreKnowledgeBaseRequest{Name: w.kb, Revision: revision}))(t)
+	ok(
+		w.admin.KBs.RestoreKnowledgeBase(
+			t.Context(),
+			&granaryv1.RestoreKnowledgeBaseRequest{Name: w.kb, Revision: revision},
+		),
+	)(
+		t,
+	)
 	awaitIdle(t, w.admin, w.kb)
 	w.expect("", ada)
 	w.setAccess("a", nil)
 	w.expect("a", ada)
-	if d := ok(ada.Documents.GetDocument(t.Context(), &granaryv1.GetDocumentRequest{Name: w.name() + "/documents/a"}))(t).GetDocument(); d.GetVersion() != 1 || d.GetAttempts() != 1 {
+	if d := ok(
+		ada.Documents.GetDocument(t.Context(), &granaryv1.GetDocumentRequest{Name: w.name() + "/documents/a"}),
+	)(
+		t,
+	).GetDocument(); d.GetVersion() != 1 ||
+		d.GetAttempts() != 1 {
 		t.Errorf("changing its rule processed the document: %v", d)
 	}
 }
@@ -97,24 +127,52 @@ func TestNestedGroupsGiveRolesAndDocuments_M1(t *testing.T) {
 	t.Parallel()
 	w := newPermissionWorld(t)
 	w.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"group:staff"}))
-	ok(w.admin.Groups.SetGroup(t.Context(), &granaryv1.SetGroupRequest{Group: "staff", Members: []string{"group:ops", "user:bob"}}))(t)
+	ok(
+		w.admin.Groups.SetGroup(
+			t.Context(),
+			&granaryv1.SetGroupRequest{Group: "staff", Members: []string{"group:ops", "user:bob"}},
+		),
+	)(
+		t,
+	)
 	ok(w.admin.Access.SetRoleBinding(t.Context(), &granaryv1.SetRoleBindingRequest{
-		Binding: &granaryv1.RoleBinding{Subject: "group:staff", Grant: &granaryv1.AccessGrant{Role: "viewer", KnowledgeBase: w.kb}}}))(t)
-	eve, bob := w.clientsOf(auth.Grant{Subject: "eve", Groups: []string{"ops"}}), w.clientsOf(auth.Grant{Subject: "bob"})
+		Binding: &granaryv1.RoleBinding{
+			Subject: "group:staff",
+			Grant:   &granaryv1.AccessGrant{Role: "viewer", KnowledgeBase: w.kb},
+		},
+	}))(t)
+	eve, bob := w.clientsOf(
+		auth.Grant{Subject: "eve", Groups: []string{"ops"}},
+	), w.clientsOf(
+		auth.Grant{Subject: "bob"},
+	)
 	w.expect("a", eve)
 	w.expect("a", bob)
 	if got := w.found(w.clientsOf(auth.Grant{Subject: "group:staff"})); !strings.Contains(got, "permission_denied") {
 		t.Errorf("a subject that is named like a group got %q", got)
 	}
 
-	explained := ok(w.admin.Rules.ExplainAccess(t.Context(), &granaryv1.ExplainAccessRequest{Document: w.name() + "/documents/a",
-		AsUser: &granaryv1.EndUser{User: "eve", Groups: []string{"ops"}}}))(t)
-	if !explained.GetVisible() || fmt.Sprint(explained.GetPrincipals(), explained.GetAllowedBy()[0].GetPrincipals()) != "[group:ops group:staff user:eve] [group:staff]" {
+	explained := ok(w.admin.Rules.ExplainAccess(t.Context(), &granaryv1.ExplainAccessRequest{
+		Document: w.name() + "/documents/a",
+		AsUser:   &granaryv1.EndUser{User: "eve", Groups: []string{"ops"}},
+	}))(t)
+	if !explained.GetVisible() ||
+		fmt.Sprint(
+			explained.GetPrincipals(),
+			explained.GetAllowedBy()[0].GetPrincipals(),
+		) != "[group:ops group:staff user:eve] [group:staff]" {
 		t.Errorf("explanation: %v", explained)
 	}
 	asBob := func(r *granaryv1.SearchRequest) { r.AsUser = &granaryv1.EndUser{User: "bob"} }
 	w.expect("a", w.admin, asBob)
-	ok(w.admin.Groups.UpdateGroupMembers(t.Context(), &granaryv1.UpdateGroupMembersRequest{Group: "staff", Remove: []string{"user:bob"}}))(t)
+	ok(
+		w.admin.Groups.UpdateGroupMembers(
+			t.Context(),
+			&granaryv1.UpdateGroupMembersRequest{Group: "staff", Remove: []string{"user:bob"}},
+		),
+	)(
+		t,
+	)
 	w.expect("", w.admin, asBob)
 	await(func() bool { return strings.Contains(w.found(bob), "permission_denied") })
 }
@@ -132,7 +190,9 @@ func TestSeeingAllDocumentsIsAPermissionOfItsOwnAndAudited_M1(t *testing.T) {
 	w.expect("a", all)
 	w.expect("a", all, func(r *granaryv1.SearchRequest) { r.AsUser = &granaryv1.EndUser{User: "ada"} })
 	_, err := plain.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-		Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: "a"}, Source: &granaryv1.CreateDocumentRequest_Text{Text: "Overwritten."}})
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: "a"},
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: "Overwritten."},
+	})
 	if err == nil || !strings.Contains(err.Error(), "not available") || strings.Contains(err.Error(), "a.txt") {
 		t.Errorf("replacing a hidden document: %v", err)
 	}
@@ -169,8 +229,22 @@ func TestATenantArchiveKeepsRulesAndGroups_M1(t *testing.T) {
 
 	w.tenant, w.admin = "globex", w.matrix.admin("globex")
 	stream := ok(w.admin.Archives.ImportTenant(t.Context()))(t)
-	ok(0, stream.Send(&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Spec{Spec: &granaryv1.ImportTenantSpec{}}}))(t)
-	ok(0, stream.Send(&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Data{Data: archive.Bytes()}}))(t)
+	ok(
+		0,
+		stream.Send(
+			&granaryv1.ImportTenantRequest{
+				Part: &granaryv1.ImportTenantRequest_Spec{Spec: &granaryv1.ImportTenantSpec{}},
+			},
+		),
+	)(
+		t,
+	)
+	ok(
+		0,
+		stream.Send(&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Data{Data: archive.Bytes()}}),
+	)(
+		t,
+	)
 	ok(stream.CloseAndReceive())(t)
 	awaitIdle(t, w.admin, w.kb)
 	ann := w.clientsOf(auth.Grant{Subject: "ann", Roles: []string{"viewer"}})
@@ -186,9 +260,23 @@ func (m *matrix) tryAsOwner(rpc protoreflect.MethodDescriptor) answer {
 	m.Helper()
 	if rpc.Name() == "GetAccessRule" || rpc.Name() == "SetAccessRule" {
 		rules := m.admin("acme").Rules
-		ok(rules.SetAccessRule(m.Context(), &granaryv1.SetAccessRuleRequest{KnowledgeBase: m.kb, Rule: namedRule("staff", "user:bob")}))(m.T)
+		ok(
+			rules.SetAccessRule(
+				m.Context(),
+				&granaryv1.SetAccessRuleRequest{KnowledgeBase: m.kb, Rule: namedRule("staff", "user:bob")},
+			),
+		)(
+			m.T,
+		)
 		defer func() {
-			ok(rules.DeleteAccessRule(m.Context(), &granaryv1.DeleteAccessRuleRequest{KnowledgeBase: m.kb, Id: "staff"}))(m.T)
+			ok(
+				rules.DeleteAccessRule(
+					m.Context(),
+					&granaryv1.DeleteAccessRuleRequest{KnowledgeBase: m.kb, Id: "staff"},
+				),
+			)(
+				m.T,
+			)
 		}()
 	}
 	if rpc.Name() == "CreateScopedToken" { // a viewer must be an API key with a permission of its own
@@ -211,13 +299,35 @@ func TestAnAdminThroughAGroupCreatesScopedTokens_M2(t *testing.T) {
 	w := newPermissionWorld(t)
 	w.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"user:bob"}))
 	w.add("b", "b.txt", "The second plan.", inlineRule(nil, []string{"group:admins"}))
-	ok(w.admin.Groups.SetGroup(t.Context(), &granaryv1.SetGroupRequest{Group: "admins", Members: []string{"user:eve"}}))(t)
+	ok(
+		w.admin.Groups.SetGroup(
+			t.Context(),
+			&granaryv1.SetGroupRequest{Group: "admins", Members: []string{"user:eve"}},
+		),
+	)(
+		t,
+	)
 	ok(w.admin.Access.SetRoleBinding(t.Context(), &granaryv1.SetRoleBindingRequest{
-		Binding: &granaryv1.RoleBinding{Subject: "group:admins", Grant: &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: w.kb}}}))(t)
-	bob := mint(t, w.w.base, w.clientsOf(auth.Grant{Subject: "eve"}), &granaryv1.TokenScope{KnowledgeBases: []string{w.kb}, User: "bob", CallsPerMinute: 100_000})
+		Binding: &granaryv1.RoleBinding{
+			Subject: "group:admins",
+			Grant:   &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: w.kb},
+		},
+	}))(t)
+	bob := mint(t, w.w.base, w.clientsOf(auth.Grant{Subject: "eve"}), &granaryv1.TokenScope{
+		KnowledgeBases: []string{w.kb},
+		User:           "bob",
+		CallsPerMinute: 100_000,
+	})
 	w.expect("a", bob)
 
 	// The token ends with its parent's membership, even if its own user has the role.
-	ok(w.admin.Groups.SetGroup(t.Context(), &granaryv1.SetGroupRequest{Group: "admins", Members: []string{"user:bob"}}))(t)
+	ok(
+		w.admin.Groups.SetGroup(
+			t.Context(),
+			&granaryv1.SetGroupRequest{Group: "admins", Members: []string{"user:bob"}},
+		),
+	)(
+		t,
+	)
 	await(func() bool { return strings.Contains(w.found(bob), "permission_denied") })
 }

@@ -33,22 +33,40 @@ func TestReplacedTextKeepsItsRuleAndMetadataOnEveryRoute_M4(t *testing.T) {
 	t.Parallel()
 	w := newPermissionWorld(t)
 	everyone := inlineRule(nil, []string{"everyone"})
-	ada, bob := w.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}}), w.clientsOf(auth.Grant{Subject: "bob", Roles: []string{"viewer"}})
-	token := mint(t, w.w.base, w.admin, &granaryv1.TokenScope{KnowledgeBases: []string{w.kb}, Filter: `metadata.name != "` + secretWord + `.txt"`})
+	ada, bob := w.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}}), w.clientsOf(auth.Grant{
+		Subject: "bob",
+		Roles:   []string{"viewer"},
+	})
+	token := mint(t, w.w.base, w.admin, &granaryv1.TokenScope{
+		KnowledgeBases: []string{w.kb},
+		Filter:         `metadata.name != "` + secretWord + `.txt"`,
+	})
 	for _, c := range []struct {
 		id       string
 		rule     *granaryv1.AccessRule
 		outsider *nodetest.Clients
 	}{{"filtered", nil, token}, {"ruled", inlineRule(nil, []string{"user:ada"}), bob}} {
 		w.add(c.id, secretWord+".txt", "The plan is "+secretWord+".", c.rule)
-		revision := ok(w.admin.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}))(t).GetKnowledgeBase().GetRevision()
+		revision := ok(
+			w.admin.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}),
+		)(
+			t,
+		).GetKnowledgeBase().GetRevision()
 		wider := everyone
 		if c.rule == nil {
 			wider = nil
 		}
 		for _, edition := range [][2]string{{"public.docx", "PK\x03\x04 cut off"}, {"public.txt", "The plan is public."}} {
-			ok(w.admin.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Data{Data: []byte(edition[1])},
-				Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: c.id, DisplayName: edition[0], Access: wider, Metadata: map[string]string{"name": "public"}}}))(t)
+			ok(w.admin.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
+				Source: &granaryv1.CreateDocumentRequest_Data{Data: []byte(edition[1])},
+				Spec: &granaryv1.DocumentSpec{
+					KnowledgeBase: w.kb,
+					DocumentId:    c.id,
+					DisplayName:   edition[0],
+					Access:        wider,
+					Metadata:      map[string]string{"name": "public"},
+				},
+			}))(t)
 			awaitIdle(t, w.admin, w.kb)
 			if got := w.readEverything(c.outsider, c.id, revision); strings.Contains(got, secretWord) {
 				t.Errorf("%s after %s: an outsider reads\n%s", c.id, edition[0], got)
@@ -58,7 +76,14 @@ func TestReplacedTextKeepsItsRuleAndMetadataOnEveryRoute_M4(t *testing.T) {
 			}
 		}
 		w.expect(c.id, c.outsider)
-		ok(w.admin.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: w.name() + "/documents/" + c.id}))(t)
+		ok(
+			w.admin.Documents.DeleteDocument(
+				t.Context(),
+				&granaryv1.DeleteDocumentRequest{Name: w.name() + "/documents/" + c.id},
+			),
+		)(
+			t,
+		)
 	}
 }
 
@@ -66,16 +91,28 @@ func TestADraftHidesASourceWithARule_M4(t *testing.T) {
 	t.Parallel()
 	w, ctx := newPermissionWorld(t), t.Context()
 	bob := w.clientsOf(auth.Grant{Subject: "bob", Roles: []string{"editor"}})
-	draft := ok(w.admin.Drafts.CreateDraft(ctx, &granaryv1.CreateDraftRequest{Parent: w.name()}))(t).GetDraft().GetName()
+	draft := ok(
+		w.admin.Drafts.CreateDraft(ctx, &granaryv1.CreateDraftRequest{Parent: w.name()}),
+	)(
+		t,
+	).GetDraft().GetName()
 	add := func(c *nodetest.Clients, id string, rule *granaryv1.AccessRule) error {
-		_, err := c.Drafts.AddDraftSource(ctx, &granaryv1.AddDraftSourceRequest{Parent: draft, Source: &granaryv1.AddDraftSourceRequest_Text{Text: id},
-			Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: id, Access: rule}})
+		_, err := c.Drafts.AddDraftSource(ctx, &granaryv1.AddDraftSourceRequest{
+			Parent: draft,
+			Source: &granaryv1.AddDraftSourceRequest_Text{Text: id},
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: id, Access: rule},
+		})
 		return err
 	}
 	for _, err := range []error{add(w.admin, secretWord, inlineRule(nil, []string{"user:ada"})), add(w.admin, secretWord, nil), add(bob, "open", nil)} {
 		ok(0, err)(t)
 	}
-	if got := ok(bob.Drafts.GetDraft(ctx, &granaryv1.GetDraftRequest{Name: draft}))(t).GetDraft(); len(got.GetSources()) != 1 || got.GetSourceCount() != 1 {
+	if got := ok(
+		bob.Drafts.GetDraft(ctx, &granaryv1.GetDraftRequest{Name: draft}),
+	)(
+		t,
+	).GetDraft(); len(got.GetSources()) != 1 ||
+		got.GetSourceCount() != 1 {
 		t.Errorf("the draft is %v", got)
 	}
 	want := func(reason string) func(any, error) {

@@ -42,8 +42,17 @@ func startPrometheus(t *testing.T, targets ...string) prometheus {
 	}
 	// The shell ends it when its input does: when the test is over, or this process is gone.
 	var log bytes.Buffer
-	cmd := exec.Command("sh", "-c", `"$@" & read -r _; kill $!; wait`, "sh",
-		program, "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+addr, "--log.level=warn")
+	cmd := exec.Command(
+		"sh",
+		"-c",
+		`"$@" & read -r _; kill $!; wait`,
+		"sh",
+		program,
+		"--config.file="+file,
+		"--storage.tsdb.path="+filepath.Join(dir, "data"),
+		"--web.listen-address="+addr,
+		"--log.level=warn",
+	)
 	cmd.Stdout, cmd.Stderr = &log, &log
 	input, err := cmd.StdinPipe()
 	if err == nil {

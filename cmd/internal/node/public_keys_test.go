@@ -20,12 +20,24 @@ import (
 )
 
 func unlimitedPublicKey(t *testing.T, admin *nodetest.Clients, base string) string {
-	return ok(admin.Access.CreatePublicKey(t.Context(), &granaryv1.CreatePublicKeyRequest{KnowledgeBase: base,
-		Limits: &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000, AnswersPerDay: 1_000_000}}))(t).GetApiKey().GetPublicKey().GetKey()
+	return ok(admin.Access.CreatePublicKey(t.Context(), &granaryv1.CreatePublicKeyRequest{
+		KnowledgeBase: base,
+		Limits: &granaryv1.PublicKeyLimits{
+			CallsPerMinute: 1_000_000,
+			AnswersPerDay:  1_000_000,
+		},
+	}))(t).GetApiKey().GetPublicKey().GetKey()
 }
 
 func (w teamWorld) publicKey(filter string, limits *granaryv1.PublicKeyLimits) (key, name string) {
-	k := ok(w.Access.CreatePublicKey(w.t.Context(), &granaryv1.CreatePublicKeyRequest{KnowledgeBase: teamKB, Filter: filter, Limits: limits}))(w.t).GetApiKey()
+	k := ok(
+		w.Access.CreatePublicKey(
+			w.t.Context(),
+			&granaryv1.CreatePublicKeyRequest{KnowledgeBase: teamKB, Filter: filter, Limits: limits},
+		),
+	)(
+		w.t,
+	).GetApiKey()
 	return k.GetPublicKey().GetKey(), k.GetName()
 }
 
@@ -36,11 +48,16 @@ func (w teamWorld) visit(key string, chat bool, header, value string) string {
 		method, field = "AskService/Ask", "question"
 	}
 	body := strings.NewReader(fmt.Sprintf(`{"knowledgeBase": %q, %q: "budget"}`, teamKB, field))
-	req := ok(http.NewRequestWithContext(w.t.Context(), http.MethodPost, w.URL+"/granary.v1."+method+"?public", body))(w.t)
+	req := ok(
+		http.NewRequestWithContext(w.t.Context(), http.MethodPost, w.URL+"/granary.v1."+method+"?public", body),
+	)(
+		w.t,
+	)
 	req.Header, req.Close = http.Header{"Authorization": {"Bearer " + key}, header: {value}}, true
 	res := ok(http.DefaultClient.Do(req))(w.t)
 	defer res.Body.Close()
-	return fmt.Sprintf("%d [%s] %s", res.StatusCode, res.Header.Get("Access-Control-Allow-Origin"), ok(io.ReadAll(res.Body))(w.t))
+	return fmt.Sprintf("%d [%s] %s",
+		res.StatusCode, res.Header.Get("Access-Control-Allow-Origin"), ok(io.ReadAll(res.Body))(w.t))
 }
 
 // admitted counts a visitor's requests up to the first one that is refused for a reason. The visitor writes a new
@@ -65,8 +82,10 @@ func TestAPublicKeyFindsOnlyDocumentsWithoutARule_M5(t *testing.T) {
 	t.Parallel()
 	w := newTeamWorld(t)
 	w.put("staff", "red", "The budget is for all staff.")
-	ok(w.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
-		Document: &granaryv1.Document{Name: teamDocument("staff"), Access: inlineRule(nil, []string{"everyone"})}}))(t)
+	ok(w.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+		Document:   &granaryv1.Document{Name: teamDocument("staff"), Access: inlineRule(nil, []string{"everyone"})},
+	}))(t)
 	key, _ := w.publicKey(redOnly, &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000})
 	public, anonymous := nodetest.Dial(t, w.URL, key), w.token(&granaryv1.TokenScope{Filter: redOnly})
 	for range 3 { // the later rounds are answered from the cache
@@ -94,8 +113,20 @@ func TestAPublicKeyFindsOnlyDocumentsWithoutARule_M5(t *testing.T) {
 			t.Errorf("%.5s from %q: %s", c[0], c[1], got)
 		}
 	}
-	preflight := ok(http.NewRequestWithContext(t.Context(), http.MethodOptions, w.URL+"/granary.v1.SearchService/Search?public", nil))(t)
-	preflight.Header, preflight.Close = http.Header{"Origin": {"https://docs.example.com"}, "Access-Control-Request-Method": {"POST"}}, true
+	preflight := ok(
+		http.NewRequestWithContext(
+			t.Context(),
+			http.MethodOptions,
+			w.URL+"/granary.v1.SearchService/Search?public",
+			nil,
+		),
+	)(
+		t,
+	)
+	preflight.Header, preflight.Close = http.Header{
+		"Origin":                        {"https://docs.example.com"},
+		"Access-Control-Request-Method": {"POST"},
+	}, true
 	if res := ok(http.DefaultClient.Do(preflight))(t); res.StatusCode != http.StatusNoContent {
 		t.Errorf("the preflight: %s", res.Status)
 	}
@@ -111,7 +142,14 @@ func TestOneVisitorCannotUseUpTheCallsOfOthers_M5(t *testing.T) {
 
 	w, hour := newTeamWorld(t, ofTier("starter"), behindProxy), time.Now().UTC().Hour()
 	key, _ = w.publicKey("", nil)
-	ok(w.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev", LimitOverrides: &granaryv1.TenantLimits{ApiCallsPerHour: 200}}))(t)
+	ok(
+		w.Operator.Admin.UpdateTenant(
+			t.Context(),
+			&granaryv1.UpdateTenantRequest{Name: "dev", LimitOverrides: &granaryv1.TenantLimits{ApiCallsPerHour: 200}},
+		),
+	)(
+		t,
+	)
 	for _, visitor := range []string{"2001:db8::N", "192.0.2.1"} {
 		if n := w.admitted(key, false, visitor, apierror.ReasonCallLimit); n != 40 && time.Now().UTC().Hour() == hour {
 			t.Errorf("%s made %d of 200 calls", visitor, n)
@@ -121,18 +159,26 @@ func TestOneVisitorCannotUseUpTheCallsOfOthers_M5(t *testing.T) {
 
 func TestTheChatBudgetIsSharedAndSurvivesARestart_M5(t *testing.T) {
 	t.Parallel()
-	w, day := newTeamWorld(t, answeredBy(answertest.Start(t, "It is approved [1].")), behindProxy), time.Now().UTC().Day()
+	w, day := newTeamWorld(t, answeredBy(answertest.Start(t,
+		"It is approved [1].")), behindProxy), time.Now().UTC().Day()
 	key, name := w.publicKey("", &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000})
 	got := []int{w.admitted(key, true, "192.0.2.1", apierror.ReasonChatDisabled)}
-	ok(w.Access.UpdatePublicKey(t.Context(), &granaryv1.UpdatePublicKeyRequest{Name: name, Limits: &granaryv1.PublicKeyLimits{AnswersPerDay: 10},
-		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"answers_per_day"}}}))(t)
+	ok(w.Access.UpdatePublicKey(t.Context(), &granaryv1.UpdatePublicKeyRequest{
+		Name:       name,
+		Limits:     &granaryv1.PublicKeyLimits{AnswersPerDay: 10},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"answers_per_day"}},
+	}))(t)
 	public := nodetest.Dial(t, w.URL, key)
 	nodetest.Await(t, "the budget", func() bool {
 		return ok(public.Access.WhoAmI(t.Context(), &granaryv1.WhoAmIRequest{}))(t).GetAnswersConfigured()
 	})
 	got = append(got, w.admitted(key, true, "192.0.2.1", apierror.ReasonChatBudget))
 	w.Restart()
-	got = append(got, w.admitted(key, true, "192.0.2.1", apierror.ReasonChatBudget), w.admitted(key, true, "203.0.113.N", apierror.ReasonChatBudget))
+	got = append(
+		got,
+		w.admitted(key, true, "192.0.2.1", apierror.ReasonChatBudget),
+		w.admitted(key, true, "203.0.113.N", apierror.ReasonChatBudget),
+	)
 	if fmt.Sprint(got) != "[0 2 0 8]" && time.Now().UTC().Day() == day {
 		t.Errorf("answers without a budget, for one visitor, for the same after a restart, and for all others: %v", got)
 	}
@@ -149,9 +195,14 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 		answertest.End(w)
 	})
 	w := newTeamWorld(t, answeredBy(model))
-	ok(w.KBs.UpdateKnowledgeBase(t.Context(), &granaryv1.UpdateKnowledgeBaseRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"config.assistant"}},
-		KnowledgeBase: &granaryv1.KnowledgeBase{Name: teamKB, Config: &granaryv1.Config{Assistant: &granaryv1.AssistantConfig{
-			Instructions: new("STORED"), StarterQuestions: new("Who?\r\n\n When? ")}}}}))(t)
+	ok(w.KBs.UpdateKnowledgeBase(t.Context(), &granaryv1.UpdateKnowledgeBaseRequest{
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"config.assistant"}},
+		KnowledgeBase: &granaryv1.KnowledgeBase{
+			Name: teamKB,
+			Config: &granaryv1.Config{Assistant: &granaryv1.AssistantConfig{
+				Instructions: new("STORED"), StarterQuestions: new("Who?\r\n\n When? ")}},
+		},
+	}))(t)
 	public, token := nodetest.Dial(t, w.URL, unlimitedPublicKey(t, w.Clients, teamKB)), w.token(&granaryv1.TokenScope{})
 	for i, c := range []struct {
 		who                          *nodetest.Clients
@@ -162,7 +213,12 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 		{w.token(&granaryv1.TokenScope{AllowInstructions: true}), "budget", "REPLACED", "REPLACEDSTYLED"},
 	} {
 		prompt.Store("")
-		a, err := ask(t.Context(), c.who, &granaryv1.AskRequest{KnowledgeBase: teamKB, Question: c.question, Style: "STYLED", Instructions: c.instructions})
+		a, err := ask(t.Context(), c.who, &granaryv1.AskRequest{
+			KnowledgeBase: teamKB,
+			Question:      c.question,
+			Style:         "STYLED",
+			Instructions:  c.instructions,
+		})
 		got := reasonOrNone(t, err)
 		for _, word := range []string{"STORED", "REPLACED", "STYLED"} {
 			got += strings.Repeat(word, strings.Count(prompt.Load().(string), word))
@@ -171,7 +227,14 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 			t.Errorf("case %d: %q, want %q; found %v", i, got, c.want, a.found)
 		}
 	}
-	if _, err := ask(t.Context(), public, &granaryv1.AskRequest{KnowledgeBase: teamKB, Question: "budget", Research: new(true)}); reasonOrNone(t, err) != apierror.ReasonResearchNotAllowed {
+	if _, err := ask(
+		t.Context(),
+		public,
+		&granaryv1.AskRequest{KnowledgeBase: teamKB, Question: "budget", Research: new(true)},
+	); reasonOrNone(
+		t,
+		err,
+	) != apierror.ReasonResearchNotAllowed {
 		t.Errorf("research with a public key: %v", err)
 	}
 	shown := ok(public.KBs.GetAssistant(t.Context(), &granaryv1.GetAssistantRequest{KnowledgeBase: teamKB}))(t)
@@ -179,7 +242,11 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 		t.Error(got)
 	}
 	nodetest.Await(t, "three searches, and none for the thanks", func() bool {
-		q := ok(w.Quality.ListFrequentQueries(t.Context(), &granaryv1.ListFrequentQueriesRequest{KnowledgeBase: teamKB}))(t).GetQueries()
+		q := ok(
+			w.Quality.ListFrequentQueries(t.Context(), &granaryv1.ListFrequentQueriesRequest{KnowledgeBase: teamKB}),
+		)(
+			t,
+		).GetQueries()
 		return len(q) == 1 && q[0].GetSearches() == 3
 	})
 }
@@ -188,16 +255,33 @@ func TestASearchBoxGetsCompletionsAndAnchors_M5(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	createKB(t, s, "docs")
-	s.Settle(t, s.AddText(t, "docs", "a.html", `<h1>Café</h1><p>One.<h2 id="a b">Cards</h2><p>Two.<section id="c"><span id="x"></span><h2>Proxies</h2><p>Three.</section>
-		<a name="d"></a><h2>Old</h2><p>Four.<h2><span id="é">Wiki</span></h2><p>Five.<h3>Plain</h3><p>Six.`).GetName())
+	s.Settle(
+		t,
+		s.AddText(
+			t,
+			"docs",
+			"a.html",
+			`<h1>Café</h1><p>One.<h2 id="a b">Cards</h2><p>Two.<section id="c"><span id="x"></span><h2>Proxies</h2><p>Three.</section>
+		<a name="d"></a><h2>Old</h2><p>Four.<h2><span id="é">Wiki</span></h2><p>Five.<h3>Plain</h3><p>Six.`,
+		).GetName(),
+	)
 	s.Settle(t, s.AddText(t, "docs", "b.md", "# Travel\n\nTake a car.").GetName())
 	const page = "Café# Cards#a%20b Proxies#c Old#d Wiki#%C3%A9 Plain#%C3%A9 "
 	for query, want := range map[string]string{"prox": page, "prox ": "", "car": "# Travel# "} { //nolint:gocritic // the space ends the word
 		got := ""
-		for _, h := range ok(s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "docs", Query: query, AsYouType: true,
-			Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), TypoTolerance: new(false)}}))(t).GetHits() {
+		for _, h := range ok(s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+			KnowledgeBase: "docs",
+			Query:         query,
+			AsYouType:     true,
+			Retrieval: &granaryv1.RetrievalConfig{
+				Mode:          granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
+				TypoTolerance: new(false),
+			},
+		}))(t).GetHits() {
 			for _, section := range h.GetSections() {
-				got += strings.TrimSpace(h.GetText()[section.GetStart():section.GetBodyStart()]) + "#" + section.GetAnchor() + " "
+				got += strings.TrimSpace(
+					h.GetText()[section.GetStart():section.GetBodyStart()],
+				) + "#" + section.GetAnchor() + " "
 			}
 		}
 		if got != want {

@@ -34,20 +34,32 @@ type judged struct {
 
 func startJudged(t *testing.T) judged {
 	s := nodetest.Start(t)
-	sure(s.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "office",
-		Config: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}}}))(t)
+	sure(s.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{
+		KnowledgeBaseId: "office",
+		Config: &granaryv1.Config{
+			Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()},
+		},
+	}))(t)
 	add := func(name, text string) string {
 		return s.Settle(t, s.AddText(t, "office", name, text).GetName()).GetName()
 	}
-	return judged{s, t, add("hours.md", "The office is open from nine."), add("parking.md", "Bicycles stand in the yard behind the office.")}
+	return judged{s, t, add("hours.md",
+		"The office is open from nine."), add("parking.md", "Bicycles stand in the yard behind the office.")}
 }
 
 func (j judged) say(f *granaryv1.Feedback) {
-	sure(j.Search.GiveFeedback(j.t.Context(), &granaryv1.GiveFeedbackRequest{KnowledgeBase: "office", Feedback: f}))(j.t)
+	sure(
+		j.Search.GiveFeedback(j.t.Context(), &granaryv1.GiveFeedbackRequest{KnowledgeBase: "office", Feedback: f}),
+	)(
+		j.t,
+	)
 }
 
 func (j judged) set(questions ...*granaryv1.TestQuestion) (*granaryv1.SetTestQuestionsResponse, error) {
-	return j.Quality.SetTestQuestions(j.t.Context(), &granaryv1.SetTestQuestionsRequest{KnowledgeBase: "office", Questions: questions})
+	return j.Quality.SetTestQuestions(j.t.Context(), &granaryv1.SetTestQuestionsRequest{
+		KnowledgeBase: "office",
+		Questions:     questions,
+	})
 }
 
 func (j judged) questions(kb string) *granaryv1.ListTestQuestionsResponse {
@@ -55,8 +67,11 @@ func (j judged) questions(kb string) *granaryv1.ListTestQuestionsResponse {
 }
 
 func (j judged) run(topN int32, key string) *granaryv1.TestRun {
-	return sure(j.Quality.CreateTestRun(j.t.Context(), &granaryv1.CreateTestRunRequest{KnowledgeBase: "office", RequestId: key,
-		Retrieval: &granaryv1.RetrievalConfig{TopN: &topN}}))(j.t).GetRun()
+	return sure(j.Quality.CreateTestRun(j.t.Context(), &granaryv1.CreateTestRunRequest{
+		KnowledgeBase: "office",
+		RequestId:     key,
+		Retrieval:     &granaryv1.RetrievalConfig{TopN: &topN},
+	}))(j.t).GetRun()
 }
 
 func (j judged) analytics() *granaryv1.GetAnalyticsResponse {
@@ -85,7 +100,13 @@ func (j judged) storedLogs(word string) (sealed, all int) {
 	defer j.Restart()
 	db := sure(sql.Open("sqlite", filepath.Join(j.Data, "granary.db")))(j.t)
 	defer db.Close()
-	err := db.QueryRow(`SELECT count(*) FILTER (WHERE instr(value, CAST(? AS BLOB)) = 0), count(*) FROM shelf WHERE key LIKE 'searches/%'`, word).Scan(&sealed, &all)
+	err := db.QueryRow(
+		`SELECT count(*) FILTER (WHERE instr(value, CAST(? AS BLOB)) = 0), count(*) FROM shelf WHERE key LIKE 'searches/%'`,
+		word,
+	).Scan(
+		&sealed,
+		&all,
+	)
 	if err != nil {
 		j.t.Fatal(err)
 	}
@@ -100,8 +121,15 @@ func TestUseIsCountedKeptAndErased_C8(t *testing.T) {
 	j.say(&granaryv1.Feedback{Query: "holidays", Kind: granaryv1.FeedbackKind_FEEDBACK_KIND_MISSING})
 	j.say(&granaryv1.Feedback{Query: "one wrong hit", Document: j.hours, Rating: 2})
 	a := j.analytics()
-	ready := &granaryv1.StateCount{State: granaryv1.DocumentState_DOCUMENT_STATE_READY, Documents: 2, Chunks: 2, SourceBytes: 74}
-	if !proto.Equal(a.GetStates()[0], ready) || a.GetIndex().GetEmbeddedChunks() != 2 || a.GetIndex().GetMemoryBytes() == 0 || !slices.Equal(a.GetRatings(), []int32{1, 1, 0, 0, 0}) {
+	ready := &granaryv1.StateCount{
+		State:       granaryv1.DocumentState_DOCUMENT_STATE_READY,
+		Documents:   2,
+		Chunks:      2,
+		SourceBytes: 74,
+	}
+	if !proto.Equal(a.GetStates()[0], ready) || a.GetIndex().GetEmbeddedChunks() != 2 ||
+		a.GetIndex().GetMemoryBytes() == 0 ||
+		!slices.Equal(a.GetRatings(), []int32{1, 1, 0, 0, 0}) {
 		t.Errorf("%v, %v, %v", a.GetStates(), a.GetIndex(), a.GetRatings())
 	}
 	j.used("2 of 4, Zebras? 2+0, holidays 0+1")
@@ -109,14 +137,24 @@ func TestUseIsCountedKeptAndErased_C8(t *testing.T) {
 		t.Error("no sealed log is stored")
 	}
 	j.used("2 of 4, Zebras? 2+0, holidays 0+1")
-	sure(j.Quality.DeleteUnansweredQuestions(t.Context(), &granaryv1.DeleteUnansweredQuestionsRequest{KnowledgeBase: "office", Queries: []string{"ZEBRAS"}}))(t)
+	sure(
+		j.Quality.DeleteUnansweredQuestions(
+			t.Context(),
+			&granaryv1.DeleteUnansweredQuestionsRequest{KnowledgeBase: "office", Queries: []string{"ZEBRAS"}},
+		),
+	)(
+		t,
+	)
 	j.used("2 of 4, holidays 0+1")
 
 	sure(j.set(&granaryv1.TestQuestion{Query: "open", Phrase: "nine"}))(t)
 	j.say(&granaryv1.Feedback{Query: "not saved yet", Rating: 1})
 	sure(j.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: "office"}))(t)
 	nodetest.Await(t, "the name is free", func() bool {
-		_, err := j.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "office"})
+		_, err := j.KBs.CreateKnowledgeBase(
+			t.Context(),
+			&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "office"},
+		)
 		return err == nil
 	})
 	j.used("0 of 0")
@@ -129,35 +167,76 @@ func TestFeedbackBecomesRunsByRevisionAndSetting_C6(t *testing.T) {
 	j := startJudged(t)
 	j.say(&granaryv1.Feedback{Query: "bicycles", Document: j.parking, Rating: 5})
 	j.say(&granaryv1.Feedback{Query: "office open", Document: j.parking, Rating: 4}) // the second hit
-	sure(j.set(sure(j.Quality.SuggestTestQuestions(t.Context(), &granaryv1.SuggestTestQuestionsRequest{KnowledgeBase: "office"}))(t).GetQuestions()...))(t)
+	sure(
+		j.set(
+			sure(
+				j.Quality.SuggestTestQuestions(
+					t.Context(),
+					&granaryv1.SuggestTestQuestionsRequest{KnowledgeBase: "office"},
+				),
+			)(
+				t,
+			).GetQuestions()...),
+	)(
+		t,
+	)
 	wide := j.run(10, "first")
 	j.Restart()
 	narrow := j.run(1, "")
-	if wide.GetHitRate() != 1 || wide.GetMeanRank() != 1.5 || narrow.GetHitRate() != 0.5 || narrow.GetRetrieval().GetTopN() != 1 || narrow.GetRevision() != wide.GetRevision() {
+	if wide.GetHitRate() != 1 || wide.GetMeanRank() != 1.5 || narrow.GetHitRate() != 0.5 ||
+		narrow.GetRetrieval().GetTopN() != 1 ||
+		narrow.GetRevision() != wide.GetRevision() {
 		t.Errorf("by setting:\n%v\n%v", wide, narrow)
 	}
 	sure(j.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: j.parking}))(t)
-	if after := j.run(10, ""); after.GetHitRate() != 0 || after.GetRevision() <= wide.GetRevision() || after.GetNumber() != 3 {
+	if after := j.run(
+		10,
+		"",
+	); after.GetHitRate() != 0 || after.GetRevision() <= wide.GetRevision() ||
+		after.GetNumber() != 3 {
 		t.Errorf("without the document: %v", after)
 	}
-	read := sure(j.Quality.GetTestRun(t.Context(), &granaryv1.GetTestRunRequest{KnowledgeBase: "office", Number: 1}))(t).GetRun()
+	read := sure(
+		j.Quality.GetTestRun(t.Context(), &granaryv1.GetTestRunRequest{KnowledgeBase: "office", Number: 1}),
+	)(
+		t,
+	).GetRun()
 	if again := j.run(10, "first"); !proto.Equal(again, wide) || !proto.Equal(read, wide) {
 		t.Errorf("%v\nrepeated: %v\nread: %v", wide, again, read)
 	}
 	j.used("0 of 0")
 
-	sure(importKB(t, j.Clients, "copy", "", exportKB(t, j.Clients, "office", granaryv1.Compression_COMPRESSION_NONE)))(t)
-	if copied := j.questions("copy"); copied.GetQuestionsHash() != wide.GetQuestionsHash() || !copied.GetQuestions()[0].GetDocuments()[0].GetDeleted() {
+	sure(
+		importKB(t, j.Clients, "copy", "", exportKB(t, j.Clients, "office", granaryv1.Compression_COMPRESSION_NONE)),
+	)(
+		t,
+	)
+	if copied := j.questions(
+		"copy",
+	); copied.GetQuestionsHash() != wide.GetQuestionsHash() ||
+		!copied.GetQuestions()[0].GetDocuments()[0].GetDeleted() {
 		t.Errorf("imported: %v", copied)
 	}
 }
 
 func TestBadTestQuestionsChangeNothing_C6(t *testing.T) {
 	j := startJudged(t)
-	if _, err := j.Quality.CreateTestRun(t.Context(), &granaryv1.CreateTestRunRequest{KnowledgeBase: "office"}); reason(t, err) != "TEST_SET_EMPTY" {
+	if _, err := j.Quality.CreateTestRun(
+		t.Context(),
+		&granaryv1.CreateTestRunRequest{KnowledgeBase: "office"},
+	); reason(
+		t,
+		err,
+	) != "TEST_SET_EMPTY" {
 		t.Error(err)
 	}
-	sure(j.set(&granaryv1.TestQuestion{Query: "open", Documents: []*granaryv1.ExpectedDocument{{Id: path.Base(j.hours)}}}))(t)
+	sure(
+		j.set(
+			&granaryv1.TestQuestion{Query: "open", Documents: []*granaryv1.ExpectedDocument{{Id: path.Base(j.hours)}}},
+		),
+	)(
+		t,
+	)
 	var many []*granaryv1.TestQuestion
 	for i := range 200 {
 		many = append(many, &granaryv1.TestQuestion{Query: fmt.Sprint("office ", i), Phrase: "nine"})
@@ -180,7 +259,13 @@ func TestBadTestQuestionsChangeNothing_C6(t *testing.T) {
 	if full := j.run(10, ""); len(full.GetResults()) != 200 || full.GetHitRate() != 1 {
 		t.Errorf("a full set: %v", full)
 	}
-	if _, err := j.Quality.GetTestRun(t.Context(), &granaryv1.GetTestRunRequest{KnowledgeBase: "office", Number: 1}); reason(t, err) != "TEST_RUN_NOT_FOUND" {
+	if _, err := j.Quality.GetTestRun(
+		t.Context(),
+		&granaryv1.GetTestRunRequest{KnowledgeBase: "office", Number: 1},
+	); reason(
+		t,
+		err,
+	) != "TEST_RUN_NOT_FOUND" {
 		t.Errorf("the oldest of 101 runs: %v", err)
 	}
 }
@@ -190,15 +275,33 @@ func everyQualityMethod(t *testing.T, c *nodetest.Clients, kb string) {
 	ctx, q := t.Context(), c.Quality
 	sure(q.GetAnalytics(ctx, &granaryv1.GetAnalyticsRequest{KnowledgeBase: kb}))(t)
 	sure(q.ListUnansweredQuestions(ctx, &granaryv1.ListUnansweredQuestionsRequest{KnowledgeBase: kb}))(t)
-	sure(q.DeleteUnansweredQuestions(ctx, &granaryv1.DeleteUnansweredQuestionsRequest{KnowledgeBase: kb, Queries: []string{"lunch"}}))(t)
+	sure(
+		q.DeleteUnansweredQuestions(
+			ctx,
+			&granaryv1.DeleteUnansweredQuestionsRequest{KnowledgeBase: kb, Queries: []string{"lunch"}},
+		),
+	)(
+		t,
+	)
 	sure(q.SuggestTestQuestions(ctx, &granaryv1.SuggestTestQuestionsRequest{KnowledgeBase: kb}))(t)
-	sure(q.SetTestQuestions(ctx, &granaryv1.SetTestQuestionsRequest{KnowledgeBase: kb,
-		Questions: []*granaryv1.TestQuestion{{Query: "signing key", Phrase: "key"}, {Query: "lunch", Phrase: "soup"}}}))(t)
+	sure(q.SetTestQuestions(ctx, &granaryv1.SetTestQuestionsRequest{
+		KnowledgeBase: kb,
+		Questions: []*granaryv1.TestQuestion{
+			{Query: "signing key", Phrase: "key"},
+			{Query: "lunch", Phrase: "soup"},
+		},
+	}))(t)
 	sure(q.DeleteTestQuestions(ctx, &granaryv1.DeleteTestQuestionsRequest{KnowledgeBase: kb, Ids: []string{"q2"}}))(t)
 	sure(q.ListTestQuestions(ctx, &granaryv1.ListTestQuestionsRequest{KnowledgeBase: kb}))(t)
 	sure(q.CreateTestRun(ctx, &granaryv1.CreateTestRunRequest{KnowledgeBase: kb}))(t)
 	sure(q.ListTestRuns(ctx, &granaryv1.ListTestRunsRequest{KnowledgeBase: kb}))(t)
-	if run := sure(q.GetTestRun(ctx, &granaryv1.GetTestRunRequest{KnowledgeBase: kb, Number: 1}))(t).GetRun(); len(run.GetResults()) != 1 {
+	if run := sure(
+		q.GetTestRun(ctx, &granaryv1.GetTestRunRequest{KnowledgeBase: kb, Number: 1}),
+	)(
+		t,
+	).GetRun(); len(
+		run.GetResults(),
+	) != 1 {
 		t.Errorf("the run: %v", run)
 	}
 }

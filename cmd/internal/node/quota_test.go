@@ -32,7 +32,12 @@ type outcomes struct {
 // call asks for the tenant through one node, and returns the HTTP status, or 0. It has no timeout, because
 // a call that the client gives up would spend a token that the test cannot count.
 func (o *outcomes) call(ctx context.Context, s *nodetest.Server) int {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.URL+"/granary.v1.KnowledgeBaseService/ListKnowledgeBases", strings.NewReader("{}"))
+	req, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodPost,
+		s.URL+"/granary.v1.KnowledgeBaseService/ListKnowledgeBases",
+		strings.NewReader("{}"),
+	)
 	if err != nil {
 		return 0
 	}
@@ -119,7 +124,12 @@ func TestATenantHasExactlyItsCallsOfAnHour_B4(t *testing.T) {
 	if o.ok.Load() != 1000 || o.counted.Load() != 1000 {
 		t.Fatalf("%d calls were answered and %d counted, of 1,000", o.ok.Load(), o.counted.Load())
 	}
-	if _, err := s.KBs.ListKnowledgeBases(t.Context(), &granaryv1.ListKnowledgeBasesRequest{}); connect.CodeOf(err) != connect.CodeResourceExhausted {
+	if _, err := s.KBs.ListKnowledgeBases(
+		t.Context(),
+		&granaryv1.ListKnowledgeBasesRequest{},
+	); connect.CodeOf(
+		err,
+	) != connect.CodeResourceExhausted {
 		t.Fatal(err)
 	}
 	if _, err := s.Tenants.GetUsage(t.Context(), &granaryv1.GetUsageRequest{}); err != nil { // why, is told still
@@ -142,7 +152,9 @@ func TestSearchesBeyondTheLimitAreAnsweredByWordsAndSaySo_B4(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.GetFallbackUsed() != "" {
-			if r.GetFallbackUsed() != "keyword_search" || !strings.Contains(r.GetMessage(), "100 vector operations per minute") || len(r.GetHits()) == 0 {
+			if r.GetFallbackUsed() != "keyword_search" ||
+				!strings.Contains(r.GetMessage(), "100 vector operations per minute") ||
+				len(r.GetHits()) == 0 {
 				t.Fatalf("answer is %v", r)
 			}
 			break
@@ -167,7 +179,8 @@ func TestSearchesBeyondTheLimitAreAnsweredByWordsAndSaySo_B4(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, q := range u.GetUsage().GetQuotas() {
-		if q.GetMetric() == "api_calls_per_hour" && (q.GetBase() != 1000 || q.GetUsed()+q.GetGrantedUnused()+q.GetRemaining() != 1000 || q.GetUsed() < int64(vectors)/2) {
+		if q.GetMetric() == "api_calls_per_hour" &&
+			(q.GetBase() != 1000 || q.GetUsed()+q.GetGrantedUnused()+q.GetRemaining() != 1000 || q.GetUsed() < int64(vectors)/2) {
 			t.Errorf("usage is %v", q)
 		}
 	}
@@ -200,7 +213,8 @@ func TestThreeNodesAdmitExactlyTheLimitThoughTheOwnerDies_B4(t *testing.T) {
 	o.spend(t.Context(), 120, live...)
 	o.exhaust(t.Context(), live...)
 	check()
-	t.Logf("%d answered before the owner died, %d in all; %d refused, %d not served", before, o.ok.Load(), o.refused.Load(), o.unserved.Load())
+	t.Logf("%d answered before the owner died, %d in all; %d refused, %d not served",
+		before, o.ok.Load(), o.refused.Load(), o.unserved.Load())
 	if n := o.ok.Load(); n > 1000 || o.counted.Load() > 1000 {
 		t.Errorf("%d calls were answered, %d counted, of 1,000", n, o.counted.Load())
 	}

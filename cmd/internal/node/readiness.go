@@ -17,10 +17,12 @@ func (n *Node) ready(ctx context.Context) error {
 	if n.audit != nil {
 		switch err := n.audit.Ready(); {
 		case errors.Is(err, storeapi.ErrFull):
-			return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable, "no disk space for the audit log: only deletes are accepted")
+			return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable,
+				"no disk space for the audit log: only deletes are accepted")
 		case err != nil:
 			n.log.Warn("not ready", "error", err)
-			return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable, "the audit log cannot be written: all requests are rejected")
+			return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAuditUnavailable,
+				"the audit log cannot be written: all requests are rejected")
 		}
 	}
 	if n.cfg.shared() {

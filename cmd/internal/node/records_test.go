@@ -33,7 +33,18 @@ func expectResults(t *testing.T, results []*granaryv1.RecordResult, want string)
 
 func expectUpsert(t *testing.T, c *nodetest.Clients, want string, records ...*granaryv1.Record) {
 	t.Helper()
-	expectResults(t, ok(c.Documents.BatchUpsertDocuments(t.Context(), &granaryv1.BatchUpsertDocumentsRequest{Parent: "tickets", Records: records}))(t).GetResults(), want)
+	expectResults(
+		t,
+		ok(
+			c.Documents.BatchUpsertDocuments(
+				t.Context(),
+				&granaryv1.BatchUpsertDocumentsRequest{Parent: "tickets", Records: records},
+			),
+		)(
+			t,
+		).GetResults(),
+		want,
+	)
 }
 
 func expectNoUnclaimedBlobs(t *testing.T, s *nodetest.Server) {
@@ -48,17 +59,43 @@ func TestEachRecordHasItsOwnResult_N5(t *testing.T) {
 	s, ctx := nodetest.Start(t), t.Context()
 	createKB(t, s, "tickets")
 	with := func(id, key string, v *granaryv1.MetadataValue) *granaryv1.Record {
-		return &granaryv1.Record{DocumentId: id, Text: "The printer jams.", TypedMetadata: map[string]*granaryv1.MetadataValue{key: v}}
+		return &granaryv1.Record{
+			DocumentId:    id,
+			Text:          "The printer jams.",
+			TypedMetadata: map[string]*granaryv1.MetadataValue{key: v},
+		}
 	}
-	invalid := []*granaryv1.Record{textRecord("", "x"), textRecord("a b", "x"), textRecord("blank", " "), textRecord("a", "a second time"),
-		with("key", "\n", client.Integer(1)), with("unset", "k", &granaryv1.MetadataValue{}), with("list", "k", client.List(make([]string, 101)...)),
+	invalid := []*granaryv1.Record{
+		textRecord("", "x"),
+		textRecord("a b",
+			"x"),
+		textRecord("blank", " "),
+		textRecord("a", "a second time"),
+		with(
+			"key",
+			"\n",
+			client.Integer(1),
+		),
+		with("unset", "k", &granaryv1.MetadataValue{}),
+		with("list", "k", client.List(make([]string, 101)...)),
 		with("nan", "k", &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Number{Number: math.NaN()}}),
-		{DocumentId: "long", Text: "x", Metadata: map[string]string{"k": strings.Repeat("x", 1025)}}, {DocumentId: "rule", Text: "x", Access: client.Allow("ann")}}
-	first := &granaryv1.BatchUpsertDocumentsRequest{Parent: "tickets", RequestId: "first", Records: append(append([]*granaryv1.Record{textRecord("a", "The VPN drops.")},
-		invalid...), with("b", "n", client.Integer(math.MaxInt64)), with("c", "n", client.Integer(1)))}
+		{DocumentId: "long", Text: "x", Metadata: map[string]string{"k": strings.Repeat("x", 1025)}},
+		{
+			DocumentId: "rule",
+			Text:       "x",
+			Access:     client.Allow("ann"),
+		},
+	}
+	first := &granaryv1.BatchUpsertDocumentsRequest{
+		Parent:    "tickets",
+		RequestId: "first",
+		Records: append(append([]*granaryv1.Record{textRecord("a", "The VPN drops.")},
+			invalid...), with("b", "n", client.Integer(math.MaxInt64)), with("c", "n", client.Integer(1))),
+	}
 	for range 2 {
 		res := ok(s.Documents.BatchUpsertDocuments(ctx, first))(t)
-		expectResults(t, res.GetResults(), "CREATED "+strings.Repeat("REQUEST_INVALID ", len(invalid))+"CREATED CREATED")
+		expectResults(t, res.GetResults(), "CREATED "+strings.Repeat("REQUEST_INVALID ",
+			len(invalid))+"CREATED CREATED")
 		if res.GetPendingCount() != 3 {
 			t.Errorf("%d documents are pending", res.GetPendingCount())
 		}
@@ -68,10 +105,20 @@ func TestEachRecordHasItsOwnResult_N5(t *testing.T) {
 		t.Errorf("another request with the same key: %v", err)
 	}
 
-	expectUpsert(t, s.Clients, "UPDATED UNCHANGED UPDATED", textRecord("a", "The VPN works."), with("b", "n", client.Integer(math.MaxInt64)), textRecord("c", "The printer jams."))
+	expectUpsert(t, s.Clients, "UPDATED UNCHANGED UPDATED", textRecord("a",
+		"The VPN works."), with("b", "n", client.Integer(math.MaxInt64)), textRecord("c", "The printer jams."))
 	set := map[string]*granaryv1.MetadataValue{"tags": client.List("x")}
-	expectResults(t, ok(s.Documents.BatchUpdateDocuments(ctx, &granaryv1.BatchUpdateDocumentsRequest{Parent: "tickets", Updates: []*granaryv1.MetadataUpdate{
-		{DocumentId: "?"}, {DocumentId: "b", SetMetadata: set}, {DocumentId: "c", RemoveMetadata: []string{"n"}}, {DocumentId: "gone"}}}))(t).GetResults(),
+	expectResults(t, ok(s.Documents.BatchUpdateDocuments(ctx, &granaryv1.BatchUpdateDocumentsRequest{
+		Parent: "tickets",
+		Updates: []*granaryv1.MetadataUpdate{
+			{
+				DocumentId: "?",
+			},
+			{DocumentId: "b", SetMetadata: set},
+			{DocumentId: "c", RemoveMetadata: []string{"n"}},
+			{DocumentId: "gone"},
+		},
+	}))(t).GetResults(),
 		"REQUEST_INVALID UPDATED UNCHANGED DOCUMENT_NOT_FOUND")
 	for id, want := range map[string]string{"a": "2 map[]", "b": `1 map[n:9223372036854775807 tags:["x"]]`, "c": "1 map[]"} {
 		if d := s.Settle(t, ticketPrefix+id); fmt.Sprint(d.GetSearchableVersion(), d.GetMetadata()) != want {
@@ -79,14 +126,26 @@ func TestEachRecordHasItsOwnResult_N5(t *testing.T) {
 		}
 	}
 
-	expectUpsert(t, s.Clients, "CREATED", &granaryv1.Record{DocumentId: "markup", DisplayName: "Error in index.html", Text: "<script>fails</script>"})
+	expectUpsert(t, s.Clients, "CREATED", &granaryv1.Record{
+		DocumentId:  "markup",
+		DisplayName: "Error in index.html",
+		Text:        "<script>fails</script>",
+	})
 	if d := s.Settle(t, ticketPrefix+"markup"); d.GetMediaType() != "text/plain" || d.GetChunkCount() != 1 {
 		t.Errorf("the title chose the parser: %v", d)
 	}
 
-	expectUpsert(t, s.Clients, "UPDATED", &granaryv1.Record{DocumentId: "a", Text: "The VPN works.", Access: client.Allow("group:ops")})
-	editor, _ := newKeyClients(t, s, &granaryv1.CreateApiKeyRequest{DisplayName: "editor", Grants: roleGrants("editor")})
-	expectUpsert(t, editor, "ALL_DOCUMENTS_REQUIRED CREATED", textRecord("a", "The VPN works."), textRecord("d", "Mine."))
+	expectUpsert(t, s.Clients, "UPDATED", &granaryv1.Record{
+		DocumentId: "a",
+		Text:       "The VPN works.",
+		Access:     client.Allow("group:ops"),
+	})
+	editor, _ := newKeyClients(t, s, &granaryv1.CreateApiKeyRequest{
+		DisplayName: "editor",
+		Grants:      roleGrants("editor"),
+	})
+	expectUpsert(t, editor, "ALL_DOCUMENTS_REQUIRED CREATED",
+		textRecord("a", "The VPN works."), textRecord("d", "Mine."))
 	expectNoUnclaimedBlobs(t, s)
 }
 
@@ -98,8 +157,19 @@ func TestQuotasCountEachRecord_N5(t *testing.T) {
 		LimitOverrides: &granaryv1.TenantLimits{DocumentsPerKnowledgeBase: 3, StorageBytes: 1000}}))(t)
 	createKB(t, s, "tickets")
 	large := strings.Repeat("word ", 80)
-	expectUpsert(t, s.Clients, "CREATED CREATED STORAGE_LIMIT CREATED DOCUMENT_LIMIT",
-		textRecord("a", large), textRecord("b", large), textRecord("c", large), textRecord("d", "small"), textRecord("e", "small"))
+	expectUpsert(
+		t,
+		s.Clients,
+		"CREATED CREATED STORAGE_LIMIT CREATED DOCUMENT_LIMIT",
+		textRecord(
+			"a",
+			large,
+		),
+		textRecord("b", large),
+		textRecord("c", large),
+		textRecord("d", "small"),
+		textRecord("e", "small"),
+	)
 	expectUpsert(t, s.Clients, "UNCHANGED UPDATED", textRecord("a", large), textRecord("d", "tiny"))
 	_, err := s.Documents.BatchUpsertDocuments(t.Context(), &granaryv1.BatchUpsertDocumentsRequest{Parent: "other",
 		Records: []*granaryv1.Record{textRecord("a", large[:150]), textRecord("b", large[:150])}})

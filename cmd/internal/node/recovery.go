@@ -101,7 +101,8 @@ func (n *Node) reportLosses(ctx context.Context, r *recovery) error {
 		}
 		n.log.Error("the database went back in time", "detail", report.String())
 		for _, l := range report.Losses {
-			n.log.Error("committed revisions were lost", "tenant", l.Tenant, "knowledge_base", l.KnowledgeBase, "first", l.First, "last", l.Last)
+			n.log.Error("committed revisions were lost",
+				"tenant", l.Tenant, "knowledge_base", l.KnowledgeBase, "first", l.First, "last", l.Last)
 		}
 	}
 	*r = recovery{done: true}
@@ -119,7 +120,8 @@ func (o *operators) rewindHealth(ctx context.Context, h healthReport) {
 	for _, encoded := range stored {
 		var r rewind.Report
 		if json.Unmarshal(encoded, &r) == nil {
-			h.add(operator.HealthRewound, degraded, r.Node, int64(r.Journals), "%s Clear this with granary cluster acknowledge-rewind.", r.String())
+			h.add(operator.HealthRewound, degraded, r.Node, int64(r.Journals),
+				"%s Clear this with granary cluster acknowledge-rewind.", r.String())
 		}
 	}
 }

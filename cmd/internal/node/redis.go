@@ -51,7 +51,16 @@ const redisPasswordEnv = "GRANARY_REDIS_PASSWORD"
 
 func (c *Completed) defaultRedis() {
 	r := &c.Redis
-	r.Prefix, r.Timeout, r.Keep = cmp.Or(r.Prefix, redis.DefaultPrefix), cmp.Or(r.Timeout, redis.DefaultTimeout), cmp.Or(r.Keep, 30*time.Minute)
+	r.Prefix, r.Timeout, r.Keep = cmp.Or(
+		r.Prefix,
+		redis.DefaultPrefix,
+	), cmp.Or(
+		r.Timeout,
+		redis.DefaultTimeout,
+	), cmp.Or(
+		r.Keep,
+		30*time.Minute,
+	)
 }
 
 func (c *Completed) checkRedis() error {
@@ -80,8 +89,15 @@ func (c *Completed) checkRedis() error {
 
 // client is Redis as its client wants to be told.
 func (r *RedisConfig) client() (redis.Config, error) {
-	out := redis.Config{Addresses: r.Addresses, Master: r.Master, Cluster: r.Cluster, Database: r.Database,
-		PoolSize: r.PoolSize, Prefix: r.Prefix, Timeout: r.Timeout}
+	out := redis.Config{
+		Addresses: r.Addresses,
+		Master:    r.Master,
+		Cluster:   r.Cluster,
+		Database:  r.Database,
+		PoolSize:  r.PoolSize,
+		Prefix:    r.Prefix,
+		Timeout:   r.Timeout,
+	}
 	password, err := secretOf("redis.password_file", r.PasswordFile, redisPasswordEnv)
 	if err != nil {
 		return out, err
@@ -122,7 +138,10 @@ func (n *Node) startRedis(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		calls := map[string]*breaker.Breaker{"get": n.breakers.For("cache", "get"), "set": n.breakers.For("cache", "set")}
+		calls := map[string]*breaker.Breaker{
+			"get": n.breakers.For("cache", "get"),
+			"set": n.breakers.For("cache", "set"),
+		}
 		config.Guard = func(ctx context.Context, operation string, call func(context.Context) error) error {
 			return calls[operation].Run(ctx, call)
 		}
@@ -132,8 +151,13 @@ func (n *Node) startRedis(ctx context.Context) error {
 		for _, b := range calls {
 			b.SetProbe(n.redis.Ping)
 		}
-		end := n.cache.Share(cache.Shared{Store: pausableCache{n.sealed.Cache(n.redis), &n.pause}, TTL: n.cfg.Redis.Keep, Basis: n.cfg.basis()})
-		asked := n.askFirst(ctx, n.redis.Reach, "Redis is unavailable; running without the shared cache until it recovers")
+		end := n.cache.Share(cache.Shared{
+			Store: pausableCache{n.sealed.Cache(n.redis), &n.pause},
+			TTL:   n.cfg.Redis.Keep,
+			Basis: n.cfg.basis(),
+		})
+		asked := n.askFirst(ctx, n.redis.Reach,
+			"Redis is unavailable; running without the shared cache until it recovers")
 		n.push("redis", func(context.Context) error {
 			asked()
 			end()

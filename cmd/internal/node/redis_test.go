@@ -73,7 +73,11 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 	url, reranked := reranking(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 2, func(cfg *node.Config) {
 		// The machine may be busy, and this test is not about time.
-		cfg.Redis = node.RedisConfig{Addresses: []string{server.Addr()}, PasswordFile: password, Timeout: 20 * time.Second}
+		cfg.Redis = node.RedisConfig{
+			Addresses:    []string{server.Addr()},
+			PasswordFile: password,
+			Timeout:      20 * time.Second,
+		}
 		cfg.Rerank = node.RerankConfig{Provider: "tei", URL: url, Timeout: 20 * time.Second}
 	})
 	n1, n2 := c.Nodes[0], c.Nodes[1]
@@ -81,7 +85,10 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 	for _, kb := range []string{first, second} {
 		n1.CreateKB(t, kb)
 		for _, name := range []string{"one", "two"} {
-			n1.Settle(t, n1.AddText(t, kb, name, "The xylophone canary sings in the cellar of house "+name+".").GetName())
+			n1.Settle(
+				t,
+				n1.AddText(t, kb, name, "The xylophone canary sings in the cellar of house "+name+".").GetName(),
+			)
 		}
 	}
 	db := server.Client()
@@ -96,7 +103,9 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 
 	const question = "where does the xylophone canary sing?"
 	want := find(t, n1, first, question)
-	nodetest.Await(t, "the question and its answer are in Redis", func() bool { return in("*:questions:dev:*") > 0 && in("*:answers:dev:"+first+":*") > 0 })
+	nodetest.Await(t, "the question and its answer are in Redis", func() bool {
+		return in("*:questions:dev:*") > 0 && in("*:answers:dev:"+first+":*") > 0
+	})
 	find(t, n1, second, question)
 	if shared(t, n2, "questions") == 0 {
 		t.Error("a question that one node embedded was embedded again by the other")
@@ -124,7 +133,15 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 	}
 	for i := range 5 {
 		name := fmt.Sprint("new-", i)
-		n2.Settle(t, n2.AddText(t, first, name, "Where does the xylophone canary sing? In the attic "+strings.Repeat("and on the roof ", i)).GetName())
+		n2.Settle(
+			t,
+			n2.AddText(
+				t,
+				first,
+				name,
+				"Where does the xylophone canary sing? In the attic "+strings.Repeat("and on the roof ", i),
+			).GetName(),
+		)
 		for _, m := range c.Nodes {
 			if got := find(t, m, first, question); !strings.Contains(got, name) {
 				t.Errorf("%s finds %q after %s was added", m.Name, got, name)
@@ -145,8 +162,12 @@ func invalidated(t *testing.T, c *nodetest.Cluster, kb, question string, reranke
 	if reranked.Load() != before {
 		t.Error("not cached")
 	}
-	r, err := n1.Operator.Cluster.InvalidateCache(t.Context(), &granaryv1.InvalidateCacheRequest{Pattern: "answers/" + kb[:4] + "*", Tenant: "dev"})
-	if err != nil || len(r.GetNodes()) != 2 || len(r.GetUnreachableNodes()) != 0 || r.GetValueCount() == 0 || r.GetSharedCache() != granaryv1.SharedCacheState_SHARED_CACHE_STATE_DROPPED {
+	r, err := n1.Operator.Cluster.InvalidateCache(t.Context(), &granaryv1.InvalidateCacheRequest{
+		Pattern: "answers/" + kb[:4] + "*",
+		Tenant:  "dev",
+	})
+	if err != nil || len(r.GetNodes()) != 2 || len(r.GetUnreachableNodes()) != 0 || r.GetValueCount() == 0 ||
+		r.GetSharedCache() != granaryv1.SharedCacheState_SHARED_CACHE_STATE_DROPPED {
 		t.Errorf("%v, %v", r, err)
 	}
 	if in("*:answers:dev:"+kb+":*") != 0 || in("*:questions:*") == 0 {
@@ -158,7 +179,8 @@ func invalidated(t *testing.T, c *nodetest.Cluster, kb, question string, reranke
 	n2.Actors.Cut()
 	defer n2.Actors.Mend()
 	r, err = n1.Operator.Cluster.InvalidateCache(t.Context(), &granaryv1.InvalidateCacheRequest{})
-	if err != nil || len(r.GetNodes()) != 1 || len(r.GetUnreachableNodes()) != 1 || r.GetUnreachableNodes()[0] != "nodes/n2" {
+	if err != nil || len(r.GetNodes()) != 1 || len(r.GetUnreachableNodes()) != 1 ||
+		r.GetUnreachableNodes()[0] != "nodes/n2" {
 		t.Errorf("with a node cut off: %v, %v", r, err)
 	}
 }
@@ -173,7 +195,10 @@ func redisKilled(t *testing.T, c *nodetest.Cluster, server *redistest.Server, kb
 	for i, m := range c.Nodes {
 		all.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
-				r, err := m.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: kb, Query: fmt.Sprintf("canary %d of %d", n, i)})
+				r, err := m.Search.Search(ctx, &granaryv1.SearchRequest{
+					KnowledgeBase: kb,
+					Query:         fmt.Sprintf("canary %d of %d", n, i),
+				})
 				if ctx.Err() == nil && (err != nil || len(r.GetHits()) == 0 || r.GetFallbackUsed() != "") {
 					t.Errorf("%v, %v", r, err)
 				}
@@ -189,7 +214,10 @@ func redisKilled(t *testing.T, c *nodetest.Cluster, server *redistest.Server, kb
 	more("with Redis")
 	server.Kill()
 	more("without Redis")
-	r, err := c.Nodes[0].Operator.Cluster.InvalidateCache(t.Context(), &granaryv1.InvalidateCacheRequest{Pattern: "questions"})
+	r, err := c.Nodes[0].Operator.Cluster.InvalidateCache(
+		t.Context(),
+		&granaryv1.InvalidateCacheRequest{Pattern: "questions"},
+	)
 	if err != nil || r.GetSharedCache() != granaryv1.SharedCacheState_SHARED_CACHE_STATE_UNREACHABLE {
 		t.Errorf("dropped by a dead Redis: %v, %v", r, err)
 	}

@@ -30,7 +30,10 @@ func startWithDocument(t *testing.T, spec *granaryv1.DocumentSpec, data []byte) 
 	s := nodetest.Start(t)
 	s.CreateKB(t, "notes")
 	spec.KnowledgeBase, spec.DocumentId = "notes", "d"
-	if _, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Data{Data: data}}); err != nil {
+	if _, err := s.Documents.CreateDocument(
+		t.Context(),
+		&granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Data{Data: data}},
+	); err != nil {
 		t.Fatal(err)
 	}
 	s.Settle(t, sourceDoc)
@@ -40,10 +43,19 @@ func startWithDocument(t *testing.T, spec *granaryv1.DocumentSpec, data []byte) 
 // importAndReprocess processes sourceDoc again in both ways, and returns the results.
 func importAndReprocess(t *testing.T, s *nodetest.Server) []*granaryv1.Document {
 	t.Helper()
-	if _, err := importKB(t, s.Clients, "copy", "", exportKB(t, s.Clients, "notes", granaryv1.Compression_COMPRESSION_NONE)); err != nil {
+	if _, err := importKB(
+		t,
+		s.Clients,
+		"copy",
+		"",
+		exportKB(t, s.Clients, "notes", granaryv1.Compression_COMPRESSION_NONE),
+	); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Documents.ReprocessDocument(t.Context(), &granaryv1.ReprocessDocumentRequest{Name: sourceDoc}); err != nil {
+	if _, err := s.Documents.ReprocessDocument(
+		t.Context(),
+		&granaryv1.ReprocessDocumentRequest{Name: sourceDoc},
+	); err != nil {
 		t.Fatal(err)
 	}
 	return []*granaryv1.Document{s.Settle(t, copiedDoc), s.Settle(t, sourceDoc)}
@@ -52,8 +64,11 @@ func importAndReprocess(t *testing.T, s *nodetest.Server) []*granaryv1.Document 
 func TestAMemberKeepsItsOwnSettingsWhenItsArchiveIsProcessedAgain_K4_I3(t *testing.T) {
 	t.Parallel()
 	late, soon := timestamppb.New(time.Now().Add(2*time.Hour)), timestamppb.New(time.Now().Add(time.Hour))
-	s := startWithDocument(t, &granaryv1.DocumentSpec{Access: inlineRule(nil, []string{"group:staff"}), DocumentTime: late,
-		Expiration: &granaryv1.DocumentSpec_ExpireTime{ExpireTime: late}}, zipped("pay.txt", "Salaries."))
+	s := startWithDocument(t, &granaryv1.DocumentSpec{
+		Access:       inlineRule(nil, []string{"group:staff"}),
+		DocumentTime: late,
+		Expiration:   &granaryv1.DocumentSpec_ExpireTime{ExpireTime: late},
+	}, zipped("pay.txt", "Salaries."))
 	documentAt := func(kb string, i int) *granaryv1.Document {
 		list, err := s.Documents.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{Parent: kb})
 		if err != nil || len(list.GetDocuments()) != 2 {
@@ -62,7 +77,12 @@ func TestAMemberKeepsItsOwnSettingsWhenItsArchiveIsProcessedAgain_K4_I3(t *testi
 		return list.GetDocuments()[i]
 	}
 	updated, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
-		Document:   &granaryv1.Document{Name: documentAt("notes", 1).GetName(), Access: inlineRule(nil, []string{"group:board"}), ExpireTime: soon, DocumentTime: soon},
+		Document: &granaryv1.Document{
+			Name:         documentAt("notes", 1).GetName(),
+			Access:       inlineRule(nil, []string{"group:board"}),
+			ExpireTime:   soon,
+			DocumentTime: soon,
+		},
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access", "expire_time", "document_time"}}})
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +90,8 @@ func TestAMemberKeepsItsOwnSettingsWhenItsArchiveIsProcessedAgain_K4_I3(t *testi
 	importAndReprocess(t, s)
 	want := updated.GetDocument()
 	for _, d := range []*granaryv1.Document{documentAt("notes", 1), documentAt("copy", 0)} { // an import adds members first
-		if !proto.Equal(d.GetAccess(), want.GetAccess()) || !proto.Equal(d.GetExpireTime(), want.GetExpireTime()) || !proto.Equal(d.GetDocumentTime(), want.GetDocumentTime()) {
+		if !proto.Equal(d.GetAccess(), want.GetAccess()) || !proto.Equal(d.GetExpireTime(), want.GetExpireTime()) ||
+			!proto.Equal(d.GetDocumentTime(), want.GetDocumentTime()) {
 			t.Errorf("the member is %v, want %v", d, want)
 		}
 	}
@@ -78,10 +99,17 @@ func TestAMemberKeepsItsOwnSettingsWhenItsArchiveIsProcessedAgain_K4_I3(t *testi
 
 func TestADocumentsChunkingSurvivesALowerMaximum_I3(t *testing.T) {
 	t.Parallel()
-	s := startWithDocument(t, &granaryv1.DocumentSpec{Chunking: &granaryv1.ChunkingConfig{TargetWords: proto.Int32(140)}}, []byte("Oil the wheel."))
+	s := startWithDocument(
+		t,
+		&granaryv1.DocumentSpec{Chunking: &granaryv1.ChunkingConfig{TargetWords: proto.Int32(140)}},
+		[]byte("Oil the wheel."),
+	)
 	if _, err := s.KBs.UpdateKnowledgeBase(t.Context(), &granaryv1.UpdateKnowledgeBaseRequest{
-		KnowledgeBase: &granaryv1.KnowledgeBase{Name: "notes", Config: &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{MaxWords: proto.Int32(130)}}},
-		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"config.chunking"}}}); err != nil {
+		KnowledgeBase: &granaryv1.KnowledgeBase{
+			Name:   "notes",
+			Config: &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{MaxWords: proto.Int32(130)}},
+		},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"config.chunking"}}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, d := range importAndReprocess(t, s) {
@@ -104,11 +132,29 @@ func TestAnImportSkipsADocumentThatExpiresMeanwhile_I3(t *testing.T) {
 		t.Fatal(err)
 	}
 	flush := func() error {
-		return stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: b.Next(b.Len())}})
+		return stream.Send(
+			&granaryv1.ImportKnowledgeBaseRequest{
+				Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: b.Next(b.Len())},
+			},
+		)
 	}
-	d := archive.Document{ID: "d", SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("x"))), Size: 1, ExpireTime: time.Now().Add(200 * time.Millisecond)}
-	err = stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: &granaryv1.ImportSpec{KnowledgeBaseId: "copy"}}})
-	err = errors.Join(err, w.Source(d.SHA256, d.Size, strings.NewReader("x")), w.Documents([]archive.Document{d}), flush())
+	d := archive.Document{
+		ID:         "d",
+		SHA256:     fmt.Sprintf("%x", sha256.Sum256([]byte("x"))),
+		Size:       1,
+		ExpireTime: time.Now().Add(200 * time.Millisecond),
+	}
+	err = stream.Send(
+		&granaryv1.ImportKnowledgeBaseRequest{
+			Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: &granaryv1.ImportSpec{KnowledgeBaseId: "copy"}},
+		},
+	)
+	err = errors.Join(
+		err,
+		w.Source(d.SHA256, d.Size, strings.NewReader("x")),
+		w.Documents([]archive.Document{d}),
+		flush(),
+	)
 	time.Sleep(time.Until(d.ExpireTime))
 	if err := errors.Join(err, w.Close(0), flush()); err != nil {
 		t.Fatal(err)
@@ -123,12 +169,16 @@ func TestADocumentKeepsItsFormatWhenItIsParsedAgain_N1_I3(t *testing.T) {
 	t.Parallel()
 	s := startWithDocument(t, &granaryv1.DocumentSpec{DisplayName: "stock.csv"}, []byte("item,price\nlamp,3\n"))
 	reindex := func(when string) {
-		if _, err := s.KBs.RebuildKnowledgeBase(t.Context(), &granaryv1.RebuildKnowledgeBaseRequest{Name: "notes"}); err != nil {
+		if _, err := s.KBs.RebuildKnowledgeBase(
+			t.Context(),
+			&granaryv1.RebuildKnowledgeBaseRequest{Name: "notes"},
+		); err != nil {
 			t.Fatal(err)
 		}
 		nodetest.Await(t, "the reindex", func() bool {
 			r, err := s.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "notes"})
-			return err == nil && r.GetKnowledgeBase().GetGenerations()[1].GetState() == granaryv1.GenerationState_GENERATION_STATE_FORMER
+			return err == nil &&
+				r.GetKnowledgeBase().GetGenerations()[1].GetState() == granaryv1.GenerationState_GENERATION_STATE_FORMER
 		})
 		r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "notes", Query: "lamp"})
 		if err != nil || len(r.GetHits()) != 1 || r.GetHits()[0].GetMediaType() != "text/csv" {
@@ -136,7 +186,9 @@ func TestADocumentKeepsItsFormatWhenItIsParsedAgain_N1_I3(t *testing.T) {
 		}
 	}
 	if _, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
-		Document: &granaryv1.Document{Name: sourceDoc, DisplayName: "Stock 1.2"}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}}); err != nil {
+		Document:   &granaryv1.Document{Name: sourceDoc, DisplayName: "Stock 1.2"},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	reindex("after a rename")
@@ -145,8 +197,10 @@ func TestADocumentKeepsItsFormatWhenItIsParsedAgain_N1_I3(t *testing.T) {
 			t.Errorf("%s has the type %s", d.GetName(), d.GetMediaType())
 		}
 	}
-	if _, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Text{Text: "PK\x03\x04"},
-		Spec: &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: "d", MediaType: "application/zip"}}); err != nil {
+	if _, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: "PK\x03\x04"},
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: "d", MediaType: "application/zip"},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	s.Settle(t, sourceDoc)

@@ -54,7 +54,13 @@ func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance)
 	}
 	for {
 		level, _ := logLevel(cfg.LogLevel)
-		n := &Node{cfg: cfg, logs: logs, log: from.errors.Watch(newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil)), served: make(chan error, 1), inherited: from}
+		n := &Node{
+			cfg:       cfg,
+			logs:      logs,
+			log:       from.errors.Watch(newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil)),
+			served:    make(chan error, 1),
+			inherited: from,
+		}
 		err := n.startParts(ctx)
 		switch {
 		case err == nil:
@@ -78,7 +84,8 @@ func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance)
 
 // abandon stops the node without waiting for its database, and returns its inheritance.
 func (n *Node) abandon(ctx context.Context) inheritance {
-	n.log.Warn("the database was replaced; dropping all state and rejoining", "cause", context.Cause(n.database.Replaced()))
+	n.log.Warn("the database was replaced; dropping all state and rejoining",
+		"cause", context.Cause(n.database.Replaced()))
 	next := n.inherited
 	next.handover, next.port = new(n.database.Handover()), nil
 	if n.lineage.clusterID != "" {

@@ -35,7 +35,8 @@ func (c *Completed) checkRerank() (err error) {
 		return c.checkLocalRerank()
 	}
 	if !slices.Contains(rerank.Providers(), rerank.Provider(c.Rerank.Provider)) {
-		return configErrorf("rerank.provider: %q is not one of local, %s", c.Rerank.Provider, namesOf(rerank.Providers()))
+		return configErrorf("rerank.provider: %q is not one of local, %s",
+			c.Rerank.Provider, namesOf(rerank.Providers()))
 	}
 	if c.rerankKey, err = secretOf("rerank.api_key_file", c.Rerank.APIKeyFile, "GRANARY_RERANK_API_KEY"); err != nil {
 		return err
@@ -49,7 +50,13 @@ func (c *Completed) checkRerank() (err error) {
 // reranker is the service as its client wants to be told.
 func (c *Completed) reranker() rerank.Config {
 	r := c.Rerank
-	return rerank.Config{Provider: rerank.Provider(r.Provider), BaseURL: r.URL, Model: r.Model, APIKey: service.Secret(c.rerankKey), Timeout: r.Timeout}
+	return rerank.Config{
+		Provider: rerank.Provider(r.Provider),
+		BaseURL:  r.URL,
+		Model:    r.Model,
+		APIKey:   service.Secret(c.rerankKey),
+		Timeout:  r.Timeout,
+	}
 }
 
 // newReranker returns what puts hits in their last order; nil if nothing does.

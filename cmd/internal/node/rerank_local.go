@@ -30,7 +30,8 @@ func (n *Node) newLocalReranker() (retrieval.Reranker, error) {
 		return nil, configErrorf("rerank.model: %w", err)
 	}
 	if m.Kind != transformer.CrossEncoder {
-		return nil, configErrorf("rerank.model: %s is an embedding model; use a cross-encoder such as %s", m.Name, hub.RecommendedReranker)
+		return nil, configErrorf("rerank.model: %s is an embedding model; use a cross-encoder such as %s",
+			m.Name, hub.RecommendedReranker)
 	}
 	loaded, err := m.Open(0)
 	if err != nil {

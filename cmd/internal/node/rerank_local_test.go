@@ -19,7 +19,11 @@ import (
 func TestALocalModelReranks_N4(t *testing.T) {
 	t.Setenv(hub.DirVariable, t.TempDir())
 	s := nodetest.Start(t, func(c *node.Config) {
-		c.Rerank = node.RerankConfig{Provider: "local", Model: transformertest.Write(t, "xlm-roberta", transformer.CrossEncoder), Timeout: time.Hour}
+		c.Rerank = node.RerankConfig{
+			Provider: "local",
+			Model:    transformertest.Write(t, "xlm-roberta", transformer.CrossEncoder),
+			Timeout:  time.Hour,
+		}
 	})
 	createKB(t, s, "handbook")
 	s.AddText(t, "handbook", "north", "The north pump needs oil.")
@@ -29,7 +33,8 @@ func TestALocalModelReranks_N4(t *testing.T) {
 		response = search(t, s, "handbook", "pump")
 		return len(response.GetHits()) == 2
 	})
-	if hits := response.GetHits(); response.GetFallbackUsed() != "" || hits[0].GetScore() < hits[1].GetScore() || math.Abs(hits[0].GetScore()-0.5) >= 0.5 {
+	if hits := response.GetHits(); response.GetFallbackUsed() != "" || hits[0].GetScore() < hits[1].GetScore() ||
+		math.Abs(hits[0].GetScore()-0.5) >= 0.5 {
 		t.Errorf("got %v", response)
 	}
 	if !s.Logged("reranked by a local model", "tiny-xlm-roberta") {
@@ -41,8 +46,11 @@ func TestANodeDoesNotStartWithoutItsRerankingModel_N4(t *testing.T) {
 	t.Setenv(hub.DirVariable, t.TempDir())
 	for says, rerank := range map[string]node.RerankConfig{
 		"granary model pull " + hub.RecommendedReranker: {Provider: "local"},
-		"is an embedding model":                         {Provider: "local", Model: transformertest.Write(t, "bert", transformer.Embedder)},
-		"takes no url":                                  {Provider: "local", URL: "http://reranker.invalid"},
+		"is an embedding model": {
+			Provider: "local",
+			Model:    transformertest.Write(t, "bert", transformer.Embedder),
+		},
+		"takes no url": {Provider: "local", URL: "http://reranker.invalid"},
 	} {
 		config := node.Config{Dev: true, Data: t.TempDir(), Listen: "127.0.0.1:0", Rerank: rerank}
 		config.Metrics.Listen, config.Tracing.Endpoint, config.OCR.Provider = "127.0.0.1:0", "none", "none"

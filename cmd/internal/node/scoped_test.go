@@ -56,12 +56,32 @@ func TestAScopedTokenIsDeniedEveryOtherRoute_M2(t *testing.T) {
 	m := newMatrix(t)
 	m.settle()
 	admin := nodetest.Dial(t, m.w.base, strings.TrimPrefix(m.token("acme", "", "admin"), "Bearer "))
-	m.deniesOtherRoutes(t, "Bearer "+mint(t, m.w.base, admin, &granaryv1.TokenScope{KnowledgeBases: []string{m.kb}, User: "u17", CallsPerMinute: 1000}).Token)
+	m.deniesOtherRoutes(
+		t,
+		"Bearer "+mint(
+			t,
+			m.w.base,
+			admin,
+			&granaryv1.TokenScope{KnowledgeBases: []string{m.kb}, User: "u17", CallsPerMinute: 1000},
+		).Token,
+	)
 	m.deniesOtherRoutes(t, "Bearer "+unlimitedPublicKey(t, admin, m.kb))
 }
 
 func (m *matrix) deniesOtherRoutes(t *testing.T, token string) {
-	open := []string{"Search", "Suggest", "ListFacets", "Ask", "GiveFeedback", "GetDocument", "GetDocumentText", "ListChunks", "DownloadDocument", "GetAssistant", "WhoAmI"}
+	open := []string{
+		"Search",
+		"Suggest",
+		"ListFacets",
+		"Ask",
+		"GiveFeedback",
+		"GetDocument",
+		"GetDocumentText",
+		"ListChunks",
+		"DownloadDocument",
+		"GetAssistant",
+		"WhoAmI",
+	}
 	for _, rpc := range everyRPC() {
 		want := connect.CodePermissionDenied
 		switch {
@@ -78,11 +98,26 @@ func (m *matrix) deniesOtherRoutes(t *testing.T, token string) {
 	}
 	for _, row := range doorRows {
 		want := "403"
-		if strings.HasPrefix(row.path, "/mcp") || slices.Contains([]string{"/dify/retrieval", "/v1/chat/completions", "/v1/responses", "/v1/vector_stores/vs_plans/search"}, row.path) ||
+		if strings.HasPrefix(row.path, "/mcp") ||
+			slices.Contains(
+				[]string{
+					"/dify/retrieval",
+					"/v1/chat/completions",
+					"/v1/responses",
+					"/v1/vector_stores/vs_plans/search",
+				},
+				row.path,
+			) ||
 			row.method == http.MethodGet && strings.Contains(row.path, "/files/road-map") {
 			want = "200"
 		}
-		if a := m.knock(row.method, row.path, row.body, token); !strings.HasPrefix(a.text, want) || strings.Contains(a.text, `"isError":true`) {
+		if a := m.knock(
+			row.method,
+			row.path,
+			row.body,
+			token,
+		); !strings.HasPrefix(a.text, want) ||
+			strings.Contains(a.text, `"isError":true`) {
 			t.Errorf("%s %s %s: want %s\n%s", row.method, row.path, row.body, want, a.text)
 		}
 	}
@@ -101,7 +136,10 @@ const (
 
 func newTeamWorld(t *testing.T, edit ...func(*node.Config)) teamWorld {
 	w := teamWorld{nodetest.Start(t, edit...), t}
-	if _, err := w.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: teamKB, KeepVersions: durationpb.New(time.Hour)}); err != nil {
+	if _, err := w.KBs.CreateKnowledgeBase(
+		t.Context(),
+		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: teamKB, KeepVersions: durationpb.New(time.Hour)},
+	); err != nil {
 		t.Fatal(err)
 	}
 	w.put("red", "red", "The red budget is approved.")
@@ -113,8 +151,15 @@ func teamDocument(id string) string { return "knowledgeBases/" + teamKB + "/docu
 
 func (w teamWorld) put(id, team, text string) {
 	w.t.Helper()
-	if _, err := w.Documents.CreateDocument(w.t.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
-		Spec: &granaryv1.DocumentSpec{KnowledgeBase: teamKB, DocumentId: id, DisplayName: id + ".txt", Metadata: map[string]string{"team": team}}}); err != nil {
+	if _, err := w.Documents.CreateDocument(w.t.Context(), &granaryv1.CreateDocumentRequest{
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
+		Spec: &granaryv1.DocumentSpec{
+			KnowledgeBase: teamKB,
+			DocumentId:    id,
+			DisplayName:   id + ".txt",
+			Metadata:      map[string]string{"team": team},
+		},
+	}); err != nil {
 		w.t.Fatal(err)
 	}
 	w.Settle(w.t, teamDocument(id))
@@ -128,7 +173,11 @@ func (w teamWorld) token(scope *granaryv1.TokenScope) *nodetest.Clients {
 
 // find returns the ids of the documents that a search finds, or the reason of its error.
 func (w teamWorld) find(c *nodetest.Clients, filter string) string {
-	r, err := c.Search.Search(w.t.Context(), &granaryv1.SearchRequest{KnowledgeBase: teamKB, Query: "budget", Filter: filter})
+	r, err := c.Search.Search(w.t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: teamKB,
+		Query:         "budget",
+		Filter:        filter,
+	})
 	var ids []string
 	for _, h := range r.GetHits() {
 		ids = append(ids, path.Base(h.GetDocument()))
@@ -142,7 +191,10 @@ func (w teamWorld) open(c *nodetest.Clients, id string, version int64) []string 
 	ctx, name := w.t.Context(), teamDocument(id)
 	_, get := c.Documents.GetDocument(ctx, &granaryv1.GetDocumentRequest{Name: name})
 	_, chunks := c.Documents.ListChunks(ctx, &granaryv1.ListChunksRequest{Parent: name})
-	_, feedback := c.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{KnowledgeBase: teamKB, Feedback: &granaryv1.Feedback{Document: id, Rating: 5}})
+	_, feedback := c.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{
+		KnowledgeBase: teamKB,
+		Feedback:      &granaryv1.Feedback{Document: id, Rating: 5},
+	})
 	text, read := c.Documents.GetDocumentText(ctx, &granaryv1.GetDocumentTextRequest{Name: name, Version: version})
 	stream, err := c.Documents.DownloadDocument(ctx, &granaryv1.DownloadDocumentRequest{Name: name, Version: version})
 	if err != nil {
@@ -150,7 +202,8 @@ func (w teamWorld) open(c *nodetest.Clients, id string, version int64) []string 
 	}
 	defer func() { _ = stream.Close() }()
 	source, download := stream.Receive()
-	return []string{fmt.Sprint(get), fmt.Sprint(chunks), fmt.Sprint(feedback), fmt.Sprintf("%s %v", text.GetText(), read), fmt.Sprintf("%s %v", source.GetData(), download)}
+	return []string{fmt.Sprint(get), fmt.Sprint(chunks), fmt.Sprint(feedback), fmt.Sprintf("%s %v",
+		text.GetText(), read), fmt.Sprintf("%s %v", source.GetData(), download)}
 }
 
 func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
@@ -165,15 +218,23 @@ func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
 		}
 	}
 	for filter, want := range map[string]string{
-		`metadata.team = "blue"`: "", `metadata.team = "blue" OR metadata.team = "red"`: "red", `name : "red"`: "red",
-		`name : "x") OR (name : "blue"`: apierror.ReasonFilterInvalid, `OR metadata.team = "blue"`: apierror.ReasonFilterInvalid,
-		strings.Repeat(`name : "txt" OR `, 127) + `name : "txt"`: "red", // the token's filter does not count toward the limits
+		`metadata.team = "blue"`:                          "",
+		`metadata.team = "blue" OR metadata.team = "red"`: "red",
+		`name : "red"`:                                    "red",
+		`name : "x") OR (name : "blue"`:                   apierror.ReasonFilterInvalid,
+		`OR metadata.team = "blue"`:                       apierror.ReasonFilterInvalid,
+		// the token's filter does not count toward the limits
+		strings.Repeat(`name : "txt" OR `, 127) + `name : "txt"`: "red",
 	} {
 		if got := w.find(red, filter); got != want {
 			t.Errorf("with %.60s: %q, want %q", filter, got, want)
 		}
 	}
-	a, err := ask(t.Context(), red, &granaryv1.AskRequest{KnowledgeBase: teamKB, Question: "budget", History: []*granaryv1.Turn{{Question: "blue secret"}}})
+	a, err := ask(t.Context(), red, &granaryv1.AskRequest{
+		KnowledgeBase: teamKB,
+		Question:      "budget",
+		History:       []*granaryv1.Turn{{Question: "blue secret"}},
+	})
 	if hits := a.found.GetHits(); err != nil || len(hits) != 1 || hits[0].GetDocument() != teamDocument("red") {
 		t.Errorf("an answer rests on %v: %v", hits, err)
 	}
@@ -215,22 +276,42 @@ func TestAScopedTokenHasNoMoreThanItsParentAndEndsWithIt_M2(t *testing.T) {
 	w.CreateKB(t, "other")
 	w.refusesBadScopes()
 	end := time.Now().Add(5 * time.Minute).UTC().Truncate(time.Second)
-	backend, key := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{CreateScopedTokens: true, ExpireTime: timestamppb.New(end),
-		Grants: []*granaryv1.AccessGrant{{Role: "viewer", KnowledgeBase: teamKB}}})
+	backend, key := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{
+		CreateScopedTokens: true,
+		ExpireTime:         timestamppb.New(end),
+		Grants:             []*granaryv1.AccessGrant{{Role: "viewer", KnowledgeBase: teamKB}},
+	})
 	editor, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("editor")})
 	for c, want := range map[*nodetest.Clients]string{backend: apierror.ReasonKnowledgeBaseNotFound, editor: apierror.ReasonPermission} {
-		_, err := c.Access.CreateScopedToken(t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB, "other"}}})
+		_, err := c.Access.CreateScopedToken(
+			t.Context(),
+			&granaryv1.CreateScopedTokenRequest{
+				Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB, "other"}},
+			},
+		)
 		if reasonOrNone(t, err) != want {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	user := mint(t, w.URL, backend, &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, User: "u17", CallsPerMinute: 1_000_000})
-	if who, err := user.Access.WhoAmI(t.Context(), &granaryv1.WhoAmIRequest{}); err != nil || who.GetApiKey() != key || !who.GetExpireTime().AsTime().Equal(end) {
+	user := mint(t, w.URL, backend, &granaryv1.TokenScope{
+		KnowledgeBases: []string{teamKB},
+		User:           "u17",
+		CallsPerMinute: 1_000_000,
+	})
+	if who, err := user.Access.WhoAmI(
+		t.Context(),
+		&granaryv1.WhoAmIRequest{},
+	); err != nil || who.GetApiKey() != key ||
+		!who.GetExpireTime().AsTime().Equal(end) {
 		t.Errorf("%v, %v", who, err)
 	}
 	nodetest.Await(t, "an audit record with the key and the user", func() bool {
-		r, _ := w.Audit.ListAuditEvents(t.Context(), &granaryv1.ListAuditEventsRequest{Filter: &granaryv1.AuditFilter{Principal: "user:u17"}})
-		return len(r.GetEvents()) > 0 && r.GetEvents()[0].GetCredential() == "scoped_token" && r.GetEvents()[0].GetKeyId() == path.Base(key)
+		r, _ := w.Audit.ListAuditEvents(
+			t.Context(),
+			&granaryv1.ListAuditEventsRequest{Filter: &granaryv1.AuditFilter{Principal: "user:u17"}},
+		)
+		return len(r.GetEvents()) > 0 && r.GetEvents()[0].GetCredential() == "scoped_token" &&
+			r.GetEvents()[0].GetKeyId() == path.Base(key)
 	})
 	if _, err := w.Access.RevokeApiKey(t.Context(), &granaryv1.RevokeApiKeyRequest{Name: key}); err != nil {
 		t.Fatal(err)
@@ -240,12 +321,21 @@ func TestAScopedTokenHasNoMoreThanItsParentAndEndsWithIt_M2(t *testing.T) {
 
 func (w teamWorld) refusesBadScopes() {
 	for scope, want := range map[*granaryv1.TokenScope]string{
-		{Filter: "team = "}: apierror.ReasonFilterInvalid, {Filter: "page = 1"}: apierror.ReasonFilterInvalid, {Filter: " "}: apierror.ReasonFilterInvalid,
-		{User: "a\nb"}: apierror.ReasonRequestInvalid, {AllowedOrigins: []string{"https://app.example.com/"}}: apierror.ReasonRequestInvalid,
+		{Filter: "team = "}:  apierror.ReasonFilterInvalid,
+		{Filter: "page = 1"}: apierror.ReasonFilterInvalid,
+		{Filter: " "}:        apierror.ReasonFilterInvalid,
+		{User: "a\nb"}:       apierror.ReasonRequestInvalid,
+		{AllowedOrigins: []string{"https://app.example.com/"}}:           apierror.ReasonRequestInvalid,
 		{Groups: slices.Repeat([]string{strings.Repeat("g", 100)}, 100)}: apierror.ReasonRequestInvalid,
 	} {
 		scope.KnowledgeBases = []string{teamKB}
-		if _, err := w.Access.CreateScopedToken(w.t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: scope}); reasonOrNone(w.t, err) != want {
+		if _, err := w.Access.CreateScopedToken(
+			w.t.Context(),
+			&granaryv1.CreateScopedTokenRequest{Scope: scope},
+		); reasonOrNone(
+			w.t,
+			err,
+		) != want {
 			w.t.Errorf("%.100v: %v, want %s", scope, err, want)
 		}
 	}
@@ -266,14 +356,19 @@ func TestAScopedTokenWorksOnlyFromItsOrigins_M2(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}, "Origin": strings.Fields(origin)}
+			req.Header = http.Header{
+				"Authorization": {"Bearer " + token},
+				"Content-Type":  {"application/json"},
+				"Origin":        strings.Fields(origin),
+			}
 			res, err := client.Do(req)
 			if err != nil {
 				t.Fatal(err)
 			}
 			got, _ := io.ReadAll(res.Body)
 			_ = res.Body.Close()
-			if strings.Contains(string(got), "red.txt") != allowed || (res.StatusCode == http.StatusForbidden) == allowed ||
+			if strings.Contains(string(got), "red.txt") != allowed ||
+				(res.StatusCode == http.StatusForbidden) == allowed ||
 				res.Header.Get("Access-Control-Allow-Origin") != origin {
 				t.Errorf("%s from %q: %s %v %s", route, origin, res.Status, res.Header, got)
 			}
@@ -301,11 +396,22 @@ func TestCredentialsHaveRateLimitsOfTheirOwn_M2(t *testing.T) {
 	for range 2 { // each token counts by itself
 		w.exhaust(w.token(&granaryv1.TokenScope{User: "u17", CallsPerMinute: 3}), 3)
 	}
-	limited, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("viewer"), CallsPerMinute: 5})
+	limited, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{
+		Grants:         roleGrants("viewer"),
+		CallsPerMinute: 5,
+	})
 	w.exhaust(limited, 5)
 
-	backend, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("admin"), CallsPerMinute: 10})
-	user, began := mint(t, w.URL, backend, &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, CallsPerMinute: 1_000_000}), time.Now()
+	backend, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{
+		Grants:         roleGrants("admin"),
+		CallsPerMinute: 10,
+	})
+	user, began := mint(
+		t,
+		w.URL,
+		backend,
+		&granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, CallsPerMinute: 1_000_000},
+	), time.Now()
 	for admitted := 0; w.find(user, "") != apierror.ReasonCallLimit; admitted++ {
 		if admitted > 10*(2+int(time.Since(began)/time.Minute)) {
 			t.Fatalf("a token made %d calls, although its key may make 10 a minute", admitted)
@@ -352,13 +458,21 @@ func TestOneEndUserCannotLockOutTheOthers_M4(t *testing.T) {
 	ok(w.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev",
 		LimitOverrides: &granaryv1.TenantLimits{ApiCallsPerHour: 200, VectorOperationsPerMinute: 20}}))(t)
 	search := func(c *nodetest.Clients, n int) error {
-		_, err := c.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: teamKB, Query: fmt.Sprint("plan ", n),
-			Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()}})
+		_, err := c.Search.Search(t.Context(), &granaryv1.SearchRequest{
+			KnowledgeBase: teamKB,
+			Query:         fmt.Sprint("plan ", n),
+			Retrieval:     &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()},
+		})
 		return err
 	}
 	reasons := make(map[string]bool)
 	for n := range 250 { // a new token for each search
-		r, err := w.Access.CreateScopedToken(t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, User: "u1"}})
+		r, err := w.Access.CreateScopedToken(
+			t.Context(),
+			&granaryv1.CreateScopedTokenRequest{
+				Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, User: "u1"},
+			},
+		)
 		if err == nil {
 			err = search(nodetest.Dial(t, w.URL, r.GetToken()), n)
 		}

@@ -71,7 +71,10 @@ func (s serverSecrets) in(t *testing.T, data []byte) (n int) {
 // wantUsed proves that a node works with these secrets, and returns an API key.
 func (s serverSecrets) wantUsed(t *testing.T, c *nodetest.Clients) string {
 	t.Helper()
-	key, err := c.Access.CreateApiKey(t.Context(), &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}})
+	key, err := c.Access.CreateApiKey(
+		t.Context(),
+		&granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +160,8 @@ func TestI2_LoneNodeKeepsItsSecretsSealed(t *testing.T) {
 func dumpTables(t *testing.T, c *nodetest.Cluster) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	rows, err := c.DB.Query(t.Context(), `SELECT relname::text FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p')`)
+	rows, err := c.DB.Query(t.Context(),
+		`SELECT relname::text FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p')`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,7 +224,14 @@ func TestI2_NodesKeepTheirSecretsSealedInTheDatabase(t *testing.T) {
 	for i, m := range c.Nodes {
 		key := own.wantUsed(t, m.Clients)
 		next := c.Nodes[(i+1)%len(c.Nodes)]
-		if _, err := nodetest.Dial(t, next.URL, key).KBs.ListKnowledgeBases(t.Context(), &granaryv1.ListKnowledgeBasesRequest{}); err != nil {
+		if _, err := nodetest.Dial(
+			t,
+			next.URL,
+			key,
+		).KBs.ListKnowledgeBases(
+			t.Context(),
+			&granaryv1.ListKnowledgeBasesRequest{},
+		); err != nil {
 			t.Errorf("a key made by %s at %s: %v", m.Name, next.Name, err)
 		}
 	}

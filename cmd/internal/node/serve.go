@@ -55,25 +55,33 @@ OLLAMA_MODEL.`,
 	f := cmd.Flags()
 	f.BoolVar(&flags.Dev, "dev", false, "development mode: local signing key, tenant dev, loopback only")
 	f.StringVar(&flags.Node, "node", "", "stable name of this node (default: the host name)")
-	f.StringVar((*string)(&flags.Store), "store", "", "PostgreSQL URL shared by the cluster, or set GRANARY_STORE (default: the embedded store in --data)")
+	f.StringVar((*string)(&flags.Store), "store", "",
+		"PostgreSQL URL shared by the cluster, or set GRANARY_STORE (default: the embedded store in --data)")
 	f.StringVar(&flags.Cluster.Gossip, "gossip", "", "listen address for gossip between nodes (default 127.0.0.1:7946)")
 	f.StringVar(&flags.Cluster.Actors, "actors", "", "listen address for RPCs between nodes (default 127.0.0.1:7947)")
 	f.StringSliceVar(&flags.Cluster.Join, "join", nil, "gossip addresses of seed nodes; one reachable node is enough")
-	f.StringVar(&flags.Cluster.Advertise, "advertise", "", "host name or IP address that other nodes use to reach this node")
-	f.StringSliceVar(&flags.Cluster.Roles, "roles", nil, "node roles: gateway (serves the API), host (owns knowledge bases) (default: both)")
+	f.StringVar(&flags.Cluster.Advertise, "advertise", "",
+		"host name or IP address that other nodes use to reach this node")
+	f.StringSliceVar(&flags.Cluster.Roles, "roles", nil,
+		"node roles: gateway (serves the API), host (owns knowledge bases) (default: both)")
 	f.StringVar(&flags.Cluster.Zone, "zone", "", "availability zone, shown to operators")
 	f.StringVar(&flags.Cluster.CAFile, "cluster-ca", "", "CA certificate file for mutual TLS between nodes")
 	f.StringVar(&flags.Cluster.CertFile, "cluster-cert", "", "this node's certificate file for mutual TLS")
 	f.StringVar(&flags.Cluster.KeyFile, "cluster-key", "", "private key file of --cluster-cert")
 	f.StringVar(&flags.Cluster.GossipKeyFile, "gossip-key-file", "", "file with the gossip encryption keys")
 	f.StringVar(&flags.Data, "data", "", "data directory (default ./data)")
-	f.StringVar(&flags.Tier, "tier", "", "default tier of tenants: starter (default), professional, enterprise (default with --dev), or unlimited")
+	f.StringVar(&flags.Tier, "tier", "",
+		"default tier of tenants: starter (default), professional, enterprise (default with --dev), or unlimited")
 	f.StringVar(&flags.Listen, "listen", "", "listen address of the API and console (default 127.0.0.1:8080)")
-	f.StringVar(&flags.Metrics.Listen, "metrics", "", "listen address of the Prometheus endpoint /metrics, or none (default 127.0.0.1:9464)")
-	f.BoolVar(&flags.PullModel, "pull-model", false, "download the embedding model at startup if the cache lacks it, unless HF_HUB_OFFLINE=1")
-	f.StringVar(&flags.Answers.Provider, "llm-provider", "", "LLM service for chat: openai (and compatible ones) or ollama")
+	f.StringVar(&flags.Metrics.Listen, "metrics", "",
+		"listen address of the Prometheus endpoint /metrics, or none (default 127.0.0.1:9464)")
+	f.BoolVar(&flags.PullModel, "pull-model", false,
+		"download the embedding model at startup if the cache lacks it, unless HF_HUB_OFFLINE=1")
+	f.StringVar(&flags.Answers.Provider, "llm-provider", "",
+		"LLM service for chat: openai (and compatible ones) or ollama")
 	f.StringVar(&flags.Answers.Model, "llm-model", "", "name of the LLM")
-	f.StringVar(&flags.Answers.URL, "llm-url", "", "base URL of the LLM service; its key is read from GRANARY_ANSWERS_API_KEY")
+	f.StringVar(&flags.Answers.URL, "llm-url", "",
+		"base URL of the LLM service; its key is read from GRANARY_ANSWERS_API_KEY")
 	f.StringVar(&file, "config", "", "YAML configuration file")
 	f.StringVar(&flags.LogLevel, "log-level", "", "log level: debug, info, warn or error (default info)")
 	f.StringVar(&flags.LogFormat, "log-format", "", "log format: text or json (default text)")
@@ -235,7 +243,8 @@ func (n *Node) writeDevToken(path string, token auth.Token) error {
 // Welcome says how to go on.
 func (n *Node) Welcome(out io.Writer) error {
 	if n.listener == nil {
-		_, err := fmt.Fprintf(out, "granary is running as node %s; it hosts partitions and does not serve the API\n", n.cfg.Node)
+		_, err := fmt.Fprintf(out, "granary is running as node %s; it hosts partitions and does not serve the API\n",
+			n.cfg.Node)
 		return err
 	}
 	if !n.cfg.Dev {

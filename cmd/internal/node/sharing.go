@@ -92,8 +92,14 @@ const storeRetry = time.Second
 // while it is away serves when it is back, without anybody's help.
 func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error) {
 	err = n.whenReached(ctx, func() error {
-		db, err = postgres.Open(ctx, postgres.Config{URL: n.cfg.Store, Logger: n.log, LeaseTTL: n.cfg.Cluster.Lease, MaxConns: n.cfg.StoreConnections, Breakers: n.breakers,
-			After: n.inherited.handover})
+		db, err = postgres.Open(ctx, postgres.Config{
+			URL:      n.cfg.Store,
+			Logger:   n.log,
+			LeaseTTL: n.cfg.Cluster.Lease,
+			MaxConns: n.cfg.StoreConnections,
+			Breakers: n.breakers,
+			After:    n.inherited.handover,
+		})
 		return err
 	})
 	return db, err
@@ -145,10 +151,18 @@ func (d tenantList) TenantIDs(ctx context.Context, after string, limit int) ([]s
 // kinds are the grains a node hosts.
 func (n *Node) kinds() []cluster.Kind {
 	return []cluster.Kind{
-		{Name: grain.KindTenant, New: n.grains.New,
-			Request: func() proto.Message { return &nodev1.TenantCall{} }, Reply: func() proto.Message { return &nodev1.TenantReply{} }},
-		{Name: grain.KindKB, New: n.grains.New,
-			Request: func() proto.Message { return &nodev1.KnowledgeBaseCall{} }, Reply: func() proto.Message { return &nodev1.KnowledgeBaseReply{} }},
+		{
+			Name:    grain.KindTenant,
+			New:     n.grains.New,
+			Request: func() proto.Message { return &nodev1.TenantCall{} },
+			Reply:   func() proto.Message { return &nodev1.TenantReply{} },
+		},
+		{
+			Name:    grain.KindKB,
+			New:     n.grains.New,
+			Request: func() proto.Message { return &nodev1.KnowledgeBaseCall{} },
+			Reply:   func() proto.Message { return &nodev1.KnowledgeBaseReply{} },
+		},
 	}
 }
 
@@ -158,9 +172,23 @@ func (n *Node) sharing(waker *grain.Waker) (*cluster.Shared, error) {
 		return nil, nil
 	}
 	k := &n.cfg.Cluster
-	out := &cluster.Shared{Store: n.database, Errors: grain.ErrorCodec{}, Listen: k.Actors, Zone: k.Zone, Version: cmp.Or(n.cfg.Doubles.Version, version()), Format: kb.FormatNewest,
-		Routes: !n.cfg.is(roleHost), Timing: n.cfg.timing(), Changed: waker.Kick, Describe: n.describe, TenantKind: grain.KindTenant,
-		Gossip: cluster.GossipConfig{Bind: k.Gossip}, Clock: n.cfg.Doubles.Clock, PeerTimeout: n.cfg.Doubles.PeerTimeout, Table: n.cfg.Doubles.Table}
+	out := &cluster.Shared{
+		Store:       n.database,
+		Errors:      grain.ErrorCodec{},
+		Listen:      k.Actors,
+		Zone:        k.Zone,
+		Version:     cmp.Or(n.cfg.Doubles.Version, version()),
+		Format:      kb.FormatNewest,
+		Routes:      !n.cfg.is(roleHost),
+		Timing:      n.cfg.timing(),
+		Changed:     waker.Kick,
+		Describe:    n.describe,
+		TenantKind:  grain.KindTenant,
+		Gossip:      cluster.GossipConfig{Bind: k.Gossip},
+		Clock:       n.cfg.Doubles.Clock,
+		PeerTimeout: n.cfg.Doubles.PeerTimeout,
+		Table:       n.cfg.Doubles.Table,
+	}
 	before := n.inherited.member
 	out.Database, out.Boot, out.Routes = peerDatabase{n.database, n}, before.Boot, out.Routes || before.Drained
 	out.Gossip.Cluster, out.Gossip.Join = n.lineage.clusterID, slices.Concat(k.Join, before.Seeds)

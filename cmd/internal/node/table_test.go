@@ -36,7 +36,10 @@ func TestC5_RowsOfALongTableAreFoundUnderTheirHeader(t *testing.T) {
 	}
 	umlaut := strings.Index(source, "Ö") // of two bytes: from the second on, the text begins behind it
 	for asked, offset := range map[int]int{0: 0, strings.Index(source, "FUND097"): strings.Index(source, "FUND097"), umlaut + 1: umlaut + 2} {
-		text, err := s.Documents.GetDocumentText(t.Context(), &granaryv1.GetDocumentTextRequest{Name: doc.GetName(), Offset: int64(asked)})
+		text, err := s.Documents.GetDocumentText(t.Context(), &granaryv1.GetDocumentTextRequest{
+			Name:   doc.GetName(),
+			Offset: int64(asked),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

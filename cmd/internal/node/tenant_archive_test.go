@@ -22,7 +22,10 @@ import (
 
 func exportTenant(t *testing.T, c *nodetest.Clients) []byte {
 	t.Helper()
-	stream, err := c.Archives.ExportTenant(t.Context(), &granaryv1.ExportTenantRequest{Compression: granaryv1.Compression_COMPRESSION_NONE})
+	stream, err := c.Archives.ExportTenant(
+		t.Context(),
+		&granaryv1.ExportTenantRequest{Compression: granaryv1.Compression_COMPRESSION_NONE},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +43,12 @@ func exportTenant(t *testing.T, c *nodetest.Clients) []byte {
 	}
 }
 
-func importTenant(t *testing.T, c *nodetest.Clients, spec *granaryv1.ImportTenantSpec, data []byte) (*granaryv1.ImportTenantResponse, error) {
+func importTenant(
+	t *testing.T,
+	c *nodetest.Clients,
+	spec *granaryv1.ImportTenantSpec,
+	data []byte,
+) (*granaryv1.ImportTenantResponse, error) {
 	t.Helper()
 	stream, err := c.Archives.ImportTenant(t.Context())
 	if err != nil {
@@ -103,8 +111,13 @@ func (c *tenantContent) Part(id string, _ archive.Summary) error {
 func tenantContentOf(t *testing.T, data []byte) *tenantContent {
 	t.Helper()
 	c := &tenantContent{}
-	if _, err := archive.ReadTenant(bytes.NewReader(data), archive.TenantLimits{KnowledgeBases: 10, Workspaces: 10, Bindings: 10, Keys: 10,
-		Part: archive.Limits{Documents: 1000, SourceSize: 1 << 20, SourceBytes: 1 << 24}}, c); err != nil {
+	if _, err := archive.ReadTenant(bytes.NewReader(data), archive.TenantLimits{
+		KnowledgeBases: 10,
+		Workspaces:     10,
+		Bindings:       10,
+		Keys:           10,
+		Part:           archive.Limits{Documents: 1000, SourceSize: 1 << 20, SourceBytes: 1 << 24},
+	}, c); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -117,19 +130,37 @@ func furnish(t *testing.T, s *nodetest.Server) {
 	ok := func(_ any, e error) { err = errors.Join(err, e) }
 	ok(s.Tenants.UpdateTenantConfig(t.Context(), &granaryv1.UpdateTenantConfigRequest{DefaultConfig: &granaryv1.Config{
 		Retrieval: &granaryv1.RetrievalConfig{TopN: proto.Int32(7)}}}))
-	ok(s.Access.UpdateWorkspace(t.Context(), &granaryv1.UpdateWorkspaceRequest{Workspace: &granaryv1.Workspace{Name: "default", DisplayName: "All"}}))
-	ok(s.Access.CreateWorkspace(t.Context(), &granaryv1.CreateWorkspaceRequest{WorkspaceId: "legal", DisplayName: "Legal"}))
+	ok(s.Access.UpdateWorkspace(t.Context(), &granaryv1.UpdateWorkspaceRequest{Workspace: &granaryv1.Workspace{
+		Name:        "default",
+		DisplayName: "All",
+	}}))
+	ok(s.Access.CreateWorkspace(t.Context(), &granaryv1.CreateWorkspaceRequest{
+		WorkspaceId: "legal",
+		DisplayName: "Legal",
+	}))
 	ok(s.Access.CreateWorkspace(t.Context(), &granaryv1.CreateWorkspaceRequest{WorkspaceId: "empty"}))
 	for _, b := range []*granaryv1.RoleBinding{
-		{Subject: "ada", Grant: &granaryv1.AccessGrant{Role: "admin"}}, {Subject: "ada", Grant: &granaryv1.AccessGrant{Role: "viewer", Workspace: "legal"}},
+		{Subject: "ada", Grant: &granaryv1.AccessGrant{Role: "admin"}}, {
+			Subject: "ada",
+			Grant:   &granaryv1.AccessGrant{Role: "viewer", Workspace: "legal"},
+		},
 		{Subject: "bob@example.com", Grant: &granaryv1.AccessGrant{Role: "editor", KnowledgeBase: "contracts"}},
 		{Subject: "eve", Grant: &granaryv1.AccessGrant{Role: "viewer", Workspace: "legal", KnowledgeBase: "contracts"}},
 	} {
 		ok(s.Access.SetRoleBinding(t.Context(), &granaryv1.SetRoleBindingRequest{Binding: b}))
 	}
-	ok(s.Access.CreateApiKey(t.Context(), &granaryv1.CreateApiKeyRequest{DisplayName: "ci", Grants: []*granaryv1.AccessGrant{{Role: "viewer", Workspace: "legal"}}}))
-	ok(s.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "contracts", DisplayName: "Contracts", Description: "of all",
-		Workspace: "legal", Retention: &granaryv1.Retention{MaxAge: durationpb.New(1000 * time.Hour)}, Config: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: proto.Int32(3)}}}))
+	ok(s.Access.CreateApiKey(t.Context(), &granaryv1.CreateApiKeyRequest{
+		DisplayName: "ci",
+		Grants:      []*granaryv1.AccessGrant{{Role: "viewer", Workspace: "legal"}},
+	}))
+	ok(s.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{
+		KnowledgeBaseId: "contracts",
+		DisplayName:     "Contracts",
+		Description:     "of all",
+		Workspace:       "legal",
+		Retention:       &granaryv1.Retention{MaxAge: durationpb.New(1000 * time.Hour)},
+		Config:          &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: proto.Int32(3)}},
+	}))
 	ok(s.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "notes"}))
 	if err != nil {
 		t.Fatal(err)
@@ -144,8 +175,10 @@ func furnish(t *testing.T, s *nodetest.Server) {
 			t.Fatal(err)
 		}
 		if i == 0 {
-			d, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "notes"},
-				Source: &granaryv1.CreateDocumentRequest_File{File: f.GetFile().GetName()}})
+			d, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
+				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "notes"},
+				Source: &granaryv1.CreateDocumentRequest_File{File: f.GetFile().GetName()},
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -174,7 +207,11 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 	if err != nil || check.GetRoleBindings() != 4 {
 		t.Fatalf("checked: %v %v", check, err)
 	}
-	if r, err := to.Access.ListRoleBindings(t.Context(), &granaryv1.ListRoleBindingsRequest{}); err != nil || len(r.GetBindings()) != 0 {
+	if r, err := to.Access.ListRoleBindings(
+		t.Context(),
+		&granaryv1.ListRoleBindingsRequest{},
+	); err != nil ||
+		len(r.GetBindings()) != 0 {
 		t.Errorf("a check gave roles: %v %v", r, err)
 	}
 	var first *granaryv1.ImportTenantResponse
@@ -186,7 +223,10 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 		if first == nil {
 			first = got
 		}
-		if !proto.Equal(got, first) || len(got.GetKnowledgeBases()) != 2 || got.GetWorkspaces() != 3 || got.GetRoleBindings() != 4 || got.GetApiKeys() != 1 || !got.GetDefaultConfig() {
+		if !proto.Equal(got, first) || len(got.GetKnowledgeBases()) != 2 || got.GetWorkspaces() != 3 ||
+			got.GetRoleBindings() != 4 ||
+			got.GetApiKeys() != 1 ||
+			!got.GetDefaultConfig() {
 			t.Errorf("imported %v", got)
 		}
 	}
@@ -204,7 +244,8 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 		t.Errorf("keys %+v, %+v", a.access.Keys, b.access.Keys)
 	}
 	a.access.Keys = nil
-	if len(a.parts) != 3 || len(a.parts[""].docs) != 3 || a.parts["contracts"].kb.Workspace != "legal" || !strings.Contains(a.config, "7") {
+	if len(a.parts) != 3 || len(a.parts[""].docs) != 3 || a.parts["contracts"].kb.Workspace != "legal" ||
+		!strings.Contains(a.config, "7") {
 		t.Errorf("exported %+v", a)
 	}
 	if !reflect.DeepEqual(a, b) {
@@ -219,7 +260,10 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 			t.Errorf("file %s: %v", f.ID, err)
 		}
 	}
-	if _, err := to.Files.DeleteFile(t.Context(), &granaryv1.DeleteFileRequest{Name: a.parts[""].docs[0].ID}); err != nil {
+	if _, err := to.Files.DeleteFile(
+		t.Context(),
+		&granaryv1.DeleteFileRequest{Name: a.parts[""].docs[0].ID},
+	); err != nil {
 		t.Error(err)
 	}
 	if got := names(search(t, to, "notes", "deep harbour")); slices.Contains(got, "harbour0.txt") {
@@ -238,27 +282,44 @@ func TestABadTenantArchiveGivesNoRoles_I3(t *testing.T) {
 	furnish(t, from)
 	data := exportTenant(t, from.Clients)
 	for name, bad := range map[string][]byte{
-		"nothing": nil, "cut off": data[:len(data)-2048], "cut off inside an entry": data[:512+20], "noise": bytes.Repeat([]byte("noise"), 1000),
-		"a role changed":      bytes.Replace(data, []byte(`"role":"viewer"`), []byte(`"role":"editor"`), 1),
-		"a reserved subject":  bytes.Replace(data, []byte(`"bob@example.com"`), []byte(`"operator:boss.."`), 1),
-		"a knowledge base's":  exportKB(t, from.Clients, "notes", granaryv1.Compression_COMPRESSION_NONE),
-		"a source changed":    bytes.Replace(data, []byte("from the north"), []byte("from the south"), 1),
-		"a config of nothing": bytes.Replace(data, []byte(`"topN": 7`), []byte(`"topN":-7`), 1),
+		"nothing":                 nil,
+		"cut off":                 data[:len(data)-2048],
+		"cut off inside an entry": data[:512+20],
+		"noise":                   bytes.Repeat([]byte("noise"), 1000),
+		"a role changed":          bytes.Replace(data, []byte(`"role":"viewer"`), []byte(`"role":"editor"`), 1),
+		"a reserved subject":      bytes.Replace(data, []byte(`"bob@example.com"`), []byte(`"operator:boss.."`), 1),
+		"a knowledge base's":      exportKB(t, from.Clients, "notes", granaryv1.Compression_COMPRESSION_NONE),
+		"a source changed":        bytes.Replace(data, []byte("from the north"), []byte("from the south"), 1),
+		"a config of nothing":     bytes.Replace(data, []byte(`"topN": 7`), []byte(`"topN":-7`), 1),
 	} {
 		_, err := importTenant(t, to.Clients, &granaryv1.ImportTenantSpec{}, bad)
 		if err == nil {
 			t.Errorf("%s was taken", name)
 			continue
 		}
-		if why := reason(t, err); why != "ARCHIVE_INVALID" && (name != "a config of nothing" || why != "CONFIG_INVALID" && why != "REQUEST_INVALID") &&
+		if why := reason(
+			t,
+			err,
+		); why != "ARCHIVE_INVALID" &&
+			(name != "a config of nothing" || why != "CONFIG_INVALID" && why != "REQUEST_INVALID") &&
 			why != "KNOWLEDGE_BASE_EXISTS" { // of an earlier one that was whole
 			t.Errorf("%s: %v", name, err)
 		}
-		if r, err := to.Access.ListRoleBindings(t.Context(), &granaryv1.ListRoleBindingsRequest{}); err != nil || len(r.GetBindings()) != 0 {
+		if r, err := to.Access.ListRoleBindings(
+			t.Context(),
+			&granaryv1.ListRoleBindingsRequest{},
+		); err != nil ||
+			len(r.GetBindings()) != 0 {
 			t.Fatalf("%s gave roles: %v %v", name, r, err)
 		}
 	}
-	if _, err := importTenant(t, from.Clients, &granaryv1.ImportTenantSpec{}, data); err == nil || reason(t, err) != "KNOWLEDGE_BASE_EXISTS" {
+	if _, err := importTenant(
+		t,
+		from.Clients,
+		&granaryv1.ImportTenantSpec{},
+		data,
+	); err == nil ||
+		reason(t, err) != "KNOWLEDGE_BASE_EXISTS" {
 		t.Errorf("over what is there: %v", err)
 	}
 }

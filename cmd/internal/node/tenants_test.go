@@ -51,15 +51,23 @@ func TestOnlyTenantsThatWereCreatedGetInWhereItIsSaidSo_B1(t *testing.T) {
 	if got := refusedFor(t, acme); got != apierror.ReasonUnauthenticated {
 		t.Errorf("before it is created: %q", got)
 	}
-	if _, err := s.Operator.Admin.CreateTenant(t.Context(), &granaryv1.CreateTenantRequest{TenantId: "acme", Tier: "starter"}); err != nil {
+	if _, err := s.Operator.Admin.CreateTenant(
+		t.Context(),
+		&granaryv1.CreateTenantRequest{TenantId: "acme", Tier: "starter"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "acme gets in", func() bool { return refusedFor(t, acme) == "" })
 	acme.CreateKB(t, "handbook")
-	if _, err := s.Operator.Admin.DeleteTenant(t.Context(), &granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(0)}); err != nil {
+	if _, err := s.Operator.Admin.DeleteTenant(
+		t.Context(),
+		&granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(0)},
+	); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Await(t, "acme is erased and unknown", func() bool { return refusedFor(t, acme) == apierror.ReasonUnauthenticated })
+	nodetest.Await(t, "acme is erased and unknown", func() bool {
+		return refusedFor(t, acme) == apierror.ReasonUnauthenticated
+	})
 	list, err := s.Operator.Admin.ListTenants(t.Context(), &granaryv1.ListTenantsRequest{})
 	if err != nil || strings.Contains(list.String(), "acme") {
 		t.Errorf("listed: %v %v", list, err)
@@ -74,13 +82,19 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 	admin := func(m *nodetest.Member) *nodetest.Clients { return nodetest.Dial(t, m.URL, c.Token("acme", "admin")) }
 	a1, a2 := admin(n1), admin(n2)
 	operate := n1.Operator.Admin
-	if _, err := operate.CreateTenant(t.Context(), &granaryv1.CreateTenantRequest{TenantId: "acme", Tier: "professional"}); err != nil {
+	if _, err := operate.CreateTenant(
+		t.Context(),
+		&granaryv1.CreateTenantRequest{TenantId: "acme", Tier: "professional"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	a2.CreateKB(t, "handbook")
 	a1.Settle(t, a2.AddText(t, "handbook", "leave", "Parental leave is twelve months.").GetName())
 
-	key, err := a1.Access.CreateApiKey(t.Context(), &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer", KnowledgeBase: "handbook"}}})
+	key, err := a1.Access.CreateApiKey(t.Context(), &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{
+		Role:          "viewer",
+		KnowledgeBase: "handbook",
+	}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,18 +104,26 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 			t.Errorf("a new key: %q", got)
 		}
 	}
-	if _, err := a1.Access.RevokeApiKey(t.Context(), &granaryv1.RevokeApiKeyRequest{Name: key.GetApiKey().GetName()}); err != nil {
+	if _, err := a1.Access.RevokeApiKey(
+		t.Context(),
+		&granaryv1.RevokeApiKeyRequest{Name: key.GetApiKey().GetName()},
+	); err != nil {
 		t.Fatal(err)
 	}
 	within(t, "the key is refused", func() bool {
-		return refusedFor(t, k1) == apierror.ReasonUnauthenticated && refusedFor(t, k2) == apierror.ReasonUnauthenticated
+		return refusedFor(t, k1) == apierror.ReasonUnauthenticated &&
+			refusedFor(t, k2) == apierror.ReasonUnauthenticated
 	})
 
-	if _, err := operate.SuspendTenant(t.Context(), &granaryv1.SuspendTenantRequest{Name: "acme", Reason: "unpaid"}); err != nil {
+	if _, err := operate.SuspendTenant(
+		t.Context(),
+		&granaryv1.SuspendTenantRequest{Name: "acme", Reason: "unpaid"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	within(t, "acme is locked out", func() bool {
-		return refusedFor(t, a1) == apierror.ReasonTenantSuspended && refusedFor(t, a2) == apierror.ReasonTenantSuspended
+		return refusedFor(t, a1) == apierror.ReasonTenantSuspended &&
+			refusedFor(t, a2) == apierror.ReasonTenantSuspended
 	})
 	if got := refusedFor(t, n2.Clients); got != "" {
 		t.Errorf("another tenant: %q", got)
@@ -112,7 +134,10 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 	within(t, "acme is back", func() bool { return refusedFor(t, a1) == "" && refusedFor(t, a2) == "" })
 
 	before := keyOf(t, n1, "acme")
-	if _, err := n2.Operator.Admin.DeleteTenant(t.Context(), &granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(0)}); err != nil {
+	if _, err := n2.Operator.Admin.DeleteTenant(
+		t.Context(),
+		&granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(0)},
+	); err != nil {
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "acme is erased and its name is free", func() bool {
@@ -124,7 +149,11 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 	}
 	within(t, "the next acme gets in", func() bool { return refusedFor(t, a1) == "" && refusedFor(t, a2) == "" })
 	a1.CreateKB(t, "handbook") // the name is free
-	if r, err := a2.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "parental leave"}); err != nil || len(r.GetHits()) > 0 {
+	if r, err := a2.Search.Search(
+		t.Context(),
+		&granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "parental leave"},
+	); err != nil ||
+		len(r.GetHits()) > 0 {
 		t.Errorf("the next acme finds %v, %v", r.GetHits(), err)
 	}
 }

@@ -29,8 +29,14 @@ func certificate(t *testing.T, dir string) (certFile, keyFile string, pool *x509
 	if err != nil {
 		t.Fatal(err)
 	}
-	tmpl := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true}
+	tmpl := &x509.Certificate{
+		SerialNumber:          big.NewInt(1),
+		NotBefore:             time.Now().Add(-time.Hour),
+		NotAfter:              time.Now().Add(time.Hour),
+		IPAddresses:           []net.IP{net.IPv4(127, 0, 0, 1)},
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, &key.PublicKey, key)
 	if err != nil {
 		t.Fatal(err)
@@ -73,8 +79,12 @@ func TestPlainTextIsForLoopbackOnly(t *testing.T) {
 func TestServesTLSWithHTTP2(t *testing.T) {
 	dir := t.TempDir()
 	certFile, keyFile, pool := certificate(t, dir)
-	cfg, err := node.Config{Data: filepath.Join(dir, "data"), Listen: "127.0.0.1:0", Auth: node.AuthConfig{KeyFile: filepath.Join(dir, "key")},
-		TLS: node.TLSConfig{CertFile: certFile, KeyFile: keyFile}}.Complete()
+	cfg, err := node.Config{
+		Data:   filepath.Join(dir, "data"),
+		Listen: "127.0.0.1:0",
+		Auth:   node.AuthConfig{KeyFile: filepath.Join(dir, "key")},
+		TLS:    node.TLSConfig{CertFile: certFile, KeyFile: keyFile},
+	}.Complete()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,8 +120,13 @@ func TestServesTLSWithHTTP2(t *testing.T) {
 func TestAReplacedCertificateIsShownWithoutARestart_I2(t *testing.T) {
 	dir := t.TempDir()
 	certFile, keyFile, first := certificate(t, dir)
-	cfg, err := node.Config{Data: filepath.Join(dir, "data"), Listen: "127.0.0.1:0", Auth: node.AuthConfig{KeyFile: filepath.Join(dir, "signing-key")},
-		TLS: node.TLSConfig{CertFile: certFile, KeyFile: keyFile}, Metrics: node.MetricsConfig{Listen: "127.0.0.1:0"}}.Complete()
+	cfg, err := node.Config{
+		Data:    filepath.Join(dir, "data"),
+		Listen:  "127.0.0.1:0",
+		Auth:    node.AuthConfig{KeyFile: filepath.Join(dir, "signing-key")},
+		TLS:     node.TLSConfig{CertFile: certFile, KeyFile: keyFile},
+		Metrics: node.MetricsConfig{Listen: "127.0.0.1:0"},
+	}.Complete()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +175,10 @@ func TestAReplacedCertificateIsShownWithoutARestart_I2(t *testing.T) {
 
 // trusting is a client that knows one certificate.
 func trusting(pool *x509.CertPool) *http.Client {
-	return &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}, ForceAttemptHTTP2: true}}
+	return &http.Client{Transport: &http.Transport{
+		TLSClientConfig:   &tls.Config{RootCAs: pool},
+		ForceAttemptHTTP2: true,
+	}}
 }
 
 // greets tells whether a new connection gets a certificate that is known.

@@ -92,5 +92,11 @@ func (f *issueFlags) issue() (auth.Token, error) {
 	if f.operator {
 		return authority.IssueOperator(auth.OperatorGrant{Subject: f.subject, Life: f.life})
 	}
-	return authority.Issue(auth.Grant{Tenant: f.tenant, Subject: f.subject, Roles: []string{f.role}, Groups: f.groups, Life: f.life})
+	return authority.Issue(auth.Grant{
+		Tenant:  f.tenant,
+		Subject: f.subject,
+		Roles:   []string{f.role},
+		Groups:  f.groups,
+		Life:    f.life,
+	})
 }

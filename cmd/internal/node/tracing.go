@@ -53,7 +53,8 @@ func (c *Completed) checkTracing() error {
 		return nil
 	}
 	named := t.Endpoint != ""
-	if !named && (otelValue("ENDPOINT") == "" || os.Getenv("OTEL_TRACES_EXPORTER") == "none" || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")) {
+	if !named &&
+		(otelValue("ENDPOINT") == "" || os.Getenv("OTEL_TRACES_EXPORTER") == "none" || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")) {
 		if t.HeadersFile != "" || t.CAFile != "" || t.CertFile != "" || t.Protocol != "" || t.Sample != nil {
 			return configErrorf("tracing.endpoint is required")
 		}
@@ -131,7 +132,15 @@ func (n *Node) startTracing(ctx context.Context) error {
 		}
 		n.push("tracing", func(ctx context.Context) error { sender.Stop(ctx); return nil })
 		n.spans, n.tracer = sender, sender.Tracer()
-		n.log.Info("exporting traces", "address", n.cfg.tracing.Address.Host, "protocol", string(n.cfg.tracing.Protocol), "share", n.cfg.tracing.Sampling.Share)
+		n.log.Info(
+			"exporting traces",
+			"address",
+			n.cfg.tracing.Address.Host,
+			"protocol",
+			string(n.cfg.tracing.Protocol),
+			"share",
+			n.cfg.tracing.Sampling.Share,
+		)
 	}
 	return n.metrics.Tracing(n.spans.Stats)
 }

@@ -68,22 +68,38 @@ func TestF3_TheEnvironmentOfOpenTelemetryIsTakenUp(t *testing.T) {
 		config node.TracingConfig
 		wrong  string // a part of the error
 	}{
-		"nothing":                {},
-		"variables":              {env: map[string]string{"ENDPOINT": "http://collector:4317", "HEADERS": "a=b"}},
-		"wrong variables":        {env: map[string]string{"ENDPOINT": "collector:4317", "HEADERS": "sesame"}},
-		"settings for nobody":    {config: node.TracingConfig{Sample: &two}, wrong: "tracing.endpoint is required"},
-		"a wrong address":        {config: node.TracingConfig{Endpoint: "https://a:sesame@collector"}, wrong: "tracing.endpoint"},
-		"a wrong share":          {config: node.TracingConfig{Endpoint: "http://collector", Sample: &two}, wrong: "tracing.sample"},
-		"a wrong protocol":       {config: node.TracingConfig{Endpoint: "http://collector", Protocol: "udp"}, wrong: "tracing.protocol"},
-		"wrong headers":          {config: node.TracingConfig{Endpoint: "http://collector", HeadersFile: headers}, wrong: "tracing.headers_file"},
-		"a key and no authority": {config: node.TracingConfig{Endpoint: "http://collector", CertFile: headers}, wrong: "tracing.cert_file"},
+		"nothing":             {},
+		"variables":           {env: map[string]string{"ENDPOINT": "http://collector:4317", "HEADERS": "a=b"}},
+		"wrong variables":     {env: map[string]string{"ENDPOINT": "collector:4317", "HEADERS": "sesame"}},
+		"settings for nobody": {config: node.TracingConfig{Sample: &two}, wrong: "tracing.endpoint is required"},
+		"a wrong address": {
+			config: node.TracingConfig{Endpoint: "https://a:sesame@collector"},
+			wrong:  "tracing.endpoint",
+		},
+		"a wrong share": {
+			config: node.TracingConfig{Endpoint: "http://collector", Sample: &two},
+			wrong:  "tracing.sample",
+		},
+		"a wrong protocol": {
+			config: node.TracingConfig{Endpoint: "http://collector", Protocol: "udp"},
+			wrong:  "tracing.protocol",
+		},
+		"wrong headers": {
+			config: node.TracingConfig{Endpoint: "http://collector", HeadersFile: headers},
+			wrong:  "tracing.headers_file",
+		},
+		"a key and no authority": {
+			config: node.TracingConfig{Endpoint: "http://collector", CertFile: headers},
+			wrong:  "tracing.cert_file",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for variable, value := range c.env {
 				t.Setenv("OTEL_EXPORTER_OTLP_"+variable, value)
 			}
 			_, err := node.Config{Dev: true, Tracing: c.config}.Complete()
-			if (err != nil) != (c.wrong != "") || err != nil && (!strings.Contains(err.Error(), c.wrong) || strings.Contains(err.Error(), "sesame")) {
+			if (err != nil) != (c.wrong != "") ||
+				err != nil && (!strings.Contains(err.Error(), c.wrong) || strings.Contains(err.Error(), "sesame")) {
 				t.Errorf("%v", err)
 			}
 		})
@@ -148,13 +164,21 @@ func TestF3_OneTraceHasTheWholeWayOfADocument(t *testing.T) {
 	r, web := tracingtest.Start(t), newServices(t)
 	link := proxytest.NewLink(t, web.Listener.Addr().String())
 	s := nodetest.Start(t, traced(r), func(c *node.Config) {
-		c.Embedding = node.EmbedderConfig{Provider: "openai", URL: "http://" + link.Addr() + "/v1", Model: "m", Dims: 3, Timeout: time.Second}
+		c.Embedding = node.EmbedderConfig{
+			Provider: "openai",
+			URL:      "http://" + link.Addr() + "/v1",
+			Model:    "m",
+			Dims:     3,
+			Timeout:  time.Second,
+		}
 		c.Fetch.Ports = []uint16{uint16(web.Listener.Addr().(*net.TCPAddr).Port)}
 	})
 	createKB(t, s, "handbook")
 	link.Cut()
 	d := s.AddURL(t, "handbook", web.URL+"/page-of-a-tenant").GetName()
-	nodetest.Await(t, "the page is found by its words", func() bool { return len(search(t, s, "handbook", "barley").GetHits()) > 0 })
+	nodetest.Await(t, "the page is found by its words", func() bool {
+		return len(search(t, s, "handbook", "barley").GetHits()) > 0
+	})
 	s.Stop()
 	link.Mend()
 	s.Restart()
@@ -178,11 +202,13 @@ func TestF3_OneTraceHasTheWholeWayOfADocument(t *testing.T) {
 		t.Fatalf("%d runs are in the trace, one before and one after the restart are right", len(runs))
 	}
 	first, last := runs[0], runs[len(runs)-1]
-	if first.Parent == "" || first.Attributes["kb.id"] != "handbook" || first.Attributes["user.id"] != "dev" || first.Attributes["operation"] != "kb_creation" {
+	if first.Parent == "" || first.Attributes["kb.id"] != "handbook" || first.Attributes["user.id"] != "dev" ||
+		first.Attributes["operation"] != "kb_creation" {
 		t.Errorf("%+v", first)
 	}
 	source := child(t, all, first, "source_processing")
-	if source.Attributes["source.validation_status"] != "success" || source.Attributes["source.processing_time_seconds"] == "" ||
+	if source.Attributes["source.validation_status"] != "success" ||
+		source.Attributes["source.processing_time_seconds"] == "" ||
 		!slices.Equal(source.Events, []string{"source_validation_started", "source_processing_completed"}) {
 		t.Errorf("%+v", source)
 	}
@@ -213,7 +239,10 @@ func TestF3_ATraceCrossesNodes(t *testing.T) {
 	kb := c.KBs(owner, "dev", "far", 1)[0]
 	through.CreateKB(t, kb)
 	through.Settle(t, through.AddText(t, kb, "a.md", rotation).GetName())
-	if _, err := through.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: kb, Query: "keys"}); err != nil {
+	if _, err := through.Search.Search(
+		t.Context(),
+		&granaryv1.SearchRequest{KnowledgeBase: kb, Query: "keys"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range c.Nodes {

@@ -17,7 +17,8 @@ import (
 // report gives the total of the last days, as an operator sees it.
 func report(t *testing.T, s *nodetest.Server, tenant string) *granaryv1.UsageFigures {
 	t.Helper()
-	r, err := s.Operator.Cluster.GetUsageReport(t.Context(), &granaryv1.GetUsageReportRequest{Days: 2, Tenant: tenant}) // the test may run at midnight
+	// the test may run at midnight
+	r, err := s.Operator.Cluster.GetUsageReport(t.Context(), &granaryv1.GetUsageReportRequest{Days: 2, Tenant: tenant})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +43,10 @@ func TestF2_ReportsAreExactAcrossNodesAndRestarts(t *testing.T) {
 	ask := func(c *nodetest.Clients, within time.Duration) {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
-		if _, err := c.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "signing key"}); err == nil {
+		if _, err := c.Search.Search(
+			ctx,
+			&granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "signing key"},
+		); err == nil {
 			searches.Add(1)
 		}
 	}
@@ -72,11 +76,19 @@ func TestF2_ReportsAreExactAcrossNodesAndRestarts(t *testing.T) {
 		r = report(t, one.Server, "")
 		return r.GetCalls() >= calls.Load()
 	})
-	if r.GetCalls() != calls.Load() || r.GetSearches() != searches.Load() || r.GetActiveUsersMonth() != 1 || r.GetDocumentsProcessed() != 2 ||
-		r.GetKnowledgeBasesCreated() != 1 || r.GetKnowledgeBaseCompletion() != 1 || r.GetDocumentProcessingSeconds() <= 0 {
+	if r.GetCalls() != calls.Load() || r.GetSearches() != searches.Load() || r.GetActiveUsersMonth() != 1 ||
+		r.GetDocumentsProcessed() != 2 ||
+		r.GetKnowledgeBasesCreated() != 1 ||
+		r.GetKnowledgeBaseCompletion() != 1 ||
+		r.GetDocumentProcessingSeconds() <= 0 {
 		t.Errorf("after %d calls and %d searches the report says %v", calls.Load(), searches.Load(), r)
 	}
-	if dev := report(t, two.Server, "dev"); dev.GetCalls() != r.GetCalls() || report(t, two.Server, "other").GetCalls() != 0 {
+	if dev := report(
+		t,
+		two.Server,
+		"dev",
+	); dev.GetCalls() != r.GetCalls() ||
+		report(t, two.Server, "other").GetCalls() != 0 {
 		t.Errorf("of the tenant: %v", dev)
 	}
 }
@@ -89,7 +101,11 @@ func TestC6_FeedbackIsKeptListedAndCounted_F2(t *testing.T) {
 	s.CreateKB(t, "handbook")
 	doc := s.Settle(t, s.AddText(t, "handbook", "a.md", rotation).GetName()).GetName()
 	give := func(f *granaryv1.Feedback, key string) (*granaryv1.Feedback, error) {
-		r, err := s.Search.GiveFeedback(t.Context(), &granaryv1.GiveFeedbackRequest{KnowledgeBase: "handbook", Feedback: f, RequestId: key})
+		r, err := s.Search.GiveFeedback(t.Context(), &granaryv1.GiveFeedbackRequest{
+			KnowledgeBase: "handbook",
+			Feedback:      f,
+			RequestId:     key,
+		})
 		return r.GetFeedback(), err
 	}
 	chunk := int32(0)
@@ -100,7 +116,8 @@ func TestC6_FeedbackIsKeptListedAndCounted_F2(t *testing.T) {
 		{Kind: granaryv1.FeedbackKind_FEEDBACK_KIND_MISSING, Query: "what is for lunch?"},
 	} {
 		first, err := give(f, "key of "+f.GetQuery())
-		if err != nil || first.GetId() == "" || first.GetRating() == 0 || first.GetPrincipal() != "dev" || first.GetCreateTime() == nil {
+		if err != nil || first.GetId() == "" || first.GetRating() == 0 || first.GetPrincipal() != "dev" ||
+			first.GetCreateTime() == nil {
 			t.Fatalf("%v, %v", first, err)
 		}
 		if again, err := give(f, "key of "+f.GetQuery()); err != nil || again.GetId() != first.GetId() {
@@ -123,7 +140,12 @@ func TestC6_FeedbackIsKeptListedAndCounted_F2(t *testing.T) {
 	list := func(kind granaryv1.FeedbackKind) (got []string) {
 		t.Helper()
 		for token := ""; ; {
-			page, err := s.Search.ListFeedback(t.Context(), &granaryv1.ListFeedbackRequest{KnowledgeBase: "handbook", PageSize: 2, PageToken: token, Kind: kind})
+			page, err := s.Search.ListFeedback(t.Context(), &granaryv1.ListFeedbackRequest{
+				KnowledgeBase: "handbook",
+				PageSize:      2,
+				PageToken:     token,
+				Kind:          kind,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -157,11 +179,17 @@ func TestC6_FeedbackIsKeptListedAndCounted_F2(t *testing.T) {
 		}
 	}
 	s.Restart()
-	if _, err := s.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: "handbook"}); err != nil {
+	if _, err := s.KBs.DeleteKnowledgeBase(
+		t.Context(),
+		&granaryv1.DeleteKnowledgeBaseRequest{Name: "handbook"},
+	); err != nil {
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "the name is free", func() bool {
-		_, err := s.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "handbook"})
+		_, err := s.KBs.CreateKnowledgeBase(
+			t.Context(),
+			&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "handbook"},
+		)
 		return err == nil
 	})
 	if got := list(0); len(got) != 0 {

@@ -48,23 +48,34 @@ func (c *Completed) checkQdrant() (err error) {
 	}
 	if q.URL == "" {
 		if c.Embedding.Vectors == kb.VectorsQdrant || q.APIKeyFile != "" || q.CAFile != "" || q.OnDisk {
-			return configErrorf("qdrant.url is required: set it to Qdrant's gRPC endpoint, such as https://qdrant.example.com:%s", qdrantPort)
+			return configErrorf(
+				"qdrant.url is required: set it to Qdrant's gRPC endpoint, such as https://qdrant.example.com:%s",
+				qdrantPort,
+			)
 		}
 		return nil
 	}
 	u, err := url.Parse(q.URL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Path != "" && u.Path != "/" || u.RawQuery != "" {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+		u.Path != "" && u.Path != "/" ||
+		u.RawQuery != "" {
 		return configErrorf("qdrant.url must be http(s)://host[:port] without credentials")
 	}
 	port := u.Port()
 	setDefault(&port, qdrantPort)
-	c.qdrant = qdrant.Config{Address: net.JoinHostPort(u.Hostname(), port), Timeout: q.Timeout, Prefix: q.CollectionPrefix,
-		Quantization: qdrant.Quantization(q.Quantization), OnDisk: q.OnDisk}
+	c.qdrant = qdrant.Config{
+		Address:      net.JoinHostPort(u.Hostname(), port),
+		Timeout:      q.Timeout,
+		Prefix:       q.CollectionPrefix,
+		Quantization: qdrant.Quantization(q.Quantization),
+		OnDisk:       q.OnDisk,
+	}
 	if !slices.Contains(qdrant.Quantizations(), c.qdrant.Quantization) {
 		return configErrorf("qdrant.quantization: %q is not one of %s", q.Quantization, namesOf(qdrant.Quantizations()))
 	}
 	if !collectionPrefix.MatchString(q.CollectionPrefix) {
-		return configErrorf("qdrant.collection_prefix: %q must contain only letters, digits and hyphens", q.CollectionPrefix)
+		return configErrorf("qdrant.collection_prefix: %q must contain only letters, digits and hyphens",
+			q.CollectionPrefix)
 	}
 	if q.Timeout < 0 {
 		return configErrorf("qdrant.timeout: %v must not be negative", q.Timeout)
@@ -95,7 +106,8 @@ func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, ofNe
 	if err != nil {
 		return nil, "", err
 	}
-	asked := n.askFirst(ctx, q.Ping, "the vector store is unavailable; ingestion is paused and searches fall back to keyword search")
+	asked := n.askFirst(ctx, q.Ping,
+		"the vector store is unavailable; ingestion is paused and searches fall back to keyword search")
 	n.push("vector store", func(context.Context) error {
 		asked()
 		return q.Close()

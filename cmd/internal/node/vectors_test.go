@@ -27,7 +27,8 @@ func inQdrant(addr string) func(*node.Config) {
 var farm = map[string]string{
 	"silo": "Grain is kept dry in a silo. A fan moves air through it.",
 	"mill": "The mill grinds wheat into flour. Its stones are dressed each winter.",
-	"tractor": strings.Repeat("The tractor pulls the plough over the northern field before the first frost comes. ", 30) +
+	"tractor": strings.Repeat("The tractor pulls the plough over the northern field before the first frost comes. ",
+		30) +
 		strings.Repeat("Its engine takes diesel, and its tyres need little air on soft ground. ", 30),
 	"sauna": "Vilja kuivataan latossa ennen talvea, ja sauna lämmitetään lauantaina.",
 }
@@ -40,14 +41,19 @@ func answersFor(t *testing.T, s *nodetest.Server, kb string) []string {
 	for _, query := range []string{"How do I store cereals?", "machine for the field", "flour", "viljan kuivaus"} {
 		for _, mode := range []granaryv1.SearchMode{granaryv1.SearchMode_SEARCH_MODE_HYBRID, granaryv1.SearchMode_SEARCH_MODE_VECTOR} {
 			for _, filter := range []string{"", `name != "silo"`, `name = "mill" OR name = "sauna"`, `name = "nothing"`} {
-				r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: kb, Query: query, Filter: filter,
-					Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, Diversity: &none}})
+				r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{
+					KnowledgeBase: kb,
+					Query:         query,
+					Filter:        filter,
+					Retrieval:     &granaryv1.RetrievalConfig{Mode: &mode, Diversity: &none},
+				})
 				if err != nil || r.GetFallbackUsed() != "" {
 					t.Fatalf("search %q: %v, %v", query, r, err)
 				}
 				line := fmt.Sprintf("%s %v %s:", query, mode, filter)
 				for _, h := range r.GetHits() {
-					line += fmt.Sprintf(" %s/%d %.2f %v", h.GetDisplayName(), h.GetChunk(), h.GetScore(), h.GetParts().GetHasVector())
+					line += fmt.Sprintf(" %s/%d %.2f %v",
+						h.GetDisplayName(), h.GetChunk(), h.GetScore(), h.GetParts().GetHasVector())
 				}
 				out = append(out, line)
 			}
@@ -81,10 +87,16 @@ func TestBothPlacesOfVectorsServeAlike_A9(t *testing.T) {
 			if again := answersFor(t, s, "farm"); !slices.Equal(again, got) {
 				t.Errorf("after a restart\n%s\nbefore it\n%s", strings.Join(again, "\n"), strings.Join(got, "\n"))
 			}
-			if _, err := s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: documents["mill"]}); err != nil {
+			if _, err := s.Documents.DeleteDocument(
+				t.Context(),
+				&granaryv1.DeleteDocumentRequest{Name: documents["mill"]},
+			); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := s.Documents.ReprocessDocument(t.Context(), &granaryv1.ReprocessDocumentRequest{Name: documents["tractor"]}); err != nil {
+			if _, err := s.Documents.ReprocessDocument(
+				t.Context(),
+				&granaryv1.ReprocessDocumentRequest{Name: documents["tractor"]},
+			); err != nil {
 				t.Fatal(err)
 			}
 			s.Settle(t, documents["tractor"])
@@ -122,7 +134,9 @@ func TestQdrantIsKilledUnderWay_E3(t *testing.T) {
 			q := open(t)
 			q.Stop()
 			s := nodetest.Start(t, inQdrant(q.Addr()))
-			nodetest.Await(t, "the log tells that it is away", func() bool { return s.Logged("the vector store is unavailable", "qdrant.url") })
+			nodetest.Await(t, "the log tells that it is away", func() bool {
+				return s.Logged("the vector store is unavailable", "qdrant.url")
+			})
 			createKB(t, s, "farm")
 			var documents []string
 			for round := range 3 {
@@ -164,14 +178,39 @@ func TestWrongSettingsOfQdrantAreNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, edit := range map[string]func(*node.Config){
-		"embedding.vectors":        func(c *node.Config) { c.Embedding.Vectors = "elsewhere" },
-		"qdrant.url is required":   func(c *node.Config) { c.Embedding.Vectors = "qdrant" },
-		"qdrant.url must be":       func(c *node.Config) { c.Qdrant.URL = "localhost:6334" },
-		"qdrant.quantization":      func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "http://localhost", Quantization: "much"} },
-		"qdrant.collection_prefix": func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "http://localhost", CollectionPrefix: "a_b"} },
-		"qdrant.api_key_file":      func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "http://localhost", APIKeyFile: "/none"} },
-		"requires an https://":     func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "http://localhost", CAFile: empty} },
-		"no certificate found":     func(c *node.Config) { c.Qdrant = node.QdrantConfig{URL: "https://localhost", CAFile: empty} },
+		"embedding.vectors":      func(c *node.Config) { c.Embedding.Vectors = "elsewhere" },
+		"qdrant.url is required": func(c *node.Config) { c.Embedding.Vectors = "qdrant" },
+		"qdrant.url must be":     func(c *node.Config) { c.Qdrant.URL = "localhost:6334" },
+		"qdrant.quantization": func(c *node.Config) {
+			c.Qdrant = node.QdrantConfig{
+				URL:          "http://localhost",
+				Quantization: "much",
+			}
+		},
+		"qdrant.collection_prefix": func(c *node.Config) {
+			c.Qdrant = node.QdrantConfig{
+				URL:              "http://localhost",
+				CollectionPrefix: "a_b",
+			}
+		},
+		"qdrant.api_key_file": func(c *node.Config) {
+			c.Qdrant = node.QdrantConfig{
+				URL:        "http://localhost",
+				APIKeyFile: "/none",
+			}
+		},
+		"requires an https://": func(c *node.Config) {
+			c.Qdrant = node.QdrantConfig{
+				URL:    "http://localhost",
+				CAFile: empty,
+			}
+		},
+		"no certificate found": func(c *node.Config) {
+			c.Qdrant = node.QdrantConfig{
+				URL:    "https://localhost",
+				CAFile: empty,
+			}
+		},
 	} {
 		c := node.Config{Dev: true}
 		edit(&c)

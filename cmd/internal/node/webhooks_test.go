@@ -30,7 +30,12 @@ type hookReceiver struct {
 }
 
 func newHookReceiver(t *testing.T) *hookReceiver {
-	r := &hookReceiver{t: t, heard: make(map[string][]string), asked: make(chan struct{}, 1000), let: make(chan struct{})}
+	r := &hookReceiver{
+		t:     t,
+		heard: make(map[string][]string),
+		asked: make(chan struct{}, 1000),
+		let:   make(chan struct{}),
+	}
 	r.Server = httptest.NewServer(r)
 	t.Cleanup(r.Close)
 	return r
@@ -92,7 +97,10 @@ func TestWebhooksOutliveTheNodeThatTellsThem_C1(t *testing.T) {
 	c := nodetest.StartCluster(t, pg.Database(t), 2, r.allow)
 	dies := tenantOwner(t, c)
 	stays := others(c, dies)[0]
-	made, err := stays.Webhooks.CreateWebhook(t.Context(), &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{Url: r.URL, EventTypes: []string{"document.ready"}}})
+	made, err := stays.Webhooks.CreateWebhook(t.Context(), &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{
+		Url:        r.URL,
+		EventTypes: []string{"document.ready"},
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +111,8 @@ func TestWebhooksOutliveTheNodeThatTellsThem_C1(t *testing.T) {
 	for i, kb := range append(c.KBs(stays, "dev", "here", 1), c.KBs(dies, "dev", "there", 1)...) {
 		stays.CreateKB(t, kb)
 		for j := range 3 {
-			d := stays.AddText(t, kb, fmt.Sprintf("%d-%d.txt", i, j), fmt.Sprintf("Text %d of knowledge base %d.", j, i))
+			d := stays.AddText(t, kb, fmt.Sprintf("%d-%d.txt", i, j), fmt.Sprintf("Text %d of knowledge base %d.",
+				j, i))
 			want = append(want, "document.ready "+stays.Settle(t, d.GetName()).GetName())
 		}
 	}

@@ -48,7 +48,8 @@ const tracesPath = "/v1/traces"
 // unless it is exact.
 func ParseAddress(text string, exact bool) (Address, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+		u.RawQuery != "" {
 		return Address{}, errors.New("must be http(s)://HOST:PORT without credentials") // not quoted: it may have some
 	}
 	a := Address{Host: u.Host, Path: u.Path, Secure: u.Scheme == "https"}
@@ -103,7 +104,8 @@ func ParseHeaders(text string) (Headers, error) {
 		name, value, ok := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(strings.TrimSpace(value))
 		name = strings.TrimSpace(name)
-		if !ok || err != nil || !isToken(name) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
+		if !ok || err != nil || !isToken(name) ||
+			strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
 			return nil, fmt.Errorf("header %d must be name=value (not shown, because it may be a secret)", n+1)
 		}
 		out[name] = value
@@ -146,5 +148,6 @@ func ParseSampling(name, arg string) (Sampling, error) {
 		}
 		return s, nil
 	}
-	return s, fmt.Errorf("%q must be always_on, always_off or traceidratio, optionally prefixed with parentbased_", name)
+	return s, fmt.Errorf("%q must be always_on, always_off or traceidratio, optionally prefixed with parentbased_",
+		name)
 }

@@ -38,7 +38,8 @@ func TestAddresses(t *testing.T) {
 
 func TestHeadersAreReadAndNeverShown(t *testing.T) {
 	got, err := ParseHeaders("Authorization=Bearer%20sesame, x-scope=a=b\nlast=\n\n")
-	if want := (Headers{"Authorization": "Bearer sesame", "x-scope": "a=b", "last": ""}); err != nil || !maps.Equal(got, want) {
+	if want := (Headers{"Authorization": "Bearer sesame", "x-scope": "a=b", "last": ""}); err != nil ||
+		!maps.Equal(got, want) {
 		t.Errorf("%d headers, %v", len(got), err)
 	}
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q"} {
@@ -55,8 +56,13 @@ func TestHeadersAreReadAndNeverShown(t *testing.T) {
 
 func TestSamplersAreThoseOfOpenTelemetry(t *testing.T) {
 	for text, want := range map[string]Sampling{
-		"always_on": {1, true}, "always_off": {0, true}, "traceidratio 0.25": {.25, true}, "traceidratio": {1, true},
-		"parentbased_always_on": {1, false}, "parentbased_always_off": {0, false}, "parentbased_traceidratio 0.5": {.5, false},
+		"always_on":                    {1, true},
+		"always_off":                   {0, true},
+		"traceidratio 0.25":            {.25, true},
+		"traceidratio":                 {1, true},
+		"parentbased_always_on":        {1, false},
+		"parentbased_always_off":       {0, false},
+		"parentbased_traceidratio 0.5": {.5, false},
 	} {
 		name, arg, _ := strings.Cut(text, " ")
 		if got, err := ParseSampling(name, arg); got != want || err != nil {

@@ -49,9 +49,16 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 	if err != nil {
 		return nil, fmt.Errorf("tracing: %w", err)
 	}
-	who, err := resource.New(ctx, resource.WithTelemetrySDK(),
-		resource.WithAttributes(attribute.String("service.name", "granary"), attribute.String("service.version", c.Version), attribute.String("service.instance.id", c.Node)),
-		resource.WithFromEnv()) // OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES know better
+	who, err := resource.New(
+		ctx,
+		resource.WithTelemetrySDK(),
+		resource.WithAttributes(
+			attribute.String("service.name", "granary"),
+			attribute.String("service.version", c.Version),
+			attribute.String("service.instance.id", c.Node),
+		),
+		resource.WithFromEnv(),
+	) // OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES know better
 	if err != nil {
 		log.Warn("ignoring entries of OTEL_RESOURCE_ATTRIBUTES that are not name=value")
 	}
@@ -63,14 +70,22 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 		// By the id of a trace: all programs with the same share come to the same decision.
 		sampler, s.share = sdk.TraceIDRatioBased(c.Sampling.Share), 1
 	}
-	s.provider = sdk.NewTracerProvider(sdk.WithSpanProcessor(&s.ended), sdk.WithBatcher(out), sdk.WithSampler(sampler), sdk.WithResource(who))
+	s.provider = sdk.NewTracerProvider(
+		sdk.WithSpanProcessor(&s.ended),
+		sdk.WithBatcher(out),
+		sdk.WithSampler(sampler),
+		sdk.WithResource(who),
+	)
 	return s, nil
 }
 
 // client speaks to the receiver. Idle closes what it leaves open when it has ended.
 func (c Config) client() (client otlptrace.Client, idle func()) {
 	if c.Protocol == GRPC {
-		options := []otlptracegrpc.Option{otlptracegrpc.WithEndpoint(c.Address.Host), otlptracegrpc.WithHeaders(c.Headers)}
+		options := []otlptracegrpc.Option{
+			otlptracegrpc.WithEndpoint(c.Address.Host),
+			otlptracegrpc.WithHeaders(c.Headers),
+		}
 		if c.Address.Secure {
 			options = append(options, otlptracegrpc.WithTLSCredentials(credentials.NewTLS(c.TLS)))
 		} else {
@@ -78,12 +93,21 @@ func (c Config) client() (client otlptrace.Client, idle func()) {
 		}
 		return otlptracegrpc.NewClient(options...), func() {}
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c.TLS, ForceAttemptHTTP2: true,
-		TLSHandshakeTimeout: requestTime, IdleConnTimeout: 90 * time.Second}
+	transport := &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		TLSClientConfig:     c.TLS,
+		ForceAttemptHTTP2:   true,
+		TLSHandshakeTimeout: requestTime,
+		IdleConnTimeout:     90 * time.Second,
+	}
 	// A redirect would carry the headers to an address that nobody configured.
 	refuse := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	options := []otlptracehttp.Option{otlptracehttp.WithEndpoint(c.Address.Host), otlptracehttp.WithURLPath(c.Address.Path), otlptracehttp.WithHeaders(c.Headers),
-		otlptracehttp.WithHTTPClient(&http.Client{Transport: transport, Timeout: requestTime, CheckRedirect: refuse})}
+	options := []otlptracehttp.Option{
+		otlptracehttp.WithEndpoint(c.Address.Host),
+		otlptracehttp.WithURLPath(c.Address.Path),
+		otlptracehttp.WithHeaders(c.Headers),
+		otlptracehttp.WithHTTPClient(&http.Client{Transport: transport, Timeout: requestTime, CheckRedirect: refuse}),
+	}
 	if !c.Address.Secure {
 		options = append(options, otlptracehttp.WithInsecure())
 	}

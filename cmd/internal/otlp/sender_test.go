@@ -27,7 +27,11 @@ func start(t *testing.T, address string, p Protocol, h Headers, log io.Writer) *
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := Start(t.Context(), Config{Address: to, Protocol: p, Headers: h, Sampling: Sampling{Share: 1}, Node: "n1", Version: "v1"}, slog.New(slog.NewTextHandler(log, nil)))
+	s, err := Start(
+		t.Context(),
+		Config{Address: to, Protocol: p, Headers: h, Sampling: Sampling{Share: 1}, Node: "n1", Version: "v1"},
+		slog.New(slog.NewTextHandler(log, nil)),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +59,10 @@ func TestF3_SpansReachTheReceiverOverBothProtocols(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", p, s.Stats(), tracingtest.Tree(spans))
 		}
 		step, call := spans[0], spans[1]
-		if step.Parent != call.ID || step.Trace != call.Trace || step.Attributes["kb.id"] != "handbook" || step.Failure != "TIMEOUT" || call.Node != "n1" || call.Failure != "" {
+		if step.Parent != call.ID || step.Trace != call.Trace || step.Attributes["kb.id"] != "handbook" ||
+			step.Failure != "TIMEOUT" ||
+			call.Node != "n1" ||
+			call.Failure != "" {
 			t.Errorf("%s:\n%s", p, tracingtest.Tree(spans))
 		}
 		if got := r.Headers()[0].Get("X-Key"); got != "sesame" {
@@ -94,7 +101,8 @@ func TestF3_ALogOfFailuresHasNoKey(t *testing.T) {
 	s := start(t, refuses.URL, HTTP, Headers{"X-Key": "sesame-open"}, &log)
 	record(t.Context(), s.Tracer())
 	s.Stop(t.Context())
-	if text := log.String(); !strings.Contains(text, "failed to export traces") || !strings.Contains(text, "403") || strings.Contains(text, "sesame-open") {
+	if text := log.String(); !strings.Contains(text,
+		"failed to export traces") || !strings.Contains(text, "403") || strings.Contains(text, "sesame-open") {
 		t.Errorf("the log has %s", text)
 	}
 	if s.Stats().Sent != 0 {

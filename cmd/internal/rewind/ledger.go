@@ -83,7 +83,9 @@ func (l *Ledger) Appended(id storeapi.Identity, events []storeapi.Event) {
 
 // dropOldHeads drops the older half.
 func (l *Ledger) dropOldHeads() {
-	ids := slices.SortedFunc(maps.Keys(l.heads), func(a, b storeapi.Identity) int { return l.heads[a].time.Compare(l.heads[b].time) })
+	ids := slices.SortedFunc(maps.Keys(l.heads), func(a, b storeapi.Identity) int {
+		return l.heads[a].time.Compare(l.heads[b].time)
+	})
 	for _, id := range ids[:len(ids)/2] {
 		delete(l.heads, id)
 	}

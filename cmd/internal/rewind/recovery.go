@@ -66,7 +66,8 @@ func (r *Recovery) revoke(ctx context.Context, c change) error {
 	applied, err := r.reapply(ctx, c)
 	switch {
 	case errors.Is(err, errRefused):
-		r.env.Logger.Error("failed to re-apply a lost revocation", "tenant", c.tenant, "subject", subjectOf(c.event), "error", err)
+		r.env.Logger.Error("failed to re-apply a lost revocation",
+			"tenant", c.tenant, "subject", subjectOf(c.event), "error", err)
 	case err != nil:
 		return err
 	case applied:

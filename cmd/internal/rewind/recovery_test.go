@@ -53,15 +53,22 @@ func (s *standby) Ask(_ context.Context, _, tenant, _ string, m proto.Message) (
 			Bindings: []*granaryv1.RoleBinding{{Grant: &granaryv1.AccessGrant{Role: "editor"}}}}}}, nil
 	}
 	message := call.ProtoReflect()
-	s.changes = append(s.changes, fmt.Sprint(tenant, " ", message.WhichOneof(message.Descriptor().Oneofs().Get(0)).Name(), " ",
-		call.GetRevokeKey().GetName(), call.GetBindRole().GetSubject(), call.GetUnbindRole().GetSubject()))
+	s.changes = append(
+		s.changes,
+		fmt.Sprint(tenant, " ", message.WhichOneof(message.Descriptor().Oneofs().Get(0)).Name(), " ",
+			call.GetRevokeKey().GetName(), call.GetBindRole().GetSubject(), call.GetUnbindRole().GetSubject()),
+	)
 	return &nodev1.TenantReply{}, nil
 }
 
 func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 	var beat int64
 	now, ledger := time.Unix(1000, 0), NewLedger(func() int64 { return beat })
-	primary, db := make(map[storeapi.Identity][]storeapi.Event), &standby{journals: make(map[storeapi.Identity][]storeapi.Event)}
+	primary, db := make(
+		map[storeapi.Identity][]storeapi.Event,
+	), &standby{
+		journals: make(map[storeapi.Identity][]storeapi.Event),
+	}
 	commit := func(id storeapi.Identity, events ...kb.Event) {
 		for _, ev := range events {
 			kind, data, err := event.Encode(ev)
@@ -89,8 +96,17 @@ func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 	commit(handbook, &kb.DocumentDeleted{ID: "a"})
 	db.journals[acme], db.journals[handbook] = slices.Clone(primary[acme]), slices.Clone(primary[handbook])
 	commit(tenantGrain("birch"), &tenant.DeleteRequested{})
-	commit(acme, &tenant.KeyRevoked{ID: "lost"}, &tenant.Suspended{}, &tenant.Resumed{}, &tenant.RoleUnbound{Binding: role("removed", tenant.RoleEditor)},
-		&tenant.RoleBound{Binding: role("promoted", tenant.RoleAdmin)}, &tenant.RoleBound{Binding: role("demoted", tenant.RoleViewer)})
+	commit(
+		acme,
+		&tenant.KeyRevoked{ID: "lost"},
+		&tenant.Suspended{},
+		&tenant.Resumed{},
+		&tenant.RoleUnbound{Binding: role("removed", tenant.RoleEditor)},
+		&tenant.RoleBound{
+			Binding: role("promoted", tenant.RoleAdmin),
+		},
+		&tenant.RoleBound{Binding: role("demoted", tenant.RoleViewer)},
+	)
 	commit(handbook, &kb.DocumentDeleted{ID: "b"}, &kb.DocumentDeleted{ID: "c"})
 	ledger.Shipped(make([]storeapi.Access, 3))
 	for range 3 { // another node has written since the failover
@@ -106,7 +122,15 @@ func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 	if err := r.Revoke(t.Context(), env); err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"acme revoke_key lost", "acme unbind_role removed", "acme bind_role demoted", "birch suspend_tenant "}; !slices.Equal(db.changes, want) {
+	if want := []string{
+		"acme revoke_key lost",
+		"acme unbind_role removed",
+		"acme bind_role demoted",
+		"birch suspend_tenant ",
+	}; !slices.Equal(
+		db.changes,
+		want,
+	) {
 		t.Errorf("re-applied %q, want %q", db.changes, want)
 	}
 	report, err := r.Assess(t.Context(), env)

@@ -60,5 +60,6 @@ func (r Report) String() string {
 	if more := r.Journals - len(named); more > 0 {
 		named = append(named, fmt.Sprintf("%d more in the node's log", more))
 	}
-	return fmt.Sprintf("%s Lost: %s. Revocations and suspensions re-applied: %d.", text, strings.Join(named, ", "), r.Reapplied)
+	return fmt.Sprintf("%s Lost: %s. Revocations and suspensions re-applied: %d.",
+		text, strings.Join(named, ", "), r.Reapplied)
 }

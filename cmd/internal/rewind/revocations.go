@@ -33,7 +33,8 @@ func subjectOf(event kb.Event) string {
 }
 
 func bindingSubject(b tenant.Binding) string {
-	return fmt.Sprintf("role of %q in workspace %q, knowledge base %q", b.Subject, b.Grant.Workspace, b.Grant.KnowledgeBase)
+	return fmt.Sprintf("role of %q in workspace %q, knowledge base %q",
+		b.Subject, b.Grant.Workspace, b.Grant.KnowledgeBase)
 }
 
 // lostDeletion is the reason of the suspension that stands in for a lost deletion.
@@ -49,15 +50,24 @@ func (r *Recovery) reapply(ctx context.Context, c change) (bool, error) {
 	case *tenant.KeyRevoked:
 		call.Operation = &nodev1.TenantCall_RevokeKey{RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: e.ID}}
 	case *tenant.RoleUnbound:
-		call.Operation = &nodev1.TenantCall_UnbindRole{UnbindRole: &granaryv1.RemoveRoleBindingRequest{Subject: e.Binding.Subject,
-			Workspace: e.Binding.Grant.Workspace, KnowledgeBase: e.Binding.Grant.KnowledgeBase}}
+		call.Operation = &nodev1.TenantCall_UnbindRole{UnbindRole: &granaryv1.RemoveRoleBindingRequest{
+			Subject:       e.Binding.Subject,
+			Workspace:     e.Binding.Grant.Workspace,
+			KnowledgeBase: e.Binding.Grant.KnowledgeBase,
+		}}
 	case *tenant.RoleBound:
 		if lowers, err := r.lowersRole(ctx, c.tenant, e.Binding); !lowers {
 			return false, err
 		}
 		g := e.Binding.Grant
-		call.Operation = &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{Subject: e.Binding.Subject,
-			Grant: &granaryv1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase}}}
+		call.Operation = &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{
+			Subject: e.Binding.Subject,
+			Grant: &granaryv1.AccessGrant{
+				Role:          string(g.Role),
+				Workspace:     g.Workspace,
+				KnowledgeBase: g.KnowledgeBase,
+			},
+		}}
 	case *tenant.Suspended:
 		return true, r.suspend(ctx, c.tenant, e.Reason)
 	case *tenant.DeleteRequested:
@@ -75,19 +85,26 @@ func (r *Recovery) lowersRole(ctx context.Context, tenantID string, b tenant.Bin
 		ListRoles: &granaryv1.ListRoleBindingsRequest{Subject: b.Subject, PageSize: 1000}}})
 	return slices.ContainsFunc(reply.GetRoles().GetBindings(), func(now *granaryv1.RoleBinding) bool {
 		g := now.GetGrant()
-		return g.GetWorkspace() == b.Grant.Workspace && g.GetKnowledgeBase() == b.Grant.KnowledgeBase && !b.Grant.Role.Covers(tenant.Role(g.GetRole()))
+		return g.GetWorkspace() == b.Grant.Workspace && g.GetKnowledgeBase() == b.Grant.KnowledgeBase &&
+			!b.Grant.Role.Covers(tenant.Role(g.GetRole()))
 	}), err
 }
 
 // suspend suspends a tenant. If the tenant was lost too, it is created first, because its tokens
 // would otherwise create it as an active one.
 func (r *Recovery) suspend(ctx context.Context, tenant, reason string) error {
-	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_SuspendTenant{SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: reason}}}
+	call := &nodev1.TenantCall{
+		Operation: &nodev1.TenantCall_SuspendTenant{SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: reason}},
+	}
 	reply, err := r.ask(ctx, tenant, call)
 	if reply.GetError().GetReason() != apierror.ReasonTenantNotFound {
 		return err
 	}
-	_, err = r.ask(ctx, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{}}})
+	_, err = r.ask(
+		ctx,
+		tenant,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{}}},
+	)
 	if err == nil || errors.Is(err, errRefused) {
 		_, err = r.ask(ctx, tenant, call)
 	}

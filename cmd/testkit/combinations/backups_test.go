@@ -21,7 +21,12 @@ func (w *world) operate(args ...string) {
 	w.Helper()
 	env := map[string]string{"GRANARY_SERVER": w.server.URL, "GRANARY_OPERATOR_TOKEN": w.server.Operator.Token}
 	var out strings.Builder
-	root := cli.Root(cmdutil.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] }, IsTerminal: func(any) bool { return false }})
+	root := cli.Root(cmdutil.Env{
+		Stdout:     &out,
+		Stderr:     &out,
+		Getenv:     func(name string) string { return env[name] },
+		IsTerminal: func(any) bool { return false },
+	})
 	if root.SetArgs(args); cli.Execute(w.Context(), root) != 0 {
 		w.Fatalf("%v: %s", args, &out)
 	}
@@ -83,6 +88,11 @@ func (w *world) enterRestored(kb string) {
 	connector := w.connectorID()
 	w.enter(kb)
 	// A connector that the backup had would sync a folder that has changed since.
-	w.refused(w.admin.Connectors.DeleteConnector(w.Context(), &granaryv1.DeleteConnectorRequest{Name: w.kbName() + "/connectors/" + connector}))
+	w.refused(
+		w.admin.Connectors.DeleteConnector(
+			w.Context(),
+			&granaryv1.DeleteConnectorRequest{Name: w.kbName() + "/connectors/" + connector},
+		),
+	)
 	w.forgetConnector()
 }

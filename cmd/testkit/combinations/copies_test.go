@@ -14,13 +14,17 @@ const partSize = 512 << 10
 // moveToNewTenant imports an export into a tenant that has no groups yet. Until it has, rules that deny a
 // group must fail closed, or the import must be refused.
 func (w *world) moveToNewTenant() {
-	exported := w.send(w.reader("admin"), rpc+"ArchiveService/ExportKnowledgeBase", fmt.Sprintf(`{"name": %q}`, w.kbName()))
+	exported := w.send(w.reader("admin"), rpc+"ArchiveService/ExportKnowledgeBase", fmt.Sprintf(`{"name": %q}`,
+		w.kbName()))
 	w.deleteKB()
 	w.forgetConnector()
 	w.tenant += "x"
 	w.connect()
 	if w.refused(w.importKB(exported.data())) {
-		w.check(w.admin.Groups.SetGroup(w.Context(), &granaryv1.SetGroupRequest{Group: "ops", Members: []string{"user:bob", "user:viewer", "user:editor"}}))
+		w.check(w.admin.Groups.SetGroup(w.Context(), &granaryv1.SetGroupRequest{
+			Group:   "ops",
+			Members: []string{"user:bob", "user:viewer", "user:editor"},
+		}))
 		w.check(w.importKB(exported.data()))
 		w.enterImported()
 	} else {
@@ -52,9 +56,16 @@ func (w *world) enterImported() {
 func (w *world) importKB(archive []byte) (*granaryv1.ImportKnowledgeBaseResponse, error) {
 	stream, err := w.admin.Archives.ImportKnowledgeBase(w.Context())
 	w.check(nil, err)
-	_ = stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: &granaryv1.ImportSpec{KnowledgeBaseId: w.kb}}})
+	_ = stream.Send(
+		&granaryv1.ImportKnowledgeBaseRequest{
+			Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: &granaryv1.ImportSpec{KnowledgeBaseId: w.kb}},
+		},
+	)
 	for part := range slices.Chunk(archive, partSize) {
-		_ = stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: part}}) // the response has the error
+		// the response has the error
+		_ = stream.Send(
+			&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: part}},
+		)
 	}
 	return stream.CloseAndReceive()
 }
@@ -63,8 +74,13 @@ func (w *world) importKB(archive []byte) (*granaryv1.ImportKnowledgeBaseResponse
 func (w *world) deleteKB() {
 	w.check(w.admin.KBs.DeleteKnowledgeBase(w.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: w.kbName()}))
 	w.await("the receipt", func() bool {
-		res, err := w.admin.Erasures.ListErasureReceipts(w.Context(), &granaryv1.ListErasureReceiptsRequest{KnowledgeBase: w.kbName(), PageSize: 1000})
+		res, err := w.admin.Erasures.ListErasureReceipts(w.Context(), &granaryv1.ListErasureReceiptsRequest{
+			KnowledgeBase: w.kbName(),
+			PageSize:      1000,
+		})
 		w.check(nil, err)
-		return slices.ContainsFunc(res.GetReceipts(), func(r *granaryv1.ErasureReceipt) bool { return r.GetTarget() == w.kbName() })
+		return slices.ContainsFunc(res.GetReceipts(), func(r *granaryv1.ErasureReceipt) bool {
+			return r.GetTarget() == w.kbName()
+		})
 	})
 }

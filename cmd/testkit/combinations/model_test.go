@@ -277,8 +277,12 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 		texts[t] = *t
 	}
 	return func(keepRevoked bool) {
-		present := map[*document]policy{}                             // any of these may narrow the restored document
-		if a := m.find(archive, archiveID); a != nil && keepRevoked { // no text records the rules that it had in between
+		present := map[*document]policy{} // any of these may narrow the restored document
+		if a := m.find(
+			archive,
+			archiveID,
+		); a != nil &&
+			keepRevoked { // no text records the rules that it had in between
 			present[a] = a.access.frozen().or(nobody)
 		}
 		for _, t := range m.texts {
@@ -288,7 +292,10 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 			if saved := texts[t]; saved.doc != nil {
 				if keepRevoked && docs[t.doc].current == t {
 					kept := t.access.frozen()
-					if slices.ContainsFunc(kept, named.hasListsOf) { // nothing was revoked, so the named rule can be widened later
+					if slices.ContainsFunc(
+						kept,
+						named.hasListsOf,
+					) { // nothing was revoked, so the named rule can be widened later
 						kept = kept.or(m.named)
 					}
 					saved.held, saved.label = append(slices.Clip(saved.held), kept), t.label

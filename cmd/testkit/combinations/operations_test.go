@@ -86,7 +86,15 @@ func (w *world) refused(_ any, err error) bool {
 	if err == nil {
 		return false
 	}
-	if !slices.Contains([]connect.Code{connect.CodeFailedPrecondition, connect.CodePermissionDenied, connect.CodeNotFound, connect.CodeAlreadyExists}, connect.CodeOf(err)) {
+	if !slices.Contains(
+		[]connect.Code{
+			connect.CodeFailedPrecondition,
+			connect.CodePermissionDenied,
+			connect.CodeNotFound,
+			connect.CodeAlreadyExists,
+		},
+		connect.CodeOf(err),
+	) {
 		w.Fatal(err)
 	}
 	w.note("refused: %v", err)
@@ -112,15 +120,26 @@ func (w *world) newEdition(id string) edition {
 }
 
 func (w *world) spec(name string, e edition) *granaryv1.DocumentSpec {
-	return &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: e.id, DisplayName: name, Access: e.rule.proto(), Metadata: metadata(e.public)}
+	return &granaryv1.DocumentSpec{
+		KnowledgeBase: w.kb,
+		DocumentId:    e.id,
+		DisplayName:   name,
+		Access:        e.rule.proto(),
+		Metadata:      metadata(e.public),
+	}
 }
 
 func upload(spec *granaryv1.DocumentSpec, data string) *granaryv1.CreateDocumentRequest {
-	return &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Data{Data: []byte(data)}}
+	return &granaryv1.CreateDocumentRequest{
+		Spec:   spec,
+		Source: &granaryv1.CreateDocumentRequest_Data{Data: []byte(data)},
+	}
 }
 
 func (w *world) add() {
-	w.addEdition(pick(w, slices.DeleteFunc(slices.Clone(plainIDs), func(id string) bool { return w.find(plain, id) != nil })...))
+	w.addEdition(
+		pick(w, slices.DeleteFunc(slices.Clone(plainIDs), func(id string) bool { return w.find(plain, id) != nil })...),
+	)
 }
 
 func (w *world) replace() { w.addEdition(pick(w, w.ofKind(plain)...).key) }
@@ -141,7 +160,12 @@ func (w *world) putUnfinished(d *document, e edition) {
 func (w *world) addFailingEdition() {
 	d := pick(w, w.ofKind(plain)...)
 	e := w.newEdition(d.key)
-	w.check(w.admin.Documents.CreateDocument(w.Context(), upload(w.spec(d.key+".docx", e), "PK\x03\x04 cut off\x00 "+e.text.content())))
+	w.check(
+		w.admin.Documents.CreateDocument(
+			w.Context(),
+			upload(w.spec(d.key+".docx", e), "PK\x03\x04 cut off\x00 "+e.text.content()),
+		),
+	)
 	w.putUnfinished(d, e)
 }
 
@@ -160,7 +184,10 @@ func (w *world) addPendingEdition() {
 }
 
 func (w *world) update(path string, d *granaryv1.Document) {
-	w.check(w.admin.Documents.UpdateDocument(w.Context(), &granaryv1.UpdateDocumentRequest{Document: d, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{path}}}))
+	w.check(w.admin.Documents.UpdateDocument(w.Context(), &granaryv1.UpdateDocumentRequest{
+		Document:   d,
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{path}},
+	}))
 }
 
 func (w *world) changeRule(k kind) {
@@ -212,7 +239,11 @@ func (w *world) changeNamedRule() {
 
 func (w *world) setNamedRule() {
 	w.check(w.admin.Rules.SetAccessRule(w.Context(), &granaryv1.SetAccessRuleRequest{KnowledgeBase: w.kb,
-		Rule: &granaryv1.AccessRule{Id: w.named.id, Allow: []*granaryv1.AllowList{{Principals: w.named.allow}}, Deny: w.named.deny}}))
+		Rule: &granaryv1.AccessRule{
+			Id:    w.named.id,
+			Allow: []*granaryv1.AllowList{{Principals: w.named.allow}},
+			Deny:  w.named.deny,
+		}}))
 }
 
 func (w *world) changeGroup() {
@@ -236,7 +267,9 @@ func (w *world) setGroup() {
 
 func (w *world) awaitGroup() {
 	for _, r := range w.readers {
-		w.await("the group", func() bool { return r.inOps == w.send(r, rpc+"AccessService/WhoAmI", "{}").contains("group:ops") })
+		w.await("the group", func() bool {
+			return r.inOps == w.send(r, rpc+"AccessService/WhoAmI", "{}").contains("group:ops")
+		})
 	}
 }
 
@@ -254,8 +287,11 @@ func (w *world) addToDraft() {
 	}
 	created, err := w.admin.Drafts.CreateDraft(w.Context(), &granaryv1.CreateDraftRequest{Parent: w.kbName()})
 	w.check(nil, err)
-	added, err := w.admin.Drafts.AddDraftSource(w.Context(), &granaryv1.AddDraftSourceRequest{Parent: created.GetDraft().GetName(),
-		Spec: w.spec(e.id+".txt", e), Source: &granaryv1.AddDraftSourceRequest_Text{Text: e.text.content()}})
+	added, err := w.admin.Drafts.AddDraftSource(w.Context(), &granaryv1.AddDraftSourceRequest{
+		Parent: created.GetDraft().GetName(),
+		Spec:   w.spec(e.id+".txt", e),
+		Source: &granaryv1.AddDraftSourceRequest_Text{Text: e.text.content()},
+	})
 	w.check(nil, err)
 	w.draft = &draft{e, created.GetDraft().GetName(), added.GetSource().GetName()}
 	e.text.access = policy{cmp.Or(e.rule, unruled)}
@@ -279,7 +315,16 @@ func (w *world) askAndStore() {
 	}
 	w.note("%s", question)
 	for _, r := range w.readers {
-		res := w.send(r, rpc+"AskService/Ask", fmt.Sprintf(`{"knowledgeBase": %q, "question": %q, "research": %t, "store": true}`, w.kb, question, research))
+		res := w.send(
+			r,
+			rpc+"AskService/Ask",
+			fmt.Sprintf(
+				`{"knowledgeBase": %q, "question": %q, "research": %t, "store": true}`,
+				w.kb,
+				question,
+				research,
+			),
+		)
 		w.checkResponse(r, "answer to store", res)
 		for _, id := range res.values("answerId") {
 			r.answer = cmp.Or(string(id), r.answer)
@@ -292,7 +337,8 @@ func (w *world) giveFeedback() {
 	t := w.newText()
 	t.access, w.feedback = policy{{allow: []string{"user:editor"}}}, append(w.feedback, t)
 	w.note("%s", t.marker)
-	body := fmt.Sprintf(`{"knowledgeBase": %q, "feedback": {"rating": 1, "query": %[2]q, "comment": %[2]q}}`, w.kb, t.marker)
+	body := fmt.Sprintf(`{"knowledgeBase": %q, "feedback": {"rating": 1, "query": %[2]q, "comment": %[2]q}}`,
+		w.kb, t.marker)
 	if res := w.send(w.reader("ada"), rpc+"SearchService/GiveFeedback", body); res.status != 200 {
 		w.Fatalf("feedback: %s", res.body)
 	}
@@ -309,7 +355,10 @@ func (w *world) eraseEndUser() {
 }
 
 func (w *world) reindex() {
-	w.refused(w.admin.KBs.RebuildKnowledgeBase(w.Context(), &granaryv1.RebuildKnowledgeBaseRequest{Name: w.kbName(), Rechunk: true}))
+	w.refused(w.admin.KBs.RebuildKnowledgeBase(w.Context(), &granaryv1.RebuildKnowledgeBaseRequest{
+		Name:    w.kbName(),
+		Rechunk: true,
+	}))
 }
 
 func (w *world) rollBack() {
@@ -320,7 +369,12 @@ func (w *world) rollBack() {
 func (w *world) restoreRevision() {
 	revision := pick(w, w.revisions...)
 	w.note("%d of %d", revision, w.revisions[len(w.revisions)-1])
-	if w.refused(w.admin.KBs.RestoreKnowledgeBase(w.Context(), &granaryv1.RestoreKnowledgeBaseRequest{Name: w.kbName(), Revision: revision})) {
+	if w.refused(
+		w.admin.KBs.RestoreKnowledgeBase(
+			w.Context(),
+			&granaryv1.RestoreKnowledgeBaseRequest{Name: w.kbName(), Revision: revision},
+		),
+	) {
 		return
 	}
 	for _, t := range w.texts {

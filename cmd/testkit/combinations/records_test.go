@@ -9,7 +9,13 @@ func (w *world) upsertRecords() {
 	for _, id := range plainIDs {
 		e := w.newEdition(id)
 		editions = append(editions, e)
-		r := &granaryv1.Record{DocumentId: id, DisplayName: id + ".txt", Text: e.text.content(), Access: e.rule.proto(), Metadata: metadata(e.public)}
+		r := &granaryv1.Record{
+			DocumentId:  id,
+			DisplayName: id + ".txt",
+			Text:        e.text.content(),
+			Access:      e.rule.proto(),
+			Metadata:    metadata(e.public),
+		}
 		if pick(w, true, false, false) {
 			r.Text, r.Chunks = "", &granaryv1.ChunkList{Chunks: []*granaryv1.SourceChunk{{Text: r.GetText()}}}
 		}
@@ -43,7 +49,9 @@ func (w *world) checkAccepted(r *granaryv1.RecordResult) {
 }
 
 func typedMetadata(public bool) map[string]*granaryv1.MetadataValue {
-	return map[string]*granaryv1.MetadataValue{"public": {Value: &granaryv1.MetadataValue_Text{Text: metadata(public)["public"]}}}
+	return map[string]*granaryv1.MetadataValue{
+		"public": {Value: &granaryv1.MetadataValue_Text{Text: metadata(public)["public"]}},
+	}
 }
 
 func (w *world) changeMetadataByFilter() {
@@ -67,9 +75,17 @@ func (w *world) deleteSeveral() {
 		names = append(names, d.name)
 	}
 	if pick(w, true, false) {
-		w.check(w.admin.Documents.BatchDeleteDocuments(w.Context(), &granaryv1.BatchDeleteDocumentsRequest{Parent: w.kb, Names: names}))
+		w.check(
+			w.admin.Documents.BatchDeleteDocuments(
+				w.Context(),
+				&granaryv1.BatchDeleteDocumentsRequest{Parent: w.kb, Names: names},
+			),
+		)
 		return
 	}
-	w.check(w.admin.Documents.BatchChangeDocuments(w.Context(), &granaryv1.BatchChangeDocumentsRequest{Parent: w.kb, Names: names,
-		Action: granaryv1.DocumentAction_DOCUMENT_ACTION_DELETE}))
+	w.check(w.admin.Documents.BatchChangeDocuments(w.Context(), &granaryv1.BatchChangeDocumentsRequest{
+		Parent: w.kb,
+		Names:  names,
+		Action: granaryv1.DocumentAction_DOCUMENT_ACTION_DELETE,
+	}))
 }

@@ -28,35 +28,116 @@ const (
 )
 
 var routes = []route{
-	{name: "keyword search", path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "dossier", ` + keyword + `}`},
-	{name: "hybrid search", sampled: true, path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "filed dossier", "explain": true, "neighbours": 1}`},
-	{name: "typo correction", sampled: true, path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "{typo}", ` + keyword + `}`},
-	{name: "point-in-time search", path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "dossier", "asOfRevision": {revision}, ` + keyword + `}`},
-	{name: "search explanation", sampled: true, path: rpc + "SearchService/ExplainSearch", body: `{"knowledgeBase": "{kb}", "query": "dossier"}`, neverHasText: true},
-	{name: "facets", sampled: true, path: rpc + "SearchService/ListFacets", body: `{"knowledgeBase": "{kb}", "words": "dossier", "maxDocuments": 20}`, neverHasText: true},
-	{name: "suggestions", sampled: true, path: rpc + "SearchService/Suggest", body: `{"knowledgeBase": "{kb}", "query": "qx"}`, neverHasText: true},
-	{name: "answer", sampled: true, path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "dossier"}`},
-	{name: "follow-up", path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "And then?", "previousAnswerId": "{answer}"}`},
+	{
+		name: "keyword search",
+		path: rpc + "SearchService/Search",
+		body: `{"knowledgeBase": "{kb}", "query": "dossier", ` + keyword + `}`,
+	},
+	{
+		name:    "hybrid search",
+		sampled: true,
+		path:    rpc + "SearchService/Search",
+		body:    `{"knowledgeBase": "{kb}", "query": "filed dossier", "explain": true, "neighbours": 1}`,
+	},
+	{
+		name:    "typo correction",
+		sampled: true,
+		path:    rpc + "SearchService/Search",
+		body:    `{"knowledgeBase": "{kb}", "query": "{typo}", ` + keyword + `}`,
+	},
+	{
+		name: "point-in-time search",
+		path: rpc + "SearchService/Search",
+		body: `{"knowledgeBase": "{kb}", "query": "dossier", "asOfRevision": {revision}, ` + keyword + `}`,
+	},
+	{
+		name:         "search explanation",
+		sampled:      true,
+		path:         rpc + "SearchService/ExplainSearch",
+		body:         `{"knowledgeBase": "{kb}", "query": "dossier"}`,
+		neverHasText: true,
+	},
+	{
+		name:         "facets",
+		sampled:      true,
+		path:         rpc + "SearchService/ListFacets",
+		body:         `{"knowledgeBase": "{kb}", "words": "dossier", "maxDocuments": 20}`,
+		neverHasText: true,
+	},
+	{
+		name:         "suggestions",
+		sampled:      true,
+		path:         rpc + "SearchService/Suggest",
+		body:         `{"knowledgeBase": "{kb}", "query": "qx"}`,
+		neverHasText: true,
+	},
+	{
+		name:    "answer",
+		sampled: true,
+		path:    rpc + "AskService/Ask",
+		body:    `{"knowledgeBase": "{kb}", "question": "dossier"}`,
+	},
+	{
+		name: "follow-up",
+		path: rpc + "AskService/Ask",
+		body: `{"knowledgeBase": "{kb}", "question": "And then?", "previousAnswerId": "{answer}"}`,
+	},
 	{name: "stored answer", path: rpc + "AskService/GetAnswer", body: `{"answerId": "{answer}"}`},
-	{name: "list", sampled: true, path: rpc + "DocumentService/ListDocuments", body: `{"parent": "knowledgeBases/{kb}"}`, neverHasText: true},
+	{
+		name:         "list",
+		sampled:      true,
+		path:         rpc + "DocumentService/ListDocuments",
+		body:         `{"parent": "knowledgeBases/{kb}"}`,
+		neverHasText: true,
+	},
 	{name: "feedback", path: rpc + "SearchService/ListFeedback", body: `{"knowledgeBase": "{kb}"}`},
-	{name: "export", path: rpc + "ArchiveService/ExportKnowledgeBase", body: `{"name": "knowledgeBases/{kb}", "compression": "COMPRESSION_NONE"}`},
+	{
+		name: "export",
+		path: rpc + "ArchiveService/ExportKnowledgeBase",
+		body: `{"name": "knowledgeBases/{kb}", "compression": "COMPRESSION_NONE"}`,
+	},
 	{name: "draft preview", path: rpc + "DraftService/PreviewDraft", body: `{"name": "{draft source}"}`},
-	{name: "MCP search", sampled: true, path: "/mcp/{kb}", body: `{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "search", "arguments": {"query": "dossier"}}}`},
+	{
+		name:    "MCP search",
+		sampled: true,
+		path:    "/mcp/{kb}",
+		body:    `{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "search", "arguments": {"query": "dossier"}}}`,
+	},
 	{name: "OpenAI search", sampled: true, path: "/v1/vector_stores/vs_{kb}/search", body: `{"query": "dossier"}`},
-	{name: "Dify retrieval", sampled: true, path: "/dify/retrieval", body: `{"knowledge_id": "{kb}", "query": "dossier", "retrieval_setting": {"top_k": 20, "score_threshold": 0}}`},
+	{
+		name:    "Dify retrieval",
+		sampled: true,
+		path:    "/dify/retrieval",
+		body:    `{"knowledge_id": "{kb}", "query": "dossier", "retrieval_setting": {"top_k": 20, "score_threshold": 0}}`,
+	},
 
 	{name: "text", path: rpc + "DocumentService/GetDocumentText", body: `{"name": "{doc}", "version": {version}}`},
 	{name: "download", path: rpc + "DocumentService/DownloadDocument", body: `{"name": "{doc}", "version": {version}}`},
 	{name: "chunks", path: rpc + "DocumentService/ListChunks", body: `{"parent": "{doc}"}`},
-	{name: "research", sampled: true, path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "Open {id}!", "research": true, ` + keyword + `}`},
-	{name: "MCP fetch", sampled: true, path: "/mcp", body: `{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "fetch", "arguments": {"id": "{kb}/{id}"}}}`},
+	{
+		name:    "research",
+		sampled: true,
+		path:    rpc + "AskService/Ask",
+		body:    `{"knowledgeBase": "{kb}", "question": "Open {id}!", "research": true, ` + keyword + `}`,
+	},
+	{
+		name:    "MCP fetch",
+		sampled: true,
+		path:    "/mcp",
+		body:    `{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "fetch", "arguments": {"id": "{kb}/{id}"}}}`,
+	},
 	{name: "OpenAI content", sampled: true, path: "/v1/vector_stores/vs_{kb}/files/{id}/content"},
 }
 
 // placeholders returns the values that a reader's requests use. Each step draws another text and revision.
 func (w *world) placeholders(r *reader) map[string]string {
-	values := map[string]string{"{kb}": w.kb, "{answer}": r.answer, "{draft source}": "", "{typo}": "", "{revision}": ""}
+	values := map[string]string{
+		"{kb}":           w.kb,
+		"{answer}":       r.answer,
+		"{draft source}": "",
+		"{typo}":         "",
+		"{revision}":     "",
+	}
 	if w.draft != nil {
 		values["{draft source}"] = w.draft.source
 	}
@@ -87,7 +168,16 @@ func (w *world) requests(rt route, r *reader, values map[string]string, docs []*
 			continue
 		}
 		for _, version := range []int64{0, max(d.version-1, 0), w.versionSample % (d.version + 1)} {
-			next := strings.NewReplacer("{doc}", d.name, "{id}", path.Base(d.name), "{version}", fmt.Sprint(version)).Replace(request)
+			next := strings.NewReplacer(
+				"{doc}",
+				d.name,
+				"{id}",
+				path.Base(d.name),
+				"{version}",
+				fmt.Sprint(version),
+			).Replace(
+				request,
+			)
 			if !slices.Contains(out, next) {
 				out = append(out, next)
 			}

@@ -79,7 +79,11 @@ func startServer(t *testing.T, postgres bool, delivered *sync.Map) *server {
 func (s *server) start(t *testing.T, store string) {
 	s.Server = nodetest.Start(t, s.configure, func(c *node.Config) {
 		if s.postgres {
-			c.Store, c.Cluster = node.Secret(store), node.ClusterConfig{Gossip: nodetest.FreeAddr(t), Actors: nodetest.FreeAddr(t), Lease: nodetest.Lease}
+			c.Store, c.Cluster = node.Secret(store), node.ClusterConfig{
+				Gossip: nodetest.FreeAddr(t),
+				Actors: nodetest.FreeAddr(t),
+				Lease:  nodetest.Lease,
+			}
 		} else if store != "" {
 			c.Data = store
 		}

@@ -137,7 +137,10 @@ func (w *world) changeArchiveMetadata() {
 func (w *world) hiddenMembers() map[*document]*text {
 	hidden := map[*document]*text{}
 	for _, m := range w.ofKind(member) {
-		if _, err := w.editor.Documents.GetDocument(w.Context(), &granaryv1.GetDocumentRequest{Name: m.name}); err != nil {
+		if _, err := w.editor.Documents.GetDocument(
+			w.Context(),
+			&granaryv1.GetDocumentRequest{Name: m.name},
+		); err != nil {
 			hidden[m] = m.current
 		}
 	}
@@ -147,7 +150,12 @@ func (w *world) hiddenMembers() map[*document]*text {
 // replaceArchiveAsEditor must not change or delete a member that is hidden from the editor.
 func (w *world) replaceArchiveAsEditor() {
 	hidden := w.hiddenMembers()
-	e, members := edition{id: w.archiveDocument(), public: pick(w, true, false)}, map[string]*text{pick(w, memberPaths...): w.newText()}
+	e, members := edition{
+		id:     w.archiveDocument(),
+		public: pick(w, true, false),
+	}, map[string]*text{
+		pick(w, memberPaths...): w.newText(),
+	}
 	if w.refused(w.editor.Documents.CreateDocument(w.Context(), upload(w.spec(archiveName, e), w.zip(members)))) {
 		return
 	}
@@ -251,8 +259,14 @@ func (w *world) sync() {
 	}
 	name := w.kbName() + "/connectors/" + w.connectorID()
 	if !w.hasConnector {
-		w.check(w.admin.Connectors.CreateConnector(w.Context(), &granaryv1.CreateConnectorRequest{Parent: w.kbName(), ConnectorId: w.connectorID(),
-			Connector: &granaryv1.Connector{Type: "webdav", Settings: map[string]string{"url": w.server.web + "/dav" + w.folder}}}))
+		w.check(w.admin.Connectors.CreateConnector(w.Context(), &granaryv1.CreateConnectorRequest{
+			Parent:      w.kbName(),
+			ConnectorId: w.connectorID(),
+			Connector: &granaryv1.Connector{
+				Type:     "webdav",
+				Settings: map[string]string{"url": w.server.web + "/dav" + w.folder},
+			},
+		}))
 		w.hasConnector = true
 	}
 	w.check(w.admin.Connectors.RunConnector(w.Context(), &granaryv1.RunConnectorRequest{Name: name, Force: true}))

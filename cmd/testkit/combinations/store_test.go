@@ -16,7 +16,8 @@ const all = 10_000
 // checkStore looks for erased texts in the decrypted store, if the step erased one. It reads journals,
 // snapshots, indexes, chunks, blobs, and the entries that hold conversations, drafts and search logs.
 func (w *world) checkStore() {
-	if isLeftOut("route store") || !slices.ContainsFunc(w.texts, func(t *text) bool { return t.erased && !w.scanned[t] }) {
+	if isLeftOut("route store") ||
+		!slices.ContainsFunc(w.texts, func(t *text) bool { return t.erased && !w.scanned[t] }) {
 		return
 	}
 	for _, t := range w.texts {

@@ -48,13 +48,23 @@ type world struct {
 type base struct{ tenant, id, uid string }
 
 func newWorld(t *testing.T, s *server, seed int) *world {
-	w := &world{T: t, server: s, random: rand.New(rand.NewPCG(uint64(seed), 0)), readers: newReaders(), scanned: map[*text]bool{},
-		tenant: fmt.Sprint("t", seed), kb: "kb"}
+	w := &world{
+		T:       t,
+		server:  s,
+		random:  rand.New(rand.NewPCG(uint64(seed), 0)),
+		readers: newReaders(),
+		scanned: map[*text]bool{},
+		tenant:  fmt.Sprint("t", seed),
+		kb:      "kb",
+	}
 	w.named = &rule{id: "shared", allow: []string{"group:hr"}}
 	s.CreateKB(t, w.kb) // of another tenant, whose text nobody here may get
 	s.AddText(t, w.kb, "a.txt", (&text{marker: "qxstrangerk"}).content())
 	w.connect()
-	w.check(w.admin.KBs.CreateKnowledgeBase(w.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(24 * time.Hour)}))
+	w.check(w.admin.KBs.CreateKnowledgeBase(w.Context(), &granaryv1.CreateKnowledgeBaseRequest{
+		KnowledgeBaseId: w.kb,
+		KeepVersions:    durationpb.New(24 * time.Hour),
+	}))
 	w.enter(w.kb)
 	w.setGroup()
 	if seed%3 == 0 {
@@ -85,12 +95,24 @@ func (w *world) reader(user string) *reader {
 func (w *world) connect() {
 	for _, r := range w.readers {
 		if r.role != "" {
-			token, err := w.server.authority.Issue(auth.Grant{Tenant: w.tenant, Subject: r.user, Roles: []string{r.role}})
+			token, err := w.server.authority.Issue(auth.Grant{
+				Tenant:  w.tenant,
+				Subject: r.user,
+				Roles:   []string{r.role},
+			})
 			w.check(nil, err)
 			r.token = token.Reveal()
 		}
 	}
-	w.admin, w.editor = nodetest.Dial(w, w.server.URL, w.reader("admin").token), nodetest.Dial(w, w.server.URL, w.reader("editor").token)
+	w.admin, w.editor = nodetest.Dial(
+		w,
+		w.server.URL,
+		w.reader("admin").token,
+	), nodetest.Dial(
+		w,
+		w.server.URL,
+		w.reader("editor").token,
+	)
 }
 
 // enter continues the sequence in another knowledge base.
@@ -101,13 +123,25 @@ func (w *world) enter(kb string) {
 	w.bases = append(w.bases, base{w.tenant, kb, res.GetKnowledgeBase().GetUid()})
 	for _, r := range w.readers {
 		if r.user == publicUser {
-			res, err := w.admin.Access.CreatePublicKey(w.Context(), &granaryv1.CreatePublicKeyRequest{KnowledgeBase: kb, Filter: r.filter,
-				Limits: &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000, AnswersPerDay: 1_000_000}})
+			res, err := w.admin.Access.CreatePublicKey(w.Context(), &granaryv1.CreatePublicKeyRequest{
+				KnowledgeBase: kb,
+				Filter:        r.filter,
+				Limits:        &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000, AnswersPerDay: 1_000_000},
+			})
 			w.check(nil, err)
 			r.token = res.GetApiKey().GetPublicKey().GetKey()
 		} else if r.role == "" {
-			res, err := w.admin.Access.CreateScopedToken(w.Context(), &granaryv1.CreateScopedTokenRequest{Ttl: durationpb.New(time.Hour),
-				Scope: &granaryv1.TokenScope{KnowledgeBases: []string{kb}, User: r.user, Groups: r.groups, Filter: r.filter, Research: true, CallsPerMinute: 1_000_000}})
+			res, err := w.admin.Access.CreateScopedToken(w.Context(), &granaryv1.CreateScopedTokenRequest{
+				Ttl: durationpb.New(time.Hour),
+				Scope: &granaryv1.TokenScope{
+					KnowledgeBases: []string{kb},
+					User:           r.user,
+					Groups:         r.groups,
+					Filter:         r.filter,
+					Research:       true,
+					CallsPerMinute: 1_000_000,
+				},
+			})
 			w.check(nil, err)
 			r.token = res.GetToken()
 		}
@@ -216,7 +250,10 @@ func (w *world) identify(listed *granaryv1.Document) *document {
 		d.current = nil
 		return d
 	}
-	res, err := w.admin.Documents.GetDocumentText(w.Context(), &granaryv1.GetDocumentTextRequest{Name: listed.GetName()})
+	res, err := w.admin.Documents.GetDocumentText(
+		w.Context(),
+		&granaryv1.GetDocumentTextRequest{Name: listed.GetName()},
+	)
 	w.check(nil, err)
 	t := w.textOf(markerPattern.FindString(res.GetText()))
 	if t.erased || t.doc == nil {

@@ -44,7 +44,10 @@ CREATE TRIGGER audit AFTER INSERT OR UPDATE ON owner FOR EACH ROW EXECUTE FUNCTI
 // Prepare brings a database to the schema of the nodes, and has it keep what
 // [Cluster.Audit] looks at.
 func Prepare(ctx context.Context, url string) error {
-	s, err := postgres.Open(ctx, postgres.Config{URL: postgres.Secret(url), Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
+	s, err := postgres.Open(ctx, postgres.Config{
+		URL:    postgres.Secret(url),
+		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
+	})
 	if err != nil {
 		return err
 	}
@@ -117,15 +120,25 @@ type ownerRow struct {
 
 func (c *Cluster) auditOwners(ctx context.Context, t testing.TB, views map[int64]protocol.View) error {
 	t.Helper()
-	rows, err := c.DB.Query(ctx, `SELECT tenant, kind, id, epoch, activation, node, view, head, released FROM audit_owner ORDER BY n`)
+	rows, err := c.DB.Query(ctx,
+		`SELECT tenant, kind, id, epoch, activation, node, view, head, released FROM audit_owner ORDER BY n`)
 	if err != nil {
 		return err
 	}
-	a := ownerAudit{t: t, views: views, last: make(map[storeapi.Identity]ownerRow), seen: make(map[string]bool),
-		tables: protocol.NewTables(Table, 8), places: make(map[int64]*protocol.Placement)}
+	a := ownerAudit{
+		t:      t,
+		views:  views,
+		last:   make(map[storeapi.Identity]ownerRow),
+		seen:   make(map[string]bool),
+		tables: protocol.NewTables(Table, 8),
+		places: make(map[int64]*protocol.Placement),
+	}
 	var r ownerRow
-	_, err = pgx.ForEachRow(rows, []any{&r.id.Tenant, &r.id.Kind, &r.id.ID, &r.epoch, &r.activation, &r.node, &r.view, &r.head, &r.released},
-		func() error { return a.row(r) })
+	_, err = pgx.ForEachRow(
+		rows,
+		[]any{&r.id.Tenant, &r.id.Kind, &r.id.ID, &r.epoch, &r.activation, &r.node, &r.view, &r.head, &r.released},
+		func() error { return a.row(r) },
+	)
 	return err
 }
 
@@ -226,7 +239,10 @@ func (c *Cluster) views(ctx context.Context) (map[int64]protocol.View, error) {
 		}
 		v := protocol.View{Version: version, Round: b.Round}
 		for _, m := range b.Members {
-			v.Members = append(v.Members, protocol.Member{NodeID: protocol.NodeID{Name: m.Name, Boot: m.Boot}, State: protocol.MemberState(m.State)})
+			v.Members = append(v.Members, protocol.Member{
+				NodeID: protocol.NodeID{Name: m.Name, Boot: m.Boot},
+				State:  protocol.MemberState(m.State),
+			})
 		}
 		for _, o := range b.Overrides {
 			v.Overrides = append(v.Overrides, protocol.Override{Tenant: o.Tenant, Node: o.Node})

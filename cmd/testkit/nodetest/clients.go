@@ -104,7 +104,10 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 // CreateKB creates a knowledge base.
 func (c *Clients) CreateKB(t testing.TB, id string) *granaryv1.KnowledgeBase {
 	t.Helper()
-	r, err := c.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: id, RequestId: rand.Text()})
+	r, err := c.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{
+		KnowledgeBaseId: id,
+		RequestId:       rand.Text(),
+	})
 	if err != nil {
 		t.Fatalf("create %s: %v", id, err)
 	}

@@ -87,7 +87,9 @@ func (c *Cluster) step(ctx context.Context, nodes []*Member) error {
 	defer cancel()
 	c.clock.skipped.Add(int64(clockStep))
 	var now time.Time
-	err := c.DB.QueryRow(ctx, `WITH aged AS (UPDATE node_lease SET expires = expires - $1::interval) SELECT clock_timestamp()`, clockStep).Scan(&now)
+	err := c.DB.QueryRow(ctx,
+		`WITH aged AS (UPDATE node_lease SET expires = expires - $1::interval) SELECT clock_timestamp()`,
+		clockStep).Scan(&now)
 	for waiting := true; waiting && err == nil; {
 		time.Sleep(20 * time.Millisecond) // polling the database
 		var connected []string
@@ -96,8 +98,14 @@ func (c *Cluster) step(ctx context.Context, nodes []*Member) error {
 				connected = append(connected, m.Actors.Addr())
 			}
 		}
-		err = c.DB.QueryRow(ctx, `SELECT EXISTS (SELECT FROM node_lease l, cluster_view v WHERE l.node = ANY (v.active) AND l.addr = ANY ($1) AND l.expires < $2)`,
-			connected, now.Add(Lease-clockStep/2)).Scan(&waiting)
+		err = c.DB.QueryRow(
+			ctx,
+			`SELECT EXISTS (SELECT FROM node_lease l, cluster_view v WHERE l.node = ANY (v.active) AND l.addr = ANY ($1) AND l.expires < $2)`,
+			connected,
+			now.Add(Lease-clockStep/2),
+		).Scan(
+			&waiting,
+		)
 	}
 	return err
 }

@@ -91,8 +91,13 @@ func (c *Cluster) Make(edit ...func(*node.Config)) *Member {
 	m.Server = newServer(c.t, slices.Concat([]func(*node.Config){func(cfg *node.Config) {
 		cfg.Node, cfg.Store = fmt.Sprintf("n%d", len(c.Nodes)+1), node.Secret(address.String())
 		cfg.LogLevel = "info"
-		cfg.Cluster = node.ClusterConfig{Gossip: gossip, Actors: actors, AdvertiseActors: m.Actors.Addr(), Join: []string{c.gossip},
-			Lease: Lease}
+		cfg.Cluster = node.ClusterConfig{
+			Gossip:          gossip,
+			Actors:          actors,
+			AdvertiseActors: m.Actors.Addr(),
+			Join:            []string{c.gossip},
+			Lease:           Lease,
+		}
 	}}, c.edit, edit)...)
 	m.Name = m.cfg.Node
 	m.doubles.Clock, m.doubles.RenewEvery, m.doubles.PeerTimeout = c.clock.now, renewEvery, Lease

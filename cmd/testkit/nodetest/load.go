@@ -101,13 +101,15 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 		if !l.retry || !passing(err) || ctx.Err() != nil {
 			break
 		}
-		_ = ctxtime.Sleep(ctx, min(10*time.Millisecond<<min(tries, 5), 250*time.Millisecond)) // the loop checks the context
+		// the loop checks the context
+		_ = ctxtime.Sleep(ctx, min(10*time.Millisecond<<min(tries, 5), 250*time.Millisecond))
 	}
 	l.last.Store(int64(time.Since(start)))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if took := time.Since(start); took > l.worst {
-		l.worst, l.slow = took, fmt.Sprintf("%s, begun %s, %d tries, last refusal: %v", what, start.UTC().Format(time.StampMilli), tries, last)
+		l.worst, l.slow = took, fmt.Sprintf("%s, begun %s, %d tries, last refusal: %v",
+			what, start.UTC().Format(time.StampMilli), tries, last)
 	}
 	if err != nil {
 		l.failed = append(l.failed, err.Error())
@@ -144,7 +146,9 @@ func (l *Load) write(k *loadKB, seed int) {
 		ok := l.call("write "+k.id, func(ctx context.Context, c *Clients) error {
 			r, err := c.KBs.UpdateKnowledgeBase(ctx, &granaryv1.UpdateKnowledgeBaseRequest{
 				KnowledgeBase: &granaryv1.KnowledgeBase{Name: k.id, Description: strconv.FormatInt(next, 10)},
-				UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}}, RequestId: fmt.Sprintf("w-%s-%d", k.id, next)})
+				UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}},
+				RequestId:     fmt.Sprintf("w-%s-%d", k.id, next),
+			})
 			if err != nil {
 				return err
 			}
@@ -267,8 +271,16 @@ func (l *Load) settleDown() {
 func (l *Load) End() {
 	l.t.Helper()
 	l.settleDown()
-	l.t.Logf("load: %d writes, %d documents, %d reads, %d searches, %d lists; longest call %v: %s", l.Writes.Load(), l.Documents.Load(),
-		l.Reads.Load(), l.Searches.Load(), l.Lists.Load(), l.worst.Round(time.Millisecond), l.slow)
+	l.t.Logf(
+		"load: %d writes, %d documents, %d reads, %d searches, %d lists; longest call %v: %s",
+		l.Writes.Load(),
+		l.Documents.Load(),
+		l.Reads.Load(),
+		l.Searches.Load(),
+		l.Lists.Load(),
+		l.worst.Round(time.Millisecond),
+		l.slow,
+	)
 	for i, f := range l.failed {
 		if i == 5 {
 			l.t.Errorf("and %d more", len(l.failed)-i)
@@ -294,13 +306,18 @@ func (l *Load) check(k *loadKB) {
 			l.t.Errorf("%s through %s: %v", k.id, m.Name, err)
 			continue
 		}
-		if got := r.GetKnowledgeBase().GetDescription(); got != strconv.FormatInt(k.acked.Load(), 10) && k.acked.Load() > 0 {
+		if got := r.GetKnowledgeBase().GetDescription(); got != strconv.FormatInt(k.acked.Load(), 10) &&
+			k.acked.Load() > 0 {
 			l.t.Errorf("INV4: %s through %s says %s, acknowledged was %d", k.id, m.Name, got, k.acked.Load())
 		}
 	}
-	r, err := nodes[0].Documents.ListDocuments(l.t.Context(), &granaryv1.ListDocumentsRequest{Parent: k.id, PageSize: 1000})
+	r, err := nodes[0].Documents.ListDocuments(
+		l.t.Context(),
+		&granaryv1.ListDocumentsRequest{Parent: k.id, PageSize: 1000},
+	)
 	if err != nil || len(r.GetDocuments()) != len(k.docs) {
-		l.t.Errorf("INV4, INV5: %s has %d documents, acknowledged were %d; %v", k.id, len(r.GetDocuments()), len(k.docs), err)
+		l.t.Errorf("INV4, INV5: %s has %d documents, acknowledged were %d; %v",
+			k.id, len(r.GetDocuments()), len(k.docs), err)
 	}
 	for _, d := range r.GetDocuments() {
 		if !Terminal(d.GetState()) {
@@ -320,8 +337,11 @@ func (l *Load) check(k *loadKB) {
 func Finds(t testing.TB, c *Clients, kb, words, document string) bool {
 	t.Helper()
 	mode := granaryv1.SearchMode_SEARCH_MODE_KEYWORD
-	r, err := c.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: kb, Query: words,
-		Retrieval: &granaryv1.RetrievalConfig{Mode: &mode}})
+	r, err := c.Search.Search(t.Context(), &granaryv1.SearchRequest{
+		KnowledgeBase: kb,
+		Query:         words,
+		Retrieval:     &granaryv1.RetrievalConfig{Mode: &mode},
+	})
 	if err != nil {
 		t.Fatalf("search %s: %v", kb, err)
 	}

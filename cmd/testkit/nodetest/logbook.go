@@ -41,7 +41,8 @@ func (w *logbook) show(t testing.TB) {
 	if err = errors.Join(err, file.Close()); err != nil {
 		t.Log(err)
 	}
-	t.Logf("%s has the node's log, which ends with\n%s", file.Name(), strings.Join(w.lines[max(0, len(w.lines)-shownLines):], "\n"))
+	t.Logf("%s has the node's log, which ends with\n%s",
+		file.Name(), strings.Join(w.lines[max(0, len(w.lines)-shownLines):], "\n"))
 }
 
 // Write implements io.Writer; a log handler writes a line at a time.

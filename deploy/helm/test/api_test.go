@@ -21,7 +21,9 @@ func define(t *testing.T, c *kube.Cluster) {
 		"config/crd/bases/postgresql.cnpg.io_scheduledbackups.yaml":     "github.com/cloudnative-pg/cloudnative-pg",
 		"config/crd/standard/gateway.networking.k8s.io_httproutes.yaml": "sigs.k8s.io/gateway-api",
 	} {
-		text, err := os.ReadFile(filepath.Join(strings.TrimSpace(run(t, "go", "list", "-m", "-f", "{{.Dir}}", module)), pattern))
+		text, err := os.ReadFile(
+			filepath.Join(strings.TrimSpace(run(t, "go", "list", "-m", "-f", "{{.Dir}}", module)), pattern),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,9 +114,16 @@ func TestKubernetesTakesTheChart_H1(t *testing.T) {
 	kube.Await(t, "there are 3 nodes of Qdrant", replicas("statefulsets", "granary-qdrant")(3))
 	<-load
 	load <- 200
-	kube.Await(t, "twice the load brings more gateways", func(ctx context.Context) bool { return gateways(6)(ctx) || gateways(12)(ctx) || gateways(50)(ctx) })
+	kube.Await(t, "twice the load brings more gateways", func(ctx context.Context) bool {
+		return gateways(6)(ctx) || gateways(12)(ctx) || gateways(50)(ctx)
+	})
 	scale := kube.Object{"spec": kube.Object{"replicas": 7}}
-	if err := c.Patch(t.Context(), "/apis/apps/v1/namespaces/"+namespace+"/statefulsets/granary-host/scale", scale, nil); err != nil {
+	if err := c.Patch(
+		t.Context(),
+		"/apis/apps/v1/namespaces/"+namespace+"/statefulsets/granary-host/scale",
+		scale,
+		nil,
+	); err != nil {
 		t.Fatal(err)
 	}
 	kube.Await(t, "there are 7 hosts", hosts(7))

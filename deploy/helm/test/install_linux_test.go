@@ -51,11 +51,24 @@ func newShell(t *testing.T, c *kube.Cluster) *shell {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), "go", "-C", root, "build", "-o", filepath.Join(s.path, "granary"), "./cmd/granary").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(
+		t.Context(),
+		"go",
+		"-C",
+		root,
+		"build",
+		"-o",
+		filepath.Join(s.path, "granary"),
+		"./cmd/granary",
+	).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	for link, to := range map[string]string{filepath.Join(s.path, "kubectl"): tool(t, "kubectl"), filepath.Join(s.path, "helm"): tool(t, "helm"),
-		filepath.Join(s.dir, "deploy"): filepath.Join(root, "deploy"), filepath.Join(s.dir, "docs"): filepath.Join(root, "docs")} {
+	for link, to := range map[string]string{
+		filepath.Join(s.path, "kubectl"): tool(t, "kubectl"),
+		filepath.Join(s.path, "helm"):    tool(t, "helm"),
+		filepath.Join(s.dir, "deploy"):   filepath.Join(root, "deploy"),
+		filepath.Join(s.dir, "docs"):     filepath.Join(root, "docs"),
+	} {
 		if err := os.Symlink(to, link); err != nil {
 			t.Fatal(err)
 		}
@@ -68,7 +81,13 @@ func (s *shell) do(commands string) string {
 	s.Helper()
 	cmd := exec.CommandContext(s.Context(), "bash", "-e", "-o", "pipefail", "-c", commands)
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "PATH="+s.path+":"+os.Getenv("PATH"), "KUBECONFIG="+s.kubeconfig, "HOME="+s.dir, "XDG_CONFIG_HOME="+s.dir)
+	cmd.Env = append(
+		os.Environ(),
+		"PATH="+s.path+":"+os.Getenv("PATH"),
+		"KUBECONFIG="+s.kubeconfig,
+		"HOME="+s.dir,
+		"XDG_CONFIG_HOME="+s.dir,
+	)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		s.Fatalf("%s\n%v\n%s", commands, err, out)
@@ -91,7 +110,13 @@ func (k *kubelet) database() {
 			}
 		}
 	}
-	if err := k.api.Do(ctx, http.MethodGet, "/apis/postgresql.cnpg.io/v1/namespaces/"+namespace+"/clusters/granary-postgres", nil, &cluster); err != nil {
+	if err := k.api.Do(
+		ctx,
+		http.MethodGet,
+		"/apis/postgresql.cnpg.io/v1/namespaces/"+namespace+"/clusters/granary-postgres",
+		nil,
+		&cluster,
+	); err != nil {
 		k.Fatal(err)
 	}
 	want := cluster.Spec.Bootstrap.InitDB
@@ -129,12 +154,17 @@ func (k *kubelet) database() {
 		}
 	}
 	// The server of the tests has a superuser of that name.
-	sql("postgres", "ALTER ROLE granary RENAME TO first", fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s'", want.Owner, password),
+	sql("postgres", "ALTER ROLE granary RENAME TO first", fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s'",
+		want.Owner, password),
 		fmt.Sprintf("CREATE DATABASE %s OWNER %s", want.Database, want.Owner))
 	sql(want.Database, want.PostInitApplicationSQL...)
 	address := strings.Replace(as(want.Owner, password, want.Database), "postgres://", "postgresql://", 1)
-	if err := k.api.Apply(ctx, kube.Object{"apiVersion": "v1", "kind": "Secret", "metadata": kube.Object{"name": "granary-postgres-app", "namespace": namespace},
-		"stringData": kube.Object{"uri": address}}); err != nil {
+	if err := k.api.Apply(ctx, kube.Object{
+		"apiVersion": "v1",
+		"kind":       "Secret",
+		"metadata":   kube.Object{"name": "granary-postgres-app", "namespace": namespace},
+		"stringData": kube.Object{"uri": address},
+	}); err != nil {
 		k.Fatal(err)
 	}
 }
@@ -158,7 +188,11 @@ func TestTheDocumentedCommandsInstallACluster_H1_L4(t *testing.T) {
 	keys := k.secret("granary-keys")
 	redis := redistest.Start(t, redistest.Options{Password: string(keys["redis-password"])})
 	qdrant := qdranttest.New(t, string(keys["qdrant-api-key"]))
-	k.services = map[string]string{"granary-nodes:7946": "127.0.10.1:7946", "granary-redis:6379": redis.Addr(), "granary-qdrant:6334": qdrant.Addr()}
+	k.services = map[string]string{
+		"granary-nodes:7946":  "127.0.10.1:7946",
+		"granary-redis:6379":  redis.Addr(),
+		"granary-qdrant:6334": qdrant.Addr(),
+	}
 	exists := func(name string) {
 		kube.Await(t, "there is "+name, func(ctx context.Context) bool {
 			return c.Do(ctx, http.MethodGet, "/api/v1/namespaces/"+namespace+"/pods/"+name, nil, nil) == nil
@@ -183,7 +217,12 @@ func TestTheDocumentedCommandsInstallACluster_H1_L4(t *testing.T) {
 	if qdrant.Points() == 0 {
 		t.Error("no vector is in Qdrant")
 	}
-	if nodes := s.do("granary cluster nodes --server http://" + gateway.address("api") + " --token-file operator-token"); !strings.Contains(nodes, "granary-host-1") {
+	if nodes := s.do(
+		"granary cluster nodes --server http://" + gateway.address("api") + " --token-file operator-token",
+	); !strings.Contains(
+		nodes,
+		"granary-host-1",
+	) {
 		t.Errorf("the cluster has the nodes\n%s", nodes)
 	}
 	k.changes(s)
@@ -234,7 +273,13 @@ func (k *kubelet) changes(s *shell) {
 	if err := scaler.Do(k.Context(), http.MethodPut, hosts+"/scale", o, nil); err != nil {
 		k.Fatal(err)
 	}
-	if err := scaler.Do(k.Context(), http.MethodGet, "/api/v1/namespaces/"+namespace+"/secrets/granary-keys", nil, nil); err == nil {
+	if err := scaler.Do(
+		k.Context(),
+		http.MethodGet,
+		"/api/v1/namespaces/"+namespace+"/secrets/granary-keys",
+		nil,
+		nil,
+	); err == nil {
 		k.Error("the autoscaler may read the keys")
 	}
 	s.do(upgrade[0])
@@ -249,7 +294,14 @@ func (k *kubelet) gateway() (name string) {
 	kube.Await(k, "there is a gateway", func(ctx context.Context) bool {
 		var pods struct{ Items []pod }
 		selector := url.QueryEscape("app.kubernetes.io/component=gateway")
-		if err := k.api.Do(ctx, http.MethodGet, "/api/v1/namespaces/"+namespace+"/pods?labelSelector="+selector, nil, &pods); err != nil || len(pods.Items) == 0 {
+		if err := k.api.Do(
+			ctx,
+			http.MethodGet,
+			"/api/v1/namespaces/"+namespace+"/pods?labelSelector="+selector,
+			nil,
+			&pods,
+		); err != nil ||
+			len(pods.Items) == 0 {
 			return false
 		}
 		name = pods.Items[0].Metadata.Name

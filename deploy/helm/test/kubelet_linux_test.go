@@ -88,12 +88,24 @@ var listens = regexp.MustCompile(`(?m): :(\d+)$`)
 func (k *kubelet) run(name string) *process {
 	k.Helper()
 	var p pod
-	if err := k.api.Do(k.Context(), http.MethodGet, "/api/v1/namespaces/"+namespace+"/pods/"+name, nil, &p); err != nil {
+	if err := k.api.Do(
+		k.Context(),
+		http.MethodGet,
+		"/api/v1/namespaces/"+namespace+"/pods/"+name,
+		nil,
+		&p,
+	); err != nil {
 		k.Fatal(err)
 	}
 	k.pods++
 	one, root := p.Spec.Containers[0], openFolder(k)
-	out := &process{pod: name, ip: fmt.Sprintf("127.0.10.%d", k.pods), log: filepath.Join(root, "log"), one: one, ended: make(chan struct{})}
+	out := &process{
+		pod:   name,
+		ip:    fmt.Sprintf("127.0.10.%d", k.pods),
+		log:   filepath.Join(root, "log"),
+		one:   one,
+		ended: make(chan struct{}),
+	}
 	replace := k.mount(&p, root, out.ip)
 	env := k.environment(&p, out.ip)
 	for name, value := range env {
@@ -113,7 +125,10 @@ func (k *kubelet) run(name string) *process {
 		k.Fatal(err)
 	}
 	defer log.Close()
-	out.cmd.Stdout, out.cmd.Stderr, out.cmd.SysProcAttr = log, log, attributes(p.Spec.SecurityContext.RunAsUser, p.Spec.SecurityContext.RunAsGroup)
+	out.cmd.Stdout, out.cmd.Stderr, out.cmd.SysProcAttr = log, log, attributes(
+		p.Spec.SecurityContext.RunAsUser,
+		p.Spec.SecurityContext.RunAsGroup,
+	)
 	if err := out.cmd.Start(); err != nil {
 		k.Fatal(err)
 	}
@@ -233,7 +248,13 @@ func (k *kubelet) environment(p *pod, ip string) map[string]string {
 
 func (k *kubelet) get(kind, name string, into any) {
 	k.Helper()
-	if err := k.api.Do(k.Context(), http.MethodGet, "/api/v1/namespaces/"+namespace+"/"+kind+"/"+name, nil, into); err != nil {
+	if err := k.api.Do(
+		k.Context(),
+		http.MethodGet,
+		"/api/v1/namespaces/"+namespace+"/"+kind+"/"+name,
+		nil,
+		into,
+	); err != nil {
 		k.Fatal(err)
 	}
 }
@@ -259,7 +280,12 @@ func (k *kubelet) probe(ctx context.Context, p *process, ready bool) int {
 	if ready {
 		get = p.one.ReadinessProbe.HTTPGet
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.ToLower(get.Scheme)+"://"+p.address(fmt.Sprint(get.Port))+get.Path, http.NoBody)
+	req, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodGet,
+		strings.ToLower(get.Scheme)+"://"+p.address(fmt.Sprint(get.Port))+get.Path,
+		http.NoBody,
+	)
 	if err != nil {
 		k.Error(err)
 		return 0

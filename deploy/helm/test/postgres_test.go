@@ -37,7 +37,9 @@ func find[T any](t *testing.T, all []manifest, kind, name string) (object T) {
 func TestOnlyInstancesAndTheOperatorReachTheStatusPort_H1(t *testing.T) {
 	var allowed []string
 	for _, rule := range find[networking.NetworkPolicy](t, render(t, ""), "NetworkPolicy", database).Spec.Ingress {
-		if !slices.ContainsFunc(rule.Ports, func(p networking.NetworkPolicyPort) bool { return p.Port.IntValue() == 8000 }) {
+		if !slices.ContainsFunc(rule.Ports, func(p networking.NetworkPolicyPort) bool {
+			return p.Port.IntValue() == 8000
+		}) {
 			continue
 		}
 		if len(rule.From) == 0 {
@@ -62,7 +64,8 @@ func TestFailoverKeepsAcknowledgedCommits_H1(t *testing.T) {
 		"postgres: {failoverQuorum: null, barmanCloud: null, recovery: null}": true,
 	} {
 		got := find[cnpg.Cluster](t, render(t, values), "Cluster", database).Spec.PostgresConfiguration.Synchronous
-		if got == nil || got.Number != 1 || got.DataDurability == cnpg.DataDurabilityLevelPreferred || got.FailoverQuorum != quorum {
+		if got == nil || got.Number != 1 || got.DataDurability == cnpg.DataDurabilityLevelPreferred ||
+			got.FailoverQuorum != quorum {
 			t.Errorf("%q: synchronous replication is %+v", values, got)
 		}
 	}
@@ -83,7 +86,8 @@ func TestTheDocumentedValuesScheduleBackups_H1(t *testing.T) {
 	all := render(t, values)
 
 	plugins := find[cnpg.Cluster](t, all, "Cluster", database).Spec.Plugins
-	if len(plugins) != 1 || plugins[0].Name != barmanPlugin || plugins[0].IsWALArchiver == nil || !*plugins[0].IsWALArchiver {
+	if len(plugins) != 1 || plugins[0].Name != barmanPlugin || plugins[0].IsWALArchiver == nil ||
+		!*plugins[0].IsWALArchiver {
 		t.Fatalf("the plugins are %+v", plugins)
 	}
 	store := find[objectStore](t, all, "ObjectStore", plugins[0].Parameters["barmanObjectName"])
@@ -101,7 +105,12 @@ func TestTheDocumentedValuesScheduleBackups_H1(t *testing.T) {
 }
 
 func TestRecoveryReadsOneArchiveAndWritesAnother_H1(t *testing.T) {
-	cluster := find[cnpg.Cluster](t, render(t, installations["restored from a backup with backups of its own"]), "Cluster", database)
+	cluster := find[cnpg.Cluster](
+		t,
+		render(t, installations["restored from a backup with backups of its own"]),
+		"Cluster",
+		database,
+	)
 	recovery := cluster.Spec.Bootstrap.Recovery
 	if recovery == nil || cluster.Spec.Bootstrap.InitDB != nil {
 		t.Fatalf("bootstrap is %+v", cluster.Spec.Bootstrap)
@@ -109,12 +118,14 @@ func TestRecoveryReadsOneArchiveAndWritesAnother_H1(t *testing.T) {
 	if recovery.RecoveryTarget.TargetTime != "2026-12-01T08:00:00Z" {
 		t.Errorf("the recovery target is %+v", recovery.RecoveryTarget)
 	}
-	if !cluster.ShouldCreateApplicationSecret() || cluster.GetApplicationDatabaseName() != "granary" || cluster.GetApplicationDatabaseOwner() != "granary" {
+	if !cluster.ShouldCreateApplicationSecret() || cluster.GetApplicationDatabaseName() != "granary" ||
+		cluster.GetApplicationDatabaseOwner() != "granary" {
 		t.Error("the operator would not create the Secret that the nodes connect with")
 	}
 	source, ok := cluster.ExternalCluster(recovery.Source)
 	want := map[string]string{"barmanObjectName": database, "serverName": "granary-postgres"}
-	if !ok || source.PluginConfiguration.Name != barmanPlugin || !maps.Equal(source.PluginConfiguration.Parameters, want) {
+	if !ok || source.PluginConfiguration.Name != barmanPlugin ||
+		!maps.Equal(source.PluginConfiguration.Parameters, want) {
 		t.Errorf("the recovery source is %+v", source.PluginConfiguration)
 	}
 	if got := cluster.Spec.Plugins[0].Parameters["serverName"]; got != "second" {
@@ -128,7 +139,9 @@ func TestTheBackupSectionIsPassedThroughWithoutThePlugin_H1(t *testing.T) {
 	if spec.Backup.BarmanObjectStore.DestinationPath != "s3://backups/granary" || len(spec.Plugins) != 0 {
 		t.Errorf("backup is %+v and the plugins are %+v", spec.Backup, spec.Plugins)
 	}
-	if slices.ContainsFunc(all, func(m manifest) bool { return m.kind == "ObjectStore" || m.kind == "ScheduledBackup" }) {
+	if slices.ContainsFunc(all, func(m manifest) bool {
+		return m.kind == "ObjectStore" || m.kind == "ScheduledBackup"
+	}) {
 		t.Error("the chart needs the plugin although barmanCloud is not set")
 	}
 }
@@ -145,7 +158,15 @@ func TestUnusableBackupValuesAreRejected_H1(t *testing.T) {
 		"barmanCloud: {retentionPolicy: 30 days}":               "retentionPolicy",
 	} {
 		file := valuesFile(t, "postgres: {"+values+"}")
-		out, err := exec.CommandContext(t.Context(), tool(t, "helm"), "template", "granary", chart, "--values", file).CombinedOutput()
+		out, err := exec.CommandContext(
+			t.Context(),
+			tool(t, "helm"),
+			"template",
+			"granary",
+			chart,
+			"--values",
+			file,
+		).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: want an error with %q, got %v: %.300s", values, want, err, out)
 		}

@@ -23,13 +23,24 @@ func (r release) run(program string, args ...string) string {
 
 func (r release) upgrade(args ...string) {
 	r.Helper()
-	r.run("helm", append([]string{"upgrade", "--install", "--create-namespace", "granary", chart, "--reset-then-reuse-values",
-		"--set", "namespace.create=false,postgres.enabled=false,postgres.existingSecret=database,qdrant.enabled=false,redis.enabled=false"}, args...)...)
+	r.run(
+		"helm",
+		append([]string{
+			"upgrade",
+			"--install",
+			"--create-namespace",
+			"granary",
+			chart,
+			"--reset-then-reuse-values",
+			"--set",
+			"namespace.create=false,postgres.enabled=false,postgres.existingSecret=database,qdrant.enabled=false,redis.enabled=false",
+		}, args...)...)
 }
 
 func (r release) want(workload string, replicas int, tag string) {
 	r.Helper()
-	got := r.run("kubectl", "get", workload, "-o", "jsonpath={.spec.replicas} {.spec.template.spec.containers[0].image}")
+	got := r.run("kubectl", "get", workload, "-o",
+		"jsonpath={.spec.replicas} {.spec.template.spec.containers[0].image}")
 	if want := fmt.Sprint(replicas, " granary:", tag); got != want {
 		r.Errorf("%s is %q, want %q", workload, got, want)
 	}
@@ -54,7 +65,8 @@ func TestARollbackRestoresTheImageAndKeepsTheCounts_H3(t *testing.T) {
 		for i, tag := range []string{"old", "new"} {
 			count := fmt.Sprint(4 * (i + 1))
 			r.upgrade("--set", "image.tag="+tag+",gateway.autoscaling.minReplicas="+count)
-			r.run("kubectl", "wait", gateways, "--timeout=2m", "--for=jsonpath={.spec.replicas}="+count) // the real controller scales
+			// the real controller scales
+			r.run("kubectl", "wait", gateways, "--timeout=2m", "--for=jsonpath={.spec.replicas}="+count)
 		}
 		r.run("helm", "rollback", "granary")
 		r.want(gateways, 8, "old")
@@ -75,10 +87,26 @@ func TestARollbackRestoresTheImageAndKeepsTheCounts_H3(t *testing.T) {
 		if strings.HasPrefix(run(t, "helm", "version", "--short"), "v3") {
 			return // it cannot hand a field over
 		}
-		handOver := exec.CommandContext(t.Context(), tool(t, "kubectl"), "apply", "--server-side", "--field-manager=autoscaler", "-f", "-",
-			"--kubeconfig", cluster.Kubeconfig, "--namespace", r.namespace)
-		handOver.Stdin = strings.NewReader(r.run("kubectl", "get", hosts, "-o",
-			`go-template={"apiVersion": "apps/v1", "kind": "{{.kind}}", "metadata": {"name": "{{.metadata.name}}"}, "spec": {"replicas": {{.spec.replicas}} }}`))
+		handOver := exec.CommandContext(
+			t.Context(),
+			tool(t, "kubectl"),
+			"apply",
+			"--server-side",
+			"--field-manager=autoscaler",
+			"-f",
+			"-",
+			"--kubeconfig",
+			cluster.Kubeconfig,
+			"--namespace",
+			r.namespace,
+		)
+		handOver.Stdin = strings.NewReader(r.run(
+			"kubectl",
+			"get",
+			hosts,
+			"-o",
+			`go-template={"apiVersion": "apps/v1", "kind": "{{.kind}}", "metadata": {"name": "{{.metadata.name}}"}, "spec": {"replicas": {{.spec.replicas}} }}`,
+		))
 		if out, err := handOver.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}

@@ -14,7 +14,18 @@ func TestValuesReachEveryPartOfTheChart_H1(t *testing.T) {
 		"autoscaler: {enabled: true}":                      {[]string{"--server=http://granary:80"}, []string{"--ca-file", warning}},
 		"networkPolicies: {blockedNetworks: [10.0.0.0/8]}": {[]string{`except: ["10.0.0.0/8"]`, `except: ["fc00::/7","fe80::/10"]`}, nil},
 	} {
-		out := run(t, "helm", "install", "granary", chart, "--dry-run=client", "--namespace", namespace, "--values", valuesFile(t, values))
+		out := run(
+			t,
+			"helm",
+			"install",
+			"granary",
+			chart,
+			"--dry-run=client",
+			"--namespace",
+			namespace,
+			"--values",
+			valuesFile(t, values),
+		)
 		for _, text := range c.has {
 			if !strings.Contains(out, text) {
 				t.Errorf("with %q, the chart lacks %q", values, text)

@@ -109,8 +109,16 @@ func (i *issuer) offer() offer {
 	if u, err := url.Parse(i.config.Issuer); err == nil {
 		name = cmp.Or(name, u.Host)
 	}
-	return offer{Issuer: i.config.Issuer, Name: name, ClientID: client.ClientID, Scope: strings.Join(scopes, " "),
-		Parameters: client.Parameters, IDToken: client.IDToken, Operator: i.config.Operator, Endpoints: i.endpoints.Load()}
+	return offer{
+		Issuer:     i.config.Issuer,
+		Name:       name,
+		ClientID:   client.ClientID,
+		Scope:      strings.Join(scopes, " "),
+		Parameters: client.Parameters,
+		IDToken:    client.IDToken,
+		Operator:   i.config.Operator,
+		Endpoints:  i.endpoints.Load(),
+	}
 }
 
 // follow refreshes the endpoints periodically. While the issuer is unavailable, the last ones stay.
@@ -122,7 +130,8 @@ func (i *issuer) follow(ctx context.Context, discover Discover, log *slog.Logger
 			i.endpoints.Store(&endpoints)
 			pause = rereadAfter
 		} else if !failing && ctx.Err() == nil {
-			log.Warn("an issuer does not tell where people sign in to the console", "issuer", i.config.Issuer, "error", err)
+			log.Warn("an issuer does not tell where people sign in to the console",
+				"issuer", i.config.Issuer, "error", err)
 		}
 		failing = err != nil
 		_ = ctxtime.Sleep(ctx, pause) // the loop checks the context

@@ -61,5 +61,8 @@ func (l *Link) redeem(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	answer(w, http.StatusUnauthorized, map[string]any{"reason": apierror.ReasonUnauthenticated, "message": "This sign-in link has expired or has already been used."})
+	answer(w, http.StatusUnauthorized, map[string]any{
+		"reason":  apierror.ReasonUnauthenticated,
+		"message": "This sign-in link has expired or has already been used.",
+	})
 }

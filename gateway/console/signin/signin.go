@@ -20,7 +20,11 @@ import (
 func Routes(issuers *Issuers, link *Link) map[string]http.Handler {
 	routes := map[string]http.Handler{
 		"GET /console/sign-in/ways": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			answer(w, http.StatusOK, ways{Issuers: issuers.offers(), Development: link != nil, Link: link != nil && link.waiting()})
+			answer(w, http.StatusOK, ways{
+				Issuers:     issuers.offers(),
+				Development: link != nil,
+				Link:        link != nil && link.waiting(),
+			})
 		}),
 	}
 	if link != nil {

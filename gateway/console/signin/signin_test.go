@@ -41,12 +41,19 @@ func givesTokens(link *Link, body string) bool {
 func TestLinkGivesTokensOnceAndForItsCodeOnly_J1(t *testing.T) {
 	link, right := open()
 	_, another := open()
-	for _, wrong := range []string{"", "{}", `{"code":""}`, `{"code":7}`, another, strings.Repeat(" ", maxRequestBytes) + right} {
+	for _, wrong := range []string{"", "{}", `{"code":""}`, `{"code":7}`, another, strings.Repeat(" ",
+		maxRequestBytes) + right} {
 		if givesTokens(link, wrong) {
 			t.Errorf("%.40q earns tokens", wrong)
 		}
 	}
-	if got := call(new(Issuers), link, "GET", "ways", "").Body.String(); got != `{"issuers":[],"development":true,"link":true}`+"\n" {
+	if got := call(
+		new(Issuers),
+		link,
+		"GET",
+		"ways",
+		"",
+	).Body.String(); got != `{"issuers":[],"development":true,"link":true}`+"\n" {
 		t.Errorf("anybody is told %s", got)
 	}
 	var given atomic.Int32
@@ -87,16 +94,24 @@ func TestIssuerIsFoundWhenItComesAndKeptWhenItGoes_J1(t *testing.T) {
 		var there atomic.Bool
 		issuers := StartIssuers([]auth.IssuerConfig{
 			{Issuer: "https://programs.example"},
-			{Issuer: "https://login.example/main", Scopes: []string{"kb"}, Console: &auth.ConsoleClient{ClientID: "console"}},
+			{
+				Issuer:  "https://login.example/main",
+				Scopes:  []string{"kb"},
+				Console: &auth.ConsoleClient{ClientID: "console"},
+			},
 		}, func(context.Context, string) (auth.Endpoints, error) {
 			if !there.Load() {
 				return auth.Endpoints{}, errors.New("away")
 			}
-			return auth.Endpoints{Token: "https://tokens.example:8443/token", Revocation: "https://*.example/revoke"}, nil
+			return auth.Endpoints{
+				Token:      "https://tokens.example:8443/token",
+				Revocation: "https://*.example/revoke",
+			}, nil
 		}, slog.New(slog.DiscardHandler))
 		defer issuers.Stop()
 		synctest.Wait()
-		if got := issuers.offers(); len(got) != 1 || got[0].Name != "login.example" || got[0].Scope != "openid kb" || got[0].Endpoints != nil {
+		if got := issuers.offers(); len(got) != 1 || got[0].Name != "login.example" || got[0].Scope != "openid kb" ||
+			got[0].Endpoints != nil {
 			t.Errorf("offers: %+v", got)
 		}
 		for _, pause := range []time.Duration{retryAfter, 2 * rereadAfter} {

@@ -66,14 +66,27 @@ func New(cfg Config, one bool) *mcp.Server {
 
 func (t *server) add(s *mcp.Server, tool tools.Tool) {
 	s.AddTool(&mcp.Tool{
-		Name: tool.Name, Title: tool.Title, Description: tool.Description, InputSchema: tool.Schema,
-		Annotations: &mcp.ToolAnnotations{Title: tool.Title, ReadOnlyHint: true, IdempotentHint: true, DestructiveHint: new(false), OpenWorldHint: new(false)},
+		Name:        tool.Name,
+		Title:       tool.Title,
+		Description: tool.Description,
+		InputSchema: tool.Schema,
+		Annotations: &mcp.ToolAnnotations{
+			Title:           tool.Title,
+			ReadOnlyHint:    true,
+			IdempotentHint:  true,
+			DestructiveHint: new(false),
+			OpenWorldHint:   new(false),
+		},
 	}, func(ctx context.Context, req *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
 		out, err := t.Tools.Call(ctx, tool, req.Params.Arguments)
 		if err != nil {
 			out = &tools.Result{Text: t.Explain(ctx, err)}
 		}
-		return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: out.Text}}, StructuredContent: out.Object, IsError: err != nil}, nil
+		return &mcp.CallToolResult{
+			Content:           []mcp.Content{&mcp.TextContent{Text: out.Text}},
+			StructuredContent: out.Object,
+			IsError:           err != nil,
+		}, nil
 	})
 }
 
@@ -83,9 +96,17 @@ func (t *server) around(next mcp.MethodHandler) mcp.MethodHandler {
 	return func(ctx context.Context, method string, req mcp.Request) (res mcp.Result, err error) {
 		defer func() {
 			if v := recover(); v != nil {
-				t.Logger.ErrorContext(ctx, "internal error", slog.String("protocol", "mcp"), slog.String("method", method),
-					slog.String("error", fmt.Sprintf("panic: %v\n%s", v, debug.Stack())))
-				res, err = nil, &jsonrpc.Error{Code: jsonrpc.CodeInternalError, Message: "Internal error. The server log has details."}
+				t.Logger.ErrorContext(
+					ctx,
+					"internal error",
+					slog.String("protocol", "mcp"),
+					slog.String("method", method),
+					slog.String("error", fmt.Sprintf("panic: %v\n%s", v, debug.Stack())),
+				)
+				res, err = nil, &jsonrpc.Error{
+					Code:    jsonrpc.CodeInternalError,
+					Message: "Internal error. The server log has details.",
+				}
 			}
 		}()
 		ctx, cancel := context.WithTimeout(ctx, callTime)

@@ -34,7 +34,10 @@ type world struct {
 	asked   []*v1.SearchRequest
 }
 
-func (w *world) ListKnowledgeBases(_ context.Context, r *v1.ListKnowledgeBasesRequest) (*v1.ListKnowledgeBasesResponse, error) {
+func (w *world) ListKnowledgeBases(
+	_ context.Context,
+	r *v1.ListKnowledgeBasesRequest,
+) (*v1.ListKnowledgeBasesResponse, error) {
 	out := &v1.ListKnowledgeBasesResponse{}
 	for i := range min(w.bases, int(r.GetPageSize())) {
 		out.KnowledgeBases = append(out.KnowledgeBases, &v1.KnowledgeBase{Name: fmt.Sprintf("knowledgeBases/k%d", i)})
@@ -45,18 +48,37 @@ func (w *world) ListKnowledgeBases(_ context.Context, r *v1.ListKnowledgeBasesRe
 	return out, nil
 }
 
-func (w *world) GetKnowledgeBase(_ context.Context, r *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error) {
-	return &v1.GetKnowledgeBaseResponse{KnowledgeBase: &v1.KnowledgeBase{Name: r.GetName(), DisplayName: "A name", Description: strings.Repeat("About. ", 500)}}, nil
+func (w *world) GetKnowledgeBase(
+	_ context.Context,
+	r *v1.GetKnowledgeBaseRequest,
+) (*v1.GetKnowledgeBaseResponse, error) {
+	return &v1.GetKnowledgeBaseResponse{
+		KnowledgeBase: &v1.KnowledgeBase{
+			Name:        r.GetName(),
+			DisplayName: "A name",
+			Description: strings.Repeat("About. ", 500),
+		},
+	}, nil
 }
 
 func (w *world) GetDocument(_ context.Context, r *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error) {
-	return &v1.GetDocumentResponse{Document: &v1.Document{Name: r.GetName(), DisplayName: "long.md", Metadata: map[string]string{"team": strings.Repeat("x", 1000)}}}, nil
+	return &v1.GetDocumentResponse{
+		Document: &v1.Document{
+			Name:        r.GetName(),
+			DisplayName: "long.md",
+			Metadata:    map[string]string{"team": strings.Repeat("x", 1000)},
+		},
+	}, nil
 }
 
 func (w *world) GetDocumentText(_ context.Context, r *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error) {
 	from := min(int(r.GetOffset()), len(w.text))
-	return &v1.GetDocumentTextResponse{Text: w.text[from:min(len(w.text), from+int(r.GetMaxBytes()))], Offset: r.GetOffset(),
-		TotalBytes: int64(len(w.text)), Version: w.version}, nil
+	return &v1.GetDocumentTextResponse{
+		Text:       w.text[from:min(len(w.text), from+int(r.GetMaxBytes()))],
+		Offset:     r.GetOffset(),
+		TotalBytes: int64(len(w.text)),
+		Version:    w.version,
+	}, nil
 }
 
 func (w *world) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchResponse, error) {
@@ -64,7 +86,10 @@ func (w *world) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchRespon
 	case "panic":
 		panic("no secret here")
 	case "neddle":
-		return &v1.SearchResponse{Hits: w.hits, Corrections: []*v1.Correction{{Original: "neddle", Corrected: "needle"}}}, nil
+		return &v1.SearchResponse{
+			Hits:        w.hits,
+			Corrections: []*v1.Correction{{Original: "neddle", Corrected: "needle"}},
+		}, nil
 	case "busy":
 		err := connect.NewError(connect.CodeResourceExhausted, "the limit is reached")
 		detail, e := connectproto.NewErrorDetail(&errdetails.ErrorInfo{Reason: "API_CALL_LIMIT"})
@@ -107,7 +132,15 @@ func (w *world) call(t *testing.T, one, tool string, args map[string]any) *mcp.C
 func read(out *mcp.CallToolResult) string { return out.Content[0].(*mcp.TextContent).Text }
 
 func hit(document string, text string) *v1.Hit {
-	return &v1.Hit{Document: "knowledgeBases/k0/documents/" + document, DisplayName: document, Version: 3, Text: text, Start: 10, End: int64(10 + len(text)), Score: 0.5}
+	return &v1.Hit{
+		Document:    "knowledgeBases/k0/documents/" + document,
+		DisplayName: document,
+		Version:     3,
+		Text:        text,
+		Start:       10,
+		End:         int64(10 + len(text)),
+		Score:       0.5,
+	}
 }
 
 // L1: no answer is longer than its tool says, and it says how to go on.
@@ -117,7 +150,8 @@ func TestAnswersAreCappedAndSayHowToGoOn_L1(t *testing.T) {
 		w.text += strings.Repeat("All work and no play. ", 100) + fmt.Sprintf("Line %d.\n", i)
 	}
 	for i := range 100 {
-		w.hits = append(w.hits, hit(fmt.Sprintf("d%02d", i), strings.Repeat("A needle in straw, again and again.\n", 100)))
+		w.hits = append(w.hits, hit(fmt.Sprintf("d%02d", i), strings.Repeat("A needle in straw, again and again.\n",
+			100)))
 	}
 	for _, c := range []struct {
 		tool string
@@ -135,7 +169,10 @@ func TestAnswersAreCappedAndSayHowToGoOn_L1(t *testing.T) {
 		{"list_knowledge_bases", nil, 8000, "page_token next"},
 	} {
 		out := w.call(t, "", c.tool, c.args)
-		if n := utf8.RuneCountInString(read(out)); out.IsError || n > c.most || n < c.most/4 || !strings.Contains(read(out), c.next) {
+		if n := utf8.RuneCountInString(
+			read(out),
+		); out.IsError || n > c.most || n < c.most/4 ||
+			!strings.Contains(read(out), c.next) {
 			t.Errorf("%s %v: %d characters, ending in %q", c.tool, c.args, n, read(out)[max(0, len(read(out))-300):])
 		}
 	}
@@ -144,7 +181,8 @@ func TestAnswersAreCappedAndSayHowToGoOn_L1(t *testing.T) {
 func TestSearchToolsReportCorrectionsOnce_K3(t *testing.T) {
 	w := &world{bases: 2, hits: []*v1.Hit{hit("d", "A needle.")}}
 	for tool, args := range map[string]map[string]any{"search": {"query": "neddle"}, "query": {"query": "neddle", "knowledge_base": "k0"}} {
-		if got := strings.ReplaceAll(read(w.call(t, "", tool, args)), `\`, ""); !strings.Contains(got, `Corrected "neddle" to "needle". `) {
+		if got := strings.ReplaceAll(read(w.call(t, "", tool, args)), `\`, ""); !strings.Contains(got,
+			`Corrected "neddle" to "needle". `) {
 			t.Errorf("%s answered %q", tool, got)
 		}
 	}
@@ -155,7 +193,10 @@ func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
 	w := &world{version: 3, text: strings.Repeat("All work and no play.\n", 5000)}
 	var got strings.Builder
 	for offset := 0; ; {
-		head, text, _ := strings.Cut(read(w.call(t, "k0", "read", map[string]any{"id": "long.md", "offset": offset, "max_chars": 30_000})), "\n\n")
+		head, text, _ := strings.Cut(
+			read(w.call(t, "k0", "read", map[string]any{"id": "long.md", "offset": offset, "max_chars": 30_000})),
+			"\n\n",
+		)
 		got.WriteString(text)
 		if _, next, ok := strings.Cut(head, "next_offset: "); !ok {
 			break
@@ -171,11 +212,16 @@ func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
 		Text, URL, Title, ID string
 		Metadata             map[string]string
 	}
-	if err := json.Unmarshal([]byte(read(w.call(t, "k0", "fetch", map[string]any{"id": "k0/long.md@2#60000"}))), &doc); err != nil {
+	if err := json.Unmarshal(
+		[]byte(read(w.call(t, "k0", "fetch", map[string]any{"id": "k0/long.md@2#60000"}))),
+		&doc,
+	); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.HasPrefix(doc.Text, "All work") || !strings.Contains(doc.Text, "For the preceding text, fetch k0/long.md@3#") ||
-		!strings.Contains(doc.Text, "this is version 3, not 2") || len(doc.Metadata["team"]) > 400 {
+	if !strings.HasPrefix(doc.Text, "All work") ||
+		!strings.Contains(doc.Text, "For the preceding text, fetch k0/long.md@3#") ||
+		!strings.Contains(doc.Text, "this is version 3, not 2") ||
+		len(doc.Metadata["team"]) > 400 {
 		t.Errorf("%.100q … %q", doc.Text, doc.Text[len(doc.Text)-400:])
 	}
 }
@@ -183,7 +229,13 @@ func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
 func TestExtraAndNullArgumentsAreIgnored_L1(t *testing.T) {
 	w := &world{bases: 1, version: 1}
 	want := read(w.call(t, "k0", "query", map[string]any{"query": "x"}))
-	out := w.call(t, "k0", "query", map[string]any{"query": "x", "toolCallId": "call_1", "filter": nil, "top_n": nil, "knowledge_base": nil})
+	out := w.call(t, "k0", "query", map[string]any{
+		"query":          "x",
+		"toolCallId":     "call_1",
+		"filter":         nil,
+		"top_n":          nil,
+		"knowledge_base": nil,
+	})
 	if out.IsError || read(out) != want {
 		t.Errorf("got %q, want %q", read(out), want)
 	}
@@ -226,7 +278,11 @@ func TestMistakesAreAnswered_L1(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _, _ = c.Close(), s.Wait() }()
-	if _, err := c.CallTool(ctx, &mcp.CallToolParams{Name: "query", Arguments: map[string]any{"query": "panic"}}); err == nil || strings.Contains(err.Error(), "secret") {
+	if _, err := c.CallTool(
+		ctx,
+		&mcp.CallToolParams{Name: "query", Arguments: map[string]any{"query": "panic"}},
+	); err == nil ||
+		strings.Contains(err.Error(), "secret") {
 		t.Errorf("a tool that panics answers %v", err)
 	}
 }
@@ -235,12 +291,16 @@ func TestMistakesAreAnswered_L1(t *testing.T) {
 func TestGrepShowsEachLineOnceAndInItsPlace(t *testing.T) {
 	table := hit("t.csv", "id,error\n7,ERR_42 again\n")
 	table.Start, table.End = 100, 115
-	w := &world{hits: []*v1.Hit{table, hit("a.md", "one\nERR_42 is this\n"), hit("a.md", "one\nERR_42 is this\n")}, asked: []*v1.SearchRequest{}}
+	w := &world{
+		hits:  []*v1.Hit{table, hit("a.md", "one\nERR_42 is this\n"), hit("a.md", "one\nERR_42 is this\n")},
+		asked: []*v1.SearchRequest{},
+	}
 	got := read(w.call(t, "k0", "grep", map[string]any{"pattern": "err_42", "path": `runbooks/*"x`}))
 	if want := "a.md\nk0/a.md@3#14: ERR_42 is this\n\nt.csv\nk0/t.csv@3#100: 7,ERR_42 again"; got != want {
 		t.Errorf("%s\n--- want ---\n%s", got, want)
 	}
-	if r := w.asked[0]; r.GetQuery() != `"err_42"` || r.GetFilter() != `(name : "*runbooks/*" OR document : "*runbooks/*") AND (name : "*\"x*" OR document : "*\"x*")` {
+	if r := w.asked[0]; r.GetQuery() != `"err_42"` ||
+		r.GetFilter() != `(name : "*runbooks/*" OR document : "*runbooks/*") AND (name : "*\"x*" OR document : "*\"x*")` {
 		t.Errorf("asked for %s, %s", r.GetQuery(), r.GetFilter())
 	}
 }
@@ -257,7 +317,9 @@ func TestGrepShowsARepeatedHeaderOnce_L1(t *testing.T) {
 	later := hit("t.csv", "id,error\n7,disk error\n")
 	later.Start, later.End = 100, 113
 	w := &world{hits: []*v1.Hit{later, hit("t.csv", "id,error\n1,none\n")}}
-	if got := read(w.call(t, "k0", "grep", map[string]any{"pattern": "error"})); got != "t.csv\nk0/t.csv@3#10: id,error\nk0/t.csv@3#100: 7,disk error" {
+	if got := read(
+		w.call(t, "k0", "grep", map[string]any{"pattern": "error"}),
+	); got != "t.csv\nk0/t.csv@3#10: id,error\nk0/t.csv@3#100: 7,disk error" {
 		t.Error(got)
 	}
 }
@@ -265,7 +327,12 @@ func TestGrepShowsARepeatedHeaderOnce_L1(t *testing.T) {
 func TestGrepIgnoresCaseInTurkishAndGreek_L1(t *testing.T) {
 	for pattern, text := range map[string]string{"ofis": "İzmir Ofis", "kapı": "KAPI", "οδος": "ΟΔΟΣ", "far": strings.Repeat("İ", 500) + " FAR"} {
 		w := &world{hits: []*v1.Hit{hit("a.md", text)}}
-		if got := read(w.call(t, "k0", "grep", map[string]any{"pattern": pattern})); !strings.HasSuffix(got, text[len(text)-4:]) {
+		if got := read(
+			w.call(t, "k0", "grep", map[string]any{"pattern": pattern}),
+		); !strings.HasSuffix(
+			got,
+			text[len(text)-4:],
+		) {
 			t.Errorf("%s: %s", pattern, got)
 		}
 	}

@@ -86,8 +86,11 @@ func (s server) complete(w http.ResponseWriter, r *http.Request) {
 		wire.Fail(w, err)
 		return
 	}
-	c := reply{relay: relay, text: &text{links: inprocess.LinksFor(r.Context(), inprocess.BaseURL(s.publicURL, r))},
-		head: completion{ID: "chatcmpl-" + uuid.NewString(), Created: time.Now().Unix(), Model: in.Model}}
+	c := reply{
+		relay: relay,
+		text:  &text{links: inprocess.LinksFor(r.Context(), inprocess.BaseURL(s.publicURL, r))},
+		head:  completion{ID: "chatcmpl-" + uuid.NewString(), Created: time.Now().Unix(), Model: in.Model},
+	}
 	if in.Stream {
 		c.stream(in.StreamOptions.IncludeUsage)
 	} else if err := c.whole(); err != nil {
@@ -106,7 +109,9 @@ type reply struct {
 // read passes on the text of each step and statement.
 func (c *reply) read(step, statement func(string)) (*v1.AnswerEnd, error) {
 	// A description quotes the model. As code, it cannot become a link or an image.
-	if err := c.relay.Steps(func(s *v1.ResearchStep) { step("- `" + strings.ReplaceAll(s.GetDescription(), "`", "'") + "`\n") }); err != nil {
+	if err := c.relay.Steps(
+		func(s *v1.ResearchStep) { step("- `" + strings.ReplaceAll(s.GetDescription(), "`", "'") + "`\n") },
+	); err != nil {
 		return nil, err
 	}
 	found := c.relay.First.GetFound()
@@ -136,7 +141,11 @@ func (c *reply) stream(withUsage bool) {
 	end, err := c.read(func(s string) { c.sendDelta(said{Reasoning: s}, nil) }, c.sendText)
 	if err != nil { // clients raise it
 		e := wire.ErrorOf(err)
-		c.relay.Event("", map[string]any{"error": map[string]any{"message": e.Message, "type": wire.TypeServer, "code": e.Code}})
+		c.relay.Event("", map[string]any{"error": map[string]any{
+			"message": e.Message,
+			"type":    wire.TypeServer,
+			"code":    e.Code,
+		}})
 		return
 	}
 	c.sendText(c.text.end(end))

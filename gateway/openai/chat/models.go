@@ -17,7 +17,11 @@ import (
 // Adapter serves the routes. publicURL is the gateway's.
 func Adapter(publicURL string) inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "openai", Routes: func(api *connect.Client) map[string]http.Handler {
-		s := server{api: conversation.NewAPI(api), kbs: granaryv1connect.NewKnowledgeBaseServiceClient(api), publicURL: publicURL}
+		s := server{
+			api:       conversation.NewAPI(api),
+			kbs:       granaryv1connect.NewKnowledgeBaseServiceClient(api),
+			publicURL: publicURL,
+		}
 		return map[string]http.Handler{
 			"GET /v1/models":            http.HandlerFunc(s.models),
 			"GET /v1/models/{model}":    http.HandlerFunc(s.model),
@@ -44,7 +48,13 @@ type model struct {
 
 func modelOf(k *v1.KnowledgeBase) model {
 	id := strings.TrimPrefix(k.GetName(), "knowledgeBases/")
-	return model{ID: id, Object: "model", Created: k.GetCreateTime().GetSeconds(), Owner: "granary", Name: cmp.Or(k.GetDisplayName(), id)}
+	return model{
+		ID:      id,
+		Object:  "model",
+		Created: k.GetCreateTime().GetSeconds(),
+		Owner:   "granary",
+		Name:    cmp.Or(k.GetDisplayName(), id),
+	}
 }
 
 // pageSize is how many knowledge bases one call lists.
@@ -56,7 +66,10 @@ func (s server) models(w http.ResponseWriter, r *http.Request) {
 		Data   []model `json:"data"`
 	}{"list", []model{}}
 	for page := ""; ; {
-		got, err := s.kbs.ListKnowledgeBases(r.Context(), &v1.ListKnowledgeBasesRequest{PageSize: pageSize, PageToken: page})
+		got, err := s.kbs.ListKnowledgeBases(r.Context(), &v1.ListKnowledgeBasesRequest{
+			PageSize:  pageSize,
+			PageToken: page,
+		})
 		if err != nil {
 			wire.Fail(w, err)
 			return

@@ -62,10 +62,21 @@ func (t *text) cite(hit int32) int {
 	if h.GetDocument() == "" { // a list of documents
 		link = ""
 	}
-	s := source{Source: sourceName{fmt.Sprintf("%s#%d-%d", h.GetDocument(), h.GetStart(), h.GetEnd()), nameOf(h), link},
-		Document: []string{h.GetText()}, Distances: []float64{h.GetScore()}}
-	p := place{Source: s.Source.ID, Name: s.Source.Name, SourceURL: page, Document: h.GetDocument(), Version: h.GetVersion(),
-		Start: h.GetStart(), End: h.GetEnd(), Headings: h.GetHeadings()}
+	s := source{
+		Source:    sourceName{fmt.Sprintf("%s#%d-%d", h.GetDocument(), h.GetStart(), h.GetEnd()), nameOf(h), link},
+		Document:  []string{h.GetText()},
+		Distances: []float64{h.GetScore()},
+	}
+	p := place{
+		Source:    s.Source.ID,
+		Name:      s.Source.Name,
+		SourceURL: page,
+		Document:  h.GetDocument(),
+		Version:   h.GetVersion(),
+		Start:     h.GetStart(),
+		End:       h.GetEnd(),
+		Headings:  h.GetHeadings(),
+	}
 	if h.GetPage() > 0 {
 		p.Page = new(h.GetPage() - 1)
 	}
@@ -140,5 +151,6 @@ func webAddress(s string) string {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return ""
 	}
-	return strings.NewReplacer("(", "%28", ")", "%29", " ", "%20", "<", "%3C", ">", "%3E", "\\", "%5C").Replace(u.String())
+	return strings.NewReplacer("(", "%28", ")", "%29", " ",
+		"%20", "<", "%3C", ">", "%3E", "\\", "%5C").Replace(u.String())
 }

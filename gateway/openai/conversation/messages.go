@@ -67,7 +67,8 @@ func NewRequest(options json.RawMessage, param string, messages []Message) (*v1.
 	out := &v1.AskRequest{}
 	if len(options) > 0 {
 		if err := protojson.Unmarshal(options, out); err != nil {
-			return nil, wire.Invalid("granary", "'granary' must contain only fields of AskRequest, such as filter and retrieval.")
+			return nil, wire.Invalid("granary",
+				"'granary' must contain only fields of AskRequest, such as filter and retrieval.")
 		}
 	}
 	style := []string{out.GetStyle()}
@@ -104,9 +105,16 @@ func turnsOf(dialog []Message) (turns []*v1.Turn) {
 	for i, m := range dialog {
 		switch last := len(turns) - 1; {
 		case m.Role == "user" && i > 0 && dialog[i-1].Role == "user":
-			turns[last].Question = clip.Middle(turns[last].GetQuestion()+"\n"+withoutAttachments(m.Content.Text), maxTextBytes, "\n")
+			turns[last].Question = clip.Middle(
+				turns[last].GetQuestion()+"\n"+withoutAttachments(m.Content.Text),
+				maxTextBytes,
+				"\n",
+			)
 		case m.Role == "user":
-			turns = append(turns, &v1.Turn{Question: clip.Middle(withoutAttachments(m.Content.Text), maxTextBytes, "\n")})
+			turns = append(
+				turns,
+				&v1.Turn{Question: clip.Middle(withoutAttachments(m.Content.Text), maxTextBytes, "\n")},
+			)
 		case last >= 0:
 			answer, _, _ := strings.Cut(m.Content.Text, SourcesHeading)
 			turns[last].Answer = clip.Bytes(turns[last].GetAnswer()+answer, maxTurnBytes)

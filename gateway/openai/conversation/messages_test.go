@@ -42,12 +42,14 @@ func TestL3_WhatFrontEndsSendBecomesAValidRequest(t *testing.T) {
 		if err == nil {
 			err = protovalidate.Validate(got)
 		}
-		if err != nil || got.GetQuestion() != c.question || !strings.HasPrefix(got.GetStyle(), c.style) || len(got.GetHistory()) != c.turns {
+		if err != nil || got.GetQuestion() != c.question || !strings.HasPrefix(got.GetStyle(), c.style) ||
+			len(got.GetHistory()) != c.turns {
 			t.Errorf("%s: %.200v, %v", name, got, err)
 		}
 	}
 	got, err := parse(`[{"role":"user","content":"First ` + long + ` last?"}]`)
-	if q := got.GetQuestion(); err != nil || len(q) > maxTextBytes || !strings.HasPrefix(q, "First ") || !strings.HasSuffix(q, " last?") {
+	if q := got.GetQuestion(); err != nil || len(q) > maxTextBytes || !strings.HasPrefix(q,
+		"First ") || !strings.HasSuffix(q, " last?") {
 		t.Errorf("a long question has %d bytes, %v", len(q), err)
 	}
 	for _, chat := range []string{`[]`, `[{"role":"user","content":" "}]`, `[{"role":"user","content":"a"},{"role":"assistant","content":"b"}]`,

@@ -36,7 +36,9 @@ func PartialNote(end *v1.AnswerEnd) string {
 // endsBlock reports whether text ends with a code block, a table or a display formula, which a
 // citation on the same line would break.
 func endsBlock(text string) bool {
-	return slices.ContainsFunc([]string{"```", "|", "$$", `\]`}, func(end string) bool { return strings.HasSuffix(text, end) })
+	return slices.ContainsFunc([]string{"```", "|", "$$", `\]`}, func(end string) bool {
+		return strings.HasSuffix(text, end)
+	})
 }
 
 // Escape returns untrusted text on one line, in a form that Markdown shows as it is.

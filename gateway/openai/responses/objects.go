@@ -73,6 +73,11 @@ type annotation struct {
 }
 
 func usageOf(input, output int64) object {
-	return object{"input_tokens": input, "output_tokens": output, "total_tokens": input + output,
-		"input_tokens_details": object{"cached_tokens": 0, "cache_write_tokens": 0}, "output_tokens_details": object{"reasoning_tokens": 0}}
+	return object{
+		"input_tokens":          input,
+		"output_tokens":         output,
+		"total_tokens":          input + output,
+		"input_tokens_details":  object{"cached_tokens": 0, "cache_write_tokens": 0},
+		"output_tokens_details": object{"reasoning_tokens": 0},
+	}
 }

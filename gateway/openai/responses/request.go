@@ -103,7 +103,8 @@ func (r *request) check() error {
 	case r.Text.Format.Type != "" && r.Text.Format.Type != "text":
 		return wire.Invalid("text.format", "Only text responses are supported.")
 	case r.ToolChoice == "none", choice != nil && choice["type"] != fileSearchTool:
-		return wire.Invalid("tool_choice", "Every response uses file_search and no other tool: 'tool_choice' must be auto, required or file_search.")
+		return wire.Invalid("tool_choice",
+			"Every response uses file_search and no other tool: 'tool_choice' must be auto, required or file_search.")
 	case r.Previous != nil && (!strings.HasPrefix(*r.Previous, idPrefix) || *r.Previous == idPrefix || len(*r.Previous) > maxIDBytes):
 		return previousNotFound(true)
 	}
@@ -111,8 +112,13 @@ func (r *request) check() error {
 }
 
 func previousNotFound(own bool) *wire.Error {
-	return &wire.Error{Status: http.StatusNotFound, Code: "ANSWER_NOT_FOUND", Param: "previous_response_id", Own: own,
-		Message: "Previous response not found. Responses are kept for 72 hours, unless 'store' is false, and only for their caller."}
+	return &wire.Error{
+		Status:  http.StatusNotFound,
+		Code:    "ANSWER_NOT_FOUND",
+		Param:   "previous_response_id",
+		Own:     own,
+		Message: "Previous response not found. Responses are kept for 72 hours, unless 'store' is false, and only for their caller.",
+	}
 }
 
 // messages returns the instructions and the input. If follow is set, it also returns the last answer
@@ -173,7 +179,8 @@ func (r *request) setSearch(out *v1.AskRequest) error {
 			return wire.Invalid("tools", "Each tool must be an object with a 'type'.")
 		case tool.Type != fileSearchTool: // offered, but never called
 		case r.fileSearch != nil:
-			return wire.Invalid("tools", "Only one file_search tool is supported. List all stores in its 'vector_store_ids'.")
+			return wire.Invalid("tools",
+				"Only one file_search tool is supported. List all stores in its 'vector_store_ids'.")
 		default:
 			r.fileSearch = raw
 		}
@@ -187,7 +194,8 @@ func (r *request) setSearch(out *v1.AskRequest) error {
 	case err != nil:
 		return err
 	case out.GetFilter() != "" || out.GetRetrieval() != nil:
-		return wire.Invalid("granary", "With file_search, set 'filters' and 'ranking_options' in the tool, not filter and retrieval in 'granary'.")
+		return wire.Invalid("granary",
+			"With file_search, set 'filters' and 'ranking_options' in the tool, not filter and retrieval in 'granary'.")
 	}
 	conversation.SetKnowledgeBases(out, search.KnowledgeBases)
 	out.Retrieval, out.Filter = search.Retrieval, search.Filter

@@ -24,8 +24,11 @@ import (
 func Adapter() inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "openai", Routes: func(client *connect.Client) map[string]http.Handler {
 		s := server{conversation.NewAPI(client), granaryv1connect.NewAskServiceClient(client)}
-		return map[string]http.Handler{"POST /v1/responses": s,
-			"GET /v1/responses/{response}": http.HandlerFunc(s.get), "DELETE /v1/responses/{response}": http.HandlerFunc(s.delete)}
+		return map[string]http.Handler{
+			"POST /v1/responses":              s,
+			"GET /v1/responses/{response}":    http.HandlerFunc(s.get),
+			"DELETE /v1/responses/{response}": http.HandlerFunc(s.delete),
+		}
 	}}
 }
 
@@ -97,12 +100,34 @@ type builder struct {
 // newBuilder starts a response, up to the empty text of its message.
 func newBuilder(in echo, relay *conversation.Relay) *builder {
 	id := cmp.Or(relay.First.GetAnswerId(), uuid.NewString())
-	b := &builder{relay: relay, results: openai.FileSearchResults(relay.First.GetFound()),
-		response: response{ID: idPrefix + id, Object: "response", CreatedAt: time.Now().Unix(), Status: inProgress, Output: []any{},
-			Model: in.Model, Instructions: in.Instructions, Previous: in.Previous, MaxOutputTokens: in.MaxOutputTokens, Metadata: in.Metadata, Store: in.Store,
-			Text: object{"format": object{"type": "text"}}, Tools: append([]json.RawMessage{}, in.Tools...), ToolChoice: cmp.Or[any](in.ToolChoice, "auto")},
-		message: message{ID: messagePrefix + id, Type: "message", Status: inProgress, Role: "assistant", Content: []*outputText{}},
-		part:    outputText{Type: "output_text", Annotations: []annotation{}}}
+	b := &builder{
+		relay:   relay,
+		results: openai.FileSearchResults(relay.First.GetFound()),
+		response: response{
+			ID:              idPrefix + id,
+			Object:          "response",
+			CreatedAt:       time.Now().Unix(),
+			Status:          inProgress,
+			Output:          []any{},
+			Model:           in.Model,
+			Instructions:    in.Instructions,
+			Previous:        in.Previous,
+			MaxOutputTokens: in.MaxOutputTokens,
+			Metadata:        in.Metadata,
+			Store:           in.Store,
+			Text:            object{"format": object{"type": "text"}},
+			Tools:           append([]json.RawMessage{}, in.Tools...),
+			ToolChoice:      cmp.Or[any](in.ToolChoice, "auto"),
+		},
+		message: message{
+			ID:      messagePrefix + id,
+			Type:    "message",
+			Status:  inProgress,
+			Role:    "assistant",
+			Content: []*outputText{},
+		},
+		part: outputText{Type: "output_text", Annotations: []annotation{}},
+	}
 	b.response.Granary = wire.NotesOf(relay.First.GetFound().GetCorrections())
 	b.send("response.created", object{"response": b.response})
 	b.send("response.in_progress", object{"response": b.response})
@@ -138,8 +163,17 @@ func (b *builder) addStatement(s *v1.AnswerStatement) {
 		if hit.FileID == "" { // a list of documents
 			continue
 		}
-		a := annotation{Type: "file_citation", FileID: hit.FileID, Filename: hit.Filename, Index: index, Granary: hit.Granary}
-		b.sendPart("response.output_text.annotation.added", object{"annotation_index": len(b.part.Annotations), "annotation": a})
+		a := annotation{
+			Type:     "file_citation",
+			FileID:   hit.FileID,
+			Filename: hit.Filename,
+			Index:    index,
+			Granary:  hit.Granary,
+		}
+		b.sendPart("response.output_text.annotation.added", object{
+			"annotation_index": len(b.part.Annotations),
+			"annotation":       a,
+		})
 		b.part.Annotations = append(b.part.Annotations, a)
 	}
 }
@@ -160,7 +194,10 @@ func (b *builder) finish(end *v1.AnswerEnd) {
 	if end.GetCutShort() {
 		status, b.response.IncompleteDetails = incomplete, object{"reason": "max_output_tokens"}
 	}
-	b.response.Status, b.message.Status, b.response.Usage = status, status, usageOf(end.GetInputTokens(), end.GetOutputTokens())
+	b.response.Status, b.message.Status, b.response.Usage = status, status, usageOf(
+		end.GetInputTokens(),
+		end.GetOutputTokens(),
+	)
 	b.sendPart("response.output_text.done", object{"text": b.part.Text, "logprobs": b.part.Logprobs})
 	b.sendPart("response.content_part.done", object{"part": b.part})
 	b.sendItem("response.output_item.done", object{"item": b.message})
@@ -169,8 +206,16 @@ func (b *builder) finish(end *v1.AnswerEnd) {
 
 // fail ends a stream. OpenAI's packages raise an exception only for an event that has an error object.
 func (b *builder) fail(e *wire.Error) {
-	b.send("error", object{"code": e.Code, "message": e.Message, "param": nil, "error": object{"type": wire.TypeServer, "code": e.Code, "message": e.Message}})
-	b.response.Status, b.message.Status, b.response.Error = failed, incomplete, object{"code": wire.TypeServer, "message": e.Message}
+	b.send("error", object{
+		"code":    e.Code,
+		"message": e.Message,
+		"param":   nil,
+		"error":   object{"type": wire.TypeServer, "code": e.Code, "message": e.Message},
+	})
+	b.response.Status, b.message.Status, b.response.Error = failed, incomplete, object{
+		"code":    wire.TypeServer,
+		"message": e.Message,
+	}
 	b.send("response.failed", object{"response": b.response})
 }
 

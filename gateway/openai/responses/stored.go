@@ -27,8 +27,18 @@ type echo struct {
 }
 
 func (r *request) echo() echo {
-	return echo{Model: r.Model, Instructions: r.Instructions, Previous: r.Previous, MaxOutputTokens: r.MaxOutputTokens, Metadata: r.Metadata, Tools: r.Tools,
-		ToolChoice: r.ToolChoice, FileSearch: r.fileSearch != nil, Store: r.stores(), withResults: slices.Contains(r.Include, "file_search_call.results")}
+	return echo{
+		Model:           r.Model,
+		Instructions:    r.Instructions,
+		Previous:        r.Previous,
+		MaxOutputTokens: r.MaxOutputTokens,
+		Metadata:        r.Metadata,
+		Tools:           r.Tools,
+		ToolChoice:      r.ToolChoice,
+		FileSearch:      r.fileSearch != nil,
+		Store:           r.stores(),
+		withResults:     slices.Contains(r.Include, "file_search_call.results"),
+	}
 }
 
 // encode leaves out the instructions and tools if they exceed the limit of AskRequest.client_data.
@@ -64,7 +74,11 @@ func (s server) get(w http.ResponseWriter, r *http.Request) {
 	}
 	in := echo{Store: true}
 	_ = json.Unmarshal([]byte(stored.GetClientData()), &in) // an answer of Ask itself has other data, or none
-	b := newBuilder(in, &conversation.Relay{First: &v1.AskResponse{Item: &v1.AskResponse_Found{Found: stored.GetFound()}, Queries: stored.GetQueries(), AnswerId: id}})
+	b := newBuilder(in, &conversation.Relay{First: &v1.AskResponse{
+		Item:     &v1.AskResponse_Found{Found: stored.GetFound()},
+		Queries:  stored.GetQueries(),
+		AnswerId: id,
+	}})
 	for _, statement := range stored.GetStatements() {
 		b.addStatement(statement)
 	}
@@ -75,7 +89,10 @@ func (s server) get(w http.ResponseWriter, r *http.Request) {
 
 func (s server) delete(w http.ResponseWriter, r *http.Request) {
 	id, asUser := storedAnswer(r)
-	if _, err := s.answers.DeleteAnswer(r.Context(), &v1.DeleteAnswerRequest{AnswerId: id, AsUser: asUser}); err != nil {
+	if _, err := s.answers.DeleteAnswer(
+		r.Context(),
+		&v1.DeleteAnswerRequest{AnswerId: id, AsUser: asUser},
+	); err != nil {
 		wire.Fail(w, err)
 		return
 	}

@@ -46,7 +46,13 @@ func ErrorOf(err error) *Error {
 		return e
 	}
 	p := inprocess.ProblemOf(err)
-	e := &Error{Status: p.Status, Code: p.Reason, Message: inprocess.Sentence(p.Message), Param: p.Field, RetryAfter: p.RetryAfter}
+	e := &Error{
+		Status:     p.Status,
+		Code:       p.Reason,
+		Message:    inprocess.Sentence(p.Message),
+		Param:      p.Field,
+		RetryAfter: p.RetryAfter,
+	}
 	if p.Reason == "UPLOAD_TOO_LARGE" {
 		e.Status = http.StatusRequestEntityTooLarge
 	}
@@ -79,7 +85,12 @@ func Fail(w http.ResponseWriter, err error) {
 		}
 	}
 	h.Set("X-Should-Retry", strconv.FormatBool(e.retry()))
-	Answer(w, e.Status, map[string]any{"error": body{Message: e.Message, Type: e.kind(), Param: text(e.Param), Code: text(e.Code)}})
+	Answer(w, e.Status, map[string]any{"error": body{
+		Message: e.Message,
+		Type:    e.kind(),
+		Param:   text(e.Param),
+		Code:    text(e.Code),
+	}})
 }
 
 func (e *Error) kind() string {

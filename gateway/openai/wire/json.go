@@ -17,7 +17,8 @@ const MaxBody = 4 << 20
 func Answer(w http.ResponseWriter, status int, v any) {
 	data, err := json.Marshal(v)
 	if err != nil { // the callers' values always encode
-		http.Error(w, `{"error":{"message":"Internal error.","type":"server_error","param":null,"code":"INTERNAL"}}`, http.StatusInternalServerError)
+		http.Error(w, `{"error":{"message":"Internal error.","type":"server_error","param":null,"code":"INTERNAL"}}`,
+			http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

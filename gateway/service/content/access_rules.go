@@ -15,38 +15,68 @@ import (
 type accessRules struct{ *service.Backend }
 
 // SetAccessRule implements the service.
-func (s accessRules) SetAccessRule(ctx context.Context, req *v1.SetAccessRuleRequest) (*v1.SetAccessRuleResponse, error) {
-	rule, err := service.Forward(ctx, s.Backend, req, rpc.TakeRequestID(&req.RequestId), (*nodev1.KnowledgeBaseReply).GetAccessRule,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetAccessRule{SetAccessRule: req}})
+func (s accessRules) SetAccessRule(
+	ctx context.Context,
+	req *v1.SetAccessRuleRequest,
+) (*v1.SetAccessRuleResponse, error) {
+	rule, err := service.Forward(
+		ctx,
+		s.Backend,
+		req,
+		rpc.TakeRequestID(&req.RequestId),
+		(*nodev1.KnowledgeBaseReply).GetAccessRule,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetAccessRule{SetAccessRule: req}},
+	)
 	return &v1.SetAccessRuleResponse{Rule: rule}, err
 }
 
 // GetAccessRule implements the service.
-func (s accessRules) GetAccessRule(ctx context.Context, req *v1.GetAccessRuleRequest) (*v1.GetAccessRuleResponse, error) {
+func (s accessRules) GetAccessRule(
+	ctx context.Context,
+	req *v1.GetAccessRuleRequest,
+) (*v1.GetAccessRuleResponse, error) {
 	rule, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetAccessRule,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetAccessRule{GetAccessRule: req}})
 	return &v1.GetAccessRuleResponse{Rule: rule}, err
 }
 
 // ListAccessRules implements the service.
-func (s accessRules) ListAccessRules(ctx context.Context, req *v1.ListAccessRulesRequest) (*v1.ListAccessRulesResponse, error) {
+func (s accessRules) ListAccessRules(
+	ctx context.Context,
+	req *v1.ListAccessRulesRequest,
+) (*v1.ListAccessRulesResponse, error) {
 	return service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetAccessRules,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListAccessRules{ListAccessRules: req}})
 }
 
 // DeleteAccessRule implements the service.
 func (s accessRules) DeleteAccessRule(ctx context.Context, req *v1.DeleteAccessRuleRequest) (*emptypb.Empty, error) {
-	_, err := service.Forward(ctx, s.Backend, req, rpc.TakeRequestID(&req.RequestId), (*nodev1.KnowledgeBaseReply).GetDone,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteAccessRule{DeleteAccessRule: req}})
+	_, err := service.Forward(
+		ctx,
+		s.Backend,
+		req,
+		rpc.TakeRequestID(&req.RequestId),
+		(*nodev1.KnowledgeBaseReply).GetDone,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteAccessRule{DeleteAccessRule: req}},
+	)
 	return &emptypb.Empty{}, err
 }
 
 // ExplainAccess implements the service.
-func (s accessRules) ExplainAccess(ctx context.Context, req *v1.ExplainAccessRequest) (*v1.ExplainAccessResponse, error) {
+func (s accessRules) ExplainAccess(
+	ctx context.Context,
+	req *v1.ExplainAccessRequest,
+) (*v1.ExplainAccessResponse, error) {
 	owner, err := rpc.DocumentOwner("document", req.GetDocument())
 	if err != nil {
 		return nil, err
 	}
-	return askNamed(ctx, knowledgeBases(s), &owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ExplainAccess{ExplainAccess: req}},
-		"", (*nodev1.KnowledgeBaseReply).GetAccessExplanation)
+	return askNamed(
+		ctx,
+		knowledgeBases(s),
+		&owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ExplainAccess{ExplainAccess: req}},
+		"",
+		(*nodev1.KnowledgeBaseReply).GetAccessExplanation,
+	)
 }

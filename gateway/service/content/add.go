@@ -21,7 +21,10 @@ import (
 )
 
 // CreateDocument implements the service.
-func (s documents) CreateDocument(ctx context.Context, req *v1.CreateDocumentRequest) (*v1.CreateDocumentResponse, error) {
+func (s documents) CreateDocument(
+	ctx context.Context,
+	req *v1.CreateDocumentRequest,
+) (*v1.CreateDocumentResponse, error) {
 	if req.GetChunks() != nil {
 		req.Spec.MediaType = kb.ChunkListType
 	}
@@ -84,7 +87,11 @@ func createResponse(r *nodev1.AddDocumentResult, err error) (*v1.CreateDocumentR
 	if err != nil {
 		return nil, err
 	}
-	return &v1.CreateDocumentResponse{Document: r.GetDocument(), Duplicate: r.GetDuplicate(), Updated: r.GetUpdated()}, nil
+	return &v1.CreateDocumentResponse{
+		Document:  r.GetDocument(),
+		Duplicate: r.GetDuplicate(),
+		Updated:   r.GetUpdated(),
+	}, nil
 }
 
 // addition is a document that is being added.
@@ -150,7 +157,9 @@ func (s documents) send(ctx context.Context, a addition, source *nodev1.SourceRe
 	source.VectorDimensions = a.dimensions
 	reply, err := s.AskKnowledgeBase(ctx, a.owner, &nodev1.KnowledgeBaseCall{
 		Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
-			Spec: a.spec, Source: source, ValidateOnly: a.validateOnly,
+			Spec:         a.spec,
+			Source:       source,
+			ValidateOnly: a.validateOnly,
 		}},
 	}, a.key)
 	return rpc.Result(reply.GetAddDocument(), err)
@@ -167,7 +176,8 @@ func CheckURL(raw string) error {
 	case u.Hostname() == "" || u.Opaque != "":
 		return rpc.Invalid(apierror.ReasonURLNotValid, "url", "The URL must include a host.")
 	case u.User != nil:
-		return rpc.Invalid(apierror.ReasonURLNotValid, "url", "The URL must not contain credentials, because it is stored and shown to other users.")
+		return rpc.Invalid(apierror.ReasonURLNotValid, "url",
+			"The URL must not contain credentials, because it is stored and shown to other users.")
 	}
 	return nil
 }

@@ -36,8 +36,13 @@ func (s documents) AppendUpload(ctx context.Context, req *v1.AppendUploadRequest
 	}
 	if len(req.GetData()) > 0 {
 		if n := len(upload.Parts); n > 0 && upload.Parts[n-1].Size < minPartBytes {
-			return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "upload_token",
-				"Part %d is smaller than %d bytes, so it was the last part. No more parts can be appended.", n, minPartBytes)
+			return nil, rpc.Invalid(
+				apierror.ReasonUploadInvalid,
+				"upload_token",
+				"Part %d is smaller than %d bytes, so it was the last part. No more parts can be appended.",
+				n,
+				minPartBytes,
+			)
 		}
 		if _, err := s.checkSize(ctx, upload.size()+int64(len(req.GetData()))); err != nil {
 			return nil, err
@@ -56,7 +61,8 @@ func (s documents) AppendUpload(ctx context.Context, req *v1.AppendUploadRequest
 		return nil, err
 	}
 	if len(token) > maxToken {
-		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "data", "The upload has too many parts (%d). Start again with larger parts.", len(upload.Parts))
+		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "data",
+			"The upload has too many parts (%d). Start again with larger parts.", len(upload.Parts))
 	}
 	return &v1.AppendUploadResponse{UploadToken: token, SizeBytes: upload.size()}, nil
 }
@@ -103,7 +109,8 @@ func (r *partsReader) next() error {
 	part := r.parts[0]
 	body, info, err := r.blobs.OpenBlob(r.ctx, r.tenant, part.id())
 	if errors.Is(err, storeapi.ErrNotFound) {
-		return rpc.Invalid(apierror.ReasonUploadInvalid, "upload_token", "The upload has expired or was already used. Start a new upload.")
+		return rpc.Invalid(apierror.ReasonUploadInvalid, "upload_token",
+			"The upload has expired or was already used. Start a new upload.")
 	}
 	if err != nil {
 		return err

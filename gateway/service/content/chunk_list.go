@@ -33,9 +33,11 @@ func checkChunkVectors(chunks []*v1.SourceChunk) error {
 		field := fmt.Sprintf("chunks[%d].vector", i)
 		switch n, first := len(c.GetVector()), len(chunks[0].GetVector()); {
 		case n != first && min(n, first) == 0:
-			return rpc.Invalid(apierror.ReasonVectorRequired, field, "Only one of chunks[0] and chunks[%d] has a vector. Set one on every chunk.", i)
+			return rpc.Invalid(apierror.ReasonVectorRequired, field,
+				"Only one of chunks[0] and chunks[%d] has a vector. Set one on every chunk.", i)
 		case n != first:
-			return rpc.Invalid(apierror.ReasonVectorInvalid, field, "%s has %d dimensions, but that of the first chunk has %d.", field, n, first)
+			return rpc.Invalid(apierror.ReasonVectorInvalid, field,
+				"%s has %d dimensions, but that of the first chunk has %d.", field, n, first)
 		case n > 0:
 			if err := kb.CheckVector(field, c.GetVector()); err != nil {
 				return err

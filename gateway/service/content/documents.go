@@ -40,20 +40,36 @@ func (s documents) ListDocuments(ctx context.Context, req *v1.ListDocumentsReque
 
 // DeleteDocument implements the service.
 func (s documents) DeleteDocument(ctx context.Context, req *v1.DeleteDocumentRequest) (*emptypb.Empty, error) {
-	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{DeleteDocument: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(
+		ctx,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{DeleteDocument: req},
+		},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 // UpdateDocument implements the service.
-func (s documents) UpdateDocument(ctx context.Context, req *v1.UpdateDocumentRequest) (*v1.UpdateDocumentResponse, error) {
-	reply, err := s.To(rpc.DocumentOwner("document.name", req.GetDocument().GetName())).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: req}}, rpc.TakeRequestID(&req.RequestId))
+func (s documents) UpdateDocument(
+	ctx context.Context,
+	req *v1.UpdateDocumentRequest,
+) (*v1.UpdateDocumentResponse, error) {
+	reply, err := s.To(rpc.DocumentOwner("document.name", req.GetDocument().GetName())).Ask(
+		ctx,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: req},
+		},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &v1.UpdateDocumentResponse{Document: reply.GetDocument()}, rpc.Check(reply.GetDocument(), err)
 }
 
 // BatchDeleteDocuments implements the service.
-func (s documents) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDeleteDocumentsRequest) (*v1.BatchDeleteDocumentsResponse, error) {
+func (s documents) BatchDeleteDocuments(
+	ctx context.Context,
+	req *v1.BatchDeleteDocumentsRequest,
+) (*v1.BatchDeleteDocumentsResponse, error) {
 	id, full, err := rpc.ParseKnowledgeBase("parent", req.GetParent())
 	if err != nil {
 		return nil, err
@@ -72,23 +88,40 @@ func (s documents) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDelete
 func allDocumentsOf(id, field string, names []string) error {
 	for _, name := range names {
 		if owner, err := rpc.DocumentOwner(field, name); err != nil || owner != id {
-			return rpc.Invalid(apierror.ReasonRequestInvalid, field, "%.256q is not a document in knowledgeBases/%s.", name, id)
+			return rpc.Invalid(apierror.ReasonRequestInvalid, field, "%.256q is not a document in knowledgeBases/%s.",
+				name, id)
 		}
 	}
 	return nil
 }
 
 // CancelDocument implements the service.
-func (s documents) CancelDocument(ctx context.Context, req *v1.CancelDocumentRequest) (*v1.CancelDocumentResponse, error) {
-	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CancelDocument{CancelDocument: req}}, rpc.TakeRequestID(&req.RequestId))
+func (s documents) CancelDocument(
+	ctx context.Context,
+	req *v1.CancelDocumentRequest,
+) (*v1.CancelDocumentResponse, error) {
+	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(
+		ctx,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_CancelDocument{CancelDocument: req},
+		},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &v1.CancelDocumentResponse{Document: reply.GetDocument()}, rpc.Check(reply.GetDocument(), err)
 }
 
 // ReprocessDocument implements the service.
-func (s documents) ReprocessDocument(ctx context.Context, req *v1.ReprocessDocumentRequest) (*v1.ReprocessDocumentResponse, error) {
-	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReprocessDocument{ReprocessDocument: req}}, rpc.TakeRequestID(&req.RequestId))
+func (s documents) ReprocessDocument(
+	ctx context.Context,
+	req *v1.ReprocessDocumentRequest,
+) (*v1.ReprocessDocumentResponse, error) {
+	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(
+		ctx,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_ReprocessDocument{ReprocessDocument: req},
+		},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &v1.ReprocessDocumentResponse{Document: reply.GetDocument()}, rpc.Check(reply.GetDocument(), err)
 }
 
@@ -100,7 +133,10 @@ func (s documents) ListChunks(ctx context.Context, req *v1.ListChunksRequest) (*
 }
 
 // GetDocumentText implements the service.
-func (s documents) GetDocumentText(ctx context.Context, req *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error) {
+func (s documents) GetDocumentText(
+	ctx context.Context,
+	req *v1.GetDocumentTextRequest,
+) (*v1.GetDocumentTextResponse, error) {
 	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetText{GetText: req}}, "")
 	if err := rpc.Check(reply.GetText(), err); err != nil {

@@ -15,12 +15,21 @@ import (
 )
 
 // DownloadDocument implements the service.
-func (s documents) DownloadDocument(ctx context.Context, req *v1.DownloadDocumentRequest, stream granaryv1connect.DocumentServiceDownloadDocumentServerStream) error {
+func (s documents) DownloadDocument(
+	ctx context.Context,
+	req *v1.DownloadDocumentRequest,
+	stream granaryv1connect.DocumentServiceDownloadDocumentServerStream,
+) error {
 	owner, err := rpc.DocumentOwner("name", req.GetName())
 	if err != nil {
 		return err
 	}
-	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_FindSource{FindSource: req}}, "")
+	reply, err := s.AskKnowledgeBase(
+		ctx,
+		owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_FindSource{FindSource: req}},
+		"",
+	)
 	if err != nil {
 		return err
 	}
@@ -40,7 +49,8 @@ func (s documents) DownloadDocument(ctx context.Context, req *v1.DownloadDocumen
 		})
 	}
 	if errors.Is(err, storeapi.ErrNotFound) {
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState, "The document was replaced or deleted during the request.")
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState,
+			"The document was replaced or deleted during the request.")
 	}
 	return err
 }

@@ -25,26 +25,42 @@ func draftOwner(field, name string) (string, error) {
 	owner, draft, found := strings.Cut(rest, "/drafts/")
 	id, _, _ := strings.Cut(draft, "/")
 	if !ok || !found || !rpc.ValidKnowledgeBase(id) || !rpc.ValidKnowledgeBase(owner) {
-		return "", rpc.Invalid(apierror.ReasonRequestInvalid, field, "A draft name must have the form knowledgeBases/{knowledge base}/drafts/{draft}.")
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, field,
+			"A draft name must have the form knowledgeBases/{knowledge base}/drafts/{draft}.")
 	}
 	return owner, nil
 }
 
 // ask sends a call to the knowledge base that a name belongs to.
-func (s drafts) ask(ctx context.Context, field, name, key string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+func (s drafts) ask(
+	ctx context.Context,
+	field, name, key string,
+	m *nodev1.KnowledgeBaseCall,
+) (*nodev1.KnowledgeBaseReply, error) {
 	return s.To(draftOwner(field, name)).Ask(ctx, m, key)
 }
 
 // CreateDraft implements the service.
 func (s drafts) CreateDraft(ctx context.Context, req *v1.CreateDraftRequest) (*v1.CreateDraftResponse, error) {
-	reply, err := s.To(rpc.NormalizeKnowledgeBase("parent", &req.Parent)).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateDraft{CreateDraft: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("parent", &req.Parent)).Ask(
+		ctx,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_CreateDraft{CreateDraft: req},
+		},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &v1.CreateDraftResponse{Draft: reply.GetDraft()}, rpc.Check(reply.GetDraft(), err)
 }
 
 // GetDraft implements the service.
 func (s drafts) GetDraft(ctx context.Context, req *v1.GetDraftRequest) (*v1.GetDraftResponse, error) {
-	reply, err := s.ask(ctx, "name", req.GetName(), "", &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDraft{GetDraft: req}})
+	reply, err := s.ask(
+		ctx,
+		"name",
+		req.GetName(),
+		"",
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDraft{GetDraft: req}},
+	)
 	return &v1.GetDraftResponse{Draft: reply.GetDraft()}, rpc.Check(reply.GetDraft(), err)
 }
 
@@ -66,14 +82,20 @@ func (s drafts) AddDraftSource(ctx context.Context, req *v1.AddDraftSourceReques
 		return nil, err
 	}
 	if add.owner != owner {
-		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec.knowledge_base", "The draft belongs to a different knowledge base.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec.knowledge_base",
+			"The draft belongs to a different knowledge base.")
 	}
 	source, parts, err := s.draftSource(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDraftSource{
-		AddDraftSource: &nodev1.AddDraftSource{Parent: req.GetParent(), Spec: req.GetSpec(), Source: source}}}, add.key)
+	reply, err := s.AskKnowledgeBase(
+		ctx,
+		owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDraftSource{
+			AddDraftSource: &nodev1.AddDraftSource{Parent: req.GetParent(), Spec: req.GetSpec(), Source: source}}},
+		add.key,
+	)
 	switch {
 	case service.IsRejected(err) && source.GetBlob() != "":
 		s.DeleteBlobs(ctx, source.GetBlob())
@@ -84,7 +106,10 @@ func (s drafts) AddDraftSource(ctx context.Context, req *v1.AddDraftSourceReques
 }
 
 // draftSource stores the bytes of a source; parts are the blobs they came in.
-func (s drafts) draftSource(ctx context.Context, req *v1.AddDraftSourceRequest) (ref *nodev1.SourceRef, parts []string, err error) {
+func (s drafts) draftSource(
+	ctx context.Context,
+	req *v1.AddDraftSourceRequest,
+) (ref *nodev1.SourceRef, parts []string, err error) {
 	var body io.Reader
 	switch source := req.GetSource().(type) {
 	case *v1.AddDraftSourceRequest_Url:
@@ -115,31 +140,65 @@ func (s drafts) draftSource(ctx context.Context, req *v1.AddDraftSourceRequest) 
 
 // RemoveDraftSource implements the service.
 func (s drafts) RemoveDraftSource(ctx context.Context, req *v1.RemoveDraftSourceRequest) (*emptypb.Empty, error) {
-	return s.done(s.ask(ctx, "name", req.GetName(), "", &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RemoveDraftSource{RemoveDraftSource: req}}))
+	return s.done(
+		s.ask(
+			ctx,
+			"name",
+			req.GetName(),
+			"",
+			&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RemoveDraftSource{RemoveDraftSource: req}},
+		),
+	)
 }
 
 // PreviewDraft implements the service.
 func (s drafts) PreviewDraft(ctx context.Context, req *v1.PreviewDraftRequest) (*v1.PreviewDraftResponse, error) {
-	reply, err := s.ask(ctx, "name", req.GetName(), "", &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PreviewDraft{PreviewDraft: req}})
+	reply, err := s.ask(
+		ctx,
+		"name",
+		req.GetName(),
+		"",
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PreviewDraft{PreviewDraft: req}},
+	)
 	return rpc.Result(reply.GetDraftPreview(), err)
 }
 
 // EstimateDraft implements the service.
 func (s drafts) EstimateDraft(ctx context.Context, req *v1.EstimateDraftRequest) (*v1.EstimateDraftResponse, error) {
-	reply, err := s.ask(ctx, "name", req.GetName(), "", &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EstimateDraft{EstimateDraft: req}})
+	reply, err := s.ask(
+		ctx,
+		"name",
+		req.GetName(),
+		"",
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EstimateDraft{EstimateDraft: req}},
+	)
 	return rpc.Result(reply.GetDraftEstimate(), err)
 }
 
 // CommitDraft implements the service.
 func (s drafts) CommitDraft(ctx context.Context, req *v1.CommitDraftRequest) (*v1.CommitDraftResponse, error) {
 	key := rpc.TakeRequestID(&req.RequestId)
-	reply, err := s.ask(ctx, "name", req.GetName(), key, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CommitDraft{CommitDraft: req}})
+	reply, err := s.ask(
+		ctx,
+		"name",
+		req.GetName(),
+		key,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CommitDraft{CommitDraft: req}},
+	)
 	return rpc.Result(reply.GetDraftCommitted(), err)
 }
 
 // DeleteDraft implements the service.
 func (s drafts) DeleteDraft(ctx context.Context, req *v1.DeleteDraftRequest) (*emptypb.Empty, error) {
-	return s.done(s.ask(ctx, "name", req.GetName(), "", &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDraft{DeleteDraft: req}}))
+	return s.done(
+		s.ask(
+			ctx,
+			"name",
+			req.GetName(),
+			"",
+			&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDraft{DeleteDraft: req}},
+		),
+	)
 }
 
 func (s drafts) done(reply *nodev1.KnowledgeBaseReply, err error) (*emptypb.Empty, error) {

@@ -29,8 +29,16 @@ const storedFiles = 500
 
 // fileProto is a file as clients see it.
 func fileProto(f tenant.File) *v1.File {
-	out := &v1.File{Name: rpc.FilesPrefix + f.ID, DisplayName: f.Name, Purpose: f.Purpose, MediaType: f.MediaType, SizeBytes: f.Size, Sha256: f.SHA256,
-		CreateTime: timestamppb.New(f.Created), Creator: f.By}
+	out := &v1.File{
+		Name:        rpc.FilesPrefix + f.ID,
+		DisplayName: f.Name,
+		Purpose:     f.Purpose,
+		MediaType:   f.MediaType,
+		SizeBytes:   f.Size,
+		Sha256:      f.SHA256,
+		CreateTime:  timestamppb.New(f.Created),
+		Creator:     f.By,
+	}
 	out.ExpireTime = rpc.Timestamp(f.ExpireAt)
 	return out
 }
@@ -38,7 +46,8 @@ func fileProto(f tenant.File) *v1.File {
 // CreateFile implements the service.
 func (s Files) CreateFile(ctx context.Context, req *v1.CreateFileRequest) (*v1.CreateFileResponse, error) {
 	if len(req.GetUploadTokens()) > 0 && len(req.GetData()) > 0 {
-		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "data", "Set either inline bytes or uploads for a file, not both.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "data",
+			"Set either inline bytes or uploads for a file, not both.")
 	}
 	if len(req.GetUploadTokens()) == 0 {
 		blob, err := s.StoreBlob(ctx, strings.NewReader(string(req.GetData())))
@@ -81,13 +90,17 @@ func (s Files) CreateFile(ctx context.Context, req *v1.CreateFileRequest) (*v1.C
 }
 
 // UploadFile implements the service. A client may send the file's purpose last.
-func (s Files) UploadFile(ctx context.Context, stream granaryv1connect.FileServiceUploadFileServerStream) (*v1.UploadFileResponse, error) {
+func (s Files) UploadFile(
+	ctx context.Context,
+	stream granaryv1connect.FileServiceUploadFileServerStream,
+) (*v1.UploadFileResponse, error) {
 	var spec *v1.FileSpec
 	blob, err := s.receiveFile(ctx, func() ([]byte, error) {
 		msg, err := stream.Receive()
 		if err == nil && msg.GetSpec() != nil {
 			if spec != nil {
-				return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec", "An upload must have exactly one spec message. All other messages must be data.")
+				return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec",
+					"An upload must have exactly one spec message. All other messages must be data.")
 			}
 			spec = msg.GetSpec()
 		}
@@ -105,7 +118,10 @@ func (s Files) UploadFile(ctx context.Context, stream granaryv1connect.FileServi
 }
 
 // UploadPart implements the service. As with AppendUpload, the part is an unclaimed blob and the token holds all state.
-func (s Files) UploadPart(ctx context.Context, stream granaryv1connect.FileServiceUploadPartServerStream) (*v1.UploadPartResponse, error) {
+func (s Files) UploadPart(
+	ctx context.Context,
+	stream granaryv1connect.FileServiceUploadPartServerStream,
+) (*v1.UploadPartResponse, error) {
 	blob, err := s.receiveFile(ctx, func() ([]byte, error) {
 		msg, err := stream.Receive()
 		return msg.GetData(), err
@@ -138,7 +154,9 @@ func (s Files) keep(ctx context.Context, spec *v1.FileSpec, blob storeapi.BlobIn
 	defer cancel()
 	key := rpc.TakeRequestID(&spec.RequestId)
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{
-		Spec: spec, Source: &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256}}}}, key)
+		Spec:   spec,
+		Source: &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256},
+	}}}, key)
 	if service.IsRejected(err) {
 		s.DeleteBlobs(ctx, blob.ID)
 	}
@@ -155,7 +173,9 @@ func (s Files) keep(ctx context.Context, spec *v1.FileSpec, blob storeapi.BlobIn
 // Find finds a file that the caller may view.
 func (s Files) Find(ctx context.Context, name string) (tenant.File, error) {
 	id := strings.TrimPrefix(name, rpc.FilesPrefix)
-	list, err := s.read(ctx, func(tenant string) ([]storeapi.File, error) { return s.FileStore.Files(ctx, tenant, []string{id}) })
+	list, err := s.read(ctx, func(tenant string) ([]storeapi.File, error) {
+		return s.FileStore.Files(ctx, tenant, []string{id})
+	})
 	if err == nil && len(list) == 0 {
 		err = tenant.NoFile(id)
 	}
@@ -209,7 +229,11 @@ func (s Files) ListFiles(ctx context.Context, req *v1.ListFilesRequest) (*v1.Lis
 		size = 50
 	}
 	out := &v1.ListFilesResponse{}
-	q := storeapi.FileQuery{After: after, Backward: req.GetOrder() == v1.ListOrder_LIST_ORDER_NEWEST_FIRST, Limit: storedFiles}
+	q := storeapi.FileQuery{
+		After:    after,
+		Backward: req.GetOrder() == v1.ListOrder_LIST_ORDER_NEWEST_FIRST,
+		Limit:    storedFiles,
+	}
 	for more := true; more; {
 		list, err := s.read(ctx, func(tenant string) ([]storeapi.File, error) {
 			rows, err := s.FileStore.ListFiles(ctx, tenant, q)
@@ -238,7 +262,11 @@ func (s Files) ListFiles(ctx context.Context, req *v1.ListFilesRequest) (*v1.Lis
 }
 
 // DownloadFile implements the service.
-func (s Files) DownloadFile(ctx context.Context, req *v1.DownloadFileRequest, stream granaryv1connect.FileServiceDownloadFileServerStream) error {
+func (s Files) DownloadFile(
+	ctx context.Context,
+	req *v1.DownloadFileRequest,
+	stream granaryv1connect.FileServiceDownloadFileServerStream,
+) error {
 	f, err := s.Find(ctx, req.GetName())
 	if err != nil {
 		return err

@@ -17,23 +17,44 @@ import (
 )
 
 // ListRevisions implements the service.
-func (s knowledgeBases) ListRevisions(ctx context.Context, req *v1.ListRevisionsRequest) (*v1.ListRevisionsResponse, error) {
-	return askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListRevisions{ListRevisions: req}},
-		"", (*nodev1.KnowledgeBaseReply).GetRevisions)
+func (s knowledgeBases) ListRevisions(
+	ctx context.Context,
+	req *v1.ListRevisionsRequest,
+) (*v1.ListRevisionsResponse, error) {
+	return askNamed(
+		ctx,
+		s,
+		&req.Name,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListRevisions{ListRevisions: req}},
+		"",
+		(*nodev1.KnowledgeBaseReply).GetRevisions,
+	)
 }
 
 // RestoreKnowledgeBase implements the service.
-func (s knowledgeBases) RestoreKnowledgeBase(ctx context.Context, req *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error) {
-	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Restore{Restore: req}},
-		rpc.TakeRequestID(&req.RequestId), (*nodev1.KnowledgeBaseReply).GetRestored)
+func (s knowledgeBases) RestoreKnowledgeBase(
+	ctx context.Context,
+	req *v1.RestoreKnowledgeBaseRequest,
+) (*v1.RestoreKnowledgeBaseResponse, error) {
+	out, err := askNamed(
+		ctx,
+		s,
+		&req.Name,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Restore{Restore: req}},
+		rpc.TakeRequestID(&req.RequestId),
+		(*nodev1.KnowledgeBaseReply).GetRestored,
+	)
 	if err != nil {
 		return nil, err
 	}
 	erased, err := s.erasedSince(ctx, req, out.GetPreviousRevision())
 	switch {
 	case err != nil && !req.GetValidateOnly():
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt,
-			"The restore was committed, but the documents erased since that revision could not be listed. Retry the request.").After(time.Second)
+		return nil, apierror.Errorf(
+			apierror.CodeUnavailable,
+			apierror.ReasonInDoubt,
+			"The restore was committed, but the documents erased since that revision could not be listed. Retry the request.",
+		).After(time.Second)
 	case err != nil:
 		return nil, err
 	case len(erased) == 0:
@@ -47,11 +68,19 @@ func (s knowledgeBases) RestoreKnowledgeBase(ctx context.Context, req *v1.Restor
 
 // erasedSince lists the documents that were there at a restore's revision, and deleted until
 // another. Only the journal knows of them.
-func (s knowledgeBases) erasedSince(ctx context.Context, req *v1.RestoreKnowledgeBaseRequest, until int64) (erased []*v1.RestoredDocument, err error) {
+func (s knowledgeBases) erasedSince(
+	ctx context.Context,
+	req *v1.RestoreKnowledgeBaseRequest,
+	until int64,
+) (erased []*v1.RestoredDocument, err error) {
 	name, only, newer := req.GetName(), req.GetDocumentIds(), make(map[string]bool)
 	for at := req.GetRevision(); at < until; {
 		page, err := askNamed(ctx, s, &name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{
-			ReadEvents: &nodev1.ReadEvents{AfterRevision: at, Limit: int32(min(until-at, math.MaxInt32))}}}, "", (*nodev1.KnowledgeBaseReply).GetEvents)
+			ReadEvents: &nodev1.ReadEvents{
+				AfterRevision: at,
+				Limit:         int32(min(until-at, math.MaxInt32)),
+			},
+		}}, "", (*nodev1.KnowledgeBaseReply).GetEvents)
 		if err != nil {
 			return nil, err
 		}
@@ -64,7 +93,10 @@ func (s knowledgeBases) erasedSince(ctx context.Context, req *v1.RestoreKnowledg
 			case e.GetType() == (*kb.DocumentAdded)(nil).Type() && e.GetVersion() == 1:
 				newer[doc] = true
 			case e.GetType() == (*kb.DocumentDeleteRequested)(nil).Type() && !newer[doc] && (len(only) == 0 || slices.Contains(only, path.Base(doc))):
-				erased = append(erased, &v1.RestoredDocument{Document: doc, Outcome: v1.RestoreOutcome_RESTORE_OUTCOME_ERASED})
+				erased = append(erased, &v1.RestoredDocument{
+					Document: doc,
+					Outcome:  v1.RestoreOutcome_RESTORE_OUTCOME_ERASED,
+				})
 			}
 		}
 	}

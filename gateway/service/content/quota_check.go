@@ -27,7 +27,17 @@ func (r *quotaCheck) check(ctx context.Context, size int64) error {
 	r.next = 2 * size
 	ctx, cancel := context.WithTimeout(ctx, service.QuotaCheckTimeout)
 	defer cancel()
-	_, err := r.s.AskKnowledgeBase(ctx, r.add.owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Storage{
-		Storage: &nodev1.StorageCall{Check: size, Document: r.add.spec.GetDocumentId(), Origin: r.add.spec.GetOrigin()}}}, r.add.key)
+	_, err := r.s.AskKnowledgeBase(
+		ctx,
+		r.add.owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Storage{
+			Storage: &nodev1.StorageCall{
+				Check:    size,
+				Document: r.add.spec.GetDocumentId(),
+				Origin:   r.add.spec.GetOrigin(),
+			},
+		}},
+		r.add.key,
+	)
 	return service.KeepRejection(err)
 }

@@ -18,7 +18,10 @@ import (
 )
 
 // BatchUpsertDocuments implements the service.
-func (s documents) BatchUpsertDocuments(ctx context.Context, req *v1.BatchUpsertDocumentsRequest) (*v1.BatchUpsertDocumentsResponse, error) {
+func (s documents) BatchUpsertDocuments(
+	ctx context.Context,
+	req *v1.BatchUpsertDocumentsRequest,
+) (*v1.BatchUpsertDocumentsResponse, error) {
 	owner, err := rpc.NormalizeKnowledgeBase("parent", &req.Parent)
 	if err != nil {
 		return nil, err
@@ -38,11 +41,20 @@ func (s documents) BatchUpsertDocuments(ctx context.Context, req *v1.BatchUpsert
 	if err != nil {
 		return nil, err
 	}
-	return &v1.BatchUpsertDocumentsResponse{Results: results, PendingCount: decided.GetPendingCount()}, fillResults(results, decided)
+	return &v1.BatchUpsertDocumentsResponse{
+		Results:      results,
+		PendingCount: decided.GetPendingCount(),
+	}, fillResults(
+		results,
+		decided,
+	)
 }
 
 // BatchUpdateDocuments implements the service.
-func (s documents) BatchUpdateDocuments(ctx context.Context, req *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error) {
+func (s documents) BatchUpdateDocuments(
+	ctx context.Context,
+	req *v1.BatchUpdateDocumentsRequest,
+) (*v1.BatchUpdateDocumentsResponse, error) {
 	owner, _, err := rpc.ParseKnowledgeBase("parent", req.GetParent())
 	if err != nil {
 		return nil, err
@@ -58,7 +70,12 @@ func (s documents) BatchUpdateDocuments(ctx context.Context, req *v1.BatchUpdate
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchUpdate{BatchUpdate: valid}}, req.GetRequestId())
+	reply, err := s.AskKnowledgeBase(
+		ctx,
+		owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchUpdate{BatchUpdate: valid}},
+		req.GetRequestId(),
+	)
 	if err := rpc.Check(reply.GetRecords(), err); err != nil {
 		return nil, err
 	}
@@ -71,7 +88,11 @@ func admitEach[T any](items []T, admit func(T) error) ([]*v1.RecordResult, error
 	for i, item := range items {
 		err := admit(item)
 		if e, ok := errors.AsType[*apierror.Error](err); ok {
-			results[i] = &v1.RecordResult{Outcome: v1.RecordOutcome_RECORD_OUTCOME_FAILED, Reason: e.Reason, Message: e.Message}
+			results[i] = &v1.RecordResult{
+				Outcome: v1.RecordOutcome_RECORD_OUTCOME_FAILED,
+				Reason:  e.Reason,
+				Message: e.Message,
+			}
 		} else if err != nil {
 			return nil, err
 		}
@@ -124,10 +145,19 @@ func (u *upsert) admit(r *v1.Record, batch string) error {
 	if err != nil {
 		return err
 	}
-	spec := &v1.DocumentSpec{DocumentId: r.GetDocumentId(), DisplayName: r.GetDisplayName(), MediaType: r.GetMediaType(),
-		Metadata: r.GetMetadata(), TypedMetadata: r.GetTypedMetadata(), DocumentTime: r.GetDocumentTime(), Access: r.GetAccess(), Batch: batch}
+	spec := &v1.DocumentSpec{
+		DocumentId:    r.GetDocumentId(),
+		DisplayName:   r.GetDisplayName(),
+		MediaType:     r.GetMediaType(),
+		Metadata:      r.GetMetadata(),
+		TypedMetadata: r.GetTypedMetadata(),
+		DocumentTime:  r.GetDocumentTime(),
+		Access:        r.GetAccess(),
+		Batch:         batch,
+	}
 	if spec.GetMediaType() == "" || spec.GetMediaType() == "text/plain" {
-		spec.MediaType = "text/plain; format=fixed" // otherwise a title such as "Error in index.html" would choose the parser
+		// otherwise a title such as "Error in index.html" would choose the parser
+		spec.MediaType = "text/plain; format=fixed"
 	}
 	source, content := &nodev1.SourceRef{}, []byte(r.GetText())
 	if chunks != nil {
@@ -137,7 +167,13 @@ func (u *upsert) admit(r *v1.Record, batch string) error {
 		}
 	}
 	source.SizeBytes, source.Sha256 = int64(len(content)), hashOf(content)
-	u.call.Documents, u.contents = append(u.call.Documents, &nodev1.AddDocument{Spec: spec, Source: source}), append(u.contents, content)
+	u.call.Documents, u.contents = append(
+		u.call.Documents,
+		&nodev1.AddDocument{Spec: spec, Source: source},
+	), append(
+		u.contents,
+		content,
+	)
 	return nil
 }
 
@@ -145,7 +181,12 @@ func (u *upsert) admit(r *v1.Record, batch string) error {
 // a document changes in between.
 func (u *upsert) run(ctx context.Context) (*nodev1.RecordResults, error) {
 	for {
-		reply, err := u.AskKnowledgeBase(ctx, u.owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpsertDocuments{UpsertDocuments: &u.call}}, u.key)
+		reply, err := u.AskKnowledgeBase(
+			ctx,
+			u.owner,
+			&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpsertDocuments{UpsertDocuments: &u.call}},
+			u.key,
+		)
 		if service.IsRejected(err) {
 			u.DeleteBlobs(ctx, u.blobs...)
 		}

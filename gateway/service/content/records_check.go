@@ -27,7 +27,8 @@ func (s documents) checkRecord(r *v1.Record) (*v1.ChunkList, error) {
 	}
 	switch hasVector := len(r.GetVector()) > 0; {
 	case r.GetChunks() != nil && (r.GetText() != "" || hasVector):
-		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "chunks", "A record with chunks cannot also have a text or a vector.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "chunks",
+			"A record with chunks cannot also have a text or a vector.")
 	case r.GetChunks() != nil:
 		return r.GetChunks(), nil
 	case strings.TrimSpace(r.GetText()) == "":
@@ -35,16 +36,25 @@ func (s documents) checkRecord(r *v1.Record) (*v1.ChunkList, error) {
 	case !hasVector:
 		return nil, nil
 	case len(r.GetText()) > maxChunkBytes:
-		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "text", "A text with a vector is one chunk of at most %d bytes, but this one has %d.", maxChunkBytes, len(r.GetText()))
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "text",
+			"A text with a vector is one chunk of at most %d bytes, but this one has %d.",
+			maxChunkBytes, len(r.GetText()))
 	}
-	return &v1.ChunkList{Chunks: []*v1.SourceChunk{{Text: r.GetText(), Vector: r.GetVector()}}}, kb.CheckVector("vector", r.GetVector())
+	return &v1.ChunkList{
+		Chunks: []*v1.SourceChunk{{Text: r.GetText(), Vector: r.GetVector()}},
+	}, kb.CheckVector(
+		"vector",
+		r.GetVector(),
+	)
 }
 
 // isOrdinary reports whether a record is valid and in canonical form for certain. It spares most records the
 // validation by reflection. The knowledge base checks access rules and the dimensions of vectors.
 func isOrdinary(r *v1.Record) bool {
-	if r.GetChunks() != nil || len(r.GetText()) > maxChunkBytes || len(r.GetDisplayName()) > safeValueBytes || len(r.GetMediaType()) > safeKeyBytes ||
-		len(r.GetMetadata())+len(r.GetTypedMetadata()) > kb.MaxMetadata || !kb.ValidDocumentID(r.GetDocumentId()) {
+	if r.GetChunks() != nil || len(r.GetText()) > maxChunkBytes || len(r.GetDisplayName()) > safeValueBytes ||
+		len(r.GetMediaType()) > safeKeyBytes ||
+		len(r.GetMetadata())+len(r.GetTypedMetadata()) > kb.MaxMetadata ||
+		!kb.ValidDocumentID(r.GetDocumentId()) {
 		return false
 	}
 	for key, text := range r.GetMetadata() {
@@ -53,8 +63,10 @@ func isOrdinary(r *v1.Record) bool {
 		}
 	}
 	for key, v := range r.GetTypedMetadata() {
-		if !isOrdinaryKey(key) || v.GetValue() == nil || v.GetList() != nil || v.GetDecimal() != "" || len(v.GetText()) > safeValueBytes ||
-			math.IsNaN(v.GetNumber()) || math.IsInf(v.GetNumber(), 0) {
+		if !isOrdinaryKey(key) || v.GetValue() == nil || v.GetList() != nil || v.GetDecimal() != "" ||
+			len(v.GetText()) > safeValueBytes ||
+			math.IsNaN(v.GetNumber()) ||
+			math.IsInf(v.GetNumber(), 0) {
 			return false
 		}
 	}

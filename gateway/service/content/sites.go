@@ -16,8 +16,13 @@ type sites struct{ *service.Backend }
 
 // CreateSite implements the service.
 func (s sites) CreateSite(ctx context.Context, req *v1.CreateSiteRequest) (*v1.CreateSiteResponse, error) {
-	reply, err := s.To(rpc.NormalizeKnowledgeBase("parent", &req.Parent)).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateSite{CreateSite: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("parent", &req.Parent)).Ask(
+		ctx,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_CreateSite{CreateSite: req},
+		},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &v1.CreateSiteResponse{Site: reply.GetSite()}, rpc.Check(reply.GetSite(), err)
 }
 
@@ -37,22 +42,37 @@ func (s sites) ListSites(ctx context.Context, req *v1.ListSitesRequest) (*v1.Lis
 
 // UpdateSite implements the service.
 func (s sites) UpdateSite(ctx context.Context, req *v1.UpdateSiteRequest) (*v1.UpdateSiteResponse, error) {
-	reply, err := s.To(childOwner("site", "site.name", req.GetSite().GetName())).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateSite{UpdateSite: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(childOwner("site", "site.name", req.GetSite().GetName())).Ask(
+		ctx,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_UpdateSite{UpdateSite: req},
+		},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &v1.UpdateSiteResponse{Site: reply.GetSite()}, rpc.Check(reply.GetSite(), err)
 }
 
 // DeleteSite implements the service.
 func (s sites) DeleteSite(ctx context.Context, req *v1.DeleteSiteRequest) (*emptypb.Empty, error) {
-	reply, err := s.To(childOwner("site", "name", req.GetName())).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteSite{DeleteSite: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(childOwner("site", "name", req.GetName())).Ask(
+		ctx,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_DeleteSite{DeleteSite: req},
+		},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 // RunSite implements the service.
 func (s sites) RunSite(ctx context.Context, req *v1.RunSiteRequest) (*v1.RunSiteResponse, error) {
-	reply, err := s.To(childOwner("site", "name", req.GetName())).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RunSite{RunSite: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(childOwner("site", "name", req.GetName())).Ask(
+		ctx,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_RunSite{RunSite: req},
+		},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &v1.RunSiteResponse{Run: reply.GetSiteRun()}, rpc.Check(reply.GetSiteRun(), err)
 }
 

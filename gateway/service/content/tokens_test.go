@@ -65,7 +65,14 @@ func twins(good string) []string {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	end := len(good) - 1
 	last := alphabet[strings.IndexByte(alphabet, good[end])^1]
-	return []string{good + "\n", good[:9] + "\r\n" + good[9:], good + "=", good[:end] + string(last), " " + good, strings.NewReplacer("-", "+", "_", "/").Replace(good) + "\n"}
+	return []string{
+		good + "\n",
+		good[:9] + "\r\n" + good[9:],
+		good + "=",
+		good[:end] + string(last),
+		" " + good,
+		strings.NewReplacer("-", "+", "_", "/").Replace(good) + "\n",
+	}
 }
 
 func FuzzTokensOfClients(f *testing.F) {

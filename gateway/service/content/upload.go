@@ -18,17 +18,22 @@ import (
 
 // UploadDocument implements the service. The first message has the spec, and the others have data, which is streamed
 // into the blob.
-func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.DocumentServiceUploadDocumentServerStream) (*v1.UploadDocumentResponse, error) {
+func (s documents) UploadDocument(
+	ctx context.Context,
+	stream granaryv1connect.DocumentServiceUploadDocumentServerStream,
+) (*v1.UploadDocumentResponse, error) {
 	rpc.ConnectionOf(ctx).Reading()
 	first, err := stream.Receive()
 	if errors.Is(err, io.EOF) {
-		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec", "The upload ended before its first message, which must be the spec.")
+		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec",
+			"The upload ended before its first message, which must be the spec.")
 	}
 	if err != nil {
 		return nil, err
 	}
 	if first.GetSpec() == nil {
-		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec", "The first message of an upload must be a spec, not data.")
+		return nil, rpc.Invalid(apierror.ReasonUploadInvalid, "spec",
+			"The first message of an upload must be a spec, not data.")
 	}
 	add, err := s.newAddition(ctx, "spec.knowledge_base", first.GetSpec())
 	if err != nil {
@@ -37,7 +42,8 @@ func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.D
 	blob, err := s.receive(ctx, func() ([]byte, error) {
 		msg, err := stream.Receive()
 		if err == nil && msg.GetSpec() != nil {
-			err = rpc.Invalid(apierror.ReasonUploadInvalid, "spec", "Only the first message of an upload can be a spec.")
+			err = rpc.Invalid(apierror.ReasonUploadInvalid, "spec",
+				"Only the first message of an upload can be a spec.")
 		}
 		return msg.GetData(), err
 	}, s.newQuotaCheck(add).check)
@@ -48,12 +54,20 @@ func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.D
 	if err != nil {
 		return nil, err
 	}
-	return &v1.UploadDocumentResponse{Document: result.GetDocument(), Duplicate: result.GetDuplicate(), Updated: result.GetUpdated()}, nil
+	return &v1.UploadDocumentResponse{
+		Document:  result.GetDocument(),
+		Duplicate: result.GetDuplicate(),
+		Updated:   result.GetUpdated(),
+	}, nil
 }
 
 // receive writes the data from next into a blob, until io.EOF. It stops at the first message that is invalid or exceeds
 // the size limit, and discards the blob.
-func (s documents) receive(ctx context.Context, next func() ([]byte, error), checkQuota func(ctx context.Context, size int64) error) (storeapi.BlobInfo, error) {
+func (s documents) receive(
+	ctx context.Context,
+	next func() ([]byte, error),
+	checkQuota func(ctx context.Context, size int64) error,
+) (storeapi.BlobInfo, error) {
 	w, err := s.Blobs.CreateBlob(ctx, caller.FromContext(ctx).Principal.Tenant)
 	if err != nil {
 		return storeapi.BlobInfo{}, err
@@ -91,14 +105,19 @@ func (s documents) checkSize(ctx context.Context, size int64) (int64, error) {
 	if size > most && size <= s.MaxUpload {
 		ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 		defer cancel()
-		reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &v1.GetTenantRequest{}}}, "")
+		reply, err := s.AskTenant(
+			ctx,
+			&nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &v1.GetTenantRequest{}}},
+			"",
+		)
 		if err != nil {
 			return 0, err
 		}
 		most = s.SizeLimit(reply.GetTenant().GetLimits())
 	}
 	if size > most {
-		return 0, rpc.Invalid(apierror.ReasonUploadTooLarge, "data", "The document exceeds the size limit of %d bytes.", most).With("max_bytes", strconv.FormatInt(most, 10))
+		return 0, rpc.Invalid(apierror.ReasonUploadTooLarge, "data", "The document exceeds the size limit of %d bytes.",
+			most).With("max_bytes", strconv.FormatInt(most, 10))
 	}
 	return most, nil
 }

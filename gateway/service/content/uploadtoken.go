@@ -73,8 +73,10 @@ type uploadSealer struct{ key caller.Secret }
 
 func (s uploadSealer) start(p caller.Principal, now time.Time) uploadToken {
 	return uploadToken{
-		Tenant: p.Tenant, Subject: p.Subject,
-		Issued: now.Unix(), Expires: now.Add(uploadTTL).Unix(),
+		Tenant:  p.Tenant,
+		Subject: p.Subject,
+		Issued:  now.Unix(),
+		Expires: now.Add(uploadTTL).Unix(),
 	}
 }
 
@@ -107,7 +109,8 @@ func (s uploadSealer) open(p caller.Principal, token string, now time.Time) (upl
 		return uploadToken{}, notValid
 	}
 	if now.Unix() >= t.Expires {
-		return uploadToken{}, rpc.Invalid(apierror.ReasonUploadInvalid, "upload_token", "The upload expired after 24 hours. Start a new upload.")
+		return uploadToken{}, rpc.Invalid(apierror.ReasonUploadInvalid, "upload_token",
+			"The upload expired after 24 hours. Start a new upload.")
 	}
 	return t, nil
 }

@@ -31,15 +31,23 @@ type events struct{ *service.Backend }
 
 // WatchEvents implements the service. It sends an event or a heartbeat immediately, so that the client has a resume
 // token from the start.
-func (s events) WatchEvents(ctx context.Context, req *v1.WatchEventsRequest, stream granaryv1connect.EventServiceWatchEventsServerStream) error {
+func (s events) WatchEvents(
+	ctx context.Context,
+	req *v1.WatchEventsRequest,
+	stream granaryv1connect.EventServiceWatchEventsServerStream,
+) error {
 	rpc.ConnectionOf(ctx).Streaming()
 	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
 	if err != nil {
 		return err
 	}
 	w := &watcher{
-		Backend: s.Backend, stream: stream, id: id, progress: req.GetIncludeProgress(),
-		heartbeat: defaultHeartbeat, at: resumePoint{Revision: -1},
+		Backend:   s.Backend,
+		stream:    stream,
+		id:        id,
+		progress:  req.GetIncludeProgress(),
+		heartbeat: defaultHeartbeat,
+		at:        resumePoint{Revision: -1},
 	}
 	if req.GetHeartbeat() != nil {
 		w.heartbeat = req.GetHeartbeat().AsDuration()
@@ -86,7 +94,8 @@ func (w *watcher) run(ctx context.Context) error {
 			if err := w.deliver(ctx, result); err != nil {
 				return err
 			}
-			if time.Since(asked) < rpc.MinBackoff && len(result.GetEvents())+len(result.GetProgress()) == 0 && result.GetScannedRevision() == 0 {
+			if time.Since(asked) < rpc.MinBackoff && len(result.GetEvents())+len(result.GetProgress()) == 0 &&
+				result.GetScannedRevision() == 0 {
 				// A grain that cannot wait must not make this a busy loop.
 				if err := ctxtime.Sleep(ctx, idle); err != nil {
 					return err
@@ -129,8 +138,11 @@ func (w *watcher) read(ctx context.Context) (*nodev1.ReadEventsResult, error) {
 	for {
 		reply, err := w.AskKnowledgeBase(ctx, w.id, &nodev1.KnowledgeBaseCall{
 			Operation: &nodev1.KnowledgeBaseCall_ReadEvents{ReadEvents: &nodev1.ReadEvents{
-				AfterRevision: w.at.Revision, IncludeProgress: w.progress, ProgressCursor: w.at.Progress,
-				Wait: durationpb.New(wait), Limit: eventsPerRead,
+				AfterRevision:   w.at.Revision,
+				IncludeProgress: w.progress,
+				ProgressCursor:  w.at.Progress,
+				Wait:            durationpb.New(wait),
+				Limit:           eventsPerRead,
 			}},
 		}, "")
 		if err != nil {
@@ -145,7 +157,10 @@ func (w *watcher) read(ctx context.Context) (*nodev1.ReadEventsResult, error) {
 		if err := w.Auth.Reauthenticate(ctx); err != nil {
 			return nil, err
 		}
-		if now := caller.FromContext(ctx).Principal; slices.Equal(before.Grants, now.Grants) && slices.Equal(before.Reader.GetDigest(), now.Reader.GetDigest()) {
+		if now := caller.FromContext(
+			ctx,
+		).Principal; slices.Equal(before.Grants, now.Grants) &&
+			slices.Equal(before.Reader.GetDigest(), now.Reader.GetDigest()) {
 			return reply.GetEvents(), nil
 		}
 		wait = 0
@@ -174,7 +189,10 @@ func (w *watcher) deliver(ctx context.Context, r *nodev1.ReadEventsResult) error
 		if i == len(r.GetProgress())-1 {
 			w.at.Progress = r.GetProgressCursor()
 		}
-		if err := w.send(ctx, &v1.WatchEventsResponse{Item: &v1.WatchEventsResponse_Progress{Progress: p}}); err != nil {
+		if err := w.send(
+			ctx,
+			&v1.WatchEventsResponse{Item: &v1.WatchEventsResponse_Progress{Progress: p}},
+		); err != nil {
 			return err
 		}
 	}
@@ -191,7 +209,8 @@ func (w *watcher) admit(r *nodev1.ReadEventsResult) error {
 	case w.resumed && (r.GetUid() != w.at.UID || w.at.Revision > r.GetRevision()):
 		return resumeInvalid()
 	case w.started && r.GetUid() != w.at.UID:
-		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "The watched knowledge base was deleted.")
+		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound,
+			"The watched knowledge base was deleted.")
 	}
 	w.resumed, w.at.UID = false, r.GetUid()
 	if w.at.Revision < 0 { // start at the current revision
@@ -217,7 +236,10 @@ func (w *watcher) send(ctx context.Context, msg *v1.WatchEventsResponse) error {
 }
 
 // ListDocumentEvents implements the service.
-func (s events) ListDocumentEvents(ctx context.Context, req *v1.ListDocumentEventsRequest) (*v1.ListDocumentEventsResponse, error) {
+func (s events) ListDocumentEvents(
+	ctx context.Context,
+	req *v1.ListDocumentEventsRequest,
+) (*v1.ListDocumentEventsResponse, error) {
 	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocumentEvents{ListDocumentEvents: req}}, "")
 	return rpc.Result(reply.GetDocumentEvents(), err)

@@ -24,9 +24,19 @@ type Backups interface {
 	// Run writes the next scheduled backup now.
 	Run(ctx context.Context, full bool) (*v1.RunBackupResponse, error)
 	// Replay repeats the erasures and revocations of a newer backup. h is the operator's header, without a tenant.
-	Replay(ctx context.Context, h *nodev1.Header, spec *v1.ReplayBackupSpec, from io.Reader) (*v1.RestoreBackupResponse, error)
+	Replay(
+		ctx context.Context,
+		h *nodev1.Header,
+		spec *v1.ReplayBackupSpec,
+		from io.Reader,
+	) (*v1.RestoreBackupResponse, error)
 	// Restore restores what spec names. h is the operator's header for the target tenant.
-	Restore(ctx context.Context, h *nodev1.Header, spec *v1.RestoreBackupSpec, from io.Reader) (*v1.RestoreBackupResponse, error)
+	Restore(
+		ctx context.Context,
+		h *nodev1.Header,
+		spec *v1.RestoreBackupSpec,
+		from io.Reader,
+	) (*v1.RestoreBackupResponse, error)
 }
 
 // backups serves granary.v1.BackupService to operators.
@@ -34,13 +44,18 @@ type backups struct{ operations }
 
 func (s backups) check() error {
 	if s.cfg.Backups == nil {
-		return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Backups are not enabled on this server.")
+		return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"Backups are not enabled on this server.")
 	}
 	return nil
 }
 
 // StreamBackup implements the service.
-func (s backups) StreamBackup(ctx context.Context, req *v1.StreamBackupRequest, stream granaryv1connect.BackupServiceStreamBackupServerStream) error {
+func (s backups) StreamBackup(
+	ctx context.Context,
+	req *v1.StreamBackupRequest,
+	stream granaryv1connect.BackupServiceStreamBackupServerStream,
+) error {
 	if err := s.check(); err != nil {
 		return err
 	}
@@ -51,7 +66,11 @@ func (s backups) StreamBackup(ctx context.Context, req *v1.StreamBackupRequest, 
 }
 
 // RunBackup implements the service.
-func (s backups) RunBackup(ctx context.Context, req *v1.RunBackupRequest, stream granaryv1connect.BackupServiceRunBackupServerStream) error {
+func (s backups) RunBackup(
+	ctx context.Context,
+	req *v1.RunBackupRequest,
+	stream granaryv1connect.BackupServiceRunBackupServerStream,
+) error {
 	if err := s.check(); err != nil {
 		return err
 	}
@@ -80,7 +99,10 @@ func (s backups) RunBackup(ctx context.Context, req *v1.RunBackupRequest, stream
 }
 
 // RestoreBackup implements the service.
-func (s backups) RestoreBackup(ctx context.Context, stream granaryv1connect.BackupServiceRestoreBackupServerStream) (*v1.RestoreBackupResponse, error) {
+func (s backups) RestoreBackup(
+	ctx context.Context,
+	stream granaryv1connect.BackupServiceRestoreBackupServerStream,
+) (*v1.RestoreBackupResponse, error) {
 	rpc.ConnectionOf(ctx).Reading()
 	first, err := stream.Receive()
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -89,9 +111,11 @@ func (s backups) RestoreBackup(ctx context.Context, stream granaryv1connect.Back
 	spec := first.GetSpec()
 	switch {
 	case spec == nil && first.GetReplay() == nil:
-		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec", "The first message of a restore must be a spec, not data.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec",
+			"The first message of a restore must be a spec, not data.")
 	case spec.GetKnowledgeBase() != "" && spec.GetSourceKnowledgeBase() == "":
-		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec.knowledge_base", "knowledge_base requires source_knowledge_base.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "spec.knowledge_base",
+			"knowledge_base requires source_knowledge_base.")
 	}
 	h, err := caller.NewOperatorHeader(ctx, cmp.Or(spec.GetTenant(), spec.GetSourceTenant()), "")
 	if err = cmp.Or(err, s.check()); err != nil {
@@ -101,7 +125,11 @@ func (s backups) RestoreBackup(ctx context.Context, stream granaryv1connect.Back
 		s.record(ctx, slog.Bool("replay", true), slog.Bool("validate_only", replay.GetValidateOnly()))
 		return s.cfg.Backups.Replay(ctx, h, replay, receiveBackup(ctx, stream))
 	}
-	s.record(ctx, slog.String("restored_tenant", h.GetTenant()), slog.String("knowledge_base", cmp.Or(spec.GetKnowledgeBase(), spec.GetSourceKnowledgeBase())))
+	s.record(
+		ctx,
+		slog.String("restored_tenant", h.GetTenant()),
+		slog.String("knowledge_base", cmp.Or(spec.GetKnowledgeBase(), spec.GetSourceKnowledgeBase())),
+	)
 	return s.cfg.Backups.Restore(ctx, h, spec, receiveBackup(ctx, stream))
 }
 
@@ -113,7 +141,8 @@ func receiveBackup(ctx context.Context, stream granaryv1connect.BackupServiceRes
 		case errors.Is(err, io.EOF):
 			rpc.ConnectionOf(ctx).Streaming() // the restore itself may take long
 		case msg.GetSpec() != nil || msg.GetReplay() != nil:
-			err = rpc.Invalid(apierror.ReasonRequestInvalid, "spec", "Only the first message of a restore can be a spec.")
+			err = rpc.Invalid(apierror.ReasonRequestInvalid, "spec",
+				"Only the first message of a restore can be a spec.")
 		}
 		return msg.GetData(), err
 	}}

@@ -24,7 +24,8 @@ type bucket struct{ operations }
 
 func (s bucket) check() error {
 	if s.cfg.Bucket == nil {
-		return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "This server cannot use a bucket.")
+		return apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"This server cannot use a bucket.")
 	}
 	return nil
 }
@@ -38,7 +39,11 @@ func (s bucket) GetBucket(ctx context.Context, _ *v1.GetBucketRequest) (*v1.GetB
 }
 
 // MoveSources implements the service.
-func (s bucket) MoveSources(ctx context.Context, req *v1.MoveSourcesRequest, stream granaryv1connect.BucketServiceMoveSourcesServerStream) error {
+func (s bucket) MoveSources(
+	ctx context.Context,
+	req *v1.MoveSourcesRequest,
+	stream granaryv1connect.BucketServiceMoveSourcesServerStream,
+) error {
 	if err := s.check(); err != nil {
 		return err
 	}
@@ -49,7 +54,11 @@ func (s bucket) MoveSources(ctx context.Context, req *v1.MoveSourcesRequest, str
 }
 
 // SweepBucket implements the service.
-func (s bucket) SweepBucket(ctx context.Context, req *v1.SweepBucketRequest, stream granaryv1connect.BucketServiceSweepBucketServerStream) error {
+func (s bucket) SweepBucket(
+	ctx context.Context,
+	req *v1.SweepBucketRequest,
+	stream granaryv1connect.BucketServiceSweepBucketServerStream,
+) error {
 	if err := s.check(); err != nil {
 		return err
 	}

@@ -17,7 +17,10 @@ type Caches interface {
 }
 
 // InvalidateCache implements the service.
-func (s operations) InvalidateCache(ctx context.Context, req *v1.InvalidateCacheRequest) (*v1.InvalidateCacheResponse, error) {
+func (s operations) InvalidateCache(
+	ctx context.Context,
+	req *v1.InvalidateCacheRequest,
+) (*v1.InvalidateCacheResponse, error) {
 	if s.cfg.Caches == nil {
 		_, err := s.cluster()
 		return &v1.InvalidateCacheResponse{}, err

@@ -29,7 +29,8 @@ type encryption struct{ operations }
 
 func (s encryption) keys() (Keys, error) {
 	if s.cfg.Keys == nil {
-		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Encryption is not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"Encryption is not enabled on this server.")
 	}
 	return s.cfg.Keys, nil
 }
@@ -61,7 +62,10 @@ func (s encryption) RotateKey(ctx context.Context, req *v1.RotateKeyRequest) (*v
 }
 
 // RotateMasterKey implements the service.
-func (s encryption) RotateMasterKey(ctx context.Context, _ *v1.RotateMasterKeyRequest) (*v1.RotateMasterKeyResponse, error) {
+func (s encryption) RotateMasterKey(
+	ctx context.Context,
+	_ *v1.RotateMasterKeyRequest,
+) (*v1.RotateMasterKeyResponse, error) {
 	keys, err := s.keys()
 	if err != nil {
 		return nil, err
@@ -71,7 +75,10 @@ func (s encryption) RotateMasterKey(ctx context.Context, _ *v1.RotateMasterKeyRe
 }
 
 // ReencryptTenant implements the service.
-func (s encryption) ReencryptTenant(ctx context.Context, req *v1.ReencryptTenantRequest) (*v1.ReencryptTenantResponse, error) {
+func (s encryption) ReencryptTenant(
+	ctx context.Context,
+	req *v1.ReencryptTenantRequest,
+) (*v1.ReencryptTenantResponse, error) {
 	from, err := rpc.ParsePageToken(req.GetPageToken(), "reencryption")
 	if err != nil {
 		return nil, err

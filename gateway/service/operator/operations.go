@@ -44,7 +44,12 @@ func (s operations) record(ctx context.Context, attrs ...slog.Attr) {
 		method = strings.TrimPrefix(info.Spec.Procedure, "/")
 	}
 	s.Log.LogAttrs(ctx, slog.LevelInfo, "cluster change requested by operator", append([]slog.Attr{
-		slog.String("method", method), slog.String("operator", c.Operator.Subject), slog.String("request_id", c.RequestID),
+		slog.String(
+			"method",
+			method,
+		),
+		slog.String("operator", c.Operator.Subject),
+		slog.String("request_id", c.RequestID),
 	}, attrs...)...)
 }
 
@@ -66,7 +71,10 @@ func (s operations) ListNodes(ctx context.Context, req *v1.ListNodesRequest) (*v
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *v1.Node) bool { return n.GetId() <= after })
 	slices.SortFunc(nodes, func(a, b *v1.Node) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	if limit := rpc.PageLimit(req.GetPageSize()); len(nodes) > limit {
-		return &v1.ListNodesResponse{Nodes: nodes[:limit], NextPageToken: rpc.PageToken(nodes[limit-1].GetId(), "nodes")}, nil
+		return &v1.ListNodesResponse{
+			Nodes:         nodes[:limit],
+			NextPageToken: rpc.PageToken(nodes[limit-1].GetId(), "nodes"),
+		}, nil
 	}
 	return &v1.ListNodesResponse{Nodes: nodes}, nil
 }
@@ -87,12 +95,19 @@ func (s operations) GetPlacement(ctx context.Context, req *v1.GetPlacementReques
 	if err != nil {
 		return nil, err
 	}
-	p, err := c.Placement(ctx, strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix), strings.TrimPrefix(req.GetKnowledgeBase(), rpc.KnowledgeBasesPrefix))
+	p, err := c.Placement(
+		ctx,
+		strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix),
+		strings.TrimPrefix(req.GetKnowledgeBase(), rpc.KnowledgeBasesPrefix),
+	)
 	return &v1.GetPlacementResponse{Placement: p}, err
 }
 
 // ListActivations implements the service.
-func (s operations) ListActivations(ctx context.Context, req *v1.ListActivationsRequest) (*v1.ListActivationsResponse, error) {
+func (s operations) ListActivations(
+	ctx context.Context,
+	req *v1.ListActivationsRequest,
+) (*v1.ListActivationsResponse, error) {
 	q := ActivationQuery{
 		Node:   strings.TrimPrefix(req.GetNode(), rpc.NodesPrefix),
 		Tenant: strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix),
@@ -115,7 +130,10 @@ func (s operations) ListActivations(ctx context.Context, req *v1.ListActivations
 }
 
 // GetClusterHealth implements the service.
-func (s operations) GetClusterHealth(ctx context.Context, _ *v1.GetClusterHealthRequest) (*v1.GetClusterHealthResponse, error) {
+func (s operations) GetClusterHealth(
+	ctx context.Context,
+	_ *v1.GetClusterHealthRequest,
+) (*v1.GetClusterHealthResponse, error) {
 	c, err := s.overview()
 	if err != nil {
 		return nil, err
@@ -125,7 +143,10 @@ func (s operations) GetClusterHealth(ctx context.Context, _ *v1.GetClusterHealth
 }
 
 // GetClusterMap implements the service.
-func (s operations) GetClusterMap(ctx context.Context, req *v1.GetClusterMapRequest) (*v1.GetClusterMapResponse, error) {
+func (s operations) GetClusterMap(
+	ctx context.Context,
+	req *v1.GetClusterMapRequest,
+) (*v1.GetClusterMapResponse, error) {
 	c, err := s.overview()
 	if err != nil {
 		return nil, err
@@ -134,7 +155,10 @@ func (s operations) GetClusterMap(ctx context.Context, req *v1.GetClusterMapRequ
 }
 
 // FinishUpgrade implements the service.
-func (s operations) FinishUpgrade(ctx context.Context, req *v1.FinishUpgradeRequest) (*v1.FinishUpgradeResponse, error) {
+func (s operations) FinishUpgrade(
+	ctx context.Context,
+	req *v1.FinishUpgradeRequest,
+) (*v1.FinishUpgradeResponse, error) {
 	c, err := s.cluster()
 	if err != nil {
 		return nil, err
@@ -152,7 +176,10 @@ func (s operations) GetAdvice(ctx context.Context, _ *v1.GetAdviceRequest) (*v1.
 }
 
 // GetScalingPlan implements the service.
-func (s operations) GetScalingPlan(ctx context.Context, req *v1.GetScalingPlanRequest) (*v1.GetScalingPlanResponse, error) {
+func (s operations) GetScalingPlan(
+	ctx context.Context,
+	req *v1.GetScalingPlanRequest,
+) (*v1.GetScalingPlanResponse, error) {
 	c, err := s.cluster()
 	if err != nil {
 		return nil, err
@@ -160,7 +187,8 @@ func (s operations) GetScalingPlan(ctx context.Context, req *v1.GetScalingPlanRe
 	seen := make(map[v1.ScalingGroup]bool)
 	for _, z := range req.GetSizes() {
 		if seen[z.GetGroup()] {
-			return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "sizes", "A group is listed twice. List each group only once.")
+			return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "sizes",
+				"A group is listed twice. List each group only once.")
 		}
 		seen[z.GetGroup()] = true
 	}
@@ -179,7 +207,10 @@ func (s operations) DrainNode(ctx context.Context, req *v1.DrainNodeRequest) (*v
 }
 
 // RelocateTenant implements the service.
-func (s operations) RelocateTenant(ctx context.Context, req *v1.RelocateTenantRequest) (*v1.RelocateTenantResponse, error) {
+func (s operations) RelocateTenant(
+	ctx context.Context,
+	req *v1.RelocateTenantRequest,
+) (*v1.RelocateTenantResponse, error) {
 	c, err := s.cluster()
 	if err != nil {
 		return nil, err
@@ -204,7 +235,10 @@ func (s operations) Rebalance(ctx context.Context, req *v1.RebalanceRequest) (*v
 }
 
 // ListDeadLetters implements the service.
-func (s operations) ListDeadLetters(ctx context.Context, req *v1.ListDeadLettersRequest) (*v1.ListDeadLettersResponse, error) {
+func (s operations) ListDeadLetters(
+	ctx context.Context,
+	req *v1.ListDeadLettersRequest,
+) (*v1.ListDeadLettersResponse, error) {
 	after, err := rpc.ParsePageToken(req.GetPageToken(), "dead-letters")
 	if err != nil {
 		return nil, err
@@ -218,7 +252,10 @@ func (s operations) ListDeadLetters(ctx context.Context, req *v1.ListDeadLetters
 }
 
 // RetryDeadLetter implements the service.
-func (s operations) RetryDeadLetter(ctx context.Context, req *v1.RetryDeadLetterRequest) (*v1.RetryDeadLetterResponse, error) {
+func (s operations) RetryDeadLetter(
+	ctx context.Context,
+	req *v1.RetryDeadLetterRequest,
+) (*v1.RetryDeadLetterResponse, error) {
 	c, err := s.overview()
 	if err != nil {
 		return nil, err
@@ -237,7 +274,12 @@ func (s operations) RetryDeadLetter(ctx context.Context, req *v1.RetryDeadLetter
 	if err != nil {
 		return nil, err
 	}
-	_, err = s.AskKnowledgeBaseWith(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReprocessDocument{
-		ReprocessDocument: &v1.ReprocessDocumentRequest{Name: req.GetDocument()}}}, h)
+	_, err = s.AskKnowledgeBaseWith(
+		ctx,
+		owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReprocessDocument{
+			ReprocessDocument: &v1.ReprocessDocumentRequest{Name: req.GetDocument()}}},
+		h,
+	)
 	return &v1.RetryDeadLetterResponse{}, err
 }

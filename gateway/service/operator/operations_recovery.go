@@ -18,7 +18,10 @@ func (s operations) ResumeCluster(ctx context.Context, _ *v1.ResumeClusterReques
 }
 
 // AcknowledgeRewind implements the service.
-func (s operations) AcknowledgeRewind(ctx context.Context, _ *v1.AcknowledgeRewindRequest) (*v1.AcknowledgeRewindResponse, error) {
+func (s operations) AcknowledgeRewind(
+	ctx context.Context,
+	_ *v1.AcknowledgeRewindRequest,
+) (*v1.AcknowledgeRewindResponse, error) {
 	c, err := s.cluster()
 	if err != nil {
 		return nil, err

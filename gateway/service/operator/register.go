@@ -37,6 +37,9 @@ func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 	granaryv1connect.RegisterEncryptionServiceHandler(s, encryption{o})
 	granaryv1connect.RegisterBucketServiceHandler(s, bucket{o})
 	granaryv1connect.RegisterBackupServiceHandler(s, backups{o})
-	granaryv1connect.RegisterDoctorServiceHandler(s, cmp.Or[Doctor](cfg.Doctor, granaryv1connect.UnimplementedDoctorServiceHandler{}))
+	granaryv1connect.RegisterDoctorServiceHandler(
+		s,
+		cmp.Or[Doctor](cfg.Doctor, granaryv1connect.UnimplementedDoctorServiceHandler{}),
+	)
 	granaryv1connect.RegisterTenantAdminServiceHandler(s, tenantAdmin{o})
 }

@@ -22,9 +22,13 @@ type Usage interface {
 const reportDays = 30
 
 // GetUsageReport implements the service.
-func (s operations) GetUsageReport(ctx context.Context, req *v1.GetUsageReportRequest) (*v1.GetUsageReportResponse, error) {
+func (s operations) GetUsageReport(
+	ctx context.Context,
+	req *v1.GetUsageReportRequest,
+) (*v1.GetUsageReportResponse, error) {
 	if s.cfg.Usage == nil {
-		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Usage reporting is not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"Usage reporting is not enabled on this server.")
 	}
 	days := int(req.GetDays())
 	if days == 0 {
@@ -42,10 +46,23 @@ func (s operations) GetUsageReport(ctx context.Context, req *v1.GetUsageReportRe
 }
 
 func encodeFigures(f report.Figures) *v1.UsageFigures {
-	return &v1.UsageFigures{Date: f.From.Time().Format(time.DateOnly), ActiveUsers: f.Users, ActiveUsersMonth: f.MonthUsers, Calls: f.Calls, FailedCalls: f.Failed,
-		Searches: f.Searches, SearchRelevance: averageOf(f.Relevance), KnowledgeBasesCreated: f.KnowledgeBases, KnowledgeBaseCompletion: averageOf(f.Completion),
-		KnowledgeBaseCreationMinutes: averageOf(f.FillMinutes), DocumentsProcessed: f.Documents, DocumentProcessingSeconds: averageOf(f.DocumentSeconds),
-		Ratings: f.Ratings, Satisfaction: averageOf(f.Satisfaction), AvailabilityPercent: averageOf(f.Availability)}
+	return &v1.UsageFigures{
+		Date:                         f.From.Time().Format(time.DateOnly),
+		ActiveUsers:                  f.Users,
+		ActiveUsersMonth:             f.MonthUsers,
+		Calls:                        f.Calls,
+		FailedCalls:                  f.Failed,
+		Searches:                     f.Searches,
+		SearchRelevance:              averageOf(f.Relevance),
+		KnowledgeBasesCreated:        f.KnowledgeBases,
+		KnowledgeBaseCompletion:      averageOf(f.Completion),
+		KnowledgeBaseCreationMinutes: averageOf(f.FillMinutes),
+		DocumentsProcessed:           f.Documents,
+		DocumentProcessingSeconds:    averageOf(f.DocumentSeconds),
+		Ratings:                      f.Ratings,
+		Satisfaction:                 averageOf(f.Satisfaction),
+		AvailabilityPercent:          averageOf(f.Availability),
+	}
 }
 
 // averageOf returns an average, or nil if there were no values.

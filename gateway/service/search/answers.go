@@ -22,7 +22,13 @@ type Answerer interface {
 	// Research lets the LLM call tools, and keeps the evidence that it chose.
 	Research(ctx context.Context, req *v1.AskRequest, r *evidence.Research, used *TokenUsage) error
 	// Answer calls tell with each statement as soon as it is complete.
-	Answer(ctx context.Context, req *v1.AskRequest, e *evidence.Evidence, used *TokenUsage, tell func(*v1.AnswerStatement) error) (*v1.AnswerEnd, error)
+	Answer(
+		ctx context.Context,
+		req *v1.AskRequest,
+		e *evidence.Evidence,
+		used *TokenUsage,
+		tell func(*v1.AnswerStatement) error,
+	) (*v1.AnswerEnd, error)
 }
 
 // QueryPlan lists search queries.
@@ -47,7 +53,10 @@ func (s answers) Ask(ctx context.Context, req *v1.AskRequest, stream granaryv1co
 
 // ask admits a question, and answers it.
 func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskResponse) error) error {
-	id, err := normalizeTargets(&v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), KnowledgeBases: req.GetKnowledgeBases()})
+	id, err := normalizeTargets(&v1.SearchRequest{
+		KnowledgeBase:  req.GetKnowledgeBase(),
+		KnowledgeBases: req.GetKnowledgeBases(),
+	})
 	if err != nil {
 		return err
 	}
@@ -71,10 +80,18 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 
 // noAnswers returns ANSWERS_NOT_CONFIGURED to callers who may see the knowledge base, and NOT_FOUND to others.
 func (s answers) noAnswers(ctx context.Context, id string) error {
-	if _, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &v1.GetKnowledgeBaseRequest{Name: id}}}, ""); err != nil {
+	if _, err := s.AskKnowledgeBase(
+		ctx,
+		id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &v1.GetKnowledgeBaseRequest{Name: id}}},
+		"",
+	); err != nil {
 		return err
 	}
-	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAnswersNotConfigured,
-		"No LLM is configured, so this server cannot generate answers. Ask an operator to set answers.provider and answers.model, or use Search to retrieve passages.").
+	return apierror.Errorf(
+		apierror.CodeFailedPrecondition,
+		apierror.ReasonAnswersNotConfigured,
+		"No LLM is configured, so this server cannot generate answers. Ask an operator to set answers.provider and answers.model, or use Search to retrieve passages.",
+	).
 		With("setting", "answers.provider")
 }

@@ -19,7 +19,9 @@ import (
 const maxSources = 200
 
 func citesOnlyDocuments(s *v1.AnswerStatement) bool {
-	return !s.GetUncited() && !slices.ContainsFunc(s.GetCitations(), func(c *v1.Citation) bool { return c.GetDocument() == "" })
+	return !s.GetUncited() && !slices.ContainsFunc(s.GetCitations(), func(c *v1.Citation) bool {
+		return c.GetDocument() == ""
+	})
 }
 
 // sourcesOf returns the versions of the documents that an answer may quote, or nil if they are unknown. Text without
@@ -60,8 +62,17 @@ func citedPlaces(whole *v1.GetAnswerResponse) *v1.SearchResponse {
 	for _, s := range whole.GetStatements() {
 		for _, c := range s.GetCitations() {
 			h := found.GetHits()[c.GetHit()-1]
-			out.Hits[c.GetHit()-1] = &v1.Hit{Document: h.GetDocument(), DisplayName: h.GetDisplayName(), Version: h.GetVersion(), Chunk: h.GetChunk(),
-				Headings: h.GetHeadings(), Start: h.GetStart(), End: h.GetEnd(), Page: h.GetPage(), SourceUrl: h.GetSourceUrl()}
+			out.Hits[c.GetHit()-1] = &v1.Hit{
+				Document:    h.GetDocument(),
+				DisplayName: h.GetDisplayName(),
+				Version:     h.GetVersion(),
+				Chunk:       h.GetChunk(),
+				Headings:    h.GetHeadings(),
+				Start:       h.GetStart(),
+				End:         h.GetEnd(),
+				Page:        h.GetPage(),
+				SourceUrl:   h.GetSourceUrl(),
+			}
 		}
 	}
 	return out
@@ -69,13 +80,24 @@ func citedPlaces(whole *v1.GetAnswerResponse) *v1.SearchResponse {
 
 // storeWhole stores what GetAnswer returns, as a turn whose answer is that message. It is erased with any of its
 // sources, and so is not stored if they are nil.
-func (s answers) storeWhole(ctx context.Context, req *v1.AskRequest, id string, whole *v1.GetAnswerResponse, sources map[string]int64) {
+func (s answers) storeWhole(
+	ctx context.Context,
+	req *v1.AskRequest,
+	id string,
+	whole *v1.GetAnswerResponse,
+	sources map[string]int64,
+) {
 	if sources == nil {
 		return
 	}
 	whole.Found = citedPlaces(whole)
 	data, err := protojson.Marshal(whole)
-	turn := storedTurn{Answer: string(data), Documents: slices.Sorted(maps.Keys(sources)), Versions: sources, Asked: whole.GetCreateTime().AsTime()}
+	turn := storedTurn{
+		Answer:    string(data),
+		Documents: slices.Sorted(maps.Keys(sources)),
+		Versions:  sources,
+		Asked:     whole.GetCreateTime().AsTime(),
+	}
 	if err == nil {
 		data, err = json.Marshal(turn)
 	}
@@ -118,5 +140,9 @@ func (s answers) DeleteAnswer(ctx context.Context, req *v1.DeleteAnswerRequest) 
 	if err := s.texts(ctx).Delete(ctx, key); err != nil {
 		return nil, err
 	}
-	return &v1.DeleteAnswerResponse{}, s.cfg.Conversations.DeleteEntry(ctx, caller.FromContext(ctx).Principal.Tenant, key)
+	return &v1.DeleteAnswerResponse{}, s.cfg.Conversations.DeleteEntry(
+		ctx,
+		caller.FromContext(ctx).Principal.Tenant,
+		key,
+	)
 }

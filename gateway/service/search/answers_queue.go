@@ -38,7 +38,11 @@ type ticket struct {
 }
 
 // acquire waits for a slot, which is held until release is called. report may be nil.
-func (q *answerQueue) acquire(ctx context.Context, tenant, user string, report func(position int) error) (release func(), err error) {
+func (q *answerQueue) acquire(
+	ctx context.Context,
+	tenant, user string,
+	report func(position int) error,
+) (release func(), err error) {
 	if q.slots <= 0 {
 		return func() {}, nil
 	}
@@ -76,7 +80,8 @@ func (q *answerQueue) await(ctx context.Context, t *ticket, report func(int) err
 }
 
 func (q *answerQueue) busyError(why string) error {
-	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonAnswersBusy, "Too many answers are being written, and %s. Retry later.", why).
+	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonAnswersBusy,
+		"Too many answers are being written, and %s. Retry later.", why).
 		With("limit", strconv.Itoa(q.slots)).After(time.Second)
 }
 

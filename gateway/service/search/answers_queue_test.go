@@ -19,7 +19,12 @@ func TestQuestionsWaitInOrderAndNoVisitorTakesAllSlots_M5(t *testing.T) {
 			position := &positions[len(leave)]
 			leave = append(leave, cancel)
 			go func() {
-				if release, err := q.acquire(ctx, "acme", user, func(p int) error { *position = p; return nil }); err == nil {
+				if release, err := q.acquire(
+					ctx,
+					"acme",
+					user,
+					func(p int) error { *position = p; return nil },
+				); err == nil {
 					*position = 0
 					<-ctx.Done()
 					release()
@@ -47,7 +52,13 @@ func TestQuestionsWaitInOrderAndNoVisitorTakesAllSlots_M5(t *testing.T) {
 		}
 		for user, want := range map[string]time.Duration{"ada": 0, "bob": silentWait} {
 			start := time.Now()
-			if _, err := q.acquire(t.Context(), "acme", user, nil); !apierror.Is(err, apierror.ReasonAnswersBusy) || time.Since(start) != want {
+			if _, err := q.acquire(
+				t.Context(),
+				"acme",
+				user,
+				nil,
+			); !apierror.Is(err, apierror.ReasonAnswersBusy) ||
+				time.Since(start) != want {
 				t.Errorf("%s: %v after %s", user, err, time.Since(start))
 			}
 		}

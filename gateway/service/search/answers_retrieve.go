@@ -58,11 +58,26 @@ func (s answers) retrieve(ctx context.Context, req *v1.AskRequest, used *TokenUs
 func hasConfidentHit(r *v1.SearchResponse) bool { return len(r.GetHits()) > 0 && !r.GetDoubtful() }
 
 // search runs one search of a question. Derived queries are trials: analytics count each question once.
-func (s answers) search(ctx context.Context, req *v1.AskRequest, query string, derived bool) (*v1.SearchResponse, error) {
+func (s answers) search(
+	ctx context.Context,
+	req *v1.AskRequest,
+	query string,
+	derived bool,
+) (*v1.SearchResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), KnowledgeBases: req.GetKnowledgeBases(), Query: query, Trial: derived || req.GetTrial(), Vector: req.GetVector(),
-		Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision(), AsUser: req.GetAsUser()})
+	return searches(s).Search(ctx, &v1.SearchRequest{
+		KnowledgeBase:  req.GetKnowledgeBase(),
+		KnowledgeBases: req.GetKnowledgeBases(),
+		Query:          query,
+		Trial:          derived || req.GetTrial(),
+		Vector:         req.GetVector(),
+		Retrieval:      req.GetRetrieval(),
+		Filter:         req.GetFilter(),
+		MinRevision:    req.GetMinRevision(),
+		AsOfRevision:   req.GetAsOfRevision(),
+		AsUser:         req.GetAsUser(),
+	})
 }
 
 // fuseHits merges rankings by reciprocal rank, and returns the topN best hits. A perDocument of 0 is no limit.

@@ -39,7 +39,11 @@ type storedTurn struct {
 }
 
 func newTurn(question string) storedTurn {
-	return storedTurn{Question: clip.Bytes(question, storedTextBytes), Versions: make(map[string]int64), Asked: time.Now()}
+	return storedTurn{
+		Question: clip.Bytes(question, storedTextBytes),
+		Versions: make(map[string]int64),
+		Asked:    time.Now(),
+	}
 }
 
 // cites reports whether d still has the text that the answer cited. It accepts nil.
@@ -71,12 +75,19 @@ func conversationKey(ctx context.Context, user *v1.EndUser, id string) (key, for
 }
 
 func answerNotFound() error {
-	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonAnswerNotFound,
-		"The answer was not found. Answers are kept for 72 hours, only if store is set, and only for their caller. To continue, send the earlier turns instead.")
+	return apierror.Errorf(
+		apierror.CodeNotFound,
+		apierror.ReasonAnswerNotFound,
+		"The answer was not found. Answers are kept for 72 hours, only if store is set, and only for their caller. To continue, send the earlier turns instead.",
+	)
 }
 
 // readConversation returns the turns up to a stored answer, and their key.
-func (s answers) readConversation(ctx context.Context, asUser *v1.EndUser, id string) (turns []storedTurn, key string, err error) {
+func (s answers) readConversation(
+	ctx context.Context,
+	asUser *v1.EndUser,
+	id string,
+) (turns []storedTurn, key string, err error) {
 	if s.cfg.Conversations == nil {
 		return nil, "", answerNotFound()
 	}
@@ -95,7 +106,8 @@ func (s answers) readConversation(ctx context.Context, asUser *v1.EndUser, id st
 		return nil, "", answerNotFound()
 	case err != nil:
 		s.Log.WarnContext(ctx, "failed to read a conversation", "error", err)
-		return nil, "", apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The stored answer cannot be read at the moment. Retry later.")
+		return nil, "", apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"The stored answer cannot be read at the moment. Retry later.")
 	}
 	return turns, key, nil
 }
@@ -111,7 +123,10 @@ func (s answers) loadConversation(ctx context.Context, req *v1.AskRequest) (turn
 		}
 	}
 	for _, t := range req.GetHistory() {
-		turns = append(turns, storedTurn{Question: clip.Bytes(t.GetQuestion(), storedTextBytes), Answer: clip.Bytes(t.GetAnswer(), storedTextBytes)})
+		turns = append(turns, storedTurn{
+			Question: clip.Bytes(t.GetQuestion(), storedTextBytes),
+			Answer:   clip.Bytes(t.GetAnswer(), storedTextBytes),
+		})
 	}
 	return turns, nil
 }
@@ -155,14 +170,21 @@ func (s answers) dropUnreadableAnswers(ctx context.Context, turns []storedTurn, 
 // readableDocument returns a document, or nil if it is gone or hidden.
 func (s answers) readableDocument(ctx context.Context, name string, asUser *v1.EndUser) (*v1.Document, error) {
 	reply, err := toolAPI{s.base, asUser}.GetDocument(ctx, &v1.GetDocumentRequest{Name: name})
-	if apierror.Is(err, apierror.ReasonDocumentNotFound) || apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) || apierror.Is(err, apierror.ReasonPermission) || apierror.Is(err, apierror.ReasonAllDocumentsRequired) {
+	if apierror.Is(err, apierror.ReasonDocumentNotFound) || apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) ||
+		apierror.Is(err, apierror.ReasonPermission) ||
+		apierror.Is(err, apierror.ReasonAllDocumentsRequired) {
 		return nil, nil
 	}
 	return reply.GetDocument(), err
 }
 
 // storeConversation stores the latest turns. A failure does not fail the answer, which the caller already has.
-func (s answers) storeConversation(ctx context.Context, req *v1.AskRequest, id string, turns []storedTurn) (stored bool) {
+func (s answers) storeConversation(
+	ctx context.Context,
+	req *v1.AskRequest,
+	id string,
+	turns []storedTurn,
+) (stored bool) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 	key, _ := conversationKey(ctx, req.GetAsUser(), id)

@@ -14,7 +14,11 @@ func TestAStoredAnswerIsBoundToTheTextItCites_M4(t *testing.T) {
 	turn := newTurn("How high is the severance?")
 	turn.add(&v1.AnswerStatement{Text: "Eleven salaries.", Citations: []*v1.Citation{{Document: name, Version: 1}}})
 	document := func(version int64, created time.Duration) *v1.Document {
-		return &v1.Document{Name: name, SearchableVersion: version, CreateTime: timestamppb.New(turn.Asked.Add(created))}
+		return &v1.Document{
+			Name:              name,
+			SearchableVersion: version,
+			CreateTime:        timestamppb.New(turn.Asked.Add(created)),
+		}
 	}
 	if !turn.cites(document(1, -time.Second)) {
 		t.Error("the answer is dropped although its document is unchanged")

@@ -24,7 +24,8 @@ const chargeTimeout = 10 * time.Second
 func (s answers) admitTokens(ctx context.Context) (*TokenUsage, error) {
 	quota, err := s.addTokens(ctx, 0)
 	if quota != nil && quota.GetRemaining() <= 0 {
-		err = apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonLLMTokenLimit, "The daily limit of %d LLM tokens is reached. It resets at midnight UTC.", quota.GetLimit()).
+		err = apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonLLMTokenLimit,
+			"The daily limit of %d LLM tokens is reached. It resets at midnight UTC.", quota.GetLimit()).
 			With("limit", fmt.Sprint(quota.GetLimit())).After(time.Until(quota.GetResetTime().AsTime()))
 	}
 	return &TokenUsage{Allowance: quota.GetRemaining()}, err
@@ -43,8 +44,13 @@ func (s answers) chargeTokens(ctx context.Context, used *TokenUsage) {
 func (s answers) addTokens(ctx context.Context, n int64) (*v1.Quota, error) {
 	ctx, cancel := context.WithTimeout(ctx, chargeTimeout)
 	defer cancel()
-	reply, err := s.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ChargeLlmTokens{ChargeLlmTokens: &nodev1.ChargeLlmTokens{Tokens: n}}},
-		caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
+	reply, err := s.AskTenantWith(
+		ctx,
+		&nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_ChargeLlmTokens{ChargeLlmTokens: &nodev1.ChargeLlmTokens{Tokens: n}},
+		},
+		caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant),
+	)
 	if apierror.Is(err, apierror.ReasonUnknownOperation) {
 		return nil, nil
 	}

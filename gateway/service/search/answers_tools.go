@@ -43,17 +43,32 @@ func (a toolAPI) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v1
 
 // GetDocument implements tools.Documents.
 func (a toolAPI) GetDocument(ctx context.Context, req *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error) {
-	reply, err := a.askOwner(ctx, req, req.GetName(), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: req}})
+	reply, err := a.askOwner(
+		ctx,
+		req,
+		req.GetName(),
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: req}},
+	)
 	return &v1.GetDocumentResponse{Document: reply.GetDocument()}, err
 }
 
 // ListChunks implements tools.Documents.
 func (a toolAPI) ListChunks(ctx context.Context, req *v1.ListChunksRequest) (*v1.ListChunksResponse, error) {
-	reply, err := a.askOwner(ctx, req, req.GetParent(), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: req}})
+	reply, err := a.askOwner(
+		ctx,
+		req,
+		req.GetParent(),
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: req}},
+	)
 	return rpc.Result(reply.GetChunks(), err)
 }
 
-func (a toolAPI) askOwner(ctx context.Context, req proto.Message, document string, call *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+func (a toolAPI) askOwner(
+	ctx context.Context,
+	req proto.Message,
+	document string,
+	call *nodev1.KnowledgeBaseCall,
+) (*nodev1.KnowledgeBaseReply, error) {
 	owner, err := rpc.DocumentOwner("name", document)
 	if err == nil {
 		err = a.Validate(req)

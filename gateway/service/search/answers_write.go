@@ -21,7 +21,8 @@ func (s answers) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.A
 	}
 	if p := caller.FromContext(ctx).Principal; p.Scoped && !p.Claims.GetScope().GetResearch() {
 		if req.GetResearch() {
-			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonResearchNotAllowed, "This credential does not allow research mode. Use a scoped token that was created with research.")
+			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonResearchNotAllowed,
+				"This credential does not allow research mode. Use a scoped token that was created with research.")
 		}
 		req.Research = new(false)
 	}
@@ -38,7 +39,12 @@ func (s answers) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.A
 }
 
 // write sends all but the end of an answer.
-func (s answers) write(ctx context.Context, req *v1.AskRequest, used *TokenUsage, send func(*v1.AskResponse) error) (*v1.AnswerEnd, error) {
+func (s answers) write(
+	ctx context.Context,
+	req *v1.AskRequest,
+	used *TokenUsage,
+	send func(*v1.AskResponse) error,
+) (*v1.AnswerEnd, error) {
 	turn := newTurn(req.GetQuestion())
 	r, err := s.retrieve(ctx, req, used)
 	if err != nil {
@@ -47,21 +53,33 @@ func (s answers) write(ctx context.Context, req *v1.AskRequest, used *TokenUsage
 	e := evidence.New(toolAPI{s.base, req.GetAsUser()}, req, r.found)
 	e.Complete(ctx, cmp.Or(r.plan.Standalone, req.GetQuestion()), s.cfg.Answers.Budget())
 	steps := 0
-	if !e.Summary && (req.GetResearch() || req.Research == nil && r.found.GetApplied().GetConfig().GetRetrieval().GetResearch()) {
+	if !e.Summary &&
+		(req.GetResearch() || req.Research == nil && r.found.GetApplied().GetConfig().GetRetrieval().GetResearch()) {
 		if steps, err = s.research(ctx, req, e, used, send); err != nil {
 			return nil, err
 		}
 	}
 	r.found.Hits = e.Hits
-	first := &v1.AskResponse{Item: &v1.AskResponse_Found{Found: r.found}, Queries: append([]string{req.GetQuestion()}, r.plan.Queries...)}
+	first := &v1.AskResponse{
+		Item:    &v1.AskResponse_Found{Found: r.found},
+		Queries: append([]string{req.GetQuestion()}, r.plan.Queries...),
+	}
 	if req.GetStore() {
 		first.AnswerId = uuid.NewString()
 	}
 	if err := send(first); err != nil {
 		return nil, err
 	}
-	whole := &v1.GetAnswerResponse{Found: r.found, Queries: first.GetQueries(), ClientData: req.GetClientData(), CreateTime: timestamppb.New(turn.Asked)}
-	end := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "No relevant passages were found."}
+	whole := &v1.GetAnswerResponse{
+		Found:      r.found,
+		Queries:    first.GetQueries(),
+		ClientData: req.GetClientData(),
+		CreateTime: timestamppb.New(turn.Asked),
+	}
+	end := &v1.AnswerEnd{
+		Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND,
+		Message: "No relevant passages were found.",
+	}
 	if len(e.Hits) > 0 {
 		end, err = s.cfg.Answers.Answer(ctx, req, e, used, func(said *v1.AnswerStatement) error {
 			turn.add(said)
@@ -82,7 +100,13 @@ func (s answers) write(ctx context.Context, req *v1.AskRequest, used *TokenUsage
 }
 
 // research lets the LLM extend the evidence, and returns the number of steps.
-func (s answers) research(ctx context.Context, req *v1.AskRequest, e *evidence.Evidence, used *TokenUsage, send func(*v1.AskResponse) error) (int, error) {
+func (s answers) research(
+	ctx context.Context,
+	req *v1.AskRequest,
+	e *evidence.Evidence,
+	used *TokenUsage,
+	send func(*v1.AskResponse) error,
+) (int, error) {
 	r, err := e.Research(s.Auth.AdmitStep, func(step *v1.ResearchStep) error {
 		if !req.GetResearch() && !req.GetSteps() { // released clients take the first message for the hits
 			return nil
@@ -93,7 +117,8 @@ func (s answers) research(ctx context.Context, req *v1.AskRequest, e *evidence.E
 		return 0, err
 	}
 	if err = s.cfg.Answers.Research(ctx, req, r, used); apierror.Is(err, apierror.ReasonCallLimit) {
-		e.Gaps, err = append(e.Gaps, "Research stopped at the rate limit of API calls, so the answer may be incomplete."), nil
+		e.Gaps, err = append(e.Gaps,
+			"Research stopped at the rate limit of API calls, so the answer may be incomplete."), nil
 	}
 	return r.Steps, cmp.Or(err, s.Auth.Reauthenticate(ctx))
 }

@@ -11,7 +11,9 @@ import (
 var (
 	wordPattern = regexp.MustCompile(`[\pL\pN][\pL\pM\pN]*`)
 	// lastWordPattern matches a word that the user may still be typing, in scripts that separate words.
-	lastWordPattern = regexp.MustCompile(`(?:^|\s)([\p{Latin}\p{Cyrillic}\p{Greek}\p{Arabic}\p{Hebrew}\p{Devanagari}\pM]{2,40})$`)
+	lastWordPattern = regexp.MustCompile(
+		`(?:^|\s)([\p{Latin}\p{Cyrillic}\p{Greek}\p{Arabic}\p{Hebrew}\p{Devanagari}\pM]{2,40})$`,
+	)
 )
 
 // completionSources is how many hits or suggestions a completion is chosen from.
@@ -25,8 +27,20 @@ func (s searches) completeQuery(ctx context.Context, id string, req *v1.SearchRe
 		return req.GetQuery()
 	}
 	search := func(query string, mode *v1.SearchMode) []*v1.Hit {
-		found, _ := s.Search(ctx, &v1.SearchRequest{KnowledgeBase: id, Query: query, Filter: req.GetFilter(), AsUser: req.GetAsUser(), Trial: true,
-			Retrieval: &v1.RetrievalConfig{Mode: mode, TopN: new(int32(completionSources)), MinScore: new(0.0), TypoTolerance: new(false), Rerank: new(false)}})
+		found, _ := s.Search(ctx, &v1.SearchRequest{
+			KnowledgeBase: id,
+			Query:         query,
+			Filter:        req.GetFilter(),
+			AsUser:        req.GetAsUser(),
+			Trial:         true,
+			Retrieval: &v1.RetrievalConfig{
+				Mode:          mode,
+				TopN:          new(int32(completionSources)),
+				MinScore:      new(0.0),
+				TypoTolerance: new(false),
+				Rerank:        new(false),
+			},
+		})
 		return found.GetHits()
 	}
 	typed := strings.ToLower(match[1])
@@ -34,7 +48,13 @@ func (s searches) completeQuery(ctx context.Context, id string, req *v1.SearchRe
 	hits := search(typed, v1.SearchMode_SEARCH_MODE_KEYWORD.Enum())
 	word := completeWord(typed, hits)
 	if len(hits) == 0 {
-		suggested, _ := s.Suggest(ctx, &v1.SuggestRequest{KnowledgeBase: id, Query: typed, Limit: completionSources, Filter: req.GetFilter(), AsUser: req.GetAsUser()})
+		suggested, _ := s.Suggest(ctx, &v1.SuggestRequest{
+			KnowledgeBase: id,
+			Query:         typed,
+			Limit:         completionSources,
+			Filter:        req.GetFilter(),
+			AsUser:        req.GetAsUser(),
+		})
 		if word = completeWord(typed, suggested.GetSuggestions()); word == "" {
 			word = completeWord(typed, search(req.GetQuery(), nil))
 		}

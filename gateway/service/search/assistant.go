@@ -17,9 +17,15 @@ import (
 func (s answers) applyAssistant(ctx context.Context, req *v1.AskRequest) (readable bool, err error) {
 	switch p := caller.FromContext(ctx).Principal; {
 	case !p.MayChat():
-		return false, apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonChatDisabled, "Chat is off for this public key. An admin can set a budget with: granary key update %s --answers-per-day N", p.KeyID)
+		return false, apierror.Errorf(
+			apierror.CodePermissionDenied,
+			apierror.ReasonChatDisabled,
+			"Chat is off for this public key. An admin can set a budget with: granary key update %s --answers-per-day N",
+			p.KeyID,
+		)
 	case req.GetInstructions() != "" && p.Scoped && !p.Claims.GetScope().GetAllowInstructions():
-		return false, apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "Replacing the assistant's instructions requires a scoped token with allow_instructions, or an API key.")
+		return false, apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
+			"Replacing the assistant's instructions requires a scoped token with allow_instructions, or an API key.")
 	case p.Public != nil:
 		req.Style = "" // not an error, since chat front ends always send a system message
 	}
@@ -47,7 +53,11 @@ func (s answers) applyAssistant(ctx context.Context, req *v1.AskRequest) (readab
 }
 
 // admit waits for a slot, and then charges the chat budget, so that a question that gives up costs nothing.
-func (s answers) admit(ctx context.Context, req *v1.AskRequest, send func(*v1.AskResponse) error) (release func(), err error) {
+func (s answers) admit(
+	ctx context.Context,
+	req *v1.AskRequest,
+	send func(*v1.AskResponse) error,
+) (release func(), err error) {
 	var report func(int) error
 	if req.GetWait() {
 		report = func(position int) error { return send(&v1.AskResponse{QueuePosition: int32(position)}) }

@@ -34,8 +34,15 @@ func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 	}
 	if req.Query = strings.TrimSpace(req.GetQuery()); req.GetQuery() != "" {
 		// The application runs the same search for its hits, so this one is left out of analytics.
-		found, err := s.Search(ctx, &v1.SearchRequest{KnowledgeBase: id, Query: req.GetQuery(), Filter: req.GetFilter(), AsUser: req.GetAsUser(),
-			Vector: req.GetVector(), Trial: true, Retrieval: &v1.RetrievalConfig{TopN: new(int32(facetHits))}})
+		found, err := s.Search(ctx, &v1.SearchRequest{
+			KnowledgeBase: id,
+			Query:         req.GetQuery(),
+			Filter:        req.GetFilter(),
+			AsUser:        req.GetAsUser(),
+			Vector:        req.GetVector(),
+			Trial:         true,
+			Retrieval:     &v1.RetrievalConfig{TopN: new(int32(facetHits))},
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +51,12 @@ func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 			call.DocumentIds = append(call.DocumentIds, path.Base(hit.GetDocument()))
 		}
 	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFacets{ListFacets: call}}, "")
+	reply, err := s.AskKnowledgeBase(
+		ctx,
+		id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFacets{ListFacets: call}},
+		"",
+	)
 	if facets := reply.GetFacets(); facets != nil {
 		if req.GetMaxDocuments() > 0 && facets.GetDocumentCount() > 0 && len(facets.GetDocuments()) == 0 {
 			return nil, kb.UpgradeUnfinished()

@@ -24,9 +24,16 @@ var courtesies = []struct {
 	pattern *regexp.Regexp
 	reply   string
 }{
-	{thanksIn(`thanks|thank you|thankyou|thx|cheers`, `many|a lot|so much|very much|again|anyway|great|perfect|awesome|cool|nice|good|got it|no|bye|`+
-		`for (?:the|your) (?:help|answer)|(?:that|this|it) (?:helps|helped|works|worked|s all|s it|(?:s|is|was) (?:very )?helpful)`), "You're welcome!"},
-	{thanksIn(`danke|dank|dankeschön`, `vielen|besten|schön|sehr|dir|ihnen|perfekt|alles klar|für die hilfe`), "Gern geschehen!"},
+	{
+		thanksIn(
+			`thanks|thank you|thankyou|thx|cheers`,
+			`many|a lot|so much|very much|again|anyway|great|perfect|awesome|cool|nice|good|got it|no|bye|`+
+				`for (?:the|your) (?:help|answer)|(?:that|this|it) (?:helps|helped|works|worked|s all|s it|(?:s|is|was) (?:very )?helpful)`,
+		),
+		"You're welcome!",
+	},
+	{thanksIn(`danke|dank|dankeschön`,
+		`vielen|besten|schön|sehr|dir|ihnen|perfekt|alles klar|für die hilfe`), "Gern geschehen!"},
 	{thanksIn(`merci`, `beaucoup|bien|parfait`), "Avec plaisir !"},
 	{thanksIn(`gracias`, `muchas|mil|vale|perfecto`), "¡De nada!"},
 	{thanksIn(`obrigad[oa]`, `muito|perfeito`), "De nada!"},
@@ -52,7 +59,12 @@ func courtesyReply(message string) string {
 }
 
 // sendCourtesy streams a reply in the form of an answer.
-func (s answers) sendCourtesy(ctx context.Context, req *v1.AskRequest, reply string, send func(*v1.AskResponse) error) error {
+func (s answers) sendCourtesy(
+	ctx context.Context,
+	req *v1.AskRequest,
+	reply string,
+	send func(*v1.AskResponse) error,
+) error {
 	first := &v1.AskResponse{Item: &v1.AskResponse_Found{Found: &v1.SearchResponse{}}}
 	said, end := &v1.AnswerStatement{Text: reply}, &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_COURTESY}
 	turns, err := s.loadConversation(ctx, req)
@@ -62,8 +74,13 @@ func (s answers) sendCourtesy(ctx context.Context, req *v1.AskRequest, reply str
 	if req.GetStore() {
 		first.AnswerId = uuid.NewString()
 		if s.storeConversation(ctx, req, first.GetAnswerId(), append(turns, newTurn(req.GetQuestion()))) {
-			whole := &v1.GetAnswerResponse{Found: first.GetFound(), Statements: []*v1.AnswerStatement{said}, End: end,
-				ClientData: req.GetClientData(), CreateTime: timestamppb.Now()}
+			whole := &v1.GetAnswerResponse{
+				Found:      first.GetFound(),
+				Statements: []*v1.AnswerStatement{said},
+				End:        end,
+				ClientData: req.GetClientData(),
+				CreateTime: timestamppb.Now(),
+			}
 			s.storeWhole(ctx, req, first.GetAnswerId(), whole, map[string]int64{})
 		}
 	}

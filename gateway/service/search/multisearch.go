@@ -30,10 +30,14 @@ func normalizeTargets(req *v1.SearchRequest) (first string, err error) {
 		first, req.KnowledgeBase, err = rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
 		return first, err
 	case req.GetKnowledgeBase() != "":
-		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "knowledge_bases", "Set either knowledge_base or knowledge_bases, not both.")
-	case req.GetMinRevision() != 0 || req.GetAsOfRevision() != 0 || req.GetGeneration() != 0:
 		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "knowledge_bases",
-			"min_revision, as_of_revision and generation apply to one knowledge base. With several, set min_revision on each of them.")
+			"Set either knowledge_base or knowledge_bases, not both.")
+	case req.GetMinRevision() != 0 || req.GetAsOfRevision() != 0 || req.GetGeneration() != 0:
+		return "", rpc.Invalid(
+			apierror.ReasonRequestInvalid,
+			"knowledge_bases",
+			"min_revision, as_of_revision and generation apply to one knowledge base. With several, set min_revision on each of them.",
+		)
 	}
 	var ids []string
 	for i, t := range req.GetKnowledgeBases() {
@@ -58,7 +62,8 @@ func usesNewRanking(req *v1.SearchRequest) bool {
 // searchMany hands a search to the [MultiSearcher].
 func (s searches) searchMany(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
 	if s.cfg.MultiSearcher == nil {
-		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "This server cannot page a search, or search several knowledge bases.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"This server cannot page a search, or search several knowledge bases.")
 	}
 	if err := s.Auth.Reauthenticate(ctx); err != nil {
 		return nil, err
@@ -66,24 +71,32 @@ func (s searches) searchMany(ctx context.Context, req *v1.SearchRequest) (*v1.Se
 	var mu sync.Mutex
 	shared, original := caller.FromContext(ctx), *caller.FromContext(ctx)
 	shared.FailedTargets = make(map[string]*apierror.Error)
-	return s.cfg.MultiSearcher.Search(ctx, req, func(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
-		own := original // a call is not safe for concurrent use
-		ctx = caller.WithCall(ctx, &own)
-		reply, err := s.AskKnowledgeBase(ctx, id, msg, "")
-		if err == nil && reply.GetSearch() == nil {
-			err = rpc.ErrReply
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		if err != nil {
-			if e := s.Classify(ctx, connect.Spec{Procedure: granaryv1connect.SearchServiceSearchProcedure}, err); e != nil {
-				shared.FailedTargets[rpc.KnowledgeBasesPrefix+id], err = e, e
+	return s.cfg.MultiSearcher.Search(
+		ctx,
+		req,
+		func(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+			own := original // a call is not safe for concurrent use
+			ctx = caller.WithCall(ctx, &own)
+			reply, err := s.AskKnowledgeBase(ctx, id, msg, "")
+			if err == nil && reply.GetSearch() == nil {
+				err = rpc.ErrReply
 			}
-			return nil, err
-		}
-		if own.Bypass != "" {
-			shared.Bypass = own.Bypass
-		}
-		return reply, nil
-	})
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				if e := s.Classify(
+					ctx,
+					connect.Spec{Procedure: granaryv1connect.SearchServiceSearchProcedure},
+					err,
+				); e != nil {
+					shared.FailedTargets[rpc.KnowledgeBasesPrefix+id], err = e, e
+				}
+				return nil, err
+			}
+			if own.Bypass != "" {
+				shared.Bypass = own.Bypass
+			}
+			return reply, nil
+		},
+	)
 }

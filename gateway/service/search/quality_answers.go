@@ -14,7 +14,11 @@ import (
 )
 
 // TestAnswers implements the service. It asks one question at a time, which leaves the LLM to users.
-func (s qualities) TestAnswers(ctx context.Context, req *v1.TestAnswersRequest, stream granaryv1connect.QualityServiceTestAnswersServerStream) error {
+func (s qualities) TestAnswers(
+	ctx context.Context,
+	req *v1.TestAnswersRequest,
+	stream granaryv1connect.QualityServiceTestAnswersServerStream,
+) error {
 	client := rpc.ConnectionOf(ctx)
 	if _, _, _, ok := inprocess.Caller(ctx); ok {
 		client = rpc.Connection{}
@@ -34,7 +38,13 @@ func (s qualities) TestAnswers(ctx context.Context, req *v1.TestAnswersRequest, 
 		}
 		trials, results = append(trials, t), append(results, kb.TestResult{Rank: t.rank, Answer: t.answer})
 		result := &v1.TestResult{QuestionId: q.GetId(), Rank: int32(t.rank), Answer: answerScoreProto(t.answer)}
-		if err := send(&v1.TestAnswersResponse{Item: &v1.TestAnswersResponse_Result{Result: result}, Query: q.GetQuery(), Text: text}); err != nil {
+		if err := send(
+			&v1.TestAnswersResponse{
+				Item:  &v1.TestAnswersResponse_Result{Result: result},
+				Query: q.GetQuery(),
+				Text:  text,
+			},
+		); err != nil {
 			return err
 		}
 	}
@@ -42,7 +52,15 @@ func (s qualities) TestAnswers(ctx context.Context, req *v1.TestAnswersRequest, 
 	run.Label, run.QuestionCount, run.Answers = req.GetLabel(), int32(score.Questions), answerScoreProto(score.Answers)
 	run.HitRate, run.FirstHitRate, run.MeanRank, run.MeanReciprocalRank = score.HitRate, score.FirstHitRate, score.MeanRank, score.MeanReciprocalRank
 	if len(req.GetQuestions()) == 0 {
-		recorded, err := s.recordRun(ctx, &v1.CreateTestRunRequest{KnowledgeBase: req.GetKnowledgeBase(), Retrieval: req.GetRetrieval(), Label: req.GetLabel()}, run)
+		recorded, err := s.recordRun(
+			ctx,
+			&v1.CreateTestRunRequest{
+				KnowledgeBase: req.GetKnowledgeBase(),
+				Retrieval:     req.GetRetrieval(),
+				Label:         req.GetLabel(),
+			},
+			run,
+		)
 		if err != nil && !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
 			return err
 		}
@@ -53,12 +71,21 @@ func (s qualities) TestAnswers(ctx context.Context, req *v1.TestAnswersRequest, 
 	return send(&v1.TestAnswersResponse{Item: &v1.TestAnswersResponse_Run{Run: run}})
 }
 
-func (s qualities) tryAnswer(ctx context.Context, req *v1.TestAnswersRequest, q *v1.TestQuestion) (t trial, text string, err error) {
+func (s qualities) tryAnswer(
+	ctx context.Context,
+	req *v1.TestAnswersRequest,
+	q *v1.TestQuestion,
+) (t trial, text string, err error) {
 	if err := s.Auth.AdmitStep(ctx); err != nil {
 		return t, "", err
 	}
 	var cited []string
-	ask := &v1.AskRequest{KnowledgeBase: req.GetKnowledgeBase(), Question: q.GetQuery(), Retrieval: req.GetRetrieval(), Trial: true}
+	ask := &v1.AskRequest{
+		KnowledgeBase: req.GetKnowledgeBase(),
+		Question:      q.GetQuery(),
+		Retrieval:     req.GetRetrieval(),
+		Trial:         true,
+	}
 	err = answers(s).ask(ctx, ask, func(m *v1.AskResponse) error {
 		text += m.GetStatement().GetText()
 		for _, c := range m.GetStatement().GetCitations() {
@@ -79,6 +106,11 @@ func answerScoreProto(a *kb.AnswerScore) *v1.AnswerScore {
 	if a == nil {
 		return nil
 	}
-	return &v1.AnswerScore{PhrasesExpected: a.PhrasesExpected, PhrasesPresent: a.PhrasesPresent,
-		DocumentsExpected: a.DocumentsExpected, DocumentsCited: a.DocumentsCited, Tokens: a.Tokens}
+	return &v1.AnswerScore{
+		PhrasesExpected:   a.PhrasesExpected,
+		PhrasesPresent:    a.PhrasesPresent,
+		DocumentsExpected: a.DocumentsExpected,
+		DocumentsCited:    a.DocumentsCited,
+		Tokens:            a.Tokens,
+	}
 }

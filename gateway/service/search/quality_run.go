@@ -31,11 +31,19 @@ func (s qualities) CreateTestRun(ctx context.Context, req *v1.CreateTestRunReque
 		return nil, err
 	}
 	run, err := s.recordRun(ctx, req, testRunOf(set, trials))
-	return &v1.CreateTestRunResponse{Run: run, InterimCount: trials[0].interim, InterimTimeLeft: trials[0].interimTimeLeft}, err
+	return &v1.CreateTestRunResponse{
+		Run:             run,
+		InterimCount:    trials[0].interim,
+		InterimTimeLeft: trials[0].interimTimeLeft,
+	}, err
 }
 
 // testSet returns a knowledge base's test questions, or the given ones in their place.
-func (s qualities) testSet(ctx context.Context, base string, given []*v1.TestQuestion) (*v1.ListTestQuestionsResponse, error) {
+func (s qualities) testSet(
+	ctx context.Context,
+	base string,
+	given []*v1.TestQuestion,
+) (*v1.ListTestQuestionsResponse, error) {
 	set, err := s.ListTestQuestions(ctx, &v1.ListTestQuestionsRequest{KnowledgeBase: base})
 	switch {
 	case err != nil:
@@ -43,14 +51,25 @@ func (s qualities) testSet(ctx context.Context, base string, given []*v1.TestQue
 	case len(given) > 0:
 		return &v1.ListTestQuestionsResponse{Questions: given, Revision: set.GetRevision()}, nil
 	case len(set.GetQuestions()) == 0:
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonTestSetEmpty, "The knowledge base has no test questions; add some first.")
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonTestSetEmpty,
+			"The knowledge base has no test questions; add some first.")
 	}
 	return set, nil
 }
 
 func (s qualities) recordRun(ctx context.Context, req *v1.CreateTestRunRequest, run *v1.TestRun) (*v1.TestRun, error) {
-	return service.Forward(ctx, s.Backend, req, req.GetRequestId(), (*nodev1.KnowledgeBaseReply).GetTestRun, &nodev1.KnowledgeBaseCall{
-		Operation: &nodev1.KnowledgeBaseCall_RecordTestRun{RecordTestRun: &nodev1.RecordTestRun{Request: req, Run: run}}})
+	return service.Forward(
+		ctx,
+		s.Backend,
+		req,
+		req.GetRequestId(),
+		(*nodev1.KnowledgeBaseReply).GetTestRun,
+		&nodev1.KnowledgeBaseCall{
+			Operation: &nodev1.KnowledgeBaseCall_RecordTestRun{
+				RecordTestRun: &nodev1.RecordTestRun{Request: req, Run: run},
+			},
+		},
+	)
 }
 
 // trial is the search result for one test question.
@@ -66,7 +85,11 @@ type trial struct {
 }
 
 // tryAll searches for all questions, and stops at the first error.
-func (s qualities) tryAll(ctx context.Context, req *v1.CreateTestRunRequest, questions []*v1.TestQuestion) ([]trial, error) {
+func (s qualities) tryAll(
+	ctx context.Context,
+	req *v1.CreateTestRunRequest,
+	questions []*v1.TestQuestion,
+) ([]trial, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	trials := make([]trial, len(questions))
@@ -88,8 +111,18 @@ func (s qualities) tryAll(ctx context.Context, req *v1.CreateTestRunRequest, que
 }
 
 func (s qualities) try(ctx context.Context, req *v1.CreateTestRunRequest, q *v1.TestQuestion) (trial, error) {
-	found, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetSearch, &nodev1.KnowledgeBaseCall{Trial: true,
-		Operation: &nodev1.KnowledgeBaseCall_Search{Search: &v1.SearchRequest{Query: q.GetQuery(), Retrieval: req.GetRetrieval()}}})
+	found, err := service.Forward(
+		ctx,
+		s.Backend,
+		req,
+		"",
+		(*nodev1.KnowledgeBaseReply).GetSearch,
+		&nodev1.KnowledgeBaseCall{Trial: true,
+			Operation: &nodev1.KnowledgeBaseCall_Search{Search: &v1.SearchRequest{
+				Query:     q.GetQuery(),
+				Retrieval: req.GetRetrieval(),
+			}}},
+	)
 	if err != nil {
 		return trial{}, err
 	}
@@ -109,19 +142,33 @@ func trialOf(q *v1.TestQuestion, found *v1.SearchResponse) trial {
 	for i, h := range found.GetHits() {
 		hits[i] = quality.Hit{Document: path.Base(h.GetDocument()), Text: h.GetText()}
 	}
-	return trial{rank: quality.Rank(expectationOf(q), hits), applied: found.GetApplied(), fallback: found.GetFallbackUsed() != "",
-		unsettled: found.GetOnTheWay() != nil || found.GetInterimCount() > 0, interim: found.GetInterimCount(), interimTimeLeft: found.GetInterimTimeLeft()}
+	return trial{
+		rank:            quality.Rank(expectationOf(q), hits),
+		applied:         found.GetApplied(),
+		fallback:        found.GetFallbackUsed() != "",
+		unsettled:       found.GetOnTheWay() != nil || found.GetInterimCount() > 0,
+		interim:         found.GetInterimCount(),
+		interimTimeLeft: found.GetInterimTimeLeft(),
+	}
 }
 
 func testRunOf(set *v1.ListTestQuestionsResponse, trials []trial) *v1.TestRun {
 	applied := trials[0].applied
-	run := &v1.TestRun{Revision: set.GetRevision(), QuestionsHash: set.GetQuestionsHash(), Model: applied.GetConfig().GetEmbedding().GetModel(),
-		Retrieval: proto.CloneOf(applied.GetConfig().GetRetrieval())} // cached responses are shared between callers
+	run := &v1.TestRun{
+		Revision:      set.GetRevision(),
+		QuestionsHash: set.GetQuestionsHash(),
+		Model:         applied.GetConfig().GetEmbedding().GetModel(),
+		Retrieval:     proto.CloneOf(applied.GetConfig().GetRetrieval()),
+	} // cached responses are shared between callers
 	if applied.GetSources()["retrieval.keyword_weight"] == v1.ConfigLayer_CONFIG_LAYER_BUILT_IN {
 		run.Retrieval.KeywordWeight = nil // each question had its own
 	}
 	for i, t := range trials {
-		run.Results = append(run.Results, &v1.TestResult{QuestionId: set.GetQuestions()[i].GetId(), Rank: int32(t.rank), Answer: answerScoreProto(t.answer)})
+		run.Results = append(run.Results, &v1.TestResult{
+			QuestionId: set.GetQuestions()[i].GetId(),
+			Rank:       int32(t.rank),
+			Answer:     answerScoreProto(t.answer),
+		})
 		run.Unsettled = run.GetUnsettled() || t.unsettled
 		if t.fallback {
 			run.FallbackCount++

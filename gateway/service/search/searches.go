@@ -30,7 +30,12 @@ func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.Search
 	case req.GetAsYouType():
 		req.Query = s.completeQuery(ctx, id, req)
 	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}}, "")
+	reply, err := s.AskKnowledgeBase(
+		ctx,
+		id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}},
+		"",
+	)
 	if err := rpc.Check(reply.GetSearch(), err); err != nil {
 		return nil, err
 	}
@@ -47,9 +52,16 @@ func (s searches) ExplainSearch(ctx context.Context, req *v1.SearchRequest) (*v1
 	if err != nil {
 		return nil, err
 	}
-	return &v1.ExplainSearchResponse{Explain: found.GetExplain(), Revision: found.GetRevision(), Applied: found.GetApplied(),
-		FallbackUsed: found.GetFallbackUsed(), Message: found.GetMessage(), Stale: found.GetStale(), Doubtful: found.GetDoubtful(),
-		HitCount: int32(len(found.GetHits()))}, nil
+	return &v1.ExplainSearchResponse{
+		Explain:      found.GetExplain(),
+		Revision:     found.GetRevision(),
+		Applied:      found.GetApplied(),
+		FallbackUsed: found.GetFallbackUsed(),
+		Message:      found.GetMessage(),
+		Stale:        found.GetStale(),
+		Doubtful:     found.GetDoubtful(),
+		HitCount:     int32(len(found.GetHits())),
+	}, nil
 }
 
 // GiveFeedback implements the service.
@@ -58,8 +70,13 @@ func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest)
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{
-		GiveFeedback: &nodev1.GiveFeedback{Feedback: req.GetFeedback()}}}, req.GetRequestId())
+	reply, err := s.AskKnowledgeBase(
+		ctx,
+		id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{
+			GiveFeedback: &nodev1.GiveFeedback{Feedback: req.GetFeedback()}}},
+		req.GetRequestId(),
+	)
 	if err := rpc.Check(reply.GetFeedback(), err); err != nil {
 		return nil, err
 	}

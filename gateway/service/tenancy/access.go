@@ -21,9 +21,18 @@ type access struct{ *base }
 // WhoAmI implements the service.
 func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error) {
 	p := caller.FromContext(ctx).Principal
-	out := &v1.WhoAmIResponse{Tenant: rpc.TenantsPrefix + p.Tenant, Subject: p.Subject, AnswersConfigured: s.cfg.AnswersConfigured && p.MayChat()}
+	out := &v1.WhoAmIResponse{
+		Tenant:            rpc.TenantsPrefix + p.Tenant,
+		Subject:           p.Subject,
+		AnswersConfigured: s.cfg.AnswersConfigured && p.MayChat(),
+	}
 	for _, g := range p.Grants {
-		out.Grants = append(out.Grants, &v1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments})
+		out.Grants = append(out.Grants, &v1.AccessGrant{
+			Role:          string(g.Role),
+			Workspace:     g.Workspace,
+			KnowledgeBase: g.KnowledgeBase,
+			AllDocuments:  g.AllDocuments,
+		})
 	}
 	out.Scope = p.Claims.GetScope()
 	out.Principals, out.GroupsIncomplete = p.Reader.GetPrincipals(), p.Reader.GetGroupsIncomplete()
@@ -46,14 +55,22 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 		return nil, err
 	}
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{
-		CreateKey: &nodev1.CreateKey{Request: req, Id: k.ID, Mac: k.MAC(s.cfg.KeyPepper)}}}, rpc.TakeRequestID(&req.RequestId))
+		CreateKey: &nodev1.CreateKey{
+			Request: req,
+			Id:      k.ID,
+			Mac:     k.MAC(s.cfg.KeyPepper),
+		},
+	}}, rpc.TakeRequestID(&req.RequestId))
 	if err := rpc.Check(reply.GetKey(), err); err != nil {
 		return nil, err
 	}
 	if name := reply.GetKey().GetName(); name != rpc.ApiKeysPrefix+k.ID { // a retry, which returns the first request's key
-		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonKeyExists,
+		return nil, apierror.Errorf(
+			apierror.CodeAlreadyExists,
+			apierror.ReasonKeyExists,
 			"This request already created API key %s. The key is returned only once: if you lost it, revoke the key and create a new one.",
-			strings.TrimPrefix(name, rpc.ApiKeysPrefix)).With("api_key", name)
+			strings.TrimPrefix(name, rpc.ApiKeysPrefix),
+		).With("api_key", name)
 	}
 	rpc.NoStore(ctx)
 	return &v1.CreateApiKeyResponse{ApiKey: reply.GetKey(), Secret: k.Reveal()}, nil
@@ -73,7 +90,11 @@ func (s access) ListApiKeys(ctx context.Context, req *v1.ListApiKeysRequest) (*v
 
 // RevokeApiKey implements the service.
 func (s access) RevokeApiKey(ctx context.Context, req *v1.RevokeApiKeyRequest) (*emptypb.Empty, error) {
-	return s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_RevokeKey{RevokeKey: req}}, rpc.TakeRequestID(&req.RequestId))
+	return s.ChangeTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_RevokeKey{RevokeKey: req}},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 }
 
 // SetRoleBinding implements the service.
@@ -82,7 +103,11 @@ func (s access) SetRoleBinding(ctx context.Context, req *v1.SetRoleBindingReques
 	if !caller.ValidSubject(b.GetSubject()) || caller.IsReserved(b.GetSubject()) {
 		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "binding.subject", "The subject is invalid or reserved.")
 	}
-	if _, err := s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: b}}, req.GetRequestId()); err != nil {
+	if _, err := s.ChangeTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: b}},
+		req.GetRequestId(),
+	); err != nil {
 		return nil, err
 	}
 	return &v1.SetRoleBindingResponse{Binding: b}, nil
@@ -90,11 +115,18 @@ func (s access) SetRoleBinding(ctx context.Context, req *v1.SetRoleBindingReques
 
 // RemoveRoleBinding implements the service.
 func (s access) RemoveRoleBinding(ctx context.Context, req *v1.RemoveRoleBindingRequest) (*emptypb.Empty, error) {
-	return s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UnbindRole{UnbindRole: req}}, rpc.TakeRequestID(&req.RequestId))
+	return s.ChangeTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_UnbindRole{UnbindRole: req}},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 }
 
 // ListRoleBindings implements the service.
-func (s access) ListRoleBindings(ctx context.Context, req *v1.ListRoleBindingsRequest) (*v1.ListRoleBindingsResponse, error) {
+func (s access) ListRoleBindings(
+	ctx context.Context,
+	req *v1.ListRoleBindingsRequest,
+) (*v1.ListRoleBindingsResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListRoles{ListRoles: req}}, "")
 	return rpc.Result(reply.GetRoles(), err)
 }
@@ -105,8 +137,15 @@ func (s access) workspace(ctx context.Context, msg *nodev1.TenantCall, key strin
 }
 
 // CreateWorkspace implements the service.
-func (s access) CreateWorkspace(ctx context.Context, req *v1.CreateWorkspaceRequest) (*v1.CreateWorkspaceResponse, error) {
-	w, err := s.workspace(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWorkspace{CreateWorkspace: req}}, rpc.TakeRequestID(&req.RequestId))
+func (s access) CreateWorkspace(
+	ctx context.Context,
+	req *v1.CreateWorkspaceRequest,
+) (*v1.CreateWorkspaceResponse, error) {
+	w, err := s.workspace(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWorkspace{CreateWorkspace: req}},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &v1.CreateWorkspaceResponse{Workspace: w}, err
 }
 
@@ -117,18 +156,33 @@ func (s access) GetWorkspace(ctx context.Context, req *v1.GetWorkspaceRequest) (
 }
 
 // UpdateWorkspace implements the service.
-func (s access) UpdateWorkspace(ctx context.Context, req *v1.UpdateWorkspaceRequest) (*v1.UpdateWorkspaceResponse, error) {
-	w, err := s.workspace(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWorkspace{UpdateWorkspace: req.GetWorkspace()}}, req.GetRequestId())
+func (s access) UpdateWorkspace(
+	ctx context.Context,
+	req *v1.UpdateWorkspaceRequest,
+) (*v1.UpdateWorkspaceResponse, error) {
+	w, err := s.workspace(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWorkspace{UpdateWorkspace: req.GetWorkspace()}},
+		req.GetRequestId(),
+	)
 	return &v1.UpdateWorkspaceResponse{Workspace: w}, err
 }
 
 // DeleteWorkspace implements the service.
 func (s access) DeleteWorkspace(ctx context.Context, req *v1.DeleteWorkspaceRequest) (*emptypb.Empty, error) {
-	return s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteWorkspace{DeleteWorkspace: req}}, rpc.TakeRequestID(&req.RequestId))
+	return s.ChangeTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteWorkspace{DeleteWorkspace: req}},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 }
 
 // ListWorkspaces implements the service.
 func (s access) ListWorkspaces(ctx context.Context, req *v1.ListWorkspacesRequest) (*v1.ListWorkspacesResponse, error) {
-	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWorkspaces{ListWorkspaces: req}}, "")
+	reply, err := s.AskTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWorkspaces{ListWorkspaces: req}},
+		"",
+	)
 	return rpc.Result(reply.GetWorkspaces(), err)
 }

@@ -46,7 +46,8 @@ type auditLogs struct{ *base }
 
 func (s auditLogs) trail() (Trail, error) {
 	if s.cfg.Trail == nil {
-		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "The audit log is not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"The audit log is not enabled on this server.")
 	}
 	return s.cfg.Trail, nil
 }
@@ -58,12 +59,24 @@ type auditCursor struct {
 	N int64
 }
 
-func (s auditLogs) list(ctx context.Context, tenant string, f *v1.AuditFilter, size int32, token string) (*v1.ListAuditEventsResponse, error) {
+func (s auditLogs) list(
+	ctx context.Context,
+	tenant string,
+	f *v1.AuditFilter,
+	size int32,
+	token string,
+) (*v1.ListAuditEventsResponse, error) {
 	t, err := s.trail()
 	if err != nil {
 		return nil, err
 	}
-	q := storeapi.AccessQuery{Tenant: tenant, Principal: f.GetPrincipal(), Method: f.GetMethod(), NewestFirst: f.GetNewestFirst(), Limit: rpc.PageLimit(size)}
+	q := storeapi.AccessQuery{
+		Tenant:      tenant,
+		Principal:   f.GetPrincipal(),
+		Method:      f.GetMethod(),
+		NewestFirst: f.GetNewestFirst(),
+		Limit:       rpc.PageLimit(size),
+	}
 	if f.GetFrom() != nil {
 		q.From = f.GetFrom().AsTime()
 	}
@@ -88,7 +101,8 @@ func (s auditLogs) list(ctx context.Context, tenant string, f *v1.AuditFilter, s
 	}
 	rows, err := t.Accesses(ctx, q)
 	if errors.Is(err, storeapi.ErrChain) {
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAuditBroken, "Audit records in this time range were modified and cannot be read. Run granary audit verify.")
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAuditBroken,
+			"Audit records in this time range were modified and cannot be read. Run granary audit verify.")
 	}
 	if err != nil {
 		return nil, err
@@ -109,13 +123,32 @@ func (s auditLogs) list(ctx context.Context, tenant string, f *v1.AuditFilter, s
 }
 
 func encodeAccess(a *storeapi.Access) *v1.AuditEvent {
-	return &v1.AuditEvent{Time: timestamppb.New(a.Time), Phase: a.Phase, Principal: a.Principal, Credential: a.Credential, KeyId: a.KeyID,
-		Method: a.Method, Resource: a.Resource, RemoteAddress: a.Remote, RequestId: a.RequestID, Code: a.Code, Reason: a.Reason,
-		Duration: durationpb.New(a.Duration), Count: a.Count, Stream: a.Stream, Sequence: a.Seq}
+	return &v1.AuditEvent{
+		Time:          timestamppb.New(a.Time),
+		Phase:         a.Phase,
+		Principal:     a.Principal,
+		Credential:    a.Credential,
+		KeyId:         a.KeyID,
+		Method:        a.Method,
+		Resource:      a.Resource,
+		RemoteAddress: a.Remote,
+		RequestId:     a.RequestID,
+		Code:          a.Code,
+		Reason:        a.Reason,
+		Duration:      durationpb.New(a.Duration),
+		Count:         a.Count,
+		Stream:        a.Stream,
+		Sequence:      a.Seq,
+	}
 }
 
 // export sends whole lines, gathered into messages.
-func (s auditLogs) export(ctx context.Context, tenant string, data bool, send func(*v1.ExportAuditResponse) error) error {
+func (s auditLogs) export(
+	ctx context.Context,
+	tenant string,
+	data bool,
+	send func(*v1.ExportAuditResponse) error,
+) error {
 	t, err := s.trail()
 	if err != nil {
 		return err
@@ -149,20 +182,34 @@ func (s auditLogs) checkpoint(ctx context.Context, tenant string, refresh bool) 
 	c, ok, err := t.Checkpoint(ctx, tenant, refresh)
 	switch {
 	case errors.Is(err, storeapi.ErrChain):
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAuditBroken, "The audit log does not match its last checkpoint, so it was not signed. Run granary audit verify.")
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAuditBroken,
+			"The audit log does not match its last checkpoint, so it was not signed. Run granary audit verify.")
 	case err != nil:
 		return nil, err
 	case !ok:
-		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonCheckpointNotFound, "No checkpoint exists yet.")
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonCheckpointNotFound,
+			"No checkpoint exists yet.")
 	}
 	keys, err := t.PublicKeys()
 	if err != nil {
 		return nil, err
 	}
-	return &v1.GetCheckpointResponse{Number: c.Number, Body: c.Body, KeyId: c.KeyID, Signature: c.Signature, Hash: auditchain.HashOf(c), PublicKeys: keys}, nil
+	return &v1.GetCheckpointResponse{
+		Number:     c.Number,
+		Body:       c.Body,
+		KeyId:      c.KeyID,
+		Signature:  c.Signature,
+		Hash:       auditchain.HashOf(c),
+		PublicKeys: keys,
+	}, nil
 }
 
-func (s auditLogs) verify(ctx context.Context, tenant string, later []*timestamppb.Timestamp, send func(*v1.VerifyAuditResponse) error) error {
+func (s auditLogs) verify(
+	ctx context.Context,
+	tenant string,
+	later []*timestamppb.Timestamp,
+	send func(*v1.VerifyAuditResponse) error,
+) error {
 	t, err := s.trail()
 	if err != nil {
 		return err
@@ -188,9 +235,19 @@ func (s auditLogs) verify(ctx context.Context, tenant string, later []*timestamp
 }
 
 func encodeReport(r *auditchain.Report) *v1.AuditReport {
-	out := &v1.AuditReport{MoreProblems: r.More, Journals: r.Journals, Events: r.Events, Streams: r.Streams,
-		Accesses: r.Accesses, Checkpoints: r.Checkpoints, Uncovered: r.Uncovered, LastCheckpoint: r.Last, LastCheckpointHash: r.LastHash,
-		Retired: r.Retired, FirstCheckpoint: r.First}
+	out := &v1.AuditReport{
+		MoreProblems:       r.More,
+		Journals:           r.Journals,
+		Events:             r.Events,
+		Streams:            r.Streams,
+		Accesses:           r.Accesses,
+		Checkpoints:        r.Checkpoints,
+		Uncovered:          r.Uncovered,
+		LastCheckpoint:     r.Last,
+		LastCheckpointHash: r.LastHash,
+		Retired:            r.Retired,
+		FirstCheckpoint:    r.First,
+	}
 	if r.Last > 0 {
 		out.LastCheckpointTime, out.FirstCheckpointTime = timestamppb.New(r.LastTime), timestamppb.New(r.FirstTime)
 	}
@@ -213,22 +270,36 @@ func (tenantAudit) own(ctx context.Context) string {
 }
 
 // ListAuditEvents implements the service.
-func (s tenantAudit) ListAuditEvents(ctx context.Context, req *v1.ListAuditEventsRequest) (*v1.ListAuditEventsResponse, error) {
+func (s tenantAudit) ListAuditEvents(
+	ctx context.Context,
+	req *v1.ListAuditEventsRequest,
+) (*v1.ListAuditEventsResponse, error) {
 	return s.list(ctx, s.own(ctx), req.GetFilter(), req.GetPageSize(), req.GetPageToken())
 }
 
 // ExportAudit implements the service.
-func (s tenantAudit) ExportAudit(ctx context.Context, _ *v1.ExportAuditRequest, stream granaryv1connect.AuditServiceExportAuditServerStream) error {
+func (s tenantAudit) ExportAudit(
+	ctx context.Context,
+	_ *v1.ExportAuditRequest,
+	stream granaryv1connect.AuditServiceExportAuditServerStream,
+) error {
 	return s.export(ctx, s.own(ctx), true, stream.Send)
 }
 
 // GetCheckpoint implements the service.
-func (s tenantAudit) GetCheckpoint(ctx context.Context, req *v1.GetCheckpointRequest) (*v1.GetCheckpointResponse, error) {
+func (s tenantAudit) GetCheckpoint(
+	ctx context.Context,
+	req *v1.GetCheckpointRequest,
+) (*v1.GetCheckpointResponse, error) {
 	return s.checkpoint(ctx, s.own(ctx), req.GetRefresh())
 }
 
 // VerifyAudit implements the service.
-func (s tenantAudit) VerifyAudit(ctx context.Context, _ *v1.VerifyAuditRequest, stream granaryv1connect.AuditServiceVerifyAuditServerStream) error {
+func (s tenantAudit) VerifyAudit(
+	ctx context.Context,
+	_ *v1.VerifyAuditRequest,
+	stream granaryv1connect.AuditServiceVerifyAuditServerStream,
+) error {
 	return s.verify(ctx, s.own(ctx), nil, stream.Send)
 }
 
@@ -242,7 +313,8 @@ func scopeOf(name string, life *timestamppb.Timestamp) (string, error) {
 	case life == nil:
 		return tenant, nil
 	case !life.IsValid() || tenant == "":
-		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "life", "life must be one of the tenant's later_lives (its incarnations after an erasure).")
+		return "", rpc.Invalid(apierror.ReasonRequestInvalid, "life",
+			"life must be one of the tenant's later_lives (its incarnations after an erasure).")
 	}
 	return storeapi.AuditScope(tenant, life.AsTime()), nil
 }
@@ -266,7 +338,10 @@ func (s operatorAudit) later(ctx context.Context, scope string) ([]*timestamppb.
 }
 
 // ListTenantAuditEvents implements the service.
-func (s operatorAudit) ListTenantAuditEvents(ctx context.Context, req *v1.ListTenantAuditEventsRequest) (*v1.ListAuditEventsResponse, error) {
+func (s operatorAudit) ListTenantAuditEvents(
+	ctx context.Context,
+	req *v1.ListTenantAuditEventsRequest,
+) (*v1.ListAuditEventsResponse, error) {
 	scope, err := scopeOf(req.GetTenant(), req.GetLife())
 	if err != nil {
 		return nil, err
@@ -280,7 +355,11 @@ func (s operatorAudit) ListTenantAuditEvents(ctx context.Context, req *v1.ListTe
 }
 
 // ExportTenantAudit implements the service.
-func (s operatorAudit) ExportTenantAudit(ctx context.Context, req *v1.ExportTenantAuditRequest, stream granaryv1connect.AuditAdminServiceExportTenantAuditServerStream) error {
+func (s operatorAudit) ExportTenantAudit(
+	ctx context.Context,
+	req *v1.ExportTenantAuditRequest,
+	stream granaryv1connect.AuditAdminServiceExportTenantAuditServerStream,
+) error {
 	scope, err := scopeOf(req.GetTenant(), req.GetLife())
 	if err != nil {
 		return err
@@ -289,7 +368,10 @@ func (s operatorAudit) ExportTenantAudit(ctx context.Context, req *v1.ExportTena
 }
 
 // GetTenantCheckpoint implements the service.
-func (s operatorAudit) GetTenantCheckpoint(ctx context.Context, req *v1.GetTenantCheckpointRequest) (*v1.GetCheckpointResponse, error) {
+func (s operatorAudit) GetTenantCheckpoint(
+	ctx context.Context,
+	req *v1.GetTenantCheckpointRequest,
+) (*v1.GetCheckpointResponse, error) {
 	scope, err := scopeOf(req.GetTenant(), req.GetLife())
 	if err != nil {
 		return nil, err
@@ -298,7 +380,11 @@ func (s operatorAudit) GetTenantCheckpoint(ctx context.Context, req *v1.GetTenan
 }
 
 // VerifyTenantAudit implements the service.
-func (s operatorAudit) VerifyTenantAudit(ctx context.Context, req *v1.VerifyTenantAuditRequest, stream granaryv1connect.AuditAdminServiceVerifyTenantAuditServerStream) error {
+func (s operatorAudit) VerifyTenantAudit(
+	ctx context.Context,
+	req *v1.VerifyTenantAuditRequest,
+	stream granaryv1connect.AuditAdminServiceVerifyTenantAuditServerStream,
+) error {
 	scope, err := scopeOf(req.GetTenant(), req.GetLife())
 	if err != nil {
 		return err

@@ -37,18 +37,26 @@ func (s erasures) ExportEndUser(ctx context.Context, req *v1.ExportEndUserReques
 	err := s.eachFeedback(ctx, req.GetUser(), func(_ context.Context, id string, found *nodev1.FoundFeedback) error {
 		mu.Lock()
 		defer mu.Unlock()
-		out.Feedback = append(out.Feedback, &v1.EndUserFeedback{KnowledgeBase: rpc.KnowledgeBasesPrefix + id, Feedback: found.GetFeedback()})
+		out.Feedback = append(out.Feedback, &v1.EndUserFeedback{
+			KnowledgeBase: rpc.KnowledgeBasesPrefix + id,
+			Feedback:      found.GetFeedback(),
+		})
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(out.Feedback, func(a, b *v1.EndUserFeedback) int { return cmp.Compare(a.GetKnowledgeBase(), b.GetKnowledgeBase()) })
+	slices.SortFunc(out.Feedback, func(a, b *v1.EndUserFeedback) int {
+		return cmp.Compare(a.GetKnowledgeBase(), b.GetKnowledgeBase())
+	})
 	if out.Conversations, err = s.readConversations(ctx, req.GetUser()); err != nil {
 		return nil, err
 	}
 	reply, err := s.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetAccess{
-		GetAccess: &nodev1.GetAccess{Principals: []string{kb.UserPrefix + req.GetUser()}}}}, caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
+		GetAccess: &nodev1.GetAccess{
+			Principals: []string{kb.UserPrefix + req.GetUser()},
+		},
+	}}, caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
 	for _, p := range reply.GetAccess().GetReader().GetPrincipals() {
 		if group, ok := strings.CutPrefix(p, kb.GroupPrefix); ok {
 			out.Groups = append(out.Groups, group)
@@ -79,7 +87,11 @@ func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest)
 		return nil, err
 	}
 	issue.Feedback, issue.Conversations = erased.Load(), int64(len(keys))
-	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_IssueUserReceipt{IssueUserReceipt: issue}}, "")
+	reply, err := s.AskTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_IssueUserReceipt{IssueUserReceipt: issue}},
+		"",
+	)
 	if err != nil {
 		return nil, awaitUpgrade(err)
 	}
@@ -88,7 +100,11 @@ func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest)
 }
 
 // eachFeedback calls visit, concurrently, for each knowledge base that has feedback of a user.
-func (s erasures) eachFeedback(ctx context.Context, user string, visit func(ctx context.Context, id string, found *nodev1.FoundFeedback) error) error {
+func (s erasures) eachFeedback(
+	ctx context.Context,
+	user string,
+	visit func(ctx context.Context, id string, found *nodev1.FoundFeedback) error,
+) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentBases)
 	for list := (&v1.ListKnowledgeBasesRequest{PageSize: 1000}); ; {
@@ -97,7 +113,15 @@ func (s erasures) eachFeedback(ctx context.Context, user string, visit func(ctx 
 			id, own := path.Base(k.GetName()), *caller.FromContext(ctx)
 			group.Go(func() error {
 				ctx := caller.WithCall(groupCtx, &own)
-				reply, err := s.askUnkeyed(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_FindFeedback{FindFeedback: &nodev1.FindFeedback{User: user}}})
+				reply, err := s.askUnkeyed(
+					ctx,
+					id,
+					&nodev1.KnowledgeBaseCall{
+						Operation: &nodev1.KnowledgeBaseCall_FindFeedback{
+							FindFeedback: &nodev1.FindFeedback{User: user},
+						},
+					},
+				)
 				if found := reply.GetFoundFeedback(); len(found.GetEvents()) > 0 {
 					err = visit(ctx, id, found)
 				}
@@ -126,12 +150,22 @@ func (s erasures) eraseFeedback(ctx context.Context, id string, found *nodev1.Fo
 			}
 		}
 		if len(unanswered.GetQueries()) > 0 {
-			if _, err := s.askUnkeyed(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteUnanswered{DeleteUnanswered: unanswered}}); err != nil {
+			if _, err := s.askUnkeyed(
+				ctx,
+				id,
+				&nodev1.KnowledgeBaseCall{
+					Operation: &nodev1.KnowledgeBaseCall_DeleteUnanswered{DeleteUnanswered: unanswered},
+				},
+			); err != nil {
 				return err
 			}
 		}
 		erase := &nodev1.EraseFeedback{Events: found.GetEvents()[from:to]}
-		if _, err := s.askUnkeyed(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EraseFeedback{EraseFeedback: erase}}); err != nil {
+		if _, err := s.askUnkeyed(
+			ctx,
+			id,
+			&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EraseFeedback{EraseFeedback: erase}},
+		); err != nil {
 			return err
 		}
 	}
@@ -139,7 +173,11 @@ func (s erasures) eraseFeedback(ctx context.Context, id string, found *nodev1.Fo
 }
 
 // askUnkeyed sends one of several operations of a call. It drops the call's idempotency key, which fits only one.
-func (s erasures) askUnkeyed(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+func (s erasures) askUnkeyed(
+	ctx context.Context,
+	id string,
+	msg *nodev1.KnowledgeBaseCall,
+) (*nodev1.KnowledgeBaseReply, error) {
 	h, err := caller.NewHeader(ctx, "")
 	if err != nil {
 		return nil, err
@@ -160,7 +198,11 @@ func (s erasures) conversationKeys(ctx context.Context, user string) ([]string, 
 	if s.cfg.Conversations == nil {
 		return nil, nil
 	}
-	return s.cfg.Conversations.ListEntries(ctx, caller.FromContext(ctx).Principal.Tenant, service.ConversationPrefix(user))
+	return s.cfg.Conversations.ListEntries(
+		ctx,
+		caller.FromContext(ctx).Principal.Tenant,
+		service.ConversationPrefix(user),
+	)
 }
 
 func (s erasures) readConversations(ctx context.Context, user string) (out []*v1.StoredConversation, err error) {

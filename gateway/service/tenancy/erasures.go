@@ -30,11 +30,18 @@ type Receipts interface {
 type erasures struct{ *base }
 
 // GetErasureReceipt implements the service.
-func (s erasures) GetErasureReceipt(ctx context.Context, req *v1.GetErasureReceiptRequest) (*v1.GetErasureReceiptResponse, error) {
+func (s erasures) GetErasureReceipt(
+	ctx context.Context,
+	req *v1.GetErasureReceiptRequest,
+) (*v1.GetErasureReceiptResponse, error) {
 	if s.cfg.Receipts == nil {
 		return nil, noReceipt()
 	}
-	r, err := s.cfg.Receipts.Receipt(ctx, caller.FromContext(ctx).Principal.Tenant, strings.TrimPrefix(req.GetName(), kb.ReceiptPrefix))
+	r, err := s.cfg.Receipts.Receipt(
+		ctx,
+		caller.FromContext(ctx).Principal.Tenant,
+		strings.TrimPrefix(req.GetName(), kb.ReceiptPrefix),
+	)
 	if errors.Is(err, storeapi.ErrNotFound) || err == nil && hidesReceipt(ctx, r) {
 		return nil, noReceipt()
 	}
@@ -46,11 +53,15 @@ func (s erasures) GetErasureReceipt(ctx context.Context, req *v1.GetErasureRecei
 }
 
 func noReceipt() *apierror.Error {
-	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonReceiptNotFound, "The erasure receipt does not exist, or the erasure is still in progress.")
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonReceiptNotFound,
+		"The erasure receipt does not exist, or the erasure is still in progress.")
 }
 
 // ListErasureReceipts implements the service.
-func (s erasures) ListErasureReceipts(ctx context.Context, req *v1.ListErasureReceiptsRequest) (*v1.ListErasureReceiptsResponse, error) {
+func (s erasures) ListErasureReceipts(
+	ctx context.Context,
+	req *v1.ListErasureReceiptsRequest,
+) (*v1.ListErasureReceiptsResponse, error) {
 	q := storeapi.ReceiptQuery{Tenant: caller.FromContext(ctx).Principal.Tenant}
 	if name := req.GetKnowledgeBase(); name != "" {
 		id, _, err := rpc.ParseKnowledgeBase("knowledge_base", name)
@@ -67,14 +78,22 @@ func (s erasures) ListErasureReceipts(ctx context.Context, req *v1.ListErasureRe
 }
 
 // ListTenantErasures implements the operators' service.
-func (s erasures) ListTenantErasures(ctx context.Context, req *v1.ListTenantErasuresRequest) (*v1.ListTenantErasuresResponse, error) {
+func (s erasures) ListTenantErasures(
+	ctx context.Context,
+	req *v1.ListTenantErasuresRequest,
+) (*v1.ListTenantErasuresResponse, error) {
 	q := storeapi.ReceiptQuery{Tenant: strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix), Cluster: true}
 	list, next, err := s.list(ctx, q, req.GetPageSize(), req.GetPageToken())
 	return &v1.ListTenantErasuresResponse{Receipts: list, NextPageToken: next}, err
 }
 
 // list reads a page.
-func (s erasures) list(ctx context.Context, q storeapi.ReceiptQuery, size int32, token string) ([]*v1.ErasureReceipt, string, error) {
+func (s erasures) list(
+	ctx context.Context,
+	q storeapi.ReceiptQuery,
+	size int32,
+	token string,
+) ([]*v1.ErasureReceipt, string, error) {
 	after, err := rpc.ParsePageToken(token, "receipts", q.Tenant, q.KnowledgeBase)
 	if err == nil && after != "" && json.Unmarshal([]byte(after), &q.After) != nil {
 		err = rpc.InvalidPageToken()
@@ -164,11 +183,28 @@ func receiptProto(row storeapi.Receipt) (*v1.ErasureReceipt, error) {
 	}
 	c := r.Counts
 	return &v1.ErasureReceipt{
-		Name: r.Name, Target: r.Target, Uid: r.UID, Tenant: r.Tenant, RequestedBy: r.RequestedBy, Reason: r.Reason,
-		RequestTime: timestamppb.New(r.RequestTime), CompleteTime: timestamppb.New(r.CompleteTime),
-		Counts: &v1.ErasureCounts{KnowledgeBases: c.KnowledgeBases, Documents: c.Documents, Chunks: c.Chunks, Vectors: c.Vectors,
-			Blobs: c.Blobs, Events: c.Events, CachedChunks: c.CachedChunks, AccessEntries: c.AccessEntries,
-			Feedback: c.Feedback, Conversations: c.Conversations},
-		KeyDestroyed: r.KeyDestroyed, Node: r.Node, Envelope: row.Body,
+		Name:         r.Name,
+		Target:       r.Target,
+		Uid:          r.UID,
+		Tenant:       r.Tenant,
+		RequestedBy:  r.RequestedBy,
+		Reason:       r.Reason,
+		RequestTime:  timestamppb.New(r.RequestTime),
+		CompleteTime: timestamppb.New(r.CompleteTime),
+		Counts: &v1.ErasureCounts{
+			KnowledgeBases: c.KnowledgeBases,
+			Documents:      c.Documents,
+			Chunks:         c.Chunks,
+			Vectors:        c.Vectors,
+			Blobs:          c.Blobs,
+			Events:         c.Events,
+			CachedChunks:   c.CachedChunks,
+			AccessEntries:  c.AccessEntries,
+			Feedback:       c.Feedback,
+			Conversations:  c.Conversations,
+		},
+		KeyDestroyed: r.KeyDestroyed,
+		Node:         r.Node,
+		Envelope:     row.Body,
 	}, nil
 }

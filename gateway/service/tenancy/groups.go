@@ -15,7 +15,13 @@ import (
 type groups struct{ *base }
 
 // askDirectory sends an operation to the caller's tenant, and takes its result out of the reply.
-func askDirectory[R any](ctx context.Context, s groups, key string, result func(*nodev1.TenantReply) *R, msg *nodev1.TenantCall) (*R, error) {
+func askDirectory[R any](
+	ctx context.Context,
+	s groups,
+	key string,
+	result func(*nodev1.TenantReply) *R,
+	msg *nodev1.TenantCall,
+) (*R, error) {
 	reply, err := s.AskTenant(ctx, msg, key)
 	return rpc.Result(result(reply), err)
 }
@@ -28,7 +34,10 @@ func (s groups) SetGroup(ctx context.Context, req *v1.SetGroupRequest) (*v1.SetG
 }
 
 // UpdateGroupMembers implements the service.
-func (s groups) UpdateGroupMembers(ctx context.Context, req *v1.UpdateGroupMembersRequest) (*v1.UpdateGroupMembersResponse, error) {
+func (s groups) UpdateGroupMembers(
+	ctx context.Context,
+	req *v1.UpdateGroupMembersRequest,
+) (*v1.UpdateGroupMembersResponse, error) {
 	group, err := askDirectory(ctx, s, req.GetRequestId(), (*nodev1.TenantReply).GetGroup,
 		service.ChangeGroupCall(&nodev1.ChangeGroup{Group: req.GetGroup(), Add: req.GetAdd(), Remove: req.GetRemove()}))
 	return &v1.UpdateGroupMembersResponse{Group: group}, err
@@ -36,16 +45,29 @@ func (s groups) UpdateGroupMembers(ctx context.Context, req *v1.UpdateGroupMembe
 
 // ListGroups implements the service.
 func (s groups) ListGroups(ctx context.Context, req *v1.ListGroupsRequest) (*v1.ListGroupsResponse, error) {
-	return askDirectory(ctx, s, "", (*nodev1.TenantReply).GetGroups, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroups{ListGroups: req}})
+	return askDirectory(
+		ctx,
+		s,
+		"",
+		(*nodev1.TenantReply).GetGroups,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroups{ListGroups: req}},
+	)
 }
 
 // ListGroupMembers implements the service.
-func (s groups) ListGroupMembers(ctx context.Context, req *v1.ListGroupMembersRequest) (*v1.ListGroupMembersResponse, error) {
+func (s groups) ListGroupMembers(
+	ctx context.Context,
+	req *v1.ListGroupMembersRequest,
+) (*v1.ListGroupMembersResponse, error) {
 	return askDirectory(ctx, s, "", (*nodev1.TenantReply).GetGroupMembers,
 		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{ListGroupMembers: req}})
 }
 
 // DeleteGroup implements the service.
 func (s groups) DeleteGroup(ctx context.Context, req *v1.DeleteGroupRequest) (*emptypb.Empty, error) {
-	return s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteGroup{DeleteGroup: req}}, rpc.TakeRequestID(&req.RequestId))
+	return s.ChangeTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteGroup{DeleteGroup: req}},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 }

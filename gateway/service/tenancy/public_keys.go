@@ -12,12 +12,20 @@ import (
 )
 
 // CreatePublicKey implements the service.
-func (s access) CreatePublicKey(ctx context.Context, req *v1.CreatePublicKeyRequest) (*v1.CreatePublicKeyResponse, error) {
+func (s access) CreatePublicKey(
+	ctx context.Context,
+	req *v1.CreatePublicKeyRequest,
+) (*v1.CreatePublicKeyResponse, error) {
 	if s.cfg.CheckScopeFilter == nil {
-		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Public keys are not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"Public keys are not enabled on this server.")
 	}
 	k, err := s.Auth.NewKey(caller.FromContext(ctx).Principal.Tenant) // only its id is used
-	if err := cmp.Or(err, checkOrigins("limits", req.GetLimits().GetAllowedOrigins()), s.cfg.CheckScopeFilter(req.GetFilter())); err != nil {
+	if err := cmp.Or(
+		err,
+		checkOrigins("limits", req.GetLimits().GetAllowedOrigins()),
+		s.cfg.CheckScopeFilter(req.GetFilter()),
+	); err != nil {
 		return nil, err
 	}
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreatePublicKey{
@@ -26,10 +34,17 @@ func (s access) CreatePublicKey(ctx context.Context, req *v1.CreatePublicKeyRequ
 }
 
 // UpdatePublicKey implements the service.
-func (s access) UpdatePublicKey(ctx context.Context, req *v1.UpdatePublicKeyRequest) (*v1.UpdatePublicKeyResponse, error) {
+func (s access) UpdatePublicKey(
+	ctx context.Context,
+	req *v1.UpdatePublicKeyRequest,
+) (*v1.UpdatePublicKeyResponse, error) {
 	if err := checkOrigins("limits", req.GetLimits().GetAllowedOrigins()); err != nil {
 		return nil, err
 	}
-	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdatePublicKey{UpdatePublicKey: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.AskTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdatePublicKey{UpdatePublicKey: req}},
+		rpc.TakeRequestID(&req.RequestId),
+	)
 	return &v1.UpdatePublicKeyResponse{ApiKey: reply.GetKey()}, rpc.Check(reply.GetKey(), err)
 }

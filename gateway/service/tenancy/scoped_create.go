@@ -31,12 +31,16 @@ const (
 const maxScopedTokenBytes = 8 << 10
 
 // CreateScopedToken implements the service.
-func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedTokenRequest) (*v1.CreateScopedTokenResponse, error) {
+func (s access) CreateScopedToken(
+	ctx context.Context,
+	req *v1.CreateScopedTokenRequest,
+) (*v1.CreateScopedTokenResponse, error) {
 	if err := s.Auth.CountTokenCreation(ctx, req.GetScope().GetUser()); err != nil {
 		return nil, err
 	}
 	if len(s.cfg.KeyPepper) < caller.MinPepper || s.cfg.CheckScopeFilter == nil {
-		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Scoped tokens are not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"Scoped tokens are not enabled on this server.")
 	}
 	if !s.Upgraded() {
 		return nil, kb.UpgradeUnfinished()
@@ -50,7 +54,13 @@ func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedToken
 	if !parent.Expires.IsZero() && parent.Expires.Before(end) {
 		end = parent.Expires
 	}
-	claims := &nodev1.ScopedTokenClaims{Id: rand.Text(), Tenant: parent.Tenant, Scope: scope, ExpireTime: timestamppb.New(end), ParentKeyId: parent.KeyID}
+	claims := &nodev1.ScopedTokenClaims{
+		Id:          rand.Text(),
+		Tenant:      parent.Tenant,
+		Scope:       scope,
+		ExpireTime:  timestamppb.New(end),
+		ParentKeyId: parent.KeyID,
+	}
 	if parent.KeyID == "" {
 		claims.ParentSubject, claims.ParentRoles, claims.ParentWorkspace = parent.Subject, parent.Roles, parent.Workspace
 	}
@@ -59,8 +69,13 @@ func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedToken
 		return nil, err
 	}
 	if len(token) > maxScopedTokenBytes {
-		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "scope", "The token would have %d bytes, but the limit is %d. Use fewer groups or a shorter filter.",
-			len(token), maxScopedTokenBytes)
+		return nil, rpc.Invalid(
+			apierror.ReasonRequestInvalid,
+			"scope",
+			"The token would have %d bytes, but the limit is %d. Use fewer groups or a shorter filter.",
+			len(token),
+			maxScopedTokenBytes,
+		)
 	}
 	if err := s.checkDelegation(ctx, claims); err != nil {
 		return nil, err
@@ -71,8 +86,14 @@ func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedToken
 
 // normalizeScope validates a scope, and returns it with plain ids and defaults.
 func (s access) normalizeScope(in *v1.TokenScope) (*v1.TokenScope, error) {
-	out := &v1.TokenScope{User: in.GetUser(), Research: in.GetResearch(), Groups: in.GetGroups(), Filter: in.GetFilter(), AllowedOrigins: in.GetAllowedOrigins(),
-		CallsPerMinute: cmp.Or(in.GetCallsPerMinute(), scopedCallsPerMinute)}
+	out := &v1.TokenScope{
+		User:           in.GetUser(),
+		Research:       in.GetResearch(),
+		Groups:         in.GetGroups(),
+		Filter:         in.GetFilter(),
+		AllowedOrigins: in.GetAllowedOrigins(),
+		CallsPerMinute: cmp.Or(in.GetCallsPerMinute(), scopedCallsPerMinute),
+	}
 	for _, name := range in.GetKnowledgeBases() {
 		id, _, err := rpc.ParseKnowledgeBase("scope.knowledge_bases", name)
 		if err != nil {
@@ -83,11 +104,13 @@ func (s access) normalizeScope(in *v1.TokenScope) (*v1.TokenScope, error) {
 		}
 	}
 	if out.User != "" && !caller.ValidSubject(out.User) {
-		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "scope.user", "The user must not contain control or invisible characters.")
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "scope.user",
+			"The user must not contain control or invisible characters.")
 	}
 	for i, group := range out.Groups {
 		if !caller.ValidSubject(group) {
-			return nil, rpc.Invalid(apierror.ReasonRequestInvalid, fmt.Sprintf("scope.groups[%d]", i), "A group must not contain control or invisible characters.")
+			return nil, rpc.Invalid(apierror.ReasonRequestInvalid, fmt.Sprintf("scope.groups[%d]", i),
+				"A group must not contain control or invisible characters.")
 		}
 	}
 	out.AllowInstructions = in.GetAllowInstructions()
@@ -98,7 +121,8 @@ func (s access) normalizeScope(in *v1.TokenScope) (*v1.TokenScope, error) {
 func checkOrigins(path string, patterns []string) error {
 	for i, pattern := range patterns {
 		if err := origin.Check(pattern); err != nil {
-			return rpc.Invalid(apierror.ReasonRequestInvalid, fmt.Sprintf("%s.allowed_origins[%d]", path, i), "The origin %v.", err)
+			return rpc.Invalid(apierror.ReasonRequestInvalid, fmt.Sprintf("%s.allowed_origins[%d]", path, i),
+				"The origin %v.", err)
 		}
 	}
 	return nil
@@ -117,14 +141,34 @@ func (s access) checkDelegation(ctx context.Context, claims *nodev1.ScopedTokenC
 	parent := caller.FromContext(ctx).Principal
 	for _, id := range claims.GetScope().GetKnowledgeBases() {
 		// The parent asks first, so that it learns nothing about knowledge bases that it cannot view.
-		reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &v1.GetKnowledgeBaseRequest{Name: id}}}, "")
+		reply, err := s.AskKnowledgeBase(
+			ctx,
+			id,
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_Get{Get: &v1.GetKnowledgeBaseRequest{Name: id}},
+			},
+			"",
+		)
 		if err != nil {
 			return err
 		}
-		if !tenant.AllowsKB(holder.Grants, tenant.RoleViewer, kb.WorkspaceOr(reply.GetKnowledgeBase().GetWorkspace()), id) {
-			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "A scoped token acts for any user, so %s cannot create one. "+
-				"It needs the admin role in knowledge base %q, or must be an API key with create_scoped_tokens (granary key create --scoped-tokens).",
-				parent.Subject, id).With("required_role", caller.RoleAdmin)
+		if !tenant.AllowsKB(
+			holder.Grants,
+			tenant.RoleViewer,
+			kb.WorkspaceOr(reply.GetKnowledgeBase().GetWorkspace()),
+			id,
+		) {
+			return apierror.Errorf(
+				apierror.CodePermissionDenied,
+				apierror.ReasonPermission,
+				"A scoped token acts for any user, so %s cannot create one. "+
+					"It needs the admin role in knowledge base %q, or must be an API key with create_scoped_tokens (granary key create --scoped-tokens).",
+				parent.Subject,
+				id,
+			).With(
+				"required_role",
+				caller.RoleAdmin,
+			)
 		}
 	}
 	return nil

@@ -24,7 +24,10 @@ func (s tenants) GetUsage(ctx context.Context, req *v1.GetUsageRequest) (*v1.Get
 }
 
 // UpdateTenantConfig implements the service.
-func (s tenants) UpdateTenantConfig(ctx context.Context, req *v1.UpdateTenantConfigRequest) (*v1.UpdateTenantConfigResponse, error) {
+func (s tenants) UpdateTenantConfig(
+	ctx context.Context,
+	req *v1.UpdateTenantConfigRequest,
+) (*v1.UpdateTenantConfigResponse, error) {
 	key := rpc.TakeRequestID(&req.RequestId)
 	out, err := s.tenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateConfig{UpdateConfig: req}}, key)
 	return &v1.UpdateTenantConfigResponse{Tenant: out}, err
@@ -37,6 +40,10 @@ func (s tenants) tenant(ctx context.Context, msg *nodev1.TenantCall, key string)
 
 // RecountUsage implements the service.
 func (s tenants) RecountUsage(ctx context.Context, req *v1.RecountUsageRequest) (*v1.RecountUsageResponse, error) {
-	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_RecountUsage{RecountUsage: req}}, "")
+	reply, err := s.AskTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_RecountUsage{RecountUsage: req}},
+		"",
+	)
 	return rpc.Result(reply.GetRecount(), err)
 }

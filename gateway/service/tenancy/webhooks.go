@@ -39,7 +39,8 @@ func newSalt() []byte {
 // record sends an operation whose result is a webhook.
 func (s webhooks) record(ctx context.Context, msg *nodev1.TenantCall, key string) (*nodev1.WebhookRecord, error) {
 	if s.cfg.WebhookSecrets == nil {
-		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "Webhooks are not enabled on this server.")
+		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+			"Webhooks are not enabled on this server.")
 	}
 	reply, err := s.AskTenant(ctx, msg, key)
 	return rpc.Result(reply.GetWebhook(), err)
@@ -55,8 +56,12 @@ func (s webhooks) secret(ctx context.Context, w *nodev1.WebhookRecord) string {
 // CreateWebhook implements the service.
 func (s webhooks) CreateWebhook(ctx context.Context, req *v1.CreateWebhookRequest) (*v1.CreateWebhookResponse, error) {
 	key := rpc.TakeRequestID(&req.RequestId)
-	w, err := s.record(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWebhook{CreateWebhook: &nodev1.CreateWebhook{
-		Request: req, Id: strings.ToLower(rand.Text()[:webhookIDLength]), Salt: newSalt()}}}, key)
+	w, err := s.record(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWebhook{CreateWebhook: &nodev1.CreateWebhook{
+			Request: req, Id: strings.ToLower(rand.Text()[:webhookIDLength]), Salt: newSalt()}}},
+		key,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -71,14 +76,19 @@ func (s webhooks) GetWebhook(ctx context.Context, req *v1.GetWebhookRequest) (*v
 
 // ListWebhooks implements the service.
 func (s webhooks) ListWebhooks(ctx context.Context, req *v1.ListWebhooksRequest) (*v1.ListWebhooksResponse, error) {
-	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWebhooks{ListWebhooks: req}}, "")
+	reply, err := s.AskTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWebhooks{ListWebhooks: req}},
+		"",
+	)
 	return rpc.Result(reply.GetWebhooks(), err)
 }
 
 // UpdateWebhook implements the service.
 func (s webhooks) UpdateWebhook(ctx context.Context, req *v1.UpdateWebhookRequest) (*v1.UpdateWebhookResponse, error) {
 	if len(req.GetUpdateMask().GetPaths()) == 0 {
-		return nil, rpc.Invalid(apierror.ReasonFieldMaskInvalid, "update_mask", "update_mask must name at least one field.")
+		return nil, rpc.Invalid(apierror.ReasonFieldMaskInvalid, "update_mask",
+			"update_mask must name at least one field.")
 	}
 	key := rpc.TakeRequestID(&req.RequestId)
 	w, err := s.record(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWebhook{UpdateWebhook: req}}, key)
@@ -92,10 +102,19 @@ func (s webhooks) DeleteWebhook(ctx context.Context, req *v1.DeleteWebhookReques
 }
 
 // RotateWebhookSecret implements the service.
-func (s webhooks) RotateWebhookSecret(ctx context.Context, req *v1.RotateWebhookSecretRequest) (*v1.RotateWebhookSecretResponse, error) {
+func (s webhooks) RotateWebhookSecret(
+	ctx context.Context,
+	req *v1.RotateWebhookSecretRequest,
+) (*v1.RotateWebhookSecretResponse, error) {
 	key := rpc.TakeRequestID(&req.RequestId)
-	w, err := s.record(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_RotateWebhookSecret{RotateWebhookSecret: &nodev1.RotateWebhookSecret{
-		Request: req, Salt: newSalt()}}}, key)
+	w, err := s.record(
+		ctx,
+		&nodev1.TenantCall{
+			Operation: &nodev1.TenantCall_RotateWebhookSecret{RotateWebhookSecret: &nodev1.RotateWebhookSecret{
+				Request: req, Salt: newSalt()}},
+		},
+		key,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -109,8 +128,15 @@ func (s webhooks) TestWebhook(ctx context.Context, req *v1.TestWebhookRequest) (
 }
 
 // ListWebhookDeliveries implements the service.
-func (s webhooks) ListWebhookDeliveries(ctx context.Context, req *v1.ListWebhookDeliveriesRequest) (*v1.ListWebhookDeliveriesResponse, error) {
-	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWebhookDeliveries{ListWebhookDeliveries: req}}, "")
+func (s webhooks) ListWebhookDeliveries(
+	ctx context.Context,
+	req *v1.ListWebhookDeliveriesRequest,
+) (*v1.ListWebhookDeliveriesResponse, error) {
+	reply, err := s.AskTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWebhookDeliveries{ListWebhookDeliveries: req}},
+		"",
+	)
 	if err := rpc.Check(reply.GetWebhookDeliveries(), err); err != nil {
 		return nil, err
 	}
@@ -119,8 +145,15 @@ func (s webhooks) ListWebhookDeliveries(ctx context.Context, req *v1.ListWebhook
 }
 
 // ResendWebhookDeliveries implements the service.
-func (s webhooks) ResendWebhookDeliveries(ctx context.Context, req *v1.ResendWebhookDeliveriesRequest) (*emptypb.Empty, error) {
-	return s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ResendWebhookDeliveries{ResendWebhookDeliveries: req}}, "")
+func (s webhooks) ResendWebhookDeliveries(
+	ctx context.Context,
+	req *v1.ResendWebhookDeliveriesRequest,
+) (*emptypb.Empty, error) {
+	return s.ChangeTenant(
+		ctx,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ResendWebhookDeliveries{ResendWebhookDeliveries: req}},
+		"",
+	)
 }
 
 // visibleDeliveries removes the webhook deliveries about documents that the caller may not see. Those of a
@@ -136,8 +169,16 @@ func (s webhooks) visibleDeliveries(ctx context.Context, list []*v1.WebhookDeliv
 		}
 	}
 	for owner, ids := range documents {
-		reply, err := s.AskKnowledgeBase(ctx, strings.TrimPrefix(owner, rpc.KnowledgeBasesPrefix), &nodev1.KnowledgeBaseCall{
-			Operation: &nodev1.KnowledgeBaseCall_CheckVisible{CheckVisible: &nodev1.CheckVisible{DocumentIds: ids}}}, "")
+		reply, err := s.AskKnowledgeBase(
+			ctx,
+			strings.TrimPrefix(owner, rpc.KnowledgeBasesPrefix),
+			&nodev1.KnowledgeBaseCall{
+				Operation: &nodev1.KnowledgeBaseCall_CheckVisible{
+					CheckVisible: &nodev1.CheckVisible{DocumentIds: ids},
+				},
+			},
+			"",
+		)
 		if err != nil && !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			return nil, err
 		}

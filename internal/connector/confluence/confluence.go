@@ -19,19 +19,63 @@ import (
 // Type declares the connector.
 func Type() connector.Type {
 	return connector.Type{
-		Name: "confluence", Title: "Confluence", Permissions: true, PartialChanges: true, New: open,
-		Description: "The pages, blog posts and attachments of spaces in Confluence Cloud or Data Center.",
+		Name:           "confluence",
+		Title:          "Confluence",
+		Permissions:    true,
+		PartialChanges: true,
+		New:            open,
+		Description:    "The pages, blog posts and attachments of spaces in Confluence Cloud or Data Center.",
 		Settings: []connector.Setting{
-			{Name: "url", Title: "Confluence URL", Required: true, URL: true, Help: "Such as https://acme.atlassian.net/wiki, or the base URL of Data Center."},
-			{Name: "spaces", Title: "Spaces", Required: true, Help: "The keys of the spaces, separated by commas, such as HR,ENG."},
-			{Name: "username", Title: "User name", Help: "In Cloud, the account's email address. In Data Center, omit it with a personal access token."},
-			{Name: "token", Title: "Token", Required: true, Secret: true, Help: "An API token in Cloud, or a personal access token in Data Center."},
-			{Name: "edition", Title: "Edition", Default: "auto", Choices: []string{"auto", "cloud", "datacenter"}, Help: "With auto, hosts of Atlassian are Cloud."},
-			{Name: "attachments", Title: "Attachments", Default: "sync", Choices: []string{"sync", "ignore"}, Help: "Whether attached files become documents."},
+			{
+				Name:     "url",
+				Title:    "Confluence URL",
+				Required: true,
+				URL:      true,
+				Help:     "Such as https://acme.atlassian.net/wiki, or the base URL of Data Center.",
+			},
+			{
+				Name:     "spaces",
+				Title:    "Spaces",
+				Required: true,
+				Help:     "The keys of the spaces, separated by commas, such as HR,ENG.",
+			},
+			{
+				Name:  "username",
+				Title: "User name",
+				Help:  "In Cloud, the account's email address. In Data Center, omit it with a personal access token.",
+			},
+			{
+				Name:     "token",
+				Title:    "Token",
+				Required: true,
+				Secret:   true,
+				Help:     "An API token in Cloud, or a personal access token in Data Center.",
+			},
+			{
+				Name:    "edition",
+				Title:   "Edition",
+				Default: "auto",
+				Choices: []string{"auto", "cloud", "datacenter"},
+				Help:    "With auto, hosts of Atlassian are Cloud.",
+			},
+			{
+				Name:    "attachments",
+				Title:   "Attachments",
+				Default: "sync",
+				Choices: []string{"sync", "ignore"},
+				Help:    "Whether attached files become documents.",
+			},
 			acl.Setting(),
-			acl.RequiredGroupsSetting("The groups that may use Confluence, separated by commas: their IDs in Cloud, and their names in Data Center."),
-			{Name: "user_id", Title: "User IDs", Default: "email", Choices: []string{"email", "account"},
-				Help: "What identifies users in Granary: their email address, or their account ID (Cloud) or user name (Data Center)."},
+			acl.RequiredGroupsSetting(
+				"The groups that may use Confluence, separated by commas: their IDs in Cloud, and their names in Data Center.",
+			),
+			{
+				Name:    "user_id",
+				Title:   "User IDs",
+				Default: "email",
+				Choices: []string{"email", "account"},
+				Help:    "What identifies users in Granary: their email address, or their account ID (Cloud) or user name (Data Center).",
+			},
 		},
 	}
 }
@@ -55,14 +99,22 @@ func open(cfg connector.Config) (connector.Connector, error) {
 		return nil, err
 	}
 	host := api.Base.Hostname()
-	s := &source{api: api, attachments: v["attachments"] == "sync", permissions: acl.IsSynced(v), byEmail: v["user_id"] == "email", warn: cfg.Warn,
-		cloud: v["edition"] == "cloud" || v["edition"] == "auto" && (strings.HasSuffix(host, ".atlassian.net") || host == "api.atlassian.com")}
+	s := &source{
+		api:         api,
+		attachments: v["attachments"] == "sync",
+		permissions: acl.IsSynced(v),
+		byEmail:     v["user_id"] == "email",
+		warn:        cfg.Warn,
+		cloud: v["edition"] == "cloud" ||
+			v["edition"] == "auto" && (strings.HasSuffix(host, ".atlassian.net") || host == "api.atlassian.com"),
+	}
 	if s.required, err = acl.ParseRequiredGroups(v); err != nil {
 		return nil, err
 	}
 	for key := range strings.SplitSeq(v["spaces"], ",") {
 		if key = strings.TrimSpace(key); !spaceKey.MatchString(key) {
-			return nil, connector.SettingErrorf(connector.InvalidSetting, "spaces", "spaces must be keys separated by commas, such as HR,ENG; %.64q is no key", key)
+			return nil, connector.SettingErrorf(connector.InvalidSetting, "spaces",
+				"spaces must be keys separated by commas, such as HR,ENG; %.64q is no key", key)
 		}
 		s.spaces = append(s.spaces, key)
 	}
@@ -73,7 +125,8 @@ func open(cfg connector.Config) (connector.Connector, error) {
 		api.Authorize = httpapi.Basic(v["username"], v["token"])
 	}
 	api.Classify = func(e *connector.Error, resp *http.Response, _ []byte) {
-		if resp.StatusCode == http.StatusForbidden && (e.RetryAfter > 0 || resp.Header.Get("X-RateLimit-Remaining") == "0") {
+		if resp.StatusCode == http.StatusForbidden &&
+			(e.RetryAfter > 0 || resp.Header.Get("X-RateLimit-Remaining") == "0") {
 			e.Kind, e.Message = connector.Throttled, "Confluence is limiting requests"
 		}
 	}
@@ -81,7 +134,11 @@ func open(cfg connector.Config) (connector.Connector, error) {
 }
 
 func (s *source) get(ctx context.Context, path string, query url.Values, out any) error {
-	return s.api.JSON(ctx, httpapi.Request{URL: path, Query: query, Header: http.Header{"Accept": {"application/json"}}}, out)
+	return s.api.JSON(
+		ctx,
+		httpapi.Request{URL: path, Query: query, Header: http.Header{"Accept": {"application/json"}}},
+		out,
+	)
 }
 
 // checkLogin is needed because Confluence may serve a request with a bad token as an anonymous one, which
@@ -91,9 +148,14 @@ func (s *source) checkLogin(ctx context.Context) error {
 	err := s.get(ctx, "/rest/api/user/current", nil, &me)
 	switch kind := connector.KindOf(err); {
 	case kind == connector.WrongCredentials, kind == connector.MissingScope, err == nil && me.Type == "anonymous":
-		return connector.SettingErrorf(connector.WrongCredentials, "token", "Confluence rejected the credentials; check token, and in Cloud that username is the account's email address")
+		return connector.SettingErrorf(
+			connector.WrongCredentials,
+			"token",
+			"Confluence rejected the credentials; check token, and in Cloud that username is the account's email address",
+		)
 	case httpapi.IsNotFound(err):
-		return httpapi.Explain(err, connector.WrongAddress, "url", "there is no Confluence at url; use its base address, without a space or page")
+		return httpapi.Explain(err, connector.WrongAddress, "url",
+			"there is no Confluence at url; use its base address, without a space or page")
 	case err == nil && me.Type == "":
 		return httpapi.Malformed(nil)
 	}
@@ -113,7 +175,8 @@ func (s *source) findSpace(ctx context.Context, key string) (id string, err erro
 		id = space.Key
 	}
 	if httpapi.IsNotFound(err) || err == nil && id == "" {
-		return "", connector.SettingErrorf(connector.WrongAddress, "spaces", "the account sees no space with the key %q; check spaces and edition, and give it access", key)
+		return "", connector.SettingErrorf(connector.WrongAddress, "spaces",
+			"the account sees no space with the key %q; check spaces and edition, and give it access", key)
 	}
 	return id, err
 }
@@ -129,11 +192,17 @@ func (s *source) Check(ctx context.Context) error {
 			_, err = s.readSpacePermissions(ctx, id)
 		}
 		if err != nil {
-			return httpapi.Explain(err, connector.MissingScope, "username",
-				"the account may not read the permissions of space "+key+"; make it an admin of the space, or set permissions to ignore")
+			return httpapi.Explain(
+				err,
+				connector.MissingScope,
+				"username",
+				"the account may not read the permissions of space "+key+"; make it an admin of the space, or set permissions to ignore",
+			)
 		}
 	}
-	return s.required.Check(func(id string) error { return s.get(ctx, s.membersPath(id), url.Values{"limit": {"1"}}, &struct{}{}) })
+	return s.required.Check(
+		func(id string) error { return s.get(ctx, s.membersPath(id), url.Values{"limit": {"1"}}, &struct{}{}) },
+	)
 }
 
 // Fetch implements connector.Connector. Pages are read in the storage format, because a rendered page would

@@ -13,16 +13,32 @@ import (
 
 func TestConformance_K6(t *testing.T) {
 	for edition, rounds := range map[string]int{cloud: 0, dataCenter: 0, legacy: 5} {
-		t.Run(edition, ct.Suite{Type: confluence.Type(), Inheritance: ct.Restrict, Wiki: true, Rounds: rounds, Start: func(t *testing.T, tree *ct.Tree) ct.Server {
-			values := startFake(t, tree, edition)
-			return ct.Server{Values: values, Mistakes: []ct.Mistake{
-				{Setting: "token", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "token"},
-				{Setting: "url", Value: values["url"] + "/spaces/Docs", Want: connector.WrongAddress, Mentions: "base address"},
-				{Setting: "spaces", Value: "Docs, HR", Want: connector.WrongAddress, Mentions: `"HR"`},
-				{Setting: "username", Value: "viewer", Want: connector.MissingScope, Mentions: "admin of the space"},
-				{Setting: "required_groups", Value: "ops, typo", Want: connector.WrongAddress, Mentions: `"typo"`},
-			}}
-		}}.Run)
+		t.Run(edition, ct.Suite{
+			Type:        confluence.Type(),
+			Inheritance: ct.Restrict,
+			Wiki:        true,
+			Rounds:      rounds,
+			Start: func(t *testing.T, tree *ct.Tree) ct.Server {
+				values := startFake(t, tree, edition)
+				return ct.Server{Values: values, Mistakes: []ct.Mistake{
+					{Setting: "token", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "token"},
+					{
+						Setting:  "url",
+						Value:    values["url"] + "/spaces/Docs",
+						Want:     connector.WrongAddress,
+						Mentions: "base address",
+					},
+					{Setting: "spaces", Value: "Docs, HR", Want: connector.WrongAddress, Mentions: `"HR"`},
+					{
+						Setting:  "username",
+						Value:    "viewer",
+						Want:     connector.MissingScope,
+						Mentions: "admin of the space",
+					},
+					{Setting: "required_groups", Value: "ops, typo", Want: connector.WrongAddress, Mentions: `"typo"`},
+				}}
+			},
+		}.Run)
 	}
 }
 
@@ -43,7 +59,9 @@ func TestAnAttachmentHasThePermissionsOfItsPage(t *testing.T) {
 			got = append(got, fmt.Sprint(item.Path, item.Access.Allow, content))
 			return err
 		})
-		if want := "Docs/HR/Pay/bands.pdf[[group:ops group:staff user:u0] [user:u3] [group:ops]]" + n.Content(); err != nil || len(got) != 1 || got[0] != want {
+		if want := "Docs/HR/Pay/bands.pdf[[group:ops group:staff user:u0] [user:u3] [group:ops]]" + n.Content(); err != nil ||
+			len(got) != 1 ||
+			got[0] != want {
 			t.Errorf("%s: got %q, %v, want %q", edition, got, err, want)
 		}
 	}
@@ -51,12 +69,17 @@ func TestAnAttachmentHasThePermissionsOfItsPage(t *testing.T) {
 
 func TestATokenThatExpiresDuringAListingFailsIt(t *testing.T) {
 	network, expired := ct.Loopback(t), false
-	c := ct.Open(t, confluence.Type(), startFake(t, ct.NewTree(), dataCenter), func(r *http.Request) (*http.Response, error) {
-		if expired = expired || strings.HasSuffix(r.URL.Path, "/content"); expired {
-			r.Header.Del("Authorization")
-		}
-		return network(r)
-	})
+	c := ct.Open(
+		t,
+		confluence.Type(),
+		startFake(t, ct.NewTree(), dataCenter),
+		func(r *http.Request) (*http.Response, error) {
+			if expired = expired || strings.HasSuffix(r.URL.Path, "/content"); expired {
+				r.Header.Del("Authorization")
+			}
+			return network(r)
+		},
+	)
 	if _, err := c.List(t.Context(), nil); connector.KindOf(err) != connector.WrongCredentials {
 		t.Error(err)
 	}
@@ -69,22 +92,30 @@ func TestADeletionThatShiftsPagesHidesNoOtherPage(t *testing.T) {
 	for i := range 5 {
 		tree.Put(ct.Node{Parent: ct.SyncedID, Name: fmt.Sprint(i)})
 	}
-	items := ct.List(t, ct.Open(t, confluence.Type(), startFake(t, tree, dataCenter), func(r *http.Request) (*http.Response, error) {
-		if r.URL.Query().Has("start") && r.URL.Query().Has("spaceKey") {
-			first.Deleted = true
-			tree.Put(first)
-		}
-		return network(r)
-	}))
+	items := ct.List(
+		t,
+		ct.Open(t, confluence.Type(), startFake(t, tree, dataCenter), func(r *http.Request) (*http.Response, error) {
+			if r.URL.Query().Has("start") && r.URL.Query().Has("spaceKey") {
+				first.Deleted = true
+				tree.Put(first)
+			}
+			return network(r)
+		}),
+	)
 	if len(items) != 8 {
 		t.Error(items)
 	}
 }
 
 func TestThrottlingWithStatus403(t *testing.T) {
-	c := ct.Open(t, confluence.Type(), connector.Values{"url": "http://127.0.0.1", "spaces": "HR", "token": token}, func(r *http.Request) (*http.Response, error) {
-		return ct.Respond(r, http.StatusForbidden, "", "Retry-After", "5")
-	})
+	c := ct.Open(
+		t,
+		confluence.Type(),
+		connector.Values{"url": "http://127.0.0.1", "spaces": "HR", "token": token},
+		func(r *http.Request) (*http.Response, error) {
+			return ct.Respond(r, http.StatusForbidden, "", "Retry-After", "5")
+		},
+	)
 	if err := c.Check(t.Context()); connector.KindOf(err) != connector.Throttled {
 		t.Error(err)
 	}
@@ -96,11 +127,18 @@ func TestItemsAreVerifiedWithoutTheSearchIndex_K6(t *testing.T) {
 		parent := tree.Put(ct.Node{Parent: ct.SyncedID, Name: "HR", IsFolder: true, Readers: []string{"group:ops"}})
 		page := tree.Put(ct.Node{Parent: parent, Name: "Pay", IsFolder: true, Readers: []string{"user:u3@example.com"}})
 		attachment := "att" + tree.Put(ct.Node{Parent: page, Name: "bands.pdf"})
-		moved, deleted := tree.Put(ct.Node{Parent: ct.OtherID, Name: "moved"}), tree.Put(ct.Node{Parent: ct.SyncedID, Name: "deleted", Deleted: true})
+		moved, deleted := tree.Put(ct.Node{Parent: ct.OtherID, Name: "moved"}), tree.Put(ct.Node{
+			Parent:  ct.SyncedID,
+			Name:    "deleted",
+			Deleted: true,
+		})
 		values := ct.With(startFake(t, tree, edition), "user_id", "account", "required_groups", "staff")
 		verify := func(values connector.Values, network ct.Transport) (got string, err error) {
-			err = ct.Open(t, confluence.Type(), values, network).(connector.Verifier).Verify(t.Context(), []string{page, attachment, moved, deleted},
-				func(item connector.Item) error { got += fmt.Sprint(item.ID, item.Access.Allow); return nil })
+			err = ct.Open(t, confluence.Type(), values, network).(connector.Verifier).Verify(
+				t.Context(),
+				[]string{page, attachment, moved, deleted},
+				func(item connector.Item) error { got += fmt.Sprint(item.ID, item.Access.Allow); return nil },
+			)
 			return got, err
 		}
 		const readers = "[[group:ops group:staff user:u0] [group:staff] [user:u3] [group:ops]]"
@@ -122,12 +160,22 @@ func TestItemsAreVerifiedWithoutTheSearchIndex_K6(t *testing.T) {
 }
 
 func TestMembersWithoutAnEmailAddressAreReported_K6(t *testing.T) {
-	c, warnings := ct.OpenWithWarnings(t, confluence.Type(), startFake(t, ct.NewTree(), cloud), func(r *http.Request) (*http.Response, error) {
-		return ct.Respond(r, http.StatusOK, `{"results": [{"type": "known", "accountId": "a", "email": "a@example.com"},
-			{"type": "known", "accountId": "b", "email": ""}, {"type": "known", "accountId": "c", "accountType": "app"}]}`)
-	})
+	c, warnings := ct.OpenWithWarnings(
+		t,
+		confluence.Type(),
+		startFake(t, ct.NewTree(), cloud),
+		func(r *http.Request) (*http.Response, error) {
+			return ct.Respond(
+				r,
+				http.StatusOK,
+				`{"results": [{"type": "known", "accountId": "a", "email": "a@example.com"},
+			{"type": "known", "accountId": "b", "email": ""}, {"type": "known", "accountId": "c", "accountType": "app"}]}`,
+			)
+		},
+	)
 	members, err := c.(connector.GroupReader).Members(t.Context(), "staff")
-	if got := warnings.String(); len(members) != 1 || err != nil || !strings.Contains(got, "1 of the 2 members") || !strings.Contains(got, "user_id") {
+	if got := warnings.String(); len(members) != 1 || err != nil || !strings.Contains(got,
+		"1 of the 2 members") || !strings.Contains(got, "user_id") {
 		t.Error(members, err, got)
 	}
 }

@@ -59,7 +59,8 @@ func (s *source) Changes(ctx context.Context, cursor string, yield func(connecto
 	if err != nil {
 		return "", connector.Errorf(connector.CursorExpired, "the cursor is not a time")
 	}
-	return s.list(ctx, fmt.Sprintf(` and lastmodified >= now("-%dm")`, (max(time.Since(since), 0)+overlap)/time.Minute), yield)
+	return s.list(ctx, fmt.Sprintf(` and lastmodified >= now("-%dm")`,
+		(max(time.Since(since), 0)+overlap)/time.Minute), yield)
 }
 
 // list reports the content that matches a CQL condition, which starts with "and" unless it is empty.
@@ -92,7 +93,12 @@ func (r *reader) listSpace(ctx context.Context, condition string) error {
 	for _, kind := range []string{"page", "blogpost"} {
 		path, query := searchPath, r.search("type = "+kind+condition)
 		if !r.cloud && condition == "" { // unlike a search, this listing is whole while the index is rebuilt
-			path, query = "/rest/api/content", url.Values{"spaceKey": {r.key}, "type": {kind}, "expand": query["expand"], "limit": query["limit"]}
+			path, query = "/rest/api/content", url.Values{
+				"spaceKey": {r.key},
+				"type":     {kind},
+				"expand":   query["expand"],
+				"limit":    query["limit"],
+			}
 		}
 		if err := each(ctx, r.source, path, query, func(c content) error { return r.yieldPage(ctx, c) }); err != nil {
 			return err
@@ -115,7 +121,11 @@ func (r *reader) search(condition string) url.Values {
 	if r.permissions {
 		expand += ",restrictions.read.restrictions.user,restrictions.read.restrictions.group"
 	}
-	return url.Values{"cql": {`space = "` + r.key + `" and ` + condition + " order by created"}, "expand": {expand}, "limit": {"100"}}
+	return url.Values{
+		"cql":    {`space = "` + r.key + `" and ` + condition + " order by created"},
+		"expand": {expand},
+		"limit":  {"100"},
+	}
 }
 
 // remember records the place and the restriction of a page.
@@ -148,7 +158,13 @@ func (r *reader) yieldAttachment(ctx context.Context, c content) error {
 		return nil
 	}
 	if _, ok := r.places[page]; !ok {
-		if err := each(ctx, r.source, searchPath, r.search("id = "+page), func(c content) error { return r.remember(ctx, c) }); err != nil {
+		if err := each(
+			ctx,
+			r.source,
+			searchPath,
+			r.search("id = "+page),
+			func(c content) error { return r.remember(ctx, c) },
+		); err != nil {
 			return err
 		}
 	}
@@ -163,7 +179,11 @@ func (r *reader) yieldAttachment(ctx context.Context, c content) error {
 	if !strings.HasPrefix(download, "/") {
 		return httpapi.Malformed(nil)
 	}
-	return r.yieldItem(ctx, c, p, connector.Item{Path: filepaths.Join(p.path, c.Title), Ref: download, Size: c.Extensions.FileSize})
+	return r.yieldItem(ctx, c, p, connector.Item{
+		Path: filepaths.Join(p.path, c.Title),
+		Ref:  download,
+		Size: c.Extensions.FileSize,
+	})
 }
 
 // yieldItem completes an item.

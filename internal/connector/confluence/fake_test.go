@@ -31,7 +31,13 @@ type fake struct {
 func startFake(t *testing.T, tree *ct.Tree, edition string) connector.Values {
 	address := ct.Serve(t, (&fake{tree, edition}).serve)
 	if edition == cloud {
-		return connector.Values{"url": address, "edition": "cloud", "spaces": ct.Synced, "username": "sync@example.com", "token": token}
+		return connector.Values{
+			"url":      address,
+			"edition":  "cloud",
+			"spaces":   ct.Synced,
+			"username": "sync@example.com",
+			"token":    token,
+		}
 	}
 	return connector.Values{"url": address + "/wiki", "spaces": ct.Synced, "token": token}
 }
@@ -117,7 +123,12 @@ func (f *fake) body(id string) any {
 	if !ok {
 		return nil
 	}
-	return ct.Object{"id": id, "status": "current", "title": n.Name, "body": ct.Object{"storage": ct.Object{"representation": "storage", "value": "<p>" + n.Content() + "</p>"}}}
+	return ct.Object{
+		"id":     id,
+		"status": "current",
+		"title":  n.Name,
+		"body":   ct.Object{"storage": ct.Object{"representation": "storage", "value": "<p>" + n.Content() + "</p>"}},
+	}
 }
 
 func (f *fake) answerCloud(r *http.Request, path string) any {
@@ -127,10 +138,18 @@ func (f *fake) answerCloud(r *http.Request, path string) any {
 	case path == "/api/v2/spaces":
 		return ct.Object{"results": []ct.Object{}}
 	case path == "/api/v2/spaces/"+ct.SyncedID+"/permissions":
-		grants := []ct.Object{{"id": "0", "principal": ct.Object{"type": "user", "id": "u3"}, "operation": ct.Object{"key": "create", "targetType": "comment"}}}
+		grants := []ct.Object{{
+			"id":        "0",
+			"principal": ct.Object{"type": "user", "id": "u3"},
+			"operation": ct.Object{"key": "create", "targetType": "comment"},
+		}}
 		for _, p := range f.tree.Readers(ct.SyncedID, ct.Restrict)[0] {
 			kind, _, _ := strings.Cut(p, ":")
-			grants = append(grants, ct.Object{"id": p, "principal": ct.Object{"type": kind, "id": shortName(p)}, "operation": ct.Object{"key": "read", "targetType": "space"}})
+			grants = append(grants, ct.Object{
+				"id":        p,
+				"principal": ct.Object{"type": kind, "id": shortName(p)},
+				"operation": ct.Object{"key": "read", "targetType": "space"},
+			})
 		}
 		results, next := ct.PageAt(grants, r.FormValue("cursor"))
 		if next == "" {
@@ -168,7 +187,10 @@ func (f *fake) answerDataCenter(r *http.Request, path string) any {
 			if strings.HasPrefix(p, "user:") {
 				subject = ct.Object{"type": "user", "userKey": "key-" + shortName(p)}
 			}
-			grants = append(grants, ct.Object{"subject": subject, "operation": ct.Object{"operationKey": "read", "targetType": "space"}})
+			grants = append(grants, ct.Object{
+				"subject":   subject,
+				"operation": ct.Object{"operationKey": "read", "targetType": "space"},
+			})
 		}
 		return grants
 	case path == "/rpc/json-rpc/confluenceservice-v2" && f.edition == legacy:
@@ -176,7 +198,10 @@ func (f *fake) answerDataCenter(r *http.Request, path string) any {
 			kind, _, _ := strings.Cut(p, ":")
 			grants = append(grants, ct.Object{kind + "Name": shortName(p)})
 		}
-		return ct.Object{"result": []ct.Object{{"type": "VIEWSPACE", "spacePermissions": grants}, {"type": "COMMENT", "spacePermissions": []ct.Object{{"userName": "u3"}}}}}
+		return ct.Object{"result": []ct.Object{{"type": "VIEWSPACE", "spacePermissions": grants}, {
+			"type":             "COMMENT",
+			"spacePermissions": []ct.Object{{"userName": "u3"}},
+		}}}
 	case strings.HasPrefix(path, "/rest/mobile/1.0/profile/"):
 		return ct.Object{"email": parts[5] + "@example.com"}
 	case strings.HasPrefix(path, "/rest/api/content/") && r.FormValue("expand") == "body.storage":
@@ -206,7 +231,12 @@ func (f *fake) restriction(n ct.Node, start string) ct.Object {
 		page, _ := ct.PageAt(all, start)
 		return ct.Object{"results": page, "start": ct.Number(start), "limit": ct.PageSize, "size": len(page)}
 	}
-	return ct.Object{"operation": "read", "restrictions": ct.Object{"user": results(users), "group": results(groups)}, "_expandable": ct.Object{}, "_links": ct.Object{}}
+	return ct.Object{
+		"operation":    "read",
+		"restrictions": ct.Object{"user": results(users), "group": results(groups)},
+		"_expandable":  ct.Object{},
+		"_links":       ct.Object{},
+	}
 }
 
 func kind(n ct.Node) string {
@@ -217,8 +247,14 @@ func kind(n ct.Node) string {
 }
 
 func (f *fake) content(n ct.Node, expand string) ct.Object {
-	c := ct.Object{"id": n.ID, "type": kind(n), "status": "current", "title": n.Name,
-		"version": ct.Object{"number": n.Edited, "when": n.Modified(), "minorEdit": false}, "_links": ct.Object{"webui": "/x/" + n.ID}}
+	c := ct.Object{
+		"id":      n.ID,
+		"type":    kind(n),
+		"status":  "current",
+		"title":   n.Name,
+		"version": ct.Object{"number": n.Edited, "when": n.Modified(), "minorEdit": false},
+		"_links":  ct.Object{"webui": "/x/" + n.ID},
+	}
 	if kind(n) == "attachment" {
 		c["id"], c["container"], c["extensions"] = "att"+n.ID, ct.Object{"id": n.Parent}, ct.Object{"fileSize": 1}
 		c["_links"] = ct.Object{"download": "/download/attachments/" + n.Parent + "/att" + n.ID + "?version=1&api=v2"}
@@ -226,7 +262,12 @@ func (f *fake) content(n ct.Node, expand string) ct.Object {
 	}
 	ancestors, lineage := []ct.Object{}, f.tree.Lineage(n.ID)
 	for i := 2; i < len(lineage)-1; i++ {
-		ancestors = append(ancestors, ct.Object{"id": lineage[i].ID, "type": "page", "status": "current", "title": lineage[i].Name})
+		ancestors = append(ancestors, ct.Object{
+			"id":     lineage[i].ID,
+			"type":   "page",
+			"status": "current",
+			"title":  lineage[i].Name,
+		})
 	}
 	if c["ancestors"] = ancestors; strings.Contains(expand, "restrictions.read.restrictions.user") {
 		c["restrictions"] = ct.Object{"read": f.restriction(n, "")}
@@ -234,7 +275,9 @@ func (f *fake) content(n ct.Node, expand string) ct.Object {
 	return c
 }
 
-var cql = regexp.MustCompile(`^space = "(\w+)" and (type|id) = (\w+)( and lastmodified >= now\("-\d+m"\))? order by created$`)
+var cql = regexp.MustCompile(
+	`^space = "(\w+)" and (type|id) = (\w+)( and lastmodified >= now\("-\d+m"\))? order by created$`,
+)
 
 // list answers a search, or Data Center's listing. The last five revisions count as recent.
 func (f *fake) list(r *http.Request) any {
@@ -246,7 +289,8 @@ func (f *fake) list(r *http.Request) any {
 		return nil
 	}
 	nodes := slices.DeleteFunc(f.tree.Nodes(), func(n ct.Node) bool {
-		return !strings.HasPrefix(f.tree.Path(n.ID), query[1]+"/") || query[3] != kind(n) && query[3] != n.ID || query[4] != "" && n.Edited <= f.tree.Revision()-5
+		return !strings.HasPrefix(f.tree.Path(n.ID), query[1]+"/") || query[3] != kind(n) && query[3] != n.ID ||
+			query[4] != "" && n.Edited <= f.tree.Revision()-5
 	})
 	next := ""
 	if f.edition == cloud {

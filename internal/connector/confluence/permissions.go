@@ -77,8 +77,17 @@ func (s *source) readRestriction(ctx context.Context, id string) (readers *acl.L
 	const maxEntries = 5000
 	for start := 0; start < maxEntries; {
 		var page restriction
-		query := url.Values{"expand": {"restrictions.user,restrictions.group"}, "start": {strconv.Itoa(start)}, "limit": {"100"}}
-		if err := s.get(ctx, "/rest/api/content/"+url.PathEscape(id)+"/restriction/byOperation/read", query, &page); err != nil {
+		query := url.Values{
+			"expand": {"restrictions.user,restrictions.group"},
+			"start":  {strconv.Itoa(start)},
+			"limit":  {"100"},
+		}
+		if err := s.get(
+			ctx,
+			"/rest/api/content/"+url.PathEscape(id)+"/restriction/byOperation/read",
+			query,
+			&page,
+		); err != nil {
 			return nil, err
 		}
 		if !page.isExpanded() {
@@ -103,18 +112,24 @@ func (s *source) readSpacePermissions(ctx context.Context, id string) (readers a
 		Principal struct{ Type, ID string }
 		Operation struct{ Key, TargetType string }
 	}
-	err = each(ctx, s, "/api/v2/spaces/"+url.PathEscape(id)+"/permissions", url.Values{"limit": {"250"}}, func(g grant) error {
-		switch {
-		case g.Operation.Key != "read" || g.Operation.TargetType != "space":
-		case g.Principal.Type == "user":
-			return s.addUsers(ctx, &readers, user{AccountID: g.Principal.ID})
-		case g.Principal.Type == "group":
-			readers.Add(s.groupPrincipal(group{ID: g.Principal.ID}))
-		default:
-			readers.Add("")
-		}
-		return nil
-	})
+	err = each(
+		ctx,
+		s,
+		"/api/v2/spaces/"+url.PathEscape(id)+"/permissions",
+		url.Values{"limit": {"250"}},
+		func(g grant) error {
+			switch {
+			case g.Operation.Key != "read" || g.Operation.TargetType != "space":
+			case g.Principal.Type == "user":
+				return s.addUsers(ctx, &readers, user{AccountID: g.Principal.ID})
+			case g.Principal.Type == "group":
+				readers.Add(s.groupPrincipal(group{ID: g.Principal.ID}))
+			default:
+				readers.Add("")
+			}
+			return nil
+		},
+	)
 	return readers, err
 }
 
@@ -142,18 +157,33 @@ func (s *source) readDataCenterPermissions(ctx context.Context, key string) (rea
 
 // readLegacyPermissions uses JSON-RPC, the only way before Data Center 9.1.
 func (s *source) readLegacyPermissions(ctx context.Context, key string) (readers acl.List, err error) {
-	request, _ := json.Marshal(map[string]any{"jsonrpc": "2.0", "id": 1, "method": "getSpacePermissionSets", "params": []string{key}}) // it cannot fail
+	// it cannot fail
+	request, _ := json.Marshal(map[string]any{
+		"jsonrpc": "2.0",
+		"id":      1,
+		"method":  "getSpacePermissionSets",
+		"params":  []string{key},
+	})
 	var response struct {
 		Result []struct {
 			Type             string
 			SpacePermissions []struct{ UserName, GroupName string }
 		}
 	}
-	err = s.api.JSON(ctx, httpapi.Request{Method: http.MethodPost, URL: "/rpc/json-rpc/confluenceservice-v2", Body: request,
-		Header: http.Header{"Content-Type": {"application/json"}}}, &response)
-	if connector.KindOf(err) == connector.MissingScope || httpapi.IsNotFound(err) || err == nil && response.Result == nil {
-		return readers, connector.SettingErrorf(connector.MissingScope, "username",
-			"before Data Center 9.1, reading the permissions of space %s needs an admin of the space and the Remote API enabled; or set permissions to ignore", key)
+	err = s.api.JSON(ctx, httpapi.Request{
+		Method: http.MethodPost,
+		URL:    "/rpc/json-rpc/confluenceservice-v2",
+		Body:   request,
+		Header: http.Header{"Content-Type": {"application/json"}},
+	}, &response)
+	if connector.KindOf(err) == connector.MissingScope || httpapi.IsNotFound(err) ||
+		err == nil && response.Result == nil {
+		return readers, connector.SettingErrorf(
+			connector.MissingScope,
+			"username",
+			"before Data Center 9.1, reading the permissions of space %s needs an admin of the space and the Remote API enabled; or set permissions to ignore",
+			key,
+		)
 	}
 	for _, set := range response.Result {
 		for _, p := range set.SpacePermissions {
@@ -231,7 +261,8 @@ func (s *source) Members(ctx context.Context, id string) ([]string, error) {
 	var members acl.List
 	seen := map[user]bool{}
 	err := each(ctx, s, s.membersPath(id), url.Values{"limit": {"200"}}, func(u user) error {
-		if seen[u] || s.byEmail && u.AccountType == "app" && u.Email == "" { // apps have no email address, and do not sign in
+		if seen[u] ||
+			s.byEmail && u.AccountType == "app" && u.Email == "" { // apps have no email address, and do not sign in
 			return nil
 		}
 		seen[u] = true
@@ -243,8 +274,15 @@ func (s *source) Members(ctx context.Context, id string) ([]string, error) {
 		return nil, err
 	}
 	if n := members.Unmapped(); n > 0 && s.byEmail {
-		s.warn(fmt.Sprintf("Confluence hides the email addresses of %d of the %d members of group %.100q, so they find nothing; "+
-			"make their addresses visible, or set user_id to account", n, len(seen), id))
+		s.warn(
+			fmt.Sprintf(
+				"Confluence hides the email addresses of %d of the %d members of group %.100q, so they find nothing; "+
+					"make their addresses visible, or set user_id to account",
+				n,
+				len(seen),
+				id,
+			),
+		)
 	}
 	return members.Principals(), nil
 }

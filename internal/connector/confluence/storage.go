@@ -11,7 +11,9 @@ import (
 func toHTML(title, storage string) string {
 	var c converter
 	title = html.EscapeString(title)
-	c.out.WriteString("<!DOCTYPE html><html><head><title>" + title + "</title></head><body><main><h1>" + title + "</h1>")
+	c.out.WriteString(
+		"<!DOCTYPE html><html><head><title>" + title + "</title></head><body><main><h1>" + title + "</h1>",
+	)
 	tokens := html.NewTokenizer(strings.NewReader(storage))
 	tokens.AllowCDATA(true)
 	for tokens.Next() != html.ErrorToken {

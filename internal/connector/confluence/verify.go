@@ -107,7 +107,12 @@ func (s *source) getRecord(ctx context.Context, id string) (*record, error) {
 func (r *reader) yieldVerified(ctx context.Context, id string, page *record) error {
 	if r.cloud && r.permissions && page.Type == "page" {
 		var ancestors results[struct{ ID string }]
-		if err := r.get(ctx, "/api/v2/pages/"+url.PathEscape(page.ID)+"/ancestors", url.Values{"limit": {strconv.Itoa(maxAncestors)}}, &ancestors); err != nil {
+		if err := r.get(
+			ctx,
+			"/api/v2/pages/"+url.PathEscape(page.ID)+"/ancestors",
+			url.Values{"limit": {strconv.Itoa(maxAncestors)}},
+			&ancestors,
+		); err != nil {
 			return err
 		}
 		if page.Ancestors = ancestors.Results; page.Ancestors == nil || len(page.Ancestors) >= maxAncestors {

@@ -33,7 +33,10 @@ func subset(rng *rand.Rand, list []string) []string {
 
 // name returns a new name, with characters that need escaping in URLs, XML and queries.
 func (m mutator) name(isFolder bool) string {
-	name := pick(m.rng, []string{"plan", "a b+c", "100% #1?", "R&D's <x>", "Cafe\u0301", "報告", "a=b;c,d", "%41", skipped + "lock"})
+	name := pick(
+		m.rng,
+		[]string{"plan", "a b+c", "100% #1?", "R&D's <x>", "Cafe\u0301", "報告", "a=b;c,d", "%41", skipped + "lock"},
+	)
 	name += fmt.Sprint(" ", m.tree.Revision())
 	if isFolder {
 		return name

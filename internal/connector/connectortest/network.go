@@ -43,7 +43,12 @@ func Open(t testing.TB, typ connector.Type, values connector.Values, transport T
 }
 
 // OpenWithWarnings is [Open] that also collects the connector's warnings, one on each line.
-func OpenWithWarnings(t testing.TB, typ connector.Type, values connector.Values, transport Transport) (connector.Connector, *strings.Builder) {
+func OpenWithWarnings(
+	t testing.TB,
+	typ connector.Type,
+	values connector.Values,
+	transport Transport,
+) (connector.Connector, *strings.Builder) {
 	t.Helper()
 	var mu sync.Mutex
 	warnings := &strings.Builder{}
@@ -52,8 +57,12 @@ func OpenWithWarnings(t testing.TB, typ connector.Type, values connector.Values,
 		defer mu.Unlock()
 		warnings.WriteString(message + "\n")
 	}
-	c, err := typ.Open(connector.Config{Values: values, Client: &http.Client{Transport: transport}, Warn: warn,
-		Sleep: func(ctx context.Context, _ time.Duration) error { return ctx.Err() }})
+	c, err := typ.Open(connector.Config{
+		Values: values,
+		Client: &http.Client{Transport: transport},
+		Warn:   warn,
+		Sleep:  func(ctx context.Context, _ time.Duration) error { return ctx.Err() },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +106,12 @@ func Read(ctx context.Context, c connector.Connector, item connector.Item) (stri
 
 // Respond makes a response with pairs of header names and values.
 func Respond(req *http.Request, status int, body string, header ...string) (*http.Response, error) {
-	resp := &http.Response{StatusCode: status, Request: req, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body))}
+	resp := &http.Response{
+		StatusCode: status,
+		Request:    req,
+		Header:     http.Header{},
+		Body:       io.NopCloser(strings.NewReader(body)),
+	}
 	for i := 0; i < len(header); i += 2 {
 		resp.Header.Set(header[i], header[i+1])
 	}

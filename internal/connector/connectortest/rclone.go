@@ -24,8 +24,23 @@ func Rclone(t testing.TB, args ...string) (address string, refresh func()) {
 	if program == "" {
 		t.Skip("GRANARY_TEST_RCLONE is not set")
 	}
-	cmd := exec.CommandContext(t.Context(), program, slices.Concat([]string{"serve"}, args,
-		[]string{"--addr", "127.0.0.1:0", "--rc", "--rc-addr", "127.0.0.1:0", "--rc-user", "test", "--rc-pass", "test", "--config", ""})...)
+	cmd := exec.CommandContext(t.Context(), program, slices.Concat(
+		[]string{"serve"},
+		args,
+		[]string{
+			"--addr",
+			"127.0.0.1:0",
+			"--rc",
+			"--rc-addr",
+			"127.0.0.1:0",
+			"--rc-user",
+			"test",
+			"--rc-pass",
+			"test",
+			"--config",
+			"",
+		},
+	)...)
 	cmd.Env = []string{"HOME=" + t.TempDir()}
 	log, err := cmd.StderrPipe()
 	if err == nil {

@@ -92,12 +92,23 @@ func (s Suite) testCheck(t *testing.T, server Server) {
 		values := With(server.Values, m.Setting, m.Value)
 		err := Open(t, s.Type, values, network).Check(t.Context())
 		if connector.KindOf(err) != m.Want || !strings.Contains(err.Error(), m.Mentions) {
-			t.Errorf("wrong %s: got %s %q, want %s that mentions %q", m.Setting, connector.KindOf(err), err, m.Want, m.Mentions)
+			t.Errorf("wrong %s: got %s %q, want %s that mentions %q",
+				m.Setting, connector.KindOf(err), err, m.Want, m.Mentions)
 		}
 		s.checkNoSecret(t, values, fmt.Sprintf("%+v", err))
 	}
 	refused := errors.New("refused by the address guard")
-	if err := Open(t, s.Type, server.Values, func(*http.Request) (*http.Response, error) { return nil, refused }).Check(t.Context()); !errors.Is(err, refused) {
+	if err := Open(
+		t,
+		s.Type,
+		server.Values,
+		func(*http.Request) (*http.Response, error) { return nil, refused },
+	).Check(
+		t.Context(),
+	); !errors.Is(
+		err,
+		refused,
+	) {
 		t.Errorf("the client's error is lost: %v", err)
 	}
 }
@@ -113,14 +124,16 @@ func (s Suite) checkNoSecret(t *testing.T, values connector.Values, text string)
 
 func (s Suite) testThrottling(t *testing.T, server Server) {
 	network, retryAfter, waited := Loopback(t), "", time.Duration(0)
-	c, err := s.Type.Open(connector.Config{Values: server.Values,
-		Sleep: func(_ context.Context, d time.Duration) error { waited, retryAfter = waited+d, ""; return nil },
+	c, err := s.Type.Open(connector.Config{
+		Values: server.Values,
+		Sleep:  func(_ context.Context, d time.Duration) error { waited, retryAfter = waited+d, ""; return nil },
 		Client: &http.Client{Transport: Transport(func(req *http.Request) (*http.Response, error) {
 			if retryAfter != "" {
 				return Respond(req, http.StatusTooManyRequests, "", "Retry-After", retryAfter)
 			}
 			return network(req)
-		})}})
+		})},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +143,10 @@ func (s Suite) testThrottling(t *testing.T, server Server) {
 	}
 	retryAfter = "3600"
 	_, err = c.List(t.Context(), func(connector.Item) error { return nil })
-	if e, ok := errors.AsType[*connector.Error](err); !ok || e.Kind != connector.Throttled || e.RetryAfter != time.Hour {
+	if e, ok := errors.AsType[*connector.Error](
+		err,
+	); !ok || e.Kind != connector.Throttled ||
+		e.RetryAfter != time.Hour {
 		t.Errorf("a long wait is not left to the caller: %#v", err)
 	}
 }
@@ -138,15 +154,17 @@ func (s Suite) testThrottling(t *testing.T, server Server) {
 // testQuota allows one request a minute, and sends no Retry-After.
 func (s Suite) testQuota(t *testing.T, server Server) {
 	network, sinceLast := Loopback(t), time.Minute
-	c, err := s.Type.Open(connector.Config{Values: server.Values,
-		Sleep: func(_ context.Context, d time.Duration) error { sinceLast += d; return nil },
+	c, err := s.Type.Open(connector.Config{
+		Values: server.Values,
+		Sleep:  func(_ context.Context, d time.Duration) error { sinceLast += d; return nil },
 		Client: &http.Client{Transport: Transport(func(req *http.Request) (*http.Response, error) {
 			if sinceLast < time.Minute {
 				return Respond(req, http.StatusTooManyRequests, "")
 			}
 			sinceLast = 0
 			return network(req)
-		})}})
+		})},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +211,12 @@ func (s Suite) testFetches(t *testing.T, tree *Tree, server Server) {
 		}
 		server.Publish()
 		m.fetches = 0
-		if err := m.sync(t.Context(), Open(t, s.Type, server.Values, network), i == 3); err != nil || m.fetches != want {
+		if err := m.sync(
+			t.Context(),
+			Open(t, s.Type, server.Values, network),
+			i == 3,
+		); err != nil ||
+			m.fetches != want {
 			t.Fatalf("run %d fetched %d items, want %d: %v", i, m.fetches, want, err)
 		}
 	}
@@ -219,7 +242,12 @@ func (s Suite) testFetches(t *testing.T, tree *Tree, server Server) {
 	tree.Put(n)
 	server.Publish()
 	for path, item := range items {
-		if content, err := Read(t.Context(), c, item); strings.HasSuffix(path, n.Name) && connector.KindOf(err) != connector.Gone && content != n.Content() {
+		if content, err := Read(
+			t.Context(),
+			c,
+			item,
+		); strings.HasSuffix(path, n.Name) && connector.KindOf(err) != connector.Gone &&
+			content != n.Content() {
 			t.Errorf("fetching a deleted item gave %q, %v", content, err)
 		}
 	}
@@ -246,12 +274,14 @@ func (s Suite) testEveryFault(t *testing.T, server Server) {
 				}
 				listed[item.Path] = true
 				if item.Warning == "" && fmt.Sprint(item.Access) != fmt.Sprint(want[item.Path].Access) {
-					t.Errorf("fault %d in %s gave %q the access %v, want %v", f, broken, item.Path, item.Access, want[item.Path].Access)
+					t.Errorf("fault %d in %s gave %q the access %v, want %v",
+						f, broken, item.Path, item.Access, want[item.Path].Access)
 				}
 				return nil
 			})
 			if err == nil && len(listed) != len(want) {
-				t.Errorf("fault %d in %s left a complete listing with %d of %d items", f, broken, len(listed), len(want))
+				t.Errorf("fault %d in %s left a complete listing with %d of %d items",
+					f, broken, len(listed), len(want))
 			}
 			reached = requests >= target
 		}
@@ -261,7 +291,12 @@ func (s Suite) testEveryFault(t *testing.T, server Server) {
 // testConvergence alternates random changes with runs that are disturbed, and with runs that are not.
 func (s Suite) testConvergence(t *testing.T, tree *Tree, server Server, rng *rand.Rand) {
 	network, m, changes := Loopback(t), &mirror{items: map[string]stored{}}, mutator{tree, rng}
-	restricted := tree.Put(Node{Parent: SyncedID, Name: "restricted", IsFolder: true, Readers: []string{"user:u1@example.com"}})
+	restricted := tree.Put(Node{
+		Parent:   SyncedID,
+		Name:     "restricted",
+		IsFolder: true,
+		Readers:  []string{"user:u1@example.com"},
+	})
 	tree.Put(Node{Parent: restricted, Name: "inherits.txt"})
 	tree.Put(Node{Parent: SyncedID, Name: "more readers than a page holds.txt", Readers: users()})
 	for round := range cmp.Or(s.Rounds, 15) {

@@ -48,9 +48,20 @@ type Tree struct {
 
 // NewTree returns a tree with one file in the synced folder, which is never changed.
 func NewTree() *Tree {
-	t := &Tree{nodes: map[string]Node{}, groups: map[string][]string{"staff": {"user:u1@example.com", "user:u2@example.com"}, "ops": {"user:u3@example.com"}}}
+	t := &Tree{
+		nodes: map[string]Node{},
+		groups: map[string][]string{
+			"staff": {"user:u1@example.com", "user:u2@example.com"},
+			"ops":   {"user:u3@example.com"},
+		},
+	}
 	t.Put(Node{IsFolder: true, Name: "root", Readers: []string{"user:u0@example.com"}})
-	t.Put(Node{IsFolder: true, Parent: RootID, Name: Synced, Readers: []string{"group:staff", "group:ops", "user:u0@example.com"}})
+	t.Put(Node{
+		IsFolder: true,
+		Parent:   RootID,
+		Name:     Synced,
+		Readers:  []string{"group:staff", "group:ops", "user:u0@example.com"},
+	})
 	t.Put(Node{IsFolder: true, Parent: RootID, Name: "Docs2", Readers: []string{"user:u3@example.com"}})
 	t.Put(Node{Parent: SyncedID, Name: "readme.txt"})
 	return t
@@ -97,7 +108,9 @@ func (t *Tree) ExpireCursors() {
 func (t *Tree) Since(revision int) (changed []Node, expired bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	changed = slices.DeleteFunc(slices.Collect(maps.Values(t.nodes)), func(n Node) bool { return n.Changed <= revision })
+	changed = slices.DeleteFunc(slices.Collect(maps.Values(t.nodes)), func(n Node) bool {
+		return n.Changed <= revision
+	})
 	slices.SortFunc(changed, func(a, b Node) int { return cmp.Compare(a.Changed, b.Changed) })
 	return changed, revision < t.expired
 }

@@ -35,7 +35,8 @@ func parseKey(file string) (key accountKey, err error) {
 		key.signer, err = jwt.ParseRSAPrivateKeyFromPEM([]byte(key.PrivateKey))
 	}
 	if err != nil || key.Type != "service_account" || key.Email == "" || !strings.HasPrefix(key.TokenURI, "http") {
-		return key, connector.SettingErrorf(connector.InvalidSetting, "service_account_key", `service_account_key must be the content of a JSON key file of type "service_account"`)
+		return key, connector.SettingErrorf(connector.InvalidSetting, "service_account_key",
+			`service_account_key must be the content of a JSON key file of type "service_account"`)
 	}
 	return key, nil
 }
@@ -49,7 +50,13 @@ func (k accountKey) newClient(cfg connector.Config, base, user, scopes string) (
 	api.Classify = classify
 	api.Authorize, err = httpapi.OAuth(cfg, k.TokenURI, func() (url.Values, error) {
 		now := time.Now()
-		claims := jwt.MapClaims{"iss": k.Email, "aud": k.TokenURI, "scope": scopes, "iat": now.Unix(), "exp": now.Add(time.Hour).Unix()}
+		claims := jwt.MapClaims{
+			"iss":   k.Email,
+			"aud":   k.TokenURI,
+			"scope": scopes,
+			"iat":   now.Unix(),
+			"exp":   now.Add(time.Hour).Unix(),
+		}
 		if user != "" {
 			claims["sub"] = user
 		}

@@ -33,33 +33,59 @@ type fake struct {
 const foreignDrive = "foreign"
 
 func keyFile(key *rsa.PrivateKey, address string) string {
-	file, _ := json.Marshal(ct.Object{"type": "service_account", "client_email": "sync@project.example", "private_key_id": "1", "token_uri": address + "/token",
-		"private_key": string(pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}))})
+	file, _ := json.Marshal(ct.Object{
+		"type":           "service_account",
+		"client_email":   "sync@project.example",
+		"private_key_id": "1",
+		"token_uri":      address + "/token",
+		"private_key": string(pem.EncodeToMemory(&pem.Block{
+			Type:  "RSA PRIVATE KEY",
+			Bytes: x509.MarshalPKCS1PrivateKey(key),
+		})),
+	})
 	return string(file)
 }
 
 func startFake(t *testing.T, tree *ct.Tree, driveID string) connector.Values {
 	f := &fake{tree: tree, key: ct.NewKey(t), driveID: driveID}
 	address := ct.Serve(t, f.serve)
-	return connector.Values{"folder": "https://drive.google.com/drive/u/0/folders/" + ct.SyncedID + "?usp=sharing", "service_account_key": keyFile(f.key, address),
-		"directory_admin": "admin", "api_url": address, "directory_url": address}
+	return connector.Values{
+		"folder":              "https://drive.google.com/drive/u/0/folders/" + ct.SyncedID + "?usp=sharing",
+		"service_account_key": keyFile(f.key, address),
+		"directory_admin":     "admin",
+		"api_url":             address,
+		"directory_url":       address,
+	}
 }
 
 func fail(w http.ResponseWriter, status int, reason string) {
-	ct.WriteJSON(w, status, ct.Object{"error": ct.Object{"code": status, "message": reason, "errors": []ct.Object{{"domain": "global", "reason": reason}}}})
+	ct.WriteJSON(w, status, ct.Object{"error": ct.Object{
+		"code":    status,
+		"message": reason,
+		"errors":  []ct.Object{{"domain": "global", "reason": reason}},
+	}})
 }
 
 func (f *fake) serveToken(w http.ResponseWriter, r *http.Request) {
 	claims := jwt.MapClaims{}
-	_, err := jwt.ParseWithClaims(r.FormValue("assertion"), claims, func(*jwt.Token) (any, error) { return f.key.Public(), nil },
-		jwt.WithAudience("http://"+r.Host+"/token"), jwt.WithValidMethods([]string{"RS256"}), jwt.WithLeeway(time.Hour))
+	_, err := jwt.ParseWithClaims(
+		r.FormValue("assertion"),
+		claims,
+		func(*jwt.Token) (any, error) { return f.key.Public(), nil },
+		jwt.WithAudience("http://"+r.Host+"/token"),
+		jwt.WithValidMethods([]string{"RS256"}),
+		jwt.WithLeeway(time.Hour),
+	)
 	switch user, _ := claims.GetSubject(); {
 	case err != nil:
 		ct.WriteJSON(w, http.StatusBadRequest, ct.Object{"error": "invalid_grant"})
 	case user == "undelegated":
 		ct.WriteJSON(w, http.StatusUnauthorized, ct.Object{"error": "unauthorized_client"})
 	default:
-		ct.WriteJSON(w, http.StatusOK, ct.Object{"access_token": fmt.Sprint(user, ",", claims["scope"]), "expires_in": 3599})
+		ct.WriteJSON(w, http.StatusOK, ct.Object{
+			"access_token": fmt.Sprint(user, ",", claims["scope"]),
+			"expires_in":   3599,
+		})
 	}
 }
 
@@ -69,7 +95,9 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.URL.Path == "/token":
 		f.serveToken(w, r)
-	case isDrive != strings.Contains(scopes, "drive.readonly"), !isDrive && user != "admin", user == "viewer" && strings.HasSuffix(path, "/permissions"):
+	case isDrive != strings.Contains(scopes, "drive.readonly"),
+		!isDrive && user != "admin",
+		user == "viewer" && strings.HasSuffix(path, "/permissions"):
 		fail(w, http.StatusForbidden, "insufficientPermissions")
 	case !isDrive:
 		f.serveDirectory(w, r)
@@ -78,7 +106,10 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 	case r.FormValue("driveId") == foreignDrive:
 		fail(w, http.StatusForbidden, "teamDriveMembershipRequired")
 	case path == "changes/startPageToken":
-		ct.WriteJSON(w, http.StatusOK, ct.Object{"kind": "drive#startPageToken", "startPageToken": fmt.Sprint(f.tree.Revision())})
+		ct.WriteJSON(w, http.StatusOK, ct.Object{
+			"kind":           "drive#startPageToken",
+			"startPageToken": fmt.Sprint(f.tree.Revision()),
+		})
 	case path == "changes":
 		f.serveChanges(w, r)
 	case path == "files":
@@ -93,11 +124,18 @@ func (f *fake) hides(r *http.Request) bool {
 	if f.driveID == foreignDrive { // its changes are not in the account's own log
 		return r.FormValue("includeItemsFromAllDrives") != "true" || strings.HasSuffix(r.URL.Path, "/changes")
 	}
-	return f.driveID != "" && (r.FormValue("includeItemsFromAllDrives") != "true" || r.FormValue("driveId") != f.driveID)
+	return f.driveID != "" &&
+		(r.FormValue("includeItemsFromAllDrives") != "true" || r.FormValue("driveId") != f.driveID)
 }
 
 func (f *fake) file(n ct.Node) ct.Object {
-	file := ct.Object{"id": n.ID, "name": n.Name, "trashed": n.Deleted, "modifiedTime": n.Modified(), "webViewLink": "https://drive.example/" + n.ID}
+	file := ct.Object{
+		"id":           n.ID,
+		"name":         n.Name,
+		"trashed":      n.Deleted,
+		"modifiedTime": n.Modified(),
+		"webViewLink":  "https://drive.example/" + n.ID,
+	}
 	switch {
 	case n.IsFolder:
 		file["mimeType"] = "application/vnd.google-apps.folder"
@@ -108,7 +146,10 @@ func (f *fake) file(n ct.Node) ct.Object {
 	default:
 		file["mimeType"], file["md5Checksum"], file["size"] = "text/plain", fmt.Sprint(n.Edited), "1"
 	}
-	file["capabilities"] = ct.Object{"canListChildren": n.IsFolder && n.Name != "limited", "canReadDrive": f.driveID != "" && f.driveID != foreignDrive}
+	file["capabilities"] = ct.Object{
+		"canListChildren": n.IsFolder && n.Name != "limited",
+		"canReadDrive":    f.driveID != "" && f.driveID != foreignDrive,
+	}
 	if n.Parent != "" {
 		file["parents"] = []string{n.Parent}
 	}
@@ -156,7 +197,8 @@ func writeList(w http.ResponseWriter, kind, name string, page []ct.Object, next 
 func (f *fake) serveChildren(w http.ResponseWriter, r *http.Request) {
 	nodes, next := ct.PageAfter(slices.DeleteFunc(f.tree.Nodes(), func(n ct.Node) bool {
 		parent, _ := f.tree.Get(n.Parent)
-		return f.hides(r) || parent.Name == "limited" || r.FormValue("q") != "'"+n.Parent+"' in parents and trashed = false"
+		return f.hides(r) || parent.Name == "limited" ||
+			r.FormValue("q") != "'"+n.Parent+"' in parents and trashed = false"
 	}), r.FormValue("pageToken"))
 	var files []ct.Object
 	for _, n := range nodes {
@@ -220,7 +262,10 @@ func (f *fake) serveDirectory(w http.ResponseWriter, r *http.Request) {
 		for _, m := range members {
 			list = append(list, ct.Object{"primaryEmail": m[len("user:"):], "suspended": false})
 		}
-		page, next := ct.PageAt(append(list, ct.Object{"primaryEmail": "u1@example.com", "suspended": true}), r.FormValue("pageToken"))
+		page, next := ct.PageAt(
+			append(list, ct.Object{"primaryEmail": "u1@example.com", "suspended": true}),
+			r.FormValue("pageToken"),
+		)
 		writeList(w, "admin#directory#users", "users", page, next)
 		return
 	case "groups/all@example.com/members":

@@ -80,17 +80,29 @@ func (s *source) newReader(ctx context.Context, yield func(connector.Item) error
 	root, err := s.getFile(ctx, s.folder)
 	switch {
 	case httpapi.IsNotFound(err):
-		return nil, httpapi.Explain(err, connector.WrongAddress, "folder", "the account sees no such folder; check folder, and share it with the account")
+		return nil, httpapi.Explain(err, connector.WrongAddress, "folder",
+			"the account sees no such folder; check folder, and share it with the account")
 	case err != nil:
 		return nil, err
 	case root.MimeType != folderType || root.Trashed:
-		return nil, connector.SettingErrorf(connector.WrongAddress, "folder", "folder names a file, or a folder in the trash")
+		return nil, connector.SettingErrorf(connector.WrongAddress, "folder",
+			"folder names a file, or a folder in the trash")
 	}
-	return &reader{source: s, root: root, yield: yield, folders: map[string]file{}, inherited: map[string]acl.List{}}, nil
+	return &reader{
+		source:    s,
+		root:      root,
+		yield:     yield,
+		folders:   map[string]file{},
+		inherited: map[string]acl.List{},
+	}, nil
 }
 
 func (s *source) getFile(ctx context.Context, id string) (f file, err error) {
-	err = s.drive.JSON(ctx, httpapi.Request{URL: filePath(id), Query: url.Values{"fields": {fileFields}, "supportsAllDrives": {"true"}}}, &f)
+	err = s.drive.JSON(
+		ctx,
+		httpapi.Request{URL: filePath(id), Query: url.Values{"fields": {fileFields}, "supportsAllDrives": {"true"}}},
+		&f,
+	)
 	if err == nil && f.ID == "" {
 		err = httpapi.Malformed(nil)
 	}
@@ -127,7 +139,11 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 	if err := r.walk(ctx, r.root, ""); err != nil {
 		return "", err
 	}
-	if _, _, err := r.replay(ctx, token); err != nil || r.root.isInForeignDrive() { // the account's own log may miss changes there
+	if _, _, err := r.replay(
+		ctx,
+		token,
+	); err != nil ||
+		r.root.isInForeignDrive() { // the account's own log may miss changes there
 		return "", err
 	}
 	return r.root.ID + " " + token, nil
@@ -163,7 +179,8 @@ func (s *source) Changes(ctx context.Context, cursor string, yield func(connecto
 	case err != nil:
 		return "", err
 	case !complete:
-		return "", connector.Errorf(connector.CursorExpired, "a folder may have left or been closed, or the drive's members have changed")
+		return "", connector.Errorf(connector.CursorExpired,
+			"a folder may have left or been closed, or the drive's members have changed")
 	}
 	return r.root.ID + " " + token, nil
 }
@@ -177,14 +194,23 @@ type fileList struct {
 // walk reports the files below a folder.
 func (r *reader) walk(ctx context.Context, folder file, path string) error {
 	if folder.isClosed() {
-		r.warn(fmt.Sprintf("the folder %.200q has limited access, so its files are left out; to sync them, share it with the account", cmp.Or(path, folder.Name)))
+		r.warn(
+			fmt.Sprintf(
+				"the folder %.200q has limited access, so its files are left out; to sync them, share it with the account",
+				cmp.Or(path, folder.Name),
+			),
+		)
 		return nil
 	}
 	if strings.Count(path, "/") > maxDepth {
 		return connector.Errorf(connector.Unavailable, "folders were moved during the listing")
 	}
-	query := r.query(url.Values{"q": {"'" + folder.ID + "' in parents and trashed = false"}, "pageSize": {"1000"}, "includeItemsFromAllDrives": {"true"},
-		"fields": {"kind,nextPageToken,incompleteSearch,files(" + r.fields() + ")"}})
+	query := r.query(url.Values{
+		"q":                         {"'" + folder.ID + "' in parents and trashed = false"},
+		"pageSize":                  {"1000"},
+		"includeItemsFromAllDrives": {"true"},
+		"fields":                    {"kind,nextPageToken,incompleteSearch,files(" + r.fields() + ")"},
+	})
 	if query.Has("driveId") {
 		query.Set("corpora", "drive")
 	}
@@ -214,8 +240,14 @@ func (r *reader) walk(ctx context.Context, folder file, path string) error {
 func (r *reader) yieldFile(ctx context.Context, f file, folder string) error {
 	extension, mediaType := exportFormat(f.MimeType)
 	// The file's version is no fingerprint: it also rises with changes that nobody sees.
-	item := connector.Item{ID: f.ID, Path: filepaths.Join(folder, f.Name+extension), MediaType: mediaType, Link: f.WebViewLink,
-		Modified: f.ModifiedTime, Fingerprint: cmp.Or(f.MD5Checksum, f.ModifiedTime.Format(time.RFC3339Nano))}
+	item := connector.Item{
+		ID:          f.ID,
+		Path:        filepaths.Join(folder, f.Name+extension),
+		MediaType:   mediaType,
+		Link:        f.WebViewLink,
+		Modified:    f.ModifiedTime,
+		Fingerprint: cmp.Or(f.MD5Checksum, f.ModifiedTime.Format(time.RFC3339Nano)),
+	}
 	if mediaType == "" {
 		item.Size = f.Size
 	}

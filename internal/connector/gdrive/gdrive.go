@@ -20,17 +20,51 @@ import (
 // Type declares the connector.
 func Type() connector.Type {
 	return connector.Type{
-		Name: "gdrive", Title: "Google Drive", Permissions: true, New: open,
+		Name:        "gdrive",
+		Title:       "Google Drive",
+		Permissions: true,
+		New:         open,
 		Description: "A folder or shared drive of Google Drive, including Docs, Sheets and Slides.",
 		Settings: []connector.Setting{
-			{Name: "folder", Title: "Folder", Required: true, Help: "The link or ID of a folder or shared drive, or root for the account's My Drive."},
-			{Name: "service_account_key", Title: "Service account key", Required: true, Secret: true, Multiline: true, Help: "The JSON key file of a service account."},
-			{Name: "username", Title: "Act as user",
-				Help: "The email address of a user to act as, through domain-wide delegation. Without it, share the folder with the service account."},
-			{Name: "directory_admin", Title: "Directory admin", Help: "The email address of an admin to act as when reading groups. Default: the same user."},
+			{
+				Name:     "folder",
+				Title:    "Folder",
+				Required: true,
+				Help:     "The link or ID of a folder or shared drive, or root for the account's My Drive.",
+			},
+			{
+				Name:      "service_account_key",
+				Title:     "Service account key",
+				Required:  true,
+				Secret:    true,
+				Multiline: true,
+				Help:      "The JSON key file of a service account.",
+			},
+			{
+				Name:  "username",
+				Title: "Act as user",
+				Help:  "The email address of a user to act as, through domain-wide delegation. Without it, share the folder with the service account.",
+			},
+			{
+				Name:  "directory_admin",
+				Title: "Directory admin",
+				Help:  "The email address of an admin to act as when reading groups. Default: the same user.",
+			},
 			acl.Setting(),
-			{Name: "api_url", Title: "Drive API URL", URL: true, Default: "https://www.googleapis.com", Help: "Differs only with a private endpoint."},
-			{Name: "directory_url", Title: "Directory API URL", URL: true, Default: "https://admin.googleapis.com", Help: "Differs only with a private endpoint."},
+			{
+				Name:    "api_url",
+				Title:   "Drive API URL",
+				URL:     true,
+				Default: "https://www.googleapis.com",
+				Help:    "Differs only with a private endpoint.",
+			},
+			{
+				Name:    "directory_url",
+				Title:   "Directory API URL",
+				URL:     true,
+				Default: "https://admin.googleapis.com",
+				Help:    "Differs only with a private endpoint.",
+			},
 		},
 	}
 }
@@ -49,7 +83,8 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	v := cfg.Values
 	match := folderID.FindStringSubmatch(v["folder"])
 	if match == nil {
-		return nil, connector.SettingErrorf(connector.InvalidSetting, "folder", "folder must be a folder's ID, or a link such as https://drive.google.com/drive/folders/ID")
+		return nil, connector.SettingErrorf(connector.InvalidSetting, "folder",
+			"folder must be a folder's ID, or a link such as https://drive.google.com/drive/folders/ID")
 	}
 	key, err := parseKey(v["service_account_key"])
 	if err != nil {
@@ -60,7 +95,12 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.directory, err = key.newClient(cfg, strings.TrimRight(v["directory_url"], "/")+"/admin/directory/v1", cmp.Or(v["directory_admin"], v["username"]), directoryScopes)
+	s.directory, err = key.newClient(
+		cfg,
+		strings.TrimRight(v["directory_url"], "/")+"/admin/directory/v1",
+		cmp.Or(v["directory_admin"], v["username"]),
+		directoryScopes,
+	)
 	return s, err
 }
 
@@ -91,21 +131,29 @@ func (s *source) Check(ctx context.Context) error {
 		return err
 	}
 	if r.root.isClosed() {
-		return connector.SettingErrorf(connector.MissingScope, "folder", "the folder has limited access; share the folder itself with the account")
+		return connector.SettingErrorf(connector.MissingScope, "folder",
+			"the folder has limited access; share the folder itself with the account")
 	}
 	if _, err := r.startToken(ctx); err != nil || !s.permissions {
 		return err
 	}
 	if _, err := s.readPermissions(ctx, r.root.ID); err != nil {
-		return httpapi.Explain(err, connector.MissingScope, "username",
-			"the account may not see who the folder is shared with; make it an editor or a member of the shared drive, or set permissions to ignore")
+		return httpapi.Explain(
+			err,
+			connector.MissingScope,
+			"username",
+			"the account may not see who the folder is shared with; make it an editor or a member of the shared drive, or set permissions to ignore",
+		)
 	}
 	return s.checkDirectory(ctx)
 }
 
 // Fetch implements connector.Connector.
 func (s *source) Fetch(ctx context.Context, item connector.Item) (io.ReadCloser, error) {
-	request := httpapi.Request{URL: filePath(item.ID), Query: url.Values{"alt": {"media"}, "supportsAllDrives": {"true"}}}
+	request := httpapi.Request{
+		URL:   filePath(item.ID),
+		Query: url.Values{"alt": {"media"}, "supportsAllDrives": {"true"}},
+	}
 	if item.MediaType != "" {
 		request = httpapi.Request{URL: filePath(item.ID) + "/export", Query: url.Values{"mimeType": {item.MediaType}}}
 	}
@@ -121,7 +169,13 @@ type paged struct{ Kind, NextPageToken string }
 func (p paged) header() paged { return p }
 
 // eachPage calls visit for each page of a list.
-func eachPage[P interface{ header() paged }](ctx context.Context, api *httpapi.Client, path string, query url.Values, visit func(P) error) error {
+func eachPage[P interface{ header() paged }](
+	ctx context.Context,
+	api *httpapi.Client,
+	path string,
+	query url.Values,
+	visit func(P) error,
+) error {
 	for pages := (httpapi.Pages{}); ; {
 		var page P
 		if err := api.JSON(ctx, httpapi.Request{URL: path, Query: query}, &page); err != nil {

@@ -14,17 +14,31 @@ import (
 
 func TestConformance_K6(t *testing.T) {
 	for name, driveID := range map[string]string{"MyDrive": "", "SharedDrive": ct.RootID, "FolderInAForeignDrive": foreignDrive} {
-		t.Run(name, ct.Suite{Type: gdrive.Type(), Inheritance: ct.Add, Start: func(t *testing.T, tree *ct.Tree) ct.Server {
-			values := startFake(t, tree, driveID)
-			return ct.Server{Values: values, Mistakes: []ct.Mistake{
-				{Setting: "service_account_key", Value: keyFile(ct.NewKey(t), values["api_url"]), Want: connector.WrongCredentials, Mentions: "service_account_key"},
-				{Setting: "folder", Value: "999", Want: connector.WrongAddress, Mentions: "share it"},
-				{Setting: "folder", Value: "4", Want: connector.WrongAddress, Mentions: "names a file"},
-				{Setting: "username", Value: "undelegated", Want: connector.MissingScope, Mentions: "drive.readonly"},
-				{Setting: "username", Value: "viewer", Want: connector.MissingScope, Mentions: "editor"},
-				{Setting: "directory_admin", Value: "", Want: connector.MissingScope, Mentions: "directory_admin"},
-			}}
-		}}.Run)
+		t.Run(name, ct.Suite{
+			Type:        gdrive.Type(),
+			Inheritance: ct.Add,
+			Start: func(t *testing.T, tree *ct.Tree) ct.Server {
+				values := startFake(t, tree, driveID)
+				return ct.Server{Values: values, Mistakes: []ct.Mistake{
+					{
+						Setting:  "service_account_key",
+						Value:    keyFile(ct.NewKey(t), values["api_url"]),
+						Want:     connector.WrongCredentials,
+						Mentions: "service_account_key",
+					},
+					{Setting: "folder", Value: "999", Want: connector.WrongAddress, Mentions: "share it"},
+					{Setting: "folder", Value: "4", Want: connector.WrongAddress, Mentions: "names a file"},
+					{
+						Setting:  "username",
+						Value:    "undelegated",
+						Want:     connector.MissingScope,
+						Mentions: "drive.readonly",
+					},
+					{Setting: "username", Value: "viewer", Want: connector.MissingScope, Mentions: "editor"},
+					{Setting: "directory_admin", Value: "", Want: connector.MissingScope, Mentions: "directory_admin"},
+				}}
+			},
+		}.Run)
 	}
 }
 
@@ -35,7 +49,16 @@ func TestGoogleDocumentsAreExported(t *testing.T) {
 	}
 	c := ct.Open(t, gdrive.Type(), startFake(t, tree, ""), ct.Loopback(t))
 	items := ct.List(t, c)
-	if got, want := slices.Sorted(maps.Keys(items)), []string{"Q1∕Q2 plan.docx", "huge.docx", "readme.txt"}; !slices.Equal(got, want) {
+	if got, want := slices.Sorted(
+		maps.Keys(items),
+	), []string{
+		"Q1∕Q2 plan.docx",
+		"huge.docx",
+		"readme.txt",
+	}; !slices.Equal(
+		got,
+		want,
+	) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
 	if content, err := ct.Read(t.Context(), c, items["Q1∕Q2 plan.docx"]); content == "" {
@@ -73,13 +96,16 @@ func TestAFolderThatMovesBehindTheWalkIsListed(t *testing.T) {
 	later := tree.Put(ct.Node{Parent: ct.SyncedID, Name: "later", IsFolder: true})
 	moved, _ := tree.Get(tree.Put(ct.Node{Parent: later, Name: "moved", IsFolder: true}))
 	tree.Put(ct.Node{Parent: moved.ID, Name: "a.txt"})
-	items := ct.List(t, ct.Open(t, gdrive.Type(), startFake(t, tree, ""), func(r *http.Request) (*http.Response, error) {
-		if strings.HasPrefix(r.URL.Query().Get("q"), "'"+later+"'") {
-			moved.Parent = ct.SyncedID
-			tree.Put(moved)
-		}
-		return network(r)
-	}))
+	items := ct.List(
+		t,
+		ct.Open(t, gdrive.Type(), startFake(t, tree, ""), func(r *http.Request) (*http.Response, error) {
+			if strings.HasPrefix(r.URL.Query().Get("q"), "'"+later+"'") {
+				moved.Parent = ct.SyncedID
+				tree.Put(moved)
+			}
+			return network(r)
+		}),
+	)
 	if _, ok := items["moved/a.txt"]; !ok {
 		t.Error(items)
 	}
@@ -87,7 +113,11 @@ func TestAFolderThatMovesBehindTheWalkIsListed(t *testing.T) {
 
 func TestOnlyKeysOfServiceAccountsAreAccepted(t *testing.T) {
 	key := strings.Replace(keyFile(ct.NewKey(t), "http://127.0.0.1"), "service_account", "external_account", 1)
-	if _, err := gdrive.Type().Open(connector.Config{Values: connector.Values{"folder": "root", "service_account_key": key}}); connector.KindOf(err) != connector.InvalidSetting {
+	if _, err := gdrive.Type().Open(
+		connector.Config{Values: connector.Values{"folder": "root", "service_account_key": key}},
+	); connector.KindOf(
+		err,
+	) != connector.InvalidSetting {
 		t.Error(err)
 	}
 }
@@ -101,14 +131,29 @@ func TestAFolderWithLimitedAccessIsNamedAndItsFilesLeave_K6(t *testing.T) {
 	cursor, _ := c.List(t.Context(), ignore)
 	folder.Name = "limited"
 	tree.Put(folder)
-	if _, err := c.(connector.ChangeLister).Changes(t.Context(), cursor, ignore); connector.KindOf(err) != connector.CursorExpired {
+	if _, err := c.(connector.ChangeLister).Changes(
+		t.Context(),
+		cursor,
+		ignore,
+	); connector.KindOf(
+		err,
+	) != connector.CursorExpired {
 		t.Errorf("the changes keep the folder's files: %v", err)
 	}
 	warnings.Reset()
 	if items := ct.List(t, c); len(items) != 1 || !strings.Contains(warnings.String(), `"limited"`) {
 		t.Error(items, warnings)
 	}
-	if err := ct.Open(t, gdrive.Type(), ct.With(values, "folder", folder.ID), network).Check(t.Context()); connector.KindOf(err) != connector.MissingScope {
+	if err := ct.Open(
+		t,
+		gdrive.Type(),
+		ct.With(values, "folder", folder.ID),
+		network,
+	).Check(
+		t.Context(),
+	); connector.KindOf(
+		err,
+	) != connector.MissingScope {
 		t.Errorf("checking the folder itself: %v", err)
 	}
 }

@@ -68,7 +68,11 @@ type permissionList struct {
 }
 
 func (s *source) readPermissions(ctx context.Context, id string) (readers acl.List, err error) {
-	query := url.Values{"supportsAllDrives": {"true"}, "pageSize": {"100"}, "fields": {"kind,nextPageToken,permissions(" + permissionFields + ")"}}
+	query := url.Values{
+		"supportsAllDrives": {"true"},
+		"pageSize":          {"100"},
+		"fields":            {"kind,nextPageToken,permissions(" + permissionFields + ")"},
+	}
 	err = eachPage(ctx, s.drive, filePath(id)+"/permissions", query, func(page permissionList) error {
 		admit(&readers, page.Permissions)
 		return nil
@@ -118,15 +122,23 @@ func (s *source) Members(ctx context.Context, id string) ([]string, error) {
 	if httpapi.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
-		return nil, httpapi.Explain(err, connector.MissingScope, "directory_admin", "the directory admin may not read this group, which may belong to another organization")
+		return nil, httpapi.Explain(err, connector.MissingScope, "directory_admin",
+			"the directory admin may not read this group, which may belong to another organization")
 	}
 	return members.Principals(), nil
 }
 
 func (s *source) checkDirectory(ctx context.Context) error {
-	err := s.directory.JSON(ctx, httpapi.Request{URL: "/users", Query: url.Values{"customer": {"my_customer"}, "maxResults": {"1"}}}, &struct{}{})
+	err := s.directory.JSON(
+		ctx,
+		httpapi.Request{URL: "/users", Query: url.Values{"customer": {"my_customer"}, "maxResults": {"1"}}},
+		&struct{}{},
+	)
 	const message = "the account may not read the directory's groups; set directory_admin to an admin who may, or set permissions to ignore"
-	if status := httpapi.StatusOf(err); status == http.StatusBadRequest || status == http.StatusNotFound { // a service account has no customer
+	if status := httpapi.StatusOf(
+		err,
+	); status == http.StatusBadRequest ||
+		status == http.StatusNotFound { // a service account has no customer
 		return connector.SettingErrorf(connector.MissingScope, "directory_admin", message)
 	}
 	return httpapi.Explain(err, connector.MissingScope, "directory_admin", message)

@@ -34,16 +34,38 @@ const (
 // Type declares the connector.
 func Type() connector.Type {
 	return connector.Type{
-		Name: "git", Title: "Git repository", Verified: true, New: open,
+		Name:        "git",
+		Title:       "Git repository",
+		Verified:    true,
+		New:         open,
 		Description: "The files of a branch on GitHub, GitLab, Gitea or any other Git server, over HTTPS.",
 		Settings: []connector.Setting{
-			{Name: "url", Title: "Repository URL", Required: true, URL: true, Help: "The HTTPS clone address, such as https://github.com/acme/handbook.git."},
+			{
+				Name:     "url",
+				Title:    "Repository URL",
+				Required: true,
+				URL:      true,
+				Help:     "The HTTPS clone address, such as https://github.com/acme/handbook.git.",
+			},
 			{Name: "branch", Title: "Branch or tag", Help: "Default: the repository's default branch."},
 			{Name: "folder", Title: "Folder", Help: "Sync only this folder of the repository, such as docs."},
-			{Name: "username", Title: "User name", Default: "git", Help: "Most servers accept any name with an access token."},
-			{Name: "token", Title: "Access token", Secret: true, Help: "A token or password that may read the repository. Omit it for a public one."},
-			{Name: "link_url", Title: "Link prefix",
-				Help: "Where people open the folder's files, such as https://git.example.com/acme/handbook/src/branch/main/docs. Known for GitHub, GitLab, Bitbucket and Codeberg."},
+			{
+				Name:    "username",
+				Title:   "User name",
+				Default: "git",
+				Help:    "Most servers accept any name with an access token.",
+			},
+			{
+				Name:   "token",
+				Title:  "Access token",
+				Secret: true,
+				Help:   "A token or password that may read the repository. Omit it for a public one.",
+			},
+			{
+				Name:  "link_url",
+				Title: "Link prefix",
+				Help:  "Where people open the folder's files, such as https://git.example.com/acme/handbook/src/branch/main/docs. Known for GitHub, GitLab, Bitbucket and Codeberg.",
+			},
 		},
 	}
 }
@@ -67,21 +89,32 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v["link_url"] != "" && !strings.HasPrefix(v["link_url"], "https://") && !strings.HasPrefix(v["link_url"], "http://") {
-		return nil, connector.SettingErrorf(connector.InvalidSetting, "link_url", "link_url must start with https:// or http://")
+	if v["link_url"] != "" && !strings.HasPrefix(v["link_url"], "https://") &&
+		!strings.HasPrefix(v["link_url"], "http://") {
+		return nil, connector.SettingErrorf(connector.InvalidSetting, "link_url",
+			"link_url must start with https:// or http://")
 	}
 	if v["token"] != "" {
 		api.Authorize = httpapi.Basic(v["username"], v["token"])
 	}
 	api.Classify = func(e *connector.Error, resp *http.Response, _ []byte) { classify(e, resp, api.Base) }
-	return &source{remote: remote{api}, willFetch: cfg.WillFetch,
-		branch: v["branch"], folder: strings.Trim(path.Clean("/"+v["folder"]), "/"), link: strings.TrimRight(v["link_url"], "/")}, nil
+	return &source{
+		remote:    remote{api},
+		willFetch: cfg.WillFetch,
+		branch:    v["branch"],
+		folder:    strings.Trim(path.Clean("/"+v["folder"]), "/"),
+		link:      strings.TrimRight(v["link_url"], "/"),
+	}, nil
 }
 
 func classify(e *connector.Error, resp *http.Response, base *url.URL) {
-	if at := resp.Request.URL; !httpapi.SameOrigin(at, base) && e.Kind != connector.Throttled && e.Kind != connector.Unavailable {
+	if at := resp.Request.URL; !httpapi.SameOrigin(at, base) && e.Kind != connector.Throttled &&
+		e.Kind != connector.Unavailable {
 		e.Kind, e.Setting = connector.WrongAddress, "url"
-		e.Message = fmt.Sprintf("the server redirects to %.200s, which is not sent the token; if the repository has moved there, set url to its new address", at.Scheme+"://"+at.Host)
+		e.Message = fmt.Sprintf(
+			"the server redirects to %.200s, which is not sent the token; if the repository has moved there, set url to its new address",
+			at.Scheme+"://"+at.Host,
+		)
 		return
 	}
 	switch resp.StatusCode {
@@ -143,10 +176,21 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 }
 
 // walk calls yield for the files below a tree.
-func (s *source) walk(ctx context.Context, h head, objs objects, root plumbing.Hash, yield func(connector.Item) error) error {
+func (s *source) walk(
+	ctx context.Context,
+	h head,
+	objs objects,
+	root plumbing.Hash,
+	yield func(connector.Item) error,
+) error {
 	link, budget := s.linkPrefix(h), maxEntries
 	return objs.walk(ctx, root, "", &budget, func(name string, blob plumbing.Hash) error {
-		item := connector.Item{ID: filepaths.ID(path.Join(s.folder, name)), Path: filepaths.Display(name), Fingerprint: blob.String(), Size: int64(len(objs[blob]))}
+		item := connector.Item{
+			ID:          filepaths.ID(path.Join(s.folder, name)),
+			Path:        filepaths.Display(name),
+			Fingerprint: blob.String(),
+			Size:        int64(len(objs[blob])),
+		}
 		if link != "" {
 			item.Link = link + filepaths.Escape(name)
 		}
@@ -174,7 +218,8 @@ func (s *source) download(ctx context.Context, h head) (objects, plumbing.Hash, 
 			}
 		}
 		if tree.IsZero() {
-			return nil, tree, connector.SettingErrorf(connector.WrongAddress, "folder", "the branch has no folder %.200q; check folder and branch", s.folder)
+			return nil, tree, connector.SettingErrorf(connector.WrongAddress, "folder",
+				"the branch has no folder %.200q; check folder and branch", s.folder)
 		}
 	}
 	return objs, tree, nil
@@ -187,7 +232,11 @@ func (s *source) linkPrefix(h head) string {
 	if s.link != "" || view == "" {
 		return s.link
 	}
-	repository := url.URL{Scheme: base.Scheme, Host: base.Host, Path: strings.TrimSuffix(base.Path, ".git") + view + path.Join(h.name, s.folder)}
+	repository := url.URL{
+		Scheme: base.Scheme,
+		Host:   base.Host,
+		Path:   strings.TrimSuffix(base.Path, ".git") + view + path.Join(h.name, s.folder),
+	}
 	return repository.String()
 }
 
@@ -205,7 +254,8 @@ func (s *source) Fetch(ctx context.Context, item connector.Item) (io.ReadCloser,
 		}
 	}
 	if bytes.HasPrefix(content, []byte("version https://git-lfs.github.com/spec/")) {
-		return nil, connector.Errorf(connector.Unsupported, "the file is stored in Git LFS, which is not supported; exclude it")
+		return nil, connector.Errorf(connector.Unsupported,
+			"the file is stored in Git LFS, which is not supported; exclude it")
 	}
 	return io.NopCloser(bytes.NewReader(content)), nil
 }

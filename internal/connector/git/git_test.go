@@ -60,7 +60,20 @@ func (r repository) values() connector.Values {
 }
 
 func (r repository) git(args ...string) []byte {
-	cmd := exec.Command("git", append([]string{"-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "maintenance.auto=false", "-c", "gc.auto=0"}, args...)...)
+	cmd := exec.Command(
+		"git",
+		append(
+			[]string{
+				"-c",
+				"user.name=test",
+				"-c",
+				"user.email=test@example.com",
+				"-c",
+				"maintenance.auto=false",
+				"-c",
+				"gc.auto=0",
+			},
+			args...)...)
 	cmd.Dir, cmd.Env = r.dir, []string{"GIT_CONFIG_NOSYSTEM=1"}
 	out, err := cmd.Output()
 	if err != nil {
@@ -83,21 +96,30 @@ func (r repository) commit() {
 
 func TestConformance_K6(t *testing.T) {
 	for name, partial := range map[string]bool{"WholeCommit": false, "PartialClone": true} {
-		t.Run(name, connectortest.Suite{Type: Type(), Rounds: 10, Start: func(t *testing.T, tree *connectortest.Tree) connectortest.Server {
-			r := newRepository(t, partial)
-			return connectortest.Server{Values: r.values(),
-				Publish: func() {
-					connectortest.WriteFiles(t, tree, r.dir)
-					r.commit()
-				},
-				Mistakes: []connectortest.Mistake{
-					{Setting: "token", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "token"},
-					{Setting: "username", Value: "guest", Want: connector.MissingScope, Mentions: "read access"},
-					{Setting: "url", Value: r.address + "/other", Want: connector.WrongAddress, Mentions: "no repository"},
-					{Setting: "branch", Value: "master", Want: connector.WrongAddress, Mentions: "no branch"},
-					{Setting: "folder", Value: "docs", Want: connector.WrongAddress, Mentions: "no folder"},
-				}}
-		}}.Run)
+		t.Run(name, connectortest.Suite{
+			Type:   Type(),
+			Rounds: 10,
+			Start: func(t *testing.T, tree *connectortest.Tree) connectortest.Server {
+				r := newRepository(t, partial)
+				return connectortest.Server{Values: r.values(),
+					Publish: func() {
+						connectortest.WriteFiles(t, tree, r.dir)
+						r.commit()
+					},
+					Mistakes: []connectortest.Mistake{
+						{Setting: "token", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "token"},
+						{Setting: "username", Value: "guest", Want: connector.MissingScope, Mentions: "read access"},
+						{
+							Setting:  "url",
+							Value:    r.address + "/other",
+							Want:     connector.WrongAddress,
+							Mentions: "no repository",
+						},
+						{Setting: "branch", Value: "master", Want: connector.WrongAddress, Mentions: "no branch"},
+						{Setting: "folder", Value: "docs", Want: connector.WrongAddress, Mentions: "no folder"},
+					}}
+			},
+		}.Run)
 	}
 }
 
@@ -115,7 +137,17 @@ func TestTagsDeltasLinksAndLFS(t *testing.T) {
 	r.commit()
 	c := connectortest.Open(t, Type(), connectortest.With(r.values(), "branch", "v1"), connectortest.Loopback(t))
 	items := connectortest.List(t, c)
-	if got, want := slices.Sorted(maps.Keys(items)), []string{"a.txt", "b.txt", "big.pdf", "readme.txt"}; !slices.Equal(got, want) {
+	if got, want := slices.Sorted(
+		maps.Keys(items),
+	), []string{
+		"a.txt",
+		"b.txt",
+		"big.pdf",
+		"readme.txt",
+	}; !slices.Equal(
+		got,
+		want,
+	) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
 	for _, name := range []string{"a", "b"} {
@@ -133,8 +165,15 @@ func TestTagsDeltasLinksAndLFS(t *testing.T) {
 }
 
 func TestKnownHostsHaveLinks(t *testing.T) {
-	c := connectortest.Open(t, Type(), connector.Values{"url": "https://gitlab.com/acme/handbook.git", "folder": "/my docs/"}, nil)
-	if got := c.(*source).linkPrefix(head{name: "release/1"}); got != "https://gitlab.com/acme/handbook/-/blob/release/1/my%20docs" {
+	c := connectortest.Open(
+		t,
+		Type(),
+		connector.Values{"url": "https://gitlab.com/acme/handbook.git", "folder": "/my docs/"},
+		nil,
+	)
+	if got := c.(*source).linkPrefix(
+		head{name: "release/1"},
+	); got != "https://gitlab.com/acme/handbook/-/blob/release/1/my%20docs" {
 		t.Error(got)
 	}
 }

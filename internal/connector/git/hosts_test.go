@@ -32,7 +32,13 @@ func TestHabitsOfHosts_K6(t *testing.T) {
 	redirectTo := func(address string, next connectortest.Transport) connectortest.Transport {
 		return func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/old/info/refs" {
-				return connectortest.Respond(r, http.StatusMovedPermanently, "", "Location", address+"/handbook/info/refs?"+r.URL.RawQuery)
+				return connectortest.Respond(
+					r,
+					http.StatusMovedPermanently,
+					"",
+					"Location",
+					address+"/handbook/info/refs?"+r.URL.RawQuery,
+				)
 			}
 			return next(r)
 		}
@@ -70,7 +76,11 @@ func TestHabitsOfHosts_K6(t *testing.T) {
 		if err := source.Check(t.Context()); connector.KindOf(err) != c.want {
 			t.Errorf("%s: %v", name, err)
 		} else if err == nil {
-			if got, err := connectortest.Read(t.Context(), source, connectortest.List(t, source)["readme.txt"]); got != "text" {
+			if got, err := connectortest.Read(
+				t.Context(),
+				source,
+				connectortest.List(t, source)["readme.txt"],
+			); got != "text" {
 				t.Errorf("%s: %q, %v", name, got, err)
 			}
 		}
@@ -98,7 +108,14 @@ func TestTheNeededFilesAreFetchedInOneRequest_K6(t *testing.T) {
 		if !needed(item) {
 			continue
 		}
-		if got, err := connectortest.Read(t.Context(), c, item); plumbing.ComputeHash(plumbing.BlobObject, []byte(got)).String() != item.Fingerprint {
+		if got, err := connectortest.Read(
+			t.Context(),
+			c,
+			item,
+		); plumbing.ComputeHash(
+			plumbing.BlobObject,
+			[]byte(got),
+		).String() != item.Fingerprint {
 			t.Errorf("%s: %v", item.Path, err)
 		}
 	}
@@ -129,7 +146,11 @@ func TestBatchesStayWithinTheMemoryBudget(t *testing.T) {
 		l.expect(plumbing.Hash{i})
 	}
 	for i := range byte(files) {
-		if _, err := l.load(t.Context(), plumbing.Hash{i}); (err != nil) != (i == missing) || l.heldBytes > maxHeldBytes {
+		if _, err := l.load(
+			t.Context(),
+			plumbing.Hash{i},
+		); (err != nil) != (i == missing) ||
+			l.heldBytes > maxHeldBytes {
 			t.Errorf("file %d: %v, with %d bytes held", i, err, l.heldBytes)
 		}
 	}

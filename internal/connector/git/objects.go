@@ -35,7 +35,12 @@ type unpacker struct {
 }
 
 func unpack(pack io.Reader, budget int64) (objects, error) {
-	u := unpacker{objects: objects{}, types: map[plumbing.Hash]plumbing.ObjectType{}, offsets: map[int64]plumbing.Hash{}, budget: budget}
+	u := unpacker{
+		objects: objects{},
+		types:   map[plumbing.Hash]plumbing.ObjectType{},
+		offsets: map[int64]plumbing.Hash{},
+		budget:  budget,
+	}
 	scanner := packfile.NewScanner(pack)
 	_, count, err := scanner.Header()
 	if err != nil {
@@ -96,8 +101,12 @@ func (u *unpacker) applyDelta(base plumbing.Hash, delta []byte) ([]byte, error) 
 
 func (u *unpacker) reserve(size uint64) error {
 	if size > maxUnpackedBytes || int64(size)+objectOverhead > u.budget {
-		return connector.Errorf(connector.TooLarge, "the download exceeds %d MiB; for a large repository, enable partial clones on the server "+
-			"(uploadpack.allowFilter and uploadpack.allowAnySHA1InWant)", maxUnpackedBytes>>20)
+		return connector.Errorf(
+			connector.TooLarge,
+			"the download exceeds %d MiB; for a large repository, enable partial clones on the server "+
+				"(uploadpack.allowFilter and uploadpack.allowAnySHA1InWant)",
+			maxUnpackedBytes>>20,
+		)
 	}
 	u.budget -= int64(size) + objectOverhead
 	return nil
@@ -130,14 +139,21 @@ func (o objects) readTree(hash plumbing.Hash) (entries []treeEntry, err error) {
 
 // walk calls yield for the regular files below a tree, and so neither for symbolic links nor for submodules.
 // It deducts each entry from budget.
-func (o objects) walk(ctx context.Context, tree plumbing.Hash, folder string, budget *int, yield func(name string, blob plumbing.Hash) error) error {
+func (o objects) walk(
+	ctx context.Context,
+	tree plumbing.Hash,
+	folder string,
+	budget *int,
+	yield func(name string, blob plumbing.Hash) error,
+) error {
 	entries, err := o.readTree(tree)
 	if err != nil {
 		return err
 	}
 	*budget -= len(entries)
 	if *budget < 0 || strings.Count(folder, "/") >= maxDepth {
-		return connector.Errorf(connector.TooLarge, "the repository has more than %d files or %d levels of folders; set folder", maxEntries, maxDepth)
+		return connector.Errorf(connector.TooLarge,
+			"the repository has more than %d files or %d levels of folders; set folder", maxEntries, maxDepth)
 	}
 	for _, e := range entries {
 		switch name := path.Join(folder, e.name); {

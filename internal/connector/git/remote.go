@@ -38,19 +38,28 @@ type head struct {
 
 // resolve finds a branch or tag, or the default branch for "".
 func (r remote) resolve(ctx context.Context, name string) (head, error) {
-	data, final, err := r.api.ReadWithURL(ctx, httpapi.Request{URL: "/info/refs", Query: url.Values{"service": {"git-upload-pack"}}})
+	data, final, err := r.api.ReadWithURL(ctx, httpapi.Request{
+		URL:   "/info/refs",
+		Query: url.Values{"service": {"git-upload-pack"}},
+	})
 	if err != nil {
 		return head{}, err
 	}
 	if len(data) < 4 || !bytes.HasPrefix(data[4:], []byte("# service=git-upload-pack")) {
-		return head{}, connector.SettingErrorf(connector.WrongAddress, "url", "url is not a Git repository with the smart HTTP protocol; use the HTTPS clone address")
+		return head{}, connector.SettingErrorf(connector.WrongAddress, "url",
+			"url is not a Git repository with the smart HTTP protocol; use the HTTPS clone address")
 	}
 	refs := packp.NewAdvRefs()
 	if err := refs.Decode(bytes.NewReader(data)); err != nil && !errors.Is(err, packp.ErrEmptyAdvRefs) {
 		return head{}, httpapi.Malformed(err)
 	}
-	h := head{name: name, partial: refs.Capabilities.Supports(capability.Filter) && refs.Capabilities.Supports(capability.AllowReachableSHA1InWant),
-		from: r.movedTo(final), capabilities: chooseCapabilities(refs.Capabilities)}
+	h := head{
+		name: name,
+		partial: refs.Capabilities.Supports(capability.Filter) &&
+			refs.Capabilities.Supports(capability.AllowReachableSHA1InWant),
+		from:         r.movedTo(final),
+		capabilities: chooseCapabilities(refs.Capabilities),
+	}
 	if name == "" && refs.Head != nil {
 		h.name, h.tip = "HEAD", *refs.Head
 		for _, symref := range refs.Capabilities.Get(capability.SymRef) {
@@ -63,9 +72,11 @@ func (r remote) resolve(ctx context.Context, name string) (head, error) {
 	}
 	switch {
 	case h.tip.IsZero() && name == "":
-		return h, connector.SettingErrorf(connector.WrongAddress, "branch", "the repository is empty or has no default branch; set branch")
+		return h, connector.SettingErrorf(connector.WrongAddress, "branch",
+			"the repository is empty or has no default branch; set branch")
 	case h.tip.IsZero():
-		return h, connector.SettingErrorf(connector.WrongAddress, "branch", "the repository has no branch or tag %.200q; check branch", name)
+		return h, connector.SettingErrorf(connector.WrongAddress, "branch",
+			"the repository has no branch or tag %.200q; check branch", name)
 	}
 	h.commit = cmp.Or(h.commit, h.tip)
 	return h, nil
@@ -120,8 +131,15 @@ func (r remote) uploadPack(ctx context.Context, budget int64, lines ...string) (
 	if err := pktline.NewEncoder(&request).EncodeString(append(lines, pktline.FlushString, "done\n")...); err != nil {
 		return nil, err
 	}
-	body, err := r.api.Open(ctx, httpapi.Request{Method: http.MethodPost, URL: "/git-upload-pack", Body: request.Bytes(),
-		Header: http.Header{"Content-Type": {"application/x-git-upload-pack-request"}, "Accept": {"application/x-git-upload-pack-result"}}})
+	body, err := r.api.Open(ctx, httpapi.Request{
+		Method: http.MethodPost,
+		URL:    "/git-upload-pack",
+		Body:   request.Bytes(),
+		Header: http.Header{
+			"Content-Type": {"application/x-git-upload-pack-request"},
+			"Accept":       {"application/x-git-upload-pack-result"},
+		},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -145,5 +163,9 @@ func packError(ctx context.Context, err error) error {
 	case connector.KindOf(err) != "":
 		return err
 	}
-	return &connector.Error{Kind: connector.Unavailable, Message: "the server did not send the requested Git objects", Err: err}
+	return &connector.Error{
+		Kind:    connector.Unavailable,
+		Message: "the server did not send the requested Git objects",
+		Err:     err,
+	}
 }

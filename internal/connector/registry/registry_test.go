@@ -47,16 +47,37 @@ func TestInvalidSettingsAreNamedAndNotQuoted(t *testing.T) {
 		{"git", "url", connector.Values{"url": "git@127.0.0.1:hunter2.git"}},
 		{"s3", "bucket", connector.Values{"url": "https://127.0.0.1", "bucket": "s3://files"}},
 		{"s3", "addressing", connector.Values{"url": "https://127.0.0.1", "bucket": "files", "addressing": "dns"}},
-		{"sharepoint", "certificate", connector.Values{"url": "https://127.0.0.1", "directory_id": "a", "client_id": "b", "certificate": "hunter2"}},
-		{"confluence", "required_groups", connector.Values{"url": "https://127.0.0.1", "token": "hunter2", "spaces": "HR", "required_groups": "a", "permissions": "ignore"}},
-		{"confluence", "required_groups", connector.Values{"url": "https://127.0.0.1", "token": "hunter2", "spaces": "HR", "required_groups": " , "}},
+		{"sharepoint", "certificate", connector.Values{
+			"url":          "https://127.0.0.1",
+			"directory_id": "a",
+			"client_id":    "b",
+			"certificate":  "hunter2",
+		}},
+		{"confluence", "required_groups", connector.Values{
+			"url":             "https://127.0.0.1",
+			"token":           "hunter2",
+			"spaces":          "HR",
+			"required_groups": "a",
+			"permissions":     "ignore",
+		}},
+		{"confluence", "required_groups", connector.Values{
+			"url":             "https://127.0.0.1",
+			"token":           "hunter2",
+			"spaces":          "HR",
+			"required_groups": " , ",
+		}},
 		{"gdrive", "folder", connector.Values{"folder": "a' or name contains '", "service_account_key": "hunter2"}},
-		{"confluence", "spaces", connector.Values{"url": "https://127.0.0.1", "token": "hunter2", "spaces": `HR" or space != "`}},
+		{"confluence", "spaces", connector.Values{
+			"url":    "https://127.0.0.1",
+			"token":  "hunter2",
+			"spaces": `HR" or space != "`,
+		}},
 	} {
 		types := registry.Types()
 		typ := types[slices.IndexFunc(types, func(t connector.Type) bool { return t.Name == c.typ })]
 		_, err := typ.Open(connector.Config{Values: c.values})
-		if e, ok := err.(*connector.Error); !ok || e.Kind != connector.InvalidSetting || e.Setting != c.setting || strings.Contains(fmt.Sprint(err, c.values), "hunter2") {
+		if e, ok := err.(*connector.Error); !ok || e.Kind != connector.InvalidSetting || e.Setting != c.setting ||
+			strings.Contains(fmt.Sprint(err, c.values), "hunter2") {
 			t.Errorf("%s of %s: %#v", c.setting, c.typ, err)
 		}
 	}

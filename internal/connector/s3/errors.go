@@ -19,19 +19,28 @@ func classify(e *connector.Error, resp *http.Response, body []byte) {
 	switch doc.Code {
 	case "":
 		if resp.StatusCode == http.StatusUnauthorized {
-			set(connector.WrongAddress, "url", "the server asks for a login, which S3 does not; check that url is the S3 endpoint, not a web console")
+			set(connector.WrongAddress, "url",
+				"the server asks for a login, which S3 does not; check that url is the S3 endpoint, not a web console")
 		}
 	case "InvalidAccessKeyId":
-		set(connector.WrongCredentials, "access_key_id", "the store does not know this access key; check access_key_id and url")
+		set(connector.WrongCredentials, "access_key_id",
+			"the store does not know this access key; check access_key_id and url")
 	case "SignatureDoesNotMatch":
-		set(connector.WrongCredentials, "secret_access_key", "the store rejected the signature; check secret_access_key")
+		set(connector.WrongCredentials, "secret_access_key",
+			"the store rejected the signature; check secret_access_key")
 	case "ExpiredToken", "InvalidToken", "TokenRefreshRequired":
-		set(connector.WrongCredentials, "session_token", "the session token is invalid or has expired; set new credentials")
+		set(connector.WrongCredentials, "session_token",
+			"the session token is invalid or has expired; set new credentials")
 	case "RequestTimeTooSkewed":
 		set(connector.Unavailable, "", "the clocks of Granary and the store differ by more than 15 minutes")
 	case "NoSuchBucket":
-		set(connector.WrongAddress, "bucket", "the store has no such bucket; check bucket, and that url does not contain it")
-	case "AuthorizationHeaderMalformed", "PermanentRedirect", "TemporaryRedirect", "InvalidRegion", "IllegalLocationConstraintException":
+		set(connector.WrongAddress, "bucket",
+			"the store has no such bucket; check bucket, and that url does not contain it")
+	case "AuthorizationHeaderMalformed",
+		"PermanentRedirect",
+		"TemporaryRedirect",
+		"InvalidRegion",
+		"IllegalLocationConstraintException":
 		set(connector.WrongAddress, "region", "the bucket is in another region; check region and url")
 		if region := cmp.Or(resp.Header.Get("X-Amz-Bucket-Region"), doc.Region); region != "" {
 			e.Message = fmt.Sprintf("the bucket is in region %.40q; use that region and its endpoint", region)

@@ -20,20 +20,45 @@ import (
 // Type declares the connector.
 func Type() connector.Type {
 	return connector.Type{
-		Name: "s3", Title: "S3 bucket", Verified: true, New: open,
+		Name:        "s3",
+		Title:       "S3 bucket",
+		Verified:    true,
+		New:         open,
 		Description: "A bucket on Amazon S3 or a compatible store, such as MinIO, Ceph, R2 or SeaweedFS.",
 		Settings: []connector.Setting{
-			{Name: "url", Title: "Endpoint", Required: true, URL: true,
-				Help: "The store's address without the bucket, such as https://s3.eu-central-1.amazonaws.com."},
+			{
+				Name:     "url",
+				Title:    "Endpoint",
+				Required: true,
+				URL:      true,
+				Help:     "The store's address without the bucket, such as https://s3.eu-central-1.amazonaws.com.",
+			},
 			{Name: "bucket", Title: "Bucket", Required: true, Help: "The bucket's name."},
 			{Name: "folder", Title: "Folder", Help: "Sync only the keys below this prefix, such as docs/handbook."},
-			{Name: "region", Title: "Region", Help: "The bucket's region. Default: the one in the endpoint, or us-east-1."},
-			{Name: "access_key_id", Title: "Access key ID", Help: "A key that may list the bucket and get its objects. Omit it for a public bucket."},
+			{
+				Name:  "region",
+				Title: "Region",
+				Help:  "The bucket's region. Default: the one in the endpoint, or us-east-1.",
+			},
+			{
+				Name:  "access_key_id",
+				Title: "Access key ID",
+				Help:  "A key that may list the bucket and get its objects. Omit it for a public bucket.",
+			},
 			{Name: "secret_access_key", Title: "Secret access key", Secret: true, Help: "The key's secret."},
 			{Name: "session_token", Title: "Session token", Secret: true, Help: "Only for temporary credentials."},
-			{Name: "addressing", Title: "Addressing style", Default: "auto", Choices: []string{"auto", "path", "virtual"},
-				Help: "Whether the bucket is part of the path or of the host name."},
-			{Name: "link_url", Title: "Link prefix", Help: "Where people open the folder's files, such as https://files.example.com/docs. Without it, hits have no link."},
+			{
+				Name:    "addressing",
+				Title:   "Addressing style",
+				Default: "auto",
+				Choices: []string{"auto", "path", "virtual"},
+				Help:    "Whether the bucket is part of the path or of the host name.",
+			},
+			{
+				Name:  "link_url",
+				Title: "Link prefix",
+				Help:  "Where people open the folder's files, such as https://files.example.com/docs. Without it, hits have no link.",
+			},
 		},
 	}
 }
@@ -48,11 +73,14 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	endpoint, _ := url.Parse(v["url"]) // Type.Open has validated it
 	switch {
 	case !s3.IsBucketName(v["bucket"]):
-		return nil, connector.SettingErrorf(connector.InvalidSetting, "bucket", "bucket must be a bucket's name, without s3:// or a path; put a path into folder")
+		return nil, connector.SettingErrorf(connector.InvalidSetting, "bucket",
+			"bucket must be a bucket's name, without s3:// or a path; put a path into folder")
 	case (v["access_key_id"] == "") != (v["secret_access_key"] == ""):
-		return nil, connector.SettingErrorf(connector.InvalidSetting, "secret_access_key", "set both access_key_id and secret_access_key, or neither for a public bucket")
+		return nil, connector.SettingErrorf(connector.InvalidSetting, "secret_access_key",
+			"set both access_key_id and secret_access_key, or neither for a public bucket")
 	case v["link_url"] != "" && !strings.HasPrefix(v["link_url"], "https://") && !strings.HasPrefix(v["link_url"], "http://"):
-		return nil, connector.SettingErrorf(connector.InvalidSetting, "link_url", "link_url must start with https:// or http://")
+		return nil, connector.SettingErrorf(connector.InvalidSetting, "link_url",
+			"link_url must start with https:// or http://")
 	}
 	bucket := s3.Locate(*endpoint, v["bucket"], v["region"], v["addressing"])
 	api, err := httpapi.New(cfg, bucket.URL.String())
@@ -61,7 +89,11 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	}
 	api.Classify = classify
 	api.Sign = func(req *http.Request) {
-		bucket.Sign(req, s3.Credentials{AccessKeyID: v["access_key_id"], SecretAccessKey: v["secret_access_key"], SessionToken: v["session_token"]})
+		bucket.Sign(req, s3.Credentials{
+			AccessKeyID:     v["access_key_id"],
+			SecretAccessKey: v["secret_access_key"],
+			SessionToken:    v["session_token"],
+		})
 	}
 	s := &source{api: api, link: strings.TrimRight(v["link_url"], "/")}
 	if folder := strings.Trim(v["folder"], "/"); folder != "" {
@@ -76,10 +108,12 @@ func (s *source) Check(ctx context.Context) error {
 	query.Set("max-keys", "20")
 	p, err := s.readPage(ctx, query)
 	if err != nil {
-		return httpapi.Explain(err, connector.MissingScope, "access_key_id", "the key may not list the bucket; allow s3:ListBucket on it")
+		return httpapi.Explain(err, connector.MissingScope, "access_key_id",
+			"the key may not list the bucket; allow s3:ListBucket on it")
 	}
 	if len(p.Contents) == 0 && !p.IsTruncated && s.prefix != "" {
-		return connector.SettingErrorf(connector.WrongAddress, "folder", "the bucket has no object below %.200q; check folder, which is case-sensitive", s.prefix)
+		return connector.SettingErrorf(connector.WrongAddress, "folder",
+			"the bucket has no object below %.200q; check folder, which is case-sensitive", s.prefix)
 	}
 	for _, o := range p.Contents {
 		if item, ok := s.item(o); ok {
@@ -88,8 +122,12 @@ func (s *source) Check(ctx context.Context) error {
 				return body.Close()
 			}
 			if connector.KindOf(err) != connector.Gone {
-				return httpapi.Explain(err, connector.MissingScope, "access_key_id",
-					"the key may list the bucket but not read its objects; allow s3:GetObject, and kms:Decrypt if they are encrypted with KMS")
+				return httpapi.Explain(
+					err,
+					connector.MissingScope,
+					"access_key_id",
+					"the key may list the bucket but not read its objects; allow s3:GetObject, and kms:Decrypt if they are encrypted with KMS",
+				)
 			}
 		}
 	}
@@ -137,11 +175,18 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 // item converts an object, unless it is a folder's marker or a skipped file.
 func (s *source) item(o s3.Object) (connector.Item, bool) {
 	name, below := strings.CutPrefix(o.Key, s.prefix)
-	if !below || name == "" || strings.HasSuffix(name, "/") || strings.HasSuffix(name, "_$folder$") || filepaths.Skips(name) {
+	if !below || name == "" || strings.HasSuffix(name, "/") || strings.HasSuffix(name, "_$folder$") ||
+		filepaths.Skips(name) {
 		return connector.Item{}, false
 	}
-	item := connector.Item{ID: filepaths.ID(o.Key), Path: filepaths.Display(strings.TrimLeft(name, "/")), Ref: o.Key, Size: o.Size,
-		Fingerprint: cmp.Or(strings.Trim(o.ETag, `"`), o.LastModified), Modified: o.Modified()}
+	item := connector.Item{
+		ID:          filepaths.ID(o.Key),
+		Path:        filepaths.Display(strings.TrimLeft(name, "/")),
+		Ref:         o.Key,
+		Size:        o.Size,
+		Fingerprint: cmp.Or(strings.Trim(o.ETag, `"`), o.LastModified),
+		Modified:    o.Modified(),
+	}
 	if s.link != "" {
 		item.Link = s.link + filepaths.Escape(name)
 	}

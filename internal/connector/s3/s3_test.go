@@ -20,7 +20,13 @@ import (
 const secret = "correct-horse"
 
 func values(address string) connector.Values {
-	return connector.Values{"url": address, "bucket": "files", "folder": connectortest.Synced, "access_key_id": "sync", "secret_access_key": secret}
+	return connector.Values{
+		"url":               address,
+		"bucket":            "files",
+		"folder":            connectortest.Synced,
+		"access_key_id":     "sync",
+		"secret_access_key": secret,
+	}
 }
 
 func wrongAddresses() []connectortest.Mistake {
@@ -51,7 +57,14 @@ func TestConformance_K6(t *testing.T) {
 					key += "/"
 				}
 				keys[key] = true
-				store.PutObject("files", key, map[string]string{}, strings.NewReader(n.Content()), int64(len(n.Content())), nil)
+				store.PutObject(
+					"files",
+					key,
+					map[string]string{},
+					strings.NewReader(n.Content()),
+					int64(len(n.Content())),
+					nil,
+				)
 			}
 		}}
 	}}.Run(t)
@@ -65,8 +78,18 @@ func TestConformanceWithRclone_K6(t *testing.T) {
 			Values:  values(address),
 			Publish: func() { connectortest.WriteFiles(t, tree, dir+"/files"); refresh() },
 			Mistakes: append(wrongAddresses(),
-				connectortest.Mistake{Setting: "secret_access_key", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "secret_access_key"},
-				connectortest.Mistake{Setting: "access_key_id", Value: "nobody", Want: connector.WrongCredentials, Mentions: "access_key_id"}),
+				connectortest.Mistake{
+					Setting:  "secret_access_key",
+					Value:    "mistyped",
+					Want:     connector.WrongCredentials,
+					Mentions: "secret_access_key",
+				},
+				connectortest.Mistake{
+					Setting:  "access_key_id",
+					Value:    "nobody",
+					Want:     connector.WrongCredentials,
+					Mentions: "access_key_id",
+				}),
 		}
 	}}.Run(t)
 }
@@ -74,7 +97,11 @@ func TestConformanceWithRclone_K6(t *testing.T) {
 func listing(rest string, keys ...string) string {
 	var b strings.Builder
 	for _, key := range keys {
-		fmt.Fprintf(&b, "<Contents><Key>%s</Key><ETag>&quot;e&quot;</ETag><Size>1</Size><LastModified>2026-01-02T03:04:05.000Z</LastModified></Contents>", key)
+		fmt.Fprintf(
+			&b,
+			"<Contents><Key>%s</Key><ETag>&quot;e&quot;</ETag><Size>1</Size><LastModified>2026-01-02T03:04:05.000Z</LastModified></Contents>",
+			key,
+		)
 	}
 	return "<ListBucketResult>" + b.String() + rest + "</ListBucketResult>"
 }
@@ -98,7 +125,15 @@ func TestCheckNamesTheMissingPermissionOrTheRegion(t *testing.T) {
 			return connectortest.Respond(r, http.StatusMovedPermanently, "<Error><Code>PermanentRedirect</Code></Error>", "X-Amz-Bucket-Region", "eu-west-3")
 		},
 	} {
-		if err := connectortest.Open(t, s3.Type(), values("http://127.0.0.1"), answer).Check(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+		if err := connectortest.Open(
+			t,
+			s3.Type(),
+			values("http://127.0.0.1"),
+			answer,
+		).Check(
+			t.Context(),
+		); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want a mention of %s", err, want)
 		}
 	}
@@ -107,11 +142,23 @@ func TestCheckNamesTheMissingPermissionOrTheRegion(t *testing.T) {
 func TestStoresWithOnlyTheFirstListingAndEncodedKeys(t *testing.T) {
 	c := connectortest.Open(t, s3.Type(), values("http://127.0.0.1"), func(r *http.Request) (*http.Response, error) {
 		if r.URL.Query().Get("marker") == "Docs/a b+.txt" {
-			return connectortest.Respond(r, http.StatusOK, listing("<EncodingType>url</EncodingType>", "Docs/men%FC.txt"))
+			return connectortest.Respond(
+				r,
+				http.StatusOK,
+				listing("<EncodingType>url</EncodingType>", "Docs/men%FC.txt"),
+			)
 		}
-		return connectortest.Respond(r, http.StatusOK, listing("<EncodingType>url</EncodingType><IsTruncated>true</IsTruncated>", "Docs/a+b%2B.txt"))
+		return connectortest.Respond(
+			r,
+			http.StatusOK,
+			listing("<EncodingType>url</EncodingType><IsTruncated>true</IsTruncated>", "Docs/a+b%2B.txt"),
+		)
 	})
-	if items := connectortest.List(t, c); len(items) != 2 || items["a b+.txt"].Fingerprint != "e" || items["menü.txt"].ID != "Docs/men%FC.txt" {
+	if items := connectortest.List(
+		t,
+		c,
+	); len(items) != 2 || items["a b+.txt"].Fingerprint != "e" ||
+		items["menü.txt"].ID != "Docs/men%FC.txt" {
 		t.Error(items)
 	}
 }
@@ -127,10 +174,19 @@ func TestAmazonGetsVirtualHostsAndNeverTheServersOwnKeys(t *testing.T) {
 	}
 	signed := values("https://s3.eu-central-1.amazonaws.com")
 	connectortest.List(t, connectortest.Open(t, s3.Type(), signed, record))
-	if last.URL.Host != "files.s3.eu-central-1.amazonaws.com" || !strings.Contains(last.Header.Get("Authorization"), "/eu-central-1/s3/") {
+	if last.URL.Host != "files.s3.eu-central-1.amazonaws.com" ||
+		!strings.Contains(last.Header.Get("Authorization"), "/eu-central-1/s3/") {
 		t.Error(last.URL, last.Header)
 	}
-	connectortest.List(t, connectortest.Open(t, s3.Type(), connectortest.With(signed, "access_key_id", "", "secret_access_key", ""), record))
+	connectortest.List(
+		t,
+		connectortest.Open(
+			t,
+			s3.Type(),
+			connectortest.With(signed, "access_key_id", "", "secret_access_key", ""),
+			record,
+		),
+	)
 	if last.Header.Get("Authorization") != "" {
 		t.Error("a request without keys is signed")
 	}
@@ -145,7 +201,17 @@ func BenchmarkList(b *testing.B) {
 		for i := range keys {
 			keys[i] = fmt.Sprintf("Docs/%d/%d.txt", page, i)
 		}
-		return connectortest.Respond(r, http.StatusOK, listing(fmt.Sprintf("<IsTruncated>%t</IsTruncated><NextContinuationToken>%d</NextContinuationToken>", page+1 < pages, page+1), keys...))
+		return connectortest.Respond(
+			r,
+			http.StatusOK,
+			listing(
+				fmt.Sprintf(
+					"<IsTruncated>%t</IsTruncated><NextContinuationToken>%d</NextContinuationToken>",
+					page+1 < pages,
+					page+1,
+				),
+				keys...),
+		)
 	})
 	var memory runtime.MemStats
 	for b.Loop() {

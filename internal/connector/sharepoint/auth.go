@@ -20,7 +20,8 @@ import (
 func newClient(cfg connector.Config, base string) (*httpapi.Client, error) {
 	v := cfg.Values
 	if (v["certificate"] == "") == (v["client_secret"] == "") {
-		return nil, connector.SettingErrorf(connector.InvalidSetting, "certificate", "set either certificate or client_secret")
+		return nil, connector.SettingErrorf(connector.InvalidSetting, "certificate",
+			"set either certificate or client_secret")
 	}
 	api, err := httpapi.New(cfg, base)
 	if err != nil {
@@ -31,11 +32,16 @@ func newClient(cfg connector.Config, base string) (*httpapi.Client, error) {
 	if pem := []byte(v["certificate"]); len(pem) > 0 {
 		certificate, err = tls.X509KeyPair(pem, pem)
 		if _, isRSA := certificate.PrivateKey.(*rsa.PrivateKey); err != nil || !isRSA {
-			return nil, connector.SettingErrorf(connector.InvalidSetting, "certificate", "certificate must hold a certificate and its unencrypted RSA private key, in PEM format")
+			return nil, connector.SettingErrorf(connector.InvalidSetting, "certificate",
+				"certificate must hold a certificate and its unencrypted RSA private key, in PEM format")
 		}
 	}
 	api.Authorize, err = httpapi.OAuth(cfg, endpoint, func() (url.Values, error) {
-		form := url.Values{"grant_type": {"client_credentials"}, "client_id": {v["client_id"]}, "scope": {api.Base.Scheme + "://" + api.Base.Host + "/.default"}}
+		form := url.Values{
+			"grant_type": {"client_credentials"},
+			"client_id":  {v["client_id"]},
+			"scope":      {api.Base.Scheme + "://" + api.Base.Host + "/.default"},
+		}
 		if secret := v["client_secret"]; secret != "" {
 			form.Set("client_secret", secret)
 			return form, nil
@@ -51,7 +57,14 @@ func newClient(cfg connector.Config, base string) (*httpapi.Client, error) {
 func signAssertion(certificate tls.Certificate, clientID, endpoint string) (string, error) {
 	now, thumbprint := time.Now(), sha256.Sum256(certificate.Certificate[0])
 	token := jwt.NewWithClaims(jwt.SigningMethodPS256, jwt.MapClaims{
-		"aud": endpoint, "iss": clientID, "sub": clientID, "jti": rand.Text(), "iat": now.Unix(), "nbf": now.Unix(), "exp": now.Add(10 * time.Minute).Unix()})
+		"aud": endpoint,
+		"iss": clientID,
+		"sub": clientID,
+		"jti": rand.Text(),
+		"iat": now.Unix(),
+		"nbf": now.Unix(),
+		"exp": now.Add(10 * time.Minute).Unix(),
+	})
 	token.Header["x5t#S256"] = base64.RawURLEncoding.EncodeToString(thumbprint[:])
 	return token.SignedString(certificate.PrivateKey)
 }

@@ -62,7 +62,9 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 	if err != nil {
 		return "", err
 	}
-	link, err := r.follow(ctx, r.at.drive+"/root/delta?token=latest&"+selectPublication, func(driveItem) error { return nil })
+	link, err := r.follow(ctx, r.at.drive+"/root/delta?token=latest&"+selectPublication, func(driveItem) error {
+		return nil
+	})
 	if err != nil {
 		return "", err
 	}
@@ -92,7 +94,8 @@ func (r *reader) cursorPrefix() string { return "2:" + r.at.folderID + " " }
 // finish reports what the pass has left out, and returns the cursor for a delta link.
 func (r *reader) finish(link string) string {
 	if r.unpublished > 0 {
-		r.warn(fmt.Sprintf("files that have only drafts are left out: %d, such as %.200q; see the setting drafts", r.unpublished, r.firstUnpublished))
+		r.warn(fmt.Sprintf("files that have only drafts are left out: %d, such as %.200q; see the setting drafts",
+			r.unpublished, r.firstUnpublished))
 	}
 	return r.cursorPrefix() + link
 }
@@ -171,8 +174,14 @@ func (r *reader) yieldFile(ctx context.Context, d driveItem, yield func(connecto
 	if path = filepaths.Join(path, d.Name); !inside || filepaths.Skips(path) {
 		return yield(connector.Item{ID: d.ID, Deleted: true})
 	}
-	item := connector.Item{ID: d.ID, Path: path, Fingerprint: cmp.Or(d.File.Hashes.QuickXorHash, d.CTag, d.ETag),
-		Modified: d.LastModifiedDateTime, Size: d.Size, Link: d.WebURL}
+	item := connector.Item{
+		ID:          d.ID,
+		Path:        path,
+		Fingerprint: cmp.Or(d.File.Hashes.QuickXorHash, d.CTag, d.ETag),
+		Modified:    d.LastModifiedDateTime,
+		Size:        d.Size,
+		Link:        d.WebURL,
+	}
 	if published, err := r.usePublished(ctx, &item, d.Publication); err != nil {
 		return err
 	} else if !published {

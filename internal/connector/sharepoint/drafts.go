@@ -82,7 +82,8 @@ func (s *source) checkStillPublished(ctx context.Context, at scope, item connect
 	}
 	v, err := s.findPublished(ctx, at, item.ID, d.Publication)
 	if err == nil && (v == nil || !v.isCurrent) {
-		return connector.Errorf(connector.Unavailable, "a draft of the file was saved during the run; the next run syncs its published version")
+		return connector.Errorf(connector.Unavailable,
+			"a draft of the file was saved during the run; the next run syncs its published version")
 	}
 	return err
 }

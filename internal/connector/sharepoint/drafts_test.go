@@ -22,7 +22,13 @@ type history struct {
 func (h *history) serve(next ct.Transport) ct.Transport {
 	return func(r *http.Request) (*http.Response, error) {
 		current, _, _ := strings.Cut(h.versions[0], " ")
-		file := ct.Object{"id": "4", "name": "readme.txt", "eTag": current, "file": ct.Object{}, "parentReference": ct.Object{"id": ct.SyncedID}}
+		file := ct.Object{
+			"id":              "4",
+			"name":            "readme.txt",
+			"eTag":            current,
+			"file":            ct.Object{},
+			"parentReference": ct.Object{"id": ct.SyncedID},
+		}
 		if strings.Contains(r.URL.Query().Get("$select"), "publication") {
 			file["publication"] = ct.Object{"level": h.level, "versionId": current}
 		}
@@ -67,7 +73,12 @@ func TestReadersGetTheLastPublishedVersion_K6(t *testing.T) {
 		"checked out as a draft": {history{"checkout", []string{"1.1", "1.0"}}, "", "1.0"},
 		"drafts are wanted":      {history{"draft", []string{"1.1", "1.0"}}, "sync", "1.1"},
 	} {
-		source, warnings := ct.OpenWithWarnings(t, sharepoint.Type(), ct.With(values, "drafts", c.drafts), c.serve(network))
+		source, warnings := ct.OpenWithWarnings(
+			t,
+			sharepoint.Type(),
+			ct.With(values, "drafts", c.drafts),
+			c.serve(network),
+		)
 		var got string
 		var err error
 		if item, ok := ct.List(t, source)["readme.txt"]; ok {
@@ -92,7 +103,13 @@ func TestADraftThatIsSavedDuringARunIsNotFetched_K6(t *testing.T) {
 func TestACursorThatDoesNotReportDraftsHasExpired_K6(t *testing.T) {
 	values := startFake(t, ct.NewTree())
 	c := ct.Open(t, sharepoint.Type(), values, ct.Loopback(t)).(connector.ChangeLister)
-	if _, err := c.Changes(t.Context(), ct.SyncedID+" "+values["api_url"]+"/v1.0/drives/b!1/root/delta?token=4", nil); connector.KindOf(err) != connector.CursorExpired {
+	if _, err := c.Changes(
+		t.Context(),
+		ct.SyncedID+" "+values["api_url"]+"/v1.0/drives/b!1/root/delta?token=4",
+		nil,
+	); connector.KindOf(
+		err,
+	) != connector.CursorExpired {
 		t.Error(err)
 	}
 }

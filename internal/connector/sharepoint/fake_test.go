@@ -46,16 +46,35 @@ func startFake(t *testing.T, tree *ct.Tree) connector.Values {
 		}
 		fmt.Fprint(w, r.FormValue("content"))
 	})
-	return connector.Values{"url": f.site + "/sites/hr", "library": "documents", "folder": ct.Synced, "directory_id": "acme", "client_id": "app",
-		"certificate": newCertificate(t, f.key), "api_url": f.graph, "login_url": ct.Serve(t, f.serveLogin)}
+	return connector.Values{
+		"url":          f.site + "/sites/hr",
+		"library":      "documents",
+		"folder":       ct.Synced,
+		"directory_id": "acme",
+		"client_id":    "app",
+		"certificate":  newCertificate(t, f.key),
+		"api_url":      f.graph,
+		"login_url":    ct.Serve(t, f.serveLogin),
+	}
 }
 
 func (f *fake) serveLogin(w http.ResponseWriter, r *http.Request) {
 	refuse := func(code string) {
-		ct.WriteJSON(w, http.StatusBadRequest, ct.Object{"error": "invalid_client", "error_description": code + ": " + r.Form.Encode()})
+		ct.WriteJSON(w, http.StatusBadRequest, ct.Object{
+			"error":             "invalid_client",
+			"error_description": code + ": " + r.Form.Encode(),
+		})
 	}
-	_, err := jwt.Parse(r.FormValue("client_assertion"), func(*jwt.Token) (any, error) { return f.key.Public(), nil },
-		jwt.WithAudience("http://"+r.Host+r.URL.Path), jwt.WithSubject(r.FormValue("client_id")), jwt.WithValidMethods([]string{"PS256"}), jwt.WithLeeway(time.Hour))
+	_, err := jwt.Parse(
+		r.FormValue("client_assertion"),
+		func(*jwt.Token) (any, error) { return f.key.Public(), nil },
+		jwt.WithAudience(
+			"http://"+r.Host+r.URL.Path,
+		),
+		jwt.WithSubject(r.FormValue("client_id")),
+		jwt.WithValidMethods([]string{"PS256"}),
+		jwt.WithLeeway(time.Hour),
+	)
 	switch secret := r.FormValue("client_secret"); {
 	case r.URL.Path != "/acme/oauth2/v2.0/token":
 		refuse("AADSTS90002")
@@ -64,7 +83,11 @@ func (f *fake) serveLogin(w http.ResponseWriter, r *http.Request) {
 	case secret == "" && err != nil:
 		refuse("AADSTS700027")
 	default:
-		ct.WriteJSON(w, http.StatusOK, ct.Object{"token_type": "Bearer", "expires_in": 3599, "access_token": r.FormValue("scope") + "," + r.FormValue("client_id")})
+		ct.WriteJSON(w, http.StatusOK, ct.Object{
+			"token_type":   "Bearer",
+			"expires_in":   3599,
+			"access_token": r.FormValue("scope") + "," + r.FormValue("client_id"),
+		})
 	}
 }
 
@@ -96,7 +119,8 @@ func (f *fake) serveGraph(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !valid, app == "no-roles":
 		fail(w, http.StatusUnauthorized, "InvalidAuthenticationToken")
-	case app == "no-groups" && strings.HasPrefix(path, "/groups"), app == "no-sharing" && strings.Contains(r.Header.Get("Prefer"), "deltashowsharingchanges"):
+	case app == "no-groups" && strings.HasPrefix(path, "/groups"),
+		app == "no-sharing" && strings.Contains(r.Header.Get("Prefer"), "deltashowsharingchanges"):
 		fail(w, http.StatusForbidden, "accessDenied")
 	case path == "/sites/127.0.0.1:/sites/hr":
 		ct.WriteJSON(w, http.StatusOK, ct.Object{"id": "host,1,2"})
@@ -118,7 +142,12 @@ func (f *fake) serveGraph(w http.ResponseWriter, r *http.Request) {
 		members, _ := f.tree.Members("ops")
 		users := []ct.Object{{"@odata.type": "#microsoft.graph.group", "id": "nested", "mail": "u0@example.com"}}
 		for _, m := range members {
-			users = append(users, ct.Object{"@odata.type": "#microsoft.graph.user", "id": m, "mail": strings.ToUpper(m[len("user:"):]), "userPrincipalName": "other@example.com"})
+			users = append(users, ct.Object{
+				"@odata.type":       "#microsoft.graph.user",
+				"id":                m,
+				"mail":              strings.ToUpper(m[len("user:"):]),
+				"userPrincipalName": "other@example.com",
+			})
 		}
 		f.writePage(w, r, users)
 	default:
@@ -152,11 +181,19 @@ func (f *fake) serveItem(w http.ResponseWriter, r *http.Request, path string) {
 // permissions starts with three that admit nobody: a link for the organization, an expired one, and limited access.
 func permissions(readers []string) []ct.Object {
 	user := func(email string) ct.Object {
-		return ct.Object{"user": ct.Object{"id": "1", "email": email}, "siteUser": ct.Object{"id": "9", "loginName": "i:0#.f|membership|" + email}}
+		return ct.Object{
+			"user":     ct.Object{"id": "1", "email": email},
+			"siteUser": ct.Object{"id": "9", "loginName": "i:0#.f|membership|" + email},
+		}
 	}
 	list := []ct.Object{
 		{"id": "a", "roles": []string{"read"}, "link": ct.Object{"scope": "organization", "type": "view"}},
-		{"id": "b", "roles": []string{"read"}, "expirationDateTime": "2020-01-01T00:00:00Z", "grantedToIdentitiesV2": []any{user("u1@example.com")}},
+		{
+			"id":                    "b",
+			"roles":                 []string{"read"},
+			"expirationDateTime":    "2020-01-01T00:00:00Z",
+			"grantedToIdentitiesV2": []any{user("u1@example.com")},
+		},
 		{"id": "c", "roles": []string{}, "grantedToV2": user("u2@example.com")},
 	}
 	for _, reader := range readers {
@@ -165,9 +202,17 @@ func permissions(readers []string) []ct.Object {
 		case "group:staff":
 			p["grantedToV2"] = ct.Object{"siteGroup": ct.Object{"id": "3", "loginName": "HR Members"}}
 		case "group:ops":
-			p["grantedToV2"] = ct.Object{"group": ct.Object{"id": "ops"}, "siteUser": ct.Object{"id": "7", "loginName": "c:0t.c|tenant|ops"}}
+			p["grantedToV2"] = ct.Object{
+				"group":    ct.Object{"id": "ops"},
+				"siteUser": ct.Object{"id": "7", "loginName": "c:0t.c|tenant|ops"},
+			}
 		case "user:u3@example.com":
-			p["link"], p["grantedToIdentitiesV2"] = ct.Object{"scope": "users", "type": "edit"}, []any{user(reader[len("user:"):])}
+			p["link"], p["grantedToIdentitiesV2"] = ct.Object{
+				"scope": "users",
+				"type":  "edit",
+			}, []any{
+				user(reader[len("user:"):]),
+			}
 		default:
 			p["grantedToV2"] = user(reader[len("user:"):])
 		}
@@ -178,7 +223,11 @@ func permissions(readers []string) []ct.Object {
 
 // driveItem has no path and no cTag, and no name if it is deleted.
 func driveItem(n ct.Node) ct.Object {
-	d := ct.Object{"id": n.ID, "eTag": fmt.Sprint(n.Changed), "parentReference": ct.Object{"driveId": "b!1", "id": n.Parent}}
+	d := ct.Object{
+		"id":              n.ID,
+		"eTag":            fmt.Sprint(n.Changed),
+		"parentReference": ct.Object{"driveId": "b!1", "id": n.Parent},
+	}
 	if n.IsFolder {
 		d["folder"] = ct.Object{"childCount": 0}
 	} else {
@@ -224,7 +273,10 @@ func (f *fake) serveDelta(w http.ResponseWriter, r *http.Request) {
 		items = append(items, d)
 	}
 	if next != "" {
-		ct.WriteJSON(w, http.StatusOK, ct.Object{"value": items, "@odata.nextLink": fmt.Sprint(link, nodes[len(nodes)-1].Changed, "&more=1")})
+		ct.WriteJSON(w, http.StatusOK, ct.Object{
+			"value":           items,
+			"@odata.nextLink": fmt.Sprint(link, nodes[len(nodes)-1].Changed, "&more=1"),
+		})
 		return
 	}
 	ct.WriteJSON(w, http.StatusOK, ct.Object{"value": items, "@odata.deltaLink": fmt.Sprint(link, now)})

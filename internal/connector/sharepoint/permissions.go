@@ -45,7 +45,8 @@ func allowsReading(role string) bool {
 func (s *source) readPermissions(ctx context.Context, item string) (readers acl.List, err error) {
 	permissions, err := getAll[permission](ctx, s, item+"/permissions")
 	for _, p := range permissions {
-		if !slices.ContainsFunc(p.Roles, allowsReading) || !p.ExpirationDateTime.IsZero() && p.ExpirationDateTime.Before(time.Now()) {
+		if !slices.ContainsFunc(p.Roles, allowsReading) ||
+			!p.ExpirationDateTime.IsZero() && p.ExpirationDateTime.Before(time.Now()) {
 			continue
 		}
 		if p.GrantedToV2 != nil {
@@ -82,7 +83,8 @@ func (i identity) principal() string {
 	switch {
 	case strings.HasPrefix(i.LoginName, "i:0#.f|membership|"):
 		return acl.User(cmp.Or(i.Email, last))
-	case strings.HasPrefix(i.LoginName, "c:0t.c|tenant|"), strings.HasPrefix(i.LoginName, "c:0o.c|federateddirectoryclaimprovider|"):
+	case strings.HasPrefix(i.LoginName, "c:0t.c|tenant|"),
+		strings.HasPrefix(i.LoginName, "c:0o.c|federateddirectoryclaimprovider|"):
 		if group, owners := strings.CutSuffix(last, "_o"); owners {
 			return connector.GroupPrefix + ownersOf + group
 		}
@@ -131,13 +133,20 @@ func (s *source) siteGroupMembers(ctx context.Context, number string) ([]string,
 		if err := pages.Visit(address); err != nil {
 			return nil, err
 		}
-		err := s.site.JSON(ctx, httpapi.Request{URL: address, Header: http.Header{"Accept": {"application/json;odata=nometadata"}}}, &page)
+		err := s.site.JSON(
+			ctx,
+			httpapi.Request{URL: address, Header: http.Header{"Accept": {"application/json;odata=nometadata"}}},
+			&page,
+		)
 		switch status := httpapi.StatusOf(err); {
 		case status == http.StatusNotFound:
 			return nil, nil
 		case status == http.StatusUnauthorized, status == http.StatusForbidden:
-			return nil, connector.SettingErrorf(connector.MissingScope, "client_id",
-				"the app may not read site groups; grant it the SharePoint application permission Sites.FullControl.All, or set permissions to ignore")
+			return nil, connector.SettingErrorf(
+				connector.MissingScope,
+				"client_id",
+				"the app may not read site groups; grant it the SharePoint application permission Sites.FullControl.All, or set permissions to ignore",
+			)
 		case err != nil:
 			return nil, err
 		}
@@ -157,8 +166,12 @@ func (s *source) checkPermissions(ctx context.Context, at scope) error {
 		err = s.get(ctx, at.drive+"/root/delta?token=latest", preferSharing, &ignored)
 	}
 	if err != nil {
-		return httpapi.Explain(err, connector.MissingScope, "client_id",
-			"the app may not read permissions; grant it the Graph application permission Sites.FullControl.All, or set permissions to ignore")
+		return httpapi.Explain(
+			err,
+			connector.MissingScope,
+			"client_id",
+			"the app may not read permissions; grant it the Graph application permission Sites.FullControl.All, or set permissions to ignore",
+		)
 	}
 	for _, collection := range []string{"/groups", "/users"} {
 		if err := s.get(ctx, collection+"?$select=id&$top=1", "", &ignored); err != nil {
@@ -166,7 +179,12 @@ func (s *source) checkPermissions(ctx context.Context, at scope) error {
 		}
 	}
 	if err := s.required.Check(func(id string) error {
-		return s.get(ctx, "/groups/"+url.PathEscape(strings.TrimPrefix(id, ownersOf))+"/transitiveMembers?$select=id&$top=1", "", &ignored)
+		return s.get(
+			ctx,
+			"/groups/"+url.PathEscape(strings.TrimPrefix(id, ownersOf))+"/transitiveMembers?$select=id&$top=1",
+			"",
+			&ignored,
+		)
 	}); err != nil {
 		return err
 	}

@@ -20,24 +20,75 @@ import (
 // Type declares the connector.
 func Type() connector.Type {
 	return connector.Type{
-		Name: "sharepoint", Title: "SharePoint and OneDrive", Permissions: true, New: open,
+		Name:        "sharepoint",
+		Title:       "SharePoint and OneDrive",
+		Permissions: true,
+		New:         open,
 		Description: "A document library of SharePoint Online, or a user's OneDrive for Business.",
 		Settings: []connector.Setting{
-			{Name: "url", Title: "Site URL", Required: true, URL: true,
-				Help: "The site, such as https://acme.sharepoint.com/sites/hr, or a OneDrive, such as https://acme-my.sharepoint.com/personal/NAME_acme_com."},
-			{Name: "library", Title: "Library", Help: "The name of a document library. Default: the site's default library."},
+			{
+				Name:     "url",
+				Title:    "Site URL",
+				Required: true,
+				URL:      true,
+				Help:     "The site, such as https://acme.sharepoint.com/sites/hr, or a OneDrive, such as https://acme-my.sharepoint.com/personal/NAME_acme_com.",
+			},
+			{
+				Name:  "library",
+				Title: "Library",
+				Help:  "The name of a document library. Default: the site's default library.",
+			},
 			{Name: "folder", Title: "Folder", Help: "Sync only this folder of the library, such as Policies/2026."},
-			{Name: "directory_id", Title: "Directory (tenant) ID", Required: true, Help: "From the app registration in Microsoft Entra ID."},
-			{Name: "client_id", Title: "Application (client) ID", Required: true, Help: "From the app registration in Microsoft Entra ID."},
-			{Name: "certificate", Title: "Certificate", Secret: true, Multiline: true,
-				Help: "The app's certificate and its RSA private key, in PEM format. Needed to read the members of site groups."},
-			{Name: "client_secret", Title: "Client secret", Secret: true, Help: "The value of one of the app's secrets, instead of a certificate."},
-			{Name: "drafts", Title: "Drafts", Default: "ignore", Choices: []string{"ignore", "sync"},
-				Help: "With ignore, the last published version of each file is synced. Choose sync only if the library shows drafts to all its readers."},
+			{
+				Name:     "directory_id",
+				Title:    "Directory (tenant) ID",
+				Required: true,
+				Help:     "From the app registration in Microsoft Entra ID.",
+			},
+			{
+				Name:     "client_id",
+				Title:    "Application (client) ID",
+				Required: true,
+				Help:     "From the app registration in Microsoft Entra ID.",
+			},
+			{
+				Name:      "certificate",
+				Title:     "Certificate",
+				Secret:    true,
+				Multiline: true,
+				Help:      "The app's certificate and its RSA private key, in PEM format. Needed to read the members of site groups.",
+			},
+			{
+				Name:   "client_secret",
+				Title:  "Client secret",
+				Secret: true,
+				Help:   "The value of one of the app's secrets, instead of a certificate.",
+			},
+			{
+				Name:    "drafts",
+				Title:   "Drafts",
+				Default: "ignore",
+				Choices: []string{"ignore", "sync"},
+				Help:    "With ignore, the last published version of each file is synced. Choose sync only if the library shows drafts to all its readers.",
+			},
 			acl.Setting(),
-			acl.RequiredGroupsSetting("If the site has restricted access control: the object IDs of its groups, separated by commas."),
-			{Name: "api_url", Title: "Graph URL", URL: true, Default: "https://graph.microsoft.com", Help: "Differs only in national clouds."},
-			{Name: "login_url", Title: "Login URL", URL: true, Default: "https://login.microsoftonline.com", Help: "Differs only in national clouds."},
+			acl.RequiredGroupsSetting(
+				"If the site has restricted access control: the object IDs of its groups, separated by commas.",
+			),
+			{
+				Name:    "api_url",
+				Title:   "Graph URL",
+				URL:     true,
+				Default: "https://graph.microsoft.com",
+				Help:    "Differs only in national clouds.",
+			},
+			{
+				Name:    "login_url",
+				Title:   "Login URL",
+				URL:     true,
+				Default: "https://login.microsoftonline.com",
+				Help:    "Differs only in national clouds.",
+			},
 		},
 	}
 }
@@ -64,8 +115,13 @@ type scope struct {
 
 func open(cfg connector.Config) (connector.Connector, error) {
 	v := cfg.Values
-	s := &source{library: v["library"], folder: strings.Trim(v["folder"], "/"), permissions: acl.IsSynced(v),
-		drafts: v["drafts"] == "sync", warn: cfg.Warn}
+	s := &source{
+		library:     v["library"],
+		folder:      strings.Trim(v["folder"], "/"),
+		permissions: acl.IsSynced(v),
+		drafts:      v["drafts"] == "sync",
+		warn:        cfg.Warn,
+	}
 	var err error
 	if s.required, err = acl.ParseRequiredGroups(v); err != nil {
 		return nil, err
@@ -78,8 +134,11 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	}
 	if v["certificate"] == "" {
 		s.site.Authorize = func(context.Context) (string, error) {
-			return "", connector.SettingErrorf(connector.MissingScope, "certificate",
-				"SharePoint lists the members of site groups only to an app with a certificate; set certificate instead of client_secret, or set permissions to ignore")
+			return "", connector.SettingErrorf(
+				connector.MissingScope,
+				"certificate",
+				"SharePoint lists the members of site groups only to an app with a certificate; set certificate instead of client_secret, or set permissions to ignore",
+			)
 		}
 	}
 	return s, nil
@@ -139,7 +198,8 @@ func (s *source) resolve(ctx context.Context) (scope, error) {
 	if path := s.site.Base.EscapedPath(); path != "" {
 		address += ":" + path
 	}
-	site, err := s.getID(ctx, address, "url", "there is no site at url; use the site's own address, without a library or page")
+	site, err := s.getID(ctx, address, "url",
+		"there is no site at url; use the site's own address, without a library or page")
 	if err != nil {
 		return scope{}, err
 	}
@@ -151,7 +211,8 @@ func (s *source) resolve(ctx context.Context) (scope, error) {
 	if address = s.scope.drive + "/root"; s.folder != "" {
 		address += ":" + filepaths.Escape(s.folder)
 	}
-	s.scope.folderID, err = s.getID(ctx, address, "folder", "the library has no such folder; check folder, which does not start with the library's name")
+	s.scope.folderID, err = s.getID(ctx, address, "folder",
+		"the library has no such folder; check folder, which does not start with the library's name")
 	return s.scope, err
 }
 
@@ -170,7 +231,8 @@ func (s *source) findDrive(ctx context.Context, site string) (string, error) {
 		}
 		names = append(names, d.Name)
 	}
-	return "", connector.SettingErrorf(connector.WrongAddress, "library", "the site has no such library; it has: %.500s", strings.Join(names, ", "))
+	return "", connector.SettingErrorf(connector.WrongAddress, "library",
+		"the site has no such library; it has: %.500s", strings.Join(names, ", "))
 }
 
 // Check implements connector.Connector.

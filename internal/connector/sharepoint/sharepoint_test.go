@@ -15,29 +15,73 @@ func TestConformance_K6(t *testing.T) {
 	ct.Suite{Type: sharepoint.Type(), Inheritance: ct.Replace, Start: func(t *testing.T, tree *ct.Tree) ct.Server {
 		values := startFake(t, tree)
 		return ct.Server{Values: values, Mistakes: []ct.Mistake{
-			{Setting: "certificate", Value: newCertificate(t, ct.NewKey(t)), Want: connector.WrongCredentials, Mentions: "upload it"},
+			{
+				Setting:  "certificate",
+				Value:    newCertificate(t, ct.NewKey(t)),
+				Want:     connector.WrongCredentials,
+				Mentions: "upload it",
+			},
 			{Setting: "directory_id", Value: "acne", Want: connector.WrongCredentials, Mentions: "directory_id"},
-			{Setting: "url", Value: values["url"] + "/Documents", Want: connector.WrongAddress, Mentions: "without a library"},
+			{
+				Setting:  "url",
+				Value:    values["url"] + "/Documents",
+				Want:     connector.WrongAddress,
+				Mentions: "without a library",
+			},
 			{Setting: "library", Value: "Files", Want: connector.WrongAddress, Mentions: "Archive, Documents"},
 			{Setting: "folder", Value: "Dogs", Want: connector.WrongAddress, Mentions: "no such folder"},
 			{Setting: "client_id", Value: "no-roles", Want: connector.MissingScope, Mentions: "Sites.Read.All"},
-			{Setting: "client_id", Value: "no-sharing", Want: connector.MissingScope, Mentions: "Graph application permission Sites.FullControl.All"},
+			{
+				Setting:  "client_id",
+				Value:    "no-sharing",
+				Want:     connector.MissingScope,
+				Mentions: "Graph application permission Sites.FullControl.All",
+			},
 			{Setting: "client_id", Value: "no-groups", Want: connector.MissingScope, Mentions: "GroupMember.Read.All"},
-			{Setting: "client_id", Value: "no-site-groups", Want: connector.MissingScope, Mentions: "SharePoint application permission"},
+			{
+				Setting:  "client_id",
+				Value:    "no-site-groups",
+				Want:     connector.MissingScope,
+				Mentions: "SharePoint application permission",
+			},
 		}}
 	}}.Run(t)
 }
 
 func TestAClientSecretSufficesWithoutSiteGroups(t *testing.T) {
-	values, network := ct.With(startFake(t, ct.NewTree()), "certificate", "", "client_secret", "correct-horse", "library", ""), ct.Loopback(t)
-	if err := ct.Open(t, sharepoint.Type(), values, network).Check(t.Context()); connector.KindOf(err) != connector.MissingScope {
+	values, network := ct.With(
+		startFake(t, ct.NewTree()),
+		"certificate",
+		"",
+		"client_secret",
+		"correct-horse",
+		"library",
+		"",
+	), ct.Loopback(
+		t,
+	)
+	if err := ct.Open(
+		t,
+		sharepoint.Type(),
+		values,
+		network,
+	).Check(
+		t.Context(),
+	); connector.KindOf(
+		err,
+	) != connector.MissingScope {
 		t.Errorf("with a site group: %v", err)
 	}
 	err := ct.Open(t, sharepoint.Type(), ct.With(values, "client_secret", "mistyped"), network).Check(t.Context())
 	if connector.KindOf(err) != connector.WrongCredentials || strings.Contains(err.Error(), "mistyped") {
 		t.Errorf("a wrong secret: %v", err)
 	}
-	c := ct.Open(t, sharepoint.Type(), ct.With(values, "permissions", "ignore", "client_id", "no-sharing", "folder", ""), network)
+	c := ct.Open(
+		t,
+		sharepoint.Type(),
+		ct.With(values, "permissions", "ignore", "client_id", "no-sharing", "folder", ""),
+		network,
+	)
 	if item := ct.List(t, c)["Docs/readme.txt"]; c.Check(t.Context()) != nil || item.Link == "" || item.Access != nil {
 		t.Errorf("without permissions: %+v", item)
 	}
@@ -49,15 +93,18 @@ func TestInheritedPermissionsAreReadOnceAndUnreadableOnesHide(t *testing.T) {
 	for i := range 10 {
 		tree.Put(ct.Node{Parent: ct.SyncedID, Name: fmt.Sprint(i, ".txt")})
 	}
-	items := ct.List(t, ct.Open(t, sharepoint.Type(), startFake(t, tree), func(r *http.Request) (*http.Response, error) {
-		if strings.HasSuffix(r.URL.String(), "/permissions") {
-			reads++
-		}
-		if strings.HasSuffix(r.URL.Path, "/"+secret+"/permissions") {
-			return ct.Respond(r, http.StatusForbidden, "")
-		}
-		return network(r)
-	}))
+	items := ct.List(
+		t,
+		ct.Open(t, sharepoint.Type(), startFake(t, tree), func(r *http.Request) (*http.Response, error) {
+			if strings.HasSuffix(r.URL.String(), "/permissions") {
+				reads++
+			}
+			if strings.HasSuffix(r.URL.Path, "/"+secret+"/permissions") {
+				return ct.Respond(r, http.StatusForbidden, "")
+			}
+			return network(r)
+		}),
+	)
 	if item := items["secret.txt"]; reads != 2 || fmt.Sprint(item.Access.Allow) != "[[]]" || item.Warning == "" {
 		t.Errorf("%d reads, %+v", reads, item)
 	}
@@ -107,7 +154,8 @@ func TestClaimsForOwnersAndForAllInternalUsers(t *testing.T) {
 func TestEveryReaderMustBeInARequiredGroup_K6(t *testing.T) {
 	values, network := startFake(t, ct.NewTree()), ct.Loopback(t)
 	c := ct.Open(t, sharepoint.Type(), ct.With(values, "required_groups", " ops"), network)
-	if got := ct.List(t, c)["readme.txt"].Access.Allow; c.Check(t.Context()) != nil || len(got) != 2 || fmt.Sprint(got[1]) != "[group:ops]" {
+	if got := ct.List(t, c)["readme.txt"].Access.Allow; c.Check(t.Context()) != nil || len(got) != 2 ||
+		fmt.Sprint(got[1]) != "[group:ops]" {
 		t.Error(got)
 	}
 	err := ct.Open(t, sharepoint.Type(), ct.With(values, "required_groups", "ops,typo"), network).Check(t.Context())

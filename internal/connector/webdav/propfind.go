@@ -52,8 +52,12 @@ type response struct {
 
 // readFolder returns the members of a folder, or none for depth 0.
 func (s *source) readFolder(ctx context.Context, folder, depth string) ([]entry, error) {
-	resp, err := s.api.Do(ctx, httpapi.Request{Method: "PROPFIND", URL: strings.TrimSuffix(filepaths.Escape(folder), "/") + "/", Body: []byte(propfind),
-		Header: http.Header{"Depth": {depth}, "Content-Type": {"application/xml; charset=utf-8"}}})
+	resp, err := s.api.Do(ctx, httpapi.Request{
+		Method: "PROPFIND",
+		URL:    strings.TrimSuffix(filepaths.Escape(folder), "/") + "/",
+		Body:   []byte(propfind),
+		Header: http.Header{"Depth": {depth}, "Content-Type": {"application/xml; charset=utf-8"}},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +82,8 @@ func parseFolder(body io.Reader, folder string) ([]entry, error) {
 		case strings.EqualFold(at, folder) && !ok:
 			return connector.Errorf(connector.Unavailable, "the server could not list %.200q", at)
 		case strings.EqualFold(at, folder) && !e.isFolder:
-			return connector.SettingErrorf(connector.WrongAddress, "url", "url names a file; use the address of its folder")
+			return connector.SettingErrorf(connector.WrongAddress, "url",
+				"url names a file; use the address of its folder")
 		case strings.EqualFold(at, folder):
 			found = true
 		case strings.EqualFold(path.Dir(at), folder):
@@ -119,7 +124,8 @@ func decodeResponses(body io.Reader, yield func(response) error) error {
 			window.N = maxResponseBytes
 		}
 	}
-	return connector.Errorf(connector.TooLarge, "the folder's listing exceeds %d MiB; split the folder", maxFolderBytes>>20)
+	return connector.Errorf(connector.TooLarge, "the folder's listing exceeds %d MiB; split the folder",
+		maxFolderBytes>>20)
 }
 
 // entry converts the properties that the server could read. It reports false if there are none, which is also

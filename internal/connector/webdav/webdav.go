@@ -24,15 +24,32 @@ const (
 // Type declares the connector.
 func Type() connector.Type {
 	return connector.Type{
-		Name: "webdav", Title: "WebDAV", Verified: true, New: open,
+		Name:        "webdav",
+		Title:       "WebDAV",
+		Verified:    true,
+		New:         open,
 		Description: "A folder on Nextcloud, ownCloud, a NAS or any other WebDAV server.",
 		Settings: []connector.Setting{
-			{Name: "url", Title: "Folder URL", Required: true, URL: true,
-				Help: "The folder's WebDAV address, such as https://cloud.example.com/remote.php/dav/files/USER/Handbook."},
+			{
+				Name:     "url",
+				Title:    "Folder URL",
+				Required: true,
+				URL:      true,
+				Help:     "The folder's WebDAV address, such as https://cloud.example.com/remote.php/dav/files/USER/Handbook.",
+			},
 			{Name: "username", Title: "User name", Help: "The account that reads the folder."},
 			{Name: "password", Title: "Password", Secret: true, Help: "The account's password or app password."},
-			{Name: "token", Title: "Bearer token", Secret: true, Help: "A token to send instead of a user name and password."},
-			{Name: "skip_folders", Title: "Skipped folders", Help: "Folders that are not opened, such as those the account may not read: paths separated by commas."},
+			{
+				Name:   "token",
+				Title:  "Bearer token",
+				Secret: true,
+				Help:   "A token to send instead of a user name and password.",
+			},
+			{
+				Name:  "skip_folders",
+				Title: "Skipped folders",
+				Help:  "Folders that are not opened, such as those the account may not read: paths separated by commas.",
+			},
 		},
 	}
 }
@@ -50,7 +67,8 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	}
 	switch user, password, token := cfg.Values["username"], cfg.Values["password"], cfg.Values["token"]; {
 	case token != "" && password != "":
-		return nil, connector.SettingErrorf(connector.InvalidSetting, "token", "set either token, or username and password")
+		return nil, connector.SettingErrorf(connector.InvalidSetting, "token",
+			"set either token, or username and password")
 	case token != "":
 		api.Authorize = httpapi.Bearer(token)
 	case user != "" || password != "":
@@ -84,7 +102,8 @@ func (s *source) Check(ctx context.Context) error {
 	if httpapi.IsNotFound(err) {
 		return httpapi.Explain(err, connector.WrongAddress, "url", "the server has no folder at url; check its path")
 	}
-	return httpapi.Explain(err, connector.MissingScope, "username", "the account may not list the folder; give it read access")
+	return httpapi.Explain(err, connector.MissingScope, "username",
+		"the account may not list the folder; give it read access")
 }
 
 // List implements connector.Connector. It fails if a folder cannot be read, but lists the others first.
@@ -109,8 +128,14 @@ func (w *walker) skip(name string, cause error) {
 	if kind == connector.Unavailable {
 		advice = "run again when it is available"
 	}
-	err := connector.SettingErrorf(kind, "skip_folders", "%.200q cannot be read, so nothing is deleted; %s, or add it to skip_folders. The cause: %v",
-		filepaths.Display(name), advice, cause)
+	err := connector.SettingErrorf(
+		kind,
+		"skip_folders",
+		"%.200q cannot be read, so nothing is deleted; %s, or add it to skip_folders. The cause: %v",
+		filepaths.Display(name),
+		advice,
+		cause,
+	)
 	if w.unreadable == nil {
 		w.unreadable = err
 	} else {
@@ -133,7 +158,9 @@ func (w *walker) endsListing(err error) bool {
 
 func (w *walker) walk(ctx context.Context, folder string) error {
 	if strings.Count(folder, "/") >= maxDepth {
-		return connector.Errorf(connector.TooLarge, "folders are nested more than %d deep; look for a link to a parent folder in %.200q", maxDepth, filepaths.Display(folder))
+		return connector.Errorf(connector.TooLarge,
+			"folders are nested more than %d deep; look for a link to a parent folder in %.200q",
+			maxDepth, filepaths.Display(folder))
 	}
 	entries, err := w.readFolder(ctx, folder, "1")
 	if err != nil {
@@ -153,8 +180,15 @@ func (w *walker) walk(ctx context.Context, folder string) error {
 		case e.isFolder:
 			err = w.walk(ctx, name)
 		case !filepaths.Skips(e.name):
-			err = w.yield(connector.Item{ID: filepaths.ID(name), Path: filepaths.Display(name), Ref: name,
-				Fingerprint: e.fingerprint, Modified: e.modified, Size: e.size, Link: w.api.Base.String() + filepaths.Escape(name)})
+			err = w.yield(connector.Item{
+				ID:          filepaths.ID(name),
+				Path:        filepaths.Display(name),
+				Ref:         name,
+				Fingerprint: e.fingerprint,
+				Modified:    e.modified,
+				Size:        e.size,
+				Link:        w.api.Base.String() + filepaths.Escape(name),
+			})
 		}
 		if err != nil {
 			return err

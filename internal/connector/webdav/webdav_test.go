@@ -37,25 +37,46 @@ func serveInProcess(t *testing.T, dir string) string {
 	return server.URL
 }
 
-func suite(serve func(*testing.T, string) (address string, refresh func()), mistakes ...connectortest.Mistake) connectortest.Suite {
-	return connectortest.Suite{Type: webdav.Type(), Start: func(t *testing.T, tree *connectortest.Tree) connectortest.Server {
-		dir := t.TempDir()
-		address, refresh := serve(t, dir)
-		return connectortest.Server{
-			Values:  connector.Values{"url": address + "/Docs", "username": "sync", "password": password},
-			Publish: func() { connectortest.WriteFiles(t, tree, dir); refresh() },
-			Mistakes: append([]connectortest.Mistake{
-				{Setting: "password", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "password"},
-				{Setting: "url", Value: address + "/Dogs", Want: connector.WrongAddress, Mentions: "no folder"},
-				{Setting: "url", Value: address + "/Docs/readme.txt", Want: connector.WrongAddress, Mentions: "url"},
-			}, mistakes...),
-		}
-	}}
+func suite(
+	serve func(*testing.T, string) (address string, refresh func()),
+	mistakes ...connectortest.Mistake,
+) connectortest.Suite {
+	return connectortest.Suite{
+		Type: webdav.Type(),
+		Start: func(t *testing.T, tree *connectortest.Tree) connectortest.Server {
+			dir := t.TempDir()
+			address, refresh := serve(t, dir)
+			return connectortest.Server{
+				Values:  connector.Values{"url": address + "/Docs", "username": "sync", "password": password},
+				Publish: func() { connectortest.WriteFiles(t, tree, dir); refresh() },
+				Mistakes: append([]connectortest.Mistake{
+					{Setting: "password", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "password"},
+					{Setting: "url", Value: address + "/Dogs", Want: connector.WrongAddress, Mentions: "no folder"},
+					{
+						Setting:  "url",
+						Value:    address + "/Docs/readme.txt",
+						Want:     connector.WrongAddress,
+						Mentions: "url",
+					},
+				}, mistakes...),
+			}
+		},
+	}
 }
 
 func TestConformance_K6(t *testing.T) {
 	serve := func(t *testing.T, dir string) (string, func()) { return serveInProcess(t, dir), func() {} }
-	suite(serve, connectortest.Mistake{Setting: "username", Value: "guest", Want: connector.MissingScope, Mentions: "read access"}).Run(t)
+	suite(
+		serve,
+		connectortest.Mistake{
+			Setting:  "username",
+			Value:    "guest",
+			Want:     connector.MissingScope,
+			Mentions: "read access",
+		},
+	).Run(
+		t,
+	)
 }
 
 func TestConformanceWithRclone_K6(t *testing.T) {
@@ -72,9 +93,23 @@ func TestSystemFilesAreSkippedAndNamesAreReadable(t *testing.T) {
 			t.Skip("the file system refuses", name)
 		}
 	}
-	c := connectortest.Open(t, webdav.Type(), connector.Values{"url": serveInProcess(t, dir), "username": "sync", "password": password}, connectortest.Loopback(t))
+	c := connectortest.Open(
+		t,
+		webdav.Type(),
+		connector.Values{"url": serveInProcess(t, dir), "username": "sync", "password": password},
+		connectortest.Loopback(t),
+	)
 	items := connectortest.List(t, c)
-	if got, want := slices.Sorted(maps.Keys(items)), []string{"Café.md", "Café.txt", "Grüße/menü.txt"}; !slices.Equal(got, want) {
+	if got, want := slices.Sorted(
+		maps.Keys(items),
+	), []string{
+		"Café.md",
+		"Café.txt",
+		"Grüße/menü.txt",
+	}; !slices.Equal(
+		got,
+		want,
+	) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
 	for _, item := range items {
@@ -85,8 +120,12 @@ func TestSystemFilesAreSkippedAndNamesAreReadable(t *testing.T) {
 }
 
 func entry(href, properties string) string {
-	return fmt.Sprintf(`<D:response><D:href>%s</D:href><D:propstat><D:prop>%s</D:prop><D:status>HTTP/1.1 200 OK</D:status></D:propstat>`+
-		`<D:propstat><D:prop><D:getetag/></D:prop><D:status>HTTP/1.1 404 Not Found</D:status></D:propstat></D:response>`, href, properties)
+	return fmt.Sprintf(
+		`<D:response><D:href>%s</D:href><D:propstat><D:prop>%s</D:prop><D:status>HTTP/1.1 200 OK</D:status></D:propstat>`+
+			`<D:propstat><D:prop><D:getetag/></D:prop><D:status>HTTP/1.1 404 Not Found</D:status></D:propstat></D:response>`,
+		href,
+		properties,
+	)
 }
 
 const collection = `<D:resourcetype><D:collection/></D:resourcetype>`
@@ -96,9 +135,14 @@ func multistatus(entries ...string) string {
 }
 
 func list(t *testing.T, answer func(path string) string) (items []string, err error) {
-	c := connectortest.Open(t, webdav.Type(), connector.Values{"url": "http://127.0.0.1/dav"}, func(req *http.Request) (*http.Response, error) {
-		return connectortest.Respond(req, http.StatusMultiStatus, answer(req.URL.Path))
-	})
+	c := connectortest.Open(
+		t,
+		webdav.Type(),
+		connector.Values{"url": "http://127.0.0.1/dav"},
+		func(req *http.Request) (*http.Response, error) {
+			return connectortest.Respond(req, http.StatusMultiStatus, answer(req.URL.Path))
+		},
+	)
 	_, err = c.List(t.Context(), func(item connector.Item) error {
 		items = append(items, item.Path+" "+item.Fingerprint)
 		return nil
@@ -114,7 +158,8 @@ func TestDialectsOfServers(t *testing.T) {
 		"other case":          {multistatus(entry("/DAV", collection), entry("/DAV/a.txt", file)), `a.txt "1"`},
 		"no ETag": {multistatus(self, entry("/dav/a.txt", `<D:getcontentlength>5</D:getcontentlength><D:getlastmodified>Thu, 01 Jan 1970 00:01:00 GMT</D:getlastmodified>`)),
 			"a.txt 60-5"},
-		"legacy charset":      {strings.Replace(multistatus(self, entry("/dav/\xfc.txt", file)), "?>", ` encoding="ISO-8859-1"?>`, 1), `ü.txt "1"`},
+		"legacy charset": {strings.Replace(multistatus(self, entry("/dav/\xfc.txt", file)), "?>",
+			` encoding="ISO-8859-1"?>`, 1), `ü.txt "1"`},
 		"truncated":           {multistatus(self, `<D:response><D:href>/dav/</D:href><D:status>HTTP/1.1 507 Insufficient Storage</D:status></D:response>`), "CONNECTOR_UNAVAILABLE"},
 		"cut between entries": {strings.TrimSuffix(multistatus(self), "</D:multistatus>"), "CONNECTOR_UNAVAILABLE"},
 		"nothing":             {multistatus(), "CONNECTOR_UNAVAILABLE"},
@@ -128,7 +173,9 @@ func TestDialectsOfServers(t *testing.T) {
 }
 
 func TestALinkToAParentFolderEndsTheListing(t *testing.T) {
-	_, err := list(t, func(path string) string { return multistatus(entry(path, collection), entry(path+"loop/", collection)) })
+	_, err := list(t, func(path string) string {
+		return multistatus(entry(path, collection), entry(path+"loop/", collection))
+	})
 	if connector.KindOf(err) != connector.TooLarge {
 		t.Error(err)
 	}
@@ -136,19 +183,32 @@ func TestALinkToAParentFolderEndsTheListing(t *testing.T) {
 
 func TestAnUnreadableFolderFailsTheListingAfterTheOthersUnlessItIsSkipped_K6(t *testing.T) {
 	const statusInParent = 0
-	for status, kind := range map[int]connector.Kind{http.StatusForbidden: connector.MissingScope, http.StatusServiceUnavailable: connector.Unavailable,
-		http.StatusLocked: connector.WrongAddress, statusInParent: connector.Unavailable} {
+	for status, kind := range map[int]connector.Kind{
+		http.StatusForbidden:          connector.MissingScope,
+		http.StatusServiceUnavailable: connector.Unavailable,
+		http.StatusLocked:             connector.WrongAddress,
+		statusInParent:                connector.Unavailable,
+	} {
 		folder := entry("/hr/", collection)
 		if status == statusInParent {
 			folder = `<D:response><D:href>/hr/</D:href><D:status>HTTP/1.1 503 Service Unavailable</D:status></D:response>`
 		}
 		for skipped, want := range map[string]connector.Kind{"": kind, "other, /hr/": ""} {
-			c := connectortest.Open(t, webdav.Type(), connector.Values{"url": "http://127.0.0.1", "skip_folders": skipped}, func(r *http.Request) (*http.Response, error) {
-				if r.URL.Path == "/hr/" {
-					return connectortest.Respond(r, status, "")
-				}
-				return connectortest.Respond(r, http.StatusMultiStatus, multistatus(entry("/", collection), folder, entry("/z.txt", "")))
-			})
+			c := connectortest.Open(
+				t,
+				webdav.Type(),
+				connector.Values{"url": "http://127.0.0.1", "skip_folders": skipped},
+				func(r *http.Request) (*http.Response, error) {
+					if r.URL.Path == "/hr/" {
+						return connectortest.Respond(r, status, "")
+					}
+					return connectortest.Respond(
+						r,
+						http.StatusMultiStatus,
+						multistatus(entry("/", collection), folder, entry("/z.txt", "")),
+					)
+				},
+			)
 			listed := 0
 			_, err := c.List(t.Context(), func(connector.Item) error { listed++; return nil })
 			if listed != 1 || connector.KindOf(err) != want || err != nil && !strings.Contains(err.Error(), `"hr"`) {

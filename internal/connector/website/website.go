@@ -34,15 +34,40 @@ const (
 // Type declares the connector. Its New only validates.
 func Type() connector.Type {
 	return connector.Type{
-		Name: kb.WebsiteType, Title: "Website", Verified: true,
+		Name:        kb.WebsiteType,
+		Title:       "Website",
+		Verified:    true,
 		Description: "The pages of a website, from its sitemap, feed or links.",
 		Settings: []connector.Setting{
-			{Name: URL, Title: "URL", Required: true, Help: "The address of the website, of a section, or of a sitemap or feed."},
+			{
+				Name:     URL,
+				Title:    "URL",
+				Required: true,
+				Help:     "The address of the website, of a section, or of a sitemap or feed.",
+			},
 			{Name: MaxPages, Title: "Maximum pages", Help: "The most pages to sync, up to 100000; 10000 if empty."},
-			{Name: extract, Title: "Text to extract", Help: "What to index of a page: main for its main content, or all; main if empty."},
-			{Name: includeSelector, Title: "CSS selectors to include", Help: "The only elements to index, such as article, #content."},
-			{Name: excludeSelector, Title: "CSS selectors to exclude", Help: "Elements to leave out, such as .banner, #feedback."},
-			{Name: headers, Title: "Headers", Secret: true, Multiline: true, Help: "Request headers for this host, one on each line, such as Authorization: Bearer TOKEN."},
+			{
+				Name:  extract,
+				Title: "Text to extract",
+				Help:  "What to index of a page: main for its main content, or all; main if empty.",
+			},
+			{
+				Name:  includeSelector,
+				Title: "CSS selectors to include",
+				Help:  "The only elements to index, such as article, #content.",
+			},
+			{
+				Name:  excludeSelector,
+				Title: "CSS selectors to exclude",
+				Help:  "Elements to leave out, such as .banner, #feedback.",
+			},
+			{
+				Name:      headers,
+				Title:     "Headers",
+				Secret:    true,
+				Multiline: true,
+				Help:      "Request headers for this host, one on each line, such as Authorization: Bearer TOKEN.",
+			},
 			{Name: cookie, Title: "Cookie", Secret: true, Help: "The cookies for this host, such as session=VALUE."},
 		},
 		New: func(c connector.Config) (connector.Connector, error) { return nil, validate(c.Values) },
@@ -52,11 +77,13 @@ func Type() connector.Type {
 func validate(values connector.Values) error {
 	if text := values[MaxPages]; text != "" {
 		if n, err := strconv.Atoi(text); err != nil || n < 0 || n > kb.MaxSitePages {
-			return connector.SettingErrorf(connector.InvalidSetting, MaxPages, "max_pages must be a number up to %d", kb.MaxSitePages)
+			return connector.SettingErrorf(connector.InvalidSetting, MaxPages, "max_pages must be a number up to %d",
+				kb.MaxSitePages)
 		}
 	}
 	if !strings.HasPrefix(values[URL], "https://") && !strings.HasPrefix(values[URL], "http://") {
-		return connector.SettingErrorf(connector.InvalidSetting, URL, "url must be an address that starts with https:// or http://")
+		return connector.SettingErrorf(connector.InvalidSetting, URL,
+			"url must be an address that starts with https:// or http://")
 	}
 	if err := validatePageRules(values); err != nil {
 		return err
@@ -86,13 +113,29 @@ func validatePageRules(values connector.Values) error {
 
 // PageRules returns the rules for extracting the pages of a website.
 func PageRules(settings map[string]string) pagerules.Rules {
-	return pagerules.Rules{WholePage: settings[extract] == "all", Include: settings[includeSelector], Exclude: settings[excludeSelector]}
+	return pagerules.Rules{
+		WholePage: settings[extract] == "all",
+		Include:   settings[includeSelector],
+		Exclude:   settings[excludeSelector],
+	}
 }
 
 // Header returns the request headers of a website's secrets.
 func Header(secrets map[string]string) (http.Header, error) {
-	reserved := []string{"Host", "Connection", "Upgrade", "Te", "Transfer-Encoding", "Content-Length", "Accept-Encoding", "Range", "User-Agent",
-		"If-None-Match", "If-Modified-Since", "Proxy-Authorization"}
+	reserved := []string{
+		"Host",
+		"Connection",
+		"Upgrade",
+		"Te",
+		"Transfer-Encoding",
+		"Content-Length",
+		"Accept-Encoding",
+		"Range",
+		"User-Agent",
+		"If-None-Match",
+		"If-Modified-Since",
+		"Proxy-Authorization",
+	}
 	out := make(http.Header)
 	for line := range strings.Lines(secrets[headers]) {
 		if line = strings.TrimSpace(line); line == "" {
@@ -101,14 +144,16 @@ func Header(secrets map[string]string) (http.Header, error) {
 		name, value, found := strings.Cut(line, ":")
 		switch name = http.CanonicalHeaderKey(name); {
 		case !found || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value):
-			return nil, connector.SettingErrorf(connector.InvalidSetting, headers, "each line of headers must have the form Name: value")
+			return nil, connector.SettingErrorf(connector.InvalidSetting, headers,
+				"each line of headers must have the form Name: value")
 		case slices.Contains(reserved, name):
 			return nil, connector.SettingErrorf(connector.InvalidSetting, headers, "headers cannot set %s", name)
 		}
 		out.Add(name, strings.TrimSpace(value))
 	}
 	if value := secrets[cookie]; !httpguts.ValidHeaderFieldValue(value) {
-		return nil, connector.SettingErrorf(connector.InvalidSetting, cookie, "cookie must not contain control characters")
+		return nil, connector.SettingErrorf(connector.InvalidSetting, cookie,
+			"cookie must not contain control characters")
 	} else if value != "" {
 		out.Add("Cookie", value)
 	}
@@ -148,11 +193,21 @@ func classify(err error) error {
 	case errors.Is(err, site.ErrLogin):
 		return connector.SettingErrorf(connector.WrongCredentials, cookie, "the website asks for a login"+fix)
 	case answered && (status.Code == http.StatusUnauthorized || status.Code == http.StatusForbidden):
-		return connector.SettingErrorf(connector.WrongCredentials, headers, "the website answered with HTTP status %d"+fix, status.Code)
+		return connector.SettingErrorf(
+			connector.WrongCredentials,
+			headers,
+			"the website answered with HTTP status %d"+fix,
+			status.Code,
+		)
 	case !known:
 		return &connector.Error{Kind: connector.Unavailable, Message: "the website could not be read", Err: err}
 	case cause.Retryable:
 		return &connector.Error{Kind: connector.Unavailable, Message: cause.Message + "; try again later", Err: err}
 	}
-	return &connector.Error{Kind: connector.WrongAddress, Setting: URL, Message: cause.Message + "; check url", Err: err}
+	return &connector.Error{
+		Kind:    connector.WrongAddress,
+		Setting: URL,
+		Message: cause.Message + "; check url",
+		Err:     err,
+	}
 }

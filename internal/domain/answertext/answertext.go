@@ -48,7 +48,13 @@ func citationPrefix(resource string) string {
 // meanwhile, so the caller checks them afterwards.
 func (s Store) Put(ctx context.Context, key, text string, documents []string, ttl time.Duration) error {
 	for _, name := range documents { // first and for longer, so that no text is without them
-		if err := s.Entries.PutEntry(ctx, s.Tenant, citationPrefix(name)+digest(key), []byte(key), ttl+time.Hour); err != nil {
+		if err := s.Entries.PutEntry(
+			ctx,
+			s.Tenant,
+			citationPrefix(name)+digest(key),
+			[]byte(key),
+			ttl+time.Hour,
+		); err != nil {
 			return err
 		}
 	}
@@ -73,7 +79,10 @@ func WholeKey(key string) string { return key + "/whole" }
 
 // Delete erases an answer in both forms, if it exists.
 func (s Store) Delete(ctx context.Context, key string) error {
-	return errors.Join(s.Entries.DeleteEntry(ctx, s.Tenant, textPrefix+WholeKey(key)), s.Entries.DeleteEntry(ctx, s.Tenant, textPrefix+key))
+	return errors.Join(
+		s.Entries.DeleteEntry(ctx, s.Tenant, textPrefix+WholeKey(key)),
+		s.Entries.DeleteEntry(ctx, s.Tenant, textPrefix+key),
+	)
 }
 
 // EraseCiting erases the answers that cite a document or a knowledge base, given its resource name. Repeat it after an error.

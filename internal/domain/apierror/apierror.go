@@ -31,14 +31,24 @@ const (
 // StoreFullError returns the error for a write to a full disk. It has no retry delay, because
 // someone must free space first.
 func StoreFullError() *Error {
-	return Errorf(CodeResourceExhausted, ReasonStoreFull, "The server's disk is full, so writes are rejected. Reads, searches and deletes still work. Delete documents "+
-		"or free up disk space, and writes resume automatically.")
+	return Errorf(
+		CodeResourceExhausted,
+		ReasonStoreFull,
+		"The server's disk is full, so writes are rejected. Reads, searches and deletes still work. Delete documents "+
+			"or free up disk space, and writes resume automatically.",
+	)
 }
 
 // BucketUnavailableError returns the error for a source file that cannot be written to or read from the bucket.
 func BucketUnavailableError() *Error {
-	return Errorf(CodeUnavailable, ReasonBucketUnavailable, "The object storage for source files is unavailable, and nothing was changed. Searches still work. Retry later.").
-		After(2 * time.Second)
+	return Errorf(
+		CodeUnavailable,
+		ReasonBucketUnavailable,
+		"The object storage for source files is unavailable, and nothing was changed. Searches still work. Retry later.",
+	).
+		After(
+			2 * time.Second,
+		)
 }
 
 // FieldViolation names a field that is wrong, and why.

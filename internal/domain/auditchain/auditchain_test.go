@@ -127,8 +127,15 @@ func (w *world) events(kind, id string, n int) {
 	}
 	c := w.chains[ident.String()]
 	for range n {
-		e := storeapi.Event{Seq: c.Seq + 1, Time: w.now(), Type: "document.added", Data: fmt.Appendf(nil, "data %d", c.Seq), Principal: "ada",
-			RequestID: "r", Remote: "192.0.2.1"}
+		e := storeapi.Event{
+			Seq:       c.Seq + 1,
+			Time:      w.now(),
+			Type:      "document.added",
+			Data:      fmt.Appendf(nil, "data %d", c.Seq),
+			Principal: "ada",
+			RequestID: "r",
+			Remote:    "192.0.2.1",
+		}
 		e.Hash = storeapi.Link(c.Hash, ident, e)
 		check(w, w.Append(w.Context(), f, storeapi.Batch{Head: c.Seq, Events: []storeapi.Event{e}}))
 		c.Seq, c.Hash = e.Seq, e.Hash
@@ -138,7 +145,11 @@ func (w *world) events(kind, id string, n int) {
 func (w *world) erase(kind, id string) {
 	w.Helper()
 	key := storeapi.Identity{Kind: kind, Tenant: "acme", ID: id}.String()
-	check(w, w.SaveSnapshot(w.Context(), w.fences[key], storeapi.Snapshot{Seq: w.chains[key].Seq, State: []byte("s"), Hash: w.chains[key].Hash}),
+	check(w, w.SaveSnapshot(w.Context(), w.fences[key], storeapi.Snapshot{
+		Seq:   w.chains[key].Seq,
+		State: []byte("s"),
+		Hash:  w.chains[key].Hash,
+	}),
 		w.Erase(w.Context(), w.fences[key]))
 }
 
@@ -151,8 +162,24 @@ func (w *world) accesses(stream string, n int) {
 		w.chains[stream] = c
 	}
 	for range n {
-		a := storeapi.Access{Tenant: "acme", Stream: stream, Seq: c.Seq + 1, Time: w.now(), Phase: "end", Principal: "ada", Credential: "token",
-			KeyID: "k", Method: "m", Resource: "knowledgeBases/handbook", Remote: "192.0.2.1", RequestID: "r", Code: "ok", Reason: "", Duration: time.Millisecond, Count: 1}
+		a := storeapi.Access{
+			Tenant:     "acme",
+			Stream:     stream,
+			Seq:        c.Seq + 1,
+			Time:       w.now(),
+			Phase:      "end",
+			Principal:  "ada",
+			Credential: "token",
+			KeyID:      "k",
+			Method:     "m",
+			Resource:   "knowledgeBases/handbook",
+			Remote:     "192.0.2.1",
+			RequestID:  "r",
+			Code:       "ok",
+			Reason:     "",
+			Duration:   time.Millisecond,
+			Count:      1,
+		}
 		a.Hash = storeapi.LinkAccess(c.Hash, a)
 		check(w, w.PutAccesses(w.Context(), []storeapi.Access{a}))
 		c.Seq, c.Hash = a.Seq, a.Hash
@@ -184,7 +211,11 @@ func (w *world) fill() {
 	w.checkpoint()
 	w.accesses("n#2", 3)
 	key := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "handbook"}.String()
-	check(w, w.SaveSnapshot(w.Context(), w.fences[key], storeapi.Snapshot{Seq: 5, State: []byte("state"), Hash: w.chains[key].Hash}))
+	check(w, w.SaveSnapshot(w.Context(), w.fences[key], storeapi.Snapshot{
+		Seq:   5,
+		State: []byte("state"),
+		Hash:  w.chains[key].Hash,
+	}))
 	w.checkpoint()
 	if n := w.checkpoint(); n.Number != 3 {
 		w.Fatalf("checkpoint %d, though nothing had changed", n.Number)
@@ -225,8 +256,11 @@ func TestI1_WholeAuditIsVerifiedFromAnExport(t *testing.T) {
 	each(t, func(w *world) {
 		w.fill()
 		r := w.wantGood()
-		if r.Journals != 3 || r.Events != 2+5+2 || r.Streams != 2 || r.Accesses != 8 || r.Checkpoints != 3 || r.Last != 3 ||
-			len(r.Erased) != 1 || r.Erased[0] != (auditchain.Erasure{Chain: "journal/kb/gone", Seq: 3}) || r.Uncovered != 0 {
+		if r.Journals != 3 || r.Events != 2+5+2 || r.Streams != 2 || r.Accesses != 8 || r.Checkpoints != 3 ||
+			r.Last != 3 ||
+			len(r.Erased) != 1 ||
+			r.Erased[0] != (auditchain.Erasure{Chain: "journal/kb/gone", Seq: 3}) ||
+			r.Uncovered != 0 {
 			w.Fatalf("%+v", r)
 		}
 		w.events("kb", "handbook", 2)
@@ -314,7 +348,11 @@ func FuzzRead(f *testing.F) {
 	check(f, err)
 	signer, err := auditchain.ParseSigner(text)
 	check(f, err)
-	f.Add([]byte(`{"header":{"format":"granary audit 1","tenant":"t"}}{"journal":{"kind":"kb","id":"k","head":1}}{"event":{"seq":1,"hash":"AA=="}}{"journal_end":{"kind":"kb","id":"k"}}{"stream":{"stream":"s","seq":1}}{"access":{"seq":1}}{"checkpoint":{"number":1,"body":"e30="}}{"unreadable":{}}{"end":{}}`))
+	f.Add(
+		[]byte(
+			`{"header":{"format":"granary audit 1","tenant":"t"}}{"journal":{"kind":"kb","id":"k","head":1}}{"event":{"seq":1,"hash":"AA=="}}{"journal_end":{"kind":"kb","id":"k"}}{"stream":{"stream":"s","seq":1}}{"access":{"seq":1}}{"checkpoint":{"number":1,"body":"e30="}}{"unreadable":{}}{"end":{}}`,
+		),
+	)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := auditchain.Read(bytes.NewReader(b), signer.Public())
 		if err == nil && r.OK() && !bytes.Contains(b, []byte("end")) {

@@ -55,7 +55,12 @@ func (m *Checkpointer) isOld(t time.Time) bool { return m.now().Sub(t) >= storea
 
 // compactStream compacts the records between the stream's last block, or its retired position, and
 // its checkpointed head.
-func (m *Checkpointer) compactStream(ctx context.Context, tenant string, stored storeapi.StreamHead, signed Head) error {
+func (m *Checkpointer) compactStream(
+	ctx context.Context,
+	tenant string,
+	stored storeapi.StreamHead,
+	signed Head,
+) error {
 	if stored.Compacted >= signed.Seq {
 		return nil
 	}
@@ -71,7 +76,13 @@ func (m *Checkpointer) compactStream(ctx context.Context, tenant string, stored 
 		chain = storeapi.Chain{Seq: stored.Compacted, Hash: hash}
 	}
 	for chain.Seq < signed.Seq {
-		page, err := m.Store.StreamAccesses(ctx, tenant, stored.Stream, chain.Seq, int(min(storeapi.AccessBlockRecords, signed.Seq-chain.Seq)))
+		page, err := m.Store.StreamAccesses(
+			ctx,
+			tenant,
+			stored.Stream,
+			chain.Seq,
+			int(min(storeapi.AccessBlockRecords, signed.Seq-chain.Seq)),
+		)
 		if err != nil || len(page) == 0 {
 			return err
 		}

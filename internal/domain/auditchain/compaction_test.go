@@ -67,7 +67,12 @@ func TestO3_RecentRecordsAreCompactedInFullBlocks(t *testing.T) {
 		check(w, w.PutAccesses(w.Context(), list))
 		w.checkpoint()
 		allowed := false
-		service := &auditchain.Service{Store: w, Signer: w.signer, Logger: slog.New(slog.DiscardHandler), MayCompact: func() bool { return allowed }}
+		service := &auditchain.Service{
+			Store:      w,
+			Signer:     w.signer,
+			Logger:     slog.New(slog.DiscardHandler),
+			MayCompact: func() bool { return allowed },
+		}
 		service.CompactAll(w.Context())
 		w.wantCounts(len(list), 0)
 		allowed = true
@@ -121,10 +126,14 @@ func TestINV16_ChangedBlocksAreNamed(t *testing.T) {
 		}
 		w.save()
 		const block = " WHERE tenant = 'acme' AND stream = 'n#1' AND first_seq = "
-		changes := []string{"DELETE FROM access_blocks" + block + "1", "DELETE FROM access_blocks" + block + "6",
-			"UPDATE forged SET principal = 'eve'; INSERT INTO accesses SELECT * FROM forged WHERE stream = 'n#1' AND seq = 5"}
+		changes := []string{
+			"DELETE FROM access_blocks" + block + "1",
+			"DELETE FROM access_blocks" + block + "6",
+			"UPDATE forged SET principal = 'eve'; INSERT INTO accesses SELECT * FROM forged WHERE stream = 'n#1' AND seq = 5",
+		}
 		for _, col := range w.columns("access_blocks") {
-			changes = append(changes, fmt.Sprintf("UPDATE access_blocks SET %s = %s%s6", col.name, w.changed(col.name, col.kind), block))
+			changes = append(changes, fmt.Sprintf("UPDATE access_blocks SET %s = %s%s6",
+				col.name, w.changed(col.name, col.kind), block))
 		}
 		for _, change := range changes {
 			w.restore()

@@ -22,8 +22,14 @@ func Export(ctx context.Context, s Store, keys PublicKeys, tenant string, data b
 	if err != nil {
 		return err
 	}
-	err = x.put(Item{Header: &Header{Format: Format, Tenant: tenant, Time: time.Now().UTC(), PublicKeys: string(public),
-		Checkpoints: head.Seq, Hash: head.Hash}})
+	err = x.put(Item{Header: &Header{
+		Format:      Format,
+		Tenant:      tenant,
+		Time:        time.Now().UTC(),
+		PublicKeys:  string(public),
+		Checkpoints: head.Seq,
+		Hash:        head.Hash,
+	}})
 	if err != nil {
 		return err
 	}
@@ -71,7 +77,9 @@ func (x *exporter) checkpoints() error {
 			return err
 		}
 		for _, c := range page {
-			if err := x.put(Item{Checkpoint: &Checkpoint{Number: c.Number, Body: c.Body, KeyID: c.KeyID, Signature: c.Signature}}); err != nil {
+			if err := x.put(
+				Item{Checkpoint: &Checkpoint{Number: c.Number, Body: c.Body, KeyID: c.KeyID, Signature: c.Signature}},
+			); err != nil {
 				return err
 			}
 			after = c.Number
@@ -91,7 +99,9 @@ func (x *exporter) journal(listed storeapi.Owner) error {
 	case err == nil:
 		begin.Snapshot, begin.SnapshotHash = snap.Seq, snap.Hash
 	case errors.Is(err, storeapi.ErrCorrupt):
-		if err := x.put(Item{Unreadable: &Unreadable{Chain: journalChain(listed.Identity) + " (snapshot)", Seq: listed.Head}}); err != nil {
+		if err := x.put(
+			Item{Unreadable: &Unreadable{Chain: journalChain(listed.Identity) + " (snapshot)", Seq: listed.Head}},
+		); err != nil {
 			return err
 		}
 	case !errors.Is(err, storeapi.ErrNotFound):

@@ -111,7 +111,15 @@ type End struct {
 }
 
 func exportEvent(e storeapi.Event, data bool) *Event {
-	out := &Event{Seq: e.Seq, Time: e.Time, Type: e.Type, Principal: e.Principal, Remote: e.Remote, RequestID: e.RequestID, Hash: e.Hash}
+	out := &Event{
+		Seq:       e.Seq,
+		Time:      e.Time,
+		Type:      e.Type,
+		Principal: e.Principal,
+		Remote:    e.Remote,
+		RequestID: e.RequestID,
+		Hash:      e.Hash,
+	}
 	if data {
 		out.Data = e.Data
 	} else {
@@ -125,22 +133,65 @@ func (e *Event) link(prev []byte, id storeapi.Identity) []byte {
 	if data == nil {
 		data = storeapi.DataHash(e.Type, e.Data)
 	}
-	return storeapi.LinkData(prev, id, storeapi.Event{Seq: e.Seq, Time: e.Time, Type: e.Type, Principal: e.Principal, Remote: e.Remote,
-		RequestID: e.RequestID}, data)
+	return storeapi.LinkData(prev, id, storeapi.Event{
+		Seq:       e.Seq,
+		Time:      e.Time,
+		Type:      e.Type,
+		Principal: e.Principal,
+		Remote:    e.Remote,
+		RequestID: e.RequestID,
+	}, data)
 }
 
 func exportAccess(a storeapi.Access) *Access {
-	return &Access{Seq: a.Seq, Time: a.Time, Phase: a.Phase, Principal: a.Principal, Credential: a.Credential, KeyID: a.KeyID,
-		Method: a.Method, Resource: a.Resource, Remote: a.Remote, RequestID: a.RequestID, Code: a.Code, Reason: a.Reason,
-		DurationUS: a.Duration.Microseconds(), Count: a.Count, Hash: a.Hash}
+	return &Access{
+		Seq:        a.Seq,
+		Time:       a.Time,
+		Phase:      a.Phase,
+		Principal:  a.Principal,
+		Credential: a.Credential,
+		KeyID:      a.KeyID,
+		Method:     a.Method,
+		Resource:   a.Resource,
+		Remote:     a.Remote,
+		RequestID:  a.RequestID,
+		Code:       a.Code,
+		Reason:     a.Reason,
+		DurationUS: a.Duration.Microseconds(),
+		Count:      a.Count,
+		Hash:       a.Hash,
+	}
 }
 
 func (a *Access) link(prev []byte, tenant, stream string) []byte {
-	return storeapi.LinkAccess(prev, storeapi.Access{Tenant: tenant, Stream: stream, Seq: a.Seq, Time: a.Time, Phase: a.Phase,
-		Principal: a.Principal, Credential: a.Credential, KeyID: a.KeyID, Method: a.Method, Resource: a.Resource, Remote: a.Remote,
-		RequestID: a.RequestID, Code: a.Code, Reason: a.Reason, Duration: time.Duration(a.DurationUS) * time.Microsecond, Count: a.Count})
+	return storeapi.LinkAccess(prev, storeapi.Access{
+		Tenant:     tenant,
+		Stream:     stream,
+		Seq:        a.Seq,
+		Time:       a.Time,
+		Phase:      a.Phase,
+		Principal:  a.Principal,
+		Credential: a.Credential,
+		KeyID:      a.KeyID,
+		Method:     a.Method,
+		Resource:   a.Resource,
+		Remote:     a.Remote,
+		RequestID:  a.RequestID,
+		Code:       a.Code,
+		Reason:     a.Reason,
+		Duration:   time.Duration(a.DurationUS) * time.Microsecond,
+		Count:      a.Count,
+	})
 }
 
 func exportJournal(o storeapi.Owner) *Journal {
-	return &Journal{Kind: o.Identity.Kind, ID: o.Identity.ID, Head: o.Head, Hash: o.Hash, Erased: o.Erased, Anchor: o.Anchor, Former: o.Former}
+	return &Journal{
+		Kind:   o.Identity.Kind,
+		ID:     o.Identity.ID,
+		Head:   o.Head,
+		Hash:   o.Hash,
+		Erased: o.Erased,
+		Anchor: o.Anchor,
+		Former: o.Former,
+	}
 }

@@ -98,7 +98,8 @@ func (m *Checkpointer) loadState(ctx context.Context, tenant string) (last store
 		return last, s, err
 	}
 	if len(page) == 0 || page[0].Number != head.Seq || !bytes.Equal(HashOf(page[0]), head.Hash) {
-		return last, s, fmt.Errorf("%w: checkpoint %d of tenant %s does not match its recorded hash", storeapi.ErrChain, head.Seq, tenant)
+		return last, s, fmt.Errorf("%w: checkpoint %d of tenant %s does not match its recorded hash",
+			storeapi.ErrChain, head.Seq, tenant)
 	}
 	last = page[0]
 	b, err := parseBody(last)
@@ -130,7 +131,13 @@ func (m *Checkpointer) loadState(ctx context.Context, tenant string) (last store
 }
 
 // next makes the checkpoint after last; changed is false when there is nothing new.
-func (m *Checkpointer) next(ctx context.Context, tenant string, last storeapi.Checkpoint, before state, r retirement) (c storeapi.Checkpoint, changed bool, err error) {
+func (m *Checkpointer) next(
+	ctx context.Context,
+	tenant string,
+	last storeapi.Checkpoint,
+	before state,
+	r retirement,
+) (c storeapi.Checkpoint, changed bool, err error) {
 	now, err := m.currentHeads(ctx, tenant)
 	if err != nil {
 		return c, false, err
@@ -160,8 +167,17 @@ func (m *Checkpointer) next(ctx context.Context, tenant string, last storeapi.Ch
 	if len(changedHeads)+len(ended) == 0 && r.base <= before.base {
 		return c, false, nil
 	}
-	b := body{Tenant: tenant, Number: last.Number + 1, Time: m.now().Truncate(time.Microsecond), FullAt: before.fullAt,
-		Heads: changedHeads, Chains: len(all), Root: all.root(), Ended: ended, Base: max(r.base, before.base)}
+	b := body{
+		Tenant: tenant,
+		Number: last.Number + 1,
+		Time:   m.now().Truncate(time.Microsecond),
+		FullAt: before.fullAt,
+		Heads:  changedHeads,
+		Chains: len(all),
+		Root:   all.root(),
+		Ended:  ended,
+		Base:   max(r.base, before.base),
+	}
 	if last.Number > 0 {
 		b.Prev = HashOf(last)
 	}
@@ -198,7 +214,12 @@ func (m *Checkpointer) currentHeads(ctx context.Context, tenant string) (heads, 
 	out := heads{}
 	err := eachOwner(ctx, m.Store, tenant, func(o storeapi.Owner) error {
 		if o.Head > 0 {
-			out[journalChain(o.Identity)] = Head{Chain: journalChain(o.Identity), Seq: o.Head, Hash: o.Hash, Erased: o.Erased}
+			out[journalChain(o.Identity)] = Head{
+				Chain:  journalChain(o.Identity),
+				Seq:    o.Head,
+				Hash:   o.Hash,
+				Erased: o.Erased,
+			}
 		}
 		return nil
 	})
@@ -217,7 +238,8 @@ func (m *Checkpointer) checkContinuity(ctx context.Context, tenant string, was, 
 	if was.Seq == 0 {
 		return nil
 	}
-	broken := fmt.Errorf("%w: %s of tenant %s does not continue from the last checkpoint", storeapi.ErrChain, was.Chain, tenant)
+	broken := fmt.Errorf("%w: %s of tenant %s does not continue from the last checkpoint",
+		storeapi.ErrChain, was.Chain, tenant)
 	if now.Seq < was.Seq || now.Erased < was.Erased {
 		return broken
 	}

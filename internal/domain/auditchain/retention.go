@@ -143,7 +143,12 @@ func repeat(ctx context.Context, step func() (left bool, err error)) error {
 }
 
 // findExpired finds the records older than before. more reports that the scan stopped early.
-func (m *Checkpointer) findExpired(ctx context.Context, tenant string, s state, before time.Time) (r retirement, more bool, err error) {
+func (m *Checkpointer) findExpired(
+	ctx context.Context,
+	tenant string,
+	s state,
+	before time.Time,
+) (r retirement, more bool, err error) {
 	r = retirement{to: heads{}, ends: map[string]bool{}, base: s.base}
 	err = eachStream(ctx, m.Store, tenant, func(stored storeapi.StreamHead) error {
 		h, there := s.heads[streamChain(stored.Stream)]
@@ -173,7 +178,12 @@ func (m *Checkpointer) findExpired(ctx context.Context, tenant string, s state, 
 
 // findExpiredRecords verifies a stream from its retired position to the first unexpired record,
 // but not beyond the checkpointed head h.
-func (m *Checkpointer) findExpiredRecords(ctx context.Context, tenant, stream string, h Head, before time.Time) (to Head, left bool, err error) {
+func (m *Checkpointer) findExpiredRecords(
+	ctx context.Context,
+	tenant, stream string,
+	h Head,
+	before time.Time,
+) (to Head, left bool, err error) {
 	chain := storeapi.Chain{Seq: h.Erased, Hash: h.Anchor}
 	end := func() Head { return Head{Chain: h.Chain, Seq: chain.Seq, Hash: chain.Hash} }
 	for range retirePages {
@@ -189,7 +199,8 @@ func (m *Checkpointer) findExpiredRecords(ctx context.Context, tenant, stream st
 				return to, false, err
 			}
 			if a.Seq == h.Seq && !bytes.Equal(a.Hash, h.Hash) {
-				return to, false, fmt.Errorf("%w: %s of tenant %s does not match the last checkpoint", storeapi.ErrChain, h.Chain, tenant)
+				return to, false, fmt.Errorf("%w: %s of tenant %s does not match the last checkpoint",
+					storeapi.ErrChain, h.Chain, tenant)
 			}
 		}
 		if len(page) == 0 { // a short page may precede a damaged block
@@ -200,7 +211,12 @@ func (m *Checkpointer) findExpiredRecords(ctx context.Context, tenant, stream st
 }
 
 // findExpiredCheckpoints returns the last expired full checkpoint, provided that none before it is missing.
-func (m *Checkpointer) findExpiredCheckpoints(ctx context.Context, tenant string, base int64, before time.Time) (full int64, left bool, err error) {
+func (m *Checkpointer) findExpiredCheckpoints(
+	ctx context.Context,
+	tenant string,
+	base int64,
+	before time.Time,
+) (full int64, left bool, err error) {
 	after, prev := max(base-1, 0), []byte(nil)
 	for range retirePages {
 		page, err := m.Store.Checkpoints(ctx, tenant, after, pageSize)
@@ -213,7 +229,8 @@ func (m *Checkpointer) findExpiredCheckpoints(ctx context.Context, tenant string
 			case err != nil:
 				return 0, false, err
 			case c.Number != after+1, prev != nil && !bytes.Equal(b.Prev, prev):
-				return 0, false, fmt.Errorf("%w: checkpoint %d of tenant %s is missing or was replaced", storeapi.ErrChain, after+1, tenant)
+				return 0, false, fmt.Errorf("%w: checkpoint %d of tenant %s is missing or was replaced",
+					storeapi.ErrChain, after+1, tenant)
 			case !b.Time.Before(before):
 				return full, false, nil
 			}

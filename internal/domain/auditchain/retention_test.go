@@ -72,10 +72,14 @@ func TestI1_WhatIsRetiredIsGoneAndTheRestIsProvedFromASignedPlace(t *testing.T) 
 		w.clock = w.clock.Add(2 * time.Hour)
 		w.retire(between)
 		r := w.wantGood()
-		if r.Retired != 78 || r.Accesses != 70 || w.count("accesses") != 70 || r.Streams != 1 || !r.FirstTime.Before(between) {
+		if r.Retired != 78 || r.Accesses != 70 || w.count("accesses") != 70 || r.Streams != 1 ||
+			!r.FirstTime.Before(between) {
 			w.Fatalf("%+v", r)
 		}
-		if n := w.count("audit_checkpoints"); int64(n) != r.Checkpoints || r.Checkpoints >= whole.Checkpoints || r.Last-r.First+1 != r.Checkpoints {
+		if n := w.count(
+			"audit_checkpoints",
+		); int64(n) != r.Checkpoints || r.Checkpoints >= whole.Checkpoints ||
+			r.Last-r.First+1 != r.Checkpoints {
 			w.Fatalf("%d checkpoints, %+v", n, r)
 		}
 		// Nothing changed: nothing is signed, nothing goes.
@@ -120,7 +124,13 @@ func TestI1_DeskRetiresOfEachTenantWhatIsOlderThanItIsKept(t *testing.T) {
 		a := storeapi.Access{Stream: "n#1", Seq: 1, Time: w.now(), Method: "m", Code: "unauthenticated", Count: 1}
 		a.Hash = storeapi.LinkAccess(nil, a)
 		check(w, w.PutAccesses(w.Context(), []storeapi.Access{a}))
-		desk := &auditchain.Service{Store: w, Signer: w.signer, Logger: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, Owns: func(tenant string) bool { return tenant == "" }}
+		desk := &auditchain.Service{
+			Store:     w,
+			Signer:    w.signer,
+			Logger:    slog.New(slog.DiscardHandler),
+			Retention: 24 * time.Hour,
+			Owns:      func(tenant string) bool { return tenant == "" },
+		}
 		desk.CheckpointAll(w.Context())
 		desk.Retire(w.Context())
 		if r := w.wantGood(); r.Retired != 0 {
@@ -297,7 +307,16 @@ func TestI1_LaterTenantOfANameHasATrailOfItsOwn(t *testing.T) {
 		w.events("kb", "handbook", 2)
 		w.events("kb", "fresh", 1)
 		w.erase("kb", "fresh")
-		a := storeapi.Access{Tenant: scope, Stream: "n#9", Seq: 1, Time: w.now(), Principal: "bob", Method: "m", Code: "ok", Count: 1}
+		a := storeapi.Access{
+			Tenant:    scope,
+			Stream:    "n#9",
+			Seq:       1,
+			Time:      w.now(),
+			Principal: "bob",
+			Method:    "m",
+			Code:      "ok",
+			Count:     1,
+		}
 		a.Hash = storeapi.LinkAccess(nil, a)
 		check(w, w.PutAccesses(w.Context(), []storeapi.Access{a}))
 		own := func() (*auditchain.Report, string) {
@@ -311,7 +330,8 @@ func TestI1_LaterTenantOfANameHasATrailOfItsOwn(t *testing.T) {
 			w.Fatal(err)
 		}
 		r, text := own()
-		if !r.OK() || r.Journals != 3 || r.Events != 3 || r.Accesses != 1 || r.Checkpoints != 1 || r.Uncovered != 0 || len(r.Erased) != 1 {
+		if !r.OK() || r.Journals != 3 || r.Events != 3 || r.Accesses != 1 || r.Checkpoints != 1 || r.Uncovered != 0 ||
+			len(r.Erased) != 1 {
 			w.Fatalf("%+v", r)
 		}
 		if strings.Contains(text, "gone") || strings.Contains(text, "n#1") {

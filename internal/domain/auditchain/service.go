@@ -101,8 +101,13 @@ func (d *Service) reportFailure(ctx context.Context, tenant string, err error) {
 	switch {
 	case errors.Is(err, storeapi.ErrChain):
 		d.broken.Add(1)
-		d.Logger.Error("tenant's audit log does not match its last checkpoint; signing and retention are paused; run granary audit verify",
-			"tenant", tenant, "error", err)
+		d.Logger.Error(
+			"tenant's audit log does not match its last checkpoint; signing and retention are paused; run granary audit verify",
+			"tenant",
+			tenant,
+			"error",
+			err,
+		)
 	case ctx.Err() == nil:
 		d.failed.Add(1)
 		d.Logger.Warn("failed to create an audit log checkpoint", "tenant", tenant, "error", err)
@@ -174,7 +179,8 @@ func (d *Service) CompactAll(ctx context.Context) {
 	d.eachTenant(ctx, func(tenant string) {
 		switch err := d.maker().Compact(ctx, tenant); {
 		case errors.Is(err, storeapi.ErrChain):
-			d.Logger.Warn("audit records that fail verification are not compacted; run granary audit verify", "tenant", tenant, "error", err)
+			d.Logger.Warn("audit records that fail verification are not compacted; run granary audit verify",
+				"tenant", tenant, "error", err)
 		case err != nil && ctx.Err() == nil:
 			d.Logger.Warn("failed to compact the audit log", "tenant", tenant, "error", err)
 		}

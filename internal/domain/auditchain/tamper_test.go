@@ -15,7 +15,15 @@ import (
 )
 
 // audited are the tables of the audit.
-var audited = []string{"events", "owner", "snapshots", "accesses", "access_blocks", "audit_streams", "audit_checkpoints"}
+var audited = []string{
+	"events",
+	"owner",
+	"snapshots",
+	"accesses",
+	"access_blocks",
+	"audit_streams",
+	"audit_checkpoints",
+}
 
 func (w *world) exec(query string, args ...any) {
 	w.Helper()
@@ -127,9 +135,11 @@ func TestI1_EveryFieldOfEveryRowThatIsChangedIsNamed(t *testing.T) {
 				if slices.Contains(unaudited[c.table], col.name) {
 					continue
 				}
-				w.exec(fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s", c.table, col.name, w.changed(col.name, col.kind), c.where))
+				w.exec(fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s",
+					c.table, col.name, w.changed(col.name, col.kind), c.where))
 				r := w.verify()
-				if chain := c.chain; !names(r, chain, c.seqs...) && (chain != "" || !names(r, "journal/kb/handbook") && !names(r, "journal/kb/handbook (snapshot)")) {
+				if chain := c.chain; !names(r, chain, c.seqs...) &&
+					(chain != "" || !names(r, "journal/kb/handbook") && !names(r, "journal/kb/handbook (snapshot)")) {
 					w.Errorf("%s of %s where %s: %v", col.name, c.table, c.where, r.Problems)
 				}
 				w.restore()
@@ -148,8 +158,15 @@ func TestI1_RemovedSwappedForgedAndReplayedRowsAreNamed(t *testing.T) {
 		const handbook, kb = "tenant = 'acme' AND kind = 'kb' AND id = 'handbook'", "journal/kb/handbook"
 		const stream = "tenant = 'acme' AND stream = 'n#1'"
 		back := func(table, seq, rows, where string) string {
-			return fmt.Sprintf("UPDATE %s SET %s = %s - 1, hash = (SELECT hash FROM %s r WHERE r.%s AND r.seq = 4) WHERE %s",
-				table, seq, seq, rows, strings.ReplaceAll(where, "AND ", "AND r."), where)
+			return fmt.Sprintf(
+				"UPDATE %s SET %s = %s - 1, hash = (SELECT hash FROM %s r WHERE r.%s AND r.seq = 4) WHERE %s",
+				table,
+				seq,
+				seq,
+				rows,
+				strings.ReplaceAll(where, "AND ", "AND r."),
+				where,
+			)
 		}
 		for _, c := range []struct {
 			what, query, chain string
@@ -218,10 +235,16 @@ func TestI1_JournalMadeAnewDiffersFromItsCheckpoints(t *testing.T) {
 				e.Principal = "mallory"
 			}
 			hash = storeapi.Link(hash, id, e)
-			w.forge("UPDATE events SET hash = $1, principal = $2 WHERE tenant = 'acme' AND id = 'handbook' AND seq = $3", hash, e.Principal, e.Seq)
+			w.forge(
+				"UPDATE events SET hash = $1, principal = $2 WHERE tenant = 'acme' AND id = 'handbook' AND seq = $3",
+				hash,
+				e.Principal,
+				e.Seq,
+			)
 		}
 		w.forge("UPDATE owner SET hash = $1 WHERE tenant = 'acme' AND id = 'handbook' AND head = $2", hash, len(list))
-		w.forge("UPDATE snapshots SET hash = $1 WHERE tenant = 'acme' AND id = 'handbook' AND seq = $2", hash, len(list))
+		w.forge("UPDATE snapshots SET hash = $1 WHERE tenant = 'acme' AND id = 'handbook' AND seq = $2",
+			hash, len(list))
 		r := w.verify()
 		if !names(r, "journal/kb/handbook", 3) || !strings.Contains(r.Problems[0].What, "checkpoint 1") {
 			w.Fatal(r.Problems)

@@ -67,11 +67,18 @@ func (r *Report) Expect(known string) {
 	number, hash, ok := strings.Cut(known, ":")
 	n, err := strconv.ParseInt(number, 10, 64)
 	if !ok || err != nil {
-		r.Problems = append(r.Problems, Problem{Chain: "checkpoints", What: "the expected checkpoint must have the form number:hash"})
+		r.Problems = append(r.Problems, Problem{
+			Chain: "checkpoints",
+			What:  "the expected checkpoint must have the form number:hash",
+		})
 		return
 	}
 	if got, there := r.hashes[n]; !there || hex.EncodeToString(got) != strings.ToLower(hash) {
-		r.Problems = append(r.Problems, Problem{Chain: "checkpoints", Seq: n, What: "does not match the expected checkpoint: the store was rolled back or recreated"})
+		r.Problems = append(r.Problems, Problem{
+			Chain: "checkpoints",
+			Seq:   n,
+			What:  "does not match the expected checkpoint: the store was rolled back or recreated",
+		})
 	}
 }
 
@@ -118,7 +125,14 @@ type chainCursor struct {
 
 // NewVerifier returns a verifier that trusts the given keys.
 func NewVerifier(keys PublicKeys) *Verifier {
-	return &Verifier{keys: keys, report: Report{hashes: make(map[int64][]byte)}, heads: heads{}, endedStreams: heads{}, attested: make(map[string]map[int64]attestedHash), seen: make(map[string]bool)}
+	return &Verifier{
+		keys:         keys,
+		report:       Report{hashes: make(map[int64][]byte)},
+		heads:        heads{},
+		endedStreams: heads{},
+		attested:     make(map[string]map[int64]attestedHash),
+		seen:         make(map[string]bool),
+	}
 }
 
 func (v *Verifier) problem(chain string, seq int64, format string, args ...any) {
@@ -174,7 +188,13 @@ func (v *Verifier) header(h Header) {
 
 func (v *Verifier) checkpoint(c Checkpoint) {
 	v.report.Checkpoints++
-	full := storeapi.Checkpoint{Tenant: v.report.Tenant, Number: c.Number, Body: c.Body, KeyID: c.KeyID, Signature: c.Signature}
+	full := storeapi.Checkpoint{
+		Tenant:    v.report.Tenant,
+		Number:    c.Number,
+		Body:      c.Body,
+		KeyID:     c.KeyID,
+		Signature: c.Signature,
+	}
 	defer func() {
 		v.prev = HashOf(full)
 		v.report.Last, v.report.LastHash = c.Number, v.prev
@@ -311,7 +331,8 @@ func (v *Verifier) end(e End) {
 	}
 	for _, chain := range sortedKeys(v.heads) {
 		if !v.seen[chain] {
-			v.problem(chain, 1, "the chain is missing: checkpoint %d covers it up to %d", v.attested[chain][v.heads[chain].Seq].checkpoint, v.heads[chain].Seq)
+			v.problem(chain, 1, "the chain is missing: checkpoint %d covers it up to %d",
+				v.attested[chain][v.heads[chain].Seq].checkpoint, v.heads[chain].Seq)
 		}
 	}
 }

@@ -108,7 +108,8 @@ func (v *Verifier) journalEnd(end Journal) {
 // checkTail reports a chain that ends before its checkpointed head.
 func (v *Verifier) checkTail(w *chainCursor) {
 	if folded := v.heads[w.chain]; folded.Seq > w.at.Seq {
-		v.problem(w.chain, w.at.Seq+1, "the tail is missing: checkpoint %d is at %d", v.attested[w.chain][folded.Seq].checkpoint, folded.Seq)
+		v.problem(w.chain, w.at.Seq+1, "the tail is missing: checkpoint %d is at %d",
+			v.attested[w.chain][folded.Seq].checkpoint, folded.Seq)
 	}
 }
 

@@ -78,7 +78,11 @@ type erasedDocument struct {
 
 func (ac *Access) ensureState() *accessState {
 	if ac.state == nil {
-		ac.state = &accessState{inUse: make(map[string]*ruleUse), pending: make(map[*AccessRule]stageCounts), replaced: make(map[string][]replacedVersion)}
+		ac.state = &accessState{
+			inUse:    make(map[string]*ruleUse),
+			pending:  make(map[*AccessRule]stageCounts),
+			replaced: make(map[string][]replacedVersion),
+		}
 	}
 	return ac.state
 }
@@ -215,7 +219,12 @@ func (a *accessState) image() *accessImage {
 	if a == nil || a.policy.Revision == 0 && len(a.inUse) == 0 {
 		return nil
 	}
-	im := &accessImage{Revision: a.policy.Revision, Named: slices.SortedFunc(maps.Values(a.policy.named), compareRules), Erased: a.erased, Horizon: a.horizon}
+	im := &accessImage{
+		Revision: a.policy.Revision,
+		Named:    slices.SortedFunc(maps.Values(a.policy.named), compareRules),
+		Erased:   a.erased,
+		Horizon:  a.horizon,
+	}
 	for _, u := range a.inUse {
 		im.InUse = append(im.InUse, u.rule)
 	}

@@ -16,12 +16,15 @@ func (ac *Access) Rule(id string) (*AccessRule, error) {
 	if ac.CountWithRule(id) > 0 && ac.state.inUse[id].rule.IsInline() {
 		return ac.state.inUse[id].rule, nil
 	}
-	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonAccessRuleNotFound, "access rule %q does not exist in knowledge base %q", id, ac.owner.id).With("access_rule", id)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonAccessRuleNotFound,
+		"access rule %q does not exist in knowledge base %q", id, ac.owner.id).With("access_rule", id)
 }
 
 // NamedRules returns the named rules whose id sorts after the given one, in order.
 func (ac *Access) NamedRules(after string) []*AccessRule {
-	rules := slices.DeleteFunc(slices.Collect(maps.Values(ac.Policy().named)), func(r *AccessRule) bool { return r.ID <= after })
+	rules := slices.DeleteFunc(slices.Collect(maps.Values(ac.Policy().named)), func(r *AccessRule) bool {
+		return r.ID <= after
+	})
 	slices.SortFunc(rules, compareRules)
 	return rules
 }
@@ -42,11 +45,15 @@ func (ac *Access) SetRule(rule *AccessRule) ([]Event, error) {
 	named := ac.Policy().named
 	switch old := named[rule.ID]; {
 	case rule.IsInline():
-		return nil, apierror.InvalidField("rule.id", "is required, and must not start with "+strconv.Quote(inlinePrefix))
+		return nil, apierror.InvalidField(
+			"rule.id",
+			"is required, and must not start with "+strconv.Quote(inlinePrefix),
+		)
 	case rule.isReference():
 		return nil, apierror.InvalidField("rule.allow", "must have at least one list")
 	case old == nil && len(named) >= MaxNamedRules:
-		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a knowledge base can have at most %d named access rules; inline rules have no such limit", MaxNamedRules)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
+			"a knowledge base can have at most %d named access rules; inline rules have no such limit", MaxNamedRules)
 	case old != nil && old.derivedID() == rule.derivedID():
 		return nil, nil
 	}
@@ -59,7 +66,8 @@ func (ac *Access) DeleteRule(id string) ([]Event, error) {
 		return nil, err
 	}
 	if n := ac.CountWithRule(id); n > 0 {
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAccessRuleInUse, "%d documents have the access rule %q; give them another rule or delete them first", n, id).
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAccessRuleInUse,
+			"%d documents have the access rule %q; give them another rule or delete them first", n, id).
 			With("access_rule", id)
 	}
 	return []Event{&AccessRuleDeleted{ID: id}}, nil
@@ -100,13 +108,20 @@ func lockoutError() error {
 
 // AllDocumentsError refuses a caller who lacks the permission to see all documents.
 func AllDocumentsError(why string) *apierror.Error {
-	return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonAllDocumentsRequired,
-		"%s; use the admin role, or a key or role binding with the permission to see all documents (--all-documents)", why)
+	return apierror.Errorf(
+		apierror.CodePermissionDenied,
+		apierror.ReasonAllDocumentsRequired,
+		"%s; use the admin role, or a key or role binding with the permission to see all documents (--all-documents)",
+		why,
+	)
 }
 
 func fileAccessError() error {
-	return apierror.InvalidField("access", "cannot apply to a document that is created from a file, because all viewers of the tenant can download the file; "+
-		"upload the content as a document instead")
+	return apierror.InvalidField(
+		"access",
+		"cannot apply to a document that is created from a file, because all viewers of the tenant can download the file; "+
+			"upload the content as a document instead",
+	)
 }
 
 // Add decides the outcome of adding a document: a new document, a new version, or a metadata update.
@@ -133,11 +148,16 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 		return Addition{}, err
 	}
 	d := k.Document(a.ID)
-	if d != nil && r.Access != nil && d.Source.File != "" || r.Source.File != "" && (r.Access != nil || d != nil && d.Rule != "") {
+	if d != nil && r.Access != nil && d.Source.File != "" ||
+		r.Source.File != "" && (r.Access != nil || d != nil && d.Rule != "") {
 		return Addition{}, fileAccessError()
 	}
 	if d != nil && (r.Access != nil || r.replaceAccess) && r.Access.id() != d.Rule {
-		a.Events, a.Updated = slices.Insert(a.Events, 0, Event(&DocumentAccessChanged{ID: d.ID, Access: r.Access})), a.Exists
+		a.Events, a.Updated = slices.Insert(
+			a.Events,
+			0,
+			Event(&DocumentAccessChanged{ID: d.ID, Access: r.Access}),
+		), a.Exists
 	}
 	a.Events = append(imported, a.Events...)
 	return a, nil

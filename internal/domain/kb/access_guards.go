@@ -67,7 +67,14 @@ func (d *Document) setGuards(rules []Guard, served *Description) {
 	d.Guards = &Guards{Rules: rules, Served: served, Replaced: was.Replaced, OwnRule: was.OwnRule}
 	c := &combinedRule{rules: d.heldRules()}
 	if served != nil {
-		c.served = &Document{ID: d.ID, Created: d.Created, Live: d.Live, Name: served.Name, Metadata: served.Metadata, Types: served.Types}
+		c.served = &Document{
+			ID:       d.ID,
+			Created:  d.Created,
+			Live:     d.Live,
+			Name:     served.Name,
+			Metadata: served.Metadata,
+			Types:    served.Types,
+		}
 	}
 	if len(c.rules) > 0 || served != nil {
 		c.rules = append(c.rules, d.access)
@@ -171,8 +178,15 @@ func releaseGuards(rules []Guard, last int64) (out []Guard) {
 func (ac *Access) applyVersion(old, d *Document, seq int64, at time.Time) {
 	if ac.state != nil {
 		c := ac.state.lastChange
-		if c.before != nil && c.before.ID == d.ID && c.at.Equal(at) && seq-c.seq <= 2 && old.UpdatedSeq == seq-1 { // a cancellation may lie between
-			g := Guard{Rule: c.before.Rule, rule: c.before.access, Version: old.Version, Revision: c.seq - 1, Current: true}
+		if c.before != nil && c.before.ID == d.ID && c.at.Equal(at) && seq-c.seq <= 2 &&
+			old.UpdatedSeq == seq-1 { // a cancellation may lie between
+			g := Guard{
+				Rule:     c.before.Rule,
+				rule:     c.before.access,
+				Version:  old.Version,
+				Revision: c.seq - 1,
+				Current:  true,
+			}
 			d.setOwnRule(d.guards().OwnRule || c.before.guards().OwnRule)
 			d.setGuards(appendGuard(c.before.guards().Rules, g), old.guards().Served)
 		}
@@ -182,7 +196,8 @@ func (ac *Access) applyVersion(old, d *Document, seq int64, at time.Time) {
 
 // holdDescription keeps the name and metadata of old for the searchable text, if that is older than d's.
 func (d *Document) holdDescription(old *Document) {
-	if d.Live != nil && d.servesOlderText() && d.guards().Served == nil && (d.Name != old.Name || !d.description().sameMetadata(old.description())) {
+	if d.Live != nil && d.servesOlderText() && d.guards().Served == nil &&
+		(d.Name != old.Name || !d.description().sameMetadata(old.description())) {
 		d.setGuards(d.guards().Rules, &Description{Name: old.Name, Metadata: old.Metadata, Types: old.Types})
 	}
 }

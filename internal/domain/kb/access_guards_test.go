@@ -158,13 +158,31 @@ func TestAConnectorOpensOnlyTheTextThatItsPermissionsDescribe_M4_K6(t *testing.T
 }
 
 func TestIntersectedRulesAdmitOnlyWhoPassesBoth_M4(t *testing.T) {
-	rules := []*AccessRule{nil, nobodyRule(), {ID: "missing"}, mustRule(t, "", nil, []string{Everyone}), mustRule(t, "", []string{"user:a"}, []string{Everyone}),
-		mustRule(t, "", nil, []string{"user:a"}), mustRule(t, "", nil, []string{"user:a", "user:b"}), mustRule(t, "", nil, []string{"user:b", "user:c"})}
+	rules := []*AccessRule{
+		nil,
+		nobodyRule(),
+		{ID: "missing"},
+		mustRule(t, "", nil, []string{Everyone}),
+		mustRule(t, "", []string{"user:a"}, []string{Everyone}),
+		mustRule(
+			t,
+			"",
+			nil,
+			[]string{"user:a"},
+		),
+		mustRule(t, "", nil, []string{"user:a", "user:b"}),
+		mustRule(t, "", nil, []string{"user:b", "user:c"}),
+	}
 	var p Policy
 	for _, a := range rules {
 		for _, b := range rules {
 			for _, user := range []string{"user:a", "user:b", "user:c", "user:d"} {
-				if r := NewReader([]string{user}); p.Allows(&r, p.intersect(a, b)) != (p.Allows(&r, a) && p.Allows(&r, b)) {
+				if r := NewReader(
+					[]string{user},
+				); p.Allows(
+					&r,
+					p.intersect(a, b),
+				) != (p.Allows(&r, a) && p.Allows(&r, b)) {
 					t.Errorf("%s under %+v and %+v", user, a, b)
 				}
 			}

@@ -17,10 +17,13 @@ type ReplacedContent struct {
 // rememberReplaced records the content of old, which d replaces, if a rule set by hand can depend on it.
 func (d *Document) rememberReplaced(old *Document, byConnector bool) {
 	hash, g := old.Source.SHA256, d.guards()
-	if d.Site == "" && d.Archive() == "" || d.hasSourceAccess() || hash == "" || hash == d.Source.SHA256 || byConnector && old.Rule == "" {
+	if d.Site == "" && d.Archive() == "" || d.hasSourceAccess() || hash == "" || hash == d.Source.SHA256 ||
+		byConnector && old.Rule == "" {
 		return
 	}
-	others := slices.DeleteFunc(slices.Clone(g.Replaced), func(c ReplacedContent) bool { return c.SHA256 == hash || c.SHA256 == d.Source.SHA256 })
+	others := slices.DeleteFunc(slices.Clone(g.Replaced), func(c ReplacedContent) bool {
+		return c.SHA256 == hash || c.SHA256 == d.Source.SHA256
+	})
 	others = append(others, ReplacedContent{hash, old.Version})
 	g.Replaced = others[max(0, len(others)-maxReplaced):]
 	d.Guards = &g

@@ -68,7 +68,8 @@ func NewAccessRule(field, id string, allow [][]string, deny []string) (*AccessRu
 		return &AccessRule{ID: id}, nil
 	}
 	if len(allow) == 0 || len(allow) > MaxAllowLists {
-		return nil, apierror.InvalidField(field+".allow", fmt.Sprintf("must have 1 to %d lists; to deny only, allow %q", MaxAllowLists, Everyone))
+		return nil, apierror.InvalidField(field+".allow", fmt.Sprintf("must have 1 to %d lists; to deny only, allow %q",
+			MaxAllowLists, Everyone))
 	}
 	r := &AccessRule{ID: id, Deny: sortedSet(deny)}
 	for _, list := range allow {
@@ -86,8 +87,16 @@ func NewAccessRule(field, id string, allow [][]string, deny []string) (*AccessRu
 func (r *AccessRule) validate(field string) error {
 	all := append(slices.Concat(r.Allow...), r.Deny...)
 	if len(all) > MaxRulePrincipals || r.Size() > MaxRuleBytes {
-		return apierror.InvalidField(field, fmt.Sprintf("has %d principals of %d bytes, but a rule holds at most %d principals and %d bytes; use groups",
-			len(all), r.Size(), MaxRulePrincipals, MaxRuleBytes))
+		return apierror.InvalidField(
+			field,
+			fmt.Sprintf(
+				"has %d principals of %d bytes, but a rule holds at most %d principals and %d bytes; use groups",
+				len(all),
+				r.Size(),
+				MaxRulePrincipals,
+				MaxRuleBytes,
+			),
+		)
 	}
 	return CheckPrincipals(field, slices.DeleteFunc(all, func(p string) bool { return p == Everyone }))
 }
@@ -147,7 +156,14 @@ func CheckPrincipals(field string, principals []string) error {
 		kind, id, _ := strings.Cut(p, ":")
 		kind += ":"
 		if kind != UserPrefix && kind != GroupPrefix && kind != KeyPrefix || !ValidPrincipalID(id) {
-			return apierror.InvalidField(field, fmt.Sprintf("contains %.80q, which is not user:ID, group:ID or key:ID with an id of 1 to %d bytes", p, maxPrincipalID))
+			return apierror.InvalidField(
+				field,
+				fmt.Sprintf(
+					"contains %.80q, which is not user:ID, group:ID or key:ID with an id of 1 to %d bytes",
+					p,
+					maxPrincipalID,
+				),
+			)
 		}
 	}
 	return nil
@@ -190,7 +206,9 @@ func (r *Reader) CacheKey() string {
 
 // Matches returns the entries of a list that the reader is.
 func (r *Reader) Matches(list []string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(p string) bool { return p != Everyone && !contains(r.Principals, p) })
+	return slices.DeleteFunc(slices.Clone(list), func(p string) bool {
+		return p != Everyone && !contains(r.Principals, p)
+	})
 }
 
 func (r *Reader) matchesAny(list []string) bool {
@@ -211,7 +229,8 @@ func (r *Reader) Passes(rule *AccessRule) bool {
 	if r.Public || rule == nil || rule.isReference() || r.matchesAny(rule.Deny) {
 		return false
 	}
-	if r.GroupsIncomplete && slices.ContainsFunc(rule.Deny, func(p string) bool { return strings.HasPrefix(p, GroupPrefix) }) {
+	if r.GroupsIncomplete &&
+		slices.ContainsFunc(rule.Deny, func(p string) bool { return strings.HasPrefix(p, GroupPrefix) }) {
 		return false
 	}
 	return !slices.ContainsFunc(rule.Allow, func(list []string) bool { return !r.matchesAny(list) })
@@ -335,7 +354,9 @@ func (r *AccessRule) implies(o *AccessRule) bool {
 		return !slices.ContainsFunc(list, func(p string) bool { return !contains(sorted, p) })
 	}
 	return within(o.Deny, r.Deny) && !slices.ContainsFunc(o.Allow, func(wide []string) bool {
-		return !contains(wide, Everyone) && !slices.ContainsFunc(r.Allow, func(narrow []string) bool { return within(narrow, wide) })
+		return !contains(wide, Everyone) && !slices.ContainsFunc(r.Allow, func(narrow []string) bool {
+			return within(narrow, wide)
+		})
 	})
 }
 

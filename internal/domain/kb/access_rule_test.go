@@ -21,10 +21,21 @@ func mustRule(t *testing.T, id string, deny []string, allow ...[]string) *Access
 }
 
 func TestEveryAllowListMustMatchAndDenyWins_M1(t *testing.T) {
-	rule := mustRule(t, "", []string{"user:u42", "group:interns"}, []string{"user:u17", "group:ops"}, []string{"group:staff"})
+	rule := mustRule(
+		t,
+		"",
+		[]string{"user:u42", "group:interns"},
+		[]string{"user:u17", "group:ops"},
+		[]string{"group:staff"},
+	)
 	for principals, want := range map[string]bool{
-		"user:u17 group:staff": true, "user:u1 group:ops group:staff": true, "user:u17": false, "group:staff": false, "": false,
-		"user:u42 group:ops group:staff": false, "user:u17 group:staff group:interns": false,
+		"user:u17 group:staff":               true,
+		"user:u1 group:ops group:staff":      true,
+		"user:u17":                           false,
+		"group:staff":                        false,
+		"":                                   false,
+		"user:u42 group:ops group:staff":     false,
+		"user:u17 group:staff group:interns": false,
 	} {
 		if r := NewReader(strings.Fields(principals)); r.Passes(rule) != want {
 			t.Errorf("%q passes: %v", principals, !want)
@@ -36,7 +47,8 @@ func TestIncompleteGroupsFailClosed_M1(t *testing.T) {
 	r := NewReader([]string{"user:u17"})
 	complete := r.CacheKey()
 	r.GroupsIncomplete = true
-	if r.Passes(mustRule(t, "", []string{"group:interns"}, []string{"user:u17"})) || r.Passes(mustRule(t, "", nil, []string{"group:ops"})) {
+	if r.Passes(mustRule(t, "", []string{"group:interns"}, []string{"user:u17"})) ||
+		r.Passes(mustRule(t, "", nil, []string{"group:ops"})) {
 		t.Error("an unknown group was assumed in the reader's favor")
 	}
 	if !r.Passes(mustRule(t, "", []string{"user:u42"}, []string{"user:u17"})) || r.CacheKey() == complete {
@@ -55,10 +67,24 @@ func TestInvalidRulesAreRefusedWhole_M1(t *testing.T) {
 		t.Errorf("the list was cut to %d", len(rule.Allow[0]))
 	}
 	for name, lists := range map[string][][]string{
-		"too many": {many(MaxRulePrincipals, 4), {"group:a"}}, "too long": {many(2000, 200)}, "no list": nil, "too many lists": make([][]string, MaxAllowLists+1),
-		"no prefix": {{"u17"}}, "no id": {{"user:"}}, "unknown prefix": {{"role:a"}}, "control character": {{"user:a\x00user:b"}},
+		"too many":          {many(MaxRulePrincipals, 4), {"group:a"}},
+		"too long":          {many(2000, 200)},
+		"no list":           nil,
+		"too many lists":    make([][]string, MaxAllowLists+1),
+		"no prefix":         {{"u17"}},
+		"no id":             {{"user:"}},
+		"unknown prefix":    {{"role:a"}},
+		"control character": {{"user:a\x00user:b"}},
 	} {
-		if _, err := NewAccessRule("rule", "", lists, []string{"user:0"}); !apierror.Is(err, apierror.ReasonRequestInvalid) {
+		if _, err := NewAccessRule(
+			"rule",
+			"",
+			lists,
+			[]string{"user:0"},
+		); !apierror.Is(
+			err,
+			apierror.ReasonRequestInvalid,
+		) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -87,7 +113,13 @@ func (f ruleFixture) apply(events []Event, err error) {
 }
 
 func ruleRequest(id string, rule *AccessRule) AddRequest {
-	return AddRequest{ID: id, Access: rule, Source: Source{Blob: id, SHA256: id}, Limits: settings.Limits{DocumentsPerKB: settings.Unlimited, StorageBytes: settings.Unlimited}, Format: FormatNewest}
+	return AddRequest{
+		ID:     id,
+		Access: rule,
+		Source: Source{Blob: id, SHA256: id},
+		Limits: settings.Limits{DocumentsPerKB: settings.Unlimited, StorageBytes: settings.Unlimited},
+		Format: FormatNewest,
+	}
 }
 
 func (f ruleFixture) add(id string, rule *AccessRule) {
@@ -136,7 +168,16 @@ func TestRulesSurviveBothKindsOfSnapshot_M1(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if ada, bob := seenBy(k, "user:ada", created), seenBy(k, "user:bob", created); ada != "ac+x+y" || bob != "ab+y" {
+		if ada, bob := seenBy(
+			k,
+			"user:ada",
+			created,
+		), seenBy(
+			k,
+			"user:bob",
+			created,
+		); ada != "ac+x+y" ||
+			bob != "ab+y" {
 			t.Errorf("ada sees %s, and bob %s", ada, bob)
 		}
 	}
@@ -159,8 +200,11 @@ func TestForgottenErasuresHideTheirEvents_M1(t *testing.T) {
 func TestARefusedBatchLeavesNoRule_M1(t *testing.T) {
 	f, rule := newRuleFixture(t), mustRule(t, "", nil, []string{"user:ada"})
 	f.add("a", nil)
-	_, err := f.AddAll([]AddRequest{ruleRequest("a", rule), ruleRequest("b", rule), ruleRequest("c", mustRule(t, "unknown", nil))})
-	if !apierror.Is(err, apierror.ReasonAccessRuleNotFound) || f.Access.InUse() || f.Access.Policy().Revision != 0 || f.Document("a").Access() != nil {
+	_, err := f.AddAll(
+		[]AddRequest{ruleRequest("a", rule), ruleRequest("b", rule), ruleRequest("c", mustRule(t, "unknown", nil))},
+	)
+	if !apierror.Is(err, apierror.ReasonAccessRuleNotFound) || f.Access.InUse() || f.Access.Policy().Revision != 0 ||
+		f.Document("a").Access() != nil {
 		t.Errorf("error %v, state %+v", err, f.Access.state)
 	}
 }
@@ -184,8 +228,13 @@ func TestRulesAreRefusedWhereTheyCannotBeEnforced_M1(t *testing.T) {
 }
 
 func TestANarrowedRuleAdmitsOnlyTheReadersOfBoth_M4(t *testing.T) {
-	rules := []*AccessRule{nil, mustRule(t, "", nil, []string{"user:a"}), mustRule(t, "named", nil, []string{"user:a", "user:b"}),
-		mustRule(t, "", []string{"user:a"}, []string{Everyone}), mustRule(t, "", nil, []string{"user:b", "user:c"})}
+	rules := []*AccessRule{
+		nil,
+		mustRule(t, "", nil, []string{"user:a"}),
+		mustRule(t, "named", nil, []string{"user:a", "user:b"}),
+		mustRule(t, "", []string{"user:a"}, []string{Everyone}),
+		mustRule(t, "", nil, []string{"user:b", "user:c"}),
+	}
 	for i, rule := range rules {
 		for j, other := range rules {
 			both := cmp.Or(Policy{}.Narrow(rule, other), rule)

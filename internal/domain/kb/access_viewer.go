@@ -89,7 +89,9 @@ func (ac *Access) HistoryFilter() func(id string, revision int64) bool {
 		case revision == 0:
 			return !ac.Hides(d) && len(hidden[id]) == 0 && (d != nil || a.horizon == 0)
 		}
-		return revision > a.horizon && !slices.ContainsFunc(hidden[id], func(e erasedDocument) bool { return e.From <= revision && revision <= e.To })
+		return revision > a.horizon && !slices.ContainsFunc(hidden[id], func(e erasedDocument) bool {
+			return e.From <= revision && revision <= e.To
+		})
 	}
 }
 

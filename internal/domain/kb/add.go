@@ -108,10 +108,12 @@ func (d *Document) changesParsing(r AddRequest) bool {
 // fetched page may have changed since; a page that is still queued for fetching is up to date.
 func (d *Document) isUpToDate(s Source) bool {
 	if s.SHA256 == "" {
-		return s.URL == d.Source.URL && (d.Source.Blob == "" || d.Refetch) && d.State == StateQueued && !d.Running && d.RetryAt.IsZero()
+		return s.URL == d.Source.URL && (d.Source.Blob == "" || d.Refetch) && d.State == StateQueued && !d.Running &&
+			d.RetryAt.IsZero()
 	}
 	// Uploading the same bytes again retries a failed or cancelled version.
-	return s.SHA256 == d.Source.SHA256 && (s.File == "" || s.File == d.Source.File) && d.State != StateFailed && d.State != StateCancelled
+	return s.SHA256 == d.Source.SHA256 && (s.File == "" || s.File == d.Source.File) && d.State != StateFailed &&
+		d.State != StateCancelled
 }
 
 // resolveTarget returns the document that a request refers to, or the id for a new one.
@@ -206,7 +208,9 @@ func (k *KB) refuseDuplicate(r AddRequest, target *Document) error {
 	if target != nil {
 		return duplicateError(target, "the document already exists")
 	}
-	same := k.Documents.firstWithBytes(r.Source.SHA256, func(d *Document) bool { return !k.Documents.Expired(d, r.Now) && !k.Access.Hides(d) })
+	same := k.Documents.firstWithBytes(r.Source.SHA256, func(d *Document) bool {
+		return !k.Documents.Expired(d, r.Now) && !k.Access.Hides(d)
+	})
 	if same != nil {
 		return duplicateError(same, "a document with the same source already exists")
 	}
@@ -215,7 +219,8 @@ func (k *KB) refuseDuplicate(r AddRequest, target *Document) error {
 
 func (r *AddRequest) check() error {
 	if r.ID != "" && !ValidDocumentID(r.ID) {
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid document id", r.ID)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"%q is not a valid document id", r.ID)
 	}
 	if err := cmp.Or(checkMetadata("spec.metadata", r.Metadata), checkDate("spec.document_time", r.Date)); err != nil {
 		return err
@@ -225,7 +230,8 @@ func (r *AddRequest) check() error {
 	}
 	u, err := url.Parse(r.Source.URL)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil {
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonURLNotValid, "the URL must use http or https, include a host, and contain no credentials")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonURLNotValid,
+			"the URL must use http or https, include a host, and contain no credentials")
 	}
 	return nil
 }
@@ -280,9 +286,23 @@ func (k *KB) addNew(r AddRequest, id string) (Addition, error) {
 	if err := k.checkLimits(r, nil); err != nil {
 		return Addition{}, err
 	}
-	return Addition{ID: id, Events: []Event{&DocumentAdded{ID: id, Version: 1, Name: r.Name, MediaType: r.MediaType,
-		Metadata: r.Metadata, Types: r.Types, Source: r.Source, Origin: r.Origin, OnDuplicate: r.OnDuplicate,
-		Chunking: r.Chunking, ExpireAt: r.ExpireAt, Date: r.Date, Site: r.Site, Batch: r.Batch, Access: r.Access}}}, nil
+	return Addition{ID: id, Events: []Event{&DocumentAdded{
+		ID:          id,
+		Version:     1,
+		Name:        r.Name,
+		MediaType:   r.MediaType,
+		Metadata:    r.Metadata,
+		Types:       r.Types,
+		Source:      r.Source,
+		Origin:      r.Origin,
+		OnDuplicate: r.OnDuplicate,
+		Chunking:    r.Chunking,
+		ExpireAt:    r.ExpireAt,
+		Date:        r.Date,
+		Site:        r.Site,
+		Batch:       r.Batch,
+		Access:      r.Access,
+	}}}, nil
 }
 
 // nextVersion decides the next version of d from a new request.
@@ -300,8 +320,22 @@ func (k *KB) nextVersion(r AddRequest, d *Document) (Addition, error) {
 	if r.Date.IsZero() && !d.has(r.Source) {
 		is.Date = time.Time{} // it was the date of other content
 	}
-	e := &DocumentAdded{ID: d.ID, Version: d.Version + 1, Name: is.Name, MediaType: r.MediaType, Metadata: is.Metadata, Types: is.Types,
-		Source: r.Source, Origin: is.Origin, OnDuplicate: r.OnDuplicate, Chunking: r.Chunking, ExpireAt: is.ExpireAt, Date: is.Date, Site: r.Site, Batch: is.Batch}
+	e := &DocumentAdded{
+		ID:          d.ID,
+		Version:     d.Version + 1,
+		Name:        is.Name,
+		MediaType:   r.MediaType,
+		Metadata:    is.Metadata,
+		Types:       is.Types,
+		Source:      r.Source,
+		Origin:      is.Origin,
+		OnDuplicate: r.OnDuplicate,
+		Chunking:    r.Chunking,
+		ExpireAt:    is.ExpireAt,
+		Date:        is.Date,
+		Site:        r.Site,
+		Batch:       is.Batch,
+	}
 	var events []Event
 	switch {
 	case r.Format != FormatFirst && d.refetches(r):

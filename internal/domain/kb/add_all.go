@@ -24,7 +24,14 @@ func (e *BatchAddError) Unwrap() error { return e.Err }
 // The events must be applied together. The error is a *[BatchAddError], or a *[AllotmentShortfall] with the
 // storage that the whole list needs beyond the allotment.
 func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
-	t := dryRun{k: k, revision: k.revision, bytes: k.StoredBytes(), versions: k.Versions.retention, changed: k.changed, policy: k.Access.Policy()}
+	t := dryRun{
+		k:        k,
+		revision: k.revision,
+		bytes:    k.StoredBytes(),
+		versions: k.Versions.retention,
+		changed:  k.changed,
+		policy:   k.Access.Policy(),
+	}
 	defer t.rollBack()
 	out := make([]Addition, len(list))
 	for i, r := range list {
@@ -158,7 +165,9 @@ func (rs *Records) claim(id string) error {
 
 func (rs *Records) accept(events []Event) error {
 	if len(events) > 0 && rs.bytes > maxRecordsBytes {
-		return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "one call can change %d MiB of metadata and access rules; send this record in another call", maxRecordsBytes>>20)
+		return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
+			"one call can change %d MiB of metadata and access rules; send this record in another call",
+			maxRecordsBytes>>20)
 	}
 	if err := rs.kb.CheckMembers(events); err != nil {
 		return err

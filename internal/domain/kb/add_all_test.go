@@ -61,7 +61,8 @@ func request(id, text string) kb.AddRequest {
 func TestC3_AddAllDecidesEachOnTopOfThoseBefore(t *testing.T) {
 	for _, documents := range []int{2, 8, 30} {
 		k, one := library(t, documents), library(t, documents)
-		list := []kb.AddRequest{request("a", "alpha"), request("old-1", "text 1"), request("old-0", "changed"), request("b", "beta"),
+		list := []kb.AddRequest{request("a", "alpha"), request("old-1",
+			"text 1"), request("old-0", "changed"), request("b", "beta"),
 			request("a", "alpha two"), request("b", "beta")}
 		list[3].ID, list[3].Origin = "b", "file:///b"
 		list[5].ID, list[5].Origin = "b", "file:///other" // its id is taken by the one before
@@ -78,7 +79,10 @@ func TestC3_AddAllDecidesEachOnTopOfThoseBefore(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if fmt.Sprintf("%+v", added[i].Events) != fmt.Sprintf("%+v", want.Events) && len(want.Events) != len(added[i].Events) || added[i].ID != want.ID || added[i].Exists != want.Exists {
+			if fmt.Sprintf("%+v", added[i].Events) != fmt.Sprintf("%+v", want.Events) &&
+				len(want.Events) != len(added[i].Events) ||
+				added[i].ID != want.ID ||
+				added[i].Exists != want.Exists {
 				t.Errorf("addition %d is %+v, want %+v", i, added[i], want)
 			}
 			for j := range want.Events {
@@ -176,18 +180,39 @@ func TestC3_ASourceTakesThePlaceOfTheSameDocumentsInItsDraft(t *testing.T) {
 		put(from("", fmt.Sprintf("n%d", len(d.Sources)), "", "t"))
 	}
 	s, _ := kb.NewDraftSource(from("", "one-more", "", "t"))
-	if _, err := d.Put(s, 1<<40, func(*kb.DraftSource) bool { return false }); !apierror.Is(err, apierror.ReasonTooMany) {
+	if _, err := d.Put(
+		s,
+		1<<40,
+		func(*kb.DraftSource) bool { return false },
+	); !apierror.Is(
+		err,
+		apierror.ReasonTooMany,
+	) {
 		t.Errorf("one source too many: %v", err)
 	}
 	large := from("", "n10", "", "t")
 	large.Source.Size = 100
 	s, _ = kb.NewDraftSource(large)
-	if _, err := d.Put(s, 1000, func(*kb.DraftSource) bool { return false }); !apierror.Is(err, apierror.ReasonStorageLimit) {
+	if _, err := d.Put(
+		s,
+		1000,
+		func(*kb.DraftSource) bool { return false },
+	); !apierror.Is(
+		err,
+		apierror.ReasonStorageLimit,
+	) {
 		t.Errorf("more than the tenant may store: %v", err)
 	}
 	large.Source.Size = kb.MaxDraftBytes
 	s, _ = kb.NewDraftSource(large)
-	if _, err := d.Put(s, 1<<60, func(*kb.DraftSource) bool { return false }); !apierror.Is(err, apierror.ReasonTooMany) {
+	if _, err := d.Put(
+		s,
+		1<<60,
+		func(*kb.DraftSource) bool { return false },
+	); !apierror.Is(
+		err,
+		apierror.ReasonTooMany,
+	) {
 		t.Errorf("more bytes than a draft has: %v", err)
 	}
 }

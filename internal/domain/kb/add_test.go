@@ -75,7 +75,11 @@ func TestSameBytesMeetTheDocumentThatIsThere_C2(t *testing.T) {
 					w := active(t)
 					w.add(kb.AddRequest{ID: "there", Source: inline(w, "x")})
 					w.bring("there", state)
-					got := outcome(t, w, kb.AddRequest{ID: id, Source: inline(w, "x"), OnDuplicate: kb.OnDuplicate(dup)})
+					got := outcome(t, w, kb.AddRequest{
+						ID:          id,
+						Source:      inline(w, "x"),
+						OnDuplicate: kb.OnDuplicate(dup),
+					})
 					if got != want {
 						t.Errorf("got %s, wanted %s", got, want)
 					}
@@ -103,7 +107,11 @@ func TestOtherBytesUnderAKnownIDAreItsNextVersion_C2(t *testing.T) {
 					if kb.OnDuplicate(dup) == kb.DuplicateFail {
 						want = givesTaken
 					}
-					if got := outcome(t, w, kb.AddRequest{ID: "there", Source: inline(w, "y"), OnDuplicate: kb.OnDuplicate(dup)}); got != want {
+					if got := outcome(
+						t,
+						w,
+						kb.AddRequest{ID: "there", Source: inline(w, "y"), OnDuplicate: kb.OnDuplicate(dup)},
+					); got != want {
 						t.Fatalf("got %s, wanted %s", got, want)
 					}
 					if d := w.k.Document("there"); d.Name != "name.txt" {
@@ -126,7 +134,11 @@ func TestADocumentBeingDeletedTakesNothingUnderItsIDAndItsBytesAreFree_C2(t *tes
 				t.Errorf("on_duplicate %d, bytes %s under its id: %s", dup, content, got)
 			}
 		}
-		if got := outcome(t, w, kb.AddRequest{Source: inline(w, "x"), OnDuplicate: kb.OnDuplicate(dup)}); got != givesNew {
+		if got := outcome(
+			t,
+			w,
+			kb.AddRequest{Source: inline(w, "x"), OnDuplicate: kb.OnDuplicate(dup)},
+		); got != givesNew {
 			t.Errorf("on_duplicate %d, same bytes: %s", dup, got)
 		}
 	}
@@ -136,10 +148,18 @@ func TestAPageThatWaitsToBeFetchedIsNotFetchedTwice_K1(t *testing.T) {
 	for dup, want := range []string{givesExisting, givesExisting, givesVersion, givesTaken} {
 		w := active(t)
 		w.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/a"}})
-		if got := outcome(t, w, kb.AddRequest{Source: kb.Source{URL: "https://example.com/a"}, OnDuplicate: kb.OnDuplicate(dup)}); got != want {
+		if got := outcome(
+			t,
+			w,
+			kb.AddRequest{Source: kb.Source{URL: "https://example.com/a"}, OnDuplicate: kb.OnDuplicate(dup)},
+		); got != want {
 			t.Errorf("on_duplicate %d: got %s, wanted %s", dup, got, want)
 		}
-		if got := outcome(t, w, kb.AddRequest{Source: kb.Source{URL: "https://example.com/b"}, OnDuplicate: kb.OnDuplicate(dup)}); got != givesNew {
+		if got := outcome(
+			t,
+			w,
+			kb.AddRequest{Source: kb.Source{URL: "https://example.com/b"}, OnDuplicate: kb.OnDuplicate(dup)},
+		); got != givesNew {
 			t.Errorf("another URL: %s", got)
 		}
 	}
@@ -163,7 +183,8 @@ func TestFetchedBytesOfAnotherDocumentFailOnlyIfThatWasAsked_K1(t *testing.T) {
 			}
 			continue
 		}
-		if d.State != kb.StateFailed || d.Error.Reason != kb.ReasonDuplicate || !strings.Contains(d.Error.Message, "first") {
+		if d.State != kb.StateFailed || d.Error.Reason != kb.ReasonDuplicate ||
+			!strings.Contains(d.Error.Message, "first") {
 			t.Errorf("on_duplicate %d: %s %+v", dup, d.State, d.Error)
 		}
 		// Processing it again asks for no second document with these bytes either.

@@ -111,7 +111,14 @@ func applyChunked(d *Document, e *DocumentChunked) {
 	}
 	d.Live = nil
 	if e.Chunks > 0 {
-		d.Live = &Live{Version: d.Version, Attempt: e.Attempt, Chunks: e.Chunks, Content: e.Content, Blob: d.Source.Blob, File: d.Source.File}
+		d.Live = &Live{
+			Version: d.Version,
+			Attempt: e.Attempt,
+			Chunks:  e.Chunks,
+			Content: e.Content,
+			Blob:    d.Source.Blob,
+			File:    d.Source.File,
+		}
 	}
 }
 
@@ -119,8 +126,17 @@ func (k *KB) applyIndexed(seq int64, at time.Time, e *DocumentIndexed) error {
 	return k.change(seq, at, e.ID, e.Version, ReadyState(e.Chunks), func(d *Document) {
 		d.Running, d.RetryAt, d.Error = false, time.Time{}, nil
 		d.Attempt, d.Chunked, d.Model, d.Content = e.Attempt, e.Chunks, e.Model, e.Content
-		d.Live = &Live{Version: e.Version, Attempt: e.Attempt, Chunks: e.Chunks, Embedded: true,
-			Model: e.Model, Vectors: e.Vectors, Content: e.Content, Blob: d.Source.Blob, File: d.Source.File}
+		d.Live = &Live{
+			Version:  e.Version,
+			Attempt:  e.Attempt,
+			Chunks:   e.Chunks,
+			Embedded: true,
+			Model:    e.Model,
+			Vectors:  e.Vectors,
+			Content:  e.Content,
+			Blob:     d.Source.Blob,
+			File:     d.Source.File,
+		}
 	})
 }
 
@@ -258,7 +274,11 @@ func (k *KB) applyVersionsExpired(at time.Time, bulk *BulkChange) {
 		if now := expire(old); now != old {
 			k.put(old, now)
 			left := GarbageBetween(old, now)
-			garbage.Attempts, garbage.Blobs = append(garbage.Attempts, left.Attempts...), append(garbage.Blobs, left.Blobs...)
+			garbage.Attempts, garbage.Blobs = append(
+				garbage.Attempts,
+				left.Attempts...), append(
+				garbage.Blobs,
+				left.Blobs...)
 		}
 	}
 	if bulk.FreedBytes = stored - k.StoredBytes(); len(garbage.Attempts)+len(garbage.Blobs) > 0 {

@@ -36,7 +36,8 @@ func (k *identity) Exists() error {
 // NoKnowledgeBase returns the error for a knowledge base that does not exist or that the caller
 // may not see. The two cases are indistinguishable.
 func (k *identity) NoKnowledgeBase() *apierror.Error {
-	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "knowledge base %q does not exist", k.id).
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound,
+		"knowledge base %q does not exist", k.id).
 		With("knowledge_base", k.id)
 }
 
@@ -56,22 +57,33 @@ type Patch struct {
 func (k *KB) Create(uid string, p Patch) ([]Event, error) {
 	switch k.phase {
 	case PhaseActive:
-		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonKnowledgeBaseExists, "knowledge base %q already exists", k.id).
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonKnowledgeBaseExists,
+			"knowledge base %q already exists", k.id).
 			With("knowledge_base", k.id)
 	case PhaseDeleting, PhaseDeleted:
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "knowledge base %q is being deleted; retry later", k.id).
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"knowledge base %q is being deleted; retry later", k.id).
 			After(time.Second)
 	}
 	if !ValidID(k.id) {
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid knowledge base id", k.id)
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"%q is not a valid knowledge base id", k.id)
 	}
 	var retention Retention
 	retention.set("retention", p.Retention)
 	if err := cmp.Or(retention.Validate(), checkIdle(p.Idle), checkKeepVersions(p.KeepVersions)); err != nil {
 		return nil, err
 	}
-	return []Event{&Created{UID: uid, DisplayName: p.DisplayName, Description: p.Description, Config: p.Config, Retention: retention,
-		Labels: p.Labels, Idle: p.Idle, KeepVersions: p.KeepVersions}}, nil
+	return []Event{&Created{
+		UID:          uid,
+		DisplayName:  p.DisplayName,
+		Description:  p.Description,
+		Config:       p.Config,
+		Retention:    retention,
+		Labels:       p.Labels,
+		Idle:         p.Idle,
+		KeepVersions: p.KeepVersions,
+	}}, nil
 }
 
 // Update decides a change of description, configuration or retention along mask paths.
@@ -80,10 +92,19 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 		return nil, err
 	}
 	if len(mask) == 0 {
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask must name at least one field")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
+			"update_mask must name at least one field")
 	}
-	e := &Updated{DisplayName: k.name, Description: k.descr, Config: k.config, ConfigVersion: k.configVersion + 1, Retention: k.Documents.retention,
-		Labels: k.labels, Idle: k.idle, KeepVersions: k.Versions.retention.For}
+	e := &Updated{
+		DisplayName:   k.name,
+		Description:   k.descr,
+		Config:        k.config,
+		ConfigVersion: k.configVersion + 1,
+		Retention:     k.Documents.retention,
+		Labels:        k.labels,
+		Idle:          k.idle,
+		KeepVersions:  k.Versions.retention.For,
+	}
 	for _, path := range mask {
 		switch path {
 		case "display_name":
@@ -100,7 +121,8 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 			e.Retention.set(path, p.Retention)
 		default:
 			if !e.Config.CopyField(path, &p.Config) {
-				return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).
+				return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
+					"update_mask: %q cannot be changed", path).
 					With("path", path)
 			}
 		}
@@ -121,7 +143,8 @@ func (k *KB) Move(etag, workspace string) ([]Event, error) {
 	}
 	workspace = WorkspaceOr(workspace)
 	if !ValidSlug(workspace) {
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid workspace id", workspace)
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"%q is not a valid workspace id", workspace)
 	}
 	if workspace == k.Workspace() {
 		return nil, nil
@@ -132,7 +155,8 @@ func (k *KB) Move(etag, workspace string) ([]Event, error) {
 // CheckEtag fails unless got is empty or equal to want.
 func CheckEtag(got, want string) error {
 	if got != "" && got != want {
-		return apierror.Errorf(apierror.CodeAborted, apierror.ReasonEtagMismatch, "the etag does not match because the resource was modified; read it again and retry")
+		return apierror.Errorf(apierror.CodeAborted, apierror.ReasonEtagMismatch,
+			"the etag does not match because the resource was modified; read it again and retry")
 	}
 	return nil
 }
@@ -149,8 +173,13 @@ func (k *KB) Delete(etag string) ([]Event, error) {
 // document) does not count as another document, and the bytes that it replaces are credited.
 func (k *KB) checkLimits(r AddRequest, old *Document) error {
 	if n := k.Documents.Len() + r.decided.documents; old == nil && int64(n) >= r.Limits.DocumentsPerKB {
-		return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonDocumentLimit,
-			"knowledge base %q has reached its limit of %d documents; delete documents or ask an operator to raise the limit", k.id, n).
+		return apierror.Errorf(
+			apierror.CodeResourceExhausted,
+			apierror.ReasonDocumentLimit,
+			"knowledge base %q has reached its limit of %d documents; delete documents or ask an operator to raise the limit",
+			k.id,
+			n,
+		).
 			With("limit", fmt.Sprint(r.Limits.DocumentsPerKB))
 	}
 	return k.checkStorage(old, r.decided.bytes+r.Source.Stored(), r.Limits, r.Granted)
@@ -199,17 +228,25 @@ func (k *KB) checkStorage(old *Document, size int64, limits settings.Limits, gra
 
 // StorageLimitError returns the error for an exceeded storage quota.
 func StorageLimitError(limit, used, requested int64) *apierror.Error {
-	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonStorageLimit,
-		"storage quota exceeded: the tenant uses %d bytes, and %d more would exceed its limit of %d; delete documents or ask an operator to raise the limit", used, requested, limit).
+	return apierror.Errorf(
+		apierror.CodeResourceExhausted,
+		apierror.ReasonStorageLimit,
+		"storage quota exceeded: the tenant uses %d bytes, and %d more would exceed its limit of %d; delete documents or ask an operator to raise the limit",
+		used,
+		requested,
+		limit,
+	).
 		With("limit", fmt.Sprint(limit)).With("used", fmt.Sprint(used)).With("requested", fmt.Sprint(requested))
 }
 
 func duplicateError(d *Document, why string) error {
-	return apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonDocumentDuplicate, "%s: %q (%s)", why, d.ID, d.Name).With("document", d.ID)
+	return apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonDocumentDuplicate, "%s: %q (%s)",
+		why, d.ID, d.Name).With("document", d.ID)
 }
 
 func stateError(d *Document, why string) error {
-	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState, "document %q %s (state %s)", d.ID, why, d.State).
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState, "document %q %s (state %s)",
+		d.ID, why, d.State).
 		With("document", d.ID).With("state", d.State.String())
 }
 
@@ -218,7 +255,8 @@ func (k *KB) Find(id string) (*Document, error) { return k.Access.find(id) }
 
 // NoDocument returns the error for a missing document.
 func NoDocument(kbID, id string) error {
-	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDocumentNotFound, "document %q does not exist in knowledge base %q", id, kbID).
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDocumentNotFound,
+		"document %q does not exist in knowledge base %q", id, kbID).
 		With("document", id)
 }
 
@@ -238,8 +276,21 @@ func (k *KB) Reprocess(id string, chunking *settings.ChunkingConfig) ([]Event, e
 	if chunking == nil {
 		chunking = d.Chunking
 	}
-	return []Event{&DocumentAdded{ID: d.ID, Version: d.Version + 1, Refetch: again, Name: d.Name, MediaType: d.SourceType(), Metadata: d.Metadata,
-		Types: d.Types, Source: d.Source, Origin: d.Origin, OnDuplicate: d.OnDuplicate, Chunking: chunking, ExpireAt: d.ExpireAt, Date: d.Date}}, nil
+	return []Event{&DocumentAdded{
+		ID:          d.ID,
+		Version:     d.Version + 1,
+		Refetch:     again,
+		Name:        d.Name,
+		MediaType:   d.SourceType(),
+		Metadata:    d.Metadata,
+		Types:       d.Types,
+		Source:      d.Source,
+		Origin:      d.Origin,
+		OnDuplicate: d.OnDuplicate,
+		Chunking:    chunking,
+		ExpireAt:    d.ExpireAt,
+		Date:        d.Date,
+	}}, nil
 }
 
 // Cancel decides the cancellation of a pending version.

@@ -13,8 +13,21 @@ import (
 func TestIDsFollowTheirPatterns_C1(t *testing.T) {
 	long := strings.Repeat("a", 128)
 	for id, want := range map[string]bool{
-		"a": true, "docs": true, "a-b": true, "a1": true, "1a": true, long[:63]: true,
-		"": false, "A": false, "-a": false, "a-": false, "a_b": false, "a.b": false, "a\n": false, "ä": false, long[:64]: false,
+		"a":       true,
+		"docs":    true,
+		"a-b":     true,
+		"a1":      true,
+		"1a":      true,
+		long[:63]: true,
+		"":        false,
+		"A":       false,
+		"-a":      false,
+		"a-":      false,
+		"a_b":     false,
+		"a.b":     false,
+		"a\n":     false,
+		"ä":       false,
+		long[:64]: false,
 	} {
 		if got := kb.ValidID(id); got != want {
 			t.Errorf("knowledge base id %q: %v", id, got)
@@ -24,8 +37,20 @@ func TestIDsFollowTheirPatterns_C1(t *testing.T) {
 		}
 	}
 	for id, want := range map[string]bool{
-		"a": true, "A": true, "7": true, "Report.v2_final-1": true, long: true,
-		"": false, ".a": false, "a.": false, "-a": false, "a/b": false, "a b": false, "a\n": false, "é": false, long + "a": false,
+		"a":                 true,
+		"A":                 true,
+		"7":                 true,
+		"Report.v2_final-1": true,
+		long:                true,
+		"":                  false,
+		".a":                false,
+		"a.":                false,
+		"-a":                false,
+		"a/b":               false,
+		"a b":               false,
+		"a\n":               false,
+		"é":                 false,
+		long + "a":          false,
 	} {
 		if got := kb.ValidDocumentID(id); got != want {
 			t.Errorf("document id %q: %v", id, got)
@@ -40,7 +65,15 @@ func TestAddRefusesABadIDAndABadURL_C3(t *testing.T) {
 	for _, u := range []string{"ftp://example.com/", "file:///etc/passwd", "example.com", "http://", "http://:80/", "//example.com/",
 		"http://user:secret@example.com/", "http://user@example.com/", "http://[::1", "javascript:alert(1)"} {
 		_, err := w.k.Add(kb.AddRequest{NewID: "x", Source: kb.Source{URL: u}, Limits: unlimited})
-		if e := refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonURLNotValid); strings.Contains(e.Message, "secret") {
+		if e := refused(
+			t,
+			err,
+			apierror.CodeInvalidArgument,
+			apierror.ReasonURLNotValid,
+		); strings.Contains(
+			e.Message,
+			"secret",
+		) {
 			t.Errorf("the message tells the password: %s", e.Message)
 		}
 	}
@@ -52,13 +85,29 @@ func TestAddRefusesABadIDAndABadURL_C3(t *testing.T) {
 func TestAKnowledgeBaseLivesFromCreateToErasure_C1(t *testing.T) {
 	w := newWorld(t)
 	refused(t, w.k.Exists(), apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound)
-	if _, err := kb.New("No").Create("uid", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}); !apierror.Is(err, apierror.ReasonRequestInvalid) {
+	if _, err := kb.New(
+		"No",
+	).Create(
+		"uid",
+		kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}},
+	); !apierror.Is(
+		err,
+		apierror.ReasonRequestInvalid,
+	) {
 		t.Errorf("a bad id: %v", err)
 	}
 	top := 7
-	w.do(w.k.Create("uid-1", kb.Patch{DisplayName: "Docs", Description: "all of them", Config: settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}}}))
-	if w.k.UID() != "uid-1" || w.k.DisplayName() != "Docs" || w.k.Description() != "all of them" || *w.k.Config().Retrieval.TopN != 7 ||
-		w.k.ConfigVersion() != 1 || !w.k.CreatedAt().Equal(w.now) || w.k.Listed() || w.k.Phase() != kb.PhaseActive {
+	w.do(w.k.Create("uid-1", kb.Patch{
+		DisplayName: "Docs",
+		Description: "all of them",
+		Config:      settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}},
+	}))
+	if w.k.UID() != "uid-1" || w.k.DisplayName() != "Docs" || w.k.Description() != "all of them" ||
+		*w.k.Config().Retrieval.TopN != 7 ||
+		w.k.ConfigVersion() != 1 ||
+		!w.k.CreatedAt().Equal(w.now) ||
+		w.k.Listed() ||
+		w.k.Phase() != kb.PhaseActive {
 		t.Errorf("created as %s", observe(t, w.k, nil))
 	}
 	w.apply(&kb.Registered{})
@@ -68,20 +117,35 @@ func TestAKnowledgeBaseLivesFromCreateToErasure_C1(t *testing.T) {
 	w.start("a")
 
 	w.do(w.k.Delete(""))
-	if _, err := w.k.Create("uid-2", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}); refused(t, err, apierror.CodeUnavailable, apierror.ReasonUnavailable).RetryAfter != time.Second {
+	if _, err := w.k.Create(
+		"uid-2",
+		kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}},
+	); refused(
+		t,
+		err,
+		apierror.CodeUnavailable,
+		apierror.ReasonUnavailable,
+	).RetryAfter != time.Second {
 		t.Errorf("no retry hint: %v", err)
 	}
 	nothingWorks(t, w)
 
 	w.apply(&kb.Deleted{})
-	if _, err := w.k.Create("uid-2", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}); !apierror.Is(err, apierror.ReasonUnavailable) {
+	if _, err := w.k.Create(
+		"uid-2",
+		kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}},
+	); !apierror.Is(
+		err,
+		apierror.ReasonUnavailable,
+	) {
 		t.Errorf("created although the journal is still there: %v", err)
 	}
 	revision := w.k.Revision()
 	w.k.ResetTo(w.k.Revision())
 	w.journal[len(w.journal)-1].reset = true
 	nothingWorks(t, w)
-	if w.k.Documents.Len() != 0 || w.k.UID() != "" || w.k.Listed() || w.k.Revision() != revision || w.k.Phase() != kb.PhaseNone {
+	if w.k.Documents.Len() != 0 || w.k.UID() != "" || w.k.Listed() || w.k.Revision() != revision ||
+		w.k.Phase() != kb.PhaseNone {
 		t.Errorf("left after erasure: %s", observe(t, w.k, nil))
 	}
 	erased := kb.New("docs") // as it is loaded when the journal is gone
@@ -105,7 +169,11 @@ func nothingWorks(t *testing.T, w *world) {
 	_, errDocument := w.k.DeleteDocument("a")
 	_, _, errDocuments := w.k.DeleteDocuments([]string{"a"})
 	_, errDescribe := w.k.UpdateDocument(kb.UpdateRequest{ID: "a", Paths: []string{"display_name"}})
-	_, errUpdate := w.k.Update("", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}, []string{"display_name"})
+	_, errUpdate := w.k.Update(
+		"",
+		kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}},
+		[]string{"display_name"},
+	)
 	_, errDelete := w.k.Delete("")
 	for i, err := range []error{errAdd, errFind, errCancel, errReprocess, errDocument, errDocuments, errDescribe, errUpdate, errDelete} {
 		if !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
@@ -120,11 +188,21 @@ func nothingWorks(t *testing.T, w *world) {
 func TestAnEtagOfYesterdayChangesNothing_C7(t *testing.T) {
 	w := active(t)
 	old := w.k.Etag()
-	w.do(w.k.Update(old, kb.Patch{DisplayName: "one", Description: "", Config: settings.Config{}}, []string{"display_name"}))
+	w.do(
+		w.k.Update(
+			old,
+			kb.Patch{DisplayName: "one", Description: "", Config: settings.Config{}},
+			[]string{"display_name"},
+		),
+	)
 	if w.k.Etag() == old {
 		t.Error("the etag did not change")
 	}
-	_, err := w.k.Update(old, kb.Patch{DisplayName: "two", Description: "", Config: settings.Config{}}, []string{"display_name"})
+	_, err := w.k.Update(
+		old,
+		kb.Patch{DisplayName: "two", Description: "", Config: settings.Config{}},
+		[]string{"display_name"},
+	)
 	refused(t, err, apierror.CodeAborted, apierror.ReasonEtagMismatch)
 	_, err = w.k.Delete(old)
 	refused(t, err, apierror.CodeAborted, apierror.ReasonEtagMismatch)
@@ -144,7 +222,12 @@ func TestDocumentCommandsRefuseTheWrongState_C2_C4(t *testing.T) {
 		{kb.StateReadyEmpty, apierror.ReasonDocumentState, "", ""},
 		{kb.StateFailed, apierror.ReasonDocumentState, "", ""},
 		{kb.StateCancelled, apierror.ReasonDocumentState, "", ""},
-		{kb.StateDeleting, apierror.ReasonDocumentNotFound, apierror.ReasonDocumentNotFound, apierror.ReasonDocumentNotFound},
+		{
+			kb.StateDeleting,
+			apierror.ReasonDocumentNotFound,
+			apierror.ReasonDocumentNotFound,
+			apierror.ReasonDocumentNotFound,
+		},
 	}
 	for _, c := range cases {
 		w := active(t)
@@ -172,13 +255,23 @@ func TestDocumentCommandsRefuseTheWrongState_C2_C4(t *testing.T) {
 func TestReprocessingKeepsTheSourceAndWhatIsSearchable_C4(t *testing.T) {
 	w := active(t)
 	words := 50
-	before := w.add(kb.AddRequest{ID: "a", Name: "a.txt", MediaType: "text/plain", Metadata: map[string]string{"k": "v"},
-		Source: inline(w, "x"), Chunking: &settings.ChunkingConfig{TargetWords: &words}})
+	before := w.add(kb.AddRequest{
+		ID:        "a",
+		Name:      "a.txt",
+		MediaType: "text/plain",
+		Metadata:  map[string]string{"k": "v"},
+		Source:    inline(w, "x"),
+		Chunking:  &settings.ChunkingConfig{TargetWords: &words},
+	})
 	ready := w.bring("a", kb.StateReady)
 	w.do(w.k.Reprocess("a", nil))
 	d := w.k.Document("a")
 	if d.Version != 2 || d.State != kb.StateQueued || d.Source != before.Source || d.Name != "a.txt" || d.MediaType != "text/plain" ||
-		d.Metadata["k"] != "v" || *d.Chunking.TargetWords != 50 || d.Live != ready.Live || d.Runs != 0 || d.Attempt != "" {
+		d.Metadata["k"] != "v" ||
+		*d.Chunking.TargetWords != 50 ||
+		d.Live != ready.Live ||
+		d.Runs != 0 ||
+		d.Attempt != "" {
 		t.Errorf("reprocessed as %s", image(t, d))
 	}
 	w.do(w.k.Cancel("a"))

@@ -10,7 +10,8 @@ func ConfigError(violations []settings.Violation) error {
 	if len(violations) == 0 {
 		return nil
 	}
-	e := apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonConfigInvalid, "invalid configuration: %s: %s", violations[0].Field, violations[0].Description)
+	e := apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonConfigInvalid, "invalid configuration: %s: %s",
+		violations[0].Field, violations[0].Description)
 	for _, v := range violations {
 		e.Fields = append(e.Fields, apierror.FieldViolation(v))
 	}

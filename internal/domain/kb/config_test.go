@@ -20,13 +20,31 @@ func ptr[T any](v T) *T { return &v }
 // full is a layer with every field set, to values that depend on n.
 func full(n int) settings.Config {
 	return settings.Config{
-		Chunking:  settings.ChunkingConfig{TargetWords: ptr(100 + n), MaxWords: ptr(200 + n), OverlapSentences: ptr(n)},
-		Assistant: settings.AssistantConfig{Instructions: ptr(fmt.Sprint("rule ", n)), Greeting: ptr(fmt.Sprint("hello ", n)), StarterQuestions: ptr(fmt.Sprint("why ", n))},
+		Chunking: settings.ChunkingConfig{TargetWords: ptr(100 + n), MaxWords: ptr(200 + n), OverlapSentences: ptr(n)},
+		Assistant: settings.AssistantConfig{
+			Instructions:     ptr(fmt.Sprint("rule ", n)),
+			Greeting:         ptr(fmt.Sprint("hello ", n)),
+			StarterQuestions: ptr(fmt.Sprint("why ", n)),
+		},
 		Embedding: settings.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
-		Retrieval: settings.RetrievalConfig{Mode: ptr(settings.SearchMode(1 + n%3)), TopN: ptr(1 + n), KeywordWeight: ptr(0.1 * float64(n)),
-			Fusion: ptr(settings.Fusion(1 + n%2)), MinScore: ptr(0.01 * float64(n)), Candidates: ptr(50 + n), Rerank: ptr(n%2 == 0), Diversity: ptr(0.2 * float64(n)),
-			TypoTolerance: ptr(n%2 == 1), Synonyms: ptr(fmt.Sprintf("a, b%d", n)), MaxPerDocument: ptr(n), RecencyWeight: ptr(0.1 * float64(n)),
-			RecencyHalfLifeDays: ptr(30 + n), DateKey: ptr(fmt.Sprint("date", n)), PreferLatest: ptr(n%2 == 1), Research: ptr(n%2 == 0)},
+		Retrieval: settings.RetrievalConfig{
+			Mode:                ptr(settings.SearchMode(1 + n%3)),
+			TopN:                ptr(1 + n),
+			KeywordWeight:       ptr(0.1 * float64(n)),
+			Fusion:              ptr(settings.Fusion(1 + n%2)),
+			MinScore:            ptr(0.01 * float64(n)),
+			Candidates:          ptr(50 + n),
+			Rerank:              ptr(n%2 == 0),
+			Diversity:           ptr(0.2 * float64(n)),
+			TypoTolerance:       ptr(n%2 == 1),
+			Synonyms:            ptr(fmt.Sprintf("a, b%d", n)),
+			MaxPerDocument:      ptr(n),
+			RecencyWeight:       ptr(0.1 * float64(n)),
+			RecencyHalfLifeDays: ptr(30 + n),
+			DateKey:             ptr(fmt.Sprint("date", n)),
+			PreferLatest:        ptr(n%2 == 1),
+			Research:            ptr(n%2 == 0),
+		},
 	}
 }
 
@@ -54,7 +72,9 @@ func leaves(c *settings.Config) map[string]reflect.Value {
 // effectiveLeaves omits the assistant's settings, which are not part of [settings.Effective].
 func effectiveLeaves(c *settings.Config) map[string]reflect.Value {
 	out := leaves(c)
-	maps.DeleteFunc(out, func(path string, _ reflect.Value) bool { return strings.HasPrefix(path, "config.assistant.") })
+	maps.DeleteFunc(out, func(path string, _ reflect.Value) bool {
+		return strings.HasPrefix(path, "config.assistant.")
+	})
 	return out
 }
 
@@ -78,7 +98,8 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 					v.Set(leaves(&layer)[leaf])
 				}
 			}
-			if !reflect.DeepEqual(got, want) || w.k.ConfigVersion() != 2 || w.k.DisplayName() != "name" || w.k.Description() != "text" {
+			if !reflect.DeepEqual(got, want) || w.k.ConfigVersion() != 2 || w.k.DisplayName() != "name" ||
+				w.k.Description() != "text" {
 				t.Errorf("%s %s: %s, wanted %s", what, path, image(t, got), image(t, want))
 			}
 		}
@@ -88,13 +109,32 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 func TestUpdateMasksTheDescriptiveFieldsAndRefusesOthers_C7(t *testing.T) {
 	w := newWorld(t)
 	w.do(w.k.Create("uid", kb.Patch{DisplayName: "name", Description: "text", Config: full(1)}))
-	w.do(w.k.Update("", kb.Patch{DisplayName: "new name", Description: "x", Config: settings.Config{}}, []string{"display_name"}))
-	w.do(w.k.Update("", kb.Patch{DisplayName: "y", Description: "new text", Config: settings.Config{}}, []string{"description"}))
+	w.do(
+		w.k.Update(
+			"",
+			kb.Patch{DisplayName: "new name", Description: "x", Config: settings.Config{}},
+			[]string{"display_name"},
+		),
+	)
+	w.do(
+		w.k.Update(
+			"",
+			kb.Patch{DisplayName: "y", Description: "new text", Config: settings.Config{}},
+			[]string{"description"},
+		),
+	)
 	if w.k.DisplayName() != "new name" || w.k.Description() != "new text" || !reflect.DeepEqual(w.k.Config(), full(1)) {
 		t.Errorf("updated to %s", observe(t, w.k, nil))
 	}
-	w.do(w.k.Update("", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}, []string{"display_name", "description", "config.embedding"}))
-	if w.k.DisplayName() != "" || w.k.Description() != "" || w.k.Config().Embedding.Model != nil || w.k.ConfigVersion() != 4 {
+	w.do(
+		w.k.Update(
+			"",
+			kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}},
+			[]string{"display_name", "description", "config.embedding"},
+		),
+	)
+	if w.k.DisplayName() != "" || w.k.Description() != "" || w.k.Config().Embedding.Model != nil ||
+		w.k.ConfigVersion() != 4 {
 		t.Errorf("cleared to %s", observe(t, w.k, nil))
 	}
 	for _, mask := range [][]string{nil, {}, {""}, {"*"}, {"uid"}, {"config."}, {"Config"}, {"display_name", "config.chunking.words"}} {
@@ -109,7 +149,8 @@ func TestUpdateMasksTheDescriptiveFieldsAndRefusesOthers_C7(t *testing.T) {
 func TestConfigurationIsRefusedOutsideItsRanges_C7(t *testing.T) {
 	number := func(path string, low, high float64) (good, bad []float64) {
 		step := 1.0
-		if strings.HasSuffix(path, "weight") || strings.HasSuffix(path, "score") || strings.HasSuffix(path, "diversity") {
+		if strings.HasSuffix(path, "weight") || strings.HasSuffix(path, "score") ||
+			strings.HasSuffix(path, "diversity") {
 			step = 1e-9
 			bad = append(bad, math.NaN(), math.Inf(1), math.Inf(-1))
 		}
@@ -119,10 +160,16 @@ func TestConfigurationIsRefusedOutsideItsRanges_C7(t *testing.T) {
 		return []float64{low, high, (low + high) / 2}, append(bad, high+step)
 	}
 	for path, r := range map[string][2]float64{
-		"config.chunking.target_words": {20, 1000}, "config.chunking.max_words": {20, 2000}, "config.chunking.overlap_sentences": {0, 5},
-		"config.retrieval.mode": {1, 3}, "config.retrieval.top_n": {1, 100}, "config.retrieval.keyword_weight": {0, 1},
-		"config.retrieval.fusion": {1, 2}, "config.retrieval.min_score": {0, 1}, "config.retrieval.candidates": {10, 1000},
-		"config.retrieval.diversity": {0, 1},
+		"config.chunking.target_words":      {20, 1000},
+		"config.chunking.max_words":         {20, 2000},
+		"config.chunking.overlap_sentences": {0, 5},
+		"config.retrieval.mode":             {1, 3},
+		"config.retrieval.top_n":            {1, 100},
+		"config.retrieval.keyword_weight":   {0, 1},
+		"config.retrieval.fusion":           {1, 2},
+		"config.retrieval.min_score":        {0, 1},
+		"config.retrieval.candidates":       {10, 1000},
+		"config.retrieval.diversity":        {0, 1},
 	} {
 		good, bad := number(path, r[0], r[1])
 		for i, x := range append(good, bad...) {
@@ -153,17 +200,27 @@ func TestConfigurationNamesEveryViolationAndKnowsItsModels_C7(t *testing.T) {
 	if err := kb.ConfigError(settings.BuiltIn("bge-small").Violations(offered)); err != nil {
 		t.Errorf("the built-in layer: %v", err)
 	}
-	bad := settings.Config{Retrieval: settings.RetrievalConfig{TopN: ptr(0), MinScore: ptr(math.NaN())}, Embedding: settings.EmbeddingConfig{Model: ptr("other")}}
+	bad := settings.Config{
+		Retrieval: settings.RetrievalConfig{TopN: ptr(0), MinScore: ptr(math.NaN())},
+		Embedding: settings.EmbeddingConfig{Model: ptr("other")},
+	}
 	e, _ := errors.AsType[*apierror.Error](kb.ConfigError(bad.Violations(offered)))
 	if e == nil || len(e.Fields) != 3 {
 		t.Fatalf("three mistakes: %v", e)
 	}
 	for _, name := range []string{"", " ", "a b", "-a", "a\n", strings.Repeat("m", 129)} {
-		if err := kb.ConfigError((settings.Config{Embedding: settings.EmbeddingConfig{Model: &name}}).Violations(nil)); !apierror.Is(err, apierror.ReasonConfigInvalid) {
+		if err := kb.ConfigError(
+			(settings.Config{Embedding: settings.EmbeddingConfig{Model: &name}}).Violations(nil),
+		); !apierror.Is(
+			err,
+			apierror.ReasonConfigInvalid,
+		) {
 			t.Errorf("model %q: %v", name, err)
 		}
 	}
-	if err := kb.ConfigError((settings.Config{Embedding: settings.EmbeddingConfig{Model: ptr("org/model:v1.5")}}).Violations(nil)); err != nil {
+	if err := kb.ConfigError(
+		(settings.Config{Embedding: settings.EmbeddingConfig{Model: ptr("org/model:v1.5")}}).Violations(nil),
+	); err != nil {
 		t.Error(err)
 	}
 }
@@ -180,13 +237,32 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 		}
 		e := settings.Resolve(given[0], given[1], given[2], given[3])
 		c := layers[want]
-		expected := settings.Effective{TargetWords: *c.Chunking.TargetWords, MaxWords: *c.Chunking.MaxWords, OverlapSentences: *c.Chunking.OverlapSentences,
-			Model: *c.Embedding.Model, Mode: *c.Retrieval.Mode, TopN: *c.Retrieval.TopN, KeywordWeight: *c.Retrieval.KeywordWeight,
-			Fusion: *c.Retrieval.Fusion, MinScore: *c.Retrieval.MinScore, Candidates: *c.Retrieval.Candidates, Rerank: *c.Retrieval.Rerank, Diversity: *c.Retrieval.Diversity,
-			TypoTolerance: *c.Retrieval.TypoTolerance, Synonyms: *c.Retrieval.Synonyms, MaxPerDocument: *c.Retrieval.MaxPerDocument,
-			RecencyWeight: *c.Retrieval.RecencyWeight, RecencyHalfLifeDays: *c.Retrieval.RecencyHalfLifeDays, DateKey: *c.Retrieval.DateKey, PreferLatest: *c.Retrieval.PreferLatest, Research: *c.Retrieval.Research}
+		expected := settings.Effective{
+			TargetWords:         *c.Chunking.TargetWords,
+			MaxWords:            *c.Chunking.MaxWords,
+			OverlapSentences:    *c.Chunking.OverlapSentences,
+			Model:               *c.Embedding.Model,
+			Mode:                *c.Retrieval.Mode,
+			TopN:                *c.Retrieval.TopN,
+			KeywordWeight:       *c.Retrieval.KeywordWeight,
+			Fusion:              *c.Retrieval.Fusion,
+			MinScore:            *c.Retrieval.MinScore,
+			Candidates:          *c.Retrieval.Candidates,
+			Rerank:              *c.Retrieval.Rerank,
+			Diversity:           *c.Retrieval.Diversity,
+			TypoTolerance:       *c.Retrieval.TypoTolerance,
+			Synonyms:            *c.Retrieval.Synonyms,
+			MaxPerDocument:      *c.Retrieval.MaxPerDocument,
+			RecencyWeight:       *c.Retrieval.RecencyWeight,
+			RecencyHalfLifeDays: *c.Retrieval.RecencyHalfLifeDays,
+			DateKey:             *c.Retrieval.DateKey,
+			PreferLatest:        *c.Retrieval.PreferLatest,
+			Research:            *c.Retrieval.Research,
+		}
 		for path := range effectiveLeaves(&c) {
-			expected.Sources[slices.Index(settings.SettingPaths[:], strings.TrimPrefix(path, "config."))] = settings.LayerBuiltIn + settings.Layer(want)
+			expected.Sources[slices.Index(settings.SettingPaths[:], strings.TrimPrefix(path, "config."))] = settings.LayerBuiltIn + settings.Layer(
+				want,
+			)
 		}
 		if !reflect.DeepEqual(e, expected) {
 			t.Errorf("layers %03b: %+v, wanted %+v", set, e, expected)
@@ -217,19 +293,26 @@ func TestLayersThatAreFineApartMayNotBeTogether_C7(t *testing.T) {
 	if err := kb.ConfigError(own.Violations(nil)); err != nil {
 		t.Fatal(err)
 	}
-	e, _ := errors.AsType[*apierror.Error](kb.ConfigError(settings.Resolve(settings.BuiltIn("m"), settings.Config{}, own, settings.Config{}).Violations()))
+	e, _ := errors.AsType[*apierror.Error](
+		kb.ConfigError(settings.Resolve(settings.BuiltIn("m"), settings.Config{}, own, settings.Config{}).Violations()),
+	)
 	if e == nil || e.Reason != apierror.ReasonConfigInvalid || e.Fields[0].Field != "config.chunking.max_words" {
 		t.Errorf("target 200 above the built-in maximum: %v", e)
 	}
 	own.Chunking.MaxWords = ptr(200)
-	if err := kb.ConfigError(settings.Resolve(settings.BuiltIn("m"), settings.Config{}, own, settings.Config{}).Violations()); err != nil {
+	if err := kb.ConfigError(
+		settings.Resolve(settings.BuiltIn("m"), settings.Config{}, own, settings.Config{}).Violations(),
+	); err != nil {
 		t.Errorf("target = maximum: %v", err)
 	}
 }
 
 func TestTheSecondFormatTakesOnlyDefaultKeywordSettings_H3(t *testing.T) {
 	fit := func(r settings.RetrievalConfig) error {
-		return kb.Fit(kb.FormatSecond, []kb.Event{&kb.Created{UID: "u", Config: settings.Config{Retrieval: r.WithoutNewDefaults()}}})
+		return kb.Fit(kb.FormatSecond, []kb.Event{&kb.Created{
+			UID:    "u",
+			Config: settings.Config{Retrieval: r.WithoutNewDefaults()},
+		}})
 	}
 	if err := fit(settings.BuiltIn("m").Retrieval); err != nil {
 		t.Errorf("the defaults: %v", err)
@@ -245,7 +328,12 @@ func TestMalformedSynonymsAreRefused_K3(t *testing.T) {
 	for _, text := range []string{"alone", "a,", "a, ?", "=> b", "a => b => c", "a = b, c", "a -> b, c", "a, " + strings.Repeat("b ", settings.MaxSynonymWords+1),
 		strings.Repeat("a, ", settings.MaxSynonymTerms) + "b", strings.Repeat("a, b\n", settings.MaxSynonymBytes/5+1)} {
 		err := kb.ConfigError(settings.Config{Retrieval: settings.RetrievalConfig{Synonyms: &text}}.Violations(nil))
-		if e := refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonConfigInvalid); e.Fields[0].Field != "config.retrieval.synonyms" {
+		if e := refused(
+			t,
+			err,
+			apierror.CodeInvalidArgument,
+			apierror.ReasonConfigInvalid,
+		); e.Fields[0].Field != "config.retrieval.synonyms" {
 			t.Errorf("%.30q: %v", text, e)
 		}
 	}

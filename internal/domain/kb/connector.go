@@ -97,7 +97,8 @@ func (cs *Connectors) Find(id string) (*Connector, error) {
 	if s := cs.Get(id); s != nil {
 		return s, nil
 	}
-	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonConnectorNotFound, "connector %q does not exist in knowledge base %q", id, cs.owner.id).With("connector", id)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonConnectorNotFound,
+		"connector %q does not exist in knowledge base %q", id, cs.owner.id).With("connector", id)
 }
 
 // Create decides to add a connector. The caller has validated its settings.
@@ -107,9 +108,11 @@ func (cs *Connectors) Create(s Connector) ([]Event, error) {
 	}
 	switch {
 	case cs.Get(s.ID) != nil:
-		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonConnectorExists, "connector %q already exists in knowledge base %q", s.ID, cs.owner.id).With("connector", s.ID)
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonConnectorExists,
+			"connector %q already exists in knowledge base %q", s.ID, cs.owner.id).With("connector", s.ID)
 	case len(cs.list) >= MaxConnectors:
-		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a tenant can have at most %d connectors and websites in a knowledge base", MaxConnectors)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
+			"a tenant can have at most %d connectors and websites in a knowledge base", MaxConnectors)
 	case s.IsWebsite():
 		return cs.CreateWebsite(s)
 	}
@@ -126,7 +129,8 @@ func (cs *Connectors) Update(s Connector) ([]Event, error) {
 		return nil, err
 	}
 	if s.Address = canonicalAddress(s.Address); s.Address != old.Address {
-		return nil, apierror.InvalidField("connector.settings", "cannot change the url of a website; create another connector")
+		return nil, apierror.InvalidField("connector.settings",
+			"cannot change the url of a website; create another connector")
 	}
 	if s.SameSource(old) && s.Every == old.Every && s.Paused == old.Paused {
 		return nil, nil
@@ -158,7 +162,14 @@ func (cs *Connectors) Get(id string) *Connector {
 }
 
 func (s Connector) set() *ConnectorSet {
-	return &ConnectorSet{ID: s.ID, Address: s.Address, Pages: s.Pages, Every: s.Every, Paused: s.Paused, Connection: s.Connection}
+	return &ConnectorSet{
+		ID:         s.ID,
+		Address:    s.Address,
+		Pages:      s.Pages,
+		Every:      s.Every,
+		Paused:     s.Paused,
+		Connection: s.Connection,
+	}
 }
 
 // Delete decides to remove a connector and, optionally, its documents.
@@ -212,7 +223,12 @@ func (cs *Connectors) apply(at time.Time, e Event) {
 		cs.list = slices.DeleteFunc(slices.Clone(cs.list), func(s *Connector) bool { return s.ID == e.ID })
 	case *ConnectorRunBegun:
 		cs.change(e.Site, func(s *Connector) {
-			s.Runs = append(slices.Clone(s.Runs[max(0, len(s.Runs)-MaxConnectorRuns+1):]), &ConnectorRun{Number: e.Run, Begun: at, All: e.All, RunRequest: e.RunRequest})
+			s.Runs = append(slices.Clone(s.Runs[max(0, len(s.Runs)-MaxConnectorRuns+1):]), &ConnectorRun{
+				Number:     e.Run,
+				Begun:      at,
+				All:        e.All,
+				RunRequest: e.RunRequest,
+			})
 		})
 	case *ConnectorRunEnded:
 		cs.changeRun(e.Site, func(r *ConnectorRun) { r.Ended, r.RunResult = at, e.RunResult })
@@ -231,7 +247,9 @@ func (cs *Connectors) apply(at time.Time, e Event) {
 }
 
 func (cs *Connectors) put(s *Connector) {
-	at, found := slices.BinarySearchFunc(cs.list, s.ID, func(s *Connector, id string) int { return cmp.Compare(s.ID, id) })
+	at, found := slices.BinarySearchFunc(cs.list, s.ID, func(s *Connector, id string) int {
+		return cmp.Compare(s.ID, id)
+	})
 	cs.list = slices.Clone(cs.list)
 	if found {
 		cs.list[at] = s

@@ -28,7 +28,8 @@ func (d *Document) Link() string {
 	if d.Item != nil {
 		return d.Item.Link
 	}
-	if d.Site != "" && d.Source.URL != "" && (strings.HasPrefix(d.Origin, "https://") || strings.HasPrefix(d.Origin, "http://")) {
+	if d.Site != "" && d.Source.URL != "" &&
+		(strings.HasPrefix(d.Origin, "https://") || strings.HasPrefix(d.Origin, "http://")) {
 		return d.Origin // the page may have moved since it was fetched
 	}
 	return d.Source.URL
@@ -116,7 +117,12 @@ func (k *KB) describeItem(d *Document, r AddRequest, stale bool) (Addition, erro
 	case stale && (rule != nil || d.hasSourceAccess()):
 		rule = k.Access.Policy().intersect(d.access, rule)
 	}
-	update := UpdateRequest{ID: d.ID, Paths: []string{"display_name"}, Description: Description{Name: r.Name}, Access: rule}
+	update := UpdateRequest{
+		ID:          d.ID,
+		Paths:       []string{"display_name"},
+		Description: Description{Name: r.Name},
+		Access:      rule,
+	}
 	if rule.id() != d.Rule {
 		update.Paths = append(update.Paths, "access")
 	}

@@ -63,7 +63,11 @@ func IsMassLoss(lost, all int) bool { return lost > 1 && lost == all || lost >= 
 // MassLossError is the error of a run that was stopped from a mass loss. action is what it would have done.
 func MassLossError(action string, lost, all int) *DocumentError {
 	return &DocumentError{Reason: ReasonSiteEmpty, Stage: "list", Message: fmt.Sprintf(
-		"the sync would %s %d of the site's %d documents, so they were kept; check the website, and sync with --force to confirm", action, lost, all)}
+		"the sync would %s %d of the site's %d documents, so they were kept; check the website, and sync with --force to confirm",
+		action,
+		lost,
+		all,
+	)}
 }
 
 // Last is the newest run, nil when there was none.
@@ -118,7 +122,8 @@ func (cs *Connectors) BeginSiteRun(id string, r RunRequest, now time.Time) ([]Ev
 	}
 	if run := s.Running(); run != nil {
 		if r.Force && !run.Force {
-			return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSiteRunning, "run %d of %q is already in progress without force; wait for it to finish", run.Number, id).
+			return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonSiteRunning,
+				"run %d of %q is already in progress without force; wait for it to finish", run.Number, id).
 				With("site", id)
 		}
 		return nil, nil
@@ -195,7 +200,8 @@ func (k *KB) MoveSitePage(site string, run int64, id, address, name string) ([]E
 // checkRun rejects a request from a run that has ended.
 func (cs *Connectors) checkRun(site string, run int64) error {
 	if s := cs.Get(site); site != "" && (s == nil || s.Running() == nil || s.Running().Number != run) {
-		return apierror.Errorf(apierror.CodeAborted, apierror.ReasonSiteNotFound, "run %d of site %q has ended", run, site).With("site", site)
+		return apierror.Errorf(apierror.CodeAborted, apierror.ReasonSiteNotFound, "run %d of site %q has ended",
+			run, site).With("site", site)
 	}
 	return nil
 }
@@ -231,5 +237,8 @@ func (s *Connector) massLossError(lost, all int) *DocumentError {
 		return MassLossError("delete", lost, all)
 	}
 	return &DocumentError{Reason: ReasonMassDeletion, Stage: "list", Message: fmt.Sprintf(
-		"the run would delete %d of the connector's %d documents, so they were kept and hidden; check the source, and run with --force to confirm", lost, all)}
+		"the run would delete %d of the connector's %d documents, so they were kept and hidden; check the source, and run with --force to confirm",
+		lost,
+		all,
+	)}
 }

@@ -65,8 +65,10 @@ func isYear(digits string) bool {
 // dateAround reads the date whose year is in digits. It returns zero if they are part of a code.
 func dateAround(before, digits, after string) time.Time {
 	prefix, suffix := trailingRun(before, isASCIILetter), leadingRun(after, isASCIILetter)
-	if len(digits) == 4 && !isYear(digits) || prefix != "" && !strings.EqualFold(prefix, "fy") && monthNamed(prefix, true) == 0 ||
-		suffix != "" && !strings.EqualFold(suffix, "q") && !strings.EqualFold(suffix, "t") && monthNamed(suffix, true) == 0 {
+	if len(digits) == 4 && !isYear(digits) ||
+		prefix != "" && !strings.EqualFold(prefix, "fy") && monthNamed(prefix, true) == 0 ||
+		suffix != "" && !strings.EqualFold(suffix, "q") && !strings.EqualFold(suffix, "t") &&
+			monthNamed(suffix, true) == 0 {
 		return time.Time{}
 	}
 	if len(digits) > 4 {
@@ -112,7 +114,10 @@ func dayAfterYear(s string) dayOfYear {
 			return dayOfYear{}
 		}
 		s = s[len("月"):]
-		if _, day := next(isASCIIDigit); strings.HasPrefix(s, "日") || strings.HasPrefix(s, "号") || strings.HasPrefix(s, "일") {
+		if _, day := next(
+			isASCIIDigit,
+		); strings.HasPrefix(s, "日") || strings.HasPrefix(s, "号") ||
+			strings.HasPrefix(s, "일") {
 			return dayOfYear{numberOf(month), numberOf(day), 2}
 		}
 		return startOfMonth(numberOf(month))
@@ -155,7 +160,9 @@ func dayBeforeYear(s string) (d dayOfYear, certain bool) {
 	}
 	skip := func(words ...string) {
 		whole := s
-		if word, _ := previous(isLetterByte); !slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, word) }) {
+		if word, _ := previous(isLetterByte); !slices.ContainsFunc(words, func(w string) bool {
+			return strings.EqualFold(w, word)
+		}) {
 			s = whole
 		}
 	}
@@ -230,18 +237,86 @@ func trailingRun(s string, in func(byte) bool) string {
 // monthNames has the months in English, and then in Danish, Dutch, French, German, Italian, Norwegian,
 // Polish, Portuguese, Russian, Spanish, Swedish and Turkish. macOS writes accents as separate marks.
 var monthNames = [12][]string{
-	{"january", "januar", "januari", "janvier", "jänner", "gennaio", "stycznia", "janeiro", "января", "январь", "enero", "ocak"},
-	{"february", "februar", "februari", "février", "fe\u0301vrier", "fevrier", "febbraio", "lutego", "fevereiro", "февраля", "февраль", "febrero", "şubat"},
-	{"march", "marts", "maart", "mars", "märz", "ma\u0308rz", "maerz", "marzo", "marca", "março", "marc\u0327o", "марта", "март", "mart"},
+	{
+		"january",
+		"januar",
+		"januari",
+		"janvier",
+		"jänner",
+		"gennaio",
+		"stycznia",
+		"janeiro",
+		"января",
+		"январь",
+		"enero",
+		"ocak",
+	},
+	{
+		"february",
+		"februar",
+		"februari",
+		"février",
+		"fe\u0301vrier",
+		"fevrier",
+		"febbraio",
+		"lutego",
+		"fevereiro",
+		"февраля",
+		"февраль",
+		"febrero",
+		"şubat",
+	},
+	{
+		"march",
+		"marts",
+		"maart",
+		"mars",
+		"märz",
+		"ma\u0308rz",
+		"maerz",
+		"marzo",
+		"marca",
+		"março",
+		"marc\u0327o",
+		"марта",
+		"март",
+		"mart",
+	},
 	{"april", "avril", "aprile", "kwietnia", "abril", "апреля", "апрель", "nisan"},
 	{"may", "maj", "mei", "mai", "maggio", "maja", "maio", "мая", "май", "mayo", "mayıs"},
 	{"june", "juni", "juin", "giugno", "czerwca", "junho", "июня", "июнь", "junio", "haziran"},
 	{"july", "juli", "juillet", "luglio", "lipca", "julho", "июля", "июль", "julio", "temmuz"},
-	{"august", "augustus", "augusti", "août", "aou\u0302t", "aout", "agosto", "sierpnia", "августа", "август", "ağustos"},
+	{
+		"august",
+		"augustus",
+		"augusti",
+		"août",
+		"aou\u0302t",
+		"aout",
+		"agosto",
+		"sierpnia",
+		"августа",
+		"август",
+		"ağustos",
+	},
 	{"september", "septembre", "settembre", "września", "setembro", "сентября", "сентябрь", "septiembre", "eylül"},
 	{"october", "oktober", "octobre", "ottobre", "października", "outubro", "октября", "октябрь", "octubre", "ekim"},
 	{"november", "novembre", "listopada", "novembro", "ноября", "ноябрь", "noviembre", "kasım"},
-	{"december", "desember", "décembre", "de\u0301cembre", "decembre", "dezember", "dicembre", "grudnia", "dezembro", "декабря", "декабрь", "diciembre", "aralık"}, //nolint:misspell // French
+	{
+		"december",
+		"desember",
+		"décembre",
+		"de\u0301cembre",
+		"decembre",
+		"dezember",
+		"dicembre",
+		"grudnia",
+		"dezembro",
+		"декабря",
+		"декабрь",
+		"diciembre",
+		"aralık",
+	}, //nolint:misspell // French
 }
 
 // monthNamed returns the number of a month by its name or abbreviation, or 0. Abbreviations in other

@@ -103,8 +103,15 @@ func (t *table) put(old, now *Document, revision int64) {
 	}
 	p := t.pages[at]
 	if p.epoch != t.epoch {
-		p = &page{rows: slices.Clone(p.rows), open: slices.Clone(p.open), groups: slices.Clone(p.groups), records: p.records,
-			earliest: p.earliest, shown: p.shown, epoch: t.epoch}
+		p = &page{
+			rows:     slices.Clone(p.rows),
+			open:     slices.Clone(p.open),
+			groups:   slices.Clone(p.groups),
+			records:  p.records,
+			earliest: p.earliest,
+			shown:    p.shown,
+			epoch:    t.epoch,
+		}
 		t.pages[at] = p
 	}
 	p.changed, t.size = revision, t.size-len(p.rows)
@@ -208,7 +215,8 @@ func (p *page) joinGroup(d *Document, s *scratch) uint16 {
 		g := &p.groups[i]
 		if same == nil && g.shape != other {
 			other = g.shape
-			if other.Batch == shape.Batch && other.Content.Language == shape.Content.Language && reflect.DeepEqual(other, shape) {
+			if other.Batch == shape.Batch && other.Content.Language == shape.Content.Language &&
+				reflect.DeepEqual(other, shape) {
 				same = other
 			}
 		}

@@ -33,7 +33,9 @@ func pagedCopy(t *testing.T, k *KB, store map[string][]byte) (restored *KB, writ
 			store[p.Name], written = encoded(t, p.Encode), written+1
 		}
 	}
-	restored, err := RestorePaged("docs", encoded(t, encode), func(name string) ([]byte, error) { return store[name], nil })
+	restored, err := RestorePaged("docs", encoded(t, encode), func(name string) ([]byte, error) {
+		return store[name], nil
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +53,11 @@ func checkView(t *testing.T, v View, want []*Document) {
 	if !slices.EqualFunc(slices.Collect(v.Where(match)), matching, same) || v.Count(match) != len(matching) {
 		t.Fatal("Where or Count is wrong")
 	}
-	if part := want[300:1400]; !slices.EqualFunc(slices.Collect(v.Between(part[0].CreatedSeq, part[1099].CreatedSeq).All), part, same) {
+	if part := want[300:1400]; !slices.EqualFunc(
+		slices.Collect(v.Between(part[0].CreatedSeq, part[1099].CreatedSeq).All),
+		part,
+		same,
+	) {
 		t.Fatal("Between is wrong")
 	}
 	cursor := v.Cursor()
@@ -71,7 +77,13 @@ func TestALargeTableBehavesLikeAList_N5_INV12(t *testing.T) {
 			k.revision++
 			at := r.IntN(len(want) >> (round % 3))
 			old, d := k.Document(want[at].ID), want[at].clone()
-			d.Batch, d.Origin, d.State = fmt.Sprint("b", r.IntN(3)), fmt.Sprint("o", k.revision), []DocumentState{StateReady, StateFailed, StateQueued}[r.IntN(3)]
+			d.Batch, d.Origin, d.State = fmt.Sprint(
+				"b",
+				r.IntN(3),
+			), fmt.Sprint(
+				"o",
+				k.revision,
+			), []DocumentState{StateReady, StateFailed, StateQueued}[r.IntN(3)]
 			d.Metadata, d.Source.Size = map[string]string{"n": fmt.Sprint(r.Int())}, r.Int64N(999)
 			k.Access.assign(d, []*AccessRule{nil, {ID: "hr"}, {ID: "ops"}}[r.IntN(3)])
 			switch r.IntN(4) {
@@ -89,7 +101,14 @@ func TestALargeTableBehavesLikeAList_N5_INV12(t *testing.T) {
 		}
 		checkView(t, before, wantBefore)
 		totals := func(k *KB) string {
-			return fmt.Sprint(k.Documents.counts, len(k.Documents.unindexed), k.Documents.bytes, k.Documents.chunks, k.Documents.batches["b1"].counts, k.Access.state.inUse["hr"].documents)
+			return fmt.Sprint(
+				k.Documents.counts,
+				len(k.Documents.unindexed),
+				k.Documents.bytes,
+				k.Documents.chunks,
+				k.Documents.batches["b1"].counts,
+				k.Access.state.inUse["hr"].documents,
+			)
 		}
 		restored, _ := pagedCopy(t, k, store)
 		if checkView(t, restored.Documents.View(), want); totals(restored) != totals(k) {
@@ -107,7 +126,11 @@ func TestASnapshotWritesOnlyThePagesThatChanged_N5(t *testing.T) {
 	if last := k.Documents.table.pages[largeTable/pageRows]; len(last.open) >= packAfter || len(last.groups) != 1 {
 		t.Errorf("the last page has %d open documents and %d groups", len(last.open), len(last.groups))
 	}
-	if err := k.Apply(k.revision+1, time.Now(), &DocumentDeleteRequested{ID: fmt.Sprintf("%036d", largeTable+5)}); err != nil {
+	if err := k.Apply(
+		k.revision+1,
+		time.Now(),
+		&DocumentDeleteRequested{ID: fmt.Sprintf("%036d", largeTable+5)},
+	); err != nil {
 		t.Fatal(err)
 	}
 	if k, written := pagedCopy(t, k, store); written != 1 || k.Documents.Count(StateDeleting) != 1 {

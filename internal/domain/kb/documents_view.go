@@ -22,7 +22,9 @@ type View struct {
 // ViewOf returns a view of documents with distinct ids and CreatedSeq.
 func ViewOf(docs iter.Seq[*Document]) View {
 	var t table
-	for _, d := range slices.SortedFunc(docs, func(a, b *Document) int { return cmp.Compare(a.CreatedSeq, b.CreatedSeq) }) {
+	for _, d := range slices.SortedFunc(docs, func(a, b *Document) int {
+		return cmp.Compare(a.CreatedSeq, b.CreatedSeq)
+	}) {
 		t.put(nil, d, math.MaxInt64)
 	}
 	return t.borrow()
@@ -182,7 +184,8 @@ func (v View) Where(match func(sample *Document) bool) iter.Seq[*Document] {
 				continue
 			}
 			for _, r := range v.rowsIn(p) {
-				if (r.size > 0 && matches[r.group] || r.size == 0 && match(p.open[r.at])) && !yield(p.document(r, nil)) {
+				if (r.size > 0 && matches[r.group] || r.size == 0 && match(p.open[r.at])) &&
+					!yield(p.document(r, nil)) {
 					return
 				}
 			}

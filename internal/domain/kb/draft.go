@@ -66,8 +66,19 @@ func NewDraftSource(r AddRequest) (*DraftSource, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	s := &DraftSource{Document: r.ID, Origin: r.Origin, Name: r.Name, MediaType: r.MediaType, Metadata: r.Metadata, Types: r.Types,
-		OnDuplicate: r.OnDuplicate, Chunking: r.Chunking, Date: r.Date, Source: r.Source, Access: r.Access}
+	s := &DraftSource{
+		Document:    r.ID,
+		Origin:      r.Origin,
+		Name:        r.Name,
+		MediaType:   r.MediaType,
+		Metadata:    r.Metadata,
+		Types:       r.Types,
+		OnDuplicate: r.OnDuplicate,
+		Chunking:    r.Chunking,
+		Date:        r.Date,
+		Source:      r.Source,
+		Access:      r.Access,
+	}
 	if s.ExpireAt = r.ExpireAt; r.TTL != 0 {
 		s.ExpireAt, s.TTL = time.Time{}, r.TTL // counts from the commit
 	}
@@ -76,8 +87,21 @@ func NewDraftSource(r AddRequest) (*DraftSource, error) {
 
 // Request returns the request that adds the source to the knowledge base.
 func (s *DraftSource) Request() AddRequest {
-	return AddRequest{ID: s.Document, Origin: s.Origin, Name: s.Name, MediaType: s.MediaType, Metadata: s.Metadata, Types: s.Types,
-		OnDuplicate: s.OnDuplicate, Chunking: s.Chunking, ExpireAt: s.ExpireAt, TTL: s.TTL, Date: s.Date, Source: s.Source, Access: s.Access}
+	return AddRequest{
+		ID:          s.Document,
+		Origin:      s.Origin,
+		Name:        s.Name,
+		MediaType:   s.MediaType,
+		Metadata:    s.Metadata,
+		Types:       s.Types,
+		OnDuplicate: s.OnDuplicate,
+		Chunking:    s.Chunking,
+		ExpireAt:    s.ExpireAt,
+		TTL:         s.TTL,
+		Date:        s.Date,
+		Source:      s.Source,
+		Access:      s.Access,
+	}
 }
 
 // same reports whether two sources identify the same document.
@@ -114,7 +138,8 @@ func (d *Draft) Find(id string) (*DraftSource, error) {
 			return s, nil
 		}
 	}
-	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDraftNotFound, "draft %q has no source %q", d.ID, id)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDraftNotFound, "draft %q has no source %q",
+		d.ID, id)
 }
 
 // Put adds a source and assigns its number. If it replaces a source, it takes that number, and that rule
@@ -127,7 +152,8 @@ func (d *Draft) Put(s *DraftSource, room int64, hidden func(*DraftSource) bool) 
 		replaced = d.Sources[at]
 		size -= replaced.Source.Size
 	} else if len(d.Sources) >= MaxDraftSources {
-		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a draft can contain at most %d sources; commit it and start a new draft", MaxDraftSources)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
+			"a draft can contain at most %d sources; commit it and start a new draft", MaxDraftSources)
 	}
 	switch {
 	case hidden(s):
@@ -135,10 +161,16 @@ func (d *Draft) Put(s *DraftSource, room int64, hidden func(*DraftSource) bool) 
 	case replaced != nil && hidden(replaced):
 		return nil, identityTakenError()
 	case size > room:
-		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonStorageLimit,
-			"the draft would total %d bytes, which exceeds the tenant's storage quota of %d", size, room).With("limit", fmt.Sprint(room))
+		return nil, apierror.Errorf(
+			apierror.CodeResourceExhausted,
+			apierror.ReasonStorageLimit,
+			"the draft would total %d bytes, which exceeds the tenant's storage quota of %d",
+			size,
+			room,
+		).With("limit", fmt.Sprint(room))
 	case size > MaxDraftBytes:
-		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a draft can contain at most %d bytes; commit it and start a new draft", MaxDraftBytes)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
+			"a draft can contain at most %d bytes; commit it and start a new draft", MaxDraftBytes)
 	}
 	if replaced != nil {
 		s.ID, s.Access = replaced.ID, cmp.Or(s.Access, replaced.Access)
@@ -173,5 +205,6 @@ func (d *Draft) ReplaceSource(was, now *DraftSource) bool {
 
 // NoDraft returns the error for a missing draft.
 func NoDraft(id string) error {
-	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDraftNotFound, "draft %q does not exist; it may have expired, or been committed or deleted", id)
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDraftNotFound,
+		"draft %q does not exist; it may have expired, or been committed or deleted", id)
 }

@@ -15,12 +15,14 @@ func CheckVector(field string, vector []float32) error {
 	isZero := true
 	for i, x := range vector {
 		if math.IsNaN(float64(x)) || math.IsInf(float64(x), 0) {
-			return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorInvalid, "%s[%d] is %v; a vector must have finite numbers", field, i, x)
+			return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorInvalid,
+				"%s[%d] is %v; a vector must have finite numbers", field, i, x)
 		}
 		isZero = isZero && x == 0
 	}
 	if isZero {
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorInvalid, "%s has only zeros, so it cannot be compared with others", field)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorInvalid,
+			"%s has only zeros, so it cannot be compared with others", field)
 	}
 	return nil
 }
@@ -32,11 +34,18 @@ func CheckDimensions(owner string, n int, model string) error {
 	case n == want:
 		return nil
 	case want == 0:
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorInvalid,
-			"%s has a vector, but this knowledge base computes its own; create one with the embedding model external:NAME/%d", owner, n)
+		return apierror.Errorf(
+			apierror.CodeInvalidArgument,
+			apierror.ReasonVectorInvalid,
+			"%s has a vector, but this knowledge base computes its own; create one with the embedding model external:NAME/%d",
+			owner,
+			n,
+		)
 	case n == 0:
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorRequired, "%s has no vector, and this server cannot compute one with the model %s", owner, model)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorRequired,
+			"%s has no vector, and this server cannot compute one with the model %s", owner, model)
 	default:
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorInvalid, "%s has a vector of %d dimensions, but the model %s has %d", owner, n, model, want)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorInvalid,
+			"%s has a vector of %d dimensions, but the model %s has %d", owner, n, model, want)
 	}
 }

@@ -115,7 +115,15 @@ func (ev *Evaluation) GiveFeedback(f Feedback, archived bool) ([]Event, error) {
 }
 
 func feedbackError(field, message string) error {
-	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%s", message).WithField(field, message)
+	return apierror.Errorf(
+		apierror.CodeInvalidArgument,
+		apierror.ReasonRequestInvalid,
+		"%s",
+		message,
+	).WithField(
+		field,
+		message,
+	)
 }
 
 // Feedback lists the feedback entries, oldest first. The caller must not modify the result.

@@ -39,7 +39,11 @@ var (
 	//go:embed formats/3.txt
 	formatThird string
 
-	releasedFormats = map[int]fieldSet{FormatFirst: fieldsOf(formatFirst), FormatSecond: fieldsOf(formatSecond), FormatThird: fieldsOf(formatThird)}
+	releasedFormats = map[int]fieldSet{
+		FormatFirst:  fieldsOf(formatFirst),
+		FormatSecond: fieldsOf(formatSecond),
+		FormatThird:  fieldsOf(formatThird),
+	}
 )
 
 // fieldSet has each kind of event of a format, and "kind field" for each of its fields.
@@ -98,8 +102,11 @@ func (s fieldSet) check(events []Event) error {
 
 // UpgradeUnfinished refuses what nodes of the release before could not go on with.
 func UpgradeUnfinished() *apierror.Error {
-	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished,
-		"this feature is disabled while the upgrade can still be rolled back to the previous release; retry after the upgrade is finished (see granary cluster upgrade)")
+	return apierror.Errorf(
+		apierror.CodeFailedPrecondition,
+		apierror.ReasonUpgradeUnfinished,
+		"this feature is disabled while the upgrade can still be rolled back to the previous release; retry after the upgrade is finished (see granary cluster upgrade)",
+	)
 }
 
 // fit reports whether the set has all fields of a value.

@@ -18,17 +18,42 @@ func TestTheFirstFormatHasWhatTheFirstReleaseKnows_H3(t *testing.T) {
 		fits  bool
 		want  string // what is written, if it is not the event as it is
 	}{
-		"a model follows":         {event: &Created{UID: "u", Model: "m", Vectors: "v"}, fits: true, want: `{"uid":"u","config":{}}`},
-		"a setting that is new":   {event: &Created{UID: "u", Config: settings.Config{Retrieval: settings.RetrievalConfig{Rerank: new(true)}}}},
-		"one that is not":         {event: &Created{UID: "u", Config: settings.Config{Retrieval: settings.RetrievalConfig{TopN: new(3)}}}, fits: true},
-		"metadata of any name":    {event: &DocumentAdded{ID: "d", Version: 1, Metadata: map[string]string{"types": "x"}}, fits: true},
-		"metadata with types":     {event: &DocumentAdded{ID: "d", Version: 1, Metadata: map[string]string{"n": "1"}, Types: ValueTypes{"n": ValueNumber}}},
-		"a page is its origin":    {event: &DocumentAdded{ID: "d", Version: 1, Origin: source.URL, Source: source}, fits: true, want: `{"id":"d","version":1,"source":{"blob":"b","size":1,"sha256":"s","url":"https://example.com/"}}`},
-		"an origin of its own":    {event: &DocumentAdded{ID: "d", Version: 1, Origin: "a.txt"}},
-		"a page fetched again":    {event: &DocumentAdded{ID: "d", Version: 2, Refetch: true, Source: source}},
-		"a new name":              {event: &DocumentUpdated{ID: "d"}},
-		"another generation":      {event: &GenerationBegun{}},
-		"a text without warnings": {event: &DocumentIndexed{ID: "d", Version: 1, Content: Content{Title: "t"}}, fits: true},
+		"a model follows": {
+			event: &Created{UID: "u", Model: "m", Vectors: "v"},
+			fits:  true,
+			want:  `{"uid":"u","config":{}}`,
+		},
+		"a setting that is new": {event: &Created{
+			UID:    "u",
+			Config: settings.Config{Retrieval: settings.RetrievalConfig{Rerank: new(true)}},
+		}},
+		"one that is not": {
+			event: &Created{UID: "u", Config: settings.Config{Retrieval: settings.RetrievalConfig{TopN: new(3)}}},
+			fits:  true,
+		},
+		"metadata of any name": {
+			event: &DocumentAdded{ID: "d", Version: 1, Metadata: map[string]string{"types": "x"}},
+			fits:  true,
+		},
+		"metadata with types": {event: &DocumentAdded{
+			ID:       "d",
+			Version:  1,
+			Metadata: map[string]string{"n": "1"},
+			Types:    ValueTypes{"n": ValueNumber},
+		}},
+		"a page is its origin": {
+			event: &DocumentAdded{ID: "d", Version: 1, Origin: source.URL, Source: source},
+			fits:  true,
+			want:  `{"id":"d","version":1,"source":{"blob":"b","size":1,"sha256":"s","url":"https://example.com/"}}`,
+		},
+		"an origin of its own": {event: &DocumentAdded{ID: "d", Version: 1, Origin: "a.txt"}},
+		"a page fetched again": {event: &DocumentAdded{ID: "d", Version: 2, Refetch: true, Source: source}},
+		"a new name":           {event: &DocumentUpdated{ID: "d"}},
+		"another generation":   {event: &GenerationBegun{}},
+		"a text without warnings": {
+			event: &DocumentIndexed{ID: "d", Version: 1, Content: Content{Title: "t"}},
+			fits:  true,
+		},
 	} {
 		as := c.event
 		err := Fit(FormatFirst, []Event{as})
@@ -77,10 +102,16 @@ func TestAddingInTheFirstFormatIsDecidedAsInTheFirstRelease_H3(t *testing.T) {
 	if a := add(AddRequest{Name: "a", Origin: "a.txt", Source: bytes}); a.ID != "new-a" || a.Exists {
 		t.Errorf("the first: %+v", a)
 	}
-	if a := add(AddRequest{Name: "b", Origin: "b.txt", Source: bytes, Metadata: map[string]string{"k": "v"}}); a.ID != "new-a" || !a.Exists || len(a.Events) > 0 {
+	if a := add(
+		AddRequest{Name: "b", Origin: "b.txt", Source: bytes, Metadata: map[string]string{"k": "v"}},
+	); a.ID != "new-a" || !a.Exists ||
+		len(a.Events) > 0 {
 		t.Errorf("the same bytes by another name: %+v", a)
 	}
-	if a := add(AddRequest{ID: "new-a", Source: Source{Blob: "b2", SHA256: "two"}}); a.ID != "new-a" || a.Exists || k.Document("new-a").Version != 2 {
+	if a := add(
+		AddRequest{ID: "new-a", Source: Source{Blob: "b2", SHA256: "two"}},
+	); a.ID != "new-a" || a.Exists ||
+		k.Document("new-a").Version != 2 {
 		t.Errorf("other bytes by the same id: %+v", a)
 	}
 	if a := add(AddRequest{Name: "page", Source: page}); a.ID != "new-page" || k.Document(a.ID).Origin != page.URL {
@@ -101,7 +132,12 @@ type futureEvent struct {
 func TestAReleasedFormatRefusesNewFields_H3(t *testing.T) {
 	for format := FormatSecond; format <= len(releasedFormats); format++ {
 		e := &futureEvent{DocumentUpdated: DocumentUpdated{ID: "d"}}
-		typed := &DocumentAdded{ID: "d", Version: 1, Metadata: map[string]string{"n": "1"}, Types: ValueTypes{"n": ValueNumber}}
+		typed := &DocumentAdded{
+			ID:       "d",
+			Version:  1,
+			Metadata: map[string]string{"n": "1"},
+			Types:    ValueTypes{"n": ValueNumber},
+		}
 		if err := releasedFormats[format].check([]Event{e, typed, &GenerationBegun{}}); err != nil {
 			t.Errorf("events of format %d: %v", format, err)
 		}

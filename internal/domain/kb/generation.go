@@ -68,8 +68,10 @@ func firstGeneration(model, vectors string) generations {
 // isInitial reports whether only the first generation ever existed, so that the model alone
 // describes the state.
 func (g *generations) isInitial() bool {
-	return g.Last <= 1 && g.Serving.ID <= 1 && g.Building == nil && g.Former == nil && g.Declined == "" && len(g.Unused) == 0 &&
-		g.Serving.Vectors == "" && g.Strays == orphans{}
+	return g.Last <= 1 && g.Serving.ID <= 1 && g.Building == nil && g.Former == nil && g.Declined == "" &&
+		len(g.Unused) == 0 &&
+		g.Serving.Vectors == "" &&
+		g.Strays == orphans{}
 }
 
 // Serving is the generation that searches see.
@@ -101,7 +103,8 @@ func (d *Document) HasStaleVectors(model, vectors string) bool {
 
 // UsesAttempt reports whether any generation uses the attempt for the searchable version.
 func (d *Document) UsesAttempt(attempt string) bool {
-	return d != nil && (d.Live != nil && d.Live.Attempt == attempt || d.Next != nil && d.Next.Attempt == attempt || d.Former != nil && d.Former.Attempt == attempt)
+	return d != nil &&
+		(d.Live != nil && d.Live.Attempt == attempt || d.Next != nil && d.Next.Attempt == attempt || d.Former != nil && d.Former.Attempt == attempt)
 }
 
 // Built counts the documents that the generation being built has, and those that it needs.
@@ -217,7 +220,8 @@ func (gs *Generations) RollBack() ([]Event, error) {
 // either has changed since.
 func (gs *Generations) DocumentIsBuilt(e *DocumentBuilt) ([]Event, error) {
 	d, g := gs.docs.get(e.ID), &gs.state
-	if gs.owner.phase != PhaseActive || !d.hasVectors() || d.Live.Attempt != e.From || d.Live.Version != e.Live.Version ||
+	if gs.owner.phase != PhaseActive || !d.hasVectors() || d.Live.Attempt != e.From ||
+		d.Live.Version != e.Live.Version ||
 		e.Generation != g.Serving.ID && (g.Building == nil || e.Generation != g.Building.ID || d.Next != nil) {
 		return nil, ErrStale
 	}
@@ -314,7 +318,8 @@ func (gs *Generations) applyEnded(at time.Time, e *GenerationEnded) (s generatio
 }
 
 func (g *generations) uses(model string) bool {
-	return model == "" || g.Serving.Model == model || g.Building != nil && g.Building.Model == model || g.Former != nil && g.Former.Model == model
+	return model == "" || g.Serving.Model == model || g.Building != nil && g.Building.Model == model ||
+		g.Former != nil && g.Former.Model == model
 }
 
 // syncGenerations drops the document's content in other generations when its searchable version changes.
@@ -377,10 +382,16 @@ func (gs *Generations) Searchable(id int64) (Generation, error) {
 	}
 	next := gs.state.Building
 	if next == nil || next.ID != id {
-		return Generation{}, generationError("generation %d does not exist; the active generation is %d", id, gs.state.Serving.ID)
+		return Generation{}, generationError("generation %d does not exist; the active generation is %d",
+			id, gs.state.Serving.ID)
 	}
 	if built, all := gs.Built(); built < all {
-		return Generation{}, generationError("generation %d has indexed %d of %d documents; it becomes searchable when the reindex is complete", id, built, all)
+		return Generation{}, generationError(
+			"generation %d has indexed %d of %d documents; it becomes searchable when the reindex is complete",
+			id,
+			built,
+			all,
+		)
 	}
 	return *next, nil
 }

@@ -109,8 +109,14 @@ type switchedPage struct {
 
 // switched computes the page after a switch. It is safe on any goroutine, if a view has the page.
 func (p *page) switched(s generationSwitch) *switchedPage {
-	out := &switchedPage{page: &page{rows: make([]row, len(p.rows)), open: make([]*Document, len(p.rows)),
-		earliest: p.earliest, shown: p.shown, changed: p.changed, epoch: -1}}
+	out := &switchedPage{page: &page{
+		rows:     make([]row, len(p.rows)),
+		open:     make([]*Document, len(p.rows)),
+		earliest: p.earliest,
+		shown:    p.shown,
+		changed:  p.changed,
+		epoch:    -1,
+	}}
 	for i, r := range p.rows {
 		old := p.document(r, nil)
 		now := s.apply(old)

@@ -34,7 +34,12 @@ func reindexAll(t *testing.T, k *KB, model string) {
 		if live.MediaType = "text/plain"; d.CreatedSeq%97 == 0 {
 			live.MediaType = ""
 		}
-		applyAll(t, k, nil, &DocumentBuilt{ID: d.ID, Generation: k.Generations.Building().ID, From: d.Live.Attempt, Live: live})
+		applyAll(t, k, nil, &DocumentBuilt{
+			ID:         d.ID,
+			Generation: k.Generations.Building().ID,
+			From:       d.Live.Attempt,
+			Live:       live,
+		})
 	}
 }
 
@@ -56,7 +61,10 @@ func TestAPreparedSwitchEqualsOneByDocument_N1_N5_INV12(t *testing.T) {
 			t.Fatalf("step %d needs no preparation: %v", i, err)
 		}
 		prepared, id := prepare(t.Context()), func() string { return fmt.Sprintf("%036d", 900*i+r.IntN(400)) }
-		applyAll(t, k, nil, &DocumentDeleteRequested{ID: id()}, &DocumentAdded{ID: fmt.Sprintf("%036d", 900*i+600), Version: 2})
+		applyAll(t, k, nil, &DocumentDeleteRequested{ID: id()}, &DocumentAdded{
+			ID:      fmt.Sprintf("%036d", 900*i+600),
+			Version: 2,
+		})
 		if k.PrepareSwitch(events, prepared) != nil {
 			t.Errorf("step %d: two changes need another preparation", i)
 		}
@@ -131,7 +139,9 @@ func TestPagesKnowTheirNextExpiry_I3_N5(t *testing.T) {
 			k, _ = pagedCopy(t, k, make(map[string][]byte))
 		}
 		if round%2 == 0 {
-			k.Documents.setRetention([]Retention{{}, {MaxAge: time.Hour}, {MaxAge: 40 * time.Hour, From: FromLastVersion}}[round%3])
+			k.Documents.setRetention(
+				[]Retention{{}, {MaxAge: time.Hour}, {MaxAge: 40 * time.Hour, From: FromLastVersion}}[round%3],
+			)
 		}
 		var want time.Time
 		for d := range k.Documents.View().Scan {
@@ -139,7 +149,8 @@ func TestPagesKnowTheirNextExpiry_I3_N5(t *testing.T) {
 				want = Earliest(want, k.Documents.retention.ExpiryOf(d))
 			}
 		}
-		if got := k.Documents.NextExpiry(); !got.Equal(want) || len(k.Documents.Expire(want, 5)) == 0 || len(k.Documents.Expire(want.Add(-1), 5)) > 0 {
+		if got := k.Documents.NextExpiry(); !got.Equal(want) || len(k.Documents.Expire(want, 5)) == 0 ||
+			len(k.Documents.Expire(want.Add(-1), 5)) > 0 {
 			t.Fatalf("round %d: the next expiry is %s, want %s", round, got, want)
 		}
 	}

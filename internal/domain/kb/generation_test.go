@@ -16,8 +16,11 @@ func (m *machine) generation(t *rapid.T) {
 	switch rapid.IntRange(0, 7).Draw(t, "of generations") {
 	case 0, 1, 2:
 		target := 30
-		m.decided(m.k.Generations.Rebuild(kb.Generation{Model: rapid.SampledFrom([]string{"m", "n", "o"}).Draw(t, "model"), Hold: rapid.Bool().Draw(t, "hold"),
-			Chunking: rapid.SampledFrom([]*settings.ChunkingConfig{nil, {TargetWords: &target}}).Draw(t, "chunking")}, "m"))
+		m.decided(m.k.Generations.Rebuild(kb.Generation{
+			Model:    rapid.SampledFrom([]string{"m", "n", "o"}).Draw(t, "model"),
+			Hold:     rapid.Bool().Draw(t, "hold"),
+			Chunking: rapid.SampledFrom([]*settings.ChunkingConfig{nil, {TargetWords: &target}}).Draw(t, "chunking"),
+		}, "m"))
 		if !rapid.Bool().Draw(t, "all the way") {
 			return
 		}
@@ -101,7 +104,12 @@ func TestGenerationsTakeTurns_N1(t *testing.T) {
 		t.Helper()
 		live := *w.k.Document(id).Live
 		live.Model = model
-		w.do(w.k.Generations.DocumentIsBuilt(&kb.DocumentBuilt{ID: id, Generation: generation, From: live.Attempt, Live: live}))
+		w.do(w.k.Generations.DocumentIsBuilt(&kb.DocumentBuilt{
+			ID:         id,
+			Generation: generation,
+			From:       live.Attempt,
+			Live:       live,
+		}))
 	}
 	built("a", 2, "n")
 	built("b", 2, "n")
@@ -127,7 +135,8 @@ func TestGenerationsTakeTurns_N1(t *testing.T) {
 		t.Errorf("the newer generation has %s", image(t, d))
 	}
 	w.do(w.k.Generations.CancelBuild(true))
-	if unused := w.k.Generations.UnusedModels(); len(unused) != 1 || unused[0] != "n" || w.k.Generations.Declined() != "n" {
+	if unused := w.k.Generations.UnusedModels(); len(unused) != 1 || unused[0] != "n" ||
+		w.k.Generations.Declined() != "n" {
 		t.Errorf("given up: unused %v, declined %q", unused, w.k.Generations.Declined())
 	}
 	_, err = w.k.Generations.RollBack()

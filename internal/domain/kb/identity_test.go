@@ -25,27 +25,81 @@ func bytesOf(content string) kb.Source { return kb.Source{Blob: "b", Size: 1, SH
 const pageURL = "https://example.com/page"
 
 var identityCases = []identityCase{
-	{"an edited file is the next version of its document",
-		[]kb.AddRequest{from("file:///a/x", "x", "x", bytesOf("1"))}, from("file:///a/x", "x", "x", bytesOf("2")), givesVersion + " of x"},
-	{"the same file again is there",
-		[]kb.AddRequest{from("file:///a/x", "x", "x", bytesOf("1"))}, from("file:///a/x", "x", "x", bytesOf("1")), givesExisting + " of x"},
-	{"its id may be another one",
-		[]kb.AddRequest{from("file:///a/x", "x", "x", bytesOf("1"))}, from("file:///a/x", "y", "x", bytesOf("2")), givesVersion + " of x"},
-	{"a file of the same name in another folder is another document",
-		[]kb.AddRequest{from("file:///a/x", "x", "x", bytesOf("1"))}, from("file:///b/x", "x", "x", bytesOf("2")), givesNew + " of x-9c2c6a69"},
-	{"also with equal bytes",
-		[]kb.AddRequest{from("file:///a/x", "x", "x", bytesOf("1"))}, from("file:///b/x", "x", "x", bytesOf("1")), givesNew + " of x-9c2c6a69"},
+	{
+		"an edited file is the next version of its document",
+		[]kb.AddRequest{
+			from("file:///a/x", "x", "x", bytesOf("1")),
+		},
+		from("file:///a/x", "x", "x", bytesOf("2")),
+		givesVersion + " of x",
+	},
+	{
+		"the same file again is there",
+		[]kb.AddRequest{
+			from("file:///a/x", "x", "x", bytesOf("1")),
+		},
+		from("file:///a/x", "x", "x", bytesOf("1")),
+		givesExisting + " of x",
+	},
+	{
+		"its id may be another one",
+		[]kb.AddRequest{
+			from("file:///a/x", "x", "x", bytesOf("1")),
+		},
+		from("file:///a/x", "y", "x", bytesOf("2")),
+		givesVersion + " of x",
+	},
+	{
+		"a file of the same name in another folder is another document",
+		[]kb.AddRequest{
+			from("file:///a/x", "x", "x", bytesOf("1")),
+		},
+		from("file:///b/x", "x", "x", bytesOf("2")),
+		givesNew + " of x-9c2c6a69",
+	},
+	{
+		"also with equal bytes",
+		[]kb.AddRequest{
+			from("file:///a/x", "x", "x", bytesOf("1")),
+		},
+		from("file:///b/x", "x", "x", bytesOf("1")),
+		givesNew + " of x-9c2c6a69",
+	},
 	{"and it is found again",
 		[]kb.AddRequest{from("file:///a/x", "x", "x", bytesOf("1")), from("file:///b/x", "x", "x", bytesOf("1"))},
 		from("file:///b/x", "x", "x", bytesOf("2")), givesVersion + " of x-9c2c6a69"},
-	{"a document without an origin gets that of its id",
-		[]kb.AddRequest{from("", "x", "x", bytesOf("1"))}, from("file:///a/x", "x", "x", bytesOf("1")), givesExisting + " of x"},
-	{"also when its bytes are others",
-		[]kb.AddRequest{from("", "x", "x", bytesOf("1"))}, from("file:///a/x", "x", "x", bytesOf("2")), givesVersion + " of x"},
-	{"equal bytes without an origin are not looked for when there is one",
-		[]kb.AddRequest{from("", "x", "x", bytesOf("1"))}, from("file:///a/x", "y", "x", bytesOf("1")), givesNew + " of y"},
-	{"an id alone names its document, wherever that comes from",
-		[]kb.AddRequest{from("file:///a/x", "x", "x", bytesOf("1"))}, from("", "x", "", bytesOf("2")), givesVersion + " of x"},
+	{
+		"a document without an origin gets that of its id",
+		[]kb.AddRequest{
+			from("", "x", "x", bytesOf("1")),
+		},
+		from("file:///a/x", "x", "x", bytesOf("1")),
+		givesExisting + " of x",
+	},
+	{
+		"also when its bytes are others",
+		[]kb.AddRequest{
+			from("", "x", "x", bytesOf("1")),
+		},
+		from("file:///a/x", "x", "x", bytesOf("2")),
+		givesVersion + " of x",
+	},
+	{
+		"equal bytes without an origin are not looked for when there is one",
+		[]kb.AddRequest{
+			from("", "x", "x", bytesOf("1")),
+		},
+		from("file:///a/x", "y", "x", bytesOf("1")),
+		givesNew + " of y",
+	},
+	{
+		"an id alone names its document, wherever that comes from",
+		[]kb.AddRequest{
+			from("file:///a/x", "x", "x", bytesOf("1")),
+		},
+		from("", "x", "", bytesOf("2")),
+		givesVersion + " of x",
+	},
 	{"another id is another document",
 		[]kb.AddRequest{from("", "x", "x", bytesOf("1"))}, from("", "y", "x", bytesOf("1")), givesNew + " of y"},
 	{"without either, bytes and name are what they have",
@@ -54,12 +108,30 @@ var identityCases = []identityCase{
 		[]kb.AddRequest{from("", "x", "x", bytesOf("1"))}, from("", "", "y", bytesOf("1")), givesNew + " of new"},
 	{"an equal name with other bytes too",
 		[]kb.AddRequest{from("", "x", "x", bytesOf("1"))}, from("", "", "x", bytesOf("2")), givesNew + " of new"},
-	{"a URL is its own origin",
-		[]kb.AddRequest{from("", "x", "", kb.Source{URL: pageURL})}, from(pageURL, "y", "", bytesOf("1")), givesVersion + " of x"},
-	{"also when the id is another one",
-		[]kb.AddRequest{from("", "x", "", kb.Source{URL: pageURL})}, from("", "y", "", kb.Source{URL: pageURL}), givesExisting + " of x"},
-	{"an id that is there takes another URL",
-		[]kb.AddRequest{from("", "x", "", kb.Source{URL: pageURL})}, from("", "x", "", kb.Source{URL: pageURL + "/2"}), givesVersion + " of x"},
+	{
+		"a URL is its own origin",
+		[]kb.AddRequest{
+			from("", "x", "", kb.Source{URL: pageURL}),
+		},
+		from(pageURL, "y", "", bytesOf("1")),
+		givesVersion + " of x",
+	},
+	{
+		"also when the id is another one",
+		[]kb.AddRequest{
+			from("", "x", "", kb.Source{URL: pageURL}),
+		},
+		from("", "y", "", kb.Source{URL: pageURL}),
+		givesExisting + " of x",
+	},
+	{
+		"an id that is there takes another URL",
+		[]kb.AddRequest{
+			from("", "x", "", kb.Source{URL: pageURL}),
+		},
+		from("", "x", "", kb.Source{URL: pageURL + "/2"}),
+		givesVersion + " of x",
+	},
 }
 
 func TestADocumentIsItsSource_K1(t *testing.T) {
@@ -161,7 +233,9 @@ func TestKnownBytesWithAnotherDescriptionChangeItWithoutProcessing_K1(t *testing
 	var d *kb.Document
 	for d = range w.k.Documents.All {
 	}
-	if d.Name != "y" || d.Metadata["team"] != "7" || d.Types["team"] != kb.ValueNumber || !d.ExpireAt.Equal(end) || d.Version != 1 || w.k.Documents.Len() != 1 {
+	if d.Name != "y" || d.Metadata["team"] != "7" || d.Types["team"] != kb.ValueNumber || !d.ExpireAt.Equal(end) ||
+		d.Version != 1 ||
+		w.k.Documents.Len() != 1 {
 		t.Errorf("it became %s", image(t, d))
 	}
 	// Other bytes without metadata keep what there is, but no end of their own.
@@ -185,10 +259,20 @@ func TestWhatTheFirstReleaseStoredGoesOn_K1(t *testing.T) {
 			t.Errorf("%s: the page comes from %q", name, d.Origin)
 		}
 	}
-	if got := outcome(t, w, from("file:///a/README.md", "README.md-16af9751", "README.md", bytesOf("1"))); got != givesExisting || w.k.Documents.Len() != 2 {
+	if got := outcome(
+		t,
+		w,
+		from("file:///a/README.md", "README.md-16af9751", "README.md", bytesOf("1")),
+	); got != givesExisting ||
+		w.k.Documents.Len() != 2 {
 		t.Errorf("the same folder again: %s, %d documents", got, w.k.Documents.Len())
 	}
-	if got := outcome(t, w, from("", "", "", kb.Source{URL: pageURL})); got != givesExisting || w.k.Documents.Len() != 2 {
+	if got := outcome(
+		t,
+		w,
+		from("", "", "", kb.Source{URL: pageURL}),
+	); got != givesExisting ||
+		w.k.Documents.Len() != 2 {
 		t.Errorf("the same page again: %s, %d documents", got, w.k.Documents.Len())
 	}
 }

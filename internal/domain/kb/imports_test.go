@@ -19,7 +19,11 @@ func TestTheDomainImportsTheStandardLibraryOnly_C(t *testing.T) {
 			case strings.HasPrefix(path, "granary.dev/granary/internal/domain/"):
 			case strings.Contains(root, "."), path == "C", path == "unsafe":
 				t.Errorf("%s imports %s", pkg, path)
-			case root == "os", root == "net" && path != "net/url" && path != "net/netip", root == "sync", path == "math/rand", path == "math/rand/v2":
+			case root == "os",
+				root == "net" && path != "net/url" && path != "net/netip",
+				root == "sync",
+				path == "math/rand",
+				path == "math/rand/v2":
 				t.Errorf("%s imports %s: a rule needs no system, lock or chance", pkg, path)
 			}
 		}

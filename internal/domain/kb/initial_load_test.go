@@ -10,7 +10,12 @@ import (
 // addOne adds a document from inline bytes.
 func (w *world) addOne(id string) {
 	w.Helper()
-	w.apply(&kb.DocumentAdded{ID: id, Version: 1, Name: id, Source: kb.Source{Blob: "blob-" + id, Size: 1, SHA256: "sha-" + id}})
+	w.apply(&kb.DocumentAdded{
+		ID:      id,
+		Version: 1,
+		Name:    id,
+		Source:  kb.Source{Blob: "blob-" + id, Size: 1, SHA256: "sha-" + id},
+	})
 }
 
 func (w *world) run(id string) {
@@ -82,7 +87,12 @@ func TestF1_QueueCountsWhatIsNotDone(t *testing.T) {
 	check(kb.Queue{Waiting: 2})
 	w.run("a")
 	check(kb.Queue{Waiting: 1, Running: 1})
-	w.apply(&kb.DocumentRetried{ID: "a", Version: 1, Error: kb.DocumentError{Reason: "R", Retryable: true}, RetryAt: w.now.Add(1e9)})
+	w.apply(&kb.DocumentRetried{
+		ID:      "a",
+		Version: 1,
+		Error:   kb.DocumentError{Reason: "R", Retryable: true},
+		RetryAt: w.now.Add(1e9),
+	})
 	check(kb.Queue{Waiting: 1, Again: 1})
 	w.run("a")
 	w.ready("a")

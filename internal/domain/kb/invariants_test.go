@@ -79,7 +79,8 @@ func (m *machine) judgeLive(e kb.Event, before, after *kb.Document) {
 	case *kb.DocumentAdded, *kb.DocumentUnchanged: // the same is of the newest version
 		same := *before.Live
 		if same.Version = after.Version; image(m, same) != image(m, after.Live) {
-			m.Fatalf("%s changed what searches see of %q from %s to %s", e.Type(), after.ID, image(m, before.Live), image(m, after.Live))
+			m.Fatalf("%s changed what searches see of %q from %s to %s",
+				e.Type(), after.ID, image(m, before.Live), image(m, after.Live))
 		}
 	case *kb.DocumentFetched:
 		if !keywordOnly || after.Live != nil || before.Source.SHA256 == after.Source.SHA256 {
@@ -95,7 +96,8 @@ func (m *machine) judgeLive(e kb.Event, before, after *kb.Document) {
 		}
 	case *kb.DocumentFailed, *kb.DocumentCancelled, *kb.DocumentDeleteRequested:
 		if !keywordOnly || after.Live != nil {
-			m.Fatalf("%s changed what searches see of %q from %s to %s", e.Type(), after.ID, image(m, before.Live), image(m, after.Live))
+			m.Fatalf("%s changed what searches see of %q from %s to %s",
+				e.Type(), after.ID, image(m, before.Live), image(m, after.Live))
 		}
 	default:
 		m.Fatalf("%s changed what searches see of %q", e.Type(), after.ID)
@@ -115,7 +117,8 @@ func (m *machine) judgeRefs(kind string, garbage []string, before, after map[str
 	named := make(map[string]bool)
 	for _, id := range garbage {
 		if named[id] || after[id] || !before[id] {
-			m.Fatalf("%s %q is called garbage: named twice %v, referred to %v, known before %v", kind, id, named[id], after[id], before[id])
+			m.Fatalf("%s %q is called garbage: named twice %v, referred to %v, known before %v",
+				kind, id, named[id], after[id], before[id])
 		}
 		named[id] = true
 	}
@@ -180,7 +183,8 @@ func (m *machine) checkExpiry() {
 
 // sameDeeply compares the values themselves: what JSON leaves out is state too.
 func (m *machine) sameDeeply(other *kb.KB) {
-	if !reflect.DeepEqual(m.k.Config(), other.Config()) || !reflect.DeepEqual(slices.Collect(m.k.Documents.All), slices.Collect(other.Documents.All)) {
+	if !reflect.DeepEqual(m.k.Config(), other.Config()) ||
+		!reflect.DeepEqual(slices.Collect(m.k.Documents.All), slices.Collect(other.Documents.All)) {
 		m.Fatalf("state is lost in its stored form (INV12): %s", image(m, slices.Collect(m.k.Documents.All)))
 	}
 }
@@ -201,9 +205,19 @@ func (m *machine) recount() {
 			chunks += int64(d.Live.Chunks)
 		}
 	}
-	if n != m.k.Documents.Len() || bytes != m.k.Documents.SourceBytes() || chunks != m.k.Documents.Chunks() || pending != m.k.Documents.Pending() {
-		m.Fatalf("kept: %d documents %d bytes %d chunks %d pending; counted: %d %d %d %d",
-			m.k.Documents.Len(), m.k.Documents.SourceBytes(), m.k.Documents.Chunks(), m.k.Documents.Pending(), n, bytes, chunks, pending)
+	if n != m.k.Documents.Len() || bytes != m.k.Documents.SourceBytes() || chunks != m.k.Documents.Chunks() ||
+		pending != m.k.Documents.Pending() {
+		m.Fatalf(
+			"kept: %d documents %d bytes %d chunks %d pending; counted: %d %d %d %d",
+			m.k.Documents.Len(),
+			m.k.Documents.SourceBytes(),
+			m.k.Documents.Chunks(),
+			m.k.Documents.Pending(),
+			n,
+			bytes,
+			chunks,
+			pending,
+		)
 	}
 	for _, s := range kb.States() {
 		if counts[s] != m.k.Documents.Count(s) {

@@ -206,8 +206,14 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 		k.Evaluation.apply(seq, at, e)
 	case *ConnectorSet, *ConnectorRemoved, *ConnectorRunBegun, *ConnectorRunEnded:
 		k.Connectors.apply(at, e)
-	case *GenerationBegun, *GenerationPaused, *GenerationResumed, *GenerationPromoted, *GenerationRolledBack, *GenerationEnded,
-		*StraysCollected, *VectorsCollected:
+	case *GenerationBegun,
+		*GenerationPaused,
+		*GenerationResumed,
+		*GenerationPromoted,
+		*GenerationRolledBack,
+		*GenerationEnded,
+		*StraysCollected,
+		*VectorsCollected:
 		var s generationSwitch
 		if s, err = k.Generations.apply(at, e); s.kind != switchNone {
 			bulk.Garbage = k.applySwitch(s, bulk.Prepared)
@@ -232,7 +238,10 @@ func (k *KB) applyCreated(seq int64, e *Created, at time.Time) error {
 	k.ResetTo(k.revision)
 	k.phase, k.uid, k.name, k.descr = PhaseActive, e.UID, e.DisplayName, e.Description
 	k.config, k.configVersion, k.created, k.updated = e.Config, 1, at, at
-	k.Documents.retention, k.firstSeq, k.importing, k.Generations.state = e.Retention, seq, e.Importing, firstGeneration(e.Model, e.Vectors)
+	k.Documents.retention, k.firstSeq, k.importing, k.Generations.state = e.Retention, seq, e.Importing, firstGeneration(
+		e.Model,
+		e.Vectors,
+	)
 	k.Versions.retention = versionRetention{For: e.KeepVersions, Oldest: seq}
 	k.labels = cloneOrNil(e.Labels)
 	k.setIdle(e.Idle, at)

@@ -40,7 +40,12 @@ func filled(t *testing.T, n int64) *world {
 	t.Helper()
 	docs := make([]string, n)
 	for i := range docs {
-		docs[i] = fmt.Sprintf(`{"id":"d%d","version":1,"state":1,"created_seq":%d,"source":{"size":1,"sha256":"s%d"}}`, i, i+2, i)
+		docs[i] = fmt.Sprintf(
+			`{"id":"d%d","version":1,"state":1,"created_seq":%d,"source":{"size":1,"sha256":"s%d"}}`,
+			i,
+			i+2,
+			i,
+		)
 	}
 	data := fmt.Sprintf(`{"format":1,"phase":1,"revision":%d,"documents":[%s]}`, n+1, strings.Join(docs, ","))
 	k, err := kb.Restore("docs", []byte(data))
@@ -66,7 +71,10 @@ func TestTheLastDocumentOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		w.add(kb.AddRequest{ID: "last", Source: inline(w, "bytes"), Limits: limits})
 		w.add(kb.AddRequest{ID: "d0", Source: inline(w, "other"), Limits: limits})
 		// One that is there is answered, not refused.
-		if a, err := w.k.Add(kb.AddRequest{Source: kb.Source{SHA256: "s1"}, Limits: limits}); err != nil || !a.Exists || a.ID != "d1" {
+		if a, err := w.k.Add(
+			kb.AddRequest{Source: kb.Source{SHA256: "s1"}, Limits: limits},
+		); err != nil || !a.Exists ||
+			a.ID != "d1" {
 			t.Errorf("%s: duplicate at the limit: %q %v", tier, a.ID, err)
 		}
 		// Room comes back when the bytes are gone, not when deletion is asked for.
@@ -85,7 +93,14 @@ func TestTheLastByteOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		w.add(kb.AddRequest{ID: "a", Source: kb.Source{SHA256: "a", Size: limits.StorageBytes - 10}, Limits: limits})
 		w.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b", Size: 10}, Limits: limits})
 		_, err := w.k.Add(kb.AddRequest{NewID: "c", Source: kb.Source{SHA256: "c", Size: 1}, Limits: limits})
-		if e := refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonStorageLimit); e.Metadata["limit"] != fmt.Sprint(limits.StorageBytes) {
+		if e := refused(
+			t,
+			err,
+			apierror.CodeResourceExhausted,
+			apierror.ReasonStorageLimit,
+		); e.Metadata["limit"] != fmt.Sprint(
+			limits.StorageBytes,
+		) {
 			t.Errorf("%s: the error names limit %q", tier, e.Metadata["limit"])
 		}
 		// A new version gives the bytes of the former back.
@@ -108,7 +123,12 @@ func TestTheBytesOfAURLAreCheckedWhenTheyAreKnown_B4_C2(t *testing.T) {
 		t.Errorf("40 bytes where 40 are free: %v", err)
 	}
 	refused(t, w.k.CheckStorage("page", 41, limits, nil), apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
-	refused(t, w.k.CheckStorage("page", 1<<62, limits, nil), apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
+	refused(
+		t,
+		w.k.CheckStorage("page", 1<<62, limits, nil),
+		apierror.CodeResourceExhausted,
+		apierror.ReasonStorageLimit,
+	)
 	if err := w.k.CheckStorage("a", 100, limits, nil); err != nil {
 		t.Errorf("a document's own bytes count against it: %v", err)
 	}

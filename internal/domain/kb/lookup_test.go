@@ -38,7 +38,11 @@ func TestC2_FewDocumentsAndManyAreFoundAlike(t *testing.T) {
 						t.Errorf("%s: %q has the bytes, %q the page, %d documents", name, h, u, k.Documents.Len())
 					}
 					all := slices.Collect(k.Documents.All)
-					if len(all) != ids || !slices.IsSortedFunc(all, func(a, b *kb.Document) int { return int(a.CreatedSeq - b.CreatedSeq) }) {
+					if len(all) != ids ||
+						!slices.IsSortedFunc(
+							all,
+							func(a, b *kb.Document) int { return int(a.CreatedSeq - b.CreatedSeq) },
+						) {
 						t.Errorf("%s: %d documents, or out of order", name, len(all))
 					}
 					for _, d := range all {

@@ -65,7 +65,13 @@ type Member struct {
 // AddMembers decides, atomically, to add or update members on behalf of their archive's run. They get the
 // archive's expiry, date, chunking and batch, and follow its access rule and metadata. complete fills in what all
 // additions need. Errors are [ErrStale], an [*AllotmentShortfall], or an [*Error] that fails the archive.
-func (k *KB) AddMembers(id string, version int64, attempt string, members []Member, complete func(AddRequest) AddRequest) ([]Event, error) {
+func (k *KB) AddMembers(
+	id string,
+	version int64,
+	attempt string,
+	members []Member,
+	complete func(AddRequest) AddRequest,
+) ([]Event, error) {
 	archive, err := k.Documents.currentRun(id, version, attempt, StateReadyEmpty)
 	if err != nil {
 		return nil, err
@@ -75,17 +81,37 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 	follows := k.Access.followers(archive)
 	var list []AddRequest
 	for _, m := range members {
-		r := complete(AddRequest{Origin: MemberOrigin(id, m.Path), Source: m.Source, OnDuplicate: DuplicateReturn,
-			ExpireAt: archive.ExpireAt, Date: archive.Date, Chunking: archive.Chunking, Batch: archive.Batch})
+		r := complete(AddRequest{
+			Origin:      MemberOrigin(id, m.Path),
+			Source:      m.Source,
+			OnDuplicate: DuplicateReturn,
+			ExpireAt:    archive.ExpireAt,
+			Date:        archive.Date,
+			Chunking:    archive.Chunking,
+			Batch:       archive.Batch,
+		})
 		if r.Format < FormatThird { // earlier releases would not apply the archive's deletion and rule to its members
 			return nil, UpgradeUnfinished()
 		}
 		switch d := k.Documents.fromOrigin(r.Origin); {
 		case d == nil:
-			r.Name, r.Metadata, r.Types, r.Access = cmp.Or(m.Name, m.Path), archive.Metadata, archive.Types, k.Access.memberRule(archive, nil, r, follows)
+			r.Name, r.Metadata, r.Types, r.Access = cmp.Or(
+				m.Name,
+				m.Path,
+			), archive.Metadata, archive.Types, k.Access.memberRule(
+				archive,
+				nil,
+				r,
+				follows,
+			)
 		case replaced:
 			is := d.following(archive.servedDescription(), archive.description())
-			r.Metadata, r.Types, r.replaceMetadata, r.Access = is.Metadata, is.Types, true, k.Access.memberRule(archive, d, r, follows)
+			r.Metadata, r.Types, r.replaceMetadata, r.Access = is.Metadata, is.Types, true, k.Access.memberRule(
+				archive,
+				d,
+				r,
+				follows,
+			)
 			r.replaceAccess = true
 		case d.Source.SHA256 != m.Source.SHA256:
 			continue // reprocessed or imported: the member was replaced by hand, perhaps to redact it
@@ -101,7 +127,8 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 	if batch, ok := errors.AsType[*BatchAddError](err); ok {
 		if refusal, ok := errors.AsType[*apierror.Error](batch.Err); ok {
 			path := strings.TrimPrefix(list[batch.Index].Origin, MemberOrigin(id, ""))
-			return nil, apierror.Errorf(refusal.Code, refusal.Reason, "failed to add %.200q from the archive: %s", path, refusal.Message)
+			return nil, apierror.Errorf(refusal.Code, refusal.Reason, "failed to add %.200q from the archive: %s",
+				path, refusal.Message)
 		}
 	}
 	var events []Event
@@ -119,7 +146,11 @@ func (ds *Documents) DropMembers(id string, paths map[string]bool) (events []Eve
 	}
 	prefix := MemberOrigin(id, "")
 	for d := range ds.Where(func(d *Document) bool { return d.Archive() == id }) {
-		if path, ok := strings.CutPrefix(d.Origin, prefix); ok && !paths[path] && d.State != StateDeleting && d.ID != id {
+		if path, ok := strings.CutPrefix(
+			d.Origin,
+			prefix,
+		); ok && !paths[path] && d.State != StateDeleting &&
+			d.ID != id {
 			events = append(events, &DocumentDeleteRequested{ID: d.ID})
 		}
 	}
@@ -201,7 +232,12 @@ type cascade struct {
 }
 
 func (k *KB) newCascade(archive *Document, change documentChange) *cascade {
-	c := &cascade{documentChange: change, policy: k.Access.Policy(), follows: k.Access.followers(archive), was: archive.description()}
+	c := &cascade{
+		documentChange: change,
+		policy:         k.Access.Policy(),
+		follows:        k.Access.followers(archive),
+		was:            archive.description(),
+	}
 	c.now = *cmp.Or(change.description, &c.was)
 	byConnector := change.access != nil && change.access.Site != ""
 	c.binding = byConnector && (archive.hasSourceAccess() || change.item != nil && change.item.SetsAccess)

@@ -99,7 +99,8 @@ func (ac *Access) UnexportableArchives() map[string]bool {
 func (ac *Access) earlierOwnRules(member *Document) (rules []*AccessRule) {
 	for _, g := range member.guards().Rules {
 		archive := ac.docs.get(member.Archive())
-		if g.rule != nil && archive != nil && g.Rule != archive.Rule && !slices.ContainsFunc(archive.guards().Rules, func(a Guard) bool { return a.Rule == g.Rule }) {
+		if g.rule != nil && archive != nil && g.Rule != archive.Rule &&
+			!slices.ContainsFunc(archive.guards().Rules, func(a Guard) bool { return a.Rule == g.Rule }) {
 			rules = append(rules, g.rule)
 		}
 	}
@@ -128,7 +129,8 @@ func ClosedArchiveError(id string) error {
 // CheckMembers refuses a caller's events that would reach a hidden member through its archive, or separate the
 // rule or erasure of a member from the archive's bytes.
 func (k *KB) CheckMembers(events []Event) error {
-	if k.Documents.members == nil && !slices.ContainsFunc(events, func(e Event) bool { return ArchiveOf(originIn(e)) != "" }) {
+	if k.Documents.members == nil &&
+		!slices.ContainsFunc(events, func(e Event) bool { return ArchiveOf(originIn(e)) != "" }) {
 		return nil
 	}
 	changes := changesOf(events)
@@ -147,7 +149,10 @@ func (k *KB) CheckMembers(events []Event) error {
 		d := k.Document(id)
 		_, updated := e.(*DocumentUpdated)
 		if origin := originIn(e); (updated || origin != "") && ArchiveOf(origin) != d.Archive() && !k.Importing() {
-			return apierror.InvalidField("origin", "cannot add a document to an archive or take it out; origins that start with "+memberScheme+" are reserved")
+			return apierror.InvalidField(
+				"origin",
+				"cannot add a document to an archive or take it out; origins that start with "+memberScheme+" are reserved",
+			)
 		}
 		switch archive := k.Document(d.Archive()); {
 		case archive == nil:
@@ -176,7 +181,8 @@ func (k *KB) cancelForExpiry(events []Event) (cancels []Event) {
 	for _, e := range events {
 		if e, ok := e.(*DocumentDeleteRequested); ok && e.Expired {
 			archive := k.Document(k.Document(e.ID).Archive())
-			if archive != nil && archive.State.Pending() && !slices.ContainsFunc(cancels, func(c Event) bool { return Subject(c) == archive.ID }) {
+			if archive != nil && archive.State.Pending() &&
+				!slices.ContainsFunc(cancels, func(c Event) bool { return Subject(c) == archive.ID }) {
 				cancels = append(cancels, &DocumentCancelled{ID: archive.ID, Version: archive.Version})
 			}
 		}
@@ -195,7 +201,8 @@ func (k *KB) eraseFromArchive(member *Document) []string {
 	if hasText := d.Live != nil && d.Live.Chunks > 0 && d.Live.Blob == d.Source.Blob; d.State.Pending() || hasText {
 		keep = d.Source.Blob
 	} else {
-		d.Source.Blob, d.Source.Size, d.Refetch, d.Kept = "", 0, false, false // the hash stays, so that the same file is not added again
+		// the hash stays, so that the same file is not added again
+		d.Source.Blob, d.Source.Size, d.Refetch, d.Kept = "", 0, false, false
 	}
 	withoutSource := func(l *Live, input *Input) (*Live, *Input) {
 		if l == nil || l.Chunks > 0 || keep != "" && l.Blob == keep {
@@ -226,5 +233,6 @@ func (s Source) Erased() bool { return s.Blob == "" && s.SHA256 != "" }
 
 // ErasedSourceError refuses to read an archive whose bytes were erased.
 func ErasedSourceError(d *Document) error {
-	return stateError(d, "has no source, because the archive was erased with a member that was deleted; add it again without that file")
+	return stateError(d,
+		"has no source, because the archive was erased with a member that was deleted; add it again without that file")
 }

@@ -15,13 +15,22 @@ func (f ruleFixture) expandFiles(files ...string) {
 	var members []Member
 	paths := make(map[string]bool)
 	for file := range slices.Chunk(files, 2) {
-		members, paths[file[0]] = append(members, Member{Path: file[0], ID: file[0], Source: Source{Blob: file[0] + file[1], SHA256: file[1]}}), true
+		members, paths[file[0]] = append(
+			members,
+			Member{Path: file[0], ID: file[0], Source: Source{Blob: file[0] + file[1], SHA256: file[1]}},
+		), true
 	}
 	f.cascade(f.AddMembers(d.ID, d.Version, d.Source.Blob, members, func(r AddRequest) AddRequest {
 		r.Limits, r.Format = ruleRequest("", nil).Limits, FormatNewest
 		return r
 	}))
-	f.cascade(append(f.Documents.DropMembers(d.ID, paths), &DocumentIndexed{ID: d.ID, Version: d.Version, Attempt: d.Source.Blob}), nil)
+	f.cascade(
+		append(
+			f.Documents.DropMembers(d.ID, paths),
+			&DocumentIndexed{ID: d.ID, Version: d.Version, Attempt: d.Source.Blob},
+		),
+		nil,
+	)
 	for path := range paths {
 		if f.Document(path).State.Pending() {
 			f.finish(path, 1)
@@ -114,7 +123,12 @@ func TestADeletedMemberIsErasedFromEveryVersionOfItsArchive_M4_I3(t *testing.T) 
 	f.put("export", "zip2", nil, nil)
 	f.expandFiles("a", "4", "b", "2", "c", "3")
 	f.put("export", "zip3", nil, nil)
-	if err := f.CheckMembers([]Event{&DocumentDeleteRequested{ID: "b"}}); !apierror.Is(err, apierror.ReasonDocumentState) {
+	if err := f.CheckMembers(
+		[]Event{&DocumentDeleteRequested{ID: "b"}},
+	); !apierror.Is(
+		err,
+		apierror.ReasonDocumentState,
+	) {
 		t.Errorf("deleting a member during an expansion: %v", err)
 	}
 	f.expandFiles("a", "4", "b", "2")
@@ -124,7 +138,11 @@ func TestADeletedMemberIsErasedFromEveryVersionOfItsArchive_M4_I3(t *testing.T) 
 	}
 	f.cascade(f.DeleteDocument("b"))
 	wantErased("b", "b2", "zip3")
-	if _, err := f.Reprocess("export", nil); !apierror.Is(err, apierror.ReasonDocumentState) || f.Document("export").Stored() != 0 {
+	if _, err := f.Reprocess(
+		"export",
+		nil,
+	); !apierror.Is(err, apierror.ReasonDocumentState) ||
+		f.Document("export").Stored() != 0 {
 		t.Errorf("reprocessing the archive: %v", err)
 	}
 	if f.put("export", "zip3", nil, nil); f.Document("export").Version != 3 {

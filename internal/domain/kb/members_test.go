@@ -63,8 +63,12 @@ func TestMembersFollowTheirArchive_K4_INV17(t *testing.T) {
 
 	f.cascade(f.EditMetadata("b", MetadataEdit{Set: map[string]string{"note": "n"}}))
 	f.cascade(f.UpdateDocument(UpdateRequest{ID: "b", Paths: []string{"access"}, Access: &AccessRule{ID: "own"}}))
-	f.cascade(f.UpdateDocument(UpdateRequest{ID: "export", Paths: []string{"access", "metadata"}, Access: &AccessRule{ID: "board"},
-		Description: Description{Metadata: map[string]string{"team": "b"}}}))
+	f.cascade(f.UpdateDocument(UpdateRequest{
+		ID:          "export",
+		Paths:       []string{"access", "metadata"},
+		Access:      &AccessRule{ID: "board"},
+		Description: Description{Metadata: map[string]string{"team": "b"}},
+	}))
 	f.wantDocuments("export:board:map[team:b] c::map[] a:board:map[team:b] b:own:map[note:n team:b]")
 
 	events, _, err := f.DeleteDocuments([]string{"a", "export"})
@@ -78,10 +82,19 @@ func TestARefusedMemberIsNamed_K4(t *testing.T) {
 	f := newRuleFixture(t)
 	f.add("export", nil)
 	err := f.expand(func(r *AddRequest) { r.Limits.DocumentsPerKB = 2 }, "a", "b")
-	if e, ok := errors.AsType[*apierror.Error](err); !ok || e.Reason != apierror.ReasonDocumentLimit || !strings.Contains(e.Message, `"b"`) {
+	if e, ok := errors.AsType[*apierror.Error](
+		err,
+	); !ok || e.Reason != apierror.ReasonDocumentLimit ||
+		!strings.Contains(e.Message, `"b"`) {
 		t.Errorf("past the limit: %v", err)
 	}
-	if err := f.expand(func(r *AddRequest) { r.Format = FormatSecond }, "a"); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
+	if err := f.expand(
+		func(r *AddRequest) { r.Format = FormatSecond },
+		"a",
+	); !apierror.Is(
+		err,
+		apierror.ReasonUpgradeUnfinished,
+	) {
 		t.Errorf("during an upgrade: %v", err)
 	}
 	f.wantDocuments("export::map[]")
@@ -102,7 +115,11 @@ func TestFrontMatterIsMetadataUnderItsOwnKeys_K4(t *testing.T) {
 	f := newRuleFixture(t)
 	f.add("a", nil)
 	f.apply(f.Documents.SetFrontMatter("a", FrontMatter{Texts: map[string]string{"team": "x", "tags": "y"}}), nil)
-	f.apply(f.UpdateDocument(UpdateRequest{ID: "a", Paths: []string{"metadata"}, Description: Description{Metadata: map[string]string{"team": "a"}}}))
+	f.apply(f.UpdateDocument(UpdateRequest{
+		ID:          "a",
+		Paths:       []string{"metadata"},
+		Description: Description{Metadata: map[string]string{"team": "a"}},
+	}))
 	f.wantDocuments("a::map[front_matter.tags:y front_matter.team:x team:a]")
 	f.apply(f.Documents.SetFrontMatter("a", FrontMatter{Texts: map[string]string{"tags": "z"}}), nil)
 	f.wantDocuments("a::map[front_matter.tags:z team:a]")
@@ -110,7 +127,10 @@ func TestFrontMatterIsMetadataUnderItsOwnKeys_K4(t *testing.T) {
 		Literals: map[string]string{"tags": `["x","y"]`, "due": "2025-03-14"}}), nil)
 	f.apply(f.UpdateDocument(UpdateRequest{ID: "a", Paths: []string{"metadata"}}))
 	f.wantDocuments(`a::map[front_matter.due:2025-03-14T00:00:00Z front_matter.tags:["x","y"]]`)
-	if types := f.Document("a").Types; types["front_matter.tags"] != ValueList || types["front_matter.due"] != ValueTime {
+	if types := f.Document(
+		"a",
+	).Types; types["front_matter.tags"] != ValueList ||
+		types["front_matter.due"] != ValueTime {
 		t.Errorf("the types are %v", types)
 	}
 }

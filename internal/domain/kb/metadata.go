@@ -53,7 +53,15 @@ type Description struct {
 
 // description returns the document's user-settable fields.
 func (d *Document) description() Description {
-	return Description{Name: d.Name, Origin: d.Origin, Metadata: d.Metadata, Types: d.Types, ExpireAt: d.ExpireAt, Date: d.Date, Batch: d.Batch}
+	return Description{
+		Name:     d.Name,
+		Origin:   d.Origin,
+		Metadata: d.Metadata,
+		Types:    d.Types,
+		ExpireAt: d.ExpireAt,
+		Date:     d.Date,
+		Batch:    d.Batch,
+	}
 }
 
 // same reports whether all fields are equal, including origin and batch.

@@ -16,7 +16,9 @@ const (
 // Errors of [ParseNumber]. Each continues a sentence whose subject is the text.
 var (
 	ErrNotNumber     = errors.New("is not a decimal number")
-	ErrInexactNumber = errors.New("cannot be stored exactly: a number must fit a 64-bit integer or a double; round it, or store it as a string")
+	ErrInexactNumber = errors.New(
+		"cannot be stored exactly: a number must fit a 64-bit integer or a double; round it, or store it as a string",
+	)
 )
 
 // ParseNumber returns the stored text of a decimal number. It accepts signed and unsigned 64-bit
@@ -65,7 +67,11 @@ func NumberOf(text string) (Number, bool) {
 
 // Compare returns -1, 0 or +1. Integers of any length compare exactly, and fractions as doubles.
 func (n Number) Compare(o Number) int {
-	if order := cmp.Compare(n.nearest, o.nearest); order != 0 || n.text == o.text || n.nearest != math.Trunc(n.nearest) {
+	if order := cmp.Compare(
+		n.nearest,
+		o.nearest,
+	); order != 0 || n.text == o.text ||
+		n.nearest != math.Trunc(n.nearest) {
 		return order
 	}
 	a, okA := parseDecimal(n.text)

@@ -70,7 +70,8 @@ func (ds *Documents) Start(id, attempt string) ([]Event, error) {
 	}
 	if d.Running && d.Crashes+1 >= MaxCrashes {
 		return []Event{&DocumentFailed{ID: id, Version: d.Version, Error: DocumentError{
-			Reason: ReasonQuarantined, Stage: stageOf(d.State),
+			Reason:  ReasonQuarantined,
+			Stage:   stageOf(d.State),
 			Message: "the server stopped each time it processed this document; reprocess it to try again",
 		}}}, nil
 	}
@@ -103,7 +104,8 @@ func stageOf(s DocumentState) string {
 // to. A paused or failed run is not active, although its attempt may be resumed.
 func (ds *Documents) currentRun(id string, version int64, attempt string, to DocumentState) (*Document, error) {
 	d := ds.get(id)
-	if ds.owner.phase != PhaseActive || d == nil || !d.Running || d.Version != version || d.Attempt != attempt || !CanMove(d.State, to) {
+	if ds.owner.phase != PhaseActive || d == nil || !d.Running || d.Version != version || d.Attempt != attempt ||
+		!CanMove(d.State, to) {
 		return nil, ErrStale
 	}
 	return d, nil
@@ -111,7 +113,13 @@ func (ds *Documents) currentRun(id string, version int64, attempt string, to Doc
 
 // Fetched decides the outcome of fetching a URL. The content may be unchanged from the previous
 // version, or may duplicate another document.
-func (ds *Documents) Fetched(id string, version int64, attempt string, source Source, mediaType, name string) ([]Event, error) {
+func (ds *Documents) Fetched(
+	id string,
+	version int64,
+	attempt string,
+	source Source,
+	mediaType, name string,
+) ([]Event, error) {
 	d, err := ds.currentRun(id, version, attempt, StateParsing)
 	if err != nil {
 		return nil, err
@@ -128,7 +136,9 @@ func (ds *Documents) Fetched(id string, version int64, attempt string, source So
 	if d.OnDuplicate == DuplicateFail {
 		if other := ds.firstWithBytes(source.SHA256, func(d *Document) bool { return d.ID != id }); other != nil {
 			return []Event{&DocumentFailed{ID: id, Version: version, Error: DocumentError{
-				Reason: ReasonDuplicate, Stage: "fetch", Message: "document " + other.ID + " has the same content",
+				Reason:  ReasonDuplicate,
+				Stage:   "fetch",
+				Message: "document " + other.ID + " has the same content",
 			}}}, nil
 		}
 	}
@@ -140,24 +150,49 @@ func (ds *Documents) Fetched(id string, version int64, attempt string, source So
 }
 
 // ChunksWritten decides that an attempt's chunks are durable.
-func (ds *Documents) ChunksWritten(id string, version int64, attempt string, chunks int, model string, c Content) ([]Event, error) {
+func (ds *Documents) ChunksWritten(
+	id string,
+	version int64,
+	attempt string,
+	chunks int,
+	model string,
+	c Content,
+) ([]Event, error) {
 	if _, err := ds.currentRun(id, version, attempt, StateEmbedding); err != nil {
 		return nil, err
 	}
-	return []Event{&DocumentChunked{ID: id, Version: version, Attempt: attempt, Chunks: chunks, Model: model, Content: c}}, nil
+	return []Event{
+		&DocumentChunked{ID: id, Version: version, Attempt: attempt, Chunks: chunks, Model: model, Content: c},
+	}, nil
 }
 
 // IndexWritten decides that an attempt is complete. Every chunk must be embedded.
-func (ds *Documents) IndexWritten(id string, version int64, attempt string, chunks, embedded int, model string, c Content) ([]Event, error) {
+func (ds *Documents) IndexWritten(
+	id string,
+	version int64,
+	attempt string,
+	chunks, embedded int,
+	model string,
+	c Content,
+) ([]Event, error) {
 	d, err := ds.currentRun(id, version, attempt, StateReady)
 	if err != nil {
 		return nil, err
 	}
 	if chunks != embedded || (d.Chunked > 0 && d.Chunked != chunks) {
-		return nil, apierror.Errorf(apierror.CodeInternal, apierror.ReasonInternal, "attempt %s has %d chunks, %d of them written and %d embedded",
-			attempt, chunks, d.Chunked, embedded)
+		return nil, apierror.Errorf(
+			apierror.CodeInternal,
+			apierror.ReasonInternal,
+			"attempt %s has %d chunks, %d of them written and %d embedded",
+			attempt,
+			chunks,
+			d.Chunked,
+			embedded,
+		)
 	}
-	return []Event{&DocumentIndexed{ID: id, Version: version, Attempt: attempt, Chunks: chunks, Model: model, Content: c}}, nil
+	return []Event{
+		&DocumentIndexed{ID: id, Version: version, Attempt: attempt, Chunks: chunks, Model: model, Content: c},
+	}, nil
 }
 
 // RunFailed decides whether a failed run is retried or fails the version. wait is the dependency's
@@ -176,7 +211,9 @@ func (ds *Documents) RunFailed(id string, version int64, attempt string, cause D
 	}
 	if cause.Retryable && failures < p.Attempts {
 		delay := max(p.Delay(failures, jitter), wait)
-		return []Event{&DocumentRetried{ID: id, Version: version, Error: cause, RetryAt: now.Add(delay), Progressed: progressed}}, nil
+		return []Event{
+			&DocumentRetried{ID: id, Version: version, Error: cause, RetryAt: now.Add(delay), Progressed: progressed},
+		}, nil
 	}
 	return []Event{&DocumentFailed{ID: id, Version: version, Error: cause}}, nil
 }

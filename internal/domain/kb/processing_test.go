@@ -40,7 +40,19 @@ func TestDefaultRetryWaitsAboutTwentyMinutesInAll_C4(t *testing.T) {
 	var waited time.Duration
 	for n := 1; ; n++ {
 		d := w.start("a")
-		w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Reason: "RATE", Retryable: true}, 0, w.now, 0, p, false))
+		w.do(
+			w.k.Documents.RunFailed(
+				"a",
+				d.Version,
+				d.Attempt,
+				kb.DocumentError{Reason: "RATE", Retryable: true},
+				0,
+				w.now,
+				0,
+				p,
+				false,
+			),
+		)
 		if d = w.k.Document("a"); d.State == kb.StateFailed {
 			if n != p.Attempts || d.Error.Reason != "RATE" || d.Runs != p.Attempts {
 				t.Errorf("failed after run %d of %d with %+v", n, p.Attempts, d.Error)
@@ -60,12 +72,25 @@ func TestDefaultRetryWaitsAboutTwentyMinutesInAll_C4(t *testing.T) {
 func TestRetryAfterWinsOverAShorterDelay_C4(t *testing.T) {
 	p := kb.RetryPolicy{Attempts: 5, Initial: 10 * time.Second, Max: time.Minute}
 	for wait, want := range map[time.Duration]time.Duration{
-		0: 10 * time.Second, 9 * time.Second: 10 * time.Second, 11 * time.Second: 11 * time.Second, time.Hour: time.Hour,
+		0:                10 * time.Second,
+		9 * time.Second:  10 * time.Second,
+		11 * time.Second: 11 * time.Second,
+		time.Hour:        time.Hour,
 	} {
 		w := active(t)
 		w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
 		d := w.start("a")
-		events, err := w.k.Documents.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Retryable: true}, wait, w.now, 0, p, false)
+		events, err := w.k.Documents.RunFailed(
+			"a",
+			d.Version,
+			d.Attempt,
+			kb.DocumentError{Retryable: true},
+			wait,
+			w.now,
+			0,
+			p,
+			false,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -136,7 +161,19 @@ func TestReportsOfARunThatIsNotCurrentAreDropped_C4(t *testing.T) {
 			w.do(w.k.Documents.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{}, 0, w.now, 0, patience, false))
 		},
 		"waiting for a retry": func(w *world, d *kb.Document) {
-			w.do(w.k.Documents.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience, false))
+			w.do(
+				w.k.Documents.RunFailed(
+					d.ID,
+					d.Version,
+					d.Attempt,
+					kb.DocumentError{Retryable: true},
+					0,
+					w.now,
+					0,
+					patience,
+					false,
+				),
+			)
 		},
 		"cancelled":  func(w *world, d *kb.Document) { w.do(w.k.Cancel(d.ID)) },
 		"deleted":    func(w *world, d *kb.Document) { w.do(w.k.DeleteDocument(d.ID)) },
@@ -163,7 +200,14 @@ func TestReportsOfARunThatIsNotCurrentAreDropped_C4(t *testing.T) {
 	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
 	d := w.start("a")
 	for report, call := range reports(w) {
-		if err := errors.Join(call("a", d.Version+1, d.Attempt), call("a", d.Version, "other"), call("b", d.Version, d.Attempt)); !errors.Is(err, kb.ErrStale) {
+		if err := errors.Join(
+			call("a", d.Version+1, d.Attempt),
+			call("a", d.Version, "other"),
+			call("b", d.Version, d.Attempt),
+		); !errors.Is(
+			err,
+			kb.ErrStale,
+		) {
 			t.Errorf("%s of another run: %v", report, err)
 		}
 		if err := call("a", d.Version, d.Attempt); err != nil {
@@ -180,9 +224,19 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 		t.Fatalf("a URL starts at %s", d.State)
 	}
 	first := d.Attempt
-	w.do(w.k.Documents.Fetched("page", d.Version, d.Attempt, kb.Source{Blob: "b", Size: 9, SHA256: "s"}, "text/html", "Page"))
+	w.do(
+		w.k.Documents.Fetched(
+			"page",
+			d.Version,
+			d.Attempt,
+			kb.Source{Blob: "b", Size: 9, SHA256: "s"},
+			"text/html",
+			"Page",
+		),
+	)
 	d = w.start("page")
-	if d.State != kb.StateParsing || d.Attempt == first || d.Crashes != 1 || d.MediaType != "text/html" || d.Name != "Page" {
+	if d.State != kb.StateParsing || d.Attempt == first || d.Crashes != 1 || d.MediaType != "text/html" ||
+		d.Name != "Page" {
 		t.Fatalf("after a crash with the bytes stored: %s", image(t, d))
 	}
 	w.do(w.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 0, "m", kb.Content{}))
@@ -199,13 +253,45 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 	if d = w.start("page"); d.State != kb.StateEmbedding || d.Attempt != written || d.Crashes != 2 || d.Chunked != 2 {
 		t.Fatalf("after a pause with the chunks written: %s", image(t, d))
 	}
-	if _, err := w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 2, 1, "m", kb.Content{}); !apierror.Is(err, apierror.ReasonInternal) {
+	if _, err := w.k.Documents.IndexWritten(
+		"page",
+		d.Version,
+		d.Attempt,
+		2,
+		1,
+		"m",
+		kb.Content{},
+	); !apierror.Is(
+		err,
+		apierror.ReasonInternal,
+	) {
 		t.Errorf("committed with one of two embeddings: %v", err)
 	}
-	if _, err := w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 1, 1, "m", kb.Content{}); !apierror.Is(err, apierror.ReasonInternal) {
+	if _, err := w.k.Documents.IndexWritten(
+		"page",
+		d.Version,
+		d.Attempt,
+		1,
+		1,
+		"m",
+		kb.Content{},
+	); !apierror.Is(
+		err,
+		apierror.ReasonInternal,
+	) {
 		t.Errorf("committed one of two written chunks: %v", err)
 	}
-	if _, err := w.k.Documents.Fetched("page", d.Version, d.Attempt, kb.Source{Blob: "c"}, "", ""); !errors.Is(err, kb.ErrStale) {
+	if _, err := w.k.Documents.Fetched(
+		"page",
+		d.Version,
+		d.Attempt,
+		kb.Source{Blob: "c"},
+		"",
+		"",
+	); !errors.Is(
+		err,
+		kb.ErrStale,
+	) {
 		t.Errorf("went back from EMBEDDING to PARSING: %v", err)
 	}
 	w.do(w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 2, 2, "m", kb.Content{}))
@@ -221,7 +307,8 @@ func TestADocumentThatTakesTheProcessDownIsQuarantinedAndCanBeTriedAgain_C4(t *t
 	}
 	w.do(w.k.Documents.Start("bomb", "one too many"))
 	d := w.k.Document("bomb")
-	if d.State != kb.StateFailed || d.Error.Reason != kb.ReasonQuarantined || d.Error.Stage != "parse" || d.Runs != kb.MaxCrashes {
+	if d.State != kb.StateFailed || d.Error.Reason != kb.ReasonQuarantined || d.Error.Stage != "parse" ||
+		d.Runs != kb.MaxCrashes {
 		t.Fatalf("after %d crashes: %s", kb.MaxCrashes, image(t, d))
 	}
 	w.do(w.k.Reprocess("bomb", nil))

@@ -12,9 +12,18 @@ import (
 )
 
 func someReceipt() kb.Receipt {
-	return kb.Receipt{Name: kb.ReceiptPrefix + kb.ReceiptID("acme", "u", "d", 7), Target: "knowledgeBases/k/documents/d", UID: "u", Tenant: "acme",
-		RequestedBy: "olga", RequestTime: epoch, CompleteTime: epoch, Reason: kb.ErasedByRequest, Node: "n1",
-		Counts: kb.ErasureCounts{Documents: 1, Chunks: 2, Vectors: 3, Blobs: 4}}
+	return kb.Receipt{
+		Name:         kb.ReceiptPrefix + kb.ReceiptID("acme", "u", "d", 7),
+		Target:       "knowledgeBases/k/documents/d",
+		UID:          "u",
+		Tenant:       "acme",
+		RequestedBy:  "olga",
+		RequestTime:  epoch,
+		CompleteTime: epoch,
+		Reason:       kb.ErasedByRequest,
+		Node:         "n1",
+		Counts:       kb.ErasureCounts{Documents: 1, Chunks: 2, Vectors: 3, Blobs: 4},
+	}
 }
 
 func seal(f failer, seed byte, r kb.Receipt) (sealed []byte, public ed25519.PublicKey) {
@@ -69,7 +78,11 @@ func TestAReceiptCannotBeForged_I3(t *testing.T) {
 func FuzzReceipt(f *testing.F) {
 	sealed, public := seal(f, 1, someReceipt())
 	f.Add(sealed)
-	f.Add([]byte(`{"payloadType":"application/vnd.granary.erasure-receipt.v1+json","payload":"e30=","signatures":[{"keyid":"","sig":""}]}`))
+	f.Add(
+		[]byte(
+			`{"payloadType":"application/vnd.granary.erasure-receipt.v1+json","payload":"e30=","signatures":[{"keyid":"","sig":""}]}`,
+		),
+	)
 	text := string(sealed) // names and values twice, in capitals, and what comes after
 	for _, other := range []string{text + text, text + " {", strings.Replace(text, `"payload":`, `"payload":"e30=","payload":`, 1),
 		strings.Replace(text, `"payload"`, `"PAYLOAD"`, 1), strings.Replace(text, `"signatures":[`, `"signatures":[{},`, 1)} {

@@ -9,8 +9,10 @@ import "cmp"
 // refetches reports whether the next version of d starts with the stored bytes. A version with
 // other bytes or other processing settings starts from scratch.
 func (d *Document) refetches(r AddRequest) bool {
-	return r.Source.Blob == "" && r.Source.URL != "" && r.Source.URL == d.Source.URL && d.Source.Blob != "" && r.OnDuplicate != DuplicateNewVersion &&
-		(r.MediaType == "" || r.MediaType == d.MediaType) && (r.Chunking == nil || r.Chunking.Equal(d.Chunking))
+	return r.Source.Blob == "" && r.Source.URL != "" && r.Source.URL == d.Source.URL && d.Source.Blob != "" &&
+		r.OnDuplicate != DuplicateNewVersion &&
+		(r.MediaType == "" || r.MediaType == d.MediaType) &&
+		(r.Chunking == nil || r.Chunking.Equal(d.Chunking))
 }
 
 // refetch makes version e start with the stored source of d.

@@ -24,7 +24,19 @@ func pageIn(w *world, state kb.DocumentState, content string) *kb.Document {
 	case kb.StateReady:
 		w.do(w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
 	case kb.StateFailed:
-		w.do(w.k.Documents.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry(), false))
+		w.do(
+			w.k.Documents.RunFailed(
+				"page",
+				d.Version,
+				d.Attempt,
+				kb.DocumentError{Reason: "MALFORMED"},
+				0,
+				w.now,
+				0,
+				kb.DefaultRetry(),
+				false,
+			),
+		)
 	}
 	return w.k.Document("page")
 }
@@ -61,7 +73,8 @@ func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
 			w := active(t)
 			before := pageIn(w, c.state, "x")
 			d := fetchAgain(w, c.content, c.dup)
-			if d.State != c.want || d.Version != 2 || d.Source.SHA256 != "sha-"+c.content || d.Unchanged != (c.want == kb.StateReady) {
+			if d.State != c.want || d.Version != 2 || d.Source.SHA256 != "sha-"+c.content ||
+				d.Unchanged != (c.want == kb.StateReady) {
 				t.Errorf("it became %s", image(t, d))
 			}
 			if c.content == "x" && before.Source.Blob != "" && c.dup == 0 && d.Source.Blob != before.Source.Blob {
@@ -84,7 +97,19 @@ func TestASiteThatWasAwayCostsNoProcessing_K1(t *testing.T) {
 	ready := pageIn(w, kb.StateReady, "x")
 	w.add(kb.AddRequest{Source: kb.Source{URL: pageURL}})
 	d := w.start("page")
-	w.do(w.k.Documents.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "HTTP_STATUS"}, 0, w.now, 0, kb.DefaultRetry(), false))
+	w.do(
+		w.k.Documents.RunFailed(
+			"page",
+			d.Version,
+			d.Attempt,
+			kb.DocumentError{Reason: "HTTP_STATUS"},
+			0,
+			w.now,
+			0,
+			kb.DefaultRetry(),
+			false,
+		),
+	)
 	d = w.k.Document("page")
 	if d.State != kb.StateFailed || d.Live != ready.Live || d.Source.Blob != ready.Source.Blob {
 		t.Fatalf("while it is away: %s", image(t, d))

@@ -152,7 +152,8 @@ func (ds *Documents) trackExpiry(old, now *Document) {
 		return
 	}
 	was, is := ds.retention.expiryOf(basisOf(old)), ds.retention.expiryOf(basisOf(now))
-	if next := ds.nextExpiry; next != nil && !was.Equal(is) && (was.Equal(*next) && !was.IsZero() || !Earliest(*next, is).Equal(*next)) {
+	if next := ds.nextExpiry; next != nil && !was.Equal(is) &&
+		(was.Equal(*next) && !was.IsZero() || !Earliest(*next, is).Equal(*next)) {
 		ds.nextExpiry = nil
 	}
 }
@@ -193,7 +194,8 @@ func (b expiryBasis) min(o expiryBasis) expiryBasis {
 }
 
 func (b expiryBasis) equal(o expiryBasis) bool {
-	return b.valid == o.valid && b.created.Equal(o.created) && b.versionAt.Equal(o.versionAt) && b.expireAt.Equal(o.expireAt)
+	return b.valid == o.valid && b.created.Equal(o.created) && b.versionAt.Equal(o.versionAt) &&
+		b.expireAt.Equal(o.expireAt)
 }
 
 // updateEarliest keeps p.earliest exact after old changed to now. It reads the other documents only if
@@ -205,8 +207,9 @@ func (p *page) updateEarliest(old, now *Document) {
 	was, is := basisOf(old), basisOf(now)
 	bound := p.earliest.min(is)
 	lost := func(was, is, earliest time.Time) bool { return was.Equal(earliest) && !is.Equal(earliest) }
-	if !was.valid || !lost(was.created, is.created, bound.created) && !lost(was.versionAt, is.versionAt, bound.versionAt) &&
-		!lost(was.expireAt, is.expireAt, bound.expireAt) {
+	if !was.valid ||
+		!lost(was.created, is.created, bound.created) && !lost(was.versionAt, is.versionAt, bound.versionAt) &&
+			!lost(was.expireAt, is.expireAt, bound.expireAt) {
 		p.earliest = bound
 		return
 	}

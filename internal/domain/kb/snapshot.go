@@ -64,10 +64,37 @@ func (im image) encode() ([]byte, error) { return json.Marshal(im) }
 
 // image returns the state without its documents.
 func (k *KB) image() image {
-	im := image{Format: imageFormat, Phase: k.phase, UID: k.uid, DisplayName: k.name, Description: k.descr,
-		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.Documents.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
-		Created: k.created, Updated: k.updated, Origins: true, Guards: true, Sites: k.Connectors.list, Filling: k.initialLoad, Feedback: k.Evaluation.feedback,
-		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.Evaluation.tests, Remarks: k.Evaluation.remarks, Changed: k.changed, Keeping: k.Versions.retention}
+	im := image{
+		Format:        imageFormat,
+		Phase:         k.phase,
+		UID:           k.uid,
+		DisplayName:   k.name,
+		Description:   k.descr,
+		Config:        k.config,
+		ConfigVersion: k.configVersion,
+		Workspace:     k.workspace,
+		Retention:     k.Documents.retention,
+		Listed:        k.listed,
+		Revision:      k.revision,
+		FirstSeq:      k.firstSeq,
+		Importing:     k.importing,
+		Model:         k.Model(),
+		Erasure:       k.erasure,
+		Created:       k.created,
+		Updated:       k.updated,
+		Origins:       true,
+		Guards:        true,
+		Sites:         k.Connectors.list,
+		Filling:       k.initialLoad,
+		Feedback:      k.Evaluation.feedback,
+		Labels:        k.labels,
+		Idle:          k.idle,
+		IdleFrom:      k.idleFrom,
+		Tests:         k.Evaluation.tests,
+		Remarks:       k.Evaluation.remarks,
+		Changed:       k.changed,
+		Keeping:       k.Versions.retention,
+	}
 	im.Access = k.Access.state.image()
 	if g := k.Generations.state; !g.isInitial() {
 		im.Generations = &g
@@ -110,7 +137,8 @@ func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, er
 	k.created, k.updated, k.changed, k.initialLoad = im.Created, im.Updated, im.Changed, im.Filling
 	k.Documents.retention, k.Connectors.list, k.Versions.retention = im.Retention, im.Sites, im.Keeping
 	k.Evaluation.feedback, k.Evaluation.tests, k.Evaluation.remarks = im.Feedback, im.Tests, im.Remarks
-	if k.Versions.retention.Oldest == 0 && im.Phase == PhaseActive { // earlier releases did not record when a version became searchable
+	if k.Versions.retention.Oldest == 0 &&
+		im.Phase == PhaseActive { // earlier releases did not record when a version became searchable
 		k.Versions.retention.Oldest = im.Revision
 	}
 	if im.Generations != nil {
@@ -133,7 +161,8 @@ func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, er
 func (k *KB) restoreDocuments(im *image) error {
 	last := int64(0)
 	for _, d := range im.Documents {
-		if d == nil || k.Document(d.ID) != nil || d.State == StateNone || d.State > StateDeleting || d.CreatedSeq <= last {
+		if d == nil || k.Document(d.ID) != nil || d.State == StateNone || d.State > StateDeleting ||
+			d.CreatedSeq <= last {
 			return fmt.Errorf("kb: snapshot of %q: its documents are not in order", k.id)
 		}
 		last = d.CreatedSeq
@@ -146,7 +175,8 @@ func (k *KB) restoreDocuments(im *image) error {
 		k.put(nil, d)
 	}
 	k.assumeInitialLoadDone()
-	k.outdated = !im.Guards && k.phase == PhaseActive && (k.Access.Policy().Revision > 0 || slices.ContainsFunc(im.Documents, mayLackGuards))
+	k.outdated = !im.Guards && k.phase == PhaseActive &&
+		(k.Access.Policy().Revision > 0 || slices.ContainsFunc(im.Documents, mayLackGuards))
 	return nil
 }
 

@@ -57,7 +57,12 @@ func readyKB(t testing.TB, docs int) *KB {
 	for i := range docs {
 		id := fmt.Sprintf("%036d", i)
 		events = append(events,
-			&DocumentAdded{ID: id, Version: 1, Name: "handbook.md", Source: Source{Blob: id, Size: 4096, SHA256: fmt.Sprintf("%064x", i)}},
+			&DocumentAdded{
+				ID:      id,
+				Version: 1,
+				Name:    "handbook.md",
+				Source:  Source{Blob: id, Size: 4096, SHA256: fmt.Sprintf("%064x", i)},
+			},
 			&DocumentStarted{ID: id, Version: 1, Attempt: id, Stage: StateParsing},
 			&DocumentChunked{ID: id, Version: 1, Attempt: id, Chunks: 5, Model: "m", Content: content},
 			&DocumentIndexed{ID: id, Version: 1, Attempt: id, Chunks: 5, Model: "m", Content: content})
@@ -73,7 +78,10 @@ func readyKB(t testing.TB, docs int) *KB {
 func TestINV12_APackedSnapshotKeepsEveryField(t *testing.T) {
 	full := new(Document)
 	fillFields(reflect.ValueOf(full).Elem(), new(0), 0)
-	im := image{UID: "u", Documents: []*Document{full, {}, {Live: &Live{}}, readyKB(t, 1).Documents.table.pages[0].open[0]}}
+	im := image{
+		UID:       "u",
+		Documents: []*Document{full, {}, {Live: &Live{}}, readyKB(t, 1).Documents.table.pages[0].open[0]},
+	}
 	want := string(encoded(t, im.encode))
 	var back image
 	if err := back.decode(encoded(t, im.pack)); err != nil {

@@ -90,7 +90,12 @@ func (p *page) layout(c *recordCoder, docs []*Document, ac *Access) {
 	}
 	var last row
 	for i, r := range p.rows {
-		last = row{seq: last.seq + c.varint(r.seq-last.seq), at: uint32(c.varint(int64(r.at))), size: uint16(c.varint(int64(r.size))), group: uint16(c.varint(int64(r.group)))}
+		last = row{
+			seq:   last.seq + c.varint(r.seq-last.seq),
+			at:    uint32(c.varint(int64(r.at))),
+			size:  uint16(c.varint(int64(r.size))),
+			group: uint16(c.varint(int64(r.group))),
+		}
 		if !c.writing {
 			p.rows[i] = last
 		}

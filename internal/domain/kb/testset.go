@@ -146,7 +146,8 @@ func (ev *Evaluation) SetTestQuestions(questions []TestQuestion, archived bool) 
 			added++
 			q.ID = "q" + strconv.Itoa(added)
 		case at < 0:
-			return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTestQuestionNotFound, "Test question %q does not exist.", q.ID)
+			return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTestQuestionNotFound,
+				"Test question %q does not exist.", q.ID)
 		default:
 			known = set.Questions[at].Documents
 		}
@@ -180,13 +181,16 @@ func (ev *Evaluation) checkTestQuestion(field string, q TestQuestion, known []st
 
 func (s testSet) check() error {
 	if len(s.Questions) > MaxTestQuestions {
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonTestSetFull, "A knowledge base can have at most %d test questions. This request would bring the total to %d.", MaxTestQuestions, len(s.Questions))
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonTestSetFull,
+			"A knowledge base can have at most %d test questions. This request would bring the total to %d.",
+			MaxTestQuestions, len(s.Questions))
 	}
 	seen := make(map[string]bool, len(s.Questions))
 	for _, q := range s.Questions {
 		key := QuestionKey(q.Query)
 		if seen[key] {
-			return apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTestQuestionExists, "An identical test question already exists.")
+			return apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTestQuestionExists,
+				"An identical test question already exists.")
 		}
 		seen[key] = true
 	}
@@ -226,7 +230,9 @@ func (s testSet) find(id string) int {
 }
 
 func (s testSet) changed(e *TestQuestionsChanged) *testSet {
-	s.Questions = slices.DeleteFunc(slices.Clone(s.Questions), func(q TestQuestion) bool { return slices.Contains(e.Removed, q.ID) })
+	s.Questions = slices.DeleteFunc(slices.Clone(s.Questions), func(q TestQuestion) bool {
+		return slices.Contains(e.Removed, q.ID)
+	})
 	for _, q := range e.Set {
 		if at := s.find(q.ID); at >= 0 {
 			s.Questions[at] = q

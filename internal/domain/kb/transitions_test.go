@@ -23,7 +23,13 @@ var few = settings.Limits{DocumentsPerKB: 4, StorageBytes: 100}
 var patience = kb.RetryPolicy{Attempts: 3, Initial: time.Second, Max: time.Minute}
 
 // contents a random document has: hash and size.
-var contents = []kb.Source{{SHA256: "s1", Size: 1}, {SHA256: "s2", Size: 30}, {SHA256: "s3", Size: 40}, {SHA256: "s4", Size: 60}, {SHA256: "s0"}}
+var contents = []kb.Source{
+	{SHA256: "s1", Size: 1},
+	{SHA256: "s2", Size: 30},
+	{SHA256: "s3", Size: 40},
+	{SHA256: "s4", Size: 60},
+	{SHA256: "s0"},
+}
 
 var urls = []string{"https://a.example/x", "https://b.example/y"}
 
@@ -46,12 +52,41 @@ type machine struct {
 }
 
 // reached is what the sequences must have met to prove what the test says.
-var reached = []string{"kb.created", "kb.updated", "kb.delete_requested", "kb.deleted", "kb.registered", "document.added",
-	"document.started", "document.fetched", "document.chunked", "document.indexed", "document.paused", "document.retried",
-	"document.updated", "document.unchanged", "document.failed", "document.cancelled", "document.delete_requested", "document.deleted", kb.ReasonQuarantined,
-	apierror.ReasonDocumentDuplicate, apierror.ReasonDocumentLimit, apierror.ReasonStorageLimit, apierror.ReasonInternal, apierror.ReasonEtagMismatch,
-	"generation.begun", "generation.promoted", "generation.rolled_back", "generation.ended", "document.built", apierror.ReasonGenerationState,
-	"stale", "shared", "expired"}
+var reached = []string{
+	"kb.created",
+	"kb.updated",
+	"kb.delete_requested",
+	"kb.deleted",
+	"kb.registered",
+	"document.added",
+	"document.started",
+	"document.fetched",
+	"document.chunked",
+	"document.indexed",
+	"document.paused",
+	"document.retried",
+	"document.updated",
+	"document.unchanged",
+	"document.failed",
+	"document.cancelled",
+	"document.delete_requested",
+	"document.deleted",
+	kb.ReasonQuarantined,
+	apierror.ReasonDocumentDuplicate,
+	apierror.ReasonDocumentLimit,
+	apierror.ReasonStorageLimit,
+	apierror.ReasonInternal,
+	apierror.ReasonEtagMismatch,
+	"generation.begun",
+	"generation.promoted",
+	"generation.rolled_back",
+	"generation.ended",
+	"document.built",
+	apierror.ReasonGenerationState,
+	"stale",
+	"shared",
+	"expired",
+}
 
 func TestRandomCommandsKeepEveryInvariant_INV12_C1_C2_C4(t *testing.T) {
 	observed := make(map[string]int)
@@ -142,7 +177,10 @@ func (m *machine) try(t *rapid.T, command func(id string) ([]kb.Event, error)) {
 func (m *machine) create(t *rapid.T) {
 	top := rapid.IntRange(1, 100).Draw(t, "top_n")
 	was := m.k.Phase()
-	m.decided(m.k.Create(m.fresh("uid"), kb.Patch{DisplayName: "name", Config: settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}}}))
+	m.decided(m.k.Create(m.fresh("uid"), kb.Patch{
+		DisplayName: "name",
+		Config:      settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}},
+	}))
 	if was == kb.PhaseNone {
 		m.apply(&kb.Registered{})
 	}
@@ -150,11 +188,15 @@ func (m *machine) create(t *rapid.T) {
 
 func (m *machine) add(t *rapid.T) {
 	r := kb.AddRequest{
-		ID: rapid.SampledFrom([]string{"", "", "A", "B", "C"}).Draw(t, "id"), NewID: m.fresh("doc"), Limits: few,
+		ID:          rapid.SampledFrom([]string{"", "", "A", "B", "C"}).Draw(t, "id"),
+		NewID:       m.fresh("doc"),
+		Limits:      few,
 		OnDuplicate: kb.OnDuplicate(rapid.IntRange(0, 3).Draw(t, "on duplicate")),
 		Metadata:    rapid.SampledFrom([]map[string]string{nil, {}, {"k": "v"}}).Draw(t, "metadata"),
-		TTL:         rapid.SampledFrom([]time.Duration{0, 0, 0, 9 * time.Second, time.Hour}).Draw(t, "ttl"), Now: m.now,
-		Origin: rapid.SampledFrom(origins).Draw(t, "origin"), Name: rapid.SampledFrom([]string{"", "n"}).Draw(t, "name"),
+		TTL:         rapid.SampledFrom([]time.Duration{0, 0, 0, 9 * time.Second, time.Hour}).Draw(t, "ttl"),
+		Now:         m.now,
+		Origin:      rapid.SampledFrom(origins).Draw(t, "origin"),
+		Name:        rapid.SampledFrom([]string{"", "n"}).Draw(t, "name"),
 	}
 	if rapid.Bool().Draw(t, "by URL") {
 		r.Source.URL = rapid.SampledFrom(urls).Draw(t, "url")
@@ -189,7 +231,8 @@ func (m *machine) comingFrom(origin string) *kb.Document {
 // judgeMeant: a document is replaced or described anew only by who names it (K1).
 func (m *machine) judgeMeant(r kb.AddRequest, a kb.Addition, d *kb.Document) {
 	named := r.ID == d.ID || r.Origin != "" && r.Origin == d.Origin || r.Source.URL != "" && r.Source.URL == d.Origin
-	same := r.ID == "" && r.Origin == "" && r.Source.SHA256 != "" && r.Source.SHA256 == d.Source.SHA256 && r.Name == d.Name
+	same := r.ID == "" && r.Origin == "" && r.Source.SHA256 != "" && r.Source.SHA256 == d.Source.SHA256 &&
+		r.Name == d.Name
 	// An id that another origin has is extended by a hash, which still names the document after its origin is cleared.
 	sum := sha256.Sum256([]byte(r.Origin))
 	derived := d.Origin == "" && d.ID == fmt.Sprintf("%s-%x", r.ID, sum[:4])
@@ -218,21 +261,48 @@ func (m *machine) deleteMany(t *rapid.T) {
 func (m *machine) describe(t *rapid.T) {
 	d := m.pick(t)
 	m.decided(m.k.UpdateDocument(kb.UpdateRequest{
-		ID: d.ID, Revision: rapid.SampledFrom([]int64{0, 0, d.UpdatedSeq, 1}).Draw(t, "revision"),
-		Paths: rapid.SampledFrom([][]string{{"display_name"}, {"metadata"}, {"typed_metadata"}, {"expire_time"}, {"origin"}, {"origin"}, {"etag"}}).Draw(t, "paths"),
-		Description: kb.Description{Name: m.fresh("name"), Origin: rapid.SampledFrom(origins).Draw(t, "origin"),
-			Metadata: map[string]string{"k": "7"}, Types: kb.ValueTypes{"k": kb.ValueNumber}, ExpireAt: m.now.Add(time.Minute)},
+		ID:       d.ID,
+		Revision: rapid.SampledFrom([]int64{0, 0, d.UpdatedSeq, 1}).Draw(t, "revision"),
+		Paths: rapid.SampledFrom(
+			[][]string{
+				{"display_name"},
+				{"metadata"},
+				{"typed_metadata"},
+				{"expire_time"},
+				{"origin"},
+				{"origin"},
+				{"etag"},
+			},
+		).Draw(
+			t,
+			"paths",
+		),
+		Description: kb.Description{
+			Name:     m.fresh("name"),
+			Origin:   rapid.SampledFrom(origins).Draw(t, "origin"),
+			Metadata: map[string]string{"k": "7"},
+			Types:    kb.ValueTypes{"k": kb.ValueNumber},
+			ExpireAt: m.now.Add(time.Minute),
+		},
 		Now: m.now,
 	}))
 }
 
 // addAgain adds a page that was fetched once more, and often finds it unchanged.
 func (m *machine) addAgain(t *rapid.T) {
-	d := m.pickOf(t, slices.DeleteFunc(slices.Collect(m.k.Documents.All), func(d *kb.Document) bool { return d.Source.URL == "" }))
+	d := m.pickOf(t, slices.DeleteFunc(slices.Collect(m.k.Documents.All), func(d *kb.Document) bool {
+		return d.Source.URL == ""
+	}))
 	if rapid.Bool().Draw(t, "finished") {
 		m.finish(d.ID)
 	}
-	a, err := m.k.Add(kb.AddRequest{ID: d.ID, NewID: m.fresh("doc"), Source: kb.Source{URL: firstOf(d.Source.URL, urls[0])}, Limits: few, Now: m.now})
+	a, err := m.k.Add(kb.AddRequest{
+		ID:     d.ID,
+		NewID:  m.fresh("doc"),
+		Source: kb.Source{URL: firstOf(d.Source.URL, urls[0])},
+		Limits: few,
+		Now:    m.now,
+	})
 	if m.decided(a.Events, err); err != nil {
 		return
 	}
@@ -241,7 +311,16 @@ func (m *machine) addAgain(t *rapid.T) {
 	}
 	m.run(d)
 	if d = m.k.Document(a.ID); d.Running {
-		m.decided(m.k.Documents.Fetched(d.ID, d.Version, d.Attempt, kb.Source{SHA256: d.Source.SHA256, Blob: m.fresh("blob")}, "", ""))
+		m.decided(
+			m.k.Documents.Fetched(
+				d.ID,
+				d.Version,
+				d.Attempt,
+				kb.Source{SHA256: d.Source.SHA256, Blob: m.fresh("blob")},
+				"",
+				"",
+			),
+		)
 	}
 }
 
@@ -255,11 +334,30 @@ func (m *machine) finish(id string) {
 		case !d.Running:
 			m.run(d)
 		case d.State == kb.StateFetching:
-			m.decided(m.k.Documents.Fetched(id, d.Version, d.Attempt, kb.Source{SHA256: "s0", Blob: m.fresh("blob")}, "text/html", "page"))
+			m.decided(
+				m.k.Documents.Fetched(
+					id,
+					d.Version,
+					d.Attempt,
+					kb.Source{SHA256: "s0", Blob: m.fresh("blob")},
+					"text/html",
+					"page",
+				),
+			)
 		case d.Chunked == 0:
 			m.decided(m.k.Documents.ChunksWritten(id, d.Version, d.Attempt, 2, "m", kb.Content{Pages: 1}))
 		default:
-			m.decided(m.k.Documents.IndexWritten(id, d.Version, d.Attempt, d.Chunked, d.Chunked, "m", kb.Content{Language: "en"}))
+			m.decided(
+				m.k.Documents.IndexWritten(
+					id,
+					d.Version,
+					d.Attempt,
+					d.Chunked,
+					d.Chunked,
+					"m",
+					kb.Content{Language: "en"},
+				),
+			)
 		}
 	}
 }
@@ -316,9 +414,28 @@ func (m *machine) advance(t *rapid.T) {
 	case d.Running && d.State == kb.StateFetching:
 		m.fetched(t)
 	case d.Running && d.State == kb.StateParsing && d.Chunked == 0:
-		m.decided(m.k.Documents.ChunksWritten(d.ID, d.Version, d.Attempt, rapid.IntRange(0, 3).Draw(t, "chunks"), "m", kb.Content{Pages: 1}))
+		m.decided(
+			m.k.Documents.ChunksWritten(
+				d.ID,
+				d.Version,
+				d.Attempt,
+				rapid.IntRange(0, 3).Draw(t, "chunks"),
+				"m",
+				kb.Content{Pages: 1},
+			),
+		)
 	case d.Running:
-		m.decided(m.k.Documents.IndexWritten(d.ID, d.Version, d.Attempt, d.Chunked, d.Chunked, "m", kb.Content{Language: "en"}))
+		m.decided(
+			m.k.Documents.IndexWritten(
+				d.ID,
+				d.Version,
+				d.Attempt,
+				d.Chunked,
+				d.Chunked,
+				"m",
+				kb.Content{Language: "en"},
+			),
+		)
 	default:
 		m.reprocess(t)
 	}
@@ -366,7 +483,14 @@ func (m *machine) fetched(t *rapid.T) {
 
 func (m *machine) chunksWritten(t *rapid.T) {
 	d, version, attempt, current := m.report(t)
-	events, err := m.k.Documents.ChunksWritten(d.ID, version, attempt, rapid.IntRange(0, 3).Draw(t, "chunks"), "m", kb.Content{Pages: 1})
+	events, err := m.k.Documents.ChunksWritten(
+		d.ID,
+		version,
+		attempt,
+		rapid.IntRange(0, 3).Draw(t, "chunks"),
+		"m",
+		kb.Content{Pages: 1},
+	)
 	m.reported(current, events, err)
 }
 
@@ -377,7 +501,15 @@ func (m *machine) indexWritten(t *rapid.T) {
 		chunks = rapid.IntRange(0, 3).Draw(t, "chunks")
 	}
 	missing := rapid.SampledFrom([]int{0, 0, 0, 0, 1}).Draw(t, "missing")
-	events, err := m.k.Documents.IndexWritten(d.ID, version, attempt, chunks, chunks-missing, "m", kb.Content{Warnings: []string{"w"}})
+	events, err := m.k.Documents.IndexWritten(
+		d.ID,
+		version,
+		attempt,
+		chunks,
+		chunks-missing,
+		"m",
+		kb.Content{Warnings: []string{"w"}},
+	)
 	if err == nil && (missing > 0 || d.Chunked > 0 && d.Chunked != chunks) {
 		m.Fatalf("committed %d chunks: %d written, %d embedded", chunks, d.Chunked, chunks-missing)
 	}
@@ -386,14 +518,20 @@ func (m *machine) indexWritten(t *rapid.T) {
 
 func (m *machine) runFailed(t *rapid.T) {
 	d, version, attempt, current := m.report(t)
-	cause := kb.DocumentError{Reason: "OOPS", Message: "oops", Stage: "parse", Retryable: rapid.Bool().Draw(t, "retryable")}
+	cause := kb.DocumentError{
+		Reason:    "OOPS",
+		Message:   "oops",
+		Stage:     "parse",
+		Retryable: rapid.Bool().Draw(t, "retryable"),
+	}
 	wait := time.Duration(rapid.IntRange(0, 90).Draw(t, "wait")) * time.Second
 	jitter := rapid.Float64Range(0, 0.99).Draw(t, "jitter")
 	events, err := m.k.Documents.RunFailed(d.ID, version, attempt, cause, wait, m.now, jitter, patience, false)
 	if err == nil {
 		_, again := events[0].(*kb.DocumentRetried)
 		if again != (cause.Retryable && d.Failures+1 < patience.Attempts) {
-			m.Fatalf("failure %d of %d, retryable %v: %s", d.Failures+1, patience.Attempts, cause.Retryable, events[0].Type())
+			m.Fatalf("failure %d of %d, retryable %v: %s",
+				d.Failures+1, patience.Attempts, cause.Retryable, events[0].Type())
 		}
 	}
 	m.reported(current, events, err)
@@ -401,7 +539,12 @@ func (m *machine) runFailed(t *rapid.T) {
 
 func (m *machine) reprocess(t *rapid.T) {
 	target := 50
-	m.decided(m.k.Reprocess(m.pick(t).ID, rapid.SampledFrom([]*settings.ChunkingConfig{nil, {TargetWords: &target}}).Draw(t, "chunking")))
+	m.decided(
+		m.k.Reprocess(
+			m.pick(t).ID,
+			rapid.SampledFrom([]*settings.ChunkingConfig{nil, {TargetWords: &target}}).Draw(t, "chunking"),
+		),
+	)
 }
 
 func (m *machine) documentDeleted(t *rapid.T) {
@@ -417,11 +560,22 @@ func (m *machine) documentDeleted(t *rapid.T) {
 func (m *machine) update(t *rapid.T) {
 	top := rapid.IntRange(1, 100).Draw(t, "top_n")
 	etag := rapid.SampledFrom([]string{"", m.k.Etag(), "old"}).Draw(t, "etag")
-	path := rapid.SampledFrom([]string{"display_name", "config", "config.retrieval.top_n", "retention", "retention", "etag"}).Draw(t, "path")
+	path := rapid.SampledFrom(
+		[]string{"display_name", "config", "config.retrieval.top_n", "retention", "retention", "etag"},
+	).Draw(
+		t,
+		"path",
+	)
 	m.apply(m.k.Documents.Expire(m.now, 1000)...) // what is over is over, whatever the retention is next
-	m.decided(m.k.Update(etag, kb.Patch{DisplayName: m.fresh("name"), Config: settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}},
-		Retention: rapid.SampledFrom([]kb.Retention{{}, {MaxAge: 20 * time.Second}, {MaxAge: time.Minute, From: kb.FromLastVersion},
-			{MaxAge: time.Millisecond}}).Draw(t, "retention")}, []string{path}))
+	m.decided(m.k.Update(etag, kb.Patch{
+		DisplayName: m.fresh("name"),
+		Config:      settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}},
+		Retention: rapid.SampledFrom([]kb.Retention{{}, {MaxAge: 20 * time.Second}, {
+			MaxAge: time.Minute,
+			From:   kb.FromLastVersion,
+		},
+			{MaxAge: time.Millisecond}}).Draw(t, "retention"),
+	}, []string{path}))
 }
 
 // expire asks for the deletion of what is over by now, and of nothing else.

@@ -28,11 +28,13 @@ func (k *KB) UpdateDocument(r UpdateRequest) ([]Event, error) {
 		return nil, err
 	}
 	if r.Revision != 0 && r.Revision != d.UpdatedSeq {
-		return nil, apierror.Errorf(apierror.CodeAborted, apierror.ReasonEtagMismatch, "document %q was modified and is now at revision %d; read it again and retry", d.ID, d.UpdatedSeq).
+		return nil, apierror.Errorf(apierror.CodeAborted, apierror.ReasonEtagMismatch,
+			"document %q was modified and is now at revision %d; read it again and retry", d.ID, d.UpdatedSeq).
 			With("document", d.ID)
 	}
 	if len(r.Paths) == 0 {
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask must name at least one field")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
+			"update_mask must name at least one field")
 	}
 	is := d.description()
 	var events []Event
@@ -84,7 +86,8 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 		}
 		is.Origin = ""
 	default:
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
+			"update_mask: %q cannot be changed", path).With("path", path)
 	}
 	return nil
 }
@@ -134,10 +137,15 @@ func (k *KB) EditMetadata(id string, e MetadataEdit) ([]Event, error) {
 	maps.Copy(texts, e.Set)
 	maps.Copy(types, e.Types)
 	if len(texts) > MaxMetadata {
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "document %q would have more than %d metadata values", id, MaxMetadata).
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"document %q would have more than %d metadata values", id, MaxMetadata).
 			With("document", id)
 	}
-	return k.UpdateDocument(UpdateRequest{ID: id, Paths: []string{"typed_metadata"}, Description: Description{Metadata: texts, Types: types}})
+	return k.UpdateDocument(UpdateRequest{
+		ID:          id,
+		Paths:       []string{"typed_metadata"},
+		Description: Description{Metadata: texts, Types: types},
+	})
 }
 
 // DeleteDocuments decides the deletion of many documents at once; missing are those that

@@ -17,32 +17,84 @@ func TestUpdateDocumentChangesWhatItsMaskNamesAndNothingElse_K1(t *testing.T) {
 		to    kb.Description
 		want  kb.Description
 	}{
-		{[]string{"display_name"}, kb.Description{Name: "new"}, kb.Description{Name: "new", Origin: "o", Metadata: metadata, Types: types, ExpireAt: end}},
-		{[]string{"display_name"}, kb.Description{}, kb.Description{Origin: "o", Metadata: metadata, Types: types, ExpireAt: end}},
-		{[]string{"expire_time"}, kb.Description{Name: "new"}, kb.Description{Name: "n", Origin: "o", Metadata: metadata, Types: types}},
-		{[]string{"origin"}, kb.Description{Origin: "p"}, kb.Description{Name: "n", Origin: "p", Metadata: metadata, Types: types, ExpireAt: end}},
+		{[]string{"display_name"}, kb.Description{Name: "new"}, kb.Description{
+			Name:     "new",
+			Origin:   "o",
+			Metadata: metadata,
+			Types:    types,
+			ExpireAt: end,
+		}},
+		{[]string{"display_name"}, kb.Description{}, kb.Description{
+			Origin:   "o",
+			Metadata: metadata,
+			Types:    types,
+			ExpireAt: end,
+		}},
+		{[]string{"expire_time"}, kb.Description{Name: "new"}, kb.Description{
+			Name:     "n",
+			Origin:   "o",
+			Metadata: metadata,
+			Types:    types,
+		}},
+		{[]string{"origin"}, kb.Description{Origin: "p"}, kb.Description{
+			Name:     "n",
+			Origin:   "p",
+			Metadata: metadata,
+			Types:    types,
+			ExpireAt: end,
+		}},
 		{[]string{"origin", "metadata"}, kb.Description{}, kb.Description{Name: "n", ExpireAt: end}},
 		// Who knows of no types writes back what was read, and changes one value.
 		{[]string{"metadata"}, kb.Description{Metadata: map[string]string{"team": "b", "rank": "7"}},
-			kb.Description{Name: "n", Origin: "o", Metadata: map[string]string{"team": "b", "rank": "7"}, Types: types, ExpireAt: end}},
+			kb.Description{
+				Name:     "n",
+				Origin:   "o",
+				Metadata: map[string]string{"team": "b", "rank": "7"},
+				Types:    types,
+				ExpireAt: end,
+			}},
 		{[]string{"metadata"}, kb.Description{Metadata: map[string]string{"rank": "8"}},
 			kb.Description{Name: "n", Origin: "o", Metadata: map[string]string{"rank": "8"}, ExpireAt: end}},
 		{[]string{"metadata", "typed_metadata"}, kb.Description{Metadata: map[string]string{"rank": "7"}},
 			kb.Description{Name: "n", Origin: "o", Metadata: map[string]string{"rank": "7"}, ExpireAt: end}},
 	} {
 		w := active(t)
-		w.add(kb.AddRequest{ID: "a", Name: "n", Origin: "o", Metadata: metadata, Types: types, ExpireAt: end, Source: bytesOf("1"), Now: epoch})
+		w.add(kb.AddRequest{
+			ID:       "a",
+			Name:     "n",
+			Origin:   "o",
+			Metadata: metadata,
+			Types:    types,
+			ExpireAt: end,
+			Source:   bytesOf("1"),
+			Now:      epoch,
+		})
 		ready := w.bring("a", kb.StateReady)
-		w.do(w.k.UpdateDocument(kb.UpdateRequest{ID: "a", Revision: ready.UpdatedSeq, Paths: c.paths, Description: c.to, Now: epoch}))
+		w.do(w.k.UpdateDocument(kb.UpdateRequest{
+			ID:          "a",
+			Revision:    ready.UpdatedSeq,
+			Paths:       c.paths,
+			Description: c.to,
+			Now:         epoch,
+		}))
 		d := w.k.Document("a")
-		got := kb.Description{Name: d.Name, Origin: d.Origin, Metadata: d.Metadata, Types: d.Types, ExpireAt: d.ExpireAt}
+		got := kb.Description{
+			Name:     d.Name,
+			Origin:   d.Origin,
+			Metadata: d.Metadata,
+			Types:    d.Types,
+			ExpireAt: d.ExpireAt,
+		}
 		if image(t, got) != image(t, c.want) {
 			t.Errorf("%v: got %s, wanted %s", c.paths, image(t, got), image(t, c.want))
 		}
 		if d.State != kb.StateReady || d.Live != ready.Live || d.Version != 1 || d.UpdatedSeq != w.k.Revision() {
 			t.Errorf("%v: it is %s", c.paths, image(t, d))
 		}
-		if events, err := w.k.UpdateDocument(kb.UpdateRequest{ID: "a", Paths: c.paths, Description: c.to, Now: epoch}); err != nil || len(events) > 0 {
+		if events, err := w.k.UpdateDocument(
+			kb.UpdateRequest{ID: "a", Paths: c.paths, Description: c.to, Now: epoch},
+		); err != nil ||
+			len(events) > 0 {
 			t.Errorf("%v a second time: %d events, %v", c.paths, len(events), err)
 		}
 	}
@@ -77,7 +129,11 @@ func TestUpdateDocumentRefusesWhatCannotBe_K1(t *testing.T) {
 		}
 	}
 	// A page without an origin of its own comes from its URL.
-	w.do(w.k.UpdateDocument(kb.UpdateRequest{ID: "b", Paths: []string{"origin"}, Description: kb.Description{Origin: "p"}}))
+	w.do(w.k.UpdateDocument(kb.UpdateRequest{
+		ID:          "b",
+		Paths:       []string{"origin"},
+		Description: kb.Description{Origin: "p"},
+	}))
 	w.do(w.k.UpdateDocument(kb.UpdateRequest{ID: "b", Paths: []string{"origin"}}))
 	if d := w.k.Document("b"); d.Origin != pageURL {
 		t.Errorf("the page comes from %q", d.Origin)
@@ -107,13 +163,28 @@ func TestTheStartOfTheRetentionStaysUnlessItIsNamed_I3(t *testing.T) {
 		to    kb.Retention
 		want  kb.Retention
 	}{
-		{"only the period", last, []string{"retention.max_age"}, kb.Retention{MaxAge: month}, kb.Retention{MaxAge: month, From: kb.FromLastVersion}},
-		{"all of it, without a start", last, []string{"retention"}, kb.Retention{MaxAge: month}, kb.Retention{MaxAge: month, From: kb.FromLastVersion}},
-		{"all of it", last, []string{"retention"}, kb.Retention{MaxAge: month, From: kb.FromCreation}, kb.Retention{MaxAge: month, From: kb.FromCreation}},
-		{"only the start", last, []string{"retention.from"}, kb.Retention{From: kb.FromCreation}, kb.Retention{MaxAge: year, From: kb.FromCreation}},
+		{"only the period", last, []string{"retention.max_age"}, kb.Retention{MaxAge: month}, kb.Retention{
+			MaxAge: month,
+			From:   kb.FromLastVersion,
+		}},
+		{"all of it, without a start", last, []string{"retention"}, kb.Retention{MaxAge: month}, kb.Retention{
+			MaxAge: month,
+			From:   kb.FromLastVersion,
+		}},
+		{"all of it", last, []string{"retention"}, kb.Retention{MaxAge: month, From: kb.FromCreation}, kb.Retention{
+			MaxAge: month,
+			From:   kb.FromCreation,
+		}},
+		{"only the start", last, []string{"retention.from"}, kb.Retention{From: kb.FromCreation}, kb.Retention{
+			MaxAge: year,
+			From:   kb.FromCreation,
+		}},
 		{"for ever", last, []string{"retention"}, kb.Retention{}, kb.Retention{}},
 		{"no period", last, []string{"retention.max_age"}, kb.Retention{}, kb.Retention{}},
-		{"the first one", kb.Retention{}, []string{"retention.max_age"}, kb.Retention{MaxAge: month}, kb.Retention{MaxAge: month, From: kb.FromCreation}},
+		{"the first one", kb.Retention{}, []string{"retention.max_age"}, kb.Retention{MaxAge: month}, kb.Retention{
+			MaxAge: month,
+			From:   kb.FromCreation,
+		}},
 		{"both, one by one", kb.Retention{}, []string{"retention.from", "retention.max_age"}, last, last},
 	} {
 		w := newWorld(t)
@@ -123,6 +194,12 @@ func TestTheStartOfTheRetentionStaysUnlessItIsNamed_I3(t *testing.T) {
 			t.Errorf("%s: %+v, wanted %+v", c.name, got, c.want)
 		}
 	}
-	_, err := active(t).k.Update("", kb.Patch{Retention: kb.Retention{From: kb.FromLastVersion}}, []string{"retention.from"})
+	_, err := active(
+		t,
+	).k.Update(
+		"",
+		kb.Patch{Retention: kb.Retention{From: kb.FromLastVersion}},
+		[]string{"retention.from"},
+	)
 	refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid)
 }

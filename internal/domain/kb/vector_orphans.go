@@ -26,7 +26,9 @@ func (*StraysCollected) Type() string { return "vectors.collected" }
 // UsesVectorStore reports whether an external vector store may hold data of the knowledge base.
 func (gs *Generations) UsesVectorStore() bool {
 	g := &gs.state
-	return g.Serving.Vectors != "" || g.Building != nil && g.Building.Vectors != "" || g.Former != nil && g.Former.Vectors != "" || !g.Strays.First.IsZero()
+	return g.Serving.Vectors != "" || g.Building != nil && g.Building.Vectors != "" ||
+		g.Former != nil && g.Former.Vectors != "" ||
+		!g.Strays.First.IsZero()
 }
 
 // OrphanSweepDue returns when the next orphan sweep is due; zero means never.

@@ -122,7 +122,8 @@ func (d *Document) FormerContent(version int64) FormerVersion {
 }
 
 func (d *Document) sameNameAndMetadata(o *Document) bool {
-	return d.Name == o.Name && d.Date.Equal(o.Date) && maps.Equal(d.Metadata, o.Metadata) && maps.Equal(d.Types, o.Types)
+	return d.Name == o.Name && d.Date.Equal(o.Date) && maps.Equal(d.Metadata, o.Metadata) &&
+		maps.Equal(d.Types, o.Types)
 }
 
 // pastSources returns the distinct knowledge base blobs that previous versions refer to.

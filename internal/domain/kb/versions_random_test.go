@@ -57,26 +57,55 @@ func (c *chronicle) check(*rapid.T) {
 
 func TestThePastStaysTrueAndWithinTheLimitUnderRandomCommands_N3_INV12(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &machine{world: active(t).keepVersions(), deleted: map[string]bool{}, crashes: map[string]int{}, observed: map[string]int{}}
+		m := &machine{
+			world:    active(t).keepVersions(),
+			deleted:  map[string]bool{},
+			crashes:  map[string]int{},
+			observed: map[string]int{},
+		}
 		c := &chronicle{m, map[int64][]*kb.Document{}, map[string]bool{}}
 		m.seen = c.note
 		finish := func(t *rapid.T) { m.finish(m.pick(t).ID) }
 		t.Repeat(map[string]func(*rapid.T){
-			"": c.check, "Add": m.add, "AddMore": m.add, "Again": m.addAgain, "Finish": finish, "FinishMore": finish, "Start": m.start,
-			"Chunks": m.chunksWritten, "Fail": m.runFailed, "Reprocess": m.reprocess, "Describe": m.describe, "DocDeleted": m.documentDeleted,
-			"Generation": m.generation, "Build": m.build,
-			"Expire": func(*rapid.T) { m.apply(m.k.Versions.Expire(m.now)...) },
+			"":           c.check,
+			"Add":        m.add,
+			"AddMore":    m.add,
+			"Again":      m.addAgain,
+			"Finish":     finish,
+			"FinishMore": finish,
+			"Start":      m.start,
+			"Chunks":     m.chunksWritten,
+			"Fail":       m.runFailed,
+			"Reprocess":  m.reprocess,
+			"Describe":   m.describe,
+			"DocDeleted": m.documentDeleted,
+			"Generation": m.generation,
+			"Build":      m.build,
+			"Expire":     func(*rapid.T) { m.apply(m.k.Versions.Expire(m.now)...) },
 			"Keep": func(t *rapid.T) {
 				keep := rapid.SampledFrom([]time.Duration{time.Hour, 5 * time.Second, 0}).Draw(t, "keep")
 				m.do(m.k.Update("", kb.Patch{KeepVersions: keep}, []string{"keep_versions"}))
 			},
 			"Restore": func(t *rapid.T) {
-				events, _, err := m.k.RestoreTo(rapid.Int64Range(m.k.Versions.OldestRevision(), m.k.Revision()).Draw(t, "to"), nil, rapid.Bool().Draw(t, "delete"))
+				events, _, err := m.k.RestoreTo(
+					rapid.Int64Range(m.k.Versions.OldestRevision(), m.k.Revision()).Draw(t, "to"),
+					nil,
+					rapid.Bool().Draw(t, "delete"),
+				)
 				m.do(events, err)
 			},
 		})
 		state := func(k *kb.KB) string {
-			return image(m, []any{slices.Collect(k.Documents.All), k.Versions.OldestRevision(), k.Versions.ExpiryDue(), k.Versions.Count(), k.StoredBytes()})
+			return image(
+				m,
+				[]any{
+					slices.Collect(k.Documents.All),
+					k.Versions.OldestRevision(),
+					k.Versions.ExpiryDue(),
+					k.Versions.Count(),
+					k.StoredBytes(),
+				},
+			)
 		}
 		if want := state(m.k); state(m.fold()) != want || state(m.restored()) != want {
 			t.Fatalf("the journal or the snapshot gives another state than %s", want)

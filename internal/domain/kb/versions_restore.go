@@ -31,7 +31,11 @@ type Restored struct {
 
 // RestoreTo decides to restore the given documents, or all, to a revision. It needs no additional
 // storage, because the retained sources already count. It is idempotent.
-func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events []Event, restored []Restored, err error) {
+func (k *KB) RestoreTo(
+	revision int64,
+	ids []string,
+	deleteNewer bool,
+) (events []Event, restored []Restored, err error) {
 	if err := k.Exists(); err != nil {
 		return nil, nil, err
 	}
@@ -70,8 +74,13 @@ func (k *KB) toRestore(ids []string, revision int64) (docs []*Document, err erro
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		d, err := k.Find(id)
 		if err != nil {
-			return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonDocumentNotFound,
-				"document %q does not exist in knowledge base %q; deleting a document erases all its versions, so it cannot be restored", id, k.id).
+			return nil, apierror.Errorf(
+				apierror.CodeNotFound,
+				apierror.ReasonDocumentNotFound,
+				"document %q does not exist in knowledge base %q; deleting a document erases all its versions, so it cannot be restored",
+				id,
+				k.id,
+			).
 				With("document", id)
 		}
 		docs = append(docs, d)
@@ -110,8 +119,20 @@ func (k *KB) restore(d, was *Document, input *Input) (events []Event, r Restored
 				events = slices.Insert(events, 0, Event(&DocumentAccessChanged{ID: d.ID, Access: rule}))
 			}
 			r.Version++
-			return append(events, &DocumentAdded{ID: d.ID, Version: r.Version, Name: was.Name, MediaType: input.MediaType, Metadata: was.Metadata,
-				Types: was.Types, Source: input.Source, Origin: d.Origin, OnDuplicate: d.OnDuplicate, Chunking: input.Chunking, ExpireAt: d.ExpireAt, Date: was.Date}), r
+			return append(events, &DocumentAdded{
+				ID:          d.ID,
+				Version:     r.Version,
+				Name:        was.Name,
+				MediaType:   input.MediaType,
+				Metadata:    was.Metadata,
+				Types:       was.Types,
+				Source:      input.Source,
+				Origin:      d.Origin,
+				OnDuplicate: d.OnDuplicate,
+				Chunking:    input.Chunking,
+				ExpireAt:    d.ExpireAt,
+				Date:        was.Date,
+			}), r
 		case was.Live != d.Live:
 			r.Outcome, r.Version = RestoreNotKept, 0
 			return nil, r
@@ -131,7 +152,8 @@ func (d *Document) matchesContent(was *Document, input *Input) bool {
 	if d.State == StateFailed || d.State == StateCancelled {
 		return was.Live == d.Live && (input == nil || input.Source.Blob == d.Source.Blob)
 	}
-	return input != nil && !d.Refetch && input.Source.SHA256 == d.Source.SHA256 && input.MediaType == d.MediaType && input.Chunking.Equal(d.Chunking)
+	return input != nil && !d.Refetch && input.Source.SHA256 == d.Source.SHA256 && input.MediaType == d.MediaType &&
+		input.Chunking.Equal(d.Chunking)
 }
 
 // MetadataChanges has, by document id, the name and metadata that the texts of a backup were given after it. A scoped

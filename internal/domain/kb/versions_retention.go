@@ -50,7 +50,8 @@ func (vs *Versions) Bytes() int64 { return vs.bytes }
 // CheckRevision fails unless the revision is retained and not later than newest.
 func (vs *Versions) CheckRevision(revision, newest int64) error {
 	if revision > newest {
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotReached, "revision %d does not exist yet; the knowledge base is at revision %d", revision, newest).
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotReached,
+			"revision %d does not exist yet; the knowledge base is at revision %d", revision, newest).
 			With("revision", fmt.Sprint(newest))
 	}
 	if revision >= vs.retention.Oldest {
@@ -60,7 +61,9 @@ func (vs *Versions) CheckRevision(revision, newest int64) error {
 	if vs.retention.For == 0 {
 		hint = "; set keep_versions to retain previous versions from now on"
 	}
-	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotKept, "revision %d is no longer retained; the oldest available revision is %d%s", revision, vs.retention.Oldest, hint).
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotKept,
+		"revision %d is no longer retained; the oldest available revision is %d%s",
+		revision, vs.retention.Oldest, hint).
 		With("oldest_revision", fmt.Sprint(vs.retention.Oldest))
 }
 
@@ -83,7 +86,15 @@ func (vs *Versions) retainPrevious(old, d *Document, seq int64, at time.Time) {
 	}
 	versions := old.past().Versions
 	if replaced := old.Live.Attempt != d.Live.Attempt; replaced || !d.sameNameAndMetadata(old) {
-		v := FormerVersion{Shown: old.Shown, Ended: at, Name: old.Name, Metadata: old.Metadata, Types: old.Types, Date: old.Date, Served: old.guards().Served}
+		v := FormerVersion{
+			Shown:    old.Shown,
+			Ended:    at,
+			Name:     old.Name,
+			Metadata: old.Metadata,
+			Types:    old.Types,
+			Date:     old.Date,
+			Served:   old.guards().Served,
+		}
 		if replaced {
 			v.Live, v.Input = old.Live, old.liveInput()
 		}

@@ -28,9 +28,20 @@ func TestAVersionThatIsKeptMakesNoRoomForTheNext_N3(t *testing.T) {
 	if err := w.k.CheckStorage("a", 4, limits, nil); err != nil {
 		t.Errorf("without the setting: %v", err)
 	}
-	refused(t, w.keepVersions().k.CheckStorage("a", 4, limits, nil), apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
+	refused(
+		t,
+		w.keepVersions().k.CheckStorage("a", 4, limits, nil),
+		apierror.CodeResourceExhausted,
+		apierror.ReasonStorageLimit,
+	)
 	w.version("bad", kb.StateFailed)
-	if err := w.k.CheckStorage("a", 3, limits, nil); err != nil || w.k.StoredBytes() != 7 || w.restored().StoredBytes() != 7 {
+	if err := w.k.CheckStorage(
+		"a",
+		3,
+		limits,
+		nil,
+	); err != nil || w.k.StoredBytes() != 7 ||
+		w.restored().StoredBytes() != 7 {
 		t.Errorf("in place of one that failed, with %d bytes: %v", w.k.StoredBytes(), err)
 	}
 }
@@ -77,14 +88,20 @@ func TestADocumentKeepsSoManyVersionsAndNoMore_N3(t *testing.T) {
 		w.apply(&kb.DocumentUpdated{ID: "a", Description: kb.Description{Name: fmt.Sprint(i)}})
 	}
 	k := w.restored()
-	if k.Versions.OldestRevision() != first+1 || k.Versions.Count() != kb.MaxFormerVersions || k.Document("a").AsOf(first+1).Name != "0" {
+	if k.Versions.OldestRevision() != first+1 || k.Versions.Count() != kb.MaxFormerVersions ||
+		k.Document("a").AsOf(first+1).Name != "0" {
 		t.Errorf("%d versions, back to %d", k.Versions.Count(), k.Versions.OldestRevision())
 	}
 }
 
 func TestVersionsAreKeptOnlyOnceAnUpgradeIsFinished_H3(t *testing.T) {
 	for _, e := range []kb.Event{&kb.Created{KeepVersions: time.Hour}, &kb.Updated{KeepVersions: time.Hour}} {
-		refused(t, kb.Fit(kb.FormatFirst, []kb.Event{e}), apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished)
+		refused(
+			t,
+			kb.Fit(kb.FormatFirst, []kb.Event{e}),
+			apierror.CodeFailedPrecondition,
+			apierror.ReasonUpgradeUnfinished,
+		)
 	}
 	k, err := kb.Restore("docs", []byte(`{"format":1,"phase":1,"uid":"u","revision":9}`))
 	if err != nil || k.Versions.OldestRevision() != 9 {

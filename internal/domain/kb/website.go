@@ -19,7 +19,8 @@ func (cs *Connectors) FindWebsite(id string) (*Connector, error) {
 	if s := cs.Get(id); s != nil && s.IsWebsite() {
 		return s, nil
 	}
-	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonSiteNotFound, "site %q does not exist in knowledge base %q", id, cs.owner.id).With("site", id)
+	return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonSiteNotFound,
+		"site %q does not exist in knowledge base %q", id, cs.owner.id).With("site", id)
 }
 
 // WebsiteAt returns the site with an address, or the one that would be created. A non-zero pages
@@ -47,11 +48,13 @@ func (cs *Connectors) CreateWebsite(s Connector) ([]Event, error) {
 	s.Address = canonicalAddress(s.Address)
 	for _, other := range cs.list {
 		if other.Address == s.Address || other.ID == s.ID {
-			return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonSiteExists, "site %q already exists for %s", other.ID, other.Address).With("site", other.ID)
+			return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonSiteExists,
+				"site %q already exists for %s", other.ID, other.Address).With("site", other.ID)
 		}
 	}
 	if len(cs.list) >= MaxConnectors {
-		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a knowledge base can have at most %d sites", MaxConnectors)
+		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany,
+			"a knowledge base can have at most %d sites", MaxConnectors)
 	}
 	if s.ID == "" {
 		if s.ID = siteID(s.Address); cs.Get(s.ID) != nil {
@@ -65,7 +68,8 @@ func (s *Connector) check() error {
 	u, err := url.Parse(s.Address)
 	switch {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Fragment != "":
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonURLNotValid, "the site URL must use http or https, include a host, and contain no credentials or fragment")
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonURLNotValid,
+			"the site URL must use http or https, include a host, and contain no credentials or fragment")
 	case s.ID != "" && !ValidSlug(s.ID):
 		return apierror.InvalidField("site_id", "must be 1 to 63 lower-case letters, digits and hyphens")
 	case s.Pages < 0 || s.Pages > MaxSitePages:
@@ -113,7 +117,8 @@ func (cs *Connectors) UpdateWebsite(id string, to Connector, mask []string) ([]E
 		return nil, err
 	}
 	if len(mask) == 0 {
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask must name at least one field")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
+			"update_mask must name at least one field")
 	}
 	s := *old
 	for _, path := range mask {
@@ -125,7 +130,8 @@ func (cs *Connectors) UpdateWebsite(id string, to Connector, mask []string) ([]E
 		case "paused":
 			s.Paused = to.Paused
 		default:
-			return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
+			return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid,
+				"update_mask: %q cannot be changed", path).With("path", path)
 		}
 	}
 	if err := s.check(); err != nil {

@@ -147,8 +147,30 @@ func (w *world) restored() *kb.KB {
 func observe(f failer, k *kb.KB, sources []kb.Source) string {
 	f.Helper()
 	var b strings.Builder
-	fmt.Fprintln(&b, k.ID(), k.UID(), k.Phase(), k.DisplayName(), k.Description(), k.ConfigVersion(), k.Listed(),
-		k.Model(), image(f, k.Generations.Serving()), image(f, k.Generations.Building()), image(f, k.Generations.Former()), k.Generations.Declined(), k.Generations.UnusedModels(), k.Revision(), k.CreatedAt(), k.UpdatedAt(), k.Documents.SourceBytes(), k.Documents.Chunks(), k.Documents.Len(), k.Documents.Pending(), k.Etag())
+	fmt.Fprintln(
+		&b,
+		k.ID(),
+		k.UID(),
+		k.Phase(),
+		k.DisplayName(),
+		k.Description(),
+		k.ConfigVersion(),
+		k.Listed(),
+		k.Model(),
+		image(f, k.Generations.Serving()),
+		image(f, k.Generations.Building()),
+		image(f, k.Generations.Former()),
+		k.Generations.Declined(),
+		k.Generations.UnusedModels(),
+		k.Revision(),
+		k.CreatedAt(),
+		k.UpdatedAt(),
+		k.Documents.SourceBytes(),
+		k.Documents.Chunks(),
+		k.Documents.Len(),
+		k.Documents.Pending(),
+		k.Etag(),
+	)
 	fmt.Fprintln(&b, image(f, k.Config()))
 	for _, s := range kb.States() {
 		fmt.Fprintln(&b, s, k.Documents.Count(s))
@@ -238,7 +260,19 @@ func (w *world) bring(id string, to kb.DocumentState) *kb.Document {
 	case kb.StateReadyEmpty:
 		w.do(w.k.Documents.IndexWritten(id, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
 	case kb.StateFailed:
-		w.do(w.k.Documents.RunFailed(id, d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry(), false))
+		w.do(
+			w.k.Documents.RunFailed(
+				id,
+				d.Version,
+				d.Attempt,
+				kb.DocumentError{Reason: "MALFORMED"},
+				0,
+				w.now,
+				0,
+				kb.DefaultRetry(),
+				false,
+			),
+		)
 	}
 	if d = w.k.Document(id); d.State != to {
 		w.Fatalf("document %q is %s, wanted %s", id, d.State, to)

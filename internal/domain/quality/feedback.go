@@ -48,7 +48,8 @@ func Suggest(feedback []kb.Feedback, set []kb.TestQuestion) []kb.TestQuestion {
 			indexOf[h.question] = len(out)
 			out = append(out, kb.TestQuestion{Query: f.Query})
 		}
-		if q := &out[indexOf[h.question]]; len(q.Documents) < kb.MaxExpectedDocuments && !slices.Contains(q.Documents, f.Document) {
+		if q := &out[indexOf[h.question]]; len(q.Documents) < kb.MaxExpectedDocuments &&
+			!slices.Contains(q.Documents, f.Document) {
 			q.Documents = append(q.Documents, f.Document)
 		}
 	}

@@ -9,7 +9,10 @@ import (
 )
 
 func TestTheRankIsThatOfTheFirstHitThatAnswers_C6(t *testing.T) {
-	hits := []quality.Hit{{Document: "a", Text: "Closed on Sundays."}, {Document: "b", Text: "Parking"}, {Document: "b", Text: "CLOSED\non  holidays"}}
+	hits := []quality.Hit{{Document: "a", Text: "Closed on Sundays."}, {Document: "b", Text: "Parking"}, {
+		Document: "b",
+		Text:     "CLOSED\non  holidays",
+	}}
 	for want, q := range []kb.TestQuestion{
 		{Documents: []string{"a"}, Phrase: "parking"},
 		{Phrase: "closed on"},

@@ -22,7 +22,8 @@ type Hit struct {
 func Rank(q kb.TestQuestion, hits []Hit) int {
 	phrase := kb.FoldText(q.Phrase)
 	return 1 + slices.IndexFunc(hits, func(h Hit) bool {
-		return (len(q.Documents) == 0 || slices.Contains(q.Documents, h.Document)) && strings.Contains(kb.FoldText(h.Text), phrase)
+		return (len(q.Documents) == 0 || slices.Contains(q.Documents, h.Document)) &&
+			strings.Contains(kb.FoldText(h.Text), phrase)
 	})
 }
 
@@ -44,8 +45,14 @@ func Score(results []kb.TestResult) kb.TestScore {
 		return kb.TestScore{Questions: len(results), Answers: sumAnswers(results)}
 	}
 	all := float64(len(results))
-	return kb.TestScore{Questions: len(results), HitRate: found / all, FirstHitRate: first / all, MeanRank: ranks / found, MeanReciprocalRank: reciprocal / all,
-		Answers: sumAnswers(results)}
+	return kb.TestScore{
+		Questions:          len(results),
+		HitRate:            found / all,
+		FirstHitRate:       first / all,
+		MeanRank:           ranks / found,
+		MeanReciprocalRank: reciprocal / all,
+		Answers:            sumAnswers(results),
+	}
 }
 
 // Hash identifies a test set's queries and expectations. Scores are comparable if their hashes are equal.

@@ -49,8 +49,10 @@ func (c *ChunkingConfig) Equal(o *ChunkingConfig) bool {
 	if c == nil || o == nil {
 		return c == o
 	}
-	return equal(c.TargetWords, o.TargetWords) && equal(c.MaxWords, o.MaxWords) && equal(c.OverlapSentences, o.OverlapSentences) &&
-		equal(c.MaxTokens, o.MaxTokens) && equal(c.OverlapTokens, o.OverlapTokens)
+	return equal(c.TargetWords, o.TargetWords) && equal(c.MaxWords, o.MaxWords) &&
+		equal(c.OverlapSentences, o.OverlapSentences) &&
+		equal(c.MaxTokens, o.MaxTokens) &&
+		equal(c.OverlapTokens, o.OverlapTokens)
 }
 
 func equal[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
@@ -132,11 +134,28 @@ type Effective struct {
 type Sources [len(SettingPaths)]Layer
 
 // SettingPaths name the fields of a [Config].
-var SettingPaths = [...]string{"chunking.target_words", "chunking.max_words", "chunking.overlap_sentences", "embedding.model",
-	"retrieval.mode", "retrieval.top_n", "retrieval.keyword_weight", "retrieval.fusion", "retrieval.min_score", "retrieval.candidates",
-	"retrieval.rerank", "retrieval.diversity", "retrieval.typo_tolerance", "retrieval.synonyms",
-	"retrieval.max_per_document", "retrieval.recency_weight", "retrieval.recency_half_life_days", "retrieval.date_key", "retrieval.prefer_latest",
-	"retrieval.research"}
+var SettingPaths = [...]string{
+	"chunking.target_words",
+	"chunking.max_words",
+	"chunking.overlap_sentences",
+	"embedding.model",
+	"retrieval.mode",
+	"retrieval.top_n",
+	"retrieval.keyword_weight",
+	"retrieval.fusion",
+	"retrieval.min_score",
+	"retrieval.candidates",
+	"retrieval.rerank",
+	"retrieval.diversity",
+	"retrieval.typo_tolerance",
+	"retrieval.synonyms",
+	"retrieval.max_per_document",
+	"retrieval.recency_weight",
+	"retrieval.recency_half_life_days",
+	"retrieval.date_key",
+	"retrieval.prefer_latest",
+	"retrieval.research",
+}
 
 // Of returns the layer that decided the field of a path.
 func (s Sources) Of(path string) Layer { return s[slices.Index(SettingPaths[:], path)] }
@@ -158,10 +177,24 @@ func BuiltIn(model string) Config {
 	return Config{
 		Chunking:  ChunkingConfig{TargetWords: new(120), MaxWords: new(150), OverlapSentences: new(1)},
 		Embedding: EmbeddingConfig{Model: &model},
-		Retrieval: RetrievalConfig{Mode: new(ModeHybrid), TopN: new(10), KeywordWeight: new(0.5),
-			Fusion: new(FusionConvex), MinScore: new(0.0), Candidates: new(100), Rerank: new(true), Diversity: new(0.5),
-			TypoTolerance: new(true), Synonyms: new(""),
-			MaxPerDocument: new(0), RecencyWeight: new(0.0), RecencyHalfLifeDays: new(365), DateKey: new(""), PreferLatest: new(true), Research: new(false)},
+		Retrieval: RetrievalConfig{
+			Mode:                new(ModeHybrid),
+			TopN:                new(10),
+			KeywordWeight:       new(0.5),
+			Fusion:              new(FusionConvex),
+			MinScore:            new(0.0),
+			Candidates:          new(100),
+			Rerank:              new(true),
+			Diversity:           new(0.5),
+			TypoTolerance:       new(true),
+			Synonyms:            new(""),
+			MaxPerDocument:      new(0),
+			RecencyWeight:       new(0.0),
+			RecencyHalfLifeDays: new(365),
+			DateKey:             new(""),
+			PreferLatest:        new(true),
+			Research:            new(false),
+		},
 	}
 }
 
@@ -172,23 +205,37 @@ func Resolve(builtIn, tenant, own, call Config) Effective {
 	layers := [...]*Config{&builtIn, &tenant, &own, &call}
 	pick(&e, "chunking.target_words", &e.TargetWords, layers, func(c *Config) *int { return c.Chunking.TargetWords })
 	pick(&e, "chunking.max_words", &e.MaxWords, layers, func(c *Config) *int { return c.Chunking.MaxWords })
-	pick(&e, "chunking.overlap_sentences", &e.OverlapSentences, layers, func(c *Config) *int { return c.Chunking.OverlapSentences })
+	pick(&e, "chunking.overlap_sentences", &e.OverlapSentences, layers, func(c *Config) *int {
+		return c.Chunking.OverlapSentences
+	})
 	pick(&e, "embedding.model", &e.Model, layers, func(c *Config) *string { return c.Embedding.Model })
 	pick(&e, "retrieval.mode", &e.Mode, layers, func(c *Config) *SearchMode { return c.Retrieval.Mode })
 	pick(&e, "retrieval.top_n", &e.TopN, layers, func(c *Config) *int { return c.Retrieval.TopN })
-	pick(&e, "retrieval.keyword_weight", &e.KeywordWeight, layers, func(c *Config) *float64 { return c.Retrieval.KeywordWeight })
+	pick(&e, "retrieval.keyword_weight", &e.KeywordWeight, layers, func(c *Config) *float64 {
+		return c.Retrieval.KeywordWeight
+	})
 	pick(&e, "retrieval.fusion", &e.Fusion, layers, func(c *Config) *Fusion { return c.Retrieval.Fusion })
 	pick(&e, "retrieval.min_score", &e.MinScore, layers, func(c *Config) *float64 { return c.Retrieval.MinScore })
 	pick(&e, "retrieval.candidates", &e.Candidates, layers, func(c *Config) *int { return c.Retrieval.Candidates })
 	pick(&e, "retrieval.rerank", &e.Rerank, layers, func(c *Config) *bool { return c.Retrieval.Rerank })
 	pick(&e, "retrieval.diversity", &e.Diversity, layers, func(c *Config) *float64 { return c.Retrieval.Diversity })
-	pick(&e, "retrieval.typo_tolerance", &e.TypoTolerance, layers, func(c *Config) *bool { return c.Retrieval.TypoTolerance })
+	pick(&e, "retrieval.typo_tolerance", &e.TypoTolerance, layers, func(c *Config) *bool {
+		return c.Retrieval.TypoTolerance
+	})
 	pick(&e, "retrieval.synonyms", &e.Synonyms, layers, func(c *Config) *string { return c.Retrieval.Synonyms })
-	pick(&e, "retrieval.max_per_document", &e.MaxPerDocument, layers, func(c *Config) *int { return c.Retrieval.MaxPerDocument })
-	pick(&e, "retrieval.recency_weight", &e.RecencyWeight, layers, func(c *Config) *float64 { return c.Retrieval.RecencyWeight })
-	pick(&e, "retrieval.recency_half_life_days", &e.RecencyHalfLifeDays, layers, func(c *Config) *int { return c.Retrieval.RecencyHalfLifeDays })
+	pick(&e, "retrieval.max_per_document", &e.MaxPerDocument, layers, func(c *Config) *int {
+		return c.Retrieval.MaxPerDocument
+	})
+	pick(&e, "retrieval.recency_weight", &e.RecencyWeight, layers, func(c *Config) *float64 {
+		return c.Retrieval.RecencyWeight
+	})
+	pick(&e, "retrieval.recency_half_life_days", &e.RecencyHalfLifeDays, layers, func(c *Config) *int {
+		return c.Retrieval.RecencyHalfLifeDays
+	})
 	pick(&e, "retrieval.date_key", &e.DateKey, layers, func(c *Config) *string { return c.Retrieval.DateKey })
-	pick(&e, "retrieval.prefer_latest", &e.PreferLatest, layers, func(c *Config) *bool { return c.Retrieval.PreferLatest })
+	pick(&e, "retrieval.prefer_latest", &e.PreferLatest, layers, func(c *Config) *bool {
+		return c.Retrieval.PreferLatest
+	})
 	pick(&e, "retrieval.research", &e.Research, layers, func(c *Config) *bool { return c.Retrieval.Research })
 	return e
 }
@@ -236,9 +283,19 @@ func (c Config) Violations(known func(model string) bool) []Violation {
 		case !modelPattern.MatchString(*m):
 			v = append(v, Violation{"config.embedding.model", "not a valid model id"})
 		case strings.HasPrefix(*m, externalPrefix) && !IsExternalModel(*m):
-			v = append(v, Violation{"config.embedding.model", fmt.Sprintf("an external model has the form external:NAME/DIMENSIONS, with 1 to %d dimensions", maxExternalDimensions)})
+			v = append(
+				v,
+				Violation{
+					"config.embedding.model",
+					fmt.Sprintf(
+						"an external model has the form external:NAME/DIMENSIONS, with 1 to %d dimensions",
+						maxExternalDimensions,
+					),
+				},
+			)
 		case known != nil && !known(*m):
-			v = append(v, Violation{"config.embedding.model", fmt.Sprintf("model %q is not available on this server", *m)})
+			v = append(v, Violation{"config.embedding.model", fmt.Sprintf("model %q is not available on this server",
+				*m)})
 		}
 	}
 	return v

@@ -95,7 +95,8 @@ type DamagedBlockError struct {
 
 // Error implements error.
 func (e *DamagedBlockError) Error() string {
-	return fmt.Sprintf("%v: the block with records %d to %d of stream %s was modified", ErrChain, e.First, e.Last, e.Stream)
+	return fmt.Sprintf("%v: the block with records %d to %d of stream %s was modified",
+		ErrChain, e.First, e.Last, e.Stream)
 }
 
 // Unwrap returns [ErrChain].

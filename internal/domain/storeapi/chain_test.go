@@ -79,7 +79,14 @@ func TestI1_AnEventWithoutAHashBreaksTheChain(t *testing.T) {
 }
 
 func FuzzParseAccess(f *testing.F) {
-	f.Add(storeapi.AppendAccess(nil, storeapi.Access{Tenant: "acme", Stream: "n#1", Seq: 1, Time: time.UnixMicro(5), Method: "m", Count: 1}))
+	f.Add(storeapi.AppendAccess(nil, storeapi.Access{
+		Tenant: "acme",
+		Stream: "n#1",
+		Seq:    1,
+		Time:   time.UnixMicro(5),
+		Method: "m",
+		Count:  1,
+	}))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a, err := storeapi.ParseAccess(b)
@@ -98,7 +105,14 @@ func FuzzParseAccess(f *testing.F) {
 // BenchmarkLink is what the chain costs an event of 300 bytes.
 func BenchmarkLink(b *testing.B) {
 	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "handbook"}
-	e := storeapi.Event{Seq: 7, Time: time.UnixMicro(1), Type: "document.added", Data: bytes.Repeat([]byte("x"), 300), Principal: "alice", RequestID: "r"}
+	e := storeapi.Event{
+		Seq:       7,
+		Time:      time.UnixMicro(1),
+		Type:      "document.added",
+		Data:      bytes.Repeat([]byte("x"), 300),
+		Principal: "alice",
+		RequestID: "r",
+	}
 	prev := bytes.Repeat([]byte{1}, storeapi.HashSize)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -12,7 +12,8 @@ var (
 	// ErrBucketUnavailable means that the bucket is unreachable, rejects requests or is not configured.
 	ErrBucketUnavailable = fmt.Errorf("%w: the bucket is unavailable", ErrUnavailable)
 	// ErrBackupRunning means that a backup may still read the bytes that were to be removed.
-	ErrBackupRunning = fmt.Errorf("%w: a backup is reading the source files; retry when it has finished", ErrUnavailable)
+	ErrBackupRunning = fmt.Errorf("%w: a backup is reading the source files; retry when it has finished",
+		ErrUnavailable)
 )
 
 // ObjectState is the stage of an [Object]. The values are stored, and an object's only rises.
@@ -93,7 +94,13 @@ type ObjectStore interface {
 	CountObjects(ctx context.Context) ([]ObjectCount, error)
 	// LargeBlobs looks at the next limit blobs after one, and returns those of more than size plaintext
 	// bytes that have a live object (inBucket) or have none. next is zero at the end.
-	LargeBlobs(ctx context.Context, after BlobRef, size int64, inBucket bool, limit int) (list []BlobRef, next BlobRef, err error)
+	LargeBlobs(
+		ctx context.Context,
+		after BlobRef,
+		size int64,
+		inBucket bool,
+		limit int,
+	) (list []BlobRef, next BlobRef, err error)
 
 	// AddNamespace records that a cluster owns the namespace with its id, unless that is known.
 	AddNamespace(ctx context.Context, id string) error

@@ -31,8 +31,13 @@ func TestRoundedVectorsKeepLengthAndDirection(t *testing.T) {
 
 func TestVectorsThatWouldSufferAreNotRounded(t *testing.T) {
 	with := func(x float64) []float32 { return append(slices.Repeat([]float32{0.01}, 383), float32(x)) }
-	for name, v := range map[string][]float32{"short": with(0.011)[350:], "one large value": with(0.9), "zero": make([]float32, 384),
-		"infinite": with(math.Inf(1)), "no number": with(math.NaN())} {
+	for name, v := range map[string][]float32{
+		"short":           with(0.011)[350:],
+		"one large value": with(0.9),
+		"zero":            make([]float32, 384),
+		"infinite":        with(math.Inf(1)),
+		"no number":       with(math.NaN()),
+	} {
 		if slices.Compare(quantize(v), v) != 0 {
 			t.Errorf("%s: changed", name)
 		}

@@ -156,7 +156,8 @@ func checkNoEscalation(giver, given []Grant) error {
 				(have.Workspace == "" || have.Workspace == g.Workspace) &&
 				(have.KnowledgeBase == "" || have.KnowledgeBase == g.KnowledgeBase)
 		}) {
-			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission, "You cannot grant the %s role, because it exceeds your own permissions.", g.Role).
+			return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
+				"You cannot grant the %s role, because it exceeds your own permissions.", g.Role).
 				With("required_role", string(g.Role))
 		}
 	}
@@ -166,9 +167,11 @@ func checkNoEscalation(giver, given []Grant) error {
 func (t *Tenant) checkGrant(g Grant) error {
 	switch {
 	case !ValidRole(g.Role):
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "role: must be viewer, editor or admin, not %q", g.Role)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"role: must be viewer, editor or admin, not %q", g.Role)
 	case g.KnowledgeBase != "" && !kb.ValidID(g.KnowledgeBase):
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid knowledge base id", g.KnowledgeBase)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"%q is not a valid knowledge base id", g.KnowledgeBase)
 	case g.Workspace != "" && !t.hasWorkspace(g.Workspace):
 		return noWorkspace(g.Workspace)
 	}
@@ -181,7 +184,8 @@ func (t *Tenant) hasWorkspace(id string) bool {
 }
 
 func noWorkspace(id string) *apierror.Error {
-	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonWorkspaceNotFound, "workspace %q does not exist", id).With("workspace", id)
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonWorkspaceNotFound, "workspace %q does not exist",
+		id).With("workspace", id)
 }
 
 // CreateKey decides a new API key for a caller with the grants giver. Knowledge bases that it
@@ -191,9 +195,11 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]kb.Event, 
 	case len(t.keys) >= maxKeys:
 		return nil, tooMany("API keys", maxKeys)
 	case len(k.Grants) == 0:
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "an API key requires at least one role")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"an API key requires at least one role")
 	case !k.Expires.IsZero() && !k.Expires.After(now):
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "expire_time must be in the future")
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"expire_time must be in the future")
 	}
 	for _, g := range k.Grants {
 		if err := t.checkGrant(g); err != nil {
@@ -204,7 +210,8 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]kb.Event, 
 		return nil, err
 	}
 	if have, taken := t.Key(k.ID); taken && !bytes.Equal(have.MAC, k.MAC) {
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the generated API key id is already in use; retry the request")
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"the generated API key id is already in use; retry the request")
 	} else if taken {
 		return nil, nil
 	}
@@ -212,7 +219,8 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]kb.Event, 
 }
 
 func tooMany(what string, most int) *apierror.Error {
-	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a tenant can have at most %d %s", most, what)
+	return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonTooMany, "a tenant can have at most %d %s",
+		most, what)
 }
 
 // RevokeKey decides to revoke a key. It returns no events for an unknown key.
@@ -263,9 +271,11 @@ func (t *Tenant) Unbind(giver []Grant, b Binding) ([]kb.Event, error) {
 func (t *Tenant) CreateWorkspace(w Workspace) ([]kb.Event, error) {
 	switch {
 	case !kb.ValidSlug(w.ID):
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid workspace id", w.ID)
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"%q is not a valid workspace id", w.ID)
 	case t.hasWorkspace(w.ID):
-		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonWorkspaceExists, "workspace %q already exists", w.ID).With("workspace", w.ID)
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonWorkspaceExists,
+			"workspace %q already exists", w.ID).With("workspace", w.ID)
 	case len(t.workspaces) >= maxWorkspaces:
 		return nil, tooMany("workspaces", maxWorkspaces)
 	}
@@ -291,13 +301,15 @@ func (t *Tenant) RenameWorkspace(id, displayName string) ([]kb.Event, error) {
 // DeleteWorkspace decides to delete an empty workspace. It returns no events for an unknown one.
 func (t *Tenant) DeleteWorkspace(id string) ([]kb.Event, error) {
 	if id == kb.DefaultWorkspace {
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonWorkspaceNotEmpty, "the default workspace cannot be deleted")
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonWorkspaceNotEmpty,
+			"the default workspace cannot be deleted")
 	}
 	if _, found := searchByID(t.workspaces, id, workspaceID); !found {
 		return nil, nil
 	}
 	if slices.ContainsFunc(t.kbs, func(e KBEntry) bool { return kb.WorkspaceOr(e.Workspace) == id }) {
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonWorkspaceNotEmpty, "workspace %q still contains knowledge bases; move or delete them first", id).With("workspace", id)
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonWorkspaceNotEmpty,
+			"workspace %q still contains knowledge bases; move or delete them first", id).With("workspace", id)
 	}
 	return []kb.Event{&WorkspaceRemoved{ID: id}}, nil
 }

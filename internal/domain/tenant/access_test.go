@@ -46,7 +46,15 @@ func TestNobodyGivesMoreThanTheyHave_B1(t *testing.T) {
 	} {
 		w := newTenant(t)
 		w.must(w.t.CreateWorkspace(tenant.Workspace{ID: "legal", Created: epoch}))
-		_, err := w.t.CreateKey(c.giver, tenant.APIKey{ID: "k", MAC: []byte("m"), Grants: []tenant.Grant{{Role: tenant.RoleViewer, Workspace: "legal", KnowledgeBase: "docs"}, c.given}}, epoch)
+		_, err := w.t.CreateKey(
+			c.giver,
+			tenant.APIKey{
+				ID:     "k",
+				MAC:    []byte("m"),
+				Grants: []tenant.Grant{{Role: tenant.RoleViewer, Workspace: "legal", KnowledgeBase: "docs"}, c.given},
+			},
+			epoch,
+		)
 		if _, bound := w.t.Bind(c.giver, tenant.Binding{Subject: "jane", Grant: c.given}); (bound == nil) != c.may {
 			t.Errorf("%s, bound: %v", name, bound)
 		} else if bound != nil {
@@ -60,7 +68,10 @@ func TestNobodyGivesMoreThanTheyHave_B1(t *testing.T) {
 
 func TestARoleIsTakenOrReplacedOnlyByWhoCouldGiveIt_B1(t *testing.T) {
 	w := newTenant(t)
-	w.must(w.t.Bind(owner(), tenant.Binding{Subject: "jane", Grant: tenant.Grant{Role: tenant.RoleAdmin, KnowledgeBase: "docs"}}))
+	w.must(w.t.Bind(owner(), tenant.Binding{
+		Subject: "jane",
+		Grant:   tenant.Grant{Role: tenant.RoleAdmin, KnowledgeBase: "docs"},
+	}))
 	editor := []tenant.Grant{{Role: tenant.RoleEditor}}
 	weaker := tenant.Binding{Subject: "jane", Grant: tenant.Grant{Role: tenant.RoleViewer, KnowledgeBase: "docs"}}
 	_, err := w.t.Bind(editor, weaker)
@@ -85,7 +96,14 @@ func TestARoleIsTakenOrReplacedOnlyByWhoCouldGiveIt_B1(t *testing.T) {
 
 func TestAKeyIsGoodUntilItIsRevokedAndNeverAgain_B1(t *testing.T) {
 	w := newTenant(t)
-	k := tenant.APIKey{ID: "k1", MAC: []byte("mac"), Grants: []tenant.Grant{{Role: tenant.RoleViewer}}, Created: epoch, CreatedBy: "jane", Expires: epoch.Add(time.Hour)}
+	k := tenant.APIKey{
+		ID:        "k1",
+		MAC:       []byte("mac"),
+		Grants:    []tenant.Grant{{Role: tenant.RoleViewer}},
+		Created:   epoch,
+		CreatedBy: "jane",
+		Expires:   epoch.Add(time.Hour),
+	}
 	w.must(w.t.CreateKey(owner(), k, epoch))
 	if events, err := w.t.CreateKey(owner(), k, epoch); err != nil || len(events) > 0 {
 		t.Errorf("the same again: %v, %v", events, err)
@@ -111,7 +129,11 @@ func TestAKeyIsGoodUntilItIsRevokedAndNeverAgain_B1(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	_, err = w.t.CreateKey(owner(), tenant.APIKey{ID: "a", Grants: []tenant.Grant{{Role: tenant.RoleViewer, Workspace: "nowhere"}}}, epoch)
+	_, err = w.t.CreateKey(
+		owner(),
+		tenant.APIKey{ID: "a", Grants: []tenant.Grant{{Role: tenant.RoleViewer, Workspace: "nowhere"}}},
+		epoch,
+	)
 	refused(t, err, apierror.CodeNotFound, apierror.ReasonWorkspaceNotFound)
 }
 
@@ -136,7 +158,10 @@ func TestKeysBindingsAndWorkspacesAreBounded_B1(t *testing.T) {
 		return acme.CreateKey(owner(), tenant.APIKey{ID: fmt.Sprint("k", i), Grants: owner()}, epoch)
 	})
 	bindings := fill(func(i int) ([]kb.Event, error) {
-		return acme.Bind(owner(), tenant.Binding{Subject: fmt.Sprint("s", i), Grant: tenant.Grant{Role: tenant.RoleViewer}})
+		return acme.Bind(owner(), tenant.Binding{
+			Subject: fmt.Sprint("s", i),
+			Grant:   tenant.Grant{Role: tenant.RoleViewer},
+		})
 	})
 	workspaces := fill(func(i int) ([]kb.Event, error) {
 		return acme.CreateWorkspace(tenant.Workspace{ID: fmt.Sprint("w", i)})
@@ -153,7 +178,10 @@ func TestAWorkspaceEndsOnlyWhenItIsEmptyAndItsRolesEndWithIt_B1(t *testing.T) {
 	refused(t, err, apierror.CodeAlreadyExists, apierror.ReasonWorkspaceExists)
 	_, err = w.t.CreateWorkspace(tenant.Workspace{ID: kb.DefaultWorkspace})
 	refused(t, err, apierror.CodeAlreadyExists, apierror.ReasonWorkspaceExists)
-	w.must(w.t.Bind(owner(), tenant.Binding{Subject: "jane", Grant: tenant.Grant{Role: tenant.RoleEditor, Workspace: "legal"}}))
+	w.must(w.t.Bind(owner(), tenant.Binding{
+		Subject: "jane",
+		Grant:   tenant.Grant{Role: tenant.RoleEditor, Workspace: "legal"},
+	}))
 	w.must(w.t.Bind(owner(), tenant.Binding{Subject: "jane", Grant: tenant.Grant{Role: tenant.RoleViewer}}))
 	w.apply(w.t.Register(tenant.KBEntry{ID: "docs", UID: "u", Workspace: "legal", Created: epoch})...)
 	_, err = w.t.DeleteWorkspace("legal")
@@ -173,7 +201,8 @@ func TestAWorkspaceEndsOnlyWhenItIsEmptyAndItsRolesEndWithIt_B1(t *testing.T) {
 	_, err = w.t.RenameWorkspace("nowhere", "x")
 	refused(t, err, apierror.CodeNotFound, apierror.ReasonWorkspaceNotFound)
 	page, more := w.t.Workspaces(owner(), "", 10)
-	if more || len(page) != 2 || page[0].ID != kb.DefaultWorkspace || page[0].DisplayName != "Main" || page[1].ID != "legal" {
+	if more || len(page) != 2 || page[0].ID != kb.DefaultWorkspace || page[0].DisplayName != "Main" ||
+		page[1].ID != "legal" {
 		t.Errorf("%v %v", page, more)
 	}
 }

@@ -91,7 +91,13 @@ func TestAllotmentsNeverExceedTheLimit_B4(t *testing.T) {
 }
 
 func allotmentSchedule(t *rapid.T) {
-	d := &division{t: t, limit: 20, g: tenant.NewAllotments(), durable: make(map[string]tenant.Allotment), holders: make(map[string]*holder)}
+	d := &division{
+		t:       t,
+		limit:   20,
+		g:       tenant.NewAllotments(),
+		durable: make(map[string]tenant.Allotment),
+		holders: make(map[string]*holder),
+	}
 	for i := range 2 {
 		d.holders[fmt.Sprint("kb", i)] = &holder{epoch: 1}
 	}

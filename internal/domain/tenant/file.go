@@ -85,14 +85,16 @@ func (f File) Allows(principal string, grants []Grant, need Role) bool {
 
 // NoFile returns the error for a file that does not exist or that the caller may not see.
 func NoFile(id string) *apierror.Error {
-	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonFileNotFound, "file %q does not exist", id).With("file", "files/"+id)
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonFileNotFound, "file %q does not exist",
+		id).With("file", "files/"+id)
 }
 
 // AddFile decides to add a file. The caller checks the storage quota.
 func (t *Tenant) AddFile(f File) ([]kb.Event, error) {
 	switch {
 	case !kb.ValidDocumentID(f.ID):
-		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "%q is not a valid file id", f.ID)
+		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"%q is not a valid file id", f.ID)
 	case !f.Unexpired(f.Created):
 		return nil, apierror.InvalidField("spec.expire_time", "must be in the future")
 	}
@@ -101,7 +103,14 @@ func (t *Tenant) AddFile(f File) ([]kb.Event, error) {
 
 // DeleteFile decides the deletion of an existing file.
 func (t *Tenant) DeleteFile(f File, by string, at time.Time) kb.Event {
-	return &FileDeleteRequested{DeletingFile{ID: f.ID, Blob: f.Blob, Size: f.Size, By: by, At: at, Expired: !f.Unexpired(at)}}
+	return &FileDeleteRequested{DeletingFile{
+		ID:      f.ID,
+		Blob:    f.Blob,
+		Size:    f.Size,
+		By:      by,
+		At:      at,
+		Expired: !f.Unexpired(at),
+	}}
 }
 
 // DeletingFiles lists the files being deleted, oldest first. The caller must not modify the result.
@@ -125,7 +134,9 @@ func (t *Tenant) applyFile(seq int64, e kb.Event) bool {
 		f.Seq = seq
 		t.deletingFiles = append(slices.Clip(t.deletingFiles), f)
 	case *FileDeleted:
-		t.deletingFiles = slices.DeleteFunc(slices.Clone(t.deletingFiles), func(f DeletingFile) bool { return f.ID == e.ID })
+		t.deletingFiles = slices.DeleteFunc(slices.Clone(t.deletingFiles), func(f DeletingFile) bool {
+			return f.ID == e.ID
+		})
 	case *FilesDue:
 		t.filesDue = e.At
 	default:

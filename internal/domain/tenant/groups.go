@@ -88,9 +88,16 @@ func (t *Tenant) applyGroups(e kb.Event) bool {
 // It returns no events if nothing changes.
 func (t *Tenant) ChangeGroup(id string, add, remove []string, replace bool) ([]kb.Event, error) {
 	if !kb.ValidPrincipalID(id) || strings.HasPrefix(id, kb.GroupPrefix) {
-		return nil, apierror.InvalidField("group", "must be an id of 1 to 256 bytes, without control characters and without the prefix "+kb.GroupPrefix)
+		return nil, apierror.InvalidField(
+			"group",
+			"must be an id of 1 to 256 bytes, without control characters and without the prefix "+kb.GroupPrefix,
+		)
 	}
-	add, remove = slices.Compact(slices.Sorted(slices.Values(add))), slices.Compact(slices.Sorted(slices.Values(remove)))
+	add, remove = slices.Compact(
+		slices.Sorted(slices.Values(add)),
+	), slices.Compact(
+		slices.Sorted(slices.Values(remove)),
+	)
 	if err := kb.CheckPrincipals("members", slices.Concat(add, remove)); err != nil {
 		return nil, err
 	}
@@ -135,7 +142,8 @@ func (t *Tenant) CountMembers(id string) int { return len(t.groups.members[id]) 
 func (t *Tenant) GroupMembers(id, after string, limit int) (page []string, more bool, err error) {
 	members, exists := t.groups.members[id]
 	if !exists {
-		return nil, false, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonGroupNotFound, "group %q does not exist in the directory", id).With("group", id)
+		return nil, false, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonGroupNotFound,
+			"group %q does not exist in the directory", id).With("group", id)
 	}
 	page, more = pageOf(members, after, limit, identity)
 	return page, more, nil
@@ -144,7 +152,8 @@ func (t *Tenant) GroupMembers(id, after string, limit int) (page []string, more 
 // HasGroups reports whether [Tenant.Expand] can add anything to a caller.
 func (t *Tenant) HasGroups() bool {
 	from, _ := slices.BinarySearchFunc(t.bindings, Binding{Subject: kb.GroupPrefix}, compareBindings)
-	return t.groups.memberships > 0 || from < len(t.bindings) && strings.HasPrefix(t.bindings[from].Subject, kb.GroupPrefix)
+	return t.groups.memberships > 0 ||
+		from < len(t.bindings) && strings.HasPrefix(t.bindings[from].Subject, kb.GroupPrefix)
 }
 
 // Expand adds all groups that contain one of the principals, directly or through nested groups, which may form
@@ -187,7 +196,15 @@ func (t *Tenant) dropConnectorGroups(kbID string) (events []kb.Event) {
 // MissingDenyGroupsError refuses an import or a restore whose access rules deny groups that the tenant lacks.
 func MissingDenyGroupsError(groups []string) *apierror.Error {
 	list := strings.Join(groups, ", ")
-	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonGroupNotFound, "Access rules deny %s, which the tenant's directory lacks, so the "+
-		"members could read the documents. Create each group with granary group set, and try again. A group that only tokens name can be empty.", list).
-		With("group", list)
+	return apierror.Errorf(
+		apierror.CodeFailedPrecondition,
+		apierror.ReasonGroupNotFound,
+		"Access rules deny %s, which the tenant's directory lacks, so the "+
+			"members could read the documents. Create each group with granary group set, and try again. A group that only tokens name can be empty.",
+		list,
+	).
+		With(
+			"group",
+			list,
+		)
 }

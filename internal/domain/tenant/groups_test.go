@@ -32,7 +32,11 @@ func TestGroupsNestAndSurviveASnapshot_M1(t *testing.T) {
 	for _, state := range []*Tenant{acme, restored} {
 		ada, _ := state.Expand([]string{"user:ada"})
 		bob, _ := state.Expand([]string{"user:bob"})
-		if got := fmt.Sprint(ada.Principals, bob.Principals, state.groups.memberships); got != "[group:ops group:staff user:ada] [group:board user:bob] 5" {
+		if got := fmt.Sprint(
+			ada.Principals,
+			bob.Principals,
+			state.groups.memberships,
+		); got != "[group:ops group:staff user:ada] [group:board user:bob] 5" {
 			t.Error(got)
 		}
 	}

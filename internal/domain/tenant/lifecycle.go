@@ -23,7 +23,8 @@ const (
 func (s State) Admits() error {
 	switch s {
 	case StateSuspended:
-		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonTenantSuspended, "The tenant is suspended. Contact your operator.")
+		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonTenantSuspended,
+			"The tenant is suspended. Contact your operator.")
 	case StateDeleted, StatePurging:
 		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonTenantDeleted, "The tenant is deleted.")
 	}
@@ -52,14 +53,19 @@ type Spec struct {
 
 func (s Spec) check() error {
 	if _, ok := settings.LimitsOf(s.Tier); !ok {
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "tier: %q must be starter, professional, enterprise or unlimited", s.Tier)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"tier: %q must be starter, professional, enterprise or unlimited", s.Tier)
 	}
 	o := s.Overrides
-	if o.ConcurrentProcessing < 0 || o.DocumentsPerKB < 0 || o.StorageBytes < 0 || o.APICallsPerHour < 0 || o.VectorOperationsPerMinute < 0 || o.LLMTokensPerDay < 0 {
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "limit_overrides: a limit cannot be negative")
+	if o.ConcurrentProcessing < 0 || o.DocumentsPerKB < 0 || o.StorageBytes < 0 || o.APICallsPerHour < 0 ||
+		o.VectorOperationsPerMinute < 0 ||
+		o.LLMTokensPerDay < 0 {
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"limit_overrides: a limit cannot be negative")
 	}
 	if o.FileBytes != 0 && (o.FileBytes < settings.DefaultFileBytes || o.FileBytes > settings.MaxFileBytes) {
-		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid, "limit_overrides: file_bytes must be between %d and %d", settings.DefaultFileBytes, settings.MaxFileBytes)
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+			"limit_overrides: file_bytes must be between %d and %d", settings.DefaultFileBytes, settings.MaxFileBytes)
 	}
 	return nil
 }
@@ -95,9 +101,11 @@ func (t *Tenant) PurgeAt() time.Time { return t.lifecycle.PurgeAt }
 func (t *Tenant) Create(s Spec) ([]kb.Event, error) {
 	switch {
 	case t.State() == StatePurging:
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"tenant %q is being erased; retry later", t.id).After(time.Second)
 	case t.lifecycle.Created || t.State() != StateActive:
-		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTenantExists, "tenant %q already exists", t.id).With("tenant", t.id)
+		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTenantExists, "tenant %q already exists",
+			t.id).With("tenant", t.id)
 	}
 	if err := s.check(); err != nil {
 		return nil, err
@@ -113,8 +121,12 @@ func (t *Tenant) Onboard(s Spec, k APIKey) ([]kb.Event, error) {
 	case err != nil:
 		return nil, err
 	case t.Known():
-		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTenantExists,
-			"tenant %q is already in use, so only its admins can create API keys; to adopt it, create it without an admin key", t.id).With("tenant", t.id)
+		return nil, apierror.Errorf(
+			apierror.CodeAlreadyExists,
+			apierror.ReasonTenantExists,
+			"tenant %q is already in use, so only its admins can create API keys; to adopt it, create it without an admin key",
+			t.id,
+		).With("tenant", t.id)
 	}
 	k.Grants = []Grant{{Role: RoleAdmin}}
 	return append(events, &KeyCreated{Key: k}), nil
@@ -123,7 +135,8 @@ func (t *Tenant) Onboard(s Spec, k APIKey) ([]kb.Event, error) {
 // checkCurrent fails for a tenant that is unknown, is being erased, or has another etag.
 func (t *Tenant) checkCurrent(etag string) error {
 	if !t.Known() || t.lifecycle.Purging {
-		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound, "tenant %q does not exist", t.id).With("tenant", t.id)
+		return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonTenantNotFound, "tenant %q does not exist",
+			t.id).With("tenant", t.id)
 	}
 	return kb.CheckEtag(etag, t.Etag())
 }

@@ -14,7 +14,11 @@ import (
 
 func TestATierAndItsOverridesMakeTheLimits_B4(t *testing.T) {
 	w := newTenant(t)
-	w.must(w.t.Create(tenant.Spec{DisplayName: "Acme", Tier: settings.TierProfessional, Overrides: settings.Limits{StorageBytes: 7}}))
+	w.must(w.t.Create(tenant.Spec{
+		DisplayName: "Acme",
+		Tier:        settings.TierProfessional,
+		Overrides:   settings.Limits{StorageBytes: 7},
+	}))
 	base, _ := settings.LimitsOf(settings.TierProfessional)
 	want := base
 	want.StorageBytes = 7
@@ -78,7 +82,8 @@ func TestADeletionIsTakenBackUntilItsTimeAndNeverLater_I3(t *testing.T) {
 		t.Error("erased before its time")
 	}
 	w.must(w.t.Undelete(""))
-	if w.t.State() != tenant.StateSuspended || w.t.SuspendReason() != "unpaid" || w.t.Purge(purge.Add(time.Hour)) != nil {
+	if w.t.State() != tenant.StateSuspended || w.t.SuspendReason() != "unpaid" ||
+		w.t.Purge(purge.Add(time.Hour)) != nil {
 		t.Errorf("taken back: state %d", w.t.State())
 	}
 	w.must(w.t.Delete("", purge))
@@ -106,7 +111,9 @@ func TestAnErasedTenantIsNobodyKnows_I3_INV12(t *testing.T) {
 	w.must(w.t.Delete("", epoch))
 	w.apply(w.t.Purge(epoch)...)
 	remains := w.t.PurgeTombstone()
-	if remains.State() != tenant.StatePurging || remains.Revision() != w.t.Revision() || len(remains.Bindings("")) > 0 || remains.Spec().DisplayName != "" {
+	if remains.State() != tenant.StatePurging || remains.Revision() != w.t.Revision() ||
+		len(remains.Bindings("")) > 0 ||
+		remains.Spec().DisplayName != "" {
 		t.Errorf("remains %+v", remains.Spec())
 	}
 	w.t.ResetTo(w.t.Revision(), epoch)
@@ -119,8 +126,11 @@ func TestAnErasedTenantIsNobodyKnows_I3_INV12(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, state := range map[string]*tenant.Tenant{"reset": w.t, "restored": again} {
-		if _, ok := state.Key("k"); ok || state.Known() || state.Explicit() || state.State() != tenant.StateActive || state.Tier() != settings.TierStarter ||
-			len(state.GrantsOf("jane")) > 0 || state.Revision() == 0 {
+		if _, ok := state.Key(
+			"k",
+		); ok || state.Known() || state.Explicit() || state.State() != tenant.StateActive || state.Tier() != settings.TierStarter ||
+			len(state.GrantsOf("jane")) > 0 ||
+			state.Revision() == 0 {
 			t.Errorf("%s: something is left", name)
 		}
 		if page, _ := state.Workspaces(owner(), "", 10); len(page) != 1 {
@@ -143,7 +153,9 @@ func TestALifeOfATenantIsTheFoldOfItsEvents_INV12(t *testing.T) {
 		suspended, deleted := false, time.Time{}
 		names := rapid.SampledFrom([]string{"a", "b", "legal"})
 		roles := rapid.SampledFrom([]tenant.Role{tenant.RoleViewer, tenant.RoleEditor, tenant.RoleAdmin})
-		tiers := rapid.SampledFrom([]settings.Tier{settings.TierStarter, settings.TierProfessional, settings.TierEnterprise})
+		tiers := rapid.SampledFrom(
+			[]settings.Tier{settings.TierStarter, settings.TierProfessional, settings.TierEnterprise},
+		)
 		try := func(events []kb.Event, err error) bool {
 			if err == nil {
 				w.apply(events...)
@@ -160,7 +172,10 @@ func TestALifeOfATenantIsTheFoldOfItsEvents_INV12(t *testing.T) {
 		r.Repeat(map[string]func(*rapid.T){
 			"create": func(r *rapid.T) { try(w.t.Create(tenant.Spec{Tier: tiers.Draw(r, "tier")})) },
 			"update": func(r *rapid.T) {
-				try(w.t.Update("", tenant.Spec{Tier: tiers.Draw(r, "tier"), Overrides: settings.Limits{StorageBytes: rapid.Int64Range(0, 9).Draw(r, "bytes")}}))
+				try(w.t.Update("", tenant.Spec{
+					Tier:      tiers.Draw(r, "tier"),
+					Overrides: settings.Limits{StorageBytes: rapid.Int64Range(0, 9).Draw(r, "bytes")},
+				}))
 			},
 			"suspend": func(r *rapid.T) { suspended = try(w.t.Suspend("", names.Draw(r, "reason"))) || suspended },
 			"resume":  func(*rapid.T) { suspended = !try(w.t.Resume("")) && suspended },
@@ -177,14 +192,26 @@ func TestALifeOfATenantIsTheFoldOfItsEvents_INV12(t *testing.T) {
 			},
 			"wait": func(*rapid.T) { now = now.Add(time.Hour) },
 			"key": func(r *rapid.T) {
-				try(w.t.CreateKey(owner(), tenant.APIKey{ID: names.Draw(r, "id"), MAC: []byte{1}, Grants: []tenant.Grant{place(r)}}, now))
+				try(
+					w.t.CreateKey(
+						owner(),
+						tenant.APIKey{ID: names.Draw(r, "id"), MAC: []byte{1}, Grants: []tenant.Grant{place(r)}},
+						now,
+					),
+				)
 			},
 			"revoke": func(r *rapid.T) { w.apply(w.t.RevokeKey(names.Draw(r, "id"))...) },
 			"bind": func(r *rapid.T) {
-				try(w.t.Bind([]tenant.Grant{place(r)}, tenant.Binding{Subject: names.Draw(r, "subject"), Grant: place(r)}))
+				try(w.t.Bind([]tenant.Grant{place(r)}, tenant.Binding{
+					Subject: names.Draw(r, "subject"),
+					Grant:   place(r),
+				}))
 			},
 			"unbind": func(r *rapid.T) {
-				try(w.t.Unbind([]tenant.Grant{place(r)}, tenant.Binding{Subject: names.Draw(r, "subject"), Grant: place(r)}))
+				try(w.t.Unbind([]tenant.Grant{place(r)}, tenant.Binding{
+					Subject: names.Draw(r, "subject"),
+					Grant:   place(r),
+				}))
 			},
 			"workspace": func(r *rapid.T) { try(w.t.CreateWorkspace(tenant.Workspace{ID: names.Draw(r, "id")})) },
 			"remove":    func(r *rapid.T) { try(w.t.DeleteWorkspace(names.Draw(r, "id"))) },

@@ -40,7 +40,8 @@ func (t *Tenant) PublicKeyText(id string) string { return PublicKeyPrefix + t.id
 func (t *Tenant) CreatePublicKey(giver []Grant, k APIKey) ([]kb.Event, error) {
 	id := k.Public.KnowledgeBase
 	if !t.Lists(id) {
-		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "knowledge base %q does not exist", id).With("knowledge_base", id)
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound,
+			"knowledge base %q does not exist", id).With("knowledge_base", id)
 	}
 	k.Grants = []Grant{{Role: RoleViewer, KnowledgeBase: id}}
 	return t.CreateKey(giver, k, k.Created)
@@ -50,7 +51,8 @@ func (t *Tenant) CreatePublicKey(giver []Grant, k APIKey) ([]kb.Event, error) {
 func (t *Tenant) UpdatePublicKey(id string, patch PublicLimits, mask []string) ([]kb.Event, error) {
 	k, _ := t.Key(id)
 	if k.Public == nil {
-		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKeyNotFound, "public key %q does not exist", id).With("api_key", id)
+		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKeyNotFound, "public key %q does not exist",
+			id).With("api_key", id)
 	}
 	next := *k.Public
 	for _, path := range mask {
@@ -62,7 +64,8 @@ func (t *Tenant) UpdatePublicKey(id string, patch PublicLimits, mask []string) (
 		case "answers_per_day":
 			next.Limits.AnswersPerDay = patch.AnswersPerDay
 		default:
-			return nil, apierror.InvalidField("update_mask", "can name only allowed_origins, calls_per_minute and answers_per_day")
+			return nil, apierror.InvalidField("update_mask",
+				"can name only allowed_origins, calls_per_minute and answers_per_day")
 		}
 	}
 	if len(mask) == 0 {

@@ -155,7 +155,15 @@ func NewRate(m Meter, rec *RateRecord) *Rate {
 	r := &Rate{meter: m, dirty: true}
 	if rec != nil {
 		// Leases are not durable, so all reserved tokens count as used.
-		*r = Rate{meter: m, window: rec.Window, bank: rec.Bank, durable: rec.Reserved, reserving: rec.Reserved, granted: rec.Reserved, began: true}
+		*r = Rate{
+			meter:     m,
+			window:    rec.Window,
+			bank:      rec.Bank,
+			durable:   rec.Reserved,
+			reserving: rec.Reserved,
+			granted:   rec.Reserved,
+			began:     true,
+		}
 	}
 	return r
 }
@@ -273,8 +281,15 @@ func (r *Rate) replayLease(h *tokenHolder, q TokenRequest, now time.Time, base i
 }
 
 func (r *Rate) lease(h *tokenHolder, q TokenRequest, now time.Time, base int64) TokenLease {
-	return TokenLease{Seq: q.Seq, Window: r.window, Left: r.left(now), Held: h.held, Base: base,
-		Remaining: max(0, r.remaining(base, false)), Charged: h.credit}
+	return TokenLease{
+		Seq:       q.Seq,
+		Window:    r.window,
+		Left:      r.left(now),
+		Held:      h.held,
+		Base:      base,
+		Remaining: max(0, r.remaining(base, false)),
+		Charged:   h.credit,
+	}
 }
 
 // heldIn returns the holder's tokens in a window.
@@ -368,6 +383,14 @@ func (r *Rate) Usage(base int64) RateUsage {
 	start := time.Unix(0, r.window*int64(r.meter.Period())).UTC()
 	unused := min(r.unused(), r.granted)
 	bank := r.total(base) - base
-	return RateUsage{Base: base, Bank: bank, Used: r.granted - unused, GrantedUnused: unused, Remaining: max(0, r.remaining(base, false)),
-		BurstLeft: max(0, bank-max(0, r.granted-base)), Start: start, Reset: start.Add(r.meter.Period())}
+	return RateUsage{
+		Base:          base,
+		Bank:          bank,
+		Used:          r.granted - unused,
+		GrantedUnused: unused,
+		Remaining:     max(0, r.remaining(base, false)),
+		BurstLeft:     max(0, bank-max(0, r.granted-base)),
+		Start:         start,
+		Reset:         start.Add(r.meter.Period()),
+	}
 }

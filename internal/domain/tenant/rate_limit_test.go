@@ -66,7 +66,8 @@ func TestB4_AWindowGrantsExactlyItsLimit(t *testing.T) {
 				t.Errorf("%s %s: %d tokens more in the same window", tier, m, got)
 			}
 			if got := o.take(2*base, noon.Add(m.Period()), base); got != base {
-				t.Errorf("%s %s: %d tokens in the next window, want %d: what was used up saved nothing", tier, m, got, base)
+				t.Errorf("%s %s: %d tokens in the next window, want %d: what was used up saved nothing",
+					tier, m, got, base)
 			}
 		}
 	}
@@ -133,8 +134,17 @@ func (w *rateWorld) send(t *rapid.T, n *rateNode) message {
 	if rapid.Bool().Draw(t, "give back") {
 		n.held = n.used
 	}
-	return message{tenant.TokenRequest{Holder: n.id, Seq: n.seq, Window: n.window, Held: n.held, Used: n.used, Credit: n.credit, Charged: n.paid,
-		Want: rapid.SampledFrom([]int64{0, 1, 1, 3, 50}).Draw(t, "want"), Background: rapid.IntRange(0, 3).Draw(t, "background") == 0}, n.lessor}
+	return message{tenant.TokenRequest{
+		Holder:     n.id,
+		Seq:        n.seq,
+		Window:     n.window,
+		Held:       n.held,
+		Used:       n.used,
+		Credit:     n.credit,
+		Charged:    n.paid,
+		Want:       rapid.SampledFrom([]int64{0, 1, 1, 3, 50}).Draw(t, "want"),
+		Background: rapid.IntRange(0, 3).Draw(t, "background") == 0,
+	}, n.lessor}
 }
 
 func (w *rateWorld) deliver(m message) (tenant.TokenLease, int) {
@@ -206,7 +216,11 @@ func (w *rateWorld) actions() map[string]func(*rapid.T) {
 			*n = rateNode{id: n.id + "'"}
 		},
 		"wait": func(t *rapid.T) {
-			w.now = w.now.Add(time.Duration(rapid.SampledFrom([]int{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 90}).Draw(t, "seconds")) * time.Second)
+			w.now = w.now.Add(
+				time.Duration(
+					rapid.SampledFrom([]int{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 90}).Draw(t, "seconds"),
+				) * time.Second,
+			)
 		},
 	}
 }
@@ -231,8 +245,15 @@ func (w *rateWorld) check(t *rapid.T) {
 
 func TestB4_NoHistoryOfCrashesAndLostMessagesGrantsMoreThanTheLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &rateWorld{meter: tenant.MeterVectors, now: noon, base: rapid.SampledFrom([]int64{1, 7, 30, 300}).Draw(t, "limit"),
-			owner: newOwner(tenant.MeterVectors), used: make(map[int64]int64), banks: make(map[int64]int64), boot: 1}
+		w := &rateWorld{
+			meter: tenant.MeterVectors,
+			now:   noon,
+			base:  rapid.SampledFrom([]int64{1, 7, 30, 300}).Draw(t, "limit"),
+			owner: newOwner(tenant.MeterVectors),
+			used:  make(map[int64]int64),
+			banks: make(map[int64]int64),
+			boot:  1,
+		}
 		for _, id := range []string{"a", "b", "c"} {
 			w.nodes = append(w.nodes, &rateNode{id: id})
 		}
@@ -240,7 +261,12 @@ func TestB4_NoHistoryOfCrashesAndLostMessagesGrantsMoreThanTheLimit(t *testing.T
 		actions := w.actions()
 		var names []string
 		for _, name := range slices.Sorted(maps.Keys(actions)) {
-			names = append(names, slices.Repeat([]string{name}, map[string]int{"use": 6, "lease": 12, "lose": 3, "late": 3, "crash": 2, "wait": 2}[name]+1)...)
+			names = append(
+				names,
+				slices.Repeat(
+					[]string{name},
+					map[string]int{"use": 6, "lease": 12, "lose": 3, "late": 3, "crash": 2, "wait": 2}[name]+1,
+				)...)
 		}
 		for range 40 {
 			for _, name := range rapid.SliceOfN(rapid.SampledFrom(names), 10, 10).Draw(t, "actions") {
@@ -288,7 +314,19 @@ func TestB4_TheLastTokensAreLeasedOneByOneToAnybody(t *testing.T) {
 	for i := 0; ; i++ {
 		id := nodes[i%3]
 		h := held[id]
-		got := o.lease(tenant.TokenRequest{Holder: id, Known: i > 2, Seq: int64(i + 1), Window: h.Window, Held: h.Held, Used: h.Held, Want: 1000}, now, 1000)
+		got := o.lease(
+			tenant.TokenRequest{
+				Holder: id,
+				Known:  i > 2,
+				Seq:    int64(i + 1),
+				Window: h.Window,
+				Held:   h.Held,
+				Used:   h.Held,
+				Want:   1000,
+			},
+			now,
+			1000,
+		)
 		if got.RetryAfter > 0 {
 			if got.Held != h.Held || got.Remaining != 0 {
 				t.Fatalf("refused with %+v", got)
@@ -310,7 +348,20 @@ func TestB4_DocumentsLeaveAFifthToSearches(t *testing.T) {
 	o, seq, held, window := newOwner(tenant.MeterVectors), int64(0), int64(0), int64(0)
 	for {
 		seq++
-		got := o.lease(tenant.TokenRequest{Holder: "a", Known: seq > 1, Seq: seq, Window: window, Held: held, Used: held, Want: 10, Background: true}, noon, 100)
+		got := o.lease(
+			tenant.TokenRequest{
+				Holder:     "a",
+				Known:      seq > 1,
+				Seq:        seq,
+				Window:     window,
+				Held:       held,
+				Used:       held,
+				Want:       10,
+				Background: true,
+			},
+			noon,
+			100,
+		)
 		if got.RetryAfter > 0 {
 			break
 		}

@@ -15,10 +15,15 @@ import (
 func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb.Event, error) {
 	switch {
 	case t.State() == StatePurging:
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"tenant %q is being erased; retry later", t.id).After(time.Second)
 	case t.State() != StateActive || len(t.kbs)+len(t.keys)+len(t.bindings)+len(t.workspaces)+len(t.webhooks)+len(t.groups.members) > 0:
-		return nil, apierror.Errorf(apierror.CodeAlreadyExists, apierror.ReasonTenantExists,
-			"tenant %q already exists and is not empty; restore it under another name, or restore single knowledge bases", t.id).With("tenant", t.id)
+		return nil, apierror.Errorf(
+			apierror.CodeAlreadyExists,
+			apierror.ReasonTenantExists,
+			"tenant %q already exists and is not empty; restore it under another name, or restore single knowledge bases",
+			t.id,
+		).With("tenant", t.id)
 	}
 	spec := from.Spec()
 	events := []kb.Event{&Created{DisplayName: spec.DisplayName, Tier: spec.Tier, Overrides: spec.Overrides}}
@@ -56,7 +61,8 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 // group is a revocation too.
 func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 	t.keys = slices.DeleteFunc(t.keys, func(k APIKey) bool {
-		return !slices.ContainsFunc(present.keys, func(p APIKey) bool { return p.ID == k.ID }) && withhold("apiKeys/"+k.ID)
+		return !slices.ContainsFunc(present.keys, func(p APIKey) bool { return p.ID == k.ID }) &&
+			withhold("apiKeys/"+k.ID)
 	})
 	for i, k := range t.keys {
 		if now, found := present.Key(k.ID); found {

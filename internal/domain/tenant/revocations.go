@@ -36,8 +36,14 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(members)) { // a new member of a denied group is a revocation too
-		touched, have, want := slices.Compact(slices.Sorted(slices.Values(members[id]))), t.groups.members[id], newer.groups.members[id]
-		e := &GroupChanged{ID: id, Add: without(without(touched, have), without(touched, want)), Remove: without(without(touched, want), without(touched, have))}
+		touched, have, want := slices.Compact(
+			slices.Sorted(slices.Values(members[id])),
+		), t.groups.members[id], newer.groups.members[id]
+		e := &GroupChanged{
+			ID:     id,
+			Add:    without(without(touched, have), without(touched, want)),
+			Remove: without(without(touched, want), without(touched, have)),
+		}
 		if len(e.Add)+len(e.Remove) > 0 {
 			out = append(out, e)
 		}
@@ -65,7 +71,8 @@ func (t *Tenant) reduce(b Binding) []kb.Event {
 
 // includes reports whether b grants at least what another binding of its subject and scope does.
 func (b Binding) includes(other Binding) bool {
-	return b.Group == other.Group && b.Grant.Role.Covers(other.Grant.Role) && (b.Grant.seesAll() || !other.Grant.seesAll())
+	return b.Group == other.Group && b.Grant.Role.Covers(other.Grant.Role) &&
+		(b.Grant.seesAll() || !other.Grant.seesAll())
 }
 
 func hasEvent[E kb.Event](events []kb.Event) bool {

@@ -21,15 +21,31 @@ func TestAGrantHoldsWhereItSaysAndNowhereElse_B1(t *testing.T) {
 		"an editor of the tenant": {grants: []tenant.Grant{{Role: tenant.RoleEditor}}, tenants: tenant.RoleEditor,
 			may:    []asked{{tenant.RoleViewer, "w", "a"}, {tenant.RoleEditor, "", "b"}},
 			mayNot: []asked{{tenant.RoleAdmin, "w", "a"}, {"owner", "w", "a"}, {"", "w", "a"}}},
-		"an admin of a workspace": {grants: []tenant.Grant{{Role: tenant.RoleAdmin, Workspace: "w"}},
-			may: []asked{{tenant.RoleAdmin, "w", "a"}}, mayNot: []asked{{tenant.RoleViewer, "", "a"}, {tenant.RoleViewer, "v", "a"}}},
-		"a viewer of one knowledge base": {grants: []tenant.Grant{{Role: tenant.RoleViewer, KnowledgeBase: "a"}},
-			may: []asked{{tenant.RoleViewer, "w", "a"}}, mayNot: []asked{{tenant.RoleViewer, "w", "b"}, {tenant.RoleEditor, "w", "a"}}},
-		"in a workspace only": {grants: []tenant.Grant{{Role: tenant.RoleViewer, Workspace: "w", KnowledgeBase: "a"}},
-			may: []asked{{tenant.RoleViewer, "w", "a"}}, mayNot: []asked{{tenant.RoleViewer, "v", "a"}, {tenant.RoleViewer, "w", "b"}}},
-		"an unknown role": {grants: []tenant.Grant{{Role: "root"}, {Role: ""}}, mayNot: []asked{{tenant.RoleViewer, "w", "a"}, {"root", "w", "a"}}},
-		"the strongest counts": {grants: []tenant.Grant{{Role: tenant.RoleViewer}, {Role: tenant.RoleAdmin, KnowledgeBase: "a"}}, tenants: tenant.RoleViewer,
-			may: []asked{{tenant.RoleAdmin, "w", "a"}, {tenant.RoleViewer, "w", "b"}}, mayNot: []asked{{tenant.RoleEditor, "w", "b"}}},
+		"an admin of a workspace": {
+			grants: []tenant.Grant{{Role: tenant.RoleAdmin, Workspace: "w"}},
+			may:    []asked{{tenant.RoleAdmin, "w", "a"}},
+			mayNot: []asked{{tenant.RoleViewer, "", "a"}, {tenant.RoleViewer, "v", "a"}},
+		},
+		"a viewer of one knowledge base": {
+			grants: []tenant.Grant{{Role: tenant.RoleViewer, KnowledgeBase: "a"}},
+			may:    []asked{{tenant.RoleViewer, "w", "a"}},
+			mayNot: []asked{{tenant.RoleViewer, "w", "b"}, {tenant.RoleEditor, "w", "a"}},
+		},
+		"in a workspace only": {
+			grants: []tenant.Grant{{Role: tenant.RoleViewer, Workspace: "w", KnowledgeBase: "a"}},
+			may:    []asked{{tenant.RoleViewer, "w", "a"}},
+			mayNot: []asked{{tenant.RoleViewer, "v", "a"}, {tenant.RoleViewer, "w", "b"}},
+		},
+		"an unknown role": {
+			grants: []tenant.Grant{{Role: "root"}, {Role: ""}},
+			mayNot: []asked{{tenant.RoleViewer, "w", "a"}, {"root", "w", "a"}},
+		},
+		"the strongest counts": {
+			grants:  []tenant.Grant{{Role: tenant.RoleViewer}, {Role: tenant.RoleAdmin, KnowledgeBase: "a"}},
+			tenants: tenant.RoleViewer,
+			may:     []asked{{tenant.RoleAdmin, "w", "a"}, {tenant.RoleViewer, "w", "b"}},
+			mayNot:  []asked{{tenant.RoleEditor, "w", "b"}},
+		},
 	} {
 		for _, a := range c.may {
 			if !tenant.AllowsKB(c.grants, a.need, a.workspace, a.id) {
@@ -42,7 +58,11 @@ func TestAGrantHoldsWhereItSaysAndNowhereElse_B1(t *testing.T) {
 			}
 		}
 		for _, need := range []tenant.Role{tenant.RoleViewer, tenant.RoleEditor, tenant.RoleAdmin} {
-			if got, want := tenant.AllowsTenant(c.grants, need), c.tenants != "" && c.tenants.Covers(need); got != want {
+			if got, want := tenant.AllowsTenant(
+				c.grants,
+				need,
+			), c.tenants != "" &&
+				c.tenants.Covers(need); got != want {
 				t.Errorf("%s, %s in the whole tenant: %v, want %v", name, need, got, want)
 			}
 		}

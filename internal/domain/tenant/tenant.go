@@ -93,10 +93,19 @@ func (t *Tenant) Configure(etag string, c settings.Config) ([]kb.Event, error) {
 // Register decides the listing of a knowledge base; no events when it is listed
 // under this display name and workspace.
 func (t *Tenant) Register(e KBEntry) []kb.Event {
-	if at, listed := t.find(e.ID); listed && t.kbs[at].UID == e.UID && t.kbs[at].DisplayName == e.DisplayName && kb.WorkspaceOr(t.kbs[at].Workspace) == kb.WorkspaceOr(e.Workspace) {
+	if at, listed := t.find(
+		e.ID,
+	); listed && t.kbs[at].UID == e.UID && t.kbs[at].DisplayName == e.DisplayName &&
+		kb.WorkspaceOr(t.kbs[at].Workspace) == kb.WorkspaceOr(e.Workspace) {
 		return nil
 	}
-	return []kb.Event{&KBRegistered{ID: e.ID, UID: e.UID, DisplayName: e.DisplayName, Workspace: e.Workspace, Created: e.Created}}
+	return []kb.Event{&KBRegistered{
+		ID:          e.ID,
+		UID:         e.UID,
+		DisplayName: e.DisplayName,
+		Workspace:   e.Workspace,
+		Created:     e.Created,
+	}}
 }
 
 // Unregister decides the end of a listing; no events when it is not listed.
@@ -143,7 +152,12 @@ func byCreation(a, b KBEntry) int {
 // ListByCreation returns up to limit entries that match keep, in creation order or newest first,
 // and whether more follow. It starts after the given id, which may be recently deleted, or at the
 // beginning for "". ok is false if the id is unknown.
-func (t *Tenant) ListByCreation(after string, newest bool, limit int, keep func(KBEntry) bool) (page []KBEntry, more, ok bool) {
+func (t *Tenant) ListByCreation(
+	after string,
+	newest bool,
+	limit int,
+	keep func(KBEntry) bool,
+) (page []KBEntry, more, ok bool) {
 	order := byCreation
 	if newest {
 		order = func(a, b KBEntry) int { return byCreation(b, a) }
@@ -202,7 +216,8 @@ func (t *Tenant) Apply(seq int64, e kb.Event) error {
 			t.dropPublicKeys(e.ID)
 		}
 	default:
-		if !t.applyLifecycle(e) && !t.applyAccess(e) && !t.applyGroups(e) && !t.applyWebhooks(e) && !t.applyFile(seq, e) {
+		if !t.applyLifecycle(e) && !t.applyAccess(e) && !t.applyGroups(e) && !t.applyWebhooks(e) &&
+			!t.applyFile(seq, e) {
 			return fmt.Errorf("tenant: event %d (%s) is not a tenant event", seq, e.Type())
 		}
 	}
@@ -221,7 +236,12 @@ func (t *Tenant) Since() time.Time { return t.since }
 
 // PurgeTombstone returns the minimal state to keep during an erasure: that the tenant is being purged.
 func (t *Tenant) PurgeTombstone() *Tenant {
-	return &Tenant{id: t.id, tier: t.tier, revision: t.revision, lifecycle: lifecycle{Purging: true, PurgeAt: t.lifecycle.PurgeAt}}
+	return &Tenant{
+		id:        t.id,
+		tier:      t.tier,
+		revision:  t.revision,
+		lifecycle: lifecycle{Purging: true, PurgeAt: t.lifecycle.PurgeAt},
+	}
 }
 
 // put inserts or replaces a knowledge base's entry.
@@ -255,9 +275,22 @@ type image struct {
 
 // Freeze captures the state for encoding; see [kb.KB.Freeze].
 func (t *Tenant) Freeze() func() ([]byte, error) {
-	im := image{Format: snapshotFormat, Life: t.lifecycle, Config: t.config, Version: t.version, Revision: t.revision, Erased: t.erased, Since: t.since,
-		KBs: slices.Clone(t.kbs), Keys: slices.Clone(t.keys), Bindings: slices.Clone(t.bindings), Workspaces: slices.Clone(t.workspaces),
-		Webhooks: slices.Clone(t.webhooks), Leaving: t.deletingFiles, FilesDue: t.filesDue}
+	im := image{
+		Format:     snapshotFormat,
+		Life:       t.lifecycle,
+		Config:     t.config,
+		Version:    t.version,
+		Revision:   t.revision,
+		Erased:     t.erased,
+		Since:      t.since,
+		KBs:        slices.Clone(t.kbs),
+		Keys:       slices.Clone(t.keys),
+		Bindings:   slices.Clone(t.bindings),
+		Workspaces: slices.Clone(t.workspaces),
+		Webhooks:   slices.Clone(t.webhooks),
+		Leaving:    t.deletingFiles,
+		FilesDue:   t.filesDue,
+	}
 	im.Groups = maps.Clone(t.groups.members)
 	return func() ([]byte, error) { return json.Marshal(im) }
 }
@@ -271,8 +304,22 @@ func Restore(id string, tier settings.Tier, data []byte) (*Tenant, error) {
 	if im.Format != snapshotFormat {
 		return nil, fmt.Errorf("tenant: snapshot format %d is unknown to this release", im.Format)
 	}
-	t := &Tenant{id: id, tier: tier, lifecycle: im.Life, config: im.Config, version: im.Version, revision: im.Revision, erased: im.Erased, since: im.Since,
-		keys: im.Keys, bindings: im.Bindings, workspaces: im.Workspaces, webhooks: im.Webhooks, deletingFiles: im.Leaving, filesDue: im.FilesDue}
+	t := &Tenant{
+		id:            id,
+		tier:          tier,
+		lifecycle:     im.Life,
+		config:        im.Config,
+		version:       im.Version,
+		revision:      im.Revision,
+		erased:        im.Erased,
+		since:         im.Since,
+		keys:          im.Keys,
+		bindings:      im.Bindings,
+		workspaces:    im.Workspaces,
+		webhooks:      im.Webhooks,
+		deletingFiles: im.Leaving,
+		filesDue:      im.FilesDue,
+	}
 	for id, members := range im.Groups {
 		t.groups.apply(id, members, nil)
 	}

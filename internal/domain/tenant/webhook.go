@@ -51,7 +51,8 @@ type WebhookSecret struct {
 
 // Matches reports whether the filter matches an event type of a knowledge base.
 func (w WebhookFilter) Matches(eventType, knowledgeBase string) bool {
-	return eventType != "" && (len(w.EventTypes) == 0 || slices.Contains(w.EventTypes, eventType)) && w.Covers(knowledgeBase)
+	return eventType != "" && (len(w.EventTypes) == 0 || slices.Contains(w.EventTypes, eventType)) &&
+		w.Covers(knowledgeBase)
 }
 
 // Covers reports whether the filter includes a knowledge base.
@@ -74,8 +75,17 @@ const (
 
 // WebhookEventTypes lists all webhook event types.
 func WebhookEventTypes() []string {
-	return []string{EventDocumentReady, EventDocumentFailed, EventDocumentAdded, EventDocumentUpdated, EventDocumentCancelled, EventDocumentDeleted,
-		EventKBCreated, EventKBUpdated, EventKBDeleted}
+	return []string{
+		EventDocumentReady,
+		EventDocumentFailed,
+		EventDocumentAdded,
+		EventDocumentUpdated,
+		EventDocumentCancelled,
+		EventDocumentDeleted,
+		EventKBCreated,
+		EventKBUpdated,
+		EventKBDeleted,
+	}
 }
 
 // WebhookEventType maps a stored event type to its webhook event type, or to "" if it is not delivered.
@@ -109,7 +119,8 @@ func webhookID(w Webhook) string { return w.ID }
 func (t *Tenant) Webhook(id string) (Webhook, error) {
 	at, found := searchByID(t.webhooks, id, webhookID)
 	if !found {
-		return Webhook{}, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonWebhookNotFound, "webhook %q does not exist", id).With("webhook", id)
+		return Webhook{}, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonWebhookNotFound,
+			"webhook %q does not exist", id).With("webhook", id)
 	}
 	return t.webhooks[at], nil
 }
@@ -123,7 +134,8 @@ func (t *Tenant) CreateWebhook(w Webhook) ([]kb.Event, error) {
 		return nil, err
 	}
 	if _, err := t.Webhook(w.ID); err == nil {
-		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "the generated webhook id is already in use; retry the request")
+		return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
+			"the generated webhook id is already in use; retry the request")
 	}
 	if len(t.webhooks) >= maxWebhooks {
 		return nil, tooMany("webhooks", maxWebhooks)
@@ -139,7 +151,10 @@ func (w *Webhook) check() error {
 	}
 	for _, id := range w.KnowledgeBases {
 		if !kb.ValidID(id) {
-			return apierror.InvalidField("webhook.knowledge_bases", "contains "+strconv.Quote(id)+", which is not a valid knowledge base id")
+			return apierror.InvalidField(
+				"webhook.knowledge_bases",
+				"contains "+strconv.Quote(id)+", which is not a valid knowledge base id",
+			)
 		}
 	}
 	return nil
@@ -148,7 +163,10 @@ func (w *Webhook) check() error {
 // CheckEventType refuses a field with a type that webhooks do not know.
 func CheckEventType(field, typ string) error {
 	if !slices.Contains(WebhookEventTypes(), typ) {
-		return apierror.InvalidField(field, "contains "+strconv.Quote(typ)+", which is not one of "+strings.Join(WebhookEventTypes(), ", "))
+		return apierror.InvalidField(
+			field,
+			"contains "+strconv.Quote(typ)+", which is not one of "+strings.Join(WebhookEventTypes(), ", "),
+		)
 	}
 	return nil
 }

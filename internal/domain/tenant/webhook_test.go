@@ -41,25 +41,49 @@ func (t tenantOf) do(events []kb.Event, err error) {
 
 func TestRulesOfWebhooks_C1(t *testing.T) {
 	w := tenantOf{t, tenant.New("acme", settings.TierStarter)}
-	hook := tenant.Webhook{ID: "a", URL: "https://example.com/", Secrets: []tenant.WebhookSecret{{Salt: []byte("one")}}, Created: epoch,
-		WebhookFilter: tenant.WebhookFilter{EventTypes: []string{tenant.EventDocumentReady}, KnowledgeBases: []string{"notes"}}}
+	hook := tenant.Webhook{
+		ID:      "a",
+		URL:     "https://example.com/",
+		Secrets: []tenant.WebhookSecret{{Salt: []byte("one")}},
+		Created: epoch,
+		WebhookFilter: tenant.WebhookFilter{
+			EventTypes:     []string{tenant.EventDocumentReady},
+			KnowledgeBases: []string{"notes"},
+		},
+	}
 	w.do(w.CreateWebhook(hook))
 	for reason, wrong := range map[string]tenant.Webhook{
-		apierror.ReasonRequestInvalid: {ID: "b", WebhookFilter: tenant.WebhookFilter{EventTypes: []string{"document.indexed"}}},
-		apierror.ReasonUnavailable:    {ID: "a"},
+		apierror.ReasonRequestInvalid: {
+			ID:            "b",
+			WebhookFilter: tenant.WebhookFilter{EventTypes: []string{"document.indexed"}},
+		},
+		apierror.ReasonUnavailable: {ID: "a"},
 	} {
 		if _, err := w.CreateWebhook(wrong); !apierror.Is(err, reason) {
 			t.Errorf("%+v: %v", wrong, err)
 		}
 	}
-	if _, err := w.UpdateWebhook("a", func(h *tenant.Webhook) { h.KnowledgeBases = []string{"No id"} }); !apierror.Is(err, apierror.ReasonRequestInvalid) {
+	if _, err := w.UpdateWebhook(
+		"a",
+		func(h *tenant.Webhook) { h.KnowledgeBases = []string{"No id"} },
+	); !apierror.Is(
+		err,
+		apierror.ReasonRequestInvalid,
+	) {
 		t.Errorf("no id: %v", err)
 	}
-	if events, err := w.UpdateWebhook("a", func(h *tenant.Webhook) { h.Disable("", epoch) }); err != nil || len(events) > 0 {
+	if events, err := w.UpdateWebhook(
+		"a",
+		func(h *tenant.Webhook) { h.Disable("", epoch) },
+	); err != nil ||
+		len(events) > 0 {
 		t.Errorf("no change: %v %v", events, err)
 	}
 	w.do(w.UpdateWebhook("a", func(h *tenant.Webhook) { h.Disable(tenant.WebhookGone, epoch) }))
-	if h, err := w.Webhook("a"); err != nil || h.Disabled != tenant.WebhookGone || !h.DisabledAt.Equal(epoch) || !reflect.DeepEqual(h.WebhookFilter, hook.WebhookFilter) {
+	if h, err := w.Webhook(
+		"a",
+	); err != nil || h.Disabled != tenant.WebhookGone || !h.DisabledAt.Equal(epoch) ||
+		!reflect.DeepEqual(h.WebhookFilter, hook.WebhookFilter) {
 		t.Errorf("%+v %v", h, err)
 	}
 	for i := 1; i < 20; i++ {
@@ -80,7 +104,13 @@ func TestRulesOfWebhooks_C1(t *testing.T) {
 	if back, err := tenant.Restore("acme", settings.TierStarter, image); err != nil || len(back.Webhooks()) != 20 {
 		t.Errorf("of a snapshot: %v", err)
 	}
-	if err := kb.Fit(kb.FormatFirst, []kb.Event{&tenant.WebhookSet{Webhook: hook}}); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
+	if err := kb.Fit(
+		kb.FormatFirst,
+		[]kb.Event{&tenant.WebhookSet{Webhook: hook}},
+	); !apierror.Is(
+		err,
+		apierror.ReasonUpgradeUnfinished,
+	) {
 		t.Errorf("while the first release may go on: %v", err)
 	}
 }

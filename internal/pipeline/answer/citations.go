@@ -23,7 +23,9 @@ var (
 		`［` + citationList + `］|\(` + sourceLabel + `\d{1,3}` + furtherItems + `\)`)
 	cited = regexp.MustCompile(`^(?:` + citations.String() + `)`)
 	// unfinished matches what may be the start of a citation.
-	unfinished = regexp.MustCompile(`^(?:\[[^\]\n]{0,250}|\[\[[^\]\n]{0,250}\]|【[^】\n]{0,23}|［[^］\n]{0,250}|\((?i:[psq][^)\n]{0,250})?)$`)
+	unfinished = regexp.MustCompile(
+		`^(?:\[[^\]\n]{0,250}|\[\[[^\]\n]{0,250}\]|【[^】\n]{0,23}|［[^］\n]{0,250}|\((?i:[psq][^)\n]{0,250})?)$`,
+	)
 	// footnote matches the start of a footnote's definition, which repeats a source.
 	footnote = regexp.MustCompile(`^\s*\[\^\d{1,3}\]:`)
 

@@ -110,9 +110,11 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 	case c.ResearchSteps < 1 || c.ResearchSteps > maxStepsLimit || c.ResearchTokens < 1:
 		return c, "", "", fmt.Errorf("research needs 1 to %d steps, and a positive number of tokens", maxStepsLimit)
 	case c.MaxTokens < 1 || c.MaxTokens > maxTokensLimit:
-		return c, "", "", fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d", c.MaxTokens, maxTokensLimit)
+		return c, "", "", fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d",
+			c.MaxTokens, maxTokensLimit)
 	case c.MaxPrompt < minPromptLimit || c.MaxPrompt > maxPromptLimit:
-		return c, "", "", fmt.Errorf("the prompt limit is %d bytes; it must be between %d and %d", c.MaxPrompt, minPromptLimit, maxPromptLimit)
+		return c, "", "", fmt.Errorf("the prompt limit is %d bytes; it must be between %d and %d",
+			c.MaxPrompt, minPromptLimit, maxPromptLimit)
 	}
 	base := strings.TrimSuffix(strings.TrimSuffix(u.String(), "/"), "/chat/completions")
 	return c, base + "/chat/completions", base + "/models", nil

@@ -32,5 +32,6 @@ func (c figureChecker) unsupported(s Statement) []string {
 		}
 		cited = append(cited, c.sources[n])
 	}
-	return figures.Unsupported(address.ReplaceAllString(html.UnescapeString(s.Text), " "), cited, figures.Context{Question: c.question.Text, Today: c.question.Today})
+	return figures.Unsupported(address.ReplaceAllString(html.UnescapeString(s.Text),
+		" "), cited, figures.Context{Question: c.question.Text, Today: c.question.Today})
 }

@@ -16,7 +16,9 @@ var (
 	// mathSign tells a formula from an amount of money, and from escaped brackets.
 	mathSign = regexp.MustCompile(`[=\\^_+<>]`)
 	// loadsURL matches the LaTeX with which KaTeX and MathJax make links or load images.
-	loadsURL = regexp.MustCompile(`(?i)href|\burl\b|\bsrc\b|includegraphics|csname|mmlToken|\\(?:html|style|bbox|require|unicode)|//`)
+	loadsURL = regexp.MustCompile(
+		`(?i)href|\burl\b|\bsrc\b|includegraphics|csname|mmlToken|\\(?:html|style|bbox|require|unicode)|//`,
+	)
 )
 
 // formulaDelimiters lists the LaTeX delimiters that models use, the longer of two similar ones first.

@@ -12,8 +12,10 @@ import (
 var (
 	address = regexp.MustCompile("(?i)(?:(?:https?|ftp)://|www\\.)[^\\s<>\"`|\\[\\]\\\\]+")
 	begins  = regexp.MustCompile(`^(?:` + address.String() + `)`)
-	over    = regexp.MustCompile(`^[.,:!?*_)]*(?:\s|$)`)                         // what may follow a complete URL
-	ends    = regexp.MustCompile(`^[.,;:!?…'"”’*_)]*(?:[\s。，、；：！？）」』।॥،؛؟۔]|$)`) // what may follow a citation without a space
+	over    = regexp.MustCompile(`^[.,:!?*_)]*(?:\s|$)`) // what may follow a complete URL
+	ends    = regexp.MustCompile(
+		`^[.,;:!?…'"”’*_)]*(?:[\s。，、；：！？）」』।॥،؛؟۔]|$)`,
+	) // what may follow a citation without a space
 
 	link     = regexp.MustCompile(`^!?\[([^\[\]\n]*)\]\([ \t]*<?([^\s<>()\\]*)>?(?:[ \t]+["'][^"'\n]*["'])?[ \t]*\)`)
 	language = regexp.MustCompile("^[ \t]*(?:`{3,}|~{3,})[ \t]*([A-Za-z0-9+#_-]{0,20})")
@@ -163,7 +165,9 @@ func (r *markdownRewriter) lastByte() byte {
 func (r *markdownRewriter) put(s string) {
 	if s != "" {
 		switch last, first := r.lastByte(), s[0]; {
-		case last == ']' && (first == '(' || first == '[' || first == ':'), last == '!' && first == '[', last == '`' && first == '`':
+		case last == ']' && (first == '(' || first == '[' || first == ':'),
+			last == '!' && first == '[',
+			last == '`' && first == '`':
 			r.out = append(r.out, ' ')
 		}
 	}
@@ -180,7 +184,11 @@ func (r *markdownRewriter) code(fence, text string) (behind string) {
 	if last := r.lastByte(); last != 0 && last != '\n' {
 		r.out = append(r.out, '\n')
 	}
-	r.out = append(r.out, "```"+language.FindStringSubmatch(fence)[1]+"\n"+r.removeUnknownURLs(strings.TrimSuffix(body, "\n"))+"\n```\n"...)
+	r.out = append(
+		r.out,
+		"```"+language.FindStringSubmatch(fence)[1]+"\n"+r.removeUnknownURLs(
+			strings.TrimSuffix(body, "\n"),
+		)+"\n```\n"...)
 	r.checked = len(r.out)
 	return behind
 }
@@ -274,7 +282,11 @@ func (r *markdownRewriter) inlineCode(s string) int {
 		}
 		from += at
 		end := from + len(s[from:]) - len(strings.TrimLeft(s[from:], "`"))
-		if end-from == n && !strings.ContainsAny(s[n:from], "|\n") { // these could end a table cell or a paragraph, and the span with it
+		if end-from == n &&
+			!strings.ContainsAny(
+				s[n:from],
+				"|\n",
+			) { // these could end a table cell or a paragraph, and the span with it
 			r.putChecked(r.removeUnknownURLs(s[:end]))
 			return end
 		}

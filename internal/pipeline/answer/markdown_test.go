@@ -19,7 +19,10 @@ import (
 
 const knownAddress = "https://docs.example.com/keys?id=7"
 
-var somePassages = []Passage{{Title: "keys.md", Text: "See " + knownAddress + ". Ask before noon."}, {Title: "hours.md", Text: "The office opens at 8."}}
+var somePassages = []Passage{{Title: "keys.md", Text: "See " + knownAddress + ". Ask before noon."}, {
+	Title: "hours.md",
+	Text:  "The office opens at 8.",
+}}
 
 // wanted is the expected text and citations of a statement.
 type wanted struct {
@@ -53,7 +56,9 @@ func TestL3_StatementsNameTheirPassages(t *testing.T) {
 		"开门时间是八点。[2]请先询问。[1]":                                  {{"开门时间是八点。", []int{2}}, {"请先询问。", []int{1}}},
 	} {
 		got := statements(written)
-		if !slices.EqualFunc(got, want, func(a Statement, b wanted) bool { return a.Text == b.Text && slices.Equal(a.Passages, b.Passages) }) {
+		if !slices.EqualFunc(got, want, func(a Statement, b wanted) bool {
+			return a.Text == b.Text && slices.Equal(a.Passages, b.Passages)
+		}) {
 			t.Errorf("%q:\n got %#v\nwant %#v", written, got, want)
 		}
 	}
@@ -63,7 +68,10 @@ func TestL3_CitationsAreReadInTheFormsThatModelsWrite(t *testing.T) {
 	for mark, want := range map[string][]int{"[[1]]": {1}, "[^2]": {2}, "[Source 1]": {1}, "[sources: 1 and 2]": {1, 2},
 		"[Passage 2, Passage 1]": {2, 1}, "[1-2]": {1, 2}, "[ID:2]": {2}, "[doc1][#2]": {1, 2},
 		"(Passage 2)": {2}, "(sources: 1 and 2)": {1, 2}, "［1］［2］": {1, 2}} {
-		if got := statements("It opens at 8 " + mark + "."); len(got) != 1 || got[0].Text != "It opens at 8." || !slices.Equal(got[0].Passages, want) {
+		if got := statements(
+			"It opens at 8 " + mark + ".",
+		); len(got) != 1 || got[0].Text != "It opens at 8." ||
+			!slices.Equal(got[0].Passages, want) {
 			t.Errorf("%s: %#v", mark, got)
 		}
 	}
@@ -104,7 +112,10 @@ func TestL3_FormulasStayWhole(t *testing.T) {
 		`$\href{/x}{y}$ [2]`:             `$\\href{/x}{y}$`,
 		`$\text{www\.evil.example}$ [2]`: `$\\text{www\\.evil.example}$`,
 	} {
-		if got := statements(written); len(got) != 1 || got[0].Text != want || !slices.Equal(got[0].Passages, []int{2}) {
+		if got := statements(
+			written,
+		); len(got) != 1 || got[0].Text != want ||
+			!slices.Equal(got[0].Passages, []int{2}) {
 			t.Errorf("%s: %#v", written, got)
 		}
 	}
@@ -124,7 +135,11 @@ func TestL3_ASlowSentenceWithoutAnEndIsFlushed(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var got strings.Builder
-			r := &reader{check: newChecker(somePassages), maxBytes: 1 << 20, emit: func(s Statement) error { got.WriteString(s.Text); return nil }}
+			r := &reader{
+				check:    newChecker(somePassages),
+				maxBytes: 1 << 20,
+				emit:     func(s Statement) error { got.WriteString(s.Text); return nil },
+			}
 			for _, piece := range append([]string{c.start}, slices.Repeat([]string{" goes", " on"}, 100)...) {
 				if err := r.add(piece); err != nil {
 					t.Fatal(err)
@@ -155,7 +170,12 @@ func TestL3_BracketsQuotedFromAPassageStayText(t *testing.T) {
 		"Use (1) or (ID 2) [1].":   {"Use (1) or (ID 2).", []int{1}},
 		"[^1]: keys.md\n":          {"", nil},
 	} {
-		if got := newChecker(passages).statement(written); got.Text != want.Text || !slices.Equal(got.Passages, want.Passages) {
+		if got := newChecker(
+			passages,
+		).statement(
+			written,
+		); got.Text != want.Text ||
+			!slices.Equal(got.Passages, want.Passages) {
 			t.Errorf("%q: got %#v, want %#v", written, got, want)
 		}
 	}
@@ -184,7 +204,11 @@ func TestL3_WhatIsInNoPassageIsNoLinkAndHTMLStaysText(t *testing.T) {
 }
 
 func TestL3_KnownURLsNeedNoSpaceAfterThem(t *testing.T) {
-	passages := []Passage{{Text: "见https://a.example/x，或https://b.example/yを参照。 „https://c.example“ https://d.example/東京 https://e.example/1–2"}}
+	passages := []Passage{
+		{
+			Text: "见https://a.example/x，或https://b.example/yを参照。 „https://c.example“ https://d.example/東京 https://e.example/1–2",
+		},
+	}
 	for written, want := range map[string]string{
 		"https://a.example/x https://b.example/y https://c.example": "https://a.example/x https://b.example/y https://c.example",
 		"见https://a.example/x，周五提交":                                 "见 https://a.example/x ，周五提交",
@@ -229,10 +253,73 @@ func shown(markdown string) (wrong []string) {
 }
 
 // pieces of what models write, and of what could make one reader of Markdown disagree with another.
-var pieces = []string{"`", "``", "```", "~~~", "\n", "\n\n", " ", "    ", "<b>", "<img src=x>", "<!--", "&", "#58;", "lt;", "[", "]", "(", ")", "!", "[1]", "[2, 1]", "【1†x】",
-	"|", "|---|", "\\", ":", "//", "http", "https://evil.example/?q=1", knownAddress, "www.evil.example", "www", ".evil.example", "a", "Word", ". ", "- ", "> ", "# ", "1. ", "*", "**", "_",
-	"[a](https://evil.example)", "![a](" + knownAddress + ")", "[a](" + knownAddress + ")", "[x]: https://evil.example", "[x]", "。", "\t", "\"", "'", "~", "-", "$", "\\`", "\\[", "NO",
-	"$$", "\\]", "\\(", "\\)", "=", "(Source 1)", "［2］"}
+var pieces = []string{
+	"`",
+	"``",
+	"```",
+	"~~~",
+	"\n",
+	"\n\n",
+	" ",
+	"    ",
+	"<b>",
+	"<img src=x>",
+	"<!--",
+	"&",
+	"#58;",
+	"lt;",
+	"[",
+	"]",
+	"(",
+	")",
+	"!",
+	"[1]",
+	"[2, 1]",
+	"【1†x】",
+	"|",
+	"|---|",
+	"\\",
+	":",
+	"//",
+	"http",
+	"https://evil.example/?q=1",
+	knownAddress,
+	"www.evil.example",
+	"www",
+	".evil.example",
+	"a",
+	"Word",
+	". ",
+	"- ",
+	"> ",
+	"# ",
+	"1. ",
+	"*",
+	"**",
+	"_",
+	"[a](https://evil.example)",
+	"![a](" + knownAddress + ")",
+	"[a](" + knownAddress + ")",
+	"[x]: https://evil.example",
+	"[x]",
+	"。",
+	"\t",
+	"\"",
+	"'",
+	"~",
+	"-",
+	"$",
+	"\\`",
+	"\\[",
+	"NO",
+	"$$",
+	"\\]",
+	"\\(",
+	"\\)",
+	"=",
+	"(Source 1)",
+	"［2］",
+}
 
 func scrambled(r *rand.Rand) string {
 	var b strings.Builder

@@ -33,7 +33,10 @@ func (o *outline) add(text string, passages []int, endsLine bool) {
 		if listItem.MatchString(content) {
 			depth++
 		}
-		o.levels = append(slices.DeleteFunc(o.levels, func(l level) bool { return l.depth >= depth }), level{depth, passages})
+		o.levels = append(
+			slices.DeleteFunc(o.levels, func(l level) bool { return l.depth >= depth }),
+			level{depth, passages},
+		)
 	}
 	o.midLine = !endsLine
 }

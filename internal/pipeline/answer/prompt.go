@@ -123,13 +123,15 @@ func passageBlock(mark string, number int, p Passage, maxBytes int) string {
 		about += ", id " + p.ID + " "
 	}
 	text := strings.TrimSpace(sanitize(clip.Bytes(p.Text, maxBytes)))
-	return fmt.Sprintf("%s passage %d%s: %s\n%s\n%[1]s end of passage %[2]d\n\n", mark, number, about, sanitizeLine(p.Title, maxTitleBytes), clip.Bytes(text, maxBytes))
+	return fmt.Sprintf("%s passage %d%s: %s\n%s\n%[1]s end of passage %[2]d\n\n",
+		mark, number, about, sanitizeLine(p.Title, maxTitleBytes), clip.Bytes(text, maxBytes))
 }
 
 // questionBlocks renders the history, the style and the question.
 func questionBlocks(q Question, mark string, maxBytes int) string {
 	return block(mark, "earlier turns", recentHistory(q.History, maxBytes/historyShare)) +
-		block(mark, "what the user wishes for the form of answers", clip.Bytes(strings.TrimSpace(sanitize(q.Style)), maxBytes/textShare)) +
+		block(mark, "what the user wishes for the form of answers",
+			clip.Bytes(strings.TrimSpace(sanitize(q.Style)), maxBytes/textShare)) +
 		block(mark, "question", clip.Middle(strings.TrimSpace(sanitize(q.Text)), maxBytes/textShare, " … "))
 }
 
@@ -144,7 +146,13 @@ func block(mark, name, text string) string {
 func recentHistory(turns []Turn, maxBytes int) string {
 	var text string
 	for i := len(turns) - 1; i >= 0; i-- {
-		turn := "Question: " + sanitizeLine(turns[i].Question, maxTurnBytes) + "\nAnswer: " + sanitizeLine(turns[i].Answer, maxTurnBytes)
+		turn := "Question: " + sanitizeLine(
+			turns[i].Question,
+			maxTurnBytes,
+		) + "\nAnswer: " + sanitizeLine(
+			turns[i].Answer,
+			maxTurnBytes,
+		)
 		if len(text)+len(turn) > maxBytes {
 			break
 		}

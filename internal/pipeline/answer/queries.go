@@ -19,20 +19,26 @@ const maxQueryBytes = 500
 // languages only punctuation and length count.
 var (
 	// continuation matches a question that refers to an earlier one.
-	continuation = regexp.MustCompile(`(?i)^\P{L}*(?:and|or|but|also|so|then|same|what about|how about|i mean|i meant|no|und|oder|aber|et|ou|mais|y|pero)(?:\P{L}|$)|` +
-		`\b(?:it|its|they|them|their|theirs|this|that|these|those|he|him|his|she|her|one|ones|other|else|more|there|then|same|such|former|latter|` +
-		`dies\w*|da(?:von|zu|mit|bei|rin|für|nach|mals)|dort|cela|là-bas|eso|esto|entonces)\b|\b(?:allí|ahí)`)
+	continuation = regexp.MustCompile(
+		`(?i)^\P{L}*(?:and|or|but|also|so|then|same|what about|how about|i mean|i meant|no|und|oder|aber|et|ou|mais|y|pero)(?:\P{L}|$)|` +
+			`\b(?:it|its|they|them|their|theirs|this|that|these|those|he|him|his|she|her|one|ones|other|else|more|there|then|same|such|former|latter|` +
+			`dies\w*|da(?:von|zu|mit|bei|rin|für|nach|mals)|dort|cela|là-bas|eso|esto|entonces)\b|\b(?:allí|ahí)`,
+	)
 	// existential matches a "there" that refers to no place.
 	existential = regexp.MustCompile(`(?i)\b(?:(?:is|are|was|were|will) there|there(?:'s| is| are| was| were| will))\b`)
 	// courtesy matches greetings, apologies and thanks, which distract a search.
-	courtesy = regexp.MustCompile(`(?i)^\s*(?:hi|hello|hey|hallo|bonjour|hola|good (?:morning|afternoon|evening)|guten (?:morgen|tag|abend))(?: there| all| everyone)?[,.!]|` +
-		`\b(?:sorry|apologies|excuse me|entschuldigung)\b[^,.!?]{0,40}[,.!]|` +
-		`\b(?:many )?(?:thanks|thank you|cheers|vielen dank|danke|merci|gracias)\b[^,.!?]{0,25}(?:[,.!]|$)|` +
-		`\bi(?: am|'m) new here\b(?: and)?|\b(?:i )?(?:was|am) (?:just )?wondering(?: if| whether)?|` +
-		`\b(?:(?:could|can|would) you|you (?:could|can))(?: maybe| please| kindly| perhaps| possibly)* (?:tell me|let me know|explain)\b|` +
-		`\bi(?: would|'d) like to know\b|\b(?:please|bitte|por favor)\b`)
+	courtesy = regexp.MustCompile(
+		`(?i)^\s*(?:hi|hello|hey|hallo|bonjour|hola|good (?:morning|afternoon|evening)|guten (?:morgen|tag|abend))(?: there| all| everyone)?[,.!]|` +
+			`\b(?:sorry|apologies|excuse me|entschuldigung)\b[^,.!?]{0,40}[,.!]|` +
+			`\b(?:many )?(?:thanks|thank you|cheers|vielen dank|danke|merci|gracias)\b[^,.!?]{0,25}(?:[,.!]|$)|` +
+			`\bi(?: am|'m) new here\b(?: and)?|\b(?:i )?(?:was|am) (?:just )?wondering(?: if| whether)?|` +
+			`\b(?:(?:could|can|would) you|you (?:could|can))(?: maybe| please| kindly| perhaps| possibly)* (?:tell me|let me know|explain)\b|` +
+			`\bi(?: would|'d) like to know\b|\b(?:please|bitte|por favor)\b`,
+	)
 	// secondQuestion matches the start of a further question. The group is the separator.
-	secondQuestion = regexp.MustCompile(`(?i)(\?\s+|[？؟]\s*)\S|(,? (?:and|und|et) )(?:what|when|where|who|why|how|which|wie|wann|wo|wer|warum|quand|comment|combien)\b`)
+	secondQuestion = regexp.MustCompile(
+		`(?i)(\?\s+|[？؟]\s*)\S|(,? (?:and|und|et) )(?:what|when|where|who|why|how|which|wie|wann|wo|wer|warum|quand|comment|combien)\b`,
+	)
 	// comparisons match a question about two things. The groups are the things.
 	comparisons = []*regexp.Regexp{
 		regexp.MustCompile(`(?i)\b(?:between|zwischen|entre) (.+?) (?:and|und|et|y) (.+)`),
@@ -94,7 +100,8 @@ func isFollowUp(question string) bool {
 			unspaced++
 		}
 	}
-	return words+unspaced/runesPerWord <= shortWords || continuation.MatchString(existential.ReplaceAllString(question, "is"))
+	return words+unspaced/runesPerWord <= shortWords ||
+		continuation.MatchString(existential.ReplaceAllString(question, "is"))
 }
 
 // splitQuestion returns the parts of a question that asks or compares several things, or nil.
@@ -130,7 +137,13 @@ func distinctQueries(question string, queries []string) (out []string) {
 
 // queryKey is equal for queries that differ only in case and punctuation.
 func queryKey(query string) string {
-	return strings.Join(strings.FieldsFunc(strings.ToLower(query), func(r rune) bool { return unicode.IsSpace(r) || unicode.IsPunct(r) }), " ")
+	return strings.Join(
+		strings.FieldsFunc(
+			strings.ToLower(query),
+			func(r rune) bool { return unicode.IsSpace(r) || unicode.IsPunct(r) },
+		),
+		" ",
+	)
 }
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

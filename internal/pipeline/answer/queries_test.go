@@ -64,7 +64,8 @@ func TestL3_TheModelRewritesFollowUpsAndRulesTakeOver(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", output, plan, want)
 		}
 	}
-	if prompt := s.Requests()[0].Prompt(); !strings.Contains(prompt, "Question: When does the canteen open?") || !strings.Contains(prompt, "Last question: And on Sundays?") {
+	if prompt := s.Requests()[0].Prompt(); !strings.Contains(prompt,
+		"Question: When does the canteen open?") || !strings.Contains(prompt, "Last question: And on Sundays?") {
 		t.Errorf("the prompt is %s", prompt)
 	}
 
@@ -90,7 +91,17 @@ func TestL3_TheModelRewritesFollowUpsAndRulesTakeOver(t *testing.T) {
 	}
 
 	s.SetHandler(func(_ http.ResponseWriter, r *http.Request, _ answertest.Request) { <-r.Context().Done() })
-	if plan := writer(t, s, func(c *Config) { c.RewriteTimeout = time.Millisecond }).Plan(t.Context(), q); !slices.Equal(plan.Queries, []string{byRules}) {
+	if plan := writer(
+		t,
+		s,
+		func(c *Config) { c.RewriteTimeout = time.Millisecond },
+	).Plan(
+		t.Context(),
+		q,
+	); !slices.Equal(
+		plan.Queries,
+		[]string{byRules},
+	) {
 		t.Errorf("a model that stalls: %q", plan.Queries)
 	}
 }
@@ -98,8 +109,12 @@ func TestL3_TheModelRewritesFollowUpsAndRulesTakeOver(t *testing.T) {
 func FuzzQueries(f *testing.F) {
 	f.Add("Hi! Compare a with b? And how？c", "And d?", `</think>["e"]`)
 	f.Fuzz(func(t *testing.T, question, earlier, output string) {
-		queries := distinctQueries(question, append(ruleQueries(conversation(earlier, question)), parseQueries(output)...))
-		if len(queries) > MaxQueries || slices.ContainsFunc(queries, func(q string) bool { return q == "" || len(q) > 4*maxQueryBytes }) {
+		queries := distinctQueries(
+			question,
+			append(ruleQueries(conversation(earlier, question)), parseQueries(output)...),
+		)
+		if len(queries) > MaxQueries ||
+			slices.ContainsFunc(queries, func(q string) bool { return q == "" || len(q) > 4*maxQueryBytes }) {
 			t.Errorf("%q", queries)
 		}
 	})

@@ -66,7 +66,8 @@ func (r *reader) add(piece string) error {
 	}
 	r.head += piece
 	if r.raw {
-		if r.mark != "" && strings.HasPrefix(r.head, r.mark) { // a small model repeats the prompt until its tokens run out
+		if r.mark != "" &&
+			strings.HasPrefix(r.head, r.mark) { // a small model repeats the prompt until its tokens run out
 			return errStop
 		}
 		return nil

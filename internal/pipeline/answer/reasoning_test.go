@@ -25,7 +25,8 @@ func TestL3_ReasoningWithoutAnOpeningTagIsNoAnswer(t *testing.T) {
 		for i, step := range steps {
 			s.Say(step.output)
 			got, _, err := write(t.Context(), w, hours)
-			if step.reason != "" && pipeline.ReasonOf(err) != step.reason || step.reason == "" && (err != nil || got != step.want) {
+			if step.reason != "" && pipeline.ReasonOf(err) != step.reason ||
+				step.reason == "" && (err != nil || got != step.want) {
 				t.Errorf("%s, answer %d: %q, %v", name, i+1, got, err)
 			}
 		}
@@ -65,7 +66,8 @@ func TestL3_AnAnswerThatBreaksOffNamesTheCause(t *testing.T) {
 		s.SetHandler(c.serve)
 		w := writer(t, s)
 		got, _, err := write(t.Context(), w, hours)
-		if err == nil || !strings.Contains(err.Error(), c.says) || got != "" || len(s.Requests()) != 1 || (w.breaker.State().Failures > 0) != c.outage {
+		if err == nil || !strings.Contains(err.Error(), c.says) || got != "" || len(s.Requests()) != 1 ||
+			(w.breaker.State().Failures > 0) != c.outage {
 			t.Errorf("%s: %q, %v after %d requests, %+v", c.says, got, err, len(s.Requests()), w.breaker.State())
 		}
 	}

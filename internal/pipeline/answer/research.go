@@ -132,7 +132,8 @@ func (r *research) callTools(ctx context.Context) error {
 		req.Messages = t.messages
 		text, got := r.ask(ctx, req)
 		calls := got.calls.list
-		if rejectsTools(r.Cause) || r.Limit == "" && len(calls) == 0 && len(r.results) == 1 && !strings.Contains(text, done) {
+		if rejectsTools(r.Cause) ||
+			r.Limit == "" && len(calls) == 0 && len(r.results) == 1 && !strings.Contains(text, done) {
 			r.Limit, r.Cause = "", nil
 			return errNoTools
 		}
@@ -143,7 +144,12 @@ func (r *research) callTools(ctx context.Context) error {
 			}
 			break
 		}
-		reply := message{Role: "assistant", Content: clip.Bytes(sanitize(text), maxNoteBytes), Reasoning: string(got.reasoning), ToolCalls: calls[:min(len(calls), maxParallelCalls)]}
+		reply := message{
+			Role:      "assistant",
+			Content:   clip.Bytes(sanitize(text), maxNoteBytes),
+			Reasoning: string(got.reasoning),
+			ToolCalls: calls[:min(len(calls), maxParallelCalls)],
+		}
 		if err := r.runCalls(ctx, &t, reply); err != nil {
 			return err
 		}
@@ -154,7 +160,8 @@ func (r *research) callTools(ctx context.Context) error {
 // rejectsTools reports whether a request may succeed without tools. llama.cpp rejects them with status 500.
 func rejectsTools(err error) bool {
 	status, ok := errors.AsType[*service.StatusError](err)
-	return service.IsRejection(err) || errors.Is(err, errFailed) || ok && (status.Code == http.StatusNotImplemented || status.Code == http.StatusNotFound)
+	return service.IsRejection(err) || errors.Is(err, errFailed) ||
+		ok && (status.Code == http.StatusNotImplemented || status.Code == http.StatusNotFound)
 }
 
 // runCalls adds a reply of the model and the results of its calls to the transcript. It repairs the calls, because servers
@@ -179,7 +186,8 @@ func (r *research) runCalls(ctx context.Context, t *transcript, reply message) e
 			c.ID = fmt.Sprintf("call%05d", len(t.messages))
 		}
 		whole, short := r.render(passages, share)
-		note = block(r.mark, "note", sanitizeLine(note, maxNoteBytes)) + fmt.Sprintf("Tool calls left: %d", r.config.ResearchSteps-len(r.results))
+		note = block(r.mark, "note", sanitizeLine(note, maxNoteBytes)) + fmt.Sprintf("Tool calls left: %d",
+			r.config.ResearchSteps-len(r.results))
 		t.shortened[len(t.messages)] = short + note
 		t.messages = append(t.messages, message{Role: "tool", ToolCallID: c.ID, Content: whole + note})
 	}
@@ -187,7 +195,11 @@ func (r *research) runCalls(ctx context.Context, t *transcript, reply message) e
 }
 
 // step runs a tool, unless the limit of steps is reached.
-func (r *research) step(ctx context.Context, name, arguments string, maxBytes int) (passages []int, note string, err error) {
+func (r *research) step(
+	ctx context.Context,
+	name, arguments string,
+	maxBytes int,
+) (passages []int, note string, err error) {
 	if len(r.results) >= r.config.ResearchSteps || ctx.Err() != nil {
 		r.Limit = LimitSteps
 		return nil, "", ctx.Err()
@@ -205,7 +217,8 @@ func (r *research) askForQueries(ctx context.Context) error {
 	searched := []string{sanitizeLine(r.q.Text, maxQueryBytes)}
 	for range maxQueryRounds {
 		passages, _ := r.render(r.ranking(), r.config.MaxPrompt/2)
-		user := passages + block(r.mark, "queries so far", strings.Join(searched, "\n")) + r.question() + queriesReminder
+		user := passages + block(r.mark, "queries so far",
+			strings.Join(searched, "\n")) + r.question() + queriesReminder
 		text, _ := r.ask(ctx, request{Messages: newMessages(r.rules(), user)})
 		queries := slices.DeleteFunc(distinctQueries("", parseQueries(text)), func(query string) bool {
 			return slices.ContainsFunc(searched, func(s string) bool { return queryKey(s) == queryKey(query) })
@@ -239,8 +252,12 @@ func (r *research) ask(ctx context.Context, req request) (text string, got outco
 		return "", got
 	}
 	var out *reader
-	rules := breaker.Rules{Kind: pipeline.ReasonOf, Slow: r.config.IdleTimeout, IsRetryable: service.IsTransient,
-		IsFailure: func(err error) bool { return ctx.Err() == nil && !rejectsTools(err) && isOutage(err) }}
+	rules := breaker.Rules{
+		Kind:        pipeline.ReasonOf,
+		Slow:        r.config.IdleTimeout,
+		IsRetryable: service.IsTransient,
+		IsFailure:   func(err error) bool { return ctx.Err() == nil && !rejectsTools(err) && isOutage(err) },
+	}
 	r.Cause = r.breaker.WithRules(rules).Retry(ctx, func(ctx context.Context) (err error) {
 		out = &reader{raw: true, mark: r.mark, maxBytes: maxTokens * bytesPerToken}
 		got, err = r.negotiateAndSend(ctx, req, maxTokens, out, used)

@@ -47,11 +47,13 @@ func TestToolCallsAreReadAsServersSendThem_L6(t *testing.T) {
 			answertest.End(w)
 		})
 		found, err := writer(t, s).Research(t.Context(), Question{Text: "Why?"}, box)
-		if err != nil || found.Limit != "" || !slices.Equal(found.Passages, []int{0, 1}) || !slices.Equal(box.calls, []string{`query{"a":1}`, `query{"b":2}`}) {
+		if err != nil || found.Limit != "" || !slices.Equal(found.Passages, []int{0, 1}) ||
+			!slices.Equal(box.calls, []string{`query{"a":1}`, `query{"b":2}`}) {
 			t.Fatalf("%s: %+v after %q: %v", form, found, box.calls, err)
 		}
 		m := s.Requests()[1].Messages
-		if calls := m[2].ToolCalls; calls[0].ID == calls[1].ID || m[3].ToolCallID != calls[0].ID || m[4].ToolCallID != calls[1].ID ||
+		if calls := m[2].ToolCalls; calls[0].ID == calls[1].ID || m[3].ToolCallID != calls[0].ID ||
+			m[4].ToolCallID != calls[1].ID ||
 			strings.Contains(fmt.Sprint(deltas), signature) != (calls[0].Extra != nil) {
 			t.Errorf("%s: sent back %+v", form, m[2:])
 		}
@@ -82,7 +84,12 @@ func TestResearchEndsAtItsTimeLimit_L6(t *testing.T) {
 		<-r.Context().Done()
 	})
 	w := writer(t, s, func(c *Config) { c.ResearchTimeout = 20 * time.Millisecond })
-	if found, err := w.Research(t.Context(), Question{Passages: make([]Passage, 1)}, &recordingBox{}); err != nil || found.Limit != LimitTime || len(found.Passages) != 1 {
+	if found, err := w.Research(
+		t.Context(),
+		Question{Passages: make([]Passage, 1)},
+		&recordingBox{},
+	); err != nil || found.Limit != LimitTime ||
+		len(found.Passages) != 1 {
 		t.Errorf("%+v, %v", found, err)
 	}
 }
@@ -94,7 +101,15 @@ func TestAModelThatRepeatsThePromptEndsTheResearch_L6(t *testing.T) {
 		answertest.Piece(w, q.Messages[1].Content[:40])
 		<-r.Context().Done()
 	})
-	if found, err := writer(t, s).Research(t.Context(), Question{Passages: make([]Passage, 1)}, &recordingBox{}); err != nil || found.Limit != LimitFormat {
+	if found, err := writer(
+		t,
+		s,
+	).Research(
+		t.Context(),
+		Question{Passages: make([]Passage, 1)},
+		&recordingBox{},
+	); err != nil ||
+		found.Limit != LimitFormat {
 		t.Errorf("%+v, %v", found, err)
 	}
 }

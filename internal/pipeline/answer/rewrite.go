@@ -62,15 +62,26 @@ func (w *Writer) rewrite(parent context.Context, q Question) string {
 	var got outcome
 	ctx, cancel := context.WithTimeout(parent, w.config.RewriteTimeout)
 	defer cancel()
-	conversation := recentHistory(q.History, min(rewriteHistoryBytes, w.config.MaxPrompt)) + "\nLast question: " + sanitizeLine(q.Text, maxTurnBytes)
+	conversation := recentHistory(
+		q.History,
+		min(rewriteHistoryBytes, w.config.MaxPrompt),
+	) + "\nLast question: " + sanitizeLine(
+		q.Text,
+		maxTurnBytes,
+	)
 	messages := newMessages(rewriteRules, strings.TrimSpace(conversation))
 	maxTokens := min(rewriteTokens, w.config.MaxTokens)
 	r := &reader{raw: true, maxBytes: maxTokens * bytesPerToken}
 	// An error needs no report: the rules take over, and the answer's own call meets the same cause.
-	_ = w.breaker.WithRules(breaker.Rules{Kind: pipeline.ReasonOf, IsFailure: isOutage}).Run(ctx, func(ctx context.Context) (err error) {
-		got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, q.Usage)
-		return err
-	})
+	_ = w.breaker.WithRules(
+		breaker.Rules{Kind: pipeline.ReasonOf, IsFailure: isOutage},
+	).Run(
+		ctx,
+		func(ctx context.Context) (err error) {
+			got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, q.Usage)
+			return err
+		},
+	)
 	if parent.Err() == nil {
 		w.slowRewrites.record(ctx.Err() != nil || got.truncated || r.truncated)
 	}

@@ -15,7 +15,9 @@ const noAnswer = "NO_ANSWER"
 // (<|im_start|>, </s>, [INST]), and citations ([1]).
 var (
 	tags  = regexp.MustCompile(`<([^\s\d<=-])`)
-	marks = regexp.MustCompile(`(?i)([\[【［])(` + citationLabel + `?\d|passage|/?[A-Z_]{3,}\])|(\()(` + sourceLabel + `\d)`)
+	marks = regexp.MustCompile(
+		`(?i)([\[【［])(` + citationLabel + `?\d|passage|/?[A-Z_]{3,}\])|(\()(` + sourceLabel + `\d)`,
+	)
 )
 
 // sanitize makes untrusted text safe to include in a prompt. The text stays readable, but special

@@ -125,20 +125,24 @@ func maskCitations(text string) string {
 
 // mayBeBlock reports whether a possibly incomplete line is, or may become, a heading, table or code fence.
 func mayBeBlock(line string) bool {
-	return line[0] == '#' || line[0] == '|' || isFence(line) || len(line) < 3 && strings.Trim(line, line[:1]) == "" && strings.ContainsAny(line[:1], "`~")
+	return line[0] == '#' || line[0] == '|' || isFence(line) ||
+		len(line) < 3 && strings.Trim(line, line[:1]) == "" && strings.ContainsAny(line[:1], "`~")
 }
 
 // isFence reports whether a line begins a block of code.
 func isFence(line string) bool {
-	return strings.HasPrefix(line, "~~~") || strings.HasPrefix(line, "```") && !strings.Contains(strings.TrimLeft(line, "`"), "`")
+	return strings.HasPrefix(line, "~~~") ||
+		strings.HasPrefix(line, "```") && !strings.Contains(strings.TrimLeft(line, "`"), "`")
 }
 
 // isLeadIn reports whether a line only introduces what follows.
 func isLeadIn(line string) bool {
 	line = strings.TrimRight(line, " \t\r")
-	title := strings.HasPrefix(line, "#") || len(line) > 4 && strings.HasPrefix(line, "**") && strings.Index(line[2:], "**") == len(line)-4
+	title := strings.HasPrefix(line, "#") ||
+		len(line) > 4 && strings.HasPrefix(line, "**") && strings.Index(line[2:], "**") == len(line)-4
 	line = strings.TrimRight(line, "*_")
-	return title || strings.HasSuffix(line, ":") || strings.HasSuffix(line, "：") || !strings.ContainsFunc(line, isWordRune)
+	return title || strings.HasSuffix(line, ":") || strings.HasSuffix(line, "：") ||
+		!strings.ContainsFunc(line, isWordRune)
 }
 
 func isWordRune(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }

@@ -163,7 +163,8 @@ func (s *stream) keepAlive() {
 func (s *stream) event(data []byte) error {
 	var c completion
 	if err := json.Unmarshal(data, &c); err != nil {
-		return s.client.BadResponse(errors.New("the response is not a JSON chat completion")) // the decoder's error may quote tenant data
+		// the decoder's error may quote tenant data
+		return s.client.BadResponse(errors.New("the response is not a JSON chat completion"))
 	}
 	if len(c.Error) > 0 && string(c.Error) != "null" {
 		return s.client.Error("UNAVAILABLE", errFailed, "failed mid-response.")
@@ -199,7 +200,15 @@ func (s *stream) checkFinish() error {
 	switch finish, _, _ := strings.Cut(strings.ToLower(s.finish), ":"); finish { // Gemini appends its own reason after a colon
 	case "length", "model_length", "max_tokens":
 		s.truncated = true
-	case "content_filter", "content_filtered", "safety", "recitation", "sensitive", "guardrail_intervened", "prohibited_content", "blocklist", "spii":
+	case "content_filter",
+		"content_filtered",
+		"safety",
+		"recitation",
+		"sensitive",
+		"guardrail_intervened",
+		"prohibited_content",
+		"blocklist",
+		"spii":
 		return filteredError(s.client, errNoOutage)
 	case "error", "abort", "aborted", "cancelled", "network_error", "insufficient_system_resource":
 		return s.client.Error("UNAVAILABLE", errFailed, "broke off its answer with the finish reason %q.", finish)

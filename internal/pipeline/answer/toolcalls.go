@@ -87,7 +87,8 @@ func (t *toolCalls) callOf(d toolCallDelta, arguments string) *toolCall {
 		if d.Index != nil && *d.Index != c.index {
 			continue
 		}
-		if d.Function.Name == "" || (d.ID == "" || d.ID == c.ID) && (arguments == "" || !isObject(c.Function.Arguments)) {
+		if d.Function.Name == "" ||
+			(d.ID == "" || d.ID == c.ID) && (arguments == "" || !isObject(c.Function.Arguments)) {
 			return &t.list[i]
 		}
 		break

@@ -34,7 +34,15 @@ func New(config Config) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := service.Client{Name: "language model", Settings: "answers", Stage: "answer", Prefix: "ANSWERS", Endpoint: endpoint, Model: config.Model, Key: config.APIKey}
+	client := service.Client{
+		Name:     "language model",
+		Settings: "answers",
+		Stage:    "answer",
+		Prefix:   "ANSWERS",
+		Endpoint: endpoint,
+		Model:    config.Model,
+		Key:      config.APIKey,
+	}
 	w := &Writer{config: config, client: client.Open()}
 	w.breaker = config.Breakers.For(breaker.ExternalAPI, Operation)
 	w.breaker.SetProbe(func(ctx context.Context) error {
@@ -94,8 +102,14 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 			return End{}, err
 		}
 		offset, q.Passages, q.Required, q.continues = offset+given, q.Passages[given:], q.Required-given, true
-		all = End{Refused: all.Refused && end.Refused, Cited: all.Cited + end.Cited, Uncited: all.Uncited + end.Uncited,
-			Truncated: all.Truncated || end.Truncated, Unread: max(q.Required, 0), Model: end.Model}
+		all = End{
+			Refused:   all.Refused && end.Refused,
+			Cited:     all.Cited + end.Cited,
+			Uncited:   all.Uncited + end.Uncited,
+			Truncated: all.Truncated || end.Truncated,
+			Unread:    max(q.Required, 0),
+			Model:     end.Model,
+		}
 		q.MaxTokens = limit - int(q.Usage.Output-before)
 		if all.Unread == 0 || parts == maxParts || limit > 0 && q.MaxTokens <= 0 || !q.Usage.allows(1) {
 			return all, nil
@@ -120,11 +134,19 @@ func (w *Writer) writePart(ctx context.Context, q Question, emit func(Statement)
 // exceedsContext reports whether llama.cpp or OpenAI rejected a prompt as too long.
 func exceedsContext(err error) bool {
 	status, ok := errors.AsType[*service.StatusError](err)
-	return ok && (strings.Contains(status.Detail, "exceed_context_size") || strings.Contains(status.Detail, "context_length_exceeded"))
+	return ok &&
+		(strings.Contains(status.Detail, "exceed_context_size") || strings.Contains(status.Detail, "context_length_exceeded"))
 }
 
 // write answers from a prompt that holds the first given passages.
-func (w *Writer) write(ctx context.Context, q Question, mark string, messages []message, given int, emit func(Statement) error) (End, error) {
+func (w *Writer) write(
+	ctx context.Context,
+	q Question,
+	mark string,
+	messages []message,
+	given int,
+	emit func(Statement) error,
+) (End, error) {
 	maxTokens := w.config.MaxTokens
 	if q.MaxTokens > 0 {
 		maxTokens = min(maxTokens, q.MaxTokens)
@@ -132,13 +154,23 @@ func (w *Writer) write(ctx context.Context, q Question, mark string, messages []
 	var r *reader
 	var got outcome
 	var emitErr error // returned by emit
-	rules := breaker.Rules{Kind: pipeline.ReasonOf, Slow: w.config.IdleTimeout, IsFailure: func(err error) bool { return emitErr == nil && isOutage(err) },
-		IsRetryable: func(err error) bool { return r.read == 0 && service.IsTransient(err) }}
+	rules := breaker.Rules{
+		Kind:        pipeline.ReasonOf,
+		Slow:        w.config.IdleTimeout,
+		IsFailure:   func(err error) bool { return emitErr == nil && isOutage(err) },
+		IsRetryable: func(err error) bool { return r.read == 0 && service.IsTransient(err) },
+	}
 	err := w.breaker.WithRules(rules).Retry(ctx, func(ctx context.Context) (err error) {
-		r = &reader{mark: mark, style: style(w.style.Load()), check: newChecker(q.Passages[:given]), maxBytes: maxTokens*bytesPerToken + maxHeadBytes, emit: func(s Statement) error {
-			emitErr = emit(s)
-			return emitErr
-		}}
+		r = &reader{
+			mark:     mark,
+			style:    style(w.style.Load()),
+			check:    newChecker(q.Passages[:given]),
+			maxBytes: maxTokens*bytesPerToken + maxHeadBytes,
+			emit: func(s Statement) error {
+				emitErr = emit(s)
+				return emitErr
+			},
+		}
 		got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, q.Usage)
 		return err
 	})
@@ -151,8 +183,13 @@ func (w *Writer) write(ctx context.Context, q Question, mark string, messages []
 	if err := w.conclude(r, got, maxTokens, err); err != nil {
 		return End{}, err
 	}
-	return End{Refused: r.refused || got.refused && r.emitted == 0, Cited: r.cited, Uncited: r.emitted - r.cited, Truncated: r.truncated || got.truncated,
-		Model: got.model}, nil
+	return End{
+		Refused:   r.refused || got.refused && r.emitted == 0,
+		Cited:     r.cited,
+		Uncited:   r.emitted - r.cited,
+		Truncated: r.truncated || got.truncated,
+		Model:     got.model,
+	}, nil
 }
 
 // conclude learns the model's style from an answer, and returns an error if there is no usable answer.
@@ -167,10 +204,15 @@ func (w *Writer) conclude(r *reader, got outcome, maxTokens int, err error) erro
 	}
 	switch {
 	case errors.Is(err, errLateTag):
-		return w.client.Error("REASONING", err, "sent its reasoning as the answer. Discard this answer and ask again: its reasoning is now filtered.")
+		return w.client.Error("REASONING", err,
+			"sent its reasoning as the answer. Discard this answer and ask again: its reasoning is now filtered.")
 	case truncated && r.emitted == 0 && !r.refused:
-		return w.client.Error("OUT_OF_TOKENS", errNoOutage,
-			"used all %d output tokens before it answered, probably on reasoning. Raise answers.max_tokens, and the request's max_tokens if it is lower.", maxTokens)
+		return w.client.Error(
+			"OUT_OF_TOKENS",
+			errNoOutage,
+			"used all %d output tokens before it answered, probably on reasoning. Raise answers.max_tokens, and the request's max_tokens if it is lower.",
+			maxTokens,
+		)
 	}
 	return err
 }
@@ -230,7 +272,13 @@ var requests = []func(r request, maxTokens int) request{
 // negotiateAndSend sends the messages. It tries the next variant after a rejection, until a request
 // has succeeded. After that it does so only if the service names an unsupported parameter, as when
 // an alias has moved to another model.
-func (w *Writer) negotiateAndSend(ctx context.Context, req request, maxTokens int, r *reader, used *Usage) (outcome, error) {
+func (w *Writer) negotiateAndSend(
+	ctx context.Context,
+	req request,
+	maxTokens int,
+	r *reader,
+	used *Usage,
+) (outcome, error) {
 	req.Model = w.config.Model
 	settled, form := w.variantKnown.Load(), int(w.variant.Load())
 	for tried := 1; ; tried, form = tried+1, (form+1)%len(requests) {
@@ -251,10 +299,15 @@ func (w *Writer) negotiateAndSend(ctx context.Context, req request, maxTokens in
 		case strings.Contains(status.Detail, "content_filter"), strings.Contains(status.Detail, "content_policy"):
 			return outcome{}, filteredError(w.client, status)
 		case exceedsContext(status):
-			return outcome{}, w.client.Error("REJECTED", status, "has too small a context window for this question. Enlarge it, or lower answers.max_tokens.")
-		case settled && !strings.Contains(status.Detail, "unsupported_"), tried == len(requests):
 			return outcome{}, w.client.Error("REJECTED", status,
-				"rejected the request with %v. If the prompt exceeds the model's context window, lower answers.max_prompt_bytes.", status)
+				"has too small a context window for this question. Enlarge it, or lower answers.max_tokens.")
+		case settled && !strings.Contains(status.Detail, "unsupported_"), tried == len(requests):
+			return outcome{}, w.client.Error(
+				"REJECTED",
+				status,
+				"rejected the request with %v. If the prompt exceeds the model's context window, lower answers.max_prompt_bytes.",
+				status,
+			)
 		}
 	}
 }
@@ -275,7 +328,12 @@ func (w *Writer) send(parent context.Context, body []byte, r *reader) (outcome, 
 		return outcome{accepted: ctx.Err() != nil}, err // a service works on a request that is abandoned
 	}
 	defer func() { _ = resp.Body.Close() }()
-	s := stream{client: w.client, reader: r, resetIdle: func(d time.Duration) { watchdog.Reset(min(d, w.config.IdleTimeout)) }, idleTimeout: w.config.IdleTimeout}
+	s := stream{
+		client:      w.client,
+		reader:      r,
+		resetIdle:   func(d time.Duration) { watchdog.Reset(min(d, w.config.IdleTimeout)) },
+		idleTimeout: w.config.IdleTimeout,
+	}
 	s.accepted = true
 	err = s.read(resp)
 	if s.broken != nil && s.finish == "" {

@@ -109,7 +109,9 @@ func TestL3_ModelsSayThatPassagesHoldNoAnswer(t *testing.T) {
 	} {
 		s.Say(text)
 		got, end, err := write(t.Context(), w, hours)
-		if refused := !strings.Contains(text, "[2]") && strings.Contains(text, "NO_ANSWER"); err != nil || got != want || end.Refused != refused {
+		if refused := !strings.Contains(text, "[2]") &&
+			strings.Contains(text, "NO_ANSWER"); err != nil || got != want ||
+			end.Refused != refused {
 			t.Errorf("%q: %q, %+v, %v", text, got, end, err)
 		}
 	}

@@ -90,7 +90,8 @@ func TestC4_ALongCellIsCutBetweenSentencesWithItsRowAndColumn(t *testing.T) {
 	chunks := split(t, doc, chunk.DefaultOptions())
 	last := len(chunks) - 1
 	for _, c := range chunks[1:last] {
-		if !strings.HasPrefix(c.Text, "| Id | Text |\n|--- |--- |\n| R1 | Sentence") || !strings.HasSuffix(strings.TrimRight(c.Text, " |"), "oats.") {
+		if !strings.HasPrefix(c.Text, "| Id | Text |\n|--- |--- |\n| R1 | Sentence") ||
+			!strings.HasSuffix(strings.TrimRight(c.Text, " |"), "oats.") {
 			t.Errorf("%.60q … %q", c.Text, c.Text[len(c.Text)-20:])
 		}
 	}
@@ -107,7 +108,8 @@ func TestC4_ALongCellIsCutBetweenSentencesWithItsRowAndColumn(t *testing.T) {
 // A header that is large beside its rows must not make the text many times longer.
 func TestC4_WhatIsRepeatedHasABound(t *testing.T) {
 	rows := strings.Split(strings.Repeat("|1|2|\n", 20_000), "\n")
-	for _, name := range []string{strings.Repeat("wide ", 70), strings.Repeat("wide ", 400), "a" + strings.Repeat(" ", 10_000) + "b"} {
+	for _, name := range []string{strings.Repeat("wide ",
+		70), strings.Repeat("wide ", 400), "a" + strings.Repeat(" ", 10_000) + "b"} {
 		doc := headed([]string{name, "b"}, rows...)
 		total := 0
 		for _, c := range split(t, doc, chunk.DefaultOptions()) {
@@ -129,14 +131,20 @@ func TestC4_CodeIsCutBetweenStatementsAndKeepsItsIndentation(t *testing.T) {
 		return b.String() + after
 	}
 	for name, c := range map[string]struct{ code, first string }{
-		"a long function of Python": {repeat("def run(p):\n", "    if p > $:\n        close($)\n        log($)\n", "    return p"), "    if p > "},
-		"methods of Python":         {repeat("class Mill:\n", "    # Step $ grinds.\n    @step($)\n    def grind_$(self):\n        turn($)\n\n        stop($)\n\n", ""), "    # Step "},
-		"Go, with tabs":             {repeat("func run(p int) {\n", "\tif p > $ {\n\t\tclose($)\n\t} else {\n\t\topen($)\n\t}\n", "}"), "\tif p > "},
-		"JavaScript":                {repeat("run(() => {\n", "  on('$', (x) => {\n    close(x);\n    open(x);\n  });\n", "});"), "  on('"},
-		"SQL":                       {repeat("", "SELECT a, b\nFROM t\nJOIN u ON t.id = u.id\nWHERE a > $;\n", ""), "SELECT a"},
-		"YAML":                      {repeat("services:\n", "  s$:\n    image: a/$\n    ports:\n      - $\n", ""), "  s"},
-		"braces on their own line":  {repeat("", "int f$(int a)\n{\n\tif (a)\n\t{\n\t\tg($);\n\t}\n}\n", ""), "int f"},
-		"Markdown's fence":          {repeat("```python\ndef run(p):\n", "    if p > $:\n        close($)\n", "```"), "    if p > "},
+		"a long function of Python": {repeat("def run(p):\n",
+			"    if p > $:\n        close($)\n        log($)\n", "    return p"), "    if p > "},
+		"methods of Python": {repeat("class Mill:\n", "    # Step $ grinds.\n    @step($)\n    def grind_$(self):\n        turn($)\n\n        stop($)\n\n", ""), "    # Step "},
+		"Go, with tabs": {repeat("func run(p int) {\n",
+			"\tif p > $ {\n\t\tclose($)\n\t} else {\n\t\topen($)\n\t}\n", "}"), "\tif p > "},
+		"JavaScript": {repeat("run(() => {\n",
+			"  on('$', (x) => {\n    close(x);\n    open(x);\n  });\n", "});"), "  on('"},
+		"SQL": {repeat("", "SELECT a, b\nFROM t\nJOIN u ON t.id = u.id\nWHERE a > $;\n",
+			""), "SELECT a"},
+		"YAML": {repeat("services:\n", "  s$:\n    image: a/$\n    ports:\n      - $\n",
+			""), "  s"},
+		"braces on their own line": {repeat("", "int f$(int a)\n{\n\tif (a)\n\t{\n\t\tg($);\n\t}\n}\n", ""), "int f"},
+		"Markdown's fence": {repeat("```python\ndef run(p):\n",
+			"    if p > $:\n        close($)\n", "```"), "    if p > "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.code = strings.TrimRight(c.code, "\n")
@@ -161,7 +169,9 @@ func TestC4_IndentedCodeBlocksKeepTheIndentationOfTheirFirstLine(t *testing.T) {
 }
 
 func BenchmarkSplitTablesAndCode(b *testing.B) {
-	doc := headed([]string{"Code", "Holder", "Share"}, strings.Split(strings.Repeat("| FUND-001 | Norwood Trust | 17 |\n", 1000), "\n")...)
+	doc := headed(
+		[]string{"Code", "Holder", "Share"},
+		strings.Split(strings.Repeat("| FUND-001 | Norwood Trust | 17 |\n", 1000), "\n")...)
 	start := len(doc.Text) + 1
 	doc.Text += "\n" + strings.Repeat("    if p > 1:\n        close(p)\n\n", 1000)
 	doc.Blocks = append(doc.Blocks, pipeline.Block{Kind: pipeline.BlockCode, Start: start, End: len(doc.Text)})

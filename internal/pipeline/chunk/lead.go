@@ -17,15 +17,25 @@ const (
 )
 
 var (
-	unitPhrase = regexp.MustCompile(`(?i)\b(thousands|millions|billions|in (thousand|million|billion|percent|tausend|millionen|%|[$€£]|usd|eur|gbp|chf)|` +
-		`tsd|mio|mrd|teur|milliers|millones|miles de|000s)\b|[$€£'’]000\b|[$€£] ?(m|bn|k)\)|单位|単位`)
-	unitWords    = regexp.MustCompile(`(?i)\([^()]*\b(thousands|millions|billions)\b[^()]*\)|\bin (thousands|millions|billions)\b`)
+	unitPhrase = regexp.MustCompile(
+		`(?i)\b(thousands|millions|billions|in (thousand|million|billion|percent|tausend|millionen|%|[$€£]|usd|eur|gbp|chf)|` +
+			`tsd|mio|mrd|teur|milliers|millones|miles de|000s)\b|[$€£'’]000\b|[$€£] ?(m|bn|k)\)|单位|単位`,
+	)
+	unitWords = regexp.MustCompile(
+		`(?i)\([^()]*\b(thousands|millions|billions)\b[^()]*\)|\bin (thousands|millions|billions)\b`,
+	)
 	year         = regexp.MustCompile(`\b(19|20)\d\d\b`)
 	figure       = regexp.MustCompile(`\d[.,]\d|[|:] \W{0,3}(\d{1,3}|\d{5,})[ )%]*(\||;|\n|$)`)
-	captionStart = regexp.MustCompile(`^\W*(?i:table|tab\.|tabelle|tableau|tabla|tabella|exhibit|schedule|表) ?[A-Z]{0,2}[-.]?\d`)
-	introduction = regexp.MustCompile(`(?i)\b(following tables?|tables? below|folgenden? tabelle|tableau suivant|siguiente tabla)\b`)
+	captionStart = regexp.MustCompile(
+		`^\W*(?i:table|tab\.|tabelle|tableau|tabla|tabella|exhibit|schedule|表) ?[A-Z]{0,2}[-.]?\d`,
+	)
+	introduction = regexp.MustCompile(
+		`(?i)\b(following tables?|tables? below|folgenden? tabelle|tableau suivant|siguiente tabla)\b`,
+	)
 	// balanceRow matches the label of a row that opens a period, as in a statement of equity.
-	balanceRow = regexp.MustCompile(`^(?i:balances?|equity|outstanding|as of|as at|at|stand|saldo|solde)\b[^|;]{0,40}\b(19|20)\d\d\b`)
+	balanceRow = regexp.MustCompile(
+		`^(?i:balances?|equity|outstanding|as of|as at|at|stand|saldo|solde)\b[^|;]{0,40}\b(19|20)\d\d\b`,
+	)
 )
 
 // lead is the lead of a table, and what a continuation on the next page is recognized by.
@@ -45,10 +55,17 @@ func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
 	// One note often covers several tables, such as one for each year.
 	related := p.last.section == len(p.paths) && (followsTable || sharesRows(labels, p.last.labels))
 	header := text[b.Start:max(b.Start, b.Header)]
-	if p.last.header == header && header != "" && p.last.page == b.Page-1 && (len(lines) == 0 || len(lines) == 1 && !p.statesUnit(lines[0])) && p.last.section == len(p.paths) {
+	if p.last.header == header && header != "" && p.last.page == b.Page-1 &&
+		(len(lines) == 0 || len(lines) == 1 && !p.statesUnit(lines[0])) &&
+		p.last.section == len(p.paths) {
 		lines = slices.Concat(lines, p.last.lines)
-	} else if unit := slices.IndexFunc(p.last.lines, p.statesUnit); related && unit >= 0 && !slices.ContainsFunc(lines, p.statesUnit) &&
-		!slices.ContainsFunc(lines, p.isCaption) && !p.statesUnit(span{b.Start, min(b.End, b.Start+500)}) {
+	} else if unit := slices.IndexFunc(
+		p.last.lines,
+		p.statesUnit,
+	); related && unit >= 0 &&
+		!slices.ContainsFunc(lines, p.statesUnit) &&
+		!slices.ContainsFunc(lines, p.isCaption) &&
+		!p.statesUnit(span{b.Start, min(b.End, b.Start+500)}) {
 		lines = append(lines, p.last.lines[unit])
 	}
 	// The unit comes first, then what is nearest.
@@ -77,7 +94,8 @@ func (p *packer) linesAbove(blocks []pipeline.Block, i int) (lines []span, follo
 			return append(lines, p.leadBeforePageBreak(blocks[:k+1])...), false
 		}
 		line, more := p.leadLine(blocks[k], k == i-1)
-		inPath := blocks[k].Kind == pipeline.BlockHeading && slices.Contains(p.paths[len(p.paths)-1], headingText(p.doc.Text[blocks[k].Start:blocks[k].End]))
+		inPath := blocks[k].Kind == pipeline.BlockHeading &&
+			slices.Contains(p.paths[len(p.paths)-1], headingText(p.doc.Text[blocks[k].Start:blocks[k].End]))
 		if line.start < line.end && !inPath {
 			lines = append(lines, line)
 		}
@@ -118,7 +136,10 @@ func rowLabels(rows string) (labels []string) {
 	const most = 30
 	for row := range strings.Lines(rows) {
 		if end := strings.IndexAny(row, "|;"); end > 0 && end <= maxNameBytes {
-			labels = append(labels, strings.Join(strings.FieldsFunc(row[:end], func(r rune) bool { return !unicode.IsLetter(r) }), " "))
+			labels = append(
+				labels,
+				strings.Join(strings.FieldsFunc(row[:end], func(r rune) bool { return !unicode.IsLetter(r) }), " "),
+			)
 		}
 		if len(labels) == most {
 			break
@@ -156,7 +177,8 @@ func (p *packer) leadLine(b pipeline.Block, adjacent bool) (line span, more bool
 		return span{}, false
 	case captionStart.MatchString(text) && cost(text) <= p.maxPlain/3:
 		return whole, false
-	case cost(text) <= maxTitleWords*costWord && !strings.ContainsAny(text[len(text)-1:], ".!?"), text[0] == '(' && text[len(text)-1] == ')':
+	case cost(text) <= maxTitleWords*costWord && !strings.ContainsAny(text[len(text)-1:], ".!?"),
+		text[0] == '(' && text[len(text)-1] == ')':
 		return whole, true
 	}
 	all := sentences(p.doc.Text, whole, nil)

@@ -81,17 +81,23 @@ func TestC4_RowsKeepWhatTheirNumbersMean(t *testing.T) {
 		doc         *pipeline.Parsed
 		want, never string // in each chunk with the value 777
 	}{
-		"a row that is wider than a chunk":   {statement("Output (in millions)", "Grain"+strings.Repeat(" | Week", 400)+"\nRye"+strings.Repeat(" | 777", 400)), "Output (in millions)", ""},
+		"a row that is wider than a chunk": {statement("Output (in millions)",
+			"Grain"+strings.Repeat(" | Week", 400)+"\nRye"+strings.Repeat(" | 777", 400)), "Output (in millions)", ""},
 		"a unit below a subheading":          {statement("Item | 2025\nResults:\n| (in thousands)" + rows("777")), "(in thousands)", ""},
 		"a period among the rows":            {statement("Item | Mill\nYear 2025" + rows("1") + "\nYear 2024" + rows("777")), "Year 2024", "Year 2025"},
 		"a balance that opens a period":      {statement("Item | Mill\nBalance at May 31, 2023 | 5" + rows("1") + "\nBalance at May 31, 2024 | 6" + rows("777")), "May 31, 2024", "2023"},
 		"an introduction within a paragraph": {statement("The following table lists our debts of 2025. The notes explain them.", "Item | Mill"+rows("777")), "debts of 2025", ""},
-		"an introduction on the page before": {withPageBreaks(statement(strings.Repeat("We sold flour. ", 8)+"Sales were (in millions):", "7", "Item | Mill"+rows("777"))), "in millions", "flour"},
-		"a unit in a long sentence":          {statement("Sales of"+strings.Repeat(" rye and", 40)+" oats (in millions of euros) were:", "Item | Mill"+rows("777")), "(in millions of euros)", ""},
-		"a sentence on the page before":      {withPageBreaks(statement("We sold millions of sacks.", "Item | Mill"+rows("777"))), "Mill", "sacks"},
-		"the same rows below a footnote":     {statement("(in millions)", "Item | 2025"+rows("1"), "The mill stood still in May.", "Item | 2024"+rows("777")), "in millions", ""},
-		"other rows below a footnote":        {statement("(in millions)", "Item | 2025"+rows("1"), "The mill stood still in May.", "Item | Staff"+strings.Repeat("\nMillers | 777", 200)), "Staff", "millions"},
-		"a header that is a table of itself": {statement("Spring | Autumn\n2024 | 2025", "Item | Mill"+rows("777")), "2024 | 2025", ""},
+		"an introduction on the page before": {withPageBreaks(statement(strings.Repeat("We sold flour. ",
+			8)+"Sales were (in millions):", "7", "Item | Mill"+rows("777"))), "in millions", "flour"},
+		"a unit in a long sentence": {statement("Sales of"+strings.Repeat(" rye and",
+			40)+" oats (in millions of euros) were:", "Item | Mill"+rows("777")), "(in millions of euros)", ""},
+		"a sentence on the page before": {withPageBreaks(statement("We sold millions of sacks.",
+			"Item | Mill"+rows("777"))), "Mill", "sacks"},
+		"the same rows below a footnote": {statement("(in millions)",
+			"Item | 2025"+rows("1"), "The mill stood still in May.", "Item | 2024"+rows("777")), "in millions", ""},
+		"other rows below a footnote": {statement("(in millions)", "Item | 2025"+rows("1"), "The mill stood still in May.", "Item | Staff"+strings.Repeat("\nMillers | 777", 200)), "Staff", "millions"},
+		"a header that is a table of itself": {statement("Spring | Autumn\n2024 | 2025",
+			"Item | Mill"+rows("777")), "2024 | 2025", ""},
 	} {
 		seen := 0
 		for _, ch := range split(t, c.doc, chunk.DefaultOptions()) {
@@ -99,7 +105,8 @@ func TestC4_RowsKeepWhatTheirNumbersMean(t *testing.T) {
 				continue
 			}
 			seen++
-			if !strings.Contains(ch.Text, c.want) || c.never != "" && strings.Contains(ch.Text, c.never) && !strings.Contains(ch.Text, "| 1\n") {
+			if !strings.Contains(ch.Text, c.want) ||
+				c.never != "" && strings.Contains(ch.Text, c.never) && !strings.Contains(ch.Text, "| 1\n") {
 				t.Errorf("%s: chunk %d is %.100q", name, ch.Ordinal, ch.Text)
 			}
 		}

@@ -64,11 +64,13 @@ func (o Options) Validate() error {
 	o = o.withDefaults()
 	switch {
 	case o.TargetWords < MinTargetWords || o.TargetWords > LimitWords:
-		return fmt.Errorf("%w: target words %d outside %d..%d", ErrInvalidOptions, o.TargetWords, MinTargetWords, LimitWords)
+		return fmt.Errorf("%w: target words %d outside %d..%d",
+			ErrInvalidOptions, o.TargetWords, MinTargetWords, LimitWords)
 	case o.MaxWords < o.TargetWords || o.MaxWords > LimitWords:
 		return fmt.Errorf("%w: max words %d outside %d..%d", ErrInvalidOptions, o.MaxWords, o.TargetWords, LimitWords)
 	case o.MaxBlockWords < o.MaxWords || o.MaxBlockWords > LimitWords:
-		return fmt.Errorf("%w: max block words %d outside %d..%d", ErrInvalidOptions, o.MaxBlockWords, o.MaxWords, LimitWords)
+		return fmt.Errorf("%w: max block words %d outside %d..%d",
+			ErrInvalidOptions, o.MaxBlockWords, o.MaxWords, LimitWords)
 	case o.OverlapSentences < 0 || o.OverlapSentences > LimitOverlap:
 		return fmt.Errorf("%w: overlap %d outside 0..%d", ErrInvalidOptions, o.OverlapSentences, LimitOverlap)
 	}

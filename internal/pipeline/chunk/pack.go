@@ -67,7 +67,8 @@ func (p *packer) fill(start, fresh int) (from, end int) {
 	end = fresh
 	for ; end < len(p.units); end++ {
 		u := p.units[end]
-		if end > fresh && (p.startsPage(end) || p.shouldClose(u, size, room, body) || size+u.cost > p.limit(u, room, body)) {
+		if end > fresh &&
+			(p.startsPage(end) || p.shouldClose(u, size, room, body) || size+u.cost > p.limit(u, room, body)) {
 			break
 		}
 		size += u.cost

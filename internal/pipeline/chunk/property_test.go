@@ -39,7 +39,8 @@ func check(fail func(string, ...any), doc *pipeline.Parsed, opt chunk.Options) {
 			fail("text lost before chunk %d: %q", i, doc.Text[covered:c.Start])
 		case strings.TrimSpace(c.Text) != strings.TrimLeft(c.Text, " \t"):
 			fail("chunk %d has white space around it", i)
-		case strings.TrimLeft(c.Text, " \t") != c.Text && c.Kind != pipeline.BlockCode && c.Kind != pipeline.BlockParagraph:
+		case strings.TrimLeft(c.Text,
+			" \t") != c.Text && c.Kind != pipeline.BlockCode && c.Kind != pipeline.BlockParagraph:
 			fail("chunk %d of kind %d is indented", i, c.Kind)
 		}
 		repeated += len(c.Text) - (c.End - c.Start)
@@ -68,7 +69,9 @@ func insideTable(doc *pipeline.Parsed, at int) bool {
 
 // aboveTable reports whether a table begins at an offset or after it.
 func aboveTable(doc *pipeline.Parsed, at int) bool {
-	return slices.ContainsFunc(doc.Blocks, func(b pipeline.Block) bool { return b.Kind == pipeline.BlockTable && b.Start >= at })
+	return slices.ContainsFunc(doc.Blocks, func(b pipeline.Block) bool {
+		return b.Kind == pipeline.BlockTable && b.Start >= at
+	})
 }
 
 func onAnotherPage(doc *pipeline.Parsed, c pipeline.Chunk) bool {
@@ -91,7 +94,9 @@ func blank(s string) string {
 func TestC4_InvariantsHoldForAnyDocument(t *testing.T) {
 	word := rapid.OneOf(
 		rapid.StringMatching(`[A-Za-zäß]{1,9}[.,!?]?`),
-		rapid.SampledFrom([]string{"e.g.", "粮仓。", "小麦", "ข้าวสาลี", "…", "a_b.c", "\n\n", "\n", "|", "\u2029", "\u200b", "”", "."}),
+		rapid.SampledFrom(
+			[]string{"e.g.", "粮仓。", "小麦", "ข้าวสาลี", "…", "a_b.c", "\n\n", "\n", "|", "\u2029", "\u200b", "”", "."},
+		),
 		rapid.SampledFrom([]string{"\n2025\n", "\n(in millions)\n", "a | 1 | 2\n", "|"}),
 		rapid.StringN(0, 12, -1),
 		rapid.Map(rapid.IntRange(1, 400), func(n int) string { return strings.Repeat("z", n) }),
@@ -136,12 +141,22 @@ func FuzzSplit(f *testing.F) {
 		doc := &pipeline.Parsed{Text: text}
 		start, end := min(int(a), len(text)), min(int(b), len(text))
 		if start <= end && onRune(text, start) && onRune(text, end) {
-			doc.Blocks = []pipeline.Block{{Kind: pipeline.BlockKind(kind % 6), Level: int(kind % 9), Start: start, End: end}}
+			doc.Blocks = []pipeline.Block{{
+				Kind:  pipeline.BlockKind(kind % 6),
+				Level: int(kind % 9),
+				Start: start,
+				End:   end,
+			}}
 			if header := (start + end) / 2; kind > 128 && onRune(text, header) {
 				doc.Blocks[0].Header = header
 			}
 		}
-		check(t.Fatalf, doc, chunk.Options{TargetWords: 12, MaxWords: 18, MaxBlockWords: 25, OverlapSentences: int(kind % 4)})
+		check(t.Fatalf, doc, chunk.Options{
+			TargetWords:      12,
+			MaxWords:         18,
+			MaxBlockWords:    25,
+			OverlapSentences: int(kind % 4),
+		})
 	})
 }
 

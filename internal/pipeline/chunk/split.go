@@ -44,7 +44,9 @@ func normalise(doc *pipeline.Parsed) ([]pipeline.Block, error) {
 	blocks := make([]pipeline.Block, 0, len(doc.Blocks)+1)
 	at, page := 0, 0
 	for _, b := range doc.Blocks {
-		if b.Start < at || b.End < b.Start || b.End > len(doc.Text) || !atRune(doc.Text, b.Start) || !atRune(doc.Text, b.End) || !headerFits(doc.Text, b) {
+		if b.Start < at || b.End < b.Start || b.End > len(doc.Text) || !atRune(doc.Text, b.Start) ||
+			!atRune(doc.Text, b.End) ||
+			!headerFits(doc.Text, b) {
 			return nil, failure(ReasonInvalidBlocks, "the blocks of the parsed document do not match its text", nil)
 		}
 		blocks = paragraphs(doc.Text, span{at, b.Start}, page, blocks)
@@ -149,8 +151,13 @@ func (p *packer) addSpans(b pipeline.Block, parts []span, prose bool) {
 
 func (p *packer) addUnit(b pipeline.Block, s span, size int, prose bool) *unit {
 	p.units = append(p.units, unit{
-		span: s, cost: size, section: len(p.paths) - 1, page: b.Page, kind: b.Kind,
-		first: b.Start == s.start, prose: prose,
+		span:    s,
+		cost:    size,
+		section: len(p.paths) - 1,
+		page:    b.Page,
+		kind:    b.Kind,
+		first:   b.Start == s.start,
+		prose:   prose,
 	})
 	return &p.units[len(p.units)-1]
 }
@@ -176,7 +183,12 @@ func withoutMarks(s string) string {
 	if text, under, ok := strings.Cut(s, "\n"); ok && strings.Trim(strings.TrimSpace(under), "=-") == "" {
 		s = text
 	}
-	if marks := len(s) - len(strings.TrimLeft(s, "#")); marks >= 1 && marks <= 6 && len(s) > marks && (s[marks] == ' ' || s[marks] == '\t') {
+	if marks := len(
+		s,
+	) - len(
+		strings.TrimLeft(s, "#"),
+	); marks >= 1 && marks <= 6 && len(s) > marks &&
+		(s[marks] == ' ' || s[marks] == '\t') {
 		s = strings.TrimSpace(s[marks:])
 		if closed := strings.TrimRight(s, "#"); closed == "" || strings.HasSuffix(closed, " ") {
 			s = closed

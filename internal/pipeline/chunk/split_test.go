@@ -22,7 +22,13 @@ func build(blocks ...block) *pipeline.Parsed {
 		}
 		start := b.Len()
 		b.WriteString(x.text)
-		doc.Blocks = append(doc.Blocks, pipeline.Block{Kind: x.kind, Level: x.level, Start: start, End: b.Len(), Page: x.page})
+		doc.Blocks = append(doc.Blocks, pipeline.Block{
+			Kind:  x.kind,
+			Level: x.level,
+			Start: start,
+			End:   b.Len(),
+			Page:  x.page,
+		})
 	}
 	doc.Text = b.String()
 	return doc
@@ -122,7 +128,11 @@ func TestC4_TablesAndCodeStayWholeWhenTheyFitElseAreCutByRowsOrLines(t *testing.
 	small := strings.TrimSpace(strings.Repeat(row+"\n", 25)) // 225 words: above MaxWords
 	large := strings.TrimSpace(strings.Repeat(row+"\n", 200))
 	for _, of := range []func(string) block{table, code} {
-		chunks := split(t, build(para(prose(3)), heading(2, "Yield"), of(small), para(prose(3))), chunk.DefaultOptions())
+		chunks := split(
+			t,
+			build(para(prose(3)), heading(2, "Yield"), of(small), para(prose(3))),
+			chunk.DefaultOptions(),
+		)
 		whole := slices.ContainsFunc(chunks, func(c pipeline.Chunk) bool {
 			return strings.Contains(c.Text, small) && strings.HasPrefix(c.Text, "Yield") && c.Kind == of("").kind
 		})
@@ -184,7 +194,13 @@ func TestC4_AbbreviationsInitialsAndDecimalsDoNotEndASentence(t *testing.T) {
 }
 
 func TestAChunkLiesOnThePageThatItCites_K4(t *testing.T) {
-	parts := []block{heading(1, "Parking"), para("Park behind the hall."), heading(1, "Canteen"), para("Lunch is at noon."), para("So is soup.")}
+	parts := []block{
+		heading(1, "Parking"),
+		para("Park behind the hall."),
+		heading(1, "Canteen"),
+		para("Lunch is at noon."),
+		para("So is soup."),
+	}
 	for i, page := range []int{1, 1, 2, 3, 4} {
 		parts[i].page = page
 	}
@@ -192,7 +208,12 @@ func TestAChunkLiesOnThePageThatItCites_K4(t *testing.T) {
 	for _, c := range split(t, build(parts...), chunk.DefaultOptions()) {
 		got = append(got, fmt.Sprint(c.Page, c.Headings, strings.Fields(c.Text)))
 	}
-	want := []string{"1 [Parking] [Parking Park behind the hall.]", "2 [Canteen] [Canteen]", "3 [Canteen] [Lunch is at noon.]", "4 [Canteen] [So is soup.]"}
+	want := []string{
+		"1 [Parking] [Parking Park behind the hall.]",
+		"2 [Canteen] [Canteen]",
+		"3 [Canteen] [Lunch is at noon.]",
+		"4 [Canteen] [So is soup.]",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
@@ -224,7 +245,12 @@ func TestC7_WrongOptionsAndBrokenDocumentsAreRefusedWithAReason(t *testing.T) {
 		if err := opt.Validate(); !errors.Is(err, chunk.ErrInvalidOptions) {
 			t.Errorf("%+v: %v", opt, err)
 		}
-		if _, err := chunk.Split(&pipeline.Parsed{Text: "x"}, opt); pipeline.ReasonOf(err) != chunk.ReasonInvalidOptions {
+		if _, err := chunk.Split(
+			&pipeline.Parsed{Text: "x"},
+			opt,
+		); pipeline.ReasonOf(
+			err,
+		) != chunk.ReasonInvalidOptions {
 			t.Errorf("%+v: %v", opt, err)
 		}
 	}
@@ -237,7 +263,12 @@ func TestC7_WrongOptionsAndBrokenDocumentsAreRefusedWithAReason(t *testing.T) {
 		}
 	}
 	for _, blocks := range [][]pipeline.Block{{{Start: -1, End: 1}}, {{Start: 0, End: 9}}, {{Start: 2, End: 1}}, {{Start: 0, End: 3}, {Start: 2, End: 4}}} {
-		if _, err := chunk.Split(&pipeline.Parsed{Text: "abcd", Blocks: blocks}, chunk.Options{}); pipeline.ReasonOf(err) != chunk.ReasonInvalidBlocks {
+		if _, err := chunk.Split(
+			&pipeline.Parsed{Text: "abcd", Blocks: blocks},
+			chunk.Options{},
+		); pipeline.ReasonOf(
+			err,
+		) != chunk.ReasonInvalidBlocks {
 			t.Errorf("%v: %v", blocks, err)
 		}
 	}
@@ -296,10 +327,21 @@ func TestC4_SplitIsLinear(t *testing.T) {
 	} {
 		start := time.Now()
 		for _, kind := range []pipeline.BlockKind{pipeline.BlockParagraph, pipeline.BlockTable, pipeline.BlockCode, pipeline.BlockHeading} {
-			split(t, &pipeline.Parsed{Text: text, Blocks: []pipeline.Block{{Kind: kind, Level: 1, End: len(text)}}}, chunk.Options{})
+			split(
+				t,
+				&pipeline.Parsed{Text: text, Blocks: []pipeline.Block{{Kind: kind, Level: 1, End: len(text)}}},
+				chunk.Options{},
+			)
 		}
 		header := strings.LastIndexByte(text[:n/4], '\n') + 1
-		split(t, &pipeline.Parsed{Text: text, Blocks: []pipeline.Block{{Kind: pipeline.BlockTable, Header: max(header, 1), End: len(text)}}}, chunk.Options{})
+		split(
+			t,
+			&pipeline.Parsed{
+				Text:   text,
+				Blocks: []pipeline.Block{{Kind: pipeline.BlockTable, Header: max(header, 1), End: len(text)}},
+			},
+			chunk.Options{},
+		)
 		split(t, &pipeline.Parsed{Text: text}, chunk.Options{})
 		t.Logf("%s: %v", name, time.Since(start).Round(time.Millisecond))
 	}

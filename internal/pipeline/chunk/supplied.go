@@ -9,8 +9,16 @@ func supplied(doc *pipeline.Parsed, blocks []pipeline.Block) ([]pipeline.Chunk, 
 	}
 	chunks := make([]pipeline.Chunk, len(blocks))
 	for i, b := range blocks {
-		chunks[i] = pipeline.Chunk{Ordinal: i, Text: doc.Text[b.Start:b.End], Start: b.Start, End: b.End, Page: b.Page,
-			Headings: doc.ChunkHeadings[i], Language: doc.Language, Kind: b.Kind}
+		chunks[i] = pipeline.Chunk{
+			Ordinal:  i,
+			Text:     doc.Text[b.Start:b.End],
+			Start:    b.Start,
+			End:      b.End,
+			Page:     b.Page,
+			Headings: doc.ChunkHeadings[i],
+			Language: doc.Language,
+			Kind:     b.Kind,
+		}
 	}
 	return chunks, nil
 }

@@ -106,7 +106,8 @@ func (p *packer) headsOfRows(rows []span, headerEnd, table int) []int {
 		case i < unitRows && !strings.Contains(text, ": ") && unitPhrase.MatchString(text) && !figure.MatchString(text):
 			table = p.addHead(nil, 0, p.heads[table].text+text+"\n")
 			next = p.addHead(nil, 0, p.heads[next].text+text+"\n")
-		case len(text) <= maxNameBytes && !hasCells(text) && !strings.Contains(text, ": ") && hasCells(line(i+1)) && year.MatchString(text):
+		case len(text) <= maxNameBytes && !hasCells(text) && !strings.Contains(text,
+			": ") && hasCells(line(i+1)) && year.MatchString(text):
 			if heads[i], next = table, table; p.chargeRepeat(len(p.heads[table].text)) { // each is a copy
 				next = p.addHead(nil, 0, p.heads[table].text+text+"\n")
 			}

@@ -129,7 +129,8 @@ func checkOrder(t *testing.T, b *Builtin) {
 	}
 	for i, input := range in {
 		single, err := b.Passages(t.Context(), []Input{input})
-		if err != nil || len(single[0].Vectors) != len(all[i].Vectors) || (len(all[i].Vectors) == 0) != isBlank(input.Text) {
+		if err != nil || len(single[0].Vectors) != len(all[i].Vectors) ||
+			(len(all[i].Vectors) == 0) != isBlank(input.Text) {
 			t.Fatalf("input %d: %d vectors, alone %d, %v", i, len(all[i].Vectors), len(single[0].Vectors), err)
 		}
 		for j, v := range single[0].Vectors {
@@ -199,7 +200,8 @@ func checkGoroutines(t *testing.T, b *Builtin) {
 	for range 6 {
 		wg.Go(func() {
 			got, err := b.Passages(t.Context(), in)
-			if err != nil || !slices.Equal(got[0].Vectors[0], want[0].Vectors[0]) || !slices.Equal(got[1].Vectors[0], want[1].Vectors[0]) {
+			if err != nil || !slices.Equal(got[0].Vectors[0], want[0].Vectors[0]) ||
+				!slices.Equal(got[1].Vectors[0], want[1].Vectors[0]) {
 				t.Errorf("another answer, %v", err)
 			}
 		})
@@ -231,7 +233,8 @@ func TestNGramVectors(t *testing.T) {
 }
 
 func FuzzNGrams(f *testing.F) {
-	for _, s := range []string{"", " ", "a", "hello world", "数据 mixed Straße", "\xff", "\u200b", strings.Repeat("ab ", 400)} {
+	for _, s := range []string{"", " ", "a", "hello world", "数据 mixed Straße", "\xff", "\u200b", strings.Repeat("ab ",
+		400)} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

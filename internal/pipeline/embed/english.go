@@ -13,8 +13,10 @@ type english = neural[int, []int, uselite.Workspace]
 
 func newEnglish(parallel int) *english {
 	return &english{
-		load:    sync.OnceValues(loadEnglish),
-		bulk:    newWorkspaces(parallel, func() *uselite.Workspace { return uselite.NewWorkspace(uselite.BatchTokens) }),
+		load: sync.OnceValues(loadEnglish),
+		bulk: newWorkspaces(parallel, func() *uselite.Workspace {
+			return uselite.NewWorkspace(uselite.BatchTokens)
+		}),
 		queries: newWorkspaces(parallel, func() *uselite.Workspace { return uselite.NewWorkspace(uselite.MaxTokens) }),
 		maxRows: uselite.BatchTokens,
 		newText: func(tokens []int, w window) ([]int, int) { return tokens[w.From:w.To], w.To - w.From },

@@ -109,7 +109,9 @@ func appendDigits(value uint64, data []byte, at int) (_ uint64, end int) {
 
 // parseUnusualNumber is [parseNumber] for a number with an exponent or with many digits.
 func parseUnusualNumber(data []byte) (x float32, size int) {
-	size = slices.IndexFunc(data, func(c byte) bool { return c-'0' >= 10 && c|0x20 != 'e' && c != '.' && c != '-' && c != '+' })
+	size = slices.IndexFunc(data, func(c byte) bool {
+		return c-'0' >= 10 && c|0x20 != 'e' && c != '.' && c != '-' && c != '+'
+	})
 	parsed, err := strconv.ParseFloat(string(data[:max(0, size)]), 32)
 	if err != nil {
 		return 0, 0

@@ -36,8 +36,17 @@ func multilingualSupports(in Input) bool {
 		return strings.Contains(multilingual16, " "+language+" ")
 	}
 	return mostly(in.Text, func(r rune) bool {
-		return unicode.In(r, unicode.Latin, unicode.Han, unicode.Cyrillic, unicode.Arabic, unicode.Hangul, unicode.Hiragana,
-			unicode.Katakana, unicode.Thai)
+		return unicode.In(
+			r,
+			unicode.Latin,
+			unicode.Han,
+			unicode.Cyrillic,
+			unicode.Arabic,
+			unicode.Hangul,
+			unicode.Hiragana,
+			unicode.Katakana,
+			unicode.Thai,
+		)
 	})
 }
 

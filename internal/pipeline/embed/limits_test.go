@@ -59,7 +59,10 @@ func (s *truncatingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		read = append(read, words[:min(len(words), contextWords)]...)
-		vectors, items = append(vectors, []int{1, 2, 3}), append(items, map[string]any{"index": i, "embedding": []int{1, 2, 3}})
+		vectors, items = append(vectors, []int{1, 2, 3}), append(items, map[string]any{
+			"index":     i,
+			"embedding": []int{1, 2, 3},
+		})
 	}
 	s.read = append(s.read, read...)
 	switch {
@@ -103,11 +106,24 @@ func TestOllamaAndTEIReadEveryWordOfALongChunk(t *testing.T) {
 			return status
 		}}
 		words := numberedWords(310)
-		got, err := startRemote(t, server, RemoteConfig{Service: service, Dims: 3}).Passages(t.Context(), []Input{{Text: strings.Join(words, " ")}})
+		got, err := startRemote(
+			t,
+			server,
+			RemoteConfig{Service: service, Dims: 3},
+		).Passages(
+			t.Context(),
+			[]Input{{Text: strings.Join(words, " ")}},
+		)
 		if err != nil || len(got[0].Vectors) < 4 {
 			t.Fatalf("%s: %v, %v", service, got, err)
 		}
-		if read := slices.DeleteFunc(server.read, func(w string) bool { return w == probeText }); !slices.Equal(read, words) {
+		if read := slices.DeleteFunc(
+			server.read,
+			func(w string) bool { return w == probeText },
+		); !slices.Equal(
+			read,
+			words,
+		) {
 			t.Errorf("%s read %d of %d words", service, len(read), len(words))
 		}
 	}
@@ -117,9 +133,17 @@ func TestAProxyWithoutTheNativeAPIStillWorksAndIsReported(t *testing.T) {
 	for _, status := range []int{http.StatusNotFound, http.StatusForbidden, http.StatusBadRequest, http.StatusOK} {
 		var log bytes.Buffer
 		server := &truncatingServer{service: Ollama, nativeFail: func() int { return status }}
-		r := startRemote(t, server, RemoteConfig{Service: Ollama, Dims: 3, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		r := startRemote(t, server, RemoteConfig{
+			Service: Ollama,
+			Dims:    3,
+			Log:     slog.New(slog.NewTextHandler(&log, nil)),
+		})
 		for range 2 {
-			if got, err := r.Passages(t.Context(), passages(3, "oil")); err != nil || len(got) != 3 || len(got[2].Vectors) != 1 {
+			if got, err := r.Passages(
+				t.Context(),
+				passages(3, "oil"),
+			); err != nil || len(got) != 3 ||
+				len(got[2].Vectors) != 1 {
 				t.Fatalf("status %d: %v, %v", status, got, err)
 			}
 		}
@@ -151,7 +175,11 @@ func wideModel(dims int, shortens bool) http.HandlerFunc {
 func TestShortenedVectorsWorkHoweverLongTheModelsOwnAre(t *testing.T) {
 	for _, c := range []struct{ own, dims, texts int }{{3072, 768, 1}, {4096, 64, 10}, {maxDims, 256, 1}} {
 		r := startRemote(t, wideModel(c.own, true), RemoteConfig{Dims: c.dims})
-		if got, err := r.Passages(t.Context(), passages(c.texts, "oil")); err != nil || len(got[0].Vectors[0]) != c.dims {
+		if got, err := r.Passages(
+			t.Context(),
+			passages(c.texts, "oil"),
+		); err != nil ||
+			len(got[0].Vectors[0]) != c.dims {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
@@ -184,10 +212,15 @@ func TestARequestAboveTheRateLimitIsSplit_E2(t *testing.T) {
 			}
 			w.Header().Set("Retry-After", "0.001")
 			w.WriteHeader(http.StatusTooManyRequests)
-			fmt.Fprintf(w, `{"error":{"message":%q,"type":"tokens","param":null,"code":"rate_limit_exceeded"}}`, message)
+			fmt.Fprintf(
+				w,
+				`{"error":{"message":%q,"type":"tokens","param":null,"code":"rate_limit_exceeded"}}`,
+				message,
+			)
 		}), RemoteConfig{Dims: 3})
 		got, err := r.Passages(t.Context(), in)
-		if err != nil || len(got) != len(in) || slices.ContainsFunc(got, func(e pipeline.Embedding) bool { return len(e.Vectors) == 0 }) {
+		if err != nil || len(got) != len(in) ||
+			slices.ContainsFunc(got, func(e pipeline.Embedding) bool { return len(e.Vectors) == 0 }) {
 			t.Errorf("%s: %d embeddings, %v", name, len(got), err)
 		}
 	}

@@ -45,8 +45,16 @@ func NamesModel(setting, id string) bool {
 
 // MissingModelError says that a node lacks the local model with this id.
 func MissingModelError(id string) *pipeline.Error {
-	return &pipeline.Error{Stage: stage, Reason: ReasonModelMissing, Retryable: true,
-		Message: fmt.Sprintf("the server lacks the embedding model %s; an operator must run \"granary model pull %s\" and restart it", id, LocalName(id))}
+	return &pipeline.Error{
+		Stage:     stage,
+		Reason:    ReasonModelMissing,
+		Retryable: true,
+		Message: fmt.Sprintf(
+			"the server lacks the embedding model %s; an operator must run \"granary model pull %s\" and restart it",
+			id,
+			LocalName(id),
+		),
+	}
 }
 
 // Runner computes unit vectors with a loaded model.

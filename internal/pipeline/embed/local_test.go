@@ -32,7 +32,10 @@ func (r *axisRunner) EmbedPassages(_ context.Context, texts []string) (out [][]f
 func TestALocalModelMixesTheContextIntoEachPassage_N4(t *testing.T) {
 	runner := &axisRunner{}
 	l := NewLocal("m:0123456789abcdef", func() (Runner, error) { return runner, nil })
-	got, err := l.Passages(t.Context(), []Input{{Text: "a", Context: "title"}, {Text: "b", Context: "title"}, {Text: "c"}, {Text: " "}})
+	got, err := l.Passages(
+		t.Context(),
+		[]Input{{Text: "a", Context: "title"}, {Text: "b", Context: "title"}, {Text: "c"}, {Text: " "}},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +55,13 @@ func TestALocalModelMixesTheContextIntoEachPassage_N4(t *testing.T) {
 
 func TestALocalModelThatCannotBeLoadedIsMissing_N4(t *testing.T) {
 	cause := errors.New("damaged")
-	_, err := NewLocal("m:0123456789abcdef", func() (Runner, error) { return nil, cause }).Query(t.Context(), Input{Text: "a"})
+	_, err := NewLocal(
+		"m:0123456789abcdef",
+		func() (Runner, error) { return nil, cause },
+	).Query(
+		t.Context(),
+		Input{Text: "a"},
+	)
 	if pipeline.ReasonOf(err) != ReasonModelMissing || !errors.Is(err, cause) {
 		t.Errorf("got %v", err)
 	}

@@ -67,8 +67,11 @@ func (r *Remote) setVariant(f requestVariant) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.variant.native && !f.native && r.config.Log != nil {
-		r.config.Log.Warn("the embedding service's native API is unreachable, and its OpenAI-compatible API may truncate long chunks; forward the path and restart",
-			"path", nativePaths[r.config.Service])
+		r.config.Log.Warn(
+			"the embedding service's native API is unreachable, and its OpenAI-compatible API may truncate long chunks; forward the path and restart",
+			"path",
+			nativePaths[r.config.Service],
+		)
 	}
 	r.variant = f
 }

@@ -8,10 +8,18 @@ var prefixes = []struct {
 	model          *regexp.Regexp
 	query, passage string
 }{
-	{regexp.MustCompile(`(?i)\be5-.*instruct`), "Instruct: Given a web search query, retrieve relevant passages that answer the query\nQuery: ", ""},
+	{
+		regexp.MustCompile(`(?i)\be5-.*instruct`),
+		"Instruct: Given a web search query, retrieve relevant passages that answer the query\nQuery: ",
+		"",
+	},
 	{regexp.MustCompile(`(?i)\be5-`), "query: ", "passage: "},
 	{regexp.MustCompile(`(?i)nomic-embed-text`), "search_query: ", "search_document: "},
-	{regexp.MustCompile(`(?i)\bbge-(small|base|large)(-en|:|$)`), "Represent this sentence for searching relevant passages: ", ""},
+	{
+		regexp.MustCompile(`(?i)\bbge-(small|base|large)(-en|:|$)`),
+		"Represent this sentence for searching relevant passages: ",
+		"",
+	},
 }
 
 // prefixesOf returns a model's prefixes, which are empty for unknown models.

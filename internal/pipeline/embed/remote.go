@@ -116,7 +116,11 @@ func (c *RemoteConfig) fillPrefixes() {
 func (c *RemoteConfig) id() string {
 	id := fmt.Sprintf("%s/%d", c.Model, c.Dims)
 	task := roles[c.Service][passage]
-	if defaults := (RemoteConfig{Service: c.Service, Model: c.Model}); c.roleName(passage) != defaults.roleName(passage) {
+	if defaults := (RemoteConfig{Service: c.Service, Model: c.Model}); c.roleName(
+		passage,
+	) != defaults.roleName(
+		passage,
+	) {
 		task = c.PassageTask
 	}
 	mark := task + strings.Trim(strings.ToLower(*c.PassagePrefix), " :\n")
@@ -151,7 +155,15 @@ func NewRemote(config RemoteConfig) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := service.Client{Name: "embedding service", Settings: "embedding", Stage: stage, Prefix: "EMBEDDER", Endpoint: endpoint, Model: config.Model, Key: config.APIKey}
+	client := service.Client{
+		Name:     "embedding service",
+		Settings: "embedding",
+		Stage:    stage,
+		Prefix:   "EMBEDDER",
+		Endpoint: endpoint,
+		Model:    config.Model,
+		Key:      config.APIKey,
+	}
 	if config.Service == Azure {
 		client.KeyHeader = "Api-Key"
 	}
@@ -167,7 +179,11 @@ func NewRemote(config RemoteConfig) (*Remote, error) {
 
 // queryBreakerRules returns the circuit breaker rules for queries. A rejected text is not a failure.
 func queryBreakerRules() breaker.Rules {
-	return breaker.Rules{IsFailure: func(err error) bool { return !service.IsRejection(err) }, IsRetryable: service.IsTransient, Kind: pipeline.ReasonOf}
+	return breaker.Rules{
+		IsFailure:   func(err error) bool { return !service.IsRejection(err) },
+		IsRetryable: service.IsTransient,
+		Kind:        pipeline.ReasonOf,
+	}
 }
 
 // Close stops background probing and closes idle connections. In-flight calls continue.
@@ -293,7 +309,13 @@ func (r *Remote) request(ctx context.Context, texts []string, as role) (vectors 
 	return vectors, err
 }
 
-func (r *Remote) call(ctx context.Context, texts []string, as role, f requestVariant, limit time.Duration) ([][]float32, error) {
+func (r *Remote) call(
+	ctx context.Context,
+	texts []string,
+	as role,
+	f requestVariant,
+	limit time.Duration,
+) ([][]float32, error) {
 	body, err := r.config.body(r.withPrefix(texts, as), as, f)
 	if err != nil {
 		return nil, fmt.Errorf("encode request: %w", err)
@@ -314,8 +336,13 @@ func (r *Remote) call(ctx context.Context, texts []string, as role, f requestVar
 	case err != nil:
 		return nil, r.client.BadResponse(err)
 	case len(vectors[0]) != r.config.Dims:
-		return nil, r.client.Error("WRONG_DIMS", nil, "returns vectors with %d dimensions, but embedding.dims is %d. Correct embedding.dims or embedding.model in the server configuration.",
-			len(vectors[0]), r.config.Dims)
+		return nil, r.client.Error(
+			"WRONG_DIMS",
+			nil,
+			"returns vectors with %d dimensions, but embedding.dims is %d. Correct embedding.dims or embedding.model in the server configuration.",
+			len(vectors[0]),
+			r.config.Dims,
+		)
 	}
 	return vectors, nil
 }

@@ -33,5 +33,9 @@ func isMissingRoute(err error) bool {
 		return false
 	}
 	redirect := s.Code >= http.StatusMultipleChoices && s.Code < http.StatusBadRequest
-	return redirect || slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed}, s.Code)
+	return redirect ||
+		slices.Contains(
+			[]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed},
+			s.Code,
+		)
 }

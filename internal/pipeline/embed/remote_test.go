@@ -62,7 +62,16 @@ func TestRemoteBatchesAndKeepsTheOrder(t *testing.T) {
 		}
 		answer(t, w, r)
 	})
-	in := []Input{{Text: "a"}, {Text: "  "}, {Text: "bb"}, {Text: "ccc"}, {Text: ""}, {Text: "dddd"}, {Text: "eeeee"}, {Text: " "}}
+	in := []Input{
+		{Text: "a"},
+		{Text: "  "},
+		{Text: "bb"},
+		{Text: "ccc"},
+		{Text: ""},
+		{Text: "dddd"},
+		{Text: "eeeee"},
+		{Text: " "},
+	}
 	got, err := o.Passages(t.Context(), in)
 	if err != nil || len(got) != len(in) || calls != 3 {
 		t.Fatalf("%d embeddings in %d calls: %v", len(got), calls, err)
@@ -125,7 +134,8 @@ func TestWhateverIsWrongWithAServiceMayPass(t *testing.T) {
 		"wrong dims":  {body(`{"data":[{"index":0,"embedding":[1,2]}]}`), ReasonWrongDims},
 		"no vectors":  {body(`{"data":[]}`), ReasonBadResponse},
 		"bad index":   {body(`{"data":[{"index":7,"embedding":[1,2,3]}]}`), ReasonBadResponse},
-		"too long":    {body(`{"data":[{"index":0,"embedding":[1,2,3]}]}` + strings.Repeat(" ", 2*maxDims*bytesPerNumber)), ReasonBadResponse},
+		"too long": {body(`{"data":[{"index":0,"embedding":[1,2,3]}]}` + strings.Repeat(" ",
+			2*maxDims*bytesPerNumber)), ReasonBadResponse},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := serve(t, c.handler).Query(t.Context(), Input{Text: "x"})
@@ -144,7 +154,12 @@ func TestRemoteDoubledIndexIsRefused(t *testing.T) {
 	o := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"data":[{"index":0,"embedding":[1,2,3]},{"index":0,"embedding":[1,2,3]}]}`))
 	})
-	if _, err := o.Passages(t.Context(), []Input{{Text: "x"}, {Text: "y"}}); pipeline.ReasonOf(err) != ReasonBadResponse {
+	if _, err := o.Passages(
+		t.Context(),
+		[]Input{{Text: "x"}, {Text: "y"}},
+	); pipeline.ReasonOf(
+		err,
+	) != ReasonBadResponse {
 		t.Errorf("got %v", err)
 	}
 }
@@ -224,7 +239,8 @@ func TestQuestionsLeaveASlowServiceAlone_E1(t *testing.T) {
 		passage()
 	}
 	// A question may time out before the service has it.
-	if n := questions.Load(); n > 5 || !set.States()[0].Since.Before(time.Now()) || set.States()[0].Kind != ReasonTimeout {
+	if n := questions.Load(); n > 5 || !set.States()[0].Since.Before(time.Now()) ||
+		set.States()[0].Kind != ReasonTimeout {
 		t.Errorf("asked %d questions, %+v", n, set.States())
 	}
 }

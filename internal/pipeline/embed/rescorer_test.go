@@ -19,9 +19,16 @@ func TestTheSecondModelAnswersQuestionsInEnglish_C5(t *testing.T) {
 		t.Errorf("only %d of %d questions in English are known for it", known, len(questions))
 	}
 	others := []string{
-		"My idziemy do domu, a ty co robisz?", "Où les abeilles passent-elles l'hiver ?", "Is de molen op maandag open of gesloten?",
-		"Wer hat The Hobbit geschrieben?", "Wann gehen Sie in Rente, und was bekommen Sie dann?", "Can dostum, bu akşam nereye gidiyorsun?",
-		"Qual è la capitale d'Italia?", "Hvor mange and er der i dammen?", "Cine are cheia de la dulap?", "Quem pintou este quadro do museu?",
+		"My idziemy do domu, a ty co robisz?",
+		"Où les abeilles passent-elles l'hiver ?",
+		"Is de molen op maandag open of gesloten?",
+		"Wer hat The Hobbit geschrieben?",
+		"Wann gehen Sie in Rente, und was bekommen Sie dann?",
+		"Can dostum, bu akşam nereye gidiyorsun?",
+		"Qual è la capitale d'Italia?",
+		"Hvor mange and er der i dammen?",
+		"Cine are cheia de la dulap?",
+		"Quem pintou este quadro do museu?",
 	}
 	for _, set := range []string{"testdata/german.json", "testdata/chinese.json"} {
 		for _, q := range readSet(t, set).Questions {

@@ -165,7 +165,11 @@ func TestAServiceThatRefusesEverythingIsAwayAndComesBack_E4(t *testing.T) {
 	for r.Outage().Err != nil { // it looks by itself
 		time.Sleep(10 * time.Millisecond)
 	}
-	if got, err := r.Passages(t.Context(), passages(8, "oil")); err != nil || len(got) != 8 || len(got[7].Vectors) != 1 || r.Outage().RecoveredAt.IsZero() {
+	if got, err := r.Passages(
+		t.Context(),
+		passages(8, "oil"),
+	); err != nil || len(got) != 8 || len(got[7].Vectors) != 1 ||
+		r.Outage().RecoveredAt.IsZero() {
 		t.Errorf("when it is back: %d, %v", len(got), err)
 	}
 }
@@ -179,7 +183,13 @@ func TestARateLimitIsBorneForAMoment_E2(t *testing.T) {
 		}
 		return 0, ""
 	}}
-	if got, err := f.start(RemoteConfig{}).Passages(t.Context(), passages(8, "oil")); err != nil || len(got) != 8 || f.embedded != 8 {
+	if got, err := f.start(
+		RemoteConfig{},
+	).Passages(
+		t.Context(),
+		passages(8, "oil"),
+	); err != nil || len(got) != 8 ||
+		f.embedded != 8 {
 		t.Errorf("%d, %v, %d embedded", len(got), err, f.embedded)
 	}
 }
@@ -255,7 +265,11 @@ func TestRequestsHaveTheFormOfTheService(t *testing.T) {
 		id     string
 	}{
 		"OpenAI": {RemoteConfig{BaseURL: "/v1", Model: "intfloat/e5-base"}, openAI,
-			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{"model": "intfloat/e5-base", "input": []any{"oil"}, "encoding_format": "float"}},
+			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{
+				"model":           "intfloat/e5-base",
+				"input":           []any{"oil"},
+				"encoding_format": "float",
+			}},
 			nil, "intfloat/e5-base/2"},
 		"Azure, a deployment": {RemoteConfig{Service: Azure, BaseURL: "", Model: "my-embeddings"}, openAI,
 			seen{"/openai/deployments/my-embeddings/embeddings?api-version=2024-10-21", "Api-Key: " + string(testKey), map[string]any{"model": "my-embeddings", "input": []any{"oil"}, "encoding_format": "float"}},
@@ -264,28 +278,62 @@ func TestRequestsHaveTheFormOfTheService(t *testing.T) {
 			seen{"/openai/deployments/d/embeddings?api-version=2023-05-15", "Api-Key: " + string(testKey), map[string]any{"model": "m", "input": []any{"oil"}, "encoding_format": "float"}},
 			nil, "m/2"},
 		"Azure, v1": {RemoteConfig{Service: Azure, BaseURL: "/openai/v1/", Model: "m"}, openAI,
-			seen{"/openai/v1/embeddings", "Api-Key: " + string(testKey), map[string]any{"model": "m", "input": []any{"oil"}, "encoding_format": "float"}},
+			seen{"/openai/v1/embeddings", "Api-Key: " + string(testKey), map[string]any{
+				"model":           "m",
+				"input":           []any{"oil"},
+				"encoding_format": "float",
+			}},
 			nil, "m/2"},
 		"Ollama": {RemoteConfig{Service: Ollama, BaseURL: "/v1", Model: "nomic-embed-text"}, `{"model":"nomic-embed-text","embeddings":[[1,2]]}`,
-			seen{"/api/embed", "Authorization: Bearer " + string(testKey), map[string]any{"model": "nomic-embed-text", "input": []any{"search_query: oil"}, "truncate": false}},
+			seen{"/api/embed", "Authorization: Bearer " + string(testKey), map[string]any{
+				"model":    "nomic-embed-text",
+				"input":    []any{"search_query: oil"},
+				"truncate": false,
+			}},
 			map[string]any{"input": []any{"search_document: oil"}}, "nomic-embed-text/2/search_document"},
 		"TEI, other prefixes": {RemoteConfig{Service: TEI, BaseURL: "/v1", Model: "intfloat/e5-base", QueryPrefix: &mine, PassagePrefix: new(string)}, `[[1,2]]`,
-			seen{"/embed", "Authorization: Bearer " + string(testKey), map[string]any{"inputs": []any{"mine: oil"}, "truncate": false}},
+			seen{"/embed", "Authorization: Bearer " + string(testKey), map[string]any{
+				"inputs":   []any{"mine: oil"},
+				"truncate": false,
+			}},
 			map[string]any{"inputs": []any{"oil"}}, "intfloat/e5-base/2"},
 		"Voyage": {RemoteConfig{Service: Voyage, BaseURL: "/v1", Model: "voyage-3.5"}, openAI,
-			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{"model": "voyage-3.5", "input": []any{"oil"}, "input_type": "query", "truncation": false}},
+			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{
+				"model":      "voyage-3.5",
+				"input":      []any{"oil"},
+				"input_type": "query",
+				"truncation": false,
+			}},
 			map[string]any{"input_type": "document"}, "voyage-3.5/2/document"},
 		"Jina": {RemoteConfig{Service: Jina, BaseURL: "/v1", Model: "jina-embeddings-v3"}, openAI,
-			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{"model": "jina-embeddings-v3", "input": []any{"oil"}, "task": "retrieval.query"}},
+			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{
+				"model": "jina-embeddings-v3",
+				"input": []any{"oil"},
+				"task":  "retrieval.query",
+			}},
 			map[string]any{"task": "retrieval.passage"}, "jina-embeddings-v3/2/retrieval.passage"},
 		"Jina, a code model": {RemoteConfig{Service: Jina, BaseURL: "/v1", Model: "jina-code-embeddings-1.5b"}, openAI,
-			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{"model": "jina-code-embeddings-1.5b", "input": []any{"oil"}, "task": "nl2code.query"}},
+			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{
+				"model": "jina-code-embeddings-1.5b",
+				"input": []any{"oil"},
+				"task":  "nl2code.query",
+			}},
 			map[string]any{"task": "nl2code.passage"}, "jina-code-embeddings-1.5b/2/retrieval.passage"},
 		"Jina, configured tasks": {RemoteConfig{Service: Jina, BaseURL: "/v1", Model: "jina-code-embeddings-1.5b", QueryTask: "qa.query", PassageTask: "qa.passage"}, openAI,
-			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{"model": "jina-code-embeddings-1.5b", "input": []any{"oil"}, "task": "qa.query"}},
+			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{
+				"model": "jina-code-embeddings-1.5b",
+				"input": []any{"oil"},
+				"task":  "qa.query",
+			}},
 			map[string]any{"task": "qa.passage"}, "jina-code-embeddings-1.5b/2/qa.passage"},
 		"Cohere": {RemoteConfig{Service: Cohere, BaseURL: "/v2", Model: "embed-v4.0"}, cohere,
-			seen{"/v2/embed", "Authorization: Bearer " + string(testKey), map[string]any{"model": "embed-v4.0", "texts": []any{"oil"}, "input_type": "search_query", "embedding_types": []any{"float"}, "truncate": "NONE"}},
+			seen{"/v2/embed", "Authorization: Bearer " + string(testKey), map[string]any{
+				"model":           "embed-v4.0",
+				"texts":           []any{"oil"},
+				"input_type":      "search_query",
+				"embedding_types": []any{"float"},
+				"truncate":        "NONE",
+			}},
 			map[string]any{"input_type": "search_document"}, "embed-v4.0/2/search_document"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -315,7 +363,11 @@ func TestRequestsHaveTheFormOfTheService(t *testing.T) {
 			for k, v := range c.passes {
 				c.want.body[k] = v
 			}
-			if e, err := r.Passages(t.Context(), []Input{{Text: "oil"}}); err != nil || len(e[0].Vectors) != 1 || !reflect.DeepEqual(got, c.want) {
+			if e, err := r.Passages(
+				t.Context(),
+				[]Input{{Text: "oil"}},
+			); err != nil || len(e[0].Vectors) != 1 ||
+				!reflect.DeepEqual(got, c.want) {
 				t.Errorf("passage: %v\n got %v\nwant %v", err, got, c.want)
 			}
 			if r.Model() != c.id {
@@ -331,12 +383,14 @@ func TestTheAddressTellsTheService(t *testing.T) {
 		service  Service
 		endpoint string
 	}{
-		"https://api.openai.com/v1/":               {OpenAI, "https://api.openai.com/v1/embeddings"},
-		"http://gpu:11434/v1":                      {Ollama, "http://gpu:11434/v1/embeddings"},
-		"https://api.voyageai.com/v1":              {Voyage, "https://api.voyageai.com/v1/embeddings"},
-		"https://acme.openai.azure.com/":           {Azure, "https://acme.openai.azure.com/openai/deployments/m/embeddings?api-version=2024-10-21"},
-		"https://acme.openai.azure.com/openai/v1/": {OpenAI, "https://acme.openai.azure.com/openai/v1/embeddings"}, // and this
-		"https://api.jina.ai/v1":                   {OpenAI, "https://api.jina.ai/v1/embeddings"},                  // as it has been
+		"https://api.openai.com/v1/":     {OpenAI, "https://api.openai.com/v1/embeddings"},
+		"http://gpu:11434/v1":            {Ollama, "http://gpu:11434/v1/embeddings"},
+		"https://api.voyageai.com/v1":    {Voyage, "https://api.voyageai.com/v1/embeddings"},
+		"https://acme.openai.azure.com/": {Azure, "https://acme.openai.azure.com/openai/deployments/m/embeddings?api-version=2024-10-21"},
+		// and this
+		"https://acme.openai.azure.com/openai/v1/": {OpenAI, "https://acme.openai.azure.com/openai/v1/embeddings"},
+		// as it has been
+		"https://api.jina.ai/v1": {OpenAI, "https://api.jina.ai/v1/embeddings"},
 	} {
 		c, endpoint, err := RemoteConfig{BaseURL: address, Model: "m", Dims: 2}.complete()
 		if err != nil || c.Service != want.service || endpoint != want.endpoint {
@@ -344,7 +398,8 @@ func TestTheAddressTellsTheService(t *testing.T) {
 		}
 	}
 	for service, want := range map[Service]string{Ollama: "http://localhost:11434/v1/embeddings", Cohere: "https://api.cohere.com/v2/embed"} {
-		if _, endpoint, err := (RemoteConfig{Service: service, Model: "m", Dims: 2}).complete(); err != nil || endpoint != want {
+		if _, endpoint, err := (RemoteConfig{Service: service, Model: "m", Dims: 2}).complete(); err != nil ||
+			endpoint != want {
 			t.Errorf("%s: %s, %v", service, endpoint, err)
 		}
 	}
@@ -358,13 +413,15 @@ func TestALongQuestionIsCutOff(t *testing.T) {
 		}
 		return 0, ""
 	}}
-	if v, err := f.start(RemoteConfig{}).Query(t.Context(), Input{Text: strings.Repeat("what about pumps ", 100)}); err != nil || len(v) != 1 {
+	if v, err := f.start(RemoteConfig{}).Query(t.Context(), Input{Text: strings.Repeat("what about pumps ",
+		100)}); err != nil || len(v) != 1 {
 		t.Errorf("%v", err)
 	}
 }
 
 func TestASplitTextLosesNothing(t *testing.T) {
-	for _, text := range []string{strings.Repeat("all pumps ", 50), strings.Repeat("水泵需要加油", 50), strings.Repeat("x", 500)} {
+	for _, text := range []string{strings.Repeat("all pumps ",
+		50), strings.Repeat("水泵需要加油", 50), strings.Repeat("x", 500)} {
 		for n := 1; n < 9; n++ {
 			parts := split(text, n)
 			if strings.Join(parts, "") != text || len(parts) != n {

@@ -15,7 +15,8 @@ type stub struct{}
 func (stub) passages(_ context.Context, texts []string, vectors [][][]float32) error {
 	for i, text := range texts {
 		if text != "" {
-			vectors[i] = ngramWindows(strings.Join(strings.Fields(text), " ")) // white space costs the model nothing either
+			// white space costs the model nothing either
+			vectors[i] = ngramWindows(strings.Join(strings.Fields(text), " "))
 		}
 	}
 	return nil

@@ -32,7 +32,13 @@ func TestOnlyPublicAddressesAreDialled(t *testing.T) {
 }
 
 func TestAllowedNetworksOpenOnlyThemselves(t *testing.T) {
-	p := policy{allowed: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16"), netip.MustParsePrefix("64:ff9b::/96"), netip.MustParsePrefix("fd12::/64")}}
+	p := policy{
+		allowed: []netip.Prefix{
+			netip.MustParsePrefix("10.1.0.0/16"),
+			netip.MustParsePrefix("64:ff9b::/96"),
+			netip.MustParsePrefix("fd12::/64"),
+		},
+	}
 	for addr, ok := range map[string]bool{
 		"10.1.2.3": true, "::ffff:10.1.2.3": true, "10.2.0.1": false, "fd12::5": true, "fd13::5": false,
 		"64:ff9b::808:808": true, "64:ff9b::7f00:1": false, "64:ff9b::a01:203": true, "64:ff9b::a02:203": false,
@@ -46,13 +52,41 @@ func TestAllowedNetworksOpenOnlyThemselves(t *testing.T) {
 func TestURLsAreCheckedBeforeAnythingIsResolved(t *testing.T) {
 	f := New(Config{})
 	for raw, reason := range map[string]string{
-		"": ReasonURL, "example.com": ReasonURL, "//example.com/": ReasonURL, "ftp://example.com/": ReasonURL, "javascript:alert(1)": ReasonURL, "file:///etc/passwd": ReasonURL,
-		"http://": ReasonURL, "http:///x": ReasonURL, "http:example.com": ReasonURL, "http://user@example.com/": ReasonURL, "http://user:pw@example.com/": ReasonURL, "http://@example.com/": ReasonURL,
-		"http://example.com:22/": ReasonURL, "http://example.com:0/": ReasonURL, "http://example.com:99999/": ReasonURL, "http://example.com:80a/": ReasonURL,
-		"http://exa mple.com/": ReasonURL, "http://example.com/\n": ReasonURL, "http://example.com\\@10.0.0.1/": ReasonURL, "http://[fe80::1%25eth0]/": ReasonURL, "http://%31%32%37.0.0.1/x": ReasonURL,
-		"http://example.com/" + strings.Repeat("x", maxURL): ReasonURL, "http://" + strings.Repeat("x.", 200) + "com/": ReasonURL,
-		"http://127.0.0.1/": ReasonAddress, "http://[::1]/": ReasonAddress, "http://[::ffff:8.8.8.8]/": ReasonAddress, "http://[::ffff:7f00:1]/": ReasonAddress, "http://[64:ff9b::7f00:1]/": ReasonAddress, "http://169.254.169.254/": ReasonAddress,
-		"http://example.com": "", "HTTPS://Example.com:8443/a?b#c": "", "http://münchen.example/": "", "http://example.com:/": "", "http://[2606:4700::1111]:8080/": "", "http://8.8.8.8/": "",
+		"":                               ReasonURL,
+		"example.com":                    ReasonURL,
+		"//example.com/":                 ReasonURL,
+		"ftp://example.com/":             ReasonURL,
+		"javascript:alert(1)":            ReasonURL,
+		"file:///etc/passwd":             ReasonURL,
+		"http://":                        ReasonURL,
+		"http:///x":                      ReasonURL,
+		"http:example.com":               ReasonURL,
+		"http://user@example.com/":       ReasonURL,
+		"http://user:pw@example.com/":    ReasonURL,
+		"http://@example.com/":           ReasonURL,
+		"http://example.com:22/":         ReasonURL,
+		"http://example.com:0/":          ReasonURL,
+		"http://example.com:99999/":      ReasonURL,
+		"http://example.com:80a/":        ReasonURL,
+		"http://exa mple.com/":           ReasonURL,
+		"http://example.com/\n":          ReasonURL,
+		"http://example.com\\@10.0.0.1/": ReasonURL,
+		"http://[fe80::1%25eth0]/":       ReasonURL,
+		"http://%31%32%37.0.0.1/x":       ReasonURL,
+		"http://example.com/" + strings.Repeat("x", maxURL): ReasonURL,
+		"http://" + strings.Repeat("x.", 200) + "com/":      ReasonURL,
+		"http://127.0.0.1/":              ReasonAddress,
+		"http://[::1]/":                  ReasonAddress,
+		"http://[::ffff:8.8.8.8]/":       ReasonAddress,
+		"http://[::ffff:7f00:1]/":        ReasonAddress,
+		"http://[64:ff9b::7f00:1]/":      ReasonAddress,
+		"http://169.254.169.254/":        ReasonAddress,
+		"http://example.com":             "",
+		"HTTPS://Example.com:8443/a?b#c": "",
+		"http://münchen.example/":        "",
+		"http://example.com:/":           "",
+		"http://[2606:4700::1111]:8080/": "",
+		"http://8.8.8.8/":                "",
 	} {
 		_, err := f.parseURL(raw)
 		got := ""

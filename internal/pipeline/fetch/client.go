@@ -105,7 +105,8 @@ func setSecretHeader(req *http.Request) {
 	if !ok {
 		return
 	}
-	same := req.URL.Scheme == s.origin.Scheme && strings.EqualFold(req.URL.Hostname(), s.origin.Hostname()) && portOf(req.URL) == portOf(s.origin)
+	same := req.URL.Scheme == s.origin.Scheme && strings.EqualFold(req.URL.Hostname(), s.origin.Hostname()) &&
+		portOf(req.URL) == portOf(s.origin)
 	for name, values := range s.header {
 		req.Header.Del(name)
 		if same {

@@ -23,10 +23,17 @@ func TestTheConnectorsClientGuardsEveryHop_K6(t *testing.T) {
 		http.Redirect(w, r, r.URL.Query().Get("to"), http.StatusFound)
 	}))
 	defer s.Close()
-	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a port that is not allowed was reached") }))
+	other := httptest.NewServer(
+		http.HandlerFunc(
+			func(http.ResponseWriter, *http.Request) { t.Error("a port that is not allowed was reached") },
+		),
+	)
 	defer other.Close()
 	loopback := netip.MustParseAddr("127.0.0.1")
-	cfg := Config{Ports: []uint16{portOfServer(s)}, Lookup: func(context.Context, string) ([]netip.Addr, error) { return []netip.Addr{loopback}, nil }}
+	cfg := Config{
+		Ports:  []uint16{portOfServer(s)},
+		Lookup: func(context.Context, string) ([]netip.Addr, error) { return []netip.Addr{loopback}, nil },
+	}
 	want := func(address, reason string, requests int64) {
 		t.Helper()
 		client := New(cfg).Client()
@@ -54,7 +61,10 @@ func TestSecretHeadersStayWithTheirOrigin_K6(t *testing.T) {
 		http.Redirect(w, r, other.URL, http.StatusFound)
 	}))
 	defer s.Close()
-	f := New(Config{Ports: []uint16{portOfServer(s), portOfServer(other)}, AllowedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}})
+	f := New(Config{
+		Ports:           []uint16{portOfServer(s), portOfServer(other)},
+		AllowedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+	})
 	ctx := WithHeader(t.Context(), s.URL+"/docs/", http.Header{"X-Key": {"k"}, "Cookie": {"c=1"}})
 	for _, address := range []string{s.URL, other.URL} {
 		if _, err := f.Fetch(ctx, address, io.Discard); err != nil || own.Load() != "kc=1" || foreign.Load() != "" {

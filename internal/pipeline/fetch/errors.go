@@ -143,8 +143,11 @@ func connectionCause(err error) error {
 
 // isTLS reports whether err is a TLS handshake failure.
 func isTLS(err error) bool {
-	return errors.Is(err, http.ErrSchemeMismatch) || wraps[*tls.CertificateVerificationError](err) || wraps[tls.RecordHeaderError](err) ||
-		wraps[tls.AlertError](err) || wraps[x509.UnknownAuthorityError](err) || wraps[x509.HostnameError](err)
+	return errors.Is(err, http.ErrSchemeMismatch) || wraps[*tls.CertificateVerificationError](err) ||
+		wraps[tls.RecordHeaderError](err) ||
+		wraps[tls.AlertError](err) ||
+		wraps[x509.UnknownAuthorityError](err) ||
+		wraps[x509.HostnameError](err)
 }
 
 func wraps[E error](err error) bool {

@@ -177,7 +177,12 @@ func (f *Fetcher) get(ctx context.Context, u *url.URL, known Validators) (*http.
 }
 
 // receive writes the body of a response to w, unless it is a page that redirects to refresh.
-func (f *Fetcher) receive(ctx context.Context, resp *http.Response, known Validators, w io.Writer) (meta Meta, refresh *url.URL, err error) {
+func (f *Fetcher) receive(
+	ctx context.Context,
+	resp *http.Response,
+	known Validators,
+	w io.Writer,
+) (meta Meta, refresh *url.URL, err error) {
 	meta = metaOf(resp)
 	if resp.StatusCode == http.StatusNotModified && known != (Validators{}) {
 		meta.Unchanged = true

@@ -54,7 +54,8 @@ func wantReason(t *testing.T, err error, reason string) *pipeline.Error {
 func TestFetchWritesTheDocumentAndTellsOfIt_C3(t *testing.T) {
 	const doc = "the document"
 	base, port := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("User-Agent") != "granary-fetch/1" || r.Header.Get("Cookie") != "" || r.Header.Get("Referer") != "" {
+		if r.Header.Get("User-Agent") != "granary-fetch/1" || r.Header.Get("Cookie") != "" ||
+			r.Header.Get("Referer") != "" {
 			t.Errorf("header %v", r.Header)
 		}
 		switch r.URL.Path {
@@ -74,8 +75,15 @@ func TestFetchWritesTheDocumentAndTellsOfIt_C3(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum := sha256.Sum256([]byte(doc))
-	want := Meta{FinalURL: base + "/docs/file.md?x=1", MediaType: "text/markdown; charset=utf-8", FileName: "file.md", ETag: `"v1"`,
-		LastModified: "Mon, 02 Jan 2006 15:04:05 GMT", Size: int64(len(doc)), SHA256: hex.EncodeToString(sum[:])}
+	want := Meta{
+		FinalURL:     base + "/docs/file.md?x=1",
+		MediaType:    "text/markdown; charset=utf-8",
+		FileName:     "file.md",
+		ETag:         `"v1"`,
+		LastModified: "Mon, 02 Jan 2006 15:04:05 GMT",
+		Size:         int64(len(doc)),
+		SHA256:       hex.EncodeToString(sum[:]),
+	}
 	if buf.String() != doc || m != want {
 		t.Errorf("%q %+v", buf.String(), m)
 	}
@@ -94,7 +102,8 @@ func TestLoopbackIsRefusedByDefault(t *testing.T) {
 func wantRefused(t *testing.T, err error) {
 	t.Helper()
 	e := wantReason(t, err, ReasonDNS)
-	if _, refused := errors.AsType[*refusedError](err); !refused || e.Retryable || !strings.Contains(err.Error(), "address space") {
+	if _, refused := errors.AsType[*refusedError](err); !refused || e.Retryable || !strings.Contains(err.Error(),
+		"address space") {
 		t.Errorf("got %v, want an address refused", err)
 	}
 }
@@ -113,7 +122,11 @@ func TestB1_NamesOfTheServersNetworkCannotBeFoundOut(t *testing.T) {
 	}
 	want := told(unknown)
 	for name, lookup := range map[string]func(context.Context, string) ([]netip.Addr, error){
-		"private": answers("10.0.0.1"), "loopback": answers("127.0.0.1"), "metadata": answers("169.254.169.254"), "unique local": answers("fd00:ec2::254"), "no address": none,
+		"private":      answers("10.0.0.1"),
+		"loopback":     answers("127.0.0.1"),
+		"metadata":     answers("169.254.169.254"),
+		"unique local": answers("fd00:ec2::254"),
+		"no address":   none,
 		"several": func(context.Context, string) ([]netip.Addr, error) {
 			return []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::1")}, nil
 		},
@@ -168,7 +181,9 @@ func answers(addrs ...string) func(context.Context, string) ([]netip.Addr, error
 
 func TestRedirectToARefusedAddress(t *testing.T) {
 	for _, target := range []string{"http://10.1.2.3/", "http://169.254.169.254/latest/meta-data", "http://[::1]:80/", "http://[64:ff9b::7f00:1]/"} {
-		base, port := serve(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, target, http.StatusFound) })
+		base, port := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, target, http.StatusFound)
+		})
 		_, err := guarded(t, local(80, port)).Fetch(t.Context(), base, io.Discard)
 		wantReason(t, err, ReasonAddress)
 	}
@@ -191,7 +206,11 @@ func TestRebindingIsCaughtOnTheDialledAddress(t *testing.T) {
 		}
 		http.Redirect(w, r, "/again", http.StatusFound)
 	})
-	c := Config{Ports: []uint16{port}, AllowedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, Lookup: answers("127.0.0.1", "127.0.0.2")}
+	c := Config{
+		Ports:           []uint16{port},
+		AllowedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+		Lookup:          answers("127.0.0.1", "127.0.0.2"),
+	}
 	_, err := guarded(t, c).Fetch(t.Context(), fmt.Sprintf("http://rebind.test:%d/", port), io.Discard)
 	wantRefused(t, err)
 }
@@ -343,7 +362,9 @@ func TestRetryAfterReadsSecondsAndDates(t *testing.T) {
 }
 
 func TestTransportFailuresHaveTheirReasons(t *testing.T) {
-	tlsServer := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") }))
+	tlsServer := httptest.NewUnstartedServer(
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") }),
+	)
 	tlsServer.Config.ErrorLog = log.New(t.Output(), "", 0) // of the handshakes that fail on purpose
 	tlsServer.StartTLS()
 	t.Cleanup(tlsServer.Close)

@@ -34,7 +34,13 @@ func (f *Fetcher) Poster() *Poster {
 	tr := f.client.Transport.(*http.Transport).Clone()
 	tr.DisableKeepAlives = false
 	tr.IdleConnTimeout, tr.MaxIdleConnsPerHost, tr.MaxIdleConns = idleConnTimeout, idlePerHost, 16*idlePerHost
-	return &Poster{f: f, client: &http.Client{Transport: tr, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
+	return &Poster{
+		f: f,
+		client: &http.Client{
+			Transport:     tr,
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}
 }
 
 // Close closes idle connections.

@@ -27,8 +27,12 @@ func TestB1_PostsAreUnderTheSameGuard(t *testing.T) {
 	p := f.Poster()
 	t.Cleanup(p.Close)
 	for url, reason := range map[string]string{
-		base: ReasonAddress, "http://169.254.169.254/": ReasonAddress, "http://[::1]/": ReasonAddress, "http://example.com:22/": ReasonURL, "file:///etc/passwd": ReasonURL,
-		"http://wiki.corp.test/": ReasonDNS,
+		base:                      ReasonAddress,
+		"http://169.254.169.254/": ReasonAddress,
+		"http://[::1]/":           ReasonAddress,
+		"http://example.com:22/":  ReasonURL,
+		"file:///etc/passwd":      ReasonURL,
+		"http://wiki.corp.test/":  ReasonDNS,
 	} {
 		_, err := p.Post(t.Context(), url, nil, nil)
 		if got := pipeline.ReasonOf(err); got != reason {
@@ -45,7 +49,13 @@ func TestB1_PostsAreUnderTheSameGuard(t *testing.T) {
 	f, refused = Recorded(t, local(80, port))
 	allowed := f.Poster()
 	t.Cleanup(allowed.Close)
-	if a, err := allowed.Post(t.Context(), base, nil, []byte("{}")); err != nil || a.Status != http.StatusTemporaryRedirect || reached.Load() != 1 || len(refused()) > 0 {
+	if a, err := allowed.Post(
+		t.Context(),
+		base,
+		nil,
+		[]byte("{}"),
+	); err != nil || a.Status != http.StatusTemporaryRedirect || reached.Load() != 1 ||
+		len(refused()) > 0 {
 		t.Errorf("%+v, %v, reached %d times", a, err, reached.Load())
 	}
 }
@@ -55,7 +65,9 @@ func TestPostsTellWhatTheAddressSays(t *testing.T) {
 	var connections atomic.Int32
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		if r.Method != http.MethodPost || r.Header.Get("Webhook-Id") != "m1" || r.Header.Get("Idempotency-Key") != "" || r.Header.Get("User-Agent") != "granary-fetch/1" || string(body) != "{}" {
+		if r.Method != http.MethodPost || r.Header.Get("Webhook-Id") != "m1" || r.Header.Get("Idempotency-Key") != "" ||
+			r.Header.Get("User-Agent") != "granary-fetch/1" ||
+			string(body) != "{}" {
 			t.Errorf("%s %v %q", r.Method, r.Header, body)
 		}
 		switch r.URL.Path {

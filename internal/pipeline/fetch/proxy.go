@@ -25,7 +25,9 @@ func (f *Fetcher) chooseProxy(req *http.Request) (*url.URL, error) {
 		if err := f.policy.check(a); err != nil {
 			return nil, unresolvedError(&refusedError{err})
 		}
-		direct = direct && slices.ContainsFunc(f.policy.allowed, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
+		direct = direct && slices.ContainsFunc(f.policy.allowed, func(p netip.Prefix) bool {
+			return p.Contains(a.Unmap())
+		})
 	}
 	if direct {
 		return nil, nil //nolint:nilnil // that is how http.Transport asks for no proxy

@@ -35,7 +35,8 @@ func TestMetaRefreshIsFollowedLikeARedirect_K2(t *testing.T) {
 		switch {
 		case err != nil:
 			wantReason(t, err, want)
-		case want == "target" && (body.String() != want || got.ETag != "" || got.Size != 6), !strings.HasSuffix(body.String(), want):
+		case want == "target" && (body.String() != want || got.ETag != "" || got.Size != 6),
+			!strings.HasSuffix(body.String(), want):
 			t.Errorf("%s: got %q, %+v; want %s", head, body.String(), got, want)
 		}
 	}

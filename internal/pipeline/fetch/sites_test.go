@@ -21,13 +21,19 @@ import (
 func TestB1_ASiteLeadsToNoPrivateAddress_K2(t *testing.T) {
 	const inside = "http://inside.test"
 	for name, files := range map[string]map[string]string{
-		"robots.txt leads there":      {"/robots.txt": "-> " + inside + "/robots.txt"},
-		"robots.txt names it":         {"/robots.txt": "Sitemap: " + inside + "/sitemap.xml"},
-		"the sitemap leads there":     {"/sitemap.xml": "-> " + inside + "/sitemap.xml"},
-		"the index names it":          {"/sitemap.xml": "<sitemapindex><sitemap><loc>" + inside + "/sitemap.xml</loc></sitemap></sitemapindex>"},
-		"a sitemap in it leads there": {"/sitemap.xml": "<sitemapindex><sitemap><loc>HOST/1.xml</loc></sitemap></sitemapindex>", "/1.xml": "-> " + inside + "/sitemap.xml"},
-		"a page leads there":          {"/sitemap.xml": "<urlset><url><loc>HOST/a</loc></url></urlset>", "/a": "-> " + inside + "/a"},
-		"a link leads there":          {"/": `<a href="/a">A</a>`, "/a": "-> " + inside + "/a"},
+		"robots.txt leads there":  {"/robots.txt": "-> " + inside + "/robots.txt"},
+		"robots.txt names it":     {"/robots.txt": "Sitemap: " + inside + "/sitemap.xml"},
+		"the sitemap leads there": {"/sitemap.xml": "-> " + inside + "/sitemap.xml"},
+		"the index names it":      {"/sitemap.xml": "<sitemapindex><sitemap><loc>" + inside + "/sitemap.xml</loc></sitemap></sitemapindex>"},
+		"a sitemap in it leads there": {
+			"/sitemap.xml": "<sitemapindex><sitemap><loc>HOST/1.xml</loc></sitemap></sitemapindex>",
+			"/1.xml":       "-> " + inside + "/sitemap.xml",
+		},
+		"a page leads there": {
+			"/sitemap.xml": "<urlset><url><loc>HOST/a</loc></url></urlset>",
+			"/a":           "-> " + inside + "/a",
+		},
+		"a link leads there": {"/": `<a href="/a">A</a>`, "/a": "-> " + inside + "/a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			base := ""
@@ -42,17 +48,26 @@ func TestB1_ASiteLeadsToNoPrivateAddress_K2(t *testing.T) {
 			}))
 			t.Cleanup(s.Close)
 			base = s.URL
-			f, refused := fetch.Recorded(t, fetch.Config{AllowedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
-				Ports: []uint16{80, s.Listener.Addr().(*net.TCPAddr).AddrPort().Port()},
+			f, refused := fetch.Recorded(t, fetch.Config{
+				AllowedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+				Ports:           []uint16{80, s.Listener.Addr().(*net.TCPAddr).AddrPort().Port()},
 				Lookup: func(context.Context, string) ([]netip.Addr, error) {
 					return []netip.Addr{netip.MustParseAddr("10.0.0.1")}, nil
-				}})
+				},
+			})
 			c := site.New(f)
 			list, err := c.List(t.Context(), s.URL, 0)
 			if err == nil {
 				for _, p := range list.Pages {
 					var got bytes.Buffer
-					if _, err := c.Fetch(t.Context(), list, p, fetch.Validators{}, &got); err == nil && strings.HasSuffix(p.URL, "/a") {
+					if _, err := c.Fetch(
+						t.Context(),
+						list,
+						p,
+						fetch.Validators{},
+						&got,
+					); err == nil &&
+						strings.HasSuffix(p.URL, "/a") {
 						t.Errorf("fetched %q", got.String())
 					}
 				}

@@ -15,7 +15,13 @@ import (
 
 // B1, C3: whatever IPv4 addresses are wrapped in, they are not reached that way.
 func TestB1_C3_TunnelsToIPv4AreNotDialled(t *testing.T) {
-	p := policy{nat64: []netip.Prefix{netip.MustParsePrefix("2a0a:1234::/32"), netip.MustParsePrefix("2a0b:1:2:3::/64"), netip.MustParsePrefix("2a0c::/96")}}
+	p := policy{
+		nat64: []netip.Prefix{
+			netip.MustParsePrefix("2a0a:1234::/32"),
+			netip.MustParsePrefix("2a0b:1:2:3::/64"),
+			netip.MustParsePrefix("2a0c::/96"),
+		},
+	}
 	for addr, ok := range map[string]bool{
 		"2a00::5efe:a00:1": false, "2a00::200:5efe:10.0.0.1": false, "2606:4700:1:2:0:5efe:808:808": false, // ISATAP
 		"2a00:0:0:0:1:5efe:a00:1": true,                               // only looks like it
@@ -25,7 +31,8 @@ func TestB1_C3_TunnelsToIPv4AreNotDialled(t *testing.T) {
 		"2001:0:a00:1::1":         false,                              // Teredo
 		"64:ff9b:1:a00:0:100::":   false,                              // NAT64 for local use
 		"2a0a:1234:a00:1::":       false, "2a0a:1234:808:808::": true, // NAT64 of the network's own, /32
-		"2a0b:1:2:3:a:0:100:0": false, "2a0b:1:2:3:8:808:800:0": true, // /64: 10.0.0.1 and 8.8.8.8 after the octet that is skipped
+		// /64: 10.0.0.1 and 8.8.8.8 after the octet that is skipped
+		"2a0b:1:2:3:a:0:100:0": false, "2a0b:1:2:3:8:808:800:0": true,
 		"2a0c::10.0.0.1": false, "2a0c::8.8.8.8": true, "2a0c::169.254.169.254": false, // /96
 	} {
 		if err := p.check(netip.MustParseAddr(addr)); (err == nil) != ok {
@@ -67,7 +74,12 @@ func TestB1_C3_RedirectsCarryNothingAlong(t *testing.T) {
 	base, port := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/" {
 			w.Header().Set("Set-Cookie", "session=1")
-			http.Redirect(w, r, fmt.Sprintf("http://localhost:%s/next", r.Host[strings.LastIndex(r.Host, ":")+1:]), http.StatusTemporaryRedirect)
+			http.Redirect(
+				w,
+				r,
+				fmt.Sprintf("http://localhost:%s/next", r.Host[strings.LastIndex(r.Host, ":")+1:]),
+				http.StatusTemporaryRedirect,
+			)
 			return
 		}
 		for _, name := range []string{"Cookie", "Referer", "Authorization", "Proxy-Authorization"} {

@@ -82,7 +82,11 @@ type Model struct {
 
 // Open loads the model. The caller closes it. parallel is as in [transformer.Options].
 func (m Model) Open(parallel int) (*transformer.Model, error) {
-	loaded, err := transformer.Open(m.Dir, transformer.Options{CompiledDir: m.compiledDir, Fingerprint: m.Fingerprint, Parallel: parallel})
+	loaded, err := transformer.Open(m.Dir, transformer.Options{
+		CompiledDir: m.compiledDir,
+		Fingerprint: m.Fingerprint,
+		Parallel:    parallel,
+	})
 	if errors.Is(err, transformer.ErrDamaged) && m.Revision != "" {
 		return nil, fmt.Errorf("%s: %w; run \"granary model pull %[1]s\" to repair it", m.Name, err)
 	}
@@ -128,7 +132,8 @@ func (c Cache) Find(name string) (Model, error) {
 		return Model{}, err
 	}
 	if json.Unmarshal(data, &m) != nil || m.Name != name || !transformer.IsFingerprint(m.Fingerprint) {
-		return Model{}, fmt.Errorf("%s: %w: %s is invalid; run \"granary model pull %[1]s\" to repair it", name, transformer.ErrDamaged, manifestFile)
+		return Model{}, fmt.Errorf("%s: %w: %s is invalid; run \"granary model pull %[1]s\" to repair it",
+			name, transformer.ErrDamaged, manifestFile)
 	}
 	return m, nil
 }
@@ -146,7 +151,14 @@ func (c Cache) describeFolder(path string) (Model, error) {
 	if err != nil {
 		return Model{}, fmt.Errorf("%s: %w", path, err)
 	}
-	return Model{Name: filepath.Base(dir), Fingerprint: fingerprint, Kind: info.Kind, Dims: info.Dims, Dir: dir, compiledDir: c.path(compiledDir)}, nil
+	return Model{
+		Name:        filepath.Base(dir),
+		Fingerprint: fingerprint,
+		Kind:        info.Kind,
+		Dims:        info.Dims,
+		Dir:         dir,
+		compiledDir: c.path(compiledDir),
+	}, nil
 }
 
 // List returns the cached models, sorted by name. It returns the intact ones along with an error
@@ -185,7 +197,11 @@ func (c Cache) Remove(name string) error {
 		}
 		return removeFolder(c.path(downloadsDir, name)) // a folder without a manifest is not ours
 	}
-	return errors.Join(removeFolder(c.path(name)), removeFolder(c.path(downloadsDir, name)), c.removeCompiled(m.Fingerprint))
+	return errors.Join(
+		removeFolder(c.path(name)),
+		removeFolder(c.path(downloadsDir, name)),
+		c.removeCompiled(m.Fingerprint),
+	)
 }
 
 // removeCompiled deletes a compiled form unless a cached model still uses it.

@@ -120,7 +120,8 @@ func TestAModelIsPulledListedAndRemoved_N4(t *testing.T) {
 	pulled := f.mustPull()
 	folder, err := f.Find(f.source)
 	f.check(err)
-	if pulled.Revision != f.commit || pulled.Kind != transformer.Embedder || pulled.Dims != 64 || pulled.Fingerprint != folder.Fingerprint {
+	if pulled.Revision != f.commit || pulled.Kind != transformer.Embedder || pulled.Dims != 64 ||
+		pulled.Fingerprint != folder.Fingerprint {
 		t.Errorf("pulled %+v, published %+v", pulled, folder)
 	}
 	if slices.Contains(f.takeRequests(), "shapes.json") {
@@ -172,7 +173,10 @@ func TestAPullResumes_N4(t *testing.T) {
 			f.takeRequests()
 			c.between(f)
 			f.mustPull()
-			if got := f.takeRequests(); !slices.Equal(slices.DeleteFunc(got, func(r string) bool { return r == transformer.TokenizerFile }), c.want) {
+			if got := f.takeRequests(); !slices.Equal(
+				slices.DeleteFunc(got, func(r string) bool { return r == transformer.TokenizerFile }),
+				c.want,
+			) {
 				t.Errorf("requests: %v, want %v", got, c.want)
 			}
 		})
@@ -195,10 +199,19 @@ func TestAFailedUpdateKeepsTheCachedModel_N4(t *testing.T) {
 	}
 	f.onWeights(nil)
 	second := f.mustPull()
-	if files := strings.Join(f.files(), " "); second.Fingerprint == first.Fingerprint || strings.Contains(files, first.Fingerprint) || strings.Contains(files, "1_Pooling") {
+	if files := strings.Join(
+		f.files(),
+		" ",
+	); second.Fingerprint == first.Fingerprint || strings.Contains(files, first.Fingerprint) ||
+		strings.Contains(files, "1_Pooling") {
 		t.Errorf("after the update: %s", files)
 	}
-	if pinned, err := f.Pull(t.Context(), name, hub.PullOptions{Endpoint: f.hub.URL, Revision: f.commit}); err != nil || pinned != first {
+	if pinned, err := f.Pull(
+		t.Context(),
+		name,
+		hub.PullOptions{Endpoint: f.hub.URL, Revision: f.commit},
+	); err != nil ||
+		pinned != first {
 		t.Errorf("the earlier revision: %+v, %v", pinned, err)
 	}
 }
@@ -208,7 +221,10 @@ func TestAPullRepairsADamagedModel_N4(t *testing.T) {
 	m := f.mustPull()
 	f.check(os.RemoveAll(filepath.Join(f.Dir, ".compiled")))
 	f.check(os.Truncate(filepath.Join(m.Dir, weights), 5000))
-	if _, err := m.Open(1); !errors.Is(err, transformer.ErrDamaged) || !strings.Contains(err.Error(), "granary model pull "+name) {
+	if _, err := m.Open(
+		1,
+	); !errors.Is(err, transformer.ErrDamaged) ||
+		!strings.Contains(err.Error(), "granary model pull "+name) {
 		t.Errorf("truncated weights: %v", err)
 	}
 	f.takeRequests()
@@ -227,7 +243,8 @@ func TestAnUnsupportedModelIsRejectedBeforeItsWeightsAreDownloaded_N4(t *testing
 	f := newFixture(t)
 	f.check(os.WriteFile(filepath.Join(f.source, transformer.ConfigFile), []byte(`{"model_type": "gpt2"}`), 0o644))
 	f.hub.Publish(t, name, f.source)
-	if _, err := f.pull(); !errors.Is(err, transformer.ErrUnsupported) || slices.Contains(f.takeRequests(), weights) || f.files() != nil {
+	if _, err := f.pull(); !errors.Is(err, transformer.ErrUnsupported) || slices.Contains(f.takeRequests(), weights) ||
+		f.files() != nil {
 		t.Errorf("got %v, and the files %v", err, f.files())
 	}
 	f.check(os.Remove(filepath.Join(f.source, weights)))
@@ -240,11 +257,23 @@ func TestAnUnsupportedModelIsRejectedBeforeItsWeightsAreDownloaded_N4(t *testing
 func TestBadNamesAreRejected_N4(t *testing.T) {
 	f := newFixture(t)
 	for _, bad := range []string{"", "tiny", "../tiny", "acme/..", "acme/tiny/more", "/acme/tiny", ".compiled/x", "acme/ti ny"} {
-		if _, err := f.Pull(t.Context(), bad, hub.PullOptions{Endpoint: f.hub.URL}); !errors.Is(err, hub.ErrInvalidName) || !errors.Is(f.Remove(bad), hub.ErrInvalidName) {
+		if _, err := f.Pull(
+			t.Context(),
+			bad,
+			hub.PullOptions{Endpoint: f.hub.URL},
+		); !errors.Is(err, hub.ErrInvalidName) ||
+			!errors.Is(f.Remove(bad), hub.ErrInvalidName) {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}
-	if _, err := f.Pull(t.Context(), "acme/other", hub.PullOptions{Endpoint: f.hub.URL}); !errors.Is(err, hub.ErrNotOnHub) {
+	if _, err := f.Pull(
+		t.Context(),
+		"acme/other",
+		hub.PullOptions{Endpoint: f.hub.URL},
+	); !errors.Is(
+		err,
+		hub.ErrNotOnHub,
+	) {
 		t.Errorf("an unknown model: %v", err)
 	}
 }
@@ -284,7 +313,10 @@ func TestAPullFromASilentHubEnds_N4(t *testing.T) {
 	cache := hub.Cache{Dir: t.TempDir()}
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		_, err := cache.Pull(t.Context(), name, hub.PullOptions{Endpoint: "http://hub.invalid", Client: &http.Client{Transport: silentHub{}}})
+		_, err := cache.Pull(t.Context(), name, hub.PullOptions{
+			Endpoint: "http://hub.invalid",
+			Client:   &http.Client{Transport: silentHub{}},
+		})
 		if err == nil || !strings.Contains(err.Error(), "no data") || time.Since(start) != time.Minute {
 			t.Errorf("got %v after %s", err, time.Since(start))
 		}

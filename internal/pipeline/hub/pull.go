@@ -163,7 +163,8 @@ func (r *repository) selectFiles() (settings, large []file, err error) {
 		switch {
 		case f.Path == transformer.TokenizerFile, f.Path == transformer.WeightsFile:
 			large = append(large, f)
-		case slices.Contains(transformer.Files(), f.Path), slices.Contains([]string{"LICENSE", "NOTICE", "README.md"}, f.Path):
+		case slices.Contains(transformer.Files(), f.Path),
+			slices.Contains([]string{"LICENSE", "NOTICE", "README.md"}, f.Path):
 			settings = append(settings, f)
 		}
 	}

@@ -104,14 +104,16 @@ func (r *repository) get(ctx context.Context, path string, offset int64) (*http.
 	response, err := cmp.Or(r.options.Client, http.DefaultClient).Do(request)
 	if err != nil {
 		body.stop()
-		return nil, fmt.Errorf("cannot reach the hub at %s: %w; check the network, or set HF_ENDPOINT to a mirror", request.URL.Host, fetch.WithoutURL(err))
+		return nil, fmt.Errorf("cannot reach the hub at %s: %w; check the network, or set HF_ENDPOINT to a mirror",
+			request.URL.Host, fetch.WithoutURL(err))
 	}
 	body.ReadCloser, response.Body = response.Body, body
 	switch response.StatusCode {
 	case http.StatusOK, http.StatusPartialContent:
 		return response, nil
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound:
-		err = fmt.Errorf("%w (HTTP %d); check its name, and set HF_TOKEN if it is private or gated", ErrNotOnHub, response.StatusCode)
+		err = fmt.Errorf("%w (HTTP %d); check its name, and set HF_TOKEN if it is private or gated",
+			ErrNotOnHub, response.StatusCode)
 	default:
 		err = fmt.Errorf("the hub responded with HTTP %d; try again later", response.StatusCode)
 	}

@@ -40,7 +40,8 @@ func SetLayouts(blocks []pipeline.Block, chunks []pipeline.Chunk) {
 			} else {
 				layout = append(layout, kindLetters[min(int(b.Kind), len(kindLetters)-1)])
 			}
-			if b.Start >= c.Start || i == 0 || b.Start >= chunks[i-1].End { // a chunk may omit a block's leading white space
+			if b.Start >= c.Start || i == 0 ||
+				b.Start >= chunks[i-1].End { // a chunk may omit a block's leading white space
 				layout = strconv.AppendInt(layout, int64(max(b.Start-c.Start, 0)), 10)
 			}
 		}
@@ -98,7 +99,11 @@ func (p Part) blocks() (out []block) {
 			case last >= 0 && (b.start < covered || b.continued && b.letter == out[last].letter):
 			case last >= 0 && b.letter == 'c' && p.MediaType == "text/x-source" && out[last].letter == 'c':
 			case b.start <= p.Offset:
-				out = append(out[:0], block{letter: b.letter, start: p.Offset, continued: b.continued || b.start < p.Offset})
+				out = append(out[:0], block{
+					letter:    b.letter,
+					start:     p.Offset,
+					continued: b.continued || b.start < p.Offset,
+				})
 			case last < 0: // only white space precedes it
 				out = append(out, block{letter: b.letter, start: p.Offset, continued: b.continued})
 			case b.start < p.Offset+len(p.Text) && b.start >= out[last].start:
@@ -128,7 +133,8 @@ func Render(p Part) string {
 		case strings.TrimSpace(text) == "":
 			continue
 		case i == 0 && b.continued && p.Offset > 0 && b.letter != 't' && b.letter != 'c':
-			out.WriteString(strings.TrimRight(text[:len(text)-len(strings.TrimLeft(text, " \n"))], "\n") + p.escape(strings.TrimSpace(text)))
+			out.WriteString(strings.TrimRight(text[:len(text)-len(strings.TrimLeft(text,
+				" \n"))], "\n") + p.escape(strings.TrimSpace(text)))
 			continue
 		case i > 0 && b.letter == 'l' && blocks[i-1].letter == 'l':
 			out.WriteByte('\n')
@@ -162,13 +168,19 @@ func (p Part) render(letter byte, text string) string {
 	}
 	text = strings.TrimSpace(strings.ReplaceAll(text, "\r\n", "\n"))
 	if level := strings.IndexByte(headingLetters, letter); level >= 0 {
-		return strings.Repeat("#", level+1) + " " + escapeInline(strings.Join(strings.Fields(hashes.ReplaceAllString(text, "")), " "))
+		return strings.Repeat(
+			"#",
+			level+1,
+		) + " " + escapeInline(
+			strings.Join(strings.Fields(hashes.ReplaceAllString(text, "")), " "),
+		)
 	}
 	switch letter {
 	case 't':
 		return renderTables(text)
 	case 'q':
-		return "> " + strings.ReplaceAll(p.escape(strings.TrimPrefix(strings.ReplaceAll(text, "\n> ", "\n"), "> ")), "\n", "\n> ")
+		return "> " + strings.ReplaceAll(p.escape(strings.TrimPrefix(strings.ReplaceAll(text, "\n> ", "\n"),
+			"> ")), "\n", "\n> ")
 	case 'l':
 		marker := numbered.FindString(text)
 		if text = text[len(marker):]; marker == "" {

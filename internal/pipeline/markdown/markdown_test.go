@@ -18,13 +18,22 @@ func document(t testing.TB, blocks ...string) (*pipeline.Parsed, []pipeline.Chun
 	doc := &pipeline.Parsed{}
 	for _, source := range blocks {
 		kind, text, _ := strings.Cut(source, " ")
-		b := pipeline.Block{Kind: pipeline.BlockKind(strings.IndexByte("phltcq", kind[0])), Start: len(doc.Text), End: len(doc.Text) + len(text)}
+		b := pipeline.Block{
+			Kind:  pipeline.BlockKind(strings.IndexByte("phltcq", kind[0])),
+			Start: len(doc.Text),
+			End:   len(doc.Text) + len(text),
+		}
 		if kind[0] == 'h' {
 			b.Level = int(kind[1] - '0')
 		}
 		doc.Text, doc.Blocks = doc.Text+text+"\n\n", append(doc.Blocks, b)
 	}
-	chunks, err := chunk.Split(doc, chunk.Options{TargetWords: 10, MaxWords: 14, MaxBlockWords: 20, OverlapSentences: 1})
+	chunks, err := chunk.Split(doc, chunk.Options{
+		TargetWords:      10,
+		MaxWords:         14,
+		MaxBlockWords:    20,
+		OverlapSentences: 1,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,12 +56,18 @@ func render(doc *pipeline.Parsed, chunks []pipeline.Chunk, n int) string {
 const prose = "The stones turn all day. They are dressed in May. The wheel is oiled weekly. Nobody climbs on it. The gate is shut at night."
 
 func TestBlocksBecomeMarkdownAcrossChunks_K4(t *testing.T) {
-	doc, chunks := document(t, "h1 Mill", "p "+prose, "h3 Care", "l oil", "l 2. dress", "q Slowly.", "c if x {\n\t```\n}", "p # 5 is <b>no</b> heading")
+	doc, chunks := document(t, "h1 Mill",
+		"p "+prose, "h3 Care", "l oil", "l 2. dress", "q Slowly.", "c if x {\n\t```\n}", "p # 5 is <b>no</b> heading")
 	want := "# Mill\n\n" + prose + "\n\n### Care\n\n- oil\n2. dress\n\n> Slowly.\n\n````\nif x {\n\t```\n}\n````\n\n" + `\# 5 is \<b>no\</b> heading`
 	if got := render(doc, chunks, 100); got != want || len(chunks) < 4 {
 		t.Errorf("%d chunks:\n%s\nwant\n%s", len(chunks), got, want)
 	}
-	if got := render(doc, chunks, 1); !slices.Equal(strings.Fields(got), strings.Fields(want)) || !strings.Contains(got, prose) {
+	if got := render(
+		doc,
+		chunks,
+		1,
+	); !slices.Equal(strings.Fields(got), strings.Fields(want)) ||
+		!strings.Contains(got, prose) {
 		t.Errorf("in parts:\n%s", got)
 	}
 }
@@ -85,7 +100,8 @@ func TestALongTableIsOneGridAndEachPartHasItsHeader_K4(t *testing.T) {
 	markdown.SetLayouts(doc.Blocks, chunks)
 	for n, want := range map[int]int{100: 1, 1: len(chunks)} {
 		got := render(doc, chunks, n)
-		if strings.Count(got, "| Item | Price |\n| --- | --- |\n") != want || strings.Count(got, "| lamp |") != 30 || len(chunks) < 3 {
+		if strings.Count(got, "| Item | Price |\n| --- | --- |\n") != want || strings.Count(got, "| lamp |") != 30 ||
+			len(chunks) < 3 {
 			t.Errorf("parts of %d chunks:\n%s", n, got)
 		}
 	}

@@ -73,7 +73,8 @@ func splitFields(line string) (row []field) {
 		row = append(row, field{name, value})
 	}
 	for segment := range strings.SplitSeq(line, "; ") {
-		if n := strings.Index(segment, ": "); at > 0 && n > 0 && n <= maxNameBytes && !strings.Contains(segment[:n], " | ") {
+		if n := strings.Index(segment,
+			": "); at > 0 && n > 0 && n <= maxNameBytes && !strings.Contains(segment[:n], " | ") {
 			emit(line[start : at-2])
 			start = at
 		}
@@ -95,7 +96,8 @@ func mergeStrayFields(row []field, counts map[string]int, lines int) []field {
 	}
 	isLower := func(name string) bool { return name != "" && name[0] >= 'a' && name[0] <= 'z' }
 	for _, f := range row[1:] {
-		if last := &out[len(out)-1]; counts[f.name] == 1 && isLower(f.name) && !isLower(last.name) && len(last.value) < 4*maxNameBytes {
+		if last := &out[len(out)-1]; counts[f.name] == 1 && isLower(f.name) && !isLower(last.name) &&
+			len(last.value) < 4*maxNameBytes {
 			last.value += "; " + f.name + ": " + f.value
 		} else {
 			out = append(out, f)
@@ -156,7 +158,9 @@ func (w *tableWriter) continuesIn(rows [][]field, lines []string) bool {
 }
 
 func (w *tableWriter) sharesColumn(row []field) bool {
-	return len(w.columns) <= maxColumns && slices.ContainsFunc(row, func(f field) bool { return f.name != "" && slices.Contains(w.columns, f.name) })
+	return len(w.columns) <= maxColumns && slices.ContainsFunc(row, func(f field) bool {
+		return f.name != "" && slices.Contains(w.columns, f.name)
+	})
 }
 
 // barRow adds a row of cells. The first row of a grid is its header.
@@ -168,7 +172,8 @@ func (w *tableWriter) barRow(cells []string) {
 
 // namedRow puts each value under its column. It inserts unknown columns where the row has them.
 func (w *tableWriter) namedRow(row []field) {
-	if w.form == formNamed && !w.sharesColumn(row) && !slices.EqualFunc(w.columns, row, func(name string, f field) bool { return name == f.name }) {
+	if w.form == formNamed && !w.sharesColumn(row) &&
+		!slices.EqualFunc(w.columns, row, func(name string, f field) bool { return name == f.name }) {
 		w.flush()
 	}
 	w.begin(formNamed, nil)

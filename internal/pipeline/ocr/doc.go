@@ -34,5 +34,10 @@ const (
 )
 
 func unreadable(cause error) error {
-	return &pipeline.Error{Stage: "parse", Reason: parse.ReasonMalformed, Message: "the image is corrupt or too large for OCR", Err: cause}
+	return &pipeline.Error{
+		Stage:   "parse",
+		Reason:  parse.ReasonMalformed,
+		Message: "the image is corrupt or too large for OCR",
+		Err:     cause,
+	}
 }

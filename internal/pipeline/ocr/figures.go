@@ -51,9 +51,10 @@ func (p *page) restore(earlier page) {
 		}
 		line := earlier.words[from : i+1]
 		from = i + 1
-		if !slices.ContainsFunc(line, func(w parse.Word) bool { return len(w.Text) > 3 }) || slices.ContainsFunc(line, func(w parse.Word) bool {
-			return slices.ContainsFunc(found, func(o parse.Word) bool { return o.Box.Overlaps(w.Box) })
-		}) {
+		if !slices.ContainsFunc(line, func(w parse.Word) bool { return len(w.Text) > 3 }) ||
+			slices.ContainsFunc(line, func(w parse.Word) bool {
+				return slices.ContainsFunc(found, func(o parse.Word) bool { return o.Box.Overlaps(w.Box) })
+			}) {
 			continue
 		}
 		p.text, p.lines = append(p.text, '\n'), p.lines+1

@@ -58,12 +58,20 @@ func scan(t *testing.T) []byte {
 }
 
 func read(t *testing.T, p *sandbox.Pool, by parse.Recognizer, data []byte) (*pipeline.Parsed, error) {
-	return p.Parse(t.Context(), sandbox.Request{Name: "scan", Data: bytes.NewReader(data), Size: int64(len(data)), OCR: by})
+	return p.Parse(t.Context(), sandbox.Request{
+		Name: "scan",
+		Data: bytes.NewReader(data),
+		Size: int64(len(data)),
+		OCR:  by,
+	})
 }
 
 func wantFailure(t *testing.T, err error, reason string, retryable bool) {
 	t.Helper()
-	if e, ok := errors.AsType[*pipeline.Error](err); !ok || e.Reason != reason || e.Retryable != retryable || strings.Contains(err.Error(), "hush") {
+	if e, ok := errors.AsType[*pipeline.Error](
+		err,
+	); !ok || e.Reason != reason || e.Retryable != retryable ||
+		strings.Contains(err.Error(), "hush") {
 		t.Errorf("%v, want %s, retryable %t", err, reason, retryable)
 	}
 }
@@ -80,7 +88,10 @@ func TestTesseractReadsAScanInTheSandbox_K4(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := out.Blocks[len(out.Blocks)-1]
-	if !strings.Contains(out.Text, "written confirmation") || !strings.Contains(out.Text[last.Start:], "The stones are dressed") || last.Page != 2 || len(out.Warnings) > 0 {
+	if !strings.Contains(out.Text, "written confirmation") ||
+		!strings.Contains(out.Text[last.Start:], "The stones are dressed") ||
+		last.Page != 2 ||
+		len(out.Warnings) > 0 {
 		t.Errorf("%+v", out)
 	}
 	ruled, err := os.ReadFile("testdata/ruled-table.png") // slightly skewed
@@ -98,17 +109,24 @@ func TestTesseractReadsAScanInTheSandbox_K4(t *testing.T) {
 }
 
 func TestTesseractGetsNothingButPictures_K4(t *testing.T) {
-	_, err := (&Tesseract{}).Recognize(t.Context(), parse.Picture{Data: []byte("testdata/two-pages.tif\n"), Pages: 1}) // to run it would panic
+	// to run it would panic
+	_, err := (&Tesseract{}).Recognize(t.Context(), parse.Picture{Data: []byte("testdata/two-pages.tif\n"), Pages: 1})
 	wantFailure(t, err, parse.ReasonMalformed, false)
 }
 
 func TestAServiceReadsAScanOrIsWaitedFor_K4(t *testing.T) {
-	data := []byte("II*\x00\x08\x00\x00\x00\x00\x00\x0E\x00\x00\x00\x00\x00\x00\x00\x00\x00") // two pages that only the service can decode
+	// two pages that only the service can decode
+	data := []byte("II*\x00\x08\x00\x00\x00\x00\x00\x0E\x00\x00\x00\x00\x00\x00\x00\x00\x00")
 	var status atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var q request
-		if err := json.NewDecoder(r.Body).Decode(&q); err != nil || !bytes.Equal(q.Image, data) || q.MediaType != "image/tiff" ||
-			!slices.Equal(q.Languages, []string{"deu"}) || r.Header.Get("Authorization") != "Bearer hush" {
+		if err := json.NewDecoder(
+			r.Body,
+		).Decode(
+			&q,
+		); err != nil || !bytes.Equal(q.Image, data) || q.MediaType != "image/tiff" ||
+			!slices.Equal(q.Languages, []string{"deu"}) ||
+			r.Header.Get("Authorization") != "Bearer hush" {
 			t.Errorf("asked for %s in %q: %v", q.MediaType, q.Languages, err)
 		}
 		if code := int(status.Load()); code != 0 {
@@ -123,8 +141,15 @@ func TestAServiceReadsAScanOrIsWaitedFor_K4(t *testing.T) {
 	if out, err := read(t, p, by, data); err != nil || out.Text != "Roggen\n\nHafer" || out.Blocks[1].Page != 2 {
 		t.Errorf("%+v, %v", out, err)
 	}
-	for code, reason := range map[int64]string{503: ReasonUnavailable, 401: ReasonUnauthorized, 404: ReasonNotFound, 429: ReasonRateLimited,
-		400: ReasonRejected, 200: ReasonBadResponse, 422: parse.ReasonMalformed} {
+	for code, reason := range map[int64]string{
+		503: ReasonUnavailable,
+		401: ReasonUnauthorized,
+		404: ReasonNotFound,
+		429: ReasonRateLimited,
+		400: ReasonRejected,
+		200: ReasonBadResponse,
+		422: parse.ReasonMalformed,
+	} {
 		status.Store(code)
 		_, err := read(t, p, by, data)
 		wantFailure(t, err, reason, code != 422)
@@ -135,7 +160,13 @@ func TestWordBoxesOfAServiceGiveTheRowsOfATable_K4(t *testing.T) {
 	var words []serviceWord
 	for x, column := range [][]string{{"Grain", "Rye", "Oats"}, {"Sacks", "12", "9"}} {
 		for y, text := range column {
-			words = append(words, serviceWord{text, []float64{float64(300 * x), float64(40 * y), float64(300*x + 15*len(text)), float64(40*y + 22)}})
+			words = append(
+				words,
+				serviceWord{
+					text,
+					[]float64{float64(300 * x), float64(40 * y), float64(300*x + 15*len(text)), float64(40*y + 22)},
+				},
+			)
 		}
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -144,7 +175,13 @@ func TestWordBoxesOfAServiceGiveTheRowsOfATable_K4(t *testing.T) {
 	defer server.Close()
 	by := NewService(server.URL, "", nil, time.Minute)
 	defer by.Close()
-	if out, err := read(t, newPool(t), by, []byte("GIF89a"+strings.Repeat("\x00", 20))); err != nil || out.Text != "Grain | Sacks\nRye | 12\nOats | 9" {
+	if out, err := read(
+		t,
+		newPool(t),
+		by,
+		[]byte("GIF89a"+strings.Repeat("\x00", 20)),
+	); err != nil ||
+		out.Text != "Grain | Sacks\nRye | 12\nOats | 9" {
 		t.Errorf("%+v, %v", out, err)
 	}
 	if got := placedWords(append(words, serviceWord{"Spelt", []float64{1, 2}})); got != nil {
@@ -153,7 +190,11 @@ func TestWordBoxesOfAServiceGiveTheRowsOfATable_K4(t *testing.T) {
 }
 
 func TestASecondReadingKeepsTheLinesThatItLost_K4(t *testing.T) {
-	title, cell := parse.Word{Text: "Harvest", Box: image.Rect(0, 0, 90, 30), Line: 1}, parse.Word{Text: "1,200", Box: image.Rect(0, 50, 40, 60), Line: 2}
+	title, cell := parse.Word{Text: "Harvest", Box: image.Rect(0, 0, 90, 30), Line: 1}, parse.Word{
+		Text: "1,200",
+		Box:  image.Rect(0, 50, 40, 60),
+		Line: 2,
+	}
 	again := page{text: []byte("\n1,200"), words: []parse.Word{cell}, lines: 2}
 	again.restore(page{words: []parse.Word{title, cell}})
 	if string(again.text) != "\n1,200\nHarvest" || len(again.words) != 2 {

@@ -22,7 +22,14 @@ type Service struct {
 
 // NewService makes a client of the service at an address that [service.Address] accepts.
 func NewService(address string, key service.Secret, languages []string, pageTime time.Duration) *Service {
-	client := service.Client{Name: "OCR service", Settings: "ocr", Stage: "parse", Prefix: "OCR", Endpoint: address, Key: key}
+	client := service.Client{
+		Name:     "OCR service",
+		Settings: "ocr",
+		Stage:    "parse",
+		Prefix:   "OCR",
+		Endpoint: address,
+		Key:      key,
+	}
 	return &Service{client: client.Open(), languages: languages, pageTime: pageTime}
 }
 
@@ -54,7 +61,8 @@ func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recog
 		Words json.RawMessage `json:"words"`
 	}
 	if json.Unmarshal(data, &answer) != nil || answer.Text == nil {
-		return nil, s.client.BadResponse(errors.New(`the response is not JSON with a "text" field`)) // the decoder's error may quote a tenant's text
+		// the decoder's error may quote a tenant's text
+		return nil, s.client.BadResponse(errors.New(`the response is not JSON with a "text" field`))
 	}
 	var pages []parse.Recognized
 	for _, text := range strings.SplitN(*answer.Text, "\f", p.Pages) {
@@ -77,7 +85,8 @@ func (s *Service) classifyError(err error) error {
 	case http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity:
 		return unreadable(status)
 	case http.StatusNotFound:
-		return s.client.Error("NOT_FOUND", status, "was not found at its URL. Check ocr.url in the server configuration.")
+		return s.client.Error("NOT_FOUND", status,
+			"was not found at its URL. Check ocr.url in the server configuration.")
 	}
 	return err
 }

@@ -76,7 +76,13 @@ func (t *Tesseract) Recognize(ctx context.Context, p parse.Picture) ([]parse.Rec
 
 // readAgain tries another mode for the pages that need it, and keeps its result unless that is clearly
 // worse. The confidence in the same word varies between modes.
-func (t *Tesseract) readAgain(ctx context.Context, p parse.Picture, languages, mode string, pages []page, needs func(page) bool) {
+func (t *Tesseract) readAgain(
+	ctx context.Context,
+	p parse.Picture,
+	languages, mode string,
+	pages []page,
+	needs func(page) bool,
+) {
 	if !slices.ContainsFunc(pages, needs) {
 		return
 	}
@@ -92,7 +98,19 @@ func (t *Tesseract) readAgain(ctx context.Context, p parse.Picture, languages, m
 }
 
 func (t *Tesseract) read(ctx context.Context, p parse.Picture, languages, mode string) ([]page, error) {
-	table, err := t.run(ctx, p.Data, t.PageTime*time.Duration(p.Pages), "stdin", "stdout", "-l", languages, "--psm", mode, "-c", "tessedit_create_tsv=1")
+	table, err := t.run(
+		ctx,
+		p.Data,
+		t.PageTime*time.Duration(p.Pages),
+		"stdin",
+		"stdout",
+		"-l",
+		languages,
+		"--psm",
+		mode,
+		"-c",
+		"tessedit_create_tsv=1",
+	)
 	return pagesOf(string(table), p.Pages), err
 }
 
@@ -101,7 +119,13 @@ func (t *Tesseract) run(ctx context.Context, input []byte, limit time.Duration, 
 	if t.DataDir != "" {
 		env = append(env, "TESSDATA_PREFIX="+t.DataDir)
 	}
-	return t.Runner.Run(ctx, sandbox.Program{Args: append([]string{t.Path}, args...), Env: env, Input: input, CPUTime: limit, Output: maxOutputBytes})
+	return t.Runner.Run(ctx, sandbox.Program{
+		Args:    append([]string{t.Path}, args...),
+		Env:     env,
+		Input:   input,
+		CPUTime: limit,
+		Output:  maxOutputBytes,
+	})
 }
 
 // languages returns the languages to use, after checking that they are installed. Tesseract would
@@ -124,8 +148,14 @@ func (t *Tesseract) languages(ctx context.Context) (string, error) {
 	}
 	for _, l := range wanted {
 		if !slices.Contains(installed, l) {
-			return "", unavailable(nil, fmt.Sprintf("Tesseract has no data for the language %q. Ask an operator to install it (Debian: tesseract-ocr-%s) or correct ocr.languages.",
-				l, strings.ReplaceAll(l, "_", "-")))
+			return "", unavailable(
+				nil,
+				fmt.Sprintf(
+					"Tesseract has no data for the language %q. Ask an operator to install it (Debian: tesseract-ocr-%s) or correct ocr.languages.",
+					l,
+					strings.ReplaceAll(l, "_", "-"),
+				),
+			)
 		}
 	}
 	chosen := strings.Join(wanted, "+")

@@ -17,10 +17,15 @@ type serviceWord struct {
 func placedWords(words []serviceWord) (out []parse.Word) {
 	const largest = 1 << 20
 	for _, w := range words {
-		if len(w.Box) != 4 || min(w.Box[0], w.Box[1]) < -largest || max(w.Box[2], w.Box[3]) > largest || w.Box[0] > w.Box[2] || w.Box[1] > w.Box[3] {
+		if len(w.Box) != 4 || min(w.Box[0], w.Box[1]) < -largest || max(w.Box[2], w.Box[3]) > largest ||
+			w.Box[0] > w.Box[2] ||
+			w.Box[1] > w.Box[3] {
 			return nil
 		}
-		next := parse.Word{Text: strings.Join(strings.Fields(w.Text), " "), Box: image.Rect(int(w.Box[0]), int(w.Box[1]), int(w.Box[2]), int(w.Box[3]))}
+		next := parse.Word{
+			Text: strings.Join(strings.Fields(w.Text), " "),
+			Box:  image.Rect(int(w.Box[0]), int(w.Box[1]), int(w.Box[2]), int(w.Box[3])),
+		}
 		if next.Text == "" {
 			continue
 		}

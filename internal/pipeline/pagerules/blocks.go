@@ -22,11 +22,44 @@ type token struct {
 }
 
 var (
-	dataTags  = []atom.Atom{atom.Table, atom.Dl, atom.Pre}
-	headings  = []atom.Atom{atom.H1, atom.H2, atom.H3, atom.H4, atom.H5, atom.H6, atom.Summary}
-	rawTags   = []atom.Atom{atom.Script, atom.Style, atom.Title, atom.Noscript, atom.Iframe, atom.Textarea, atom.Noframes, atom.Noembed, atom.Xmp}
-	blockTags = slices.Concat(dataTags, headings, []atom.Atom{atom.Address, atom.Article, atom.Aside, atom.Blockquote, atom.Body, atom.Center,
-		atom.Div, atom.Figcaption, atom.Footer, atom.Form, atom.Header, atom.Hr, atom.Li, atom.Main, atom.Nav, atom.Ol, atom.P, atom.Section, atom.Ul})
+	dataTags = []atom.Atom{atom.Table, atom.Dl, atom.Pre}
+	headings = []atom.Atom{atom.H1, atom.H2, atom.H3, atom.H4, atom.H5, atom.H6, atom.Summary}
+	rawTags  = []atom.Atom{
+		atom.Script,
+		atom.Style,
+		atom.Title,
+		atom.Noscript,
+		atom.Iframe,
+		atom.Textarea,
+		atom.Noframes,
+		atom.Noembed,
+		atom.Xmp,
+	}
+	blockTags = slices.Concat(
+		dataTags,
+		headings,
+		[]atom.Atom{
+			atom.Address,
+			atom.Article,
+			atom.Aside,
+			atom.Blockquote,
+			atom.Body,
+			atom.Center,
+			atom.Div,
+			atom.Figcaption,
+			atom.Footer,
+			atom.Form,
+			atom.Header,
+			atom.Hr,
+			atom.Li,
+			atom.Main,
+			atom.Nav,
+			atom.Ol,
+			atom.P,
+			atom.Section,
+			atom.Ul,
+		},
+	)
 )
 
 // eachToken visits all of a page's source in order.

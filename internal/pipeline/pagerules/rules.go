@@ -28,7 +28,9 @@ type Rules struct {
 func Of(mediaType string) (Rules, error) {
 	_, params, err := mime.ParseMediaType(mediaType)
 	if err != nil && strings.Contains(mediaType, "clude=") {
-		return Rules{}, errors.New(`put the selectors of the media type in double quotes, as in text/html; exclude=".ads, #footer"`)
+		return Rules{}, errors.New(
+			`put the selectors of the media type in double quotes, as in text/html; exclude=".ads, #footer"`,
+		)
 	}
 	if extract := params["extract"]; extract != "" && extract != "all" && extract != "main" {
 		return Rules{}, errors.New("extract must be main or all")

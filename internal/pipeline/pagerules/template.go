@@ -90,7 +90,8 @@ type span struct{ first, last, bytes int }
 func (t *Template) repeatedSpans(address string, blocks []block) (spans []span) {
 	own, shared, start := 0, 0, 0
 	for i, b := range blocks {
-		if o := t.blocks[b.hash]; !b.fixed && o.first != address && o.pages >= MinPages && 100*o.pages >= minShare*len(t.pages) {
+		if o := t.blocks[b.hash]; !b.fixed && o.first != address && o.pages >= MinPages &&
+			100*o.pages >= minShare*len(t.pages) {
 			shared += b.prose
 			continue
 		}
@@ -141,7 +142,8 @@ func DropRepeated(mediaType string, page []byte, decoded string) string {
 	var out strings.Builder
 	out.Grow(len(decoded))
 	eachToken(decoded, func(t token) {
-		if !t.visible || !slices.ContainsFunc(spans, func(s span) bool { return s.first <= t.block && t.block <= s.last }) {
+		if !t.visible ||
+			!slices.ContainsFunc(spans, func(s span) bool { return s.first <= t.block && t.block <= s.last }) {
 			out.WriteString(t.raw)
 		}
 	})

@@ -17,16 +17,30 @@ func parseArchive(j *core.Job) (*pipeline.Parsed, error) {
 	if j.Depth > 0 {
 		return parseAttachedArchive(j)
 	}
-	return &pipeline.Parsed{MediaType: pipeline.ArchiveType(j.Head), Metadata: map[string]string{},
-		Warnings: []string{"this is an archive; when it is added, each file in it becomes a document"}}, nil
+	return &pipeline.Parsed{
+		MediaType: pipeline.ArchiveType(j.Head),
+		Metadata:  map[string]string{},
+		Warnings:  []string{"this is an archive; when it is added, each file in it becomes a document"},
+	}, nil
 }
 
 // parseAttachedArchive returns the text of each file below its name. An unreadable file is a warning.
 func parseAttachedArchive(j *core.Job) (*pipeline.Parsed, error) {
 	limits := unpack.DefaultLimits()
-	limits.Files, limits.TotalBytes = min(1000, j.Limits.ArchiveEntries), min(j.Limits.ArchiveEntryBytes, j.Limits.ArchiveTotalBytes-*j.Inside)
-	archive, err := unpack.Open(j.Ctx, unpack.Source{Name: j.In.Name, Data: j.In.Data, Size: j.In.Size, Limits: limits,
-		NewScratch: func() (unpack.Scratch, error) { return &memoryScratch{}, nil }})
+	limits.Files, limits.TotalBytes = min(
+		1000,
+		j.Limits.ArchiveEntries,
+	), min(
+		j.Limits.ArchiveEntryBytes,
+		j.Limits.ArchiveTotalBytes-*j.Inside,
+	)
+	archive, err := unpack.Open(j.Ctx, unpack.Source{
+		Name:       j.In.Name,
+		Data:       j.In.Data,
+		Size:       j.In.Size,
+		Limits:     limits,
+		NewScratch: func() (unpack.Scratch, error) { return &memoryScratch{}, nil },
+	})
 	if err != nil {
 		return nil, err
 	}

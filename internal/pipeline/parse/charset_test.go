@@ -47,25 +47,37 @@ func TestCharsetsOfShortTextsAreToldApart_K4(t *testing.T) {
 func TestUnsureCharsetSaysHowToNameAnother_K4(t *testing.T) {
 	raw := parsetest.InCharset(t, "windows-1257", "name,town\nBo,Cēsis\n")
 	p := parsetest.MustParse(t, "a.csv", "", raw)
-	if len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "detected as "+p.Charset) || !strings.Contains(p.Warnings[0], `--type "text/plain; charset=`) {
+	if len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "detected as "+p.Charset) ||
+		!strings.Contains(p.Warnings[0], `--type "text/plain; charset=`) {
 		t.Errorf("warnings %q", p.Warnings)
 	}
 	p = parsetest.MustParse(t, "a.csv", "text/plain; charset=windows-1257", raw)
 	if !strings.Contains(p.Text, "Cēsis") || p.MediaType != core.TypeCSV || len(p.Warnings) > 0 {
 		t.Errorf("%+v", p)
 	}
-	if p := parsetest.MustParse(t, "a.txt", "", parsetest.InCharset(t, "windows-1251", "Мельник везёт муку в город.")); len(p.Warnings) > 0 {
+	if p := parsetest.MustParse(t, "a.txt", "", parsetest.InCharset(t, "windows-1251",
+		"Мельник везёт муку в город.")); len(p.Warnings) > 0 {
 		t.Errorf("a sure guess warns: %q", p.Warnings)
 	}
-	if p := parsetest.MustParse(t, "a.txt", "text/plain; charset=cp9999", raw); !strings.Contains(strings.Join(p.Warnings, ""), `"cp9999" is unknown`) {
+	if p := parsetest.MustParse(t, "a.txt", "text/plain; charset=cp9999",
+		raw); !strings.Contains(strings.Join(p.Warnings, ""), `"cp9999" is unknown`) {
 		t.Errorf("warnings %q", p.Warnings)
 	}
 }
 
 func TestCharsetsGoByTheirCommonNames_K4(t *testing.T) {
 	for label, want := range map[string]string{
-		"CP850": "ibm850", "437": "ibm437", "cp932": "shift_jis", "Latin-1": "windows-1252", "MacRoman": "macintosh", "win1250": "windows-1250",
-		"cp874": "windows-874", "euc_kr": "euc-kr", "ms950": "big5", "klingon": "", "cp": "",
+		"CP850":    "ibm850",
+		"437":      "ibm437",
+		"cp932":    "shift_jis",
+		"Latin-1":  "windows-1252",
+		"MacRoman": "macintosh",
+		"win1250":  "windows-1250",
+		"cp874":    "windows-874",
+		"euc_kr":   "euc-kr",
+		"ms950":    "big5",
+		"klingon":  "",
+		"cp":       "",
 	} {
 		if got := core.CanonicalCharset(label); got != want {
 			t.Errorf("%s: got %q, want %q", label, got, want)
@@ -74,7 +86,8 @@ func TestCharsetsGoByTheirCommonNames_K4(t *testing.T) {
 }
 
 func TestCharsetIsToldByLettersFarIntoTheFile_K4(t *testing.T) {
-	for _, before := range []string{strings.Repeat("only ASCII here\n", 70_000), strings.Repeat("Kraków Łódka\n", 20_000)} {
+	for _, before := range []string{strings.Repeat("only ASCII here\n",
+		70_000), strings.Repeat("Kraków Łódka\n", 20_000)} {
 		want := before + "Mąka jest świeża, a młyn śpi."
 		if d := core.DecodeText(parsetest.InCharset(t, "iso-8859-2", want), ""); d.Text != want {
 			t.Errorf("read as %s", d.Charset)
@@ -90,20 +103,27 @@ func TestOldMacLineEndsEndLinesAndKeepOffsets_K4(t *testing.T) {
 		t.Errorf("offsets moved: %q", p.Text)
 	}
 	parsetest.WantOutline(t, parsetest.MustParse(t, "a.txt", "", []byte("a\r\rb\r\r\nc\x1A")), "p a\np b\r\r⏎c")
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.csv", "", []byte("name,tons\rrye,9\roats,3\r")), "table name: rye; tons: 9⏎name: oats; tons: 3")
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.srt", "", []byte("1\r00:00:01,000 --> 00:00:02,000\rHello\r")), "p Hello")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.csv", "", []byte("name,tons\rrye,9\roats,3\r")),
+		"table name: rye; tons: 9⏎name: oats; tons: 3")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.srt", "", []byte("1\r00:00:01,000 --> 00:00:02,000\rHello\r")),
+		"p Hello")
 }
 
 func TestColourCodesDoNotStickToWords_K4(t *testing.T) {
 	parsetest.WantOutline(t, parsetest.MustParse(t, "a.log", "", []byte("\x1B[1;32mready\x1B[0m \x1B[x")), "p ready [x")
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.json", "", []byte(`{"a":"\u001b[31mfailed\u001b[m"}`)), "p a: failed")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.json", "", []byte(`{"a":"\u001b[31mfailed\u001b[m"}`)),
+		"p a: failed")
 }
 
 func FuzzCharset(f *testing.F) {
 	f.Add([]byte("M\xB3yn \x90\x85\x8E\xD4 \x81\x30"), "")
 	f.Add([]byte("\x1B$B?e\x1B(B\r"), "hz-gb-2312")
 	f.Fuzz(func(t *testing.T, raw []byte, label string) {
-		if d := core.DecodeText(raw, label); d.Text != core.StripControl(strings.ToValidUTF8(d.Text, "")) || d.Charset == "" {
+		if d := core.DecodeText(
+			raw,
+			label,
+		); d.Text != core.StripControl(strings.ToValidUTF8(d.Text, "")) ||
+			d.Charset == "" {
 			t.Errorf("%+v", d)
 		}
 	})
@@ -132,11 +152,17 @@ func TestTextThatWasSavedAgainInAWrongCharsetIsTurnedBackOrTold_K4(t *testing.T)
 		"about mistakes": {[]byte("Müller becomes MÃ¼ller."), "", "", ""},
 	} {
 		d := core.DecodeText(c.raw, c.declared)
-		if got := strings.Join(d.Warnings, "; "); d.Text != cmp.Or(c.want, string(c.raw)) || !strings.Contains(got, c.warning) || c.warning == "" && got != "" {
+		if got := strings.Join(
+			d.Warnings,
+			"; ",
+		); d.Text != cmp.Or(c.want, string(c.raw)) || !strings.Contains(got, c.warning) ||
+			c.warning == "" && got != "" {
 			t.Errorf("%s: %q, %q", name, d.Text, got)
 		}
 	}
-	mail := "From: mill@example.com\nSubject: " + string(twice("big5", chinese)) + "\nContent-Type: text/plain; charset=big5\n\nSee above.\n"
+	mail := "From: mill@example.com\nSubject: " + string(
+		twice("big5", chinese),
+	) + "\nContent-Type: text/plain; charset=big5\n\nSee above.\n"
 	if p := parsetest.MustParse(t, "a.eml", "", []byte(mail)); p.Title != chinese || len(p.Warnings) != 1 {
 		t.Errorf("a subject: %q, %q", p.Title, p.Warnings)
 	}

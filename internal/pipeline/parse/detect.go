@@ -46,7 +46,8 @@ func detect(j *core.Job) (core.Kind, error) {
 		return core.KindRTF, nil
 	case core.PictureType(head) != "":
 		return core.KindPicture, nil
-	case mail.IsTNEF(head), j.DeclaredKind() != core.KindMarkdown && j.DeclaredKind() != core.KindCode && mail.LooksLikeMail(head):
+	case mail.IsTNEF(head),
+		j.DeclaredKind() != core.KindMarkdown && j.DeclaredKind() != core.KindCode && mail.LooksLikeMail(head):
 		return core.KindMail, nil // whatever it is called, and even with attachments that are not encoded
 	}
 	if err := refuseBinary(j); err != nil {
@@ -66,10 +67,20 @@ func IsShortText(ctx context.Context, in Input) bool {
 		return false
 	}
 	text := make([]byte, in.Size)
-	if n, _ := in.Data.ReadAt(text, 0); n < len(text) || !utf8.Valid(text) || slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
+	if n, _ := in.Data.ReadAt(
+		text,
+		0,
+	); n < len(text) || !utf8.Valid(text) ||
+		slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
 		return false // first, because detecting a binary format opens it
 	}
-	k, err := detect(&core.Job{Ctx: ctx, In: in, Limits: in.Limits.OrDefaults(), Formats: formats(nil), Inside: new(int64)})
+	k, err := detect(&core.Job{
+		Ctx:     ctx,
+		In:      in,
+		Limits:  in.Limits.OrDefaults(),
+		Formats: formats(nil),
+		Inside:  new(int64),
+	})
 	return err == nil && k == kind
 }
 
@@ -81,9 +92,11 @@ func isPDF(j *core.Job) bool {
 		return false
 	}
 	if core.FoldHead(before) == "" {
-		return j.FormatOf(j.DeclaredKind()).Binary || j.DeclaredKind() == core.KindUnknown || bytes.Contains(after, []byte(" obj"))
+		return j.FormatOf(j.DeclaredKind()).Binary || j.DeclaredKind() == core.KindUnknown ||
+			bytes.Contains(after, []byte(" obj"))
 	}
-	return (j.DeclaredKind() == core.KindPDF || core.IsBinary(j.Head) && !mail.LooksLikeMail(j.Head)) && bytes.Contains(after, []byte("obj"))
+	return (j.DeclaredKind() == core.KindPDF || core.IsBinary(j.Head) && !mail.LooksLikeMail(j.Head)) &&
+		bytes.Contains(after, []byte("obj"))
 }
 
 // detectText tells the formats of text apart.

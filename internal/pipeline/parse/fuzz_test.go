@@ -24,15 +24,35 @@ func fuzzKind(f *testing.F, name string, seeds ...string) {
 }
 
 func FuzzText(f *testing.F) {
-	fuzzKind(f, "a.txt", "\xFF\xFEa\x00b\x00", "\xEF\xBB\xBFx\r\n\r\ny", "a\x00b\x85\xA0c", "\x00\x00\xFE\xFF\x00\x00\x00a")
+	fuzzKind(
+		f,
+		"a.txt",
+		"\xFF\xFEa\x00b\x00",
+		"\xEF\xBB\xBFx\r\n\r\ny",
+		"a\x00b\x85\xA0c",
+		"\x00\x00\xFE\xFF\x00\x00\x00a",
+	)
 }
 
 func FuzzMarkdown(f *testing.F) {
-	fuzzKind(f, "a.md", "- a\n\n      b\n  > c\n", "a\n===\n\t- x\n", "|a|\n|-|\n", "```\n", "> ```\n> x\n", "1. - * > x", "- \n\n- ", "+++\na = 1\n+++\n", "\x0ca\r\n---\r")
+	fuzzKind(
+		f,
+		"a.md",
+		"- a\n\n      b\n  > c\n",
+		"a\n===\n\t- x\n",
+		"|a|\n|-|\n",
+		"```\n",
+		"> ```\n> x\n",
+		"1. - * > x",
+		"- \n\n- ",
+		"+++\na = 1\n+++\n",
+		"\x0ca\r\n---\r",
+	)
 }
 
 func FuzzHTML(f *testing.F) {
-	fuzzKind(f, "a.html", "<table><td>a<table><td>b", "<pre>\n a<br>b</pre>", "<svg><title>x</title><p>y", "<ul><li><p>a<li>b<blockquote><li>c", "<math><mi></math><frameset>")
+	fuzzKind(f, "a.html", "<table><td>a<table><td>b", "<pre>\n a<br>b</pre>",
+		"<svg><title>x</title><p>y", "<ul><li><p>a<li>b<blockquote><li>c", "<math><mi></math><frameset>")
 }
 
 func FuzzPDF(f *testing.F) {
@@ -60,7 +80,8 @@ func FuzzJSON(f *testing.F) {
 }
 
 func FuzzXML(f *testing.F) {
-	fuzzKind(f, "a.xml", "<a>x<b>y</b>z</a>", "<?xml version='1.0' encoding='koi8-r'?><a>\xC1</a>", "<!DOCTYPE a [<!ENTITY x 'y'>]><a>&x;</a>")
+	fuzzKind(f, "a.xml", "<a>x<b>y</b>z</a>", "<?xml version='1.0' encoding='koi8-r'?><a>\xC1</a>",
+		"<!DOCTYPE a [<!ENTITY x 'y'>]><a>&x;</a>")
 }
 
 func FuzzCode(f *testing.F) {

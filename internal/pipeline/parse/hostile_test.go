@@ -49,7 +49,9 @@ func TestHostileFilesAreRefusedByName(t *testing.T) {
 		{"a.md", []byte(strings.Repeat(">", 10_000) + "x"), core.ReasonTooDeep},
 		{"a.md", []byte(strings.Repeat("- ", 10_000) + "x"), core.ReasonTooDeep},
 	} {
-		t.Run(c.name+" "+c.reason, func(t *testing.T) { parsetest.WantReason(t, core.FromBytes(c.name, "", c.data), c.reason) })
+		t.Run(c.name+" "+c.reason, func(t *testing.T) {
+			parsetest.WantReason(t, core.FromBytes(c.name, "", c.data), c.reason)
+		})
 	}
 }
 
@@ -168,9 +170,18 @@ func randomBytes(seed uint64, n int) []byte {
 // samples is one good file of every type.
 func samples(t testing.TB) map[string][]byte {
 	return map[string][]byte{
-		"a.txt": []byte("One.\n\nTwo."), "a.md": []byte(parsetest.SampleMarkdown), "a.html": []byte(parsetest.SampleHTML), "a.pdf": parsetest.SamplePDF(),
-		"a.docx": parsetest.MakeDOCX(t, parsetest.DOCXBody), "a.pptx": parsetest.MakePPTX(t), "a.xlsx": parsetest.MakeXLSX(t), "a.epub": parsetest.MakeEPUB(t),
-		"a.csv": []byte("a,b\n1,2\n"), "a.json": []byte(`{"a":[1,{"b":"c"}]}`), "a.xml": []byte("<a><b>x</b></a>"), "a.go": []byte("package a\n\nvar x = 1\n"),
+		"a.txt":  []byte("One.\n\nTwo."),
+		"a.md":   []byte(parsetest.SampleMarkdown),
+		"a.html": []byte(parsetest.SampleHTML),
+		"a.pdf":  parsetest.SamplePDF(),
+		"a.docx": parsetest.MakeDOCX(t, parsetest.DOCXBody),
+		"a.pptx": parsetest.MakePPTX(t),
+		"a.xlsx": parsetest.MakeXLSX(t),
+		"a.epub": parsetest.MakeEPUB(t),
+		"a.csv":  []byte("a,b\n1,2\n"),
+		"a.json": []byte(`{"a":[1,{"b":"c"}]}`),
+		"a.xml":  []byte("<a><b>x</b></a>"),
+		"a.go":   []byte("package a\n\nvar x = 1\n"),
 	}
 }
 
@@ -180,7 +191,11 @@ func TestDamagedFilesFailClearly(t *testing.T) {
 	for name, good := range samples(t) {
 		t.Run(name, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(7, 7))
-			cases := [][]byte{nil, randomBytes(3, 3000), append(bytes.Clone(good[:min(len(good), 12)]), randomBytes(4, 3000)...)}
+			cases := [][]byte{
+				nil,
+				randomBytes(3, 3000),
+				append(bytes.Clone(good[:min(len(good), 12)]), randomBytes(4, 3000)...),
+			}
 			for i := range 12 {
 				cases = append(cases, good[:len(good)*i/12])
 				bad := bytes.Clone(good)
@@ -203,10 +218,30 @@ func TestHostileTextCostsLinearTime(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for name, piece := range map[string]string{
-		"brackets.md": "[", "emphasis.md": "*a_", "backticks.md": "`a", "links.md": "[a](", "quotes.md": "> > > a\n", "refs.md": "[a]: <\n",
-		"pipes.md": "|", "list.md": "- a\n", "html.md": "<a ", "deeplist.md": "- - - - a\n", "spaces.md": " ", "table.md": "|a|b\n|-|-\n",
-		"tags.html": "<b>", "formatting.html": "<b><p>", "rows.html": "<table><tr>", "attrs.html": "<a b=c ", "select.html": "<select><option>",
-		"quotes.csv": `"a,`, "commas.csv": ",", "strings.json": `"a" `, "brackets.json": "[] ", "entities.xml": "&amp;", "lines.txt": "a\n\n", "lines.go": "a\n\n",
+		"brackets.md":     "[",
+		"emphasis.md":     "*a_",
+		"backticks.md":    "`a",
+		"links.md":        "[a](",
+		"quotes.md":       "> > > a\n",
+		"refs.md":         "[a]: <\n",
+		"pipes.md":        "|",
+		"list.md":         "- a\n",
+		"html.md":         "<a ",
+		"deeplist.md":     "- - - - a\n",
+		"spaces.md":       " ",
+		"table.md":        "|a|b\n|-|-\n",
+		"tags.html":       "<b>",
+		"formatting.html": "<b><p>",
+		"rows.html":       "<table><tr>",
+		"attrs.html":      "<a b=c ",
+		"select.html":     "<select><option>",
+		"quotes.csv":      `"a,`,
+		"commas.csv":      ",",
+		"strings.json":    `"a" `,
+		"brackets.json":   "[] ",
+		"entities.xml":    "&amp;",
+		"lines.txt":       "a\n\n",
+		"lines.go":        "a\n\n",
 	} {
 		data := []byte(strings.Repeat(piece, n/len(piece)))
 		start := time.Now()

@@ -77,9 +77,18 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 	}()
 	in.Limits = in.Limits.OrDefaults()
 	if in.Size > in.Limits.SourceBytes {
-		return nil, core.Failf(core.ReasonTooLarge, "the file is %d bytes; the limit is %d", in.Size, in.Limits.SourceBytes)
+		return nil, core.Failf(core.ReasonTooLarge, "the file is %d bytes; the limit is %d",
+			in.Size, in.Limits.SourceBytes)
 	}
-	j := &core.Job{Ctx: ctx, In: in, Limits: in.Limits, Formats: formats(p.pdf), Detector: detect, Inside: new(int64), Uneven: new(bool)}
+	j := &core.Job{
+		Ctx:      ctx,
+		In:       in,
+		Limits:   in.Limits,
+		Formats:  formats(p.pdf),
+		Detector: detect,
+		Inside:   new(int64),
+		Uneven:   new(bool),
+	}
 	if err := j.Alive(); err != nil {
 		return nil, err
 	}

@@ -74,10 +74,17 @@ quote Gut Ding.`)
 
 func TestHTMLArticleIsFoundAmongClutter(t *testing.T) {
 	para := "<p>" + strings.Repeat("The grain is cut between the stones, and then it is sifted, by hand. ", 6) + "</p>"
-	page := `<html><head><title>Milling | Site</title></head><body><div class="sidebar menu">` + strings.Repeat(`<a href="#">Buy now</a> `, 40) +
-		`</div><div class="content"><h1>Milling</h1>` + strings.Repeat(para, 8) + `</div><div class="comments footer">All rights reserved</div></body></html>`
+	page := `<html><head><title>Milling | Site</title></head><body><div class="sidebar menu">` + strings.Repeat(
+		`<a href="#">Buy now</a> `,
+		40,
+	) +
+		`</div><div class="content"><h1>Milling</h1>` + strings.Repeat(
+		para,
+		8,
+	) + `</div><div class="comments footer">All rights reserved</div></body></html>`
 	p := parsetest.MustParse(t, "x.html", "", []byte(page))
-	if strings.Contains(p.Text, "Buy now") || !strings.Contains(p.Text, "cut between the stones") || !strings.HasPrefix(p.Text, "Milling") {
+	if strings.Contains(p.Text, "Buy now") || !strings.Contains(p.Text, "cut between the stones") ||
+		!strings.HasPrefix(p.Text, "Milling") {
 		t.Errorf("text %.200q", p.Text)
 	}
 }
@@ -162,7 +169,12 @@ func TestCSVRowsNameTheirColumns(t *testing.T) {
 }
 
 func TestJSONRecordsAreParagraphs(t *testing.T) {
-	p := parsetest.MustParse(t, "a.json", "", []byte(`{"title":"T","n":1.50,"deep":{"list":[true,null,{"x":"a\nb"}]},"after":"z"}`))
+	p := parsetest.MustParse(
+		t,
+		"a.json",
+		"",
+		[]byte(`{"title":"T","n":1.50,"deep":{"list":[true,null,{"x":"a\nb"}]},"after":"z"}`),
+	)
 	parsetest.WantOutline(t, p, "p title: T⏎n: 1.50\np deep.list[0]: true⏎deep.list[2].x: a b\np after: z")
 	if p.Title != "T" || p.MediaType != "application/json" {
 		t.Errorf("%q %s", p.Title, p.MediaType)
@@ -177,7 +189,12 @@ func TestJSONRecordsAreParagraphs(t *testing.T) {
 }
 
 func TestXMLTextIsSplitByElements(t *testing.T) {
-	p := parsetest.MustParse(t, "a.xml", "", []byte(`<?xml version="1.0"?><doc><title>Mill</title><p>Text <b>bold</b> on.</p><p>Next&nbsp;one.</p></doc>`))
+	p := parsetest.MustParse(
+		t,
+		"a.xml",
+		"",
+		[]byte(`<?xml version="1.0"?><doc><title>Mill</title><p>Text <b>bold</b> on.</p><p>Next&nbsp;one.</p></doc>`),
+	)
 	parsetest.WantOutline(t, p, "p Mill\np Text bold on.\np Next one.")
 	if p.Title != "Mill" {
 		t.Errorf("title %q", p.Title)
@@ -190,7 +207,8 @@ func TestCodeIsSplitIntoTopLevelPieces(t *testing.T) {
 	if p.Text != src || p.Metadata["programming_language"] != "go" {
 		t.Errorf("%q %v", p.Text, p.Metadata)
 	}
-	parsetest.WantOutline(t, p, "code package a\ncode import \"x\"\ncode func A() {⏎\tif x {⏎⏎\t\ty()⏎\t}⏎⏎}\ncode func B() {}")
+	parsetest.WantOutline(t, p,
+		"code package a\ncode import \"x\"\ncode func A() {⏎\tif x {⏎⏎\t\ty()⏎\t}⏎⏎}\ncode func B() {}")
 }
 
 func TestContentDecidesWhatTheFileIs(t *testing.T) {

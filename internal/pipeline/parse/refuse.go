@@ -26,10 +26,28 @@ func foreignKinds() []foreign {
 		{"a RAR archive", core.AdviceUnpack, 0, []string{"Rar!\x1A"}, ""},
 		{"a tar archive", core.AdviceUnpack, 257, []string{"ustar\x00", "ustar  \x00"}, ""},
 		{"an Outlook data file (pst, ost)", "export its emails as msg, eml or mbox", 0, []string{"!BDN"}, ""},
-		{"a OneNote notebook", core.AdviceExport, 0, []string{"\xE4\x52\x5C\x7B\x8C\xD8", "\xA1\x2F\xFF\x43\xD9\xEF"}, ".one"},
+		{
+			"a OneNote notebook",
+			core.AdviceExport,
+			0,
+			[]string{"\xE4\x52\x5C\x7B\x8C\xD8", "\xA1\x2F\xFF\x43\xD9\xEF"},
+			".one",
+		},
 		{"a WordPerfect document", "save it as docx", 0, []string{"\xFFWPC"}, ""},
-		{"a Write or Word 2 (or older) document", "save it as docx", 0, []string{"\xDB\xA5", "\x9B\xA5", "\x31\xBE\x00\x00", "\x32\xBE\x00\x00", "\xFE\x37\x00"}, ""},
-		{"an Excel 4 (or older) spreadsheet", "save it as xlsx", 0, []string{"\x09\x00\x04\x00", "\x09\x02\x06\x00", "\x09\x04\x06\x00"}, ""},
+		{
+			"a Write or Word 2 (or older) document",
+			"save it as docx",
+			0,
+			[]string{"\xDB\xA5", "\x9B\xA5", "\x31\xBE\x00\x00", "\x32\xBE\x00\x00", "\xFE\x37\x00"},
+			"",
+		},
+		{
+			"an Excel 4 (or older) spreadsheet",
+			"save it as xlsx",
+			0,
+			[]string{"\x09\x00\x04\x00", "\x09\x02\x06\x00", "\x09\x04\x06\x00"},
+			"",
+		},
 		{"a PostScript file", "convert it to PDF", 0, []string{"%!PS-Adobe", "\xC5\xD0\xD3\xC6"}, ""},
 		{"a DjVu document", "convert it to PDF", 0, []string{"AT&TFORM"}, ""},
 		{"a Windows help file (chm)", "extract it and add its pages", 0, []string{"ITSF\x03\x00"}, ""},
@@ -41,10 +59,34 @@ func foreignKinds() []foreign {
 		{"a dBase or Lotus table", core.AdviceTable, 0, nil, ".dbf .wk1 .wk3 .wk4 .123"},
 		{"a truncated or corrupt image", "save it again", 0, []string{"\x89PNG", "\xFF\xD8\xFF"}, ""},
 		{"a HEIC or AVIF image", core.AdvicePicture, 4, []string{"ftyphei", "ftypmif1", "ftypavi"}, ""},
-		{"an image", core.AdvicePicture, 0, []string{"8BPS\x00", "\x00\x00\x00\x0CjP  ", "\xD7\xCD\xC6\x9A"}, ".ico .emf .wmf .jxl .raw"},
-		{"a video or audio file", core.AdviceTranscribe, 4, []string{"ftypisom", "ftypmp4", "ftypM4", "ftypqt"}, ".mp4 .m4a .m4v .mov .wmv .wma .mpg"},
-		{"a video or audio file", core.AdviceTranscribe, 0, []string{"ID3\x02", "ID3\x03", "ID3\x04", "OggS\x00", "fLaC\x00", "\x1A\x45\xDF\xA3"}, ".mp3 .aac .wav .avi"},
-		{"an executable", core.AdviceNone, 0, []string{"\x7FELF", "MZ\x90\x00", "\xCA\xFE\xBA\xBE", "\xCF\xFA\xED\xFE", "\x00asm"}, ".exe .dll"},
+		{
+			"an image",
+			core.AdvicePicture,
+			0,
+			[]string{"8BPS\x00", "\x00\x00\x00\x0CjP  ", "\xD7\xCD\xC6\x9A"},
+			".ico .emf .wmf .jxl .raw",
+		},
+		{
+			"a video or audio file",
+			core.AdviceTranscribe,
+			4,
+			[]string{"ftypisom", "ftypmp4", "ftypM4", "ftypqt"},
+			".mp4 .m4a .m4v .mov .wmv .wma .mpg",
+		},
+		{
+			"a video or audio file",
+			core.AdviceTranscribe,
+			0,
+			[]string{"ID3\x02", "ID3\x03", "ID3\x04", "OggS\x00", "fLaC\x00", "\x1A\x45\xDF\xA3"},
+			".mp3 .aac .wav .avi",
+		},
+		{
+			"an executable",
+			core.AdviceNone,
+			0,
+			[]string{"\x7FELF", "MZ\x90\x00", "\xCA\xFE\xBA\xBE", "\xCF\xFA\xED\xFE", "\x00asm"},
+			".exe .dll",
+		},
 		{"a font", core.AdviceNone, 0, nil, ".ttf .otf .woff .woff2"},
 	}
 }
@@ -69,7 +111,11 @@ func refuseBinary(j *core.Job) error {
 		}
 	}
 	if j.DeclaredKind() != core.KindUnknown {
-		return core.Failf(core.ReasonUnsupported, "the content does not match the file's extension or media type, and may be corrupt or encrypted; save it again from the original application")
+		return core.Failf(
+			core.ReasonUnsupported,
+			"the content does not match the file's extension or media type, and may be corrupt or encrypted; save it again from the original application",
+		)
 	}
-	return core.Failf(core.ReasonUnsupported, "the file is neither text nor a supported document type; %s", core.AdviceExport)
+	return core.Failf(core.ReasonUnsupported, "the file is neither text nor a supported document type; %s",
+		core.AdviceExport)
 }

@@ -54,7 +54,11 @@ func TestC4_MergedCellsAndMarkedHeadersOfDOCX(t *testing.T) {
 		row(head, cell(on, ""), cell("", "Q1"), cell("", "Q2"))+
 		row("", cell(down, "North"), cell("", "mild"), cell("", "dry"))+
 		row("", cell(on, ""), cell(across, "closed"))+`</w:tbl>`))
-	parsetest.WantOutline(t, p, "table Region: North; 2024 Q1: mild; 2024 Q2: dry⏎Region: North; 2024 Q1: closed; 2024 Q2: closed\np See the appendix.")
+	parsetest.WantOutline(
+		t,
+		p,
+		"table Region: North; 2024 Q1: mild; 2024 Q2: dry⏎Region: North; 2024 Q1: closed; 2024 Q2: closed\np See the appendix.",
+	)
 }
 
 func TestC4_AHeaderOfTwoRowsInXLSX(t *testing.T) {
@@ -92,8 +96,14 @@ func TestC4_MarkdownTablesTellTheirHeader(t *testing.T) {
 }
 
 func TestC4_CodeKeepsItsLinesInPagesAndWordFiles(t *testing.T) {
-	p := parsetest.MustParse(t, "a.html", "", []byte("<body><p>x</p><pre><div>if a:</div><div>    b()</div></pre></body>"))
+	p := parsetest.MustParse(
+		t,
+		"a.html",
+		"",
+		[]byte("<body><p>x</p><pre><div>if a:</div><div>    b()</div></pre></body>"),
+	)
 	parsetest.WantOutline(t, p, "p x\ncode if a:⏎    b()")
-	p = parsetest.MustParse(t, "a.docx", "", parsetest.MakeDOCX(t, parsetest.Para("Code", "if a:")+parsetest.Para("Code", "    b()")+parsetest.Para("", "End.")))
+	p = parsetest.MustParse(t, "a.docx", "", parsetest.MakeDOCX(t, parsetest.Para("Code",
+		"if a:")+parsetest.Para("Code", "    b()")+parsetest.Para("", "End.")))
 	parsetest.WantOutline(t, p, "code if a:⏎    b()\np End.\np See the appendix.")
 }

@@ -17,7 +17,18 @@ func TestAFormThatIsReadAsAListSaysSo_K4(t *testing.T) {
 		"Field,Value/Name,Ida Berg/Town,Oslo/Age,31/Room,12":                                           false,
 	} {
 		head, body, _ := strings.Cut(rows, "/")
-		page := "<table><tr><th>" + strings.ReplaceAll(head, ",", "<th>") + "<tr><td>" + strings.NewReplacer(",", "<td>", "/", "<tr><td>").Replace(body)
+		page := "<table><tr><th>" + strings.ReplaceAll(
+			head,
+			",",
+			"<th>",
+		) + "<tr><td>" + strings.NewReplacer(
+			",",
+			"<td>",
+			"/",
+			"<tr><td>",
+		).Replace(
+			body,
+		)
 		out, err := parsetest.Parser.Parse(t.Context(), core.FromBytes("a.html", "", []byte(page)))
 		if err != nil || slices.Contains(out.Warnings, core.UnevenTable) != warns {
 			t.Errorf("%s: %+v, %v", rows, out, err)

@@ -86,7 +86,8 @@ func TestCSVIsReadAsPeopleSaveIt_K4(t *testing.T) {
 			t.Errorf("%s: %s %v", name, got, p.Warnings)
 		}
 	}
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.csv", "", []byte("Stock, as of May\n\nItem;Count\nPens;12\n")), "table Stock, as of May⏎Item: Pens; Count: 12")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.csv", "", []byte("Stock, as of May\n\nItem;Count\nPens;12\n")),
+		"table Stock, as of May⏎Item: Pens; Count: 12")
 }
 
 func TestCSVTellsWhatItHadToGuess_K4(t *testing.T) {
@@ -95,7 +96,13 @@ func TestCSVTellsWhatItHadToGuess_K4(t *testing.T) {
 		"Item,Count\nPens,12\nInk,3,5\n": {"Item: Pens; Count: 12\nItem: Ink; Count: 3; 5", "more fields"},
 		"Grain,Taste\nRye,sour\n":        {"Grain: Rye; Taste: sour", "used as the header"},
 	} {
-		if p := parsetest.MustParse(t, "a.csv", "", []byte(src)); p.Text != c.text || len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], c.warning) {
+		if p := parsetest.MustParse(
+			t,
+			"a.csv",
+			"",
+			[]byte(src),
+		); p.Text != c.text || len(p.Warnings) != 1 ||
+			!strings.Contains(p.Warnings[0], c.warning) {
 			t.Errorf("%q: %q %v", src, p.Text, p.Warnings)
 		}
 	}

@@ -22,14 +22,16 @@ func parseXML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	t.Text = withoutXMLDeclaration(t.Text)
 	out, err := xmlReader(t.Text)(j, t)
 	if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
-		return nil, core.Fail(core.ReasonMalformed, fmt.Sprintf("the XML is not well-formed at line %d: %.100s", syntax.Line, syntax.Msg), syntax)
+		return nil, core.Fail(core.ReasonMalformed, fmt.Sprintf("the XML is not well-formed at line %d: %.100s",
+			syntax.Line, syntax.Msg), syntax)
 	}
 	return out, err
 }
 
 func xmlReader(text string) func(*core.Job, core.Decoded) (*pipeline.Parsed, error) {
 	switch root := xmlRoot(text); {
-	case root.Local == "rss", root.Local == "feed" && (root.Space == "" || strings.Contains(strings.ToLower(root.Space), "atom")),
+	case root.Local == "rss",
+		root.Local == "feed" && (root.Space == "" || strings.Contains(strings.ToLower(root.Space), "atom")),
 		root.Local == "RDF" && textdoc.IsRDFFeed(text):
 		return textdoc.ParseFeed
 	case root.Local == "opml":

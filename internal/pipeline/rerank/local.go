@@ -36,7 +36,11 @@ type Local struct {
 
 // NewLocal returns a reranker that scores for one search per CPU at a time. A timeout of 0 is [DefaultTimeout].
 func NewLocal(model CrossEncoder, timeout time.Duration) *Local {
-	return &Local{model: model, timeout: cmp.Or(timeout, DefaultTimeout), slots: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	return &Local{
+		model:   model,
+		timeout: cmp.Or(timeout, DefaultTimeout),
+		slots:   make(chan struct{}, runtime.GOMAXPROCS(0)),
+	}
 }
 
 // Blend returns how many hits to rerank, and the weight of [Local.Scores] against the first stage.

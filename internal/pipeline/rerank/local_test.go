@@ -28,8 +28,16 @@ func (m slowModel) Score(ctx context.Context, _ string, _ []string) ([]float32, 
 }
 
 func TestLocalScoresKeepLargeLogitsApart_N4(t *testing.T) {
-	scores, err := rerank.NewLocal(slowModel{logits: []float32{-11, 0, 7, 10}}, time.Hour).Scores(t.Context(), "q", make([]string, 4))
-	if err != nil || !slices.IsSorted(scores) || scores[0] < 0 || scores[1] != 0.5 || scores[3] > 1 || scores[3]-scores[2] < 0.03 {
+	scores, err := rerank.NewLocal(
+		slowModel{logits: []float32{-11, 0, 7, 10}},
+		time.Hour,
+	).Scores(
+		t.Context(),
+		"q",
+		make([]string, 4),
+	)
+	if err != nil || !slices.IsSorted(scores) || scores[0] < 0 || scores[1] != 0.5 || scores[3] > 1 ||
+		scores[3]-scores[2] < 0.03 {
 		t.Errorf("got %v, %v", scores, err)
 	}
 }

@@ -31,7 +31,12 @@ func isOutage(err error) bool {
 
 // scoreBatch scores the texts of one request. Some services reject a pair that exceeds the model's
 // context, so a rejected request is repeated with the longest inputs halved.
-func (r *Reranker) scoreBatch(ctx context.Context, question string, texts []string, until time.Time) ([]float64, error) {
+func (r *Reranker) scoreBatch(
+	ctx context.Context,
+	question string,
+	texts []string,
+	until time.Time,
+) ([]float64, error) {
 	scores, err := r.call(ctx, question, texts, time.Until(until))
 	if errors.Is(err, context.DeadlineExceeded) && len(question) > longQueryBytes {
 		return nil, inputError{err}

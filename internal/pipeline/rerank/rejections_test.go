@@ -62,7 +62,12 @@ func TestARejectedSearchDoesNotAffectOthers_E4(t *testing.T) {
 		return http.StatusOK
 	})
 	for range 30 {
-		if _, err := r.Scores(t.Context(), "rejected", []string{"a"}); err == nil || breaker.IsRejected(err) || r.Outage().Err != nil {
+		if _, err := r.Scores(
+			t.Context(),
+			"rejected",
+			[]string{"a"},
+		); err == nil || breaker.IsRejected(err) ||
+			r.Outage().Err != nil {
 			t.Fatalf("error %v, outage %v", err, r.Outage().Err)
 		}
 	}
@@ -73,7 +78,8 @@ func TestARejectedSearchDoesNotAffectOthers_E4(t *testing.T) {
 
 func TestOnlyAShortQueryThatTimesOutIsAnOutage_E4(t *testing.T) {
 	r := start(t, time.Millisecond, func(request) int { return 0 })
-	if _, err := r.Scores(t.Context(), strings.Repeat("oil ", 1000), []string{"a"}); err == nil || r.Outage().Err != nil {
+	if _, err := r.Scores(t.Context(), strings.Repeat("oil ",
+		1000), []string{"a"}); err == nil || r.Outage().Err != nil {
 		t.Errorf("long query: error %v, outage %v", err, r.Outage().Err)
 	}
 	if _, err := r.Scores(t.Context(), "oil?", []string{"a"}); err == nil || r.Outage().Err == nil {

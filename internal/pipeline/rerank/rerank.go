@@ -108,12 +108,30 @@ func New(config Config) (*Reranker, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := service.Client{Name: "reranking service", Settings: "rerank", Stage: "rerank", Prefix: "RERANKER", Endpoint: endpoint, Model: config.Model, Key: config.APIKey}
+	client := service.Client{
+		Name:     "reranking service",
+		Settings: "rerank",
+		Stage:    "rerank",
+		Prefix:   "RERANKER",
+		Endpoint: endpoint,
+		Model:    config.Model,
+		Key:      config.APIKey,
+	}
 	r := &Reranker{config: config, client: client.Open()}
-	r.breaker = config.Breakers.For(breaker.ExternalAPI, "reranking").WithRules(breaker.Rules{IsFailure: isOutage, IsRetryable: service.IsTransient, Kind: pipeline.ReasonOf})
-	r.watch = service.NewWatch("reranking service", "search results are not reranked", r.breaker, func(ctx context.Context) error {
-		return r.probe(ctx, probeTimeout)
-	}, config.Log)
+	r.breaker = config.Breakers.For(breaker.ExternalAPI, "reranking").WithRules(breaker.Rules{
+		IsFailure:   isOutage,
+		IsRetryable: service.IsTransient,
+		Kind:        pipeline.ReasonOf,
+	})
+	r.watch = service.NewWatch(
+		"reranking service",
+		"search results are not reranked",
+		r.breaker,
+		func(ctx context.Context) error {
+			return r.probe(ctx, probeTimeout)
+		},
+		config.Log,
+	)
 	return r, nil
 }
 

@@ -40,7 +40,12 @@ func TestEachServiceIsAskedInItsForm(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				var got map[string]any
-				if err := json.NewDecoder(r.Body).Decode(&got); err != nil || !reflect.DeepEqual(got, c.want) || r.URL.Path != c.path || r.Header.Get("Authorization") != "Bearer key" {
+				if err := json.NewDecoder(
+					r.Body,
+				).Decode(
+					&got,
+				); err != nil || !reflect.DeepEqual(got, c.want) || r.URL.Path != c.path ||
+					r.Header.Get("Authorization") != "Bearer key" {
 					t.Errorf("%s: %v, %v, want %v", r.URL, got, err, c.want)
 				}
 				_, _ = w.Write([]byte(c.answer))
@@ -52,7 +57,12 @@ func TestEachServiceIsAskedInItsForm(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer r.Close()
-			if got, err := r.Scores(t.Context(), "oil?", []string{"a", "b"}); err != nil || !slices.Equal(got, c.scores) {
+			if got, err := r.Scores(
+				t.Context(),
+				"oil?",
+				[]string{"a", "b"},
+			); err != nil ||
+				!slices.Equal(got, c.scores) {
 				t.Errorf("%v, %v", got, err)
 			}
 		})
@@ -108,8 +118,12 @@ func TestAnswersThatMakeNoSenseAreRefused(t *testing.T) {
 
 func TestTheConfigurationIsChecked(t *testing.T) {
 	for name, c := range map[string]Config{
-		"provider": {Provider: "other", BaseURL: "http://host", Model: "m"}, "address": {Provider: TEI}, "model": {Provider: Cohere},
-		"scheme": {Provider: TEI, BaseURL: "ftp://host"}, "parameters": {Provider: TEI, BaseURL: "http://host?x=1"}, "time": {Provider: TEI, BaseURL: "http://host", Timeout: -1},
+		"provider":   {Provider: "other", BaseURL: "http://host", Model: "m"},
+		"address":    {Provider: TEI},
+		"model":      {Provider: Cohere},
+		"scheme":     {Provider: TEI, BaseURL: "ftp://host"},
+		"parameters": {Provider: TEI, BaseURL: "http://host?x=1"},
+		"time":       {Provider: TEI, BaseURL: "http://host", Timeout: -1},
 	} {
 		if c.Check() == nil {
 			t.Errorf("%s: accepted", name)

@@ -97,5 +97,9 @@ type hello struct {
 
 func (c Config) hello() hello {
 	perJob := uint64(c.CPUTime/time.Second) + 1
-	return hello{MemoryBytes: c.MemoryBytes, CPUSeconds: perJob*uint64(c.MaxJobs) + uint64(c.OCRTime/time.Second) + 60, CacheDir: c.CacheDir}
+	return hello{
+		MemoryBytes: c.MemoryBytes,
+		CPUSeconds:  perJob*uint64(c.MaxJobs) + uint64(c.OCRTime/time.Second) + 60,
+		CacheDir:    c.CacheDir,
+	}
 }

@@ -112,7 +112,16 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 	}
 	meta := *out
 	meta.Text, meta.Blocks = "", nil
-	if err := writeJSON(w, answerFrame{ID: id, Parsed: &meta, Text: len(out.Text), Blocks: len(out.Blocks), Chunked: out.ChunkHeadings != nil}); err != nil {
+	if err := writeJSON(
+		w,
+		answerFrame{
+			ID:      id,
+			Parsed:  &meta,
+			Text:    len(out.Text),
+			Blocks:  len(out.Blocks),
+			Chunked: out.ChunkHeadings != nil,
+		},
+	); err != nil {
 		return err
 	}
 	if err := writeFrame(w, []byte(out.Text)); err != nil {
@@ -141,7 +150,12 @@ func readChunkHeadings(r io.Reader, out *pipeline.Parsed, lim parse.Limits) erro
 // readAnswer reads the answer to job id, and leaves the questions before it to asked, if there
 // may be any. The first error is that of the job, the second that of the worker, which is then
 // not to be used any more.
-func readAnswer(r io.Reader, id uint64, lim parse.Limits, asked func(pages int) (failed, broken error)) (out *pipeline.Parsed, failed, broken error) {
+func readAnswer(
+	r io.Reader,
+	id uint64,
+	lim parse.Limits,
+	asked func(pages int) (failed, broken error),
+) (out *pipeline.Parsed, failed, broken error) {
 	var a answerFrame
 	for {
 		a = answerFrame{}
@@ -155,7 +169,8 @@ func readAnswer(r io.Reader, id uint64, lim parse.Limits, asked func(pages int) 
 			return nil, failed, broken
 		}
 	}
-	if a.ID != id || (a.Error == nil) == (a.Parsed == nil) || a.Text < 0 || a.Text > lim.TextBytes || a.Blocks < 0 || a.Blocks > lim.Blocks {
+	if a.ID != id || (a.Error == nil) == (a.Parsed == nil) || a.Text < 0 || a.Text > lim.TextBytes || a.Blocks < 0 ||
+		a.Blocks > lim.Blocks {
 		return nil, nil, fmt.Errorf("%w: invalid response", errProtocol)
 	}
 	if a.Error != nil {
@@ -204,7 +219,13 @@ func (f *errorFrame) toError() error {
 	if f.Reason == "" {
 		return fmt.Errorf("parse worker: %w", cause)
 	}
-	return &pipeline.Error{Stage: "parse", Reason: clip.Bytes(f.Reason, maxMessage), Message: clip.Bytes(f.Message, maxMessage), Retryable: f.Retryable, Err: cause}
+	return &pipeline.Error{
+		Stage:     "parse",
+		Reason:    clip.Bytes(f.Reason, maxMessage),
+		Message:   clip.Bytes(f.Message, maxMessage),
+		Retryable: f.Retryable,
+		Err:       cause,
+	}
 }
 
 // blockBytes is the most one encoded block takes: six varints of 32 bits.

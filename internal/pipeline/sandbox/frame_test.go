@@ -12,7 +12,13 @@ import (
 func TestAnswersSurviveTheProtocol(t *testing.T) {
 	want := &pipeline.Parsed{
 		MediaType: "text/plain", Charset: "utf-8", Language: "en", Title: "T", Text: "Title\n\nüber alles\n", Pages: 3,
-		Blocks:   []pipeline.Block{{Kind: pipeline.BlockHeading, Level: 2, Start: 0, End: 5, Page: 1}, {Kind: pipeline.BlockTable, Start: 7, End: 18, Page: 3, Header: 12}},
+		Blocks: []pipeline.Block{{Kind: pipeline.BlockHeading, Level: 2, Start: 0, End: 5, Page: 1}, {
+			Kind:   pipeline.BlockTable,
+			Start:  7,
+			End:    18,
+			Page:   3,
+			Header: 12,
+		}},
 		Metadata: map[string]string{"author": "x"}, Warnings: []string{"w"},
 	}
 	var buf bytes.Buffer

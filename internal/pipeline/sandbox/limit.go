@@ -29,7 +29,11 @@ func newWorkerLimit(workers int) *workerLimit {
 
 // acquire waits for a worker until ctx is done. Call release once when the job ends. A job that waits for its
 // tenant's other jobs does so within yield, unless that is nil.
-func (l *workerLimit) acquire(ctx context.Context, tenant string, yield func(wait func() error) error) (release func(), err error) {
+func (l *workerLimit) acquire(
+	ctx context.Context,
+	tenant string,
+	yield func(wait func() error) error,
+) (release func(), err error) {
 	own := l.addJobs(tenant, 1)
 	var taken []chan struct{}
 	take := func(tokens chan struct{}) error {

@@ -77,7 +77,11 @@ func TestAJobYieldsWhileItWaitsForItsTenant(t *testing.T) {
 	yields := 0
 	for range 2 {
 		var err error
-		release, err = l.acquire(t.Context(), "acme", func(wait func() error) error { yields++; release(); return wait() })
+		release, err = l.acquire(t.Context(), "acme", func(wait func() error) error {
+			yields++
+			release()
+			return wait()
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

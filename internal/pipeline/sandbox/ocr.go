@@ -31,7 +31,11 @@ type parent struct {
 
 // Recognize implements parse.Recognizer.
 func (p parent) Recognize(_ context.Context, picture parse.Picture) ([]parse.Recognized, error) {
-	if err := errors.Join(writeJSON(p.w, answerFrame{ID: p.id, Pages: picture.Pages}), writeFrame(p.w, picture.Data), p.w.Flush()); err != nil {
+	if err := errors.Join(
+		writeJSON(p.w, answerFrame{ID: p.id, Pages: picture.Pages}),
+		writeFrame(p.w, picture.Data),
+		p.w.Flush(),
+	); err != nil {
 		return nil, err
 	}
 	raw, err := readFrame(p.r, math.MaxInt32)
@@ -108,7 +112,12 @@ func (r *recognition) recognize(job context.Context, p parse.Picture) ([]parse.R
 			return pages, err
 		}
 	}
-	return nil, parseError(parse.OCRTimeUsedUp, fmt.Sprintf("OCR exceeded the time limit of %v (ocr.document_time); split the file", r.cfg.OCRTime), false, nil)
+	return nil, parseError(
+		parse.OCRTimeUsedUp,
+		fmt.Sprintf("OCR exceeded the time limit of %v (ocr.document_time); split the file", r.cfg.OCRTime),
+		false,
+		nil,
+	)
 }
 
 // grace is the time that a job has beyond its limits.

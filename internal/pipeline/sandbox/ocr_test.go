@@ -43,19 +43,27 @@ func TestTimeForOCRIsBesideThatOfTheParserAndBounded_K4(t *testing.T) {
 		t.Errorf("%+v, %v", out, err)
 	}
 
-	_, err = askForPicture(t.Context(), newPool(t, "parse-worker", Config{OCRTime: 300 * time.Millisecond}), func(ctx context.Context) ([]parse.Recognized, error) {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	})
+	_, err = askForPicture(
+		t.Context(),
+		newPool(t, "parse-worker", Config{OCRTime: 300 * time.Millisecond}),
+		func(ctx context.Context) ([]parse.Recognized, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		},
+	)
 	wantReason(t, err, parse.ReasonTimeout)
 }
 
 func TestAJobThatIsGivenUpDuringOCRIsNoCrash_K4(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err := askForPicture(ctx, newPool(t, "parse-worker", Config{}), func(ctx context.Context) ([]parse.Recognized, error) {
-		cancel()
-		return nil, ctx.Err()
-	})
+	_, err := askForPicture(
+		ctx,
+		newPool(t, "parse-worker", Config{}),
+		func(ctx context.Context) ([]parse.Recognized, error) {
+			cancel()
+			return nil, ctx.Err()
+		},
+	)
 	if !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
@@ -68,7 +76,13 @@ func TestProgramsAreConfined_K4(t *testing.T) {
 	t.Setenv("GRANARY_SECRET", "hush")
 	p := newPool(t, "parse-worker", Config{})
 	run := func(script string, limit time.Duration) (string, error) {
-		out, err := p.Run(t.Context(), Program{Args: []string{"/bin/sh", "-c", script}, Env: []string{"A=b"}, Input: []byte("grain\n"), CPUTime: limit, Output: 100})
+		out, err := p.Run(t.Context(), Program{
+			Args:    []string{"/bin/sh", "-c", script},
+			Env:     []string{"A=b"},
+			Input:   []byte("grain\n"),
+			CPUTime: limit,
+			Output:  100,
+		})
 		return string(out), err
 	}
 	const look = `read in; echo $in $A $GRANARY_SECRET $(ulimit -f); while read key value; do [ $key != Seccomp: ] || echo $value; done </proc/self/status`

@@ -49,12 +49,17 @@ func wantOCRToResume(t *testing.T, p *Pool) {
 	scan := parsetest.MakePDF("", nil, fmt.Sprintf(picture, "00"), fmt.Sprintf(picture, "80"))
 	scan = bytes.ReplaceAll(scan, []byte("612 792"), []byte("050 050"))
 	calls := 0
-	request := Request{Name: "scan.pdf", Data: bytes.NewReader(scan), Size: int64(len(scan)), OCR: recognizer(func(context.Context) ([]parse.Recognized, error) {
-		if calls++; calls == 2 {
-			return nil, &pipeline.Error{Reason: "OCR_UNAVAILABLE", Retryable: true}
-		}
-		return []parse.Recognized{{Text: fmt.Sprint("Call ", calls)}}, nil
-	})}
+	request := Request{
+		Name: "scan.pdf",
+		Data: bytes.NewReader(scan),
+		Size: int64(len(scan)),
+		OCR: recognizer(func(context.Context) ([]parse.Recognized, error) {
+			if calls++; calls == 2 {
+				return nil, &pipeline.Error{Reason: "OCR_UNAVAILABLE", Retryable: true}
+			}
+			return []parse.Recognized{{Text: fmt.Sprint("Call ", calls)}}, nil
+		}),
+	}
 	_, err := p.Parse(t.Context(), request)
 	if pipeline.ReasonOf(err) != "OCR_UNAVAILABLE" {
 		t.Fatal(err)

@@ -73,7 +73,8 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 	span.SetInt("source.bytes", int(r.Size))
 	defer func() { span.End(pipeline.FailureOf(err)) }()
 	if r.Size > p.cfg.Limits.SourceBytes {
-		return nil, parseError(parse.ReasonTooLarge, fmt.Sprintf("the file is %d bytes; the limit is %d", r.Size, p.cfg.Limits.SourceBytes), false, nil)
+		return nil, parseError(parse.ReasonTooLarge, fmt.Sprintf("the file is %d bytes; the limit is %d",
+			r.Size, p.cfg.Limits.SourceBytes), false, nil)
 	}
 	if err := p.enter(); err != nil {
 		return nil, err
@@ -161,7 +162,14 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (out *pipelin
 	}
 	used = w.jobs > 0
 	w.stderr.take() // of earlier jobs: it would be taken for a sign of this one
-	job := jobFrame{ID: p.jobIDs.Add(1), Name: r.Name, MediaType: r.MediaType, Size: r.Size, Limits: p.cfg.Limits, OCR: r.OCR != nil}
+	job := jobFrame{
+		ID:        p.jobIDs.Add(1),
+		Name:      r.Name,
+		MediaType: r.MediaType,
+		Size:      r.Size,
+		Limits:    p.cfg.Limits,
+		OCR:       r.OCR != nil,
+	}
 	if r.Scratch != nil {
 		job.Path, job.Key = r.Scratch.f.Name(), r.Scratch.key
 	}
@@ -217,7 +225,8 @@ func (p *Pool) causeOf(ctx context.Context, v verdict, broken error, starved boo
 	case verdictMemory:
 		return outOfMemory(p.cfg, broken)
 	case verdictCPU:
-		return parseError(parse.ReasonTimeout, fmt.Sprintf("parsing exceeded the CPU time limit of %v", p.cfg.CPUTime), false, broken)
+		return parseError(parse.ReasonTimeout, fmt.Sprintf("parsing exceeded the CPU time limit of %v",
+			p.cfg.CPUTime), false, broken)
 	case verdictWall:
 		return parseError(parse.ReasonTimeout, fmt.Sprintf("parsing timed out after %v", p.cfg.WallTime), true, broken)
 	case verdictCancelled:
@@ -236,7 +245,8 @@ func (p *Pool) causeOf(ctx context.Context, v verdict, broken error, starved boo
 }
 
 func outOfMemory(c Config, cause error) error {
-	return parseError(parse.ReasonOutOfMemory, fmt.Sprintf("parsing exceeded the memory limit of %d MiB", c.MemoryBytes>>20), false, cause)
+	return parseError(parse.ReasonOutOfMemory, fmt.Sprintf("parsing exceeded the memory limit of %d MiB",
+		c.MemoryBytes>>20), false, cause)
 }
 
 func parseError(reason, message string, retryable bool, cause error) error {

@@ -124,7 +124,12 @@ func (p *process) stop(c Config) (starved bool) {
 // saysStarved tells the last words of a process that the kernel refused memory:
 // those of the Go runtime for its heap, and for the stack of a new thread.
 func saysStarved(stderr string) bool {
-	signs := []string{"out of memory", "cannot allocate memory", "pthread_create failed", "failed to create new OS thread"}
+	signs := []string{
+		"out of memory",
+		"cannot allocate memory",
+		"pthread_create failed",
+		"failed to create new OS thread",
+	}
 	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(stderr, sign) })
 }
 

@@ -58,7 +58,8 @@ func (p *Pool) Run(ctx context.Context, program Program) ([]byte, error) {
 	case v == verdictMemory:
 		return nil, outOfMemory(cfg, err)
 	case v != verdictNone:
-		return nil, parseError(parse.ReasonTimeout, fmt.Sprintf("OCR of an image took more than %v", program.CPUTime), v == verdictWall, err)
+		return nil, parseError(parse.ReasonTimeout, fmt.Sprintf("OCR of an image took more than %v",
+			program.CPUTime), v == verdictWall, err)
 	}
 	return nil, fmt.Errorf("%w: %w: %s", ErrProgramFailed, err, clip.Bytes(w.stderr.take(), maxMessage))
 }
@@ -69,7 +70,11 @@ func (p *Pool) startProgram(ctx context.Context, program Program, out io.Writer)
 	var greeting bytes.Buffer
 	if confinesPrograms {
 		args = p.cfg.Command
-		h := hello{MemoryBytes: p.cfg.MemoryBytes, CPUSeconds: uint64(program.CPUTime/time.Second) + 10, Program: program.Args}
+		h := hello{
+			MemoryBytes: p.cfg.MemoryBytes,
+			CPUSeconds:  uint64(program.CPUTime/time.Second) + 10,
+			Program:     program.Args,
+		}
 		if err := writeJSON(&greeting, h); err != nil {
 			return nil, err
 		}

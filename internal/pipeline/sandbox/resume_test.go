@@ -18,7 +18,8 @@ func TestTextKeptForARetryIsBoundedAndExpires_K4(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			r.keep(sourceKey{name: name}, half)
 		}
-		if r.take(sourceKey{name: "a"}).bytes != 0 || r.take(sourceKey{tenant: "other", name: "b"}).bytes != 0 || r.take(sourceKey{name: "b"}).bytes == 0 {
+		if r.take(sourceKey{name: "a"}).bytes != 0 || r.take(sourceKey{tenant: "other", name: "b"}).bytes != 0 ||
+			r.take(sourceKey{name: "b"}).bytes == 0 {
 			t.Error("want the oldest dropped, and the next kept for its tenant alone")
 		}
 		time.Sleep(maxResumeAge + time.Second)

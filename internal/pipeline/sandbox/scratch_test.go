@@ -28,7 +28,8 @@ func TestI2_ScratchFilesAreEncrypted(t *testing.T) {
 		from := rand.IntN(len(want))
 		p := make([]byte, rand.IntN(5000))
 		n, err := s.ReadAt(p, int64(from))
-		if n != min(len(p), len(want)-from) || err != nil && !errors.Is(err, io.EOF) || !bytes.Equal(p[:n], want[from:from+n]) {
+		if n != min(len(p), len(want)-from) || err != nil && !errors.Is(err, io.EOF) ||
+			!bytes.Equal(p[:n], want[from:from+n]) {
 			t.Fatalf("%d bytes at %d: %d, %v", len(p), from, n, err)
 		}
 	}

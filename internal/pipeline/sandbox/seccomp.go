@@ -16,11 +16,33 @@ import (
 // machinery that would do such things in the caller's name.
 func deniedCalls() []uint32 {
 	return []uint32{
-		unix.SYS_SOCKET, unix.SYS_SOCKETPAIR, unix.SYS_CONNECT, unix.SYS_BIND, unix.SYS_LISTEN, unix.SYS_ACCEPT, unix.SYS_ACCEPT4, unix.SYS_SENDTO, unix.SYS_SENDMSG,
-		unix.SYS_EXECVE, unix.SYS_EXECVEAT,
-		unix.SYS_PTRACE, unix.SYS_PROCESS_VM_READV, unix.SYS_PROCESS_VM_WRITEV, unix.SYS_PIDFD_GETFD,
-		unix.SYS_IO_URING_SETUP, unix.SYS_BPF, unix.SYS_PERF_EVENT_OPEN, unix.SYS_USERFAULTFD, unix.SYS_KEYCTL, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY,
-		unix.SYS_MOUNT, unix.SYS_UNSHARE, unix.SYS_SETNS, unix.SYS_PIVOT_ROOT, unix.SYS_CHROOT,
+		unix.SYS_SOCKET,
+		unix.SYS_SOCKETPAIR,
+		unix.SYS_CONNECT,
+		unix.SYS_BIND,
+		unix.SYS_LISTEN,
+		unix.SYS_ACCEPT,
+		unix.SYS_ACCEPT4,
+		unix.SYS_SENDTO,
+		unix.SYS_SENDMSG,
+		unix.SYS_EXECVE,
+		unix.SYS_EXECVEAT,
+		unix.SYS_PTRACE,
+		unix.SYS_PROCESS_VM_READV,
+		unix.SYS_PROCESS_VM_WRITEV,
+		unix.SYS_PIDFD_GETFD,
+		unix.SYS_IO_URING_SETUP,
+		unix.SYS_BPF,
+		unix.SYS_PERF_EVENT_OPEN,
+		unix.SYS_USERFAULTFD,
+		unix.SYS_KEYCTL,
+		unix.SYS_ADD_KEY,
+		unix.SYS_REQUEST_KEY,
+		unix.SYS_MOUNT,
+		unix.SYS_UNSHARE,
+		unix.SYS_SETNS,
+		unix.SYS_PIVOT_ROOT,
+		unix.SYS_CHROOT,
 	}
 }
 
@@ -40,7 +62,12 @@ func dropSystemCalls(keepExec bool) error {
 		return fmt.Errorf("no_new_privs: %w", err)
 	}
 	// TSYNC carries the filter and no_new_privs to the other threads.
-	tid, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_TSYNC, uintptr(unsafe.Pointer(&fprog)))
+	tid, _, errno := unix.Syscall(
+		unix.SYS_SECCOMP,
+		unix.SECCOMP_SET_MODE_FILTER,
+		unix.SECCOMP_FILTER_FLAG_TSYNC,
+		uintptr(unsafe.Pointer(&fprog)),
+	)
 	runtime.KeepAlive(prog)
 	if errno != 0 {
 		return fmt.Errorf("seccomp: %w", errno)

@@ -141,13 +141,19 @@ func (c *Client) request(ctx context.Context, method, address string, body io.Re
 
 // BadResponse returns the error for a malformed response.
 func (c *Client) BadResponse(err error) error {
-	return c.Error("BAD_RESPONSE", err, "returned an invalid response. Check %s.url in the server configuration.", c.Settings)
+	return c.Error("BAD_RESPONSE", err, "returned an invalid response. Check %s.url in the server configuration.",
+		c.Settings)
 }
 
 // Error returns a service error. message continues the sentence "The NAME".
 func (c *Client) Error(reason string, cause error, message string, args ...any) error {
-	return &pipeline.Error{Stage: c.Stage, Reason: c.Prefix + "_" + reason, Retryable: true, Err: cause,
-		Message: fmt.Sprintf("The %s %s", c.Name, fmt.Sprintf(message, args...))}
+	return &pipeline.Error{
+		Stage:     c.Stage,
+		Reason:    c.Prefix + "_" + reason,
+		Retryable: true,
+		Err:       cause,
+		Message:   fmt.Sprintf("The %s %s", c.Name, fmt.Sprintf(message, args...)),
+	}
 }
 
 // TransportError returns the error for a request without a complete response. A cancelled caller gets its
@@ -162,7 +168,8 @@ func (c *Client) TransportError(parent, within context.Context, err error) error
 	case errors.Is(err, context.DeadlineExceeded):
 		return c.Error("TIMEOUT", err, "timed out.")
 	}
-	return c.Error("UNAVAILABLE", err, "is unreachable. Check that it is running and that %s.url is correct.", c.Settings)
+	return c.Error("UNAVAILABLE", err, "is unreachable. Check that it is running and that %s.url is correct.",
+		c.Settings)
 }
 
 // statusError returns the error for a status other than 200.
@@ -180,12 +187,16 @@ func (c *Client) statusError(resp *http.Response) error {
 	case code == http.StatusTooManyRequests:
 		return c.Error("RATE_LIMITED", cause, "is rate limiting requests.")
 	case status.BadKey:
-		return c.Error("UNAUTHORIZED", cause, "rejected the API key. Check %s.api_key_file or %s on the server.", c.Settings, c.keyVariable())
+		return c.Error("UNAUTHORIZED", cause, "rejected the API key. Check %s.api_key_file or %s on the server.",
+			c.Settings, c.keyVariable())
 	case code == http.StatusNotFound:
-		return c.Error("NOT_FOUND", cause, "does not have the model %q. Install the model there, or correct %s.model or %[2]s.url.", c.Model, c.Settings)
+		return c.Error("NOT_FOUND", cause,
+			"does not have the model %q. Install the model there, or correct %s.model or %[2]s.url.",
+			c.Model, c.Settings)
 	case code >= http.StatusInternalServerError || code == http.StatusRequestTimeout || code == http.StatusFailedDependency:
 		return c.Error("UNAVAILABLE", cause, "failed with status %d.", code)
 	default:
-		return c.Error("REJECTED", cause, "rejects all requests with status %d. Check the service's logs or account status.", code)
+		return c.Error("REJECTED", cause,
+			"rejects all requests with status %d. Check the service's logs or account status.", code)
 	}
 }

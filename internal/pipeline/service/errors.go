@@ -88,14 +88,19 @@ func readStatusError(status int, body io.Reader) *StatusError {
 	var inner detail
 	_ = json.Unmarshal(answer.Error, &inner)
 	message, _ := inner.Message.(string)
-	out := &StatusError{Code: status, TooLarge: status == http.StatusTooManyRequests && strings.Contains(message, "Request too large")}
+	out := &StatusError{
+		Code:     status,
+		TooLarge: status == http.StatusTooManyRequests && strings.Contains(message, "Request too large"),
+	}
 	for _, token := range []any{inner.Type, inner.Code, answer.Type, answer.Code} {
 		if text, ok := token.(string); ok && errorToken.MatchString(text) {
 			out.Detail += " " + text
 		}
 	}
-	out.NoCredit = status == http.StatusPaymentRequired || strings.Contains(out.Detail, "insufficient_quota") || strings.Contains(message, "credit balance")
-	out.BadKey = status == http.StatusUnauthorized || status == http.StatusForbidden || strings.Contains(message, "API key not valid")
+	out.NoCredit = status == http.StatusPaymentRequired || strings.Contains(out.Detail, "insufficient_quota") ||
+		strings.Contains(message, "credit balance")
+	out.BadKey = status == http.StatusUnauthorized || status == http.StatusForbidden || strings.Contains(message,
+		"API key not valid")
 	return out
 }
 

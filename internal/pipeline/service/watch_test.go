@@ -18,8 +18,16 @@ import (
 func TestAServiceIsAskedAgainWhenItWantsToBe_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		limited := &pipeline.Error{Reason: "MAIL_RATE_LIMITED", Err: &RetryAfterError{After: 10 * time.Minute, Err: &StatusError{Code: http.StatusTooManyRequests}}}
-		answers := []error{&pipeline.Error{Reason: "MAIL_UNAVAILABLE"}, &pipeline.Error{Reason: "MAIL_UNAVAILABLE"}, limited, nil}
+		limited := &pipeline.Error{
+			Reason: "MAIL_RATE_LIMITED",
+			Err:    &RetryAfterError{After: 10 * time.Minute, Err: &StatusError{Code: http.StatusTooManyRequests}},
+		}
+		answers := []error{
+			&pipeline.Error{Reason: "MAIL_UNAVAILABLE"},
+			&pipeline.Error{Reason: "MAIL_UNAVAILABLE"},
+			limited,
+			nil,
+		}
 		var looks []time.Duration
 		start := time.Now()
 		var w *Watch
@@ -35,10 +43,12 @@ func TestAServiceIsAskedAgainWhenItWantsToBe_E2(t *testing.T) {
 		w.MarkUnavailable(&pipeline.Error{Reason: "MAIL_UNAVAILABLE", Message: "See whether it runs."})
 		w.MarkUnavailable(limited) // somebody else who asked at the same time
 		time.Sleep(5 * time.Minute)
-		if s := w.State(); pipeline.ReasonOf(s.Err) != "MAIL_RATE_LIMITED" || s.RetryAt.Sub(start) != 10*time.Minute+7*time.Second {
+		if s := w.State(); pipeline.ReasonOf(s.Err) != "MAIL_RATE_LIMITED" ||
+			s.RetryAt.Sub(start) != 10*time.Minute+7*time.Second {
 			t.Errorf("while it is away: %v, asked again after %v", s.Err, s.RetryAt.Sub(start))
 		}
-		if s := b.State(); s.Phase != breaker.Open || s.Kind != "MAIL_RATE_LIMITED" || !s.Since.Equal(start) || !s.RetryAt.Equal(w.State().RetryAt) {
+		if s := b.State(); s.Phase != breaker.Open || s.Kind != "MAIL_RATE_LIMITED" || !s.Since.Equal(start) ||
+			!s.RetryAt.Equal(w.State().RetryAt) {
 			t.Errorf("operators see %+v", s)
 		}
 		time.Sleep(time.Hour)
@@ -55,7 +65,8 @@ func TestAServiceIsAskedAgainWhenItWantsToBe_E2(t *testing.T) {
 		if s := w.State(); s.Err != nil || s.RecoveredAt.Sub(start) != want[3] {
 			t.Errorf("in the end: %v, back after %v", s.Err, s.RecoveredAt.Sub(start))
 		}
-		if text := log.String(); strings.Count(text, "\n") != 3 || !strings.Contains(text, "mail service is unavailable; letters wait") || !strings.Contains(text, "has recovered") {
+		if text := log.String(); strings.Count(text, "\n") != 3 || !strings.Contains(text,
+			"mail service is unavailable; letters wait") || !strings.Contains(text, "has recovered") {
 			t.Errorf("log:\n%s", text)
 		}
 		if s := b.State(); s.Phase != breaker.Closed {

@@ -138,7 +138,13 @@ func WithPacing(ctx context.Context, wait func(context.Context) error) context.C
 }
 
 // get fetches one URL within the host's limits.
-func (c *Crawler) get(ctx context.Context, u *url.URL, delay time.Duration, known fetch.Validators, w io.Writer) (fetch.Meta, error) {
+func (c *Crawler) get(
+	ctx context.Context,
+	u *url.URL,
+	delay time.Duration,
+	known fetch.Validators,
+	w io.Writer,
+) (fetch.Meta, error) {
 	if wait, ok := ctx.Value(pacingKey{}).(func(context.Context) error); ok {
 		if err := wait(ctx); err != nil {
 			return fetch.Meta{}, err
@@ -157,7 +163,13 @@ func (c *Crawler) get(ctx context.Context, u *url.URL, delay time.Duration, know
 }
 
 // Fetch writes a listed page to w, unless it is unchanged according to known.
-func (c *Crawler) Fetch(ctx context.Context, l *Listing, p Page, known fetch.Validators, w io.Writer) (fetch.Meta, error) {
+func (c *Crawler) Fetch(
+	ctx context.Context,
+	l *Listing,
+	p Page,
+	known fetch.Validators,
+	w io.Writer,
+) (fetch.Meta, error) {
 	u := canonicalURL(p.URL)
 	if u == nil {
 		return fetch.Meta{}, notFound("the URL is malformed")
@@ -169,16 +181,27 @@ func (c *Crawler) Fetch(ctx context.Context, l *Listing, p Page, known fetch.Val
 	}
 	switch final := canonicalURL(meta.FinalURL); {
 	case !l.scope.has(final):
-		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected, Message: fmt.Sprintf("the page redirects outside the site, to %.500s", meta.FinalURL)}
+		return meta, &pipeline.Error{
+			Stage:   "fetch",
+			Reason:  ReasonRedirected,
+			Message: fmt.Sprintf("the page redirects outside the site, to %.500s", meta.FinalURL),
+		}
 	case final.RequestURI() != u.RequestURI() && !l.robots.allows(final.RequestURI()) && !loginPath.MatchString(final.Path):
-		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected,
-			Message: fmt.Sprintf("the page redirects to %.300s, which robots.txt disallows", final.EscapedPath())}
+		return meta, &pipeline.Error{
+			Stage:   "fetch",
+			Reason:  ReasonRedirected,
+			Message: fmt.Sprintf("the page redirects to %.300s, which robots.txt disallows", final.EscapedPath()),
+		}
 	case final.Path == u.Path:
 	case meta.Unchanged && known != (fetch.Validators{}) && l.Has(meta.FinalURL): // the validators were those of another page
 		return c.Fetch(ctx, l, p, fetch.Validators{}, w)
 	case !meta.Unchanged && isLoginRedirect(u, final, page.Summarize(p.URL, meta.MediaType)):
-		return meta, &pipeline.Error{Stage: "fetch", Reason: ReasonRedirected, Err: ErrLogin,
-			Message: fmt.Sprintf("the page redirects to a login page, %.300s", final.EscapedPath())}
+		return meta, &pipeline.Error{
+			Stage:   "fetch",
+			Reason:  ReasonRedirected,
+			Err:     ErrLogin,
+			Message: fmt.Sprintf("the page redirects to a login page, %.300s", final.EscapedPath()),
+		}
 	}
 	return meta, nil
 }
@@ -193,7 +216,8 @@ func IsGone(err error) bool {
 // a missing file, and some sites redirect every unknown path in a loop.
 func isUnavailable(err error) bool {
 	s, answered := errors.AsType[*fetch.StatusError](err)
-	return answered && s.Code >= 400 && s.Code < 500 && s.Code != http.StatusTooManyRequests && s.Code != http.StatusRequestTimeout ||
+	return answered && s.Code >= 400 && s.Code < 500 && s.Code != http.StatusTooManyRequests &&
+		s.Code != http.StatusRequestTimeout ||
 		pipeline.ReasonOf(err) == fetch.ReasonTooManyRedirects
 }
 

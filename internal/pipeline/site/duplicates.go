@@ -101,7 +101,9 @@ func (p htmlPage) covers(duplicate htmlPage) bool {
 }
 
 // trackingParameter matches query parameters that identify the visitor and not the page.
-var trackingParameter = regexp.MustCompile(`(?i)^(utm_\w+|fbclid|gclid|msclkid|mc_[ce]id|_ga|ref|(php|j)?sess(ion)?_?id|sid)(=|$)`)
+var trackingParameter = regexp.MustCompile(
+	`(?i)^(utm_\w+|fbclid|gclid|msclkid|mc_[ce]id|_ga|ref|(php|j)?sess(ion)?_?id|sid)(=|$)`,
+)
 
 // withoutTracking returns a copy of u without tracking and session parameters.
 func withoutTracking(u *url.URL) *url.URL {

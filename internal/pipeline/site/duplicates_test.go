@@ -16,14 +16,27 @@ func TestDuplicatesOfAPageAreSkipped_K2(t *testing.T) {
 		files map[string]string
 		kept  string
 	}{
-		"linked at several URLs": {map[string]string{"/": `<html><a href="a/">1</a><a href="a">2</a><a href="a/index.html">3</a><a href="times">4</a>`,
-			"/a": page("", hours), "/a/": page("", hours), "/a/index.html": page("", hours), "/times": page("", hours)}, "/ /a"},
-		"similar URLs in a sitemap": {map[string]string{"/sitemap.xml": urlset("HOST/a/", "HOST/a/index.html", "HOST/b", "HOST/b/"),
-			"/a/": page("", hours), "/a/index.html": page("", hours), "/b": page("", "Fees"), "/b/": page("", "Staff")}, "/a/ /b /b/"},
+		"linked at several URLs": {map[string]string{
+			"/":             `<html><a href="a/">1</a><a href="a">2</a><a href="a/index.html">3</a><a href="times">4</a>`,
+			"/a":            page("", hours),
+			"/a/":           page("", hours),
+			"/a/index.html": page("", hours),
+			"/times":        page("", hours),
+		}, "/ /a"},
+		"similar URLs in a sitemap": {map[string]string{
+			"/sitemap.xml":  urlset("HOST/a/", "HOST/a/index.html", "HOST/b", "HOST/b/"),
+			"/a/":           page("", hours),
+			"/a/index.html": page("", hours),
+			"/b":            page("", "Fees"),
+			"/b/":           page("", "Staff"),
+		}, "/a/ /b /b/"},
 		"canonical link": {map[string]string{"/sitemap.xml": urlset("HOST/p", "HOST/hours"),
 			"/p": page("hours", hours+"<a>Back</a>"), "/hours": page("hours", "<nav>Home</nav>"+hours)}, "/hours"},
-		"print view of a short page": {map[string]string{"/sitemap.xml": urlset("HOST/print/a", "HOST/a"),
-			"/print/a": page("/a", "<p>Print view<p>The depot opens at seven."), "/a": page("/a", "<p>The depot opens at seven.")}, "/a"},
+		"print view of a short page": {map[string]string{
+			"/sitemap.xml": urlset("HOST/print/a", "HOST/a"),
+			"/print/a":     page("/a", "<p>Print view<p>The depot opens at seven."),
+			"/a":           page("/a", "<p>The depot opens at seven."),
+		}, "/a"},
 		"wrong canonical link": {map[string]string{"/sitemap.xml": urlset("HOST/", "HOST/a", "HOST/b"),
 			"/": page("/", hours), "/a": page("/", hours+"<p>Fee: 5</p>"), "/b": page("/", "Staff")}, "/ /a /b"},
 		"canonical links in a cycle":    {map[string]string{"/sitemap.xml": urlset("HOST/a", "HOST/b"), "/a": page("b", hours), "/b": page("a", hours)}, "/a"},

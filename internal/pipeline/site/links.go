@@ -28,7 +28,9 @@ const (
 
 // pageParameter matches a query parameter by which wikis, blogs and forums select a page. Other
 // parameters are not followed, because calendars, filters and page histories vary them without end.
-var pageParameter = regexp.MustCompile(`(?i)^((title|id|p|n|t|f|page|name|slug|article|topic|post|doc|cat)(_?id)?=[^=]+|[^=]+)$`)
+var pageParameter = regexp.MustCompile(
+	`(?i)^((title|id|p|n|t|f|page|name|slug|article|topic|post|doc|cat)(_?id)?=[^=]+|[^=]+)$`,
+)
 
 // specialPage matches the generated pages of MediaWiki.
 var specialPage = regexp.MustCompile(`(?i)^title=(special|spezial|sp%C3%A9cial|especial)(:|%3A)`)
@@ -48,8 +50,13 @@ func (c *Crawler) crawlLinks(ctx context.Context, l *Listing, start *url.URL) er
 	l.Partial, l.maxPages = true, min(l.maxPages, maxLinked)
 	l.note("the site has no sitemap, so its pages were found by following links")
 	l.add(Page{URL: start.String()})
-	crawl := linkCrawl{list: l, texts: map[string][sha256.Size]byte{}, seen: map[[sha256.Size]byte]bool{},
-		media: map[string]bool{}, skipped: map[string]bool{}}
+	crawl := linkCrawl{
+		list:    l,
+		texts:   map[string][sha256.Size]byte{},
+		seen:    map[[sha256.Size]byte]bool{},
+		media:   map[string]bool{},
+		skipped: map[string]bool{},
+	}
 	for done := 0; done < len(l.Pages); {
 		fresh := l.Pages[done:]
 		found := make([]pageLinks, len(fresh))
@@ -135,7 +142,11 @@ func (c *Crawler) linksOf(ctx context.Context, l *Listing, p Page) (found pageLi
 		return pageLinks{}
 	}
 	sample := Sample{data: body.data, size: len(body.data)}
-	return pageLinks{links: links(body.data, at), summary: sample.Summarize("", meta.MediaType), moved: at.String() != p.URL}
+	return pageLinks{
+		links:   links(body.data, at),
+		summary: sample.Summarize("", meta.MediaType),
+		moved:   at.String() != p.URL,
+	}
 }
 
 // links extracts the link targets of a page at a URL, its canonical link included.
@@ -155,7 +166,8 @@ func links(page []byte, at *url.URL) (out []*url.URL) {
 		case err != nil || attribute(t, "href") == "":
 		case t.DataAtom == atom.Base:
 			at = to
-		case isCanonicalLink(t), t.DataAtom == atom.A && !slices.Contains(strings.Fields(strings.ToLower(attribute(t, "rel"))), "nofollow"):
+		case isCanonicalLink(t),
+			t.DataAtom == atom.A && !slices.Contains(strings.Fields(strings.ToLower(attribute(t, "rel"))), "nofollow"):
 			out = append(out, to)
 		}
 	}

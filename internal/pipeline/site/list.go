@@ -74,8 +74,14 @@ func (c *Crawler) List(ctx context.Context, address string, most int) (*Listing,
 	if most <= 0 {
 		most = MaxPages
 	}
-	l := &Listing{scope: scopeOf(u), seen: make(map[string]bool), maxPages: most, left: maxSitemaps, others: make(map[string]int),
-		suspects: make(map[string]string)}
+	l := &Listing{
+		scope:    scopeOf(u),
+		seen:     make(map[string]bool),
+		maxPages: most,
+		left:     maxSitemaps,
+		others:   make(map[string]int),
+		suspects: make(map[string]string),
+	}
 	if err := c.readRobots(ctx, l, u); err != nil {
 		return nil, err
 	}
@@ -83,7 +89,11 @@ func (c *Crawler) List(ctx context.Context, address string, most int) (*Listing,
 		return nil, err
 	}
 	if len(l.Pages) == 0 && len(l.Forbidden) > 0 {
-		return nil, &pipeline.Error{Stage: "list", Reason: ReasonForbidden, Message: "robots.txt disallows every page of the site"}
+		return nil, &pipeline.Error{
+			Stage:   "list",
+			Reason:  ReasonForbidden,
+			Message: "robots.txt disallows every page of the site",
+		}
 	}
 	if len(l.suspects) == 0 {
 		l.suspectSimilarURLs()
@@ -141,7 +151,9 @@ func (c *Crawler) listAll(ctx context.Context, l *Listing, u *url.URL) error {
 	folder := root.ResolveReference(&url.URL{Path: "sitemap.xml"})
 	places := [][]string{l.robots.sitemaps, {folder.String()}}
 	if l.scope.folder != "/" { // a project may own only a path on a shared host
-		places = append([][]string{{root.String() + strings.TrimPrefix(l.scope.folder, "/") + "sitemap.xml"}}, places...)
+		places = append(
+			[][]string{{root.String() + strings.TrimPrefix(l.scope.folder, "/") + "sitemap.xml"}},
+			places...)
 	}
 	for _, sitemaps := range places {
 		for _, raw := range sitemaps {
@@ -171,7 +183,9 @@ func (c *Crawler) discovered(ctx context.Context, l *Listing, address string) er
 	if err == nil || !isUnavailable(err) && !isNoSitemap(err) {
 		return err
 	}
-	if absent := isUnavailable(err) || errors.Is(err, errOtherFile); !absent || slices.Contains(l.robots.sitemaps, address) {
+	if absent := isUnavailable(err) ||
+		errors.Is(err, errOtherFile); !absent ||
+		slices.Contains(l.robots.sitemaps, address) {
 		l.markPartial("%.200s is incomplete or missing: %s", at, messageOf(err))
 	}
 	return nil
@@ -189,8 +203,12 @@ func (l *Listing) checkFound(u *url.URL) error {
 			most, n = base, count
 		}
 	}
-	return &pipeline.Error{Stage: "list", Reason: ReasonSitemap,
-		Message: fmt.Sprintf("the sitemap lists no pages under %s://%s%s; its pages are under %s", u.Scheme, u.Host, l.scope.folder, most)}
+	return &pipeline.Error{
+		Stage:  "list",
+		Reason: ReasonSitemap,
+		Message: fmt.Sprintf("the sitemap lists no pages under %s://%s%s; its pages are under %s",
+			u.Scheme, u.Host, l.scope.folder, most),
+	}
 }
 
 // add takes a page that is listed, if it belongs to the site and there is room.

@@ -37,7 +37,8 @@ func TestADamagedSitemapMakesTheListingPartial_K2(t *testing.T) {
 		"gzip text cut short": text[:len(text)-12],
 		"text cut short":      "HOST/a\nHOST/b",
 		"text with an error":  "HOST/a\nFatal error: out of memory\n",
-		"oversized text":      gzipped(a + "\n" + strings.Repeat(strings.Repeat(" ", 1<<15-1)+"\n", maxSitemap>>15) + b + "\n"),
+		"oversized text": gzipped(a + "\n" + strings.Repeat(strings.Repeat(" ",
+			1<<15-1)+"\n", maxSitemap>>15) + b + "\n"),
 		"HTML page":           "<html>Back soon</html>",
 		"no content":          "",
 		"redirect to a login": "-> /login",
@@ -54,8 +55,15 @@ func TestADamagedSitemapMakesTheListingPartial_K2(t *testing.T) {
 		"folder, then root":     {"/docs/sitemap.xml": "<urlset><url>", "/sitemap.xml": urlset("HOST/docs/a")},
 		"robots.txt, then root": {"/robots.txt": "Sitemap: HOST/missing.xml", "/sitemap.xml": urlset("HOST/docs/a")},
 		"invalid in robots.txt": {"/robots.txt": "Sitemap: /map.xml", "/sitemap.xml": urlset("HOST/docs/a")},
-		"oversized robots.txt":  {"/robots.txt": strings.Repeat("#\n", maxRobots), "/sitemap.xml": urlset("HOST/docs/a")},
-		"empty child":           {"/sitemap.xml": index("HOST/1.xml", "HOST/2.xml"), "/1.xml": urlset("HOST/docs/a"), "/2.xml": "<urlset/>"},
+		"oversized robots.txt": {
+			"/robots.txt":  strings.Repeat("#\n", maxRobots),
+			"/sitemap.xml": urlset("HOST/docs/a"),
+		},
+		"empty child": {
+			"/sitemap.xml": index("HOST/1.xml", "HOST/2.xml"),
+			"/1.xml":       urlset("HOST/docs/a"),
+			"/2.xml":       "<urlset/>",
+		},
 	} {
 		t.Run(name, func(t *testing.T) { wantPartial(t, "/docs/", files) })
 	}
@@ -92,7 +100,14 @@ func TestARedirectToALoginPageFails_K2(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := crawler.Fetch(t.Context(), l, l.Pages[0], fetch.Validators{}, io.Discard); errors.Is(err, ErrLogin) != c.login || !c.login && err != nil {
+		if _, err := crawler.Fetch(
+			t.Context(),
+			l,
+			l.Pages[0],
+			fetch.Validators{},
+			io.Discard,
+		); errors.Is(err, ErrLogin) != c.login ||
+			!c.login && err != nil {
 			t.Errorf("redirect to %s: %v, want login %v", c.to, err, c.login)
 		}
 	}

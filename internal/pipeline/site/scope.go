@@ -25,7 +25,11 @@ func scopeOf(u *url.URL) scope {
 	if !strings.HasSuffix(folder, "/") && !extension.MatchString(folder) {
 		folder += "/"
 	}
-	return scope{host: strings.ToLower(u.Hostname()), port: portOf(u), folder: folder[:strings.LastIndexByte(folder, '/')+1]}
+	return scope{
+		host:   strings.ToLower(u.Hostname()),
+		port:   portOf(u),
+		folder: folder[:strings.LastIndexByte(folder, '/')+1],
+	}
 }
 
 // portOf is the port that an address names, "" if it is the usual one.
@@ -58,5 +62,6 @@ func canonicalURL(raw string) *url.URL {
 // namesSitemap reports whether an address is one of a sitemap, and not of a page.
 func namesSitemap(u *url.URL) bool {
 	name := strings.TrimSuffix(strings.ToLower(path.Base(u.Path)), ".gz")
-	return path.Ext(name) == ".xml" || strings.HasPrefix(name, "sitemap") && (path.Ext(name) == ".txt" || path.Ext(name) == ".php")
+	return path.Ext(name) == ".xml" ||
+		strings.HasPrefix(name, "sitemap") && (path.Ext(name) == ".txt" || path.Ext(name) == ".php")
 }

@@ -105,7 +105,12 @@ func sitemapError(what string) error {
 var errOtherFile = errors.New("site: not a sitemap")
 
 func otherFileError(what string) error {
-	return &pipeline.Error{Stage: "list", Reason: ReasonSitemap, Message: "the sitemap cannot be read: " + what, Err: errOtherFile}
+	return &pipeline.Error{
+		Stage:   "list",
+		Reason:  ReasonSitemap,
+		Message: "the sitemap cannot be read: " + what,
+		Err:     errOtherFile,
+	}
 }
 
 // parseLines reads one URL per line. The format has no end marker, so other text or an unterminated last

@@ -22,7 +22,9 @@ const (
 )
 
 // loginPath matches the path of a typical login page.
-var loginPath = regexp.MustCompile(`(?i)[/_.-](log[_-]?[io]n|sign[_-]?(in|on)|sso|saml2?|o?auth2?|authorize|authenticate)(\.[a-z]+)?(/|;|$)`)
+var loginPath = regexp.MustCompile(
+	`(?i)[/_.-](log[_-]?[io]n|sign[_-]?(in|on)|sso|saml2?|o?auth2?|authorize|authenticate)(\.[a-z]+)?(/|;|$)`,
+)
 
 // loginTitle matches the title of a typical login page.
 var loginTitle = regexp.MustCompile(`(?i)^\s*(please )?(log|sign)[ -]?in( required)?\s*($|[|·–—-])`)
@@ -109,7 +111,8 @@ func scanHTML(data []byte) (page htmlPage) {
 		case isCanonicalLink(t):
 			page.canonical = cmp.Or(page.canonical, strings.TrimSpace(attribute(t, "href")))
 		case t.Type != html.TextToken:
-			page.loginForm = page.loginForm || t.DataAtom == atom.Input && strings.EqualFold(attribute(t, "type"), "password")
+			page.loginForm = page.loginForm ||
+				t.DataAtom == atom.Input && strings.EqualFold(attribute(t, "type"), "password")
 		case opened == atom.Title:
 			page.title = cmp.Or(page.title, t.Data)
 			page.loginForm = page.loginForm || loginTitle.MatchString(t.Data)
@@ -132,5 +135,7 @@ func isLoginRedirect(from, to *url.URL, page Summary) bool {
 	if strings.TrimSuffix(from.Path, "/") == strings.TrimSuffix(to.Path, "/") || loginPath.MatchString(from.Path) {
 		return false
 	}
-	return page.IsLogin() || page.Inspected && loginPath.MatchString(to.Path) && (page.loginForm || page.Text < maxLoginText || to.RawQuery != "")
+	return page.IsLogin() ||
+		page.Inspected && loginPath.MatchString(to.Path) &&
+			(page.loginForm || page.Text < maxLoginText || to.RawQuery != "")
 }

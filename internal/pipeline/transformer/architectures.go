@@ -92,7 +92,8 @@ func (b builder) buildModernBERT(n *encoder.Network, maxTokens int) {
 			tables[theta] = encoder.RotaryTable(maxTokens, b.Width/b.Heads, theta)
 		}
 		l := encoder.Layer{
-			Window: window, Rotary: tables[theta],
+			Window:   window,
+			Rotary:   tables[theta],
 			QKV:      b.qkv(at + "attn.Wqkv"),
 			Out:      b.linear(at+"attn.Wo", b.Width, b.Width),
 			FeedNorm: b.norm(at + "mlp_norm"),
@@ -130,5 +131,7 @@ func (b builder) linear(module string, inputs, outputs int) encoder.Dense {
 
 func (b builder) qkv(modules ...string) encoder.Dense {
 	factor := float32(1 / math.Sqrt(float64(b.Width/b.Heads)))
-	return b.dense(denseShape{inputs: b.Width, outputs: 3 * b.Width, stride: b.Width, queries: b.Width, queryFactor: factor}, modules...)
+	return b.dense(
+		denseShape{inputs: b.Width, outputs: 3 * b.Width, stride: b.Width, queries: b.Width, queryFactor: factor},
+		modules...)
 }

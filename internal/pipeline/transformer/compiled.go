@@ -89,7 +89,8 @@ func load(data []byte, o Options) (*Model, error) {
 		return nil, damaged(TokenizerFile, err)
 	}
 	if t.Size() > s.Config.Vocabulary {
-		return nil, damaged(TokenizerFile, fmt.Errorf("it has %d tokens, but the model has %d", t.Size(), s.Config.Vocabulary))
+		return nil, damaged(TokenizerFile, fmt.Errorf("it has %d tokens, but the model has %d",
+			t.Size(), s.Config.Vocabulary))
 	}
 	single := t.Encode("", 0)
 	if pair, _ := t.EncodePair("", "", 0); len(single) == 0 || max(len(single), len(pair)) >= minTokens {
@@ -204,8 +205,17 @@ func (l loader) words(_ string, tokens, width int) ([]byte, []float32) {
 
 func (l loader) dense(shape denseShape, _ ...string) encoder.Dense {
 	packed := gemm.Packed{Rows: shape.inputs, Cols: shape.outputs}
-	packed.Panels, packed.Grains = section.Read[byte](l.in, shape.inputs*shape.outputs), section.Read[float32](l.in, section.AnyLength)
-	d := encoder.Dense{Scale: section.Read[float32](l.in, shape.outputs), Bias: section.Read[float32](l.in, shape.outputs)}
+	packed.Panels, packed.Grains = section.Read[byte](
+		l.in,
+		shape.inputs*shape.outputs,
+	), section.Read[float32](
+		l.in,
+		section.AnyLength,
+	)
+	d := encoder.Dense{
+		Scale: section.Read[float32](l.in, shape.outputs),
+		Bias:  section.Read[float32](l.in, shape.outputs),
+	}
 	if l.in.Err == nil {
 		d.Matrix = l.kernel.Adopt(packed, shape.stride)
 	}

@@ -74,7 +74,13 @@ func New(info Info, t *tokenizer.Tokenizer, n *encoder.Network, parallel int) *M
 	if parallel < 1 {
 		parallel = runtime.GOMAXPROCS(0)
 	}
-	return &Model{info: info, tokenizer: t, network: n, queries: newPool(runtime.GOMAXPROCS(0)), passages: newPool(parallel)}
+	return &Model{
+		info:      info,
+		tokenizer: t,
+		network:   n,
+		queries:   newPool(runtime.GOMAXPROCS(0)),
+		passages:  newPool(parallel),
+	}
 }
 
 // Info describes the model.
@@ -96,7 +102,13 @@ func (m *Model) Close() error {
 
 // EmbedQuery returns the unit vector of a query, truncated to Info.QueryTokens.
 func (m *Model) EmbedQuery(ctx context.Context, text string) ([]float32, error) {
-	return m.embed(ctx, m.queries, m.info.QueryPrefix, text, min(cmp.Or(m.info.QueryTokens, MaxQueryTokens), m.info.MaxTokens))
+	return m.embed(
+		ctx,
+		m.queries,
+		m.info.QueryPrefix,
+		text,
+		min(cmp.Or(m.info.QueryTokens, MaxQueryTokens), m.info.MaxTokens),
+	)
 }
 
 // EmbedPassages returns a unit vector for each text, truncated to Info.MaxTokens. It embeds one

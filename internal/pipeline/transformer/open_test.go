@@ -65,7 +65,11 @@ func TestBadModelsGetClearErrors_N4(t *testing.T) {
 	} {
 		dir, compiled := transformertest.Write(t, "xlm-roberta", transformer.Embedder), t.TempDir()
 		edit(t, dir, c.file, c.change)
-		if _, err := transformer.Open(dir, transformer.Options{CompiledDir: compiled}); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
+		if _, err := transformer.Open(
+			dir,
+			transformer.Options{CompiledDir: compiled},
+		); !errors.Is(err, c.want) ||
+			!strings.Contains(err.Error(), c.says) {
 			t.Errorf("want %v and %q, got %v", c.want, c.says, err)
 		}
 		if left := must(os.ReadDir(compiled)); len(left) > 0 {
@@ -125,7 +129,10 @@ func TestTheFingerprintIsStable_I5(t *testing.T) {
 }
 
 func TestOneModelServesManyGoroutinesUntilItIsClosed_N4(t *testing.T) {
-	m := must(transformer.Open(transformertest.Write(t, "modernbert", transformer.Embedder), transformer.Options{CompiledDir: t.TempDir(), Parallel: 2}))
+	m := must(transformer.Open(transformertest.Write(t, "modernbert", transformer.Embedder), transformer.Options{
+		CompiledDir: t.TempDir(),
+		Parallel:    2,
+	}))
 	texts := []string{"rest", strings.Repeat("the river freezes in winter ", 20), ""}
 	want := must(m.EmbedPassages(t.Context(), texts))
 	if _, err := m.Score(t.Context(), "q", texts); !errors.Is(err, transformer.ErrWrongKind) {
@@ -165,9 +172,18 @@ func TestOneModelServesManyGoroutinesUntilItIsClosed_N4(t *testing.T) {
 func FuzzText(f *testing.F) {
 	var models []*transformer.Model
 	for _, architecture := range transformertest.Architectures() {
-		models = append(models, must(transformer.Open(transformertest.Write(f, architecture, transformer.CrossEncoder), transformer.Options{})))
+		models = append(
+			models,
+			must(
+				transformer.Open(
+					transformertest.Write(f, architecture, transformer.CrossEncoder),
+					transformer.Options{},
+				),
+			),
+		)
 	}
-	for _, seed := range []string{"", "\xff\xfe", "[MASK]  <mask>", strings.Repeat("a", 20_000), strings.Repeat(" ", 20_000)} {
+	for _, seed := range []string{"", "\xff\xfe", "[MASK]  <mask>", strings.Repeat("a", 20_000), strings.Repeat(" ",
+		20_000)} {
 		f.Add(seed, "e\u0301 "+seed)
 	}
 	f.Fuzz(func(t *testing.T, query, passage string) {

@@ -74,7 +74,8 @@ func compare(t *testing.T, m *transformer.Model, want reference, minCosine, maxD
 				t.Errorf("score of %.40q: got %v, want %v", texts[i], got, want.Scores[i])
 			}
 		}
-		t.Logf("largest difference %.3f, of logits from %.2f to %.2f", largest, slices.Min(want.Scores), slices.Max(want.Scores))
+		t.Logf("largest difference %.3f, of logits from %.2f to %.2f",
+			largest, slices.Min(want.Scores), slices.Max(want.Scores))
 		return
 	}
 	vectors := append(must(m.EmbedPassages(t.Context(), texts)), must(m.EmbedQuery(t.Context(), want.Query)))
@@ -97,9 +98,19 @@ func TestTinyModelsMatchTheReference_N4(t *testing.T) {
 		for _, kind := range []transformer.Kind{transformer.Embedder, transformer.CrossEncoder} {
 			name := architecture + "-" + string(kind)
 			t.Run(name, func(t *testing.T) {
-				dir, options := transformertest.Write(t, architecture, kind), transformer.Options{CompiledDir: t.TempDir()}
+				dir, options := transformertest.Write(
+					t,
+					architecture,
+					kind,
+				), transformer.Options{
+					CompiledDir: t.TempDir(),
+				}
 				want := readJSON[reference](t, "testdata/tiny/"+name+".json")
-				fast, exact := must(transformer.Open(dir, options)), must(transformer.Open(dir, options.WithKernel(gemm.Best().Exact())))
+				fast, exact := must(
+					transformer.Open(dir, options),
+				), must(
+					transformer.Open(dir, options.WithKernel(gemm.Best().Exact())),
+				)
 				defer fast.Close()
 				defer exact.Close()
 				if info := fast.Info(); info.Kind != kind || info.Architecture != architecture {
@@ -122,7 +133,10 @@ func publishedModels(t testing.TB) (models []hub.Model, references []reference) 
 		want := readJSON[reference](t, path)
 		m, err := cache.Find(want.Name)
 		if err != nil || m.Revision != want.Revision {
-			m = must(cache.Pull(t.Context(), want.Name, hub.PullOptions{Endpoint: os.Getenv("HF_ENDPOINT"), Revision: want.Revision}))
+			m = must(cache.Pull(t.Context(), want.Name, hub.PullOptions{
+				Endpoint: os.Getenv("HF_ENDPOINT"),
+				Revision: want.Revision,
+			}))
 		}
 		models, references = append(models, m), append(references, want)
 	}

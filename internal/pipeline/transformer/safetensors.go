@@ -76,7 +76,8 @@ func (s *safetensors) eachRow(name string, shape []int, do func(row []float32)) 
 	}
 	count, cols := elements(shape), shape[len(shape)-1]
 	if !slices.Equal(t.Shape, shape) || t.Offsets[1]-t.Offsets[0] != int64(count*width) {
-		return damaged(WeightsFile, fmt.Errorf("the tensor %s has the shape %v, but %s implies %v", name, t.Shape, ConfigFile, shape))
+		return damaged(WeightsFile, fmt.Errorf("the tensor %s has the shape %v, but %s implies %v",
+			name, t.Shape, ConfigFile, shape))
 	}
 	const rowsPerRead = 256
 	buffer, row := make([]byte, min(count, rowsPerRead*cols)*width), make([]float32, cols)

@@ -78,9 +78,19 @@ type rope struct {
 // defaultConfig has the values that Transformers assumes for missing fields.
 func defaultConfig() config {
 	return config{
-		Activation: "gelu", Epsilon: 1e-12, PositionType: "absolute", Types: 2, PadToken: 1,
-		ModernActivation: "gelu", ModernEpsilon: 1e-5, HeadActivation: "gelu", HeadPooling: "cls",
-		Window: 128, GlobalEvery: 3, GlobalTheta: 160_000, LocalTheta: new(10_000.0),
+		Activation:       "gelu",
+		Epsilon:          1e-12,
+		PositionType:     "absolute",
+		Types:            2,
+		PadToken:         1,
+		ModernActivation: "gelu",
+		ModernEpsilon:    1e-5,
+		HeadActivation:   "gelu",
+		HeadPooling:      "cls",
+		Window:           128,
+		GlobalEvery:      3,
+		GlobalTheta:      160_000,
+		LocalTheta:       new(10_000.0),
 	}
 }
 
@@ -121,18 +131,30 @@ func readSpec(dir string) (spec, error) {
 	err := readJSON(dir, ConfigFile, true, &c)
 	// The fields of other architectures may have other types.
 	if (err == nil || c.ModelType != "") && !slices.Contains([]string{bert, xlmRoberta, modernBERT}, c.ModelType) {
-		return spec{}, unsupported("its architecture is %q; Granary runs %s, %s and %s", c.ModelType, bert, xlmRoberta, modernBERT)
+		return spec{}, unsupported("its architecture is %q; Granary runs %s, %s and %s",
+			c.ModelType, bert, xlmRoberta, modernBERT)
 	}
 	if err := cmp.Or(err, c.checkSizes(), c.checkFeatures()); err != nil {
 		return spec{}, err
 	}
-	s := spec{Config: c, Info: Info{Kind: Embedder, Architecture: c.ModelType, Dims: c.Width, MaxTokens: min(MaxTokens, c.Positions-c.firstPosition())}}
-	if !slices.ContainsFunc(c.Architectures, func(a string) bool { return strings.HasSuffix(a, "ForSequenceClassification") }) {
+	s := spec{
+		Config: c,
+		Info: Info{
+			Kind:         Embedder,
+			Architecture: c.ModelType,
+			Dims:         c.Width,
+			MaxTokens:    min(MaxTokens, c.Positions-c.firstPosition()),
+		},
+	}
+	if !slices.ContainsFunc(c.Architectures, func(a string) bool {
+		return strings.HasSuffix(a, "ForSequenceClassification")
+	}) {
 		err := cmp.Or(s.readPooling(dir), s.readPrompts(dir))
 		return s, err
 	}
 	if len(c.Labels) != 1 {
-		return spec{}, unsupported("it is a classifier with %d labels; a cross-encoder has one", cmp.Or(len(c.Labels), 2))
+		return spec{}, unsupported("it is a classifier with %d labels; a cross-encoder has one",
+			cmp.Or(len(c.Labels), 2))
 	}
 	s.Kind, s.Dims, s.MeanPooling = CrossEncoder, 0, c.ModelType == modernBERT && c.HeadPooling == "mean"
 	return s, nil
@@ -147,10 +169,14 @@ func (c *config) checkSizes() error {
 	case min(c.Width, c.Inner, c.Layers, c.Heads, c.Vocabulary, c.Types, c.GlobalEvery, c.Window/2) < 1,
 		c.firstPosition() < 0, c.Positions-c.firstPosition() < minTokens, c.LayerTypes != nil && len(c.LayerTypes) != c.Layers:
 		return damaged(ConfigFile, errors.New("a size is missing or invalid"))
-	case max(c.Width, c.Inner, c.Heads, c.Types) > maxSize, c.Layers > maxLayers, max(c.Vocabulary, c.Positions) > maxRows:
+	case max(c.Width, c.Inner, c.Heads, c.Types) > maxSize,
+		c.Layers > maxLayers,
+		max(c.Vocabulary, c.Positions) > maxRows:
 		return unsupported("it is too large")
 	case c.Width%32 != 0, c.Inner%32 != 0, c.Width%(16*c.Heads) != 0:
-		return unsupported("hidden_size and intermediate_size must be multiples of 32, and the size of an attention head a multiple of 16")
+		return unsupported(
+			"hidden_size and intermediate_size must be multiples of 32, and the size of an attention head a multiple of 16",
+		)
 	}
 	return nil
 }
@@ -192,7 +218,8 @@ func (c *config) firstPosition() int {
 
 // attentionOf returns how far a ModernBERT layer attends, 0 for no limit, and its rotary base.
 func (c *config) attentionOf(layer int) (window int, theta float64) {
-	if c.LayerTypes == nil && layer%c.GlobalEvery == 0 || c.LayerTypes != nil && c.LayerTypes[layer] == "full_attention" {
+	if c.LayerTypes == nil && layer%c.GlobalEvery == 0 ||
+		c.LayerTypes != nil && c.LayerTypes[layer] == "full_attention" {
 		return 0, cmp.Or(c.Rope["full_attention"].Theta, c.GlobalTheta)
 	}
 	return c.Window / 2, cmp.Or(c.Rope["sliding_attention"].Theta, *cmp.Or(c.LocalTheta, &c.GlobalTheta))
@@ -211,7 +238,8 @@ func (s *spec) readPooling(dir string) error {
 		case kind == ".Pooling" && m.Path == path.Dir(poolingFile):
 			declared = true
 		case kind != ".Normalize" && (kind != ".Transformer" || m.Path != ""):
-			return unsupported("it has the module %s in the folder %q; Granary runs Transformer, Pooling and Normalize", m.Type, m.Path)
+			return unsupported("it has the module %s in the folder %q; Granary runs Transformer, Pooling and Normalize",
+				m.Type, m.Path)
 		}
 	}
 	var pooling map[string]any

@@ -53,7 +53,8 @@ func unicodePath(f *zip.File) string {
 	const tag, header, prefix = 0x7075, 4, 5 // the prefix is a version and the checksum of the name
 	for extra := f.Extra; len(extra) >= header; {
 		end := min(header+int(binary.LittleEndian.Uint16(extra[2:])), len(extra))
-		if data := extra[header:end]; binary.LittleEndian.Uint16(extra) == tag && len(data) > prefix && utf8.Valid(data[prefix:]) &&
+		if data := extra[header:end]; binary.LittleEndian.Uint16(extra) == tag && len(data) > prefix &&
+			utf8.Valid(data[prefix:]) &&
 			binary.LittleEndian.Uint32(data[1:]) == crc32.ChecksumIEEE([]byte(f.Name)) {
 			return string(data[prefix:])
 		}

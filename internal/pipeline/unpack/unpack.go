@@ -114,7 +114,10 @@ func failf(reason, format string, args ...any) error {
 }
 
 func tooLarge(format string, args ...any) error {
-	return failf("ARCHIVE_TOO_LARGE", format+"; split it into smaller archives, or extract it and add the folder", args...)
+	return failf(
+		"ARCHIVE_TOO_LARGE",
+		format+"; split it into smaller archives, or extract it and add the folder",
+		args...)
 }
 
 func damaged(path string, cause error) error {
@@ -122,8 +125,12 @@ func damaged(path string, cause error) error {
 	if path != "" {
 		where = fmt.Sprintf(" at %.200q", strings.TrimSuffix(path, "/"))
 	}
-	return &pipeline.Error{Stage: "parse", Reason: "MALFORMED", Err: cause,
-		Message: "the archive is truncated or damaged" + where + "; download or create it again"}
+	return &pipeline.Error{
+		Stage:   "parse",
+		Reason:  "MALFORMED",
+		Err:     cause,
+		Message: "the archive is truncated or damaged" + where + "; download or create it again",
+	}
 }
 
 // skipList groups the files that are left out by cause.

@@ -88,14 +88,21 @@ func list(t testing.TB, name, data string) (string, int, error) {
 			t.Errorf("%d temporary files are left", open)
 		}
 	}()
-	a, err := unpack.Open(context.Background(), unpack.Source{Name: name, Data: strings.NewReader(data), Size: int64(len(data)), Limits: limits,
-		NewScratch: func() (unpack.Scratch, error) { open++; return &scratch{open: &open}, nil }})
+	a, err := unpack.Open(context.Background(), unpack.Source{
+		Name:       name,
+		Data:       strings.NewReader(data),
+		Size:       int64(len(data)),
+		Limits:     limits,
+		NewScratch: func() (unpack.Scratch, error) { open++; return &scratch{open: &open}, nil },
+	})
 	if err != nil {
 		return "", 0, err
 	}
 	var out strings.Builder
 	err = a.Each(context.Background(), func(m unpack.Member) error {
-		if !utf8.ValidString(m.Path) || strings.ContainsFunc(m.Path, unicode.IsControl) || strings.Contains("/"+m.Path+"/", "/../") || m.Path[0] == '/' {
+		if !utf8.ValidString(m.Path) || strings.ContainsFunc(m.Path, unicode.IsControl) ||
+			strings.Contains("/"+m.Path+"/", "/../") ||
+			m.Path[0] == '/' {
 			t.Errorf("unsafe path %q", m.Path)
 		}
 		body, err := io.ReadAll(m.Body)
@@ -122,7 +129,8 @@ func TestEachFileOfAnArchiveIsAMember_K4(t *testing.T) {
 		{"slack.zip", zipOf("mill/2024-03-01.json", `[{"user":"U1","text":"ask <@U2>"}]`,
 			"users.json", `[{"id":"U1","team_id":"T","name":"miller"},{"id":"U2","team_id":"T","profile":{"real_name":"Night Shift"}}]`),
 			`mill/2024-03-01.json=[{"text":"ask \u003c@U2|Night Shift\u003e","user":"U1","user_profile":{"real_name":"miller"}}]`},
-		{"bot.zip", zipOf("users.json", `[{"id":"U1","team_id":"T","name":"miller"}]`, "a/2024-03-01.json", `[{"blocks":[{"text":"<@U1>"}, {"user_id": "U1"}]}]`),
+		{"bot.zip", zipOf("users.json", `[{"id":"U1","team_id":"T","name":"miller"}]`, "a/2024-03-01.json",
+			`[{"blocks":[{"text":"<@U1>"}, {"user_id": "U1"}]}]`),
 			`a/2024-03-01.json=[{"blocks":[{"text":"\u003c@U1|miller\u003e"},{"user_id":"U1","user_name":"miller"}]}]`},
 		{"other.zip", zipOf("users.json", `[{"id":"7","name":"miller"}]`), `users.json=[{"id":"7","name":"miller"}]`},
 	} {
@@ -134,9 +142,15 @@ func TestEachFileOfAnArchiveIsAMember_K4(t *testing.T) {
 
 func TestZIPNamesAreReadInTheirCodePage_K4(t *testing.T) {
 	for name, codePage := range map[string]encoding.Encoding{
-		"製粉/価格表.txt": japanese.ShiftJIS, "会议记录.txt": simplifiedchinese.GBK, "會議記錄.txt": traditionalchinese.Big5, "회의록.txt": korean.EUCKR,
-		"Договор.txt": charmap.CodePage866, "Zażółć/Umowa sprzedaży.txt": charmap.CodePage852, "Übersicht Größen.txt": charmap.CodePage437,
-		"Relatório de produção.txt": charmap.CodePage850, "Résumé.txt": charmap.CodePage437,
+		"製粉/価格表.txt":                 japanese.ShiftJIS,
+		"会议记录.txt":                   simplifiedchinese.GBK,
+		"會議記錄.txt":                   traditionalchinese.Big5,
+		"회의록.txt":                    korean.EUCKR,
+		"Договор.txt":                charmap.CodePage866,
+		"Zażółć/Umowa sprzedaży.txt": charmap.CodePage852,
+		"Übersicht Größen.txt":       charmap.CodePage437,
+		"Relatório de produção.txt":  charmap.CodePage850,
+		"Résumé.txt":                 charmap.CodePage437,
 	} {
 		raw, _ := codePage.NewEncoder().String(name)
 		if got, _, err := list(t, "a.zip", zipOf(raw, "A")); err != nil || got != name+"=A" {
@@ -150,15 +164,26 @@ func TestADecodedNameLeavesThePathOfAMember_M1(t *testing.T) {
 	const raw, name = "\x91\x92.txt", "Τιμές.txt"
 	var b strings.Builder
 	w := zip.NewWriter(&b)
-	extra := binary.LittleEndian.AppendUint32([]byte{0x75, 0x70, byte(5 + len(name)), 0, 1}, crc32.ChecksumIEEE([]byte(raw)))
+	extra := binary.LittleEndian.AppendUint32(
+		[]byte{0x75, 0x70, byte(5 + len(name)), 0, 1},
+		crc32.ChecksumIEEE([]byte(raw)),
+	)
 	w.CreateHeader(&zip.FileHeader{Name: raw, Extra: append(extra, name...)})
 	w.Close()
-	a, err := unpack.Open(t.Context(), unpack.Source{Data: strings.NewReader(b.String()), Size: int64(b.Len()), Limits: limits})
+	a, err := unpack.Open(t.Context(), unpack.Source{
+		Data:   strings.NewReader(b.String()),
+		Size:   int64(b.Len()),
+		Limits: limits,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got unpack.Member
-	if err := a.Each(t.Context(), func(m unpack.Member) error { got = m; return nil }); err != nil || got.Path != "æÆ.txt" || got.Name != name {
+	if err := a.Each(
+		t.Context(),
+		func(m unpack.Member) error { got = m; return nil },
+	); err != nil || got.Path != "æÆ.txt" ||
+		got.Name != name {
 		t.Errorf("path %q, name %q, %v", got.Path, got.Name, err)
 	}
 }
@@ -184,11 +209,21 @@ func TestAnArchivePastALimitGivesNoMember_C4(t *testing.T) {
 
 func FuzzArchive(f *testing.F) {
 	f.Add(zipOf("a.zip", zipOf("b.txt", "B")))
-	f.Add(tarOf("users.json", `[{"id":"U1","team_id":"T","name":"n"}]`, "2024-03-01.json", `[null,{"user":"U1","text":"<@U1>"}]`))
+	f.Add(
+		tarOf(
+			"users.json",
+			`[{"id":"U1","team_id":"T","name":"n"}]`,
+			"2024-03-01.json",
+			`[null,{"user":"U1","text":"<@U1>"}]`,
+		),
+	)
 	f.Add(gzipOf(tarOf("a.gz", gzipOf("A"))))
 	f.Fuzz(func(t *testing.T, data string) {
 		out, members, err := list(t, "a.gz", data)
-		if _, clear := errors.AsType[*pipeline.Error](err); err != nil && !clear || members > limits.Files || len(out) > 1<<20 {
+		if _, clear := errors.AsType[*pipeline.Error](
+			err,
+		); err != nil && !clear || members > limits.Files ||
+			len(out) > 1<<20 {
 			t.Errorf("%d members, %d bytes, %v", members, len(out), err)
 		}
 	})

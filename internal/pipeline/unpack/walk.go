@@ -45,8 +45,13 @@ type walker struct {
 }
 
 func newWalker(ctx context.Context, s Source, visit func(Member) error) *walker {
-	return &walker{ctx: ctx, source: s, visit: visit, seen: map[string]bool{},
-		maxBytes: min(s.Limits.TotalBytes, max(ratioFrom, s.Limits.Ratio*s.Size))}
+	return &walker{
+		ctx:      ctx,
+		source:   s,
+		visit:    visit,
+		seen:     map[string]bool{},
+		maxBytes: min(s.Limits.TotalBytes, max(ratioFrom, s.Limits.Ratio*s.Size)),
+	}
 }
 
 // level is an archive that is being read.
@@ -97,7 +102,11 @@ func (w *walker) archive(l level) error {
 // compressed reads a compressed tar archive, or a single compressed file.
 func (w *walker) compressed(l level, stream io.Reader) error {
 	r := bufio.NewReader(&meter{w: w, r: stream, path: l.prefix, count: &w.decompressed})
-	if head, _ := r.Peek(pipeline.ArchiveSniffBytes); pipeline.ArchiveType(head) == pipeline.TypeTar { // a later read repeats the error
+	if head, _ := r.Peek(
+		pipeline.ArchiveSniffBytes,
+	); pipeline.ArchiveType(
+		head,
+	) == pipeline.TypeTar { // a later read repeats the error
 		if err := w.tar(l, r); err != nil {
 			return err
 		}
@@ -109,7 +118,12 @@ func (w *walker) compressed(l level, stream io.Reader) error {
 		name = strings.TrimSuffix(name, path.Ext(name))
 	}
 	return w.spool(r, func(data *io.SectionReader) error {
-		return w.entry(l, plainName(cmp.Or(strings.Trim(name, "."), "content")), data.Size(), func() (io.ReadCloser, error) { return io.NopCloser(data), nil })
+		return w.entry(
+			l,
+			plainName(cmp.Or(strings.Trim(name, "."), "content")),
+			data.Size(),
+			func() (io.ReadCloser, error) { return io.NopCloser(data), nil },
+		)
 	})
 }
 
@@ -173,7 +187,8 @@ func (w *walker) tooManyFiles() error {
 }
 
 func (w *walker) tooManyBytes() error {
-	return tooLarge("the archive expands to more than %d MiB, or to more than %d times its size", w.source.Limits.TotalBytes>>20, w.source.Limits.Ratio)
+	return tooLarge("the archive expands to more than %d MiB, or to more than %d times its size",
+		w.source.Limits.TotalBytes>>20, w.source.Limits.Ratio)
 }
 
 // skip counts a file that is left out. An empty cause leaves it out silently.
@@ -208,7 +223,9 @@ func (w *walker) entry(l level, entry entryName, size int64, open func() (io.Rea
 	case w.seen[key]:
 		return w.skip("same path as an earlier file", full)
 	case nested && l.depth >= limits.Depth:
-		return failf("TOO_DEEP", "archives are nested more than %d levels deep at %.200q; extract the inner ones and add them separately", limits.Depth, full)
+		return failf("TOO_DEEP",
+			"archives are nested more than %d levels deep at %.200q; extract the inner ones and add them separately",
+			limits.Depth, full)
 	case size > w.maxBytes-w.declared:
 		return w.tooManyBytes()
 	}

@@ -64,8 +64,19 @@ func Fail(status int, code string) Hook {
 func Client(t testing.TB, endpoint, prefix string) *s3.Client {
 	t.Helper()
 	breakers := breaker.New(breaker.Config{Settings: map[string]breaker.Settings{breaker.Bucket: {Failures: 1 << 20}}})
-	c, err := s3.New(s3.Config{Endpoint: endpoint, Bucket: Bucket, Prefix: prefix, PartSize: 1 << 20, Breaker: breakers.For(breaker.Bucket, "test"),
-		Credentials: func() s3.Credentials { return s3.Credentials{AccessKeyID: "test-key", SecretAccessKey: "secret"} }})
+	c, err := s3.New(s3.Config{
+		Endpoint: endpoint,
+		Bucket:   Bucket,
+		Prefix:   prefix,
+		PartSize: 1 << 20,
+		Breaker:  breakers.For(breaker.Bucket, "test"),
+		Credentials: func() s3.Credentials {
+			return s3.Credentials{
+				AccessKeyID:     "test-key",
+				SecretAccessKey: "secret",
+			}
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,32 @@ import (
 )
 
 // letterFolder replaces letters that Unicode does not decompose with their usual ASCII spelling.
-var letterFolder = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ð", "d", "þ", "th",
-	"ħ", "h", "ŧ", "t", "ı", "i", "ŋ", "n")
+var letterFolder = strings.NewReplacer(
+	"ß",
+	"ss",
+	"æ",
+	"ae",
+	"œ",
+	"oe",
+	"ø",
+	"o",
+	"ł",
+	"l",
+	"đ",
+	"d",
+	"ð",
+	"d",
+	"þ",
+	"th",
+	"ħ",
+	"h",
+	"ŧ",
+	"t",
+	"ı",
+	"i",
+	"ŋ",
+	"n",
+)
 
 // umlautExpander replaces umlauts and đ with their two-letter ASCII spelling.
 var umlautExpander = strings.NewReplacer("ä", "ae", "ö", "oe", "ü", "ue", "ø", "oe", "å", "aa", "đ", "dj")

@@ -222,7 +222,12 @@ func (t *Tokenizer) emitCompound(text string) {
 
 func (t *Tokenizer) emitPart(text string, p part) {
 	if !p.filtered {
-		t.emitSpan(text, p.start, p.end, Token{Stem: !p.digits, Counted: true, part: len(t.parts) > 1, Acronym: isAcronym(text[p.start:p.end])})
+		t.emitSpan(text, p.start, p.end, Token{
+			Stem:    !p.digits,
+			Counted: true,
+			part:    len(t.parts) > 1,
+			Acronym: isAcronym(text[p.start:p.end]),
+		})
 	}
 }
 
@@ -251,7 +256,8 @@ func (t *Tokenizer) emitJoined(text string, from, to int, written bool) {
 			}
 			t.buf = append(t.buf, mark)
 		}
-		if i == 0 && p.end-p.start > 1 && text[p.start]|0x20 == 'v' && isDigit(text[p.start+1]) && t.hasDigitSeparator(text, 1) {
+		if i == 0 && p.end-p.start > 1 && text[p.start]|0x20 == 'v' && isDigit(text[p.start+1]) &&
+			t.hasDigitSeparator(text, 1) {
 			p.start++ // v1.2.3 is version 1.2.3
 		}
 		t.buf = Normalize(t.buf, text[p.start:p.end])
@@ -273,7 +279,11 @@ func (t *Tokenizer) emitWithSigns(text string, end int) int {
 		to++
 	}
 	if to < len(text) {
-		if follow, _ := decode(text, to); classOf(follow) == classWord || text[end] == '#' && classOf(follow) != classBreak {
+		if follow, _ := decode(
+			text,
+			to,
+		); classOf(follow) == classWord ||
+			text[end] == '#' && classOf(follow) != classBreak {
 			return end
 		}
 	}

@@ -102,7 +102,8 @@ func IsSlip(typed, word string) bool {
 	case len(a) == 1 && len(b) == 0 && head > 0 && tail >= 2 && (whole[head+2] == a[0] || head > 1 && whole[head-2] == a[0]):
 		return true
 	case len(differing) == 1:
-		return differing[0] == before || tail >= 2 && (letters >= longWord && head > 0 || letters > shortWord && head == 1)
+		return differing[0] == before ||
+			tail >= 2 && (letters >= longWord && head > 0 || letters > shortWord && head == 1)
 	}
 	return len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
 }

@@ -47,7 +47,11 @@ func (s *Stemmer) Terms(word string, stem bool) []string {
 		return []string{s.Root(word, stem)}
 	}
 	out := []string{s.ExactTerm(word, stem)}
-	spellings := []string{StripAccents(s.Root(word, stem)), s.Root(bare, stem), s.Root(StripAccents(expandUmlauts(word, s.Language)), stem)}
+	spellings := []string{
+		StripAccents(s.Root(word, stem)),
+		s.Root(bare, stem),
+		s.Root(StripAccents(expandUmlauts(word, s.Language)), stem),
+	}
 	if strings.Contains(word, "æ") { // also typed as a, or as the Swedish ä
 		spellings = append(spellings, s.Root(StripAccents(strings.ReplaceAll(word, "æ", "a")), stem))
 	}

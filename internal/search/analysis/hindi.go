@@ -6,8 +6,39 @@ import (
 )
 
 // hindiEndings are the endings of Hindi nouns and adjectives by number, gender and case, longest first.
-var hindiEndings = [...]string{"ियों", "ियाँ", "ियां", "इयों", "इयाँ", "इयां", "ाओं", "ाएँ", "ाएं", "ायें", "ुओं", "ुएँ", "ुएं", "यों",
-	"ओं", "एँ", "एं", "ों", "ें", "ाँ", "ां", "या", "ये", "ा", "े", "ी", "ि", "ु", "ू", "ई", "ए"}
+var hindiEndings = [...]string{
+	"ियों",
+	"ियाँ",
+	"ियां",
+	"इयों",
+	"इयाँ",
+	"इयां",
+	"ाओं",
+	"ाएँ",
+	"ाएं",
+	"ायें",
+	"ुओं",
+	"ुएँ",
+	"ुएं",
+	"यों",
+	"ओं",
+	"एँ",
+	"एं",
+	"ों",
+	"ें",
+	"ाँ",
+	"ां",
+	"या",
+	"ये",
+	"ा",
+	"े",
+	"ी",
+	"ि",
+	"ु",
+	"ू",
+	"ई",
+	"ए",
+}
 
 // hindiStems returns the word and what remains of it without each ending that it has.
 func hindiStems(word string) []string {

@@ -13,13 +13,15 @@ var indicSequences = newReplacer(
 		"ਅਾ ਆ  ਅੈ ਐ  ਅੌ ਔ  ੲਿ ਇ  ੲੀ ਈ  ੲੇ ਏ  ੳੁ ਉ  ੳੂ ਊ  ੳੋ ਓ " + // Gurmukhi
 		"અાે ઓ  અાૈ ઔ  અા આ  અૅ ઍ  અે એ  અૈ ઐ  અૉ ઑ  અો ઓ  અૌ ઔ  આે ઓ  આૈ ઔ  ાૅ ૉ  ાે ો  ાૈ ૌ " + // Gujarati
 		"ଅା ଆ  ଏୗ ଐ  ଓୗ ଔ  உௗ ஊ  ఒౕ ఓ  ఒౌ ఔ  ెౕ ే  ಒೌ ಔ " + // Odia, Tamil, Telugu, Kannada
-		"ഇൗ ഈ  ഉൗ ഊ  എെ ഐ  ഒാ ഓ  ഒൗ ഔ  െെ ൈ  ൺ ണ്  ൻ ന്  ർ ര്  ൽ ല്  ൾ ള്") // Malayalam
+		"ഇൗ ഈ  ഉൗ ഊ  എെ ഐ  ഒാ ഓ  ഒൗ ഔ  െെ ൈ  ൺ ണ്  ൻ ന്  ർ ര്  ൽ ല്  ൾ ള്",
+) // Malayalam
 
 // indicLetters unifies the letters that writers confuse: long and short vowels, those of loanwords, and nasals.
 var indicLetters = newReplacer(
 	"आ अ  ॲ अ  ई इ  ऊ उ  ॠ ऋ  ऐ ए  ऍ ए  ऎ ए  औ ओ  ऑ ओ  ऒ ओ  ी ि  ू ु  ॄ ृ  ै े  ॅ े  ॆ े  ौ ो  ॉ ो  ॊ ो  ँ ं " + // Devanagari
 		"ী ি  ূ ু  ঙ ং  ণ ন  শ স  ষ স " + // Bengali
-		"ఆ అ  ఈ ఇ  ఊ ఉ  ఐ ఏ  ఔ ఓ  ీ ి  ూ ు  ే ె  ో ొ  ఁ ం") // Telugu
+		"ఆ అ  ఈ ఇ  ఊ ఉ  ఐ ఏ  ఔ ఓ  ీ ి  ూ ు  ే ె  ో ొ  ఁ ం",
+) // Telugu
 
 // optionalIndicSigns are the nuktas, the Devanagari virama, the Bengali candrabindu and the Telugu visarga.
 const optionalIndicSigns = "\u093C\u09BC\u0A3C\u0B3C\u094D\u0981\u0C03"

@@ -73,7 +73,8 @@ func (t *Tokenizer) emitPieces(text string, start, middle, end int) {
 	if letters > 1 {
 		t.emitPiece(text, start, middle, kind)
 	}
-	if kind == DerivedPiece || letters > 1 && end-middle > 1 || end-middle > 2 { // the digits of EC2 or A10 mean nothing alone
+	if kind == DerivedPiece || letters > 1 && end-middle > 1 ||
+		end-middle > 2 { // the digits of EC2 or A10 mean nothing alone
 		t.emitPiece(text, middle, end, DerivedPiece)
 	}
 }
@@ -86,7 +87,14 @@ func (t *Tokenizer) emitPiece(text string, start, end int, kind Derivation) {
 	emit := t.Emit
 	t.piece.Emit = func(p Token) {
 		if !p.Name {
-			emit(Token{Text: p.Text, Start: start + p.Start, End: start + p.End, Stem: p.Stem, part: p.part, derived: kind})
+			emit(Token{
+				Text:    p.Text,
+				Start:   start + p.Start,
+				End:     start + p.End,
+				Stem:    p.Stem,
+				part:    p.part,
+				derived: kind,
+			})
 		}
 	}
 	t.piece.scanWord(text[start:end], 0)

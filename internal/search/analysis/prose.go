@@ -24,7 +24,8 @@ func PlainWords(text string) (words []Range) {
 		}
 		field := strings.TrimRight(text[at:end], ".:")
 		isQuoted := slices.ContainsFunc(quoted, func(q Range) bool { return q.Start < end && at < q.End })
-		if len(field) >= MinTypoLetters-1 && !inBackticks && !isQuoted && !strings.HasPrefix(text[end:], "(") && isProse(field) {
+		if len(field) >= MinTypoLetters-1 && !inBackticks && !isQuoted && !strings.HasPrefix(text[end:], "(") &&
+			isProse(field) {
 			words = appendPlainWords(words, field, at)
 		}
 		inBackticks = inBackticks != (strings.Count(field, "`")%2 == 1)

@@ -80,7 +80,12 @@ func AnalyzeAll(text string, languages []string) []QueryTerm {
 
 func readQuery(text string, languages []string, all bool) *queryReader {
 	text = norm.NFC.String(Truncate(text))
-	q := &queryReader{all: all, seen: make(map[string]int), words: make([]QueryTerm, 0, 10), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
+	q := &queryReader{
+		all:   all,
+		seen:  make(map[string]int),
+		words: make([]QueryTerm, 0, 10),
+		names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4),
+	}
 	q.stemmers, q.text = StemmersOf(languages), text
 	t := Tokenizer{Emit: q.addToken}
 	t.Run(text)
@@ -165,11 +170,21 @@ func (q *queryReader) addDerived(t Token) {
 	if q.all || t.derived == DerivedPrefix {
 		return
 	}
-	if n := len(q.words); t.derived == DerivedPiece && n > 0 && q.words[n-1].Word == q.last.Word && q.last.Code && q.lastStart <= t.Start {
+	if n := len(
+		q.words,
+	); t.derived == DerivedPiece && n > 0 && q.words[n-1].Word == q.last.Word && q.last.Code &&
+		q.lastStart <= t.Start {
 		q.words[n-1].Whole = true // the pieces stand in for a code that the index lacks
 	}
 	if joined := t.derived == DerivedJoined; q.seen[string(t.Text)] == 0 && !IsStopWord(string(t.Text)) {
-		q.addWord(QueryTerm{Word: string(t.Text), Stem: t.Stem, Part: t.part, Whole: joined, Joint: joined, Derived: t.derived})
+		q.addWord(QueryTerm{
+			Word:    string(t.Text),
+			Stem:    t.Stem,
+			Part:    t.part,
+			Whole:   joined,
+			Joint:   joined,
+			Derived: t.derived,
+		})
 	}
 }
 
@@ -210,7 +225,11 @@ func isCode(word []byte, whole bool) bool {
 // keepFinalLetter treats a single letter at the end of a query as a name, since it cannot be an article.
 func (q *queryReader) keepFinalLetter() {
 	if w := q.last.Word; len(w) == 1 && IsStopWord(w) && len(q.words) > 0 {
-		q.words = append(q.words, QueryTerm{Word: strings.ToUpper(w), Forms: []Form{{Term: string(markName) + w, Share: 1}}, Whole: true})
+		q.words = append(q.words, QueryTerm{
+			Word:  strings.ToUpper(w),
+			Forms: []Form{{Term: string(markName) + w, Share: 1}},
+			Whole: true,
+		})
 	}
 }
 

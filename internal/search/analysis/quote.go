@@ -71,7 +71,10 @@ func isWord(r rune) bool {
 
 // HasWords reports whether text has a token.
 func HasWords(text string) bool {
-	return strings.ContainsFunc(text, func(r rune) bool { class := classOf(r); return class != classBreak && class != classSkip })
+	return strings.ContainsFunc(text, func(r rune) bool {
+		class := classOf(r)
+		return class != classBreak && class != classSkip
+	})
 }
 
 // PhraseText is a text normalised for phrase matching: lower case, without accents, and without

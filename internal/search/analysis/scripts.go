@@ -39,7 +39,8 @@ func foldLetter(r rune) rune {
 // HasVariants reports whether the terms of an earlier release have characters that are now analyzed differently.
 func HasVariants(text []byte) bool {
 	return bytes.ContainsFunc(text, func(r rune) bool {
-		return r == 'æ' || r == 'đ' || r >= firstVariant && (isIndic(r) || foldLetter(r) != r || strings.ContainsRune("ۀۂۓ\u3099\u309A", r))
+		return r == 'æ' || r == 'đ' ||
+			r >= firstVariant && (isIndic(r) || foldLetter(r) != r || strings.ContainsRune("ۀۂۓ\u3099\u309A", r))
 	})
 }
 

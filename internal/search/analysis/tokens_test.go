@@ -11,8 +11,10 @@ import (
 // Else a word that a search found would not be marked.
 func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
 	testsize.Large(t)
-	pieces := strings.Fields(`a b c d e g h i k l n o qu s t u y ä é ñ ß ø ı ğ ã sk ing ied ies ed ly bility ational ization ness ously
-		aux eaux ement heden en ung ción mente ları ban ssa 't 7 а е ё и й ост ая ться ейш`)
+	pieces := strings.Fields(
+		`a b c d e g h i k l n o qu s t u y ä é ñ ß ø ı ğ ã sk ing ied ies ed ly bility ational ization ness ously
+		aux eaux ement heden en ung ción mente ları ban ssa 't 7 а е ё и й ост ая ться ейш`,
+	)
 	r := rand.New(rand.NewPCG(3, 1))
 	for code := range 26 * 26 {
 		language, rounds := string([]byte{'a' + byte(code/26), 'a' + byte(code%26)}), 3000
@@ -24,7 +26,8 @@ func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
 			for _, term := range st.Terms(string(word.Text), word.Stem) {
 				s := NewPrefixFilter(language)
 				s.Add(term)
-				if !s.Passes(word.Text) || word.Text[0]-'a' < 26 && IsASCII(string(word.Text)) && !s.mayBegin(string(word.Text)+" and more") {
+				if !s.Passes(word.Text) ||
+					word.Text[0]-'a' < 26 && IsASCII(string(word.Text)) && !s.mayBegin(string(word.Text)+" and more") {
 					t.Fatalf("%s: %q has the term %q, and does not pass", language, word.Text, term)
 				}
 			}
@@ -68,8 +71,17 @@ func TestEditDistanceCountsASwapAsOneAndIgnoresAccents_K3(t *testing.T) {
 }
 
 func TestOnlyATypoThatSeldomGivesAWordIsASlip_K3(t *testing.T) {
-	for pair, want := range map[string]bool{"boosk books": true, "subuject subject": true, "cildren children": true, "pasword password": true,
-		"vrus virus": false, "cuñado cuando": false, "contact contract": false, "absorption adsorption": false, "caress cares": false} {
+	for pair, want := range map[string]bool{
+		"boosk books":           true,
+		"subuject subject":      true,
+		"cildren children":      true,
+		"pasword password":      true,
+		"vrus virus":            false,
+		"cuñado cuando":         false,
+		"contact contract":      false,
+		"absorption adsorption": false,
+		"caress cares":          false,
+	} {
 		if typed, word, _ := strings.Cut(pair, " "); IsSlip(typed, word) != want {
 			t.Errorf("%s: want %v", pair, want)
 		}

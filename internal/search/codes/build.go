@@ -54,7 +54,9 @@ func Build(rows Rows, stop func() bool) *Set {
 		return nil
 	}
 	w := newWriter(form, c)
-	if !rows.each(stop, func(i int, row []int8) { w.write(i, int(cluster[i]), rotate(w.rotation, row, rows.Scales[i])) }) {
+	if !rows.each(stop, func(i int, row []int8) {
+		w.write(i, int(cluster[i]), rotate(w.rotation, row, rows.Scales[i]))
+	}) {
 		return nil
 	}
 	for i, squares := range w.squares {
@@ -74,8 +76,13 @@ type writer struct {
 
 // newWriter lays out the clusters. All rows must have been added to c.
 func newWriter(form shape, c *centres) *writer {
-	w := &writer{set: form.newSet(), rotation: newRotation(form.width), centres: make([]float32, 0, len(c.values)),
-		written: make([]int, form.clusters), squares: make([]float32, form.clusters)}
+	w := &writer{
+		set:      form.newSet(),
+		rotation: newRotation(form.width),
+		centres:  make([]float32, 0, len(c.values)),
+		written:  make([]int, form.clusters),
+		squares:  make([]float32, form.clusters),
+	}
 	for i, count := range c.counts {
 		w.set.starts.put(i+1, w.set.starts.at(i)+uint32(count))
 	}

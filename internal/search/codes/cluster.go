@@ -34,8 +34,16 @@ type centres struct {
 }
 
 func newCentres(n, width int) *centres {
-	return &centres{width: width, values: make([]int8, n*width), scales: make([]float32, n), inverse: make([]float32, n),
-		sums: make([]float32, n*width), counts: make([]int, n), query: make([]int16, width), dots: make([]int32, n)}
+	return &centres{
+		width:   width,
+		values:  make([]int8, n*width),
+		scales:  make([]float32, n),
+		inverse: make([]float32, n),
+		sums:    make([]float32, n*width),
+		counts:  make([]int, n),
+		query:   make([]int16, width),
+		dots:    make([]int32, n),
+	}
 }
 
 func (c *centres) rows(from, to int) []int8 { return c.values[from*c.width : to*c.width] }
@@ -111,7 +119,9 @@ func (c *centres) group() {
 		return
 	}
 	c.members = make([][]int, int(math.Sqrt(float64(groupsTried*n))))
-	c.groups = train(Rows{Width: c.width, Scales: c.inverse, Read: c.rows}, len(c.members), func() bool { return false })
+	c.groups = train(Rows{Width: c.width, Scales: c.inverse, Read: c.rows}, len(c.members), func() bool {
+		return false
+	})
 	for i := range n {
 		g := c.groups.nearest(c.rows(i, i+1))
 		c.members[g] = append(c.members[g], i)

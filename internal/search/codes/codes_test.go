@@ -26,7 +26,11 @@ func drawn(n, width, topics int) Rows {
 		}
 		values[i] = topic[i%width] + draw()
 	}
-	return Rows{Width: width, Scales: slices.Repeat([]float32{1.0 / 512}, n), Read: func(from, to int) []int8 { return values[from*width : to*width] }}
+	return Rows{
+		Width:  width,
+		Scales: slices.Repeat([]float32{1.0 / 512}, n),
+		Read:   func(from, to int) []int8 { return values[from*width : to*width] },
+	}
 }
 
 func queryOf(rows Rows, i int) *Query {
@@ -102,7 +106,8 @@ func TestP4_CodesAndAnswersAreTheSameOnEveryProcessor(t *testing.T) {
 	rows := drawn(2000, 160, 10)
 	set := Build(rows, never)
 	answer := fmt.Append(nil, shortlist(t, queryOf(rows, 3), set, 300).Candidates)
-	if got := fmt.Sprintf("%08x %08x", crc32.ChecksumIEEE(set.Bytes()), crc32.ChecksumIEEE(answer)); got != "01385635 c911ba4b" {
+	if got := fmt.Sprintf("%08x %08x",
+		crc32.ChecksumIEEE(set.Bytes()), crc32.ChecksumIEEE(answer)); got != "01385635 c911ba4b" {
 		t.Errorf("%s has the sums %s", simd.Name(), got)
 	}
 }

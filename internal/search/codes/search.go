@@ -47,7 +47,13 @@ type Shortlist struct {
 // Search returns the n > 0 allowed rows with the highest estimates in the clusters that it visits.
 // It returns fewer only after visiting all clusters. The only error is that of ctx.
 func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, error) {
-	s := search{query: q, parts: parts, best: make(heap, 0, n), seen: make([]Candidate, 0, 4*n), floor: float32(math.Inf(-1))}
+	s := search{
+		query: q,
+		parts: parts,
+		best:  make(heap, 0, n),
+		seen:  make([]Candidate, 0, 4*n),
+		floor: float32(math.Inf(-1)),
+	}
 	clusters, order := q.rank(parts)
 	goal, readAll := firstGoal(parts)
 	for ; len(order) > 0; goal = growth * float64(s.allowed) {
@@ -66,7 +72,12 @@ func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, err
 			break
 		}
 	}
-	return Shortlist{Candidates: s.candidates(), Read: s.read, Visited: len(clusters) - len(order), Clusters: len(clusters)}, nil
+	return Shortlist{
+		Candidates: s.candidates(),
+		Read:       s.read,
+		Visited:    len(clusters) - len(order),
+		Clusters:   len(clusters),
+	}, nil
 }
 
 // firstGoal returns how many allowed rows the first round reads, and whether all others follow it.

@@ -12,7 +12,27 @@ import (
 )
 
 var sampleValues = map[kb.ValueType][]string{
-	0: {"", "a", "B", "ab", "é", "9", "10", "010", "1e1", "-3", "0", "-0", "NaN", "inf", "0x1p4", "1e999", "true", "2026-01-02", "9007199254740993"},
+	0: {
+		"",
+		"a",
+		"B",
+		"ab",
+		"é",
+		"9",
+		"10",
+		"010",
+		"1e1",
+		"-3",
+		"0",
+		"-0",
+		"NaN",
+		"inf",
+		"0x1p4",
+		"1e999",
+		"true",
+		"2026-01-02",
+		"9007199254740993",
+	},
 
 	kb.ValueNumber:  {"9", "10", "-3", "2.5", "9007199254740992", "9007199254740993"},
 	kb.ValueBoolean: {"true", "false"},
@@ -23,7 +43,11 @@ var sampleValues = map[kb.ValueType][]string{
 func randomDocument(r *rand.Rand) filter.Document {
 	const day, january2 = 86_400e9, 1767312000e9
 	texts := sampleValues[0]
-	d := filter.Document{Name: texts[r.IntN(len(texts))], Version: r.Int64N(12), Date: r.Int64N(2) * (january2 + r.Int64N(2)*day - r.Int64N(2))}
+	d := filter.Document{
+		Name:    texts[r.IntN(len(texts))],
+		Version: r.Int64N(12),
+		Date:    r.Int64N(2) * (january2 + r.Int64N(2)*day - r.Int64N(2)),
+	}
 	typ := kb.ValueType(r.IntN(8))
 	if values := sampleValues[typ]; values != nil {
 		d.Metadata = []filter.Entry{{Key: "k", Value: values[r.IntN(len(values))], Type: typ}}
@@ -32,7 +56,12 @@ func randomDocument(r *rand.Rand) filter.Document {
 }
 
 func sampleFilters() (out []*filter.Filter) {
-	texts := []string{`metadata : k`, `metadata.none = 1`, `version > 3 AND (name = a OR NOT metadata.k IN [9, 10])`, `metadata.k ALL [a, 10]`}
+	texts := []string{
+		`metadata : k`,
+		`metadata.none = 1`,
+		`version > 3 AND (name = a OR NOT metadata.k IN [9, 10])`,
+		`metadata.k ALL [a, 10]`,
+	}
 	for _, field := range []string{"metadata.k", "name", "version", "date"} {
 		for _, op := range []string{"=", "!=", "<", "<=", ">", ">=", ":"} {
 			for _, value := range slices.Concat(sampleValues[0], sampleValues[kb.ValueNumber], sampleValues[kb.ValueTime]) {
@@ -64,7 +93,8 @@ func TestColumnsSelectWhatEachDocumentMatchesAlsoAfterChanges_C5(t *testing.T) {
 		for _, f := range filters {
 			got := table.Selection(f, func() []uint64 { return table.Select(candidates, f.Root()) })
 			for doc := first; doc < len(docs); doc++ {
-				if want := candidates[doc/64]>>(doc%64)&1 != 0 && f.Root().Match(&docs[doc], 0); want != (got[doc/64]>>(doc%64)&1 != 0) {
+				if want := candidates[doc/64]>>(doc%64)&1 != 0 &&
+					f.Root().Match(&docs[doc], 0); want != (got[doc/64]>>(doc%64)&1 != 0) {
 					t.Fatalf("%s on %+v: want %v", f, docs[doc], want)
 				}
 			}

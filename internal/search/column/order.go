@@ -47,7 +47,8 @@ func sortKeyOf(text string, typ kb.ValueType) SortKey {
 		return SortKey{Class: sortMissing}
 	}
 	if typ == kb.ValueTime {
-		return SortKey{Class: sortText, Text: strings.ToLower(strings.TrimSuffix(text, "Z"))} // 12:00:00 precedes 12:00:00.5
+		// 12:00:00 precedes 12:00:00.5
+		return SortKey{Class: sortText, Text: strings.ToLower(strings.TrimSuffix(text, "Z"))}
 	}
 	if c := text[len(text)-1]; '0' <= c && c <= '9' { // excludes NaN, and spares most texts a failed parse
 		if n, ok := kb.NumberOf(text); ok {

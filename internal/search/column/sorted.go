@@ -125,7 +125,11 @@ func (o *Order) Merge(runs []Run, after *SortKey) iter.Seq[SortKey] {
 		var queue []*Run // by descending head
 		enqueue := func(r *Run) {
 			if r.advance() {
-				queue = slices.Insert(queue, sort.Search(len(queue), func(i int) bool { return o.Compare(queue[i].head, r.head) < 0 }), r)
+				queue = slices.Insert(
+					queue,
+					sort.Search(len(queue), func(i int) bool { return o.Compare(queue[i].head, r.head) < 0 }),
+					r,
+				)
 			}
 		}
 		for _, r := range runs {

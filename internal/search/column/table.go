@@ -136,7 +136,12 @@ func (t *Table) Invalidate(doc uint32, was, now *filter.Document) {
 	block := int(doc / blockSize)
 	for _, f := range was.ChangedFields(now) {
 		stale = append(stale, partKey{kind: partValues, block: block, field: f},
-			partKey{kind: partOrder, block: block, field: f}, partKey{kind: partOrder, block: block, field: f, descending: true})
+			partKey{kind: partOrder, block: block, field: f}, partKey{
+				kind:       partOrder,
+				block:      block,
+				field:      f,
+				descending: true,
+			})
 	}
 	if !slices.EqualFunc(was.Metadata, now.Metadata, func(a, b filter.Entry) bool { return a.Key == b.Key }) {
 		stale = append(stale, partKey{kind: partKeys, block: block})

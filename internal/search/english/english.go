@@ -45,7 +45,10 @@ func WordPrefix(stem string) string {
 	switch {
 	case strings.HasSuffix(stem, "ie"), strings.HasSuffix(stem, "ble"):
 		n -= 2
-	case strings.HasSuffix(stem, "e"), strings.HasSuffix(stem, "i"), strings.HasSuffix(stem, "y"), strings.HasSuffix(stem, "bl"):
+	case strings.HasSuffix(stem, "e"),
+		strings.HasSuffix(stem, "i"),
+		strings.HasSuffix(stem, "y"),
+		strings.HasSuffix(stem, "bl"):
 		n--
 	}
 	return stem[:max(n, min(1, len(stem)))]
@@ -193,18 +196,71 @@ type rule struct {
 // rules has three steps. Each step tries only the first rule whose suffix matches.
 var rules = [...][]rule{
 	{
-		{ending: "ational", by: "ate"}, {ending: "fulness", by: "ful"}, {ending: "iveness", by: "ive"}, {ending: "ization", by: "ize"},
-		{ending: "ousness", by: "ous"}, {ending: "biliti", by: "ble"}, {ending: "lessli", by: "less"}, {ending: "tional", by: "tion"},
-		{ending: "alism", by: "al"}, {ending: "aliti", by: "al"}, {ending: "ation", by: "ate"}, {ending: "entli", by: "ent"},
-		{ending: "fulli", by: "ful"}, {ending: "iviti", by: "ive"}, {ending: "ousli", by: "ous"}, {ending: "abli", by: "able"},
-		{ending: "alli", by: "al"}, {ending: "anci", by: "ance"}, {ending: "ator", by: "ate"}, {ending: "enci", by: "ence"},
-		{ending: "izer", by: "ize"}, {ending: "bli", by: "ble"}, {ending: "ogi", by: "og", after: "l"}, {ending: "li", after: "cdeghkmnrt"},
+		{
+			ending: "ational",
+			by:     "ate",
+		},
+		{ending: "fulness", by: "ful"},
+		{ending: "iveness", by: "ive"},
+		{ending: "ization", by: "ize"},
+		{
+			ending: "ousness",
+			by:     "ous",
+		},
+		{ending: "biliti", by: "ble"},
+		{ending: "lessli", by: "less"},
+		{ending: "tional", by: "tion"},
+		{
+			ending: "alism",
+			by:     "al",
+		},
+		{ending: "aliti", by: "al"},
+		{ending: "ation", by: "ate"},
+		{ending: "entli", by: "ent"},
+		{
+			ending: "fulli",
+			by:     "ful",
+		},
+		{ending: "iviti", by: "ive"},
+		{ending: "ousli", by: "ous"},
+		{ending: "abli", by: "able"},
+		{
+			ending: "alli",
+			by:     "al",
+		},
+		{ending: "anci", by: "ance"},
+		{ending: "ator", by: "ate"},
+		{ending: "enci", by: "ence"},
+		{ending: "izer", by: "ize"},
+		{ending: "bli", by: "ble"},
+		{ending: "ogi", by: "og", after: "l"},
+		{
+			ending: "li",
+			after:  "cdeghkmnrt",
+		},
 	},
 	{
-		{ending: "ational", by: "ate"}, {ending: "tional", by: "tion"}, {ending: "alize", by: "al"}, {ending: "ative", inR2: true},
-		{ending: "icate", by: "ic"}, {ending: "iciti", by: "ic"}, {ending: "ical", by: "ic"}, {ending: "ness"}, {ending: "ful"},
+		{
+			ending: "ational",
+			by:     "ate",
+		},
+		{ending: "tional", by: "tion"},
+		{ending: "alize", by: "al"},
+		{ending: "ative", inR2: true},
+		{
+			ending: "icate",
+			by:     "ic",
+		},
+		{ending: "iciti", by: "ic"},
+		{ending: "ical", by: "ic"},
+		{ending: "ness"},
+		{ending: "ful"},
 	},
-	append(deletionRules("ement able ance ence ible ment ant ate ent ism iti ive ize ous al er ic"), rule{ending: "ion", after: "st", inR2: true}),
+	append(deletionRules("ement able ance ence ible ment ant ate ent ism iti ive ize ous al er ic"), rule{
+		ending: "ion",
+		after:  "st",
+		inR2:   true,
+	}),
 }
 
 func deletionRules(endings string) (out []rule) {
@@ -233,7 +289,10 @@ func (w *word) stripSuffixes() {
 			if !w.ends(r.ending) {
 				continue
 			}
-			if at := w.n - len(r.ending); at >= w.r1 && (!r.inR2 || at >= w.r2) && (r.after == "" || w.follows(at, r.after)) {
+			if at := w.n - len(
+				r.ending,
+			); at >= w.r1 && (!r.inR2 || at >= w.r2) &&
+				(r.after == "" || w.follows(at, r.after)) {
 				w.replace(at, r.by)
 			}
 			break

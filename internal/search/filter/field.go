@@ -22,8 +22,18 @@ const (
 	KindDate
 )
 
-var fieldNames = [...]string{KindDocument: "document", KindName: "name", KindTitle: "title", KindType: "type", KindLanguage: "language",
-	KindMetadata: "metadata", KindVersion: "version", KindPage: "page", KindCreated: "created", KindDate: "date"}
+var fieldNames = [...]string{
+	KindDocument: "document",
+	KindName:     "name",
+	KindTitle:    "title",
+	KindType:     "type",
+	KindLanguage: "language",
+	KindMetadata: "metadata",
+	KindVersion:  "version",
+	KindPage:     "page",
+	KindCreated:  "created",
+	KindDate:     "date",
+}
 
 // Field is a field of a document or chunk.
 type Field struct {

@@ -61,8 +61,12 @@ func (f *Filter) And(other *Filter) *Filter {
 	if f == nil || other == nil {
 		return cmp.Or(f, other)
 	}
-	return &Filter{root: AllOf{f.root, other.root}, paged: f.paged || other.paged, source: "(" + f.source + ") AND (" + other.source + ")",
-		keys: sortedSet(slices.Concat(f.keys, other.keys))}
+	return &Filter{
+		root:   AllOf{f.root, other.root},
+		paged:  f.paged || other.paged,
+		source: "(" + f.source + ") AND (" + other.source + ")",
+		keys:   sortedSet(slices.Concat(f.keys, other.keys)),
+	}
 }
 
 func sortedSet(keys []string) []string {

@@ -22,7 +22,13 @@ type metadataComparison struct {
 }
 
 func newMetadataComparison(key string, op operator, value string) *metadataComparison {
-	m := &metadataComparison{key: key, op: op, value: value, like: newPattern(value), frontMatter: strings.HasPrefix(key, kb.FrontMatterPrefix)}
+	m := &metadataComparison{
+		key:         key,
+		op:          op,
+		value:       value,
+		like:        newPattern(value),
+		frontMatter: strings.HasPrefix(key, kb.FrontMatterPrefix),
+	}
 	m.number, m.isNumber = kb.NumberOf(value)
 	if from, to, ok := parseTimeRange(value); ok {
 		m.from, m.to = sortableTime(kb.TimeText(from)), sortableTime(kb.TimeText(to))
@@ -60,7 +66,8 @@ func (m *metadataComparison) matchFrontMatter(v *Entry) bool {
 	}
 	switch v.Type {
 	case kb.ValueList:
-		return m.MatchValue(strings.Join(items, ", "), kb.ValueText, false) || m.MatchValue(strings.Join(items, ","), kb.ValueText, false)
+		return m.MatchValue(strings.Join(items,
+			", "), kb.ValueText, false) || m.MatchValue(strings.Join(items, ","), kb.ValueText, false)
 	case kb.ValueTime:
 		return m.MatchValue(strings.TrimSuffix(v.Value, "T00:00:00Z"), kb.ValueText, false)
 	case kb.ValueBoolean:

@@ -145,8 +145,13 @@ type wordMatcher struct {
 }
 
 func (h *Highlighter) newWordMatcher(words []analysis.QueryTerm, language string) *wordMatcher {
-	w := &wordMatcher{forms: make(map[string]int, 2*len(words)), prefixes: make(map[string]int), seen: make(map[string]int, 4*len(words)),
-		filter: analysis.NewPrefixFilter(language), stemmer: analysis.NewStemmer(language)}
+	w := &wordMatcher{
+		forms:    make(map[string]int, 2*len(words)),
+		prefixes: make(map[string]int),
+		seen:     make(map[string]int, 4*len(words)),
+		filter:   analysis.NewPrefixFilter(language),
+		stemmer:  analysis.NewStemmer(language),
+	}
 	for i, q := range words { // first, so that a term that is also a word's own form belongs to that word
 		for _, term := range h.Expansions[q.Word] {
 			w.forms[term] = i

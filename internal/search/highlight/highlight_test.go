@@ -13,8 +13,23 @@ import (
 func TestThePrefixFilterChangesNoMatch_C5(t *testing.T) {
 	testsize.Large(t)
 	r, matched := rand.New(rand.NewPCG(9, 1)), 0
-	pieces := append(strings.Fields(`e mail Mail pod Pods HTTP WHO a I v 1 16 GB dying die use ca fé C ++ # 's - _ . / ( ) , : ' 2 ing 東`),
-		" ", " ", " ", " ", "\n", "-\n", "-\r\n \t", "\u2010\n", "\u00a0", "\u00ad", "\u0301", strings.Repeat("x", 63))
+	pieces := append(
+		strings.Fields(
+			`e mail Mail pod Pods HTTP WHO a I v 1 16 GB dying die use ca fé C ++ # 's - _ . / ( ) , : ' 2 ing 東`,
+		),
+		" ",
+		" ",
+		" ",
+		" ",
+		"\n",
+		"-\n",
+		"-\r\n \t",
+		"\u2010\n",
+		"\u00a0",
+		"\u00ad",
+		"\u0301",
+		strings.Repeat("x", 63),
+	)
 	generate := func(n int) (text string) {
 		for range n {
 			text += pieces[r.IntN(len(pieces))]

@@ -50,7 +50,8 @@ func NewPassage(text, language string) *Passage {
 	}
 	s := snippet{text: text, narrow: p.narrow}
 	s.split()
-	p.terms, p.spans, p.parts = slices.Clone(p.terms), slices.Clone(p.spans), slices.Clone(s.parts) // without spare capacity
+	// without spare capacity
+	p.terms, p.spans, p.parts = slices.Clone(p.terms), slices.Clone(p.spans), slices.Clone(s.parts)
 	return p
 }
 

@@ -12,8 +12,10 @@ import (
 
 // wordy has words of several languages, with accents, compounds, names and the ends of sentences.
 func wordy(r *rand.Rand, n int) string {
-	pieces := strings.Fields(`key keys rotate Rotating the WHO who a A café cafe Häuser haus hause straße strasse QX-7130 qx 7130 e-mail email
-		fooBar bar don't ключ ключи ёлка елка الكتاب كتاب evleri ev 2024-01-03 v1.2 C++ naïve naive`)
+	pieces := strings.Fields(
+		`key keys rotate Rotating the WHO who a A café cafe Häuser haus hause straße strasse QX-7130 qx 7130 e-mail email
+		fooBar bar don't ключ ключи ёлка елка الكتاب كتاب evleri ev 2024-01-03 v1.2 C++ naïve naive`,
+	)
 	var b strings.Builder
 	for range n {
 		b.WriteString(pieces[r.IntN(len(pieces))] + []string{" ", " ", " ", " ", ", ", ". ", ".\n\n", "\n"}[r.IntN(8)])
@@ -37,7 +39,8 @@ func TestC5_APassageIsShownAsItsTextIs(t *testing.T) {
 		want, wantPart := alone.Show(text, language)
 		marked += len(want)
 		if got, part := found.Show(text, language); !slices.Equal(got, want) || part != wantPart {
-			t.Fatalf("%q in %q (%s), by the words of a search: %v %v, want %v %v", query, text, language, got, part, want, wantPart)
+			t.Fatalf("%q in %q (%s), by the words of a search: %v %v, want %v %v",
+				query, text, language, got, part, want, wantPart)
 		}
 		if got, part := found.ShowPassage(NewPassage(text, language)); !slices.Equal(got, want) || part != wantPart {
 			t.Fatalf("%q in %q (%s), as a passage: %v %v, want %v %v", query, text, language, got, part, want, wantPart)

@@ -19,7 +19,12 @@ const SnippetWidth = 300
 // as fit. An overlong sentence is cut at line ends or between words. Without a match, the snippet
 // is the beginning of text. language is the language of text.
 func (h *Highlighter) Show(text, language string) (marks []analysis.Range, part analysis.Range) {
-	s := snippet{text: text, matches: h.matches(text, language), parts: slices.Grow(h.parts[:0], 16), narrow: analysis.IsASCII(text)}
+	s := snippet{
+		text:    text,
+		matches: h.matches(text, language),
+		parts:   slices.Grow(h.parts[:0], 16),
+		narrow:  analysis.IsASCII(text),
+	}
 	s.split()
 	h.parts = s.parts
 	return mergeRanges(s.matches), s.choose()
@@ -69,7 +74,10 @@ func (s *snippet) split() {
 		}
 		for line := range strings.Lines(s.text[start:end]) {
 			if strings.TrimSpace(line) != "" {
-				s.parts = append(s.parts, analysis.Range{Start: start, End: start + len(strings.TrimRightFunc(line, unicode.IsSpace))})
+				s.parts = append(s.parts, analysis.Range{
+					Start: start,
+					End:   start + len(strings.TrimRightFunc(line, unicode.IsSpace)),
+				})
 			}
 			start += len(line)
 		}

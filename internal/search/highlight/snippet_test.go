@@ -28,7 +28,8 @@ func TestSnippetsAreWholeSentencesWithWhatMatched_C5(t *testing.T) {
 		{"the most words", "The wheat. " + filler + "The rye and the wheat.", "wheat rye", "en",
 			strings.Repeat("Nothing of this is asked for here. ", 7) + "The [rye] and the [wheat]."},
 		{"far apart", strings.Repeat("wheat ", 3) + "here. " + filler, "wheat", "en",
-			"[wheat] [wheat] [wheat] here. " + strings.TrimSpace(strings.Repeat("Nothing of this is asked for here. ", 7))},
+			"[wheat] [wheat] [wheat] here. " + strings.TrimSpace(strings.Repeat("Nothing of this is asked for here. ",
+				7))},
 		{"ideographs", strings.Repeat("这里什么也没有。", 40) + "粮仓保存小麦。", "小麦", "zh",
 			strings.Repeat("这里什么也没有。", 17) + "粮仓保存[小麦]。"},
 		{"HTML", "<b>wheat</b> & <mark>rye</mark>", "wheat", "en", "<b>[wheat]</b> & <mark>rye</mark>"},
@@ -44,11 +45,14 @@ func TestSnippetsAreWholeSentencesWithWhatMatched_C5(t *testing.T) {
 
 func TestSnippetsOfEndlessSentencesAreCutBetweenWords_C5(t *testing.T) {
 	table := strings.Repeat("rye | 4 | Hall\n", 60) + "oats | 5 | Shed\n" + strings.Repeat("rye | 4 | Hall\n", 60)
-	if got := snippet(t, table, "oats", "en"); !strings.HasPrefix(got, "[oats] | 5 | Shed\nrye") || !strings.HasSuffix(got, "Hall") {
+	if got := snippet(t, table, "oats", "en"); !strings.HasPrefix(got,
+		"[oats] | 5 | Shed\nrye") || !strings.HasSuffix(got, "Hall") {
 		t.Errorf("of a table: %q", got)
 	}
 	got := snippet(t, strings.Repeat("und so weiter ", 100)+"Hafer "+strings.Repeat("und so fort ", 100), "Hafer", "de")
-	cut := slices.DeleteFunc(strings.Fields(got), func(w string) bool { return slices.Contains([]string{"und", "so", "weiter", "fort"}, w) })
+	cut := slices.DeleteFunc(strings.Fields(got), func(w string) bool {
+		return slices.Contains([]string{"und", "so", "weiter", "fort"}, w)
+	})
 	if !slices.Equal(cut, []string{"[Hafer]"}) || len(got) > highlight.SnippetWidth+2 {
 		t.Errorf("of one long sentence: %q", got)
 	}

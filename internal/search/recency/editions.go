@@ -15,10 +15,35 @@ import (
 // latestPhrases ask for the newest edition, in lower case. Words such as "current" and "last" are missing
 // because they usually mean something else.
 var latestPhrases = [...]string{
-	"latest", "newest", "most recent", "most current", "up-to-date", "current version", "current edition",
-	"neueste", "neuste", "aktuellste", "plus récent", "dernière version", "dernière édition", "más reciente", "última versión",
-	"più recente", "ultima versione", "mais recente", "última versão", "nieuwste", "meest recente", "senaste", "nyeste", "najnowsz",
-	"новейш", "последняя версия", "последней версии", "最新", "최신",
+	"latest",
+	"newest",
+	"most recent",
+	"most current",
+	"up-to-date",
+	"current version",
+	"current edition",
+	"neueste",
+	"neuste",
+	"aktuellste",
+	"plus récent",
+	"dernière version",
+	"dernière édition",
+	"más reciente",
+	"última versión",
+	"più recente",
+	"ultima versione",
+	"mais recente",
+	"última versão",
+	"nieuwste",
+	"meest recente",
+	"senaste",
+	"nyeste",
+	"najnowsz",
+	"новейш",
+	"последняя версия",
+	"последней версии",
+	"最新",
+	"최신",
 }
 
 // AsksForLatest reports whether a query asks for the newest of something. Quoted text does not count.
@@ -54,11 +79,15 @@ const tieBreak = 1e-6
 // orderEditions lets the editions of each document exchange their scores, so that the newest has the highest.
 // Other documents keep their ranks.
 func orderEditions(docs []Document, factors map[string]float64) {
-	slices.SortFunc(docs, func(a, b Document) int { return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(docs, func(a, b Document) int {
+		return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(a.ID, b.ID))
+	})
 	var series [][]Document
 	byStem := make(map[string]int)
 	for _, d := range docs {
-		stems := slices.DeleteFunc([]string{stemOf(withoutExtension(d.Name)), stemOf(d.Title)}, func(s string) bool { return s == "" })
+		stems := slices.DeleteFunc([]string{stemOf(withoutExtension(d.Name)), stemOf(d.Title)}, func(s string) bool {
+			return s == ""
+		})
 		at := len(series)
 		for _, stem := range stems {
 			if known, ok := byStem[stem]; ok {

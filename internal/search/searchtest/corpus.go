@@ -93,7 +93,11 @@ func Index(tb testing.TB, n, dims, windows int) *search.Index {
 	for from := 0; from < n; from += perSegment {
 		var docs []search.SegmentDoc
 		for i := from; i < min(from+perSegment, n); i += 10 {
-			d := search.SegmentDoc{ID: fmt.Sprintf("doc%07d", i), Version: 1, Metadata: map[string]string{"bucket": fmt.Sprint(i / 10 % 100)}}
+			d := search.SegmentDoc{
+				ID:       fmt.Sprintf("doc%07d", i),
+				Version:  1,
+				Metadata: map[string]string{"bucket": fmt.Sprint(i / 10 % 100)},
+			}
 			for j := i; j < min(i+10, n); j++ {
 				d.Chunks = append(d.Chunks, pipeline.Chunk{Text: c.Text(80)})
 				if windows > 0 {

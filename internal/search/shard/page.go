@@ -146,7 +146,8 @@ func (c *Chunk) read(r *reader) {
 	term := uint32(0)
 	for i := range c.Postings {
 		var gap uint32
-		if d := r.data; len(d) > 1 && d[0]&d[1] < 0x80 { // one byte or two, without a branch that the CPU cannot predict
+		if d := r.data; len(d) > 1 &&
+			d[0]&d[1] < 0x80 { // one byte or two, without a branch that the CPU cannot predict
 			second := uint32(d[0] >> 7)
 			gap, r.data = uint32(d[0]&0x7f)|uint32(d[1])<<7&-second, d[1+second:]
 		} else {
@@ -159,7 +160,12 @@ func (c *Chunk) read(r *reader) {
 	}
 	c.Vectors = resize(c.Vectors, r.count())
 	for i := range c.Vectors {
-		v := Vector{Space: uint8(r.uint32()), Scale: math.Float32frombits(r.uint32()), High: r.bytes(r.count()), Low: r.bytes(r.count())}
+		v := Vector{
+			Space: uint8(r.uint32()),
+			Scale: math.Float32frombits(r.uint32()),
+			High:  r.bytes(r.count()),
+			Low:   r.bytes(r.count()),
+		}
 		if len(v.Low) == 0 {
 			v.Low = nil
 		} else if len(v.Low) != len(v.High) {

@@ -10,10 +10,22 @@ import (
 
 func example() (*Head, []byte) {
 	var w PageWriter
-	w.Add(&Document{ID: "first", Title: "Harvest", Created: -1, Chunks: []Chunk{{Postings: []Posting{{0, 1}, {2, 1 << 27}}}}})
+	w.Add(&Document{
+		ID:      "first",
+		Title:   "Harvest",
+		Created: -1,
+		Chunks:  []Chunk{{Postings: []Posting{{0, 1}, {2, 1 << 27}}}},
+	})
 	w.Add(&Document{ID: "second", Title: "Diagnosis", NameWords: []uint64{1 << 39}, Chunks: []Chunk{
-		{Postings: []Posting{{1, 3}, {2, 1}}, Vectors: []Vector{{Scale: 0.5, High: []byte("vector"), Low: []byte("residu")}}}}})
-	return &Head{Terms: []byte("barleybarracudarye"), Offsets: []uint32{0, 6, 15, 18}, Counts: []uint32{1, 1, 2}}, w.Bytes()
+		{
+			Postings: []Posting{{1, 3}, {2, 1}},
+			Vectors:  []Vector{{Scale: 0.5, High: []byte("vector"), Low: []byte("residu")}},
+		}}})
+	return &Head{
+		Terms:   []byte("barleybarracudarye"),
+		Offsets: []uint32{0, 6, 15, 18},
+		Counts:  []uint32{1, 1, 2},
+	}, w.Bytes()
 }
 
 func decompressed(t testing.TB, h *Head) []byte {

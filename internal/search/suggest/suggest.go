@@ -33,7 +33,17 @@ func Key(folded string) string {
 			split = true
 			continue
 		}
-		alone := r >= 0x0E00 && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar)
+		alone := r >= 0x0E00 &&
+			unicode.In(
+				r,
+				unicode.Han,
+				unicode.Hiragana,
+				unicode.Katakana,
+				unicode.Thai,
+				unicode.Lao,
+				unicode.Khmer,
+				unicode.Myanmar,
+			)
 		if (split || alone) && b.Len() > 0 {
 			b.WriteByte(' ')
 		}

@@ -26,7 +26,12 @@ type slot struct {
 
 // New returns a set with room for about n terms.
 func New(n int) *Set {
-	return &Set{seed: maphash.MakeSeed(), slots: make([]slot, 2<<bits.Len(uint(n))), text: make([]byte, 0, 8*n), offsets: make([]uint32, 1, n+1)}
+	return &Set{
+		seed:    maphash.MakeSeed(),
+		slots:   make([]slot, 2<<bits.Len(uint(n))),
+		text:    make([]byte, 0, 8*n),
+		offsets: make([]uint32, 1, n+1),
+	}
 }
 
 // Len returns the number of terms.

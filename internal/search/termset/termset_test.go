@@ -24,7 +24,9 @@ func TestSetAgreesWithAMap(t *testing.T) {
 			t.Fatalf("Add(%q) = %d, %v; want %d, %v", term, id, added, ids[string(term)], !known)
 		}
 	}
-	if !slices.EqualFunc(set.Sorted(), slices.Sorted(maps.Keys(ids)), func(id uint32, want string) bool { return string(set.Term(id)) == want }) {
+	if !slices.EqualFunc(set.Sorted(), slices.Sorted(maps.Keys(ids)), func(id uint32, want string) bool {
+		return string(set.Term(id)) == want
+	}) {
 		t.Error("the terms are not in byte order")
 	}
 }

@@ -88,7 +88,10 @@ func (r *Receiver) wait(ctx context.Context) error {
 }
 
 // Export implements the OTLP trace service.
-func (r *Receiver) Export(ctx context.Context, q *collector.ExportTraceServiceRequest) (*collector.ExportTraceServiceResponse, error) {
+func (r *Receiver) Export(
+	ctx context.Context,
+	q *collector.ExportTraceServiceRequest,
+) (*collector.ExportTraceServiceResponse, error) {
 	if err := r.wait(ctx); err != nil {
 		return nil, err
 	}

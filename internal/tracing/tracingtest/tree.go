@@ -27,10 +27,17 @@ type Span struct {
 }
 
 func spanOf(by *resource.Resource, s *trace.Span) Span {
-	out := Span{Trace: hex.EncodeToString(s.GetTraceId()), ID: hex.EncodeToString(s.GetSpanId()), Parent: hex.EncodeToString(s.GetParentSpanId()),
-		Name: s.GetName(), Node: attributes(by.GetAttributes())["service.instance.id"], Kind: s.GetKind(),
-		Start: time.Unix(0, int64(s.GetStartTimeUnixNano())), End: time.Unix(0, int64(s.GetEndTimeUnixNano())),
-		Attributes: attributes(s.GetAttributes())}
+	out := Span{
+		Trace:      hex.EncodeToString(s.GetTraceId()),
+		ID:         hex.EncodeToString(s.GetSpanId()),
+		Parent:     hex.EncodeToString(s.GetParentSpanId()),
+		Name:       s.GetName(),
+		Node:       attributes(by.GetAttributes())["service.instance.id"],
+		Kind:       s.GetKind(),
+		Start:      time.Unix(0, int64(s.GetStartTimeUnixNano())),
+		End:        time.Unix(0, int64(s.GetEndTimeUnixNano())),
+		Attributes: attributes(s.GetAttributes()),
+	}
 	if s.GetStatus().GetCode() == trace.Status_STATUS_CODE_ERROR {
 		out.Failure = cmp.Or(s.GetStatus().GetMessage(), "error")
 	}
@@ -89,7 +96,8 @@ func Tree(all []Span) string {
 			if parent == "" {
 				branch, next = "", ""
 			}
-			fmt.Fprintf(&out, "%s%s%s  %s  %s  %s\n", lead, branch, s.Name, s.Node, s.End.Sub(s.Start).Round(10*time.Microsecond), s.details())
+			fmt.Fprintf(&out, "%s%s%s  %s  %s  %s\n",
+				lead, branch, s.Name, s.Node, s.End.Sub(s.Start).Round(10*time.Microsecond), s.details())
 			show(s.ID, lead+next)
 		}
 	}

@@ -55,7 +55,18 @@ const (
 )
 
 func texts(a *storeapi.Access) [textColumns]*string {
-	return [...]*string{&a.Phase, &a.Principal, &a.Credential, &a.KeyID, &a.Method, &a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason}
+	return [...]*string{
+		&a.Phase,
+		&a.Principal,
+		&a.Credential,
+		&a.KeyID,
+		&a.Method,
+		&a.Resource,
+		&a.Remote,
+		&a.RequestID,
+		&a.Code,
+		&a.Reason,
+	}
 }
 
 // Encode returns the block of records that follow the hash prev. It fails with [storeapi.ErrChain]
@@ -184,7 +195,12 @@ func (d *decoder) parse(b *Block) bool {
 	var t int64
 	for i := range d.records {
 		t += d.number()
-		d.records[i] = storeapi.Access{Tenant: b.Tenant, Stream: b.Stream, Seq: b.First + int64(i), Time: time.UnixMicro(t).UTC()}
+		d.records[i] = storeapi.Access{
+			Tenant: b.Tenant,
+			Stream: b.Stream,
+			Seq:    b.First + int64(i),
+			Time:   time.UnixMicro(t).UTC(),
+		}
 	}
 	for i := range d.records {
 		d.records[i].Duration = time.Duration(d.number()) * time.Microsecond
@@ -200,7 +216,8 @@ func (d *decoder) parse(b *Block) bool {
 		}
 	}
 	earliest, latest := timeRange(d.records)
-	return !d.malformed && len(d.rest) == 0 && earliest == b.MinTime && latest == b.MaxTime && latest-earliest <= maxSpan
+	return !d.malformed && len(d.rest) == 0 && earliest == b.MinTime && latest == b.MaxTime &&
+		latest-earliest <= maxSpan
 }
 
 func (d *decoder) inflate(data []byte) bool {

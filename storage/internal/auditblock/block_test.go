@@ -17,8 +17,18 @@ func stream(n int, step time.Duration) []storeapi.Access {
 	list := make([]storeapi.Access, n)
 	var prev []byte
 	for i := range list {
-		a := storeapi.Access{Tenant: "acme", Stream: "n#1", Seq: int64(i + 1), Time: time.Unix(1e9, 0).UTC().Add(time.Duration(i) * step),
-			Principal: fmt.Sprint("user", i%3), Method: "m", RequestID: fmt.Sprint("r", i), Code: "ok", Duration: time.Duration(i) * time.Millisecond, Count: 1}
+		a := storeapi.Access{
+			Tenant:    "acme",
+			Stream:    "n#1",
+			Seq:       int64(i + 1),
+			Time:      time.Unix(1e9, 0).UTC().Add(time.Duration(i) * step),
+			Principal: fmt.Sprint("user", i%3),
+			Method:    "m",
+			RequestID: fmt.Sprint("r", i),
+			Code:      "ok",
+			Duration:  time.Duration(i) * time.Millisecond,
+			Count:     1,
+		}
 		a.Hash = storeapi.LinkAccess(prev, a)
 		list[i], prev = a, a.Hash
 	}
@@ -90,7 +100,9 @@ type tables struct {
 func (s *tables) beforeRead() {
 	if s.reads++; s.reads == s.compact {
 		s.blocks = append(s.blocks, s.pending...)
-		s.rows = slices.DeleteFunc(s.rows, func(a storeapi.Access) bool { return a.Seq <= s.blocks[len(s.blocks)-1].Last })
+		s.rows = slices.DeleteFunc(s.rows, func(a storeapi.Access) bool {
+			return a.Seq <= s.blocks[len(s.blocks)-1].Last
+		})
 	}
 }
 
@@ -111,7 +123,9 @@ func (s *tables) RowsBySeq(_ context.Context, _, _ string, after, upTo int64, li
 
 func (s *tables) BlocksByTime(_ context.Context, q Query) ([]Block, error) {
 	s.beforeRead()
-	found := first(s.blocks, q.Limit, func(b Block) bool { return b.MinTime > q.After.Time && b.MaxTime >= q.From && b.MinTime <= q.To })
+	found := first(s.blocks, q.Limit, func(b Block) bool {
+		return b.MinTime > q.After.Time && b.MaxTime >= q.From && b.MinTime <= q.To
+	})
 	s.fetched += len(found)
 	return found, nil
 }
@@ -128,12 +142,19 @@ func TestINV16_CompactionBetweenAnyTwoReadsChangesNoPage(t *testing.T) {
 		for limit := 1; limit <= stored+1; limit++ {
 			for read := 1; read <= 5; read++ {
 				source := func() *tables {
-					return &tables{rows: slices.Clone(list[3:stored]), blocks: []Block{done}, pending: []Block{pending}, compact: read}
+					return &tables{
+						rows:    slices.Clone(list[3:stored]),
+						blocks:  []Block{done},
+						pending: []Block{pending},
+						compact: read,
+					}
 				}
 				bySeq, err1 := Stream(t.Context(), source(), "acme", "n#1", 0, limit)
 				byTime, err2 := List(t.Context(), source(), storeapi.AccessQuery{Tenant: "acme", Limit: limit})
-				if want := list[:min(limit, stored)]; !reflect.DeepEqual(bySeq, want) || !reflect.DeepEqual(byTime, want) {
-					t.Fatalf("%d of %d, compacted before read %d: got %d and %d records, %v, %v", limit, stored, read, len(bySeq), len(byTime), err1, err2)
+				if want := list[:min(limit, stored)]; !reflect.DeepEqual(bySeq, want) ||
+					!reflect.DeepEqual(byTime, want) {
+					t.Fatalf("%d of %d, compacted before read %d: got %d and %d records, %v, %v",
+						limit, stored, read, len(bySeq), len(byTime), err1, err2)
 				}
 			}
 		}

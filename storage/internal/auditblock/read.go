@@ -94,7 +94,17 @@ type page struct {
 
 func newPage(q storeapi.AccessQuery, rows []storeapi.Access) *page {
 	// Half of the range leaves room to add a block's span.
-	p := &page{query: q, records: rows, blocks: Query{Tenant: q.Tenant, From: math.MinInt64 / 2, To: math.MaxInt64 / 2, NewestFirst: q.NewestFirst, Limit: 2}}
+	p := &page{
+		query:   q,
+		records: rows,
+		blocks: Query{
+			Tenant:      q.Tenant,
+			From:        math.MinInt64 / 2,
+			To:          math.MaxInt64 / 2,
+			NewestFirst: q.NewestFirst,
+			Limit:       2,
+		},
+	}
 	b := &p.blocks
 	if !q.From.IsZero() {
 		b.From = max(b.From, q.From.UnixMicro())
@@ -165,12 +175,17 @@ func (p *page) add(b *Block) error {
 
 func (p *page) matches(a storeapi.Access) bool {
 	q, t := &p.query, a.Time.UnixMicro()
-	return t >= p.blocks.From && t <= p.blocks.To && (q.Principal == "" || a.Principal == q.Principal) && (q.Method == "" || a.Method == q.Method) &&
+	return t >= p.blocks.From && t <= p.blocks.To && (q.Principal == "" || a.Principal == q.Principal) &&
+		(q.Method == "" || a.Method == q.Method) &&
 		(q.After.Stream == "" || p.compare(a, storeapi.Access{Time: q.After.Time, Stream: q.After.Stream, Seq: q.After.Seq}) > 0)
 }
 
 func (p *page) compare(a, b storeapi.Access) int {
-	order := cmp.Or(cmp.Compare(a.Time.UnixMicro(), b.Time.UnixMicro()), strings.Compare(a.Stream, b.Stream), cmp.Compare(a.Seq, b.Seq))
+	order := cmp.Or(
+		cmp.Compare(a.Time.UnixMicro(), b.Time.UnixMicro()),
+		strings.Compare(a.Stream, b.Stream),
+		cmp.Compare(a.Seq, b.Seq),
+	)
 	if p.query.NewestFirst {
 		return -order
 	}
@@ -178,7 +193,8 @@ func (p *page) compare(a, b storeapi.Access) int {
 }
 
 func isCopy(a, b storeapi.Access) bool {
-	return a.Seq == b.Seq && bytes.Equal(a.Hash, b.Hash) && bytes.Equal(storeapi.AppendAccess(nil, a), storeapi.AppendAccess(nil, b))
+	return a.Seq == b.Seq && bytes.Equal(a.Hash, b.Hash) &&
+		bytes.Equal(storeapi.AppendAccess(nil, a), storeapi.AppendAccess(nil, b))
 }
 
 // Stream implements [storeapi.AuditStore.StreamAccesses]. A row that has the number of a compacted
@@ -219,7 +235,13 @@ func Stream(ctx context.Context, src Source, tenant, stream string, after int64,
 
 // readBlocks returns up to limit compacted records with Seq > after. complete reports that the page
 // ends with them, because it is full or a damaged block follows.
-func readBlocks(ctx context.Context, src Source, tenant, stream string, after int64, limit int) (page []storeapi.Access, complete bool, err error) {
+func readBlocks(
+	ctx context.Context,
+	src Source,
+	tenant, stream string,
+	after int64,
+	limit int,
+) (page []storeapi.Access, complete bool, err error) {
 	for last := after; ; {
 		batch := min((limit-len(page))/storeapi.AccessBlockRecords+1, maxBatch)
 		blocks, err := src.BlocksBySeq(ctx, tenant, stream, last, batch)

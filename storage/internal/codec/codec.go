@@ -52,10 +52,14 @@ func New() (*Codec, error) {
 }
 
 func newEncoder(level zstd.EncoderLevel, window int) (*zstd.Encoder, error) {
-	return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)), zstd.WithEncoderLevel(level),
+	return zstd.NewWriter(
+		nil,
+		zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)),
+		zstd.WithEncoderLevel(level),
 		zstd.WithWindowSize(window),
 		zstd.WithAllLitEntropyCompression(true), // short texts repeat little
-		zstd.WithEncoderCRC(false))              // what is stored has a checksum or a seal
+		zstd.WithEncoderCRC(false),
+	) // what is stored has a checksum or a seal
 }
 
 // Sum is the CRC-32C of b.

@@ -66,7 +66,8 @@ func (m Migrations) Target() int64 {
 func (m Migrations) Check(noted map[int64]Migration) error {
 	for _, x := range m {
 		if n, ok := noted[x.Version]; ok && n.Sum != x.Sum {
-			return fmt.Errorf("%w: number %d was %s (SHA-256 %.12s…), this binary has %s (%.12s…)", ErrChanged, x.Version, n.Name, n.Sum, x.Name, x.Sum)
+			return fmt.Errorf("%w: number %d was %s (SHA-256 %.12s…), this binary has %s (%.12s…)",
+				ErrChanged, x.Version, n.Name, n.Sum, x.Name, x.Sum)
 		}
 	}
 	return nil

@@ -32,7 +32,13 @@ func checksum(data []byte) string {
 }
 
 // Put implements [storeapi.BlobStore.PutBlobs]. The ids of small blobs ascend, so that they share index pages.
-func Put(ctx context.Context, s Store, tenant string, contents [][]byte, encode Encoder) (infos []storeapi.BlobInfo, err error) {
+func Put(
+	ctx context.Context,
+	s Store,
+	tenant string,
+	contents [][]byte,
+	encode Encoder,
+) (infos []storeapi.BlobInfo, err error) {
 	infos = make([]storeapi.BlobInfo, len(contents))
 	small := make([]storeapi.SmallBlob, 0, len(contents))
 	for i, content := range contents {

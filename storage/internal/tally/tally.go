@@ -14,13 +14,39 @@ import (
 )
 
 // columns are the sums of a day as tables have them, in the order of [Values].
-var columns = [...]string{"calls", "failed", "searches", "users", "month_users", "kbs", "kbs_begun", "kbs_filled", "fill_ms", "documents", "document_ms",
-	"ratings", "rating_sum"}
+var columns = [...]string{
+	"calls",
+	"failed",
+	"searches",
+	"users",
+	"month_users",
+	"kbs",
+	"kbs_begun",
+	"kbs_filled",
+	"fill_ms",
+	"documents",
+	"document_ms",
+	"ratings",
+	"rating_sum",
+}
 
 // Values are the fields of a day's usage.
 func Values(u *storeapi.Usage) []*int64 {
-	return []*int64{&u.Calls, &u.Failed, &u.Searches, &u.Users, &u.MonthUsers, &u.KnowledgeBases, &u.Begun, &u.Filled, &u.FillMillis, &u.Documents, &u.DocumentMillis,
-		&u.Ratings, &u.RatingSum}
+	return []*int64{
+		&u.Calls,
+		&u.Failed,
+		&u.Searches,
+		&u.Users,
+		&u.MonthUsers,
+		&u.KnowledgeBases,
+		&u.Begun,
+		&u.Filled,
+		&u.FillMillis,
+		&u.Documents,
+		&u.DocumentMillis,
+		&u.Ratings,
+		&u.RatingSum,
+	}
 }
 
 // Fields returns the destinations of a row that has a day and its [Columns].
@@ -166,6 +192,8 @@ func (c *Counter) Rows() []Row {
 	for p, u := range c.days {
 		out = append(out, Row{p.tenant, storeapi.DayUsage{Day: p.day, Usage: *u}})
 	}
-	slices.SortFunc(out, func(a, b Row) int { return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Day, b.Day)) })
+	slices.SortFunc(out, func(a, b Row) int {
+		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Day, b.Day))
+	})
 	return out
 }

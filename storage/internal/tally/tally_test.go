@@ -48,7 +48,8 @@ func TestF2_ActiveUsersAreCountedOnce(t *testing.T) {
 				}
 			}
 			if got := c.day("acme", d); got.Users != users || got.MonthUsers != monthly {
-				t.Fatalf("seed %d: day %d has %d users, %d in the month; want %d, %d", seed, d, got.Users, got.MonthUsers, users, monthly)
+				t.Fatalf("seed %d: day %d has %d users, %d in the month; want %d, %d",
+					seed, d, got.Users, got.MonthUsers, users, monthly)
 			}
 		}
 	}
@@ -59,14 +60,54 @@ func TestF2_ActiveUsersAreCountedOnce(t *testing.T) {
 func TestF2_CallsAreCountedByTheirAnswers(t *testing.T) {
 	noon := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 	call := func(tenant, credential, phase, method, code string, at time.Time) storeapi.Access {
-		return storeapi.Access{Tenant: tenant, Credential: credential, Phase: phase, Method: method, Code: code, Time: at}
+		return storeapi.Access{
+			Tenant:     tenant,
+			Credential: credential,
+			Phase:      phase,
+			Method:     method,
+			Code:       code,
+			Time:       at,
+		}
 	}
 	c := Count([]storeapi.Access{
-		call("acme", "token", "", searchMethod, "ok", noon), call("acme", "api_key", "", searchMethod, "not_modified", noon),
-		call("acme@5", "token", "", searchMethod, "unavailable", noon), call("acme", "token", "", "other", "not_found", noon),
-		call("acme", "token", storeapi.PhaseOpen, "watch", "ok", noon), call("acme", "token", storeapi.PhaseEnd, "watch", "canceled", noon),
-		call("acme", "operator", "", "other", "ok", noon), call("", "", "", "other", "unauthenticated", noon),
-		call("", "", storeapi.PhaseSummary, "", "unauthenticated", noon), call("acme", "token", "", searchMethod, "ok", noon.Add(12*time.Hour)),
+		call(
+			"acme",
+			"token",
+			"",
+			searchMethod,
+			"ok",
+			noon,
+		),
+		call("acme", "api_key", "", searchMethod, "not_modified", noon),
+		call(
+			"acme@5",
+			"token",
+			"",
+			searchMethod,
+			"unavailable",
+			noon,
+		),
+		call("acme", "token", "", "other", "not_found", noon),
+		call(
+			"acme",
+			"token",
+			storeapi.PhaseOpen,
+			"watch",
+			"ok",
+			noon,
+		),
+		call("acme", "token", storeapi.PhaseEnd, "watch", "canceled", noon),
+		call("acme", "operator", "", "other", "ok", noon),
+		call("", "", "", "other", "unauthenticated", noon),
+		call(
+			"",
+			"",
+			storeapi.PhaseSummary,
+			"",
+			"unauthenticated",
+			noon,
+		),
+		call("acme", "token", "", searchMethod, "ok", noon.Add(12*time.Hour)),
 		call("gone", "token", "", searchMethod, "ok", noon),
 	}, map[string]time.Time{"gone": noon.Add(time.Hour)}, noon)
 	day := storeapi.DayOf(noon)
@@ -88,7 +129,13 @@ func TestF2_CallsAreCountedByTheirAnswers(t *testing.T) {
 func TestF2_RecordsThatComeTooLateCountNoUser(t *testing.T) {
 	now := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 	for days, users := range map[int]int{0: 1, Kept - month: 1, Kept - month + 1: 0} {
-		a := storeapi.Access{Tenant: "acme", Credential: "token", Code: "ok", Time: now.AddDate(0, 0, -days), User: []byte("u")}
+		a := storeapi.Access{
+			Tenant:     "acme",
+			Credential: "token",
+			Code:       "ok",
+			Time:       now.AddDate(0, 0, -days),
+			User:       []byte("u"),
+		}
 		if c := Count([]storeapi.Access{a}, nil, now); len(c.Users()) != users || len(c.Rows()) != 1 {
 			t.Errorf("%d days later: %d users, %d rows", days, len(c.Users()), len(c.Rows()))
 		}

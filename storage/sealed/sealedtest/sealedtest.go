@@ -36,7 +36,8 @@ func (tables) Close() error { return nil }
 // Open gives what unseals events of a database of development servers. Close it.
 func Open(ctx context.Context, db *pgxpool.Pool) (*sealed.Store, error) {
 	var key []byte
-	if err := db.QueryRow(ctx, `SELECT value FROM cluster_secret WHERE name = 'dev-master-key'`).Scan(&key); err != nil {
+	if err := db.QueryRow(ctx,
+		`SELECT value FROM cluster_secret WHERE name = 'dev-master-key'`).Scan(&key); err != nil {
 		return nil, fmt.Errorf("the development servers' master key: %w", err)
 	}
 	master, err := sealed.FixedMaster(key)

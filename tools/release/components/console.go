@@ -24,9 +24,14 @@ func ofConsole(root string) ([]Component, error) {
 		if p.Identifier == "" {
 			return nil, fmt.Errorf("%w: %s", ErrUnknownLicence, p.Name)
 		}
-		all = append(all, Component{Name: p.Name, Version: p.Version, Kind: "library", Programs: []string{"granary"},
+		all = append(all, Component{
+			Name:     p.Name,
+			Version:  p.Version,
+			Kind:     "library",
+			Programs: []string{"granary"},
 			Licences: strings.Split(strings.Trim(p.Identifier, "()"), " AND "),
-			Texts:    []string{cmp.Or(p.Text, "The package has no file with its licence, and names "+p.Identifier+".")}})
+			Texts:    []string{cmp.Or(p.Text, "The package has no file with its licence, and names "+p.Identifier+".")},
+		})
 	}
 	return all, nil
 }

@@ -28,10 +28,33 @@ func others(ctx context.Context, root string) ([]Component, error) {
 		return nil, err
 	}
 	all := []Component{
-		{Name: "Go standard library", Version: runtime.Version(), Kind: "library", Licences: []string{"BSD-3-Clause"},
-			Programs: programNames(), Texts: []string{string(goText)}},
-		{Name: "PDFium", Kind: "library", Programs: []string{"granary"}, Texts: []string{pdfiumText},
-			Licences: []string{"BSD-3-Clause", "Apache-2.0", "FTL", "IJG", "MIT", "Zlib", "libtiff", "libpng-2.0", "BSD-2-Clause", "Unicode-3.0", "BSL-1.0"}},
+		{
+			Name:     "Go standard library",
+			Version:  runtime.Version(),
+			Kind:     "library",
+			Licences: []string{"BSD-3-Clause"},
+			Programs: programNames(),
+			Texts:    []string{string(goText)},
+		},
+		{
+			Name:     "PDFium",
+			Kind:     "library",
+			Programs: []string{"granary"},
+			Texts:    []string{pdfiumText},
+			Licences: []string{
+				"BSD-3-Clause",
+				"Apache-2.0",
+				"FTL",
+				"IJG",
+				"MIT",
+				"Zlib",
+				"libtiff",
+				"libpng-2.0",
+				"BSD-2-Clause",
+				"Unicode-3.0",
+				"BSL-1.0",
+			},
+		},
 	}
 	for _, m := range []struct{ name, version, folder string }{
 		{"Universal Sentence Encoder Multilingual", "3", "usemulti"},

@@ -77,7 +77,8 @@ func WriteTexts(w io.Writer, all []Component) error {
 		}
 	}
 	out := bufio.NewWriter(w)
-	_, _ = fmt.Fprintf(out, "Granary's programs contain what is listed here, under these licences.\n") // a bufio.Writer keeps its error
+	// a bufio.Writer keeps its error
+	_, _ = fmt.Fprintf(out, "Granary's programs contain what is listed here, under these licences.\n")
 	for _, t := range texts {
 		_, _ = fmt.Fprintf(out, "\n%s\n%s\n%s\n\n%s\n", rule, strings.Join(names[t], "\n"), rule, t)
 	}

@@ -67,7 +67,8 @@ func summarize(out io.Writer, all []components.Component) error {
 		for _, l := range c.Licences {
 			count[l]++
 			if slices.ContainsFunc(restrictive, func(s string) bool { return strings.Contains(l, s) }) {
-				errs = append(errs, fmt.Errorf("%s is under %s, which demands more than a notice: remove it", c.Name, l))
+				errs = append(errs, fmt.Errorf("%s is under %s, which demands more than a notice: remove it",
+					c.Name, l))
 			}
 		}
 	}
@@ -83,7 +84,8 @@ func table(out io.Writer, all []components.Component) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(w, "COMPONENT\tVERSION\tLICENCES\tPROGRAMS") // Flush tells an error
 	for _, c := range all {
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", c.Name, c.Version, strings.Join(c.Licences, ", "), strings.Join(c.Programs, ", "))
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", c.Name, c.Version, strings.Join(c.Licences,
+			", "), strings.Join(c.Programs, ", "))
 	}
 	return w.Flush()
 }

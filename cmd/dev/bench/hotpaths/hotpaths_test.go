@@ -46,7 +46,10 @@ func BenchmarkSearch_I4(b *testing.B) {
 	defer x.Close()
 	measure(b, func() error {
 		for range 20 {
-			if _, err := x.View().Search(context.Background(), search.Query{Text: "silos barley river", Language: "en", Mode: search.ModeKeyword}); err != nil {
+			if _, err := x.View().Search(
+				context.Background(),
+				search.Query{Text: "silos barley river", Language: "en", Mode: search.ModeKeyword},
+			); err != nil {
 				return err
 			}
 		}
@@ -103,7 +106,9 @@ func proseChunks(b *testing.B) []pipeline.Chunk {
 
 // prose makes a text of paragraphs, always the same.
 func prose(sentences int) *pipeline.Parsed {
-	words := strings.Fields("granary stores wheat barley oats tall silos beside river where barges load dawn millers grind flour bakers town rise early light ovens")
+	words := strings.Fields(
+		"granary stores wheat barley oats tall silos beside river where barges load dawn millers grind flour bakers town rise early light ovens",
+	)
 	random := rand.New(rand.NewPCG(3, 4))
 	var b strings.Builder
 	var blocks []pipeline.Block
@@ -126,7 +131,12 @@ func prose(sentences int) *pipeline.Parsed {
 func indexOf(chunks []pipeline.Chunk) (*search.Index, error) {
 	var docs []search.SegmentDoc
 	for i := 0; i < len(chunks); i += 10 {
-		docs = append(docs, search.SegmentDoc{ID: fmt.Sprint("d", i), Version: 1, Language: "en", Chunks: chunks[i:min(i+10, len(chunks))]})
+		docs = append(docs, search.SegmentDoc{
+			ID:       fmt.Sprint("d", i),
+			Version:  1,
+			Language: "en",
+			Chunks:   chunks[i:min(i+10, len(chunks))],
+		})
 	}
 	segment, err := search.BuildSegment(docs)
 	if err != nil {
@@ -141,7 +151,12 @@ func history(documents int) []kb.Event {
 	events := []kb.Event{&kb.Created{UID: "u"}}
 	for i := range documents {
 		id, attempt := fmt.Sprint("d", i), fmt.Sprint("a", i)
-		events = append(events, &kb.DocumentAdded{ID: id, Version: 1, Name: id + ".txt", Source: kb.Source{Blob: "b" + id, Size: 1, SHA256: id}},
+		events = append(events, &kb.DocumentAdded{
+			ID:      id,
+			Version: 1,
+			Name:    id + ".txt",
+			Source:  kb.Source{Blob: "b" + id, Size: 1, SHA256: id},
+		},
 			&kb.DocumentStarted{ID: id, Version: 1, Attempt: attempt, Stage: kb.StateParsing},
 			&kb.DocumentChunked{ID: id, Version: 1, Attempt: attempt, Chunks: 3},
 			&kb.DocumentIndexed{ID: id, Version: 1, Attempt: attempt, Chunks: 3})

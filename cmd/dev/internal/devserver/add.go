@@ -94,10 +94,21 @@ func summarize(ctx context.Context, out io.Writer, kb *client.KB, seconds float6
 			empty++
 		default:
 			failed++
-			_, _ = fmt.Fprintf(out, "  %s: %s: %s\n", d.GetDisplayName(), d.GetError().GetReason(), d.GetError().GetMessage())
+			_, _ = fmt.Fprintf(out, "  %s: %s: %s\n",
+				d.GetDisplayName(), d.GetError().GetReason(), d.GetError().GetMessage())
 		}
 	}
-	_, err := fmt.Fprintf(out, "\n%d documents ready, %d without text, %d failed, %d chunks in %.1f s: %.1f documents/s, %.0f chunks/s, %.2f MB/s\n",
-		ready, empty, failed, chunks, seconds, float64(ready+empty+failed)/seconds, float64(chunks)/seconds, float64(bytes)/1e6/seconds)
+	_, err := fmt.Fprintf(
+		out,
+		"\n%d documents ready, %d without text, %d failed, %d chunks in %.1f s: %.1f documents/s, %.0f chunks/s, %.2f MB/s\n",
+		ready,
+		empty,
+		failed,
+		chunks,
+		seconds,
+		float64(ready+empty+failed)/seconds,
+		float64(chunks)/seconds,
+		float64(bytes)/1e6/seconds,
+	)
 	return err
 }

@@ -42,7 +42,18 @@ func Run(ctx context.Context, binary, dir string, flags []string, use func(*Clie
 	url, logPath := "http://"+port.Addr(), filepath.Join(dir, "server.log")
 	_ = os.Remove(logPath) // of an earlier run, if any
 	// Without the end of ctx: the server is always stopped in the orderly way.
-	cmd := exec.CommandContext(context.WithoutCancel(ctx), binary, "serve", "--dev", "--data", dir, "--listen", port.Addr(), "--metrics", "127.0.0.1:0")
+	cmd := exec.CommandContext(
+		context.WithoutCancel(ctx),
+		binary,
+		"serve",
+		"--dev",
+		"--data",
+		dir,
+		"--listen",
+		port.Addr(),
+		"--metrics",
+		"127.0.0.1:0",
+	)
 	cmd.Args = append(cmd.Args, flags...)
 	process, err := childproc.Start(cmd, logPath)
 	if err != nil {
@@ -88,7 +99,9 @@ func Dial(url, token string) (*Client, error) {
 		return nil, err
 	}
 	c := api.Conn()
-	return &Client{transport: t, api: api,
+	return &Client{
+		transport: t,
+		api:       api,
 		KBs:       granaryv1connect.NewKnowledgeBaseServiceClient(c),
 		Documents: granaryv1connect.NewDocumentServiceClient(c),
 		Search:    granaryv1connect.NewSearchServiceClient(c),

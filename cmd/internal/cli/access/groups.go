@@ -24,7 +24,8 @@ a second.`,
   granary role grant group:ops viewer --kb handbook`,
 	}))
 	cmd.AddCommand(newGroupSetCmd(a), newGroupChangeCmd(a, "add", "Add members to a group, and create it if necessary"),
-		newGroupChangeCmd(a, "remove", "Remove members from a group"), newGroupListCmd(a), newGroupMembersCmd(a), newGroupDeleteCmd(a))
+		newGroupChangeCmd(a, "remove",
+			"Remove members from a group"), newGroupListCmd(a), newGroupMembersCmd(a), newGroupDeleteCmd(a))
 	return cmd
 }
 
@@ -43,7 +44,11 @@ func newGroupSetCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary group set ops user:u17 user:u42",
 		Args:    cmdutil.MinArgs("GROUP"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Groups.SetGroup, &granaryv1.SetGroupRequest{Group: resource.GroupID(args[0]), Members: args[1:], RequestId: cmdutil.RequestID()})
+			res, err := cmdutil.Call(ctx, s, s.Groups.SetGroup, &granaryv1.SetGroupRequest{
+				Group:     resource.GroupID(args[0]),
+				Members:   args[1:],
+				RequestId: cmdutil.RequestID(),
+			})
 			return out.Show(res, err, func() { printGroups(out, res.GetGroup()) })
 		}),
 	}
@@ -57,11 +62,20 @@ func newGroupChangeCmd(a *cmdutil.App, verb, short string) *cobra.Command {
 		Example: "  granary group " + verb + " ops user:u17",
 		Args:    cmdutil.MinArgs("GROUP", "MEMBER"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			req := &granaryv1.UpdateGroupMembersRequest{Group: resource.GroupID(args[0]), Add: args[1:], RequestId: cmdutil.RequestID()}
+			req := &granaryv1.UpdateGroupMembersRequest{
+				Group:     resource.GroupID(args[0]),
+				Add:       args[1:],
+				RequestId: cmdutil.RequestID(),
+			}
 			if verb == "remove" {
 				req.Add, req.Remove = nil, args[1:]
 				// Removing from a misspelled group must not look like success.
-				if _, err := cmdutil.Call(ctx, s, s.Groups.ListGroupMembers, &granaryv1.ListGroupMembersRequest{Group: req.GetGroup(), PageSize: 1}); err != nil {
+				if _, err := cmdutil.Call(
+					ctx,
+					s,
+					s.Groups.ListGroupMembers,
+					&granaryv1.ListGroupMembersRequest{Group: req.GetGroup(), PageSize: 1},
+				); err != nil {
 					return err
 				}
 			}
@@ -78,7 +92,12 @@ func newGroupListCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary group list",
 		Args:    cobra.NoArgs,
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-			all, err := cmdutil.ListAll(ctx, s, s.Groups.ListGroups, &granaryv1.ListGroupsRequest{PageSize: cmdutil.PageSize})
+			all, err := cmdutil.ListAll(
+				ctx,
+				s,
+				s.Groups.ListGroups,
+				&granaryv1.ListGroupsRequest{PageSize: cmdutil.PageSize},
+			)
 			return out.Show(all, err, func() {
 				if len(all.GetGroups()) == 0 {
 					out.Notef("no groups in the directory; groups in tokens still apply")
@@ -97,7 +116,10 @@ func newGroupMembersCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary group members ops",
 		Args:    cmdutil.ExactArgs("GROUP"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			all, err := cmdutil.ListAll(ctx, s, s.Groups.ListGroupMembers, &granaryv1.ListGroupMembersRequest{Group: resource.GroupID(args[0]), PageSize: cmdutil.PageSize})
+			all, err := cmdutil.ListAll(ctx, s, s.Groups.ListGroupMembers, &granaryv1.ListGroupMembersRequest{
+				Group:    resource.GroupID(args[0]),
+				PageSize: cmdutil.PageSize,
+			})
 			return out.Show(all, err, func() {
 				var rows [][]output.Cell
 				for _, member := range all.GetMembers() {
@@ -117,8 +139,15 @@ func newGroupDeleteCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary group delete ops",
 		Args:    cmdutil.ExactArgs("GROUP"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Groups.DeleteGroup, &granaryv1.DeleteGroupRequest{Group: resource.GroupID(args[0])})
-			return out.Show(res, err, func() { out.Printf("deleted group %s\n", output.OneLine(resource.GroupID(args[0]))) })
+			res, err := cmdutil.Call(
+				ctx,
+				s,
+				s.Groups.DeleteGroup,
+				&granaryv1.DeleteGroupRequest{Group: resource.GroupID(args[0])},
+			)
+			return out.Show(res, err, func() {
+				out.Printf("deleted group %s\n", output.OneLine(resource.GroupID(args[0])))
+			})
 		}),
 	}
 }

@@ -32,7 +32,8 @@ func addScopeFlags(cmd *cobra.Command) *scopeFlags {
 
 // withAllDocuments adds the flag that grants the permission to see all documents.
 func (p *scopeFlags) withAllDocuments(cmd *cobra.Command) *scopeFlags {
-	cmd.Flags().BoolVar(&p.allDocuments, "all-documents", false, "also grant the permission to see all documents, whatever their access rules")
+	cmd.Flags().BoolVar(&p.allDocuments, "all-documents", false,
+		"also grant the permission to see all documents, whatever their access rules")
 	return p
 }
 
@@ -140,7 +141,14 @@ once, when it is created.`,
 		Example: `  granary key create ci --role editor --kb handbook --expires 90d
   granary key revoke jb2xg4tfmzuwk3lp`,
 	}))
-	cmd.AddCommand(newKeyCreateCmd(a), newKeyPublicCmd(a), newKeyUpdateCmd(a), newKeyGetCmd(a), newKeyListCmd(a), newKeyRevokeCmd(a))
+	cmd.AddCommand(
+		newKeyCreateCmd(a),
+		newKeyPublicCmd(a),
+		newKeyUpdateCmd(a),
+		newKeyGetCmd(a),
+		newKeyListCmd(a),
+		newKeyRevokeCmd(a),
+	)
 	return cmd
 }
 
@@ -156,23 +164,36 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 	}
 	role := cmd.Flags().String("role", "viewer", "role of the key: viewer, editor or admin")
 	places := addScopeFlags(cmd).withAllDocuments(cmd)
-	expires := cmd.Flags().String("expires", "", "expiry, as a duration (90d, 12h) or a time (2027-03-01T00:00:00Z) (default: never)")
-	rate := cmd.Flags().Int32("rate-limit", 0, "calls per minute, for the key and its scoped tokens together (default: only the tenant's limit)")
-	delegate := cmd.Flags().Bool("scoped-tokens", false, "let the key create scoped tokens for any user, without the admin role")
+	expires := cmd.Flags().String("expires", "",
+		"expiry, as a duration (90d, 12h) or a time (2027-03-01T00:00:00Z) (default: never)")
+	rate := cmd.Flags().Int32("rate-limit", 0,
+		"calls per minute, for the key and its scoped tokens together (default: only the tenant's limit)")
+	delegate := cmd.Flags().Bool("scoped-tokens", false,
+		"let the key create scoped tokens for any user, without the admin role")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		req := &granaryv1.CreateApiKeyRequest{DisplayName: strings.Join(args, ""), Grants: places.grants(*role), RequestId: cmdutil.RequestID(),
-			CallsPerMinute: *rate, CreateScopedTokens: *delegate}
+		req := &granaryv1.CreateApiKeyRequest{
+			DisplayName:        strings.Join(args, ""),
+			Grants:             places.grants(*role),
+			RequestId:          cmdutil.RequestID(),
+			CallsPerMinute:     *rate,
+			CreateScopedTokens: *delegate,
+		}
 		var err error
 		if req.ExpireTime, err = cmdutil.ParseExpiry(*expires, time.Now()); err != nil {
 			return cmdutil.Usagef("--expires: %s", err)
 		}
 		res, err := cmdutil.Call(ctx, s, s.Access.CreateApiKey, req)
-		if k := res.GetApiKey(); err == nil && (k.GetCallsPerMinute() != *rate || k.GetCreateScopedTokens() != *delegate) {
-			return fmt.Errorf("the server is too old for --rate-limit and --scoped-tokens, and created the key without them; run: granary key revoke %s", resource.KeyID(k.GetName()))
+		if k := res.GetApiKey(); err == nil &&
+			(k.GetCallsPerMinute() != *rate || k.GetCreateScopedTokens() != *delegate) {
+			return fmt.Errorf(
+				"the server is too old for --rate-limit and --scoped-tokens, and created the key without them; run: granary key revoke %s",
+				resource.KeyID(k.GetName()),
+			)
 		}
 		return out.Show(res, err, func() {
 			k := res.GetApiKey()
-			out.Notef("created API key %s: %s%s. Store the key now: it is not shown again", resource.KeyID(k.GetName()), keyPermissions(k), untilText(k.GetExpireTime()))
+			out.Notef("created API key %s: %s%s. Store the key now: it is not shown again",
+				resource.KeyID(k.GetName()), keyPermissions(k), untilText(k.GetExpireTime()))
 			out.Printf("%s\n", res.GetSecret())
 		})
 	})
@@ -217,14 +238,28 @@ func newKeyListCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary key list",
 		Args:    cobra.NoArgs,
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-			all, err := cmdutil.ListAll(ctx, s, s.Access.ListApiKeys, &granaryv1.ListApiKeysRequest{PageSize: cmdutil.PageSize})
+			all, err := cmdutil.ListAll(
+				ctx,
+				s,
+				s.Access.ListApiKeys,
+				&granaryv1.ListApiKeysRequest{PageSize: cmdutil.PageSize},
+			)
 			return out.Show(all, err, func() {
 				var rows [][]output.Cell
 				for _, k := range all.GetApiKeys() {
-					rows = append(rows, output.Cells(resource.KeyID(k.GetName()), output.Dash(output.Time(k.GetExpireTime())), output.Dash(output.Time(k.GetLastUsedTime())),
-						output.Dash(k.GetDisplayName()), keyPermissions(k)))
+					rows = append(
+						rows,
+						output.Cells(
+							resource.KeyID(k.GetName()),
+							output.Dash(output.Time(k.GetExpireTime())),
+							output.Dash(output.Time(k.GetLastUsedTime())),
+							output.Dash(k.GetDisplayName()),
+							keyPermissions(k),
+						),
+					)
 				}
-				out.List("no API keys; create one with: granary key create", []string{"ID", "EXPIRES", "LAST USED", "DISPLAY NAME", "ROLES"}, rows)
+				out.List("no API keys; create one with: granary key create",
+					[]string{"ID", "EXPIRES", "LAST USED", "DISPLAY NAME", "ROLES"}, rows)
 			})
 		}),
 	}

@@ -35,7 +35,8 @@ for.`,
   pass show granary | granary login https://kb.example.com`,
 		Args: cobra.MaximumNArgs(1),
 	})
-	operator := cmd.Flags().Bool("operator", false, "save an operator token, for \"granary cluster\" and \"granary tenant\"; your tenant token is kept")
+	operator := cmd.Flags().Bool("operator", false,
+		"save an operator token, for \"granary cluster\" and \"granary tenant\"; your tenant token is kept")
 	cmd.RunE = a.RunLocal(func(ctx context.Context, out *output.Printer, args []string) error {
 		server, err := serverArg(a, args)
 		if err != nil {
@@ -101,7 +102,14 @@ func askToken(ctx context.Context, a *cmdutil.App, out *output.Printer, server *
 }
 
 // saveLogin keeps a token that the server takes.
-func saveLogin(ctx context.Context, a *cmdutil.App, out *output.Printer, server *url.URL, token cmdutil.Token, operator bool) error {
+func saveLogin(
+	ctx context.Context,
+	a *cmdutil.App,
+	out *output.Printer,
+	server *url.URL,
+	token cmdutil.Token,
+	operator bool,
+) error {
 	if server.User != nil {
 		return cmdutil.Usagef("the server URL must not contain a user name or password; log in with a token")
 	}
@@ -111,7 +119,10 @@ func saveLogin(ctx context.Context, a *cmdutil.App, out *output.Printer, server 
 	}
 	path := a.LoginsFile()
 	if path == "" {
-		return &cmdutil.Failure{Message: "cannot save the login: " + cmdutil.ErrNoConfig.Error(), Cause: cmdutil.ErrNoConfig}
+		return &cmdutil.Failure{
+			Message: "cannot save the login: " + cmdutil.ErrNoConfig.Error(),
+			Cause:   cmdutil.ErrNoConfig,
+		}
 	}
 	s, err := a.NewSession(server, token)
 	if err != nil {
@@ -121,7 +132,10 @@ func saveLogin(ctx context.Context, a *cmdutil.App, out *output.Printer, server 
 	answer, who, err := checkToken(ctx, s, operator)
 	if err != nil {
 		err = s.Explain(ctx, err)
-		if f, ok := errors.AsType[*cmdutil.Failure](err); ok && connect.CodeOf(err) == connect.CodeUnauthenticated && !operator {
+		if f, ok := errors.AsType[*cmdutil.Failure](
+			err,
+		); ok && connect.CodeOf(err) == connect.CodeUnauthenticated &&
+			!operator {
 			f.Notes = append(f.Notes, "for an operator token, use: granary login --operator")
 		}
 		return err

@@ -17,9 +17,11 @@ import (
 
 func addLimitFlags(cmd *cobra.Command) *granaryv1.PublicKeyLimits {
 	limits, f := &granaryv1.PublicKeyLimits{}, cmd.Flags()
-	f.StringSliceVar(&limits.AllowedOrigins, "origin", nil, `web origin that may use the key (repeatable); "" allows any, as in a new key`)
+	f.StringSliceVar(&limits.AllowedOrigins, "origin", nil,
+		`web origin that may use the key (repeatable); "" allows any, as in a new key`)
 	f.Int32Var(&limits.CallsPerMinute, "rate-limit", 0, "calls per minute of each visitor; a new key allows 60")
-	f.Int32Var(&limits.AnswersPerDay, "answers-per-day", 0, "daily chat budget of all visitors together; 0 turns chat off, as in a new key")
+	f.Int32Var(&limits.AnswersPerDay, "answers-per-day", 0,
+		"daily chat budget of all visitors together; 0 turns chat off, as in a new key")
 	return limits
 }
 
@@ -35,7 +37,8 @@ to a hosted page go to standard error.`,
 	}
 	req := &granaryv1.CreatePublicKeyRequest{Limits: addLimitFlags(cmd)}
 	cmd.Flags().StringVar(&req.DisplayName, "display-name", "", "what the key is used for")
-	filters := cmd.Flags().StringArray("filter", nil, "filter expression that hides all other documents; it cannot be changed later")
+	filters := cmd.Flags().StringArray("filter", nil,
+		"filter expression that hides all other documents; it cannot be changed later")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
 		if req.Filter, err = oneFilter(*filters); err != nil {
 			return err
@@ -44,7 +47,8 @@ to a hosted page go to standard error.`,
 		res, err := cmdutil.Call(ctx, s, s.Access.CreatePublicKey, req)
 		return out.Show(res, err, func() {
 			k := res.GetApiKey().GetPublicKey()
-			out.Notef("created public key %s; chat: %s. Add this to your page:", resource.KeyID(res.GetApiKey().GetName()), chatText(k))
+			out.Notef("created public key %s; chat: %s. Add this to your page:",
+				resource.KeyID(res.GetApiKey().GetName()), chatText(k))
 			out.Notef(`  <script src="%s/widget.js" defer></script>`, s.Server)
 			out.Notef(`  <granary-widget key="%s"></granary-widget>`, k.GetKey())
 			out.Notef("or share %s", hostedPage(s, k))
@@ -72,7 +76,11 @@ func newKeyUpdateCmd(a *cmdutil.App) *cobra.Command {
 		if len(mask.GetPaths()) == 0 {
 			return cmdutil.Usagef("specify --origin, --rate-limit or --answers-per-day")
 		}
-		res, err := cmdutil.Call(ctx, s, s.Access.UpdatePublicKey, &granaryv1.UpdatePublicKeyRequest{Name: args[0], Limits: limits, UpdateMask: mask})
+		res, err := cmdutil.Call(ctx, s, s.Access.UpdatePublicKey, &granaryv1.UpdatePublicKeyRequest{
+			Name:       args[0],
+			Limits:     limits,
+			UpdateMask: mask,
+		})
 		return out.Show(res, err, func() { out.Pairs(nil, publicKeyPairs(s, res.GetApiKey().GetPublicKey())) })
 	})
 	return cmd

@@ -67,9 +67,13 @@ func newRoleRevokeCmd(a *cmdutil.App) *cobra.Command {
 			return err
 		}
 		res, err := cmdutil.Call(ctx, s, s.Access.RemoveRoleBinding, &granaryv1.RemoveRoleBindingRequest{
-			Subject: args[0], Workspace: place.GetWorkspace(), KnowledgeBase: place.GetKnowledgeBase(),
+			Subject:       args[0],
+			Workspace:     place.GetWorkspace(),
+			KnowledgeBase: place.GetKnowledgeBase(),
 		})
-		return out.Show(res, err, func() { out.Printf("%s has no role binding in %s\n", output.OneLine(args[0]), scopeText(place)) })
+		return out.Show(res, err, func() {
+			out.Printf("%s has no role binding in %s\n", output.OneLine(args[0]), scopeText(place))
+		})
 	})
 	return cmd
 }
@@ -81,7 +85,10 @@ func newRoleListCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary role list\n  granary role list jane@example.com",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			all, err := cmdutil.ListAll(ctx, s, s.Access.ListRoleBindings, &granaryv1.ListRoleBindingsRequest{Subject: strings.Join(args, ""), PageSize: cmdutil.PageSize})
+			all, err := cmdutil.ListAll(ctx, s, s.Access.ListRoleBindings, &granaryv1.ListRoleBindingsRequest{
+				Subject:  strings.Join(args, ""),
+				PageSize: cmdutil.PageSize,
+			})
 			return out.Show(all, err, func() {
 				var rows [][]output.Cell
 				for _, b := range all.GetBindings() {
@@ -90,9 +97,18 @@ func newRoleListCmd(a *cmdutil.App) *cobra.Command {
 					if g.GetAllDocuments() {
 						role += "+all-documents"
 					}
-					rows = append(rows, output.Cells(b.GetSubject(), role, output.Dash(g.GetWorkspace()), output.Dash(g.GetKnowledgeBase())))
+					rows = append(
+						rows,
+						output.Cells(
+							b.GetSubject(),
+							role,
+							output.Dash(g.GetWorkspace()),
+							output.Dash(g.GetKnowledgeBase()),
+						),
+					)
 				}
-				out.List("no role bindings; roles in tokens still apply", []string{"SUBJECT", "ROLE", "WORKSPACE", "KNOWLEDGE BASE"}, rows)
+				out.List("no role bindings; roles in tokens still apply",
+					[]string{"SUBJECT", "ROLE", "WORKSPACE", "KNOWLEDGE BASE"}, rows)
 			})
 		}),
 	}

@@ -46,7 +46,11 @@ func newRuleSetCmd(a *cmdutil.App) *cobra.Command {
 			return cmdutil.Usagef("specify --allow, --require or --deny")
 		}
 		rule.Id = args[1]
-		res, err := cmdutil.Call(ctx, s, s.Rules.SetAccessRule, &granaryv1.SetAccessRuleRequest{KnowledgeBase: resource.KBName(args[0]), Rule: rule, RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Rules.SetAccessRule, &granaryv1.SetAccessRuleRequest{
+			KnowledgeBase: resource.KBName(args[0]),
+			Rule:          rule,
+			RequestId:     cmdutil.RequestID(),
+		})
 		return out.Show(res, err, func() { out.Pairs(nil, rulePairs(res.GetRule())) })
 	})
 	return cmd
@@ -59,7 +63,10 @@ func newRuleGetCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary rule get handbook payroll",
 		Args:    cmdutil.ExactArgs("KB", "RULE"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Rules.GetAccessRule, &granaryv1.GetAccessRuleRequest{KnowledgeBase: resource.KBName(args[0]), Id: args[1]})
+			res, err := cmdutil.Call(ctx, s, s.Rules.GetAccessRule, &granaryv1.GetAccessRuleRequest{
+				KnowledgeBase: resource.KBName(args[0]),
+				Id:            args[1],
+			})
 			return out.Show(res, err, func() { out.Pairs(nil, rulePairs(res.GetRule())) })
 		}),
 	}
@@ -72,13 +79,25 @@ func newRuleListCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary rule list handbook",
 		Args:    cmdutil.ExactArgs("KB"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			all, err := cmdutil.ListAll(ctx, s, s.Rules.ListAccessRules, &granaryv1.ListAccessRulesRequest{KnowledgeBase: resource.KBName(args[0]), PageSize: cmdutil.PageSize})
+			all, err := cmdutil.ListAll(ctx, s, s.Rules.ListAccessRules, &granaryv1.ListAccessRulesRequest{
+				KnowledgeBase: resource.KBName(args[0]),
+				PageSize:      cmdutil.PageSize,
+			})
 			return out.Show(all, err, func() {
 				var rows [][]output.Cell
 				for _, r := range all.GetRules() {
-					rows = append(rows, output.Cells(r.GetId(), fmt.Sprint(r.GetDocumentCount()), allowText(r.GetAllow()), output.Dash(strings.Join(r.GetDeny(), ", "))))
+					rows = append(
+						rows,
+						output.Cells(
+							r.GetId(),
+							fmt.Sprint(r.GetDocumentCount()),
+							allowText(r.GetAllow()),
+							output.Dash(strings.Join(r.GetDeny(), ", ")),
+						),
+					)
 				}
-				out.List("no named rules; create one with: granary rule set", []string{"ID", "DOCUMENTS", "ALLOW", "DENY"}, rows)
+				out.List("no named rules; create one with: granary rule set",
+					[]string{"ID", "DOCUMENTS", "ALLOW", "DENY"}, rows)
 			})
 		}),
 	}
@@ -91,7 +110,10 @@ func newRuleDeleteCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary rule delete handbook payroll",
 		Args:    cmdutil.ExactArgs("KB", "RULE"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Rules.DeleteAccessRule, &granaryv1.DeleteAccessRuleRequest{KnowledgeBase: resource.KBName(args[0]), Id: args[1]})
+			res, err := cmdutil.Call(ctx, s, s.Rules.DeleteAccessRule, &granaryv1.DeleteAccessRuleRequest{
+				KnowledgeBase: resource.KBName(args[0]),
+				Id:            args[1],
+			})
 			return out.Show(res, err, func() { out.Printf("deleted rule %s\n", output.OneLine(args[1])) })
 		}),
 	}
@@ -113,7 +135,8 @@ func rulePairs(r *granaryv1.AccessRule) [][2]string {
 	if r == nil {
 		return nil
 	}
-	return [][2]string{{"rule", r.GetId()}, {"allow", allowText(r.GetAllow())}, {"deny", strings.Join(r.GetDeny(), ", ")}, {"documents", fmt.Sprint(r.GetDocumentCount())}}
+	return [][2]string{{"rule", r.GetId()}, {"allow", allowText(r.GetAllow())}, {"deny", strings.Join(r.GetDeny(),
+		", ")}, {"documents", fmt.Sprint(r.GetDocumentCount())}}
 }
 
 // NewExplainAccessCmd returns the command "granary doc explain-access".
@@ -131,9 +154,18 @@ user also needs a role in the knowledge base, which this command does not check.
 		if user() == nil {
 			return cmdutil.Usagef("specify --user or --group")
 		}
-		res, err := cmdutil.WithDocument(ctx, s, args[0], args[1], func(name string) (*granaryv1.ExplainAccessResponse, error) {
-			return cmdutil.Call(ctx, s, s.Rules.ExplainAccess, &granaryv1.ExplainAccessRequest{Document: name, AsUser: user()})
-		})
+		res, err := cmdutil.WithDocument(
+			ctx,
+			s,
+			args[0],
+			args[1],
+			func(name string) (*granaryv1.ExplainAccessResponse, error) {
+				return cmdutil.Call(ctx, s, s.Rules.ExplainAccess, &granaryv1.ExplainAccessRequest{
+					Document: name,
+					AsUser:   user(),
+				})
+			},
+		)
 		return out.Show(res, err, func() {
 			visible := output.YesNo(res.GetVisible())
 			out.Pairs(nil, append([][2]string{{"visible", visible}, {"reason", res.GetExplanation()},

@@ -27,12 +27,15 @@ You must be an admin of the knowledge bases, or use an API key created with --sc
 		Args: cobra.NoArgs,
 	})
 	scope, f := &granaryv1.TokenScope{}, cmd.Flags()
-	f.StringSliceVar(&scope.KnowledgeBases, "kb", nil, "knowledge base that the token can search (required, repeatable)")
+	f.StringSliceVar(&scope.KnowledgeBases, "kb", nil,
+		"knowledge base that the token can search (required, repeatable)")
 	f.StringVar(&scope.User, "user", "", "your id of the end user (default: an anonymous visitor)")
 	f.StringArrayVar(&scope.Groups, "group", nil, "group of the end user (repeatable)")
-	f.BoolVar(&scope.AllowInstructions, "allow-instructions", false, "let the holder replace the assistant's instructions")
+	f.BoolVar(&scope.AllowInstructions, "allow-instructions", false,
+		"let the holder replace the assistant's instructions")
 	filters := f.StringArray("filter", nil, "filter expression that hides all other documents")
-	f.StringSliceVar(&scope.AllowedOrigins, "origin", nil, "web origin that requests must come from (repeatable) (default: any)")
+	f.StringSliceVar(&scope.AllowedOrigins, "origin", nil,
+		"web origin that requests must come from (repeatable) (default: any)")
 	f.Int32Var(&scope.CallsPerMinute, "rate-limit", 0, "calls per minute (default 120)")
 	f.BoolVar(&scope.Research, "research", false, "allow answers in research mode")
 	ttl := f.Duration("ttl", 10*time.Minute, "lifetime of the token, up to 24h")
@@ -47,7 +50,10 @@ You must be an admin of the knowledge bases, or use an API key created with --sc
 		if scope.Filter, err = oneFilter(*filters); err != nil {
 			return err
 		}
-		res, err := cmdutil.Call(ctx, s, s.Access.CreateScopedToken, &granaryv1.CreateScopedTokenRequest{Scope: scope, Ttl: durationpb.New(*ttl)})
+		res, err := cmdutil.Call(ctx, s, s.Access.CreateScopedToken, &granaryv1.CreateScopedTokenRequest{
+			Scope: scope,
+			Ttl:   durationpb.New(*ttl),
+		})
 		return out.Show(res, err, func() { out.Printf("%s\n", res.GetToken()) })
 	})
 	return cmd

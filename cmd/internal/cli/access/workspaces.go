@@ -22,14 +22,27 @@ workspace "default" unless you choose another.`,
   granary kb create contracts --workspace legal
   granary role grant jane@example.com editor --workspace legal`,
 	}))
-	cmd.AddCommand(newWorkspaceCreateCmd(a), newWorkspaceGetCmd(a), newWorkspaceListCmd(a), newWorkspaceUpdateCmd(a), newWorkspaceDeleteCmd(a))
+	cmd.AddCommand(
+		newWorkspaceCreateCmd(a),
+		newWorkspaceGetCmd(a),
+		newWorkspaceListCmd(a),
+		newWorkspaceUpdateCmd(a),
+		newWorkspaceDeleteCmd(a),
+	)
 	return cmd
 }
 
 func printWorkspaces(o *output.Printer, list ...*granaryv1.Workspace) {
 	var rows [][]output.Cell
 	for _, w := range list {
-		rows = append(rows, output.Cells(resource.WorkspaceID(w.GetName()), output.Dash(output.Time(w.GetCreateTime())), w.GetDisplayName()))
+		rows = append(
+			rows,
+			output.Cells(
+				resource.WorkspaceID(w.GetName()),
+				output.Dash(output.Time(w.GetCreateTime())),
+				w.GetDisplayName(),
+			),
+		)
 	}
 	o.Table([]string{"NAME", "CREATED", "DISPLAY NAME"}, rows)
 }
@@ -43,8 +56,10 @@ func newWorkspaceCreateCmd(a *cmdutil.App) *cobra.Command {
 	}
 	name := cmd.Flags().String("display-name", "", "human-readable name")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		res, err := cmdutil.Call(ctx, s, s.Access.CreateWorkspace, &granaryv1.CreateWorkspaceRequest{RequestId: cmdutil.RequestID(),
-			WorkspaceId: resource.WorkspaceID(args[0]), DisplayName: *name,
+		res, err := cmdutil.Call(ctx, s, s.Access.CreateWorkspace, &granaryv1.CreateWorkspaceRequest{
+			RequestId:   cmdutil.RequestID(),
+			WorkspaceId: resource.WorkspaceID(args[0]),
+			DisplayName: *name,
 		})
 		return out.Show(res, err, func() { printWorkspaces(out, res.GetWorkspace()) })
 	})
@@ -71,7 +86,12 @@ func newWorkspaceListCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary workspace list",
 		Args:    cobra.NoArgs,
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-			all, err := cmdutil.ListAll(ctx, s, s.Access.ListWorkspaces, &granaryv1.ListWorkspacesRequest{PageSize: cmdutil.PageSize})
+			all, err := cmdutil.ListAll(
+				ctx,
+				s,
+				s.Access.ListWorkspaces,
+				&granaryv1.ListWorkspacesRequest{PageSize: cmdutil.PageSize},
+			)
 			return out.Show(all, err, func() { printWorkspaces(out, all.GetWorkspaces()...) })
 		}),
 	}
@@ -90,7 +110,10 @@ func newWorkspaceUpdateCmd(a *cmdutil.App) *cobra.Command {
 			return cmdutil.Usagef("nothing to change: pass --display-name")
 		}
 		res, err := cmdutil.Call(ctx, s, s.Access.UpdateWorkspace, &granaryv1.UpdateWorkspaceRequest{
-			Workspace: &granaryv1.Workspace{Name: resource.WorkspacePrefix + resource.WorkspaceID(args[0]), DisplayName: *name},
+			Workspace: &granaryv1.Workspace{
+				Name:        resource.WorkspacePrefix + resource.WorkspaceID(args[0]),
+				DisplayName: *name,
+			},
 		})
 		return out.Show(res, err, func() { printWorkspaces(out, res.GetWorkspace()) })
 	})

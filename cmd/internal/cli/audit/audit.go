@@ -46,9 +46,18 @@ type auditScope struct {
 }
 
 // withAuditScope adds --tenant to a command, and picks the credential by it.
-func withAuditScope(a *cmdutil.App, cmd *cobra.Command, body func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error) *cobra.Command {
-	tenant := cmd.Flags().String("tenant", "", "use this `tenant`'s audit log (operator only); \"\" selects unauthenticated and operator calls")
-	life := cmd.Flags().String("life", "", "with --tenant, for a reused name: select the tenant whose predecessor was erased at this `time` (shown by list and verify)")
+func withAuditScope(
+	a *cmdutil.App,
+	cmd *cobra.Command,
+	body func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error,
+) *cobra.Command {
+	tenant := cmd.Flags().String("tenant", "",
+		"use this `tenant`'s audit log (operator only); \"\" selects unauthenticated and operator calls")
+	life := cmd.Flags().String(
+		"life",
+		"",
+		"with --tenant, for a reused name: select the tenant whose predecessor was erased at this `time` (shown by list and verify)",
+	)
 	cmd.Args = cobra.NoArgs
 	cmd.RunE = func(c *cobra.Command, args []string) error {
 		of := auditScope{tenant: *tenant, given: c.Flags().Changed("tenant")}
@@ -82,26 +91,36 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	principal := cmd.Flags().String("principal", "", "filter by `subject`")
 	method := cmd.Flags().String("method", "", "filter by `method`, as package.Service/Method")
 	limit := cmd.Flags().Int("limit", 1000, "maximum number of records")
-	return withAuditScope(a, cmd, func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
-		if *since < 0 || *limit <= 0 {
-			return cmdutil.Usagef("--since must not be negative, and --limit must be positive")
-		}
-		f := &granaryv1.AuditFilter{Principal: *principal, Method: *method}
-		if *since > 0 {
-			f.From = timestamppb.New(time.Now().Add(-*since))
-		}
-		all, err := listAuditEvents(ctx, s, of, f, *limit)
-		return out.Show(all, err, func() {
-			printAuditEvents(out, all.GetEvents())
-			for _, at := range all.GetLaterLives() {
-				out.Notef("this name was reused; select the later tenant with --life %s", lifeText(at))
+	return withAuditScope(
+		a,
+		cmd,
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
+			if *since < 0 || *limit <= 0 {
+				return cmdutil.Usagef("--since must not be negative, and --limit must be positive")
 			}
-		})
-	})
+			f := &granaryv1.AuditFilter{Principal: *principal, Method: *method}
+			if *since > 0 {
+				f.From = timestamppb.New(time.Now().Add(-*since))
+			}
+			all, err := listAuditEvents(ctx, s, of, f, *limit)
+			return out.Show(all, err, func() {
+				printAuditEvents(out, all.GetEvents())
+				for _, at := range all.GetLaterLives() {
+					out.Notef("this name was reused; select the later tenant with --life %s", lifeText(at))
+				}
+			})
+		},
+	)
 }
 
 // listAuditEvents reads up to limit records.
-func listAuditEvents(ctx context.Context, s *cmdutil.Session, of auditScope, f *granaryv1.AuditFilter, limit int) (*granaryv1.ListAuditEventsResponse, error) {
+func listAuditEvents(
+	ctx context.Context,
+	s *cmdutil.Session,
+	of auditScope,
+	f *granaryv1.AuditFilter,
+	limit int,
+) (*granaryv1.ListAuditEventsResponse, error) {
 	size := int32(min(cmdutil.PageSize, limit))
 	list := cmdutil.Pages(ctx, s, s.Audit.ListAuditEvents, &granaryv1.ListAuditEventsRequest{Filter: f, PageSize: size})
 	if of.given {
@@ -140,7 +159,13 @@ func printAuditEvents(o *output.Printer, list []*granaryv1.AuditEvent) {
 		if e.GetCredential() == "scoped_token" {
 			who += " via " + e.GetKeyId()
 		}
-		row := output.Cells(output.Time(e.GetTime()), who, output.Dash(e.GetRemoteAddress()), strings.TrimSpace(what), output.Dash(e.GetResource()))
+		row := output.Cells(
+			output.Time(e.GetTime()),
+			who,
+			output.Dash(e.GetRemoteAddress()),
+			strings.TrimSpace(what),
+			output.Dash(e.GetResource()),
+		)
 		rows = append(rows, append(row, code))
 	}
 	o.List("no audit records", []string{"TIME", "PRINCIPAL", "ADDRESS", "METHOD", "RESOURCE", "OUTCOME"}, rows)
@@ -156,16 +181,20 @@ payloads.`,
 		Example: `  granary audit export > audit.jsonl
   granary audit export --tenant acme > acme.jsonl`,
 	}
-	return withAuditScope(a, cmd, func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
-		stream, err := exportAudit(ctx, s, of)
-		if err != nil {
-			return err
-		}
-		return cmdutil.ReceiveAll(stream, func(msg *granaryv1.ExportAuditResponse) error {
-			_, err := out.Out.Write(msg.GetLines())
-			return err
-		})
-	})
+	return withAuditScope(
+		a,
+		cmd,
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
+			stream, err := exportAudit(ctx, s, of)
+			if err != nil {
+				return err
+			}
+			return cmdutil.ReceiveAll(stream, func(msg *granaryv1.ExportAuditResponse) error {
+				_, err := out.Out.Write(msg.GetLines())
+				return err
+			})
+		},
+	)
 }
 
 func newVerifyCmd(a *cmdutil.App) *cobra.Command {
@@ -182,18 +211,25 @@ and hash of the latest checkpoint elsewhere and pass them with --expect when you
   granary audit verify --from-export audit.jsonl --public-key audit-key.pem --expect 42:9f3c…`,
 	}
 	file := cmd.Flags().String("from-export", "", "verify this `file` from \"granary audit export\" offline")
-	keys := cmd.Flags().String("public-key", "", "PEM `file` with the public keys that must have signed the checkpoints")
+	keys := cmd.Flags().String("public-key", "",
+		"PEM `file` with the public keys that must have signed the checkpoints")
 	expect := cmd.Flags().String("expect", "", "`number:hash` of a known checkpoint that the export must contain")
-	online := withAuditScope(a, cmd, func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
-		r, err := verifyAudit(ctx, s, of, func(items int64) { out.Notef("verified %d rows", items) })
-		if err != nil {
-			return err
-		}
-		if *expect != "" {
-			return cmdutil.Usagef("--expect requires --from-export: a server cannot prove that it was not rolled back")
-		}
-		return printAuditReport(out, r)
-	})
+	online := withAuditScope(
+		a,
+		cmd,
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
+			r, err := verifyAudit(ctx, s, of, func(items int64) { out.Notef("verified %d rows", items) })
+			if err != nil {
+				return err
+			}
+			if *expect != "" {
+				return cmdutil.Usagef(
+					"--expect requires --from-export: a server cannot prove that it was not rolled back",
+				)
+			}
+			return printAuditReport(out, r)
+		},
+	)
 	run := online.RunE
 	cmd.RunE = func(c *cobra.Command, args []string) error {
 		if *file == "" {
@@ -230,8 +266,17 @@ func verifyExport(o *output.Printer, file, keyFile, expect string) error {
 	if expect != "" {
 		v.Expect(expect)
 	}
-	r := &granaryv1.AuditReport{MoreProblems: v.More, Journals: v.Journals, Events: v.Events, Streams: v.Streams,
-		Accesses: v.Accesses, Checkpoints: v.Checkpoints, Uncovered: v.Uncovered, LastCheckpoint: v.Last, LastCheckpointHash: v.LastHash}
+	r := &granaryv1.AuditReport{
+		MoreProblems:       v.More,
+		Journals:           v.Journals,
+		Events:             v.Events,
+		Streams:            v.Streams,
+		Accesses:           v.Accesses,
+		Checkpoints:        v.Checkpoints,
+		Uncovered:          v.Uncovered,
+		LastCheckpoint:     v.Last,
+		LastCheckpointHash: v.LastHash,
+	}
 	if v.Last > 0 {
 		r.LastCheckpointTime = timestamppb.New(v.LastTime)
 	}
@@ -258,23 +303,33 @@ func printAuditReport(o *output.Printer, r *granaryv1.AuditReport) error {
 
 func printAuditReportText(o *output.Printer, r *granaryv1.AuditReport) {
 	for _, p := range r.GetProblems() {
-		o.Printf("%s\n", o.Paint(output.Red, output.OneLine(fmt.Sprintf("%s %d: %s", p.GetChain(), p.GetSequence(), p.GetWhat()))))
+		o.Printf("%s\n", o.Paint(output.Red, output.OneLine(fmt.Sprintf("%s %d: %s",
+			p.GetChain(), p.GetSequence(), p.GetWhat()))))
 	}
 	if len(r.GetProblems()) == 0 {
 		o.Printf("%s\n", o.Paint(output.Green, "the audit log is intact"))
 	}
 	last := "-"
 	if r.GetLastCheckpoint() > 0 {
-		last = fmt.Sprintf("%d:%x at %s", r.GetLastCheckpoint(), r.GetLastCheckpointHash(), output.Time(r.GetLastCheckpointTime()))
+		last = fmt.Sprintf("%d:%x at %s",
+			r.GetLastCheckpoint(), r.GetLastCheckpointHash(), output.Time(r.GetLastCheckpointTime()))
 	}
 	pairs := [][2]string{
-		{"journals", fmt.Sprint(r.GetJournals())}, {"events", fmt.Sprint(r.GetEvents())}, {"access streams", fmt.Sprint(r.GetStreams())},
-		{"calls", fmt.Sprint(r.GetAccesses())}, {"checkpoints", fmt.Sprint(r.GetCheckpoints())},
-		{"after the last checkpoint", fmt.Sprint(r.GetUncovered())}, {"last checkpoint", last},
+		{
+			"journals",
+			fmt.Sprint(r.GetJournals()),
+		},
+		{"events", fmt.Sprint(r.GetEvents())},
+		{"access streams", fmt.Sprint(r.GetStreams())},
+		{"calls", fmt.Sprint(r.GetAccesses())},
+		{"checkpoints", fmt.Sprint(r.GetCheckpoints())},
+		{"after the last checkpoint", fmt.Sprint(r.GetUncovered())},
+		{"last checkpoint", last},
 	}
 	if r.GetRetired() > 0 || r.GetFirstCheckpoint() > 1 {
 		pairs = append(pairs, [2]string{"calls past retention", fmt.Sprint(r.GetRetired())},
-			[2]string{"verified from checkpoint", fmt.Sprintf("%d at %s", r.GetFirstCheckpoint(), output.Time(r.GetFirstCheckpointTime()))})
+			[2]string{"verified from checkpoint", fmt.Sprintf("%d at %s",
+				r.GetFirstCheckpoint(), output.Time(r.GetFirstCheckpointTime()))})
 	}
 	for _, at := range r.GetLaterLives() {
 		pairs = append(pairs, [2]string{"later tenant with this name", "--life " + lifeText(at)})
@@ -297,10 +352,14 @@ number:hash. Store it outside Granary to detect a rollback of the database later
 		Example: `  granary audit checkpoint
   granary audit checkpoint --tenant acme --json`,
 	}
-	return withAuditScope(a, cmd, func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
-		c, err := createCheckpoint(ctx, s, of)
-		return out.Show(c, err, func() { out.Printf("%d:%x\n", c.GetNumber(), c.GetHash()) })
-	})
+	return withAuditScope(
+		a,
+		cmd,
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
+			c, err := createCheckpoint(ctx, s, of)
+			return out.Show(c, err, func() { out.Printf("%d:%x\n", c.GetNumber(), c.GetHash()) })
+		},
+	)
 }
 
 func newKeyCmd(a *cmdutil.App) *cobra.Command {
@@ -309,12 +368,16 @@ func newKeyCmd(a *cmdutil.App) *cobra.Command {
 		Short:   "Print the public keys that verify checkpoints",
 		Example: "  granary audit key > audit-key.pem",
 	}
-	return withAuditScope(a, cmd, func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
-		c, err := createCheckpoint(ctx, s, of)
-		if err != nil {
-			return err
-		}
-		out.Printf("%s", c.GetPublicKeys())
-		return nil
-	})
+	return withAuditScope(
+		a,
+		cmd,
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
+			c, err := createCheckpoint(ctx, s, of)
+			if err != nil {
+				return err
+			}
+			out.Printf("%s", c.GetPublicKeys())
+			return nil
+		},
+	)
 }

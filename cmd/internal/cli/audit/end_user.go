@@ -55,8 +55,12 @@ func newUserEraseCmd(a *cmdutil.App) *cobra.Command {
 		res, err := cmdutil.Call(ctx, s, s.Erasure.EraseEndUser, &granaryv1.EraseEndUserRequest{User: args[0]})
 		return out.Show(res, err, func() {
 			r := res.GetReceipt()
-			out.Printf("erased %d feedback entries and %d conversations; receipt %s\n", r.GetCounts().GetFeedback(), r.GetCounts().GetConversations(),
-				strings.TrimPrefix(r.GetName(), kb.ReceiptPrefix))
+			out.Printf(
+				"erased %d feedback entries and %d conversations; receipt %s\n",
+				r.GetCounts().GetFeedback(),
+				r.GetCounts().GetConversations(),
+				strings.TrimPrefix(r.GetName(), kb.ReceiptPrefix),
+			)
 		})
 	})
 	return cmd

@@ -31,7 +31,13 @@ how much data was removed. Receipts are signed by the server and can be verified
   granary receipt key > receipts.pem
   granary receipt verify receipt.json --public-key receipts.pem`,
 	}))
-	cmd.AddCommand(newReceiptListCmd(a), newReceiptGetCmd(a), newReceiptKeyCmd(a), newReceiptVerifyCmd(a), newReceiptReplayCmd(a))
+	cmd.AddCommand(
+		newReceiptListCmd(a),
+		newReceiptGetCmd(a),
+		newReceiptKeyCmd(a),
+		newReceiptVerifyCmd(a),
+		newReceiptReplayCmd(a),
+	)
 	return cmd
 }
 
@@ -51,10 +57,36 @@ func newReceiptListCmd(a *cmdutil.App) *cobra.Command {
 				var rows [][]output.Cell
 				for _, r := range all.GetReceipts() {
 					c := r.GetCounts()
-					rows = append(rows, output.Cells(strings.TrimPrefix(r.GetName(), kb.ReceiptPrefix), output.Time(r.GetCompleteTime()), r.GetTarget(),
-						r.GetRequestedBy(), r.GetReason(), fmt.Sprint(c.GetDocuments()), fmt.Sprint(c.GetChunks()), fmt.Sprint(c.GetVectors()), fmt.Sprint(c.GetBlobs())))
+					rows = append(
+						rows,
+						output.Cells(
+							strings.TrimPrefix(r.GetName(), kb.ReceiptPrefix),
+							output.Time(r.GetCompleteTime()),
+							r.GetTarget(),
+							r.GetRequestedBy(),
+							r.GetReason(),
+							fmt.Sprint(c.GetDocuments()),
+							fmt.Sprint(c.GetChunks()),
+							fmt.Sprint(c.GetVectors()),
+							fmt.Sprint(c.GetBlobs()),
+						),
+					)
 				}
-				out.List("no erasure receipts", []string{"RECEIPT", "ERASED", "TARGET", "BY", "REASON", "DOCUMENTS", "CHUNKS", "VECTORS", "SOURCES"}, rows)
+				out.List(
+					"no erasure receipts",
+					[]string{
+						"RECEIPT",
+						"ERASED",
+						"TARGET",
+						"BY",
+						"REASON",
+						"DOCUMENTS",
+						"CHUNKS",
+						"VECTORS",
+						"SOURCES",
+					},
+					rows,
+				)
 			})
 		}),
 	}
@@ -178,7 +210,11 @@ func printReceipt(o *output.Printer, r kb.Receipt) {
 		{"node", r.Node},
 	}
 	if c := r.Counts; c.Feedback+c.Conversations > 0 {
-		pairs = append(pairs, [2]string{"feedback", fmt.Sprint(c.Feedback)}, [2]string{"conversations", fmt.Sprint(c.Conversations)})
+		pairs = append(
+			pairs,
+			[2]string{"feedback", fmt.Sprint(c.Feedback)},
+			[2]string{"conversations", fmt.Sprint(c.Conversations)},
+		)
 	}
 	o.Pairs(nil, pairs)
 }

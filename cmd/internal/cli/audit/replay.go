@@ -56,7 +56,9 @@ func (r *replayer) replayAll(ctx context.Context, receipts []*granaryv1.ErasureR
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(receipts, func(e *granaryv1.ErasureReceipt) bool { return e.GetTenant() != resource.TenantID(me.GetTenant()) }) {
+	if slices.ContainsFunc(receipts, func(e *granaryv1.ErasureReceipt) bool {
+		return e.GetTenant() != resource.TenantID(me.GetTenant())
+	}) {
 		return cmdutil.Usagef("the receipts belong to another tenant than your credential")
 	}
 	if !slices.ContainsFunc(me.GetGrants(), func(g *granaryv1.AccessGrant) bool {
@@ -65,7 +67,12 @@ func (r *replayer) replayAll(ctx context.Context, receipts []*granaryv1.ErasureR
 		return cmdutil.Usagef("this needs the admin role in the whole tenant, because hidden items would look erased")
 	}
 	for _, receipt := range receipts {
-		_, err := cmdutil.Call(ctx, r.Session, r.Erasure.GetErasureReceipt, &granaryv1.GetErasureReceiptRequest{Name: receipt.GetName()})
+		_, err := cmdutil.Call(
+			ctx,
+			r.Session,
+			r.Erasure.GetErasureReceipt,
+			&granaryv1.GetErasureReceiptRequest{Name: receipt.GetName()},
+		)
 		if connect.CodeOf(err) == connect.CodeNotFound { // otherwise the backup includes this erasure
 			err = r.replay(ctx, receipt)
 		}
@@ -96,18 +103,36 @@ func (r *replayer) replay(ctx context.Context, receipt *granaryv1.ErasureReceipt
 }
 
 // find returns when a receipt's target was created, and a function that erases it.
-func (r *replayer) find(ctx context.Context, name string) (created *timestamppb.Timestamp, erase func() error, err error) {
+func (r *replayer) find(
+	ctx context.Context,
+	name string,
+) (created *timestamppb.Timestamp, erase func() error, err error) {
 	s, id := r.Session, cmdutil.RequestID()
 	switch {
 	case strings.Contains(name, "/documents/"):
 		res, err := cmdutil.Call(ctx, s, s.Docs.GetDocument, &granaryv1.GetDocumentRequest{Name: name})
-		return res.GetDocument().GetCreateTime(), deferCall(ctx, s, s.Docs.DeleteDocument, &granaryv1.DeleteDocumentRequest{Name: name, RequestId: id}), err
+		return res.GetDocument().GetCreateTime(), deferCall(
+			ctx,
+			s,
+			s.Docs.DeleteDocument,
+			&granaryv1.DeleteDocumentRequest{Name: name, RequestId: id},
+		), err
 	case strings.HasPrefix(name, resource.KBPrefix):
 		res, err := cmdutil.Call(ctx, s, s.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: name})
-		return res.GetKnowledgeBase().GetCreateTime(), deferCall(ctx, s, s.KBs.DeleteKnowledgeBase, &granaryv1.DeleteKnowledgeBaseRequest{Name: name, RequestId: id}), err
+		return res.GetKnowledgeBase().GetCreateTime(), deferCall(
+			ctx,
+			s,
+			s.KBs.DeleteKnowledgeBase,
+			&granaryv1.DeleteKnowledgeBaseRequest{Name: name, RequestId: id},
+		), err
 	case strings.HasPrefix(name, "files/"):
 		res, err := cmdutil.Call(ctx, s, s.Files.GetFile, &granaryv1.GetFileRequest{Name: name})
-		return res.GetFile().GetCreateTime(), deferCall(ctx, s, s.Files.DeleteFile, &granaryv1.DeleteFileRequest{Name: name, RequestId: id}), err
+		return res.GetFile().GetCreateTime(), deferCall(
+			ctx,
+			s,
+			s.Files.DeleteFile,
+			&granaryv1.DeleteFileRequest{Name: name, RequestId: id},
+		), err
 	}
 	if r.users == nil {
 		if err := r.loadUsers(ctx); err != nil {
@@ -116,7 +141,8 @@ func (r *replayer) find(ctx context.Context, name string) (created *timestamppb.
 	}
 	user, found := r.users[name]
 	if !found {
-		r.out.Notef("no listed feedback is from %s; to be sure, run granary user erase with that user's id", output.OneLine(name))
+		r.out.Notef("no listed feedback is from %s; to be sure, run granary user erase with that user's id",
+			output.OneLine(name))
 		return nil, nil, nil
 	}
 	return nil, deferCall(ctx, s, s.Erasure.EraseEndUser, &granaryv1.EraseEndUserRequest{User: user}), nil
@@ -125,9 +151,17 @@ func (r *replayer) find(ctx context.Context, name string) (created *timestamppb.
 // loadUsers finds the ids behind the hashes in receipts.
 func (r *replayer) loadUsers(ctx context.Context) error {
 	r.users = make(map[string]string)
-	bases, err := cmdutil.ListAll(ctx, r.Session, r.KBs.ListKnowledgeBases, &granaryv1.ListKnowledgeBasesRequest{PageSize: cmdutil.PageSize})
+	bases, err := cmdutil.ListAll(
+		ctx,
+		r.Session,
+		r.KBs.ListKnowledgeBases,
+		&granaryv1.ListKnowledgeBasesRequest{PageSize: cmdutil.PageSize},
+	)
 	for _, k := range bases.GetKnowledgeBases() {
-		all, err := cmdutil.ListAll(ctx, r.Session, r.Search.ListFeedback, &granaryv1.ListFeedbackRequest{KnowledgeBase: k.GetName(), PageSize: 200})
+		all, err := cmdutil.ListAll(ctx, r.Session, r.Search.ListFeedback, &granaryv1.ListFeedbackRequest{
+			KnowledgeBase: k.GetName(),
+			PageSize:      200,
+		})
 		if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
 			return err
 		}
@@ -141,7 +175,12 @@ func (r *replayer) loadUsers(ctx context.Context) error {
 }
 
 // deferCall returns a function that makes a call.
-func deferCall[Req, Res proto.Message](ctx context.Context, s *cmdutil.Session, method func(context.Context, Req) (Res, error), req Req) func() error {
+func deferCall[Req, Res proto.Message](
+	ctx context.Context,
+	s *cmdutil.Session,
+	method func(context.Context, Req) (Res, error),
+	req Req,
+) func() error {
 	return func() error {
 		_, err := cmdutil.Call(ctx, s, method, req)
 		return err

@@ -9,26 +9,49 @@ import (
 )
 
 // createCheckpoint makes and gives the last checkpoint.
-func createCheckpoint(ctx context.Context, s *cmdutil.Session, of auditScope) (*granaryv1.GetCheckpointResponse, error) {
+func createCheckpoint(
+	ctx context.Context,
+	s *cmdutil.Session,
+	of auditScope,
+) (*granaryv1.GetCheckpointResponse, error) {
 	if of.given {
-		return cmdutil.Call(ctx, s, s.AuditAdmin.GetTenantCheckpoint, &granaryv1.GetTenantCheckpointRequest{Tenant: of.tenant, Life: of.life, Refresh: true})
+		return cmdutil.Call(ctx, s, s.AuditAdmin.GetTenantCheckpoint, &granaryv1.GetTenantCheckpointRequest{
+			Tenant:  of.tenant,
+			Life:    of.life,
+			Refresh: true,
+		})
 	}
 	return cmdutil.Call(ctx, s, s.Audit.GetCheckpoint, &granaryv1.GetCheckpointRequest{Refresh: true})
 }
 
 // exportAudit opens an export.
-func exportAudit(ctx context.Context, s *cmdutil.Session, of auditScope) (cmdutil.ServerStream[*granaryv1.ExportAuditResponse], error) {
+func exportAudit(
+	ctx context.Context,
+	s *cmdutil.Session,
+	of auditScope,
+) (cmdutil.ServerStream[*granaryv1.ExportAuditResponse], error) {
 	if of.given {
-		return s.AuditAdmin.ExportTenantAudit(ctx, &granaryv1.ExportTenantAuditRequest{Tenant: of.tenant, Life: of.life})
+		return s.AuditAdmin.ExportTenantAudit(ctx, &granaryv1.ExportTenantAuditRequest{
+			Tenant: of.tenant,
+			Life:   of.life,
+		})
 	}
 	return s.Audit.ExportAudit(ctx, &granaryv1.ExportAuditRequest{})
 }
 
 // verifyAudit has the server verify, and gives its report.
-func verifyAudit(ctx context.Context, s *cmdutil.Session, of auditScope, progress func(items int64)) (report *granaryv1.AuditReport, err error) {
+func verifyAudit(
+	ctx context.Context,
+	s *cmdutil.Session,
+	of auditScope,
+	progress func(items int64),
+) (report *granaryv1.AuditReport, err error) {
 	var stream cmdutil.ServerStream[*granaryv1.VerifyAuditResponse]
 	if of.given {
-		stream, err = s.AuditAdmin.VerifyTenantAudit(ctx, &granaryv1.VerifyTenantAuditRequest{Tenant: of.tenant, Life: of.life})
+		stream, err = s.AuditAdmin.VerifyTenantAudit(ctx, &granaryv1.VerifyTenantAuditRequest{
+			Tenant: of.tenant,
+			Life:   of.life,
+		})
 	} else {
 		stream, err = s.Audit.VerifyAudit(ctx, &granaryv1.VerifyAuditRequest{})
 	}

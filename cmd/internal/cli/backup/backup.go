@@ -78,7 +78,13 @@ checksums match. Use - for standard output. Requires an operator token.` + bucke
 }
 
 // downloadBackup verifies a backup while it writes it.
-func downloadBackup(ctx context.Context, s *cmdutil.Session, out *output.Printer, req *granaryv1.StreamBackupRequest, to io.Writer) (*backup.Summary, error) {
+func downloadBackup(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	req *granaryv1.StreamBackupRequest,
+	to io.Writer,
+) (*backup.Summary, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := s.Backups.StreamBackup(ctx, req)
@@ -148,14 +154,20 @@ checks that the key fits and that nobody has altered the file deliberately. Use 
 			return backupFailure(err)
 		}
 		if !summary.Authenticated {
-			return printBackupSummary(out, summary, "the backup is intact; pass --master-key-file to check the key and the signature too")
+			return printBackupSummary(out, summary,
+				"the backup is intact; pass --master-key-file to check the key and the signature too")
 		}
 		return printBackupSummary(out, summary, "the backup is intact and authentic, and the master key fits")
 	})
 	return cmd
 }
 
-func verifyFile(ctx context.Context, out *output.Printer, file backupLocation, keys *sealed.BackupKeyring) (summary *backup.Summary, err error) {
+func verifyFile(
+	ctx context.Context,
+	out *output.Printer,
+	file backupLocation,
+	keys *sealed.BackupKeyring,
+) (summary *backup.Summary, err error) {
 	err = file.read(ctx, out, "verifying", func(r *backup.Reader) error {
 		summary, err = verify(ctx, r, keys)
 		return err
@@ -186,13 +198,23 @@ func backupFailure(err error) error {
 	f := &cmdutil.Failure{Cause: err}
 	switch {
 	case errors.Is(err, backup.ErrInvalid), errors.Is(err, backup.ErrNewer), errors.Is(err, storeapi.ErrCorrupt):
-		f.Reason, f.Message = apierror.ReasonBackupInvalid, strings.TrimPrefix(err.Error(), backup.ErrInvalid.Error()+": ")
+		f.Reason, f.Message = apierror.ReasonBackupInvalid, strings.TrimPrefix(
+			err.Error(),
+			backup.ErrInvalid.Error()+": ",
+		)
 	case errors.Is(err, sealed.ErrMasterKey):
-		f.Reason, f.Message = apierror.ReasonMasterKeyMissing, "wrong master key: "+strings.TrimPrefix(err.Error(), sealed.ErrMasterKey.Error()+": ")
-		f.Notes = []string{"use the master key that the server had when the backup was taken; a key file can list several, one per line"}
+		f.Reason, f.Message = apierror.ReasonMasterKeyMissing, "wrong master key: "+strings.TrimPrefix(
+			err.Error(),
+			sealed.ErrMasterKey.Error()+": ",
+		)
+		f.Notes = []string{
+			"use the master key that the server had when the backup was taken; a key file can list several, one per line",
+		}
 	case errors.Is(err, backup.ErrNotEmpty):
 		f.Reason, f.Message = reasonTargetNotEmpty, err.Error()
-		f.Notes = []string{"restore into an empty directory or database; to restore into a running server, use --tenant or --kb"}
+		f.Notes = []string{
+			"restore into an empty directory or database; to restore into a running server, use --tenant or --kb",
+		}
 	default:
 		return err
 	}
@@ -208,15 +230,40 @@ func printBackupSummary(o *output.Printer, s *backup.Summary, verdict string) er
 	if s.KMS != "" {
 		keys += " (wrapped by " + s.KMS + ")"
 	}
-	o.Printf("created:     %s\nserver:      granary %s, %s store\nsize:        %s\nmaster keys: %s\ntenants:     %d\n\n",
-		s.Created.Format(time.RFC3339), output.OneLine(s.ServerVersion), output.OneLine(s.Store), output.SizeWithUnit(o, s.Bytes), output.OneLine(keys), len(s.Tenants))
+	o.Printf(
+		"created:     %s\nserver:      granary %s, %s store\nsize:        %s\nmaster keys: %s\ntenants:     %d\n\n",
+		s.Created.Format(
+			time.RFC3339,
+		),
+		output.OneLine(s.ServerVersion),
+		output.OneLine(s.Store),
+		output.SizeWithUnit(o, s.Bytes),
+		output.OneLine(keys),
+		len(s.Tenants),
+	)
 	var rows [][]output.Cell
 	for _, t := range s.Tenants {
-		rows = append(rows, output.Cells(output.OneLine(t.ID), fmt.Sprint(t.Documents), fmt.Sprint(t.Chunks), fmt.Sprint(t.Vectors), o.Size(t.SourceBytes),
-			fmt.Sprint(t.AuditRecords), fmt.Sprint(t.Receipts), output.Dash(output.OneLine(strings.Join(t.KnowledgeBases, ",")))))
+		rows = append(
+			rows,
+			output.Cells(
+				output.OneLine(t.ID),
+				fmt.Sprint(t.Documents),
+				fmt.Sprint(t.Chunks),
+				fmt.Sprint(t.Vectors),
+				o.Size(t.SourceBytes),
+				fmt.Sprint(
+					t.AuditRecords,
+				),
+				fmt.Sprint(t.Receipts),
+				output.Dash(output.OneLine(strings.Join(t.KnowledgeBases, ","))),
+			),
+		)
 	}
 	if len(rows) > 0 {
-		o.Table([]string{"TENANT", "DOCUMENTS", "CHUNKS", "VECTORS", "SOURCES", "AUDIT", "RECEIPTS", "KNOWLEDGE BASES"}, rows)
+		o.Table(
+			[]string{"TENANT", "DOCUMENTS", "CHUNKS", "VECTORS", "SOURCES", "AUDIT", "RECEIPTS", "KNOWLEDGE BASES"},
+			rows,
+		)
 		o.Printf("\n")
 	}
 	if s.Ledger {

@@ -33,17 +33,26 @@ func locateBackup(env cmdutil.Env, name string) (l backupLocation, err error) {
 	if l.name = name; !inBucket {
 		return l, nil
 	}
-	credentials := s3.Credentials{AccessKeyID: env.Getenv(s3.EnvAccessKeyID), SecretAccessKey: env.Getenv(s3.EnvSecretAccessKey)}
+	credentials := s3.Credentials{
+		AccessKeyID:     env.Getenv(s3.EnvAccessKeyID),
+		SecretAccessKey: env.Getenv(s3.EnvSecretAccessKey),
+	}
 	switch {
 	case key == "" || strings.HasSuffix(key, "/"):
 		return l, cmdutil.Usagef("%s names no object; use s3://BUCKET/KEY", name)
 	case env.Getenv(s3.EnvURL) == "" || credentials.AccessKeyID == "" || credentials.SecretAccessKey == "":
-		return l, cmdutil.Usagef("a backup in a bucket requires %s, %s and %s", s3.EnvURL, s3.EnvAccessKeyID, s3.EnvSecretAccessKey)
+		return l, cmdutil.Usagef("a backup in a bucket requires %s, %s and %s",
+			s3.EnvURL, s3.EnvAccessKeyID, s3.EnvSecretAccessKey)
 	}
 	var prefix string
 	prefix, l.key = path.Split(key)
-	l.bucket, err = s3.New(s3.Config{Endpoint: env.Getenv(s3.EnvURL), Region: env.Getenv(s3.EnvRegion), Bucket: bucket, Prefix: prefix,
-		Credentials: func() s3.Credentials { return credentials }})
+	l.bucket, err = s3.New(s3.Config{
+		Endpoint:    env.Getenv(s3.EnvURL),
+		Region:      env.Getenv(s3.EnvRegion),
+		Bucket:      bucket,
+		Prefix:      prefix,
+		Credentials: func() s3.Credentials { return credentials },
+	})
 	if err != nil {
 		return l, cmdutil.Usagef("%s: %v", name, err)
 	}
@@ -60,7 +69,12 @@ func (l backupLocation) write(ctx context.Context, write func(io.Writer) error) 
 }
 
 // read calls read with the backup's contents, and shows the progress.
-func (l backupLocation) read(ctx context.Context, out *output.Printer, label string, read func(*backup.Reader) error) error {
+func (l backupLocation) read(
+	ctx context.Context,
+	out *output.Printer,
+	label string,
+	read func(*backup.Reader) error,
+) error {
 	var folder backup.Folder = backup.Directory{Path: filepath.Dir(l.name)}
 	if l.bucket != nil {
 		folder = backup.Bucket{Client: l.bucket}

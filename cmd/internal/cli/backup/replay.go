@@ -61,10 +61,16 @@ func replay(ctx context.Context, s *cmdutil.Session, out *output.Printer, o *res
 		} else {
 			out.Notef("erased or revoked %s", items)
 		}
-		out.Notef("not covered: changes after %s, new versions with their metadata, and changes of workspaces and connectors", summary.Created.Format(time.RFC3339))
+		out.Notef(
+			"not covered: changes after %s, new versions with their metadata, and changes of workspaces and connectors",
+			summary.Created.Format(time.RFC3339),
+		)
 	})
 	if err == nil && len(res.GetWarnings()) > 0 {
-		return &cmdutil.Failure{Message: "the replay is incomplete; fix these errors and repeat it", Notes: res.GetWarnings()}
+		return &cmdutil.Failure{
+			Message: "the replay is incomplete; fix these errors and repeat it",
+			Notes:   res.GetWarnings(),
+		}
 	}
 	return err
 }

@@ -28,7 +28,8 @@ type keyFlags struct {
 func addKeyFlags(cmd *cobra.Command) *keyFlags {
 	k := &keyFlags{}
 	f := cmd.Flags()
-	f.StringVar(&k.file, "master-key-file", "", "file with the master key that the server had at the time of the backup (default: $GRANARY_MASTER_KEY)")
+	f.StringVar(&k.file, "master-key-file", "",
+		"file with the master key that the server had at the time of the backup (default: $GRANARY_MASTER_KEY)")
 	f.StringVar(&k.kmsURI, "kms-uri", "", "KMS key that wraps the master key, if the server used encryption.kms_uri")
 	f.StringVar(&k.kmsHelper, "kms-helper", "", "program that calls the KMS (default: granary-kms)")
 	return k
@@ -41,7 +42,9 @@ func (k *keyFlags) keyring(env cmdutil.Env) (keys *sealed.BackupKeyring, err err
 		return nil, cmdutil.Usagef("--master-key-file and --kms-uri are mutually exclusive")
 	case k.kmsURI != "":
 		k.text = nil
-		return &sealed.BackupKeyring{KMS: sealed.HelperKMS{Program: sealed.FindKMSHelper(k.kmsHelper), URI: k.kmsURI}}, nil
+		return &sealed.BackupKeyring{
+			KMS: sealed.HelperKMS{Program: sealed.FindKMSHelper(k.kmsHelper), URI: k.kmsURI},
+		}, nil
 	case k.file != "":
 		if k.text, err = os.ReadFile(k.file); err != nil {
 			return nil, fmt.Errorf("--master-key-file: %w", err)
@@ -90,8 +93,10 @@ restore lists it. A full restore undoes these changes until you run "granary bac
 	f.StringVar(&o.store, "store", "", "URL of the empty PostgreSQL database to restore into (default: $GRANARY_STORE)")
 	f.StringVar(&o.tenant, "tenant", "", "restore only this tenant, or look for --kb in it")
 	f.StringVar(&o.kb, "kb", "", "restore only this knowledge base")
-	f.StringVar(&o.as, "as", "", "new name of the tenant, or with --kb of the knowledge base; TENANT/NAME selects another tenant")
-	f.StringArrayVar(&o.bringBack, "bring-back", nil, "restore this `item` although it was erased or revoked since the backup, or * for all; repeatable")
+	f.StringVar(&o.as, "as", "",
+		"new name of the tenant, or with --kb of the knowledge base; TENANT/NAME selects another tenant")
+	f.StringArrayVar(&o.bringBack, "bring-back", nil,
+		"restore this `item` although it was erased or revoked since the backup, or * for all; repeatable")
 	data := cmd.PersistentFlags().Lookup("data")
 	data.Usage, data.DefValue = "empty data directory to restore into; with --tenant or --kb, that of a development server, to read its token", ""
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -135,7 +140,9 @@ func (o *restoreOptions) checkForFullRestore(env cmdutil.Env) error {
 	case o.as != "":
 		return cmdutil.Usagef("--as requires --tenant or --kb")
 	case (o.data == "") == (o.store == ""):
-		return cmdutil.Usagef("name one target: --data DIR or --store URL for everything, or --tenant or --kb for a running server")
+		return cmdutil.Usagef(
+			"name one target: --data DIR or --store URL for everything, or --tenant or --kb for a running server",
+		)
 	case o.keys == nil:
 		return cmdutil.Usagef("--master-key-file or --kms-uri is required")
 	}
@@ -193,16 +200,24 @@ func (o *restoreOptions) finish(out *output.Printer, summary *backup.Summary) er
 	default:
 		out.Notef("start the server with the same master key: set encryption.master_key_file or GRANARY_MASTER_KEY")
 	}
-	out.Notef("the backup does not know what was erased or revoked after it; before you admit clients, repeat that by hand, or from a newer backup or ledger with: granary backup replay FILE")
-	out.Notef("webhooks and scheduled syncs are paused; when this server replaces the original, run: granary cluster resume")
+	out.Notef(
+		"the backup does not know what was erased or revoked after it; before you admit clients, repeat that by hand, or from a newer backup or ledger with: granary backup replay FILE",
+	)
+	out.Notef(
+		"webhooks and scheduled syncs are paused; when this server replaces the original, run: granary cluster resume",
+	)
 	if summary.Incremental {
 		out.Notef("incremental backups have no search indexes; each knowledge base rebuilds its index on first use")
 	}
 	if summary.Bucket {
-		out.Notef("all source files are now in the database; to store them in a bucket again, run: granary cluster bucket move --to bucket")
+		out.Notef(
+			"all source files are now in the database; to store them in a bucket again, run: granary cluster bucket move --to bucket",
+		)
 	}
 	if summary.Qdrant {
-		out.Notef("Qdrant is not part of the backup; after resuming, run for each knowledge base that uses it: granary kb check NAME --repair")
+		out.Notef(
+			"Qdrant is not part of the backup; after resuming, run for each knowledge base that uses it: granary kb check NAME --repair",
+		)
 	}
 	return err
 }

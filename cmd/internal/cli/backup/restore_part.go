@@ -38,8 +38,12 @@ func restorePart(ctx context.Context, s *cmdutil.Session, out *output.Printer, o
 	var res *granaryv1.RestoreBackupResponse
 	err = o.file.read(ctx, out, "uploading", func(r *backup.Reader) (err error) {
 		r.Expect(summary)
-		res, err = upload(ctx, s, &granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: spec}},
-			func(w io.Writer) error { return backup.ExtractTenant(w, r, spec.GetSourceTenant(), rewrap) })
+		res, err = upload(
+			ctx,
+			s,
+			&granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: spec}},
+			func(w io.Writer) error { return backup.ExtractTenant(w, r, spec.GetSourceTenant(), rewrap) },
+		)
 		return err
 	})
 	return out.Show(res, err, func() { printRestoredPart(out, res, o.kb == "") })
@@ -57,12 +61,20 @@ func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackup
 	hint := []string{"list its contents with: granary backup verify " + o.file.name}
 	switch {
 	case len(found) > 1:
-		return nil, cmdutil.Usagef("%d tenants in the backup have a knowledge base %q; choose one with --tenant", len(found), name)
+		return nil, cmdutil.Usagef("%d tenants in the backup have a knowledge base %q; choose one with --tenant",
+			len(found), name)
 	case len(found) == 0 && name == "":
-		return nil, &cmdutil.Failure{Reason: apierror.ReasonTenantNotFound, Message: fmt.Sprintf("the backup has no tenant %q", tenant), Notes: hint}
+		return nil, &cmdutil.Failure{
+			Reason:  apierror.ReasonTenantNotFound,
+			Message: fmt.Sprintf("the backup has no tenant %q", tenant),
+			Notes:   hint,
+		}
 	case len(found) == 0:
-		return nil, &cmdutil.Failure{Reason: apierror.ReasonKnowledgeBaseNotFound, Notes: hint,
-			Message: fmt.Sprintf("the backup has no knowledge base %q", strings.TrimPrefix(tenant+"/"+name, "/"))}
+		return nil, &cmdutil.Failure{
+			Reason:  apierror.ReasonKnowledgeBaseNotFound,
+			Notes:   hint,
+			Message: fmt.Sprintf("the backup has no knowledge base %q", strings.TrimPrefix(tenant+"/"+name, "/")),
+		}
 	}
 	spec := &granaryv1.RestoreBackupSpec{SourceTenant: found[0], SourceKnowledgeBase: name, BringBack: o.bringBack}
 	switch first, second, both := strings.Cut(o.as, "/"); {
@@ -87,11 +99,18 @@ func oneTimeKey(ctx context.Context, keys *sealed.BackupKeyring) (string, backup
 		return "", nil, err
 	}
 	oneTime, err := sealed.FixedMaster(text)
-	return string(text), func(record storeapi.KeyRecord) (storeapi.KeyRecord, error) { return keys.Rewrap(ctx, record, oneTime) }, err
+	return string(
+		text,
+	), func(record storeapi.KeyRecord) (storeapi.KeyRecord, error) { return keys.Rewrap(ctx, record, oneTime) }, err
 }
 
 // upload sends the first message, and then the part of a backup that extract writes.
-func upload(ctx context.Context, s *cmdutil.Session, first *granaryv1.RestoreBackupRequest, extract func(io.Writer) error) (*granaryv1.RestoreBackupResponse, error) {
+func upload(
+	ctx context.Context,
+	s *cmdutil.Session,
+	first *granaryv1.RestoreBackupRequest,
+	extract func(io.Writer) error,
+) (*granaryv1.RestoreBackupResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := s.Backups.RestoreBackup(ctx)
@@ -127,7 +146,8 @@ func (send messageWriter) Write(p []byte) (int, error) {
 func printRestoredPart(o *output.Printer, res *granaryv1.RestoreBackupResponse, wholeTenant bool) {
 	tenant := resource.TenantID(res.GetTenant())
 	for _, k := range res.GetKnowledgeBases() {
-		o.Printf("restored knowledge base %s/%s: %d documents, %d chunks\n", tenant, resource.KBID(k.GetName()), k.GetDocuments(), k.GetChunks())
+		o.Printf("restored knowledge base %s/%s: %d documents, %d chunks\n",
+			tenant, resource.KBID(k.GetName()), k.GetDocuments(), k.GetChunks())
 	}
 	if wholeTenant {
 		o.Printf("restored tenant %s\n", tenant)

@@ -41,8 +41,13 @@ func printAdvice(o *output.Printer, all []*granaryv1.Advice) {
 		if i > 0 {
 			o.Printf("\n")
 		}
-		o.Printf("%s  %s\n  %s\n  %s\n", o.Paint(output.Yellow, output.OneLine(a.GetReason())), output.Dash(output.OneLine(a.GetSubject())), output.OneLine(a.GetFigure()),
-			output.OneLine(a.GetMessage()))
+		o.Printf(
+			"%s  %s\n  %s\n  %s\n",
+			o.Paint(output.Yellow, output.OneLine(a.GetReason())),
+			output.Dash(output.OneLine(a.GetSubject())),
+			output.OneLine(a.GetFigure()),
+			output.OneLine(a.GetMessage()),
+		)
 		if a.GetCommand() != "" {
 			o.Printf("  %s\n", o.Paint(output.Bold, output.OneLine(a.GetCommand())))
 		}

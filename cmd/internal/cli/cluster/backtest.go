@@ -51,8 +51,20 @@ func printBacktest(o *output.Printer, all []backtest.Comparison) error {
 	share := func(v float64) string { return fmt.Sprintf("%.3f %%", 100*v) }
 	var rows [][]output.Cell
 	for _, c := range all {
-		rows = append(rows, output.Cells(c.Load, fmt.Sprintf("%.0f", c.Granary.Hours), fmt.Sprintf("%.0f", c.HPA.Hours), share(c.Granary.Slow), share(c.HPA.Slow),
-			fmt.Sprintf("%.1f %%", 100*c.Errors.Forecast), fmt.Sprintf("%.1f %%", 100*c.Errors.AsNow), fmt.Sprintf("%.1f %%", 100*c.Errors.AsYesterday)))
+		rows = append(
+			rows,
+			output.Cells(
+				c.Load,
+				fmt.Sprintf("%.0f", c.Granary.Hours),
+				fmt.Sprintf("%.0f", c.HPA.Hours),
+				share(c.Granary.Slow),
+				share(c.HPA.Slow),
+				fmt.Sprintf("%.1f %%", 100*c.Errors.Forecast),
+				fmt.Sprintf("%.1f %%",
+					100*c.Errors.AsNow),
+				fmt.Sprintf("%.1f %%", 100*c.Errors.AsYesterday),
+			),
+		)
 	}
 	o.Table([]string{"LOAD", "COST", "HPA", "SLOW", "HPA", "ERROR", "LAST VALUE", "PREVIOUS DAY"}, rows)
 	return nil

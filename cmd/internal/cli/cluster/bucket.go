@@ -50,8 +50,18 @@ func printBucketStatus(o *output.Printer, b *granaryv1.GetBucketResponse) {
 	if b.GetReceivesUploads() {
 		uploads = "bucket"
 	}
-	o.Printf("bucket:     %s\nstate:      %s\nuploads to: %s\nfiles:      %d (%s)\nuploading:  %d\nto delete:  %d\n",
-		output.Dash(output.OneLine(b.GetLocation())), state, uploads, b.GetObjectCount(), output.SizeWithUnit(o, b.GetObjectBytes()), b.GetUploadingCount(), b.GetDeletedCount())
+	o.Printf(
+		"bucket:     %s\nstate:      %s\nuploads to: %s\nfiles:      %d (%s)\nuploading:  %d\nto delete:  %d\n",
+		output.Dash(
+			output.OneLine(b.GetLocation()),
+		),
+		state,
+		uploads,
+		b.GetObjectCount(),
+		output.SizeWithUnit(o, b.GetObjectBytes()),
+		b.GetUploadingCount(),
+		b.GetDeletedCount(),
+	)
 	if n := b.GetInheritedCount(); n > 0 {
 		o.Printf("inherited:  %d\n", n)
 	}
@@ -83,11 +93,22 @@ back, set bucket.uploads to database on all nodes, so that no new files go to th
 			return err
 		}
 		describe := func(p *granaryv1.MoveSourcesResponse) string {
-			return fmt.Sprintf("%d of %d files checked, %d moved to the %s (%s)", p.GetCheckedCount(), max(p.GetTotalCount(), p.GetCheckedCount()),
-				p.GetMovedCount(), *to, output.SizeWithUnit(out, p.GetMovedBytes()))
+			return fmt.Sprintf(
+				"%d of %d files checked, %d moved to the %s (%s)",
+				p.GetCheckedCount(),
+				max(p.GetTotalCount(), p.GetCheckedCount()),
+				p.GetMovedCount(),
+				*to,
+				output.SizeWithUnit(out, p.GetMovedBytes()),
+			)
 		}
 		res, err := followProgress(out, stream, describe)
-		if err := out.Show(res, err, func() { out.Printf("%s\n", describe(res)) }); err != nil || res.GetDamagedCount() == 0 {
+		if err := out.Show(
+			res,
+			err,
+			func() { out.Printf("%s\n", describe(res)) },
+		); err != nil ||
+			res.GetDamagedCount() == 0 {
 			return err
 		}
 		return fmt.Errorf("%d damaged files were not moved; see the server log", res.GetDamagedCount())
@@ -96,7 +117,11 @@ back, set bucket.uploads to database on all nodes, so that no new files go to th
 }
 
 // followProgress prints each message of a stream except the last to standard error, and returns the last.
-func followProgress[T any](out *output.Printer, stream cmdutil.ServerStream[*T], describe func(*T) string) (last *T, err error) {
+func followProgress[T any](
+	out *output.Printer,
+	stream cmdutil.ServerStream[*T],
+	describe func(*T) string,
+) (last *T, err error) {
 	err = cmdutil.ReceiveAll(stream, func(next *T) error {
 		if last != nil && !out.JSON {
 			out.Notef("%s", describe(last))
@@ -148,7 +173,8 @@ again afterwards, it loses source files.`,
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation")
 	cmd.RunE = a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
 		if !*yes {
-			if err := a.Confirm(ctx, "Take over the original's objects? The original must never run again."); err != nil {
+			if err := a.Confirm(ctx,
+				"Take over the original's objects? The original must never run again."); err != nil {
 				return err
 			}
 		}

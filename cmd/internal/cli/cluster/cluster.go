@@ -27,9 +27,28 @@ whole cluster. These commands require an operator token ("granary token issue --
   granary cluster drain n2 --wait
   granary cluster health || echo "cluster is unhealthy"`,
 	}), cmdutil.OperatorCredential())
-	cmd.AddCommand(newNodesCmd(a), newViewCmd(a), newPlacementCmd(a), newActivationsCmd(a), newHealthCmd(a), newAdviseCmd(a), newReportCmd(a), newUpgradeCmd(a), newScalingPlanCmd(a), newScalingBacktestCmd(a),
-		newDrainCmd(a), newRelocateCmd(a), newRebalanceCmd(a), newDeadLettersCmd(a), newRetryCmd(a),
-		newResumeCmd(a), newAcknowledgeRewindCmd(a), newCacheCmd(a), newKeysCmd(a), newBucketCmd(a))
+	cmd.AddCommand(
+		newNodesCmd(a),
+		newViewCmd(a),
+		newPlacementCmd(a),
+		newActivationsCmd(a),
+		newHealthCmd(a),
+		newAdviseCmd(a),
+		newReportCmd(a),
+		newUpgradeCmd(a),
+		newScalingPlanCmd(a),
+		newScalingBacktestCmd(a),
+		newDrainCmd(a),
+		newRelocateCmd(a),
+		newRebalanceCmd(a),
+		newDeadLettersCmd(a),
+		newRetryCmd(a),
+		newResumeCmd(a),
+		newAcknowledgeRewindCmd(a),
+		newCacheCmd(a),
+		newKeysCmd(a),
+		newBucketCmd(a),
+	)
 	return cmd
 }
 
@@ -69,12 +88,24 @@ func printNodes(o *output.Printer, nodes []*granaryv1.Node) {
 			health = output.Cell{Text: cmp.Or(strings.Join(n.GetProblems(), "; "), "unhealthy"), Style: output.Red}
 		}
 		row := []output.Cell{name, {Text: output.Enum(n.GetState()), Style: nodeStateStyle(n.GetState())}}
-		row = append(row, output.Cells(gossipText(n.GetGossip()), output.Dash(n.GetZone()), output.Dash(strings.Join(n.GetRoles(), ",")),
-			fmt.Sprintf("%.2f", n.GetLoad()), fmt.Sprint(n.GetPartitions()), fmt.Sprint(n.GetActivations()),
-			output.Dash(output.ShortDuration(n.GetLeaseAge())), output.Dash(n.GetApiAddress()))...)
+		row = append(
+			row,
+			output.Cells(
+				gossipText(n.GetGossip()),
+				output.Dash(n.GetZone()),
+				output.Dash(strings.Join(n.GetRoles(), ",")),
+				fmt.Sprintf("%.2f", n.GetLoad()),
+				fmt.Sprint(n.GetPartitions()),
+				fmt.Sprint(n.GetActivations()),
+				output.Dash(output.ShortDuration(n.GetLeaseAge())),
+				output.Dash(n.GetApiAddress()),
+			)...)
 		rows = append(rows, append(row, health))
 	}
-	o.Table([]string{"NAME", "STATE", "GOSSIP", "ZONE", "ROLES", "LOAD", "PARTITIONS", "GRAINS", "LEASE", "API", "HEALTH"}, rows)
+	o.Table(
+		[]string{"NAME", "STATE", "GOSSIP", "ZONE", "ROLES", "LOAD", "PARTITIONS", "GRAINS", "LEASE", "API", "HEALTH"},
+		rows,
+	)
 }
 
 func newViewCmd(a *cmdutil.App) *cobra.Command {
@@ -106,7 +137,10 @@ func printView(o *output.Printer, v *granaryv1.ClusterView) {
 	})
 	var members [][]output.Cell
 	for _, m := range v.GetMembers() {
-		members = append(members, append([]output.Cell{{Text: resource.NodeID(m.GetNode())}, {Text: output.Enum(m.GetState()), Style: nodeStateStyle(m.GetState())}},
+		members = append(members, append([]output.Cell{{Text: resource.NodeID(m.GetNode())}, {
+			Text:  output.Enum(m.GetState()),
+			Style: nodeStateStyle(m.GetState()),
+		}},
 			output.Cells(output.Dash(m.GetZone()), output.Dash(m.GetAddress()), m.GetId())...))
 	}
 	o.Section([]string{"NODE", "STATE", "ZONE", "ADDRESS", "ID"}, members)
@@ -158,9 +192,17 @@ func printHealth(o *output.Printer, h *granaryv1.ClusterHealth) {
 	o.Section([]string{"STATE", "REASON", "NODE", "COUNT", "MESSAGE"}, rows)
 	rows = nil
 	for _, b := range h.GetBreakers() {
-		rows = append(rows, append(output.Cells(b.GetService()+":"+b.GetOperation(), output.Dash(resource.NodeID(b.GetNode()))),
-			append([]output.Cell{{Text: output.Enum(b.GetState()), Style: output.Yellow}},
-				output.Cells(output.Time(b.GetSinceTime()), output.Time(b.GetNextTryTime()), output.Dash(b.GetLastFailure()))...)...))
+		rows = append(
+			rows,
+			append(output.Cells(b.GetService()+":"+b.GetOperation(), output.Dash(resource.NodeID(b.GetNode()))),
+				append(
+					[]output.Cell{{Text: output.Enum(b.GetState()), Style: output.Yellow}},
+					output.Cells(
+						output.Time(b.GetSinceTime()),
+						output.Time(b.GetNextTryTime()),
+						output.Dash(b.GetLastFailure()),
+					)...)...),
+		)
 	}
 	o.Section([]string{"BREAKER", "NODE", "STATE", "SINCE", "NEXT RETRY", "LAST FAILURE"}, rows)
 }

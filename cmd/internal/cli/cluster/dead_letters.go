@@ -21,11 +21,25 @@ processed again until you run "granary cluster retry".`,
   granary cluster dead-letters --json | jq -r '.deadLetters[] | .tenant + " " + .document'`,
 		Args: cobra.NoArgs,
 		RunE: a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-			all, err := cmdutil.ListAll(ctx, s, s.Cluster.ListDeadLetters, &granaryv1.ListDeadLettersRequest{PageSize: cmdutil.PageSize})
+			all, err := cmdutil.ListAll(
+				ctx,
+				s,
+				s.Cluster.ListDeadLetters,
+				&granaryv1.ListDeadLettersRequest{PageSize: cmdutil.PageSize},
+			)
 			return out.Show(all, err, func() {
 				var rows [][]output.Cell
 				for _, d := range all.GetDeadLetters() {
-					rows = append(rows, output.Cells(resource.TenantID(d.GetTenant()), shortGrain(d.GetDocument()), output.Time(d.GetTime()), d.GetReason(), d.GetDisplayName()))
+					rows = append(
+						rows,
+						output.Cells(
+							resource.TenantID(d.GetTenant()),
+							shortGrain(d.GetDocument()),
+							output.Time(d.GetTime()),
+							d.GetReason(),
+							d.GetDisplayName(),
+						),
+					)
 				}
 				out.List("no dead letters", []string{"TENANT", "DOCUMENT", "SINCE", "REASON", "NAME"}, rows)
 			})

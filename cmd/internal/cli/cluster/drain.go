@@ -54,7 +54,12 @@ type drain struct {
 }
 
 func (d *drain) begin(ctx context.Context) (*granaryv1.DrainNodeResponse, error) {
-	return cmdutil.Call(ctx, d.session, d.session.Cluster.DrainNode, &granaryv1.DrainNodeRequest{Name: resource.NodePrefix + d.name})
+	return cmdutil.Call(
+		ctx,
+		d.session,
+		d.session.Cluster.DrainNode,
+		&granaryv1.DrainNodeRequest{Name: resource.NodePrefix + d.name},
+	)
 }
 
 // follow drains the node and watches it until it has left.
@@ -73,7 +78,8 @@ func (d *drain) follow(ctx context.Context) error {
 		case err != nil && d.self && ctx.Err() == nil:
 			return &cmdutil.Failure{
 				Message: d.name + " was serving this command and stopped responding; ask another node whether it has left",
-				Notes:   []string{"last seen: " + d.last, "granary cluster nodes --server URL"}, Cause: err,
+				Notes:   []string{"last seen: " + d.last, "granary cluster nodes --server URL"},
+				Cause:   err,
 			}
 		case err != nil:
 			return err
@@ -141,7 +147,9 @@ func (d *drain) look(ctx context.Context) (found *granaryv1.Node, over bool, err
 // gone tells whether a node can own nothing any more.
 func gone(n *granaryv1.Node) bool {
 	switch n.GetState() {
-	case granaryv1.NodeState_NODE_STATE_LEFT, granaryv1.NodeState_NODE_STATE_DEAD, granaryv1.NodeState_NODE_STATE_ABSENT:
+	case granaryv1.NodeState_NODE_STATE_LEFT,
+		granaryv1.NodeState_NODE_STATE_DEAD,
+		granaryv1.NodeState_NODE_STATE_ABSENT:
 		return true
 	}
 	return false
@@ -150,7 +158,9 @@ func gone(n *granaryv1.Node) bool {
 // end reports how it ended; node is nil when nobody knows that life any more.
 func (d *drain) end(node *granaryv1.Node) error {
 	if node.GetState() == granaryv1.NodeState_NODE_STATE_DEAD {
-		return &cmdutil.Failure{Message: d.name + " died before the drain finished; other nodes take over its partitions"}
+		return &cmdutil.Failure{
+			Message: d.name + " died before the drain finished; other nodes take over its partitions",
+		}
 	}
 	if !d.out.JSON {
 		d.out.Printf("%s has left\n", d.name)

@@ -149,7 +149,12 @@ stale.`,
 }
 
 // listActivations reads pages until there are limit entries; 0 reads all.
-func listActivations(ctx context.Context, s *cmdutil.Session, req *granaryv1.ListActivationsRequest, limit int) (*granaryv1.ListActivationsResponse, error) {
+func listActivations(
+	ctx context.Context,
+	s *cmdutil.Session,
+	req *granaryv1.ListActivationsRequest,
+	limit int,
+) (*granaryv1.ListActivationsResponse, error) {
 	all := &granaryv1.ListActivationsResponse{}
 	size := func() int32 {
 		if limit == 0 {
@@ -185,8 +190,22 @@ func printActivations(o *output.Printer, list []*granaryv1.Activation) {
 		if g.GetStopping() {
 			state = output.Cell{Text: "stopping", Style: output.Yellow}
 		}
-		rows = append(rows, append(output.Cells(resource.NodeID(g.GetNode()), resource.TenantID(g.GetTenant()), id, output.Time(g.GetStartTime()),
-			output.Dash(output.ShortDuration(g.GetIdle())), fmt.Sprint(g.GetQueued()), fmt.Sprint(g.GetPending()), fmt.Sprint(g.GetServed())), state))
+		rows = append(
+			rows,
+			append(output.Cells(
+				resource.NodeID(g.GetNode()),
+				resource.TenantID(g.GetTenant()),
+				id,
+				output.Time(g.GetStartTime()),
+				output.Dash(
+					output.ShortDuration(g.GetIdle()),
+				),
+				fmt.Sprint(g.GetQueued()),
+				fmt.Sprint(g.GetPending()),
+				fmt.Sprint(g.GetServed()),
+			), state),
+		)
 	}
-	o.List("no activations", []string{"NODE", "TENANT", "GRAIN", "SINCE", "IDLE", "QUEUED", "PENDING", "SERVED", "STATE"}, rows)
+	o.List("no activations",
+		[]string{"NODE", "TENANT", "GRAIN", "SINCE", "IDLE", "QUEUED", "PENDING", "SERVED", "STATE"}, rows)
 }

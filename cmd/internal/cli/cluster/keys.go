@@ -51,7 +51,8 @@ func printTenantKeys(o *output.Printer, list []*granaryv1.TenantKeys) {
 		if k.GetDestroyed() {
 			state = output.Cell{Text: "destroyed", Style: output.Red}
 		}
-		rows = append(rows, append(output.Cells(cmp.Or(resource.TenantID(k.GetTenant()), "(the store)"), fmt.Sprint(k.GetVersion()), k.GetKeyId(),
+		rows = append(rows, append(output.Cells(cmp.Or(resource.TenantID(k.GetTenant()),
+			"(the store)"), fmt.Sprint(k.GetVersion()), k.GetKeyId(),
 			k.GetMasterKeyId(), output.Time(k.GetCreateTime()), output.Time(k.GetRotateTime())), state))
 	}
 	o.Table([]string{"TENANT", "VERSION", "KEY", "MASTER KEY", "SINCE", "ROTATED", "STATE"}, rows)
@@ -77,7 +78,8 @@ reencrypt".`,
 		res, err := cmdutil.Call(ctx, s, s.Keys.RotateKey, req)
 		return out.Show(res, err, func() {
 			k := res.GetKeys()
-			out.Printf("new data of %s is encrypted with key %s (version %d)\n", resource.TenantID(k.GetTenant()), k.GetKeyId(), k.GetVersion())
+			out.Printf("new data of %s is encrypted with key %s (version %d)\n",
+				resource.TenantID(k.GetTenant()), k.GetKeyId(), k.GetVersion())
 		})
 	})
 	return cmd
@@ -113,7 +115,8 @@ any time without repeating work. Older backups still need the previous keys, and
 			res.SealedCount += sum.GetSealedCount()
 			res.BrokenCount += sum.GetBrokenCount()
 			if sum = res; res.GetNextPageToken() != "" && !out.JSON {
-				out.Printf("next stage %s: %d values scanned, %d re-encrypted\n", res.GetStage(), res.GetSeenCount(), res.GetSealedCount())
+				out.Printf("next stage %s: %d values scanned, %d re-encrypted\n",
+					res.GetStage(), res.GetSeenCount(), res.GetSealedCount())
 			}
 		}
 		return out.Show(sum, nil, func() { printReencrypted(out, sum) })
@@ -134,7 +137,8 @@ func printReencrypted(o *output.Printer, r *granaryv1.ReencryptTenantResponse) {
 		o.Printf("%s; no previous keys remain\n", what)
 		return
 	}
-	o.Printf("%s; the previous keys still exist: run this command again after %s to destroy them\n", what, r.GetNotBefore().AsTime().Format(time.RFC3339))
+	o.Printf("%s; the previous keys still exist: run this command again after %s to destroy them\n",
+		what, r.GetNotBefore().AsTime().Format(time.RFC3339))
 }
 
 func newKeysMasterCmd(a *cmdutil.App) *cobra.Command {
@@ -160,7 +164,8 @@ key only after this command has finished and no backup needs it.`,
 				sum = res
 			}
 			return out.Show(sum, nil, func() {
-				out.Printf("all data keys are wrapped by master key %s (%d rewrapped)\n", sum.GetMasterKeyId(), sum.GetWrappedCount())
+				out.Printf("all data keys are wrapped by master key %s (%d rewrapped)\n",
+					sum.GetMasterKeyId(), sum.GetWrappedCount())
 			})
 		}),
 	}

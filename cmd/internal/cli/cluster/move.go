@@ -28,7 +28,12 @@ the override.`,
 			// A script's empty variable must not move a tenant.
 			return cmdutil.Usagef("--to is empty; omit it to place the tenant by the partition table")
 		}
-		res, err := cmdutil.Call(ctx, s, s.Cluster.RelocateTenant, &granaryv1.RelocateTenantRequest{Tenant: args[0], Node: *to})
+		res, err := cmdutil.Call(
+			ctx,
+			s,
+			s.Cluster.RelocateTenant,
+			&granaryv1.RelocateTenantRequest{Tenant: args[0], Node: *to},
+		)
 		return out.Show(res, err, func() {
 			if *to == "" {
 				out.Printf("%s is placed by the partition table\n", resource.TenantID(args[0]))
@@ -73,8 +78,17 @@ func printMoves(o *output.Printer, moves []*granaryv1.TenantMove) {
 	var rows [][]output.Cell
 	for _, m := range moves {
 		from, to := m.GetFromScore(), m.GetToScore()
-		rows = append(rows, output.Cells(resource.TenantID(m.GetTenant()), output.Dash(resource.NodeID(m.GetFrom())), resource.NodeID(m.GetTo()), m.GetReason(),
-			scoreTotalText(from)+" -> "+scoreTotalText(to), scorePartsText(from)+" -> "+scorePartsText(to)))
+		rows = append(
+			rows,
+			output.Cells(
+				resource.TenantID(m.GetTenant()),
+				output.Dash(resource.NodeID(m.GetFrom())),
+				resource.NodeID(m.GetTo()),
+				m.GetReason(),
+				scoreTotalText(from)+" -> "+scoreTotalText(to),
+				scorePartsText(from)+" -> "+scorePartsText(to),
+			),
+		)
 	}
 	o.Table([]string{"TENANT", "FROM", "TO", "REASON", "SCORE", "LOCALITY/HEADROOM/NEARNESS"}, rows)
 }

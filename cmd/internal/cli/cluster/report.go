@@ -45,10 +45,26 @@ func printReport(o *output.Printer, r *granaryv1.GetUsageReportResponse) {
 		if f == r.GetTotal() {
 			users = "-"
 		}
-		return output.Cells(name, users, fmt.Sprint(f.GetActiveUsersMonth()), fmt.Sprint(f.GetCalls()), fmt.Sprint(f.GetFailedCalls()),
-			fmt.Sprint(f.GetSearches()), average("%.2f", f.SearchRelevance, 1), fmt.Sprint(f.GetKnowledgeBasesCreated()), average("%.0f%%", f.KnowledgeBaseCompletion, 100),
-			fmt.Sprint(f.GetDocumentsProcessed()), average("%.1fs", f.DocumentProcessingSeconds, 1), fmt.Sprint(f.GetRatings()), average("%.1f", f.Satisfaction, 1),
-			average("%.2f%%", f.AvailabilityPercent, 1))
+		return output.Cells(
+			name,
+			users,
+			fmt.Sprint(f.GetActiveUsersMonth()),
+			fmt.Sprint(f.GetCalls()),
+			fmt.Sprint(f.GetFailedCalls()),
+			fmt.Sprint(
+				f.GetSearches(),
+			),
+			average("%.2f", f.SearchRelevance, 1),
+			fmt.Sprint(f.GetKnowledgeBasesCreated()),
+			average("%.0f%%", f.KnowledgeBaseCompletion, 100),
+			fmt.Sprint(
+				f.GetDocumentsProcessed(),
+			),
+			average("%.1fs", f.DocumentProcessingSeconds, 1),
+			fmt.Sprint(f.GetRatings()),
+			average("%.1f", f.Satisfaction, 1),
+			average("%.2f%%", f.AvailabilityPercent, 1),
+		)
 	}
 	var rows [][]output.Cell
 	for _, d := range r.GetDays() {
@@ -58,7 +74,25 @@ func printReport(o *output.Printer, r *granaryv1.GetUsageReportResponse) {
 	for i := range total {
 		total[i].Style = output.Bold
 	}
-	o.Table([]string{"DAY", "USERS", "30D", "CALLS", "FAILED", "SEARCHES", "SCORE", "KBS", "READY", "DOCS", "TIME", "RATED", "AVG", "UP"}, append(rows, total))
+	o.Table(
+		[]string{
+			"DAY",
+			"USERS",
+			"30D",
+			"CALLS",
+			"FAILED",
+			"SEARCHES",
+			"SCORE",
+			"KBS",
+			"READY",
+			"DOCS",
+			"TIME",
+			"RATED",
+			"AVG",
+			"UP",
+		},
+		append(rows, total),
+	)
 }
 
 // average prints one, or that there was nothing to average.

@@ -55,8 +55,16 @@ func printScalingPlan(o *output.Printer, all []*granaryv1.ScalingDecision) {
 		for _, r := range d.GetReasons() {
 			why = append(why, r.GetReason()+": "+r.GetMessage())
 		}
-		row := append(output.Cells(output.FlagName(output.Enum(d.GetGroup())), output.DashZero(d.GetInstances())), target)
-		rows = append(rows, append(row, output.Cells(load, expected, latency, fmt.Sprint(d.GetQueueLength()), strings.Join(why, "; "))...))
+		row := append(
+			output.Cells(output.FlagName(output.Enum(d.GetGroup())), output.DashZero(d.GetInstances())),
+			target,
+		)
+		rows = append(
+			rows,
+			append(
+				row,
+				output.Cells(load, expected, latency, fmt.Sprint(d.GetQueueLength()), strings.Join(why, "; "))...),
+		)
 	}
 	o.Table([]string{"GROUP", "INSTANCES", "TARGET", "LOAD", "EXPECTED", "LATENCY", "QUEUE", "REASON"}, rows)
 }

@@ -44,9 +44,24 @@ func (a *App) WithClientFlags(cmd *cobra.Command) *cobra.Command {
 // WithCredentialFlags is WithClientFlags for commands that use the given credential.
 func (a *App) WithCredentialFlags(cmd *cobra.Command, from Credential) *cobra.Command {
 	f := cmd.PersistentFlags()
-	f.StringVar(&a.Flags.Server, "server", "", "server URL (default: $GRANARY_SERVER, then the saved login, then "+DefaultServer+")")
-	f.StringVar(&a.Flags.TokenFile, "token-file", "", "file with a token or API key (default: $"+from.EnvVar+", then the saved login, then DATA/"+from.file+")")
-	f.StringVar(&a.Flags.DataDir, "data", DefaultDataDir, "data directory of a development server, to read its "+from.file)
+	f.StringVar(
+		&a.Flags.Server,
+		"server",
+		"",
+		"server URL (default: $GRANARY_SERVER, then the saved login, then "+DefaultServer+")",
+	)
+	f.StringVar(
+		&a.Flags.TokenFile,
+		"token-file",
+		"",
+		"file with a token or API key (default: $"+from.EnvVar+", then the saved login, then DATA/"+from.file+")",
+	)
+	f.StringVar(
+		&a.Flags.DataDir,
+		"data",
+		DefaultDataDir,
+		"data directory of a development server, to read its "+from.file,
+	)
 	f.DurationVar(&a.Flags.timeout, "timeout", defaultTimeout, "timeout for each request")
 	f.BoolVar(&a.Flags.JSON, "json", false, "print the API response as JSON")
 	f.StringVar(&a.Flags.color, "color", "auto", "use colors: auto, always or never")
@@ -74,7 +89,9 @@ func (a *App) RunWith(from Credential, body RunFunc) func(*cobra.Command, []stri
 }
 
 // RunLocal wraps a command that prints, and connects by itself or not at all.
-func (a *App) RunLocal(body func(ctx context.Context, out *output.Printer, args []string) error) func(*cobra.Command, []string) error {
+func (a *App) RunLocal(
+	body func(ctx context.Context, out *output.Printer, args []string) error,
+) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		out, err := a.printer()
 		if err != nil {

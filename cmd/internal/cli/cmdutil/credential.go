@@ -24,12 +24,22 @@ type Credential struct {
 
 // TenantCredential is the token or API key of a tenant's principal.
 func TenantCredential() Credential {
-	return Credential{"GRANARY_TOKEN", DevTokenFile, "granary login", func(t *login.Tokens) *login.Token { return &t.Tenant }}
+	return Credential{
+		"GRANARY_TOKEN",
+		DevTokenFile,
+		"granary login",
+		func(t *login.Tokens) *login.Token { return &t.Tenant },
+	}
 }
 
 // OperatorCredential is an operator's token.
 func OperatorCredential() Credential {
-	return Credential{"GRANARY_OPERATOR_TOKEN", DevOperatorTokenFile, "granary login --operator", func(t *login.Tokens) *login.Token { return &t.Operator }}
+	return Credential{
+		"GRANARY_OPERATOR_TOKEN",
+		DevOperatorTokenFile,
+		"granary login --operator",
+		func(t *login.Tokens) *login.Token { return &t.Operator },
+	}
 }
 
 // Token is a token, and where it was found or, if there is none, looked for.
@@ -124,7 +134,9 @@ func (a *App) findToken(from Credential, server *url.URL) (Token, error) {
 	}
 	if known.Server == AddressOf(server) && !onThisMachine(server) {
 		// The data directory is another server's: its token is nobody else's business.
-		return Token{From: from.EnvVar + " is not set and you are not logged in to " + server.Redacted() + "; log in: " + from.command}, nil
+		return Token{
+			From: from.EnvVar + " is not set and you are not logged in to " + server.Redacted() + "; log in: " + from.command,
+		}, nil
 	}
 	path := filepath.Join(a.Flags.DataDir, from.file)
 	t, err := ReadToken(path)

@@ -19,10 +19,16 @@ const ReasonAmbiguous = "DOCUMENT_AMBIGUOUS"
 
 // WithDocument does something with a document that is given by its id or resource name, or by its
 // display name if no document has that id and only one has that name.
-func WithDocument[Res any](ctx context.Context, s *Session, base, arg string, do func(name string) (Res, error)) (Res, error) {
+func WithDocument[Res any](
+	ctx context.Context,
+	s *Session,
+	base, arg string,
+	do func(name string) (Res, error),
+) (Res, error) {
 	res, err := do(resource.DocName(base, arg))
 	var rpc *connect.Error
-	if strings.HasPrefix(arg, resource.KBPrefix) || !errors.As(err, &rpc) || rpc.Code() != connect.CodeNotFound && rpc.Code() != connect.CodeInvalidArgument ||
+	if strings.HasPrefix(arg, resource.KBPrefix) || !errors.As(err, &rpc) ||
+		rpc.Code() != connect.CodeNotFound && rpc.Code() != connect.CodeInvalidArgument ||
 		DetailsOf(rpc).Reason == apierror.ReasonKnowledgeBaseNotFound {
 		return res, err
 	}
@@ -42,8 +48,12 @@ func WithDocument[Res any](ctx context.Context, s *Session, base, arg string, do
 	case len(ids) == 1:
 		return do(resource.DocName(base, ids[0]))
 	}
-	return res, &Failure{Reason: ReasonAmbiguous, Cause: err,
-		Message: fmt.Sprintf("several documents are named %s; specify one by id: %s", output.OneLine(arg), strings.Join(ids, ", "))}
+	return res, &Failure{
+		Reason: ReasonAmbiguous,
+		Cause:  err,
+		Message: fmt.Sprintf("several documents are named %s; specify one by id: %s",
+			output.OneLine(arg), strings.Join(ids, ", ")),
+	}
 }
 
 // DocumentID finds a document by its id or display name.

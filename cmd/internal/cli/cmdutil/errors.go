@@ -184,7 +184,10 @@ func (s *Session) Explain(ctx context.Context, err error) error {
 }
 
 func (s *Session) unreachable() string {
-	return fmt.Sprintf("cannot reach %s: check the address and that the server is running (`granary serve --dev` starts a local one)", s.Server)
+	return fmt.Sprintf(
+		"cannot reach %s: check the address and that the server is running (`granary serve --dev` starts a local one)",
+		s.Server,
+	)
 }
 
 // IsDialError reports whether no connection was made, its TLS handshake included, so that the

@@ -13,7 +13,10 @@ import (
 
 func TestNotesDoNotRepeatTheMessage(t *testing.T) {
 	d := Details{
-		fields: []*errdetails.BadRequest_FieldViolation{{Field: "name", Description: "must not be empty"}, {Field: "top_n", Description: "is too large"}},
+		fields: []*errdetails.BadRequest_FieldViolation{{Field: "name", Description: "must not be empty"}, {
+			Field:       "top_n",
+			Description: "is too large",
+		}},
 		quotas: []*errdetails.QuotaFailure_Violation{{Subject: "tenants/acme", Description: "is too large"}},
 	}
 	for message, want := range map[string][]string{
@@ -29,8 +32,14 @@ func TestNotesDoNotRepeatTheMessage(t *testing.T) {
 func TestInvalidCertificatesNameTheirProblem(t *testing.T) {
 	cert := &x509.Certificate{DNSNames: []string{"other.example.com"}}
 	for want, cause := range map[string]error{
-		"is for another host\n  x509: certificate is valid for other.example.com": x509.HostnameError{Certificate: cert, Host: "kb.example.com"},
-		"is not valid\n  x509: certificate has expired":                           x509.CertificateInvalidError{Cert: cert, Reason: x509.Expired},
+		"is for another host\n  x509: certificate is valid for other.example.com": x509.HostnameError{
+			Certificate: cert,
+			Host:        "kb.example.com",
+		},
+		"is not valid\n  x509: certificate has expired": x509.CertificateInvalidError{
+			Cert:   cert,
+			Reason: x509.Expired,
+		},
 	} {
 		var text strings.Builder
 		err := asTLSError(&url.URL{Host: "kb.example.com"}, &tls.CertificateVerificationError{Err: cause})

@@ -86,7 +86,12 @@ func Backoff(n int) time.Duration {
 }
 
 // CallWithRetry makes a unary call, and repeats it after transient failures. A write must carry a request id.
-func CallWithRetry[Req, Res any](ctx context.Context, s *Session, rpc func(context.Context, Req) (Res, error), req Req) (res Res, err error) {
+func CallWithRetry[Req, Res any](
+	ctx context.Context,
+	s *Session,
+	rpc func(context.Context, Req) (Res, error),
+	req Req,
+) (res Res, err error) {
 	err = s.Retry(ctx, func(ctx context.Context) (err error) {
 		res, err = Call(ctx, s, rpc, req)
 		return err

@@ -20,9 +20,12 @@ type RuleFlags struct {
 
 // AddLists adds --allow, --require and --deny.
 func (r *RuleFlags) AddLists(f *pflag.FlagSet) {
-	f.StringArrayVar(&r.allow, "allow", nil, "`principal` that may see the documents: user:ID, group:ID, key:ID or everyone (repeatable)")
-	f.StringArrayVar(&r.require, "require", nil, "further allow list: the reader must also be one of these comma-separated `principals` (repeatable)")
-	f.StringArrayVar(&r.deny, "deny", nil, "`principal` that must not see the documents, even if it is allowed (repeatable)")
+	f.StringArrayVar(&r.allow, "allow", nil,
+		"`principal` that may see the documents: user:ID, group:ID, key:ID or everyone (repeatable)")
+	f.StringArrayVar(&r.require, "require", nil,
+		"further allow list: the reader must also be one of these comma-separated `principals` (repeatable)")
+	f.StringArrayVar(&r.deny, "deny", nil,
+		"`principal` that must not see the documents, even if it is allowed (repeatable)")
 }
 
 // Add adds the lists and --rule.
@@ -50,7 +53,10 @@ func (r *RuleFlags) Rule() (*granaryv1.AccessRule, error) {
 		reader.TrimLeadingSpace = true
 		list, err := reader.Read()
 		if err != nil {
-			return nil, Usagef("--require %q: expected principals separated by commas; put one that contains a comma in double quotes", text)
+			return nil, Usagef(
+				"--require %q: expected principals separated by commas; put one that contains a comma in double quotes",
+				text,
+			)
 		}
 		out.Allow = append(out.Allow, &granaryv1.AllowList{Principals: list})
 	}

@@ -136,7 +136,12 @@ func authorize(token login.Token) connect.ClientInterceptor {
 }
 
 // Call makes one unary call within the session's time limit.
-func Call[Req, Res any](ctx context.Context, s *Session, rpc func(context.Context, Req) (Res, error), req Req) (Res, error) {
+func Call[Req, Res any](
+	ctx context.Context,
+	s *Session,
+	rpc func(context.Context, Req) (Res, error),
+	req Req,
+) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	return rpc(ctx, req)

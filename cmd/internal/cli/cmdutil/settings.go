@@ -35,14 +35,34 @@ func SettingFlags() []Setting {
 		{"fusion", "retrieval.fusion", "fusion method of hybrid search: convex or reciprocal-rank"},
 		{"min-score", "retrieval.min_score", "minimum score of a hit, 0 to 1"},
 		{"rerank", "retrieval.rerank", "reorder hits with the server's reranker; --rerank=false disables it"},
-		{"diversity", "retrieval.diversity", "penalty for passages similar to a better hit from the same document, 0 to 1"},
-		{"typo-tolerance", "retrieval.typo_tolerance", "correct misspelled query words; --typo-tolerance=false disables it"},
+		{
+			"diversity",
+			"retrieval.diversity",
+			"penalty for passages similar to a better hit from the same document, 0 to 1",
+		},
+		{
+			"typo-tolerance",
+			"retrieval.typo_tolerance",
+			"correct misspelled query words; --typo-tolerance=false disables it",
+		},
 		{"synonyms", "retrieval.synonyms", `synonym rules, such as "pto, paid time off; k8s => kubernetes"`},
-		{"max-per-document", "retrieval.max_per_document", "maximum number of hits from one document; 0 means no limit"},
-		{"recency", "retrieval.recency_weight", "recency boost: share of the score that decays with a document's age, 0 to 1"},
+		{
+			"max-per-document",
+			"retrieval.max_per_document",
+			"maximum number of hits from one document; 0 means no limit",
+		},
+		{
+			"recency",
+			"retrieval.recency_weight",
+			"recency boost: share of the score that decays with a document's age, 0 to 1",
+		},
 		{"half-life-days", "retrieval.recency_half_life_days", "age in days at which the recency boost is halved"},
 		{"date-key", "retrieval.date_key", "metadata key that holds a document's date"},
-		{"prefer-latest", "retrieval.prefer_latest", `rank editions by date if the query asks for the "latest"; --prefer-latest=false disables it`},
+		{
+			"prefer-latest",
+			"retrieval.prefer_latest",
+			`rank editions by date if the query asks for the "latest"; --prefer-latest=false disables it`,
+		},
 		{"research", ResearchSetting, "answer in research mode: the LLM searches and reads in several steps"},
 	}
 }
@@ -110,12 +130,17 @@ func (v *settingValue) Type() string {
 // LocateSetting walks a path such as retrieval.top_n to the message that holds its
 // last field. Messages on the way are made if create is set; else the holder
 // of an unset field may be an invalid, empty message.
-func LocateSetting(m protoreflect.Message, path string, create bool) (protoreflect.Message, protoreflect.FieldDescriptor, error) {
+func LocateSetting(
+	m protoreflect.Message,
+	path string,
+	create bool,
+) (protoreflect.Message, protoreflect.FieldDescriptor, error) {
 	names := strings.Split(path, ".")
 	for i, name := range names {
 		field := m.Descriptor().Fields().ByName(protoreflect.Name(name))
 		if field == nil {
-			return nil, nil, fmt.Errorf("unknown setting %q; valid settings are %s", path, strings.Join(SettingPaths(), ", "))
+			return nil, nil, fmt.Errorf("unknown setting %q; valid settings are %s",
+				path, strings.Join(SettingPaths(), ", "))
 		}
 		if i == len(names)-1 {
 			return m, field, nil
@@ -177,7 +202,8 @@ func parseValue(field protoreflect.FieldDescriptor, text string) (protoreflect.V
 	case protoreflect.StringKind:
 		return protoreflect.ValueOfString(text), nil
 	default:
-		return protoreflect.Value{}, fmt.Errorf("this version of the CLI does not support settings of type %s", field.Kind())
+		return protoreflect.Value{}, fmt.Errorf("this version of the CLI does not support settings of type %s",
+			field.Kind())
 	}
 }
 

@@ -181,7 +181,14 @@ type ClientStream[M, R any] interface {
 }
 
 // Upload opens a stream, sends its first message and then body in parts of the given size, and returns the response.
-func Upload[M, R any, S ClientStream[M, R]](ctx context.Context, open func(context.Context) (S, error), first M, body io.Reader, size int, message func([]byte) M) (res R, err error) {
+func Upload[M, R any, S ClientStream[M, R]](
+	ctx context.Context,
+	open func(context.Context) (S, error),
+	first M,
+	body io.Reader,
+	size int,
+	message func([]byte) M,
+) (res R, err error) {
 	stream, err := open(ctx)
 	if err != nil {
 		return res, err
@@ -193,7 +200,8 @@ func Upload[M, R any, S ClientStream[M, R]](ctx context.Context, open func(conte
 			err = cmp.Or(stream.Send(message(part[:n])), err)
 		}
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // also if the server has responded early: the response says why
+	if errors.Is(err, io.EOF) ||
+		errors.Is(err, io.ErrUnexpectedEOF) { // also if the server has responded early: the response says why
 		return stream.CloseAndReceive()
 	}
 	return res, err

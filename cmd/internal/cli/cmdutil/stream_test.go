@@ -20,7 +20,11 @@ func TestASilentStreamIsResumed(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		events := &silentEvents{cancel: cancel}
 		f := &EventFollower{
-			Session:   &Session{events: granaryv1connect.NewEventServiceClient(connect.NewClient(events)), Transport: newTransport(""), Sleep: ctxtime.Sleep},
+			Session: &Session{
+				events:    granaryv1connect.NewEventServiceClient(connect.NewClient(events)),
+				Transport: newTransport(""),
+				Sleep:     ctxtime.Sleep,
+			},
 			Request:   &granaryv1.WatchEventsRequest{ResumeToken: "t"},
 			Heartbeat: watchHeartbeat,
 			Handle:    func(*granaryv1.WatchEventsResponse) error { return nil },

@@ -13,15 +13,20 @@ type TlsError struct{ Failure }
 
 // tlsRequired is the error for an http:// URL that points to a TLS port.
 func tlsRequired(server *url.URL) error {
-	return &TlsError{Failure{Message: server.Host + " expects TLS, but the server URL starts with http://",
-		Notes: []string{"use https://" + server.Host}}}
+	return &TlsError{Failure{
+		Message: server.Host + " expects TLS, but the server URL starts with http://",
+		Notes:   []string{"use https://" + server.Host},
+	}}
 }
 
 // asTLSError explains a failed TLS handshake. It returns other errors unchanged.
 func asTLSError(server *url.URL, err error) error {
 	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok && string(header.RecordHeader[:]) == "HTTP/" {
-		return &TlsError{Failure{Message: server.Host + " serves plain HTTP, but the server URL starts with https://",
-			Notes: []string{"use http://" + server.Host + ", or configure TLS on the server"}, Cause: err}}
+		return &TlsError{Failure{
+			Message: server.Host + " serves plain HTTP, but the server URL starts with https://",
+			Notes:   []string{"use http://" + server.Host + ", or configure TLS on the server"},
+			Cause:   err,
+		}}
 	}
 	invalid, ok := errors.AsType[*tls.CertificateVerificationError](err)
 	if !ok {
@@ -34,6 +39,9 @@ func asTLSError(server *url.URL, err error) error {
 	case errors.As(err, new(x509.HostnameError)):
 		problem, remedy = "is for another host", "use a host name that the certificate lists, or ask the operator to add this one"
 	}
-	return &TlsError{Failure{Message: "the TLS certificate of " + server.Host + " " + problem,
-		Notes: []string{invalid.Err.Error(), remedy}, Cause: err}}
+	return &TlsError{Failure{
+		Message: "the TLS certificate of " + server.Host + " " + problem,
+		Notes:   []string{invalid.Err.Error(), remedy},
+		Cause:   err,
+	}}
 }

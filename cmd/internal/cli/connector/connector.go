@@ -49,7 +49,8 @@ func newTypesCmd(a *cmdutil.App, group *cobra.Command) *cobra.Command {
 			return out.Show(res, err, func() {
 				var b strings.Builder
 				for _, t := range res.GetTypes() {
-					fmt.Fprintf(&b, "%s: %s. %s", out.Paint(output.Bold, t.GetType()), t.GetDisplayName(), t.GetDescription())
+					fmt.Fprintf(&b, "%s: %s. %s",
+						out.Paint(output.Bold, t.GetType()), t.GetDisplayName(), t.GetDescription())
 					if !t.GetVerified() {
 						b.WriteString(" Not yet run against the real service.")
 					}
@@ -100,10 +101,16 @@ func newCreateCmd(a *cmdutil.App, group *cobra.Command) *cobra.Command {
 		if f.dryRun {
 			return previewConnector(ctx, s, out, args[0], c)
 		}
-		res, err := cmdutil.Call(ctx, s, s.Connectors.CreateConnector, &granaryv1.CreateConnectorRequest{Parent: resource.KBName(args[0]), ConnectorId: args[1], Connector: c,
-			SkipCheck: f.skipCheck, RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Connectors.CreateConnector, &granaryv1.CreateConnectorRequest{
+			Parent:      resource.KBName(args[0]),
+			ConnectorId: args[1],
+			Connector:   c,
+			SkipCheck:   f.skipCheck,
+			RequestId:   cmdutil.RequestID(),
+		})
 		return out.Show(res, err, func() {
-			out.Printf("created connector %s; sync it with: granary connector run %s %s --wait\n", args[1], resource.KBID(args[0]), args[1])
+			out.Printf("created connector %s; sync it with: granary connector run %s %s --wait\n",
+				args[1], resource.KBID(args[0]), args[1])
 		})
 	})
 	return cmd
@@ -126,16 +133,25 @@ they are stored. To change an address, pass the secrets again. --include and --e
 			return err
 		}
 		if c.Name = connectorName(args); len(paths) == 0 {
-			return cmdutil.Usagef("nothing to change: pass a setting, --include, --exclude, --every, --paused or --rate-limit")
+			return cmdutil.Usagef(
+				"nothing to change: pass a setting, --include, --exclude, --every, --paused or --rate-limit",
+			)
 		}
-		if f.dryRun && (slices.Contains(paths, "include") && len(c.GetInclude()) == 0 || slices.Contains(paths, "exclude") && len(c.GetExclude()) == 0) {
-			return cmdutil.Usagef("--dry-run cannot preview the removal of all patterns; pass one that matches everything or nothing")
+		if f.dryRun &&
+			(slices.Contains(paths, "include") && len(c.GetInclude()) == 0 || slices.Contains(paths, "exclude") && len(c.GetExclude()) == 0) {
+			return cmdutil.Usagef(
+				"--dry-run cannot preview the removal of all patterns; pass one that matches everything or nothing",
+			)
 		}
 		if f.dryRun {
 			return previewConnector(ctx, s, out, args[0], c)
 		}
-		res, err := cmdutil.Call(ctx, s, s.Connectors.UpdateConnector, &granaryv1.UpdateConnectorRequest{Connector: c, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
-			SkipCheck: f.skipCheck, RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Connectors.UpdateConnector, &granaryv1.UpdateConnectorRequest{
+			Connector:  c,
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
+			SkipCheck:  f.skipCheck,
+			RequestId:  cmdutil.RequestID(),
+		})
 		return out.Show(res, err, func() { printConnector(out, res.GetConnector()) })
 	})
 	return cmd
@@ -148,7 +164,10 @@ func newCheckCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary connector check handbook files",
 		Args:    cmdutil.ExactArgs("KB", "CONNECTOR"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Connectors.CheckConnector, &granaryv1.CheckConnectorRequest{Parent: resource.KBName(args[0]), Connector: &granaryv1.Connector{Name: connectorName(args)}})
+			res, err := cmdutil.Call(ctx, s, s.Connectors.CheckConnector, &granaryv1.CheckConnectorRequest{
+				Parent:    resource.KBName(args[0]),
+				Connector: &granaryv1.Connector{Name: connectorName(args)},
+			})
 			return out.Show(res, err, func() { out.Printf("the connection works\n") })
 		}),
 	}
@@ -161,14 +180,38 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary connector list handbook",
 		Args:    cmdutil.ExactArgs("KB"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Connectors.ListConnectors, &granaryv1.ListConnectorsRequest{Parent: resource.KBName(args[0])})
+			res, err := cmdutil.Call(
+				ctx,
+				s,
+				s.Connectors.ListConnectors,
+				&granaryv1.ListConnectorsRequest{Parent: resource.KBName(args[0])},
+			)
 			return out.Show(res, err, func() {
 				var rows [][]output.Cell
 				for _, c := range res.GetConnectors() {
-					rows = append(rows, output.Cells(resource.LastSegment(c.GetName()), c.GetType(), strconv.FormatInt(documents(c), 10), schedule(c),
-						output.Dash(output.Time(c.GetLastRun().GetBeginTime())), runOutcome(c.GetLastRun(), "item"), output.Dash(output.Time(c.GetPermissionsSyncTime()))))
+					rows = append(
+						rows,
+						output.Cells(
+							resource.LastSegment(c.GetName()),
+							c.GetType(),
+							strconv.FormatInt(documents(c), 10),
+							schedule(c),
+							output.Dash(
+								output.Time(c.GetLastRun().GetBeginTime()),
+							),
+							runOutcome(c.GetLastRun(), "item"),
+							output.Dash(output.Time(c.GetPermissionsSyncTime())),
+						),
+					)
 				}
-				out.List(fmt.Sprintf("no connectors; add one with: granary connector create %s ID --type TYPE", resource.KBID(args[0])), []string{"CONNECTOR", "TYPE", "DOCUMENTS", "INTERVAL", "LAST RUN", "OUTCOME", "PERMISSIONS AS OF"}, rows)
+				out.List(
+					fmt.Sprintf(
+						"no connectors; add one with: granary connector create %s ID --type TYPE",
+						resource.KBID(args[0]),
+					),
+					[]string{"CONNECTOR", "TYPE", "DOCUMENTS", "INTERVAL", "LAST RUN", "OUTCOME", "PERMISSIONS AS OF"},
+					rows,
+				)
 			})
 		}),
 	}
@@ -181,14 +224,22 @@ func newShowCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary connector show handbook files",
 		Args:    cmdutil.ExactArgs("KB", "CONNECTOR"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Connectors.GetConnector, &granaryv1.GetConnectorRequest{Name: connectorName(args)})
+			res, err := cmdutil.Call(
+				ctx,
+				s,
+				s.Connectors.GetConnector,
+				&granaryv1.GetConnectorRequest{Name: connectorName(args)},
+			)
 			return out.Show(res, err, func() { printConnector(out, res.GetConnector()) })
 		}),
 	}
 }
 
 func printConnector(o *output.Printer, c *granaryv1.Connector) {
-	rows := [][]output.Cell{output.Cells("connector", resource.LastSegment(c.GetName())), output.Cells("type", c.GetType())}
+	rows := [][]output.Cell{
+		output.Cells("connector", resource.LastSegment(c.GetName())),
+		output.Cells("type", c.GetType()),
+	}
 	for _, key := range slices.Sorted(maps.Keys(c.GetSettings())) {
 		rows = append(rows, output.Cells(key, c.GetSettings()[key]))
 	}
@@ -198,9 +249,11 @@ func printConnector(o *output.Printer, c *granaryv1.Connector) {
 	if n := c.GetRequestsPerMinute(); n > 0 {
 		rows = append(rows, output.Cells("rate limit", output.Plural(int(n), "request")+" per minute"))
 	}
-	rows = append(rows, output.Cells("include", output.Dash(strings.Join(c.GetInclude(), " "))), output.Cells("exclude", output.Dash(strings.Join(c.GetExclude(), " "))),
+	rows = append(rows, output.Cells("include", output.Dash(strings.Join(c.GetInclude(),
+		" "))), output.Cells("exclude", output.Dash(strings.Join(c.GetExclude(), " "))),
 		output.Cells("documents", strconv.FormatInt(documents(c), 10)), output.Cells("interval", schedule(c)),
-		output.Cells("next run", output.Dash(output.Time(c.GetNextRunTime()))), output.Cells("permissions as of", output.Dash(output.Time(c.GetPermissionsSyncTime()))))
+		output.Cells("next run", output.Dash(output.Time(c.GetNextRunTime()))), output.Cells("permissions as of",
+			output.Dash(output.Time(c.GetPermissionsSyncTime()))))
 	o.Table(nil, rows)
 	if c.GetLastRun() == nil {
 		return
@@ -218,7 +271,11 @@ func newDeleteCmd(a *cmdutil.App) *cobra.Command {
 	}
 	documents := cmd.Flags().Bool("documents", false, "also delete the connector's documents")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		res, err := cmdutil.Call(ctx, s, s.Connectors.DeleteConnector, &granaryv1.DeleteConnectorRequest{Name: connectorName(args), DeleteDocuments: *documents, RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Connectors.DeleteConnector, &granaryv1.DeleteConnectorRequest{
+			Name:            connectorName(args),
+			DeleteDocuments: *documents,
+			RequestId:       cmdutil.RequestID(),
+		})
 		return out.Show(res, err, func() { out.Printf("deleted connector %s\n", resource.LastSegment(args[1])) })
 	})
 	return cmd

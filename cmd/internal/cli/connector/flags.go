@@ -35,14 +35,16 @@ type connectorFlags struct {
 // newConnectorFlags adds the flags to cmd. group has the flags that cmd will inherit.
 func newConnectorFlags(group, cmd *cobra.Command, stdin io.Reader) *connectorFlags {
 	f, flags := &connectorFlags{cmd: cmd, stdin: stdin, settings: make(map[string]string)}, cmd.Flags()
-	flags.StringArrayVar(&f.include, "include", nil, "sync only paths that match this `pattern`, such as '*.pdf' or 'docs/**/*.md'; repeatable")
+	flags.StringArrayVar(&f.include, "include", nil,
+		"sync only paths that match this `pattern`, such as '*.pdf' or 'docs/**/*.md'; repeatable")
 	flags.StringArrayVar(&f.exclude, "exclude", nil, "skip paths that match this `pattern`; repeatable")
 	flags.StringVar(&f.every, "every", "", "run at this interval, such as 30m or 1d; 0 disables the schedule")
 	flags.BoolVar(&f.paused, "paused", false, "pause scheduled runs; --paused=false resumes them")
 	flags.Int32Var(&f.rate, "rate-limit", 0, "maximum requests per minute to the external system; 0 means no limit")
 	flags.BoolVar(&f.skipCheck, "skip-check", false, "store the settings without testing the connection")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "store nothing, and show what a run with these settings would do")
-	flags.StringArrayVar(&f.set, "set", nil, "a setting as `key=value`, for types that only the server knows; repeatable")
+	flags.StringArrayVar(&f.set, "set", nil,
+		"a setting as `key=value`, for types that only the server knows; repeatable")
 	users := make(map[string][]string) // types by setting
 	var settings []connector.Setting
 	for _, t := range append([]connector.Type{website.Type()}, registry.Types()...) {
@@ -75,7 +77,12 @@ func settingFlag(group *cobra.Command, setting string) string {
 // connector returns what the flags say, and the paths of a mask for it.
 func (f *connectorFlags) connector() (*granaryv1.Connector, []string, error) {
 	empty := func(pattern string) bool { return pattern == "" }
-	c := &granaryv1.Connector{Include: slices.DeleteFunc(f.include, empty), Exclude: slices.DeleteFunc(f.exclude, empty), Paused: f.paused, RequestsPerMinute: f.rate}
+	c := &granaryv1.Connector{
+		Include:           slices.DeleteFunc(f.include, empty),
+		Exclude:           slices.DeleteFunc(f.exclude, empty),
+		Paused:            f.paused,
+		RequestsPerMinute: f.rate,
+	}
 	var err error
 	if c.Settings, err = f.readSettings(); err != nil {
 		return nil, nil, err

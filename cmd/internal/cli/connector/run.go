@@ -24,7 +24,8 @@ connector's documents, it keeps them until you confirm with --force.`,
 	}
 	req := &granaryv1.RunConnectorRequest{}
 	cmd.Flags().BoolVar(&req.Force, "force", false, "allow deleting most of the connector's documents")
-	cmd.Flags().BoolVar(&req.Incremental, "incremental", false, "list only the changes since the previous run, if the external system can tell them")
+	cmd.Flags().BoolVar(&req.Incremental, "incremental", false,
+		"list only the changes since the previous run, if the external system can tell them")
 	wait := cmd.Flags().Bool("wait", false, "wait until the run has ended and its documents are processed")
 	dryRun := cmd.Flags().Bool("dry-run", false, "show what the run would do, without changing anything")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
@@ -36,14 +37,24 @@ connector's documents, it keeps them until you confirm with --force.`,
 			return awaitConnector(ctx, s, out, args, begun.GetRun().GetNumber())
 		}
 		return out.Show(begun, err, func() {
-			out.Printf("started run %d; check progress with: granary connector show %s %s\n", begun.GetRun().GetNumber(), resource.KBID(args[0]), resource.LastSegment(args[1]))
+			out.Printf("started run %d; check progress with: granary connector show %s %s\n",
+				begun.GetRun().GetNumber(), resource.KBID(args[0]), resource.LastSegment(args[1]))
 		})
 	})
 	return cmd
 }
 
-func previewConnector(ctx context.Context, s *cmdutil.Session, out *output.Printer, kb string, c *granaryv1.Connector) error {
-	res, err := cmdutil.Call(ctx, s, s.Connectors.PreviewConnector, &granaryv1.PreviewConnectorRequest{Parent: resource.KBName(kb), Connector: c})
+func previewConnector(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	kb string,
+	c *granaryv1.Connector,
+) error {
+	res, err := cmdutil.Call(ctx, s, s.Connectors.PreviewConnector, &granaryv1.PreviewConnectorRequest{
+		Parent:    resource.KBName(kb),
+		Connector: c,
+	})
 	return out.Show(res, err, func() {
 		for i, paths := range [][]string{res.GetNewPaths(), res.GetChangedPaths(), res.GetDeletedPaths()} {
 			for _, path := range paths {
@@ -53,8 +64,14 @@ func previewConnector(ctx context.Context, s *cmdutil.Session, out *output.Print
 		for _, note := range res.GetNotes() {
 			out.Notef("%s", note)
 		}
-		out.Notef("dry run: %d new, %d changed, %d unchanged, %d deleted, %d skipped",
-			res.GetNewCount(), res.GetChangedCount(), res.GetUnchangedCount(), res.GetDeletedCount(), res.GetSkippedCount())
+		out.Notef(
+			"dry run: %d new, %d changed, %d unchanged, %d deleted, %d skipped",
+			res.GetNewCount(),
+			res.GetChangedCount(),
+			res.GetUnchangedCount(),
+			res.GetDeletedCount(),
+			res.GetSkippedCount(),
+		)
 		if res.GetNeedsForce() {
 			out.Notef("this run would delete most of the connector's documents, which requires --force")
 		}
@@ -63,20 +80,44 @@ func previewConnector(ctx context.Context, s *cmdutil.Session, out *output.Print
 
 // awaitConnector follows a run to its end, and then its documents.
 func awaitConnector(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string, number int64) error {
-	run, err := awaitRun(ctx, s, out, number, "connector", "%d of %d items listed so far", func() ([]*granaryv1.ConnectorRun, error) {
-		res, err := cmdutil.CallWithRetry(ctx, s, s.Connectors.ListConnectorRuns, &granaryv1.ListConnectorRunsRequest{Parent: connectorName(args)})
-		return res.GetRuns(), err
-	})
+	run, err := awaitRun(
+		ctx,
+		s,
+		out,
+		number,
+		"connector",
+		"%d of %d items listed so far",
+		func() ([]*granaryv1.ConnectorRun, error) {
+			res, err := cmdutil.CallWithRetry(
+				ctx,
+				s,
+				s.Connectors.ListConnectorRuns,
+				&granaryv1.ListConnectorRunsRequest{Parent: connectorName(args)},
+			)
+			return res.GetRuns(), err
+		},
+	)
 	if err != nil {
 		return err
 	}
 	if err := out.Show(run, nil, func() { printConnectorRun(out, run) }); err != nil {
 		return err
 	}
-	return awaitSourceDocuments(ctx, s, run, sourceLabels{args[0], "connector", resource.LastSegment(args[1]), "item"}, func() (syncedSource, error) {
-		res, err := cmdutil.CallWithRetry(ctx, s, s.Connectors.GetConnector, &granaryv1.GetConnectorRequest{Name: connectorName(args)})
-		return res.GetConnector(), err
-	})
+	return awaitSourceDocuments(
+		ctx,
+		s,
+		run,
+		sourceLabels{args[0], "connector", resource.LastSegment(args[1]), "item"},
+		func() (syncedSource, error) {
+			res, err := cmdutil.CallWithRetry(
+				ctx,
+				s,
+				s.Connectors.GetConnector,
+				&granaryv1.GetConnectorRequest{Name: connectorName(args)},
+			)
+			return res.GetConnector(), err
+		},
+	)
 }
 
 func newRunsCmd(a *cmdutil.App) *cobra.Command {
@@ -86,7 +127,12 @@ func newRunsCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary connector runs handbook files",
 		Args:    cmdutil.ExactArgs("KB", "CONNECTOR"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Connectors.ListConnectorRuns, &granaryv1.ListConnectorRunsRequest{Parent: connectorName(args)})
+			res, err := cmdutil.Call(
+				ctx,
+				s,
+				s.Connectors.ListConnectorRuns,
+				&granaryv1.ListConnectorRunsRequest{Parent: connectorName(args)},
+			)
 			return out.Show(res, err, func() { printConnectorRuns(out, res.GetRuns()...) })
 		}),
 	}
@@ -95,14 +141,34 @@ func newRunsCmd(a *cmdutil.App) *cobra.Command {
 func printConnectorRuns(o *output.Printer, runs ...*granaryv1.ConnectorRun) {
 	var rows [][]output.Cell
 	for _, r := range runs {
-		row := []string{strconv.FormatInt(r.GetNumber(), 10), output.Time(r.GetBeginTime()), output.Dash(output.Time(r.GetEndTime()))}
+		row := []string{
+			strconv.FormatInt(r.GetNumber(), 10),
+			output.Time(r.GetBeginTime()),
+			output.Dash(output.Time(r.GetEndTime())),
+		}
 		for _, n := range []int32{r.GetNewCount(), r.GetChangedCount(), r.GetUnchangedCount(), r.GetMovedCount(), r.GetAccessChangedCount(),
 			r.GetDeletedCount(), r.GetSkippedCount(), r.GetFailedCount()} {
 			row = append(row, strconv.Itoa(int(n)))
 		}
 		rows = append(rows, output.Cells(append(row, runOutcome(r, "item"))...))
 	}
-	o.Table([]string{"RUN", "STARTED", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "ACCESS", "DELETED", "SKIPPED", "FAILED", "OUTCOME"}, rows)
+	o.Table(
+		[]string{
+			"RUN",
+			"STARTED",
+			"ENDED",
+			"NEW",
+			"CHANGED",
+			"UNCHANGED",
+			"MOVED",
+			"ACCESS",
+			"DELETED",
+			"SKIPPED",
+			"FAILED",
+			"OUTCOME",
+		},
+		rows,
+	)
 }
 
 // printConnectorRun shows a run with its notes and failures.

@@ -47,7 +47,10 @@ func resolveSite(ctx context.Context, s *cmdutil.Session, kb, site string) (stri
 			return there.GetName(), nil
 		}
 	}
-	return "", &cmdutil.Failure{Message: fmt.Sprintf("%s does not sync %s", resource.KBID(kb), site), Notes: []string{"add it with: granary sync " + resource.KBID(kb) + " " + site}}
+	return "", &cmdutil.Failure{
+		Message: fmt.Sprintf("%s does not sync %s", resource.KBID(kb), site),
+		Notes:   []string{"add it with: granary sync " + resource.KBID(kb) + " " + site},
+	}
 }
 
 func newSiteListCmd(a *cmdutil.App) *cobra.Command {
@@ -57,14 +60,34 @@ func newSiteListCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary site list handbook",
 		Args:    cmdutil.ExactArgs("KB"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			all, err := cmdutil.Call(ctx, s, s.Sites.ListSites, &granaryv1.ListSitesRequest{Parent: resource.KBName(args[0])})
+			all, err := cmdutil.Call(
+				ctx,
+				s,
+				s.Sites.ListSites,
+				&granaryv1.ListSitesRequest{Parent: resource.KBName(args[0])},
+			)
 			return out.Show(all, err, func() {
 				var rows [][]output.Cell
 				for _, site := range all.GetSites() {
-					rows = append(rows, output.Cells(resource.LastSegment(site.GetName()), strconv.FormatInt(documents(site), 10), schedule(site),
-						output.Dash(output.Time(site.GetLastRun().GetBeginTime())), runOutcome(site.GetLastRun(), "page"), site.GetAddress()))
+					rows = append(
+						rows,
+						output.Cells(
+							resource.LastSegment(site.GetName()),
+							strconv.FormatInt(documents(site), 10),
+							schedule(site),
+							output.Dash(
+								output.Time(site.GetLastRun().GetBeginTime()),
+							),
+							runOutcome(site.GetLastRun(), "page"),
+							site.GetAddress(),
+						),
+					)
 				}
-				out.List(fmt.Sprintf("no websites; add one with: granary sync %s https://…", resource.KBID(args[0])), []string{"SITE", "DOCUMENTS", "INTERVAL", "LAST RUN", "OUTCOME", "URL"}, rows)
+				out.List(
+					fmt.Sprintf("no websites; add one with: granary sync %s https://…", resource.KBID(args[0])),
+					[]string{"SITE", "DOCUMENTS", "INTERVAL", "LAST RUN", "OUTCOME", "URL"},
+					rows,
+				)
 			})
 		}),
 	}
@@ -148,7 +171,8 @@ func printSite(o *output.Printer, site *granaryv1.Site) {
 	rows := [][]output.Cell{
 		output.Cells("site", resource.LastSegment(site.GetName())), output.Cells("URL", site.GetAddress()),
 		output.Cells("documents", strconv.FormatInt(documents(site), 10)), output.Cells("max pages", most),
-		output.Cells("interval", schedule(site)), output.Cells("next run", output.Dash(output.Time(site.GetNextRunTime()))),
+		output.Cells("interval", schedule(site)), output.Cells("next run",
+			output.Dash(output.Time(site.GetNextRunTime()))),
 	}
 	o.Table(nil, rows)
 	if site.GetLastRun() == nil {
@@ -167,11 +191,41 @@ func printSiteRuns(o *output.Printer, runs ...*granaryv1.SiteRun) {
 	count := func(n int32) string { return strconv.Itoa(int(n)) }
 	var rows [][]output.Cell
 	for _, r := range runs {
-		rows = append(rows, output.Cells(strconv.FormatInt(r.GetNumber(), 10), output.Time(r.GetBeginTime()), output.Dash(output.Time(r.GetEndTime())),
-			count(r.GetNewCount()), count(r.GetChangedCount()), count(r.GetUnchangedCount()), count(r.GetMovedCount()), count(r.GetGoneCount()), count(r.GetFailedCount()),
-			count(r.GetForbiddenCount()), runOutcome(r, "page")))
+		rows = append(
+			rows,
+			output.Cells(
+				strconv.FormatInt(r.GetNumber(), 10),
+				output.Time(r.GetBeginTime()),
+				output.Dash(output.Time(r.GetEndTime())),
+				count(
+					r.GetNewCount(),
+				),
+				count(r.GetChangedCount()),
+				count(r.GetUnchangedCount()),
+				count(r.GetMovedCount()),
+				count(r.GetGoneCount()),
+				count(r.GetFailedCount()),
+				count(r.GetForbiddenCount()),
+				runOutcome(r, "page"),
+			),
+		)
 	}
-	o.Table([]string{"RUN", "STARTED", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "GONE", "FAILED", "FORBIDDEN", "OUTCOME"}, rows)
+	o.Table(
+		[]string{
+			"RUN",
+			"STARTED",
+			"ENDED",
+			"NEW",
+			"CHANGED",
+			"UNCHANGED",
+			"MOVED",
+			"GONE",
+			"FAILED",
+			"FORBIDDEN",
+			"OUTCOME",
+		},
+		rows,
+	)
 }
 
 func newSiteRunsCmd(a *cmdutil.App) *cobra.Command {
@@ -199,7 +253,8 @@ type SiteFlags struct {
 
 // Add adds the flags to cmd.
 func (f *SiteFlags) Add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.every, "every", "", "recrawl the website at this interval, such as 24h or 7d; 0 disables the schedule")
+	cmd.Flags().StringVar(&f.every, "every", "",
+		"recrawl the website at this interval, such as 24h or 7d; 0 disables the schedule")
 	cmd.Flags().Int32Var(&f.pages, "max-pages", 0, "maximum number of pages to crawl (default 10000)")
 }
 
@@ -249,7 +304,11 @@ func newSiteUpdateCmd(a *cmdutil.App) *cobra.Command {
 		if site.Name, err = resolveSite(ctx, s, args[0], args[1]); err != nil {
 			return err
 		}
-		res, err := cmdutil.Call(ctx, s, s.Sites.UpdateSite, &granaryv1.UpdateSiteRequest{Site: site, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}, RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Sites.UpdateSite, &granaryv1.UpdateSiteRequest{
+			Site:       site,
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
+			RequestId:  cmdutil.RequestID(),
+		})
 		return out.Show(res, err, func() { printSite(out, res.GetSite()) })
 	})
 	return cmd
@@ -269,7 +328,11 @@ func newSiteDeleteCmd(a *cmdutil.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		res, err := cmdutil.Call(ctx, s, s.Sites.DeleteSite, &granaryv1.DeleteSiteRequest{Name: name, DeleteDocuments: *documents, RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Sites.DeleteSite, &granaryv1.DeleteSiteRequest{
+			Name:            name,
+			DeleteDocuments: *documents,
+			RequestId:       cmdutil.RequestID(),
+		})
 		return out.Show(res, err, func() { out.Printf("deleted site %s\n", resource.LastSegment(name)) })
 	})
 	return cmd

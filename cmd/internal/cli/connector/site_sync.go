@@ -40,7 +40,8 @@ func (y *SiteSync) Run(ctx context.Context, site *granaryv1.Site, paths []string
 	}
 	if !y.Wait {
 		return y.Out.Show(begun, nil, func() {
-			y.Out.Printf("started run %d of site %s; check progress with: granary site show %s %s\n", begun.GetRun().GetNumber(), resource.LastSegment(name), resource.KBID(y.Kb), resource.LastSegment(name))
+			y.Out.Printf("started run %d of site %s; check progress with: granary site show %s %s\n",
+				begun.GetRun().GetNumber(), resource.LastSegment(name), resource.KBID(y.Kb), resource.LastSegment(name))
 		})
 	}
 	return y.await(ctx, name, begun.GetRun().GetNumber())
@@ -49,17 +50,34 @@ func (y *SiteSync) Run(ctx context.Context, site *granaryv1.Site, paths []string
 // begin starts a run. A new site with a schedule has started its own, which may be over already.
 func (y *SiteSync) begin(ctx context.Context, name string, selfStarted bool) (*granaryv1.RunSiteResponse, error) {
 	if selfStarted {
-		res, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.ListSiteRuns, &granaryv1.ListSiteRunsRequest{Parent: name})
+		res, err := cmdutil.CallWithRetry(
+			ctx,
+			y.Session,
+			y.Session.Sites.ListSiteRuns,
+			&granaryv1.ListSiteRunsRequest{Parent: name},
+		)
 		if err == nil && len(res.GetRuns()) > 0 {
 			return &granaryv1.RunSiteResponse{Run: res.GetRuns()[0]}, nil
 		}
 	}
-	return cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.RunSite, &granaryv1.RunSiteRequest{Name: name, Force: y.Force, RequestId: cmdutil.RequestID()})
+	return cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.RunSite, &granaryv1.RunSiteRequest{
+		Name:      name,
+		Force:     y.Force,
+		RequestId: cmdutil.RequestID(),
+	})
 }
 
 // follow makes the site, or changes it if it is there; paths are what the flags say.
-func (y *SiteSync) follow(ctx context.Context, site *granaryv1.Site, paths []string) (name string, created bool, err error) {
-	res, err := cmdutil.Call(ctx, y.Session, y.Session.Sites.CreateSite, &granaryv1.CreateSiteRequest{Parent: resource.KBName(y.Kb), Site: site, RequestId: cmdutil.RequestID()})
+func (y *SiteSync) follow(
+	ctx context.Context,
+	site *granaryv1.Site,
+	paths []string,
+) (name string, created bool, err error) {
+	res, err := cmdutil.Call(ctx, y.Session, y.Session.Sites.CreateSite, &granaryv1.CreateSiteRequest{
+		Parent:    resource.KBName(y.Kb),
+		Site:      site,
+		RequestId: cmdutil.RequestID(),
+	})
 	if err == nil {
 		return res.GetSite().GetName(), true, nil
 	}
@@ -72,13 +90,21 @@ func (y *SiteSync) follow(ctx context.Context, site *granaryv1.Site, paths []str
 		return name, false, nil
 	}
 	changed := &granaryv1.Site{Name: name, MaxPages: site.GetMaxPages(), Interval: site.GetInterval()}
-	_, err = cmdutil.Call(ctx, y.Session, y.Session.Sites.UpdateSite, &granaryv1.UpdateSiteRequest{Site: changed, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}, RequestId: cmdutil.RequestID()})
+	_, err = cmdutil.Call(ctx, y.Session, y.Session.Sites.UpdateSite, &granaryv1.UpdateSiteRequest{
+		Site:       changed,
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
+		RequestId:  cmdutil.RequestID(),
+	})
 	return name, false, err
 }
 
 // preview says what a run would do.
 func (y *SiteSync) preview(ctx context.Context, site *granaryv1.Site) error {
-	res, err := cmdutil.Call(ctx, y.Session, y.Session.Sites.PreviewSite, &granaryv1.PreviewSiteRequest{Parent: resource.KBName(y.Kb), Address: site.GetAddress(), MaxPages: site.GetMaxPages()})
+	res, err := cmdutil.Call(ctx, y.Session, y.Session.Sites.PreviewSite, &granaryv1.PreviewSiteRequest{
+		Parent:   resource.KBName(y.Kb),
+		Address:  site.GetAddress(),
+		MaxPages: site.GetMaxPages(),
+	})
 	return y.Out.Show(res, err, func() {
 		for _, kind := range []struct {
 			verb  string
@@ -105,7 +131,12 @@ const pollInterval = 500 * time.Millisecond
 // await follows a run to its end, and then its documents.
 func (y *SiteSync) await(ctx context.Context, name string, number int64) error {
 	run, err := awaitRun(ctx, y.Session, y.Out, number, "site", "%d of %d pages", func() ([]*granaryv1.SiteRun, error) {
-		res, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.ListSiteRuns, &granaryv1.ListSiteRunsRequest{Parent: name})
+		res, err := cmdutil.CallWithRetry(
+			ctx,
+			y.Session,
+			y.Session.Sites.ListSiteRuns,
+			&granaryv1.ListSiteRunsRequest{Parent: name},
+		)
 		return res.GetRuns(), err
 	})
 	if err != nil {
@@ -114,14 +145,32 @@ func (y *SiteSync) await(ctx context.Context, name string, number int64) error {
 	if err := y.Out.Show(run, nil, func() { printSiteRun(y.Out, run) }); err != nil {
 		return err
 	}
-	return awaitSourceDocuments(ctx, y.Session, run, sourceLabels{y.Kb, "site", resource.LastSegment(name), "page"}, func() (syncedSource, error) {
-		res, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.GetSite, &granaryv1.GetSiteRequest{Name: name})
-		return res.GetSite(), err
-	})
+	return awaitSourceDocuments(
+		ctx,
+		y.Session,
+		run,
+		sourceLabels{y.Kb, "site", resource.LastSegment(name), "page"},
+		func() (syncedSource, error) {
+			res, err := cmdutil.CallWithRetry(
+				ctx,
+				y.Session,
+				y.Session.Sites.GetSite,
+				&granaryv1.GetSiteRequest{Name: name},
+			)
+			return res.GetSite(), err
+		},
+	)
 }
 
 // awaitRun polls a source's runs until the one with that number has ended. progress formats its done and listed counts.
-func awaitRun[R syncRun](ctx context.Context, s *cmdutil.Session, out *output.Printer, number int64, kind, progress string, list func() ([]R, error)) (run R, err error) {
+func awaitRun[R syncRun](
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	number int64,
+	kind, progress string,
+	list func() ([]R, error),
+) (run R, err error) {
 	for said := int32(0); err == nil; err = s.Sleep(ctx, pollInterval) {
 		runs, err := list()
 		if err != nil {
@@ -146,7 +195,13 @@ func awaitRun[R syncRun](ctx context.Context, s *cmdutil.Session, out *output.Pr
 type sourceLabels struct{ kb, kind, id, item string }
 
 // awaitSourceDocuments waits until no document of a source is being processed. It fails if the run or a document did.
-func awaitSourceDocuments(ctx context.Context, s *cmdutil.Session, run syncRun, l sourceLabels, get func() (syncedSource, error)) error {
+func awaitSourceDocuments(
+	ctx context.Context,
+	s *cmdutil.Session,
+	run syncRun,
+	l sourceLabels,
+	get func() (syncedSource, error),
+) error {
 	source, err := get()
 	for err == nil && !resource.AllTerminal(source.GetDocumentCounts()) {
 		if err = s.Sleep(ctx, pollInterval); err == nil {
@@ -162,8 +217,10 @@ func awaitSourceDocuments(ctx context.Context, s *cmdutil.Session, run syncRun, 
 	case run.GetFailedCount() > 0:
 		return &cmdutil.Failure{Message: output.Plural(int(run.GetFailedCount()), l.item) + " failed"}
 	case failed > 0:
-		return &cmdutil.Failure{Message: output.Plural(int(failed), "document") + " of the " + l.kind + " could not be processed",
-			Notes: []string{"list them with: granary doc list " + resource.KBID(l.kb) + " --state failed"}}
+		return &cmdutil.Failure{
+			Message: output.Plural(int(failed), "document") + " of the " + l.kind + " could not be processed",
+			Notes:   []string{"list them with: granary doc list " + resource.KBID(l.kb) + " --state failed"},
+		}
 	}
 	return nil
 }

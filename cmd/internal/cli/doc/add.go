@@ -87,7 +87,8 @@ readable; it does not parse files or fetch URLs.
 // flags are what all commands that add documents have in common.
 func (o *addOptions) flags(f *pflag.FlagSet) {
 	f.BoolVar(&o.wait, "wait", false, "wait until all documents are processed; exit with 1 if any fails")
-	f.BoolVar(&o.waitFinal, "wait-final", false, "like --wait, and then wait until a local model has replaced all interim vectors")
+	f.BoolVar(&o.waitFinal, "wait-final", false,
+		"like --wait, and then wait until a local model has replaced all interim vectors")
 	o.describing(f)
 	f.IntVar(&o.concurrency, "concurrency", 4, "number of parallel uploads")
 	f.BoolVar(&o.force, "force", false, "allow deleting or blanking most documents of a folder or website")
@@ -97,14 +98,18 @@ func (o *addOptions) flags(f *pflag.FlagSet) {
 // describing are the flags that say what is added, and what is said of it.
 func (o *addOptions) describing(f *pflag.FlagSet) {
 	f.StringVar(&o.mediaType, "type", "", "media type (default: detected from name and content)")
-	f.StringArrayVar(&o.meta, "meta", nil, "metadata for filters: `key=value`, or key:=value for a number, time, boolean or JSON list (repeatable)")
-	f.StringVar(&o.onDuplicate, "on-duplicate", "return", "action if the content is unchanged: return, new-version or fail (DOCUMENT_DUPLICATE)")
+	f.StringArrayVar(&o.meta, "meta", nil,
+		"metadata for filters: `key=value`, or key:=value for a number, time, boolean or JSON list (repeatable)")
+	f.StringVar(&o.onDuplicate, "on-duplicate", "return",
+		"action if the content is unchanged: return, new-version or fail (DOCUMENT_DUPLICATE)")
 	o.access.Add(f)
 	f.BoolVar(&o.noRecursive, "no-recursive", false, "skip subfolders")
-	f.StringVar(&o.date, "date", "", "the documents' own `date` or time, for ranking by recency (default: from name, properties or title)")
+	f.StringVar(&o.date, "date", "",
+		"the documents' own `date` or time, for ranking by recency (default: from name, properties or title)")
 	f.StringVar(&o.ttl, "ttl", "", "erase the documents after this duration, such as 30d or 12h")
 	f.StringVar(&o.expires, "expires", "", "erase the documents at this `time` (RFC 3339)")
-	f.StringVar(&o.origin, "origin", "", "stable `URL` that identifies the folder or file wherever it is stored (default: its path)")
+	f.StringVar(&o.origin, "origin", "",
+		"stable `URL` that identifies the folder or file wherever it is stored (default: its path)")
 }
 
 // runAdd is the run of a command that adds documents.
@@ -140,7 +145,11 @@ func (o *addOptions) spec(kb string) (*granaryv1.DocumentSpec, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec := &granaryv1.DocumentSpec{KnowledgeBase: resource.KBName(kb), MediaType: o.mediaType, OnDuplicate: onDuplicate}
+	spec := &granaryv1.DocumentSpec{
+		KnowledgeBase: resource.KBName(kb),
+		MediaType:     o.mediaType,
+		OnDuplicate:   onDuplicate,
+	}
 	if spec.Access, err = o.access.Rule(); err != nil {
 		return nil, err
 	}

@@ -68,7 +68,8 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	case ad.failed > 0:
 		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d sources were not added", ad.failed, sources)}
 	case waiting != nil && waiting.failed > 0:
-		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d documents were not processed", waiting.failed, waiting.failed+waiting.ready)}
+		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d documents were not processed",
+			waiting.failed, waiting.failed+waiting.ready)}
 	}
 	return nil
 }
@@ -175,7 +176,8 @@ func (ad *adder) summary(waiting *waiter) {
 	if waiting != nil {
 		same = waiting.same
 	}
-	text := fmt.Sprintf("%d added, %d new versions, %d unchanged, %d failed", ad.added, ad.changed-same, ad.unchanged+same, ad.failed)
+	text := fmt.Sprintf("%d added, %d new versions, %d unchanged, %d failed",
+		ad.added, ad.changed-same, ad.unchanged+same, ad.failed)
 	for _, more := range []struct {
 		n    int
 		what string
@@ -211,11 +213,15 @@ func (ad *adder) interrupted(sources int, waiting *waiter, cause error) error {
 		going = waiting.left()
 	}
 	if going > 0 {
-		f.Notes = append(f.Notes, fmt.Sprintf("the server continues to process %s; check progress with: granary doc list %s",
-			output.Plural(going, "document"), resource.KBID(ad.kb)))
+		f.Notes = append(
+			f.Notes,
+			fmt.Sprintf("the server continues to process %s; check progress with: granary doc list %s",
+				output.Plural(going, "document"), resource.KBID(ad.kb)),
+		)
 	}
 	if left := sources - sent - ad.failed; left > 0 {
-		f.Notes = append(f.Notes, fmt.Sprintf("%s not added; run the same command again to resume", output.Plural(left, "source")))
+		f.Notes = append(f.Notes, fmt.Sprintf("%s not added; run the same command again to resume",
+			output.Plural(left, "source")))
 	}
 	return f
 }

@@ -23,7 +23,8 @@ func newDeleteCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary doc delete handbook leave.md-1f3870be",
 		Args:    cmdutil.MinArgs("KB", "DOC"),
 	}
-	exclude := cmd.Flags().Bool("exclude", false, "also exclude a connector's document from its connector, so that no run adds it again")
+	exclude := cmd.Flags().Bool("exclude", false,
+		"also exclude a connector's document from its connector, so that no run adds it again")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		failed := 0
 		for _, arg := range args[1:] {
@@ -51,7 +52,13 @@ func newDeleteCmd(a *cmdutil.App) *cobra.Command {
 }
 
 // deleteDocument deletes a document, and warns if a connector or website will add it again.
-func deleteDocument(ctx context.Context, s *cmdutil.Session, out *output.Printer, name string, exclude bool) (*emptypb.Empty, error) {
+func deleteDocument(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	name string,
+	exclude bool,
+) (*emptypb.Empty, error) {
 	found, err := cmdutil.Call(ctx, s, s.Docs.GetDocument, &granaryv1.GetDocumentRequest{Name: name})
 	d := found.GetDocument()
 	if exclude && err == nil && d.GetConnector() != "" && d.GetSite() == "" {
@@ -60,29 +67,47 @@ func deleteDocument(ctx context.Context, s *cmdutil.Session, out *output.Printer
 	if exclude && err != nil { // otherwise the lookup only serves the warning
 		return nil, err
 	}
-	res, err := cmdutil.Call(ctx, s, s.Docs.DeleteDocument, &granaryv1.DeleteDocumentRequest{Name: name, RequestId: cmdutil.RequestID()})
+	res, err := cmdutil.Call(ctx, s, s.Docs.DeleteDocument, &granaryv1.DeleteDocumentRequest{
+		Name:      name,
+		RequestId: cmdutil.RequestID(),
+	})
 	switch source := output.OneLine(resource.LastSegment(d.GetConnector())); {
 	case err == nil && d.GetArchive() != "":
-		out.Notef("this document comes back if its archive %s is added or synced with other content; remove the file from the archive", resource.DocID(d.GetArchive()))
+		out.Notef(
+			"this document comes back if its archive %s is added or synced with other content; remove the file from the archive",
+			resource.DocID(d.GetArchive()),
+		)
 	case err != nil || d.GetConnector() == "":
 	case d.GetSite() != "":
-		out.Notef("the next sync of website %s adds %s again, unless you exclude it in the website's settings", source, output.OneLine(d.GetOrigin()))
+		out.Notef("the next sync of website %s adds %s again, unless you exclude it in the website's settings",
+			source, output.OneLine(d.GetOrigin()))
 	case !exclude:
-		out.Notef("the next run of connector %s adds this document again; to prevent that, add %s to its --exclude patterns, or delete with --exclude",
-			source, output.OneLine(literalPattern(d.GetDisplayName())))
+		out.Notef(
+			"the next run of connector %s adds this document again; to prevent that, add %s to its --exclude patterns, or delete with --exclude",
+			source,
+			output.OneLine(literalPattern(d.GetDisplayName())),
+		)
 	}
 	return res, err
 }
 
 // excludeItem adds a document's path, which is its display name, to the exclude patterns of its connector.
 func excludeItem(ctx context.Context, s *cmdutil.Session, d *granaryv1.Document) error {
-	found, err := cmdutil.Call(ctx, s, s.Connectors.GetConnector, &granaryv1.GetConnectorRequest{Name: d.GetConnector()})
+	found, err := cmdutil.Call(
+		ctx,
+		s,
+		s.Connectors.GetConnector,
+		&granaryv1.GetConnectorRequest{Name: d.GetConnector()},
+	)
 	patterns, pattern := found.GetConnector().GetExclude(), literalPattern(d.GetDisplayName())
 	if err != nil || slices.Contains(patterns, pattern) {
 		return err
 	}
-	_, err = cmdutil.Call(ctx, s, s.Connectors.UpdateConnector, &granaryv1.UpdateConnectorRequest{RequestId: cmdutil.RequestID(),
-		Connector: &granaryv1.Connector{Name: d.GetConnector(), Exclude: append(patterns, pattern)}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"exclude"}}})
+	_, err = cmdutil.Call(ctx, s, s.Connectors.UpdateConnector, &granaryv1.UpdateConnectorRequest{
+		RequestId:  cmdutil.RequestID(),
+		Connector:  &granaryv1.Connector{Name: d.GetConnector(), Exclude: append(patterns, pattern)},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"exclude"}},
+	})
 	return err
 }
 

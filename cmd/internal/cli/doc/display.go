@@ -54,8 +54,14 @@ func (d *display) accepted(verb, name string, added addition) {
 	if d.out.JSON {
 		_ = d.out.Message(added.response)
 	} else {
-		d.out.Printf("%s  %s  v%d  %s  %s\n", d.out.Paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)), output.OneLine(name),
-			doc.GetVersion(), d.out.Paint(output.StateStyle(doc.GetState()), output.Enum(doc.GetState())), resource.DocID(doc.GetName()))
+		d.out.Printf(
+			"%s  %s  v%d  %s  %s\n",
+			d.out.Paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)),
+			output.OneLine(name),
+			doc.GetVersion(),
+			d.out.Paint(output.StateStyle(doc.GetState()), output.Enum(doc.GetState())),
+			resource.DocID(doc.GetName()),
+		)
 	}
 	d.draw(true)
 }
@@ -104,7 +110,8 @@ func (d *display) ended(name string, e ending) {
 		d.out.Printf("%s  %s\n", d.out.Paint(colour, fmt.Sprintf("%-11s", word)), output.OneLine(name))
 	}
 	for _, warning := range e.warnings {
-		_, _ = fmt.Fprintf(d.out.Err, "warning      %s: %s\n", output.OneLine(name), output.OneLine(strings.TrimSpace(warning)))
+		_, _ = fmt.Fprintf(d.out.Err, "warning      %s: %s\n",
+			output.OneLine(name), output.OneLine(strings.TrimSpace(warning)))
 	}
 	d.draw(true)
 }
@@ -156,7 +163,8 @@ func (d *display) draw(force bool) {
 	}
 	d.last = now
 	full := output.BarColumns * min(d.done, d.all) / d.all
-	line := fmt.Sprintf("[%s%s] %d/%d", strings.Repeat("█", full), strings.Repeat("░", output.BarColumns-full), d.done, d.all)
+	line := fmt.Sprintf("[%s%s] %d/%d",
+		strings.Repeat("█", full), strings.Repeat("░", output.BarColumns-full), d.done, d.all)
 	if d.bad > 0 {
 		line += fmt.Sprintf("  %d failed", d.bad)
 	}
@@ -182,7 +190,11 @@ func (d *display) would(verb, name string, doc *granaryv1.Document) {
 	case d.out.JSON:
 		_ = d.out.JSONValue(map[string]string{"action": verb, "source": name, "document": doc.GetName()})
 	default:
-		d.out.Printf("%s  %s\n", d.out.Paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)), strings.TrimSpace(output.OneLine(name)+"  "+resource.DocID(doc.GetName())))
+		d.out.Printf(
+			"%s  %s\n",
+			d.out.Paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)),
+			strings.TrimSpace(output.OneLine(name)+"  "+resource.DocID(doc.GetName())),
+		)
 	}
 	d.draw(true)
 }

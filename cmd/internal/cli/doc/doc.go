@@ -35,8 +35,19 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
 		Example: `  granary doc add handbook ./docs --wait
   granary doc list handbook --state failed`,
 	}))
-	cmd.AddCommand(newAddCmd(a), newImportCmd(a), newGetCmd(a), newListCmd(a), newDeleteCmd(a), newCancelCmd(a), newReprocessCmd(a),
-		newChunksCmd(a), newTextCmd(a), newPreviewCmd(a), newSetAccessCmd(a))
+	cmd.AddCommand(
+		newAddCmd(a),
+		newImportCmd(a),
+		newGetCmd(a),
+		newListCmd(a),
+		newDeleteCmd(a),
+		newCancelCmd(a),
+		newReprocessCmd(a),
+		newChunksCmd(a),
+		newTextCmd(a),
+		newPreviewCmd(a),
+		newSetAccessCmd(a),
+	)
 	return cmd
 }
 
@@ -47,9 +58,15 @@ func newGetCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary doc get handbook leave.md-1f3870be\n  granary doc get handbook leave.md-1f3870be --json | jq .document.state",
 		Args:    cmdutil.ExactArgs("KB", "DOC"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.WithDocument(ctx, s, args[0], args[1], func(name string) (*granaryv1.GetDocumentResponse, error) {
-				return cmdutil.Call(ctx, s, s.Docs.GetDocument, &granaryv1.GetDocumentRequest{Name: name})
-			})
+			res, err := cmdutil.WithDocument(
+				ctx,
+				s,
+				args[0],
+				args[1],
+				func(name string) (*granaryv1.GetDocumentResponse, error) {
+					return cmdutil.Call(ctx, s, s.Docs.GetDocument, &granaryv1.GetDocumentRequest{Name: name})
+				},
+			)
 			return showDocument(out, res, res.GetDocument(), err)
 		}),
 	}
@@ -66,9 +83,18 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	}
 	states := cmd.Flags().StringSlice("state", nil, "filter by `state` (repeatable)")
 	filter := cmd.Flags().String("filter", "", "filter `expression` on document fields and metadata")
-	orderBy := cmd.Flags().String("sort", "", "sort by this `field`: name, title, type, language, date, created, updated, size or metadata.KEY; append \" desc\" to reverse")
+	orderBy := cmd.Flags().String(
+		"sort",
+		"",
+		"sort by this `field`: name, title, type, language, date, created, updated, size or metadata.KEY; append \" desc\" to reverse",
+	)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		req := &granaryv1.ListDocumentsRequest{Parent: resource.KBName(args[0]), PageSize: cmdutil.PageSize, Filter: *filter, OrderBy: *orderBy}
+		req := &granaryv1.ListDocumentsRequest{
+			Parent:   resource.KBName(args[0]),
+			PageSize: cmdutil.PageSize,
+			Filter:   *filter,
+			OrderBy:  *orderBy,
+		}
 		for _, text := range *states {
 			state, err := cmdutil.ParseEnumFlag[granaryv1.DocumentState]("--state", text)
 			if err != nil {
@@ -86,9 +112,23 @@ func printDocuments(o *output.Printer, docs []*granaryv1.Document) {
 	var rows [][]output.Cell
 	for _, d := range docs {
 		rows = append(rows, []output.Cell{
-			{Text: resource.DocID(d.GetName()), Style: output.Plain}, {Text: fmt.Sprint(d.GetVersion()), Style: output.Plain}, {Text: progressText(d), Style: output.StateStyle(d.GetState())},
-			{Text: fmt.Sprint(d.GetChunkCount()), Style: output.Plain}, {Text: o.Size(d.GetSizeBytes()), Style: output.Plain},
-			{Text: output.Time(d.GetUpdateTime()), Style: output.Dim}, {Text: d.GetDisplayName(), Style: output.Plain}, {Text: output.ErrorText(d.GetError()), Style: output.Red},
+			{
+				Text:  resource.DocID(d.GetName()),
+				Style: output.Plain,
+			},
+			{Text: fmt.Sprint(d.GetVersion()), Style: output.Plain},
+			{Text: progressText(d), Style: output.StateStyle(d.GetState())},
+			{Text: fmt.Sprint(d.GetChunkCount()), Style: output.Plain},
+			{
+				Text:  o.Size(d.GetSizeBytes()),
+				Style: output.Plain,
+			},
+			{
+				Text:  output.Time(d.GetUpdateTime()),
+				Style: output.Dim,
+			},
+			{Text: d.GetDisplayName(), Style: output.Plain},
+			{Text: output.ErrorText(d.GetError()), Style: output.Red},
 		})
 	}
 	o.List("no documents", []string{"ID", "VERSION", "STATE", "CHUNKS", "BYTES", "UPDATED", "NAME", "ERROR"}, rows)
@@ -162,9 +202,18 @@ func newCancelCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary doc cancel handbook big.pdf-9a0364b9",
 		Args:    cmdutil.ExactArgs("KB", "DOC"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.WithDocument(ctx, s, args[0], args[1], func(name string) (*granaryv1.CancelDocumentResponse, error) {
-				return cmdutil.Call(ctx, s, s.Docs.CancelDocument, &granaryv1.CancelDocumentRequest{Name: name, RequestId: cmdutil.RequestID()})
-			})
+			res, err := cmdutil.WithDocument(
+				ctx,
+				s,
+				args[0],
+				args[1],
+				func(name string) (*granaryv1.CancelDocumentResponse, error) {
+					return cmdutil.Call(ctx, s, s.Docs.CancelDocument, &granaryv1.CancelDocumentRequest{
+						Name:      name,
+						RequestId: cmdutil.RequestID(),
+					})
+				},
+			)
 			return showDocument(out, res, res.GetDocument(), err)
 		}),
 	}
@@ -181,11 +230,19 @@ searchable until the new one is ready.`,
 	}
 	set := cmdutil.AddSettings(cmd, "chunking.")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		res, err := cmdutil.WithDocument(ctx, s, args[0], args[1], func(name string) (*granaryv1.ReprocessDocumentResponse, error) {
-			return cmdutil.Call(ctx, s, s.Docs.ReprocessDocument, &granaryv1.ReprocessDocumentRequest{
-				Name: name, Chunking: set.Config.GetChunking(), RequestId: cmdutil.RequestID(),
-			})
-		})
+		res, err := cmdutil.WithDocument(
+			ctx,
+			s,
+			args[0],
+			args[1],
+			func(name string) (*granaryv1.ReprocessDocumentResponse, error) {
+				return cmdutil.Call(ctx, s, s.Docs.ReprocessDocument, &granaryv1.ReprocessDocumentRequest{
+					Name:      name,
+					Chunking:  set.Config.GetChunking(),
+					RequestId: cmdutil.RequestID(),
+				})
+			},
+		)
 		return showDocument(out, res, res.GetDocument(), err)
 	})
 	return cmd
@@ -198,9 +255,18 @@ func newChunksCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary doc chunks handbook leave.md-1f3870be\n  granary doc chunks handbook leave.md-1f3870be --json | jq '.chunks | length'",
 		Args:    cmdutil.ExactArgs("KB", "DOC"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			all, err := cmdutil.WithDocument(ctx, s, args[0], args[1], func(name string) (*granaryv1.ListChunksResponse, error) {
-				return cmdutil.ListAll(ctx, s, s.Docs.ListChunks, &granaryv1.ListChunksRequest{Parent: name, PageSize: chunkPage})
-			})
+			all, err := cmdutil.WithDocument(
+				ctx,
+				s,
+				args[0],
+				args[1],
+				func(name string) (*granaryv1.ListChunksResponse, error) {
+					return cmdutil.ListAll(ctx, s, s.Docs.ListChunks, &granaryv1.ListChunksRequest{
+						Parent:   name,
+						PageSize: chunkPage,
+					})
+				},
+			)
 			return out.Show(all, err, func() { printChunks(out, all.GetChunks()) })
 		}),
 	}
@@ -214,8 +280,19 @@ func printChunks(o *output.Printer, chunks []*granaryv1.Chunk) {
 	var rows [][]output.Cell
 	for _, c := range chunks {
 
-		rows = append(rows, output.Cells(fmt.Sprint(c.GetOrdinal()), output.DashZero(c.GetPage()), fmt.Sprintf("%d-%d", c.GetStart(), c.GetEnd()),
-			output.Dash(c.GetLanguage()), output.YesNo(c.GetEmbedded()), output.Dash(strings.Join(c.GetHeadings(), " > ")), c.GetText()))
+		rows = append(
+			rows,
+			output.Cells(
+				fmt.Sprint(c.GetOrdinal()),
+				output.DashZero(c.GetPage()),
+				fmt.Sprintf("%d-%d", c.GetStart(), c.GetEnd()),
+				output.Dash(c.GetLanguage()),
+				output.YesNo(c.GetEmbedded()),
+				output.Dash(strings.Join(c.GetHeadings(),
+					" > ")),
+				c.GetText(),
+			),
+		)
 	}
 	o.Table([]string{"CHUNK", "PAGE", "BYTES", "LANGUAGE", "VECTOR", "HEADING", "TEXT"}, rows)
 }
@@ -231,9 +308,15 @@ the output of --markdown.`,
   granary doc text handbook report.pdf --markdown > report.md`,
 		Args: cmdutil.ExactArgs("KB", "DOC"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			all, err := cmdutil.WithDocument(ctx, s, args[0], args[1], func(name string) (*granaryv1.GetDocumentTextResponse, error) {
-				return readText(ctx, s, name, markdown)
-			})
+			all, err := cmdutil.WithDocument(
+				ctx,
+				s,
+				args[0],
+				args[1],
+				func(name string) (*granaryv1.GetDocumentTextResponse, error) {
+					return readText(ctx, s, name, markdown)
+				},
+			)
 			if err != nil {
 				return err
 			}
@@ -251,7 +334,12 @@ the output of --markdown.`,
 }
 
 // readText reads all of a document's text.
-func readText(ctx context.Context, s *cmdutil.Session, name string, markdown bool) (*granaryv1.GetDocumentTextResponse, error) {
+func readText(
+	ctx context.Context,
+	s *cmdutil.Session,
+	name string,
+	markdown bool,
+) (*granaryv1.GetDocumentTextResponse, error) {
 	all := &granaryv1.GetDocumentTextResponse{}
 	req := &granaryv1.GetDocumentTextRequest{Name: name, MaxBytes: textPart}
 	if markdown {
@@ -293,7 +381,8 @@ func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 	}
 	var flags cmdutil.RuleFlags
 	flags.Add(cmd.Flags())
-	none := cmd.Flags().Bool("none", false, "remove the rule, so that everyone who may view the knowledge base sees the document")
+	none := cmd.Flags().Bool("none", false,
+		"remove the rule, so that everyone who may view the knowledge base sees the document")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		rule, err := flags.Rule()
 		if err != nil {
@@ -302,10 +391,19 @@ func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 		if *none == (rule != nil) {
 			return cmdutil.Usagef("specify either a rule (--allow, --require, --deny or --rule) or --none")
 		}
-		res, err := cmdutil.WithDocument(ctx, s, args[0], args[1], func(name string) (*granaryv1.UpdateDocumentResponse, error) {
-			return cmdutil.Call(ctx, s, s.Docs.UpdateDocument, &granaryv1.UpdateDocumentRequest{Document: &granaryv1.Document{Name: name, Access: rule},
-				UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}}, RequestId: cmdutil.RequestID()})
-		})
+		res, err := cmdutil.WithDocument(
+			ctx,
+			s,
+			args[0],
+			args[1],
+			func(name string) (*granaryv1.UpdateDocumentResponse, error) {
+				return cmdutil.Call(ctx, s, s.Docs.UpdateDocument, &granaryv1.UpdateDocumentRequest{
+					Document:   &granaryv1.Document{Name: name, Access: rule},
+					UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+					RequestId:  cmdutil.RequestID(),
+				})
+			},
+		)
 		return showDocument(out, res, res.GetDocument(), err)
 	})
 	return cmd

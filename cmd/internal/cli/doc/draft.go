@@ -30,8 +30,17 @@ the knowledge base can use its drafts. To preview a single file, use "granary do
   granary draft estimate handbook may
   granary draft commit handbook may`,
 	}))
-	cmd.AddCommand(newDraftCreateCmd(a), newDraftListCmd(a), newDraftShowCmd(a), newDraftAddCmd(a), newDraftRemoveCmd(a), newDraftPreviewCmd(a),
-		newDraftEstimateCmd(a), newDraftCommitCmd(a), newDraftDeleteCmd(a))
+	cmd.AddCommand(
+		newDraftCreateCmd(a),
+		newDraftListCmd(a),
+		newDraftShowCmd(a),
+		newDraftAddCmd(a),
+		newDraftRemoveCmd(a),
+		newDraftPreviewCmd(a),
+		newDraftEstimateCmd(a),
+		newDraftCommitCmd(a),
+		newDraftDeleteCmd(a),
+	)
 	return cmd
 }
 
@@ -52,7 +61,11 @@ func newDraftCreateCmd(a *cmdutil.App) *cobra.Command {
 	}
 	keep := cmd.Flags().Duration("keep", kb.DefaultDraftLife, "time until the draft expires, at most 23h")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		req := &granaryv1.CreateDraftRequest{Parent: resource.KBName(args[0]), Ttl: durationpb.New(*keep), RequestId: cmdutil.RequestID()}
+		req := &granaryv1.CreateDraftRequest{
+			Parent:    resource.KBName(args[0]),
+			Ttl:       durationpb.New(*keep),
+			RequestId: cmdutil.RequestID(),
+		}
 		if len(args) > 1 {
 			req.DraftId = args[1]
 		}
@@ -69,12 +82,25 @@ func newDraftListCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary draft list handbook",
 		Args:    cmdutil.ExactArgs("KB"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			all, err := cmdutil.Call(ctx, s, s.Drafts.ListDrafts, &granaryv1.ListDraftsRequest{Parent: resource.KBName(args[0])})
+			all, err := cmdutil.Call(
+				ctx,
+				s,
+				s.Drafts.ListDrafts,
+				&granaryv1.ListDraftsRequest{Parent: resource.KBName(args[0])},
+			)
 			return out.Show(all, err, func() {
 				var rows [][]output.Cell
 				for _, d := range all.GetDrafts() {
-					rows = append(rows, output.Cells(resource.LastSegment(d.GetName()), fmt.Sprint(d.GetSourceCount()), out.Size(d.GetSizeBytes()),
-						output.Time(d.GetCreateTime()), output.Time(d.GetExpireTime())))
+					rows = append(
+						rows,
+						output.Cells(
+							resource.LastSegment(d.GetName()),
+							fmt.Sprint(d.GetSourceCount()),
+							out.Size(d.GetSizeBytes()),
+							output.Time(d.GetCreateTime()),
+							output.Time(d.GetExpireTime()),
+						),
+					)
 				}
 				out.List("no drafts", []string{"DRAFT", "SOURCES", "BYTES", "CREATED", "EXPIRES"}, rows)
 			})
@@ -89,7 +115,12 @@ func newDraftShowCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary draft show handbook may",
 		Args:    cmdutil.ExactArgs("KB", "DRAFT"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Drafts.GetDraft, &granaryv1.GetDraftRequest{Name: draftName(args[0], args[1])})
+			res, err := cmdutil.Call(
+				ctx,
+				s,
+				s.Drafts.GetDraft,
+				&granaryv1.GetDraftRequest{Name: draftName(args[0], args[1])},
+			)
 			return out.Show(res, err, func() {
 				d := res.GetDraft()
 				out.Notef("%d sources, expires %s", d.GetSourceCount(), output.Time(d.GetExpireTime()))
@@ -110,11 +141,28 @@ func printDraftSources(o *output.Printer, sources []*granaryv1.DraftSource, esti
 	}
 	var rows [][]output.Cell
 	for _, s := range sources {
-		row := output.Cells(resource.LastSegment(s.GetName()), o.Size(s.GetSizeBytes()), output.Dash(s.GetMediaType()), output.DashZero(s.GetPages()))
+		row := output.Cells(
+			resource.LastSegment(s.GetName()),
+			o.Size(s.GetSizeBytes()),
+			output.Dash(s.GetMediaType()),
+			output.DashZero(s.GetPages()),
+		)
 		if estimated {
-			row = append(row, output.Cells(fmt.Sprint(s.GetChunkCount()), output.Dash(strings.ToLower(output.Enum(s.GetEffect()))))...)
+			row = append(
+				row,
+				output.Cells(
+					fmt.Sprint(s.GetChunkCount()),
+					output.Dash(strings.ToLower(output.Enum(s.GetEffect()))),
+				)...)
 		}
-		rows = append(rows, append(row, output.Cell{Text: cmp.Or(s.GetDisplayName(), s.GetSourceUrl()), Style: output.Plain}, output.Cell{Text: output.ErrorText(s.GetError()), Style: output.Red}))
+		rows = append(
+			rows,
+			append(
+				row,
+				output.Cell{Text: cmp.Or(s.GetDisplayName(), s.GetSourceUrl()), Style: output.Plain},
+				output.Cell{Text: output.ErrorText(s.GetError()), Style: output.Red},
+			),
+		)
 	}
 	o.Table(header, rows)
 }
@@ -156,7 +204,12 @@ func newDraftRemoveCmd(a *cmdutil.App) *cobra.Command {
 		Args:    cmdutil.MinArgs("KB", "DRAFT", "NUMBER"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 			for _, n := range args[2:] {
-				_, err := cmdutil.Call(ctx, s, s.Drafts.RemoveDraftSource, &granaryv1.RemoveDraftSourceRequest{Name: draftName(args[0], args[1]) + "/sources/" + n})
+				_, err := cmdutil.Call(
+					ctx,
+					s,
+					s.Drafts.RemoveDraftSource,
+					&granaryv1.RemoveDraftSourceRequest{Name: draftName(args[0], args[1]) + "/sources/" + n},
+				)
 				if err != nil {
 					return err
 				}
@@ -218,7 +271,11 @@ The command returns when all documents are durably queued, or with --wait when a
 	set := cmdutil.AddSettings(cmd, "chunking.")
 	wait := cmd.Flags().Bool("wait", false, "wait until all documents are processed; exit with 1 if any fails")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		req := &granaryv1.CommitDraftRequest{Name: draftName(args[0], args[1]), Chunking: set.Config.GetChunking(), RequestId: cmdutil.RequestID()}
+		req := &granaryv1.CommitDraftRequest{
+			Name:      draftName(args[0], args[1]),
+			Chunking:  set.Config.GetChunking(),
+			RequestId: cmdutil.RequestID(),
+		}
 		show := newDisplay(out)
 		var waiting *waiter
 		if *wait {
@@ -232,12 +289,17 @@ The command returns when all documents are durably queued, or with --wait when a
 		}
 		show.total(len(res.GetDocuments()), true)
 		for _, d := range res.GetDocuments() {
-			waiting.expect(d.GetDocument().GetDisplayName(), addition{document: d.GetDocument(), duplicate: d.GetDuplicate(), updated: d.GetUpdated()})
+			waiting.expect(d.GetDocument().GetDisplayName(), addition{
+				document:  d.GetDocument(),
+				duplicate: d.GetDuplicate(),
+				updated:   d.GetUpdated(),
+			})
 		}
 		err = waiting.wait(ctx)
 		show.close()
 		if err == nil && waiting.failed > 0 {
-			err = &cmdutil.Failure{Message: fmt.Sprintf("%d of %d documents were not processed", waiting.failed, len(res.GetDocuments()))}
+			err = &cmdutil.Failure{Message: fmt.Sprintf("%d of %d documents were not processed",
+				waiting.failed, len(res.GetDocuments()))}
 		}
 		return err
 	})
@@ -272,8 +334,15 @@ func newDraftDeleteCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary draft delete handbook may",
 		Args:    cmdutil.ExactArgs("KB", "DRAFT"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Drafts.DeleteDraft, &granaryv1.DeleteDraftRequest{Name: draftName(args[0], args[1])})
-			return out.Show(res, err, func() { out.Printf("deleted %s\n", output.OneLine(resource.LastSegment(args[1]))) })
+			res, err := cmdutil.Call(
+				ctx,
+				s,
+				s.Drafts.DeleteDraft,
+				&granaryv1.DeleteDraftRequest{Name: draftName(args[0], args[1])},
+			)
+			return out.Show(res, err, func() {
+				out.Printf("deleted %s\n", output.OneLine(resource.LastSegment(args[1])))
+			})
 		}),
 	}
 }

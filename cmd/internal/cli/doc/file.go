@@ -29,7 +29,14 @@ to make it searchable there. Its content is stored once and counts once toward t
 		Example: `  granary file add terms.pdf
   granary file attach handbook file-0199c1f2a3b47c5d8e6f708192a3b4c5`,
 	}))
-	cmd.AddCommand(newFileAddCmd(a), newFileAttachCmd(a), newFileListCmd(a), newFileGetCmd(a), newFileDownloadCmd(a), newFileDeleteCmd(a))
+	cmd.AddCommand(
+		newFileAddCmd(a),
+		newFileAttachCmd(a),
+		newFileListCmd(a),
+		newFileGetCmd(a),
+		newFileDownloadCmd(a),
+		newFileDeleteCmd(a),
+	)
 	return cmd
 }
 
@@ -51,7 +58,11 @@ func newFileAddCmd(a *cmdutil.App) *cobra.Command {
 			}
 		}
 		for _, path := range args {
-			spec := &granaryv1.FileSpec{DisplayName: filepath.Base(path), Purpose: *purpose, RequestId: cmdutil.RequestID()}
+			spec := &granaryv1.FileSpec{
+				DisplayName: filepath.Base(path),
+				Purpose:     *purpose,
+				RequestId:   cmdutil.RequestID(),
+			}
 			if age > 0 {
 				spec.Expiration = &granaryv1.FileSpec_Ttl{Ttl: durationpb.New(age)}
 			}
@@ -60,7 +71,10 @@ func newFileAddCmd(a *cmdutil.App) *cobra.Command {
 				res, err = uploadFile(ctx, s, spec, path)
 				return err
 			})
-			if err := out.Show(res, err, func() { out.Printf("%s %s\n", shortFile(res.GetFile().GetName()), output.Sanitize(path)) }); err != nil {
+			if err := out.Show(res, err, func() {
+				out.Printf("%s %s\n",
+					shortFile(res.GetFile().GetName()), output.Sanitize(path))
+			}); err != nil {
 				return err
 			}
 		}
@@ -72,7 +86,12 @@ func newFileAddCmd(a *cmdutil.App) *cobra.Command {
 func shortFile(name string) string { return strings.TrimPrefix(name, filesPrefix) }
 
 // uploadFile streams a file to the server.
-func uploadFile(ctx context.Context, s *cmdutil.Session, spec *granaryv1.FileSpec, path string) (*granaryv1.UploadFileResponse, error) {
+func uploadFile(
+	ctx context.Context,
+	s *cmdutil.Session,
+	spec *granaryv1.FileSpec,
+	path string,
+) (*granaryv1.UploadFileResponse, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -85,10 +104,16 @@ func uploadFile(ctx context.Context, s *cmdutil.Session, spec *granaryv1.FileSpe
 	// Ending ctx, on any return, abandons an unfinished stream: half a file is never taken for one.
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(info.Size()/slowestUpload)*time.Second)
 	defer cancel()
-	return cmdutil.Upload(ctx, s.Files.UploadFile, &granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Spec{Spec: spec}}, f, uploadPart,
+	return cmdutil.Upload(
+		ctx,
+		s.Files.UploadFile,
+		&granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Spec{Spec: spec}},
+		f,
+		uploadPart,
 		func(data []byte) *granaryv1.UploadFileRequest {
 			return &granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Data{Data: data}}
-		})
+		},
+	)
 }
 
 func newFileAttachCmd(a *cmdutil.App) *cobra.Command {
@@ -101,7 +126,10 @@ duplicate.`,
 		Example: "  granary file attach handbook file-0199c1f2a3b47c5d8e6f708192a3b4c5",
 		Args:    cmdutil.MinArgs("KB", "FILE"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			req := &granaryv1.BatchCreateDocumentsRequest{Parent: resource.KBName(args[0]), RequestId: cmdutil.RequestID()}
+			req := &granaryv1.BatchCreateDocumentsRequest{
+				Parent:    resource.KBName(args[0]),
+				RequestId: cmdutil.RequestID(),
+			}
 			for _, id := range args[1:] {
 				req.Documents = append(req.Documents, &granaryv1.FileDocument{File: id})
 			}
@@ -120,11 +148,24 @@ func newFileListCmd(a *cmdutil.App) *cobra.Command {
 	}
 	purpose := cmd.Flags().String("purpose", "", "filter by purpose")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-		all, err := cmdutil.ListAll(ctx, s, s.Files.ListFiles, &granaryv1.ListFilesRequest{PageSize: cmdutil.PageSize, Purpose: *purpose})
+		all, err := cmdutil.ListAll(ctx, s, s.Files.ListFiles, &granaryv1.ListFilesRequest{
+			PageSize: cmdutil.PageSize,
+			Purpose:  *purpose,
+		})
 		return out.Show(all, err, func() {
 			var rows [][]output.Cell
 			for _, f := range all.GetFiles() {
-				rows = append(rows, output.Cells(shortFile(f.GetName()), out.Size(f.GetSizeBytes()), output.Time(f.GetCreateTime()), output.Dash(output.Time(f.GetExpireTime())), output.Dash(f.GetPurpose()), f.GetDisplayName()))
+				rows = append(
+					rows,
+					output.Cells(
+						shortFile(f.GetName()),
+						out.Size(f.GetSizeBytes()),
+						output.Time(f.GetCreateTime()),
+						output.Dash(output.Time(f.GetExpireTime())),
+						output.Dash(f.GetPurpose()),
+						f.GetDisplayName(),
+					),
+				)
 			}
 			out.List("no files", []string{"ID", "BYTES", "CREATED", "EXPIRES", "PURPOSE", "NAME"}, rows)
 		})
@@ -142,9 +183,23 @@ func newFileGetCmd(a *cmdutil.App) *cobra.Command {
 			res, err := cmdutil.Call(ctx, s, s.Files.GetFile, &granaryv1.GetFileRequest{Name: args[0]})
 			f := res.GetFile()
 			return out.Show(res, err, func() {
-				out.Pairs(nil, [][2]string{{"id", shortFile(f.GetName())}, {"name", f.GetDisplayName()}, {"purpose", f.GetPurpose()}, {"type", f.GetMediaType()},
-					{"bytes", out.Size(f.GetSizeBytes())}, {"sha256", f.GetSha256()}, {"created", output.Time(f.GetCreateTime())}, {"created by", f.GetCreator()},
-					{"expires", output.Time(f.GetExpireTime())}})
+				out.Pairs(
+					nil,
+					[][2]string{
+						{"id", shortFile(f.GetName())},
+						{"name", f.GetDisplayName()},
+						{"purpose", f.GetPurpose()},
+						{"type", f.GetMediaType()},
+						{
+							"bytes",
+							out.Size(f.GetSizeBytes()),
+						},
+						{"sha256", f.GetSha256()},
+						{"created", output.Time(f.GetCreateTime())},
+						{"created by", f.GetCreator()},
+						{"expires", output.Time(f.GetExpireTime())},
+					},
+				)
 			})
 		}),
 	}
@@ -185,7 +240,10 @@ func newFileDeleteCmd(a *cmdutil.App) *cobra.Command {
 			for _, id := range args {
 				req := &granaryv1.DeleteFileRequest{Name: id, RequestId: cmdutil.RequestID()}
 				res, err := cmdutil.CallWithRetry(ctx, s, s.Files.DeleteFile, req)
-				if err := out.Show(res, err, func() { out.Printf("deleted %s\n", shortFile(output.Sanitize(id))) }); err != nil {
+				if err := out.Show(res, err, func() {
+					out.Printf("deleted %s\n",
+						shortFile(output.Sanitize(id)))
+				}); err != nil {
 					return err
 				}
 			}

@@ -43,7 +43,14 @@ its line, the others are imported, and the command exits with 1.`,
 	var o importOptions
 	o.flags(cmd.Flags())
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		im := &importer{importOptions: o, session: s, out: out, kb: resource.KBName(args[0]), path: args[1], stdin: a.Env.Stdin}
+		im := &importer{
+			importOptions: o,
+			session:       s,
+			out:           out,
+			kb:            resource.KBName(args[0]),
+			path:          args[1],
+			stdin:         a.Env.Stdin,
+		}
 		if err := im.prepare(ctx); err != nil {
 			return err
 		}
@@ -92,8 +99,14 @@ func (im *importer) prepare(ctx context.Context) (err error) {
 	const maxBatchID = 64
 	id := records.DocumentID(cmp.Or(im.batch, strings.TrimSpace(im.name+" "+im.sheet)))
 	im.Batch = strings.TrimLeft(id[max(0, len(id)-maxBatchID):], "-._")
-	res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: im.kb})
-	if im.roles.Vector == nil && !settings.IsExternalModel(res.GetKnowledgeBase().GetEffectiveConfig().GetConfig().GetEmbedding().GetModel()) {
+	res, err := cmdutil.CallWithRetry(
+		ctx,
+		im.session,
+		im.session.KBs.GetKnowledgeBase,
+		&granaryv1.GetKnowledgeBaseRequest{Name: im.kb},
+	)
+	if im.roles.Vector == nil &&
+		!settings.IsExternalModel(res.GetKnowledgeBase().GetEffectiveConfig().GetConfig().GetEmbedding().GetModel()) {
 		im.roles.Vector = []string{}
 	}
 	return err

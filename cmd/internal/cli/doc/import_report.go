@@ -76,7 +76,8 @@ func (im *importer) infer(file *records.File, sample []records.Row) error {
 	show("metadata", metadata, "")
 	for key := range m.Types {
 		field, _, _ := strings.Cut(key, ".")
-		if m.Access == nil && im.access == nil && slices.Contains([]string{"access", "acl", "allow", "permissions"}, strings.ToLower(field)) {
+		if m.Access == nil && im.access == nil &&
+			slices.Contains([]string{"access", "acl", "allow", "permissions"}, strings.ToLower(field)) {
 			im.notef("note: the field %s restricts nobody unless you pass --access %[1]s", field)
 			break
 		}
@@ -133,7 +134,8 @@ func (im *importer) finish(err error) error {
 	case im.dryRun:
 		im.out.Printf("dry run: %s, %d invalid, %d to delete\n", read, im.Failed, im.Deleted)
 	default:
-		im.out.Printf("%s: %d created, %d updated, %d unchanged, %d deleted, %d failed\n", read, im.Created, im.Updated, im.Unchanged, im.Deleted, im.Failed)
+		im.out.Printf("%s: %d created, %d updated, %d unchanged, %d deleted, %d failed\n",
+			read, im.Created, im.Updated, im.Unchanged, im.Deleted, im.Failed)
 	}
 	switch {
 	case err != nil && !im.dryRun:
@@ -151,8 +153,10 @@ func (im *importer) showNotes() {
 		}
 	}
 	if im.Fields != nil {
-		each(im.Fields.Omitted, "value", "note: left out %s of %q, too long for metadata; name the field in --text or --ignore")
+		each(im.Fields.Omitted, "value",
+			"note: left out %s of %q, too long for metadata; name the field in --text or --ignore")
 	}
 	each(im.repeated, "record", "note: %s failed with %s")
-	each(im.moved, "document", "note: replaced %s of the batch %s; for the same table pass --batch %[2]s, and for another --id-prefix")
+	each(im.moved, "document",
+		"note: replaced %s of the batch %s; for the same table pass --batch %[2]s, and for another --id-prefix")
 }

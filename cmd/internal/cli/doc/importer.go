@@ -43,7 +43,13 @@ type importer struct {
 }
 
 func (im *importer) run(ctx context.Context) (err error) {
-	im.lines, im.moved, im.repeated, im.reported = make(map[string]int), make(map[string]int), make(map[string]int), time.Now()
+	im.lines, im.moved, im.repeated, im.reported = make(
+		map[string]int,
+	), make(
+		map[string]int,
+	), make(
+		map[string]int,
+	), time.Now()
 	var gone []string
 	if im.prune {
 		if gone, err = im.findGone(ctx); err != nil {
@@ -84,7 +90,12 @@ func (im *importer) add(ctx context.Context, row records.Row) error {
 }
 
 func (im *importer) send(ctx context.Context) error {
-	req := &granaryv1.BatchUpsertDocumentsRequest{Parent: im.kb, Batch: im.Batch, Records: im.unsent, RequestId: cmdutil.RequestID()}
+	req := &granaryv1.BatchUpsertDocumentsRequest{
+		Parent:    im.kb,
+		Batch:     im.Batch,
+		Records:   im.unsent,
+		RequestId: cmdutil.RequestID(),
+	}
 	if im.unsent, im.size = nil, (client.CallSize{}); len(req.GetRecords()) == 0 || im.dryRun {
 		return nil
 	}
@@ -134,16 +145,24 @@ func (im *importer) findGone(ctx context.Context) (gone []string, err error) {
 	switch {
 	case err != nil || im.force || len(gone) == 0:
 	case kb.IsMassLoss(len(gone), all):
-		return nil, &cmdutil.Failure{Message: fmt.Sprintf("nothing was changed: this would delete %d of the %d documents of the batch %s", len(gone), all, im.Batch),
-			Notes: []string{"check the file and its id field; to import anyway, pass --force"}}
+		return nil, &cmdutil.Failure{
+			Message: fmt.Sprintf("nothing was changed: this would delete %d of the %d documents of the batch %s",
+				len(gone), all, im.Batch),
+			Notes: []string{"check the file and its id field; to import anyway, pass --force"},
+		}
 	case unreadable > 0:
-		im.notef("note: keeping %s that may belong to unreadable records; fix those, or pass --force", output.Plural(len(gone), "document"))
+		im.notef("note: keeping %s that may belong to unreadable records; fix those, or pass --force",
+			output.Plural(len(gone), "document"))
 		return nil, nil
 	}
 	return gone, err
 }
 
-func (im *importer) eachDocument(ctx context.Context, states []granaryv1.DocumentState, visit func(id string, d *granaryv1.Document)) error {
+func (im *importer) eachDocument(
+	ctx context.Context,
+	states []granaryv1.DocumentState,
+	visit func(id string, d *granaryv1.Document),
+) error {
 	req := &granaryv1.ListDocumentsRequest{Parent: im.kb, Batch: im.Batch, States: states, PageSize: maxBatchDocuments}
 	for page, err := range cmdutil.Pages(ctx, im.session, im.session.Docs.ListDocuments, req) {
 		if err != nil {
@@ -179,7 +198,12 @@ func (im *importer) remove(ctx context.Context, gone []string) error {
 // awaitProcessing polls the batch's counts, which costs less than following several events for each record.
 func (im *importer) awaitProcessing(ctx context.Context) error {
 	for n := 0; ; n++ {
-		res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.Docs.ListDocuments, &granaryv1.ListDocumentsRequest{Parent: im.kb, Batch: im.Batch, PageSize: 1})
+		res, err := cmdutil.CallWithRetry(
+			ctx,
+			im.session,
+			im.session.Docs.ListDocuments,
+			&granaryv1.ListDocumentsRequest{Parent: im.kb, Batch: im.Batch, PageSize: 1},
+		)
 		if err != nil {
 			return err
 		}
@@ -203,10 +227,14 @@ func (im *importer) awaitProcessing(ctx context.Context) error {
 }
 
 func (im *importer) reportUnprocessed(ctx context.Context) error {
-	states := []granaryv1.DocumentState{granaryv1.DocumentState_DOCUMENT_STATE_FAILED, granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED}
+	states := []granaryv1.DocumentState{
+		granaryv1.DocumentState_DOCUMENT_STATE_FAILED,
+		granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED,
+	}
 	return im.eachDocument(ctx, states, func(id string, d *granaryv1.Document) {
 		if line := im.lines[id]; line > 0 {
-			im.fail(recordFailure{line, id, d.GetError().GetReason(), cmp.Or(d.GetError().GetMessage(), "processing was cancelled")})
+			im.fail(recordFailure{line, id, d.GetError().GetReason(), cmp.Or(d.GetError().GetMessage(),
+				"processing was cancelled")})
 		}
 	})
 }

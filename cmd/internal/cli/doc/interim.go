@@ -27,7 +27,8 @@ func servingGeneration(res *granaryv1.GetKnowledgeBaseResponse) *granaryv1.Gener
 
 // noteInterimVectors says so if the ranking of a knowledge base is not final.
 func noteInterimVectors(ctx context.Context, s *cmdutil.Session, out *output.Printer, kb string) {
-	res, _ := s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: kb}) // the documents were added even if this fails
+	// the documents were added even if this fails
+	res, _ := s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: kb})
 	if serving := servingGeneration(res); serving.GetInterimCount() > 0 {
 		out.Notef("note: %s; --wait-final waits for it", interimProgress(serving))
 	}

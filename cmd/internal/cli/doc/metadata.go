@@ -35,8 +35,13 @@ func setMetadata(spec *granaryv1.DocumentSpec, texts []string) error {
 			return cmdutil.Usagef("--meta %s: %v", text, err)
 		}
 		if err != nil {
-			return cmdutil.Usagef("--meta %s: %q is not a number, a boolean, a list or a time (2027-03-01, 2027-03-01T09:00:00Z); for a string, use %s=%s",
-				text, value, key, value)
+			return cmdutil.Usagef(
+				"--meta %s: %q is not a number, a boolean, a list or a time (2027-03-01, 2027-03-01T09:00:00Z); for a string, use %s=%s",
+				text,
+				value,
+				key,
+				value,
+			)
 		}
 		if spec.TypedMetadata == nil {
 			spec.TypedMetadata = map[string]*granaryv1.MetadataValue{}

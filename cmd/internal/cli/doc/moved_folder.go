@@ -44,8 +44,17 @@ func (p *planner) follow(ctx context.Context, to sourceRoot) ([]*granaryv1.Docum
 		here = append(here, d)
 	}
 	if left := len(all.GetDocuments()) - len(here); left > 0 {
-		p.notes = append(p.notes, fmt.Sprintf("kept %s from %s, although %s has no matching files; if the folder moved permanently, delete them with: granary sync %s %s --force",
-			output.Plural(left, "document"), former, to.dir, resource.KBID(p.kb), shellWord(localPath(former))))
+		p.notes = append(
+			p.notes,
+			fmt.Sprintf(
+				"kept %s from %s, although %s has no matching files; if the folder moved permanently, delete them with: granary sync %s %s --force",
+				output.Plural(left, "document"),
+				former,
+				to.dir,
+				resource.KBID(p.kb),
+				shellWord(localPath(former)),
+			),
+		)
 	}
 	return here, nil
 }
@@ -111,7 +120,8 @@ func isGone(path string) bool {
 // shellWord is text as one word for a shell.
 func shellWord(text string) string {
 	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/._-+:@", r)
+		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
+			strings.ContainsRune("/._-+:@", r)
 	}
 	if text != "" && strings.IndexFunc(text, func(r rune) bool { return !plain(r) }) < 0 {
 		return text

@@ -122,7 +122,12 @@ func (p *planner) look(ctx context.Context, from sourceRoot) ([]*granaryv1.Docum
 
 func (p *planner) list(ctx context.Context, from sourceRoot, sums []string) ([]*granaryv1.Document, error) {
 	all, err := cmdutil.ListAll(ctx, p.session, p.session.Docs.ListDocuments,
-		&granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: cmdutil.PageSize, OriginPrefix: from.base, Sha256: sums})
+		&granaryv1.ListDocumentsRequest{
+			Parent:       p.kb,
+			PageSize:     cmdutil.PageSize,
+			OriginPrefix: from.base,
+			Sha256:       sums,
+		})
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +174,8 @@ func (p *planner) step(src source) step {
 		s.was = d.GetOrigin()
 		renamed = path.Base(d.GetDisplayName()) == baseOf(s.was)
 	}
-	ended := resource.IsTerminal(d.GetState()) && !resource.Succeeded(d.GetState()) // adding it again is how people retry
+	// adding it again is how people retry
+	ended := resource.IsTerminal(d.GetState()) && !resource.Succeeded(d.GetState())
 	s.send = p.again || ended || src.hash == "" || src.hash != d.GetSha256()
 	if !s.send || s.was != "" {
 		s.doc = d

@@ -43,7 +43,11 @@ time, and whether they fit your quotas. Nothing is added.`,
 		if err != nil {
 			return err
 		}
-		res, err := cmdutil.Call(ctx, s, s.Drafts.CreateDraft, &granaryv1.CreateDraftRequest{Parent: resource.KBName(args[0]), Ttl: durationpb.New(previewLife), RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Drafts.CreateDraft, &granaryv1.CreateDraftRequest{
+			Parent:    resource.KBName(args[0]),
+			Ttl:       durationpb.New(previewLife),
+			RequestId: cmdutil.RequestID(),
+		})
 		if err != nil {
 			return err
 		}
@@ -60,7 +64,8 @@ time, and whether they fit your quotas. Nothing is added.`,
 			return err
 		}
 		if len(sources.list) > 1 {
-			return errors.Join(estimateDraft(ctx, s, out, draft, set.Config.GetChunking()), err) // of those that could be read
+			// of those that could be read
+			return errors.Join(estimateDraft(ctx, s, out, draft, set.Config.GetChunking()), err)
 		}
 		return previewSource(ctx, s, out, draft+"/sources/1", set.Config.GetChunking())
 	})
@@ -68,7 +73,15 @@ time, and whether they fit your quotas. Nothing is added.`,
 }
 
 // fillDraft adds sources to a draft, in their order. One that fails does not stop the others.
-func fillDraft(ctx context.Context, s *cmdutil.Session, out *output.Printer, draft string, template *granaryv1.DocumentSpec, set *sourceSet, tell bool) error {
+func fillDraft(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	draft string,
+	template *granaryv1.DocumentSpec,
+	set *sourceSet,
+	tell bool,
+) error {
 	if err := s.CheckRuleSupport(ctx, template.GetAccess()); err != nil {
 		return err
 	}
@@ -84,7 +97,12 @@ func fillDraft(ctx context.Context, s *cmdutil.Session, out *output.Printer, dra
 			if res.GetReplaced() {
 				verb = "replaced"
 			}
-			out.Printf("%s  %s  %s\n", out.Paint(output.Cyan, fmt.Sprintf("%-11s", verb)), resource.LastSegment(res.GetSource().GetName()), output.OneLine(src.name))
+			out.Printf(
+				"%s  %s  %s\n",
+				out.Paint(output.Cyan, fmt.Sprintf("%-11s", verb)),
+				resource.LastSegment(res.GetSource().GetName()),
+				output.OneLine(src.name),
+			)
 		case ctx.Err() != nil || s.IsFatal(err) || len(set.list) == 1 || cmdutil.ReasonOf(err) == apierror.ReasonDraftNotFound:
 			return err
 		default:
@@ -105,7 +123,13 @@ func fillDraft(ctx context.Context, s *cmdutil.Session, out *output.Printer, dra
 // inlineMost is how many bytes travel with the request itself.
 const inlineMost = 4 << 20
 
-func addToDraft(ctx context.Context, s *cmdutil.Session, draft string, spec *granaryv1.DocumentSpec, src source) (res *granaryv1.AddDraftSourceResponse, err error) {
+func addToDraft(
+	ctx context.Context,
+	s *cmdutil.Session,
+	draft string,
+	spec *granaryv1.DocumentSpec,
+	src source,
+) (res *granaryv1.AddDraftSourceResponse, err error) {
 	if src.err != nil {
 		return nil, src.err
 	}
@@ -137,7 +161,13 @@ func addToDraft(ctx context.Context, s *cmdutil.Session, draft string, spec *gra
 }
 
 // previewSource prints the chunks of a source as people read them.
-func previewSource(ctx context.Context, s *cmdutil.Session, out *output.Printer, name string, c *granaryv1.ChunkingConfig) error {
+func previewSource(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	name string,
+	c *granaryv1.ChunkingConfig,
+) error {
 	req := &granaryv1.PreviewDraftRequest{Name: name, Chunking: c, PageSize: chunkPage}
 	for {
 		page, err := callUntilParsed(ctx, s, s.Drafts.PreviewDraft, req)
@@ -148,7 +178,8 @@ func previewSource(ctx context.Context, s *cmdutil.Session, out *output.Printer,
 			continue
 		}
 		src, used := page.GetSource(), page.GetChunking()
-		text := fmt.Sprintf("chunks: %d (target %d words, maximum %d)", page.GetChunkCount(), used.GetTargetWords(), used.GetMaxWords())
+		text := fmt.Sprintf("chunks: %d (target %d words, maximum %d)",
+			page.GetChunkCount(), used.GetTargetWords(), used.GetMaxWords())
 		if src.GetPages() > 0 {
 			text += fmt.Sprintf("; pages: %d", src.GetPages())
 		}
@@ -161,7 +192,12 @@ func previewSource(ctx context.Context, s *cmdutil.Session, out *output.Printer,
 }
 
 // callUntilParsed repeats a call while the server is still parsing the draft's sources.
-func callUntilParsed[Req, Res any](ctx context.Context, s *cmdutil.Session, rpc func(context.Context, Req) (Res, error), req Req) (Res, error) {
+func callUntilParsed[Req, Res any](
+	ctx context.Context,
+	s *cmdutil.Session,
+	rpc func(context.Context, Req) (Res, error),
+	req Req,
+) (Res, error) {
 	for {
 		res, err := cmdutil.CallWithRetry(ctx, s, rpc, req)
 		if cmdutil.ReasonOf(err) != apierror.ReasonDraftReading || ctx.Err() != nil {
@@ -183,14 +219,26 @@ func printPreviewChunks(o *output.Printer, page *granaryv1.PreviewDraftResponse)
 		if len(c.GetHeadings()) > 0 {
 			parts = append(parts, output.OneLine(strings.Join(c.GetHeadings(), " > ")))
 		}
-		o.Printf("%s\n%s\n\n", o.Paint(output.Cyan, "--- "+strings.Join(parts, " · ")), strings.TrimRight(output.Sanitize(c.GetText()), "\n"))
+		o.Printf("%s\n%s\n\n", o.Paint(output.Cyan, "--- "+strings.Join(parts,
+			" · ")), strings.TrimRight(output.Sanitize(c.GetText()), "\n"))
 	}
 }
 
 // estimateDraft waits until all sources are read, and prints what they come to.
-func estimateDraft(ctx context.Context, s *cmdutil.Session, out *output.Printer, draft string, c *granaryv1.ChunkingConfig) error {
+func estimateDraft(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	draft string,
+	c *granaryv1.ChunkingConfig,
+) error {
 	for {
-		e, err := callUntilParsed(ctx, s, s.Drafts.EstimateDraft, &granaryv1.EstimateDraftRequest{Name: draft, Chunking: c})
+		e, err := callUntilParsed(
+			ctx,
+			s,
+			s.Drafts.EstimateDraft,
+			&granaryv1.EstimateDraftRequest{Name: draft, Chunking: c},
+		)
 		if err != nil {
 			return err
 		}
@@ -221,12 +269,15 @@ func printEstimate(o *output.Printer, e *granaryv1.EstimateDraftResponse) {
 	if e.GetRefused() {
 		fits = "no: " + e.GetRefusalReason() + ": " + e.GetRefusalMessage()
 	}
-	documents := fmt.Sprintf("%d new, %d new versions, %d unchanged", e.GetNewCount(), e.GetChangedCount(), e.GetUnchangedCount())
+	documents := fmt.Sprintf("%d new, %d new versions, %d unchanged",
+		e.GetNewCount(), e.GetChangedCount(), e.GetUnchangedCount())
 	if e.GetFailedCount() > 0 {
 		documents += fmt.Sprintf(", %d unreadable", e.GetFailedCount())
 	}
 	o.Pairs(map[string]output.Style{"can be added": output.StateStyle(map[bool]granaryv1.DocumentState{
-		true: granaryv1.DocumentState_DOCUMENT_STATE_FAILED, false: granaryv1.DocumentState_DOCUMENT_STATE_READY}[e.GetRefused()])}, [][2]string{
+		true:  granaryv1.DocumentState_DOCUMENT_STATE_FAILED,
+		false: granaryv1.DocumentState_DOCUMENT_STATE_READY,
+	}[e.GetRefused()])}, [][2]string{
 		{"documents", documents},
 		{"chunks", fmt.Sprint(e.GetChunkCount())},
 		{"words to embed", fmt.Sprint(e.GetWordCount())},

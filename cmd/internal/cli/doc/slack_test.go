@@ -18,7 +18,8 @@ func TestAnExtractedSlackExportGetsNames_K4(t *testing.T) {
 	var set sourceSet
 	set.expand([]string{dir}, nil, true)
 	data, err := set.list[0].read()
-	if size, _ := set.list[0].size(); err != nil || !strings.Contains(string(data), "U1|Night Shift") || size != int64(len(data)) {
+	if size, _ := set.list[0].size(); err != nil || !strings.Contains(string(data),
+		"U1|Night Shift") || size != int64(len(data)) {
 		t.Errorf("%s of size %d: %v", data, size, err)
 	}
 }

@@ -64,7 +64,10 @@ func (p sourceRoot) gone(origin string) bool {
 	if !ok {
 		return false
 	}
-	if slices.ContainsFunc(strings.Split(strings.TrimPrefix(path, p.dir), string(filepath.Separator)), sources.IsSystem) {
+	if slices.ContainsFunc(
+		strings.Split(strings.TrimPrefix(path, p.dir), string(filepath.Separator)),
+		sources.IsSystem,
+	) {
 		return true
 	}
 	_, err := os.Lstat(path)

@@ -143,7 +143,8 @@ func (set *sourceSet) addGlob(pattern string, recursive bool) {
 	}
 	for _, match := range matches {
 		// As in a shell, * does not match a leading dot.
-		if isHidden(filepath.Base(match)) && !isHidden(filepath.Base(pattern)) || sources.IsSystem(filepath.Base(match)) {
+		if isHidden(filepath.Base(match)) && !isHidden(filepath.Base(pattern)) ||
+			sources.IsSystem(filepath.Base(match)) {
 			set.hidden++
 			continue
 		}
@@ -171,7 +172,8 @@ func (set *sourceSet) addFolder(root string, recursive bool) {
 			return nil
 		}
 		if entry.IsDir() {
-			if !recursive || isHidden(entry.Name()) || entry.Name() == "node_modules" || sources.IsSystem(entry.Name()) {
+			if !recursive || isHidden(entry.Name()) || entry.Name() == "node_modules" ||
+				sources.IsSystem(entry.Name()) {
 				return fs.SkipDir
 			}
 			return nil
@@ -190,7 +192,13 @@ func (set *sourceSet) addFolder(root string, recursive bool) {
 
 func (set *sourceSet) addFile(p sourceRoot, rel, name string) {
 	file := filepath.Join(p.dir, rel)
-	set.add(source{name: sources.Normalize(name), id: sources.ID(name), from: p.origin(rel), file: file, slackUsers: set.slack.usersFor(file)})
+	set.add(source{
+		name:       sources.Normalize(name),
+		id:         sources.ID(name),
+		from:       p.origin(rel),
+		file:       file,
+		slackUsers: set.slack.usersFor(file),
+	})
 }
 
 func isHidden(name string) bool { return strings.HasPrefix(name, ".") }
@@ -198,7 +206,10 @@ func isHidden(name string) bool { return strings.HasPrefix(name, ".") }
 // spec returns the source's own copy of template, with a new request id.
 func (src source) spec(template *granaryv1.DocumentSpec) *granaryv1.DocumentSpec {
 	spec := proto.CloneOf(template)
-	spec.DocumentId, spec.DisplayName, spec.Origin, spec.RequestId = src.id, tail(src.name, maxDisplayName), src.from, cmdutil.RequestID()
+	spec.DocumentId, spec.DisplayName, spec.Origin, spec.RequestId = src.id, tail(
+		src.name,
+		maxDisplayName,
+	), src.from, cmdutil.RequestID()
 	return spec
 }
 

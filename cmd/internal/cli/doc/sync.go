@@ -46,8 +46,13 @@ because a disk is not mounted, it keeps them unless you pass --force.`,
 
 // plan decides what to do with each source.
 func (ad *adder) plan(ctx context.Context, set *sourceSet) (*plan, error) {
-	p := &planner{session: ad.session, kb: ad.kb, set: set,
-		again: ad.options.mediaType != "" || ad.template.GetOnDuplicate() != granaryv1.OnDuplicate_ON_DUPLICATE_RETURN}
+	p := &planner{
+		session: ad.session,
+		kb:      ad.kb,
+		set:     set,
+		again: ad.options.mediaType != "" ||
+			ad.template.GetOnDuplicate() != granaryv1.OnDuplicate_ON_DUPLICATE_RETURN,
+	}
 	todo, err := p.plan(ctx)
 	if err != nil {
 		return nil, err
@@ -103,14 +108,22 @@ func (p *planner) checkLoss(folder sourceRoot, todo *plan) error {
 	if lost == all {
 		share = "all"
 	}
-	return &cmdutil.Failure{Message: fmt.Sprintf("nothing was changed: this would %s %s %d documents of the folder %s", action, share, all, folder.dir),
-		Notes: []string{"check the path and that the disk is mounted; to sync anyway, pass --force"}}
+	return &cmdutil.Failure{
+		Message: fmt.Sprintf("nothing was changed: this would %s %s %d documents of the folder %s",
+			action, share, all, folder.dir),
+		Notes: []string{"check the path and that the disk is mounted; to sync anyway, pass --force"},
+	}
 }
 
 // dryRun prints the plan. It fails if the real run would fail before sending a source.
 func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 	if len(set.places) == 0 { // planning made no call, so the knowledge base may not exist
-		if _, err := cmdutil.Call(ctx, ad.session, ad.session.Docs.ListDocuments, &granaryv1.ListDocumentsRequest{Parent: ad.kb, PageSize: 1}); err != nil {
+		if _, err := cmdutil.Call(
+			ctx,
+			ad.session,
+			ad.session.Docs.ListDocuments,
+			&granaryv1.ListDocumentsRequest{Parent: ad.kb, PageSize: 1},
+		); err != nil {
 			return err
 		}
 	}
@@ -137,7 +150,8 @@ func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 	for _, d := range todo.gone {
 		ad.show.would("removed", d.GetDisplayName(), d)
 	}
-	ad.show.note(fmt.Sprintf("dry run: %d to upload, %d moved, %d to delete, %d unchanged", sent, moved, len(todo.gone), kept))
+	ad.show.note(fmt.Sprintf("dry run: %d to upload, %d moved, %d to delete, %d unchanged",
+		sent, moved, len(todo.gone), kept))
 	if ad.failed > 0 {
 		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d sources cannot be added", ad.failed, len(todo.steps))}
 	}

@@ -32,8 +32,11 @@ func (ad *adder) keep(ctx context.Context, s step) (verb string, added addition,
 			verb = "updated"
 		}
 	}
-	return verb, addition{document: doc, duplicate: true,
-		response: &granaryv1.CreateDocumentResponse{Document: doc, Duplicate: true, Updated: verb != "unchanged"}}, nil
+	return verb, addition{
+		document:  doc,
+		duplicate: true,
+		response:  &granaryv1.CreateDocumentResponse{Document: doc, Duplicate: true, Updated: verb != "unchanged"},
+	}, nil
 }
 
 // description is what is to be said of a document: where it comes from when its file was

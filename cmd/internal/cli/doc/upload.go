@@ -44,7 +44,8 @@ func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Document
 	}
 	if src.url != "" {
 		return createDocument(ctx, s, &granaryv1.CreateDocumentRequest{
-			Spec: spec, Source: &granaryv1.CreateDocumentRequest_Url{Url: src.url},
+			Spec:   spec,
+			Source: &granaryv1.CreateDocumentRequest_Url{Url: src.url},
 		})
 	}
 	size, err := src.size()
@@ -69,7 +70,10 @@ func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Document
 }
 
 func tooLarge(size int64) error {
-	return &cmdutil.Failure{Reason: apierror.ReasonUploadTooLarge, Message: fmt.Sprintf("the file has %d bytes; the maximum is %d", size, maxUpload)}
+	return &cmdutil.Failure{
+		Reason:  apierror.ReasonUploadTooLarge,
+		Message: fmt.Sprintf("the file has %d bytes; the maximum is %d", size, maxUpload),
+	}
 }
 
 // readStdin reads all of standard input, which cannot be read twice, for
@@ -77,7 +81,10 @@ func tooLarge(size int64) error {
 func readStdin(r io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxUpload+1))
 	if err == nil && len(data) > maxUpload {
-		err = &cmdutil.Failure{Reason: apierror.ReasonUploadTooLarge, Message: fmt.Sprintf("the input exceeds the maximum of %d bytes", maxUpload)}
+		err = &cmdutil.Failure{
+			Reason:  apierror.ReasonUploadTooLarge,
+			Message: fmt.Sprintf("the input exceeds the maximum of %d bytes", maxUpload),
+		}
 	}
 	return data, err
 }
@@ -86,7 +93,13 @@ func readStdin(r io.Reader) ([]byte, error) {
 var errNoStreaming = errors.New("the server does not accept streaming uploads")
 
 // streamSource sends a source by UploadDocument.
-func streamSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec, src source, size int64) (addition, error) {
+func streamSource(
+	ctx context.Context,
+	s *cmdutil.Session,
+	spec *granaryv1.DocumentSpec,
+	src source,
+	size int64,
+) (addition, error) {
 	body, err := src.open()
 	if err != nil {
 		return addition{}, err
@@ -96,10 +109,16 @@ func streamSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Docum
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(size/slowestUpload)*time.Second)
 	defer cancel()
 	ctx, _ = connect.NewClientContext(ctx)
-	res, err := cmdutil.Upload(ctx, s.Docs.UploadDocument, &granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: spec}}, body, uploadPart,
+	res, err := cmdutil.Upload(
+		ctx,
+		s.Docs.UploadDocument,
+		&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: spec}},
+		body,
+		uploadPart,
 		func(data []byte) *granaryv1.UploadDocumentRequest {
 			return &granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: data}}
-		})
+		},
+	)
 	if err != nil {
 		if refusedStreaming(ctx, err) {
 			err = errNoStreaming
@@ -124,7 +143,10 @@ func refusedStreaming(ctx context.Context, err error) bool {
 		return false
 	}
 	switch info.ResponseStatus() {
-	case http.StatusLengthRequired, http.StatusUnsupportedMediaType, http.StatusNotImplemented, http.StatusHTTPVersionNotSupported:
+	case http.StatusLengthRequired,
+		http.StatusUnsupportedMediaType,
+		http.StatusNotImplemented,
+		http.StatusHTTPVersionNotSupported:
 		return true
 	}
 	return false
@@ -137,7 +159,8 @@ func addInParts(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Documen
 		return addition{}, err
 	}
 	return createDocument(ctx, s, &granaryv1.CreateDocumentRequest{
-		Spec: spec, Source: &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: token},
+		Spec:   spec,
+		Source: &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: token},
 	})
 }
 
@@ -160,7 +183,10 @@ func uploadParts(ctx context.Context, s *cmdutil.Session, src source) (token str
 		if n == 0 && token != "" {
 			break
 		}
-		res, err := cmdutil.CallWithRetry(ctx, s, s.Docs.AppendUpload, &granaryv1.AppendUploadRequest{UploadToken: token, Data: part[:n]})
+		res, err := cmdutil.CallWithRetry(ctx, s, s.Docs.AppendUpload, &granaryv1.AppendUploadRequest{
+			UploadToken: token,
+			Data:        part[:n],
+		})
 		if err != nil {
 			return "", err
 		}

@@ -68,19 +68,37 @@ type ending struct {
 
 func endingIn(msg *granaryv1.WatchEventsResponse) ending {
 	e := msg.GetEvent()
-	return ending{version: e.GetVersion(), state: e.GetState(), unchanged: e.GetType() == "document.unchanged", err: e.GetError(), msg: msg,
-		warnings: slices.Collect(strings.Lines(e.GetDetails()["warnings"]))}
+	return ending{
+		version:   e.GetVersion(),
+		state:     e.GetState(),
+		unchanged: e.GetType() == "document.unchanged",
+		err:       e.GetError(),
+		msg:       msg,
+		warnings:  slices.Collect(strings.Lines(e.GetDetails()["warnings"])),
+	}
 }
 
 func endingOf(d *granaryv1.Document) ending {
-	return ending{version: d.GetVersion(), state: d.GetState(), unchanged: d.GetUnchanged(), err: d.GetError(), warnings: d.GetWarnings()}
+	return ending{
+		version:   d.GetVersion(),
+		state:     d.GetState(),
+		unchanged: d.GetUnchanged(),
+		err:       d.GetError(),
+		warnings:  d.GetWarnings(),
+	}
 }
 
 func newWaiter(s *cmdutil.Session, kb string, show *display) *waiter {
 	return &waiter{
-		session: s, kb: kb, show: show,
-		ended: make(chan struct{}), live: make(chan struct{}), changed: make(chan struct{}, 1),
-		told: map[string]bool{}, expects: map[string]expected{}, last: map[string]*granaryv1.WatchEventsResponse{},
+		session: s,
+		kb:      kb,
+		show:    show,
+		ended:   make(chan struct{}),
+		live:    make(chan struct{}),
+		changed: make(chan struct{}, 1),
+		told:    map[string]bool{},
+		expects: map[string]expected{},
+		last:    map[string]*granaryv1.WatchEventsResponse{},
 	}
 }
 
@@ -125,7 +143,11 @@ func (w *waiter) expect(name string, added addition) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	doc := added.document
-	w.expects[doc.GetName()] = expected{name: name, version: doc.GetVersion(), next: !added.duplicate && doc.GetVersion() > 1}
+	w.expects[doc.GetName()] = expected{
+		name:    name,
+		version: doc.GetVersion(),
+		next:    !added.duplicate && doc.GetVersion() > 1,
+	}
 	if msg := w.last[doc.GetName()]; msg != nil {
 		w.settle(doc.GetName(), endingIn(msg))
 	}
@@ -159,7 +181,10 @@ func (w *waiter) seen(msg *granaryv1.WatchEventsResponse) {
 func (w *waiter) held(err *granaryv1.DocumentError) {
 	if err.GetRetryable() && !w.told[err.GetReason()] {
 		w.told[err.GetReason()] = true
-		w.show.note("processing is delayed: " + output.OneLine(output.ErrorText(&granaryv1.DocumentError{Reason: err.GetReason(), Message: err.GetMessage()})))
+		w.show.note("processing is delayed: " + output.OneLine(output.ErrorText(&granaryv1.DocumentError{
+			Reason:  err.GetReason(),
+			Message: err.GetMessage(),
+		})))
 	}
 }
 
@@ -223,7 +248,12 @@ func (w *waiter) readAll(ctx context.Context) error {
 	names := slices.Collect(maps.Keys(w.expects))
 	w.mu.Unlock()
 	for _, name := range names {
-		res, err := cmdutil.CallWithRetry(ctx, w.session, w.session.Docs.GetDocument, &granaryv1.GetDocumentRequest{Name: name})
+		res, err := cmdutil.CallWithRetry(
+			ctx,
+			w.session,
+			w.session.Docs.GetDocument,
+			&granaryv1.GetDocumentRequest{Name: name},
+		)
 		if err != nil {
 			return err
 		}
@@ -253,7 +283,11 @@ func (w *waiter) waitWithMembers(ctx context.Context) error {
 	var members []*granaryv1.Document
 	for _, name := range empty {
 		list, err := cmdutil.ListAll(ctx, w.session, w.session.Docs.ListDocuments,
-			&granaryv1.ListDocumentsRequest{Parent: w.kb, PageSize: cmdutil.PageSize, OriginPrefix: kb.MemberOrigin(path.Base(name), "")})
+			&granaryv1.ListDocumentsRequest{
+				Parent:       w.kb,
+				PageSize:     cmdutil.PageSize,
+				OriginPrefix: kb.MemberOrigin(path.Base(name), ""),
+			})
 		if err != nil {
 			return err
 		}

@@ -16,7 +16,11 @@ func TestAnEarlierVersionDoesNotEndTheWait(t *testing.T) {
 	}
 	out := &output.Printer{Out: io.Discard, Err: io.Discard}
 	w := newWaiter(nil, "knowledgeBases/handbook", newDisplay(out))
-	w.expect("a.md", addition{document: &granaryv1.Document{Name: "knowledgeBases/handbook/documents/a", Version: 2, State: granaryv1.DocumentState_DOCUMENT_STATE_QUEUED}})
+	w.expect("a.md", addition{document: &granaryv1.Document{
+		Name:    "knowledgeBases/handbook/documents/a",
+		Version: 2,
+		State:   granaryv1.DocumentState_DOCUMENT_STATE_QUEUED,
+	}})
 	w.seen(event(1, granaryv1.DocumentState_DOCUMENT_STATE_FAILED))
 	if len(w.expects) != 1 || w.failed != 0 {
 		t.Fatal("version 1 ended the wait for version 2")

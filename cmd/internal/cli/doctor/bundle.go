@@ -35,7 +35,12 @@ func getFile(ctx context.Context, s *cmdutil.Session, req *granaryv1.GetDiagnost
 }
 
 // collect fetches the files of all nodes. A bundle matters most when nodes fail, so it only notes what is missing.
-func collect(ctx context.Context, s *cmdutil.Session, out *output.Printer, res *granaryv1.DiagnoseResponse) map[string][]byte {
+func collect(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	res *granaryv1.DiagnoseResponse,
+) map[string][]byte {
 	files := make(map[string][]byte)
 	var mu sync.Mutex
 	var group errgroup.Group
@@ -43,7 +48,11 @@ func collect(ctx context.Context, s *cmdutil.Session, out *output.Printer, res *
 	for node := range res.GetVersions() {
 		group.Go(func() error {
 			for _, file := range []string{"config.yaml", "build.txt", "errors.json", "metrics.txt", "goroutine.pprof", "heap.pprof", "cpu.pprof"} {
-				data, err := getFile(ctx, s, &granaryv1.GetDiagnosticFileRequest{Node: node, File: file, Seconds: bundleProfileSeconds})
+				data, err := getFile(ctx, s, &granaryv1.GetDiagnosticFileRequest{
+					Node:    node,
+					File:    file,
+					Seconds: bundleProfileSeconds,
+				})
 				if err != nil {
 					file, data = "incomplete.txt", fmt.Appendf(nil, "The node did not return %s.\n", file)
 				}
@@ -63,7 +72,12 @@ func collect(ctx context.Context, s *cmdutil.Session, out *output.Printer, res *
 	return files
 }
 
-func writeBundle(ctx context.Context, path string, res *granaryv1.DiagnoseResponse, files map[string][]byte) (err error) {
+func writeBundle(
+	ctx context.Context,
+	path string,
+	res *granaryv1.DiagnoseResponse,
+	files map[string][]byte,
+) (err error) {
 	if files["findings.json"], err = (protojson.MarshalOptions{Multiline: true}).Marshal(res); err != nil {
 		return err
 	}

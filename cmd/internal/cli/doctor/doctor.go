@@ -27,13 +27,16 @@ this machine and needs no server. The exit code is 1 if there is an error; warni
 		Args: cobra.NoArgs,
 	}, cmdutil.OperatorCredential())
 	config := cmd.Flags().String("config", "", "check this configuration `file` instead of a running server")
-	bundle := cmd.Flags().String("bundle", "", "also write a ZIP `file` for a bug report, without secrets or document text")
+	bundle := cmd.Flags().String("bundle", "",
+		"also write a ZIP `file` for a bug report, without secrets or document text")
 	offline := a.RunLocal(func(ctx context.Context, out *output.Printer, _ []string) error {
 		if a.Env.CheckConfig == nil {
 			return cmdutil.Usagef("--config needs a program that includes the server")
 		}
 		findings, files := a.Env.CheckConfig(ctx, *config)
-		return report(ctx, out, &granaryv1.DiagnoseResponse{Findings: findings}, *bundle, func() map[string][]byte { return files })
+		return report(ctx, out, &granaryv1.DiagnoseResponse{Findings: findings}, *bundle, func() map[string][]byte {
+			return files
+		})
 	})
 	online := a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
 		res, err := cmdutil.Call(ctx, s, s.Doctor.Diagnose, &granaryv1.DiagnoseRequest{ClientTime: timestamppb.Now()})
@@ -56,7 +59,13 @@ this machine and needs no server. The exit code is 1 if there is an error; warni
 }
 
 // report prints the findings, writes the bundle if there is to be one, and fails if a finding is an error.
-func report(ctx context.Context, out *output.Printer, res *granaryv1.DiagnoseResponse, bundle string, files func() map[string][]byte) error {
+func report(
+	ctx context.Context,
+	out *output.Printer,
+	res *granaryv1.DiagnoseResponse,
+	bundle string,
+	files func() map[string][]byte,
+) error {
 	if err := out.Show(res, ctx.Err(), func() { printFindings(out, res) }); err != nil {
 		return err
 	}
@@ -64,14 +73,21 @@ func report(ctx context.Context, out *output.Printer, res *granaryv1.DiagnoseRes
 		if err := writeBundle(ctx, bundle, res, files()); err != nil {
 			return err
 		}
-		out.Notef("wrote %s; it has names of hosts, tenants and knowledge bases, but no secrets or document text", bundle)
+		out.Notef("wrote %s; it has names of hosts, tenants and knowledge bases, but no secrets or document text",
+			bundle)
 	}
 	counts := make(map[granaryv1.FindingSeverity]int)
 	for _, f := range res.GetFindings() {
 		counts[f.GetSeverity()]++
 	}
 	failed := counts[granaryv1.FindingSeverity_FINDING_SEVERITY_ERROR]
-	summary := output.Plural(failed, "error") + ", " + output.Plural(counts[granaryv1.FindingSeverity_FINDING_SEVERITY_WARNING], "warning")
+	summary := output.Plural(
+		failed,
+		"error",
+	) + ", " + output.Plural(
+		counts[granaryv1.FindingSeverity_FINDING_SEVERITY_WARNING],
+		"warning",
+	)
 	if failed > 0 {
 		return &cmdutil.Failure{Message: summary}
 	}

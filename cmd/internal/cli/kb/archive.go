@@ -30,7 +30,10 @@ partial output and run it again.`,
 		if err != nil {
 			return err
 		}
-		stream, err := s.Archive.ExportKnowledgeBase(ctx, &granaryv1.ExportKnowledgeBaseRequest{Name: resource.KBName(args[0]), Compression: c})
+		stream, err := s.Archive.ExportKnowledgeBase(ctx, &granaryv1.ExportKnowledgeBaseRequest{
+			Name:        resource.KBName(args[0]),
+			Compression: c,
+		})
 		if err != nil {
 			return err
 		}
@@ -53,8 +56,11 @@ resume an interrupted import, repeat it with the same --request-id.`,
 	request := cmd.Flags().String("request-id", "", "idempotency key; reuse it to resume an import (default: random)")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		id := cmp.Or(*request, cmdutil.RequestID())
-		res, err := sendArchive(ctx, s, a.Env.Stdin, &granaryv1.ImportSpec{KnowledgeBaseId: strings.TrimPrefix(args[0], resource.KBPrefix),
-			ValidateOnly: *check, RequestId: id})
+		res, err := sendArchive(ctx, s, a.Env.Stdin, &granaryv1.ImportSpec{
+			KnowledgeBaseId: strings.TrimPrefix(args[0], resource.KBPrefix),
+			ValidateOnly:    *check,
+			RequestId:       id,
+		})
 		return out.Show(res, err, func() { printImportedKB(out, res, *check) })
 	})
 	return cmd
@@ -72,9 +78,20 @@ func printImportedKB(o *output.Printer, res *granaryv1.ImportKnowledgeBaseRespon
 	o.Printf("\n")
 }
 
-func sendArchive(ctx context.Context, s *cmdutil.Session, from io.Reader, spec *granaryv1.ImportSpec) (*granaryv1.ImportKnowledgeBaseResponse, error) {
-	return cmdutil.Upload(ctx, s.Archive.ImportKnowledgeBase, &granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: spec}}, from, cmdutil.ArchivePartSize,
+func sendArchive(
+	ctx context.Context,
+	s *cmdutil.Session,
+	from io.Reader,
+	spec *granaryv1.ImportSpec,
+) (*granaryv1.ImportKnowledgeBaseResponse, error) {
+	return cmdutil.Upload(
+		ctx,
+		s.Archive.ImportKnowledgeBase,
+		&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: spec}},
+		from,
+		cmdutil.ArchivePartSize,
 		func(data []byte) *granaryv1.ImportKnowledgeBaseRequest {
 			return &granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data}}
-		})
+		},
+	)
 }

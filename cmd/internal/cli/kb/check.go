@@ -27,7 +27,10 @@ embedding again, and removes the orphans.`,
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		sum := &granaryv1.CheckKnowledgeBaseResponse{}
 		for {
-			res, err := cmdutil.Call(ctx, s, s.KBs.CheckKnowledgeBase, &granaryv1.CheckKnowledgeBaseRequest{Name: resource.KBName(args[0]), Repair: *repair})
+			res, err := cmdutil.Call(ctx, s, s.KBs.CheckKnowledgeBase, &granaryv1.CheckKnowledgeBaseRequest{
+				Name:   resource.KBName(args[0]),
+				Repair: *repair,
+			})
 			if err != nil {
 				return err
 			}
@@ -37,7 +40,8 @@ embedding again, and removes the orphans.`,
 			if sum = res; !goes {
 				break
 			}
-			out.Notef("%s chunks written, %s remaining", out.Number(sum.GetWrittenChunks()), out.Number(sum.GetMissingChunks()))
+			out.Notef("%s chunks written, %s remaining",
+				out.Number(sum.GetWrittenChunks()), out.Number(sum.GetMissingChunks()))
 		}
 		return out.Show(sum, nil, func() { printChecked(out, sum) })
 	})
@@ -49,9 +53,18 @@ func printChecked(o *output.Printer, r *granaryv1.CheckKnowledgeBaseResponse) {
 		o.Notef("nothing to check: this knowledge base keeps its vectors in the built-in index, not in Qdrant")
 		return
 	}
-	o.Pairs(nil, [][2]string{{"vector store", r.GetVectors()}, {"documents", o.Number(r.GetDocuments())}, {"chunks", o.Number(r.GetChunks())},
-		{"missing", o.Number(r.GetMissingChunks())}, {"orphaned", o.Number(r.GetLeftOverChunks())},
-		{"written", o.Number(r.GetWrittenChunks())}, {"removed", o.Number(r.GetRemovedChunks())}})
+	o.Pairs(
+		nil,
+		[][2]string{
+			{"vector store", r.GetVectors()},
+			{"documents", o.Number(r.GetDocuments())},
+			{"chunks", o.Number(r.GetChunks())},
+			{"missing", o.Number(r.GetMissingChunks())},
+			{"orphaned", o.Number(r.GetLeftOverChunks())},
+			{"written", o.Number(r.GetWrittenChunks())},
+			{"removed", o.Number(r.GetRemovedChunks())},
+		},
+	)
 	if n := r.GetMissingDocuments(); n > 0 {
 		o.Notef("%s documents are missing vectors, including %s", o.Number(n), strings.Join(r.GetMissing(), ", "))
 	}

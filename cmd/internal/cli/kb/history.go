@@ -27,13 +27,17 @@ deleted. You can search, compare and restore the revisions marked as KEPT.`,
 		Args: cmdutil.ExactArgs("NAME"),
 	}
 	doc := cmd.Flags().String("doc", "", "filter by `document`")
-	until := cmd.Flags().String("until", "", "list revisions up to this `time`: 2027-03-01T12:00:00Z, a date (through its end in UTC), or an age such as 2d")
+	until := cmd.Flags().String("until", "",
+		"list revisions up to this `time`: 2027-03-01T12:00:00Z, a date (through its end in UTC), or an age such as 2d")
 	limit := cmd.Flags().Int("limit", 50, "maximum number of revisions")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
 		if *limit < 1 {
 			return cmdutil.Usagef("--limit must be at least 1")
 		}
-		req := &granaryv1.ListRevisionsRequest{Name: resource.KBName(args[0]), PageSize: int32(min(*limit, cmdutil.PageSize))}
+		req := &granaryv1.ListRevisionsRequest{
+			Name:     resource.KBName(args[0]),
+			PageSize: int32(min(*limit, cmdutil.PageSize)),
+		}
 		if req.UntilTime, err = parseUntil(*until); err != nil {
 			return err
 		}
@@ -74,7 +78,8 @@ func parseUntil(text string) (*timestamppb.Timestamp, error) {
 	if age, err := cmdutil.ParseDuration(text); err == nil {
 		return timestamppb.New(time.Now().Add(-age)), nil
 	}
-	return nil, cmdutil.Usagef("--until: %q is not a time such as 2027-03-01T12:00:00Z, a date, or an age such as 2d", text)
+	return nil, cmdutil.Usagef("--until: %q is not a time such as 2027-03-01T12:00:00Z, a date, or an age such as 2d",
+		text)
 }
 
 func printRevisions(o *output.Printer, list *granaryv1.ListRevisionsResponse) {
@@ -82,12 +87,26 @@ func printRevisions(o *output.Printer, list *granaryv1.ListRevisionsResponse) {
 		o.Notef("no revisions")
 		return
 	}
-	changes := map[string]string{"kb.created": "created", "document.indexed": "ready", "document.updated": "updated", "document.delete_requested": "deleted"}
+	changes := map[string]string{
+		"kb.created":                "created",
+		"document.indexed":          "ready",
+		"document.updated":          "updated",
+		"document.delete_requested": "deleted",
+	}
 	var rows [][]output.Cell
 	for _, r := range list.GetRevisions() {
 		kept := output.YesNo(r.GetRevision() >= list.GetHistory().GetOldestRevision())
-		rows = append(rows, output.Cells(fmt.Sprint(r.GetRevision()), output.Time(r.GetTime()), kept, cmp.Or(changes[r.GetType()], r.GetType()),
-			output.DashZero(r.GetVersion()), cmp.Or(r.GetDisplayName(), resource.DocID(r.GetDocument()), "-")))
+		rows = append(
+			rows,
+			output.Cells(
+				fmt.Sprint(r.GetRevision()),
+				output.Time(r.GetTime()),
+				kept,
+				cmp.Or(changes[r.GetType()], r.GetType()),
+				output.DashZero(r.GetVersion()),
+				cmp.Or(r.GetDisplayName(), resource.DocID(r.GetDocument()), "-"),
+			),
+		)
 	}
 	o.Table([]string{"REVISION", "TIME", "KEPT", "CHANGE", "VERSION", "DOCUMENT"}, rows)
 }
@@ -97,8 +116,13 @@ func historyText(o *output.Printer, k *granaryv1.KnowledgeBase) string {
 		return ""
 	}
 	h := k.GetHistory()
-	return fmt.Sprintf("%s: %d kept (%s), back to revision %d", cmdutil.FormatDuration(k.GetKeepVersions().AsDuration()), h.GetFormerVersions(),
-		output.SizeWithUnit(o, h.GetFormerBytes()), h.GetOldestRevision())
+	return fmt.Sprintf(
+		"%s: %d kept (%s), back to revision %d",
+		cmdutil.FormatDuration(k.GetKeepVersions().AsDuration()),
+		h.GetFormerVersions(),
+		output.SizeWithUnit(o, h.GetFormerBytes()),
+		h.GetOldestRevision(),
+	)
 }
 
 func newRestoreCmd(a *cmdutil.App) *cobra.Command {
@@ -112,14 +136,16 @@ added later are kept, unless you pass --delete-newer.`,
 		Args:    cmdutil.ExactArgs("NAME", "REVISION"),
 	}
 	r := addRestore(cmd)
-	cmd.Flags().BoolVar(&r.request.DeleteNewer, "delete-newer", false, "permanently erase documents added after the revision")
+	cmd.Flags().BoolVar(&r.request.DeleteNewer, "delete-newer", false,
+		"permanently erase documents added after the revision")
 	yes := cmd.Flags().BoolP("yes", "y", false, "skip the confirmation prompt")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		if err := r.to(args[0], args[1]); err != nil {
 			return err
 		}
 		if r.request.GetDeleteNewer() && !r.request.GetValidateOnly() && !*yes {
-			if err := a.Confirm(ctx, fmt.Sprintf("Erase all documents that were added to %q after revision %s?", resource.KBID(args[0]), args[1])); err != nil {
+			if err := a.Confirm(ctx, fmt.Sprintf("Erase all documents that were added to %q after revision %s?",
+				resource.KBID(args[0]), args[1])); err != nil {
 				return err
 			}
 		}
@@ -144,13 +170,19 @@ List its revisions with "granary kb revisions --doc".`,
 		if err := r.to(args[0], args[2]); err != nil {
 			return err
 		}
-		res, err := cmdutil.WithDocument(ctx, s, args[0], args[1], func(name string) (*granaryv1.RestoreKnowledgeBaseResponse, error) {
-			if name != resource.DocName(args[0], resource.DocID(name)) {
-				return nil, cmdutil.Usagef("%s is not in %s", output.OneLine(name), resource.KBID(args[0]))
-			}
-			r.request.DocumentIds, r.request.RequestId = []string{resource.DocID(name)}, cmdutil.RequestID()
-			return cmdutil.Call(ctx, s, s.KBs.RestoreKnowledgeBase, r.request)
-		})
+		res, err := cmdutil.WithDocument(
+			ctx,
+			s,
+			args[0],
+			args[1],
+			func(name string) (*granaryv1.RestoreKnowledgeBaseResponse, error) {
+				if name != resource.DocName(args[0], resource.DocID(name)) {
+					return nil, cmdutil.Usagef("%s is not in %s", output.OneLine(name), resource.KBID(args[0]))
+				}
+				r.request.DocumentIds, r.request.RequestId = []string{resource.DocID(name)}, cmdutil.RequestID()
+				return cmdutil.Call(ctx, s, s.KBs.RestoreKnowledgeBase, r.request)
+			},
+		)
 		err = r.report(ctx, s, out, res, err)
 		if err == nil && len(res.GetDocuments()) > 0 && res.GetCounts()["RESTORED"] == 0 {
 			return &cmdutil.Failure{Message: "the document cannot be restored to this revision"}
@@ -182,7 +214,13 @@ func (r *restore) to(base, revision string) error {
 	return nil
 }
 
-func (r *restore) report(ctx context.Context, s *cmdutil.Session, out *output.Printer, res *granaryv1.RestoreKnowledgeBaseResponse, err error) error {
+func (r *restore) report(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	res *granaryv1.RestoreKnowledgeBaseResponse,
+	err error,
+) error {
 	switch err := out.Show(res, err, func() { printRestored(out, res) }); {
 	case err != nil:
 		return err
@@ -190,7 +228,8 @@ func (r *restore) report(ctx context.Context, s *cmdutil.Session, out *output.Pr
 		out.Notef("dry run: nothing was changed")
 		return nil
 	case res.GetCounts()["RESTORED"] > 0:
-		out.Notef("restored documents become searchable once processed; the revision before the restore was %d", res.GetPreviousRevision())
+		out.Notef("restored documents become searchable once processed; the revision before the restore was %d",
+			res.GetPreviousRevision())
 	}
 	if !r.wait {
 		return nil
@@ -218,9 +257,17 @@ func awaitProcessed(ctx context.Context, s *cmdutil.Session, out *output.Printer
 func printRestored(o *output.Printer, res *granaryv1.RestoreKnowledgeBaseResponse) {
 	var rows [][]output.Cell
 	for _, d := range res.GetDocuments() {
-		rows = append(rows, output.Cells(output.Enum(d.GetOutcome()), cmp.Or(d.GetDisplayName(), resource.DocID(d.GetDocument())), outcomeNote(d)))
+		rows = append(
+			rows,
+			output.Cells(
+				output.Enum(d.GetOutcome()),
+				cmp.Or(d.GetDisplayName(), resource.DocID(d.GetDocument())),
+				outcomeNote(d),
+			),
+		)
 	}
-	o.List("nothing to restore: the documents already match this revision", []string{"OUTCOME", "DOCUMENT", "NOTE"}, rows)
+	o.List("nothing to restore: the documents already match this revision",
+		[]string{"OUTCOME", "DOCUMENT", "NOTE"}, rows)
 	if len(rows) > 1 {
 		o.Notef("listed %d of %s", len(rows), output.CountsText(res.GetCounts()))
 	}

@@ -23,8 +23,22 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
 		Example: `  granary kb create handbook --display-name "Staff handbook"
   granary kb list --json | jq -r '.knowledgeBases[].name'`,
 	}))
-	cmd.AddCommand(newCreateCmd(a), newGetCmd(a), newListCmd(a), newUpdateCmd(a), newDeleteCmd(a), newExportCmd(a), newImportCmd(a), newCheckCmd(a),
-		newReindexCmd(a), newRebuildCmd(a), newPromoteCmd(a), newRollbackCmd(a), newRevisionsCmd(a), newRestoreCmd(a))
+	cmd.AddCommand(
+		newCreateCmd(a),
+		newGetCmd(a),
+		newListCmd(a),
+		newUpdateCmd(a),
+		newDeleteCmd(a),
+		newExportCmd(a),
+		newImportCmd(a),
+		newCheckCmd(a),
+		newReindexCmd(a),
+		newRebuildCmd(a),
+		newPromoteCmd(a),
+		newRollbackCmd(a),
+		newRevisionsCmd(a),
+		newRestoreCmd(a),
+	)
 	return cmd
 }
 
@@ -79,7 +93,12 @@ func newGetCmd(a *cmdutil.App) *cobra.Command {
   granary kb get handbook --json | jq .knowledgeBase.documentCounts`,
 		Args: cmdutil.ExactArgs("NAME"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: resource.KBName(args[0])})
+			res, err := cmdutil.Call(
+				ctx,
+				s,
+				s.KBs.GetKnowledgeBase,
+				&granaryv1.GetKnowledgeBaseRequest{Name: resource.KBName(args[0])},
+			)
 			return out.Show(res, err, func() { printKnowledgeBase(out, res.GetKnowledgeBase()) })
 		}),
 	}
@@ -94,13 +113,25 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	}
 	workspace := cmd.Flags().String("workspace", "", "filter by workspace")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-		all, err := cmdutil.ListAll(ctx, s, s.KBs.ListKnowledgeBases, &granaryv1.ListKnowledgeBasesRequest{PageSize: cmdutil.PageSize, Workspace: resource.WorkspaceID(*workspace)})
+		all, err := cmdutil.ListAll(ctx, s, s.KBs.ListKnowledgeBases, &granaryv1.ListKnowledgeBasesRequest{
+			PageSize:  cmdutil.PageSize,
+			Workspace: resource.WorkspaceID(*workspace),
+		})
 		return out.Show(all, err, func() {
 			var rows [][]output.Cell
 			for _, k := range all.GetKnowledgeBases() {
-				rows = append(rows, output.Cells(resource.KBID(k.GetName()), output.Dash(k.GetWorkspace()), output.Time(k.GetCreateTime()), k.GetDisplayName()))
+				rows = append(
+					rows,
+					output.Cells(
+						resource.KBID(k.GetName()),
+						output.Dash(k.GetWorkspace()),
+						output.Time(k.GetCreateTime()),
+						k.GetDisplayName(),
+					),
+				)
 			}
-			out.List("no knowledge bases; create one with: granary kb create NAME", []string{"NAME", "WORKSPACE", "CREATED", "DISPLAY NAME"}, rows)
+			out.List("no knowledge bases; create one with: granary kb create NAME",
+				[]string{"NAME", "WORKSPACE", "CREATED", "DISPLAY NAME"}, rows)
 		})
 	})
 	return cmd
@@ -156,7 +187,9 @@ flag name, a setting's path, or a group such as config.chunking or config.`,
 			return cmdutil.Usagef("nothing to change: pass at least one flag")
 		}
 		res, err := cmdutil.Call(ctx, s, s.KBs.UpdateKnowledgeBase, &granaryv1.UpdateKnowledgeBaseRequest{
-			KnowledgeBase: target, UpdateMask: mask, RequestId: cmdutil.RequestID(),
+			KnowledgeBase: target,
+			UpdateMask:    mask,
+			RequestId:     cmdutil.RequestID(),
 		})
 		return out.Show(res, err, func() { printKnowledgeBase(out, res.GetKnowledgeBase()) })
 	})
@@ -166,8 +199,15 @@ flag name, a setting's path, or a group such as config.chunking or config.`,
 // unsetPaths turns what --unset names into mask paths. A field cannot be both
 // set and cleared.
 func unsetPaths(names, set []string) ([]string, error) {
-	known := map[string]string{"display-name": "display_name", "description": "description", "keep": "retention", "config": "config",
-		"label": "labels", "unused": "expire_after_idle", "keep-versions": "keep_versions"}
+	known := map[string]string{
+		"display-name":  "display_name",
+		"description":   "description",
+		"keep":          "retention",
+		"config":        "config",
+		"label":         "labels",
+		"unused":        "expire_after_idle",
+		"keep-versions": "keep_versions",
+	}
 	for _, f := range cmdutil.SettingFlags() {
 		known[f.Flag] = "config." + f.Path
 	}
@@ -202,12 +242,14 @@ terminal; scripts must pass --yes.`,
 	yes := cmd.Flags().BoolP("yes", "y", false, "skip the confirmation prompt")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		if !*yes {
-			if err := a.Confirm(ctx, fmt.Sprintf("Delete knowledge base %q with all its documents?", resource.KBID(args[0]))); err != nil {
+			if err := a.Confirm(ctx, fmt.Sprintf("Delete knowledge base %q with all its documents?",
+				resource.KBID(args[0]))); err != nil {
 				return err
 			}
 		}
 		res, err := cmdutil.Call(ctx, s, s.KBs.DeleteKnowledgeBase, &granaryv1.DeleteKnowledgeBaseRequest{
-			Name: resource.KBName(args[0]), RequestId: cmdutil.RequestID(),
+			Name:      resource.KBName(args[0]),
+			RequestId: cmdutil.RequestID(),
 		})
 		return out.Show(res, err, func() { out.Printf("deleted %s\n", resource.KBID(args[0])) })
 	})

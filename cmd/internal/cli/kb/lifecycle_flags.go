@@ -22,9 +22,12 @@ type lifecycleFlags struct {
 
 func addLifecycleFlags(cmd *cobra.Command) *lifecycleFlags {
 	n := &lifecycleFlags{}
-	cmd.Flags().StringSliceVar(&n.labels, "label", nil, "label as `key=value` (repeatable); replaces all existing labels")
-	cmd.Flags().StringVar(&n.unused, "unused", "", "delete the knowledge base after this period of inactivity, such as 30d")
-	cmd.Flags().StringVar(&n.versions, "keep-versions", "", "keep previous versions for point-in-time search and restore for this long, such as 30d")
+	cmd.Flags().StringSliceVar(&n.labels, "label", nil,
+		"label as `key=value` (repeatable); replaces all existing labels")
+	cmd.Flags().StringVar(&n.unused, "unused", "",
+		"delete the knowledge base after this period of inactivity, such as 30d")
+	cmd.Flags().StringVar(&n.versions, "keep-versions", "",
+		"keep previous versions for point-in-time search and restore for this long, such as 30d")
 	return n
 }
 

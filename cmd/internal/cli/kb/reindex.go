@@ -43,8 +43,11 @@ the current index until the new one is complete, then switch atomically.`,
 	cmd.Flags().BoolVar(&req.Rechunk, "rechunk", false, "chunk all documents again, even with --model")
 	cmd.Flags().BoolVar(&req.Hold, "hold", false, "do not switch to the new index until \"granary kb promote\"")
 	wait := cmd.Flags().Bool("wait", false, "wait until the reindex is complete")
-	actions := map[string]granaryv1.RebuildAction{"pause": granaryv1.RebuildAction_REBUILD_ACTION_PAUSE,
-		"resume": granaryv1.RebuildAction_REBUILD_ACTION_RESUME, "cancel": granaryv1.RebuildAction_REBUILD_ACTION_CANCEL}
+	actions := map[string]granaryv1.RebuildAction{
+		"pause":  granaryv1.RebuildAction_REBUILD_ACTION_PAUSE,
+		"resume": granaryv1.RebuildAction_REBUILD_ACTION_RESUME,
+		"cancel": granaryv1.RebuildAction_REBUILD_ACTION_CANCEL,
+	}
 	cmd.Flags().Bool("pause", false, "pause the running reindex")
 	cmd.Flags().Bool("resume", false, "resume a paused reindex")
 	cmd.Flags().Bool("cancel", false, "cancel the reindex and discard the new index")
@@ -59,7 +62,11 @@ the current index until the new one is complete, then switch atomically.`,
 		k, err := func() (*granaryv1.KnowledgeBase, error) {
 			for name, action := range actions {
 				if on, _ := cmd.Flags().GetBool(name); on {
-					res, err := cmdutil.Call(ctx, s, s.KBs.ControlRebuild, &granaryv1.ControlRebuildRequest{Name: resource.KBName(args[0]), Action: action, RequestId: cmdutil.RequestID()})
+					res, err := cmdutil.Call(ctx, s, s.KBs.ControlRebuild, &granaryv1.ControlRebuildRequest{
+						Name:      resource.KBName(args[0]),
+						Action:    action,
+						RequestId: cmdutil.RequestID(),
+					})
 					return res.GetKnowledgeBase(), err
 				}
 			}
@@ -84,7 +91,10 @@ that "granary kb rollback" replaced.`,
 		Example: "  granary kb promote handbook",
 		Args:    cmdutil.ExactArgs("NAME"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.KBs.PromoteRebuild, &granaryv1.PromoteRebuildRequest{Name: resource.KBName(args[0]), RequestId: cmdutil.RequestID()})
+			res, err := cmdutil.Call(ctx, s, s.KBs.PromoteRebuild, &granaryv1.PromoteRebuildRequest{
+				Name:      resource.KBName(args[0]),
+				RequestId: cmdutil.RequestID(),
+			})
 			return out.Show(res, err, func() { printGenerations(out, res.GetKnowledgeBase()) })
 		}),
 	}
@@ -100,7 +110,10 @@ index is kept up to date: "granary kb promote" switches to it again, and "granar
 		Example: "  granary kb rollback handbook",
 		Args:    cmdutil.ExactArgs("NAME"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.KBs.RollBackKnowledgeBase, &granaryv1.RollBackKnowledgeBaseRequest{Name: resource.KBName(args[0]), RequestId: cmdutil.RequestID()})
+			res, err := cmdutil.Call(ctx, s, s.KBs.RollBackKnowledgeBase, &granaryv1.RollBackKnowledgeBaseRequest{
+				Name:      resource.KBName(args[0]),
+				RequestId: cmdutil.RequestID(),
+			})
 			return out.Show(res, err, func() { printGenerations(out, res.GetKnowledgeBase()) })
 		}),
 	}
@@ -114,7 +127,12 @@ const (
 )
 
 // awaitRebuild waits until nothing is left to build, and tells how far it is.
-func awaitRebuild(ctx context.Context, s *cmdutil.Session, out *output.Printer, k *granaryv1.KnowledgeBase) (*granaryv1.KnowledgeBase, error) {
+func awaitRebuild(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	k *granaryv1.KnowledgeBase,
+) (*granaryv1.KnowledgeBase, error) {
 	told := ""
 	for pause := rebuildPoll; ; pause = min(pause*3/2, rebuildPollMost) {
 		next := inState(k, granaryv1.GenerationState_GENERATION_STATE_BUILDING)
@@ -180,7 +198,8 @@ func printGenerations(o *output.Printer, k *granaryv1.KnowledgeBase) {
 	o.Table([]string{"GENERATION", "STATE", "MODEL", "DOCUMENTS", "EXPIRES"}, rows)
 	for _, g := range k.GetGenerations() {
 		for _, kept := range g.GetKept() {
-			o.Notef("not rechunked  %s  %s: %s", output.OneLine(kept.GetDocument()), kept.GetReason(), kept.GetMessage())
+			o.Notef("not rechunked  %s  %s: %s",
+				output.OneLine(kept.GetDocument()), kept.GetReason(), kept.GetMessage())
 		}
 		if more := int(g.GetKeptCount()) - len(g.GetKept()); more > 0 {
 			o.Notef("and %s more", output.Plural(more, "document"))
@@ -195,7 +214,8 @@ func generationText(k *granaryv1.KnowledgeBase, state granaryv1.GenerationState)
 	case g == nil:
 		return ""
 	case state == granaryv1.GenerationState_GENERATION_STATE_FORMER:
-		return fmt.Sprintf("model %s, until %s (generation %d)", g.GetModel(), output.Time(g.GetExpireTime()), g.GetNumber())
+		return fmt.Sprintf("model %s, until %s (generation %d)",
+			g.GetModel(), output.Time(g.GetExpireTime()), g.GetNumber())
 	}
 	return fmt.Sprintf("model %s, %s (generation %d)", g.GetModel(), progressText(g), g.GetNumber())
 }

@@ -14,7 +14,8 @@ type retentionFlags struct{ age, from string }
 // addRetentionFlags adds them; from is what is counted from when nobody says it.
 func addRetentionFlags(cmd *cobra.Command, from string) *retentionFlags {
 	k := &retentionFlags{}
-	cmd.Flags().StringVar(&k.age, "keep", "", "retention period, such as 365d: erase documents this long after --keep-from, including existing ones")
+	cmd.Flags().StringVar(&k.age, "keep", "",
+		"retention period, such as 365d: erase documents this long after --keep-from, including existing ones")
 	cmd.Flags().StringVar(&k.from, "keep-from", from, "start of the retention period: creation or last-version")
 	return k
 }

@@ -41,7 +41,10 @@ resumeToken can be passed to --resume.`,
 		f := &cmdutil.EventFollower{
 			Session: s,
 			Request: &granaryv1.WatchEventsRequest{
-				KnowledgeBase: resource.KBName(args[0]), FromStart: *fromStart, ResumeToken: *resume, IncludeProgress: !*noProgress,
+				KnowledgeBase:   resource.KBName(args[0]),
+				FromStart:       *fromStart,
+				ResumeToken:     *resume,
+				IncludeProgress: !*noProgress,
 			},
 			Heartbeat: watchHeartbeat,
 			Handle:    func(msg *granaryv1.WatchEventsResponse) error { return printWatchMessage(out, msg) },
@@ -71,8 +74,16 @@ func printWatchMessage(o *output.Printer, msg *granaryv1.WatchEventsResponse) er
 	if p == nil {
 		return nil // from a newer server
 	}
-	line := fmt.Sprintf("%-20s  %6s  %-20s  %s  v%d  %s  %3.0f%%", "", "", "progress", resource.DocID(p.GetDocument()), p.GetVersion(),
-		output.Enum(p.GetState()), p.GetFraction()*100)
+	line := fmt.Sprintf(
+		"%-20s  %6s  %-20s  %s  v%d  %s  %3.0f%%",
+		"",
+		"",
+		"progress",
+		resource.DocID(p.GetDocument()),
+		p.GetVersion(),
+		output.Enum(p.GetState()),
+		p.GetFraction()*100,
+	)
 	if p.GetRetryTime() != nil {
 		line += "  next retry " + output.Time(p.GetRetryTime())
 	}

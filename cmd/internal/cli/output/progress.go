@@ -35,8 +35,15 @@ func (b *ByteBar) Write(p []byte) (int, error) {
 		b.drawn = time.Now()
 		percent := min(99, 100*b.done/b.Total)
 		full := BarColumns * int(percent) / 100
-		_, _ = fmt.Fprintf(b.out.Err, "\r\x1b[K%s [%s%s] %d%%  %.1f MB", b.label, strings.Repeat("█", full), strings.Repeat("░", BarColumns-full),
-			percent, float64(b.done)/1e6)
+		_, _ = fmt.Fprintf(
+			b.out.Err,
+			"\r\x1b[K%s [%s%s] %d%%  %.1f MB",
+			b.label,
+			strings.Repeat("█", full),
+			strings.Repeat("░", BarColumns-full),
+			percent,
+			float64(b.done)/1e6,
+		)
 	}
 	return len(p), nil
 }

@@ -37,7 +37,8 @@ func TestTablesFitTheTerminal(t *testing.T) {
 		t.Errorf("no ellipsis: %q", lines)
 	}
 	whole := printed(t, 0, header, rows) // a pipe
-	if !strings.Contains(whole[1], strings.TrimSpace(strings.Repeat("long ", 20))) || !strings.HasSuffix(whole[2], strings.Repeat("x", 70)) {
+	if !strings.Contains(whole[1], strings.TrimSpace(strings.Repeat("long ", 20))) ||
+		!strings.HasSuffix(whole[2], strings.Repeat("x", 70)) {
 		t.Errorf("a pipe does not get all: %q", whole)
 	}
 }

@@ -35,7 +35,8 @@ func Read(name string, from io.Reader) (list []kb.TestQuestion, err error) {
 		return nil, err
 	}
 	ext, start := strings.ToLower(filepath.Ext(name)), strings.TrimSpace(text)
-	if strings.Contains(ext, "json") || strings.HasPrefix(start, "{") || strings.HasPrefix(start, "[") && json.Valid([]byte(start)) {
+	if strings.Contains(ext, "json") || strings.HasPrefix(start, "{") ||
+		strings.HasPrefix(start, "[") && json.Valid([]byte(start)) {
 		list, err = fromJSON(text)
 	} else {
 		list, err = fromText(text, ext)
@@ -141,7 +142,8 @@ func findHeading(text string) (*csv.Reader, []string) {
 	for row := range maxTitleRows + 1 {
 		for _, r := range readers {
 			heading, err := r.Read()
-			if err == nil && slices.ContainsFunc(heading, isQuestion) && (row == 0 || !slices.ContainsFunc(heading, isAsked)) {
+			if err == nil && slices.ContainsFunc(heading, isQuestion) &&
+				(row == 0 || !slices.ContainsFunc(heading, isAsked)) {
 				return r, heading
 			}
 		}
@@ -163,7 +165,8 @@ func fromTable(r *csv.Reader, columns []string) (list []kb.TestQuestion, err err
 			return nil, err
 		case len(row) > len(columns) && !blank(row[len(columns):]):
 			line, _ := r.FieldPos(0)
-			return nil, fmt.Errorf("line %d has more than %d columns; put text that has %q in quotation marks", line, len(columns), r.Comma)
+			return nil, fmt.Errorf("line %d has more than %d columns; put text that has %q in quotation marks",
+				line, len(columns), r.Comma)
 		case !blank(row):
 			list = append(list, fromRow(row, columns))
 		}

@@ -12,7 +12,12 @@ import (
 
 func TestFilesAreReadAsPeopleSaveThem_N3(t *testing.T) {
 	want := []kb.TestQuestion{{Query: "Café, when?", Documents: []string{"a.md"}, Phrase: "at 9"}, {Query: "Why"}}
-	wide, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String("Query\tFile\tPhrase\r\n\"Café, when?\"\ta.md\tat 9\r\nWhy\t\t\r\n")
+	wide, err := unicode.UTF16(
+		unicode.LittleEndian,
+		unicode.UseBOM,
+	).NewEncoder().String(
+		"Query\tFile\tPhrase\r\n\"Café, when?\"\ta.md\tat 9\r\nWhy\t\t\r\n",
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

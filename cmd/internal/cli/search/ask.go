@@ -39,12 +39,17 @@ Figures that the cited passages do not support are marked "not in the source".`,
 	})
 	req := &granaryv1.AskRequest{Steps: true, Wait: true}
 	cmd.Flags().StringVar(&req.Filter, "filter", "", "filter `expression` on document fields and metadata")
-	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "wait for this revision before searching (read-your-writes)")
-	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
-	cmd.Flags().StringVar(&req.Style, "style", "", "instructions for the style of the answer, such as \"two sentences\"")
-	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "no effect: the LLM is called whenever the search has results")
+	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0,
+		"wait for this revision before searching (read-your-writes)")
+	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0,
+		"search the documents as they were at this revision (point-in-time search)")
+	cmd.Flags().StringVar(&req.Style, "style", "",
+		"instructions for the style of the answer, such as \"two sentences\"")
+	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false,
+		"no effect: the LLM is called whenever the search has results")
 	addVectorFlag(cmd.Flags(), &req.Vector)
-	research := cmd.Flags().Bool("research", false, "let the LLM search and read in several steps (default: the setting retrieval.research)")
+	research := cmd.Flags().Bool("research", false,
+		"let the LLM search and read in several steps (default: the setting retrieval.research)")
 	user := cmdutil.AddEndUser(cmd.Flags(), "as-", cmdutil.AsUserUsage)
 	set := cmdutil.AddSettings(cmd, "retrieval.")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
@@ -66,7 +71,13 @@ Figures that the cited passages do not support are marked "not in the source".`,
 }
 
 // ask asks, and shows each message as it comes. It waits so long for each.
-func ask(ctx context.Context, s *cmdutil.Session, req *granaryv1.AskRequest, wait time.Duration, show func(*granaryv1.AskResponse) error) error {
+func ask(
+	ctx context.Context,
+	s *cmdutil.Session,
+	req *granaryv1.AskRequest,
+	wait time.Duration,
+	show func(*granaryv1.AskResponse) error,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watchdog := time.AfterFunc(wait, func() { cancel(context.DeadlineExceeded) })
@@ -100,7 +111,11 @@ func (r *reply) show(m *granaryv1.AskResponse) error {
 		return r.Message(m)
 	case m.GetStep() != nil:
 		step := m.GetStep()
-		r.Notef("%s (%s)", output.OneLine(step.GetDescription()), cmp.Or(output.OneLine(step.GetError()), output.Plural(int(step.GetPassageCount()), "passage")))
+		r.Notef(
+			"%s (%s)",
+			output.OneLine(step.GetDescription()),
+			cmp.Or(output.OneLine(step.GetError()), output.Plural(int(step.GetPassageCount()), "passage")),
+		)
 	case m.GetFound() != nil:
 		nameKnowledgeBases(m.GetFound())
 		noteFailures(r.Printer, m.GetFound())
@@ -175,6 +190,11 @@ func (r *reply) end(e *granaryv1.AnswerEnd) {
 			continue // from a server that does not keep its word
 		}
 		h := r.hits[hit-1]
-		r.Printf("%s %s  %s\n", r.Paint(output.Cyan, fmt.Sprintf("[%d]", i+1)), r.Paint(output.Bold, hitName(h)), r.Paint(output.Dim, strings.Join(hitPlace(h), " · ")))
+		r.Printf(
+			"%s %s  %s\n",
+			r.Paint(output.Cyan, fmt.Sprintf("[%d]", i+1)),
+			r.Paint(output.Bold, hitName(h)),
+			r.Paint(output.Dim, strings.Join(hitPlace(h), " · ")),
+		)
 	}
 }

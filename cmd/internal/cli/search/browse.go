@@ -36,7 +36,10 @@ func NewSuggestCmd(a *cmdutil.App) *cobra.Command {
 func printSuggestions(o *output.Printer, list []*granaryv1.Suggestion) {
 	var rows [][]output.Cell
 	for _, s := range list {
-		rows = append(rows, output.Cells(output.FlagName(output.Enum(s.GetKind())), resource.DocID(s.GetDocument()), s.GetText()))
+		rows = append(
+			rows,
+			output.Cells(output.FlagName(output.Enum(s.GetKind())), resource.DocID(s.GetDocument()), s.GetText()),
+		)
 	}
 	o.List("no suggestions", []string{"KIND", "DOCUMENT", "TEXT"}, rows)
 }
@@ -80,7 +83,8 @@ func printFacets(o *output.Printer, res *granaryv1.ListFacetsResponse) {
 			rows = append(rows, output.Cells(f.GetField(), fmt.Sprint(v.GetCount()), v.GetValue()))
 		}
 		if shown := len(f.GetValues()); shown < int(f.GetValueCount()) {
-			o.Notef("note: %s has %d values; showing %d (see --limit)", output.OneLine(f.GetField()), f.GetValueCount(), shown)
+			o.Notef("note: %s has %d values; showing %d (see --limit)",
+				output.OneLine(f.GetField()), f.GetValueCount(), shown)
 		}
 	}
 	o.List("no values", []string{"FIELD", "DOCUMENTS", "VALUE"}, rows)

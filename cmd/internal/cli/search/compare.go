@@ -62,8 +62,10 @@ question per line, or is CSV, TSV, JSON or JSON Lines with a "question" field. A
 		if err := printComparison(out, c); err != nil {
 			return err
 		}
-		if worse, open := c.Counts[quality.Worse], c.Counts[quality.Changed]+c.Counts[quality.Unsure]; *strict && worse+open > 0 {
-			return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d results got worse, %d could not be judged", worse, len(pairs), open)}
+		if worse, open := c.Counts[quality.Worse], c.Counts[quality.Changed]+c.Counts[quality.Unsure]; *strict &&
+			worse+open > 0 {
+			return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d results got worse, %d could not be judged",
+				worse, len(pairs), open)}
 		}
 		return nil
 	})
@@ -97,7 +99,10 @@ func parseSide(text string, both *granaryv1.Config) (*granaryv1.SearchRequest, e
 			}
 		}
 		if !strings.HasPrefix(path, "retrieval.") {
-			return nil, fmt.Errorf("%s is not a search setting; reindex with granary kb reindex --hold, then compare generation=N", key)
+			return nil, fmt.Errorf(
+				"%s is not a search setting; reindex with granary kb reindex --hold, then compare generation=N",
+				key,
+			)
 		}
 		if err := cmdutil.SetPath(config, path, value); err != nil {
 			return nil, err
@@ -108,7 +113,13 @@ func parseSide(text string, both *granaryv1.Config) (*granaryv1.SearchRequest, e
 }
 
 // searchBoth asks the sides in turn, so that a change meanwhile meets both alike.
-func searchBoth(ctx context.Context, s *cmdutil.Session, out *output.Printer, sides [2]*granaryv1.SearchRequest, questions []kb.TestQuestion) ([]quality.Pair, error) {
+func searchBoth(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	sides [2]*granaryv1.SearchRequest,
+	questions []kb.TestQuestion,
+) ([]quality.Pair, error) {
 	pairs, noted := make([]quality.Pair, len(questions)), map[string]bool{"": true}
 	note := func(text string) {
 		if !noted[text] {
@@ -139,10 +150,16 @@ func searchBoth(ctx context.Context, s *cmdutil.Session, out *output.Printer, si
 }
 
 // runSearch refuses the answer of a server that knows no revisions, and searched the present.
-func runSearch(ctx context.Context, s *cmdutil.Session, req *granaryv1.SearchRequest) (*granaryv1.SearchResponse, error) {
+func runSearch(
+	ctx context.Context,
+	s *cmdutil.Session,
+	req *granaryv1.SearchRequest,
+) (*granaryv1.SearchResponse, error) {
 	res, err := cmdutil.Call(ctx, s, s.Search.Search, req)
 	if err == nil && (req.GetAsOfRevision() != 0 || req.GetGeneration() != 0) && res.GetCurrentRevision() == 0 {
-		return nil, &cmdutil.Failure{Message: "the server does not support searching other revisions or generations; upgrade it"}
+		return nil, &cmdutil.Failure{
+			Message: "the server does not support searching other revisions or generations; upgrade it",
+		}
 	}
 	return res, err
 }
@@ -171,7 +188,17 @@ func printComparison(o *output.Printer, c quality.Comparison) error {
 		}
 		for _, p := range c.Questions {
 			if p.Verdict == verdict && verdict != quality.Same {
-				rows = append(rows, output.Cells(string(verdict), output.DashZero(p.Before.Rank), output.DashZero(p.After.Rank), output.Dash(p.Before.Name), output.Dash(p.After.Name), p.Query))
+				rows = append(
+					rows,
+					output.Cells(
+						string(verdict),
+						output.DashZero(p.Before.Rank),
+						output.DashZero(p.After.Rank),
+						output.Dash(p.Before.Name),
+						output.Dash(p.After.Name),
+						p.Query,
+					),
+				)
 			}
 		}
 	}

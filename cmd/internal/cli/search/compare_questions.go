@@ -18,7 +18,13 @@ import (
 )
 
 // loadQuestions are those of a file, or without one the knowledge base's own.
-func loadQuestions(ctx context.Context, a *cmdutil.App, s *cmdutil.Session, out *output.Printer, base, file string) ([]kb.TestQuestion, error) {
+func loadQuestions(
+	ctx context.Context,
+	a *cmdutil.App,
+	s *cmdutil.Session,
+	out *output.Printer,
+	base, file string,
+) ([]kb.TestQuestion, error) {
 	if file == "" {
 		return listTestQuestions(ctx, s, base)
 	}
@@ -33,15 +39,27 @@ func loadQuestions(ctx context.Context, a *cmdutil.App, s *cmdutil.Session, out 
 	}
 	list, err := cmdutil.Interruptible(ctx, func() ([]kb.TestQuestion, error) { return questions.Read(file, from) })
 	if err != nil {
-		return nil, &cmdutil.Failure{Reason: "QUESTIONS_INVALID", Message: output.OneLine(fmt.Sprintf("%s: %s", file, err)), Cause: err}
+		return nil, &cmdutil.Failure{
+			Reason:  "QUESTIONS_INVALID",
+			Message: output.OneLine(fmt.Sprintf("%s: %s", file, err)),
+			Cause:   err,
+		}
 	}
 	return list, resolveDocuments(ctx, s, out, base, list)
 }
 
 func listTestQuestions(ctx context.Context, s *cmdutil.Session, base string) (list []kb.TestQuestion, err error) {
-	res, err := cmdutil.Call(ctx, s, s.Quality.ListTestQuestions, &granaryv1.ListTestQuestionsRequest{KnowledgeBase: resource.KBName(base)})
+	res, err := cmdutil.Call(
+		ctx,
+		s,
+		s.Quality.ListTestQuestions,
+		&granaryv1.ListTestQuestionsRequest{KnowledgeBase: resource.KBName(base)},
+	)
 	if err == nil && len(res.GetQuestions()) == 0 {
-		err = &cmdutil.Failure{Reason: apierror.ReasonTestSetEmpty, Message: "the knowledge base has no test questions; add some in the console, or pass a file with --questions"}
+		err = &cmdutil.Failure{
+			Reason:  apierror.ReasonTestSetEmpty,
+			Message: "the knowledge base has no test questions; add some in the console, or pass a file with --questions",
+		}
 	}
 	for _, stored := range res.GetQuestions() {
 		q := kb.TestQuestion{Query: stored.GetQuery(), Phrase: stored.GetPhrase()}
@@ -54,7 +72,13 @@ func listTestQuestions(ctx context.Context, s *cmdutil.Session, base string) (li
 }
 
 // resolveDocuments puts ids in the place of what people call the documents.
-func resolveDocuments(ctx context.Context, s *cmdutil.Session, out *output.Printer, base string, list []kb.TestQuestion) error {
+func resolveDocuments(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	base string,
+	list []kb.TestQuestion,
+) error {
 	ids := make(map[string]string)
 	for _, q := range list {
 		for i, name := range q.Documents {
@@ -79,5 +103,6 @@ func noSuchDocument(err error) bool {
 	if f, ok := errors.AsType[*cmdutil.Failure](err); ok && f.Reason == cmdutil.ReasonAmbiguous {
 		return false
 	}
-	return connect.CodeOf(err) == connect.CodeInvalidArgument || cmdutil.ReasonOf(err) == apierror.ReasonDocumentNotFound
+	return connect.CodeOf(err) == connect.CodeInvalidArgument ||
+		cmdutil.ReasonOf(err) == apierror.ReasonDocumentNotFound
 }

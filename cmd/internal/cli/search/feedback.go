@@ -66,7 +66,10 @@ func newFeedbackGiveCmd(a *cmdutil.App) *cobra.Command {
 		}
 		give := func(document string) (*granaryv1.GiveFeedbackResponse, error) {
 			f.Document = document
-			return cmdutil.Call(ctx, s, s.Search.GiveFeedback, &granaryv1.GiveFeedbackRequest{KnowledgeBase: resource.KBName(args[0]), Feedback: f})
+			return cmdutil.Call(ctx, s, s.Search.GiveFeedback, &granaryv1.GiveFeedbackRequest{
+				KnowledgeBase: resource.KBName(args[0]),
+				Feedback:      f,
+			})
 		}
 		var res *granaryv1.GiveFeedbackResponse
 		if *doc == "" {
@@ -101,7 +104,11 @@ func newFeedbackListCmd(a *cmdutil.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		all, err := cmdutil.ListAll(ctx, s, s.Search.ListFeedback, &granaryv1.ListFeedbackRequest{KnowledgeBase: resource.KBName(args[0]), Kind: kind, PageSize: 200})
+		all, err := cmdutil.ListAll(ctx, s, s.Search.ListFeedback, &granaryv1.ListFeedbackRequest{
+			KnowledgeBase: resource.KBName(args[0]),
+			Kind:          kind,
+			PageSize:      200,
+		})
 		return out.Show(all, err, func() {
 			var rows [][]output.Cell
 			for _, f := range all.GetFeedback() {
@@ -109,9 +116,21 @@ func newFeedbackListCmd(a *cmdutil.App) *cobra.Command {
 				if f.GetKind() != 0 {
 					says = output.FlagName(output.Enum(f.GetKind()))
 				}
-				rows = append(rows, output.Cells(output.Time(f.GetCreateTime()), output.Dash(f.GetPrincipal()), fmt.Sprint(f.GetRating()), says, output.Dash(f.GetQuery()), output.Dash(resource.DocID(f.GetDocument())), output.Dash(f.GetComment())))
+				rows = append(
+					rows,
+					output.Cells(
+						output.Time(f.GetCreateTime()),
+						output.Dash(f.GetPrincipal()),
+						fmt.Sprint(f.GetRating()),
+						says,
+						output.Dash(f.GetQuery()),
+						output.Dash(resource.DocID(f.GetDocument())),
+						output.Dash(f.GetComment()),
+					),
+				)
 			}
-			out.List("no feedback yet", []string{"TIME", "PRINCIPAL", "RATING", "VERDICT", "QUERY", "DOCUMENT", "COMMENT"}, rows)
+			out.List("no feedback yet",
+				[]string{"TIME", "PRINCIPAL", "RATING", "VERDICT", "QUERY", "DOCUMENT", "COMMENT"}, rows)
 		})
 	})
 	return cmd

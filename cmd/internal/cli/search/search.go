@@ -42,14 +42,22 @@ processed, go to standard error.`,
 	req := &granaryv1.SearchRequest{}
 	cmd.Flags().StringVar(&req.Filter, "filter", "", "filter `expression` on document fields and metadata")
 	cmd.Flags().BoolVar(&req.Explain, "explain", false, "show the query plan, timings and score components")
-	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "wait for this revision before searching (read-your-writes)")
-	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
-	cmd.Flags().Int64Var(&req.Generation, "generation", 0, "search this index version (generation) instead of the active one")
-	cmd.Flags().BoolVar(&req.AllowStale, "allow-stale", false, "accept possibly stale results while the database is unavailable")
-	cmd.Flags().StringVar(&req.Language, "language", "", "query language as an ISO 639-1 code (default: detected from matching documents)")
-	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0, "number of adjacent chunks to show before and after each hit")
-	cmd.Flags().Int32Var(&req.PageSize, "page-size", 0, "return this many hits and a token for the next page, up to 500 hits in all")
-	cmd.Flags().StringVar(&req.PageToken, "page-token", "", "continue after the page that printed this `token`; requires --page-size")
+	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0,
+		"wait for this revision before searching (read-your-writes)")
+	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0,
+		"search the documents as they were at this revision (point-in-time search)")
+	cmd.Flags().Int64Var(&req.Generation, "generation", 0,
+		"search this index version (generation) instead of the active one")
+	cmd.Flags().BoolVar(&req.AllowStale, "allow-stale", false,
+		"accept possibly stale results while the database is unavailable")
+	cmd.Flags().StringVar(&req.Language, "language", "",
+		"query language as an ISO 639-1 code (default: detected from matching documents)")
+	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0,
+		"number of adjacent chunks to show before and after each hit")
+	cmd.Flags().Int32Var(&req.PageSize, "page-size", 0,
+		"return this many hits and a token for the next page, up to 500 hits in all")
+	cmd.Flags().StringVar(&req.PageToken, "page-token", "",
+		"continue after the page that printed this `token`; requires --page-size")
 	addVectorFlag(cmd.Flags(), &req.Vector)
 	user := cmdutil.AddEndUser(cmd.Flags(), "as-", cmdutil.AsUserUsage)
 	set := cmdutil.AddSettings(cmd, "retrieval.")
@@ -68,7 +76,8 @@ processed, go to standard error.`,
 // printResults prints the hits, as blocks on a terminal and as rows in a pipe.
 func printResults(o *output.Printer, res *granaryv1.SearchResponse) {
 	if res.GetFallbackUsed() != "" {
-		o.Notef("note: used the fallback %s: %s", output.OneLine(res.GetFallbackUsed()), output.OneLine(res.GetMessage()))
+		o.Notef("note: used the fallback %s: %s",
+			output.OneLine(res.GetFallbackUsed()), output.OneLine(res.GetMessage()))
 	} else if res.GetMessage() != "" {
 		o.Notef("note: %s", output.OneLine(res.GetMessage()))
 	}
@@ -77,7 +86,8 @@ func printResults(o *output.Printer, res *granaryv1.SearchResponse) {
 		o.Notef("note: stale results as of revision %d; newer changes may be missing", res.GetRevision())
 	}
 	if w := res.GetOnTheWay(); w != nil {
-		o.Notef("note: documents are still being processed: %d not searchable yet, %d by keyword search only", w.GetNotFound(), w.GetFoundByWords())
+		o.Notef("note: documents are still being processed: %d not searchable yet, %d by keyword search only",
+			w.GetNotFound(), w.GetFoundByWords())
 	}
 	if n := res.GetInterimCount(); n > 0 {
 		o.Notef("note: %s", output.InterimText(n, res.GetInterimTimeLeft()))
@@ -119,8 +129,13 @@ func noteCorrections(o *output.Printer, res *granaryv1.SearchResponse) {
 
 func printHitBlocks(o *output.Printer, hits []*granaryv1.Hit, explain bool) {
 	for i, h := range hits {
-		o.Printf("%s  %s  %s  %s\n", o.Paint(output.Bold, fmt.Sprint(i+1)), o.Paint(output.Green, scoreText(h.GetScore())),
-			o.Paint(output.Bold, hitName(h)), o.Paint(output.Dim, fmt.Sprintf("v%d", h.GetVersion())))
+		o.Printf(
+			"%s  %s  %s  %s\n",
+			o.Paint(output.Bold, fmt.Sprint(i+1)),
+			o.Paint(output.Green, scoreText(h.GetScore())),
+			o.Paint(output.Bold, hitName(h)),
+			o.Paint(output.Dim, fmt.Sprintf("v%d", h.GetVersion())),
+		)
 		o.Printf("   %s\n", o.Paint(output.Dim, strings.Join(hitPlace(h), " · ")))
 		if link := output.OneLine(h.GetSourceUrl()); link != "" && link != hitName(h) {
 			o.Printf("   %s\n", o.Paint(output.Dim, link))
@@ -145,7 +160,8 @@ func printHitRows(o *output.Printer, hits []*granaryv1.Hit, explain bool) {
 	var rows [][]output.Cell
 	for i, h := range hits {
 		row := output.Cells(fmt.Sprint(i+1), scoreText(h.GetScore()), hitName(h), fmt.Sprint(h.GetVersion()),
-			output.Dash(strings.Join(h.GetHeadings(), " > ")), output.DashZero(h.GetPage()), fmt.Sprintf("%d-%d", h.GetStart(), h.GetEnd()))
+			output.Dash(strings.Join(h.GetHeadings(),
+				" > ")), output.DashZero(h.GetPage()), fmt.Sprintf("%d-%d", h.GetStart(), h.GetEnd()))
 		if explain {
 			row = append(row, output.Cell{Text: partsText(h.GetParts())})
 		}
@@ -229,7 +245,8 @@ func printExplanation(o *output.Printer, res *granaryv1.SearchResponse) {
 		{"reason", e.GetReason()},
 		{"terms", strings.Join(e.GetTerms(), " ")},
 		{"language", output.Dash(e.GetLanguage())},
-		{"searched", fmt.Sprintf("%d of %d chunks in %d documents", e.GetEligibleChunks(), e.GetChunks(), e.GetDocuments())},
+		{"searched", fmt.Sprintf("%d of %d chunks in %d documents",
+			e.GetEligibleChunks(), e.GetChunks(), e.GetDocuments())},
 		{"candidates", fmt.Sprint(e.GetCandidates())},
 		{"revision", fmt.Sprint(res.GetRevision())},
 		{"node", e.GetNode()},

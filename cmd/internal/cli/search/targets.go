@@ -49,7 +49,8 @@ func nameKnowledgeBases(res *granaryv1.SearchResponse) {
 func noteFailures(o *output.Printer, res *granaryv1.SearchResponse) {
 	for _, k := range res.GetKnowledgeBases() {
 		if k.GetErrorReason() != "" {
-			o.Notef("note: %s was not searched: %s", resource.KBID(k.GetKnowledgeBase()), output.OneLine(k.GetErrorMessage()))
+			o.Notef("note: %s was not searched: %s",
+				resource.KBID(k.GetKnowledgeBase()), output.OneLine(k.GetErrorMessage()))
 		}
 	}
 }

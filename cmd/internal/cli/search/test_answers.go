@@ -27,11 +27,16 @@ come from a file. See "granary kb compare" for its format.`,
 		Args: cmdutil.ArgRange(1, []string{"NAME"}),
 	}
 	file := cmd.Flags().String("questions", "", "`file` with up to 200 test questions, or - for standard input")
-	research := cmd.Flags().Bool("research", false, "test only research mode, or with --research=false only the default mode")
+	research := cmd.Flags().Bool("research", false,
+		"test only research mode, or with --research=false only the default mode")
 	label := cmd.Flags().String("label", "", "label of the test runs")
 	set := cmdutil.AddSettings(cmd, "retrieval.")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		req := &granaryv1.TestAnswersRequest{KnowledgeBase: resource.KBName(args[0]), Label: *label, Retrieval: &granaryv1.RetrievalConfig{}}
+		req := &granaryv1.TestAnswersRequest{
+			KnowledgeBase: resource.KBName(args[0]),
+			Label:         *label,
+			Retrieval:     &granaryv1.RetrievalConfig{},
+		}
 		proto.Merge(req.GetRetrieval(), set.Config.GetRetrieval())
 		if *file != "" {
 			list, err := loadQuestions(ctx, a, s, out, args[0], *file)
@@ -60,7 +65,13 @@ func questionProtos(list []kb.TestQuestion) (out []*granaryv1.TestQuestion) {
 }
 
 // testAnswers runs the test in each mode. It reports each answer as it is scored, and then the sums.
-func testAnswers(ctx context.Context, s *cmdutil.Session, out *output.Printer, req *granaryv1.TestAnswersRequest, modes ...bool) error {
+func testAnswers(
+	ctx context.Context,
+	s *cmdutil.Session,
+	out *output.Printer,
+	req *granaryv1.TestAnswersRequest,
+	modes ...bool,
+) error {
 	var rows [][]output.Cell
 	for _, research := range modes {
 		mode := "default"
@@ -80,7 +91,8 @@ func testAnswers(ctx context.Context, s *cmdutil.Session, out *output.Printer, r
 				rows = append(rows, output.Cells(mode, phrases, documents, tokens))
 			default:
 				phrases, documents, tokens := scoreTexts(m.GetResult().GetAnswer())
-				out.Notef("%s: phrase %s, document %s, %s tokens: %s", mode, phrases, documents, tokens, output.OneLine(m.GetQuery()))
+				out.Notef("%s: phrase %s, document %s, %s tokens: %s",
+					mode, phrases, documents, tokens, output.OneLine(m.GetQuery()))
 			}
 			return nil
 		})
@@ -95,5 +107,15 @@ func testAnswers(ctx context.Context, s *cmdutil.Session, out *output.Printer, r
 }
 
 func scoreTexts(a *granaryv1.AnswerScore) (phrases, documents, tokens string) {
-	return fmt.Sprintf("%d/%d", a.GetPhrasesPresent(), a.GetPhrasesExpected()), fmt.Sprintf("%d/%d", a.GetDocumentsCited(), a.GetDocumentsExpected()), fmt.Sprint(a.GetTokens())
+	return fmt.Sprintf(
+			"%d/%d",
+			a.GetPhrasesPresent(),
+			a.GetPhrasesExpected(),
+		), fmt.Sprintf(
+			"%d/%d",
+			a.GetDocumentsCited(),
+			a.GetDocumentsExpected(),
+		), fmt.Sprint(
+			a.GetTokens(),
+		)
 }

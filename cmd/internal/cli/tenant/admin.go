@@ -20,10 +20,19 @@ import (
 
 // newOperatorCmds are the commands below `tenant` that take an operator's token.
 func newOperatorCmds(a *cmdutil.App) []*cobra.Command {
-	all := []*cobra.Command{newCreateCmd(a), newListCmd(a), newShowCmd(a), newUpdateCmd(a), newSuspendCmd(a), newResumeCmd(a),
-		newDeleteCmd(a), newUndeleteCmd(a)}
+	all := []*cobra.Command{
+		newCreateCmd(a),
+		newListCmd(a),
+		newShowCmd(a),
+		newUpdateCmd(a),
+		newSuspendCmd(a),
+		newResumeCmd(a),
+		newDeleteCmd(a),
+		newUndeleteCmd(a),
+	}
 	for _, cmd := range all {
-		a.WithCredentialFlags(cmd, cmdutil.OperatorCredential()) // in the place of the group's flags, which name another token
+		// in the place of the group's flags, which name another token
+		a.WithCredentialFlags(cmd, cmdutil.OperatorCredential())
 	}
 	return all
 }
@@ -36,7 +45,8 @@ type limitFlags struct {
 
 func addLimits(cmd *cobra.Command) *limitFlags {
 	l := &limitFlags{}
-	cmd.Flags().StringArrayVar(&l.set, "limit", nil, "override a quota, as `limit=number`; 0 restores the tier's value (repeatable)")
+	cmd.Flags().StringArrayVar(&l.set, "limit", nil,
+		"override a quota, as `limit=number`; 0 restores the tier's value (repeatable)")
 	return l
 }
 
@@ -85,11 +95,18 @@ Quotas that --limit can override:` + cmdutil.NameList(limitNames()),
 		Args: cmdutil.ExactArgs("NAME"),
 	}
 	adminKey := cmd.Flags().Bool("admin-key", false, "also create the first admin API key, and print it once")
-	tier := cmd.Flags().String("tier", "", "tier: starter, professional, enterprise or unlimited (default: the server's default tier)")
+	tier := cmd.Flags().String("tier", "",
+		"tier: starter, professional, enterprise or unlimited (default: the server's default tier)")
 	name := cmd.Flags().String("display-name", "", "human-readable name")
 	limits := addLimits(cmd)
 	cmd.RunE = a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		req := &granaryv1.CreateTenantRequest{TenantId: resource.TenantID(args[0]), Tier: *tier, DisplayName: *name, CreateAdminKey: *adminKey, RequestId: cmdutil.RequestID()}
+		req := &granaryv1.CreateTenantRequest{
+			TenantId:       resource.TenantID(args[0]),
+			Tier:           *tier,
+			DisplayName:    *name,
+			CreateAdminKey: *adminKey,
+			RequestId:      cmdutil.RequestID(),
+		}
 		if len(limits.set) > 0 {
 			req.LimitOverrides = &granaryv1.TenantLimits{}
 			if err := limits.apply(req.GetLimitOverrides()); err != nil {
@@ -104,7 +121,8 @@ Quotas that --limit can override:` + cmdutil.NameList(limitNames()),
 			return errors.New("the tenant was created without a key, because the server is too old for --admin-key")
 		}
 		return out.Show(res, err, func() {
-			out.Notef("created tenant %s and admin key %s. Store the key now: it is not shown again", req.GetTenantId(), resource.KeyID(res.GetAdminKey().GetName()))
+			out.Notef("created tenant %s and admin key %s. Store the key now: it is not shown again",
+				req.GetTenantId(), resource.KeyID(res.GetAdminKey().GetName()))
 			out.Printf("%s\n", res.GetAdminKeySecret())
 		})
 	})
@@ -124,14 +142,27 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
   granary tenant list --json | jq -r '.tenants[] | select(.state != "TENANT_STATE_ACTIVE") | .name'`,
 		Args: cobra.NoArgs,
 		RunE: a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-			all, err := cmdutil.ListAll(ctx, s, s.Admin.ListTenants, &granaryv1.ListTenantsRequest{PageSize: tenantPage})
+			all, err := cmdutil.ListAll(
+				ctx,
+				s,
+				s.Admin.ListTenants,
+				&granaryv1.ListTenantsRequest{PageSize: tenantPage},
+			)
 			return out.Show(all, err, func() {
 				var rows [][]output.Cell
 				for _, t := range all.GetTenants() {
-					rows = append(rows, append(append(output.Cells(resource.TenantID(t.GetName()), t.GetTier()), tenantStateCell(t.GetState())),
-						output.Cells(output.Dash(output.Time(t.GetPurgeTime())), t.GetDisplayName())...))
+					rows = append(
+						rows,
+						append(
+							append(
+								output.Cells(resource.TenantID(t.GetName()), t.GetTier()),
+								tenantStateCell(t.GetState()),
+							),
+							output.Cells(output.Dash(output.Time(t.GetPurgeTime())), t.GetDisplayName())...),
+					)
 				}
-				out.List("no tenants; create one with: granary tenant create NAME", []string{"NAME", "TIER", "STATE", "ERASED AT", "DISPLAY NAME"}, rows)
+				out.List("no tenants; create one with: granary tenant create NAME",
+					[]string{"NAME", "TIER", "STATE", "ERASED AT", "DISPLAY NAME"}, rows)
 			})
 		}),
 	}
@@ -213,7 +244,10 @@ processing. No data is lost. Undo it with "granary tenant resume".`,
 	}
 	reason := cmd.Flags().String("reason", "", "reason for the suspension, visible only to operators")
 	cmd.RunE = a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		res, err := cmdutil.Call(ctx, s, s.Admin.SuspendTenant, &granaryv1.SuspendTenantRequest{Name: args[0], Reason: *reason})
+		res, err := cmdutil.Call(ctx, s, s.Admin.SuspendTenant, &granaryv1.SuspendTenantRequest{
+			Name:   args[0],
+			Reason: *reason,
+		})
 		return showTenant(out, res, res.GetTenant(), err)
 	})
 	return cmd
@@ -244,7 +278,8 @@ the tenant. The command asks for confirmation on a terminal; scripts must pass -
   granary tenant delete acme --undelete-for 0 --yes   # erase now; cannot be undone`,
 		Args: cmdutil.ExactArgs("NAME"),
 	}
-	window := cmd.Flags().String("undelete-for", "30d", "grace period before erasure, such as 30d or 12h; 0 erases immediately")
+	window := cmd.Flags().String("undelete-for", "30d",
+		"grace period before erasure, such as 30d or 12h; 0 erases immediately")
 	yes := cmd.Flags().BoolP("yes", "y", false, "skip the confirmation prompt")
 	cmd.RunE = a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		age, err := cmdutil.ParseDurationOrZero("--undelete-for", *window)
@@ -252,7 +287,8 @@ the tenant. The command asks for confirmation on a terminal; scripts must pass -
 			return err
 		}
 		if !*yes {
-			what := fmt.Sprintf("Delete tenant %q and erase all its data after %s?", resource.TenantID(args[0]), *window)
+			what := fmt.Sprintf("Delete tenant %q and erase all its data after %s?",
+				resource.TenantID(args[0]), *window)
 			if age == 0 {
 				what = fmt.Sprintf("Permanently erase tenant %q and all its data now?", resource.TenantID(args[0]))
 			}
@@ -260,7 +296,10 @@ the tenant. The command asks for confirmation on a terminal; scripts must pass -
 				return err
 			}
 		}
-		res, err := cmdutil.Call(ctx, s, s.Admin.DeleteTenant, &granaryv1.DeleteTenantRequest{Name: args[0], UndeleteFor: durationpb.New(age)})
+		res, err := cmdutil.Call(ctx, s, s.Admin.DeleteTenant, &granaryv1.DeleteTenantRequest{
+			Name:        args[0],
+			UndeleteFor: durationpb.New(age),
+		})
 		return showTenant(out, res, res.GetTenant(), err)
 	})
 	return cmd
@@ -307,7 +346,10 @@ func printTenantDetails(o *output.Printer, t *granaryv1.Tenant) {
 		{"created", born},
 		{"tier", t.GetTier()},
 	}
-	o.Pairs(map[string]output.Style{"state": state.Style}, append(append(pairs, limitPairs(o, t)...), [2]string{"etag", t.GetEtag()}))
+	o.Pairs(
+		map[string]output.Style{"state": state.Style},
+		append(append(pairs, limitPairs(o, t)...), [2]string{"etag", t.GetEtag()}),
+	)
 }
 
 // limitPairs are the limits in force, and which of them are this tenant's alone.
@@ -321,10 +363,16 @@ func limitPairs(o *output.Printer, t *granaryv1.Tenant) [][2]string {
 	}
 	pairs := [][2]string{
 		{"concurrent processing", note(fmt.Sprint(l.GetConcurrentProcessing()), own.GetConcurrentProcessing())},
-		{"documents per knowledge base", note(fmt.Sprint(l.GetDocumentsPerKnowledgeBase()), own.GetDocumentsPerKnowledgeBase())},
+		{
+			"documents per knowledge base",
+			note(fmt.Sprint(l.GetDocumentsPerKnowledgeBase()), own.GetDocumentsPerKnowledgeBase()),
+		},
 		{"storage bytes", note(o.Size(l.GetStorageBytes()), own.GetStorageBytes())},
 		{"API calls per hour", note(fmt.Sprint(l.GetApiCallsPerHour()), own.GetApiCallsPerHour())},
-		{"vector operations per minute", note(fmt.Sprint(l.GetVectorOperationsPerMinute()), own.GetVectorOperationsPerMinute())},
+		{
+			"vector operations per minute",
+			note(fmt.Sprint(l.GetVectorOperationsPerMinute()), own.GetVectorOperationsPerMinute()),
+		},
 	}
 	if l.GetFileBytes() > 0 { // servers of the first release do not tell
 		pairs = append(pairs, [2]string{"maximum file size", note(o.Size(l.GetFileBytes()), own.GetFileBytes())})

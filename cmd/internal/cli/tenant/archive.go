@@ -36,11 +36,22 @@ no roles are granted. To resume an interrupted import, repeat it with the same -
 	return cmd
 }
 
-func sendTenant(ctx context.Context, s *cmdutil.Session, from io.Reader, spec *granaryv1.ImportTenantSpec) (*granaryv1.ImportTenantResponse, error) {
-	return cmdutil.Upload(ctx, s.Archive.ImportTenant, &granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Spec{Spec: spec}}, from, cmdutil.ArchivePartSize,
+func sendTenant(
+	ctx context.Context,
+	s *cmdutil.Session,
+	from io.Reader,
+	spec *granaryv1.ImportTenantSpec,
+) (*granaryv1.ImportTenantResponse, error) {
+	return cmdutil.Upload(
+		ctx,
+		s.Archive.ImportTenant,
+		&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Spec{Spec: spec}},
+		from,
+		cmdutil.ArchivePartSize,
 		func(data []byte) *granaryv1.ImportTenantRequest {
 			return &granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Data{Data: data}}
-		})
+		},
+	)
 }
 
 func printImportedTenant(o *output.Printer, res *granaryv1.ImportTenantResponse, checked bool) {
@@ -49,13 +60,19 @@ func printImportedTenant(o *output.Printer, res *granaryv1.ImportTenantResponse,
 		verb = "the archive is valid:"
 	}
 	for _, k := range res.GetKnowledgeBases() {
-		o.Printf("%s: %s %d documents, %s of sources\n", resource.KBID(k.GetName()), verb, k.GetDocuments(), output.SizeWithUnit(o, k.GetSourceBytes()))
+		o.Printf("%s: %s %d documents, %s of sources\n",
+			resource.KBID(k.GetName()), verb, k.GetDocuments(), output.SizeWithUnit(o, k.GetSourceBytes()))
 		if n := k.GetExpiredDocuments(); n > 0 {
 			o.Printf("%s: skipped %d expired documents\n", resource.KBID(k.GetName()), n)
 		}
 	}
-	o.Printf("%s %d knowledge bases, %d workspaces, %d role bindings\n", verb, len(res.GetKnowledgeBases()), res.GetWorkspaces(),
-		res.GetRoleBindings())
+	o.Printf(
+		"%s %d knowledge bases, %d workspaces, %d role bindings\n",
+		verb,
+		len(res.GetKnowledgeBases()),
+		res.GetWorkspaces(),
+		res.GetRoleBindings(),
+	)
 	if n := res.GetApiKeys(); n > 0 {
 		o.Notef("%d API keys were not imported; recreate them with: granary key create", n)
 	}

@@ -30,7 +30,12 @@ func recountAll(ctx context.Context, s *cmdutil.Session, out *output.Printer) er
 			return err
 		}
 		for _, t := range page.GetTenants() {
-			res, err := cmdutil.Call(ctx, s, s.Admin.RecountTenantUsage, &granaryv1.RecountTenantUsageRequest{Name: t.GetName()})
+			res, err := cmdutil.Call(
+				ctx,
+				s,
+				s.Admin.RecountTenantUsage,
+				&granaryv1.RecountTenantUsageRequest{Name: t.GetName()},
+			)
 			if err := out.Show(res, err, func() {
 				for _, row := range recountRows(out, notableRecounts(res.GetRecounts())) {
 					rows = append(rows, append(output.Cells(resource.TenantID(t.GetName())), row...))

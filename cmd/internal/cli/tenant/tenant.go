@@ -71,14 +71,18 @@ Settings:` + cmdutil.NameList(cmdutil.SettingPaths()),
 				return err
 			}
 			updated, err := cmdutil.Call(ctx, s, s.Tenants.UpdateTenantConfig, &granaryv1.UpdateTenantConfigRequest{
-				DefaultConfig: config, Etag: tenant.GetEtag(), RequestId: cmdutil.RequestID(),
+				DefaultConfig: config,
+				Etag:          tenant.GetEtag(),
+				RequestId:     cmdutil.RequestID(),
 			})
 			if err != nil {
 				return err
 			}
 			tenant = updated.GetTenant()
 		}
-		return out.Show(&granaryv1.GetTenantResponse{Tenant: tenant}, nil, func() { printConfig(out, tenant.GetDefaultConfig()) })
+		return out.Show(&granaryv1.GetTenantResponse{Tenant: tenant}, nil, func() {
+			printConfig(out, tenant.GetDefaultConfig())
+		})
 	})
 	return cmd
 }
@@ -103,7 +107,11 @@ func editConfig(config *granaryv1.Config, set, unset []string) error {
 }
 
 func printTenant(o *output.Printer, t *granaryv1.Tenant) {
-	pairs := [][2]string{{"name", resource.TenantID(t.GetName())}, {"display name", t.GetDisplayName()}, {"tier", t.GetTier()}}
+	pairs := [][2]string{
+		{"name", resource.TenantID(t.GetName())},
+		{"display name", t.GetDisplayName()},
+		{"tier", t.GetTier()},
+	}
 	o.Pairs(nil, append(append(pairs, limitPairs(o, t)...),
 		[2]string{"configuration version", fmt.Sprint(t.GetConfigVersion())}))
 	o.Printf("\n")

@@ -46,16 +46,26 @@ drift.`,
 			return cmdutil.Usagef("--all requires --recount")
 		}
 		if *tenant != "" || *all {
-			return a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-				switch {
-				case *all:
-					return recountAll(ctx, s, out)
-				case *count:
-					return recountTenant(ctx, s, out, *tenant)
-				}
-				res, err := cmdutil.Call(ctx, s, s.Admin.DescribeTenantUsage, &granaryv1.DescribeTenantUsageRequest{Name: *tenant})
-				return showUsage(out, res, res.GetUsage(), err)
-			})(cmd, args)
+			return a.RunAsOperator(
+				func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
+					switch {
+					case *all:
+						return recountAll(ctx, s, out)
+					case *count:
+						return recountTenant(ctx, s, out, *tenant)
+					}
+					res, err := cmdutil.Call(
+						ctx,
+						s,
+						s.Admin.DescribeTenantUsage,
+						&granaryv1.DescribeTenantUsageRequest{Name: *tenant},
+					)
+					return showUsage(out, res, res.GetUsage(), err)
+				},
+			)(
+				cmd,
+				args,
+			)
 		}
 		return a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
 			if *count {

@@ -30,7 +30,16 @@ to the Standard Webhooks specification (https://www.standardwebhooks.com).`,
 		Example: `  granary webhook create https://example.com/hooks --event document.ready --event document.failed
   granary webhook deliveries tqz5x7k2m4ab`,
 	}))
-	cmd.AddCommand(newCreateCmd(a), newListCmd(a), newUpdateCmd(a), newDeleteCmd(a), newTestCmd(a), newDeliveriesCmd(a), newResendCmd(a), newRotateCmd(a))
+	cmd.AddCommand(
+		newCreateCmd(a),
+		newListCmd(a),
+		newUpdateCmd(a),
+		newDeleteCmd(a),
+		newTestCmd(a),
+		newDeliveriesCmd(a),
+		newResendCmd(a),
+		newRotateCmd(a),
+	)
 	return cmd
 }
 
@@ -46,10 +55,15 @@ type webhookFlags struct {
 
 func (f *webhookFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.name, "display-name", "", "human-readable name")
-	cmd.Flags().StringSliceVar(&f.events, "event", nil, "subscribe to this event type only, such as document.ready (repeatable)")
+	cmd.Flags().StringSliceVar(&f.events, "event", nil,
+		"subscribe to this event type only, such as document.ready (repeatable)")
 	cmd.Flags().StringSliceVar(&f.kbs, "kb", nil, "subscribe to this knowledge base only (repeatable)")
-	cmd.Flags().BoolVar(&f.disabled, "disabled", false, "disable deliveries; --disabled=false enables them for new events")
-	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(tenant.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().BoolVar(&f.disabled, "disabled", false,
+		"disable deliveries; --disabled=false enables them for new events")
+	_ = cmd.RegisterFlagCompletionFunc(
+		"event",
+		cobra.FixedCompletions(tenant.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp),
+	)
 }
 
 func (f *webhookFlags) webhook() *granaryv1.Webhook {
@@ -74,9 +88,13 @@ redirect it to a file or a secret manager.`,
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		w := f.webhook()
 		w.Url = args[0]
-		res, err := cmdutil.Call(ctx, s, s.Webhooks.CreateWebhook, &granaryv1.CreateWebhookRequest{Webhook: w, RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Webhooks.CreateWebhook, &granaryv1.CreateWebhookRequest{
+			Webhook:   w,
+			RequestId: cmdutil.RequestID(),
+		})
 		return out.Show(res, err, func() {
-			out.Notef("created webhook %s: %s. Store the secret now: it is not shown again", shortWebhook(res.GetWebhook().GetName()), subscriptionText(res.GetWebhook()))
+			out.Notef("created webhook %s: %s. Store the secret now: it is not shown again",
+				shortWebhook(res.GetWebhook().GetName()), subscriptionText(res.GetWebhook()))
 			out.Printf("%s\n", res.GetSecret())
 		})
 	})
@@ -131,7 +149,16 @@ func printWebhooks(o *output.Printer, all ...*granaryv1.Webhook) {
 	}
 	var rows [][]output.Cell
 	for _, w := range all {
-		rows = append(rows, output.Cells(shortWebhook(w.GetName()), webhookState(w), output.Dash(w.GetDisplayName()), subscriptionText(w), w.GetUrl()))
+		rows = append(
+			rows,
+			output.Cells(
+				shortWebhook(w.GetName()),
+				webhookState(w),
+				output.Dash(w.GetDisplayName()),
+				subscriptionText(w),
+				w.GetUrl(),
+			),
+		)
 	}
 	o.Table([]string{"WEBHOOK", "STATE", "DISPLAY NAME", "EVENTS", "URL"}, rows)
 }
@@ -159,7 +186,11 @@ func newUpdateCmd(a *cmdutil.App) *cobra.Command {
 		if len(mask.GetPaths()) == 0 {
 			return cmdutil.Usagef("nothing to change: pass --url, --event, --kb, --display-name or --disabled")
 		}
-		res, err := cmdutil.Call(ctx, s, s.Webhooks.UpdateWebhook, &granaryv1.UpdateWebhookRequest{Webhook: w, UpdateMask: mask, RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Webhooks.UpdateWebhook, &granaryv1.UpdateWebhookRequest{
+			Webhook:    w,
+			UpdateMask: mask,
+			RequestId:  cmdutil.RequestID(),
+		})
 		return out.Show(res, err, func() { printWebhooks(out, res.GetWebhook()) })
 	})
 	return cmd
@@ -172,7 +203,10 @@ func newDeleteCmd(a *cmdutil.App) *cobra.Command {
 		Example: "  granary webhook delete tqz5x7k2m4ab",
 		Args:    cmdutil.ExactArgs("WEBHOOK"),
 		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			res, err := cmdutil.Call(ctx, s, s.Webhooks.DeleteWebhook, &granaryv1.DeleteWebhookRequest{Name: args[0], RequestId: cmdutil.RequestID()})
+			res, err := cmdutil.Call(ctx, s, s.Webhooks.DeleteWebhook, &granaryv1.DeleteWebhookRequest{
+				Name:      args[0],
+				RequestId: cmdutil.RequestID(),
+			})
 			return out.Show(res, err, func() { out.Printf("deleted webhook %s\n", shortWebhook(args[0])) })
 		}),
 	}
@@ -186,14 +220,22 @@ func newTestCmd(a *cmdutil.App) *cobra.Command {
 		Args:    cmdutil.ExactArgs("WEBHOOK"),
 	}
 	event := cmd.Flags().String("event", "", "event type (default: the first type that the webhook subscribes to)")
-	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(tenant.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc(
+		"event",
+		cobra.FixedCompletions(tenant.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp),
+	)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		res, err := cmdutil.Call(ctx, s, s.Webhooks.TestWebhook, &granaryv1.TestWebhookRequest{Name: args[0], EventType: *event})
+		res, err := cmdutil.Call(ctx, s, s.Webhooks.TestWebhook, &granaryv1.TestWebhookRequest{
+			Name:      args[0],
+			EventType: *event,
+		})
 		d := res.GetDelivery()
 		if err == nil && !out.JSON && d.GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_DELIVERED {
 			return &cmdutil.Failure{Message: d.GetEventType() + " was not delivered: " + answerText(d)}
 		}
-		return out.Show(res, err, func() { out.Printf("%s was delivered: %s in %s\n", d.GetEventType(), answerText(d), tookText(d)) })
+		return out.Show(res, err, func() {
+			out.Printf("%s was delivered: %s in %s\n", d.GetEventType(), answerText(d), tookText(d))
+		})
 	})
 	return cmd
 }
@@ -233,10 +275,24 @@ func newDeliveriesCmd(a *cmdutil.App) *cobra.Command {
 		return out.Show(all, err, func() {
 			var rows [][]output.Cell
 			for _, d := range all.GetDeliveries() {
-				rows = append(rows, output.Cells(resource.LastSegment(d.GetName()), output.Time(d.GetLastAttemptTime()),
-					output.FlagName(output.Enum(d.GetState())), strconv.Itoa(int(d.GetAttempts())), answerText(d), tookText(d), d.GetEventType(), d.GetSubject()))
+				rows = append(rows, output.Cells(
+					resource.LastSegment(d.GetName()),
+					output.Time(d.GetLastAttemptTime()),
+					output.FlagName(
+						output.Enum(d.GetState()),
+					),
+					strconv.Itoa(int(d.GetAttempts())),
+					answerText(d),
+					tookText(d),
+					d.GetEventType(),
+					d.GetSubject(),
+				))
 			}
-			out.List("no deliveries", []string{"DELIVERY", "LAST ATTEMPT", "OUTCOME", "ATTEMPTS", "RESPONSE", "DURATION", "EVENT", "SUBJECT"}, rows)
+			out.List(
+				"no deliveries",
+				[]string{"DELIVERY", "LAST ATTEMPT", "OUTCOME", "ATTEMPTS", "RESPONSE", "DURATION", "EVENT", "SUBJECT"},
+				rows,
+			)
 		})
 	})
 	return cmd
@@ -297,9 +353,17 @@ that you can update the receiver without rejected deliveries.`,
 		if err != nil {
 			return err
 		}
-		res, err := cmdutil.Call(ctx, s, s.Webhooks.RotateWebhookSecret, &granaryv1.RotateWebhookSecretRequest{Name: args[0], KeepFormer: durationpb.New(former), RequestId: cmdutil.RequestID()})
+		res, err := cmdutil.Call(ctx, s, s.Webhooks.RotateWebhookSecret, &granaryv1.RotateWebhookSecretRequest{
+			Name:       args[0],
+			KeepFormer: durationpb.New(former),
+			RequestId:  cmdutil.RequestID(),
+		})
 		return out.Show(res, err, func() {
-			out.Notef("the previous secret of webhook %s stays valid for %s. Store the new secret now: it is not shown again", shortWebhook(args[0]), *keep)
+			out.Notef(
+				"the previous secret of webhook %s stays valid for %s. Store the new secret now: it is not shown again",
+				shortWebhook(args[0]),
+				*keep,
+			)
 			out.Printf("%s\n", res.GetSecret())
 		})
 	})

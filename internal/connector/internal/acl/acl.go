@@ -11,8 +11,13 @@ import (
 
 // Setting declares the setting "permissions".
 func Setting() connector.Setting {
-	return connector.Setting{Name: "permissions", Title: "Permissions", Default: "sync", Choices: []string{"sync", "ignore"},
-		Help: "With sync, people find only what they may read in the external system. With ignore, every viewer of the knowledge base finds everything."}
+	return connector.Setting{
+		Name:    "permissions",
+		Title:   "Permissions",
+		Default: "sync",
+		Choices: []string{"sync", "ignore"},
+		Help:    "With sync, people find only what they may read in the external system. With ignore, every viewer of the knowledge base finds everything.",
+	}
 }
 
 // IsSynced reports whether the setting asks for permissions.
@@ -34,11 +39,13 @@ func ParseRequiredGroups(v connector.Values) (groups RequiredGroups, err error) 
 		return nil, nil
 	}
 	if !IsSynced(v) {
-		return nil, connector.SettingErrorf(connector.InvalidSetting, requiredGroups, "required_groups needs permissions set to sync")
+		return nil, connector.SettingErrorf(connector.InvalidSetting, requiredGroups,
+			"required_groups needs permissions set to sync")
 	}
 	for id := range strings.SplitSeq(v[requiredGroups], ",") {
 		if id = strings.TrimSpace(id); id == "" {
-			return nil, connector.SettingErrorf(connector.InvalidSetting, requiredGroups, "required_groups has an empty entry; separate groups with single commas")
+			return nil, connector.SettingErrorf(connector.InvalidSetting, requiredGroups,
+				"required_groups has an empty entry; separate groups with single commas")
 		}
 		groups = append(groups, id)
 	}
@@ -61,7 +68,8 @@ func (g RequiredGroups) Restrict(lists ...List) []List {
 func (g RequiredGroups) Check(request func(id string) error) error {
 	for _, id := range g {
 		if err := request(id); connector.KindOf(err) == connector.WrongAddress {
-			return connector.SettingErrorf(connector.WrongAddress, requiredGroups, "the source has no group %.100q; check required_groups", id)
+			return connector.SettingErrorf(connector.WrongAddress, requiredGroups,
+				"the source has no group %.100q; check required_groups", id)
 		} else if err != nil {
 			return err
 		}
@@ -116,7 +124,9 @@ func Apply(item *connector.Item, lists ...List) {
 	item.Access = &connector.Access{}
 	for _, l := range lists {
 		principals := l.Principals()
-		if !slices.ContainsFunc(item.Access.Allow, func(other []string) bool { return slices.Equal(other, principals) }) {
+		if !slices.ContainsFunc(item.Access.Allow, func(other []string) bool {
+			return slices.Equal(other, principals)
+		}) {
 			item.Access.Allow = append(item.Access.Allow, principals)
 		}
 		if l.warning != "" {

@@ -133,7 +133,8 @@ func (c *Client) send(ctx context.Context, r Request) (*http.Response, error) {
 	}
 	req, err := http.NewRequestWithContext(ctx, cmp.Or(r.Method, http.MethodGet), address, bytes.NewReader(r.Body))
 	if err != nil || !SameOrigin(req.URL, c.Base) {
-		return nil, connector.Errorf(connector.WrongAddress, "the server sent a link to another host, which is not followed; use the server's own address")
+		return nil, connector.Errorf(connector.WrongAddress,
+			"the server sent a link to another host, which is not followed; use the server's own address")
 	}
 	maps.Copy(req.Header, r.Header)
 	if c.Authorize != nil {
@@ -168,7 +169,8 @@ func (c *Client) send(ctx context.Context, r Request) (*http.Response, error) {
 // a body anywhere, and turns other methods into GET.
 func (c *Client) checkRedirect(req *http.Request, via []*http.Request) error {
 	foreign := !SameOrigin(req.URL, c.Base)
-	if first := via[0].Method; len(via) > 5 || c.Sign != nil || first != http.MethodGet && (foreign || req.Method != first) {
+	if first := via[0].Method; len(via) > 5 || c.Sign != nil ||
+		first != http.MethodGet && (foreign || req.Method != first) {
 		return http.ErrUseLastResponse
 	}
 	if foreign {

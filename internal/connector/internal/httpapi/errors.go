@@ -72,18 +72,33 @@ func TransportError(ctx context.Context, err error) error {
 		return e
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return &connector.Error{Kind: connector.WrongAddress, Message: "the server's TLS certificate is not trusted, or is for another host", Err: err}
+		return &connector.Error{
+			Kind:    connector.WrongAddress,
+			Message: "the server's TLS certificate is not trusted, or is for another host",
+			Err:     err,
+		}
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
-		return &connector.Error{Kind: connector.WrongAddress, Message: "the server does not use TLS on this port; check the address", Err: err}
+		return &connector.Error{
+			Kind:    connector.WrongAddress,
+			Message: "the server does not use TLS on this port; check the address",
+			Err:     err,
+		}
 	}
-	return &connector.Error{Kind: connector.Unavailable, Message: "the connection to the server failed; check the host and port, and that it is running", Err: err}
+	return &connector.Error{
+		Kind:    connector.Unavailable,
+		Message: "the connection to the server failed; check the host and port, and that it is running",
+		Err:     err,
+	}
 }
 
 // Malformed returns the error for a response that is not what the service documents. cause may be nil.
 func Malformed(cause error) error {
-	return &connector.Error{Kind: connector.Unavailable, Err: cause,
-		Message: "the server's response is incomplete or not of the expected format; check that the address is the service's, not a login page"}
+	return &connector.Error{
+		Kind:    connector.Unavailable,
+		Err:     cause,
+		Message: "the server's response is incomplete or not of the expected format; check that the address is the service's, not a login page",
+	}
 }
 
 // Explain replaces the message of an error of one kind, and names the setting to fix. It returns others unchanged.

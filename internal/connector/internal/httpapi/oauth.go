@@ -19,14 +19,20 @@ type OAuthError struct {
 
 // OAuth returns a [Client.Authorize] that gets access tokens from an endpoint, and renews them before they
 // expire. form makes each request's parameters. explain may improve the error of a refusal.
-func OAuth(cfg connector.Config, endpoint string, form func() (url.Values, error), explain func(*connector.Error, OAuthError)) (func(context.Context) (string, error), error) {
+func OAuth(
+	cfg connector.Config,
+	endpoint string,
+	form func() (url.Values, error),
+	explain func(*connector.Error, OAuthError),
+) (func(context.Context) (string, error), error) {
 	api, err := New(cfg, endpoint)
 	if err != nil {
 		return nil, err
 	}
 	api.Classify = func(e *connector.Error, _ *http.Response, body []byte) {
 		var refusal OAuthError
-		if json.Unmarshal(body, &refusal) == nil && refusal.Code != "" && e.Kind != connector.Throttled && e.Kind != connector.Unavailable {
+		if json.Unmarshal(body, &refusal) == nil && refusal.Code != "" && e.Kind != connector.Throttled &&
+			e.Kind != connector.Unavailable {
 			e.Kind = connector.WrongCredentials
 			explain(e, refusal)
 		}
@@ -58,8 +64,11 @@ func (s *tokenSource) authorize(ctx context.Context) (string, error) {
 		AccessToken string `json:"access_token"`
 		ExpiresIn   int    `json:"expires_in"`
 	}
-	if err := s.api.JSON(ctx, Request{Method: http.MethodPost, Body: []byte(form.Encode()),
-		Header: http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}}, &token); err != nil {
+	if err := s.api.JSON(ctx, Request{
+		Method: http.MethodPost,
+		Body:   []byte(form.Encode()),
+		Header: http.Header{"Content-Type": {"application/x-www-form-urlencoded"}},
+	}, &token); err != nil {
 		return "", err
 	}
 	if token.AccessToken == "" {

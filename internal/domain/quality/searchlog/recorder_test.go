@@ -44,7 +44,12 @@ func (s *shelf) DeleteEntry(context.Context, string, string) error {
 }
 
 func recorder(t testing.TB, s *shelf) (r *searchlog.Recorder) {
-	r = searchlog.New(searchlog.Config{TTLStore: s, Now: time.Now, MayWrite: func(context.Context) error { return nil }, Due: func() { r.Save(t.Context()) }})
+	r = searchlog.New(searchlog.Config{
+		TTLStore: s,
+		Now:      time.Now,
+		MayWrite: func(context.Context) error { return nil },
+		Due:      func() { r.Save(t.Context()) },
+	})
 	t.Cleanup(r.Close)
 	return r
 }
@@ -71,7 +76,8 @@ func TestSearchesAreOneWriteAlsoAfterAnOutage_C8(t *testing.T) {
 		}
 		users.Wait()
 		got := storedAfter(t, 10*time.Minute, s).Sum(start, time.Hour)
-		if want := (searchlog.Count{Searches: 100, Unanswered: 25, Took: 100 * time.Millisecond}); got != want || s.writes != 1 {
+		if want := (searchlog.Count{Searches: 100, Unanswered: 25, Took: 100 * time.Millisecond}); got != want ||
+			s.writes != 1 {
 			t.Errorf("%+v in %d writes", got, s.writes)
 		}
 		if l := storedAfter(t, (searchlog.Days+1)*24*time.Hour, s); len(l.Hours)+len(l.Questions) > 0 {
@@ -91,7 +97,9 @@ func TestAFloodLeavesTheFrequentAndTheNew_C8(t *testing.T) {
 			r.Searched(fmt.Sprint(i, strings.Repeat("<\x01", 4000)), 0, false)
 		}
 		got := storedAfter(t, time.Minute, s).Unanswered()
-		if len(got) != searchlog.MaxQuestions || got[0].Query != "Lunch?" || got[0].Reports != 1 || !strings.HasPrefix(got[1].Query, "999<") || len(s.value) > 1<<19 {
+		if len(got) != searchlog.MaxQuestions || got[0].Query != "Lunch?" || got[0].Reports != 1 ||
+			!strings.HasPrefix(got[1].Query, "999<") ||
+			len(s.value) > 1<<19 {
 			t.Errorf("%d questions in %d bytes, first %+v", len(got), len(s.value), got[:2])
 		}
 	})

@@ -60,11 +60,17 @@ func Start(t testing.TB, text string) *Server {
 	s := &Server{}
 	s.Say(text)
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/models", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `{"data":[]}`) })
+	mux.HandleFunc("GET /v1/models", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprint(w, `{"data":[]}`)
+	})
 	mux.HandleFunc("POST /v1/chat/completions", func(w http.ResponseWriter, r *http.Request) {
 		q := Request{Header: r.Header}
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil || r.Header.Get("Authorization") != "Bearer "+Key {
-			http.Error(w, `{"error":{"message":"bad key `+r.Header.Get("Authorization")+`","code":"invalid_api_key"}}`, http.StatusUnauthorized)
+			http.Error(
+				w,
+				`{"error":{"message":"bad key `+r.Header.Get("Authorization")+`","code":"invalid_api_key"}}`,
+				http.StatusUnauthorized,
+			)
 			return
 		}
 		s.mu.Lock()
@@ -111,7 +117,10 @@ func (s *Server) Requests() []Request {
 // Begin begins a stream.
 func Begin(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/event-stream; charset=utf-8")
-	Event(w, `{"model":"small-1","choices":[{"index":0,"delta":{"role":"assistant","content":""},"finish_reason":null}]}`)
+	Event(
+		w,
+		`{"model":"small-1","choices":[{"index":0,"delta":{"role":"assistant","content":""},"finish_reason":null}]}`,
+	)
 }
 
 // Piece sends a piece of the answer.
@@ -126,7 +135,14 @@ func Piece(w http.ResponseWriter, text string) {
 // ToolCall sends the tool call with an index. Its arguments need not be valid.
 func ToolCall(w http.ResponseWriter, index int, name, arguments string) {
 	function, _ := json.Marshal(map[string]string{"name": name, "arguments": arguments}) // cannot fail
-	Event(w, fmt.Sprintf(`{"choices":[{"index":0,"delta":{"tool_calls":[{"index":%d,"id":"c%[1]d","type":"function","function":%s}]}}]}`, index, function))
+	Event(
+		w,
+		fmt.Sprintf(
+			`{"choices":[{"index":0,"delta":{"tool_calls":[{"index":%d,"id":"c%[1]d","type":"function","function":%s}]}}]}`,
+			index,
+			function,
+		),
+	)
 }
 
 // End ends a stream correctly.
@@ -145,6 +161,13 @@ func Event(w http.ResponseWriter, data string) {
 // Whole sends an answer in one piece.
 func Whole(w http.ResponseWriter, text string) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]any{"model": "small-1", "usage": map[string]int{"prompt_tokens": 321, "completion_tokens": 12},
-		"choices": []any{map[string]any{"index": 0, "message": map[string]string{"role": "assistant", "content": text}, "finish_reason": "stop"}}})
+	_ = json.NewEncoder(w).Encode(map[string]any{
+		"model": "small-1",
+		"usage": map[string]int{"prompt_tokens": 321, "completion_tokens": 12},
+		"choices": []any{map[string]any{
+			"index":         0,
+			"message":       map[string]string{"role": "assistant", "content": text},
+			"finish_reason": "stop",
+		}},
+	})
 }

@@ -30,11 +30,15 @@ const (
 )
 
 var operationWords = map[operations]*regexp.Regexp{
-	difference: regexp.MustCompile(`\b(?:chang|differ|[id][ne]creas|gr[eo]w|r[io]se|f[ae]ll|drop|declin|reduc|more|less|fewer|higher|lower|longer|shorter|up\b|down\b|remain|stieg|sank|mehr|weniger)`),
-	sum:        regexp.MustCompile(`\b(?:total|sum|together|combined|altogether|both|insgesamt|zusammen)`),
-	mean:       regexp.MustCompile(`\b(?:average|mean|durchschnitt|moyenne|promedio)`),
-	ratio:      regexp.MustCompile(`\b(?:ratio|proportion|share|percentage|fraction|margin|times|per|each|anteil)\b|(?:%|percent) of`),
-	product:    regexp.MustCompile(`\b(?:in total|times|insgesamt)\b|×`),
+	difference: regexp.MustCompile(
+		`\b(?:chang|differ|[id][ne]creas|gr[eo]w|r[io]se|f[ae]ll|drop|declin|reduc|more|less|fewer|higher|lower|longer|shorter|up\b|down\b|remain|stieg|sank|mehr|weniger)`,
+	),
+	sum:  regexp.MustCompile(`\b(?:total|sum|together|combined|altogether|both|insgesamt|zusammen)`),
+	mean: regexp.MustCompile(`\b(?:average|mean|durchschnitt|moyenne|promedio)`),
+	ratio: regexp.MustCompile(
+		`\b(?:ratio|proportion|share|percentage|fraction|margin|times|per|each|anteil)\b|(?:%|percent) of`,
+	),
+	product: regexp.MustCompile(`\b(?:in total|times|insgesamt)\b|×`),
 }
 
 // group is a set of operands that may be combined. Their values have signs.
@@ -80,7 +84,9 @@ func underivable(statement string, open, known []figure, sources []*Source, ques
 		return false
 	})
 	return slices.DeleteFunc(open, func(f figure) bool {
-		return f.amounts != nil && slices.ContainsFunc(premises, func(p amount) bool { return p.value == f.amounts[0].value })
+		return f.amounts != nil && slices.ContainsFunc(premises, func(p amount) bool {
+			return p.value == f.amounts[0].value
+		})
 	})
 }
 
@@ -112,7 +118,9 @@ func pairsWith(premise amount, rows []row) (out []group) {
 func stemsOf(text string) map[string]bool {
 	const shortest, stem = 3, 5
 	out := make(map[string]bool)
-	for word := range strings.FieldsFuncSeq(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+	for word := range strings.FieldsFuncSeq(strings.ToLower(text), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	}) {
 		word = strings.TrimSuffix(word, "s")
 		if len(word) >= shortest && word != "the" && word != "and" && (len(word) > shortest || word[0] > '9') {
 			out[word[:min(len(word), stem)]] = true

@@ -11,13 +11,31 @@ import (
 type date struct{ year, month, day int }
 
 // months has the names of each month in English, German, French and Spanish.
-var months = [...]string{"january|januar|janvier|enero|jan", "february|februar|février|febrero|feb", "march|märz|marzo|mars|mar", "april|avril|abril|apr",
-	"mayo|may|mai", "june|junio|juni|juin|jun", "july|julio|juli|juillet|jul", "august|août|agosto|aug", "september|septembre|septiembre|sept|sep",
-	"october|oktober|octobre|octubre|oct|okt", "november|novembre|noviembre|nov", "december|dezember|décembre|diciembre|dec|dez"}
+var months = [...]string{
+	"january|januar|janvier|enero|jan",
+	"february|februar|février|febrero|feb",
+	"march|märz|marzo|mars|mar",
+	"april|avril|abril|apr",
+	"mayo|may|mai",
+	"june|junio|juni|juin|jun",
+	"july|julio|juli|juillet|jul",
+	"august|août|agosto|aug",
+	"september|septembre|septiembre|sept|sep",
+	"october|oktober|octobre|octubre|oct|okt",
+	"november|novembre|noviembre|nov",
+	"december|dezember|décembre|diciembre|dec|dez",
+}
 
 // dateForms are tried in order. Each of orders is one way to read the groups.
 var dateForms = func() (forms []dateForm) {
-	parts := strings.NewReplacer("YEAR", `((?:1[6-9]|2[01])\d\d)`, "DAY", `(\d\d?)(?:st|nd|rd|th|er)?`, "MONTH", `(`+strings.Join(months[:], "|")+`)\b`)
+	parts := strings.NewReplacer(
+		"YEAR",
+		`((?:1[6-9]|2[01])\d\d)`,
+		"DAY",
+		`(\d\d?)(?:st|nd|rd|th|er)?`,
+		"MONTH",
+		`(`+strings.Join(months[:], "|")+`)\b`,
+	)
 	for _, f := range [][2]string{
 		{`YEAR[-/.年](\d\d?)[-/.月](\d\d?)`, "ymd"},
 		{`\b(\d\d?)[-/.](\d\d?)[-/.]YEAR\b`, "dmy mdy"},
@@ -39,7 +57,9 @@ type dateForm struct {
 }
 
 // mayHaveDate spares most texts the patterns.
-var mayHaveDate = regexp.MustCompile(`\d[-/.年]\d\d?[-/.月]\d|jan|ene|f[eé][bv]|m[aä][riy]|a[pvb]r|ju[nli]|aug|aoû|ago|sep|o[ck]t|nov|d[eéi][cz]`)
+var mayHaveDate = regexp.MustCompile(
+	`\d[-/.年]\d\d?[-/.月]\d|jan|ene|f[eé][bv]|m[aä][riy]|a[pvb]r|ju[nli]|aug|aoû|ago|sep|o[ck]t|nov|d[eéi][cz]`,
+)
 
 // cutDates returns the dates of a text, and the text without them.
 func cutDates(text string) (found []figure, rest string) {
@@ -50,7 +70,11 @@ func cutDates(text string) (found []figure, rest string) {
 		text = form.pattern.ReplaceAllStringFunc(text, func(written string) string {
 			f := figure{text: written}
 			for _, order := range form.orders {
-				if d := readDate(order, form.pattern.FindStringSubmatch(written)[1:]); d.month >= 1 && d.month <= len(months) && d.day <= 31 {
+				if d := readDate(
+					order,
+					form.pattern.FindStringSubmatch(written)[1:],
+				); d.month >= 1 && d.month <= len(months) &&
+					d.day <= 31 {
 					f.dates = append(f.dates, d)
 				}
 			}
@@ -68,7 +92,9 @@ func readDate(order string, groups []string) (d date) {
 	for i, group := range groups {
 		n, err := strconv.Atoi(group)
 		if err != nil {
-			n = 1 + slices.IndexFunc(months[:], func(names string) bool { return slices.Contains(strings.Split(names, "|"), strings.ToLower(group)) })
+			n = 1 + slices.IndexFunc(months[:], func(names string) bool {
+				return slices.Contains(strings.Split(names, "|"), strings.ToLower(group))
+			})
 		}
 		switch order[i] {
 		case 'y':
@@ -86,5 +112,6 @@ func readDate(order string, groups []string) (d date) {
 
 // implies reports whether d has each part that claimed states.
 func (d date) implies(claimed date) bool {
-	return d.month == claimed.month && (claimed.year == 0 || d.year == claimed.year) && (claimed.day == 0 || d.day == claimed.day)
+	return d.month == claimed.month && (claimed.year == 0 || d.year == claimed.year) &&
+		(claimed.day == 0 || d.day == claimed.day)
 }

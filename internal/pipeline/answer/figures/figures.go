@@ -70,7 +70,11 @@ func (s *Source) addRow(text string, firstColumn int) {
 	r := row{text: text}
 	for i, cell := range strings.Split(text, "|") {
 		for _, f := range parse(cell) {
-			if parts := strings.FieldsFunc(f.text, isSeparator); f.dates == nil && len(parts) > 1 && (f.amounts == nil || spacedDigits.MatchString(f.text)) {
+			if parts := strings.FieldsFunc(
+				f.text,
+				isSeparator,
+			); f.dates == nil && len(parts) > 1 &&
+				(f.amounts == nil || spacedDigits.MatchString(f.text)) {
 				for _, part := range parts { // several numbers, as in a table without bars
 					f.amounts = append(f.amounts, readNumber(strings.Trim(part, "$€£%"))...)
 				}
@@ -98,7 +102,9 @@ var (
 	code      = regexp.MustCompile("(?s)```.*?```|`[^`]*`")
 	quotation = regexp.MustCompile(`\B"([^"\n]+)"|„([^“”\n]+)[“”]|“([^”\n]+)”|«([^»\n]+)»|「([^」\n]+)」`)
 	omission  = regexp.MustCompile(`\.\.\.|\[[^\]]*\]`)
-	hedge     = regexp.MustCompile(`(?i)(?:\b(?:about|around|roughly|approx\w*\.?|nearly|almost|some|over|under|than|circa|ca\.|etwa|rund|knapp|environ|unos)|[~≈]) ?$`)
+	hedge     = regexp.MustCompile(
+		`(?i)(?:\b(?:about|around|roughly|approx\w*\.?|nearly|almost|some|over|under|than|circa|ca\.|etwa|rund|knapp|environ|unos)|[~≈]) ?$`,
+	)
 )
 
 // Unsupported returns the first figures of a statement in Markdown that its sources do not support.
@@ -162,7 +168,10 @@ func lettersOf(text string) string {
 // states reports whether the source has a figure.
 func (s *Source) states(claimed figure) bool {
 	return s.has(func(f figure, _ bool) bool { return f.text == claimed.text }) ||
-		slices.ContainsFunc(claimed.dates, s.statesDate) || slices.ContainsFunc(claimed.amounts[:min(len(claimed.amounts), 1)], s.statesAmount) ||
+		slices.ContainsFunc(
+			claimed.dates,
+			s.statesDate,
+		) || slices.ContainsFunc(claimed.amounts[:min(len(claimed.amounts), 1)], s.statesAmount) ||
 		slices.ContainsFunc(claimed.amounts, func(a amount) bool { a.step = 0; return s.statesAmount(a) })
 }
 
@@ -179,7 +188,9 @@ func (s *Source) statesAmount(claimed amount) bool {
 	return s.has(func(f figure, inTable bool) bool {
 		return len(f.amounts) > 0 && f.amounts[0].supports(claimed, s.impliedScales(claimed, inTable)) ||
 			slices.ContainsFunc(f.amounts, func(a amount) bool { return a.supports(exact, s.scales) }) ||
-			claimed.isYear() && slices.ContainsFunc(f.dates, func(d date) bool { return float64(d.year) == claimed.value })
+			claimed.isYear() && slices.ContainsFunc(f.dates, func(d date) bool {
+				return float64(d.year) == claimed.value
+			})
 	})
 }
 

@@ -42,7 +42,10 @@ func TestFiguresAreCheckedAgainstTheirSource_L6(t *testing.T) {
 		{table, "Licences and services together were $58 million.", ""},
 		{table, "The result rose by 450.", ""},
 	} {
-		got := Unsupported(c[1], []*Source{NewSource(c[0])}, Context{Question: "What about 3 nights?", Today: time.Date(2031, 5, 6, 0, 0, 0, 0, time.UTC)})
+		got := Unsupported(c[1], []*Source{NewSource(c[0])}, Context{
+			Question: "What about 3 nights?",
+			Today:    time.Date(2031, 5, 6, 0, 0, 0, 0, time.UTC),
+		})
 		if strings.Join(got, "; ") != c[2] {
 			t.Errorf("%q from %q: marked %q, want %q", c[1], c[0], got, c[2])
 		}
@@ -52,7 +55,13 @@ func TestFiguresAreCheckedAgainstTheirSource_L6(t *testing.T) {
 func FuzzUnsupported(f *testing.F) {
 	f.Add(table, `Up 17.6% on 3 May 2025 at 6 pm, "so" about $0m.`)
 	f.Fuzz(func(t *testing.T, source, statement string) {
-		if got := Unsupported(statement, []*Source{NewSource(source)}, Context{Question: statement}); len(got) > maxReported {
+		if got := Unsupported(
+			statement,
+			[]*Source{NewSource(source)},
+			Context{Question: statement},
+		); len(
+			got,
+		) > maxReported {
 			t.Errorf("%d figures", len(got))
 		}
 	})

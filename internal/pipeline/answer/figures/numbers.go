@@ -32,14 +32,18 @@ type amount struct {
 const digits = "0123456789"
 
 var (
-	token = regexp.MustCompile(`\d\d?:\d\d\b|\d{1,3}(?:[ '’]\d{3}\b)+(?:[.,]\d+)?|(?:\B\.)?\d+(?:[.,]\d+)*|[万亿億%$€£¥]|(?i:[ap]\.m\.|per cent\b)|\p{Latin}+`)
+	token = regexp.MustCompile(
+		`\d\d?:\d\d\b|\d{1,3}(?:[ '’]\d{3}\b)+(?:[.,]\d+)?|(?:\B\.)?\d+(?:[.,]\d+)*|[万亿億%$€£¥]|(?i:[ap]\.m\.|per cent\b)|\p{Latin}+`,
+	)
 	// notations say how numbers are grouped, and what their decimal separator is.
 	notations = []struct {
 		pattern *regexp.Regexp
 		plain   *strings.Replacer
 	}{
-		{regexp.MustCompile(`^(?:\d*|[1-9]\d{0,2}(?:,\d\d)*(?:[, '’]\d{3})+)(?:\.\d+)?$`), strings.NewReplacer(",", "", " ", "", "'", "", "’", "")},
-		{regexp.MustCompile(`^(?:\d+|[1-9]\d{0,2}(?:[. ]\d{3})+)(?:,\d+)?$`), strings.NewReplacer(".", "", " ", "", ",", ".")},
+		{regexp.MustCompile(`^(?:\d*|[1-9]\d{0,2}(?:,\d\d)*(?:[, '’]\d{3})+)(?:\.\d+)?$`), strings.NewReplacer(",", "",
+			" ", "", "'", "", "’", "")},
+		{regexp.MustCompile(`^(?:\d+|[1-9]\d{0,2}(?:[. ]\d{3})+)(?:,\d+)?$`), strings.NewReplacer(".", "", " ",
+			"", ",", ".")},
 	}
 	markup = strings.NewReplacer("*", "", `\`, "", "{,}", ",", "−", "-", "٫", ".", "٬", ",")
 )
@@ -111,7 +115,11 @@ func readNumber(word string) (out []amount) {
 	}
 	for _, n := range notations {
 		plain := n.plain.Replace(word)
-		if value, err := strconv.ParseFloat(plain, 64); err == nil && len(plain) <= maxDigits && (out == nil || out[0].value != value) && n.pattern.MatchString(word) {
+		if value, err := strconv.ParseFloat(
+			plain,
+			64,
+		); err == nil && len(plain) <= maxDigits && (out == nil || out[0].value != value) &&
+			n.pattern.MatchString(word) {
 			_, decimals, _ := strings.Cut(plain, ".")
 			out = append(out, amount{value: value, step: math.Pow10(-len(decimals))})
 		}
@@ -145,7 +153,9 @@ func (t tokens) addUnits(f *figure, first, last int) (from, to int) {
 		scale, last = s, last+1
 	}
 	after, ok := units[t.next(last)]
-	if startsNext := strings.ContainsAny(t.next(last), "$€£¥") && strings.ContainsAny(t.next(last+1), digits); ok && !startsNext && u == (unit{}) {
+	if startsNext := strings.ContainsAny(t.next(last), "$€£¥") &&
+		strings.ContainsAny(t.next(last+1), digits); ok && !startsNext &&
+		u == (unit{}) {
 		u, last = after, last+1
 	}
 	for i, a := range f.amounts {
@@ -183,7 +193,8 @@ func (a amount) supports(claimed amount, implied []float64) bool {
 	}
 	switch {
 	case a.scale != 0: // a range such as "3 to 4 million" states its scale once
-		return claimed.equals(value*a.scale/cmp.Or(claimed.scale, 1)) || claimed.scale == 0 && claimed.dimension != percent && claimed.value == value
+		return claimed.equals(value*a.scale/cmp.Or(claimed.scale, 1)) ||
+			claimed.scale == 0 && claimed.dimension != percent && claimed.value == value
 	case claimed.equals(value / cmp.Or(claimed.scale, 1)):
 		return true
 	case claimed.dimension == percent:

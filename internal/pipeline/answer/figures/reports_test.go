@@ -45,7 +45,8 @@ func (r report) samples(random *rand.Rand) (out []sample) {
 		text += p.Text + "\n"
 		for sentence := range strings.SplitSeq(p.Text, ". ") {
 			if len(sentence) > 40 && anyNumber.MatchString(sentence) {
-				sentence = millions.ReplaceAllString(longDate.ReplaceAllString(sentence, "$2 $1 $3"), "$1,${2}00,000 dollars")
+				sentence = millions.ReplaceAllString(longDate.ReplaceAllString(sentence, "$2 $1 $3"),
+					"$1,${2}00,000 dollars")
 				out = append(out, sample{"sentence", "", strings.ReplaceAll(sentence, "%", " percent"), p.Text})
 			}
 		}
@@ -56,15 +57,28 @@ func (r report) samples(random *rand.Rand) (out []sample) {
 				continue
 			}
 			out = append(out, sample{"cell", cells[0] + " was ", strings.ReplaceAll(cell, ",", ""), table})
-			if n, _ := strconv.ParseFloat(strings.ReplaceAll(anyNumber.FindString(cell), ",", ""), 64); n > 2100 && strings.Contains(table+text, "in thousands") {
-				out = append(out, sample{"rounded cell", cells[0] + " was ", fmt.Sprintf("%.1f million", n/1000), table})
+			if n, _ := strconv.ParseFloat(
+				strings.ReplaceAll(anyNumber.FindString(cell), ",", ""),
+				64,
+			); n > 2100 &&
+				strings.Contains(table+text, "in thousands") {
+				out = append(out, sample{"rounded cell", cells[0] + " was ", fmt.Sprintf("%.1f million",
+					n/1000), table})
 			}
 		}
 	}
 	for _, q := range r.Questions {
 		if n, ok := q.Answer.(float64); ok && q.Type == "arithmetic" {
 			source := map[string]string{"table": table, "text": text, "table-text": table + text}[q.From]
-			out = append(out, sample{"calculation", q.Question + " It is ", strconv.FormatFloat(n, 'f', -1, 64) + " " + q.Scale, source})
+			out = append(
+				out,
+				sample{
+					"calculation",
+					q.Question + " It is ",
+					strconv.FormatFloat(n, 'f', -1, 64) + " " + q.Scale,
+					source,
+				},
+			)
 		}
 	}
 	random.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
@@ -93,12 +107,22 @@ func TestAlteredFiguresOfAnnualReportsAreMarked_L6(t *testing.T) {
 	if data, err := os.ReadFile(file); err != nil || json.Unmarshal(data, &reports) != nil {
 		t.Fatal("cannot read", file, err)
 	}
-	random, total, right, altered := rand.New(rand.NewPCG(1, 1)), map[string]float64{}, map[string]float64{}, map[string]float64{}
+	random, total, right, altered := rand.New(
+		rand.NewPCG(1, 1),
+	), map[string]float64{}, map[string]float64{}, map[string]float64{}
 	for _, r := range reports {
 		for _, s := range r.samples(random) {
 			sources := []*Source{NewSource(s.source)}
 			wrong := s.frame + alter(random, s.claim)
-			onRight, onAltered := Unsupported(s.frame+s.claim, sources, Context{}), Unsupported(wrong, sources, Context{})
+			onRight, onAltered := Unsupported(
+				s.frame+s.claim,
+				sources,
+				Context{},
+			), Unsupported(
+				wrong,
+				sources,
+				Context{},
+			)
 			for _, kind := range []string{s.kind, "all"} {
 				total[kind]++
 				right[kind] += float64(min(len(onRight), 1))
@@ -107,7 +131,8 @@ func TestAlteredFiguresOfAnnualReportsAreMarked_L6(t *testing.T) {
 		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(total)) {
-		t.Logf("%-12s %4.0f pairs: marked %.1f %% of the altered and %.1f %% of the right", kind, total[kind], 100*altered[kind]/total[kind], 100*right[kind]/total[kind])
+		t.Logf("%-12s %4.0f pairs: marked %.1f %% of the altered and %.1f %% of the right",
+			kind, total[kind], 100*altered[kind]/total[kind], 100*right[kind]/total[kind])
 	}
 	if altered["all"] < 0.9*total["all"] || right["all"] > 0.05*total["all"] {
 		t.Error("want at least 90 % of the altered, and at most 5 % of the right")

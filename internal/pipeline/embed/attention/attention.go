@@ -68,7 +68,14 @@ func (s *Space) attendRows(kernel gemm.Kernel, q []float32, first, n int, shape 
 	cols := gemm.RoundUp(to-from, gemm.TileCols)
 	scores, out := s.scores[:rows*cols], s.out[:rows*depth]
 	clear(scores)
-	kernel.MultiplyAdd(rows, q, 3*shape.Width, gemm.Panels{Rows: depth, Cols: cols, Data: s.keys[from*depth:]}, scores, cols)
+	kernel.MultiplyAdd(
+		rows,
+		q,
+		3*shape.Width,
+		gemm.Panels{Rows: depth, Cols: cols, Data: s.keys[from*depth:]},
+		scores,
+		cols,
+	)
 	for r := range n {
 		row := scores[r*cols:][:cols]
 		start, end := max(0, first+r-shape.Window-from), min(to, first+r+shape.Window+1)-from
@@ -82,7 +89,11 @@ func (s *Space) attendRows(kernel gemm.Kernel, q []float32, first, n int, shape 
 	}
 	clear(out)
 	for col := 0; col < depth; col += gemm.TileCols {
-		values := gemm.Panels{Rows: to - from, Cols: gemm.TileCols, Data: s.values[col*shape.Tokens+from*gemm.TileCols:]}
+		values := gemm.Panels{
+			Rows: to - from,
+			Cols: gemm.TileCols,
+			Data: s.values[col*shape.Tokens+from*gemm.TileCols:],
+		}
 		kernel.MultiplyAdd(rows, scores, cols, values, out[col:], depth)
 	}
 }

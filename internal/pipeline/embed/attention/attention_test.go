@@ -39,7 +39,13 @@ func TestAttentionEqualsPlainSums_P12(t *testing.T) {
 		space := attention.NewSpace(100, depth) // shared, so that it holds the remains of other texts
 		for _, tokens := range []int{100, 1, 2, 15, 16, 17, 33, 65} {
 			for _, window := range []int{0, 1, 7, 20} {
-				s := attention.Shape{Tokens: tokens, Queries: []int{1, tokens, tokens}[r.IntN(3)], Width: 2 * depth, Heads: 2, Window: window}
+				s := attention.Shape{
+					Tokens:  tokens,
+					Queries: []int{1, tokens, tokens}[r.IntN(3)],
+					Width:   2 * depth,
+					Heads:   2,
+					Window:  window,
+				}
 				qkv, rows := []float32(nil), gemm.RoundUp(tokens, gemm.TileCols)+gemm.TileRows
 				// Equal numbers give the largest products. The rows after the text must not matter.
 				number := []func() float64{r.NormFloat64, r.NormFloat64, func() float64 { return -1.5 }, func() float64 { return 0 }}[r.IntN(4)]
@@ -54,7 +60,8 @@ func TestAttentionEqualsPlainSums_P12(t *testing.T) {
 					for at := range s.Queries * s.Heads {
 						for i, want := range attendPlainly(qkv, s, at/s.Heads, at%s.Heads) {
 							if v := got[at*depth+i]; !(math.Abs(float64(v)-want) < 0.01) {
-								t.Fatalf("%s, %+v: number %d of query %d, head %d is %v, want %v", name, s, i, at/s.Heads, at%s.Heads, v, want)
+								t.Fatalf("%s, %+v: number %d of query %d, head %d is %v, want %v",
+									name, s, i, at/s.Heads, at%s.Heads, v, want)
 							}
 						}
 					}

@@ -38,11 +38,27 @@ func (s *Space) AttendRounded(kernel gemm.Kernel, qkv, attended []float32, shape
 	padded := gemm.RoundUp(shape.Tokens, lanes)
 	_, _ = qkv[padded*stride-1], attended[padded*shape.Width-1] // the assembly checks nothing
 	if size := (padded + lanes) * depth / 2; len(p.rows) < size || len(p.scores) < 2*padded*lanes {
-		*p = pairSpace{make([]float32, size), make([]float32, size), make([]float32, size), make([]float32, size), make([]float32, 2*padded*lanes)}
+		*p = pairSpace{
+			make([]float32, size),
+			make([]float32, size),
+			make([]float32, size),
+			make([]float32, size),
+			make([]float32, 2*padded*lanes),
+		}
 	}
 	for head := range shape.Heads {
 		q, v := qkv[head*depth:], qkv[2*shape.Width+head*depth:]
-		scoreUnit := p.packPanels(kernel, p.queries, q, shape) * p.packPanels(kernel, p.keys, q[shape.Width:], shape) * math.Log2E
+		scoreUnit := p.packPanels(
+			kernel,
+			p.queries,
+			q,
+			shape,
+		) * p.packPanels(
+			kernel,
+			p.keys,
+			q[shape.Width:],
+			shape,
+		) * math.Log2E
 		valueUnit := largest(&v[0], shape.Tokens, stride, depth) / math.MaxInt16
 		roundPairs(&p.values[0], &v[0], (shape.Tokens+1)/2, 2*stride, depth, stride, 1/valueUnit)
 		for first := 0; first < shape.Queries; first += lanes {

@@ -127,7 +127,14 @@ func (k Kernel) Apply(rows int, a []float32, m *Matrix, c []float32, ldc int, s 
 		maybeYield(rows, 0)
 		k.blocks.roundRows(n, a[first*m.lda:], m, s)
 		for col := 0; col < m.Cols; col += blockCols {
-			k.blocks.column(n, s.blocks, len(m.grains), m.panels[col*m.Rows:][:blockCols*m.Rows], c[first*ldc+col:], ldc)
+			k.blocks.column(
+				n,
+				s.blocks,
+				len(m.grains),
+				m.panels[col*m.Rows:][:blockCols*m.Rows],
+				c[first*ldc+col:],
+				ldc,
+			)
 		}
 		first += n
 	}
@@ -159,7 +166,9 @@ func (k *blockKernel) roundRows(rows int, a []float32, m *Matrix, s *Scratch) {
 
 // column applies a panel to rows.
 func (k *blockKernel) column(rows int, a []block, lda int, panel []byte, c []float32, ldc int) {
-	eachTile(rows, TileRows, len(panel), func(r, n int, next fetch) { k.tile(n, a[r*lda:], lda, panel, c[r*ldc:], ldc, next) })
+	eachTile(rows, TileRows, len(panel), func(r, n int, next fetch) {
+		k.tile(n, a[r*lda:], lda, panel, c[r*ldc:], ldc, next)
+	})
 }
 
 // eachTile divides rows into tiles of about the same size, which share the prefetching of the next panel.

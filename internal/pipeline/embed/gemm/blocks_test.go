@@ -29,7 +29,8 @@ func checkApplied(t *testing.T, k Kernel, rows int, a []float32, lda int, b Byte
 			want, left, right = want+x*w, left+x*x, right+w*w
 		}
 		if !(math.Abs(float64(got-before)-want) <= tolerance*math.Sqrt(left*right)) {
-			t.Fatalf("%s, %d rows of %d every %d: row %d, column %d is %v, want %v", k.Name(), rows, b.Rows, lda, row, col, got, want)
+			t.Fatalf("%s, %d rows of %d every %d: row %d, column %d is %v, want %v",
+				k.Name(), rows, b.Rows, lda, row, col, got, want)
 		}
 	}
 }

@@ -70,7 +70,14 @@ func TestTilesCheckTheirBounds(t *testing.T) {
 					t.Errorf("%s accepted a slice that is too short", name)
 				}
 			}()
-			k.tile(8, make([]float32, (k.rows-1)*8+7), 8, make([]float32, 8*TileCols), make([]float32, k.rows*TileCols), TileCols)
+			k.tile(
+				8,
+				make([]float32, (k.rows-1)*8+7),
+				8,
+				make([]float32, 8*TileCols),
+				make([]float32, k.rows*TileCols),
+				TileCols,
+			)
 		}()
 	}
 }
@@ -137,7 +144,11 @@ func TestProductsOfRoundedRows(t *testing.T) {
 				row, col := i/cols, i%cols
 				want, size := float64(start[i]), 0.0
 				for d := range shape.depth {
-					x := float64(a[row*shape.lda+d]) * scale * float64(int8(b.Data[col/TileCols*TileCols*shape.depth+d*TileCols+col%TileCols]))
+					x := float64(
+						a[row*shape.lda+d],
+					) * scale * float64(
+						int8(b.Data[col/TileCols*TileCols*shape.depth+d*TileCols+col%TileCols]),
+					)
 					want, size = want+x, size+x*x
 				}
 				if math.Abs(float64(got[i])-want) > 3e-4*math.Sqrt(size)+1e-5 {
@@ -154,7 +165,15 @@ func TestLargestSum(t *testing.T) {
 	b := Bytes{Rows: depth, Cols: TileCols, Scale: 1, Data: slices.Repeat([]byte{0x80}, depth*TileCols)}
 	for _, v := range []float32{1, -1} {
 		c := make([]float32, Best().Rows(rows)*TileCols)
-		Best().MultiplyAddRounded(Best().Rows(rows), slices.Repeat([]float32{v}, Best().Rows(rows)*depth), depth, b, c, TileCols, &Scratch{})
+		Best().MultiplyAddRounded(
+			Best().Rows(rows),
+			slices.Repeat([]float32{v}, Best().Rows(rows)*depth),
+			depth,
+			b,
+			c,
+			TileCols,
+			&Scratch{},
+		)
 		if want := -128 * depth * v; math.Abs(float64(c[0]-want)) > 1 {
 			t.Errorf("%v, want %v", c[0], want)
 		}

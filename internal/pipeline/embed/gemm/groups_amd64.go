@@ -25,8 +25,21 @@ func vnniGroups() *groupKernel {
 			_, _ = c[(rows-1)*out.ldc+blockCols-1], addend[(rows-1)*out.ldAddend+blockCols-1]
 			regroupPanel(&scratch[:len(panel)][0], &panel[0], len(panel))
 			eachTile(rows, groupTileRows, len(panel), func(r, size int, next fetch) {
-				groupTileVNNI(size, n, depth, &a[r], rows, &scratch[0], uintptr(unsafe.Pointer(&panel[0]))+uintptr(next.from), next.step,
-					&out.scale[col], &c[r*out.ldc], out.ldc, &addend[r*out.ldAddend], out.ldAddend)
+				groupTileVNNI(
+					size,
+					n,
+					depth,
+					&a[r],
+					rows,
+					&scratch[0],
+					uintptr(unsafe.Pointer(&panel[0]))+uintptr(next.from),
+					next.step,
+					&out.scale[col],
+					&c[r*out.ldc],
+					out.ldc,
+					&addend[r*out.ldAddend],
+					out.ldAddend,
+				)
 			})
 		},
 	}
@@ -41,4 +54,15 @@ func regroupPanel(dst, src *byte, size int)
 // groupTileVNNI takes a regrouped panel. It prefetches from the address next, which need not be valid.
 //
 //go:noescape
-func groupTileVNNI(rows, n, depth int, a *group, stride int, panel *byte, next uintptr, step int, scale, c *float32, ldc int, addend *float32, ldAddend int)
+func groupTileVNNI(
+	rows, n, depth int,
+	a *group,
+	stride int,
+	panel *byte,
+	next uintptr,
+	step int,
+	scale, c *float32,
+	ldc int,
+	addend *float32,
+	ldAddend int,
+)

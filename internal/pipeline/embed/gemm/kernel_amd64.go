@@ -9,12 +9,27 @@ import "golang.org/x/sys/cpu"
 func Best() Kernel {
 	switch {
 	case cpu.X86.HasAVX512F && cpu.X86.HasAVX2 && cpu.X86.HasFMA:
-		return Kernel{name: "avx512", tile: checked(TileRows, narrowAVX512), double: checked(2*TileRows, tileAVX512),
-			unpack: checkedUnpack(unpackAVX512), row: checkedRow(rowAVX512), rows: avx512Rows(), integers: avx2Integers(),
-			blocks: bestBlocks(), groups: vnniGroups()}
+		return Kernel{
+			name:     "avx512",
+			tile:     checked(TileRows, narrowAVX512),
+			double:   checked(2*TileRows, tileAVX512),
+			unpack:   checkedUnpack(unpackAVX512),
+			row:      checkedRow(rowAVX512),
+			rows:     avx512Rows(),
+			integers: avx2Integers(),
+			blocks:   bestBlocks(),
+			groups:   vnniGroups(),
+		}
 	case cpu.X86.HasAVX2 && cpu.X86.HasFMA:
-		return Kernel{name: "avx2", tile: checked(TileRows, tileAVX2), unpack: checkedUnpack(unpackAVX2), row: checkedRow(rowAVX2),
-			rows: avx2Rows(), integers: avx2Integers(), blocks: bestBlocks()}
+		return Kernel{
+			name:     "avx2",
+			tile:     checked(TileRows, tileAVX2),
+			unpack:   checkedUnpack(unpackAVX2),
+			row:      checkedRow(rowAVX2),
+			rows:     avx2Rows(),
+			integers: avx2Integers(),
+			blocks:   bestBlocks(),
+		}
 	}
 	return Generic()
 }

@@ -7,9 +7,16 @@ import "golang.org/x/sys/cpu"
 // Best returns the fastest kernel of this machine. Every arm64 has NEON, and most have its dot
 // products of bytes.
 func Best() Kernel {
-	k := Kernel{name: "neon", tile: checked(TileRows, tileNEON), unpack: checkedUnpack(unpackNEON), row: checkedRow(rowNEON), rows: genericRows()}
+	k := Kernel{
+		name:   "neon",
+		tile:   checked(TileRows, tileNEON),
+		unpack: checkedUnpack(unpackNEON),
+		row:    checkedRow(rowNEON),
+		rows:   genericRows(),
+	}
 	k.rows.gelu = func(values []float32) { geluNEON(&values[0], len(values)/4, &geluNumbers[0]) }
-	if dots := (&blockKernel{round: genericRound, tile: checkedBlocks(blockTileNEON)}); cpu.ARM64.HasASIMDDP && dots.agrees() {
+	if dots := (&blockKernel{round: genericRound, tile: checkedBlocks(blockTileNEON)}); cpu.ARM64.HasASIMDDP &&
+		dots.agrees() {
 		k.blocks = dots
 	}
 	return k

@@ -2,7 +2,14 @@ package gemm
 
 // Generic returns the kernel in plain Go.
 func Generic() Kernel {
-	return Kernel{name: "go", tile: genericTile, unpack: genericUnpack, row: genericRow, rows: genericRows(), blocks: genericBlocks()}
+	return Kernel{
+		name:   "go",
+		tile:   genericTile,
+		unpack: genericUnpack,
+		row:    genericRow,
+		rows:   genericRows(),
+		blocks: genericBlocks(),
+	}
 }
 
 // genericTile walks the tile in blocks of 2×4,

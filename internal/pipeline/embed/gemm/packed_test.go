@@ -47,7 +47,9 @@ func TestTransformerRowOperations_P12(t *testing.T) {
 			}
 		}
 		check("SiLU", k.Silu, func(i int) float64 { return float64(row[i]) / (1 + math.Exp(-float64(row[i]))) })
-		check("multiply", func(got []float32) { k.Multiply(got, other) }, func(i int) float64 { return float64(row[i] * other[i]) })
+		check("multiply", func(got []float32) { k.Multiply(got, other) }, func(i int) float64 {
+			return float64(row[i] * other[i])
+		})
 		check("rotate", func(got []float32) { k.Rotate(got, other[:depth]) }, func(i int) float64 {
 			at := i % depth
 			if at < depth/2 {
@@ -57,7 +59,15 @@ func TestTransformerRowOperations_P12(t *testing.T) {
 		})
 		panels := slices.Repeat([]float32{1}, RoundUp(n, TileCols)*depth)
 		k.PackTransposed(panels, row, n, depth, depth)
-		if want := Pack(transposed(row, n, depth), depth, n, func(int) float32 { return 1 }); !slices.Equal(panels, want.Data) {
+		if want := Pack(
+			transposed(row, n, depth),
+			depth,
+			n,
+			func(int) float32 { return 1 },
+		); !slices.Equal(
+			panels,
+			want.Data,
+		) {
 			t.Errorf("%s: wrong panels", k.Name())
 		}
 	}

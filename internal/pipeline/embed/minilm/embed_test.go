@@ -13,7 +13,8 @@ const unknownToken, beginToken, endToken = 100, 101, 102
 
 func TestLongTextsAreCut(t *testing.T) {
 	m := openTest(t, gemm.Best())
-	for _, text := range []string{strings.Repeat("wheat ", 1000), strings.Repeat("…", 1000), strings.Repeat("日", 1000)} {
+	for _, text := range []string{strings.Repeat("wheat ",
+		1000), strings.Repeat("…", 1000), strings.Repeat("日", 1000)} {
 		got, _ := m.Tokens(text)
 		if len(got) != maxTokens || got[0] != beginToken || got[maxTokens-1] != endToken {
 			t.Errorf("%.10s…: %d tokens from %d to %d", text, len(got), got[0], got[len(got)-1])
@@ -44,8 +45,11 @@ func FuzzEncode(f *testing.F) {
 
 func TestDamagedWeightsAreRefused(t *testing.T) {
 	for name, file := range map[string][]byte{
-		"empty": nil, "another version": []byte("GRMINI99"), "cut": weights[:len(weights)-1], "longer": append(slices.Clip(weights), 0),
-		"header only": weights[:len(magic)],
+		"empty":           nil,
+		"another version": []byte("GRMINI99"),
+		"cut":             weights[:len(weights)-1],
+		"longer":          append(slices.Clip(weights), 0),
+		"header only":     weights[:len(magic)],
 	} {
 		if _, err := open(file, gemm.Best()); !errors.Is(err, ErrWeights) {
 			t.Errorf("%s: %v", name, err)

@@ -44,13 +44,24 @@ func open(file []byte, k gemm.Kernel) (*transformer.Model, error) {
 	}
 	r := &reader{packed.Reader{Rest: rest, Damaged: ErrWeights}, k}
 	pieces := strings.Split(strings.TrimSuffix(string(r.Section(packed.AnySize)), "\n"), "\n")
-	n := &encoder.Network{Kernel: k, Width: width, Heads: heads, Epsilon: 1e-12, Activation: encoder.GELU, MeanPooling: true}
+	n := &encoder.Network{
+		Kernel:      k,
+		Width:       width,
+		Heads:       heads,
+		Epsilon:     1e-12,
+		Activation:  encoder.GELU,
+		MeanPooling: true,
+	}
 	n.WordScales, n.Words = r.Floats(len(pieces)), r.Section(len(pieces)*width)
 	n.Positions, n.EmbeddingNorm = r.Floats(maxTokens*width), r.norm()
 	for range layers {
 		n.Layers = append(n.Layers, encoder.Layer{
-			QKV: r.dense(width, 3*width), Out: r.dense(width, width), AttentionNorm: r.norm(),
-			Expand: r.dense(width, inner), Contract: r.dense(inner, width), FeedNorm: r.norm(),
+			QKV:           r.dense(width, 3*width),
+			Out:           r.dense(width, width),
+			AttentionNorm: r.norm(),
+			Expand:        r.dense(width, inner),
+			Contract:      r.dense(inner, width),
+			FeedNorm:      r.norm(),
 		})
 	}
 	if r.Err == nil && len(r.Rest) > 0 {
@@ -59,7 +70,13 @@ func open(file []byte, k gemm.Kernel) (*transformer.Model, error) {
 	if r.Err != nil {
 		return nil, r.Err
 	}
-	info := transformer.Info{Kind: transformer.Embedder, Architecture: "bert", Dims: width, MaxTokens: maxTokens, QueryTokens: queryTokens}
+	info := transformer.Info{
+		Kind:         transformer.Embedder,
+		Architecture: "bert",
+		Dims:         width,
+		MaxTokens:    maxTokens,
+		QueryTokens:  queryTokens,
+	}
 	return transformer.New(info, tokenizer.NewUncasedWordPiece(pieces), n, 1), nil
 }
 

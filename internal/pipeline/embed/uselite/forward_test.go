@@ -185,7 +185,10 @@ func TestDamagedBlobIsRefused(t *testing.T) {
 	flipped := slices.Clone(builtinBlob)
 	flipped[len(flipped)/2] ^= 1
 	for name, blob := range map[string][]byte{
-		"empty": nil, "magic": []byte("GRUSEL99xxxxxxxx"), "short": builtinBlob[:len(builtinBlob)-1], "flipped": flipped,
+		"empty":   nil,
+		"magic":   []byte("GRUSEL99xxxxxxxx"),
+		"short":   builtinBlob[:len(builtinBlob)-1],
+		"flipped": flipped,
 	} {
 		if _, err := DecodeBlob(blob); !errors.Is(err, ErrBlob) {
 			t.Errorf("%s: %v", name, err)

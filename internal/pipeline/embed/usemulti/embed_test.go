@@ -60,7 +60,8 @@ func FuzzEncode(f *testing.F) {
 // It must be what the pass over the whole text gives.
 func TestWindowsAreSumsOverOnePass(t *testing.T) {
 	tokenizer, m := openTest(t, gemm.Best())
-	tokens := tokenizer.Encode(strings.Repeat("The miller grinds wheat before the river freezes, and rests on Sunday. ", 12))
+	tokens := tokenizer.Encode(strings.Repeat("The miller grinds wheat before the river freezes, and rests on Sunday. ",
+		12))
 	windows := []Window{{0, 64}, {48, 112}, {96, 160}, {130, len(tokens)}}
 	text := Text{Tokens: tokens, Windows: append([]Window{{0, len(tokens)}}, windows...)}
 	ws := NewWorkspace(1000)
@@ -122,8 +123,11 @@ func TestOneModelServesManyGoroutines(t *testing.T) {
 
 func TestDamagedWeightsAreRefused(t *testing.T) {
 	for name, file := range map[string][]byte{
-		"empty": nil, "another version": []byte("GRUSEM99"), "cut": weights[:len(weights)-1], "longer": append(slices.Clip(weights), 0),
-		"header only": weights[:len(magic)],
+		"empty":           nil,
+		"another version": []byte("GRUSEM99"),
+		"cut":             weights[:len(weights)-1],
+		"longer":          append(slices.Clip(weights), 0),
+		"header only":     weights[:len(magic)],
 	} {
 		if _, _, err := open(file, gemm.Best()); !errors.Is(err, ErrWeights) {
 			t.Errorf("%s: %v", name, err)

@@ -20,7 +20,17 @@ func NewLexicon() Lexicon {
 }
 
 // inflections are the regular English endings, each with what it replaces.
-var inflections = [...][2]string{{"s", ""}, {"ies", "y"}, {"ed", ""}, {"ed", "e"}, {"ing", ""}, {"ing", "e"}, {"ly", ""}, {"er", ""}, {"ers", ""}}
+var inflections = [...][2]string{
+	{"s", ""},
+	{"ies", "y"},
+	{"ed", ""},
+	{"ed", "e"},
+	{"ing", ""},
+	{"ing", "e"},
+	{"ly", ""},
+	{"er", ""},
+	{"ers", ""},
+}
 
 // Contains reports whether a lower-case word is common, or a regular inflection of a common word.
 func (l Lexicon) Contains(word string) bool {
@@ -29,7 +39,11 @@ func (l Lexicon) Contains(word string) bool {
 		return true
 	}
 	for _, ending := range inflections {
-		if base, ok := strings.CutSuffix(word, ending[0]); ok && len(base+ending[1]) >= minBase && l.hasWord(base+ending[1]) {
+		if base, ok := strings.CutSuffix(
+			word,
+			ending[0],
+		); ok && len(base+ending[1]) >= minBase &&
+			l.hasWord(base+ending[1]) {
 			return true
 		}
 	}

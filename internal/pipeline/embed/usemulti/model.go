@@ -74,8 +74,12 @@ func open(file []byte, k gemm.Kernel) (*Tokenizer, *Model, error) {
 	m.norm = r.norm(tokenWidth)
 	m.combine = r.dense(tokenWidth, Dims)
 	m.head = head{
-		d0: r.matrix(Dims, hiddenWidth), d1: r.matrix(hiddenWidth, hiddenWidth), p1: r.matrix(Dims, hiddenWidth),
-		d2: r.matrix(hiddenWidth, Dims), d3: r.matrix(Dims, Dims), p3: r.matrix(hiddenWidth, Dims),
+		d0: r.matrix(Dims, hiddenWidth),
+		d1: r.matrix(hiddenWidth, hiddenWidth),
+		p1: r.matrix(Dims, hiddenWidth),
+		d2: r.matrix(hiddenWidth, Dims),
+		d3: r.matrix(Dims, Dims),
+		p3: r.matrix(hiddenWidth, Dims),
 	}
 	switch {
 	case r.Err != nil:

@@ -100,9 +100,19 @@ func (h *Hub) serveTree(w http.ResponseWriter, r *http.Request) {
 	var tree []map[string]any
 	for path, content := range h.commits[r.PathValue("commit")] {
 		blob := fmt.Appendf(nil, "blob %d\x00%s", len(content), content)
-		entry := map[string]any{"type": "file", "path": path, "size": len(content), "oid": fmt.Sprintf("%x", sha1.Sum(blob))}
+		entry := map[string]any{
+			"type": "file",
+			"path": path,
+			"size": len(content),
+			"oid":  fmt.Sprintf("%x", sha1.Sum(blob)),
+		}
 		if isLarge(path) {
-			entry["oid"], entry["lfs"] = strings.Repeat("0", 40), map[string]any{"oid": fmt.Sprintf("%x", sha256.Sum256(content))}
+			entry["oid"], entry["lfs"] = strings.Repeat(
+				"0",
+				40,
+			), map[string]any{
+				"oid": fmt.Sprintf("%x", sha256.Sum256(content)),
+			}
 		}
 		tree = append(tree, entry)
 	}

@@ -101,8 +101,19 @@ func Guess(raw []byte) Result { return guessAmong(raw, candidates()) }
 // GuessCodePage returns the encoding of file names in a ZIP archive. Windows writes them in a code page
 // of DOS, and a few programs in one of Windows.
 func GuessCodePage(names []byte) encoding.Encoding {
-	rarity := map[string]int{"ibm437": 0, "ibm850": 1, "ibm852": 4, "ibm866": 2, "shift_jis": 2, "gb18030": 2, "big5": 4, "euc-kr": 4, "windows-874": 6,
-		"windows-1252": 6, "windows-1251": 8}
+	rarity := map[string]int{
+		"ibm437":       0,
+		"ibm850":       1,
+		"ibm852":       4,
+		"ibm866":       2,
+		"shift_jis":    2,
+		"gb18030":      2,
+		"big5":         4,
+		"euc-kr":       4,
+		"windows-874":  6,
+		"windows-1252": 6,
+		"windows-1251": 8,
+	}
 	var pages []candidate
 	for _, c := range candidates() {
 		if r, ok := rarity[c.name]; ok {

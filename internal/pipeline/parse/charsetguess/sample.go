@@ -64,7 +64,8 @@ func (s *sample) addPlain(around []byte, taken map[string]bool) {
 		return
 	}
 	for word := range bytes.FieldsFuncSeq(around, func(r rune) bool { return r < 'A' }) {
-		if len(word) > 1 && !taken[string(word)] && !bytes.ContainsFunc(word, func(r rune) bool { return !isASCIILetter(r) }) {
+		if len(word) > 1 && !taken[string(word)] &&
+			!bytes.ContainsFunc(word, func(r rune) bool { return !isASCIILetter(r) }) {
 			taken[string(word)] = true
 			s.plain = append(s.plain, bytes.Runes(word))
 		}

@@ -28,12 +28,18 @@ func (j *Job) DetectArchive() (Kind, error) {
 		return KindUnknown, Fail(ReasonMalformed, "the archive is damaged", err)
 	}
 	if len(zr.File) > j.Limits.ArchiveEntries {
-		return KindUnknown, Failf(ReasonArchiveTooLarge, "the archive has %d entries; the limit is %d; split it into smaller archives, or extract it and add the folder", len(zr.File), j.Limits.ArchiveEntries)
+		return KindUnknown, Failf(
+			ReasonArchiveTooLarge,
+			"the archive has %d entries; the limit is %d; split it into smaller archives, or extract it and add the folder",
+			len(zr.File),
+			j.Limits.ArchiveEntries,
+		)
 	}
 	a := &Archive{Job: j, byName: make(map[string]*zip.File, len(zr.File)), folded: map[string]*zip.File{}}
 	for _, f := range zr.File {
 		if f.Flags&1 != 0 {
-			return KindUnknown, Failf(ReasonEncrypted, "the archive is password-protected; extract it and add its files")
+			return KindUnknown, Failf(ReasonEncrypted,
+				"the archive is password-protected; extract it and add its files")
 		}
 		name := strings.TrimPrefix(strings.ReplaceAll(f.Name, `\`, "/"), "/")
 		if a.byName[name] == nil {
@@ -110,7 +116,8 @@ func (r *entryReader) Read(p []byte) (int, error) {
 	lim := r.a.Job.Limits
 	switch {
 	case r.n > lim.ArchiveEntryBytes, r.a.total > lim.ArchiveTotalBytes:
-		return 0, Failf(ReasonArchiveTooLarge, "the archive unpacks to more than %d bytes in one entry or %d in all", lim.ArchiveEntryBytes, lim.ArchiveTotalBytes)
+		return 0, Failf(ReasonArchiveTooLarge, "the archive unpacks to more than %d bytes in one entry or %d in all",
+			lim.ArchiveEntryBytes, lim.ArchiveTotalBytes)
 	case r.n > ratioFrom && r.n > lim.ArchiveRatio*max(r.packed, 1):
 		return 0, Failf(ReasonArchiveTooLarge, "the archive unpacks to more than %d times its size", lim.ArchiveRatio)
 	}

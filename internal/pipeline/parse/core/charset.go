@@ -105,8 +105,15 @@ func charsetOf(raw []byte, declared string) (name string, warnings []string) {
 	}
 	guess := charsetguess.Guess(raw)
 	if !guess.Sure {
-		warnings = append(warnings, fmt.Sprintf("the charset was detected as %s; if characters look wrong, save the file as UTF-8 or set the charset in its "+
-			"media type: --type \"text/plain; charset=%s\"", guess.Charset, guess.Next))
+		warnings = append(
+			warnings,
+			fmt.Sprintf(
+				"the charset was detected as %s; if characters look wrong, save the file as UTF-8 or set the charset in its "+
+					"media type: --type \"text/plain; charset=%s\"",
+				guess.Charset,
+				guess.Next,
+			),
+		)
 	}
 	return guess.Charset, warnings
 }
@@ -169,18 +176,41 @@ func charsetAlias(label string) string {
 		return "ibm" + label
 	}
 	return cmp.Or(map[string]string{
-		"932": "shift_jis", "shiftjis": "shift_jis", "936": "gbk", "euccn": "gbk", "949": "euc-kr", "uhc": "euc-kr", "euckr": "euc-kr",
-		"950": "big5", "eucjp": "euc-jp", "iso2022jp": "iso-2022-jp", "koi8r": "koi8-r", "koi8u": "koi8-u", "tis620": "windows-874",
-		"macroman": "macintosh", "maccyrillic": "x-mac-cyrillic", "latin9": "iso-8859-15", "65001": CharsetUTF8, "utf8sig": CharsetUTF8,
-		"utf16": "utf-16le", "utf16le": "utf-16le", "utf16be": "utf-16be",
+		"932":         "shift_jis",
+		"shiftjis":    "shift_jis",
+		"936":         "gbk",
+		"euccn":       "gbk",
+		"949":         "euc-kr",
+		"uhc":         "euc-kr",
+		"euckr":       "euc-kr",
+		"950":         "big5",
+		"eucjp":       "euc-jp",
+		"iso2022jp":   "iso-2022-jp",
+		"koi8r":       "koi8-r",
+		"koi8u":       "koi8-u",
+		"tis620":      "windows-874",
+		"macroman":    "macintosh",
+		"maccyrillic": "x-mac-cyrillic",
+		"latin9":      "iso-8859-15",
+		"65001":       CharsetUTF8,
+		"utf8sig":     CharsetUTF8,
+		"utf16":       "utf-16le",
+		"utf16le":     "utf-16le",
+		"utf16be":     "utf-16be",
 	}[label], label)
 }
 
 // dosCharset has the code pages that browsers lack.
 func dosCharset(name string) *charmap.Charmap {
 	return map[string]*charmap.Charmap{
-		"ibm437": charmap.CodePage437, "ibm850": charmap.CodePage850, "ibm852": charmap.CodePage852, "ibm855": charmap.CodePage855,
-		"ibm858": charmap.CodePage858, "ibm860": charmap.CodePage860, "ibm862": charmap.CodePage862, "ibm863": charmap.CodePage863,
+		"ibm437": charmap.CodePage437,
+		"ibm850": charmap.CodePage850,
+		"ibm852": charmap.CodePage852,
+		"ibm855": charmap.CodePage855,
+		"ibm858": charmap.CodePage858,
+		"ibm860": charmap.CodePage860,
+		"ibm862": charmap.CodePage862,
+		"ibm863": charmap.CodePage863,
 		"ibm865": charmap.CodePage865,
 	}[name]
 }

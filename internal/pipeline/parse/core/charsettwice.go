@@ -31,13 +31,21 @@ func undoubled(text, declared string) (_, warning string) {
 		return text, ""
 	}
 	if name := CanonicalCharset(declared); name != "" && name != CharsetUTF8 && name != CharsetWindows1252 {
-		if out, err := EncodingOf(name).NewDecoder().Bytes(raw); err == nil && !bytes.ContainsRune(out, utf8.RuneError) && !isLatin(out) {
+		if out, err := EncodingOf(
+			name,
+		).NewDecoder().Bytes(
+			raw,
+		); err == nil && !bytes.ContainsRune(out, utf8.RuneError) &&
+			!isLatin(out) {
 			return string(out), fmt.Sprintf(warnTwice, name)
 		}
 	}
 	if guess := charsetguess.Guess(raw); guess.Sure {
 		if out, err := EncodingOf(guess.Charset).NewDecoder().Bytes(raw); err == nil && !isLatin(out) {
-			return text, fmt.Sprintf("the text looks like %s saved with the wrong encoding (mojibake); if characters look wrong, add the original file", guess.Charset)
+			return text, fmt.Sprintf(
+				"the text looks like %s saved with the wrong encoding (mojibake); if characters look wrong, add the original file",
+				guess.Charset,
+			)
 		}
 	}
 	return text, ""

@@ -4,7 +4,27 @@ package core
 // when it is none.
 func LanguageOfExtension(ext string) string {
 	switch ext {
-	case ".go", ".rs", ".swift", ".dart", ".zig", ".nim", ".lua", ".java", ".scala", ".groovy", ".php", ".sql", ".css", ".scss", ".less", ".vue", ".svelte", ".proto", ".graphql", ".r", ".m":
+	case ".go",
+		".rs",
+		".swift",
+		".dart",
+		".zig",
+		".nim",
+		".lua",
+		".java",
+		".scala",
+		".groovy",
+		".php",
+		".sql",
+		".css",
+		".scss",
+		".less",
+		".vue",
+		".svelte",
+		".proto",
+		".graphql",
+		".r",
+		".m":
 		return ext[1:]
 	case ".c", ".h":
 		return "c"
@@ -44,7 +64,20 @@ func LanguageOfExtension(ext string) string {
 		return "configuration"
 	case ".tf", ".hcl":
 		return "hcl"
-	case ".mk", ".cmake", ".gradle", ".bat", ".cmd", ".asm", ".s", ".vim", ".el", ".lisp", ".scm", ".f90", ".pas", ".vb":
+	case ".mk",
+		".cmake",
+		".gradle",
+		".bat",
+		".cmd",
+		".asm",
+		".s",
+		".vim",
+		".el",
+		".lisp",
+		".scm",
+		".f90",
+		".pas",
+		".vb":
 		return "source"
 	}
 	return ""

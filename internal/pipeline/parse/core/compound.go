@@ -23,7 +23,10 @@ type Compound struct {
 func (j *Job) DetectCompound() (Kind, error) {
 	r, err := mscfb.New(j.In.Data)
 	if err != nil {
-		if bytes.Contains(j.Head, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00a\x00g\x00e\x00")) {
+		if bytes.Contains(
+			j.Head,
+			[]byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00a\x00g\x00e\x00"),
+		) {
 			return KindUnknown, PasswordNeeded()
 		}
 		return KindUnknown, Fail(ReasonMalformed, "the Office file is corrupt", err)
@@ -78,7 +81,8 @@ func (c *Compound) Read(name string) ([]byte, error) {
 	}
 	c.total += f.Size
 	if f.Size > lim.WholeBytes || c.total > lim.ArchiveTotalBytes {
-		return nil, Failf(ReasonTooLarge, "the file has more than %d bytes in one part or %d in all", lim.WholeBytes, lim.ArchiveTotalBytes)
+		return nil, Failf(ReasonTooLarge, "the file has more than %d bytes in one part or %d in all",
+			lim.WholeBytes, lim.ArchiveTotalBytes)
 	}
 	data := make([]byte, f.Size)
 	if _, err := io.ReadFull(f, data); err != nil {

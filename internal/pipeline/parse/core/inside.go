@@ -24,7 +24,11 @@ func (j *Job) ParseInside(name, mediaType string, data []byte) (*pipeline.Parsed
 		return nil, err
 	}
 	inner := *j
-	inner.In.Name, inner.In.MediaType, inner.In.Data, inner.In.Size = name, mediaType, bytes.NewReader(data), int64(len(data))
+	inner.In.Name, inner.In.MediaType, inner.In.Data, inner.In.Size = name, mediaType, bytes.NewReader(
+		data,
+	), int64(
+		len(data),
+	)
 	inner.Zip, inner.OLE, inner.Depth = nil, nil, j.Depth+1
 	k, err := j.Detector(&inner)
 	if err != nil {

@@ -99,7 +99,8 @@ func (j *Job) Alive() error {
 // ReadAll reads the whole source, if it is not too large for that.
 func (j *Job) ReadAll() ([]byte, error) {
 	if j.In.Size > j.Limits.WholeBytes {
-		return nil, Failf(ReasonTooLarge, "the file is %d bytes; the limit for this file type is %d", j.In.Size, j.Limits.WholeBytes)
+		return nil, Failf(ReasonTooLarge, "the file is %d bytes; the limit for this file type is %d",
+			j.In.Size, j.Limits.WholeBytes)
 	}
 	return j.ReadFirst(j.In.Size)
 }

@@ -49,7 +49,11 @@ func ListNumeral(n int, format string) string {
 		return strings.ToLower(RomanNumeral(n))
 	case "ordinal":
 		return EnglishOrdinal(n)
-	case "chineseCounting", "chineseCountingThousand", "japaneseCounting", "taiwaneseCounting", "taiwaneseCountingThousand":
+	case "chineseCounting",
+		"chineseCountingThousand",
+		"japaneseCounting",
+		"taiwaneseCounting",
+		"taiwaneseCountingThousand":
 		return hanNumeral(n)
 	}
 	if letters := []rune(listAlphabet(format)); len(letters) > 0 { // after z come aa, bb
@@ -123,8 +127,18 @@ func ListLevelIndex(value string) int { return min(max(XMLInt(value, 0), 0), Lis
 func ListFormatOf(sample string) string {
 	first, _, _ := strings.Cut(sample, ",")
 	return cmp.Or(map[string]string{
-		"a": "lowerLetter", "A": "upperLetter", "i": "lowerRoman", "I": "upperRoman", "01": "decimalZero", "1st": "ordinal",
-		"а": "russianLower", "А": "russianUpper", "一": "chineseCounting", "甲": "ideographTraditional", "가": "ganada",
-		"α": "lowerGreek", "Α": "upperGreek",
+		"a":   "lowerLetter",
+		"A":   "upperLetter",
+		"i":   "lowerRoman",
+		"I":   "upperRoman",
+		"01":  "decimalZero",
+		"1st": "ordinal",
+		"а":   "russianLower",
+		"А":   "russianUpper",
+		"一":   "chineseCounting",
+		"甲":   "ideographTraditional",
+		"가":   "ganada",
+		"α":   "lowerGreek",
+		"Α":   "upperGreek",
 	}[first], "decimal")
 }

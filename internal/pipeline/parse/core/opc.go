@@ -103,7 +103,9 @@ func (a *Archive) ContentType(part string) (string, error) {
 			return "", err
 		}
 		for _, n := range root.Children() {
-			a.types[strings.ToLower(cmp.Or(n.Attribute("PartName"), "."+n.Attribute("Extension")))] = n.Attribute("ContentType")
+			a.types[strings.ToLower(cmp.Or(n.Attribute("PartName"), "."+n.Attribute("Extension")))] = n.Attribute(
+				"ContentType",
+			)
 		}
 	}
 	part = strings.ToLower(part)

@@ -19,7 +19,9 @@ const (
 
 func shapeOf(cell string) cellShape {
 	switch digits := strings.ContainsFunc(cell, unicode.IsDigit); {
-	case digits && !strings.ContainsFunc(cell, unicode.IsLetter), cell == "#N/A", strings.HasPrefix(cell, "#") && strings.HasSuffix(cell, "!"):
+	case digits && !strings.ContainsFunc(cell, unicode.IsLetter),
+		cell == "#N/A",
+		strings.HasPrefix(cell, "#") && strings.HasSuffix(cell, "!"):
 		return shapeNumber
 	case strings.Count(cell, " ") > 6:
 		return shapeSentence
@@ -118,7 +120,8 @@ func isLabel(cell string) bool {
 		return cell == "#"
 	}
 	last := words[len(words)-1]
-	return strings.Contains(labelWords, " "+last+" ") || len(last) > 3 && strings.Contains(labelWords, " "+strings.TrimSuffix(last, "s")+" ")
+	return strings.Contains(labelWords, " "+last+" ") ||
+		len(last) > 3 && strings.Contains(labelWords, " "+strings.TrimSuffix(last, "s")+" ")
 }
 
 // labelWords lacks words that are as often values, such as "no", "sales" or "open".

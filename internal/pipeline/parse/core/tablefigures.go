@@ -12,9 +12,13 @@ import (
 var (
 	currencyCell = regexp.MustCompile(`^\(?(US|[A-Z])?\p{Sc}\(?$|^\($`)
 	suffixCell   = regexp.MustCompile(`^(\)|%|\) ?%|% ?\))$`)
-	unitCell     = regexp.MustCompile(`^[(\[]?(in )?([TMk]?(EUR|USD|GBP|CHF|JPY|\p{Sc})( ?['’]?000| ?m| ?bn)?|%|[km]?g|t|[kcm]?m[²³23]?|[kM]?Wh?|[hl]|min|°[CF])[)\]]?$`)
-	unitNote     = regexp.MustCompile(`(?i)\bin (\S{1,4} )?(thousands|millions|billions|percent|mio\b|mrd\b|tsd\b|tausend|millionen|[tmk]eur\b|[km]?usd\b|eur\b)|` +
-		`\ben (milliers|millions|miles|millones)|\p{Sc} ?(['’]?000s?\b|m\b|mn\b|bn\b|millions?\)|thousands?\))`)
+	unitCell     = regexp.MustCompile(
+		`^[(\[]?(in )?([TMk]?(EUR|USD|GBP|CHF|JPY|\p{Sc})( ?['’]?000| ?m| ?bn)?|%|[km]?g|t|[kcm]?m[²³23]?|[kM]?Wh?|[hl]|min|°[CF])[)\]]?$`,
+	)
+	unitNote = regexp.MustCompile(
+		`(?i)\bin (\S{1,4} )?(thousands|millions|billions|percent|mio\b|mrd\b|tsd\b|tausend|millionen|[tmk]eur\b|[km]?usd\b|eur\b)|` +
+			`\ben (milliers|millions|miles|millones)|\p{Sc} ?(['’]?000s?\b|m\b|mn\b|bn\b|millions?\)|thousands?\))`,
+	)
 )
 
 // joinSigns moves currency signs, percent signs and parentheses that have a cell of their own into their number.
@@ -69,7 +73,9 @@ func hasSignColumns(rows [][]string) bool {
 	}
 	for _, row := range rows[:min(len(rows), HeadRows)] {
 		for i, cell := range row {
-			named := i < len(rows[0]) && HasText(rows[0][i]) && columnsOfCell(rows[0], i) == 1 && !isPeriod(cellAt(rows[0], i)) && !isSign(rows[0][i])
+			named := i < len(rows[0]) && HasText(rows[0][i]) && columnsOfCell(rows[0], i) == 1 &&
+				!isPeriod(cellAt(rows[0], i)) &&
+				!isSign(rows[0][i])
 			if !named && isSign(cell) {
 				return true
 			}
@@ -101,7 +107,8 @@ func figureHeadRows(rows [][]string) int {
 			return 0 // a row of data without figures
 		}
 	}
-	if !spans || Filled(values(rows[end-1])) == 1 && Filled(values(rows[first])) > 2 { // the names of its columns may be numbers
+	if !spans ||
+		Filled(values(rows[end-1])) == 1 && Filled(values(rows[first])) > 2 { // the names of its columns may be numbers
 		return 0
 	}
 	return end
@@ -148,7 +155,11 @@ func (b *Builder) LaidOutTable(rows [][]string, heads int) error {
 		widenNames(rows[:heads], rows[heads:])
 	}
 	for _, row := range rows[:min(max(heads, 0), len(rows))] {
-		if unit := cellAt(row, 0); strings.HasPrefix(unit, "(") && unitNote.MatchString(unit) { // it does not name the first column
+		if unit := cellAt(
+			row,
+			0,
+		); strings.HasPrefix(unit, "(") &&
+			unitNote.MatchString(unit) { // it does not name the first column
 			row[0] = ""
 			return b.Table(slices.Insert(rows, 0, []string{unit}), heads+1)
 		}

@@ -53,7 +53,11 @@ func FindHeader(all [][]string) tableHead {
 			continue
 		}
 		// Below rows that may be values themselves it takes good reasons.
-		if score, plain := headScore(rows[i], rows[i+1:]); score > best && (score >= sureScore || i == titles && namesAll(rows[i])) {
+		if score, plain := headScore(
+			rows[i],
+			rows[i+1:],
+		); score > best &&
+			(score >= sureScore || i == titles && namesAll(rows[i])) {
 			best = score
 			h.From, h.To, h.Doubtful, h.startsTable = i, i+1, score < sureScore, plain
 		}
@@ -139,7 +143,13 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 		}
 		against = against || s < 0
 	}
-	if named := len(row) - countOf(row, func(s string) bool { return s == "" }); never > 1 || named*2 <= Filled(slices.MaxFunc(below, byFilled)) {
+	if named := len(
+		row,
+	) - countOf(
+		row,
+		func(s string) bool { return s == "" },
+	); never > 1 ||
+		named*2 <= Filled(slices.MaxFunc(below, byFilled)) {
 		return -1, false // values, or a line above a wider table
 	}
 	if !allDifferent(row) && countOf(below[0], isNumeric) == 0 && slices.Contains(row, Spanned) {
@@ -233,7 +243,8 @@ func isKeyed(rows [][]string) bool {
 		return false
 	}
 	keys, values := columnOf(rows, 0), columnOf(rows[1:], 1)
-	if len(keys) < len(rows) || countOf(keys, isNumeric) > 0 || countOf(keys, func(k string) bool { return len(k) > 100 }) > 0 {
+	if len(keys) < len(rows) || countOf(keys, isNumeric) > 0 ||
+		countOf(keys, func(k string) bool { return len(k) > 100 }) > 0 {
 		return false
 	}
 	colon := func(s string) bool { return strings.HasSuffix(s, ":") || strings.HasSuffix(s, "：") }
@@ -243,7 +254,13 @@ func isKeyed(rows [][]string) bool {
 	case len(rows) < 2 || isLabel(first) || len(slices.Compact(slices.Sorted(slices.Values(keys)))) < len(keys):
 		return false
 	}
-	words, numbers := countOf(values, func(v string) bool { return shapeOf(v) == shapeWords }), countOf(values, isNumeric)
+	words, numbers := countOf(
+		values,
+		func(v string) bool { return shapeOf(v) == shapeWords },
+	), countOf(
+		values,
+		isNumeric,
+	)
 	sorts := map[string]bool{}
 	for _, v := range values {
 		sorts[sortOf(v)] = true

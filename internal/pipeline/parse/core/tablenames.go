@@ -70,7 +70,8 @@ func joinHeader(rows [][]string) []string {
 		left, marked := "", slices.Contains(row, Spanned)
 		for i := range header {
 			cell := cellAt(row, i)
-			if i < len(row) && row[i] == Spanned || cell == "" && !marked && r+1 < len(rows) && cellAt(rows[r+1], i) != "" {
+			if i < len(row) && row[i] == Spanned ||
+				cell == "" && !marked && r+1 < len(rows) && cellAt(rows[r+1], i) != "" {
 				cell = left
 			}
 			left = cell

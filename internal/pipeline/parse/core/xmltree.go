@@ -87,7 +87,8 @@ func (w *XMLWalk) Tree(e xml.StartElement) (*XMLNode, error) {
 func (w *XMLWalk) subtree(e xml.StartElement, left *int) (*XMLNode, error) {
 	*left -= 1 + len(e.Attr)
 	if *left < 0 {
-		return nil, Failf(ReasonTooLarge, "a slide, chart or formula has more than %d elements; simplify it", maxXMLNodes)
+		return nil, Failf(ReasonTooLarge, "a slide, chart or formula has more than %d elements; simplify it",
+			maxXMLNodes)
 	}
 	n := &XMLNode{StartElement: e}
 	var text []byte

@@ -54,7 +54,11 @@ func xmlEntityText(value string) string {
 
 // EscapedText writes character data again, for XML or HTML.
 func EscapedText(data xml.CharData) string {
-	return strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(string(data), "&", "&amp;"), "<", "&lt;"), "]]>", "]]&gt;")
+	return strings.ReplaceAll(
+		strings.ReplaceAll(strings.ReplaceAll(string(data), "&", "&amp;"), "<", "&lt;"),
+		"]]>",
+		"]]&gt;",
+	)
 }
 
 // XMLWalk reads XML tokens with a cap on nesting and an eye on the context.

@@ -83,13 +83,24 @@ func TestAUnitCoversTheTablesThatFollowIt_K4(t *testing.T) {
 	table := func(name string) string {
 		return "<table><tr><th>Item<th>2025" + strings.Repeat("<tr><td>"+name+" of the mill<td>1,200", 30) + "</table>"
 	}
-	page := "<p>Sales and costs were as follows (in millions):" + table("sales") + table("costs") + "<p>The staff has grown this year." + table("staff")
-	chunks, err := chunk.Split(parsetest.MustParse(t, "a.html", "", []byte(page)), chunk.Options{TargetWords: 40, MaxWords: 50, MaxBlockWords: 50})
+	page := "<p>Sales and costs were as follows (in millions):" + table(
+		"sales",
+	) + table(
+		"costs",
+	) + "<p>The staff has grown this year." + table(
+		"staff",
+	)
+	chunks, err := chunk.Split(parsetest.MustParse(t, "a.html", "", []byte(page)), chunk.Options{
+		TargetWords:   40,
+		MaxWords:      50,
+		MaxBlockWords: 50,
+	})
 	if err != nil || len(chunks) < 9 {
 		t.Fatal(len(chunks), err)
 	}
 	for _, c := range chunks {
-		if staff := strings.Contains(c.Text, "staff"); staff == strings.Contains(c.Text, "in millions") && (!staff || !strings.Contains(c.Text, "costs of")) {
+		if staff := strings.Contains(c.Text, "staff"); staff == strings.Contains(c.Text,
+			"in millions") && (!staff || !strings.Contains(c.Text, "costs of")) {
 			t.Errorf("chunk %d is %.80q", c.Ordinal, c.Text)
 		}
 	}
@@ -106,16 +117,34 @@ func TestOnlyTheOutermostFileIsAnArchive_K4(t *testing.T) {
 
 func TestTheFilesOfAnAttachedArchiveArePartOfTheEmail_K4(t *testing.T) {
 	inner := parsetest.MakeZip(t, parsetest.Entry{Name: "b.md", Data: "# Oats\n\nTwo sacks."})
-	archive := parsetest.MakeZip(t, parsetest.Entry{Name: "a.txt", Data: "Rye."}, parsetest.Entry{Name: "bad.json", Data: "{"}, parsetest.Entry{Name: "in.zip", Data: string(inner)})
-	mail := []byte("From: a@example.com\nSubject: Flour\nContent-Type: application/zip; name=a.zip\nContent-Transfer-Encoding: base64\n\n" + base64.StdEncoding.EncodeToString(archive))
+	archive := parsetest.MakeZip(
+		t,
+		parsetest.Entry{Name: "a.txt", Data: "Rye."},
+		parsetest.Entry{Name: "bad.json", Data: "{"},
+		parsetest.Entry{Name: "in.zip", Data: string(inner)},
+	)
+	mail := []byte(
+		"From: a@example.com\nSubject: Flour\nContent-Type: application/zip; name=a.zip\nContent-Transfer-Encoding: base64\n\n" + base64.StdEncoding.EncodeToString(
+			archive,
+		),
+	)
 	p := parsetest.MustParse(t, "a.eml", "", mail)
-	if p.IsArchive() || !strings.HasSuffix(strings.TrimSpace(parsetest.Outline(p)), "h2 a.zip\nh3 a.txt\np Rye.\nh3 in.zip/b.md\nh4 # Oats\np Two sacks.") ||
-		len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], `"bad.json" was skipped`) {
+	if p.IsArchive() ||
+		!strings.HasSuffix(
+			strings.TrimSpace(parsetest.Outline(p)),
+			"h2 a.zip\nh3 a.txt\np Rye.\nh3 in.zip/b.md\nh4 # Oats\np Two sacks.",
+		) ||
+		len(p.Warnings) != 1 ||
+		!strings.Contains(p.Warnings[0], `"bad.json" was skipped`) {
 		t.Errorf("%s with warnings %q:\n%s", p.MediaType, p.Warnings, parsetest.Outline(p))
 	}
 	in := core.FromBytes("a.eml", "", mail)
 	in.Limits.ArchiveEntryBytes = 100
-	if p, err := parsetest.Parser.Parse(t.Context(), in); err != nil || strings.Contains(p.Text, "Rye") || len(p.Warnings) != 1 {
+	if p, err := parsetest.Parser.Parse(
+		t.Context(),
+		in,
+	); err != nil || strings.Contains(p.Text, "Rye") ||
+		len(p.Warnings) != 1 {
 		t.Errorf("an archive beyond the limit gives %+v, %v", p, err)
 	}
 }

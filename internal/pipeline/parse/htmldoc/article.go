@@ -36,7 +36,8 @@ func articleEvidenceOf(doc *html.Node) articleEvidence {
 		case n.Type != html.ElementNode:
 		case n.DataAtom == atom.Meta:
 			name, value := attribute(n, "property")+attribute(n, "name"), strings.ToLower(attribute(n, "content"))
-			if name == "generator" && forumEngine.MatchString(value) || name == "og:type" && strings.Contains(value, "product") {
+			if name == "generator" && forumEngine.MatchString(value) ||
+				name == "og:type" && strings.Contains(value, "product") {
 				return noArticle
 			}
 			if strings.HasPrefix(name, "og:type") && value == "article" {
@@ -171,7 +172,8 @@ func (r *region) narrow() *region {
 		if isArticleBody(c.node) {
 			share = 50
 		}
-		if c.isContainer() && 100*c.kept.prose >= share*r.kept.prose && r.kept.text-c.kept.text < maxOutside && c.kept.data == r.kept.data {
+		if c.isContainer() && 100*c.kept.prose >= share*r.kept.prose && r.kept.text-c.kept.text < maxOutside &&
+			c.kept.data == r.kept.data {
 			body = c
 		}
 		return 2*c.kept.prose >= r.kept.prose && !c.isData
@@ -185,8 +187,11 @@ func (r *region) removeBoilerplate() {
 	teasersAreContent := r.proseOf(func(c *region) bool { return c.peripheral }) > r.kept.prose
 	r.walk(func(c *region) bool {
 		kind := c.node.DataAtom
-		links := IsBlockElement(kind) && !isHeading(c.node) && !c.anchor && c.prose == 0 && c.inline.own < minProse && c.total.linked > 2*c.total.own && !linksAreContent
-		promotion := c.peripheral && (kind == atom.Article && !teasersAreContent || c.kind == margin && 3*c.total.linked > c.total.own)
+		links := IsBlockElement(kind) && !isHeading(c.node) && !c.anchor && c.prose == 0 && c.inline.own < minProse &&
+			c.total.linked > 2*c.total.own &&
+			!linksAreContent
+		promotion := c.peripheral &&
+			(kind == atom.Article && !teasersAreContent || c.kind == margin && 3*c.total.linked > c.total.own)
 		if c != r && (c.data == 0 || c.kind == readerComments) && (c.boilerplate || links || promotion) {
 			blank(c.node)
 			return false

@@ -39,9 +39,21 @@ func TestAnArticleLosesItsBoilerplate_K4(t *testing.T) {
 <div class=promo><table><tr><th>Part<th>Wood<tr><td>Axle<td>Oak</table></div><h2>Read on</h2><div><h3><a href=/c>Rye</a></h3>A dark loaf</div></div>
 <div><h3><a href=/b>The weir is cleaned</a></h3><p>Volunteers pulled two bicycles and a stove from the water on Saturday.</p></div>` +
 		sideColumn + `<div id=comments><p>What a fine wheel that is, we will come and see it on Sunday afternoon.</p></div></div>`
-	wantText(t, page,
-		[]string{"A new wheel", "After a summer", "by the wheelwright from", "Figure 2", "Never reach", "Related work", "# oil weekly", "Part: Axle; Wood: Oak"},
-		[]string{"Tell your friends", "Photo by", "Read on", "dark loaf", "Volunteers", "every Friday", "fine wheel"})
+	wantText(
+		t,
+		page,
+		[]string{
+			"A new wheel",
+			"After a summer",
+			"by the wheelwright from",
+			"Figure 2",
+			"Never reach",
+			"Related work",
+			"# oil weekly",
+			"Part: Axle; Wood: Oak",
+		},
+		[]string{"Tell your friends", "Photo by", "Read on", "dark loaf", "Volunteers", "every Friday", "fine wheel"},
+	)
 }
 
 func TestPagesThatAreNoArticleKeepTheirText_K4(t *testing.T) {
@@ -59,7 +71,9 @@ func TestPagesThatAreNoArticleKeepTheirText_K4(t *testing.T) {
 }
 
 func TestTheMediaTypeSelectsThePartsOfAPage_K4(t *testing.T) {
-	page := []byte(`<nav><a href=/>Home</a></nav><div id=doc><p>Rye<p class=ad>Buy</div><aside><b class=x>Oats</b><b class=x>Spelt</b></aside>`)
+	page := []byte(
+		`<nav><a href=/>Home</a></nav><div id=doc><p>Rye<p class=ad>Buy</div><aside><b class=x>Oats</b><b class=x>Spelt</b></aside>`,
+	)
 	for params, want := range map[string]string{
 		`extract=all; exclude=aside`:           "p Home\np Rye\np Buy",
 		`include="#doc, .x"; exclude=".ad"`:    "p Rye\np Oats\np Spelt",
@@ -92,7 +106,11 @@ func TestCellsWithOnlyAnIconKeepItsMeaning_K4(t *testing.T) {
 		`<button aria-label="Delete"></button>`:       "",
 	} {
 		page := `<table><tr><th>Grain<th>Sifted<tr><td>Rye<td>` + cell + `<tr><td>Oats<td>once</table>`
-		parsetest.WantOutline(t, parsetest.MustParse(t, "a.html", "", []byte(page)), "table Grain: Rye"+want+"⏎Grain: Oats; Sifted: once")
+		parsetest.WantOutline(
+			t,
+			parsetest.MustParse(t, "a.html", "", []byte(page)),
+			"table Grain: Rye"+want+"⏎Grain: Oats; Sifted: once",
+		)
 	}
 	letter := `<table><tr><td><img src=a.png alt=Logo><td>Dear miller</table>`
 	parsetest.WantOutline(t, parsetest.MustParse(t, "a.html", "", []byte(letter)), "p Dear miller")

@@ -23,7 +23,18 @@ const (
 func boilerplateKindOf(n *html.Node) boilerplateKind {
 	kind, names := content, attribute(n, "class")
 	switch n.DataAtom {
-	case atom.Html, atom.Body, atom.Main, atom.Tr, atom.Td, atom.Th, atom.H1, atom.H2, atom.H3, atom.H4, atom.H5, atom.H6:
+	case atom.Html,
+		atom.Body,
+		atom.Main,
+		atom.Tr,
+		atom.Td,
+		atom.Th,
+		atom.H1,
+		atom.H2,
+		atom.H3,
+		atom.H4,
+		atom.H5,
+		atom.H6:
 		return content
 	case atom.Nav, atom.Dialog:
 		return furniture
@@ -41,7 +52,9 @@ func boilerplateKindOf(n *html.Node) boilerplateKind {
 		names += " " + attribute(n, "id")
 	}
 	for name := range strings.FieldsSeq(names) {
-		if !strings.HasPrefix(name, "tag-") && !strings.HasPrefix(name, "category-") && !strings.HasPrefix(name, "has-") && !strings.Contains(name, "embed") {
+		if !strings.HasPrefix(name, "tag-") && !strings.HasPrefix(name, "category-") &&
+			!strings.HasPrefix(name, "has-") &&
+			!strings.Contains(name, "embed") {
 			kind = max(kind, kindOfName(name))
 		}
 	}
@@ -51,7 +64,8 @@ func boilerplateKindOf(n *html.Node) boilerplateKind {
 // isSection reports whether n is a section of a generated manual, whose id repeats its heading.
 func isSection(n *html.Node) bool {
 	class := attribute(n, "class")
-	return strings.HasPrefix(class, "sect") || n.DataAtom == atom.Section && (class == "" || strings.HasPrefix(class, "level"))
+	return strings.HasPrefix(class, "sect") ||
+		n.DataAtom == atom.Section && (class == "" || strings.HasPrefix(class, "level"))
 }
 
 // numberedCaption matches captions that the text can refer to, such as "Figure 3".
@@ -97,11 +111,57 @@ func kindOfWord(word string) boilerplateKind {
 	switch strings.ToLower(word) {
 	case "comments", "comment", "commentlist", "disqus", "respond":
 		return readerComments
-	case "nav", "navbar", "navigation", "menu", "breadcrumb", "breadcrumbs", "pagination", "pager", "sidebar", "footer", "masthead",
-		"share", "sharing", "sharedaddy", "social", "follow", "related", "relatedposts", "recommended", "trending", "popular", "teaser",
-		"promo", "newsletter", "subscribe", "subscription", "signup", "login", "cta", "popup", "rollover", "modal", "cookie", "consent",
-		"ad", "ads", "advert", "advertisement", "sponsored", "outbrain", "taboola",
-		"byline", "author", "bio", "meta", "tags", "timestamp", "credit", "copyright", "gallery", "slideshow":
+	case "nav",
+		"navbar",
+		"navigation",
+		"menu",
+		"breadcrumb",
+		"breadcrumbs",
+		"pagination",
+		"pager",
+		"sidebar",
+		"footer",
+		"masthead",
+		"share",
+		"sharing",
+		"sharedaddy",
+		"social",
+		"follow",
+		"related",
+		"relatedposts",
+		"recommended",
+		"trending",
+		"popular",
+		"teaser",
+		"promo",
+		"newsletter",
+		"subscribe",
+		"subscription",
+		"signup",
+		"login",
+		"cta",
+		"popup",
+		"rollover",
+		"modal",
+		"cookie",
+		"consent",
+		"ad",
+		"ads",
+		"advert",
+		"advertisement",
+		"sponsored",
+		"outbrain",
+		"taboola",
+		"byline",
+		"author",
+		"bio",
+		"meta",
+		"tags",
+		"timestamp",
+		"credit",
+		"copyright",
+		"gallery",
+		"slideshow":
 		return furniture
 	}
 	return content

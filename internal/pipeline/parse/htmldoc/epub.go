@@ -82,7 +82,11 @@ func epubPackage(a *core.Archive) (epubBook, error) {
 	if err != nil {
 		return epubBook{}, err
 	}
-	p := opfWalk{base: opf, items: map[string]string{}, book: epubBook{meta: map[string]string{}, sheets: map[string]bool{}}}
+	p := opfWalk{
+		base:  opf,
+		items: map[string]string{},
+		book:  epubBook{meta: map[string]string{}, sheets: map[string]bool{}},
+	}
 	if err := a.EachToken(opf, p.token); err != nil {
 		return epubBook{}, err
 	}

@@ -51,7 +51,11 @@ func ParseEvernote(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 			err = dec.DecodeElement(&note, &start)
 		}
 		if err != nil {
-			return nil, core.Fail(core.ReasonMalformed, fmt.Sprintf("the Evernote export is damaged after %d notes; export it again", notes), err)
+			return nil, core.Fail(
+				core.ReasonMalformed,
+				fmt.Sprintf("the Evernote export is damaged after %d notes; export it again", notes),
+				err,
+			)
 		}
 		if err := note.addTo(b); err != nil {
 			return nil, err
@@ -63,7 +67,13 @@ func ParseEvernote(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		note.describe(out)
 	}
 	if skipped > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("%d attachments or encrypted passages were skipped; export the notes as HTML to add attachments", skipped))
+		out.Warnings = append(
+			out.Warnings,
+			fmt.Sprintf(
+				"%d attachments or encrypted passages were skipped; export the notes as HTML to add attachments",
+				skipped,
+			),
+		)
 	}
 	return out, nil
 }
@@ -90,7 +100,8 @@ func (n evernoteNote) addTo(b *core.Builder) error {
 			files = append(files, r.Name)
 		}
 	}
-	for _, fact := range [][2]string{{"Created", n.day()}, {"Author", n.Author}, {"Tags", strings.Join(n.Tags, ", ")}, {"Source", n.Source},
+	for _, fact := range [][2]string{{"Created", n.day()}, {"Author", n.Author}, {"Tags", strings.Join(n.Tags,
+		", ")}, {"Source", n.Source},
 		{"Tasks", strings.Join(n.Tasks, "; ")}, {"Attachments", strings.Join(files, ", ")}} {
 		if core.HasText(fact[1]) {
 			facts = append(facts, fact[0]+": "+core.Collapse(fact[1]))

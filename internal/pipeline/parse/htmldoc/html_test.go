@@ -13,12 +13,27 @@ func TestSelfClosedElementsTakeNothingWithThem_K4(t *testing.T) {
 	for _, tag := range []string{`<title/>`, `<script src="x.js"/>`, `<style />`, `<div hidden=""/>`, `<textarea/>`, `<iframe src="x"/>`, `<h2/>`, `<pre/>`, `<button/>`, `<svg/>`, `<select/>`, `<template/>`} {
 		page := `<?xml version="1.0"?><html xmlns="http://www.w3.org/1999/xhtml"><head>` + tag + `</head><body>` + tag + `<p>One<br/>two <![CDATA[a < b]]></p></body></html>`
 		parsetest.WantOutline(t, parsetest.MustParse(t, "a.xhtml", "", []byte(page)), "p One⏎two a < b")
-		parsetest.WantOutline(t, parsetest.MustParse(t, "a.epub", "", parsetest.MakeEPUB(t, parsetest.Entry{"OEBPS/gone.xhtml", page})), "h1 One\np The wheel turns.\nh1 Two\np The stone grinds.\np One⏎two a < b")
+		parsetest.WantOutline(
+			t,
+			parsetest.MustParse(t, "a.epub", "", parsetest.MakeEPUB(t, parsetest.Entry{"OEBPS/gone.xhtml", page})),
+			"h1 One\np The wheel turns.\nh1 Two\np The stone grinds.\np One⏎two a < b",
+		)
 	}
 }
 
 func TestChaptersAreReadInTheirOwnCharset_K4(t *testing.T) {
-	p := parsetest.MustParse(t, "a.epub", "", parsetest.MakeEPUB(t, parsetest.Entry{"OEBPS/gone.xhtml", "<?xml version='1.0' encoding='iso-8859-2'?><html><body><p>M\xB3yn</p></body></html>"}))
+	p := parsetest.MustParse(
+		t,
+		"a.epub",
+		"",
+		parsetest.MakeEPUB(
+			t,
+			parsetest.Entry{
+				"OEBPS/gone.xhtml",
+				"<?xml version='1.0' encoding='iso-8859-2'?><html><body><p>M\xB3yn</p></body></html>",
+			},
+		),
+	)
 	if !strings.Contains(p.Text, "Młyn") {
 		t.Errorf("text %q", p.Text)
 	}
@@ -42,8 +57,18 @@ func TestHTMLTablesAreReadAsTheyAreMarked_K4(t *testing.T) {
 }
 
 func TestOrderedListsOfHTMLKeepTheirNumbers_K4(t *testing.T) {
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.html", "", []byte(`<ol start=3><li><p>Dry<p>well<ol type=a><li>turn<li>wait</ol><li value=9><h2>Grind</h2><li><pre>run</pre></ol>
-<ol reversed style="list-style-type: upper-roman"><li>b<li>a<ul><li>c</ul></ol><ol style="list-style: none"><li>plain</ol>`)), `
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(
+			t,
+			"a.html",
+			"",
+			[]byte(
+				`<ol start=3><li><p>Dry<p>well<ol type=a><li>turn<li>wait</ol><li value=9><h2>Grind</h2><li><pre>run</pre></ol>
+<ol reversed style="list-style-type: upper-roman"><li>b<li>a<ul><li>c</ul></ol><ol style="list-style: none"><li>plain</ol>`,
+			),
+		),
+		`
 li 3. Dry
 p well
 li a. turn
@@ -54,7 +79,8 @@ code run
 li II. b
 li I. a
 li c
-li plain`)
+li plain`,
+	)
 }
 
 func TestAPageLosesItsNavigationAndNothingElse_K4(t *testing.T) {
@@ -75,8 +101,17 @@ p Footnote one.
 p It worked for spelt.
 h3 Hours
 p Open from 8:00 to 18:00 on weekdays`)
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.html", "", []byte(`<nav><a href=a>Only links</a></nav>`)), "p Only links")
-	if p := parsetest.MustParse(t, "a.html", "", []byte(`<nav><a href=a>Home</a><p>`+long)); !strings.Contains(p.Text, "sifted") {
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.html", "", []byte(`<nav><a href=a>Only links</a></nav>`)),
+		"p Only links")
+	if p := parsetest.MustParse(
+		t,
+		"a.html",
+		"",
+		[]byte(`<nav><a href=a>Home</a><p>`+long),
+	); !strings.Contains(
+		p.Text,
+		"sifted",
+	) {
 		t.Errorf("a menu without its end tag took the page: %q", p.Text)
 	}
 }
@@ -104,7 +139,8 @@ func TestAPageThatNeedsJavaScriptGetsAWarning_K4(t *testing.T) {
 
 // A few bytes of a page must not ask for gigabytes of cells.
 func TestC4_HostileSpansMakeFewCells(t *testing.T) {
-	table := `<table><tr>` + strings.Repeat(`<td colspan=1000 rowspan=60000>a</td>`, 50) + `</tr>` + strings.Repeat(`<tr><td colspan=200>b</td></tr>`, 50_000) + `</table>`
+	table := `<table><tr>` + strings.Repeat(`<td colspan=1000 rowspan=60000>a</td>`,
+		50) + `</tr>` + strings.Repeat(`<tr><td colspan=200>b</td></tr>`, 50_000) + `</table>`
 	var g core.Grid
 	doc, err := parseDOM((&core.Job{Ctx: t.Context(), Limits: core.DefaultLimits(), Uneven: new(bool)}), table)
 	if err != nil {

@@ -65,7 +65,12 @@ func (p *htmlPruner) find(n *html.Node, inContent bool) {
 		case isAdvertisement(c) && p.isMinor(c):
 			p.drop(c)
 		case isNavigation(c, inContent) && p.isMinor(c):
-			if w := p.weigh(c, false, true); w.own <= htmlLabelBytes && !inContent && c.Parent != nil && (w.linked > 0 || isSiteMargin(c)) {
+			if w := p.weigh(
+				c,
+				false,
+				true,
+			); w.own <= htmlLabelBytes && !inContent && c.Parent != nil &&
+				(w.linked > 0 || isSiteMargin(c)) {
 				p.drop(c)
 			}
 		case !inContent && len(p.main) > 0 && c.DataAtom != atom.Article && p.isMinor(c):
@@ -113,7 +118,8 @@ func (p *htmlPruner) weigh(n *html.Node, linked, thin bool) (w htmlWeight) {
 	case atom.Td, atom.Th:
 		return w // the cells after it would shift
 	}
-	if thin && (IsBlockElement(n.DataAtom) || isLoneLink(n)) && w.own <= htmlLabelBytes && w.linked > w.own && n.DataAtom != atom.Tr {
+	if thin && (IsBlockElement(n.DataAtom) || isLoneLink(n)) && w.own <= htmlLabelBytes && w.linked > w.own &&
+		n.DataAtom != atom.Tr {
 		p.drop(n)
 		w.own = 0
 	}
@@ -154,7 +160,8 @@ func weighText(text string, linked bool) htmlWeight {
 
 func isCopyrightLine(text string) bool {
 	text = strings.ToLower(strings.TrimSpace(text))
-	return strings.HasPrefix(text, "©") || strings.HasPrefix(text, "copyright ©") || strings.HasPrefix(text, "copyright 20") ||
+	return strings.HasPrefix(text, "©") || strings.HasPrefix(text,
+		"copyright ©") || strings.HasPrefix(text, "copyright 20") ||
 		strings.Contains(text, "all rights reserved")
 }
 
@@ -178,21 +185,67 @@ func isNavigation(n *html.Node, inContent bool) bool {
 	case !IsBlockElement(n.DataAtom) || n.DataAtom == atom.Section || n.DataAtom == atom.Article:
 		return false
 	case inContent:
-		return isCalled(n, "breadcrumb", "breadcrumbs", "pagination", "share", "sharing", "navbox", "related", "recommended", "trending", "promo")
+		return isCalled(
+			n,
+			"breadcrumb",
+			"breadcrumbs",
+			"pagination",
+			"share",
+			"sharing",
+			"navbox",
+			"related",
+			"recommended",
+			"trending",
+			"promo",
+		)
 	}
-	return isSiteMargin(n) || n.DataAtom == atom.Aside || n.DataAtom == atom.Header || role == "banner" || role == "complementary" ||
-		isCalled(n, "nav", "navbar", "navigation", "menu", "sidebar", "footer", "header", "masthead", "breadcrumb", "breadcrumbs",
-			"pagination", "share", "sharing", "social", "related", "recommended", "trending", "popular", "promo", "skip")
+	return isSiteMargin(n) || n.DataAtom == atom.Aside || n.DataAtom == atom.Header || role == "banner" ||
+		role == "complementary" ||
+		isCalled(
+			n,
+			"nav",
+			"navbar",
+			"navigation",
+			"menu",
+			"sidebar",
+			"footer",
+			"header",
+			"masthead",
+			"breadcrumb",
+			"breadcrumbs",
+			"pagination",
+			"share",
+			"sharing",
+			"social",
+			"related",
+			"recommended",
+			"trending",
+			"popular",
+			"promo",
+			"skip",
+		)
 }
 
 // isSiteMargin tells parts in which a label is no content even without a link beside it.
 func isSiteMargin(n *html.Node) bool {
-	return n.DataAtom == atom.Nav || attribute(n, "role") == "contentinfo" || n.DataAtom == atom.Footer && n.Parent.DataAtom == atom.Body
+	return n.DataAtom == atom.Nav || attribute(n, "role") == "contentinfo" ||
+		n.DataAtom == atom.Footer && n.Parent.DataAtom == atom.Body
 }
 
 // isAdvertisement tells the widgets of other companies, and notices about cookies.
 func isAdvertisement(n *html.Node) bool {
-	return n.DataAtom != atom.Section && isCalled(n, "taboola", "outbrain", "adsbygoogle", "vjs", "onetrust", "cybotcookiebotdialog", "cookiebanner", "cookieconsent") ||
+	return n.DataAtom != atom.Section &&
+		isCalled(
+			n,
+			"taboola",
+			"outbrain",
+			"adsbygoogle",
+			"vjs",
+			"onetrust",
+			"cybotcookiebotdialog",
+			"cookiebanner",
+			"cookieconsent",
+		) ||
 		isCalled(n, "cookie", "cookies") && isCalled(n, "banner", "consent", "bar", "popup") && n.DataAtom == atom.Div
 }
 

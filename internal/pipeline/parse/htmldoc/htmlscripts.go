@@ -19,8 +19,10 @@ const maxShellText = 400
 const maxPlaceholder = 120
 
 // placeholder matches what a page shows until its scripts have run.
-var placeholder = regexp.MustCompile(`(?im)^(loading|please wait|wird geladen|chargement|cargando)(\.?$|\b[^.!]{0,30}(\.\.\.|…))|` +
-	`\b(enable|requires?|needs?|without|turn on|activ\w+) javascript|javascript (is |must be |to be )?(required|disabled|enabled|aktiv)`)
+var placeholder = regexp.MustCompile(
+	`(?im)^(loading|please wait|wird geladen|chargement|cargando)(\.?$|\b[^.!]{0,30}(\.\.\.|…))|` +
+		`\b(enable|requires?|needs?|without|turn on|activ\w+) javascript|javascript (is |must be |to be )?(required|disabled|enabled|aktiv)`,
+)
 
 // needsScripts reports whether a page is the shell of a single-page application: it has scripts, and
 // its text is missing, or short and accompanied by a placeholder or an empty mount point.
@@ -40,7 +42,8 @@ func needsScripts(doc *html.Node, text string) bool {
 }
 
 func isEmptyMountPoint(n *html.Node) bool {
-	if n.Data != "app-root" && !slices.Contains([]string{"app", "root", "__next", "__nuxt", "swagger-ui"}, attribute(n, "id")) {
+	if n.Data != "app-root" &&
+		!slices.Contains([]string{"app", "root", "__next", "__nuxt", "swagger-ui"}, attribute(n, "id")) {
 		return false
 	}
 	for child := range n.Descendants() {

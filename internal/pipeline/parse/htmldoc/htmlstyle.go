@@ -70,7 +70,10 @@ func declaredStyle(css string) core.RunStyle {
 	return core.RunStyle{
 		Raised:  shift == "super" || shifted && strings.HasPrefix(declared(css, "top"), "-"),
 		Lowered: shift == "sub",
-		Struck:  strings.Contains(cmp.Or(declared(css, "text-decoration"), declared(css, "text-decoration-line")), "line-through"),
+		Struck: strings.Contains(
+			cmp.Or(declared(css, "text-decoration"), declared(css, "text-decoration-line")),
+			"line-through",
+		),
 	}
 }
 
@@ -82,7 +85,8 @@ func runStyle(n *html.Node, outer core.RunStyle) core.RunStyle {
 	return either(outer, core.RunStyle{
 		Raised:  n.DataAtom == atom.Sup || hasAttribute(n, markRaised),
 		Lowered: n.DataAtom == atom.Sub || hasAttribute(n, markLowered),
-		Struck:  n.DataAtom == atom.Del || n.DataAtom == atom.S || n.DataAtom == atom.Strike || hasAttribute(n, markStruck),
+		Struck: n.DataAtom == atom.Del || n.DataAtom == atom.S || n.DataAtom == atom.Strike ||
+			hasAttribute(n, markStruck),
 	})
 }
 

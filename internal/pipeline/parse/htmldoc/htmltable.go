@@ -136,7 +136,8 @@ func holdsPages(table *html.Node, marked bool) bool {
 				return true
 			}
 		case atom.Table:
-			if hasElements(n, 1, atom.Table) || !marked && hasElements(n, 2, atom.Td, atom.Th) || hasMoreText(n, htmlLayoutBytes) {
+			if hasElements(n, 1, atom.Table) || !marked && hasElements(n, 2, atom.Td, atom.Th) ||
+				hasMoreText(n, htmlLayoutBytes) {
 				return true
 			}
 		}
@@ -229,7 +230,8 @@ func isAllBold(n *html.Node, inherited bool) bool {
 
 func isBoldElement(n *html.Node) bool {
 	weight := styleOf(n, "font-weight")
-	return weight == "bold" || weight == "600" || weight == "700" || weight == "" && (n.DataAtom == atom.B || n.DataAtom == atom.Strong)
+	return weight == "bold" || weight == "600" || weight == "700" ||
+		weight == "" && (n.DataAtom == atom.B || n.DataAtom == atom.Strong)
 }
 
 // spanOf reads how many columns or rows a cell goes over.

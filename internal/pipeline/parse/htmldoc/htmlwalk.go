@@ -260,8 +260,21 @@ func isDropped(n *html.Node) bool {
 		return false
 	}
 	switch n.DataAtom {
-	case atom.Head, atom.Title, atom.Desc, atom.Script, atom.Style, atom.Iframe, atom.Embed, atom.Canvas, atom.Audio, atom.Video,
-		atom.Noframes, atom.Noembed, atom.Datalist, atom.Annotation, atom.AnnotationXml:
+	case atom.Head,
+		atom.Title,
+		atom.Desc,
+		atom.Script,
+		atom.Style,
+		atom.Iframe,
+		atom.Embed,
+		atom.Canvas,
+		atom.Audio,
+		atom.Video,
+		atom.Noframes,
+		atom.Noembed,
+		atom.Datalist,
+		atom.Annotation,
+		atom.AnnotationXml:
 		return true
 	case atom.Template:
 		return !hasAttribute(n, "shadowrootmode") && !hasAttribute(n, "shadowmode")
@@ -301,7 +314,8 @@ func isFoldingTitle(n *html.Node) bool {
 		return !hasAttribute(n, "aria-label")
 	}
 	class := attribute(n, "class")
-	return attribute(n, "role") == "tab" || strings.Contains(class, "accordion") || strings.Contains(class, "collapsible") ||
+	return attribute(n, "role") == "tab" || strings.Contains(class, "accordion") ||
+		strings.Contains(class, "collapsible") ||
 		hasAttribute(n, "aria-expanded") && strings.HasSuffix(strings.TrimSpace(firstText(n)), "?")
 }
 
@@ -318,12 +332,58 @@ func isFoldedAway(n *html.Node) bool {
 // IsBlockElement reports whether an element begins a new line.
 func IsBlockElement(a atom.Atom) bool {
 	switch a {
-	case atom.Address, atom.Article, atom.Aside, atom.Blockquote, atom.Body, atom.Caption, atom.Center, atom.Dd, atom.Details,
-		atom.Dialog, atom.Dir, atom.Div, atom.Dl, atom.Dt, atom.Fieldset, atom.Figcaption, atom.Figure, atom.Footer,
-		atom.Form, atom.H1, atom.H2, atom.H3, atom.H4, atom.H5, atom.H6, atom.Header, atom.Hgroup, atom.Hr, atom.Html,
-		atom.Legend, atom.Li, atom.Listing, atom.Main, atom.Menu, atom.Nav, atom.Ol, atom.Option, atom.P, atom.Pre,
-		atom.Search, atom.Section, atom.Summary, atom.Table, atom.Tbody, atom.Td, atom.Textarea, atom.Tfoot, atom.Th,
-		atom.Thead, atom.Tr, atom.Ul, atom.Xmp:
+	case atom.Address,
+		atom.Article,
+		atom.Aside,
+		atom.Blockquote,
+		atom.Body,
+		atom.Caption,
+		atom.Center,
+		atom.Dd,
+		atom.Details,
+		atom.Dialog,
+		atom.Dir,
+		atom.Div,
+		atom.Dl,
+		atom.Dt,
+		atom.Fieldset,
+		atom.Figcaption,
+		atom.Figure,
+		atom.Footer,
+		atom.Form,
+		atom.H1,
+		atom.H2,
+		atom.H3,
+		atom.H4,
+		atom.H5,
+		atom.H6,
+		atom.Header,
+		atom.Hgroup,
+		atom.Hr,
+		atom.Html,
+		atom.Legend,
+		atom.Li,
+		atom.Listing,
+		atom.Main,
+		atom.Menu,
+		atom.Nav,
+		atom.Ol,
+		atom.Option,
+		atom.P,
+		atom.Pre,
+		atom.Search,
+		atom.Section,
+		atom.Summary,
+		atom.Table,
+		atom.Tbody,
+		atom.Td,
+		atom.Textarea,
+		atom.Tfoot,
+		atom.Th,
+		atom.Thead,
+		atom.Tr,
+		atom.Ul,
+		atom.Xmp:
 		return true
 	}
 	return false

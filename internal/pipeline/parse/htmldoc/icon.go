@@ -31,7 +31,8 @@ func cellText(cell *html.Node) (text string, isIcon bool) {
 // hasLigatureIcon reports whether a cell's only text is a name that a font draws as an icon.
 func hasLigatureIcon(cell *html.Node) bool {
 	for n := range cell.Descendants() {
-		if n.Data == "mat-icon" && n.Type == html.ElementNode || isCalled(n, "material") && isCalled(n, "icons", "symbols") {
+		if n.Data == "mat-icon" && n.Type == html.ElementNode ||
+			isCalled(n, "material") && isCalled(n, "icons", "symbols") {
 			return textOf(n) == textOf(cell)
 		}
 	}
@@ -87,7 +88,9 @@ var crossName = regexp.MustCompile(`(?i)(^| )((bi|fa|icon|lucide|feather|octicon
 
 // meaningOfName reads the names that icon sets give to check marks and crosses.
 func meaningOfName(names string) (meaning string) {
-	for word := range strings.FieldsFuncSeq(strings.ToLower(names), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+	for word := range strings.FieldsFuncSeq(strings.ToLower(names), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	}) {
 		switch word {
 		case "check", "checkmark", "tick", "yes", "done", "ok":
 			meaning = cmp.Or(meaning, "Yes")

@@ -198,7 +198,17 @@ func (r *region) score() {
 // isContainer reports whether r can be the body of an article, and not just a part of one.
 func (r *region) isContainer() bool {
 	switch r.node.DataAtom {
-	case atom.P, atom.Ul, atom.Ol, atom.Li, atom.Dl, atom.Dd, atom.Pre, atom.Blockquote, atom.Table, atom.Tbody, atom.Tr:
+	case atom.P,
+		atom.Ul,
+		atom.Ol,
+		atom.Li,
+		atom.Dl,
+		atom.Dd,
+		atom.Pre,
+		atom.Blockquote,
+		atom.Table,
+		atom.Tbody,
+		atom.Tr:
 		return false
 	}
 	return !r.isExcluded()

@@ -56,7 +56,10 @@ func Parse(j *core.Job) (*pipeline.Parsed, error) {
 	if IsTNEF(j.Head) {
 		return parseTNEF(j)
 	}
-	if line, rest := cutMailLine(trimMailStart(j.Head)); len(rest) > 0 && isMboxLine(line) && (hasTimeOfDay(line) || readMIME(rest).isMail()) {
+	if line, rest := cutMailLine(
+		trimMailStart(j.Head),
+	); len(rest) > 0 && isMboxLine(line) &&
+		(hasTimeOfDay(line) || readMIME(rest).isMail()) {
 		return parseMbox(j)
 	}
 	data, err := j.ReadFirst(min(j.In.Size, j.Limits.WholeBytes))
@@ -127,7 +130,9 @@ func (w *mailWriter) mime(root mimePart) (mailHead, error) {
 	if err := w.collect(&c, root, mimePlace{}); err != nil {
 		return mailHead{}, err
 	}
-	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !core.IsSevenBit([]byte(raw)) {
+	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !core.IsSevenBit(
+		[]byte(raw),
+	) {
 		w.decode([]byte(raw), w.charset) // settles the charset for all fields, and says if that is a guess
 	}
 	head := root.head(w.charset)
@@ -178,7 +183,8 @@ func (w *mailWriter) attach(f mailFile) error {
 		return err
 	}
 	if err == nil && !w.takeRoom(p) {
-		err = core.Failf(core.ReasonTextTooLarge, "its text is too long to index with the email; add it as a separate file")
+		err = core.Failf(core.ReasonTextTooLarge,
+			"its text is too long to index with the email; add it as a separate file")
 	}
 	if err != nil {
 		w.warn("attachment “%s” was skipped: %s", name, messageOfFailure(err))
@@ -196,7 +202,8 @@ func (w *mailWriter) attach(f mailFile) error {
 // takeRoom leaves a sixteenth of the limits to the names of further attachments.
 func (w *mailWriter) takeRoom(p *pipeline.Parsed) bool {
 	size, lim := len(p.Text)+2*len(p.Blocks), w.job.Limits
-	if size > min(w.roomBytes, lim.TextBytes-lim.TextBytes/16-w.b.Text.Len()) || len(p.Blocks) > min(w.roomBlocks, lim.Blocks-lim.Blocks/16-len(w.b.Blocks)) {
+	if size > min(w.roomBytes, lim.TextBytes-lim.TextBytes/16-w.b.Text.Len()) ||
+		len(p.Blocks) > min(w.roomBlocks, lim.Blocks-lim.Blocks/16-len(w.b.Blocks)) {
 		return false
 	}
 	w.roomBytes, w.roomBlocks = w.roomBytes-size, w.roomBlocks-len(p.Blocks)
@@ -249,7 +256,8 @@ func (w *mailWriter) warn(format string, args ...any) {
 }
 
 func (w *mailWriter) warnCut() {
-	w.warn("only the first %d bytes of an email were read; add its large attachments as separate files", w.job.Limits.WholeBytes)
+	w.warn("only the first %d bytes of an email were read; add its large attachments as separate files",
+		w.job.Limits.WholeBytes)
 }
 
 func (w *mailWriter) warnEncrypted() {
@@ -268,7 +276,8 @@ func (w *mailWriter) done(mediaType string, head mailHead) *pipeline.Parsed {
 		out.Warnings = append(out.Warnings, "inline images in the email were skipped: "+names)
 	}
 	if w.omitted > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("%d more attachments or parts were skipped or truncated", w.omitted))
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%d more attachments or parts were skipped or truncated",
+			w.omitted))
 	}
 	return out
 }

@@ -17,11 +17,16 @@ const (
 )
 
 func mailParts(kind string, parts ...string) string {
-	return "Content-Type: multipart/" + kind + "; boundary=\"" + kind + "\"\n\n--" + kind + "\n" + strings.Join(parts, "\n--"+kind+"\n") + "\n--" + kind + "--\n"
+	return "Content-Type: multipart/" + kind + "; boundary=\"" + kind + "\"\n\n--" + kind + "\n" + strings.Join(
+		parts,
+		"\n--"+kind+"\n",
+	) + "\n--" + kind + "--\n"
 }
 
 func mailAttached(name, mediaType, data string) string {
-	return "Content-Type: " + mediaType + "\nContent-Disposition: attachment; filename=\"" + name + "\"\nContent-Transfer-Encoding: base64\n\n" + base64.StdEncoding.EncodeToString([]byte(data))
+	return "Content-Type: " + mediaType + "\nContent-Disposition: attachment; filename=\"" + name + "\"\nContent-Transfer-Encoding: base64\n\n" + base64.StdEncoding.EncodeToString(
+		[]byte(data),
+	)
 }
 
 func wantMailWarnings(t *testing.T, p *pipeline.Parsed, words ...string) {
@@ -46,9 +51,14 @@ func TestAMailGivesHeaderBodyAndAttachments_K4(t *testing.T) {
 		"Content-Type: message/rfc822\n\nSubject: Order\n\nThree sacks, please.")
 	for _, ends := range []string{"\n", "\r\n", "\r"} {
 		p := parsetest.MustParse(t, "a.eml", "", []byte(strings.ReplaceAll(src, "\n", ends)))
-		parsetest.WantOutline(t, p, mailTopText+"h2 News\np The rye is in.\np Yours\nh2 sacks.csv\ntable Grain: Rye; Sacks: 3\nh2 broken.docx\nh2 Attached mail\nh3 Order\np Three sacks, please.")
+		parsetest.WantOutline(
+			t,
+			p,
+			mailTopText+"h2 News\np The rye is in.\np Yours\nh2 sacks.csv\ntable Grain: Rye; Sacks: 3\nh2 broken.docx\nh2 Attached mail\nh3 Order\np Three sacks, please.",
+		)
 		wantMailWarnings(t, p, "broken.docx", "logo.png")
-		if p.Title != "Rye" || p.MediaType != core.TypeMail || p.Metadata["author"] != "mill@example.com" || p.Metadata["created"] != "2024-03-05T08:30:00Z" {
+		if p.Title != "Rye" || p.MediaType != core.TypeMail || p.Metadata["author"] != "mill@example.com" ||
+			p.Metadata["created"] != "2024-03-05T08:30:00Z" {
 			t.Errorf("%q %q %v", p.Title, p.MediaType, p.Metadata)
 		}
 	}
@@ -64,7 +74,12 @@ func TestFieldsOfMailsAreDecoded_K4(t *testing.T) {
 		"=?utf-8? Q?=3D=3Futf-8=3FQ=3FRye=3F=3D?=":        "Rye",
 		"=?utf-7?Q?M+APw-hle?=":                           "Mühle",
 	} {
-		if p := parsetest.MustParse(t, "a.eml", "", []byte("Subject: "+field+"\nContent-Type: text/plain; charset=iso-8859-2\n\nx")); p.Title != want {
+		if p := parsetest.MustParse(
+			t,
+			"a.eml",
+			"",
+			[]byte("Subject: "+field+"\nContent-Type: text/plain; charset=iso-8859-2\n\nx"),
+		); p.Title != want {
 			t.Errorf("%q is %q, want %q", field, p.Title, want)
 		}
 	}
@@ -81,8 +96,10 @@ func TestMIMEIsReadAsMailProgramsWriteIt_K4(t *testing.T) {
 		"Content-Type: multipart/mixed; boundary=wrong\n\n--right\nContent-Type: text/html\n\n<p>found\n--right--": "p found",
 		"\nSee below.\nbegin 644 a.txt\n#4GEE\n`\nend\n":                                                           "p See below.\nh2 a.txt\np Rye",
 		"Content-Type: text/html\n\n" + strings.Repeat("<div>", 600) + "deep":                                      "p deep",
-		mailParts("alternative", "\nAll of the news is here.", "Content-Type: text/html\n\n<img src=x>View"):       "p All of the news is here.",
-		mailParts("mixed", "Content-Type: text/plain; name*0*=utf-8''M%C3; name*1*=%BChle; name*2=.txt\n\nx"):      "h2 Mühle.txt\np x",
+		mailParts("alternative", "\nAll of the news is here.",
+			"Content-Type: text/html\n\n<img src=x>View"): "p All of the news is here.",
+		mailParts("mixed",
+			"Content-Type: text/plain; name*0*=utf-8''M%C3; name*1*=%BChle; name*2=.txt\n\nx"): "h2 Mühle.txt\np x",
 	} {
 		p := parsetest.MustParse(t, "a.eml", "", []byte(mailTop+src))
 		parsetest.WantOutline(t, p, mailTopText+want)
@@ -113,12 +130,14 @@ func TestSignedMailsAreReadAndEncryptedOnesSaySo_K4(t *testing.T) {
 }
 
 func TestALargeAttachmentDoesNotCostTheMail_K4(t *testing.T) {
-	src := mailTop + mailParts("mixed", "\nSee these.", mailAttached("long.txt", core.TypePlain, strings.Repeat("rye ", 490)), mailAttached("short.txt", core.TypePlain, "oats"))
+	src := mailTop + mailParts("mixed", "\nSee these.", mailAttached("long.txt", core.TypePlain, strings.Repeat("rye ",
+		490)), mailAttached("short.txt", core.TypePlain, "oats"))
 	for word, lim := range map[string]core.Limits{"long.txt": {TextBytes: 2000}, "only the first 900 bytes": {WholeBytes: 900}, "more than 100 bytes": {ArchiveTotalBytes: 100}} {
 		in := core.FromBytes("a.eml", "", []byte(src))
 		in.Limits = lim
 		p, err := parsetest.Parser.Parse(t.Context(), in)
-		if err != nil || !strings.Contains(p.Text, "See these.") || !strings.Contains(strings.Join(p.Warnings, "\n"), word) {
+		if err != nil || !strings.Contains(p.Text, "See these.") ||
+			!strings.Contains(strings.Join(p.Warnings, "\n"), word) {
 			t.Errorf("%+v: %+v, %v", lim, p, err)
 		}
 	}
@@ -131,15 +150,22 @@ func TestLimitsHoldForMails_K4(t *testing.T) {
 		forwarded = "Subject: s\nContent-Type: message/rfc822\n\n" + forwarded
 	}
 	parsetest.WantReason(t, core.FromBytes("a.eml", "", []byte(mailTop+nested)), core.ReasonTooDeep)
-	parsetest.WantReason(t, core.FromBytes("a.eml", "", []byte(mailTop+mailParts("mixed", make([]string, 11_000)...))), core.ReasonArchiveTooLarge)
+	parsetest.WantReason(
+		t,
+		core.FromBytes("a.eml", "", []byte(mailTop+mailParts("mixed", make([]string, 11_000)...))),
+		core.ReasonArchiveTooLarge,
+	)
 	wantMailWarnings(t, parsetest.MustParse(t, "a.eml", "", []byte(forwarded)), "deep")
 }
 
 func TestMailsAreToldWhateverTheyAreCalled_K4(t *testing.T) {
 	mail := mailTop + "\nIt is in.\n"
 	for name, src := range map[string]string{
-		"1709627400.M1P2.host:2,S": mail, "saved.txt": mail, "": "From mill@example.com Tue Mar  5 09:30:00 2024\n" + mail,
-		"12.emlx": fmt.Sprintf("%d   \n%s<?xml version=\"1.0\"?>\n<plist><dict/></plist>", len(mail), mail),
+		"1709627400.M1P2.host:2,S": mail,
+		"saved.txt":                mail,
+		"":                         "From mill@example.com Tue Mar  5 09:30:00 2024\n" + mail,
+		"12.emlx": fmt.Sprintf("%d   \n%s<?xml version=\"1.0\"?>\n<plist><dict/></plist>",
+			len(mail), mail),
 	} {
 		parsetest.WantOutline(t, parsetest.MustParse(t, name, "", []byte(src)), mailTopText+"p It is in.")
 	}
@@ -159,16 +185,24 @@ const sampleMbox = "From mill@example.com Tue Mar  5 09:30:00 2024\n" + mailTop 
 
 func TestAMailboxGivesEachMailASection_K4(t *testing.T) {
 	p := parsetest.MustParse(t, "Inbox", "", []byte(sampleMbox))
-	parsetest.WantOutline(t, p, mailTopText+"p From the field.\np From here on: more.\nh1 (no subject)\np From: farm@example.com\np Thanks.")
+	parsetest.WantOutline(
+		t,
+		p,
+		mailTopText+"p From the field.\np From here on: more.\nh1 (no subject)\np From: farm@example.com\np Thanks.",
+	)
 	if p.MediaType != core.TypeMbox || p.Title != "" || p.Metadata["mails"] != "2" {
 		t.Errorf("%q %q %v", p.MediaType, p.Title, p.Metadata)
 	}
 }
 
 func sampleSavedPage() string {
-	return "From: <Saved by Blink>\nSubject: Mill\nMIME-Version: 1.0\n" + mailParts("related",
+	return "From: <Saved by Blink>\nSubject: Mill\nMIME-Version: 1.0\n" + mailParts(
+		"related",
 		"Content-Type: text/html\nContent-Transfer-Encoding: quoted-printable\n\n<meta charset=3Diso-8859-2><title>The mill</title><script/><nav><a href=3Da>Home</a></nav><p>M=B3=\nyn",
-		"Content-Type: text/css\n\np{}", "Content-Type: image/png\n\nx", "Content-Type: text/html\n\n<p>In a frame")
+		"Content-Type: text/css\n\np{}",
+		"Content-Type: image/png\n\nx",
+		"Content-Type: text/html\n\n<p>In a frame",
+	)
 }
 
 func TestASavedPageGivesItsTextAndItsFrames_K4(t *testing.T) {
@@ -185,7 +219,9 @@ func TestASavedPageGivesItsTextAndItsFrames_K4(t *testing.T) {
 func FuzzMail(f *testing.F) {
 	f.Add([]byte(sampleMbox))
 	f.Add([]byte(sampleSavedPage()))
-	f.Add([]byte("Subject: =?utf-7?q?+AP?=\n" + mailParts("alternative", "Content-Type: text/plain; format=flowed\n\n> a \nbegin 644 a\n#4GEE\nend", mailAttached("a.p7m", "application/pkcs7-mime", "\x30"))))
+	f.Add([]byte("Subject: =?utf-7?q?+AP?=\n" + mailParts("alternative",
+		"Content-Type: text/plain; format=flowed\n\n> a \nbegin 644 a\n#4GEE\nend",
+		mailAttached("a.p7m", "application/pkcs7-mime", "\x30"))))
 	f.Add(sampleTNEF())
 	f.Fuzz(func(t *testing.T, data []byte) { parsetest.CheckAnyAnswer(t, "a.eml", data) })
 }

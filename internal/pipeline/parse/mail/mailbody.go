@@ -37,7 +37,25 @@ func (w *mailWriter) body(c *mailContent, p mimePart) error {
 	case isHTML:
 		return w.htmlBody(c, t)
 	case p.mediaType == "text/enriched", p.mediaType == "text/richtext":
-		return w.htmlBody(c, strings.NewReplacer("<<", "&lt;", "\r\n\r\n", "<br>", "\n\n", "<br>", "<param>", "<style>", "</param>", "</style>", "<nl>", "<br>").Replace(t))
+		return w.htmlBody(
+			c,
+			strings.NewReplacer(
+				"<<",
+				"&lt;",
+				"\r\n\r\n",
+				"<br>",
+				"\n\n",
+				"<br>",
+				"<param>",
+				"<style>",
+				"</param>",
+				"</style>",
+				"<nl>",
+				"<br>",
+			).Replace(
+				t,
+			),
+		)
 	case strings.EqualFold(p.params["format"], "flowed"):
 		t = unflow(t, strings.EqualFold(p.params["delsp"], "yes"))
 	}

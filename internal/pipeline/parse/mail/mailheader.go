@@ -65,8 +65,19 @@ func isTechnicalMailField(name, value string) bool {
 		return strings.HasPrefix(value, "1.0")
 	case "content-type":
 		return strings.Contains(value, "/")
-	case "content-transfer-encoding", "delivered-to", "dkim-signature", "arc-seal", "authentication-results", "received-spf",
-		"x-mailer", "x-mozilla-status", "x-original-to", "x-received", "x-unsent", "thread-index", "newsgroups":
+	case "content-transfer-encoding",
+		"delivered-to",
+		"dkim-signature",
+		"arc-seal",
+		"authentication-results",
+		"received-spf",
+		"x-mailer",
+		"x-mozilla-status",
+		"x-original-to",
+		"x-received",
+		"x-unsent",
+		"thread-index",
+		"newsgroups":
 		return true
 	}
 	return false
@@ -74,8 +85,21 @@ func isTechnicalMailField(name, value string) bool {
 
 func isKnownMailField(name string) bool {
 	return strings.HasPrefix(name, "content-") || slices.Contains([]string{
-		"from", "to", "cc", "bcc", "subject", "date", "sender", "reply-to", "message-id", "return-path", "in-reply-to", "references",
-		"received", "mime-version", "delivered-to",
+		"from",
+		"to",
+		"cc",
+		"bcc",
+		"subject",
+		"date",
+		"sender",
+		"reply-to",
+		"message-id",
+		"return-path",
+		"in-reply-to",
+		"references",
+		"received",
+		"mime-version",
+		"delivered-to",
 	}, name)
 }
 
@@ -105,7 +129,8 @@ func unwrapEMLX(data []byte) []byte {
 func mimeValue(field string) (value string, params map[string]string) {
 	field = field[:min(len(field), 16<<10)]
 	value, rest, _ := strings.Cut(field, ";")
-	if first, more, _ := strings.Cut(strings.ReplaceAll(strings.TrimSpace(value), "\t", " "), " "); strings.Contains(more, "=") {
+	if first, more, _ := strings.Cut(strings.ReplaceAll(strings.TrimSpace(value), "\t", " "),
+		" "); strings.Contains(more, "=") {
 		value, rest = first, more+";"+rest
 	}
 	value, _, _ = strings.Cut(value, "(")
@@ -283,7 +308,14 @@ type mailHead struct {
 
 func (p mimePart) head(charset string) mailHead {
 	field := func(name string) string { return mailField(p.fields[name], charset) }
-	h := mailHead{subject: field("subject"), from: cmp.Or(field("from"), field("sender")), to: field("to"), cc: field("cc"), bcc: field("bcc"), date: cmp.Or(field("date"), field("sent"))}
+	h := mailHead{
+		subject: field("subject"),
+		from:    cmp.Or(field("from"), field("sender")),
+		to:      field("to"),
+		cc:      field("cc"),
+		bcc:     field("bcc"),
+		date:    cmp.Or(field("date"), field("sent")),
+	}
 	// A zone that is given by name would be read as the machine's own or as UTC.
 	if t, err := mail.ParseDate(h.date); err == nil && hasNumericZone(h.date) {
 		h.sent = t

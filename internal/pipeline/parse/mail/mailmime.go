@@ -37,7 +37,11 @@ func readMIME(data []byte) mimePart {
 			break
 		}
 		_, value, _ := bytes.Cut(line, []byte(":"))
-		value, data = unfoldMailField(value, rest, n > 0 || strings.HasPrefix(name, "content-") || isKnownMailField(name))
+		value, data = unfoldMailField(
+			value,
+			rest,
+			n > 0 || strings.HasPrefix(name, "content-") || isKnownMailField(name),
+		)
 		switch old, text := p.fields[name], string(bytes.Trim(value, " \t")); {
 		case old == "":
 			p.fields[name] = text
@@ -73,7 +77,8 @@ func unfoldMailField(value, rest []byte, lenient bool) (_, after []byte) {
 }
 
 func isStrayFieldLine(value, line, rest []byte) bool {
-	return bytes.HasSuffix(value, []byte(";")) && bytes.Contains(line, []byte("=")) || !bytes.HasPrefix(line, []byte("--")) && fieldFollows(rest)
+	return bytes.HasSuffix(value, []byte(";")) && bytes.Contains(line, []byte("=")) ||
+		!bytes.HasPrefix(line, []byte("--")) && fieldFollows(rest)
 }
 
 // fieldFollows tells whether the header goes on within a few lines.
@@ -99,7 +104,8 @@ func cutMailLine(data []byte) (line, rest []byte) {
 func mailFieldName(line []byte) (string, bool) {
 	name, _, ok := bytes.Cut(line[:min(len(line), 100)], []byte(":"))
 	name = bytes.TrimRight(name, " \t")
-	if !ok || len(name) == 0 || name[0] == '-' || bytes.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`<>"={`, r) }) {
+	if !ok || len(name) == 0 || name[0] == '-' ||
+		bytes.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`<>"={`, r) }) {
 		return "", false
 	}
 	return strings.ToLower(string(name)), true
@@ -249,7 +255,8 @@ func cutUUEncoded(body []byte) (text []byte, files []mailFile) {
 	}
 	for len(body) > 0 {
 		line, rest := cutMailLine(body)
-		if f := strings.SplitN(string(line[:min(len(line), 300)]), " ", 3); len(f) == 3 && f[0] == "begin" && len(f[1]) >= 3 && strings.Trim(f[1], "01234567") == "" {
+		if f := strings.SplitN(string(line[:min(len(line), 300)]), " ",
+			3); len(f) == 3 && f[0] == "begin" && len(f[1]) >= 3 && strings.Trim(f[1], "01234567") == "" {
 			if data, after, ok := decodeUU(rest); ok {
 				files, body = append(files, mailFile{name: f[2], data: data}), after
 				continue

@@ -46,7 +46,8 @@ func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
 	case isMailBodyType(t) && name == "" && (disposition != "attachment" || at.depth == 0) || at.depth == 0 && (t == core.TypePlain || t == core.TypeHTML) && disposition != "attachment":
 		return w.body(c, p)
 	case strings.HasPrefix(t, "image/") && (at.resource && disposition != "attachment" || disposition == "inline" && p.fields["content-id"] != ""):
-		c.pictures = append(c.pictures, mailFileName(cmp.Or(name, strings.Trim(p.fields["content-id"], "<>"), "an unnamed image")))
+		c.pictures = append(c.pictures, mailFileName(cmp.Or(name, strings.Trim(p.fields["content-id"], "<>"),
+			"an unnamed image")))
 	case at.resource && name == "" && (t == "text/css" || strings.HasPrefix(t, "font/")):
 	default:
 		c.files = append(c.files, w.mimeFile(p, name, at))
@@ -56,8 +57,15 @@ func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
 
 func isMailBodyType(t string) bool {
 	switch t {
-	case core.TypePlain, core.TypeHTML, "text/enriched", "text/richtext", "text/markdown", "text/rfc822-headers", "message/delivery-status",
-		"message/disposition-notification", "message/feedback-report":
+	case core.TypePlain,
+		core.TypeHTML,
+		"text/enriched",
+		"text/richtext",
+		"text/markdown",
+		"text/rfc822-headers",
+		"message/delivery-status",
+		"message/disposition-notification",
+		"message/feedback-report":
 		return true
 	}
 	return !strings.Contains(t, "/")
@@ -77,10 +85,16 @@ func (w *mailWriter) mimeFile(p mimePart, name string, at mimePlace) mailFile {
 		return f
 	}
 	// Mail programs name types carelessly: Windows calls a CSV file a workbook.
-	if _, ok := w.job.KindOfExtension((&core.Job{In: core.Input{Name: name}}).Extension()); ok && f.mediaType != core.TypeMail {
+	if _, ok := w.job.KindOfExtension(
+		(&core.Job{In: core.Input{Name: name}}).Extension(),
+	); ok &&
+		f.mediaType != core.TypeMail {
 		f.mediaType = "application/octet-stream"
 	}
-	if charset := core.CanonicalCharset(p.params["charset"]); charset != "" && !strings.Contains(strings.ToLower(p.params["charset"]), "ascii") {
+	if charset := core.CanonicalCharset(
+		p.params["charset"],
+	); charset != "" &&
+		!strings.Contains(strings.ToLower(p.params["charset"]), "ascii") {
 		f.mediaType += "; charset=" + charset
 	}
 	f.load = func() ([]byte, error) {
@@ -109,7 +123,12 @@ func (w *mailWriter) multipart(c *mailContent, p mimePart, at mimePlace) error {
 	var best []*pipeline.Parsed
 	for i, data := range parts {
 		var inner mailContent
-		place := mimePlace{depth: at.depth + 1, resource: p.mediaType == core.TypeMHTML, digest: p.mediaType == "multipart/digest", open: !closed && i == len(parts)-1}
+		place := mimePlace{
+			depth:    at.depth + 1,
+			resource: p.mediaType == core.TypeMHTML,
+			digest:   p.mediaType == "multipart/digest",
+			open:     !closed && i == len(parts)-1,
+		}
 		part := readMIME(data)
 		if !part.isMail() && !bytes.HasPrefix(bytes.TrimPrefix(data, []byte("\r")), []byte("\n")) {
 			part = mimePart{body: data} // text without a header, even if it begins as "Note:" does
@@ -141,7 +160,9 @@ func (p mimePart) multipartBody() []byte {
 func countMailWords(bodies []*pipeline.Parsed) (n int) {
 	for _, body := range bodies {
 		for word := range strings.FieldsSeq(body.Text) {
-			if !strings.Contains(word, "://") && !strings.Contains(word, "mailto:") && !strings.Contains(word, "cid:") && strings.Trim(word, ">|*-_=") != "" {
+			if !strings.Contains(word, "://") && !strings.Contains(word, "mailto:") &&
+				!strings.Contains(word, "cid:") &&
+				strings.Trim(word, ">|*-_=") != "" {
 				n += len(word)
 			}
 		}

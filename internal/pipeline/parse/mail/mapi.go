@@ -91,7 +91,11 @@ func (p mapiProperties) number(id uint32) int {
 // time reads tenths of microseconds since 1601. Outlook writes the year 4501 for none.
 func (p mapiProperties) time(id uint32) time.Time {
 	if v := p[id]; v.kind == mapiTime && len(v.data) >= 8 {
-		if t := time.Unix(int64(binary.LittleEndian.Uint64(v.data)/1e7)-11_644_473_600, 0).UTC(); t.Year() > 1601 && t.Year() < 4500 {
+		if t := time.Unix(
+			int64(binary.LittleEndian.Uint64(v.data)/1e7)-11_644_473_600,
+			0,
+		).UTC(); t.Year() > 1601 &&
+			t.Year() < 4500 {
 			return t
 		}
 	}
@@ -112,7 +116,8 @@ func (m *mapiMessage) decode(v mapiValue) core.Decoded {
 	switch {
 	case len(v.data) == 0:
 	case v.kind == mapiUnicode:
-		text, _ := core.EncodingOf("utf-16le").NewDecoder().Bytes(v.data[:len(v.data)&^1]) // replaces what it cannot read
+		// replaces what it cannot read
+		text, _ := core.EncodingOf("utf-16le").NewDecoder().Bytes(v.data[:len(v.data)&^1])
 		return core.Decoded{Text: core.StripControl(string(text))}
 	case v.kind == mapiString, v.kind == mapiBinary:
 		return decodeMailText(bytes.TrimRight(v.data, "\x00"), m.charset)
@@ -129,9 +134,23 @@ func mapiCharset(page int) string {
 		return "iso-8859-" + strconv.Itoa(page-28590)
 	}
 	return map[int]string{
-		866: "ibm866", 932: "shift_jis", 936: "gbk", 949: "euc-kr", 950: "big5", 10000: "macintosh", 20866: "koi8-r", 21866: "koi8-u",
-		20936: "gbk", 38598: "iso-8859-8", 50220: "iso-2022-jp", 50221: "iso-2022-jp", 50222: "iso-2022-jp", 51932: "euc-jp", 51949: "euc-kr",
-		54936: "gb18030", 65001: core.CharsetUTF8,
+		866:   "ibm866",
+		932:   "shift_jis",
+		936:   "gbk",
+		949:   "euc-kr",
+		950:   "big5",
+		10000: "macintosh",
+		20866: "koi8-r",
+		21866: "koi8-u",
+		20936: "gbk",
+		38598: "iso-8859-8",
+		50220: "iso-2022-jp",
+		50221: "iso-2022-jp",
+		50222: "iso-2022-jp",
+		51932: "euc-jp",
+		51949: "euc-kr",
+		54936: "gb18030",
+		65001: core.CharsetUTF8,
 	}[page]
 }
 
@@ -143,8 +162,23 @@ func (m *mapiMessage) ownCharset() string {
 	}
 	page := m.props.number(mapiInternetCodePage)
 	if windows, ok := map[int]int{
-		28591: 1252, 28605: 1252, 28592: 1250, 28595: 1251, 20866: 1251, 21866: 1251, 28597: 1253, 28599: 1254, 28598: 1255, 38598: 1255,
-		28596: 1256, 28594: 1257, 50220: 932, 50221: 932, 50222: 932, 51932: 932, 65001: 0,
+		28591: 1252,
+		28605: 1252,
+		28592: 1250,
+		28595: 1251,
+		20866: 1251,
+		21866: 1251,
+		28597: 1253,
+		28599: 1254,
+		28598: 1255,
+		38598: 1255,
+		28596: 1256,
+		28594: 1257,
+		50220: 932,
+		50221: 932,
+		50222: 932,
+		51932: 932,
+		65001: 0,
 	}[page]; ok {
 		page = windows
 	}
@@ -156,9 +190,37 @@ func codePageOfLocale(locale int) int {
 		return 936
 	}
 	return map[int]int{
-		0x01: 1256, 0x02: 1251, 0x04: 950, 0x05: 1250, 0x06: 1252, 0x07: 1252, 0x08: 1253, 0x0A: 1252, 0x0B: 1252, 0x0C: 1252, 0x0D: 1255,
-		0x0E: 1250, 0x10: 1252, 0x11: 932, 0x12: 949, 0x13: 1252, 0x14: 1252, 0x15: 1250, 0x16: 1252, 0x18: 1250, 0x19: 1251, 0x1B: 1250,
-		0x1D: 1252, 0x1E: 874, 0x1F: 1254, 0x22: 1251, 0x24: 1250, 0x25: 1257, 0x26: 1257, 0x27: 1257, 0x2A: 1258,
+		0x01: 1256,
+		0x02: 1251,
+		0x04: 950,
+		0x05: 1250,
+		0x06: 1252,
+		0x07: 1252,
+		0x08: 1253,
+		0x0A: 1252,
+		0x0B: 1252,
+		0x0C: 1252,
+		0x0D: 1255,
+		0x0E: 1250,
+		0x10: 1252,
+		0x11: 932,
+		0x12: 949,
+		0x13: 1252,
+		0x14: 1252,
+		0x15: 1250,
+		0x16: 1252,
+		0x18: 1250,
+		0x19: 1251,
+		0x1B: 1250,
+		0x1D: 1252,
+		0x1E: 874,
+		0x1F: 1254,
+		0x22: 1251,
+		0x24: 1250,
+		0x25: 1257,
+		0x26: 1257,
+		0x27: 1257,
+		0x2A: 1258,
 	}[locale&0x3FF]
 }
 
@@ -180,8 +242,11 @@ func parseMAPI(j *core.Job, m *mapiMessage, mediaType string) (*pipeline.Parsed,
 	}
 	head := m.head()
 	if m.props[mapiSubject].kind == mapiString && m.props.number(mapiCodePage) == 0 && mediaType == core.TypeMSG &&
-		!utf8.Valid(m.props[mapiSubject].data) && m.charset != cmp.Or(mapiCharset(codePageOfLocale(m.props.number(mapiLocale))), core.CharsetWindows1252) {
-		w.warn("the email declares no charset for its subject, which was read as %s", m.decode(m.props[mapiSubject]).Charset)
+		!utf8.Valid(
+			m.props[mapiSubject].data,
+		) && m.charset != cmp.Or(mapiCharset(codePageOfLocale(m.props.number(mapiLocale))), core.CharsetWindows1252) {
+		w.warn("the email declares no charset for its subject, which was read as %s",
+			m.decode(m.props[mapiSubject]).Charset)
 	}
 	if err := w.write(head, c); err != nil {
 		return nil, err

@@ -7,8 +7,13 @@ import (
 
 // head prefers the properties, which Outlook shows, to the header that the mail arrived with.
 func (m *mapiMessage) head() mailHead {
-	arrived := readMIME([]byte(strings.TrimPrefix(m.decode(m.props[mapiHeaders]).Text, "Microsoft Mail Internet Headers Version 2.0\r\n"))).head(m.charset)
-	h := mailHead{subject: cmp.Or(m.text(m.props, mapiSubject, mapiTopic), arrived.subject), sent: arrived.sent, more: m.details()}
+	arrived := readMIME([]byte(strings.TrimPrefix(m.decode(m.props[mapiHeaders]).Text,
+		"Microsoft Mail Internet Headers Version 2.0\r\n"))).head(m.charset)
+	h := mailHead{
+		subject: cmp.Or(m.text(m.props, mapiSubject, mapiTopic), arrived.subject),
+		sent:    arrived.sent,
+		more:    m.details(),
+	}
 	h.from = m.person(m.props, mapiRepresented, mapiRepresentedSMTP, mapiRepresentedMail)
 	if sender := m.person(m.props, mapiSender, mapiSenderSMTP, mapiSenderMail); strings.HasPrefix(sender, h.from) {
 		h.from = sender // the same one, of whom more may be known
@@ -56,14 +61,39 @@ func (m *mapiMessage) details() (out []string) {
 	var fields []field
 	switch class := strings.ToLower(m.text(m.props, mapiClass)); {
 	case strings.HasPrefix(class, "ipm.appointment"), strings.HasPrefix(class, "ipm.schedule"):
-		fields = []field{{"Start", mapiNamed | 0x820D}, {"End", mapiNamed | 0x820E}, {"Location", mapiNamed | 0x8208}, {"Recurrence", mapiNamed | 0x8232}}
+		fields = []field{
+			{"Start", mapiNamed | 0x820D},
+			{"End", mapiNamed | 0x820E},
+			{"Location", mapiNamed | 0x8208},
+			{"Recurrence", mapiNamed | 0x8232},
+		}
 	case strings.HasPrefix(class, "ipm.task"):
 		fields = []field{{"Start", mapiNamed | 0x8104}, {"Due", mapiNamed | 0x8105}, {"Owner", mapiNamed | 0x811F}}
 	case strings.HasPrefix(class, "ipm.contact"):
 		fields = []field{
-			{"Name", mapiDisplayName}, {"Company", 0x3A16}, {"Department", 0x3A18}, {"Job title", 0x3A17}, {"Mail", mapiNamed | 0x8083},
-			{"Mail", mapiNamed | 0x8093}, {"Mail", mapiNamed | 0x80A3}, {"Business phone", 0x3A08}, {"Home phone", 0x3A09}, {"Mobile phone", 0x3A1C},
-			{"Fax", 0x3A24}, {"Business address", mapiNamed | 0x801B}, {"Home address", mapiNamed | 0x801A}, {"Web page", 0x3A51},
+			{
+				"Name",
+				mapiDisplayName,
+			},
+			{"Company", 0x3A16},
+			{"Department", 0x3A18},
+			{"Job title", 0x3A17},
+			{"Mail", mapiNamed | 0x8083},
+			{
+				"Mail",
+				mapiNamed | 0x8093,
+			},
+			{"Mail", mapiNamed | 0x80A3},
+			{"Business phone", 0x3A08},
+			{"Home phone", 0x3A09},
+			{"Mobile phone", 0x3A1C},
+			{
+				"Fax",
+				0x3A24,
+			},
+			{"Business address", mapiNamed | 0x801B},
+			{"Home address", mapiNamed | 0x801A},
+			{"Web page", 0x3A51},
 		}
 	}
 	for _, f := range fields {

@@ -68,7 +68,8 @@ func (w *mailWriter) savedParts(p mimePart, depth int) (pages []mimePart, err er
 	parts, closed := p.parts(w.job.Limits.ArchiveEntries)
 	w.parts += len(parts)
 	if w.parts > w.job.Limits.ArchiveEntries {
-		return nil, core.Failf(core.ReasonArchiveTooLarge, "the saved page has more than %d parts", w.job.Limits.ArchiveEntries)
+		return nil, core.Failf(core.ReasonArchiveTooLarge, "the saved page has more than %d parts",
+			w.job.Limits.ArchiveEntries)
 	}
 	if depth > min(w.job.Limits.Depth, maxMIMEDepth) {
 		return nil, core.TooDeep(w.job.Limits)

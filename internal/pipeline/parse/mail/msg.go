@@ -150,7 +150,8 @@ func (r *msgReader) properties(f *msgFolder, header int) (mapiProperties, error)
 			continue
 		}
 		for entry := range slices.Chunk(data[min(header, len(data)):], 16) {
-			if len(entry) == 16 && (bytes.HasPrefix(entry, []byte{mapiInt32, 0}) || bytes.HasPrefix(entry, []byte{mapiTime, 0}) || bytes.HasPrefix(entry, []byte{mapiBool, 0})) {
+			if len(entry) == 16 &&
+				(bytes.HasPrefix(entry, []byte{mapiInt32, 0}) || bytes.HasPrefix(entry, []byte{mapiTime, 0}) || bytes.HasPrefix(entry, []byte{mapiBool, 0})) {
 				set(binary.LittleEndian.Uint16(entry[2:]), uint16(entry[0]), entry[8:])
 			}
 		}

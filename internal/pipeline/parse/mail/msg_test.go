@@ -65,12 +65,46 @@ func makeMSG(streams map[string]string) []byte {
 	fat, mini, miniFAT = mapiBytes(-3), mapiPadded(mini, 512), mapiPadded(miniFAT, 512)
 	nodes[0].start, nodes[0].size = chain(&fat, len(mini)/512), len(mini)
 	for _, n := range nodes {
-		dir += mapiBytes(mapiPadded(mapiWide(n.name), 64), uint16(2*len(n.name)+2), uint8(n.kind), uint8(1), none, n.right, n.child, [36]byte{}, n.start, n.size, 0)
+		dir += mapiBytes(
+			mapiPadded(mapiWide(n.name), 64),
+			uint16(2*len(n.name)+2),
+			uint8(n.kind),
+			uint8(1),
+			none,
+			n.right,
+			n.child,
+			[36]byte{},
+			n.start,
+			n.size,
+			0,
+		)
 	}
 	dir = mapiPadded(dir, 512)
 	miniAt, dirAt := chain(&fat, len(miniFAT)/512), chain(&fat, len(dir)/512)
-	header := mapiBytes("\xD0\xCF\x11\xE0\xA1\xB1\x1A\xE1", [16]byte{}, []uint16{0x3E, 3, 0xFFFE, 9, 6, 0, 0, 0}, 0, 1, dirAt, 0, 4096, miniAt, len(miniFAT)/512, end, 0, 0)
-	return []byte(header + strings.Repeat("\xFF", 512-len(header)) + fat + strings.Repeat("\xFF", 512-len(fat)) + mini + miniFAT + dir)
+	header := mapiBytes(
+		"\xD0\xCF\x11\xE0\xA1\xB1\x1A\xE1",
+		[16]byte{},
+		[]uint16{0x3E, 3, 0xFFFE, 9, 6, 0, 0, 0},
+		0,
+		1,
+		dirAt,
+		0,
+		4096,
+		miniAt,
+		len(miniFAT)/512,
+		end,
+		0,
+		0,
+	)
+	return []byte(
+		header + strings.Repeat(
+			"\xFF",
+			512-len(header),
+		) + fat + strings.Repeat(
+			"\xFF",
+			512-len(fat),
+		) + mini + miniFAT + dir,
+	)
 }
 
 // packRTF writes the start of a text as a reference to the window, and the rest as it is.
@@ -94,7 +128,16 @@ func sampleMSG() []byte {
 	value := func(id, kind int) string { return fmt.Sprintf("__substg1.0_%04X%04X", id, kind) }
 	embedded := inner + value(mapiAttachData, mapiObject) + "/"
 	return makeMSG(map[string]string{
-		msgFixedStream:                     mapiBytes([32]byte{}, mapiCodePage<<16|mapiInt32, 0, 1250, 0, mapiSubmitted<<16|mapiTime, 0, uint64(133_541_010_000_000_000)),
+		msgFixedStream: mapiBytes(
+			[32]byte{},
+			mapiCodePage<<16|mapiInt32,
+			0,
+			1250,
+			0,
+			mapiSubmitted<<16|mapiTime,
+			0,
+			uint64(133_541_010_000_000_000),
+		),
 		value(mapiSubject, mapiString):     "M\xB3yn",
 		value(mapiSender, mapiUnicode):     mapiWide("Mill"),
 		value(mapiSenderMail, mapiUnicode): mapiWide("/O=MILL/CN=OFFICE"),
@@ -129,19 +172,48 @@ p Three, please.`)
 
 func TestADamagedBodyOfOutlookIsSaidToBe_K4(t *testing.T) {
 	packed := packRTF(`{\rtf1\ansi The rye is in.\par}`)
-	wantMailWarnings(t, parsetest.MustParse(t, "a.msg", "", makeMSG(map[string]string{msgFixedStream: "0", "__substg1.0_10090102": packed[:24]})), "body")
+	wantMailWarnings(
+		t,
+		parsetest.MustParse(
+			t,
+			"a.msg",
+			"",
+			makeMSG(map[string]string{msgFixedStream: "0", "__substg1.0_10090102": packed[:24]}),
+		),
+		"body",
+	)
 }
 
 func sampleTNEF() []byte {
 	attribute := func(id int, value string) string { return mapiBytes(uint8(1), id, len(value), value, uint16(0)) }
 	rtf := packRTF(`{\rtf1\ansi The rye is in.\par}`)
-	return []byte("\x78\x9F\x3E\x22\x00\x00" + attribute(tnefProperties, mapiBytes(1, mapiRTF<<16|mapiBinary, 1, len(rtf), mapiPadded(rtf, 4))) +
-		attribute(tnefAttachStart, "") + attribute(tnefAttachTitle, "note.txt\x00") + attribute(tnefAttachData, "Sacks"))
+	return []byte(
+		"\x78\x9F\x3E\x22\x00\x00" + attribute(
+			tnefProperties,
+			mapiBytes(1, mapiRTF<<16|mapiBinary, 1, len(rtf), mapiPadded(rtf, 4)),
+		) +
+			attribute(
+				tnefAttachStart,
+				"",
+			) + attribute(
+			tnefAttachTitle,
+			"note.txt\x00",
+		) + attribute(
+			tnefAttachData,
+			"Sacks",
+		),
+	)
 }
 
 func TestWinmailGivesItsBodyAndAttachments_K4(t *testing.T) {
-	parsetest.WantOutline(t, parsetest.MustParse(t, "winmail.dat", "", sampleTNEF()), "p The rye is in.\nh2 note.txt\np Sacks")
-	p := parsetest.MustParse(t, "a.eml", "", []byte(mailTop+mailAttached("winmail.dat", "application/ms-tnef", string(sampleTNEF()))))
+	parsetest.WantOutline(t, parsetest.MustParse(t, "winmail.dat", "", sampleTNEF()),
+		"p The rye is in.\nh2 note.txt\np Sacks")
+	p := parsetest.MustParse(
+		t,
+		"a.eml",
+		"",
+		[]byte(mailTop+mailAttached("winmail.dat", "application/ms-tnef", string(sampleTNEF()))),
+	)
 	parsetest.WantOutline(t, p, mailTopText+"h2 winmail.dat\np The rye is in.\nh4 note.txt\np Sacks")
 }
 

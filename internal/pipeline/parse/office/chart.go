@@ -84,7 +84,14 @@ func chartSeriesOf(space *core.XMLNode) []chartSeries {
 	for _, s := range space.All("series") {
 		if d := data[s.At("dataId").Val()]; d != nil {
 			delete(data, d.Attribute("id"))
-			series = append(series, chartSeries{chartName(s.At("tx")), chartPoints(d.At("strDim"), false), chartPoints(d.At("numDim"), false)})
+			series = append(
+				series,
+				chartSeries{
+					chartName(s.At("tx")),
+					chartPoints(d.At("strDim"), false),
+					chartPoints(d.At("numDim"), false),
+				},
+			)
 		}
 	}
 	return series
@@ -109,7 +116,11 @@ func chartPoints(source *core.XMLNode, from1904 bool) map[int]string {
 		}
 		own := map[int]string{}
 		for _, pt := range level.All("pt") {
-			own[core.XMLInt(pt.Attribute("idx"), len(own))] = chartValue(core.Collapse(pt.Content()), cmp.Or(pt.Attribute("formatCode"), format, plain), from1904)
+			own[core.XMLInt(pt.Attribute("idx"), len(own))] = chartValue(
+				core.Collapse(pt.Content()),
+				cmp.Or(pt.Attribute("formatCode"), format, plain),
+				from1904,
+			)
 		}
 		if i == 0 {
 			points = own

@@ -35,10 +35,17 @@ type docxMargin struct{ part, pages string }
 // ParseDOCX extracts the body of a Word document, then its notes, comments, headers and footers.
 func ParseDOCX(j *core.Job) (*pipeline.Parsed, error) {
 	d := &docxReader{
-		officeReader: newOfficeReader(j), styles: docxStyles{},
-		marks: map[string]string{}, counts: map[string]int{}, section: map[string]docxMargin{},
+		officeReader: newOfficeReader(j),
+		styles:       docxStyles{},
+		marks:        map[string]string{},
+		counts:       map[string]int{},
+		section:      map[string]docxMargin{},
 	}
-	d.numbering = docxNumbering{styles: d.styles, definitions: map[string]*docxListDefinition{}, lists: map[string]*docxList{}}
+	d.numbering = docxNumbering{
+		styles:      d.styles,
+		definitions: map[string]*docxListDefinition{},
+		lists:       map[string]*docxList{},
+	}
 	b := j.NewBuilder()
 	if err := d.document(b); err != nil {
 		return nil, err
@@ -73,7 +80,11 @@ func (d *docxReader) document(b *core.Builder) error {
 	}
 	d.inside++
 	for _, kind := range []string{"footnotes", "endnotes", "comments"} {
-		if err := side(kind, "the text of the "+kind, func(w *core.XMLWalk, _ xml.StartElement) error { return d.notes(w, b) }); err != nil {
+		if err := side(
+			kind,
+			"the text of the "+kind,
+			func(w *core.XMLWalk, _ xml.StartElement) error { return d.notes(w, b) },
+		); err != nil {
 			return err
 		}
 	}

@@ -16,7 +16,9 @@ import (
 func opcRels(name string, pairs ...string) parsetest.Entry {
 	var all strings.Builder
 	for pair := range slices.Chunk(pairs, 2) {
-		fmt.Fprintf(&all, `<Relationship Id="%s" Type="http://purl.oclc.org/ooxml/officeDocument/relationships/%s" Target="%[1]s"/>`, pair[1], pair[0])
+		fmt.Fprintf(&all,
+			`<Relationship Id="%s" Type="http://purl.oclc.org/ooxml/officeDocument/relationships/%s" Target="%[1]s"/>`,
+			pair[1], pair[0])
 	}
 	return parsetest.Entry{name, "<Relationships>" + all.String() + "</Relationships>"}
 }
@@ -26,7 +28,10 @@ func opcRels(name string, pairs ...string) parsetest.Entry {
 func docxWith(t testing.TB, body string, parts ...parsetest.Entry) []byte {
 	entries := []parsetest.Entry{
 		opcRels("_rels/.rels", "officeDocument", "/Text/main%202.xml"),
-		{"text/main 2.xml", `<w:document xmlns:w="http://purl.oclc.org/ooxml/wordprocessingml/main"><w:body>` + body + `</w:body></w:document>`},
+		{
+			"text/main 2.xml",
+			`<w:document xmlns:w="http://purl.oclc.org/ooxml/wordprocessingml/main"><w:body>` + body + `</w:body></w:document>`,
+		},
 	}
 	var pairs []string
 	for _, p := range parts {
@@ -41,11 +46,13 @@ func docxRun(props, text string) string {
 }
 
 func docxItem(list, level int, text string) string {
-	return fmt.Sprintf(`<w:p><w:pPr><w:numPr><w:ilvl w:val="%d"/><w:numId w:val="%d"/></w:numPr></w:pPr>%s</w:p>`, level, list, docxRun("", text))
+	return fmt.Sprintf(`<w:p><w:pPr><w:numPr><w:ilvl w:val="%d"/><w:numId w:val="%d"/></w:numPr></w:pPr>%s</w:p>`,
+		level, list, docxRun("", text))
 }
 
 func docxLvl(level int, format, pattern, more string) string {
-	return fmt.Sprintf(`<w:lvl w:ilvl="%d"><w:start w:val="1"/><w:numFmt w:val="%s"/><w:lvlText w:val="%s"/>%s</w:lvl>`, level, format, pattern, more)
+	return fmt.Sprintf(`<w:lvl w:ilvl="%d"><w:start w:val="1"/><w:numFmt w:val="%s"/><w:lvlText w:val="%s"/>%s</w:lvl>`,
+		level, format, pattern, more)
 }
 
 func wantOfficeWarnings(t *testing.T, p *pipeline.Parsed, want ...string) {
@@ -65,9 +72,11 @@ func TestDOCXMainPartMayHaveAnyName_K4(t *testing.T) {
 
 func docxSampleNumbering() string {
 	return `<w:numbering><w:abstractNum w:abstractNumId="1">` +
-		docxLvl(0, "upperRoman", "%1.", "") + docxLvl(1, "lowerLetter", "(%2)", "") + docxLvl(2, "decimal", "%1.%2.%3", `<w:isLgl/><w:lvlRestart w:val="1"/>`) +
+		docxLvl(0, "upperRoman", "%1.", "") + docxLvl(1, "lowerLetter", "(%2)", "") + docxLvl(2, "decimal", "%1.%2.%3",
+		`<w:isLgl/><w:lvlRestart w:val="1"/>`) +
 		`</w:abstractNum><w:abstractNum w:abstractNumId="2">` +
-		docxLvl(0, "decimal", "§ %1", `<w:pStyle w:val="H1"/>`) + docxLvl(1, "decimal", "%1.%2", `<w:pStyle w:val="H2"/>`) +
+		docxLvl(0, "decimal", "§ %1",
+			`<w:pStyle w:val="H1"/>`) + docxLvl(1, "decimal", "%1.%2", `<w:pStyle w:val="H2"/>`) +
 		`</w:abstractNum><w:abstractNum w:abstractNumId="3">` + docxLvl(0, "bullet", "o", "") + `</w:abstractNum>
 		<w:num w:numId="1"><w:abstractNumId w:val="1"/></w:num><w:num w:numId="2"><w:abstractNumId w:val="2"/></w:num>
 		<w:num w:numId="3"><w:abstractNumId w:val="3"/></w:num>
@@ -75,12 +84,71 @@ func docxSampleNumbering() string {
 }
 
 func TestDOCXKeepsTheNumbersOfListsAndSections_K4(t *testing.T) {
-	body := parsetest.Para("H1", "Start") + docxItem(1, 0, "Press") + docxItem(1, 1, "hard") + docxItem(1, 2, "once") + docxItem(1, 1, "long") +
-		docxItem(1, 2, "twice") + docxItem(3, 0, "mind") + parsetest.Para("H2", "Then") + docxItem(1, 0, "Wait") + docxItem(4, 0, "Anew") + docxItem(4, 0, "On") +
-		docxItem(0, 0, "None") + parsetest.Para("H1", "End")
-	p := parsetest.MustParse(t, "a.docx", "", docxWith(t, body, parsetest.Entry{"numbering.xml", docxSampleNumbering()}, parsetest.Entry{"styles.xml", `<w:styles>
+	body := parsetest.Para(
+		"H1",
+		"Start",
+	) + docxItem(
+		1,
+		0,
+		"Press",
+	) + docxItem(
+		1,
+		1,
+		"hard",
+	) + docxItem(
+		1,
+		2,
+		"once",
+	) + docxItem(
+		1,
+		1,
+		"long",
+	) +
+		docxItem(
+			1,
+			2,
+			"twice",
+		) + docxItem(
+		3,
+		0,
+		"mind",
+	) + parsetest.Para(
+		"H2",
+		"Then",
+	) + docxItem(
+		1,
+		0,
+		"Wait",
+	) + docxItem(
+		4,
+		0,
+		"Anew",
+	) + docxItem(
+		4,
+		0,
+		"On",
+	) +
+		docxItem(
+			0,
+			0,
+			"None",
+		) + parsetest.Para(
+		"H1",
+		"End",
+	)
+	p := parsetest.MustParse(
+		t,
+		"a.docx",
+		"",
+		docxWith(
+			t,
+			body,
+			parsetest.Entry{"numbering.xml", docxSampleNumbering()},
+			parsetest.Entry{"styles.xml", `<w:styles>
 		<w:style w:styleId="H1"><w:name w:val="heading 1"/><w:pPr><w:numPr><w:numId w:val="2"/></w:numPr></w:pPr></w:style>
-		<w:style w:styleId="H2"><w:name w:val="heading 2"/><w:basedOn w:val="H1"/></w:style></w:styles>`}))
+		<w:style w:styleId="H2"><w:name w:val="heading 2"/><w:basedOn w:val="H1"/></w:style></w:styles>`},
+		),
+	)
 	parsetest.WantOutline(t, p, `
 h1 § 1 Start
 li I. Press
@@ -102,14 +170,18 @@ h1 § 2 End`)
 
 func docxFieldRuns(instruction, result string) string {
 	return `<w:r><w:fldChar w:fldCharType="begin"/></w:r>` + instruction + `<w:r><w:fldChar w:fldCharType="separate"/></w:r>` +
-		docxRun("", result) + `<w:r><w:fldChar w:fldCharType="end"/></w:r>`
+		docxRun(
+			"",
+			result,
+		) + `<w:r><w:fldChar w:fldCharType="end"/></w:r>`
 }
 
 func TestDOCXGivesTheTextThatWordShows_K4(t *testing.T) {
 	m := func(text string) string { return `<m:r><m:t>` + text + `</m:t></m:r>` }
 	for name, c := range map[string]struct{ runs, want, warning string }{
 		"changes": {`<w:del><w:r><w:delText>six</w:delText></w:r></w:del><w:ins>` + docxRun("", "eight") + `</w:ins>`, "eight", "tracked changes"},
-		"joined":  {`<w:pPr><w:rPr><w:del/></w:rPr></w:pPr>` + docxRun("", "one ") + `</w:p><w:p>` + docxRun("", "line"), "one line", ""},
+		"joined": {`<w:pPr><w:rPr><w:del/></w:rPr></w:pPr>` + docxRun("",
+			"one ") + `</w:p><w:p>` + docxRun("", "line"), "one line", ""},
 		"hidden":  {docxRun("<w:vanish/>", "not ") + docxRun(`<w:vanish w:val="0"/>`, "shown"), "shown", "hidden text"},
 		"fields":  {docxFieldRuns(`<w:r><w:instrText>IF </w:instrText></w:r>`+docxFieldRuns("", "inner"), "result"), "result", ""},
 		"unended": {`<w:r><w:fldChar w:fldCharType="begin"/></w:r></w:p><w:p>` + docxRun("", "rest"), "rest", ""},
@@ -126,23 +198,41 @@ func TestDOCXGivesTheTextThatWordShows_K4(t *testing.T) {
 		"lost chart": {docxRun("", "See") + `<w:r><w:drawing><c:chart r:id="gone"/></w:drawing></w:r>`, "See", "a chart was skipped"},
 	} {
 		p := parsetest.MustParse(t, "a.docx", "", docxWith(t, "<w:p>"+c.runs+"</w:p>"))
-		if warnings := strings.Join(p.Warnings, "\n"); p.Text != c.want || !strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" {
+		if warnings := strings.Join(
+			p.Warnings,
+			"\n",
+		); p.Text != c.want || !strings.Contains(warnings, c.warning) ||
+			c.warning == "" && warnings != "" {
 			t.Errorf("%s: %q with %q, want %q with %q", name, p.Text, warnings, c.want, c.warning)
 		}
 	}
 }
 
 func TestDOCXNotesCommentsAndMarginsFollowTheText_K4(t *testing.T) {
-	body := `<w:p>` + docxRun("", "Dry") + `<w:r><w:footnoteReference w:id="7"/><w:endnoteReference w:id="7"/></w:r></w:p><w:sectPr>
+	body := `<w:p>` + docxRun(
+		"",
+		"Dry",
+	) + `<w:r><w:footnoteReference w:id="7"/><w:endnoteReference w:id="7"/></w:r></w:p><w:sectPr>
 		<w:headerReference w:type="default" r:id="header1.xml"/><w:headerReference w:type="first" r:id="header2.xml"/>
 		<w:footerReference w:type="default" r:id="footer1.xml"/></w:sectPr>`
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.docx", "", docxWith(t, body,
-		parsetest.Entry{"footnotes.xml", `<w:footnotes><w:footnote w:id="7">` + parsetest.Para("", "Below 14 %.") + `</w:footnote></w:footnotes>`},
-		parsetest.Entry{"endnotes.xml", `<w:endnotes><w:endnote w:id="7">` + parsetest.Para("", "See the log.") + `</w:endnote></w:endnotes>`},
-		parsetest.Entry{"comments.xml", `<w:comments><w:comment w:id="1" w:author="Desk">` + parsetest.Para("", "Sure?") + `</w:comment></w:comments>`},
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.docx", "", docxWith(
+		t,
+		body,
+		parsetest.Entry{"footnotes.xml", `<w:footnotes><w:footnote w:id="7">` + parsetest.Para("",
+			"Below 14 %.") + `</w:footnote></w:footnotes>`},
+		parsetest.Entry{"endnotes.xml", `<w:endnotes><w:endnote w:id="7">` + parsetest.Para("",
+			"See the log.") + `</w:endnote></w:endnotes>`},
+		parsetest.Entry{
+			"comments.xml",
+			`<w:comments><w:comment w:id="1" w:author="Desk">` + parsetest.Para(
+				"",
+				"Sure?",
+			) + `</w:comment></w:comments>`,
+		},
 		parsetest.Entry{"header1.xml", `<w:hdr>` + parsetest.Para("Heading1", "Mill rules") + `</w:hdr>`},
 		parsetest.Entry{"header2.xml", `<w:hdr>` + parsetest.Para("", "Never shown") + `</w:hdr>`},
-		parsetest.Entry{"footer1.xml", `<w:ftr>` + parsetest.Para("", "- 2 -") + parsetest.Para("", "Mill rules") + `</w:ftr>`},
+		parsetest.Entry{"footer1.xml", `<w:ftr>` + parsetest.Para("",
+			"- 2 -") + parsetest.Para("", "Mill rules") + `</w:ftr>`},
 	)), "p Dry[1][i]\np [1] Below 14 %.\np [i] See the log.\np Comment (Desk): Sure?\np Mill rules")
 }
 
@@ -185,8 +275,12 @@ func docxGrid(rows ...string) string {
 		}
 		for cell := range strings.SplitSeq(strings.TrimPrefix(row, "-"), "|") {
 			mark := cell[:min(len(cell), 1)]
-			fmt.Fprintf(&all, `<w:tc><w:tcPr>%s</w:tcPr><w:p>%s</w:p></w:tc>`, map[string]string{">": `<w:gridSpan w:val="2"/>`, "^": `<w:vMerge/>`}[mark],
-				docxRun(map[string]string{"*": "<w:b/>"}[mark], strings.TrimLeft(cell, "*>^")))
+			fmt.Fprintf(
+				&all,
+				`<w:tc><w:tcPr>%s</w:tcPr><w:p>%s</w:p></w:tc>`,
+				map[string]string{">": `<w:gridSpan w:val="2"/>`, "^": `<w:vMerge/>`}[mark],
+				docxRun(map[string]string{"*": "<w:b/>"}[mark], strings.TrimLeft(cell, "*>^")),
+			)
 		}
 		all.WriteString("</w:tr>")
 	}
@@ -195,11 +289,13 @@ func docxGrid(rows ...string) string {
 
 func TestDOCXTablesKeepValuesUnderTheirColumns_K4(t *testing.T) {
 	for table, want := range map[string]string{
-		docxGrid("Item|Small|Medium|Large", "Tea|>2 euros|3 euros"):                                                            "table Item: Tea; Small: 2 euros; Medium: 2 euros; Large: 3 euros",
-		docxGrid("*Who|*Day|*Task", "Ann||sweep", "^|Monday|", "-Friday|cook"):                                                 "table Who: Ann; Task: sweep⏎Who: Ann; Day: Monday⏎Day: Friday; Task: cook",
-		docxGrid("*Owner|Name", "*Place|Hill", "*Kind|Wind", "Note|none"):                                                      "table Owner: Name⏎Place: Hill⏎Kind: Wind⏎Note: none",
-		docxGrid("Visitor|Host|Signature", "||", "||"):                                                                         "table Visitor | Host | Signature",
-		"<w:tbl><w:tr><w:tc>" + parsetest.Para("Heading2", "Mind") + parsetest.Para("", "the step") + "</w:tc></w:tr></w:tbl>": "h2 Mind\np the step",
+		docxGrid("Item|Small|Medium|Large",
+			"Tea|>2 euros|3 euros"): "table Item: Tea; Small: 2 euros; Medium: 2 euros; Large: 3 euros",
+		docxGrid("*Who|*Day|*Task", "Ann||sweep", "^|Monday|", "-Friday|cook"): "table Who: Ann; Task: sweep⏎Who: Ann; Day: Monday⏎Day: Friday; Task: cook",
+		docxGrid("*Owner|Name", "*Place|Hill", "*Kind|Wind", "Note|none"):      "table Owner: Name⏎Place: Hill⏎Kind: Wind⏎Note: none",
+		docxGrid("Visitor|Host|Signature", "||", "||"):                         "table Visitor | Host | Signature",
+		"<w:tbl><w:tr><w:tc>" + parsetest.Para("Heading2", "Mind") + parsetest.Para("",
+			"the step") + "</w:tc></w:tr></w:tbl>": "h2 Mind\np the step",
 	} {
 		parsetest.WantOutline(t, parsetest.MustParse(t, "a.docx", "", docxWith(t, table)), want)
 	}

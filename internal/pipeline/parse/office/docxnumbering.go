@@ -51,7 +51,10 @@ func (n *docxNumbering) read(w *core.XMLWalk, _ xml.StartElement) error {
 		}
 		switch node.LocalName() {
 		case "abstractNum":
-			n.definitions[node.Attribute("abstractNumId")] = &docxListDefinition{levels: docxLevels(node), link: node.At("numStyleLink").Val()}
+			n.definitions[node.Attribute("abstractNumId")] = &docxListDefinition{
+				levels: docxLevels(node),
+				link:   node.At("numStyleLink").Val(),
+			}
 		case "num":
 			list := &docxList{definition: node.At("abstractNumId").Val(), levels: docxLevels(node)}
 			for _, override := range node.All("lvlOverride") {
@@ -66,8 +69,11 @@ func (n *docxNumbering) read(w *core.XMLWalk, _ xml.StartElement) error {
 func docxLevels(parent *core.XMLNode) (levels [core.ListLevels]*docxLevel) {
 	for _, l := range parent.All("lvl") {
 		level := &docxLevel{
-			start: core.XMLInt(l.At("start").Val(), 0), pattern: l.At("lvlText").Val(), style: l.At("pStyle").Val(),
-			restart: core.XMLInt(l.At("lvlRestart").Val(), core.ListLevels), legal: l.At("isLgl").On(),
+			start:   core.XMLInt(l.At("start").Val(), 0),
+			pattern: l.At("lvlText").Val(),
+			style:   l.At("pStyle").Val(),
+			restart: core.XMLInt(l.At("lvlRestart").Val(), core.ListLevels),
+			legal:   l.At("isLgl").On(),
 		}
 		if formats := l.All("numFmt"); len(formats) > 0 { // there may be a choice
 			if level.format = formats[0].Val(); level.format == "custom" {

@@ -53,8 +53,11 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
 		return b.Include(gathered(p.after), 0)
 	}
 	out := officeParagraph{
-		text: p.text.String(), label: d.numbering.next(p.format, p.props.At("pStyle").Val()),
-		style: p.format.name, level: p.format.headingLevel(), list: p.format.list != "" && p.format.list != "0",
+		text:  p.text.String(),
+		label: d.numbering.next(p.format, p.props.At("pStyle").Val()),
+		style: p.format.name,
+		level: p.format.headingLevel(),
+		list:  p.format.list != "" && p.format.list != "0",
 	}
 	if err := d.spend(len(out.label)); err != nil {
 		return err
@@ -86,7 +89,11 @@ func (d *docxReader) write(p *docxParagraph, text string) error {
 		return nil
 	}
 	d.stress.count(text, p.run.bold == "true")
-	p.text.Add(text, core.RunStyle{Raised: p.run.position == "superscript", Lowered: p.run.position == "subscript", Struck: p.run.struck == "true"})
+	p.text.Add(text, core.RunStyle{
+		Raised:  p.run.position == "superscript",
+		Lowered: p.run.position == "subscript",
+		Struck:  p.run.struck == "true",
+	})
 	return d.spend(len(text))
 }
 
@@ -144,7 +151,11 @@ func (d *docxReader) inline(w *core.XMLWalk, e xml.StartElement, p *docxParagrap
 func (d *docxReader) sign(e xml.StartElement, p *docxParagraph) string {
 	switch e.Name.Local {
 	case "tab", "ptab":
-		if code := strings.Contains(p.format.name, "code"); code || p.text.Len() > 0 && !strings.HasSuffix(p.text.String(), "\t") {
+		if code := strings.Contains(
+			p.format.name,
+			"code",
+		); code ||
+			p.text.Len() > 0 && !strings.HasSuffix(p.text.String(), "\t") {
 			return "\t"
 		}
 	case "br", "cr":

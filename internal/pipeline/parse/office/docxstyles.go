@@ -32,10 +32,13 @@ func docxFormatOf(paragraph, run *core.XMLNode) docxFormat {
 		return strconv.FormatBool(n.On())
 	}
 	return docxFormat{
-		outline: paragraph.At("outlineLvl").Val(),
-		list:    paragraph.At("numPr", "numId").Val(), listLevel: paragraph.At("numPr", "ilvl").Val(),
-		bold: state(run.At("b")), hidden: state(run.At("vanish")), position: run.At("vertAlign").Val(),
-		struck: state(cmp.Or(struckBy(run.At("dstrike")), run.At("strike"))),
+		outline:   paragraph.At("outlineLvl").Val(),
+		list:      paragraph.At("numPr", "numId").Val(),
+		listLevel: paragraph.At("numPr", "ilvl").Val(),
+		bold:      state(run.At("b")),
+		hidden:    state(run.At("vanish")),
+		position:  run.At("vertAlign").Val(),
+		struck:    state(cmp.Or(struckBy(run.At("dstrike")), run.At("strike"))),
 	}
 }
 
@@ -76,7 +79,8 @@ func (s docxStyles) read(w *core.XMLWalk, _ xml.StartElement) error {
 			f.outline = strconv.Itoa(level - 1)
 		}
 		for _, part := range n.All("tblStylePr") {
-			f.headed = f.headed || part.Attribute("type") == "firstRow" && (part.At("rPr", "b").On() || docxShaded(part.At("tcPr")))
+			f.headed = f.headed ||
+				part.Attribute("type") == "firstRow" && (part.At("rPr", "b").On() || docxShaded(part.At("tcPr")))
 		}
 		s[n.Attribute("styleId")] = f
 		return nil

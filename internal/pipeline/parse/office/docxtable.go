@@ -27,7 +27,8 @@ func (d *docxReader) rows(w *core.XMLWalk, t *officeTable) error {
 	return w.Children(func(e xml.StartElement) error {
 		if e.Name.Local == "tblPr" {
 			n, err := w.Tree(e)
-			t.styled = d.styles.resolve(docxFormat{}, n.At("tblStyle").Val()).headed && docxShowsFirstRow(n.At("tblLook"))
+			t.styled = d.styles.resolve(docxFormat{}, n.At("tblStyle").Val()).headed &&
+				docxShowsFirstRow(n.At("tblLook"))
 			return err
 		}
 		if e.Name.Local != "tr" {

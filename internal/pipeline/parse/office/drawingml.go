@@ -17,7 +17,11 @@ func drawingLine(p *core.XMLNode) string {
 		case "r", "fld":
 			shift, strike := core.XMLInt(n.At("rPr").Attribute("baseline"), 0), n.At("rPr").Attribute("strike")
 			line.Add(officeSymbolsIn(n.At("t").Content(), n.At("rPr", "sym").Attribute("typeface")),
-				core.RunStyle{Raised: shift > 0, Lowered: shift < 0, Struck: strike == "sngStrike" || strike == "dblStrike"})
+				core.RunStyle{
+					Raised:  shift > 0,
+					Lowered: shift < 0,
+					Struck:  strike == "sngStrike" || strike == "dblStrike",
+				})
 		case "br":
 			line.Add("\n", core.RunStyle{})
 		case "m":
@@ -74,7 +78,12 @@ func (o *officeReader) diagram(b *core.Builder, model *core.XMLNode, _ string) e
 	below := map[string][]string{}
 	for _, l := range links {
 		if kind := l.Attribute("type"); kind == "" || kind == "parOf" {
-			below[l.Attribute("srcId")] = append(below[l.Attribute("srcId")], l.Attribute("parTransId"), l.Attribute("destId"), l.Attribute("sibTransId"))
+			below[l.Attribute("srcId")] = append(
+				below[l.Attribute("srcId")],
+				l.Attribute("parTransId"),
+				l.Attribute("destId"),
+				l.Attribute("sibTransId"),
+			)
 		}
 	}
 	texts := map[string]string{}

@@ -54,9 +54,35 @@ func pageEncoding(page int) encoding.Encoding {
 // pageOfFont is the code page of a font's character set; 0 where the document's holds.
 func pageOfFont(charset int) int {
 	return map[int]int{
-		0: pageWestern, 77: 10000, 78: 10001, 79: 10003, 80: 10008, 81: 10002, 83: 10005, 84: 10004, 85: 10006, 86: 10081,
-		87: 10021, 88: 10029, 89: 10007, 128: 932, 129: 949, 130: 1361, 134: 936, 136: 950, 161: 1253, 162: 1254,
-		163: 1258, 177: 1255, 178: 1256, 186: 1257, 204: 1251, 222: 874, 238: 1250, 254: 437, 255: 850,
+		0:   pageWestern,
+		77:  10000,
+		78:  10001,
+		79:  10003,
+		80:  10008,
+		81:  10002,
+		83:  10005,
+		84:  10004,
+		85:  10006,
+		86:  10081,
+		87:  10021,
+		88:  10029,
+		89:  10007,
+		128: 932,
+		129: 949,
+		130: 1361,
+		134: 936,
+		136: 950,
+		161: 1253,
+		162: 1254,
+		163: 1258,
+		177: 1255,
+		178: 1256,
+		186: 1257,
+		204: 1251,
+		222: 874,
+		238: 1250,
+		254: 437,
+		255: 850,
 	}[charset]
 }
 
@@ -120,7 +146,8 @@ func (p *pageDecoder) warnings() (out []string) {
 		out = append(out, "characters that could not be read in code page "+strconv.Itoa(p.lost)+" were replaced")
 	}
 	if p.doubt {
-		out = append(out, "the file declares no code page, so characters may be wrong; save it again in a word processor")
+		out = append(out,
+			"the file declares no code page, so characters may be wrong; save it again in a word processor")
 	}
 	return out
 }
@@ -187,6 +214,8 @@ func (g glyphs) show(r rune) rune {
 	} else if g == glyphsLetters || r <= ' ' || r > 0xFF {
 		return r
 	}
-	r, _ = utf8.DecodeRuneInString(officeSymbol([...]string{"", "Symbol", "Wingdings", "Wingdings 2", "Webdings"}[g], r))
+	r, _ = utf8.DecodeRuneInString(
+		officeSymbol([...]string{"", "Symbol", "Wingdings", "Wingdings 2", "Webdings"}[g], r),
+	)
 	return r
 }

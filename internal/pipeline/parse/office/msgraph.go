@@ -46,7 +46,8 @@ func parseGraph(j *core.Job) (*pipeline.Parsed, error) {
 		}
 		y, x := r.U16(0), r.U16(2)
 		if len(captions) > most || text != "" && (y >= most || x >= core.MaxAcross) {
-			return nil, core.Failf(core.ReasonTooLarge, "the chart has more than %d rows or %d columns", most, core.MaxAcross)
+			return nil, core.Failf(core.ReasonTooLarge, "the chart has more than %d rows or %d columns",
+				most, core.MaxAcross)
 		}
 		if text != "" {
 			rows[y] = append(rows[y], make([]string, max(x+1-len(rows[y]), 0))...)

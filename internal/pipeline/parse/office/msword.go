@@ -66,7 +66,12 @@ type docReader struct {
 
 // ParseDOC extracts the body of a Word file, then its notes, comments, headers and footers.
 func ParseDOC(j *core.Job) (*pipeline.Parsed, error) {
-	d := &docReader{officeReader: newOfficeReader(j), marks: map[int]string{}, anchors: map[int]int{}, boxes: map[int][2]int{}}
+	d := &docReader{
+		officeReader: newOfficeReader(j),
+		marks:        map[int]string{},
+		anchors:      map[int]int{},
+		boxes:        map[int][2]int{},
+	}
 	if err := d.open(); err != nil {
 		return nil, err
 	}
@@ -147,7 +152,9 @@ func (d *docReader) readPieces() error {
 	o := d.part(docPieces)
 	if d.old && d.main.U16(10)&4 == 0 { // saved whole: one piece
 		end := d.starts[stories]
-		whole := append(core.Octets{0, 0, 0, 0, byte(end), byte(end >> 8), byte(end >> 16), byte(end >> 24), 0, 0}, d.main.Part(0x18, 4)...)
+		whole := append(
+			core.Octets{0, 0, 0, 0, byte(end), byte(end >> 8), byte(end >> 16), byte(end >> 24), 0, 0},
+			d.main.Part(0x18, 4)...)
 		d.pieces = append(whole, 0, 0).Ranges(8)
 		return nil
 	}
@@ -220,7 +227,12 @@ func (d *docReader) notes(f *flow) error {
 			if kind.story == storyComments {
 				note.intro, mark = officeCommentLabel("Comment", ""), ""
 			}
-			if err := d.story(note, mark, base+texts.Start(i), min(base+texts.Start(i+1), d.starts[kind.story+1])); err != nil {
+			if err := d.story(
+				note,
+				mark,
+				base+texts.Start(i),
+				min(base+texts.Start(i+1), d.starts[kind.story+1]),
+			); err != nil {
 				return err
 			}
 		}

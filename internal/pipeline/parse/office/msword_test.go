@@ -45,7 +45,10 @@ p Mill handbook`)
 }
 
 func word6Stream(language int, text string) string {
-	return zeroPadded(zeroPadded(zeroPadded(le16s(0xA5DC, 101, 0, language), 0x18)+le32s(0x300), 0x34)+le32s(len(text)), 0x300) + text
+	return zeroPadded(
+		zeroPadded(zeroPadded(le16s(0xA5DC, 101, 0, language), 0x18)+le32s(0x300), 0x34)+le32s(len(text)),
+		0x300,
+	) + text
 }
 
 func makeWord6(language int, text string) []byte {
@@ -69,31 +72,70 @@ func makeWord97(flags int, text string, pieces ...[2]int) []byte {
 	}
 	table := "\x02" + le32s(len(starts+records)) + starts + records
 	head := zeroPadded(zeroPadded(le16s(0xA5EC, 193, 0, 0, 0, flags), 0x4C)+le32s(length), 0x98) + le16s(93)
-	return makeOLE(parsetest.Entry{"WordDocument", zeroPadded(zeroPadded(head, 0x9A+8*docPieces)+le32s(0, len(table)), 0x400) + text}, parsetest.Entry{"0Table", table})
+	return makeOLE(
+		parsetest.Entry{
+			"WordDocument",
+			zeroPadded(zeroPadded(head, 0x9A+8*docPieces)+le32s(0, len(table)), 0x400) + text,
+		},
+		parsetest.Entry{"0Table", table},
+	)
 }
 
 func narrowPiece(at, length int) [2]int { return [2]int{length, 1<<30 | 2*(0x400+at)} }
 
 func TestDOCThatWasSavedQuicklyGivesItsCurrentText_K4(t *testing.T) {
-	data := makeWord97(4, "Costs 10 \x80\r\x00"+wideString("½ or 12"), narrowPiece(0, 6), [2]int{7, 0x400 + 12}, narrowPiece(8, 3))
+	data := makeWord97(
+		4,
+		"Costs 10 \x80\r\x00"+wideString("½ or 12"),
+		narrowPiece(0, 6),
+		[2]int{7, 0x400 + 12},
+		narrowPiece(8, 3),
+	)
 	parsetest.WantOutline(t, parsetest.MustParse(t, "a.doc", "", data), "p Costs ½ or 12 €")
 }
 
 func TestDOCFieldsGiveWhatTheyShow_K4(t *testing.T) {
 	const text = "\x13IF \x13PAGE\x141\x15 = 1\x14first\x15 \x13SYMBOL 109 \\f \"Symbol\"\x15g \x13XE \"x\"\x15\x13EQ \\o\\ad(\\s\\up 9(mu),word)\x15\r"
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.doc", "", makeWord97(0, text, narrowPiece(0, len(text)))), "p first μg word")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.doc", "", makeWord97(0, text, narrowPiece(0, len(text)))),
+		"p first μg word")
 }
 
 func TestDOCThatCannotBeReadSaysWhy_K4(t *testing.T) {
-	parsetest.WantReason(t, core.FromBytes("locked.doc", "", makeWord97(0x100, "a\r", narrowPiece(0, 2))), core.ReasonEncrypted)
+	parsetest.WantReason(
+		t,
+		core.FromBytes("locked.doc", "", makeWord97(0x100, "a\r", narrowPiece(0, 2))),
+		core.ReasonEncrypted,
+	)
 	parsetest.WantReason(t, core.FromBytes("no-pieces.doc", "", makeWord97(0, "")), core.ReasonMalformed)
-	parsetest.WantReason(t, core.FromBytes("managed.doc", "", makeOLE(parsetest.Entry{"WordDocument", word6Stream(0x409, "A notice\r")}, parsetest.Entry{"\tDRMContent", ""})), core.ReasonEncrypted)
+	parsetest.WantReason(
+		t,
+		core.FromBytes(
+			"managed.doc",
+			"",
+			makeOLE(
+				parsetest.Entry{"WordDocument", word6Stream(0x409, "A notice\r")},
+				parsetest.Entry{"\tDRMContent", ""},
+			),
+		),
+		core.ReasonEncrypted,
+	)
 	same := make([][2]int, 500)
 	for i := range same {
 		same[i] = narrowPiece(0, 3000)
 	}
-	parsetest.WantReason(t, core.FromBytes("same-bytes.doc", "", makeWord97(0, strings.Repeat("a", 3000), same...)), core.ReasonMalformed)
-	if out := parsetest.MustParse(t, "cut.doc", "", makeWord97(0, "a\r", narrowPiece(0, 2), narrowPiece(1<<20, 2))); len(out.Warnings) != 1 {
+	parsetest.WantReason(
+		t,
+		core.FromBytes("same-bytes.doc", "", makeWord97(0, strings.Repeat("a", 3000), same...)),
+		core.ReasonMalformed,
+	)
+	if out := parsetest.MustParse(
+		t,
+		"cut.doc",
+		"",
+		makeWord97(0, "a\r", narrowPiece(0, 2), narrowPiece(1<<20, 2)),
+	); len(
+		out.Warnings,
+	) != 1 {
 		t.Errorf("warnings %q", out.Warnings)
 	}
 }
@@ -112,7 +154,15 @@ func FuzzDOC(f *testing.F) {
 	f.Add(word6Stream(0x409, "a\x07b\x07\x07c\r"), "", "")
 	f.Fuzz(func(t *testing.T, main, table, summary string) {
 		if len(main)+len(table)+len(summary) < 48<<10 {
-			parsetest.CheckAnyAnswer(t, "a.doc", makeOLE(parsetest.Entry{"WordDocument", main}, parsetest.Entry{"1Table", table}, parsetest.Entry{"\x05SummaryInformation", summary}))
+			parsetest.CheckAnyAnswer(
+				t,
+				"a.doc",
+				makeOLE(
+					parsetest.Entry{"WordDocument", main},
+					parsetest.Entry{"1Table", table},
+					parsetest.Entry{"\x05SummaryInformation", summary},
+				),
+			)
 		}
 	})
 }

@@ -56,7 +56,12 @@ func docChangeLevels(use *wordListUse, o core.Octets, n int) core.Octets {
 func docLevel(o core.Octets, level int) (wordLevel, core.Octets) {
 	const legal, ownRestart = 4, 8
 	text := o.From(28 + o.U8(24) + o.U8(25))
-	l := wordLevel{start: o.I32(0), format: o.U8(4), legal: o.U8(5)&legal != 0, pattern: text.Part(2, 2*min(text.U16(0), 64)).Wide()}
+	l := wordLevel{
+		start:   o.I32(0),
+		format:  o.U8(4),
+		legal:   o.U8(5)&legal != 0,
+		pattern: text.Part(2, 2*min(text.U16(0), 64)).Wide(),
+	}
 	if o.U8(5)&ownRestart != 0 {
 		l.goesOn = max(level-o.U8(26), 0)
 	}
@@ -93,12 +98,22 @@ func (d *docReader) oldLabel(p docPara) string {
 		return ""
 	}
 	text := v.Part(20, 32)
-	before, after := d.pages.decode(d.page, text.Part(0, v.U8(1))), d.pages.decode(d.page, text.Part(v.U8(1), v.U8(2)-v.U8(1)))
+	before, after := d.pages.decode(
+		d.page,
+		text.Part(0, v.U8(1)),
+	), d.pages.decode(
+		d.page,
+		text.Part(v.U8(1), v.U8(2)-v.U8(1)),
+	)
 	if v.U8(3)&withHigher != 0 && level > 0 {
 		before = strings.TrimSuffix(list.levels[level-1].pattern, ".") + "."
 	} else {
 		before = core.StripControl(before)
 	}
-	list.levels[level] = wordLevel{start: v.U16(10), format: v.U8(0), pattern: before + string(rune(level)) + core.StripControl(after)}
+	list.levels[level] = wordLevel{
+		start:   v.U16(10),
+		format:  v.U8(0),
+		pattern: before + string(rune(level)) + core.StripControl(after),
+	}
 	return (&wordListUse{list: list}).next(level)
 }

@@ -38,10 +38,18 @@ type odfReader struct {
 func (o *officeReader) newODFReader(dir string, nesting int) *odfReader {
 	j := o.job
 	return &odfReader{
-		officeReader: o, dir: dir, nesting: nesting, b: j.NewBuilder(), notes: j.NewBuilder(), margins: j.NewBuilder(),
-		meta: map[string]string{}, masters: map[string]*core.Builder{}, footers: map[string]string{}, controls: map[string]string{},
-		styles: odfStyles{byName: map[string]odfStyle{}, lists: map[string]*odfListStyle{}},
-		lists:  odfLists{byID: map[string]*core.ListCounter{}, byStyle: map[string]*core.ListCounter{}},
+		officeReader: o,
+		dir:          dir,
+		nesting:      nesting,
+		b:            j.NewBuilder(),
+		notes:        j.NewBuilder(),
+		margins:      j.NewBuilder(),
+		meta:         map[string]string{},
+		masters:      map[string]*core.Builder{},
+		footers:      map[string]string{},
+		controls:     map[string]string{},
+		styles:       odfStyles{byName: map[string]odfStyle{}, lists: map[string]*odfListStyle{}},
+		lists:        odfLists{byID: map[string]*core.ListCounter{}, byStyle: map[string]*core.ListCounter{}},
 	}
 }
 
@@ -93,7 +101,10 @@ func (r *odfReader) parts() error {
 
 func (r *odfReader) result() (*pipeline.Parsed, error) {
 	if r.mediaType == "" {
-		return nil, core.Failf(core.ReasonUnsupported, "this OpenDocument file is not a text document, spreadsheet, presentation or drawing; export it as one of these")
+		return nil, core.Failf(
+			core.ReasonUnsupported,
+			"this OpenDocument file is not a text document, spreadsheet, presentation or drawing; export it as one of these",
+		)
 	}
 	out := r.b.Done(r.mediaType)
 	out.Metadata, out.Warnings = r.meta, r.warnings

@@ -20,7 +20,14 @@ func odfContent(kind, styles, body string) string {
 func odfWith(t testing.TB, kind, styles, body string, more ...parsetest.Entry) []byte {
 	return parsetest.MakeZip(t, append([]parsetest.Entry{
 		{"mimetype", "application/vnd.oasis.opendocument." + kind},
-		{"content.xml", `<office:document-content` + odfNamespaces + `>` + odfContent(kind, styles, body) + `</office:document-content>`},
+		{
+			"content.xml",
+			`<office:document-content` + odfNamespaces + `>` + odfContent(
+				kind,
+				styles,
+				body,
+			) + `</office:document-content>`,
+		},
 	}, more...)...)
 }
 
@@ -60,9 +67,20 @@ p Comment (Desk): Sure?`
 )
 
 func TestODTKeepsHeadingsNumbersTablesAndNotes_K4(t *testing.T) {
-	p := parsetest.MustParse(t, "a.odt", "", odfWith(t, "text", odtSampleStyles, odtSampleBody,
-		parsetest.Entry{"meta.xml", `<m><office:meta><dc:title>Rules</dc:title><meta:initial-creator>Desk</meta:initial-creator></office:meta></m>`},
-		parsetest.Entry{"styles.xml", `<s><office:master-styles><style:master-page><style:footer><text:p>Internal</text:p></style:footer></style:master-page></office:master-styles></s>`}))
+	p := parsetest.MustParse(t, "a.odt", "", odfWith(
+		t,
+		"text",
+		odtSampleStyles,
+		odtSampleBody,
+		parsetest.Entry{
+			"meta.xml",
+			`<m><office:meta><dc:title>Rules</dc:title><meta:initial-creator>Desk</meta:initial-creator></office:meta></m>`,
+		},
+		parsetest.Entry{
+			"styles.xml",
+			`<s><office:master-styles><style:master-page><style:footer><text:p>Internal</text:p></style:footer></style:master-page></office:master-styles></s>`,
+		},
+	))
 	parsetest.WantOutline(t, p, odtSampleOutline+"\np Internal")
 	wantOfficeWarnings(t, p, "tracked changes", "hidden text")
 	if p.MediaType != core.TypeODT || p.Title != "Rules" || p.Metadata["author"] != "Desk" {
@@ -71,19 +89,47 @@ func TestODTKeepsHeadingsNumbersTablesAndNotes_K4(t *testing.T) {
 }
 
 func TestFlatODFIsReadLikeAPackedOne_K4(t *testing.T) {
-	flat := `<?xml version="1.0" encoding="ISO-8859-1"?><office:document` + odfNamespaces + `>` + odfContent("text", odtSampleStyles, odtSampleBody) + `</office:document>`
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.fodt", "", []byte(strings.ReplaceAll(flat, "ü", "\xFC"))), odtSampleOutline)
+	flat := `<?xml version="1.0" encoding="ISO-8859-1"?><office:document` + odfNamespaces + `>` + odfContent(
+		"text",
+		odtSampleStyles,
+		odtSampleBody,
+	) + `</office:document>`
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(t, "a.fodt", "", []byte(strings.ReplaceAll(flat, "ü", "\xFC"))),
+		odtSampleOutline,
+	)
 }
 
 func TestODFFormulaStaysInItsSentence_K4(t *testing.T) {
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.odt", "", odfWith(t, "text", "", `<text:p>Take <draw:frame><draw:object xlink:href="./Object 1"/></draw:frame> of it.</text:p>`,
-		parsetest.Entry{"Object 1/content.xml", `<math><semantics><mfrac><mn>1</mn><mi>n</mi></mfrac><annotation>1 over n</annotation></semantics></math>`})),
-		"p Take 1/n of it.")
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(t, "a.odt", "", odfWith(
+			t,
+			"text",
+			"",
+			`<text:p>Take <draw:frame><draw:object xlink:href="./Object 1"/></draw:frame> of it.</text:p>`,
+			parsetest.Entry{
+				"Object 1/content.xml",
+				`<math><semantics><mfrac><mn>1</mn><mi>n</mi></mfrac><annotation>1 over n</annotation></semantics></math>`,
+			},
+		)),
+		"p Take 1/n of it.",
+	)
 }
 
 func TestODTShowsWhatIsTickedInAForm_K4(t *testing.T) {
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.odt", "", odfWith(t, "text", "", `<text:p><field:fieldmark field:type="vnd.oasis.opendocument.field.FORMCHECKBOX">
-		<field:param field:name="Checkbox_Checked" field:value="true"/></field:fieldmark> agreed</text:p>`)), "p ☒ agreed")
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(
+			t,
+			"a.odt",
+			"",
+			odfWith(t, "text", "", `<text:p><field:fieldmark field:type="vnd.oasis.opendocument.field.FORMCHECKBOX">
+		<field:param field:name="Checkbox_Checked" field:value="true"/></field:fieldmark> agreed</text:p>`),
+		),
+		"p ☒ agreed",
+	)
 }
 
 func odsCell(attrs, shown string) string {
@@ -92,27 +138,65 @@ func odsCell(attrs, shown string) string {
 
 func odsSample() string {
 	const edge = `<table:table-cell table:number-columns-repeated="16000"/></table:table-row>`
-	return `<table:table table:name="Stock"><table:table-row>` + odsCell("", "Code") + odsCell("", "Day") + odsCell("", "Share") + odsCell("", "Zip") + edge +
-		`<table:table-row table:number-rows-repeated="2">` + odsCell(`office:value-type="float" office:value="4006381333931"`, "4.01E+12") +
-		odsCell(`office:value-type="date" office:date-value="2024-03-04"`, "04/03/24") + `<table:table-cell/>` +
-		odsCell(`office:value-type="float" office:value="1067"`, "01067") + edge +
+	return `<table:table table:name="Stock"><table:table-row>` + odsCell(
+		"",
+		"Code",
+	) + odsCell(
+		"",
+		"Day",
+	) + odsCell(
+		"",
+		"Share",
+	) + odsCell(
+		"",
+		"Zip",
+	) + edge +
+		`<table:table-row table:number-rows-repeated="2">` + odsCell(
+		`office:value-type="float" office:value="4006381333931"`,
+		"4.01E+12",
+	) +
+		odsCell(
+			`office:value-type="date" office:date-value="2024-03-04"`,
+			"04/03/24",
+		) + `<table:table-cell/>` +
+		odsCell(
+			`office:value-type="float" office:value="1067"`,
+			"01067",
+		) + edge +
 		`<table:table-row table:number-rows-repeated="1000000">` + edge +
 		`<table:table-row><table:table-cell table:number-columns-repeated="2"/><table:table-cell office:value-type="percentage" office:value="0.07">
 		<office:annotation><text:p>Guessed</text:p></office:annotation></table:table-cell>` + edge + `</table:table>
-		<table:table table:name="Old" table:style-name="off"><table:table-row>` + odsCell("", "x") + `</table:table-row></table:table>`
+		<table:table table:name="Old" table:style-name="off"><table:table-row>` + odsCell(
+		"",
+		"x",
+	) + `</table:table-row></table:table>`
 }
 
 func TestODSKeepsDigitsDatesAndColumns_K4(t *testing.T) {
-	p := parsetest.MustParse(t, "a.ods", "", odfWith(t, "spreadsheet",
-		`<style:style style:name="off" style:family="table"><style:table-properties table:display="false"/></style:style>`, odsSample()))
+	p := parsetest.MustParse(t, "a.ods", "", odfWith(
+		t,
+		"spreadsheet",
+		`<style:style style:name="off" style:family="table"><style:table-properties table:display="false"/></style:style>`,
+		odsSample(),
+	))
 	const row = "Code: 4006381333931; Day: 2024-03-04; Zip: 01067⏎"
 	parsetest.WantOutline(t, p, "h1@1 Stock\ntable@1 "+row+row+"Share: 7%\np@1 Comment on C1000004: Guessed")
 	wantOfficeWarnings(t, p, `hidden sheet "Old"`)
 }
 
 func TestODSRepeatsStayCheap_K4(t *testing.T) {
-	p := parsetest.MustParse(t, "a.ods", "", odfWith(t, "spreadsheet", "", `<table:table table:name="S"><table:table-row table:number-rows-repeated="999999999">`+
-		odsCell(`table:number-columns-repeated="999999999"`, "x")+`</table:table-row></table:table>`))
+	p := parsetest.MustParse(
+		t,
+		"a.ods",
+		"",
+		odfWith(
+			t,
+			"spreadsheet",
+			"",
+			`<table:table table:name="S"><table:table-row table:number-rows-repeated="999999999">`+
+				odsCell(`table:number-columns-repeated="999999999"`, "x")+`</table:table-row></table:table>`,
+		),
+	)
 	parsetest.WantOutline(t, p, "h1@1 S\ntable@1 x")
 	wantOfficeWarnings(t, p, "repeat")
 }

@@ -70,7 +70,16 @@ func (r *odfReader) numbered(w *core.XMLWalk, e xml.StartElement, b *core.Builde
 			r.lists.byID[id] = c
 		}
 	}
-	return r.blocks(w, b, odfPlace{odfLevelIndex(core.Attr(e, "level")) + 1, core.Attr(e, "style-name"), c, &odfItem{from: core.Attr(e, "start-value")}})
+	return r.blocks(
+		w,
+		b,
+		odfPlace{
+			odfLevelIndex(core.Attr(e, "level")) + 1,
+			core.Attr(e, "style-name"),
+			c,
+			&odfItem{from: core.Attr(e, "start-value")},
+		},
+	)
 }
 
 // label counts a paragraph or heading and gives its number, if it has one.
@@ -90,7 +99,11 @@ func (r *odfReader) label(e xml.StartElement, style odfStyle, at odfPlace) strin
 		if core.Attr(e, "restart-numbering") == "true" {
 			from = cmp.Or(core.Attr(e, "start-value"), "1")
 		}
-		return r.styles.outline.next(&r.lists.headings, odfLevelIndex(cmp.Or(core.Attr(e, "outline-level"), core.Attr(e, "level"))), from)
+		return r.styles.outline.next(
+			&r.lists.headings,
+			odfLevelIndex(cmp.Or(core.Attr(e, "outline-level"), core.Attr(e, "level"))),
+			from,
+		)
 	}
 	return ""
 }

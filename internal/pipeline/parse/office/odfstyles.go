@@ -62,11 +62,18 @@ func (s *odfStyles) read(w *core.XMLWalk) error {
 
 func odfStyleOf(n *core.XMLNode) odfStyle {
 	s := odfStyle{
-		parent: n.Attribute("parent-style-name"), weight: n.At("text-properties").Attribute("font-weight"),
+		parent:  n.Attribute("parent-style-name"),
+		weight:  n.At("text-properties").Attribute("font-weight"),
 		display: cmp.Or(n.At("text-properties").Attribute("display"), n.At("table-properties").Attribute("display")),
 	}
-	s.font = strings.TrimRight(cmp.Or(n.At("text-properties").Attribute("font-name"), n.At("text-properties").Attribute("font-family")), "1")
-	s.strike = cmp.Or(n.At("text-properties").Attribute("text-line-through-style"), n.At("text-properties").Attribute("text-line-through-type"))
+	s.font = strings.TrimRight(
+		cmp.Or(n.At("text-properties").Attribute("font-name"), n.At("text-properties").Attribute("font-family")),
+		"1",
+	)
+	s.strike = cmp.Or(
+		n.At("text-properties").Attribute("text-line-through-style"),
+		n.At("text-properties").Attribute("text-line-through-type"),
+	)
 	shift, _, _ := strings.Cut(n.At("text-properties").Attribute("text-position"), " ")
 	s.raised = shift == "super" || core.XMLInt(strings.TrimSuffix(shift, "%"), 0) > 0
 	name := cmp.Or(n.Attribute("display-name"), strings.ReplaceAll(n.Attribute("name"), "_20_", " "))
@@ -85,11 +92,16 @@ func odfListStyleOf(n *core.XMLNode) *odfListStyle {
 	var style odfListStyle
 	for _, l := range n.Children() {
 		level := odfListLevel{
-			format: "none", prefix: l.Attribute("num-prefix"), suffix: l.Attribute("num-suffix"), pattern: l.Attribute("num-list-format"),
-			shown: core.XMLInt(l.Attribute("display-levels"), 1), start: core.XMLInt(l.Attribute("start-value"), 1),
+			format:  "none",
+			prefix:  l.Attribute("num-prefix"),
+			suffix:  l.Attribute("num-suffix"),
+			pattern: l.Attribute("num-list-format"),
+			shown:   core.XMLInt(l.Attribute("display-levels"), 1),
+			start:   core.XMLInt(l.Attribute("start-value"), 1),
 		}
 		switch format := l.Attribute("num-format"); {
-		case l.LocalName() != "list-level-style-number" && l.LocalName() != "outline-level-style", len(level.prefix)+len(level.suffix)+len(level.pattern) > 255:
+		case l.LocalName() != "list-level-style-number" && l.LocalName() != "outline-level-style",
+			len(level.prefix)+len(level.suffix)+len(level.pattern) > 255:
 			level = odfListLevel{format: "bullet", start: 1}
 		case format != "":
 			level.format = core.ListFormatOf(format)

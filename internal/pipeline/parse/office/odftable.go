@@ -43,7 +43,11 @@ func (r *odfReader) tableRow(w *core.XMLWalk, t *officeTable) error {
 			return nil
 		}
 		times := min(odfCount(e, "number-columns-repeated"), core.MaxAcross)
-		c := officeCell{body: r.job.NewBuilder(), across: odfCount(e, "number-columns-spanned"), down: odfCount(e, "number-rows-spanned")}
+		c := officeCell{
+			body:   r.job.NewBuilder(),
+			across: odfCount(e, "number-columns-spanned"),
+			down:   odfCount(e, "number-rows-spanned"),
+		}
 		if before := r.stress; e.Name.Local == "table-cell" {
 			if err := r.blocks(w, c.body, odfPlace{}); err != nil {
 				return err

@@ -51,7 +51,11 @@ func (r *odfReader) block(w *core.XMLWalk, e xml.StartElement, b *core.Builder, 
 			return nil
 		}
 	case "frame":
-		if class := core.Attr(e, "class"); class == "page-number" || class == "date-time" || core.Attr(e, "placeholder") == "true" {
+		if class := core.Attr(
+			e,
+			"class",
+		); class == "page-number" || class == "date-time" ||
+			core.Attr(e, "placeholder") == "true" {
 			return nil
 		}
 	case "forms":
@@ -133,7 +137,10 @@ func (r *odfReader) write(p *odfParagraph, style odfStyle, text string) error {
 		return nil
 	}
 	r.stress.count(text, style.weight == "bold" || core.XMLInt(style.weight, 0) >= 600)
-	p.text.Add(officeSymbolsIn(text, style.font), core.RunStyle{Raised: style.raised, Struck: style.strike != "" && style.strike != "none"})
+	p.text.Add(officeSymbolsIn(text, style.font), core.RunStyle{
+		Raised: style.raised,
+		Struck: style.strike != "" && style.strike != "none",
+	})
 	p.space = false
 	return r.spend(len(text))
 }

@@ -29,7 +29,11 @@ func (r *odfReader) sheets(w *core.XMLWalk) error {
 		}
 		hidden := r.styles.resolve("table", core.Attr(e, "style-name")).display == "false"
 		s := &odsSheet{odfReader: r, book: book}
-		if err := book.sheet(core.Attr(e, "name"), hidden, func() error { return odfRows(w, false, s.readRow(w)) }); err != nil {
+		if err := book.sheet(
+			core.Attr(e, "name"),
+			hidden,
+			func() error { return odfRows(w, false, s.readRow(w)) },
+		); err != nil {
 			return err
 		}
 		return r.addNotes()
@@ -115,11 +119,20 @@ func (s *odsSheet) cell(w *core.XMLWalk, cell xml.StartElement) error {
 			return err
 		}
 	}
-	across, down := min(odfCount(cell, "number-columns-spanned"), odsEdge), min(odfCount(cell, "number-rows-spanned"), odsEdge)
+	across, down := min(
+		odfCount(cell, "number-columns-spanned"),
+		odsEdge,
+	), min(
+		odfCount(cell, "number-rows-spanned"),
+		odsEdge,
+	)
 	if across == 1 && down == 1 {
 		return nil
 	}
-	return appendBounded(&s.book.merges, cellRange{int32(s.row), int32(column), int32(s.row + down - 1), int32(column + across - 1)})
+	return appendBounded(
+		&s.book.merges,
+		cellRange{int32(s.row), int32(column), int32(s.row + down - 1), int32(column + across - 1)},
+	)
 }
 
 // odsValue is the text of a cell: what it shows, but dates as ISO 8601 has them, and the value of
@@ -128,7 +141,11 @@ func odsValue(cell xml.StartElement, shown string) string {
 	switch core.Attr(cell, "value-type") {
 	case "date":
 		value := core.Attr(cell, "date-value")
-		if at, err := time.Parse("2006-01-02T15:04:05", value); err == nil && len(value) > len("2006-01-02T15:04:05.000") {
+		if at, err := time.Parse(
+			"2006-01-02T15:04:05",
+			value,
+		); err == nil &&
+			len(value) > len("2006-01-02T15:04:05.000") {
 			value = at.Round(time.Second).Format("2006-01-02T15:04:05") // the rest is noise of counting in days
 		}
 		return cmp.Or(isoCell(value), shown)
@@ -139,7 +156,11 @@ func odsValue(cell xml.StartElement, shown string) string {
 	case "float", "currency":
 		return odsNumber(core.Attr(cell, "value"), shown)
 	case "percentage":
-		if value, err := strconv.ParseFloat(core.Attr(cell, "value"), 64); err == nil && !strings.ContainsAny(shown, "0123456789") {
+		if value, err := strconv.ParseFloat(
+			core.Attr(cell, "value"),
+			64,
+		); err == nil &&
+			!strings.ContainsAny(shown, "0123456789") {
 			return plainNumber(value*100) + "%"
 		}
 	}
@@ -168,7 +189,9 @@ func odsNumber(value, shown string) string {
 	whole, _, _ := strings.Cut(strings.TrimLeft(value, "-0"), ".")
 	scientific := strings.Contains(shown, "E+") || strings.Contains(shown, "E-") || strings.Contains(shown, "e+")
 	grouped := len(whole) > 9 && strings.Trim(shown, "0123456789,.'\u00a0\u202f ") == "" // looked for by its digits
-	if shown == "" || strings.HasPrefix(shown, "##") || scientific || digits > 0 && digits < len(whole) || len(whole) > 15 || grouped && !strings.HasPrefix(shown, "0") {
+	if shown == "" || strings.HasPrefix(shown, "##") || scientific || digits > 0 && digits < len(whole) ||
+		len(whole) > 15 ||
+		grouped && !strings.HasPrefix(shown, "0") {
 		return value
 	}
 	return shown

@@ -61,7 +61,8 @@ func (o *officeReader) first(key string) bool {
 // that hold for the whole source stay errors.
 func (o *officeReader) excuse(what string, err error) error {
 	e, ok := errors.AsType[*pipeline.Error](err)
-	if !ok || slices.Contains([]string{core.ReasonTimeout, core.ReasonTextTooLarge, core.ReasonArchiveTooLarge}, e.Reason) {
+	if !ok ||
+		slices.Contains([]string{core.ReasonTimeout, core.ReasonTextTooLarge, core.ReasonArchiveTooLarge}, e.Reason) {
 		return err
 	}
 	o.warn(fmt.Sprintf("%s was skipped: %s", what, e.Message))
@@ -104,8 +105,12 @@ func officeAltText(text string) string {
 	text = core.Collapse(text)
 	lower := strings.ToLower(text)
 	made := strings.Contains(lower, "automatically generated") || strings.Contains(lower, "ai-generated")
-	file := slices.Contains(strings.Fields(".png .jpg .jpeg .gif .bmp .tif .tiff .wmf .emf .svg .pdf .eps"), path.Ext(lower))
-	if made || file || strings.Contains(text, `\`) || strings.Contains(text, "://") || !strings.Contains(text, " ") && len(text) == len([]rune(text)) {
+	file := slices.Contains(
+		strings.Fields(".png .jpg .jpeg .gif .bmp .tif .tiff .wmf .emf .svg .pdf .eps"),
+		path.Ext(lower),
+	)
+	if made || file || strings.Contains(text, `\`) || strings.Contains(text, "://") ||
+		!strings.Contains(text, " ") && len(text) == len([]rune(text)) {
 		return ""
 	}
 	return text

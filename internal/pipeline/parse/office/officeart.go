@@ -22,7 +22,12 @@ const (
 
 func artRecordAt(o core.Octets, at int) artRecord {
 	size := o.I32(at + 4)
-	return artRecord{kind: o.U16(at + 2), instance: o.U16(at) >> 4, container: o.U8(at)&0xF == 0xF, body: o.Part(at+8, size)}
+	return artRecord{
+		kind:      o.U16(at + 2),
+		instance:  o.U16(at) >> 4,
+		container: o.U8(at)&0xF == 0xF,
+		body:      o.Part(at+8, size),
+	}
 }
 
 func (r artRecord) children() iter.Seq[artRecord] {

@@ -46,7 +46,14 @@ func makeOLE(streams ...parsetest.Entry) []byte {
 		return first
 	}
 	node := func(name string, kind, next, child, first, size int) string {
-		return zeroPadded(zeroPadded(wideString(name), 64)+le16s(2*len(name)+2, kind|0x100)+le32s(none, next, child), 116) + le32s(first, size, 0)
+		return zeroPadded(
+			zeroPadded(wideString(name), 64)+le16s(2*len(name)+2, kind|0x100)+le32s(none, next, child),
+			116,
+		) + le32s(
+			first,
+			size,
+			0,
+		)
 	}
 	directory := node("Root Entry", 5, none, 1, end, 0)
 	for i, s := range streams {
@@ -56,7 +63,29 @@ func makeOLE(streams ...parsetest.Entry) []byte {
 		}
 		directory += node(s.Name, 2, next, none, add(content), len(content))
 	}
-	head := zeroPadded(oleSign, 24) + le16s(0x3E, 3, 0xFFFE, 9, 6, 0) + le32s(0, 0, 1, add(directory), 0, 4096, end, 0, end, 0, 0)
+	head := zeroPadded(
+		oleSign,
+		24,
+	) + le16s(
+		0x3E,
+		3,
+		0xFFFE,
+		9,
+		6,
+		0,
+	) + le32s(
+		0,
+		0,
+		1,
+		add(directory),
+		0,
+		4096,
+		end,
+		0,
+		end,
+		0,
+		0,
+	)
 	free := strings.Repeat("\xFF", sector)
 	return []byte((head + free)[:sector] + (le32s(chain...) + free)[:sector] + data)
 }
@@ -71,7 +100,9 @@ func graphSample() string {
 
 func rtfWithObject(class, data string) []byte {
 	object := le32s(0x501, 2, len(class)+1) + class + "\x00" + le32s(0, 0, len(data)) + data
-	return []byte(`{\rtf1 See{\object{\*\objdata ` + "\n" + hex.EncodeToString([]byte(object)) + `}{\result{\pict 00}}}\par End}`)
+	return []byte(
+		`{\rtf1 See{\object{\*\objdata ` + "\n" + hex.EncodeToString([]byte(object)) + `}{\result{\pict 00}}}\par End}`,
+	)
 }
 
 func TestRTFGivesTheTextOfItsObjects_K4(t *testing.T) {
@@ -83,7 +114,12 @@ func TestRTFGivesTheTextOfItsObjects_K4(t *testing.T) {
 	} {
 		parsetest.WantOutline(t, parsetest.MustParse(t, "a.rtf", "", source), "p See\n"+want+"\np End")
 	}
-	out := parsetest.MustParse(t, "a.rtf", "", rtfWithObject("Equation.3", string(makeOLE(parsetest.Entry{"Equation Native", "x"}))))
+	out := parsetest.MustParse(
+		t,
+		"a.rtf",
+		"",
+		rtfWithObject("Equation.3", string(makeOLE(parsetest.Entry{"Equation Native", "x"}))),
+	)
 	if !slices.ContainsFunc(out.Warnings, func(w string) bool { return strings.Contains(w, "formulas") }) {
 		t.Errorf("warnings %q", out.Warnings)
 	}

@@ -62,9 +62,15 @@ func ParsePPT(j *core.Job) (*pipeline.Parsed, error) {
 		}
 	}
 	out := p.b.Done(core.TypePPT)
-	out.Metadata, out.Title, out.Warnings = summary(j.OLE), p.title, slices.Concat(p.warnings, p.passed.warnings(out.Text != ""))
+	out.Metadata, out.Title, out.Warnings = summary(
+		j.OLE,
+	), p.title, slices.Concat(
+		p.warnings,
+		p.passed.warnings(out.Text != ""),
+	)
 	// These are what the program writes when nobody did.
-	if t := out.Metadata["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" && t != "No Slide Title" {
+	if t := out.Metadata["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" &&
+		t != "No Slide Title" {
 		out.Title = t
 	}
 	return out, nil
@@ -193,7 +199,10 @@ func (p *pptReader) pages(which int) (pages []pptPage) {
 				page := &pages[n-1]
 				p.work -= 64
 				if p.work > 0 {
-					page.texts = append(page.texts, pptText{role: r.body.I32(0), numbers: p.numbers[[2]int{page.id, len(page.texts)}]})
+					page.texts = append(page.texts, pptText{
+						role:    r.body.I32(0),
+						numbers: p.numbers[[2]int{page.id, len(page.texts)}],
+					})
 				}
 			case n > 0 && len(pages[n-1].texts) > 0:
 				pages[n-1].texts[len(pages[n-1].texts)-1].take(r)

@@ -22,11 +22,22 @@ func pptWords(role int, text string) string {
 }
 
 func pptShapeOf(text string, more ...string) string {
-	return pptBox(artShape, 0, pptAtom(artShapeHead, 1, le32s(0, 0)), strings.Join(more, ""), pptBox(artTextBox, 0, text))
+	return pptBox(
+		artShape,
+		0,
+		pptAtom(artShapeHead, 1, le32s(0, 0)),
+		strings.Join(more, ""),
+		pptBox(artTextBox, 0, text),
+	)
 }
 
 func pptPageOf(kind, notes int, shapes ...string) string {
-	return pptBox(kind, 0, pptAtom(pptSlideAtom, 0, le32s(0, 0, 0, 0, notes, 0)), pptBox(pptDrawing, 0, pptBox(pptDrawn, 0, pptBox(artGroup, 0, shapes...))))
+	return pptBox(
+		kind,
+		0,
+		pptAtom(pptSlideAtom, 0, le32s(0, 0, 0, 0, notes, 0)),
+		pptBox(pptDrawing, 0, pptBox(pptDrawn, 0, pptBox(artGroup, 0, shapes...))),
+	)
 }
 
 // pptSave appends a save to the stream: objects by their numbers, a directory of them, and an edit.
@@ -46,22 +57,74 @@ func pptSample() string {
 	cell := func(text string, box ...int) string {
 		return pptShapeOf(pptWords(pptOther, text), pptAtom(artChildAnchor, 0, le32s(box...)))
 	}
-	table := pptBox(artGroup, 0, pptBox(artShape, 0, pptAtom(artOptions3, 1, le16s(artTable), le32s(1))),
-		cell("5", 200, 200, 300, 300), cell("B", 100, 200, 200, 300), cell("4", 200, 100, 300, 200), cell("", 100, 100, 200, 200),
-		cell("rye", 0, 100, 100, 300), cell("Tons", 200, 0, 300, 100), cell("Bin", 100, 0, 200, 100), cell("Kind", 0, 0, 100, 100))
-	numbered := pptBox(artClient, 0, pptBox(pptTags, 0, pptBox(5002, 0, pptAtom(pptTagData, 0, pptAtom(pptNumbering, 0, le32s(3<<24), le16s(1, 9, 2))))))
-	symbol := pptWords(pptOther, "5 mg") + pptAtom(pptTextStyles, 0, le32s(5), le16s(0), le32s(0, 2, 0, 1, 1<<16), le16s(0), le32s(2, 0))
+	table := pptBox(
+		artGroup,
+		0,
+		pptBox(artShape, 0, pptAtom(artOptions3, 1, le16s(artTable), le32s(1))),
+		cell(
+			"5",
+			200,
+			200,
+			300,
+			300,
+		),
+		cell("B", 100, 200, 200, 300),
+		cell("4", 200, 100, 300, 200),
+		cell("", 100, 100, 200, 200),
+		cell(
+			"rye",
+			0,
+			100,
+			100,
+			300,
+		),
+		cell("Tons", 200, 0, 300, 100),
+		cell("Bin", 100, 0, 200, 100),
+		cell("Kind", 0, 0, 100, 100),
+	)
+	numbered := pptBox(
+		artClient,
+		0,
+		pptBox(
+			pptTags,
+			0,
+			pptBox(5002, 0, pptAtom(pptTagData, 0, pptAtom(pptNumbering, 0, le32s(3<<24), le16s(1, 9, 2)))),
+		),
+	)
+	symbol := pptWords(pptOther,
+		"5 mg") + pptAtom(pptTextStyles, 0, le32s(5), le16s(0), le32s(0, 2, 0, 1, 1<<16), le16s(0), le32s(2, 0))
 	first, edit := pptSave("", 0, 0, map[int]string{
 		1: pptBox(pptDocument, 0, pptBox(pptSlideList, 0, entry(2, 256), entry(3, 257), entry(4, 258))),
 		2: pptPageOf(pptSlide, 0, pptShapeOf(pptWords(pptTitle, "Rewritten"))),
 		3: pptPageOf(pptSlide, 0, pptShapeOf(pptWords(pptTitle, "Deleted"))),
-		4: pptPageOf(pptSlide, 300, pptShapeOf(pptWords(pptBody, "Fill\rStart"), numbered), pptShapeOf(pptAtom(pptTextRef, 0, le32s(0)))),
+		4: pptPageOf(
+			pptSlide,
+			300,
+			pptShapeOf(pptWords(pptBody, "Fill\rStart"), numbered),
+			pptShapeOf(pptAtom(pptTextRef, 0, le32s(0))),
+		),
 		5: pptPageOf(pptNotes, 0, pptShapeOf(pptWords(pptNote, "Say hello."))),
 	})
 	second, _ := pptSave(first, edit, 0, map[int]string{
-		1: pptBox(pptDocument, 0, pptBox(pptEnvironment, 0, pptBox(pptFonts, 0, pptAtom(4023, 0, wideString("Symbol")))),
-			pptBox(pptFooters, 3, pptAtom(pptFootersAtom, 0, le16s(0, 0x20)), pptAtom(pptString, 2, wideString("Mill Ltd"))),
-			pptBox(pptSlideList, 0, entry(4, 258), pptWords(pptTitle, "Шаги"), entry(2, 256)), pptBox(pptSlideList, 2, entry(5, 300))),
+		1: pptBox(
+			pptDocument,
+			0,
+			pptBox(pptEnvironment, 0, pptBox(pptFonts, 0, pptAtom(4023, 0, wideString("Symbol")))),
+			pptBox(
+				pptFooters,
+				3,
+				pptAtom(pptFootersAtom, 0, le16s(0, 0x20)),
+				pptAtom(pptString, 2, wideString("Mill Ltd")),
+			),
+			pptBox(
+				pptSlideList,
+				0,
+				entry(4, 258),
+				pptWords(pptTitle, "Шаги"),
+				entry(2, 256),
+			),
+			pptBox(pptSlideList, 2, entry(5, 300)),
+		),
 		2: pptPageOf(pptSlide, 0, pptShapeOf(pptWords(pptTitle, "Stock")), table, pptShapeOf(symbol)),
 	})
 	return second
@@ -89,7 +152,15 @@ func TestPPTThatCannotBeReadSaysWhy_K4(t *testing.T) {
 	locked, _ := pptSave("", 0, 2, map[int]string{1: pptAtom(7, 0, "scrambled")})
 	parsetest.WantReason(t, core.FromBytes("locked.ppt", "", makePPT(locked)), core.ReasonEncrypted)
 	parsetest.WantReason(t, core.FromBytes("cut.ppt", "", makePPT(pptSample()[:100])), core.ReasonMalformed)
-	parsetest.WantReason(t, core.FromBytes("95.ppt", "", makeOLE(parsetest.Entry{"PowerPoint Document", ""}, parsetest.Entry{"PersistentStorage Directory", ""})), core.ReasonUnsupported)
+	parsetest.WantReason(
+		t,
+		core.FromBytes(
+			"95.ppt",
+			"",
+			makeOLE(parsetest.Entry{"PowerPoint Document", ""}, parsetest.Entry{"PersistentStorage Directory", ""}),
+		),
+		core.ReasonUnsupported,
+	)
 	in := core.FromBytes("long.ppt", "", makePPT(pptSample()))
 	in.Limits.Pages = 1
 	parsetest.WantReason(t, in, core.ReasonTooManyPages)

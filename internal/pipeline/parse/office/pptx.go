@@ -27,7 +27,12 @@ type pptxReader struct {
 // ParsePPTX extracts the slides in the order of the show, each followed by its
 // notes and comments. A slide is a page.
 func ParsePPTX(j *core.Job) (*pipeline.Parsed, error) {
-	p := &pptxReader{officeReader: newOfficeReader(j), b: j.NewBuilder(), authors: map[string]string{}, layouts: map[string]pptxLayout{}}
+	p := &pptxReader{
+		officeReader: newOfficeReader(j),
+		b:            j.NewBuilder(),
+		authors:      map[string]string{},
+		layouts:      map[string]pptxLayout{},
+	}
 	if err := p.show(); err != nil {
 		return nil, err
 	}
@@ -189,7 +194,13 @@ func (p *pptxReader) onSlide(tree *core.XMLNode) *core.XMLNode {
 	return &core.XMLNode{Kids: slices.DeleteFunc(tree.Children(), func(shape *core.XMLNode) bool {
 		place := cmp.Or(shape.At("spPr", "xfrm"), shape.At("grpSpPr", "xfrm"))
 		beside := func(axis string) bool {
-			from, size := core.XMLInt(place.At("off").Attribute(axis), 0), core.XMLInt(place.At("ext").Attribute("c"+axis), 1)
+			from, size := core.XMLInt(
+				place.At("off").Attribute(axis),
+				0,
+			), core.XMLInt(
+				place.At("ext").Attribute("c"+axis),
+				1,
+			)
 			return from < 0 && from+size <= 0 || from >= core.XMLInt(p.size.Attribute("c"+axis), from+1)
 		}
 		return beside("x") || beside("y")
@@ -253,7 +264,12 @@ func (p *pptxReader) table(table *core.XMLNode) error {
 			if core.XMLTrue(cell.Attribute("hMerge")) || core.XMLTrue(cell.Attribute("vMerge")) {
 				continue
 			}
-			c := officeCell{body: p.job.NewBuilder(), column: column, across: core.XMLInt(cell.Attribute("gridSpan"), 1), down: core.XMLInt(cell.Attribute("rowSpan"), 1)}
+			c := officeCell{
+				body:   p.job.NewBuilder(),
+				column: column,
+				across: core.XMLInt(cell.Attribute("gridSpan"), 1),
+				down:   core.XMLInt(cell.Attribute("rowSpan"), 1),
+			}
 			for _, run := range cell.All("r") {
 				c.stress.count(run.At("t").Content(), core.XMLTrue(run.At("rPr").Attribute("b")))
 			}
@@ -272,7 +288,9 @@ func (p *pptxReader) comments(list *core.XMLNode) error {
 	for _, comment := range list.All("cm") {
 		for _, c := range append([]*core.XMLNode{comment}, comment.All("reply")...) {
 			if text := cmp.Or(c.At("text").Content(), drawingText(c.At("txBody"))); text != "" {
-				if err := p.b.Paragraph(officeCommentLabel("Comment", p.authors[c.Attribute("authorId")]) + " " + text); err != nil {
+				if err := p.b.Paragraph(
+					officeCommentLabel("Comment", p.authors[c.Attribute("authorId")]) + " " + text,
+				); err != nil {
 					return err
 				}
 			}

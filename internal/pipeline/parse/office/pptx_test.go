@@ -53,22 +53,50 @@ func TestChartsAndDiagramsGiveTheirText_K4(t *testing.T) {
 }
 
 func TestChartsOfOffice2016GiveTheirText_K4(t *testing.T) {
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.pptx", "", pptxWith(t, `<cx:chart r:id="chart.xml"/>`, parsetest.Entry{"chart.xml", `<cx:chartSpace><cx:chartData><cx:data id="0">
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(
+			t,
+			"a.pptx",
+			"",
+			pptxWith(
+				t,
+				`<cx:chart r:id="chart.xml"/>`,
+				parsetest.Entry{"chart.xml", `<cx:chartSpace><cx:chartData><cx:data id="0">
 		<cx:strDim><cx:lvl><cx:pt idx="0">May</cx:pt><cx:pt idx="1">June</cx:pt></cx:lvl><cx:lvl><cx:pt idx="0">Q2</cx:pt></cx:lvl></cx:strDim>
 		<cx:numDim><cx:lvl><cx:pt idx="0">3</cx:pt><cx:pt idx="1">4</cx:pt></cx:lvl></cx:numDim></cx:data></cx:chartData>
-		<cx:chart><cx:series><cx:tx><cx:txData><cx:v>Tons</cx:v></cx:txData></cx:tx><cx:dataId val="0"/></cx:series></cx:chart></cx:chartSpace>`})),
-		"table@1 Q2 May; Tons: 3⏎Q2 June; Tons: 4")
+		<cx:chart><cx:series><cx:tx><cx:txData><cx:v>Tons</cx:v></cx:txData></cx:tx><cx:dataId val="0"/></cx:series></cx:chart></cx:chartSpace>`},
+			),
+		),
+		"table@1 Q2 May; Tons: 3⏎Q2 June; Tons: 4",
+	)
 }
 
 func TestPPTXKeepsTitlesNumbersAndComments_K4(t *testing.T) {
 	const letter = `<a:pPr lvl="1"><a:buAutoNum type="alphaLcParenR" startAt="2"/></a:pPr>`
-	shapes := pptxShape(`<p:ph idx="1"/>`, pptxLine("", "Press")+pptxLine(letter, "hard")+pptxLine(letter, "long")+pptxLine("", "Wait")) +
+	shapes := pptxShape(`<p:ph idx="1"/>`,
+		pptxLine("", "Press")+pptxLine(letter, "hard")+pptxLine(letter, "long")+pptxLine("", "Wait")) +
 		pptxShape(`<p:ph type="title"/>`, pptxLine("", "Steps"))
-	layout := pptxShape(`<p:ph idx="1"/>`, `<a:lstStyle><a:lvl1pPr><a:buAutoNum type="arabicPeriod"/></a:lvl1pPr></a:lstStyle>`+pptxLine("", "Click here")) +
-		pptxShape("", pptxLine("", "Internal use")) +
-		`<p:grpSp><p:grpSpPr><a:xfrm><a:off x="-9"/><a:ext cx="5"/></a:xfrm></p:grpSpPr>` + pptxShape("", pptxLine("", "Beside the slide")) + `</p:grpSp>`
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.pptx", "", pptxWith(t, shapes,
-		parsetest.Entry{"slideLayout.xml", "<p:sldLayout><p:cSld><p:spTree>" + layout + "</p:spTree></p:cSld></p:sldLayout>"},
+	layout := pptxShape(
+		`<p:ph idx="1"/>`,
+		`<a:lstStyle><a:lvl1pPr><a:buAutoNum type="arabicPeriod"/></a:lvl1pPr></a:lstStyle>`+pptxLine("", "Click here"),
+	) +
+		pptxShape(
+			"",
+			pptxLine("", "Internal use"),
+		) +
+		`<p:grpSp><p:grpSpPr><a:xfrm><a:off x="-9"/><a:ext cx="5"/></a:xfrm></p:grpSpPr>` + pptxShape(
+		"",
+		pptxLine("",
+			"Beside the slide"),
+	) + `</p:grpSp>`
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.pptx", "", pptxWith(
+		t,
+		shapes,
+		parsetest.Entry{
+			"slideLayout.xml",
+			"<p:sldLayout><p:cSld><p:spTree>" + layout + "</p:spTree></p:cSld></p:sldLayout>",
+		},
 		parsetest.Entry{"comments.xml", `<p:cmLst><p:cm><p:text>Too short.</p:text></p:cm></p:cmLst>`},
 	)), "h1@1 Steps\nli@1 1. Press\nli@1 b) hard\nli@1 c) long\nli@1 2. Wait\np@1 Internal use\np@1 Comment: Too short.")
 }
@@ -77,14 +105,31 @@ func TestPPTXTablesKeepValuesUnderTheirColumns_K4(t *testing.T) {
 	cell := func(attrs, text string) string {
 		return `<a:tc ` + attrs + `><a:txBody>` + pptxLine("", text) + `</a:txBody></a:tc>`
 	}
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.pptx", "", pptxWith(t, `<a:tbl><a:tblPr firstRow="1"/><a:tr>`+cell("", "Who")+cell("", "Early")+cell("", "Late")+
-		`</a:tr><a:tr>`+cell(`rowSpan="2"`, "Ann")+cell(`gridSpan="2"`, "desk")+cell(`hMerge="1"`, "")+
-		`</a:tr><a:tr>`+cell(`vMerge="1"`, "")+cell("", "")+cell("", "gate")+`</a:tr></a:tbl>`)),
-		"table@1 Who: Ann; Early: desk; Late: desk⏎Who: Ann; Late: gate")
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(
+			t,
+			"a.pptx",
+			"",
+			pptxWith(t, `<a:tbl><a:tblPr firstRow="1"/><a:tr>`+cell("", "Who")+cell("", "Early")+cell("", "Late")+
+				`</a:tr><a:tr>`+cell(`rowSpan="2"`, "Ann")+cell(`gridSpan="2"`, "desk")+cell(`hMerge="1"`, "")+
+				`</a:tr><a:tr>`+cell(`vMerge="1"`, "")+cell("", "")+cell("", "gate")+`</a:tr></a:tbl>`),
+		),
+		"table@1 Who: Ann; Early: desk; Late: desk⏎Who: Ann; Late: gate",
+	)
 }
 
 func TestPPTXTellsOfADamagedChart_K4(t *testing.T) {
-	p := parsetest.MustParse(t, "a.pptx", "", pptxWith(t, `<c:chart r:id="chart.xml"/>`+pptxShape("", pptxLine("", "Rest")), parsetest.Entry{"chart.xml", "<a><b>"}))
+	p := parsetest.MustParse(
+		t,
+		"a.pptx",
+		"",
+		pptxWith(
+			t,
+			`<c:chart r:id="chart.xml"/>`+pptxShape("", pptxLine("", "Rest")),
+			parsetest.Entry{"chart.xml", "<a><b>"},
+		),
+	)
 	parsetest.WantOutline(t, p, "p@1 Rest")
 	wantOfficeWarnings(t, p, "a chart was skipped")
 }
@@ -92,6 +137,10 @@ func TestPPTXTellsOfADamagedChart_K4(t *testing.T) {
 func FuzzPPTXParts(f *testing.F) {
 	f.Add(pptxGraphics+pptxShape("<p:ph/>", pptxLine(`<a:pPr><a:buAutoNum/></a:pPr>`, "a")), chartSample, diagramSample)
 	f.Fuzz(func(t *testing.T, shapes, chart, diagram string) {
-		parsetest.CheckAnyAnswer(t, "a.pptx", pptxWith(t, shapes, parsetest.Entry{"chart.xml", chart}, parsetest.Entry{"diagramData.xml", diagram}))
+		parsetest.CheckAnyAnswer(
+			t,
+			"a.pptx",
+			pptxWith(t, shapes, parsetest.Entry{"chart.xml", chart}, parsetest.Entry{"diagramData.xml", diagram}),
+		)
 	})
 }

@@ -19,7 +19,11 @@ type pptxBullet struct {
 
 func pptxBulletOf(props *core.XMLNode) pptxBullet {
 	if auto := props.At("buAutoNum"); auto != nil {
-		return pptxBullet{said: true, scheme: cmp.Or(auto.Attribute("type"), "arabicPeriod"), start: core.XMLInt(auto.Attribute("startAt"), 1)}
+		return pptxBullet{
+			said:   true,
+			scheme: cmp.Or(auto.Attribute("type"), "arabicPeriod"),
+			start:  core.XMLInt(auto.Attribute("startAt"), 1),
+		}
 	}
 	sign := props.At("buChar") != nil || props.At("buBlip") != nil
 	return pptxBullet{said: sign || props.At("buNone") != nil, sign: sign}

@@ -300,7 +300,13 @@ func (r *rtfReader) write(text string) {
 func (r *rtfReader) takeParagraph() flowPara {
 	s, own := r.story, r.para
 	style := r.styleOf(own.style)
-	p := flowPara{text: s.text.String(), label: s.label.String(), style: style.name, depth: max(own.depth, 0), stress: s.stress}
+	p := flowPara{
+		text:   s.text.String(),
+		label:  s.label.String(),
+		style:  style.name,
+		depth:  max(own.depth, 0),
+		stress: s.stress,
+	}
 	if level := cmp.Or(own.level, style.level); level > 0 && level <= wordListLevels {
 		p.level = min(level, 6)
 	}

@@ -15,14 +15,29 @@ const rtfHead = `{\rtf1\ansi\ansicpg1252\deff0{\fonttbl{\f0\fcharset0 Arial;}{\f
 
 func rtfCases() map[string][2]string {
 	return map[string][2]string{
-		"headings": {`\pard\s1{\listtext 1.\tab}Mill\par\pard\s3 Stones\par\pard Text`, "h1 1. Mill\nh2 Stones\np Text"},
-		"charsets": {`K\'e4se {\f1 \'ec\'f3\'ea\'e0} {\f3 \'93\'8c\'8b\'9e\'95\\} {\f4 \'b3\'b9ka} 5 {\f2 m}g {\f5\'fc}\par`, "p Käse мука 東京表 łąka 5 μg ✓"},
-		"unicode":  {`\u8364?5 {\uc2\u26481\'93\'8c}\uc0\u-10179\u-8704 x{\upr{?}{\*\ud{\u955}}} mill\-stone\par`, "p €5 東😀xλ millstone"},
-		"utf-8":    {"Mühle\\par", "p Mühle"},
-		"lists": {`{\*\listtable{\list{\listlevel\levelnfc0\levelstartat3{\leveltext\'02\'00.;}}{\listlevel\levelnfc4\levelstartat1{\leveltext\'03\'00\'01);}}\listid7}}` +
-			`{\*\listoverridetable{\listoverride\listid7\ls1}}\pard\ls1 Fill\par\ilvl1 Wait\par\pard{\pntext\f2\'b7\tab}Rye\par`, "li 3. Fill\nli 3a) Wait\nli Rye"},
-		"fields": {`See {\field{\*\fldinst HYPERLINK "x"}{\fldrslt the list}} {\field{\*\fldinst SYMBOL 97 \\f "Symbol"}{\fldrslt}} ` +
-			`{\field{\*\fldinst FORMCHECKBOX{\*\formfield{\ffres1}}}{\fldrslt}} {\field{\*\fldinst FORMDROPDOWN{\*\formfield{\ffres1{\*\ffl oats}{\*\ffl rye}}}}}\par`, "p See the list α ☒ rye"},
+		"headings": {
+			`\pard\s1{\listtext 1.\tab}Mill\par\pard\s3 Stones\par\pard Text`,
+			"h1 1. Mill\nh2 Stones\np Text",
+		},
+		"charsets": {
+			`K\'e4se {\f1 \'ec\'f3\'ea\'e0} {\f3 \'93\'8c\'8b\'9e\'95\\} {\f4 \'b3\'b9ka} 5 {\f2 m}g {\f5\'fc}\par`,
+			"p Käse мука 東京表 łąka 5 μg ✓",
+		},
+		"unicode": {
+			`\u8364?5 {\uc2\u26481\'93\'8c}\uc0\u-10179\u-8704 x{\upr{?}{\*\ud{\u955}}} mill\-stone\par`,
+			"p €5 東😀xλ millstone",
+		},
+		"utf-8": {"Mühle\\par", "p Mühle"},
+		"lists": {
+			`{\*\listtable{\list{\listlevel\levelnfc0\levelstartat3{\leveltext\'02\'00.;}}{\listlevel\levelnfc4\levelstartat1{\leveltext\'03\'00\'01);}}\listid7}}` +
+				`{\*\listoverridetable{\listoverride\listid7\ls1}}\pard\ls1 Fill\par\ilvl1 Wait\par\pard{\pntext\f2\'b7\tab}Rye\par`,
+			"li 3. Fill\nli 3a) Wait\nli Rye",
+		},
+		"fields": {
+			`See {\field{\*\fldinst HYPERLINK "x"}{\fldrslt the list}} {\field{\*\fldinst SYMBOL 97 \\f "Symbol"}{\fldrslt}} ` +
+				`{\field{\*\fldinst FORMCHECKBOX{\*\formfield{\ffres1}}}{\fldrslt}} {\field{\*\fldinst FORMDROPDOWN{\*\formfield{\ffres1{\*\ffl oats}{\*\ffl rye}}}}}\par`,
+			"p See the list α ☒ rye",
+		},
 		"changes": {`Costs {\deleted 10\par}{\revised 12} euros\par`, "p Costs 12 euros"},
 		"stories": {`{\header Mill Ltd\par}{\headerf Mill Ltd\par}Dry{\chftn{\footnote{\chftn} Below 14 %.}} it` +
 			`{\shp{\*\shpinst{\sp{\sn a}{\sv 1}}{\shptxt Boxed\par}}{\shprslt Boxed\par}} well.\par`, "p Dry[1] it well.\np Boxed\np [1] Below 14 %.\np Mill Ltd"},
@@ -31,7 +46,10 @@ func rtfCases() map[string][2]string {
 			`\trowd\clvmrg\cellx1000\cellx2000\cellx3000\intbl\cell\itap2 B\nestcell 2\nestcell{\*\nesttableprops\trowd\cellx5\cellx9\nestrow}{\nonesttables\par}\itap1\cell 5\cell\row` +
 			`\trowd\cellx2000\cellx3000\intbl all\cell 9\cell\row\pard End\par`,
 			"table Kind: rye; Tons: 4⏎Kind: rye; Bin: B | 2; Tons: 5⏎Kind: all; Bin: all; Tons: 9\np End"},
-		"bold header":    {`\intbl{\b rye\cell oats\cell}\row\intbl dry\cell wet\cell\row`, "table rye: dry; oats: wet"},
+		"bold header": {
+			`\intbl{\b rye\cell oats\cell}\row\intbl dry\cell wet\cell\row`,
+			"table rye: dry; oats: wet",
+		},
 		"frame":          {`\intbl\s1 Mill\par\pard\intbl Text\cell\row`, "h1 Mill\np Text"},
 		"binary":         {`a{\pict\bin4 }}{\}b\par`, "p ab"},
 		"brace too many": {`One\par}\pard Two\par`, "p One\np Two"},
@@ -50,8 +68,14 @@ func TestRTFGivesItsText_K4(t *testing.T) {
 }
 
 func TestRTFTellsTitleAndAuthor_K4(t *testing.T) {
-	out := parsetest.MustParse(t, "a.doc", "", []byte(rtfHead+`{\info{\title M\'fchle}{\author Sales}{\operator x}{\creatim\yr2020\mo3\dy4}}Text}`))
-	if out.Text != "Text" || out.Title != "Mühle" || out.Metadata["author"] != "Sales" || out.Metadata["created"] != "2020-03-04T00:00:00" {
+	out := parsetest.MustParse(
+		t,
+		"a.doc",
+		"",
+		[]byte(rtfHead+`{\info{\title M\'fchle}{\author Sales}{\operator x}{\creatim\yr2020\mo3\dy4}}Text}`),
+	)
+	if out.Text != "Text" || out.Title != "Mühle" || out.Metadata["author"] != "Sales" ||
+		out.Metadata["created"] != "2020-03-04T00:00:00" {
 		t.Errorf("%+v", out)
 	}
 }
@@ -65,17 +89,32 @@ func TestRTFSaysWhatItLeavesOut_K4(t *testing.T) {
 		`{\rtf1 \'ec\'f3\'ea\'e0}`:                   "no code page",
 		`{\rtf1\ansicpg1361 \'88\'61}`:               "code page 1361",
 	} {
-		if out := parsetest.MustParse(t, "a.rtf", "", []byte(source)); !strings.Contains(strings.Join(out.Warnings, " "), want) {
+		if out := parsetest.MustParse(t, "a.rtf", "", []byte(source)); !strings.Contains(strings.Join(out.Warnings,
+			" "), want) {
 			t.Errorf("%s: warnings %q, want %q", source, out.Warnings, want)
 		}
 	}
 }
 
 func TestRTFGivesWhatOutlookWrapped_K4(t *testing.T) {
-	parsetest.WantOutline(t, parsetest.MustParse(t, "", core.TypeRTF, []byte(`{\rtf1\ansi\ansicpg1251\fromhtml1{\fonttbl{\f0 Arial;}}{\*\htmltag19 <html>}{\*\htmltag <style>p \{x\}</style>}`+
-		`{\*\htmltag <h1>}\htmlrtf{\b\htmlrtf0 \'cc\'f3\'ea\'e0\htmlrtf\par}\htmlrtf0{\*\htmltag </h1>}{\*\mhtmltag <p>twice}{\*\htmltag <p>}1 {\*\htmltag &lt;}\htmlrtf <\htmlrtf0  2}`)),
-		"h1 Мука\np 1 < 2")
-	parsetest.WantOutline(t, parsetest.MustParse(t, "", core.TypeRTF, []byte(`{\rtf1\ansi\fromtext One\par two\par\par Three}`)), "p One⏎two\np Three")
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(
+			t,
+			"",
+			core.TypeRTF,
+			[]byte(
+				`{\rtf1\ansi\ansicpg1251\fromhtml1{\fonttbl{\f0 Arial;}}{\*\htmltag19 <html>}{\*\htmltag <style>p \{x\}</style>}`+
+					`{\*\htmltag <h1>}\htmlrtf{\b\htmlrtf0 \'cc\'f3\'ea\'e0\htmlrtf\par}\htmlrtf0{\*\htmltag </h1>}{\*\mhtmltag <p>twice}{\*\htmltag <p>}1 {\*\htmltag &lt;}\htmlrtf <\htmlrtf0  2}`,
+			),
+		),
+		"h1 Мука\np 1 < 2",
+	)
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(t, "", core.TypeRTF, []byte(`{\rtf1\ansi\fromtext One\par two\par\par Three}`)),
+		"p One⏎two\np Three",
+	)
 }
 
 func TestRTFPicturesCostNoMemory_K4(t *testing.T) {

@@ -48,8 +48,13 @@ type rtfTables struct {
 
 func newRTFTables() rtfTables {
 	return rtfTables{
-		fonts: map[int]rtfFont{}, styles: map[int]rtfStyle{}, lists: map[int]*wordList{}, uses: map[int]*wordListUse{},
-		meta: map[string]string{}, list: &wordList{}, date: map[string]int{},
+		fonts:  map[int]rtfFont{},
+		styles: map[int]rtfStyle{},
+		lists:  map[int]*wordList{},
+		uses:   map[int]*wordListUse{},
+		meta:   map[string]string{},
+		list:   &wordList{},
+		date:   map[string]int{},
 	}
 }
 

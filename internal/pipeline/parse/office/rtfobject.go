@@ -41,7 +41,8 @@ func (r *rtfReader) object() error {
 	case !compound && !strings.EqualFold(class, "Package"):
 		return r.addObject(b, nil, unknownObject())
 	case int64(size) > r.job.Limits.WholeBytes:
-		return r.addObject(b, nil, core.Failf(core.ReasonTooLarge, "it is larger than %d bytes", r.job.Limits.WholeBytes))
+		return r.addObject(b, nil, core.Failf(core.ReasonTooLarge, "it is larger than %d bytes",
+			r.job.Limits.WholeBytes))
 	}
 	data = slices.Concat(data, r.hexData(size-len(data)))
 	if compound {

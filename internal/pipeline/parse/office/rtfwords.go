@@ -86,8 +86,31 @@ func (r *rtfReader) destination(name string) bool {
 	case "pict":
 		r.passed.pictures = true
 		r.skipGroup()
-	case "colortbl", "nonshppict", "nonesttables", "shprslt", "mmathPict", "xe", "tc", "txe", "rxe", "pn", "template", "revtbl", "filetbl",
-		"ftnsep", "ftnsepc", "ftncn", "aftnsep", "aftnsepc", "aftncn", "objclass", "objname", "bkmkstart", "bkmkend", "private", "generator":
+	case "colortbl",
+		"nonshppict",
+		"nonesttables",
+		"shprslt",
+		"mmathPict",
+		"xe",
+		"tc",
+		"txe",
+		"rxe",
+		"pn",
+		"template",
+		"revtbl",
+		"filetbl",
+		"ftnsep",
+		"ftnsepc",
+		"ftncn",
+		"aftnsep",
+		"aftnsepc",
+		"aftncn",
+		"objclass",
+		"objname",
+		"bkmkstart",
+		"bkmkend",
+		"private",
+		"generator":
 		r.skipGroup()
 	case "shpinst", "do", "shppict", "ud", "moMath", "moMathPara", "formfield": // optional, and read
 	case "upr": // the same text twice: in a code page, then in Unicode

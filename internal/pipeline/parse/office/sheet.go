@@ -51,18 +51,25 @@ const (
 )
 
 func newWorkbook(j *core.Job) *workbook {
-	return &workbook{officeReader: newOfficeReader(j), b: j.NewBuilder(), codes: map[int]string{}, formats: map[int]numberFormat{}}
+	return &workbook{
+		officeReader: newOfficeReader(j),
+		b:            j.NewBuilder(),
+		codes:        map[int]string{},
+		formats:      map[int]numberFormat{},
+	}
 }
 
 func damagedWorkbook(what string) error {
-	return core.Failf(core.ReasonMalformed, "the workbook is corrupt (%s); open it in Excel or LibreOffice and save it again", what)
+	return core.Failf(core.ReasonMalformed,
+		"the workbook is corrupt (%s); open it in Excel or LibreOffice and save it again", what)
 }
 
 // appendBounded keeps the lists of a workbook, whose entries take few bytes in a file, from
 // taking all memory.
 func appendBounded[T any](list *[]T, entry T) error {
 	if len(*list) >= maxSheetList {
-		return core.Failf(core.ReasonTooLarge, "the workbook has more than %d strings, styles or merged ranges; split it", maxSheetList)
+		return core.Failf(core.ReasonTooLarge,
+			"the workbook has more than %d strings, styles or merged ranges; split it", maxSheetList)
 	}
 	*list = append(*list, entry)
 	return nil
@@ -122,7 +129,10 @@ func truthCell(v bool) string { return strings.ToUpper(strconv.FormatBool(v)) }
 
 // errorCell names an error by its number in the binary formats.
 func errorCell(code byte) string {
-	return cmp.Or(map[byte]string{0: "#NULL!", 7: "#DIV/0!", 15: "#VALUE!", 23: "#REF!", 29: "#NAME?", 36: "#NUM!"}[code], "#N/A")
+	return cmp.Or(
+		map[byte]string{0: "#NULL!", 7: "#DIV/0!", 15: "#VALUE!", 23: "#REF!", 29: "#NAME?", 36: "#NUM!"}[code],
+		"#N/A",
+	)
 }
 
 // put sets a cell of the open sheet. Rows and columns count from 0.
@@ -233,7 +243,8 @@ func (w *workbook) table() error {
 			return err
 		}
 		if w.slots+l.slots > maxSlots {
-			return core.Failf(core.ReasonTooLarge, "the workbook's tables have more than %d cells, including empty ones; split it", maxSlots)
+			return core.Failf(core.ReasonTooLarge,
+				"the workbook's tables have more than %d cells, including empty ones; split it", maxSlots)
 		}
 		if n%core.AliveEvery == 0 {
 			if err := w.job.Alive(); err != nil {

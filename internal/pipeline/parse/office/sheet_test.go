@@ -59,16 +59,33 @@ func sheetRelations(kindsAndTargets ...string) string {
 // strictXLSX has no part of a usual name, and counts days from 1904.
 func strictXLSX(t testing.TB, sheet string) []byte {
 	const ns = ` xmlns="http://purl.oclc.org/ooxml/spreadsheetml/main" xmlns:r="http://purl.oclc.org/ooxml/officeDocument/relationships"`
-	return parsetest.MakeZip(t,
+	return parsetest.MakeZip(
+		t,
 		parsetest.Entry{"_rels/.rels", sheetRelations("officeDocument", "b/main.xml")},
-		parsetest.Entry{"b/main.xml", `<workbook` + ns + `><workbookPr date1904="true"/><sheets><sheet name="Stock" r:id="worksheet"/><sheet name="Old" state="hidden"/></sheets></workbook>`},
-		parsetest.Entry{"b/_rels/main.xml.rels", sheetRelations("worksheet", "one.xml", "styles", "looks.xml", "sharedStrings", "/texts.xml")},
-		parsetest.Entry{"b/looks.xml", `<styleSheet><cellStyleXfs><xf numFmtId="9"/></cellStyleXfs><cellXfs><xf/><xf numFmtId="14"/></cellXfs></styleSheet>`},
-		parsetest.Entry{"texts.xml", `<sst><si><r><t>It</t></r><r><t>em</t></r><rPh><t>spoken</t></rPh></si><si><t>From</t></si><si><t>To</t></si><si><t>Rye,_x000D_dark</t></si></sst>`},
+		parsetest.Entry{
+			"b/main.xml",
+			`<workbook` + ns + `><workbookPr date1904="true"/><sheets><sheet name="Stock" r:id="worksheet"/><sheet name="Old" state="hidden"/></sheets></workbook>`,
+		},
+		parsetest.Entry{
+			"b/_rels/main.xml.rels",
+			sheetRelations("worksheet", "one.xml", "styles", "looks.xml", "sharedStrings", "/texts.xml"),
+		},
+		parsetest.Entry{
+			"b/looks.xml",
+			`<styleSheet><cellStyleXfs><xf numFmtId="9"/></cellStyleXfs><cellXfs><xf/><xf numFmtId="14"/></cellXfs></styleSheet>`,
+		},
+		parsetest.Entry{
+			"texts.xml",
+			`<sst><si><r><t>It</t></r><r><t>em</t></r><rPh><t>spoken</t></rPh></si><si><t>From</t></si><si><t>To</t></si><si><t>Rye,_x000D_dark</t></si></sst>`,
+		},
 		parsetest.Entry{"b/one.xml", `<worksheet` + ns + `>` + sheet + `</worksheet>`},
 		parsetest.Entry{"b/_rels/one.xml.rels", sheetRelations("comments", "notes.xml", "drawing", "boxes.xml")},
-		parsetest.Entry{"b/notes.xml", `<comments><authors><author>Mill</author></authors><commentList><comment ref="B3" authorId="0"><text><t>Ask first.</t></text></comment></commentList></comments>`},
-		parsetest.Entry{"b/boxes.xml", `<wsDr><sp><txBody><p><r><t>Keep it dry.</t></r></p></txBody></sp></wsDr>`})
+		parsetest.Entry{
+			"b/notes.xml",
+			`<comments><authors><author>Mill</author></authors><commentList><comment ref="B3" authorId="0"><text><t>Ask first.</t></text></comment></commentList></comments>`,
+		},
+		parsetest.Entry{"b/boxes.xml", `<wsDr><sp><txBody><p><r><t>Keep it dry.</t></r></p></txBody></sp></wsDr>`},
+	)
 }
 
 const strictSheet = `<sheetData><row r="2"><c r="B2" t="s"><v>0</v></c><c t="s"><v>1</v></c><c t="s"><v>2</v></c></row>
@@ -82,13 +99,25 @@ h1@1 Stock
 table@1 Item: Rye, dark; From: 2024-02-01; To: 2024-03-01⏎Item: Rye, dark; From: sold; To: sold
 p@1 Comment on B3 (Mill): Ask first.
 p@1 Keep it dry.`)
-	if got := strings.Join(p.Warnings, "\n"); !strings.Contains(got, `hidden sheet "Old"`) || !strings.Contains(got, warnNoResults) {
+	if got := strings.Join(p.Warnings, "\n"); !strings.Contains(got,
+		`hidden sheet "Old"`) || !strings.Contains(got, warnNoResults) {
 		t.Error(got)
 	}
 }
 
 func TestCellsFarApartCostNoMoreThanOthers_K4(t *testing.T) {
-	p := parsetest.MustParse(t, "a.xlsx", "", strictXLSX(t, `<c r="A1"><v>1</v></c><c r="XFD1048576"><v>2</v></c>`+strings.Repeat(`<mergeCell ref="A2:XFD1048575"/>`, 1000)))
+	p := parsetest.MustParse(
+		t,
+		"a.xlsx",
+		"",
+		strictXLSX(
+			t,
+			`<c r="A1"><v>1</v></c><c r="XFD1048576"><v>2</v></c>`+strings.Repeat(
+				`<mergeCell ref="A2:XFD1048575"/>`,
+				1000,
+			),
+		),
+	)
 	if !strings.HasPrefix(p.Text, "Stock\n\n1\n2\n") {
 		t.Errorf("%.100q", p.Text)
 	}
@@ -129,20 +158,93 @@ func biffRecord(kind int, fields ...any) string {
 
 func biffBook(version int, name, globals, cells string) []byte {
 	head := func(at int) string {
-		return biffRecord(biffBOF, version, 5) + globals + biffRecord(biffSheet, int32(at), 0, name) + biffRecord(biffEOF)
+		return biffRecord(
+			biffBOF,
+			version,
+			5,
+		) + globals + biffRecord(
+			biffSheet,
+			int32(at),
+			0,
+			name,
+		) + biffRecord(
+			biffEOF,
+		)
 	}
 	return []byte(head(len(head(0))) + biffRecord(biffBOF, version, 0x10) + cells + biffRecord(biffEOF))
 }
 
 func biff5Sample() []byte {
-	return biffBook(0x500, "\x01S", biffRecord(biffCodePage, 1251)+biffRecord(biffDate1904, 1)+biffRecord(biffFormat, 170, "\x05d.m.y")+biffRecord(biffStyle, 0, 170),
-		biffRecord(biffLabel, 0, 0, 0, 4, "\xD0\xEE\xE6\xFC")+biffRecord(biffNumber, 0, 1, 0, 43861.0)+biffRecord(biffNote, 0, 1, 4, "soon"))
+	return biffBook(
+		0x500,
+		"\x01S",
+		biffRecord(
+			biffCodePage,
+			1251,
+		)+biffRecord(
+			biffDate1904,
+			1,
+		)+biffRecord(
+			biffFormat,
+			170,
+			"\x05d.m.y",
+		)+biffRecord(
+			biffStyle,
+			0,
+			170,
+		),
+		biffRecord(
+			biffLabel,
+			0,
+			0,
+			0,
+			4,
+			"\xD0\xEE\xE6\xFC",
+		)+biffRecord(
+			biffNumber,
+			0,
+			1,
+			0,
+			43861.0,
+		)+biffRecord(
+			biffNote,
+			0,
+			1,
+			4,
+			"soon",
+		),
+	)
 }
 
 // biff8Sample has a text that goes on in another record, with wider characters.
 func biff8Sample() []byte {
-	return biffBook(0x600, "\x01\x00S", biffRecord(biffShared, int32(1), int32(1), 4, "\x00\xC4h")+biffRecord(biffContinue, "\x01", 0x159, int('e')),
-		biffRecord(biffSharedCell, 0, 0, 0, int32(0))+biffRecord(biffRks, 0, 1, 0, int32(-1250<<2|3), 0, uint32(math.Float64bits(2)>>32), 2)+biffRecord(biffBoolError, 0, 3, 0, "\x07\x01"))
+	return biffBook(
+		0x600,
+		"\x01\x00S",
+		biffRecord(biffShared, int32(1), int32(1), 4, "\x00\xC4h")+biffRecord(biffContinue, "\x01", 0x159, int('e')),
+		biffRecord(
+			biffSharedCell,
+			0,
+			0,
+			0,
+			int32(0),
+		)+biffRecord(
+			biffRks,
+			0,
+			1,
+			0,
+			int32(-1250<<2|3),
+			0,
+			uint32(math.Float64bits(2)>>32),
+			2,
+		)+biffRecord(
+			biffBoolError,
+			0,
+			3,
+			0,
+			"\x07\x01",
+		),
+	)
 }
 
 func readTestBIFF(t *testing.T, stream []byte) (*pipeline.Parsed, error) {
@@ -160,7 +262,11 @@ func TestXLSOfBothAgesIsReadOrRefusedWithItsReason_K4(t *testing.T) {
 		core.ReasonEncrypted:                            biffBook(0x600, "", biffRecord(biffPassword, 1), ""),
 		core.ReasonMalformed:                            biff8Sample()[:80],
 	} {
-		if p, err := readTestBIFF(t, stream); err != nil && pipeline.ReasonOf(err) != want || err == nil && p.Text != want {
+		if p, err := readTestBIFF(
+			t,
+			stream,
+		); err != nil && pipeline.ReasonOf(err) != want ||
+			err == nil && p.Text != want {
 			t.Errorf("%v %v, want %q", p, err, want)
 		}
 	}
@@ -177,7 +283,12 @@ func TestXLSThatIsOnlyGuardedAgainstChangesIsRead_K4(t *testing.T) {
 	verifier = sheetFields(verifier, md5.Sum(verifier))
 	keys.decipher(verifier, 0)
 	long := strings.Repeat("rye ", 300) + "oats"
-	stream := biffBook(0x600, "\x01\x00S", biffRecord(biffPassword, 1, 1, 1, salt, verifier), biffRecord(biffLabel, 0, 0, 0, len(long), "\x00"+long))
+	stream := biffBook(
+		0x600,
+		"\x01\x00S",
+		biffRecord(biffPassword, 1, 1, 1, salt, verifier),
+		biffRecord(biffLabel, 0, 0, 0, len(long), "\x00"+long),
+	)
 	keys.open(stream) // the cipher is its own inverse
 	if p, err := readTestBIFF(t, stream); err != nil || p.Text != "S\n\n"+long {
 		t.Error(p, err)
@@ -196,33 +307,98 @@ func xlsbRecord(kind int, fields ...any) string {
 }
 
 func xlsbWith(t testing.TB, sheet string) []byte {
-	return parsetest.MakeZip(t,
+	return parsetest.MakeZip(
+		t,
 		parsetest.Entry{"xl/workbook.bin", xlsbRecord(brtSheet, int64(0), "worksheet", "Stock")},
 		parsetest.Entry{"xl/_rels/workbook.bin.rels", sheetRelations("worksheet", "one.bin")},
-		parsetest.Entry{"xl/styles.bin", xlsbRecord(brtFormat, 170, "d/m/y") + xlsbRecord(brtCellStyles) + xlsbRecord(brtStyle, 0, 170, 0)},
+		parsetest.Entry{
+			"xl/styles.bin",
+			xlsbRecord(brtFormat, 170, "d/m/y") + xlsbRecord(brtCellStyles) + xlsbRecord(brtStyle, 0, 170, 0),
+		},
 		parsetest.Entry{"xl/sharedStrings.bin", xlsbRecord(brtSharedItem, byte(0), "Item")},
-		parsetest.Entry{"xl/one.bin", sheet})
+		parsetest.Entry{"xl/one.bin", sheet},
+	)
 }
 
 func xlsbSheet() string {
-	return xlsbRecord(brtRow, int32(0)) + xlsbRecord(brtSharedText, int64(0), int32(0)) + xlsbRecord(brtText, int64(1), "Due") +
-		xlsbRecord(brtRow, int32(1)) + xlsbRecord(brtFormulaText, int64(0), "Żyto") + xlsbRecord(brtReal, int64(1), 45323.0)
+	return xlsbRecord(
+		brtRow,
+		int32(0),
+	) + xlsbRecord(
+		brtSharedText,
+		int64(0),
+		int32(0),
+	) + xlsbRecord(
+		brtText,
+		int64(1),
+		"Due",
+	) +
+		xlsbRecord(
+			brtRow,
+			int32(1),
+		) + xlsbRecord(
+		brtFormulaText,
+		int64(0),
+		"Żyto",
+	) + xlsbRecord(
+		brtReal,
+		int64(1),
+		45323.0,
+	)
 }
 
 func TestXLSBGivesItsCells_K4(t *testing.T) {
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.xlsb", "", xlsbWith(t, xlsbSheet())), "h1@1 Stock\ntable@1 Item: Żyto; Due: 2024-02-01")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.xlsb", "", xlsbWith(t, xlsbSheet())),
+		"h1@1 Stock\ntable@1 Item: Żyto; Due: 2024-02-01")
 	parsetest.WantReason(t, core.FromBytes("a.xlsb", "", xlsbWith(t, xlsbSheet()[:17])), core.ReasonMalformed)
 }
 
 func TestXLSBMarksStruckTextAndExponents_K4(t *testing.T) {
 	font := func(flags, script int) string { return xlsbRecord(brtFont, 220, flags, 400, script) }
-	book := parsetest.MakeZip(t,
+	book := parsetest.MakeZip(
+		t,
 		parsetest.Entry{"xl/workbook.bin", xlsbRecord(brtSheet, int64(0), "worksheet", "Stock")},
 		parsetest.Entry{"xl/_rels/workbook.bin.rels", sheetRelations("worksheet", "one.bin")},
-		parsetest.Entry{"xl/styles.bin", font(0, 0) + font(8, 0) + font(0, 1) + xlsbRecord(brtCellStyles) + xlsbRecord(brtStyle, 0, 0, 0) + xlsbRecord(brtStyle, 0, 0, 1)},
+		parsetest.Entry{
+			"xl/styles.bin",
+			font(
+				0,
+				0,
+			) + font(
+				8,
+				0,
+			) + font(
+				0,
+				1,
+			) + xlsbRecord(
+				brtCellStyles,
+			) + xlsbRecord(
+				brtStyle,
+				0,
+				0,
+				0,
+			) + xlsbRecord(
+				brtStyle,
+				0,
+				0,
+				1,
+			),
+		},
 		parsetest.Entry{"xl/sharedStrings.bin", xlsbRecord(brtSharedItem, byte(1), "9070", int32(1), 2, 0)},
-		parsetest.Entry{"xl/one.bin", xlsbRecord(brtRow, int32(0)) + xlsbRecord(brtSharedText, int32(0), int32(1), int32(0)) +
-			xlsbRecord(brtRichText, int64(1), byte(1), "106", int32(1), 2, 2) + xlsbRecord(brtReal, int32(2), int32(1), 5.0)})
+		parsetest.Entry{
+			"xl/one.bin",
+			xlsbRecord(brtRow, int32(0)) + xlsbRecord(brtSharedText, int32(0), int32(1), int32(0)) +
+				xlsbRecord(
+					brtRichText,
+					int64(1),
+					byte(1),
+					"106",
+					int32(1),
+					2,
+					2,
+				) + xlsbRecord(brtReal, int32(2), int32(1), 5.0),
+		},
+	)
 	parsetest.WantOutline(t, parsetest.MustParse(t, "a.xlsb", "", book), "h1@1 Stock\ntable@1 ~~90~~ 70 | 10^6 | ~~5~~")
 }
 
@@ -233,7 +409,10 @@ const sheetMLSample = `<?xml version="1.0"?><Workbook xmlns="urn:schemas-microso
 <Row><Cell ss:Index="3"><Data ss:Type="DateTime">2024-02-01T00:00:00.000</Data><Comment><Data>Ask first.</Data></Comment></Cell></Row></Table></Worksheet></Workbook>`
 
 func readTestSheetML(t *testing.T, text string) (*pipeline.Parsed, error) {
-	return ParseSpreadsheetML((&core.Job{Ctx: t.Context(), Limits: core.DefaultLimits(), Uneven: new(bool)}), core.Decoded{Text: text})
+	return ParseSpreadsheetML(
+		(&core.Job{Ctx: t.Context(), Limits: core.DefaultLimits(), Uneven: new(bool)}),
+		core.Decoded{Text: text},
+	)
 }
 
 func TestXMLSpreadsheetGivesItsCells_K4(t *testing.T) {
@@ -241,7 +420,8 @@ func TestXMLSpreadsheetGivesItsCells_K4(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parsetest.WantOutline(t, p, "h1@1 Stock\ntable@1 Item: Rye; Share: 25%⏎Item: Rye; Due: 2024-02-01\np@1 Comment on C3: Ask first.")
+	parsetest.WantOutline(t, p,
+		"h1@1 Stock\ntable@1 Item: Rye; Share: 25%⏎Item: Rye; Due: 2024-02-01\np@1 Comment on C3: Ask first.")
 }
 
 func checkWorkbook(t *testing.T, p *pipeline.Parsed, err error) {

@@ -25,7 +25,11 @@ func (w *workbook) defineFont(r *sheetRecord, beforeScript int) error {
 	flags := r.u16()
 	r.take(beforeScript)
 	script := r.u16()
-	return appendBounded(&w.fonts, core.RunStyle{Struck: flags&struck != 0, Raised: script == raised, Lowered: script == lowered})
+	return appendBounded(&w.fonts, core.RunStyle{
+		Struck:  flags&struck != 0,
+		Raised:  script == raised,
+		Lowered: script == lowered,
+	})
 }
 
 func (w *workbook) font(id int) core.RunStyle {

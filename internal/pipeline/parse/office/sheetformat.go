@@ -162,7 +162,8 @@ func (s *formatSection) holds(v float64) bool {
 	number := strings.TrimLeft(s.condition, "<>=")
 	op := s.condition[:len(s.condition)-len(number)]
 	bound, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	return err == nil && (v < bound && strings.Contains(op, "<") || v > bound && strings.Contains(op, ">") || v == bound && strings.Contains(op, "="))
+	return err == nil &&
+		(v < bound && strings.Contains(op, "<") || v > bound && strings.Contains(op, ">") || v == bound && strings.Contains(op, "="))
 }
 
 // section picks the one for v, and tells whether it is that for negative numbers.

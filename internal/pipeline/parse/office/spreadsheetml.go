@@ -22,7 +22,12 @@ type sheetML struct {
 // ParseSpreadsheetML reads a file whose root is the element Workbook of the namespace
 // urn:schemas-microsoft-com:office:spreadsheet.
 func ParseSpreadsheetML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
-	s := &sheetML{workbook: newWorkbook(j), walk: j.NewXMLWalk(strings.NewReader(t.Text)), meta: map[string]string{}, byName: map[string]int{}}
+	s := &sheetML{
+		workbook: newWorkbook(j),
+		walk:     j.NewXMLWalk(strings.NewReader(t.Text)),
+		meta:     map[string]string{},
+		byName:   map[string]int{},
+	}
 	s.walk.Dec.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil } // decoded already
 	s.styles = []cellStyle{{}}
 	err := s.walk.Each(func(tok xml.Token) error {
@@ -134,7 +139,10 @@ func (s *sheetML) rows() error {
 			err := s.cell(c, row-1, column-1, cmp.Or(core.Attr(c, "StyleID"), core.Attr(r, "StyleID")))
 			across, down := core.XMLInt(core.Attr(c, "MergeAcross"), 0), core.XMLInt(core.Attr(c, "MergeDown"), 0)
 			if err == nil && across+down > 0 {
-				err = appendBounded(&s.merges, cellRange{int32(row - 1), int32(column - 1), int32(row - 1 + down), int32(column - 1 + across)})
+				err = appendBounded(
+					&s.merges,
+					cellRange{int32(row - 1), int32(column - 1), int32(row - 1 + down), int32(column - 1 + across)},
+				)
 			}
 			column += across
 			return err

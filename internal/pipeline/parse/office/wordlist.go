@@ -91,9 +91,23 @@ func wordNumber(n, format int) string {
 		return core.ListNumeral(n, "decimal")
 	}
 	return core.ListNumeral(n, map[int]string{
-		nfcUpperRoman: "upperRoman", nfcLowerRoman: "lowerRoman", nfcUpperLetter: "upperLetter", nfcLowerLetter: "lowerLetter",
-		nfcZero: "decimalZero", nfcBullet: "bullet", nfcNone: "none", 5: "ordinal", 11: "japaneseCounting", 24: "ganada",
-		30: "ideographTraditional", 33: "taiwaneseCounting", 35: "taiwaneseCounting", 37: "chineseCounting", 39: "chineseCounting",
-		47: "hebrew2", 58: "russianLower", 59: "russianUpper",
+		nfcUpperRoman:  "upperRoman",
+		nfcLowerRoman:  "lowerRoman",
+		nfcUpperLetter: "upperLetter",
+		nfcLowerLetter: "lowerLetter",
+		nfcZero:        "decimalZero",
+		nfcBullet:      "bullet",
+		nfcNone:        "none",
+		5:              "ordinal",
+		11:             "japaneseCounting",
+		24:             "ganada",
+		30:             "ideographTraditional",
+		33:             "taiwaneseCounting",
+		35:             "taiwaneseCounting",
+		37:             "chineseCounting",
+		39:             "chineseCounting",
+		47:             "hebrew2",
+		58:             "russianLower",
+		59:             "russianUpper",
 	}[format])
 }

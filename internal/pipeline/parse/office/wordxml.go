@@ -33,7 +33,8 @@ func (p *flatPackage) add(j *core.Job, name, mediaType, content string) error {
 	if p.zip == nil {
 		p.zip = zip.NewWriter(&p.data)
 	}
-	fmt.Fprintf(&p.types, `<Override PartName="%s" ContentType="%s"/>`, html.EscapeString(name), html.EscapeString(mediaType))
+	fmt.Fprintf(&p.types, `<Override PartName="%s" ContentType="%s"/>`,
+		html.EscapeString(name), html.EscapeString(mediaType))
 	w, err := p.zip.CreateHeader(&zip.FileHeader{Name: strings.TrimPrefix(name, "/"), Method: zip.Store})
 	if err == nil {
 		_, err = io.WriteString(w, content)

@@ -185,7 +185,10 @@ func (x *xlsReader) global(r *sheetRecord) error {
 		x.opened = true
 	case biffCodePage:
 		page := r.u16()
-		x.codePage = cmp.Or(map[int]int{0x8000: 10000, 0x8001: pageWestern, 367: pageWestern, 1200: pageWestern}[page], page)
+		x.codePage = cmp.Or(
+			map[int]int{0x8000: 10000, 0x8001: pageWestern, 367: pageWestern, 1200: pageWestern}[page],
+			page,
+		)
 	case biffDate1904:
 		x.date1904 = r.u16() != 0
 	case biffFormat:
@@ -237,7 +240,10 @@ func (x *xlsReader) inSheet(r *sheetRecord) error {
 		}
 	case biffMerges:
 		for r.take(2); len(r.data) >= 8; {
-			if err := appendBounded(&x.merges, cellRange{top: int32(r.u16()), bottom: int32(r.u16()), left: int32(r.u16()), right: int32(r.u16())}); err != nil {
+			if err := appendBounded(
+				&x.merges,
+				cellRange{top: int32(r.u16()), bottom: int32(r.u16()), left: int32(r.u16()), right: int32(r.u16())},
+			); err != nil {
 				return err
 			}
 		}

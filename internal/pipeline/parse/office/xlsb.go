@@ -159,7 +159,12 @@ func (x xlsbReader) sheetCells(part string) error {
 			column++
 			return x.put(row, column, x.cell(r, r.kind-brtShortBlank+brtBlank))
 		case r.kind == brtMerge:
-			return appendBounded(&x.merges, cellRange{top: int32(r.i32()), bottom: int32(r.i32()), left: int32(r.i32()), right: int32(r.i32())})
+			return appendBounded(&x.merges, cellRange{
+				top:    int32(r.i32()),
+				bottom: int32(r.i32()),
+				left:   int32(r.i32()),
+				right:  int32(r.i32()),
+			})
 		case r.kind == brtFilter:
 			x.listed = true
 		case r.kind == brtHeaderFooter:

@@ -106,7 +106,14 @@ func (x xlsxReader) book(part string) (sheets []packedSheet, err error) {
 				return core.TooManyPages(x.job.Limits)
 			}
 			state := core.Attr(e, "state")
-			sheets = append(sheets, packedSheet{unescapeCell(core.Attr(e, "name")), core.Attr(e, "id"), state == "hidden" || state == "veryHidden"})
+			sheets = append(
+				sheets,
+				packedSheet{
+					unescapeCell(core.Attr(e, "name")),
+					core.Attr(e, "id"),
+					state == "hidden" || state == "veryHidden",
+				},
+			)
 		}
 		return nil
 	})
@@ -303,7 +310,10 @@ func (x xlsxReader) comments(part string) error {
 			row, column, _ := cellAddress(core.Attr(e, "ref"))
 			return w.Children(func(xml.StartElement) error {
 				text, err := cellRuns(w)
-				return errors.Join(err, x.listedComment(row, column, authors, core.XMLInt(core.Attr(e, "authorId"), -1), text.text))
+				return errors.Join(
+					err,
+					x.listedComment(row, column, authors, core.XMLInt(core.Attr(e, "authorId"), -1), text.text),
+				)
 			})
 		}
 		return nil

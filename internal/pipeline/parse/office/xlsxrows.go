@@ -14,7 +14,11 @@ var errRowsRead = errors.New("office: the rows were read")
 
 // ReadXLSXRows streams the values in one sheet until yield returns false. choose gets the names of the visible
 // sheets. Rows count from 1. Numbers lose their formats, except dates and leading zeros.
-func ReadXLSXRows(j *core.Job, choose func(names []string) (int, error), yield func(row int, cells []string) bool) (warnings []string, err error) {
+func ReadXLSXRows(
+	j *core.Job,
+	choose func(names []string) (int, error),
+	yield func(row int, cells []string) bool,
+) (warnings []string, err error) {
 	x, open, cells := xlsxReader{newWorkbook(j)}, 0, []string(nil)
 	x.sink = func(row, column int, text string) error {
 		if row != open {

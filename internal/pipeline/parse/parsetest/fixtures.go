@@ -50,7 +50,8 @@ const coreXML = `<?xml version="1.0" encoding="UTF-8"?><cp:coreProperties xmlns:
 
 // MakeDOCX wraps the XML of a body into a Word document.
 func MakeDOCX(t testing.TB, body string) []byte {
-	return MakeZip(t,
+	return MakeZip(
+		t,
 		Entry{"[Content_Types].xml", `<Types/>`},
 		Entry{"docProps/core.xml", coreXML},
 		Entry{"word/styles.xml", `<w:styles xmlns:w="w">
@@ -59,8 +60,14 @@ func MakeDOCX(t testing.TB, body string) []byte {
 			<w:style w:styleId="H2"><w:name w:val="heading 2"/></w:style>
 			<w:style w:styleId="Code"><w:name w:val="Source Code"/></w:style>
 			<w:style w:styleId="Loop"><w:name w:val="loop"/><w:basedOn w:val="Loop"/></w:style></w:styles>`},
-		Entry{"word/document.xml", `<?xml version="1.0"?><w:document xmlns:w="w" xmlns:mc="mc"><w:body>` + body + `</w:body></w:document>`},
-		Entry{"word/footnotes.xml", `<w:footnotes xmlns:w="w"><w:footnote><w:p><w:r><w:t>See the appendix.</w:t></w:r></w:p></w:footnote></w:footnotes>`},
+		Entry{
+			"word/document.xml",
+			`<?xml version="1.0"?><w:document xmlns:w="w" xmlns:mc="mc"><w:body>` + body + `</w:body></w:document>`,
+		},
+		Entry{
+			"word/footnotes.xml",
+			`<w:footnotes xmlns:w="w"><w:footnote><w:p><w:r><w:t>See the appendix.</w:t></w:r></w:p></w:footnote></w:footnotes>`,
+		},
 	)
 }
 
@@ -94,14 +101,27 @@ func MakePPTX(t testing.TB) []byte {
 			`<a:tr><a:tc><a:txBody><a:p><a:r><a:t>2024</a:t></a:r></a:p></a:txBody></a:tc><a:tc><a:txBody><a:p><a:r><a:t>9</a:t></a:r></a:p></a:txBody></a:tc></a:tr></a:tbl></p:graphicFrame>` +
 			`</p:spTree></p:cSld></p:sld>`
 	}
-	return MakeZip(t,
+	return MakeZip(
+		t,
 		Entry{"[Content_Types].xml", `<Types/>`},
-		Entry{"ppt/presentation.xml", `<p:presentation xmlns:p="p" xmlns:r="r"><p:sldIdLst><p:sldId id="256" r:id="rId2"/><p:sldId id="257" r:id="rId1"/></p:sldIdLst></p:presentation>`},
-		Entry{"ppt/_rels/presentation.xml.rels", `<Relationships><Relationship Id="rId1" Type="x/slide" Target="slides/slide1.xml"/><Relationship Id="rId2" Type="x/slide" Target="/ppt/slides/slide2.xml"/></Relationships>`},
+		Entry{
+			"ppt/presentation.xml",
+			`<p:presentation xmlns:p="p" xmlns:r="r"><p:sldIdLst><p:sldId id="256" r:id="rId2"/><p:sldId id="257" r:id="rId1"/></p:sldIdLst></p:presentation>`,
+		},
+		Entry{
+			"ppt/_rels/presentation.xml.rels",
+			`<Relationships><Relationship Id="rId1" Type="x/slide" Target="slides/slide1.xml"/><Relationship Id="rId2" Type="x/slide" Target="/ppt/slides/slide2.xml"/></Relationships>`,
+		},
 		Entry{"ppt/slides/slide1.xml", slide("Second", "rye")},
 		Entry{"ppt/slides/slide2.xml", slide("First", "wheat")},
-		Entry{"ppt/slides/_rels/slide2.xml.rels", `<Relationships><Relationship Id="rId1" Type="x/notesSlide" Target="../notesSlides/n1.xml"/></Relationships>`},
-		Entry{"ppt/notesSlides/n1.xml", `<p:notes xmlns:p="p" xmlns:a="a"><p:sp><p:nvSpPr><p:nvPr><p:ph type="body"/></p:nvPr></p:nvSpPr><p:txBody><a:p><a:r><a:t>Say hello.</a:t></a:r></a:p></p:txBody></p:sp></p:notes>`},
+		Entry{
+			"ppt/slides/_rels/slide2.xml.rels",
+			`<Relationships><Relationship Id="rId1" Type="x/notesSlide" Target="../notesSlides/n1.xml"/></Relationships>`,
+		},
+		Entry{
+			"ppt/notesSlides/n1.xml",
+			`<p:notes xmlns:p="p" xmlns:a="a"><p:sp><p:nvSpPr><p:nvPr><p:ph type="body"/></p:nvPr></p:nvSpPr><p:txBody><a:p><a:r><a:t>Say hello.</a:t></a:r></a:p></p:txBody></p:sp></p:notes>`,
+		},
 	)
 }
 
@@ -141,10 +161,16 @@ func MakeEPUB(t testing.TB, extra ...Entry) []byte {
 	}
 	return MakeZip(t, append([]Entry{
 		{"mimetype", "application/epub+zip"},
-		{"META-INF/container.xml", `<container><rootfiles><rootfile full-path="OEBPS/content.opf" media-type="application/oebps-package+xml"/></rootfiles></container>`},
-		{"OEBPS/content.opf", `<package xmlns:dc="dc"><metadata><dc:title>The Mill</dc:title><dc:language>en-GB</dc:language><dc:creator>Bo</dc:creator></metadata>
+		{
+			"META-INF/container.xml",
+			`<container><rootfiles><rootfile full-path="OEBPS/content.opf" media-type="application/oebps-package+xml"/></rootfiles></container>`,
+		},
+		{
+			"OEBPS/content.opf",
+			`<package xmlns:dc="dc"><metadata><dc:title>The Mill</dc:title><dc:language>en-GB</dc:language><dc:creator>Bo</dc:creator></metadata>
 			<manifest><item id="b" href="b%20two.xhtml" media-type="application/xhtml+xml"/><item id="a" href="a.xhtml" media-type="application/xhtml+xml"/><item id="gone" href="gone.xhtml" media-type="application/xhtml+xml"/></manifest>
-			<spine><itemref idref="a"/><itemref idref="b"/><itemref idref="gone"/></spine></package>`},
+			<spine><itemref idref="a"/><itemref idref="b"/><itemref idref="gone"/></spine></package>`,
+		},
 		{"OEBPS/a.xhtml", chapter("One", "The wheel turns.")},
 		{"OEBPS/b two.xhtml", chapter("Two", "The stone grinds.")},
 	}, extra...)...)
@@ -174,7 +200,8 @@ func (p *PDFBuilder) Finish(trailer string) []byte {
 	for _, o := range p.Offsets {
 		fmt.Fprintf(&p.Buffer, "%010d 00000 n \n", o)
 	}
-	fmt.Fprintf(&p.Buffer, "trailer\n<< /Size %d /Root 1 0 R %s >>\nstartxref\n%d\n%%%%EOF\n", len(p.Offsets)+1, trailer, xref)
+	fmt.Fprintf(&p.Buffer, "trailer\n<< /Size %d /Root 1 0 R %s >>\nstartxref\n%d\n%%%%EOF\n",
+		len(p.Offsets)+1, trailer, xref)
 	return p.Bytes()
 }
 
@@ -190,7 +217,12 @@ func MakePDF(trailer string, extra []string, contents ...string) []byte {
 	p.Object(fmt.Sprintf("<< /Type /Pages /Count %d /Kids [%s] >>", len(contents), strings.Join(kids, " ")))
 	p.Object("<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica >>")
 	for i, c := range contents {
-		p.Object(fmt.Sprintf("<< /Type /Page /Parent 2 0 R /MediaBox [0 0 612 792] /Contents %d 0 R /Resources << /Font << /F1 3 0 R >> >> >>", 5+2*i))
+		p.Object(
+			fmt.Sprintf(
+				"<< /Type /Page /Parent 2 0 R /MediaBox [0 0 612 792] /Contents %d 0 R /Resources << /Font << /F1 3 0 R >> >> >>",
+				5+2*i,
+			),
+		)
 		p.Stream(c)
 	}
 	for _, e := range extra {
@@ -221,8 +253,13 @@ func SamplePDF() []byte {
 // EncryptedPDF names a key that no empty password opens.
 func EncryptedPDF() []byte {
 	key := strings.Repeat("ab", 32)
-	return MakePDF("/Encrypt 6 0 R /ID [<00><00>]",
-		[]string{"<< /Filter /Standard /V 1 /R 2 /P -4 /O <" + key + "> /U <" + key + "> >>"}, pdfText(11, 700, "secret"))
+	return MakePDF(
+		"/Encrypt 6 0 R /ID [<00><00>]",
+		[]string{
+			"<< /Filter /Standard /V 1 /R 2 /P -4 /O <" + key + "> /U <" + key + "> >>",
+		},
+		pdfText(11, 700, "secret"),
+	)
 }
 
 // SampleMarkdown has every kind of block.

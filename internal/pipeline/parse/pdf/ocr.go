@@ -77,7 +77,13 @@ func (s *scans) leaveOut(numbers []int, err error) error {
 	e, ok := errors.AsType[*pipeline.Error](err)
 	switch {
 	case !ok:
-		return &pipeline.Error{Stage: "parse", Reason: "OCR_UNAVAILABLE", Message: "OCR failed", Retryable: true, Err: err}
+		return &pipeline.Error{
+			Stage:     "parse",
+			Reason:    "OCR_UNAVAILABLE",
+			Message:   "OCR failed",
+			Retryable: true,
+			Err:       err,
+		}
 	case e.Retryable:
 		return err
 	case e.Reason == core.OCRTimeUsedUp:

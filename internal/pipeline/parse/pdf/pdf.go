@@ -32,7 +32,12 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 	// Close reports what a trapped module has left open, which is all thrown
 	// away with it.
 	defer func() { _ = inst.Close() }()
-	d := &pdfDoc{job: j, inst: inst, scans: scans{job: j}, source: &pieces{SectionReader: io.NewSectionReader(j.In.Data, 0, j.In.Size)}}
+	d := &pdfDoc{
+		job:    j,
+		inst:   inst,
+		scans:  scans{job: j},
+		source: &pieces{SectionReader: io.NewSectionReader(j.In.Data, 0, j.In.Size)},
+	}
 	if err := d.open(); err != nil {
 		return nil, err
 	}
@@ -164,7 +169,8 @@ func (d *pdfDoc) readPages() error {
 		return core.Failf(core.ReasonMalformed, "none of the pages could be read")
 	}
 	if row == maxBadPages {
-		return core.Failf(core.ReasonMalformed, "the PDF is corrupt from page %d onwards", len(d.pages)+1-(maxBadPages-1))
+		return core.Failf(core.ReasonMalformed, "the PDF is corrupt from page %d onwards",
+			len(d.pages)+1-(maxBadPages-1))
 	}
 	return nil
 }
@@ -215,11 +221,18 @@ func (d *pdfDoc) pageWarnings(noText bool) []string {
 // leftOut tells of what a document has beside its pages.
 func (d *pdfDoc) leftOut() []string {
 	var out []string
-	if t, err := d.inst.FPDF_GetFormType(&requests.FPDF_GetFormType{Document: d.ref}); err == nil && t.FormType == enums.FPDF_FORMTYPE_XFA_FULL {
+	if t, err := d.inst.FPDF_GetFormType(
+		&requests.FPDF_GetFormType{Document: d.ref},
+	); err == nil &&
+		t.FormType == enums.FPDF_FORMTYPE_XFA_FULL {
 		out = append(out, "XFA form content is not supported; print the form to a new PDF")
 	}
-	if n, err := d.inst.FPDFDoc_GetAttachmentCount(&requests.FPDFDoc_GetAttachmentCount{Document: d.ref}); err == nil && n.AttachmentCount > 0 {
-		out = append(out, fmt.Sprintf("the PDF's attachments (%d) were skipped; add them as separate files", n.AttachmentCount))
+	if n, err := d.inst.FPDFDoc_GetAttachmentCount(
+		&requests.FPDFDoc_GetAttachmentCount{Document: d.ref},
+	); err == nil &&
+		n.AttachmentCount > 0 {
+		out = append(out, fmt.Sprintf("the PDF's attachments (%d) were skipped; add them as separate files",
+			n.AttachmentCount))
 	}
 	return out
 }

@@ -15,8 +15,10 @@ const maxAddressLines = 10
 
 var (
 	// postalLine matches a town with its postal code, as written in Europe, North America and Australia.
-	postalLine = regexp.MustCompile(`^([A-Z]{1,2}-)?(\d{5}|[1-9]\d{3}( ?[A-Z]{2})?|\d\d-\d{3}|\d{3} \d\d|\d{4}-\d{3}) \p{Lu}\pL+|` +
-		`\b([A-Z]{1,2}\d[A-Z\d]? \d[A-Z]{2}|[A-Z]\d[A-Z] \d[A-Z]\d)$|\pL,? \p{Lu}\pL+\.?,? \d{5}(-\d{4})?$|\b(NSW|VIC|QLD|WA|SA|TAS|ACT|NT) \d{4}$`)
+	postalLine = regexp.MustCompile(
+		`^([A-Z]{1,2}-)?(\d{5}|[1-9]\d{3}( ?[A-Z]{2})?|\d\d-\d{3}|\d{3} \d\d|\d{4}-\d{3}) \p{Lu}\pL+|` +
+			`\b([A-Z]{1,2}\d[A-Z\d]? \d[A-Z]{2}|[A-Z]\d[A-Z] \d[A-Z]\d)$|\pL,? \p{Lu}\pL+\.?,? \d{5}(-\d{4})?$|\b(NSW|VIC|QLD|WA|SA|TAS|ACT|NT) \d{4}$`,
+	)
 	labeledValue = regexp.MustCompile(`\pL: \S`)
 )
 
@@ -39,10 +41,12 @@ func sideBySideBlocks(t tables.Table, fragments []tables.Fragment, taken []bool)
 		return n
 	}
 	isAddress := func(c column) bool {
-		return len(c) >= 3 && countIn(c, postalLine.MatchString) == 1 && countIn(c[:2], postalLine.MatchString) == 0 && countIn(c, hasLetter) >= len(c)-1
+		return len(c) >= 3 && countIn(c, postalLine.MatchString) == 1 && countIn(c[:2], postalLine.MatchString) == 0 &&
+			countIn(c, hasLetter) >= len(c)-1
 	}
 	// An address beside its labels, or beside amounts, is part of a table.
-	if len(columns) < 2 || !slices.ContainsFunc(columns, isAddress) || 2*countIn(columns[1], hasLetter) <= len(columns[1]) ||
+	if len(columns) < 2 || !slices.ContainsFunc(columns, isAddress) ||
+		2*countIn(columns[1], hasLetter) <= len(columns[1]) ||
 		!isAddress(columns[0]) && 2*countIn(columns[0], labeledValue.MatchString) <= len(columns[0]) {
 		return nil
 	}
@@ -86,9 +90,20 @@ func columnsOf(t tables.Table, fragments []tables.Fragment, taken []bool) []colu
 func blockLine(block column, fragments []tables.Fragment) pdfLine {
 	first := fragments[block[0]]
 	slices.SortStableFunc(block, func(a, b int) int {
-		return cmp.Compare(int((first.Base-fragments[a].Base)/first.Size*2+0.5), int((first.Base-fragments[b].Base)/first.Size*2+0.5))
+		return cmp.Compare(
+			int((first.Base-fragments[a].Base)/first.Size*2+0.5),
+			int((first.Base-fragments[b].Base)/first.Size*2+0.5),
+		)
 	})
-	l := pdfLine{left: first.Left, right: first.Right, base: fragments[block[0]].Base, low: fragments[block[0]].Base, size: first.Size, apart: true, plain: true}
+	l := pdfLine{
+		left:  first.Left,
+		right: first.Right,
+		base:  fragments[block[0]].Base,
+		low:   fragments[block[0]].Base,
+		size:  first.Size,
+		apart: true,
+		plain: true,
+	}
 	var text strings.Builder
 	for k, i := range block {
 		f := fragments[i]

@@ -57,7 +57,8 @@ func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
 	var out, marks []pdfGlyph
 	for i := from; i < to; i++ {
 		r := p.chars[i]
-		if r == 0 || unicode.Is(unicode.Cf, r) && r != pdfDivided && r != '\u200C' || unicode.IsSpace(r) && p.isGenerated(i) {
+		if r == 0 || unicode.Is(unicode.Cf, r) && r != pdfDivided && r != '\u200C' ||
+			unicode.IsSpace(r) && p.isGenerated(i) {
 			continue
 		}
 		// Programs that shape text give a word to one glyph, and no letter to its others.
@@ -88,7 +89,9 @@ func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
 	}
 	slices.SortStableFunc(out, func(a, b pdfGlyph) int { return cmp.Compare(a.middle(), b.middle()) })
 	for _, m := range marks {
-		i, _ := slices.BinarySearchFunc(out, m.middle(), func(g pdfGlyph, x float32) int { return cmp.Compare(g.right, x) })
+		i, _ := slices.BinarySearchFunc(out, m.middle(), func(g pdfGlyph, x float32) int {
+			return cmp.Compare(g.right, x)
+		})
 		i = min(i, len(out)-1)
 		if unicode.IsSpace(out[i].text[0]) && i+1 < len(out) {
 			i++

@@ -22,7 +22,8 @@ func cellsOfWords(words []pdfCell, size float32) []pdfCell {
 	from := 0
 	for i := 1; i < len(words); i++ {
 		gap := gapBetween(words[i-1], words[i])
-		if gap > wide && (gap > 1.5*size || !endsSentence(words[i-1].text) || !hasLetter(words[i].text)) { // typists set two spaces there
+		if gap > wide &&
+			(gap > 1.5*size || !endsSentence(words[i-1].text) || !hasLetter(words[i].text)) { // typists set two spaces there
 			cells, from = append(cells, asOneCell(words[from:i])), i
 		}
 	}
@@ -34,7 +35,8 @@ func cellsOfWords(words []pdfCell, size float32) []pdfCell {
 
 // withMarker makes one cell of a bullet or the number of a section and the text behind it.
 func withMarker(cells []pdfCell) []pdfCell {
-	if len(cells) == 2 && (isBullet(cells[0].text+" ") && !strings.Contains(cells[0].text, " ") || sectionDepth(cells[0].text+" ") > 1 && hasLetter(cells[1].text)) {
+	if len(cells) == 2 &&
+		(isBullet(cells[0].text+" ") && !strings.Contains(cells[0].text, " ") || sectionDepth(cells[0].text+" ") > 1 && hasLetter(cells[1].text)) {
 		return []pdfCell{asOneCell(cells)}
 	}
 	return cells
@@ -99,7 +101,9 @@ func (l *pdfLine) setWords(words []pdfCell, rules []float32) {
 		l.leader = i > 0
 		from := 0
 		for k := 1; k < len(part) && len(rules) > 1; k++ {
-			if slices.ContainsFunc(rules, func(x float32) bool { return part[k-1].right-1 <= x && x <= part[k].left+1 }) {
+			if slices.ContainsFunc(rules, func(x float32) bool {
+				return part[k-1].right-1 <= x && x <= part[k].left+1
+			}) {
 				cells, from = append(cells, cellsOfWords(part[from:k], l.size)...), k
 			}
 		}
@@ -154,7 +158,9 @@ func joinAtBlanks(parts [][]pdfCell) [][]pdfCell {
 	out := parts[:1]
 	for _, part := range parts[1:] {
 		n := len(out) - 1
-		if len(part) == 0 || len(out[n]) == 0 || !startsLower(part[0].text) && !strings.ContainsAny(part[0].text[:1], ",;^") || len(part) == 1 && len(parts) == 2 {
+		if len(part) == 0 || len(out[n]) == 0 ||
+			!startsLower(part[0].text) && !strings.ContainsAny(part[0].text[:1], ",;^") ||
+			len(part) == 1 && len(parts) == 2 {
 			out = append(out, part)
 			continue
 		}

@@ -45,7 +45,8 @@ func (w pdfWords) finishSentence(page, next []pdfLine) {
 }
 
 func isRunningText(l pdfLine, size float32) bool {
-	return l.isPlaced() && l.table == nil && l.cells == nil && !l.bold && l.level == 0 && roundSize(l.size) == roundSize(size)
+	return l.isPlaced() && l.table == nil && l.cells == nil && !l.bold && l.level == 0 &&
+		roundSize(l.size) == roundSize(size)
 }
 
 // interruptedLine returns the last line above the footnotes of a page, if its sentence continues with the line next.
@@ -58,7 +59,9 @@ func interruptedLine(page []pdfLine, next pdfLine) *pdfLine {
 		return nil
 	}
 	last := &page[notes-1]
-	if !isRunningText(*last, next.size) || page[notes].base > last.low || endsSentence(footnoteMark.ReplaceAllString(last.text, "")) || isBullet(next.text) {
+	if !isRunningText(*last, next.size) || page[notes].base > last.low ||
+		endsSentence(footnoteMark.ReplaceAllString(last.text, "")) ||
+		isBullet(next.text) {
 		return nil
 	}
 	if full := last.right-last.left > max(0.9*(next.right-next.left), 25*last.size); !full && !startsLower(next.text) {

@@ -25,19 +25,25 @@ const (
 // openForm makes the fields of a form known, whose values may stand elsewhere than on their page.
 // pdfium wants to be told how to draw them, and is never asked to.
 func (d *pdfDoc) openForm() {
-	if t, err := d.inst.FPDF_GetFormType(&requests.FPDF_GetFormType{Document: d.ref}); err != nil || t.FormType == enums.FPDF_FORMTYPE_NONE {
+	if t, err := d.inst.FPDF_GetFormType(
+		&requests.FPDF_GetFormType{Document: d.ref},
+	); err != nil ||
+		t.FormType == enums.FPDF_FORMTYPE_NONE {
 		return
 	}
-	form, err := d.inst.FPDFDOC_InitFormFillEnvironment(&requests.FPDFDOC_InitFormFillEnvironment{Document: d.ref, FormFillInfo: structs.FPDF_FORMFILLINFO{
-		FFI_Invalidate:         func(references.FPDF_PAGE, float64, float64, float64, float64) {},
-		FFI_SetCursor:          func(enums.FXCT) {},
-		FFI_SetTimer:           func(int, func(int)) int { return 0 },
-		FFI_KillTimer:          func(int) {},
-		FFI_GetLocalTime:       func() structs.FPDF_SYSTEMTIME { return structs.FPDF_SYSTEMTIME{} },
-		FFI_GetPage:            func(references.FPDF_DOCUMENT, int) *references.FPDF_PAGE { return nil },
-		FFI_GetRotation:        func(references.FPDF_PAGE) enums.FPDF_PAGE_ROTATION { return enums.FPDF_PAGE_ROTATION_NONE },
-		FFI_ExecuteNamedAction: func(string) {},
-	}})
+	form, err := d.inst.FPDFDOC_InitFormFillEnvironment(&requests.FPDFDOC_InitFormFillEnvironment{
+		Document: d.ref,
+		FormFillInfo: structs.FPDF_FORMFILLINFO{
+			FFI_Invalidate:         func(references.FPDF_PAGE, float64, float64, float64, float64) {},
+			FFI_SetCursor:          func(enums.FXCT) {},
+			FFI_SetTimer:           func(int, func(int)) int { return 0 },
+			FFI_KillTimer:          func(int) {},
+			FFI_GetLocalTime:       func() structs.FPDF_SYSTEMTIME { return structs.FPDF_SYSTEMTIME{} },
+			FFI_GetPage:            func(references.FPDF_DOCUMENT, int) *references.FPDF_PAGE { return nil },
+			FFI_GetRotation:        func(references.FPDF_PAGE) enums.FPDF_PAGE_ROTATION { return enums.FPDF_PAGE_ROTATION_NONE },
+			FFI_ExecuteNamedAction: func(string) {},
+		},
+	})
 	if err == nil {
 		d.form = form.FormHandle
 	}
@@ -92,7 +98,10 @@ func (d *pdfDoc) annotation(a references.FPDF_ANNOTATION) (text string, shown bo
 	if err != nil || kind.Subtype == enums.FPDF_ANNOT_SUBTYPE_LINK || kind.Subtype == enums.FPDF_ANNOT_SUBTYPE_POPUP {
 		return "", false
 	}
-	if f, err := d.inst.FPDFAnnot_GetFlags(&requests.FPDFAnnot_GetFlags{Annotation: a}); err == nil && f.Flags&enums.FPDF_ANNOT_FLAG_HIDDEN != 0 {
+	if f, err := d.inst.FPDFAnnot_GetFlags(
+		&requests.FPDFAnnot_GetFlags{Annotation: a},
+	); err == nil &&
+		f.Flags&enums.FPDF_ANNOT_FLAG_HIDDEN != 0 {
 		return "", false
 	}
 	if kind.Subtype == enums.FPDF_ANNOT_SUBTYPE_WIDGET {
@@ -146,12 +155,18 @@ func (d *pdfDoc) fieldValue(a references.FPDF_ANNOTATION) string {
 			return chosen
 		}
 	default:
-		f, err := d.inst.FPDFAnnot_GetFormFieldFlags(&requests.FPDFAnnot_GetFormFieldFlags{FormHandle: d.form, Annotation: a})
+		f, err := d.inst.FPDFAnnot_GetFormFieldFlags(&requests.FPDFAnnot_GetFormFieldFlags{
+			FormHandle: d.form,
+			Annotation: a,
+		})
 		if err == nil && f.Flags&passwordField != 0 {
 			return ""
 		}
 	}
-	v, err := d.inst.FPDFAnnot_GetFormFieldValue(&requests.FPDFAnnot_GetFormFieldValue{FormHandle: d.form, Annotation: a})
+	v, err := d.inst.FPDFAnnot_GetFormFieldValue(&requests.FPDFAnnot_GetFormFieldValue{
+		FormHandle: d.form,
+		Annotation: a,
+	})
 	if err != nil {
 		return d.entry(a, "V")
 	}
@@ -163,7 +178,10 @@ const passwordField = 1 << 13
 
 // strayValue reads a field that the form does not list, as after pages were joined.
 func (d *pdfDoc) strayValue(a references.FPDF_ANNOTATION) string {
-	if f, err := d.inst.FPDFAnnot_GetNumberValue(&requests.FPDFAnnot_GetNumberValue{Annotation: a, Key: "Ff"}); err == nil && int(f.Value)&passwordField != 0 {
+	if f, err := d.inst.FPDFAnnot_GetNumberValue(
+		&requests.FPDFAnnot_GetNumberValue{Annotation: a, Key: "Ff"},
+	); err == nil &&
+		int(f.Value)&passwordField != 0 {
 		return ""
 	}
 	if state := d.entry(a, "AS"); state != "" && d.entry(a, "FT") != "Tx" {
@@ -187,10 +205,15 @@ func (d *pdfDoc) chosen(a references.FPDF_ANNOTATION) string {
 	}
 	var labels []string
 	for i := range min(n.OptionCount, maxAnnotations) {
-		if s, err := d.inst.FPDFAnnot_IsOptionSelected(&requests.FPDFAnnot_IsOptionSelected{FormHandle: d.form, Annotation: a, Index: i}); err != nil || !s.IsOptionSelected {
+		if s, err := d.inst.FPDFAnnot_IsOptionSelected(
+			&requests.FPDFAnnot_IsOptionSelected{FormHandle: d.form, Annotation: a, Index: i},
+		); err != nil ||
+			!s.IsOptionSelected {
 			continue
 		}
-		if l, err := d.inst.FPDFAnnot_GetOptionLabel(&requests.FPDFAnnot_GetOptionLabel{FormHandle: d.form, Annotation: a, Index: i}); err == nil {
+		if l, err := d.inst.FPDFAnnot_GetOptionLabel(
+			&requests.FPDFAnnot_GetOptionLabel{FormHandle: d.form, Annotation: a, Index: i},
+		); err == nil {
 			labels = append(labels, l.OptionLabel)
 		}
 	}

@@ -81,25 +81,31 @@ func (s pdfSizes) level(l pdfLine) int {
 // are a heading if they are bold, or have the number of a section, and are no sentence.
 func (s pdfSizes) levelOf(lines []pdfLine, text string) int {
 	first := lines[0]
-	if first.plain || lines[len(lines)-1].leader || !hasLetter(text) || runeCount(text) > maxHeading || first.level == 0 && (isUnitLine(text) || pageNumber.MatchString(text)) {
+	if first.plain || lines[len(lines)-1].leader || !hasLetter(text) || runeCount(text) > maxHeading ||
+		first.level == 0 && (isUnitLine(text) || pageNumber.MatchString(text)) {
 		return 0
 	}
 	if level := s.level(first); level > 0 {
 		// What is filled into a form is often somewhat larger than the form.
-		sentence := startsLower(text) || (strings.HasSuffix(text, ".") || strings.HasSuffix(text, "。")) && sectionDepth(text) == 0
+		sentence := startsLower(text) ||
+			(strings.HasSuffix(text, ".") || strings.HasSuffix(text, "。")) && sectionDepth(text) == 0
 		if first.level == 0 && (len(first.cells) > 2 || sentence && first.size < 1.4*s.body) {
 			return 0
 		}
 		return level
 	}
 	const short = 100
-	if len(lines) > 2 || runeCount(text) > short || first.size <= 0 || roundSize(first.size) < s.body || startsLower(text) ||
-		strings.TrimRight(text, ".,;。") != text || strings.Contains(text, "...") || strings.Contains(text, ". . .") {
+	if len(lines) > 2 || runeCount(text) > short || first.size <= 0 || roundSize(first.size) < s.body ||
+		startsLower(text) ||
+		strings.TrimRight(text, ".,;。") != text ||
+		strings.Contains(text, "...") ||
+		strings.Contains(text, ". . .") {
 		return 0
 	}
 	depth := sectionDepth(text)
 	_, title, _ := strings.Cut(text, " ")
-	numbered := depth > 1 && len(lines) == 1 && strings.IndexFunc(title, unicode.IsUpper) == 0 && !unicode.IsDigit(rune(text[len(text)-1]))
+	numbered := depth > 1 && len(lines) == 1 && strings.IndexFunc(title, unicode.IsUpper) == 0 &&
+		!unicode.IsDigit(rune(text[len(text)-1]))
 	bold := first.bold && lines[len(lines)-1].bold && !s.bodyBold && (depth > 0 || !isBullet(text))
 	if numbered && first.cells == nil || bold && (first.cells == nil || depth > 0 && len(first.cells) == 2) {
 		return min(len(s.headings)+max(depth, 1), 6)
@@ -144,7 +150,9 @@ func (p *pdfPage) readTags() {
 	p.tags = map[int]int{}
 	left := maxBookmarks
 	for i := range min(n.Count, maxBookmarks) {
-		if c, err := p.inst.FPDF_StructTree_GetChildAtIndex(&requests.FPDF_StructTree_GetChildAtIndex{StructTree: tree.StructTree, Index: i}); err == nil {
+		if c, err := p.inst.FPDF_StructTree_GetChildAtIndex(
+			&requests.FPDF_StructTree_GetChildAtIndex{StructTree: tree.StructTree, Index: i},
+		); err == nil {
 			p.readTag(c.StructElement, 0, 0, &left)
 		}
 	}
@@ -164,10 +172,14 @@ func (p *pdfPage) readTag(e references.FPDF_STRUCTELEMENT, level, depth int, lef
 	n, err := p.inst.FPDF_StructElement_CountChildren(&requests.FPDF_StructElement_CountChildren{StructElement: e})
 	for i := 0; err == nil && i < n.Count && *left > 0; i++ {
 		*left--
-		if c, err := p.inst.FPDF_StructElement_GetChildAtIndex(&requests.FPDF_StructElement_GetChildAtIndex{StructElement: e, Index: i}); err == nil {
+		if c, err := p.inst.FPDF_StructElement_GetChildAtIndex(
+			&requests.FPDF_StructElement_GetChildAtIndex{StructElement: e, Index: i},
+		); err == nil {
 			p.readTag(c.StructElement, level, depth+1, left)
 		} else if level > 0 {
-			id, err := p.inst.FPDF_StructElement_GetChildMarkedContentID(&requests.FPDF_StructElement_GetChildMarkedContentID{StructElement: e, Index: i})
+			id, err := p.inst.FPDF_StructElement_GetChildMarkedContentID(
+				&requests.FPDF_StructElement_GetChildMarkedContentID{StructElement: e, Index: i},
+			)
 			if err == nil && id.ChildMarkedContentID >= 0 {
 				p.tags[id.ChildMarkedContentID] = level
 			}
@@ -211,7 +223,10 @@ func (d *pdfDoc) markBookmarks() {
 // bookmarksEnd tells whether the bookmarks below parent can be asked for at once: the library
 // would follow a circle for ever, and its call for the page of a single one does not work.
 func (d *pdfDoc) bookmarksEnd(parent *references.FPDF_BOOKMARK, depth int, left *int) bool {
-	first, err := d.inst.FPDFBookmark_GetFirstChild(&requests.FPDFBookmark_GetFirstChild{Document: d.ref, Bookmark: parent})
+	first, err := d.inst.FPDFBookmark_GetFirstChild(&requests.FPDFBookmark_GetFirstChild{
+		Document: d.ref,
+		Bookmark: parent,
+	})
 	if err != nil || depth > d.job.Limits.Depth {
 		return false
 	}
@@ -220,7 +235,10 @@ func (d *pdfDoc) bookmarksEnd(parent *references.FPDF_BOOKMARK, depth int, left 
 		if *left < 0 || !d.bookmarksEnd(b, depth+1, left) {
 			return false
 		}
-		next, err := d.inst.FPDFBookmark_GetNextSibling(&requests.FPDFBookmark_GetNextSibling{Document: d.ref, Bookmark: *b})
+		next, err := d.inst.FPDFBookmark_GetNextSibling(&requests.FPDFBookmark_GetNextSibling{
+			Document: d.ref,
+			Bookmark: *b,
+		})
 		if err != nil {
 			return false
 		}

@@ -119,7 +119,8 @@ func (y *pdfLayout) joins(a, b pdfLine, first bool) bool {
 	case a.size <= 0 || b.size <= 0:
 		return a.size == b.size
 	case level > 0:
-		wrapped := !endsSentence(a.text) && (startsLower(b.text) || withoutSpaces(a.text, b.text) && a.right-a.left > 20*a.size)
+		wrapped := !endsSentence(a.text) &&
+			(startsLower(b.text) || withoutSpaces(a.text, b.text) && a.right-a.left > 20*a.size)
 		return gap > -b.size/2 && (gap <= 1.6*b.size || wrapped && gap <= 2.8*b.size) && sectionDepth(b.text) < 2
 	case !startsLower(b.text) && (partsHeading(a, b, first) || endsEarly(a, b)):
 		return false
@@ -138,7 +139,8 @@ func (y *pdfLayout) joins(a, b pdfLine, first bool) bool {
 
 // endsEarly tells lines that no wrapping has made: a short one above a long one, or the row of a form.
 func endsEarly(a, b pdfLine) bool {
-	return a.low > b.base && a.right-a.left < 0.5*(b.right-b.left) || len(a.cells) > 2 || len(b.cells) > 2 || a.cells != nil && b.cells != nil
+	return a.low > b.base && a.right-a.left < 0.5*(b.right-b.left) || len(a.cells) > 2 || len(b.cells) > 2 ||
+		a.cells != nil && b.cells != nil
 }
 
 // partsHeading tells the borders of a heading that has no more space around it than other lines.

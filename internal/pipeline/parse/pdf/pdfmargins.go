@@ -15,10 +15,12 @@ const (
 
 var (
 	numerals   = regexp.MustCompile(`\d+`)
-	pageNumber = regexp.MustCompile(`^(?i)[-–— ]*((page|seite|p\.|página|pagina) ?)?\d+( ?(of|von|de|di|sur|/) ?\d+)?[-–— ]*$`)
-	pageLabel  = regexp.MustCompile(`(?i)\b(page|seite|p\.|página|pagina) $`)
-	pageTotal  = regexp.MustCompile(`^(?i) ?(of|von|de|di|sur|/) ?\d+( |$)`)
-	unitWords  = regexp.MustCompile(`(?i)thousands|millions|billions`)
+	pageNumber = regexp.MustCompile(
+		`^(?i)[-–— ]*((page|seite|p\.|página|pagina) ?)?\d+( ?(of|von|de|di|sur|/) ?\d+)?[-–— ]*$`,
+	)
+	pageLabel = regexp.MustCompile(`(?i)\b(page|seite|p\.|página|pagina) $`)
+	pageTotal = regexp.MustCompile(`^(?i) ?(of|von|de|di|sur|/) ?\d+( |$)`)
+	unitWords = regexp.MustCompile(`(?i)thousands|millions|billions`)
 )
 
 // marginKey is the same for the occurrences of a running header.
@@ -42,9 +44,13 @@ func keysOf(l *pdfLine, page int) []marginKey {
 		if err != nil || max(n-page, page-n) > maxOffset && (n >= 1000 || !pageNumber.MatchString(text)) {
 			continue
 		}
-		outer := before == "" || after == "" && (len(l.cells) > 1 || strings.ContainsAny(text, "|·•")) || i == 0 && pageNumber.MatchString(text)
-		isCell := slices.ContainsFunc(l.cells, func(c pdfCell) bool { return strings.Contains(c.text, number) && pageNumber.MatchString(c.text) })
-		if outer || isCell || pageLabel.MatchString(before[max(0, len(before)-12):]) || pageTotal.MatchString(after) && strings.HasSuffix(before, " ") {
+		outer := before == "" || after == "" && (len(l.cells) > 1 || strings.ContainsAny(text, "|·•")) ||
+			i == 0 && pageNumber.MatchString(text)
+		isCell := slices.ContainsFunc(l.cells, func(c pdfCell) bool {
+			return strings.Contains(c.text, number) && pageNumber.MatchString(c.text)
+		})
+		if outer || isCell || pageLabel.MatchString(before[max(0, len(before)-12):]) ||
+			pageTotal.MatchString(after) && strings.HasSuffix(before, " ") {
 			keys = append(keys, marginKey{before + "#" + strconv.Itoa(n-page) + after, height})
 		}
 	}
@@ -89,7 +95,8 @@ func dropRunningLines(pages [][]pdfLine) {
 		for _, side := range sides[i] {
 			running = append(running, setOff(side, func(l *pdfLine) bool {
 				large := !l.scanned && l.size > 1.3*body // a title that several pages share
-				return l.table == nil && !large && !unitWords.MatchString(l.text) && counts[keyOf(l, i)] >= max(minRunning, min(len(pages)/4, 6))
+				return l.table == nil && !large && !unitWords.MatchString(l.text) &&
+					counts[keyOf(l, i)] >= max(minRunning, min(len(pages)/4, 6))
 			})...)
 		}
 		for _, l := range running {

@@ -46,7 +46,12 @@ func blocksOf(lines []pdfLine) (blocks []textBlock) {
 		box := pdfBox{l.left, l.low, l.right, l.base + 0.6*l.size}
 		if i > 0 && lines[i-1].leadsTo(l) {
 			b := &blocks[len(blocks)-1]
-			b.lines, b.box = lines[from:i+1], pdfBox{min(b.box.left, box.left), box.bottom, max(b.box.right, box.right), b.box.top}
+			b.lines, b.box = lines[from:i+1], pdfBox{
+				min(b.box.left, box.left),
+				box.bottom,
+				max(b.box.right, box.right),
+				b.box.top,
+			}
 			continue
 		}
 		blocks, from = append(blocks, textBlock{lines[i : i+1], box}), i
@@ -58,7 +63,8 @@ func blocksOf(lines []pdfLine) (blocks []textBlock) {
 func (l pdfLine) leadsTo(next pdfLine) bool {
 	down := l.low - next.base
 	return !next.isPlaced() && !l.isPlaced() ||
-		l.isPlaced() && next.isPlaced() && down > 0 && down < 2.2*min(l.size, next.size) && l.left < next.right && next.left < l.right
+		l.isPlaced() && next.isPlaced() && down > 0 && down < 2.2*min(l.size, next.size) && l.left < next.right &&
+			next.left < l.right
 }
 
 // isColumn reports whether a block is a column of running text.
@@ -75,7 +81,8 @@ func precedes(a, b textBlock, drawnFirst, rtl bool) bool {
 	case a.box.left < b.box.right && b.box.left < a.box.right:
 		return a.box.bottom >= b.box.top || drawnFirst && b.box.bottom < a.box.top
 	case a.box.bottom > b.box.top || b.box.bottom > a.box.top:
-		return drawnFirst && (a.box.bottom > b.box.top || (a.box.left < b.box.left) != rtl && a.isColumn() && b.isColumn())
+		return drawnFirst &&
+			(a.box.bottom > b.box.top || (a.box.left < b.box.left) != rtl && a.isColumn() && b.isColumn())
 	case a.isColumn() && b.isColumn():
 		return (a.box.left < b.box.left) != rtl
 	}

@@ -198,13 +198,16 @@ func (p *pdfPage) lineEnds(from, to int) []int {
 func (l *pdfLine) goesOn(next pdfLine) bool {
 	const longest = 2000 // bytes; each addition copies the line
 	size, gap := max(l.size, next.size), next.left-l.right
-	if l.rtl || next.rtl || gap < -size/3 || gap > size*cellGap || max(l.base-next.base, next.base-l.base) >= size*0.6 || len(l.text) > longest {
+	if l.rtl || next.rtl || gap < -size/3 || gap > size*cellGap ||
+		max(l.base-next.base, next.base-l.base) >= size*0.6 ||
+		len(l.text) > longest {
 		return false
 	}
 	cells, more := l.parts(), next.parts()
 	last := &cells[len(cells)-1]
 	sameWord := min(l.size, next.size) < size*0.9 || max(l.base-next.base, next.base-l.base) < size/10
-	if gap > size*0.15 || !sameWord || !hasLetter(last.text[strings.LastIndexByte(last.text, ' ')+1:]) && unicode.IsDigit(rune(more[0].text[0])) {
+	if gap > size*0.15 || !sameWord ||
+		!hasLetter(last.text[strings.LastIndexByte(last.text, ' ')+1:]) && unicode.IsDigit(rune(more[0].text[0])) {
 		last.text += " " // the number of a footnote is no digit of the number before it
 	}
 	last.text, last.right, last.words = last.text+more[0].text, more[0].right, nil
@@ -274,7 +277,12 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 func (p *pdfPage) appendWord(words []pdfCell, from, to int, turn pdfTurn, size float32) []pdfCell {
 	word := func(from, to int) pdfCell {
 		first, last := p.box(from, turn), p.box(to-1, turn)
-		return pdfCell{text: p.textOf(from, to), left: min(first.left, last.left), right: max(first.right, last.right), rise: min(first.bottom, last.bottom)}
+		return pdfCell{
+			text:  p.textOf(from, to),
+			left:  min(first.left, last.left),
+			right: max(first.right, last.right),
+			rise:  min(first.bottom, last.bottom),
+		}
 	}
 	whole := word(from, to)
 	if whole.right-whole.left <= size*0.7*float32(to-from) || size <= 0 {

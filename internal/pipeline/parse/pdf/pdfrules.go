@@ -86,7 +86,9 @@ func (w objectWalk) readForm(o references.FPDF_PAGEOBJECT) {
 	*w.left -= n.Count
 	w = w.within(o)
 	for i := range n.Count {
-		if inner, err := w.inst.FPDFFormObj_GetObject(&requests.FPDFFormObj_GetObject{PageObject: o, Index: uint64(i)}); err == nil {
+		if inner, err := w.inst.FPDFFormObj_GetObject(
+			&requests.FPDFFormObj_GetObject{PageObject: o, Index: uint64(i)},
+		); err == nil {
 			w.read(inner.PageObject)
 		}
 	}
@@ -103,7 +105,12 @@ func (w objectWalk) within(o references.FPDF_PAGEOBJECT) objectWalk {
 func (w objectWalk) onPage(b pdfBox) pdfBox {
 	for i := len(w.forms) - 1; i >= 0; i-- {
 		m := w.forms[i]
-		b = pdfBox{m.A*b.left + m.C*b.bottom + m.E, m.B*b.left + m.D*b.bottom + m.F, m.A*b.right + m.C*b.top + m.E, m.B*b.right + m.D*b.top + m.F}
+		b = pdfBox{
+			m.A*b.left + m.C*b.bottom + m.E,
+			m.B*b.left + m.D*b.bottom + m.F,
+			m.A*b.right + m.C*b.top + m.E,
+			m.B*b.right + m.D*b.top + m.F,
+		}
 	}
 	return pdfTurn(0).box(b)
 }
@@ -132,7 +139,10 @@ func (w objectWalk) readPath(o references.FPDF_PAGEOBJECT) {
 		if err1 != nil || err2 != nil || t.Type == enums.FPDF_SEGMENT_BEZIERTO {
 			return // a drawing
 		}
-		if b := w.onPage(pdfBox{x, y, to.X, to.Y}); t.Type == enums.FPDF_SEGMENT_LINETO && min(b.right-b.left, b.top-b.bottom) < 1 {
+		if b := w.onPage(
+			pdfBox{x, y, to.X, to.Y},
+		); t.Type == enums.FPDF_SEGMENT_LINETO &&
+			min(b.right-b.left, b.top-b.bottom) < 1 {
 			w.rules = append(w.rules, b)
 		}
 		x, y = to.X, to.Y

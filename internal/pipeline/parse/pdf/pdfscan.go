@@ -98,7 +98,9 @@ func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLin
 		if err != nil {
 			return nil, err
 		}
-		at := slices.IndexFunc(lines, func(l pdfLine) bool { return l.base < box.bottom && l.left < box.right && l.right > box.left })
+		at := slices.IndexFunc(lines, func(l pdfLine) bool {
+			return l.base < box.bottom && l.left < box.right && l.right > box.left
+		})
 		if at < 0 {
 			at = len(lines)
 		}
@@ -176,7 +178,9 @@ func (p *pdfPage) content() (c pdfContent) {
 		if c.pictures == before {
 			continue
 		}
-		if b, err := p.inst.FPDFPageObj_GetBounds(&requests.FPDFPageObj_GetBounds{PageObject: o.PageObject}); err == nil {
+		if b, err := p.inst.FPDFPageObj_GetBounds(
+			&requests.FPDFPageObj_GetBounds{PageObject: o.PageObject},
+		); err == nil {
 			c.covered += (b.Right - b.Left) * (b.Top - b.Bottom) / float32(width*height)
 		}
 	}
@@ -199,7 +203,9 @@ func (p *pdfPage) countObject(o references.FPDF_PAGEOBJECT, c *pdfContent, depth
 	case t.Type == enums.FPDF_PAGEOBJ_FORM:
 		n, err := p.inst.FPDFFormObj_CountObjects(&requests.FPDFFormObj_CountObjects{PageObject: o})
 		for i := 0; err == nil && i < n.Count && c.seen < maxAnnotations; i++ {
-			if inner, err := p.inst.FPDFFormObj_GetObject(&requests.FPDFFormObj_GetObject{PageObject: o, Index: uint64(i)}); err == nil {
+			if inner, err := p.inst.FPDFFormObj_GetObject(
+				&requests.FPDFFormObj_GetObject{PageObject: o, Index: uint64(i)},
+			); err == nil {
 				p.countObject(inner.PageObject, c, depth+1)
 			}
 		}
@@ -222,7 +228,13 @@ func (p *pdfPage) pixels(area *pdfBox, size image.Rectangle) (image.Rectangle, e
 	}
 	var at [2]image.Point
 	for i, corner := range [2][2]float32{{area.left, area.top}, {area.right, area.bottom}} {
-		r, err := p.inst.FPDF_PageToDevice(&requests.FPDF_PageToDevice{Page: p.page, SizeX: size.Dx(), SizeY: size.Dy(), PageX: float64(corner[0]), PageY: float64(corner[1])})
+		r, err := p.inst.FPDF_PageToDevice(&requests.FPDF_PageToDevice{
+			Page:  p.page,
+			SizeX: size.Dx(),
+			SizeY: size.Dy(),
+			PageX: float64(corner[0]),
+			PageY: float64(corner[1]),
+		})
 		if err != nil {
 			return size, err
 		}
@@ -242,7 +254,12 @@ func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
 		return out, err
 	}
 	width, height := max(part.Dx(), 1), max(part.Dy(), 1)
-	made, err := p.inst.FPDFBitmap_CreateEx(&requests.FPDFBitmap_CreateEx{Width: width, Height: height, Format: enums.FPDF_BITMAP_FORMAT_GRAY, Pointer: uint64(0)})
+	made, err := p.inst.FPDFBitmap_CreateEx(&requests.FPDFBitmap_CreateEx{
+		Width:   width,
+		Height:  height,
+		Format:  enums.FPDF_BITMAP_FORMAT_GRAY,
+		Pointer: uint64(0),
+	})
 	if err != nil {
 		return out, err
 	}
@@ -251,11 +268,20 @@ func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
 		_, derr := p.inst.FPDFBitmap_Destroy(&requests.FPDFBitmap_Destroy{Bitmap: bitmap})
 		err = errors.Join(err, derr)
 	}()
-	if _, err := p.inst.FPDFBitmap_FillRect(&requests.FPDFBitmap_FillRect{Bitmap: bitmap, Width: width, Height: height, Color: 0xFFFFFFFF}); err != nil {
+	if _, err := p.inst.FPDFBitmap_FillRect(
+		&requests.FPDFBitmap_FillRect{Bitmap: bitmap, Width: width, Height: height, Color: 0xFFFFFFFF},
+	); err != nil {
 		return out, err
 	}
-	if _, err := p.inst.FPDF_RenderPageBitmap(&requests.FPDF_RenderPageBitmap{Bitmap: bitmap, Page: p.page, StartX: -part.Min.X, StartY: -part.Min.Y, SizeX: page.Dx(), SizeY: page.Dy(),
-		Flags: enums.FPDF_RENDER_FLAG_RENDER_LIMITEDIMAGECACHE}); err != nil {
+	if _, err := p.inst.FPDF_RenderPageBitmap(&requests.FPDF_RenderPageBitmap{
+		Bitmap: bitmap,
+		Page:   p.page,
+		StartX: -part.Min.X,
+		StartY: -part.Min.Y,
+		SizeX:  page.Dx(),
+		SizeY:  page.Dy(),
+		Flags:  enums.FPDF_RENDER_FLAG_RENDER_LIMITEDIMAGECACHE,
+	}); err != nil {
 		return out, err
 	}
 	pixels, err := p.inst.FPDFBitmap_GetBuffer(&requests.FPDFBitmap_GetBuffer{Bitmap: bitmap})
@@ -265,7 +291,11 @@ func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
 	if len(pixels.Buffer) < width*height {
 		return out, errors.New("not enough memory to render the page")
 	}
-	grey := deskew(&image.Gray{Pix: pixels.Buffer, Stride: len(pixels.Buffer) / height, Rect: image.Rect(0, 0, width, height)})
+	grey := deskew(&image.Gray{
+		Pix:    pixels.Buffer,
+		Stride: len(pixels.Buffer) / height,
+		Rect:   image.Rect(0, 0, width, height),
+	})
 	out.rules = clean(grey, scanDPI)
 	out.rows = filledRows(grey, out.rules, scanDPI)
 	out.data, err = encodeGrey(grey)

@@ -14,7 +14,8 @@ func isDigit(r rune) bool { return r >= '0' && r <= '9' }
 // Any other that touches the number becomes U+FFFD, so that it does not vanish unseen.
 func (p *pdfPage) restoreMinus() {
 	for i, r := range p.chars {
-		if r >= ' ' && r < 0x7F || r == 0 || unicode.IsSpace(r) || !unicode.IsControl(r) && r != unicode.ReplacementChar && !unicode.Is(unicode.Co, r) {
+		if r >= ' ' && r < 0x7F || r == 0 || unicode.IsSpace(r) ||
+			!unicode.IsControl(r) && r != unicode.ReplacementChar && !unicode.Is(unicode.Co, r) {
 			continue
 		}
 		if !slices.ContainsFunc(p.chars[i+1:min(i+3, len(p.chars))], isDigit) {
@@ -102,7 +103,8 @@ func (p *pdfPage) isUnitPower(before, first, last int) bool {
 func (p *pdfPage) isAbove(i, of int, turn pdfTurn) bool {
 	a, b := p.box(i, turn), p.box(of, turn)
 	height := b.top - b.bottom
-	if rise := a.bottom - b.bottom; rise < 0.12*height || rise > 0.8*height || max(a.left-b.right, b.left-a.right) > 0.25*height {
+	if rise := a.bottom - b.bottom; rise < 0.12*height || rise > 0.8*height ||
+		max(a.left-b.right, b.left-a.right) > 0.25*height {
 		return false
 	}
 	raised, _ := p.typeOf(i)

@@ -57,7 +57,8 @@ func (p *pdfPage) missedSpaces(w [2]int, turn pdfTurn, size float32) (starts []i
 	}
 	for i := w[0] + 1; i < w[1]; i++ {
 		before, after := p.chars[i-1], p.chars[i]
-		wordsMeet := unicode.IsLetter(after) && (unicode.IsLower(before) || before == ',' || before == '.' || before == ';' || before == ':')
+		wordsMeet := unicode.IsLetter(after) &&
+			(unicode.IsLower(before) || before == ',' || before == '.' || before == ';' || before == ':')
 		if wordsMeet && p.box(i, turn).left-p.box(i-1, turn).right > minSpace*size {
 			starts = append(starts, i)
 		}

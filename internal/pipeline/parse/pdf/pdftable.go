@@ -90,12 +90,22 @@ func linesOfTable(t tables.Table, fragments []tables.Fragment, taken []bool) (li
 	for k, i := range t.Fragments {
 		texts[k] = fragments[i].Text
 	}
-	return []pdfLine{{text: strings.Join(texts, " "), table: &pdfTable{t.Rows, t.Header, t.Named, t.Edges}, left: t.Box.Left, right: t.Box.Right,
-		base: t.Box.Top, low: t.Box.Bottom, size: fragments[t.Fragments[len(t.Fragments)/2]].Size}}
+	return []pdfLine{{
+		text:  strings.Join(texts, " "),
+		table: &pdfTable{t.Rows, t.Header, t.Named, t.Edges},
+		left:  t.Box.Left,
+		right: t.Box.Right,
+		base:  t.Box.Top,
+		low:   t.Box.Bottom,
+		size:  fragments[t.Fragments[len(t.Fragments)/2]].Size,
+	}}
 }
 
 // fragmentsOf lists the cells of all lines. Those of line i are from starts[i] to starts[i+1].
-func fragmentsOf(lines []pdfLine, mirror func(left, right float32) (float32, float32)) (out []tables.Fragment, starts []int) {
+func fragmentsOf(
+	lines []pdfLine,
+	mirror func(left, right float32) (float32, float32),
+) (out []tables.Fragment, starts []int) {
 	for i, l := range lines {
 		if starts = append(starts, len(out)); !l.isPlaced() || l.level > 0 && len(l.cells) < 3 || l.text == "" {
 			continue
@@ -135,12 +145,15 @@ func joinTables(lines []pdfLine) (out []pdfLine) {
 func (l *pdfLine) absorb(between []pdfLine, next pdfLine) bool {
 	const maxSubheadings = 8
 	a, b, gap := l.table, next.table, l.low-next.base
-	if a.header == 0 || b.header > 0 || len(between) > maxSubheadings || gap < 0 || gap > (5+3*float32(len(between)))*l.size {
+	if a.header == 0 || b.header > 0 || len(between) > maxSubheadings || gap < 0 ||
+		gap > (5+3*float32(len(between)))*l.size {
 		return false
 	}
 	columns := make([]int, len(b.edges)) // of a, for those of b
 	for i := 1; i < len(columns); i++ {
-		columns[i] = slices.IndexFunc(a.edges, func(x float32) bool { return max(x-b.edges[i], b.edges[i]-x) < 2*l.size })
+		columns[i] = slices.IndexFunc(a.edges, func(x float32) bool {
+			return max(x-b.edges[i], b.edges[i]-x) < 2*l.size
+		})
 		if columns[i] <= columns[i-1] {
 			return false
 		}
@@ -169,7 +182,9 @@ func continueTables(pages [][]pdfLine) {
 	const between = 2 // lines such as page numbers
 	isTable := func(l pdfLine) bool { return l.table != nil }
 	for i := 1; i < len(pages); i++ {
-		before, after := slices.Clone(pages[i-1][max(len(pages[i-1])-1-between, 0):]), pages[i][:min(len(pages[i]), 1+between)]
+		before, after := slices.Clone(
+			pages[i-1][max(len(pages[i-1])-1-between, 0):],
+		), pages[i][:min(len(pages[i]), 1+between)]
 		slices.Reverse(before)
 		end, start := slices.IndexFunc(before, isTable), slices.IndexFunc(after, isTable)
 		if end < 0 || start < 0 || slices.ContainsFunc(after[:start], func(l pdfLine) bool {
@@ -178,8 +193,11 @@ func continueTables(pages [][]pdfLine) {
 			continue
 		}
 		a, b := before[end].table, after[start].table
-		aligned := slices.EqualFunc(a.edges[1:], b.edges[1:], func(x, y float32) bool { return max(x-y, y-x) < 4*after[start].size })
-		if aligned && a.header > 0 && (b.header == 0 || b.header == 1 && start == 0 && !b.named && !slices.Equal(a.rows[0], b.rows[0])) {
+		aligned := slices.EqualFunc(a.edges[1:], b.edges[1:], func(x, y float32) bool {
+			return max(x-y, y-x) < 4*after[start].size
+		})
+		if aligned && a.header > 0 &&
+			(b.header == 0 || b.header == 1 && start == 0 && !b.named && !slices.Equal(a.rows[0], b.rows[0])) {
 			b.rows, b.header, b.named = slices.Concat(a.rows[:a.header], b.rows), a.header, a.named
 		}
 	}

@@ -33,9 +33,21 @@ func (s pdfSample) bytes() []byte {
 	p.Object("<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica /Encoding /WinAnsiEncoding >>")
 	p.Object("<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica-Bold >>")
 	p.Object("<< /Type /Font /Subtype /Type1 /BaseFont /Courier /ToUnicode 6 0 R >>")
-	p.Stream(fmt.Sprintf("begincmap 1 begincodespacerange <00> <FF> endcodespacerange %d beginbfchar\n%sendbfchar endcmap", runeCount(s.letters), codes))
+	p.Stream(
+		fmt.Sprintf(
+			"begincmap 1 begincodespacerange <00> <FF> endcodespacerange %d beginbfchar\n%sendbfchar endcmap",
+			runeCount(s.letters),
+			codes,
+		),
+	)
 	for i, c := range s.pages {
-		p.Object(fmt.Sprintf("<< /Type /Page /Parent 2 0 R /MediaBox [0 0 400 400] /Contents %d 0 R %s /Resources << /Font << /F1 3 0 R /FB 4 0 R /FU 5 0 R /FS 20 0 R >> >> >>", 8+2*i, s.page))
+		p.Object(
+			fmt.Sprintf(
+				"<< /Type /Page /Parent 2 0 R /MediaBox [0 0 400 400] /Contents %d 0 R %s /Resources << /Font << /F1 3 0 R /FB 4 0 R /FU 5 0 R /FS 20 0 R >> >> >>",
+				8+2*i,
+				s.page,
+			),
+		)
 		p.Stream(c)
 	}
 	for len(p.Offsets) < 19 {
@@ -97,13 +109,18 @@ func TestPDFLinesFromTheRightAreInReadingOrder_K4(t *testing.T) {
 			}
 			codes = append(codes, ' ')
 		}
-		wantPDF(t, pdfSample{letters: string(letters), pages: []string{pdfAt("FU", 20, 300, string(codes))}}, "p@1 "+want)
+		wantPDF(
+			t,
+			pdfSample{letters: string(letters), pages: []string{pdfAt("FU", 20, 300, string(codes))}},
+			"p@1 "+want,
+		)
 	}
 }
 
 func TestPDFWordsDividedAtLineEndsAreJoined_K4(t *testing.T) {
 	wantPDF(t, pdfSample{pages: []string{
-		pdfLines(300, "The miller sends a written confir-", "mation to the co-op and to Baden-", "Baden, and each year the co-", "op pays him for all of the deliv-") +
+		pdfLines(300, "The miller sends a written confir-",
+			"mation to the co-op and to Baden-", "Baden, and each year the co-", "op pays him for all of the deliv-") +
 			pdfAt("F1", 200, 20, "1"),
 		pdfLines(300, "eries of the year before."),
 	}}, `
@@ -115,7 +132,8 @@ p@2 of the year before.`)
 func TestPDFFieldsAndNotesStandWhereTheyBelong_K4(t *testing.T) {
 	const widget = "/Type /Annot /Subtype /Widget "
 	wantPDF(t, pdfSample{
-		catalog: "/AcroForm << /Fields [20 0 R 22 0 R 23 0 R 24 0 R 25 0 R] >>", page: "/Annots [21 0 R 22 0 R 23 0 R 24 0 R 25 0 R 26 0 R 27 0 R]",
+		catalog: "/AcroForm << /Fields [20 0 R 22 0 R 23 0 R 24 0 R 25 0 R] >>",
+		page:    "/Annots [21 0 R 22 0 R 23 0 R 24 0 R 25 0 R 26 0 R 27 0 R]",
 		pages: []string{pdfAt("F1", 20, 350, "Order") + pdfAt("F1", 20, 330, "Farm:") + pdfAt("F1", 20, 270, "Grain:") +
 			pdfAt("F1", 35, 210, "Ground") + pdfAt("F1", 135, 210, "Whole")},
 		objects: []string{
@@ -146,7 +164,8 @@ func TestPDFRowsOfTablesAreALineEach_K4(t *testing.T) {
 		}
 		return out
 	}
-	table := pdfLines(350, "What the mill has in store.") + row(320, "Grain", "Use", "Tons") + row(300, "Winter/wheat", "Bread and/rolls", "12") +
+	table := pdfLines(350, "What the mill has in store.") + row(320, "Grain", "Use", "Tons") + row(300, "Winter/wheat",
+		"Bread and/rolls", "12") +
 		row(268, "Rye", "", "7") + row(248, "Oats", "Feed | bedding", "3") + pdfLines(220, "All of it is dry.")
 	const want = `
 p@1 What the mill has in store.
@@ -188,21 +207,30 @@ func TestPDFDigitsThatAreSpacedIntoCellsAreNoNumber_K4(t *testing.T) {
 
 func TestPDFHeadingsInTheSizeOfTheBody_K4(t *testing.T) {
 	const body = "The stones are dressed once in every year."
-	wantPDF(t, pdfSample{pages: []string{pdfLines(350, "*Stones", body, "2.1 Dressing", body, "", "*Never touch them while they turn.", "", body)}},
+	wantPDF(t, pdfSample{pages: []string{pdfLines(350, "*Stones", body, "2.1 Dressing",
+		body, "", "*Never touch them while they turn.", "", body)}},
 		"h1@1 Stones\np@1 "+body+"\nh2@1 2.1 Dressing\np@1 "+body+"\np@1 Never touch them while they turn.\np@1 "+body)
-	wantPDF(t, pdfSample{catalog: "/Outlines 20 0 R", pages: []string{pdfLines(350, "Stones", body, "Dressing", body)}, objects: []string{
-		"<< /First 21 0 R >>",
-		"<< /Title (Stones) /Dest [7 0 R /Fit] /First 22 0 R >>",
-		"<< /Title (Dressing) /Dest [7 0 R /Fit] >>",
-	}}, "h1@1 Stones\np@1 "+body+"\nh2@1 Dressing\np@1 "+body)
+	wantPDF(t, pdfSample{
+		catalog: "/Outlines 20 0 R",
+		pages:   []string{pdfLines(350, "Stones", body, "Dressing", body)},
+		objects: []string{
+			"<< /First 21 0 R >>",
+			"<< /Title (Stones) /Dest [7 0 R /Fit] /First 22 0 R >>",
+			"<< /Title (Dressing) /Dest [7 0 R /Fit] >>",
+		},
+	}, "h1@1 Stones\np@1 "+body+"\nh2@1 Dressing\np@1 "+body)
 	wantPDF(t, pdfSample{catalog: "/Outlines 20 0 R", pages: []string{pdfLines(350, body)}, objects: []string{
 		"<< /First 21 0 R >>", "<< /Title (A circle) /Next 22 0 R >>", "<< /Title (of two) /Next 21 0 R >>",
 	}}, "p@1 "+body)
-	wantPDF(t, pdfSample{catalog: "/MarkInfo << /Marked true >> /StructTreeRoot 20 0 R", page: "/StructParents 0",
-		pages: []string{"/H3 << /MCID 0 >> BDC " + pdfLines(350, "Stones") + "EMC " + pdfLines(338, body)}, objects: []string{
+	wantPDF(t, pdfSample{
+		catalog: "/MarkInfo << /Marked true >> /StructTreeRoot 20 0 R",
+		page:    "/StructParents 0",
+		pages:   []string{"/H3 << /MCID 0 >> BDC " + pdfLines(350, "Stones") + "EMC " + pdfLines(338, body)},
+		objects: []string{
 			"<< /Type /StructTreeRoot /K [21 0 R] /ParentTree << /Nums [0 [21 0 R]] >> >>",
 			"<< /Type /StructElem /S /H3 /P 20 0 R /Pg 7 0 R /K 0 >>",
-		}}, "h3@1 Stones\np@1 "+body)
+		},
+	}, "h3@1 Stones\np@1 "+body)
 }
 
 func TestPDFSaysWhichPagesLackTheirTextAndWhy_K4(t *testing.T) {
@@ -214,7 +242,8 @@ func TestPDFSaysWhichPagesLackTheirTextAndWhy_K4(t *testing.T) {
 		{pdfSample{pages: []string{text, pdfPicture, pdfPicture, "", pdfPicture}}, "Grain is dry.", "no text layer: only images on pages 2-3, 5; OCR is required"},
 		{pdfSample{pages: []string{pdfPicture + text}}, "Grain is dry.", "an image covers page 1"},
 		{pdfSample{pages: []string{""}}, "", "the file has no text"},
-		{pdfSample{letters: "\uE001\uE002\uE003", pages: []string{text, pdfAt("FU", 20, 300, "ABC CAB BCA")}}, "Grain is dry.", "the fonts on page 2 have no Unicode mapping"},
+		{pdfSample{letters: "\uE001\uE002\uE003", pages: []string{text, pdfAt("FU", 20, 300,
+			"ABC CAB BCA")}}, "Grain is dry.", "the fonts on page 2 have no Unicode mapping"},
 	} {
 		p := parsetest.MustParse(t, "a.pdf", "", c.sample.bytes())
 		if p.Text != c.text || len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], c.want) {
@@ -226,18 +255,24 @@ func TestPDFSaysWhichPagesLackTheirTextAndWhy_K4(t *testing.T) {
 // Programs that shape text may leave glyphs without letters, whose codes are not to be taken for any.
 func TestPDFGlyphsWithoutLettersInLinesFromTheRightAreTold_K4(t *testing.T) {
 	const codes = "begincmap 1 begincodespacerange <0000> <FFFF> endcodespacerange 3 beginbfchar <03F2> <> <03A3> <05D7> <03A4> <05DE> endbfchar endcmap"
-	s := pdfSample{pages: []string{pdfLines(300, "Grain is dry.") + "BT /FS 10 Tf 20 200 Td <03F203A303A4> Tj ET"}, objects: []string{
-		"<< /Type /Font /Subtype /Type0 /BaseFont /Courier /Encoding /Identity-H /ToUnicode 21 0 R /DescendantFonts [<< /Type /Font " +
-			"/Subtype /CIDFontType2 /BaseFont /Courier /CIDSystemInfo << /Registry (Adobe) /Ordering (Identity) /Supplement 0 >> >>] >>",
-		fmt.Sprintf("<< /Length %d >>\nstream\n%s\nendstream", len(codes), codes)}}
+	s := pdfSample{
+		pages: []string{pdfLines(300, "Grain is dry.") + "BT /FS 10 Tf 20 200 Td <03F203A303A4> Tj ET"},
+		objects: []string{
+			"<< /Type /Font /Subtype /Type0 /BaseFont /Courier /Encoding /Identity-H /ToUnicode 21 0 R /DescendantFonts [<< /Type /Font " +
+				"/Subtype /CIDFontType2 /BaseFont /Courier /CIDSystemInfo << /Registry (Adobe) /Ordering (Identity) /Supplement 0 >> >>] >>",
+			fmt.Sprintf("<< /Length %d >>\nstream\n%s\nendstream", len(codes), codes),
+		},
+	}
 	p := parsetest.MustParse(t, "a.pdf", "", s.bytes())
-	if !strings.HasSuffix(p.Text, "\nמח") || len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], "the fonts on page 1 have no Unicode mapping") {
+	if !strings.HasSuffix(p.Text, "\nמח") || len(p.Warnings) != 1 ||
+		!strings.HasPrefix(p.Warnings[0], "the fonts on page 1 have no Unicode mapping") {
 		t.Errorf("%q with %q", p.Text, p.Warnings)
 	}
 }
 
 func FuzzPDFContent(f *testing.F) {
-	f.Add(pdfLines(300, "*2.1 Stones", "confir-", "mation") + pdfAt("FU", 20, 200, "AB C 12") + pdfAt("F1", 200, 200, "x"))
+	f.Add(pdfLines(300, "*2.1 Stones",
+		"confir-", "mation") + pdfAt("FU", 20, 200, "AB C 12") + pdfAt("F1", 200, 200, "x"))
 	f.Add(pdfPicture + "BT /F1 0 Tf 0 1 -1 0 9 9 Tm (a b) Tj ET")
 	f.Fuzz(func(t *testing.T, content string) {
 		parsetest.CheckAnyAnswer(t, "a.pdf", pdfSample{letters: "של\u05B8", pages: []string{content, content}}.bytes())
@@ -250,7 +285,12 @@ func TestPDFRulesPartCellsThatStandClose_K4(t *testing.T) {
 	for _, x := range []float64{18, 43, 68.5, 92} {
 		page += fmt.Sprintf("%g 282 0.5 30 re f\n", x)
 	}
-	if got := parsetest.MustParse(t, "a.pdf", "", pdfSample{pages: []string{page}}.bytes()).Text; got != "Boat | Feet | Fee\nYawl | 3000 | free" {
+	if got := parsetest.MustParse(
+		t,
+		"a.pdf",
+		"",
+		pdfSample{pages: []string{page}}.bytes(),
+	).Text; got != "Boat | Feet | Fee\nYawl | 3000 | free" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -269,7 +309,8 @@ func TestPDFLinesThatOnlyResembleRunningHeadersStay_K4(t *testing.T) {
 	var pages []string
 	want := ""
 	for i := 1; i <= 4; i++ {
-		pages = append(pages, pdfLines(380, fmt.Sprint("Invoice ", i))+pdfLines(300, "Flour was delivered.")+pdfLines(40, fmt.Sprint(7*i)))
+		pages = append(pages, pdfLines(380, fmt.Sprint("Invoice ",
+			i))+pdfLines(300, "Flour was delivered.")+pdfLines(40, fmt.Sprint(7*i)))
 		want += fmt.Sprintf("p@%d Invoice %[1]d\np@%[1]d Flour was delivered.\np@%[1]d %d\n", i, 7*i)
 	}
 	wantPDF(t, pdfSample{pages: pages}, want)
@@ -282,7 +323,8 @@ func TestPDFTableContinuesBelowAGapAndASubheading_K4(t *testing.T) {
 	page := row(380, "Item", "2025", "2024") + pdfLines(368, "\\(in millions\\)") + row(356, "Cash", "10", "11") +
 		pdfLines(289, "*Liabilities") + row(277, "Loans", "12", "13") + row(265, "Wages", "14", "15")
 	p := parsetest.MustParse(t, "a.pdf", "", pdfSample{pages: []string{page}}.bytes())
-	parsetest.WantOutline(t, p, "table@1 Item | 2025 | 2024⏎(in millions)⏎Cash | 10 | 11⏎Liabilities⏎Loans | 12 | 13⏎Wages | 14 | 15")
+	parsetest.WantOutline(t, p,
+		"table@1 Item | 2025 | 2024⏎(in millions)⏎Cash | 10 | 11⏎Liabilities⏎Loans | 12 | 13⏎Wages | 14 | 15")
 	if header := p.Text[:p.Blocks[0].Header]; !strings.HasSuffix(header, "(in millions)") {
 		t.Errorf("the header is %q", header)
 	}

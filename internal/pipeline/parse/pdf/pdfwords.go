@@ -15,7 +15,10 @@ func isHyphen(r rune) bool { return r == '-' || r == '\u2010' || r == pdfDivided
 // cutDivided takes the hyphen from a line that ends with one behind a letter.
 func cutDivided(line string) (string, bool) {
 	r, n := utf8.DecodeLastRuneInString(line)
-	if before, _ := utf8.DecodeLastRuneInString(line[:len(line)-n]); isHyphen(r) && (unicode.IsLetter(before) || unicode.IsDigit(before)) {
+	if before, _ := utf8.DecodeLastRuneInString(
+		line[:len(line)-n],
+	); isHyphen(r) &&
+		(unicode.IsLetter(before) || unicode.IsDigit(before)) {
 		return line[:len(line)-n], true
 	}
 	return line, false
@@ -43,7 +46,9 @@ func countDividedWords(pages [][]pdfLine) pdfWords {
 	}
 	for _, lines := range pages {
 		for _, l := range lines {
-			for w := range strings.FieldsFuncSeq(strings.ToLower(l.text), func(r rune) bool { return r != '-' && !unicode.IsLetter(r) }) {
+			for w := range strings.FieldsFuncSeq(strings.ToLower(l.text), func(r rune) bool {
+				return r != '-' && !unicode.IsLetter(r)
+			}) {
 				if n, ok := words[w]; ok {
 					words[w] = n + 1
 				}
@@ -98,7 +103,26 @@ func lettersOfLigatures(s string) string {
 	if !strings.ContainsAny(s, "\u00ADﬀﬁﬂﬃﬄﬅﬆ") {
 		return s
 	}
-	return strings.NewReplacer("\u00AD", "-", "ﬀ", "ff", "ﬁ", "fi", "ﬂ", "fl", "ﬃ", "ffi", "ﬄ", "ffl", "ﬅ", "st", "ﬆ", "st").Replace(s)
+	return strings.NewReplacer(
+		"\u00AD",
+		"-",
+		"ﬀ",
+		"ff",
+		"ﬁ",
+		"fi",
+		"ﬂ",
+		"fl",
+		"ﬃ",
+		"ffi",
+		"ﬄ",
+		"ffl",
+		"ﬅ",
+		"st",
+		"ﬆ",
+		"st",
+	).Replace(
+		s,
+	)
 }
 
 // withoutSpaces tells a break in Chinese or Japanese, which may fall inside of a word.
@@ -116,11 +140,15 @@ func withoutSpaces(line, next string) bool {
 func (w pdfWords) joinOverPages(page, next []pdfLine) {
 	const between = 2
 	for i := len(page) - 1; i >= max(0, len(page)-1-between); i-- {
-		if _, divided := cutDivided(page[i].text); !divided || page[i].table != nil || page[i].cells != nil || i+1 < len(page) && startsLower(page[i+1].text) {
+		if _, divided := cutDivided(
+			page[i].text,
+		); !divided || page[i].table != nil || page[i].cells != nil ||
+			i+1 < len(page) && startsLower(page[i+1].text) {
 			continue
 		}
 		for k := range min(len(next), 1+between) {
-			if l := &next[k]; startsLower(l.text) && l.cells == nil && l.table == nil && roundSize(l.size) == roundSize(page[i].size) {
+			if l := &next[k]; startsLower(l.text) && l.cells == nil && l.table == nil &&
+				roundSize(l.size) == roundSize(page[i].size) {
 				var rest string
 				rest, l.text, _ = strings.Cut(l.text, " ")
 				page[i].text = w.join([]string{page[i].text, rest}, " ")

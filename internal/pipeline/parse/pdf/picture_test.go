@@ -37,11 +37,18 @@ func withOCR(t *testing.T, data []byte, f recognizerFunc) (*pipeline.Parsed, err
 func TestPicturesAreToldByTheirContentAndSayThatTheyNeedOCR_K4(t *testing.T) {
 	rest := strings.Repeat("\x00", 20)
 	for head, want := range map[string]string{
-		"\x89PNG\r\n\x1A\n": "image/png", "\xFF\xD8\xFF\xE0": "image/jpeg", tiffOfTwoPages: core.TypeTIFF, "GIF89a": "image/gif",
-		"RIFF1234WEBPVP8L": "image/webp", "BM123456789012\x28": "image/bmp",
+		"\x89PNG\r\n\x1A\n":  "image/png",
+		"\xFF\xD8\xFF\xE0":   "image/jpeg",
+		tiffOfTwoPages:       core.TypeTIFF,
+		"GIF89a":             "image/gif",
+		"RIFF1234WEBPVP8L":   "image/webp",
+		"BM123456789012\x28": "image/bmp",
 	} {
 		_, err := parsetest.Parser.Parse(t.Context(), core.FromBytes("a.txt", "", []byte(head+rest)))
-		if got := core.PictureType([]byte(head + rest)); got != want || pipeline.ReasonOf(err) != core.ReasonUnsupported || !strings.Contains(err.Error(), "tesseract") {
+		if got := core.PictureType(
+			[]byte(head + rest),
+		); got != want || pipeline.ReasonOf(err) != core.ReasonUnsupported ||
+			!strings.Contains(err.Error(), "tesseract") {
 			t.Errorf("%s is %q: %v", want, got, err)
 		}
 	}
@@ -60,7 +67,9 @@ func TestPagesOfAPictureAreRecognised_K4(t *testing.T) {
 		t.Fatal(err)
 	}
 	parsetest.WantOutline(t, p, "p@1 Grain is delivered dry.\np@1 Rye 7⏎Oats 3\np@2 Blurred")
-	if p.MediaType != core.TypeTIFF || p.Metadata["ocr"] != "pages 1-2" || len(p.Warnings) != 2 || !strings.Contains(p.Warnings[0], "confidence is low on page 2") || p.Warnings[1] != notCleaned {
+	if p.MediaType != core.TypeTIFF || p.Metadata["ocr"] != "pages 1-2" || len(p.Warnings) != 2 ||
+		!strings.Contains(p.Warnings[0], "confidence is low on page 2") ||
+		p.Warnings[1] != notCleaned {
 		t.Errorf("%+v", p)
 	}
 }
@@ -68,7 +77,9 @@ func TestPagesOfAPictureAreRecognised_K4(t *testing.T) {
 func TestScannedPagesOfAPDFAreRecognisedAsLongAsThereIsTime_K4(t *testing.T) {
 	asked := 0
 	stamp := pdfLines(20, "Received in May")
-	scan := pdfSample{pages: []string{pdfLines(300, "Typed."), pdfPicture + stamp, pdfPicture, pdfPicture, pdfPicture}}.bytes()
+	scan := pdfSample{
+		pages: []string{pdfLines(300, "Typed."), pdfPicture + stamp, pdfPicture, pdfPicture, pdfPicture},
+	}.bytes()
 	p, err := withOCR(t, scan, func(p core.Picture) ([]core.Recognized, error) {
 		if c, err := png.DecodeConfig(bytes.NewReader(p.Data)); err != nil || c.Width != 400*scanDPI/72 {
 			t.Errorf("%+v, %v", c, err)
@@ -85,12 +96,21 @@ func TestScannedPagesOfAPDFAreRecognisedAsLongAsThereIsTime_K4(t *testing.T) {
 		t.Fatal(err)
 	}
 	parsetest.WantOutline(t, p, "p@1 Typed.\np@2 Received in May\np@2 Scanned.")
-	want := []string{"OCR failed on page 3: it is odd", "the OCR time limit (ocr.document_time) was reached before pages 4-5; split the file"}
+	want := []string{
+		"OCR failed on page 3: it is odd",
+		"the OCR time limit (ocr.document_time) was reached before pages 4-5; split the file",
+	}
 	if asked != 3 || !slices.Equal(p.Warnings, want) {
 		t.Errorf("asked %d times: %q", asked, p.Warnings)
 	}
 	away := &pipeline.Error{Reason: "OCR_UNAVAILABLE", Retryable: true}
-	if _, err := withOCR(t, scan, func(core.Picture) ([]core.Recognized, error) { return nil, away }); pipeline.ReasonOf(err) != away.Reason {
+	if _, err := withOCR(
+		t,
+		scan,
+		func(core.Picture) ([]core.Recognized, error) { return nil, away },
+	); pipeline.ReasonOf(
+		err,
+	) != away.Reason {
 		t.Errorf("while the service is unavailable: %v", err)
 	}
 }
@@ -101,7 +121,9 @@ func FuzzPicture(f *testing.F) {
 		if core.PictureType(data) == "" {
 			return
 		}
-		_, err := withOCR(t, data, func(core.Picture) ([]core.Recognized, error) { return []core.Recognized{{Text: text}}, nil })
+		_, err := withOCR(t, data, func(core.Picture) ([]core.Recognized, error) {
+			return []core.Recognized{{Text: text}}, nil
+		})
 		if reason := pipeline.ReasonOf(err); err != nil && (reason == "INTERNAL" || reason == core.ReasonCrashed) {
 			t.Fatal(err)
 		}
@@ -110,13 +132,18 @@ func FuzzPicture(f *testing.F) {
 
 func TestPicturesBesideTextAreReadOrReported_K4(t *testing.T) {
 	picture := strings.Replace(pdfPicture, "400 0 0 400 0 0", "240 0 0 72 20 200", 1)
-	page := pdfSample{pages: []string{pdfLines(300, "Our prices:") + pdfLines(150, "They include tax.") + picture}}.bytes()
-	if p := parsetest.MustParse(t, "a.pdf", "", page); len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], "text in the images on page 1") {
+	page := pdfSample{pages: []string{pdfLines(300,
+		"Our prices:") + pdfLines(150, "They include tax.") + picture}}.bytes()
+	if p := parsetest.MustParse(t, "a.pdf", "", page); len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0],
+		"text in the images on page 1") {
 		t.Errorf("without OCR: %q", p.Warnings)
 	}
 	for doubtful, want := range map[bool]string{false: "Our prices:\n\nRye costs 7\n\nThey include tax.", true: "Our prices:\n\nThey include tax."} {
 		p, err := withOCR(t, page, func(p core.Picture) ([]core.Recognized, error) {
-			if c, err := png.DecodeConfig(bytes.NewReader(p.Data)); err != nil || c.Width/10 != 100 && c.Width/10 != 99 {
+			if c, err := png.DecodeConfig(
+				bytes.NewReader(p.Data),
+			); err != nil ||
+				c.Width/10 != 100 && c.Width/10 != 99 {
 				t.Errorf("OCR got %+v, want the picture alone: %v", c, err)
 			}
 			return []core.Recognized{{Text: "Rye costs 7", Doubtful: doubtful}}, nil
@@ -133,9 +160,17 @@ func FuzzRecognizedWords(f *testing.F) {
 		var words []core.Word
 		for b := range slices.Chunk(places[:len(places)/5*5], 5) {
 			at := image.Pt(int(b[1]), int(b[2]))
-			words = append(words, core.Word{Text: []string{"Rye", "12", "|", ".......", "$"}[b[3]%5], Line: int(b[0]), Box: image.Rectangle{Min: at, Max: at.Add(image.Pt(int(b[3]), int(b[4])))}})
+			words = append(words, core.Word{
+				Text: []string{"Rye", "12", "|", ".......", "$"}[b[3]%5],
+				Line: int(b[0]),
+				Box:  image.Rectangle{Min: at, Max: at.Add(image.Pt(int(b[3]), int(b[4])))},
+			})
 		}
-		if _, err := withOCR(t, []byte(tiffOfTwoPages), func(core.Picture) ([]core.Recognized, error) { return []core.Recognized{{Words: words}}, nil }); err != nil {
+		if _, err := withOCR(
+			t,
+			[]byte(tiffOfTwoPages),
+			func(core.Picture) ([]core.Recognized, error) { return []core.Recognized{{Words: words}}, nil },
+		); err != nil {
 			t.Fatal(err)
 		}
 	})

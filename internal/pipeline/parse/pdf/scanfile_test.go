@@ -21,7 +21,13 @@ import (
 func shadedTable() *image.Gray {
 	grey := image.NewGray(image.Rect(0, 0, 200, 120))
 	fill := func(shade uint8, x, y, width, height int) {
-		draw.Draw(grey, image.Rect(x, y, x+width, y+height), image.NewUniform(color.Gray{Y: shade}), image.Point{}, draw.Src)
+		draw.Draw(
+			grey,
+			image.Rect(x, y, x+width, y+height),
+			image.NewUniform(color.Gray{Y: shade}),
+			image.Point{},
+			draw.Src,
+		)
 	}
 	fill(255, 0, 0, 200, 120)
 	fill(60, 10, 10, 180, 30)
@@ -73,7 +79,8 @@ func TestTheRulesOfATiltedScanAreErased_K4(t *testing.T) {
 			t.Fatal(err)
 		}
 		if left := decodeFile(prepared.data).(*image.Gray); len(prepared.rules) < 5 || slices.Min(left.Pix) < 100 {
-			t.Errorf("slope %v: %d rules, and a pixel of shade %d is left", slope, len(prepared.rules), slices.Min(left.Pix))
+			t.Errorf("slope %v: %d rules, and a pixel of shade %d is left",
+				slope, len(prepared.rules), slices.Min(left.Pix))
 		}
 	}
 }
@@ -106,7 +113,10 @@ func TestRuledRowsThatOCRSkipsAreAWarning_K4(t *testing.T) {
 }
 
 func TestASidewaysScanKeepsTheLinesOfOCR_K4(t *testing.T) {
-	words := []core.Word{{Text: "Carpets", Box: image.Rect(10, 300, 35, 400)}, {Text: "West", Box: image.Rect(10, 200, 35, 280)}}
+	words := []core.Word{{Text: "Carpets", Box: image.Rect(10, 300, 35, 400)}, {
+		Text: "West",
+		Box:  image.Rect(10, 200, 35, 280),
+	}}
 	if lines := placedLines(words, nil); lines != nil {
 		t.Errorf("the words were arranged as %+v", lines)
 	}
@@ -118,7 +128,11 @@ func FuzzClean(f *testing.F) {
 		if width == 0 {
 			return
 		}
-		grey := &image.Gray{Pix: slices.Clone(pixels), Stride: int(width), Rect: image.Rect(0, 0, int(width), len(pixels)/int(width))}
+		grey := &image.Gray{
+			Pix:    slices.Clone(pixels),
+			Stride: int(width),
+			Rect:   image.Rect(0, 0, int(width), len(pixels)/int(width)),
+		}
 		grey = deskew(grey)
 		for _, rule := range clean(grey, 150) {
 			if !rule.In(grey.Rect) {

@@ -127,7 +127,13 @@ func filledRows(grey *image.Gray, rules []image.Rectangle, dpi int) (rows []imag
 		case gap < dpi/10:
 			above = above.Union(rule)
 		default:
-			if row := image.Rect(above.Min.X, above.Max.Y, above.Max.X, rule.Min.Y); gap < dpi && countInk(grey, row) > dpi*dpi/100 {
+			if row := image.Rect(
+				above.Min.X,
+				above.Max.Y,
+				above.Max.X,
+				rule.Min.Y,
+			); gap < dpi &&
+				countInk(grey, row) > dpi*dpi/100 {
 				rows = append(rows, row)
 			}
 			above = rule

@@ -33,7 +33,12 @@ type scanSpace struct{ scale, slope float32 }
 func (s scanSpace) box(r image.Rectangle) pdfBox {
 	x, y := float32(r.Min.X+r.Max.X)/2, float32(r.Min.Y+r.Max.Y)/2
 	dx, dy := s.slope*y, s.slope*x
-	return pdfBox{(float32(r.Min.X) + dx) * s.scale, (dy - float32(r.Max.Y)) * s.scale, (float32(r.Max.X) + dx) * s.scale, (dy - float32(r.Min.Y)) * s.scale}
+	return pdfBox{
+		(float32(r.Min.X) + dx) * s.scale,
+		(dy - float32(r.Max.Y)) * s.scale,
+		(float32(r.Max.X) + dx) * s.scale,
+		(dy - float32(r.Min.Y)) * s.scale,
+	}
 }
 
 // typeOfWord estimates the font size of a word, and how far it reaches below its baseline.

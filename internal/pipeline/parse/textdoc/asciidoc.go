@@ -28,7 +28,8 @@ func (r *asciiDocReader) read(line string) {
 		r.source = r.source || source && line[0] != '='
 	case source && r.open.Len() == 0:
 		r.code(line + "\n" + r.while(func(l string) bool { return l != "" }))
-	case strings.ContainsAny(line[:1], "*.-") && strings.HasPrefix(line[run:], " ") && (r.open.Len() == 0 || r.kind == pipeline.BlockListItem):
+	case strings.ContainsAny(line[:1], "*.-") && strings.HasPrefix(line[run:],
+		" ") && (r.open.Len() == 0 || r.kind == pipeline.BlockListItem):
 		r.item(line[run:])
 	default:
 		r.prose(line)
@@ -111,8 +112,10 @@ func (r *asciiDocReader) blockStart(line string) bool {
 	case (first == '=' || first == '#') && run <= 6 && strings.HasPrefix(line[run:], " "):
 		r.heading(run, strings.TrimSuffix(line[run:], " "+line[:run]))
 	case first == '[' && strings.HasSuffix(line, "]"):
-		r.source = strings.HasPrefix(line, "[source") || strings.HasPrefix(line, "[,") || line == "[listing]" || line == "[literal]"
-		if strings.HasPrefix(line, "[quote,") || strings.HasPrefix(line, "[verse,") || line == strings.ToUpper(line) && line[1] != '[' {
+		r.source = strings.HasPrefix(line, "[source") || strings.HasPrefix(line, "[,") || line == "[listing]" ||
+			line == "[literal]"
+		if strings.HasPrefix(line, "[quote,") || strings.HasPrefix(line, "[verse,") ||
+			line == strings.ToUpper(line) && line[1] != '[' {
 			r.text(line) // who said it, or NOTE and WARNING
 			r.flush()
 		}

@@ -98,7 +98,13 @@ func (w *cardWriter) period(c *component, calendarZone string) string {
 var durationPart = regexp.MustCompile(`(\d{1,4})([WDHMS])`)
 
 func readDuration(value string) (d time.Duration) {
-	units := map[string]time.Duration{"W": 7 * 24 * time.Hour, "D": 24 * time.Hour, "H": time.Hour, "M": time.Minute, "S": time.Second}
+	units := map[string]time.Duration{
+		"W": 7 * 24 * time.Hour,
+		"D": 24 * time.Hour,
+		"H": time.Hour,
+		"M": time.Minute,
+		"S": time.Second,
+	}
 	for _, part := range durationPart.FindAllStringSubmatch(value, len(units)) {
 		n, _ := strconv.Atoi(part[1]) // it has only digits
 		d += time.Duration(n) * units[part[2]]
@@ -118,7 +124,12 @@ func (w *cardWriter) eventLines(c, calendar *component) (lines labeledLines) {
 				return w.times(property{value: until}, cmp.Or(c.get("DTSTART").params["TZID"], zone))
 			}))
 		case "DUE", "EXDATE", "RDATE", "RECURRENCE-ID":
-			labels := map[string]string{"DUE": "Due", "EXDATE": "Except", "RDATE": "Also", "RECURRENCE-ID": "Replaces the occurrence of"}
+			labels := map[string]string{
+				"DUE":           "Due",
+				"EXDATE":        "Except",
+				"RDATE":         "Also",
+				"RECURRENCE-ID": "Replaces the occurrence of",
+			}
 			lines.add(labels[p.name], w.times(p, zone))
 		case "LOCATION":
 			lines.add("Where", p.text())

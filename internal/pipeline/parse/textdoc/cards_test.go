@@ -72,7 +72,13 @@ p Due: Monday, 2027-01-04 12:00 W. Europe Standard Time`)
 			t.Errorf("title %q, warnings %q", p.Title, p.Warnings)
 		}
 	}
-	if p := parsetest.MustParse(t, "a.ics", "", []byte(sampleCalendar[:200])); len(p.Warnings) != 1 || !strings.Contains(p.Text, "Dress") {
+	if p := parsetest.MustParse(
+		t,
+		"a.ics",
+		"",
+		[]byte(sampleCalendar[:200]),
+	); len(p.Warnings) != 1 ||
+		!strings.Contains(p.Text, "Dress") {
 		t.Errorf("a truncated calendar gives %q, with warnings %q", p.Text, p.Warnings)
 	}
 }
@@ -96,7 +102,8 @@ func TestContactsGiveTheirDetails_K4(t *testing.T) {
 h2 Jan Młynarz
 p Organization: Upper Mill, Sales⏎Phone (work): +48 12 345⏎Address (home): Weir 1, Town, 30-001⏎Birthday: 1980-02-29
 p Calls after six`)
-	parsetest.WantOutline(t, parsetest.MustParse(t, "genome.vcf", "", []byte("##fileformat=VCFv4.2")), "p ##fileformat=VCFv4.2")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "genome.vcf", "", []byte("##fileformat=VCFv4.2")),
+		"p ##fileformat=VCFv4.2")
 }
 
 func FuzzCards(f *testing.F) {

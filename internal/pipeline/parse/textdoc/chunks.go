@@ -90,7 +90,11 @@ func (c suppliedChunk) check(maxPage int) string {
 
 func describeJSONError(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Sprintf(`unexpected %.40s near byte %d; the form is {"chunks": [{"text": "…", "headings": ["…"], "page": 1}]}`, e.Value, e.Offset)
+		return fmt.Sprintf(
+			`unexpected %.40s near byte %d; the form is {"chunks": [{"text": "…", "headings": ["…"], "page": 1}]}`,
+			e.Value,
+			e.Offset,
+		)
 	}
 	return fmt.Sprintf("%.100s", strings.TrimPrefix(err.Error(), "json: "))
 }

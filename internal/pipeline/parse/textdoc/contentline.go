@@ -115,7 +115,10 @@ func nextProperty(text string) (p property, rest string) {
 		return p, rest
 	}
 	name, params, _ := strings.Cut(head, ";")
-	p = property{name: strings.ToUpper(strings.TrimSpace(name[strings.LastIndexByte(name, '.')+1:])), value: strings.TrimSpace(value)}
+	p = property{
+		name:  strings.ToUpper(strings.TrimSpace(name[strings.LastIndexByte(name, '.')+1:])),
+		value: strings.TrimSpace(value),
+	}
 	for n := 0; params != "" && n < 32; n++ {
 		var param string
 		param, params, _ = cutUnquoted(params, ';')
@@ -200,7 +203,8 @@ func (w *cardWriter) write(c, outermost *component) error {
 	case "VCALENDAR":
 		w.mediaType, w.calendarName = core.TypeCalendar, cmp.Or(c.get("X-WR-CALNAME").text(), c.get("NAME").text())
 	case "VEVENT", "VTODO", "VJOURNAL":
-		return w.entry(cmp.Or(c.get("SUMMARY").text(), "Untitled event"), w.eventLines(c, outermost), c.get("DESCRIPTION").text())
+		return w.entry(cmp.Or(c.get("SUMMARY").text(),
+			"Untitled event"), w.eventLines(c, outermost), c.get("DESCRIPTION").text())
 	case "VCARD":
 		return w.entry(contactName(c), contactLines(c), c.get("NOTE").text())
 	}

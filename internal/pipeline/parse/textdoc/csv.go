@@ -51,10 +51,23 @@ func ParseCSV(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		out.Warnings = append(out.Warnings, GuessedHeader)
 	}
 	if r.unclosed > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("an unclosed quotation mark in row %d was read as text; values in that row may be in the wrong column", r.unclosed))
+		out.Warnings = append(
+			out.Warnings,
+			fmt.Sprintf(
+				"an unclosed quotation mark in row %d was read as text; values in that row may be in the wrong column",
+				r.unclosed,
+			),
+		)
 	}
 	if table.Overlong > 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("%d rows have more fields than the header, so values may be in the wrong column; quote values that contain %q", table.Overlong, sep))
+		out.Warnings = append(
+			out.Warnings,
+			fmt.Sprintf(
+				"%d rows have more fields than the header, so values may be in the wrong column; quote values that contain %q",
+				table.Overlong,
+				sep,
+			),
+		)
 	}
 	return out, nil
 }
@@ -97,7 +110,8 @@ func sniffSeparator(text, usual string) string {
 		if sep == usual && usual == "\t" {
 			score *= 2
 		}
-		if score > bestScore && (sep == usual || split*2 > rows || split > 1 && rows-split < core.TitleRows && most == split) {
+		if score > bestScore &&
+			(sep == usual || split*2 > rows || split > 1 && rows-split < core.TitleRows && most == split) {
 			best, bestScore = sep, score
 		}
 	}

@@ -48,7 +48,8 @@ const maxFeedValues = 16
 // IsRDFFeed reports whether an RDF document is an RSS 1.0 feed.
 func IsRDFFeed(text string) bool {
 	head := text[:min(len(text), core.SniffBytes)]
-	return strings.Contains(head, "purl.org/rss/1.0") && strings.Contains(head, "channel") || strings.Contains(head, "netscape.com/rdf/simple")
+	return strings.Contains(head, "purl.org/rss/1.0") && strings.Contains(head, "channel") ||
+		strings.Contains(head, "netscape.com/rdf/simple")
 }
 
 // ParseFeed reads RSS in its versions, and Atom.
@@ -121,7 +122,10 @@ func (f *feedEntry) read(w *core.XMLWalk, e xml.StartElement) error {
 	case "author", "creator", "contributor", "managingEditor":
 		f.authors = appendFeedValue(f.authors, core.Collapse(value.Text))
 	case "category", "subject", "keywords":
-		f.tags = appendFeedValue(f.tags, cmp.Or(core.Attr(e, "label"), core.Attr(e, "term"), core.Attr(e, "text"), value.plain()))
+		f.tags = appendFeedValue(
+			f.tags,
+			cmp.Or(core.Attr(e, "label"), core.Attr(e, "term"), core.Attr(e, "text"), value.plain()),
+		)
 	case "description", "summary", "subtitle", "tagline", "content", "encoded", "body", "fullitem", "comment_content":
 		f.bodies = append(f.bodies, value)
 	default:
@@ -186,7 +190,8 @@ func FeedValue(w *core.XMLWalk, e xml.StartElement) (feedText, error) {
 // feedDecoded undoes base64, in which Atom allows content to be. What is no text then is left out.
 func feedDecoded(e xml.StartElement, value feedText) feedText {
 	kind := core.Attr(e, "type")
-	if core.Attr(e, "mode") != "base64" && (!strings.Contains(kind, "/") || strings.HasPrefix(kind, "text/") || strings.HasSuffix(kind, "xml")) {
+	if core.Attr(e, "mode") != "base64" &&
+		(!strings.Contains(kind, "/") || strings.HasPrefix(kind, "text/") || strings.HasSuffix(kind, "xml")) {
 		return value
 	}
 	data, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(value.Text), ""))
@@ -266,7 +271,8 @@ func (f *feedWriter) write(level int, e *feedEntry) error {
 		}
 	}
 	var about []string
-	for _, field := range [][2]string{{"Author", strings.Join(e.authors, ", ")}, {"Date", e.date}, {"Tags", strings.Join(e.tags, ", ")}, {"Link", e.link}} {
+	for _, field := range [][2]string{{"Author", strings.Join(e.authors,
+		", ")}, {"Date", e.date}, {"Tags", strings.Join(e.tags, ", ")}, {"Link", e.link}} {
 		if field[1] != "" {
 			about = append(about, field[0]+": "+field[1])
 		}
@@ -314,7 +320,11 @@ func (f *feedWriter) body(level int, body feedText) error {
 
 // includeHTML adds a piece of HTML, its headings so many levels lower.
 func includeHTML(b *core.Builder, markup string, lower int) error {
-	p, err := b.Job.ParseInside("", core.TypeHTML+"; charset=utf-8", []byte("<!doctype html><body>"+core.StripControl(markup)))
+	p, err := b.Job.ParseInside(
+		"",
+		core.TypeHTML+"; charset=utf-8",
+		[]byte("<!doctype html><body>"+core.StripControl(markup)),
+	)
 	if err != nil {
 		return err
 	}

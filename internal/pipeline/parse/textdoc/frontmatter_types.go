@@ -27,7 +27,10 @@ func frontMatterLiterals(src string) map[string]string {
 	}
 	literals := make(map[string]string)
 	for name, value := range lines {
-		if literal := literalOf(value); literal != "" && len(literal) <= core.MaxMetadataValue && len(literals) < core.MaxMetadata {
+		if literal := literalOf(
+			value,
+		); literal != "" && len(literal) <= core.MaxMetadataValue &&
+			len(literals) < core.MaxMetadata {
 			literals[name] = literal
 		}
 	}
@@ -71,7 +74,8 @@ func listLiteral(items []string) string {
 		case item == "":
 		case numberOrBoolean(item) != "":
 			values = append(values, json.RawMessage(numberOrBoolean(item)))
-		case item[0] == '[' || item[0] == '{' || item[0] != '"' && item[0] != '\'' && (strings.Contains(item, ": ") || strings.HasSuffix(item, ":")):
+		case item[0] == '[' || item[0] == '{' || item[0] != '"' && item[0] != '\'' && (strings.Contains(item,
+			": ") || strings.HasSuffix(item, ":")):
 			return ""
 		default:
 			values = append(values, core.Collapse(core.StripControl(unquoteScalar(item))))
@@ -105,7 +109,11 @@ func numberOrBoolean(scalar string) string {
 	if n, err := strconv.ParseInt(scalar, 10, 64); err == nil && strconv.FormatInt(n, 10) == scalar {
 		return scalar
 	}
-	if x, err := strconv.ParseFloat(scalar, 64); err == nil && math.Abs(x) >= 1e-6 && math.Abs(x) < 1<<53 && strconv.FormatFloat(x, 'f', -1, 64) == scalar {
+	if x, err := strconv.ParseFloat(
+		scalar,
+		64,
+	); err == nil && math.Abs(x) >= 1e-6 && math.Abs(x) < 1<<53 &&
+		strconv.FormatFloat(x, 'f', -1, 64) == scalar {
 		return scalar
 	}
 	return ""

@@ -69,9 +69,17 @@ func (w *jsonWalk) invalid(err error) error {
 func jsonError(src string, offset int64, err error) error {
 	line := 1 + strings.Count(src[:min(int(offset), len(src))], "\n")
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return core.Fail(core.ReasonMalformed, fmt.Sprintf("the JSON ends unexpectedly at line %d; the file may be truncated", line), err)
+		return core.Fail(
+			core.ReasonMalformed,
+			fmt.Sprintf("the JSON ends unexpectedly at line %d; the file may be truncated", line),
+			err,
+		)
 	}
-	return core.Fail(core.ReasonMalformed, fmt.Sprintf("invalid JSON at line %d: %.100s; fix it, or add the file with a .txt extension", line, err), err)
+	return core.Fail(
+		core.ReasonMalformed,
+		fmt.Sprintf("invalid JSON at line %d: %.100s; fix it, or add the file with a .txt extension", line, err),
+		err,
+	)
 }
 
 // eachJSON decodes the elements of an array one by one: a slice of all could be many times the size of

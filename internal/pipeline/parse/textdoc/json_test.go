@@ -46,7 +46,8 @@ code for y in years:⏎    show(y)
 code 100%⏎done
 table Grain: rye; Tons: 9
 code KeyError: 'oats'`)
-		if p.Title != "Yields" || p.Metadata["programming_language"] != "python" || !strings.HasSuffix(strings.Join(p.Warnings, ""), "skipped: 2") {
+		if p.Title != "Yields" || p.Metadata["programming_language"] != "python" ||
+			!strings.HasSuffix(strings.Join(p.Warnings, ""), "skipped: 2") {
 			t.Errorf("%q %v %q", p.Title, p.Metadata, p.Warnings)
 		}
 	}

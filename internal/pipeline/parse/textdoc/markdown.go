@@ -45,7 +45,11 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	}
 	out.Metadata, out.MetadataLiterals = meta, literals
 	out.Title = cmp.Or(out.Metadata["title"], m.title)
-	out.Language = cmp.Or(core.LanguageTag(out.Metadata["lang"]), core.LanguageTag(out.Metadata["language"]), out.Language)
+	out.Language = cmp.Or(
+		core.LanguageTag(out.Metadata["lang"]),
+		core.LanguageTag(out.Metadata["language"]),
+		out.Language,
+	)
 	return out, nil
 }
 
@@ -102,7 +106,11 @@ func (m *markdown) visit(n ast.Node, entering bool) (ast.WalkStatus, error) {
 			m.add(leafKind(n), 0, start, end) // opens no section of the document
 			break
 		}
-		if after := nextLine(m.src, end); isSetextLine(after) && !strings.HasPrefix(strings.TrimLeft(m.src[m.lineStart(start):end], " >\t"), "#") {
+		if after := nextLine(
+			m.src,
+			end,
+		); isSetextLine(after) &&
+			!strings.HasPrefix(strings.TrimLeft(m.src[m.lineStart(start):end], " >\t"), "#") {
 			end += 1 + len(after)
 		}
 		m.add(pipeline.BlockHeading, n.Level, start, end)

@@ -18,11 +18,15 @@ const (
 )
 
 var (
-	embeddedPicture = regexp.MustCompile(`!\[([^\]\n]*)\]\(<?\x00[^)\n]*\)|(?m:^\[[^\]\n]+\]: *<?\x00.*)|<img\b[^<>]*\x00[^<>]*>|!\[\]\[[^\]\n]*\]`)
-	anchorTag       = regexp.MustCompile(codeSpan + `|<a\s[^<>]*>|</a>|<span id="[^"<>]*"></span>|(?m: \{#[\w:.-]+\}[ \r]*$)`)
-	mdxSyntax       = regexp.MustCompile(codeSpan + `|\{/\*[^*]*\*/\}|</?(?:[A-Z][\w.]*|div|span)` + jsxAttrs + `/?>`)
-	mdxLabel        = regexp.MustCompile(`\s(?:title|label|caption|description|summary|alt)="([^"]*)"`)
-	mdxModule       = regexp.MustCompile(`^(import .*(['"];?|\{)|export (const|let|var|function|default|\{).*)\s*$`)
+	embeddedPicture = regexp.MustCompile(
+		`!\[([^\]\n]*)\]\(<?\x00[^)\n]*\)|(?m:^\[[^\]\n]+\]: *<?\x00.*)|<img\b[^<>]*\x00[^<>]*>|!\[\]\[[^\]\n]*\]`,
+	)
+	anchorTag = regexp.MustCompile(
+		codeSpan + `|<a\s[^<>]*>|</a>|<span id="[^"<>]*"></span>|(?m: \{#[\w:.-]+\}[ \r]*$)`,
+	)
+	mdxSyntax = regexp.MustCompile(codeSpan + `|\{/\*[^*]*\*/\}|</?(?:[A-Z][\w.]*|div|span)` + jsxAttrs + `/?>`)
+	mdxLabel  = regexp.MustCompile(`\s(?:title|label|caption|description|summary|alt)="([^"]*)"`)
+	mdxModule = regexp.MustCompile(`^(import .*(['"];?|\{)|export (const|let|var|function|default|\{).*)\s*$`)
 )
 
 // withoutEmbeddedData removes Base64 data URLs. A picture leaves its description.
@@ -68,7 +72,8 @@ func withoutMarkup(src string, mdx bool) string {
 			if strings.HasPrefix(start, fence) && isFence(strings.TrimSpace(line)) {
 				fence = ""
 			}
-		case strings.HasPrefix(start, "```") && !strings.Contains(strings.TrimLeft(start, "`"), "`"), strings.HasPrefix(start, "~~~"):
+		case strings.HasPrefix(start, "```") && !strings.Contains(strings.TrimLeft(start, "`"), "`"),
+			strings.HasPrefix(start, "~~~"):
 			flush()
 			out.WriteString(line)
 			fence = start[:len(start)-len(strings.TrimLeft(start, start[:1]))]
@@ -186,6 +191,22 @@ func frontMatterValue(item string) string {
 }
 
 func isGeneratorSetting(key string) bool {
-	return strings.HasPrefix(key, "sidebar") || strings.HasPrefix(key, "hide") || strings.HasPrefix(key, "nav_") || strings.HasPrefix(key, "toc") ||
-		slices.Contains([]string{"layout", "template", "slug", "permalink", "weight", "draft", "icon", "image", "lang", "menu", "redirect_from"}, key)
+	return strings.HasPrefix(key, "sidebar") || strings.HasPrefix(key, "hide") || strings.HasPrefix(key, "nav_") ||
+		strings.HasPrefix(key, "toc") ||
+		slices.Contains(
+			[]string{
+				"layout",
+				"template",
+				"slug",
+				"permalink",
+				"weight",
+				"draft",
+				"icon",
+				"image",
+				"lang",
+				"menu",
+				"redirect_from",
+			},
+			key,
+		)
 }

@@ -51,7 +51,10 @@ func markupType(j *core.Job) string {
 	case j.KindOfMediaType(declared) == core.KindMarkup:
 		return core.TypeTeX
 	}
-	return cmp.Or(map[string]string{".org": core.TypeOrg, ".rst": core.TypeRST, ".adoc": core.TypeAsciiDoc, ".asciidoc": core.TypeAsciiDoc}[j.Extension()], core.TypeTeX)
+	return cmp.Or(
+		map[string]string{".org": core.TypeOrg, ".rst": core.TypeRST, ".adoc": core.TypeAsciiDoc, ".asciidoc": core.TypeAsciiDoc}[j.Extension()],
+		core.TypeTeX,
+	)
 }
 
 // markupReader is what the readers of these languages share: the lines to come, and the block that is

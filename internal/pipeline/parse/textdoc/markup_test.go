@@ -39,7 +39,8 @@ func TestMarkupTablesNameTheirColumns_K4(t *testing.T) {
 		"a.adoc": "|===\n|Grain |Tons\n\n|rye & oats\n|9\n\n|spelt |3\n|===\n",
 		"a.tex":  "\\begin{tabular}{lr}\\hline\n\\textbf{Grain} & Tons \\\\ \\hline\nrye \\& oats & 9 \\\\\n\\multicolumn{1}{c}{spelt} & 3\n\\end{tabular}",
 	} {
-		parsetest.WantOutline(t, parsetest.MustParse(t, name, "", []byte(src)), "table Grain: rye & oats; Tons: 9⏎Grain: spelt; Tons: 3")
+		parsetest.WantOutline(t, parsetest.MustParse(t, name, "", []byte(src)),
+			"table Grain: rye & oats; Tons: 9⏎Grain: spelt; Tons: 3")
 	}
 }
 

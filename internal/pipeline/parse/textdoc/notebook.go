@@ -86,15 +86,24 @@ func ParseNotebook(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err := eachJSON(j, file.Cells, w.cell); err != nil {
 		return nil, err
 	}
-	if err := eachJSON(j, file.Worksheets, func(s struct{ Cells json.RawMessage }) error { return eachJSON(j, s.Cells, w.cell) }); err != nil {
+	if err := eachJSON(
+		j,
+		file.Worksheets,
+		func(s struct{ Cells json.RawMessage }) error { return eachJSON(j, s.Cells, w.cell) },
+	); err != nil {
 		return nil, err
 	}
 	if w.pictures > 0 {
-		t.Warnings = append(t.Warnings, fmt.Sprintf("images and other binary data in the notebook were skipped: %d", w.pictures))
+		t.Warnings = append(t.Warnings, fmt.Sprintf("images and other binary data in the notebook were skipped: %d",
+			w.pictures))
 	}
 	text := func(v any) string { s, _ := v.(string); return s }
 	out := w.b.DoneText(core.TypeNotebook, t, cmp.Or(text(file.Metadata.Title), w.title))
-	core.SetMeta(out.Metadata, "programming_language", cmp.Or(text(file.Metadata.Language.Name), text(file.Metadata.Kernelspec.Language)))
+	core.SetMeta(
+		out.Metadata,
+		"programming_language",
+		cmp.Or(text(file.Metadata.Language.Name), text(file.Metadata.Kernelspec.Language)),
+	)
 	return out, nil
 }
 

@@ -54,7 +54,8 @@ func opmlItem(b *core.Builder, e xml.StartElement) error {
 	// Outliners keep further columns in attributes of their own.
 	const known = " text title description _note url htmlUrl xmlUrl type version language created isComment isBreakpoint "
 	for _, a := range e.Attr {
-		if name := a.Name.Local; a.Value != "" && !strings.HasPrefix(name, "_") && !strings.Contains(known, " "+name+" ") {
+		if name := a.Name.Local; a.Value != "" && !strings.HasPrefix(name, "_") &&
+			!strings.Contains(known, " "+name+" ") {
 			words = append(words, name+": "+core.Collapse(a.Value))
 		}
 	}

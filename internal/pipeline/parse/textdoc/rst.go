@@ -37,7 +37,9 @@ func (r *rstReader) read(line string) {
 	switch {
 	case isDirective && slices.Contains([]string{"code", "code-block", "sourcecode", "parsed-literal", "testcode", "doctest"}, strings.TrimSpace(name)):
 		r.flush()
-		options := r.while(func(l string) bool { return markupIndent(l) > indent && strings.HasPrefix(strings.TrimSpace(l), ":") })
+		options := r.while(
+			func(l string) bool { return markupIndent(l) > indent && strings.HasPrefix(strings.TrimSpace(l), ":") },
+		)
 		if _, caption, ok := strings.Cut(options, ":caption:"); ok {
 			caption, _, _ = strings.Cut(caption, "\n")
 			r.text(caption)
@@ -88,5 +90,6 @@ func (r *rstReader) title(line string) bool {
 }
 
 func isRSTAdornment(line string) bool {
-	return line != "" && markupRun(line) == len(line) && strings.ContainsAny(line[:1], "!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~")
+	return line != "" && markupRun(line) == len(line) &&
+		strings.ContainsAny(line[:1], "!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~")
 }

@@ -141,17 +141,20 @@ func (m slackMessage) content(names map[string]string) string {
 			parts = append(parts, "File: "+f.Name)
 		}
 	}
-	text := slackReference.ReplaceAllStringFunc(strings.TrimSpace(strings.Join(parts, "\n")), func(reference string) string {
-		target, label, _ := strings.Cut(reference[1:len(reference)-1], "|")
-		switch {
-		case target[0] == '@' || target[0] == '#':
-			return target[:1] + cmp.Or(label, names[target[1:]], target[1:])
-		case target[0] == '!':
-			return cmp.Or(label, "@"+target[1:])
-		case label == "" || strings.HasSuffix(target, label):
-			return cmp.Or(label, target)
-		}
-		return label + " (" + target + ")"
-	})
+	text := slackReference.ReplaceAllStringFunc(
+		strings.TrimSpace(strings.Join(parts, "\n")),
+		func(reference string) string {
+			target, label, _ := strings.Cut(reference[1:len(reference)-1], "|")
+			switch {
+			case target[0] == '@' || target[0] == '#':
+				return target[:1] + cmp.Or(label, names[target[1:]], target[1:])
+			case target[0] == '!':
+				return cmp.Or(label, "@"+target[1:])
+			case label == "" || strings.HasSuffix(target, label):
+				return cmp.Or(label, target)
+			}
+			return label + " (" + target + ")"
+		},
+	)
 	return html.UnescapeString(text)
 }

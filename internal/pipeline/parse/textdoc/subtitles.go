@@ -42,9 +42,12 @@ type subtitleReader struct {
 func ParseSubtitles(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	const clock = `(-?\d+(?:[:.,] ?\d+){1,3})`
 	r := &subtitleReader{
-		job: j, vtt: strings.HasPrefix(strings.TrimSpace(t.Text), "WEBVTT"),
+		job:    j,
+		vtt:    strings.HasPrefix(strings.TrimSpace(t.Text), "WEBVTT"),
 		timing: regexp.MustCompile(`^(?:\d+\s+)?` + clock + `\s*(?:-+ ?>|[–—]>|→)\s*` + clock),
-		tag:    regexp.MustCompile(`(?i)</?(?:[biuscv]|font|lang|ruby|rt|span|em|strong|br)(?:[ .\t][^<>]*)?/?>|<[\d:.]+>|\{\\[^{}]*\}|\{/?[biu]\}|\\[Nh]\b`),
+		tag: regexp.MustCompile(
+			`(?i)</?(?:[biuscv]|font|lang|ruby|rt|span|em|strong|br)(?:[ .\t][^<>]*)?/?>|<[\d:.]+>|\{\\[^{}]*\}|\{/?[biu]\}|\\[Nh]\b`,
+		),
 	}
 	if err := r.read(t.Text); err != nil {
 		return nil, err
@@ -83,7 +86,10 @@ func (r *subtitleReader) read(text string) error {
 			skipping, first = false, first || strings.Trim(raw, "\r") == "" || len(r.cues[len(r.cues)-1].lines) > 0
 			continue
 		case times != nil:
-			r.cues, skipping = append(r.cues, subtitleCue{start: subtitleTime(times[1]), end: subtitleTime(times[2])}), false
+			r.cues, skipping = append(
+				r.cues,
+				subtitleCue{start: subtitleTime(times[1]), end: subtitleTime(times[2])},
+			), false
 		case skipping, styled && len(r.cues) == 1 && word != "NOTE": // a style may have empty lines
 		case r.vtt && first && slices.Contains([]string{"WEBVTT", "NOTE", "STYLE", "REGION", "Region:"}, word):
 			skipping, styled, r.notes = true, styled || word == "STYLE", r.notes || word == "NOTE"

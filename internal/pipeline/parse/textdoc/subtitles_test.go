@@ -16,15 +16,18 @@ const (
 )
 
 func TestSubtitlesGiveWhatIsSpoken_K4(t *testing.T) {
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.srt", "", []byte(sampleSRT)), "p The wheel turns since 1850\np No. No. <inaudible> 1 < 2")
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.vtt", "", []byte(sampleVTT)), "p Miller: Salt & rye are in.\np Baker: Good.")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.srt", "", []byte(sampleSRT)),
+		"p The wheel turns since 1850\np No. No. <inaudible> 1 < 2")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.vtt", "", []byte(sampleVTT)),
+		"p Miller: Salt & rye are in.\np Baker: Good.")
 	if p := parsetest.MustParse(t, "a.srt", "", []byte("no times")); p.Text != "no times" || len(p.Warnings) != 1 {
 		t.Errorf("%+v", p)
 	}
 }
 
 func TestRollingCaptionsAreNotRepeated_K4(t *testing.T) {
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.vtt", "", []byte(sampleRollingVTT)), "p the wheel turns slowly all day")
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.vtt", "", []byte(sampleRollingVTT)),
+		"p the wheel turns slowly all day")
 }
 
 func FuzzSubtitles(f *testing.F) { fuzzTextFormat(f, "a.vtt", sampleSRT, sampleVTT, sampleRollingVTT) }

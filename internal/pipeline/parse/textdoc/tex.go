@@ -20,20 +20,72 @@ type texReader struct {
 }
 
 func newTeXReader(m *markupReader) *texReader {
-	r := &texReader{markupReader: m, preamble: strings.Contains(m.rest, "\n\\begin{document}") && strings.Contains(m.rest, `\documentclass`)}
+	r := &texReader{
+		markupReader: m,
+		preamble:     strings.Contains(m.rest, "\n\\begin{document}") && strings.Contains(m.rest, `\documentclass`),
+	}
 	r.sections = []string{"part", "chapter", "section", "subsection", "subsubsection", "paragraph", "subparagraph"}
-	for r.sections[0] != "section" && !slices.ContainsFunc([]string{"{", "*", "["}, func(s string) bool { return strings.Contains(m.rest, `\`+r.sections[0]+s) }) {
+	for r.sections[0] != "section" && !slices.ContainsFunc([]string{"{", "*", "["}, func(s string) bool {
+		return strings.Contains(m.rest, `\`+r.sections[0]+s)
+	}) {
 		r.sections = r.sections[1:]
 	}
 	r.symbols = map[string]string{
-		"%": "%", "&": "&", "$": "$", "#": "#", "_": "_", "-": "", " ": " ", ",": " ", "/": "", "ss": "ß", "o": "ø", "O": "Ø", "l": "ł", "L": "Ł", "aa": "å",
-		"AA": "Å", "ae": "æ", "AE": "Æ", "oe": "œ", "OE": "Œ", "i": "ı", "ldots": "…", "dots": "…", "LaTeX": "LaTeX", "TeX": "TeX",
-		"hline": "", "toprule": "", "midrule": "", "bottomrule": "", "endhead": "", "endfirsthead": "", "endfoot": "", "endlastfoot": "",
-		"maketitle": "", "tableofcontents": "", "noindent": "", "centering": "", "newpage": "", "clearpage": "", "and": ", ",
+		"%":               "%",
+		"&":               "&",
+		"$":               "$",
+		"#":               "#",
+		"_":               "_",
+		"-":               "",
+		" ":               " ",
+		",":               " ",
+		"/":               "",
+		"ss":              "ß",
+		"o":               "ø",
+		"O":               "Ø",
+		"l":               "ł",
+		"L":               "Ł",
+		"aa":              "å",
+		"AA":              "Å",
+		"ae":              "æ",
+		"AE":              "Æ",
+		"oe":              "œ",
+		"OE":              "Œ",
+		"i":               "ı",
+		"ldots":           "…",
+		"dots":            "…",
+		"LaTeX":           "LaTeX",
+		"TeX":             "TeX",
+		"hline":           "",
+		"toprule":         "",
+		"midrule":         "",
+		"bottomrule":      "",
+		"endhead":         "",
+		"endfirsthead":    "",
+		"endfoot":         "",
+		"endlastfoot":     "",
+		"maketitle":       "",
+		"tableofcontents": "",
+		"noindent":        "",
+		"centering":       "",
+		"newpage":         "",
+		"clearpage":       "",
+		"and":             ", ",
 	}
 	r.accents = map[string]string{
-		"`": "\u0300", "'": "\u0301", "^": "\u0302", "~": "\u0303", "=": "\u0304", "u": "\u0306", ".": "\u0307", `"`: "\u0308",
-		"r": "\u030A", "H": "\u030B", "v": "\u030C", "c": "\u0327", "k": "\u0328",
+		"`": "\u0300",
+		"'": "\u0301",
+		"^": "\u0302",
+		"~": "\u0303",
+		"=": "\u0304",
+		"u": "\u0306",
+		".": "\u0307",
+		`"`: "\u0308",
+		"r": "\u030A",
+		"H": "\u030B",
+		"v": "\u030C",
+		"c": "\u0327",
+		"k": "\u0328",
 	}
 	m.inline = func(s string) string { return r.words(s, 0) }
 	return r
@@ -83,7 +135,8 @@ func (r *texReader) command(line string) string {
 
 // isTeXProse tells an abstract or an address in the preamble from its settings.
 func isTeXProse(line string) bool {
-	return strings.Count(line, " ") > 1+2*strings.Count(line, `\`) && !strings.ContainsAny(line, "=#") && !strings.HasPrefix(line, `\usepackage`)
+	return strings.Count(line, " ") > 1+2*strings.Count(line, `\`) && !strings.ContainsAny(line, "=#") &&
+		!strings.HasPrefix(line, `\usepackage`)
 }
 
 // environment reads the begin or end of one that gives structure. after is the rest of its line.

@@ -27,7 +27,12 @@ func (r *texReader) word(s string, depth int) (text, rest string) {
 		return " ", s[1:]
 	}
 	if s[0] == '{' {
-		if inner, after, ok := texGroup(s[:min(len(s), len(`{\c{c}}`))], '{', '}'); ok && strings.HasPrefix(inner, `\`) {
+		if inner, after, ok := texGroup(
+			s[:min(len(s), len(`{\c{c}}`))],
+			'{',
+			'}',
+		); ok &&
+			strings.HasPrefix(inner, `\`) {
 			if letter := r.words(inner, depth+1); !strings.Contains(letter, `\`) { // M{\"u}ller
 				return letter, s[min(len(s), len(`{\c{c}}`))-len(after):]
 			}
@@ -70,7 +75,19 @@ func (r *texReader) word(s string, depth int) (text, rest string) {
 // texFormat is how the argument of a command is written: where the star is, or not at all.
 func texFormat(name string) string {
 	switch name {
-	case "emph", "textbf", "textit", "texttt", "textsc", "textsf", "textrm", "textsl", "underline", "mbox", "url", "caption", "enquote":
+	case "emph",
+		"textbf",
+		"textit",
+		"texttt",
+		"textsc",
+		"textsf",
+		"textrm",
+		"textsl",
+		"underline",
+		"mbox",
+		"url",
+		"caption",
+		"enquote":
 		return "*"
 	case "footnote", "thanks":
 		return " (*)"

@@ -15,8 +15,20 @@ func contactName(c *component) string {
 
 // contactLines lists what a vCard says of a person, without photos, keys and identifiers.
 func contactLines(c *component) (lines labeledLines) {
-	labels := map[string]string{"NICKNAME": "Nickname", "ORG": "Organization", "TITLE": "Title", "ROLE": "Role", "TEL": "Phone", "EMAIL": "Email",
-		"ADR": "Address", "URL": "Website", "IMPP": "Chat", "BDAY": "Birthday", "ANNIVERSARY": "Anniversary", "CATEGORIES": "Categories"}
+	labels := map[string]string{
+		"NICKNAME":    "Nickname",
+		"ORG":         "Organization",
+		"TITLE":       "Title",
+		"ROLE":        "Role",
+		"TEL":         "Phone",
+		"EMAIL":       "Email",
+		"ADR":         "Address",
+		"URL":         "Website",
+		"IMPP":        "Chat",
+		"BDAY":        "Birthday",
+		"ANNIVERSARY": "Anniversary",
+		"CATEGORIES":  "Categories",
+	}
 	for _, p := range c.properties {
 		label, value := labels[p.name], p.text()
 		switch p.name {

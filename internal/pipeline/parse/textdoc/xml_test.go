@@ -22,21 +22,45 @@ func wantTextError(t *testing.T, name, src, reason, says string) {
 func TestXMLDeclarationIsHonouredOnce_K4(t *testing.T) {
 	for _, c := range [][2]string{{"windows-1252", "ISO-8859-1"}, {"utf-8", "ISO-8859-1"}, {"utf-16le", "UTF-16"}, {"windows-1252", "UTF-16"}, {"ibm850", "cp850"}} {
 		src := "\n<?xml version='1.1' encoding = '" + c[1] + "'?><p>Die Mühle öffnet früh.</p>"
-		parsetest.WantOutline(t, parsetest.MustParse(t, "a.xml", "", parsetest.InCharset(t, c[0], src)), "p Die Mühle öffnet früh.")
+		parsetest.WantOutline(t, parsetest.MustParse(t, "a.xml", "", parsetest.InCharset(t, c[0], src)),
+			"p Die Mühle öffnet früh.")
 	}
 }
 
 func TestXMLGivesItsAttributesAndEntities_K4(t *testing.T) {
-	p := parsetest.MustParse(t, "a.xml", "", []byte(`<!DOCTYPE stock [<!ENTITY mill "Old Mill"><!ENTITY far SYSTEM "far.txt">]><stock xmlns="urn:x" version="2">
+	p := parsetest.MustParse(
+		t,
+		"a.xml",
+		"",
+		[]byte(
+			`<!DOCTYPE stock [<!ENTITY mill "Old Mill"><!ENTITY far SYSTEM "far.txt">]><stock xmlns="urn:x" version="2">
 		<sack grain="rye" tons="9"/><price currency="EUR">12</price><p><b>Fresh</b> from the &mill;, H<sub>2</sub>O &far;</p>
-		<photo>`+strings.Repeat("aB3+", 100)+`</photo></stock>`))
-	parsetest.WantOutline(t, p, "p sack (grain: rye; tons: 9)\np 12 (currency: EUR)\np Fresh from the Old Mill, H2O &far;")
+		<photo>`+strings.Repeat("aB3+", 100)+`</photo></stock>`,
+		),
+	)
+	parsetest.WantOutline(t, p,
+		"p sack (grain: rye; tons: 9)\np 12 (currency: EUR)\np Fresh from the Old Mill, H2O &far;")
 	if len(p.Warnings) != 1 {
 		t.Errorf("warnings %q", p.Warnings)
 	}
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.svg", "", []byte(`<svg width="9"><style>a{}</style><path d="M0 0"/><text x="1">Rye</text></svg>`)), "p Rye")
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(
+			t,
+			"a.svg",
+			"",
+			[]byte(`<svg width="9"><style>a{}</style><path d="M0 0"/><text x="1">Rye</text></svg>`),
+		),
+		"p Rye",
+	)
 	wantTextError(t, "a.xml", "<?xml\nversion='1.0'?>\n<a><b></a>", core.ReasonMalformed, "line 3")
-	wantTextError(t, "a.xml", `<!DOCTYPE a [<!ENTITY x "`+strings.Repeat("x", 9000)+`">]><a>`+strings.Repeat("&x;", 9000)+"</a>", core.ReasonTextTooLarge, "")
+	wantTextError(
+		t,
+		"a.xml",
+		`<!DOCTYPE a [<!ENTITY x "`+strings.Repeat("x", 9000)+`">]><a>`+strings.Repeat("&x;", 9000)+"</a>",
+		core.ReasonTextTooLarge,
+		"",
+	)
 }
 
 const sampleOPML = `<opml version="2.0"><head><title>Harvest</title><expansionState>1,2</expansionState></head><body>
@@ -89,12 +113,24 @@ func TestFeedsGiveTitlesAsHeadingsAndTheirContent_K4(t *testing.T) {
 	} {
 		parsetest.WantOutline(t, parsetest.MustParse(t, c[0], "", []byte(c[1])), "h1 Mill news\n"+c[2])
 	}
-	parsetest.WantOutline(t, parsetest.MustParse(t, "a.xml", "", []byte("<feed><animal>hen</animal><grain>oats</grain></feed>")), "p hen\np oats")
+	parsetest.WantOutline(
+		t,
+		parsetest.MustParse(t, "a.xml", "", []byte("<feed><animal>hen</animal><grain>oats</grain></feed>")),
+		"p hen\np oats",
+	)
 }
 
 func TestFeedEntryIsReadWholeAndNotAsAPage_K4(t *testing.T) {
-	content := `Out <a href="x">now</a>:<div class="comment sidebar">aside</div><div>` + strings.Repeat("<p>The grain is cut between the stones, and sifted, by hand.</p>", 12) + "</div>"
-	p := parsetest.MustParse(t, "a.rss", "", []byte("<rss><channel><item><description><![CDATA["+content+"]]></description></item></channel></rss>"))
+	content := `Out <a href="x">now</a>:<div class="comment sidebar">aside</div><div>` + strings.Repeat(
+		"<p>The grain is cut between the stones, and sifted, by hand.</p>",
+		12,
+	) + "</div>"
+	p := parsetest.MustParse(
+		t,
+		"a.rss",
+		"",
+		[]byte("<rss><channel><item><description><![CDATA["+content+"]]></description></item></channel></rss>"),
+	)
 	if !strings.Contains(p.Text, "Out now") || !strings.Contains(p.Text, "aside") {
 		t.Errorf("text %.100q", p.Text)
 	}

@@ -143,7 +143,20 @@ func isXMLMachinery(space string) bool {
 // isInlineXML tells the elements that mark words in the common vocabularies.
 func isInlineXML(name string) bool {
 	switch name {
-	case "em", "strong", "emphasis", "emph", "italic", "bold", "underline", "hi", "sub", "sup", "subscript", "superscript", "span", "literal":
+	case "em",
+		"strong",
+		"emphasis",
+		"emph",
+		"italic",
+		"bold",
+		"underline",
+		"hi",
+		"sub",
+		"sup",
+		"subscript",
+		"superscript",
+		"span",
+		"literal":
 		return true
 	}
 	return name == "b" || name == "i" || name == "u"
@@ -158,9 +171,11 @@ func isBase64Text(s string) bool {
 	size, words := 0, 0
 	for word := range strings.FieldsSeq(s) {
 		size, words = size+len(word), words+1
-		if size < (words-1)*minLine || strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=") != "" {
+		if size < (words-1)*minLine ||
+			strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=") != "" {
 			return false
 		}
 	}
-	return size >= minBytes && strings.ContainsAny(s, "0123456789") && strings.ToLower(s) != s && strings.ToUpper(s) != s
+	return size >= minBytes && strings.ContainsAny(s, "0123456789") && strings.ToLower(s) != s &&
+		strings.ToUpper(s) != s
 }

@@ -63,6 +63,15 @@ func touchesWord(before, after string) bool {
 	last, _ := utf8.DecodeLastRuneInString(before)
 	next, _ := utf8.DecodeRuneInString(after)
 	return slices.ContainsFunc([]rune{last, next}, func(r rune) bool {
-		return unicode.In(r, unicode.L, unicode.M, unicode.Nd, unicode.Nl, unicode.Pc, unicode.Join_Control, unicode.Other_Alphabetic)
+		return unicode.In(
+			r,
+			unicode.L,
+			unicode.M,
+			unicode.Nd,
+			unicode.Nl,
+			unicode.Pc,
+			unicode.Join_Control,
+			unicode.Other_Alphabetic,
+		)
 	})
 }

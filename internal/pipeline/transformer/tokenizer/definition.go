@@ -92,7 +92,13 @@ func Load(r *section.Reader) (*Tokenizer, error) {
 	case "Unigram":
 		t.model = &unigram{vocabulary: v, scores: scores, unknown: m.UnknownID, unknownScore: m.UnknownScore}
 	default:
-		t.model = &bpe{vocabulary: v, pairs: pairs, results: results, unknown: m.UnknownID, ignoreMerges: m.IgnoreMerges}
+		t.model = &bpe{
+			vocabulary:   v,
+			pairs:        pairs,
+			results:      results,
+			unknown:      m.UnknownID,
+			ignoreMerges: m.IgnoreMerges,
+		}
 	}
 	return t, nil
 }

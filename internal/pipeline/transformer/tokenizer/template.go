@@ -31,7 +31,9 @@ func newTemplate(c *component) (template, error) {
 	switch c.Type {
 	case "Sequence":
 		// ByteLevel only adjusts offsets.
-		others := slices.DeleteFunc(slices.Clone(c.Processors), func(p *component) bool { return p != nil && p.Type == "ByteLevel" })
+		others := slices.DeleteFunc(slices.Clone(c.Processors), func(p *component) bool {
+			return p != nil && p.Type == "ByteLevel"
+		})
 		if len(others) == 1 {
 			return newTemplate(others[0])
 		}

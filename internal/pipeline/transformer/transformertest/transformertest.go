@@ -46,7 +46,10 @@ func Write(t testing.TB, architecture string, kind transformer.Kind) string {
 	var shapes map[string][]int
 	check(json.Unmarshal(listed, &shapes))
 	// Each architecture has another number type. All three represent the weights exactly.
-	weights, err := safetensors(shapes, map[string]string{"bert": "F32", "xlm-roberta": "F16", "modernbert": "BF16"}[architecture])
+	weights, err := safetensors(
+		shapes,
+		map[string]string{"bert": "F32", "xlm-roberta": "F16", "modernbert": "BF16"}[architecture],
+	)
 	check(err)
 	check(os.WriteFile(filepath.Join(dir, transformer.WeightsFile), weights, 0o644))
 	return dir
@@ -66,7 +69,10 @@ func safetensors(shapes map[string][]int, dtype string) ([]byte, error) {
 			case "BF16":
 				data = binary.LittleEndian.AppendUint16(data, uint16(bits>>16))
 			default:
-				data = binary.LittleEndian.AppendUint16(data, uint16(bits>>16&0x8000|math.Float32bits(v*0x1p-112)>>13&0x7FFF))
+				data = binary.LittleEndian.AppendUint16(
+					data,
+					uint16(bits>>16&0x8000|math.Float32bits(v*0x1p-112)>>13&0x7FFF),
+				)
 			}
 		}
 		header[name] = map[string]any{"dtype": dtype, "shape": shapes[name], "data_offsets": []int{start, len(data)}}

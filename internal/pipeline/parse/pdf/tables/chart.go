@@ -24,7 +24,9 @@ func (p *page) skipCharts() {
 	}
 	for _, axis := range axes {
 		inRow := func(f *piece) bool {
-			return slices.ContainsFunc(p.pieces, func(o *piece) bool { return abs(o.Base-f.Base) < 0.05*f.Size && !labels[o] })
+			return slices.ContainsFunc(p.pieces, func(o *piece) bool {
+				return abs(o.Base-f.Base) < 0.05*f.Size && !labels[o]
+			})
 		}
 		if 4*count(axis, inRow) >= 3*len(axis) {
 			continue // a column of a table that is drawn column by column
@@ -54,7 +56,8 @@ func ticks(pieces []*piece) int {
 		if i > 0 {
 			rise, pitch := f.Base-pieces[i-1].Base, pieces[1].Base-pieces[0].Base
 			even := math.Abs(value-last-step) <= 0.02*math.Abs(step) && abs(rise-pitch) < 0.2*f.Size
-			if !even || !(float64(rise)*step > 0) || abs(rise) < f.Size/2 || f.Left > pieces[0].Right || f.Right < pieces[0].Left {
+			if !even || !(float64(rise)*step > 0) || abs(rise) < f.Size/2 || f.Left > pieces[0].Right ||
+				f.Right < pieces[0].Left {
 				return i
 			}
 		}

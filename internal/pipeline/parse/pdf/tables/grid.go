@@ -47,7 +47,9 @@ func newGrid(pieces []*piece, r rules, framed bool) *grid {
 // findColumns takes the columns from the fullest rows, and widens them by the others.
 func (g *grid) findColumns() bool {
 	rank := func(r row) int { return 2*len(r) + min(count(r, (*piece).isValue), 1) }
-	for _, r := range slices.SortedStableFunc(slices.Values(g.rows), func(a, b row) int { return cmp.Compare(rank(b), rank(a)) }) {
+	for _, r := range slices.SortedStableFunc(slices.Values(g.rows), func(a, b row) int {
+		return cmp.Compare(rank(b), rank(a))
+	}) {
 		if len(r) > maxColumns || len(g.columns) > maxColumns {
 			return false
 		}
@@ -79,7 +81,8 @@ func (g *grid) isVacant(c int, f *piece, r row) bool {
 		return false
 	}
 	col := g.columns[c]
-	return max(col.left-f.Right, f.Left-col.right) < 3*f.Size && !g.rules.divides(min(col.middle(), f.middle()), max(col.middle(), f.middle())) &&
+	return max(col.left-f.Right, f.Left-col.right) < 3*f.Size &&
+		!g.rules.divides(min(col.middle(), f.middle()), max(col.middle(), f.middle())) &&
 		!slices.ContainsFunc(r, func(o *piece) bool { return o.Left < col.right && col.left < o.Right })
 }
 
@@ -91,7 +94,8 @@ func (g *grid) partsWords(f *piece, k int) bool {
 	}
 	_, before := g.overlap(f.Left, a.Right-1)
 	after, last := g.overlap(b.Left+1, f.Right)
-	return before >= 0 && after == before+1 && after <= last && g.columns[before].right > f.Left && (f.words() < 8 || kindOf(b.Text) != kindText)
+	return before >= 0 && after == before+1 && after <= last && g.columns[before].right > f.Left &&
+		(f.words() < 8 || kindOf(b.Text) != kindText)
 }
 
 // assign gives each piece its columns.
@@ -108,7 +112,8 @@ func (g *grid) assign() {
 				f.to = right
 			case right == len(g.columns):
 				f.from = left
-			case g.rules.divides(g.columns[left].right, f.Left), !g.rules.divides(f.Right, g.columns[right].left) && f.Left-g.columns[left].right > g.columns[right].left-f.Right:
+			case g.rules.divides(g.columns[left].right, f.Left),
+				!g.rules.divides(f.Right, g.columns[right].left) && f.Left-g.columns[left].right > g.columns[right].left-f.Right:
 				f.to = right
 			default:
 				f.from = left
@@ -133,14 +138,16 @@ func (g *grid) isBoundary(c int) bool {
 				if r[i+1].isValue() {
 					numbers++
 				}
-				if f.kind == kindNumber && !marker.MatchString(f.Text) || f.kind == kindNumber && r[i+1].kind == kindNumber {
+				if f.kind == kindNumber && !marker.MatchString(f.Text) ||
+					f.kind == kindNumber && r[i+1].kind == kindNumber {
 					afterNumbers++
 				}
 			}
 		}
 	}
 	if g.framed {
-		return 2*afterNumbers > both && crossing < both || numbers > 1 && 2*numbers > both && crossing < both || both > 2 && 2*both > len(g.rows) && 4*crossing < both
+		return 2*afterNumbers > both && crossing < both || numbers > 1 && 2*numbers > both && crossing < both ||
+			both > 2 && 2*both > len(g.rows) && 4*crossing < both
 	}
 	return both > 0 && (numbers > 0 || crossing <= both)
 }

@@ -13,7 +13,8 @@ func (g *grid) headerLines() int {
 	data := slices.IndexFunc(g.rows, func(r row) bool {
 		return r[0].from == 0 && 2*count(r[1:], (*piece).isValue) >= max(len(r)-1, 1)
 	})
-	if data == 0 && g.rows[0].bold() && !g.rows[1].bold() && len(g.columns) > 2 && g.isWide(g.rulesBetween(g.rows[0], g.rows[1])) {
+	if data == 0 && g.rows[0].bold() && !g.rows[1].bold() && len(g.columns) > 2 &&
+		g.isWide(g.rulesBetween(g.rows[0], g.rows[1])) {
 		return 1 // names that are numbers
 	}
 	if data < 0 || data > maxHeaderLines {
@@ -29,7 +30,8 @@ func (g *grid) headerLines() int {
 				named[f.from] = true
 			}
 		}
-		if r[len(r)-1].to > 0 && (len(r) > 1 || r[0].from > 0) || n == i && n > 0 && g.isWide(g.rulesBetween(r, g.rows[i+1])) && g.rulesBetween(g.rows[i-1], r) == nil {
+		if r[len(r)-1].to > 0 && (len(r) > 1 || r[0].from > 0) ||
+			n == i && n > 0 && g.isWide(g.rulesBetween(r, g.rows[i+1])) && g.rulesBetween(g.rows[i-1], r) == nil {
 			n = i + 1
 		}
 	}
@@ -52,7 +54,9 @@ func (g *grid) endsHeader(i int, named map[int]bool) bool {
 		// Its label may be wrapped, or span several rows.
 		return r.hasValue() && (len(above) == 1 && above[0].from == 0 || named[0] && g.isWide(g.rulesBetween(above, r)))
 	}
-	return g.isWide(g.rulesBetween(above, r)) || !g.framed && (named[0] && above.base()-r.base() > wrapPitch*r.size() || above.bold() && !r.bold() && len(r) == 1)
+	return g.isWide(g.rulesBetween(above, r)) ||
+		!g.framed &&
+			(named[0] && above.base()-r.base() > wrapPitch*r.size() || above.bold() && !r.bold() && len(r) == 1)
 }
 
 // textHeaderLines takes the first row of a table of text as its header, unless it is a key and a value.
@@ -60,14 +64,16 @@ func (g *grid) textHeaderLines() int {
 	rows := g.merge(g.rows)
 	first := rows[0]
 	standsOut := first.first.bold() && !rows[len(rows)-1].first.bold()
-	if len(rows) < 2 || first.onlyLabel() || !standsOut && (len(g.columns) < 3 || len(rows) < 3) || slices.ContainsFunc(first.first, func(f *piece) bool {
-		return f.isValue() || strings.Contains(f.Text, ":") || f.words() > 12
-	}) {
+	if len(rows) < 2 || first.onlyLabel() || !standsOut && (len(g.columns) < 3 || len(rows) < 3) ||
+		slices.ContainsFunc(first.first, func(f *piece) bool {
+			return f.isValue() || strings.Contains(f.Text, ":") || f.words() > 12
+		}) {
 		return 0
 	}
 	body := rows[1]
-	if len(rows) > 2 && !body.first.hasValue() && (first.filled() < len(g.columns)-1 && body.filled() > first.filled() ||
-		first.filled() < len(g.columns) && body.cells[0] == nil && body.filled() > 1 && !g.isWide(body.above)) {
+	if len(rows) > 2 && !body.first.hasValue() &&
+		(first.filled() < len(g.columns)-1 && body.filled() > first.filled() ||
+			first.filled() < len(g.columns) && body.cells[0] == nil && body.filled() > 1 && !g.isWide(body.above)) {
 		body = rows[2] // the first row names groups of columns
 	}
 	if n := slices.IndexFunc(g.rows, func(r row) bool { return r[0] == body.first[0] }); n <= maxHeaderLines {
@@ -94,7 +100,8 @@ func (g *grid) header(lines []row) [][]string {
 				if slices.Contains(r, last) {
 					from, to = c.to+min(to-c.to, 1), max(to, c.to) // names of one line do not overlap
 				}
-				if from <= c.to && (slices.Contains(r, last) || c.from == from && c.to == to && !cross(g.rules.between(last.y(), f.y()), f.middle())) {
+				if from <= c.to &&
+					(slices.Contains(r, last) || c.from == from && c.to == to && !cross(g.rules.between(last.y(), f.y()), f.middle())) {
 					c.pieces = append(c.pieces, f)
 					continue
 				}
@@ -132,13 +139,26 @@ func (g *grid) span(lines []row, i, k int) (from, to int) {
 		return 0, 0
 	}
 	if left, right, ok := g.enclosure(f); ok {
-		from, to = count(g.columns, func(c column) bool { return c.middle() < left }), count(g.columns, func(c column) bool { return c.middle() < right })-1
-		if from > 0 && from <= to && count(r, func(o *piece) bool { return left < o.middle() && o.middle() < right }) == 1 && (i+1 < len(lines) || g.framed) {
+		from, to = count(
+			g.columns,
+			func(c column) bool { return c.middle() < left },
+		), count(
+			g.columns,
+			func(c column) bool { return c.middle() < right },
+		)-1
+		if from > 0 && from <= to &&
+			count(r, func(o *piece) bool { return left < o.middle() && o.middle() < right }) == 1 &&
+			(i+1 < len(lines) || g.framed) {
 			return from, to
 		}
 	}
 	names := slices.DeleteFunc(slices.Clone(r), func(o *piece) bool { return o.to == 0 })
-	below := slices.DeleteFunc(slices.Clone(slices.MaxFunc(append([]row{lines[len(lines)-1]}, lines...), func(a, b row) int { return len(a) - len(b) })), func(o *piece) bool { return o.from == 0 })
+	below := slices.DeleteFunc(
+		slices.Clone(
+			slices.MaxFunc(append([]row{lines[len(lines)-1]}, lines...), func(a, b row) int { return len(a) - len(b) }),
+		),
+		func(o *piece) bool { return o.from == 0 },
+	)
 	if size := len(below) / len(names); size > 1 && len(below)%len(names) == 0 && repeats(below, size) {
 		group := below[slices.Index(names, f)*size:][:size]
 		if from, to = group[0].from, group[size-1].from; f.to >= from && f.from <= to &&
@@ -190,10 +210,15 @@ func (g *grid) centered(r row, k int) (from, to int) {
 	}
 	first, last := 1, len(g.columns)-1
 	if k > 0 {
-		first = max(r[k-1].to+1, count(g.columns, func(c column) bool { return r[k-1].to > 0 && c.middle() < (r[k-1].middle()+f.middle())/2 }))
+		first = max(r[k-1].to+1, count(g.columns, func(c column) bool {
+			return r[k-1].to > 0 && c.middle() < (r[k-1].middle()+f.middle())/2
+		}))
 	}
 	if k+1 < len(r) {
-		last = min(r[k+1].from, count(g.columns, func(c column) bool { return c.middle() < (r[k+1].middle()+f.middle())/2 })) - 1
+		last = min(
+			r[k+1].from,
+			count(g.columns, func(c column) bool { return c.middle() < (r[k+1].middle()+f.middle())/2 }),
+		) - 1
 	}
 	from, to = max(f.from, 1), max(f.to, 1)
 	for i := first; i <= min(a, b); i++ {

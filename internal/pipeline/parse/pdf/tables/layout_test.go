@@ -30,7 +30,14 @@ func TestTheLabelsOfAChartStayOutOfATableBesideIt_K4(t *testing.T) {
 	table := drawn("Grain   2025\nRye       12\nOats       9\nSpelt      4\nEmmer      7")
 	axis := func(pitch float32) (labels []Fragment) {
 		for i, text := range []string{"1,500", "1,000", "500", "0"} {
-			labels = append(labels, Fragment{Text: text, Left: 85, Right: 105, Base: -12 - pitch*float32(i), Size: 10, Line: 5 + i})
+			labels = append(labels, Fragment{
+				Text:  text,
+				Left:  85,
+				Right: 105,
+				Base:  -12 - pitch*float32(i),
+				Size:  10,
+				Line:  5 + i,
+			})
 		}
 		return labels
 	}
@@ -43,7 +50,8 @@ func TestTheLabelsOfAChartStayOutOfATableBesideIt_K4(t *testing.T) {
 
 func TestPanelsBetweenRulesAreTablesOfTheirOwn_K4(t *testing.T) {
 	page := drawn(strings.Repeat(" Rye     12   Oak farm    3\n", 7) + " Oats     9")
-	wantTables(t, page, frameOf([]float32{0, 13, 30}, []float32{0, 8}), strings.Repeat("Rye|12 / ", 7)+"Oats|9"+strings.Repeat(" / Oak farm|3", 7))
+	wantTables(t, page, frameOf([]float32{0, 13, 30}, []float32{0, 8}), strings.Repeat("Rye|12 / ",
+		7)+"Oats|9"+strings.Repeat(" / Oak farm|3", 7))
 }
 
 func TestABoxAroundAHeaderDoesNotCutItOff_K4(t *testing.T) {

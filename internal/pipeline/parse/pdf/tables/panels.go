@@ -36,7 +36,9 @@ func (p *page) takePanels(frame rules) bool {
 		return false
 	}
 	for _, g := range panels {
-		if pieces := slices.Concat(g.rows...); !slices.ContainsFunc(whole(pieces), func(f *piece) bool { return f.taken }) {
+		if pieces := slices.Concat(g.rows...); !slices.ContainsFunc(whole(pieces), func(f *piece) bool {
+			return f.taken
+		}) {
 			p.take(g, whole(pieces))
 		}
 	}

@@ -44,7 +44,8 @@ func (f *piece) isUnderlinedBy(h Box) bool {
 // isOpen reports whether a text ends in the middle of a phrase.
 func (f *piece) isOpen() bool {
 	last := f.Text[strings.LastIndexByte(f.Text, ' ')+1:]
-	return len(f.Text) > 8 && strings.ContainsAny(f.Text[len(f.Text)-1:], ",-&/") || slices.Contains([]string{"and", "or", "of", "the", "to", "in", "for", "from", "by", "on", "with"}, last)
+	return len(f.Text) > 8 && strings.ContainsAny(f.Text[len(f.Text)-1:], ",-&/") ||
+		slices.Contains([]string{"and", "or", "of", "the", "to", "in", "for", "from", "by", "on", "with"}, last)
 }
 
 func (f *piece) startsUpper() bool {
@@ -58,11 +59,17 @@ func (f *piece) startsLower() bool {
 }
 
 var (
-	period       = regexp.MustCompile(`^(\d\d?[./] ?\d\d?[./] ?)?(19|20)\d\d( ?[-–/] ?\d{2,4}){0,2}( (to|vs\.?) [-–/\d]+)? ?(\^.*|\(.*|\*+|[A-Za-z]{1,2})?$`)
+	period = regexp.MustCompile(
+		`^(\d\d?[./] ?\d\d?[./] ?)?(19|20)\d\d( ?[-–/] ?\d{2,4}){0,2}( (to|vs\.?) [-–/\d]+)? ?(\^.*|\(.*|\*+|[A-Za-z]{1,2})?$`,
+	)
 	quarter      = regexp.MustCompile(`^[1-4][QH] ?['’]?(20)?\d\d$`)
 	endsWithYear = regexp.MustCompile(`(19|20)\d\d\W*$`)
-	caption      = regexp.MustCompile(`^(?i:table|tabelle|tableau|tabla|exhibit|figure|fig\.) [A-Z]{0,2}[-.]?\d|^(Sources?|Notes?|SOURCES?|NOTES?) ?:`)
-	marker       = regexp.MustCompile(`^(\(?(\d{1,3}|[a-zA-Z]|[ivx]+)[.)]|\[\w{1,6}\]|\d{1,2}(\.\d{1,2})+\.?|[^\pL\d]{1,3}|o)$`)
+	caption      = regexp.MustCompile(
+		`^(?i:table|tabelle|tableau|tabla|exhibit|figure|fig\.) [A-Z]{0,2}[-.]?\d|^(Sources?|Notes?|SOURCES?|NOTES?) ?:`,
+	)
+	marker = regexp.MustCompile(
+		`^(\(?(\d{1,3}|[a-zA-Z]|[ivx]+)[.)]|\[\w{1,6}\]|\d{1,2}(\.\d{1,2})+\.?|[^\pL\d]{1,3}|o)$`,
+	)
 )
 
 func kindOf(text string) kind {
@@ -79,9 +86,11 @@ func kindOf(text string) kind {
 		}
 	}
 	switch first, _ := utf8.DecodeRuneInString(text); {
-	case digits == 0 && letters == 0 && strings.ContainsAny(text, "-–—−.*†‡#:…"), slices.Contains([]string{"n/a", "na", "n.a.", "nm", "n/m"}, strings.ToLower(text)):
+	case digits == 0 && letters == 0 && strings.ContainsAny(text, "-–—−.*†‡#:…"),
+		slices.Contains([]string{"n/a", "na", "n.a.", "nm", "n/m"}, strings.ToLower(text)):
 		return kindBlank
-	case digits == 0, unicode.IsLetter(first), digits == 3 && strings.Contains(text, "000"), strings.Contains(text, " vs") && digits < 8: // "$000", "22 vs. 21"
+	case digits == 0, unicode.IsLetter(first), digits == 3 && strings.Contains(text, "000"), strings.Contains(text,
+		" vs") && digits < 8: // "$000", "22 vs. 21"
 		return kindText
 	case digits >= 4 && period.MatchString(text), letters == 1 && quarter.MatchString(text):
 		return kindPeriod
@@ -149,12 +158,15 @@ func (f *piece) split(at func(k int) bool) (out []*piece) {
 func partsNumbers(words []Word, k int, size float32) bool {
 	a, b := words[k-1], words[k]
 	gap := b.Left - a.Right
-	if k == len(words)-1 && k > 3 && isCurrency(b.Text) || len(words) < 8 && !slices.ContainsFunc(words, func(w Word) bool { return len(w.Text) != 4 || kindOf(w.Text) != kindPeriod }) {
+	if k == len(words)-1 && k > 3 && isCurrency(b.Text) ||
+		len(words) < 8 &&
+			!slices.ContainsFunc(words, func(w Word) bool { return len(w.Text) != 4 || kindOf(w.Text) != kindPeriod }) {
 		return true
 	}
-	if gap < 0.45*size && !isCurrency(b.Text) || kindOf(a.Text) == kindText || slices.ContainsFunc(words[k:min(k+8, len(words))], func(w Word) bool {
-		return kindOf(w.Text) == kindText && !isCurrency(w.Text)
-	}) {
+	if gap < 0.45*size && !isCurrency(b.Text) || kindOf(a.Text) == kindText ||
+		slices.ContainsFunc(words[k:min(k+8, len(words))], func(w Word) bool {
+			return kindOf(w.Text) == kindText && !isCurrency(w.Text)
+		}) {
 		return false
 	}
 	digits := func(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }

@@ -78,7 +78,9 @@ func (g *grid) merge(lines []row) (rows []gridRow) {
 
 // isOneRow reports whether the lines between two rules are one row, and not a group of rows.
 func (g *grid) isOneRow(band []row, bands int) bool {
-	complete := count(band, func(r row) bool { return len(r) > 1 && r[0].from == 0 && !r[0].startsLower() && !r[1].startsLower() })
+	complete := count(band, func(r row) bool {
+		return len(r) > 1 && r[0].from == 0 && !r[0].startsLower() && !r[1].startsLower()
+	})
 	for i := 1; i < len(band); i++ {
 		r := band[i]
 		apart := band[i-1].base()-r.base() > 1.7*r.size()
@@ -86,7 +88,8 @@ func (g *grid) isOneRow(band []row, bands int) bool {
 			return false
 		}
 	}
-	if len(band) > 1 && len(band[0]) == 1 && band[0][0].to == 0 && band[0].bold() && band[1][0].from == 0 && !band[1][0].Bold {
+	if len(band) > 1 && len(band[0]) == 1 && band[0][0].to == 0 && band[0].bold() && band[1][0].from == 0 &&
+		!band[1][0].Bold {
 		return false // a subheading
 	}
 	return !g.stacksValues(band) && (complete < 3 || bands > 4 && g.framed)
@@ -122,7 +125,9 @@ func opensRow(above row, lines []row) int {
 	}
 	first, end := lines[last][0].ids[0], lines[last][len(lines[last])-1].ids[0]
 	if slices.ContainsFunc(above, func(f *piece) bool { return f.ids[0] > first }) ||
-		slices.ContainsFunc(slices.Concat(lines[:last]...), func(f *piece) bool { return f.ids[0] < first || f.ids[0] > end }) {
+		slices.ContainsFunc(slices.Concat(lines[:last]...), func(f *piece) bool {
+			return f.ids[0] < first || f.ids[0] > end
+		}) {
 		return 0
 	}
 	return last + 1
@@ -150,7 +155,9 @@ func loosePitch(lines []row) float32 {
 func (g *grid) continues(r *gridRow, line row, loose float32) bool {
 	down, size := r.end.base()-line.base(), line.size()
 	if down > wrapPitch*size || slices.ContainsFunc(line, func(f *piece) bool {
-		return f.from > 0 && f.kind != kindText && slices.ContainsFunc(r.cells[f.from], func(o *piece) bool { return o.kind != kindText })
+		return f.from > 0 && f.kind != kindText && slices.ContainsFunc(r.cells[f.from], func(o *piece) bool {
+			return o.kind != kindText
+		})
 	}) {
 		return false
 	}
@@ -160,15 +167,19 @@ func (g *grid) continues(r *gridRow, line row, loose float32) bool {
 	case down < 0.8*size: // cells that are centered vertically
 		return true
 	case r.onlyLabel():
-		return f.from > 0 && !strings.HasSuffix(label[len(label)-1].Text, ":") || f.from == 0 && g.wraps(label[len(label)-1], f, down < loose)
+		return f.from > 0 && !strings.HasSuffix(label[len(label)-1].Text, ":") ||
+			f.from == 0 && g.wraps(label[len(label)-1], f, down < loose)
 	case values:
 		return f.from == 0 && f.startsLower() && !r.end.hasValue() && label != nil && !label[0].startsLower()
 	case f.from > 0:
-		return count(line, (*piece).startsLower) > 0 || down < loose || len(line) < len(g.columns)-1 || len(g.columns) == 2
+		return count(line, (*piece).startsLower) > 0 || down < loose || len(line) < len(g.columns)-1 ||
+			len(g.columns) == 2
 	case label == nil:
 		return false
 	}
-	return len(line) == 1 && label[len(label)-1].isOpen() || (f.startsLower() || f.Text[0] == '(') && !label[0].startsLower() || down < loose && f.Bold == label[0].Bold && !strings.HasSuffix(f.Text, ":") && !r.end.hasValue()
+	return len(line) == 1 && label[len(label)-1].isOpen() ||
+		(f.startsLower() || f.Text[0] == '(') && !label[0].startsLower() ||
+		down < loose && f.Bold == label[0].Bold && !strings.HasSuffix(f.Text, ":") && !r.end.hasValue()
 }
 
 // wraps reports whether label b continues label a, which has no values beside it.
@@ -178,7 +189,8 @@ func (g *grid) wraps(a, b *piece, tight bool) bool {
 	}
 	next, _, _ := strings.Cut(b.Text, " ")
 	full := a.Right+float32(len(next)+1)*a.Size/2 > g.columns[0].right
-	return a.isOpen() || b.startsLower() && !a.startsLower() || b.Text[0] == '(' && b.kind == kindText || full && (tight || a.words() > 4)
+	return a.isOpen() || b.startsLower() && !a.startsLower() || b.Text[0] == '(' && b.kind == kindText ||
+		full && (tight || a.words() > 4)
 }
 
 // fillSpans repeats the text of a cell that spans several rows in each of them.
@@ -220,7 +232,9 @@ func repeatCell(rows []gridRow, c int, boxed bool) {
 			cell, filled = append(cell, r.cells[c]...), filled+1
 		}
 	}
-	if filled == len(rows) && !boxed || rows[0].onlyLabel() || filled > 1 && slices.ContainsFunc(cell, (*piece).isValue) || len(textOf(cell)) > maxRepeated {
+	if filled == len(rows) && !boxed || rows[0].onlyLabel() ||
+		filled > 1 && slices.ContainsFunc(cell, (*piece).isValue) ||
+		len(textOf(cell)) > maxRepeated {
 		return
 	}
 	for i := range rows {

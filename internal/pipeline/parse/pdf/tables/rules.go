@@ -102,7 +102,9 @@ func (r rules) box() Box {
 // inner returns the vertical rules of a frame but for its borders.
 func (r rules) inner() []Box {
 	b := r.box()
-	return slices.DeleteFunc(slices.Clone(r.down), func(v Box) bool { return v.Left < b.Left+2*touch || v.Left > b.Right-2*touch })
+	return slices.DeleteFunc(slices.Clone(r.down), func(v Box) bool {
+		return v.Left < b.Left+2*touch || v.Left > b.Right-2*touch
+	})
 }
 
 // near returns the rules that touch a box.

@@ -40,7 +40,8 @@ func (p *page) takeStrip(seed []row) {
 	for _, body := range p.candidates(p.inside(Box{box.Left - size, -math.MaxFloat32, box.Right + size, math.MaxFloat32})) {
 		top, bottom := body[0].base(), body[len(body)-1].base()
 		leftmost := len(seed[0]) > 2 && p.inside(Box{-math.MaxFloat32, bottom, box.Left - size, top + size}) == nil
-		if top >= box.Bottom && bottom <= box.Top && (leftmost || 2*count(body, func(r row) bool { return r[0].kind == kindNumber }) <= len(body)) {
+		if top >= box.Bottom && bottom <= box.Top &&
+			(leftmost || 2*count(body, func(r row) bool { return r[0].kind == kindNumber }) <= len(body)) {
 			p.takeOpen(body)
 		}
 	}
@@ -77,11 +78,13 @@ func extent(rows []row) int {
 	for k, r := range rows {
 		down := (rows[max(k-1, 0)].base() - r.base()) / r.size()
 		far = far || down > rowPitch
-		if down > farPitch || caption.MatchString(r[0].Text) || far && len(r) > 1 && (!r.hasValue() || len(r)+1 < len(widest) || r[0].isValue()) {
+		if down > farPitch || caption.MatchString(r[0].Text) ||
+			far && len(r) > 1 && (!r.hasValue() || len(r)+1 < len(widest) || r[0].isValue()) {
 			break
 		}
 		if len(r) == 1 {
-			if k-last > 7 || k-last > 3 && lastValues < 0 && len(widest) == 2 || crossed(r[0], widest) > 1 && r[0].words() > 7 && r[0].Left < widest[0].Right {
+			if k-last > 7 || k-last > 3 && lastValues < 0 && len(widest) == 2 ||
+				crossed(r[0], widest) > 1 && r[0].words() > 7 && r[0].Left < widest[0].Right {
 				break
 			}
 			continue
@@ -89,7 +92,8 @@ func extent(rows []row) int {
 		if !shareGaps(widest, r) && !shareGaps(rows[last], r) || lastValues >= 0 && isFootnote(r, widest) {
 			break
 		}
-		if (k > last+1 || down > wrapPitch) && (lastValues >= 0 && r.isProse() || !r.isProse() && last > 0 && count(rows[:last+1], row.isProse) == last+1) {
+		if (k > last+1 || down > wrapPitch) &&
+			(lastValues >= 0 && r.isProse() || !r.isProse() && last > 0 && count(rows[:last+1], row.isProse) == last+1) {
 			break // columns of text below or above the table
 		}
 		if lastValues > 0 && startsAnother(rows, k, lastValues) {
@@ -115,20 +119,29 @@ func extent(rows []row) int {
 func (r row) isProse() bool { return count(r, func(f *piece) bool { return f.words() >= 5 }) == len(r) }
 
 func isFootnote(r, widest row) bool {
-	return len(r) == 2 && len(r[0].Text) <= 4 && r[1].words() > 3 && (crossed(r[1], widest) > 1 || r[1].Left < widest[0].Right)
+	return len(r) == 2 && len(r[0].Text) <= 4 && r[1].words() > 3 &&
+		(crossed(r[1], widest) > 1 || r[1].Left < widest[0].Right)
 }
 
 // isTail reports whether r is another line of a cell in the last row.
 func isTail(last, r, widest row) bool {
 	return len(r) == 1 && last.base()-r.base() < wrapPitch*r.size() && crossed(r[0], widest) == 1 &&
-		!caption.MatchString(r[0].Text) && (r[0].startsLower() || r[0].Left > widest[0].Right || last.base()-r.base() < 0.8*r.size())
+		!caption.MatchString(
+			r[0].Text,
+		) && (r[0].startsLower() || r[0].Left > widest[0].Right || last.base()-r.base() < 0.8*r.size())
 }
 
 // startsAnother reports whether row k is the header of a table below one with numbers.
 func startsAnother(rows []row, k, lastValues int) bool {
 	r, values := rows[k], rows[lastValues]
 	periods := func(r row) int { return count(r[1:], func(f *piece) bool { return f.kind == kindPeriod }) }
-	if r.hasValue() || !slices.ContainsFunc(r, func(f *piece) bool { return !marker.MatchString(f.Text) && !strings.HasPrefix(f.Text, "(") }) || periods(values) > 0 || 3*count(values[1:], (*piece).isValue) < 2*len(values[1:]) {
+	if r.hasValue() ||
+		!slices.ContainsFunc(
+			r,
+			func(f *piece) bool { return !marker.MatchString(f.Text) && !strings.HasPrefix(f.Text, "(") },
+		) ||
+		periods(values) > 0 ||
+		3*count(values[1:], (*piece).isValue) < 2*len(values[1:]) {
 		return false
 	}
 	apart := values.base()-r.base() > 1.7*(rows[lastValues-1].base()-values.base())
@@ -160,12 +173,15 @@ func shareGaps(a, b row) bool {
 func (p *page) headerAbove(g *grid) (header []*piece) {
 	top, size := g.rows[0].base(), g.rows[0].size()
 	first, second := g.columns[0], g.columns[1]
-	rows := rowsOf(p.inside(Box{first.left - size, top + 0.7*size, g.columns[len(g.columns)-1].right + size, top + 12*size}))
+	rows := rowsOf(
+		p.inside(Box{first.left - size, top + 0.7*size, g.columns[len(g.columns)-1].right + size, top + 12*size}),
+	)
 	var labels []*piece // subheadings, which count only if a header is above them
 	for _, r := range slices.Backward(rows) {
 		f := r[len(r)-1]
 		headless := g.rows[0].hasValue() && header == nil
-		if r.base()-top > 2.3*size && (!headless || r.base()-top > rowPitch*size) || f.prose || f.Size > 1.2*size || caption.MatchString(r[0].Text) {
+		if r.base()-top > 2.3*size && (!headless || r.base()-top > rowPitch*size) || f.prose || f.Size > 1.2*size ||
+			caption.MatchString(r[0].Text) {
 			break
 		}
 		if !headless && g.isWide(p.rules.between(r[0].y(), top+0.3*size)) && len(r) == 1 {
@@ -174,7 +190,8 @@ func (p *page) headerAbove(g *grid) (header []*piece) {
 		if len(r) == 1 && g.isTitle(f) {
 			break
 		}
-		overValues := f.Left > max((first.left+first.right)/2, second.left-8*size) && f.middle() > second.left-size && f.Right > second.left
+		overValues := f.Left > max((first.left+first.right)/2, second.left-8*size) && f.middle() > second.left-size &&
+			f.Right > second.left
 		switch {
 		case overValues && (len(r) == 1 || !r.hasValue() || headless):
 			header, labels = slices.Concat(header, labels, r), nil
@@ -191,7 +208,8 @@ func (p *page) headerAbove(g *grid) (header []*piece) {
 // isTitle reports whether a line is centered over the whole table, and not over its values.
 func (g *grid) isTitle(f *piece) bool {
 	right := g.columns[len(g.columns)-1].right
-	return abs(f.middle()-(g.columns[0].left+right)/2) < f.Size && f.middle() < (g.columns[1].left+right)/2-3*f.Size && f.words() > 1
+	return abs(f.middle()-(g.columns[0].left+right)/2) < f.Size && f.middle() < (g.columns[1].left+right)/2-3*f.Size &&
+		f.words() > 1
 }
 
 // isOpenTable tells a table from a list, columns of text, and the labels of a chart.
@@ -212,12 +230,18 @@ func (g *grid) isOpenTable() bool {
 	// Pieces that were not drawn row by row may be side by side by chance.
 	scattered := 2*count(full, func(r row) bool { return r[1].Line < r[0].Line || r[1].Line > r[0].Line+3 }) > len(full)
 	switch {
-	case g.isChart(len(all)), g.hasLineNumbers(), len(full) < 2, len(g.columns) == 2 && 3*markers >= 2*len(full), long == len(g.columns):
+	case g.isChart(len(all)),
+		g.hasLineNumbers(),
+		len(full) < 2,
+		len(g.columns) == 2 && 3*markers >= 2*len(full),
+		long == len(g.columns):
 		return false
 	case 10*len(slices.Concat(full...)) < 4*len(full)*len(g.columns), 4*len(full) < len(g.rows):
 		return false
 	case scattered:
-		return len(full) > 2 && (numbers > 0 || len(g.columns) > 2) && 2*long < len(g.columns) && 3*len(slices.Concat(full...)) > 2*len(full)*len(g.columns) && 5*len(full) > 3*len(g.rows)
+		return len(full) > 2 && (numbers > 0 || len(g.columns) > 2) && 2*long < len(g.columns) &&
+			3*len(slices.Concat(full...)) > 2*len(full)*len(g.columns) &&
+			5*len(full) > 3*len(g.rows)
 	}
 	return true
 }
@@ -233,12 +257,14 @@ func (g *grid) hasLineNumbers() bool {
 		}
 		last = n
 	}
-	return steps >= enough && steps >= len(g.rows)-2 && 2*count(g.rows, func(r row) bool { return len(r) > 2 || r.hasValue() }) < steps
+	return steps >= enough && steps >= len(g.rows)-2 &&
+		2*count(g.rows, func(r row) bool { return len(r) > 2 || r.hasValue() }) < steps
 }
 
 // isChart reports whether a grid has nothing but scattered numbers.
 func (g *grid) isChart(filled int) bool {
-	return 5*filled < 4*len(g.rows)*len(g.columns) && !slices.ContainsFunc(slices.Concat(g.rows...), func(f *piece) bool { return f.kind == kindText })
+	return 5*filled < 4*len(g.rows)*len(g.columns) &&
+		!slices.ContainsFunc(slices.Concat(g.rows...), func(f *piece) bool { return f.kind == kindText })
 }
 
 // isFramedTable tells a table from a chart, and from columns of text with rules between them.
@@ -249,5 +275,6 @@ func (g *grid) isFramedTable() bool {
 		filled += r.filled()
 	}
 	full := count(rows, func(r gridRow) bool { return r.filled() > 1 })
-	return full > 1 && !g.isChart(filled) && 3*filled >= len(rows)*len(g.columns) && (len(g.rules.across) > 4 || 2*count(all, func(f *piece) bool { return f.prose }) < len(all))
+	return full > 1 && !g.isChart(filled) && 3*filled >= len(rows)*len(g.columns) &&
+		(len(g.rules.across) > 4 || 2*count(all, func(f *piece) bool { return f.prose }) < len(all))
 }

@@ -141,7 +141,9 @@ func (p *page) takeFrame(frame rules) {
 		return slices.ContainsFunc(inside, func(f *piece) bool { return f.isUnderlinedBy(h) })
 	})
 	isBanner := func(r row) bool { // a title or a note across all columns
-		return len(r) == 1 && !slices.ContainsFunc(frame.inner(), func(v Box) bool { return v.Bottom < r[0].y() && r[0].y() < v.Top })
+		return len(r) == 1 && !slices.ContainsFunc(frame.inner(), func(v Box) bool {
+			return v.Bottom < r[0].y() && r[0].y() < v.Top
+		})
 	}
 	for len(rows) > 0 && isBanner(rows[0]) {
 		rows = rows[1:]
@@ -150,7 +152,12 @@ func (p *page) takeFrame(frame rules) {
 		rows = rows[:len(rows)-1]
 	}
 	pieces := whole(slices.Concat(rows...))
-	if g := newGrid(pieces, frame, true); g != nil && g.isFramedTable() && !p.isPartOfTable(g) && !p.isHeaderOfTable(g) {
+	if g := newGrid(
+		pieces,
+		frame,
+		true,
+	); g != nil && g.isFramedTable() && !p.isPartOfTable(g) &&
+		!p.isHeaderOfTable(g) {
 		p.take(g, pieces)
 	}
 }
@@ -168,9 +175,10 @@ func (p *page) isHeaderOfTable(g *grid) bool {
 	below := g.rules.box()
 	below.Bottom, below.Top = below.Bottom-farPitch*g.rows[0].size(), below.Bottom
 	hasAmount := func(r row) bool { return slices.ContainsFunc(r[1:], (*piece).isAmount) }
-	return len(g.rows) <= maxHeaderLines && !slices.ContainsFunc(g.rows, hasAmount) && slices.ContainsFunc(rowsOf(p.inside(below)), func(r row) bool {
-		return len(r) >= len(g.columns) && len(r) > 2 && 2*count(r, (*piece).isValue) > len(r)
-	})
+	return len(g.rows) <= maxHeaderLines && !slices.ContainsFunc(g.rows, hasAmount) &&
+		slices.ContainsFunc(rowsOf(p.inside(below)), func(r row) bool {
+			return len(r) >= len(g.columns) && len(r) > 2 && 2*count(r, (*piece).isValue) > len(r)
+		})
 }
 
 // row is the pieces on one baseline, from left to right.

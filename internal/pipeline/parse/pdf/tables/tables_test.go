@@ -12,7 +12,14 @@ import (
 func drawn(page string) (fragments []Fragment) {
 	for i, line := range strings.Split(page, "\n") {
 		for _, at := range regexp.MustCompile(`\S+( \S+)*`).FindAllStringIndex(line, -1) {
-			fragments = append(fragments, Fragment{Text: line[at[0]:at[1]], Left: 5 * float32(at[0]), Right: 5 * float32(at[1]), Base: -12 * float32(i), Size: 10, Line: i})
+			fragments = append(fragments, Fragment{
+				Text:  line[at[0]:at[1]],
+				Left:  5 * float32(at[0]),
+				Right: 5 * float32(at[1]),
+				Base:  -12 * float32(i),
+				Size:  10,
+				Line:  i,
+			})
 		}
 	}
 	return fragments
@@ -105,7 +112,10 @@ func randomPage(r *rand.Rand) (fragments []Fragment, rules []Box) {
 			f.Right = f.Left
 			for range 1 + r.IntN(2)*r.IntN(4) {
 				id := string(rune('a'+len(fragments)%26)) + string(rune('a'+len(fragments)/26))
-				w := Word{Text: []string{"$", "%", "2024", "1" + strings.Repeat("7", line), id, "A" + id, "•"}[r.IntN(7)], Left: f.Right + float32(r.IntN(8))}
+				w := Word{
+					Text: []string{"$", "%", "2024", "1" + strings.Repeat("7", line), id, "A" + id, "•"}[r.IntN(7)],
+					Left: f.Right + float32(r.IntN(8)),
+				}
 				w.Right = w.Left + float32(5+r.IntN(25))
 				f.Text, f.Right, f.Words = strings.TrimSpace(f.Text+" "+w.Text), w.Right, append(f.Words, w)
 			}
