@@ -1,6 +1,11 @@
 package wire
 
 import (
+	"reflect"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -16,11 +21,22 @@ func ConvertInt[F, T ~int | ~int32 | ~uint8](p *F) *T {
 	return new(T(*p))
 }
 
-func enum[F ~int32, T ~uint8](p *F) *T {
-	if p == nil || *p < 0 {
-		return nil
+// ConfigOf converts a configuration from its API form.
+func ConfigOf(c *granaryv1.Config) settings.Config {
+	return settings.Config{
+		Chunking:  ChunkingOf(c.GetChunking()),
+		Embedding: groupOf("embedding", c.GetEmbedding()).Embedding,
+		Assistant: groupOf("assistant", c.GetAssistant()).Assistant,
+		Retrieval: RetrievalOf(c.GetRetrieval()),
 	}
-	return new(T(*p))
+}
+
+// RetrievalOf converts retrieval settings from their API form.
+func RetrievalOf(r *granaryv1.RetrievalConfig) settings.RetrievalConfig {
+	if r == nil {
+		return settings.RetrievalConfig{} // most searches override nothing, and need not allocate
+	}
+	return groupOf("retrieval", r).Retrieval
 }
 
 // ChunkingOf converts chunking settings. Sizes that are given only in tokens are converted to words.
@@ -28,158 +44,89 @@ func ChunkingOf(c *granaryv1.ChunkingConfig) settings.ChunkingConfig {
 	if c == nil {
 		return settings.ChunkingConfig{}
 	}
-	out := settings.ChunkingConfig{
-		TargetWords:      ConvertInt[int32, int](c.TargetWords),
-		MaxWords:         ConvertInt[int32, int](c.MaxWords),
-		OverlapSentences: ConvertInt[int32, int](c.OverlapSentences),
-	}
+	out := groupOf("chunking", c).Chunking
+
 	if size := wordsOf(c.GetMaxTokens()); size > 0 && out.MaxWords == nil {
-		out.MaxWords = new(min(size, maxChunkWords))
+		out.MaxWords = new(min(size, settings.MaxChunkWords))
 	}
 	if out.TargetWords == nil && c.GetMaxTokens() > 0 {
 		out.TargetWords = new(*out.MaxWords * 4 / 5) // the ratio of the built-in settings
 	}
 	if out.OverlapSentences == nil && c.OverlapTokens != nil {
-		out.OverlapSentences = new(min((wordsOf(c.GetOverlapTokens())+sentenceWords/2)/sentenceWords, maxOverlap))
+		sentences := (wordsOf(c.GetOverlapTokens()) + sentenceWords/2) / sentenceWords
+		out.OverlapSentences = new(min(sentences, settings.MaxOverlapSentences))
 	}
 	return out
 }
 
-const (
-	sentenceWords = 20   // in a typical sentence
-	maxChunkWords = 2000 // per chunk
-	maxOverlap    = 5    // in sentences
-)
+// sentenceWords is the length of a typical sentence.
+const sentenceWords = 20
 
 // wordsOf estimates the number of words in a number of tokens.
 func wordsOf(tokens int32) int { return int(tokens) * 3 / 4 }
 
-// RetrievalOf converts retrieval settings from their API form.
-func RetrievalOf(r *granaryv1.RetrievalConfig) settings.RetrievalConfig {
-	if r == nil {
-		return settings.RetrievalConfig{}
-	}
-	return settings.RetrievalConfig{
-		Mode:                enum[granaryv1.SearchMode, settings.SearchMode](r.Mode),
-		TopN:                ConvertInt[int32, int](r.TopN),
-		KeywordWeight:       r.KeywordWeight,
-		Fusion:              enum[granaryv1.Fusion, settings.Fusion](r.Fusion),
-		MinScore:            r.MinScore,
-		Candidates:          ConvertInt[int32, int](r.Candidates),
-		Rerank:              r.Rerank,
-		Diversity:           r.Diversity,
-		TypoTolerance:       r.TypoTolerance,
-		Synonyms:            r.Synonyms,
-		MaxPerDocument:      ConvertInt[int32, int](r.MaxPerDocument),
-		RecencyWeight:       r.RecencyWeight,
-		RecencyHalfLifeDays: ConvertInt[int32, int](r.RecencyHalfLifeDays),
-		DateKey:             r.DateKey,
-		PreferLatest:        r.PreferLatest,
-		Research:            r.Research,
-	}
-}
-
-// ConfigOf converts a configuration from its API form.
-func ConfigOf(c *granaryv1.Config) settings.Config {
-	if c == nil {
-		return settings.Config{}
-	}
-	out := settings.Config{Chunking: ChunkingOf(c.GetChunking()), Retrieval: RetrievalOf(c.GetRetrieval())}
-	if a := c.GetAssistant(); a != nil {
-		out.Assistant = settings.AssistantConfig{
-			Instructions:     a.Instructions,
-			Greeting:         a.Greeting,
-			StarterQuestions: a.StarterQuestions,
+// groupOf returns a layer with the settings of one group, such as "retrieval". It skips fields that are not
+// settings, such as the chunk sizes in tokens.
+func groupOf(group string, m proto.Message) settings.Config {
+	var out settings.Config
+	for field, value := range m.ProtoReflect().Range {
+		if field.Kind() == protoreflect.EnumKind && value.Enum() < 0 {
+			continue // the domain's enums are unsigned
 		}
-	}
-	if e := c.GetEmbedding(); e != nil {
-		out.Embedding.Model = e.Model
+		out.Set(group+"."+string(field.Name()), value.Interface())
 	}
 	return out
 }
 
-// ConfigProto converts a configuration into its API form.
+// ConfigProto converts a configuration into its API form. The assistant's group is nil if it sets nothing.
 func ConfigProto(c settings.Config) *granaryv1.Config {
-	return &granaryv1.Config{
-		Assistant: AssistantProto(c.Assistant),
+	out := &granaryv1.Config{
 		Chunking: &granaryv1.ChunkingConfig{
-			TargetWords:      ConvertInt[int, int32](c.Chunking.TargetWords),
-			MaxWords:         ConvertInt[int, int32](c.Chunking.MaxWords),
-			OverlapSentences: ConvertInt[int, int32](c.Chunking.OverlapSentences),
-			MaxTokens:        ConvertInt[int, int32](c.Chunking.MaxTokens),
-			OverlapTokens:    ConvertInt[int, int32](c.Chunking.OverlapTokens),
+			MaxTokens:     ConvertInt[int, int32](c.Chunking.MaxTokens),
+			OverlapTokens: ConvertInt[int, int32](c.Chunking.OverlapTokens),
 		},
-		Embedding: &granaryv1.EmbeddingConfig{Model: c.Embedding.Model},
-		Retrieval: &granaryv1.RetrievalConfig{
-			Mode:                ConvertInt[settings.SearchMode, granaryv1.SearchMode](c.Retrieval.Mode),
-			TopN:                ConvertInt[int, int32](c.Retrieval.TopN),
-			KeywordWeight:       c.Retrieval.KeywordWeight,
-			Fusion:              ConvertInt[settings.Fusion, granaryv1.Fusion](c.Retrieval.Fusion),
-			MinScore:            c.Retrieval.MinScore,
-			Candidates:          ConvertInt[int, int32](c.Retrieval.Candidates),
-			Rerank:              c.Retrieval.Rerank,
-			Diversity:           c.Retrieval.Diversity,
-			TypoTolerance:       c.Retrieval.TypoTolerance,
-			Synonyms:            c.Retrieval.Synonyms,
-			MaxPerDocument:      ConvertInt[int, int32](c.Retrieval.MaxPerDocument),
-			RecencyWeight:       c.Retrieval.RecencyWeight,
-			RecencyHalfLifeDays: ConvertInt[int, int32](c.Retrieval.RecencyHalfLifeDays),
-			DateKey:             c.Retrieval.DateKey,
-			PreferLatest:        c.Retrieval.PreferLatest,
-			Research:            c.Retrieval.Research,
-		},
+		Embedding: &granaryv1.EmbeddingConfig{},
+		Retrieval: &granaryv1.RetrievalConfig{},
 	}
+	for path, value := range c.All() {
+		setField(out.ProtoReflect(), path, value)
+	}
+	return out
+}
+
+// setField sets the field of a Config message that a setting's path names.
+func setField(config protoreflect.Message, path string, value any) {
+	groupName, name, _ := strings.Cut(path, ".")
+	group := config.Mutable(fieldByName(config, groupName)).Message()
+	field := fieldByName(group, name)
+
+	// The field's default value has the Go type that it takes, such as int32 for an int.
+	converted := reflect.ValueOf(value).Convert(reflect.TypeOf(field.Default().Interface()))
+	group.Set(field, protoreflect.ValueOf(converted.Interface()))
+}
+
+func fieldByName(m protoreflect.Message, name string) protoreflect.FieldDescriptor {
+	return m.Descriptor().Fields().ByName(protoreflect.Name(name))
 }
 
 // EffectiveProto converts resolved settings, given the versions of the two layers they come from.
 func EffectiveProto(e settings.Effective, own, tenant int64) *granaryv1.EffectiveConfig {
-	out := &granaryv1.EffectiveConfig{
+	sources := make(map[string]granaryv1.ConfigLayer, len(settings.SettingPaths))
+	for i, path := range settings.SettingPaths {
+		sources[path] = granaryv1.ConfigLayer(e.Sources[i])
+	}
+
+	return &granaryv1.EffectiveConfig{
+		Config:        ConfigProto(e.Config()),
 		ConfigVersion: own,
 		TenantVersion: tenant,
-		Sources:       make(map[string]granaryv1.ConfigLayer, len(e.Sources)),
+		Sources:       sources,
 	}
-	for i, layer := range e.Sources {
-		out.Sources[settings.SettingPaths[i]] = granaryv1.ConfigLayer(layer)
-	}
-	out.Config = ConfigProto(settings.Config{
-		Chunking: settings.ChunkingConfig{
-			TargetWords:      &e.TargetWords,
-			MaxWords:         &e.MaxWords,
-			OverlapSentences: &e.OverlapSentences,
-		},
-		Embedding: settings.EmbeddingConfig{Model: &e.Model},
-		Retrieval: settings.RetrievalConfig{
-			Mode:                &e.Mode,
-			TopN:                &e.TopN,
-			KeywordWeight:       &e.KeywordWeight,
-			Fusion:              &e.Fusion,
-			MinScore:            &e.MinScore,
-			Candidates:          &e.Candidates,
-			Rerank:              &e.Rerank,
-			Diversity:           &e.Diversity,
-			TypoTolerance:       &e.TypoTolerance,
-			Synonyms:            &e.Synonyms,
-			MaxPerDocument:      &e.MaxPerDocument,
-			RecencyWeight:       &e.RecencyWeight,
-			RecencyHalfLifeDays: &e.RecencyHalfLifeDays,
-			DateKey:             &e.DateKey,
-			PreferLatest:        &e.PreferLatest,
-			Research:            &e.Research,
-		},
-	})
-	return out
 }
 
 // AssistantProto converts the assistant's settings into their API form, which is nil if none is set.
 func AssistantProto(a settings.AssistantConfig) *granaryv1.AssistantConfig {
-	if a == (settings.AssistantConfig{}) {
-		return nil
-	}
-	return &granaryv1.AssistantConfig{
-		Instructions:     a.Instructions,
-		Greeting:         a.Greeting,
-		StarterQuestions: a.StarterQuestions,
-	}
+	return ConfigProto(settings.Config{Assistant: a}).GetAssistant()
 }
 
 // LimitsProto converts limits into their API form.

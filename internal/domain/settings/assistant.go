@@ -10,20 +10,19 @@ type AssistantConfig struct {
 
 // ResolveAssistant lays a knowledge base's settings over its tenant's. It also returns the layer of each that is set.
 func ResolveAssistant(tenant, own AssistantConfig) (AssistantConfig, map[string]Layer) {
+	inherited := Config{Assistant: tenant}
+	overrides := Config{Assistant: own}
+
+	var resolved Config
 	sources := make(map[string]Layer)
-	pick := func(path string, inherited, value *string) *string {
-		if value != nil {
-			sources[path] = LayerKB
-			return value
+	for _, d := range assistantDescriptors {
+		if _, isSet := d.get(&overrides); isSet {
+			d.copy(&resolved, &overrides)
+			sources[d.name()] = LayerKB
+		} else if _, isSet := d.get(&inherited); isSet {
+			d.copy(&resolved, &inherited)
+			sources[d.name()] = LayerTenant
 		}
-		if inherited != nil {
-			sources[path] = LayerTenant
-		}
-		return inherited
 	}
-	return AssistantConfig{
-		Instructions:     pick("assistant.instructions", tenant.Instructions, own.Instructions),
-		Greeting:         pick("assistant.greeting", tenant.Greeting, own.Greeting),
-		StarterQuestions: pick("assistant.starter_questions", tenant.StarterQuestions, own.StarterQuestions),
-	}, sources
+	return resolved.Assistant, sources
 }
