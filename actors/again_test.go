@@ -24,18 +24,18 @@ func TestAnswersFromTheCacheAreNeverStale_D1(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](6, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			bubble(t, setup{cached: true, waker: true}, func(t *testing.T, w *world) {
+			withEnv(t, envOptions{cached: true, waker: true}, func(t *testing.T, env *testEnv) {
 				r := rand.New(rand.NewPCG(seed, 1))
-				c := w.created("notes")
+				c := env.createKB("notes")
 				asked := 0
 				for range 120 {
 					what := c.change(r)
 					for range 1 + r.IntN(3) {
 						m := someSearch(r)
-						asked += c.wantSameAgain(what, m)
+						asked += c.wantSameResults(what, m)
 					}
 				}
-				if s := w.cache.Stats().Answers; s.Hits < int64(asked) {
+				if s := env.cache.Stats().Answers; s.Hits < int64(asked) {
 					t.Errorf("%d of %d repeated searches were answered by the cache", s.Hits, asked)
 				}
 			})
@@ -50,21 +50,21 @@ func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
 	for seed := range testsize.Of[uint64](2, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			shared := &storagetest.SharedCache{}
-			bubble(
+			withEnv(
 				t,
-				setup{cached: true, shared: shared, reranker: &judge{likes: "number 2 "}, waker: true},
-				func(t *testing.T, w *world) {
+				envOptions{cached: true, sharedCache: shared, reranker: &fakeReranker{likes: "number 2 "}, waker: true},
+				func(t *testing.T, env *testEnv) {
 					r := rand.New(rand.NewPCG(seed, 2))
-					c := w.created("notes")
+					c := env.createKB("notes")
 					hits := int64(0)
 					for i := range 60 {
 						what := c.change(r)
 						m := someSearch(r)
-						c.wantSameAgain(what, m)
+						c.wantSameResults(what, m)
 						if i%20 == 19 {
-							hits += w.cache.Stats().Shared.Answers.Hits
-							w.restart()
-							c.wantSameAgain("another life", m)
+							hits += env.cache.Stats().Shared.Answers.Hits
+							env.restart()
+							c.wantSameResults("another life", m)
 						}
 					}
 					if hits < 5 { // of some 25, by what the seed and the order of goroutines make
@@ -81,9 +81,9 @@ func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
 	}
 }
 
-// wantSameAgain asks three times, and compares the answers that are of one revision. It
+// wantSameResults asks three times, and compares the answers that are of one revision. It
 // tells how many of them the cache should have known.
-func (c *client) wantSameAgain(after string, m *granaryv1.SearchRequest) (known int) {
+func (c *client) wantSameResults(after string, m *granaryv1.SearchRequest) (known int) {
 	c.t.Helper()
 	ask := func(explain bool) *granaryv1.SearchResponse {
 		m := proto.CloneOf(m)
@@ -134,7 +134,7 @@ func (c *client) change(r *rand.Rand) string {
 	switch r.IntN(12) {
 	case 0, 1, 2:
 		words := []string{"alpha", "beta", "gamma"}
-		if err := c.addFor(
+		if err := c.addWithTTL(
 			id,
 			page(words[r.IntN(3)]+" "+words[r.IntN(3)], 1+r.IntN(3)),
 			time.Duration(1+r.IntN(60))*time.Minute,
@@ -166,7 +166,7 @@ func (c *client) change(r *rand.Rand) string {
 		c.set(&granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: ptr(int32(1 + r.IntN(5)))}})
 		return "another setting"
 	case 7:
-		c.w.tenantCall(
+		c.env.tenantCall(
 			&nodev1.TenantCall{
 				Operation: &nodev1.TenantCall_UpdateConfig{UpdateConfig: &granaryv1.UpdateTenantConfigRequest{
 					DefaultConfig: &granaryv1.Config{
@@ -177,7 +177,7 @@ func (c *client) change(r *rand.Rand) string {
 		)
 		return "another default of the tenant"
 	case 8:
-		if err := c.keep(
+		if err := c.setRetention(
 			time.Duration(1+r.IntN(48))*time.Hour,
 			granaryv1.RetentionBasis_RETENTION_BASIS_LAST_VERSION,
 		); err != nil {
@@ -188,7 +188,7 @@ func (c *client) change(r *rand.Rand) string {
 		_ = c.reprocess(id)
 		return "a document processed again"
 	case 10:
-		return c.untilTheEnd(id, someSearch(r))
+		return c.searchAcrossExpiry(id, someSearch(r))
 	default:
 		d := time.Duration(r.IntN(600)) * time.Second
 		time.Sleep(d)
@@ -196,16 +196,16 @@ func (c *client) change(r *rand.Rand) string {
 	}
 }
 
-// untilTheEnd searches before a document ends, and again at that moment.
-func (c *client) untilTheEnd(id string, m *granaryv1.SearchRequest) string {
+// searchAcrossExpiry searches before a document ends, and again at that moment.
+func (c *client) searchAcrossExpiry(id string, m *granaryv1.SearchRequest) string {
 	c.t.Helper()
 	d, err := c.get(id)
 	if err != nil || d.GetExpireTime() == nil {
 		return "nothing"
 	}
-	c.wantSameAgain("a look before an end", m)
+	c.wantSameResults("a look before an end", m)
 	time.Sleep(time.Until(d.GetExpireTime().AsTime()))
-	c.wantSameAgain("the end of "+id, m)
+	c.wantSameResults("the end of "+id, m)
 	return "an end"
 }
 

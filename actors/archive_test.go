@@ -20,8 +20,8 @@ func (c *client) export(r *nodev1.ReadExport) (*nodev1.ExportPage, error) {
 // more keeps nothing.
 func TestExportIsOfOneRevision_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		var blobs []string
 		for _, id := range []string{"a", "b", "c"} {
 			m := c.addCall(id, page(id, 2))
@@ -52,12 +52,12 @@ func TestExportIsOfOneRevision_I3(t *testing.T) {
 			second.GetDocuments()[0].GetDocument().GetVersion() != 1 {
 			t.Fatalf("second page: %v, %v", second, err)
 		}
-		if w.blobsLeft(blobs[1:2]) != 1 || w.blobsLeft(blobs[2:]) != 0 {
+		if env.countBlobs(blobs[1:2]) != 1 || env.countBlobs(blobs[2:]) != 0 {
 			t.Error("the replaced source is gone, or the deleted one is there")
 		}
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
-		if w.blobsLeft(blobs[1:2]) != 0 {
+		if env.countBlobs(blobs[1:2]) != 0 {
 			t.Error("an export that nobody reads keeps a source")
 		}
 		if _, err := c.export(&nodev1.ReadExport{Export: first.GetExport()}); err == nil {
@@ -82,23 +82,27 @@ func TestAnImportThatIsCutOffErasesItself_I3(t *testing.T) {
 		c.ready("doc")
 		return r.GetKnowledgeBase()
 	}
-	for name, between := range map[string]func(*world){"running": func(*world) {}, "crashed": (*world).crash, "restarted": (*world).restart} {
+	for name, between := range map[string]func(*testEnv){"running": func(*testEnv) {}, "crashed": (*testEnv).crash, "restarted": (*testEnv).restart} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-				cut, whole := w.kb("cut"), w.kb("whole")
+			withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+				cut, whole := env.kb("cut"), env.kb("whole")
 				lost, kept := begin(cut), begin(whole)
 				if _, err := whole.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EndImport{
 					EndImport: &nodev1.EndImport{Uid: kept.GetUid()}}}); err != nil {
 					t.Fatal(err)
 				}
-				between(w)
+				between(env)
 				time.Sleep(10 * time.Minute)
 				synctest.Wait()
 				if _, err := cut.describe(); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 					t.Errorf("the one that was cut off: %v", err)
 				}
-				if w.rows(lost.GetUid()) != 0 || w.rows(kept.GetUid()) == 0 {
-					t.Errorf("%d rows are left of it, %d of the other", w.rows(lost.GetUid()), w.rows(kept.GetUid()))
+				if env.countChunkRows(lost.GetUid()) != 0 || env.countChunkRows(kept.GetUid()) == 0 {
+					t.Errorf(
+						"%d rows are left of it, %d of the other",
+						env.countChunkRows(lost.GetUid()),
+						env.countChunkRows(kept.GetUid()),
+					)
 				}
 				whole.wantFound("alpha", "doc@1")
 			})

@@ -40,13 +40,13 @@ func moveCall(workspace string) *nodev1.KnowledgeBaseCall {
 }
 
 // listed gives the knowledge bases somebody sees in the tenant's list, with their workspaces.
-func (w *world) listedFor(workspace string, grants ...*nodev1.Grant) map[string]string {
-	w.t.Helper()
-	r, err := w.ask(w.t.Context(), "tenant", tenant, &nodev1.TenantCall{
+func (env *testEnv) listedFor(workspace string, grants ...*nodev1.Grant) map[string]string {
+	env.t.Helper()
+	r, err := env.ask(env.t.Context(), "tenant", tenant, &nodev1.TenantCall{
 		Header:    &nodev1.Header{Tenant: tenant, Principal: "somebody", Grants: grants},
 		Operation: &nodev1.TenantCall_List{List: &granaryv1.ListKnowledgeBasesRequest{Workspace: workspace}}})
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	out := map[string]string{}
 	for _, k := range r.(*nodev1.TenantReply).GetList().GetKnowledgeBases() {
@@ -57,9 +57,9 @@ func (w *world) listedFor(workspace string, grants ...*nodev1.Grant) map[string]
 
 func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.workspaces("legal")
-		c := w.kb("plans")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		env.workspaces("legal")
+		c := env.kb("plans")
 		if _, err := c.as(
 			tenancy.RoleEditor,
 			createInCall("plans", "legal"),
@@ -67,7 +67,7 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 		); err != nil {
 			t.Fatalf("an editor of the workspace cannot create: %v", err)
 		}
-		if _, err := w.kb(
+		if _, err := env.kb(
 			"other",
 		).as(
 			tenancy.RoleEditor,
@@ -80,7 +80,7 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 			t.Errorf("created outside the workspace: %v", err)
 		}
 		unknown := func(m *nodev1.KnowledgeBaseCall, grants ...*nodev1.Grant) error {
-			_, err := w.kb("nobody").as(tenancy.RoleViewer, m, grants...)
+			_, err := env.kb("nobody").as(tenancy.RoleViewer, m, grants...)
 			return err
 		}
 		for name, asked := range map[string]struct {
@@ -103,11 +103,11 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 				if (err == nil) != asked.see {
 					t.Errorf("%s, %T: %v", name, m.GetOperation(), err)
 				}
-				if !asked.see && !sameAnswer(err, unknown(m, asked.grants...)) {
+				if !asked.see && !sameError(err, unknown(m, asked.grants...)) {
 					t.Errorf("%s is told of what may not be seen: %v", name, err)
 				}
 			}
-			if got := w.listedFor("", asked.grants...)["knowledgeBases/plans"] == "legal"; got != asked.see {
+			if got := env.listedFor("", asked.grants...)["knowledgeBases/plans"] == "legal"; got != asked.see {
 				t.Errorf("%s, in the list: %v", name, got)
 			}
 			_, err := c.as(tenancy.RoleEditor, reprocessCall("no-such"), asked.grants...)
@@ -128,8 +128,8 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 	})
 }
 
-// sameAnswer compares two refusals but for the name that was asked for.
-func sameAnswer(a, b error) bool {
+// sameError compares two refusals but for the name that was asked for.
+func sameError(a, b error) bool {
 	x, ok := a.(*apierror.Error)
 	y, ok2 := b.(*apierror.Error)
 	return ok && ok2 && x.Code == y.Code && x.Reason == y.Reason && len(x.Metadata) == len(y.Metadata) &&
@@ -138,9 +138,9 @@ func sameAnswer(a, b error) bool {
 
 func TestMovingAKnowledgeBaseNeedsAnAdminOfBothWorkspacesAndTheListFollows_B1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.workspaces("legal")
-		c := w.created("plans")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		env.workspaces("legal")
+		c := env.createKB("plans")
 		for _, grants := range [][]*nodev1.Grant{
 			{{Role: "editor"}}, {{Role: "admin", Workspace: "default"}}, {{Role: "editor", Workspace: "default"}, {
 				Role:      "admin",
@@ -168,14 +168,14 @@ func TestMovingAKnowledgeBaseNeedsAnAdminOfBothWorkspacesAndTheListFollows_B1(t 
 			t.Fatalf("moved: %v %v", r.GetKnowledgeBase().GetWorkspace(), err)
 		}
 		admin := &nodev1.Grant{Role: "admin"}
-		if got := w.listedFor("legal", admin); got["knowledgeBases/plans"] != "legal" {
+		if got := env.listedFor("legal", admin); got["knowledgeBases/plans"] != "legal" {
 			t.Errorf("the list says %v", got)
 		}
-		if got := w.listedFor("default", admin); len(got) != 0 {
+		if got := env.listedFor("default", admin); len(got) != 0 {
 			t.Errorf("the workspace it left lists %v", got)
 		}
-		w.restart()
-		if k, err := w.kb("plans").describe(); err != nil || k.GetWorkspace() != "legal" {
+		env.restart()
+		if k, err := env.kb("plans").describe(); err != nil || k.GetWorkspace() != "legal" {
 			t.Errorf("after a restart: %v %v", k.GetWorkspace(), err)
 		}
 	})

@@ -38,8 +38,8 @@ func (c *client) addAllReady(ids ...string) {
 
 func TestJ1_AListIsCountedAndBeginsAnywhere(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("a")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("a")
 		c.addAllReady("Note1", "plan", "note2", "NOTE3")
 		r := &granaryv1.ListDocumentsRequest{
 			NameContains: "oTe",
@@ -71,12 +71,12 @@ func TestJ1_AListIsCountedAndBeginsAnywhere(t *testing.T) {
 
 func TestJ1_ManyDocumentsAreChangedButForThoseThatAreNotMeant(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("a")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("a")
 		c.addAllReady("note1", "note2", "plan")
 		seen, all := c.ready("plan").GetRevision(), &granaryv1.DocumentFilter{}
 		hold := make(chan struct{})
-		w.faults.on("Parse", func(_ op, do func() error) error {
+		env.faults.on("Parse", func(_ op, do func() error) error {
 			<-hold
 			return do()
 		})
@@ -112,8 +112,8 @@ func TestJ1_ManyDocumentsAreChangedButForThoseThatAreNotMeant(t *testing.T) {
 
 func TestJ1_MetadataOfManyIsEditedPageByPageAndKeepsTheRest(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("a")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("a")
 		for i := range 40 {
 			c.addAllReady(fmt.Sprint("d", i))
 		}

@@ -14,8 +14,8 @@ import (
 )
 
 // queueNotes adds documents while the parser stalls, so that they form a queue. start lets them run.
-func (c *client) queueNotes(w *world, from, to int) (start func()) {
-	start = w.faults.stall("Parse")
+func (c *client) queueNotes(env *testEnv, from, to int) (start func()) {
+	start = env.faults.stall("Parse")
 	for i := from; i < to; i++ {
 		c.mustAdd(fmt.Sprint("note", i), fmt.Sprintf("the note of day%dx", i))
 	}
@@ -34,25 +34,25 @@ func (c *client) wantNotes(from, to int, except ...int) {
 func TestQueuedDocumentsShareCommitsAndEmbeddingCalls_N5(t *testing.T) {
 	t.Parallel()
 	for _, external := range []bool{false, true} {
-		bubble(t, setup{children: 4, slots: 8, outside: external}, func(t *testing.T, w *world) {
-			c := w.created("notes")
+		withEnv(t, envOptions{children: 4, slots: 8, externalVectors: external}, func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes")
 			for round := range 2 { // the second one knows that the model is fast
-				start := c.queueNotes(w, 100*round, 100*round+100)
-				commits, calls, pauses := w.faults.count(
+				start := c.queueNotes(env, 100*round, 100*round+100)
+				commits, calls, pauses := env.faults.count(
 					"Append",
-				), w.faults.count(
+				), env.faults.count(
 					"Passages",
-				), w.count(
+				), env.countEvents(
 					"notes",
 					"document.paused",
 				)
 				start()
 				time.Sleep(time.Minute)
-				commits, calls, pauses = w.faults.count(
+				commits, calls, pauses = env.faults.count(
 					"Append",
-				)-commits, w.faults.count(
+				)-commits, env.faults.count(
 					"Passages",
-				)-calls, w.count(
+				)-calls, env.countEvents(
 					"notes",
 					"document.paused",
 				)-pauses
@@ -64,7 +64,7 @@ func TestQueuedDocumentsShareCommitsAndEmbeddingCalls_N5(t *testing.T) {
 			c.wantNotes(0, 200)
 			c.wantNearest("the note of day150x")
 			for _, event := range []string{"document.chunked", "document.indexed"} {
-				if n := w.count("notes", event); n != 200 {
+				if n := env.countEvents("notes", event); n != 200 {
 					t.Errorf("%d events %s", n, event)
 				}
 			}
@@ -74,15 +74,15 @@ func TestQueuedDocumentsShareCommitsAndEmbeddingCalls_N5(t *testing.T) {
 
 func TestAStreamOfSingleUploadsIsProcessedInFewBatches_N5_K5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.queueNotes(w, 0, 50)()
+	withEnv(t, envOptions{children: 4, slots: 8}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.queueNotes(env, 0, 50)()
 		for i := 50; i < 150; i++ {
 			time.Sleep(5 * time.Millisecond)
 			c.mustAdd(fmt.Sprint("note", i), fmt.Sprintf("the note of day%dx", i))
 		}
 		c.foundWithin(200*time.Millisecond, "day149x", "note149@1")
-		if n := w.faults.count("AddAttempts"); n > 10 {
+		if n := env.faults.count("AddAttempts"); n > 10 {
 			t.Errorf("%d batches", n)
 		}
 	})
@@ -90,19 +90,19 @@ func TestAStreamOfSingleUploadsIsProcessedInFewBatches_N5_K5(t *testing.T) {
 
 func TestBatchesAreFoundByKeywordWhileTheEmbedderHangs_K5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.queueNotes(w, 0, 50)()
+	withEnv(t, envOptions{children: 4, slots: 8}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.queueNotes(env, 0, 50)()
 		c.wantNotes(0, 50)
-		resume := w.faults.stall("Passages")
-		c.queueNotes(w, 50, 100)()
+		resume := env.faults.stall("Passages")
+		c.queueNotes(env, 50, 100)()
 		c.foundWithin(3*time.Second, "day99x", "note99@1")
 		c.mustAdd("large", page("swordfish", 50))
 		c.foundWithin(time.Second, "swordfish", "large@1")
 		for _, id := range []string{"note55", "note70", "note99"} {
 			c.do(c.remove(id))
 		}
-		if time.Sleep(5 * time.Second); w.count("notes", "document.deleted") != 3 {
+		if time.Sleep(5 * time.Second); env.countEvents("notes", "document.deleted") != 3 {
 			t.Error("an erasure waits for the embedder")
 		}
 		resume()
@@ -112,9 +112,9 @@ func TestBatchesAreFoundByKeywordWhileTheEmbedderHangs_K5(t *testing.T) {
 
 func TestDocumentsChangeWhileTheirBatchRuns_N5_INV8(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
-		c, writing := w.created("notes"), w.faults.hold("AddAttempts", nil)
-		start := c.queueNotes(w, 0, 60)
+	withEnv(t, envOptions{children: 4, slots: 8}, func(t *testing.T, env *testEnv) {
+		c, writing := env.createKB("notes"), env.faults.hold("AddAttempts", nil)
+		start := c.queueNotes(env, 0, 60)
 		c.mustAdd("empty", " ")
 		start()
 		<-writing.entered
@@ -129,27 +129,27 @@ func TestDocumentsChangeWhileTheirBatchRuns_N5_INV8(t *testing.T) {
 			c.wantWord(word)
 		}
 		c.settle("empty")
-		if time.Sleep(time.Minute); w.rows(c.standing().GetUid()) != 58 {
-			t.Errorf("%d chunks are stored for 58 documents", w.rows(c.standing().GetUid()))
+		if time.Sleep(time.Minute); env.countChunkRows(c.currentState().GetUid()) != 58 {
+			t.Errorf("%d chunks are stored for 58 documents", env.countChunkRows(c.currentState().GetUid()))
 		}
 	})
 }
 
 func TestAnInterruptedBatchLosesNoDocument_N5_INV9(t *testing.T) {
 	t.Parallel()
-	for _, interrupt := range []func(*world, *held){
-		func(_ *world, h *held) { h.fail(storeapi.ErrUnavailable) },
-		func(w *world, _ *held) { w.crash() },
-		func(w *world, _ *held) { w.restart() },
+	for _, interrupt := range []func(*testEnv, *heldOp){
+		func(_ *testEnv, h *heldOp) { h.fail(storeapi.ErrUnavailable) },
+		func(env *testEnv, _ *heldOp) { env.crash() },
+		func(env *testEnv, _ *heldOp) { env.restart() },
 	} {
-		bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
-			c, writing := w.created("notes"), w.faults.hold("AddAttempts", nil)
-			c.queueNotes(w, 0, 45)()
+		withEnv(t, envOptions{children: 4, slots: 8}, func(t *testing.T, env *testEnv) {
+			c, writing := env.createKB("notes"), env.faults.hold("AddAttempts", nil)
+			c.queueNotes(env, 0, 45)()
 			<-writing.entered
-			interrupt(w, writing)
+			interrupt(env, writing)
 			c.wantNotes(0, 45)
-			if time.Sleep(time.Minute); w.rows(c.standing().GetUid()) != 45 {
-				t.Errorf("%d chunks are stored for 45 documents", w.rows(c.standing().GetUid()))
+			if time.Sleep(time.Minute); env.countChunkRows(c.currentState().GetUid()) != 45 {
+				t.Errorf("%d chunks are stored for 45 documents", env.countChunkRows(c.currentState().GetUid()))
 			}
 		})
 	}
@@ -159,9 +159,9 @@ func TestAnInterruptedBatchLosesNoDocument_N5_INV9(t *testing.T) {
 // may those of a single document.
 func TestOnlyTheBackgroundCommitsOfABacklogAreBatchable(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 24, slots: 64, tier: settings.TierEnterprise}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{children: 24, slots: 64, tier: settings.TierEnterprise}, func(t *testing.T, env *testEnv) {
 		var batchable atomic.Int32
-		w.faults.on("Append", func(o op, do func() error) error {
+		env.faults.on("Append", func(o op, do func() error) error {
 			if storeapi.IsBatchable(o.ctx) {
 				batchable.Add(1)
 				if slices.ContainsFunc(o.batch.Events, func(e storeapi.Event) bool {
@@ -172,7 +172,7 @@ func TestOnlyTheBackgroundCommitsOfABacklogAreBatchable(t *testing.T) {
 			}
 			return do()
 		})
-		c := w.created("notes")
+		c := env.createKB("notes")
 		c.mustAdd("alone", "a single note")
 		if c.ready("alone"); batchable.Load() > 0 {
 			t.Error("a commit of a single document is batchable")
@@ -182,7 +182,7 @@ func TestOnlyTheBackgroundCommitsOfABacklogAreBatchable(t *testing.T) {
 		const held = 16
 		var parses atomic.Int32
 		release := make(chan struct{})
-		w.faults.on("Parse", func(_ op, do func() error) error {
+		env.faults.on("Parse", func(_ op, do func() error) error {
 			if parses.Add(1) <= held {
 				<-release
 			}
@@ -205,12 +205,12 @@ func TestOnlyTheBackgroundCommitsOfABacklogAreBatchable(t *testing.T) {
 
 func TestASingleUploadOvertakesABulkLoad_N5_K5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 1, slots: 8}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.queueNotes(w, 0, 40)()
+	withEnv(t, envOptions{children: 1, slots: 8}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.queueNotes(env, 0, 40)()
 		c.wantNotes(0, 40)
 		time.Sleep(time.Minute)
-		resume := w.faults.stall("Parse")
+		resume := env.faults.stall("Parse")
 		c.mustAdd("first", "holds the only permit")
 		time.Sleep(time.Second)
 		c.mustChangeMany(
@@ -222,7 +222,7 @@ func TestASingleUploadOvertakesABulkLoad_N5_K5(t *testing.T) {
 			0,
 		)
 		c.mustAdd("single", page("swordfish", 50))
-		bulk := w.faults.hold("AddAttempts", nil)
+		bulk := env.faults.hold("AddAttempts", nil)
 		defer bulk.release()
 		resume()
 		c.foundWithin(time.Second, "swordfish", "single@1")
@@ -231,16 +231,16 @@ func TestASingleUploadOvertakesABulkLoad_N5_K5(t *testing.T) {
 
 func TestBatchesKeepTheLimitOfVectorOperations_N5_B4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{metered: true, children: 4, slots: 8}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{metered: true, children: 4, slots: 8}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.addAllReady("first")
 		nextMinute()
 		for range 200 { // more than the tier's limit and burst
 			_, _ = c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID)
 		}
-		c.queueNotes(w, 0, 50)()
+		c.queueNotes(env, 0, 50)()
 		c.foundWithin(3*time.Second, "day49x", "note49@1")
-		if time.Sleep(10 * time.Second); w.count("notes", "document.indexed") != 1 {
+		if time.Sleep(10 * time.Second); env.countEvents("notes", "document.indexed") != 1 {
 			t.Error("documents were embedded above the limit")
 		}
 		c.wantNotes(0, 50)
@@ -249,11 +249,11 @@ func TestBatchesKeepTheLimitOfVectorOperations_N5_B4(t *testing.T) {
 
 func TestASingleUploadDoesNotWaitForRunningBatches_N5_K5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.queueNotes(w, 0, 40)()
+	withEnv(t, envOptions{children: 4, slots: 8}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.queueNotes(env, 0, 40)()
 		c.wantNotes(0, 40)
-		defer w.faults.stall("AddAttempts")()
+		defer env.faults.stall("AddAttempts")()
 		c.mustChangeMany(
 			&batchChange{
 				Action: granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS,

@@ -65,13 +65,13 @@ func lastOf(name string) string {
 
 func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 1}, func(t *testing.T, w *world) {
-		c := w.created("a")
+	withEnv(t, envOptions{children: 1}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("a")
 		c.mustAdd("other", page("other", 1))
 		c.ready("other")
 		var files []tenancy.File
 		for i := range 5 {
-			files = append(files, w.addFile(fmt.Sprintf("f%d.txt", i), page(fmt.Sprintf("word%d", i), 1)))
+			files = append(files, env.addFile(fmt.Sprintf("f%d.txt", i), page(fmt.Sprintf("word%d", i), 1)))
 		}
 		gone := files[0]
 		gone.ID = "file-gone"
@@ -79,7 +79,7 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 			t.Fatalf("with a file that is not there: %v", err)
 		}
 		hold := make(chan struct{})
-		w.faults.on("Parse", func(_ op, do func() error) error {
+		env.faults.on("Parse", func(_ op, do func() error) error {
 			<-hold
 			return do()
 		})
@@ -120,7 +120,7 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 			len(page.GetDocuments()) != 1 {
 			t.Errorf("%v, %v", page, err)
 		}
-		w.restart()
+		env.restart()
 		if ids := c.listedIDs(
 			&granaryv1.ListDocumentsRequest{Batch: "b1", PageSize: 2},
 		); !slices.Equal(
@@ -134,20 +134,20 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 
 func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		names := []string{"e", "b", "d", "a", "c"}
-		c := w.created("notes")
+		c := env.createKB("notes")
 		for _, n := range names {
 			c.mustAdd(n, page(n, 1))
 			c.ready(n)
 			time.Sleep(time.Second)
-			w.created("kb-" + n)
+			env.createKB("kb-" + n)
 		}
 		newest := granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST
 		if err := c.remove("d"); err != nil {
 			t.Fatal(err)
 		}
-		if err := w.kb("kb-d").deleteKB(); err != nil {
+		if err := env.kb("kb-d").deleteKB(); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -184,7 +184,7 @@ func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *te
 		} {
 			var got []string
 			for {
-				page := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_List{List: l.r}}).GetList()
+				page := env.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_List{List: l.r}}).GetList()
 				for _, k := range page.GetKnowledgeBases() {
 					got = append(got, lastOf(k.GetName()))
 				}
@@ -202,95 +202,99 @@ func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *te
 func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
 	t.Parallel()
 	const day = 10 * time.Minute // nobody waits for real ones
-	bubble(t, setup{waker: true, idle: 5 * time.Minute, trim: 2 * time.Minute}, func(t *testing.T, w *world) {
-		c, plain := w.kb("a"), w.created("plain")
-		start := time.Now()
-		r, err := c.call(
-			&nodev1.KnowledgeBaseCall{
-				Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{
-					KnowledgeBaseId: "a",
-					Labels:          map[string]string{"team": "search"},
-					ExpireAfterIdle: durationpb.New(7 * day),
-				}},
-			},
-		)
-		if k := r.GetKnowledgeBase(); err != nil || !k.GetExpireTime().AsTime().Equal(start.Add(7*day)) ||
-			k.GetLabels()["team"] != "search" {
-			t.Fatalf("%v, %v", r, err)
-		}
-		c.mustAdd("d", page("alpha", 1))
-		c.ready("d")
-		search := func() error {
-			m := searchCall("alpha0", 0)
-			m.Header = &nodev1.Header{
-				Tenant:       tenant,
-				Principal:    "ann",
-				RequiredRole: "viewer",
-				Grants:       []*nodev1.Grant{{Role: "viewer"}},
-			}
-			_, err := c.call(m)
-			return err
-		}
-		time.Sleep(6*day - time.Since(start))
-		if err := search(); err != nil {
-			t.Fatal(err)
-		}
-		w.crash() // the use was noted before the answer was of use to anybody
-		time.Sleep(6 * day)
-		k, err := c.describe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		end := k.GetExpireTime().AsTime()
-		if used := start.Add(6 * day); end.Before(used.Add(7*day)) || end.After(used.Add(7*day+7*day/60)) {
-			t.Errorf("used at %v, it ends at %v", used, end)
-		}
-		time.Sleep(time.Until(end) - time.Second) // to look is no use
-		if _, err := c.describe(); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(2 * time.Second)
-		if err := search(); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
-			t.Errorf("found after its end: %v", err)
-		}
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		if list := w.listed(); !slices.Equal(list, []string{"knowledgeBases/plain"}) {
-			t.Errorf("listed are %q", list)
-		}
-		if !slices.ContainsFunc(w.receipts(), func(r kb.Receipt) bool {
-			return r.Target == "knowledgeBases/a" && r.Reason == kb.ErasedExpired
-		}) {
-			t.Error("no receipt says that it expired")
-		}
-		// One that gets such a time counts from then on, and may lose it.
-		set := func(idle time.Duration) *granaryv1.KnowledgeBase {
-			change := &granaryv1.KnowledgeBase{Name: "knowledgeBases/plain", Labels: map[string]string{"a": "b"}}
-			if idle > 0 {
-				change.ExpireAfterIdle = durationpb.New(idle)
-			}
-			r, err := plain.call(
+	withEnv(
+		t,
+		envOptions{waker: true, idleTimeout: 5 * time.Minute, trimAfter: 2 * time.Minute},
+		func(t *testing.T, env *testEnv) {
+			c, plain := env.kb("a"), env.createKB("plain")
+			start := time.Now()
+			r, err := c.call(
 				&nodev1.KnowledgeBaseCall{
-					Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
-						KnowledgeBase: change,
-						UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"labels", "expire_after_idle"}},
+					Operation: &nodev1.KnowledgeBaseCall_Create{Create: &granaryv1.CreateKnowledgeBaseRequest{
+						KnowledgeBaseId: "a",
+						Labels:          map[string]string{"team": "search"},
+						ExpireAfterIdle: durationpb.New(7 * day),
 					}},
 				},
 			)
+			if k := r.GetKnowledgeBase(); err != nil || !k.GetExpireTime().AsTime().Equal(start.Add(7*day)) ||
+				k.GetLabels()["team"] != "search" {
+				t.Fatalf("%v, %v", r, err)
+			}
+			c.mustAdd("d", page("alpha", 1))
+			c.ready("d")
+			search := func() error {
+				m := searchCall("alpha0", 0)
+				m.Header = &nodev1.Header{
+					Tenant:       tenant,
+					Principal:    "ann",
+					RequiredRole: "viewer",
+					Grants:       []*nodev1.Grant{{Role: "viewer"}},
+				}
+				_, err := c.call(m)
+				return err
+			}
+			time.Sleep(6*day - time.Since(start))
+			if err := search(); err != nil {
+				t.Fatal(err)
+			}
+			env.crash() // the use was noted before the answer was of use to anybody
+			time.Sleep(6 * day)
+			k, err := c.describe()
 			if err != nil {
 				t.Fatal(err)
 			}
-			return r.GetKnowledgeBase()
-		}
-		if k := set(day); !k.GetExpireTime().AsTime().Equal(time.Now().Add(day)) || k.GetLabels()["a"] != "b" {
-			t.Errorf("%v", k)
-		}
-		if k := set(0); k.GetExpireTime() != nil || k.GetExpireAfterIdle() != nil {
-			t.Errorf("%v", k)
-		}
-		time.Sleep(2 * day)
-		if _, err := plain.describe(); err != nil {
-			t.Error(err)
-		}
-	})
+			end := k.GetExpireTime().AsTime()
+			if used := start.Add(6 * day); end.Before(used.Add(7*day)) || end.After(used.Add(7*day+7*day/60)) {
+				t.Errorf("used at %v, it ends at %v", used, end)
+			}
+			time.Sleep(time.Until(end) - time.Second) // to look is no use
+			if _, err := c.describe(); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+			if err := search(); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
+				t.Errorf("found after its end: %v", err)
+			}
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if list := env.listed(); !slices.Equal(list, []string{"knowledgeBases/plain"}) {
+				t.Errorf("listed are %q", list)
+			}
+			if !slices.ContainsFunc(env.receipts(), func(r kb.Receipt) bool {
+				return r.Target == "knowledgeBases/a" && r.Reason == kb.ErasedExpired
+			}) {
+				t.Error("no receipt says that it expired")
+			}
+			// One that gets such a time counts from then on, and may lose it.
+			set := func(idle time.Duration) *granaryv1.KnowledgeBase {
+				change := &granaryv1.KnowledgeBase{Name: "knowledgeBases/plain", Labels: map[string]string{"a": "b"}}
+				if idle > 0 {
+					change.ExpireAfterIdle = durationpb.New(idle)
+				}
+				r, err := plain.call(
+					&nodev1.KnowledgeBaseCall{
+						Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
+							KnowledgeBase: change,
+							UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"labels", "expire_after_idle"}},
+						}},
+					},
+				)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return r.GetKnowledgeBase()
+			}
+			if k := set(day); !k.GetExpireTime().AsTime().Equal(time.Now().Add(day)) || k.GetLabels()["a"] != "b" {
+				t.Errorf("%v", k)
+			}
+			if k := set(0); k.GetExpireTime() != nil || k.GetExpireAfterIdle() != nil {
+				t.Errorf("%v", k)
+			}
+			time.Sleep(2 * day)
+			if _, err := plain.describe(); err != nil {
+				t.Error(err)
+			}
+		},
+	)
 }

@@ -15,28 +15,34 @@ import (
 )
 
 // wantChain follows a journal from its anchor to its head.
-func (w *world) wantChain(id string) {
-	w.t.Helper()
+func (env *testEnv) wantChain(id string) {
+	env.t.Helper()
 	synctest.Wait() // nothing is written between the two looks
-	o := w.owner(id)
+	o := env.owner(id)
 	chain := storeapi.Chain{Seq: o.Erased, Hash: o.Anchor}
-	for _, e := range w.events(id) {
+	for _, e := range env.events(id) {
 		if len(e.Hash) != storeapi.HashSize {
-			w.t.Fatalf("event %d has a hash of %d bytes", e.Seq, len(e.Hash))
+			env.t.Fatalf("event %d has a hash of %d bytes", e.Seq, len(e.Hash))
 		}
 		if err := chain.Follow(identity(id), e); err != nil {
-			w.t.Fatal(err)
+			env.t.Fatal(err)
 		}
 	}
 	if chain.Seq != o.Head || !bytes.Equal(chain.Hash, o.Hash) {
-		w.t.Fatalf("the chain ends at %d with %x, the owner row has %d with %x", chain.Seq, chain.Hash, o.Head, o.Hash)
+		env.t.Fatalf(
+			"the chain ends at %d with %x, the owner row has %d with %x",
+			chain.Seq,
+			chain.Hash,
+			o.Head,
+			o.Hash,
+		)
 	}
 }
 
 func TestJournalIsOneHashChainThroughLoadsSnapshotsAndErasures_I1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		c := w.kb("notes")
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.kb("notes")
 		if _, err := c.create(); err != nil {
 			t.Fatal(err)
 		}
@@ -44,43 +50,43 @@ func TestJournalIsOneHashChainThroughLoadsSnapshotsAndErasures_I1(t *testing.T) 
 			t.Fatal(err)
 		}
 		c.ready("a")
-		w.wantChain("notes")
-		w.restart() // from a snapshot
+		env.wantChain("notes")
+		env.restart() // from a snapshot
 		if _, err := c.add("b", page("beta", 3)); err != nil {
 			t.Fatal(err)
 		}
 		c.ready("b")
-		w.wantChain("notes")
-		w.crash() // from events behind it
+		env.wantChain("notes")
+		env.crash() // from events behind it
 		if _, err := c.add("c", page("gamma", 3)); err != nil {
 			t.Fatal(err)
 		}
 		c.ready("c")
-		w.wantChain("notes")
+		env.wantChain("notes")
 		if err := c.deleteKB(); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if o := w.owner("notes"); o.Erased != o.Head || len(o.Anchor) != storeapi.HashSize {
+		if o := env.owner("notes"); o.Erased != o.Head || len(o.Anchor) != storeapi.HashSize {
 			t.Fatalf("after the erasure the owner row is %+v", o)
 		}
 		if _, err := c.create(); err != nil {
 			t.Fatal(err)
 		}
-		w.wantChain("notes")
-		w.restart()
+		env.wantChain("notes")
+		env.restart()
 		if _, err := c.add("a", page("delta", 3)); err != nil {
 			t.Fatal(err)
 		}
 		c.ready("a")
-		w.wantChain("notes")
+		env.wantChain("notes")
 	})
 }
 
 func TestEventsSayFromWhereTheyWereCaused_I1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		m := &nodev1.KnowledgeBaseCall{
 			Header: &nodev1.Header{
 				Tenant:    tenant,
@@ -93,14 +99,14 @@ func TestEventsSayFromWhereTheyWereCaused_I1(t *testing.T) {
 				Create: &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "notes"},
 			},
 		}
-		if _, err := w.ask(t.Context(), "kb", "notes", m); err != nil {
+		if _, err := env.ask(t.Context(), "kb", "notes", m); err != nil {
 			t.Fatal(err)
 		}
-		e := w.events("notes")[0]
+		e := env.events("notes")[0]
 		if e.Principal != "tester" || e.RequestID != "r-1" || e.Remote != "192.0.2.7" {
 			t.Fatalf("the first event is %+v", e)
 		}
-		for _, e := range w.events("notes")[1:] {
+		for _, e := range env.events("notes")[1:] {
 			if e.Principal == "system" && e.Remote != "" {
 				t.Fatalf("the grain's own event says it comes from %s", e.Remote)
 			}
@@ -110,8 +116,8 @@ func TestEventsSayFromWhereTheyWereCaused_I1(t *testing.T) {
 
 func TestGrainWithABrokenChainIsQuarantinedAlone_I1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		sick, well := w.kb("sick"), w.kb("well")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		sick, well := env.kb("sick"), env.kb("well")
 		for _, c := range []*client{sick, well} {
 			if _, err := c.create(); err != nil {
 				t.Fatal(err)
@@ -121,12 +127,12 @@ func TestGrainWithABrokenChainIsQuarantinedAlone_I1(t *testing.T) {
 			}
 			c.ready("a")
 		}
-		w.crash() // no snapshot hides the events
-		w.tamper(`UPDATE events SET principal = 'mallory' WHERE id = 'sick' AND seq = 2`)
+		env.crash() // no snapshot hides the events
+		env.tamper(`UPDATE events SET principal = 'mallory' WHERE id = 'sick' AND seq = 2`)
 		if _, err := sick.describe(); !apierror.Is(err, apierror.ReasonInternal) {
 			t.Fatalf("the grain with the changed journal answers %v", err)
 		}
-		if n := w.grains.BrokenChains(); n == 0 {
+		if n := env.grains.BrokenChains(); n == 0 {
 			t.Fatal("nothing was counted")
 		}
 		if _, err := well.describe(); err != nil {
@@ -136,26 +142,26 @@ func TestGrainWithABrokenChainIsQuarantinedAlone_I1(t *testing.T) {
 }
 
 // tamper changes rows behind the store's back.
-func (w *world) tamper(query string) {
-	w.t.Helper()
-	db, err := sql.Open("sqlite", "file:"+w.path+"?_pragma=busy_timeout(60000)") // the store may be writing
+func (env *testEnv) tamper(query string) {
+	env.t.Helper()
+	db, err := sql.Open("sqlite", "file:"+env.dbPath+"?_pragma=busy_timeout(60000)") // the store may be writing
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	defer db.Close()
 	r, err := db.Exec(query)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	if n, err := r.RowsAffected(); err != nil || n == 0 {
-		w.t.Fatalf("%d rows were changed, %v", n, err)
+		env.t.Fatalf("%d rows were changed, %v", n, err)
 	}
 }
 
 func TestAnOutdatedSnapshotIsReplacedByTheJournal_M4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.kb("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.kb("notes")
 		if _, err := c.create(); err != nil {
 			t.Fatal(err)
 		}
@@ -163,25 +169,25 @@ func TestAnOutdatedSnapshotIsReplacedByTheJournal_M4(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.ready("a")
-		w.stop()
+		env.stop()
 		// An earlier release's snapshot of a knowledge base whose rules have changed. It lacks the document.
-		f, head, err := w.disk.Acquire(t.Context(), identity("notes"), storeapi.Claim{Node: "old"})
+		f, head, err := env.store.Acquire(t.Context(), identity("notes"), storeapi.Claim{Node: "old"})
 		if err == nil {
 			state := fmt.Appendf(
 				nil,
 				`{"format":1,"phase":1,"listed":true,"revision":%d,"access":{"revision":1}}`,
 				head,
 			)
-			err = w.disk.SaveSnapshot(t.Context(), f, storeapi.Snapshot{
+			err = env.store.SaveSnapshot(t.Context(), f, storeapi.Snapshot{
 				Seq:   head,
 				State: state,
-				Hash:  w.owner("notes").Hash,
+				Hash:  env.owner("notes").Hash,
 			})
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.start()
+		env.start()
 		c.ready("a")
 	})
 }

@@ -29,10 +29,10 @@ func retryable(reason string) error {
 // nothing else.
 func TestPanickingParserFailsItsDocumentAlone_A5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		tries := 0
-		w.faults.on("Parse", func(o op, do func() error) error {
+		env.faults.on("Parse", func(o op, do func() error) error {
 			if strings.Contains(o.text, "alpha") {
 				tries++
 				panic("bad file")
@@ -47,7 +47,7 @@ func TestPanickingParserFailsItsDocumentAlone_A5(t *testing.T) {
 			tries < 2 {
 			t.Errorf("ended as %v after %d tries: %v", d.GetState(), tries, d.GetError())
 		}
-		if w.owner("notes").Epoch != 1 {
+		if env.owner("notes").Epoch != 1 {
 			t.Error("the knowledge base was activated anew")
 		}
 	})
@@ -57,13 +57,13 @@ func TestPanickingParserFailsItsDocumentAlone_A5(t *testing.T) {
 // kept and shown meanwhile, and after the last try the version fails with it.
 func TestRetriesBackOffAndKeepTheLastError_A5(t *testing.T) {
 	t.Parallel()
-	bubble(
+	withEnv(
 		t,
-		setup{retry: kb.RetryPolicy{Attempts: 3, Initial: 5 * time.Second, Max: time.Minute}},
-		func(t *testing.T, w *world) {
-			c := w.created("notes")
+		envOptions{retry: kb.RetryPolicy{Attempts: 3, Initial: 5 * time.Second, Max: time.Minute}},
+		func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes")
 			var tries []time.Time
-			w.faults.on("Parse", func(op, func() error) error {
+			env.faults.on("Parse", func(op, func() error) error {
 				tries = append(tries, time.Now())
 				return retryable(fmt.Sprintf("TRY_%d", len(tries)))
 			})
@@ -82,10 +82,10 @@ func TestRetriesBackOffAndKeepTheLastError_A5(t *testing.T) {
 				tries[2].Sub(tries[1]).Round(time.Second) != 10*time.Second {
 				t.Errorf("tried at %v", tries)
 			}
-			w.faults.on("Parse", nil)
+			env.faults.on("Parse", nil)
 			c.mustAdd("good", page("beta", 1))
 			c.ready("good")
-			if s := w.grains.Stats(); s.Retried != 2 || s.Failed != 1 || s.Ready != 1 {
+			if s := env.grains.Stats(); s.Retried != 2 || s.Failed != 1 || s.Ready != 1 {
 				t.Errorf("counted are %d failures that were tried again, %d for good, and %d successes",
 					s.Retried, s.Failed, s.Ready)
 			}
@@ -96,10 +96,10 @@ func TestRetriesBackOffAndKeepTheLastError_A5(t *testing.T) {
 // Retry-After counts when it is longer than the own wait.
 func TestRetryAfterIsHonoured(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		var tries []time.Time
-		w.faults.on("Passages", func(_ op, do func() error) error {
+		env.faults.on("Passages", func(_ op, do func() error) error {
 			if tries = append(tries, time.Now()); len(tries) == 1 {
 				return &service.RetryAfterError{After: 3 * time.Minute, Err: retryable("EMBEDDER_RATE_LIMITED")}
 			}
@@ -116,11 +116,11 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 // Documents that wait for different times are each tried at theirs.
 func TestEachDocumentIsRetriedAtItsOwnTime(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		waits := []time.Duration{10 * time.Second, 40 * time.Minute, time.Minute}
 		tries := 0
-		w.faults.on("Passages", func(_ op, do func() error) error {
+		env.faults.on("Passages", func(_ op, do func() error) error {
 			if tries++; tries <= len(waits) {
 				return &service.RetryAfterError{After: waits[tries-1], Err: retryable("EMBEDDER_RATE_LIMITED")}
 			}
@@ -145,11 +145,11 @@ func TestEachDocumentIsRetriedAtItsOwnTime(t *testing.T) {
 // of the next try, is found by its words, and queries say that words answered.
 func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		down := func(op, func() error) error { return retryable("EMBEDDER_UNAVAILABLE") }
-		w.faults.on("Passages", down)
-		w.faults.on("Query", down)
+		env.faults.on("Passages", down)
+		env.faults.on("Query", down)
 		c.mustAdd("doc", page("alpha", 3))
 		d := c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetError() != nil })
 		if d.GetError().GetReason() != "EMBEDDER_UNAVAILABLE" || !d.GetError().GetRetryable() ||
@@ -162,14 +162,14 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 		if err != nil || len(r.GetHits()) == 0 || r.GetFallbackUsed() != "keyword_search" || r.GetMessage() == "" {
 			t.Errorf("search: %v, %v", r, err)
 		}
-		w.faults.on("ChunksByRef", func(op, func() error) error { return storeapi.ErrUnavailable })
+		env.faults.on("ChunksByRef", func(op, func() error) error { return storeapi.ErrUnavailable })
 		if r, err := c.search("alpha"); !apierror.Is(err, apierror.ReasonUnavailable) || !strings.Contains(err.Error(),
 			"embedding model") {
 			t.Errorf("E4: a search that words cannot answer either: %v, %v", r, err)
 		}
-		w.faults.on("ChunksByRef", nil)
-		w.faults.on("Passages", nil)
-		w.faults.on("Query", nil)
+		env.faults.on("ChunksByRef", nil)
+		env.faults.on("Passages", nil)
+		env.faults.on("Query", nil)
 		if d := c.ready("doc"); d.GetKeywordSearchable() || d.GetError() != nil {
 			t.Errorf("when it is back: %v", d)
 		}
@@ -189,17 +189,17 @@ func TestRefusalsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	const n = 2000
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		calls, embedded := 0, 0
-		arm := func(checkpoints int) *held {
-			w.faults.on("Passages", func(_ op, do func() error) error {
+		arm := func(checkpoints int) *heldOp {
+			env.faults.on("Passages", func(_ op, do func() error) error {
 				if calls++; calls%5 == 0 {
 					return retryable("EMBEDDER_RATE_LIMITED")
 				}
 				return do()
 			})
-			return w.faults.stubborn("PutVectors", func(op) bool {
+			return env.faults.holdIgnoringContext("PutVectors", func(op) bool {
 				checkpoints--
 				return checkpoints == 0
 			})
@@ -208,17 +208,17 @@ func TestRefusalsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
 		c.mustAdd("doc", page("alpha", n))
 		for _, next := range []int{30, 0} {
 			<-crash.entered
-			w.faults.die()
+			env.faults.crash()
 			crash.release()
-			embedded += w.faults.count("passages")
-			w.crash()
+			embedded += env.faults.count("passages")
+			env.crash()
 			crash = arm(next)
 			if _, err := c.get("doc"); err != nil { // activates it
 				t.Fatal(err)
 			}
 		}
 		d := c.ready("doc")
-		embedded += w.faults.count("passages")
+		embedded += env.faults.count("passages")
 		if d.GetChunkCount() != n || d.GetEmbeddedChunkCount() != n {
 			t.Fatalf("%d chunks, %d embedded", d.GetChunkCount(), d.GetEmbeddedChunkCount())
 		}
@@ -233,19 +233,19 @@ func TestRefusalsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
 // and retryable; others are not.
 func TestCrashingDocumentIsQuarantined_A5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		for n := 1; n <= kb.MaxCrashes; n++ {
-			h := w.faults.stubborn("Parse", nil)
+			h := env.faults.holdIgnoringContext("Parse", nil)
 			if n == 1 {
 				c.mustAdd("killer", page("alpha", 1))
 			} else if d, err := c.get("killer"); err != nil || d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_FAILED {
 				t.Fatalf("given up after %d crashes: %v, %v", n-1, d, err)
 			}
 			<-h.entered
-			w.faults.die() // first, or the failure is committed as an ordinary one
+			env.faults.crash() // first, or the failure is committed as an ordinary one
 			h.fail(errors.New("killed"))
-			w.crash()
+			env.crash()
 		}
 		d := c.settle("killer")
 		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED ||
@@ -262,17 +262,17 @@ func TestCrashingDocumentIsQuarantined_A5(t *testing.T) {
 // An outage of the store is no crash of the document that was being processed.
 func TestStoreOutagesDoNotQuarantine_A5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		h := w.faults.hold("Parse", nil)
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		h := env.faults.hold("Parse", nil)
 		c.mustAdd("doc", page("alpha", 1))
 		for i := range 2 * kb.MaxCrashes {
 			<-h.entered
-			w.faults.failOnce("Append", carrying("document.added"), storeapi.ErrUnavailable, false)
+			env.faults.failOnce("Append", hasEvent("document.added"), storeapi.ErrUnavailable, false)
 			if _, err := c.add("other", page(fmt.Sprintf("beta%d", i), 1)); err == nil {
 				t.Fatal("the store was not out")
 			}
-			h = w.faults.hold("Parse", nil)
+			h = env.faults.hold("Parse", nil)
 			if _, err := c.get("doc"); err != nil {
 				t.Fatal(err)
 			}
@@ -287,17 +287,17 @@ func TestStoreOutagesDoNotQuarantine_A5(t *testing.T) {
 // An orderly stop is no crash, and the next node goes on with the same run.
 func TestRestartsDoNotQuarantine_A4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		for i := range 2 * kb.MaxCrashes {
-			h := w.faults.hold("Parse", nil)
+			h := env.faults.hold("Parse", nil)
 			if i == 0 {
 				c.mustAdd("doc", page("alpha", 1))
 			} else if _, err := c.get("doc"); err != nil {
 				t.Fatal(err)
 			}
 			<-h.entered
-			w.restart()
+			env.restart()
 		}
 		if d := c.ready("doc"); d.GetAttempts() != 1 {
 			t.Errorf("%d runs", d.GetAttempts())

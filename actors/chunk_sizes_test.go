@@ -8,8 +8,8 @@ import (
 
 func TestSizesInTokensAreKeptAndBecomeWords_L1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		call := c.addCall("long", "One sentence has some words. Another one has a few more words than that.")
 		call.GetAddDocument().Spec.Chunking = &granaryv1.ChunkingConfig{
 			MaxTokens:     ptr[int32](802),

@@ -11,19 +11,19 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// gone is who was deleted before a search began.
-type gone struct {
+// deletedSet is who was deleted before a search began.
+type deletedSet struct {
 	mu  sync.Mutex
 	ids map[string]bool
 }
 
-func (g *gone) add(id string) {
+func (g *deletedSet) add(id string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.ids[id] = true
 }
 
-func (g *gone) snapshot() map[string]bool {
+func (g *deletedSet) snapshot() map[string]bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	out := make(map[string]bool, len(g.ids))
@@ -38,8 +38,8 @@ func (g *gone) snapshot() map[string]bool {
 // deleted before it began.
 func TestSearchIsRightWhileDocumentsComeAndGo_INV8(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.kb("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.kb("notes")
 		created, err := c.create()
 		if err != nil {
 			t.Fatal(err)
@@ -48,13 +48,13 @@ func TestSearchIsRightWhileDocumentsComeAndGo_INV8(t *testing.T) {
 		c.ready("rock")
 		c.mustAdd("tide", page("common tide 0", 2))
 		c.ready("tide")
-		deleted := &gone{ids: make(map[string]bool)}
+		deleted := &deletedSet{ids: make(map[string]bool)}
 		stop := make(chan struct{})
 		var workers, searchers sync.WaitGroup
 		for n := range 3 {
 			workers.Go(func() {
 				for i := range 12 {
-					c.comeAndGo(fmt.Sprintf("d%d-%d", n, i), deleted)
+					c.addAndDelete(fmt.Sprintf("d%d-%d", n, i), deleted)
 				}
 			})
 		}
@@ -82,7 +82,7 @@ func TestSearchIsRightWhileDocumentsComeAndGo_INV8(t *testing.T) {
 		close(stop)
 		searchers.Wait()
 		synctest.Wait()
-		left, err := w.disk.AttemptsOf(t.Context(), storeapi.Scope{Tenant: tenant, UID: created.GetUid()})
+		left, err := env.store.AttemptsOf(t.Context(), storeapi.Scope{Tenant: tenant, UID: created.GetUid()})
 		if err != nil || len(left) != 2 {
 			t.Errorf("rows are left of %v, %v; want rock and tide", left, err)
 		}
@@ -90,8 +90,8 @@ func TestSearchIsRightWhileDocumentsComeAndGo_INV8(t *testing.T) {
 	})
 }
 
-// comeAndGo is a document's life, seen by its owner.
-func (c *client) comeAndGo(id string, deleted *gone) {
+// addAndDelete is a document's life, seen by its owner.
+func (c *client) addAndDelete(id string, deleted *deletedSet) {
 	c.mustAdd(id, page("common "+id, 2))
 	d := c.ready(id)
 	r, err := c.call(searchCall("common "+id, d.GetRevision()))

@@ -21,20 +21,20 @@ import (
 
 // client speaks with one knowledge base as the gateway does.
 type client struct {
-	w  *world // of a node alone
-	p  *peer  // of one of several
-	t  *testing.T
-	id string
+	env *testEnv // of a node alone
+	p   *peer    // of one of several
+	t   *testing.T
+	id  string
 }
 
 // kb gives a client of a knowledge base that need not exist.
-func (w *world) kb(id string) *client { return &client{w: w, t: w.t, id: id} }
+func (env *testEnv) kb(id string) *client { return &client{env: env, t: env.t, id: id} }
 
 // kb gives a client that speaks with this node.
 func (p *peer) kb(id string) *client { return &client{p: p, t: p.t, id: id} }
 
-// created creates a knowledge base by way of this node.
-func (p *peer) created(id string) *client {
+// createKB creates a knowledge base by way of this node.
+func (p *peer) createKB(id string) *client {
 	p.t.Helper()
 	c := p.kb(id)
 	if _, err := c.create(); err != nil {
@@ -47,22 +47,22 @@ func (c *client) send(ctx context.Context, m proto.Message) (proto.Message, erro
 	if c.p != nil {
 		return c.p.Ask(ctx, grain.KindKB, tenant, c.id, m)
 	}
-	return c.w.ask(ctx, grain.KindKB, c.id, m)
+	return c.env.ask(ctx, grain.KindKB, c.id, m)
 }
 
-func (c *client) disk() *embedded.Store {
+func (c *client) store() *embedded.Store {
 	if c.p != nil {
-		return c.p.r.disk
+		return c.p.tc.store
 	}
-	return c.w.disk
+	return c.env.store
 }
 
-// created creates a knowledge base with small chunks.
-func (w *world) created(id string) *client {
-	w.t.Helper()
-	c := w.kb(id)
+// createKB creates a knowledge base with small chunks.
+func (env *testEnv) createKB(id string) *client {
+	env.t.Helper()
+	c := env.kb(id)
 	if _, err := c.create(); err != nil {
-		w.t.Fatalf("create %s: %v", id, err)
+		env.t.Fatalf("create %s: %v", id, err)
 	}
 	return c
 }
@@ -101,8 +101,8 @@ func (c *client) callCtx(ctx context.Context, m *nodev1.KnowledgeBaseCall) (*nod
 	return reply, nil
 }
 
-// keyed makes a call a keyed one.
-func keyed(m *nodev1.KnowledgeBaseCall, key string) *nodev1.KnowledgeBaseCall {
+// withKey makes a call a keyed one.
+func withKey(m *nodev1.KnowledgeBaseCall, key string) *nodev1.KnowledgeBaseCall {
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true, Method: "m", IdempotencyKey: key}
 	return m
 }
@@ -110,7 +110,7 @@ func keyed(m *nodev1.KnowledgeBaseCall, key string) *nodev1.KnowledgeBaseCall {
 // upload stores bytes as the gateway does before it adds a document.
 func (c *client) upload(text string) *nodev1.SourceRef {
 	c.t.Helper()
-	w, err := c.disk().CreateBlob(context.Background(), tenant)
+	w, err := c.store().CreateBlob(context.Background(), tenant)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -300,8 +300,8 @@ func page(word string, n int) string {
 	return b.String()
 }
 
-// unavailable checks that err tells a client to come again, with this reason.
-func unavailable(t *testing.T, what string, err error, reason string) {
+// wantUnavailable checks that err tells a client to come again, with this reason.
+func wantUnavailable(t *testing.T, what string, err error, reason string) {
 	t.Helper()
 	e, ok := errors.AsType[*apierror.Error](err)
 	if !ok || e.Code != apierror.CodeUnavailable || e.Reason != reason || e.RetryAfter <= 0 {
@@ -309,6 +309,6 @@ func unavailable(t *testing.T, what string, err error, reason string) {
 	}
 }
 
-func (c *client) within(d time.Duration) (context.Context, context.CancelFunc) {
+func (c *client) timeout(d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), d)
 }

@@ -17,14 +17,14 @@ import (
 // with the next call.
 func TestUnavailableCommitChangesNothing_INV7(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("kept", page("alpha", 1))
 		c.ready("kept")
-		epoch := w.owner("notes").Epoch
-		w.faults.failOnce("Append", carrying("document.added"), storeapi.ErrUnavailable, false)
+		epoch := env.owner("notes").Epoch
+		env.faults.failOnce("Append", hasEvent("document.added"), storeapi.ErrUnavailable, false)
 		_, err := c.add("lost", page("beta", 1))
-		unavailable(t, "the add", err, apierror.ReasonUnavailable)
+		wantUnavailable(t, "the add", err, apierror.ReasonUnavailable)
 		if _, err := c.get("lost"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 			t.Errorf("get after the failed commit: %v", err)
 		}
@@ -33,10 +33,10 @@ func TestUnavailableCommitChangesNothing_INV7(t *testing.T) {
 		}
 		c.mustAdd("lost", page("beta", 1))
 		c.ready("lost")
-		if got := w.owner("notes").Epoch; got != epoch+1 {
+		if got := env.owner("notes").Epoch; got != epoch+1 {
 			t.Errorf("epoch %d after one failed commit, was %d: the activation did not end just once", got, epoch)
 		}
-		if n := w.count("notes", "document.added"); n != 2 {
+		if n := env.countEvents("notes", "document.added"); n != 2 {
 			t.Errorf("%d documents in the journal", n)
 		}
 	})
@@ -48,10 +48,10 @@ func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 	t.Parallel()
 	for _, applied := range []bool{false, true} {
 		t.Run(fmt.Sprintf("applied=%v", applied), func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.created("notes")
-				w.faults.failOnce("Append", carrying("document.added"), storeapi.ErrInDoubt, applied)
-				m := keyed(c.addCall("", page("alpha", 1)), "k1")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
+				env.faults.failOnce("Append", hasEvent("document.added"), storeapi.ErrInDoubt, applied)
+				m := withKey(c.addCall("", page("alpha", 1)), "k1")
 				first, err := c.call(m) // what was not applied is sent again at once
 				if err != nil {
 					t.Fatalf("the first try: %v", err)
@@ -61,10 +61,10 @@ func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 				if err != nil || !proto.Equal(first, again) {
 					t.Errorf("second try %v, %v; the first gave %v", again, err, first)
 				}
-				if n := w.count("notes", "document.added"); n != 1 {
+				if n := env.countEvents("notes", "document.added"); n != 1 {
 					t.Errorf("applied %d times", n)
 				}
-				other := keyed(c.addCall("", page("beta", 1)), "k1")
+				other := withKey(c.addCall("", page("beta", 1)), "k1")
 				if _, err := c.call(other); !apierror.Is(err, apierror.ReasonIdempotencyMisuse) {
 					t.Errorf("another request under the key: %v", err)
 				}
@@ -76,9 +76,9 @@ func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 // INV5: many tries at once under one key are one application.
 func TestKeyedTriesAtOnceApplyOnce_INV5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		m := keyed(c.addCall("", page("alpha", 1)), "k1")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		m := withKey(c.addCall("", page("alpha", 1)), "k1")
 		names := make([]string, 40)
 		var wg sync.WaitGroup
 		for i := range names {
@@ -96,7 +96,7 @@ func TestKeyedTriesAtOnceApplyOnce_INV5(t *testing.T) {
 				t.Errorf("one key made %s and %s", names[0], n)
 			}
 		}
-		if n := w.count("notes", "document.added"); n != 1 {
+		if n := env.countEvents("notes", "document.added"); n != 1 {
 			t.Errorf("applied %d times", n)
 		}
 		c.ready(names[0])
@@ -107,19 +107,19 @@ func TestKeyedTriesAtOnceApplyOnce_INV5(t *testing.T) {
 // answer, and the next one continues from the journal.
 func TestFencedActivationCannotCommit_INV1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("before", page("alpha", 1))
 		c.ready("before")
-		thief, head, err := w.disk.Acquire(t.Context(), identity("notes"), storeapi.Claim{Node: "node-2"})
+		thief, head, err := env.store.Acquire(t.Context(), identity("notes"), storeapi.Claim{Node: "node-2"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		var refused int
-		w.faults.on("Append", func(o op, do func() error) error {
+		env.faults.on("Append", func(o op, do func() error) error {
 			err := do()
 			if errors.Is(err, storeapi.ErrFenced) {
-				if refused++; w.owner("notes").Head != head {
+				if refused++; env.owner("notes").Head != head {
 					t.Error("a stale owner moved the head")
 				}
 			}
@@ -127,13 +127,13 @@ func TestFencedActivationCannotCommit_INV1(t *testing.T) {
 		})
 		c.mustAdd("after", page("gamma", 1)) // sent again, to the next activation
 		c.ready("after")
-		if n := w.count("notes", "document.added"); refused != 1 || n != 2 {
+		if n := env.countEvents("notes", "document.added"); refused != 1 || n != 2 {
 			t.Errorf("%d commits were refused, %d documents added", refused, n)
 		}
-		if got := w.owner("notes").Epoch; got <= thief.Epoch {
+		if got := env.owner("notes").Epoch; got <= thief.Epoch {
 			t.Errorf("epoch %d, the thief had %d", got, thief.Epoch)
 		}
-		err = w.disk.Append(t.Context(), thief, storeapi.Batch{Head: head})
+		err = env.store.Append(t.Context(), thief, storeapi.Batch{Head: head})
 		if !errors.Is(err, storeapi.ErrFenced) {
 			t.Errorf("the thief still commits: %v", err)
 		}
@@ -143,17 +143,17 @@ func TestFencedActivationCannotCommit_INV1(t *testing.T) {
 // Commits are pipelined: what comes while one is under way becomes one batch.
 func TestWaitingWritesBecomeOneCommit(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 1}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		parsing := w.faults.hold("Parse", nil)
+	withEnv(t, envOptions{children: 1}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		parsing := env.faults.hold("Parse", nil)
 		c.mustAdd("first", page("alpha", 1))
 		<-parsing.entered // its run is under way; nothing else is written now
 		var mu sync.Mutex
 		var batches []int
 		first := make(chan struct{})
 		let := make(chan struct{})
-		w.faults.on("Append", func(o op, do func() error) error {
-			if ofKB(o) {
+		env.faults.on("Append", func(o op, do func() error) error {
+			if isKBOp(o) {
 				mu.Lock()
 				batches = append(batches, len(o.batch.Events))
 				n := len(batches)
@@ -179,7 +179,7 @@ func TestWaitingWritesBecomeOneCommit(t *testing.T) {
 			t.Errorf("commits of %v events, want one and all the others", batches)
 		}
 		mu.Unlock()
-		w.faults.on("Append", nil)
+		env.faults.on("Append", nil)
 		parsing.release()
 		for i := range n {
 			c.ready(fmt.Sprintf("d%d", i))

@@ -45,11 +45,11 @@ func (c *client) connect(password string) error {
 	return err
 }
 
-func (w *world) connected() *client {
-	w.t.Helper()
-	c := w.created("notes")
+func (env *testEnv) connected() *client {
+	env.t.Helper()
+	c := env.createKB("notes")
 	if err := c.connect("hunter2"); err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return c
 }
@@ -138,8 +138,8 @@ func (c *client) mirrored() map[string]string {
 }
 
 // members returns the direct members of a source's group in the directory.
-func (w *world) members(group string) string {
-	r := w.tenantCall(
+func (env *testEnv) members(group string) string {
+	r := env.tenantCall(
 		&nodev1.TenantCall{
 			Operation: &nodev1.TenantCall_ListGroupMembers{
 				ListGroupMembers: &granaryv1.ListGroupMembersRequest{Group: driveGroups + group},
@@ -151,14 +151,21 @@ func (w *world) members(group string) string {
 
 func (c *client) wantMirror(when string) {
 	c.t.Helper()
-	d, want := c.w.drive, make(map[string]string)
+	d, want := c.env.drive, make(map[string]string)
 	for id, f := range d.files {
 		want[id] = fmt.Sprintf("%s https://drive.example.com/%s %x %v",
 			f.path, f.path, sha256.Sum256([]byte(f.text)), f.readers)
 		for queue := slices.Clone(f.readers); len(queue) > 0; queue = queue[1:] {
 			if group, ok := strings.CutPrefix(queue[0], "group:"); ok {
-				if queue = append(queue, d.groups[group]...); c.w.members(group) != strings.Join(d.groups[group], " ") {
-					c.t.Fatalf("%s: group %s has %q, want %q", when, group, c.w.members(group), d.groups[group])
+				if queue = append(
+					queue,
+					d.groups[group]...); c.env.members(
+					group,
+				) != strings.Join(
+					d.groups[group],
+					" ",
+				) {
+					c.t.Fatalf("%s: group %s has %q, want %q", when, group, c.env.members(group), d.groups[group])
 				}
 			}
 		}
@@ -169,7 +176,7 @@ func (c *client) wantMirror(when string) {
 }
 
 // mutate makes one random change to the source.
-func (d *drive) mutate(r *rand.Rand) {
+func (d *fakeDrive) mutate(r *rand.Rand) {
 	id := strconv.Itoa(r.IntN(10))
 	readers := [][]string{{"everyone"}, {"user:ann"}, {"group:ops"}, {"group:all", "user:bob"}, {}}[r.IntN(5)]
 	if r.IntN(30) == 0 { // rare, because no run is incremental while permissions are unreadable
@@ -199,7 +206,7 @@ func (d *drive) mutate(r *rand.Rand) {
 
 // faultyRun runs the connector with one random fault, and checks that it deletes nothing that it may not.
 func (c *client) faultyRun(r *rand.Rand) {
-	d, before := c.w.drive, c.mirrored()
+	d, before := c.env.drive, c.mirrored()
 	var steps atomic.Int64
 	at, kind := int64(1+r.IntN(8)), r.IntN(6)
 	d.failWith(func(ctx context.Context, step string) error {
@@ -224,7 +231,7 @@ func (c *client) faultyRun(r *rand.Rand) {
 		synctest.Wait()
 		d.mutate(r)
 		d.failWith(func(ctx context.Context, _ string) error { return ctx.Err() })
-		c.w.crash()
+		c.env.crash()
 	}
 	run, after := c.awaitRun(), c.mirrored()
 	d.failWith(nil)
@@ -239,19 +246,19 @@ func (c *client) faultyRun(r *rand.Rand) {
 func TestTheNextCompleteRunMirrorsTheSourceAfterAnyFaults_K6(t *testing.T) {
 	seeds, _ := strconv.Atoi(os.Getenv("GRANARY_TEST_CONNECTOR_SEEDS"))
 	for seed := range uint64(max(seeds, 2)) {
-		bubble(t, setup{}, func(_ *testing.T, w *world) {
-			r, c := rand.New(rand.NewPCG(seed, 1)), w.connected()
-			w.drive.groups["all"] = []string{"group:ops", "user:zoe"}
+		withEnv(t, envOptions{}, func(_ *testing.T, env *testEnv) {
+			r, c := rand.New(rand.NewPCG(seed, 1)), env.connected()
+			env.drive.groups["all"] = []string{"group:ops", "user:zoe"}
 			for round := range 6 {
 				for range 2 {
 					for range 4 {
-						w.drive.mutate(r)
+						env.drive.mutate(r)
 					}
 					c.faultyRun(r)
 				}
 				when := fmt.Sprintf("seed %d, round %d", seed, round)
 				if run := c.run(true, true); run.GetError() != nil || run.GetFailedCount() > 0 {
-					w.t.Fatalf("%s: %v", when, run)
+					env.t.Fatalf("%s: %v", when, run)
 				}
 				c.wantMirror(when)
 			}
@@ -260,12 +267,12 @@ func TestTheNextCompleteRunMirrorsTheSourceAfterAnyFaults_K6(t *testing.T) {
 }
 
 func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		if err := c.connect(
 			"wrong",
 		); !apierror.Is(err, string(connector.WrongCredentials)) ||
-			w.count("notes", "site.set") != 0 {
+			env.countEvents("notes", "site.set") != 0 {
 			t.Fatalf("wrong credentials: %v", err)
 		}
 		if err := c.connect("hunter2"); err != nil {
@@ -277,13 +284,13 @@ func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 		if err := set("url", "https://other.example.com"); !apierror.Is(err, string(connector.InvalidSetting)) {
 			t.Errorf("the stored password may follow a new address: %v", err)
 		}
-		w.drive.change(func() { w.drive.password = "hunter3" })
+		env.drive.change(func() { env.drive.password = "hunter3" })
 		for range 3 {
 			if run := c.run(false, false); run.GetError().GetReason() != string(connector.WrongCredentials) {
 				t.Errorf("with a revoked password: %v", run)
 			}
 		}
-		if s := w.grains.Stats().Connectors; s.Failed != 3 || s.Failing != 1 {
+		if s := env.grains.Stats().Connectors; s.Failed != 3 || s.Failing != 1 {
 			t.Errorf("stats: %+v", s)
 		}
 		if err := set("password", "typo"); !apierror.Is(err, string(connector.WrongCredentials)) {
@@ -292,7 +299,7 @@ func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 		if err := set("password", "hunter3"); err != nil {
 			t.Fatal(err)
 		}
-		w.restart()
+		env.restart()
 		if run := c.run(false, false); run.GetError() != nil {
 			t.Errorf("after the rotation: %v", run)
 		}
@@ -316,21 +323,26 @@ func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 }
 
 func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) {
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c, d := w.connected(), w.drive
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c, d := env.connected(), env.drive
 		d.groups["ops"] = []string{"user:ann"}
 		for i := range 5 {
 			d.put(strconv.Itoa(i), driveFile{fmt.Sprintf("docs/%d.txt", i), fmt.Sprint("text ",
 				i), []string{"group:ops"}})
 		}
 		c.run(false, false)
-		before := len(w.events("notes"))
+		before := len(env.events("notes"))
 		if run := c.run(
 			false,
 			false,
 		); run.GetUnchangedCount() != 5 || d.fetched != 5 ||
-			len(w.events("notes")) != before+2 {
-			t.Errorf("a run without changes: %v, %d fetches, %d events", run, d.fetched, len(w.events("notes"))-before)
+			len(env.events("notes")) != before+2 {
+			t.Errorf(
+				"a run without changes: %v, %d fetches, %d events",
+				run,
+				d.fetched,
+				len(env.events("notes"))-before,
+			)
 		}
 
 		d.put("0", driveFile{"docs/0.txt", "new text", []string{"user:bob"}})
@@ -343,8 +355,8 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 			t.Errorf("a revocation must not wait for the fetch, and a grant must: %v, %v", run, c.mirrored())
 		}
 		d.failWith(failingAt("group", errOutage))
-		if c.run(false, true); w.members("ops") != "" {
-			t.Errorf("an unreadable group keeps %s", w.members("ops"))
+		if c.run(false, true); env.members("ops") != "" {
+			t.Errorf("an unreadable group keeps %s", env.members("ops"))
 		}
 		asOf := c.connector().GetPermissionsSyncTime().AsTime()
 		time.Sleep(time.Minute)
@@ -389,7 +401,7 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 			t.Errorf("after excluding an unchanged item: %v", run)
 		}
 		c.run(false, true)
-		if groups := w.tenantCall(
+		if groups := env.tenantCall(
 			&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroups{ListGroups: &granaryv1.ListGroupsRequest{}}},
 		); len(
 			groups.GetGroups().GetGroups(),
@@ -400,11 +412,11 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 }
 
 func TestTheScheduleWaitsAsLongAsASourceAsks_K6(t *testing.T) {
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		c := w.connected()
-		w.drive.put("1", driveFile{"1.txt", "text", []string{"group:ops"}})
-		w.drive.groups["ops"] = []string{"user:ann"}
-		w.drive.failWith(failingAt("fetch", throttled(20*time.Minute)))
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.connected()
+		env.drive.put("1", driveFile{"1.txt", "text", []string{"group:ops"}})
+		env.drive.groups["ops"] = []string{"user:ann"}
+		env.drive.failWith(failingAt("fetch", throttled(20*time.Minute)))
 		if err := c.reconfigure(
 			&granaryv1.Connector{Interval: durationpb.New(2 * time.Minute)},
 			"interval",
@@ -412,7 +424,7 @@ func TestTheScheduleWaitsAsLongAsASourceAsks_K6(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := c.awaitRun()
-		w.drive.failWith(nil)
+		env.drive.failWith(nil)
 		time.Sleep(19 * time.Minute)
 		if first.GetError().GetReason() != string(connector.Throttled) || c.connector().GetLastRun().GetNumber() != 1 {
 			t.Errorf("during the backoff: %v", c.connector())
@@ -424,15 +436,15 @@ func TestTheScheduleWaitsAsLongAsASourceAsks_K6(t *testing.T) {
 		if err := c.deleteKB(); err != nil {
 			t.Fatal(err)
 		}
-		if time.Sleep(time.Minute); w.members("ops") != "" {
+		if time.Sleep(time.Minute); env.members("ops") != "" {
 			t.Error("the groups outlive the knowledge base")
 		}
 	})
 }
 
 func TestAnItemThatAListingMissesKeepsItsDocumentWithCurrentPermissions_K6(t *testing.T) {
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c, d := w.connected(), w.drive
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c, d := env.connected(), env.drive
 		for _, id := range []string{"listed", "missed", "deleted"} {
 			d.put(id, driveFile{id + ".txt", id, []string{"user:ann"}})
 		}

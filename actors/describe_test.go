@@ -12,8 +12,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// describeAs changes what is said of a document along mask paths.
-func (c *client) describeAs(d *granaryv1.Document, paths ...string) {
+// updateDocument changes what is said of a document along mask paths.
+func (c *client) updateDocument(d *granaryv1.Document, paths ...string) {
 	c.t.Helper()
 	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{
 		UpdateDocument: &granaryv1.UpdateDocumentRequest{
@@ -41,8 +41,8 @@ func (c *client) wantFiltered(filter string, want ...string) {
 	}
 }
 
-// dueThen is a time in the metadata that filters of these tests look at.
-func dueThen() *granaryv1.Document {
+// dueDate is a time in the metadata that filters of these tests look at.
+func dueDate() *granaryv1.Document {
 	due := timestamppb.New(time.Date(2026, 12, 31, 23, 0, 0, 0, time.UTC))
 	return &granaryv1.Document{Name: "doc", DisplayName: "new.txt", TypedMetadata: map[string]*granaryv1.MetadataValue{
 		"due date": {Value: &granaryv1.MetadataValue_Time{Time: due}},
@@ -61,25 +61,25 @@ func (c *client) wantDescribed() {
 
 func TestFiltersSeeANewDescriptionAtOnceAndForGood_K1(t *testing.T) {
 	t.Parallel()
-	for name, later := range map[string]func(w *world){
-		"at once":           func(*world) {},
-		"after a restart":   func(w *world) { w.restart() },
-		"after a crash":     func(w *world) { w.crash() },
-		"out of the memory": func(*world) { time.Sleep(3 * time.Hour); synctest.Wait() },
+	for name, later := range map[string]func(env *testEnv){
+		"at once":           func(*testEnv) {},
+		"after a restart":   func(env *testEnv) { env.restart() },
+		"after a crash":     func(env *testEnv) { env.crash() },
+		"out of the memory": func(*testEnv) { time.Sleep(3 * time.Hour); synctest.Wait() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{trim: time.Minute, idle: time.Hour}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{trimAfter: time.Minute, idleTimeout: time.Hour}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("doc", page("alpha", 2))
 				c.ready("doc")
 				c.wantFound("alpha", "doc@1")
 				time.Sleep(2 * time.Hour) // the index is saved with the former description
 				synctest.Wait()
-				c.describeAs(dueThen(), "display_name", "typed_metadata")
-				later(w)
-				c.t = w.t
+				c.updateDocument(dueDate(), "display_name", "typed_metadata")
+				later(env)
+				c.t = env.t
 				c.wantDescribed()
-				if n := w.count("notes", "document.started"); n != 1 {
+				if n := env.countEvents("notes", "document.started"); n != 1 {
 					t.Errorf("processed %d times", n)
 				}
 			})
@@ -89,16 +89,16 @@ func TestFiltersSeeANewDescriptionAtOnceAndForGood_K1(t *testing.T) {
 
 func TestADescriptionThatChangesDuringProcessingCounts_K1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		parsing, embedding := w.faults.hold("Parse", nil), w.faults.hold("Passages", nil)
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		parsing, embedding := env.faults.hold("Parse", nil), env.faults.hold("Passages", nil)
 		c.mustAdd("doc", page("alpha", 2))
 		<-parsing.entered
-		c.describeAs(&granaryv1.Document{Name: "doc", DisplayName: "new.txt"}, "display_name")
+		c.updateDocument(&granaryv1.Document{Name: "doc", DisplayName: "new.txt"}, "display_name")
 		parsing.release()
 		<-embedding.entered
 		synctest.Wait()
-		c.describeAs(dueThen(), "typed_metadata")
+		c.updateDocument(dueDate(), "typed_metadata")
 		c.wantDescribed() // by words
 		embedding.release()
 		c.ready("doc")
@@ -108,13 +108,13 @@ func TestADescriptionThatChangesDuringProcessingCounts_K1(t *testing.T) {
 
 func TestANewDescriptionIsHandedOver_K1(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		c, d := a.created("notes"), b.kb("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		c, d := a.createKB("notes"), b.kb("notes")
 		c.mustAdd("doc", page("alpha", 2))
 		c.ready("doc")
 		c.wantFound("alpha", "doc@1")
-		c.describeAs(dueThen(), "display_name", "typed_metadata")
-		handOver(t, r, a, b, 100*time.Millisecond)
+		c.updateDocument(dueDate(), "display_name", "typed_metadata")
+		handOver(t, tc, a, b, 100*time.Millisecond)
 		d.wantDescribed()
 	})
 }

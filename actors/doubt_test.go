@@ -14,11 +14,11 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// unknown checks that err says that nobody knows what became of a write.
-func unknown(t *testing.T, what string, err error) {
+// wantInDoubt checks that err says that nobody knows what became of a write.
+func wantInDoubt(t *testing.T, what string, err error) {
 	t.Helper()
-	unavailable(t, what, err, apierror.ReasonInDoubt)
-	if notApplied(err) {
+	wantUnavailable(t, what, err, apierror.ReasonInDoubt)
+	if isNotApplied(err) {
 		t.Errorf("%s: in doubt, and yet called not applied", what)
 	}
 }
@@ -30,19 +30,19 @@ func TestDoubtIsResolvedByTheNewHead_INV7(t *testing.T) {
 	for _, key := range []bool{false, true} {
 		for _, applied := range []bool{false, true} {
 			t.Run(fmt.Sprintf("key=%v applied=%v", key, applied), func(t *testing.T) {
-				pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-					c := a.created("notes")
+				withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+					c := a.createKB("notes")
 					c.mustAdd("old", page("alpha", 2))
 					c.ready("old")
-					epoch := owner(t, r, "notes").Epoch
-					a.faults.failOnce("Append", carrying("document.added"), storeapi.ErrInDoubt, applied)
+					epoch := ownerRow(t, tc, "notes").Epoch
+					a.faults.failOnce("Append", hasEvent("document.added"), storeapi.ErrInDoubt, applied)
 					m := c.addCall("doc", page("beta", 1))
 					if key {
-						m = keyed(m, "k")
+						m = withKey(m, "k")
 					}
 					doubtful := a.goDirect("notes", m)
 					got := <-doubtful
-					if applied != (got.err == nil) || !applied != notApplied(got.err) {
+					if applied != (got.err == nil) || !applied != isNotApplied(got.err) {
 						t.Errorf("got %v, %v", got.reply, got.err)
 					}
 					if !applied { // again, since the activation that ends may be met; the document has an id
@@ -51,10 +51,10 @@ func TestDoubtIsResolvedByTheNewHead_INV7(t *testing.T) {
 						}
 					}
 					c.ready("doc")
-					if n := countEvents(t, r, "notes", "document.added"); n != 2 {
+					if n := countEvents(t, tc, "notes", "document.added"); n != 2 {
 						t.Errorf("%d documents were added", n)
 					}
-					if e := owner(t, r, "notes").Epoch; e <= epoch {
+					if e := ownerRow(t, tc, "notes").Epoch; e <= epoch {
 						t.Errorf("epoch %d, was %d", e, epoch)
 					}
 					if found := c.found("beta"); !slices.Contains(found, "doc@1") {
@@ -66,9 +66,9 @@ func TestDoubtIsResolvedByTheNewHead_INV7(t *testing.T) {
 	}
 }
 
-func countEvents(t *testing.T, r *realm, id, typ string) int {
+func countEvents(t *testing.T, tc *testCluster, id, typ string) int {
 	t.Helper()
-	events, err := r.disk.Events(t.Context(), identity(id), 0, 100_000)
+	events, err := tc.store.Events(t.Context(), identity(id), 0, 100_000)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,38 +85,38 @@ func countEvents(t *testing.T, r *realm, id, typ string) int {
 // reads; what comes later waits for the next activation.
 func TestOnlyWhatWasSentIsInDoubt_INV7(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-		c := a.created("notes")
-		h := a.faults.stubborn("Append", carrying("document.added"))
+	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+		c := a.createKB("notes")
+		h := a.faults.holdIgnoringContext("Append", hasEvent("document.added"))
 		first := a.goDirect("notes", c.addCall("sent", page("alpha", 1)))
 		<-h.entered
 		queued := a.goDirect("notes", c.addCall("queued", page("beta", 1)))
-		queuedKey := a.goDirect("notes", keyed(c.addCall("keyed", page("delta", 1)), "k"))
+		queuedKey := a.goDirect("notes", withKey(c.addCall("keyed", page("delta", 1)), "k"))
 		read := a.goDirect("notes", getCall("sent"))
 		synctest.Wait()
-		resolving := a.faults.stubborn("Acquire", ofKB)
+		resolving := a.faults.holdIgnoringContext("Acquire", isKBOp)
 		h.fail(storeapi.ErrInDoubt)
 		<-resolving.entered
 		later := a.goDirect("notes", describeCall())
-		for name, w := range map[string]<-chan answer{"queued": queued, "queued with a key": queuedKey, "read": read} {
-			if got := now(w); got == nil || !notApplied(got.err) {
+		for name, w := range map[string]<-chan callResult{"queued": queued, "queued with a key": queuedKey, "read": read} {
+			if got := resultIfDone(w); got == nil || !isNotApplied(got.err) {
 				t.Errorf("%s: %+v", name, got)
 			}
 		}
-		if got := now(first); got != nil {
+		if got := resultIfDone(first); got != nil {
 			t.Errorf("answered before anybody could know: %+v", got)
 		}
-		if now(later) != nil {
+		if resultIfDone(later) != nil {
 			t.Error("a later call did not wait")
 		}
 		resolving.release()
-		if got := <-first; !notApplied(got.err) {
+		if got := <-first; !isNotApplied(got.err) {
 			t.Errorf("the write in doubt: %v, %v", got.reply, got.err)
 		}
 		if got := <-later; got.err != nil {
 			t.Errorf("a later call: %v", got.err)
 		}
-		if n := countEvents(t, r, "notes", "document.added"); n != 0 {
+		if n := countEvents(t, tc, "notes", "document.added"); n != 0 {
 			t.Errorf("%d documents", n)
 		}
 	})
@@ -128,22 +128,22 @@ func TestDoubtOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"placed elsewhere", "store out"} {
 		t.Run(how, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-				c := a.created("notes")
-				h := a.faults.stubborn("Append", carrying("document.added"))
+			withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+				c := a.createKB("notes")
+				h := a.faults.holdIgnoringContext("Append", hasEvent("document.added"))
 				doubtful := a.goDirect("notes", c.addCall("doc", page("alpha", 1)))
 				<-h.entered
 				if how == "store out" {
 					a.faults.on("Acquire", func(op, func() error) error { return storeapi.ErrUnavailable })
 				} else {
-					r.place(identity("notes"), "n2")
+					tc.place(identity("notes"), "n2")
 					a.mu.Lock()
-					a.follow(r.view)
+					a.applyView(tc.view)
 					a.mu.Unlock()
 				}
 				start := time.Now()
 				h.fail(storeapi.ErrInDoubt)
-				unknown(t, "the write", (<-doubtful).err)
+				wantInDoubt(t, "the write", (<-doubtful).err)
 				if took := time.Since(start); took > 6*time.Second {
 					t.Errorf("it took %v", took)
 				}
@@ -160,17 +160,17 @@ func TestDoubtAcrossAnotherOwner_INV5(t *testing.T) {
 	t.Parallel()
 	for _, fate := range []string{"applied", "not applied", "applied and erased"} {
 		t.Run(fate, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-				c := a.created("notes")
-				h := a.faults.stubborn("Append", carrying("kb.updated"))
+			withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+				c := a.createKB("notes")
+				h := a.faults.holdIgnoringContext("Append", hasEvent("kb.updated"))
 				rename := a.goDirect("notes", renameCall("new"))
 				<-h.entered
-				withKey := a.goDirect("notes", keyed(c.addCall("one", page("beta", 1)), "k"))
+				withKey := a.goDirect("notes", withKey(c.addCall("one", page("beta", 1)), "k"))
 				synctest.Wait()
 				bare := a.goDirect("notes", c.addCall("two", page("gamma", 1)))
 				synctest.Wait()
 				a.faults.on("Append", func(o op, do func() error) error {
-					if !carrying("document.added")(o) {
+					if !hasEvent("document.added")(o) {
 						return do()
 					}
 					if fate != "not applied" {
@@ -178,7 +178,7 @@ func TestDoubtAcrossAnotherOwner_INV5(t *testing.T) {
 							t.Error(err)
 						}
 					}
-					intrude(t, r, fate == "applied and erased")
+					appendAsOtherOwner(t, tc, fate == "applied and erased")
 					return storeapi.ErrInDoubt
 				})
 				h.release()
@@ -191,23 +191,23 @@ func TestDoubtAcrossAnotherOwner_INV5(t *testing.T) {
 						t.Errorf("with a key: %v, %v", got.reply, got.err)
 					}
 				case "not applied":
-					if !notApplied(got.err) {
+					if !isNotApplied(got.err) {
 						t.Errorf("with a key: %v, %v", got.reply, got.err)
 					}
 				default:
-					unknown(t, "with a key", got.err)
+					wantInDoubt(t, "with a key", got.err)
 				}
-				unknown(t, "without a key", (<-bare).err)
+				wantInDoubt(t, "without a key", (<-bare).err)
 				a.faults.on("Append", nil)
 			})
 		})
 	}
 }
 
-// intrude writes to notes as another owner does.
-func intrude(t *testing.T, r *realm, erase bool) {
+// appendAsOtherOwner writes to notes as another owner does.
+func appendAsOtherOwner(t *testing.T, tc *testCluster, erase bool) {
 	ctx := t.Context()
-	f, head, err := r.disk.Acquire(ctx, identity("notes"), storeapi.Claim{Node: "n9#b1"})
+	f, head, err := tc.store.Acquire(ctx, identity("notes"), storeapi.Claim{Node: "n9#b1"})
 	if err != nil {
 		t.Error(err)
 		return
@@ -216,24 +216,28 @@ func intrude(t *testing.T, r *realm, erase bool) {
 	if err != nil {
 		t.Error(err)
 	}
-	e := linked(t, r, storeapi.Event{Seq: head + 1, Time: time.Now(), Type: typ, Data: data, Principal: "other"})
-	if err := r.disk.Append(ctx, f, storeapi.Batch{Head: head, Events: []storeapi.Event{e}}); err != nil {
+	e := nextChainedEvent(
+		t,
+		tc,
+		storeapi.Event{Seq: head + 1, Time: time.Now(), Type: typ, Data: data, Principal: "other"},
+	)
+	if err := tc.store.Append(ctx, f, storeapi.Batch{Head: head, Events: []storeapi.Event{e}}); err != nil {
 		t.Error(err)
 	}
 	if erase {
 		if err := errors.Join(
-			r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head + 1, State: []byte("{}"), Hash: e.Hash}),
-			r.disk.Erase(ctx, f),
+			tc.store.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head + 1, State: []byte("{}"), Hash: e.Hash}),
+			tc.store.Erase(ctx, f),
 		); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-// linked is the next event of notes, with its link in the journal's chain.
-func linked(t *testing.T, r *realm, e storeapi.Event) storeapi.Event {
+// nextChainedEvent is the next event of notes, with its link in the journal's chain.
+func nextChainedEvent(t *testing.T, tc *testCluster, e storeapi.Event) storeapi.Event {
 	t.Helper()
-	o, err := r.disk.Owner(t.Context(), identity("notes"))
+	o, err := tc.store.Owner(t.Context(), identity("notes"))
 	if err != nil {
 		t.Error(err)
 	}
@@ -245,18 +249,18 @@ func linked(t *testing.T, r *realm, e storeapi.Event) storeapi.Event {
 // that were not sent are sent on.
 func TestHardStopLeavesOnlySentWritesInDoubt_INV7(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-		c := a.created("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+		c := a.createKB("notes")
 		c.mustAdd("doc", page("alpha", 1))
 		c.ready("doc")
-		h := a.faults.stubborn("Append", carrying("document.added"))
-		lookUp := a.faults.stubborn("FindIdempotency", nil)
+		h := a.faults.holdIgnoringContext("Append", hasEvent("document.added"))
+		lookUp := a.faults.holdIgnoringContext("FindIdempotency", nil)
 		sent := a.goDirect("notes", c.addCall("sent", page("beta", 1)))
 		<-h.entered
-		unsent := map[string]<-chan answer{
+		unsent := map[string]<-chan callResult{
 			"queued":      a.goDirect("notes", c.addCall("queued", page("gamma", 1))),
-			"looked up":   a.goDirect("notes", keyed(c.addCall("keyed", page("delta", 1)), "k")),
-			"same key":    a.goDirect("notes", keyed(c.addCall("keyed", page("delta", 1)), "k")),
+			"looked up":   a.goDirect("notes", withKey(c.addCall("keyed", page("delta", 1)), "k")),
+			"same key":    a.goDirect("notes", withKey(c.addCall("keyed", page("delta", 1)), "k")),
 			"read":        a.goDirect("notes", getCall("sent")),
 			"of a future": a.goDirect("notes", searchCall("alpha", 1000)),
 		}
@@ -264,11 +268,11 @@ func TestHardStopLeavesOnlySentWritesInDoubt_INV7(t *testing.T) {
 		synctest.Wait()
 		a.host.kill()
 		for name, w := range unsent {
-			if got := <-w; !notApplied(got.err) {
+			if got := <-w; !isNotApplied(got.err) {
 				t.Errorf("%s: %v, %v", name, got.reply, got.err)
 			}
 		}
-		unknown(t, "the write that was sent", (<-sent).err)
+		wantInDoubt(t, "the write that was sent", (<-sent).err)
 		h.release()
 		lookUp.release()
 		synctest.Wait()

@@ -12,19 +12,19 @@ import (
 // a few of their texts while the node has processed nothing, then by what it did.
 func TestC3_AnEstimateTellsTheTime(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		for name, takes := range map[string]func(o op) time.Duration{
 			"Parse":      func(op) time.Duration { return 5 * time.Millisecond },
 			"PutChunks":  func(op) time.Duration { return 3 * time.Millisecond },
 			"Passages":   func(o op) time.Duration { return time.Duration(20+5*o.texts) * time.Millisecond },
 			"PutVectors": func(op) time.Duration { return 4 * time.Millisecond },
 		} {
-			w.faults.on(name, func(o op, do func() error) error {
+			env.faults.on(name, func(o op, do func() error) error {
 				time.Sleep(takes(o))
 				return do()
 			})
 		}
-		c := w.created("notes")
+		c := env.createKB("notes")
 		for n, set := range [][]int{{100}, {3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3}, {300}, {150, 90, 60}, {2}, {20, 1, 30, 4, 5, 60, 7, 8, 90, 10}} {
 			draft := fmt.Sprint("d", n)
 			if err := c.newDraft(draft, 0); err != nil {
@@ -61,12 +61,12 @@ func TestC3_AnEstimateTellsTheTime(t *testing.T) {
 func TestC3_AnEstimateReadsNoLongFileTwice(t *testing.T) {
 	t.Parallel()
 	for takes, times := range map[time.Duration]int{time.Second: 2, time.Minute: 1} {
-		bubble(t, setup{}, func(t *testing.T, w *world) {
-			w.faults.on("Parse", func(_ op, do func() error) error {
+		withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+			env.faults.on("Parse", func(_ op, do func() error) error {
 				time.Sleep(takes)
 				return do()
 			})
-			c := w.created("notes")
+			c := env.createKB("notes")
 			if err := c.newDraft("d", 0); err != nil {
 				t.Fatal(err)
 			}
@@ -74,7 +74,7 @@ func TestC3_AnEstimateReadsNoLongFileTwice(t *testing.T) {
 			for c.estimate("d").GetPendingCount() > 0 {
 				time.Sleep(time.Second)
 			}
-			if n := w.faults.count("Parse"); n != times {
+			if n := env.faults.count("Parse"); n != times {
 				t.Errorf("read %d times, want %d, where that takes %v", n, times, takes)
 			}
 		})

@@ -93,12 +93,12 @@ func commitDraft(c *client, id string) *nodev1.KnowledgeBaseCall {
 	}
 }
 
-// looseBlobs are the blobs of the tenant that no document has.
-func (w *world) looseBlobs() []string {
-	w.t.Helper()
-	list, err := w.disk.ClaimedBlobs(w.t.Context(), storeapi.Identity{Tenant: tenant}, "", 1000)
+// unclaimedBlobs are the blobs of the tenant that no document has.
+func (env *testEnv) unclaimedBlobs() []string {
+	env.t.Helper()
+	list, err := env.store.ClaimedBlobs(env.t.Context(), storeapi.Identity{Tenant: tenant}, "", 1000)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return list
 }
@@ -106,8 +106,8 @@ func (w *world) looseBlobs() []string {
 // C3: a draft outlives the node that made it, and ends with its time. What a tenant may have is counted until then.
 func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		if err := c.newDraft("may", 0); err != nil {
 			t.Fatal(err)
 		}
@@ -119,8 +119,8 @@ func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 			t.Errorf("a second one of the name: %v", err)
 		}
 		time.Sleep(time.Second) // what was read is saved behind the answer
-		w.crash()
-		c = w.kb("notes")
+		env.crash()
+		c = env.kb("notes")
 		d, err := c.getDraft("may")
 		if err != nil || d.GetSourceCount() != 1 || !d.GetSources()[0].GetRead() {
 			t.Fatalf("after a crash: %v %v", d, err)
@@ -130,7 +130,7 @@ func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		other := w.created("other")
+		other := env.createKB("other")
 		if err := other.newDraft("one-more", 0); !apierror.Is(err, apierror.ReasonTooMany) {
 			t.Errorf("one draft too many: %v", err)
 		}
@@ -158,8 +158,8 @@ func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 // request; what nobody needs afterwards goes.
 func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("old", page("old", 2))
 		c.ready("old")
 		if err := c.newDraft("may", 0); err != nil {
@@ -178,15 +178,15 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 			t.Errorf("estimate: %d new, %d unchanged, %s",
 				e.GetNewCount(), e.GetUnchangedCount(), e.GetRefusalMessage())
 		}
-		before, batches := w.owner("notes").Head, w.faults.count("Passages")
-		first, err := c.call(keyed(commitDraft(c, "may"), "k"))
+		before, batches := env.owner("notes").Head, env.faults.count("Passages")
+		first, err := c.call(withKey(commitDraft(c, "may"), "k"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if n := len(first.GetDraftCommitted().GetDocuments()); n != 301 || first.GetRevision() != before+300 {
 			t.Errorf("%d documents at revision %d, after %d", n, first.GetRevision(), before)
 		}
-		again, err := c.call(keyed(commitDraft(c, "may"), "k"))
+		again, err := c.call(withKey(commitDraft(c, "may"), "k"))
 		if err != nil || again.String() != first.String() {
 			t.Errorf("the same request again: %v", err)
 		}
@@ -200,14 +200,14 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 		for i := range 300 {
 			c.ready(fmt.Sprintf("d%d", i))
 		}
-		if n := w.faults.count(
+		if n := env.faults.count(
 			"Passages",
 		) - batches; e.GetVectorOperations() != 300 || n == 0 ||
 			n > 300 { // small documents share operations
 			t.Errorf("%d vector operations were foretold, it took %d", e.GetVectorOperations(), n)
 		}
 		time.Sleep(time.Second)
-		if left := w.looseBlobs(); len(left) != 0 {
+		if left := env.unclaimedBlobs(); len(left) != 0 {
 			t.Errorf("%d blobs are left", len(left))
 		}
 		if n := len(c.drafts()); n != 0 {
@@ -219,7 +219,7 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 		}
 		c.draftAdd("same", "old", page("old", 2))
 		for range 2 {
-			r, err := c.call(keyed(commitDraft(c, "same"), "k2"))
+			r, err := c.call(withKey(commitDraft(c, "same"), "k2"))
 			if err != nil || !r.GetDraftCommitted().GetDocuments()[0].GetDuplicate() {
 				t.Errorf("what is there already: %v %v", r, err)
 			}
@@ -230,8 +230,8 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 // C3, I3: with its knowledge base, a draft goes with all it has; so do sources that are taken out.
 func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		for _, id := range []string{"may", "june"} {
 			if err := c.newDraft(id, 0); err != nil {
 				t.Fatal(err)
@@ -241,7 +241,7 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 			c.estimate(id)
 		}
 		time.Sleep(time.Second)
-		if n := len(w.looseBlobs()); n != 8 { // a source and its text each
+		if n := len(env.unclaimedBlobs()); n != 8 { // a source and its text each
 			t.Fatalf("%d blobs", n)
 		}
 		if _, err := c.call(
@@ -254,7 +254,7 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		if n := len(w.looseBlobs()); n != 6 {
+		if n := len(env.unclaimedBlobs()); n != 6 {
 			t.Errorf("%d blobs after a source was taken out", n)
 		}
 		if _, err := c.call(
@@ -267,7 +267,7 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		if n := len(w.looseBlobs()); n != 4 {
+		if n := len(env.unclaimedBlobs()); n != 4 {
 			t.Errorf("%d blobs after a draft was deleted", n)
 		}
 		if _, err := c.call(
@@ -278,10 +278,10 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if n := len(w.looseBlobs()); n != 0 {
+		if n := len(env.unclaimedBlobs()); n != 0 {
 			t.Errorf("%d blobs after the knowledge base was deleted", n)
 		}
-		c = w.created("notes")
+		c = env.createKB("notes")
 		if _, err := c.getDraft("june"); !apierror.Is(err, apierror.ReasonDraftNotFound) || len(c.drafts()) != 0 {
 			t.Errorf("the next knowledge base of the name has the draft: %v", err)
 		}
@@ -291,14 +291,14 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 // C3: what takes longer than a call is read on behind it, once, and the next call finds it.
 func TestC3_ReadingGoesOnBehindTheAnswer(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		if err := c.newDraft("may", 0); err != nil {
 			t.Fatal(err)
 		}
 		c.draftAdd("may", "slow", page("slow", 2))
 		c.draftAdd("may", "quick", page("quick", 2))
-		slow := w.faults.hold("Parse", func(o op) bool { return strings.Contains(o.text, "slow") })
+		slow := env.faults.hold("Parse", func(o op) bool { return strings.Contains(o.text, "slow") })
 		preview := func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()

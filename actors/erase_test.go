@@ -17,8 +17,8 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// steps bounds the operations a deletion takes; the test fails if it needs more.
-const steps = 60
+// maxDeletionSteps bounds the operations a deletion takes; the test fails if it needs more.
+const maxDeletionSteps = 60
 
 // C1, INV10: a deletion that the process dies in, at any operation of the store,
 // is finished by the next one; the name is free then, and whoever takes it sees
@@ -28,11 +28,15 @@ func TestDeletionOutlivesACrashAtEachStep_INV10(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		n := 1
 		for done := false; !done; n += testsize.Of(1, 7) {
-			if n > steps {
-				t.Fatalf("a deletion takes more than %d operations", steps)
+			if n > maxDeletionSteps {
+				t.Fatalf("a deletion takes more than %d operations", maxDeletionSteps)
 			}
 			t.Run(fmt.Sprintf("operation %d late=%v", n, late), func(t *testing.T) {
-				bubble(t, setup{waker: true}, func(t *testing.T, w *world) { done = deletionWithCrash(t, w, n, late) })
+				withEnv(
+					t,
+					envOptions{waker: true},
+					func(t *testing.T, env *testEnv) { done = deletionWithCrash(t, env, n, late) },
+				)
 			})
 		}
 		t.Logf("late=%v: died at each of %d operations", late, n-2)
@@ -40,15 +44,15 @@ func TestDeletionOutlivesACrashAtEachStep_INV10(t *testing.T) {
 }
 
 // deletionWithCrash reports whether the deletion was over before the crash.
-func deletionWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
-	c := w.kb("notes")
+func deletionWithCrash(t *testing.T, env *testEnv, n int, late bool) (over bool) {
+	c := env.kb("notes")
 	created, err := c.create()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var sources []string
 	for i := range 2 {
-		m := keyed(c.addCall(fmt.Sprintf("d%d", i), page(fmt.Sprintf("alpha%d", i), 3)), fmt.Sprintf("key-%d", i))
+		m := withKey(c.addCall(fmt.Sprintf("d%d", i), page(fmt.Sprintf("alpha%d", i), 3)), fmt.Sprintf("key-%d", i))
 		sources = append(sources, m.GetAddDocument().GetSource().GetBlob())
 		if _, err := c.call(m); err != nil {
 			t.Fatal(err)
@@ -56,15 +60,15 @@ func deletionWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 		c.ready(fmt.Sprintf("d%d", i))
 	}
 	synctest.Wait()
-	before, hashes := w.owner("notes"), w.faults.hashes()
-	w.faults.dieAt(n, late)
+	before, hashes := env.owner("notes"), env.faults.hashes()
+	env.faults.crashAt(n, late)
 	deleted := c.deleteKB()
 	time.Sleep(time.Minute)
 	synctest.Wait()
-	if over = !w.faults.burntOut(); over && deleted != nil {
+	if over = !env.faults.hasCrashed(); over && deleted != nil {
 		t.Errorf("delete: %v", deleted)
 	}
-	w.crash()
+	env.crash()
 	if deleted != nil {
 		// Not acknowledged: the client says it again until it is gone.
 		if err := c.deleteKB(); err != nil && !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
@@ -73,54 +77,61 @@ func deletionWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 	}
 	time.Sleep(time.Minute) // the waker finds what is left
 	synctest.Wait()
-	w.faults.tallyHashes(hashes)
-	checkErased(t, w, created.GetUid(), sources)
-	checkReceipts(t, w, &before.Head, kb.Receipt{
+	env.faults.addHashes(hashes)
+	checkErased(t, env, created.GetUid(), sources)
+	checkReceipts(t, env, &before.Head, kb.Receipt{
 		Target:      "knowledgeBases/notes",
 		UID:         created.GetUid(),
 		RequestedBy: "tester",
 		Reason:      kb.ErasedByRequest,
 		Counts:      kb.ErasureCounts{KnowledgeBases: 1, Documents: 2, Chunks: 6, Vectors: 6, Blobs: 2},
 	})
-	checkNewIncarnation(t, w, c, before.Epoch, before.Head)
+	checkNewIncarnation(t, env, c, before.Epoch, before.Head)
 	return over
 }
 
-// tallyHashes lets a new node's faults know of hashes embedded before.
-func (f *faults) tallyHashes(hashes []string) {
+// addHashes lets a new node's faults know of hashes embedded before.
+func (f *faults) addHashes(hashes []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, h := range hashes {
-		f.seen[h] = true
+		f.embedded[h] = true
 	}
 }
 
-func checkErased(t *testing.T, w *world, uid string, sources []string) {
+func checkErased(t *testing.T, env *testEnv, uid string, sources []string) {
 	t.Helper()
-	if n := w.rows(uid); n != 0 {
+	if n := env.countChunkRows(uid); n != 0 {
 		t.Errorf("%d chunk rows are left", n)
 	}
-	if n := w.vectors(uid); n != 0 {
+	if n := env.countVectors(uid); n != 0 {
 		t.Errorf("%d vectors are left", n)
 	}
-	if n := w.blobsLeft(sources); n != 0 {
+	if n := env.countBlobs(sources); n != 0 {
 		t.Errorf("%d blobs are left", n)
 	}
-	if e := w.events("notes"); len(e) != 0 {
+	if e := env.events("notes"); len(e) != 0 {
 		t.Errorf("%d events are left, the last %s", len(e), e[len(e)-1].Type)
 	}
-	if got := w.listed(); len(got) != 0 {
+	if got := env.listed(); len(got) != 0 {
 		t.Errorf("still listed: %v", got)
 	}
-	if _, err := storagetest.ReadIndex(t.Context(), w.disk, identity("notes")); !errors.Is(err, storeapi.ErrNotFound) {
+	if _, err := storagetest.ReadIndex(
+		t.Context(),
+		env.store,
+		identity("notes"),
+	); !errors.Is(
+		err,
+		storeapi.ErrNotFound,
+	) {
 		t.Errorf("the index is left: %v", err)
 	}
-	if due, err := w.disk.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10); err != nil || len(due) != 0 {
+	if due, err := env.store.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10); err != nil || len(due) != 0 {
 		t.Errorf("wake-ups left: %v, %v", due, err)
 	}
 }
 
-func checkNewIncarnation(t *testing.T, w *world, c *client, epoch, head int64) {
+func checkNewIncarnation(t *testing.T, env *testEnv, c *client, epoch, head int64) {
 	t.Helper()
 	again, err := c.create()
 	if apierror.Is(err, apierror.ReasonUnavailable) {
@@ -131,8 +142,8 @@ func checkNewIncarnation(t *testing.T, w *world, c *client, epoch, head int64) {
 	if err != nil {
 		t.Fatalf("the name is not free: %v", err)
 	}
-	if again.GetRevision() <= head || w.owner("notes").Epoch <= epoch {
-		t.Errorf("revision %d and epoch %d after %d and %d", again.GetRevision(), w.owner("notes").Epoch, head, epoch)
+	if again.GetRevision() <= head || env.owner("notes").Epoch <= epoch {
+		t.Errorf("revision %d and epoch %d after %d and %d", again.GetRevision(), env.owner("notes").Epoch, head, epoch)
 	}
 	c.wantFound("alpha0 alpha1")
 	r, err := c.read(0, 0)
@@ -145,7 +156,7 @@ func checkNewIncarnation(t *testing.T, w *world, c *client, epoch, head int64) {
 		}
 	}
 	// A key of before means nothing to the new one.
-	m := keyed(c.addCall("d0", page("alpha0", 3)), "key-0")
+	m := withKey(c.addCall("d0", page("alpha0", 3)), "key-0")
 	got, err := c.call(m)
 	if err != nil || got.GetRevision() <= head {
 		t.Errorf("the key of a former incarnation: %v, %v", got, err)
@@ -155,21 +166,21 @@ func checkNewIncarnation(t *testing.T, w *world, c *client, epoch, head int64) {
 }
 
 // receipts reads the receipts of the tenant, checked.
-func (w *world) receipts() []kb.Receipt {
-	w.t.Helper()
-	rows, err := w.disk.Receipts(w.t.Context(), storeapi.ReceiptQuery{Tenant: tenant, Limit: 1000})
+func (env *testEnv) receipts() []kb.Receipt {
+	env.t.Helper()
+	rows, err := env.store.Receipts(env.t.Context(), storeapi.ReceiptQuery{Tenant: tenant, Limit: 1000})
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	var out []kb.Receipt
 	for _, row := range rows {
 		r, err := kb.VerifyReceipt(row.Body, receiptKey().Public().(ed25519.PublicKey))
 		if err != nil || r.Name != kb.ReceiptPrefix+row.Name ||
 			!r.CompleteTime.Truncate(time.Microsecond).Equal(row.Time) {
-			w.t.Errorf("receipt %s: %+v, %v", row.Name, r, err)
+			env.t.Errorf("receipt %s: %+v, %v", row.Name, r, err)
 		}
 		if r.RequestTime.IsZero() || r.CompleteTime.Before(r.RequestTime) || r.Tenant != tenant || r.Node != "node-1" {
-			w.t.Errorf("receipt %+v", r)
+			env.t.Errorf("receipt %+v", r)
 		}
 		out = append(out, r)
 	}
@@ -181,9 +192,9 @@ func receiptKey() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(make([]byte
 
 // checkReceipts wants exactly these, but for names and times. The events of a
 // knowledge base are head and those of its deletion: request, count, end.
-func checkReceipts(t *testing.T, w *world, head *int64, want ...kb.Receipt) {
+func checkReceipts(t *testing.T, env *testEnv, head *int64, want ...kb.Receipt) {
 	t.Helper()
-	got := w.receipts()
+	got := env.receipts()
 	for i := range got {
 		r := &got[i]
 		if head != nil && (r.Counts.Events < *head+3 || r.Counts.Events > *head+4) {
@@ -204,19 +215,23 @@ func TestErasureOfDocumentsIsProvedThroughCrashes_I3(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		n := 1
 		for done := false; !done; n += testsize.Of(1, 7) {
-			if n > steps {
-				t.Fatalf("an erasure takes more than %d operations", steps)
+			if n > maxDeletionSteps {
+				t.Fatalf("an erasure takes more than %d operations", maxDeletionSteps)
 			}
 			t.Run(fmt.Sprintf("operation %d late=%v", n, late), func(t *testing.T) {
-				bubble(t, setup{waker: true}, func(t *testing.T, w *world) { done = documentsWithCrash(t, w, n, late) })
+				withEnv(
+					t,
+					envOptions{waker: true},
+					func(t *testing.T, env *testEnv) { done = documentsWithCrash(t, env, n, late) },
+				)
 			})
 		}
 		t.Logf("late=%v: died at each of %d operations", late, n-2)
 	}
 }
 
-func documentsWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
-	c := w.kb("notes")
+func documentsWithCrash(t *testing.T, env *testEnv, n int, late bool) (over bool) {
+	c := env.kb("notes")
 	created, err := c.create()
 	if err != nil {
 		t.Fatal(err)
@@ -238,12 +253,12 @@ func documentsWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 		c.ready(id)
 	}
 	synctest.Wait()
-	w.faults.dieAt(n, late)
+	env.faults.crashAt(n, late)
 	errs := []error{c.remove("a"), c.remove("b")}
 	time.Sleep(time.Minute)
 	synctest.Wait()
-	over = !w.faults.burntOut()
-	w.crash()
+	over = !env.faults.hasCrashed()
+	env.crash()
 	for i, id := range []string{"a", "b"} {
 		if errs[i] != nil {
 			if err := c.remove(id); err != nil && !apierror.Is(err, apierror.ReasonDocumentNotFound) {
@@ -253,11 +268,12 @@ func documentsWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 	}
 	time.Sleep(time.Minute)
 	synctest.Wait()
-	if w.rows(created.GetUid()) != 4 || w.blobsLeft(sources) != 0 || w.count("notes", "document.deleted") != 2 {
+	if env.countChunkRows(created.GetUid()) != 4 || env.countBlobs(sources) != 0 ||
+		env.countEvents("notes", "document.deleted") != 2 {
 		t.Errorf("%d rows, %d blobs, %d deleted",
-			w.rows(created.GetUid()), w.blobsLeft(sources), w.count("notes", "document.deleted"))
+			env.countChunkRows(created.GetUid()), env.countBlobs(sources), env.countEvents("notes", "document.deleted"))
 	}
-	got := w.receipts()
+	got := env.receipts()
 	var sum kb.ErasureCounts
 	for _, r := range got {
 		sum.Add(r.Counts)
@@ -277,21 +293,21 @@ func documentsWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 // I3: a vector that two documents share is on one receipt, even if a crash interrupts the first erasure.
 func TestReceiptsCountSharedVectorsAcrossACrash_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		for _, id := range []string{"a", "b"} {
 			c.mustAdd(id, page("alpha", 3))
 			c.ready(id)
 		}
 		synctest.Wait()
-		removal := w.faults.hold("DeleteAttempts", nil)
+		removal := env.faults.hold("DeleteAttempts", nil)
 		if err := c.remove("a"); err != nil {
 			t.Fatal(err)
 		}
 		<-removal.entered
-		w.crash()
+		env.crash()
 
-		sweep := w.faults.hold("AttemptsOf", nil)
+		sweep := env.faults.hold("AttemptsOf", nil)
 		if err := c.remove("b"); err != nil {
 			t.Fatal(err)
 		}
@@ -300,7 +316,7 @@ func TestReceiptsCountSharedVectorsAcrossACrash_I3(t *testing.T) {
 		sweep.release()
 		time.Sleep(time.Minute)
 		var sum kb.ErasureCounts
-		for _, r := range w.receipts() {
+		for _, r := range env.receipts() {
 			sum.Add(r.Counts)
 		}
 		if sum.Documents != 2 || sum.Chunks != 6 || sum.Vectors != 3 {
@@ -314,8 +330,8 @@ func TestErasureInsists_C4(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"DeleteAttempts", "DeleteBlob"} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.kb("notes")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.kb("notes")
 				created, err := c.create()
 				if err != nil {
 					t.Fatal(err)
@@ -326,7 +342,7 @@ func TestErasureInsists_C4(t *testing.T) {
 				}
 				c.ready("doc")
 				failures := 0
-				w.faults.on(name, func(_ op, do func() error) error {
+				env.faults.on(name, func(_ op, do func() error) error {
 					if failures++; failures <= 4 {
 						return storeapi.ErrUnavailable
 					}
@@ -338,11 +354,11 @@ func TestErasureInsists_C4(t *testing.T) {
 				c.wantFound("alpha")
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				if w.rows(created.GetUid()) != 0 ||
-					w.blobsLeft([]string{m.GetAddDocument().GetSource().GetBlob()}) != 0 {
+				if env.countChunkRows(created.GetUid()) != 0 ||
+					env.countBlobs([]string{m.GetAddDocument().GetSource().GetBlob()}) != 0 {
 					t.Error("something is left")
 				}
-				if n := w.count("notes", "document.deleted"); n != 1 {
+				if n := env.countEvents("notes", "document.deleted"); n != 1 {
 					t.Errorf("%d events of the erasure", n)
 				}
 			})
@@ -354,29 +370,29 @@ func TestErasureInsists_C4(t *testing.T) {
 // one, with rows its journal did not speak of any more.
 func TestErasureOfADocumentOutlivesACrash_INV10(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		c := w.kb("notes")
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.kb("notes")
 		created, err := c.create()
 		if err != nil {
 			t.Fatal(err)
 		}
-		embedding := w.faults.hold("Passages", nil)
+		embedding := env.faults.hold("Passages", nil)
 		c.mustAdd("doc", page("alpha", 3))
 		<-embedding.entered // its chunks are written, its vectors are not
-		deleting := w.faults.hold("DeleteAttempts", nil)
+		deleting := env.faults.hold("DeleteAttempts", nil)
 		if err := c.remove("doc"); err != nil {
 			t.Fatal(err)
 		}
 		<-deleting.entered
-		w.faults.die()
+		env.faults.crash()
 		deleting.release()
-		w.crash()
+		env.crash()
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if n := w.rows(created.GetUid()); n != 0 {
+		if n := env.countChunkRows(created.GetUid()); n != 0 {
 			t.Errorf("%d rows are left", n)
 		}
-		if n := w.count("notes", "document.deleted"); n != 1 {
+		if n := env.countEvents("notes", "document.deleted"); n != 1 {
 			t.Errorf("%d events of the erasure", n)
 		}
 	})
@@ -385,28 +401,28 @@ func TestErasureOfADocumentOutlivesACrash_INV10(t *testing.T) {
 // INV10: what was unfinished when the process died goes on without anybody's call.
 func TestUnfinishedWorkGoesOnByItself_INV10(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
 		const kbs = 30
 		for _, stage := range []string{"Parse", "Passages"} {
-			h := w.faults.stubborn(stage, nil)
+			h := env.faults.holdIgnoringContext(stage, nil)
 			for i := range kbs {
-				c := w.kb(fmt.Sprintf("%s-%d", strings.ToLower(stage), i))
+				c := env.kb(fmt.Sprintf("%s-%d", strings.ToLower(stage), i))
 				if _, err := c.create(); err != nil {
 					t.Fatal(err)
 				}
 				c.mustAdd("doc", page("alpha", 2))
 			}
 			<-h.entered
-			w.faults.die()
+			env.faults.crash()
 			h.release()
-			w.crash()
+			env.crash()
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		for _, stage := range []string{"parse", "passages"} {
 			for i := range kbs {
 				id := fmt.Sprintf("%s-%d", stage, i)
-				if n := w.count(id, "document.indexed"); n != 1 {
+				if n := env.countEvents(id, "document.indexed"); n != 1 {
 					t.Errorf("%s: %d documents are whole a minute after the crash", id, n)
 				}
 			}

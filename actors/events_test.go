@@ -22,8 +22,8 @@ import (
 // others commit, and each answer is committed.
 func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		const docs = 40
 		var writers, readers sync.WaitGroup
 		for i := range docs {
@@ -46,7 +46,7 @@ func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
 						t.Errorf("event %d came as number %d", e.GetRevision(), at)
 						return
 					}
-					if e.GetRevision() > w.owner("notes").Head {
+					if e.GetRevision() > env.owner("notes").Head {
 						t.Errorf("event %d is not committed", e.GetRevision())
 					}
 					if e.GetType() == "document.indexed" {
@@ -67,10 +67,10 @@ func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
 // is refused.
 func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		synctest.Wait()
-		head := w.owner("notes").Head
+		head := env.owner("notes").Head
 		start := time.Now()
 		r, err := c.read(head, 7*time.Second)
 		if err != nil || len(r.GetEvents()) != 0 || r.GetRevision() != head || time.Since(start) != 7*time.Second {
@@ -80,9 +80,9 @@ func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
 		if err != nil || r.GetRevision() != head || len(r.GetEvents()) != 0 || time.Since(start) != 7*time.Second {
 			t.Errorf("from now on: %v, %v", r, err)
 		}
-		got := c.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{
+		got := c.startCall(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{
 			ReadEvents: &nodev1.ReadEvents{AfterRevision: head, Wait: durationpb.New(time.Minute)}}})
-		if now(got) != nil {
+		if resultIfDone(got) != nil {
 			t.Error("answered without news")
 		}
 		c.mustAdd("doc", page("alpha", 1))
@@ -99,13 +99,13 @@ func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
 // Progress is told to those who ask for it, each step once per cursor.
 func TestProgressFollowsItsCursor_C4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		embedding := w.faults.hold("Passages", nil)
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		embedding := env.faults.hold("Passages", nil)
 		c.mustAdd("doc", page("alpha", 3))
 		<-embedding.entered
 		synctest.Wait()
-		head := w.owner("notes").Head
+		head := env.owner("notes").Head
 		read := func(cursor string, wait time.Duration) *nodev1.ReadEventsResult {
 			t.Helper()
 			r, err := c.readAll(&nodev1.ReadEvents{
@@ -145,32 +145,32 @@ func TestProgressFollowsItsCursor_C4(t *testing.T) {
 func TestWatchersAreBoundedAndAnsweredAtTheEnd(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		synctest.Wait()
-		head := w.owner("notes").Head
-		watch := func() <-chan answer {
-			return c.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{
+		head := env.owner("notes").Head
+		watch := func() <-chan callResult {
+			return c.startCall(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{
 				ReadEvents: &nodev1.ReadEvents{AfterRevision: head, Wait: durationpb.New(20 * time.Second)}}})
 		}
-		within := make([]<-chan answer, 16_384)
+		within := make([]<-chan callResult, 16_384)
 		for i := range within {
 			if within[i] = watch(); i%256 == 0 { // before the mailbox is full
 				synctest.Wait()
 			}
 		}
 		synctest.Wait()
-		beyond := now(watch())
+		beyond := resultIfDone(watch())
 		if beyond == nil {
 			t.Fatal("a watcher too many was kept")
 		}
 		if beyond.err != nil || beyond.reply.GetEvents().GetRevision() != head {
 			t.Errorf("a watcher too many got %v, %v", beyond.reply, beyond.err)
 		}
-		if now(within[0]) != nil {
+		if resultIfDone(within[0]) != nil {
 			t.Error("a watcher lost its place")
 		}
-		w.restart()
+		env.restart()
 		for _, a := range within {
 			if got := <-a; got.err != nil || got.reply.GetEvents().GetRevision() != head {
 				t.Errorf("at the node's stop: %v, %v", got.reply, got.err)
@@ -183,16 +183,16 @@ func TestWatchersAreBoundedAndAnsweredAtTheEnd(t *testing.T) {
 // that had cached the former ones.
 func TestTenantSettingsArePushed_C7(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		var all []*client
 		for i := range 5 {
-			c := w.created(fmt.Sprintf("kb-%d", i))
+			c := env.createKB(fmt.Sprintf("kb-%d", i))
 			c.mustAdd("doc", page("alpha", 12))
 			c.ready("doc")
 			all = append(all, c)
 		}
 		for n := int32(2); n < 6; n++ {
-			r := w.tenantCall(
+			r := env.tenantCall(
 				&nodev1.TenantCall{
 					Operation: &nodev1.TenantCall_UpdateConfig{UpdateConfig: &granaryv1.UpdateTenantConfigRequest{
 						DefaultConfig: &granaryv1.Config{Retrieval: &granaryv1.RetrievalConfig{TopN: ptr(n)}}}},
@@ -213,15 +213,15 @@ func TestTenantSettingsArePushed_C7(t *testing.T) {
 	})
 }
 
-// stubbornTenant refuses the first calls of one kind.
-type stubbornTenant struct {
+// rejectingTenant refuses the first calls of one kind.
+type rejectingTenant struct {
 	grain.Asker
 	mu     sync.Mutex
 	refuse int
 	match  func(*nodev1.TenantCall) bool
 }
 
-func (s *stubbornTenant) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
+func (s *rejectingTenant) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
 	if tc, ok := m.(*nodev1.TenantCall); ok && s.match(tc) {
 		s.mu.Lock()
 		refuse := s.refuse > 0
@@ -235,9 +235,9 @@ func (s *stubbornTenant) Ask(ctx context.Context, kind, tenant, id string, m pro
 	return s.Asker.Ask(ctx, kind, tenant, id, m)
 }
 
-func (w *world) listed() []string {
+func (env *testEnv) listed() []string {
 	var out []string
-	r := w.tenantCall(
+	r := env.tenantCall(
 		&nodev1.TenantCall{Operation: &nodev1.TenantCall_List{List: &granaryv1.ListKnowledgeBasesRequest{}}},
 	)
 	for _, k := range r.GetList().GetKnowledgeBases() {
@@ -250,27 +250,27 @@ func (w *world) listed() []string {
 // nevertheless, without anybody's call.
 func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
 	t.Parallel()
-	s := setup{waker: true, asker: func(a grain.Asker) grain.Asker {
-		return &stubbornTenant{
+	s := envOptions{waker: true, asker: func(a grain.Asker) grain.Asker {
+		return &rejectingTenant{
 			Asker:  a,
 			refuse: 2,
 			match:  func(m *nodev1.TenantCall) bool { return m.GetRegister() != nil },
 		}
 	}}
-	bubble(t, s, func(t *testing.T, w *world) {
-		w.created("notes")
-		if got := w.listed(); len(got) != 0 {
+	withEnv(t, s, func(t *testing.T, env *testEnv) {
+		env.createKB("notes")
+		if got := env.listed(); len(got) != 0 {
 			t.Fatalf("listed at once: %v", got)
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if got := w.listed(); len(got) != 1 {
+		if got := env.listed(); len(got) != 1 {
 			t.Errorf("listed after a minute: %v", got)
 		}
-		if n := w.count("notes", "kb.registered"); n != 1 {
+		if n := env.countEvents("notes", "kb.registered"); n != 1 {
 			t.Errorf("%d events of the listing", n)
 		}
-		due, err := w.disk.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10)
+		due, err := env.store.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10)
 		if err != nil || len(due) != 0 {
 			t.Errorf("wake-ups left: %v, %v", due, err)
 		}
@@ -281,21 +281,21 @@ func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
 // could not be told at first.
 func TestUnlistingHappensThoughTheTenantRefusedAtFirst(t *testing.T) {
 	t.Parallel()
-	s := setup{asker: func(a grain.Asker) grain.Asker {
-		return &stubbornTenant{
+	s := envOptions{asker: func(a grain.Asker) grain.Asker {
+		return &rejectingTenant{
 			Asker:  a,
 			refuse: 3,
 			match:  func(m *nodev1.TenantCall) bool { return m.GetUnregister() != nil },
 		}
 	}}
-	bubble(t, s, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, s, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		if err := c.deleteKB(); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if got := w.listed(); len(got) != 0 {
+		if got := env.listed(); len(got) != 0 {
 			t.Errorf("still listed: %v", got)
 		}
 		if _, err := c.create(); err != nil {

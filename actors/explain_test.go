@@ -15,14 +15,18 @@ func TestAnExplainedSearchTellsItsWay_D3(t *testing.T) {
 		"exact":          func(*granaryv1.SearchRequest) {},
 		"filtered_exact": func(r *granaryv1.SearchRequest) { r.Filter = `name = "one"` },
 	}
-	explain(t, setup{}, ways)
-	explain(t, setup{outside: true}, map[string]func(*granaryv1.SearchRequest){"vector_store": ways["exact"]})
+	explain(t, envOptions{}, ways)
+	explain(
+		t,
+		envOptions{externalVectors: true},
+		map[string]func(*granaryv1.SearchRequest){"vector_store": ways["exact"]},
+	)
 }
 
-func explain(t *testing.T, s setup, ways map[string]func(*granaryv1.SearchRequest)) {
+func explain(t *testing.T, s envOptions, ways map[string]func(*granaryv1.SearchRequest)) {
 	t.Helper()
-	bubble(t, s, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, s, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("one", page("alpha", 3))
 		c.mustAdd("two", page("alpha", 3))
 		c.ready("one")

@@ -14,19 +14,24 @@ import (
 	"granary.dev/granary/internal/pipeline/embed"
 )
 
-// chunks is the chunk store with faults.
-type chunks struct {
+// faultyChunks is the chunk store with faults.
+type faultyChunks struct {
 	storeapi.ChunkStore
 	f *faults
 }
 
-func (c *chunks) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) error {
+func (c *faultyChunks) PutChunks(
+	ctx context.Context,
+	f storeapi.Fence,
+	a storeapi.Attempt,
+	rows []storeapi.Chunk,
+) error {
 	return c.f.run(op{ctx: ctx, name: "PutChunks", grain: f.Identity}, func() error {
 		return c.ChunkStore.PutChunks(ctx, f, a, rows)
 	})
 }
 
-func (c *chunks) AddAttempts(
+func (c *faultyChunks) AddAttempts(
 	ctx context.Context,
 	f storeapi.Fence,
 	s storeapi.Scope,
@@ -37,7 +42,7 @@ func (c *chunks) AddAttempts(
 	})
 }
 
-func (c *chunks) Chunks(
+func (c *faultyChunks) Chunks(
 	ctx context.Context,
 	s storeapi.Scope,
 	attempt string,
@@ -50,7 +55,7 @@ func (c *chunks) Chunks(
 	return out, err
 }
 
-func (c *chunks) ChunksByRef(
+func (c *faultyChunks) ChunksByRef(
 	ctx context.Context,
 	s storeapi.Scope,
 	refs []storeapi.ChunkRef,
@@ -62,7 +67,7 @@ func (c *chunks) ChunksByRef(
 	return out, err
 }
 
-func (c *chunks) PutVectors(
+func (c *faultyChunks) PutVectors(
 	ctx context.Context,
 	f storeapi.Fence,
 	s storeapi.Scope,
@@ -71,7 +76,7 @@ func (c *chunks) PutVectors(
 ) error {
 	c.f.mu.Lock()
 	for _, x := range v {
-		c.f.seen[x.Hash] = true
+		c.f.embedded[x.Hash] = true
 	}
 	c.f.mu.Unlock()
 	return c.f.run(op{ctx: ctx, name: "PutVectors", grain: f.Identity}, func() error {
@@ -79,7 +84,7 @@ func (c *chunks) PutVectors(
 	})
 }
 
-func (c *chunks) VectorsByHash(
+func (c *faultyChunks) VectorsByHash(
 	ctx context.Context,
 	s storeapi.Scope,
 	model string,
@@ -92,7 +97,7 @@ func (c *chunks) VectorsByHash(
 	return out, err
 }
 
-func (c *chunks) ListVectors(
+func (c *faultyChunks) ListVectors(
 	ctx context.Context,
 	s storeapi.Scope,
 	model, after string,
@@ -105,7 +110,7 @@ func (c *chunks) ListVectors(
 	return page, next, err
 }
 
-func (c *chunks) DeleteAttempts(ctx context.Context, s storeapi.Scope, attempts []string) (n int, err error) {
+func (c *faultyChunks) DeleteAttempts(ctx context.Context, s storeapi.Scope, attempts []string) (n int, err error) {
 	err = c.f.run(op{ctx: ctx, name: "DeleteAttempts"}, func() (e error) {
 		n, e = c.ChunkStore.DeleteAttempts(ctx, s, attempts)
 		return e
@@ -113,7 +118,7 @@ func (c *chunks) DeleteAttempts(ctx context.Context, s storeapi.Scope, attempts 
 	return n, err
 }
 
-func (c *chunks) CountAttempts(ctx context.Context, s storeapi.Scope, attempts []string) (n, v int, err error) {
+func (c *faultyChunks) CountAttempts(ctx context.Context, s storeapi.Scope, attempts []string) (n, v int, err error) {
 	err = c.f.run(op{ctx: ctx, name: "CountAttempts"}, func() (e error) {
 		n, v, e = c.ChunkStore.CountAttempts(ctx, s, attempts)
 		return e
@@ -121,7 +126,7 @@ func (c *chunks) CountAttempts(ctx context.Context, s storeapi.Scope, attempts [
 	return n, v, err
 }
 
-func (c *chunks) DeleteScope(ctx context.Context, s storeapi.Scope) (n, v int, err error) {
+func (c *faultyChunks) DeleteScope(ctx context.Context, s storeapi.Scope) (n, v int, err error) {
 	err = c.f.run(op{ctx: ctx, name: "DeleteScope"}, func() (e error) {
 		n, v, e = c.ChunkStore.DeleteScope(ctx, s)
 		return e
@@ -129,7 +134,7 @@ func (c *chunks) DeleteScope(ctx context.Context, s storeapi.Scope) (n, v int, e
 	return n, v, err
 }
 
-func (c *chunks) AttemptsOf(ctx context.Context, s storeapi.Scope) (out []storeapi.Attempt, err error) {
+func (c *faultyChunks) AttemptsOf(ctx context.Context, s storeapi.Scope) (out []storeapi.Attempt, err error) {
 	err = c.f.run(op{ctx: ctx, name: "AttemptsOf"}, func() (e error) {
 		out, e = c.ChunkStore.AttemptsOf(ctx, s)
 		return e
@@ -137,19 +142,19 @@ func (c *chunks) AttemptsOf(ctx context.Context, s storeapi.Scope) (out []storea
 	return out, err
 }
 
-// points is a store of vectors with faults.
-type points struct {
+// faultyPoints is a store of vectors with faults.
+type faultyPoints struct {
 	storeapi.VectorStore
 	f *faults
 }
 
-func (p *points) PutPoints(ctx context.Context, a storeapi.Attempt, model string, list []storeapi.Point) error {
+func (p *faultyPoints) PutPoints(ctx context.Context, a storeapi.Attempt, model string, list []storeapi.Point) error {
 	return p.f.run(op{ctx: ctx, name: "PutPoints", text: a.Document}, func() error {
 		return p.VectorStore.PutPoints(ctx, a, model, list)
 	})
 }
 
-func (p *points) NearestPoints(
+func (p *faultyPoints) NearestPoints(
 	ctx context.Context,
 	s storeapi.Scope,
 	q storeapi.NearestQuery,
@@ -161,7 +166,11 @@ func (p *points) NearestPoints(
 	return near, scored, err
 }
 
-func (p *points) AttemptPoints(ctx context.Context, s storeapi.Scope, model string) (out map[string]int, err error) {
+func (p *faultyPoints) AttemptPoints(
+	ctx context.Context,
+	s storeapi.Scope,
+	model string,
+) (out map[string]int, err error) {
 	err = p.f.run(op{ctx: ctx, name: "AttemptPoints"}, func() (e error) {
 		out, e = p.VectorStore.AttemptPoints(ctx, s, model)
 		return e
@@ -169,22 +178,22 @@ func (p *points) AttemptPoints(ctx context.Context, s storeapi.Scope, model stri
 	return out, err
 }
 
-func (p *points) DeleteDocumentPoints(ctx context.Context, s storeapi.Scope, documents []string) error {
+func (p *faultyPoints) DeleteDocumentPoints(ctx context.Context, s storeapi.Scope, documents []string) error {
 	return p.f.run(op{ctx: ctx, name: "DeletePoints"}, func() error {
 		return p.VectorStore.DeleteDocumentPoints(ctx, s, documents)
 	})
 }
 
-func (p *points) DeleteScopePoints(ctx context.Context, s storeapi.Scope, but ...string) error {
+func (p *faultyPoints) DeleteScopePoints(ctx context.Context, s storeapi.Scope, but ...string) error {
 	return p.f.run(op{ctx: ctx, name: "DeletePoints"}, func() error {
 		return p.VectorStore.DeleteScopePoints(ctx, s, but...)
 	})
 }
 
-// parser takes each paragraph for a block.
-type parser struct{ f *faults }
+// fakeParser takes each paragraph for a block.
+type fakeParser struct{ f *faults }
 
-func (p parser) Parse(ctx context.Context, r ingest.ParseRequest) (out *pipeline.Parsed, err error) {
+func (p fakeParser) Parse(ctx context.Context, r ingest.ParseRequest) (out *pipeline.Parsed, err error) {
 	data, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err
@@ -206,11 +215,11 @@ func (p parser) Parse(ctx context.Context, r ingest.ParseRequest) (out *pipeline
 	return out, err
 }
 
-// fetcher delivers what a page has, which is the URL's path as text unless it was edited.
+// fakeFetcher delivers what a page has, which is the URL's path as text unless it was edited.
 // Pages below /tagged/ have an ETag, their text.
-type fetcher struct{ f *faults }
+type fakeFetcher struct{ f *faults }
 
-func (f fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (out ingest.Fetched, err error) {
+func (f fakeFetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (out ingest.Fetched, err error) {
 	err = f.f.run(op{ctx: ctx, name: "Fetch"}, func() error {
 		text := f.f.page(from.URL)
 		out = ingest.Fetched{MediaType: "text/plain", FileName: "page.txt"}
@@ -218,7 +227,7 @@ func (f fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (out in
 			out.ETag, out.Unchanged = text, text == from.ETag
 		}
 		if out.Unchanged {
-			f.f.tally("unchanged", 1)
+			f.f.increment("unchanged", 1)
 			return nil
 		}
 		_, e := io.WriteString(w, text)
@@ -234,19 +243,19 @@ const (
 	unembeddable = "unembeddable" // the embedder refuses what has this word
 )
 
-// embedder makes a vector of a text's hash. A failing hook may have embedded a
+// fakeEmbedder makes a vector of a text's hash. A failing hook may have embedded a
 // part of the batch: see partial.
-type embedder struct {
+type fakeEmbedder struct {
 	f    *faults
 	next string // makes it another model
 }
 
-func (e embedder) Model() string { return model + e.next }
+func (e fakeEmbedder) Model() string { return model + e.next }
 
-func (e embedder) Passages(ctx context.Context, in []embed.Input) (out []pipeline.Embedding, err error) {
+func (e fakeEmbedder) Passages(ctx context.Context, in []embed.Input) (out []pipeline.Embedding, err error) {
 	err = e.f.run(op{ctx: ctx, name: "Passages", texts: len(in)}, func() error {
 		for _, i := range in {
-			e.f.tally("passages", 1)
+			e.f.increment("passages", 1)
 			if strings.Contains(i.Text, unembeddable) {
 				out = append(out, pipeline.Embedding{})
 				continue
@@ -258,7 +267,7 @@ func (e embedder) Passages(ctx context.Context, in []embed.Input) (out []pipelin
 	return out, err
 }
 
-func (e embedder) Query(ctx context.Context, in embed.Input) (out []pipeline.QueryVector, err error) {
+func (e fakeEmbedder) Query(ctx context.Context, in embed.Input) (out []pipeline.QueryVector, err error) {
 	err = e.f.run(op{ctx: ctx, name: "Query"}, func() error {
 		out = []pipeline.QueryVector{{Vector: vectorOf(e.next + in.Text)}}
 		return nil
@@ -266,8 +275,8 @@ func (e embedder) Query(ctx context.Context, in embed.Input) (out []pipeline.Que
 	return out, err
 }
 
-// tally counts something that is no operation.
-func (f *faults) tally(name string, n int) {
+// increment counts something that is no operation.
+func (f *faults) increment(name string, n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.calls[name] += n
@@ -290,13 +299,17 @@ func vectorOf(text string) []float32 {
 	return v
 }
 
-// fileRows is the store of files with faults.
-type fileRows struct {
+// faultyFiles is the store of files with faults.
+type faultyFiles struct {
 	storeapi.FileStore
 	f *faults
 }
 
-func (s *fileRows) UseFiles(ctx context.Context, kb storeapi.Identity, ids []string) (out []storeapi.File, err error) {
+func (s *faultyFiles) UseFiles(
+	ctx context.Context,
+	kb storeapi.Identity,
+	ids []string,
+) (out []storeapi.File, err error) {
 	err = s.f.run(op{ctx: ctx, name: "UseFiles", grain: kb}, func() (e error) {
 		out, e = s.FileStore.UseFiles(ctx, kb, ids)
 		return e
@@ -304,7 +317,7 @@ func (s *fileRows) UseFiles(ctx context.Context, kb storeapi.Identity, ids []str
 	return out, err
 }
 
-func (s *fileRows) FileUsers(ctx context.Context, tenant, file, after string, limit int) (out []string, err error) {
+func (s *faultyFiles) FileUsers(ctx context.Context, tenant, file, after string, limit int) (out []string, err error) {
 	err = s.f.run(op{ctx: ctx, name: "FileUsers"}, func() (e error) {
 		out, e = s.FileStore.FileUsers(ctx, tenant, file, after, limit)
 		return e
@@ -312,7 +325,7 @@ func (s *fileRows) FileUsers(ctx context.Context, tenant, file, after string, li
 	return out, err
 }
 
-func (s *fileRows) EndFileUses(ctx context.Context, tenant, file string) error {
+func (s *faultyFiles) EndFileUses(ctx context.Context, tenant, file string) error {
 	return s.f.run(op{ctx: ctx, name: "EndFileUses"}, func() error {
 		return s.FileStore.EndFileUses(ctx, tenant, file)
 	})

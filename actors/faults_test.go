@@ -29,20 +29,20 @@ type hook func(o op, do func() error) error
 // faults decides what becomes of each operation of a node's ports. The zero
 // decision is that of the real store.
 type faults struct {
-	mu      sync.Mutex
-	hooks   map[string]hook
-	any     hook // of operations without one
-	calls   map[string]int
-	seen    map[string]bool // chunk hashes that were given vectors
-	created []string        // ids of blobs that fetches made
-	pages   map[string]string
-	dead    bool
-	fuse    int  // operations until it is dead, 0 = never
-	late    bool // the last one takes effect, and nobody hears of it
+	mu            sync.Mutex
+	hooks         map[string]hook
+	defaultHook   hook // of operations without one
+	calls         map[string]int
+	embedded      map[string]bool // chunk hashes that were given vectors
+	createdBlobs  []string        // ids of blobs that fetches made
+	pages         map[string]string
+	dead          bool
+	opsUntilCrash int  // operations until it is dead, 0 = never
+	crashAfterOp  bool // the last one takes effect, and nobody hears of it
 }
 
 func newFaults() *faults {
-	return &faults{hooks: make(map[string]hook), calls: make(map[string]int), seen: make(map[string]bool)}
+	return &faults{hooks: make(map[string]hook), calls: make(map[string]int), embedded: make(map[string]bool)}
 }
 
 // on sets the hook of an operation; nil takes it away.
@@ -52,8 +52,8 @@ func (f *faults) on(name string, h hook) {
 	f.hooks[name] = h
 }
 
-// edit gives a page another text.
-func (f *faults) edit(url, text string) {
+// setPage gives a page another text.
+func (f *faults) setPage(url, text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.pages == nil {
@@ -71,8 +71,8 @@ func (f *faults) page(url string) string {
 	return url[strings.LastIndexByte(url, '/')+1:]
 }
 
-// die makes every later operation fail without effect.
-func (f *faults) die() {
+// crash makes every later operation fail without effect.
+func (f *faults) crash() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.dead = true
@@ -87,7 +87,7 @@ func (f *faults) count(name string) int {
 func (f *faults) hashes() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Collect(maps.Keys(f.seen))
+	return slices.Collect(maps.Keys(f.embedded))
 }
 
 func (f *faults) run(o op, do func() error) error {
@@ -96,12 +96,12 @@ func (f *faults) run(o op, do func() error) error {
 	f.calls[o.name+"/"+o.grain.Kind]++
 	h := f.hooks[o.name]
 	if h == nil {
-		h = f.any
+		h = f.defaultHook
 	}
-	burnt := o.name != "DueWakeups" && f.burn() // looks at the clock, not at the work
+	burnt := o.name != "DueWakeups" && f.countDownToCrash() // looks at the clock, not at the work
 	f.mu.Unlock()
 	if burnt {
-		if f.late {
+		if f.crashAfterOp {
 			_ = do()
 		}
 		return storeapi.ErrUnavailable
@@ -121,26 +121,26 @@ func (f *faults) run(o op, do func() error) error {
 	return h(o, alive)
 }
 
-// dieAt makes the node die with its nth operation from now: before it took
+// crashAt makes the node die with its nth operation from now: before it took
 // effect, or after.
-func (f *faults) dieAt(n int, late bool) {
+func (f *faults) crashAt(n int, late bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.fuse, f.late = n, late
+	f.opsUntilCrash, f.crashAfterOp = n, late
 }
 
-// burn counts down to the end; true for the operation that is the last.
-func (f *faults) burn() bool {
-	if f.fuse == 0 {
+// countDownToCrash counts down to the end; true for the operation that is the last.
+func (f *faults) countDownToCrash() bool {
+	if f.opsUntilCrash == 0 {
 		return false
 	}
-	f.fuse--
-	f.dead = f.dead || f.fuse == 0
-	return f.fuse == 0
+	f.opsUntilCrash--
+	f.dead = f.dead || f.opsUntilCrash == 0
+	return f.opsUntilCrash == 0
 }
 
-// burntOut reports whether the node died of dieAt.
-func (f *faults) burntOut() bool {
+// hasCrashed reports whether the node died of dieAt.
+func (f *faults) hasCrashed() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.dead
@@ -167,16 +167,16 @@ func (f *faults) failOnce(name string, match func(op) bool, err error, applied b
 	})
 }
 
-// held is an operation that waits to be let go.
-type held struct {
+// heldOp is an operation that waits to be let go.
+type heldOp struct {
 	entered chan struct{}
-	let     chan error
+	resume  chan error
 }
 
 // hold stops the next matching operation before it takes effect. One whose
 // context ends meanwhile fails with it, as a well-behaved one does.
-func (f *faults) hold(name string, match func(op) bool) *held {
-	h := &held{entered: make(chan struct{}), let: make(chan error, 1)}
+func (f *faults) hold(name string, match func(op) bool) *heldOp {
+	h := &heldOp{entered: make(chan struct{}), resume: make(chan error, 1)}
 	var once sync.Once
 	f.on(name, func(o op, do func() error) error {
 		mine := false
@@ -188,7 +188,7 @@ func (f *faults) hold(name string, match func(op) bool) *held {
 		}
 		close(h.entered)
 		select {
-		case err := <-h.let:
+		case err := <-h.resume:
 			if err != nil {
 				return err
 			}
@@ -200,9 +200,9 @@ func (f *faults) hold(name string, match func(op) bool) *held {
 	return h
 }
 
-// stubborn is hold for an operation that does not heed its context.
-func (f *faults) stubborn(name string, match func(op) bool) *held {
-	h := &held{entered: make(chan struct{}), let: make(chan error, 1)}
+// holdIgnoringContext is hold for an operation that does not heed its context.
+func (f *faults) holdIgnoringContext(name string, match func(op) bool) *heldOp {
+	h := &heldOp{entered: make(chan struct{}), resume: make(chan error, 1)}
 	var once sync.Once
 	f.on(name, func(o op, do func() error) error {
 		mine := false
@@ -211,7 +211,7 @@ func (f *faults) stubborn(name string, match func(op) bool) *held {
 		}
 		if mine {
 			close(h.entered)
-			if err := <-h.let; err != nil {
+			if err := <-h.resume; err != nil {
 				return err
 			}
 		}
@@ -221,8 +221,8 @@ func (f *faults) stubborn(name string, match func(op) bool) *held {
 }
 
 // release lets it take effect; fail makes it fail without.
-func (h *held) release()       { h.let <- nil }
-func (h *held) fail(err error) { h.let <- err }
+func (h *heldOp) release()       { h.resume <- nil }
+func (h *heldOp) fail(err error) { h.resume <- err }
 
 // ofKB matches operations of knowledge bases; carrying those whose batch has an
 // event of this type.
@@ -240,39 +240,44 @@ func (f *faults) stall(name string) (goOn func()) {
 	return func() { close(let) }
 }
 
-func ofKB(o op) bool { return o.grain.Kind == "kb" }
+func isKBOp(o op) bool { return o.grain.Kind == "kb" }
 
-func carrying(typ string) func(op) bool {
+func hasEvent(typ string) func(op) bool {
 	return func(o op) bool {
-		return ofKB(o) && slices.ContainsFunc(o.batch.Events, func(e storeapi.Event) bool { return e.Type == typ })
+		return isKBOp(o) && slices.ContainsFunc(o.batch.Events, func(e storeapi.Event) bool { return e.Type == typ })
 	}
 }
 
-// wakeups are those of a store as they were read last. In a day of a test its waker looks
+// wakeupCache are those of a store as they were read last. In a day of a test its waker looks
 // 86,400 times, and nearly always finds what it knew. nil: several nodes write there, and
 // each look reads.
-type wakeups struct {
-	mu   sync.Mutex
-	read time.Time // zero: something was written since
-	rows []storeapi.DueWakeup
+type wakeupCache struct {
+	mu     sync.Mutex
+	readAt time.Time // zero: something was written since
+	rows   []storeapi.DueWakeup
 }
 
-// reread is how long what was read holds at most: who gives up a write does not see its end.
-const reread = 20 * time.Second
+// wakeupCacheTTL is how long what was read holds at most: who gives up a write does not see its end.
+const wakeupCacheTTL = 20 * time.Second
 
 // due gives what is due, and reads it where it may have changed.
-func (w *wakeups) due(ctx context.Context, s storeapi.Store, now time.Time, limit int) ([]storeapi.DueWakeup, error) {
+func (w *wakeupCache) due(
+	ctx context.Context,
+	s storeapi.Store,
+	now time.Time,
+	limit int,
+) ([]storeapi.DueWakeup, error) {
 	if w == nil {
 		return s.DueWakeups(ctx, now, limit)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.read.IsZero() || time.Since(w.read) >= reread {
+	if w.readAt.IsZero() || time.Since(w.readAt) >= wakeupCacheTTL {
 		rows, err := s.DueWakeups(ctx, now.Add(1000*time.Hour), 1<<17)
 		if err != nil {
 			return nil, err
 		}
-		w.rows, w.read = rows, time.Now()
+		w.rows, w.readAt = rows, time.Now()
 	}
 	end := slices.IndexFunc(w.rows, func(r storeapi.DueWakeup) bool { return r.Due.After(now) })
 	if end < 0 {
@@ -281,23 +286,23 @@ func (w *wakeups) due(ctx context.Context, s storeapi.Store, now time.Time, limi
 	return slices.Clone(w.rows[:min(end, limit)]), nil
 }
 
-func (w *wakeups) changed() {
+func (w *wakeupCache) invalidate() {
 	if w == nil {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.read = time.Time{}
+	w.readAt = time.Time{}
 }
 
-// store is the journal with faults.
-type store struct {
+// faultyStore is the journal with faults.
+type faultyStore struct {
 	storeapi.Store
 	f       *faults
-	wakeups *wakeups
+	wakeups *wakeupCache
 }
 
-func (s *store) Acquire(
+func (s *faultyStore) Acquire(
 	ctx context.Context,
 	id storeapi.Identity,
 	c storeapi.Claim,
@@ -309,31 +314,31 @@ func (s *store) Acquire(
 	return fence, head, err
 }
 
-func (s *store) Verify(ctx context.Context, fence storeapi.Fence) error {
+func (s *faultyStore) Verify(ctx context.Context, fence storeapi.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "Verify", grain: fence.Identity}, func() error {
 		return s.Store.Verify(ctx, fence)
 	})
 }
 
-func (s *store) Release(ctx context.Context, fence storeapi.Fence) error {
+func (s *faultyStore) Release(ctx context.Context, fence storeapi.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "Release", grain: fence.Identity}, func() error {
 		return s.Store.Release(ctx, fence)
 	})
 }
 
-func (s *store) Owner(ctx context.Context, id storeapi.Identity) (o storeapi.Owner, err error) {
+func (s *faultyStore) Owner(ctx context.Context, id storeapi.Identity) (o storeapi.Owner, err error) {
 	err = s.f.run(op{ctx: ctx, name: "Owner", grain: id}, func() (e error) { o, e = s.Store.Owner(ctx, id); return e })
 	return o, err
 }
 
-func (s *store) Append(ctx context.Context, fence storeapi.Fence, b storeapi.Batch) error {
+func (s *faultyStore) Append(ctx context.Context, fence storeapi.Fence, b storeapi.Batch) error {
 	return s.f.run(op{ctx: ctx, name: "Append", grain: fence.Identity, batch: b, fence: fence}, func() error {
-		defer s.wakeups.changed()
+		defer s.wakeups.invalidate()
 		return s.Store.Append(ctx, fence, b)
 	})
 }
 
-func (s *store) Events(
+func (s *faultyStore) Events(
 	ctx context.Context,
 	id storeapi.Identity,
 	after int64,
@@ -346,7 +351,7 @@ func (s *store) Events(
 	return out, err
 }
 
-func (s *store) FindIdempotency(
+func (s *faultyStore) FindIdempotency(
 	ctx context.Context,
 	fence storeapi.Fence,
 	key storeapi.IdempotencyKey,
@@ -356,13 +361,13 @@ func (s *store) FindIdempotency(
 	return r, ok, err
 }
 
-func (s *store) SaveSnapshot(ctx context.Context, fence storeapi.Fence, snap storeapi.Snapshot) error {
+func (s *faultyStore) SaveSnapshot(ctx context.Context, fence storeapi.Fence, snap storeapi.Snapshot) error {
 	return s.f.run(op{ctx: ctx, name: "SaveSnapshot", grain: fence.Identity}, func() error {
 		return s.Store.SaveSnapshot(ctx, fence, snap)
 	})
 }
 
-func (s *store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (snap storeapi.Snapshot, err error) {
+func (s *faultyStore) LoadSnapshot(ctx context.Context, id storeapi.Identity) (snap storeapi.Snapshot, err error) {
 	err = s.f.run(op{ctx: ctx, name: "LoadSnapshot", grain: id}, func() (e error) {
 		snap, e = s.Store.LoadSnapshot(ctx, id)
 		return e
@@ -370,19 +375,19 @@ func (s *store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (snap st
 	return snap, err
 }
 
-func (s *store) SaveIndex(ctx context.Context, fence storeapi.Fence, data []byte) error {
+func (s *faultyStore) SaveIndex(ctx context.Context, fence storeapi.Fence, data []byte) error {
 	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error {
 		return s.Store.SaveIndex(ctx, fence, data)
 	})
 }
 
-func (s *store) SaveIndexFrom(ctx context.Context, fence storeapi.Fence, r io.Reader, size int64) error {
+func (s *faultyStore) SaveIndexFrom(ctx context.Context, fence storeapi.Fence, r io.Reader, size int64) error {
 	return s.f.run(op{ctx: ctx, name: "SaveIndex", grain: fence.Identity}, func() error {
 		return s.Store.SaveIndexFrom(ctx, fence, r, size)
 	})
 }
 
-func (s *store) OpenIndex(ctx context.Context, id storeapi.Identity) (data io.ReadCloser, err error) {
+func (s *faultyStore) OpenIndex(ctx context.Context, id storeapi.Identity) (data io.ReadCloser, err error) {
 	err = s.f.run(op{ctx: ctx, name: "LoadIndex", grain: id}, func() (e error) {
 		data, e = s.Store.OpenIndex(ctx, id)
 		return e
@@ -390,7 +395,7 @@ func (s *store) OpenIndex(ctx context.Context, id storeapi.Identity) (data io.Re
 	return data, err
 }
 
-func (s *store) DueWakeups(ctx context.Context, now time.Time, limit int) (out []storeapi.DueWakeup, err error) {
+func (s *faultyStore) DueWakeups(ctx context.Context, now time.Time, limit int) (out []storeapi.DueWakeup, err error) {
 	err = s.f.run(op{ctx: ctx, name: "DueWakeups"}, func() (e error) {
 		out, e = s.wakeups.due(ctx, s.Store, now, limit)
 		return e
@@ -398,30 +403,30 @@ func (s *store) DueWakeups(ctx context.Context, now time.Time, limit int) (out [
 	return out, err
 }
 
-func (s *store) EndTenant(ctx context.Context, fence storeapi.Fence) error {
+func (s *faultyStore) EndTenant(ctx context.Context, fence storeapi.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "EndTenant", grain: fence.Identity}, func() error {
 		return s.Store.EndTenant(ctx, fence)
 	})
 }
 
-func (s *store) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
+func (s *faultyStore) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
 	return s.f.run(op{ctx: ctx, name: "PurgeDeleted", grain: id}, func() error { return s.Store.PurgeDeleted(ctx, id) })
 }
 
-func (s *store) Erase(ctx context.Context, fence storeapi.Fence) error {
+func (s *faultyStore) Erase(ctx context.Context, fence storeapi.Fence) error {
 	return s.f.run(op{ctx: ctx, name: "Erase", grain: fence.Identity}, func() error {
-		defer s.wakeups.changed()
+		defer s.wakeups.invalidate()
 		return s.Store.Erase(ctx, fence)
 	})
 }
 
-// blobs is the blob store with faults.
-type blobs struct {
+// faultyBlobs is the blob store with faults.
+type faultyBlobs struct {
 	storeapi.BlobStore
 	f *faults
 }
 
-func (b *blobs) CreateBlob(ctx context.Context, tenant string) (w storeapi.BlobWriter, err error) {
+func (b *faultyBlobs) CreateBlob(ctx context.Context, tenant string) (w storeapi.BlobWriter, err error) {
 	err = b.f.run(op{ctx: ctx, name: "CreateBlob"}, func() (e error) {
 		w, e = b.BlobStore.CreateBlob(ctx, tenant)
 		return e
@@ -429,25 +434,28 @@ func (b *blobs) CreateBlob(ctx context.Context, tenant string) (w storeapi.BlobW
 	if err != nil {
 		return nil, err
 	}
-	return &blobWriter{w, b.f}, nil
+	return &faultyBlobWriter{w, b.f}, nil
 }
 
-type blobWriter struct {
+type faultyBlobWriter struct {
 	storeapi.BlobWriter
 	f *faults
 }
 
-func (w *blobWriter) Commit(ctx context.Context) (info storeapi.BlobInfo, err error) {
+func (w *faultyBlobWriter) Commit(ctx context.Context) (info storeapi.BlobInfo, err error) {
 	err = w.f.run(op{ctx: ctx, name: "CommitBlob"}, func() (e error) { info, e = w.BlobWriter.Commit(ctx); return e })
 	if err == nil {
 		w.f.mu.Lock()
-		w.f.created = append(w.f.created, info.ID)
+		w.f.createdBlobs = append(w.f.createdBlobs, info.ID)
 		w.f.mu.Unlock()
 	}
 	return info, err
 }
 
-func (b *blobs) OpenBlob(ctx context.Context, tenant, id string) (r io.ReadCloser, info storeapi.BlobInfo, err error) {
+func (b *faultyBlobs) OpenBlob(
+	ctx context.Context,
+	tenant, id string,
+) (r io.ReadCloser, info storeapi.BlobInfo, err error) {
 	err = b.f.run(op{ctx: ctx, name: "OpenBlob"}, func() (e error) {
 		r, info, e = b.BlobStore.OpenBlob(ctx, tenant, id)
 		return e
@@ -455,11 +463,11 @@ func (b *blobs) OpenBlob(ctx context.Context, tenant, id string) (r io.ReadClose
 	return r, info, err
 }
 
-func (b *blobs) DeleteBlob(ctx context.Context, tenant, id string) error {
+func (b *faultyBlobs) DeleteBlob(ctx context.Context, tenant, id string) error {
 	return b.f.run(op{ctx: ctx, name: "DeleteBlob"}, func() error { return b.BlobStore.DeleteBlob(ctx, tenant, id) })
 }
 
-func (b *blobs) ClaimedBlobs(
+func (b *faultyBlobs) ClaimedBlobs(
 	ctx context.Context,
 	id storeapi.Identity,
 	after string,

@@ -21,17 +21,17 @@ import (
 )
 
 // fileCall keeps a text as a file of the tenant.
-func (w *world) fileCall(name, text string) *nodev1.TenantCall {
-	w.t.Helper()
+func (env *testEnv) fileCall(name, text string) *nodev1.TenantCall {
+	env.t.Helper()
 	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{
-		Spec: &granaryv1.FileSpec{DisplayName: name, Purpose: "assistants"}, Source: w.kb("").upload(text)}}}
+		Spec: &granaryv1.FileSpec{DisplayName: name, Purpose: "assistants"}, Source: env.kb("").upload(text)}}}
 }
 
-func (w *world) addFile(name, text string) tenancy.File {
-	w.t.Helper()
-	f, err := tenancy.ReadFile(w.tenantCall(w.fileCall(name, text)).GetFile())
+func (env *testEnv) addFile(name, text string) tenancy.File {
+	env.t.Helper()
+	f, err := tenancy.ReadFile(env.tenantCall(env.fileCall(name, text)).GetFile())
 	if err != nil || !strings.HasPrefix(f.ID, "file-") || f.Name != name || f.Size != int64(len(text)) {
-		w.t.Fatalf("file %+v, %v", f, err)
+		env.t.Fatalf("file %+v, %v", f, err)
 	}
 	return f
 }
@@ -42,9 +42,9 @@ func dropCall(id string) *nodev1.TenantCall {
 	}
 }
 
-func (w *world) dropFile(id string) error {
-	w.t.Helper()
-	if e := w.tenantCall(dropCall(id)).GetError(); e != nil {
+func (env *testEnv) dropFile(id string) error {
+	env.t.Helper()
+	if e := env.tenantCall(dropCall(id)).GetError(); e != nil {
 		return &apierror.Error{Code: apierror.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage()}
 	}
 	return nil
@@ -60,35 +60,35 @@ func (c *client) attach(id string) (*nodev1.AddDocumentResult, error) {
 	return r.GetAddDocument(), err
 }
 
-// stored is what the tenant uses of its storage, as its users see it.
-func (w *world) stored() int64 {
-	w.t.Helper()
-	for _, q := range w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetUsage{GetUsage: &granaryv1.GetUsageRequest{}}}).GetUsage().GetQuotas() {
+// storedBytes is what the tenant uses of its storage, as its users see it.
+func (env *testEnv) storedBytes() int64 {
+	env.t.Helper()
+	for _, q := range env.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetUsage{GetUsage: &granaryv1.GetUsageRequest{}}}).GetUsage().GetQuotas() {
 		if q.GetMetric() == "storage_bytes" {
 			return q.GetUsed()
 		}
 	}
-	w.t.Fatal("usage tells nothing of the storage")
+	env.t.Fatal("usage tells nothing of the storage")
 	return 0
 }
 
 // wantCounted compares what is counted as stored with what the store has.
-func (w *world) wantCounted(want int64) {
-	w.t.Helper()
+func (env *testEnv) wantCounted(want int64) {
+	env.t.Helper()
 	time.Sleep(time.Minute)
 	synctest.Wait()
-	if l := w.recounted()[0]; l.GetMetric() != "storage_bytes" || l.GetCounter() != want || l.GetRecount() != want ||
+	if l := env.recounted()[0]; l.GetMetric() != "storage_bytes" || l.GetCounter() != want || l.GetRecount() != want ||
 		l.GetNote() != "" {
-		w.t.Errorf("stored are %v, want %d", l, want)
+		env.t.Errorf("stored are %v, want %d", l, want)
 	}
 }
 
 func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		text := page("alpha", 3)
-		f, size := w.addFile("alpha.txt", text), int64(len(text))
-		a, b := w.created("a"), w.created("b")
+		f, size := env.addFile("alpha.txt", text), int64(len(text))
+		a, b := env.createKB("a"), env.createKB("b")
 		for _, c := range []*client{a, b} {
 			if r, err := c.attach(
 				f.ID,
@@ -102,13 +102,13 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 			}
 			c.wantFound("alpha0", f.ID+"@1")
 		}
-		if got := w.stored(); got != size {
+		if got := env.storedBytes(); got != size {
 			t.Errorf("%d bytes are used, the file has %d", got, size)
 		}
 		if k, err := a.describe(); err != nil || k.GetSourceBytes() != size {
 			t.Errorf("the knowledge base has %d bytes, %v", k.GetSourceBytes(), err)
 		}
-		w.wantCounted(size)
+		env.wantCounted(size)
 		// It keeps the bytes of the file, which others with the same bytes are taken for.
 		if _, err := a.add(f.ID, page("beta", 1)); !apierror.Is(err, apierror.ReasonDocumentState) {
 			t.Errorf("it got other bytes: %v", err)
@@ -117,7 +117,7 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 			t.Error(err)
 		}
 		a.ready(f.ID)
-		w.restart()
+		env.restart()
 		a.wantFound("alpha0", f.ID+"@2")
 		// Taken out of one, it stays in the other, and itself.
 		if err := a.remove(f.ID); err != nil {
@@ -126,32 +126,32 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 		a.wantFound("alpha0")
 		time.Sleep(time.Minute)
 		b.wantFound("alpha0", f.ID+"@1")
-		if w.blobsLeft([]string{f.Blob}) != 1 {
+		if env.countBlobs([]string{f.Blob}) != 1 {
 			t.Fatal("the file lost its bytes")
 		}
 		if _, err := a.attach(f.ID); err != nil {
 			t.Errorf("not attached after it was taken out: %v", err)
 		}
 		a.ready(f.ID)
-		if err := w.dropFile(f.ID); err != nil {
+		if err := env.dropFile(f.ID); err != nil {
 			t.Fatal(err)
 		}
 		a.wantFound("alpha0")
 		b.wantFound("alpha0")
-		if err := w.dropFile(f.ID); !apierror.Is(err, apierror.ReasonFileNotFound) {
+		if err := env.dropFile(f.ID); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Errorf("deleted twice: %v", err)
 		}
 		if _, err := b.attach(f.ID); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Errorf("attached when it was gone: %v", err)
 		}
-		w.wantCounted(0)
-		if w.blobsLeft([]string{f.Blob}) != 0 {
+		env.wantCounted(0)
+		if env.countBlobs([]string{f.Blob}) != 0 {
 			t.Error("the bytes are left")
 		}
-		if !slices.ContainsFunc(w.receipts(), func(r kb.Receipt) bool {
+		if !slices.ContainsFunc(env.receipts(), func(r kb.Receipt) bool {
 			return r.Target == "files/"+f.ID && r.RequestedBy == "tester" && r.Counts.Blobs == 1
 		}) {
-			t.Errorf("no receipt of the file: %+v", w.receipts())
+			t.Errorf("no receipt of the file: %+v", env.receipts())
 		}
 	})
 }
@@ -161,9 +161,9 @@ func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		for n, over := 1, false; !over; n += testsize.Of(1, 7) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-				f := w.addFile("alpha.txt", page("alpha", 2))
-				a, b := w.created("a"), w.created("b")
+			withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+				f := env.addFile("alpha.txt", page("alpha", 2))
+				a, b := env.createKB("a"), env.createKB("b")
 				for _, c := range []*client{a, b} {
 					if _, err := c.attach(f.ID); err != nil {
 						t.Fatal(err)
@@ -171,26 +171,26 @@ func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
 					c.ready(f.ID)
 				}
 				time.Sleep(time.Minute)
-				w.faults.dieAt(n, late)
-				ctx, cancel := a.within(10 * time.Second)
+				env.faults.crashAt(n, late)
+				ctx, cancel := a.timeout(10 * time.Second)
 				defer cancel()
 				m := dropCall(f.ID)
 				m.Header = &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true}
-				r, err := w.ask(ctx, "tenant", tenant, m)
+				r, err := env.ask(ctx, "tenant", tenant, m)
 				asked := err == nil && r.(*nodev1.TenantReply).GetDone() != nil
 				time.Sleep(10 * time.Second)
-				over = !w.faults.burntOut()
-				w.crash()
+				over = !env.faults.hasCrashed()
+				env.crash()
 				if !asked { // nobody knows what became of it
-					if err := w.dropFile(f.ID); err != nil && !apierror.Is(err, apierror.ReasonFileNotFound) {
+					if err := env.dropFile(f.ID); err != nil && !apierror.Is(err, apierror.ReasonFileNotFound) {
 						t.Fatal(err)
 					}
 				}
 				time.Sleep(2 * time.Minute)
 				a.wantFound("alpha0")
 				b.wantFound("alpha0")
-				w.wantCounted(0)
-				if w.blobsLeft([]string{f.Blob}) != 0 {
+				env.wantCounted(0)
+				if env.countBlobs([]string{f.Blob}) != 0 {
 					t.Error("the bytes are left")
 				}
 			})
@@ -205,23 +205,23 @@ func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
 func TestL1_AFileThatIsDeletedLeavesNoDocumentBehind(t *testing.T) {
 	t.Parallel()
 	for after := range 12 {
-		bubble(t, setup{}, func(t *testing.T, w *world) {
-			c := w.created("a")
-			f := w.addFile("alpha.txt", page("alpha", 1))
+		withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+			c := env.createKB("a")
+			f := env.addFile("alpha.txt", page("alpha", 1))
 			slow := func(do func() error) error {
 				time.Sleep(time.Millisecond)
 				return errors.Join(do(), func() error { time.Sleep(time.Millisecond); return nil }())
 			}
-			w.faults.on("UseFiles", func(_ op, do func() error) error { return slow(do) })
-			w.faults.on("FileUsers", func(_ op, do func() error) error { return slow(do) })
-			w.faults.on("Append", func(_ op, do func() error) error { return slow(do) })
+			env.faults.on("UseFiles", func(_ op, do func() error) error { return slow(do) })
+			env.faults.on("FileUsers", func(_ op, do func() error) error { return slow(do) })
+			env.faults.on("Append", func(_ op, do func() error) error { return slow(do) })
 			done := make(chan error)
 			go func() {
 				_, err := c.attach(f.ID)
 				done <- err
 			}()
 			time.Sleep(time.Duration(after) * 700 * time.Microsecond)
-			if err := w.dropFile(f.ID); err != nil {
+			if err := env.dropFile(f.ID); err != nil {
 				t.Fatal(err)
 			}
 			if err := <-done; err != nil && !apierror.Is(err, apierror.ReasonFileNotFound) {
@@ -236,66 +236,70 @@ func TestL1_AFileThatIsDeletedLeavesNoDocumentBehind(t *testing.T) {
 
 func TestL1_FilesEndWithTheirTimeByThemselves(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true, idle: 10 * time.Minute, trim: 5 * time.Minute}, func(t *testing.T, w *world) {
-		c := w.created("a")
-		ending := func(after time.Duration) tenancy.File {
-			m := w.fileCall("x.txt", page(fmt.Sprint("word", after), 1))
-			m.GetAddFile().Spec.Expiration = &granaryv1.FileSpec_Ttl{Ttl: durationpb.New(after)}
-			f, err := tenancy.ReadFile(w.tenantCall(m).GetFile())
-			if err != nil {
-				t.Fatal(err)
+	withEnv(
+		t,
+		envOptions{waker: true, idleTimeout: 10 * time.Minute, trimAfter: 5 * time.Minute},
+		func(t *testing.T, env *testEnv) {
+			c := env.createKB("a")
+			ending := func(after time.Duration) tenancy.File {
+				m := env.fileCall("x.txt", page(fmt.Sprint("word", after), 1))
+				m.GetAddFile().Spec.Expiration = &granaryv1.FileSpec_Ttl{Ttl: durationpb.New(after)}
+				f, err := tenancy.ReadFile(env.tenantCall(m).GetFile())
+				if err != nil {
+					t.Fatal(err)
+				}
+				return f
 			}
-			return f
-		}
-		late, early, stays := ending(3*time.Hour), ending(time.Hour), w.addFile("stays.txt", page("stays", 1))
-		for _, f := range []tenancy.File{late, early, stays} {
-			if _, err := c.attach(f.ID); err != nil {
-				t.Fatal(err)
+			late, early, stays := ending(3*time.Hour), ending(time.Hour), env.addFile("stays.txt", page("stays", 1))
+			for _, f := range []tenancy.File{late, early, stays} {
+				if _, err := c.attach(f.ID); err != nil {
+					t.Fatal(err)
+				}
+				c.ready(f.ID)
 			}
-			c.ready(f.ID)
-		}
-		left := func(want ...tenancy.File) {
-			t.Helper()
-			list, err := w.disk.ListFiles(t.Context(), tenant, storeapi.FileQuery{Limit: 10})
-			if err != nil || len(list) != len(want) {
-				t.Errorf("%d files are left, %v; want %d", len(list), err, len(want))
-			}
-			for _, f := range want {
-				if _, err := c.get(f.ID); err != nil {
-					t.Errorf("%s: %v", f.ID, err)
+			left := func(want ...tenancy.File) {
+				t.Helper()
+				list, err := env.store.ListFiles(t.Context(), tenant, storeapi.FileQuery{Limit: 10})
+				if err != nil || len(list) != len(want) {
+					t.Errorf("%d files are left, %v; want %d", len(list), err, len(want))
+				}
+				for _, f := range want {
+					if _, err := c.get(f.ID); err != nil {
+						t.Errorf("%s: %v", f.ID, err)
+					}
+				}
+				if k, err := c.describe(); err != nil || k.GetDocumentCounts()["READY"] != int64(len(want)) {
+					t.Errorf("documents: %v, %v", k.GetDocumentCounts(), err)
 				}
 			}
-			if k, err := c.describe(); err != nil || k.GetDocumentCounts()["READY"] != int64(len(want)) {
-				t.Errorf("documents: %v, %v", k.GetDocumentCounts(), err)
+			time.Sleep(59 * time.Minute)
+			left(late, early, stays)
+			env.restart()
+			time.Sleep(2 * time.Minute)
+			synctest.Wait()
+			left(late, stays)
+			time.Sleep(2 * time.Hour)
+			synctest.Wait()
+			left(stays)
+			env.wantCounted(stays.Size)
+			if env.countBlobs([]string{late.Blob, early.Blob}) != 0 {
+				t.Error("bytes are left")
 			}
-		}
-		time.Sleep(59 * time.Minute)
-		left(late, early, stays)
-		w.restart()
-		time.Sleep(2 * time.Minute)
-		synctest.Wait()
-		left(late, stays)
-		time.Sleep(2 * time.Hour)
-		synctest.Wait()
-		left(stays)
-		w.wantCounted(stays.Size)
-		if w.blobsLeft([]string{late.Blob, early.Blob}) != 0 {
-			t.Error("bytes are left")
-		}
-	})
+		},
+	)
 }
 
 func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("a")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("a")
 		if err := c.addSized("d1", starterBytes/2); err != nil { // it is granted more than that
 			t.Fatal(err)
 		}
 		sized := func(size int64) error {
-			m := w.fileCall("x", fmt.Sprint(size))
+			m := env.fileCall("x", fmt.Sprint(size))
 			m.GetAddFile().Source.SizeBytes = size
-			if e := w.tenantCall(m).GetError(); e != nil {
+			if e := env.tenantCall(m).GetError(); e != nil {
 				return &apierror.Error{
 					Code:     apierror.Code(e.GetCode()),
 					Reason:   e.GetReason(),
@@ -311,7 +315,7 @@ func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
 		}
 		wantStorageLimit(t, c.addSized("d2", 1))
 		wantStorageLimit(t, sized(1))
-		w.restart()
+		env.restart()
 		wantStorageLimit(t, sized(1))
 		if err := c.remove("d1"); err != nil {
 			t.Fatal(err)
@@ -326,11 +330,11 @@ func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
 // Who has a role in the whole tenant may use all files, others those that they brought.
 func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("a")
-		f := w.addFile("alpha.txt", page("alpha", 1))
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("a")
+		f := env.addFile("alpha.txt", page("alpha", 1))
 		inside, everywhere := &nodev1.Grant{Role: "editor", KnowledgeBase: "a"}, &nodev1.Grant{Role: "editor"}
-		own, err := w.tenantAs(w.fileCall("own.txt", page("own", 1)), inside)
+		own, err := env.tenantAs(env.fileCall("own.txt", page("own", 1)), inside)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -352,13 +356,13 @@ func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
 		if err := attach(f.ID, inside); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Errorf("another's file was attached: %v", err)
 		}
-		if _, err := w.tenantAs(dropCall(f.ID), inside); !apierror.Is(err, apierror.ReasonFileNotFound) {
+		if _, err := env.tenantAs(dropCall(f.ID), inside); !apierror.Is(err, apierror.ReasonFileNotFound) {
 			t.Errorf("another's file was deleted: %v", err)
 		}
 		if err := errors.Join(attach(mine.ID, inside), attach(f.ID, everywhere)); err != nil {
 			t.Error(err)
 		}
-		if _, err := w.tenantAs(
+		if _, err := env.tenantAs(
 			dropCall(f.ID),
 			&nodev1.Grant{Role: "viewer"},
 		); !apierror.Is(
@@ -368,7 +372,7 @@ func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
 			t.Errorf("a viewer deleted a file: %v", err)
 		}
 		for _, id := range []string{mine.ID, f.ID} {
-			if _, err := w.tenantAs(dropCall(id), everywhere); err != nil {
+			if _, err := env.tenantAs(dropCall(id), everywhere); err != nil {
 				t.Error(err)
 			}
 		}

@@ -13,8 +13,8 @@ import (
 // no longer than the document is there.
 func TestL1_AFormerVersionCanBeReadForAWhile(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{cached: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{cached: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		text := func(version int64) *granaryv1.GetDocumentTextResponse {
 			t.Helper()
 			m := textCall("a")

@@ -14,9 +14,9 @@ import (
 func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
-	bubble(t, setup{full: full.Load}, func(t *testing.T, w *world) {
-		c := w.created("handbook")
-		w.faults.on("PutChunks", func(op, func() error) error { // fills up while a document is at work
+	withEnv(t, envOptions{diskFull: full.Load}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("handbook")
+		env.faults.on("PutChunks", func(op, func() error) error { // fills up while a document is at work
 			full.Store(true)
 			return storeapi.ErrFull
 		})
@@ -33,10 +33,10 @@ func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
 				t.Errorf("%v, %v", d, err)
 			}
 		}
-		if n := w.faults.count("PutChunks"); n != 1 {
+		if n := env.faults.count("PutChunks"); n != 1 {
 			t.Errorf("tried %d times on a full disk", n)
 		}
-		w.faults.on("PutChunks", nil)
+		env.faults.on("PutChunks", nil)
 		full.Store(false)
 		c.ready("first")
 		c.ready("second")
@@ -45,15 +45,15 @@ func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
 
 func TestARunThatFindsTheDiskFullAgainAndAgainIsNotGivenUp(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("handbook")
-		w.faults.on("PutVectors", func(op, func() error) error { return storeapi.ErrFull })
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("handbook")
+		env.faults.on("PutVectors", func(op, func() error) error { return storeapi.ErrFull })
 		c.mustAdd("first", page("alpha", 1))
 		time.Sleep(5 * time.Minute)
-		if n := w.faults.count("PutVectors"); n < 20 {
+		if n := env.faults.count("PutVectors"); n < 20 {
 			t.Errorf("tried %d times only", n)
 		}
-		w.faults.on("PutVectors", nil)
+		env.faults.on("PutVectors", nil)
 		c.ready("first")
 	})
 }

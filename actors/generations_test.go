@@ -106,9 +106,9 @@ func (c *client) serves(model string) {
 	})
 }
 
-// searching asks by meaning all the time, until it is told to end: no search may fail, and
+// searchContinuously asks by meaning all the time, until it is told to end: no search may fail, and
 // none may compare vectors of two models, which have nothing to do with each other.
-func (c *client) searching(texts ...string) (end func()) {
+func (c *client) searchContinuously(texts ...string) (end func()) {
 	var stop atomic.Bool
 	var all sync.WaitGroup
 	for _, text := range texts {
@@ -140,22 +140,22 @@ func (c *client) searching(texts ...string) (end func()) {
 func TestSearchesGoOnWhileGenerationsTakeTurns_N1(t *testing.T) {
 	t.Parallel()
 	for name, outside := range map[string]bool{"vectors in the index": false, "in a store of their own": true} {
-		t.Run(name, func(t *testing.T) { takeTurns(t, setup{newModel: true, outside: outside}) })
+		t.Run(name, func(t *testing.T) { switchGenerations(t, envOptions{newModel: true, externalVectors: outside}) })
 	}
 }
 
-func takeTurns(t *testing.T, s setup) {
-	bubble(t, s, func(t *testing.T, w *world) {
-		c := w.created("notes")
+func switchGenerations(t *testing.T, s envOptions) {
+	withEnv(t, s, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		var texts []string
 		for i := range 12 {
-			texts = append(texts, fmt.Sprint(searched, " number ", i))
+			texts = append(texts, fmt.Sprint(probeText, " number ", i))
 			c.mustAdd(fmt.Sprint("d", i), texts[i])
 		}
 		for i := range texts {
 			c.ready(fmt.Sprint("d", i))
 		}
-		end := c.searching(texts[:4]...)
+		end := c.searchContinuously(texts[:4]...)
 		defer end()
 		for _, to := range []string{model, nextModel} {
 			if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: to, Rechunk: to == model}); err != nil {
@@ -184,23 +184,23 @@ func takeTurns(t *testing.T, s setup) {
 // delete meanwhile is in the new generation too.
 func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		const documents = 20
 		for i := range documents {
-			c.mustAdd(fmt.Sprint("d", i), fmt.Sprint(searched, " number ", i))
+			c.mustAdd(fmt.Sprint("d", i), fmt.Sprint(probeText, " number ", i))
 		}
-		c.mustAdd("one", searched)
+		c.mustAdd("one", probeText)
 		for i := range documents {
 			c.ready(fmt.Sprint("d", i))
 		}
 		c.ready("one")
 
-		w.setup.newModel = true
-		w.restart()
+		env.opts.newModel = true
+		env.restart()
 		enough := make(chan struct{})
 		var built atomic.Int32
-		w.faults.on("Passages", func(o op, do func() error) error {
+		env.faults.on("Passages", func(o op, do func() error) error {
 			if built.Add(1) == documents/2 {
 				close(enough)
 			}
@@ -210,15 +210,15 @@ func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 			}
 			return do()
 		})
-		if got := c.nearest(searched); got < 0.99 {
+		if got := c.selfSimilarity(probeText); got < 0.99 {
 			t.Errorf("cosine %.3f while it is built", got)
 		}
 		<-enough
-		w.crash()
-		if got := c.nearest(searched); got < 0.99 {
+		env.crash()
+		if got := c.selfSimilarity(probeText); got < 0.99 {
 			t.Errorf("cosine %.3f after the crash", got)
 		}
-		end := c.searching(fmt.Sprint(searched, " number ", 3))
+		end := c.searchContinuously(fmt.Sprint(probeText, " number ", 3))
 		if err := c.remove("d0"); err != nil {
 			t.Fatal(err)
 		}
@@ -229,10 +229,10 @@ func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 		c.ready("d1")
 		c.serves(nextModel)
 		end()
-		if n := w.faults.count("passages"); n > documents {
+		if n := env.faults.count("passages"); n > documents {
 			t.Errorf("%d texts were embedded after the crash: half of %d were there", n, documents)
 		}
-		for _, text := range []string{"changed meanwhile", "added meanwhile", searched} {
+		for _, text := range []string{"changed meanwhile", "added meanwhile", probeText} {
 			r, err := c.call(
 				&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: &granaryv1.SearchRequest{
 					Query: text, Retrieval: &granaryv1.RetrievalConfig{
@@ -253,8 +253,8 @@ func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 // keeps its chunks, and is named.
 func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("good", page("alpha", 4))
 		c.mustAdd("bad", page("beta", 4))
 		before := c.ready("good")
@@ -266,7 +266,7 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 		if err := c.update(&granaryv1.KnowledgeBase{Config: config}, "config.chunking"); err != nil {
 			t.Fatal(err)
 		}
-		w.faults.on("Parse", func(o op, do func() error) error {
+		env.faults.on("Parse", func(o op, do func() error) error {
 			if strings.Contains(o.text, "beta") {
 				return &pipeline.Error{Stage: "parse", Reason: "MALFORMED", Message: "not any more"}
 			}
@@ -307,18 +307,18 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 			}
 		}
 		uid, err := c.describe()
-		if err != nil || w.rows(uid.GetUid()) != 9 {
-			t.Errorf("%d rows with a way back, %v", w.rows(uid.GetUid()), err)
+		if err != nil || env.countChunkRows(uid.GetUid()) != 9 {
+			t.Errorf("%d rows with a way back, %v", env.countChunkRows(uid.GetUid()), err)
 		}
 		time.Sleep(25 * time.Hour)
 		c.generations("no way back", func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool {
 			return all[former] == nil
 		})
 		time.Sleep(time.Minute)
-		if n := w.rows(uid.GetUid()); n != 5 {
+		if n := env.countChunkRows(uid.GetUid()); n != 5 {
 			t.Errorf("%d rows are left", n)
 		}
-		if err := c.rollBack(); !refused(err, apierror.ReasonGenerationState) {
+		if err := c.rollBack(); !hasReason(err, apierror.ReasonGenerationState) {
 			t.Errorf("rolled back to nothing: %v", err)
 		}
 	})
@@ -328,17 +328,17 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 // does not begin with it again by itself.
 func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{newModel: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		for i := range 5 {
-			c.mustAdd(fmt.Sprint("d", i), fmt.Sprint(searched, i))
+			c.mustAdd(fmt.Sprint("d", i), fmt.Sprint(probeText, i))
 		}
 		for i := range 5 {
 			c.ready(fmt.Sprint("d", i))
 		}
 		if err := c.control(
 			granaryv1.RebuildAction_REBUILD_ACTION_PAUSE,
-		); !refused(
+		); !hasReason(
 			err,
 			apierror.ReasonGenerationState,
 		) {
@@ -346,20 +346,20 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 		}
 		if err := c.rebuild(
 			&granaryv1.RebuildKnowledgeBaseRequest{Model: "nobodys/1"},
-		); !refused(
+		); !hasReason(
 			err,
 			apierror.ReasonConfigInvalid,
 		) {
 			t.Errorf("a model that is not there: %v", err)
 		}
-		w.faults.hold("Passages", nil)
+		env.faults.hold("Passages", nil)
 		if err := errors.Join(
 			c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model}),
 			c.control(granaryv1.RebuildAction_REBUILD_ACTION_PAUSE),
 		); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.promote(); !refused(err, apierror.ReasonGenerationState) {
+		if err := c.promote(); !hasReason(err, apierror.ReasonGenerationState) {
 			t.Errorf("promoted too early: %v", err)
 		}
 		time.Sleep(time.Hour)
@@ -367,8 +367,8 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 		if g.GetBuiltCount() == g.GetDocumentCount() {
 			t.Errorf("built while it was paused: %v", g)
 		}
-		hashes := w.faults.hashes()
-		w.restart()
+		hashes := env.faults.hashes()
+		env.restart()
 		if err := c.control(granaryv1.RebuildAction_REBUILD_ACTION_RESUME); err != nil {
 			t.Fatal(err)
 		}
@@ -393,7 +393,7 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 			t.Fatal(err)
 		}
 		for m, want := range map[string]int{model: 5, nextModel: 0} {
-			if left, err := w.disk.VectorsByHash(
+			if left, err := env.store.VectorsByHash(
 				context.Background(),
 				storeapi.Scope{Tenant: tenant, UID: k.GetUid()},
 				m,
@@ -410,17 +410,17 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 // answer says, until it has vectors of the older model.
 func TestDocumentsSinceThePromotionAreFoundAfterARollback_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.mustAdd("old", searched+" old")
+	withEnv(t, envOptions{newModel: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.mustAdd("old", probeText+" old")
 		c.ready("old")
 		if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model}); err != nil {
 			t.Fatal(err)
 		}
 		c.serves(model)
-		c.mustAdd("since", searched)
+		c.mustAdd("since", probeText)
 		c.ready("since")
-		hold := w.faults.hold("Passages", nil)
+		hold := env.faults.hold("Passages", nil)
 		if err := c.rollBack(); err != nil {
 			t.Fatal(err)
 		}
@@ -433,7 +433,7 @@ func TestDocumentsSinceThePromotionAreFoundAfterARollback_N1(t *testing.T) {
 		}
 		hold.release()
 		c.serves(nextModel)
-		if got := c.nearest(searched); got < 0.99 {
+		if got := c.selfSimilarity(probeText); got < 0.99 {
 			t.Errorf("cosine %.3f", got)
 		}
 	})
@@ -443,17 +443,17 @@ func TestDocumentsSinceThePromotionAreFoundAfterARollback_N1(t *testing.T) {
 // cannot read.
 func TestANodeOfSeveralWaitsWithANewModel_N1_H3(t *testing.T) {
 	t.Parallel()
-	pairWith(t, "", func(t *testing.T, r *realm, a, b *peer) {
-		r.first.Store(true)
-		a.created("notes")
-		a.kb("notes").mustAdd("one", searched)
+	withClusterVectors(t, "", func(t *testing.T, tc *testCluster, a, b *peer) {
+		tc.firstFormat.Store(true)
+		a.createKB("notes")
+		a.kb("notes").mustAdd("one", probeText)
 		a.kb("notes").ready("one")
-		r.newModel = true
+		tc.newModel = true
 		b.boot()
-		handOver(t, r, a, b, time.Second)
+		handOver(t, tc, a, b, time.Second)
 		c := b.kb("notes")
 		for _, want := range []string{model, nextModel} {
-			if got := c.nearest(searched); got < 0.99 {
+			if got := c.selfSimilarity(probeText); got < 0.99 {
 				t.Errorf("cosine %.3f by %s", got, want)
 			}
 			k, err := c.describe()
@@ -461,7 +461,7 @@ func TestANodeOfSeveralWaitsWithANewModel_N1_H3(t *testing.T) {
 				t.Errorf("%v, %v; want %s", k.GetGenerations(), err, want)
 			}
 			time.Sleep(time.Minute)
-			r.first.Store(false)
+			tc.firstFormat.Store(false)
 			time.Sleep(10 * time.Minute)
 		}
 	})
@@ -470,24 +470,24 @@ func TestANodeOfSeveralWaitsWithANewModel_N1_H3(t *testing.T) {
 // N1: an index that is first loaded while a promotion is being committed has the new model, so a rollback cannot use it.
 func TestARollbackIgnoresAnIndexLoadedDuringThePromotion_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{newModel: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model, Hold: true}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		hold, done := w.faults.hold("Append", nil), make(chan error, 2)
+		hold, done := env.faults.hold("Append", nil), make(chan error, 2)
 		go func() { done <- c.promote() }()
 		<-hold.entered
-		go func() { _, err := c.search(searched); done <- err }()
+		go func() { _, err := c.search(probeText); done <- err }()
 		synctest.Wait()
 		hold.release()
 		if err := errors.Join(<-done, <-done, c.rollBack()); err != nil {
 			t.Fatal(err)
 		}
-		c.mustAdd("one", searched)
+		c.mustAdd("one", probeText)
 		c.ready("one")
-		if got := c.nearest(searched); got < 0.99 {
+		if got := c.selfSimilarity(probeText); got < 0.99 {
 			t.Errorf("cosine %.3f", got)
 		}
 	})

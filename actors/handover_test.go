@@ -17,9 +17,9 @@ import (
 )
 
 // handOver gives notes to b and waits until a has let go of it.
-func handOver(t *testing.T, r *realm, a, b *peer, most time.Duration) {
+func handOver(t *testing.T, tc *testCluster, a, b *peer, most time.Duration) {
 	t.Helper()
-	r.place(identity("notes"), b.id.Name)
+	tc.place(identity("notes"), b.id.Name)
 	start := time.Now()
 	renewAll(t, a, b)
 	for a.holds("notes") {
@@ -46,27 +46,27 @@ func (p *peer) holds(id string) bool {
 // delay and no error, and followers go on where they were.
 func TestHandOverLosesNothing_A4(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		c, d := a.created("notes"), b.kb("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		c, d := a.createKB("notes"), b.kb("notes")
 		h := a.faults.hold("Passages", nil)
 		c.mustAdd("doc", page("alpha", 3))
 		<-h.entered
 		synctest.Wait()
-		o := owner(t, r, "notes")
-		watch := d.ask(watchCall(o.Head, 20*time.Second))
+		o := ownerRow(t, tc, "notes")
+		watch := d.startCall(watchCall(o.Head, 20*time.Second))
 		synctest.Wait()
-		handOver(t, r, a, b, 100*time.Millisecond)
-		if got := now(watch); got == nil || got.err != nil || got.reply.GetEvents().GetRevision() < o.Head {
+		handOver(t, tc, a, b, 100*time.Millisecond)
+		if got := resultIfDone(watch); got == nil || got.err != nil || got.reply.GetEvents().GetRevision() < o.Head {
 			t.Errorf("a follower got %+v", got)
 		}
 		doc := d.ready("doc")
 		if doc.GetAttempts() != 1 || doc.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {
 			t.Errorf("%v", doc)
 		}
-		if n := countEvents(t, r, "notes", "document.paused"); n != 1 {
+		if n := countEvents(t, tc, "notes", "document.paused"); n != 1 {
 			t.Errorf("paused %d times", n)
 		}
-		if is := owner(t, r, "notes"); is.Node != b.id.String() || is.Epoch != o.Epoch+1 {
+		if is := ownerRow(t, tc, "notes"); is.Node != b.id.String() || is.Epoch != o.Epoch+1 {
 			t.Errorf("owner %v", is)
 		}
 		d.wantFound("alpha", "doc@1")
@@ -78,42 +78,42 @@ func TestHandOverLosesNothing_A4(t *testing.T) {
 // journal is answered.
 func TestHandOverSendsWaitingCallsOn_A4(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		c := a.created("notes")
-		commit := a.faults.stubborn("Append", carrying("document.added"))
-		lookUp := a.faults.stubborn("FindIdempotency", nil)
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		c := a.createKB("notes")
+		commit := a.faults.holdIgnoringContext("Append", hasEvent("document.added"))
+		lookUp := a.faults.holdIgnoringContext("FindIdempotency", nil)
 		sent := a.goDirect("notes", c.addCall("sent", page("alpha", 1)))
 		<-commit.entered
 		queued := a.goDirect("notes", c.addCall("queued", page("beta", 1)))
-		unsent := map[string]<-chan answer{
-			"keyed":  a.goDirect("notes", keyed(c.addCall("keyed", page("delta", 1)), "k")),
+		unsent := map[string]<-chan callResult{
+			"keyed":  a.goDirect("notes", withKey(c.addCall("keyed", page("delta", 1)), "k")),
 			"future": a.goDirect("notes", searchCall("alpha", 1000)),
 		}
-		watch := a.goDirect("notes", watchCall(owner(t, r, "notes").Head, 20*time.Second))
+		watch := a.goDirect("notes", watchCall(ownerRow(t, tc, "notes").Head, 20*time.Second))
 		<-lookUp.entered
 		synctest.Wait()
-		r.place(identity("notes"), "n2")
+		tc.place(identity("notes"), "n2")
 		renewAll(t, a, b)
-		if got := now(watch); got == nil || got.err != nil {
+		if got := resultIfDone(watch); got == nil || got.err != nil {
 			t.Errorf("a follower: %+v", got)
 		}
 		for name, w := range unsent {
-			if got := now(w); got == nil || !notApplied(got.err) {
+			if got := resultIfDone(w); got == nil || !isNotApplied(got.err) {
 				t.Errorf("%s: %+v", name, got)
 			}
 		}
-		if got, err := a.direct("notes", describeCall()); !notApplied(err) {
+		if got, err := a.direct("notes", describeCall()); !isNotApplied(err) {
 			t.Errorf("a new call: %v, %v", got, err)
 		}
 		lookUp.release()
 		commit.release()
-		for name, w := range map[string]<-chan answer{"sent": sent, "queued": queued} {
+		for name, w := range map[string]<-chan callResult{"sent": sent, "queued": queued} {
 			if got := <-w; got.err != nil {
 				t.Errorf("%s: %v", name, got.err)
 			}
 		}
 		synctest.Wait()
-		if a.holds("notes") || !owner(t, r, "notes").Released {
+		if a.holds("notes") || !ownerRow(t, tc, "notes").Released {
 			t.Error("not handed over")
 		}
 	})
@@ -150,19 +150,19 @@ func TestHandOverEndsInTime_A4(t *testing.T) {
 			a.goDirect("notes", searchCall("alpha", 0))
 		}},
 		"a verification that hangs": {most: time.Second, start: func(_ *testing.T, a *peer, c *client) {
-			time.Sleep(ttl * 95 / 100)
+			time.Sleep(leaseTTL * 95 / 100)
 			a.faults.on("Verify", hang)
 			a.goDirect("notes", getCall("doc"))
 		}},
 		"a run that heeds nothing": {most: time.Second, start: func(t *testing.T, a *peer, c *client) {
-			h := a.faults.stubborn("Parse", nil)
+			h := a.faults.holdIgnoringContext("Parse", nil)
 			time.AfterFunc(time.Minute, h.release)
 			c.mustAdd("other", page("beta", 1))
 			<-h.entered
 		}},
 		"a commit that hangs": {most: 10 * time.Second, start: func(_ *testing.T, a *peer, c *client) {
 			a.faults.on("Append", func(o op, do func() error) error {
-				if ofKB(o) {
+				if isKBOp(o) {
 					time.Sleep(time.Minute)
 				}
 				return do()
@@ -174,13 +174,13 @@ func TestHandOverEndsInTime_A4(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, b *peer) {
-				cl := a.created("notes")
+			withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+				cl := a.createKB("notes")
 				cl.mustAdd("doc", page("alpha", 2))
 				cl.ready("doc")
 				c.start(t, a, cl)
 				synctest.Wait()
-				handOver(t, r, a, b, c.most)
+				handOver(t, tc, a, b, c.most)
 				if _, err := b.kb("notes").call(getCall("doc")); apierror.Is(err, apierror.ReasonUnavailable) {
 					t.Errorf("the next owner: %v", err)
 				}
@@ -195,22 +195,22 @@ func TestHandOverEndsInTime_A4(t *testing.T) {
 // INV10: what the last owner was erasing is finished by the next one.
 func TestErasureGoesOnElsewhere_INV10(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		c := a.created("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		c := a.createKB("notes")
 		c.mustAdd("doc", page("alpha", 2))
 		c.ready("doc")
 		a.faults.on("DeleteAttempts", func(o op, _ func() error) error { <-o.ctx.Done(); return o.ctx.Err() })
 		if err := c.remove("doc"); err != nil {
 			t.Fatal(err)
 		}
-		handOver(t, r, a, b, time.Second)
+		handOver(t, tc, a, b, time.Second)
 		renewAll(t, b)
 		if _, err := b.kb("notes").get("doc"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 			t.Error(err)
 		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if n := countEvents(t, r, "notes", "document.deleted"); n != 1 {
+		if n := countEvents(t, tc, "notes", "document.deleted"); n != 1 {
 			t.Errorf("erased %d times", n)
 		}
 	})
@@ -220,7 +220,7 @@ func TestErasureGoesOnElsewhere_INV10(t *testing.T) {
 // does not come about here.
 func TestCommittedWriteIsAcknowledgedAtHandOver_INV4(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 		c := a.kb("notes")
 		a.faults.on("Append", func(o op, do func() error) error {
 			if o.grain.Kind == grain.KindTenant {
@@ -233,10 +233,10 @@ func TestCommittedWriteIsAcknowledgedAtHandOver_INV4(t *testing.T) {
 			_, err := c.create()
 			creation <- err
 		}()
-		for countEventsOrNone(r, "kb.created") == 0 {
+		for countEventsOrNone(tc, "kb.created") == 0 {
 			time.Sleep(10 * time.Millisecond)
 		}
-		handOver(t, r, a, b, time.Second)
+		handOver(t, tc, a, b, time.Second)
 		if err := <-creation; err != nil {
 			t.Error(err)
 		}
@@ -245,8 +245,8 @@ func TestCommittedWriteIsAcknowledgedAtHandOver_INV4(t *testing.T) {
 	})
 }
 
-func countEventsOrNone(r *realm, typ string) (n int) {
-	events, _ := r.disk.Events(context.Background(), identity("notes"), 0, 1000)
+func countEventsOrNone(tc *testCluster, typ string) (n int) {
+	events, _ := tc.store.Events(context.Background(), identity("notes"), 0, 1000)
 	for _, e := range events {
 		if e.Type == typ {
 			n++
@@ -258,14 +258,14 @@ func countEventsOrNone(r *realm, typ string) (n int) {
 // The slots of paused runs are free at once.
 func TestHandOverGivesSlotsBack_B4(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		c := a.created("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		c := a.createKB("notes")
 		a.faults.on("Passages", func(o op, _ func() error) error { <-o.ctx.Done(); return o.ctx.Err() })
 		for i := range 8 {
 			c.mustAdd(fmt.Sprintf("d%d", i), page(fmt.Sprintf("w%d", i), 1))
 		}
 		synctest.Wait()
-		handOver(t, r, a, b, time.Second)
+		handOver(t, tc, a, b, time.Second)
 		var free []func()
 		for i := range 4 { // as many as there are; nobody alone gets all
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -291,8 +291,8 @@ func TestHandOverSavesOnlyWhatPays_A4(t *testing.T) {
 	t.Parallel()
 	for _, docs := range []int{3, 80} {
 		t.Run(fmt.Sprint(docs), func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, b *peer) {
-				c := a.created("notes")
+			withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+				c := a.createKB("notes")
 				for i := range docs {
 					c.mustAdd(fmt.Sprintf("d%d", i), page(fmt.Sprintf("w%d", i), 1))
 				}
@@ -301,7 +301,7 @@ func TestHandOverSavesOnlyWhatPays_A4(t *testing.T) {
 				}
 				c.found("w1")
 				index, state := a.faults.count("SaveIndex/kb"), a.faults.count("SaveSnapshot/kb")
-				handOver(t, r, a, b, time.Second)
+				handOver(t, tc, a, b, time.Second)
 				want := 0
 				if docs > 64 {
 					want = 1
@@ -323,10 +323,10 @@ func TestHandOverSavesOnlyWhatPays_A4(t *testing.T) {
 // A tenant is handed over with its settings and its list.
 func TestTenantIsHandedOver_A4(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		a.created("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		a.createKB("notes")
 		id := storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
-		r.place(id, "n2")
+		tc.place(id, "n2")
 		renewAll(t, a, b)
 		synctest.Wait()
 		for _, i := range a.host.active() {
@@ -349,20 +349,20 @@ func TestTenantIsHandedOver_A4(t *testing.T) {
 // its successor's.
 func TestReplacedOwnerCollectsNothing_INV9(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		c := a.created("notes")
-		h := a.faults.stubborn("Passages", nil)
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		c := a.createKB("notes")
+		h := a.faults.holdIgnoringContext("Passages", nil)
 		c.mustAdd("doc", page("alpha", 2))
 		<-h.entered
 		a.reboot() // the next activation finds a run that nobody ended
-		r.change(func(v *placing) { v.home = "n1" })
+		tc.changeView(func(v *placementView) { v.defaultOwner = "n1" })
 		renewAll(t, a, b)
 		h.release()
-		listing := a.faults.stubborn("AttemptsOf", nil)
+		listing := a.faults.holdIgnoringContext("AttemptsOf", nil)
 		a.goDirect("notes", describeCall())
 		<-listing.entered
-		r.place(identity("notes"), "n2")
-		time.Sleep(ttl)
+		tc.place(identity("notes"), "n2")
+		time.Sleep(leaseTTL)
 		if err := b.renew(0); err != nil {
 			t.Fatal(err)
 		}
@@ -385,12 +385,12 @@ func TestFencedRunEndsTheActivation_INV1(t *testing.T) {
 	t.Parallel()
 	for _, write := range []string{"PutChunks", "PutVectors"} {
 		t.Run(write, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-				c := a.created("notes")
-				h := a.faults.stubborn(write, nil)
+			withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+				c := a.createKB("notes")
+				h := a.faults.holdIgnoringContext(write, nil)
 				c.mustAdd("doc", page("alpha", 2))
 				<-h.entered
-				intrude(t, r, false)
+				appendAsOtherOwner(t, tc, false)
 				h.release()
 				synctest.Wait()
 				if a.holds("notes") {

@@ -35,62 +35,62 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is one node over one embedded store, inside a synctest bubble: waits of
+// testEnv is one node over one embedded store, inside a synctest bubble: waits of
 // minutes take no time, and every goroutine must have ended when the test does.
-type world struct {
-	t        *testing.T
-	disk     *embedded.Store
-	path     string  // of its database
-	faults   *faults // of the node that runs now
-	points   *storagetest.Memory
-	node     *cluster.Node
-	grains   *actors.Grains
-	cache    *cache.Cache
-	unshare  func()
-	web      *web // that its nodes see
-	drive    *drive
-	receiver *receiver
-	setup    setup
-	wakeups  wakeups // that the store has
-	wake     context.CancelFunc
-	woke     chan struct{}
-	boot     int
+type testEnv struct {
+	t         *testing.T
+	store     *embedded.Store
+	dbPath    string  // of its database
+	faults    *faults // of the node that runs now
+	points    *storagetest.Memory
+	node      *cluster.Node
+	grains    *actors.Grains
+	cache     *cache.Cache
+	unshare   func()
+	web       *fakeWeb // that its nodes see
+	drive     *fakeDrive
+	receiver  *fakeReceiver
+	opts      envOptions
+	wakeups   wakeupCache // that the store has
+	stopWaker context.CancelFunc
+	wakerDone chan struct{}
+	boot      int
 
 	shredded atomic.Int64 // times a tenant's keys were destroyed
 }
 
-// setup is what a test may choose.
-type setup struct {
+// envOptions is what a test may choose.
+type envOptions struct {
 	retry    kb.RetryPolicy
 	slots    int
 	children int
 
 	longJournal int64
 
-	waker    bool
-	tier     settings.Tier
-	metered  bool                          // calls and vector operations are counted
-	asker    func(grain.Asker) grain.Asker // decorates what the grains ask with
-	trim     time.Duration
-	idle     time.Duration
-	full     func() bool          // the disk is
-	second   bool                 // the node has a second model
-	local    bool                 // the node has a local model for new knowledge bases
-	newModel bool                 // the node has a new model beside the usual one
-	replaced bool                 // the node has another model instead
-	cached   bool                 // the node has a cache
-	shared   storeapi.SharedCache // and nothing but what is there: its own memory keeps nothing
-	outage   func() service.Outage
-	outside  bool // new knowledge bases have their vectors in a store of their own
-	reranker retrieval.Reranker
-	indexes  int64 // bytes for all of them; 0: no cap
+	waker           bool
+	tier            settings.Tier
+	metered         bool                          // calls and vector operations are counted
+	asker           func(grain.Asker) grain.Asker // decorates what the grains ask with
+	trimAfter       time.Duration
+	idleTimeout     time.Duration
+	diskFull        func() bool          // the disk is
+	rescorer        bool                 // the node has a second model
+	local           bool                 // the node has a local model for new knowledge bases
+	newModel        bool                 // the node has a new model beside the usual one
+	replacedModel   bool                 // the node has another model instead
+	cached          bool                 // the node has a cache
+	sharedCache     storeapi.SharedCache // and nothing but what is there: its own memory keeps nothing
+	outage          func() service.Outage
+	externalVectors bool // new knowledge bases have their vectors in a store of their own
+	reranker        retrieval.Reranker
+	indexBytes      int64 // bytes for all of them; 0: no cap
 
 	largeIndex  int   // in chunks
 	compactFrom int64 // in bytes
 }
 
-// bubble runs a test against a fresh world.
-func bubble(t *testing.T, s setup, test func(t *testing.T, w *world)) {
+// withEnv runs a test against a fresh world.
+func withEnv(t *testing.T, s envOptions, test func(t *testing.T, env *testEnv)) {
 	t.Helper()
 	dir := embeddedtest.Folder(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -98,24 +98,24 @@ func bubble(t *testing.T, s setup, test func(t *testing.T, w *world)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := &world{
+		env := &testEnv{
 			t:        t,
-			disk:     disk,
+			store:    disk,
 			points:   storagetest.NewMemory(),
-			web:      newWeb(),
-			drive:    newDrive(),
-			receiver: &receiver{},
-			setup:    s,
-			path:     filepath.Join(dir, "granary.db"),
+			web:      newFakeWeb(),
+			drive:    newFakeDrive(),
+			receiver: &fakeReceiver{},
+			opts:     s,
+			dbPath:   filepath.Join(dir, "granary.db"),
 		}
 		defer func() {
-			w.stop()
+			env.stop()
 			if err := disk.Close(); err != nil {
 				t.Errorf("close the store: %v", err)
 			}
 		}()
-		w.start()
-		test(t, w)
+		env.start()
+		test(t, env)
 	})
 }
 
@@ -128,135 +128,135 @@ func orDefault[T comparable](v, d T) T {
 }
 
 // start starts a node over the store.
-func (w *world) start() {
-	w.t.Helper()
-	w.boot++
-	w.faults = newFaults()
-	f := w.faults
-	ask := &asker{}
+func (env *testEnv) start() {
+	env.t.Helper()
+	env.boot++
+	env.faults = newFaults()
+	f := env.faults
+	ask := &nodeAsker{}
 	var grainAsker grain.Asker = ask
-	if w.setup.asker != nil {
-		grainAsker = w.setup.asker(ask)
+	if env.opts.asker != nil {
+		grainAsker = env.opts.asker(ask)
 	}
-	log := slog.New(slog.NewTextHandler(testWriter{w.t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	log := slog.New(slog.NewTextHandler(testWriter{env.t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	deps := actors.Config{
 		ReceiptKey:    receiptKey(),
-		Receipts:      w.disk,
+		Receipts:      env.store,
 		Node:          "node-1",
-		Store:         &store{w.disk, f, &w.wakeups},
-		Blobs:         &blobs{w.disk, f},
-		Counters:      w.disk,
-		Directory:     w.disk,
-		TTLStore:      w.disk,
-		Files:         &fileRows{w.disk, f},
-		Shredder:      shredder{f, &w.shredded},
-		Chunks:        &chunks{w.disk, f},
+		Store:         &faultyStore{env.store, f, &env.wakeups},
+		Blobs:         &faultyBlobs{env.store, f},
+		Counters:      env.store,
+		Directory:     env.store,
+		TTLStore:      env.store,
+		Files:         &faultyFiles{env.store, f},
+		Shredder:      shredder{f, &env.shredded},
+		Chunks:        &faultyChunks{env.store, f},
 		Asker:         grainAsker,
-		Parser:        parser{f},
-		Fetcher:       fetcher{f},
-		Sites:         site.New(w.web),
-		WebhookSender: w.receiver,
-		Embedder:      embedder{f: f},
-		Slots:         sched.NewScheduler(orDefault(w.setup.slots, 4)),
-		EmbedSlots:    sched.NewScheduler(orDefault(w.setup.slots, 4)),
+		Parser:        fakeParser{f},
+		Fetcher:       fakeFetcher{f},
+		Sites:         site.New(env.web),
+		WebhookSender: env.receiver,
+		Embedder:      fakeEmbedder{f: f},
+		Slots:         sched.NewScheduler(orDefault(env.opts.slots, 4)),
+		EmbedSlots:    sched.NewScheduler(orDefault(env.opts.slots, 4)),
 		Logger:        log,
-		Tier:          w.setup.tier,
-		ChildrenPerKB: w.setup.children,
-		Retry:         w.setup.retry,
+		Tier:          env.opts.tier,
+		ChildrenPerKB: env.opts.children,
+		Retry:         env.opts.retry,
 		Jitter:        func() float64 { return 0 },
-		Meters:        w.meters(),
-		Full:          w.setup.full,
-		Outage:        w.setup.outage,
-		Reranker:      w.setup.reranker,
+		Meters:        env.rateLimiters(),
+		Full:          env.opts.diskFull,
+		Outage:        env.opts.outage,
+		Reranker:      env.opts.reranker,
 	}
-	deps.Indexes, deps.LargeIndex, deps.LongJournal = w.capIndexes(log), w.setup.largeIndex, w.setup.longJournal
-	deps.CompactFrom = w.setup.compactFrom
-	if w.setup.outside {
-		deps.Vectors, deps.NewVectors = &points{w.points, f}, kb.VectorsQdrant
+	deps.Indexes, deps.LargeIndex, deps.LongJournal = env.capIndexes(log), env.opts.largeIndex, env.opts.longJournal
+	deps.CompactFrom = env.opts.compactFrom
+	if env.opts.externalVectors {
+		deps.Vectors, deps.NewVectors = &faultyPoints{env.points, f}, kb.VectorsQdrant
 	}
-	deps.Sources = w.drive.sources()
-	deps.LocalModels = w.localModels()
-	if w.setup.second {
-		deps.Rescorer = second{f}
+	deps.Sources = env.drive.sources()
+	deps.LocalModels = env.localModels()
+	if env.opts.rescorer {
+		deps.Rescorer = fakeRescorer{f}
 	}
-	if w.setup.newModel {
-		deps.Embedder, deps.LegacyEmbedder = embedder{f, "/next"}, embedder{f: f}
+	if env.opts.newModel {
+		deps.Embedder, deps.LegacyEmbedder = fakeEmbedder{f, "/next"}, fakeEmbedder{f: f}
 	}
-	if w.setup.replaced {
-		deps.Embedder = embedder{f, "/next"}
+	if env.opts.replacedModel {
+		deps.Embedder = fakeEmbedder{f, "/next"}
 	}
 	var err error
-	if w.setup.cached {
+	if env.opts.cached {
 		size := int64(4 << 20)
-		if w.setup.shared != nil {
+		if env.opts.sharedCache != nil {
 			size = 1
 		}
-		if w.cache, err = cache.New(cache.Config{MaxBytes: size, TTL: 5 * time.Minute}); err != nil {
-			w.t.Fatal(err)
+		if env.cache, err = cache.New(cache.Config{MaxBytes: size, TTL: 5 * time.Minute}); err != nil {
+			env.t.Fatal(err)
 		}
-		if w.setup.shared != nil {
-			w.unshare = w.cache.Share(cache.Shared{Store: w.setup.shared, TTL: 30 * time.Minute})
+		if env.opts.sharedCache != nil {
+			env.unshare = env.cache.Share(cache.Shared{Store: env.opts.sharedCache, TTL: 30 * time.Minute})
 		}
-		deps.Cache = w.cache
+		deps.Cache = env.cache
 	}
-	w.grains = actors.New(deps)
+	env.grains = actors.New(deps)
 	sweep := time.Duration(0) // the node's own
-	if w.setup.trim+w.setup.idle == 0 {
+	if env.opts.trimAfter+env.opts.idleTimeout == 0 {
 		sweep = time.Hour // it would look for idle grains in vain, for days
 	}
-	w.node, err = cluster.New(cluster.Config{
+	env.node, err = cluster.New(cluster.Config{
 		Name:        "node-1",
 		Logger:      log,
 		MailboxSize: 2048,
-		Kinds: []cluster.Kind{{Name: grain.KindTenant, New: w.grains.New}, {
+		Kinds: []cluster.Kind{{Name: grain.KindTenant, New: env.grains.New}, {
 			Name: grain.KindKB,
-			New:  w.grains.New,
+			New:  env.grains.New,
 		}},
 		SweepInterval: sweep,
-		TrimAfter:     orDefault(w.setup.trim, 1000*time.Hour),
-		IdleTimeout:   orDefault(w.setup.idle, 2000*time.Hour),
+		TrimAfter:     orDefault(env.opts.trimAfter, 1000*time.Hour),
+		IdleTimeout:   orDefault(env.opts.idleTimeout, 2000*time.Hour),
 	})
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
-	ask.node = w.node
-	if err := w.node.Start(w.t.Context()); err != nil {
-		w.t.Fatal(err)
+	ask.node = env.node
+	if err := env.node.Start(env.t.Context()); err != nil {
+		env.t.Fatal(err)
 	}
-	if w.setup.waker {
-		w.startWaker()
+	if env.opts.waker {
+		env.startWaker()
 	}
 }
 
-func (w *world) startWaker() {
+func (env *testEnv) startWaker() {
 	ctx, cancel := context.WithCancel(context.Background())
-	w.wake, w.woke = cancel, make(chan struct{})
+	env.stopWaker, env.wakerDone = cancel, make(chan struct{})
 	go func() {
-		defer close(w.woke)
-		w.grains.Waker().Run(ctx)
+		defer close(env.wakerDone)
+		env.grains.Waker().Run(ctx)
 	}()
 }
 
 // stop stops the node in an orderly way.
-func (w *world) stop() { w.end(context.Background()) }
+func (env *testEnv) stop() { env.shutdown(context.Background()) }
 
-func (w *world) end(ctx context.Context) {
-	w.t.Helper()
-	if w.wake != nil {
-		w.wake()
-		<-w.woke
-		w.wake = nil
+func (env *testEnv) shutdown(ctx context.Context) {
+	env.t.Helper()
+	if env.stopWaker != nil {
+		env.stopWaker()
+		<-env.wakerDone
+		env.stopWaker = nil
 	}
-	if err := w.node.Stop(ctx); err != nil {
-		w.t.Errorf("stop the node: %v", err)
+	if err := env.node.Stop(ctx); err != nil {
+		env.t.Errorf("stop the node: %v", err)
 	}
-	if err := w.grains.Wait(context.Background()); err != nil {
-		w.t.Errorf("wait for runs: %v", err)
+	if err := env.grains.Wait(context.Background()); err != nil {
+		env.t.Errorf("wait for runs: %v", err)
 	}
-	if w.unshare != nil {
-		w.unshare()
+	if env.unshare != nil {
+		env.unshare()
 	}
-	w.cache.Close()
+	env.cache.Close()
 	// What runs beside the mailboxes ends too, and so does protoactor's throttle
 	// of the dead letters it then sends.
 	time.Sleep(time.Second)
@@ -264,27 +264,27 @@ func (w *world) end(ctx context.Context) {
 }
 
 // restart stops the node in an orderly way and starts it again.
-func (w *world) restart() {
-	w.t.Helper()
-	w.stop()
-	w.start()
+func (env *testEnv) restart() {
+	env.t.Helper()
+	env.stop()
+	env.start()
 }
 
 // crash ends the node as kill -9 does: from one moment on nothing of it reaches
 // the store, and nobody drains. Then a new node starts.
-func (w *world) crash() {
-	w.t.Helper()
-	w.faults.die()
+func (env *testEnv) crash() {
+	env.t.Helper()
+	env.faults.crash()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	w.end(ctx)
-	w.start()
+	env.shutdown(ctx)
+	env.start()
 }
 
-// asker is the node's own way to the grains, as the node's wiring has it.
-type asker struct{ node *cluster.Node }
+// nodeAsker is the node's own way to the grains, as the node's wiring has it.
+type nodeAsker struct{ node *cluster.Node }
 
-func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
+func (a *nodeAsker) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
 	reply, err := a.node.Ask(ctx, cluster.Identity{Kind: kind, Tenant: tenant, ID: id}, m)
 	if err == nil {
 		return reply, nil
@@ -325,19 +325,19 @@ func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Messag
 }
 
 // ask sends a message to a grain of the test's tenant.
-func (w *world) ask(ctx context.Context, kind, id string, m proto.Message) (proto.Message, error) {
-	return (&asker{w.node}).Ask(ctx, kind, tenant, id, m)
+func (env *testEnv) ask(ctx context.Context, kind, id string, m proto.Message) (proto.Message, error) {
+	return (&nodeAsker{env.node}).Ask(ctx, kind, tenant, id, m)
 }
 
 const tenant = "acme"
 
 // tenantCall asks the tenant.
-func (w *world) tenantCall(m *nodev1.TenantCall) *nodev1.TenantReply {
-	w.t.Helper()
+func (env *testEnv) tenantCall(m *nodev1.TenantCall) *nodev1.TenantReply {
+	env.t.Helper()
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true}
-	r, err := w.ask(w.t.Context(), grain.KindTenant, tenant, m)
+	r, err := env.ask(env.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {
-		w.t.Fatalf("tenant: %v", err)
+		env.t.Fatalf("tenant: %v", err)
 	}
 	return r.(*nodev1.TenantReply)
 }
@@ -347,29 +347,29 @@ func identity(id string) storeapi.Identity {
 }
 
 // owner reads the owner row of a knowledge base.
-func (w *world) owner(id string) storeapi.Owner {
-	w.t.Helper()
-	o, err := w.disk.Owner(w.t.Context(), identity(id))
+func (env *testEnv) owner(id string) storeapi.Owner {
+	env.t.Helper()
+	o, err := env.store.Owner(env.t.Context(), identity(id))
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return o
 }
 
 // events reads a knowledge base's journal from the store itself.
-func (w *world) events(id string) []storeapi.Event {
-	w.t.Helper()
-	e, err := w.disk.Events(w.t.Context(), identity(id), 0, 100_000)
+func (env *testEnv) events(id string) []storeapi.Event {
+	env.t.Helper()
+	e, err := env.store.Events(env.t.Context(), identity(id), 0, 100_000)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return e
 }
 
-// count counts the events of a type.
-func (w *world) count(id, typ string) int {
+// countEvents counts the events of a type.
+func (env *testEnv) countEvents(id, typ string) int {
 	n := 0
-	for _, e := range w.events(id) {
+	for _, e := range env.events(id) {
 		if e.Type == typ {
 			n++
 		}
@@ -377,52 +377,52 @@ func (w *world) count(id, typ string) int {
 	return n
 }
 
-// rows counts the chunk rows of an incarnation, whoever wrote them.
-func (w *world) rows(uid string) int {
-	w.t.Helper()
+// countChunkRows counts the chunk rows of an incarnation, whoever wrote them.
+func (env *testEnv) countChunkRows(uid string) int {
+	env.t.Helper()
 	scope := storeapi.Scope{Tenant: tenant, UID: uid}
-	attempts, err := w.disk.AttemptsOf(w.t.Context(), scope)
+	attempts, err := env.store.AttemptsOf(env.t.Context(), scope)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	n := 0
 	for _, a := range attempts {
-		c, _, err := w.disk.CountChunks(w.t.Context(), scope, a.ID, model)
+		c, _, err := env.store.CountChunks(env.t.Context(), scope, a.ID, model)
 		if err != nil {
-			w.t.Fatal(err)
+			env.t.Fatal(err)
 		}
 		n += c
 	}
 	return n
 }
 
-// vectors counts which of the embedded hashes still have vectors.
-func (w *world) vectors(uid string) int {
-	w.t.Helper()
-	known, err := w.disk.VectorsByHash(
-		w.t.Context(),
+// countVectors counts which of the embedded hashes still have vectors.
+func (env *testEnv) countVectors(uid string) int {
+	env.t.Helper()
+	known, err := env.store.VectorsByHash(
+		env.t.Context(),
 		storeapi.Scope{Tenant: tenant, UID: uid},
 		model,
-		w.faults.hashes(),
+		env.faults.hashes(),
 	)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return len(known)
 }
 
-// blobsLeft counts which of these blobs are still there, claimed or not.
-func (w *world) blobsLeft(ids []string) int {
-	w.t.Helper()
+// countBlobs counts which of these blobs are still there, claimed or not.
+func (env *testEnv) countBlobs(ids []string) int {
+	env.t.Helper()
 	n := 0
 	for _, id := range ids {
-		r, _, err := w.disk.OpenBlob(w.t.Context(), tenant, id)
+		r, _, err := env.store.OpenBlob(env.t.Context(), tenant, id)
 		switch {
 		case err == nil:
 			n++
 			_ = r.Close()
 		case !errors.Is(err, storeapi.ErrNotFound) && !errors.Is(err, os.ErrNotExist):
-			w.t.Fatal(err)
+			env.t.Fatal(err)
 		}
 	}
 	return n

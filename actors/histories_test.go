@@ -26,9 +26,9 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// documents is what a document must look like to those who use it: package
+// documentModel is what a document must look like to those who use it: package
 // porcupine finds an order of the operations that explains every answer.
-var documents = (&porcupine.NondeterministicModel{
+var documentModel = (&porcupine.NondeterministicModel{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		byDoc := make(map[string][]porcupine.Operation)
 		for _, o := range history {
@@ -75,21 +75,21 @@ func TestHistoriesOfTwoNodes_INV6(t *testing.T) {
 	}
 	for seed := first; seed < first+uint64(seeds); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, b *peer) { playHistory(t, r, seed, a, b) })
+			withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) { playHistory(t, tc, seed, a, b) })
 		})
 	}
 }
 
-func playHistory(t *testing.T, r *realm, seed uint64, a, b *peer) {
+func playHistory(t *testing.T, tc *testCluster, seed uint64, a, b *peer) {
 	kbs := []string{"one", "two"}
 	for _, id := range kbs {
-		a.created(id)
+		a.createKB(id)
 	}
-	n := newNemesis(t, r, seed)
+	n := newNemesis(t, tc, seed)
 	live, stop := context.WithCancel(t.Context())
 	var nodes, trouble, clients sync.WaitGroup
 	for _, p := range []*peer{a, b} {
-		p.faults.every(n.hook(p))
+		p.faults.onAll(n.hook(p))
 		nodes.Go(func() { p.run(live) })
 	}
 	troubled, calm := context.WithCancel(t.Context())
@@ -113,7 +113,7 @@ func playHistory(t *testing.T, r *realm, seed uint64, a, b *peer) {
 	trouble.Wait()
 	time.Sleep(10 * time.Second)
 	h.checkEnd(a, kbs)
-	h.check(r, kbs)
+	h.check(tc, kbs)
 	stop()
 	nodes.Wait()
 	synctest.Wait()
@@ -145,7 +145,7 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 		s.kind, m = "remove", removeCall(id)
 	}
 	if s.kind != "get" && s.kind != "search" && rng.IntN(2) == 0 {
-		m, tries = keyed(m, text), 4
+		m, tries = withKey(m, text), 4
 	}
 	var r *nodev1.KnowledgeBaseReply
 	for try := range tries {
@@ -160,7 +160,7 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 		if s.result != "unknown" || try == tries-1 {
 			break
 		}
-		c.p = p.others([]string{"n1", "n2"}[rng.IntN(2)])
+		c.p = p.peerByName([]string{"n1", "n2"}[rng.IntN(2)])
 	}
 	s.end = h.order.Add(1)
 	if s.result == "unknown" {
@@ -219,7 +219,7 @@ func (h *history) checkEnd(p *peer, kbs []string) {
 }
 
 // check compares what clients were told with each other and with the journals.
-func (h *history) check(r *realm, kbs []string) {
+func (h *history) check(tc *testCluster, kbs []string) {
 	var ops []porcupine.Operation
 	for i, s := range h.steps {
 		if s.kind == "search" {
@@ -228,7 +228,7 @@ func (h *history) check(r *realm, kbs []string) {
 		}
 		ops = append(ops, porcupine.Operation{ClientId: i, Input: s, Call: s.begin, Return: s.end})
 	}
-	if got := porcupine.CheckOperationsTimeout(documents, ops, 30*time.Second); got != porcupine.Ok {
+	if got := porcupine.CheckOperationsTimeout(documentModel, ops, 30*time.Second); got != porcupine.Ok {
 		h.t.Errorf("the histories are not linearizable (%v): %+v", got, h.steps)
 	}
 	for _, b := range h.steps {
@@ -240,7 +240,7 @@ func (h *history) check(r *realm, kbs []string) {
 	}
 	there := make(map[string]int)
 	for _, id := range kbs {
-		h.readJournal(r, id, there)
+		h.readJournal(tc, id, there)
 	}
 	for _, s := range h.steps {
 		if s.kind != "add" {
@@ -272,9 +272,9 @@ func (h *history) checkFound(s step) {
 }
 
 // readJournal counts the documents added, and checks that nothing is missing.
-func (h *history) readJournal(r *realm, id string, there map[string]int) {
-	head := owner(h.t, r, id).Head // first: work that goes on may add events
-	events, err := r.disk.Events(h.t.Context(), identity(id), 0, 100_000)
+func (h *history) readJournal(tc *testCluster, id string, there map[string]int) {
+	head := ownerRow(h.t, tc, id).Head // first: work that goes on may add events
+	events, err := tc.store.Events(h.t.Context(), identity(id), 0, 100_000)
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -131,9 +131,9 @@ func TestHistoriesAreLinearizable_INV6(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](12, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.created("notes")
-				fates := injectFates(w, seed)
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
+				fates := injectCommitFaults(env, seed)
 				var order atomic.Int64
 				var mu sync.Mutex
 				var steps []step
@@ -151,7 +151,7 @@ func TestHistoriesAreLinearizable_INV6(t *testing.T) {
 					})
 				}
 				clients.Wait()
-				w.faults.on("Append", nil)
+				env.faults.on("Append", nil)
 				if !linearizable(steps) {
 					t.Errorf("no order of these steps explains them: %v", steps)
 				}
@@ -161,13 +161,13 @@ func TestHistoriesAreLinearizable_INV6(t *testing.T) {
 	}
 }
 
-// injectFates makes commits of knowledge bases fail in all ways there are.
-func injectFates(w *world, seed uint64) (counts func() map[string]int) {
+// injectCommitFaults makes commits of knowledge bases fail in all ways there are.
+func injectCommitFaults(env *testEnv, seed uint64) (counts func() map[string]int) {
 	r := rand.New(rand.NewPCG(seed, 99))
 	var mu sync.Mutex
 	n := make(map[string]int)
-	w.faults.on("Append", func(o op, do func() error) error {
-		if !ofKB(o) {
+	env.faults.on("Append", func(o op, do func() error) error {
+		if !isKBOp(o) {
 			return do()
 		}
 		mu.Lock()
@@ -196,7 +196,7 @@ func injectFates(w *world, seed uint64) (counts func() map[string]int) {
 		case "in doubt, not applied":
 			return storeapi.ErrInDoubt
 		case "fenced":
-			if _, _, err := w.disk.Acquire(o.ctx, o.grain, storeapi.Claim{Node: "thief"}); err != nil {
+			if _, _, err := env.store.Acquire(o.ctx, o.grain, storeapi.Claim{Node: "thief"}); err != nil {
 				return err
 			}
 		}

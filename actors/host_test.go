@@ -19,20 +19,24 @@ type host struct {
 	grains *actors.Grains
 	system *actor.ActorSystem
 
-	mu    sync.Mutex
-	seats map[storeapi.Identity]*seat
-	ever  map[storeapi.Identity]bool
+	mu          sync.Mutex
+	activations map[storeapi.Identity]*activation
+	everActive  map[storeapi.Identity]bool
 }
 
 func newHost(g *actors.Grains) *host {
 	quiet := slog.New(slog.DiscardHandler)
-	return &host{grains: g, seats: make(map[storeapi.Identity]*seat), ever: make(map[storeapi.Identity]bool),
+	return &host{
+		grains:      g,
+		activations: make(map[storeapi.Identity]*activation),
+		everActive:  make(map[storeapi.Identity]bool),
 		system: actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }),
-			actor.WithMetricProviders(nil), actor.WithDeadLetterRequestLogging(false))}
+			actor.WithMetricProviders(nil), actor.WithDeadLetterRequestLogging(false)),
+	}
 }
 
-// seat is one activation.
-type seat struct {
+// activation is one activation.
+type activation struct {
 	h     *host
 	id    storeapi.Identity
 	pid   *actor.PID
@@ -41,7 +45,7 @@ type seat struct {
 }
 
 // Receive implements actor.Actor.
-func (s *seat) Receive(ctx actor.Context) {
+func (s *activation) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		s.grain = s.h.grains.New(s.id.Kind, s.id.Tenant, s.id.ID)
@@ -52,12 +56,12 @@ func (s *seat) Receive(ctx actor.Context) {
 	}
 	s.grain.Receive(ctx)
 	if _, over := ctx.Message().(*actor.Stopped); over {
-		s.over()
+		s.failPendingCalls()
 	}
 }
 
 // HandleFailure implements actor.SupervisorStrategy.
-func (s *seat) HandleFailure(
+func (s *activation) HandleFailure(
 	sys *actor.ActorSystem,
 	sup actor.Supervisor,
 	child *actor.PID,
@@ -67,10 +71,10 @@ func (s *seat) HandleFailure(
 	s.grain.(actor.SupervisorStrategy).HandleFailure(sys, sup, child, rs, reason, message)
 }
 
-// over answers the calls that the grain left.
-func (s *seat) over() {
+// failPendingCalls answers the calls that the grain left.
+func (s *activation) failPendingCalls() {
 	s.h.mu.Lock()
-	delete(s.h.seats, s.id)
+	delete(s.h.activations, s.id)
 	calls := s.calls
 	s.calls = nil
 	s.h.mu.Unlock()
@@ -78,7 +82,7 @@ func (s *seat) over() {
 		if handed {
 			c.finish(nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonInDoubt, "gone"))
 		} else {
-			c.finish(nil, notHere())
+			c.finish(nil, notPlacedError())
 		}
 	}
 }
@@ -122,10 +126,10 @@ func (h *host) send(ctx context.Context, id storeapi.Identity, m proto.Message) 
 	c := &hostCall{ctx: ctx, m: m, reply: make(chan struct{})}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := h.seats[id]
+	s := h.activations[id]
 	if s == nil {
-		s = &seat{h: h, id: id, calls: make(map[*hostCall]bool)}
-		h.seats[id], h.ever[id] = s, true
+		s = &activation{h: h, id: id, calls: make(map[*hostCall]bool)}
+		h.activations[id], h.everActive[id] = s, true
 		s.pid = h.system.Root.Spawn(actor.PropsFromProducer(func() actor.Actor { return s }))
 	}
 	s.calls[c] = false
@@ -153,11 +157,11 @@ func (h *host) kill() {
 	}
 }
 
-func (h *host) all() []*seat {
+func (h *host) all() []*activation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var out []*seat
-	for _, s := range h.seats {
+	var out []*activation
+	for _, s := range h.activations {
 		out = append(out, s)
 	}
 	return out
@@ -176,7 +180,7 @@ func (h *host) known() []storeapi.Identity {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var out []storeapi.Identity
-	for id := range h.ever {
+	for id := range h.everActive {
 		out = append(out, id)
 	}
 	return out

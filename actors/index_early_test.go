@@ -10,19 +10,19 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// saved gives a knowledge base whose node was stopped and started: it has snapshots, and sleeps.
-func (w *world) saved(docs int) *client {
-	c := w.created("notes")
+// createWithSnapshots gives a knowledge base whose node was stopped and started: it has snapshots, and sleeps.
+func (env *testEnv) createWithSnapshots(docs int) *client {
+	c := env.createKB("notes")
 	for i := range docs {
 		c.mustAdd(fmt.Sprint("d", i), page(fmt.Sprint("alpha w", i), 2))
 		c.ready(fmt.Sprint("d", i))
 	}
 	synctest.Wait() // an index that is still loading is not saved
-	w.restart()
+	env.restart()
 	return c
 }
 
-func (c *client) wantAnswer(found <-chan answer, want ...string) {
+func (c *client) wantAnswer(found <-chan callResult, want ...string) {
 	c.t.Helper()
 	got := <-found
 	docs := documentsOf(got.reply.GetSearch())
@@ -34,19 +34,19 @@ func (c *client) wantAnswer(found <-chan answer, want ...string) {
 func TestASearchHasTheIndexReadBesideTheState_N2(t *testing.T) {
 	t.Parallel()
 	for long, want := range map[int64]int{1: 1, 1000: 0} {
-		bubble(t, setup{longJournal: long}, func(t *testing.T, w *world) {
-			c := w.saved(2)
-			state := w.faults.hold("LoadSnapshot", ofKB)
-			found := w.wakeBySearch(c)
+		withEnv(t, envOptions{longJournal: long}, func(t *testing.T, env *testEnv) {
+			c := env.createWithSnapshots(2)
+			state := env.faults.hold("LoadSnapshot", isKBOp)
+			found := env.wakeBySearch(c)
 			<-state.entered
 			synctest.Wait()
-			if got := w.faults.count("LoadIndex"); got != want {
+			if got := env.faults.count("LoadIndex"); got != want {
 				t.Errorf("long from %d events on: the index was read %d times before the state, want %d",
 					long, got, want)
 			}
 			state.release()
 			c.wantAnswer(found, "d0@1", "d1@1")
-			if loads, rows := w.faults.count("LoadIndex"), w.faults.count("Chunks"); loads != 1 || rows != 0 {
+			if loads, rows := env.faults.count("LoadIndex"), env.faults.count("Chunks"); loads != 1 || rows != 0 {
 				t.Errorf("the snapshot was read %d times, and rows %d times", loads, rows)
 			}
 		})
@@ -54,9 +54,9 @@ func TestASearchHasTheIndexReadBesideTheState_N2(t *testing.T) {
 }
 
 // wakeBySearch has a search wait for the knowledge base before that is acquired.
-func (w *world) wakeBySearch(c *client) <-chan answer {
-	owner := w.faults.hold("Owner", ofKB)
-	found := c.ask(searchCall("alpha", 0))
+func (env *testEnv) wakeBySearch(c *client) <-chan callResult {
+	owner := env.faults.hold("Owner", isKBOp)
+	found := c.startCall(searchCall("alpha", 0))
 	synctest.Wait()
 	owner.release()
 	return found
@@ -64,16 +64,16 @@ func (w *world) wakeBySearch(c *client) <-chan answer {
 
 func TestWhatIsDeletedWhileTheIndexIsReadEarlyIsNotFound_INV8(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
-		c := w.saved(3)
+	withEnv(t, envOptions{longJournal: 1}, func(t *testing.T, env *testEnv) {
+		c := env.createWithSnapshots(3)
 		read, goOn := make(chan struct{}), make(chan struct{})
-		w.faults.on("LoadIndex", func(_ op, do func() error) error {
+		env.faults.on("LoadIndex", func(_ op, do func() error) error {
 			err := do()
 			close(read)
 			<-goOn
 			return err
 		})
-		found := w.wakeBySearch(c)
+		found := env.wakeBySearch(c)
 		<-read
 		if err := c.remove("d1"); err != nil {
 			t.Fatal(err)
@@ -87,14 +87,14 @@ func TestWhatIsDeletedWhileTheIndexIsReadEarlyIsNotFound_INV8(t *testing.T) {
 
 func TestAnEarlyReadThatFailsIsMadeAgain(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
-		c := w.saved(2)
-		w.faults.on("LoadIndex", func(op, func() error) error {
-			w.faults.on("LoadIndex", nil)
+	withEnv(t, envOptions{longJournal: 1}, func(t *testing.T, env *testEnv) {
+		c := env.createWithSnapshots(2)
+		env.faults.on("LoadIndex", func(op, func() error) error {
+			env.faults.on("LoadIndex", nil)
 			return storeapi.ErrUnavailable
 		})
-		c.wantAnswer(w.wakeBySearch(c), "d0@1", "d1@1")
-		if loads, rows := w.faults.count("LoadIndex"), w.faults.count("Chunks"); loads != 2 || rows != 0 {
+		c.wantAnswer(env.wakeBySearch(c), "d0@1", "d1@1")
+		if loads, rows := env.faults.count("LoadIndex"), env.faults.count("Chunks"); loads != 2 || rows != 0 {
 			t.Errorf("the snapshot was read %d times, and rows %d times", loads, rows)
 		}
 	})
@@ -102,9 +102,9 @@ func TestAnEarlyReadThatFailsIsMadeAgain(t *testing.T) {
 
 func TestAnEarlyReadOfAFormerIncarnationIsNotUsed_INV8(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
-		c := w.saved(2)
-		former, err := storagetest.ReadIndex(t.Context(), w.disk, identity("notes"))
+	withEnv(t, envOptions{longJournal: 1}, func(t *testing.T, env *testEnv) {
+		c := env.createWithSnapshots(2)
+		former, err := storagetest.ReadIndex(t.Context(), env.store, identity("notes"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,12 +112,12 @@ func TestAnEarlyReadOfAFormerIncarnationIsNotUsed_INV8(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		w.saved(1)
-		w.stop()
-		w.rewriteIndex("notes", func([]byte) []byte { return former })
-		w.start()
-		c.wantAnswer(w.wakeBySearch(c), "d0@1")
-		if loads, rows := w.faults.count("LoadIndex"), w.faults.count("Chunks"); loads != 1 || rows == 0 {
+		env.createWithSnapshots(1)
+		env.stop()
+		env.rewriteIndex("notes", func([]byte) []byte { return former })
+		env.start()
+		c.wantAnswer(env.wakeBySearch(c), "d0@1")
+		if loads, rows := env.faults.count("LoadIndex"), env.faults.count("Chunks"); loads != 1 || rows == 0 {
 			t.Errorf("the snapshot was read %d times, and rows %d times", loads, rows)
 		}
 	})

@@ -17,36 +17,36 @@ import (
 )
 
 // shards returns the stored heads and pages of the index, by name. A head is given as its terms.
-func (w *world) shards() map[string]string {
-	names, err := w.disk.IndexShards(w.t.Context(), identity("notes"))
+func (env *testEnv) shards() map[string]string {
+	names, err := env.store.IndexShards(env.t.Context(), identity("notes"))
 	out := make(map[string]string)
 	for _, name := range names {
-		data, readErr := storagetest.ReadIndex(w.t.Context(), w.disk, identity("notes").Shard(name))
+		data, readErr := storagetest.ReadIndex(env.t.Context(), env.store, identity("notes").Shard(name))
 		if err = errors.Join(err, readErr); !isPage(name) {
 			head, decodeErr := shard.DecodeHead(data)
 			if decodeErr != nil {
-				w.t.Fatal(name, decodeErr)
+				env.t.Fatal(name, decodeErr)
 			}
 			data = head.Terms
 		}
 		out[name] = string(data)
 	}
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return out
 }
 
 func isPage(name string) bool { return strings.Contains(name, ".") }
 
-func (w *world) shardHeads() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.shards())), isPage)
+func (env *testEnv) shardHeads() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(env.shards())), isPage)
 }
 
 // shardsWith counts the values that contain a word. A page stores an id and its random attempt without a separator,
 // so a test that looks for note50 must have no note5.
-func (w *world) shardsWith(word string) (n int) {
-	for _, content := range w.shards() {
+func (env *testEnv) shardsWith(word string) (n int) {
+	for _, content := range env.shards() {
 		if strings.Contains(content, word) {
 			n++
 		}
@@ -56,37 +56,38 @@ func (w *world) shardsWith(word string) (n int) {
 
 func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4, slots: 8, largeIndex: 40}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.queueNotes(w, 10, 130)()
+	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 40}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.queueNotes(env, 10, 130)()
 		time.Sleep(20 * time.Second)
-		before := w.shards()
-		if len(w.shardHeads()) != 3 || w.shardsWith("day50x") != 1 || w.shardsWith("note50") != 1 {
+		before := env.shards()
+		if len(env.shardHeads()) != 3 || env.shardsWith("day50x") != 1 || env.shardsWith("note50") != 1 {
 			t.Fatalf("shards: %v; %d values have the word, %d the id",
-				w.shardHeads(), w.shardsWith("day50x"), w.shardsWith("note50"))
+				env.shardHeads(), env.shardsWith("day50x"), env.shardsWith("note50"))
 		}
-		w.faults.on("Append", func(o op, do func() error) error {
-			if carrying("document.deleted")(o) && w.shardsWith("day50x") > 0 {
+		env.faults.on("Append", func(o op, do func() error) error {
+			if hasEvent("document.deleted")(o) && env.shardsWith("day50x") > 0 {
 				t.Error("the receipt precedes the erasure")
 			}
 			return do()
 		})
 		c.do(c.remove("note50"))
 		time.Sleep(20 * time.Second)
-		changed := w.shards()
+		changed := env.shards()
 		maps.DeleteFunc(changed, func(name, content string) bool { return before[name] == content })
-		if len(changed) != 2 || w.shardsWith("day50x")+w.shardsWith("note50") != 0 || w.shardsWith("day51x") != 1 {
+		if len(changed) != 2 || env.shardsWith("day50x")+env.shardsWith("note50") != 0 ||
+			env.shardsWith("day51x") != 1 {
 			t.Errorf("%d values changed", len(changed))
 		}
-		w.crash()
-		reads := w.faults.count("VectorsByHash")
+		env.crash()
+		reads := env.faults.count("VectorsByHash")
 		c.wantNotes(10, 130, 50)
 		c.wantNearest("the note of day51x")
-		if n := w.faults.count("VectorsByHash") - reads; n > 0 {
+		if n := env.faults.count("VectorsByHash") - reads; n > 0 {
 			t.Errorf("the load read vectors %d times", n)
 		}
 		c.do(c.deleteKB())
-		if time.Sleep(time.Minute); len(w.shards()) > 0 {
+		if time.Sleep(time.Minute); len(env.shards()) > 0 {
 			t.Error("shards outlive their knowledge base")
 		}
 	})
@@ -100,24 +101,31 @@ func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 		"its head": func(_, content string) bool { return strings.Contains(content, "day30x") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, w *world) {
-				c := w.created("notes")
-				c.queueNotes(w, 10, 58)()
+			withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
+				c.queueNotes(env, 10, 58)()
 				time.Sleep(20 * time.Second)
 				var fence storeapi.Fence
-				w.faults.on("Append", func(o op, do func() error) error { fence = o.fence; return do() })
+				env.faults.on("Append", func(o op, do func() error) error { fence = o.fence; return do() })
 				c.version("note10", "the note of day10y")
-				for name, content := range w.shards() {
+				for name, content := range env.shards() {
 					if lost(name, content) {
-						c.do(w.disk.ChangeIndexShards(t.Context(), fence, storeapi.ShardChange{Remove: []string{name}}))
+						c.do(
+							env.store.ChangeIndexShards(
+								t.Context(),
+								fence,
+								storeapi.ShardChange{Remove: []string{name}},
+							),
+						)
 					}
 				}
 				c.do(c.remove("note30"))
 				time.Sleep(time.Second)
-				if w.count("notes", "document.deleted") != 1 || w.shardsWith("day30x")+w.shardsWith("note30") > 0 {
+				if env.countEvents("notes", "document.deleted") != 1 ||
+					env.shardsWith("day30x")+env.shardsWith("note30") > 0 {
 					t.Error("the document is not erased")
 				}
-				if w.restart(); w.shardsWith("day31x") != 1 {
+				if env.restart(); env.shardsWith("day31x") != 1 {
 					t.Error("the shard was not rebuilt")
 				}
 				c.wantNotes(11, 58, 30)
@@ -128,11 +136,11 @@ func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 
 func TestAMassErasureRemovesShardsAndRebuildsThem_N5_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4, slots: 8, largeIndex: 32}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.queueNotes(w, 0, 64)()
+	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 32}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.queueNotes(env, 0, 64)()
 		time.Sleep(20 * time.Second)
-		before, erase := w.shardHeads(), w.faults.stall("SaveIndex")
+		before, erase := env.shardHeads(), env.faults.stall("SaveIndex")
 		var gone []int
 		for i := range 64 {
 			if i%4 != 0 {
@@ -142,13 +150,13 @@ func TestAMassErasureRemovesShardsAndRebuildsThem_N5_I3(t *testing.T) {
 		}
 		erase()
 		time.Sleep(time.Minute)
-		if after := w.shardHeads(); len(before) != 2 || len(after) != 1 || slices.Contains(before, after[0]) ||
-			w.shardsWith("day41x") > 0 {
+		if after := env.shardHeads(); len(before) != 2 || len(after) != 1 || slices.Contains(before, after[0]) ||
+			env.shardsWith("day41x") > 0 {
 			t.Errorf("shards %v became %v", before, after)
 		}
-		w.crash()
-		reads := w.faults.count("VectorsByHash")
-		if c.wantNotes(0, 64, gone...); w.faults.count("VectorsByHash") > reads {
+		env.crash()
+		reads := env.faults.count("VectorsByHash")
+		if c.wantNotes(0, 64, gone...); env.faults.count("VectorsByHash") > reads {
 			t.Error("the load read vectors")
 		}
 	})
@@ -158,9 +166,9 @@ func TestAMassErasureRemovesShardsAndRebuildsThem_N5_I3(t *testing.T) {
 func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(testsize.Of(20, 2)) {
-		bubble(t, setup{children: 4, slots: 8, largeIndex: 16, waker: true}, func(t *testing.T, w *world) {
-			c, r := w.created("notes"), rand.New(rand.NewPCG(seed, 0))
-			c.queueNotes(w, 0, 70)()
+		withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 16, waker: true}, func(t *testing.T, env *testEnv) {
+			c, r := env.createKB("notes"), rand.New(rand.NewPCG(seed, 0))
+			c.queueNotes(env, 0, 70)()
 			c.wantNotes(0, 70)
 			words := make(map[string][]string) // of each version, by document
 			for i := range 70 {
@@ -169,17 +177,17 @@ func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
 			for step := range 80 {
 				switch id, op := fmt.Sprint("note", r.IntN(90)), r.IntN(12); {
 				case op == 0:
-					w.crash()
+					env.crash()
 				case op == 1:
-					w.restart()
+					env.restart()
 				case op < 4:
 					time.Sleep(5 * time.Second)
 				case op < 7 && words[id] != nil:
-					receipts := w.count("notes", "document.deleted")
-					for c.do(c.remove(id)); w.count("notes", "document.deleted") == receipts; {
+					receipts := env.countEvents("notes", "document.deleted")
+					for c.do(c.remove(id)); env.countEvents("notes", "document.deleted") == receipts; {
 						time.Sleep(100 * time.Millisecond)
 					}
-					if slices.ContainsFunc(words[id], func(word string) bool { return w.shardsWith(word) > 0 }) {
+					if slices.ContainsFunc(words[id], func(word string) bool { return env.shardsWith(word) > 0 }) {
 						t.Fatalf("seed %d, step %d: a shard has text of %s", seed, step, id)
 					}
 					delete(words, id)
@@ -188,7 +196,7 @@ func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
 					c.version(id, words[id][len(words[id])-1])
 				}
 			}
-			if w.restart(); len(w.shards()) == 0 {
+			if env.restart(); len(env.shards()) == 0 {
 				t.Fatalf("seed %d: no shards", seed)
 			}
 			for id, all := range words {
@@ -202,16 +210,16 @@ func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
 
 func TestErasingACancelledDocumentClearsTheStoredIndex_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{largeIndex: 1}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		defer w.faults.stall("Passages")()
+	withEnv(t, envOptions{largeIndex: 1}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		defer env.faults.stall("Passages")()
 		c.mustAdd("doc", "walrus")
-		if time.Sleep(time.Minute); w.shardsWith("walrus") != 1 {
+		if time.Sleep(time.Minute); env.shardsWith("walrus") != 1 {
 			t.Fatal("the index was not saved")
 		}
 		c.do(c.cancel("doc"))
 		c.do(c.remove("doc"))
-		if time.Sleep(time.Second); w.count("notes", "document.deleted") != 1 || w.shardsWith("walrus") > 0 {
+		if time.Sleep(time.Second); env.countEvents("notes", "document.deleted") != 1 || env.shardsWith("walrus") > 0 {
 			t.Error("the document is not erased")
 		}
 	})

@@ -31,9 +31,9 @@ func (c *client) wantFound(query string, want ...string) {
 // and by both from then on.
 func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		embedding := w.faults.hold("Passages", nil)
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		embedding := env.faults.hold("Passages", nil)
 		c.mustAdd("doc", page("alpha", 3))
 		<-embedding.entered
 		d := c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetKeywordSearchable() })
@@ -61,18 +61,18 @@ func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
 // next one only, at once.
 func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("common old", 3))
 		c.ready("doc")
-		embedding := w.faults.hold("Passages", nil)
+		embedding := env.faults.hold("Passages", nil)
 		c.mustAdd("doc", page("common new", 2))
 		<-embedding.entered
 		synctest.Wait()
 		c.wantFound("common", "doc@1")
-		w.restart() // the new version is built anew; the old one serves
-		c.t = w.t
-		embedding = w.faults.hold("Passages", nil)
+		env.restart() // the new version is built anew; the old one serves
+		c.t = env.t
+		embedding = env.faults.hold("Passages", nil)
 		c.wantFound("common", "doc@1")
 		<-embedding.entered
 		c.wantFound("common", "doc@1")
@@ -83,7 +83,7 @@ func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
 			t.Errorf("found %v, %v", got, err)
 		}
 		// A version that fails does not take the one before away.
-		w.faults.on("Parse", func(op, func() error) error { return fmt.Errorf("%w: source", storeapi.ErrNotFound) })
+		env.faults.on("Parse", func(op, func() error) error { return fmt.Errorf("%w: source", storeapi.ErrNotFound) })
 		c.mustAdd("doc", page("common third", 2))
 		c.settle("doc")
 		c.wantFound("common", "doc@2")
@@ -96,18 +96,18 @@ func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
 	t.Parallel()
 	for _, what := range []string{"document", "knowledge base"} {
 		t.Run(what, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("gone", page("alpha one", 2))
 				c.mustAdd("stays", page("alpha two", 2))
 				c.ready("gone")
 				c.ready("stays")
-				texts := w.faults.hold("ChunksByRef", nil)
-				deleting := w.faults.hold("DeleteAttempts", nil) // the rows are there all the time
+				texts := env.faults.hold("ChunksByRef", nil)
+				deleting := env.faults.hold("DeleteAttempts", nil) // the rows are there all the time
 				if what == "knowledge base" {
-					deleting = w.faults.hold("DeleteScope", nil)
+					deleting = env.faults.hold("DeleteScope", nil)
 				}
-				found := c.ask(searchCall("alpha", 0))
+				found := c.startCall(searchCall("alpha", 0))
 				<-texts.entered
 				var err error
 				if what == "document" {
@@ -137,12 +137,12 @@ func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
 // A search never misses a document because it got its next version meanwhile.
 func TestSearchUnderWayFindsTheReplacedDocument(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha one", 2))
 		c.ready("doc")
-		texts := w.faults.hold("ChunksByRef", nil)
-		found := c.ask(searchCall("alpha", 0))
+		texts := env.faults.hold("ChunksByRef", nil)
+		found := c.startCall(searchCall("alpha", 0))
 		<-texts.entered
 		c.mustAdd("doc", page("alpha two", 2))
 		c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
@@ -158,16 +158,16 @@ func TestSearchUnderWayFindsTheReplacedDocument(t *testing.T) {
 // What happens while the index is read from the rows is in the first answer.
 func TestChangesDuringTheLoadOfTheIndexCount(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		for i := range 4 {
 			c.mustAdd(fmt.Sprintf("d%d", i), page(fmt.Sprintf("alpha w%d", i), 1))
 			c.ready(fmt.Sprintf("d%d", i))
 		}
-		w.crash() // no index snapshot
-		c.t = w.t
-		rows := w.faults.hold("Chunks", nil)
-		found := c.ask(searchCall("alpha", 0))
+		env.crash() // no index snapshot
+		c.t = env.t
+		rows := env.faults.hold("Chunks", nil)
+		found := c.startCall(searchCall("alpha", 0))
 		<-rows.entered
 		if err := c.remove("d0"); err != nil {
 			t.Fatal(err)
@@ -180,7 +180,7 @@ func TestChangesDuringTheLoadOfTheIndexCount(t *testing.T) {
 		c.ready("new")
 		c.mustAdd("d3", page("alpha again", 1))
 		c.waitFor("d3", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
-		if now(found) != nil {
+		if resultIfDone(found) != nil {
 			t.Error("answered before the index was loaded")
 		}
 		rows.release()
@@ -196,15 +196,15 @@ func TestChangesDuringTheLoadOfTheIndexCount(t *testing.T) {
 // A cold index gets ready under steady ingestion: each commit brings its own part.
 func TestIndexGetsReadyUnderSteadyIngestion(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("first", page("alpha", 1))
 		c.ready("first")
-		w.crash()
-		c.t = w.t
+		env.crash()
+		c.t = env.t
 		// Each read of rows sees another document committed before it ends.
 		loads := 0
-		w.faults.on("Chunks", func(_ op, do func() error) error {
+		env.faults.on("Chunks", func(_ op, do func() error) error {
 			if loads++; loads < 20 {
 				id := fmt.Sprintf("d%d", loads)
 				c.mustAdd(id, page("beta "+id, 1))
@@ -229,27 +229,27 @@ func TestIdleIndexComesBackFromItsSnapshot_P5(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"trim", "passivate"} {
 		t.Run(kind, func(t *testing.T) {
-			s := setup{trim: time.Minute, idle: 100 * time.Hour}
+			s := envOptions{trimAfter: time.Minute, idleTimeout: 100 * time.Hour}
 			if kind == "passivate" {
-				s = setup{idle: time.Hour}
+				s = envOptions{idleTimeout: time.Hour}
 			}
-			bubble(t, s, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, s, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("doc", page("alpha", 5))
 				c.ready("doc")
 				c.wantFound("alpha", "doc@1")
-				epoch := w.owner("notes").Epoch
+				epoch := env.owner("notes").Epoch
 				time.Sleep(3 * time.Hour)
 				synctest.Wait()
-				reads, loads := w.faults.count("Chunks"), w.faults.count("LoadIndex")
+				reads, loads := env.faults.count("Chunks"), env.faults.count("LoadIndex")
 				c.wantFound("alpha", "doc@1")
-				if got := w.faults.count("Chunks") - reads; got != 0 {
+				if got := env.faults.count("Chunks") - reads; got != 0 {
 					t.Errorf("%d reads of rows", got)
 				}
-				if got := w.faults.count("LoadIndex") - loads; got != 1 {
+				if got := env.faults.count("LoadIndex") - loads; got != 1 {
 					t.Errorf("the index was loaded %d times", got)
 				}
-				if got := w.owner("notes").Epoch; (got != epoch) != (kind == "passivate") {
+				if got := env.owner("notes").Epoch; (got != epoch) != (kind == "passivate") {
 					t.Errorf("epoch %d, was %d", got, epoch)
 				}
 				c.mustAdd("second", page("alpha beta", 1))
@@ -269,16 +269,16 @@ func TestDamagedIndexSnapshotFallsBackToRows(t *testing.T) {
 		"body":   func(b []byte) []byte { b[len(b)*3/4] ^= 0xff; return b },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("doc", page("alpha", 5))
 				c.ready("doc")
 				synctest.Wait() // an index that is still loading is not saved
-				w.stop()
-				w.rewriteIndex("notes", damage)
-				w.start()
+				env.stop()
+				env.rewriteIndex("notes", damage)
+				env.start()
 				c.wantFound("alpha", "doc@1")
-				if w.faults.count("Chunks") == 0 {
+				if env.faults.count("Chunks") == 0 {
 					t.Error("the damaged snapshot was used")
 				}
 			})
@@ -290,40 +290,40 @@ func TestDamagedIndexSnapshotFallsBackToRows(t *testing.T) {
 // search, never an answer without them.
 func TestMissingRowsAreNoEmptyAnswer_INV9(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.kb("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.kb("notes")
 		created, err := c.create()
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.mustAdd("doc", page("alpha", 5))
 		c.ready("doc")
-		w.crash()
-		c.t = w.t
-		if _, _, err := w.disk.DeleteScope(
+		env.crash()
+		c.t = env.t
+		if _, _, err := env.store.DeleteScope(
 			t.Context(),
 			storeapi.Scope{Tenant: tenant, UID: created.GetUid()},
 		); err != nil {
 			t.Fatal(err)
 		}
 		_, err = c.search("alpha")
-		unavailable(t, "search", err, apierror.ReasonUnavailable)
+		wantUnavailable(t, "search", err, apierror.ReasonUnavailable)
 	})
 }
 
 // C5: a search may ask for a revision still to come.
 func TestMinRevisionWaitsAndGivesUpInTime_C5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		embedding := w.faults.hold("Passages", nil)
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		embedding := env.faults.hold("Passages", nil)
 		c.mustAdd("doc", page("alpha", 1))
 		<-embedding.entered
 		synctest.Wait()
-		at := w.owner("notes").Head
-		next := c.ask(searchCall("alpha", at+1))
-		never := c.askFor(2*time.Second, searchCall("alpha", at+1000))
-		if now(next) != nil || now(never) != nil {
+		at := env.owner("notes").Head
+		next := c.startCall(searchCall("alpha", at+1))
+		never := c.startCallWithin(2*time.Second, searchCall("alpha", at+1000))
+		if resultIfDone(next) != nil || resultIfDone(never) != nil {
 			t.Error("answered before the revision was there")
 		}
 		embedding.release()
@@ -339,9 +339,9 @@ func TestMinRevisionWaitsAndGivesUpInTime_C5(t *testing.T) {
 			t.Errorf("waited %v", waited)
 		}
 		// An activation that ends sends those who wait on to the next one.
-		waiting := c.askFor(5*time.Second, searchCall("alpha", at+2))
+		waiting := c.startCallWithin(5*time.Second, searchCall("alpha", at+2))
 		synctest.Wait()
-		w.faults.failOnce("Append", ofKB, storeapi.ErrUnavailable, false)
+		env.faults.failOnce("Append", isKBOp, storeapi.ErrUnavailable, false)
 		if _, err := c.add("x", "x"); err == nil {
 			t.Fatal("the commit did not fail")
 		}
@@ -352,14 +352,14 @@ func TestMinRevisionWaitsAndGivesUpInTime_C5(t *testing.T) {
 	})
 }
 
-// askFor is ask with a deadline.
-func (c *client) askFor(d time.Duration, m *nodev1.KnowledgeBaseCall) <-chan answer {
-	out := make(chan answer, 1)
+// startCallWithin is ask with a deadline.
+func (c *client) startCallWithin(d time.Duration, m *nodev1.KnowledgeBaseCall) <-chan callResult {
+	out := make(chan callResult, 1)
 	go func() {
-		ctx, cancel := c.within(d)
+		ctx, cancel := c.timeout(d)
 		defer cancel()
 		r, err := c.callCtx(ctx, m)
-		out <- answer{r, err}
+		out <- callResult{r, err}
 	}()
 	return out
 }
@@ -368,15 +368,15 @@ func (c *client) askFor(d time.Duration, m *nodev1.KnowledgeBaseCall) <-chan ans
 // anew, and finds by the new rules then.
 func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{trim: time.Minute, idle: 100 * time.Hour}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{trimAfter: time.Minute, idleTimeout: 100 * time.Hour}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha omega", 2))
 		c.mustAdd("gone", page("alpha", 2))
 		c.ready("doc")
 		c.ready("gone")
 		synctest.Wait() // an index that is still loading is not saved
-		w.stop()
-		w.rewriteIndex("notes", func(data []byte) []byte {
+		env.stop()
+		env.rewriteIndex("notes", func(data []byte) []byte {
 			at := bytes.Index(data, []byte("GRNINDEX"))
 			data[at+8] = 1
 			data = bytes.ReplaceAll(data, []byte("omega"), []byte("omegb")) // what the former rules did not find
@@ -384,9 +384,9 @@ func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 			binary.LittleEndian.PutUint32(data[n:], crc32.Checksum(data[at:n], crc32.MakeTable(crc32.Castagnoli)))
 			return data
 		})
-		w.start()
-		c.t = w.t
-		rows := w.faults.hold("Chunks", nil)
+		env.start()
+		c.t = env.t
+		rows := env.faults.hold("Chunks", nil)
 		c.wantFound("alpha", "doc@1", "gone@1")
 		c.wantWord("omega")
 		<-rows.entered
@@ -402,10 +402,10 @@ func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 		c.wantFound("alpha", "doc@1", "new@1")
 		time.Sleep(2 * time.Hour) // the new one is stored
 		synctest.Wait()
-		reads := w.faults.count("Chunks")
+		reads := env.faults.count("Chunks")
 		c.wantWord("omega", "doc@1")
 		synctest.Wait()
-		if n := w.faults.count("Chunks") - reads; n != 0 {
+		if n := env.faults.count("Chunks") - reads; n != 0 {
 			t.Errorf("made anew once more: %d reads", n)
 		}
 	})
@@ -415,8 +415,8 @@ func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 // stale does without.
 func TestPhrasesAreLookedForInTheTexts_K3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("a", "alpha beta gamma")
 		c.mustAdd("b", "beta alpha gamma")
 		c.ready("a")
@@ -428,9 +428,9 @@ func TestPhrasesAreLookedForInTheTexts_K3(t *testing.T) {
 		if r, err := c.search(`"gamma alpha" beta`); err != nil || r.GetMessage() == "" {
 			t.Errorf("a phrase that is nowhere: %v, %v", r, err)
 		}
-		w.faults.on("ChunksByRef", func(op, func() error) error { return errors.New("down") })
+		env.faults.on("ChunksByRef", func(op, func() error) error { return errors.New("down") })
 		_, err := c.search(`"alpha beta"`)
-		unavailable(t, "search", err, apierror.ReasonUnavailable)
+		wantUnavailable(t, "search", err, apierror.ReasonUnavailable)
 		m := searchCall(`"alpha beta"`, 0)
 		m.GetSearch().AllowStale = true
 		if r, err := c.call(m); err != nil || len(r.GetSearch().GetHits()) != 2 {
@@ -451,18 +451,18 @@ func (c *client) wantWord(word string, want ...string) {
 }
 
 // rewriteIndex changes the stored index of a stopped knowledge base.
-func (w *world) rewriteIndex(name string, change func([]byte) []byte) {
-	w.t.Helper()
+func (env *testEnv) rewriteIndex(name string, change func([]byte) []byte) {
+	env.t.Helper()
 	id := identity(name)
-	data, err := storagetest.ReadIndex(w.t.Context(), w.disk, id)
+	data, err := storagetest.ReadIndex(env.t.Context(), env.store, id)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
-	fence, _, err := w.disk.Acquire(w.t.Context(), id, storeapi.Claim{Node: "test"})
+	fence, _, err := env.store.Acquire(env.t.Context(), id, storeapi.Claim{Node: "test"})
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
-	if err := w.disk.SaveIndex(w.t.Context(), fence, change(data)); err != nil {
-		w.t.Fatal(err)
+	if err := env.store.SaveIndex(env.t.Context(), fence, change(data)); err != nil {
+		env.t.Fatal(err)
 	}
 }

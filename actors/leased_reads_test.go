@@ -33,11 +33,11 @@ func (p *peer) direct(id string, m *nodev1.KnowledgeBaseCall) (*nodev1.Knowledge
 }
 
 // goDirect starts such a call.
-func (p *peer) goDirect(id string, m *nodev1.KnowledgeBaseCall) <-chan answer {
-	out := make(chan answer, 1)
+func (p *peer) goDirect(id string, m *nodev1.KnowledgeBaseCall) <-chan callResult {
+	out := make(chan callResult, 1)
 	go func() {
 		r, err := p.direct(id, m)
-		out <- answer{r, err}
+		out <- callResult{r, err}
 	}()
 	return out
 }
@@ -86,7 +86,7 @@ func allReads(c *client) map[string]*nodev1.KnowledgeBaseCall {
 		"events":                        eventsCall(0),
 		"nothing there":                 getCall("nothing"),
 		"refused write":                 cancelCall("doc"),
-		"refused keyed write":           keyed(cancelCall("doc"), "k"),
+		"refused keyed write":           withKey(cancelCall("doc"), "k"),
 		"write that is only checked":    valid,
 		"creation of what exists":       createCall("notes", false),
 		"creation that is only checked": createCall("notes", true),
@@ -96,8 +96,8 @@ func allReads(c *client) map[string]*nodev1.KnowledgeBaseCall {
 // INV6: with a lease and a proof every read is answered from memory.
 func TestLeasedReadsAskNobody_INV6(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
-		c := a.created("notes")
+	withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
+		c := a.createKB("notes")
 		c.mustAdd("doc", page("alpha", 2))
 		c.ready("doc")
 		c.wantFound("alpha", "doc@1")
@@ -106,7 +106,7 @@ func TestLeasedReadsAskNobody_INV6(t *testing.T) {
 		}
 		before := a.faults.count("Verify/kb") + a.faults.count("Owner/kb")
 		for name, m := range allReads(c) {
-			if _, err := a.direct("notes", m); err != nil && notApplied(err) {
+			if _, err := a.direct("notes", m); err != nil && isNotApplied(err) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -120,11 +120,11 @@ func TestLeasedReadsAskNobody_INV6(t *testing.T) {
 // came before; with the lease back, the first good answer is a new proof.
 func TestReadsWithoutALeaseAreVerified_INV6(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
-		c := a.created("notes")
+	withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
+		c := a.createKB("notes")
 		c.mustAdd("doc", page("alpha", 2))
 		c.ready("doc")
-		time.Sleep(ttl)
+		time.Sleep(leaseTTL)
 		asked := func(what string, want int, do func()) {
 			t.Helper()
 			before := a.faults.count("Verify/kb")
@@ -141,15 +141,15 @@ func TestReadsWithoutALeaseAreVerified_INV6(t *testing.T) {
 		}
 		asked("without a lease", 2, func() { get(); get() })
 		asked("together", 2, func() {
-			h := a.faults.hold("Verify", ofKB)
+			h := a.faults.hold("Verify", isKBOp)
 			first := a.goDirect("notes", getCall("doc"))
 			<-h.entered
-			var later []<-chan answer
+			var later []<-chan callResult
 			for range 20 {
 				later = append(later, a.goDirect("notes", getCall("doc")))
 			}
 			synctest.Wait()
-			if now(first) != nil || now(later[0]) != nil {
+			if resultIfDone(first) != nil || resultIfDone(later[0]) != nil {
 				t.Error("answered before the store was asked")
 			}
 			h.release()
@@ -171,9 +171,9 @@ func TestLateAnswersProveNothing_INV6(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"Acquire": describeCall(), "Append": renameCall("new"), "Verify": describeCall()} {
 		t.Run(name, func(t *testing.T) {
-			pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
-				a.created("notes")
-				time.Sleep(ttl) // the proof of the creation is void
+			withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
+				a.createKB("notes")
+				time.Sleep(leaseTTL) // the proof of the creation is void
 				if err := a.renew(0); err != nil {
 					t.Fatal(err)
 				}
@@ -182,10 +182,10 @@ func TestLateAnswersProveNothing_INV6(t *testing.T) {
 					synctest.Wait()
 				}
 				before, appends := a.faults.count("Verify/kb"), a.faults.count("Append/kb")
-				h := a.faults.stubborn(name, ofKB)
+				h := a.faults.holdIgnoringContext(name, isKBOp)
 				slow := a.goDirect("notes", m)
 				<-h.entered
-				time.Sleep(ttl)
+				time.Sleep(leaseTTL)
 				if err := a.renew(0); err != nil { // a new term
 					t.Fatal(err)
 				}
@@ -213,8 +213,8 @@ func TestLateAnswersProveNothing_INV6(t *testing.T) {
 // INV6: an owner that was replaced answers no kind of read, and its activation ends.
 func TestReplacedOwnerAnswersNothing_INV6(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		c := a.created("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		c := a.createKB("notes")
 		c.mustAdd("doc", page("alpha", 2))
 		c.ready("doc")
 		reads := allReads(c)
@@ -228,11 +228,11 @@ func TestReplacedOwnerAnswersNothing_INV6(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			r.place(identity("notes"), "n2")
+			tc.place(identity("notes"), "n2")
 			if err := b.renew(0); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(ttl)
+			time.Sleep(leaseTTL)
 			if err := b.renew(0); err != nil {
 				t.Fatal(err)
 			}
@@ -240,7 +240,7 @@ func TestReplacedOwnerAnswersNothing_INV6(t *testing.T) {
 				t.Fatalf("%s: the new owner: %v", name, err)
 			}
 			got, err := a.direct("notes", reads[name])
-			if !notApplied(err) {
+			if !isNotApplied(err) {
 				t.Errorf("%s: a replaced owner said %v, %v", name, got, err)
 			}
 			synctest.Wait()
@@ -249,17 +249,17 @@ func TestReplacedOwnerAnswersNothing_INV6(t *testing.T) {
 					t.Errorf("%s: the activation goes on", name)
 				}
 			}
-			backTo(t, r, a, b)
+			moveBackTo(t, tc, a, b)
 		}
 	})
 }
 
-// backTo gives everything back to a, which comes as a new life of its node.
-func backTo(t *testing.T, r *realm, a, b *peer) {
+// moveBackTo gives everything back to a, which comes as a new life of its node.
+func moveBackTo(t *testing.T, tc *testCluster, a, b *peer) {
 	t.Helper()
 	a.reboot()
-	r.place(identity("notes"), "n1")
-	r.change(func(v *placing) { v.home = "n1" })
+	tc.place(identity("notes"), "n1")
+	tc.changeView(func(v *placementView) { v.defaultOwner = "n1" })
 	for _, p := range []*peer{a, b} {
 		if err := p.renew(0); err != nil {
 			t.Fatal(err)
@@ -272,20 +272,20 @@ func backTo(t *testing.T, r *realm, a, b *peer) {
 // not end the activation.
 func TestUnverifiedReadsAreUnavailable(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-		a.created("notes")
-		time.Sleep(ttl)
-		epoch := owner(t, r, "notes").Epoch
-		a.faults.failOnce("Verify", ofKB, storeapi.ErrUnavailable, false)
+	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+		a.createKB("notes")
+		time.Sleep(leaseTTL)
+		epoch := ownerRow(t, tc, "notes").Epoch
+		a.faults.failOnce("Verify", isKBOp, storeapi.ErrUnavailable, false)
 		_, err := a.direct("notes", describeCall())
-		unavailable(t, "the read", err, apierror.ReasonUnavailable)
-		if notApplied(err) {
+		wantUnavailable(t, "the read", err, apierror.ReasonUnavailable)
+		if isNotApplied(err) {
 			t.Error("the cluster would repeat it against a store that is out")
 		}
 		if _, err := a.direct("notes", describeCall()); err != nil {
 			t.Error(err)
 		}
-		if got := owner(t, r, "notes").Epoch; got != epoch {
+		if got := ownerRow(t, tc, "notes").Epoch; got != epoch {
 			t.Errorf("epoch %d, was %d", got, epoch)
 		}
 	})
@@ -298,7 +298,7 @@ func TestUnwrittenNamesAreLookedUpAgain_INV6(t *testing.T) {
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"describe": describeCall(), "get": getCall("doc"),
 		"refused write": cancelCall("doc"), "events": eventsCall(0), "search": searchCall("x", 0)} {
 		t.Run(name, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, b *peer) {
+			withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 				for range 3 {
 					before := a.faults.count("Owner/kb")
 					if _, err := a.direct("ghost", m); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
@@ -308,12 +308,12 @@ func TestUnwrittenNamesAreLookedUpAgain_INV6(t *testing.T) {
 						t.Error("the store was not asked")
 					}
 				}
-				r.place(identity("ghost"), "n2")
+				tc.place(identity("ghost"), "n2")
 				if err := b.renew(0); err != nil {
 					t.Fatal(err)
 				}
-				b.created("ghost")
-				if got, err := a.direct("ghost", m); !notApplied(err) {
+				b.createKB("ghost")
+				if got, err := a.direct("ghost", m); !isNotApplied(err) {
 					t.Errorf("got %v, %v", got, err)
 				}
 			})
@@ -324,16 +324,16 @@ func TestUnwrittenNamesAreLookedUpAgain_INV6(t *testing.T) {
 // The first write to a name makes the row that its own readers find.
 func TestReadersOfAFirstWriteWaitForIt(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
+	withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
 		c := a.kb("notes")
-		h := a.faults.hold("Append", ofKB)
+		h := a.faults.hold("Append", isKBOp)
 		creation := make(chan error, 1)
 		go func() {
 			_, err := c.create()
 			creation <- err
 		}()
 		<-h.entered // the row is there, the event is not
-		var reads []<-chan answer
+		var reads []<-chan callResult
 		for range 3 {
 			reads = append(reads, a.goDirect("notes", describeCall()))
 		}
@@ -357,8 +357,8 @@ func TestRowsGoneMeanwhileAreNoAnswer_INV9(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"chunks": chunksCall("doc"), "text": textCall("doc"), "search": searchCall("alpha", 0)} {
 		t.Run(name, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-				c := a.created("notes")
+			withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+				c := a.createKB("notes")
 				c.mustAdd("doc", page("alpha", 3))
 				c.ready("doc")
 				c.wantFound("alpha", "doc@1")
@@ -366,13 +366,13 @@ func TestRowsGoneMeanwhileAreNoAnswer_INV9(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, _, err := r.disk.DeleteScope(
+				if _, _, err := tc.store.DeleteScope(
 					t.Context(),
 					storeapi.Scope{Tenant: tenant, UID: d.GetUid()},
 				); err != nil {
 					t.Fatal(err)
 				}
-				if got, err := a.direct("notes", m); !notApplied(err) {
+				if got, err := a.direct("notes", m); !isNotApplied(err) {
 					t.Errorf("got %v, %v", got, err)
 				}
 			})

@@ -11,21 +11,21 @@ import (
 )
 
 // sources lists the blobs the store has of a knowledge base.
-func (w *world) sources(id string) []string {
-	w.t.Helper()
-	list, err := w.disk.ClaimedBlobs(w.t.Context(), identity(id), "", 1000)
+func (env *testEnv) sources(id string) []string {
+	env.t.Helper()
+	list, err := env.store.ClaimedBlobs(env.t.Context(), identity(id), "", 1000)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return list
 }
 
-// owed counts the wake-up rows.
-func (w *world) owed() int {
-	w.t.Helper()
-	rows, err := w.disk.DueWakeups(w.t.Context(), time.Now().Add(time.Hour), 10)
+// countWakeups counts the wake-up rows.
+func (env *testEnv) countWakeups() int {
+	env.t.Helper()
+	rows, err := env.store.DueWakeups(env.t.Context(), time.Now().Add(time.Hour), 10)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return len(rows)
 }
@@ -43,21 +43,21 @@ func TestAReplacedSourceOutlivesNoCrash_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		for n, over := 1, false; !over; n += testsize.Of(1, 7) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				old, err := c.uploaded("doc", page("alpha", 2))
 				if err != nil {
 					t.Fatal(err)
 				}
 				c.ready("doc")
 				synctest.Wait()
-				m := keyed(c.addCall("doc", page("beta", 2)), "again")
-				w.faults.dieAt(n, late)
+				m := withKey(c.addCall("doc", page("beta", 2)), "again")
+				env.faults.crashAt(n, late)
 				_, failed := c.call(m)
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				over = !w.faults.burntOut()
-				w.crash()
+				over = !env.faults.hasCrashed()
+				env.crash()
 				if failed != nil {
 					if _, err := c.call(m); err != nil {
 						t.Fatal(err)
@@ -65,10 +65,10 @@ func TestAReplacedSourceOutlivesNoCrash_I3(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				if got := w.sources("notes"); len(got) != 1 || w.blobsLeft([]string{old}) != 0 {
-					t.Errorf("the store has %d sources, the old one: %d", len(got), w.blobsLeft([]string{old}))
+				if got := env.sources("notes"); len(got) != 1 || env.countBlobs([]string{old}) != 0 {
+					t.Errorf("the store has %d sources, the old one: %d", len(got), env.countBlobs([]string{old}))
 				}
-				if w.owed() != 0 {
+				if env.countWakeups() != 0 {
 					t.Error("a wake-up is left")
 				}
 				c.wantFound("alpha beta", "doc@2")
@@ -81,9 +81,9 @@ func TestAReplacedSourceOutlivesNoCrash_I3(t *testing.T) {
 }
 
 // replacedDuringExport begins an export and replaces a document's source meanwhile.
-func replacedDuringExport(t *testing.T, w *world) (c *client, old string) {
+func replacedDuringExport(t *testing.T, env *testEnv) (c *client, old string) {
 	t.Helper()
-	c = w.created("notes")
+	c = env.createKB("notes")
 	old, err := c.uploaded("doc", page("alpha", 2))
 	if err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func replacedDuringExport(t *testing.T, w *world) (c *client, old string) {
 	c.mustAdd("doc", page("beta", 2))
 	c.ready("doc")
 	synctest.Wait()
-	if w.blobsLeft([]string{old}) != 1 {
+	if env.countBlobs([]string{old}) != 1 {
 		t.Fatal("the export does not hold the source")
 	}
 	return c, old
@@ -104,18 +104,18 @@ func replacedDuringExport(t *testing.T, w *world) (c *client, old string) {
 // I3: what an export held is collected when its process dies, and when it is left.
 func TestAnExportHoldsNothingBeyondItsEnd_I3(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(*world){"crash": (*world).crash, "restart": (*world).restart,
-		"nobody reads it": func(*world) { time.Sleep(5 * time.Minute) }} {
+	for name, end := range map[string]func(*testEnv){"crash": (*testEnv).crash, "restart": (*testEnv).restart,
+		"nobody reads it": func(*testEnv) { time.Sleep(5 * time.Minute) }} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-				c, old := replacedDuringExport(t, w)
-				end(w)
+			withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+				c, old := replacedDuringExport(t, env)
+				end(env)
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				if got := w.sources("notes"); len(got) != 1 || w.blobsLeft([]string{old}) != 0 {
-					t.Errorf("the store has %d sources, the old one: %d", len(got), w.blobsLeft([]string{old}))
+				if got := env.sources("notes"); len(got) != 1 || env.countBlobs([]string{old}) != 0 {
+					t.Errorf("the store has %d sources, the old one: %d", len(got), env.countBlobs([]string{old}))
 				}
-				if w.owed() != 0 {
+				if env.countWakeups() != 0 {
 					t.Error("a wake-up is left")
 				}
 				c.wantFound("beta", "doc@2")
@@ -130,15 +130,15 @@ func TestAnErasureTakesWhatAnExportHolds_I3(t *testing.T) {
 	t.Parallel()
 	for name, erase := range map[string]func(*client) error{"document": func(c *client) error { return c.remove("doc") }, "knowledge base": (*client).deleteKB} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-				c, old := replacedDuringExport(t, w)
+			withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+				c, old := replacedDuringExport(t, env)
 				if err := erase(c); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(10 * time.Second)
 				synctest.Wait()
-				if len(w.receipts()) != 1 || w.blobsLeft([]string{old}) != 0 || len(w.sources("notes")) != 0 {
-					t.Errorf("%d receipts, %d sources", len(w.receipts()), w.blobsLeft([]string{old}))
+				if len(env.receipts()) != 1 || env.countBlobs([]string{old}) != 0 || len(env.sources("notes")) != 0 {
+					t.Errorf("%d receipts, %d sources", len(env.receipts()), env.countBlobs([]string{old}))
 				}
 			})
 		})
@@ -149,34 +149,34 @@ func TestAnErasureTakesWhatAnExportHolds_I3(t *testing.T) {
 // removed, nor while nobody has looked for what a crash left of one.
 func TestNoReceiptBeforeFormerVersionsAreGone_I3(t *testing.T) {
 	t.Parallel()
-	for name, between := range map[string]func(*world){"failing store": func(*world) {}, "and a crash": (*world).crash} {
+	for name, between := range map[string]func(*testEnv){"failing store": func(*testEnv) {}, "and a crash": (*testEnv).crash} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				old, err := c.uploaded("doc", page("alpha", 2))
 				if err != nil {
 					t.Fatal(err)
 				}
 				c.ready("doc")
 				away := func(op, func() error) error { return storeapi.ErrUnavailable }
-				w.faults.on("DeleteBlob", away)
+				env.faults.on("DeleteBlob", away)
 				c.mustAdd("doc", page("beta", 2))
 				c.ready("doc")
-				between(w)
-				w.faults.on("DeleteBlob", away)
+				between(env)
+				env.faults.on("DeleteBlob", away)
 				if err := c.remove("doc"); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				if len(w.receipts()) != 0 || w.blobsLeft([]string{old}) != 1 {
-					t.Errorf("%d receipts while the store fails", len(w.receipts()))
+				if len(env.receipts()) != 0 || env.countBlobs([]string{old}) != 1 {
+					t.Errorf("%d receipts while the store fails", len(env.receipts()))
 				}
-				w.faults.on("DeleteBlob", nil)
+				env.faults.on("DeleteBlob", nil)
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				if len(w.receipts()) != 1 || len(w.sources("notes")) != 0 {
-					t.Errorf("%d receipts, sources %v", len(w.receipts()), w.sources("notes"))
+				if len(env.receipts()) != 1 || len(env.sources("notes")) != 0 {
+					t.Errorf("%d receipts, sources %v", len(env.receipts()), env.sources("notes"))
 				}
 			})
 		})
@@ -186,17 +186,17 @@ func TestNoReceiptBeforeFormerVersionsAreGone_I3(t *testing.T) {
 // The sweep of a million documents takes seconds.
 func TestUploadsAreProcessedDuringASweep_K5_INV9(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.queueNotes(w, 0, 1)
-		w.crash()
-		listing := w.faults.hold("AttemptsOf", nil)
+	withEnv(t, envOptions{children: 4, slots: 8}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.queueNotes(env, 0, 1)
+		env.crash()
+		listing := env.faults.hold("AttemptsOf", nil)
 		c.ready("note0")
 		<-listing.entered
 		c.version("late", "the note of day1x")
 		listing.release()
 		time.Sleep(time.Minute)
-		w.crash()
+		env.crash()
 		c.wantNotes(0, 1)
 		c.wantWord("day1x", "late@1")
 	})

@@ -52,11 +52,11 @@ func (r localRunner) embed(ctx context.Context, name, text string) (v []float32,
 }
 
 // localModels returns the downloaded models of the world's node.
-func (w *world) localModels() *models.LocalConfig {
-	if !w.setup.local {
+func (env *testEnv) localModels() *models.LocalConfig {
+	if !env.opts.local {
 		return &models.LocalConfig{}
 	}
-	f := w.faults
+	f := env.faults
 	local := embed.NewLocal(localModel, func() (embed.Runner, error) { return localRunner{f}, nil })
 	return &models.LocalConfig{Embedders: []models.Embedder{local}, Initial: localModel}
 }
@@ -78,7 +78,7 @@ func (c *client) wantNearest(text string) {
 func (c *client) wantProgress(built, interim int64, waiting string) {
 	c.t.Helper()
 	synctest.Wait()
-	if g := c.standing().GetGenerations()[0]; g.GetModel() != localModel || g.GetBuiltCount() != built ||
+	if g := c.currentState().GetGenerations()[0]; g.GetModel() != localModel || g.GetBuiltCount() != built ||
 		g.GetInterimCount() != interim ||
 		g.GetWaitReason() != waiting {
 		c.t.Errorf("serving %v; want %d built, %d interim, wait reason %q", g, built, interim, waiting)
@@ -88,12 +88,12 @@ func (c *client) wantProgress(built, interim int64, waiting string) {
 func TestDocumentsAreReadyBeforeTheLocalModelEmbedsThem_N4(t *testing.T) {
 	t.Parallel()
 	for _, outside := range []bool{false, true} {
-		bubble(t, setup{local: true, outside: outside, cached: true}, func(t *testing.T, w *world) {
-			c := w.created("notes")
+		withEnv(t, envOptions{local: true, externalVectors: outside, cached: true}, func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes")
 			c.version("a", "harvest of apples")
 			c.serves(localModel)
 
-			goOn := w.faults.stall("LocalPassage")
+			goOn := env.faults.stall("LocalPassage")
 			c.version("b", "harvest of beans")
 			c.version("c", "harvest of corn")
 			c.wantProgress(1, 2, "")
@@ -108,7 +108,7 @@ func TestDocumentsAreReadyBeforeTheLocalModelEmbedsThem_N4(t *testing.T) {
 			c.serves(localModel)
 			c.wantProgress(3, 0, "")
 			c.wantNearest("harvest of corn")
-			if n := w.faults.count("LocalPassage"); n != 3 {
+			if n := env.faults.count("LocalPassage"); n != 3 {
 				t.Errorf("the local model embedded %d passages, want 3", n)
 			}
 			if check := c.check(false); check.GetMissingChunks()+check.GetLeftOverChunks() != 0 {
@@ -120,18 +120,18 @@ func TestDocumentsAreReadyBeforeTheLocalModelEmbedsThem_N4(t *testing.T) {
 
 func TestInterimVectorsSurviveInTheIndexSnapshot_N4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{local: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		w.faults.stall("LocalPassage")
+	withEnv(t, envOptions{local: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		env.faults.stall("LocalPassage")
 		c.version("a", "harvest of apples")
-		w.restart()
-		goOn := w.faults.stall("LocalPassage")
+		env.restart()
+		goOn := env.faults.stall("LocalPassage")
 		c.wantNearest("harvest of apples")
 
 		goOn()
 		c.serves(localModel)
 		c.wantNearest("harvest of apples")
-		if n := w.faults.count("Query"); n != 1 {
+		if n := env.faults.count("Query"); n != 1 {
 			t.Errorf("%d queries were embedded by the interim model, want only the one before it was replaced", n)
 		}
 	})
@@ -139,24 +139,24 @@ func TestInterimVectorsSurviveInTheIndexSnapshot_N4(t *testing.T) {
 
 func TestTheLocalModelNeverStartsOver_N4_INV10(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{local: true, waker: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{local: true, waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.version("a", "harvest of apples")
 		c.version("b", "harvest of beans")
 		c.serves(localModel)
 		calls := 0
-		held := w.faults.hold("LocalPassage", func(op) bool { calls++; return calls > ingest.EmbedBatch })
+		held := env.faults.hold("LocalPassage", func(op) bool { calls++; return calls > ingest.EmbedBatch })
 		c.version("long", page("harvest", 3*ingest.EmbedBatch))
 		<-held.entered
 		long, err := c.get("long")
 		c.do(err)
 
-		w.crash()
+		env.crash()
 		time.Sleep(time.Minute) // no request activates the knowledge base
-		if got, want := w.faults.count("LocalPassage"), int(long.GetChunkCount())-ingest.EmbedBatch; got != want {
+		if got, want := env.faults.count("LocalPassage"), int(long.GetChunkCount())-ingest.EmbedBatch; got != want {
 			t.Errorf("%d passages embedded after the crash, want %d", got, want)
 		}
-		rows, err := w.disk.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10)
+		rows, err := env.store.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10)
 		if err != nil ||
 			slices.ContainsFunc(rows, func(r storeapi.DueWakeup) bool { return r.Identity == identity(c.id) }) {
 			t.Errorf("wake-up rows after all work is done: %v, %v", rows, err)
@@ -164,21 +164,21 @@ func TestTheLocalModelNeverStartsOver_N4_INV10(t *testing.T) {
 
 		c.do(c.remove("b"))
 		time.Sleep(time.Minute)
-		w.crash()
+		env.crash()
 		c.wantNearest("harvest of apples")
-		if c.wantProgress(2, 0, ""); w.faults.count("LocalPassage") != 0 {
-			t.Errorf("%d passages embedded after an erasure and a crash", w.faults.count("LocalPassage"))
+		if c.wantProgress(2, 0, ""); env.faults.count("LocalPassage") != 0 {
+			t.Errorf("%d passages embedded after an erasure and a crash", env.faults.count("LocalPassage"))
 		}
 	})
 }
 
 func TestAKnowledgeBaseGetsTheLocalModelOnlyByReindexing_N4_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		plain, named, pinned := w.created("plain"), w.created("named"), w.created("pinned")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		plain, named, pinned := env.createKB("plain"), env.createKB("named"), env.createKB("pinned")
 		pinned.do(pinned.setModel(model))
-		w.setup.local = true
-		w.restart()
+		env.opts.local = true
+		env.restart()
 		for _, c := range []*client{plain, named, pinned} {
 			c.version("a", "harvest of apples")
 			time.Sleep(time.Minute)
@@ -195,25 +195,25 @@ func TestAKnowledgeBaseGetsTheLocalModelOnlyByReindexing_N4_N1(t *testing.T) {
 		}
 
 		// The rollback window of the built-in model ends while a new document has its vectors.
-		w.faults.stall("LocalPassage")
+		env.faults.stall("LocalPassage")
 		plain.version("b", "harvest of beans")
 		time.Sleep(25 * time.Hour)
 		plain.wantProgress(1, 1, "")
-		if uid := plain.standing().GetUid(); w.vectors(uid) != 2 {
-			t.Errorf("%d vectors of the built-in model are stored, want 2", w.vectors(uid))
+		if uid := plain.currentState().GetUid(); env.countVectors(uid) != 2 {
+			t.Errorf("%d vectors of the built-in model are stored, want 2", env.countVectors(uid))
 		}
 	})
 }
 
 func TestANodeThatLacksTheModelReportsItAndKeepsTheVectors_N4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{local: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{local: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.version("a", "harvest of apples")
 		c.serves(localModel)
 
-		w.setup.local = false
-		w.restart()
+		env.opts.local = false
+		env.restart()
 		c.version("b", "harvest of beans")
 		r, err := c.search("apples")
 		if err != nil || len(r.GetHits()) != 1 || r.GetFallbackUsed() != "keyword_search" ||
@@ -222,15 +222,15 @@ func TestANodeThatLacksTheModelReportsItAndKeepsTheVectors_N4(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		c.wantProgress(1, 1, embed.ReasonModelMissing)
-		if got := w.grains.MissingModels(); !slices.Equal(got, []string{localModel}) {
+		if got := env.grains.MissingModels(); !slices.Equal(got, []string{localModel}) {
 			t.Errorf("missing models: %v", got)
 		}
 
-		w.setup.local = true
-		w.restart()
+		env.opts.local = true
+		env.restart()
 		c.serves(localModel)
 		c.wantNearest("harvest of apples")
-		if n := w.faults.count("LocalPassage"); n != 1 {
+		if n := env.faults.count("LocalPassage"); n != 1 {
 			t.Errorf("%d passages were embedded, want only the new one", n)
 		}
 	})
@@ -238,29 +238,29 @@ func TestANodeThatLacksTheModelReportsItAndKeepsTheVectors_N4(t *testing.T) {
 
 // ownerSpy counts the queries that are embedded while the owner has the call.
 type ownerSpy struct {
-	w        *world
+	env      *testEnv
 	embedded int
 }
 
 func (s *ownerSpy) Ask(ctx context.Context, kind, _, id string, m proto.Message) (proto.Message, error) {
-	count := func() int { return s.w.faults.count("LocalQuery") + s.w.faults.count("Query") }
+	count := func() int { return s.env.faults.count("LocalQuery") + s.env.faults.count("Query") }
 	before := count()
 	defer func() { s.embedded += count() - before }()
-	return s.w.ask(ctx, kind, id, m)
+	return s.env.ask(ctx, kind, id, m)
 }
 
 func TestTheReceivingNodeEmbedsQueries_N4(t *testing.T) {
 	t.Parallel()
 	for _, local := range []bool{false, true} {
-		bubble(t, setup{local: local}, func(t *testing.T, w *world) {
-			c := w.created("notes")
+		withEnv(t, envOptions{local: local}, func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes")
 			c.version("a", "harvest of apples")
 			time.Sleep(time.Minute)
-			w.faults.stall("LocalPassage")
+			env.faults.stall("LocalPassage")
 			c.version("b", "harvest of beans")
 
-			owner := &ownerSpy{w: w}
-			gateway := w.grains.EmbeddingQueries(owner)
+			owner := &ownerSpy{env: env}
+			gateway := env.grains.EmbeddingQueries(owner)
 			for i := range 4 {
 				request := &granaryv1.SearchRequest{Query: fmt.Sprint("harvest ", i)}
 				owner.embedded = 0
@@ -283,21 +283,21 @@ func TestTheReceivingNodeEmbedsQueries_N4(t *testing.T) {
 
 func TestTheTimeLeftForFinalVectorsFollowsTheSpeedSoFar_C5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{local: true, cached: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{local: true, cached: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		wantLeft := func(want time.Duration) {
 			t.Helper()
 			synctest.Wait()
 			r, err := c.searchFor(&granaryv1.SearchRequest{Query: "beans"})
 			c.do(err)
-			if g := c.standing().GetGenerations()[0]; g.GetInterimTimeLeft().AsDuration() != want ||
+			if g := c.currentState().GetGenerations()[0]; g.GetInterimTimeLeft().AsDuration() != want ||
 				r.GetInterimTimeLeft().AsDuration() != want {
 				t.Errorf("the generation has %v left and a search %v, want %v",
 					g.GetInterimTimeLeft(), r.GetInterimTimeLeft(), want)
 			}
 		}
 		for i, want := range []time.Duration{0, 5 * time.Second} {
-			goOn := w.faults.stall("LocalPassage")
+			goOn := env.faults.stall("LocalPassage")
 			c.version(fmt.Sprint("d", i), fmt.Sprint("harvest number ", i))
 			wantLeft(want)
 			time.Sleep(5 * time.Second)

@@ -16,25 +16,25 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// meters is what the node counts with, if the test wants it to.
-func (w *world) meters() actors.Meters {
-	if !w.setup.metered {
+// rateLimiters is what the node counts with, if the test wants it to.
+func (env *testEnv) rateLimiters() actors.Meters {
+	if !env.opts.metered {
 		return nil
 	}
-	return ratelimit.New(fmt.Sprint("node-1#", w.boot), lessor{w})
+	return ratelimit.New(fmt.Sprint("node-1#", env.boot), leaseClient{env})
 }
 
-// lessor asks the test's tenant, as the node's wiring does.
-type lessor struct{ w *world }
+// leaseClient asks the test's tenant, as the node's wiring does.
+type leaseClient struct{ env *testEnv }
 
-func (l lessor) Lease(
+func (l leaseClient) Lease(
 	ctx context.Context,
 	_ string,
 	m tenancy.Meter,
 	from string,
 	q tenancy.TokenRequest,
 ) (tenancy.TokenLease, string, error) {
-	r, err := l.w.ask(
+	r, err := l.env.ask(
 		ctx,
 		grain.KindTenant,
 		tenant,
@@ -84,8 +84,8 @@ func (c *client) searchBy(mode granaryv1.SearchMode) (*granaryv1.SearchResponse,
 // searches have a part of each minute for themselves.
 func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{metered: true, children: 8}, func(t *testing.T, w *world) { // starter: 100 a minute
-		c := w.created("notes")
+	withEnv(t, envOptions{metered: true, children: 8}, func(t *testing.T, env *testEnv) { // starter: 100 a minute
+		c := env.createKB("notes")
 		nextMinute()
 		began := time.Now()
 		for i := range 130 {
@@ -137,8 +137,8 @@ func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
 
 func TestSearchesWithoutAVectorOperationSaySoOrAreRefused_B4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{metered: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{metered: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("d", page("alpha", 1))
 		c.ready("d")
 		nextMinute()
@@ -151,7 +151,7 @@ func TestSearchesWithoutAVectorOperationSaySoOrAreRefused_B4(t *testing.T) {
 				t.Fatalf("by words: %v, %v", r, err) // costs nothing
 			}
 		}
-		embedded := w.faults.count("Query")
+		embedded := env.faults.count("Query")
 		r, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID)
 		if err != nil || r.GetFallbackUsed() != "keyword_search" ||
 			!strings.Contains(r.GetMessage(), "limit of 100 vector operations per minute") ||
@@ -162,7 +162,7 @@ func TestSearchesWithoutAVectorOperationSaySoOrAreRefused_B4(t *testing.T) {
 		if !apierror.Is(err, apierror.ReasonVectorLimit) {
 			t.Fatal(err)
 		}
-		if n := w.faults.count("Query"); n != embedded {
+		if n := env.faults.count("Query"); n != embedded {
 			t.Fatalf("%d queries embedded for nothing", n-embedded)
 		}
 		nextMinute()

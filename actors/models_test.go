@@ -12,11 +12,11 @@ import (
 )
 
 // searchBy asks for this text.
-const searched = "alpha"
+const probeText = "alpha"
 
-// nearest tells how near the text is to itself, by meaning alone: 1 if document and question
+// selfSimilarity tells how near the text is to itself, by meaning alone: 1 if document and question
 // were embedded by the same model.
-func (c *client) nearest(text string) (score float64) {
+func (c *client) selfSimilarity(text string) (score float64) {
 	c.t.Helper()
 	res, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_VECTOR)
 	if err != nil {
@@ -40,20 +40,20 @@ func (c *client) setModel(model string) error {
 // A knowledge base whose own settings name a model keeps it when the server has a newer one.
 func TestAKnowledgeBaseKeepsTheModelThatItNames_I5_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		former := w.created("former")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		former := env.createKB("former")
 		if err := former.setModel(model); err != nil {
 			t.Fatal(err)
 		}
-		former.mustAdd("one", searched)
+		former.mustAdd("one", probeText)
 		former.ready("one")
 
-		w.setup.newModel = true
-		w.restart()
-		next := w.created("next")
-		next.mustAdd("one", searched)
+		env.opts.newModel = true
+		env.restart()
+		next := env.createKB("next")
+		next.mustAdd("one", probeText)
 		next.ready("one")
-		former.mustAdd("two", searched+" again")
+		former.mustAdd("two", probeText+" again")
 		former.ready("two")
 
 		for c, want := range map[*client]string{former: model, next: model + "/next"} {
@@ -61,20 +61,20 @@ func TestAKnowledgeBaseKeepsTheModelThatItNames_I5_N1(t *testing.T) {
 			if err != nil || k.GetEffectiveConfig().GetConfig().GetEmbedding().GetModel() != want {
 				t.Errorf("%s: %v, %v", c.id, k.GetEffectiveConfig(), err)
 			}
-			if got := c.nearest(searched); got < 0.99 {
+			if got := c.selfSimilarity(probeText); got < 0.99 {
 				t.Errorf("%s: cosine %.3f of the text itself", c.id, got)
 			}
 			if err := c.setModel(want); err != nil {
 				t.Errorf("%s: its own model: %v", c.id, err)
 			}
-			if err := c.setModel("nobodys/1"); !refused(err, apierror.ReasonConfigInvalid) {
+			if err := c.setModel("nobodys/1"); !hasReason(err, apierror.ReasonConfigInvalid) {
 				t.Errorf("%s: a model that is not there: %v", c.id, err)
 			}
 		}
 	})
 }
 
-func refused(err error, reason string) bool {
+func hasReason(err error, reason string) bool {
 	e, ok := errors.AsType[*apierror.Error](err)
 	return ok && e.Reason == reason
 }
@@ -83,25 +83,25 @@ func refused(err error, reason string) bool {
 // anew by itself. For how long a document is kept does not change by that.
 func TestDocumentsOfAnotherModelAreEmbeddedAnew_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		if err := c.keep(24*time.Hour, granaryv1.RetentionBasis_RETENTION_BASIS_LAST_VERSION); err != nil {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		if err := c.setRetention(24*time.Hour, granaryv1.RetentionBasis_RETENTION_BASIS_LAST_VERSION); err != nil {
 			t.Fatal(err)
 		}
 		const documents = 10
 		for i := range documents {
-			c.mustAdd(fmt.Sprint("d", i), searched+fmt.Sprint(" ", i))
+			c.mustAdd(fmt.Sprint("d", i), probeText+fmt.Sprint(" ", i))
 		}
-		c.mustAdd("one", searched)
+		c.mustAdd("one", probeText)
 		for i := range documents {
 			c.ready(fmt.Sprint("d", i))
 		}
 		expires := c.ready("one").GetExpireTime().AsTime()
 
-		w.setup.replaced = true
+		env.opts.replacedModel = true
 		hold := make(chan struct{})
-		w.restart()
-		w.faults.on("Passages", func(_ op, do func() error) error { <-hold; return do() })
+		env.restart()
+		env.faults.on("Passages", func(_ op, do func() error) error { <-hold; return do() })
 		time.Sleep(time.Hour)
 		res, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_KEYWORD)
 		if err != nil || len(res.GetHits()) == 0 || res.GetMessage() != "" {
@@ -124,15 +124,15 @@ func TestDocumentsOfAnotherModelAreEmbeddedAnew_N1(t *testing.T) {
 			c.ready(fmt.Sprint("d", i))
 		}
 		time.Sleep(time.Minute)
-		if got := c.nearest(searched); got < 0.99 {
+		if got := c.selfSimilarity(probeText); got < 0.99 {
 			t.Errorf("cosine %.3f of the text itself", got)
 		}
 		if d := c.ready("one"); d.GetVersion() != 1 || !d.GetExpireTime().AsTime().Equal(expires) {
 			t.Errorf("version %d, ends %v, before %v", d.GetVersion(), d.GetExpireTime().AsTime(), expires)
 		}
-		w.restart()
-		if got := c.nearest(searched); got < 0.99 || w.faults.count("Passages") != 0 {
-			t.Errorf("cosine %.3f after another start, embedded again %d times", got, w.faults.count("Passages"))
+		env.restart()
+		if got := c.selfSimilarity(probeText); got < 0.99 || env.faults.count("Passages") != 0 {
+			t.Errorf("cosine %.3f after another start, embedded again %d times", got, env.faults.count("Passages"))
 		}
 	})
 }
@@ -141,17 +141,17 @@ func TestDocumentsOfAnotherModelAreEmbeddedAnew_N1(t *testing.T) {
 // answers by the one that it has.
 func TestAKnowledgeBaseChangesItsModel_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{newModel: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		const documents = 6
 		for i := range documents {
-			c.mustAdd(fmt.Sprint("d", i), searched+strings.Repeat("!", i))
+			c.mustAdd(fmt.Sprint("d", i), probeText+strings.Repeat("!", i))
 		}
 		for i := range documents {
 			c.ready(fmt.Sprint("d", i))
 		}
 		for version, to := range []string{model, model + "/next"} {
-			c.mustAdd("late", fmt.Sprint(searched, " late ", version)) // embedded by the model that is about to go
+			c.mustAdd("late", fmt.Sprint(probeText, " late ", version)) // embedded by the model that is about to go
 			if err := c.setModel(to); err != nil {
 				t.Fatal(err)
 			}
@@ -159,7 +159,7 @@ func TestAKnowledgeBaseChangesItsModel_N1(t *testing.T) {
 				if res, err := c.searchBy(
 					granaryv1.SearchMode_SEARCH_MODE_HYBRID,
 				); err != nil || len(res.GetHits()) < documents ||
-					c.nearest(searched) < 0.99 {
+					c.selfSimilarity(probeText) < 0.99 {
 					t.Fatalf("while it changes to %s: %v, %v", to, res, err)
 				}
 				time.Sleep(time.Millisecond)
@@ -175,8 +175,9 @@ func TestAKnowledgeBaseChangesItsModel_N1(t *testing.T) {
 				t.Errorf("%v, %v", k.GetEffectiveConfig(), err)
 			}
 			res, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_VECTOR)
-			if err != nil || len(res.GetHits()) != documents+1 || res.GetMessage() != "" || c.nearest(searched) < 0.99 {
-				t.Errorf("with %s: cosine %.3f of the text itself, %v, %v", to, c.nearest(searched), res, err)
+			if err != nil || len(res.GetHits()) != documents+1 || res.GetMessage() != "" ||
+				c.selfSimilarity(probeText) < 0.99 {
+				t.Errorf("with %s: cosine %.3f of the text itself, %v, %v", to, c.selfSimilarity(probeText), res, err)
 			}
 		}
 	})

@@ -15,37 +15,37 @@ import (
 // they take effect or after, nodes are cut off from the store, frozen, given up
 // and started again, and grains are moved.
 type nemesis struct {
-	t *testing.T
-	r *realm
+	t  *testing.T
+	tc *testCluster
 
-	mu     sync.Mutex
-	rng    *rand.Rand
-	peace  bool
-	out    map[*peer]time.Time // cut off from the store until then
-	frozen map[*peer]time.Time
-	counts map[string]int
+	mu          sync.Mutex
+	rng         *rand.Rand
+	stopped     bool
+	partitioned map[*peer]time.Time // cut off from the store until then
+	frozen      map[*peer]time.Time
+	counts      map[string]int
 }
 
-func newNemesis(t *testing.T, r *realm, seed uint64) *nemesis {
-	return &nemesis{t: t, r: r, rng: rand.New(rand.NewPCG(seed, 7)), out: make(map[*peer]time.Time),
+func newNemesis(t *testing.T, tc *testCluster, seed uint64) *nemesis {
+	return &nemesis{t: t, tc: tc, rng: rand.New(rand.NewPCG(seed, 7)), partitioned: make(map[*peer]time.Time),
 		frozen: make(map[*peer]time.Time), counts: make(map[string]int)}
 }
 
-// fate is what becomes of one statement.
-type fate struct {
+// injectedFault is what becomes of one statement.
+type injectedFault struct {
 	before, after time.Duration
-	refused       bool // without effect, and said so
+	rejected      bool // without effect, and said so
 	lost          bool // the answer is: nobody hears what came of it
 }
 
 // decide draws the fate of a statement of p.
-func (n *nemesis) decide(p *peer) fate {
+func (n *nemesis) decide(p *peer) injectedFault {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.peace {
-		return fate{}
+	if n.stopped {
+		return injectedFault{}
 	}
-	f := fate{
+	f := injectedFault{
 		before: time.Duration(n.rng.IntN(4)) * time.Millisecond,
 		after:  time.Duration(n.rng.IntN(4)) * time.Millisecond,
 	}
@@ -53,9 +53,9 @@ func (n *nemesis) decide(p *peer) fate {
 	if until := n.frozen[p]; until.After(now) {
 		f.before += until.Sub(now)
 	}
-	if n.out[p].After(now) {
+	if n.partitioned[p].After(now) {
 		if n.rng.IntN(2) == 0 {
-			f.refused = true
+			f.rejected = true
 		} else {
 			f.lost = true
 		}
@@ -65,7 +65,7 @@ func (n *nemesis) decide(p *peer) fate {
 	case x < 10:
 		f.lost = true
 	case x < 20:
-		f.refused = true
+		f.rejected = true
 	case x < 30:
 		f.before += time.Duration(n.rng.IntN(4000)) * time.Millisecond
 	case x < 40:
@@ -81,7 +81,7 @@ func (n *nemesis) hook(p *peer) hook {
 		if err := wait(o.ctx, f.before); err != nil {
 			return err // before it began
 		}
-		if f.refused {
+		if f.rejected {
 			return storeapi.ErrUnavailable
 		}
 		err := do()
@@ -128,10 +128,10 @@ func (n *nemesis) run(ctx context.Context, grains []storeapi.Identity, peers ...
 		switch {
 		case x < 50:
 			n.count("moves")
-			n.r.place(id, p.name())
+			n.tc.place(id, p.name())
 		case x < 70:
 			n.count("cuts")
-			n.cut(p, d)
+			n.partition(p, d)
 		case x < 90:
 			n.count("freezes")
 			n.mu.Lock()
@@ -140,11 +140,11 @@ func (n *nemesis) run(ctx context.Context, grains []storeapi.Identity, peers ...
 		default:
 			n.count("kills")
 			p.reboot()
-			p.faults.every(n.hook(p))
+			p.faults.onAll(n.hook(p))
 		}
 	}
 	n.mu.Lock()
-	n.peace = true
+	n.stopped = true
 	n.mu.Unlock()
 }
 
@@ -154,25 +154,25 @@ func (n *nemesis) pause() time.Duration {
 	return time.Duration(100+n.rng.IntN(1200)) * time.Millisecond
 }
 
-// cut keeps p from the store for a while; its lease runs out meanwhile or not.
-func (n *nemesis) cut(p *peer, d time.Duration) {
+// partition keeps p from the store for a while; its lease runs out meanwhile or not.
+func (n *nemesis) partition(p *peer, d time.Duration) {
 	n.mu.Lock()
-	n.out[p] = time.Now().Add(d)
+	n.partitioned[p] = time.Now().Add(d)
 	n.mu.Unlock()
-	p.setCut(true)
-	time.AfterFunc(d, func() { p.setCut(false) })
+	p.setPartitioned(true)
+	time.AfterFunc(d, func() { p.setPartitioned(false) })
 }
 
-// every sets the hook of all operations that have none of their own.
-func (f *faults) every(h hook) {
+// onAll sets the hook of all operations that have none of their own.
+func (f *faults) onAll(h hook) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.any = h
+	f.defaultHook = h
 }
 
-func (p *peer) setCut(on bool) {
+func (p *peer) setPartitioned(on bool) {
 	p.mu.Lock()
-	p.cut = on
+	p.partitioned = on
 	p.mu.Unlock()
 }
 

@@ -15,9 +15,9 @@ import (
 // C4, E3: a document waits for the embedding service for as long as it is away.
 func TestNoOutageIsLongEnoughToFailADocument_E3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		w.faults.on("Passages", func(op, func() error) error { return retryable("EMBEDDER_NOT_FOUND") })
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		env.faults.on("Passages", func(op, func() error) error { return retryable("EMBEDDER_NOT_FOUND") })
 		c.mustAdd("doc", page("alpha", 3))
 		time.Sleep(20 * time.Hour)
 		if d, err := c.get(
@@ -26,24 +26,24 @@ func TestNoOutageIsLongEnoughToFailADocument_E3(t *testing.T) {
 			!d.GetKeywordSearchable() {
 			t.Fatalf("after 20 hours: %v, %v", d, err)
 		}
-		w.faults.on("Passages", nil)
+		env.faults.on("Passages", nil)
 		c.ready("doc")
 	})
 }
 
-// watched is the state of an embedding service as its embedder tells it.
-type watched struct {
+// outageState is the state of an embedding service as its embedder tells it.
+type outageState struct {
 	mu    sync.Mutex
 	state service.Outage
 }
 
-func (s *watched) get() service.Outage {
+func (s *outageState) get() service.Outage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state
 }
 
-func (s *watched) set(o service.Outage) {
+func (s *outageState) set(o service.Outage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.state = o
@@ -53,11 +53,11 @@ func (s *watched) set(o service.Outage) {
 // and all go on as soon as it is back, not when their time is over.
 func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
 	t.Parallel()
-	s := &watched{}
-	bubble(t, setup{outage: s.get}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	s := &outageState{}
+	withEnv(t, envOptions{outage: s.get}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		away := retryable("EMBEDDER_UNAVAILABLE")
-		w.faults.on("Passages", func(op, func() error) error {
+		env.faults.on("Passages", func(op, func() error) error {
 			s.set(service.Outage{Err: away, RetryAt: time.Now().Add(time.Second)})
 			return away
 		})
@@ -66,16 +66,16 @@ func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
 			c.mustAdd(id, page(id, 3))
 			c.waitFor(id, func(d *granaryv1.Document) bool { return d.GetError() != nil })
 		}
-		tries := w.faults.count("Passages")
+		tries := env.faults.count("Passages")
 		time.Sleep(10 * time.Hour)
 		synctest.Wait()
-		if n := w.faults.count("Passages"); n != tries {
+		if n := env.faults.count("Passages"); n != tries {
 			t.Errorf("asked %d times while it was known to be away", n-tries)
 		}
 		if d, err := c.get("a"); err != nil || d.GetWaitReason() != "EMBEDDER_UNAVAILABLE" || d.GetWaitUntil() == nil {
 			t.Errorf("while it is away: %v, %v", d, err)
 		}
-		w.faults.on("Passages", nil)
+		env.faults.on("Passages", nil)
 		start := time.Now()
 		s.set(service.Outage{RecoveredAt: start})
 		for _, id := range ids {
@@ -90,8 +90,8 @@ func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
 // E3: what the service refuses is found by its words, and the document says which it is.
 func TestARefusedChunkIsNamedAndFoundByWords_E3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha", 2)+page(unembeddable, 1)+page("beta", 1))
 		d := c.ready("doc")
 		if w := d.GetWarnings(); len(w) != 1 || !strings.HasSuffix(w[0], ": chunks 2") {

@@ -14,19 +14,19 @@ import (
 // A5: reads run outside the mailbox, where the supervisor does not see a panic.
 func TestPanickingReadFailsOnlyItsCall_A5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha", 1))
 		d := c.ready("doc")
 		for step, call := range map[string]*nodev1.KnowledgeBaseCall{
 			"ChunksByRef": searchCall("alpha", 0),
 			"Chunks":      {Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: &granaryv1.ListChunksRequest{Parent: d.GetName()}}},
 		} {
-			w.faults.on(step, func(op, func() error) error { panic("a bug") })
+			env.faults.on(step, func(op, func() error) error { panic("a bug") })
 			if _, err := c.call(call); !apierror.Is(err, apierror.ReasonInternal) {
 				t.Errorf("%s panics: %v, want INTERNAL", step, err)
 			}
-			w.faults.on(step, nil)
+			env.faults.on(step, nil)
 			if _, err := c.call(call); err != nil {
 				t.Errorf("after %s panicked: %v", step, err)
 			}
@@ -38,16 +38,16 @@ func TestPanickingPageFailsOnlyItsSync_A5_K2(t *testing.T) {
 	t.Parallel()
 	for name, sitemap := range map[string]int{"sitemap": 0, "links": http.StatusNotFound} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.created("notes")
-				c.follow(0)
-				w.web.set("/", `<html><a href="/a">alpha</a>`)
-				w.web.set("/a", "alpha one")
-				w.web.change(func() { w.web.status["/sitemap.xml"] = sitemap })
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
+				c.createSite(0)
+				env.web.set("/", `<html><a href="/a">alpha</a>`)
+				env.web.set("/a", "alpha one")
+				env.web.change(func() { env.web.status["/sitemap.xml"] = sitemap })
 				c.wantRun("first", c.sync(false), outcome{added: 2}, "")
 
-				w.web.change(func() {
-					w.web.hold = func(_ context.Context, path string) error {
+				env.web.change(func() {
+					env.web.hold = func(_ context.Context, path string) error {
 						if path == "/a" {
 							panic("a bug")
 						}

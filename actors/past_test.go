@@ -33,7 +33,7 @@ func (c *client) keepVersions(d time.Duration) *client {
 	return c
 }
 
-func (c *client) standing() *granaryv1.KnowledgeBase {
+func (c *client) currentState() *granaryv1.KnowledgeBase {
 	c.t.Helper()
 	k, err := c.describe()
 	c.do(err)
@@ -106,7 +106,7 @@ func (c *client) changeAtRandom(see func(int64) map[string]string) map[int64]map
 		default:
 			c.version(id, fmt.Sprint("The harvest of step ", step))
 		}
-		saw[c.standing().GetRevision()] = see(0)
+		saw[c.currentState().GetRevision()] = see(0)
 		if first := slices.Min(
 			slices.Collect(maps.Keys(saw)),
 		); !maps.Equal(
@@ -122,8 +122,8 @@ func (c *client) changeAtRandom(see func(int64) map[string]string) map[int64]map
 func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T) {
 	t.Parallel()
 	for _, outside := range []bool{false, true} {
-		bubble(t, setup{outside: outside, waker: outside}, func(t *testing.T, w *world) {
-			c := w.created("notes").keepVersions(24 * time.Hour)
+		withEnv(t, envOptions{externalVectors: outside, waker: outside}, func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes").keepVersions(24 * time.Hour)
 			see := func(revision int64) map[string]string {
 				seen := c.seenAt(revision, granaryv1.SearchMode_SEARCH_MODE_HYBRID, "")
 				for id, text := range c.seenAt(revision, granaryv1.SearchMode_SEARCH_MODE_KEYWORD,
@@ -134,7 +134,7 @@ func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T
 			}
 			saw := c.changeAtRandom(see)
 			time.Sleep(2 * kb.OrphanGracePeriod)
-			w.crash()
+			env.crash()
 			revisions := slices.Sorted(maps.Keys(saw))
 			for _, revision := range revisions {
 				if got := see(revision); !maps.Equal(got, saw[revision]) {
@@ -177,17 +177,22 @@ func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 		"the setting goes":   {func(c *client) { c.keepVersions(0) }, 1},
 		"the document goes":  {func(c *client) { c.do(c.remove("a")) }, 0},
 	} {
-		bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-			notes := w.created("notes").keepVersions(10 * time.Minute)
-			first, uid := notes.version("a", "harvest 01"), notes.standing().GetUid()
+		withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+			notes := env.createKB("notes").keepVersions(10 * time.Minute)
+			first, uid := notes.version("a", "harvest 01"), notes.currentState().GetUid()
 			notes.version("a", "harvest 02")
-			hashes := w.faults.hashes()
+			hashes := env.faults.hashes()
 			holds := func(n int) {
 				t.Helper()
-				known, err := w.disk.VectorsByHash(t.Context(), storeapi.Scope{Tenant: tenant, UID: uid}, model, hashes)
+				known, err := env.store.VectorsByHash(
+					t.Context(),
+					storeapi.Scope{Tenant: tenant, UID: uid},
+					model,
+					hashes,
+				)
 				notes.do(err)
-				blobs, err := notes.disk().ClaimedBlobs(t.Context(), identity("notes"), "", 10)
-				if rows, vectors := w.rows(
+				blobs, err := notes.store().ClaimedBlobs(t.Context(), identity("notes"), "", 10)
+				if rows, vectors := env.countChunkRows(
 					uid,
 				), len(
 					known,
@@ -207,7 +212,7 @@ func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 				}
 			}
 			holds(2)
-			w.restart()
+			env.restart()
 			c.end(notes)
 			time.Sleep(time.Minute)
 			holds(c.left)
@@ -221,8 +226,8 @@ func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 
 func TestWithoutTheSettingThePastEndsAtTheLastReplacement_N3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		first := c.version("a", "harvest one")
 		c.version("b", "harvest two")
 		if seen := c.seenAt(first, granaryv1.SearchMode_SEARCH_MODE_HYBRID, ""); len(seen) != 1 || seen["a"] == "" {
@@ -239,7 +244,7 @@ func TestWithoutTheSettingThePastEndsAtTheLastReplacement_N3(t *testing.T) {
 				t.Errorf("as of %d of %d: %v", revision, last, err)
 			}
 		}
-		if h := c.standing().GetHistory(); h.GetOldestRevision() != last ||
+		if h := c.currentState().GetHistory(); h.GetOldestRevision() != last ||
 			h.GetFormerVersions()+h.GetFormerBytes() != 0 {
 			t.Errorf("history: %v", h)
 		}
@@ -248,14 +253,14 @@ func TestWithoutTheSettingThePastEndsAtTheLastReplacement_N3(t *testing.T) {
 
 func TestGenerationsThatDoNotServeAreSearchedByTheirOwnModel_N3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
-		c := w.created("notes").keepVersions(time.Hour)
+	withEnv(t, envOptions{newModel: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes").keepVersions(time.Hour)
 		first := c.version("a", "harvest one")
-		c.version("a", searched)
+		c.version("a", probeText)
 		both := func() {
 			t.Helper()
 			for number, want := range map[int64]string{1: nextModel, 2: model} {
-				r, err := c.searchFor(&granaryv1.SearchRequest{Query: searched, Generation: number})
+				r, err := c.searchFor(&granaryv1.SearchRequest{Query: probeText, Generation: number})
 				if len(r.GetHits()) != 1 || r.GetHits()[0].GetParts().GetVector() < 0.99 ||
 					r.GetApplied().GetConfig().GetEmbedding().GetModel() != want {
 					t.Errorf("generation %d: %v, %v", number, r, err)
@@ -275,7 +280,7 @@ func TestGenerationsThatDoNotServeAreSearchedByTheirOwnModel_N3(t *testing.T) {
 			t.Errorf("a version of the former model: %v, %v", r, err)
 		}
 		if _, err := c.searchFor(
-			&granaryv1.SearchRequest{Query: searched, Generation: 3},
+			&granaryv1.SearchRequest{Query: probeText, Generation: 3},
 		); !apierror.Is(
 			err,
 			apierror.ReasonGenerationState,
@@ -283,7 +288,7 @@ func TestGenerationsThatDoNotServeAreSearchedByTheirOwnModel_N3(t *testing.T) {
 			t.Errorf("a generation that never was: %v", err)
 		}
 		c.do(c.remove("a"))
-		for _, q := range []*granaryv1.SearchRequest{{Query: searched, Generation: 1}, {Query: "harvest", AsOfRevision: first}} {
+		for _, q := range []*granaryv1.SearchRequest{{Query: probeText, Generation: 1}, {Query: "harvest", AsOfRevision: first}} {
 			if r, err := c.searchFor(q); err != nil || len(r.GetHits()) > 0 {
 				t.Errorf("%v right after the deletion: %v, %v", q, r, err)
 			}

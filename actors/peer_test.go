@@ -25,25 +25,25 @@ import (
 // peer is one node of several over one store: grains, a host that runs them, a
 // lease that it renews, and the view as it knows it.
 type peer struct {
-	t      *testing.T
-	r      *realm
-	others func(name string) *peer
-	faults *faults
-	grains *actors.Grains
-	host   *host
-	slots  *sched.Scheduler
+	t          *testing.T
+	tc         *testCluster
+	peerByName func(name string) *peer
+	faults     *faults
+	grains     *actors.Grains
+	host       *host
+	slots      *sched.Scheduler
 
-	mu       sync.Mutex
-	id       protocol.NodeID
-	view     placing
-	since    map[storeapi.Identity]protocol.Tenure
-	sent     time.Time // of the last good renewal
-	held     bool
-	term     uint64
-	outdated int
-	closing  bool // it gives up what it has
-	cut      bool // the store is out of reach for renewals
-	poke     chan struct{}
+	mu            sync.Mutex
+	id            protocol.NodeID
+	view          placementView
+	tenures       map[storeapi.Identity]protocol.Tenure
+	renewedAt     time.Time // of the last good renewal
+	hasLease      bool
+	term          uint64
+	viewRefreshes int
+	closing       bool // it gives up what it has
+	partitioned   bool // the store is out of reach for renewals
+	renewNow      chan struct{}
 }
 
 // Claim implements grain.Ownership.
@@ -55,7 +55,7 @@ func (p *peer) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
 	}
 	since := p.view.View
 	c := storeapi.Claim{Node: p.id.String(), View: p.view.Version, Since: since.Version, SinceTime: since.CommittedAt}
-	if s, ok := p.since[id]; ok {
+	if s, ok := p.tenures[id]; ok {
 		c.Since, c.SinceTime = s.Version, s.CommittedAt
 	}
 	return c, true
@@ -65,12 +65,12 @@ func (p *peer) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
 func (p *peer) Lease() (uint64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.term, p.valid()
+	return p.term, p.leaseValid()
 }
 
-// valid tells whether the lease can be relied on. The term of one that has run
+// leaseValid tells whether the lease can be relied on. The term of one that has run
 // out ends with the next renewal.
-func (p *peer) valid() bool { return p.held && time.Since(p.sent) < ttl*9/10 }
+func (p *peer) leaseValid() bool { return p.hasLease && time.Since(p.renewedAt) < leaseTTL*9/10 }
 
 // IsSingleNode implements grain.Ownership.
 func (*peer) IsSingleNode() bool { return false }
@@ -78,17 +78,23 @@ func (*peer) IsSingleNode() bool { return false }
 // RefreshView implements grain.Ownership.
 func (p *peer) RefreshView() {
 	p.mu.Lock()
-	p.outdated++
+	p.viewRefreshes++
 	p.mu.Unlock()
 	select {
-	case p.poke <- struct{}{}:
+	case p.renewNow <- struct{}{}:
 	default:
 	}
 }
 
 // newPeer makes a node; renew or run gives it its lease and view.
-func newPeer(t *testing.T, r *realm, name string, others func(string) *peer) *peer {
-	p := &peer{t: t, r: r, others: others, poke: make(chan struct{}, 1), id: protocol.NodeID{Name: name, Boot: "b1"}}
+func newPeer(t *testing.T, tc *testCluster, name string, others func(string) *peer) *peer {
+	p := &peer{
+		t:          t,
+		tc:         tc,
+		peerByName: others,
+		renewNow:   make(chan struct{}, 1),
+		id:         protocol.NodeID{Name: name, Boot: "b1"},
+	}
 	p.boot()
 	return p
 }
@@ -97,7 +103,7 @@ func newPeer(t *testing.T, r *realm, name string, others func(string) *peer) *pe
 func (p *peer) boot() {
 	p.faults = newFaults()
 	f := p.faults
-	g := guarded{Store: p.r.disk, ChunkStore: p.r.disk, r: p.r}
+	g := nodeStore{Store: p.tc.store, ChunkStore: p.tc.store, tc: p.tc}
 	log := slog.New(
 		slog.NewTextHandler(testWriter{p.t}, &slog.HandlerOptions{Level: slog.LevelWarn}),
 	).With(
@@ -106,35 +112,35 @@ func (p *peer) boot() {
 	)
 	p.slots = sched.NewScheduler(4)
 	deps := actors.Config{
-		Vectors:    &points{p.r.points, f},
-		NewVectors: p.r.newVectors,
+		Vectors:    &faultyPoints{p.tc.points, f},
+		NewVectors: p.tc.newVectors,
 		ReceiptKey: receiptKey(),
-		Receipts:   p.r.disk,
+		Receipts:   p.tc.store,
 		Node:       p.id.Name,
-		Store:      &store{g, f, nil},
-		Blobs:      &blobs{p.r.disk, f},
-		Counters:   p.r.disk,
-		Directory:  p.r.disk,
-		TTLStore:   p.r.disk,
-		Files:      &fileRows{p.r.disk, f},
-		Chunks:     &chunks{g, f},
+		Store:      &faultyStore{g, f, nil},
+		Blobs:      &faultyBlobs{p.tc.store, f},
+		Counters:   p.tc.store,
+		Directory:  p.tc.store,
+		TTLStore:   p.tc.store,
+		Files:      &faultyFiles{p.tc.store, f},
+		Chunks:     &faultyChunks{g, f},
 		Asker:      p,
 		Owner:      p,
-		Parser:     parser{f},
-		Fetcher:    fetcher{f},
-		Embedder:   embedder{f: f},
+		Parser:     fakeParser{f},
+		Fetcher:    fakeFetcher{f},
+		Embedder:   fakeEmbedder{f: f},
 		Slots:      p.slots,
 		Logger:     log,
 		Jitter:     func() float64 { return 0 },
 		Format: func() int {
-			if p.r.first.Load() {
+			if p.tc.firstFormat.Load() {
 				return kb.FormatFirst
 			}
 			return kb.FormatNewest
 		},
 	}
-	if p.r.newModel {
-		deps.Embedder, deps.LegacyEmbedder = embedder{f, "/next"}, embedder{f: f}
+	if p.tc.newModel {
+		deps.Embedder, deps.LegacyEmbedder = fakeEmbedder{f, "/next"}, fakeEmbedder{f: f}
 	}
 	p.grains = actors.New(deps)
 	p.host = newHost(p.grains)
@@ -145,27 +151,27 @@ func (p *peer) boot() {
 func (p *peer) renew(way time.Duration) error {
 	p.mu.Lock()
 	req := protocol.RenewRequest{Node: p.id, Seen: p.view.Version, Pending: p.pending()}
-	sent, cut := time.Now(), p.cut
+	sent, cut := time.Now(), p.partitioned
 	p.mu.Unlock()
 	if cut {
 		return storeapi.ErrUnavailable
 	}
-	v, err := p.r.renew(req)
+	v, err := p.tc.renew(req)
 	if err != nil {
 		return err
 	}
 	time.Sleep(way)
 	p.mu.Lock()
-	if p.held && !p.valid() {
-		p.held = false
+	if p.hasLease && !p.leaseValid() {
+		p.hasLease = false
 		p.term++
 	}
-	if time.Since(sent) < ttl*9/10 {
-		p.held, p.sent = true, sent
+	if time.Since(sent) < leaseTTL*9/10 {
+		p.hasLease, p.renewedAt = true, sent
 	}
 	news := v.Version > p.view.Version
 	if news {
-		p.follow(v)
+		p.applyView(v)
 	}
 	p.mu.Unlock()
 	if news {
@@ -175,17 +181,17 @@ func (p *peer) renew(way time.Duration) error {
 	return nil
 }
 
-// follow takes a newer view, and keeps since when each grain has been here.
-func (p *peer) follow(v placing) {
+// applyView takes a newer view, and keeps since when each grain has been here.
+func (p *peer) applyView(v placementView) {
 	next := make(map[storeapi.Identity]protocol.Tenure)
 	for _, id := range p.host.known() {
 		s := protocol.Tenure{Version: v.Version, CommittedAt: v.CommittedAt}
-		if old, ok := p.since[id]; ok && p.view.Version+1 == v.Version && p.view.owner(id) == v.owner(id) {
+		if old, ok := p.tenures[id]; ok && p.view.Version+1 == v.Version && p.view.owner(id) == v.owner(id) {
 			s = old
 		}
 		next[id] = s
 	}
-	p.view, p.since = v, next
+	p.view, p.tenures = v, next
 }
 
 // pending counts what it holds though its view places it elsewhere.
@@ -199,18 +205,18 @@ func (p *peer) pending() int {
 	return n
 }
 
-func notHere() error {
-	return &moved{apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "not placed here")}
+func notPlacedError() error {
+	return &notAppliedError{apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "not placed here")}
 }
 
-type moved struct{ err *apierror.Error }
+type notAppliedError struct{ err *apierror.Error }
 
-func (e *moved) Error() string    { return e.err.Error() }
-func (e *moved) Unwrap() error    { return e.err }
-func (e *moved) NotApplied() bool { return true }
+func (e *notAppliedError) Error() string    { return e.err.Error() }
+func (e *notAppliedError) Unwrap() error    { return e.err }
+func (e *notAppliedError) NotApplied() bool { return true }
 
-// notApplied is how package cluster sees that a call may be sent again.
-func notApplied(err error) bool {
+// isNotApplied is how package cluster sees that a call may be sent again.
+func isNotApplied(err error) bool {
 	var n interface{ NotApplied() bool }
 	return errors.As(err, &n) && n.NotApplied()
 }
@@ -221,12 +227,12 @@ func (p *peer) Ask(ctx context.Context, kind, tenant, id string, m proto.Message
 	ident := storeapi.Identity{Kind: kind, Tenant: tenant, ID: id}
 	for wait := 5 * time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
 		p.mu.Lock()
-		to := p.others(p.view.owner(ident)) // nil before it knows a view
+		to := p.peerByName(p.view.owner(ident)) // nil before it knows a view
 		p.mu.Unlock()
-		err := notHere()
+		err := notPlacedError()
 		if to != nil {
 			var reply proto.Message
-			if reply, err = to.serve(ctx, ident, m); err == nil || !notApplied(err) {
+			if reply, err = to.serve(ctx, ident, m); err == nil || !isNotApplied(err) {
 				return reply, err
 			}
 		}
@@ -241,7 +247,7 @@ func (p *peer) Ask(ctx context.Context, kind, tenant, id string, m proto.Message
 // serve takes a call from a node.
 func (p *peer) serve(ctx context.Context, id storeapi.Identity, m proto.Message) (proto.Message, error) {
 	if _, ok := p.Claim(id); !ok {
-		return nil, notHere()
+		return nil, notPlacedError()
 	}
 	return p.host.ask(ctx, id, m)
 }
@@ -256,7 +262,7 @@ func (p *peer) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-p.poke:
+		case <-p.renewNow:
 		case <-time.After(500 * time.Millisecond):
 		}
 	}
@@ -269,11 +275,11 @@ func (p *peer) reboot() {
 	var n int
 	_, _ = fmt.Sscanf(p.id.Boot, "b%d", &n)
 	p.id.Boot = fmt.Sprintf("b%d", n+1)
-	p.held, p.view, p.since = false, placing{}, nil
+	p.hasLease, p.view, p.tenures = false, placementView{}, nil
 	p.term++
 	id := p.id
 	p.mu.Unlock()
-	p.r.join(id)
+	p.tc.join(id)
 }
 
 // close ends the node in an orderly way.
@@ -297,15 +303,15 @@ func (p *peer) close() {
 	}
 }
 
-// pair runs a test on two nodes over one store; both have a lease and know the
+// withCluster runs a test on two nodes over one store; both have a lease and know the
 // first view, which gives everything to n1.
-func pair(t *testing.T, test func(t *testing.T, r *realm, a, b *peer)) {
+func withCluster(t *testing.T, test func(t *testing.T, tc *testCluster, a, b *peer)) {
 	t.Helper()
-	pairWith(t, "", test)
+	withClusterVectors(t, "", test)
 }
 
-// pairWith is pair whose new knowledge bases have their vectors there.
-func pairWith(t *testing.T, vectors string, test func(t *testing.T, r *realm, a, b *peer)) {
+// withClusterVectors is pair whose new knowledge bases have their vectors there.
+func withClusterVectors(t *testing.T, vectors string, test func(t *testing.T, tc *testCluster, a, b *peer)) {
 	t.Helper()
 	dir := embeddedtest.Folder(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -313,12 +319,17 @@ func pairWith(t *testing.T, vectors string, test func(t *testing.T, r *realm, a,
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := newRealm(disk, "n1", protocol.NodeID{Name: "n1", Boot: "b1"}, protocol.NodeID{Name: "n2", Boot: "b1"})
-		r.newVectors = vectors
+		tc := newTestCluster(
+			disk,
+			"n1",
+			protocol.NodeID{Name: "n1", Boot: "b1"},
+			protocol.NodeID{Name: "n2", Boot: "b1"},
+		)
+		tc.newVectors = vectors
 		peers := make(map[string]*peer)
 		others := func(name string) *peer { return peers[name] }
 		for _, name := range []string{"n1", "n2"} {
-			peers[name] = newPeer(t, r, name, others)
+			peers[name] = newPeer(t, tc, name, others)
 		}
 		a, b := peers["n1"], peers["n2"]
 		defer func() {
@@ -335,6 +346,6 @@ func pairWith(t *testing.T, vectors string, test func(t *testing.T, r *realm, a,
 				t.Fatal(err)
 			}
 		}
-		test(t, r, a, b)
+		test(t, tc, a, b)
 	})
 }

@@ -18,14 +18,14 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// gauge counts runs that work at a time, over all nodes that have it.
-type gauge struct {
+// concurrencyGauge counts runs that work at a time, over all nodes that have it.
+type concurrencyGauge struct {
 	mu        sync.Mutex
 	now, most int
 	took      time.Duration
 }
 
-func (g *gauge) on(f *faults) {
+func (g *concurrencyGauge) on(f *faults) {
 	f.on("Parse", func(o op, do func() error) error {
 		g.mu.Lock()
 		g.now++
@@ -44,14 +44,14 @@ func (g *gauge) on(f *faults) {
 }
 
 // peak is the most there were at a time.
-func (g *gauge) peak() int {
+func (g *concurrencyGauge) peak() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.most
 }
 
 // forget leaves out what a dead node had.
-func (g *gauge) forget() {
+func (g *concurrencyGauge) forget() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.now = 0
@@ -67,7 +67,9 @@ func sleepCtx(o op, d time.Duration) error {
 }
 
 // slotRows reads what is durably granted to nodes.
-func (r *realm) slotRows(t *testing.T) (sum int64, holders []string) { return slotRows(t, r.disk) }
+func (tc *testCluster) slotRows(t *testing.T) (sum int64, holders []string) {
+	return slotRows(t, tc.store)
+}
 
 func slotRows(t *testing.T, disk storeapi.CounterStore) (sum int64, holders []string) {
 	t.Helper()
@@ -87,12 +89,12 @@ func slotRows(t *testing.T, disk storeapi.CounterStore) (sum int64, holders []st
 // bases; a document that waits for it says so.
 func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{slots: 64, children: 8}, func(t *testing.T, w *world) { // starter: 5
-		g := &gauge{took: time.Second}
-		g.on(w.faults)
+	withEnv(t, envOptions{slots: 64, children: 8}, func(t *testing.T, env *testEnv) { // starter: 5
+		g := &concurrencyGauge{took: time.Second}
+		g.on(env.faults)
 		var clients []*client
 		for i := range 4 {
-			clients = append(clients, w.created(fmt.Sprint("kb", i)))
+			clients = append(clients, env.createKB(fmt.Sprint("kb", i)))
 		}
 		for i := range 10 {
 			for _, c := range clients {
@@ -123,7 +125,7 @@ func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 			t.Errorf("%d were processed at a time, the limit is 5", g.peak())
 		}
 		time.Sleep(time.Minute)
-		if sum, rows := slotRows(t, w.disk); sum != 0 || len(rows) != 0 {
+		if sum, rows := slotRows(t, env.store); sum != 0 || len(rows) != 0 {
 			t.Errorf("%d places are left with %v", sum, rows)
 		}
 	})
@@ -132,11 +134,11 @@ func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 // A5: places come back however runs end.
 func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{slots: 64, children: 8, waker: true}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{slots: 64, children: 8, waker: true}, func(t *testing.T, env *testEnv) {
 		r := rand.New(rand.NewPCG(1, 2))
-		g := &gauge{took: 50 * time.Millisecond}
-		g.on(w.faults)
-		a, b := w.created("a"), w.created("b")
+		g := &concurrencyGauge{took: 50 * time.Millisecond}
+		g.on(env.faults)
+		a, b := env.createKB("a"), env.createKB("b")
 		for i := range testsize.Of(1000, 100) {
 			c := []*client{a, b}[i%2]
 			id := fmt.Sprint("doc", i%40)
@@ -147,15 +149,15 @@ func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 		if g.peak() > 5 {
 			t.Errorf("%d were processed at a time", g.peak())
 		}
-		w.crash()
-		g = &gauge{took: 50 * time.Millisecond}
+		env.crash()
+		g = &concurrencyGauge{took: 50 * time.Millisecond}
 		var mu sync.Mutex
 		bad := func() bool {
 			mu.Lock()
 			defer mu.Unlock()
 			return r.IntN(3) == 0
 		}
-		w.faults.on("Parse", func(o op, do func() error) error {
+		env.faults.on("Parse", func(o op, do func() error) error {
 			if bad() {
 				panic("bad")
 			}
@@ -169,10 +171,10 @@ func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if sum, rows := slotRows(t, w.disk); sum != 0 || len(rows) != 0 {
+		if sum, rows := slotRows(t, env.store); sum != 0 || len(rows) != 0 {
 			t.Errorf("%d places are left with %v", sum, rows)
 		}
-		w.wantNoDrift()
+		env.wantNoDrift()
 	})
 }
 
@@ -180,8 +182,8 @@ func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 // of a lease, and a tenant that moves knows what was granted.
 func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		g := &gauge{took: 2 * time.Second}
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		g := &concurrencyGauge{took: 2 * time.Second}
 		g.on(a.faults)
 		g.on(b.faults)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -191,20 +193,20 @@ func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
 		dead, kill := context.WithCancel(ctx)
 		nodes.Go(func() { a.run(ctx) })
 		nodes.Go(func() { b.run(dead) })
-		r.place(identity("there"), b.id.Name)
+		tc.place(identity("there"), b.id.Name)
 		time.Sleep(time.Second)
-		here, there := a.created("here"), a.created("there")
+		here, there := a.createKB("here"), a.createKB("there")
 		for i := range 12 {
 			here.mustAdd(fmt.Sprint("doc", i), page(fmt.Sprint("h", i), 1))
 			there.mustAdd(fmt.Sprint("doc", i), page(fmt.Sprint("t", i), 1))
 		}
 		time.Sleep(5 * time.Second)
-		if _, holders := r.slotRows(t); len(holders) != 2 {
+		if _, holders := tc.slotRows(t); len(holders) != 2 {
 			t.Errorf("places are held by %v", holders)
 		}
-		b.faults.die() // kill -9
+		b.faults.crash() // kill -9
 		b.mu.Lock()
-		b.cut, b.view = true, placing{}
+		b.partitioned, b.view = true, placementView{}
 		b.mu.Unlock()
 		kill()
 		g.forget() // what the dead node had is over
@@ -229,7 +231,7 @@ func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
 // others have them by then.
 func TestPlacesOfALostNodeAreNotBelievedWhenItSpeaksAgain_B4(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
+	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
 		version := int64(0)
 		lease := func(holder string, held, used, want int64) int64 {
 			t.Helper()
@@ -264,7 +266,7 @@ func TestPlacesOfALostNodeAreNotBelievedWhenItSpeaksAgain_B4(t *testing.T) {
 		if got := lease("lost#1", 5, 5, 5); got != 0 {
 			t.Errorf("the lost one keeps %d", got)
 		}
-		if sum, holders := r.slotRows(t); sum > 5 {
+		if sum, holders := tc.slotRows(t); sum > 5 {
 			t.Errorf("%d places are held by %v", sum, holders)
 		}
 	})

@@ -16,46 +16,46 @@ func TestI3_NoReceiptUntilDeletedBytesArePurged(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		owner string // the kind of grain that must purge
-		erase func(w *world, c *client, file string) error
+		erase func(env *testEnv, c *client, file string) error
 	}{
-		"document": {grain.KindKB, func(_ *world, c *client, _ string) error { return c.remove("doc") }},
-		"knowledge base": {grain.KindKB, func(_ *world, c *client, _ string) error {
+		"document": {grain.KindKB, func(_ *testEnv, c *client, _ string) error { return c.remove("doc") }},
+		"knowledge base": {grain.KindKB, func(_ *testEnv, c *client, _ string) error {
 			_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}})
 			return err
 		}},
-		"file": {grain.KindTenant, func(w *world, _ *client, file string) error {
+		"file": {grain.KindTenant, func(env *testEnv, _ *client, file string) error {
 			go func() { // the reply waits for the receipt
-				if err := w.dropFile(file); err != nil {
-					w.t.Error(err)
+				if err := env.dropFile(file); err != nil {
+					env.t.Error(err)
 				}
 			}()
 			return nil
 		}},
-		"tenant": {grain.KindTenant, func(w *world, _ *client, _ string) error {
-			_, err := w.admin(deleteTenant(time.Second))
+		"tenant": {grain.KindTenant, func(env *testEnv, _ *client, _ string) error {
+			_, err := env.admin(deleteTenant(time.Second))
 			return err
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("doc", page("alpha", 2))
 				c.ready("doc")
-				file := w.addFile("beta.txt", page("beta", 1))
+				file := env.addFile("beta.txt", page("beta", 1))
 				var recovered atomic.Bool
-				w.faults.on("PurgeDeleted", func(o op, do func() error) error {
+				env.faults.on("PurgeDeleted", func(o op, do func() error) error {
 					if o.grain.Kind == tc.owner && !recovered.Load() {
 						return storeapi.ErrUnavailable
 					}
 					return do()
 				})
-				if err := tc.erase(w, c, file.ID); err != nil {
+				if err := tc.erase(env, c, file.ID); err != nil {
 					t.Fatal(err)
 				}
 				for want := range 2 {
 					time.Sleep(15 * time.Second)
 					synctest.Wait()
-					got, err := w.disk.Receipts(t.Context(), storeapi.ReceiptQuery{
+					got, err := env.store.Receipts(t.Context(), storeapi.ReceiptQuery{
 						Tenant:  tenant,
 						Cluster: name == "tenant",
 						Limit:   10,

@@ -39,10 +39,10 @@ func (s shredder) Destroy(ctx context.Context, tenant string) error {
 }
 
 // admin carries out an operator's command on the test's tenant.
-func (w *world) admin(m *nodev1.TenantCall) (*granaryv1.Tenant, error) {
-	w.t.Helper()
+func (env *testEnv) admin(m *nodev1.TenantCall) (*granaryv1.Tenant, error) {
+	env.t.Helper()
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "operator:olga", Internal: true}
-	r, err := w.ask(w.t.Context(), grain.KindTenant, tenant, m)
+	r, err := env.ask(env.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {
 		return nil, err
 	}
@@ -68,45 +68,45 @@ func suspendTenant() *nodev1.TenantCall {
 }
 
 // accessOf is what a gateway is told of a subject and a key.
-func (w *world) accessOf(subject, key string) *nodev1.Access {
-	w.t.Helper()
-	return w.tenantCall(
+func (env *testEnv) accessOf(subject, key string) *nodev1.Access {
+	env.t.Helper()
+	return env.tenantCall(
 		&nodev1.TenantCall{
 			Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{Subject: subject, KeyId: key}},
 		},
 	).GetAccess()
 }
 
-// settleTenant gives the tenant a knowledge base, a key and a role.
-func (w *world) settleTenant() (c *client, uid string, sources []string) {
-	w.t.Helper()
-	c = w.kb("notes")
+// populateTenant gives the tenant a knowledge base, a key and a role.
+func (env *testEnv) populateTenant() (c *client, uid string, sources []string) {
+	env.t.Helper()
+	c = env.kb("notes")
 	created, err := c.create()
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	add := c.addCall("d1", page("alpha", 3))
 	if _, err := c.call(add); err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	c.ready("d1")
-	w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{CreateKey: &nodev1.CreateKey{
+	env.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{CreateKey: &nodev1.CreateKey{
 		Id:      "aaaaaaaaaaaaaaaa",
 		Mac:     []byte("mac"),
 		Request: &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}},
 	}}})
-	w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{
+	env.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{
 		Subject: "bob",
 		Grant:   &granaryv1.AccessGrant{Role: "editor"},
 	}}})
-	if a := w.accessOf("bob", "aaaaaaaaaaaaaaaa"); a.GetKey() == nil || len(a.GetGrants()) != 1 {
-		w.t.Fatalf("access: %v", a)
+	if a := env.accessOf("bob", "aaaaaaaaaaaaaaaa"); a.GetKey() == nil || len(a.GetGrants()) != 1 {
+		env.t.Fatalf("access: %v", a)
 	}
-	if err := w.disk.PutEntry(w.t.Context(), tenant, "draft", []byte("v"), 24*time.Hour); err != nil {
-		w.t.Fatal(err)
+	if err := env.store.PutEntry(env.t.Context(), tenant, "draft", []byte("v"), 24*time.Hour); err != nil {
+		env.t.Fatal(err)
 	}
 	never := c.addCall("d2", page("beta", 3)) // uploaded, and never added
-	kept := w.addFile("kept.txt", page("gamma", 1))
+	kept := env.addFile("kept.txt", page("gamma", 1))
 	return c, created.GetUid(), []string{
 		kept.Blob,
 		add.GetAddDocument().GetSource().GetBlob(),
@@ -114,94 +114,98 @@ func (w *world) settleTenant() (c *client, uid string, sources []string) {
 	}
 }
 
-// nothingOfTheTenant: after the purge nobody knows the tenant, and its next
+// wantTenantPurged: after the purge nobody knows the tenant, and its next
 // incarnation sees nothing.
-func (w *world) nothingOfTheTenant(uid string, sources []string) {
-	w.t.Helper()
-	if a := w.accessOf(
+func (env *testEnv) wantTenantPurged(uid string, sources []string) {
+	env.t.Helper()
+	if a := env.accessOf(
 		"bob",
 		"aaaaaaaaaaaaaaaa",
 	); !a.GetUnknownTenant() || a.GetKey() != nil || len(a.GetGrants()) != 0 ||
 		a.GetState() != granaryv1.TenantState_TENANT_STATE_ACTIVE {
-		w.t.Errorf("still known: %v", a)
+		env.t.Errorf("still known: %v", a)
 	}
-	checkErased(w.t, w, uid, sources)
-	if e, err := w.disk.Events(
-		w.t.Context(),
+	checkErased(env.t, env, uid, sources)
+	if e, err := env.store.Events(
+		env.t.Context(),
 		storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant},
 		0,
 		10,
 	); err != nil ||
 		len(e) != 0 {
-		w.t.Errorf("events of the tenant are left: %v %v", e, err)
+		env.t.Errorf("events of the tenant are left: %v %v", e, err)
 	}
-	if v, err := w.disk.GetEntry(w.t.Context(), tenant, "draft"); !errors.Is(err, storeapi.ErrNotFound) {
-		w.t.Errorf("%q is left on the shelf: %v", v, err)
+	if v, err := env.store.GetEntry(env.t.Context(), tenant, "draft"); !errors.Is(err, storeapi.ErrNotFound) {
+		env.t.Errorf("%q is left on the shelf: %v", v, err)
 	}
-	if _, err := w.admin(
+	if _, err := env.admin(
 		&nodev1.TenantCall{
 			Operation: &nodev1.TenantCall_CreateTenant{
 				CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant, Tier: "professional"},
 			},
 		},
 	); err != nil {
-		w.t.Errorf("the name is not free: %v", err)
+		env.t.Errorf("the name is not free: %v", err)
 	}
-	c := w.kb("notes")
+	c := env.kb("notes")
 	if _, err := c.create(); err != nil {
-		w.t.Errorf("the next tenant's knowledge base: %v", err)
+		env.t.Errorf("the next tenant's knowledge base: %v", err)
 	}
 	if _, err := c.get("d1"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
-		w.t.Errorf("the next tenant sees the former's document: %v", err)
+		env.t.Errorf("the next tenant sees the former's document: %v", err)
 	}
 }
 
 func TestADeletedTenantIsErasedAtItsTimeByItself_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true, idle: 10 * time.Minute, trim: 5 * time.Minute}, func(t *testing.T, w *world) {
-		_, uid, sources := w.settleTenant()
-		if _, err := w.admin(deleteTenant(40 * time.Minute)); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(30 * time.Minute) // passivated meanwhile
-		if a := w.accessOf(
-			"bob",
-			"",
-		); a.GetState() != granaryv1.TenantState_TENANT_STATE_DELETED ||
-			len(a.GetGrants()) != 1 {
-			t.Fatalf("before its time: %v", a)
-		}
-		w.restart()
-		time.Sleep(12 * time.Minute)
-		synctest.Wait()
-		if w.shredded.Load() == 0 {
-			t.Error("its keys were not destroyed")
-		}
-		w.onePurgeReceipt("boss")
-		w.nothingOfTheTenant(uid, sources)
-	})
+	withEnv(
+		t,
+		envOptions{waker: true, idleTimeout: 10 * time.Minute, trimAfter: 5 * time.Minute},
+		func(t *testing.T, env *testEnv) {
+			_, uid, sources := env.populateTenant()
+			if _, err := env.admin(deleteTenant(40 * time.Minute)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(30 * time.Minute) // passivated meanwhile
+			if a := env.accessOf(
+				"bob",
+				"",
+			); a.GetState() != granaryv1.TenantState_TENANT_STATE_DELETED ||
+				len(a.GetGrants()) != 1 {
+				t.Fatalf("before its time: %v", a)
+			}
+			env.restart()
+			time.Sleep(12 * time.Minute)
+			synctest.Wait()
+			if env.shredded.Load() == 0 {
+				t.Error("its keys were not destroyed")
+			}
+			env.wantPurgeReceipt("boss")
+			env.wantTenantPurged(uid, sources)
+		},
+	)
 }
 
-// onePurgeReceipt wants the one receipt of the tenant, kept for operators, and none that
+// wantPurgeReceipt wants the one receipt of the tenant, kept for operators, and none that
 // the next tenant of the name could read. by may be "": a crash behind the
 // destruction of the keys leaves nobody who could say who asked.
-func (w *world) onePurgeReceipt(by string) {
-	w.t.Helper()
-	rows, err := w.disk.Receipts(w.t.Context(), storeapi.ReceiptQuery{Cluster: true, Limit: 10})
+func (env *testEnv) wantPurgeReceipt(by string) {
+	env.t.Helper()
+	rows, err := env.store.Receipts(env.t.Context(), storeapi.ReceiptQuery{Cluster: true, Limit: 10})
 	if err != nil || len(rows) != 1 {
-		w.t.Fatalf("receipts of the tenant: %v, %v", rows, err)
+		env.t.Fatalf("receipts of the tenant: %v, %v", rows, err)
 	}
 	r, err := kb.VerifyReceipt(rows[0].Body, receiptKey().Public().(ed25519.PublicKey))
 	if err != nil || r.Target != "tenants/"+tenant || !r.KeyDestroyed || r.Counts.KnowledgeBases == 0 ||
 		r.Counts.Chunks == 0 ||
 		r.Counts.Events == 0 {
-		w.t.Errorf("receipt %+v, %v", r, err)
+		env.t.Errorf("receipt %+v, %v", r, err)
 	}
 	if by != "" && r.RequestedBy == "" {
-		w.t.Errorf("the receipt does not say who asked: %+v", r)
+		env.t.Errorf("the receipt does not say who asked: %+v", r)
 	}
-	if left := w.receipts(); len(left) != 0 {
-		w.t.Errorf("receipts of its knowledge bases are left: %v", left)
+	if left := env.receipts(); len(left) != 0 {
+		env.t.Errorf("receipts of its knowledge bases are left: %v", left)
 	}
 }
 
@@ -209,32 +213,32 @@ func TestACrashAtAnyStepOfAPurgeLosesNoneOfIt_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		for n, over := 1, false; !over; n += testsize.Of(1, 7) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-				_, uid, sources := w.settleTenant()
-				hashes := w.faults.hashes()
-				if _, err := w.admin(deleteTenant(2 * time.Minute)); err != nil {
+			withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+				_, uid, sources := env.populateTenant()
+				hashes := env.faults.hashes()
+				if _, err := env.admin(deleteTenant(2 * time.Minute)); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(90 * time.Second)
 				synctest.Wait()
-				w.faults.dieAt(n, late)
+				env.faults.crashAt(n, late)
 				time.Sleep(2 * time.Minute)
 				synctest.Wait()
-				over = !w.faults.burntOut()
-				w.crash()
+				over = !env.faults.hasCrashed()
+				env.crash()
 				time.Sleep(3 * time.Minute) // the waker finds what is left
 				synctest.Wait()
-				w.faults.tallyHashes(hashes)
+				env.faults.addHashes(hashes)
 				// Died behind the erasure of the journal, all but the name is gone already: who
 				// asks for it next finishes the last step.
-				w.accessOf("bob", "")
+				env.accessOf("bob", "")
 				time.Sleep(5 * time.Second)
 				synctest.Wait()
-				if w.shredded.Load() == 0 {
+				if env.shredded.Load() == 0 {
 					t.Errorf("n %d: its keys were not destroyed", n)
 				}
-				w.onePurgeReceipt("")
-				w.nothingOfTheTenant(uid, sources)
+				env.wantPurgeReceipt("")
+				env.wantTenantPurged(uid, sources)
 			})
 			if t.Failed() {
 				t.Fatalf("crashed at operation %d, late %v", n, late)
@@ -248,9 +252,9 @@ func TestACrashAtAnyStepOfAPurgeLosesNoneOfIt_I3(t *testing.T) {
 
 func TestASuspendedTenantIsPausedAndGoesOnWhereItWas_B1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		if _, err := w.admin(suspendTenant()); err != nil {
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		if _, err := env.admin(suspendTenant()); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := c.as(
@@ -268,9 +272,9 @@ func TestASuspendedTenantIsPausedAndGoesOnWhereItWas_B1(t *testing.T) {
 		if d, err := c.get("d2"); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED {
 			t.Errorf("processed while suspended: %v %v", d.GetState(), err)
 		}
-		w.restart() // nobody remembers whom to tell of the end
+		env.restart() // nobody remembers whom to tell of the end
 		time.Sleep(time.Minute)
-		if _, err := w.admin(
+		if _, err := env.admin(
 			&nodev1.TenantCall{
 				Operation: &nodev1.TenantCall_ResumeTenant{ResumeTenant: &granaryv1.ResumeTenantRequest{}},
 			},

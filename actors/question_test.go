@@ -12,12 +12,12 @@ import (
 // are embedded once. Each search counts as a vector operation all the same (B4).
 func TestRepeatedQuestionsAreEmbeddedOnce_D1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{cached: true, metered: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{cached: true, metered: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha", 3))
 		c.ready("doc")
 		embedded := 0
-		w.faults.on("Query", func(_ op, do func() error) error {
+		env.faults.on("Query", func(_ op, do func() error) error {
 			embedded++
 			time.Sleep(10 * time.Millisecond)
 			return do()

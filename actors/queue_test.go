@@ -10,19 +10,19 @@ import (
 // F1: the node's queue is that of the knowledge bases it has, whatever way they came and went.
 func TestF1_QueueFollowsItsKnowledgeBases(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{slots: 1, children: 1}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{slots: 1, children: 1}, func(t *testing.T, env *testEnv) {
 		check := func(want kb.Queue) {
 			t.Helper()
 			synctest.Wait()
-			if q := w.grains.Stats().Queue; q != want {
+			if q := env.grains.Stats().Queue; q != want {
 				t.Errorf("%+v, want %+v", q, want)
 			}
 		}
-		c := w.kb("notes")
+		c := env.kb("notes")
 		if _, err := c.create(); err != nil {
 			t.Fatal(err)
 		}
-		h := w.faults.hold("Parse", nil)
+		h := env.faults.hold("Parse", nil)
 		for _, id := range []string{"a", "b", "c"} {
 			if _, err := c.add(id, page(id, 1)); err != nil {
 				t.Fatal(err)
@@ -30,16 +30,16 @@ func TestF1_QueueFollowsItsKnowledgeBases(t *testing.T) {
 		}
 		<-h.entered
 		check(kb.Queue{Waiting: 2, Running: 1})
-		w.faults.on("Parse", nil)
-		w.crash()
+		env.faults.on("Parse", nil)
+		env.crash()
 		h.release()
-		h = w.faults.hold("Parse", nil)
+		h = env.faults.hold("Parse", nil)
 		if _, err := c.describe(); err != nil {
 			t.Fatal(err)
 		}
 		<-h.entered
 		check(kb.Queue{Waiting: 2, Running: 1})
-		w.faults.on("Parse", nil)
+		env.faults.on("Parse", nil)
 		h.release()
 		check(kb.Queue{})
 	})

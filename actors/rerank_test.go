@@ -10,14 +10,14 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// judge is a reranker that likes one word, unless it is away.
-type judge struct {
+// fakeReranker is a reranker that likes one word, unless it is away.
+type fakeReranker struct {
 	likes string
 	away  bool
 	asked int
 }
 
-func (j *judge) Scores(_ context.Context, _ string, texts []string) ([]float64, error) {
+func (j *fakeReranker) Scores(_ context.Context, _ string, texts []string) ([]float64, error) {
 	j.asked++
 	if j.away {
 		return nil, errors.New("nobody is there")
@@ -36,9 +36,9 @@ func (j *judge) Scores(_ context.Context, _ string, texts []string) ([]float64, 
 // When it is away the answer has the order that it has without one, and says so.
 func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
 	t.Parallel()
-	j := &judge{likes: "number 17 "}
-	bubble(t, setup{reranker: j, cached: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	j := &fakeReranker{likes: "number 17 "}
+	withEnv(t, envOptions{reranker: j, cached: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha", 30))
 		c.ready("doc")
 		search := func() *granaryv1.SearchResponse {
@@ -77,7 +77,7 @@ func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
 		if asked := j.asked; search().GetHits()[0].GetScore() != 0.9 || j.asked != asked {
 			t.Error("the same search asked again")
 		}
-		if use := w.grains.Rerankings(
+		if use := env.grains.Rerankings(
 			10,
 		); len(use) != 1 || use[0].KnowledgeBase != "notes" || use[0].Searches != 1 ||
 			use[0].Changed != 1 {
@@ -86,12 +86,12 @@ func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
 	})
 }
 
-// blendingJudge reranks two hits, and counts for a quarter. It prefers the second hit.
-type blendingJudge struct{}
+// blendingReranker reranks two hits, and counts for a quarter. It prefers the second hit.
+type blendingReranker struct{}
 
-func (blendingJudge) Blend() (int, float64) { return 2, 0.25 }
+func (blendingReranker) Blend() (int, float64) { return 2, 0.25 }
 
-func (blendingJudge) Scores(_ context.Context, _ string, texts []string) ([]float64, error) {
+func (blendingReranker) Scores(_ context.Context, _ string, texts []string) ([]float64, error) {
 	if len(texts) != 2 {
 		return nil, errors.New("asked for more than its depth")
 	}
@@ -100,8 +100,8 @@ func (blendingJudge) Scores(_ context.Context, _ string, texts []string) ([]floa
 
 func TestALocalRerankerIsBlendedWithTheFirstStage_N4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{reranker: blendingJudge{}}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{reranker: blendingReranker{}}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha", 30))
 		c.ready("doc")
 		search := func(rerank bool, n int32) []*granaryv1.Hit {

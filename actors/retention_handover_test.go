@@ -34,45 +34,45 @@ func serveBoth(t *testing.T, a, b *peer) (stop, end func()) {
 func TestADocumentExpiresWithItsNextOwner_I3(t *testing.T) {
 	t.Parallel()
 	const ttl = 3 * time.Minute
-	for name, leave := range map[string]func(t *testing.T, r *realm, a, b *peer, stop func()){
-		"handed over": func(_ *testing.T, r *realm, a, b *peer, _ func()) { r.place(identity("notes"), b.id.Name) },
-		"left": func(_ *testing.T, r *realm, a, b *peer, stop func()) {
-			r.change(func(v *placing) { v.home, v.places = b.id.Name, nil })
+	for name, leave := range map[string]func(t *testing.T, tc *testCluster, a, b *peer, stop func()){
+		"handed over": func(_ *testing.T, tc *testCluster, a, b *peer, _ func()) { tc.place(identity("notes"), b.id.Name) },
+		"left": func(_ *testing.T, tc *testCluster, a, b *peer, stop func()) {
+			tc.changeView(func(v *placementView) { v.defaultOwner, v.owners = b.id.Name, nil })
 			time.Sleep(5 * time.Second)
 			stop()
 			a.close()
 		},
-		"killed": func(_ *testing.T, r *realm, a, b *peer, stop func()) {
+		"killed": func(_ *testing.T, tc *testCluster, a, b *peer, stop func()) {
 			stop()
-			a.faults.die()
+			a.faults.crash()
 			a.host.kill()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, b *peer) {
+			withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 				stop, end := serveBoth(t, a, b)
 				defer end()
-				c, d := a.created("notes"), b.kb("notes")
+				c, d := a.createKB("notes"), b.kb("notes")
 				created, err := c.describe()
 				if err != nil {
 					t.Fatal(err)
 				}
 				begin := time.Now()
-				if err := c.addFor("short", page("alpha", 2), ttl); err != nil {
+				if err := c.addWithTTL("short", page("alpha", 2), ttl); err != nil {
 					t.Fatal(err)
 				}
 				c.ready("short")
 				time.Sleep(20 * time.Second)
 				c.mustAdd("old", page("alpha old", 2))
 				c.ready("old")
-				if err := c.keep(ttl, granaryv1.RetentionBasis_RETENTION_BASIS_CREATION); err != nil {
+				if err := c.setRetention(ttl, granaryv1.RetentionBasis_RETENTION_BASIS_CREATION); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(40 * time.Second)
-				leave(t, r, a, b, stop)
+				leave(t, tc, a, b, stop)
 				time.Sleep(time.Until(begin.Add(ttl - time.Second)))
 				d.wantFound("alpha", "old@1", "short@1")
-				if got := owner(t, r, "notes"); got.Node != b.id.String() {
+				if got := ownerRow(t, tc, "notes"); got.Node != b.id.String() {
 					t.Fatalf("it is %s's yet", got.Node)
 				}
 				time.Sleep(time.Second)
@@ -80,8 +80,8 @@ func TestADocumentExpiresWithItsNextOwner_I3(t *testing.T) {
 				// From here on nobody asks.
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				rows, err := r.disk.ClaimedBlobs(t.Context(), identity("notes"), "", 10)
-				if n := countEvents(t, r, "notes", "document.deleted"); n != 2 || err != nil || len(rows) != 0 {
+				rows, err := tc.store.ClaimedBlobs(t.Context(), identity("notes"), "", 10)
+				if n := countEvents(t, tc, "notes", "document.deleted"); n != 2 || err != nil || len(rows) != 0 {
 					t.Errorf("%d documents are erased, sources left %v, %v", n, rows, err)
 				}
 				if _, err := d.get("old"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {

@@ -14,16 +14,16 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// addFor adds a document that has a time to live of its own.
-func (c *client) addFor(id, text string, ttl time.Duration) error {
+// addWithTTL adds a document that has a time to live of its own.
+func (c *client) addWithTTL(id, text string, ttl time.Duration) error {
 	m := c.addCall(id, text)
 	m.GetAddDocument().GetSpec().Expiration = &granaryv1.DocumentSpec_Ttl{Ttl: durationpb.New(ttl)}
 	_, err := c.call(m)
 	return err
 }
 
-// keep sets the retention of the knowledge base.
-func (c *client) keep(age time.Duration, from granaryv1.RetentionBasis) error {
+// setRetention sets the retention of the knowledge base.
+func (c *client) setRetention(age time.Duration, from granaryv1.RetentionBasis) error {
 	_, err := c.call(
 		&nodev1.KnowledgeBaseCall{
 			Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
@@ -42,15 +42,15 @@ func (c *client) keep(age time.Duration, from granaryv1.RetentionBasis) error {
 // knowledge base go meanwhile; its neighbour stays.
 func TestADocumentExpiresByItself_I3(t *testing.T) {
 	t.Parallel()
-	for name, between := range map[string]func(*world){
-		"active":     func(*world) {},
-		"passivated": func(*world) { time.Sleep(30 * time.Minute) },
-		"restarted":  (*world).restart,
-		"crashed":    (*world).crash,
+	for name, between := range map[string]func(*testEnv){
+		"active":     func(*testEnv) {},
+		"passivated": func(*testEnv) { time.Sleep(30 * time.Minute) },
+		"restarted":  (*testEnv).restart,
+		"crashed":    (*testEnv).crash,
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{waker: true, idle: 10 * time.Minute}, func(t *testing.T, w *world) {
-				c := w.kb("notes")
+			withEnv(t, envOptions{waker: true, idleTimeout: 10 * time.Minute}, func(t *testing.T, env *testEnv) {
+				c := env.kb("notes")
 				created, err := c.create()
 				if err != nil {
 					t.Fatal(err)
@@ -69,20 +69,20 @@ func TestADocumentExpiresByItself_I3(t *testing.T) {
 				if d, err := c.get("short"); err != nil || !d.GetExpireTime().AsTime().Equal(start.Add(2*time.Hour)) {
 					t.Errorf("expire_time: %v, %v", d.GetExpireTime(), err)
 				}
-				between(w)
+				between(env)
 				time.Sleep(time.Until(start.Add(2*time.Hour - time.Second)))
 				c.wantFound("alpha", "long@1", "short@1")
 				time.Sleep(time.Second)
 				c.wantFound("alpha", "long@1") // at once: nobody had to erase it before
-				between(w)
+				between(env)
 				time.Sleep(2 * time.Minute)
 				synctest.Wait()
-				if n := w.count("notes", "document.deleted"); n != 1 {
+				if n := env.countEvents("notes", "document.deleted"); n != 1 {
 					t.Errorf("%d documents are erased", n)
 				}
-				if w.rows(created.GetUid()) != 3 ||
-					w.blobsLeft([]string{m.GetAddDocument().GetSource().GetBlob()}) != 0 {
-					t.Errorf("%d rows are left, or its source is", w.rows(created.GetUid()))
+				if env.countChunkRows(created.GetUid()) != 3 ||
+					env.countBlobs([]string{m.GetAddDocument().GetSource().GetBlob()}) != 0 {
+					t.Errorf("%d rows are left, or its source is", env.countChunkRows(created.GetUid()))
 				}
 			})
 		})
@@ -93,11 +93,11 @@ func TestADocumentExpiresByItself_I3(t *testing.T) {
 // next document expires, and is gone when none does any more.
 func TestTheWakeUpOfAKnowledgeBaseIsDueAtItsNextExpiry_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true, idle: time.Minute}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{waker: true, idleTimeout: time.Minute}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		due := func() []time.Duration {
 			synctest.Wait()
-			rows, err := w.disk.DueWakeups(t.Context(), time.Now().Add(1000*time.Hour), 10)
+			rows, err := env.store.DueWakeups(t.Context(), time.Now().Add(1000*time.Hour), 10)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -109,7 +109,7 @@ func TestTheWakeUpOfAKnowledgeBaseIsDueAtItsNextExpiry_I3(t *testing.T) {
 		}
 		for i, ttl := range []time.Duration{6 * time.Hour, 4 * time.Hour, 2 * time.Hour} {
 			id := fmt.Sprintf("d%d", i)
-			if err := c.addFor(id, page(id, 1), ttl); err != nil {
+			if err := c.addWithTTL(id, page(id, 1), ttl); err != nil {
 				t.Fatal(err)
 			}
 			c.ready(id)
@@ -125,7 +125,7 @@ func TestTheWakeUpOfAKnowledgeBaseIsDueAtItsNextExpiry_I3(t *testing.T) {
 		if got := due(); len(got) != 0 {
 			t.Errorf("after the last expired, due in %v", got)
 		}
-		if n := w.count("notes", "document.deleted"); n != 3 {
+		if n := env.countEvents("notes", "document.deleted"); n != 3 {
 			t.Errorf("%d documents are erased", n)
 		}
 	})
@@ -135,8 +135,8 @@ func TestTheWakeUpOfAKnowledgeBaseIsDueAtItsNextExpiry_I3(t *testing.T) {
 // and the earlier of two ends counts.
 func TestRetentionHoldsForWhatIsThere_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("old", page("alpha old", 2))
 		c.mustAdd("renewed", page("alpha renewed", 2))
 		c.ready("old")
@@ -144,25 +144,25 @@ func TestRetentionHoldsForWhatIsThere_I3(t *testing.T) {
 		time.Sleep(10 * time.Hour)
 		c.mustAdd("renewed", page("alpha again", 2))
 		c.ready("renewed")
-		if err := c.addFor("brief", page("alpha brief", 2), 2*time.Hour); err != nil {
+		if err := c.addWithTTL("brief", page("alpha brief", 2), 2*time.Hour); err != nil {
 			t.Fatal(err)
 		}
 		c.ready("brief")
 		c.wantFound("alpha", "brief@1", "old@1", "renewed@2")
-		if err := c.keep(5*time.Hour, granaryv1.RetentionBasis_RETENTION_BASIS_LAST_VERSION); err != nil {
+		if err := c.setRetention(5*time.Hour, granaryv1.RetentionBasis_RETENTION_BASIS_LAST_VERSION); err != nil {
 			t.Fatal(err)
 		}
 		c.wantFound("alpha", "brief@1", "renewed@2")
 		time.Sleep(2*time.Hour + time.Minute)
 		c.wantFound("alpha", "renewed@2")
-		if err := c.keep(6*time.Hour, granaryv1.RetentionBasis_RETENTION_BASIS_CREATION); err != nil {
+		if err := c.setRetention(6*time.Hour, granaryv1.RetentionBasis_RETENTION_BASIS_CREATION); err != nil {
 			t.Fatal(err)
 		}
 		c.wantFound("alpha")
 		synctest.Wait()
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if n := w.count("notes", "document.deleted"); n != 3 {
+		if n := env.countEvents("notes", "document.deleted"); n != 3 {
 			t.Errorf("%d documents are erased", n)
 		}
 		if k, err := c.describe(); err != nil || k.GetRetention().GetMaxAge().AsDuration() != 6*time.Hour {
@@ -175,11 +175,11 @@ func TestRetentionHoldsForWhatIsThere_I3(t *testing.T) {
 // is over is neither found nor read.
 func TestWhatIsOverIsNotSeenBeforeItIsErased_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		const n = 300 // more than expire at a time
 		for i := range n {
-			if err := c.addFor(fmt.Sprintf("d%d", i), page(fmt.Sprintf("alpha w%d", i), 1), time.Hour); err != nil {
+			if err := c.addWithTTL(fmt.Sprintf("d%d", i), page(fmt.Sprintf("alpha w%d", i), 1), time.Hour); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -191,7 +191,7 @@ func TestWhatIsOverIsNotSeenBeforeItIsErased_I3(t *testing.T) {
 		if n := len(c.found("alpha")); n < 40 {
 			t.Errorf("%d are found", n)
 		}
-		deleting := w.faults.hold("DeleteAttempts", nil)
+		deleting := env.faults.hold("DeleteAttempts", nil)
 		time.Sleep(time.Hour)
 		c.wantFound("alpha", "stays@1")
 		if _, err := c.get("d299"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
@@ -204,10 +204,10 @@ func TestWhatIsOverIsNotSeenBeforeItIsErased_I3(t *testing.T) {
 		}
 		<-deleting.entered
 		deleting.release()
-		w.faults.on("DeleteAttempts", nil)
+		env.faults.on("DeleteAttempts", nil)
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if got := w.count("notes", "document.deleted"); got != n {
+		if got := env.countEvents("notes", "document.deleted"); got != n {
 			t.Errorf("%d documents are erased", got)
 		}
 		c.wantFound("alpha", "stays@1")

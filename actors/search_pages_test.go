@@ -8,8 +8,8 @@ import (
 
 func TestALaterPageLeavesOutDocumentsThatWereAddedSinceTheFirst_L5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("old", "Barley is stored dry.")
 		c.ready("old")
 		first, err := c.search("barley")

@@ -12,21 +12,27 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-const secondModel = "second/1"
+const rescorerModel = "second/1"
 
-// second is a model that finds all texts alike.
-type second struct{ f *faults }
+// fakeRescorer is a model that finds all texts alike.
+type fakeRescorer struct{ f *faults }
 
-func (second) Model() string                       { return secondModel }
-func (second) SupportsPassage(in embed.Input) bool { return in.Language == "en" }
-func (second) SupportsQuery(in embed.Input) bool   { return in.Text != "frage" }
-func (s second) Passage(ctx context.Context, _ string) (v []float32, err error) {
-	return []float32{1, 0}, s.f.run(op{ctx: ctx, name: "Second"}, func() error { s.f.tally("second", 1); return nil })
+func (fakeRescorer) Model() string                       { return rescorerModel }
+func (fakeRescorer) SupportsPassage(in embed.Input) bool { return in.Language == "en" }
+func (fakeRescorer) SupportsQuery(in embed.Input) bool   { return in.Text != "frage" }
+func (s fakeRescorer) Passage(ctx context.Context, _ string) (v []float32, err error) {
+	return []float32{
+		1,
+		0,
+	}, s.f.run(
+		op{ctx: ctx, name: "Second"},
+		func() error { s.f.increment("second", 1); return nil },
+	)
 }
-func (second) Query(context.Context, string) ([]float32, error) { return []float32{1, 0}, nil }
+func (fakeRescorer) Query(context.Context, string) ([]float32, error) { return []float32{1, 0}, nil }
 
-// askedSecond tells whether a search used the second model.
-func (c *client) askedSecond(query string) bool {
+// usedRescorer tells whether a search used the second model.
+func (c *client) usedRescorer(query string) bool {
 	c.t.Helper()
 	r, err := c.call(
 		&nodev1.KnowledgeBaseCall{
@@ -37,17 +43,17 @@ func (c *client) askedSecond(query string) bool {
 		c.t.Fatal(err)
 	}
 	return slices.ContainsFunc(r.GetSearch().GetExplain().GetSteps(), func(s *granaryv1.ExplainStep) bool {
-		return s.GetDetail() == secondModel
+		return s.GetDetail() == rescorerModel
 	})
 }
 
 // C5: the second model comes after everything else, and does nothing twice.
 func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{second: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{rescorer: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		hold := make(chan struct{})
-		w.faults.on("Parse", func(o op, do func() error) error {
+		env.faults.on("Parse", func(o op, do func() error) error {
 			if o.text == "slow" {
 				<-hold
 			}
@@ -56,26 +62,26 @@ func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
 		c.mustAdd("a", page("alpha", 3))
 		c.mustAdd("b", "slow")
 		c.ready("a")
-		if time.Sleep(time.Minute); w.faults.count("second") != 0 || c.askedSecond("alpha") {
+		if time.Sleep(time.Minute); env.faults.count("second") != 0 || c.usedRescorer("alpha") {
 			t.Error("the second model worked beside a document that is being parsed")
 		}
 		close(hold)
 		c.ready("b")
 		time.Sleep(time.Minute)
-		all := w.faults.count("second")
-		if all < 2 || !c.askedSecond("alpha") || c.askedSecond("frage") {
+		all := env.faults.count("second")
+		if all < 2 || !c.usedRescorer("alpha") || c.usedRescorer("frage") {
 			t.Errorf("%d passages, asked in its language %v, in another %v",
-				all, c.askedSecond("alpha"), c.askedSecond("frage"))
+				all, c.usedRescorer("alpha"), c.usedRescorer("frage"))
 		}
 
-		w.restart()
-		if !c.askedSecond("alpha") {
+		env.restart()
+		if !c.usedRescorer("alpha") {
 			t.Error("a restart lost the vectors")
 		}
 		c.mustAdd("c", "beta")
 		c.ready("c")
-		if time.Sleep(time.Minute); w.faults.count("second") != 1 {
-			t.Errorf("%d passages after a restart and a new document of one", w.faults.count("second"))
+		if time.Sleep(time.Minute); env.faults.count("second") != 1 {
+			t.Errorf("%d passages after a restart and a new document of one", env.faults.count("second"))
 		}
 		if err := c.remove("c"); err != nil {
 			t.Fatal(err)
@@ -89,8 +95,8 @@ func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
 // A node that stops in the middle keeps what the second model has done.
 func TestTheSecondModelGoesOnWhereItStopped_C5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{second: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{rescorer: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		const documents = 10
 		for i := range documents {
 			c.mustAdd(fmt.Sprint("d", i), "alpha")
@@ -98,16 +104,16 @@ func TestTheSecondModelGoesOnWhereItStopped_C5(t *testing.T) {
 		for i := range documents {
 			c.ready(fmt.Sprint("d", i))
 		}
-		w.faults.on("Second", func(_ op, do func() error) error {
+		env.faults.on("Second", func(_ op, do func() error) error {
 			time.Sleep(time.Minute)
 			return do()
 		})
 		time.Sleep(5*time.Minute + 10*time.Second)
-		before := w.faults.count("second")
-		w.restart()
+		before := env.faults.count("second")
+		env.restart()
 		c.found("alpha")
 		time.Sleep(time.Hour)
-		if after := w.faults.count("second"); before < 4 || before+after > documents+1 {
+		if after := env.faults.count("second"); before < 4 || before+after > documents+1 {
 			t.Errorf("%d passages before a restart, %d after it, of %d", before, after, documents)
 		}
 	})
@@ -116,19 +122,19 @@ func TestTheSecondModelGoesOnWhereItStopped_C5(t *testing.T) {
 // A document that takes the second model longer than an unused index stays in memory.
 func TestTheSecondModelEndsLongDocuments_C5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{second: true, trim: 5 * time.Minute}, func(t *testing.T, w *world) {
-		w.faults.on("Second", func(_ op, do func() error) error {
+	withEnv(t, envOptions{rescorer: true, trimAfter: 5 * time.Minute}, func(t *testing.T, env *testEnv) {
+		env.faults.on("Second", func(_ op, do func() error) error {
 			time.Sleep(time.Minute)
 			return do()
 		})
-		c := w.created("notes")
+		c := env.createKB("notes")
 		const chunks = 12
 		c.mustAdd("long", page("alpha", chunks))
 		if n := c.ready("long").GetChunkCount(); n != chunks {
 			t.Fatalf("%d chunks", n)
 		}
 		time.Sleep(time.Hour)
-		if n := w.faults.count("second"); n != chunks || !c.askedSecond("alpha") {
+		if n := env.faults.count("second"); n != chunks || !c.usedRescorer("alpha") {
 			t.Errorf("%d passages were embedded, want %d", n, chunks)
 		}
 	})
@@ -136,12 +142,12 @@ func TestTheSecondModelEndsLongDocuments_C5(t *testing.T) {
 
 func TestRescoringBackfillStopsWhenItsIndexIsReplaced_C5_N1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{second: true}, func(t *testing.T, w *world) {
-		w.faults.on("Second", func(_ op, do func() error) error {
+	withEnv(t, envOptions{rescorer: true}, func(t *testing.T, env *testEnv) {
+		env.faults.on("Second", func(_ op, do func() error) error {
 			time.Sleep(time.Minute)
 			return do()
 		})
-		c := w.created("notes")
+		c := env.createKB("notes")
 		const documents = 6
 		for i := range documents {
 			c.mustAdd(fmt.Sprint("d", i), "alpha")
@@ -153,7 +159,7 @@ func TestRescoringBackfillStopsWhenItsIndexIsReplaced_C5_N1(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.do(c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Rechunk: true}))
 		time.Sleep(time.Hour)
-		if n := w.faults.count("second"); n != 1+documents {
+		if n := env.faults.count("second"); n != 1+documents {
 			t.Errorf("%d passages were embedded, want one of the previous index and %d of the new one", n, documents)
 		}
 	})

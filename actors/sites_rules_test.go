@@ -16,10 +16,10 @@ import (
 
 func TestChangedSelectorsExtractUnchangedPagesAgain_K4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.follow(0)
-		w.web.set("/a", "<html><p>alpha one")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.createSite(0)
+		env.web.set("/a", "<html><p>alpha one")
 		exclude := func(selector string) error {
 			_, err := c.call(
 				&nodev1.KnowledgeBaseCall{
@@ -51,26 +51,26 @@ func TestChangedSelectorsExtractUnchangedPagesAgain_K4(t *testing.T) {
 
 func TestBlocksThatRepeatAcrossASiteAreIndexedOnce_K4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		const pages, banner = 15, "Our spring fair opens on Saturday, with free coffee for every visitor."
-		c := w.created("notes")
-		c.follow(0)
+		c := env.createKB("notes")
+		c.createSite(0)
 		for n := range pages {
-			w.web.set(fmt.Sprint("/", n), fmt.Sprintf("<html><p>Lamp %d<div>%s</div>", n, banner))
+			env.web.set(fmt.Sprint("/", n), fmt.Sprintf("<html><p>Lamp %d<div>%s</div>", n, banner))
 		}
 		c.wantRun("first", c.sync(false), outcome{added: pages}, "")
-		w.web.set("/7", "<html><div>"+banner+"</div><p>Lamp 7 is sold out")
+		env.web.set("/7", "<html><div>"+banner+"</div><p>Lamp 7 is sold out")
 		c.wantRun("second", c.sync(false), outcome{changed: 1, unchanged: pages - 1}, "")
 		mediaTypes, all := make(map[string]string), ""
-		for _, e := range w.events("notes") {
+		for _, e := range env.events("notes") {
 			var added kb.DocumentAdded
 			if e.Type == added.Type() && json.Unmarshal(e.Data, &added) == nil {
 				mediaTypes["/"+added.Name] = added.MediaType
 			}
 		}
 		for path, mediaType := range mediaTypes {
-			parsed, err := parse.Parse(t.Context(), parse.FromBytes(path, mediaType, []byte(w.web.pages[path])))
-			if asked, _ := w.web.count(path); err != nil || asked != 2 {
+			parsed, err := parse.Parse(t.Context(), parse.FromBytes(path, mediaType, []byte(env.web.pages[path])))
+			if asked, _ := env.web.count(path); err != nil || asked != 2 {
 				t.Fatalf("%s was requested %d times in two runs: %v", path, asked, err)
 			}
 			all += parsed.Text

@@ -16,8 +16,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// follow makes the knowledge base follow the web of the test; every 0: when asked to.
-func (c *client) follow(every time.Duration) *granaryv1.Site {
+// createSite makes the knowledge base follow the web of the test; every 0: when asked to.
+func (c *client) createSite(every time.Duration) *granaryv1.Site {
 	c.t.Helper()
 	r, err := c.call(
 		&nodev1.KnowledgeBaseCall{
@@ -64,10 +64,10 @@ func (c *client) sync(force bool) *granaryv1.SiteRun {
 	if err != nil {
 		c.t.Fatalf("run: %v", err)
 	}
-	return c.ended(begun.GetNumber())
+	return c.awaitSiteRun(begun.GetNumber())
 }
 
-func (c *client) ended(number int64) *granaryv1.SiteRun {
+func (c *client) awaitSiteRun(number int64) *granaryv1.SiteRun {
 	c.t.Helper()
 	for range 600 {
 		for _, r := range c.siteRuns() {
@@ -140,31 +140,31 @@ func (c *client) wantNames(want ...string) {
 // document, deletes those that are gone, and leaves what it may not or cannot see.
 func TestASiteAndItsKnowledgeBaseAgree_K2(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("own", "alpha of mine")
-		c.follow(0)
-		w.web.set("/a", "alpha one")
-		w.web.set("/b", "beta one")
-		w.web.set("/c", "gamma one")
-		w.web.set("/private/d", "delta")
-		w.web.change(func() { w.web.robots = "User-agent: *\nDisallow: /private/" })
+		c.createSite(0)
+		env.web.set("/a", "alpha one")
+		env.web.set("/b", "beta one")
+		env.web.set("/c", "gamma one")
+		env.web.set("/private/d", "delta")
+		env.web.change(func() { env.web.robots = "User-agent: *\nDisallow: /private/" })
 		c.wantRun("first", c.sync(false), outcome{added: 3, forbidden: 1}, "")
 		c.wantNames("a", "b", "c", "own.txt")
 
-		w.web.set("/a", "alpha two")
-		w.web.set("/e", "epsilon")
-		w.web.change(func() { delete(w.web.pages, "/b"); w.web.status["/c"] = 500 })
+		env.web.set("/a", "alpha two")
+		env.web.set("/e", "epsilon")
+		env.web.change(func() { delete(env.web.pages, "/b"); env.web.status["/c"] = 500 })
 		c.wantRun("second", c.sync(false), outcome{added: 1, changed: 1, gone: 1, failed: 1, forbidden: 1}, "")
 		c.wantNames("a", "c", "e", "own.txt")
 
-		w.web.change(func() { w.web.status = map[string]int{"/e": 410} })
-		_, before := w.web.count("/a")
+		env.web.change(func() { env.web.status = map[string]int{"/e": 410} })
+		_, before := env.web.count("/a")
 		c.wantRun("third", c.sync(false), outcome{unchanged: 2, gone: 1, forbidden: 1}, "")
-		if _, sent := w.web.count("/a"); sent != before {
+		if _, sent := env.web.count("/a"); sent != before {
 			t.Error("an unchanged page was sent again")
 		}
-		if n := w.count("notes", "document.added"); n != 6 {
+		if n := env.countEvents("notes", "document.added"); n != 6 {
 			t.Errorf("%d versions, want 6", n)
 		}
 	})
@@ -173,18 +173,18 @@ func TestASiteAndItsKnowledgeBaseAgree_K2(t *testing.T) {
 // K2: neither a site that cannot be read nor one that is suddenly empty takes documents away.
 func TestASiteThatFailsTakesNothingAway_K2(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.follow(0)
-		w.web.set("/a", "alpha")
-		w.web.set("/b", "beta")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.createSite(0)
+		env.web.set("/a", "alpha")
+		env.web.set("/b", "beta")
 		c.sync(false)
-		w.web.change(func() { w.web.status["/sitemap.xml"] = 500 })
+		env.web.change(func() { env.web.status["/sitemap.xml"] = 500 })
 		c.wantRun("no sitemap", c.sync(false), outcome{}, "HTTP_STATUS")
-		w.web.change(func() { w.web.status = map[string]int{"/robots.txt": 503} })
+		env.web.change(func() { env.web.status = map[string]int{"/robots.txt": 503} })
 		c.wantRun("no robots.txt", c.sync(false), outcome{}, "HTTP_STATUS")
-		w.web.set("/", "We will be back soon.")
-		w.web.change(func() { w.web.status = map[string]int{"/a": 404, "/b": 404} })
+		env.web.set("/", "We will be back soon.")
+		env.web.change(func() { env.web.status = map[string]int{"/a": 404, "/b": 404} })
 		c.wantRun("empty", c.sync(false), outcome{added: 1}, kb.ReasonSiteEmpty)
 		c.wantNames("a", "b", "example.com")
 		c.wantRun("empty, by force", c.sync(true), outcome{unchanged: 1, gone: 2}, "")
@@ -196,21 +196,21 @@ func TestASiteThatFailsTakesNothingAway_K2(t *testing.T) {
 // there; one that stops answering is left alone.
 func TestASiteWithoutItsSitemapKeepsItsPages_K2(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.follow(0)
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.createSite(0)
 		for i := range 30 {
-			w.web.set(fmt.Sprintf("/%02d", i), fmt.Sprint("page ", i))
+			env.web.set(fmt.Sprintf("/%02d", i), fmt.Sprint("page ", i))
 		}
 		c.sync(false)
-		w.web.set("/00", "changed")
-		w.web.change(func() { delete(w.web.pages, "/01"); w.web.status["/sitemap.xml"] = 404 })
+		env.web.set("/00", "changed")
+		env.web.change(func() { delete(env.web.pages, "/01"); env.web.status["/sitemap.xml"] = 404 })
 		c.wantRun("no sitemap", c.sync(false), outcome{changed: 1, unchanged: 28, gone: 1}, "")
 
-		w.web.change(func() {
-			delete(w.web.status, "/sitemap.xml")
-			for path := range w.web.pages {
-				w.web.status[path] = 503
+		env.web.change(func() {
+			delete(env.web.status, "/sitemap.xml")
+			for path := range env.web.pages {
+				env.web.status[path] = 503
 			}
 		})
 		r := c.sync(false)
@@ -228,19 +228,19 @@ func TestASiteWithoutItsSitemapKeepsItsPages_K2(t *testing.T) {
 // again; one that leads to a page which has a document is gone.
 func TestADocumentFollowsItsPage_K2(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.follow(0)
-		w.web.set("/", "home")
-		w.web.set("/a", "alpha")
-		w.web.set("/b", "beta")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		c.createSite(0)
+		env.web.set("/", "home")
+		env.web.set("/a", "alpha")
+		env.web.set("/b", "beta")
 		c.sync(false)
 		before := c.documents()
-		w.web.set("/new/a", "alpha")
-		w.web.change(func() {
-			delete(w.web.pages, "/a")
-			delete(w.web.pages, "/b")
-			w.web.leads = map[string]string{"/a": "/new/a", "/b": "/"}
+		env.web.set("/new/a", "alpha")
+		env.web.change(func() {
+			delete(env.web.pages, "/a")
+			delete(env.web.pages, "/b")
+			env.web.leads = map[string]string{"/a": "/new/a", "/b": "/"}
 		})
 		c.wantRun("moved", c.sync(false), outcome{unchanged: 2, moved: 1, gone: 1}, "")
 		c.wantNames("example.com", "new/a")
@@ -262,17 +262,17 @@ func TestADocumentFollowsItsPage_K2(t *testing.T) {
 // those of both halves.
 func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 	t.Parallel()
-	for name, cut := range map[string]func(*world){"restarted": (*world).restart, "crashed": (*world).crash} {
+	for name, cut := range map[string]func(*testEnv){"restarted": (*testEnv).restart, "crashed": (*testEnv).crash} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-				c := w.created("notes")
-				c.follow(0)
+			withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
+				c.createSite(0)
 				for _, p := range "abcdefghijklmnopqr" { // the first twelve are added together, as the sample of repeated blocks
-					w.web.set("/"+string(p), "page /"+string(p))
+					env.web.set("/"+string(p), "page /"+string(p))
 				}
 				var pages atomic.Int32
-				w.web.change(func() {
-					w.web.hold = func(ctx context.Context, path string) error {
+				env.web.change(func() {
+					env.web.hold = func(ctx context.Context, path string) error {
 						if len(path) > 2 || pages.Add(1) <= 14 {
 							return nil
 						}
@@ -288,14 +288,14 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 					r.GetDoneCount() != 14 {
 					t.Errorf("in the middle: %v", r)
 				}
-				w.web.change(func() { w.web.hold = nil })
-				cut(w)
+				env.web.change(func() { env.web.hold = nil })
+				cut(env)
 				time.Sleep(time.Minute) // nobody calls
 				synctest.Wait()
-				if n := w.count("notes", "site.run_ended"); n != 1 {
+				if n := env.countEvents("notes", "site.run_ended"); n != 1 {
 					t.Errorf("%d runs ended by themselves, want 1", n)
 				}
-				c.wantRun("whole", c.ended(1), outcome{added: 18}, "")
+				c.wantRun("whole", c.awaitSiteRun(1), outcome{added: 18}, "")
 				if n := len(c.siteRuns()); n != 1 {
 					t.Errorf("%d runs, want 1", n)
 				}
@@ -308,28 +308,28 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 // meanwhile, and never two at a time.
 func TestASiteIsComparedOnSchedule_K2(t *testing.T) {
 	t.Parallel()
-	for name, between := range map[string]func(*world){
-		"active":     func(*world) {},
-		"passivated": func(*world) { time.Sleep(30 * time.Minute) },
-		"restarted":  (*world).restart,
-		"crashed":    (*world).crash,
+	for name, between := range map[string]func(*testEnv){
+		"active":     func(*testEnv) {},
+		"passivated": func(*testEnv) { time.Sleep(30 * time.Minute) },
+		"restarted":  (*testEnv).restart,
+		"crashed":    (*testEnv).crash,
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{waker: true, idle: 10 * time.Minute}, func(t *testing.T, w *world) {
-				c := w.created("notes")
-				w.web.set("/a", "alpha")
+			withEnv(t, envOptions{waker: true, idleTimeout: 10 * time.Minute}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
+				env.web.set("/a", "alpha")
 				start := time.Now()
-				c.follow(time.Hour)
-				c.wantRun("at once", c.ended(1), outcome{added: 1}, "")
-				w.web.set("/b", "beta")
-				between(w)
+				c.createSite(time.Hour)
+				c.wantRun("at once", c.awaitSiteRun(1), outcome{added: 1}, "")
+				env.web.set("/b", "beta")
+				between(env)
 				time.Sleep(time.Until(start.Add(59 * time.Minute)))
-				if n := w.count("notes", "site.run_begun"); n != 1 {
+				if n := env.countEvents("notes", "site.run_begun"); n != 1 {
 					t.Errorf("%d runs within the hour, want 1", n)
 				}
 				var held atomic.Bool
-				w.web.change(func() {
-					w.web.hold = func(ctx context.Context, path string) error {
+				env.web.change(func() {
+					env.web.hold = func(ctx context.Context, path string) error {
 						if path != "/b" || held.Swap(true) {
 							return nil
 						}
@@ -342,7 +342,7 @@ func TestASiteIsComparedOnSchedule_K2(t *testing.T) {
 					}
 				})
 				time.Sleep(65 * time.Minute)
-				if n := w.count("notes", "site.run_begun"); n != 2 {
+				if n := env.countEvents("notes", "site.run_begun"); n != 2 {
 					t.Errorf("%d runs were begun while one was under way, want 2", n)
 				}
 				time.Sleep(10 * time.Minute)
@@ -362,9 +362,9 @@ func TestASiteIsComparedOnSchedule_K2(t *testing.T) {
 // is deleted while a site is being read.
 func TestASiteIsLetGo_K2(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		w.web.set("/a", "alpha")
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		env.web.set("/a", "alpha")
 		remove := func(documents bool) {
 			t.Helper()
 			if _, err := c.call(
@@ -376,19 +376,19 @@ func TestASiteIsLetGo_K2(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.follow(0)
+		c.createSite(0)
 		c.sync(false)
 		remove(false)
 		c.wantNames("a")
-		c.follow(time.Hour) // and knows its document again
-		c.ended(1)
+		c.createSite(time.Hour) // and knows its document again
+		c.awaitSiteRun(1)
 		remove(true)
 		c.wantNames()
 
-		w.web.change(func() {
-			w.web.hold = func(ctx context.Context, _ string) error { <-ctx.Done(); return ctx.Err() }
+		env.web.change(func() {
+			env.web.hold = func(ctx context.Context, _ string) error { <-ctx.Done(); return ctx.Err() }
 		})
-		c.follow(time.Hour)
+		c.createSite(time.Hour)
 		time.Sleep(time.Second)
 		if _, err := c.call(
 			&nodev1.KnowledgeBaseCall{
@@ -399,7 +399,7 @@ func TestASiteIsLetGo_K2(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if o := w.owner("notes"); o.Head != 0 && len(w.events("notes")) != 0 {
+		if o := env.owner("notes"); o.Head != 0 && len(env.events("notes")) != 0 {
 			t.Errorf("not erased: %+v", o)
 		}
 	})

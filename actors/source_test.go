@@ -15,8 +15,8 @@ import (
 	"granary.dev/granary/internal/connector"
 )
 
-// drive is a source with stable ids, a change log, permissions and groups. Tests inject its faults.
-type drive struct {
+// fakeDrive is a source with stable ids, a change log, permissions and groups. Tests inject its faults.
+type fakeDrive struct {
 	mu       sync.Mutex
 	files    map[string]driveFile // by id
 	groups   map[string][]string
@@ -35,11 +35,11 @@ type driveFile struct {
 	readers    []string // nil: the permissions cannot be read
 }
 
-func newDrive() *drive {
-	return &drive{files: map[string]driveFile{}, groups: map[string][]string{}, password: "hunter2"}
+func newFakeDrive() *fakeDrive {
+	return &fakeDrive{files: map[string]driveFile{}, groups: map[string][]string{}, password: "hunter2"}
 }
 
-func (d *drive) sources() sourcesync.Sources {
+func (d *fakeDrive) sources() sourcesync.Sources {
 	return sourcesync.Sources{
 		MaxBytes:  1000,
 		NewClient: func() *http.Client { return &http.Client{Transport: &http.Transport{}} },
@@ -51,29 +51,29 @@ func (d *drive) sources() sourcesync.Sources {
 	}
 }
 
-func (d *drive) change(edit func()) {
+func (d *fakeDrive) change(edit func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	edit()
 }
 
-func (d *drive) put(id string, f driveFile) {
+func (d *fakeDrive) put(id string, f driveFile) {
 	d.change(func() { d.files[id], d.log = f, append(d.log, id) })
 }
 
-func (d *drive) remove(id string) {
+func (d *fakeDrive) remove(id string) {
 	d.change(func() {
 		delete(d.files, id)
 		d.log = append(d.log, id)
 	})
 }
 
-func (d *drive) failWith(fault func(ctx context.Context, step string) error) {
+func (d *fakeDrive) failWith(fault func(ctx context.Context, step string) error) {
 	d.change(func() { d.fault = fault })
 }
 
 type driveReader struct {
-	*drive
+	*fakeDrive
 	given string
 }
 

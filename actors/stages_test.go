@@ -26,8 +26,8 @@ var stages = []struct {
 	{"writing vectors", "PutVectors", false, true},
 }
 
-// against are the decisions against a run.
-var against = []struct {
+// interruptions are the decisions against a run.
+var interruptions = []struct {
 	name string
 	do   func(c *client) error
 	left int // chunks that stay when all is over
@@ -43,17 +43,17 @@ var against = []struct {
 func TestRunDecidedAgainstLeavesNothing_C4(t *testing.T) {
 	t.Parallel()
 	for _, stage := range stages {
-		for _, decision := range against {
+		for _, decision := range interruptions {
 			t.Run(stage.name+"/"+decision.name, func(t *testing.T) {
-				bubble(t, setup{}, func(t *testing.T, w *world) {
-					c := w.kb("notes")
+				withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+					c := env.kb("notes")
 					created, err := c.create()
 					if err != nil {
 						t.Fatal(err)
 					}
-					h := w.faults.hold(stage.op, nil)
+					h := env.faults.hold(stage.op, nil)
 					if stage.late {
-						h = w.faults.stubborn(stage.op, nil)
+						h = env.faults.holdIgnoringContext(stage.op, nil)
 					}
 					var source []string
 					if stage.url {
@@ -71,21 +71,21 @@ func TestRunDecidedAgainstLeavesNothing_C4(t *testing.T) {
 						t.Fatal(err)
 					}
 					synctest.Wait()
-					w.faults.on(stage.op, nil)
+					env.faults.on(stage.op, nil)
 					h.release()
 					synctest.Wait()
-					checkDecision(t, c, decision.name)
+					checkInterruption(t, c, decision.name)
 					// The others' rows and blobs are gone, whatever the run still wrote.
-					if n := w.rows(created.GetUid()); n != decision.left {
+					if n := env.countChunkRows(created.GetUid()); n != decision.left {
 						t.Errorf("%d chunk rows are left, want %d", n, decision.left)
 					}
-					if n := w.vectors(created.GetUid()); n != decision.left {
+					if n := env.countVectors(created.GetUid()); n != decision.left {
 						t.Errorf("vectors of %d chunks are left, want %d", n, decision.left)
 					}
 					if decision.name == "cancel" {
 						return // its source stays, so that it can be reprocessed
 					}
-					if n := w.blobsLeft(append(source, w.faults.created...)); n != 0 {
+					if n := env.countBlobs(append(source, env.faults.createdBlobs...)); n != 0 {
 						t.Errorf("%d blobs are left", n)
 					}
 				})
@@ -94,7 +94,7 @@ func TestRunDecidedAgainstLeavesNothing_C4(t *testing.T) {
 	}
 }
 
-func checkDecision(t *testing.T, c *client, decision string) {
+func checkInterruption(t *testing.T, c *client, decision string) {
 	t.Helper()
 	switch decision {
 	case "cancel":
@@ -111,7 +111,7 @@ func checkDecision(t *testing.T, c *client, decision string) {
 		if _, err := c.get("doc"); !apierror.Is(err, apierror.ReasonDocumentNotFound) {
 			t.Errorf("after the deletion: %v", err)
 		}
-		if n := c.w.count("notes", "document.deleted"); n != 1 {
+		if n := c.env.countEvents("notes", "document.deleted"); n != 1 {
 			t.Errorf("erased %d times", n)
 		}
 	case "new version":
@@ -132,8 +132,8 @@ func checkDecision(t *testing.T, c *client, decision string) {
 // C2: what a fetch found to be a duplicate leaves no bytes behind.
 func TestFetchedDuplicateLeavesNoBlob_C2(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("there", "same")
 		c.ready("there")
 		refuse := &granaryv1.DocumentSpec{DocumentId: "doc", OnDuplicate: granaryv1.OnDuplicate_ON_DUPLICATE_FAIL}
@@ -146,7 +146,7 @@ func TestFetchedDuplicateLeavesNoBlob_C2(t *testing.T) {
 			t.Errorf("ended as %v: %v", d.GetState(), d.GetError())
 		}
 		synctest.Wait()
-		if n := w.blobsLeft(w.faults.created); n != 0 {
+		if n := env.countBlobs(env.faults.createdBlobs); n != 0 {
 			t.Errorf("%d blobs are left", n)
 		}
 	})

@@ -16,8 +16,8 @@ func staleCall(query string, min int64) *nodev1.KnowledgeBaseCall {
 	return m
 }
 
-// unproven says that the tenant could not be asked who calls.
-func unproven(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseCall {
+// withStaleAccess says that the tenant could not be asked who calls.
+func withStaleAccess(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseCall {
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true, Unproven: true}
 	return m
 }
@@ -28,23 +28,28 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"refuses", "hangs"} {
 		t.Run(how, func(t *testing.T) {
-			pair(t, func(t *testing.T, _ *realm, a, _ *peer) {
-				c := a.created("notes")
+			withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
+				c := a.createKB("notes")
 				c.mustAdd("doc", page("alpha", 2))
 				c.ready("doc")
 				c.found("alpha")
 				if r, err := a.direct("notes", staleCall("alpha", 0)); err != nil || r.GetSearch().GetStale() {
 					t.Errorf("with a lease: %v, %v", r, err)
 				}
-				time.Sleep(ttl * 95 / 100)
+				time.Sleep(leaseTTL * 95 / 100)
 				if r, err := a.direct("notes", staleCall("alpha", 0)); err != nil || r.GetSearch().GetStale() {
 					t.Errorf("without a lease, verified: %v, %v", r, err)
 				}
-				_, err := a.direct("notes", unproven(staleCall("alpha", 0)))
-				unavailable(t, "a caller whose tenant cannot be asked, with a lease", err, apierror.ReasonUnavailable)
-				time.Sleep(ttl * 95 / 100)
-				_, err = a.direct("notes", unproven(staleCall("alpha", 0)))
-				unavailable(t, "such a caller without a lease, verified", err, apierror.ReasonUnavailable)
+				_, err := a.direct("notes", withStaleAccess(staleCall("alpha", 0)))
+				wantUnavailable(
+					t,
+					"a caller whose tenant cannot be asked, with a lease",
+					err,
+					apierror.ReasonUnavailable,
+				)
+				time.Sleep(leaseTTL * 95 / 100)
+				_, err = a.direct("notes", withStaleAccess(staleCall("alpha", 0)))
+				wantUnavailable(t, "such a caller without a lease, verified", err, apierror.ReasonUnavailable)
 				down := func(o op, do func() error) error {
 					if o.grain.Kind == grain.KindTenant {
 						return do()
@@ -65,16 +70,16 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 					t.Errorf("answered after %v", took)
 				}
 				_, err = a.direct("notes", searchCall("alpha", 0))
-				unavailable(t, "a search that wants the newest", err, apierror.ReasonUnavailable)
+				wantUnavailable(t, "a search that wants the newest", err, apierror.ReasonUnavailable)
 				if r, err := a.direct(
 					"notes",
-					unproven(staleCall("alpha", 0)),
+					withStaleAccess(staleCall("alpha", 0)),
 				); err != nil ||
 					!r.GetSearch().GetStale() {
 					t.Errorf("of a caller whose tenant cannot be asked: %v, %v", r, err)
 				}
-				_, err = a.direct("notes", unproven(searchCall("alpha", 0)))
-				unavailable(t, "a search of such a caller that wants the newest", err, apierror.ReasonUnavailable)
+				_, err = a.direct("notes", withStaleAccess(searchCall("alpha", 0)))
+				wantUnavailable(t, "a search of such a caller that wants the newest", err, apierror.ReasonUnavailable)
 				a.faults.on("ChunksByRef", down)
 				r, err = a.direct("notes", staleCall("alpha", 0))
 				if err != nil || !r.GetSearch().GetStale() || len(r.GetSearch().GetHits()) != 2 ||
@@ -86,7 +91,7 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 				}
 				a.faults.on("Owner", down)
 				_, err = a.direct("ghost", staleCall("alpha", 0))
-				unavailable(t, "a name nobody wrote to", err, apierror.ReasonUnavailable)
+				wantUnavailable(t, "a name nobody wrote to", err, apierror.ReasonUnavailable)
 				for _, name := range []string{"Verify", "ChunksByRef", "Owner"} {
 					a.faults.on(name, nil)
 				}
@@ -98,14 +103,14 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 // A replaced owner does not answer stale searches once it knows.
 func TestStaleSearchOfAReplacedOwnerIsSentOn(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-		c := a.created("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+		c := a.createKB("notes")
 		c.mustAdd("doc", page("alpha", 2))
 		c.ready("doc")
 		c.found("alpha")
-		time.Sleep(ttl * 95 / 100)
-		intrude(t, r, false)
-		if got, err := a.direct("notes", staleCall("alpha", 0)); !notApplied(err) {
+		time.Sleep(leaseTTL * 95 / 100)
+		appendAsOtherOwner(t, tc, false)
+		if got, err := a.direct("notes", staleCall("alpha", 0)); !isNotApplied(err) {
 			t.Errorf("got %v, %v", got, err)
 		}
 	})

@@ -52,11 +52,11 @@ func wantStorageLimit(t *testing.T, err error) {
 }
 
 // granted reads the durable grants.
-func (w *world) granted() (sum int64, rows int) {
-	w.t.Helper()
-	list, err := w.disk.Counters(w.t.Context(), storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
+func (env *testEnv) granted() (sum int64, rows int) {
+	env.t.Helper()
+	list, err := env.store.Counters(env.t.Context(), storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	for _, c := range list {
 		if len(c.Name) > 8 && c.Name[:8] == "storage/" {
@@ -70,25 +70,25 @@ func (w *world) granted() (sum int64, rows int) {
 // use is there for the others; deletes give back.
 func TestStorageIsOneLimitForAllKnowledgeBases_B4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		a, b, d := w.created("a"), w.created("b"), w.created("d")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		a, b, d := env.createKB("a"), env.createKB("b"), env.createKB("d")
 		if err := a.addSized("one", 6_000_000_000); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.addSized("small", 1); err != nil { // leaves a block with d that it does not use
 			t.Fatal(err)
 		}
-		if sum, _ := w.granted(); sum <= 6_000_000_001 {
+		if sum, _ := env.granted(); sum <= 6_000_000_001 {
 			t.Fatalf("%d bytes are granted, no block is", sum)
 		}
 		wantStorageLimit(t, b.addSized("too-much", 4_000_000_000))
-		if sum, _ := w.granted(); sum > starterBytes {
+		if sum, _ := env.granted(); sum > starterBytes {
 			t.Fatalf("%d bytes are granted", sum)
 		}
 		if err := b.addSized("last", 3_999_999_999); err != nil { // to the byte
 			t.Fatal(err)
 		}
-		if sum, _ := w.granted(); sum != starterBytes {
+		if sum, _ := env.granted(); sum != starterBytes {
 			t.Fatalf("%d bytes are granted", sum)
 		}
 		wantStorageLimit(t, a.addSized("one-byte", 1))
@@ -100,15 +100,15 @@ func TestStorageIsOneLimitForAllKnowledgeBases_B4(t *testing.T) {
 		if err := b.addSized("again", 6_000_000_000); err != nil {
 			t.Fatal(err)
 		}
-		w.wantNoDrift()
+		env.wantNoDrift()
 	})
 }
 
 // B4: a next version counts what it changes; reprocessing changes nothing.
 func TestNextVersionsCountTheirDifference_B4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		for _, size := range []int64{9_000_000_000, 10_000_000_000, 1_000} {
 			if err := c.addSized("doc", size); err != nil {
 				t.Fatal(err)
@@ -129,8 +129,8 @@ func TestNextVersionsCountTheirDifference_B4(t *testing.T) {
 // C2, B4: of a thousand uploads with room for exactly one, exactly one wins.
 func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		bases := []*client{w.created("a"), w.created("b"), w.created("c")}
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		bases := []*client{env.createKB("a"), env.createKB("b"), env.createKB("c")}
 		if err := bases[0].addSized("most", starterBytes-1_000); err != nil {
 			t.Fatal(err)
 		}
@@ -145,7 +145,7 @@ func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 		if won != 1 || lost != n-1 {
 			t.Fatalf("%d won, %d lost", won, lost)
 		}
-		w.wantNoDrift()
+		env.wantNoDrift()
 	})
 }
 
@@ -154,8 +154,8 @@ func TestOneOfAThousandTakesTheLastPlace_C2(t *testing.T) {
 	testsize.Long(t)
 	testsize.Large(t)
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("a")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("a")
 		for i := range 999 {
 			if err := c.addSized(fmt.Sprint("doc", i), 1); err != nil {
 				t.Fatal(err)
@@ -197,42 +197,42 @@ func race(t *testing.T, bases []*client, n int, add func(*client, int) error, re
 }
 
 // recounted gives the lines of a recount.
-func (w *world) recounted() []*granaryv1.Recount {
-	w.t.Helper()
-	r := w.tenantCall(
+func (env *testEnv) recounted() []*granaryv1.Recount {
+	env.t.Helper()
+	r := env.tenantCall(
 		&nodev1.TenantCall{Operation: &nodev1.TenantCall_RecountUsage{RecountUsage: &granaryv1.RecountUsageRequest{}}},
 	)
 	if r.GetRecount() == nil {
-		w.t.Fatalf("recount: %v", r)
+		env.t.Fatalf("recount: %v", r)
 	}
 	return r.GetRecount().GetRecounts()
 }
 
 // wantNoDrift waits until nothing is under way and compares the grants with the sum of
 // what the knowledge bases say they store.
-func (w *world) wantNoDrift() {
-	w.t.Helper()
+func (env *testEnv) wantNoDrift() {
+	env.t.Helper()
 	time.Sleep(2 * time.Minute) // of the bubble: retries and erasures come to their end
 	synctest.Wait()
-	lines := w.recounted()
+	lines := env.recounted()
 	counted := int64(0)
 	for _, l := range lines {
 		if l.GetNote() != "" {
-			w.t.Errorf("recount: %v", l)
+			env.t.Errorf("recount: %v", l)
 		}
 		if l.GetMetric() == "storage_bytes" && l.GetKnowledgeBase() != "" {
 			counted += l.GetCounter()
 		}
 		// The store has fewer bytes than documents in these tests say they have.
 		if l.GetMetric() != "storage_bytes" && l.GetDrift() != 0 {
-			w.t.Errorf("drift: %v", l)
+			env.t.Errorf("drift: %v", l)
 		}
 	}
 	if lines[0].GetCounter() != counted {
-		w.t.Errorf("%d bytes are granted after a recall, %d are used", lines[0].GetCounter(), counted)
+		env.t.Errorf("%d bytes are granted after a recall, %d are used", lines[0].GetCounter(), counted)
 	}
-	if sum, _ := w.granted(); sum != counted {
-		w.t.Errorf("%d bytes are durably granted, %d are used", sum, counted)
+	if sum, _ := env.granted(); sum != counted {
+		env.t.Errorf("%d bytes are durably granted, %d are used", sum, counted)
 	}
 }
 
@@ -242,20 +242,20 @@ func TestStorageNeitherLeaksNorDoubles_B4(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](12, 2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-				storageChaos(t, w, rand.New(rand.NewPCG(seed, 1)))
+			withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+				storageChaos(t, env, rand.New(rand.NewPCG(seed, 1)))
 			})
 		})
 	}
 }
 
-func storageChaos(t *testing.T, w *world, r *rand.Rand) {
+func storageChaos(t *testing.T, env *testEnv, r *rand.Rand) {
 	names := []string{"a", "b", "c"}
 	for _, id := range names {
-		w.created(id)
+		env.createKB(id)
 	}
 	for step := range 60 {
-		c := w.kb(names[r.IntN(len(names))])
+		c := env.kb(names[r.IntN(len(names))])
 		doc := fmt.Sprint("doc", r.IntN(6))
 		switch r.IntN(12) {
 		case 0, 1, 2, 3, 4:
@@ -267,10 +267,10 @@ func storageChaos(t *testing.T, w *world, r *rand.Rand) {
 		case 8:
 			_ = c.reprocess(doc)
 		case 9:
-			w.faults.dieAt(1+r.IntN(12), r.IntN(2) == 0)
+			env.faults.crashAt(1+r.IntN(12), r.IntN(2) == 0)
 			_ = c.addSized(doc, r.Int64N(3_000_000_000))
 			time.Sleep(time.Second)
-			w.crash()
+			env.crash()
 		case 10:
 			if r.IntN(3) == 0 {
 				_ = c.deleteKB()
@@ -278,16 +278,16 @@ func storageChaos(t *testing.T, w *world, r *rand.Rand) {
 				_, _ = c.create()
 			}
 		case 11:
-			w.restart()
+			env.restart()
 		}
-		if sum, _ := w.granted(); sum > starterBytes {
+		if sum, _ := env.granted(); sum > starterBytes {
 			t.Fatalf("step %d: %d bytes are granted", step, sum)
 		}
 	}
 	for _, id := range names {
-		_, _ = w.kb(id).create()
+		_, _ = env.kb(id).create()
 	}
-	w.wantNoDrift()
+	env.wantNoDrift()
 }
 
 // B4: the tenant recalls only from who it believes to have bytes to spare, so it hears of all that are freed.
@@ -298,8 +298,8 @@ func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 		anew  bool
 	}{"a few": {1000, false}, "by a new activation": {starterBytes / 2, true}} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				a, b := w.created("a"), w.created("b")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				a, b := env.createKB("a"), env.createKB("b")
 				if err := errors.Join(
 					a.addSized("goes", c.bytes),
 					a.addSized("stays", starterBytes-c.bytes),
@@ -312,7 +312,7 @@ func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 					t.Fatalf("while all is used: %v", err)
 				}
 				if c.anew {
-					w.faults.failOnce("Append", ofKB, storeapi.ErrUnavailable, false)
+					env.faults.failOnce("Append", isKBOp, storeapi.ErrUnavailable, false)
 					_ = a.remove("goes") // ends the activation
 				}
 				if err := a.remove("goes"); err != nil {
@@ -322,7 +322,7 @@ func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 				if err := b.addSized("one", c.bytes); err != nil {
 					t.Error(err)
 				}
-				w.wantNoDrift()
+				env.wantNoDrift()
 			})
 		})
 	}
@@ -331,8 +331,8 @@ func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 // B4: a deleted knowledge base gives its bytes back, and its grant goes.
 func TestDeletedKnowledgeBaseReturnsItsStorage_B4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		a, b := w.created("a"), w.created("b")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		a, b := env.createKB("a"), env.createKB("b")
 		if err := a.addSized("one", 9_000_000_000); err != nil {
 			t.Fatal(err)
 		}
@@ -341,12 +341,12 @@ func TestDeletedKnowledgeBaseReturnsItsStorage_B4(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if sum, rows := w.granted(); sum != 0 || rows != 0 {
+		if sum, rows := env.granted(); sum != 0 || rows != 0 {
 			t.Fatalf("%d bytes in %d grants are left", sum, rows)
 		}
 		if err := b.addSized("one", starterBytes); err != nil {
 			t.Fatal(err)
 		}
-		w.wantNoDrift()
+		env.wantNoDrift()
 	})
 }

@@ -40,12 +40,12 @@ func TestTakeoverWaitsForTheLastOwner_A4(t *testing.T) {
 			least:   time.Second,
 			most:    time.Second + 200*time.Millisecond,
 		},
-		"silent owner": {least: ttl - time.Millisecond, most: ttl + 200*time.Millisecond},
+		"silent owner": {least: leaseTTL - time.Millisecond, most: leaseTTL + 200*time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, b *peer) {
-				a.created("notes")
-				r.place(identity("notes"), "n2")
+			withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+				a.createKB("notes")
+				tc.place(identity("notes"), "n2")
 				renewAll(t, b) // a does not hear of it
 				start := time.Now()
 				got := b.goDirect("notes", describeCall())
@@ -67,8 +67,8 @@ func TestTakeoverWaitsForTheLastOwner_A4(t *testing.T) {
 // The first write to a name takes it over too, by the same rules.
 func TestFirstWriteWaitsForTheLastOwner_A4(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		r.place(identity("notes"), "n2")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		tc.place(identity("notes"), "n2")
 		renewAll(t, b)
 		// Both think they may: a has not heard of the change.
 		if _, err := b.direct("notes", describeCall()); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
@@ -78,8 +78,8 @@ func TestFirstWriteWaitsForTheLastOwner_A4(t *testing.T) {
 			"notes",
 			createCall("notes", false),
 		); !apierror.Is(err, apierror.ReasonUnavailable) ||
-			a.outdated == 0 {
-			t.Errorf("by the former view: %v, reported %d times", err, a.outdated)
+			a.viewRefreshes == 0 {
+			t.Errorf("by the former view: %v, reported %d times", err, a.viewRefreshes)
 		}
 		if _, err := b.direct("notes", createCall("notes", false)); err != nil {
 			t.Error(err)
@@ -90,14 +90,14 @@ func TestFirstWriteWaitsForTheLastOwner_A4(t *testing.T) {
 // A view that moved on is asked for, and the load goes on with it.
 func TestOutdatedViewIsReportedAndFollowed_A4(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-		a.created("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+		a.createKB("notes")
 		a.host.drain(func(id storeapi.Identity) bool { return id == identity("notes") })
 		synctest.Wait()
-		r.place(identity("other"), "n2") // a newer view that changes nothing for notes
+		tc.place(identity("other"), "n2") // a newer view that changes nothing for notes
 		got := a.goDirect("notes", describeCall())
 		synctest.Wait()
-		if a.outdated == 0 {
+		if a.viewRefreshes == 0 {
 			t.Error("nobody was told that the view is outdated")
 		}
 		renewAll(t, a)
@@ -113,22 +113,22 @@ func TestLoadEndsWhenTheGrainIsPlacedElsewhere_A4(t *testing.T) {
 	t.Parallel()
 	for _, drained := range []bool{false, true} {
 		t.Run(fmt.Sprintf("drained=%v", drained), func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, b *peer) {
-				a.created("notes")
-				r.place(identity("notes"), "n2")
+			withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+				a.createKB("notes")
+				tc.place(identity("notes"), "n2")
 				renewAll(t, b)
 				waiting := b.goDirect("notes", describeCall())
 				time.Sleep(100 * time.Millisecond)
-				r.place(identity("notes"), "n1")
+				tc.place(identity("notes"), "n1")
 				start := time.Now()
 				if drained {
 					renewAll(t, b) // asks the grain to hand over as well
 				} else {
 					b.mu.Lock()
-					b.follow(r.view)
+					b.applyView(tc.view)
 					b.mu.Unlock()
 				}
-				if got := <-waiting; !notApplied(got.err) {
+				if got := <-waiting; !isNotApplied(got.err) {
 					t.Errorf("got %v, %v", got.reply, got.err)
 				}
 				if took := time.Since(start); took > 200*time.Millisecond {
@@ -144,15 +144,15 @@ func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"drain", "stop", "view"} {
 		t.Run(how, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, b *peer) {
-				a.created("notes")
+			withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+				a.createKB("notes")
 				a.host.drain(func(id storeapi.Identity) bool { return id == identity("notes") })
 				synctest.Wait()
-				h := a.faults.stubborn("LoadSnapshot", ofKB) // acquired, not loaded yet
+				h := a.faults.holdIgnoringContext("LoadSnapshot", isKBOp) // acquired, not loaded yet
 				waiting := a.goDirect("notes", describeCall())
 				<-h.entered
-				epoch := owner(t, r, "notes").Epoch
-				r.place(identity("notes"), "n2")
+				epoch := ownerRow(t, tc, "notes").Epoch
+				tc.place(identity("notes"), "n2")
 				switch how {
 				case "drain":
 					renewAll(t, a)
@@ -160,15 +160,15 @@ func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
 					a.host.kill()
 				case "view":
 					a.mu.Lock()
-					a.follow(r.view)
+					a.applyView(tc.view)
 					a.mu.Unlock()
 				}
 				h.release()
-				if got := <-waiting; !notApplied(got.err) {
+				if got := <-waiting; !isNotApplied(got.err) {
 					t.Errorf("got %v, %v", got.reply, got.err)
 				}
 				synctest.Wait()
-				if o := owner(t, r, "notes"); !o.Released || o.Epoch != epoch {
+				if o := ownerRow(t, tc, "notes"); !o.Released || o.Epoch != epoch {
 					t.Errorf("the grain is still held: %+v", o)
 				}
 				renewAll(t, b)
@@ -181,12 +181,12 @@ func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
 // done behind its back: with its key it may have been refused elsewhere since.
 func TestCallsGivenUpWhileLoadingAreNotServed_INV5(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-		c := a.created("notes")
+	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+		c := a.createKB("notes")
 		a.host.drain(func(id storeapi.Identity) bool { return id == identity("notes") })
 		synctest.Wait()
-		h := a.faults.stubborn("LoadSnapshot", ofKB)
-		m := keyed(c.addCall("doc", page("alpha", 1)), "k")
+		h := a.faults.holdIgnoringContext("LoadSnapshot", isKBOp)
+		m := withKey(c.addCall("doc", page("alpha", 1)), "k")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := c.callCtx(ctx, m); !errors.Is(err, context.DeadlineExceeded) {
@@ -195,7 +195,7 @@ func TestCallsGivenUpWhileLoadingAreNotServed_INV5(t *testing.T) {
 		<-h.entered
 		h.release()
 		synctest.Wait()
-		if n := countEvents(t, r, "notes", "document.added"); n != 0 {
+		if n := countEvents(t, tc, "notes", "document.added"); n != 0 {
 			t.Errorf("applied %d times", n)
 		}
 		if _, err := c.call(m); err != nil {
@@ -210,20 +210,20 @@ func TestLoadBehindASuccessorIsNoDamage_A4(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"LoadSnapshot", "Events"} {
 		t.Run(step, func(t *testing.T) {
-			pair(t, func(t *testing.T, r *realm, a, _ *peer) {
-				c := a.created("notes")
+			withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
+				c := a.createKB("notes")
 				if step == "Events" {
 					c.mustAdd("doc", page("alpha", 1))
 					c.ready("doc")
 				}
 				a.host.drain(func(id storeapi.Identity) bool { return id == identity("notes") })
 				synctest.Wait()
-				h := a.faults.stubborn(step, ofKB)
+				h := a.faults.holdIgnoringContext(step, isKBOp)
 				waiting := a.goDirect("notes", describeCall())
 				<-h.entered
-				succeed(t, r, step)
+				takeOver(t, tc, step)
 				h.release()
-				if got := <-waiting; !notApplied(got.err) {
+				if got := <-waiting; !isNotApplied(got.err) {
 					t.Errorf("got %v, %v", got.reply, got.err)
 				}
 			})
@@ -231,12 +231,12 @@ func TestLoadBehindASuccessorIsNoDamage_A4(t *testing.T) {
 	}
 }
 
-// succeed takes notes over from whoever has it: a snapshot of a later state, or
+// takeOver takes notes over from whoever has it: a snapshot of a later state, or
 // an erasure.
-func succeed(t *testing.T, r *realm, what string) {
+func takeOver(t *testing.T, tc *testCluster, what string) {
 	t.Helper()
 	ctx := t.Context()
-	f, head, err := r.disk.Acquire(ctx, identity("notes"), storeapi.Claim{Node: "n9#b1"})
+	f, head, err := tc.store.Acquire(ctx, identity("notes"), storeapi.Claim{Node: "n9#b1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -247,18 +247,18 @@ func succeed(t *testing.T, r *realm, what string) {
 		t.Fatal(err)
 	}
 	if what == "LoadSnapshot" {
-		e := linked(t, r, storeapi.Event{
+		e := nextChainedEvent(t, tc, storeapi.Event{
 			Seq:  head + 1,
 			Time: time.Now(),
 			Type: "kb.delete_requested",
 			Data: []byte("{}"),
 		})
-		err = errors.Join(r.disk.Append(ctx, f, storeapi.Batch{Head: head, Events: []storeapi.Event{e}}),
-			r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head + 1, State: state, Hash: e.Hash}))
+		err = errors.Join(tc.store.Append(ctx, f, storeapi.Batch{Head: head, Events: []storeapi.Event{e}}),
+			tc.store.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head + 1, State: state, Hash: e.Hash}))
 	} else {
 		err = errors.Join(
-			r.disk.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head, State: []byte("{}")}),
-			r.disk.Erase(ctx, f),
+			tc.store.SaveSnapshot(ctx, f, storeapi.Snapshot{Seq: head, State: []byte("{}")}),
+			tc.store.Erase(ctx, f),
 		)
 	}
 	if err != nil {
@@ -269,15 +269,15 @@ func succeed(t *testing.T, r *realm, what string) {
 // E5: a node that died holds nobody up longer than its lease.
 func TestDeadOwnerIsSucceeded_E5(t *testing.T) {
 	t.Parallel()
-	pair(t, func(t *testing.T, r *realm, a, b *peer) {
-		c := a.created("notes")
-		h := a.faults.stubborn("Parse", nil)
+	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
+		c := a.createKB("notes")
+		h := a.faults.holdIgnoringContext("Parse", nil)
 		c.mustAdd("doc", page("alpha", 2))
 		<-h.entered
-		a.faults.die() // kill -9
+		a.faults.crash() // kill -9
 		h.fail(errors.New("dead"))
 		a.mu.Lock()
-		a.cut = true
+		a.partitioned = true
 		a.mu.Unlock()
 		start := time.Now()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -289,11 +289,11 @@ func TestDeadOwnerIsSucceeded_E5(t *testing.T) {
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
-		if took := time.Since(start); took > ttl+time.Second {
+		if took := time.Since(start); took > leaseTTL+time.Second {
 			t.Errorf("served again after %v", took)
 		}
 		b.kb("notes").ready("doc")
-		if v := r.view; !v.Gone(protocol.NodeID{Name: "n1", Boot: "b1"}) {
+		if v := tc.view; !v.Gone(protocol.NodeID{Name: "n1", Boot: "b1"}) {
 			t.Error("the dead node is still a member")
 		}
 	})

@@ -16,21 +16,21 @@ import (
 )
 
 // workspaces makes workspaces of the test's tenant.
-func (w *world) workspaces(ids ...string) {
-	w.t.Helper()
+func (env *testEnv) workspaces(ids ...string) {
+	env.t.Helper()
 	for _, id := range ids {
-		if r := w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWorkspace{
+		if r := env.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWorkspace{
 			CreateWorkspace: &granaryv1.CreateWorkspaceRequest{WorkspaceId: id}}}); r.GetWorkspace() == nil {
-			w.t.Fatalf("workspace %s: %v", id, r)
+			env.t.Fatalf("workspace %s: %v", id, r)
 		}
 	}
 }
 
 // tenantAs sends the tenant a call of somebody with these grants.
-func (w *world) tenantAs(m *nodev1.TenantCall, grants ...*nodev1.Grant) (*nodev1.TenantReply, error) {
-	w.t.Helper()
+func (env *testEnv) tenantAs(m *nodev1.TenantCall, grants ...*nodev1.Grant) (*nodev1.TenantReply, error) {
+	env.t.Helper()
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "somebody", Grants: grants}
-	r, err := w.ask(w.t.Context(), grain.KindTenant, tenant, m)
+	r, err := env.ask(env.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {
 		return nil, err
 	}
@@ -55,22 +55,22 @@ func createKey(id string, expires time.Time, grants ...*granaryv1.AccessGrant) *
 
 func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		admin := &nodev1.Grant{Role: "admin"}
-		r, err := w.tenantAs(
+		r, err := env.tenantAs(
 			createKey("k1", time.Now().Add(time.Hour), &granaryv1.AccessGrant{Role: "viewer", KnowledgeBase: "docs"}),
 			admin,
 		)
 		if err != nil || r.GetKey().GetCreatedBy() != "somebody" || r.GetKey().GetName() != "apiKeys/k1" {
 			t.Fatalf("%v %v", r, err)
 		}
-		if _, err := w.tenantAs(
+		if _, err := env.tenantAs(
 			createKey("k2", time.Time{}, &granaryv1.AccessGrant{Role: "editor"}),
 			admin,
 		); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.tenantAs(
+		if _, err := env.tenantAs(
 			createKey("k3", time.Time{}, &granaryv1.AccessGrant{Role: "admin"}),
 			&nodev1.Grant{Role: "admin", Workspace: "default"},
 		); !apierror.Is(
@@ -80,22 +80,22 @@ func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 			t.Errorf("a key with more than its maker has: %v", err)
 		}
 		used := time.Now().Truncate(time.Second)
-		w.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ReportKeyUse{ReportKeyUse: &nodev1.ReportKeyUse{
+		env.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ReportKeyUse{ReportKeyUse: &nodev1.ReportKeyUse{
 			Uses: []*nodev1.KeyUse{{KeyId: "k1", Time: timestamppb.New(used)}, {
 				KeyId: "nobody",
 				Time:  timestamppb.New(used),
 			}}}}})
 		for _, when := range []string{"at once", "after a restart"} {
-			a := w.accessOf("", "k1")
+			a := env.accessOf("", "k1")
 			if string(a.GetKey().GetMac()) != "mac-k1" || a.GetKey().GetSubject() != "key:k1" ||
 				len(a.GetGrants()) != 1 ||
 				a.GetGrants()[0].GetKnowledgeBase() != "docs" {
 				t.Errorf("%s: %v", when, a)
 			}
-			if a := w.accessOf("", "k3"); a.GetKey() != nil || len(a.GetGrants()) > 0 {
+			if a := env.accessOf("", "k3"); a.GetKey() != nil || len(a.GetGrants()) > 0 {
 				t.Errorf("%s: a key that was not made: %v", when, a)
 			}
-			got, err := w.tenantAs(
+			got, err := env.tenantAs(
 				&nodev1.TenantCall{Operation: &nodev1.TenantCall_ListKeys{ListKeys: &granaryv1.ListApiKeysRequest{}}},
 				admin,
 			)
@@ -104,25 +104,25 @@ func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 				got.GetKeys().GetApiKeys()[1].GetLastUsedTime() != nil {
 				t.Errorf("%s: %v %v", when, got, err)
 			}
-			w.restart()
+			env.restart()
 		}
 		revoke := &nodev1.TenantCall{
 			Operation: &nodev1.TenantCall_RevokeKey{RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: "apiKeys/k2"}},
 		}
 		for range 2 {
-			if _, err := w.tenantAs(revoke, admin); err != nil {
+			if _, err := env.tenantAs(revoke, admin); err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(time.Hour)
-		if a := w.accessOf(
+		if a := env.accessOf(
 			"",
 			"k1",
 		); a.GetKey().GetExpireTime().AsTime().After(time.Now()) ||
 			a.GetKey().GetExpireTime() == nil {
 			t.Errorf("the end of k1 is not told: %v", a) // gateways refuse what begins after it
 		}
-		if a := w.accessOf("", "k2"); a.GetKey() != nil || len(a.GetGrants()) > 0 {
+		if a := env.accessOf("", "k2"); a.GetKey() != nil || len(a.GetGrants()) > 0 {
 			t.Errorf("k2 is good after it was revoked: %v", a)
 		}
 	})
@@ -131,11 +131,11 @@ func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 // Who is asked for and not there leaves no trace: it takes no row to be refused.
 func TestAskingForAccessWritesNothing_B1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		if a := w.accessOf("mallory", "no-such-key"); !a.GetUnknownTenant() || a.GetKey() != nil {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		if a := env.accessOf("mallory", "no-such-key"); !a.GetUnknownTenant() || a.GetKey() != nil {
 			t.Errorf("%v", a)
 		}
-		if n := w.faults.count("Append") + w.faults.count("Acquire"); n != 0 {
+		if n := env.faults.count("Append") + env.faults.count("Acquire"); n != 0 {
 			t.Errorf("%d writes", n)
 		}
 	})
@@ -143,10 +143,10 @@ func TestAskingForAccessWritesNothing_B1(t *testing.T) {
 
 func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.workspaces("legal", "sales")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		env.workspaces("legal", "sales")
 		admin := &nodev1.Grant{Role: "admin"}
-		c := w.kb("plans")
+		c := env.kb("plans")
 		for range 2 {
 			if _, err := c.as(
 				tenancy.RoleEditor,
@@ -176,7 +176,7 @@ func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 			t.Errorf("moved to where it is: %v", err)
 		}
 		remove := func(id string) error {
-			_, err := w.tenantAs(
+			_, err := env.tenantAs(
 				&nodev1.TenantCall{
 					Operation: &nodev1.TenantCall_DeleteWorkspace{
 						DeleteWorkspace: &granaryv1.DeleteWorkspaceRequest{Name: id},
@@ -200,8 +200,8 @@ func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 
 func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.workspaces("legal", "sales")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		env.workspaces("legal", "sales")
 		for name, c := range map[string]struct {
 			grants []*nodev1.Grant
 			want   []string
@@ -213,7 +213,7 @@ func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 			"of a knowledge base":        {[]*nodev1.Grant{{Role: "admin", KnowledgeBase: "x"}}, nil},
 			"an unknown role":            {[]*nodev1.Grant{{Role: "root"}}, nil},
 		} {
-			r, err := w.tenantAs(
+			r, err := env.tenantAs(
 				&nodev1.TenantCall{
 					Operation: &nodev1.TenantCall_ListWorkspaces{ListWorkspaces: &granaryv1.ListWorkspacesRequest{}},
 				},
@@ -226,7 +226,7 @@ func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 				t.Errorf("%s sees %v, %v", name, got, err)
 			}
 			for _, id := range []string{"default", "legal", "sales", "nowhere"} {
-				_, err := w.tenantAs(
+				_, err := env.tenantAs(
 					&nodev1.TenantCall{
 						Operation: &nodev1.TenantCall_GetWorkspace{
 							GetWorkspace: &granaryv1.GetWorkspaceRequest{Name: id},
@@ -249,15 +249,15 @@ func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 // bases that knew the former one.
 func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		if _, err := w.admin(deleteTenant(0)); err != nil {
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		if _, err := env.admin(deleteTenant(0)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
 		admin := &nodev1.Grant{Role: "admin"}
-		if _, err := w.admin(
+		if _, err := env.admin(
 			&nodev1.TenantCall{
 				Operation: &nodev1.TenantCall_CreateTenant{
 					CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant},
@@ -275,11 +275,11 @@ func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
 // A change of tier is in force where documents are counted when it is answered.
 func TestANewLimitIsInForceWhenItIsAnswered_B4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("d1", page("alpha", 1))
 		set := func(documents int64) {
-			if _, err := w.admin(
+			if _, err := env.admin(
 				&nodev1.TenantCall{
 					Operation: &nodev1.TenantCall_UpdateTenant{UpdateTenant: &granaryv1.UpdateTenantRequest{
 						LimitOverrides: &granaryv1.TenantLimits{DocumentsPerKnowledgeBase: documents}}},
@@ -296,7 +296,7 @@ func TestANewLimitIsInForceWhenItIsAnswered_B4(t *testing.T) {
 		if _, err := c.add("d2", page("beta", 1)); err != nil {
 			t.Errorf("within the new limit: %v", err)
 		}
-		w.restart()
+		env.restart()
 		if _, err := c.add("d3", page("gamma", 1)); !apierror.Is(err, apierror.ReasonDocumentLimit) {
 			t.Errorf("after a restart: %v", err)
 		}

@@ -16,8 +16,12 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// underKey sends the tenant a change of an admin under an idempotency key.
-func (w *world) underKey(ctx context.Context, key string, m *nodev1.TenantCall) (*nodev1.TenantReply, error) {
+// tenantCallWithKey sends the tenant a change of an admin under an idempotency key.
+func (env *testEnv) tenantCallWithKey(
+	ctx context.Context,
+	key string,
+	m *nodev1.TenantCall,
+) (*nodev1.TenantReply, error) {
 	m = proto.CloneOf(m)
 	m.Header = &nodev1.Header{
 		Tenant:         tenant,
@@ -29,7 +33,7 @@ func (w *world) underKey(ctx context.Context, key string, m *nodev1.TenantCall) 
 	if changed := m.GetCreateTenant() != nil || m.GetSuspendTenant() != nil || m.GetUpdateTenant() != nil; changed {
 		m.Header.Internal = true
 	}
-	r, err := w.ask(ctx, grain.KindTenant, tenant, m)
+	r, err := env.ask(ctx, grain.KindTenant, tenant, m)
 	if err != nil {
 		return nil, err
 	}
@@ -44,16 +48,16 @@ func newWorkspace(id string) *nodev1.TenantCall {
 	}
 }
 
-func (w *world) tenantEvents() int {
-	w.t.Helper()
-	page, err := w.disk.Events(
-		w.t.Context(),
+func (env *testEnv) tenantEvents() int {
+	env.t.Helper()
+	page, err := env.store.Events(
+		env.t.Context(),
 		storeapi.Identity{Tenant: tenant, Kind: grain.KindTenant, ID: tenant},
 		0,
 		1000,
 	)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return len(page)
 }
@@ -87,33 +91,33 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 			},
 		}
 	}
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		for i, c := range []struct{ first, other *nodev1.TenantCall }{
 			{made("professional"), made("enterprise")}, {newWorkspace("legal"), newWorkspace("sales")}, {rename("Legal"), rename("Law")},
 			{bind("viewer"), bind("editor")}, {config(7), config(8)},
 			{createKey("k1", time.Time{}, &granaryv1.AccessGrant{Role: "viewer"}), createKey("k1", time.Time{}, &granaryv1.AccessGrant{Role: "editor"})},
 		} {
-			want, err := w.underKey(t.Context(), "key", c.first)
+			want, err := env.tenantCallWithKey(t.Context(), "key", c.first)
 			if err != nil || want.GetError() != nil {
 				t.Fatalf("%d: %v %v", i, want, err)
 			}
-			n := w.tenantEvents()
+			n := env.tenantEvents()
 			again := c.first
 			if k := again.GetCreateKey(); k != nil { // a gateway makes another text with each try
 				again = proto.CloneOf(again)
 				again.GetCreateKey().Id, again.GetCreateKey().Mac = "k2", []byte("other")
 			}
-			meanwhile := []func(){func() {}, w.restart, w.crash}
+			meanwhile := []func(){func() {}, env.restart, env.crash}
 			if i == 0 { // keys are kept for 72 hours
 				meanwhile = append(meanwhile, func() { time.Sleep(71 * time.Hour) })
 			}
 			for _, between := range meanwhile {
 				between()
-				if got, err := w.underKey(t.Context(), "key", again); err != nil || !proto.Equal(got, want) {
+				if got, err := env.tenantCallWithKey(t.Context(), "key", again); err != nil || !proto.Equal(got, want) {
 					t.Errorf("%d: again %v %v, want %v", i, got, err, want)
 				}
 			}
-			if got, err := w.underKey(
+			if got, err := env.tenantCallWithKey(
 				t.Context(),
 				"key",
 				c.other,
@@ -121,13 +125,13 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 				got.GetError().GetReason() != apierror.ReasonIdempotencyMisuse {
 				t.Errorf("%d: another request: %v %v", i, got, err)
 			}
-			if now := w.tenantEvents(); now != n {
+			if now := env.tenantEvents(); now != n {
 				t.Errorf("%d: %d events came from repetitions", i, now-n)
 			}
 		}
 		// Without the key, and under another, the same is another request.
 		for _, key := range []string{"", "other"} {
-			if got, err := w.underKey(
+			if got, err := env.tenantCallWithKey(
 				t.Context(),
 				key,
 				newWorkspace("legal"),
@@ -142,12 +146,12 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 // INV5: those that come while the first is under way hear what it heard.
 func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.workspaces("first") // the tenant has an owner row, so that keys are looked up
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		env.workspaces("first") // the tenant has an owner row, so that keys are looked up
 		answers := make(chan *nodev1.TenantReply, 5)
 		for range cap(answers) {
 			go func() {
-				r, err := w.underKey(context.Background(), "key", newWorkspace("legal"))
+				r, err := env.tenantCallWithKey(context.Background(), "key", newWorkspace("legal"))
 				if err != nil {
 					r = &nodev1.TenantReply{
 						Result: &nodev1.TenantReply_Error{Error: &nodev1.Error{Message: err.Error()}},
@@ -161,7 +165,7 @@ func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
 				t.Errorf("got %v", r)
 			}
 		}
-		if n := w.tenantEvents(); n != 2 {
+		if n := env.tenantEvents(); n != 2 {
 			t.Errorf("%d events", n)
 		}
 	})
@@ -172,35 +176,35 @@ func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
 func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
 	t.Parallel()
 	ofTenant := func(o op) bool { return o.grain.Kind == grain.KindTenant }
-	for name, fail := range map[string]func(w *world){
-		"in doubt, applied":     func(w *world) { w.faults.failOnce("Append", ofTenant, storeapi.ErrInDoubt, true) },
-		"in doubt, not applied": func(w *world) { w.faults.failOnce("Append", ofTenant, storeapi.ErrInDoubt, false) },
-		"not applied":           func(w *world) { w.faults.failOnce("Append", ofTenant, storeapi.ErrUnavailable, false) },
-		"fenced":                func(w *world) { w.faults.failOnce("FindIdempotency", ofTenant, storeapi.ErrFenced, false) },
-		"no look-up":            func(w *world) { w.faults.failOnce("FindIdempotency", ofTenant, storeapi.ErrUnavailable, false) },
-		"leaves": func(w *world) {
-			w.faults.on("FindIdempotency", func(_ op, do func() error) error {
+	for name, fail := range map[string]func(env *testEnv){
+		"in doubt, applied":     func(env *testEnv) { env.faults.failOnce("Append", ofTenant, storeapi.ErrInDoubt, true) },
+		"in doubt, not applied": func(env *testEnv) { env.faults.failOnce("Append", ofTenant, storeapi.ErrInDoubt, false) },
+		"not applied":           func(env *testEnv) { env.faults.failOnce("Append", ofTenant, storeapi.ErrUnavailable, false) },
+		"fenced":                func(env *testEnv) { env.faults.failOnce("FindIdempotency", ofTenant, storeapi.ErrFenced, false) },
+		"no look-up":            func(env *testEnv) { env.faults.failOnce("FindIdempotency", ofTenant, storeapi.ErrUnavailable, false) },
+		"leaves": func(env *testEnv) {
+			env.faults.on("FindIdempotency", func(_ op, do func() error) error {
 				time.Sleep(3 * time.Second)
 				return do()
 			})
 			go func() {
 				time.Sleep(time.Second)
-				w.restart()
+				env.restart()
 			}()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				w.workspaces("first")
-				fail(w)
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				env.workspaces("first")
+				fail(env)
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 				defer cancel()
-				if r, err := w.underKey(ctx, "key", newWorkspace("legal")); ctx.Err() != nil {
+				if r, err := env.tenantCallWithKey(ctx, "key", newWorkspace("legal")); ctx.Err() != nil {
 					t.Fatalf("no answer: %v %v", r, err)
 				}
 				time.Sleep(10 * time.Second)
 				synctest.Wait()
-				if r, err := w.underKey(
+				if r, err := env.tenantCallWithKey(
 					t.Context(),
 					"key",
 					newWorkspace("legal"),
@@ -208,7 +212,7 @@ func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
 					r.GetWorkspace() == nil {
 					t.Errorf("again: %v %v", r, err)
 				}
-				if n := w.tenantEvents(); n != 2 {
+				if n := env.tenantEvents(); n != 2 {
 					t.Errorf("%d events", n)
 				}
 			})
@@ -232,9 +236,9 @@ func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
 		}
 		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_ImportSettings{ImportSettings: m}}
 	}
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		admin := &nodev1.Grant{Role: "admin"}
-		if _, err := w.tenantAs(
+		if _, err := env.tenantAs(
 			settings("viewer", "nonsense"),
 			admin,
 		); !apierror.Is(
@@ -243,7 +247,7 @@ func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
 		) {
 			t.Errorf("a role that is none: %v", err)
 		}
-		if _, err := w.tenantAs(
+		if _, err := env.tenantAs(
 			settings("viewer", "editor"),
 			&nodev1.Grant{Role: "admin", Workspace: "other"},
 		); !apierror.Is(
@@ -254,22 +258,22 @@ func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
 		}
 		check := settings("viewer")
 		check.GetImportSettings().ValidateOnly = true
-		if _, err := w.tenantAs(check, admin); err != nil {
+		if _, err := env.tenantAs(check, admin); err != nil {
 			t.Error(err)
 		}
-		if n := w.tenantEvents(); n != 0 {
+		if n := env.tenantEvents(); n != 0 {
 			t.Fatalf("%d events of what was refused or only checked", n)
 		}
 		for _, roles := range [][]string{{"viewer", "editor"}, {"viewer", "editor"}, {"admin", "editor"}} {
-			if _, err := w.tenantAs(settings(roles...), admin); err != nil {
+			if _, err := env.tenantAs(settings(roles...), admin); err != nil {
 				t.Fatal(err)
 			}
 		}
-		w.restart()
-		if n := w.tenantEvents(); n != 4 { // a workspace, two roles, one of them anew
+		env.restart()
+		if n := env.tenantEvents(); n != 4 { // a workspace, two roles, one of them anew
 			t.Errorf("%d events", n)
 		}
-		r, err := w.tenantAs(
+		r, err := env.tenantAs(
 			&nodev1.TenantCall{
 				Operation: &nodev1.TenantCall_ListRoles{ListRoles: &granaryv1.ListRoleBindingsRequest{}},
 			},

@@ -13,16 +13,16 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// leaser holds tokens as a node does, and uses all it gets.
-type leaser struct {
-	w    *world
+// tokenHolder holds tokens as a node does, and uses all it gets.
+type tokenHolder struct {
+	env  *testEnv
 	id   string
 	last *nodev1.TokenLease
 	seq  int64
 	used int64
 }
 
-func (l *leaser) ask(want int64) (*nodev1.TokenLease, error) {
+func (l *tokenHolder) ask(want int64) (*nodev1.TokenLease, error) {
 	l.seq++
 	m := &nodev1.TenantCall{
 		Header: &nodev1.Header{Tenant: tenant, Principal: "system"},
@@ -38,7 +38,7 @@ func (l *leaser) ask(want int64) (*nodev1.TokenLease, error) {
 				Want:   want,
 			}},
 	}
-	r, err := l.w.ask(l.w.t.Context(), grain.KindTenant, tenant, m)
+	r, err := l.env.ask(l.env.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {
 		return nil, err
 	}
@@ -56,12 +56,12 @@ func (l *leaser) ask(want int64) (*nodev1.TokenLease, error) {
 }
 
 // drain uses tokens until there are none, or n leases were had.
-func (l *leaser) drain(n int) {
-	l.w.t.Helper()
+func (l *tokenHolder) drain(n int) {
+	l.env.t.Helper()
 	for range n {
 		got, err := l.ask(100)
 		if err != nil {
-			l.w.t.Fatal(err)
+			l.env.t.Fatal(err)
 		}
 		if got.GetRetryAfter().AsDuration() > 0 {
 			return
@@ -69,11 +69,11 @@ func (l *leaser) drain(n int) {
 	}
 }
 
-func (w *world) leaser(id string) *leaser { return &leaser{w: w, id: id} }
+func (env *testEnv) tokenHolder(id string) *tokenHolder { return &tokenHolder{env: env, id: id} }
 
-func (w *world) quota(metric string) *granaryv1.Quota {
-	w.t.Helper()
-	r := w.tenantCall(
+func (env *testEnv) quota(metric string) *granaryv1.Quota {
+	env.t.Helper()
+	r := env.tenantCall(
 		&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetUsage{GetUsage: &granaryv1.GetUsageRequest{}}},
 	)
 	for _, q := range r.GetUsage().GetQuotas() {
@@ -81,7 +81,7 @@ func (w *world) quota(metric string) *granaryv1.Quota {
 			return q
 		}
 	}
-	w.t.Fatalf("no quota %s in %v", metric, r)
+	env.t.Fatalf("no quota %s in %v", metric, r)
 	return nil
 }
 
@@ -89,34 +89,34 @@ const callsPerHour = "api_calls_per_hour"
 
 func TestB4_TokensOutliveTheirOwner(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) { // starter: 1,000 calls an hour
-		a, b := w.leaser("a"), w.leaser("b")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) { // starter: 1,000 calls an hour
+		a, b := env.tokenHolder("a"), env.tokenHolder("b")
 		a.drain(10)
 		b.drain(10)
-		for _, l := range []*leaser{a, b} {
+		for _, l := range []*tokenHolder{a, b} {
 			if _, err := l.ask(0); err != nil { // tells what is used
 				t.Fatal(err)
 			}
 		}
-		q := w.quota(callsPerHour)
+		q := env.quota(callsPerHour)
 		if q.GetUsed() != a.used+b.used || q.GetBase() != 1000 || q.GetRemaining() != 1000-a.used-b.used {
 			t.Fatalf("quota is %v after %d and %d", q, a.used, b.used)
 		}
-		w.restart() // what was reserved ahead is given back
-		if q := w.quota(callsPerHour); q.GetUsed() != a.used+b.used {
+		env.restart() // what was reserved ahead is given back
+		if q := env.quota(callsPerHour); q.GetUsed() != a.used+b.used {
 			t.Fatalf("quota is %v after a restart, %d and %d are used", q, a.used, b.used)
 		}
 		a.drain(5)
-		w.crash()
+		env.crash()
 		b.drain(5)
-		w.crash()
+		env.crash()
 		a.drain(1000)
 		b.drain(1000)
 		// A crash loses what was reserved ahead, a thirty-second of the limit at most.
 		if sum := a.used + b.used; sum > 1000 || sum < 1000-2*1000/32 {
 			t.Fatalf("%d and %d tokens of 1,000", a.used, b.used)
 		}
-		if q := w.quota(callsPerHour); q.GetRemaining() != 0 || q.GetUsed() != 1000 {
+		if q := env.quota(callsPerHour); q.GetRemaining() != 0 || q.GetUsed() != 1000 {
 			t.Fatalf("quota is %v", q)
 		}
 	})
@@ -126,15 +126,20 @@ func TestB4_NoTokenWithoutItsCommit(t *testing.T) {
 	t.Parallel()
 	for name, applied := range map[string]bool{"applied": true, "not applied": false} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				a := w.leaser("a")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				a := env.tokenHolder("a")
 				a.drain(2)
 				before := a.used
 				for _, fault := range []error{storeapi.ErrInDoubt, storeapi.ErrUnavailable} {
 					if applied && errors.Is(fault, storeapi.ErrUnavailable) {
 						continue // it says that nothing was
 					}
-					w.faults.failOnce("Append", func(o op) bool { return len(o.batch.SetCounters) > 0 }, fault, applied)
+					env.faults.failOnce(
+						"Append",
+						func(o op) bool { return len(o.batch.SetCounters) > 0 },
+						fault,
+						applied,
+					)
 					for range 40 { // until a reservation is due
 						if _, err := a.ask(100); err != nil {
 							break
@@ -152,8 +157,8 @@ func TestB4_NoTokenWithoutItsCommit(t *testing.T) {
 
 func TestB4_WindowsFollowTheOwnersClock(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		a := w.leaser("a")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		a := env.tokenHolder("a")
 		a.drain(1000)
 		got, err := a.ask(1)
 		if err != nil || a.used != 1000 || got.GetRetryAfter().AsDuration() != got.GetLeft().AsDuration() {
@@ -167,9 +172,9 @@ func TestB4_WindowsFollowTheOwnersClock(t *testing.T) {
 		if a.drain(1000); a.used != 2000 {
 			t.Fatalf("%d used in two windows", a.used)
 		}
-		w.crash()
+		env.crash()
 		time.Sleep(10 * time.Hour)
-		q := w.quota(callsPerHour)
+		q := env.quota(callsPerHour)
 		if q.GetBurstAvailable() != 500 || q.GetLimit() != 1500 || q.GetUsed() != 0 {
 			t.Fatalf("quota after ten idle hours is %v", q)
 		}
@@ -181,11 +186,11 @@ func TestB4_WindowsFollowTheOwnersClock(t *testing.T) {
 
 func TestB4_AnIdleTenantLeavesAndGivesBackWhatItReserved(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{idle: time.Minute}, func(t *testing.T, w *world) {
-		a := w.leaser("a")
+	withEnv(t, envOptions{idleTimeout: time.Minute}, func(t *testing.T, env *testEnv) {
+		a := env.tokenHolder("a")
 		a.drain(3)
 		time.Sleep(5 * time.Minute)
-		counters, err := w.disk.Counters(t.Context(), storeapi.Identity{
+		counters, err := env.store.Counters(t.Context(), storeapi.Identity{
 			Kind:   grain.KindTenant,
 			Tenant: tenant,
 			ID:     tenant,
@@ -193,7 +198,7 @@ func TestB4_AnIdleTenantLeavesAndGivesBackWhatItReserved(t *testing.T) {
 		if err != nil || len(counters) != 2 || counters[0].Value != a.used {
 			t.Fatalf("counters are %+v, %v; %d tokens are used", counters, err, a.used)
 		}
-		if n := len(w.node.Activations()); n != 0 {
+		if n := len(env.node.Activations()); n != 0 {
 			t.Fatalf("%d grains are in memory", n)
 		}
 	})

@@ -37,7 +37,7 @@ func TestTextsOfHitsAreCachedUntilTheirDocumentChanges_D1(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(c *client) error{
 		"deleted":                func(c *client) error { return c.remove("doc") },
-		"expired":                func(c *client) error { return c.addFor("doc", page("alpha beta", 2), time.Second) },
+		"expired":                func(c *client) error { return c.addWithTTL("doc", page("alpha beta", 2), time.Second) },
 		"knowledge base deleted": (*client).deleteKB,
 		"replaced and deleted": func(c *client) error {
 			c.mustAdd("doc", page("delta", 2))
@@ -46,20 +46,20 @@ func TestTextsOfHitsAreCachedUntilTheirDocumentChanges_D1(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, setup{cached: true}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{cached: true}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("doc", page("alpha beta", 2))
 				c.ready("doc")
 				c.wantMarked("alpha", 10)
 				c.mustAdd("other", page("gamma", 1))
 				c.ready("other")
-				w.faults.on("ChunksByRef", storeIsDown)
+				env.faults.on("ChunksByRef", storeIsDown)
 				c.wantMarked("beta", 10)
 				if err := end(c); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(10 * time.Second)
-				if s := w.cache.Stats(); s.Bytes != 0 || s.Answers.Hits != 0 {
+				if s := env.cache.Stats(); s.Bytes != 0 || s.Answers.Hits != 0 {
 					t.Errorf("the cache is left with %+v", s)
 				}
 			})
@@ -69,12 +69,12 @@ func TestTextsOfHitsAreCachedUntilTheirDocumentChanges_D1(t *testing.T) {
 
 func TestASearchDoesNotCacheTheTextOfADocumentDeletedMeanwhile_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{cached: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{cached: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha", 2))
 		c.ready("doc")
-		reading, deleting := w.faults.hold("ChunksByRef", nil), w.faults.hold("DeleteAttempts", nil)
-		found := c.ask(wordSearch("alpha", 10))
+		reading, deleting := env.faults.hold("ChunksByRef", nil), env.faults.hold("DeleteAttempts", nil)
+		found := c.startCall(wordSearch("alpha", 10))
 		<-reading.entered
 		if err := c.remove("doc"); err != nil {
 			t.Fatal(err)
@@ -83,7 +83,7 @@ func TestASearchDoesNotCacheTheTextOfADocumentDeletedMeanwhile_I3(t *testing.T) 
 		reading.release()
 		<-found
 		synctest.Wait()
-		if s := w.cache.Stats(); s.Bytes != 0 {
+		if s := env.cache.Stats(); s.Bytes != 0 {
 			t.Errorf("the cache is left with %+v", s)
 		}
 		deleting.release()
@@ -95,8 +95,8 @@ func TestABusyKnowledgeBasePrefetchesItsTexts_D1(t *testing.T) {
 	const chunks, beforePrefetch = 400, 255
 	for _, failing := range []bool{false, true} {
 		t.Run(fmt.Sprint("failing=", failing), func(t *testing.T) {
-			bubble(t, setup{cached: true}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{cached: true}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("doc", page("w", chunks))
 				if d := c.ready("doc"); d.GetChunkCount() != chunks {
 					t.Fatalf("the document has %d chunks", d.GetChunkCount())
@@ -106,18 +106,18 @@ func TestABusyKnowledgeBasePrefetchesItsTexts_D1(t *testing.T) {
 						c.wantMarked(fmt.Sprintf("wfiller%dx0", i), 1)
 					}
 				}
-				ranges := w.faults.count("Chunks")
-				if find(0, beforePrefetch, 1); w.faults.count("Chunks") != ranges {
+				ranges := env.faults.count("Chunks")
+				if find(0, beforePrefetch, 1); env.faults.count("Chunks") != ranges {
 					t.Fatal("the first searches prefetch")
 				}
 				if failing {
-					w.faults.on("Chunks", storeIsDown)
+					env.faults.on("Chunks", storeIsDown)
 				} else {
 					find(beforePrefetch, chunks+1, 48) // one in each block
-					w.faults.on("ChunksByRef", storeIsDown)
+					env.faults.on("ChunksByRef", storeIsDown)
 				}
 				find(beforePrefetch, chunks, 1)
-				if n := w.faults.count("Chunks") - ranges; n == 0 || n > 1+chunks/64 {
+				if n := env.faults.count("Chunks") - ranges; n == 0 || n > 1+chunks/64 {
 					t.Errorf("%d blocks were read", n)
 				}
 			})

@@ -11,9 +11,9 @@ import (
 // has the same ETag: they have no more digits than stores keep.
 func TestTimesAreWhatStoresKeep_A4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		time.Sleep(1234567 * time.Nanosecond)
-		c := w.created("notes")
+		c := env.createKB("notes")
 		c.mustAdd("a", page("alpha", 1))
 		d := c.ready("a")
 		k, err := c.describe()

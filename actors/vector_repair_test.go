@@ -32,8 +32,8 @@ func (c *client) check(repair bool) *granaryv1.CheckKnowledgeBaseResponse {
 // nobody needs there is removed; refused chunks are not missed.
 func TestACheckFindsAndRepairs_E3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{outside: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{externalVectors: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("whole", page("alpha", 3))
 		c.mustAdd("lost", page("beta", 2)+page(unembeddable, 1))
 		c.mustAdd("old", page("gamma", 4))
@@ -51,10 +51,10 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 		c.mustAdd("old", page("delta", 1))
 		c.waitFor("old", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
 		scope := storeapi.Scope{Tenant: tenant, UID: func() string { k, _ := c.describe(); return k.GetUid() }()}
-		if err := w.points.DeleteDocumentPoints(t.Context(), scope, []string{"lost"}); err != nil {
+		if err := env.points.DeleteDocumentPoints(t.Context(), scope, []string{"lost"}); err != nil {
 			t.Fatal(err)
 		}
-		embedded := w.faults.count("passages")
+		embedded := env.faults.count("passages")
 		if got := c.check(false); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{
 			Vectors:          "qdrant",
 			Documents:        3,
@@ -80,14 +80,14 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 		) {
 			t.Errorf("repaired: %v", got)
 		}
-		if n := w.faults.count("passages"); n != embedded || w.points.Len() != 6 {
-			t.Errorf("embedded %d passages again, %d points", n-embedded, w.points.Len())
+		if n := env.faults.count("passages"); n != embedded || env.points.Len() != 6 {
+			t.Errorf("embedded %d passages again, %d points", n-embedded, env.points.Len())
 		}
-		w.faults.on("AttemptPoints", func(op, func() error) error {
+		env.faults.on("AttemptPoints", func(op, func() error) error {
 			return &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsUnavailable, Message: "away"}
 		})
 		_, err := c.call(checkCall(false))
-		unavailable(t, "without the store", err, apierror.ReasonUnavailable)
+		wantUnavailable(t, "without the store", err, apierror.ReasonUnavailable)
 	})
 }
 
@@ -96,14 +96,14 @@ func TestRepairKeepsVectorsOfConcurrentReindex_E3(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"AttemptPoints", "DeletePoints"} {
 		t.Run(step, func(t *testing.T) {
-			bubble(t, setup{newModel: true, outside: true}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{newModel: true, externalVectors: true}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("doc", page("alpha", 3))
 				c.ready("doc")
 				c.mustAdd("doc", page("beta", 2)) // orphans the first version
 				c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
 
-				held := w.faults.hold(step, nil)
+				held := env.faults.hold(step, nil)
 				var repair sync.WaitGroup
 				repair.Go(func() {
 					if got := c.check(true); got.GetRemovedChunks() != 3 {
@@ -130,8 +130,8 @@ func TestRepairKeepsVectorsOfConcurrentReindex_E3(t *testing.T) {
 // E3, N1: generations share the chunks of a document, and the vector store deletes them for all models at once.
 func TestRepairKeepsVectorsOfOtherGeneration_E3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{newModel: true, outside: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{newModel: true, externalVectors: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		var attempt storeapi.Attempt
 		c.mustAdd("doc", page("alpha", 3))
 		c.ready("doc")
@@ -141,9 +141,9 @@ func TestRepairKeepsVectorsOfOtherGeneration_E3(t *testing.T) {
 		c.serves(model)
 		k, _ := c.describe()
 		attempt.Scope, attempt.Document = storeapi.Scope{Tenant: tenant, UID: k.GetUid()}, "doc"
-		counts, _ := w.points.AttemptPoints(t.Context(), attempt.Scope, model)
+		counts, _ := env.points.AttemptPoints(t.Context(), attempt.Scope, model)
 		for attempt.ID = range counts {
-			if err := w.points.PutPoints(
+			if err := env.points.PutPoints(
 				t.Context(),
 				attempt,
 				model,
@@ -152,21 +152,21 @@ func TestRepairKeepsVectorsOfOtherGeneration_E3(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if n := w.points.Len(); n != 7 {
+		if n := env.points.Len(); n != 7 {
 			t.Fatalf("%d points, want 3 for each model and a surplus one", n)
 		}
 
 		c.check(true)
-		if got := c.check(false); got.GetMissingChunks() != 0 || w.points.Len() != 6 {
-			t.Errorf("after the repair: %v with %d points, want 3 for each model", got, w.points.Len())
+		if got := c.check(false); got.GetMissingChunks() != 0 || env.points.Len() != 6 {
+			t.Errorf("after the repair: %v with %d points, want 3 for each model", got, env.points.Len())
 		}
 	})
 }
 
 func TestThereIsNothingToCheckOfEmbeddedVectors(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha", 3))
 		c.ready("doc")
 		if got := c.check(true); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{Vectors: "embedded"}) {
@@ -185,15 +185,15 @@ func TestRepairDoesNotUndoErasure_I3(t *testing.T) {
 	for target, erase := range erasures {
 		for _, step := range []string{"AttemptPoints", "PutPoints"} {
 			t.Run(target+"/"+step, func(t *testing.T) {
-				bubble(t, setup{outside: true}, func(t *testing.T, w *world) {
-					c := w.created("notes")
+				withEnv(t, envOptions{externalVectors: true}, func(t *testing.T, env *testEnv) {
+					c := env.createKB("notes")
 					c.mustAdd("doc", page("alpha", 3))
 					c.ready("doc")
-					if err := w.points.DeleteTenantPoints(t.Context(), tenant); err != nil {
+					if err := env.points.DeleteTenantPoints(t.Context(), tenant); err != nil {
 						t.Fatal(err)
 					}
 
-					held := w.faults.stubborn(step, nil)
+					held := env.faults.holdIgnoringContext(step, nil)
 					var repair sync.WaitGroup
 					repair.Go(func() { _, _ = c.call(checkCall(true)) }) // it may fail because of the erasure
 					<-held.entered
@@ -204,8 +204,8 @@ func TestRepairDoesNotUndoErasure_I3(t *testing.T) {
 					held.release()
 					repair.Wait()
 
-					wantPoints(t, "after the erasure", w.points.Len, time.Minute, 0)
-					if n := len(w.receipts()); n != 1 {
+					wantPoints(t, "after the erasure", env.points.Len, time.Minute, 0)
+					if n := len(env.receipts()); n != 1 {
 						t.Errorf("%d receipts, want 1", n)
 					}
 				})

@@ -26,8 +26,8 @@ func wantPoints(t *testing.T, what string, got func() int, after time.Duration, 
 // after a restart, and leaves nothing there.
 func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{outside: true, waker: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{externalVectors: true, waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("a", page("alpha", 3))
 		c.mustAdd("b", page("beta", 2))
 		c.ready("a")
@@ -38,26 +38,26 @@ func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
 				!r.GetHits()[0].GetParts().GetHasVector() {
 				t.Errorf("%s: %v, %v", when, r, err)
 			}
-			w.restart()
-			c.t = w.t
+			env.restart()
+			c.t = env.t
 		}
-		wantPoints(t, "of both", w.points.Len, 0, 5)
+		wantPoints(t, "of both", env.points.Len, 0, 5)
 		c.mustAdd("a", page("gamma", 4))
 		c.waitFor("a", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
 		c.wantFound("gamma", "a@2", "b@1")
-		wantPoints(t, "a former version goes later", w.points.Len, kb.OrphanGracePeriod-time.Minute, 9)
-		wantPoints(t, "and then it is gone", w.points.Len, 2*time.Minute, 6)
+		wantPoints(t, "a former version goes later", env.points.Len, kb.OrphanGracePeriod-time.Minute, 9)
+		wantPoints(t, "and then it is gone", env.points.Len, 2*time.Minute, 6)
 		if err := c.remove("a"); err != nil {
 			t.Fatal(err)
 		}
-		wantPoints(t, "of a deleted document", w.points.Len, time.Minute, 2)
-		if n := len(w.receipts()); n != 1 {
+		wantPoints(t, "of a deleted document", env.points.Len, time.Minute, 2)
+		if n := len(env.receipts()); n != 1 {
 			t.Errorf("%d receipts", n)
 		}
 		if err := c.deleteKB(); err != nil {
 			t.Fatal(err)
 		}
-		wantPoints(t, "of a deleted knowledge base", w.points.Len, time.Minute, 0)
+		wantPoints(t, "of a deleted knowledge base", env.points.Len, time.Minute, 0)
 	})
 }
 
@@ -65,15 +65,15 @@ func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
 // for it however long it takes, and no receipt says that something is gone which is not.
 func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{outside: true, waker: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{externalVectors: true, waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("there", page("alpha", 2))
 		c.ready("there")
 		away := func(op, func() error) error {
 			return &storeapi.VectorStoreError{Reason: storeapi.ReasonVectorsUnavailable, Message: "away"}
 		}
 		for _, name := range []string{"PutPoints", "NearestPoints", "DeletePoints"} {
-			w.faults.on(name, away)
+			env.faults.on(name, away)
 		}
 		c.mustAdd("waits", page("beta", 2))
 		time.Sleep(6 * time.Hour) // ten tries of a document are over within two
@@ -90,19 +90,19 @@ func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		c.wantFound("alpha")
-		if n := len(w.receipts()); n != 0 {
+		if n := len(env.receipts()); n != 0 {
 			t.Errorf("%d receipts of what is still there", n)
 		}
 		for _, name := range []string{"PutPoints", "NearestPoints", "DeletePoints"} {
-			w.faults.on(name, nil)
+			env.faults.on(name, nil)
 		}
 		c.ready("waits")
 		r, err = c.search("beta")
 		if err != nil || r.GetFallbackUsed() != "" || !r.GetHits()[0].GetParts().GetHasVector() {
 			t.Errorf("afterwards: %v, %v", r, err)
 		}
-		wantPoints(t, "afterwards", w.points.Len, time.Minute, 2)
-		if n := len(w.receipts()); n != 1 {
+		wantPoints(t, "afterwards", env.points.Len, time.Minute, 2)
+		if n := len(env.receipts()); n != 1 {
 			t.Errorf("%d receipts", n)
 		}
 	})
@@ -112,12 +112,12 @@ func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 // never found, and does not stay.
 func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
 	t.Parallel()
-	pairWith(t, kb.VectorsQdrant, func(t *testing.T, r *realm, a, b *peer) {
-		a.created("notes")
-		late := a.faults.stubborn("PutPoints", nil)
+	withClusterVectors(t, kb.VectorsQdrant, func(t *testing.T, tc *testCluster, a, b *peer) {
+		a.createKB("notes")
+		late := a.faults.holdIgnoringContext("PutPoints", nil)
 		a.kb("notes").mustAdd("doc", page("alpha", 3))
 		<-late.entered
-		handOver(t, r, a, b, time.Second)
+		handOver(t, tc, a, b, time.Second)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go b.grains.Waker().Run(ctx)
@@ -130,21 +130,21 @@ func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
 		if err := c.remove("other"); err != nil {
 			t.Fatal(err)
 		}
-		wantPoints(t, "both versions", r.points.Len, time.Minute, 5)
-		wantPoints(t, "the last version", r.points.Len, kb.OrphanGracePeriod, 2)
+		wantPoints(t, "both versions", tc.points.Len, time.Minute, 5)
+		wantPoints(t, "the last version", tc.points.Len, kb.OrphanGracePeriod, 2)
 		if err := c.remove("doc"); err != nil {
 			t.Fatal(err)
 		}
-		wantPoints(t, "none", r.points.Len, time.Minute, 0)
+		wantPoints(t, "none", tc.points.Len, time.Minute, 0)
 		late.release()
-		wantPoints(t, "those that came late", r.points.Len, time.Second, 3)
+		wantPoints(t, "those that came late", tc.points.Len, time.Second, 3)
 		c.wantFound("alpha")
-		wantPoints(t, "none again", r.points.Len, kb.OrphanGracePeriod, 0)
+		wantPoints(t, "none again", tc.points.Len, kb.OrphanGracePeriod, 0)
 	})
 }
 
-// move has the vectors of a knowledge base elsewhere, and waits until searches see it.
-func (c *client) move(vectors string) {
+// moveVectors has the vectors of a knowledge base elsewhere, and waits until searches see it.
+func (c *client) moveVectors(vectors string) {
 	c.t.Helper()
 	_, err := c.call(
 		&nodev1.KnowledgeBaseCall{
@@ -169,8 +169,8 @@ func (c *client) move(vectors string) {
 // again, and nothing stays behind.
 func TestVectorsMoveThereAndBack_A9(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{outside: true, waker: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{externalVectors: true, waker: true}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("a", page("alpha", 3))
 		c.mustAdd("b", page("beta", 2))
 		c.ready("a")
@@ -179,16 +179,16 @@ func TestVectorsMoveThereAndBack_A9(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		embedded := w.faults.count("passages")
+		embedded := env.faults.count("passages")
 		for i, place := range []string{"embedded", "qdrant", "embedded"} {
-			c.move(place)
-			asked := w.faults.count("NearestPoints")
+			c.moveVectors(place)
+			asked := env.faults.count("NearestPoints")
 			r, err := c.search("alpha")
 			if err != nil || r.GetFallbackUsed() != "" || len(r.GetHits()) != len(before.GetHits())+i ||
 				!r.GetHits()[0].GetParts().GetHasVector() {
 				t.Errorf("%s: %d hits, %q, %v", place, len(r.GetHits()), r.GetFallbackUsed(), err)
 			}
-			if there := w.faults.count("NearestPoints") > asked; there != (place == "qdrant") {
+			if there := env.faults.count("NearestPoints") > asked; there != (place == "qdrant") {
 				t.Errorf("%s: asked the store of vectors: %v", place, there)
 			}
 			if i == 2 {
@@ -198,10 +198,10 @@ func TestVectorsMoveThereAndBack_A9(t *testing.T) {
 			c.ready("new" + place)
 			embedded++
 		}
-		if n := w.faults.count("passages"); n != embedded {
+		if n := env.faults.count("passages"); n != embedded {
 			t.Errorf("%d passages were embedded again", n-embedded)
 		}
-		wantPoints(t, "a way back", w.points.Len, time.Hour, 7)
-		wantPoints(t, "of what was there", w.points.Len, 26*time.Hour, 0)
+		wantPoints(t, "a way back", env.points.Len, time.Hour, 7)
+		wantPoints(t, "of what was there", env.points.Len, 26*time.Hour, 0)
 	})
 }

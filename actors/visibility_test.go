@@ -16,24 +16,24 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// answer is what a read gave, and nil while it waits.
-type answer struct {
+// callResult is what a read gave, and nil while it waits.
+type callResult struct {
 	reply *nodev1.KnowledgeBaseReply
 	err   error
 }
 
-// ask starts a call and gives where its answer will be.
-func (c *client) ask(m *nodev1.KnowledgeBaseCall) <-chan answer {
-	out := make(chan answer, 1)
+// startCall starts a call and gives where its answer will be.
+func (c *client) startCall(m *nodev1.KnowledgeBaseCall) <-chan callResult {
+	out := make(chan callResult, 1)
 	go func() {
 		r, err := c.call(m)
-		out <- answer{r, err}
+		out <- callResult{r, err}
 	}()
 	return out
 }
 
-// now gives the answer if it is there by the time nothing moves any more.
-func now(a <-chan answer) *answer {
+// resultIfDone gives the answer if it is there by the time nothing moves any more.
+func resultIfDone(a <-chan callResult) *callResult {
 	synctest.Wait()
 	select {
 	case got := <-a:
@@ -91,24 +91,24 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 	t.Parallel()
 	for _, commits := range []bool{true, false} {
 		t.Run(fmt.Sprintf("commits=%v", commits), func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("old", page("alpha", 2))
 				before := c.ready("old").GetRevision()
-				commit := w.faults.hold("Append", carrying("document.delete_requested"))
-				deletion := c.ask(removeCall("old"))
+				commit := env.faults.hold("Append", hasEvent("document.delete_requested"))
+				deletion := c.startCall(removeCall("old"))
 				<-commit.entered
-				reads := map[string]<-chan answer{
-					"get":    c.ask(getCall("old")),
-					"list":   c.ask(listCall()),
-					"chunks": c.ask(chunksCall("old")),
-					"text":   c.ask(textCall("old")),
-					"search": c.ask(searchCall("alpha", 0)),
-					"events": c.ask(eventsCall(0)),
+				reads := map[string]<-chan callResult{
+					"get":    c.startCall(getCall("old")),
+					"list":   c.startCall(listCall()),
+					"chunks": c.startCall(chunksCall("old")),
+					"text":   c.startCall(textCall("old")),
+					"search": c.startCall(searchCall("alpha", 0)),
+					"events": c.startCall(eventsCall(0)),
 				}
 				early := make(map[string]bool)
 				for name, a := range reads {
-					got := now(a)
+					got := resultIfDone(a)
 					if got == nil {
 						continue
 					}
@@ -120,7 +120,7 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 						t.Error("a search did not find what is not deleted yet")
 					}
 				}
-				if now(deletion) != nil {
+				if resultIfDone(deletion) != nil {
 					t.Error("the deletion was acknowledged before its commit")
 				}
 				if commits {
@@ -151,7 +151,7 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 					}
 					return
 				}
-				unavailable(t, "the deletion", done.err, apierror.ReasonUnavailable)
+				wantUnavailable(t, "the deletion", done.err, apierror.ReasonUnavailable)
 				if d, err := c.get("old"); err != nil || d.GetRevision() != before {
 					t.Errorf("get: %v, %v", d, err)
 				}
@@ -168,15 +168,15 @@ func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
 	t.Parallel()
 	for _, event := range []string{"document.chunked", "document.indexed"} {
 		t.Run(event, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("doc", page("alpha", 2))
 				before := c.ready("doc").GetRevision()
-				commit := w.faults.hold("Append", carrying(event))
+				commit := env.faults.hold("Append", hasEvent(event))
 				c.mustAdd("doc", page("beta", 3)) // its second version
 				if event == "document.chunked" {
 					// Its chunks are in the commit held, or in the one behind it.
-					added := c.ask(c.addCall("new", page("gamma", 3)))
+					added := c.startCall(c.addCall("new", page("gamma", 3)))
 					defer func() {
 						if a := <-added; a.err != nil {
 							t.Error(a.err)
@@ -192,8 +192,8 @@ func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
 					"chunks of new": chunksCall("new"),
 					"search":        searchCall("beta gamma", 0),
 				} {
-					a := c.ask(m)
-					got := now(a)
+					a := c.startCall(m)
+					got := resultIfDone(a)
 					if got == nil {
 						continue // it waits for the commit
 					}
@@ -215,7 +215,7 @@ func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
 						}
 					}
 				}
-				if r := now(c.ask(eventsCall(before))); r != nil {
+				if r := resultIfDone(c.startCall(eventsCall(before))); r != nil {
 					for _, e := range r.reply.GetEvents().GetEvents() {
 						if e.GetType() == event {
 							t.Errorf("the event is shown before it is committed")
@@ -233,9 +233,9 @@ func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
 // for no kind of read.
 func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.kb("notes")
-		commit := w.faults.hold("Append", carrying("kb.created"))
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.kb("notes")
+		commit := env.faults.hold("Append", hasEvent("kb.created"))
 		creation := make(chan error, 1)
 		go func() {
 			_, err := c.create()
@@ -245,15 +245,15 @@ func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 		describe := &nodev1.KnowledgeBaseCall{
 			Operation: &nodev1.KnowledgeBaseCall_Get{Get: &granaryv1.GetKnowledgeBaseRequest{}},
 		}
-		reads := map[string]<-chan answer{"get": c.ask(describe), "list": c.ask(listCall()),
-			"search": c.ask(searchCall("x", 0)), "events": c.ask(eventsCall(0))}
+		reads := map[string]<-chan callResult{"get": c.startCall(describe), "list": c.startCall(listCall()),
+			"search": c.startCall(searchCall("x", 0)), "events": c.startCall(eventsCall(0))}
 		for name, a := range reads {
-			if got := now(a); got != nil && got.err == nil {
+			if got := resultIfDone(a); got != nil && got.err == nil {
 				t.Errorf("%s answered %v before the creation was committed", name, got.reply)
 			}
 		}
 		commit.fail(storeapi.ErrUnavailable)
-		unavailable(t, "the creation", <-creation, apierror.ReasonUnavailable)
+		wantUnavailable(t, "the creation", <-creation, apierror.ReasonUnavailable)
 		for name, m := range map[string]*nodev1.KnowledgeBaseCall{"get": describe, "search": searchCall("x", 0), "events": eventsCall(0)} {
 			if _, err := c.call(m); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 				t.Errorf("%s after the failed creation: %v", name, err)
@@ -269,24 +269,24 @@ func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 // same call works afterwards.
 func TestFailedReadsAreUnavailableAndPass(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", page("alpha", 2))
 		c.ready("doc")
 		c.found("alpha") // the index is loaded
 		for name, m := range map[string]*nodev1.KnowledgeBaseCall{
 			"Chunks": chunksCall("doc"), "ChunksByRef": searchCall("alpha", 0), "Events": eventsCall(0),
-			"FindIdempotency": keyed(c.addCall("new", page("beta", 1)), "k"),
+			"FindIdempotency": withKey(c.addCall("new", page("beta", 1)), "k"),
 		} {
-			w.faults.failOnce(name, nil, storeapi.ErrUnavailable, false)
+			env.faults.failOnce(name, nil, storeapi.ErrUnavailable, false)
 			_, err := c.call(m)
-			unavailable(t, name, err, apierror.ReasonUnavailable)
+			wantUnavailable(t, name, err, apierror.ReasonUnavailable)
 			if _, err := c.call(m); err != nil {
 				t.Errorf("%s after the failure: %v", name, err)
 			}
 		}
 		c.ready("new")
-		if n := w.count("notes", "document.added"); n != 2 {
+		if n := env.countEvents("notes", "document.added"); n != 2 {
 			t.Errorf("%d documents added", n)
 		}
 	})
@@ -298,22 +298,22 @@ func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"Owner", "Acquire", "LoadSnapshot", "Events"} {
 		t.Run(step, func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) {
-				c := w.created("notes")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+				c := env.createKB("notes")
 				c.mustAdd("doc", page("alpha", 1))
 				c.ready("doc")
-				w.crash() // no snapshot: the events are read
-				c.t = w.t
-				h := w.faults.hold(step, ofKB)
-				waiting := make([]<-chan answer, 5)
+				env.crash() // no snapshot: the events are read
+				c.t = env.t
+				h := env.faults.hold(step, isKBOp)
+				waiting := make([]<-chan callResult, 5)
 				for i := range waiting {
-					waiting[i] = c.ask(getCall("doc"))
+					waiting[i] = c.startCall(getCall("doc"))
 				}
 				<-h.entered
 				synctest.Wait()
 				h.fail(storeapi.ErrUnavailable)
 				for _, a := range waiting {
-					unavailable(t, step, (<-a).err, apierror.ReasonUnavailable)
+					wantUnavailable(t, step, (<-a).err, apierror.ReasonUnavailable)
 				}
 				if d, err := c.get("doc"); err != nil || d.GetVersion() != 1 {
 					t.Errorf("after the failure: %v, %v", d, err)
@@ -326,11 +326,11 @@ func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
 // Damage is not told as an outage: coming again does not help.
 func TestCorruptJournalIsInternal(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		time.Sleep(time.Minute) // work that is left over would wake it before the call does
-		w.restart()
-		w.faults.failOnce("LoadSnapshot", ofKB, fmt.Errorf("%w: bits", storeapi.ErrCorrupt), false)
+		env.restart()
+		env.faults.failOnce("LoadSnapshot", isKBOp, fmt.Errorf("%w: bits", storeapi.ErrCorrupt), false)
 		var e *apierror.Error
 		if _, err := c.describe(); !errors.As(err, &e) || e.Code != apierror.CodeInternal || e.RetryAfter != 0 {
 			t.Errorf("got %v", err)
@@ -344,9 +344,9 @@ func TestCorruptJournalIsInternal(t *testing.T) {
 // A caller that gives up is answered at once, and what it asked for happens once.
 func TestCallerThatGivesUpLosesNothing_INV4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		commit := w.faults.hold("Append", carrying("document.added"))
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		commit := env.faults.hold("Append", hasEvent("document.added"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := c.callCtx(ctx, c.addCall("doc", page("alpha", 1)))

@@ -20,8 +20,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// rowStore has wake-ups only.
-type rowStore struct {
+// wakeupStore has wake-ups only.
+type wakeupStore struct {
 	storeapi.Store
 	mu   sync.Mutex
 	rows []storeapi.DueWakeup // the most overdue first
@@ -31,29 +31,29 @@ type rowStore struct {
 	kick  func()
 }
 
-// owning is the ownership of a node that has the grains named.
-type owning struct {
+// fakeOwnership is the ownership of a node that has the grains named.
+type fakeOwnership struct {
 	mu  sync.Mutex
 	ids map[string]bool
 }
 
-func (o *owning) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
+func (o *fakeOwnership) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return storeapi.Claim{}, o.ids[id.ID]
 }
 
-func (o *owning) set(id string, own bool) {
+func (o *fakeOwnership) set(id string, own bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ids[id] = own
 }
 
-func (*owning) Lease() (uint64, bool) { return 0, true }
-func (*owning) IsSingleNode() bool    { return false }
-func (*owning) RefreshView()          {}
+func (*fakeOwnership) Lease() (uint64, bool) { return 0, true }
+func (*fakeOwnership) IsSingleNode() bool    { return false }
+func (*fakeOwnership) RefreshView()          {}
 
-func (s *rowStore) DueWakeups(_ context.Context, now time.Time, limit int) ([]storeapi.DueWakeup, error) {
+func (s *wakeupStore) DueWakeups(_ context.Context, now time.Time, limit int) ([]storeapi.DueWakeup, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []storeapi.DueWakeup
@@ -65,14 +65,14 @@ func (s *rowStore) DueWakeups(_ context.Context, now time.Time, limit int) ([]st
 	return out, s.err
 }
 
-// bell counts who was woken.
-type bell struct {
+// wakeCounter counts who was woken.
+type wakeCounter struct {
 	mu    sync.Mutex
 	rung  map[string][]time.Time
 	stuck map[string]bool // never answer
 }
 
-func (b *bell) Ask(ctx context.Context, _, _, id string, m proto.Message) (proto.Message, error) {
+func (b *wakeCounter) Ask(ctx context.Context, _, _, id string, m proto.Message) (proto.Message, error) {
 	b.mu.Lock()
 	b.rung[id] = append(b.rung[id], time.Now())
 	stuck := b.stuck[id]
@@ -87,17 +87,17 @@ func (b *bell) Ask(ctx context.Context, _, _, id string, m proto.Message) (proto
 	return &nodev1.KnowledgeBaseReply{}, nil
 }
 
-func (b *bell) count(id string) int {
+func (b *wakeCounter) count(id string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.rung[id])
 }
 
-// waking runs a waker over rows for as long as the test takes.
-func waking(t *testing.T, s *rowStore, test func(t *testing.T, b *bell)) {
+// withWaker runs a waker over rows for as long as the test takes.
+func withWaker(t *testing.T, s *wakeupStore, test func(t *testing.T, b *wakeCounter)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bell{rung: make(map[string][]time.Time), stuck: make(map[string]bool)}
+		b := &wakeCounter{rung: make(map[string][]time.Time), stuck: make(map[string]bool)}
 		for i := range s.rows {
 			s.rows[i].Due = time.Now().Add(s.rows[i].Due.Sub(time.Time{}))
 			if s.rows[i].Key == "stuck" {
@@ -121,8 +121,8 @@ func waking(t *testing.T, s *rowStore, test func(t *testing.T, b *bell)) {
 	})
 }
 
-// row is a wake-up due in a time from the start.
-func row(id, key string, due time.Duration) storeapi.DueWakeup {
+// wakeupRow is a wake-up due in a time from the start.
+func wakeupRow(id, key string, due time.Duration) storeapi.DueWakeup {
 	return storeapi.DueWakeup{Identity: identity(id), Wakeup: storeapi.Wakeup{Key: key, Due: time.Time{}.Add(due)}}
 }
 
@@ -130,8 +130,14 @@ func row(id, key string, due time.Duration) storeapi.DueWakeup {
 // due, each grain once in ten seconds.
 func TestRowsAreWokenWhenDue_INV10(t *testing.T) {
 	t.Parallel()
-	s := &rowStore{rows: []storeapi.DueWakeup{row("now", "a", 0), row("now", "b", 0), row("soon", "a", 20*time.Second)}}
-	waking(t, s, func(t *testing.T, b *bell) {
+	s := &wakeupStore{
+		rows: []storeapi.DueWakeup{
+			wakeupRow("now", "a", 0),
+			wakeupRow("now", "b", 0),
+			wakeupRow("soon", "a", 20*time.Second),
+		},
+	}
+	withWaker(t, s, func(t *testing.T, b *wakeCounter) {
 		if b.count("now") != 1 || b.count("soon") != 1 {
 			t.Errorf("the first look woke %v", b.rung)
 		}
@@ -165,11 +171,11 @@ func TestRowsAreWokenWhenDue_INV10(t *testing.T) {
 func TestWaitingWorkOfManyHidesNobodys_INV10(t *testing.T) {
 	t.Parallel()
 	const n = 3000
-	s := &rowStore{}
+	s := &wakeupStore{}
 	for i := range n {
-		s.rows = append(s.rows, row(fmt.Sprintf("kb-%d", i), "work", 0))
+		s.rows = append(s.rows, wakeupRow(fmt.Sprintf("kb-%d", i), "work", 0))
 	}
-	waking(t, s, func(t *testing.T, b *bell) {
+	withWaker(t, s, func(t *testing.T, b *wakeCounter) {
 		time.Sleep(10 * time.Second)
 		for i := range n {
 			if b.count(fmt.Sprintf("kb-%d", i)) == 0 {
@@ -182,12 +188,12 @@ func TestWaitingWorkOfManyHidesNobodys_INV10(t *testing.T) {
 // A grain that does not answer holds up no other.
 func TestGrainThatDoesNotAnswerHoldsUpNobody(t *testing.T) {
 	t.Parallel()
-	s := &rowStore{}
+	s := &wakeupStore{}
 	for i := range 8 {
-		s.rows = append(s.rows, row(fmt.Sprintf("stuck-%d", i), "stuck", 0))
+		s.rows = append(s.rows, wakeupRow(fmt.Sprintf("stuck-%d", i), "stuck", 0))
 	}
-	s.rows = append(s.rows, row("well", "work", 0))
-	waking(t, s, func(t *testing.T, b *bell) {
+	s.rows = append(s.rows, wakeupRow("well", "work", 0))
+	withWaker(t, s, func(t *testing.T, b *wakeCounter) {
 		if b.count("well") != 1 {
 			t.Error("not woken while others do not answer")
 		}
@@ -201,8 +207,8 @@ func TestGrainThatDoesNotAnswerHoldsUpNobody(t *testing.T) {
 // A store that fails is asked again.
 func TestWakerOutlivesAStoreThatFails(t *testing.T) {
 	t.Parallel()
-	s := &rowStore{rows: []storeapi.DueWakeup{row("kb", "work", 0)}, err: storeapi.ErrUnavailable}
-	waking(t, s, func(t *testing.T, b *bell) {
+	s := &wakeupStore{rows: []storeapi.DueWakeup{wakeupRow("kb", "work", 0)}, err: storeapi.ErrUnavailable}
+	withWaker(t, s, func(t *testing.T, b *wakeCounter) {
 		time.Sleep(5 * time.Second)
 		if b.count("kb") != 0 {
 			t.Error("woken without having read the row")
@@ -221,12 +227,16 @@ func TestWakerOutlivesAStoreThatFails(t *testing.T) {
 // long overdue, in case nobody does.
 func TestRowsAreWokenByTheirOwner_INV10(t *testing.T) {
 	t.Parallel()
-	s := &rowStore{
-		rows: []storeapi.DueWakeup{row("mine", "a", 0), row("theirs", "a", 0), row("mine later", "a", 20*time.Second),
-			row("theirs later", "a", 20*time.Second)},
-		owner: &owning{ids: map[string]bool{"mine": true, "mine later": true}},
+	s := &wakeupStore{
+		rows: []storeapi.DueWakeup{
+			wakeupRow("mine", "a", 0),
+			wakeupRow("theirs", "a", 0),
+			wakeupRow("mine later", "a", 20*time.Second),
+			wakeupRow("theirs later", "a", 20*time.Second),
+		},
+		owner: &fakeOwnership{ids: map[string]bool{"mine": true, "mine later": true}},
 	}
-	waking(t, s, func(t *testing.T, b *bell) {
+	withWaker(t, s, func(t *testing.T, b *wakeCounter) {
 		want := func(when string, mine, later, theirs, theirsLater int) {
 			t.Helper()
 			synctest.Wait()
@@ -249,12 +259,16 @@ func TestRowsAreWokenByTheirOwner_INV10(t *testing.T) {
 // once, also where their rows are due later.
 func TestTakenOverWorkGoesOnAtOnce_INV10(t *testing.T) {
 	t.Parallel()
-	own := &owning{ids: map[string]bool{"mine": true}}
-	s := &rowStore{
-		rows:  []storeapi.DueWakeup{row("mine", "a", 0), row("new", "a", time.Hour), row("other", "a", time.Hour)},
+	own := &fakeOwnership{ids: map[string]bool{"mine": true}}
+	s := &wakeupStore{
+		rows: []storeapi.DueWakeup{
+			wakeupRow("mine", "a", 0),
+			wakeupRow("new", "a", time.Hour),
+			wakeupRow("other", "a", time.Hour),
+		},
 		owner: own,
 	}
-	waking(t, s, func(t *testing.T, b *bell) {
+	withWaker(t, s, func(t *testing.T, b *wakeCounter) {
 		time.Sleep(1500 * time.Millisecond)
 		own.set("new", true)
 		s.kick()
@@ -283,12 +297,12 @@ func TestTakenOverWorkGoesOnAtOnce_INV10(t *testing.T) {
 func TestRowsOfOthersHideNothing_INV10(t *testing.T) {
 	t.Parallel()
 	const n = 5000
-	s := &rowStore{owner: &owning{ids: map[string]bool{"mine": true}}}
+	s := &wakeupStore{owner: &fakeOwnership{ids: map[string]bool{"mine": true}}}
 	for i := range n {
-		s.rows = append(s.rows, row(fmt.Sprintf("theirs-%d", i), "work", 0))
+		s.rows = append(s.rows, wakeupRow(fmt.Sprintf("theirs-%d", i), "work", 0))
 	}
-	s.rows = append(s.rows, row("mine", "work", 0))
-	waking(t, s, func(t *testing.T, b *bell) {
+	s.rows = append(s.rows, wakeupRow("mine", "work", 0))
+	withWaker(t, s, func(t *testing.T, b *wakeCounter) {
 		if b.count("mine") != 1 {
 			t.Error("not woken")
 		}
@@ -302,11 +316,11 @@ func TestRowsOfOthersHideNothing_INV10(t *testing.T) {
 // INV10: the waker may tell of a row that was removed since it looked. The next work needs one all the same.
 func TestALateWakeCallCostsNoWorkItsRow_INV10(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		synctest.Wait()
-		committing, parsing := w.faults.hold("Append", ofKB), w.faults.hold("Parse", nil)
-		changed := c.ask(
+		committing, parsing := env.faults.hold("Append", isKBOp), env.faults.hold("Parse", nil)
+		changed := c.startCall(
 			&nodev1.KnowledgeBaseCall{
 				Operation: &nodev1.KnowledgeBaseCall_Update{Update: &granaryv1.UpdateKnowledgeBaseRequest{
 					KnowledgeBase: &granaryv1.KnowledgeBase{
@@ -317,20 +331,20 @@ func TestALateWakeCallCostsNoWorkItsRow_INV10(t *testing.T) {
 			},
 		)
 		<-committing.entered // so the grain does not come to rest, where it would remove the row once more
-		woken := c.ask(
+		woken := c.startCall(
 			&nodev1.KnowledgeBaseCall{
 				Operation: &nodev1.KnowledgeBaseCall_Wake{Wake: &nodev1.Wake{Keys: []string{"work"}}},
 			},
 		)
 		synctest.Wait()
-		added := c.ask(c.addCall("doc", page("alpha", 1)))
+		added := c.startCall(c.addCall("doc", page("alpha", 1)))
 		synctest.Wait()
 		committing.release()
 		if err := errors.Join((<-changed).err, (<-woken).err, (<-added).err); err != nil {
 			t.Fatal(err)
 		}
 		<-parsing.entered
-		rows, err := w.disk.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10)
+		rows, err := env.store.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10)
 		if err != nil || len(rows) != 1 {
 			t.Errorf("a document waits, and the rows are %v, %v", rows, err)
 		}

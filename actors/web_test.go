@@ -12,9 +12,9 @@ import (
 	"granary.dev/granary/internal/pipeline/fetch"
 )
 
-// web is what the nodes of a test find below https://example.com. Its sitemap lists what
+// fakeWeb is what the nodes of a test find below https://example.com. Its sitemap lists what
 // is there, unless the test says otherwise.
-type web struct {
+type fakeWeb struct {
 	mu     sync.Mutex
 	pages  map[string]string // texts by path
 	leads  map[string]string // path that another one redirects to
@@ -28,8 +28,8 @@ type web struct {
 
 const webAddress = "https://example.com"
 
-func newWeb() *web {
-	return &web{
+func newFakeWeb() *fakeWeb {
+	return &fakeWeb{
 		pages:  map[string]string{},
 		leads:  map[string]string{},
 		status: map[string]int{},
@@ -38,27 +38,32 @@ func newWeb() *web {
 	}
 }
 
-func (w *web) set(path, text string) {
+func (w *fakeWeb) set(path, text string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pages[path] = text
 }
 
-func (w *web) change(edit func()) {
+func (w *fakeWeb) change(edit func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	edit()
 }
 
 // count gives how often a path was asked for, and how often its text was sent.
-func (w *web) count(path string) (asked, sent int) {
+func (w *fakeWeb) count(path string) (asked, sent int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.asked[path], w.sent[path]
 }
 
 // FetchChanged implements site.Fetcher.
-func (w *web) FetchChanged(ctx context.Context, url string, known fetch.Validators, to io.Writer) (fetch.Meta, error) {
+func (w *fakeWeb) FetchChanged(
+	ctx context.Context,
+	url string,
+	known fetch.Validators,
+	to io.Writer,
+) (fetch.Meta, error) {
 	path := strings.TrimPrefix(url, webAddress)
 	w.mu.Lock()
 	hold := w.hold
@@ -107,7 +112,7 @@ func (w *web) FetchChanged(ctx context.Context, url string, known fetch.Validato
 	return meta, err
 }
 
-func (w *web) sitemap() string {
+func (w *fakeWeb) sitemap() string {
 	list := w.listed
 	if list == nil {
 		for path := range w.pages {

@@ -27,18 +27,28 @@ func (s slowReports) Ask(ctx context.Context, kind, tenant, id string, m proto.M
 // C1: the first report makes the tenant read "one" and "two". The second covers "two" and "three".
 func TestAReportThatOverlapsDeliveredEventsLosesNone_C1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{asker: func(a grain.Asker) grain.Asker { return slowReports{a} }}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		w.hook("added", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentAdded}})
-		settled()
-		for _, id := range []string{"one", "two", "three"} {
-			c.mustAdd(id, "alpha "+id)
-			time.Sleep(200 * time.Millisecond)
-		}
-		time.Sleep(time.Minute)
-		w.wantHeard("all documents", hooks+"added", "document.added one", "document.added two", "document.added three")
-		if left := w.postbox(); len(left) > 0 {
-			t.Errorf("still stored: %q", left)
-		}
-	})
+	withEnv(
+		t,
+		envOptions{asker: func(a grain.Asker) grain.Asker { return slowReports{a} }},
+		func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes")
+			env.createWebhook("added", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentAdded}})
+			waitBriefly()
+			for _, id := range []string{"one", "two", "three"} {
+				c.mustAdd(id, "alpha "+id)
+				time.Sleep(200 * time.Millisecond)
+			}
+			time.Sleep(time.Minute)
+			env.wantReceived(
+				"all documents",
+				hooks+"added",
+				"document.added one",
+				"document.added two",
+				"document.added three",
+			)
+			if left := env.countWebhookRows(); len(left) > 0 {
+				t.Errorf("still stored: %q", left)
+			}
+		},
+	)
 }

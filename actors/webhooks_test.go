@@ -24,15 +24,15 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// receiver is a fake webhook sender: it records deliveries and answers for each endpoint.
-type receiver struct {
+// fakeReceiver is a fake webhook sender: it records deliveries and answers for each endpoint.
+type fakeReceiver struct {
 	mu     sync.Mutex
-	answer map[string]func(heard) int // by URL; 0: no answer. None: 200
-	got    []heard
+	answer map[string]func(receivedDelivery) int // by URL; 0: no answer. None: 200
+	got    []receivedDelivery
 }
 
-// heard is a delivery that arrived, whatever the response was.
-type heard struct {
+// receivedDelivery is a delivery that arrived, whatever the response was.
+type receivedDelivery struct {
 	url, id string
 	at      time.Time
 	Type    string `json:"type"`
@@ -44,15 +44,15 @@ type heard struct {
 	} `json:"data"`
 }
 
-func (r *receiver) Check(url string) error {
+func (r *fakeReceiver) Check(url string) error {
 	if !strings.HasPrefix(url, "https://") {
 		return &pipeline.Error{Stage: "fetch", Reason: apierror.ReasonURLNotValid, Message: "the URL cannot be fetched"}
 	}
 	return nil
 }
 
-func (r *receiver) Send(ctx context.Context, l webhook.Message) (webhook.Response, error) {
-	h := heard{url: l.URL, id: l.ID, at: time.Now()}
+func (r *fakeReceiver) Send(ctx context.Context, l webhook.Message) (webhook.Response, error) {
+	h := receivedDelivery{url: l.URL, id: l.ID, at: time.Now()}
 	if err := json.Unmarshal(l.Body, &h); err != nil {
 		return webhook.Response{}, err
 	}
@@ -80,20 +80,22 @@ func (r *receiver) Send(ctx context.Context, l webhook.Message) (webhook.Respons
 	return webhook.Response{Status: status}, nil
 }
 
-// says decides what an address says from now on.
-func (r *receiver) says(url string, answer func(heard) int) {
+// respondWith decides what an address says from now on.
+func (r *fakeReceiver) respondWith(url string, answer func(receivedDelivery) int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.answer == nil {
-		r.answer = make(map[string]func(heard) int)
+		r.answer = make(map[string]func(receivedDelivery) int)
 	}
 	r.answer[url] = answer
 }
 
-func always(status int) func(heard) int { return func(heard) int { return status } }
+func always(status int) func(receivedDelivery) int {
+	return func(receivedDelivery) int { return status }
+}
 
-// heard returns the deliveries that an endpoint received, as "type document".
-func (r *receiver) heard(url string) []string {
+// received returns the deliveries that an endpoint received, as "type document".
+func (r *fakeReceiver) received(url string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var all []string
@@ -109,13 +111,13 @@ func (r *receiver) heard(url string) []string {
 	return all
 }
 
-func (r *receiver) deliveries() []heard {
+func (r *fakeReceiver) deliveries() []receivedDelivery {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.got)
 }
 
-func (r *receiver) clear() {
+func (r *fakeReceiver) clear() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.got = nil
@@ -123,28 +125,28 @@ func (r *receiver) clear() {
 
 const hooks = "https://hooks.example.com/"
 
-// hook makes a webhook.
-func (w *world) hook(id string, about *granaryv1.Webhook) *granaryv1.Webhook {
-	w.t.Helper()
+// createWebhook makes a webhook.
+func (env *testEnv) createWebhook(id string, about *granaryv1.Webhook) *granaryv1.Webhook {
+	env.t.Helper()
 	if about == nil {
 		about = &granaryv1.Webhook{}
 	}
 	if about.Url == "" {
 		about.Url = hooks + id
 	}
-	r := w.tenantCall(
+	r := env.tenantCall(
 		&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWebhook{CreateWebhook: &nodev1.CreateWebhook{
 			Request: &granaryv1.CreateWebhookRequest{Webhook: about}, Id: id, Salt: []byte("salt")}}},
 	)
 	if r.GetWebhook() == nil {
-		w.t.Fatalf("no webhook: %v", r)
+		env.t.Fatalf("no webhook: %v", r)
 	}
 	return r.GetWebhook().GetWebhook()
 }
 
-func (w *world) getHook(id string) *granaryv1.Webhook {
-	w.t.Helper()
-	r := w.tenantCall(
+func (env *testEnv) getWebhook(id string) *granaryv1.Webhook {
+	env.t.Helper()
+	r := env.tenantCall(
 		&nodev1.TenantCall{
 			Operation: &nodev1.TenantCall_GetWebhook{GetWebhook: &granaryv1.GetWebhookRequest{Name: id}},
 		},
@@ -152,9 +154,9 @@ func (w *world) getHook(id string) *granaryv1.Webhook {
 	return r.GetWebhook().GetWebhook()
 }
 
-func (w *world) deliveries(id string) []*granaryv1.WebhookDelivery {
-	w.t.Helper()
-	r := w.tenantCall(
+func (env *testEnv) deliveries(id string) []*granaryv1.WebhookDelivery {
+	env.t.Helper()
+	r := env.tenantCall(
 		&nodev1.TenantCall{
 			Operation: &nodev1.TenantCall_ListWebhookDeliveries{
 				ListWebhookDeliveries: &granaryv1.ListWebhookDeliveriesRequest{Parent: id},
@@ -162,31 +164,31 @@ func (w *world) deliveries(id string) []*granaryv1.WebhookDelivery {
 		},
 	)
 	if r.GetWebhookDeliveries() == nil {
-		w.t.Fatalf("deliveries: %v", r)
+		env.t.Fatalf("deliveries: %v", r)
 	}
 	return r.GetWebhookDeliveries().GetDeliveries()
 }
 
-func (w *world) resend(id string, r *granaryv1.ResendWebhookDeliveriesRequest) *nodev1.TenantReply {
-	w.t.Helper()
+func (env *testEnv) resend(id string, r *granaryv1.ResendWebhookDeliveriesRequest) *nodev1.TenantReply {
+	env.t.Helper()
 	r.Name = id
-	return w.tenantCall(
+	return env.tenantCall(
 		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ResendWebhookDeliveries{ResendWebhookDeliveries: r}},
 	)
 }
 
-// settled lets everything happen that needs no more than a moment.
-func settled() {
+// waitBriefly lets everything happen that needs no more than a moment.
+func waitBriefly() {
 	time.Sleep(2 * time.Second)
 	synctest.Wait()
 }
 
-// postbox counts what the tenant has stored for its webhooks.
-func (w *world) postbox() (names []string) {
-	w.t.Helper()
-	all, err := w.disk.Counters(w.t.Context(), tenantIdentity())
+// countWebhookRows counts what the tenant has stored for its webhooks.
+func (env *testEnv) countWebhookRows() (names []string) {
+	env.t.Helper()
+	all, err := env.store.Counters(env.t.Context(), tenantIdentity())
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	for _, c := range all {
 		if strings.HasPrefix(c.Name, "webhook/") {
@@ -196,10 +198,10 @@ func (w *world) postbox() (names []string) {
 	return names
 }
 
-func (w *world) wantHeard(what string, url string, want ...string) {
-	w.t.Helper()
-	if got := w.receiver.heard(url); !slices.Equal(got, want) {
-		w.t.Errorf("%s: heard %q, want %q", what, got, want)
+func (env *testEnv) wantReceived(what string, url string, want ...string) {
+	env.t.Helper()
+	if got := env.receiver.received(url); !slices.Equal(got, want) {
+		env.t.Errorf("%s: heard %q, want %q", what, got, want)
 	}
 }
 
@@ -207,21 +209,21 @@ func (w *world) wantHeard(what string, url string, want ...string) {
 // type of event and knowledge base; and nothing is stored once it was told.
 func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		before := w.created("before")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		before := env.createKB("before")
 		before.mustAdd("old", "alpha")
-		settled()
-		w.hook("all", nil)
-		w.hook("failed", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentFailed}})
-		w.hook("notes", &granaryv1.Webhook{
+		waitBriefly()
+		env.createWebhook("all", nil)
+		env.createWebhook("failed", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentFailed}})
+		env.createWebhook("notes", &granaryv1.Webhook{
 			EventTypes:     []string{tenancy.EventDocumentReady, tenancy.EventKBDeleted},
 			KnowledgeBases: []string{"knowledgeBases/notes"},
 		})
-		c := w.created("notes")
+		c := env.createKB("notes")
 		c.mustAdd("one", "beta one")
-		settled()
+		waitBriefly()
 		before.mustAdd("two", "gamma two")
-		settled()
+		waitBriefly()
 		if _, err := c.call(
 			&nodev1.KnowledgeBaseCall{
 				Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{
@@ -231,7 +233,7 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 		); err != nil {
 			t.Fatal(err)
 		}
-		settled()
+		waitBriefly()
 		if _, err := c.call(
 			&nodev1.KnowledgeBaseCall{
 				Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}},
@@ -239,8 +241,8 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 		); err != nil {
 			t.Fatal(err)
 		}
-		settled()
-		w.wantHeard(
+		waitBriefly()
+		env.wantReceived(
 			"everything",
 			hooks+"all",
 			"knowledge_base.created notes",
@@ -251,14 +253,14 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 			"document.deleted one",
 			"knowledge_base.deleted notes",
 		)
-		w.wantHeard("a type that did not happen", hooks+"failed")
-		w.wantHeard("some types of one knowledge base",
+		env.wantReceived("a type that did not happen", hooks+"failed")
+		env.wantReceived("some types of one knowledge base",
 			hooks+"notes", "document.ready one", "knowledge_base.deleted notes")
-		if left := w.postbox(); len(left) > 0 {
+		if left := env.countWebhookRows(); len(left) > 0 {
 			t.Errorf("still stored: %q", left)
 		}
 		ids := make(map[string]string)
-		for _, h := range w.receiver.deliveries() {
+		for _, h := range env.receiver.deliveries() {
 			if was, ok := ids[h.url+h.id]; ok {
 				t.Errorf("%s and %s have one id", was, h.Type)
 			}
@@ -267,7 +269,7 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 				t.Errorf("told of a document: %+v", h)
 			}
 		}
-		if d := w.deliveries(
+		if d := env.deliveries(
 			"notes",
 		); len(d) != 1 || d[0].GetEventType() != tenancy.EventKBDeleted ||
 			d[0].GetStatusCode() != 200 {
@@ -280,11 +282,11 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 // all of it in order when it is back.
 func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.receiver.says(hooks+"away", always(0))
-		w.hook("away", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
-		w.hook("well", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
-		c := w.created("notes")
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		env.receiver.respondWith(hooks+"away", always(0))
+		env.createWebhook("away", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
+		env.createWebhook("well", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
+		c := env.createKB("notes")
 		var want []string
 		for i := range 12 {
 			id := fmt.Sprintf("d%02d", i)
@@ -293,29 +295,29 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 			want = append(want, "document.ready "+id)
 		}
 		time.Sleep(10 * time.Hour)
-		w.wantHeard("the other", hooks+"well", want...)
-		if n := len(w.receiver.heard(hooks + "away")); n < 20 || n > 60 {
+		env.wantReceived("the other", hooks+"well", want...)
+		if n := len(env.receiver.received(hooks + "away")); n < 20 || n > 60 {
 			t.Errorf("%d tries in ten hours", n)
 		}
-		if left := w.postbox(); len(left) != 2 {
+		if left := env.countWebhookRows(); len(left) != 2 {
 			t.Errorf("stored for an address that is away: %q", left)
 		}
-		if h := w.getHook("away"); h.GetFailingSince() == nil || h.GetDisabled() {
+		if h := env.getWebhook("away"); h.GetFailingSince() == nil || h.GetDisabled() {
 			t.Errorf("%v", h)
 		}
-		if d := w.deliveries(
+		if d := env.deliveries(
 			"away",
 		); len(d) != 3 || d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_RETRYING ||
 			d[0].GetErrorReason() != "TIMEOUT" {
 			t.Errorf("deliveries: %v", d)
 		}
-		w.restart()
-		w.receiver.clear()
-		w.receiver.says(hooks+"away", nil)
-		w.getHook("away") // nobody wakes the tenant here
+		env.restart()
+		env.receiver.clear()
+		env.receiver.respondWith(hooks+"away", nil)
+		env.getWebhook("away") // nobody wakes the tenant here
 		time.Sleep(2 * time.Hour)
-		w.wantHeard("after it is back", hooks+"away", want...)
-		if left := w.postbox(); len(left) > 0 {
+		env.wantReceived("after it is back", hooks+"away", want...)
+		if left := env.countWebhookRows(); len(left) > 0 {
 			t.Errorf("still stored: %q", left)
 		}
 	})
@@ -325,29 +327,29 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 // days, and can be sent again when the cause is mended.
 func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.receiver.says(hooks+"a", func(h heard) int {
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		env.receiver.respondWith(hooks+"a", func(h receivedDelivery) int {
 			if strings.HasSuffix(h.Data.Document, "/bad") {
 				return 500
 			}
 			return 204
 		})
-		w.hook("a", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
-		c := w.created("notes")
+		env.createWebhook("a", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
+		c := env.createKB("notes")
 		for _, id := range []string{"one", "bad", "two"} {
 			c.mustAdd(id, "alpha "+id)
 			c.settle(id)
 		}
-		settled()
-		if got := w.receiver.heard(hooks + "a"); !slices.Contains(got,
+		waitBriefly()
+		if got := env.receiver.received(hooks + "a"); !slices.Contains(got,
 			"document.ready one") || !slices.Contains(got, "document.ready two") {
 			t.Errorf("the others: %q", got)
 		}
-		w.crash() // the event is known to be late by the next one, too
+		env.crash() // the event is known to be late by the next one, too
 		c.mustAdd("three", "alpha three")
 		time.Sleep(4 * 24 * time.Hour)
 		var tries int
-		for _, got := range w.receiver.heard(hooks + "a") {
+		for _, got := range env.receiver.received(hooks + "a") {
 			if got == "document.ready bad" {
 				tries++
 			}
@@ -356,7 +358,7 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 			t.Errorf("%d tries", tries)
 		}
 		var bad *granaryv1.WebhookDelivery
-		for _, d := range w.deliveries("a") {
+		for _, d := range env.deliveries("a") {
 			if strings.HasSuffix(d.GetSubject(), "/bad") {
 				bad = d
 			}
@@ -366,12 +368,12 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 			int(bad.GetAttempts()) != tries {
 			t.Errorf("given up after %d: %v", tries, bad)
 		}
-		if h := w.getHook("a"); h.GetDisabled() || h.GetFailingSince() != nil {
+		if h := env.getWebhook("a"); h.GetDisabled() || h.GetFailingSince() != nil {
 			t.Errorf("%v", h)
 		}
-		w.receiver.clear()
-		w.receiver.says(hooks+"a", nil)
-		if r := w.resend(
+		env.receiver.clear()
+		env.receiver.respondWith(hooks+"a", nil)
+		if r := env.resend(
 			"a",
 			&granaryv1.ResendWebhookDeliveriesRequest{
 				What: &granaryv1.ResendWebhookDeliveriesRequest_Delivery{Delivery: bad.GetName()},
@@ -379,9 +381,9 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 		); r.GetDone() == nil {
 			t.Fatalf("resend: %v", r)
 		}
-		settled()
-		w.wantHeard("sent again", hooks+"a", "document.ready bad")
-		if got := w.receiver.deliveries(); len(got) != 1 || !strings.HasSuffix(bad.GetName(), "/"+got[0].id) {
+		waitBriefly()
+		env.wantReceived("sent again", hooks+"a", "document.ready bad")
+		if got := env.receiver.deliveries(); len(got) != 1 || !strings.HasSuffix(bad.GetName(), "/"+got[0].id) {
 			t.Errorf("sent again as %v, was %s", got, bad.GetName())
 		}
 	})
@@ -392,57 +394,57 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 // being no other, may take the next.
 func TestDeadAddressesAreDisabled(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		w.receiver.says(hooks+"dead", always(503))
-		w.receiver.says(hooks+"gone", always(410))
+	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
+		env.receiver.respondWith(hooks+"dead", always(503))
+		env.receiver.respondWith(hooks+"gone", always(410))
 		for _, id := range []string{"dead", "gone"} {
-			w.hook(id, &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
+			env.createWebhook(id, &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
 		}
-		w.receiver.says(hooks+"sole", always(500))
-		w.hook("sole", &granaryv1.Webhook{EventTypes: []string{tenancy.EventKBCreated}})
-		c := w.created("notes")
+		env.receiver.respondWith(hooks+"sole", always(500))
+		env.createWebhook("sole", &granaryv1.Webhook{EventTypes: []string{tenancy.EventKBCreated}})
+		c := env.createKB("notes")
 		begun := time.Now()
 		for _, id := range []string{"one", "two"} {
 			c.mustAdd(id, "alpha "+id)
 			c.settle(id)
 		}
-		settled()
-		if h := w.getHook(
+		waitBriefly()
+		if h := env.getWebhook(
 			"gone",
 		); h.GetDisabledReason() != tenancy.WebhookGone ||
-			len(w.receiver.heard(hooks+"gone")) != 1 {
-			t.Errorf("%v after %q", h, w.receiver.heard(hooks+"gone"))
+			len(env.receiver.received(hooks+"gone")) != 1 {
+			t.Errorf("%v after %q", h, env.receiver.received(hooks+"gone"))
 		}
 		time.Sleep(4 * 24 * time.Hour)
-		if h := w.getHook("dead"); h.GetDisabled() {
+		if h := env.getWebhook("dead"); h.GetDisabled() {
 			t.Errorf("after four days: %v", h)
 		}
 		time.Sleep(2 * 24 * time.Hour)
-		h := w.getHook("dead")
+		h := env.getWebhook("dead")
 		if h.GetDisabledReason() != tenancy.WebhookFailing || h.GetFailingSince() == nil {
 			t.Errorf("after six days: %v", h)
 		}
-		if h, d := w.getHook(
+		if h, d := env.getWebhook(
 			"sole",
-		), w.deliveries(
+		), env.deliveries(
 			"sole",
 		); h.GetDisabled() || h.GetFailingSince() != nil ||
 			len(d) != 1 ||
 			d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_FAILED {
 			t.Errorf("a single event that was refused: %v, %v", h, d)
 		}
-		w.receiver.clear()
+		env.receiver.clear()
 		c.mustAdd("three", "alpha three")
 		time.Sleep(2 * 24 * time.Hour)
-		w.wantHeard("a disabled one", hooks+"dead")
+		env.wantReceived("a disabled one", hooks+"dead")
 		since := &granaryv1.ResendWebhookDeliveriesRequest{
 			What: &granaryv1.ResendWebhookDeliveriesRequest_Since{Since: timestamppb.New(begun)},
 		}
-		if r := w.resend("dead", since); r.GetError().GetReason() != apierror.ReasonWebhookDisabled {
+		if r := env.resend("dead", since); r.GetError().GetReason() != apierror.ReasonWebhookDisabled {
 			t.Errorf("sent again to a disabled one: %v", r)
 		}
-		w.receiver.says(hooks+"dead", nil)
-		w.tenantCall(
+		env.receiver.respondWith(hooks+"dead", nil)
+		env.tenantCall(
 			&nodev1.TenantCall{
 				Operation: &nodev1.TenantCall_UpdateWebhook{UpdateWebhook: &granaryv1.UpdateWebhookRequest{
 					Webhook: &granaryv1.Webhook{
@@ -452,15 +454,15 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 				}},
 			},
 		)
-		settled()
-		w.wantHeard("on again", hooks+"dead")
-		if r := w.resend("dead", since); r.GetDone() == nil {
+		waitBriefly()
+		env.wantReceived("on again", hooks+"dead")
+		if r := env.resend("dead", since); r.GetDone() == nil {
 			t.Fatalf("resend: %v", r)
 		}
-		settled()
-		w.wantHeard("since it was dead",
+		waitBriefly()
+		env.wantReceived("since it was dead",
 			hooks+"dead", "document.ready one", "document.ready two", "document.ready three")
-		if left := w.postbox(); len(left) > 0 {
+		if left := env.countWebhookRows(); len(left) > 0 {
 			t.Errorf("still stored: %q", left)
 		}
 	})
@@ -469,20 +471,23 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 // A planned stop lets the delivery in flight finish, and the next owner continues after it.
 func TestAPlannedStopRepeatsNoDelivery(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		w.hook("a", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentAdded}})
-		c := w.created("notes")
+	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+		env.createWebhook("a", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentAdded}})
+		c := env.createKB("notes")
 		var want []string
-		w.receiver.says(hooks+"a", func(heard) int { time.Sleep(300 * time.Millisecond); return 200 })
+		env.receiver.respondWith(
+			hooks+"a",
+			func(receivedDelivery) int { time.Sleep(300 * time.Millisecond); return 200 },
+		)
 		for i := range 6 {
 			id := fmt.Sprint("d", i)
 			c.mustAdd(id, "alpha "+id)
 			want = append(want, "document.added "+id)
 		}
 		time.Sleep(time.Second)
-		w.restart()
+		env.restart()
 		time.Sleep(time.Minute)
-		w.wantHeard("before and after", hooks+"a", want...)
+		env.wantReceived("before and after", hooks+"a", want...)
 	})
 }
 
@@ -492,35 +497,35 @@ func TestNoEventIsLostWhenANodeDiesAtAnyStep_C1(t *testing.T) {
 	t.Parallel()
 	for step := 1; ; step += testsize.Of(3, 13) {
 		over := false
-		bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-			w.hook(
+		withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
+			env.createWebhook(
 				"a",
 				&granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady, tenancy.EventDocumentDeleted}},
 			)
-			c := w.created("notes")
-			settled()
-			w.faults.dieAt(step, step%2 == 0)
+			c := env.createKB("notes")
+			waitBriefly()
+			env.faults.crashAt(step, step%2 == 0)
 			_, _ = c.add("one", "alpha one")
 			time.Sleep(5 * time.Second)
-			over = !w.faults.burntOut()
-			w.crash()
+			over = !env.faults.hasCrashed()
+			env.crash()
 			c.mustAdd("one", "alpha one")
 			c.mustAdd("two", "alpha two")
 			time.Sleep(time.Minute)
-			got := w.receiver.heard(hooks + "a")
+			got := env.receiver.received(hooks + "a")
 			for _, want := range []string{"document.ready one", "document.ready two"} {
 				if !slices.Contains(got, want) {
 					t.Errorf("died at step %d: %q, without %q", step, got, want)
 				}
 			}
 			ids := make(map[string]string)
-			for _, h := range w.receiver.deliveries() {
+			for _, h := range env.receiver.deliveries() {
 				if was, ok := ids[h.Data.Document+h.Type]; ok && was != h.id {
 					t.Errorf("died at step %d: %s of %s as %s and %s", step, h.Type, h.Data.Document, was, h.id)
 				}
 				ids[h.Data.Document+h.Type] = h.id
 			}
-			if left := w.postbox(); len(left) > 0 {
+			if left := env.countWebhookRows(); len(left) > 0 {
 				t.Errorf("died at step %d: still stored: %q", step, left)
 			}
 		})

@@ -25,8 +25,8 @@ func (c *client) foundWithin(limit time.Duration, query, version string) *granar
 	}
 }
 
-// slowly makes each batch of an embedder take this long.
-func (f *faults) slowly(d time.Duration) {
+// slowEmbedder makes each batch of an embedder take this long.
+func (f *faults) slowEmbedder(d time.Duration) {
 	f.on("Passages", func(o op, do func() error) error {
 		if err := sleepCtx(o, d); err != nil {
 			return err
@@ -42,11 +42,11 @@ func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 	t.Parallel()
 	for _, bases := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d knowledge bases", bases), func(t *testing.T) {
-			bubble(t, setup{}, func(t *testing.T, w *world) { // starter: 5 at a time
-				goOn := w.faults.stall("Passages")
+			withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) { // starter: 5 at a time
+				goOn := env.faults.stall("Passages")
 				var all []*client
 				for i := range bases {
-					c := w.created(fmt.Sprint("kb", i))
+					c := env.createKB(fmt.Sprint("kb", i))
 					for j := range 6 {
 						c.mustAdd(fmt.Sprint("long", j), page(fmt.Sprint("long", i, j), 50))
 					}
@@ -61,7 +61,7 @@ func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if w.faults.count("passages") != 0 {
+				if env.faults.count("passages") != 0 {
 					t.Fatal("something was embedded")
 				}
 				if on := r.GetOnTheWay(); on.GetNotFound() != 0 || on.GetFoundByWords() != 7 {
@@ -86,9 +86,9 @@ func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 // batches, and nothing of it is embedded twice.
 func TestLongDocumentMakesWayForWords_K5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 1}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		w.faults.slowly(500 * time.Millisecond)
+	withEnv(t, envOptions{children: 1}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		env.faults.slowEmbedder(500 * time.Millisecond)
 		c.mustAdd("long", page("long", 400))
 		time.Sleep(1200 * time.Millisecond)
 		for i := range 3 {
@@ -101,7 +101,7 @@ func TestLongDocumentMakesWayForWords_K5(t *testing.T) {
 		if d := c.ready("long"); d.GetAttempts() != 1 {
 			t.Errorf("%d attempts", d.GetAttempts())
 		}
-		if n := w.faults.count("passages"); n != 403 {
+		if n := env.faults.count("passages"); n != 403 {
 			t.Errorf("%d chunks were embedded, there are 403", n)
 		}
 	})
@@ -111,11 +111,11 @@ func TestLongDocumentMakesWayForWords_K5(t *testing.T) {
 // before those of documents that are found by words.
 func TestUpdateDoesNotWaitForLongDocuments_K5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4}, func(t *testing.T, w *world) {
-		c := w.created("notes")
+	withEnv(t, envOptions{children: 4}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
 		c.mustAdd("doc", "the password is swordfish")
 		c.ready("doc")
-		w.faults.slowly(500 * time.Millisecond)
+		env.faults.slowEmbedder(500 * time.Millisecond)
 		for i := range 6 {
 			c.mustAdd(fmt.Sprint("long", i), page(fmt.Sprint("long", i), 400))
 		}
@@ -131,9 +131,9 @@ func TestUpdateDoesNotWaitForLongDocuments_K5(t *testing.T) {
 // K5: documents that come without end, and take long to fetch, do not keep vectors out.
 func TestStreamOfDocumentsDoesNotKeepVectorsOut_K5(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		w.faults.on("Fetch", func(o op, do func() error) error {
+	withEnv(t, envOptions{children: 4}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		env.faults.on("Fetch", func(o op, do func() error) error {
 			if err := sleepCtx(o, 10*time.Second); err != nil {
 				return err
 			}
@@ -158,10 +158,10 @@ func TestStreamOfDocumentsDoesNotKeepVectorsOut_K5(t *testing.T) {
 // A document that waits for others of its own knowledge base says so, too.
 func TestDocumentSaysThatItWaitsForOthersOfItsKnowledgeBase_B4(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 2}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		h := w.faults.hold("Parse", nil)
-		second := w.faults.stubborn("PutChunks", nil)
+	withEnv(t, envOptions{children: 2}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		h := env.faults.hold("Parse", nil)
+		second := env.faults.holdIgnoringContext("PutChunks", nil)
 		for i := range 3 {
 			c.mustAdd(fmt.Sprint("doc", i), page(fmt.Sprint("doc", i), 1))
 		}

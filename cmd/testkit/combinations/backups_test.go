@@ -16,34 +16,34 @@ type backup struct {
 	moved  []*document // a move erases the document at the old path, so a restore withholds it
 }
 
-// operate runs a command as the operator.
-func (w *world) operate(args ...string) {
-	w.Helper()
-	env := map[string]string{"GRANARY_SERVER": w.server.URL, "GRANARY_OPERATOR_TOKEN": w.server.Operator.Token}
+// runAsOperator runs a command as the operator.
+func (env *testEnv) runAsOperator(args ...string) {
+	env.Helper()
+	cliEnv := map[string]string{"GRANARY_SERVER": env.server.URL, "GRANARY_OPERATOR_TOKEN": env.server.Operator.Token}
 	var out strings.Builder
 	root := cli.Root(cmdutil.Env{
 		Stdout:     &out,
 		Stderr:     &out,
-		Getenv:     func(name string) string { return env[name] },
+		Getenv:     func(name string) string { return cliEnv[name] },
 		IsTerminal: func(any) bool { return false },
 	})
-	if root.SetArgs(args); cli.Execute(w.Context(), root) != 0 {
-		w.Fatalf("%v: %s", args, &out)
+	if root.SetArgs(args); cli.Execute(env.Context(), root) != 0 {
+		env.Fatalf("%v: %s", args, &out)
 	}
 }
 
 // createBackup writes a single file, or the schedule's next incremental backup.
-func (w *world) createBackup() {
-	w.backup = &backup{path: filepath.Join(w.TempDir(), "backup"), rewind: w.snapshot()}
-	if pick(w, true, false) {
-		w.operate("backup", "create", w.backup.path)
+func (env *testEnv) createBackup() {
+	env.backup = &backup{path: filepath.Join(env.TempDir(), "backup"), rewind: env.snapshot()}
+	if pick(env, true, false) {
+		env.runAsOperator("backup", "create", env.backup.path)
 		return
 	}
-	w.note("incremental")
-	w.await("the schedule's first backup", func() bool {
-		res := w.send(&reader{token: w.server.Operator.Token}, rpc+"BackupService/RunBackup", "{}")
+	env.note("incremental")
+	env.await("the schedule's first backup", func() bool {
+		res := env.send(&reader{token: env.server.Operator.Token}, rpc+"BackupService/RunBackup", "{}")
 		for _, location := range res.values("location") {
-			w.backup.path = string(location)
+			env.backup.path = string(location)
 		}
 		return !res.contains("BACKUP_RUNNING")
 	})
@@ -51,48 +51,48 @@ func (w *world) createBackup() {
 
 // restoreBackup restores the knowledge base under a new name, and deletes the original. What was erased since the
 // backup stays erased. If the original still exists, nobody gets back a text that was taken from them.
-func (w *world) restoreBackup() {
-	exists := pick(w, true, false)
-	if w.note("the original exists: %t", exists); !exists {
-		w.deleteKB()
+func (env *testEnv) restoreBackup() {
+	exists := pick(env, true, false)
+	if env.note("the original exists: %t", exists); !exists {
+		env.deleteKB()
 	}
-	w.operate("backup", "restore", w.backup.path, "--tenant", w.tenant, "--kb", w.kb, "--as", w.kb+"x")
-	if w.backup.rewind(exists); exists {
-		w.deleteKB()
+	env.runAsOperator("backup", "restore", env.backup.path, "--tenant", env.tenant, "--kb", env.kb, "--as", env.kb+"x")
+	if env.backup.rewind(exists); exists {
+		env.deleteKB()
 	}
-	w.enterRestored(w.kb + "x")
+	env.switchToRestored(env.kb + "x")
 }
 
 // restoreEverything restores the backup into a new store, and replays the old one's ledger.
-func (w *world) restoreEverything() {
-	ledger, flag, store := filepath.Join(w.TempDir(), "ledger"), "--data", w.TempDir()
-	w.operate("backup", "create", "--ledger", ledger)
-	if w.server.Stop(); w.server.postgres {
-		flag, store = "--store", pg.Database(w)
+func (env *testEnv) restoreEverything() {
+	ledger, flag, store := filepath.Join(env.TempDir(), "ledger"), "--data", env.TempDir()
+	env.runAsOperator("backup", "create", "--ledger", ledger)
+	if env.server.Stop(); env.server.postgres {
+		flag, store = "--store", pg.Database(env)
 	}
-	w.operate("backup", "restore", w.backup.path, "--master-key-file", w.server.masterKey, flag, store)
-	w.server.start(w.T, store)
-	w.operate("backup", "replay", ledger, "--yes")
-	w.check(w.server.Operator.Cluster.ResumeCluster(w.Context(), &granaryv1.ResumeClusterRequest{}))
-	w.connect()
-	w.awaitGroup()
-	w.backup.rewind(true)
-	w.enterRestored(w.kb)
+	env.runAsOperator("backup", "restore", env.backup.path, "--master-key-file", env.server.masterKey, flag, store)
+	env.server.start(env.T, store)
+	env.runAsOperator("backup", "replay", ledger, "--yes")
+	env.check(env.server.Operator.Cluster.ResumeCluster(env.Context(), &granaryv1.ResumeClusterRequest{}))
+	env.connect()
+	env.awaitGroup()
+	env.backup.rewind(true)
+	env.switchToRestored(env.kb)
 }
 
-func (w *world) enterRestored(kb string) {
-	for _, d := range w.backup.moved {
-		w.erase(d)
+func (env *testEnv) switchToRestored(kb string) {
+	for _, d := range env.backup.moved {
+		env.erase(d)
 	}
-	clear(w.scanned) // the backup had texts that were erased later
-	connector := w.connectorID()
-	w.enter(kb)
+	clear(env.scanned) // the backup had texts that were erased later
+	connector := env.connectorID()
+	env.switchKB(kb)
 	// A connector that the backup had would sync a folder that has changed since.
-	w.refused(
-		w.admin.Connectors.DeleteConnector(
-			w.Context(),
-			&granaryv1.DeleteConnectorRequest{Name: w.kbName() + "/connectors/" + connector},
+	env.rejected(
+		env.admin.Connectors.DeleteConnector(
+			env.Context(),
+			&granaryv1.DeleteConnectorRequest{Name: env.kbName() + "/connectors/" + connector},
 		),
 	)
-	w.forgetConnector()
+	env.forgetConnector()
 }

@@ -66,7 +66,7 @@ func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
 			for seed := 1; seed <= sequences; seed++ {
 				group.Go(func() error {
 					t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-						runSequence(newWorld(t, startServer(t, store == "postgres", &delivered), seed), steps)
+						runSequence(newTestEnv(t, startServer(t, store == "postgres", &delivered), seed), steps)
 						finished.Add(1)
 					})
 					return nil
@@ -79,29 +79,29 @@ func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
 	}
 }
 
-func runSequence(w *world, steps int) {
+func runSequence(env *testEnv, steps int) {
 	defer func() {
-		if w.Failed() {
-			w.Logf("steps:\n%s", strings.Join(w.steps, "\n"))
+		if env.Failed() {
+			env.Logf("steps:\n%s", strings.Join(env.steps, "\n"))
 		}
 	}()
 
 	table := slices.DeleteFunc(slices.Clone(operations), func(op operation) bool { return isLeftOut(op.name) })
-	for len(w.steps) < steps {
-		op := draw(w.random, table)
-		if op.possible != nil && !op.possible(w) {
+	for len(env.steps) < steps {
+		op := pickOperation(env.random, table)
+		if op.possible != nil && !op.possible(env) {
 			continue
 		}
-		w.steps = append(w.steps, fmt.Sprintf("%3d %s", len(w.steps)+1, op.name))
-		op.run(w)
-		w.settle()
-		w.checkRoutes()
-		w.checkStore()
+		env.steps = append(env.steps, fmt.Sprintf("%3d %s", len(env.steps)+1, op.name))
+		op.run(env)
+		env.settle()
+		env.checkRoutes()
+		env.checkStore()
 	}
 }
 
-// draw picks an operation by weight.
-func draw(random *rand.Rand, table []operation) operation {
+// pickOperation picks an operation by weight.
+func pickOperation(random *rand.Rand, table []operation) operation {
 	total := 0
 	for _, op := range table {
 		total += op.weight

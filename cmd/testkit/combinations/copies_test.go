@@ -13,52 +13,52 @@ const partSize = 512 << 10
 
 // moveToNewTenant imports an export into a tenant that has no groups yet. Until it has, rules that deny a
 // group must fail closed, or the import must be refused.
-func (w *world) moveToNewTenant() {
-	exported := w.send(w.reader("admin"), rpc+"ArchiveService/ExportKnowledgeBase", fmt.Sprintf(`{"name": %q}`,
-		w.kbName()))
-	w.deleteKB()
-	w.forgetConnector()
-	w.tenant += "x"
-	w.connect()
-	if w.refused(w.importKB(exported.data())) {
-		w.check(w.admin.Groups.SetGroup(w.Context(), &granaryv1.SetGroupRequest{
+func (env *testEnv) moveToNewTenant() {
+	exported := env.send(env.reader("admin"), rpc+"ArchiveService/ExportKnowledgeBase", fmt.Sprintf(`{"name": %q}`,
+		env.kbName()))
+	env.deleteKB()
+	env.forgetConnector()
+	env.tenant += "x"
+	env.connect()
+	if env.rejected(env.importKB(exported.data())) {
+		env.check(env.admin.Groups.SetGroup(env.Context(), &granaryv1.SetGroupRequest{
 			Group:   "ops",
 			Members: []string{"user:bob", "user:viewer", "user:editor"},
 		}))
-		w.check(w.importKB(exported.data()))
-		w.enterImported()
+		env.check(env.importKB(exported.data()))
+		env.switchToImported()
 	} else {
-		w.enterImported()
-		w.failingClosed = true
-		w.settle()
-		w.checkRoutes()
-		w.failingClosed = false
+		env.switchToImported()
+		env.failingClosed = true
+		env.settle()
+		env.checkRoutes()
+		env.failingClosed = false
 	}
-	w.setGroup()
+	env.setGroup()
 }
 
-// enterImported continues in the imported knowledge base. An export may omit an archive that had the text of an erased
+// switchToImported continues in the imported knowledge base. An export may omit an archive that had the text of an erased
 // or replaced member. The model has no members without an archive, so they are then deleted.
-func (w *world) enterImported() {
-	w.enter(w.kb)
-	a := w.find(archive, archiveID)
+func (env *testEnv) switchToImported() {
+	env.switchKB(env.kb)
+	a := env.find(archive, archiveID)
 	isGone := func(t *text) bool { return t.doc != nil && t.doc.kind == member && (t.erased || t.doc.version > 1) }
-	if a == nil || !slices.ContainsFunc(w.texts, isGone) ||
-		!w.refused(w.admin.Documents.GetDocument(w.Context(), &granaryv1.GetDocumentRequest{Name: a.name})) {
+	if a == nil || !slices.ContainsFunc(env.texts, isGone) ||
+		!env.rejected(env.admin.Documents.GetDocument(env.Context(), &granaryv1.GetDocumentRequest{Name: a.name})) {
 		return
 	}
-	w.erase(a)
-	for w.settle(); has(member)(w); {
-		w.delete(member)
+	env.erase(a)
+	for env.settle(); has(member)(env); {
+		env.delete(member)
 	}
 }
 
-func (w *world) importKB(archive []byte) (*granaryv1.ImportKnowledgeBaseResponse, error) {
-	stream, err := w.admin.Archives.ImportKnowledgeBase(w.Context())
-	w.check(nil, err)
+func (env *testEnv) importKB(archive []byte) (*granaryv1.ImportKnowledgeBaseResponse, error) {
+	stream, err := env.admin.Archives.ImportKnowledgeBase(env.Context())
+	env.check(nil, err)
 	_ = stream.Send(
 		&granaryv1.ImportKnowledgeBaseRequest{
-			Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: &granaryv1.ImportSpec{KnowledgeBaseId: w.kb}},
+			Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: &granaryv1.ImportSpec{KnowledgeBaseId: env.kb}},
 		},
 	)
 	for part := range slices.Chunk(archive, partSize) {
@@ -71,16 +71,18 @@ func (w *world) importKB(archive []byte) (*granaryv1.ImportKnowledgeBaseResponse
 }
 
 // deleteKB deletes the knowledge base, and waits for the receipt.
-func (w *world) deleteKB() {
-	w.check(w.admin.KBs.DeleteKnowledgeBase(w.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: w.kbName()}))
-	w.await("the receipt", func() bool {
-		res, err := w.admin.Erasures.ListErasureReceipts(w.Context(), &granaryv1.ListErasureReceiptsRequest{
-			KnowledgeBase: w.kbName(),
+func (env *testEnv) deleteKB() {
+	env.check(
+		env.admin.KBs.DeleteKnowledgeBase(env.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: env.kbName()}),
+	)
+	env.await("the receipt", func() bool {
+		res, err := env.admin.Erasures.ListErasureReceipts(env.Context(), &granaryv1.ListErasureReceiptsRequest{
+			KnowledgeBase: env.kbName(),
 			PageSize:      1000,
 		})
-		w.check(nil, err)
+		env.check(nil, err)
 		return slices.ContainsFunc(res.GetReceipts(), func(r *granaryv1.ErasureReceipt) bool {
-			return r.GetTarget() == w.kbName()
+			return r.GetTarget() == env.kbName()
 		})
 	})
 }

@@ -16,73 +16,78 @@ import (
 type operation struct {
 	name     string
 	weight   int
-	possible func(*world) bool // nil: always
-	run      func(*world)
+	possible func(*testEnv) bool // nil: always
+	run      func(*testEnv)
 }
 
 var operations = []operation{
-	{"add", 5, func(w *world) bool { return len(w.ofKind(plain)) < len(plainIDs) }, (*world).add},
-	{"replace", 5, has(plain), (*world).replace},
-	{"records: upsert", 3, nil, (*world).upsertRecords},
-	{"records: set metadata", 1, has(plain), (*world).updateRecords},
-	{"bulk: set metadata", 1, has(plain), (*world).changeMetadataByFilter},
-	{"bulk: erase", 1, has(plain, member), (*world).deleteSeveral},
-	{"failed edition", 2, has(plain), (*world).addFailingEdition},
-	{"pending edition", 2, has(plain), (*world).addPendingEdition},
-	{"set rule", 3, canRestrict(plain), func(w *world) { w.changeRule(plain) }},
-	{"set metadata", 2, has(plain), (*world).changeMetadata},
-	{"erase", 3, has(plain), func(w *world) { w.delete(plain) }},
-	{"reprocess", 1, has(plain), func(w *world) { w.reprocess(plain) }},
-	{"change named rule", 1, (*world).usesRules, (*world).changeNamedRule},
-	{"change group", 1, nil, (*world).changeGroup},
+	{"add", 5, func(env *testEnv) bool { return len(env.ofKind(plain)) < len(plainIDs) }, (*testEnv).add},
+	{"replace", 5, has(plain), (*testEnv).replace},
+	{"records: upsert", 3, nil, (*testEnv).upsertRecords},
+	{"records: set metadata", 1, has(plain), (*testEnv).updateRecords},
+	{"bulk: set metadata", 1, has(plain), (*testEnv).changeMetadataByFilter},
+	{"bulk: erase", 1, has(plain, member), (*testEnv).deleteSeveral},
+	{"failed edition", 2, has(plain), (*testEnv).addFailingVersion},
+	{"pending edition", 2, has(plain), (*testEnv).addPendingVersion},
+	{"set rule", 3, canRestrict(plain), func(env *testEnv) { env.changeRule(plain) }},
+	{"set metadata", 2, has(plain), (*testEnv).changeMetadata},
+	{"erase", 3, has(plain), func(env *testEnv) { env.delete(plain) }},
+	{"reprocess", 1, has(plain), func(env *testEnv) { env.reprocess(plain) }},
+	{"change named rule", 1, (*testEnv).usesRules, (*testEnv).changeNamedRule},
+	{"change group", 1, nil, (*testEnv).changeGroup},
 
-	{"archive: add", 4, nil, (*world).addArchive},
-	{"archive: set rule", 1, canRestrict(archive), func(w *world) { w.changeRule(archive) }},
-	{"archive: set metadata", 1, (*world).hasUploadedArchive, (*world).changeArchiveMetadata},
-	{"archive: set member's rule", 4, canRestrict(member), func(w *world) { w.changeRule(member) }},
-	{"archive: erase member", 1, has(member), func(w *world) { w.delete(member) }},
-	{"archive: erase", 1, (*world).hasUploadedArchive, func(w *world) { w.delete(archive) }},
-	{"archive: reprocess", 1, has(archive), func(w *world) { w.reprocess(archive) }},
-	{"archive: editor replaces", 2, (*world).hasUploadedArchive, (*world).replaceArchiveAsEditor},
-	{"archive: editor erases", 2, (*world).hasUploadedArchive, (*world).deleteArchiveAsEditor},
+	{"archive: add", 4, nil, (*testEnv).addArchive},
+	{"archive: set rule", 1, canRestrict(archive), func(env *testEnv) { env.changeRule(archive) }},
+	{"archive: set metadata", 1, (*testEnv).hasUploadedArchive, (*testEnv).changeArchiveMetadata},
+	{"archive: set member's rule", 4, canRestrict(member), func(env *testEnv) { env.changeRule(member) }},
+	{"archive: erase member", 1, has(member), func(env *testEnv) { env.delete(member) }},
+	{"archive: erase", 1, (*testEnv).hasUploadedArchive, func(env *testEnv) { env.delete(archive) }},
+	{"archive: reprocess", 1, has(archive), func(env *testEnv) { env.reprocess(archive) }},
+	{"archive: editor replaces", 2, (*testEnv).hasUploadedArchive, (*testEnv).replaceArchiveAsEditor},
+	{"archive: editor erases", 2, (*testEnv).hasUploadedArchive, (*testEnv).deleteArchiveAsEditor},
 
-	{"connector: write", 2, nil, (*world).writeFile},
-	{"connector: set rule", 2, canRestrict(file), func(w *world) { w.changeRule(file) }},
-	{"connector: move", 2, has(file), (*world).moveFile},
-	{"connector: remove", 1, has(file), (*world).removeFile},
-	{"connector: archive moves", 3, (*world).syncsArchive, (*world).moveArchive},
-	{"connector: archive is removed", 1, (*world).syncsArchive, (*world).removeArchive},
+	{"connector: write", 2, nil, (*testEnv).writeFile},
+	{"connector: set rule", 2, canRestrict(file), func(env *testEnv) { env.changeRule(file) }},
+	{"connector: move", 2, has(file), (*testEnv).moveFile},
+	{"connector: remove", 1, has(file), (*testEnv).removeFile},
+	{"connector: archive moves", 3, (*testEnv).syncsArchive, (*testEnv).moveArchive},
+	{"connector: archive is removed", 1, (*testEnv).syncsArchive, (*testEnv).removeArchive},
 
-	{"draft: add", 2, func(w *world) bool { return w.draft == nil }, (*world).addToDraft},
-	{"draft: commit", 2, func(w *world) bool { return w.draft != nil }, (*world).commitDraft},
-	{"ask", 3, has(plain, member, file), (*world).askAndStore},
-	{"feedback", 1, nil, (*world).giveFeedback},
-	{"erase end user", 2, (*world).hasFeedback, (*world).eraseEndUser},
+	{"draft: add", 2, func(env *testEnv) bool { return env.draft == nil }, (*testEnv).addToDraft},
+	{"draft: commit", 2, func(env *testEnv) bool { return env.draft != nil }, (*testEnv).commitDraft},
+	{"ask", 3, has(plain, member, file), (*testEnv).askAndStore},
+	{"feedback", 1, nil, (*testEnv).giveFeedback},
+	{"erase end user", 2, (*testEnv).hasFeedback, (*testEnv).eraseEndUser},
 
-	{"reindex", 1, has(plain, member, file), (*world).reindex},
-	{"rollback", 1, nil, (*world).rollBack},
-	{"restore revision", 2, has(plain, member, file), (*world).restoreRevision},
-	{"export and import", 1, has(plain, member), (*world).moveToNewTenant},
-	{"backup: create", 2, func(w *world) bool { return w.backup == nil && len(w.docs) > 0 }, (*world).createBackup},
-	{"backup: restore", 1, func(w *world) bool { return w.backup != nil }, (*world).restoreBackup},
-	{"backup: full restore", 1, func(w *world) bool { return w.backup != nil }, (*world).restoreEverything},
-	{"restart", 1, has(plain, member, file), func(w *world) { w.server.Restart(); w.connect() }},
+	{"reindex", 1, has(plain, member, file), (*testEnv).reindex},
+	{"rollback", 1, nil, (*testEnv).rollBack},
+	{"restore revision", 2, has(plain, member, file), (*testEnv).restoreRevision},
+	{"export and import", 1, has(plain, member), (*testEnv).moveToNewTenant},
+	{
+		"backup: create",
+		2,
+		func(env *testEnv) bool { return env.backup == nil && len(env.docs) > 0 },
+		(*testEnv).createBackup,
+	},
+	{"backup: restore", 1, func(env *testEnv) bool { return env.backup != nil }, (*testEnv).restoreBackup},
+	{"backup: full restore", 1, func(env *testEnv) bool { return env.backup != nil }, (*testEnv).restoreEverything},
+	{"restart", 1, has(plain, member, file), func(env *testEnv) { env.server.Restart(); env.connect() }},
 }
 
 // plainIDs are few, so that ids are reused.
 var plainIDs = []string{"a", "b"}
 
-func has(kinds ...kind) func(*world) bool {
-	return func(w *world) bool { return len(w.ofKind(kinds...)) > 0 }
+func has(kinds ...kind) func(*testEnv) bool {
+	return func(env *testEnv) bool { return len(env.ofKind(kinds...)) > 0 }
 }
 
-func canRestrict(k kind) func(*world) bool {
-	return func(w *world) bool { return w.usesRules() && has(k)(w) }
+func canRestrict(k kind) func(*testEnv) bool {
+	return func(env *testEnv) bool { return env.usesRules() && has(k)(env) }
 }
 
-// refused reports whether the server declined an operation that it is free to decline. Other errors end the test.
-func (w *world) refused(_ any, err error) bool {
-	w.Helper()
+// rejected reports whether the server declined an operation that it is free to decline. Other errors end the test.
+func (env *testEnv) rejected(_ any, err error) bool {
+	env.Helper()
 	if err == nil {
 		return false
 	}
@@ -95,9 +100,9 @@ func (w *world) refused(_ any, err error) bool {
 		},
 		connect.CodeOf(err),
 	) {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
-	w.note("refused: %v", err)
+	env.note("refused: %v", err)
 	return true
 }
 
@@ -105,23 +110,23 @@ func metadata(public bool) map[string]string {
 	return map[string]string{"public": map[bool]string{true: "yes", false: "no"}[public]}
 }
 
-// edition is the next version of a plain document.
-type edition struct {
+// docVersion is the next version of a plain document.
+type docVersion struct {
 	id     string
 	text   *text
 	rule   *rule
 	public bool
 }
 
-func (w *world) newEdition(id string) edition {
-	e := edition{id, w.newText(), w.pickRuleOrNone(), pick(w, true, false)}
-	w.note("%s = %s, %v, public %t", id, e.text.marker, e.rule, e.public)
+func (env *testEnv) newVersion(id string) docVersion {
+	e := docVersion{id, env.newText(), env.pickRuleOrNone(), pick(env, true, false)}
+	env.note("%s = %s, %v, public %t", id, e.text.marker, e.rule, e.public)
 	return e
 }
 
-func (w *world) spec(name string, e edition) *granaryv1.DocumentSpec {
+func (env *testEnv) spec(name string, e docVersion) *granaryv1.DocumentSpec {
 	return &granaryv1.DocumentSpec{
-		KnowledgeBase: w.kb,
+		KnowledgeBase: env.kb,
 		DocumentId:    e.id,
 		DisplayName:   name,
 		Access:        e.rule.proto(),
@@ -136,196 +141,205 @@ func upload(spec *granaryv1.DocumentSpec, data string) *granaryv1.CreateDocument
 	}
 }
 
-func (w *world) add() {
-	w.addEdition(
-		pick(w, slices.DeleteFunc(slices.Clone(plainIDs), func(id string) bool { return w.find(plain, id) != nil })...),
+func (env *testEnv) add() {
+	env.addVersion(
+		pick(
+			env,
+			slices.DeleteFunc(slices.Clone(plainIDs), func(id string) bool { return env.find(plain, id) != nil })...),
 	)
 }
 
-func (w *world) replace() { w.addEdition(pick(w, w.ofKind(plain)...).key) }
+func (env *testEnv) replace() { env.addVersion(pick(env, env.ofKind(plain)...).key) }
 
-func (w *world) addEdition(id string) {
-	e := w.newEdition(id)
-	w.check(w.admin.Documents.CreateDocument(w.Context(), upload(w.spec(id+".txt", e), e.text.content())))
-	w.put(w.document(plain, id), e.text, e.rule, e.public)
+func (env *testEnv) addVersion(id string) {
+	e := env.newVersion(id)
+	env.check(env.admin.Documents.CreateDocument(env.Context(), upload(env.spec(id+".txt", e), e.text.content())))
+	env.put(env.document(plain, id), e.text, e.rule, e.public)
 }
 
 // putUnfinished models an edition that does not become searchable. The document may have either guard.
-func (w *world) putUnfinished(d *document, e edition) {
+func (env *testEnv) putUnfinished(d *document, e docVersion) {
 	before := d.guard
-	w.put(d, e.text, e.rule, e.public)
+	env.put(d, e.text, e.rule, e.public)
 	d.guard = d.or(before)
 }
 
-func (w *world) addFailingEdition() {
-	d := pick(w, w.ofKind(plain)...)
-	e := w.newEdition(d.key)
-	w.check(
-		w.admin.Documents.CreateDocument(
-			w.Context(),
-			upload(w.spec(d.key+".docx", e), "PK\x03\x04 cut off\x00 "+e.text.content()),
+func (env *testEnv) addFailingVersion() {
+	d := pick(env, env.ofKind(plain)...)
+	e := env.newVersion(d.key)
+	env.check(
+		env.admin.Documents.CreateDocument(
+			env.Context(),
+			upload(env.spec(d.key+".docx", e), "PK\x03\x04 cut off\x00 "+e.text.content()),
 		),
 	)
-	w.putUnfinished(d, e)
+	env.putUnfinished(d, e)
 }
 
-// addPendingEdition checks the routes while an edition is being fetched, and then cancels it.
-func (w *world) addPendingEdition() {
-	d := pick(w, w.ofKind(plain)...)
-	e := w.newEdition(d.key)
-	w.server.stalls.Store(true)
-	defer w.server.stalls.Store(false)
-	w.check(w.admin.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{
-		Spec: w.spec(d.key+".txt", e), Source: &granaryv1.CreateDocumentRequest_Url{Url: w.server.web + "/missing"}}))
-	w.putUnfinished(d, e)
-	w.changed = []*document{d}
-	w.checkRoutes()
-	w.check(w.admin.Documents.CancelDocument(w.Context(), &granaryv1.CancelDocumentRequest{Name: d.name}))
+// addPendingVersion checks the routes while an edition is being fetched, and then cancels it.
+func (env *testEnv) addPendingVersion() {
+	d := pick(env, env.ofKind(plain)...)
+	e := env.newVersion(d.key)
+	env.server.stalls.Store(true)
+	defer env.server.stalls.Store(false)
+	env.check(env.admin.Documents.CreateDocument(env.Context(), &granaryv1.CreateDocumentRequest{
+		Spec: env.spec(
+			d.key+".txt",
+			e,
+		),
+		Source: &granaryv1.CreateDocumentRequest_Url{Url: env.server.web + "/missing"},
+	}))
+	env.putUnfinished(d, e)
+	env.changed = []*document{d}
+	env.checkRoutes()
+	env.check(env.admin.Documents.CancelDocument(env.Context(), &granaryv1.CancelDocumentRequest{Name: d.name}))
 }
 
-func (w *world) update(path string, d *granaryv1.Document) {
-	w.check(w.admin.Documents.UpdateDocument(w.Context(), &granaryv1.UpdateDocumentRequest{
+func (env *testEnv) update(path string, d *granaryv1.Document) {
+	env.check(env.admin.Documents.UpdateDocument(env.Context(), &granaryv1.UpdateDocumentRequest{
 		Document:   d,
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{path}},
 	}))
 }
 
-func (w *world) changeRule(k kind) {
-	d, r := pick(w, w.ofKind(k)...), w.pickRule()
-	w.note("%s: %v", d.key, r)
-	w.update("access", &granaryv1.Document{Name: d.name, Access: r.proto()})
-	w.setRule(d, r)
+func (env *testEnv) changeRule(k kind) {
+	d, r := pick(env, env.ofKind(k)...), env.pickRule()
+	env.note("%s: %v", d.key, r)
+	env.update("access", &granaryv1.Document{Name: d.name, Access: r.proto()})
+	env.setRule(d, r)
 	switch k {
 	case member:
-		w.setMemberRule(d, r)
+		env.setMemberRule(d, r)
 	case archive:
-		w.setArchiveRule(r)
+		env.setArchiveRule(r)
 	}
 }
 
-func (w *world) changeMetadata() {
-	d, public := pick(w, w.ofKind(plain)...), pick(w, true, false)
-	w.note("%s: public %t", d.key, public)
-	w.update("metadata", &granaryv1.Document{Name: d.name, Metadata: metadata(public)})
-	w.setLabel(d, public)
+func (env *testEnv) changeMetadata() {
+	d, public := pick(env, env.ofKind(plain)...), pick(env, true, false)
+	env.note("%s: public %t", d.key, public)
+	env.update("metadata", &granaryv1.Document{Name: d.name, Metadata: metadata(public)})
+	env.setLabel(d, public)
 }
 
-func (w *world) delete(k kind) {
-	d := pick(w, w.ofKind(k)...)
-	w.note("%s", d.key)
-	w.check(w.admin.Documents.DeleteDocument(w.Context(), &granaryv1.DeleteDocumentRequest{Name: d.name}))
-	if w.erase(d); k == archive {
-		for _, m := range w.ofKind(member) {
-			w.erase(m)
+func (env *testEnv) delete(k kind) {
+	d := pick(env, env.ofKind(k)...)
+	env.note("%s", d.key)
+	env.check(env.admin.Documents.DeleteDocument(env.Context(), &granaryv1.DeleteDocumentRequest{Name: d.name}))
+	if env.erase(d); k == archive {
+		for _, m := range env.ofKind(member) {
+			env.erase(m)
 		}
 	}
 }
 
-func (w *world) reprocess(k kind) {
-	d := pick(w, w.ofKind(k)...)
-	w.note("%s", d.key)
-	w.refused(w.admin.Documents.ReprocessDocument(w.Context(), &granaryv1.ReprocessDocumentRequest{Name: d.name}))
-	for _, t := range w.texts {
+func (env *testEnv) reprocess(k kind) {
+	d := pick(env, env.ofKind(k)...)
+	env.note("%s", d.key)
+	env.rejected(
+		env.admin.Documents.ReprocessDocument(env.Context(), &granaryv1.ReprocessDocumentRequest{Name: d.name}),
+	)
+	for _, t := range env.texts {
 		t.copied = t.copied || t.doc == d || k == archive && t.doc != nil && t.doc.kind == member
 	}
 }
 
-func (w *world) changeNamedRule() {
-	r := pick(w, inlineRules...)
-	w.named.allow, w.named.deny = r.allow, r.deny
-	w.note("%v", w.named)
-	w.setNamedRule()
+func (env *testEnv) changeNamedRule() {
+	r := pick(env, inlineRules...)
+	env.named.allow, env.named.deny = r.allow, r.deny
+	env.note("%v", env.named)
+	env.setNamedRule()
 }
 
-func (w *world) setNamedRule() {
-	w.check(w.admin.Rules.SetAccessRule(w.Context(), &granaryv1.SetAccessRuleRequest{KnowledgeBase: w.kb,
+func (env *testEnv) setNamedRule() {
+	env.check(env.admin.Rules.SetAccessRule(env.Context(), &granaryv1.SetAccessRuleRequest{KnowledgeBase: env.kb,
 		Rule: &granaryv1.AccessRule{
-			Id:    w.named.id,
-			Allow: []*granaryv1.AllowList{{Principals: w.named.allow}},
-			Deny:  w.named.deny,
+			Id:    env.named.id,
+			Allow: []*granaryv1.AllowList{{Principals: env.named.allow}},
+			Deny:  env.named.deny,
 		}}))
 }
 
-func (w *world) changeGroup() {
-	r := w.reader(pick(w, "bob", "viewer", "editor"))
+func (env *testEnv) changeGroup() {
+	r := env.reader(pick(env, "bob", "viewer", "editor"))
 	r.inOps = !r.inOps
-	w.note("%s in ops: %t", r.user, r.inOps)
-	w.setGroup()
+	env.note("%s in ops: %t", r.user, r.inOps)
+	env.setGroup()
 }
 
 // setGroup writes the group ops to the directory, and waits until it applies.
-func (w *world) setGroup() {
+func (env *testEnv) setGroup() {
 	members := []string{"user:somebody"}
-	for _, r := range w.readers {
+	for _, r := range env.readers {
 		if r.inOps {
 			members = append(members, "user:"+r.user)
 		}
 	}
-	w.check(w.admin.Groups.SetGroup(w.Context(), &granaryv1.SetGroupRequest{Group: "ops", Members: members}))
-	w.awaitGroup()
+	env.check(env.admin.Groups.SetGroup(env.Context(), &granaryv1.SetGroupRequest{Group: "ops", Members: members}))
+	env.awaitGroup()
 }
 
-func (w *world) awaitGroup() {
-	for _, r := range w.readers {
-		w.await("the group", func() bool {
-			return r.inOps == w.send(r, rpc+"AccessService/WhoAmI", "{}").contains("group:ops")
+func (env *testEnv) awaitGroup() {
+	for _, r := range env.readers {
+		env.await("the group", func() bool {
+			return r.inOps == env.send(r, rpc+"AccessService/WhoAmI", "{}").contains("group:ops")
 		})
 	}
 }
 
 // draft is a draft with one source.
 type draft struct {
-	edition
+	docVersion
 	name, source string
 }
 
-func (w *world) addToDraft() {
-	e := w.newEdition(pick(w, plainIDs...))
-	if !w.usesRules() { // the first rule arrives in a draft
-		e.rule = pick(w, inlineRules...)
-		w.note("%v", e.rule)
+func (env *testEnv) addToDraft() {
+	e := env.newVersion(pick(env, plainIDs...))
+	if !env.usesRules() { // the first rule arrives in a draft
+		e.rule = pick(env, inlineRules...)
+		env.note("%v", e.rule)
 	}
-	created, err := w.admin.Drafts.CreateDraft(w.Context(), &granaryv1.CreateDraftRequest{Parent: w.kbName()})
-	w.check(nil, err)
-	added, err := w.admin.Drafts.AddDraftSource(w.Context(), &granaryv1.AddDraftSourceRequest{
+	created, err := env.admin.Drafts.CreateDraft(env.Context(), &granaryv1.CreateDraftRequest{Parent: env.kbName()})
+	env.check(nil, err)
+	added, err := env.admin.Drafts.AddDraftSource(env.Context(), &granaryv1.AddDraftSourceRequest{
 		Parent: created.GetDraft().GetName(),
-		Spec:   w.spec(e.id+".txt", e),
+		Spec:   env.spec(e.id+".txt", e),
 		Source: &granaryv1.AddDraftSourceRequest_Text{Text: e.text.content()},
 	})
-	w.check(nil, err)
-	w.draft = &draft{e, created.GetDraft().GetName(), added.GetSource().GetName()}
+	env.check(nil, err)
+	env.draft = &draft{e, created.GetDraft().GetName(), added.GetSource().GetName()}
 	e.text.access = policy{cmp.Or(e.rule, unruled)}
-	if d := w.find(plain, e.id); d != nil && e.rule == nil { // it will keep the document's rule
+	if d := env.find(plain, e.id); d != nil && e.rule == nil { // it will keep the document's rule
 		e.text.access = d.access
 	}
 }
 
-func (w *world) commitDraft() {
-	e := w.draft.edition
-	w.check(w.admin.Drafts.CommitDraft(w.Context(), &granaryv1.CommitDraftRequest{Name: w.draft.name}))
-	w.put(w.document(plain, e.id), e.text, e.rule, e.public)
-	w.draft = nil
+func (env *testEnv) commitDraft() {
+	e := env.draft.docVersion
+	env.check(env.admin.Drafts.CommitDraft(env.Context(), &granaryv1.CommitDraftRequest{Name: env.draft.name}))
+	env.put(env.document(plain, e.id), e.text, e.rule, e.public)
+	env.draft = nil
 }
 
 // askAndStore has each reader start a stored conversation, which the route "follow-up" continues.
-func (w *world) askAndStore() {
-	question, research := "dossier", pick(w, true, false)
+func (env *testEnv) askAndStore() {
+	question, research := "dossier", pick(env, true, false)
 	if research {
-		question = "Open " + path.Base(pick(w, w.docs...).name) + "!"
+		question = "Open " + path.Base(pick(env, env.docs...).name) + "!"
 	}
-	w.note("%s", question)
-	for _, r := range w.readers {
-		res := w.send(
+	env.note("%s", question)
+	for _, r := range env.readers {
+		res := env.send(
 			r,
 			rpc+"AskService/Ask",
 			fmt.Sprintf(
 				`{"knowledgeBase": %q, "question": %q, "research": %t, "store": true}`,
-				w.kb,
+				env.kb,
 				question,
 				research,
 			),
 		)
-		w.checkResponse(r, "answer to store", res)
+		env.checkResponse(r, "answer to store", res)
 		for _, id := range res.values("answerId") {
 			r.answer = cmp.Or(string(id), r.answer)
 		}
@@ -333,51 +347,53 @@ func (w *world) askAndStore() {
 }
 
 // giveFeedback stores an end user's query, which only editors and admins may read.
-func (w *world) giveFeedback() {
-	t := w.newText()
-	t.access, w.feedback = policy{{allow: []string{"user:editor"}}}, append(w.feedback, t)
-	w.note("%s", t.marker)
+func (env *testEnv) giveFeedback() {
+	t := env.newText()
+	t.access, env.feedback = policy{{allow: []string{"user:editor"}}}, append(env.feedback, t)
+	env.note("%s", t.marker)
 	body := fmt.Sprintf(`{"knowledgeBase": %q, "feedback": {"rating": 1, "query": %[2]q, "comment": %[2]q}}`,
-		w.kb, t.marker)
-	if res := w.send(w.reader("ada"), rpc+"SearchService/GiveFeedback", body); res.status != 200 {
-		w.Fatalf("feedback: %s", res.body)
+		env.kb, t.marker)
+	if res := env.send(env.reader("ada"), rpc+"SearchService/GiveFeedback", body); res.status != 200 {
+		env.Fatalf("feedback: %s", res.body)
 	}
 }
 
-func (w *world) hasFeedback() bool { return len(w.feedback) > 0 }
+func (env *testEnv) hasFeedback() bool { return len(env.feedback) > 0 }
 
-func (w *world) eraseEndUser() {
-	w.check(w.admin.Erasures.EraseEndUser(w.Context(), &granaryv1.EraseEndUserRequest{User: "ada"}))
-	for _, t := range w.feedback {
+func (env *testEnv) eraseEndUser() {
+	env.check(env.admin.Erasures.EraseEndUser(env.Context(), &granaryv1.EraseEndUserRequest{User: "ada"}))
+	for _, t := range env.feedback {
 		t.erased = true
 	}
-	w.feedback = nil
+	env.feedback = nil
 }
 
-func (w *world) reindex() {
-	w.refused(w.admin.KBs.RebuildKnowledgeBase(w.Context(), &granaryv1.RebuildKnowledgeBaseRequest{
-		Name:    w.kbName(),
+func (env *testEnv) reindex() {
+	env.rejected(env.admin.KBs.RebuildKnowledgeBase(env.Context(), &granaryv1.RebuildKnowledgeBaseRequest{
+		Name:    env.kbName(),
 		Rechunk: true,
 	}))
 }
 
-func (w *world) rollBack() {
-	w.refused(w.admin.KBs.RollBackKnowledgeBase(w.Context(), &granaryv1.RollBackKnowledgeBaseRequest{Name: w.kbName()}))
+func (env *testEnv) rollBack() {
+	env.rejected(
+		env.admin.KBs.RollBackKnowledgeBase(env.Context(), &granaryv1.RollBackKnowledgeBaseRequest{Name: env.kbName()}),
+	)
 }
 
 // restoreRevision brings earlier texts and metadata back. Each text keeps its own guard, which its document may take on.
-func (w *world) restoreRevision() {
-	revision := pick(w, w.revisions...)
-	w.note("%d of %d", revision, w.revisions[len(w.revisions)-1])
-	if w.refused(
-		w.admin.KBs.RestoreKnowledgeBase(
-			w.Context(),
-			&granaryv1.RestoreKnowledgeBaseRequest{Name: w.kbName(), Revision: revision},
+func (env *testEnv) restoreRevision() {
+	revision := pick(env, env.revisions...)
+	env.note("%d of %d", revision, env.revisions[len(env.revisions)-1])
+	if env.rejected(
+		env.admin.KBs.RestoreKnowledgeBase(
+			env.Context(),
+			&granaryv1.RestoreKnowledgeBaseRequest{Name: env.kbName(), Revision: revision},
 		),
 	) {
 		return
 	}
-	for _, t := range w.texts {
+	for _, t := range env.texts {
 		if t.doc != nil {
 			t.doc.guard, t.copied, t.withdrawn = t.doc.or(t.guard), true, false
 		}

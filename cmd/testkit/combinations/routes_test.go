@@ -130,28 +130,28 @@ var routes = []route{
 }
 
 // placeholders returns the values that a reader's requests use. Each step draws another text and revision.
-func (w *world) placeholders(r *reader) map[string]string {
+func (env *testEnv) placeholders(r *reader) map[string]string {
 	values := map[string]string{
-		"{kb}":           w.kb,
+		"{kb}":           env.kb,
 		"{answer}":       r.answer,
 		"{draft source}": "",
 		"{typo}":         "",
 		"{revision}":     "",
 	}
-	if w.draft != nil {
-		values["{draft source}"] = w.draft.source
+	if env.draft != nil {
+		values["{draft source}"] = env.draft.source
 	}
-	if len(w.texts) > 0 {
-		values["{typo}"] = strings.TrimSuffix(pick(w, w.texts...).marker, "k") + "j"
+	if len(env.texts) > 0 {
+		values["{typo}"] = strings.TrimSuffix(pick(env, env.texts...).marker, "k") + "j"
 	}
-	if len(w.revisions) > 0 {
-		values["{revision}"] = fmt.Sprint(pick(w, w.revisions...))
+	if len(env.revisions) > 0 {
+		values["{revision}"] = fmt.Sprint(pick(env, env.revisions...))
 	}
 	return values
 }
 
 // requests returns a route's paths and bodies for one reader, joined by a line feed.
-func (w *world) requests(rt route, r *reader, values map[string]string, docs []*document) (out []string) {
+func (env *testEnv) requests(rt route, r *reader, values map[string]string, docs []*document) (out []string) {
 	request := rt.path + "\n" + rt.body
 	for name, value := range values {
 		if value == "" && strings.Contains(request, name) {
@@ -163,11 +163,11 @@ func (w *world) requests(rt route, r *reader, values map[string]string, docs []*
 		return []string{request}
 	}
 	for _, d := range docs {
-		hasSecret := d.kind == archive || slices.ContainsFunc(w.textsOf(d), func(t *text) bool { return !t.may(r) })
-		if _, works := w.server.delivered.Load(rt.name); works && !hasSecret {
+		hasSecret := d.kind == archive || slices.ContainsFunc(env.textsOf(d), func(t *text) bool { return !t.may(r) })
+		if _, works := env.server.delivered.Load(rt.name); works && !hasSecret {
 			continue
 		}
-		for _, version := range []int64{0, max(d.version-1, 0), w.versionSample % (d.version + 1)} {
+		for _, version := range []int64{0, max(d.version-1, 0), env.versionSample % (d.version + 1)} {
 			next := strings.NewReplacer(
 				"{doc}",
 				d.name,
@@ -187,23 +187,23 @@ func (w *world) requests(rt route, r *reader, values map[string]string, docs []*
 }
 
 // checkRoutes sends the routes as every reader. Those of a document go to each that the step changed, and to one more.
-func (w *world) checkRoutes() {
-	sampledReader, docs := pick(w, w.readers...), w.changed
-	if w.versionSample = w.random.Int64(); len(w.docs) > 0 {
-		docs = append(docs, pick(w, w.docs...))
+func (env *testEnv) checkRoutes() {
+	sampledReader, docs := pick(env, env.readers...), env.changed
+	if env.versionSample = env.random.Int64(); len(env.docs) > 0 {
+		docs = append(docs, pick(env, env.docs...))
 	}
-	for _, r := range w.readers {
-		values := w.placeholders(r)
+	for _, r := range env.readers {
+		values := env.placeholders(r)
 		for _, rt := range routes {
 			if rt.sampled && r != sampledReader || isLeftOut("route "+rt.name) {
 				continue
 			}
-			for _, request := range w.requests(rt, r, values, docs) {
+			for _, request := range env.requests(rt, r, values, docs) {
 				path, body, _ := strings.Cut(request, "\n")
-				res := w.send(r, path, body)
-				w.checkResponse(r, rt.name, res)
-				if rt == routes[0] && !w.failingClosed {
-					w.checkComplete(r, res)
+				res := env.send(r, path, body)
+				env.checkResponse(r, rt.name, res)
+				if rt == routes[0] && !env.failingClosed {
+					env.checkComplete(r, res)
 				}
 			}
 		}
@@ -211,22 +211,22 @@ func (w *world) checkRoutes() {
 }
 
 // checkResponse fails if the response, or a prompt that was sent for it, has a marker that the reader may not read.
-func (w *world) checkResponse(r *reader, route string, res response) {
-	for _, got := range [][2]string{{"the LLM of " + r.user, w.server.takePrompts()}, {r.user, string(res.body) + string(unpack(res.data()))}} {
+func (env *testEnv) checkResponse(r *reader, route string, res response) {
+	for _, got := range [][2]string{{"the LLM of " + r.user, env.server.takePrompts()}, {r.user, string(res.body) + string(unpack(res.data()))}} {
 		for _, marker := range markerPattern.FindAllString(got[1], -1) {
-			w.server.delivered.LoadOrStore(route, true)
-			if t := w.textOf(marker); !t.may(r) {
-				w.Fatalf("%s gets %s (erased: %t) by the route %q: %s", got[0], marker, t.erased, route, res.request)
+			env.server.delivered.LoadOrStore(route, true)
+			if t := env.textOf(marker); !t.may(r) {
+				env.Fatalf("%s gets %s (erased: %t) by the route %q: %s", got[0], marker, t.erased, route, res.request)
 			}
 		}
 	}
 }
 
 // checkComplete fails if a search lacks a current text that the reader must be able to read.
-func (w *world) checkComplete(r *reader, res response) {
-	for _, d := range w.docs {
+func (env *testEnv) checkComplete(r *reader, res response) {
+	for _, d := range env.docs {
 		if t := d.current; t != nil && t.must(r) && !res.contains(t.marker) {
-			w.Fatalf("%s does not find %s of the %s %s: %s", r.user, t.marker, d.kind, d.key, res.body)
+			env.Fatalf("%s does not find %s of the %s %s: %s", r.user, t.marker, d.kind, d.key, res.body)
 		}
 	}
 }
@@ -239,22 +239,22 @@ type response struct {
 }
 
 // send makes a request. A refusal is a response like any other.
-func (w *world) send(r *reader, path, body string) response {
-	w.Helper()
+func (env *testEnv) send(r *reader, path, body string) response {
+	env.Helper()
 	method := http.MethodPost
 	if body == "" {
 		method = http.MethodGet
 	}
-	req := httptest.NewRequestWithContext(w.Context(), method, w.server.URL+path, strings.NewReader(body))
+	req := httptest.NewRequestWithContext(env.Context(), method, env.server.URL+path, strings.NewReader(body))
 	req.Header = http.Header{"Authorization": {"Bearer " + r.token}}
 	if !strings.HasPrefix(path, rpc) {
 		req.Header.Set("Content-Type", "application/json")
 		req.Header.Set("Accept", "application/json, text/event-stream")
 	}
 	res := httptest.NewRecorder()
-	w.server.Handler.ServeHTTP(res, req)
+	env.server.Handler.ServeHTTP(res, req)
 	if res.Code >= 500 || res.Code == http.StatusUnauthorized || res.Code == http.StatusTooManyRequests {
-		w.Fatalf("%s: %s %s: %d: %s", r.user, path, body, res.Code, res.Body)
+		env.Fatalf("%s: %s %s: %d: %s", r.user, path, body, res.Code, res.Body)
 	}
 	return response{path + " " + body, res.Code, res.Body.Bytes()}
 }

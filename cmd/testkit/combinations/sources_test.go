@@ -19,73 +19,73 @@ const archiveID, archiveName = "pack", "pack.zip"
 
 var memberPaths = []string{"one.txt", "two.txt", "three.txt"}
 
-func (w *world) zip(members map[string]*text) string {
+func (env *testEnv) zip(members map[string]*text) string {
 	var b bytes.Buffer
 	z := zip.NewWriter(&b)
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		f, err := z.Create(name)
-		w.check(nil, err)
-		w.check(io.WriteString(f, members[name].content()))
-		w.note("%s = %s", name, members[name].marker)
+		env.check(nil, err)
+		env.check(io.WriteString(f, members[name].content()))
+		env.note("%s = %s", name, members[name].marker)
 	}
-	w.check(nil, z.Close())
+	env.check(nil, z.Close())
 	return b.String()
 }
 
 // addArchive adds the archive, or adds it again with one member new or changed. Each other member is kept or left out.
-func (w *world) addArchive() {
+func (env *testEnv) addArchive() {
 	members := map[string]*text{}
-	for _, m := range w.ofKind(member) {
-		if pick(w, true, true, true, false) {
+	for _, m := range env.ofKind(member) {
+		if pick(env, true, true, true, false) {
 			members[m.key] = m.current
 		}
 	}
-	members[pick(w, memberPaths...)] = w.newText()
-	if w.find(archive, archiveID) == nil {
-		members[pick(w, memberPaths...)] = w.newText()
-		if pick(w, true, false) && !isLeftOut("connector: archive") {
-			w.archiveFile = "in/" + archiveName
+	members[pick(env, memberPaths...)] = env.newText()
+	if env.find(archive, archiveID) == nil {
+		members[pick(env, memberPaths...)] = env.newText()
+		if pick(env, true, false) && !isLeftOut("connector: archive") {
+			env.archiveFile = "in/" + archiveName
 		}
 	}
-	if w.syncsArchive() {
-		w.note("synced")
-		w.storeFile(w.archiveFile, w.zip(members))
-		w.putArchive(edition{}, members, nil)
-		w.sync()
+	if env.syncsArchive() {
+		env.note("synced")
+		env.storeFile(env.archiveFile, env.zip(members))
+		env.putArchive(docVersion{}, members, nil)
+		env.sync()
 		return
 	}
-	e := edition{id: w.archiveDocument(), rule: w.pickRuleOrNone(), public: pick(w, true, false)}
-	w.note("%v, public %t", e.rule, e.public)
-	w.check(w.admin.Documents.CreateDocument(w.Context(), upload(w.spec(archiveName, e), w.zip(members))))
-	w.putArchive(e, members, nil)
+	e := docVersion{id: env.archiveDocument(), rule: env.pickRuleOrNone(), public: pick(env, true, false)}
+	env.note("%v, public %t", e.rule, e.public)
+	env.check(env.admin.Documents.CreateDocument(env.Context(), upload(env.spec(archiveName, e), env.zip(members))))
+	env.putArchive(e, members, nil)
 }
 
-func (w *world) syncsArchive() bool { return w.archiveFile != "" }
+func (env *testEnv) syncsArchive() bool { return env.archiveFile != "" }
 
-func (w *world) hasUploadedArchive() bool { return has(archive)(w) && !w.syncsArchive() }
+func (env *testEnv) hasUploadedArchive() bool { return has(archive)(env) && !env.syncsArchive() }
 
 // archiveDocument returns the id of the archive, which a connector may have chosen.
-func (w *world) archiveDocument() string {
-	if a := w.find(archive, archiveID); a != nil {
+func (env *testEnv) archiveDocument() string {
+	if a := env.find(archive, archiveID); a != nil {
 		return path.Base(a.name)
 	}
 	return archiveID
 }
 
 // putArchive models a new version of the archive. It leaves the members alone that are hidden from who adds it.
-func (w *world) putArchive(e edition, members map[string]*text, hidden map[*document]*text) {
-	a := w.document(archive, archiveID)
-	w.put(a, &text{}, e.rule, e.public)
+func (env *testEnv) putArchive(e docVersion, members map[string]*text, hidden map[*document]*text) {
+	a := env.document(archive, archiveID)
+	env.put(a, &text{}, e.rule, e.public)
 	for _, name := range memberPaths {
-		m, t := w.find(member, name), members[name]
+		m, t := env.find(member, name), members[name]
 		switch {
 		case m == nil && t == nil, hidden[m] != nil:
 		case t == nil:
-			w.erase(m)
+			env.erase(m)
 		case m == nil:
-			m = w.document(member, name)
+			m = env.document(member, name)
 			m.guard = a.guard
-			w.put(m, t, nil, e.public)
+			env.put(m, t, nil, e.public)
 		default:
 			if m.label = m.label.or(a.label...); !m.ownRule {
 				m.access = m.access.or(a.access...)
@@ -102,43 +102,43 @@ func (w *world) putArchive(e edition, members map[string]*text, hidden map[*docu
 }
 
 // setMemberRule notes that a member has a rule of its own. One that equals the archive's cannot be told from it.
-func (w *world) setMemberRule(m *document, r *rule) {
-	m.ownRule = !slices.Contains(w.find(archive, archiveID).access, r)
+func (env *testEnv) setMemberRule(m *document, r *rule) {
+	m.ownRule = !slices.Contains(env.find(archive, archiveID).access, r)
 }
 
 // setArchiveRule extends a deliberate change to the members that have no rule of their own.
-func (w *world) setArchiveRule(r *rule) {
-	for _, m := range w.ofKind(member) {
+func (env *testEnv) setArchiveRule(r *rule) {
+	for _, m := range env.ofKind(member) {
 		if m.ownRule = m.ownRule && !slices.Contains(m.access, r); m.ownRule {
 			continue
 		}
 		m.access = m.access.or(r)
-		for _, t := range w.textsOf(m) {
+		for _, t := range env.textsOf(m) {
 			t.access = t.access.or(r)
 		}
 	}
 }
 
 // changeArchiveMetadata may change the metadata of all members.
-func (w *world) changeArchiveMetadata() {
-	a, public := w.find(archive, archiveID), pick(w, true, false)
-	w.note("public %t", public)
-	w.update("metadata", &granaryv1.Document{Name: a.name, Metadata: metadata(public)})
-	for _, m := range w.ofKind(member) {
+func (env *testEnv) changeArchiveMetadata() {
+	a, public := env.find(archive, archiveID), pick(env, true, false)
+	env.note("public %t", public)
+	env.update("metadata", &granaryv1.Document{Name: a.name, Metadata: metadata(public)})
+	for _, m := range env.ofKind(member) {
 		before := m.label
-		if w.setLabel(m, public); slices.Contains(a.label, labelRule(public)) { // perhaps nothing has changed
+		if env.setLabel(m, public); slices.Contains(a.label, labelRule(public)) { // perhaps nothing has changed
 			m.label, m.current.withdrawn = m.label.or(before...), false
 		}
 	}
-	w.setLabel(a, public)
+	env.setLabel(a, public)
 }
 
 // hiddenMembers returns the members that the editor does not see, with their texts.
-func (w *world) hiddenMembers() map[*document]*text {
+func (env *testEnv) hiddenMembers() map[*document]*text {
 	hidden := map[*document]*text{}
-	for _, m := range w.ofKind(member) {
-		if _, err := w.editor.Documents.GetDocument(
-			w.Context(),
+	for _, m := range env.ofKind(member) {
+		if _, err := env.editor.Documents.GetDocument(
+			env.Context(),
 			&granaryv1.GetDocumentRequest{Name: m.name},
 		); err != nil {
 			hidden[m] = m.current
@@ -148,143 +148,147 @@ func (w *world) hiddenMembers() map[*document]*text {
 }
 
 // replaceArchiveAsEditor must not change or delete a member that is hidden from the editor.
-func (w *world) replaceArchiveAsEditor() {
-	hidden := w.hiddenMembers()
-	e, members := edition{
-		id:     w.archiveDocument(),
-		public: pick(w, true, false),
+func (env *testEnv) replaceArchiveAsEditor() {
+	hidden := env.hiddenMembers()
+	e, members := docVersion{
+		id:     env.archiveDocument(),
+		public: pick(env, true, false),
 	}, map[string]*text{
-		pick(w, memberPaths...): w.newText(),
+		pick(env, memberPaths...): env.newText(),
 	}
-	if w.refused(w.editor.Documents.CreateDocument(w.Context(), upload(w.spec(archiveName, e), w.zip(members)))) {
+	if env.rejected(
+		env.editor.Documents.CreateDocument(env.Context(), upload(env.spec(archiveName, e), env.zip(members))),
+	) {
 		return
 	}
-	w.putArchive(e, members, hidden)
-	w.settle()
+	env.putArchive(e, members, hidden)
+	env.settle()
 	for m, t := range hidden {
 		if m.current != t {
-			w.Fatalf("the editor replaced the hidden member %s", m.key)
+			env.Fatalf("the editor replaced the hidden member %s", m.key)
 		}
 	}
 }
 
 // deleteArchiveAsEditor must be refused if a member is hidden from the editor: settle would miss it.
-func (w *world) deleteArchiveAsEditor() {
-	hidden, a := w.hiddenMembers(), w.find(archive, archiveID)
-	if w.refused(w.editor.Documents.DeleteDocument(w.Context(), &granaryv1.DeleteDocumentRequest{Name: a.name})) {
+func (env *testEnv) deleteArchiveAsEditor() {
+	hidden, a := env.hiddenMembers(), env.find(archive, archiveID)
+	if env.rejected(
+		env.editor.Documents.DeleteDocument(env.Context(), &granaryv1.DeleteDocumentRequest{Name: a.name}),
+	) {
 		return
 	}
-	for _, d := range w.ofKind(archive, member) {
+	for _, d := range env.ofKind(archive, member) {
 		if hidden[d] == nil {
-			w.erase(d)
+			env.erase(d)
 		}
 	}
 }
 
 // writeFile creates or changes a file of the share. The connector is created with the first one.
-func (w *world) writeFile() {
-	files := w.ofKind(file)
-	key := fmt.Sprintf("in/file%d.txt", len(w.steps))
-	if len(files) > w.random.IntN(2) {
-		key = pick(w, files...).key
+func (env *testEnv) writeFile() {
+	files := env.ofKind(file)
+	key := fmt.Sprintf("in/file%d.txt", len(env.steps))
+	if len(files) > env.random.IntN(2) {
+		key = pick(env, files...).key
 	}
-	t := w.newText()
-	w.note("%s = %s", key, t.marker)
-	w.storeFile(key, t.content())
-	w.put(w.document(file, key), t, nil, false)
-	w.sync()
+	t := env.newText()
+	env.note("%s = %s", key, t.marker)
+	env.storeFile(key, t.content())
+	env.put(env.document(file, key), t, nil, false)
+	env.sync()
 }
 
-func (w *world) storeFile(key, content string) {
-	if w.folder == "" {
-		w.folder = "/" + w.connectorID() + "/"
+func (env *testEnv) storeFile(key, content string) {
+	if env.folder == "" {
+		env.folder = "/" + env.connectorID() + "/"
 		for _, dir := range []string{"", "in", "out"} {
-			w.check(nil, w.server.share.Mkdir(w.Context(), w.folder+dir, 0o700))
+			env.check(nil, env.server.share.Mkdir(env.Context(), env.folder+dir, 0o700))
 		}
 	}
-	f, err := w.server.share.OpenFile(w.Context(), w.folder+key, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	w.check(nil, err)
-	w.check(io.WriteString(f, content))
-	w.check(nil, f.Close())
+	f, err := env.server.share.OpenFile(env.Context(), env.folder+key, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	env.check(nil, err)
+	env.check(io.WriteString(f, content))
+	env.check(nil, f.Close())
 }
 
 // moveFile moves a file to the other folder. It keeps its rule.
-func (w *world) moveFile() {
-	d := pick(w, w.ofKind(file)...)
-	if d.key = w.rename(d.key); w.backup != nil {
-		w.backup.moved = append(w.backup.moved, d)
+func (env *testEnv) moveFile() {
+	d := pick(env, env.ofKind(file)...)
+	if d.key = env.rename(d.key); env.backup != nil {
+		env.backup.moved = append(env.backup.moved, d)
 	}
-	w.sync()
+	env.sync()
 }
 
-func (w *world) rename(key string) string {
+func (env *testEnv) rename(key string) string {
 	to := map[string]string{"in": "out", "out": "in"}[path.Dir(key)] + "/" + path.Base(key)
-	w.note("%s to %s", key, to)
-	w.check(nil, w.server.share.Rename(w.Context(), w.folder+key, w.folder+to))
+	env.note("%s to %s", key, to)
+	env.check(nil, env.server.share.Rename(env.Context(), env.folder+key, env.folder+to))
 	return to
 }
 
 // moveArchive changes nothing in the model: members keep their rules, and erased ones stay erased.
-func (w *world) moveArchive() {
-	w.archiveFile = w.rename(w.archiveFile)
-	w.sync()
+func (env *testEnv) moveArchive() {
+	env.archiveFile = env.rename(env.archiveFile)
+	env.sync()
 }
 
-func (w *world) removeArchive() {
-	w.check(nil, w.server.share.RemoveAll(w.Context(), w.folder+w.archiveFile))
-	w.archiveFile = ""
-	for _, d := range w.ofKind(archive, member) {
-		w.erase(d)
+func (env *testEnv) removeArchive() {
+	env.check(nil, env.server.share.RemoveAll(env.Context(), env.folder+env.archiveFile))
+	env.archiveFile = ""
+	for _, d := range env.ofKind(archive, member) {
+		env.erase(d)
 	}
-	w.sync()
+	env.sync()
 }
 
-func (w *world) removeFile() {
-	d := pick(w, w.ofKind(file)...)
-	w.note("%s", d.key)
-	w.check(nil, w.server.share.RemoveAll(w.Context(), w.folder+d.key))
-	w.erase(d)
-	w.sync()
+func (env *testEnv) removeFile() {
+	d := pick(env, env.ofKind(file)...)
+	env.note("%s", d.key)
+	env.check(nil, env.server.share.RemoveAll(env.Context(), env.folder+d.key))
+	env.erase(d)
+	env.sync()
 }
 
 // connectorID differs in each copy of the knowledge base, because a reused id takes over the former connector's documents.
-func (w *world) connectorID() string { return fmt.Sprint("share", len(w.bases)) }
+func (env *testEnv) connectorID() string { return fmt.Sprint("share", len(env.bases)) }
 
 // sync runs the connector.
-func (w *world) sync() {
-	for _, t := range w.texts { // the run undoes a restore, and the text that returns brings its rules
-		if t.copied && t.doc != nil && (t.doc.kind == file || t.doc.kind == member && w.syncsArchive()) {
+func (env *testEnv) sync() {
+	for _, t := range env.texts { // the run undoes a restore, and the text that returns brings its rules
+		if t.copied && t.doc != nil && (t.doc.kind == file || t.doc.kind == member && env.syncsArchive()) {
 			t.doc.guard = t.doc.or(t.guard)
 		}
 	}
-	name := w.kbName() + "/connectors/" + w.connectorID()
-	if !w.hasConnector {
-		w.check(w.admin.Connectors.CreateConnector(w.Context(), &granaryv1.CreateConnectorRequest{
-			Parent:      w.kbName(),
-			ConnectorId: w.connectorID(),
+	name := env.kbName() + "/connectors/" + env.connectorID()
+	if !env.hasConnector {
+		env.check(env.admin.Connectors.CreateConnector(env.Context(), &granaryv1.CreateConnectorRequest{
+			Parent:      env.kbName(),
+			ConnectorId: env.connectorID(),
 			Connector: &granaryv1.Connector{
 				Type:     "webdav",
-				Settings: map[string]string{"url": w.server.web + "/dav" + w.folder},
+				Settings: map[string]string{"url": env.server.web + "/dav" + env.folder},
 			},
 		}))
-		w.hasConnector = true
+		env.hasConnector = true
 	}
-	w.check(w.admin.Connectors.RunConnector(w.Context(), &granaryv1.RunConnectorRequest{Name: name, Force: true}))
-	w.await("the connector's run", func() bool {
-		res, err := w.admin.Connectors.GetConnector(w.Context(), &granaryv1.GetConnectorRequest{Name: name})
-		w.check(nil, err)
+	env.check(env.admin.Connectors.RunConnector(env.Context(), &granaryv1.RunConnectorRequest{Name: name, Force: true}))
+	env.await("the connector's run", func() bool {
+		res, err := env.admin.Connectors.GetConnector(env.Context(), &granaryv1.GetConnectorRequest{Name: name})
+		env.check(nil, err)
 		run := res.GetConnector().GetLastRun()
 		if run.GetError() != nil || run.GetFailedCount() > 0 {
-			w.Fatalf("the connector's run failed: %v", run)
+			env.Fatalf("the connector's run failed: %v", run)
 		}
 		return run.GetEndTime() != nil
 	})
 }
 
 // forgetConnector ends the syncing. The connector's documents stay.
-func (w *world) forgetConnector() {
-	for _, d := range w.ofKind(file) {
+func (env *testEnv) forgetConnector() {
+	for _, d := range env.ofKind(file) {
 		d.kind = unsynced
 	}
-	w.folder, w.archiveFile, w.hasConnector = "", "", false
+	env.folder, env.archiveFile, env.hasConnector = "", "", false
 }

@@ -10,95 +10,95 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// all is a page size that no sequence reaches.
-const all = 10_000
+// maxPageSize is a page size that no sequence reaches.
+const maxPageSize = 10_000
 
 // checkStore looks for erased texts in the decrypted store, if the step erased one. It reads journals,
 // snapshots, indexes, chunks, blobs, and the entries that hold conversations, drafts and search logs.
-func (w *world) checkStore() {
+func (env *testEnv) checkStore() {
 	if isLeftOut("route store") ||
-		!slices.ContainsFunc(w.texts, func(t *text) bool { return t.erased && !w.scanned[t] }) {
+		!slices.ContainsFunc(env.texts, func(t *text) bool { return t.erased && !env.scanned[t] }) {
 		return
 	}
-	for _, t := range w.texts {
-		w.scanned[t] = t.erased
+	for _, t := range env.texts {
+		env.scanned[t] = t.erased
 	}
-	for i, b := range w.bases {
-		w.scanState(b)
-		w.scanChunks(b)
-		if i == 0 || b.tenant != w.bases[i-1].tenant {
-			w.scanBlobs(b.tenant)
-			w.scanEntries(b.tenant)
+	for i, b := range env.bases {
+		env.scanState(b)
+		env.scanChunks(b)
+		if i == 0 || b.tenant != env.bases[i-1].tenant {
+			env.scanBlobs(b.tenant)
+			env.scanEntries(b.tenant)
 		}
 	}
 }
 
 // scan fails if a stored value has an erased marker. A value that does not exist has none.
-func (w *world) scan(where string, data []byte, err error) {
-	w.Helper()
+func (env *testEnv) scan(where string, data []byte, err error) {
+	env.Helper()
 	if !errors.Is(err, storeapi.ErrNotFound) {
-		w.check(nil, err)
+		env.check(nil, err)
 	}
 	for _, marker := range markerPattern.FindAllString(string(unpack(data)), -1) {
-		if slices.ContainsFunc(w.texts, func(t *text) bool { return t.erased && t.marker == marker }) {
-			w.Fatalf("the erased text %s is still in %s", marker, where)
+		if slices.ContainsFunc(env.texts, func(t *text) bool { return t.erased && t.marker == marker }) {
+			env.Fatalf("the erased text %s is still in %s", marker, where)
 		}
 	}
 }
 
-func (w *world) scanState(b base) {
-	store, id := w.server.Store(), storeapi.Identity{Kind: grain.KindKB, Tenant: b.tenant, ID: b.id}
-	events, err := store.Events(w.Context(), id, 0, all)
-	if w.scan("the journal", nil, err); len(events) == 0 && b == w.bases[len(w.bases)-1] {
-		w.Fatalf("%s has no journal", id)
+func (env *testEnv) scanState(b kbRef) {
+	store, id := env.server.Store(), storeapi.Identity{Kind: grain.KindKB, Tenant: b.tenant, ID: b.id}
+	events, err := store.Events(env.Context(), id, 0, maxPageSize)
+	if env.scan("the journal", nil, err); len(events) == 0 && b == env.bases[len(env.bases)-1] {
+		env.Fatalf("%s has no journal", id)
 	}
 	for _, e := range events {
-		w.scan("the event "+e.Type, e.Data, nil)
+		env.scan("the event "+e.Type, e.Data, nil)
 	}
-	snapshot, err := store.LoadSnapshot(w.Context(), id)
-	w.scan("the snapshot", snapshot.State, err)
-	index, err := storagetest.ReadIndex(w.Context(), store, id)
-	w.scan("the index", index, err)
+	snapshot, err := store.LoadSnapshot(env.Context(), id)
+	env.scan("the snapshot", snapshot.State, err)
+	index, err := storagetest.ReadIndex(env.Context(), store, id)
+	env.scan("the index", index, err)
 }
 
-func (w *world) scanChunks(b base) {
-	store, scope := w.server.Store(), storeapi.Scope{Tenant: b.tenant, UID: b.uid}
-	attempts, err := store.AttemptsOf(w.Context(), scope)
-	w.check(nil, err)
+func (env *testEnv) scanChunks(b kbRef) {
+	store, scope := env.server.Store(), storeapi.Scope{Tenant: b.tenant, UID: b.uid}
+	attempts, err := store.AttemptsOf(env.Context(), scope)
+	env.check(nil, err)
 	for _, a := range attempts {
-		chunks, err := store.Chunks(w.Context(), scope, a.ID, -1, all)
-		w.check(nil, err)
+		chunks, err := store.Chunks(env.Context(), scope, a.ID, -1, maxPageSize)
+		env.check(nil, err)
 		for _, c := range chunks {
-			w.scan("a chunk of "+a.Document, []byte(c.Text), nil)
+			env.scan("a chunk of "+a.Document, []byte(c.Text), nil)
 		}
 	}
 }
 
-func (w *world) scanBlobs(tenant string) {
-	store := w.server.Store()
-	blobs, err := store.SealedBlobs(w.Context(), tenant, "", all)
-	w.check(nil, err)
+func (env *testEnv) scanBlobs(tenant string) {
+	store := env.server.Store()
+	blobs, err := store.SealedBlobs(env.Context(), tenant, "", maxPageSize)
+	env.check(nil, err)
 	for _, b := range blobs {
 		var data []byte
-		body, _, err := store.OpenBlob(w.Context(), tenant, b.ID)
+		body, _, err := store.OpenBlob(env.Context(), tenant, b.ID)
 		if err == nil {
 			data, err = io.ReadAll(body)
 			err = errors.Join(err, body.Close())
 		}
-		w.scan("a source", data, err)
+		env.scan("a source", data, err)
 	}
 }
 
-func (w *world) scanEntries(tenant string) {
-	store := w.server.Store()
+func (env *testEnv) scanEntries(tenant string) {
+	store := env.server.Store()
 	var keys []string
 	for initial := 'a'; initial <= 'z'; initial++ { // a prefix cannot be empty
-		more, err := store.ListEntries(w.Context(), tenant, string(initial))
-		w.check(nil, err)
+		more, err := store.ListEntries(env.Context(), tenant, string(initial))
+		env.check(nil, err)
 		keys = append(keys, more...)
 	}
 	for _, key := range keys {
-		value, err := store.GetEntry(w.Context(), tenant, key)
-		w.scan("the entry "+key, value, err)
+		value, err := store.GetEntry(env.Context(), tenant, key)
+		env.scan("the entry "+key, value, err)
 	}
 }

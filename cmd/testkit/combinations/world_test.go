@@ -16,8 +16,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// world is one sequence: a knowledge base in a tenant of its own, and the model of it.
-type world struct {
+// testEnv is one sequence: a knowledge base in a tenant of its own, and the model of it.
+type testEnv struct {
 	*testing.T
 	model
 	server *server
@@ -27,7 +27,7 @@ type world struct {
 	stepsWithoutRules int
 
 	tenant, kb    string
-	bases         []base // all that the sequence has had
+	bases         []kbRef // all that the sequence has had
 	readers       []*reader
 	admin, editor *nodetest.Clients
 	revisions     []int64 // after each step, in this knowledge base
@@ -44,11 +44,11 @@ type world struct {
 	scanned       map[*text]bool // erased texts that checkStore has looked for
 }
 
-// base identifies a knowledge base in the store.
-type base struct{ tenant, id, uid string }
+// kbRef identifies a knowledge base in the store.
+type kbRef struct{ tenant, id, uid string }
 
-func newWorld(t *testing.T, s *server, seed int) *world {
-	w := &world{
+func newTestEnv(t *testing.T, s *server, seed int) *testEnv {
+	env := &testEnv{
 		T:       t,
 		server:  s,
 		random:  rand.New(rand.NewPCG(uint64(seed), 0)),
@@ -57,81 +57,81 @@ func newWorld(t *testing.T, s *server, seed int) *world {
 		tenant:  fmt.Sprint("t", seed),
 		kb:      "kb",
 	}
-	w.named = &rule{id: "shared", allow: []string{"group:hr"}}
-	s.CreateKB(t, w.kb) // of another tenant, whose text nobody here may get
-	s.AddText(t, w.kb, "a.txt", (&text{marker: "qxstrangerk"}).content())
-	w.connect()
-	w.check(w.admin.KBs.CreateKnowledgeBase(w.Context(), &granaryv1.CreateKnowledgeBaseRequest{
-		KnowledgeBaseId: w.kb,
+	env.named = &rule{id: "shared", allow: []string{"group:hr"}}
+	s.CreateKB(t, env.kb) // of another tenant, whose text nobody here may get
+	s.AddText(t, env.kb, "a.txt", (&text{marker: "qxstrangerk"}).content())
+	env.connect()
+	env.check(env.admin.KBs.CreateKnowledgeBase(env.Context(), &granaryv1.CreateKnowledgeBaseRequest{
+		KnowledgeBaseId: env.kb,
 		KeepVersions:    durationpb.New(24 * time.Hour),
 	}))
-	w.enter(w.kb)
-	w.setGroup()
+	env.switchKB(env.kb)
+	env.setGroup()
 	if seed%3 == 0 {
-		w.stepsWithoutRules = 15
+		env.stepsWithoutRules = 15
 	}
-	return w
+	return env
 }
 
-func (w *world) check(_ any, err error) {
-	w.Helper()
+func (env *testEnv) check(_ any, err error) {
+	env.Helper()
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 }
 
 // note adds a detail to the description of the current step.
-func (w *world) note(format string, args ...any) {
-	w.steps[len(w.steps)-1] += "; " + fmt.Sprintf(format, args...)
+func (env *testEnv) note(format string, args ...any) {
+	env.steps[len(env.steps)-1] += "; " + fmt.Sprintf(format, args...)
 }
 
-func (w *world) kbName() string { return "knowledgeBases/" + w.kb }
+func (env *testEnv) kbName() string { return "knowledgeBases/" + env.kb }
 
-func (w *world) reader(user string) *reader {
-	return w.readers[slices.IndexFunc(w.readers, func(r *reader) bool { return r.user == user })]
+func (env *testEnv) reader(user string) *reader {
+	return env.readers[slices.IndexFunc(env.readers, func(r *reader) bool { return r.user == user })]
 }
 
 // connect issues access tokens for the tenant, and dials the server's current address.
-func (w *world) connect() {
-	for _, r := range w.readers {
+func (env *testEnv) connect() {
+	for _, r := range env.readers {
 		if r.role != "" {
-			token, err := w.server.authority.Issue(auth.Grant{
-				Tenant:  w.tenant,
+			token, err := env.server.authority.Issue(auth.Grant{
+				Tenant:  env.tenant,
 				Subject: r.user,
 				Roles:   []string{r.role},
 			})
-			w.check(nil, err)
+			env.check(nil, err)
 			r.token = token.Reveal()
 		}
 	}
-	w.admin, w.editor = nodetest.Dial(
-		w,
-		w.server.URL,
-		w.reader("admin").token,
+	env.admin, env.editor = nodetest.Dial(
+		env,
+		env.server.URL,
+		env.reader("admin").token,
 	), nodetest.Dial(
-		w,
-		w.server.URL,
-		w.reader("editor").token,
+		env,
+		env.server.URL,
+		env.reader("editor").token,
 	)
 }
 
-// enter continues the sequence in another knowledge base.
-func (w *world) enter(kb string) {
-	res, err := w.admin.KBs.GetKnowledgeBase(w.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: kb})
-	w.check(nil, err)
-	w.kb, w.revisions, w.draft, w.backup = kb, nil, nil, nil
-	w.bases = append(w.bases, base{w.tenant, kb, res.GetKnowledgeBase().GetUid()})
-	for _, r := range w.readers {
+// switchKB continues the sequence in another knowledge base.
+func (env *testEnv) switchKB(kb string) {
+	res, err := env.admin.KBs.GetKnowledgeBase(env.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: kb})
+	env.check(nil, err)
+	env.kb, env.revisions, env.draft, env.backup = kb, nil, nil, nil
+	env.bases = append(env.bases, kbRef{env.tenant, kb, res.GetKnowledgeBase().GetUid()})
+	for _, r := range env.readers {
 		if r.user == publicUser {
-			res, err := w.admin.Access.CreatePublicKey(w.Context(), &granaryv1.CreatePublicKeyRequest{
+			res, err := env.admin.Access.CreatePublicKey(env.Context(), &granaryv1.CreatePublicKeyRequest{
 				KnowledgeBase: kb,
 				Filter:        r.filter,
 				Limits:        &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000, AnswersPerDay: 1_000_000},
 			})
-			w.check(nil, err)
+			env.check(nil, err)
 			r.token = res.GetApiKey().GetPublicKey().GetKey()
 		} else if r.role == "" {
-			res, err := w.admin.Access.CreateScopedToken(w.Context(), &granaryv1.CreateScopedTokenRequest{
+			res, err := env.admin.Access.CreateScopedToken(env.Context(), &granaryv1.CreateScopedTokenRequest{
 				Ttl: durationpb.New(time.Hour),
 				Scope: &granaryv1.TokenScope{
 					KnowledgeBases: []string{kb},
@@ -142,45 +142,45 @@ func (w *world) enter(kb string) {
 					CallsPerMinute: 1_000_000,
 				},
 			})
-			w.check(nil, err)
+			env.check(nil, err)
 			r.token = res.GetToken()
 		}
 	}
 }
 
 // newText returns a text that belongs to no document yet, and that only the admin may read.
-func (w *world) newText() *text {
+func (env *testEnv) newText() *text {
 	marker := []byte("qx........k")
 	for i := 2; i < 10; i++ {
-		marker[i] = byte('a' + w.random.IntN(26))
+		marker[i] = byte('a' + env.random.IntN(26))
 	}
 	t := &text{marker: string(marker), guard: guard{policy{nobody}, policy{unruled}}}
-	w.texts = append(w.texts, t)
+	env.texts = append(env.texts, t)
 	return t
 }
 
-func (w *world) textOf(marker string) *text {
-	i := slices.IndexFunc(w.texts, func(t *text) bool { return t.marker == marker })
+func (env *testEnv) textOf(marker string) *text {
+	i := slices.IndexFunc(env.texts, func(t *text) bool { return t.marker == marker })
 	if i < 0 {
-		w.Fatalf("%q is no marker of this sequence", marker)
+		env.Fatalf("%q is no marker of this sequence", marker)
 	}
-	return w.texts[i]
+	return env.texts[i]
 }
 
-func (w *world) await(what string, done func() bool) {
-	w.Helper()
+func (env *testEnv) await(what string, done func() bool) {
+	env.Helper()
 	for start := time.Now(); !done(); time.Sleep(2*time.Millisecond + time.Since(start)/3) {
 		if time.Since(start) > time.Minute {
-			w.Fatalf("no end of waiting for %s", what)
+			env.Fatalf("no end of waiting for %s", what)
 		}
 	}
 }
 
 // awaitIdle waits until nothing is being processed, reindexed or erased. A document is counted until its receipt is issued.
-func (w *world) awaitIdle() (k *granaryv1.KnowledgeBase) {
-	w.await("processing", func() bool {
-		res, err := w.admin.KBs.GetKnowledgeBase(w.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb})
-		w.check(nil, err)
+func (env *testEnv) awaitIdle() (k *granaryv1.KnowledgeBase) {
+	env.await("processing", func() bool {
+		res, err := env.admin.KBs.GetKnowledgeBase(env.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: env.kb})
+		env.check(nil, err)
 		k = res.GetKnowledgeBase()
 		for state, n := range k.GetDocumentCounts() {
 			if n > 0 && !slices.Contains([]string{"READY", "READY_EMPTY", "FAILED", "CANCELLED"}, state) {
@@ -195,69 +195,69 @@ func (w *world) awaitIdle() (k *granaryv1.KnowledgeBase) {
 }
 
 // settle waits for the step's work, and reads as the admin which text each document has. It fails if a document is missing.
-func (w *world) settle() {
-	w.revisions = append(w.revisions, w.awaitIdle().GetRevision())
-	list, err := w.admin.Documents.ListDocuments(w.Context(), &granaryv1.ListDocumentsRequest{Parent: w.kbName()})
-	w.check(nil, err)
+func (env *testEnv) settle() {
+	env.revisions = append(env.revisions, env.awaitIdle().GetRevision())
+	list, err := env.admin.Documents.ListDocuments(env.Context(), &granaryv1.ListDocumentsRequest{Parent: env.kbName()})
+	env.check(nil, err)
 	seen := map[*document]bool{}
-	w.changed = nil
+	env.changed = nil
 	for _, listed := range list.GetDocuments() {
-		d := w.identify(listed)
+		d := env.identify(listed)
 		if d.name != listed.GetName() || d.revision != listed.GetRevision() {
-			w.changed = append(w.changed, d)
+			env.changed = append(env.changed, d)
 		}
 		d.name, d.version, d.revision, seen[d] = listed.GetName(), listed.GetVersion(), listed.GetRevision(), true
 	}
-	for _, d := range w.docs {
+	for _, d := range env.docs {
 		if !seen[d] {
-			w.Fatalf("the %s %s is lost", d.kind, d.key)
+			env.Fatalf("the %s %s is lost", d.kind, d.key)
 		}
 	}
 }
 
-func pick[T any](w *world, from ...T) T { return from[w.random.IntN(len(from))] }
+func pick[T any](env *testEnv, from ...T) T { return from[env.random.IntN(len(from))] }
 
-func (w *world) usesRules() bool { return len(w.steps) > w.stepsWithoutRules }
+func (env *testEnv) usesRules() bool { return len(env.steps) > env.stepsWithoutRules }
 
 // pickRule returns an inline rule, or the named one, which it creates.
-func (w *world) pickRule() *rule {
-	if w.random.IntN(6) > 0 {
-		return pick(w, inlineRules...)
+func (env *testEnv) pickRule() *rule {
+	if env.random.IntN(6) > 0 {
+		return pick(env, inlineRules...)
 	}
-	w.setNamedRule()
-	return w.named
+	env.setNamedRule()
+	return env.named
 }
 
 // pickRuleOrNone returns nil in a third of the calls.
-func (w *world) pickRuleOrNone() *rule {
-	if !w.usesRules() || w.random.IntN(3) == 0 {
+func (env *testEnv) pickRuleOrNone() *rule {
+	if !env.usesRules() || env.random.IntN(3) == 0 {
 		return nil
 	}
-	return w.pickRule()
+	return env.pickRule()
 }
 
 // identify returns the model's document for a listed one, by its text if it has one, and notes that text.
-func (w *world) identify(listed *granaryv1.Document) *document {
+func (env *testEnv) identify(listed *granaryv1.Document) *document {
 	id := path.Base(listed.GetName())
 	if path.Base(listed.GetDisplayName()) == archiveName {
 		id = archiveID
 	}
 	if id == archiveID || listed.GetSearchableVersion() == 0 { // such as a failed edition after an import
-		d := cmp.Or(w.find(archive, id), w.find(plain, id))
+		d := cmp.Or(env.find(archive, id), env.find(plain, id))
 		if d == nil {
-			w.Fatalf("%v was erased, or has no text", listed)
+			env.Fatalf("%v was erased, or has no text", listed)
 		}
 		d.current = nil
 		return d
 	}
-	res, err := w.admin.Documents.GetDocumentText(
-		w.Context(),
+	res, err := env.admin.Documents.GetDocumentText(
+		env.Context(),
 		&granaryv1.GetDocumentTextRequest{Name: listed.GetName()},
 	)
-	w.check(nil, err)
-	t := w.textOf(markerPattern.FindString(res.GetText()))
+	env.check(nil, err)
+	t := env.textOf(markerPattern.FindString(res.GetText()))
 	if t.erased || t.doc == nil {
-		w.Fatalf("%s has the text %s, which was erased or refused", listed.GetName(), t.marker)
+		env.Fatalf("%s has the text %s, which was erased or refused", listed.GetName(), t.marker)
 	}
 	t.doc.current = t
 	return t.doc

@@ -16,9 +16,9 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// watchers keep every version of the view and of the owner rows. Whoever changes
+// historyTriggers keep every version of the view and of the owner rows. Whoever changes
 // a row holds its lock, so that numbers are in the order of the changes.
-const watchers = `
+const historyTriggers = `
 CREATE TABLE audit_view (n bigserial PRIMARY KEY, version bigint NOT NULL, body jsonb NOT NULL, at timestamptz NOT NULL DEFAULT clock_timestamp());
 CREATE FUNCTION audit_view() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
@@ -58,14 +58,14 @@ func Prepare(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := conn.Exec(ctx, watchers); err != nil {
+	if _, err := conn.Exec(ctx, historyTriggers); err != nil {
 		return err
 	}
 	return conn.Close(ctx)
 }
 
-// auditTime bounds an audit.
-const auditTime = time.Minute
+// auditTimeout bounds an audit.
+const auditTimeout = time.Minute
 
 // Audit checks what the database says of the past: the events of each grain are
 // gapless and end at its head (INV3), epochs rise by one with each acquisition (INV2),
@@ -73,7 +73,7 @@ const auditTime = time.Minute
 // acquired was whom the view of that moment placed the grain on (A3).
 func (c *Cluster) Audit(t testing.TB) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), auditTime)
+	ctx, cancel := context.WithTimeout(context.Background(), auditTimeout)
 	defer cancel()
 	if err := c.auditEvents(ctx, t); err != nil {
 		t.Errorf("audit of events: %v", err)
@@ -162,7 +162,7 @@ func (a *ownerAudit) row(r ownerRow) error {
 			a.t.Errorf("INV1: activation %s of %s owns it a second time", r.activation, r.id)
 		}
 		a.seen[r.activation] = true
-		return a.placed(r)
+		return a.checkPlacement(r)
 	case r.epoch != was.epoch:
 		a.t.Errorf("INV2: epoch %d of %s follows %d", r.epoch, r.id, was.epoch)
 	case r.activation != was.activation || r.node != was.node:
@@ -175,8 +175,8 @@ func (a *ownerAudit) row(r ownerRow) error {
 	return nil
 }
 
-// placed checks an acquisition against the view it was made under.
-func (a *ownerAudit) placed(r ownerRow) error {
+// checkPlacement checks an acquisition against the view it was made under.
+func (a *ownerAudit) checkPlacement(r ownerRow) error {
 	a.t.Helper()
 	p := a.places[r.view]
 	if p == nil {

@@ -30,8 +30,8 @@ func (d *balancer) add(m *Member) *backend {
 	return x
 }
 
-// open are the nodes that are ready, or all if none is.
-func (d *balancer) open() []*Member {
+// readyBackends are the nodes that are ready, or all if none is.
+func (d *balancer) readyBackends() []*Member {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var open, all []*Member
@@ -48,20 +48,20 @@ func (d *balancer) open() []*Member {
 }
 
 func (d *balancer) pick() *Member {
-	open := d.open()
+	open := d.readyBackends()
 	return open[rand.IntN(len(open))]
 }
 
-// readyEvery is how often a node is asked whether it is ready: more often than
+// readyPollInterval is how often a node is asked whether it is ready: more often than
 // load balancers do, since the tests have less time.
-const readyEvery = 25 * time.Millisecond
+const readyPollInterval = 25 * time.Millisecond
 
 // watch asks a node whether it is ready until stop is closed.
 func (d *backend) watch(ctx context.Context, stop <-chan struct{}) {
 	tr := &http.Transport{}
 	defer tr.CloseIdleConnections()
 	client := &http.Client{Transport: tr, Timeout: 5 * time.Second}
-	t := time.NewTicker(readyEvery)
+	t := time.NewTicker(readyPollInterval)
 	defer t.Stop()
 	for {
 		select {
@@ -69,11 +69,11 @@ func (d *backend) watch(ctx context.Context, stop <-chan struct{}) {
 			return
 		case <-t.C:
 		}
-		d.ready.Store(d.ask(ctx, client))
+		d.ready.Store(d.checkReady(ctx, client))
 	}
 }
 
-func (d *backend) ask(ctx context.Context, client *http.Client) bool {
+func (d *backend) checkReady(ctx context.Context, client *http.Client) bool {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.m.URL+"/ready", http.NoBody)
 	if err != nil {
 		return false

@@ -50,7 +50,9 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 	tr := &http.Transport{Protocols: new(http.Protocols)}
 	tr.Protocols.SetUnencryptedHTTP2(true)
 	t.Cleanup(tr.CloseIdleConnections)
-	client := connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: bearer{tr, token, watch}}, url))
+	client := connect.NewClient(
+		connecthttp.NewTransport(&http.Client{Transport: bearerTransport{tr, token, watch}}, url),
+	)
 	return &Clients{
 		Token:      token,
 		KBs:        granaryv1connect.NewKnowledgeBaseServiceClient(client),
@@ -81,15 +83,15 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 	}
 }
 
-// bearer adds the token to each request.
-type bearer struct {
+// bearerTransport adds the token to each request.
+type bearerTransport struct {
 	next  http.RoundTripper
 	token string
 	watch []func(path string)
 }
 
 // RoundTrip implements http.RoundTripper.
-func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
+func (b bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	for _, w := range b.watch {
 		w(r.URL.Path)
 	}

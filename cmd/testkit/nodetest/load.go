@@ -76,8 +76,8 @@ func (l *Load) Use(m *Member) {
 	l.wg.Go(func() { d.watch(l.t.Context(), l.stop) })
 }
 
-// loadTime bounds one call of the load with its retries.
-const loadTime = 30 * time.Second
+// loadCallTimeout bounds one call of the load with its retries.
+const loadCallTimeout = 30 * time.Second
 
 // A client pauses for several times as long as calls take, within these bounds. Otherwise the load
 // would saturate a slow machine, and the nodes would rightly refuse calls.
@@ -85,7 +85,7 @@ const minPause, maxPause = 50 * time.Millisecond, 2 * time.Second
 
 // call makes one call, through one node after the other where that is allowed.
 func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), loadTime)
+	ctx, cancel := context.WithTimeout(context.Background(), loadCallTimeout)
 	defer cancel()
 	start := time.Now()
 	var err, last error
@@ -98,7 +98,7 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 		}
 		err = fmt.Errorf("%s through %s after %v: %w", what, m.Name, time.Since(start).Round(time.Millisecond), err)
 		last = err
-		if !l.retry || !passing(err) || ctx.Err() != nil {
+		if !l.retry || !isRetryable(err) || ctx.Err() != nil {
 			break
 		}
 		// the loop checks the context
@@ -117,8 +117,8 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 	return err == nil
 }
 
-// passing tells whether a client would try again.
-func passing(err error) bool {
+// isRetryable tells whether a client would try again.
+func isRetryable(err error) bool {
 	switch connect.CodeOf(err) {
 	case connect.CodeUnavailable, connect.CodeResourceExhausted:
 		return true
@@ -247,8 +247,8 @@ func (l *Load) list(k *loadKB) {
 	}
 }
 
-// settleDown stops the clients when each kind of call has been answered once more.
-func (l *Load) settleDown() {
+// stopClients stops the clients when each kind of call has been answered once more.
+func (l *Load) stopClients() {
 	l.t.Helper()
 	defer l.wg.Wait()
 	defer close(l.stop)
@@ -270,7 +270,7 @@ func (l *Load) settleDown() {
 // was acknowledged is there, once, and that all documents get READY and are found.
 func (l *Load) End() {
 	l.t.Helper()
-	l.settleDown()
+	l.stopClients()
 	l.t.Logf(
 		"load: %d writes, %d documents, %d reads, %d searches, %d lists; longest call %v: %s",
 		l.Writes.Load(),
@@ -299,7 +299,7 @@ func (l *Load) End() {
 // check looks at a knowledge base after the clients have stopped.
 func (l *Load) check(k *loadKB) {
 	l.t.Helper()
-	nodes := l.nodes.open()
+	nodes := l.nodes.readyBackends()
 	for _, m := range nodes {
 		r, err := m.KBs.GetKnowledgeBase(l.t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: k.id})
 		if err != nil {

@@ -12,15 +12,15 @@ import (
 // shownLines of a node's log stand in the output of a test that fails.
 const shownLines = 25
 
-// logbook keeps a node's log. A test that fails shows its end and leaves the whole in a
+// testLog keeps a node's log. A test that fails shows its end and leaves the whole in a
 // file: hundreds of lines would hide what failed.
-type logbook struct {
+type testLog struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func newLogbook(t testing.TB) *logbook {
-	w := &logbook{}
+func newTestLog(t testing.TB) *testLog {
+	w := &testLog{}
 	t.Cleanup(func() {
 		if t.Failed() {
 			w.show(t)
@@ -29,7 +29,7 @@ func newLogbook(t testing.TB) *logbook {
 	return w
 }
 
-func (w *logbook) show(t testing.TB) {
+func (w *testLog) show(t testing.TB) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	file, err := os.CreateTemp("", "granary-test-*.log")
@@ -46,7 +46,7 @@ func (w *logbook) show(t testing.TB) {
 }
 
 // Write implements io.Writer; a log handler writes a line at a time.
-func (w *logbook) Write(p []byte) (int, error) {
+func (w *testLog) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.lines = append(w.lines, string(bytes.TrimRight(p, "\n")))
@@ -54,7 +54,7 @@ func (w *logbook) Write(p []byte) (int, error) {
 }
 
 // has tells whether a line contains all of texts.
-func (w *logbook) has(texts []string) bool {
+func (w *testLog) has(texts []string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 next:

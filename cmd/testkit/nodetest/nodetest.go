@@ -62,7 +62,7 @@ type Server struct {
 	node    *node.Node
 	cfg     node.Config
 	doubles node.Doubles
-	logs    *logbook
+	logs    *testLog
 }
 
 // Start runs a development node in a folder of the test, until the test ends.
@@ -87,7 +87,7 @@ func StartWithModel(t testing.TB, edit ...func(*node.Config)) *Server {
 // newServer makes a node that does not run yet.
 func newServer(t testing.TB, edit ...func(*node.Config)) *Server {
 	t.Helper()
-	s := &Server{t: t, Data: t.TempDir(), logs: newLogbook(t), doubles: node.Doubles{Embedder: embed.NewStub()}}
+	s := &Server{t: t, Data: t.TempDir(), logs: newTestLog(t), doubles: node.Doubles{Embedder: embed.NewStub()}}
 	s.doubles.AccessTimeout = Lease // a busy machine can exceed the default of 2 s
 	s.cfg = node.Config{Dev: true, Tier: "unlimited", Data: s.Data, Listen: "127.0.0.1:0", LogLevel: "debug"}
 	s.cfg.Metrics.Listen = "127.0.0.1:0"
@@ -149,15 +149,15 @@ func (s *Server) clients(file string) (*Clients, error) {
 	return Dial(s.t, s.URL, strings.TrimSpace(string(token))), nil
 }
 
-// stopTime bounds an orderly stop: a busy machine may take a minute for one.
-const stopTime = time.Minute
+// stopTimeout bounds an orderly stop: a busy machine may take a minute for one.
+const stopTimeout = time.Minute
 
 // Stop ends the node in the orderly way, as SIGTERM does.
 func (s *Server) Stop() {
 	if s.node == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if err := s.node.Stop(ctx); err != nil {
 		s.t.Errorf("stop: %v", err)

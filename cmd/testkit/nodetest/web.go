@@ -81,19 +81,19 @@ func (w *Web) Release() {
 // Await waits until n pages that are held back were asked for.
 func (w *Web) Await(t testing.TB, n int) {
 	t.Helper()
-	limit := time.NewTimer(askedWithin)
+	limit := time.NewTimer(requestTimeout)
 	defer limit.Stop()
 	for i := range n {
 		select {
 		case <-w.asked:
 		case <-limit.C:
-			t.Fatalf("%d of %d pages were asked for within %v", i, n, askedWithin)
+			t.Fatalf("%d of %d pages were asked for within %v", i, n, requestTimeout)
 		}
 	}
 }
 
-// askedWithin is less than the time after which any node picks up what its owner forgot.
-const askedWithin = 20 * time.Second
+// requestTimeout is less than the time after which any node picks up what its owner forgot.
+const requestTimeout = 20 * time.Second
 
 // URL is where a page about a word is.
 func (w *Web) URL(word string) string { return w.s.URL + "/" + word }
