@@ -3,7 +3,7 @@
 // each tenant and one for each knowledge base.
 //
 // This package has no behavior of its own. [New] splits a [Config] among the packages below it,
-// and [Grains.Stats] adds up their counters. Its tests exercise them together, through calls.
+// and [Grains.Stats] adds up their counters.
 //
 //	kbgrain      the knowledge base: documents, searches, reindexing, erasure
 //	tenantgrain  the tenant: settings, access, quotas, files, webhooks
@@ -28,4 +28,11 @@
 //
 // Each grain lists what it serves in its file operations.go. Package grain documents the
 // lifecycle and its invariants, and ARCHITECTURE.md has the allowed imports.
+//
+// # Tests
+//
+// Most behavior needs a running grain, so most tests of the packages above are in this directory.
+// A file's prefix names the package that it tests: kbgrain_eraser_test.go tests kbgrain's eraser.
+// The files harness*_test.go hold what they share: withEnv runs a test on one node, withCluster on
+// two, and faults injects failures into the stores. Unit tests are in the packages themselves.
 package actors

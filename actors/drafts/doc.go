@@ -10,4 +10,6 @@
 //     because they can be recomputed.
 //   - A draft is registered with its tenant before it is stored, so that quotas and erasure see it.
 //   - Reading a source takes a permit and a slot of the tenant, as processing a document does.
+//
+// Tests that run this package on a node are in the parent directory: actors/drafts*_test.go.
 package drafts

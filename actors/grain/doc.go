@@ -52,4 +52,6 @@
 //   - INV6: histories are linearizable ([Core.WithReadLease], [Core.AfterCommitted]).
 //   - INV10: pending work has a wake-up row, written in the same commit ([Core.Flush], [Waker]).
 //   - INV12: the state is the fold of the events ([Core.Enqueue]).
+//
+// Tests that run this package on a node are in the parent directory: actors/grain_*_test.go.
 package grain

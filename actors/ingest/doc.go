@@ -22,4 +22,6 @@
 //     IndexedReport (INV9).
 //   - Stored chunks and vectors are checkpoints. A crash repeats at most one batch of embeddings.
 //   - Every run is registered in [Runs] while it can write, so that an erasure can wait for it.
+//
+// Tests that run this package on a node are in the parent directory: actors/ingest_*_test.go.
 package ingest

@@ -23,4 +23,6 @@
 // Invariants (ids as in ARCHITECTURE.md): INV4 acknowledged ⇒ committed · INV6 histories are linearizable ·
 // INV8 a search shows only committed attempts of live versions · INV9 a committed attempt keeps all its chunks ·
 // INV10 pending work has a wake-up · INV12 state = fold(events).
+//
+// Tests that run this package on a node are in the parent directory: actors/kbgrain_*_test.go.
 package kbgrain

@@ -16,4 +16,6 @@
 //
 // Invariants (ids as in ARCHITECTURE.md): INV8 a search shows only committed attempts of live versions.
 // A snapshot or shard (shards.go) is written under the activation's fence, and never contains terms of erased documents.
+//
+// Tests that run this package on a node are in the parent directory: actors/kbindex*_test.go.
 package kbindex

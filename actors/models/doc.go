@@ -3,4 +3,6 @@
 //
 // A [Set] is immutable once the node has started. Vectors are stored under the name of their
 // model, so the vectors of different models never mix.
+//
+// Tests that run this package on a node are in the parent directory: actors/models*_test.go.
 package models

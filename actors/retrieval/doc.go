@@ -13,4 +13,6 @@
 //   - If the embedder, the vector store or the reranker is unavailable, the search degrades instead
 //     of failing, and the response says so. A degraded response is never cached.
 //   - A cached result is never older than the state being searched.
+//
+// Tests that run this package on a node are in the parent directory: actors/retrieval_*_test.go.
 package retrieval

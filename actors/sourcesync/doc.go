@@ -15,4 +15,6 @@
 //   - A login page, or one text served for several different pages, never replaces a document.
 //   - Without force, a run does not delete most documents, and a crawl does not blank or shrink most of them.
 //   - A started run is registered in [ingest.Runs], so that an erasure waits for it.
+//
+// Tests that run this package on a node are in the parent directory: actors/sourcesync_*_test.go.
 package sourcesync

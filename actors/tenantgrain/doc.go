@@ -22,4 +22,6 @@
 //   - File deletions, webhook deliveries and a purge keep a wake-up row until they are done. Each
 //     of their steps may be repeated.
 //   - A purge frees the tenant's name last, so a new tenant of that name sees no old data.
+//
+// Tests that run this package on a node are in the parent directory: actors/tenantgrain_*_test.go.
 package tenantgrain

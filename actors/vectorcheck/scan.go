@@ -3,6 +3,8 @@
 //
 // The caller must list the store first and read the knowledge base's state afterwards. Otherwise vectors that
 // were written meanwhile would count as orphans. Methods that take a context must not run on a grain's mailbox.
+//
+// Tests that run this package on a node are in the parent directory: actors/vectorcheck_test.go.
 package vectorcheck
 
 import (

@@ -22,4 +22,6 @@
 //     event that alone is rejected is retried on its own, and does not block the others.
 //   - Secrets are not stored. Each is derived from a key that all nodes share and a salt in the
 //     webhook's record, so neither the journal nor an audit export contains one.
+//
+// Tests that run this package on a node are in the parent directory: actors/webhook_*_test.go.
 package webhook
