@@ -192,7 +192,7 @@ func describedTenant(state granaryv1.TenantState) *granaryv1.Tenant {
 	return t
 }
 
-// accessScript answers what concerns access and tenants, lists in two pages.
+// accessScript responds to the access and tenant RPCs. Lists have two pages.
 func accessScript(req proto.Message) (proto.Message, error) {
 	switch r := req.(type) {
 	case *granaryv1.WhoAmIRequest:

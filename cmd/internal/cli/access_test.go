@@ -70,7 +70,7 @@ func TestAccessJSONParsesAsTheResponse_B1(t *testing.T) {
 	for _, c := range []struct {
 		args string
 		into proto.Message
-		n    func(proto.Message) int // entries of a list; nil: not one
+		n    func(proto.Message) int // counts the entries of a list; nil for other responses
 	}{
 		{"whoami", &granaryv1.WhoAmIResponse{}, nil},
 		{"key create", &granaryv1.CreateApiKeyResponse{}, nil},
@@ -102,7 +102,7 @@ func TestAccessJSONParsesAsTheResponse_B1(t *testing.T) {
 	}
 }
 
-// What a command line says reaches the server, and nothing else.
+// The request contains exactly the flags that were passed.
 func TestAccessCommandsSendTheirFlags_B1(t *testing.T) {
 	overrides := describedTenant(granaryv1.TenantState_TENANT_STATE_ACTIVE).GetLimitOverrides()
 	more := proto.CloneOf(overrides)
@@ -200,7 +200,7 @@ func TestAccessUsageErrors_B1(t *testing.T) {
 	}
 }
 
-// Standard output has the key alone, so that it can be piped to where it is kept.
+// Standard output contains only the key, so that it can be piped to a secret store.
 func TestANewKeyAloneGoesToStandardOutput_B1(t *testing.T) {
 	r := granary(t, (&fake{answer: accessScript}).serve(t, false), world{}, "key", "create", "ci")
 	wantCode(t, r, cmdutil.ExitOK)
@@ -209,7 +209,7 @@ func TestANewKeyAloneGoesToStandardOutput_B1(t *testing.T) {
 	}
 }
 
-// Commands about any tenant send an operator's token, those about one's own a tenant's.
+// Tenant management commands send the operator token, and the others send the tenant's token.
 func TestTenantCommandsSendTheRightToken_B1(t *testing.T) {
 	f := &fake{answer: func(req proto.Message) (proto.Message, error) {
 		if _, own := req.(*granaryv1.GetTenantRequest); own {

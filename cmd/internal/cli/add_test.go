@@ -27,7 +27,7 @@ func hash(name string) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// accept answers uploads like a server that keeps documents by id.
+// accept returns an upload handler that stores documents by id.
 func accept(store map[string][]byte) func(*granaryv1.DocumentSpec, []byte) (*granaryv1.UploadDocumentResponse, error) {
 	return func(spec *granaryv1.DocumentSpec, data []byte) (*granaryv1.UploadDocumentResponse, error) {
 		doc := &granaryv1.Document{
@@ -56,8 +56,8 @@ func names(f *fake) []string {
 	return list
 }
 
-// C3: a folder gives its files, named by their path in it; hidden files,
-// node_modules, links and files without text are left out.
+// C3: the files of a folder are named by their relative path. Hidden files, node_modules, links and files
+// without text are skipped.
 func TestAddFolder(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"a.md", "sub/b c.txt", "sub/deep/ü.html", ".hidden.md", ".git/config", "node_modules/x/readme.md", "pic.PNG", "lib.so", "noext"} {
@@ -157,7 +157,7 @@ func TestStableIDs(t *testing.T) {
 	}
 }
 
-// Globs the shell left alone, files by relative and absolute paths, and what goes wrong with some of them.
+// Unexpanded globs and relative and absolute paths are added, even if other arguments fail.
 func TestAddGlobAndFilesGoesOnAfterFailures(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write(t, ".", "docs/a.md", "a")
@@ -186,7 +186,7 @@ func TestAddGlobAndFilesGoesOnAfterFailures(t *testing.T) {
 	f.requests = nil
 	r = granary(t, server, world{}, "doc", "add", "handbook", "./docs/a.md", abs, "docs/../docs/b.md")
 	wantCode(t, r, cmdutil.ExitOK)
-	wantContains(t, r.stderr, "2 added, 0 new versions, 0 unchanged, 0 failed") // one file named twice is one
+	wantContains(t, r.stderr, "2 added, 0 new versions, 0 unchanged, 0 failed") // a file named twice is added once
 	if n := names(f); !slices.Equal(n, []string{"docs/a.md", "docs/b.md"}) {
 		t.Errorf("added %q", n)
 	}
@@ -288,7 +288,7 @@ func TestAddURL(t *testing.T) {
 	}
 }
 
-// Only when a page was fetched again is it known whether it has changed.
+// Whether a page has changed is only known after the server has fetched it again.
 func TestAddSaysWhichPagesAreAsTheyWere_K1(t *testing.T) {
 	same, other := eventOf("same", 2, ready), eventOf("other", 2, ready)
 	same.GetEvent().Type = "document.unchanged"
@@ -322,7 +322,7 @@ func TestAddSaysWhichPagesAreAsTheyWere_K1(t *testing.T) {
 	wantContains(t, r.stderr, "0 added, 1 new versions, 1 unchanged, 0 failed; 2 processed, 0 not")
 }
 
-// --json gives each answer as one object on its line.
+// --json prints each response as one object per line.
 func TestAddJSON(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "a")
@@ -348,7 +348,7 @@ func TestAddJSON(t *testing.T) {
 	}
 }
 
-// On a terminal there is a bar, which is gone at the end.
+// A terminal shows a progress bar, which is erased at the end.
 func TestAddShowsABarOnATerminal(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "a")

@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Ask implements the service: some questions have an answer, one breaks off.
+// Ask implements AskService. It answers some questions, and fails in the middle of one.
 func (f *fake) Ask(
 	ctx context.Context,
 	r *granaryv1.AskRequest,

@@ -25,7 +25,7 @@ import (
 	"granary.dev/granary/storage/embedded"
 )
 
-// auditFake is a scripted server of audits.
+// auditFake adds the audit services to fake.
 type auditFake struct {
 	*fake
 	report *granaryv1.AuditReport

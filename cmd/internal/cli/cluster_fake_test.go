@@ -430,7 +430,7 @@ func clusterScript(req proto.Message) (proto.Message, error) {
 // rewraps makes every second call of RotateMasterKey the one that completes it.
 var rewraps atomic.Int64
 
-// keysScript answers what concerns keys.
+// keysScript responds to the encryption key RPCs.
 func keysScript(req proto.Message) (proto.Message, error) {
 	acme := &granaryv1.TenantKeys{
 		Tenant:      "tenants/acme",

@@ -136,7 +136,7 @@ func TestClusterJSONParsesAsTheResponse_A7(t *testing.T) {
 	}
 }
 
-// What a command line says reaches the server, and nothing else.
+// The request contains exactly the flags that were passed.
 func TestClusterCommandsSendTheirFlags_A7(t *testing.T) {
 	for _, c := range []struct {
 		args []string
@@ -258,14 +258,14 @@ func TestEmptyClusterListsSaySo_A7(t *testing.T) {
 	}
 }
 
-// Only an operator's token is ever sent, and a development server's names the tenant.
+// Only an operator token is ever sent. With a development server's token, --tenant is optional.
 func TestTheOperatorsTokenIsFoundAndNoOtherSent_B1_A7(t *testing.T) {
 	f := &fake{answer: clusterScript}
 	url := f.serve(t, false)
 	dir := t.TempDir()
 	write(t, dir, "dev-token", "s3cret-tenant\n")
 	none := map[string]string{"GRANARY_OPERATOR_TOKEN": ""}
-	// the fake lets all pass
+	// The fake accepts any token.
 	wantCode(t, granary(t, url, world{env: none}, "cluster", "nodes", "--data", dir), cmdutil.ExitOK)
 	wantCode(t, granary(t, url, world{env: none}, "cluster", "placement", "--data", dir), cmdutil.ExitUsage)
 	write(t, dir, "dev-operator-token", "s3cret-dev\n")
@@ -303,12 +303,12 @@ func TestTheOperatorsTokenIsFoundAndNoOtherSent_B1_A7(t *testing.T) {
 	wantContains(t, r.stderr, "granary: CLUSTER_SINGLE_NODE: This server is no member of a cluster.")
 }
 
-// draining is a cluster whose node n2 takes the given states, one for each look.
+// draining is a fake cluster whose node n2 moves to the next of the given states at each poll.
 type draining struct {
 	mu     sync.Mutex
 	states []*granaryv1.Node
-	begin  []error // of DrainNode, one for each try
-	fail   error   // of ListNodes, once there are no more states
+	begin  []error // results of DrainNode, one per attempt
+	fail   error   // error of ListNodes after the last state
 	drains int
 }
 
@@ -426,7 +426,7 @@ func TestDrainWaitJSONIsTheNode_A7(t *testing.T) {
 	}
 }
 
-// A script sees by the exit code that something may still be cached.
+// The exit code tells a script that entries may still be cached.
 func TestWhatDidNotDropItsCacheIsNamed_D2(t *testing.T) {
 	url := (&fake{answer: clusterScript}).serve(t, false)
 	r := granary(t, url, world{}, "cluster", "cache", "invalidate", "questions")
@@ -438,7 +438,7 @@ func TestWhatDidNotDropItsCacheIsNamed_D2(t *testing.T) {
 	wantContains(t, r.stderr, "cache not invalidated on n2, Redis: unreachable")
 }
 
-// H3: an operator is told how far an upgrade is, and until when there is a way back.
+// H3: the command shows the progress of an upgrade, and until when it can be rolled back.
 func TestAnUpgradeIsTold_H3(t *testing.T) {
 	until := timestamppb.New(time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC))
 	for says, r := range map[string]*granaryv1.FinishUpgradeResponse{

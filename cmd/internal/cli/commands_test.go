@@ -499,7 +499,7 @@ func TestAnUpdateOfTheRetentionNamesOnlyWhatItsFlagsSay_I3(t *testing.T) {
 	}
 }
 
-// C7: an update names in its mask exactly what the flags name.
+// C7: the update mask contains exactly the fields whose flags were passed.
 func TestUpdateBuildsTheFieldMask(t *testing.T) {
 	f := &fake{answer: script}
 	r := granary(
@@ -639,7 +639,7 @@ func TestSearchReportsCorrectedTypos_K3(t *testing.T) {
 	}
 }
 
-// C5: an answer that may well be none says so.
+// C5: low-confidence results come with a note.
 func TestAnswersSayWhenNothingSeemsToAnswer_C5(t *testing.T) {
 	f := &fake{answer: func(proto.Message) (proto.Message, error) {
 		return &granaryv1.SearchResponse{Doubtful: true, Hits: sampleAnswer().GetHits()}, nil
@@ -651,8 +651,8 @@ func TestAnswersSayWhenNothingSeemsToAnswer_C5(t *testing.T) {
 	}
 }
 
-// K5: an answer that may be out of date says so, and to which revision it is true; one that
-// lacks documents which are on their way tells how many.
+// K5: stale results come with a note that names their revision. Another note counts the documents that are still
+// being processed.
 func TestAnswersSayWhatTheyLack_K5(t *testing.T) {
 	f := &fake{answer: func(m proto.Message) (proto.Message, error) {
 		reply, err := script(m)

@@ -17,10 +17,10 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// completeTime is how long somebody who pressed Tab waits for a server.
+// completeTime limits how long shell completion waits for the server.
 const completeTime = time.Second
 
-// flagValues are the values of flags that take one of a few.
+// flagValues returns the choices of the flags that accept a fixed set of values.
 func flagValues() map[string][]string {
 	return map[string][]string{
 		"color":        {"auto", "always", "never"},
@@ -71,7 +71,7 @@ func registerCompletions(a *cmdutil.App, cmd *cobra.Command, flags map[string]co
 	}
 	for flag, complete := range flags {
 		if cmd.Flags().Lookup(flag) != nil || cmd.PersistentFlags().Lookup(flag) != nil {
-			_ = cmd.RegisterFlagCompletionFunc(flag, complete) // fails for one that a command has registered itself
+			_ = cmd.RegisterFlagCompletionFunc(flag, complete) // fails if the command has registered its own
 		}
 	}
 	if cmd.ValidArgsFunction == nil && !cmd.HasSubCommands() {
@@ -98,11 +98,11 @@ func completeArgument(
 	}
 	name = strings.Trim(name, "[].")
 	if (name == "NAME" || name == "ID") && cmd.Name() != "create" && cmd.Name() != "import" {
-		name = strings.ToUpper(cmd.Parent().Name()) // the name or id of one
+		name = strings.ToUpper(cmd.Parent().Name()) // in "kb get NAME", NAME is a KB
 	}
 	switch name {
 	case "SOURCE":
-		if cmd.Name() == "sync" { // the others take files too
+		if cmd.Name() == "sync" { // other commands accept files too
 			return nil, cobra.ShellCompDirectiveFilterDirs
 		}
 		return nil, cobra.ShellCompDirectiveDefault
@@ -116,7 +116,7 @@ func completeArgument(
 	return completeNames(a, name)(cmd, args, typed)
 }
 
-// loggedIn are the servers of the logins.
+// loggedIn returns the servers that have a saved login.
 func loggedIn(a *cmdutil.App) []string {
 	known, err := a.Logins()
 	if err != nil {
@@ -125,10 +125,11 @@ func loggedIn(a *cmdutil.App) []string {
 	return slices.Sorted(maps.Keys(known.Servers))
 }
 
-// lister reads names from the server, each with what people call it behind a tab.
+// lister fetches completions from the server, each as an id with an optional description after a tab.
 type lister func(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error)
 
-// listerOf tells how names of a kind of argument are read, and with which credential; nil: not at all.
+// listerOf returns the lister for a kind of argument and the credential that it needs. The lister is nil if the
+// kind has no completions.
 func listerOf(kind string) (lister, cmdutil.Credential) {
 	if list := map[string]lister{"TENANT": tenantNames, "NODE": nodeNames}[kind]; list != nil {
 		return list, cmdutil.OperatorCredential()
@@ -145,7 +146,7 @@ func listerOf(kind string) (lister, cmdutil.Credential) {
 	}[kind], cmdutil.TenantCredential()
 }
 
-// completeNames asks the server for names. Without an answer it offers none and says nothing.
+// completeNames completes names from the server. On any error it silently offers none.
 func completeNames(a *cmdutil.App, kind string) cobra.CompletionFunc {
 	list, from := listerOf(kind)
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
@@ -181,7 +182,7 @@ func kbNames(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, err
 	return completions(res.GetKnowledgeBases(), (*granaryv1.KnowledgeBase).GetDisplayName), err
 }
 
-// docNames lists the first documents of the knowledge base named before: a shell shows no more.
+// docNames lists the documents of the knowledge base in args[0]. One page is more than a shell can show.
 func docNames(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error) {
 	res, err := cmdutil.Call(ctx, s, s.Docs.ListDocuments, &granaryv1.ListDocumentsRequest{
 		Parent:   resource.KBName(args[0]),

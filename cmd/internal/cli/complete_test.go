@@ -14,13 +14,13 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// offered is what a shell offers at the end of a command line.
+// offered returns the shell completions for the last argument.
 func offered(t *testing.T, url string, args ...string) []string {
 	t.Helper()
 	r := granary(t, url, world{}, append([]string{"__complete"}, args...)...)
 	wantCode(t, r, cmdutil.ExitOK)
 	lines := strings.Split(strings.TrimSpace(r.stdout), "\n")
-	return lines[:len(lines)-1] // the last is for the shell
+	return lines[:len(lines)-1] // the last line is the directive for the shell
 }
 
 func TestCompletionKnowsNames(t *testing.T) {
@@ -76,7 +76,7 @@ func TestCompletionKnowsNames(t *testing.T) {
 		"search papers x --mode ":          {"hybrid", "vector", "keyword"},
 		"kb list --color ":                 {"auto", "always", "never"},
 		"doc add papers x --on-duplicate ": {"return", "new-version", "fail"},
-		"doc list papers --state r":        nil, // in an order of the API's
+		"doc list papers --state r":        nil, // their order depends on the API
 	} {
 		got := offered(t, url, strings.Split(line, " ")...)
 		if strings.HasSuffix(line, "--state r") {

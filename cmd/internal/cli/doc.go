@@ -1,37 +1,34 @@
-// Package cli is the client side of the granary command: everything that talks
-// to a running server over its public API. It has no authority of its own: the
-// server decides, this package asks, retries what is safe and prints.
+// Package cli is the client side of the granary command: everything that talks to a running server over its
+// public API. It enforces nothing itself. It sends requests, retries those that are safe to retry, and prints
+// the responses.
 //
-// This package builds the command tree. Each noun has its own package, over cmdutil, output and resource.
+// This package builds the command tree. Each noun has its own package, built on cmdutil, output and resource.
 //
-// # Where it connects
+// # Server and token
 //
-// The server is --server, else GRANARY_SERVER, else [cmdutil.DefaultServer]. The token
-// is the content of --token-file, else GRANARY_TOKEN, else the content of
-// [cmdutil.DevTokenFile] in the data directory (--data, else [cmdutil.DefaultDataDir]), which
-// `granary serve --dev` writes. `granary cluster`, and what `granary tenant` does to
-// any tenant, speak as an operator: their token
-// is that of --token-file, GRANARY_OPERATOR_TOKEN or [cmdutil.DevOperatorTokenFile], and no
-// other is ever sent. A token is never printed.
+// The server is the first of --server, GRANARY_SERVER, the saved login and [cmdutil.DefaultServer]. The token is
+// the first of --token-file, GRANARY_TOKEN, the saved login and [cmdutil.DevTokenFile], which `granary serve
+// --dev` writes to the data directory (--data, by default [cmdutil.DefaultDataDir]).
 //
-// # What it prints
+// Operator commands, such as `granary cluster` and the management commands of `granary tenant`, use
+// --token-file, GRANARY_OPERATOR_TOKEN, the saved operator login or [cmdutil.DevOperatorTokenFile]. They never
+// fall back to a tenant's token. The token in use is never printed.
 //
-// Results go to standard output, everything else to standard error. On a
-// terminal tables have colours and widths; in a pipe they are plain lines with
-// all of the text. --json prints the response as protobuf JSON: indented on a
-// terminal, one line per object in a pipe. Lists are one object with all pages
-// merged; `watch` and `doc add` print one object per message.
+// # Output
+//
+// Results go to standard output, and everything else to standard error. On a terminal, tables are colored and
+// fit its width. In a pipe, they are plain and never truncated. --json prints the response as protobuf JSON:
+// indented on a terminal, and one line per object in a pipe. A list is one object with all pages merged. `watch`
+// and `doc add` print one object per message.
 //
 // # Exit codes
 //
-// 0 done, 1 failed, 2 wrong usage. `cluster health` fails when the cluster is not
-// well. An error of a command from outside this
-// package may choose its own by an ExitCode() int method.
+// 0 means success, 1 failure and 2 invalid usage. `cluster health` fails when the cluster is unhealthy. A
+// command from another package can choose its own code by returning an error with an ExitCode() int method.
 //
 // # Invariants
 //
-//   - Every change of a tenant's data carries a request id, and a retry repeats it.
-//   - A file keeps its document id from one `doc add` to the next, so that an
-//     edited file becomes the next version of its document.
-//   - A watch loses no event: it resumes after the last message it printed.
+//   - Every write to a tenant's data carries a request id, which its retries reuse.
+//   - A file keeps its document id across runs of `doc add`, so an edit becomes the document's next version.
+//   - A watch loses no event: it resumes after the last message that it printed.
 package cli

@@ -62,7 +62,7 @@ func (f *fake) DeleteDraft(ctx context.Context, r *granaryv1.DeleteDraftRequest)
 
 const draftOfTest = "knowledgeBases/handbook/drafts/d-1"
 
-// drafting answers as a server with one draft. What is being read is so for one call.
+// drafting returns a fake server with one draft. Parsing is pending for exactly one call.
 func drafting(t *testing.T) *fake {
 	reading := map[string]bool{}
 	source := &granaryv1.DraftSource{
@@ -144,7 +144,7 @@ func drafting(t *testing.T) *fake {
 	}}
 }
 
-// C3: a look at a file leaves nothing behind, however often the server asks for patience.
+// C3: a preview deletes its draft, however often the server reports that parsing is pending.
 func TestC3_PreviewShowsChunksAndLeavesNoDraft(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "leave.md")
@@ -173,7 +173,7 @@ func TestC3_PreviewShowsChunksAndLeavesNoDraft(t *testing.T) {
 	if gone := got[*granaryv1.DeleteDraftRequest](f); len(gone) != 1 || gone[0].GetName() != draftOfTest {
 		t.Errorf("deleted %v", gone)
 	}
-	// Of a folder: what all of it comes to, also if one file cannot be had.
+	// A folder gets an estimate, even if one of its files is rejected.
 	if err := os.WriteFile(filepath.Join(dir, "bad.md"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Wrong usage exits 2 with one line and a hint, and asks the server nothing.
+// A usage error exits with 2, prints one line and a hint, and sends no request.
 func TestUsageErrorsExitTwo(t *testing.T) {
 	cases := map[string][]string{
 		`unknown command "bogus"`:                        {"bogus"},
@@ -216,7 +216,7 @@ func TestAnAnswerThatTakesTooLongIsATimeout(t *testing.T) {
 
 func TestInterruptIsShortlySaid(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	release := make(chan struct{}) // an answer could overtake the interrupt
+	release := make(chan struct{}) // otherwise the response could arrive before the interrupt
 	defer close(release)
 	f := &fake{answer: func(proto.Message) (proto.Message, error) { cancel(); <-release; return nil, context.Canceled }}
 	r := granary(t, f.serve(t, false), world{ctx: ctx}, "kb", "delete", "a", "--yes")
@@ -226,7 +226,7 @@ func TestInterruptIsShortlySaid(t *testing.T) {
 	}
 }
 
-// kb delete asks on a terminal, and takes nothing but yes for a yes.
+// kb delete prompts on a terminal, and proceeds only after a yes.
 func TestDeleteAsksForConfirmation(t *testing.T) {
 	for answer, deleted := range map[string]int{"y\n": 1, "YES\n": 1, "n\n": 0, "\n": 0, "": 0, "yess\n": 0} {
 		f := &fake{answer: script}
@@ -264,7 +264,7 @@ func TestColourFollowsFlagTerminalAndEnvironment(t *testing.T) {
 	}
 }
 
-// HTTP/2 in clear text where the server has it, HTTP/1.1 where not: all calls work over both.
+// All calls work over h2c, and over HTTP/1.1 if the server lacks h2c.
 func TestBothHTTPVersionsWork(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "alpha")
@@ -287,7 +287,7 @@ func (codedError) Error() string { return "stopped on purpose" }
 
 func (codedError) ExitCode() int { return 7 }
 
-// Commands from outside run beside ours, and may choose their exit code.
+// Extra commands are added to the root command, and may choose their exit code.
 func TestExtraCommandsJoin(t *testing.T) {
 	var out lockedBuffer
 	root := Root(cmdutil.Env{Stdout: &out, Stderr: &out, ExtraCommands: []*cobra.Command{

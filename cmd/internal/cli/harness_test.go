@@ -48,7 +48,7 @@ type fake struct {
 	granaryv1connect.UnimplementedAccessServiceHandler
 
 	mu       sync.Mutex
-	requests []proto.Message // as they came
+	requests []proto.Message // in order of arrival
 	headers  []string        // Authorization of each call
 	protos   []string        // HTTP version of each call
 
@@ -73,7 +73,7 @@ func (f *fake) note(ctx context.Context, req proto.Message) {
 	}
 }
 
-// got are the requests of one type, in order.
+// got returns the recorded requests of type T, in order.
 func got[T proto.Message](f *fake) []T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -200,7 +200,7 @@ func (f *fake) ListDocuments(
 	ctx context.Context,
 	r *granaryv1.ListDocumentsRequest,
 ) (*granaryv1.ListDocumentsResponse, error) {
-	if r.GetOriginPrefix() != "" || len(r.GetSha256()) > 0 { // what is known of sources
+	if r.GetOriginPrefix() != "" || len(r.GetSha256()) > 0 { // the planner's lookup of existing documents
 		f.note(ctx, r)
 		return &granaryv1.ListDocumentsResponse{Documents: f.synced}, nil
 	}
@@ -328,7 +328,7 @@ func (f *fake) WatchEvents(
 	return f.watch(ctx, r, s.Send)
 }
 
-// serve starts f; http1 leaves HTTP/2 in clear text out.
+// serve starts f and returns its URL. http1 disables h2c.
 func (f *fake) serve(t *testing.T, http1 bool) string {
 	t.Helper()
 	server := connect.NewServer()
@@ -371,17 +371,17 @@ func (f *fake) serve(t *testing.T, http1 bool) string {
 	return srv.URL
 }
 
-// world is the process around one run.
+// world is the simulated process environment of one command.
 type world struct {
 	stdin    string
 	env      map[string]string
-	terminal bool // all three streams
+	terminal bool // whether all three streams are terminals
 	width    int
 	ctx      context.Context
 	sleeps   *[]time.Duration // records pauses
-	stopAt   string           // interrupts once standard output has this
-	config   string           // the user's folder for configuration; "" is none
-	hidden   string           // what is typed when the terminal does not show it
+	stopAt   string           // interrupt the command once standard output contains this
+	config   string           // the user's configuration directory, or "" for none
+	hidden   string           // input for a prompt without echo
 }
 
 type result struct {
@@ -448,7 +448,7 @@ func granary(t *testing.T, url string, w world, args ...string) result {
 	return r
 }
 
-// lockedBuffer may be written by several goroutines. It calls reached once it holds until.
+// lockedBuffer is safe for concurrent writes. It calls reached once its content contains until.
 type lockedBuffer struct {
 	mu      sync.Mutex
 	b       bytes.Buffer
@@ -515,7 +515,7 @@ func rpcError(
 	return e
 }
 
-// at is a fixed time for answers.
+// at returns a fixed time plus seconds, for responses.
 func at(seconds int64) *timestamppb.Timestamp {
 	return timestamppb.New(time.Unix(1_800_000_000+seconds, 0))
 }

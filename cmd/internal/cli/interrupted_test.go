@@ -7,7 +7,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// C4: who ends the waiting early hears what the server goes on with, and what it does not have.
+// C4: an interrupted command reports which documents are still being processed, and which were not uploaded.
 func TestInterruptedAddSaysWhatGoesOn(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"a.md", "b.md", "c.md", "d.md"} {

@@ -14,14 +14,14 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// asked gives the credential of the last call.
+// asked returns the bearer token of the last call.
 func (f *fake) asked() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return strings.TrimPrefix(f.headers[len(f.headers)-1], "Bearer ")
 }
 
-// unset is an environment that names nothing.
+// unset returns an environment without a server or tokens.
 func unset() map[string]string {
 	return map[string]string{"GRANARY_SERVER": "", "GRANARY_TOKEN": "", "GRANARY_OPERATOR_TOKEN": ""}
 }
@@ -107,7 +107,7 @@ func TestALoginThatIsRefusedIsNotKept(t *testing.T) {
 	}
 }
 
-// Flags, environment variables, the login, the development token: whichever comes first counts.
+// The order of precedence is flags, environment variables, the saved login, and the development token.
 func TestCredentialsHaveAnOrder(t *testing.T) {
 	config, folder := t.TempDir(), t.TempDir()
 	t.Chdir(folder)

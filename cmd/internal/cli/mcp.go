@@ -43,20 +43,21 @@ themselves. With KB, access is limited to that knowledge base.`,
 			Writer: nopCloser{a.Env.Stdout},
 		})
 		if ctx.Err() != nil || errors.Is(err, io.EOF) {
-			return nil // whoever started it has ended it
+			return nil // the MCP client has disconnected or stopped the command
 		}
 		return err
 	})
 	return cmd
 }
 
-// nopCloser keeps a writer open that somebody else closes.
+// nopCloser adds a no-op Close to a writer that its owner closes.
 type nopCloser struct{ io.Writer }
 
 // Close implements io.Closer.
 func (nopCloser) Close() error { return nil }
 
-// explainToModel says to a model what is wrong. What only its user can mend is told with what to do.
+// explainToModel formats an error for the LLM. Connection and authentication errors, which only the user can
+// fix, come with instructions to pass on.
 func explainToModel(ctx context.Context, s *cmdutil.Session, err error) string {
 	if !cmdutil.IsDialError(err) && connect.CodeOf(err) != connect.CodeUnauthenticated {
 		return tools.Explain(ctx, err)

@@ -10,7 +10,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// A document may be given by its name where only one has it; an id counts first.
+// A document can be given by its display name if that is unique. An id takes precedence.
 func TestDocumentsByName(t *testing.T) {
 	docs := []*granaryv1.Document{
 		{Name: "knowledgeBases/hall/documents/a-1", DisplayName: "a.md"},
@@ -28,7 +28,7 @@ func TestDocumentsByName(t *testing.T) {
 			}
 			return nil, rpcError(t, connect.CodeNotFound, "DOCUMENT_NOT_FOUND", "no such document", 0)
 		case *granaryv1.ListDocumentsRequest:
-			return &granaryv1.ListDocumentsResponse{Documents: docs}, nil // as a server that knows no filter
+			return &granaryv1.ListDocumentsResponse{Documents: docs}, nil // like a server that ignores the filter
 		}
 		t.Errorf("unexpected %T", req)
 		return nil, rpcError(t, connect.CodeInternal, "", "", 0)

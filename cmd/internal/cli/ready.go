@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// readyEvery is the pause between two questions whether a server is ready.
+	// readyEvery is the polling interval of "ready --wait".
 	readyEvery = 250 * time.Millisecond
-	// maxReadyAnswer is more than a server says of itself.
+	// maxReadyAnswer limits how much of a readiness response is read, in bytes.
 	maxReadyAnswer = 64 << 10
 )
 
@@ -49,7 +49,7 @@ ready. With --wait, it polls until the server is ready or --timeout expires.`,
 		for err != nil && *wait && a.Env.Sleep(ctx, readyEvery) == nil {
 			var next error
 			if answer, next = probeReady(ctx, s, cmdutil.AddressOf(server)); ctx.Err() == nil || next == nil {
-				err = next // the end of the wait says less than what was wrong before it
+				err = next // at the deadline, keep the previous error, which is more useful
 			}
 		}
 		if err != nil {
@@ -64,7 +64,7 @@ ready. With --wait, it polls until the server is ready or --timeout expires.`,
 	return cmd
 }
 
-// probeReady asks a server once. Its answer is JSON.
+// probeReady queries the readiness endpoint once, and returns its JSON response.
 func probeReady(ctx context.Context, s *cmdutil.Session, address string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/ready", http.NoBody)
 	if err != nil {

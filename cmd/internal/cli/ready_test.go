@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
-// readiness is a server that takes requests from its nth answer on.
+// readiness starts a server that reports ready from its nth response on, and returns its URL.
 func readiness(t *testing.T, nth int64) string {
 	var asked atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -59,7 +59,7 @@ func TestReadySaysWhetherAServerTakesRequests(t *testing.T) {
 	wantContains(t, r.stderr, "cannot reach "+other.URL)
 }
 
-// L4: a binary that `go install` made of a module tells its commit, too.
+// L4: a binary that `go install` built from a module also reports its commit.
 func TestVersionOfAnInstalledModule_L4(t *testing.T) {
 	const made = "v1.2.4-0.20261224181000-a99cd42f1b2c"
 	for name, info := range map[string]*debug.BuildInfo{

@@ -109,7 +109,7 @@ and API keys, and with an operator token those of tenants and nodes.`
 	}
 }
 
-// arrange groups the commands on the first help page by what people want to do.
+// arrange groups the commands on the top-level help page by task.
 func arrange(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
 		{"Knowledge bases and documents:", "kb doc file draft sync site connector watch"}, {"Search:", "search ask feedback mcp"},
@@ -126,7 +126,7 @@ func arrange(root *cobra.Command) {
 	}
 }
 
-// typeArgErrors makes what the argument checks of cmd and below it find usage errors.
+// typeArgErrors turns the argument validation errors of cmd and its subcommands into UsageErrors.
 func typeArgErrors(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -150,8 +150,7 @@ func attach(root *cobra.Command, name string, subcommands ...*cobra.Command) {
 	}
 }
 
-// Execute runs root and answers the exit code. An error is printed to root's
-// error stream.
+// Execute runs root and returns the exit code. It prints any error to root's error stream.
 func Execute(ctx context.Context, root *cobra.Command) int {
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {

@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// importing is a server that takes archives.
+// importing is a fake ArchiveService that records an import.
 type importing struct {
 	granaryv1connect.ArchiveServiceHandler
 	spec   *granaryv1.ImportTenantSpec
@@ -52,7 +52,7 @@ func (s *importing) ImportTenant(
 	}
 }
 
-// I3: what standard input holds reaches the server, and its answer is shown.
+// I3: standard input reaches the server, and the response is printed.
 func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 	text := strings.Repeat("archive ", 200_000)
 	for args, verb := range map[string]string{"": "imported", "--validate-only": "the archive is valid:"} {
@@ -85,7 +85,7 @@ func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 	}
 }
 
-// I3: a server that refuses an archive in the middle says why.
+// I3: if the server rejects an archive mid-stream, its reason is printed.
 func TestARefusedTenantImportSaysWhy_I3(t *testing.T) {
 	s := &importing{refuse: rpcError(t, connect.CodeInvalidArgument, apierror.ReasonArchiveInvalid,
 		"The archive cannot be imported.", 0)}

@@ -18,7 +18,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// E2: UNAVAILABLE and BUSY are tried again with the same request id, at the time the server names.
+// E2: UNAVAILABLE and BUSY are retried with the same request id, after the delay that the server requests.
 func TestAddTriesAgainWithTheSameRequestID(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "alpha")
@@ -46,13 +46,13 @@ func TestAddTriesAgainWithTheSameRequestID(t *testing.T) {
 	}
 }
 
-// What trying again cannot mend, or not within the budget, fails at once.
+// Permanent errors are not retried, and retries stay within the budget.
 func TestAddGivesUpWhereRetryingDoesNotHelp(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "alpha")
 	cases := map[string]struct {
 		err   error
-		tries int // at most, 0 for once
+		tries int // maximum number of attempts
 	}{
 		"a full knowledge base": {rpcError(t, connect.CodeResourceExhausted, "DOCUMENT_LIMIT", "full", 0), 1},
 		"a conflict":            {rpcError(t, connect.CodeAborted, "ETAG_MISMATCH", "changed", time.Second), 1},
@@ -80,7 +80,7 @@ func TestAddGivesUpWhereRetryingDoesNotHelp(t *testing.T) {
 	}
 }
 
-// What would meet every source ends the command instead of failing each of them.
+// An error that affects every source stops the command, instead of failing each source.
 func TestAddStopsAtWhatConcernsAllSources(t *testing.T) {
 	dir := t.TempDir()
 	for i := range 20 {
@@ -102,7 +102,7 @@ func TestAddStopsAtWhatConcernsAllSources(t *testing.T) {
 	}
 }
 
-// Where streamed requests do not get through, files go in parts.
+// If streaming uploads are rejected, files are uploaded in parts.
 func TestAddFallsBackToParts(t *testing.T) {
 	dir := t.TempDir()
 	content := strings.Repeat("0123456789abcdef", 150_000)
@@ -145,7 +145,7 @@ func TestAddFallsBackToParts(t *testing.T) {
 	}
 }
 
-// sizeProxy refuses requests without a Content-Length, as some proxies do.
+// sizeProxy rejects requests without a Content-Length, as some proxies do.
 func sizeProxy(t *testing.T, target string) string {
 	u, err := url.Parse(target)
 	if err != nil {

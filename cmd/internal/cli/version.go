@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/output"
 )
 
-// version is what this binary was built from. Its JSON names are stable.
+// version is the build information of this binary. Its JSON names are stable.
 type version struct {
 	Version  string `json:"version"`
 	Go       string `json:"go"`
@@ -53,8 +53,8 @@ func newVersionCmd(a *cmdutil.App) *cobra.Command {
 	})
 }
 
-// ownModule is the module that this program is from. A program that was installed by way of
-// another module has that one as its main one.
+// ownModule returns Granary's module. It is a dependency, not the main module, if the binary was installed
+// through another module.
 func ownModule(info *debug.BuildInfo) debug.Module {
 	for _, m := range info.Deps {
 		if m.Path != "granary.dev/granary" {
@@ -68,8 +68,8 @@ func ownModule(info *debug.BuildInfo) debug.Module {
 	return info.Main
 }
 
-// pseudoVersion is one that the go command makes of the time and the id of a commit. A binary
-// that it installed as a module has no other trace of them.
+// pseudoVersion matches the commit time and hash in a Go pseudo-version. A binary that "go install" built from a
+// module has no other VCS information.
 var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(?:\+|$)`)
 
 func readVersion(read func() (*debug.BuildInfo, bool)) version {

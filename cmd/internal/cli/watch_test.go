@@ -33,13 +33,13 @@ func progressOf(id string, state granaryv1.DocumentState, fraction float64) *gra
 	}
 }
 
-// script of a watch: each connection sends its messages and ends with its error.
+// connection scripts one connection of a watch: it sends its messages, and ends with its error.
 type connection struct {
 	msgs []*granaryv1.WatchEventsResponse
 	err  error // nil: stays open
 }
 
-// connections plays one script a connection.
+// connections returns a watch handler that plays the next script for each new connection.
 func connections(list ...connection) watchFunc {
 	var n atomic.Int32
 	return func(ctx context.Context, _ *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error {
@@ -105,7 +105,7 @@ func TestWatchResumesAfterTheLastMessage(t *testing.T) {
 	}
 }
 
-// A connection that breaks, with no word from the server, is resumed too.
+// A connection that breaks without an error from the server is resumed too.
 func TestWatchResumesABrokenConnection(t *testing.T) {
 	for _, http1 := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -157,7 +157,7 @@ func TestWatchJSONIsOneObjectALine(t *testing.T) {
 	}
 }
 
-// The server's verdict ends a watch; only what may pass is tried again.
+// A permanent error from the server ends a watch. Only transient errors are retried.
 func TestWatchEndsWithTheServersVerdict(t *testing.T) {
 	for _, code := range []connect.Code{connect.CodeNotFound, connect.CodeInvalidArgument, connect.CodeUnauthenticated, connect.CodeResourceExhausted, connect.CodeInternal} {
 		f := &fake{
@@ -225,8 +225,8 @@ func TestAddWaitsForAllDocuments(t *testing.T) {
 	}
 }
 
-// Complaint "success though nothing was indexed": a document that fails makes
-// the command fail, with the reason.
+// A document that fails makes the command fail with the reason, so that it never reports success when nothing
+// was indexed.
 func TestAddWaitFailsWithTheReasons(t *testing.T) {
 	dir := t.TempDir()
 	for _, n := range []string{"a.md", "b.md", "c.md", "d.md"} {
@@ -235,7 +235,7 @@ func TestAddWaitFailsWithTheReasons(t *testing.T) {
 	f := &fake{
 		upload: func(s *granaryv1.DocumentSpec, d []byte) (*granaryv1.UploadDocumentResponse, error) {
 			res, err := accept(nil)(s, d)
-			if s.GetDisplayName() == "d.md" { // there already, and failed before
+			if s.GetDisplayName() == "d.md" { // already exists, and failed earlier
 				res.Duplicate, res.Document.State = true, failed
 				res.Document.Error = &granaryv1.DocumentError{Reason: "ENCRYPTED"}
 			}
@@ -258,7 +258,7 @@ func TestAddWaitFailsWithTheReasons(t *testing.T) {
 	wantContains(t, r.stdout, "ready        a.md")
 }
 
-// Events that flow only after the documents were added are made up for by reading them.
+// If the watch starts only after the uploads, the documents are fetched to catch up.
 func TestAddWaitReadsWhatItMissed(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "a")
@@ -283,7 +283,7 @@ func TestAddWaitReadsWhatItMissed(t *testing.T) {
 		},
 	}
 	f.watch = func(ctx context.Context, _ *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error {
-		<-uploaded // the server is slow to say anything
+		<-uploaded // delay the first message until after the upload
 		return watchOf()(ctx, nil, send)
 	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
@@ -292,7 +292,7 @@ func TestAddWaitReadsWhatItMissed(t *testing.T) {
 	wantContains(t, r.stdout, "ready        a.md")
 }
 
-// If events cannot be had at all, --wait says so instead of claiming success.
+// If the watch fails, --wait fails instead of reporting success.
 func TestAddWaitFailsWithoutEvents(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "a")

@@ -115,9 +115,9 @@ func webhookScript(req proto.Message) (proto.Message, error) {
 
 func TestWebhookCommandsSendAndShowWhatTheySay_C1(t *testing.T) {
 	for _, c := range []struct {
-		args, out, err string // parts of what is printed
+		args, out, err string // out and err are substrings of the output
 		code           int
-		asked          proto.Message // without its request_id
+		asked          proto.Message // the expected request, without its request_id
 	}{
 		{
 			args: "webhook create https://example.com/hooks --event document.ready --kb handbook",

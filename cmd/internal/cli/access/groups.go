@@ -54,7 +54,7 @@ func newGroupSetCmd(a *cmdutil.App) *cobra.Command {
 	}
 }
 
-// newGroupChangeCmd returns the command add or remove.
+// newGroupChangeCmd returns "group add" or "group remove", depending on verb.
 func newGroupChangeCmd(a *cmdutil.App, verb, short string) *cobra.Command {
 	return &cobra.Command{
 		Use:     verb + " GROUP MEMBER...",

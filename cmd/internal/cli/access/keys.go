@@ -17,7 +17,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// scopeFlags say where a role holds.
+// scopeFlags select the workspaces and knowledge bases that a role applies to.
 type scopeFlags struct {
 	workspaces, kbs []string
 	allDocuments    bool
@@ -37,7 +37,7 @@ func (p *scopeFlags) withAllDocuments(cmd *cobra.Command) *scopeFlags {
 	return p
 }
 
-// grants gives a role in each of the places, or in the whole tenant when none is named.
+// grants returns one grant of role for each selected scope, or a tenant-wide grant if none is selected.
 func (p *scopeFlags) grants(role string) []*granaryv1.AccessGrant {
 	var all []*granaryv1.AccessGrant
 	for _, w := range p.workspaces {
@@ -55,7 +55,7 @@ func (p *scopeFlags) grants(role string) []*granaryv1.AccessGrant {
 	return all
 }
 
-// one is the single place of a role binding.
+// one returns the grant for a role binding, which accepts at most one scope.
 func (p *scopeFlags) one(role string) (*granaryv1.AccessGrant, error) {
 	all := p.grants(role)
 	if len(all) > 1 {
@@ -64,7 +64,7 @@ func (p *scopeFlags) one(role string) (*granaryv1.AccessGrant, error) {
 	return all[0], nil
 }
 
-// scopeText says where a grant holds.
+// scopeText describes the scope of a grant.
 func scopeText(g *granaryv1.AccessGrant) string {
 	switch {
 	case g.GetWorkspace() != "" && g.GetKnowledgeBase() != "":

@@ -51,7 +51,7 @@ for.`,
 	return cmd
 }
 
-// serverArg is the server that a login or logout is about.
+// serverArg returns the server to log in to: the argument if there is one, otherwise the configured server.
 func serverArg(a *cmdutil.App, args []string) (*url.URL, error) {
 	switch {
 	case len(args) == 0:
@@ -62,10 +62,10 @@ func serverArg(a *cmdutil.App, args []string) (*url.URL, error) {
 	return cmdutil.ParseServer(args[0])
 }
 
-// maxTokenText is more than any token has.
+// maxTokenText limits how many bytes are read as a token. Real tokens are much shorter.
 const maxTokenText = 64 << 10
 
-// askToken reads the token: of the file named, of the terminal, or of standard input.
+// askToken reads the token from --token-file, a terminal prompt or standard input, in that order.
 func askToken(ctx context.Context, a *cmdutil.App, out *output.Printer, server *url.URL) (cmdutil.Token, error) {
 	if path := a.Flags.TokenFile; path != "" {
 		t, err := cmdutil.ReadToken(path)
@@ -101,7 +101,7 @@ func askToken(ctx context.Context, a *cmdutil.App, out *output.Printer, server *
 	return cmdutil.Token{Text: t, From: from}, nil
 }
 
-// saveLogin keeps a token that the server takes.
+// saveLogin saves the token if the server accepts it.
 func saveLogin(
 	ctx context.Context,
 	a *cmdutil.App,
@@ -158,7 +158,7 @@ func saveLogin(
 	return out.Show(answer, nil, func() { out.Printf("logged in to %s as %s\n", s.Server, who) })
 }
 
-// checkToken asks the server whether it takes the token, and whose it is.
+// checkToken verifies the token with the server, and describes the identity that it belongs to.
 func checkToken(ctx context.Context, s *cmdutil.Session, operator bool) (answer proto.Message, who string, err error) {
 	if operator {
 		res, err := cmdutil.Call(ctx, s, s.Admin.ListTenants, &granaryv1.ListTenantsRequest{PageSize: 1})
@@ -172,7 +172,7 @@ func checkToken(ctx context.Context, s *cmdutil.Session, operator bool) (answer 
 	return res, who, err
 }
 
-// change reads the logins, changes them and writes them.
+// change applies f to the saved logins and writes them back.
 func change(path string, f func(*login.Logins)) error {
 	known, err := login.Read(path)
 	if err == nil {
@@ -235,7 +235,7 @@ the tokens stay valid until they expire or are revoked.`,
 
 var errNotLoggedIn = errors.New("no saved login for this server")
 
-// removeLogin changes the logins by f, which says what it took away.
+// removeLogin applies f to the saved logins. f describes what it removed, or returns "" if nothing matched.
 func removeLogin(a *cmdutil.App, path string, f func(*login.Logins) string) error {
 	what := ""
 	if err := change(path, func(l *login.Logins) { what = f(l) }); err != nil {

@@ -119,7 +119,7 @@ func newRuleDeleteCmd(a *cmdutil.App) *cobra.Command {
 	}
 }
 
-// allowText writes allow lists as a condition.
+// allowText formats allow lists as a boolean expression, such as "(a or b) and c".
 func allowText(lists []*granaryv1.AllowList) string {
 	texts := make([]string, len(lists))
 	for i, l := range lists {

@@ -59,7 +59,8 @@ You must be an admin of the knowledge bases, or use an API key created with --sc
 	return cmd
 }
 
-// oneFilter returns the value of --filter. An empty or a second one would allow more than intended.
+// oneFilter returns the value of --filter. It rejects an empty or repeated flag, which would grant more access
+// than intended.
 func oneFilter(given []string) (string, error) {
 	if len(given) > 1 || len(given) == 1 && given[0] == "" {
 		return "", cmdutil.Usagef("--filter must be one expression that is not empty; join conditions with AND")

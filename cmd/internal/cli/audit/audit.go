@@ -38,14 +38,14 @@ These commands require a tenant admin's token. With --tenant they require an ope
 	return cmd
 }
 
-// auditScope is whose audit a command is about.
+// auditScope selects whose audit log a command uses: the caller's, or with --tenant any tenant's.
 type auditScope struct {
 	tenant string
 	given  bool
-	life   *timestamppb.Timestamp // of a later tenant of the name
+	life   *timestamppb.Timestamp // selects the incarnation of a tenant whose name was reused
 }
 
-// withAuditScope adds --tenant to a command, and picks the credential by it.
+// withAuditScope adds --tenant and --life to cmd. With --tenant, body runs with the operator's token.
 func withAuditScope(
 	a *cmdutil.App,
 	cmd *cobra.Command,
@@ -245,7 +245,7 @@ and hash of the latest checkpoint elsewhere and pass them with --expect when you
 	return cmd
 }
 
-// verifyExport verifies an export where it lies.
+// verifyExport verifies an exported audit log offline.
 func verifyExport(o *output.Printer, file, keyFile, expect string) error {
 	text, err := os.ReadFile(keyFile)
 	if err != nil {
@@ -292,7 +292,7 @@ func verifyExport(o *output.Printer, file, keyFile, expect string) error {
 	return printAuditReport(o, r)
 }
 
-// printAuditReport prints what was found; an error when something is wrong.
+// printAuditReport prints a verification report, and returns an error if it lists problems.
 func printAuditReport(o *output.Printer, r *granaryv1.AuditReport) error {
 	err := o.Show(r, nil, func() { printAuditReportText(o, r) })
 	if n := len(r.GetProblems()) + int(r.GetMoreProblems()); err == nil && n > 0 {
@@ -340,7 +340,7 @@ func printAuditReportText(o *output.Printer, r *granaryv1.AuditReport) {
 	o.Pairs(nil, pairs)
 }
 
-// lifeText is a life as --life takes it.
+// lifeText formats the time that identifies a tenant's incarnation as a value for --life.
 func lifeText(at *timestamppb.Timestamp) string { return at.AsTime().Format(time.RFC3339Nano) }
 
 func newCheckpointCmd(a *cmdutil.App) *cobra.Command {

@@ -153,7 +153,7 @@ func newReceiptVerifyCmd(a *cmdutil.App) *cobra.Command {
 	return cmd
 }
 
-// maxReceiptFile bounds what is read as a receipt, in bytes.
+// maxReceiptFile is the maximum size of a receipt file, in bytes.
 const maxReceiptFile = 1 << 20
 
 func readReceipt(a *cmdutil.App, name string) ([]byte, error) {
@@ -188,7 +188,6 @@ func readPublicKey(path string) (ed25519.PublicKey, error) {
 	return key, nil
 }
 
-// printReceipt prints what a receipt says.
 func printReceipt(o *output.Printer, r kb.Receipt) {
 	pairs := [][2]string{
 		{"signature", "valid"},

@@ -43,12 +43,12 @@ It keeps what was created after its receipt. For revocations too, see "granary b
 	return cmd
 }
 
-// replayer repeats erasures.
+// replayer repeats the erasures that a restore has undone.
 type replayer struct {
 	*cmdutil.Session
 	out   *output.Printer
 	erase bool
-	users map[string]string // the ids of the users who gave feedback, by the target of their receipt
+	users map[string]string // ids of the users who gave feedback, keyed by receipt target
 }
 
 func (r *replayer) replayAll(ctx context.Context, receipts []*granaryv1.ErasureReceipt) error {
@@ -148,7 +148,7 @@ func (r *replayer) find(
 	return nil, deferCall(ctx, s, s.Erasure.EraseEndUser, &granaryv1.EraseEndUserRequest{User: user}), nil
 }
 
-// loadUsers finds the ids behind the hashes in receipts.
+// loadUsers maps the hashed user ids in receipts back to real ids, by hashing the author of all feedback.
 func (r *replayer) loadUsers(ctx context.Context) error {
 	r.users = make(map[string]string)
 	bases, err := cmdutil.ListAll(
@@ -174,7 +174,7 @@ func (r *replayer) loadUsers(ctx context.Context) error {
 	return err
 }
 
-// deferCall returns a function that makes a call.
+// deferCall binds an RPC to its request, so that the caller can decide later whether to send it.
 func deferCall[Req, Res proto.Message](
 	ctx context.Context,
 	s *cmdutil.Session,

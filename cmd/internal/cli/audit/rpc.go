@@ -8,7 +8,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// createCheckpoint makes and gives the last checkpoint.
+// createCheckpoint signs a checkpoint if the log has changed, and returns the latest checkpoint.
 func createCheckpoint(
 	ctx context.Context,
 	s *cmdutil.Session,
@@ -24,7 +24,6 @@ func createCheckpoint(
 	return cmdutil.Call(ctx, s, s.Audit.GetCheckpoint, &granaryv1.GetCheckpointRequest{Refresh: true})
 }
 
-// exportAudit opens an export.
 func exportAudit(
 	ctx context.Context,
 	s *cmdutil.Session,
@@ -39,7 +38,7 @@ func exportAudit(
 	return s.Audit.ExportAudit(ctx, &granaryv1.ExportAuditRequest{})
 }
 
-// verifyAudit has the server verify, and gives its report.
+// verifyAudit runs a verification on the server and returns its report.
 func verifyAudit(
 	ctx context.Context,
 	s *cmdutil.Session,

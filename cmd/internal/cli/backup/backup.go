@@ -114,7 +114,7 @@ type messageReader struct {
 func (r *messageReader) Read(p []byte) (n int, err error) {
 	for len(r.rest) == 0 {
 		if r.rest, err = r.receive(); errors.Is(err, io.EOF) {
-			return 0, io.EOF // the stream wraps it
+			return 0, io.EOF // the stream wraps io.EOF, but io.Reader must return it bare
 		} else if err != nil {
 			return 0, err
 		}
@@ -193,7 +193,7 @@ func verify(ctx context.Context, r *backup.Reader, keys *sealed.BackupKeyring) (
 // reasonTargetNotEmpty is reported only by the CLI.
 const reasonTargetNotEmpty = "TARGET_NOT_EMPTY"
 
-// backupFailure gives the errors of backup files their stable reasons.
+// backupFailure adds a stable reason and hints to the errors of reading a backup.
 func backupFailure(err error) error {
 	f := &cmdutil.Failure{Cause: err}
 	switch {
@@ -221,7 +221,7 @@ func backupFailure(err error) error {
 	return f
 }
 
-// printBackupSummary prints what a backup holds, and then the verdict.
+// printBackupSummary prints the contents of a backup, followed by verdict.
 func printBackupSummary(o *output.Printer, s *backup.Summary, verdict string) error {
 	if o.JSON {
 		return o.JSONValue(s)

@@ -59,7 +59,7 @@ func locateBackup(env cmdutil.Env, name string) (l backupLocation, err error) {
 	return l, nil
 }
 
-// write creates or replaces the backup, but only if write succeeds.
+// write creates or replaces the backup, but only if the callback succeeds.
 func (l backupLocation) write(ctx context.Context, write func(io.Writer) error) error {
 	if l.bucket == nil {
 		return backup.WriteFile(l.name, func(f *os.File) error { return write(f) })

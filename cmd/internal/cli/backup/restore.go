@@ -19,10 +19,10 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// keyFlags say where a backup's master key is.
+// keyFlags locate the master key of a backup.
 type keyFlags struct {
 	file, kmsURI, kmsHelper string
-	text                    sealed.Secret // once read
+	text                    sealed.Secret // the key itself, set by keyring
 }
 
 func addKeyFlags(cmd *cobra.Command) *keyFlags {

@@ -49,7 +49,7 @@ func restorePart(ctx context.Context, s *cmdutil.Session, out *output.Printer, o
 	return out.Show(res, err, func() { printRestoredPart(out, res, o.kb == "") })
 }
 
-// spec finds what to restore in a backup.
+// spec resolves --tenant, --kb and --as against the contents of the backup.
 func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackupSpec, error) {
 	tenant, name := resource.TenantID(o.tenant), resource.KBID(o.kb)
 	var found []string
@@ -128,10 +128,10 @@ func upload(
 	return stream.CloseAndReceive()
 }
 
-// errStreamClosed means that the server takes no more messages. Its response says why.
+// errStreamClosed means that the server accepts no more messages. Its response contains the reason.
 var errStreamClosed = errors.New("the server closed the stream")
 
-// messageWriter sends what is written as the messages of a stream.
+// messageWriter is an io.Writer that splits its input into the messages of a stream.
 type messageWriter func([]byte) error
 
 func (send messageWriter) Write(p []byte) (int, error) {

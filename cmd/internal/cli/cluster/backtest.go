@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/output"
 )
 
-// most days of a simulated load: a year.
+// backtestDays is the longest load that can be simulated, in days.
 const backtestDays = 366
 
 func newScalingBacktestCmd(a *cmdutil.App) *cobra.Command {

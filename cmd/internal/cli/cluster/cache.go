@@ -41,7 +41,7 @@ nodes and Redis confirm.`,
 	tenant := cmd.Flags().String("tenant", "", "invalidate only this tenant's entries")
 	cmd.RunE = a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		if cmd.Flags().Changed("tenant") && *tenant == "" {
-			// A script's empty variable must not concern all tenants.
+			// An unset variable in a script must not invalidate the entries of all tenants.
 			return cmdutil.Usagef("--tenant is empty; omit it to select all tenants")
 		}
 		req := &granaryv1.InvalidateCacheRequest{Tenant: *tenant}
@@ -68,7 +68,7 @@ func printInvalidated(o *output.Printer, r *granaryv1.InvalidateCacheResponse) {
 	o.Printf("invalidated %s; %d entries were in memory\n", where, r.GetValueCount())
 }
 
-// missed is the failure of those that did not answer.
+// missed returns an error that lists the caches that were unreachable, or nil if all confirmed.
 func missed(r *granaryv1.InvalidateCacheResponse) error {
 	var who []string
 	for _, n := range r.GetUnreachableNodes() {

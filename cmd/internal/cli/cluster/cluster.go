@@ -70,12 +70,12 @@ adds versions, all addresses and process start times.`,
 	}
 }
 
-// listNodes reads all nodes.
 func listNodes(ctx context.Context, s *cmdutil.Session) (*granaryv1.ListNodesResponse, error) {
 	return cmdutil.ListAll(ctx, s, s.Cluster.ListNodes, &granaryv1.ListNodesRequest{PageSize: cmdutil.PageSize})
 }
 
-// printNodes prints a table. Where a terminal cuts what is wrong with a node, cluster health has all of it.
+// printNodes prints a table of nodes. A terminal may truncate their problems, which "cluster health" shows in
+// full.
 func printNodes(o *output.Printer, nodes []*granaryv1.Node) {
 	var rows [][]output.Cell
 	for _, n := range nodes {

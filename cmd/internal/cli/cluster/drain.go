@@ -14,7 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// drainPoll is how often a drain that is waited for is looked at.
+// drainPoll is the polling interval of "drain --wait".
 const drainPoll = 500 * time.Millisecond
 
 func newDrainCmd(a *cmdutil.App) *cobra.Command {
@@ -43,14 +43,14 @@ node has left. --json prints the response, or with --wait the node's final state
 	return cmd
 }
 
-// drain is one node's way out.
+// drain tracks the removal of one node from the cluster.
 type drain struct {
 	session *cmdutil.Session
 	out     *output.Printer
 	name    string
-	id      string // of the life that leaves
-	self    bool   // it is the node that answers
-	last    string // what was said last
+	id      string // id of the incarnation that is being drained
+	self    bool   // whether the drained node is the one that serves this command
+	last    string // the last progress line printed
 }
 
 func (d *drain) begin(ctx context.Context) (*granaryv1.DrainNodeResponse, error) {
@@ -94,7 +94,7 @@ func (d *drain) follow(ctx context.Context) error {
 	}
 }
 
-// beginWhenSettled waits for partitions that move already.
+// beginWhenSettled starts the drain, retrying while another membership change is moving partitions.
 func (d *drain) beginWhenSettled(ctx context.Context) error {
 	for {
 		_, err := d.begin(ctx)
@@ -108,7 +108,7 @@ func (d *drain) beginWhenSettled(ctx context.Context) error {
 	}
 }
 
-// progress says on standard error what changed.
+// progress prints text to standard error, unless it repeats the previous line.
 func (d *drain) progress(text string) {
 	if text != d.last {
 		d.last = text
@@ -116,9 +116,8 @@ func (d *drain) progress(text string) {
 	}
 }
 
-// look finds the life of the node that leaves, or the newest of that name while
-// it is not known which, and tells whether it is over. A short break of the
-// connection is waited out.
+// look fetches the drained node, and reports whether it has left the cluster. Until d.id is known, it looks up
+// the node's newest incarnation by name. It retries after a short loss of the connection.
 func (d *drain) look(ctx context.Context) (found *granaryv1.Node, over bool, err error) {
 	var all *granaryv1.ListNodesResponse
 	err = d.session.Retry(ctx, func(ctx context.Context) error {
@@ -140,11 +139,11 @@ func (d *drain) look(ctx context.Context) (found *granaryv1.Node, over bool, err
 	if found == nil && d.id == "" {
 		return nil, false, &cmdutil.Failure{Reason: apierror.ReasonNodeNotFound, Message: "no such node: " + d.name}
 	}
-	// A life that nobody knows any more was replaced by the next one of that name.
+	// An incarnation that is no longer listed was replaced by a newer one with the same name.
 	return found, found == nil || gone(found), nil
 }
 
-// gone tells whether a node can own nothing any more.
+// gone reports whether a node is in a state in which it cannot own partitions.
 func gone(n *granaryv1.Node) bool {
 	switch n.GetState() {
 	case granaryv1.NodeState_NODE_STATE_LEFT,
@@ -155,7 +154,7 @@ func gone(n *granaryv1.Node) bool {
 	return false
 }
 
-// end reports how it ended; node is nil when nobody knows that life any more.
+// end prints the outcome of the drain. node is nil if its incarnation is no longer listed.
 func (d *drain) end(node *granaryv1.Node) error {
 	if node.GetState() == granaryv1.NodeState_NODE_STATE_DEAD {
 		return &cmdutil.Failure{

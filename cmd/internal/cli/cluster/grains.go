@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// grainPrefix is how a knowledge base is written among grains: kb/NAME.
+	// grainPrefix starts the grain name of a knowledge base, as in kb/NAME.
 	grainPrefix = "kb/"
 	// devTenant is the tenant of a development server.
 	devTenant = "dev"
-	// activationLimit is how many activations are shown unless more are asked for.
+	// activationLimit is the default of --limit.
 	activationLimit = 1000
 )
 
@@ -38,12 +38,13 @@ func grainDoc(arg string) (string, error) {
 	return resource.DocName(kb, doc), nil
 }
 
-// shortGrain is a document as grainDoc reads it.
+// shortGrain formats a document's resource name as kb/NAME/DOC, the form that grainDoc parses.
 func shortGrain(doc string) string {
 	return grainPrefix + strings.Replace(strings.TrimPrefix(doc, resource.KBPrefix), resource.DocInfix, "/", 1)
 }
 
-// tenantFlag adds --tenant. Whoever operates a development server may leave it out.
+// tenantFlag adds --tenant, and returns a function that resolves it. The flag is optional only with the token of
+// a development server.
 func tenantFlag(cmd *cobra.Command) func(*cmdutil.Session) (string, error) {
 	tenant := cmd.Flags().String("tenant", "", "tenant name (default: dev, with a development server's token)")
 	return func(s *cmdutil.Session) (string, error) {

@@ -25,7 +25,7 @@ the override.`,
 	to := cmd.Flags().String("to", "", "target node (default: follow the partition table)")
 	cmd.RunE = a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		if cmd.Flags().Changed("to") && *to == "" {
-			// A script's empty variable must not move a tenant.
+			// An unset variable in a script must not move a tenant.
 			return cmdutil.Usagef("--to is empty; omit it to place the tenant by the partition table")
 		}
 		res, err := cmdutil.Call(

@@ -95,7 +95,7 @@ func printReport(o *output.Printer, r *granaryv1.GetUsageReportResponse) {
 	)
 }
 
-// average prints one, or that there was nothing to average.
+// average formats x multiplied by times, or a dash if there was nothing to average.
 func average(format string, x *float64, times float64) string {
 	if x == nil {
 		return "-"

@@ -36,7 +36,7 @@ type Flags struct {
 	JSON      bool
 }
 
-// WithClientFlags gives cmd, and the commands below it, the shared flags.
+// WithClientFlags adds the shared flags to cmd and its subcommands.
 func (a *App) WithClientFlags(cmd *cobra.Command) *cobra.Command {
 	return a.WithCredentialFlags(cmd, TenantCredential())
 }
@@ -71,7 +71,8 @@ func (a *App) WithCredentialFlags(cmd *cobra.Command, from Credential) *cobra.Co
 // RunFunc is the body of a client command.
 type RunFunc func(ctx context.Context, s *Session, out *output.Printer, args []string) error
 
-// Run wraps a client command: connect, run, explain what failed.
+// Run adapts a client command to cobra. It connects with a tenant's token, runs body, and turns RPC errors into
+// readable ones.
 func (a *App) Run(body RunFunc) func(*cobra.Command, []string) error {
 	return a.RunWith(TenantCredential(), body)
 }
@@ -88,7 +89,7 @@ func (a *App) RunWith(from Credential, body RunFunc) func(*cobra.Command, []stri
 	})
 }
 
-// RunLocal wraps a command that prints, and connects by itself or not at all.
+// RunLocal is like Run for a command that needs no session, or opens its own.
 func (a *App) RunLocal(
 	body func(ctx context.Context, out *output.Printer, args []string) error,
 ) func(*cobra.Command, []string) error {
@@ -101,12 +102,12 @@ func (a *App) RunLocal(
 	}
 }
 
-// RunAsOperator wraps a command of the operator.
+// RunAsOperator is Run with the operator's token.
 func (a *App) RunAsOperator(body RunFunc) func(*cobra.Command, []string) error {
 	return a.RunWith(OperatorCredential(), body)
 }
 
-// Confirm asks on the terminal; anything but yes is an error.
+// Confirm prompts on the terminal, and returns an error unless the user answers yes.
 func (a *App) Confirm(ctx context.Context, question string) error {
 	if !a.Env.IsTerminal(a.Env.Stdin) {
 		return Usagef("cannot ask for confirmation without a terminal: pass --yes")
@@ -115,7 +116,7 @@ func (a *App) Confirm(ctx context.Context, question string) error {
 	answer, err := Interruptible(ctx, func() (string, error) {
 		line, err := bufio.NewReader(a.Env.Stdin).ReadString('\n')
 		if errors.Is(err, io.EOF) {
-			err = nil // nothing more to read is an answer too
+			err = nil // EOF ends the answer, as a newline does
 		}
 		return line, err
 	})
@@ -129,7 +130,7 @@ func (a *App) Confirm(ctx context.Context, question string) error {
 	return &Failure{Message: "not confirmed, nothing was deleted"}
 }
 
-// printer settles the shared output flags.
+// printer builds the Printer from the shared flags and the terminal's capabilities.
 func (a *App) printer() (*output.Printer, error) {
 	o := &output.Printer{
 		Out:    a.Env.Stdout,
@@ -156,8 +157,8 @@ func (a *App) printer() (*output.Printer, error) {
 // NameList formats names for a help text: one on each line, indented.
 func NameList(names []string) string { return "\n\n  " + strings.Join(names, "\n  ") }
 
-// Group makes cmd a command that only holds others: alone it shows its help,
-// and an unknown subcommand is a usage error.
+// Group makes cmd a parent of subcommands. Without arguments it prints its help, and an unknown subcommand is a
+// usage error.
 func Group(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -173,7 +174,7 @@ func Group(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// WithJSONFlag gives a command that asks no server its --json.
+// WithJSONFlag adds --json to a command that does not have the client flags.
 func WithJSONFlag(a *App, cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(&a.Flags.JSON, "json", false, "print JSON")
 	return cmd

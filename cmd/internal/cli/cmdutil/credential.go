@@ -14,11 +14,11 @@ import (
 	"granary.dev/granary/cmd/internal/login"
 )
 
-// Credential is one kind of token, and where it is found when no flag names a file: in an
-// environment variable, else among the logins, else in a file of the data directory.
+// Credential describes one kind of token and where to look for it. Without --token-file, the order is the
+// environment variable, the saved logins, and a file in the data directory.
 type Credential struct {
 	EnvVar, file string
-	command      string // that remembers one
+	command      string // the command that saves such a token, for hints
 	Slot         func(*login.Tokens) *login.Token
 }
 
@@ -42,15 +42,15 @@ func OperatorCredential() Credential {
 	}
 }
 
-// Token is a token, and where it was found or, if there is none, looked for.
+// Token is a bearer token and its source. If Text is empty, From explains where it was looked for.
 type Token struct {
 	Text login.Token
 	From string
-	Dev  bool // in a data directory
-	kept bool // among the logins
+	Dev  bool // read from a development server's data directory
+	kept bool // read from the saved logins
 }
 
-// note says where the token came from, to who must find out why it is refused.
+// note describes the token's source, to help a user whose token was rejected.
 func (f Token) note() string {
 	if f.Text == "" {
 		return "no token was sent: " + f.From
@@ -61,7 +61,7 @@ func (f Token) note() string {
 	return "the token came from " + f.From
 }
 
-// ServerURL is the URL of the server that a command speaks to.
+// ServerURL returns the server to connect to: --server, GRANARY_SERVER, the saved login, or the default.
 func (a *App) ServerURL() (*url.URL, error) {
 	for _, named := range []string{a.Flags.Server, a.Env.Getenv("GRANARY_SERVER")} {
 		if named != "" {
@@ -75,7 +75,7 @@ func (a *App) ServerURL() (*url.URL, error) {
 	return ParseServer(cmp.Or(known.Server, DefaultServer))
 }
 
-// ParseServer parses a server's URL.
+// ParseServer parses an http or https URL without query or fragment. Anything else is a usage error.
 func ParseServer(raw string) (*url.URL, error) {
 	u, err := url.Parse(raw)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
@@ -87,10 +87,10 @@ func ParseServer(raw string) (*url.URL, error) {
 	return u, nil
 }
 
-// AddressOf is a server's URL as requests and logins have it.
+// AddressOf returns a server's URL without a trailing slash, as used in requests and as the key of logins.
 func AddressOf(server *url.URL) string { return strings.TrimRight(server.String(), "/") }
 
-// LoginsFile is where logins are; "" where a user has no folder for configuration.
+// LoginsFile returns the path of the saved logins, or "" if the user has no configuration directory.
 func (a *App) LoginsFile() string {
 	dir, err := a.Env.ConfigDir()
 	if err != nil {
@@ -99,7 +99,7 @@ func (a *App) LoginsFile() string {
 	return login.Path(dir)
 }
 
-// Logins are those that count: none for who names the data directory of a local server.
+// Logins returns the saved logins. They are ignored if --data names a local server's data directory.
 func (a *App) Logins() (login.Logins, error) {
 	path := a.LoginsFile()
 	if path == "" || a.Flags.DataDir != DefaultDataDir {
@@ -112,7 +112,7 @@ func (a *App) Logins() (login.Logins, error) {
 	return known, nil
 }
 
-// findToken finds the token for a server. None at all is left for the server to refuse.
+// findToken looks up the token for a server. A missing token is not an error: the server rejects the request.
 func (a *App) findToken(from Credential, server *url.URL) (Token, error) {
 	if path := a.Flags.TokenFile; path != "" {
 		t, err := ReadToken(path)
@@ -133,7 +133,7 @@ func (a *App) findToken(from Credential, server *url.URL) (Token, error) {
 		return Token{Text: t, From: "granary login " + server.Redacted(), kept: true}, nil
 	}
 	if known.Server == AddressOf(server) && !onThisMachine(server) {
-		// The data directory is another server's: its token is nobody else's business.
+		// The data directory belongs to a local server, whose token must not be sent to a remote one.
 		return Token{
 			From: from.EnvVar + " is not set and you are not logged in to " + server.Redacted() + "; log in: " + from.command,
 		}, nil
@@ -168,7 +168,7 @@ func ReadToken(path string) (login.Token, error) {
 	return t, nil
 }
 
-// OneToken is the token a text consists of.
+// OneToken trims text, and checks that it is exactly one token.
 func OneToken(text string) (login.Token, error) {
 	t := strings.TrimSpace(text)
 	if t == "" || strings.ContainsAny(t, "\r\n") {

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/cmd/internal/login"
 )
 
-// The token of a data folder is not sent to a server elsewhere because of a login there.
+// A login to a remote server does not cause the local development token to be sent there.
 func TestALoginElsewhereGetsNoDevelopmentToken(t *testing.T) {
 	config, folder := t.TempDir(), t.TempDir()
 	t.Chdir(folder)

@@ -17,8 +17,8 @@ import (
 // ReasonAmbiguous is reported only by the CLI: several documents have the given name.
 const ReasonAmbiguous = "DOCUMENT_AMBIGUOUS"
 
-// WithDocument does something with a document that is given by its id or resource name, or by its
-// display name if no document has that id and only one has that name.
+// WithDocument calls do with the resource name of the document that arg identifies. arg is an id or a resource
+// name. If no document has that id, it may also be a display name that only one document has.
 func WithDocument[Res any](
 	ctx context.Context,
 	s *Session,
@@ -35,7 +35,7 @@ func WithDocument[Res any](
 	const most = 5
 	page, listErr := Call(ctx, s, s.Docs.ListDocuments,
 		&granaryv1.ListDocumentsRequest{Parent: resource.KBName(base), DisplayName: arg, PageSize: most})
-	// Servers that do not know this filter list everything.
+	// Older servers ignore the display name filter and list all documents.
 	var ids []string
 	for _, d := range page.GetDocuments() {
 		if d.GetDisplayName() == arg {

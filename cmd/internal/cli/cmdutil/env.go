@@ -16,19 +16,19 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Where a client looks when it is told nothing else.
+// Defaults of --server and --data, and the token files in the data directory.
 const (
 	DefaultServer  = "http://127.0.0.1:8080"
 	DefaultDataDir = "./data"
 	// DevTokenFile is the file below the data directory that holds the token of
 	// a server started with --dev.
 	DevTokenFile = "dev-token"
-	// DevOperatorTokenFile holds the operator's beside it.
+	// DevOperatorTokenFile holds the operator token of that server.
 	DevOperatorTokenFile = "dev-operator-token"
 )
 
-// Env is what the command line takes from the process around it. Nil functions
-// are filled with ones that fit a process without a terminal.
+// Env is the process environment of the command line, which tests replace. Nil fields default to the behavior of
+// a process without a terminal.
 type Env struct {
 	Stdin  io.Reader
 	Stdout io.Writer
@@ -41,13 +41,13 @@ type Env struct {
 	Width func() int
 	// BuildInfo is debug.ReadBuildInfo.
 	BuildInfo func() (*debug.BuildInfo, bool)
-	// ConfigDir is the user's folder for configuration, where logins are kept.
+	// ConfigDir returns the user's configuration directory, where logins are saved.
 	ConfigDir func() (string, error)
-	// ReadHidden reads a line from the terminal without showing it.
+	// ReadHidden reads a line from the terminal without echo.
 	ReadHidden func(ctx context.Context) (string, error)
 	// Sleep waits for d, or fails when ctx ends first.
 	Sleep func(ctx context.Context, d time.Duration) error
-	// ExtraCommands stand beside the client commands, for example serve.
+	// ExtraCommands are added to the root command, for example serve.
 	ExtraCommands []*cobra.Command
 	// CheckConfig checks a server's configuration file, and returns the files of its support bundle by name.
 	CheckConfig func(ctx context.Context, file string) ([]*granaryv1.Finding, map[string][]byte)
@@ -78,8 +78,7 @@ func OSEnv() Env {
 	}
 }
 
-// readHidden reads from the terminal with the echo off, which is on again at the end,
-// however it comes.
+// readHidden reads from the terminal with echo off. It restores the terminal even if it is interrupted.
 func readHidden(ctx context.Context) (string, error) {
 	fd := int(os.Stdin.Fd())
 	before, err := term.GetState(fd)
@@ -90,7 +89,7 @@ func readHidden(ctx context.Context) (string, error) {
 	return string(text), errors.Join(err, term.Restore(fd, before))
 }
 
-// withDefaults fills what is left open.
+// withDefaults fills in the fields that are nil.
 func (e Env) withDefaults() Env {
 	if e.Stdin == nil {
 		e.Stdin = strings.NewReader("")
@@ -128,8 +127,8 @@ func (e Env) withDefaults() Env {
 // ErrNoConfig means that logins cannot be saved.
 var ErrNoConfig = errors.New("cannot find the user configuration directory: $HOME is not set")
 
-// Interruptible runs a read of standard input that ends no later than ctx. A
-// blocked read cannot be ended: it is left behind in a process about to exit.
+// Interruptible runs a blocking read of standard input, and returns early if ctx is canceled. Such a read cannot
+// be aborted, so its goroutine is abandoned in a process that is about to exit.
 func Interruptible[T any](ctx context.Context, read func() (T, error)) (T, error) {
 	type result struct {
 		value T

@@ -27,26 +27,26 @@ const (
 	ExitUsage  = 2
 )
 
-// UsageError is a command line that cannot be run.
+// UsageError reports invalid arguments or flags.
 type UsageError struct{ Msg string }
 
 func (e *UsageError) Error() string { return e.Msg }
 
-// ExitCode makes Execute answer 2.
+// ExitCode returns ExitUsage.
 func (e *UsageError) ExitCode() int { return ExitUsage }
 
-// Usagef returns a UsageError.
+// Usagef formats the message of a UsageError.
 func Usagef(format string, args ...any) error {
 	return &UsageError{Msg: fmt.Sprintf(format, args...)}
 }
 
-// ExactArgs wants one argument for each name.
+// ExactArgs requires exactly one argument for each name.
 func ExactArgs(names ...string) cobra.PositionalArgs { return ArgRange(len(names), names) }
 
-// MinArgs wants at least one argument for each name; the last may repeat.
+// MinArgs requires at least one argument for each name. The last one may repeat.
 func MinArgs(names ...string) cobra.PositionalArgs { return ArgRange(-1, names) }
 
-// ArgRange requires one argument for each name, and at most most; -1 means any number.
+// ArgRange requires one argument for each name and limits the total number. A limit of -1 allows any number.
 func ArgRange(most int, names []string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) < len(names) {
@@ -59,8 +59,7 @@ func ArgRange(most int, names []string) cobra.PositionalArgs {
 	}
 }
 
-// Failure is an error as a user reads it: REASON: message, and notes that help
-// to mend it, one a line.
+// Failure is a user-facing error. It is printed as "REASON: message", followed by one hint per line.
 type Failure struct {
 	Reason  string
 	Message string
@@ -95,10 +94,10 @@ type Details struct {
 	fields     []*errdetails.BadRequest_FieldViolation
 	quotas     []*errdetails.QuotaFailure_Violation
 	retryAfter time.Duration
-	retry      bool // the server named a time to try again
+	retry      bool // the server sent RetryInfo
 }
 
-// DetailsOf decodes what it knows of err's details and skips the rest.
+// DetailsOf decodes the known details of err and skips the others.
 func DetailsOf(err *connect.Error) Details {
 	var d Details
 	for _, raw := range err.Details() {
@@ -120,7 +119,7 @@ func DetailsOf(err *connect.Error) Details {
 	return d
 }
 
-// notes says the details in lines, without repeating what the error's message says.
+// notes formats the details as lines, and omits what message already contains.
 func (d Details) notes(message string) []string {
 	var lines []string
 	for _, f := range d.fields {
@@ -147,7 +146,7 @@ func (d Details) notes(message string) []string {
 	return lines
 }
 
-// Explain turns an error of a call into what a user can act on.
+// Explain turns an RPC error into a Failure with hints that a user can act on.
 func (s *Session) Explain(ctx context.Context, err error) error {
 	var f *Failure
 	var usage *UsageError
@@ -190,15 +189,15 @@ func (s *Session) unreachable() string {
 	)
 }
 
-// IsDialError reports whether no connection was made, its TLS handshake included, so that the
-// server cannot have seen the request.
+// IsDialError reports whether connecting or the TLS handshake failed, so that the server cannot have received
+// the request.
 func IsDialError(err error) bool {
 	var op *net.OpError
 	var dns *net.DNSError
 	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &dns) || errors.As(err, new(*TlsError))
 }
 
-// DialCause is the innermost reason a connection was not made.
+// DialCause returns the underlying cause of a dial error, such as "connection refused".
 func DialCause(err error) string {
 	var op *net.OpError
 	if errors.As(err, &op) && op.Err != nil {

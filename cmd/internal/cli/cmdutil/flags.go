@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/output"
 )
 
-// ParseExpiry reads an end: a time, a date, or a time span from now; "" is none.
+// ParseExpiry parses a time, a date, or a duration from now. It returns nil for "".
 func ParseExpiry(text string, now time.Time) (*timestamppb.Timestamp, error) {
 	if text == "" {
 		return nil, nil
@@ -30,12 +30,12 @@ func ParseExpiry(text string, now time.Time) (*timestamppb.Timestamp, error) {
 	return timestamppb.New(now.Add(age).Truncate(time.Second)), nil
 }
 
-// CompressionFlag gives cmd the flag of exports.
+// CompressionFlag adds --compression to an export command.
 func CompressionFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().String("compression", "zstd", "compression of the archive: zstd or none")
 }
 
-// EnumValues are an enum's names as flags take them.
+// EnumValues returns the non-zero values of an enum, spelled as flag values.
 func EnumValues(enum protoreflect.EnumDescriptor) []string {
 	var names []string
 	for i := range enum.Values().Len() {
@@ -49,7 +49,7 @@ func EnumValues(enum protoreflect.EnumDescriptor) []string {
 // Day is the unit "d" of durations.
 const Day = 24 * time.Hour
 
-// ParseDuration reads a time span: days as 30d, else as Go writes them (12h, 90m).
+// ParseDuration parses a number of days (30d) or a positive Go duration (12h, 90m).
 func ParseDuration(text string) (time.Duration, error) {
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		n, err := strconv.ParseUint(days, 10, 32)
@@ -65,7 +65,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// FormatDuration prints a time span as ParseDuration reads it.
+// FormatDuration is the inverse of ParseDuration.
 func FormatDuration(d time.Duration) string {
 	if d%Day == 0 {
 		return fmt.Sprintf("%dd", d/Day)

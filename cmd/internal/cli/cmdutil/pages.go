@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// pageOf is an answer that holds one page of a list.
+// pageOf is a response that holds one page of a list.
 type pageOf interface {
 	proto.Message
 	GetNextPageToken() string
@@ -29,7 +29,7 @@ func Pages[Req proto.Message, Res pageOf](
 	}
 }
 
-// ListAll reads a list to its end and gives all of it in one answer.
+// ListAll reads all pages of a list and merges them into one response.
 func ListAll[Req proto.Message, Res pageOf](
 	ctx context.Context, s *Session, rpc func(context.Context, Req) (Res, error), req Req,
 ) (all Res, err error) {
@@ -52,5 +52,5 @@ func field(m proto.Message, name protoreflect.Name) protoreflect.FieldDescriptor
 	return m.ProtoReflect().Descriptor().Fields().ByName(name)
 }
 
-// PageSize is the page size of lists that are shown whole.
+// PageSize is the page size for lists that are read completely.
 const PageSize = 1000

@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// retryBudget is how long the pauses between tries of one change may last together.
+	// retryBudget limits the total backoff time of one call.
 	retryBudget = 30 * time.Second
-	// firstPause and longestPause bound the pauses the server says nothing about.
+	// firstPause and longestPause bound the backoff when the server suggests no delay.
 	firstPause   = 200 * time.Millisecond
 	longestPause = 5 * time.Second
 )
 
-// Retry runs try until it succeeds, fails for good, or the pauses would exceed
-// the budget; then the last error stands. try must carry a request id.
+// Retry runs try until it succeeds, fails permanently, or exhausts the retry budget, and returns the last error.
+// A write must carry a request id, so that it is idempotent.
 func (s *Session) Retry(ctx context.Context, try func(context.Context) error) error {
 	left := retryBudget
 	for n := 0; ; n++ {
@@ -36,8 +36,8 @@ func (s *Session) Retry(ctx context.Context, try func(context.Context) error) er
 	}
 }
 
-// pauseAfter says whether a call that failed with err may be repeated, and how
-// long to wait before. n counts the failures before this one.
+// pauseAfter returns the delay before the next attempt, and whether err is retryable at all. n is the number of
+// earlier failures.
 func (s *Session) pauseAfter(err error, n int) (time.Duration, bool) {
 	var rpc *connect.Error
 	if err == nil || !errors.As(err, &rpc) {
@@ -46,12 +46,12 @@ func (s *Session) pauseAfter(err error, n int) (time.Duration, bool) {
 	d := DetailsOf(rpc)
 	switch rpc.Code() {
 	case connect.CodeUnavailable:
-		// A server that never answered is not there, rather than restarting.
+		// A server that has never responded is more likely absent than restarting.
 		if IsDialError(err) && !s.Transport.reached.Load() {
 			return 0, false
 		}
 	case connect.CodeResourceExhausted:
-		// A full knowledge base or storage does not empty itself.
+		// Retrying does not help when a knowledge base or the storage is full.
 		if !d.retry && d.Reason != apierror.ReasonBusy {
 			return 0, false
 		}
@@ -64,8 +64,7 @@ func (s *Session) pauseAfter(err error, n int) (time.Duration, bool) {
 	return Backoff(n), true
 }
 
-// IsFatal reports whether err will meet every other change to the same
-// knowledge base too.
+// IsFatal reports whether all other writes to the same knowledge base would fail with err too.
 func (s *Session) IsFatal(err error) bool {
 	switch connect.CodeOf(err) {
 	case connect.CodeUnauthenticated, connect.CodePermissionDenied:

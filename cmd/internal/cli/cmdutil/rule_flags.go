@@ -12,7 +12,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// RuleFlags describe an access rule: by its lists, or by the id of a named one.
+// RuleFlags describe an access rule, either inline by its lists or by the id of a named rule.
 type RuleFlags struct {
 	id                   string
 	allow, require, deny []string
@@ -63,7 +63,7 @@ func (r *RuleFlags) Rule() (*granaryv1.AccessRule, error) {
 	if len(out.GetAllow()) == 0 {
 		out.Allow = []*granaryv1.AllowList{{Principals: []string{"everyone"}}}
 	}
-	// A list that the shell did not split would name nobody, and a deny list would then fail open.
+	// A comma-separated list would be one principal that matches nobody, so a deny list would fail open.
 	for _, p := range slices.Concat(r.allow, r.deny) {
 		if strings.Contains(p, ",user:") || strings.Contains(p, ",group:") || strings.Contains(p, ",key:") {
 			return nil, Usagef("%q looks like several principals; repeat the flag for each", p)
@@ -72,7 +72,8 @@ func (r *RuleFlags) Rule() (*granaryv1.AccessRule, error) {
 	return out, nil
 }
 
-// CheckRuleSupport fails before anything is sent to a server that would ignore the rule.
+// CheckRuleSupport fails if the server is too old for access rules. Call it before uploading: such a server
+// would silently ignore the rule.
 func (s *Session) CheckRuleSupport(ctx context.Context, rule *granaryv1.AccessRule) error {
 	if rule == nil {
 		return nil

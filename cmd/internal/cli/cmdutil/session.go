@@ -18,8 +18,8 @@ import (
 
 const (
 	defaultTimeout = 30 * time.Second
-	// maxResponse bounds one message of the server: a page of 1,000 documents
-	// with the most metadata allowed each is well below.
+	// maxResponse limits the size of one response. A page of 1,000 documents, each with the maximum metadata, is
+	// well below it.
 	maxResponse = 128 << 20
 )
 
@@ -30,7 +30,7 @@ type Session struct {
 	Timeout   time.Duration
 	Transport *Transport
 	Sleep     func(context.Context, time.Duration) error
-	// CannotStream is set once the way to the server carried no streamed request.
+	// CannotStream is set once the server or a proxy has rejected a streaming upload.
 	CannotStream atomic.Bool
 
 	KBs        granaryv1connect.KnowledgeBaseServiceClient
@@ -73,7 +73,7 @@ func (a *App) Connect(from Credential) (*Session, error) {
 	return a.NewSession(server, found)
 }
 
-// NewSession is a connection to a server with a token.
+// NewSession creates the clients for a server and a token. It sends nothing yet.
 func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 	if a.Flags.timeout <= 0 {
 		return nil, Usagef("--timeout must be positive")
@@ -83,7 +83,7 @@ func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 
 	hc := &http.Client{
 		Transport: tr,
-		// An API does not redirect; following could carry the token elsewhere.
+		// The API never redirects, and following a redirect could send the token to another host.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	client := connect.NewClient(
@@ -123,7 +123,7 @@ func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 	}, nil
 }
 
-// authorize puts the token on every call.
+// authorize adds the bearer token to every call.
 func authorize(token login.Token) connect.ClientInterceptor {
 	return func(next connect.ClientFunc) connect.ClientFunc {
 		return func(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
@@ -147,5 +147,5 @@ func Call[Req, Res any](
 	return rpc(ctx, req)
 }
 
-// RequestID makes a change safe to repeat.
+// RequestID returns a new idempotency key, which makes a write safe to retry.
 func RequestID() string { return uuid.NewString() }

@@ -19,7 +19,7 @@ type Setting struct{ Flag, Path, usage string }
 // ResearchSetting is the one retrieval setting that searches ignore, so they have no flag for it.
 const ResearchSetting = "retrieval.research"
 
-// SettingFlags are the settings by flag. Bounds are the server's to check.
+// SettingFlags lists the settings that have flags. The server validates their ranges.
 func SettingFlags() []Setting {
 	return []Setting{
 		{"target-words", "chunking.target_words", "target chunk size in words"},
@@ -67,13 +67,13 @@ func SettingFlags() []Setting {
 	}
 }
 
-// Settings collects a Config from flags, and which of its paths were named.
+// Settings collects a Config from flags, with the paths of the settings that were passed.
 type Settings struct {
 	Config *granaryv1.Config
 	Paths  []string
 }
 
-// AddSettings gives cmd a flag for each setting below prefix.
+// AddSettings adds a flag to cmd for each setting whose path starts with prefix.
 func AddSettings(cmd *cobra.Command, prefix string) *Settings {
 	s := &Settings{Config: &granaryv1.Config{}}
 	for _, f := range SettingFlags() {
@@ -87,7 +87,7 @@ func AddSettings(cmd *cobra.Command, prefix string) *Settings {
 	return s
 }
 
-// settingValue is one setting as a flag; pflag asks it to read its text.
+// settingValue implements pflag.Value for one setting.
 type settingValue struct {
 	to   *Settings
 	path string
@@ -107,7 +107,7 @@ func (v *settingValue) Set(text string) error {
 	return nil
 }
 
-// Type names the kind of value in the help.
+// Type returns the name of the value's type, which the help shows.
 func (v *settingValue) Type() string {
 	_, field, err := LocateSetting((&granaryv1.Config{}).ProtoReflect(), v.path, false)
 	if err != nil {
@@ -127,9 +127,8 @@ func (v *settingValue) Type() string {
 	}
 }
 
-// LocateSetting walks a path such as retrieval.top_n to the message that holds its
-// last field. Messages on the way are made if create is set; else the holder
-// of an unset field may be an invalid, empty message.
+// LocateSetting resolves a path such as retrieval.top_n to a field and the message that contains it. If create
+// is set, it creates the intermediate messages. Otherwise the returned message may be empty and read-only.
 func LocateSetting(
 	m protoreflect.Message,
 	path string,
@@ -219,7 +218,7 @@ func ClearPath(config *granaryv1.Config, path string) error {
 	return nil
 }
 
-// SettingPaths are all settings, in the order of the API.
+// SettingPaths returns the paths of all settings, in the order of the proto fields.
 func SettingPaths() []string {
 	var paths []string
 	WalkSettings((&granaryv1.Config{}).ProtoReflect(), "", func(path string, _ string) { paths = append(paths, path) })

@@ -14,37 +14,36 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// A stream counts as dead when silentHeartbeats stay out, but not before
-// shortestSilence, which also covers the opening of a stream.
+// A stream is considered dead after silentHeartbeats missed heartbeats, but never sooner than shortestSilence,
+// which also leaves time to open the stream.
 const (
 	silentHeartbeats = 3
 	shortestSilence  = 15 * time.Second
 )
 
-// errSilent ends a stream that sends not even heartbeats.
+// errSilent cancels a stream whose heartbeats have stopped.
 var errSilent = errors.New("the server stopped sending heartbeats")
 
-// EventFollower reads the events of a knowledge base across lost connections.
+// EventFollower watches the events of a knowledge base, and resumes after a lost connection.
 type EventFollower struct {
 	Session *Session
-	// Request is where to begin; its resume token follows what was handled.
+	// Request is the starting position. Its resume token advances with each handled message.
 	Request   *granaryv1.WatchEventsRequest
 	Heartbeat time.Duration
-	// Handle takes each message. An error of it ends the following.
+	// Handle is called for each message. If it fails, Run returns its error.
 	Handle func(*granaryv1.WatchEventsResponse) error
-	// Lost is told once of each outage, in words, before the connection is made again.
+	// Lost is called once per outage with a description of it, before reconnecting.
 	Lost func(why string)
 
-	met bool // the server has answered at least once
+	met bool // the server has responded at least once
 }
 
-// handleError marks an error of handle, so that it is not taken for one of the stream.
+// handleError wraps an error from Handle, to distinguish it from a stream error.
 type handleError struct{ error }
 
 func (e handleError) Unwrap() error { return e.error }
 
-// Run follows until handle ends it, ctx ends, or an error stands that trying
-// again cannot mend.
+// Run watches until Handle fails, ctx is canceled, or the stream fails with an error that is not retryable.
 func (f *EventFollower) Run(ctx context.Context) error {
 	f.Request.Heartbeat = durationpb.New(f.Heartbeat)
 	for failures := 0; ; failures++ {
@@ -75,7 +74,7 @@ func (f *EventFollower) Run(ctx context.Context) error {
 	}
 }
 
-// lostText says what ended a stream.
+// lostText describes why a stream ended.
 func lostText(err error) string {
 	var rpc *connect.Error
 	switch {
@@ -87,7 +86,7 @@ func lostText(err error) string {
 	return "connection lost, resuming … (" + output.OneLine(err.Error()) + ")"
 }
 
-// stream reads one connection to its end. got reports whether it brought anything.
+// stream reads from one connection until it ends. got reports whether any message arrived.
 func (f *EventFollower) stream(ctx context.Context) (got bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -117,9 +116,8 @@ func (f *EventFollower) stream(ctx context.Context) (got bool, err error) {
 	return got, err
 }
 
-// resumable reports whether a stream that ended with err may be taken up
-// again. The server's own verdict counts; a broken connection after a first
-// answer is always worth another try.
+// resumable reports whether to reconnect after a stream ended with err. A permanent error from the server is
+// final. A broken connection is always retried once the server has responded.
 func (f *EventFollower) resumable(err error) bool {
 	var rpc *connect.Error
 	switch {
@@ -201,7 +199,7 @@ func Upload[M, R any, S ClientStream[M, R]](
 		}
 	}
 	if errors.Is(err, io.EOF) ||
-		errors.Is(err, io.ErrUnexpectedEOF) { // also if the server has responded early: the response says why
+		errors.Is(err, io.ErrUnexpectedEOF) { // Send also returns EOF after an early response, which has the reason
 		return stream.CloseAndReceive()
 	}
 	return res, err

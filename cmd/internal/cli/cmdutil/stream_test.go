@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// A stream that sends not even heartbeats is given up and resumed.
+// A stream without heartbeats is canceled and resumed.
 func TestASilentStreamIsResumed(t *testing.T) {
 	const watchHeartbeat = 15 * time.Second
 	synctest.Test(t, func(t *testing.T) {
@@ -31,7 +31,7 @@ func TestASilentStreamIsResumed(t *testing.T) {
 			Lost:      func(string) {},
 		}
 		start := time.Now()
-		if err := f.Run(ctx); err != context.Canceled { //nolint:errorlint // returned as it is
+		if err := f.Run(ctx); err != context.Canceled { //nolint:errorlint // must not be wrapped
 			t.Errorf("ended with %v", err)
 		}
 		if took := time.Since(start); events.opened != 2 || took < 3*watchHeartbeat || took > 4*watchHeartbeat {
@@ -40,7 +40,7 @@ func TestASilentStreamIsResumed(t *testing.T) {
 	})
 }
 
-// silentEvents is a transport whose streams never say anything.
+// silentEvents is a transport whose streams never deliver a message.
 type silentEvents struct {
 	opened int
 	cancel context.CancelFunc

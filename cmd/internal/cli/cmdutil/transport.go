@@ -11,16 +11,15 @@ import (
 	"time"
 )
 
-// probeTimeout bounds the question whether a server speaks HTTP/2 in clear text.
+// probeTimeout limits the probe for unencrypted HTTP/2 (h2c).
 const probeTimeout = 2 * time.Second
 
-// Transport speaks HTTP/2, also over http:// where the server allows it, and
-// HTTP/1.1 otherwise. HTTP/2 lets the server refuse a streamed upload before
-// its end, and carries parallel calls on one connection.
+// Transport uses HTTP/2 where the server supports it, also over http://, and HTTP/1.1 otherwise. HTTP/2 lets the
+// server reject a streaming upload early, and multiplexes parallel calls on one connection.
 type Transport struct {
 	h2c, other *http.Transport
 	probeURL   string
-	// reached is set by the first answer of any server.
+	// reached is set by the first response.
 	reached atomic.Bool
 
 	mu     sync.Mutex
@@ -35,8 +34,7 @@ func newTransport(server string) *Transport {
 	}
 }
 
-// httpTransport has no limit on a whole exchange, since a watch may last for
-// days; a dead connection is noticed by pings.
+// httpTransport sets no overall timeout, because a watch may last for days. Pings detect a dead connection.
 func httpTransport(protocols func(*http.Protocols)) *http.Transport {
 	t := &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
@@ -67,8 +65,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// choose asks an http:// server once, with a request that changes nothing: a
-// streamed body could not be sent a second time.
+// choose selects the transport for req. It probes an http:// server for h2c once, with a separate HEAD request,
+// because a streamed body could not be sent again over HTTP/1.1.
 func (t *Transport) choose(req *http.Request) (*http.Transport, error) {
 	if req.URL.Scheme != "http" {
 		return t.other, nil

@@ -45,7 +45,7 @@ func newConnectorFlags(group, cmd *cobra.Command, stdin io.Reader) *connectorFla
 	flags.BoolVar(&f.dryRun, "dry-run", false, "store nothing, and show what a run with these settings would do")
 	flags.StringArrayVar(&f.set, "set", nil,
 		"a setting as `key=value`, for types that only the server knows; repeatable")
-	users := make(map[string][]string) // types by setting
+	users := make(map[string][]string) // connector types by setting name
 	var settings []connector.Setting
 	for _, t := range append([]connector.Type{website.Type()}, registry.Types()...) {
 		for _, s := range t.Settings {
@@ -65,7 +65,7 @@ func newConnectorFlags(group, cmd *cobra.Command, stdin io.Reader) *connectorFla
 	return f
 }
 
-// settingFlag returns the flag of a setting. It gets a prefix if a flag of all commands has its name.
+// settingFlag returns the flag name of a setting, prefixed if it would collide with an inherited flag.
 func settingFlag(group *cobra.Command, setting string) string {
 	name, inherited := strings.ReplaceAll(setting, "_", "-"), group.PersistentFlags()
 	if inherited.Lookup(name) != nil || inherited.Lookup(name+"-file") != nil {
@@ -74,7 +74,7 @@ func settingFlag(group *cobra.Command, setting string) string {
 	return name
 }
 
-// connector returns what the flags say, and the paths of a mask for it.
+// connector builds a Connector from the flags, with the update mask paths of those that were passed.
 func (f *connectorFlags) connector() (*granaryv1.Connector, []string, error) {
 	empty := func(pattern string) bool { return pattern == "" }
 	c := &granaryv1.Connector{
@@ -146,7 +146,7 @@ func (f *connectorFlags) readSecret(path string) (string, error) {
 	const limit = 64 << 10 // more than the server accepts
 	data, err := io.ReadAll(io.LimitReader(from, limit))
 	secret := strings.TrimRight(string(data), "\r\n")
-	if err == nil && secret == "" { // it would remove the stored secret
+	if err == nil && secret == "" { // an empty value would remove the stored secret
 		err = fmt.Errorf("%s is empty", path)
 	}
 	return secret, err

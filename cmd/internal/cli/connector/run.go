@@ -78,7 +78,7 @@ func previewConnector(
 	})
 }
 
-// awaitConnector follows a run to its end, and then its documents.
+// awaitConnector waits for a run to finish, and then for its documents to be processed.
 func awaitConnector(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string, number int64) error {
 	run, err := awaitRun(
 		ctx,

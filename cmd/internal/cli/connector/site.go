@@ -33,7 +33,7 @@ func NewSiteCmd(a *cmdutil.App) *cobra.Command {
 	return cmd
 }
 
-// resolveSite is the resource name of a site that is given by id, name or address.
+// resolveSite returns the resource name of a site that is given by id, resource name or URL.
 func resolveSite(ctx context.Context, s *cmdutil.Session, kb, site string) (string, error) {
 	if !strings.Contains(site, "://") {
 		return resource.KBName(kb) + "/sites/" + resource.LastSegment(site), nil
@@ -108,7 +108,7 @@ func documents(site syncedSource) (n int64) {
 	return n
 }
 
-// schedule says when a site is compared.
+// schedule formats the sync interval of a source.
 func schedule(site syncedSource) string {
 	switch {
 	case site.GetInterval().AsDuration() == 0:
@@ -181,7 +181,7 @@ func printSite(o *output.Printer, site *granaryv1.Site) {
 	printSiteRun(o, site.GetLastRun())
 }
 
-// printSiteRun shows a run with all that it says.
+// printSiteRun prints a run with its notes and failures.
 func printSiteRun(o *output.Printer, run *granaryv1.SiteRun) {
 	printSiteRuns(o, run)
 	noteRun(o, run, "page", run.GetFailures(), (*granaryv1.SitePageFailure).GetAddress)
@@ -245,20 +245,20 @@ func newSiteRunsCmd(a *cmdutil.App) *cobra.Command {
 	}
 }
 
-// SiteFlags are how a site is followed.
+// SiteFlags are the crawl schedule and the page limit of a website.
 type SiteFlags struct {
 	every string
 	pages int32
 }
 
-// Add adds the flags to cmd.
+// Add adds --every and --max-pages to cmd.
 func (f *SiteFlags) Add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.every, "every", "",
 		"recrawl the website at this interval, such as 24h or 7d; 0 disables the schedule")
 	cmd.Flags().Int32Var(&f.pages, "max-pages", 0, "maximum number of pages to crawl (default 10000)")
 }
 
-// Site is what the flags say, and the paths of a mask for it.
+// Site builds a Site from the flags, with the update mask paths of those that were passed.
 func (f *SiteFlags) Site(cmd *cobra.Command) (*granaryv1.Site, []string, error) {
 	site := &granaryv1.Site{MaxPages: f.pages}
 	var paths []string

@@ -16,7 +16,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// SiteSync has the server compare one site.
+// SiteSync syncs one website. The server does the crawling.
 type SiteSync struct {
 	Session *cmdutil.Session
 	Out     *output.Printer
@@ -47,7 +47,7 @@ func (y *SiteSync) Run(ctx context.Context, site *granaryv1.Site, paths []string
 	return y.await(ctx, name, begun.GetRun().GetNumber())
 }
 
-// begin starts a run. A new site with a schedule has started its own, which may be over already.
+// begin starts a run. A new site with a schedule has started one itself, which may have finished already.
 func (y *SiteSync) begin(ctx context.Context, name string, selfStarted bool) (*granaryv1.RunSiteResponse, error) {
 	if selfStarted {
 		res, err := cmdutil.CallWithRetry(
@@ -67,7 +67,7 @@ func (y *SiteSync) begin(ctx context.Context, name string, selfStarted bool) (*g
 	})
 }
 
-// follow makes the site, or changes it if it is there; paths are what the flags say.
+// follow creates the site. If it already exists, it updates the fields in paths.
 func (y *SiteSync) follow(
 	ctx context.Context,
 	site *granaryv1.Site,
@@ -98,7 +98,7 @@ func (y *SiteSync) follow(
 	return name, false, err
 }
 
-// preview says what a run would do.
+// preview prints what a run would do.
 func (y *SiteSync) preview(ctx context.Context, site *granaryv1.Site) error {
 	res, err := cmdutil.Call(ctx, y.Session, y.Session.Sites.PreviewSite, &granaryv1.PreviewSiteRequest{
 		Parent:   resource.KBName(y.Kb),
@@ -125,10 +125,10 @@ func (y *SiteSync) preview(ctx context.Context, site *granaryv1.Site) error {
 	})
 }
 
-// pollInterval is the time between two looks at a run.
+// pollInterval is how often a run and its documents are polled.
 const pollInterval = 500 * time.Millisecond
 
-// await follows a run to its end, and then its documents.
+// await waits for a run to finish, and then for its documents to be processed.
 func (y *SiteSync) await(ctx context.Context, name string, number int64) error {
 	run, err := awaitRun(ctx, y.Session, y.Out, number, "site", "%d of %d pages", func() ([]*granaryv1.SiteRun, error) {
 		res, err := cmdutil.CallWithRetry(

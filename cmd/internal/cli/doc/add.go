@@ -84,7 +84,7 @@ readable; it does not parse files or fetch URLs.
 	return cmd
 }
 
-// flags are what all commands that add documents have in common.
+// flags adds the flags that "doc add" and "sync" share.
 func (o *addOptions) flags(f *pflag.FlagSet) {
 	f.BoolVar(&o.wait, "wait", false, "wait until all documents are processed; exit with 1 if any fails")
 	f.BoolVar(&o.waitFinal, "wait-final", false,
@@ -95,7 +95,7 @@ func (o *addOptions) flags(f *pflag.FlagSet) {
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the planned changes without applying them")
 }
 
-// describing are the flags that say what is added, and what is said of it.
+// describing adds the flags that select sources and set the properties of their documents.
 func (o *addOptions) describing(f *pflag.FlagSet) {
 	f.StringVar(&o.mediaType, "type", "", "media type (default: detected from name and content)")
 	f.StringArrayVar(&o.meta, "meta", nil,
@@ -112,7 +112,7 @@ func (o *addOptions) describing(f *pflag.FlagSet) {
 		"stable `URL` that identifies the folder or file wherever it is stored (default: its path)")
 }
 
-// runAdd is the run of a command that adds documents.
+// runAdd returns the RunE of a command that adds documents.
 func runAdd(a *cmdutil.App, o *addOptions) func(*cobra.Command, []string) error {
 	return a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		template, err := o.spec(args[0])
@@ -136,7 +136,7 @@ func runAdd(a *cmdutil.App, o *addOptions) func(*cobra.Command, []string) error 
 	})
 }
 
-// spec is what all documents of one command have in common.
+// spec builds the DocumentSpec template that all documents of the command share.
 func (o *addOptions) spec(kb string) (*granaryv1.DocumentSpec, error) {
 	if o.concurrency < 1 || o.concurrency > 64 {
 		return nil, cmdutil.Usagef("--concurrency must be between 1 and 64")
@@ -162,7 +162,7 @@ func (o *addOptions) spec(kb string) (*granaryv1.DocumentSpec, error) {
 	return spec, o.expire(spec)
 }
 
-// sources finds what to add, and says what it leaves out.
+// sources expands args into sources, and reports the number of skipped files.
 func (o *addOptions) sources(ctx context.Context, a *cmdutil.App, args []string) (*sourceSet, error) {
 	if i := slices.Index(args, "-"); i >= 0 && slices.Contains(args[i+1:], "-") {
 		return nil, cmdutil.Usagef("standard input (-) can be given only once")
@@ -192,7 +192,7 @@ func (o *addOptions) sources(ctx context.Context, a *cmdutil.App, args []string)
 	return set, nil
 }
 
-// expire puts the end of a document's time into its spec.
+// expire sets the expiration of spec from --ttl or --expires.
 func (o *addOptions) expire(spec *granaryv1.DocumentSpec) error {
 	switch {
 	case o.ttl != "" && o.expires != "":

@@ -11,7 +11,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// adder adds sources with some at a time.
+// adder uploads sources concurrently and counts the outcomes.
 type adder struct {
 	session  *cmdutil.Session
 	options  addOptions
@@ -22,7 +22,7 @@ type adder struct {
 	mu                                sync.Mutex
 	added, changed, unchanged, failed int
 	updated, moved, removed           int
-	fatal                             error // what no source can succeed after
+	fatal                             error // an error that all remaining sources would fail with too
 }
 
 func (ad *adder) run(ctx context.Context, set *sourceSet) error {
@@ -34,7 +34,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	var waiting *waiter
 	if ad.options.wait {
 		waiting = newWaiter(ad.session, ad.kb, ad.show)
-		// Events are followed from before the first document on, so that none is missed.
+		// Subscribe before the first upload, so that no event is missed.
 		waiting.start(ctx)
 		defer waiting.stop()
 	}
@@ -74,8 +74,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	return nil
 }
 
-// sendAll sends the sources until there are no more or one met what all others
-// would meet too.
+// sendAll executes the steps on a pool of workers, and stops early after a fatal error.
 func (ad *adder) sendAll(ctx context.Context, steps []step, waiting *waiter) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -102,8 +101,7 @@ func (ad *adder) sendAll(ctx context.Context, steps []step, waiting *waiter) {
 	workers.Wait()
 }
 
-// send does what a step says and reports what became of it. It answers false when
-// there is no sense in doing others.
+// send executes one step and reports its outcome. It returns false if the remaining steps should be abandoned.
 func (ad *adder) send(ctx context.Context, s step, waiting *waiter) bool {
 	verb, added, err := ad.do(ctx, s)
 	if err != nil {
@@ -139,7 +137,7 @@ func (ad *adder) send(ctx context.Context, s step, waiting *waiter) bool {
 	return true
 }
 
-// do tells the server what is known of a source, or sends it, or both.
+// do updates the source's existing document, uploads the source, or does both.
 func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, err error) {
 	if s.doc != nil {
 		verb, added, err = ad.keep(ctx, s)
@@ -167,12 +165,12 @@ func (ad *adder) count(n *int) {
 	*n++
 }
 
-// done counts the sources that the server has.
+// done returns the number of sources that the server has accepted.
 func (ad *adder) done() int { return ad.added + ad.changed + ad.unchanged + ad.updated + ad.moved }
 
-// summary says on standard error how it went.
+// summary prints the totals to standard error.
 func (ad *adder) summary(waiting *waiter) {
-	same := 0 // pages of which only fetching them again told
+	same := 0 // web pages that turned out to be unchanged only after they were fetched
 	if waiting != nil {
 		same = waiting.same
 	}
@@ -204,7 +202,8 @@ func tail(text string, n int) string {
 	return string(runes[len(runes)-n:])
 }
 
-// interrupted says what goes on without a `doc add` that was ended early, and what does not.
+// interrupted returns the error for a canceled `doc add`. Its notes say which documents the server continues to
+// process, and how many sources were not uploaded.
 func (ad *adder) interrupted(sources int, waiting *waiter, cause error) error {
 	sent := ad.done()
 	f := &cmdutil.Failure{Message: "interrupted", Cause: cause}

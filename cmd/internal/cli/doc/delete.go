@@ -64,7 +64,7 @@ func deleteDocument(
 	if exclude && err == nil && d.GetConnector() != "" && d.GetSite() == "" {
 		err = excludeItem(ctx, s, d)
 	}
-	if exclude && err != nil { // otherwise the lookup only serves the warning
+	if exclude && err != nil { // without --exclude, the lookup is only needed for the warning
 		return nil, err
 	}
 	res, err := cmdutil.Call(ctx, s, s.Docs.DeleteDocument, &granaryv1.DeleteDocumentRequest{

@@ -13,27 +13,26 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// display prints what becomes of sources, from several goroutines, above a
-// progress bar if standard error is a terminal. Errors of writing are dropped:
-// the sources go on whether somebody reads or not.
+// display prints the outcome of each source, above a progress bar if standard error is a terminal. It is safe
+// for concurrent use. It ignores write errors, so that uploads continue when nobody reads the output.
 type display struct {
 	out *output.Printer
 
 	mu       sync.Mutex
-	bar      bool // there is a bar to draw
-	drawn    bool // it is on the screen
+	bar      bool // whether to draw a progress bar
+	drawn    bool // whether the bar is on the screen
 	last     time.Time
 	all      int
-	sent     int // sources the server accepted or refused
-	done     int // documents that need nothing more
+	sent     int // sources that the server accepted or rejected
+	done     int // documents that are finished
 	bad      int
-	current  string // what happens now
+	current  string // the current activity, shown after the bar
 	awaiting bool   // documents count as done when processed, not when sent
 }
 
 func newDisplay(out *output.Printer) *display { return &display{out: out, bar: out.ErrTTY} }
 
-// total says how many sources there are, and whether they are waited for.
+// total sets the number of sources, and whether the command waits for their processing.
 func (d *display) total(n int, wait bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -41,7 +40,7 @@ func (d *display) total(n int, wait bool) {
 	d.draw(true)
 }
 
-// accepted reports a source the server has taken.
+// accepted reports a source that the server has accepted.
 func (d *display) accepted(verb, name string, added addition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -85,7 +84,7 @@ func (d *display) failed(name string, err error) {
 	d.draw(true)
 }
 
-// ended reports a document that reached its last state.
+// ended reports a document that reached a terminal state.
 func (d *display) ended(name string, e ending) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -116,7 +115,7 @@ func (d *display) ended(name string, e ending) {
 	d.draw(true)
 }
 
-// progress says what is being worked on.
+// progress shows the document that is being processed next to the bar.
 func (d *display) progress(p *granaryv1.Progress) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -155,7 +154,7 @@ func (d *display) erase() {
 	}
 }
 
-// draw puts the bar on the screen, at most every redrawEvery unless forced.
+// draw redraws the bar, at most once per output.RedrawInterval unless force is set.
 func (d *display) draw(force bool) {
 	now := time.Now()
 	if !d.bar || d.all == 0 || !force && now.Sub(d.last) < output.RedrawInterval {
@@ -181,7 +180,7 @@ func (d *display) draw(force bool) {
 	d.drawn = true
 }
 
-// would prints a line about a document that no answer of the server is about.
+// would prints an action that has no response of its own, such as a step of a dry run or a batch deletion.
 func (d *display) would(verb, name string, doc *granaryv1.Document) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

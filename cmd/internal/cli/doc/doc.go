@@ -19,10 +19,9 @@ import (
 )
 
 const (
-	// chunkPage keeps an answer of the longest chunks below the 4 MiB that
-	// proxies commonly allow a message.
+	// chunkPage keeps a page of the longest chunks below 4 MiB, a common message limit of proxies.
 	chunkPage = 200
-	// textPart is the most text the server gives at once.
+	// textPart is the maximum number of text bytes that the server returns in one call.
 	textPart = 1 << 20
 )
 
@@ -143,12 +142,11 @@ func progressText(d *granaryv1.Document) string {
 	return text
 }
 
-// showDocument prints res, an answer about d.
+// showDocument prints res as JSON, or its document d as text.
 func showDocument(o *output.Printer, res proto.Message, d *granaryv1.Document, err error) error {
 	return o.Show(res, err, func() { printDocument(o, d) })
 }
 
-// printDocument prints all there is to say about one.
 func printDocument(o *output.Printer, d *granaryv1.Document) {
 	searchable := "no"
 	if v := d.GetSearchableVersion(); v > 0 {
@@ -333,7 +331,7 @@ the output of --markdown.`,
 	return cmd
 }
 
-// readText reads all of a document's text.
+// readText reads a document's text in parts. It fails if the version changes in between.
 func readText(
 	ctx context.Context,
 	s *cmdutil.Session,

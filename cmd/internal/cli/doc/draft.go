@@ -130,7 +130,7 @@ func newDraftShowCmd(a *cmdutil.App) *cobra.Command {
 	}
 }
 
-// printDraftSources lists sources, with what an estimate says of them.
+// printDraftSources prints a table of sources. If estimated is set, it includes the columns of the estimate.
 func printDraftSources(o *output.Printer, sources []*granaryv1.DraftSource, estimated bool) {
 	if len(sources) == 0 {
 		return
@@ -306,7 +306,7 @@ The command returns when all documents are durably queued, or with --wait when a
 	return cmd
 }
 
-// printCommitted says what became of each source.
+// printCommitted prints the outcome of each source, and the totals.
 func printCommitted(o *output.Printer, res *granaryv1.CommitDraftResponse) {
 	added, changed, same := 0, 0, 0
 	for _, d := range res.GetDocuments() {
@@ -347,5 +347,5 @@ func newDraftDeleteCmd(a *cmdutil.App) *cobra.Command {
 	}
 }
 
-// previewLife is how long the draft behind a preview is kept if nobody is left to delete it.
+// previewLife is the TTL of a preview's temporary draft, in case the command exits before it deletes the draft.
 const previewLife = time.Hour

@@ -101,7 +101,7 @@ func uploadFile(
 	if err != nil {
 		return nil, err
 	}
-	// Ending ctx, on any return, abandons an unfinished stream: half a file is never taken for one.
+	// Canceling ctx on return aborts an unfinished stream, so the server never accepts a partial file.
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(info.Size()/slowestUpload)*time.Second)
 	defer cancel()
 	return cmdutil.Upload(

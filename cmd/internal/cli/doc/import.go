@@ -161,7 +161,7 @@ func (im *importer) open(ctx context.Context) (_ io.ReadCloser, size int64, _ er
 	return file, info.Size(), err
 }
 
-// interruptibleReader gives up a read when its context ends.
+// interruptibleReader abandons a blocked read when its context is canceled.
 type interruptibleReader struct {
 	ctx context.Context
 	in  io.Reader

@@ -33,9 +33,9 @@ type importReport struct {
 	Failed    int              `json:"failed"`
 	Failures  []recordFailure  `json:"failures,omitempty"`
 
-	moved    map[string]int // documents that were in another batch, by that batch
-	repeated map[string]int // records beyond a quota, by reason
-	reported time.Time      // of the last progress line
+	moved    map[string]int // number of documents taken over from other batches, by batch
+	repeated map[string]int // number of records rejected by a quota, by reason
+	reported time.Time      // time of the last progress line
 }
 
 type recordFailure struct {
@@ -122,7 +122,7 @@ func (im *importer) showProgress(pending int64) {
 	}
 }
 
-// finish prints the result, also of an import that err has cut short.
+// finish prints the result, even if err stopped the import early.
 func (im *importer) finish(err error) error {
 	if im.Read+im.Deleted == 0 {
 		return cmp.Or[error](err, &cmdutil.Failure{Message: im.name + " has no records"})

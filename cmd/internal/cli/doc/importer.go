@@ -18,7 +18,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// An import slows down in proportion to the server's backlog. It never stops, so it also ends with a slow embedder.
+// An import slows down in proportion to the server's backlog. The pause is capped, so that the import finishes
+// even with a slow embedder.
 const (
 	freeBacklog     = 10_000
 	pausePerPending = 100 * time.Microsecond
@@ -36,8 +37,8 @@ type importer struct {
 	kb, path, name string
 	access         *granaryv1.AccessRule // for all records
 
-	lines  map[string]int      // where each document id was read
-	unsent []*granaryv1.Record // the next call
+	lines  map[string]int      // line number by document id
+	unsent []*granaryv1.Record // records for the next call
 	size   client.CallSize     // of unsent
 	pause  time.Duration       // before the next call
 }
@@ -76,7 +77,7 @@ func (im *importer) add(ctx context.Context, row records.Row) error {
 	case first > 0:
 		err = fmt.Errorf("the id %s was already used on line %d", id, first)
 	case id != "":
-		im.lines[strings.Clone(id)] = row.Line // the id may be part of a large buffer
+		im.lines[strings.Clone(id)] = row.Line // the id may be a substring of a large buffer
 	}
 	if err != nil {
 		im.fail(recordFailure{Line: row.Line, ID: id, Message: err.Error()})

@@ -25,9 +25,9 @@ func servingGeneration(res *granaryv1.GetKnowledgeBaseResponse) *granaryv1.Gener
 	return nil
 }
 
-// noteInterimVectors says so if the ranking of a knowledge base is not final.
+// noteInterimVectors prints a note if documents still have interim vectors, so that the ranking is not final.
 func noteInterimVectors(ctx context.Context, s *cmdutil.Session, out *output.Printer, kb string) {
-	// the documents were added even if this fails
+	// The error is ignored, because the documents were added either way.
 	res, _ := s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: kb})
 	if serving := servingGeneration(res); serving.GetInterimCount() > 0 {
 		out.Notef("note: %s; --wait-final waits for it", interimProgress(serving))

@@ -17,11 +17,12 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// follow finds the documents of a folder that nothing is known of, in case it lay elsewhere
-// before: build machines check the same folder out at another path each time. It did if half
-// of its files are known, with the same names below a folder that is not on this machine.
+// follow finds the documents of a folder that has none under its current origin, in case it has moved. CI
+// runners, for example, check out the same folder at a different path each time. The folder counts as moved if
+// more than half of its files match, by content and relative path, documents from a folder that does not exist
+// on this machine.
 //
-// Documents of the former folder that have no file in this one are left: that folder may be on
+// Documents of the previous folder that have no file in this one are kept, because that folder may exist on
 // another machine.
 func (p *planner) follow(ctx context.Context, to sourceRoot) ([]*granaryv1.Document, error) {
 	former, err := p.formerly(ctx, to)
@@ -59,10 +60,10 @@ func (p *planner) follow(ctx context.Context, to sourceRoot) ([]*granaryv1.Docum
 	return here, nil
 }
 
-// formerly is the origin of the folder that a place was before; "" if there is none.
+// formerly returns the previous origin of a moved folder, or "" if there is none.
 func (p *planner) formerly(ctx context.Context, now sourceRoot) (string, error) {
 	req := &granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: cmdutil.PageSize}
-	names := map[string][]string{} // below the folder, by hash
+	names := map[string][]string{} // relative paths by content hash
 	files := 0
 	for _, src := range p.set.list {
 		rel, ok := strings.CutPrefix(src.from, now.base)
@@ -99,7 +100,7 @@ func (p *planner) formerly(ctx context.Context, now sourceRoot) (string, error) 
 	return "", err
 }
 
-// localPath is the folder or file that an origin of this kind of machine names; "" for others.
+// localPath converts a file:// origin to a local path. It returns "" for other origins.
 func localPath(origin string) string {
 	rest, ok := strings.CutPrefix(origin, "file://")
 	path, err := url.PathUnescape(rest)
@@ -107,7 +108,7 @@ func localPath(origin string) string {
 		return ""
 	}
 	if runtime.GOOS == "windows" {
-		path = strings.TrimPrefix(path, "/") // before the drive
+		path = strings.TrimPrefix(path, "/") // the slash before the drive letter
 	}
 	return filepath.Clean(filepath.FromSlash(path))
 }
@@ -117,7 +118,7 @@ func isGone(path string) bool {
 	return path != "" && errors.Is(err, fs.ErrNotExist)
 }
 
-// shellWord is text as one word for a shell.
+// shellWord quotes text for a POSIX shell, if necessary.
 func shellWord(text string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||

@@ -12,37 +12,37 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// step is what has to happen for one source.
+// step is the planned action for one source.
 type step struct {
 	source
-	doc  *granaryv1.Document // that it is, where this has to be said before or instead of sending it
-	was  string              // origin that doc had before its file was moved here
-	send bool                // its bytes are new, or have to be sent in any case
+	doc  *granaryv1.Document // existing document to update before or instead of the upload
+	was  string              // previous origin of doc, if its file was moved
+	send bool                // whether to upload: the content is new, or the upload is forced
 }
 
-// plan is what has to happen so that a knowledge base has what folders have.
+// plan lists the changes that bring a knowledge base in sync with local folders.
 type plan struct {
 	steps []step
-	gone  []*granaryv1.Document // whose files are there no more
-	notes []string              // for people
+	gone  []*granaryv1.Document // documents whose files no longer exist
+	notes []string              // messages for the user
 }
 
-// planner compares sources with the documents that came from the same places.
+// planner compares sources with the documents that were added from the same folders.
 type planner struct {
 	session *cmdutil.Session
 	kb      string
 	set     *sourceSet
-	again   bool // bytes are sent in any case
+	again   bool // upload even unchanged content
 
 	wanted map[string]bool   // origins of the sources
-	was    map[string]string // former origin of documents whose folder was moved, by name
+	was    map[string]string // previous origin by document name, for moved folders
 	notes  []string
-	known  map[string]*granaryv1.Document   // by origin
-	lost   map[string][]*granaryv1.Document // by hash: their files are there no more
-	size   map[int64]bool                   // of those
+	known  map[string]*granaryv1.Document   // existing documents by origin
+	lost   map[string][]*granaryv1.Document // documents whose files no longer exist, by content hash
+	size   map[int64]bool                   // sizes of those documents
 }
 
-// plan reads what is known of the places and decides what is to do.
+// plan lists the existing documents of the source folders, and decides the step for each source.
 func (p *planner) plan(ctx context.Context) (*plan, error) {
 	out := &plan{}
 	if err := p.compare(ctx, out); err != nil {
@@ -61,7 +61,7 @@ func (p *planner) plan(ctx context.Context) (*plan, error) {
 	return out, ctx.Err()
 }
 
-// compare sorts the documents of the places into those that have a file and those that have none.
+// compare indexes the existing documents of the source folders, and finds those whose files no longer exist.
 func (p *planner) compare(ctx context.Context, out *plan) error {
 	p.known = map[string]*granaryv1.Document{}
 	p.lost, p.size = map[string][]*granaryv1.Document{}, map[int64]bool{}
@@ -79,7 +79,7 @@ func (p *planner) compare(ctx context.Context, out *plan) error {
 		}
 		for _, d := range docs {
 			if p.known[d.GetOrigin()] != nil {
-				continue // of a folder in a folder
+				continue // already seen in an overlapping folder
 			}
 			p.known[d.GetOrigin()] = d
 			if !p.wanted[d.GetOrigin()] && place.gone(d.GetOrigin()) {
@@ -94,8 +94,8 @@ func (p *planner) compare(ctx context.Context, out *plan) error {
 	return nil
 }
 
-// look lists the documents that come from a place: all of a folder, and beside single
-// files only those with their bytes, which may be the same files under former names.
+// look lists the existing documents of a root. For a whole folder, it lists all. For single files, it lists only
+// documents with the same content, which may be these files under their previous names.
 func (p *planner) look(ctx context.Context, from sourceRoot) ([]*granaryv1.Document, error) {
 	if from.whole {
 		return p.list(ctx, from, nil)
@@ -131,14 +131,14 @@ func (p *planner) list(ctx context.Context, from sourceRoot, sums []string) ([]*
 	if err != nil {
 		return nil, err
 	}
-	// Servers that know no origins list everything.
+	// Older servers ignore the origin filter and list all documents.
 	return slices.DeleteFunc(all.GetDocuments(), func(d *granaryv1.Document) bool {
 		_, ok := from.path(d.GetOrigin())
 		return !ok
 	}), nil
 }
 
-// hash computes the hashes that tell whether bytes are known, several at a time.
+// hash concurrently hashes the sources that may match an existing document, judging by their size.
 func (p *planner) hash(ctx context.Context) {
 	const atOnce = 4
 	room := make(chan struct{}, atOnce)
@@ -146,7 +146,7 @@ func (p *planner) hash(ctx context.Context) {
 	for i := range p.set.list {
 		src := &p.set.list[i]
 		size, err := src.size()
-		alike := p.size[size] // to one whose file is gone
+		alike := p.size[size] // the same size as a document whose file is missing
 		if d := p.known[src.from]; d != nil {
 			alike = d.GetSizeBytes() == size
 		}
@@ -156,17 +156,17 @@ func (p *planner) hash(ctx context.Context) {
 		room <- struct{}{}
 		all.Go(func() {
 			defer func() { <-room }()
-			src.hash, _ = src.sum() // one that cannot be read fails when it is sent
+			src.hash, _ = src.sum() // an unreadable file fails later, at its upload
 		})
 	}
 	all.Wait()
 }
 
-// step decides about one source.
+// step decides whether to upload a source, update its document, or both.
 func (p *planner) step(src source) step {
 	d := p.known[src.from]
 	s := step{source: src, was: p.was[d.GetName()]}
-	renamed := false // the display name follows the file's
+	renamed := false // whether the display name follows the new file name
 	if d == nil {
 		if d = p.lostTwin(src); d == nil {
 			return step{source: src, send: true}
@@ -174,20 +174,20 @@ func (p *planner) step(src source) step {
 		s.was = d.GetOrigin()
 		renamed = path.Base(d.GetDisplayName()) == baseOf(s.was)
 	}
-	// adding it again is how people retry
+	// Adding a failed or cancelled document again is how users retry it.
 	ended := resource.IsTerminal(d.GetState()) && !resource.Succeeded(d.GetState())
 	s.send = p.again || ended || src.hash == "" || src.hash != d.GetSha256()
 	if !s.send || s.was != "" {
 		s.doc = d
 	}
 	if s.send && !src.named && !renamed && path.Ext(d.GetDisplayName()) == path.Ext(src.name) {
-		s.name = d.GetDisplayName() // somebody may have given it this name
+		s.name = d.GetDisplayName() // keep the name, which a user may have chosen
 	}
 	return s
 }
 
-// lostTwin takes a document with the same bytes whose file is there no more, one of the same
-// name if there is one.
+// lostTwin claims a document that has the content of src and whose own file no longer exists. It prefers one
+// with the same file name.
 func (p *planner) lostTwin(src source) *granaryv1.Document {
 	twins := p.lost[src.hash]
 	if src.hash == "" || len(twins) == 0 {

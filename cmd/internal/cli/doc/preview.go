@@ -53,7 +53,7 @@ time, and whether they fit your quotas. Nothing is added.`,
 		}
 		draft := res.GetDraft().GetName()
 		defer func() {
-			ctx := context.WithoutCancel(ctx) // also of somebody who has seen enough
+			ctx := context.WithoutCancel(ctx) // delete the draft even after Ctrl-C
 			_, gone := cmdutil.Call(ctx, s, s.Drafts.DeleteDraft, &granaryv1.DeleteDraftRequest{Name: draft})
 			if err == nil {
 				err = gone
@@ -64,7 +64,7 @@ time, and whether they fit your quotas. Nothing is added.`,
 			return err
 		}
 		if len(sources.list) > 1 {
-			// of those that could be read
+			// The estimate covers the sources that could be added.
 			return errors.Join(estimateDraft(ctx, s, out, draft, set.Config.GetChunking()), err)
 		}
 		return previewSource(ctx, s, out, draft+"/sources/1", set.Config.GetChunking())
@@ -120,7 +120,7 @@ func fillDraft(
 	return nil
 }
 
-// inlineMost is how many bytes travel with the request itself.
+// inlineMost is the size limit for content that is sent inline, instead of with an upload token.
 const inlineMost = 4 << 20
 
 func addToDraft(
@@ -160,7 +160,7 @@ func addToDraft(
 	return cmdutil.CallWithRetry(ctx, s, s.Drafts.AddDraftSource, req)
 }
 
-// previewSource prints the chunks of a source as people read them.
+// previewSource prints all chunks of a source in a draft.
 func previewSource(
 	ctx context.Context,
 	s *cmdutil.Session,
@@ -206,7 +206,7 @@ func callUntilParsed[Req, Res any](
 	}
 }
 
-// printPreviewChunks prints chunks whole, each below a line that says where it is from.
+// printPreviewChunks prints each chunk in full, below a line with its number, page and headings.
 func printPreviewChunks(o *output.Printer, page *granaryv1.PreviewDraftResponse) {
 	for i, c := range page.GetChunks() {
 		parts := []string{fmt.Sprintf("chunk %d", c.GetOrdinal()+1)}
@@ -224,7 +224,7 @@ func printPreviewChunks(o *output.Printer, page *granaryv1.PreviewDraftResponse)
 	}
 }
 
-// estimateDraft waits until all sources are read, and prints what they come to.
+// estimateDraft waits until all sources are parsed, and prints the estimate.
 func estimateDraft(
 	ctx context.Context,
 	s *cmdutil.Session,

@@ -14,22 +14,21 @@ import (
 	"granary.dev/granary/client/sources"
 )
 
-// sourceRoot is a folder of this machine that documents come from.
+// sourceRoot is a local folder that sources are read from.
 type sourceRoot struct {
-	dir   string // without symbolic links
-	base  string // origin of the folder, which ends in a slash
-	whole bool   // all of it is added, not a file of it
+	dir   string // absolute path with symbolic links resolved
+	base  string // origin of the folder, with a trailing slash
+	whole bool   // the whole folder is added, not only single files in it
 }
 
-// newSourceRoot is the place of a folder. What comes from it has its path as origin, unless
-// the origin of the folder is given.
+// newSourceRoot returns the root for dir. Its origin defaults to the folder's path.
 func newSourceRoot(dir, origin string) sourceRoot {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
 	}
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = real
-	} else if above, err := filepath.EvalSymlinks(filepath.Dir(dir)); err == nil { // it is there no more
+	} else if above, err := filepath.EvalSymlinks(filepath.Dir(dir)); err == nil { // dir may have been deleted
 		dir = filepath.Join(above, filepath.Base(dir))
 	}
 	if origin == "" {
@@ -38,12 +37,12 @@ func newSourceRoot(dir, origin string) sourceRoot {
 	return sourceRoot{dir: dir, base: strings.TrimRight(origin, "/") + "/"}
 }
 
-// origin is where a file of the place comes from.
+// origin returns the origin of the file at the relative path rel.
 func (p sourceRoot) origin(rel string) string {
 	return p.base + sources.EscapePath(filepath.ToSlash(rel))
 }
 
-// path is the file with an origin, if it is of this place.
+// path returns the local path of an origin, and false if it is outside this root.
 func (p sourceRoot) path(origin string) (string, bool) {
 	rel, ok := strings.CutPrefix(origin, p.base)
 	if !ok || rel == "" {
@@ -56,9 +55,9 @@ func (p sourceRoot) path(origin string) (string, bool) {
 	return filepath.Join(p.dir, filepath.FromSlash(rel)), true
 }
 
-// gone reports whether there is no file with an origin of this place any more. One that
-// cannot be seen for another reason may still be there. A system file counts as gone, so that a
-// sync deletes what an earlier release took from a recycle bin.
+// gone reports whether the file of an origin in this root no longer exists. Other errors, such as a denied
+// permission, do not count, because the file may still be there. A system file counts as missing, so that a sync
+// deletes what an earlier release added from a recycle bin.
 func (p sourceRoot) gone(origin string) bool {
 	path, ok := p.path(origin)
 	if !ok {

@@ -22,32 +22,32 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// source is one thing to add.
+// source is one file, URL or standard input to add as a document.
 type source struct {
-	name string // shown to people; a path with slashes, or a URL
-	id   string // document id, "" to leave it to the server
-	from string // origin: where the document comes from; "" for the server to say
+	name string // display name: a path with slashes, or a URL
+	id   string // document id, or "" to let the server assign one
+	from string // origin of the document, or "" to let the server set it
 	file string // path of a file
 	url  string
-	data []byte // standard input, read before
+	data []byte // buffered standard input
 	err  error  // why it cannot be added
 
 	slackUsers slackexport.Users // for a file of messages in an extracted Slack export
 
-	named bool   // the name was chosen, not taken from a path
-	hash  string // of the bytes, where they may be known
+	named bool   // the name was set with --name, not derived from a path
+	hash  string // SHA-256 of the content, set only if it may match a document
 }
 
-// sourceSet is what the arguments of doc add stand for.
+// sourceSet is the result of expanding the SOURCE arguments.
 type sourceSet struct {
 	list        []source
-	places      []sourceRoot // folders that files are taken from
-	hidden      int          // files of folders left out because they are hidden or system files
-	unsupported int          // files of folders left out for their extension, links and devices
+	places      []sourceRoot // folders that files are read from
+	hidden      int          // number of skipped hidden and system files
+	unsupported int          // number of skipped links, devices and unsupported file types
 	seen        map[string]bool
 	slack       slackExports
-	origin      string // said to be the origin of what is added, instead of its path
-	emptied     bool   // a folder that is not there counts as an empty one
+	origin      string // --origin, which replaces the path as the origin
+	emptied     bool   // treat a missing folder as an empty one
 }
 
 // expand turns arguments into sources: files, folders, globs, URLs and "-".
@@ -68,7 +68,7 @@ func (set *sourceSet) expand(args []string, stdin func() ([]byte, error), recurs
 	}
 }
 
-// add takes a source, once however often it is named.
+// add appends a source, unless it is already in the set.
 func (set *sourceSet) add(s source) {
 	if key := cmp.Or(s.from, s.url); !set.seen[key] {
 		set.seen[key] = true
@@ -76,8 +76,7 @@ func (set *sourceSet) add(s source) {
 	}
 }
 
-// choose gives a source the id and the name that somebody chose. A chosen id says which document
-// it is, wherever the source lies.
+// choose applies --id and --name. An explicit id identifies the document on its own, so the origin is cleared.
 func (src *source) choose(id, name string) {
 	if id != "" {
 		src.id, src.from = id, ""
@@ -112,13 +111,13 @@ func (set *sourceSet) addPath(arg string, recursive bool) {
 	case info.IsDir():
 		set.addFolder(arg, recursive)
 	default:
-		// What is named on the command line is added whatever it looks like.
+		// A file that is named explicitly is added even if it is hidden or of an unsupported type.
 		p := set.place(filepath.Dir(arg), false)
 		set.addFile(p, filepath.Base(arg), sources.DisplayPath(arg))
 	}
 }
 
-// place notes that all of a folder is added, or files in it.
+// place registers dir as a root. whole is false if only single files in it are added.
 func (set *sourceSet) place(dir string, whole bool) sourceRoot {
 	p := newSourceRoot(dir, set.origin)
 	p.whole = whole
@@ -152,12 +151,12 @@ func (set *sourceSet) addGlob(pattern string, recursive bool) {
 	}
 }
 
-// addFolder adds the files of a folder. Symbolic links inside are left out: a
-// folder from somebody else could point them at anything.
+// addFolder adds the files in a folder. It skips symbolic links, which in an untrusted folder could point to any
+// file.
 func (set *sourceSet) addFolder(root string, recursive bool) {
 	p := set.place(root, true)
 	root = p.dir
-	// The callback fails never: what cannot be read becomes a source with an error.
+	// The callback never fails: an unreadable entry becomes a source with an error.
 	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		rel, relErr := filepath.Rel(root, path)
 		if relErr != nil {
@@ -213,7 +212,7 @@ func (src source) spec(template *granaryv1.DocumentSpec) *granaryv1.DocumentSpec
 	return spec
 }
 
-// sum is the hash of the source's bytes.
+// sum returns the SHA-256 of the source's content, in hex.
 func (src source) sum() (string, error) {
 	body, err := src.open()
 	if err != nil {
@@ -227,13 +226,13 @@ func (src source) sum() (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// read gives all bytes of a source.
+// read returns the content of a source that is small enough to send inline.
 func (src source) read() ([]byte, error) {
 	body, err := src.open()
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = body.Close() }() // of a reader: nothing is lost
+	defer func() { _ = body.Close() }() // read-only
 	data, err := io.ReadAll(io.LimitReader(body, inlineMost+1))
 	if err == nil && len(data) > inlineMost {
 		err = errors.New("the file grew while it was being read; run the command again")

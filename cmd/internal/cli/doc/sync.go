@@ -161,7 +161,7 @@ func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 // maxBatchDocuments is how many documents one call can list or delete.
 const maxBatchDocuments = 1000
 
-// remove deletes the documents of files that are gone.
+// remove deletes the documents whose files no longer exist.
 func (ad *adder) remove(ctx context.Context, gone []*granaryv1.Document) error {
 	for batch := range slices.Chunk(gone, maxBatchDocuments) {
 		req := &granaryv1.BatchDeleteDocumentsRequest{Parent: ad.kb, RequestId: cmdutil.RequestID()}
@@ -179,7 +179,7 @@ func (ad *adder) remove(ctx context.Context, gone []*granaryv1.Document) error {
 	return nil
 }
 
-// runSync is the run of granary sync: folders are compared here, sites by the server.
+// runSync returns the RunE of "granary sync". The client syncs folders, and the server syncs websites.
 func runSync(a *cmdutil.App, o *addOptions, f *connector.SiteFlags) func(*cobra.Command, []string) error {
 	folders := runAdd(a, o)
 	return func(cmd *cobra.Command, args []string) error {

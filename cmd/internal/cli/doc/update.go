@@ -13,8 +13,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// keep makes a document that has the bytes of its source already say the right things about
-// it. No bytes travel.
+// keep updates the properties of an existing document without uploading its content.
 func (ad *adder) keep(ctx context.Context, s step) (verb string, added addition, err error) {
 	verb = "unchanged"
 	req := ad.description(s)
@@ -39,8 +38,8 @@ func (ad *adder) keep(ctx context.Context, s step) (verb string, added addition,
 	}, nil
 }
 
-// description is what is to be said of a document: where it comes from when its file was
-// moved, and what the command line gives.
+// description builds the update for an existing document: its new origin if the file was moved, and the
+// properties from the flags.
 func (ad *adder) description(s step) *granaryv1.UpdateDocumentRequest {
 	d := &granaryv1.Document{Name: s.doc.GetName()}
 	mask := &fieldmaskpb.FieldMask{}
@@ -48,7 +47,7 @@ func (ad *adder) description(s step) *granaryv1.UpdateDocumentRequest {
 		d.Origin = s.from
 		mask.Paths = append(mask.Paths, "origin")
 	}
-	// A name that somebody chose stays when the file is moved.
+	// A custom display name is kept when the file is moved.
 	followed := path.Base(s.doc.GetDisplayName()) == baseOf(s.was)
 	if name := tail(s.name, maxDisplayName); name != s.doc.GetDisplayName() && (s.named || s.was != "" && followed) {
 		d.DisplayName = name
@@ -75,8 +74,8 @@ func (ad *adder) description(s step) *granaryv1.UpdateDocumentRequest {
 	return &granaryv1.UpdateDocumentRequest{Document: d, UpdateMask: mask, RequestId: cmdutil.RequestID()}
 }
 
-// isConflict reports whether somebody changed what the plan was made of: then the source is
-// sent, and the server decides.
+// isConflict reports whether the document changed after the plan was made. The source is then uploaded, and the
+// server resolves the conflict.
 func isConflict(err error) bool {
 	switch connect.CodeOf(err) {
 	case connect.CodeNotFound, connect.CodeAlreadyExists, connect.CodeFailedPrecondition:

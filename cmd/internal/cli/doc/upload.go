@@ -19,25 +19,24 @@ import (
 )
 
 const (
-	// maxUpload is the most bytes the API takes for one document of any tenant.
+	// maxUpload is the maximum size of a document for any tenant, in bytes.
 	maxUpload = settings.MaxFileBytes
-	// uploadPart is one message of a streamed upload, the most the API takes.
+	// uploadPart is the size of one message of a streaming upload, which is the API's maximum.
 	uploadPart = 1 << 20
-	// slowestUpload, in bytes a second, is what the time limit of an upload allows for.
+	// slowestUpload is the lowest rate that an upload's timeout allows for, in bytes per second.
 	slowestUpload = 64 << 10
 )
 
-// addition is what the server answered to an added document.
+// addition is the server's response to adding a document.
 type addition struct {
 	document  *granaryv1.Document
-	duplicate bool // the document was there with the same bytes
-	updated   bool // but what is said of it is new
+	duplicate bool // the document already existed with the same content
+	updated   bool // the content is the same, but properties changed
 	response  proto.Message
 }
 
-// addSource adds a source, trying again where that is safe: each try has the same
-// request id. Streaming is left for parts where the way to the server does not
-// carry it.
+// addSource uploads a source, and retries transient failures with the same request id. If the server or a proxy
+// rejects streaming, it falls back to an upload in parts.
 func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec, src source) (addition, error) {
 	if src.err != nil {
 		return addition{}, src.err
@@ -76,8 +75,7 @@ func tooLarge(size int64) error {
 	}
 }
 
-// readStdin reads all of standard input, which cannot be read twice, for
-// retries.
+// readStdin buffers standard input, which could not be read again for a retry.
 func readStdin(r io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxUpload+1))
 	if err == nil && len(data) > maxUpload {
@@ -89,7 +87,7 @@ func readStdin(r io.Reader) ([]byte, error) {
 	return data, err
 }
 
-// errNoStreaming says that a streamed request did not get through as such.
+// errNoStreaming means that the server or a proxy rejected an upload because it was streamed.
 var errNoStreaming = errors.New("the server does not accept streaming uploads")
 
 // streamSource sends a source by UploadDocument.
@@ -105,7 +103,7 @@ func streamSource(
 		return addition{}, err
 	}
 	defer func() { _ = body.Close() }()
-	// Ending ctx, on any return, abandons an unfinished stream: half a file is never taken for one.
+	// Canceling ctx on return aborts an unfinished stream, so the server never accepts a partial file.
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(size/slowestUpload)*time.Second)
 	defer cancel()
 	ctx, _ = connect.NewClientContext(ctx)
@@ -128,8 +126,8 @@ func streamSource(
 	return addition{res.GetDocument(), res.GetDuplicate(), res.GetUpdated(), res}, nil
 }
 
-// refusedStreaming reports whether an upload failed for being streamed: the
-// method is not there, or something on the way wants to know the length first.
+// refusedStreaming reports whether an upload failed because it was streamed: the server lacks the method, or a
+// proxy requires a Content-Length.
 func refusedStreaming(ctx context.Context, err error) bool {
 	var rpc *connect.Error
 	if !errors.As(err, &rpc) {
@@ -152,7 +150,7 @@ func refusedStreaming(ctx context.Context, err error) bool {
 	return false
 }
 
-// addInParts sends a source by AppendUpload and creates the document of it.
+// addInParts uploads a source with AppendUpload, and creates the document from the upload token.
 func addInParts(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec, src source) (addition, error) {
 	token, err := uploadParts(ctx, s, src)
 	if err != nil {

@@ -17,53 +17,53 @@ import (
 )
 
 const (
-	// waitHeartbeat is the shortest the API allows: the first message proves
-	// that events are being followed.
+	// waitHeartbeat is the shortest interval that the API allows, because the first message confirms the
+	// subscription.
 	waitHeartbeat = time.Second
-	// followWithin is how long adding waits for that proof. Without it the
-	// documents are read once instead, which costs a call each.
+	// followWithin is how long uploads wait for that confirmation. If it comes later, each document is fetched
+	// once instead, which costs one call per document.
 	followWithin = 3 * time.Second
 )
 
-// waiter waits until documents are processed, by the events of their knowledge
-// base. It is started before the first document is added, so that it sees all
-// of their events; what it may still have missed it reads.
+// waiter waits until documents are processed, by watching the events of their knowledge base. It starts before
+// the first upload, so that it sees all their events. If the subscription is late, it also fetches the
+// documents.
 type waiter struct {
 	session *cmdutil.Session
 	kb      string
 	show    *display
 	cancel  context.CancelFunc
-	ended   chan struct{} // the following has ended, with err
+	ended   chan struct{} // closed when the watch has ended; err is then set
 	err     error
 	live    chan struct{} // closed by the first message
-	early   bool          // live before the first document was added
+	early   bool          // the watch was live before the first upload
 
 	mu      sync.Mutex
 	expects map[string]expected                       // by document name
-	last    map[string]*granaryv1.WatchEventsResponse // newest terminal event of documents not expected yet
-	told    map[string]bool                           // reasons to wait
-	changed chan struct{}                             // gets a token when expects shrinks
+	last    map[string]*granaryv1.WatchEventsResponse // latest terminal event by document, which may precede expect
+	told    map[string]bool                           // retry reasons that were already printed
+	changed chan struct{}                             // signaled when a document is finished
 	empty   []string                                  // documents without text, which may be archives
 	ready   int
-	same    int // of those: next versions of pages that proved to be as they were
+	same    int // ready web pages that turned out to be unchanged
 	failed  int
 }
 
-// expected is a document version whose end is awaited.
+// expected is a document version that the waiter waits for.
 type expected struct {
-	name    string // as the user knows it
+	name    string // display name
 	version int64
-	next    bool // it was made for this command, of a document that was there
+	next    bool // this command created a new version of an existing document
 }
 
-// ending is the state that a version of a document is in, perhaps its last.
+// ending is the state of a document version, which may or may not be terminal.
 type ending struct {
 	version   int64
 	state     granaryv1.DocumentState
-	unchanged bool // its URL delivered what was there already
+	unchanged bool // its URL returned the same content as before
 	err       *granaryv1.DocumentError
-	warnings  []string                       // what was left out of it, or guessed
-	msg       *granaryv1.WatchEventsResponse // that says so; nil when the document does
+	warnings  []string                       // what the parser skipped or guessed
+	msg       *granaryv1.WatchEventsResponse // the event that reported the state; nil if it was fetched
 }
 
 func endingIn(msg *granaryv1.WatchEventsResponse) ending {
@@ -102,7 +102,7 @@ func newWaiter(s *cmdutil.Session, kb string, show *display) *waiter {
 	}
 }
 
-// start follows the events, and returns when they flow or after followWithin.
+// start subscribes to the events. It returns at the first message, or after followWithin.
 func (w *waiter) start(ctx context.Context) {
 	ctx, w.cancel = context.WithCancel(ctx)
 	var once sync.Once
@@ -132,7 +132,7 @@ func (w *waiter) start(ctx context.Context) {
 	}
 }
 
-// stop ends the following.
+// stop cancels the watch and waits for it to end.
 func (w *waiter) stop() {
 	w.cancel()
 	<-w.ended
@@ -154,7 +154,7 @@ func (w *waiter) expect(name string, added addition) {
 	w.settle(doc.GetName(), endingOf(doc))
 }
 
-// seen takes a message of the stream.
+// seen handles one message of the watch.
 func (w *waiter) seen(msg *granaryv1.WatchEventsResponse) {
 	if p := msg.GetProgress(); p != nil {
 		w.show.progress(p)
@@ -169,15 +169,15 @@ func (w *waiter) seen(msg *granaryv1.WatchEventsResponse) {
 		w.held(e.GetError())
 		return
 	}
-	// An event may overtake the answer to the call that caused it.
+	// An event may arrive before the response to the call that caused it.
 	if old := w.last[e.GetDocument()]; old.GetEvent().GetVersion() <= e.GetVersion() {
 		w.last[e.GetDocument()] = msg
 	}
 	w.settle(e.GetDocument(), endingIn(msg))
 }
 
-// held says once why documents are tried again later: that may take as long as a service is
-// away. The caller holds w.mu.
+// held prints each reason for a delayed retry once, because the delay may last as long as a service is
+// unavailable. The caller holds w.mu.
 func (w *waiter) held(err *granaryv1.DocumentError) {
 	if err.GetRetryable() && !w.told[err.GetReason()] {
 		w.told[err.GetReason()] = true
@@ -188,8 +188,8 @@ func (w *waiter) held(err *granaryv1.DocumentError) {
 	}
 }
 
-// settle ends the waiting for a document if this is the end of the awaited
-// version, or of a later one. The caller holds w.mu.
+// settle stops waiting for doc if e is a terminal state of the expected version or a later one. The caller holds
+// w.mu.
 func (w *waiter) settle(doc string, e ending) {
 	want, ok := w.expects[doc]
 	if !ok || e.version < want.version || !resource.IsTerminal(e.state) {
@@ -214,8 +214,7 @@ func (w *waiter) settle(doc string, e ending) {
 	}
 }
 
-// wait returns when all expected documents have ended, or with what made that
-// impossible to know.
+// wait blocks until all expected documents are in a terminal state, or the watch fails.
 func (w *waiter) wait(ctx context.Context) error {
 	read := w.early
 	for {
@@ -241,8 +240,7 @@ func (w *waiter) wait(ctx context.Context) error {
 	}
 }
 
-// readAll asks for each expected document once, for what happened before the
-// events flowed.
+// readAll fetches each expected document once, to catch up on events from before the subscription.
 func (w *waiter) readAll(ctx context.Context) error {
 	w.mu.Lock()
 	names := slices.Collect(maps.Keys(w.expects))
@@ -264,7 +262,7 @@ func (w *waiter) readAll(ctx context.Context) error {
 	return nil
 }
 
-// left is how many documents have not ended.
+// left returns the number of documents that are not in a terminal state yet.
 func (w *waiter) left() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

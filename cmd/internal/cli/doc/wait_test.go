@@ -8,7 +8,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// The end of an earlier version says nothing about the one that was added.
+// A terminal event of an earlier version does not apply to the version that was added.
 func TestAnEarlierVersionDoesNotEndTheWait(t *testing.T) {
 	event := func(version int64, state granaryv1.DocumentState) *granaryv1.WatchEventsResponse {
 		return &granaryv1.WatchEventsResponse{Item: &granaryv1.WatchEventsResponse_Event{

@@ -58,7 +58,7 @@ this machine and needs no server. The exit code is 1 if there is an error; warni
 	return cmd
 }
 
-// report prints the findings, writes the bundle if there is to be one, and fails if a finding is an error.
+// report prints the findings, writes the bundle if one was requested, and fails if a finding is an error.
 func report(
 	ctx context.Context,
 	out *output.Printer,

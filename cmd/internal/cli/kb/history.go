@@ -67,7 +67,7 @@ func parseUntil(text string) (*timestamppb.Timestamp, error) {
 		return nil, nil
 	}
 	if at, err := time.Parse(time.RFC3339, text); err == nil {
-		if at.Nanosecond() == 0 { // lists show whole seconds
+		if at.Nanosecond() == 0 { // lists show whole seconds, so include the entire second
 			at = at.Add(time.Second - 1)
 		}
 		return timestamppb.New(at), nil
@@ -192,7 +192,7 @@ List its revisions with "granary kb revisions --doc".`,
 	return cmd
 }
 
-// restore is what both commands of that name share.
+// restore holds the flags that "kb restore" and "doc restore" share.
 type restore struct {
 	request *granaryv1.RestoreKnowledgeBaseRequest
 	wait    bool
@@ -237,7 +237,7 @@ func (r *restore) report(
 	return awaitProcessed(ctx, s, out, r.request.GetName())
 }
 
-// awaitProcessed asks until no document is on its way, and tells how they stand then.
+// awaitProcessed polls until no document is being processed, and prints the counts by state.
 func awaitProcessed(ctx context.Context, s *cmdutil.Session, out *output.Printer, name string) error {
 	for n := 0; ; n++ {
 		res, err := cmdutil.Call(ctx, s, s.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: name})

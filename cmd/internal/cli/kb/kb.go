@@ -196,8 +196,7 @@ flag name, a setting's path, or a group such as config.chunking or config.`,
 	return cmd
 }
 
-// unsetPaths turns what --unset names into mask paths. A field cannot be both
-// set and cleared.
+// unsetPaths converts the values of --unset to update mask paths. A field cannot be both set and cleared.
 func unsetPaths(names, set []string) ([]string, error) {
 	known := map[string]string{
 		"display-name":  "display_name",
@@ -256,7 +255,6 @@ terminal; scripts must pass --yes.`,
 	return cmd
 }
 
-// printKnowledgeBase prints all there is to say about one.
 func printKnowledgeBase(o *output.Printer, k *granaryv1.KnowledgeBase) {
 	documents := output.CountsText(k.GetDocumentCounts())
 	if limit := k.GetDocumentLimit(); limit > 0 {
@@ -292,7 +290,7 @@ func printKnowledgeBase(o *output.Printer, k *granaryv1.KnowledgeBase) {
 	printEffective(o, k.GetEffectiveConfig())
 }
 
-// printEffective prints the settings in force and where each came from.
+// printEffective prints the effective settings, and the layer that each comes from.
 func printEffective(o *output.Printer, e *granaryv1.EffectiveConfig) {
 	var rows [][]output.Cell
 	cmdutil.WalkSettings(e.GetConfig().ProtoReflect(), "", func(path, value string) {

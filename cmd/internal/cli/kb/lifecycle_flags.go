@@ -12,8 +12,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// lifecycleFlags say what people note of a knowledge base, how long it keeps former versions, and
-// when it ends without use.
+// lifecycleFlags set a knowledge base's labels, how long it keeps previous versions, and its expiry after
+// inactivity.
 type lifecycleFlags struct {
 	labels   []string
 	unused   string
@@ -31,8 +31,7 @@ func addLifecycleFlags(cmd *cobra.Command) *lifecycleFlags {
 	return n
 }
 
-// set puts what the flags say into a knowledge base and gives the mask's paths. Labels that
-// are named take the place of all there are.
+// set applies the flags to k, and returns the update mask paths. --label replaces all existing labels.
 func (n *lifecycleFlags) set(k *granaryv1.KnowledgeBase) (paths []string, err error) {
 	if len(n.labels) > 0 {
 		k.Labels, paths = map[string]string{}, append(paths, "labels")

@@ -14,7 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// newRebuildCmd returns the reindex command under its former name, which help does not show.
+// newRebuildCmd returns the reindex command under its previous name, as a hidden alias.
 func newRebuildCmd(a *cmdutil.App) *cobra.Command {
 	cmd := newReindexCmd(a)
 	cmd.Use, cmd.Hidden = "rebuild NAME", true
@@ -119,14 +119,13 @@ index is kept up to date: "granary kb promote" switches to it again, and "granar
 	}
 }
 
-// How often a command that waits for a rebuild asks for it: seldom if it takes long, since
-// calls are counted.
+// The polling interval of "reindex --wait" grows, because each call counts against the rate limit.
 const (
 	rebuildPoll     = 250 * time.Millisecond
 	rebuildPollMost = 15 * time.Second
 )
 
-// awaitRebuild waits until nothing is left to build, and tells how far it is.
+// awaitRebuild polls until no generation is being built, and prints the progress.
 func awaitRebuild(
 	ctx context.Context,
 	s *cmdutil.Session,
@@ -180,7 +179,6 @@ func progressText(g *granaryv1.Generation) string {
 	return text
 }
 
-// printGenerations lists those of a knowledge base.
 func printGenerations(o *output.Printer, k *granaryv1.KnowledgeBase) {
 	var rows [][]output.Cell
 	for _, g := range k.GetGenerations() {
@@ -207,7 +205,7 @@ func printGenerations(o *output.Printer, k *granaryv1.KnowledgeBase) {
 	}
 }
 
-// generationText says what is being built or kept beside what searches see; "" for nothing.
+// generationText describes the generation in the given state, or returns "" if there is none.
 func generationText(k *granaryv1.KnowledgeBase, state granaryv1.GenerationState) string {
 	g := inState(k, state)
 	switch {

@@ -8,10 +8,10 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// retentionFlags are those of a knowledge base's retention.
+// retentionFlags are --keep and --keep-from.
 type retentionFlags struct{ age, from string }
 
-// addRetentionFlags adds them; from is what is counted from when nobody says it.
+// addRetentionFlags adds the flags to cmd. from is the default of --keep-from.
 func addRetentionFlags(cmd *cobra.Command, from string) *retentionFlags {
 	k := &retentionFlags{}
 	cmd.Flags().StringVar(&k.age, "keep", "",
@@ -20,7 +20,7 @@ func addRetentionFlags(cmd *cobra.Command, from string) *retentionFlags {
 	return k
 }
 
-// retention is what the flags say; nil when they say nothing.
+// retention builds a Retention from the flags. It returns nil without --keep.
 func (k *retentionFlags) retention() (*granaryv1.Retention, error) {
 	if k.age == "" {
 		return nil, nil
@@ -36,8 +36,8 @@ func (k *retentionFlags) retention() (*granaryv1.Retention, error) {
 	return &granaryv1.Retention{MaxAge: durationpb.New(age), From: from}, nil
 }
 
-// update puts what the flags say into a knowledge base and gives the mask's paths. What
-// no flag names stays: another start may erase documents at once.
+// update applies the flags to target, and returns the update mask paths. It leaves out fields whose flags were
+// not passed, because changing the start of the period may erase documents immediately.
 func (k *retentionFlags) update(cmd *cobra.Command, target *granaryv1.KnowledgeBase) ([]string, error) {
 	retention, err := k.retention()
 	if err != nil {
@@ -61,7 +61,7 @@ func (k *retentionFlags) update(cmd *cobra.Command, target *granaryv1.KnowledgeB
 	return paths, nil
 }
 
-// basis is what the age of a document is counted from.
+// basis parses --keep-from, the event from which a document's age is counted.
 func (k *retentionFlags) basis() (granaryv1.RetentionBasis, error) {
 	if k.from == "" {
 		return granaryv1.RetentionBasis_RETENTION_BASIS_UNSPECIFIED, nil
@@ -69,7 +69,7 @@ func (k *retentionFlags) basis() (granaryv1.RetentionBasis, error) {
 	return cmdutil.ParseEnumFlag[granaryv1.RetentionBasis]("--keep-from", k.from)
 }
 
-// retentionText prints a retention in a line.
+// retentionText formats a retention policy as one line.
 func retentionText(r *granaryv1.Retention) string {
 	if r.GetMaxAge() == nil {
 		return ""

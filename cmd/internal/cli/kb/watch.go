@@ -15,7 +15,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// watchHeartbeat is how often an idle server is asked to say that it is there.
+// watchHeartbeat is the interval of the heartbeats on an idle stream.
 const watchHeartbeat = 15 * time.Second
 
 // NewWatchCmd returns the command "granary watch".
@@ -53,12 +53,12 @@ resumeToken can be passed to --resume.`,
 		if err := f.Run(ctx); ctx.Err() == nil {
 			return err
 		}
-		return nil // ^C is how a watch ends
+		return nil // Ctrl-C is the normal way to end a watch
 	})
 	return cmd
 }
 
-// printWatchMessage prints one message of a watch. Heartbeats are for the connection only.
+// printWatchMessage prints one message of a watch. It skips heartbeats.
 func printWatchMessage(o *output.Printer, msg *granaryv1.WatchEventsResponse) error {
 	if msg.GetHeartbeat() != nil {
 		return nil
@@ -72,7 +72,7 @@ func printWatchMessage(o *output.Printer, msg *granaryv1.WatchEventsResponse) er
 	}
 	p := msg.GetProgress()
 	if p == nil {
-		return nil // from a newer server
+		return nil // an unknown kind of message from a newer server
 	}
 	line := fmt.Sprintf(
 		"%-20s  %6s  %-20s  %s  v%d  %s  %3.0f%%",
@@ -119,7 +119,7 @@ func printEvent(o *output.Printer, e *granaryv1.Event) {
 	o.Printf("%s\n", strings.TrimRight(strings.Join(parts, "  "), " "))
 }
 
-// oneLineKeepingGaps drops control characters and line feeds, and keeps columns.
+// oneLineKeepingGaps is like output.OneLine, but keeps the runs of spaces that align columns.
 func oneLineKeepingGaps(text string) string {
 	return strings.NewReplacer("\n", " ", "\t", " ").Replace(output.Sanitize(text))
 }

@@ -12,7 +12,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// CountsText prints documents by state, in the order of their names.
+// CountsText formats document counts: the total, and then each state in alphabetical order.
 func CountsText(counts map[string]int64) string {
 	if len(counts) == 0 {
 		return "0"

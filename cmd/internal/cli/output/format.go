@@ -21,10 +21,10 @@ func SizeWithUnit(out *Printer, n int64) string {
 	return text
 }
 
-// Dash stands where a table has nothing to say, so that columns can be counted.
+// Dash replaces an empty cell with "-", so that scripts can count columns.
 func Dash(text string) string { return cmp.Or(text, "-") }
 
-// ShortDuration prints a duration as people read it, "" when it is unknown.
+// ShortDuration formats a rounded duration, or returns "" for nil.
 func ShortDuration(d *durationpb.Duration) string {
 	if d == nil {
 		return ""
@@ -75,8 +75,8 @@ func YesNo(b bool) string {
 	return "no"
 }
 
-// EnumName is a value's name without the prefix of its enum, which is the
-// name of its zero value but for UNSPECIFIED.
+// EnumName returns a value's name without the prefix of its enum. The prefix is the name of the zero value
+// without "UNSPECIFIED".
 func EnumName(enum protoreflect.EnumDescriptor, n protoreflect.EnumNumber) string {
 	v := enum.Values().ByNumber(n)
 	if v == nil {
@@ -86,7 +86,7 @@ func EnumName(enum protoreflect.EnumDescriptor, n protoreflect.EnumNumber) strin
 	return strings.TrimPrefix(string(v.Name()), prefix)
 }
 
-// FlagName is how an enum name or a field's name is written on a command line.
+// FlagName converts the name of an enum value or a field to lowercase with hyphens.
 func FlagName(name string) string {
 	return strings.ToLower(strings.ReplaceAll(name, "_", "-"))
 }
@@ -94,7 +94,7 @@ func FlagName(name string) string {
 // Enum returns the name of an enum value without its prefix.
 func Enum(e protoreflect.Enum) string { return EnumName(e.Descriptor(), e.Number()) }
 
-// Number prints a count; one beyond all use is no limit.
+// Number formats a count. A huge value stands for no limit, and is shown as "unlimited".
 func (o *Printer) Number(n int64) string {
 	if n >= 1<<40 {
 		return "unlimited"
@@ -102,7 +102,7 @@ func (o *Printer) Number(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// Plural says how many there are of something whose plural ends in s.
+// Plural formats a count with its noun, and appends "s" unless n is 1.
 func Plural(n int, what string) string {
 	if n != 1 {
 		what += "s"

@@ -31,20 +31,20 @@ const (
 	Cyan   Style = "36"
 )
 
-// Printer prints results for whoever reads them: a terminal, a pipe or a program.
+// Printer formats results for a terminal, a pipe or a program that reads JSON.
 type Printer struct {
 	Out, Err io.Writer
 	JSON     bool
-	TTY      bool // out is a terminal
-	ErrTTY   bool // err is a terminal that can redraw a line
+	TTY      bool // Out is a terminal
+	ErrTTY   bool // Err is a terminal that can redraw a line
 	Color    bool
-	Width    int // columns of the terminal, 0 unknown
+	Width    int // columns of the terminal, or 0 if unknown
 
-	WriteErr error // the first error of writing to out
+	WriteErr error // the first error from writing to Out
 }
 
-// Show prints what a call came to: its error is returned, and its answer printed as
-// protobuf JSON with --json, else by text.
+// Show prints the result of a call. It returns err if that is set. Otherwise it prints the response as protobuf
+// JSON with --json, or calls text.
 func (o *Printer) Show(answer proto.Message, err error, text func()) error {
 	switch {
 	case err != nil:
@@ -65,8 +65,7 @@ func (o *Printer) Message(m proto.Message) error {
 	return o.RawJSON(raw)
 }
 
-// RawJSON prints one JSON value. protojson varies its white space on purpose,
-// so it is settled here.
+// RawJSON prints one JSON value. It normalizes the white space, which protojson deliberately randomizes.
 func (o *Printer) RawJSON(raw []byte) error {
 	var b bytes.Buffer
 	var err error
@@ -83,7 +82,7 @@ func (o *Printer) RawJSON(raw []byte) error {
 	return err
 }
 
-// Paint gives text a style where colours are wanted.
+// Paint applies a style to text, if colors are enabled.
 func (o *Printer) Paint(s Style, text string) string {
 	if !o.Color || s == Plain || text == "" {
 		return text
@@ -91,13 +90,13 @@ func (o *Printer) Paint(s Style, text string) string {
 	return "\x1b[" + string(s) + "m" + text + "\x1b[0m"
 }
 
-// Printf writes to standard output. The command fails at its end if a write did.
+// Printf writes to standard output. A write error is recorded, and fails the command when it returns.
 func (o *Printer) Printf(format string, args ...any) {
 	_, err := fmt.Fprintf(o.Out, format, args...)
 	o.WriteErr = cmp.Or(o.WriteErr, err)
 }
 
-// Notef tells the reader something that is no result.
+// Notef prints a line to standard error, for messages that are not results.
 func (o *Printer) Notef(format string, args ...any) {
 	_, _ = fmt.Fprintf(o.Err, format+"\n", args...)
 }
@@ -137,8 +136,8 @@ func Truncate(text string, n int) string {
 	return text
 }
 
-// Sanitize drops what could steer a terminal: texts of documents, names and
-// messages come from elsewhere. Line feeds and tabs stay.
+// Sanitize removes control characters, so that untrusted text from documents, names and messages cannot inject
+// escape sequences. It keeps line feeds and tabs.
 func Sanitize(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\n' || r == '\t' || !IsControl(r) {
@@ -148,8 +147,7 @@ func Sanitize(text string) string {
 	}, text)
 }
 
-// IsControl reports whether r is a control character, or one that turns the
-// direction of writing.
+// IsControl reports whether r is a control character or a bidirectional formatting character.
 func IsControl(r rune) bool {
 	return unicode.IsControl(r) || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
 }

@@ -12,7 +12,7 @@ type ByteBar struct {
 	out         *Printer
 	in          io.Reader
 	label       string
-	done, Total int64 // total may be an estimate
+	done, Total int64 // Total may be an estimate
 	drawn       time.Time
 }
 

@@ -17,21 +17,21 @@ func Cells(texts ...string) []Cell {
 	return row
 }
 
-// columnGap is between two columns, in cells of the terminal.
+// columnGap is the number of spaces between two columns.
 const columnGap = 2
 
-// columnSteps are the widths that columns are narrowed to, one after the other: to that of a
-// time, of a date with an ellipsis, and of a few letters.
+// columnSteps returns the widths that columns are narrowed to in turn: those of a timestamp, of a date with an
+// ellipsis, and of a few letters.
 func columnSteps() []int { return []int{20, 12, 6, 1} }
 
-// Table prints rows in columns. On a terminal they fit its width: long texts end in an
-// ellipsis. In a pipe all of the text is there.
+// Table prints rows in aligned columns. On a terminal, long cells are truncated to fit its width. In a pipe,
+// nothing is truncated.
 func (o *Printer) Table(header []string, rows [][]Cell) {
 	o.aligned(header, rows, o.Width)
 }
 
-// Pairs prints a list of names and values, uncut; empty values are left out.
-// styles has the values that are not plain, by name.
+// Pairs prints names and values without truncation, and skips empty values. styles optionally maps a name to the
+// style of its value.
 func (o *Printer) Pairs(styles map[string]Style, pairs [][2]string) {
 	var rows [][]Cell
 	for _, p := range pairs {
@@ -42,7 +42,7 @@ func (o *Printer) Pairs(styles map[string]Style, pairs [][2]string) {
 	o.aligned(nil, rows, 0)
 }
 
-// aligned prints rows in columns that fit limit together, unless that is 0.
+// aligned prints rows in columns with a total width of at most limit. 0 means no limit.
 func (o *Printer) aligned(header []string, rows [][]Cell, limit int) {
 	all := make([][]Cell, 0, len(rows)+1)
 	if header != nil {
@@ -85,8 +85,8 @@ func (o *Printer) row(row []Cell, widths []int) string {
 	return b.String()
 }
 
-// fit narrows columns until they fit limit, the widest first. The first column names the row
-// and stays whole until the others have a date's width.
+// fit narrows columns until they fit limit, the widest first. The first column identifies the row, so it is only
+// truncated once the others are down to the width of a date.
 func fit(widths []int, limit int) {
 	over := columnGap*(len(widths)-1) - limit
 	for _, w := range widths {
@@ -100,7 +100,8 @@ func fit(widths []int, limit int) {
 	}
 }
 
-// narrow takes what is over from the widest columns, down to a width. It gives what is left over.
+// narrow removes up to over cells from the widest columns, without making any narrower than to. It returns the
+// remaining excess.
 func narrow(widths []int, to, over int) int {
 	for ; over > 0; over-- {
 		widest := -1

@@ -1,4 +1,4 @@
-// Package questions reads files of questions as editors, spreadsheets and programs save them.
+// Package questions parses files of test questions, in the formats that editors, spreadsheets and programs save.
 package questions
 
 import (
@@ -25,10 +25,10 @@ import (
 const (
 	maxBytes      = 16 << 20
 	maxQuestions  = 10_000
-	maxQueryBytes = 8192 // of a search
+	maxQueryBytes = 8192 // the limit of a search query
 )
 
-// Read reads lines, a table or JSON. Documents are as the file calls them.
+// Read parses plain lines, CSV, TSV or JSON. It leaves document names as the file has them, unresolved.
 func Read(name string, from io.Reader) (list []kb.TestQuestion, err error) {
 	text, err := readText(from)
 	if err != nil {
@@ -74,7 +74,7 @@ func readText(from io.Reader) (string, error) {
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)), nil
 }
 
-// set takes the value of a column or field; others than these are people's own notes.
+// set assigns the value of a column or JSON field to q. It ignores unknown fields, such as a user's notes.
 func set(q *kb.TestQuestion, field, value string) {
 	value = strings.TrimSpace(value)
 	switch field = fieldName(field); {
@@ -88,7 +88,7 @@ func set(q *kb.TestQuestion, field, value string) {
 	}
 }
 
-// fieldName makes "document" of "Expected documents".
+// fieldName normalizes a column heading, for example "Expected documents" to "document".
 func fieldName(heading string) string {
 	name := kb.FoldText(strings.ReplaceAll(heading, "_", " "))
 	return strings.TrimSuffix(strings.TrimSuffix(strings.TrimPrefix(name, "expected "), "s"), " id")
@@ -129,14 +129,14 @@ func fromText(text, ext string) (list []kb.TestQuestion, err error) {
 	return list, nil
 }
 
-// maxTitleRows is how many rows may stand above the header row.
+// maxTitleRows is the maximum number of rows above the header row.
 const maxTitleRows = 10
 
 // findHeading returns the first row that names a column of questions, and a reader of the rows below it. Rows
 // above it are titles and notes.
 func findHeading(text string) (*csv.Reader, []string) {
 	var readers []*csv.Reader
-	for _, separator := range "\t,;" { // a heading by itself fits each separator: tabs go first, which questions do not have
+	for _, separator := range "\t,;" { // one column matches any separator, so try tabs first: questions have none
 		readers = append(readers, table(text, separator))
 	}
 	for row := range maxTitleRows + 1 {
@@ -151,7 +151,7 @@ func findHeading(text string) (*csv.Reader, []string) {
 	return nil, nil
 }
 
-// isAsked reports whether a cell is a question, so that its row is no header whatever else it has.
+// isAsked reports whether a cell ends in a question mark, which rules out its row as the header.
 func isAsked(cell string) bool { return strings.HasSuffix(strings.TrimSpace(cell), "?") }
 
 func fromTable(r *csv.Reader, columns []string) (list []kb.TestQuestion, err error) {
@@ -180,7 +180,7 @@ func fromRow(row, columns []string) (q kb.TestQuestion) {
 	return q
 }
 
-// fromJSON reads a list, one value after another, or the answer of ListTestQuestions.
+// fromJSON parses a JSON array, JSON Lines, or a ListTestQuestions response.
 func fromJSON(text string) (list []kb.TestQuestion, err error) {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
@@ -213,7 +213,7 @@ func fromEntry(entry any) (q kb.TestQuestion) {
 	return q
 }
 
-// inner gives a field of value if it has that, and else value itself.
+// inner returns value[field] if value is an object with that field, and otherwise value itself.
 func inner(value any, field string) any {
 	if fields, _ := value.(map[string]any); fields[field] != nil {
 		return fields[field]

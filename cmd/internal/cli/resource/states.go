@@ -2,7 +2,7 @@ package resource
 
 import granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 
-// IsTerminal reports whether a document version in this state stays in it.
+// IsTerminal reports whether processing has ended for a document version in this state.
 func IsTerminal(s granaryv1.DocumentState) bool {
 	switch s {
 	case granaryv1.DocumentState_DOCUMENT_STATE_READY,
@@ -15,7 +15,7 @@ func IsTerminal(s granaryv1.DocumentState) bool {
 	return false
 }
 
-// Succeeded reports whether a document version ended well.
+// Succeeded reports whether a document version was processed successfully.
 func Succeeded(s granaryv1.DocumentState) bool {
 	return s == granaryv1.DocumentState_DOCUMENT_STATE_READY ||
 		s == granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY

@@ -17,8 +17,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// idleTimeout is how long a model may need for its next words, unless --timeout says otherwise: the
-// server has limits of its own, which tell more.
+// idleTimeout is the maximum wait for the next message of an answer, unless --timeout is passed. It is long
+// because the server has its own timeouts, whose errors are more specific.
 const idleTimeout = 10 * time.Minute
 
 // NewAskCmd returns the command "granary ask".
@@ -70,7 +70,7 @@ Figures that the cited passages do not support are marked "not in the source".`,
 	return cmd
 }
 
-// ask asks, and shows each message as it comes. It waits so long for each.
+// ask streams an answer and passes each message to show. wait is the timeout for each message.
 func ask(
 	ctx context.Context,
 	s *cmdutil.Session,
@@ -100,9 +100,9 @@ func ask(
 type reply struct {
 	*output.Printer
 	hits   []*granaryv1.Hit
-	cited  []int32 // hits, in the order in which they are named
+	cited  []int32 // hits in the order of their first citation
 	begun  bool
-	joined bool // nothing stands between the last statement and the next one
+	joined bool // the last statement did not end in white space
 }
 
 func (r *reply) show(m *granaryv1.AskResponse) error {
@@ -131,7 +131,7 @@ func (r *reply) show(m *granaryv1.AskResponse) error {
 	return r.WriteErr
 }
 
-// statement prints a statement with the numbers of what it rests on.
+// statement prints one statement, followed by its citation numbers.
 func (r *reply) statement(s *granaryv1.AnswerStatement) {
 	r.begun = true
 	text := output.Sanitize(html.UnescapeString(s.GetText()))
@@ -158,7 +158,7 @@ func (r *reply) statement(s *granaryv1.AnswerStatement) {
 	r.Printf("%s%s%s%s", said, between, marks, behind)
 }
 
-// cite returns the number of a hit.
+// cite returns the citation number of a hit, which it assigns on first use.
 func (r *reply) cite(hit int32) int {
 	if !slices.Contains(r.cited, hit) {
 		r.cited = append(r.cited, hit)
@@ -166,7 +166,7 @@ func (r *reply) cite(hit int32) int {
 	return slices.Index(r.cited, hit) + 1
 }
 
-// end prints what the numbers stand for or, without an answer, what was found instead.
+// end prints the list of cited passages or, if there is no answer, the closest matches.
 func (r *reply) end(e *granaryv1.AnswerEnd) {
 	if r.begun {
 		r.Printf("\n\n")
@@ -187,7 +187,7 @@ func (r *reply) end(e *granaryv1.AnswerEnd) {
 	}
 	for i, hit := range r.cited {
 		if hit < 1 || int(hit) > len(r.hits) {
-			continue // from a server that does not keep its word
+			continue // an invalid citation from the server
 		}
 		h := r.hits[hit-1]
 		r.Printf(

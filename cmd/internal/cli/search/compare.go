@@ -72,7 +72,7 @@ question per line, or is CSV, TSV, JSON or JSON Lines with a "question" field. A
 	return cmd
 }
 
-// parseSide reads what one side of a comparison searches, on top of the settings of both.
+// parseSide parses BEFORE or AFTER into a search request, on top of the settings that apply to both sides.
 func parseSide(text string, both *granaryv1.Config) (*granaryv1.SearchRequest, error) {
 	req, config := &granaryv1.SearchRequest{Trial: true}, proto.CloneOf(both)
 	numbers := map[string]*int64{"revision": &req.AsOfRevision, "generation": &req.Generation}
@@ -112,7 +112,7 @@ func parseSide(text string, both *granaryv1.Config) (*granaryv1.SearchRequest, e
 	return req, nil
 }
 
-// searchBoth asks the sides in turn, so that a change meanwhile meets both alike.
+// searchBoth runs each question against both sides back to back, so that concurrent writes affect both alike.
 func searchBoth(
 	ctx context.Context,
 	s *cmdutil.Session,
@@ -149,7 +149,8 @@ func searchBoth(
 	return pairs, nil
 }
 
-// runSearch refuses the answer of a server that knows no revisions, and searched the present.
+// runSearch searches. It fails if a revision or generation was requested and the server is too old for that,
+// because such a server silently searches the current state.
 func runSearch(
 	ctx context.Context,
 	s *cmdutil.Session,

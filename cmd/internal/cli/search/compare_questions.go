@@ -17,7 +17,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// loadQuestions are those of a file, or without one the knowledge base's own.
+// loadQuestions returns the questions in file or, if file is "", the knowledge base's test questions.
 func loadQuestions(
 	ctx context.Context,
 	a *cmdutil.App,
@@ -71,7 +71,7 @@ func listTestQuestions(ctx context.Context, s *cmdutil.Session, base string) (li
 	return list, err
 }
 
-// resolveDocuments puts ids in the place of what people call the documents.
+// resolveDocuments replaces the display names of expected documents with their ids.
 func resolveDocuments(
 	ctx context.Context,
 	s *cmdutil.Session,

@@ -26,7 +26,7 @@ toward the satisfaction metric that operators see.`,
 	return cmd
 }
 
-// saysFlag adds the flag that names what feedback says.
+// saysFlag adds --says, and returns a function that parses it.
 func saysFlag(cmd *cobra.Command, usage string) func() (granaryv1.FeedbackKind, error) {
 	says := cmd.Flags().String("says", "", usage)
 	return func() (granaryv1.FeedbackKind, error) {

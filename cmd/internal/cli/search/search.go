@@ -173,7 +173,7 @@ func printHitRows(o *output.Printer, hits []*granaryv1.Hit, explain bool) {
 	o.Table(header, rows)
 }
 
-// neighborLines is the neighbours of a hit, each in a line.
+// neighborLines formats the chunks around a hit, one per line.
 func neighborLines(o *output.Printer, chunks []*granaryv1.Chunk) string {
 	var b strings.Builder
 	for _, c := range chunks {
@@ -190,14 +190,14 @@ func chunkTexts(chunks []*granaryv1.Chunk) string {
 	return output.Dash(strings.Join(texts, "\n"))
 }
 
-// hitName is what people call the document of a hit.
+// hitName returns the most readable name of a hit's document.
 func hitName(h *granaryv1.Hit) string {
 	return output.OneLine(cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl(), resource.DocID(h.GetDocument())))
 }
 
-// hitPlace says where in its document a hit is.
+// hitPlace describes the location of a hit in its document.
 func hitPlace(h *granaryv1.Hit) []string {
-	if h.GetDocument() == "" { // a count, which its first line states
+	if h.GetDocument() == "" { // a count has no document; its first line states the result
 		first, _, _ := strings.Cut(h.GetText(), "\n")
 		return []string{output.OneLine(first)}
 	}
@@ -235,7 +235,7 @@ func partsText(p *granaryv1.ScoreParts) string {
 	return text
 }
 
-// printExplanation prints how an answer was made.
+// printExplanation prints the query plan and timings for --explain.
 func printExplanation(o *output.Printer, res *granaryv1.SearchResponse) {
 	e := res.GetExplain()
 	o.Printf("\n")

@@ -9,11 +9,10 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// snippetRunes is how much of a hit is shown when the server has chosen nothing.
+// snippetRunes is how much of a hit is shown if the server sends no snippet.
 const snippetRunes = 280
 
-// formatSnippet is what of a hit's text the server shows, in one line, with what matched in
-// bold and an ellipsis at an end where there is more.
+// formatSnippet formats a hit's snippet as one line, with matches in bold and an ellipsis at each truncated end.
 func formatSnippet(o *output.Printer, h *granaryv1.Hit) string {
 	text := output.OneLine(h.GetText())
 	if h.GetSnippetHtml() == "" {
@@ -40,8 +39,7 @@ func formatSnippet(o *output.Printer, h *granaryv1.Hit) string {
 	return out
 }
 
-// spaced is a piece of HTML as text without control characters, its white space
-// collapsed but not taken off the ends.
+// spaced unescapes HTML, removes control characters and collapses white space, without trimming the ends.
 func spaced(piece string) string {
 	piece = html.UnescapeString(piece)
 	space := false

@@ -7,7 +7,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// C5: a snippet is text again, whatever it looks like, with what matched in bold.
+// C5: a snippet's HTML is converted back to safe text, with matches in bold.
 func TestSnippetsShowWhatMatched_C5(t *testing.T) {
 	o := &output.Printer{Color: true}
 	for _, c := range []struct{ text, snippet, want string }{

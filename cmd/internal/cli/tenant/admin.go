@@ -18,7 +18,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// newOperatorCmds are the commands below `tenant` that take an operator's token.
+// newOperatorCmds returns the subcommands of `tenant` that require an operator token.
 func newOperatorCmds(a *cmdutil.App) []*cobra.Command {
 	all := []*cobra.Command{
 		newCreateCmd(a),
@@ -31,13 +31,13 @@ func newOperatorCmds(a *cmdutil.App) []*cobra.Command {
 		newUndeleteCmd(a),
 	}
 	for _, cmd := range all {
-		// in the place of the group's flags, which name another token
+		// Shadow the parent's flags, whose help describes the tenant's token.
 		a.WithCredentialFlags(cmd, cmdutil.OperatorCredential())
 	}
 	return all
 }
 
-// limitFlags are the limits of one tenant.
+// limitFlags are the quota overrides of one tenant.
 type limitFlags struct {
 	set   []string
 	clear bool
@@ -50,7 +50,7 @@ func addLimits(cmd *cobra.Command) *limitFlags {
 	return l
 }
 
-// apply changes overrides by what the flags say.
+// apply writes the values of --limit into to.
 func (l *limitFlags) apply(to *granaryv1.TenantLimits) error {
 	fields := to.ProtoReflect().Descriptor().Fields()
 	for _, s := range l.set {
@@ -68,7 +68,7 @@ func (l *limitFlags) apply(to *granaryv1.TenantLimits) error {
 	return nil
 }
 
-// limitNames are the limits as the API names them.
+// limitNames returns the field names of TenantLimits.
 func limitNames() []string {
 	fields := (&granaryv1.TenantLimits{}).ProtoReflect().Descriptor().Fields()
 	names := make([]string, fields.Len())
@@ -129,7 +129,7 @@ Quotas that --limit can override:` + cmdutil.NameList(limitNames()),
 	return cmd
 }
 
-// showTenant prints the tenant of an answer.
+// showTenant prints res as JSON, or its tenant t as text.
 func showTenant(o *output.Printer, res proto.Message, t *granaryv1.Tenant, err error) error {
 	return o.Show(res, err, func() { printTenantDetails(o, t) })
 }
@@ -168,7 +168,7 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	}
 }
 
-// tenantPage is the page size of the list: each tenant is asked for itself.
+// tenantPage is the page size for listing tenants. It is small because the server queries each tenant.
 const tenantPage = 200
 
 func newShowCmd(a *cmdutil.App) *cobra.Command {
@@ -352,7 +352,7 @@ func printTenantDetails(o *output.Printer, t *granaryv1.Tenant) {
 	)
 }
 
-// limitPairs are the limits in force, and which of them are this tenant's alone.
+// limitPairs returns the effective limits, and marks those that are overridden for this tenant.
 func limitPairs(o *output.Printer, t *granaryv1.Tenant) [][2]string {
 	l, own := t.GetLimits(), t.GetLimitOverrides()
 	note := func(text string, own int64) string {
@@ -374,7 +374,7 @@ func limitPairs(o *output.Printer, t *granaryv1.Tenant) [][2]string {
 			note(fmt.Sprint(l.GetVectorOperationsPerMinute()), own.GetVectorOperationsPerMinute()),
 		},
 	}
-	if l.GetFileBytes() > 0 { // servers of the first release do not tell
+	if l.GetFileBytes() > 0 { // servers of the first release do not report it
 		pairs = append(pairs, [2]string{"maximum file size", note(o.Size(l.GetFileBytes()), own.GetFileBytes())})
 	}
 	if n := l.GetLlmTokensPerDay(); n > 0 {

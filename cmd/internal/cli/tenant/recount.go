@@ -9,20 +9,19 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// recount shows counters beside a recount of what they count.
+// recount prints the caller's usage counters next to recomputed values.
 func recount(ctx context.Context, s *cmdutil.Session, out *output.Printer) error {
 	res, err := cmdutil.Call(ctx, s, s.Tenants.RecountUsage, &granaryv1.RecountUsageRequest{})
 	return out.Show(res, err, func() { out.Table(recountColumns, recountRows(out, res.GetRecounts())) })
 }
 
-// recountTenant shows an operator those of one tenant.
+// recountTenant is like recount for any tenant, and requires an operator token.
 func recountTenant(ctx context.Context, s *cmdutil.Session, out *output.Printer, tenant string) error {
 	res, err := cmdutil.Call(ctx, s, s.Admin.RecountTenantUsage, &granaryv1.RecountTenantUsageRequest{Name: tenant})
 	return out.Show(res, err, func() { out.Table(recountColumns, recountRows(out, res.GetRecounts())) })
 }
 
-// recountAll recounts one tenant after the other. A tenant in which all is well is one
-// line, with what it stores; else those lines follow that say something.
+// recountAll recounts all tenants in turn. It prints each tenant's storage, and any row with drift or a note.
 func recountAll(ctx context.Context, s *cmdutil.Session, out *output.Printer) error {
 	var rows [][]output.Cell
 	for page, err := range cmdutil.Pages(ctx, s, s.Admin.ListTenants, &granaryv1.ListTenantsRequest{PageSize: tenantPage}) {
@@ -52,7 +51,7 @@ func recountAll(ctx context.Context, s *cmdutil.Session, out *output.Printer) er
 	return nil
 }
 
-// notableRecounts leaves the first line, which is the tenant's storage, and those that say something.
+// notableRecounts keeps the first row, which is the tenant's storage, and the rows with drift or a note.
 func notableRecounts(all []*granaryv1.Recount) []*granaryv1.Recount {
 	var out []*granaryv1.Recount
 	for i, r := range all {

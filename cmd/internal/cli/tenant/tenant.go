@@ -53,7 +53,7 @@ Settings:` + cmdutil.NameList(cmdutil.SettingPaths()),
 	set := cmd.Flags().StringArray("set", nil, "change a default, as `setting=value` (repeatable)")
 	unset := cmd.Flags().StringArray("unset", nil, "reset this `setting` (repeatable)")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-		// What cannot be set is refused before anything is asked.
+		// Reject invalid settings before sending any request.
 		if err := editConfig(&granaryv1.Config{}, *set, *unset); err != nil {
 			return err
 		}

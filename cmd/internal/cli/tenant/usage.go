@@ -107,7 +107,7 @@ func printQuotas(o *output.Printer, quotas []*granaryv1.Quota) {
 	o.Table([]string{"LIMIT", "USED", "QUOTA", "REMAINING", "BURST", "RESETS"}, rows)
 }
 
-// metricText names a limit, and the knowledge base it is of if each has its own.
+// metricText formats the name of a limit, with its knowledge base if it has one.
 func metricText(q *granaryv1.Quota) string {
 	text := strings.ReplaceAll(q.GetMetric(), "_", " ")
 	if id := q.GetKnowledgeBase(); id != "" {

@@ -45,7 +45,7 @@ to the Standard Webhooks specification (https://www.standardwebhooks.com).`,
 
 func shortWebhook(name string) string { return strings.TrimPrefix(name, "webhooks/") }
 
-// webhookFlags say what an address is told.
+// webhookFlags are the flags that "webhook create" and "webhook update" share.
 type webhookFlags struct {
 	name     string
 	events   []string
@@ -101,7 +101,7 @@ redirect it to a file or a secret manager.`,
 	return cmd
 }
 
-// subscriptionText says what a webhook is told.
+// subscriptionText describes the event types and knowledge bases that a webhook subscribes to.
 func subscriptionText(w *granaryv1.Webhook) string {
 	text := cmp.Or(strings.Join(w.GetEventTypes(), ", "), "all events")
 	if len(w.GetKnowledgeBases()) == 0 {
@@ -114,7 +114,7 @@ func subscriptionText(w *granaryv1.Webhook) string {
 	return text + " of " + strings.Join(ids, ", ")
 }
 
-// webhookState says whether a webhook is told anything.
+// webhookState describes whether a webhook is disabled, failing or healthy.
 func webhookState(w *granaryv1.Webhook) string {
 	switch {
 	case w.GetDisabled():
@@ -240,7 +240,7 @@ func newTestCmd(a *cmdutil.App) *cobra.Command {
 	return cmd
 }
 
-// answerText is what the address said last.
+// answerText describes the last response of the endpoint, or why there was none.
 func answerText(d *granaryv1.WebhookDelivery) string {
 	if d.GetStatusCode() > 0 {
 		return "status " + strconv.Itoa(int(d.GetStatusCode()))
@@ -330,7 +330,7 @@ func newResendCmd(a *cmdutil.App) *cobra.Command {
 	return cmd
 }
 
-// momentOf reads a time, a date, or how long ago it was.
+// momentOf parses a time, a date, or a duration before now.
 func momentOf(text string, now time.Time) (*timestamppb.Timestamp, error) {
 	if age, err := cmdutil.ParseDuration(text); err == nil {
 		return timestamppb.New(now.Add(-age)), nil
