@@ -51,13 +51,13 @@ func TestOutputOfTheAccessCommandsMatchesItsGoldenFiles_B1(t *testing.T) {
 	for name, args := range cases {
 		t.Run(name, func(t *testing.T) {
 			url := (&fake{answer: accessScript}).serve(t, false)
-			pipe := granary(t, url, world{}, args...)
+			pipe := granary(t, url, testEnv{}, args...)
 			wantCode(t, pipe, cmdutil.ExitOK)
 			if strings.Contains(pipe.stdout, "\x1b") {
 				t.Errorf("a pipe got escape sequences: %q", pipe.stdout)
 			}
 			golden(t, name+".pipe", pipe.stdout+"--- stderr\n"+pipe.stderr)
-			term := granary(t, url, world{terminal: true, width: 100}, args...)
+			term := granary(t, url, testEnv{terminal: true, width: 100}, args...)
 			wantCode(t, term, cmdutil.ExitOK)
 			golden(t, name+".terminal", term.stdout+"--- stderr\n"+term.stderr)
 		})
@@ -91,7 +91,7 @@ func TestAccessJSONParsesAsTheResponse_B1(t *testing.T) {
 		{"tenant delete acme -y", &granaryv1.DeleteTenantResponse{}, nil},
 		{"tenant undelete acme", &granaryv1.UndeleteTenantResponse{}, nil},
 	} {
-		r := granary(t, url, world{}, append(strings.Fields(c.args), "--json")...)
+		r := granary(t, url, testEnv{}, append(strings.Fields(c.args), "--json")...)
 		wantCode(t, r, cmdutil.ExitOK)
 		if err := protojson.Unmarshal([]byte(r.stdout), c.into); err != nil || strings.Count(r.stdout, "\n") != 1 {
 			t.Errorf("%s: %v in %q", c.args, err, r.stdout)
@@ -159,7 +159,7 @@ func TestAccessCommandsSendTheirFlags_B1(t *testing.T) {
 		}},
 	} {
 		f := &fake{answer: accessScript}
-		wantCode(t, granary(t, f.serve(t, false), world{}, strings.Fields(c.args)...), cmdutil.ExitOK)
+		wantCode(t, granary(t, f.serve(t, false), testEnv{}, strings.Fields(c.args)...), cmdutil.ExitOK)
 		sent := f.requests[len(f.requests)-1]
 		id := sent.ProtoReflect().Descriptor().Fields().ByName("request_id")
 		if creates := strings.Contains(c.args,
@@ -191,7 +191,7 @@ func TestAccessUsageErrors_B1(t *testing.T) {
 		"tenant delete acme":                          "pass --yes",
 		"tenant delete acme -y --undelete-for x":      "--undelete-for",
 	} {
-		r := granary(t, url, world{}, strings.Fields(args)...)
+		r := granary(t, url, testEnv{}, strings.Fields(args)...)
 		wantCode(t, r, cmdutil.ExitUsage)
 		wantContains(t, r.stderr, says)
 	}
@@ -202,7 +202,7 @@ func TestAccessUsageErrors_B1(t *testing.T) {
 
 // Standard output contains only the key, so that it can be piped to a secret store.
 func TestANewKeyAloneGoesToStandardOutput_B1(t *testing.T) {
-	r := granary(t, (&fake{answer: accessScript}).serve(t, false), world{}, "key", "create", "ci")
+	r := granary(t, (&fake{answer: accessScript}).serve(t, false), testEnv{}, "key", "create", "ci")
 	wantCode(t, r, cmdutil.ExitOK)
 	if r.stdout != "grnk_acme_jb2xg4tfmzuwk3lp_madeup\n" || strings.Contains(r.stderr, "madeup") {
 		t.Errorf("%q, %q", r.stdout, r.stderr)
@@ -219,7 +219,7 @@ func TestTenantCommandsSendTheRightToken_B1(t *testing.T) {
 	}}
 	url := f.serve(t, false)
 	for _, args := range []string{"tenant get", "tenant show acme", "tenant list", "whoami"} {
-		wantCode(t, granary(t, url, world{}, strings.Fields(args)...), cmdutil.ExitOK)
+		wantCode(t, granary(t, url, testEnv{}, strings.Fields(args)...), cmdutil.ExitOK)
 	}
 	if sent := strings.Join(
 		f.headers,
@@ -227,11 +227,11 @@ func TestTenantCommandsSendTheRightToken_B1(t *testing.T) {
 	); sent != "Bearer s3cret-token,Bearer s3cret-operator,Bearer s3cret-operator,Bearer s3cret-operator,Bearer s3cret-token" {
 		t.Errorf("sent %q", sent)
 	}
-	wantContains(t, granary(t, url, world{}, "tenant", "show", "--help").stdout, "GRANARY_OPERATOR_TOKEN")
-	wantContains(t, granary(t, url, world{}, "tenant", "get", "--help").stdout, "$GRANARY_TOKEN")
+	wantContains(t, granary(t, url, testEnv{}, "tenant", "show", "--help").stdout, "GRANARY_OPERATOR_TOKEN")
+	wantContains(t, granary(t, url, testEnv{}, "tenant", "get", "--help").stdout, "$GRANARY_TOKEN")
 }
 
-func TestAnEndIsATimeADateOrATimeSpan_B1(t *testing.T) {
+func TestExpiryIsATimeADateOrADuration_B1(t *testing.T) {
 	now := time.Date(2026, 11, 28, 1, 2, 3, 4, time.UTC)
 	for text, want := range map[string]string{
 		"":                          "",

@@ -71,7 +71,7 @@ func TestAddFolder(t *testing.T) {
 	r := granary(
 		t,
 		server,
-		world{},
+		testEnv{},
 		"doc",
 		"add",
 		"handbook",
@@ -101,14 +101,14 @@ func TestAddFolder(t *testing.T) {
 		}
 	}
 	f.requests = nil
-	wantCode(t, granary(t, server, world{}, "doc", "add", "handbook", dir, "--no-recursive"), cmdutil.ExitOK)
+	wantCode(t, granary(t, server, testEnv{}, "doc", "add", "handbook", dir, "--no-recursive"), cmdutil.ExitOK)
 	if n := names(f); !slices.Equal(n, []string{"a.md", "noext"}) {
 		t.Errorf("not recursive: added %q", n)
 	}
 	if r := granary(
 		t,
 		server,
-		world{},
+		testEnv{},
 		"doc",
 		"add",
 		"handbook",
@@ -116,7 +116,7 @@ func TestAddFolder(t *testing.T) {
 	); r.code != cmdutil.ExitOK {
 		t.Errorf("a file named on the command line was not added: %s", r.stderr)
 	}
-	r = granary(t, server, world{}, "doc", "add", "handbook", t.TempDir())
+	r = granary(t, server, testEnv{}, "doc", "add", "handbook", t.TempDir())
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "no supported files found in")
 }
@@ -128,7 +128,9 @@ func TestAddAgainKeepsTheDocument(t *testing.T) {
 	write(t, dir, "b.md", "two")
 	f := &fake{upload: accept(map[string][]byte{})}
 	server := f.serve(t, false)
-	run := func() result { return granary(t, server, world{}, "doc", "add", "handbook", dir, "--concurrency", "1") }
+	run := func() result {
+		return granary(t, server, testEnv{}, "doc", "add", "handbook", dir, "--concurrency", "1")
+	}
 	wantContains(t, run().stderr, "2 added, 0 new versions, 0 unchanged, 0 failed")
 	write(t, dir, "b.md", "two, edited")
 	r := run()
@@ -169,7 +171,7 @@ func TestAddGlobAndFilesGoesOnAfterFailures(t *testing.T) {
 	}
 	f := &fake{upload: accept(nil)}
 	server := f.serve(t, false)
-	r := granary(t, server, world{}, "doc", "add", "handbook", "docs/*.md", "missing.md", "no*match", "http://")
+	r := granary(t, server, testEnv{}, "doc", "add", "handbook", "docs/*.md", "missing.md", "no*match", "http://")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(
 		t,
@@ -184,7 +186,7 @@ func TestAddGlobAndFilesGoesOnAfterFailures(t *testing.T) {
 		t.Errorf("added %q", n)
 	}
 	f.requests = nil
-	r = granary(t, server, world{}, "doc", "add", "handbook", "./docs/a.md", abs, "docs/../docs/b.md")
+	r = granary(t, server, testEnv{}, "doc", "add", "handbook", "./docs/a.md", abs, "docs/../docs/b.md")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stderr, "2 added, 0 new versions, 0 unchanged, 0 failed") // a file named twice is added once
 	if n := names(f); !slices.Equal(n, []string{"docs/a.md", "docs/b.md"}) {
@@ -205,7 +207,7 @@ func TestAddStandardInput(t *testing.T) {
 	big := strings.Repeat("0123456789abcdef", 150_000) // several messages
 	wantCode(
 		t,
-		granary(t, server, world{stdin: big}, "doc", "add", "handbook", "-", "--name", "notes.md"),
+		granary(t, server, testEnv{stdin: big}, "doc", "add", "handbook", "-", "--name", "notes.md"),
 		cmdutil.ExitOK,
 	)
 	wantCode(
@@ -213,7 +215,7 @@ func TestAddStandardInput(t *testing.T) {
 		granary(
 			t,
 			server,
-			world{stdin: "x"},
+			testEnv{stdin: "x"},
 			"doc",
 			"add",
 			"handbook",
@@ -252,7 +254,7 @@ func TestAddSendsLargeFilesWhole(t *testing.T) {
 	}}
 	wantCode(
 		t,
-		granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--concurrency", "1"),
+		granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", dir, "--concurrency", "1"),
 		cmdutil.ExitOK,
 	)
 	if sizes["big.txt"] != 3_200_000 || sizes["empty.txt"] != 0 || len(sizes) != 2 {
@@ -263,7 +265,7 @@ func TestAddSendsLargeFilesWhole(t *testing.T) {
 	if err := os.Truncate(huge, settings.MaxFileBytes+1); err != nil {
 		t.Fatal(err)
 	}
-	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", huge)
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", huge)
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "UPLOAD_TOO_LARGE: the file has 536870913 bytes; the maximum is")
 }
@@ -279,7 +281,7 @@ func TestAddURL(t *testing.T) {
 		}}, nil
 	}}
 	const page = "https://me:s3same@example.com/policy.html"
-	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", page)
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", page)
 	wantCode(t, r, cmdutil.ExitOK)
 	req := got[*granaryv1.CreateDocumentRequest](f)[0]
 	if req.GetUrl() != page || !strings.HasPrefix(req.GetSpec().GetDocumentId(), "me-xxxxx-example.com-policy.html-") ||
@@ -289,7 +291,7 @@ func TestAddURL(t *testing.T) {
 }
 
 // Whether a page has changed is only known after the server has fetched it again.
-func TestAddSaysWhichPagesAreAsTheyWere_K1(t *testing.T) {
+func TestAddReportsUnchangedPages_K1(t *testing.T) {
 	same, other := eventOf("same", 2, ready), eventOf("other", 2, ready)
 	same.GetEvent().Type = "document.unchanged"
 	f := &fake{
@@ -309,7 +311,7 @@ func TestAddSaysWhichPagesAreAsTheyWere_K1(t *testing.T) {
 	r := granary(
 		t,
 		f.serve(t, false),
-		world{},
+		testEnv{},
 		"doc",
 		"add",
 		"handbook",
@@ -331,7 +333,7 @@ func TestAddJSON(t *testing.T) {
 		upload: accept(nil),
 		watch:  watchOf(eventOf("a.md-"+hash("a.md"), 1, ready), eventOf("b.md-"+hash("b.md"), 1, ready)),
 	}
-	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--json", "--wait")
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", dir, "--json", "--wait")
 	wantCode(t, r, cmdutil.ExitOK)
 	responses, events := 0, 0
 	for line := range strings.Lines(r.stdout) {
@@ -353,7 +355,7 @@ func TestAddShowsABarOnATerminal(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "a")
 	f := &fake{upload: accept(nil), watch: watchOf(eventOf("a.md-"+hash("a.md"), 1, ready))}
-	r := granary(t, f.serve(t, false), world{terminal: true, width: 80}, "doc", "add", "handbook", dir, "--wait")
+	r := granary(t, f.serve(t, false), testEnv{terminal: true, width: 80}, "doc", "add", "handbook", dir, "--wait")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stderr, "] 0/1",
 		"] 1/1", "1 added, 0 new versions, 0 unchanged, 0 failed; 1 processed, 0 not processed\n")

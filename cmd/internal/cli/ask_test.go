@@ -51,10 +51,10 @@ func (f *fake) Ask(
 	return send(&granaryv1.AskResponse{Item: &granaryv1.AskResponse_End{End: end}})
 }
 
-func TestL3_AskPassesOnWhatIsWishedForAndHowItEnded(t *testing.T) {
+func TestL3_AskSendsItsFlagsAndReportsTheOutcome(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
-	r := granary(t, url, world{}, "ask", "handbook", "broken", "--filter", "page >= 3",
+	r := granary(t, url, testEnv{}, "ask", "handbook", "broken", "--filter", "page >= 3",
 		"--top", "3", "--style", "brief", "--allow-doubtful")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "It lasts twelve months. [2][1] Enjoy it! (no source)")
@@ -66,7 +66,7 @@ func TestL3_AskPassesOnWhatIsWishedForAndHowItEnded(t *testing.T) {
 		!q.GetAllowDoubtful() {
 		t.Errorf("asked %v", q)
 	}
-	r = granary(t, url, world{}, "ask", "handbook", "who?", "--json")
+	r = granary(t, url, testEnv{}, "ask", "handbook", "who?", "--json")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, `{"found":`, `"uncited":true`, `{"end":{"outcome":"ANSWER_OUTCOME_ANSWERED"}}`)
 }

@@ -195,7 +195,7 @@ func TestOutputOfTheAuditCommandsMatchesItsGoldenFiles_I1(t *testing.T) {
 				}}
 			}
 			url := f.serve(t)
-			pipe := granary(t, url, world{}, append([]string{"audit"}, c.args...)...)
+			pipe := granary(t, url, testEnv{}, append([]string{"audit"}, c.args...)...)
 			wantCode(t, pipe, c.code)
 			golden(t, name+".pipe", pipe.stdout+"--- stderr\n"+pipe.stderr)
 			want := "Bearer s3cret-token"
@@ -264,18 +264,18 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 		t.Fatal(err)
 	}
 	nowhere := "http://127.0.0.1:1"
-	r := granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key)
+	r := granary(t, nowhere, testEnv{}, "audit", "verify", "--from-export", export, "--public-key", key)
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "the audit log is intact", "calls", "last checkpoint")
 	write(bytes.Replace(lines.Bytes(), []byte(`"principal":"ada"`), []byte(`"principal":"eve"`), 1))
-	r = granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key)
+	r = granary(t, nowhere, testEnv{}, "audit", "verify", "--from-export", export, "--public-key", key)
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "accesses/n#1 1: hash mismatch: this record")
 	write(lines.Bytes())
 	r = granary(
 		t,
 		nowhere,
-		world{},
+		testEnv{},
 		"audit",
 		"verify",
 		"--from-export",
@@ -287,10 +287,10 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 	)
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "rolled back")
-	wantCode(t, granary(t, nowhere, world{}, "audit", "verify", "--from-export", export), cmdutil.ExitUsage)
+	wantCode(t, granary(t, nowhere, testEnv{}, "audit", "verify", "--from-export", export), cmdutil.ExitUsage)
 	wantCode(
 		t,
-		granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", export),
+		granary(t, nowhere, testEnv{}, "audit", "verify", "--from-export", export, "--public-key", export),
 		cmdutil.ExitFailed,
 	)
 }

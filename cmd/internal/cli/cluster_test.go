@@ -42,13 +42,13 @@ func TestOutputOfTheClusterCommandsMatchesItsGoldenFiles_A7(t *testing.T) {
 	for name, args := range cases {
 		t.Run(name, func(t *testing.T) {
 			url := (&fake{answer: clusterScript}).serve(t, false)
-			pipe := granary(t, url, world{}, append([]string{"cluster"}, args...)...)
+			pipe := granary(t, url, testEnv{}, append([]string{"cluster"}, args...)...)
 			wantCode(t, pipe, cmdutil.ExitOK)
 			if strings.Contains(pipe.stdout, "\x1b") {
 				t.Errorf("a pipe got escape sequences: %q", pipe.stdout)
 			}
 			golden(t, name+".pipe", pipe.stdout+"--- stderr\n"+pipe.stderr)
-			term := granary(t, url, world{terminal: true, width: 100}, append([]string{"cluster"}, args...)...)
+			term := granary(t, url, testEnv{terminal: true, width: 100}, append([]string{"cluster"}, args...)...)
 			wantCode(t, term, cmdutil.ExitOK)
 			golden(t, name+".terminal", term.stdout+"--- stderr\n"+term.stderr)
 		})
@@ -118,7 +118,7 @@ func TestClusterJSONParsesAsTheResponse_A7(t *testing.T) {
 	for _, c := range cases {
 		t.Run(strings.Join(c.args, " "), func(t *testing.T) {
 			args := append(append([]string{"cluster"}, c.args...), "--json")
-			r := granary(t, url, world{}, args...)
+			r := granary(t, url, testEnv{}, args...)
 			wantCode(t, r, cmdutil.ExitOK)
 			if strings.Count(r.stdout, "\n") != 1 {
 				t.Errorf("not one line: %q", r.stdout)
@@ -129,7 +129,7 @@ func TestClusterJSONParsesAsTheResponse_A7(t *testing.T) {
 			if c.want != nil && !c.want(c.into) {
 				t.Errorf("unexpected content: %s", r.stdout)
 			}
-			if term := granary(t, url, world{terminal: true}, args...); !json.Valid([]byte(term.stdout)) {
+			if term := granary(t, url, testEnv{terminal: true}, args...); !json.Valid([]byte(term.stdout)) {
 				t.Errorf("not JSON on a terminal: %q", term.stdout)
 			}
 		})
@@ -178,7 +178,7 @@ func TestClusterCommandsSendTheirFlags_A7(t *testing.T) {
 		{[]string{"retry", "knowledgeBases/handbook/documents/a.b", "--tenant", "acme"}, &granaryv1.RetryDeadLetterRequest{Tenant: "acme", Document: "knowledgeBases/handbook/documents/a.b"}},
 	} {
 		f := &fake{answer: clusterScript}
-		wantCode(t, granary(t, f.serve(t, false), world{}, append([]string{"cluster"}, c.args...)...), cmdutil.ExitOK)
+		wantCode(t, granary(t, f.serve(t, false), testEnv{}, append([]string{"cluster"}, c.args...)...), cmdutil.ExitOK)
 		if !proto.Equal(f.requests[0], c.want) {
 			t.Errorf("%v sent %v, want %v", c.args, f.requests[0], c.want)
 		}
@@ -204,7 +204,7 @@ func TestClusterUsageErrors_A7(t *testing.T) {
 		{[]string{"retry", "kb/handbook/d1"}, "--tenant is required"},
 		{[]string{"node"}, `did you mean "nodes"`},
 	} {
-		r := granary(t, url, world{}, append([]string{"cluster"}, c.args...)...)
+		r := granary(t, url, testEnv{}, append([]string{"cluster"}, c.args...)...)
 		wantCode(t, r, cmdutil.ExitUsage)
 		wantContains(t, r.stderr, c.says)
 	}
@@ -219,20 +219,20 @@ func TestHealthFailsUnlessAllIsWell_A7(t *testing.T) {
 		return &granaryv1.GetClusterHealthResponse{Health: health}, nil
 	}}
 	url := f.serve(t, false)
-	r := granary(t, url, world{}, "cluster", "health")
+	r := granary(t, url, testEnv{}, "cluster", "health")
 	wantCode(t, r, cmdutil.ExitFailed)
 	golden(t, "cluster_health_bad.pipe", r.stdout+"--- stderr\n"+r.stderr)
-	r = granary(t, url, world{terminal: true, width: 100}, "cluster", "health")
+	r = granary(t, url, testEnv{terminal: true, width: 100}, "cluster", "health")
 	wantCode(t, r, cmdutil.ExitFailed)
 	golden(t, "cluster_health_bad.terminal", r.stdout+"--- stderr\n"+r.stderr)
-	r = granary(t, url, world{}, "cluster", "health", "--json")
+	r = granary(t, url, testEnv{}, "cluster", "health", "--json")
 	wantCode(t, r, cmdutil.ExitFailed)
 	if err := protojson.Unmarshal([]byte(r.stdout), &granaryv1.GetClusterHealthResponse{}); err != nil {
 		t.Errorf("%v in %q", err, r.stdout)
 	}
 	for _, state := range []granaryv1.HealthState{granaryv1.HealthState_HEALTH_STATE_DEGRADED, granaryv1.HealthState_HEALTH_STATE_UNSPECIFIED} {
 		health = &granaryv1.ClusterHealth{State: state}
-		wantCode(t, granary(t, url, world{}, "cluster", "health"), cmdutil.ExitFailed)
+		wantCode(t, granary(t, url, testEnv{}, "cluster", "health"), cmdutil.ExitFailed)
 	}
 }
 
@@ -250,7 +250,7 @@ func TestEmptyClusterListsSaySo_A7(t *testing.T) {
 	}}
 	url := f.serve(t, false)
 	for command, says := range map[string]string{"activations": "no activations", "dead-letters": "no dead letters", "advise": "no recommendations", "rebalance": "nothing to move"} {
-		r := granary(t, url, world{}, "cluster", command)
+		r := granary(t, url, testEnv{}, "cluster", command)
 		wantCode(t, r, cmdutil.ExitOK)
 		if r.stdout != "" || !strings.Contains(r.stderr, says) {
 			t.Errorf("%s: %q %q", command, r.stdout, r.stderr)
@@ -266,19 +266,23 @@ func TestTheOperatorsTokenIsFoundAndNoOtherSent_B1_A7(t *testing.T) {
 	write(t, dir, "dev-token", "s3cret-tenant\n")
 	none := map[string]string{"GRANARY_OPERATOR_TOKEN": ""}
 	// The fake accepts any token.
-	wantCode(t, granary(t, url, world{env: none}, "cluster", "nodes", "--data", dir), cmdutil.ExitOK)
-	wantCode(t, granary(t, url, world{env: none}, "cluster", "placement", "--data", dir), cmdutil.ExitUsage)
+	wantCode(t, granary(t, url, testEnv{env: none}, "cluster", "nodes", "--data", dir), cmdutil.ExitOK)
+	wantCode(t, granary(t, url, testEnv{env: none}, "cluster", "placement", "--data", dir), cmdutil.ExitUsage)
 	write(t, dir, "dev-operator-token", "s3cret-dev\n")
-	wantCode(t, granary(t, url, world{env: none}, "cluster", "placement", "kb/handbook", "--data", dir), cmdutil.ExitOK)
-	wantCode(t, granary(t, url, world{}, "cluster", "view", "--data", dir), cmdutil.ExitOK)
 	wantCode(
 		t,
-		granary(t, url, world{}, "cluster", "view", "--token-file", filepath.Join(dir, "dev-operator-token")),
+		granary(t, url, testEnv{env: none}, "cluster", "placement", "kb/handbook", "--data", dir),
+		cmdutil.ExitOK,
+	)
+	wantCode(t, granary(t, url, testEnv{}, "cluster", "view", "--data", dir), cmdutil.ExitOK)
+	wantCode(
+		t,
+		granary(t, url, testEnv{}, "cluster", "view", "--token-file", filepath.Join(dir, "dev-operator-token")),
 		cmdutil.ExitOK,
 	)
 	wantCode(
 		t,
-		granary(t, url, world{}, "cluster", "placement", "--token-file", filepath.Join(dir, "dev-operator-token")),
+		granary(t, url, testEnv{}, "cluster", "placement", "--token-file", filepath.Join(dir, "dev-operator-token")),
 		cmdutil.ExitUsage,
 	)
 	if got := strings.Join(f.headers, ","); got != ",,Bearer s3cret-dev,Bearer s3cret-operator,Bearer s3cret-dev" {
@@ -290,7 +294,7 @@ func TestTheOperatorsTokenIsFoundAndNoOtherSent_B1_A7(t *testing.T) {
 	f.answer = func(proto.Message) (proto.Message, error) {
 		return nil, rpcError(t, connect.CodeUnauthenticated, "UNAUTHENTICATED", "who are you", 0)
 	}
-	r := granary(t, url, world{env: none}, "cluster", "view", "--data", t.TempDir())
+	r := granary(t, url, testEnv{env: none}, "cluster", "view", "--data", t.TempDir())
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "UNAUTHENTICATED",
 		"no token was sent: GRANARY_OPERATOR_TOKEN is not set and there is no file", "dev-operator-token")
@@ -298,13 +302,13 @@ func TestTheOperatorsTokenIsFoundAndNoOtherSent_B1_A7(t *testing.T) {
 		return nil, rpcError(t, connect.CodeFailedPrecondition, "CLUSTER_SINGLE_NODE",
 			"This server is no member of a cluster.", 0)
 	}
-	r = granary(t, url, world{}, "cluster", "nodes")
+	r = granary(t, url, testEnv{}, "cluster", "nodes")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: CLUSTER_SINGLE_NODE: This server is no member of a cluster.")
 }
 
-// draining is a fake cluster whose node n2 moves to the next of the given states at each poll.
-type draining struct {
+// drainFake is a fake cluster whose node n2 moves to the next of the given states at each poll.
+type drainFake struct {
 	mu     sync.Mutex
 	states []*granaryv1.Node
 	begin  []error // results of DrainNode, one per attempt
@@ -312,7 +316,7 @@ type draining struct {
 	drains int
 }
 
-func (d *draining) answer(req proto.Message) (proto.Message, error) {
+func (d *drainFake) answer(req proto.Message) (proto.Message, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, ok := req.(*granaryv1.DrainNodeRequest); ok {
@@ -351,33 +355,33 @@ const (
 func TestDrainWaitFollowsTheNodeUntilItHasLeft_A7(t *testing.T) {
 	moving := rpcError(t, connect.CodeAborted, "CLUSTER_MOVING", "partitions are moving", time.Second)
 	for name, c := range map[string]struct {
-		d    *draining
+		d    *drainFake
 		code int
 		says []string
 	}{
-		"leaves": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 300), n2("n2#b", drains, 300), n2("n2#b", drains, 20), n2("n2#b", left, 0)}}, cmdutil.ExitOK,
+		"leaves": {&drainFake{states: []*granaryv1.Node{n2("n2#b", live, 300), n2("n2#b", drains, 300), n2("n2#b", drains, 20), n2("n2#b", left, 0)}}, cmdutil.ExitOK,
 			[]string{"n2: DRAINING, 300 partitions", "n2: DRAINING, 20 partitions", "n2 has left"}},
-		"known to gossip only": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", absent, 0)}}, cmdutil.ExitOK, []string{"n2 has left"}},
-		"forgotten":            {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), nil}}, cmdutil.ExitOK, []string{"n2 has left"}},
-		"came back as another": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#c", live, 9)}}, cmdutil.ExitOK, []string{"n2 has left"}},
-		"had left":             {&draining{states: []*granaryv1.Node{n2("n2#b", left, 0)}}, cmdutil.ExitOK, []string{"n2 has left"}},
-		"dies":                 {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", dead, 0)}}, cmdutil.ExitFailed, []string{"n2 died before the drain finished"}},
-		"waits for others": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", left, 0)}, begin: []error{moving, moving}}, cmdutil.ExitOK,
+		"known to gossip only": {&drainFake{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", absent, 0)}}, cmdutil.ExitOK, []string{"n2 has left"}},
+		"forgotten":            {&drainFake{states: []*granaryv1.Node{n2("n2#b", live, 1), nil}}, cmdutil.ExitOK, []string{"n2 has left"}},
+		"came back as another": {&drainFake{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#c", live, 9)}}, cmdutil.ExitOK, []string{"n2 has left"}},
+		"had left":             {&drainFake{states: []*granaryv1.Node{n2("n2#b", left, 0)}}, cmdutil.ExitOK, []string{"n2 has left"}},
+		"dies":                 {&drainFake{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", dead, 0)}}, cmdutil.ExitFailed, []string{"n2 died before the drain finished"}},
+		"waits for others": {&drainFake{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", left, 0)}, begin: []error{moving, moving}}, cmdutil.ExitOK,
 			[]string{"waiting for another membership change", "n2 has left"}},
-		"is not there": {&draining{states: []*granaryv1.Node{nil}}, cmdutil.ExitFailed, []string{"NODE_NOT_FOUND: no such node: n2"}},
-		"is refused": {&draining{
+		"is not there": {&drainFake{states: []*granaryv1.Node{nil}}, cmdutil.ExitFailed, []string{"NODE_NOT_FOUND: no such node: n2"}},
+		"is refused": {&drainFake{
 			states: []*granaryv1.Node{n2("n2#b", live, 1)},
 			begin:  []error{rpcError(t, connect.CodeFailedPrecondition, "NODE_STATE", "the last node", 0)},
 		},
 			cmdutil.ExitFailed, []string{"NODE_STATE: the last node"}},
-		"the connection breaks": {&draining{
+		"the connection breaks": {&drainFake{
 			states: []*granaryv1.Node{n2("n2#b", live, 1)},
 			fail:   rpcError(t, connect.CodeInternal, "INTERNAL", "broken", 0),
 		},
 			cmdutil.ExitFailed, []string{"INTERNAL: broken"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := granary(t, (&fake{answer: c.d.answer}).serve(t, false), world{}, "cluster", "drain", "n2", "--wait")
+			r := granary(t, (&fake{answer: c.d.answer}).serve(t, false), testEnv{}, "cluster", "drain", "n2", "--wait")
 			wantCode(t, r, c.code)
 			wantContains(t, r.stdout+r.stderr, c.says...)
 			if name == "waits for others" && c.d.drains != 3 {
@@ -390,7 +394,7 @@ func TestDrainWaitFollowsTheNodeUntilItHasLeft_A7(t *testing.T) {
 func TestDrainWaitOfTheNodeThatAnswersSaysWhatItSawLast_A7(t *testing.T) {
 	self := n2("n2#b", drains, 5)
 	self.Self = true
-	d := &draining{
+	d := &drainFake{
 		states: []*granaryv1.Node{self, self},
 		fail:   rpcError(t, connect.CodeUnavailable, "UNAVAILABLE", "shutting down", 20*time.Second),
 	}
@@ -398,7 +402,7 @@ func TestDrainWaitOfTheNodeThatAnswersSaysWhatItSawLast_A7(t *testing.T) {
 	r := granary(
 		t,
 		(&fake{answer: d.answer}).serve(t, false),
-		world{sleeps: &sleeps},
+		testEnv{sleeps: &sleeps},
 		"cluster",
 		"drain",
 		"n2",
@@ -413,8 +417,8 @@ func TestDrainWaitOfTheNodeThatAnswersSaysWhatItSawLast_A7(t *testing.T) {
 }
 
 func TestDrainWaitJSONIsTheNode_A7(t *testing.T) {
-	d := &draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", left, 0)}}
-	r := granary(t, (&fake{answer: d.answer}).serve(t, false), world{}, "cluster", "drain", "n2", "--wait", "--json")
+	d := &drainFake{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", left, 0)}}
+	r := granary(t, (&fake{answer: d.answer}).serve(t, false), testEnv{}, "cluster", "drain", "n2", "--wait", "--json")
 	wantCode(t, r, cmdutil.ExitOK)
 	var node granaryv1.Node
 	if err := protojson.Unmarshal(
@@ -427,19 +431,19 @@ func TestDrainWaitJSONIsTheNode_A7(t *testing.T) {
 }
 
 // The exit code tells a script that entries may still be cached.
-func TestWhatDidNotDropItsCacheIsNamed_D2(t *testing.T) {
+func TestInvalidateNamesUnreachableCaches_D2(t *testing.T) {
 	url := (&fake{answer: clusterScript}).serve(t, false)
-	r := granary(t, url, world{}, "cluster", "cache", "invalidate", "questions")
+	r := granary(t, url, testEnv{}, "cluster", "cache", "invalidate", "questions")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "invalidated on 2 nodes and in Redis; 12 entries were in memory")
-	r = granary(t, url, world{}, "cluster", "cache", "invalidate", "--tenant", "away")
+	r = granary(t, url, testEnv{}, "cluster", "cache", "invalidate", "--tenant", "away")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "invalidated on n1;")
 	wantContains(t, r.stderr, "cache not invalidated on n2, Redis: unreachable")
 }
 
 // H3: the command shows the progress of an upgrade, and until when it can be rolled back.
-func TestAnUpgradeIsTold_H3(t *testing.T) {
+func TestUpgradeShowsItsStatus_H3(t *testing.T) {
 	until := timestamppb.New(time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC))
 	for says, r := range map[string]*granaryv1.FinishUpgradeResponse{
 		"finished":                   {Finished: true},
@@ -450,7 +454,7 @@ func TestAnUpgradeIsTold_H3(t *testing.T) {
 		if got := granary(
 			t,
 			f.serve(t, false),
-			world{},
+			testEnv{},
 			"cluster",
 			"upgrade",
 		); got.code != cmdutil.ExitOK ||

@@ -357,13 +357,13 @@ func TestOutputOfEveryCommandMatchesItsGoldenFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := &fake{answer: script}
 			url := f.serve(t, false)
-			pipe := granary(t, url, world{}, args...)
+			pipe := granary(t, url, testEnv{}, args...)
 			wantCode(t, pipe, cmdutil.ExitOK)
 			if strings.Contains(strings.ReplaceAll(pipe.stdout, "\x1b]two", ""), "\x1b") {
 				t.Errorf("a pipe got escape sequences: %q", pipe.stdout)
 			}
 			golden(t, name+".pipe", pipe.stdout+"--- stderr\n"+pipe.stderr)
-			term := granary(t, url, world{terminal: true, width: 100}, args...)
+			term := granary(t, url, testEnv{terminal: true, width: 100}, args...)
 			wantCode(t, term, cmdutil.ExitOK)
 			golden(t, name+".terminal", term.stdout+"--- stderr\n"+term.stderr)
 		})
@@ -434,7 +434,7 @@ func TestJSONParsesAsTheResponse(t *testing.T) {
 	url := f.serve(t, false)
 	for _, c := range cases {
 		t.Run(strings.Join(c.args[:2], " "), func(t *testing.T) {
-			r := granary(t, url, world{}, append(c.args, "--json")...)
+			r := granary(t, url, testEnv{}, append(c.args, "--json")...)
 			wantCode(t, r, cmdutil.ExitOK)
 			if strings.Count(r.stdout, "\n") != 1 {
 				t.Errorf("not one line: %q", r.stdout)
@@ -448,7 +448,7 @@ func TestJSONParsesAsTheResponse(t *testing.T) {
 			if term := granary(
 				t,
 				url,
-				world{terminal: true},
+				testEnv{terminal: true},
 				append(c.args, "--json")...); !json.Valid(
 				[]byte(term.stdout),
 			) {
@@ -459,7 +459,7 @@ func TestJSONParsesAsTheResponse(t *testing.T) {
 }
 
 func TestVersionJSON(t *testing.T) {
-	r := granary(t, "", world{}, "version", "--json")
+	r := granary(t, "", testEnv{}, "version", "--json")
 	wantCode(t, r, cmdutil.ExitOK)
 	var v version
 	if err := json.Unmarshal([]byte(r.stdout), &v); err != nil {
@@ -481,7 +481,7 @@ func TestAnUpdateOfTheRetentionNamesOnlyWhatItsFlagsSay_I3(t *testing.T) {
 		if r := granary(
 			t,
 			f.serve(t, false),
-			world{},
+			testEnv{},
 			append([]string{"kb", "update", "handbook"}, strings.Fields(flags)...)...); r.code != 0 {
 			t.Fatalf("%s: %+v", flags, r)
 		}
@@ -505,7 +505,7 @@ func TestUpdateBuildsTheFieldMask(t *testing.T) {
 	r := granary(
 		t,
 		f.serve(t, false),
-		world{},
+		testEnv{},
 		"kb",
 		"update",
 		"handbook",
@@ -548,7 +548,7 @@ func TestTenantConfigIsReadChangedAndWrittenUnderItsEtag(t *testing.T) {
 	r := granary(
 		t,
 		f.serve(t, false),
-		world{},
+		testEnv{},
 		"tenant",
 		"config",
 		"--set",
@@ -569,13 +569,13 @@ func TestTenantConfigIsReadChangedAndWrittenUnderItsEtag(t *testing.T) {
 func TestSearchSendsItsFlags(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
-	wantCode(t, granary(t, url, world{}, "search", "knowledgeBases/handbook", "two", "words"), cmdutil.ExitOK)
+	wantCode(t, granary(t, url, testEnv{}, "search", "knowledgeBases/handbook", "two", "words"), cmdutil.ExitOK)
 	wantCode(
 		t,
 		granary(
 			t,
 			url,
-			world{},
+			testEnv{},
 			"search",
 			"handbook",
 			"q",
@@ -632,7 +632,7 @@ func TestSearchReportsCorrectedTypos_K3(t *testing.T) {
 			Hits:        sampleAnswer().GetHits(),
 		}, nil
 	}}
-	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "pasword")
+	r := granary(t, f.serve(t, false), testEnv{}, "search", "handbook", "pasword")
 	wantCode(t, r, cmdutil.ExitOK)
 	if want := "note: corrected \"pasword\" to \"password\"; use --typo-tolerance=false to search as typed\n"; r.stderr != want {
 		t.Errorf("stderr %q, want %q", r.stderr, want)
@@ -640,11 +640,11 @@ func TestSearchReportsCorrectedTypos_K3(t *testing.T) {
 }
 
 // C5: low-confidence results come with a note.
-func TestAnswersSayWhenNothingSeemsToAnswer_C5(t *testing.T) {
+func TestSearchNotesLowConfidence_C5(t *testing.T) {
 	f := &fake{answer: func(proto.Message) (proto.Message, error) {
 		return &granaryv1.SearchResponse{Doubtful: true, Hits: sampleAnswer().GetHits()}, nil
 	}}
-	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "capital of Australia")
+	r := granary(t, f.serve(t, false), testEnv{}, "search", "handbook", "capital of Australia")
 	wantCode(t, r, cmdutil.ExitOK)
 	if want := "note: low confidence: these are the closest matches, but none appears to answer the query\n"; r.stderr != want {
 		t.Errorf("stderr %q, want %q", r.stderr, want)
@@ -653,7 +653,7 @@ func TestAnswersSayWhenNothingSeemsToAnswer_C5(t *testing.T) {
 
 // K5: stale results come with a note that names their revision. Another note counts the documents that are still
 // being processed.
-func TestAnswersSayWhatTheyLack_K5(t *testing.T) {
+func TestSearchNotesStaleAndIncompleteResults_K5(t *testing.T) {
 	f := &fake{answer: func(m proto.Message) (proto.Message, error) {
 		reply, err := script(m)
 		if s, ok := reply.(*granaryv1.SearchResponse); ok {
@@ -662,7 +662,7 @@ func TestAnswersSayWhatTheyLack_K5(t *testing.T) {
 		}
 		return reply, err
 	}}
-	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "q", "--allow-stale")
+	r := granary(t, f.serve(t, false), testEnv{}, "search", "handbook", "q", "--allow-stale")
 	wantCode(t, r, cmdutil.ExitOK)
 	for _, want := range []string{"note: the hits have no text\n", "note: stale results as of revision 78; newer changes may be missing\n",
 		"note: documents are still being processed: 2 not searchable yet, 5 by keyword search only\n"} {
@@ -680,7 +680,7 @@ func TestDocListSendsStates(t *testing.T) {
 		granary(
 			t,
 			url,
-			world{},
+			testEnv{},
 			"doc",
 			"list",
 			"handbook",
@@ -694,7 +694,7 @@ func TestDocListSendsStates(t *testing.T) {
 	if s := got[*granaryv1.ListDocumentsRequest](f)[0].GetStates(); len(s) != 3 || s[0] != failed || s[1] != embedding {
 		t.Errorf("states %v", s)
 	}
-	r := granary(t, url, world{}, "doc", "list", "handbook", "--state", "broken")
+	r := granary(t, url, testEnv{}, "doc", "list", "handbook", "--state", "broken")
 	wantCode(t, r, cmdutil.ExitUsage)
 	wantContains(t, r.stderr, `"broken" is not one of queued`)
 }
@@ -707,7 +707,7 @@ func TestDocDeleteGoesOnAfterAFailure(t *testing.T) {
 		}
 		return script(req)
 	}}
-	r := granary(t, f.serve(t, false), world{}, "doc", "delete", "handbook", "a", "b")
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "delete", "handbook", "a", "b")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "deleted b")
 	wantContains(t, r.stderr, "failed a: DOCUMENT_NOT_FOUND: no such document", "1 of 2 documents")
@@ -719,7 +719,7 @@ func TestQueuedDocumentNamesBothCausesOfItsWait_B4(t *testing.T) {
 		return &granaryv1.GetDocumentResponse{Document: &granaryv1.Document{
 			State: granaryv1.DocumentState_DOCUMENT_STATE_QUEUED, WaitReason: "CONCURRENCY_LIMIT"}}, nil
 	}}
-	r := granary(t, f.serve(t, false), world{}, "doc", "get", "handbook", "a")
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "get", "handbook", "a")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "CONCURRENCY_LIMIT", "the node is at capacity", "concurrency limit", "granary usage")
 }

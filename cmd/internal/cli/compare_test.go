@@ -50,7 +50,7 @@ func TestCompareTellsWhatGotBetterAndWorse_N3(t *testing.T) {
 		t.Fatal(err)
 	}
 	args := []string{"kb", "compare", "hall", "7,mode=keyword", "--top", "3", "--questions", file}
-	r := granary(t, server, world{}, args...)
+	r := granary(t, server, testEnv{}, args...)
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(
 		t,
@@ -62,9 +62,9 @@ func TestCompareTellsWhatGotBetterAndWorse_N3(t *testing.T) {
 		"7: 2 worse, 2 better, 1 changed, 1 unsure, 1 same",
 		"mean reciprocal rank 0.700 → 0.600",
 	)
-	wantCode(t, granary(t, server, world{}, append(args, "--fail-if-worse")...), cmdutil.ExitFailed)
+	wantCode(t, granary(t, server, testEnv{}, append(args, "--fail-if-worse")...), cmdutil.ExitFailed)
 	for _, side := range []string{"yesterday", "0", "generation=", "model=other", "mode=fast", "speed=1"} {
-		wantCode(t, granary(t, server, world{}, "kb", "compare", "hall", side), cmdutil.ExitUsage)
+		wantCode(t, granary(t, server, testEnv{}, "kb", "compare", "hall", side), cmdutil.ExitUsage)
 	}
 }
 
@@ -76,10 +76,10 @@ func TestARestoreErasesOnlyWhenConfirmed_N3(t *testing.T) {
 		return &granaryv1.RestoreKnowledgeBaseResponse{}, nil
 	}}
 	server := f.serve(t, false)
-	wantCode(t, granary(t, server, world{}, "kb", "restore", "hall", "7", "--delete-newer"), cmdutil.ExitUsage)
+	wantCode(t, granary(t, server, testEnv{}, "kb", "restore", "hall", "7", "--delete-newer"), cmdutil.ExitUsage)
 	wantCode(
 		t,
-		granary(t, server, world{}, "kb", "restore", "hall", "7", "--delete-newer", "--dry-run"),
+		granary(t, server, testEnv{}, "kb", "restore", "hall", "7", "--delete-newer", "--dry-run"),
 		cmdutil.ExitOK,
 	)
 }

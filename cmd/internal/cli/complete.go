@@ -17,8 +17,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// completeTime limits how long shell completion waits for the server.
-const completeTime = time.Second
+// defaultCompletionTimeout limits how long shell completion waits for the server.
+const defaultCompletionTimeout = time.Second
 
 // flagValues returns the choices of the flags that accept a fixed set of values.
 func flagValues() map[string][]string {
@@ -109,15 +109,15 @@ func completeArgument(
 	case "ROLE":
 		return roleNames(), cobra.ShellCompDirectiveNoFileComp
 	case "SERVER":
-		return loggedIn(a), cobra.ShellCompDirectiveNoFileComp
+		return savedServers(a), cobra.ShellCompDirectiveNoFileComp
 	case "FILE":
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	return completeNames(a, name)(cmd, args, typed)
 }
 
-// loggedIn returns the servers that have a saved login.
-func loggedIn(a *cmdutil.App) []string {
+// savedServers returns the servers that have a saved login.
+func savedServers(a *cmdutil.App) []string {
 	known, err := a.Logins()
 	if err != nil {
 		return nil
@@ -158,7 +158,7 @@ func completeNames(a *cmdutil.App, kind string) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		defer s.Transport.Close()
-		ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(a.Env.CompletionTimeout, completeTime))
+		ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(a.Env.CompletionTimeout, defaultCompletionTimeout))
 		defer cancel()
 		names, err := list(ctx, s, args)
 		if err != nil {

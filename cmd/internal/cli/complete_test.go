@@ -14,10 +14,10 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// offered returns the shell completions for the last argument.
-func offered(t *testing.T, url string, args ...string) []string {
+// completionsFor returns the shell completions for the last argument.
+func completionsFor(t *testing.T, url string, args ...string) []string {
 	t.Helper()
-	r := granary(t, url, world{}, append([]string{"__complete"}, args...)...)
+	r := granary(t, url, testEnv{}, append([]string{"__complete"}, args...)...)
 	wantCode(t, r, cmdutil.ExitOK)
 	lines := strings.Split(strings.TrimSpace(r.stdout), "\n")
 	return lines[:len(lines)-1] // the last line is the directive for the shell
@@ -78,7 +78,7 @@ func TestCompletionKnowsNames(t *testing.T) {
 		"doc add papers x --on-duplicate ": {"return", "new-version", "fail"},
 		"doc list papers --state r":        nil, // their order depends on the API
 	} {
-		got := offered(t, url, strings.Split(line, " ")...)
+		got := completionsFor(t, url, strings.Split(line, " ")...)
 		if strings.HasSuffix(line, "--state r") {
 			if !slices.Contains(got, "ready") {
 				t.Errorf("%q offers %q", line, got)
@@ -96,7 +96,7 @@ func TestCompletionKnowsNames(t *testing.T) {
 // ":16" tells a shell to offer folders, ":0" files.
 func TestCompletionLeavesFilesToTheShell(t *testing.T) {
 	for line, want := range map[string]string{"sync papers ": ":16\n", "doc add papers ": ":0\n", "receipt verify ": ":0\n"} {
-		if r := granary(t, "", world{}, append([]string{"__complete"}, strings.Split(line,
+		if r := granary(t, "", testEnv{}, append([]string{"__complete"}, strings.Split(line,
 			" ")...)...); r.stdout != want {
 			t.Errorf("%q offers %q", line, r.stdout)
 		}
@@ -104,7 +104,7 @@ func TestCompletionLeavesFilesToTheShell(t *testing.T) {
 }
 
 func TestCompletionIsSilentWithoutAServer(t *testing.T) {
-	r := granary(t, "http://127.0.0.1:1", world{}, "__complete", "search", "")
+	r := granary(t, "http://127.0.0.1:1", testEnv{}, "__complete", "search", "")
 	wantCode(t, r, cmdutil.ExitOK)
 	if r.stdout != ":4\n" {
 		t.Errorf("offers %q", r.stdout)

@@ -46,9 +46,9 @@ func TestDeletingAConnectorsDocumentWarnsOrExcludesIt_M4(t *testing.T) {
 		return script(req)
 	}}
 	url := f.serve(t, false)
-	wantContains(t, granary(t, url, world{}, "doc", "delete", "handbook", "a").stderr,
+	wantContains(t, granary(t, url, testEnv{}, "doc", "delete", "handbook", "a").stderr,
 		"connector files adds this document again", "--exclude")
-	r := granary(t, url, world{}, "doc", "delete", "handbook", "a", "--exclude")
+	r := granary(t, url, testEnv{}, "doc", "delete", "handbook", "a", "--exclude")
 	if r.stderr != "" || !slices.Equal(connector.exclude, []string{"*.tmp", `/hr/\[draft] pay.md`}) {
 		t.Errorf("the connector excludes %q: %s", connector.exclude, r.stderr)
 	}

@@ -62,8 +62,8 @@ func (f *fake) DeleteDraft(ctx context.Context, r *granaryv1.DeleteDraftRequest)
 
 const draftOfTest = "knowledgeBases/handbook/drafts/d-1"
 
-// drafting returns a fake server with one draft. Parsing is pending for exactly one call.
-func drafting(t *testing.T) *fake {
+// newDraftFake returns a fake server with one draft. Parsing is pending for exactly one call.
+func newDraftFake(t *testing.T) *fake {
 	reading := map[string]bool{}
 	source := &granaryv1.DraftSource{
 		Name:        draftOfTest + "/sources/1",
@@ -151,9 +151,9 @@ func TestC3_PreviewShowsChunksAndLeavesNoDraft(t *testing.T) {
 	if err := os.WriteFile(file, []byte("# Leave"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f := drafting(t)
+	f := newDraftFake(t)
 	url := f.serve(t, false)
-	r := granary(t, url, world{}, "doc", "preview", "handbook", file, "--target-words", "90")
+	r := granary(t, url, testEnv{}, "doc", "preview", "handbook", file, "--target-words", "90")
 	wantCode(t, r, 0)
 	wantContains(t, r.stdout, "chunk 1 · page 1 · 6 words · Leave\n# Leave\n\nThirty days a year.\n",
 		"chunk 2 · 6 words\nAsk [31mearly.")
@@ -177,7 +177,7 @@ func TestC3_PreviewShowsChunksAndLeavesNoDraft(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "bad.md"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r = granary(t, url, world{}, "doc", "preview", "handbook", dir)
+	r = granary(t, url, testEnv{}, "doc", "preview", "handbook", dir)
 	wantCode(t, r, 1)
 	wantContains(t, r.stdout, "1 new, 0 new versions, 0 unchanged", "about 1.23s", "no: DOCUMENT_LIMIT: it is full")
 	wantContains(t, r.stderr, "1 of 1 sources are still being parsed",
@@ -188,9 +188,9 @@ func TestC3_PreviewShowsChunksAndLeavesNoDraft(t *testing.T) {
 }
 
 func TestC3_DraftsAreMadeFilledAndCommitted(t *testing.T) {
-	f := drafting(t)
+	f := newDraftFake(t)
 	url := f.serve(t, false)
-	r := granary(t, url, world{}, "draft", "create", "handbook", "may", "--keep", "8h")
+	r := granary(t, url, testEnv{}, "draft", "create", "handbook", "may", "--keep", "8h")
 	wantCode(t, r, 0)
 	if c := got[*granaryv1.CreateDraftRequest](
 		f,
@@ -198,7 +198,7 @@ func TestC3_DraftsAreMadeFilledAndCommitted(t *testing.T) {
 		c[0].GetRequestId() == "" {
 		t.Errorf("created %v: %q", c, r.stdout)
 	}
-	r = granary(t, url, world{stdin: "Thirty days."}, "draft", "add", "handbook", "may", "-", "--meta", "team=people")
+	r = granary(t, url, testEnv{stdin: "Thirty days."}, "draft", "add", "handbook", "may", "-", "--meta", "team=people")
 	wantCode(t, r, 0)
 	if a := got[*granaryv1.AddDraftSourceRequest](
 		f,
@@ -206,13 +206,13 @@ func TestC3_DraftsAreMadeFilledAndCommitted(t *testing.T) {
 		a[0].GetSpec().GetMetadata()["team"] != "people" {
 		t.Errorf("added %v", a)
 	}
-	r = granary(t, url, world{}, "draft", "preview", "handbook", "may")
+	r = granary(t, url, testEnv{}, "draft", "preview", "handbook", "may")
 	wantCode(t, r, 0)
 	wantContains(t, r.stdout, "Thirty days a year.")
-	r = granary(t, url, world{}, "draft", "show", "handbook", "may")
+	r = granary(t, url, testEnv{}, "draft", "show", "handbook", "may")
 	wantCode(t, r, 0)
 	wantContains(t, r.stdout, "leave.md")
-	r = granary(t, url, world{}, "draft", "commit", "handbook", "may", "--max-words", "90")
+	r = granary(t, url, testEnv{}, "draft", "commit", "handbook", "may", "--max-words", "90")
 	wantCode(t, r, 0)
 	wantContains(t, r.stdout, "new version  people/leave.md-1", "unchanged    people/old.md-1")
 	wantContains(t, r.stderr, "0 added, 1 new versions, 1 unchanged")

@@ -63,7 +63,7 @@ func TestUsageErrorsExitTwo(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
 	for want, args := range cases {
-		r := granary(t, url, world{}, args...)
+		r := granary(t, url, testEnv{}, args...)
 		if r.code != cmdutil.ExitUsage {
 			t.Errorf("%v: exit code %d\n%s", args, r.code, r.stderr)
 		}
@@ -98,7 +98,7 @@ func TestServerErrorsAreReadable(t *testing.T) {
 			}}},
 		)
 	}}
-	r := granary(t, f.serve(t, false), world{}, "kb", "get", "handbook")
+	r := granary(t, f.serve(t, false), testEnv{}, "kb", "get", "handbook")
 	wantCode(t, r, cmdutil.ExitFailed)
 	want := "granary: CONFIG_INVALID: wrong[2J settings\n  config.chunking.max_words: below target_words\n" +
 		"  quota api_calls: 1000 an hour\n  try again in 1.5s\n"
@@ -112,7 +112,7 @@ func TestServerErrorWithoutDetailsShowsItsCode(t *testing.T) {
 	f := &fake{
 		answer: func(proto.Message) (proto.Message, error) { return nil, connect.NewError(connect.CodeNotFound, "") },
 	}
-	r := granary(t, f.serve(t, false), world{}, "kb", "get", "handbook")
+	r := granary(t, f.serve(t, false), testEnv{}, "kb", "get", "handbook")
 	wantCode(t, r, cmdutil.ExitFailed)
 	if r.stderr != "granary: NOT_FOUND: the server returned no error message\n" {
 		t.Errorf("got %q", r.stderr)
@@ -135,7 +135,7 @@ func TestUnreachableServerSaysWhatToDo(t *testing.T) {
 		{"watch", "h"},
 	} {
 		var sleeps []time.Duration
-		r := granary(t, url, world{sleeps: &sleeps}, args...)
+		r := granary(t, url, testEnv{sleeps: &sleeps}, args...)
 		wantCode(t, r, cmdutil.ExitFailed)
 		wantContains(t, r.stderr, "granary: cannot reach http://user:xxxxx@127.0.0.1:",
 			"(`granary serve --dev` starts a local one)\n", "connection refused")
@@ -153,9 +153,9 @@ func TestUnauthenticatedSaysWhereTheTokenWasLookedFor(t *testing.T) {
 	dir := t.TempDir()
 	none := map[string]string{"GRANARY_TOKEN": ""}
 
-	r := granary(t, url, world{}, "kb", "list")
+	r := granary(t, url, testEnv{}, "kb", "list")
 	wantContains(t, r.stderr, "granary: UNAUTHENTICATED: who are you\n  the token came from GRANARY_TOKEN\n")
-	r = granary(t, url, world{env: none}, "kb", "list", "--data", dir)
+	r = granary(t, url, testEnv{env: none}, "kb", "list", "--data", dir)
 	wantContains(
 		t,
 		r.stderr,
@@ -163,10 +163,10 @@ func TestUnauthenticatedSaysWhereTheTokenWasLookedFor(t *testing.T) {
 	)
 
 	write(t, dir, "dev-token", "s3cret-dev\n")
-	r = granary(t, url, world{env: none}, "kb", "list", "--data", dir)
+	r = granary(t, url, testEnv{env: none}, "kb", "list", "--data", dir)
 	wantContains(t, r.stderr, "the token came from "+filepath.Join(dir, "dev-token"))
 	write(t, dir, "mine", " s3cret-mine ")
-	r = granary(t, url, world{}, "kb", "list", "--token-file", filepath.Join(dir, "mine"))
+	r = granary(t, url, testEnv{}, "kb", "list", "--token-file", filepath.Join(dir, "mine"))
 	wantContains(t, r.stderr, "(--token-file)")
 	wantCode(t, r, cmdutil.ExitFailed)
 
@@ -178,7 +178,7 @@ func TestUnauthenticatedSaysWhereTheTokenWasLookedFor(t *testing.T) {
 	}
 	write(t, dir, "empty", "\n")
 	for _, file := range []string{"missing", "empty"} {
-		r = granary(t, url, world{}, "kb", "list", "--token-file", filepath.Join(dir, file))
+		r = granary(t, url, testEnv{}, "kb", "list", "--token-file", filepath.Join(dir, file))
 		wantCode(t, r, cmdutil.ExitFailed)
 		wantContains(t, r.stderr, "granary: cannot read the token", file)
 	}
@@ -199,7 +199,7 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	defer other.Close()
 	first := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
 	defer first.Close()
-	wantCode(t, granary(t, first.URL, world{}, "kb", "list"), cmdutil.ExitFailed)
+	wantCode(t, granary(t, first.URL, testEnv{}, "kb", "list"), cmdutil.ExitFailed)
 	if len(asked) > 0 {
 		t.Errorf("the other host was asked for %v", asked)
 	}
@@ -209,17 +209,17 @@ func TestAnAnswerThatTakesTooLongIsATimeout(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
 	f := &fake{answer: func(proto.Message) (proto.Message, error) { <-release; return nil, context.Canceled }}
-	r := granary(t, f.serve(t, false), world{}, "kb", "list", "--timeout", "50ms")
+	r := granary(t, f.serve(t, false), testEnv{}, "kb", "list", "--timeout", "50ms")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: DEADLINE_EXCEEDED: no response within 50ms", "--timeout")
 }
 
-func TestInterruptIsShortlySaid(t *testing.T) {
+func TestInterruptPrintsAShortMessage(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	release := make(chan struct{}) // otherwise the response could arrive before the interrupt
 	defer close(release)
 	f := &fake{answer: func(proto.Message) (proto.Message, error) { cancel(); <-release; return nil, context.Canceled }}
-	r := granary(t, f.serve(t, false), world{ctx: ctx}, "kb", "delete", "a", "--yes")
+	r := granary(t, f.serve(t, false), testEnv{ctx: ctx}, "kb", "delete", "a", "--yes")
 	wantCode(t, r, cmdutil.ExitFailed)
 	if r.stderr != "granary: interrupted\n" {
 		t.Errorf("got %q", r.stderr)
@@ -230,7 +230,7 @@ func TestInterruptIsShortlySaid(t *testing.T) {
 func TestDeleteAsksForConfirmation(t *testing.T) {
 	for answer, deleted := range map[string]int{"y\n": 1, "YES\n": 1, "n\n": 0, "\n": 0, "": 0, "yess\n": 0} {
 		f := &fake{answer: script}
-		r := granary(t, f.serve(t, false), world{terminal: true, stdin: answer}, "kb", "delete", "handbook")
+		r := granary(t, f.serve(t, false), testEnv{terminal: true, stdin: answer}, "kb", "delete", "handbook")
 		wantContains(t, r.stderr, `Delete knowledge base "handbook" with all its documents? [y/N]`)
 		if n := len(got[*granaryv1.DeleteKnowledgeBaseRequest](f)); n != deleted || r.code != 1-deleted {
 			t.Errorf("answer %q: %d deleted, exit code %d", answer, n, r.code)
@@ -256,7 +256,7 @@ func TestColourFollowsFlagTerminalAndEnvironment(t *testing.T) {
 		{true, nil, "never", false},
 	}
 	for _, c := range cases {
-		r := granary(t, url, world{terminal: c.terminal, env: c.env}, "kb", "list", "--color", c.flag)
+		r := granary(t, url, testEnv{terminal: c.terminal, env: c.env}, "kb", "list", "--color", c.flag)
 		wantCode(t, r, cmdutil.ExitOK)
 		if strings.Contains(r.stdout, "\x1b[") != c.want {
 			t.Errorf("%+v: %q", c, r.stdout)
@@ -271,8 +271,8 @@ func TestBothHTTPVersionsWork(t *testing.T) {
 	for http1, want := range map[bool]string{false: "HTTP/2.0", true: "HTTP/1.1"} {
 		f := &fake{answer: script, upload: accept(nil), watch: watchOf(eventOf("a.md-"+hash("a.md"), 1, ready))}
 		url := f.serve(t, http1)
-		wantCode(t, granary(t, url, world{}, "kb", "get", "handbook"), cmdutil.ExitOK)
-		wantCode(t, granary(t, url, world{}, "doc", "add", "handbook", dir, "--wait"), cmdutil.ExitOK)
+		wantCode(t, granary(t, url, testEnv{}, "kb", "get", "handbook"), cmdutil.ExitOK)
+		wantCode(t, granary(t, url, testEnv{}, "doc", "add", "handbook", dir, "--wait"), cmdutil.ExitOK)
 		for _, p := range f.protos {
 			if p != want {
 				t.Errorf("spoke %v, want %s", f.protos, want)
@@ -319,7 +319,7 @@ func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 	}
 	walk(Root(cmdutil.Env{}))
 	for _, args := range [][]string{{}, {"kb"}, {"--help"}, {"doc", "add", "--help"}} {
-		r := granary(t, "", world{}, args...)
+		r := granary(t, "", testEnv{}, args...)
 		wantCode(t, r, cmdutil.ExitOK)
 		wantContains(t, r.stdout, "Usage:", "Examples:")
 	}

@@ -371,8 +371,8 @@ func (f *fake) serve(t *testing.T, http1 bool) string {
 	return srv.URL
 }
 
-// world is the simulated process environment of one command.
-type world struct {
+// testEnv is the simulated process environment of one command.
+type testEnv struct {
 	stdin    string
 	env      map[string]string
 	terminal bool // whether all three streams are terminals
@@ -390,7 +390,7 @@ type result struct {
 }
 
 // granary runs a command line against the server at url.
-func granary(t *testing.T, url string, w world, args ...string) result {
+func granary(t *testing.T, url string, w testEnv, args ...string) result {
 	t.Helper()
 	var stdout, stderr lockedBuffer
 	vars := map[string]string{

@@ -27,7 +27,7 @@ func TestInterruptedAddSaysWhatGoesOn(t *testing.T) {
 	r := granary(
 		t,
 		server,
-		world{stopAt: "added        b.md"},
+		testEnv{stopAt: "added        b.md"},
 		"doc",
 		"add",
 		"handbook",
@@ -40,7 +40,7 @@ func TestInterruptedAddSaysWhatGoesOn(t *testing.T) {
 	wantContains(t, r.stderr, "granary: interrupted\n",
 		"the server continues to process 1 document; check progress with: granary doc list handbook\n",
 		"2 sources not added; run the same command again to resume\n")
-	r = granary(t, server, world{stopAt: "added        d.md"}, "doc", "add", "handbook", dir, "--concurrency", "1")
+	r = granary(t, server, testEnv{stopAt: "added        d.md"}, "doc", "add", "handbook", dir, "--concurrency", "1")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "the server continues to process 4 documents;")
 }

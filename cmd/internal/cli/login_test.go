@@ -14,15 +14,15 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// asked returns the bearer token of the last call.
-func (f *fake) asked() string {
+// lastToken returns the bearer token of the last call.
+func (f *fake) lastToken() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return strings.TrimPrefix(f.headers[len(f.headers)-1], "Bearer ")
 }
 
-// unset returns an environment without a server or tokens.
-func unset() map[string]string {
+// emptyEnv returns an environment without a server or tokens.
+func emptyEnv() map[string]string {
 	return map[string]string{"GRANARY_SERVER": "", "GRANARY_TOKEN": "", "GRANARY_OPERATOR_TOKEN": ""}
 }
 
@@ -30,7 +30,7 @@ func TestALoginIsRememberedInAnyFolder(t *testing.T) {
 	config := t.TempDir()
 	f := &fake{answer: accessScript}
 	url := f.serve(t, false)
-	w := world{env: unset(), config: config, stdin: "s3cret-login\n"}
+	w := testEnv{env: emptyEnv(), config: config, stdin: "s3cret-login\n"}
 	r := granary(t, "", w, "login", url)
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "logged in to "+url+" as jane of tenant acme, expires 2027-01-15T08:00:05Z\n")
@@ -42,8 +42,8 @@ func TestALoginIsRememberedInAnyFolder(t *testing.T) {
 	r = granary(t, "", w, "whoami")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "credential  granary login "+url+"\n")
-	if f.asked() != "s3cret-login" {
-		t.Errorf("sent %q", f.asked())
+	if f.lastToken() != "s3cret-login" {
+		t.Errorf("sent %q", f.lastToken())
 	}
 	f.answer = func(proto.Message) (proto.Message, error) {
 		return nil, rpcError(t, connect.CodeUnauthenticated, "UNAUTHENTICATED", "who are you", 0)
@@ -70,12 +70,12 @@ func TestATokenThatIsTypedIsNotShown(t *testing.T) {
 	config := t.TempDir()
 	f := &fake{answer: accessScript}
 	url := f.serve(t, false)
-	w := world{env: unset(), config: config, terminal: true, width: 100, hidden: "s3cret-typed"}
+	w := testEnv{env: emptyEnv(), config: config, terminal: true, width: 100, hidden: "s3cret-typed"}
 	r := granary(t, "", w, "login", url)
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stderr, "Token for "+url+" (input is hidden): \n")
-	if f.asked() != "s3cret-typed" {
-		t.Errorf("sent %q", f.asked())
+	if f.lastToken() != "s3cret-typed" {
+		t.Errorf("sent %q", f.lastToken())
 	}
 }
 
@@ -93,13 +93,13 @@ func TestALoginThatIsRefusedIsNotKept(t *testing.T) {
 		{"", "standard input must contain exactly one token", cmdutil.ExitFailed},
 		{"s3cret\ns3cret", "standard input must contain exactly one token", cmdutil.ExitFailed},
 	} {
-		r := granary(t, "", world{env: unset(), config: config, stdin: c.stdin}, "login", url)
+		r := granary(t, "", testEnv{env: emptyEnv(), config: config, stdin: c.stdin}, "login", url)
 		wantCode(t, r, c.code)
 		wantContains(t, r.stderr, c.want)
 	}
-	r := granary(t, "", world{env: unset(), config: config, stdin: "x"}, "login", "http://me:pa55@127.0.0.1:1")
+	r := granary(t, "", testEnv{env: emptyEnv(), config: config, stdin: "x"}, "login", "http://me:pa55@127.0.0.1:1")
 	wantCode(t, r, cmdutil.ExitUsage)
-	r = granary(t, "", world{env: unset(), stdin: "x"}, "login", url)
+	r = granary(t, "", testEnv{env: emptyEnv(), stdin: "x"}, "login", url)
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "cannot find the user configuration directory")
 	if _, err := os.Stat(login.Path(config)); !os.IsNotExist(err) {
@@ -116,12 +116,12 @@ func TestCredentialsHaveAnOrder(t *testing.T) {
 	write(t, folder, "file", "s3cret-file")
 	f, g := &fake{answer: accessScript}, &fake{answer: accessScript}
 	first, second := f.serve(t, false), g.serve(t, false)
-	w := world{env: unset(), config: config}
+	w := testEnv{env: emptyEnv(), config: config}
 	ask := func(to *fake, want string, args ...string) {
 		t.Helper()
 		wantCode(t, granary(t, "", w, append([]string{"whoami"}, args...)...), cmdutil.ExitOK)
-		if to.asked() != want {
-			t.Errorf("%v %v: sent %q, want %q", w.env, args, to.asked(), want)
+		if to.lastToken() != want {
+			t.Errorf("%v %v: sent %q, want %q", w.env, args, to.lastToken(), want)
 		}
 	}
 	ask(f, "s3cret-dev", "--server", first)
@@ -151,29 +151,29 @@ func TestAnOperatorLogsInBesideTheTenantsToken(t *testing.T) {
 		return accessScript(m)
 	}}
 	url := f.serve(t, false)
-	w := world{env: unset(), config: config, stdin: "s3cret-login"}
+	w := testEnv{env: emptyEnv(), config: config, stdin: "s3cret-login"}
 	wantCode(t, granary(t, "", w, "login", url), cmdutil.ExitOK)
 	w.stdin = "s3cret-olga"
 	r := granary(t, "", w, "login", "--operator")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "logged in to "+url+" as an operator\n")
 	wantCode(t, granary(t, "", w, "tenant", "list"), cmdutil.ExitOK)
-	if f.asked() != "s3cret-olga" {
-		t.Errorf("sent %q", f.asked())
+	if f.lastToken() != "s3cret-olga" {
+		t.Errorf("sent %q", f.lastToken())
 	}
 	wantCode(t, granary(t, "", w, "whoami"), cmdutil.ExitOK)
-	if f.asked() != "s3cret-login" {
-		t.Errorf("sent %q", f.asked())
+	if f.lastToken() != "s3cret-login" {
+		t.Errorf("sent %q", f.lastToken())
 	}
 }
 
-func TestDamagedLoginsAreToldAndEnvironmentVariablesDoWithoutThem(t *testing.T) {
+func TestDamagedLoginsAreReportedUnlessTheEnvironmentOverridesThem(t *testing.T) {
 	config := t.TempDir()
 	write(t, config, filepath.Join("granary", "logins.json"), "{")
 	f := &fake{answer: accessScript}
 	url := f.serve(t, false)
-	wantCode(t, granary(t, url, world{config: config}, "whoami"), cmdutil.ExitOK)
-	r := granary(t, "", world{config: config, env: unset()}, "whoami")
+	wantCode(t, granary(t, url, testEnv{config: config}, "whoami"), cmdutil.ExitOK)
+	r := granary(t, "", testEnv{config: config, env: emptyEnv()}, "whoami")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "logins.json is not a valid logins file", "remove it and log in again")
 }

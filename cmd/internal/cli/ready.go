@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// readyEvery is the polling interval of "ready --wait".
-	readyEvery = 250 * time.Millisecond
-	// maxReadyAnswer limits how much of a readiness response is read, in bytes.
-	maxReadyAnswer = 64 << 10
+	// readyPollInterval is the polling interval of "ready --wait".
+	readyPollInterval = 250 * time.Millisecond
+	// maxReadyResponseBytes limits how much of a readiness response is read, in bytes.
+	maxReadyResponseBytes = 64 << 10
 )
 
 func newReadyCmd(a *cmdutil.App) *cobra.Command {
@@ -46,7 +46,7 @@ ready. With --wait, it polls until the server is ready or --timeout expires.`,
 		ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 		defer cancel()
 		answer, err := probeReady(ctx, s, cmdutil.AddressOf(server))
-		for err != nil && *wait && a.Env.Sleep(ctx, readyEvery) == nil {
+		for err != nil && *wait && a.Env.Sleep(ctx, readyPollInterval) == nil {
 			var next error
 			if answer, next = probeReady(ctx, s, cmdutil.AddressOf(server)); ctx.Err() == nil || next == nil {
 				err = next // at the deadline, keep the previous error, which is more useful
@@ -71,7 +71,7 @@ func probeReady(ctx context.Context, s *cmdutil.Session, address string) ([]byte
 		return nil, err
 	}
 	res, err := s.Transport.RoundTrip(req)
-	switch mismatch, ok := errors.AsType[*cmdutil.TlsError](err); {
+	switch mismatch, ok := errors.AsType[*cmdutil.TLSError](err); {
 	case ok:
 		return nil, &mismatch.Failure
 	case cmdutil.IsDialError(err):
@@ -83,7 +83,7 @@ func probeReady(ctx context.Context, s *cmdutil.Session, address string) ([]byte
 	case err != nil:
 		return nil, &cmdutil.Failure{Message: s.Server + " is not responding", Notes: []string{err.Error()}, Cause: err}
 	}
-	raw, err := io.ReadAll(io.LimitReader(res.Body, maxReadyAnswer))
+	raw, err := io.ReadAll(io.LimitReader(res.Body, maxReadyResponseBytes))
 	if err = errors.Join(err, res.Body.Close()); err != nil {
 		return nil, &cmdutil.Failure{Message: s.Server + " is not responding", Notes: []string{err.Error()}, Cause: err}
 	}

@@ -12,8 +12,8 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
-// readiness starts a server that reports ready from its nth response on, and returns its URL.
-func readiness(t *testing.T, nth int64) string {
+// serveReadiness starts a server that reports ready from its nth response on, and returns its URL.
+func serveReadiness(t *testing.T, nth int64) string {
 	var asked atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -30,19 +30,19 @@ func readiness(t *testing.T, nth int64) string {
 }
 
 func TestReadySaysWhetherAServerTakesRequests(t *testing.T) {
-	url := readiness(t, 1)
-	r := granary(t, url, world{}, "ready")
+	url := serveReadiness(t, 1)
+	r := granary(t, url, testEnv{}, "ready")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, url+" is ready")
-	r = granary(t, url, world{}, "ready", "--json")
+	r = granary(t, url, testEnv{}, "ready", "--json")
 	wantContains(t, r.stdout, `"version":"v1.2.3"`)
 
-	r = granary(t, readiness(t, 2), world{}, "ready")
+	r = granary(t, serveReadiness(t, 2), testEnv{}, "ready")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "is not ready", "shutting down")
 
 	var pauses []time.Duration
-	r = granary(t, readiness(t, 4), world{sleeps: &pauses}, "ready", "--wait")
+	r = granary(t, serveReadiness(t, 4), testEnv{sleeps: &pauses}, "ready", "--wait")
 	wantCode(t, r, cmdutil.ExitOK)
 	if len(pauses) != 3 {
 		t.Errorf("%d pauses, want 3", len(pauses))
@@ -50,11 +50,11 @@ func TestReadySaysWhetherAServerTakesRequests(t *testing.T) {
 
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
-	r = granary(t, other.URL, world{}, "ready")
+	r = granary(t, other.URL, testEnv{}, "ready")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "is not a Granary server")
 	other.Close()
-	r = granary(t, other.URL, world{}, "ready")
+	r = granary(t, other.URL, testEnv{}, "ready")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "cannot reach "+other.URL)
 }

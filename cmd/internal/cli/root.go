@@ -82,7 +82,7 @@ binary is both the server and its command-line client.`,
 	attach(root, "kb", search.NewTestAnswersCmd(a))
 	attach(root, "doc", kb.NewDocRestoreCmd(a), access.NewExplainAccessCmd(a))
 	attach(root, "token", access.NewScopedTokenCmd(a))
-	arrange(root)
+	groupCommands(root)
 	root.SetIn(a.Env.Stdin)
 	root.SetOut(a.Env.Stdout)
 	root.SetErr(a.Env.Stderr)
@@ -90,7 +90,7 @@ binary is both the server and its command-line client.`,
 	root.SilenceUsage = true
 	addCompletion(root)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &cmdutil.UsageError{Msg: err.Error()} })
-	typeArgErrors(root)
+	wrapArgErrors(root)
 	registerCompletions(a, root, flagCompletions(a))
 	return root
 }
@@ -109,8 +109,8 @@ and API keys, and with an operator token those of tenants and nodes.`
 	}
 }
 
-// arrange groups the commands on the top-level help page by task.
-func arrange(root *cobra.Command) {
+// groupCommands groups the commands on the top-level help page by task.
+func groupCommands(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
 		{"Knowledge bases and documents:", "kb doc file draft sync site connector watch"}, {"Search:", "search ask feedback mcp"},
 		{"Authentication:", "login logout whoami"},
@@ -126,8 +126,8 @@ func arrange(root *cobra.Command) {
 	}
 }
 
-// typeArgErrors turns the argument validation errors of cmd and its subcommands into UsageErrors.
-func typeArgErrors(cmd *cobra.Command) {
+// wrapArgErrors turns the argument validation errors of cmd and its subcommands into UsageErrors.
+func wrapArgErrors(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			if err := check(cmd, args); err != nil {
@@ -137,7 +137,7 @@ func typeArgErrors(cmd *cobra.Command) {
 		}
 	}
 	for _, sub := range cmd.Commands() {
-		typeArgErrors(sub)
+		wrapArgErrors(sub)
 	}
 }
 

@@ -25,13 +25,13 @@ func TestDryRunFailsWhenASourceFails(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
 	for _, command := range [][]string{{"doc", "add"}, {"sync"}} {
-		wantCode(t, granary(t, url, world{}, append(command, "handbook", "--dry-run", dir)...), cmdutil.ExitOK)
+		wantCode(t, granary(t, url, testEnv{}, append(command, "handbook", "--dry-run", dir)...), cmdutil.ExitOK)
 		for source, want := range map[string]string{
 			filepath.Join(dir, "missing.md"): "missing.md",
 			filepath.Join(dir, "*.pdf"):      "no files match",
 			large:                            "UPLOAD_TOO_LARGE",
 		} {
-			r := granary(t, url, world{}, append(command, "handbook", "--dry-run", dir, source)...)
+			r := granary(t, url, testEnv{}, append(command, "handbook", "--dry-run", dir, source)...)
 			wantCode(t, r, cmdutil.ExitFailed)
 			wantContains(t, r.stdout, "a.md")
 			wantContains(t, r.stderr, want, "1 of 2 sources cannot be added")
@@ -47,7 +47,7 @@ func TestDryRunFailsWhenTheServerRejectsIt(t *testing.T) {
 	f := &fake{answer: func(proto.Message) (proto.Message, error) {
 		return nil, rpcError(t, connect.CodeNotFound, "KNOWLEDGE_BASE_NOT_FOUND", "no such knowledge base", 0)
 	}}
-	r := granary(t, f.serve(t, false), world{stdin: "text"}, "doc", "add", "nope", "-", "--dry-run")
+	r := granary(t, f.serve(t, false), testEnv{stdin: "text"}, "doc", "add", "nope", "-", "--dry-run")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "KNOWLEDGE_BASE_NOT_FOUND")
 }
@@ -80,8 +80,8 @@ func TestSyncStopsBeforeLosingMostOfAFolder_K2(t *testing.T) {
 			}
 		}
 		url := f.serve(t, false)
-		wantCode(t, granary(t, url, world{}, "sync", "handbook", dir, intact, "--dry-run", "--force"), cmdutil.ExitOK)
-		r := granary(t, url, world{}, "sync", "handbook", dir, intact, "--dry-run")
+		wantCode(t, granary(t, url, testEnv{}, "sync", "handbook", dir, intact, "--dry-run", "--force"), cmdutil.ExitOK)
+		r := granary(t, url, testEnv{}, "sync", "handbook", dir, intact, "--dry-run")
 		if want == "" {
 			wantCode(t, r, cmdutil.ExitOK)
 			continue

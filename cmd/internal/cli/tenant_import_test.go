@@ -17,15 +17,15 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// importing is a fake ArchiveService that records an import.
-type importing struct {
+// importFake is a fake ArchiveService that records an import.
+type importFake struct {
 	granaryv1connect.ArchiveServiceHandler
-	spec   *granaryv1.ImportTenantSpec
-	got    bytes.Buffer
-	refuse error
+	spec       *granaryv1.ImportTenantSpec
+	got        bytes.Buffer
+	rejectWith error
 }
 
-func (s *importing) ImportTenant(
+func (s *importFake) ImportTenant(
 	_ context.Context,
 	stream granaryv1connect.ArchiveServiceImportTenantServerStream,
 ) (*granaryv1.ImportTenantResponse, error) {
@@ -45,8 +45,8 @@ func (s *importing) ImportTenant(
 		}
 		if msg.GetSpec() != nil {
 			s.spec = msg.GetSpec()
-		} else if s.refuse != nil {
-			return nil, s.refuse
+		} else if s.rejectWith != nil {
+			return nil, s.rejectWith
 		}
 		s.got.Write(msg.GetData())
 	}
@@ -56,12 +56,12 @@ func (s *importing) ImportTenant(
 func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 	text := strings.Repeat("archive ", 200_000)
 	for args, verb := range map[string]string{"": "imported", "--validate-only": "the archive is valid:"} {
-		s := &importing{}
+		s := &importFake{}
 		f := &fake{answer: script, archives: s}
 		r := granary(
 			t,
 			f.serve(t, false),
-			world{stdin: text},
+			testEnv{stdin: text},
 			append([]string{"tenant", "import", "--request-id", "r-1"}, strings.Fields(args)...)...)
 		wantCode(t, r, cmdutil.ExitOK)
 		if s.got.String() != text || s.spec.GetRequestId() != "r-1" || s.spec.GetValidateOnly() != (args != "") {
@@ -72,9 +72,9 @@ func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 			t.Errorf("%q: %s%s", args, r.stdout, r.stderr)
 		}
 	}
-	s := &importing{}
+	s := &importFake{}
 	f := &fake{answer: script, archives: s}
-	r := granary(t, f.serve(t, false), world{stdin: text}, "tenant", "import", "--json")
+	r := granary(t, f.serve(t, false), testEnv{stdin: text}, "tenant", "import", "--json")
 	var res granaryv1.ImportTenantResponse
 	if err := protojson.Unmarshal(
 		[]byte(r.stdout),
@@ -87,10 +87,10 @@ func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 
 // I3: if the server rejects an archive mid-stream, its reason is printed.
 func TestARefusedTenantImportSaysWhy_I3(t *testing.T) {
-	s := &importing{refuse: rpcError(t, connect.CodeInvalidArgument, apierror.ReasonArchiveInvalid,
+	s := &importFake{rejectWith: rpcError(t, connect.CodeInvalidArgument, apierror.ReasonArchiveInvalid,
 		"The archive cannot be imported.", 0)}
 	f := &fake{answer: script, archives: s}
-	r := granary(t, f.serve(t, false), world{stdin: strings.Repeat("archive ", 1_000_000)}, "tenant", "import")
+	r := granary(t, f.serve(t, false), testEnv{stdin: strings.Repeat("archive ", 1_000_000)}, "tenant", "import")
 	wantCode(t, r, cmdutil.ExitFailed)
 	if !strings.Contains(r.stderr, apierror.ReasonArchiveInvalid) {
 		t.Errorf("it says %s", r.stderr)

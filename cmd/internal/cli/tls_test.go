@@ -30,7 +30,7 @@ func TestTLSMismatchesSayWhatToDo(t *testing.T) {
 	} {
 		for _, args := range [][]string{{"kb", "list"}, {"doc", "add", "h", "-"}, {"doc", "add", "h", "-", "--wait"}, {"kb", "import", "h"}, {"watch", "h"}, {"ready"}, {"login"}} {
 			var sleeps []time.Duration
-			r := granary(t, server, world{stdin: "text", sleeps: &sleeps, config: t.TempDir()}, args...)
+			r := granary(t, server, testEnv{stdin: "text", sleeps: &sleeps, config: t.TempDir()}, args...)
 			wantCode(t, r, cmdutil.ExitFailed)
 			wantContains(t, r.stderr, want...)
 			if len(sleeps) > 0 {

@@ -33,7 +33,7 @@ func TestAddTriesAgainWithTheSameRequestID(t *testing.T) {
 		return accept(nil)(s, d)
 	}}
 	var sleeps []time.Duration
-	r := granary(t, f.serve(t, false), world{sleeps: &sleeps}, "doc", "add", "handbook", dir)
+	r := granary(t, f.serve(t, false), testEnv{sleeps: &sleeps}, "doc", "add", "handbook", dir)
 	wantCode(t, r, cmdutil.ExitOK)
 	reqs := got[*granaryv1.UploadDocumentRequest](f)
 	if len(reqs) != 3 || reqs[0].GetSpec().GetRequestId() == "" ||
@@ -65,7 +65,7 @@ func TestAddGivesUpWhereRetryingDoesNotHelp(t *testing.T) {
 				upload: func(*granaryv1.DocumentSpec, []byte) (*granaryv1.UploadDocumentResponse, error) { return nil, c.err },
 			}
 			var sleeps []time.Duration
-			r := granary(t, f.serve(t, false), world{sleeps: &sleeps}, "doc", "add", "handbook", dir)
+			r := granary(t, f.serve(t, false), testEnv{sleeps: &sleeps}, "doc", "add", "handbook", dir)
 			wantCode(t, r, cmdutil.ExitFailed)
 			wantContains(t, r.stderr, "failed       a.md: ", "1 of 1 sources were not added")
 			total := time.Duration(0)
@@ -81,7 +81,7 @@ func TestAddGivesUpWhereRetryingDoesNotHelp(t *testing.T) {
 }
 
 // An error that affects every source stops the command, instead of failing each source.
-func TestAddStopsAtWhatConcernsAllSources(t *testing.T) {
+func TestAddStopsAfterAFatalError(t *testing.T) {
 	dir := t.TempDir()
 	for i := range 20 {
 		write(t, dir, fmt.Sprintf("%02d.md", i), "x")
@@ -93,7 +93,7 @@ func TestAddStopsAtWhatConcernsAllSources(t *testing.T) {
 		f := &fake{upload: func(*granaryv1.DocumentSpec, []byte) (*granaryv1.UploadDocumentResponse, error) {
 			return nil, rpcError(t, c.code, c.reason, "no", 0)
 		}}
-		r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir)
+		r := granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", dir)
 		wantCode(t, r, cmdutil.ExitFailed)
 		if !strings.HasPrefix(r.stderr, "granary: "+c.reason+": no\n") ||
 			len(got[*granaryv1.UploadDocumentRequest](f)) > 4 {
@@ -133,7 +133,7 @@ func TestAddFallsBackToParts(t *testing.T) {
 				}
 				return nil, connect.NewError(connect.CodeInternal, "unexpected")
 			}}
-			r := granary(t, wrap(t, f.serve(t, false)), world{}, "doc", "add", "handbook", dir, "--concurrency", "1")
+			r := granary(t, wrap(t, f.serve(t, false)), testEnv{}, "doc", "add", "handbook", dir, "--concurrency", "1")
 			wantCode(t, r, cmdutil.ExitOK)
 			if created["a.md"] != content || len(created) != 2 {
 				t.Errorf("created %d documents, %d bytes", len(created), len(created["a.md"]))

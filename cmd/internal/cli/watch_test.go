@@ -64,7 +64,7 @@ func connections(list ...connection) watchFunc {
 // when the connection is lost, and ends with 0 on ^C.
 func TestWatchResumesAfterTheLastMessage(t *testing.T) {
 	lost := rpcError(t, connect.CodeUnavailable, "UNAVAILABLE", "going away", 0)
-	for name, style := range map[string]world{"pipe": {}, "terminal": {terminal: true, width: 100}} {
+	for name, style := range map[string]testEnv{"pipe": {}, "terminal": {terminal: true, width: 100}} {
 		t.Run(name, func(t *testing.T) {
 			plainEvent := eventOf("x", 0, 0)
 			plainEvent.GetEvent().Document, plainEvent.GetEvent().Type = "", "config.changed"
@@ -122,7 +122,7 @@ func TestWatchResumesABrokenConnection(t *testing.T) {
 				panic(http.ErrAbortHandler) // net/http cuts the stream
 			},
 		}
-		r := granary(t, f.serve(t, http1), world{ctx: ctx}, "watch", "handbook")
+		r := granary(t, f.serve(t, http1), testEnv{ctx: ctx}, "watch", "handbook")
 		wantCode(t, r, cmdutil.ExitOK)
 		reqs := got[*granaryv1.WatchEventsRequest](f)
 		if len(reqs) != 2 || reqs[1].GetResumeToken() != "after-a.md" {
@@ -144,7 +144,17 @@ func TestWatchJSONIsOneObjectALine(t *testing.T) {
 		},
 	}
 	defer cancel()
-	r := granary(t, f.serve(t, false), world{ctx: ctx}, "watch", "handbook", "--resume", "T", "--no-progress", "--json")
+	r := granary(
+		t,
+		f.serve(t, false),
+		testEnv{ctx: ctx},
+		"watch",
+		"handbook",
+		"--resume",
+		"T",
+		"--no-progress",
+		"--json",
+	)
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: NOT_FOUND: the knowledge base was deleted")
 	var msg granaryv1.WatchEventsResponse
@@ -158,14 +168,14 @@ func TestWatchJSONIsOneObjectALine(t *testing.T) {
 }
 
 // A permanent error from the server ends a watch. Only transient errors are retried.
-func TestWatchEndsWithTheServersVerdict(t *testing.T) {
+func TestWatchEndsOnAPermanentError(t *testing.T) {
 	for _, code := range []connect.Code{connect.CodeNotFound, connect.CodeInvalidArgument, connect.CodeUnauthenticated, connect.CodeResourceExhausted, connect.CodeInternal} {
 		f := &fake{
 			watch: connections(
 				connection{[]*granaryv1.WatchEventsResponse{heartbeatOf()}, rpcError(t, code, "SOME_REASON", "no", 0)},
 			),
 		}
-		r := granary(t, f.serve(t, false), world{}, "watch", "handbook")
+		r := granary(t, f.serve(t, false), testEnv{}, "watch", "handbook")
 		wantCode(t, r, cmdutil.ExitFailed)
 		wantContains(t, r.stderr, "granary: SOME_REASON: no")
 	}
@@ -209,7 +219,7 @@ func TestAddWaitsForAllDocuments(t *testing.T) {
 			return ctx.Err()
 		},
 	}
-	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", dir, "--wait")
 	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "ready        a.md\n", "ready_empty  b.md\n")
 	wantContains(t, r.stderr, "; 2 processed, 0 not")
@@ -244,7 +254,7 @@ func TestAddWaitFailsWithTheReasons(t *testing.T) {
 		watch: watchOf(eventOf(sources.ID("a.md"), 1, ready), eventOf(sources.ID("b.md"), 1, failed),
 			eventOf(sources.ID("c.md"), 1, granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED)),
 	}
-	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", dir, "--wait")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(
 		t,
@@ -286,7 +296,7 @@ func TestAddWaitReadsWhatItMissed(t *testing.T) {
 		<-uploaded // delay the first message until after the upload
 		return watchOf()(ctx, nil, send)
 	}
-	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", dir, "--wait")
 	wantCode(t, r, cmdutil.ExitOK)
 	<-read
 	wantContains(t, r.stdout, "ready        a.md")
@@ -297,7 +307,7 @@ func TestAddWaitFailsWithoutEvents(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.md", "a")
 	f := &fake{upload: accept(nil)}
-	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", dir, "--wait")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "1 added", "granary: UNIMPLEMENTED: not scripted")
 }

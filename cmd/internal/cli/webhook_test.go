@@ -164,7 +164,7 @@ func TestWebhookCommandsSendAndShowWhatTheySay_C1(t *testing.T) {
 			asked = m
 			return webhookScript(m)
 		}}).serve(t, false)
-		r := granary(t, url, world{}, strings.Fields(c.args)...)
+		r := granary(t, url, testEnv{}, strings.Fields(c.args)...)
 		wantCode(t, r, c.code)
 		wantContains(t, strings.Join(strings.Fields(r.stdout), " "), c.out)
 		wantContains(t, r.stderr, c.err)

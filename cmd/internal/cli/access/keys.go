@@ -55,8 +55,8 @@ func (p *scopeFlags) grants(role string) []*granaryv1.AccessGrant {
 	return all
 }
 
-// one returns the grant for a role binding, which accepts at most one scope.
-func (p *scopeFlags) one(role string) (*granaryv1.AccessGrant, error) {
+// singleGrant returns the grant for a role binding, which accepts at most one scope.
+func (p *scopeFlags) singleGrant(role string) (*granaryv1.AccessGrant, error) {
 	all := p.grants(role)
 	if len(all) > 1 {
 		return nil, cmdutil.Usagef("specify one scope: --workspace, --kb, or neither for the whole tenant")
@@ -163,7 +163,7 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 		Args: cobra.MaximumNArgs(1),
 	}
 	role := cmd.Flags().String("role", "viewer", "role of the key: viewer, editor or admin")
-	places := addScopeFlags(cmd).withAllDocuments(cmd)
+	scopes := addScopeFlags(cmd).withAllDocuments(cmd)
 	expires := cmd.Flags().String("expires", "",
 		"expiry, as a duration (90d, 12h) or a time (2027-03-01T00:00:00Z) (default: never)")
 	rate := cmd.Flags().Int32("rate-limit", 0,
@@ -173,7 +173,7 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		req := &granaryv1.CreateApiKeyRequest{
 			DisplayName:        strings.Join(args, ""),
-			Grants:             places.grants(*role),
+			Grants:             scopes.grants(*role),
 			RequestId:          cmdutil.RequestID(),
 			CallsPerMinute:     *rate,
 			CreateScopedTokens: *delegate,

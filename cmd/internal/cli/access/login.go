@@ -42,7 +42,7 @@ for.`,
 		if err != nil {
 			return err
 		}
-		token, err := askToken(ctx, a, out, server)
+		token, err := promptToken(ctx, a, out, server)
 		if err != nil {
 			return err
 		}
@@ -62,11 +62,11 @@ func serverArg(a *cmdutil.App, args []string) (*url.URL, error) {
 	return cmdutil.ParseServer(args[0])
 }
 
-// maxTokenText limits how many bytes are read as a token. Real tokens are much shorter.
-const maxTokenText = 64 << 10
+// maxTokenBytes limits how many bytes are read as a token. Real tokens are much shorter.
+const maxTokenBytes = 64 << 10
 
-// askToken reads the token from --token-file, a terminal prompt or standard input, in that order.
-func askToken(ctx context.Context, a *cmdutil.App, out *output.Printer, server *url.URL) (cmdutil.Token, error) {
+// promptToken reads the token from --token-file, a terminal prompt or standard input, in that order.
+func promptToken(ctx context.Context, a *cmdutil.App, out *output.Printer, server *url.URL) (cmdutil.Token, error) {
 	if path := a.Flags.TokenFile; path != "" {
 		t, err := cmdutil.ReadToken(path)
 		if err != nil {
@@ -76,7 +76,7 @@ func askToken(ctx context.Context, a *cmdutil.App, out *output.Printer, server *
 	}
 	from, read := "standard input", func() (string, error) {
 		return cmdutil.Interruptible(ctx, func() (string, error) {
-			text, err := io.ReadAll(io.LimitReader(a.Env.Stdin, maxTokenText))
+			text, err := io.ReadAll(io.LimitReader(a.Env.Stdin, maxTokenBytes))
 			return string(text), err
 		})
 	}
@@ -141,7 +141,7 @@ func saveLogin(
 		return err
 	}
 	address := cmdutil.AddressOf(server)
-	err = change(path, func(l *login.Logins) {
+	err = updateLogins(path, func(l *login.Logins) {
 		l.Server = address
 		tokens := l.Servers[address]
 		*kind.Slot(&tokens) = token.Text
@@ -172,8 +172,8 @@ func checkToken(ctx context.Context, s *cmdutil.Session, operator bool) (answer 
 	return res, who, err
 }
 
-// change applies f to the saved logins and writes them back.
-func change(path string, f func(*login.Logins)) error {
+// updateLogins applies f to the saved logins and writes them back.
+func updateLogins(path string, f func(*login.Logins)) error {
 	known, err := login.Read(path)
 	if err == nil {
 		f(&known)
@@ -220,7 +220,7 @@ the tokens stay valid until they expire or are revoked.`,
 		}
 		return removeLogin(a, path, func(l *login.Logins) string {
 			server := cmp.Or(named, l.Server)
-			if _, there := l.Servers[server]; !there {
+			if _, exists := l.Servers[server]; !exists {
 				return ""
 			}
 			l.Put(server, login.Tokens{})
@@ -238,7 +238,7 @@ var errNotLoggedIn = errors.New("no saved login for this server")
 // removeLogin applies f to the saved logins. f describes what it removed, or returns "" if nothing matched.
 func removeLogin(a *cmdutil.App, path string, f func(*login.Logins) string) error {
 	what := ""
-	if err := change(path, func(l *login.Logins) { what = f(l) }); err != nil {
+	if err := updateLogins(path, func(l *login.Logins) { what = f(l) }); err != nil {
 		return err
 	}
 	if what == "" {

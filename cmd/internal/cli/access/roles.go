@@ -36,9 +36,9 @@ func newRoleGrantCmd(a *cmdutil.App) *cobra.Command {
   granary role grant ops@example.com admin`,
 		Args: cmdutil.ExactArgs("SUBJECT", "ROLE"),
 	}
-	places := addScopeFlags(cmd).withAllDocuments(cmd)
+	scopes := addScopeFlags(cmd).withAllDocuments(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		grant, err := places.one(args[1])
+		grant, err := scopes.singleGrant(args[1])
 		if err != nil {
 			return err
 		}
@@ -60,19 +60,19 @@ func newRoleRevokeCmd(a *cmdutil.App) *cobra.Command {
 		Example: `  granary role revoke jane@example.com --kb handbook`,
 		Args:    cmdutil.ExactArgs("SUBJECT"),
 	}
-	places := addScopeFlags(cmd)
+	scopes := addScopeFlags(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		place, err := places.one("")
+		scope, err := scopes.singleGrant("")
 		if err != nil {
 			return err
 		}
 		res, err := cmdutil.Call(ctx, s, s.Access.RemoveRoleBinding, &granaryv1.RemoveRoleBindingRequest{
 			Subject:       args[0],
-			Workspace:     place.GetWorkspace(),
-			KnowledgeBase: place.GetKnowledgeBase(),
+			Workspace:     scope.GetWorkspace(),
+			KnowledgeBase: scope.GetKnowledgeBase(),
 		})
 		return out.Show(res, err, func() {
-			out.Printf("%s has no role binding in %s\n", output.OneLine(args[0]), scopeText(place))
+			out.Printf("%s has no role binding in %s\n", output.OneLine(args[0]), scopeText(scope))
 		})
 	})
 	return cmd

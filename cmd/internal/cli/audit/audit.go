@@ -40,40 +40,40 @@ These commands require a tenant admin's token. With --tenant they require an ope
 
 // auditScope selects whose audit log a command uses: the caller's, or with --tenant any tenant's.
 type auditScope struct {
-	tenant string
-	given  bool
-	life   *timestamppb.Timestamp // selects the incarnation of a tenant whose name was reused
+	tenant      string
+	asOperator  bool
+	incarnation *timestamppb.Timestamp // selects the incarnation of a tenant whose name was reused
 }
 
 // withAuditScope adds --tenant and --life to cmd. With --tenant, body runs with the operator's token.
 func withAuditScope(
 	a *cmdutil.App,
 	cmd *cobra.Command,
-	body func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error,
+	body func(ctx context.Context, s *cmdutil.Session, out *output.Printer, scope auditScope) error,
 ) *cobra.Command {
 	tenant := cmd.Flags().String("tenant", "",
 		"use this `tenant`'s audit log (operator only); \"\" selects unauthenticated and operator calls")
-	life := cmd.Flags().String(
+	incarnation := cmd.Flags().String(
 		"life",
 		"",
 		"with --tenant, for a reused name: select the tenant whose predecessor was erased at this `time` (shown by list and verify)",
 	)
 	cmd.Args = cobra.NoArgs
 	cmd.RunE = func(c *cobra.Command, args []string) error {
-		of := auditScope{tenant: *tenant, given: c.Flags().Changed("tenant")}
-		if *life != "" {
-			at, err := time.Parse(time.RFC3339Nano, *life)
-			if err != nil || !of.given {
+		scope := auditScope{tenant: *tenant, asOperator: c.Flags().Changed("tenant")}
+		if *incarnation != "" {
+			at, err := time.Parse(time.RFC3339Nano, *incarnation)
+			if err != nil || !scope.asOperator {
 				return cmdutil.Usagef("--life requires --tenant and a time as printed by audit list or audit verify")
 			}
-			of.life = timestamppb.New(at)
+			scope.incarnation = timestamppb.New(at)
 		}
 		from := cmdutil.TenantCredential()
-		if of.given {
+		if scope.asOperator {
 			from = cmdutil.OperatorCredential()
 		}
 		return a.RunWith(from, func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-			return body(ctx, s, out, of)
+			return body(ctx, s, out, scope)
 		})(c, args)
 	}
 	return cmd
@@ -94,7 +94,7 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	return withAuditScope(
 		a,
 		cmd,
-		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, scope auditScope) error {
 			if *since < 0 || *limit <= 0 {
 				return cmdutil.Usagef("--since must not be negative, and --limit must be positive")
 			}
@@ -102,11 +102,11 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 			if *since > 0 {
 				f.From = timestamppb.New(time.Now().Add(-*since))
 			}
-			all, err := listAuditEvents(ctx, s, of, f, *limit)
+			all, err := listAuditEvents(ctx, s, scope, f, *limit)
 			return out.Show(all, err, func() {
 				printAuditEvents(out, all.GetEvents())
 				for _, at := range all.GetLaterLives() {
-					out.Notef("this name was reused; select the later tenant with --life %s", lifeText(at))
+					out.Notef("this name was reused; select the later tenant with --life %s", incarnationText(at))
 				}
 			})
 		},
@@ -117,15 +117,24 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 func listAuditEvents(
 	ctx context.Context,
 	s *cmdutil.Session,
-	of auditScope,
+	scope auditScope,
 	f *granaryv1.AuditFilter,
 	limit int,
 ) (*granaryv1.ListAuditEventsResponse, error) {
 	size := int32(min(cmdutil.PageSize, limit))
 	list := cmdutil.Pages(ctx, s, s.Audit.ListAuditEvents, &granaryv1.ListAuditEventsRequest{Filter: f, PageSize: size})
-	if of.given {
-		list = cmdutil.Pages(ctx, s, s.AuditAdmin.ListTenantAuditEvents,
-			&granaryv1.ListTenantAuditEventsRequest{Tenant: of.tenant, Life: of.life, Filter: f, PageSize: size})
+	if scope.asOperator {
+		list = cmdutil.Pages(
+			ctx,
+			s,
+			s.AuditAdmin.ListTenantAuditEvents,
+			&granaryv1.ListTenantAuditEventsRequest{
+				Tenant:   scope.tenant,
+				Life:     scope.incarnation,
+				Filter:   f,
+				PageSize: size,
+			},
+		)
 	}
 	all := &granaryv1.ListAuditEventsResponse{}
 	for page, err := range list {
@@ -184,8 +193,8 @@ payloads.`,
 	return withAuditScope(
 		a,
 		cmd,
-		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
-			stream, err := exportAudit(ctx, s, of)
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, scope auditScope) error {
+			stream, err := exportAudit(ctx, s, scope)
 			if err != nil {
 				return err
 			}
@@ -217,8 +226,8 @@ and hash of the latest checkpoint elsewhere and pass them with --expect when you
 	online := withAuditScope(
 		a,
 		cmd,
-		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
-			r, err := verifyAudit(ctx, s, of, func(items int64) { out.Notef("verified %d rows", items) })
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, scope auditScope) error {
+			r, err := verifyAudit(ctx, s, scope, func(items int64) { out.Notef("verified %d rows", items) })
 			if err != nil {
 				return err
 			}
@@ -332,7 +341,7 @@ func printAuditReportText(o *output.Printer, r *granaryv1.AuditReport) {
 				r.GetFirstCheckpoint(), output.Time(r.GetFirstCheckpointTime()))})
 	}
 	for _, at := range r.GetLaterLives() {
-		pairs = append(pairs, [2]string{"later tenant with this name", "--life " + lifeText(at)})
+		pairs = append(pairs, [2]string{"later tenant with this name", "--life " + incarnationText(at)})
 	}
 	for _, e := range r.GetErasures() {
 		pairs = append(pairs, [2]string{"erased", fmt.Sprintf("%s up to %d", e.GetChain(), e.GetSequence())})
@@ -340,8 +349,8 @@ func printAuditReportText(o *output.Printer, r *granaryv1.AuditReport) {
 	o.Pairs(nil, pairs)
 }
 
-// lifeText formats the time that identifies a tenant's incarnation as a value for --life.
-func lifeText(at *timestamppb.Timestamp) string { return at.AsTime().Format(time.RFC3339Nano) }
+// incarnationText formats the time that identifies a tenant's incarnation as a value for --life.
+func incarnationText(at *timestamppb.Timestamp) string { return at.AsTime().Format(time.RFC3339Nano) }
 
 func newCheckpointCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
@@ -355,8 +364,8 @@ number:hash. Store it outside Granary to detect a rollback of the database later
 	return withAuditScope(
 		a,
 		cmd,
-		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
-			c, err := createCheckpoint(ctx, s, of)
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, scope auditScope) error {
+			c, err := createCheckpoint(ctx, s, scope)
 			return out.Show(c, err, func() { out.Printf("%d:%x\n", c.GetNumber(), c.GetHash()) })
 		},
 	)
@@ -371,8 +380,8 @@ func newKeyCmd(a *cmdutil.App) *cobra.Command {
 	return withAuditScope(
 		a,
 		cmd,
-		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, of auditScope) error {
-			c, err := createCheckpoint(ctx, s, of)
+		func(ctx context.Context, s *cmdutil.Session, out *output.Printer, scope auditScope) error {
+			c, err := createCheckpoint(ctx, s, scope)
 			if err != nil {
 				return err
 			}

@@ -12,12 +12,12 @@ import (
 func createCheckpoint(
 	ctx context.Context,
 	s *cmdutil.Session,
-	of auditScope,
+	scope auditScope,
 ) (*granaryv1.GetCheckpointResponse, error) {
-	if of.given {
+	if scope.asOperator {
 		return cmdutil.Call(ctx, s, s.AuditAdmin.GetTenantCheckpoint, &granaryv1.GetTenantCheckpointRequest{
-			Tenant:  of.tenant,
-			Life:    of.life,
+			Tenant:  scope.tenant,
+			Life:    scope.incarnation,
 			Refresh: true,
 		})
 	}
@@ -27,12 +27,12 @@ func createCheckpoint(
 func exportAudit(
 	ctx context.Context,
 	s *cmdutil.Session,
-	of auditScope,
+	scope auditScope,
 ) (cmdutil.ServerStream[*granaryv1.ExportAuditResponse], error) {
-	if of.given {
+	if scope.asOperator {
 		return s.AuditAdmin.ExportTenantAudit(ctx, &granaryv1.ExportTenantAuditRequest{
-			Tenant: of.tenant,
-			Life:   of.life,
+			Tenant: scope.tenant,
+			Life:   scope.incarnation,
 		})
 	}
 	return s.Audit.ExportAudit(ctx, &granaryv1.ExportAuditRequest{})
@@ -42,14 +42,14 @@ func exportAudit(
 func verifyAudit(
 	ctx context.Context,
 	s *cmdutil.Session,
-	of auditScope,
+	scope auditScope,
 	progress func(items int64),
 ) (report *granaryv1.AuditReport, err error) {
 	var stream cmdutil.ServerStream[*granaryv1.VerifyAuditResponse]
-	if of.given {
+	if scope.asOperator {
 		stream, err = s.AuditAdmin.VerifyTenantAudit(ctx, &granaryv1.VerifyTenantAuditRequest{
-			Tenant: of.tenant,
-			Life:   of.life,
+			Tenant: scope.tenant,
+			Life:   scope.incarnation,
 		})
 	} else {
 		stream, err = s.Audit.VerifyAudit(ctx, &granaryv1.VerifyAuditRequest{})

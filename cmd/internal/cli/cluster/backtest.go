@@ -12,8 +12,8 @@ import (
 	"granary.dev/granary/cmd/internal/cli/output"
 )
 
-// backtestDays is the longest load that can be simulated, in days.
-const backtestDays = 366
+// maxBacktestDays is the longest load that can be simulated, in days.
+const maxBacktestDays = 366
 
 func newScalingBacktestCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
@@ -34,8 +34,8 @@ error of the 15-minute forecast; LAST VALUE and PREVIOUS DAY are the errors of t
 	start := cmd.Flags().Duration("start", time.Minute, "startup time of a new instance")
 	cmd.RunE = a.RunLocal(func(_ context.Context, out *output.Printer, _ []string) error {
 		switch {
-		case *days < 2 || *days > backtestDays:
-			return cmdutil.Usagef("--days must be between 2 and %d", backtestDays)
+		case *days < 2 || *days > maxBacktestDays:
+			return cmdutil.Usagef("--days must be between 2 and %d", maxBacktestDays)
 		case *start < 0 || *start > time.Hour:
 			return cmdutil.Usagef("--start must be between 0 and 1h")
 		}

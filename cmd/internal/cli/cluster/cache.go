@@ -52,7 +52,7 @@ nodes and Redis confirm.`,
 		if err = out.Show(res, err, func() { printInvalidated(out, res) }); err != nil {
 			return err
 		}
-		return missed(res)
+		return unreachableCachesError(res)
 	})
 	return cmd
 }
@@ -68,8 +68,8 @@ func printInvalidated(o *output.Printer, r *granaryv1.InvalidateCacheResponse) {
 	o.Printf("invalidated %s; %d entries were in memory\n", where, r.GetValueCount())
 }
 
-// missed returns an error that lists the caches that were unreachable, or nil if all confirmed.
-func missed(r *granaryv1.InvalidateCacheResponse) error {
+// unreachableCachesError returns an error that lists the caches that were unreachable, or nil if all confirmed.
+func unreachableCachesError(r *granaryv1.InvalidateCacheResponse) error {
 	var who []string
 	for _, n := range r.GetUnreachableNodes() {
 		who = append(who, resource.NodeID(n))

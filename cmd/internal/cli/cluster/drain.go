@@ -35,7 +35,7 @@ node has left. --json prints the response, or with --wait the node's final state
 	cmd.RunE = a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		d := &drain{session: s, out: out, name: resource.NodeID(args[0])}
 		if *wait {
-			return d.follow(ctx)
+			return d.runAndWait(ctx)
 		}
 		res, err := d.begin(ctx)
 		return out.Show(res, err, func() { out.Printf("draining %s\n", d.name) })
@@ -62,9 +62,9 @@ func (d *drain) begin(ctx context.Context) (*granaryv1.DrainNodeResponse, error)
 	)
 }
 
-// follow drains the node and watches it until it has left.
-func (d *drain) follow(ctx context.Context) error {
-	node, _, err := d.look(ctx)
+// runAndWait drains the node and watches it until it has left.
+func (d *drain) runAndWait(ctx context.Context) error {
+	node, _, err := d.fetchNode(ctx)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (d *drain) follow(ctx context.Context) error {
 		return err
 	}
 	for {
-		node, over, err := d.look(ctx)
+		node, left, err := d.fetchNode(ctx)
 		switch {
 		case err != nil && d.self && ctx.Err() == nil:
 			return &cmdutil.Failure{
@@ -83,8 +83,8 @@ func (d *drain) follow(ctx context.Context) error {
 			}
 		case err != nil:
 			return err
-		case over:
-			return d.end(node)
+		case left:
+			return d.reportOutcome(node)
 		}
 		d.progress(fmt.Sprintf("%s: %s, %d partitions, %d grains active", d.name, output.Enum(node.GetState()),
 			node.GetPartitions(), node.GetActivations()))
@@ -116,9 +116,9 @@ func (d *drain) progress(text string) {
 	}
 }
 
-// look fetches the drained node, and reports whether it has left the cluster. Until d.id is known, it looks up
+// fetchNode fetches the drained node, and reports whether it has left the cluster. Until d.id is known, it looks up
 // the node's newest incarnation by name. It retries after a short loss of the connection.
-func (d *drain) look(ctx context.Context) (found *granaryv1.Node, over bool, err error) {
+func (d *drain) fetchNode(ctx context.Context) (found *granaryv1.Node, left bool, err error) {
 	var all *granaryv1.ListNodesResponse
 	err = d.session.Retry(ctx, func(ctx context.Context) error {
 		var err error
@@ -132,7 +132,7 @@ func (d *drain) look(ctx context.Context) (found *granaryv1.Node, over bool, err
 		switch {
 		case d.id != "" && n.GetId() == d.id:
 			found = n
-		case d.id == "" && resource.NodeID(n.GetName()) == d.name && (found == nil || gone(found)):
+		case d.id == "" && resource.NodeID(n.GetName()) == d.name && (found == nil || hasLeft(found)):
 			found = n
 		}
 	}
@@ -140,11 +140,11 @@ func (d *drain) look(ctx context.Context) (found *granaryv1.Node, over bool, err
 		return nil, false, &cmdutil.Failure{Reason: apierror.ReasonNodeNotFound, Message: "no such node: " + d.name}
 	}
 	// An incarnation that is no longer listed was replaced by a newer one with the same name.
-	return found, found == nil || gone(found), nil
+	return found, found == nil || hasLeft(found), nil
 }
 
-// gone reports whether a node is in a state in which it cannot own partitions.
-func gone(n *granaryv1.Node) bool {
+// hasLeft reports whether a node is in a state in which it cannot own partitions.
+func hasLeft(n *granaryv1.Node) bool {
 	switch n.GetState() {
 	case granaryv1.NodeState_NODE_STATE_LEFT,
 		granaryv1.NodeState_NODE_STATE_DEAD,
@@ -154,8 +154,8 @@ func gone(n *granaryv1.Node) bool {
 	return false
 }
 
-// end prints the outcome of the drain. node is nil if its incarnation is no longer listed.
-func (d *drain) end(node *granaryv1.Node) error {
+// reportOutcome prints the outcome of the drain. node is nil if its incarnation is no longer listed.
+func (d *drain) reportOutcome(node *granaryv1.Node) error {
 	if node.GetState() == granaryv1.NodeState_NODE_STATE_DEAD {
 		return &cmdutil.Failure{
 			Message: d.name + " died before the drain finished; other nodes take over its partitions",

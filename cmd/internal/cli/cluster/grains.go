@@ -163,7 +163,7 @@ func listActivations(
 		}
 		return int32(min(cmdutil.PageSize, limit-len(all.GetActivations())))
 	}
-	silent := map[string]bool{}
+	unreachable := map[string]bool{}
 	req.PageSize = size()
 	for page, err := range cmdutil.Pages(ctx, s, s.Cluster.ListActivations, req) {
 		if err != nil {
@@ -171,8 +171,8 @@ func listActivations(
 		}
 		all.Activations = append(all.Activations, page.GetActivations()...)
 		for _, n := range page.GetUnreachableNodes() {
-			if !silent[n] {
-				silent[n] = true
+			if !unreachable[n] {
+				unreachable[n] = true
 				all.UnreachableNodes = append(all.UnreachableNodes, n)
 			}
 		}

@@ -54,16 +54,16 @@ func printReport(o *output.Printer, r *granaryv1.GetUsageReportResponse) {
 			fmt.Sprint(
 				f.GetSearches(),
 			),
-			average("%.2f", f.SearchRelevance, 1),
+			formatAverage("%.2f", f.SearchRelevance, 1),
 			fmt.Sprint(f.GetKnowledgeBasesCreated()),
-			average("%.0f%%", f.KnowledgeBaseCompletion, 100),
+			formatAverage("%.0f%%", f.KnowledgeBaseCompletion, 100),
 			fmt.Sprint(
 				f.GetDocumentsProcessed(),
 			),
-			average("%.1fs", f.DocumentProcessingSeconds, 1),
+			formatAverage("%.1fs", f.DocumentProcessingSeconds, 1),
 			fmt.Sprint(f.GetRatings()),
-			average("%.1f", f.Satisfaction, 1),
-			average("%.2f%%", f.AvailabilityPercent, 1),
+			formatAverage("%.1f", f.Satisfaction, 1),
+			formatAverage("%.2f%%", f.AvailabilityPercent, 1),
 		)
 	}
 	var rows [][]output.Cell
@@ -95,8 +95,8 @@ func printReport(o *output.Printer, r *granaryv1.GetUsageReportResponse) {
 	)
 }
 
-// average formats x multiplied by times, or a dash if there was nothing to average.
-func average(format string, x *float64, times float64) string {
+// formatAverage formats x multiplied by times, or a dash if there was nothing to average.
+func formatAverage(format string, x *float64, times float64) string {
 	if x == nil {
 		return "-"
 	}

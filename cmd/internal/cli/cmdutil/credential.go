@@ -44,10 +44,10 @@ func OperatorCredential() Credential {
 
 // Token is a bearer token and its source. If Text is empty, From explains where it was looked for.
 type Token struct {
-	Text login.Token
-	From string
-	Dev  bool // read from a development server's data directory
-	kept bool // read from the saved logins
+	Text      login.Token
+	From      string
+	Dev       bool // read from a development server's data directory
+	fromLogin bool // read from the saved logins
 }
 
 // note describes the token's source, to help a user whose token was rejected.
@@ -55,7 +55,7 @@ func (f Token) note() string {
 	if f.Text == "" {
 		return "no token was sent: " + f.From
 	}
-	if f.kept {
+	if f.fromLogin {
 		return "the token came from " + f.From + "; log in again, or remove it with: granary logout"
 	}
 	return "the token came from " + f.From
@@ -130,9 +130,9 @@ func (a *App) findToken(from Credential, server *url.URL) (Token, error) {
 	}
 	tokens := known.Servers[AddressOf(server)]
 	if t := *from.Slot(&tokens); t != "" {
-		return Token{Text: t, From: "granary login " + server.Redacted(), kept: true}, nil
+		return Token{Text: t, From: "granary login " + server.Redacted(), fromLogin: true}, nil
 	}
-	if known.Server == AddressOf(server) && !onThisMachine(server) {
+	if known.Server == AddressOf(server) && !isLoopback(server) {
 		// The data directory belongs to a local server, whose token must not be sent to a remote one.
 		return Token{
 			From: from.EnvVar + " is not set and you are not logged in to " + server.Redacted() + "; log in: " + from.command,
@@ -150,7 +150,7 @@ func (a *App) findToken(from Credential, server *url.URL) (Token, error) {
 	}
 }
 
-func onThisMachine(server *url.URL) bool {
+func isLoopback(server *url.URL) bool {
 	ip := net.ParseIP(server.Hostname())
 	return server.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
 }

@@ -32,9 +32,9 @@ func WithDocument[Res any](
 		DetailsOf(rpc).Reason == apierror.ReasonKnowledgeBaseNotFound {
 		return res, err
 	}
-	const most = 5
+	const maxMatches = 5
 	page, listErr := Call(ctx, s, s.Docs.ListDocuments,
-		&granaryv1.ListDocumentsRequest{Parent: resource.KBName(base), DisplayName: arg, PageSize: most})
+		&granaryv1.ListDocumentsRequest{Parent: resource.KBName(base), DisplayName: arg, PageSize: maxMatches})
 	// Older servers ignore the display name filter and list all documents.
 	var ids []string
 	for _, d := range page.GetDocuments() {

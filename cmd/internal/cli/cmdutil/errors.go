@@ -47,13 +47,13 @@ func ExactArgs(names ...string) cobra.PositionalArgs { return ArgRange(len(names
 func MinArgs(names ...string) cobra.PositionalArgs { return ArgRange(-1, names) }
 
 // ArgRange requires one argument for each name and limits the total number. A limit of -1 allows any number.
-func ArgRange(most int, names []string) cobra.PositionalArgs {
+func ArgRange(maxArgs int, names []string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) < len(names) {
 			return Usagef("%s is missing", names[len(args)])
 		}
-		if most >= 0 && len(args) > most {
-			return Usagef("unexpected argument %q", args[most])
+		if maxArgs >= 0 && len(args) > maxArgs {
+			return Usagef("unexpected argument %q", args[maxArgs])
 		}
 		return nil
 	}
@@ -151,7 +151,7 @@ func (s *Session) Explain(ctx context.Context, err error) error {
 	var f *Failure
 	var usage *UsageError
 	var rpc *connect.Error
-	var mismatch *TlsError
+	var mismatch *TLSError
 	switch {
 	case errors.As(err, &mismatch):
 		return &mismatch.Failure
@@ -194,7 +194,7 @@ func (s *Session) unreachable() string {
 func IsDialError(err error) bool {
 	var op *net.OpError
 	var dns *net.DNSError
-	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &dns) || errors.As(err, new(*TlsError))
+	return errors.As(err, &op) && op.Op == "dial" || errors.As(err, &dns) || errors.As(err, new(*TLSError))
 }
 
 // DialCause returns the underlying cause of a dial error, such as "connection refused".

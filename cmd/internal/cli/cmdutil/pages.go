@@ -8,14 +8,14 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// pageOf is a response that holds one page of a list.
-type pageOf interface {
+// listPage is a response that holds one page of a list.
+type listPage interface {
 	proto.Message
 	GetNextPageToken() string
 }
 
 // Pages reads a list page by page. Between two pages the caller may change req, and it may stop early.
-func Pages[Req proto.Message, Res pageOf](
+func Pages[Req proto.Message, Res listPage](
 	ctx context.Context, s *Session, rpc func(context.Context, Req) (Res, error), req Req,
 ) iter.Seq2[Res, error] {
 	return func(yield func(Res, error) bool) {
@@ -30,7 +30,7 @@ func Pages[Req proto.Message, Res pageOf](
 }
 
 // ListAll reads all pages of a list and merges them into one response.
-func ListAll[Req proto.Message, Res pageOf](
+func ListAll[Req proto.Message, Res listPage](
 	ctx context.Context, s *Session, rpc func(context.Context, Req) (Res, error), req Req,
 ) (all Res, err error) {
 	first := true

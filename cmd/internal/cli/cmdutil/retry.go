@@ -14,9 +14,9 @@ import (
 const (
 	// retryBudget limits the total backoff time of one call.
 	retryBudget = 30 * time.Second
-	// firstPause and longestPause bound the backoff when the server suggests no delay.
-	firstPause   = 200 * time.Millisecond
-	longestPause = 5 * time.Second
+	// minBackoff and maxBackoff bound the backoff when the server suggests no delay.
+	minBackoff = 200 * time.Millisecond
+	maxBackoff = 5 * time.Second
 )
 
 // Retry runs try until it succeeds, fails permanently, or exhausts the retry budget, and returns the last error.
@@ -25,8 +25,8 @@ func (s *Session) Retry(ctx context.Context, try func(context.Context) error) er
 	left := retryBudget
 	for n := 0; ; n++ {
 		err := try(ctx)
-		pause, again := s.pauseAfter(err, n)
-		if !again || pause > left || ctx.Err() != nil {
+		pause, retryable := s.retryDelay(err, n)
+		if !retryable || pause > left || ctx.Err() != nil {
 			return err
 		}
 		left -= pause
@@ -36,9 +36,9 @@ func (s *Session) Retry(ctx context.Context, try func(context.Context) error) er
 	}
 }
 
-// pauseAfter returns the delay before the next attempt, and whether err is retryable at all. n is the number of
+// retryDelay returns the delay before the next attempt, and whether err is retryable at all. n is the number of
 // earlier failures.
-func (s *Session) pauseAfter(err error, n int) (time.Duration, bool) {
+func (s *Session) retryDelay(err error, n int) (time.Duration, bool) {
 	var rpc *connect.Error
 	if err == nil || !errors.As(err, &rpc) {
 		return 0, false
@@ -78,9 +78,9 @@ func (s *Session) IsFatal(err error) bool {
 	return IsDialError(err)
 }
 
-// Backoff doubles from firstPause to longestPause, with jitter of a half.
+// Backoff doubles from minBackoff to maxBackoff, with jitter of a half.
 func Backoff(n int) time.Duration {
-	pause := min(longestPause, firstPause<<min(n, 10))
+	pause := min(maxBackoff, minBackoff<<min(n, 10))
 	return pause/2 + rand.N(pause/2+1)
 }
 

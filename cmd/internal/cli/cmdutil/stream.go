@@ -14,15 +14,15 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// A stream is considered dead after silentHeartbeats missed heartbeats, but never sooner than shortestSilence,
+// A stream is considered dead after maxMissedHeartbeats missed heartbeats, but never sooner than minIdleTimeout,
 // which also leaves time to open the stream.
 const (
-	silentHeartbeats = 3
-	shortestSilence  = 15 * time.Second
+	maxMissedHeartbeats = 3
+	minIdleTimeout      = 15 * time.Second
 )
 
-// errSilent cancels a stream whose heartbeats have stopped.
-var errSilent = errors.New("the server stopped sending heartbeats")
+// errNoHeartbeat cancels a stream whose heartbeats have stopped.
+var errNoHeartbeat = errors.New("the server stopped sending heartbeats")
 
 // EventFollower watches the events of a knowledge base, and resumes after a lost connection.
 type EventFollower struct {
@@ -35,7 +35,7 @@ type EventFollower struct {
 	// Lost is called once per outage with a description of it, before reconnecting.
 	Lost func(why string)
 
-	met bool // the server has responded at least once
+	responded bool // the server has responded at least once
 }
 
 // handleError wraps an error from Handle, to distinguish it from a stream error.
@@ -48,9 +48,9 @@ func (f *EventFollower) Run(ctx context.Context) error {
 	f.Request.Heartbeat = durationpb.New(f.Heartbeat)
 	for failures := 0; ; failures++ {
 		got, err := f.stream(ctx)
-		var own handleError
-		if errors.As(err, &own) {
-			return own.error
+		var handlerErr handleError
+		if errors.As(err, &handlerErr) {
+			return handlerErr.error
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -61,8 +61,8 @@ func (f *EventFollower) Run(ctx context.Context) error {
 		if got {
 			failures = 0
 		}
-		pause, named := f.Session.pauseAfter(err, failures)
-		if !named {
+		pause, retryable := f.Session.retryDelay(err, failures)
+		if !retryable {
 			pause = Backoff(failures)
 		}
 		if failures == 0 {
@@ -90,12 +90,12 @@ func lostText(err error) string {
 func (f *EventFollower) stream(ctx context.Context) (got bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	limit := max(shortestSilence, silentHeartbeats*f.Heartbeat)
-	watchdog := time.AfterFunc(limit, func() { cancel(errSilent) })
+	limit := max(minIdleTimeout, maxMissedHeartbeats*f.Heartbeat)
+	watchdog := time.AfterFunc(limit, func() { cancel(errNoHeartbeat) })
 	defer watchdog.Stop()
 	defer func() {
-		if errors.Is(context.Cause(ctx), errSilent) {
-			err = errSilent
+		if errors.Is(context.Cause(ctx), errNoHeartbeat) {
+			err = errNoHeartbeat
 		}
 	}()
 	stream, err := f.Session.events.WatchEvents(ctx, f.Request)
@@ -103,7 +103,7 @@ func (f *EventFollower) stream(ctx context.Context) (got bool, err error) {
 		return false, err
 	}
 	err = ReceiveAll(stream, func(msg *granaryv1.WatchEventsResponse) error {
-		got, f.met = true, true
+		got, f.responded = true, true
 		watchdog.Reset(limit)
 		if err := f.Handle(msg); err != nil {
 			return handleError{err}
@@ -121,21 +121,21 @@ func (f *EventFollower) stream(ctx context.Context) (got bool, err error) {
 func (f *EventFollower) resumable(err error) bool {
 	var rpc *connect.Error
 	switch {
-	case err == nil, errors.Is(err, errSilent):
+	case err == nil, errors.Is(err, errNoHeartbeat):
 		return true
 	case !errors.As(err, &rpc):
-		return f.met
+		return f.responded
 	}
 	switch rpc.Code() {
 	case connect.CodeUnavailable:
-		return f.met || !IsDialError(err)
+		return f.responded || !IsDialError(err)
 	case connect.CodeResourceExhausted:
-		_, again := f.Session.pauseAfter(err, 0)
-		return again
+		_, retryable := f.Session.retryDelay(err, 0)
+		return retryable
 	case connect.CodeUnauthenticated, connect.CodePermissionDenied, connect.CodeNotFound, connect.CodeUnimplemented:
 		return false
 	}
-	return f.met && !rpc.IsRemote()
+	return f.responded && !rpc.IsRemote()
 }
 
 // ServerStream is a stream of responses.

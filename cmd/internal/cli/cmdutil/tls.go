@@ -7,13 +7,13 @@ import (
 	"net/url"
 )
 
-// TlsError is a mismatch between the TLS setup of the client and the server. No request was
+// TLSError is a mismatch between the TLS setup of the client and the server. No request was
 // delivered, and a retry cannot help.
-type TlsError struct{ Failure }
+type TLSError struct{ Failure }
 
 // tlsRequired is the error for an http:// URL that points to a TLS port.
 func tlsRequired(server *url.URL) error {
-	return &TlsError{Failure{
+	return &TLSError{Failure{
 		Message: server.Host + " expects TLS, but the server URL starts with http://",
 		Notes:   []string{"use https://" + server.Host},
 	}}
@@ -22,7 +22,7 @@ func tlsRequired(server *url.URL) error {
 // asTLSError explains a failed TLS handshake. It returns other errors unchanged.
 func asTLSError(server *url.URL, err error) error {
 	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok && string(header.RecordHeader[:]) == "HTTP/" {
-		return &TlsError{Failure{
+		return &TLSError{Failure{
 			Message: server.Host + " serves plain HTTP, but the server URL starts with https://",
 			Notes:   []string{"use http://" + server.Host + ", or configure TLS on the server"},
 			Cause:   err,
@@ -39,7 +39,7 @@ func asTLSError(server *url.URL, err error) error {
 	case errors.As(err, new(x509.HostnameError)):
 		problem, remedy = "is for another host", "use a host name that the certificate lists, or ask the operator to add this one"
 	}
-	return &TlsError{Failure{
+	return &TLSError{Failure{
 		Message: "the TLS certificate of " + server.Host + " " + problem,
 		Notes:   []string{invalid.Err.Error(), remedy},
 		Cause:   err,

@@ -32,13 +32,13 @@ connector's documents, it keeps them until you confirm with --force.`,
 		if req.Name, req.RequestId = connectorName(args), cmdutil.RequestID(); *dryRun {
 			return previewConnector(ctx, s, out, args[0], &granaryv1.Connector{Name: req.GetName()})
 		}
-		begun, err := cmdutil.CallWithRetry(ctx, s, s.Connectors.RunConnector, req)
+		started, err := cmdutil.CallWithRetry(ctx, s, s.Connectors.RunConnector, req)
 		if err == nil && *wait {
-			return awaitConnector(ctx, s, out, args, begun.GetRun().GetNumber())
+			return awaitConnector(ctx, s, out, args, started.GetRun().GetNumber())
 		}
-		return out.Show(begun, err, func() {
+		return out.Show(started, err, func() {
 			out.Printf("started run %d; check progress with: granary connector show %s %s\n",
-				begun.GetRun().GetNumber(), resource.KBID(args[0]), resource.LastSegment(args[1]))
+				started.GetRun().GetNumber(), resource.KBID(args[0]), resource.LastSegment(args[1]))
 		})
 	})
 	return cmd

@@ -42,9 +42,9 @@ func resolveSite(ctx context.Context, s *cmdutil.Session, kb, site string) (stri
 	if err != nil {
 		return "", err
 	}
-	for _, there := range all.GetSites() {
-		if strings.TrimRight(there.GetAddress(), "/") == strings.TrimRight(site, "/") {
-			return there.GetName(), nil
+	for _, existing := range all.GetSites() {
+		if strings.TrimRight(existing.GetAddress(), "/") == strings.TrimRight(site, "/") {
+			return existing.GetName(), nil
 		}
 	}
 	return "", &cmdutil.Failure{
@@ -164,13 +164,13 @@ func newSiteShowCmd(a *cmdutil.App) *cobra.Command {
 }
 
 func printSite(o *output.Printer, site *granaryv1.Site) {
-	most := "10000"
+	maxPages := "10000"
 	if site.GetMaxPages() > 0 {
-		most = strconv.Itoa(int(site.GetMaxPages()))
+		maxPages = strconv.Itoa(int(site.GetMaxPages()))
 	}
 	rows := [][]output.Cell{
 		output.Cells("site", resource.LastSegment(site.GetName())), output.Cells("URL", site.GetAddress()),
-		output.Cells("documents", strconv.FormatInt(documents(site), 10)), output.Cells("max pages", most),
+		output.Cells("documents", strconv.FormatInt(documents(site), 10)), output.Cells("max pages", maxPages),
 		output.Cells("interval", schedule(site)), output.Cells("next run",
 			output.Dash(output.Time(site.GetNextRunTime()))),
 	}

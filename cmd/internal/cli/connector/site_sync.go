@@ -30,21 +30,26 @@ func (y *SiteSync) Run(ctx context.Context, site *granaryv1.Site, paths []string
 	if y.DryRun {
 		return y.preview(ctx, site)
 	}
-	name, created, err := y.follow(ctx, site, paths)
+	name, created, err := y.createOrUpdate(ctx, site, paths)
 	if err != nil {
 		return err
 	}
-	begun, err := y.begin(ctx, name, created && site.GetInterval().AsDuration() > 0)
+	started, err := y.begin(ctx, name, created && site.GetInterval().AsDuration() > 0)
 	if err != nil {
 		return err
 	}
 	if !y.Wait {
-		return y.Out.Show(begun, nil, func() {
-			y.Out.Printf("started run %d of site %s; check progress with: granary site show %s %s\n",
-				begun.GetRun().GetNumber(), resource.LastSegment(name), resource.KBID(y.Kb), resource.LastSegment(name))
+		return y.Out.Show(started, nil, func() {
+			y.Out.Printf(
+				"started run %d of site %s; check progress with: granary site show %s %s\n",
+				started.GetRun().GetNumber(),
+				resource.LastSegment(name),
+				resource.KBID(y.Kb),
+				resource.LastSegment(name),
+			)
 		})
 	}
-	return y.await(ctx, name, begun.GetRun().GetNumber())
+	return y.await(ctx, name, started.GetRun().GetNumber())
 }
 
 // begin starts a run. A new site with a schedule has started one itself, which may have finished already.
@@ -67,8 +72,8 @@ func (y *SiteSync) begin(ctx context.Context, name string, selfStarted bool) (*g
 	})
 }
 
-// follow creates the site. If it already exists, it updates the fields in paths.
-func (y *SiteSync) follow(
+// createOrUpdate creates the site. If it already exists, it updates the fields in paths.
+func (y *SiteSync) createOrUpdate(
 	ctx context.Context,
 	site *granaryv1.Site,
 	paths []string,
@@ -171,7 +176,7 @@ func awaitRun[R syncRun](
 	kind, progress string,
 	list func() ([]R, error),
 ) (run R, err error) {
-	for said := int32(0); err == nil; err = s.Sleep(ctx, pollInterval) {
+	for reported := int32(0); err == nil; err = s.Sleep(ctx, pollInterval) {
 		runs, err := list()
 		if err != nil {
 			return run, err
@@ -183,9 +188,9 @@ func awaitRun[R syncRun](
 		if run = runs[i]; run.GetEndTime() != nil {
 			return run, nil
 		}
-		if out.ErrTTY && run.GetDoneCount() != said {
-			said = run.GetDoneCount()
-			out.Notef(progress, said, run.GetListedCount())
+		if out.ErrTTY && run.GetDoneCount() != reported {
+			reported = run.GetDoneCount()
+			out.Notef(progress, reported, run.GetListedCount())
 		}
 	}
 	return run, err

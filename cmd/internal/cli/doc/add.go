@@ -89,14 +89,14 @@ func (o *addOptions) flags(f *pflag.FlagSet) {
 	f.BoolVar(&o.wait, "wait", false, "wait until all documents are processed; exit with 1 if any fails")
 	f.BoolVar(&o.waitFinal, "wait-final", false,
 		"like --wait, and then wait until a local model has replaced all interim vectors")
-	o.describing(f)
+	o.sourceFlags(f)
 	f.IntVar(&o.concurrency, "concurrency", 4, "number of parallel uploads")
 	f.BoolVar(&o.force, "force", false, "allow deleting or blanking most documents of a folder or website")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the planned changes without applying them")
 }
 
-// describing adds the flags that select sources and set the properties of their documents.
-func (o *addOptions) describing(f *pflag.FlagSet) {
+// sourceFlags adds the flags that select sources and set the properties of their documents.
+func (o *addOptions) sourceFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.mediaType, "type", "", "media type (default: detected from name and content)")
 	f.StringArrayVar(&o.meta, "meta", nil,
 		"metadata for filters: `key=value`, or key:=value for a number, time, boolean or JSON list (repeatable)")
@@ -173,7 +173,7 @@ func (o *addOptions) sources(ctx context.Context, a *cmdutil.App, args []string)
 	if o.origin != "" && len(args) > 1 {
 		return nil, cmdutil.Usagef("--origin requires a single source")
 	}
-	set := &sourceSet{origin: o.origin, emptied: o.prune && o.force}
+	set := &sourceSet{origin: o.origin, missingIsEmpty: o.prune && o.force}
 	set.expand(args, func() ([]byte, error) {
 		return cmdutil.Interruptible(ctx, func() ([]byte, error) { return readStdin(a.Env.Stdin) })
 	}, !o.noRecursive)
@@ -187,7 +187,7 @@ func (o *addOptions) sources(ctx context.Context, a *cmdutil.App, args []string)
 		if len(set.list) != 1 {
 			return nil, cmdutil.Usagef("--id and --name require a single source, but %s has %d", args[0], len(set.list))
 		}
-		set.list[0].choose(o.id, o.name)
+		set.list[0].setIDAndName(o.id, o.name)
 	}
 	return set, nil
 }

@@ -50,7 +50,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	ad.sendAll(ctx, todo.steps, waiting)
 	err = ad.fatal
 	if err == nil && ctx.Err() == nil {
-		err = ad.remove(ctx, todo.gone)
+		err = ad.remove(ctx, todo.missing)
 	}
 	if waiting != nil && ctx.Err() == nil && err == nil {
 		err = waiting.waitWithMembers(ctx)
@@ -140,7 +140,7 @@ func (ad *adder) send(ctx context.Context, s step, waiting *waiter) bool {
 // do updates the source's existing document, uploads the source, or does both.
 func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, err error) {
 	if s.doc != nil {
-		verb, added, err = ad.keep(ctx, s)
+		verb, added, err = ad.updateExisting(ctx, s)
 		if !s.send && !isConflict(err) || err != nil && !isConflict(err) {
 			return verb, added, err
 		}
@@ -207,20 +207,20 @@ func tail(text string, n int) string {
 func (ad *adder) interrupted(sources int, waiting *waiter, cause error) error {
 	sent := ad.done()
 	f := &cmdutil.Failure{Message: "interrupted", Cause: cause}
-	going := sent
+	inProgress := sent
 	if waiting != nil {
-		going = waiting.left()
+		inProgress = waiting.remaining()
 	}
-	if going > 0 {
+	if inProgress > 0 {
 		f.Notes = append(
 			f.Notes,
 			fmt.Sprintf("the server continues to process %s; check progress with: granary doc list %s",
-				output.Plural(going, "document"), resource.KBID(ad.kb)),
+				output.Plural(inProgress, "document"), resource.KBID(ad.kb)),
 		)
 	}
-	if left := sources - sent - ad.failed; left > 0 {
+	if remaining := sources - sent - ad.failed; remaining > 0 {
 		f.Notes = append(f.Notes, fmt.Sprintf("%s not added; run the same command again to resume",
-			output.Plural(left, "source")))
+			output.Plural(remaining, "source")))
 	}
 	return f
 }

@@ -85,7 +85,7 @@ func (d *display) failed(name string, err error) {
 }
 
 // ended reports a document that reached a terminal state.
-func (d *display) ended(name string, e ending) {
+func (d *display) ended(name string, e versionStatus) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.erase()
@@ -180,8 +180,8 @@ func (d *display) draw(force bool) {
 	d.drawn = true
 }
 
-// would prints an action that has no response of its own, such as a step of a dry run or a batch deletion.
-func (d *display) would(verb, name string, doc *granaryv1.Document) {
+// printAction prints an action that has no response of its own, such as a step of a dry run or a batch deletion.
+func (d *display) printAction(verb, name string, doc *granaryv1.Document) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.erase()

@@ -180,7 +180,7 @@ draft.`,
 	o := addOptions{concurrency: 1}
 	cmd.Flags().StringVar(&o.id, "id", "", "document id (single source only)")
 	cmd.Flags().StringVar(&o.name, "name", "", "display name (single source only)")
-	o.describing(cmd.Flags())
+	o.sourceFlags(cmd.Flags())
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		template, err := o.spec(args[0])
 		if err != nil {
@@ -347,5 +347,5 @@ func newDraftDeleteCmd(a *cmdutil.App) *cobra.Command {
 	}
 }
 
-// previewLife is the TTL of a preview's temporary draft, in case the command exits before it deletes the draft.
-const previewLife = time.Hour
+// previewTTL is the TTL of a preview's temporary draft, in case the command exits before it deletes the draft.
+const previewTTL = time.Hour

@@ -102,7 +102,7 @@ func uploadFile(
 		return nil, err
 	}
 	// Canceling ctx on return aborts an unfinished stream, so the server never accepts a partial file.
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(info.Size()/slowestUpload)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(info.Size()/minUploadRate)*time.Second)
 	defer cancel()
 	return cmdutil.Upload(
 		ctx,

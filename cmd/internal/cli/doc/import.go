@@ -125,22 +125,22 @@ func (im *importer) scan(ctx context.Context, each func(records.Row) error) (err
 	if im.Fields == nil {
 		file.Note = func(text string) { im.notef("note: %s", text) }
 	}
-	var held []records.Row
+	var buffered []records.Row
 	release := func() {
 		if im.Fields == nil {
-			err = im.infer(file, held)
+			err = im.infer(file, buffered)
 		}
-		for ; len(held) > 0 && err == nil; held = held[1:] {
-			err = cmp.Or(ctx.Err(), each(held[0]))
+		for ; len(buffered) > 0 && err == nil; buffered = buffered[1:] {
+			err = cmp.Or(ctx.Err(), each(buffered[0]))
 		}
 	}
 	readErr := file.Read(ctx, func(row records.Row) bool {
-		if held = append(held, row); im.Fields != nil || len(held) == records.SampleRows {
+		if buffered = append(buffered, row); im.Fields != nil || len(buffered) == records.SampleRows {
 			release()
 		}
 		return err == nil
 	})
-	if err == nil && len(held) > 0 {
+	if err == nil && len(buffered) > 0 {
 		release()
 	}
 	if err = cmp.Or(err, ctx.Err()); err == nil && readErr != nil {

@@ -51,15 +51,15 @@ func (im *importer) run(ctx context.Context) (err error) {
 	), make(
 		map[string]int,
 	), time.Now()
-	var gone []string
+	var missing []string
 	if im.prune {
-		if gone, err = im.findGone(ctx); err != nil {
+		if missing, err = im.findMissing(ctx); err != nil {
 			return err
 		}
 	}
 	err = im.scan(ctx, func(row records.Row) error { return im.add(ctx, row) })
 	if err = cmp.Or(err, im.send(ctx)); err == nil {
-		err = im.remove(ctx, gone)
+		err = im.remove(ctx, missing)
 	}
 	if err == nil && im.wait && !im.dryRun {
 		err = im.awaitProcessing(ctx)
@@ -120,8 +120,8 @@ func (im *importer) send(ctx context.Context) error {
 	return nil
 }
 
-// findGone returns the ids of the batch's documents that the file lacks. It runs first, so that the wrong file changes nothing.
-func (im *importer) findGone(ctx context.Context) (gone []string, err error) {
+// findMissing returns the ids of the batch's documents that the file lacks. It runs first, so that the wrong file changes nothing.
+func (im *importer) findMissing(ctx context.Context) (missing []string, err error) {
 	ids, all, unreadable := make(map[string]bool), 0, 0
 	if err := im.scan(ctx, func(row records.Row) error {
 		if r, _ := im.Fields.Record(row); r != nil {
@@ -140,23 +140,23 @@ func (im *importer) findGone(ctx context.Context) (gone []string, err error) {
 		}
 		all++
 		if !ids[id] {
-			gone = append(gone, id)
+			missing = append(missing, id)
 		}
 	})
 	switch {
-	case err != nil || im.force || len(gone) == 0:
-	case kb.IsMassLoss(len(gone), all):
+	case err != nil || im.force || len(missing) == 0:
+	case kb.IsMassLoss(len(missing), all):
 		return nil, &cmdutil.Failure{
 			Message: fmt.Sprintf("nothing was changed: this would delete %d of the %d documents of the batch %s",
-				len(gone), all, im.Batch),
+				len(missing), all, im.Batch),
 			Notes: []string{"check the file and its id field; to import anyway, pass --force"},
 		}
 	case unreadable > 0:
 		im.notef("note: keeping %s that may belong to unreadable records; fix those, or pass --force",
-			output.Plural(len(gone), "document"))
+			output.Plural(len(missing), "document"))
 		return nil, nil
 	}
-	return gone, err
+	return missing, err
 }
 
 func (im *importer) eachDocument(
@@ -176,13 +176,13 @@ func (im *importer) eachDocument(
 	return nil
 }
 
-func (im *importer) remove(ctx context.Context, gone []string) error {
-	gone = slices.DeleteFunc(gone, func(id string) bool { return im.lines[id] > 0 }) // the file may have changed
+func (im *importer) remove(ctx context.Context, missing []string) error {
+	missing = slices.DeleteFunc(missing, func(id string) bool { return im.lines[id] > 0 }) // the file may have changed
 	if im.dryRun {
-		im.Deleted = len(gone)
+		im.Deleted = len(missing)
 		return nil
 	}
-	for ids := range slices.Chunk(gone, maxBatchDocuments) {
+	for ids := range slices.Chunk(missing, maxBatchDocuments) {
 		req := &granaryv1.BatchDeleteDocumentsRequest{Parent: im.kb, RequestId: cmdutil.RequestID()}
 		for _, id := range ids {
 			req.Names = append(req.Names, resource.DocName(im.kb, id))

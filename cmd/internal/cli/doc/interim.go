@@ -36,16 +36,16 @@ func noteInterimVectors(ctx context.Context, s *cmdutil.Session, out *output.Pri
 
 // awaitFinalVectors waits until no document has interim vectors, and reports the progress.
 func awaitFinalVectors(ctx context.Context, s *cmdutil.Session, out *output.Printer, kb string) error {
-	told := ""
+	reported := ""
 	for pause := minInterimPoll; ; pause = min(pause*3/2, maxInterimPoll) {
 		res, err := cmdutil.Call(ctx, s, s.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: kb})
 		serving := servingGeneration(res)
 		if err != nil || serving.GetInterimCount() == 0 {
 			return err
 		}
-		if text := interimProgress(serving); text != told {
+		if text := interimProgress(serving); text != reported {
 			out.Notef("%s", text)
-			told = text
+			reported = text
 		}
 		if err := ctxtime.Sleep(ctx, pause); err != nil {
 			return err

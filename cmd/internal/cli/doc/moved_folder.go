@@ -17,30 +17,30 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// follow finds the documents of a folder that has none under its current origin, in case it has moved. CI
+// findMovedFolder finds the documents of a folder that has none under its current origin, in case it has moved. CI
 // runners, for example, check out the same folder at a different path each time. The folder counts as moved if
 // more than half of its files match, by content and relative path, documents from a folder that does not exist
 // on this machine.
 //
 // Documents of the previous folder that have no file in this one are kept, because that folder may exist on
 // another machine.
-func (p *planner) follow(ctx context.Context, to sourceRoot) ([]*granaryv1.Document, error) {
-	former, err := p.formerly(ctx, to)
-	if err != nil || former == "" {
+func (p *planner) findMovedFolder(ctx context.Context, to sourceRoot) ([]*granaryv1.Document, error) {
+	previous, err := p.findPreviousOrigin(ctx, to)
+	if err != nil || previous == "" {
 		return nil, err
 	}
 	all, err := cmdutil.ListAll(ctx, p.session, p.session.Docs.ListDocuments,
-		&granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: cmdutil.PageSize, OriginPrefix: former})
+		&granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: cmdutil.PageSize, OriginPrefix: previous})
 	if err != nil {
 		return nil, err
 	}
 	var here []*granaryv1.Document
 	for _, d := range all.GetDocuments() {
-		rel, ok := strings.CutPrefix(d.GetOrigin(), former)
+		rel, ok := strings.CutPrefix(d.GetOrigin(), previous)
 		if !ok || !p.wanted[to.base+rel] {
 			continue
 		}
-		p.was[d.GetName()] = d.GetOrigin()
+		p.oldOrigin[d.GetName()] = d.GetOrigin()
 		d.Origin = to.base + rel
 		here = append(here, d)
 	}
@@ -50,18 +50,18 @@ func (p *planner) follow(ctx context.Context, to sourceRoot) ([]*granaryv1.Docum
 			fmt.Sprintf(
 				"kept %s from %s, although %s has no matching files; if the folder moved permanently, delete them with: granary sync %s %s --force",
 				output.Plural(left, "document"),
-				former,
+				previous,
 				to.dir,
 				resource.KBID(p.kb),
-				shellWord(localPath(former)),
+				shellQuote(localPath(previous)),
 			),
 		)
 	}
 	return here, nil
 }
 
-// formerly returns the previous origin of a moved folder, or "" if there is none.
-func (p *planner) formerly(ctx context.Context, now sourceRoot) (string, error) {
+// findPreviousOrigin returns the previous origin of a moved folder, or "" if there is none.
+func (p *planner) findPreviousOrigin(ctx context.Context, now sourceRoot) (string, error) {
 	req := &granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: cmdutil.PageSize}
 	names := map[string][]string{} // relative paths by content hash
 	files := 0
@@ -93,7 +93,7 @@ func (p *planner) formerly(ctx context.Context, now sourceRoot) (string, error) 
 		}
 	}
 	for root, n := range votes {
-		if 2*n > files && isGone(localPath(root)) {
+		if 2*n > files && isMissing(localPath(root)) {
 			return root, err
 		}
 	}
@@ -113,13 +113,13 @@ func localPath(origin string) string {
 	return filepath.Clean(filepath.FromSlash(path))
 }
 
-func isGone(path string) bool {
+func isMissing(path string) bool {
 	_, err := os.Lstat(path)
 	return path != "" && errors.Is(err, fs.ErrNotExist)
 }
 
-// shellWord quotes text for a POSIX shell, if necessary.
-func shellWord(text string) string {
+// shellQuote quotes text for a POSIX shell, if necessary.
+func shellQuote(text string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
 			strings.ContainsRune("/._-+:@", r)

@@ -15,31 +15,31 @@ import (
 // step is the planned action for one source.
 type step struct {
 	source
-	doc  *granaryv1.Document // existing document to update before or instead of the upload
-	was  string              // previous origin of doc, if its file was moved
-	send bool                // whether to upload: the content is new, or the upload is forced
+	doc       *granaryv1.Document // existing document to update before or instead of the upload
+	oldOrigin string              // previous origin of doc, if its file was moved
+	send      bool                // whether to upload: the content is new, or the upload is forced
 }
 
 // plan lists the changes that bring a knowledge base in sync with local folders.
 type plan struct {
-	steps []step
-	gone  []*granaryv1.Document // documents whose files no longer exist
-	notes []string              // messages for the user
+	steps   []step
+	missing []*granaryv1.Document // documents whose files no longer exist
+	notes   []string              // messages for the user
 }
 
 // planner compares sources with the documents that were added from the same folders.
 type planner struct {
-	session *cmdutil.Session
-	kb      string
-	set     *sourceSet
-	again   bool // upload even unchanged content
+	session     *cmdutil.Session
+	kb          string
+	set         *sourceSet
+	forceUpload bool // upload even unchanged content
 
-	wanted map[string]bool   // origins of the sources
-	was    map[string]string // previous origin by document name, for moved folders
-	notes  []string
-	known  map[string]*granaryv1.Document   // existing documents by origin
-	lost   map[string][]*granaryv1.Document // documents whose files no longer exist, by content hash
-	size   map[int64]bool                   // sizes of those documents
+	wanted    map[string]bool   // origins of the sources
+	oldOrigin map[string]string // previous origin by document name, for moved folders
+	notes     []string
+	known     map[string]*granaryv1.Document   // existing documents by origin
+	orphaned  map[string][]*granaryv1.Document // documents whose files no longer exist, by content hash
+	size      map[int64]bool                   // sizes of those documents
 }
 
 // plan lists the existing documents of the source folders, and decides the step for each source.
@@ -54,9 +54,9 @@ func (p *planner) plan(ctx context.Context) (*plan, error) {
 	}
 	moved := map[*granaryv1.Document]bool{}
 	for _, s := range out.steps {
-		moved[s.doc] = s.was != ""
+		moved[s.doc] = s.oldOrigin != ""
 	}
-	out.gone = slices.DeleteFunc(out.gone, func(d *granaryv1.Document) bool { return moved[d] })
+	out.missing = slices.DeleteFunc(out.missing, func(d *granaryv1.Document) bool { return moved[d] })
 	out.notes = p.notes
 	return out, ctx.Err()
 }
@@ -64,15 +64,15 @@ func (p *planner) plan(ctx context.Context) (*plan, error) {
 // compare indexes the existing documents of the source folders, and finds those whose files no longer exist.
 func (p *planner) compare(ctx context.Context, out *plan) error {
 	p.known = map[string]*granaryv1.Document{}
-	p.lost, p.size = map[string][]*granaryv1.Document{}, map[int64]bool{}
-	p.wanted, p.was = map[string]bool{}, map[string]string{}
+	p.orphaned, p.size = map[string][]*granaryv1.Document{}, map[int64]bool{}
+	p.wanted, p.oldOrigin = map[string]bool{}, map[string]string{}
 	for _, src := range p.set.list {
 		p.wanted[src.from] = true
 	}
-	for _, place := range p.set.places {
-		docs, err := p.look(ctx, place)
-		if err == nil && len(docs) == 0 && place.whole {
-			docs, err = p.follow(ctx, place)
+	for _, root := range p.set.roots {
+		docs, err := p.listExisting(ctx, root)
+		if err == nil && len(docs) == 0 && root.whole {
+			docs, err = p.findMovedFolder(ctx, root)
 		}
 		if err != nil {
 			return err
@@ -82,11 +82,11 @@ func (p *planner) compare(ctx context.Context, out *plan) error {
 				continue // already seen in an overlapping folder
 			}
 			p.known[d.GetOrigin()] = d
-			if !p.wanted[d.GetOrigin()] && place.gone(d.GetOrigin()) {
-				p.lost[d.GetSha256()] = append(p.lost[d.GetSha256()], d)
+			if !p.wanted[d.GetOrigin()] && root.missing(d.GetOrigin()) {
+				p.orphaned[d.GetSha256()] = append(p.orphaned[d.GetSha256()], d)
 				p.size[d.GetSizeBytes()] = true
-				if place.whole {
-					out.gone = append(out.gone, d)
+				if root.whole {
+					out.missing = append(out.missing, d)
 				}
 			}
 		}
@@ -94,9 +94,9 @@ func (p *planner) compare(ctx context.Context, out *plan) error {
 	return nil
 }
 
-// look lists the existing documents of a root. For a whole folder, it lists all. For single files, it lists only
+// listExisting lists the existing documents of a root. For a whole folder, it lists all. For single files, it lists only
 // documents with the same content, which may be these files under their previous names.
-func (p *planner) look(ctx context.Context, from sourceRoot) ([]*granaryv1.Document, error) {
+func (p *planner) listExisting(ctx context.Context, from sourceRoot) ([]*granaryv1.Document, error) {
 	if from.whole {
 		return p.list(ctx, from, nil)
 	}
@@ -140,8 +140,8 @@ func (p *planner) list(ctx context.Context, from sourceRoot, sums []string) ([]*
 
 // hash concurrently hashes the sources that may match an existing document, judging by their size.
 func (p *planner) hash(ctx context.Context) {
-	const atOnce = 4
-	room := make(chan struct{}, atOnce)
+	const concurrency = 4
+	slots := make(chan struct{}, concurrency)
 	var all sync.WaitGroup
 	for i := range p.set.list {
 		src := &p.set.list[i]
@@ -153,9 +153,9 @@ func (p *planner) hash(ctx context.Context) {
 		if !alike || err != nil || src.err != nil || src.url != "" || ctx.Err() != nil {
 			continue
 		}
-		room <- struct{}{}
+		slots <- struct{}{}
 		all.Go(func() {
-			defer func() { <-room }()
+			defer func() { <-slots }()
 			src.hash, _ = src.sum() // an unreadable file fails later, at its upload
 		})
 	}
@@ -165,19 +165,19 @@ func (p *planner) hash(ctx context.Context) {
 // step decides whether to upload a source, update its document, or both.
 func (p *planner) step(src source) step {
 	d := p.known[src.from]
-	s := step{source: src, was: p.was[d.GetName()]}
+	s := step{source: src, oldOrigin: p.oldOrigin[d.GetName()]}
 	renamed := false // whether the display name follows the new file name
 	if d == nil {
-		if d = p.lostTwin(src); d == nil {
+		if d = p.claimOrphan(src); d == nil {
 			return step{source: src, send: true}
 		}
-		s.was = d.GetOrigin()
-		renamed = path.Base(d.GetDisplayName()) == baseOf(s.was)
+		s.oldOrigin = d.GetOrigin()
+		renamed = path.Base(d.GetDisplayName()) == baseOf(s.oldOrigin)
 	}
 	// Adding a failed or cancelled document again is how users retry it.
 	ended := resource.IsTerminal(d.GetState()) && !resource.Succeeded(d.GetState())
-	s.send = p.again || ended || src.hash == "" || src.hash != d.GetSha256()
-	if !s.send || s.was != "" {
+	s.send = p.forceUpload || ended || src.hash == "" || src.hash != d.GetSha256()
+	if !s.send || s.oldOrigin != "" {
 		s.doc = d
 	}
 	if s.send && !src.named && !renamed && path.Ext(d.GetDisplayName()) == path.Ext(src.name) {
@@ -186,11 +186,11 @@ func (p *planner) step(src source) step {
 	return s
 }
 
-// lostTwin claims a document that has the content of src and whose own file no longer exists. It prefers one
+// claimOrphan claims a document that has the content of src and whose own file no longer exists. It prefers one
 // with the same file name.
-func (p *planner) lostTwin(src source) *granaryv1.Document {
-	twins := p.lost[src.hash]
-	if src.hash == "" || len(twins) == 0 {
+func (p *planner) claimOrphan(src source) *granaryv1.Document {
+	orphans := p.orphaned[src.hash]
+	if src.hash == "" || len(orphans) == 0 {
 		return nil
 	}
 	alike := func(d *granaryv1.Document) int {
@@ -199,7 +199,7 @@ func (p *planner) lostTwin(src source) *granaryv1.Document {
 		}
 		return 1
 	}
-	slices.SortStableFunc(twins, func(a, b *granaryv1.Document) int { return cmp.Compare(alike(a), alike(b)) })
-	p.lost[src.hash] = twins[1:]
-	return twins[0]
+	slices.SortStableFunc(orphans, func(a, b *granaryv1.Document) int { return cmp.Compare(alike(a), alike(b)) })
+	p.orphaned[src.hash] = orphans[1:]
+	return orphans[0]
 }

@@ -10,7 +10,7 @@ import (
 func TestARenamedFileKeepsItsDocumentWhenUploaded_K2(t *testing.T) {
 	const queued = granaryv1.DocumentState_DOCUMENT_STATE_QUEUED
 	for name, c := range map[string]struct {
-		again         bool
+		forceUpload   bool
 		state         granaryv1.DocumentState
 		before, after string // display names
 	}{
@@ -19,9 +19,9 @@ func TestARenamedFileKeepsItsDocumentWhenUploaded_K2(t *testing.T) {
 		"failed":      {false, granaryv1.DocumentState_DOCUMENT_STATE_FAILED, "a.md", "b.md"},
 	} {
 		d := &granaryv1.Document{Origin: "file:///a.md", DisplayName: c.before, Sha256: "sum", State: c.state}
-		p := planner{again: c.again, lost: map[string][]*granaryv1.Document{"sum": {d}}}
+		p := planner{forceUpload: c.forceUpload, orphaned: map[string][]*granaryv1.Document{"sum": {d}}}
 		s := p.step(source{name: "b.md", from: "file:///b.md", hash: "sum"})
-		if s.doc != d || s.was != d.GetOrigin() || !s.send || s.name != c.after {
+		if s.doc != d || s.oldOrigin != d.GetOrigin() || !s.send || s.name != c.after {
 			t.Errorf("%s: %+v", name, s)
 		}
 	}

@@ -45,7 +45,7 @@ time, and whether they fit your quotas. Nothing is added.`,
 		}
 		res, err := cmdutil.Call(ctx, s, s.Drafts.CreateDraft, &granaryv1.CreateDraftRequest{
 			Parent:    resource.KBName(args[0]),
-			Ttl:       durationpb.New(previewLife),
+			Ttl:       durationpb.New(previewTTL),
 			RequestId: cmdutil.RequestID(),
 		})
 		if err != nil {
@@ -54,13 +54,13 @@ time, and whether they fit your quotas. Nothing is added.`,
 		draft := res.GetDraft().GetName()
 		defer func() {
 			ctx := context.WithoutCancel(ctx) // delete the draft even after Ctrl-C
-			_, gone := cmdutil.Call(ctx, s, s.Drafts.DeleteDraft, &granaryv1.DeleteDraftRequest{Name: draft})
+			_, deleteErr := cmdutil.Call(ctx, s, s.Drafts.DeleteDraft, &granaryv1.DeleteDraftRequest{Name: draft})
 			if err == nil {
-				err = gone
+				err = deleteErr
 			}
 		}()
 		err = fillDraft(ctx, s, out, draft, template, sources, false)
-		if _, some := errors.AsType[*cmdutil.Failure](err); err != nil && (!some || len(sources.list) == 1) {
+		if _, partial := errors.AsType[*cmdutil.Failure](err); err != nil && (!partial || len(sources.list) == 1) {
 			return err
 		}
 		if len(sources.list) > 1 {
@@ -80,7 +80,7 @@ func fillDraft(
 	draft string,
 	template *granaryv1.DocumentSpec,
 	set *sourceSet,
-	tell bool,
+	printEach bool,
 ) error {
 	if err := s.CheckRuleSupport(ctx, template.GetAccess()); err != nil {
 		return err
@@ -89,7 +89,7 @@ func fillDraft(
 	for _, src := range set.list {
 		res, err := addToDraft(ctx, s, draft, src.spec(template), src)
 		switch {
-		case err == nil && !tell:
+		case err == nil && !printEach:
 		case err == nil && out.JSON:
 			err = out.Message(res)
 		case err == nil:
@@ -120,8 +120,8 @@ func fillDraft(
 	return nil
 }
 
-// inlineMost is the size limit for content that is sent inline, instead of with an upload token.
-const inlineMost = 4 << 20
+// maxInlineBytes is the size limit for content that is sent inline, instead of with an upload token.
+const maxInlineBytes = 4 << 20
 
 func addToDraft(
 	ctx context.Context,
@@ -143,7 +143,7 @@ func addToDraft(
 			return nil, err
 		case size > maxUpload:
 			return nil, tooLarge(size)
-		case size <= inlineMost:
+		case size <= maxInlineBytes:
 			data, err := src.read()
 			if err != nil {
 				return nil, err

@@ -55,10 +55,10 @@ func (p sourceRoot) path(origin string) (string, bool) {
 	return filepath.Join(p.dir, filepath.FromSlash(rel)), true
 }
 
-// gone reports whether the file of an origin in this root no longer exists. Other errors, such as a denied
+// missing reports whether the file of an origin in this root no longer exists. Other errors, such as a denied
 // permission, do not count, because the file may still be there. A system file counts as missing, so that a sync
 // deletes what an earlier release added from a recycle bin.
-func (p sourceRoot) gone(origin string) bool {
+func (p sourceRoot) missing(origin string) bool {
 	path, ok := p.path(origin)
 	if !ok {
 		return false

@@ -40,14 +40,14 @@ type source struct {
 
 // sourceSet is the result of expanding the SOURCE arguments.
 type sourceSet struct {
-	list        []source
-	places      []sourceRoot // folders that files are read from
-	hidden      int          // number of skipped hidden and system files
-	unsupported int          // number of skipped links, devices and unsupported file types
-	seen        map[string]bool
-	slack       slackExports
-	origin      string // --origin, which replaces the path as the origin
-	emptied     bool   // treat a missing folder as an empty one
+	list           []source
+	roots          []sourceRoot // folders that files are read from
+	hidden         int          // number of skipped hidden and system files
+	unsupported    int          // number of skipped links, devices and unsupported file types
+	seen           map[string]bool
+	slack          slackExports
+	origin         string // --origin, which replaces the path as the origin
+	missingIsEmpty bool   // treat a missing folder as an empty one
 }
 
 // expand turns arguments into sources: files, folders, globs, URLs and "-".
@@ -76,8 +76,8 @@ func (set *sourceSet) add(s source) {
 	}
 }
 
-// choose applies --id and --name. An explicit id identifies the document on its own, so the origin is cleared.
-func (src *source) choose(id, name string) {
+// setIDAndName applies --id and --name. An explicit id identifies the document on its own, so the origin is cleared.
+func (src *source) setIDAndName(id, name string) {
 	if id != "" {
 		src.id, src.from = id, ""
 	}
@@ -104,30 +104,30 @@ func (set *sourceSet) addPath(arg string, recursive bool) {
 		return
 	}
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && set.emptied:
-		set.place(arg, true)
+	case errors.Is(err, fs.ErrNotExist) && set.missingIsEmpty:
+		set.addRoot(arg, true)
 	case err != nil:
 		set.list = append(set.list, source{name: filepath.ToSlash(arg), err: err})
 	case info.IsDir():
 		set.addFolder(arg, recursive)
 	default:
 		// A file that is named explicitly is added even if it is hidden or of an unsupported type.
-		p := set.place(filepath.Dir(arg), false)
+		p := set.addRoot(filepath.Dir(arg), false)
 		set.addFile(p, filepath.Base(arg), sources.DisplayPath(arg))
 	}
 }
 
-// place registers dir as a root. whole is false if only single files in it are added.
-func (set *sourceSet) place(dir string, whole bool) sourceRoot {
+// addRoot registers dir as a root. whole is false if only single files in it are added.
+func (set *sourceSet) addRoot(dir string, whole bool) sourceRoot {
 	p := newSourceRoot(dir, set.origin)
 	p.whole = whole
-	for i, there := range set.places {
-		if there.base == p.base {
-			set.places[i].whole = there.whole || whole
+	for i, existing := range set.roots {
+		if existing.base == p.base {
+			set.roots[i].whole = existing.whole || whole
 			return p
 		}
 	}
-	set.places = append(set.places, p)
+	set.roots = append(set.roots, p)
 	return p
 }
 
@@ -154,7 +154,7 @@ func (set *sourceSet) addGlob(pattern string, recursive bool) {
 // addFolder adds the files in a folder. It skips symbolic links, which in an untrusted folder could point to any
 // file.
 func (set *sourceSet) addFolder(root string, recursive bool) {
-	p := set.place(root, true)
+	p := set.addRoot(root, true)
 	root = p.dir
 	// The callback never fails: an unreadable entry becomes a source with an error.
 	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
@@ -233,8 +233,8 @@ func (src source) read() ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = body.Close() }() // read-only
-	data, err := io.ReadAll(io.LimitReader(body, inlineMost+1))
-	if err == nil && len(data) > inlineMost {
+	data, err := io.ReadAll(io.LimitReader(body, maxInlineBytes+1))
+	if err == nil && len(data) > maxInlineBytes {
 		err = errors.New("the file grew while it was being read; run the command again")
 	}
 	return data, err

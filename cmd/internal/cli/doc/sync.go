@@ -50,7 +50,7 @@ func (ad *adder) plan(ctx context.Context, set *sourceSet) (*plan, error) {
 		session: ad.session,
 		kb:      ad.kb,
 		set:     set,
-		again: ad.options.mediaType != "" ||
+		forceUpload: ad.options.mediaType != "" ||
 			ad.template.GetOnDuplicate() != granaryv1.OnDuplicate_ON_DUPLICATE_RETURN,
 	}
 	todo, err := p.plan(ctx)
@@ -58,10 +58,10 @@ func (ad *adder) plan(ctx context.Context, set *sourceSet) (*plan, error) {
 		return nil, err
 	}
 	if !ad.options.prune {
-		todo.gone = nil
+		todo.missing = nil
 	}
 	if ad.options.prune && !ad.options.force {
-		for _, folder := range set.places {
+		for _, folder := range set.roots {
 			if err := p.checkLoss(folder, todo); err != nil {
 				return nil, err
 			}
@@ -85,7 +85,7 @@ func (p *planner) checkLoss(folder sourceRoot, todo *plan) error {
 			all++
 		}
 	}
-	for _, d := range todo.gone {
+	for _, d := range todo.missing {
 		if strings.HasPrefix(d.GetOrigin(), folder.base) {
 			deleted++
 		}
@@ -117,7 +117,7 @@ func (p *planner) checkLoss(folder sourceRoot, todo *plan) error {
 
 // dryRun prints the plan. It fails if the real run would fail before sending a source.
 func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
-	if len(set.places) == 0 { // planning made no call, so the knowledge base may not exist
+	if len(set.roots) == 0 { // planning made no call, so the knowledge base may not exist
 		if _, err := cmdutil.Call(
 			ctx,
 			ad.session,
@@ -135,7 +135,7 @@ func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 			ad.failed++
 			ad.show.failed(s.name, err)
 			continue
-		case s.was != "":
+		case s.oldOrigin != "":
 			moved++
 			verb = "moved"
 		case s.send:
@@ -145,13 +145,13 @@ func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 			kept++
 			continue
 		}
-		ad.show.would(verb, s.name, s.doc)
+		ad.show.printAction(verb, s.name, s.doc)
 	}
-	for _, d := range todo.gone {
-		ad.show.would("removed", d.GetDisplayName(), d)
+	for _, d := range todo.missing {
+		ad.show.printAction("removed", d.GetDisplayName(), d)
 	}
 	ad.show.note(fmt.Sprintf("dry run: %d to upload, %d moved, %d to delete, %d unchanged",
-		sent, moved, len(todo.gone), kept))
+		sent, moved, len(todo.missing), kept))
 	if ad.failed > 0 {
 		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d sources cannot be added", ad.failed, len(todo.steps))}
 	}
@@ -162,8 +162,8 @@ func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 const maxBatchDocuments = 1000
 
 // remove deletes the documents whose files no longer exist.
-func (ad *adder) remove(ctx context.Context, gone []*granaryv1.Document) error {
-	for batch := range slices.Chunk(gone, maxBatchDocuments) {
+func (ad *adder) remove(ctx context.Context, missing []*granaryv1.Document) error {
+	for batch := range slices.Chunk(missing, maxBatchDocuments) {
 		req := &granaryv1.BatchDeleteDocumentsRequest{Parent: ad.kb, RequestId: cmdutil.RequestID()}
 		for _, d := range batch {
 			req.Names = append(req.Names, d.GetName())
@@ -173,7 +173,7 @@ func (ad *adder) remove(ctx context.Context, gone []*granaryv1.Document) error {
 		}
 		for _, d := range batch {
 			ad.removed++
-			ad.show.would("removed", d.GetDisplayName(), d)
+			ad.show.printAction("removed", d.GetDisplayName(), d)
 		}
 	}
 	return nil

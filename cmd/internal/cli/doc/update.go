@@ -13,10 +13,10 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// keep updates the properties of an existing document without uploading its content.
-func (ad *adder) keep(ctx context.Context, s step) (verb string, added addition, err error) {
+// updateExisting updates the properties of an existing document without uploading its content.
+func (ad *adder) updateExisting(ctx context.Context, s step) (verb string, added addition, err error) {
 	verb = "unchanged"
-	req := ad.description(s)
+	req := ad.updateRequest(s)
 	doc := s.doc
 	if len(req.GetUpdateMask().GetPaths()) > 0 {
 		res, err := cmdutil.CallWithRetry(ctx, ad.session, ad.session.Docs.UpdateDocument, req)
@@ -25,7 +25,7 @@ func (ad *adder) keep(ctx context.Context, s step) (verb string, added addition,
 		}
 		doc = res.GetDocument()
 		switch {
-		case s.was != "":
+		case s.oldOrigin != "":
 			verb = "moved"
 		case doc.GetRevision() != s.doc.GetRevision():
 			verb = "updated"
@@ -38,18 +38,22 @@ func (ad *adder) keep(ctx context.Context, s step) (verb string, added addition,
 	}, nil
 }
 
-// description builds the update for an existing document: its new origin if the file was moved, and the
+// updateRequest builds the update for an existing document: its new origin if the file was moved, and the
 // properties from the flags.
-func (ad *adder) description(s step) *granaryv1.UpdateDocumentRequest {
+func (ad *adder) updateRequest(s step) *granaryv1.UpdateDocumentRequest {
 	d := &granaryv1.Document{Name: s.doc.GetName()}
 	mask := &fieldmaskpb.FieldMask{}
-	if s.was != "" {
+	if s.oldOrigin != "" {
 		d.Origin = s.from
 		mask.Paths = append(mask.Paths, "origin")
 	}
 	// A custom display name is kept when the file is moved.
-	followed := path.Base(s.doc.GetDisplayName()) == baseOf(s.was)
-	if name := tail(s.name, maxDisplayName); name != s.doc.GetDisplayName() && (s.named || s.was != "" && followed) {
+	followed := path.Base(s.doc.GetDisplayName()) == baseOf(s.oldOrigin)
+	if name := tail(
+		s.name,
+		maxDisplayName,
+	); name != s.doc.GetDisplayName() &&
+		(s.named || s.oldOrigin != "" && followed) {
 		d.DisplayName = name
 		mask.Paths = append(mask.Paths, "display_name")
 	}

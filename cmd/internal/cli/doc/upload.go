@@ -23,8 +23,8 @@ const (
 	maxUpload = settings.MaxFileBytes
 	// uploadPart is the size of one message of a streaming upload, which is the API's maximum.
 	uploadPart = 1 << 20
-	// slowestUpload is the lowest rate that an upload's timeout allows for, in bytes per second.
-	slowestUpload = 64 << 10
+	// minUploadRate is the lowest rate that an upload's timeout allows for, in bytes per second.
+	minUploadRate = 64 << 10
 )
 
 // addition is the server's response to adding a document.
@@ -104,7 +104,7 @@ func streamSource(
 	}
 	defer func() { _ = body.Close() }()
 	// Canceling ctx on return aborts an unfinished stream, so the server never accepts a partial file.
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(size/slowestUpload)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(size/minUploadRate)*time.Second)
 	defer cancel()
 	ctx, _ = connect.NewClientContext(ctx)
 	res, err := cmdutil.Upload(
@@ -118,7 +118,7 @@ func streamSource(
 		},
 	)
 	if err != nil {
-		if refusedStreaming(ctx, err) {
+		if isStreamingRejected(ctx, err) {
 			err = errNoStreaming
 		}
 		return addition{}, err
@@ -126,9 +126,9 @@ func streamSource(
 	return addition{res.GetDocument(), res.GetDuplicate(), res.GetUpdated(), res}, nil
 }
 
-// refusedStreaming reports whether an upload failed because it was streamed: the server lacks the method, or a
+// isStreamingRejected reports whether an upload failed because it was streamed: the server lacks the method, or a
 // proxy requires a Content-Length.
-func refusedStreaming(ctx context.Context, err error) bool {
+func isStreamingRejected(ctx context.Context, err error) bool {
 	var rpc *connect.Error
 	if !errors.As(err, &rpc) {
 		return false

@@ -20,9 +20,9 @@ const (
 	// waitHeartbeat is the shortest interval that the API allows, because the first message confirms the
 	// subscription.
 	waitHeartbeat = time.Second
-	// followWithin is how long uploads wait for that confirmation. If it comes later, each document is fetched
+	// subscribeTimeout is how long uploads wait for that confirmation. If it comes later, each document is fetched
 	// once instead, which costs one call per document.
-	followWithin = 3 * time.Second
+	subscribeTimeout = 3 * time.Second
 )
 
 // waiter waits until documents are processed, by watching the events of their knowledge base. It starts before
@@ -38,15 +38,15 @@ type waiter struct {
 	live    chan struct{} // closed by the first message
 	early   bool          // the watch was live before the first upload
 
-	mu      sync.Mutex
-	expects map[string]expected                       // by document name
-	last    map[string]*granaryv1.WatchEventsResponse // latest terminal event by document, which may precede expect
-	told    map[string]bool                           // retry reasons that were already printed
-	changed chan struct{}                             // signaled when a document is finished
-	empty   []string                                  // documents without text, which may be archives
-	ready   int
-	same    int // ready web pages that turned out to be unchanged
-	failed  int
+	mu       sync.Mutex
+	pending  map[string]expected                       // by document name
+	last     map[string]*granaryv1.WatchEventsResponse // latest terminal event by document, which may precede expect
+	reported map[string]bool                           // retry reasons that were already printed
+	changed  chan struct{}                             // signaled when a document is finished
+	empty    []string                                  // documents without text, which may be archives
+	ready    int
+	same     int // ready web pages that turned out to be unchanged
+	failed   int
 }
 
 // expected is a document version that the waiter waits for.
@@ -56,8 +56,8 @@ type expected struct {
 	next    bool // this command created a new version of an existing document
 }
 
-// ending is the state of a document version, which may or may not be terminal.
-type ending struct {
+// versionStatus is the state of a document version, which may or may not be terminal.
+type versionStatus struct {
 	version   int64
 	state     granaryv1.DocumentState
 	unchanged bool // its URL returned the same content as before
@@ -66,9 +66,9 @@ type ending struct {
 	msg       *granaryv1.WatchEventsResponse // the event that reported the state; nil if it was fetched
 }
 
-func endingIn(msg *granaryv1.WatchEventsResponse) ending {
+func statusFromEvent(msg *granaryv1.WatchEventsResponse) versionStatus {
 	e := msg.GetEvent()
-	return ending{
+	return versionStatus{
 		version:   e.GetVersion(),
 		state:     e.GetState(),
 		unchanged: e.GetType() == "document.unchanged",
@@ -78,8 +78,8 @@ func endingIn(msg *granaryv1.WatchEventsResponse) ending {
 	}
 }
 
-func endingOf(d *granaryv1.Document) ending {
-	return ending{
+func statusFromDocument(d *granaryv1.Document) versionStatus {
+	return versionStatus{
 		version:   d.GetVersion(),
 		state:     d.GetState(),
 		unchanged: d.GetUnchanged(),
@@ -90,19 +90,19 @@ func endingOf(d *granaryv1.Document) ending {
 
 func newWaiter(s *cmdutil.Session, kb string, show *display) *waiter {
 	return &waiter{
-		session: s,
-		kb:      kb,
-		show:    show,
-		ended:   make(chan struct{}),
-		live:    make(chan struct{}),
-		changed: make(chan struct{}, 1),
-		told:    map[string]bool{},
-		expects: map[string]expected{},
-		last:    map[string]*granaryv1.WatchEventsResponse{},
+		session:  s,
+		kb:       kb,
+		show:     show,
+		ended:    make(chan struct{}),
+		live:     make(chan struct{}),
+		changed:  make(chan struct{}, 1),
+		reported: map[string]bool{},
+		pending:  map[string]expected{},
+		last:     map[string]*granaryv1.WatchEventsResponse{},
 	}
 }
 
-// start subscribes to the events. It returns at the first message, or after followWithin.
+// start subscribes to the events. It returns at the first message, or after subscribeTimeout.
 func (w *waiter) start(ctx context.Context) {
 	ctx, w.cancel = context.WithCancel(ctx)
 	var once sync.Once
@@ -111,7 +111,7 @@ func (w *waiter) start(ctx context.Context) {
 		Request:   &granaryv1.WatchEventsRequest{KnowledgeBase: w.kb, IncludeProgress: w.show.bar},
 		Heartbeat: waitHeartbeat,
 		Handle: func(msg *granaryv1.WatchEventsResponse) error {
-			w.seen(msg)
+			w.handleEvent(msg)
 			once.Do(func() { close(w.live) })
 			return nil
 		},
@@ -121,7 +121,7 @@ func (w *waiter) start(ctx context.Context) {
 		defer close(w.ended)
 		w.err = f.Run(ctx)
 	}()
-	timer := time.NewTimer(followWithin)
+	timer := time.NewTimer(subscribeTimeout)
 	defer timer.Stop()
 	select {
 	case <-w.live:
@@ -143,19 +143,19 @@ func (w *waiter) expect(name string, added addition) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	doc := added.document
-	w.expects[doc.GetName()] = expected{
+	w.pending[doc.GetName()] = expected{
 		name:    name,
 		version: doc.GetVersion(),
 		next:    !added.duplicate && doc.GetVersion() > 1,
 	}
 	if msg := w.last[doc.GetName()]; msg != nil {
-		w.settle(doc.GetName(), endingIn(msg))
+		w.settle(doc.GetName(), statusFromEvent(msg))
 	}
-	w.settle(doc.GetName(), endingOf(doc))
+	w.settle(doc.GetName(), statusFromDocument(doc))
 }
 
-// seen handles one message of the watch.
-func (w *waiter) seen(msg *granaryv1.WatchEventsResponse) {
+// handleEvent handles one message of the watch.
+func (w *waiter) handleEvent(msg *granaryv1.WatchEventsResponse) {
 	if p := msg.GetProgress(); p != nil {
 		w.show.progress(p)
 	}
@@ -166,21 +166,21 @@ func (w *waiter) seen(msg *granaryv1.WatchEventsResponse) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !resource.IsTerminal(e.GetState()) {
-		w.held(e.GetError())
+		w.reportRetry(e.GetError())
 		return
 	}
 	// An event may arrive before the response to the call that caused it.
 	if old := w.last[e.GetDocument()]; old.GetEvent().GetVersion() <= e.GetVersion() {
 		w.last[e.GetDocument()] = msg
 	}
-	w.settle(e.GetDocument(), endingIn(msg))
+	w.settle(e.GetDocument(), statusFromEvent(msg))
 }
 
-// held prints each reason for a delayed retry once, because the delay may last as long as a service is
+// reportRetry prints each reason for a delayed retry once, because the delay may last as long as a service is
 // unavailable. The caller holds w.mu.
-func (w *waiter) held(err *granaryv1.DocumentError) {
-	if err.GetRetryable() && !w.told[err.GetReason()] {
-		w.told[err.GetReason()] = true
+func (w *waiter) reportRetry(err *granaryv1.DocumentError) {
+	if err.GetRetryable() && !w.reported[err.GetReason()] {
+		w.reported[err.GetReason()] = true
 		w.show.note("processing is delayed: " + output.OneLine(output.ErrorText(&granaryv1.DocumentError{
 			Reason:  err.GetReason(),
 			Message: err.GetMessage(),
@@ -190,12 +190,12 @@ func (w *waiter) held(err *granaryv1.DocumentError) {
 
 // settle stops waiting for doc if e is a terminal state of the expected version or a later one. The caller holds
 // w.mu.
-func (w *waiter) settle(doc string, e ending) {
-	want, ok := w.expects[doc]
+func (w *waiter) settle(doc string, e versionStatus) {
+	want, ok := w.pending[doc]
 	if !ok || e.version < want.version || !resource.IsTerminal(e.state) {
 		return
 	}
-	delete(w.expects, doc)
+	delete(w.pending, doc)
 	if e.state == granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY {
 		w.empty = append(w.empty, doc)
 	}
@@ -218,7 +218,7 @@ func (w *waiter) settle(doc string, e ending) {
 func (w *waiter) wait(ctx context.Context) error {
 	read := w.early
 	for {
-		if w.left() == 0 {
+		if w.remaining() == 0 {
 			return nil
 		}
 		var live chan struct{}
@@ -243,7 +243,7 @@ func (w *waiter) wait(ctx context.Context) error {
 // readAll fetches each expected document once, to catch up on events from before the subscription.
 func (w *waiter) readAll(ctx context.Context) error {
 	w.mu.Lock()
-	names := slices.Collect(maps.Keys(w.expects))
+	names := slices.Collect(maps.Keys(w.pending))
 	w.mu.Unlock()
 	for _, name := range names {
 		res, err := cmdutil.CallWithRetry(
@@ -256,17 +256,17 @@ func (w *waiter) readAll(ctx context.Context) error {
 			return err
 		}
 		w.mu.Lock()
-		w.settle(name, endingOf(res.GetDocument()))
+		w.settle(name, statusFromDocument(res.GetDocument()))
 		w.mu.Unlock()
 	}
 	return nil
 }
 
-// left returns the number of documents that are not in a terminal state yet.
-func (w *waiter) left() int {
+// remaining returns the number of documents that are not in a terminal state yet.
+func (w *waiter) remaining() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.expects)
+	return len(w.pending)
 }
 
 // waitWithMembers waits for the expected documents, and then for the members of those that are archives.

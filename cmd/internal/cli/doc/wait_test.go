@@ -21,12 +21,12 @@ func TestAnEarlierVersionDoesNotEndTheWait(t *testing.T) {
 		Version: 2,
 		State:   granaryv1.DocumentState_DOCUMENT_STATE_QUEUED,
 	}})
-	w.seen(event(1, granaryv1.DocumentState_DOCUMENT_STATE_FAILED))
-	if len(w.expects) != 1 || w.failed != 0 {
+	w.handleEvent(event(1, granaryv1.DocumentState_DOCUMENT_STATE_FAILED))
+	if len(w.pending) != 1 || w.failed != 0 {
 		t.Fatal("version 1 ended the wait for version 2")
 	}
-	w.seen(event(2, granaryv1.DocumentState_DOCUMENT_STATE_READY))
-	if len(w.expects) != 0 || w.ready != 1 {
+	w.handleEvent(event(2, granaryv1.DocumentState_DOCUMENT_STATE_READY))
+	if len(w.pending) != 0 || w.ready != 1 {
 		t.Error("version 2 did not end its wait")
 	}
 }

@@ -36,8 +36,8 @@ embedding again, and removes the orphans.`,
 			}
 			res.WrittenChunks += sum.GetWrittenChunks()
 			res.RemovedChunks += sum.GetRemovedChunks()
-			goes := *repair && res.GetMissingChunks() > 0 && res.GetWrittenChunks() > sum.GetWrittenChunks()
-			if sum = res; !goes {
+			progressed := *repair && res.GetMissingChunks() > 0 && res.GetWrittenChunks() > sum.GetWrittenChunks()
+			if sum = res; !progressed {
 				break
 			}
 			out.Notef("%s chunks written, %s remaining",

@@ -55,14 +55,14 @@ changes to those defaults.`,
 	displayName := cmd.Flags().String("display-name", "", "human-readable name")
 	description := cmd.Flags().String("description", "", "description of the content")
 	workspace := cmd.Flags().String("workspace", "", "workspace of the knowledge base (default \"default\")")
-	set, keep, notes := cmdutil.AddSettings(cmd, ""), addRetentionFlags(cmd, "creation"), addLifecycleFlags(cmd)
+	set, keep, lifecycle := cmdutil.AddSettings(cmd, ""), addRetentionFlags(cmd, "creation"), addLifecycleFlags(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		retention, err := keep.retention()
 		if err != nil {
 			return err
 		}
-		var noted granaryv1.KnowledgeBase
-		if _, err := notes.set(&noted); err != nil {
+		var lifecycleFields granaryv1.KnowledgeBase
+		if _, err := lifecycle.set(&lifecycleFields); err != nil {
 			return err
 		}
 		req := &granaryv1.CreateKnowledgeBaseRequest{
@@ -71,9 +71,9 @@ changes to those defaults.`,
 			Description:     *description,
 			Workspace:       resource.WorkspaceID(*workspace),
 			Retention:       retention,
-			Labels:          noted.GetLabels(),
-			ExpireAfterIdle: noted.GetExpireAfterIdle(),
-			KeepVersions:    noted.GetKeepVersions(),
+			Labels:          lifecycleFields.GetLabels(),
+			ExpireAfterIdle: lifecycleFields.GetExpireAfterIdle(),
+			KeepVersions:    lifecycleFields.GetKeepVersions(),
 			RequestId:       cmdutil.RequestID(),
 		}
 		if len(set.Paths) > 0 {
@@ -151,7 +151,7 @@ flag name, a setting's path, or a group such as config.chunking or config.`,
 	description := cmd.Flags().String("description", "", "description of the content")
 	workspace := cmd.Flags().String("workspace", "", "move to this workspace (requires the admin role in both)")
 	unset := cmd.Flags().StringSlice("unset", nil, "reset this `field` (repeatable)")
-	set, keep, notes := cmdutil.AddSettings(cmd, ""), addRetentionFlags(cmd, ""), addLifecycleFlags(cmd)
+	set, keep, lifecycle := cmdutil.AddSettings(cmd, ""), addRetentionFlags(cmd, ""), addLifecycleFlags(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		target := &granaryv1.KnowledgeBase{Name: resource.KBName(args[0])}
 		if len(set.Paths) > 0 {
@@ -171,11 +171,11 @@ flag name, a setting's path, or a group such as config.chunking or config.`,
 		if err != nil {
 			return err
 		}
-		noted, err := notes.set(target)
+		lifecycleFields, err := lifecycle.set(target)
 		if err != nil {
 			return err
 		}
-		mask.Paths = append(append(mask.Paths, kept...), noted...)
+		mask.Paths = append(append(mask.Paths, kept...), lifecycleFields...)
 		for _, p := range set.Paths {
 			mask.Paths = append(mask.Paths, "config."+p)
 		}

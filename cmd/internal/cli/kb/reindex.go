@@ -121,8 +121,8 @@ index is kept up to date: "granary kb promote" switches to it again, and "granar
 
 // The polling interval of "reindex --wait" grows, because each call counts against the rate limit.
 const (
-	rebuildPoll     = 250 * time.Millisecond
-	rebuildPollMost = 15 * time.Second
+	minRebuildPoll = 250 * time.Millisecond
+	maxRebuildPoll = 15 * time.Second
 )
 
 // awaitRebuild polls until no generation is being built, and prints the progress.
@@ -132,15 +132,15 @@ func awaitRebuild(
 	out *output.Printer,
 	k *granaryv1.KnowledgeBase,
 ) (*granaryv1.KnowledgeBase, error) {
-	told := ""
-	for pause := rebuildPoll; ; pause = min(pause*3/2, rebuildPollMost) {
+	reported := ""
+	for pause := minRebuildPoll; ; pause = min(pause*3/2, maxRebuildPoll) {
 		next := inState(k, granaryv1.GenerationState_GENERATION_STATE_BUILDING)
 		if next == nil {
 			return k, nil
 		}
-		if now := progressText(next); now != told {
+		if now := progressText(next); now != reported {
 			out.Notef("%s", now)
-			told = now
+			reported = now
 		}
 		if err := ctxtime.Sleep(ctx, pause); err != nil {
 			return nil, err

@@ -143,7 +143,7 @@ func findHeading(text string) (*csv.Reader, []string) {
 		for _, r := range readers {
 			heading, err := r.Read()
 			if err == nil && slices.ContainsFunc(heading, isQuestion) &&
-				(row == 0 || !slices.ContainsFunc(heading, isAsked)) {
+				(row == 0 || !slices.ContainsFunc(heading, endsInQuestionMark)) {
 				return r, heading
 			}
 		}
@@ -151,8 +151,8 @@ func findHeading(text string) (*csv.Reader, []string) {
 	return nil, nil
 }
 
-// isAsked reports whether a cell ends in a question mark, which rules out its row as the header.
-func isAsked(cell string) bool { return strings.HasSuffix(strings.TrimSpace(cell), "?") }
+// endsInQuestionMark reports whether a cell ends in a question mark, which rules out its row as the header.
+func endsInQuestionMark(cell string) bool { return strings.HasSuffix(strings.TrimSpace(cell), "?") }
 
 func fromTable(r *csv.Reader, columns []string) (list []kb.TestQuestion, err error) {
 	blank := func(cells []string) bool { return strings.TrimSpace(strings.Join(cells, "")) == "" }
@@ -191,7 +191,7 @@ func fromJSON(text string) (list []kb.TestQuestion, err error) {
 		} else if err != nil {
 			return nil, fmt.Errorf("it is not valid JSON after %d questions: %w", len(list), err)
 		}
-		for _, entry := range each(inner(value, "questions")) {
+		for _, entry := range asList(unwrapField(value, "questions")) {
 			list = append(list, fromEntry(entry))
 		}
 	}
@@ -203,8 +203,8 @@ func fromEntry(entry any) (q kb.TestQuestion) {
 		fields = map[string]any{"question": entry}
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		for _, value := range each(fields[name]) {
-			switch value := inner(value, "id").(type) {
+		for _, value := range asList(fields[name]) {
+			switch value := unwrapField(value, "id").(type) {
 			case string, json.Number:
 				set(&q, name, fmt.Sprint(value))
 			}
@@ -213,15 +213,15 @@ func fromEntry(entry any) (q kb.TestQuestion) {
 	return q
 }
 
-// inner returns value[field] if value is an object with that field, and otherwise value itself.
-func inner(value any, field string) any {
+// unwrapField returns value[field] if value is an object with that field, and otherwise value itself.
+func unwrapField(value any, field string) any {
 	if fields, _ := value.(map[string]any); fields[field] != nil {
 		return fields[field]
 	}
 	return value
 }
 
-func each(value any) []any {
+func asList(value any) []any {
 	if list, ok := value.([]any); ok {
 		return list
 	}

@@ -65,7 +65,7 @@ Figures that the cited passages do not support are marked "not in the source".`,
 		if cmd.Flags().Changed("timeout") {
 			wait = s.Timeout
 		}
-		return ask(ctx, s, req, wait, (&reply{Printer: out}).show)
+		return ask(ctx, s, req, wait, (&answerPrinter{Printer: out}).show)
 	})
 	return cmd
 }
@@ -96,8 +96,8 @@ func ask(
 	return err
 }
 
-// reply prints an answer.
-type reply struct {
+// answerPrinter prints an answer.
+type answerPrinter struct {
 	*output.Printer
 	hits   []*granaryv1.Hit
 	cited  []int32 // hits in the order of their first citation
@@ -105,7 +105,7 @@ type reply struct {
 	joined bool // the last statement did not end in white space
 }
 
-func (r *reply) show(m *granaryv1.AskResponse) error {
+func (r *answerPrinter) show(m *granaryv1.AskResponse) error {
 	switch {
 	case r.JSON:
 		return r.Message(m)
@@ -132,10 +132,10 @@ func (r *reply) show(m *granaryv1.AskResponse) error {
 }
 
 // statement prints one statement, followed by its citation numbers.
-func (r *reply) statement(s *granaryv1.AnswerStatement) {
+func (r *answerPrinter) statement(s *granaryv1.AnswerStatement) {
 	r.begun = true
 	text := output.Sanitize(html.UnescapeString(s.GetText()))
-	said := strings.TrimRight(text, " \t\n")
+	trimmed := strings.TrimRight(text, " \t\n")
 	marks, between := "", " "
 	for _, c := range s.GetCitations() {
 		marks += fmt.Sprintf("[%d]", r.cite(c.GetHit()))
@@ -147,19 +147,19 @@ func (r *reply) statement(s *granaryv1.AnswerStatement) {
 	if figures := s.GetUnsupportedFigures(); len(figures) > 0 {
 		marks += r.Paint(output.Red, " (not in the source: "+output.OneLine(strings.Join(figures, "; "))+")")
 	}
-	if strings.HasSuffix(said, "```") || strings.HasSuffix(said, "|") {
+	if strings.HasSuffix(trimmed, "```") || strings.HasSuffix(trimmed, "|") {
 		between = "\n"
 	}
 	if r.joined {
-		said = " " + said
+		trimmed = " " + trimmed
 	}
-	behind := text[len(strings.TrimRight(text, " \t\n")):]
-	r.joined = behind == ""
-	r.Printf("%s%s%s%s", said, between, marks, behind)
+	trailing := text[len(strings.TrimRight(text, " \t\n")):]
+	r.joined = trailing == ""
+	r.Printf("%s%s%s%s", trimmed, between, marks, trailing)
 }
 
 // cite returns the citation number of a hit, which it assigns on first use.
-func (r *reply) cite(hit int32) int {
+func (r *answerPrinter) cite(hit int32) int {
 	if !slices.Contains(r.cited, hit) {
 		r.cited = append(r.cited, hit)
 	}
@@ -167,7 +167,7 @@ func (r *reply) cite(hit int32) int {
 }
 
 // end prints the list of cited passages or, if there is no answer, the closest matches.
-func (r *reply) end(e *granaryv1.AnswerEnd) {
+func (r *answerPrinter) end(e *granaryv1.AnswerEnd) {
 	if r.begun {
 		r.Printf("\n\n")
 	}
@@ -194,7 +194,7 @@ func (r *reply) end(e *granaryv1.AnswerEnd) {
 			"%s %s  %s\n",
 			r.Paint(output.Cyan, fmt.Sprintf("[%d]", i+1)),
 			r.Paint(output.Bold, hitName(h)),
-			r.Paint(output.Dim, strings.Join(hitPlace(h), " · ")),
+			r.Paint(output.Dim, strings.Join(hitLocation(h), " · ")),
 		)
 	}
 }

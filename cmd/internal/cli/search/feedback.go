@@ -26,8 +26,8 @@ toward the satisfaction metric that operators see.`,
 	return cmd
 }
 
-// saysFlag adds --says, and returns a function that parses it.
-func saysFlag(cmd *cobra.Command, usage string) func() (granaryv1.FeedbackKind, error) {
+// addVerdictFlag adds --says, and returns a function that parses it.
+func addVerdictFlag(cmd *cobra.Command, usage string) func() (granaryv1.FeedbackKind, error) {
 	says := cmd.Flags().String("says", "", usage)
 	return func() (granaryv1.FeedbackKind, error) {
 		if *says == "" {
@@ -50,7 +50,7 @@ func newFeedbackGiveCmd(a *cmdutil.App) *cobra.Command {
 		Args: cmdutil.ExactArgs("KB"),
 	}
 	cmd.Flags().Int32Var(&f.Rating, "rating", 0, "rating from 1 (bad) to 5 (good)")
-	says := saysFlag(cmd, "verdict: right, wrong, or missing (no answer exists, or it was not found)")
+	says := addVerdictFlag(cmd, "verdict: right, wrong, or missing (no answer exists, or it was not found)")
 	cmd.Flags().StringVar(&f.Query, "query", "", "the search query")
 	cmd.Flags().StringVar(&f.SearchId, "search", "", "search id: the X-Request-Id header of its response")
 	doc := cmd.Flags().String("doc", "", "id or name of the document")
@@ -98,7 +98,7 @@ func newFeedbackListCmd(a *cmdutil.App) *cobra.Command {
   granary feedback list handbook --says missing --json | jq -r '.feedback[].query'`,
 		Args: cmdutil.ExactArgs("KB"),
 	}
-	says := saysFlag(cmd, "filter by verdict: right, wrong or missing")
+	says := addVerdictFlag(cmd, "filter by verdict: right, wrong or missing")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		kind, err := says()
 		if err != nil {

@@ -136,7 +136,7 @@ func printHitBlocks(o *output.Printer, hits []*granaryv1.Hit, explain bool) {
 			o.Paint(output.Bold, hitName(h)),
 			o.Paint(output.Dim, fmt.Sprintf("v%d", h.GetVersion())),
 		)
-		o.Printf("   %s\n", o.Paint(output.Dim, strings.Join(hitPlace(h), " · ")))
+		o.Printf("   %s\n", o.Paint(output.Dim, strings.Join(hitLocation(h), " · ")))
 		if link := output.OneLine(h.GetSourceUrl()); link != "" && link != hitName(h) {
 			o.Printf("   %s\n", o.Paint(output.Dim, link))
 		}
@@ -195,8 +195,8 @@ func hitName(h *granaryv1.Hit) string {
 	return output.OneLine(cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl(), resource.DocID(h.GetDocument())))
 }
 
-// hitPlace describes the location of a hit in its document.
-func hitPlace(h *granaryv1.Hit) []string {
+// hitLocation describes the location of a hit in its document.
+func hitLocation(h *granaryv1.Hit) []string {
 	if h.GetDocument() == "" { // a count has no document; its first line states the result
 		first, _, _ := strings.Cut(h.GetText(), "\n")
 		return []string{output.OneLine(first)}

@@ -24,7 +24,7 @@ func formatSnippet(o *output.Printer, h *granaryv1.Hit) string {
 		if i == 0 {
 			matched, rest = "", part
 		}
-		matched, rest = spaced(matched), spaced(rest)
+		matched, rest = htmlToText(matched), htmlToText(rest)
 		b.WriteString(o.Paint(output.Bold, matched) + rest)
 		bare.WriteString(matched + rest)
 	}
@@ -39,8 +39,8 @@ func formatSnippet(o *output.Printer, h *granaryv1.Hit) string {
 	return out
 }
 
-// spaced unescapes HTML, removes control characters and collapses white space, without trimming the ends.
-func spaced(piece string) string {
+// htmlToText unescapes HTML, removes control characters and collapses white space, without trimming the ends.
+func htmlToText(piece string) string {
 	piece = html.UnescapeString(piece)
 	space := false
 	return strings.Map(func(r rune) rune {

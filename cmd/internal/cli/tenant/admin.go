@@ -333,9 +333,9 @@ func tenantStateCell(s granaryv1.TenantState) output.Cell {
 
 // printTenantDetails prints a tenant as its operator sees it.
 func printTenantDetails(o *output.Printer, t *granaryv1.Tenant) {
-	state, born := tenantStateCell(t.GetState()), "implicitly, on first request"
+	state, created := tenantStateCell(t.GetState()), "implicitly, on first request"
 	if t.GetCreatedByOperator() {
-		born = "by an operator"
+		created = "by an operator"
 	}
 	pairs := [][2]string{
 		{"name", resource.TenantID(t.GetName())},
@@ -343,7 +343,7 @@ func printTenantDetails(o *output.Printer, t *granaryv1.Tenant) {
 		{"state", state.Text},
 		{"reason", t.GetSuspendReason()},
 		{"erased at", output.Time(t.GetPurgeTime())},
-		{"created", born},
+		{"created", created},
 		{"tier", t.GetTier()},
 	}
 	o.Pairs(

@@ -231,17 +231,17 @@ func newTestCmd(a *cmdutil.App) *cobra.Command {
 		})
 		d := res.GetDelivery()
 		if err == nil && !out.JSON && d.GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_DELIVERED {
-			return &cmdutil.Failure{Message: d.GetEventType() + " was not delivered: " + answerText(d)}
+			return &cmdutil.Failure{Message: d.GetEventType() + " was not delivered: " + responseText(d)}
 		}
 		return out.Show(res, err, func() {
-			out.Printf("%s was delivered: %s in %s\n", d.GetEventType(), answerText(d), tookText(d))
+			out.Printf("%s was delivered: %s in %s\n", d.GetEventType(), responseText(d), tookText(d))
 		})
 	})
 	return cmd
 }
 
-// answerText describes the last response of the endpoint, or why there was none.
-func answerText(d *granaryv1.WebhookDelivery) string {
+// responseText describes the last response of the endpoint, or why there was none.
+func responseText(d *granaryv1.WebhookDelivery) string {
 	if d.GetStatusCode() > 0 {
 		return "status " + strconv.Itoa(int(d.GetStatusCode()))
 	}
@@ -282,7 +282,7 @@ func newDeliveriesCmd(a *cmdutil.App) *cobra.Command {
 						output.Enum(d.GetState()),
 					),
 					strconv.Itoa(int(d.GetAttempts())),
-					answerText(d),
+					responseText(d),
 					tookText(d),
 					d.GetEventType(),
 					d.GetSubject(),
@@ -314,7 +314,7 @@ func newResendCmd(a *cmdutil.App) *cobra.Command {
 		}
 		req := &granaryv1.ResendWebhookDeliveriesRequest{Name: args[0]}
 		if *since != "" {
-			at, err := momentOf(*since, time.Now())
+			at, err := parseSince(*since, time.Now())
 			if err != nil {
 				return cmdutil.Usagef("--since: %s", err)
 			}
@@ -330,8 +330,8 @@ func newResendCmd(a *cmdutil.App) *cobra.Command {
 	return cmd
 }
 
-// momentOf parses a time, a date, or a duration before now.
-func momentOf(text string, now time.Time) (*timestamppb.Timestamp, error) {
+// parseSince parses a time, a date, or a duration before now.
+func parseSince(text string, now time.Time) (*timestamppb.Timestamp, error) {
 	if age, err := cmdutil.ParseDuration(text); err == nil {
 		return timestamppb.New(now.Add(-age)), nil
 	}
@@ -349,13 +349,13 @@ that you can update the receiver without rejected deliveries.`,
 	}
 	keep := cmd.Flags().String("keep", "24h", "how long the previous secret stays valid; 0 revokes it immediately")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		former, err := cmdutil.ParseDurationOrZero("--keep", *keep)
+		overlap, err := cmdutil.ParseDurationOrZero("--keep", *keep)
 		if err != nil {
 			return err
 		}
 		res, err := cmdutil.Call(ctx, s, s.Webhooks.RotateWebhookSecret, &granaryv1.RotateWebhookSecretRequest{
 			Name:       args[0],
-			KeepFormer: durationpb.New(former),
+			KeepFormer: durationpb.New(overlap),
 			RequestId:  cmdutil.RequestID(),
 		})
 		return out.Show(res, err, func() {

@@ -35,12 +35,12 @@ func TestDocumentsByName(t *testing.T) {
 	}}
 	server := f.serve(t, false)
 	for arg, want := range map[string]string{"a.md": "documents/a.md", "c.md": "documents/a.md", "b-2": "documents/b-2"} {
-		r := granary(t, server, world{}, "doc", "get", "hall", arg)
+		r := granary(t, server, testEnv{}, "doc", "get", "hall", arg)
 		wantCode(t, r, cmdutil.ExitOK)
 		wantContains(t, r.stdout, want)
 	}
-	r := granary(t, server, world{}, "doc", "get", "hall", "b.md")
+	r := granary(t, server, testEnv{}, "doc", "get", "hall", "b.md")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "DOCUMENT_AMBIGUOUS", "b-1, b-2")
-	wantContains(t, granary(t, server, world{}, "doc", "get", "hall", "none.md").stderr, "DOCUMENT_NOT_FOUND")
+	wantContains(t, granary(t, server, testEnv{}, "doc", "get", "hall", "none.md").stderr, "DOCUMENT_NOT_FOUND")
 }
