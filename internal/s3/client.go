@@ -29,7 +29,7 @@ const (
 	// idleTimeout ends a request during which no byte moves. It is not retried, so that the caller
 	// gets the cause before its own deadline.
 	idleTimeout = 15 * time.Second
-	// maxResponse bounds a response that is no object, in bytes.
+	// maxResponse is the largest response other than an object's content, in bytes.
 	maxResponse = 8 << 20
 	// defaultPartSize is the size of a multipart upload's parts. A smaller object takes one request.
 	defaultPartSize = 16 << 20
@@ -54,7 +54,7 @@ type Config struct {
 	Credentials func() Credentials
 	SpoolDir    string           // for the part that is being uploaded; default: the system's temporary directory
 	PartSize    int64            // default 16 MiB
-	Breaker     *breaker.Breaker // nil: one of its own, without a probe
+	Breaker     *breaker.Breaker // nil creates a private breaker without a probe
 }
 
 // Client reads and writes the objects below one prefix. Its keys are relative to that prefix.
@@ -144,12 +144,12 @@ func newTransport(caFile string) (*http.Transport, error) {
 type idleConn struct{ net.Conn }
 
 func (c idleConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // the read reports a closed connection
+	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // if the connection is closed, Read reports it
 	return c.Conn.Read(p)
 }
 
 func (c idleConn) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // the write reports a closed connection
+	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // if the connection is closed, Write reports it
 	return c.Conn.Write(p)
 }
 
@@ -211,7 +211,7 @@ func errorCode(data []byte) string {
 		XMLName xml.Name `xml:"Error"`
 		Code    string
 	}
-	_ = xml.Unmarshal(data, &doc) // any other document has no code
+	_ = xml.Unmarshal(data, &doc) // a document that is not an error has no code
 	return doc.Code
 }
 
@@ -223,7 +223,7 @@ func (c *Client) call(ctx context.Context, r request) (data []byte, header http.
 			return err
 		}
 		header = resp.Header
-		if data, err = readBody(resp); err == nil && errorCode(data) != "" { // a slow operation fails after its status
+		if data, err = readBody(resp); err == nil && errorCode(data) != "" { // S3 can send an error with status 200
 			err = &Error{Status: resp.StatusCode, Code: errorCode(data)}
 		}
 		return err
@@ -231,7 +231,7 @@ func (c *Client) call(ctx context.Context, r request) (data []byte, header http.
 	return data, header, err
 }
 
-// callXML is call for a response that must be the given document.
+// callXML is like call, and decodes the XML response.
 func (c *Client) callXML(ctx context.Context, r request, into any) error {
 	data, _, err := c.call(ctx, r)
 	if err == nil && xml.Unmarshal(data, into) != nil {
@@ -259,7 +259,7 @@ func (c *Client) Put(ctx context.Context, key string, data []byte) error {
 	return err
 }
 
-// Get opens an object. Its size is -1 if the store does not tell. The reader ends with ctx.
+// Get opens an object. The size is -1 if the store does not report it. Reads fail once ctx ends.
 func (c *Client) Get(ctx context.Context, key string) (body io.ReadCloser, size int64, err error) {
 	err = c.cfg.Breaker.Retry(ctx, func(context.Context) error {
 		resp, err := c.send(ctx, request{method: http.MethodGet, key: key}) //nolint:bodyclose // the caller closes it

@@ -38,10 +38,10 @@ func HasCode(err error, code string) bool {
 	return ok && e.Code == code
 }
 
-// IsNotFound reports whether the store said that the object does not exist. A proxy's 404 does not count.
+// IsNotFound reports whether err is the store's response for a missing object. A proxy's 404 does not count.
 func IsNotFound(err error) bool { return HasCode(err, "NoSuchKey") }
 
-// IsRejection reports whether the store works but refused the request, so that a retry cannot help.
+// IsRejection reports whether the store works but rejected the request, so that a retry cannot help.
 func IsRejection(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	if !ok || e.Code == "RequestTimeout" || e.Status == http.StatusTooManyRequests ||

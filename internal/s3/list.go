@@ -66,7 +66,7 @@ func (c *Client) Uploads(ctx context.Context, prefix string) (list []Upload, err
 			Upload             []Upload
 		}
 		err := c.callXML(ctx, request{method: http.MethodGet, query: query}, &page)
-		if err != nil && !HasCode(err, "NoSuchUpload") { // some stores' answer if there never was one
+		if err != nil && !HasCode(err, "NoSuchUpload") { // some stores return this if the bucket never had an upload
 			return nil, err
 		}
 		for _, u := range page.Upload {
@@ -93,7 +93,7 @@ func (c *Client) AbortUpload(ctx context.Context, u Upload) error {
 	return err
 }
 
-// Retention says whether a bucket keeps objects after their deletion.
+// Retention describes the settings that make a bucket keep objects after their deletion.
 type Retention struct {
 	Versioning bool // enabled, or suspended with earlier versions left
 	ObjectLock bool
@@ -104,7 +104,7 @@ type Retention struct {
 func (c *Client) Retention(ctx context.Context) (r Retention, err error) {
 	var doc struct{ Status, ObjectLockEnabled string }
 	for _, setting := range []string{"versioning", "object-lock"} {
-		// A store that ignores the setting answers with a listing.
+		// A store that does not know the setting responds with a listing.
 		data, _, err := c.call(ctx, request{method: http.MethodGet, query: url.Values{setting: {""}}})
 		if err != nil && !IsRejection(err) {
 			return r, err

@@ -16,21 +16,21 @@ import (
 // partsPerDoubling makes parts grow, because an upload can have only 10,000.
 const partsPerDoubling = 1000
 
-// Spool is a temporary file that is gone when it is closed, and on Unix also when the process dies.
+// Spool is a temporary file that is deleted when it is closed, and on Unix also when the process dies.
 type Spool struct{ *os.File }
 
 // NewSpool creates a temporary file in the client's spool directory.
 func (c *Client) NewSpool() (Spool, error) {
 	f, err := os.CreateTemp(c.cfg.SpoolDir, "granary-part-")
 	if err == nil {
-		_ = os.Remove(f.Name()) // otherwise Close removes it
+		_ = os.Remove(f.Name()) // fails on Windows, where Close removes it
 	}
 	return Spool{f}, err
 }
 
 // Close implements io.Closer.
 func (s Spool) Close() error {
-	defer func() { _ = os.Remove(s.Name()) }() // usually gone already
+	defer func() { _ = os.Remove(s.Name()) }() // usually removed already
 	return s.File.Close()
 }
 
@@ -39,7 +39,7 @@ func (s Spool) Close() error {
 type Writer struct {
 	c       *Client
 	ctx     context.Context
-	upload  Upload // has an ID from the first full part on
+	upload  Upload // gets its ID when the first part is sent
 	parts   []completedPart
 	spool   Spool
 	spooled int64

@@ -22,8 +22,8 @@ func Upload(ctx context.Context, client *s3.Client, key string, write func(io.Wr
 	return finish(ctx, w, write(w))
 }
 
-// Bucket is like [Directory], for a folder of a bucket. Objects cannot be renamed, so a backup counts
-// only once the marker beside it, NAME.partial, is gone.
+// Bucket is a [Destination] in a folder of an S3 bucket. Objects cannot be renamed, so a backup is complete only
+// once its marker object, NAME.partial, has been deleted.
 type Bucket struct {
 	Client  *s3.Client
 	StoreID string
@@ -34,7 +34,7 @@ func (b Bucket) prefix() string { return filePrefix + b.StoreID + "-" }
 // String returns the folder's URL.
 func (b Bucket) String() string { return b.Client.URL("") }
 
-// read returns the verified backups, oldest first, and when the marker of each other one was written.
+// read returns the complete backups, oldest first, and the modification time of each incomplete backup's marker.
 func (b Bucket) read(ctx context.Context) (files []File, partial map[string]time.Time, err error) {
 	partial = make(map[string]time.Time)
 	err = b.Client.List(ctx, b.prefix(), func(page []s3.Object) error {
@@ -82,7 +82,7 @@ func (b Bucket) Add(
 		return "", err
 	}
 	if err := b.writeAndVerify(ctx, key, write, verify); err != nil {
-		_ = b.discard(ctx, key) // otherwise a later backup does it
+		_ = b.discard(ctx, key) // if this fails, a later backup discards it
 		return "", err
 	}
 	return b.Client.URL(key), b.Client.Delete(ctx, key+partialSuffix)
@@ -92,7 +92,8 @@ func (b Bucket) mark(ctx context.Context, key string) error {
 	return b.Client.Put(ctx, key+partialSuffix, []byte("This backup is not complete and verified.\n"))
 }
 
-// writeAndVerify renews the marker meanwhile, so that other nodes see that the backup is running.
+// writeAndVerify uploads a backup and reads it back. It keeps rewriting the marker, so that other nodes see that
+// the backup is still running.
 func (b Bucket) writeAndVerify(
 	ctx context.Context,
 	key string,
@@ -109,7 +110,7 @@ func (b Bucket) writeAndVerify(
 			case <-done:
 				return
 			case <-time.After(schedulePoll):
-				_ = b.mark(ctx, key) // the lock still keeps other nodes out
+				_ = b.mark(ctx, key) // if this fails, the lock still excludes other nodes
 			}
 		}
 	})
@@ -123,7 +124,8 @@ func (b Bucket) writeAndVerify(
 	return errors.Join(verify(body), body.Close())
 }
 
-// discard removes an unverified backup, its marker last.
+// discard deletes an incomplete backup and its multipart uploads. It deletes the marker last, so that the backup
+// is never listed as complete.
 func (b Bucket) discard(ctx context.Context, key string) error {
 	uploads, err := b.Client.Uploads(ctx, key)
 	packs, packsErr := b.Client.Uploads(ctx, b.dataFolder())

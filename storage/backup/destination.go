@@ -13,7 +13,7 @@ type Destination interface {
 	Folder
 	// List returns the backups, oldest first, and whether another one is being written.
 	List(ctx context.Context, now time.Time) (files []File, busy bool, err error)
-	// Add writes a backup and reads it back with verify. Only then is it listed.
+	// Add writes a backup and reads it back with verify. List omits the backup until it is verified.
 	Add(
 		ctx context.Context,
 		now time.Time,
@@ -21,7 +21,8 @@ type Destination interface {
 		verify func(io.Reader) error,
 	) (path string, err error)
 
-	// dataFolder is the folder of the packs, with a final slash. listData returns the sizes of its files by name.
+	// dataFolder returns the folder of the packs, with a trailing slash. listData returns its files' sizes by
+	// name.
 	dataFolder() string
 	listData(ctx context.Context) (map[string]int64, error)
 	create(ctx context.Context, name string) (pendingFile, error)
@@ -37,14 +38,15 @@ type File struct {
 
 func dataFolderOf(storeID string) string { return filePrefix + storeID + ".data/" }
 
-// pendingFile appears, or replaces its predecessor, when it is committed. Abort does nothing after that.
+// pendingFile is a file that is being written. Commit makes it visible atomically, and replaces any file of the
+// same name. Abort does nothing after Commit.
 type pendingFile interface {
 	io.Writer
 	Commit(ctx context.Context) error
 	Abort() error
 }
 
-// finish commits a file, unless writing it ended with an error.
+// finish commits f if err is nil, and aborts it otherwise.
 func finish(ctx context.Context, f pendingFile, err error) error {
 	if err == nil {
 		err = f.Commit(ctx)

@@ -23,7 +23,7 @@ const (
 	abandonedAfter = time.Hour
 )
 
-// WriteFile writes a backup to a temporary file beside path. It renames the file only after write
+// WriteFile writes a backup to a temporary file in the directory of path. It renames the file only after write
 // has succeeded and the data is on disk, so a failure leaves an existing file unchanged.
 func WriteFile(path string, write func(*os.File) error) error {
 	f, err := createFile(path)
@@ -83,7 +83,7 @@ func (d Directory) List(_ context.Context, now time.Time) (files []File, busy bo
 	return files, busy, err
 }
 
-// Add implements [Destination]. The file gets its name only after it was verified.
+// Add implements [Destination]. It writes a temporary file, and renames it after the verification.
 func (d Directory) Add(
 	_ context.Context,
 	now time.Time,
@@ -147,7 +147,8 @@ func (d Directory) create(_ context.Context, name string) (pendingFile, error) {
 	return createFile(path)
 }
 
-// remove syncs the deletion of a backup, so that a crash cannot bring it back without its packs.
+// remove deletes a file. It syncs the deletion of a backup, so that a crash cannot resurrect a backup whose
+// packs were deleted next.
 func (d Directory) remove(_ context.Context, name string) error {
 	if err := removeFile(filepath.Join(d.Path, name)); err != nil || !strings.HasSuffix(name, fileSuffix) {
 		return err

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Rewrap replaces a key record while it is extracted. Nil keeps the records.
+// Rewrap re-encrypts a key record while it is extracted. A nil Rewrap copies the records unchanged.
 type Rewrap func(storeapi.KeyRecord) (storeapi.KeyRecord, error)
 
 // ExtractTenant copies what a restore of one tenant needs into a smaller, unsigned backup. The output is

@@ -38,7 +38,7 @@ const PartsOfSize = "(o.size - 1) / (512 << 10) + 1"
 // Version is the newest version of the file format. Self-contained backups keep version 1.
 const Version = 2
 
-// isLedgerTable reports whether a table is needed to tell what was erased and revoked.
+// isLedgerTable reports whether a table is needed to determine what was erased and revoked.
 func isLedgerTable(table string) bool {
 	return slices.Contains([]string{"tenant_keys", "owner", "events", "snapshots", "receipts"}, table)
 }
@@ -46,7 +46,7 @@ func isLedgerTable(table string) bool {
 // Header describes a backup.
 type Header struct {
 	Version int `json:"version"`
-	// Created precedes the snapshot: the backup has every write acknowledged before it.
+	// Created is a time just before the snapshot. The backup contains every write acknowledged before it.
 	Created time.Time `json:"created"`
 	// ServerVersion is the release that wrote the backup.
 	ServerVersion string `json:"server_version"`
@@ -62,7 +62,7 @@ type Header struct {
 	Qdrant bool `json:"qdrant,omitempty"`
 	// Bucket is set if the server stored source files in a bucket. The backup has their bytes.
 	Bucket bool `json:"bucket,omitempty"`
-	// Incremental is set if the rows are in packs beside the file.
+	// Incremental is set if the rows are in pack files in the backup's directory.
 	Incremental bool `json:"incremental,omitempty"`
 	// Ledger is set if the file has only keys, journals and receipts. It cannot be restored.
 	Ledger bool `json:"ledger,omitempty"`
@@ -76,7 +76,7 @@ type Table struct {
 
 // trailer ends a backup.
 type trailer struct {
-	SHA256    []byte `json:"sha256"`              // of all bytes before the trailer's frame
+	SHA256    []byte `json:"sha256"`              // covers all bytes before the trailer's frame
 	Signature []byte `json:"signature,omitempty"` // MAC of SHA256 under the store's own keys
 }
 

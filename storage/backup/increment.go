@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// recheckAfter is how long a pack is reused without being read back.
+	// recheckAfter is how long a pack is reused before its checksum is verified again.
 	recheckAfter = 7 * 24 * time.Hour
 	// A table's packs below smallPack bytes are merged once there are more than maxSmallPacks.
 	smallPack     = packTarget / 16
 	maxSmallPacks = 16
-	// A backup stops compacting after 1/compactionShare of its data.
+	// A backup rewrites about 1/compactionShare of its data at most to compact packs.
 	compactionShare = 100
 )
 
@@ -26,20 +26,20 @@ const (
 // change, and a knowledge base rebuilds its index from the chunks.
 func isDerived(table string) bool { return table == "indexes" || table == "index_parts" }
 
-// increment stores the rows that the previous backup lacks in new packs.
+// increment writes an incremental backup: it stores in new packs the rows that the previous backup lacks.
 type increment struct {
 	ctx  context.Context
 	to   Destination
 	log  *slog.Logger
-	base []packRef // of the previous backup, as far as they can be reused
+	base []packRef // the previous backup's packs that can be reused
 
-	// Of the current table.
+	// State of the current table.
 	packs  []pack
 	known  []recordRef // the records of base, ordered by key
 	open   *packWriter
 	key    recordKey // of the current record
 	reused bool      // the current record is in base
-	fresh  bool      // none of its rows is written yet
+	fresh  bool      // no row of the current record is written yet
 	row    []byte
 
 	created map[string]bool // paths of the new packs
@@ -71,7 +71,8 @@ func (inc *increment) setBase(previous []packRef) error {
 	return nil
 }
 
-// tolerate reports whether err means that earlier backups are damaged, and logs it then.
+// tolerate reports whether err means that earlier backups are damaged, and if so logs it. The new backup then
+// copies the affected rows again.
 func (inc *increment) tolerate(err error) bool {
 	if !errors.Is(err, ErrInvalid) {
 		return false
@@ -80,7 +81,8 @@ func (inc *increment) tolerate(err error) bool {
 	return true
 }
 
-// withoutWasteful drops packs that are mostly unused or too small, those first that cost least to copy.
+// withoutWasteful removes the packs that should be compacted: those that are mostly unused or too small. It
+// starts with the ones that are cheapest to copy.
 func withoutWasteful(packs []packRef) []packRef {
 	var budget int64
 	small := make(map[string]int)
@@ -95,7 +97,7 @@ func withoutWasteful(packs []packRef) []packRef {
 	for _, p := range slices.SortedFunc(slices.Values(packs), func(a, b packRef) int {
 		return cmp.Compare(a.LiveBytes, b.LiveBytes)
 	}) {
-		isSparse := 2*p.LiveBytes < p.Bytes && budget > 0 // may exceed the budget, or it would stay forever
+		isSparse := 2*p.LiveBytes < p.Bytes && budget > 0 // may exceed the budget, or a large pack would never go
 		if isSparse || p.Bytes < smallPack && small[p.table.Name] > maxSmallPacks && p.LiveBytes <= budget {
 			dropped[p.Path], budget = true, budget-p.LiveBytes
 		}
@@ -131,8 +133,9 @@ func (inc *increment) compareKey(r recordRef, key recordKey) int {
 	return bytes.Compare(inc.packs[r.pack].keys[r.record].key[:], key[:])
 }
 
-// startRecord looks a record up by its first row, and sets reused. The first part identifies a blob, because a
-// blob changes only by being encrypted again. For a blob in a bucket, that part is the pointer to its object.
+// startRecord looks up a record by the hash of its first row, and sets reused. The first part is enough to
+// identify a blob, because a blob changes only when it is re-encrypted. For a blob in a bucket, that part is the
+// pointer to its object.
 func (inc *increment) startRecord(first []any) (err error) {
 	if inc.row, err = appendRow(inc.row[:0], first, nil); err != nil {
 		return err
@@ -149,7 +152,8 @@ func (inc *increment) startRecord(first []any) (err error) {
 	return nil
 }
 
-// preventReuse hides the current record from later backups. No row of it may be written yet.
+// preventReuse gives the current record a random key, so that no later backup matches it. Call it before the
+// record's first row is written.
 func (inc *increment) preventReuse() { _, _ = rand.Read(inc.key[:]) } // never fails
 
 // writeRow adds a row to the current record.
@@ -202,7 +206,7 @@ func (inc *increment) abort() {
 	}
 }
 
-// openNewPack is Reader.openPack for a verification that skips the reused packs.
+// openNewPack replaces Reader.openPack when the new backup is verified. It skips the reused packs.
 func (inc *increment) openNewPack(ref packRef) (*packReader, error) {
 	if !inc.created[ref.Path] {
 		return nil, nil

@@ -34,7 +34,7 @@ type blobStore struct {
 	blobs     map[string]string
 	history   map[string]map[string]string // by the name of a backup
 	downloads int
-	lost      bool         // all objects are
+	lost      bool         // all objects in the bucket are lost
 	beforeEnd func() error // may be nil
 }
 
@@ -192,7 +192,7 @@ func TestO4_DamageIsDetectedAndTheNextBackupDoesNotInheritIt(t *testing.T) {
 				if _, err := s.read(first); !errors.Is(err, backup.ErrInvalid) {
 					t.Errorf("damage %d to %s: %v", i, suffix, err)
 				}
-				if i == 0 && suffix == ".pack" { // only the weekly reading finds it
+				if i == 0 && suffix == ".pack" { // only the weekly check finds a flipped bit
 					time.Sleep(8 * 24 * time.Hour)
 				}
 				s.expectWhole(s.backUp())
@@ -232,7 +232,10 @@ func TestO4_OnlyTheHolderOfTheLockWritesABackup(t *testing.T) {
 		store, err := postgres.Open(ctx, postgres.Config{URL: postgres.Secret(url)})
 		check(t, err)
 		defer store.Close()
-		nodes[i] = newBlobStore(t, backup.Directory{Path: t.TempDir(), StoreID: "s"}) // so that only the lock can tell
+		nodes[i] = newBlobStore(
+			t,
+			backup.Directory{Path: t.TempDir(), StoreID: "s"},
+		) // separate directories, so only the lock excludes
 		nodes[i].Lock = store.LockBackups
 	}
 	admin, err := pgx.Connect(ctx, url)

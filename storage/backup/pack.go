@@ -17,8 +17,9 @@ import (
 // The file of an incremental backup is a manifest: it selects records of packs, which backups share. A record is
 // one row, or all parts of one blob. A pack never changes.
 //
-// Each record is encrypted with its own hash, and the hashes are in a key file beside the pack. The key file thus
-// both tells which rows are backed up already, and lets pruning destroy one record without rewriting its pack.
+// Each record is encrypted with its own hash, and the hashes are in the pack's key file. The key file has two
+// uses: it lists the rows that are backed up already, and pruning can destroy one record by zeroing its key,
+// without rewriting the pack.
 
 const (
 	packSuffix = ".pack"
@@ -30,10 +31,10 @@ const (
 	maxKeyFile     = maxPackRecords * (keySize + binary.MaxVarintLen64)
 )
 
-// packPath keeps the packs of an untrusted manifest inside its folder.
+// packPath matches valid pack names. It prevents path traversal by an untrusted manifest.
 var packPath = regexp.MustCompile(`^granary-[\w-]+\.data/[A-Z2-7]{26,64}$`)
 
-// Folder opens the files beside a backup. Names have forward slashes. The error for a missing file is
+// Folder opens the files in a backup's directory. Names have forward slashes. The error for a missing file is
 // fs.ErrNotExist.
 type Folder interface {
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
@@ -45,7 +46,7 @@ type packRef struct {
 	Bytes   int64     `json:"bytes"`
 	SHA256  []byte    `json:"sha256"`
 	Checked time.Time `json:"checked"` // when the pack was last read back
-	// Live selects the records, which have LiveBytes. KeysSHA256 is their [keyFile.digest].
+	// Live is the set of selected records, LiveBytes is their size, and KeysSHA256 is their [keyFile.digest].
 	Live       bitmap `json:"live"`
 	LiveBytes  int64  `json:"live_bytes"`
 	KeysSHA256 []byte `json:"keys_sha256"`
@@ -145,7 +146,7 @@ func (p *packRef) readKeys(ctx context.Context, from Folder) (keyFile, error) {
 	return f, err
 }
 
-// check reads the pack and compares its digest.
+// check reads the whole pack and verifies its checksum.
 func (p *packRef) check(ctx context.Context, from Folder) error {
 	body, err := openShared(ctx, from, p.Path+packSuffix)
 	if err != nil {

@@ -23,7 +23,7 @@ type packReader struct {
 	in     *bufio.Reader
 	digest hash.Hash
 	next   int   // number of the next record
-	left   int64 // unread bytes of the current one
+	left   int64 // unread bytes of the current record
 	cipher cipher.Stream
 	buffer bytes.Buffer
 }
@@ -74,7 +74,7 @@ func (p *packReader) decrypt(n int64) ([]byte, error) {
 	return data, p.verdict(err, read == n)
 }
 
-// verdict tells a failed read from a damaged pack.
+// verdict returns the error of a failed read, or [ErrInvalid] if the read worked and the pack is not intact.
 func (p *packReader) verdict(err error, intact bool) error {
 	if intact || err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -105,7 +105,7 @@ func (r *Reader) readPackRef() {
 	r.packs, r.payload = append(r.packs, ref), nil
 }
 
-// readPackRow makes the next row of the current pack the payload. At the pack's end, that stays empty.
+// readPackRow loads the next row of the current pack into the payload, which stays empty at the end of the pack.
 func (r *Reader) readPackRow() {
 	if r.pack == nil {
 		r.pack, r.err = r.openPack(r.packs[len(r.packs)-1])

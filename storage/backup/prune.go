@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// prune deletes all but the newest keep backups, and then the shared data that none of those needs. In this order, a
-// listed backup is always whole, and the next run completes an interrupted one.
+// prune deletes all but the newest keep backups, and then the packs and records that no kept backup needs.
+// Because of this order, every listed backup is complete, and the next run finishes an interrupted one.
 func prune(ctx context.Context, d Destination, keep int, lock Lock) error {
-	data, err := d.listData(ctx) // first, so that it lacks the packs of any later backup
+	data, err := d.listData(ctx) // listed first, so that it cannot include packs of a backup that starts later
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func prune(ctx context.Context, d Destination, keep int, lock Lock) error {
 func destroyRecords(ctx context.Context, d Destination, pack string, needed bitmap) error {
 	keys, err := readKeyFile(ctx, d, pack)
 	if errors.Is(err, ErrInvalid) {
-		return nil // new backups do not use the pack, so it goes with the kept ones
+		return nil // new backups do not reuse a damaged pack, so it expires with the kept backups
 	}
 	for i, r := range keys {
 		if !needed.has(i) && r.key != (recordKey{}) {

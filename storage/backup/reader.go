@@ -30,16 +30,16 @@ type Reader struct {
 	digest   hash.Hash
 	buffer   bytes.Buffer
 	kind     byte   // of the current frame
-	payload  []byte // its unread part
+	payload  []byte // the unread part of the current frame
 	table    Table
 	order    int // position after the current table in Tables
 	values   []any
 	trailer  trailer
-	expected []byte // digest; nil accepts any
+	expected []byte // the digest that the trailer must have; nil accepts any
 	err      error
 
-	packs    []packRef                          // up to the current frame
-	pack     *packReader                        // of the current frame, once a row was read
+	packs    []packRef                          // all pack references read so far
+	pack     *packReader                        // the open pack of the current frame, if any
 	openPack func(packRef) (*packReader, error) // returns nil to skip a pack
 }
 

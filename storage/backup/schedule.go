@@ -127,7 +127,8 @@ func (s *Schedule) RunNow(ctx context.Context, full bool) (result Result, err er
 	return result, err
 }
 
-// exclusively calls do while nobody else writes. Nodes of earlier releases take no lock, so it also looks for their files.
+// exclusively calls do while no other backup is being written. Nodes of earlier releases take no lock, so it
+// also checks for their partial files.
 func (s *Schedule) exclusively(ctx context.Context, do func(newest File, lock Lock) error) (err error) {
 	if !s.writing.TryLock() {
 		return ErrBusy
@@ -162,7 +163,7 @@ func (s *Schedule) writeAndPrune(ctx context.Context, newest File, full bool, lo
 	}
 	result, err := s.write(ctx, name, inc, lock)
 	if err != nil {
-		_ = prune(ctx, s.Directory, math.MaxInt, lock) // frees its packs; otherwise the next backup does
+		_ = prune(ctx, s.Directory, math.MaxInt, lock) // deletes the new packs; else the next backup does
 		return result, err
 	}
 	s.Logger.Info("scheduled backup written and verified",
@@ -174,7 +175,8 @@ func (s *Schedule) writeAndPrune(ctx context.Context, newest File, full bool, lo
 	return result, err
 }
 
-// newIncrement returns nil unless backups are incremental. It builds only on a backup that this store has signed.
+// newIncrement prepares an incremental backup, or returns nil if backups are not incremental. It uses the
+// previous backup as a base only if this store signed it.
 func (s *Schedule) newIncrement(ctx context.Context, newest File, full bool) (*increment, error) {
 	if !s.Incremental {
 		return nil, nil
@@ -211,12 +213,13 @@ func (s *Schedule) write(ctx context.Context, name time.Time, inc *increment, lo
 			return err
 		}
 		result.Bytes, result.Written = summary.Bytes, result.Written+r.offset
-		return lock.Check(ctx) // another holder may have pruned the new packs
+		return lock.Check(ctx) // if the lock was lost, another node may have pruned the new packs
 	})
 	return result, err
 }
 
-// refresh finds the newest backup. A file from the future, left by a wrong clock, must not stop the schedule.
+// refresh finds the newest backup and updates the status. It ignores backups dated in the future, so that a
+// wrong clock cannot stop the schedule.
 func (s *Schedule) refresh(ctx context.Context) (newest File, busy bool, err error) {
 	files, busy, err := s.Directory.List(ctx, time.Now())
 	for _, f := range files {

@@ -22,7 +22,7 @@ type Keyring interface {
 // Summary lists the contents of a backup.
 type Summary struct {
 	Header
-	Bytes  int64 `json:"bytes"` // with the rows in packs
+	Bytes  int64 `json:"bytes"` // including the rows in packs
 	digest []byte
 	// MasterKeyIDs are the master keys that a restore needs. KMS is the key that wraps them, if any.
 	MasterKeyIDs []string `json:"master_key_ids"`
@@ -37,7 +37,7 @@ type Summary struct {
 type Tenant struct {
 	ID             string   `json:"id"`
 	KnowledgeBases []string `json:"knowledge_bases"`
-	Documents      int64    `json:"documents"` // that have chunks
+	Documents      int64    `json:"documents"` // only those with chunks
 	Chunks         int64    `json:"chunks"`
 	Vectors        int64    `json:"vectors"`
 	SourceBytes    int64    `json:"source_bytes"`
@@ -91,12 +91,12 @@ func liveBytes(packs []packRef) (sum int64) {
 // Expect makes the reader fail at the end unless it has read the file that was verified.
 func (r *Reader) Expect(verified *Summary) { r.expected = verified.digest }
 
-// counter builds a summary.
+// counter builds a [Summary] from the rows of a backup.
 type counter struct {
 	Summary
 	tenants   map[string]*Tenant
-	uid       string          // of the knowledge base whose attempts are being read
-	documents map[uint64]bool // hashes of those seen in it; packs have no order, so then of all
+	uid       string          // the knowledge base whose attempts are being read
+	documents map[uint64]bool // hashes of its documents; of all documents if incremental, as packs are unordered
 }
 
 func (c *counter) count(ctx context.Context, r *Reader, keys Keyring) error {
@@ -159,7 +159,7 @@ func (c *counter) countKeys(ctx context.Context, record storeapi.KeyRecord, keys
 	return keys.Add(ctx, record)
 }
 
-// countGrain lists a tenant or knowledge base, unless its journal is erased.
+// countGrain adds a tenant or knowledge base to the summary, unless its journal is erased.
 func (c *counter) countGrain(r *Reader) {
 	if r.Int("head") <= r.Int("erased") {
 		return

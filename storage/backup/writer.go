@@ -17,15 +17,15 @@ import (
 type Writer struct {
 	out       io.Writer
 	digest    hash.Hash
-	frame     []byte // starts with room for the frame's head
+	frame     []byte // starts with space for the frame's head
 	previous  []span // by column: the bytes of the previous row
 	table     string
 	header    Header
 	increment *increment // nil for a self-contained backup
 
-	// OpenPointer, if not nil, is called with the first part of each blob. If that only points to the
-	// blob's bytes, it returns them, and the writer stores them instead. Otherwise it returns nil. A single
-	// byte stands for a lost blob.
+	// OpenPointer, if not nil, is called with the first part of each blob. If that part is a pointer to an
+	// object, OpenPointer returns the object's bytes, which the writer stores instead of the pointer. Otherwise
+	// it returns nil. For a lost object it returns a single byte.
 	OpenPointer func(part []byte) (io.ReadCloser, error)
 }
 
@@ -124,7 +124,7 @@ func (w *Writer) writeParts(tenant, id any, body io.Reader) error {
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if part == 0 && n == 1 && w.usesPacks() { // the lost object may be back for the next backup
+		if part == 0 && n == 1 && w.usesPacks() { // the lost object may be recovered before the next backup
 			w.increment.preventReuse()
 		}
 		if err == nil || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -146,7 +146,8 @@ func (w *Writer) writeRow(values []any) (err error) {
 	return w.flushRows()
 }
 
-// appendRow encodes a row. Unless previous is nil, it has the bytes of each column of the previous row in out.
+// appendRow encodes a row. previous has the position in out of each column of the previous row, so that a
+// repeated value takes one byte. If it is nil, all values are written in full.
 func appendRow(out []byte, values []any, previous []span) ([]byte, error) {
 	for i, value := range values {
 		var before, now span

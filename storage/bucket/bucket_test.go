@@ -84,7 +84,7 @@ func TestO3_PartsOfUploadsExpireBeforeReplacedFiles(t *testing.T) {
 	})
 }
 
-// dying never gets to record the end of an upload.
+// dying is a store that fails to record the outcome of an upload, as if the node had crashed.
 type dying struct{ bucket.Inner }
 
 func (dying) CommitObject(context.Context, storeapi.Object, int64, []byte, []byte) error {

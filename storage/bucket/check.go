@@ -10,7 +10,8 @@ import (
 	"granary.dev/granary/internal/s3"
 )
 
-// markerText is the content of the object that proves a bucket to be the one with a namespace's objects.
+// markerText is the content of a namespace's marker object. The marker proves that the configured bucket is the
+// one that holds the namespace's objects.
 const markerText = "This folder holds encrypted source files of a Granary cluster. Do not change it.\n"
 
 func markerOf(namespace string) string { return folderOf(namespace) + "marker" }
@@ -35,7 +36,8 @@ func (s *Store) checkMarker(ctx context.Context, namespace string) error {
 	return storeError(ctx, err)
 }
 
-// ensureChecked precedes every write and deletion. In a wrong bucket, a deletion would succeed and erase nothing.
+// ensureChecked checks the bucket unless it has passed already. Call it before every write and deletion: in the
+// wrong bucket, a deletion would succeed without erasing anything.
 func (s *Store) ensureChecked(ctx context.Context) error {
 	if s.checked.Load() {
 		return nil
@@ -43,7 +45,8 @@ func (s *Store) ensureChecked(ctx context.Context) error {
 	return s.check(ctx)
 }
 
-// check proves that the bucket has the cluster's objects, and that the access key may write, read, list and delete.
+// check verifies that the bucket has the cluster's objects, and that the access key may write, read, list and
+// delete.
 func (s *Store) check(ctx context.Context) (err error) {
 	if s.cfg.Client == nil {
 		return errNoBucket
@@ -95,8 +98,8 @@ func (s *Store) recordCheck(ctx context.Context, err error) {
 	}
 }
 
-// Check tests the bucket, and returns warnings about whatever would keep erased data. Without a bucket,
-// it fails only if the database refers to one.
+// Check tests the bucket, and returns a warning for each setting that would retain erased data. If no bucket is
+// configured, it fails only if the database refers to one.
 func (s *Store) Check(ctx context.Context) (warnings []string, err error) {
 	namespaces, err := s.Namespaces(ctx)
 	inUse, inherited := false, false
@@ -138,13 +141,13 @@ var errInherited = errors.New(
 		"if the original will never run again, run granary cluster bucket adopt",
 )
 
-// Counts sums the records of objects.
+// Counts has the number of objects in each state.
 type Counts struct {
 	Live, LiveBytes, Deleted, Uploading int64
 	Inherited                           int64 // in any state, in namespaces of another cluster
 }
 
-// Count reads all records of objects.
+// Count counts the objects that the database records.
 func (s *Store) Count(ctx context.Context) (c Counts, err error) {
 	owned, err := s.ownedNamespaces(ctx)
 	if err != nil {

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// movePage is the number of blobs that one query looks at.
+	// movePage is the number of blobs that one query scans.
 	movePage = 1000
 	// moveConcurrency blobs are moved at a time, which leaves database connections for other work.
 	moveConcurrency = 3
-	// moveAttempts bounds the attempts at a blob that is re-encrypted meanwhile.
+	// moveAttempts limits the attempts to move a blob that is being re-encrypted concurrently.
 	moveAttempts = 3
 )
 
@@ -111,7 +111,7 @@ func (s *Store) moveToBucket(
 		return 0, true, nil
 	}
 	start, err := io.ReadAll(io.LimitReader(b, int64(s.cfg.MinBytes)+1))
-	if err != nil || len(start) <= s.cfg.MinBytes { // it has compressed well
+	if err != nil || len(start) <= s.cfg.MinBytes { // compressed, it is small enough for the database
 		return 0, true, err
 	}
 	return s.swapToObject(ctx, swap, io.MultiReader(bytes.NewReader(start), b))

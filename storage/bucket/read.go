@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// recheckBytes is how much a reader gets before it asks whether its object was erased.
+	// recheckBytes is the number of bytes after which a reader checks again that its object was not erased.
 	recheckBytes = 1 << 20
 	// maxResumes is how often a reader reopens its blob after a broken connection or a move.
 	maxResumes = 3
 )
 
-// storedBlob is what the database has of a blob.
+// storedBlob is a blob's row in the database: either its bytes, or a pointer to an object.
 type storedBlob struct {
 	io.Reader // the bytes, unless they are in an object
 	io.Closer
@@ -74,8 +74,8 @@ func (s *Store) OpenSealedBlob(
 	}}, b.info, b.note, nil
 }
 
-// OpenPointer is for backup.Writer. It returns nil if part is no pointer. A lost object must not prevent
-// the backup of everything else, so its blob is backed up as damaged.
+// OpenPointer implements backup.Writer.OpenPointer. It returns nil if part is not a pointer. A lost object must
+// not prevent the backup of everything else, so its blob is backed up as damaged.
 func (s *Store) OpenPointer(ctx context.Context, part []byte) (io.ReadCloser, error) {
 	if !isPointer(part) {
 		return nil, nil
@@ -94,7 +94,7 @@ func (s *Store) OpenPointer(ctx context.Context, part []byte) (io.ReadCloser, er
 	return r, nil
 }
 
-// openObject opens an object. ctx ends the wait for it, but not the reader.
+// openObject opens an object. Canceling ctx aborts the opening, but not later reads.
 func (s *Store) openObject(ctx context.Context, o storeapi.Object) (io.ReadCloser, error) {
 	if s.cfg.Client == nil {
 		return nil, errNoBucket
@@ -116,7 +116,8 @@ func (s *Store) openObject(ctx context.Context, o storeapi.Object) (io.ReadClose
 	return nil, s.explainMissing(ctx, o)
 }
 
-// explainMissing tells a lost object from an erased one, and from a wrong bucket.
+// explainMissing returns the error for a missing object: it was erased, the bucket is the wrong one, or it is
+// lost.
 func (s *Store) explainMissing(ctx context.Context, o storeapi.Object) error {
 	if err := errors.Join(s.checkNotErased(ctx, o), s.checkMarker(ctx, o.Namespace)); err != nil {
 		return err
@@ -132,7 +133,7 @@ func (s *Store) reportLost(o storeapi.Object, cause error) error {
 }
 
 func (s *Store) checkNotErased(ctx context.Context, o storeapi.Object) error {
-	if o.Tenant == "" { // a backup's: no object is removed while it runs
+	if o.Tenant == "" { // a backup is reading it, and no object is removed during a backup
 		return nil
 	}
 	recorded, err := s.HasObject(ctx, o)
@@ -142,7 +143,8 @@ func (s *Store) checkNotErased(ctx context.Context, o storeapi.Object) error {
 	return err
 }
 
-// objectReader reads an object until it is erased: most stores would finish an open download.
+// objectReader reads an object, and fails once the object is erased. Most stores would let an open download
+// finish after the deletion.
 type objectReader struct {
 	s               *Store
 	ctx             context.Context
@@ -178,8 +180,8 @@ func (r *objectReader) Close() error {
 	return r.body.Close()
 }
 
-// resumingReader continues in a reopened blob if the connection broke or the bytes were moved. It skips
-// to its offset, because not all stores implement ranges correctly.
+// resumingReader reopens a blob and continues if the connection broke or the blob was moved. It discards bytes
+// up to its offset, because not all stores implement range requests correctly.
 type resumingReader struct {
 	io.ReadCloser
 	reopen  func() (io.ReadCloser, error)
@@ -211,7 +213,7 @@ func (r *resumingReader) resume() error {
 	if err != nil {
 		return err
 	}
-	_ = r.Close() // it has failed
+	_ = r.Close() // the old reader has failed already
 	r.ReadCloser = body
 	_, err = io.CopyN(io.Discard, body, r.offset)
 	return err

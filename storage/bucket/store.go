@@ -35,7 +35,7 @@ import (
 // DefaultMinBytes is the default of [Config.MinBytes].
 const DefaultMinBytes = 256 << 10
 
-// Inner is the store below.
+// Inner is the database store that a [Store] decorates.
 type Inner interface {
 	sealed.Inner
 	storeapi.ObjectStore
@@ -61,7 +61,7 @@ type Store struct {
 	clusterID string // also the namespace of new objects
 
 	checked   atomic.Bool    // the bucket has passed the check, and is the one that the database refers to
-	rewriting [64]sync.Mutex // by blob: a move and a re-encryption exclude each other
+	rewriting [64]sync.Mutex // striped by blob id; serializes a move and a re-encryption
 
 	available                                          atomic.Bool
 	uploaded, downloaded, removed, lost, sweepFailures atomic.Int64
@@ -73,7 +73,7 @@ func New(inner Inner, cfg Config) *Store {
 	return &Store{Inner: inner, cfg: cfg}
 }
 
-// Start names the cluster, whose id must differ for each copy of the database. Call it before any blob is used.
+// Start sets the cluster's id, which must differ for each copy of the database. Call it before any blob is used.
 func (s *Store) Start(clusterID string) { s.clusterID = clusterID }
 
 // ReceivesUploads reports whether new large blobs go to the bucket.
@@ -114,7 +114,7 @@ func keyOf(o storeapi.Object) string { return folderOf(o.Namespace) + o.ID }
 // NAMESPACE/ID. An encrypted blob starts with the length of a frame, which is never pointerMark.
 const (
 	pointerMark = "\xff\xff\xff\xff"
-	headLen     = 32 // enough to tell which key encrypts the blob
+	headLen     = 32 // enough to identify the key that encrypts the blob
 	maxPointer  = 512
 )
 

@@ -49,10 +49,10 @@ func TestMain(m *testing.M) {
 
 const (
 	minBytes = 4096
-	large    = 70_000 // a file of the embedded store, and two frames
+	large    = 70_000 // stored as a file by the embedded store, and encrypted in two frames
 )
 
-// world is an encrypted store with a bucket, and a knowledge base in it.
+// testEnv is an encrypted store with a bucket and one knowledge base.
 type world struct {
 	*testing.T
 	inner   bucket.Inner
@@ -103,7 +103,7 @@ func newWorld(t *testing.T, kind string) *world {
 	return w
 }
 
-// open uses the database as a cluster with that id and bucket would.
+// open opens the database as the cluster clusterID, with the bucket of client.
 func (w *world) open(clusterID string, client *s3.Client) {
 	w.bucket = bucket.New(w.inner, bucket.Config{
 		Client:      client,
@@ -179,7 +179,7 @@ func (w *world) expectBytes(r io.Reader, size int) {
 	}
 }
 
-// expectObjects lists the bucket itself.
+// expectObjects checks the number of objects in the bucket itself, and returns their keys.
 func (w *world) expectObjects(n int) []string {
 	w.Helper()
 	keys := slices.DeleteFunc(s3test.Keys(w, w.client, ""), func(key string) bool {

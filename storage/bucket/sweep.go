@@ -24,8 +24,8 @@ const (
 	listEvery = 24 * time.Hour
 	// uploadTimeout is the age at which an upload counts as interrupted.
 	uploadTimeout = 24 * time.Hour
-	// keepUnclaimed replaces KeepDeleted for blobs that no grain claimed. Most are the parts of an
-	// upload, which would otherwise double the storage of everything recent.
+	// keepUnclaimed replaces KeepDeleted for blobs that no grain claimed. Most are parts of uploads, and keeping
+	// them as long would double the storage of all recent files.
 	keepUnclaimed = time.Hour
 	// removeBatch objects are removed at a time, with removeConcurrency requests in flight.
 	removeBatch       = 128
@@ -84,8 +84,8 @@ type sweep struct {
 	report           func(SweepProgress)
 }
 
-// Sweep removes expired objects, orphans and unfinished multipart uploads. immediately removes all that
-// no blob needs, whatever its age. report receives the progress.
+// Sweep removes expired objects, orphans and unfinished multipart uploads. If immediately is set, it removes
+// everything that no blob needs, regardless of age. report receives the progress.
 func (s *Store) Sweep(ctx context.Context, immediately bool, report func(SweepProgress)) error {
 	w := sweep{s: s, keep: s.cfg.KeepDeleted, uploadTime: uploadTimeout, report: report}
 	if immediately {
@@ -94,7 +94,7 @@ func (s *Store) Sweep(ctx context.Context, immediately bool, report func(SweepPr
 	return w.run(ctx, 0)
 }
 
-// run lists only those namespaces that no node has listed within the interval.
+// run sweeps each owned namespace. It skips the listing of a namespace that a node listed within listInterval.
 func (w *sweep) run(ctx context.Context, listInterval time.Duration) error {
 	if err := w.s.ensureChecked(ctx); err != nil {
 		return err
@@ -118,8 +118,8 @@ func (w *sweep) run(ctx context.Context, listInterval time.Duration) error {
 	return nil
 }
 
-// findOrphans records the objects without a record, which only a database that went back in time or a
-// very late upload can leave.
+// findOrphans records the objects that the database does not know. Only a database that went back in time, or an
+// upload that finished very late, can leave such objects.
 func (w *sweep) findOrphans(ctx context.Context, namespace string) error {
 	var databaseErr error
 	err := w.s.cfg.Client.List(ctx, folderOf(namespace), func(page []s3.Object) error {

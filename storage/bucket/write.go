@@ -67,7 +67,8 @@ func (u *upload) finish(ctx context.Context) ([]byte, error) {
 	return encodePointer(u.object, u.head), nil
 }
 
-// abandon discards an upload that is not live, or whose commit is in doubt: then only its record may decide.
+// abandon discards a failed upload. If its commit is in doubt, the object may be live, so abandon leaves it in
+// the bucket. The sweep then decides by the object's record.
 func (u *upload) abandon(inDoubt bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), cleanupTimeout)
 	defer cancel()
@@ -118,7 +119,7 @@ type blobWriter struct {
 	mu     sync.Mutex
 	small  []byte
 	upload *upload // nil while the blob is small
-	fault  error   // ends all writes
+	fault  error   // returned by all later writes
 }
 
 var errBlobEnded = errors.New("bucket: the blob is already committed or aborted")
@@ -141,7 +142,7 @@ func (w *blobWriter) write(p []byte) error {
 		if w.small = append(w.small, p...); len(w.small) <= w.s.cfg.MinBytes {
 			return nil
 		}
-		// Parts are sent whatever becomes of the context: a caller that gives up calls Abort.
+		// The upload ignores cancellation of the context, because a caller that gives up calls Abort.
 		u, err := w.s.beginUpload(context.WithoutCancel(w.ctx), storeapi.BlobRef{Tenant: w.tenant, ID: w.ID()})
 		if err != nil {
 			return err
@@ -192,7 +193,7 @@ func (w *blobWriter) Abort() {
 	w.SealedBlobWriter.Abort()
 }
 
-// swapToObject uploads body as a blob's new object. swap says what the blob must still be.
+// swapToObject uploads body as a blob's new object. It replaces the blob only if that still matches swap.
 func (s *Store) swapToObject(
 	ctx context.Context,
 	swap storeapi.BlobSwap,

@@ -28,7 +28,7 @@ var record = flag.Bool("record", false, "write down what the real server answers
 
 const answersFile = "testdata/answers.json"
 
-// exchange is a request with what was answered.
+// exchange is a request and its response.
 type exchange struct {
 	Method  string `json:"method"`
 	Request any    `json:"request"`
@@ -36,15 +36,14 @@ type exchange struct {
 	Answer  any    `json:"answer"`
 }
 
-// tapped is a request that the store made.
+// tapped is a request that the store sent.
 type tapped struct {
 	method  string
 	request proto.Message
-	kind    proto.Message // of the answer
+	kind    proto.Message // a message of the response's type
 }
 
-// What the server of the tests answers is what a real one answered to the same requests, which
-// are those that the store makes.
+// The fake responds to the store's requests as a real server did when the responses were recorded.
 func TestTheServerOfTheTestsAnswersAsTheRealOne(t *testing.T) {
 	got, requests := conversation(t)
 	if *record {
@@ -73,7 +72,6 @@ func TestTheServerOfTheTestsAnswersAsTheRealOne(t *testing.T) {
 	}
 }
 
-// The real server answers as it did when it was recorded.
 func TestTheRealServerAnswersAsRecorded(t *testing.T) {
 	p := qdranttest.Real(t, "")
 	_, requests := conversation(t)
@@ -93,7 +91,7 @@ func TestTheRealServerAnswersAsRecorded(t *testing.T) {
 	}
 }
 
-// conversation has the store make each kind of request it knows.
+// conversation makes the store send each kind of request.
 func conversation(t *testing.T) (out []exchange, requests []tapped) {
 	t.Helper()
 	server := qdranttest.New(t, "")
@@ -163,7 +161,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// replay makes the requests of a conversation to a real server, which has no such collections.
+// replay sends recorded requests to a real server, and then deletes the collections that they created.
 func replay(t *testing.T, addr string, requests []tapped) []exchange {
 	t.Helper()
 	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -177,7 +175,7 @@ func replay(t *testing.T, addr string, requests []tapped) []exchange {
 		}
 		answer := r.kind
 		if answer == nil || !answer.ProtoReflect().IsValid() {
-			answer = &qd.PointsOperationResponse{} // of a refusal: nothing is read
+			answer = &qd.PointsOperationResponse{} // the request fails, so the type does not matter
 		}
 		answer = answer.ProtoReflect().New().Interface()
 		err := conn.Invoke(t.Context(), r.method, r.request, answer)
@@ -203,7 +201,7 @@ func writeAnswers(t *testing.T, requests []tapped) {
 	must(t, os.WriteFile(answersFile, append(data, '\n'), 0o644))
 }
 
-// exchangeOf leaves out what differs each time, and what is said of an error in words.
+// exchangeOf normalizes an exchange: it omits timings, operation ids and error messages.
 func exchangeOf(t *testing.T, method string, request, answer proto.Message, err error) exchange {
 	t.Helper()
 	e := exchange{Method: path.Base(method), Request: plain(t, request), Code: status.Code(err).String()}

@@ -6,8 +6,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// The index of fieldAttempt matches only UUIDs, so a short attempt id is stored inside one of
-// version 8. Byte 6 has the version, byte 8 the variant and the id's length, and the others the id.
+// The index of fieldAttempt matches only UUIDs, so a short attempt id is embedded in a version 8 UUID. Byte 6
+// has the version, byte 8 the variant and the id's length, and the other bytes have the id.
 const (
 	customVersion   = 8
 	maxShortAttempt = 14

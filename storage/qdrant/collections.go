@@ -10,7 +10,7 @@ import (
 	qd "github.com/qdrant/go-client/qdrant"
 )
 
-// The fields of a payload.
+// Payload fields of a point.
 const (
 	fieldTenant   = "tenant"
 	fieldKB       = "kb"
@@ -19,7 +19,7 @@ const (
 	fieldChunk    = "chunk"
 )
 
-// modelPrefix begins the names of a model's collections, and of no other's.
+// modelPrefix returns the name prefix that is unique to a model's collections.
 func (s *Store) modelPrefix(model string) string {
 	slug := strings.Map(func(r rune) rune {
 		switch {
@@ -38,7 +38,7 @@ func (s *Store) nameOf(model string, space uint8, dims int) string {
 	return fmt.Sprintf("%s%d_%d", s.modelPrefix(model), dims, space)
 }
 
-// names lists the collections of this store whose names pass.
+// names lists this store's collections whose names satisfy all predicates.
 func (s *Store) names(ctx context.Context, pass ...func(name string) bool) ([]string, error) {
 	within, cancel := s.reading(ctx)
 	defer cancel()
@@ -56,14 +56,13 @@ func (s *Store) names(ctx context.Context, pass ...func(name string) bool) ([]st
 	return names, nil
 }
 
-// of passes the collections of a model.
+// of returns a predicate that matches the names of a model's collections.
 func (s *Store) of(model string) func(name string) bool {
 	prefix := s.modelPrefix(model)
 	return func(name string) bool { return strings.HasPrefix(name, prefix) }
 }
 
-// ensure makes a collection unless it is there, and its indexes. Other nodes may be doing
-// the same.
+// ensure creates a collection and its payload indexes unless they exist. Other nodes may do so concurrently.
 func (s *Store) ensure(ctx context.Context, name string, dims int) error {
 	if _, ok := s.ready.Load(name); ok {
 		return nil
@@ -104,7 +103,7 @@ func (s *Store) ensure(ctx context.Context, name string, dims int) error {
 	return nil
 }
 
-// payloadLinks is how many links a vector has to others of its knowledge base.
+// payloadLinks is the number of HNSW links from a vector to others of the same knowledge base.
 const payloadLinks = 16
 
 func (s *Store) collection(name string, dims int) *qd.CreateCollection {
@@ -116,7 +115,7 @@ func (s *Store) collection(name string, dims int) *qd.CreateCollection {
 			OnDisk:            &s.cfg.OnDisk,
 			MultivectorConfig: &qd.MultiVectorConfig{Comparator: qd.MultiVectorComparator_MaxSim},
 		}),
-		// No links over the whole: nobody searches it.
+		// No global graph: every search is limited to one knowledge base.
 		HnswConfig: &qd.HnswConfigDiff{M: qd.PtrOf(uint64(0)), PayloadM: qd.PtrOf(uint64(payloadLinks))},
 	}
 	switch s.cfg.Quantization {

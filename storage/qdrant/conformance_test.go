@@ -20,7 +20,7 @@ type server interface {
 	Stop()
 }
 
-// servers are those that a test runs over, each once.
+// servers runs a test against the fake, and against a real server if one is configured.
 func servers(t *testing.T, key string, test func(t *testing.T, s server)) {
 	t.Run("in process", func(t *testing.T) { test(t, qdranttest.New(t, key)) })
 	t.Run("real", func(t *testing.T) {

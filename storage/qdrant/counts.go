@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// mostAttempts is more than a knowledge base has.
+	// mostAttempts is the limit of a facet. No knowledge base has that many attempts.
 	mostAttempts = 4 << 20
-	// scrollPoints is the largest page of a scroll.
+	// scrollPoints is the maximum page size of a scroll.
 	scrollPoints = 4096
 )
 
-// AttemptPoints implements [storeapi.VectorStore]. It asks for one facet, and pages through the points if Qdrant's
-// strict mode refuses a facet of that size.
+// AttemptPoints implements [storeapi.VectorStore]. It requests one facet, and scrolls through the points instead
+// if Qdrant's strict mode rejects a facet of that size.
 func (s *Store) AttemptPoints(ctx context.Context, sc storeapi.Scope, model string) (map[string]int, error) {
 	names, err := s.names(ctx, s.of(model))
 	if err != nil {
@@ -37,7 +37,8 @@ func (s *Store) AttemptPoints(ctx context.Context, sc storeapi.Scope, model stri
 	return out, nil
 }
 
-// mayBeStrictMode reports whether a request may have exceeded a limit of strict mode. The code depends on Qdrant's version.
+// mayBeStrictMode reports whether a request may have exceeded a limit of strict mode. The status code depends on
+// Qdrant's version.
 func mayBeStrictMode(err error) bool {
 	return status.Code(err) == codes.InvalidArgument || status.Code(err) == codes.PermissionDenied
 }
@@ -58,7 +59,8 @@ func (s *Store) countByFacet(ctx context.Context, collection string, sc storeapi
 	return err
 }
 
-// countByScroll halves its pages until they are within max_query_limit.
+// countByScroll counts points by paging through them. It halves the page size until it is within
+// max_query_limit.
 func (s *Store) countByScroll(ctx context.Context, collection string, sc storeapi.Scope, counts map[string]int) error {
 	var offset *qd.PointId
 	for limit := uint32(scrollPoints); ; {

@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// failure turns an error of the client into one of the port. ctx is the caller's: one who
-// gave up gets its own error.
+// failure converts a gRPC error to a [storeapi.VectorStoreError]. If the caller's ctx has ended, it returns the
+// context's error instead.
 func failure(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -45,5 +45,5 @@ func failure(ctx context.Context, err error) error {
 	return out
 }
 
-// missing reports whether a request named a collection that is not there.
+// missing reports whether err means that a collection does not exist.
 func missing(err error) bool { return status.Code(err) == codes.NotFound }

@@ -15,19 +15,18 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// guard leaves a server alone that does not answer. Searches have a breaker of their own: a
-// server that is busy with its indexes is slow to write, and answers searches.
+// guard has the circuit breakers for Qdrant. Searches have their own breaker, because a server that is busy
+// indexing is slow to write but still serves searches.
 type guard struct {
 	searches *breaker.Breaker
-	writes   *breaker.Breaker // and all else
+	writes   *breaker.Breaker // for all requests other than searches
 
 	mu   sync.Mutex
-	away error     // the last failure, until something works again
-	back time.Time // when that was
+	away error     // the last failure; nil once a request succeeds
+	back time.Time // when the server last recovered
 }
 
-// slowWrite is how long a request that writes may take before it counts against the server that
-// its time was over.
+// slowWrite is the duration after which a write that its caller abandoned counts as a failure of the server.
 const slowWrite = storeapi.VectorWriteTime * 9 / 10
 
 func (s *Store) guarded(set *breaker.Set) {
@@ -47,11 +46,11 @@ func (s *Store) guarded(set *breaker.Set) {
 	s.guard.writes.SetProbe(probe)
 }
 
-// probing marks requests that find out whether the server is back.
+// probing is the context key that marks a breaker's health probe.
 type probing struct{}
 
-// down tells a server that cannot be asked from one that refuses a request. One that refuses
-// the key refuses all.
+// down reports whether err means that the server is unusable, rather than that it rejected one request. A
+// rejected API key counts, because it fails every request.
 func down(err error) bool {
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Unauthenticated, codes.PermissionDenied:
@@ -60,7 +59,7 @@ func down(err error) bool {
 	return false
 }
 
-// intercept makes a request, or says at once that the server is away.
+// intercept sends a request through its circuit breaker. While the breaker is open, it returns the last failure.
 func (g *guard) intercept(
 	ctx context.Context,
 	method string,
@@ -93,7 +92,7 @@ func (g *guard) intercept(
 	return err
 }
 
-// note remembers what the end of a request says of the server.
+// note records whether a request found the server available.
 func (g *guard) note(ctx context.Context, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -10,8 +10,7 @@ import (
 	"granary.dev/granary/storage/qdranttest"
 )
 
-// E1, E3: a server that does not answer is left alone, with the reason, and asked again by
-// nobody but the breaker, which finds out that it is back.
+// While the server is unavailable, the breaker rejects requests with the cause. Its probe detects the recovery.
 func TestAServerThatIsAwayIsLeftAlone_E1(t *testing.T) {
 	server := qdranttest.New(t, "")
 	set := breaker.New(breaker.Config{Settings: map[string]breaker.Settings{breaker.VectorStore: {Pause: time.Hour}}})
@@ -41,12 +40,11 @@ func TestAServerThatIsAwayIsLeftAlone_E1(t *testing.T) {
 	if back := s.Outage().RecoveredAt; back.Before(before) {
 		t.Errorf("back at %v, it was not before %v", back, before)
 	}
-	for s.PutPoints(t.Context(), a, "m", twoPoints) != nil { // half open lets a few through
+	for s.PutPoints(t.Context(), a, "m", twoPoints) != nil { // a half-open breaker admits only some requests
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
-// What the server refuses does not count against it.
 func TestARefusalOpensNoBreaker_E1(t *testing.T) {
 	server := qdranttest.New(t, "")
 	set := breaker.New(breaker.Config{})

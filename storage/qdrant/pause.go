@@ -15,7 +15,8 @@ var errPaused = errors.New("the cluster is paused")
 
 func (s *Store) isPaused() bool { return s.cfg.Paused != nil && s.cfg.Paused() }
 
-// refuseWhilePaused keeps a copy of a cluster away from the original's collections.
+// refuseWhilePaused rejects all requests of a paused cluster, so that a copy cannot change the original's
+// collections.
 func (s *Store) refuseWhilePaused(
 	ctx context.Context,
 	method string,

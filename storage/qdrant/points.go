@@ -11,17 +11,17 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// A request that writes has at most so many points, and about so many bytes of vectors.
+// An upsert has at most writePoints points, and about writeBytes bytes of vectors.
 const (
 	writePoints = 512
 	writeBytes  = 4 << 20
 )
 
-// idSpace is the namespace of the ids of points.
+// idSpace is the UUID namespace of point ids.
 var idSpace = uuid.MustParse("6f0c8a2e-4b53-5a0e-9d0e-6f2b8c3a1d74")
 
-// idOf is the id of a chunk's point. The attempt is one of one version of one document, and
-// the collection is the model's, so the id need not say them again.
+// idOf returns the id of a chunk's point. The attempt implies the document and its version, and the collection
+// implies the model, so the id includes neither.
 func idOf(s storeapi.Scope, attempt string, ordinal int) *qd.PointId {
 	var b []byte
 	for _, part := range []string{s.Tenant, s.UID, attempt} {
@@ -30,7 +30,7 @@ func idOf(s storeapi.Scope, attempt string, ordinal int) *qd.PointId {
 	return qd.NewIDUUID(uuid.NewSHA1(idSpace, binary.AppendUvarint(b, uint64(ordinal))).String())
 }
 
-// shape is what the points of one collection have in common.
+// shape selects one of a model's collections.
 type shape struct {
 	space uint8
 	dims  int
@@ -75,8 +75,8 @@ func (s *Store) PutPoints(ctx context.Context, a storeapi.Attempt, model string,
 	return nil
 }
 
-// upsert writes one request. A collection that this process knew may be gone: somebody
-// replaced the server, or deleted it.
+// upsert writes one batch. If the collection no longer exists, because it was deleted or the server was
+// replaced, upsert creates it again.
 func (s *Store) upsert(ctx context.Context, name string, dims int, points []*qd.PointStruct) error {
 	within, cancel := writing(ctx)
 	defer cancel()
@@ -96,7 +96,7 @@ func (s *Store) upsert(ctx context.Context, name string, dims int, points []*qd.
 	}
 }
 
-// of is the filter for what a knowledge base has.
+// of returns the filter for a knowledge base's points, with further conditions.
 func of(s storeapi.Scope, more ...*qd.Condition) *qd.Filter {
 	return &qd.Filter{
 		Must: append(
@@ -113,7 +113,7 @@ func (s *Store) CountPoints(ctx context.Context, a storeapi.Attempt, model strin
 	}
 	n := 0
 	for _, name := range names {
-		within, cancel := writing(ctx) // it waits behind writes
+		within, cancel := writing(ctx) // Qdrant queues it behind writes
 		r, err := s.points.Count(within, &qd.CountPoints{
 			CollectionName: name,
 			Exact:          qd.PtrOf(true),
@@ -128,7 +128,7 @@ func (s *Store) CountPoints(ctx context.Context, a storeapi.Attempt, model strin
 	return n, nil
 }
 
-// deleteAtOnce is how many attempts one request names.
+// deleteAtOnce is the maximum number of ids in the filter of one deletion.
 const deleteAtOnce = 1000
 
 // DeletePoints implements [storeapi.VectorStore].
@@ -162,7 +162,7 @@ func (s *Store) DeleteTenantPoints(ctx context.Context, tenant string) error {
 	return s.delete(ctx, &qd.Filter{Must: []*qd.Condition{qd.NewMatchKeyword(fieldTenant, tenant)}})
 }
 
-// delete removes points from all collections whose names pass.
+// delete removes the matching points from all collections whose names satisfy the predicates.
 func (s *Store) delete(ctx context.Context, what *qd.Filter, pass ...func(name string) bool) error {
 	names, err := s.names(ctx, pass...)
 	if err != nil || len(names) == 0 {

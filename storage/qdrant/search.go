@@ -9,11 +9,11 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// oversampling is how many times the points wanted are looked at by their quantised vectors
-// before the best are scored by the whole ones.
+// oversampling is the number of candidates per requested point that Qdrant selects by their quantized vectors,
+// and then rescores with the original vectors.
 const oversampling = 2
 
-// NearestPoints implements [storeapi.VectorStore]. Spaces are asked side by side.
+// NearestPoints implements [storeapi.VectorStore]. It queries the embedding spaces concurrently.
 func (s *Store) NearestPoints(
 	ctx context.Context,
 	sc storeapi.Scope,
@@ -39,7 +39,7 @@ func (s *Store) NearestPoints(
 			QueryPoints:    queries(name, sc, byName[name].Vector, q, ids),
 		})
 		if missing(err) {
-			return nil // nobody has written one yet
+			return nil // the collection is created by the first write
 		}
 		if err != nil {
 			return failure(ctx, err)
@@ -69,7 +69,7 @@ func (s *Store) NearestPoints(
 	return near, scored, err
 }
 
-// refsOf gives the ids of the points that are to be scored, and their names by id.
+// refsOf returns the point ids of refs, and a map from each id back to its reference.
 func refsOf(sc storeapi.Scope, refs []storeapi.PointRef) (ids []*qd.PointId, names map[string]storeapi.PointRef) {
 	ids, names = make([]*qd.PointId, len(refs)), make(map[string]storeapi.PointRef, len(refs))
 	for i, ref := range refs {
@@ -87,7 +87,7 @@ func refOf(payload map[string]*qd.Value) storeapi.PointRef {
 	}
 }
 
-// queries asks for the nearest points, and for the cosines of those named.
+// queries builds up to two queries: one for the nearest points, and one for the scores of the given points.
 func queries(
 	name string,
 	sc storeapi.Scope,

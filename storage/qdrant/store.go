@@ -24,29 +24,29 @@ import (
 // Quantization is how Qdrant keeps vectors in memory.
 type Quantization string
 
-// The kinds of quantisation. The best candidates are always scored by the whole vectors.
+// Kinds of quantization. The best candidates are always rescored with the original vectors.
 const (
 	QuantizationNone   Quantization = "none"
-	QuantizationScalar Quantization = "scalar" // 8 bits a number
-	QuantizationBinary Quantization = "binary" // 1 bit a number, for models of 1,000 dimensions and more
+	QuantizationScalar Quantization = "scalar" // 8 bits per dimension
+	QuantizationBinary Quantization = "binary" // 1 bit per dimension, for 1,000 dimensions or more
 )
 
-// Quantizations lists them.
+// Quantizations returns all kinds of quantization.
 func Quantizations() []Quantization {
 	return []Quantization{QuantizationNone, QuantizationScalar, QuantizationBinary}
 }
 
-// Config names a server.
+// Config configures a [Store].
 type Config struct {
 	Address string        // host:port of its gRPC interface
 	TLS     *tls.Config   // nil: without TLS
 	APIKey  string        // "": none
 	Timeout time.Duration // of a search; 0: DefaultTimeout
-	// Of collections that are made from here on.
-	Prefix       string // of their names; "": DefaultPrefix
+	// These settings apply to new collections.
+	Prefix       string // of collection names; "": DefaultPrefix
 	Quantization Quantization
-	OnDisk       bool // whole vectors are read from the disk
-	// Breakers leave a server alone that does not answer; nil: each call finds out.
+	OnDisk       bool // keep the original vectors on disk
+	// Breakers provides the circuit breakers. If it is nil, every request is sent.
 	Breakers *breaker.Set
 	// Paused reports whether no request may be sent, see [storeapi.Pause]. It may be nil.
 	Paused func() bool
@@ -58,21 +58,20 @@ const (
 	DefaultPrefix  = "granary"
 )
 
-// maxAnswer is the longest answer that is read.
+// maxAnswer is the maximum size of a response, in bytes.
 const maxAnswer = 64 << 20
 
-// Store is the vectors in one Qdrant server, or cluster of them.
+// Store keeps vectors in one Qdrant server or cluster.
 type Store struct {
 	cfg         Config
 	conn        *grpc.ClientConn
 	points      qd.PointsClient
 	collections qd.CollectionsClient
-	ready       sync.Map // names of the collections that have all they need
+	ready       sync.Map // names of the collections that are known to be set up
 	guard       guard
 }
 
-// Open makes a store ready. It connects when it is first asked for something, and again
-// whenever the server comes back.
+// Open creates a store. It connects on first use, and reconnects automatically.
 func Open(c Config) (*Store, error) {
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.Prefix = cmp.Or(c.Prefix, DefaultPrefix)
@@ -103,7 +102,7 @@ func Open(c Config) (*Store, error) {
 	return s, nil
 }
 
-// withKey sends the key with each request, and the trace that it belongs to.
+// withKey adds the API key and the trace context to each request.
 func withKey(key string) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		if key != "" {
@@ -116,16 +115,16 @@ func withKey(key string) grpc.UnaryClientInterceptor {
 	}
 }
 
-// Close ends the connection, and with it the calls under way.
+// Close closes the connection, which cancels the requests in flight.
 func (s *Store) Close() error { return s.conn.Close() }
 
-// Ping tells whether the server answers, and accepts the key.
+// Ping checks that the server responds and accepts the API key.
 func (s *Store) Ping(ctx context.Context) error {
 	_, err := s.names(ctx)
 	return err
 }
 
-// reading and writing give one request its time.
+// reading and writing apply the timeout of one request.
 func (s *Store) reading(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, s.cfg.Timeout)
 }
@@ -134,7 +133,7 @@ func writing(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, storeapi.VectorWriteTime)
 }
 
-// all runs f for each of some names side by side, and joins the errors.
+// all calls f concurrently for each name, and joins the errors.
 func all(names []string, f func(name string) error) error {
 	if len(names) == 1 {
 		return f(names[0])

@@ -36,7 +36,7 @@ func wantReason(t *testing.T, err error, reason string) {
 	}
 }
 
-// E3: a store that was killed is missed only while it is away, and has what was written.
+// Requests fail only while a killed server is down, and its data survives.
 func TestWhatWasWrittenIsThereAfterAKill_E3(t *testing.T) {
 	servers(t, "", func(t *testing.T, server server) {
 		if p, ok := server.(*qdranttest.Program); ok && p.Foreign() {
@@ -57,7 +57,7 @@ func TestWhatWasWrittenIsThereAfterAKill_E3(t *testing.T) {
 		})
 		wantReason(t, err, storeapi.ReasonVectorsUnavailable)
 		server.Start()
-		for s.Ping(t.Context()) != nil { // the client looks again by itself
+		for s.Ping(t.Context()) != nil { // the client reconnects by itself
 			time.Sleep(10 * time.Millisecond)
 		}
 		if n, err := s.CountPoints(t.Context(), a, "m"); err != nil || n != 2 {
@@ -66,7 +66,6 @@ func TestWhatWasWrittenIsThereAfterAKill_E3(t *testing.T) {
 	})
 }
 
-// E3: whoever runs the server hears that the key is wrong, and not only that something is.
 func TestAWrongKeyIsNamed_E3(t *testing.T) {
 	servers(t, "secret", func(t *testing.T, server server) {
 		for _, key := range []string{"", "other"} {
@@ -87,7 +86,7 @@ func TestAWrongKeyIsNamed_E3(t *testing.T) {
 	})
 }
 
-// E2: nobody waits longer for a store than was set, and one who gives up hears only that.
+// A request to an unresponsive server times out, and a canceled one returns the caller's error.
 func TestASilentStoreIsNotWaitedFor_E2(t *testing.T) {
 	server := qdranttest.New(t, "")
 	release := make(chan struct{})
@@ -121,10 +120,9 @@ func TestAServerWithoutTLSIsNotTakenForOneWithIt(t *testing.T) {
 	wantReason(t, s.Ping(t.Context()), storeapi.ReasonVectorsUnavailable)
 }
 
-// A collection that somebody deleted is made again by the next who writes.
 func TestADeletedCollectionIsMadeAgain(t *testing.T) {
 	servers(t, "", func(t *testing.T, server server) {
-		prefix := uuid.NewString() // nobody else's collections go
+		prefix := uuid.NewString() // so that the test deletes only its own collections
 		s, a, model := open(
 			t,
 			qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Prefix: prefix},

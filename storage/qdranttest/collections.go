@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// collection is some points of one length, and the fields that are indexed.
+// collection has points of one dimension, and payload indexes.
 type collection struct {
 	dims    int
 	indexes map[string]qd.FieldType
@@ -22,7 +22,7 @@ type collectionsService struct {
 	of *Server
 }
 
-// find gives a collection. Whoever calls it holds the lock.
+// find returns a collection. The caller must hold the lock.
 func (s *Server) find(name string) (*collection, error) {
 	c := s.collections[name]
 	if c == nil {
@@ -82,7 +82,7 @@ func (c collectionsService) Delete(_ context.Context, r *qd.DeleteCollection) (*
 	return &qd.CollectionOperationResponse{Result: there}, nil
 }
 
-// unknown refuses what storage/qdrant does not ask for.
+// unknown returns the error for a feature that storage/qdrant does not use.
 func unknown(what string) error {
 	return status.Errorf(codes.Unimplemented, "the server of the tests does not know %s", what)
 }

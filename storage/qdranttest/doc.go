@@ -1,6 +1,6 @@
-// Package qdranttest gives tests a Qdrant server: one in this process, which speaks the same
-// protocol and compares all vectors, or the real program.
+// Package qdranttest provides Qdrant servers for tests: an in-process fake, which speaks the gRPC protocol and
+// searches by brute force, and the real program.
 //
-// [Server] knows what storage/qdrant asks for and nothing more. That it answers as the real
-// one does is tested by testdata/answers.json, which has what a real one answered.
+// [Server] implements only the requests that storage/qdrant sends. The tests of that package compare its
+// responses with recorded responses of a real server.
 package qdranttest

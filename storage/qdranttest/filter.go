@@ -51,7 +51,7 @@ func (c *collection) holds(p *point, is *qd.Condition) (bool, error) {
 	field := is.GetField()
 	value := p.payload[field.GetKey()].GetStringValue()
 	if c.indexes[field.GetKey()] == qd.FieldType_FieldTypeUuid && uuid.Validate(value) != nil {
-		return false, nil // such an index has nothing else
+		return false, nil // a UUID index matches only UUIDs
 	}
 	switch m := field.GetMatch().GetMatchValue().(type) {
 	case *qd.Match_Keyword:

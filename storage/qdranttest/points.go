@@ -14,7 +14,7 @@ import (
 type point struct {
 	id      string
 	payload map[string]*qd.Value
-	vectors [][]float32 // of length 1
+	vectors [][]float32 // normalized to unit length
 }
 
 type pointsService struct {
@@ -48,7 +48,7 @@ func (p pointsService) Upsert(_ context.Context, r *qd.UpsertPoints) (*qd.Points
 	return done(), nil
 }
 
-// vectors checks and normalises.
+// vectors checks the dimensions of a multivector, and normalizes it.
 func (c *collection) vectors(in []*qd.DenseVector) ([][]float32, error) {
 	if len(in) == 0 {
 		return nil, unknown("a point without several vectors")

@@ -18,14 +18,14 @@ import (
 	"granary.dev/granary/internal/testkit/porttest"
 )
 
-// Variable is the environment variable that names a real Qdrant: the path of the program, or
-// the address of the gRPC port of one that runs.
+// Variable is the environment variable that selects a real Qdrant. Its value is the path of the executable, or
+// the gRPC address of a running server.
 const Variable = "GRANARY_TEST_QDRANT"
 
-// Program is a real Qdrant server, started by the test or by somebody else.
+// Program is a real Qdrant server, which either the test started or was running already.
 type Program struct {
 	t    testing.TB
-	path string // "": it is somebody else's
+	path string // empty if the server was running already
 	dir  string
 	key  string
 	addr string
@@ -34,8 +34,8 @@ type Program struct {
 	process *childproc.Process
 }
 
-// Real starts the real server until the test ends, with a key unless that is "". Without one
-// the test is skipped. One that runs already needs no key.
+// Real starts a real server, which runs until the test ends. It requires the API key unless that is empty. If
+// [Variable] has an address, Real uses that server without a key. If it is unset, Real skips the test.
 func Real(t testing.TB, key string) *Program {
 	t.Helper()
 	named := os.Getenv(Variable)
@@ -51,13 +51,13 @@ func Real(t testing.TB, key string) *Program {
 	return p
 }
 
-// Addr is the address of its gRPC port, the same after a restart.
+// Addr returns the gRPC address, which stays the same after a restart.
 func (p *Program) Addr() string { return p.addr }
 
-// Foreign reports whether somebody else runs it: it cannot be stopped.
+// Foreign reports whether the server was running already, so that the test cannot stop it.
 func (p *Program) Foreign() bool { return p.path == "" }
 
-// Start starts it again after [Program.Stop].
+// Start restarts the server after [Program.Stop].
 func (p *Program) Start() {
 	p.t.Helper()
 	if err := p.start(); err != nil {
@@ -103,5 +103,5 @@ func (p *Program) start() error {
 // startTime is how long the program may take to start on a busy machine.
 const startTime = 2 * time.Minute
 
-// Stop kills it, as kill -9 does.
+// Stop kills the server with SIGKILL.
 func (p *Program) Stop() { p.process.Kill() }

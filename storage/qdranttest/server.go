@@ -18,30 +18,29 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Hook sees a request before it is carried out, and may wait or refuse it. method is its
-// last name, such as Upsert.
+// Hook runs before a request is handled, and may delay or reject it. method is the short name, such as Upsert.
 type Hook func(ctx context.Context, method string, request any) error
 
-// Tap sees a request with its answer.
+// Tap observes a request and its response.
 type Tap func(fullMethod string, request, answer proto.Message, err error)
 
-// Server is a Qdrant server in this process. What it has outlives [Server.Stop].
+// Server is an in-process fake of Qdrant. Its data survives [Server.Stop].
 type Server struct {
 	t    testing.TB
 	key  string
 	addr string
-	tls  *tls.Config // nil: it speaks in plain
+	tls  *tls.Config // nil for plaintext
 
 	mu          sync.Mutex
 	hook        Hook
 	tap         Tap
-	server      *grpc.Server // nil: it is stopped
+	server      *grpc.Server // nil while stopped
 	ended       chan struct{}
 	collections map[string]*collection
 }
 
-// New starts a server on a free loopback port, until the test ends. Requests need the key
-// unless it is "".
+// New starts a server on a free loopback port, which runs until the test ends. It requires the API key unless
+// that is empty.
 func New(t testing.TB, key string) *Server { return NewTLS(t, key, nil) }
 
 // NewTLS is New for a server that speaks TLS.
@@ -53,17 +52,17 @@ func NewTLS(t testing.TB, key string, c *tls.Config) *Server {
 	return s
 }
 
-// Addr is the address of its gRPC port, the same after a restart.
+// Addr returns the gRPC address, which stays the same after a restart.
 func (s *Server) Addr() string { return s.addr }
 
-// On sets the hook of all requests; nil takes it away.
+// On sets the hook for all requests. nil removes it.
 func (s *Server) On(h Hook) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hook = h
 }
 
-// Listen sets the tap of all requests.
+// Listen sets the tap for all requests.
 func (s *Server) Listen(t Tap) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +98,7 @@ func (s *Server) Start() {
 	s.server, s.ended = server, ended
 }
 
-// Stop cuts all connections at once, as the end of the process does.
+// Stop closes all connections at once, as a crash would.
 func (s *Server) Stop() {
 	s.mu.Lock()
 	server, ended := s.server, s.ended
@@ -122,7 +121,7 @@ func (s *Server) Points() int {
 	return n
 }
 
-// serve checks the key, as the real server does for everything but its health.
+// serve runs the hook, the handler and the tap. Like Qdrant, it requires the API key except for health checks.
 func (s *Server) serve(
 	ctx context.Context,
 	request any,

@@ -26,7 +26,7 @@ const checkTimeout = 15 * time.Second
 // A Check tests one thing. It has passed if it reports no problem.
 type Check struct {
 	Name    string
-	Subject string // what is tested; the message of a pass
+	Subject string // what is tested; also the message if the check passes
 	Run     func(context.Context, *Report)
 }
 
@@ -50,7 +50,7 @@ func (r *Report) Errorf(fix, format string, args ...any) {
 	r.add(v1.FindingSeverity_FINDING_SEVERITY_ERROR, fix, fmt.Sprintf(format, args...))
 }
 
-// Failed reports err, unless it is nil, and tells whether it did.
+// Failed reports err as an error unless it is nil, and returns whether it did.
 func (r *Report) Failed(fix string, err error) bool {
 	switch e, ofService := errors.AsType[*pipeline.Error](err); {
 	case ofService && e.Err != nil:
@@ -65,7 +65,7 @@ func (r *Report) Failed(fix string, err error) bool {
 	return err != nil
 }
 
-// Probe returns a check that has one fix for any error.
+// Probe returns a check that runs probe, and suggests the same fix for any error.
 func Probe(name, subject, fix string, probe func(context.Context) error) Check {
 	return Check{name, subject, func(ctx context.Context, r *Report) { r.Failed(fix, probe(ctx)) }}
 }

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// maxCallerSkew is generous, because it includes the request's way to the server.
+	// maxCallerSkew is generous, because the measured skew includes the request's latency.
 	maxCallerSkew = 30 * time.Second
-	// nearLimit is the used share of a limit from which it is reported.
+	// nearLimit is the fraction of a limit at which usage is reported.
 	nearLimit = 0.8
 	// maxTenants bounds the check of limits, which loads the knowledge bases of each tenant.
 	maxTenants     = 100
@@ -54,7 +54,7 @@ var healthFixes = map[string]string{
 	operator.HealthRewound:          "Review the lost writes; see docs/runbooks/database-rewound.md.",
 }
 
-// checkHealth reports what "granary cluster health" does.
+// checkHealth reports the problems that "granary cluster health" lists.
 func (s *Service) checkHealth(ctx context.Context, r *Report) {
 	health, err := s.Cluster.Health(ctx)
 	r.Failed(`Retry with "granary cluster health".`, err)
@@ -68,7 +68,7 @@ func (s *Service) checkHealth(ctx context.Context, r *Report) {
 	}
 }
 
-// checkAdvice reports what "granary cluster advise" does.
+// checkAdvice reports the recommendations of "granary cluster advise".
 func (s *Service) checkAdvice(ctx context.Context, r *Report) {
 	advice, err := s.Cluster.Advice(ctx)
 	if err != nil {
@@ -98,7 +98,7 @@ func checkCallerClock(skew time.Duration) Check {
 	}}
 }
 
-// checkLimits reports the tenants that near a rate limit or quota.
+// checkLimits reports the tenants that are close to a rate limit or quota.
 func (s *Service) checkLimits(ctx context.Context, r *Report) {
 	tenants, err := s.tenantsToCheck(ctx)
 	if len(tenants) > maxTenants {
@@ -111,7 +111,7 @@ func (s *Service) checkLimits(ctx context.Context, r *Report) {
 		quotas, quotaErr := s.Quotas(ctx, tenant)
 		err = cmp.Or(err, quotaErr)
 		for _, q := range quotas {
-			isQueue := q.GetMetric() == "concurrent_processing" // it delays work, and refuses none
+			isQueue := q.GetMetric() == "concurrent_processing" // this limit delays work, but rejects none
 			if !isQueue && q.GetLimit() > 0 && float64(q.GetUsed()) >= nearLimit*float64(q.GetLimit()) {
 				r.Warnf(
 					`Raise its tier or this limit with "granary tenant update `+tenant+`".`,
@@ -130,7 +130,7 @@ func (s *Service) checkLimits(ctx context.Context, r *Report) {
 	}
 }
 
-// tenantsToCheck returns up to one more than maxTenants, those in recent use first.
+// tenantsToCheck returns up to maxTenants+1 tenants, the most recently used first.
 func (s *Service) tenantsToCheck(ctx context.Context) (tenants []string, err error) {
 	stored, err := s.Tenants.TenantIDs(ctx, "", maxTenants+1)
 	if len(stored) <= maxTenants {

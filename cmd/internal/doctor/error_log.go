@@ -22,9 +22,9 @@ import (
 
 const maxLogEntries = 200
 
-// ErrorLog counts a node's most recent kinds of warnings and errors. It keeps their messages, which are constants, and
-// the classes of their errors. It drops all attributes, because those can quote names, queries and documents. The
-// zero value is ready to use.
+// ErrorLog counts a node's recent warnings and errors by kind. It keeps their messages, which are constants, and
+// the classes of their errors. It drops all attributes, because those can quote names, queries and documents.
+// The zero value is ready to use.
 type ErrorLog struct {
 	mu      sync.Mutex
 	entries map[logKind]logEntry
@@ -94,7 +94,8 @@ type sqlError interface {
 	SQLState() string
 }
 
-// describeError names the reasons and codes in an error's chain, without any of its text.
+// describeError returns the reasons and codes in an error's chain. It omits the error's text, which may quote
+// data.
 func describeError(err error) string {
 	var parts []string
 	if e, ok := errors.AsType[*apierror.Error](err); ok && e != nil {

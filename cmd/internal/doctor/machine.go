@@ -24,7 +24,8 @@ const (
 	dialTimeout = 5 * time.Second
 )
 
-// Certificate checks a key pair, and the validity of its chain. With caFile, it is a node's: other nodes must accept it.
+// Certificate checks a key pair and the validity period of its chain. If caFile is set, it also checks that
+// other nodes would accept the certificate.
 func Certificate(certFile, keyFile, caFile string) Check {
 	const fix = "Install a valid certificate with its key; the server reloads them. See docs/runbooks/certificate-expiring.md."
 	return Check{"certificates", certFile, func(_ context.Context, r *Report) {
@@ -59,7 +60,8 @@ func Certificate(certFile, keyFile, caFile string) Check {
 	}}
 }
 
-// readCertificates skips what it cannot read, so verification fails without it.
+// readCertificates returns the certificates in a PEM file. It skips unreadable ones, which makes verification
+// fail.
 func readCertificates(file string) (out []*x509.Certificate) {
 	text, _ := os.ReadFile(file)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {

@@ -29,7 +29,7 @@ type Node struct {
 	Metrics  func(io.Writer) error
 }
 
-// Serve runs the checks, or writes a file.
+// Serve runs the node's checks, or returns the requested file of the support bundle.
 func (n Node) Serve(ctx context.Context, req *nodev1.DiagnoseNode) *nodev1.NodeDiagnosis {
 	if req.GetFile() == nil {
 		return &nodev1.NodeDiagnosis{Findings: Run(ctx, n.Checks(), n.Redactor)}

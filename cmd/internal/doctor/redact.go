@@ -9,19 +9,20 @@ import (
 
 const redacted = "[redacted]"
 
-// minSecret keeps placeholders, such as the API key "x", from garbling every message.
+// minSecret is the length below which a secret is not redacted. A placeholder such as the API key "x" would
+// otherwise garble every message.
 const minSecret = 6
 
 var (
 	urlUser = regexp.MustCompile(`://[^\s/"]*@`)
-	// Gateways take keys in paths and queries.
+	// Some API gateways take keys in the path or query of a URL.
 	urlTail = regexp.MustCompile(`(?i)(https?://[^\s/?#"]+)[/?#][^\s"]*[^\s":,)]`)
 )
 
-// A Redactor removes the secrets that it lists, and all of a URL but its scheme and host.
+// A Redactor is a list of secrets to remove from text. It also reduces each URL to its scheme and host.
 type Redactor []string
 
-// Redact cleans a text.
+// Redact returns text without secrets.
 func (r Redactor) Redact(text string) string {
 	for _, secret := range r {
 		if len(secret) >= minSecret {

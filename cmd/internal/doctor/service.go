@@ -17,10 +17,10 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Service implements granary.v1.DoctorService: it asks every node, and adds the checks of the whole cluster.
+// Service implements granary.v1.DoctorService. It runs the checks of every node, and adds the cluster-wide ones.
 type Service struct {
 	Self     string // this node's name
-	Shared   bool   // it has a database that others may share
+	Shared   bool   // the store is PostgreSQL, which other nodes may share
 	Cluster  operator.Cluster
 	Tenants  operator.TenantDirectory
 	Redactor Redactor

@@ -53,7 +53,8 @@ func Reranking(cfg rerank.Config) Check {
 	)
 }
 
-// LocalModel finds a downloaded model and, with load, loads it. A running node has no memory for a second copy.
+// LocalModel checks that a model is downloaded and, if load is set, that it loads. A running node does not set
+// load, because it may lack the memory for a second copy.
 func LocalModel(cache hub.Cache, name string, load bool) Check {
 	return Probe("models", "model "+name, "Run: granary model pull "+name, func(context.Context) error {
 		m, err := cache.Find(name)
@@ -68,7 +69,7 @@ func LocalModel(cache hub.Cache, name string, load bool) Check {
 	})
 }
 
-// LLM has the language model write one short answer.
+// LLM requests one short answer from the language model.
 func LLM(cfg answer.Config) Check {
 	return Probe(
 		"llm",
@@ -89,7 +90,7 @@ func LLM(cfg answer.Config) Check {
 	)
 }
 
-// OCR recognizes a blank image. open returns no recognizer if none is installed.
+// OCR runs text recognition on a blank image. open returns a nil recognizer if none is installed.
 func OCR(open func() (_ parse.Recognizer, closeIt func(), _ error)) Check {
 	const fix = "Install tesseract-ocr and the data for ocr.languages, or correct ocr.url. To do without OCR, set ocr.provider to none."
 	return Check{"ocr", "OCR", func(ctx context.Context, r *Report) {

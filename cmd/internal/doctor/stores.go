@@ -65,7 +65,7 @@ func Bucket(name, location string, open func() (*s3.Client, error)) Check {
 	})
 }
 
-// BucketStatus reports the check of "granary cluster bucket status".
+// BucketStatus runs the same check as "granary cluster bucket status".
 func BucketStatus(location string, check func(context.Context) (warnings []string, err error)) Check {
 	return Check{"bucket", location, func(ctx context.Context, r *Report) {
 		warnings, err := check(ctx)
@@ -80,7 +80,7 @@ func BucketStatus(location string, check func(context.Context) (warnings []strin
 	}}
 }
 
-// BackupAge checks that a schedule keeps up.
+// BackupAge warns if the newest scheduled backup is overdue.
 func BackupAge(s *backup.Schedule) Check {
 	const fix = `Run "granary backup run" to see the cause; see docs/runbooks/backup-stale.md.`
 	return Check{"backups", "the newest backup is recent", func(_ context.Context, r *Report) {
@@ -113,7 +113,7 @@ func Redis(config func() (redis.Config, error)) Check {
 	)
 }
 
-// Qdrant lists the collections.
+// Qdrant checks the connection and the API key by listing the collections.
 func Qdrant(cfg qdrant.Config) Check {
 	return Probe(
 		"qdrant",
