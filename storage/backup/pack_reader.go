@@ -45,13 +45,13 @@ func (p *packReader) row() ([]byte, error) {
 	for ; p.left == 0; p.next++ {
 		if p.next == len(p.keys) {
 			_, err := io.Copy(io.Discard, p.in)
-			return nil, p.verdict(err, bytes.Equal(p.digest.Sum(nil), p.ref.SHA256))
+			return nil, p.readError(err, bytes.Equal(p.digest.Sum(nil), p.ref.SHA256))
 		}
 		r := p.keys[p.next]
 		if p.ref.Live.has(p.next) {
 			p.left, p.cipher = int64(r.size), r.key.stream(p.ref.Path)
 		} else if _, err := p.in.Discard(int(r.size)); err != nil {
-			return nil, p.verdict(err, false)
+			return nil, p.readError(err, false)
 		}
 	}
 	head, err := p.decrypt(rowHeadSize)
@@ -64,18 +64,18 @@ func (p *packReader) row() ([]byte, error) {
 // decrypt returns the next n bytes of the current record.
 func (p *packReader) decrypt(n int64) ([]byte, error) {
 	if n == 0 || n > min(p.left, maxFrame) {
-		return nil, p.verdict(nil, false)
+		return nil, p.readError(nil, false)
 	}
 	p.buffer.Reset()
 	read, err := p.buffer.ReadFrom(io.LimitReader(p.in, n))
 	data := p.buffer.Bytes()
 	p.cipher.XORKeyStream(data, data)
 	p.left -= read
-	return data, p.verdict(err, read == n)
+	return data, p.readError(err, read == n)
 }
 
-// verdict returns the error of a failed read, or [ErrInvalid] if the read worked and the pack is not intact.
-func (p *packReader) verdict(err error, intact bool) error {
+// readError returns the error of a failed read, or [ErrInvalid] if the read worked and the pack is not intact.
+func (p *packReader) readError(err error, intact bool) error {
 	if intact || err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}

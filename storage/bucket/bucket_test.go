@@ -34,7 +34,7 @@ func TestConformance_O3(t *testing.T) {
 				testsize.Long(t)
 			}
 			storagetest.RunBlobs(t, func(t *testing.T) storagetest.Stores {
-				w := newWorld(t, kind)
+				w := newTestEnv(t, kind)
 				return storagetest.Stores{Journal: w.store, Blobs: w.store}
 			})
 		})
@@ -42,7 +42,7 @@ func TestConformance_O3(t *testing.T) {
 }
 
 func TestO3_OnlyErasureOrTimeRemovesAnObject(t *testing.T) {
-	onEachStore(t, func(w *world) {
+	onEachStore(t, func(w *testEnv) {
 		small, first, second := w.put(minBytes/2), w.put(large), w.put(large)
 		body, _, err := w.client.Get(w.Context(), w.expectObjects(2)[0])
 		w.must(err)
@@ -71,7 +71,7 @@ func TestO3_OnlyErasureOrTimeRemovesAnObject(t *testing.T) {
 }
 
 func TestO3_PartsOfUploadsExpireBeforeReplacedFiles(t *testing.T) {
-	onEachStore(t, func(w *world) {
+	onEachStore(t, func(w *testEnv) {
 		part, err := w.tryPut(large)
 		w.must(err)
 		w.delete(part)
@@ -84,18 +84,20 @@ func TestO3_PartsOfUploadsExpireBeforeReplacedFiles(t *testing.T) {
 	})
 }
 
-// dying is a store that fails to record the outcome of an upload, as if the node had crashed.
-type dying struct{ bucket.Inner }
+// crashingStore is a store that fails to record the outcome of an upload, as if the node had crashed.
+type crashingStore struct{ bucket.Inner }
 
-func (dying) CommitObject(context.Context, storeapi.Object, int64, []byte, []byte) error {
+func (crashingStore) CommitObject(context.Context, storeapi.Object, int64, []byte, []byte) error {
 	return storeapi.ErrInDoubt
 }
-func (dying) AbandonObject(context.Context, storeapi.Object) error { return storeapi.ErrUnavailable }
+func (crashingStore) AbandonObject(context.Context, storeapi.Object) error {
+	return storeapi.ErrUnavailable
+}
 
 func TestO3_SweepRemovesOrphansAndUnfinishedUploads(t *testing.T) {
-	onEachStore(t, func(w *world) {
+	onEachStore(t, func(w *testEnv) {
 		kept, healthy, ctx := w.put(large), w.inner, w.Context()
-		w.inner = dying{healthy}
+		w.inner = crashingStore{healthy}
 		w.open("original", w.client)
 		_, err := w.tryPut(large)
 		w.expectError("a commit that never happens", err, storeapi.ErrInDoubt)
@@ -129,7 +131,7 @@ func TestO3_SweepRemovesOrphansAndUnfinishedUploads(t *testing.T) {
 }
 
 func TestO3_UploadThatASweepOvertakesFails(t *testing.T) {
-	onEachStore(t, func(w *world) {
+	onEachStore(t, func(w *testEnv) {
 		b, err := w.store.CreateBlob(w.Context(), "acme")
 		w.must(err)
 		_, err = b.Write(noise(3 * large))
@@ -143,7 +145,7 @@ func TestO3_UploadThatASweepOvertakesFails(t *testing.T) {
 
 func TestO3_MoveAndReencryptionKeepOpenReadersWorking(t *testing.T) {
 	const parts = backup.BlobPartSize + large
-	onEachStore(t, func(w *world) {
+	onEachStore(t, func(w *testEnv) {
 		w.uploads = false
 		id, small := w.put(parts), w.put(100)
 		fromDatabase := w.openBlob(id)
@@ -187,7 +189,7 @@ func TestO3_MoveAndReencryptionKeepOpenReadersWorking(t *testing.T) {
 }
 
 func TestO3_BlobThatIsErasedDuringItsMoveLeavesNothing(t *testing.T) {
-	onEachStore(t, func(w *world) {
+	onEachStore(t, func(w *testEnv) {
 		w.uploads = false
 		id := w.put(large)
 		w.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -206,7 +208,7 @@ func TestO3_BlobThatIsErasedDuringItsMoveLeavesNothing(t *testing.T) {
 }
 
 func TestO3_CopyDeletesTheOriginalsObjectsOnlyAfterAdoption(t *testing.T) {
-	onEachStore(t, func(w *world) {
+	onEachStore(t, func(w *testEnv) {
 		inherited := w.put(large)
 		w.must(
 			w.client.Put(w.Context(), "sources/original/"+uuid.NewString(), []byte("uploaded after the copy was made")),
@@ -234,7 +236,7 @@ func TestO3_CopyDeletesTheOriginalsObjectsOnlyAfterAdoption(t *testing.T) {
 
 func TestO1_BackupHasTheObjectsAndDelaysTheirErasure(t *testing.T) {
 	const parts = backup.BlobPartSize + large
-	onEachStore(t, func(w *world) {
+	onEachStore(t, func(w *testEnv) {
 		id, ctx := w.put(parts), w.Context()
 		var file bytes.Buffer
 		out, err := backup.NewWriter(&file, backup.Header{})
@@ -269,8 +271,8 @@ func TestO1_BackupHasTheObjectsAndDelaysTheirErasure(t *testing.T) {
 	})
 }
 
-func TestO3_WrongBucketLostObjectAndBrokenConnectionAreToldApart(t *testing.T) {
-	w := newWorld(t, "embedded")
+func TestO3_WrongBucketLostObjectAndBrokenConnectionAreDistinguished(t *testing.T) {
+	w := newTestEnv(t, "embedded")
 	id, err := w.tryPut(large)
 	w.must(err)
 	var cut atomic.Bool

@@ -187,12 +187,12 @@ type resumingReader struct {
 	reopen  func() (io.ReadCloser, error)
 	offset  int64
 	resumes int
-	fault   error
+	err     error
 }
 
 // Read implements io.Reader.
 func (r *resumingReader) Read(p []byte) (n int, err error) {
-	for err = r.fault; err == nil; err = r.resume() {
+	for err = r.err; err == nil; err = r.resume() {
 		n, err = r.ReadCloser.Read(p)
 		r.offset += int64(n)
 		if r.resumes == maxResumes ||
@@ -203,7 +203,7 @@ func (r *resumingReader) Read(p []byte) (n int, err error) {
 			return n, nil
 		}
 	}
-	r.fault = err
+	r.err = err
 	return 0, err
 }
 

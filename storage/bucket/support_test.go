@@ -53,7 +53,7 @@ const (
 )
 
 // testEnv is an encrypted store with a bucket and one knowledge base.
-type world struct {
+type testEnv struct {
 	*testing.T
 	inner   bucket.Inner
 	server  *s3test.Server
@@ -68,13 +68,13 @@ type world struct {
 
 var kinds = []string{"embedded", "postgres"}
 
-func onEachStore(t *testing.T, test func(w *world)) {
+func onEachStore(t *testing.T, test func(w *testEnv)) {
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
 			if kind == "postgres" {
 				testsize.Long(t)
 			}
-			w := newWorld(t, kind)
+			w := newTestEnv(t, kind)
 			var err error
 			w.fence, _, err = w.store.Acquire(
 				t.Context(),
@@ -87,8 +87,8 @@ func onEachStore(t *testing.T, test func(w *world)) {
 	}
 }
 
-func newWorld(t *testing.T, kind string) *world {
-	w := &world{T: t, server: s3test.Start(t), uploads: true}
+func newTestEnv(t *testing.T, kind string) *testEnv {
+	w := &testEnv{T: t, server: s3test.Start(t), uploads: true}
 	w.client = s3test.Client(t, w.server.URL, "prefix")
 	key, err := sealed.NewMasterKey()
 	w.must(err)
@@ -104,7 +104,7 @@ func newWorld(t *testing.T, kind string) *world {
 }
 
 // open opens the database as the cluster clusterID, with the bucket of client.
-func (w *world) open(clusterID string, client *s3.Client) {
+func (w *testEnv) open(clusterID string, client *s3.Client) {
 	w.bucket = bucket.New(w.inner, bucket.Config{
 		Client:      client,
 		MinBytes:    minBytes,
@@ -122,14 +122,14 @@ func (w *world) open(clusterID string, client *s3.Client) {
 	w.Cleanup(func() { w.must(store.Close()) })
 }
 
-func (w *world) must(errs ...error) {
+func (w *testEnv) must(errs ...error) {
 	w.Helper()
 	if err := errors.Join(errs...); err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w *world) expectError(what string, err, want error) {
+func (w *testEnv) expectError(what string, err, want error) {
 	w.Helper()
 	if !errors.Is(err, want) {
 		w.Fatalf("%s: got %v, want %v", what, err, want)
@@ -142,7 +142,7 @@ func noise(size int) []byte {
 	return data
 }
 
-func (w *world) tryPut(size int) (string, error) {
+func (w *testEnv) tryPut(size int) (string, error) {
 	b, err := w.store.CreateBlob(w.Context(), "acme")
 	w.must(err)
 	defer b.Abort()
@@ -154,7 +154,7 @@ func (w *world) tryPut(size int) (string, error) {
 }
 
 // put stores a blob that the knowledge base claims.
-func (w *world) put(size int) string {
+func (w *testEnv) put(size int) string {
 	w.Helper()
 	id, err := w.tryPut(size)
 	w.must(err)
@@ -164,7 +164,7 @@ func (w *world) put(size int) string {
 	return id
 }
 
-func (w *world) openBlob(id string) io.Reader {
+func (w *testEnv) openBlob(id string) io.Reader {
 	w.Helper()
 	r, _, err := w.store.OpenBlob(w.Context(), "acme", id)
 	w.must(err)
@@ -172,7 +172,7 @@ func (w *world) openBlob(id string) io.Reader {
 	return r
 }
 
-func (w *world) expectBytes(r io.Reader, size int) {
+func (w *testEnv) expectBytes(r io.Reader, size int) {
 	w.Helper()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, noise(size)) {
 		w.Fatalf("read %d bytes instead of the %d stored: %v", len(got), size, err)
@@ -180,7 +180,7 @@ func (w *world) expectBytes(r io.Reader, size int) {
 }
 
 // expectObjects checks the number of objects in the bucket itself, and returns their keys.
-func (w *world) expectObjects(n int) []string {
+func (w *testEnv) expectObjects(n int) []string {
 	w.Helper()
 	keys := slices.DeleteFunc(s3test.Keys(w, w.client, ""), func(key string) bool {
 		return uuid.Validate(path.Base(key)) != nil
@@ -191,18 +191,18 @@ func (w *world) expectObjects(n int) []string {
 	return keys
 }
 
-func (w *world) sweep(immediately bool) (last bucket.SweepProgress) {
+func (w *testEnv) sweep(immediately bool) (last bucket.SweepProgress) {
 	w.Helper()
 	w.must(w.bucket.Sweep(w.Context(), immediately, func(p bucket.SweepProgress) { last = p }))
 	return last
 }
 
-func (w *world) move(toBucket bool) (last bucket.MoveProgress) {
+func (w *testEnv) move(toBucket bool) (last bucket.MoveProgress) {
 	w.Helper()
 	w.must(w.bucket.Move(w.Context(), toBucket, func(p bucket.MoveProgress) { last = p }))
 	return last
 }
 
-func (w *world) delete(id string) { w.must(w.store.DeleteBlob(w.Context(), "acme", id)) }
+func (w *testEnv) delete(id string) { w.must(w.store.DeleteBlob(w.Context(), "acme", id)) }
 
-func (w *world) purge() error { return w.store.PurgeDeleted(w.Context(), w.fence.Identity) }
+func (w *testEnv) purge() error { return w.store.PurgeDeleted(w.Context(), w.fence.Identity) }

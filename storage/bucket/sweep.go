@@ -79,17 +79,17 @@ type SweepProgress struct{ Listed, Orphans, Deleted, Aborted int64 }
 // sweep cleans up the cluster's namespaces.
 type sweep struct {
 	SweepProgress
-	s                *Store
-	keep, uploadTime time.Duration
-	report           func(SweepProgress)
+	s                  *Store
+	keep, maxUploadAge time.Duration
+	report             func(SweepProgress)
 }
 
 // Sweep removes expired objects, orphans and unfinished multipart uploads. If immediately is set, it removes
 // everything that no blob needs, regardless of age. report receives the progress.
 func (s *Store) Sweep(ctx context.Context, immediately bool, report func(SweepProgress)) error {
-	w := sweep{s: s, keep: s.cfg.KeepDeleted, uploadTime: uploadTimeout, report: report}
+	w := sweep{s: s, keep: s.cfg.KeepDeleted, maxUploadAge: uploadTimeout, report: report}
 	if immediately {
-		w.keep, w.uploadTime = 0, 0
+		w.keep, w.maxUploadAge = 0, 0
 	}
 	return w.run(ctx, 0)
 }
@@ -104,7 +104,7 @@ func (w *sweep) run(ctx context.Context, listInterval time.Duration) error {
 		return err
 	}
 	for namespace := range owned {
-		if err := w.s.AbandonUploads(ctx, namespace, w.uploadTime); err != nil {
+		if err := w.s.AbandonUploads(ctx, namespace, w.maxUploadAge); err != nil {
 			return err
 		}
 		due, err := w.s.ClaimListing(ctx, namespace, listInterval)
@@ -180,7 +180,7 @@ func (s *Store) Run(ctx context.Context) {
 		if s.checked.Load() {
 			s.recordCheck(ctx, s.checkMarker(ctx, s.clusterID))
 		}
-		w := sweep{s: s, keep: s.cfg.KeepDeleted, uploadTime: uploadTimeout, report: func(SweepProgress) {}}
+		w := sweep{s: s, keep: s.cfg.KeepDeleted, maxUploadAge: uploadTimeout, report: func(SweepProgress) {}}
 		if err := w.run(ctx, listEvery); err != nil && ctx.Err() == nil && !errors.Is(err, storeapi.ErrBackupRunning) {
 			s.sweepFailures.Add(1)
 			s.cfg.Logger.Warn("failed to sweep the bucket; will retry", "error", err)

@@ -119,7 +119,7 @@ type blobWriter struct {
 	mu     sync.Mutex
 	small  []byte
 	upload *upload // nil while the blob is small
-	fault  error   // returned by all later writes
+	err    error   // returned by all later writes
 }
 
 var errBlobEnded = errors.New("bucket: the blob is already committed or aborted")
@@ -128,11 +128,11 @@ var errBlobEnded = errors.New("bucket: the blob is already committed or aborted"
 func (w *blobWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.fault == nil {
-		w.fault = w.write(p)
+	if w.err == nil {
+		w.err = w.write(p)
 	}
-	if w.fault != nil {
-		return 0, w.fault
+	if w.err != nil {
+		return 0, w.err
 	}
 	return len(p), nil
 }
@@ -157,11 +157,11 @@ func (w *blobWriter) write(p []byte) error {
 func (w *blobWriter) CommitSealed(ctx context.Context, size int64, note []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := cmp.Or(w.fault, ctx.Err()); err != nil {
+	if err := cmp.Or(w.err, ctx.Err()); err != nil {
 		return err
 	}
 	u, small := w.upload, w.small
-	w.upload, w.small, w.fault = nil, nil, errBlobEnded
+	w.upload, w.small, w.err = nil, nil, errBlobEnded
 	defer w.SealedBlobWriter.Abort() // does nothing after its commit
 	if u == nil {
 		if _, err := w.SealedBlobWriter.Write(small); err != nil {
@@ -189,7 +189,7 @@ func (w *blobWriter) Abort() {
 	if w.upload != nil {
 		w.upload.abandon(false)
 	}
-	w.upload, w.small, w.fault = nil, nil, errBlobEnded
+	w.upload, w.small, w.err = nil, nil, errBlobEnded
 	w.SealedBlobWriter.Abort()
 }
 

@@ -34,47 +34,47 @@ func (s *Store) modelPrefix(model string) string {
 	return fmt.Sprintf("%s_%s_%x_", s.cfg.Prefix, slug[:min(len(slug), 64)], hash[:4])
 }
 
-func (s *Store) nameOf(model string, space uint8, dims int) string {
+func (s *Store) collectionName(model string, space uint8, dims int) string {
 	return fmt.Sprintf("%s%d_%d", s.modelPrefix(model), dims, space)
 }
 
-// names lists this store's collections whose names satisfy all predicates.
-func (s *Store) names(ctx context.Context, pass ...func(name string) bool) ([]string, error) {
-	within, cancel := s.reading(ctx)
+// listCollections lists this store's collections whose names satisfy all predicates.
+func (s *Store) listCollections(ctx context.Context, predicates ...func(name string) bool) ([]string, error) {
+	callCtx, cancel := s.withReadTimeout(ctx)
 	defer cancel()
-	list, err := s.collections.List(within, &qd.ListCollectionsRequest{})
+	list, err := s.collections.List(callCtx, &qd.ListCollectionsRequest{})
 	if err != nil {
-		return nil, failure(ctx, err)
+		return nil, storeError(ctx, err)
 	}
-	pass = append(pass, func(name string) bool { return strings.HasPrefix(name, s.cfg.Prefix+"_") })
+	predicates = append(predicates, func(name string) bool { return strings.HasPrefix(name, s.cfg.Prefix+"_") })
 	var names []string
 	for _, c := range list.GetCollections() {
-		if !slices.ContainsFunc(pass, func(p func(string) bool) bool { return !p(c.GetName()) }) {
+		if !slices.ContainsFunc(predicates, func(p func(string) bool) bool { return !p(c.GetName()) }) {
 			names = append(names, c.GetName())
 		}
 	}
 	return names, nil
 }
 
-// of returns a predicate that matches the names of a model's collections.
-func (s *Store) of(model string) func(name string) bool {
+// matchModel returns a predicate that matches the names of a model's collections.
+func (s *Store) matchModel(model string) func(name string) bool {
 	prefix := s.modelPrefix(model)
 	return func(name string) bool { return strings.HasPrefix(name, prefix) }
 }
 
-// ensure creates a collection and its payload indexes unless they exist. Other nodes may do so concurrently.
-func (s *Store) ensure(ctx context.Context, name string, dims int) error {
+// ensureCollection creates a collection and its payload indexes unless they exist. Other nodes may do so concurrently.
+func (s *Store) ensureCollection(ctx context.Context, name string, dims int) error {
 	if _, ok := s.ready.Load(name); ok {
 		return nil
 	}
-	there, err := s.collections.CollectionExists(ctx, &qd.CollectionExistsRequest{CollectionName: name})
+	exists, err := s.collections.CollectionExists(ctx, &qd.CollectionExistsRequest{CollectionName: name})
 	if err != nil {
 		return err
 	}
-	if !there.GetResult().GetExists() {
-		if _, err := s.collections.Create(ctx, s.collection(name, dims)); err != nil {
-			there, again := s.collections.CollectionExists(ctx, &qd.CollectionExistsRequest{CollectionName: name})
-			if again != nil || !there.GetResult().GetExists() {
+	if !exists.GetResult().GetExists() {
+		if _, err := s.collections.Create(ctx, s.newCollection(name, dims)); err != nil {
+			exists, checkErr := s.collections.CollectionExists(ctx, &qd.CollectionExistsRequest{CollectionName: name})
+			if checkErr != nil || !exists.GetResult().GetExists() {
 				return err
 			}
 		}
@@ -106,7 +106,7 @@ func (s *Store) ensure(ctx context.Context, name string, dims int) error {
 // payloadLinks is the number of HNSW links from a vector to others of the same knowledge base.
 const payloadLinks = 16
 
-func (s *Store) collection(name string, dims int) *qd.CreateCollection {
+func (s *Store) newCollection(name string, dims int) *qd.CreateCollection {
 	c := &qd.CreateCollection{
 		CollectionName: name,
 		VectorsConfig: qd.NewVectorsConfig(&qd.VectorParams{

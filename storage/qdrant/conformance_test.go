@@ -20,13 +20,13 @@ type server interface {
 	Stop()
 }
 
-// servers runs a test against the fake, and against a real server if one is configured.
-func servers(t *testing.T, key string, test func(t *testing.T, s server)) {
+// onEachServer runs a test against the fake, and against a real server if one is configured.
+func onEachServer(t *testing.T, key string, test func(t *testing.T, s server)) {
 	t.Run("in process", func(t *testing.T) { test(t, qdranttest.New(t, key)) })
 	t.Run("real", func(t *testing.T) {
 		p := qdranttest.Real(t, key)
 		if key != "" && p.Foreign() {
-			t.Skip("this Qdrant is somebody else's")
+			t.Skip("the test did not start this Qdrant")
 		}
 		test(t, p)
 	})
@@ -43,7 +43,7 @@ func open(t *testing.T, c qdrant.Config) *qdrant.Store {
 }
 
 func TestConformance(t *testing.T) {
-	servers(t, "", func(t *testing.T, s server) {
+	onEachServer(t, "", func(t *testing.T, s server) {
 		for name, c := range map[string]qdrant.Config{
 			"plain":     {},
 			"quantised": {Quantization: qdrant.QuantizationScalar, OnDisk: true, Prefix: "quantised"},

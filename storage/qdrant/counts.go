@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// mostAttempts is the limit of a facet. No knowledge base has that many attempts.
-	mostAttempts = 4 << 20
+	// maxAttempts is the limit of a facet. No knowledge base has that many attempts.
+	maxAttempts = 4 << 20
 	// scrollPoints is the maximum page size of a scroll.
 	scrollPoints = 4096
 )
@@ -20,7 +20,7 @@ const (
 // AttemptPoints implements [storeapi.VectorStore]. It requests one facet, and scrolls through the points instead
 // if Qdrant's strict mode rejects a facet of that size.
 func (s *Store) AttemptPoints(ctx context.Context, sc storeapi.Scope, model string) (map[string]int, error) {
-	names, err := s.names(ctx, s.of(model))
+	names, err := s.listCollections(ctx, s.matchModel(model))
 	if err != nil {
 		return nil, err
 	}
@@ -30,8 +30,8 @@ func (s *Store) AttemptPoints(ctx context.Context, sc storeapi.Scope, model stri
 		if mayBeStrictMode(err) {
 			err = s.countByScroll(ctx, name, sc, out)
 		}
-		if err != nil && !missing(err) {
-			return nil, failure(ctx, err)
+		if err != nil && !isNotFound(err) {
+			return nil, storeError(ctx, err)
 		}
 	}
 	return out, nil
@@ -44,13 +44,13 @@ func mayBeStrictMode(err error) bool {
 }
 
 func (s *Store) countByFacet(ctx context.Context, collection string, sc storeapi.Scope, counts map[string]int) error {
-	ctx, cancel := writing(ctx)
+	ctx, cancel := withWriteTimeout(ctx)
 	defer cancel()
 	r, err := s.points.Facet(ctx, &qd.FacetCounts{
 		CollectionName: collection,
 		Key:            fieldAttempt,
-		Filter:         of(sc),
-		Limit:          qd.PtrOf(uint64(mostAttempts)),
+		Filter:         scopeFilter(sc),
+		Limit:          qd.PtrOf(uint64(maxAttempts)),
 		Exact:          qd.PtrOf(true),
 	})
 	for _, h := range r.GetHits() {
@@ -64,10 +64,10 @@ func (s *Store) countByFacet(ctx context.Context, collection string, sc storeapi
 func (s *Store) countByScroll(ctx context.Context, collection string, sc storeapi.Scope, counts map[string]int) error {
 	var offset *qd.PointId
 	for limit := uint32(scrollPoints); ; {
-		within, cancel := writing(ctx)
-		page, err := s.points.Scroll(within, &qd.ScrollPoints{
+		callCtx, cancel := withWriteTimeout(ctx)
+		page, err := s.points.Scroll(callCtx, &qd.ScrollPoints{
 			CollectionName: collection,
-			Filter:         of(sc),
+			Filter:         scopeFilter(sc),
 			Offset:         offset,
 			Limit:          qd.PtrOf(limit),
 			WithPayload:    qd.NewWithPayloadInclude(fieldAttempt),

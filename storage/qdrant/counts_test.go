@@ -47,7 +47,7 @@ func limitQueries(t *testing.T, s server, prefix string, limit uint32) {
 }
 
 func TestPointsAreCountedUnderAQueryLimit_E3(t *testing.T) {
-	servers(t, "", func(t *testing.T, server server) {
+	onEachServer(t, "", func(t *testing.T, server server) {
 		s, scope, want := open(
 			t,
 			qdrant.Config{Address: server.Addr(), Prefix: "strict"},

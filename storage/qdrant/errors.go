@@ -11,9 +11,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// failure converts a gRPC error to a [storeapi.VectorStoreError]. If the caller's ctx has ended, it returns the
+// storeError converts a gRPC error to a [storeapi.VectorStoreError]. If the caller's ctx has ended, it returns the
 // context's error instead.
-func failure(ctx context.Context, err error) error {
+func storeError(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -45,5 +45,5 @@ func failure(ctx context.Context, err error) error {
 	return out
 }
 
-// missing reports whether err means that a collection does not exist.
-func missing(err error) bool { return status.Code(err) == codes.NotFound }
+// isNotFound reports whether err means that a collection does not exist.
+func isNotFound(err error) bool { return status.Code(err) == codes.NotFound }

@@ -15,9 +15,9 @@ var errPaused = errors.New("the cluster is paused")
 
 func (s *Store) isPaused() bool { return s.cfg.Paused != nil && s.cfg.Paused() }
 
-// refuseWhilePaused rejects all requests of a paused cluster, so that a copy cannot change the original's
+// rejectWhilePaused rejects all requests of a paused cluster, so that a copy cannot change the original's
 // collections.
-func (s *Store) refuseWhilePaused(
+func (s *Store) rejectWhilePaused(
 	ctx context.Context,
 	method string,
 	req, reply any,

@@ -17,17 +17,17 @@ const (
 	writeBytes  = 4 << 20
 )
 
-// idSpace is the UUID namespace of point ids.
-var idSpace = uuid.MustParse("6f0c8a2e-4b53-5a0e-9d0e-6f2b8c3a1d74")
+// idNamespace is the UUID namespace of point ids.
+var idNamespace = uuid.MustParse("6f0c8a2e-4b53-5a0e-9d0e-6f2b8c3a1d74")
 
-// idOf returns the id of a chunk's point. The attempt implies the document and its version, and the collection
+// pointID returns the id of a chunk's point. The attempt implies the document and its version, and the collection
 // implies the model, so the id includes neither.
-func idOf(s storeapi.Scope, attempt string, ordinal int) *qd.PointId {
+func pointID(s storeapi.Scope, attempt string, ordinal int) *qd.PointId {
 	var b []byte
 	for _, part := range []string{s.Tenant, s.UID, attempt} {
 		b = append(binary.AppendUvarint(b, uint64(len(part))), part...)
 	}
-	return qd.NewIDUUID(uuid.NewSHA1(idSpace, binary.AppendUvarint(b, uint64(ordinal))).String())
+	return qd.NewIDUUID(uuid.NewSHA1(idNamespace, binary.AppendUvarint(b, uint64(ordinal))).String())
 }
 
 // shape selects one of a model's collections.
@@ -40,15 +40,15 @@ type shape struct {
 func (s *Store) PutPoints(ctx context.Context, a storeapi.Attempt, model string, points []storeapi.Point) error {
 	byShape := make(map[shape][]*qd.PointStruct)
 	bytes := make(map[shape]int)
-	flush := func(of shape) error {
-		list := byShape[of]
-		byShape[of], bytes[of] = nil, 0
-		return s.upsert(ctx, s.nameOf(model, of.space, of.dims), of.dims, list)
+	flush := func(key shape) error {
+		list := byShape[key]
+		byShape[key], bytes[key] = nil, 0
+		return s.upsert(ctx, s.collectionName(model, key.space, key.dims), key.dims, list)
 	}
 	for _, p := range points {
-		of := shape{p.Space, len(p.Vectors[0])}
-		byShape[of] = append(byShape[of], &qd.PointStruct{
-			Id:      idOf(a.Scope, a.ID, p.Ordinal),
+		key := shape{p.Space, len(p.Vectors[0])}
+		byShape[key] = append(byShape[key], &qd.PointStruct{
+			Id:      pointID(a.Scope, a.ID, p.Ordinal),
 			Vectors: qd.NewVectorsMulti(p.Vectors),
 			Payload: map[string]*qd.Value{
 				fieldTenant:   qd.NewValueString(a.Tenant),
@@ -58,16 +58,16 @@ func (s *Store) PutPoints(ctx context.Context, a storeapi.Attempt, model string,
 				fieldChunk:    qd.NewValueInt(int64(p.Ordinal)),
 			},
 		})
-		bytes[of] += 4 * len(p.Vectors) * of.dims
-		if len(byShape[of]) == writePoints || bytes[of] >= writeBytes {
-			if err := flush(of); err != nil {
+		bytes[key] += 4 * len(p.Vectors) * key.dims
+		if len(byShape[key]) == writePoints || bytes[key] >= writeBytes {
+			if err := flush(key); err != nil {
 				return err
 			}
 		}
 	}
-	for of, list := range byShape {
+	for key, list := range byShape {
 		if len(list) > 0 {
-			if err := flush(of); err != nil {
+			if err := flush(key); err != nil {
 				return err
 			}
 		}
@@ -78,26 +78,26 @@ func (s *Store) PutPoints(ctx context.Context, a storeapi.Attempt, model string,
 // upsert writes one batch. If the collection no longer exists, because it was deleted or the server was
 // replaced, upsert creates it again.
 func (s *Store) upsert(ctx context.Context, name string, dims int, points []*qd.PointStruct) error {
-	within, cancel := writing(ctx)
+	callCtx, cancel := withWriteTimeout(ctx)
 	defer cancel()
 	for try := 0; ; try++ {
-		err := s.ensure(within, name, dims)
+		err := s.ensureCollection(callCtx, name, dims)
 		if err == nil {
-			_, err = s.points.Upsert(within, &qd.UpsertPoints{
+			_, err = s.points.Upsert(callCtx, &qd.UpsertPoints{
 				CollectionName: name,
 				Wait:           qd.PtrOf(true),
 				Points:         points,
 			})
 		}
-		if !missing(err) || try > 0 {
-			return failure(ctx, err)
+		if !isNotFound(err) || try > 0 {
+			return storeError(ctx, err)
 		}
 		s.ready.Delete(name)
 	}
 }
 
-// of returns the filter for a knowledge base's points, with further conditions.
-func of(s storeapi.Scope, more ...*qd.Condition) *qd.Filter {
+// scopeFilter returns the filter for a knowledge base's points, with further conditions.
+func scopeFilter(s storeapi.Scope, more ...*qd.Condition) *qd.Filter {
 	return &qd.Filter{
 		Must: append(
 			[]*qd.Condition{qd.NewMatchKeyword(fieldTenant, s.Tenant), qd.NewMatchKeyword(fieldKB, s.UID)},
@@ -107,43 +107,43 @@ func of(s storeapi.Scope, more ...*qd.Condition) *qd.Filter {
 
 // CountPoints implements [storeapi.VectorStore].
 func (s *Store) CountPoints(ctx context.Context, a storeapi.Attempt, model string) (int, error) {
-	names, err := s.names(ctx, s.of(model))
+	names, err := s.listCollections(ctx, s.matchModel(model))
 	if err != nil {
 		return 0, err
 	}
 	n := 0
 	for _, name := range names {
-		within, cancel := writing(ctx) // Qdrant queues it behind writes
-		r, err := s.points.Count(within, &qd.CountPoints{
+		callCtx, cancel := withWriteTimeout(ctx) // Qdrant queues it behind writes
+		r, err := s.points.Count(callCtx, &qd.CountPoints{
 			CollectionName: name,
 			Exact:          qd.PtrOf(true),
-			Filter:         of(a.Scope, qd.NewMatchKeyword(fieldAttempt, encodeAttempt(a.ID))),
+			Filter:         scopeFilter(a.Scope, qd.NewMatchKeyword(fieldAttempt, encodeAttempt(a.ID))),
 		})
 		cancel()
-		if err != nil && !missing(err) {
-			return 0, failure(ctx, err)
+		if err != nil && !isNotFound(err) {
+			return 0, storeError(ctx, err)
 		}
 		n += int(r.GetResult().GetCount())
 	}
 	return n, nil
 }
 
-// deleteAtOnce is the maximum number of ids in the filter of one deletion.
-const deleteAtOnce = 1000
+// deleteBatch is the maximum number of ids in the filter of one deletion.
+const deleteBatch = 1000
 
 // DeletePoints implements [storeapi.VectorStore].
 func (s *Store) DeletePoints(ctx context.Context, sc storeapi.Scope, attempts []string) error {
-	return s.deleteOf(ctx, sc, fieldAttempt, encodeAttempts(attempts))
+	return s.deleteByField(ctx, sc, fieldAttempt, encodeAttempts(attempts))
 }
 
 // DeleteDocumentPoints implements [storeapi.VectorStore].
 func (s *Store) DeleteDocumentPoints(ctx context.Context, sc storeapi.Scope, documents []string) error {
-	return s.deleteOf(ctx, sc, fieldDocument, documents)
+	return s.deleteByField(ctx, sc, fieldDocument, documents)
 }
 
-func (s *Store) deleteOf(ctx context.Context, sc storeapi.Scope, field string, values []string) error {
-	for some := range slices.Chunk(values, deleteAtOnce) {
-		if err := s.delete(ctx, of(sc, qd.NewMatchKeywords(field, some...))); err != nil {
+func (s *Store) deleteByField(ctx context.Context, sc storeapi.Scope, field string, values []string) error {
+	for batch := range slices.Chunk(values, deleteBatch) {
+		if err := s.delete(ctx, scopeFilter(sc, qd.NewMatchKeywords(field, batch...))); err != nil {
 			return err
 		}
 	}
@@ -151,9 +151,9 @@ func (s *Store) deleteOf(ctx context.Context, sc storeapi.Scope, field string, v
 }
 
 // DeleteScopePoints implements [storeapi.VectorStore].
-func (s *Store) DeleteScopePoints(ctx context.Context, sc storeapi.Scope, but ...string) error {
-	return s.delete(ctx, of(sc), func(name string) bool {
-		return !slices.ContainsFunc(but, func(model string) bool { return s.of(model)(name) })
+func (s *Store) DeleteScopePoints(ctx context.Context, sc storeapi.Scope, exceptModels ...string) error {
+	return s.delete(ctx, scopeFilter(sc), func(name string) bool {
+		return !slices.ContainsFunc(exceptModels, func(model string) bool { return s.matchModel(model)(name) })
 	})
 }
 
@@ -163,22 +163,22 @@ func (s *Store) DeleteTenantPoints(ctx context.Context, tenant string) error {
 }
 
 // delete removes the matching points from all collections whose names satisfy the predicates.
-func (s *Store) delete(ctx context.Context, what *qd.Filter, pass ...func(name string) bool) error {
-	names, err := s.names(ctx, pass...)
+func (s *Store) delete(ctx context.Context, filter *qd.Filter, predicates ...func(name string) bool) error {
+	names, err := s.listCollections(ctx, predicates...)
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	return all(names, func(name string) error {
-		within, cancel := writing(ctx)
+	return forEachConcurrently(names, func(name string) error {
+		callCtx, cancel := withWriteTimeout(ctx)
 		defer cancel()
-		_, err := s.points.Delete(within, &qd.DeletePoints{
+		_, err := s.points.Delete(callCtx, &qd.DeletePoints{
 			CollectionName: name,
 			Wait:           qd.PtrOf(true),
-			Points:         qd.NewPointsSelectorFilter(what),
+			Points:         qd.NewPointsSelectorFilter(filter),
 		})
-		if missing(err) {
+		if isNotFound(err) {
 			return nil
 		}
-		return failure(ctx, err)
+		return storeError(ctx, err)
 	})
 }

@@ -22,27 +22,27 @@ func (s *Store) NearestPoints(
 	byName := make(map[string]storeapi.SpaceVector, len(q.Vectors))
 	names := make([]string, 0, len(q.Vectors))
 	for _, v := range q.Vectors {
-		name := s.nameOf(q.Model, v.Space, len(v.Vector))
+		name := s.collectionName(q.Model, v.Space, len(v.Vector))
 		byName[name] = v
 		names = append(names, name)
 	}
 	if len(names) == 0 {
 		return nil, nil, nil
 	}
-	within, cancel := s.reading(ctx)
+	callCtx, cancel := s.withReadTimeout(ctx)
 	defer cancel()
-	ids, wanted := refsOf(sc, q.Score)
+	ids, wanted := pointIDs(sc, q.Score)
 	var mu sync.Mutex
-	err = all(names, func(name string) error {
-		r, err := s.points.QueryBatch(within, &qd.QueryBatchPoints{
+	err = forEachConcurrently(names, func(name string) error {
+		r, err := s.points.QueryBatch(callCtx, &qd.QueryBatchPoints{
 			CollectionName: name,
-			QueryPoints:    queries(name, sc, byName[name].Vector, q, ids),
+			QueryPoints:    buildQueries(name, sc, byName[name].Vector, q, ids),
 		})
-		if missing(err) {
+		if isNotFound(err) {
 			return nil // the collection is created by the first write
 		}
 		if err != nil {
-			return failure(ctx, err)
+			return storeError(ctx, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -51,7 +51,7 @@ func (s *Store) NearestPoints(
 			for _, p := range part.GetResult() {
 				if i == 0 && q.Limit > 0 {
 					near = append(near, storeapi.NearPoint{
-						PointRef: refOf(p.GetPayload()),
+						PointRef: pointRef(p.GetPayload()),
 						Space:    space,
 						Cosine:   p.GetScore(),
 					})
@@ -69,17 +69,17 @@ func (s *Store) NearestPoints(
 	return near, scored, err
 }
 
-// refsOf returns the point ids of refs, and a map from each id back to its reference.
-func refsOf(sc storeapi.Scope, refs []storeapi.PointRef) (ids []*qd.PointId, names map[string]storeapi.PointRef) {
+// pointIDs returns the point ids of refs, and a map from each id back to its reference.
+func pointIDs(sc storeapi.Scope, refs []storeapi.PointRef) (ids []*qd.PointId, names map[string]storeapi.PointRef) {
 	ids, names = make([]*qd.PointId, len(refs)), make(map[string]storeapi.PointRef, len(refs))
 	for i, ref := range refs {
-		ids[i] = idOf(sc, ref.Attempt, ref.Ordinal)
+		ids[i] = pointID(sc, ref.Attempt, ref.Ordinal)
 		names[ids[i].GetUuid()] = ref
 	}
 	return ids, names
 }
 
-func refOf(payload map[string]*qd.Value) storeapi.PointRef {
+func pointRef(payload map[string]*qd.Value) storeapi.PointRef {
 	return storeapi.PointRef{
 		Document: payload[fieldDocument].GetStringValue(),
 		Attempt:  decodeAttempt(payload[fieldAttempt].GetStringValue()),
@@ -87,8 +87,8 @@ func refOf(payload map[string]*qd.Value) storeapi.PointRef {
 	}
 }
 
-// queries builds up to two queries: one for the nearest points, and one for the scores of the given points.
-func queries(
+// buildQueries builds up to two queries: one for the nearest points, and one for the scores of the given points.
+func buildQueries(
 	name string,
 	sc storeapi.Scope,
 	vector []float32,
@@ -98,7 +98,7 @@ func queries(
 	var out []*qd.QueryPoints
 	nearest := qd.NewQueryMulti([][]float32{vector})
 	if q.Limit > 0 {
-		filter := of(sc)
+		filter := scopeFilter(sc)
 		switch {
 		case len(q.Attempts) == 0:
 		case q.Except:
@@ -122,7 +122,7 @@ func queries(
 		out = append(out, &qd.QueryPoints{
 			CollectionName: name,
 			Query:          nearest,
-			Filter:         of(sc, qd.NewHasID(scored...)),
+			Filter:         scopeFilter(sc, qd.NewHasID(scored...)),
 			Limit:          qd.PtrOf(uint64(len(scored))),
 			Params: &qd.SearchParams{
 				Exact:        qd.PtrOf(true),

@@ -58,8 +58,8 @@ const (
 	DefaultPrefix  = "granary"
 )
 
-// maxAnswer is the maximum size of a response, in bytes.
-const maxAnswer = 64 << 20
+// maxResponse is the maximum size of a response, in bytes.
+const maxResponse = 64 << 20
 
 // Store keeps vectors in one Qdrant server or cluster.
 type Store struct {
@@ -81,8 +81,8 @@ func Open(c Config) (*Store, error) {
 	}
 	s := &Store{cfg: c}
 	conn, err := grpc.NewClient(c.Address, grpc.WithTransportCredentials(security),
-		grpc.WithChainUnaryInterceptor(s.refuseWhilePaused, s.guard.intercept, withKey(c.APIKey)),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)),
+		grpc.WithChainUnaryInterceptor(s.rejectWhilePaused, s.guard.intercept, withKey(c.APIKey)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			MinConnectTimeout: c.Timeout,
 			Backoff: backoff.Config{
@@ -98,7 +98,7 @@ func Open(c Config) (*Store, error) {
 	}
 	client := qd.NewGrpcClientFromConn(conn)
 	s.conn, s.points, s.collections = conn, client.Points(), client.Collections()
-	s.guarded(c.Breakers)
+	s.setUpBreakers(c.Breakers)
 	return s, nil
 }
 
@@ -120,21 +120,21 @@ func (s *Store) Close() error { return s.conn.Close() }
 
 // Ping checks that the server responds and accepts the API key.
 func (s *Store) Ping(ctx context.Context) error {
-	_, err := s.names(ctx)
+	_, err := s.listCollections(ctx)
 	return err
 }
 
-// reading and writing apply the timeout of one request.
-func (s *Store) reading(ctx context.Context) (context.Context, context.CancelFunc) {
+// withReadTimeout and withWriteTimeout apply the timeout of one request.
+func (s *Store) withReadTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, s.cfg.Timeout)
 }
 
-func writing(ctx context.Context) (context.Context, context.CancelFunc) {
+func withWriteTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, storeapi.VectorWriteTime)
 }
 
-// all calls f concurrently for each name, and joins the errors.
-func all(names []string, f func(name string) error) error {
+// forEachConcurrently calls f concurrently for each name, and joins the errors.
+func forEachConcurrently(names []string, f func(name string) error) error {
 	if len(names) == 1 {
 		return f(names[0])
 	}

@@ -37,10 +37,10 @@ func wantReason(t *testing.T, err error, reason string) {
 }
 
 // Requests fail only while a killed server is down, and its data survives.
-func TestWhatWasWrittenIsThereAfterAKill_E3(t *testing.T) {
-	servers(t, "", func(t *testing.T, server server) {
+func TestPointsSurviveAKill_E3(t *testing.T) {
+	onEachServer(t, "", func(t *testing.T, server server) {
 		if p, ok := server.(*qdranttest.Program); ok && p.Foreign() {
-			t.Skip("this Qdrant is somebody else's")
+			t.Skip("the test did not start this Qdrant")
 		}
 		s, a := open(t, qdrant.Config{Address: server.Addr(), Timeout: time.Minute}), attempt()
 		if err := s.PutPoints(t.Context(), a, "m", twoPoints); err != nil {
@@ -66,8 +66,8 @@ func TestWhatWasWrittenIsThereAfterAKill_E3(t *testing.T) {
 	})
 }
 
-func TestAWrongKeyIsNamed_E3(t *testing.T) {
-	servers(t, "secret", func(t *testing.T, server server) {
+func TestWrongAPIKeyIsReported_E3(t *testing.T) {
+	onEachServer(t, "secret", func(t *testing.T, server server) {
 		for _, key := range []string{"", "other"} {
 			wantReason(
 				t,
@@ -87,7 +87,7 @@ func TestAWrongKeyIsNamed_E3(t *testing.T) {
 }
 
 // A request to an unresponsive server times out, and a canceled one returns the caller's error.
-func TestASilentStoreIsNotWaitedFor_E2(t *testing.T) {
+func TestUnresponsiveServerTimesOut_E2(t *testing.T) {
 	server := qdranttest.New(t, "")
 	release := make(chan struct{})
 	server.On(func(ctx context.Context, _ string, _ any) error {
@@ -110,7 +110,7 @@ func TestASilentStoreIsNotWaitedFor_E2(t *testing.T) {
 	}
 }
 
-func TestAServerWithoutTLSIsNotTakenForOneWithIt(t *testing.T) {
+func TestTLSClientRejectsAPlaintextServer(t *testing.T) {
 	server := qdranttest.New(t, "")
 	s := open(t, qdrant.Config{
 		Address: server.Addr(),
@@ -120,8 +120,8 @@ func TestAServerWithoutTLSIsNotTakenForOneWithIt(t *testing.T) {
 	wantReason(t, s.Ping(t.Context()), storeapi.ReasonVectorsUnavailable)
 }
 
-func TestADeletedCollectionIsMadeAgain(t *testing.T) {
-	servers(t, "", func(t *testing.T, server server) {
+func TestDeletedCollectionIsRecreated(t *testing.T) {
+	onEachServer(t, "", func(t *testing.T, server server) {
 		prefix := uuid.NewString() // so that the test deletes only its own collections
 		s, a, model := open(
 			t,

@@ -19,7 +19,7 @@ type collection struct {
 
 type collectionsService struct {
 	qd.UnimplementedCollectionsServer
-	of *Server
+	server *Server
 }
 
 // find returns a collection. The caller must hold the lock.
@@ -33,10 +33,10 @@ func (s *Server) find(name string) (*collection, error) {
 
 // List implements qd.CollectionsServer.
 func (c collectionsService) List(context.Context, *qd.ListCollectionsRequest) (*qd.ListCollectionsResponse, error) {
-	c.of.mu.Lock()
-	defer c.of.mu.Unlock()
+	c.server.mu.Lock()
+	defer c.server.mu.Unlock()
 	out := &qd.ListCollectionsResponse{}
-	for _, name := range slices.Sorted(maps.Keys(c.of.collections)) {
+	for _, name := range slices.Sorted(maps.Keys(c.server.collections)) {
 		out.Collections = append(out.Collections, &qd.CollectionDescription{Name: name})
 	}
 	return out, nil
@@ -47,25 +47,25 @@ func (c collectionsService) CollectionExists(
 	_ context.Context,
 	r *qd.CollectionExistsRequest,
 ) (*qd.CollectionExistsResponse, error) {
-	c.of.mu.Lock()
-	defer c.of.mu.Unlock()
-	_, there := c.of.collections[r.GetCollectionName()]
-	return &qd.CollectionExistsResponse{Result: &qd.CollectionExists{Exists: there}}, nil
+	c.server.mu.Lock()
+	defer c.server.mu.Unlock()
+	_, exists := c.server.collections[r.GetCollectionName()]
+	return &qd.CollectionExistsResponse{Result: &qd.CollectionExists{Exists: exists}}, nil
 }
 
 // Create implements qd.CollectionsServer.
 func (c collectionsService) Create(_ context.Context, r *qd.CreateCollection) (*qd.CollectionOperationResponse, error) {
 	params := r.GetVectorsConfig().GetParams()
 	if params.GetDistance() != qd.Distance_Cosine || params.GetMultivectorConfig() == nil {
-		return nil, unknown("a collection that is not of several vectors a point, compared by cosine")
+		return nil, unsupported("a collection that is not of several vectors a point, compared by cosine")
 	}
-	c.of.mu.Lock()
-	defer c.of.mu.Unlock()
-	if _, there := c.of.collections[r.GetCollectionName()]; there {
+	c.server.mu.Lock()
+	defer c.server.mu.Unlock()
+	if _, exists := c.server.collections[r.GetCollectionName()]; exists {
 		return nil, status.Errorf(codes.AlreadyExists, "Wrong input: Collection `%s` already exists!",
 			r.GetCollectionName())
 	}
-	c.of.collections[r.GetCollectionName()] = &collection{
+	c.server.collections[r.GetCollectionName()] = &collection{
 		dims:    int(params.GetSize()),
 		indexes: make(map[string]qd.FieldType),
 		points:  make(map[string]*point),
@@ -75,14 +75,14 @@ func (c collectionsService) Create(_ context.Context, r *qd.CreateCollection) (*
 
 // Delete implements qd.CollectionsServer.
 func (c collectionsService) Delete(_ context.Context, r *qd.DeleteCollection) (*qd.CollectionOperationResponse, error) {
-	c.of.mu.Lock()
-	defer c.of.mu.Unlock()
-	_, there := c.of.collections[r.GetCollectionName()]
-	delete(c.of.collections, r.GetCollectionName())
-	return &qd.CollectionOperationResponse{Result: there}, nil
+	c.server.mu.Lock()
+	defer c.server.mu.Unlock()
+	_, exists := c.server.collections[r.GetCollectionName()]
+	delete(c.server.collections, r.GetCollectionName())
+	return &qd.CollectionOperationResponse{Result: exists}, nil
 }
 
-// unknown returns the error for a feature that storage/qdrant does not use.
-func unknown(what string) error {
-	return status.Errorf(codes.Unimplemented, "the server of the tests does not know %s", what)
+// unsupported returns the error for a feature that storage/qdrant does not use.
+func unsupported(what string) error {
+	return status.Errorf(codes.Unimplemented, "the fake does not support %s", what)
 }

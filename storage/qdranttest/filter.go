@@ -29,26 +29,26 @@ func (s *Server) each(name string, f *qd.Filter, do func(*collection, *point)) e
 
 func (c *collection) match(p *point, f *qd.Filter) (bool, error) {
 	if len(f.GetShould()) > 0 || f.GetMinShould() != nil {
-		return false, unknown("a filter with alternatives")
+		return false, unsupported("a filter with alternatives")
 	}
 	for _, must := range f.GetMust() {
-		if ok, err := c.holds(p, must); !ok || err != nil {
+		if ok, err := c.matchCondition(p, must); !ok || err != nil {
 			return false, err
 		}
 	}
 	for _, not := range f.GetMustNot() {
-		if ok, err := c.holds(p, not); ok || err != nil {
+		if ok, err := c.matchCondition(p, not); ok || err != nil {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-func (c *collection) holds(p *point, is *qd.Condition) (bool, error) {
-	if ids := is.GetHasId(); ids != nil {
+func (c *collection) matchCondition(p *point, condition *qd.Condition) (bool, error) {
+	if ids := condition.GetHasId(); ids != nil {
 		return slices.ContainsFunc(ids.GetHasId(), func(id *qd.PointId) bool { return id.GetUuid() == p.id }), nil
 	}
-	field := is.GetField()
+	field := condition.GetField()
 	value := p.payload[field.GetKey()].GetStringValue()
 	if c.indexes[field.GetKey()] == qd.FieldType_FieldTypeUuid && uuid.Validate(value) != nil {
 		return false, nil // a UUID index matches only UUIDs
@@ -59,5 +59,5 @@ func (c *collection) holds(p *point, is *qd.Condition) (bool, error) {
 	case *qd.Match_Keywords:
 		return slices.Contains(m.Keywords.GetStrings(), value), nil
 	}
-	return false, unknown("this condition")
+	return false, unsupported("this condition")
 }

@@ -19,18 +19,18 @@ type point struct {
 
 type pointsService struct {
 	qd.UnimplementedPointsServer
-	of *Server
+	server *Server
 }
 
-func done() *qd.PointsOperationResponse {
+func completed() *qd.PointsOperationResponse {
 	return &qd.PointsOperationResponse{Result: &qd.UpdateResult{Status: qd.UpdateStatus_Completed}}
 }
 
 // Upsert implements qd.PointsServer.
 func (p pointsService) Upsert(_ context.Context, r *qd.UpsertPoints) (*qd.PointsOperationResponse, error) {
-	p.of.mu.Lock()
-	defer p.of.mu.Unlock()
-	c, err := p.of.find(r.GetCollectionName())
+	p.server.mu.Lock()
+	defer p.server.mu.Unlock()
+	c, err := p.server.find(r.GetCollectionName())
 	if err != nil {
 		return nil, err
 	}
@@ -45,13 +45,13 @@ func (p pointsService) Upsert(_ context.Context, r *qd.UpsertPoints) (*qd.Points
 	for _, w := range written {
 		c.points[w.id] = w
 	}
-	return done(), nil
+	return completed(), nil
 }
 
 // vectors checks the dimensions of a multivector, and normalizes it.
 func (c *collection) vectors(in []*qd.DenseVector) ([][]float32, error) {
 	if len(in) == 0 {
-		return nil, unknown("a point without several vectors")
+		return nil, unsupported("a point without several vectors")
 	}
 	out := make([][]float32, len(in))
 	for i, v := range in {
@@ -86,17 +86,21 @@ func dot(a, b []float32) float64 {
 // Delete implements qd.PointsServer.
 func (p pointsService) Delete(_ context.Context, r *qd.DeletePoints) (*qd.PointsOperationResponse, error) {
 	if r.GetPoints().GetFilter() == nil {
-		return nil, unknown("deleting without a filter")
+		return nil, unsupported("deleting without a filter")
 	}
-	return done(), p.of.each(r.GetCollectionName(), r.GetPoints().GetFilter(), func(c *collection, found *point) {
-		delete(c.points, found.id)
-	})
+	return completed(), p.server.each(
+		r.GetCollectionName(),
+		r.GetPoints().GetFilter(),
+		func(c *collection, found *point) {
+			delete(c.points, found.id)
+		},
+	)
 }
 
 // Count implements qd.PointsServer.
 func (p pointsService) Count(_ context.Context, r *qd.CountPoints) (*qd.CountResponse, error) {
 	n := uint64(0)
-	err := p.of.each(r.GetCollectionName(), r.GetFilter(), func(*collection, *point) { n++ })
+	err := p.server.each(r.GetCollectionName(), r.GetFilter(), func(*collection, *point) { n++ })
 	return &qd.CountResponse{Result: &qd.CountResult{Count: n}}, err
 }
 
@@ -105,20 +109,20 @@ func (p pointsService) CreateFieldIndex(
 	_ context.Context,
 	r *qd.CreateFieldIndexCollection,
 ) (*qd.PointsOperationResponse, error) {
-	p.of.mu.Lock()
-	defer p.of.mu.Unlock()
-	c, err := p.of.find(r.GetCollectionName())
+	p.server.mu.Lock()
+	defer p.server.mu.Unlock()
+	c, err := p.server.find(r.GetCollectionName())
 	if err != nil {
 		return nil, err
 	}
 	c.indexes[r.GetFieldName()] = r.GetFieldType()
-	return done(), nil
+	return completed(), nil
 }
 
 // Facet implements qd.PointsServer.
 func (p pointsService) Facet(_ context.Context, r *qd.FacetCounts) (*qd.FacetResponse, error) {
 	counts, indexed := make(map[string]uint64), true
-	err := p.of.each(r.GetCollectionName(), r.GetFilter(), func(c *collection, found *point) {
+	err := p.server.each(r.GetCollectionName(), r.GetFilter(), func(c *collection, found *point) {
 		_, indexed = c.indexes[r.GetKey()]
 		counts[found.payload[r.GetKey()].GetStringValue()]++
 	})
@@ -142,7 +146,7 @@ func (p pointsService) Facet(_ context.Context, r *qd.FacetCounts) (*qd.FacetRes
 // Scroll implements qd.PointsServer.
 func (p pointsService) Scroll(_ context.Context, r *qd.ScrollPoints) (*qd.ScrollResponse, error) {
 	var all []*qd.RetrievedPoint
-	err := p.of.each(r.GetCollectionName(), r.GetFilter(), func(_ *collection, found *point) {
+	err := p.server.each(r.GetCollectionName(), r.GetFilter(), func(_ *collection, found *point) {
 		if found.id >= r.GetOffset().GetUuid() {
 			all = append(all, &qd.RetrievedPoint{Id: qd.NewIDUUID(found.id), Payload: found.payload})
 		}
@@ -171,12 +175,12 @@ func (p pointsService) QueryBatch(_ context.Context, r *qd.QueryBatchPoints) (*q
 
 func (p pointsService) query(name string, q *qd.QueryPoints) ([]*qd.ScoredPoint, error) {
 	var out []*qd.ScoredPoint
-	var wrong error
-	asked := q.GetQuery().GetNearest().GetMultiDense().GetVectors()
-	err := p.of.each(name, q.GetFilter(), func(c *collection, found *point) {
-		vectors, err := c.vectors(asked)
+	var queryErr error
+	queryVectors := q.GetQuery().GetNearest().GetMultiDense().GetVectors()
+	err := p.server.each(name, q.GetFilter(), func(c *collection, found *point) {
+		vectors, err := c.vectors(queryVectors)
 		if err != nil {
-			wrong = err
+			queryErr = err
 			return
 		}
 		score := 0.0
@@ -196,5 +200,5 @@ func (p pointsService) query(name string, q *qd.QueryPoints) ([]*qd.ScoredPoint,
 	slices.SortFunc(out, func(a, b *qd.ScoredPoint) int {
 		return cmp.Or(cmp.Compare(b.GetScore(), a.GetScore()), cmp.Compare(a.GetId().GetUuid(), b.GetId().GetUuid()))
 	})
-	return out[:min(len(out), int(q.GetLimit()))], cmp.Or(err, wrong)
+	return out[:min(len(out), int(q.GetLimit()))], cmp.Or(err, queryErr)
 }

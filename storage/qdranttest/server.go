@@ -88,8 +88,8 @@ func (s *Server) Start() {
 	}
 	server := grpc.NewServer(grpc.Creds(security), grpc.UnaryInterceptor(s.serve), grpc.MaxRecvMsgSize(32<<20))
 	qd.RegisterQdrantServer(server, health{})
-	qd.RegisterCollectionsServer(server, collectionsService{of: s})
-	qd.RegisterPointsServer(server, pointsService{of: s})
+	qd.RegisterCollectionsServer(server, collectionsService{server: s})
+	qd.RegisterPointsServer(server, pointsService{server: s})
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

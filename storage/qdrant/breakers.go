@@ -21,17 +21,17 @@ type guard struct {
 	searches *breaker.Breaker
 	writes   *breaker.Breaker // for all requests other than searches
 
-	mu   sync.Mutex
-	away error     // the last failure; nil once a request succeeds
-	back time.Time // when the server last recovered
+	mu          sync.Mutex
+	lastErr     error     // the last failure; nil once a request succeeds
+	recoveredAt time.Time // when the server last recovered
 }
 
 // slowWrite is the duration after which a write that its caller abandoned counts as a failure of the server.
 const slowWrite = storeapi.VectorWriteTime * 9 / 10
 
-func (s *Store) guarded(set *breaker.Set) {
+func (s *Store) setUpBreakers(set *breaker.Set) {
 	rules := breaker.Rules{
-		IsFailure: down,
+		IsFailure: isOutage,
 		Kind:      func(err error) string { return status.Code(err).String() },
 		Slow:      slowWrite,
 	}
@@ -39,19 +39,19 @@ func (s *Store) guarded(set *breaker.Set) {
 	rules.Slow = s.cfg.Timeout * 9 / 10
 	s.guard.searches = set.For(breaker.VectorStore, "search").WithRules(rules)
 	probe := func(ctx context.Context) error {
-		_, err := s.collections.List(context.WithValue(ctx, probing{}, true), &qd.ListCollectionsRequest{})
+		_, err := s.collections.List(context.WithValue(ctx, probeKey{}, true), &qd.ListCollectionsRequest{})
 		return err
 	}
 	s.guard.searches.SetProbe(probe)
 	s.guard.writes.SetProbe(probe)
 }
 
-// probing is the context key that marks a breaker's health probe.
-type probing struct{}
+// probeKey is the context key that marks a breaker's health probe.
+type probeKey struct{}
 
-// down reports whether err means that the server is unusable, rather than that it rejected one request. A
+// isOutage reports whether err means that the server is unusable, rather than that it rejected one request. A
 // rejected API key counts, because it fails every request.
-func down(err error) bool {
+func isOutage(err error) bool {
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Unauthenticated, codes.PermissionDenied:
 		return true
@@ -70,10 +70,10 @@ func (g *guard) intercept(
 ) error {
 	call := func(ctx context.Context) error {
 		err := invoke(ctx, method, req, reply, cc, opts...)
-		g.note(ctx, err)
+		g.recordOutcome(ctx, err)
 		return err
 	}
-	if ctx.Value(probing{}) != nil {
+	if ctx.Value(probeKey{}) != nil {
 		return call(ctx)
 	}
 	b := g.writes
@@ -84,26 +84,26 @@ func (g *guard) intercept(
 	if breaker.IsRejected(err) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if g.away != nil {
-			return g.away
+		if g.lastErr != nil {
+			return g.lastErr
 		}
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	return err
 }
 
-// note records whether a request found the server available.
-func (g *guard) note(ctx context.Context, err error) {
+// recordOutcome records whether a request found the server available.
+func (g *guard) recordOutcome(ctx context.Context, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case err != nil && down(err):
+	case err != nil && isOutage(err):
 		if status.Code(err) != codes.Canceled &&
 			ctx.Err() != context.Canceled { //nolint:errorlint // it is never wrapped
-			g.away = err
+			g.lastErr = err
 		}
-	case g.away != nil:
-		g.away, g.back = nil, time.Now()
+	case g.lastErr != nil:
+		g.lastErr, g.recoveredAt = nil, time.Now()
 	}
 }
 
@@ -111,16 +111,16 @@ func (g *guard) note(ctx context.Context, err error) {
 func (s *Store) Outage() storeapi.VectorOutage {
 	if s.isPaused() {
 		return storeapi.VectorOutage{
-			Err:     failure(context.Background(), errPaused),
+			Err:     storeError(context.Background(), errPaused),
 			RetryAt: time.Now().Add(pausedRetry),
 		}
 	}
 	state := s.guard.writes.State()
 	s.guard.mu.Lock()
 	defer s.guard.mu.Unlock()
-	out := storeapi.VectorOutage{RecoveredAt: s.guard.back}
-	if state.Phase == breaker.Open && s.guard.away != nil {
-		out.Err, out.RetryAt = failure(context.Background(), s.guard.away), state.RetryAt
+	out := storeapi.VectorOutage{RecoveredAt: s.guard.recoveredAt}
+	if state.Phase == breaker.Open && s.guard.lastErr != nil {
+		out.Err, out.RetryAt = storeError(context.Background(), s.guard.lastErr), state.RetryAt
 	}
 	return out
 }

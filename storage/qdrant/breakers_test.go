@@ -11,7 +11,7 @@ import (
 )
 
 // While the server is unavailable, the breaker rejects requests with the cause. Its probe detects the recovery.
-func TestAServerThatIsAwayIsLeftAlone_E1(t *testing.T) {
+func TestBreakerOpensDuringAnOutageAndRecovers_E1(t *testing.T) {
 	server := qdranttest.New(t, "")
 	set := breaker.New(breaker.Config{Settings: map[string]breaker.Settings{breaker.VectorStore: {Pause: time.Hour}}})
 	defer set.Close()
@@ -45,7 +45,7 @@ func TestAServerThatIsAwayIsLeftAlone_E1(t *testing.T) {
 	}
 }
 
-func TestARefusalOpensNoBreaker_E1(t *testing.T) {
+func TestRejectedRequestsDoNotOpenTheBreaker_E1(t *testing.T) {
 	server := qdranttest.New(t, "")
 	set := breaker.New(breaker.Config{})
 	defer set.Close()

@@ -24,9 +24,9 @@ import (
 	"granary.dev/granary/storage/qdranttest"
 )
 
-var record = flag.Bool("record", false, "write down what the real server answers")
+var record = flag.Bool("record", false, "record the real server's responses")
 
-const answersFile = "testdata/answers.json"
+const responsesFile = "testdata/responses.json"
 
 // exchange is a request and its response.
 type exchange struct {
@@ -36,20 +36,20 @@ type exchange struct {
 	Answer  any    `json:"answer"`
 }
 
-// tapped is a request that the store sent.
-type tapped struct {
+// sentRequest is a request that the store sent.
+type sentRequest struct {
 	method  string
 	request proto.Message
 	kind    proto.Message // a message of the response's type
 }
 
 // The fake responds to the store's requests as a real server did when the responses were recorded.
-func TestTheServerOfTheTestsAnswersAsTheRealOne(t *testing.T) {
-	got, requests := conversation(t)
+func TestFakeRespondsAsRecorded(t *testing.T) {
+	got, requests := sendAllRequests(t)
 	if *record {
-		writeAnswers(t, requests)
+		writeResponses(t, requests)
 	}
-	data, err := os.ReadFile(answersFile)
+	data, err := os.ReadFile(responsesFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,10 +72,10 @@ func TestTheServerOfTheTestsAnswersAsTheRealOne(t *testing.T) {
 	}
 }
 
-func TestTheRealServerAnswersAsRecorded(t *testing.T) {
+func TestRealServerRespondsAsRecorded(t *testing.T) {
 	p := qdranttest.Real(t, "")
-	_, requests := conversation(t)
-	data, err := os.ReadFile(answersFile)
+	_, requests := sendAllRequests(t)
+	data, err := os.ReadFile(responsesFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,13 +91,13 @@ func TestTheRealServerAnswersAsRecorded(t *testing.T) {
 	}
 }
 
-// conversation makes the store send each kind of request.
-func conversation(t *testing.T) (out []exchange, requests []tapped) {
+// sendAllRequests makes the store send each kind of request.
+func sendAllRequests(t *testing.T) (out []exchange, requests []sentRequest) {
 	t.Helper()
 	server := qdranttest.New(t, "")
 	server.Listen(func(method string, request, answer proto.Message, err error) {
 		out = append(out, exchangeOf(t, method, request, answer, err))
-		requests = append(requests, tapped{method, proto.Clone(request), answer})
+		requests = append(requests, sentRequest{method, proto.Clone(request), answer})
 	})
 	s, ctx := open(t, qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Prefix: "answers"}), t.Context()
 	id := func(n int) string { return fmt.Sprintf("%08d-0000-4000-8000-000000000000", n) }
@@ -162,7 +162,7 @@ func must(t *testing.T, err error) {
 }
 
 // replay sends recorded requests to a real server, and then deletes the collections that they created.
-func replay(t *testing.T, addr string, requests []tapped) []exchange {
+func replay(t *testing.T, addr string, requests []sentRequest) []exchange {
 	t.Helper()
 	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	must(t, err)
@@ -193,34 +193,34 @@ func replay(t *testing.T, addr string, requests []tapped) []exchange {
 	return out
 }
 
-func writeAnswers(t *testing.T, requests []tapped) {
+func writeResponses(t *testing.T, requests []sentRequest) {
 	t.Helper()
 	data, err := json.MarshalIndent(replay(t, qdranttest.Real(t, "").Addr(), requests), "", " ")
 	must(t, err)
-	must(t, os.MkdirAll(path.Dir(answersFile), 0o755))
-	must(t, os.WriteFile(answersFile, append(data, '\n'), 0o644))
+	must(t, os.MkdirAll(path.Dir(responsesFile), 0o755))
+	must(t, os.WriteFile(responsesFile, append(data, '\n'), 0o644))
 }
 
 // exchangeOf normalizes an exchange: it omits timings, operation ids and error messages.
 func exchangeOf(t *testing.T, method string, request, answer proto.Message, err error) exchange {
 	t.Helper()
-	e := exchange{Method: path.Base(method), Request: plain(t, request), Code: status.Code(err).String()}
+	e := exchange{Method: path.Base(method), Request: toJSON(t, request), Code: status.Code(err).String()}
 	if err == nil {
-		e.Answer = plain(t, answer)
+		e.Answer = toJSON(t, answer)
 	}
 	return e
 }
 
-func plain(t *testing.T, m proto.Message) any {
+func toJSON(t *testing.T, m proto.Message) any {
 	t.Helper()
 	data, err := protojson.Marshal(m)
 	must(t, err)
 	var out any
 	must(t, json.Unmarshal(data, &out))
-	return settled(out)
+	return normalize(out)
 }
 
-func settled(v any) any {
+func normalize(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
 		for key, x := range v {
@@ -231,11 +231,11 @@ func settled(v any) any {
 					continue
 				}
 			}
-			v[key] = settled(x)
+			v[key] = normalize(x)
 		}
 	case []any:
 		for i := range v {
-			v[i] = settled(v[i])
+			v[i] = normalize(v[i])
 		}
 	case float64:
 		return math.Round(v*1e4) / 1e4
