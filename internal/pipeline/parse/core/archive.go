@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Archive reads the entries of a zip file under the limits. What an entry
-// claims to unpack to is not believed: bytes are counted as they come out.
+// Archive reads the entries of a ZIP file within the job's limits. An entry's declared size is not trusted:
+// bytes are counted as they are decompressed.
 type Archive struct {
 	Job    *Job
 	byName map[string]*zip.File
@@ -21,7 +21,7 @@ type Archive struct {
 	total  int64                // bytes unpacked so far, over all entries
 }
 
-// DetectArchive opens the zip file and tells which format it is.
+// DetectArchive opens the source as a ZIP file and detects its format.
 func (j *Job) DetectArchive() (Kind, error) {
 	zr, err := zip.NewReader(j.In.Data, j.In.Size)
 	if err != nil {
@@ -60,10 +60,10 @@ func (j *Job) DetectArchive() (Kind, error) {
 	return KindArchive, a.refuse()
 }
 
-// Has reports whether there is an entry of that name.
+// Has reports whether the archive has an entry with that name.
 func (a *Archive) Has(name string) bool { return a.file(name) != nil }
 
-// file finds an entry. Office programs take names that differ in case for the same.
+// file looks up an entry by name. It falls back to a case-insensitive match, as office programs do.
 func (a *Archive) file(name string) *zip.File {
 	if f := a.byName[name]; f != nil {
 		return f
@@ -94,7 +94,7 @@ func (a *Archive) Read(name string) ([]byte, error) {
 	return data, errors.Join(err, rc.Close())
 }
 
-// entryReader counts and caps.
+// entryReader counts the decompressed bytes of an entry and enforces the archive limits.
 type entryReader struct {
 	rc     io.ReadCloser
 	a      *Archive
@@ -102,8 +102,8 @@ type entryReader struct {
 	n      int64
 }
 
-// ratioFrom is how much an entry may unpack to before its ratio counts: small
-// files of white space pack extremely well and hurt nobody.
+// ratioFrom is the decompressed size above which an entry's compression ratio is checked. Small files of white
+// space compress extremely well and are harmless.
 const ratioFrom = 1 << 20
 
 func (r *entryReader) Read(p []byte) (int, error) {
@@ -129,7 +129,7 @@ func (r *entryReader) Read(p []byte) (int, error) {
 
 func (r *entryReader) Close() error { return r.rc.Close() }
 
-// archiveError names the faults of damaged archives.
+// archiveError maps the errors of a corrupt archive to [ReasonMalformed], and wraps all others.
 func archiveError(err error) error {
 	var corrupt flate.CorruptInputError
 	if errors.As(err, &corrupt) || errors.Is(err, zip.ErrChecksum) || errors.Is(err, zip.ErrFormat) ||
@@ -139,8 +139,7 @@ func archiveError(err error) error {
 	return fmt.Errorf("parse: read archive: %w", err)
 }
 
-// Resolve turns the target of a relation of the part at base into an entry
-// name.
+// Resolve converts a relationship target, which is relative to the part at base, into an entry name.
 func Resolve(base, target string) string {
 	target, _, _ = strings.Cut(target, "#")
 	if strings.HasPrefix(target, "/") {

@@ -6,26 +6,27 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// AliveEvery is how many blocks pass between two looks at the context.
+// AliveEvery is the number of blocks between two checks for cancellation.
 const AliveEvery = 256
 
-// Builder collects the text of formats whose text is not the source itself.
+// Builder assembles the text and blocks of a result, for formats whose text is extracted from the source rather
+// than being the source itself.
 type Builder struct {
 	Job    *Job
 	Text   strings.Builder
 	Blocks []pipeline.Block
-	Page   int // page given to new blocks
+	Page   int // page number of new blocks
 
 	Anchors map[int]string // see [pipeline.Parsed]; nil if they are not wanted
 
-	listing bool // code that follows code is its next line
+	listing bool // a code block that follows another continues it on the next line
 }
 
 // NewBuilder returns an empty builder.
 func (j *Job) NewBuilder() *Builder { return &Builder{Job: j} }
 
-// Add appends one block. Empty text adds nothing. Items of one list and lines
-// of one listing stand on consecutive lines, all else is set apart.
+// Add appends one block, unless its text is empty. Consecutive list items and lines of code are separated by a
+// newline, and all other blocks by a blank line.
 func (b *Builder) Add(kind pipeline.BlockKind, level int, text string) error {
 	text = StripControl(strings.ToValidUTF8(text, "\uFFFD"))
 	if kind == pipeline.BlockCode {
@@ -57,8 +58,8 @@ func (b *Builder) Add(kind pipeline.BlockKind, level int, text string) error {
 	return nil
 }
 
-// CodeLine adds code of which each line is a paragraph of its own in the source:
-// lines in a row make one block.
+// CodeLine adds one line of code, for sources that store each line as a paragraph. Consecutive lines are merged
+// into one block.
 func (b *Builder) CodeLine(text string) error {
 	n := len(b.Blocks)
 	b.listing = true
@@ -88,7 +89,7 @@ func (b *Builder) NextPage() error {
 	return b.Job.Alive()
 }
 
-// Done makes the result. Language is detected unless declared.
+// Done returns the result with its detected language. Readers override that if the file declares one.
 func (b *Builder) Done(mediaType string) *pipeline.Parsed {
 	text := b.Text.String()
 	return &pipeline.Parsed{
@@ -106,10 +107,10 @@ func TooManyPages(l Limits) error {
 	return Failf(ReasonTooManyPages, "the file has more than %d pages, slides or sheets", l.Pages)
 }
 
-// Collapse makes every run of white space one space.
+// Collapse trims s and replaces each run of white space with one space.
 func Collapse(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// DoneText makes the result of a text format whose text was built.
+// DoneText is [Builder.Done] for a text format. It also sets the title, the charset and the decoding warnings.
 func (b *Builder) DoneText(mediaType string, t Decoded, title string) *pipeline.Parsed {
 	out := b.Done(mediaType)
 	out.Charset, out.Warnings = t.Charset, t.Warnings

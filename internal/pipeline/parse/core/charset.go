@@ -31,8 +31,9 @@ const (
 	CharsetWindows1252 = "windows-1252"
 )
 
-// DecodeText decodes raw. A byte order mark wins, then UTF-8 if it is valid, then a declared charset,
-// then statistics. Text that is UTF-8 but for a few bytes is UTF-8 with damage, not another charset.
+// DecodeText converts raw to UTF-8. The charset comes from the first of these that applies: a byte order mark,
+// valid UTF-8, the declared charset, statistical detection. Text with only a few invalid bytes is treated as
+// corrupt UTF-8, not as another charset.
 func DecodeText(raw []byte, declared string) Decoded {
 	name, warnings := charsetOf(raw, declared)
 	raw = trimBOM(raw, name)
@@ -51,7 +52,7 @@ func DecodeText(raw []byte, declared string) Decoded {
 		d.Text = strings.ToValidUTF8(d.Text, "\uFFFD")
 		d.Warnings = append(d.Warnings, "bytes that are not valid "+d.Charset+" were replaced")
 	}
-	d.Text = strings.TrimSuffix(d.Text, "\x1A") // ends a file of DOS
+	d.Text = strings.TrimSuffix(d.Text, "\x1A") // the DOS end-of-file marker
 	if clean := StripControl(WithoutColours(d.Text)); len(clean) != len(d.Text) {
 		d.Text = clean
 		d.Warnings = append(d.Warnings, "control characters were removed")
@@ -60,8 +61,8 @@ func DecodeText(raw []byte, declared string) Decoded {
 	return d
 }
 
-// FeedLines makes a line feed of each carriage return that ends a line alone, as on old Macs. One byte
-// stands for one, so offsets hold.
+// FeedLines replaces each lone carriage return, the line ending of classic Mac OS, with a line feed. The length
+// does not change, so offsets stay valid.
 func FeedLines(text string) string {
 	if strings.Count(text, "\r") == strings.Count(text, "\r\n") {
 		return text
@@ -77,7 +78,7 @@ func FeedLines(text string) string {
 	return string(out)
 }
 
-// charsetOf decides on the name of the charset, and says so where that is in doubt.
+// charsetOf returns the name of the charset of raw, with a warning if it is uncertain.
 func charsetOf(raw []byte, declared string) (name string, warnings []string) {
 	if name := WideCharset(raw); name != "" {
 		return name, nil
@@ -87,7 +88,7 @@ func charsetOf(raw []byte, declared string) (name string, warnings []string) {
 		if bytes.IndexByte(raw, 0) >= 0 {
 			return name, nil
 		}
-		name = "" // saved again in another charset, under its old declaration
+		name = "" // the file was converted to another charset but kept its declaration
 	}
 	if bytes.HasPrefix(raw, []byte("\xEF\xBB\xBF")) {
 		return CharsetUTF8, nil
@@ -118,8 +119,9 @@ func charsetOf(raw []byte, declared string) (name string, warnings []string) {
 	return guess.Charset, warnings
 }
 
-// charsetOfValid is for bytes that are valid UTF-8. Many servers and pages declare Latin-1 and send
-// UTF-8; the reverse does not pass for it. Charsets of seven bits do.
+// charsetOfValid returns the charset of bytes that are valid UTF-8. It ignores most declarations, because many
+// servers and pages declare Latin-1 and send UTF-8, while real Latin-1 is not valid UTF-8. The exceptions are
+// 7-bit charsets such as ISO-2022-JP, which always are.
 func charsetOfValid(raw []byte, declared string) (name string, warnings []string) {
 	shifted := bytes.Contains(raw, []byte("\x1B$B")) || bytes.Contains(raw, []byte("\x1B$@"))
 	label := strings.ToLower(declared)
@@ -144,8 +146,8 @@ func unknownCharset(label string) string {
 	return fmt.Sprintf("the declared charset %.40q is unknown and was ignored", label)
 }
 
-// CanonicalCharset maps a label to the WHATWG name, or IANA's for a code page of DOS; "" when unknown
-// or when it names no encoding of text ("replacement").
+// CanonicalCharset maps a label to its WHATWG name, or to the IANA name for a DOS code page. It returns "" if
+// the label is unknown or names no text encoding, such as "replacement".
 func CanonicalCharset(label string) string {
 	if label = strings.ToLower(strings.TrimSpace(label)); label == "" {
 		return ""
@@ -163,7 +165,7 @@ func CanonicalCharset(label string) string {
 	return ""
 }
 
-// charsetAlias knows what Windows, Python and iconv call charsets.
+// charsetAlias translates the charset names of Windows, Python and iconv to standard labels.
 func charsetAlias(label string) string {
 	label = strings.NewReplacer("-", "", "_", "", " ", "").Replace(label)
 	for _, prefix := range []string{"windows", "win", "cp", "ibm", "dos", "oem", "ms"} {
@@ -200,7 +202,7 @@ func charsetAlias(label string) string {
 	}[label], label)
 }
 
-// dosCharset has the code pages that browsers lack.
+// dosCharset returns a DOS code page that the WHATWG standard lacks, or nil.
 func dosCharset(name string) *charmap.Charmap {
 	return map[string]*charmap.Charmap{
 		"ibm437": charmap.CodePage437,
@@ -215,7 +217,7 @@ func dosCharset(name string) *charmap.Charmap {
 	}[name]
 }
 
-// EncodingOf returns the decoder of a canonical name or one of wideCharset.
+// EncodingOf returns the encoding for a name from [CanonicalCharset] or [WideCharset].
 func EncodingOf(name string) encoding.Encoding {
 	switch name {
 	case "utf-16le":
@@ -239,8 +241,8 @@ func EncodingOf(name string) encoding.Encoding {
 	return enc
 }
 
-// WideCharset recognises UTF-16 and UTF-32 by their byte order mark, or by the
-// small bytes that alphabets leave in every second or fourth place.
+// WideCharset detects UTF-16 and UTF-32 by their byte order mark, or by the near-zero bytes that alphabetic
+// scripts have at every second or fourth position. It returns "" for other charsets.
 func WideCharset(raw []byte) string {
 	switch {
 	case bytes.HasPrefix(raw, []byte("\xFF\xFE\x00\x00")):
@@ -289,8 +291,8 @@ func trimBOM(raw []byte, charset string) []byte {
 	}[charset]))
 }
 
-// mostlyUTF8 tells damaged UTF-8: at least four good multi-byte characters for
-// each bad byte.
+// mostlyUTF8 reports whether raw is corrupt UTF-8: it has at least four valid multi-byte characters for each
+// invalid byte.
 func mostlyUTF8(raw []byte) bool {
 	const enough = 1 << 16
 	good, bad := 0, 0
@@ -307,7 +309,7 @@ func mostlyUTF8(raw []byte) bool {
 	return good >= 4*bad
 }
 
-// isControl tells the characters that Text never holds.
+// isControl reports whether r is a control character that extracted text must not contain.
 func isControl(r rune) bool {
 	return r < 0x20 && r != '\t' && r != '\n' && r != '\r' && r != '\f' || r >= 0x7F && r < 0xA0
 }
@@ -325,7 +327,8 @@ func StripControl(s string) string {
 	}, s)
 }
 
-// WithoutColours removes the codes that colour a terminal's text. Their ends would stick to the words.
+// WithoutColours removes ANSI escape sequences, such as terminal colors. Removing only the ESC character would
+// leave the rest of a sequence, such as "[0m", attached to a word.
 func WithoutColours(s string) string {
 	const escape = "\x1B["
 	if !strings.Contains(s, escape) {

@@ -11,21 +11,22 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/charsetguess"
 )
 
-// A program that takes a file for Western European and saves it as UTF-8 makes "MÃ¼ller" of
-// "Müller". The result is valid, and its characters are the bytes that the file once had.
+// Mojibake arises when a program reads a file as Windows-1252 and saves it as UTF-8: "Müller" becomes
+// "MÃ¼ller". The result is valid UTF-8, and each character stands for one byte of the original file.
 
 const warnTwice = "the text had been saved with the wrong encoding (mojibake); it was repaired and read as %s"
 
-// undoubled turns such a text back where it is certain what it was, and warns where that is likely.
+// undoubled repairs mojibake if the original charset is certain. If that is only likely, it returns the text
+// unchanged with a warning.
 func undoubled(text, declared string) (_, warning string) {
 	raw, high := asWesternBytes(text)
 	if high == 0 {
 		return text, ""
 	}
-	if utf8.Valid(raw) && (high > 2 || bytes.IndexByte(raw, 0xC3) >= 0) { // not the one "É»" of a French text
+	if utf8.Valid(raw) && (high > 2 || bytes.IndexByte(raw, 0xC3) >= 0) { // a single "É»" in French text is no evidence
 		return string(raw), fmt.Sprintf(warnTwice, CharsetUTF8)
 	}
-	// Western words have an accent here and there, those of other scripts little else.
+	// Western words have only a few non-ASCII letters, while words in other scripts have almost nothing else.
 	const enough = 8
 	if high < enough || 5*high < 3*inAccentedWords(raw) {
 		return text, ""
@@ -51,8 +52,8 @@ func undoubled(text, declared string) (_, warning string) {
 	return text, ""
 }
 
-// asWesternBytes gives text in Windows-1252 or Latin-1, and how many of its bytes are beyond ASCII:
-// none if text has a character that neither has.
+// asWesternBytes encodes text as Windows-1252 or Latin-1, and counts the non-ASCII bytes. It returns nil and 0
+// if text has a character that is in neither charset.
 func asWesternBytes(text string) (raw []byte, high int) {
 	for _, r := range text {
 		if r >= utf8.RuneSelf {
@@ -76,7 +77,7 @@ func asWesternBytes(text string) (raw []byte, high int) {
 	return raw, high
 }
 
-// inAccentedWords counts the bytes of those words that are not all ASCII.
+// inAccentedWords returns the total length of the words that contain a non-ASCII byte.
 func inAccentedWords(raw []byte) (n int) {
 	for from, i := 0, 0; i <= len(raw); i++ {
 		if i < len(raw) && (raw[i] >= utf8.RuneSelf || unicode.IsLetter(rune(raw[i]))) {
@@ -90,7 +91,7 @@ func inAccentedWords(raw []byte) (n int) {
 	return n
 }
 
-// isLatin tells that fewer than half of the characters beyond ASCII are letters of another script.
+// isLatin reports whether fewer than half of the non-ASCII characters are letters of a non-Latin script.
 func isLatin(text []byte) bool {
 	high, other := 0, 0
 	for _, r := range string(text) {

@@ -8,8 +8,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// Check verifies the invariants of a result (see the package documentation).
-// Tests and the reader of a worker's answer, which may be garbage, use it.
+// Check verifies the invariants of a result, which package parse documents. It is used by tests, and on the
+// response of a sandbox worker, which may be corrupt.
 func Check(p *pipeline.Parsed) error {
 	if !utf8.ValidString(p.Text) {
 		return fmt.Errorf("text is not valid UTF-8")

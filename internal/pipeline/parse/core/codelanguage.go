@@ -1,7 +1,6 @@
 package core
 
-// LanguageOfExtension names the programming language of a file extension, ""
-// when it is none.
+// LanguageOfExtension returns the programming language of a file extension, or "" if there is none.
 func LanguageOfExtension(ext string) string {
 	switch ext {
 	case ".go",

@@ -10,16 +10,16 @@ import (
 	"github.com/richardlehane/mscfb"
 )
 
-// Compound reads the streams of a compound file, the container of Outlook's messages and of office
-// files of before 2007. A stream's name is its path in lower case, with slashes, and without the
-// control character that some begin with: "worddocument", "__attach_version1.0_#00000000/__properties_version1.0".
+// Compound reads the streams of an OLE compound file (MS-CFB), the container of Outlook messages and pre-2007
+// Office files. A stream's name is its lowercase, slash-separated path, without the control character that some
+// names begin with: "worddocument", "__attach_version1.0_#00000000/__properties_version1.0".
 type Compound struct {
 	Job     *Job
 	Streams map[string]*mscfb.File
 	total   int64 // bytes read so far
 }
 
-// DetectCompound opens the compound file and tells which format it is.
+// DetectCompound opens the source as a compound file and detects its format.
 func (j *Job) DetectCompound() (Kind, error) {
 	r, err := mscfb.New(j.In.Data)
 	if err != nil {
@@ -55,7 +55,7 @@ func (j *Job) DetectCompound() (Kind, error) {
 	return KindUnknown, c.refuse()
 }
 
-// Has reports whether there is an entry of that name.
+// Has reports whether the file has a stream with that name.
 func (c *Compound) Has(name string) bool { return c.Streams[name] != nil }
 
 // Names lists the streams whose names begin with prefix, in order.
@@ -70,7 +70,8 @@ func (c *Compound) Names(prefix string) []string {
 	return out
 }
 
-// Read reads a whole stream, once. Streams may claim any size, and share their sectors.
+// Read reads a whole stream, and may be called once for each. It checks sizes against the limits, because
+// streams can declare any size and can share sectors.
 func (c *Compound) Read(name string) ([]byte, error) {
 	f, lim := c.Streams[name], c.Job.Limits
 	switch {

@@ -6,8 +6,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// Reasons of parse failures, stable across releases. OUT_OF_MEMORY and TIMEOUT
-// by CPU time are found by package sandbox, from outside of the parser.
+// Reasons for parse failures, which are stable across releases. Package sandbox detects OUT_OF_MEMORY, and
+// TIMEOUT by CPU time, from outside the parser's process.
 const (
 	ReasonUnsupported     = "UNSUPPORTED_TYPE"  // no parser for this kind of file
 	ReasonTooLarge        = "TOO_LARGE"         // the source has too many bytes
@@ -23,7 +23,7 @@ const (
 	ReasonCrashed         = "CRASHED"           // the parser failed on this file
 )
 
-// Fail makes a permanent parse error.
+// Fail returns a parse error that is not retryable.
 func Fail(reason, message string, cause error) error {
 	return &pipeline.Error{Stage: "parse", Reason: reason, Message: message, Err: cause}
 }

@@ -10,7 +10,7 @@ import (
 // Kind identifies a format by the first of its extensions.
 type Kind string
 
-// Kinds that are detected by content, or that a reader asks for. Other formats need no constant.
+// Kinds that are detected by content, or that a reader refers to. Other formats need no constant.
 const (
 	KindUnknown  Kind = ""
 	KindText     Kind = ".txt"
@@ -37,7 +37,7 @@ const (
 	KindPPT      Kind = ".ppt"
 	KindMSG      Kind = ".msg"
 	KindArchive  Kind = ".zip"
-	KindPicture  Kind = "picture" // known by its content alone
+	KindPicture  Kind = "picture" // detected only by content
 )
 
 // Media types as they are reported in Parsed.MediaType.
@@ -80,7 +80,7 @@ const (
 	TypeTeX      = "text/x-tex"
 )
 
-// Format is a row of the table of formats. It has either read or readText.
+// Format is a row of the table of formats. It sets either Read or ReadText.
 type Format struct {
 	Extensions string // separated by spaces; the first is the format's kind
 	MediaTypes []string
@@ -95,7 +95,7 @@ func (f Format) kind() Kind {
 	return Kind(first)
 }
 
-// FormatOf returns the zero format for an unknown kind.
+// FormatOf returns the format of a kind, or the zero Format if the kind is unknown.
 func (j *Job) FormatOf(k Kind) Format {
 	for _, f := range j.Formats {
 		if f.kind() == k {

@@ -5,33 +5,32 @@ import (
 	"strings"
 )
 
-// Spanned stands in a row for a cell that is one with that to its left. It is white
-// space, so that it is an empty cell to code that does not ask.
+// Spanned is the placeholder for a cell that is merged with the cell to its left. It consists of white space,
+// so code that does not check for it sees an empty cell.
 const Spanned = "\v\f\v"
 
-// Grid puts the cells of a table in columns where some go over several columns
-// or rows. The text of a merged cell stands in its first column, and again in
-// each of its rows.
+// Grid lays out the cells of a table that has column and row spans. The text of a merged cell is placed in its
+// first column, and is repeated in each of its rows.
 type Grid struct {
 	Rows   [][]string
 	Row    []string
-	Below  []merged // by column: cells of rows above that reach into this one
-	Blanks int      // cells made for merged ones
+	Below  []merged // by column: the row spans that reach into the current row
+	Blanks int      // cells generated for spans
 }
 
 type merged struct {
 	text string
-	rows int // still to come
+	rows int // rows that the span has yet to cover
 }
 
-// Wider or more merged cells than these are not laid out: a hostile table could
-// ask for any number of columns in a few bytes.
+// Spans beyond these limits are ignored, because a hostile table could request any number of cells in a few
+// bytes.
 const (
 	MaxAcross = 256
 	MaxBlanks = 1 << 20
 )
 
-// Cell adds the next cell, which goes over so many columns and rows.
+// Cell appends a cell with the given column span and row span to the current row.
 func (g *Grid) Cell(text string, across, down int) {
 	g.fromAbove()
 	if across > MaxAcross || g.Blanks > MaxBlanks {
@@ -54,7 +53,7 @@ func (g *Grid) Cell(text string, across, down int) {
 	}
 }
 
-// fromAbove takes the merged cells that stand before the next free column.
+// fromAbove appends the cells that span down from earlier rows, up to the next free column.
 func (g *Grid) fromAbove() {
 	for i := len(g.Row); i < len(g.Below) && g.Below[i].rows > 0; i++ {
 		g.Blanks++
@@ -86,7 +85,7 @@ func (g *Grid) EndRow() {
 	g.Row = nil
 }
 
-// cellAt is the text of a cell on one line, "" beyond the end of its row.
+// cellAt returns the text of a cell on one line, or "" if the row is too short.
 func cellAt(row []string, i int) string {
 	if i >= len(row) {
 		return ""
@@ -94,7 +93,7 @@ func cellAt(row []string, i int) string {
 	return Collapse(row[i])
 }
 
-// columnsOfCell is the number of columns that a cell goes over.
+// columnsOfCell returns the number of columns that a cell spans.
 func columnsOfCell(row []string, i int) int {
 	n := 1
 	for i+n < len(row) && row[i+n] == Spanned {
@@ -112,7 +111,7 @@ func Filled(row []string) int { return countOf(row, HasText) }
 // firstFilled is the first column with text, 0 if there is none.
 func firstFilled(row []string) int { return max(slices.IndexFunc(row, HasText), 0) }
 
-// joinFilled puts bars between the cells with text.
+// joinFilled joins the non-empty cells with " | ".
 func joinFilled(row []string) string {
 	var cells []string
 	for _, cell := range row {
@@ -123,7 +122,7 @@ func joinFilled(row []string) string {
 	return strings.Join(cells, " | ")
 }
 
-// UsedColumns tells which columns have text in any of the rows.
+// UsedColumns reports for each column whether any row has text in it.
 func UsedColumns(rows [][]string) []bool {
 	used := []bool{}
 	for _, row := range rows {
@@ -137,7 +136,7 @@ func UsedColumns(rows [][]string) []bool {
 	return used
 }
 
-// Pad fills the open row up to a column.
+// Pad fills the current row with empty cells up to a column.
 func (g *Grid) Pad(column int) {
 	for g.fromAbove(); len(g.Row) < column; g.fromAbove() {
 		g.Row = append(g.Row, "")

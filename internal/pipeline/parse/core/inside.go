@@ -6,7 +6,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// MaxInside is how deep files may lie in one another: a sheet in a letter in a forwarded mail.
+// MaxInside is the maximum nesting depth of embedded files, such as a spreadsheet in a document in a forwarded
+// email.
 const MaxInside = 8
 
 // TooDeepInside is the error for exceeding [MaxInside].
@@ -14,8 +15,8 @@ func TooDeepInside() error {
 	return Failf(ReasonTooDeep, "embedded files are nested more than %d levels deep", MaxInside)
 }
 
-// ParseInside parses a file that lies in the source, such as an attachment or a body in HTML.
-// All of them together count against the limit of what a source unpacks to.
+// ParseInside parses an embedded file, such as an attachment or an HTML body. The total size of all embedded
+// files counts against Limits.ArchiveTotalBytes.
 func (j *Job) ParseInside(name, mediaType string, data []byte) (*pipeline.Parsed, error) {
 	if j.Depth >= MaxInside {
 		return nil, TooDeepInside()
@@ -37,7 +38,7 @@ func (j *Job) ParseInside(name, mediaType string, data []byte) (*pipeline.Parsed
 	return inner.Run(k)
 }
 
-// Include adds the blocks of a file that lies in the source, its headings so many levels lower.
+// Include appends the blocks of an embedded file, and demotes its headings by the given number of levels.
 func (b *Builder) Include(p *pipeline.Parsed, lower int) error {
 	for _, block := range p.Blocks {
 		level := block.Level

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// DeclaredKind is what the declared type and the name say.
+// DeclaredKind returns the format that the declared media type indicates, or else the file name.
 func (j *Job) DeclaredKind() Kind {
 	if k := j.KindOfMediaType(j.MediaType()); k != KindUnknown {
 		return k
@@ -34,12 +34,12 @@ func (j *Job) MediaType() string {
 	return strings.ToLower(strings.TrimSpace(t))
 }
 
-// Extension is that of the name, lower case, with its dot.
+// Extension returns the file name's extension in lower case, with its dot.
 func (j *Job) Extension() string {
 	return strings.ToLower(path.Ext(strings.ReplaceAll(j.In.Name, `\`, "/")))
 }
 
-// charsetParam is the charset the declared type carries.
+// charsetParam returns the charset parameter of the declared media type.
 func (j *Job) charsetParam() string {
 	_, params, err := mime.ParseMediaType(j.In.MediaType)
 	if err != nil {
@@ -48,14 +48,14 @@ func (j *Job) charsetParam() string {
 	return params["charset"]
 }
 
-// Input is one source.
+// Input is a source file to parse, with its limits.
 type Input struct {
 	Name      string      // file name, used for its extension; may be ""
 	MediaType string      // declared media type with parameters; may be ""
 	Data      io.ReaderAt // the bytes
 	Size      int64       // number of bytes in Data
 	Limits    Limits      // zero fields take the values of [DefaultLimits]
-	OCR       Recognizer  // reads pictures and scanned pages; nil: they say that they need it
+	OCR       Recognizer  // reads images and scanned pages; if nil, their result reports that OCR is needed
 }
 
 // FromBytes makes an Input of bytes in memory with the default limits.
@@ -63,28 +63,28 @@ func FromBytes(name, mediaType string, data []byte) Input {
 	return Input{Name: name, MediaType: mediaType, Data: bytes.NewReader(data), Size: int64(len(data))}
 }
 
-// Job is one call of Parse.
+// Job holds the state of one call of Parse.
 type Job struct {
 	Ctx    context.Context
 	In     Input
 	Limits Limits
 
 	Formats  []Format
-	Detector func(*Job) (Kind, error) // tells what a source is
+	Detector func(*Job) (Kind, error) // detects the format of a source
 
-	Zip  *Archive  // set by detect for archives
-	OLE  *Compound // set by detect for compound files
+	Zip  *Archive  // set by DetectArchive
+	OLE  *Compound // set by DetectCompound
 	Head []byte    // first bytes of the source
 
 	CompactTables bool // sheets name their columns once instead of in each row; see [TableText.Compact]
 
-	InMail bool   // the source is an attachment, or lies in one
-	Depth  int    // 0 for the source, 1 for a file inside of it, and so on
-	Inside *int64 // bytes of all files inside of the source that were parsed so far
-	Uneven *bool  // the rows of a table did not fit its header, in the source or a file inside of it
+	InMail bool   // the source is an email attachment, or is embedded in one
+	Depth  int    // 0 for the top-level source, 1 for a file embedded in it, and so on
+	Inside *int64 // total size of the embedded files parsed so far
+	Uneven *bool  // a table's rows did not match its header, in the source or an embedded file
 }
 
-// Alive returns the error of a finished context.
+// Alive returns an error if the job was canceled or has timed out.
 func (j *Job) Alive() error {
 	switch err := j.Ctx.Err(); {
 	case err == nil:
@@ -96,7 +96,7 @@ func (j *Job) Alive() error {
 	}
 }
 
-// ReadAll reads the whole source, if it is not too large for that.
+// ReadAll reads the whole source. It fails if that exceeds Limits.WholeBytes.
 func (j *Job) ReadAll() ([]byte, error) {
 	if j.In.Size > j.Limits.WholeBytes {
 		return nil, Failf(ReasonTooLarge, "the file is %d bytes; the limit for this file type is %d",

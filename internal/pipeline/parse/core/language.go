@@ -8,10 +8,10 @@ import (
 	"granary.dev/granary/internal/pipeline/langid"
 )
 
-// Detection needs some text: below these many letters it is a guess. Scripts
-// that belong to few languages need less. From sureLanguageLetters on, about 30
-// words, the best guess is taken even when the detector calls it unsure: of 82
-// pieces of an English design document it was right in 80.
+// Thresholds of language detection. With fewer than minLanguageLetters letters, the result would be a guess.
+// Ideographic scripts belong to few languages and need less. From sureLanguageLetters on, about 30 words, the
+// best guess is accepted even if the detector calls it unreliable: it was right for 80 of 82 excerpts of an
+// English design document.
 const (
 	minLanguageLetters  = 24
 	minLanguageIdeo     = 8
@@ -19,8 +19,8 @@ const (
 	languageSample      = 1 << 10
 )
 
-// LanguageOf tells the ISO 639-1 code of the language of text, "" when it is
-// too short or the detector is not sure.
+// LanguageOf returns the ISO 639-1 code of the text's language, or "" if the text is too short or the result is
+// unreliable.
 func LanguageOf(text string) string {
 	sample := languageSampleOf(text)
 	if plainlyEnglish(sample) {
@@ -29,8 +29,8 @@ func LanguageOf(text string) string {
 	return detectLanguage(sample)
 }
 
-// plainlyEnglish tells prose of which a quarter is the commonest English words, some of which no
-// other language has. It is several times faster than the detector.
+// plainlyEnglish reports whether a quarter of the words are English stop words, including enough that no other
+// language has. This fast path is several times faster than the detector.
 func plainlyEnglish(sample string) bool {
 	const leastWords = 40
 	words, common, own := 0, 0, 0
@@ -103,8 +103,8 @@ func detectLanguage(sample string) string {
 	return info.Lang.Iso6391()
 }
 
-// languageSampleOf takes the start and the middle of a long text, since fronts
-// of documents are often titles and names.
+// languageSampleOf returns the start and the middle of a long text, because documents often begin with titles
+// and names.
 func languageSampleOf(text string) string {
 	if len(text) <= 2*languageSample {
 		return text

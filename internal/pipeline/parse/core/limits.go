@@ -9,7 +9,7 @@ type Limits struct {
 	WholeBytes        int64  // bytes of a source that are in memory at a time; only PDFs and archives can be larger
 	TextBytes         int    // bytes of Parsed.Text
 	Blocks            int    // entries of Parsed.Blocks
-	Depth             int    // nesting of elements, lists, quotations, objects
+	Depth             int    // nesting of elements, lists, block quotes, objects
 	Pages             int    // pages, slides, sheets, chapters
 	ArchiveEntries    int    // files in an archive
 	ArchiveEntryBytes int64  // unpacked bytes of one file in an archive
@@ -18,9 +18,8 @@ type Limits struct {
 	PDFMemoryPages    uint32 // linear memory of the PDF module, in pages of 64 KiB
 }
 
-// DefaultLimits returns the limits used where an Input leaves a field zero.
-// The ratio is that of text of one repeated word, about 200; deflate itself
-// ends at 1,032.
+// DefaultLimits returns the limits used where an Input leaves a field zero. ArchiveRatio is about the
+// compression ratio of one repeated word; the maximum of deflate is 1,032.
 func DefaultLimits() Limits {
 	return Limits{
 		SourceBytes:       512 << 20,

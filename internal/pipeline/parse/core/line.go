@@ -10,8 +10,8 @@ import (
 // RunStyle is the formatting of a run of text that changes its meaning.
 type RunStyle struct{ Raised, Lowered, Struck bool }
 
-// Line collects the runs of a paragraph. It keeps scripts apart from the number before them ("10^6", not
-// "106"), and marks struck text as Markdown does ("~~90~~ 70", not "9070").
+// Line joins the runs of a paragraph. It separates superscripts and subscripts from a preceding number ("10^6",
+// not "106"), and marks strikethrough as Markdown does ("~~90~~ 70", not "9070").
 type Line struct {
 	strings.Builder
 	last    RunStyle
@@ -57,7 +57,7 @@ var (
 	scriptText = regexp.MustCompile(`^([-−–+]?\d|[-−–+]$|[nkx]$)`)
 )
 
-// separator returns what must stand between the text so far and a run that touches it.
+// separator returns the text to insert before a run that follows the previous one without white space.
 func (l *Line) separator(run string, style RunStyle) string {
 	before := l.Builder.String()
 	if style == l.last || before == "" {

@@ -12,10 +12,10 @@ const ListLevels = 10
 // ListCounter counts the items of a list on each level.
 type ListCounter struct {
 	Value   [ListLevels]int
-	Running [ListLevels]bool // false: the next item of the level is its first
+	Running [ListLevels]bool // false: the level's next item restarts the numbering
 }
 
-// Step counts an item. A level above it that has had no item yet counts as having had its first.
+// Step advances the counter of a level. Parent levels that have had no item yet are set to their start values.
 func (c *ListCounter) Step(level int, start func(level int) int) {
 	if c.Running[level] {
 		c.Value[level]++
@@ -27,13 +27,13 @@ func (c *ListCounter) Step(level int, start func(level int) int) {
 	}
 }
 
-// RestartBelow lets the levels below that one begin again.
+// RestartBelow restarts the numbering of all levels that are deeper than level.
 func (c *ListCounter) RestartBelow(level int) { clear(c.Running[level+1:]) }
 
-// ListNumeral writes n in a format that has Word's name. Those not known here give digits, which
-// say the same.
+// ListNumeral formats n in a Word number format (ST_NumberFormat), such as "lowerRoman". Unknown formats fall
+// back to decimal digits.
 func ListNumeral(n int, format string) string {
-	const highest = 3999 // of Roman numerals; letters grow long beyond it
+	const highest = 3999 // the largest Roman numeral; letter numbering also gets too long beyond it
 	switch {
 	case format == "none" || format == "bullet":
 		return ""
@@ -120,10 +120,10 @@ func hanNumeral(n int) string {
 	return digits[n/10] + "十" + digits[n%10]
 }
 
-// ListLevelIndex reads a level that counts from 0.
+// ListLevelIndex parses a zero-based list level, and clamps it to the valid range.
 func ListLevelIndex(value string) int { return min(max(XMLInt(value, 0), 0), ListLevels-1) }
 
-// ListFormatOf names a format that a file gives by its first numbers, as in "α, β, γ, ...".
+// ListFormatOf returns the name of a number format that a file specifies by example, as in "α, β, γ, ...".
 func ListFormatOf(sample string) string {
 	first, _, _ := strings.Cut(sample, ",")
 	return cmp.Or(map[string]string{

@@ -8,7 +8,7 @@ const (
 	MaxMetadataValue = 1024
 )
 
-// SetMeta stores a value that says something.
+// SetMeta stores a metadata value, cleaned up and truncated. It ignores empty values and overlong keys.
 func SetMeta(meta map[string]string, key, value string) {
 	value = Collapse(StripControl(strings.ToValidUTF8(value, "\uFFFD")))
 	if value == "" || len(key) > 64 {

@@ -6,11 +6,11 @@ import (
 	"unicode/utf16"
 )
 
-// Octets are bytes of a file with numbers in little-endian order. What lies outside of them reads
-// as nothing or zero, so that offsets from the file need no check each.
+// Octets is a byte slice with little-endian accessors. Out-of-range reads return nil or zero, so offsets that
+// come from a file need no bounds checks.
 type Octets []byte
 
-// Part is the n bytes at an offset, or as many as there are.
+// Part returns up to n bytes at an offset.
 func (o Octets) Part(at, n int) Octets {
 	if at < 0 || n < 0 || at > len(o) {
 		return nil
@@ -38,7 +38,7 @@ func (o Octets) I16(at int) int { return int(int16(o.U16(at))) }
 // I32 reads a signed 32-bit number.
 func (o Octets) I32(at int) int { return o.U16(at) | o.I16(at+2)<<16 }
 
-// Units are the code units of UTF-16.
+// Units returns the bytes as UTF-16 code units.
 func (o Octets) Units() []uint16 {
 	units := make([]uint16, len(o)/2)
 	for i := range units {
@@ -47,10 +47,10 @@ func (o Octets) Units() []uint16 {
 	return units
 }
 
-// Wide decodes UTF-16.
+// Wide decodes the bytes as UTF-16LE.
 func (o Octets) Wide() string { return string(utf16.Decode(o.Units())) }
 
-// Counted decodes UTF-16 that follows its length, and returns what is behind it.
+// Counted decodes a UTF-16 string with a 16-bit length prefix, and also returns the bytes after it.
 func (o Octets) Counted() (string, Octets) {
 	return o.Part(2, 2*o.U16(0)).Wide(), o.From(2 + 2*o.U16(0))
 }
@@ -61,7 +61,8 @@ func UntilZero(s string) string {
 	return s
 }
 
-// Ranges is a list of n+1 positions with n records behind them, which Word calls a PLC.
+// Ranges is Word's PLC structure (MS-DOC): n+1 positions, followed by one fixed-size record for each of the n
+// ranges between them.
 type Ranges struct {
 	Data    Octets
 	N, Size int

@@ -12,9 +12,9 @@ import (
 	"strings"
 )
 
-// officeKind tells which format of Office Open XML an archive has, if any, and notes its main
-// part in a.main. That part may have any name: the relations of the package lead to it. The
-// usual names count where these are missing or damaged.
+// officeKind detects the Office Open XML format of an archive, if any, and sets a.Main. The main part may have
+// any name, so it is found through the package relationships. The conventional names are the fallback if those
+// are missing or corrupt.
 func (a *Archive) officeKind() Kind {
 	var names []string
 	if rels, err := a.Relations(""); err == nil {
@@ -41,8 +41,8 @@ func (a *Archive) officeKind() Kind {
 	return KindUnknown
 }
 
-// kindOfMainPart goes by the root element, which is the same for templates, files with macros
-// and strict namespaces.
+// kindOfMainPart detects the format by the root element, which is the same in templates, macro-enabled files
+// and Strict OOXML.
 func (a *Archive) kindOfMainPart(name string) Kind {
 	if strings.EqualFold(path.Ext(name), ".bin") {
 		return KindXLSB
@@ -58,8 +58,8 @@ func (a *Archive) kindOfMainPart(name string) Kind {
 	return map[string]Kind{"document": KindDOCX, "presentation": KindPPTX, "workbook": KindXLSX}[root]
 }
 
-// Related lists the parts that are there and have a relation of that kind, in the order of the
-// ids. The kind is the last word of the type; what stands before it differs in strict files.
+// Related lists the existing target parts of the relationships of one kind, ordered by id. The kind is the last
+// segment of the relationship type, because the prefix differs in Strict OOXML.
 func (a *Archive) Related(rels map[string]Relation, kind string) []string {
 	var parts []string
 	seen := map[string]bool{}
@@ -72,7 +72,8 @@ func (a *Archive) Related(rels map[string]Relation, kind string) []string {
 	return parts
 }
 
-// RelatedOr is the first part with a relation of that kind, else the one of the usual name, else "".
+// RelatedOr returns the first part from [Archive.Related]. It falls back to the part with the conventional
+// name, and then to "".
 func (a *Archive) RelatedOr(rels map[string]Relation, kind, usual string) string {
 	if parts := a.Related(rels, kind); len(parts) > 0 {
 		return parts[0]
@@ -83,8 +84,8 @@ func (a *Archive) RelatedOr(rels map[string]Relation, kind, usual string) string
 	return ""
 }
 
-// partName is the entry that the target of a relation of the part at base means. Targets are
-// URIs, but not every program writes them so.
+// partName resolves a relationship target of the part at base to an entry name. Targets are URIs, but not every
+// program escapes them.
 func (a *Archive) partName(base, target string) string {
 	name := Resolve(base, strings.ReplaceAll(target, `\`, "/"))
 	if plain, err := url.PathUnescape(name); err == nil && !a.Has(name) {
@@ -93,7 +94,7 @@ func (a *Archive) partName(base, target string) string {
 	return name
 }
 
-// ContentType is the media type that the package gives a part, "" if none.
+// ContentType returns the media type that the package declares for a part, or "".
 func (a *Archive) ContentType(part string) (string, error) {
 	const list = "[Content_Types].xml"
 	if a.types == nil && a.Has(list) {
@@ -112,10 +113,10 @@ func (a *Archive) ContentType(part string) (string, error) {
 	return cmp.Or(a.types["/"+part], a.types[path.Ext(part)]), nil
 }
 
-// Relation is one line of an OPC relations part.
+// Relation is one Relationship element of an OPC package.
 type Relation struct{ kind, Target string }
 
-// Relations reads the relations of a part, by id. A part without any has none.
+// Relations returns the internal relationships of a part by id. The map is empty if the part has no .rels file.
 func (a *Archive) Relations(part string) (map[string]Relation, error) {
 	dir, file := path.Split(part)
 	name := dir + "_rels/" + file + ".rels"
@@ -132,10 +133,10 @@ func (a *Archive) Relations(part string) (map[string]Relation, error) {
 	return rels, err
 }
 
-// Properties reads what an office file says of itself.
+// Properties returns the core properties of an Office file, such as its title and author.
 func (a *Archive) Properties() (map[string]string, error) {
 	meta := map[string]string{}
-	rels, _ := a.Relations("") // if they are damaged, the usual name is tried
+	rels, _ := a.Relations("") // if they are corrupt, the conventional name is tried
 	part := a.RelatedOr(rels, "core-properties", "docProps/core.xml")
 	if part == "" {
 		return meta, nil

@@ -5,24 +5,23 @@ import (
 	"image"
 )
 
-// Recognizer reads the text of pictures (OCR).
+// Recognizer extracts text from images (OCR).
 type Recognizer interface {
-	// Recognize gives the text of each page of a picture. After a *pipeline.Error that is not
-	// retryable the picture is left out, and after [OCRTimeUsedUp] those behind it too.
-	// Any other error fails the source.
+	// Recognize returns the text of each page of an image. A *pipeline.Error that is not retryable skips the
+	// image, and [OCRTimeUsedUp] also skips all later images. Any other error fails the parse.
 	Recognize(ctx context.Context, p Picture) ([]Recognized, error)
 }
 
-// Picture is a file of a type that [PictureType] knows.
+// Picture is an image file of a type that [PictureType] detects.
 type Picture struct {
 	Data  []byte
 	Pages int // more than 1 only in a TIFF
 }
 
-// Recognized is the text of one page: lines, and empty ones between paragraphs.
+// Recognized is the OCR result of one page. Blank lines separate its paragraphs.
 type Recognized struct {
 	Text     string `json:"text"`
-	Doubtful bool   `json:"doubtful"`        // much of it may be wrong
+	Doubtful bool   `json:"doubtful"`        // low confidence: much of the text may be wrong
 	Words    []Word `json:"words,omitempty"` // the same text with positions, if these are known
 }
 
@@ -30,8 +29,9 @@ type Recognized struct {
 type Word struct {
 	Text string          `json:"text"`
 	Box  image.Rectangle `json:"box"`
-	Line int             `json:"line"` // counts up through the page
+	Line int             `json:"line"` // line number within the page
 }
 
-// OCRTimeUsedUp is the reason of a [Recognizer] that has no more time for this source. No parse fails with it.
+// OCRTimeUsedUp is the error reason of a [Recognizer] whose time budget for this source is exhausted. It never
+// fails a parse.
 const OCRTimeUsedUp = "OCR_TIME_USED_UP"

@@ -2,7 +2,7 @@ package core
 
 import "strings"
 
-// What the owner of a file that is not read can do.
+// Advice that the error for an unsupported file gives to the user.
 const (
 	AdviceUnpack     = "extract it and add its files"
 	AdviceExport     = "export it as PDF"
@@ -17,8 +17,8 @@ func Refuse(name, advice string) error {
 	return Failf(ReasonUnsupported, "this is %s, which is not supported; %s", name, advice)
 }
 
-// refuse names a zip file that holds none of the formats that are read. It returns nil for a plain archive,
-// unless that is embedded in a file other than an email, or claims to be a document.
+// refuse returns the error for a ZIP file of no supported format, and names the format if possible. It returns
+// nil for a plain archive, unless that is embedded in a file other than an email or is declared as a document.
 func (a *Archive) refuse() error {
 	has := func(prefix string) bool {
 		for name := range a.byName {
@@ -43,7 +43,7 @@ func (a *Archive) refuse() error {
 	return Refuse("a zip archive", AdviceUnpack)
 }
 
-// refuse names a compound file that holds none of the formats that are read.
+// refuse returns the error for a compound file of no supported format, and names the format if possible.
 func (c *Compound) refuse() error {
 	switch {
 	case c.Has("visiodocument"):

@@ -7,11 +7,11 @@ import (
 	"unicode/utf8"
 )
 
-// SniffBytes is how much of the source is looked at to tell what it is.
+// SniffBytes is the number of leading bytes that format detection inspects.
 const SniffBytes = 64 << 10
 
-// FoldHead is the start of the source in lower case, without byte order mark
-// and leading white space, so that signs can be compared.
+// FoldHead returns the start of the source in lower case, without a byte order mark or leading white space, for
+// comparison with signatures.
 func FoldHead(head []byte) string {
 	head = bytes.TrimPrefix(head, []byte("\xEF\xBB\xBF"))
 	head = bytes.TrimLeft(head, " \t\r\n\f")
@@ -31,9 +31,8 @@ func LooksLikeHTML(text string) bool {
 	return slices.ContainsFunc(signs, func(sign string) bool { return strings.HasPrefix(text, sign) })
 }
 
-// IsBinary tells whether head is none of the encodings of text: it is not
-// UTF-16 or UTF-32 and holds more than 1 % control characters (5 % if it is
-// UTF-8 otherwise; random bytes hold 10 %).
+// IsBinary reports whether head is binary data: it is not UTF-16 or UTF-32, and more than 1 % of its bytes are
+// control characters. For valid UTF-8 the threshold is 5 %. Random bytes have 10 %.
 func IsBinary(head []byte) bool {
 	if len(head) == 0 || WideCharset(head) != "" {
 		return false
@@ -44,7 +43,7 @@ func IsBinary(head []byte) bool {
 			control++
 		}
 	}
-	const stray = 3 // so few do not condemn a short text
+	const stray = 3 // tolerated, so that a short text does not count as binary
 	if utf8.Valid(head) {
 		return control > stray && control*20 > len(head)
 	}
@@ -57,9 +56,9 @@ func IsSpaceByte(c byte) bool { return c == '\t' || c == '\n' || c == '\r' || c 
 // TypeTIFF is the only image type with several pages.
 const TypeTIFF = "image/tiff"
 
-// PictureType is the media type of a picture by its first bytes, "" for anything else.
+// PictureType detects an image's media type by its magic bytes. It returns "" for other files.
 func PictureType(head []byte) string {
-	const least = 12 // bytes by which programs tell the type
+	const least = 12 // the length that programs need to detect the type
 	has := func(at int, sign string) bool {
 		return len(head) >= least && bytes.HasPrefix(head[min(at, len(head)):], []byte(sign))
 	}
@@ -74,7 +73,7 @@ func PictureType(head []byte) string {
 		return "image/gif"
 	case has(0, "RIFF") && has(8, "WEBPVP8"):
 		return "image/webp"
-	case has(0, "BM") && has(15, "\x00\x00\x00") && slices.Contains([]byte{12, 40, 52, 56, 64, 108, 124}, head[14]): // sizes of its header
+	case has(0, "BM") && has(15, "\x00\x00\x00") && slices.Contains([]byte{12, 40, 52, 56, 64, 108, 124}, head[14]): // DIB header sizes
 		return "image/bmp"
 	}
 	return ""

@@ -8,8 +8,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// RowHeads is the number of header rows that says that the file marks the first
-// cell of each row as its name, and no row as a header.
+// RowHeads is a special header row count: the table has no header row, and the file marks the first cell of
+// each row as a row header.
 const RowHeads = -1
 
 // RepeatBytes is the longest text of a merged cell that is repeated for each of its columns.
@@ -18,26 +18,25 @@ const RepeatBytes = 80
 // maxTitleBytes is the most text above a table's header that each chunk of the table repeats.
 const maxTitleBytes = 300
 
-// TableText writes the rows of a table, a line each. With a header every cell is
-// named by its column ("Price: 3; Colour: red"), so that a line makes sense alone
-// when a chunk holds only some of the rows. Keys and values read "Room: 12".
-// Other rows have bars between their cells, empty ones too.
+// TableText renders a table as text, one line for each row. With a header, each cell is labeled with its
+// column's name ("Price: 3; Colour: red"), so that a line makes sense in a chunk that holds only some of the
+// rows. Key-value tables read "Room: 12". Other rows have pipes between their cells, including empty ones.
 //
 // After an empty row another table may begin, with a header of its own.
 type TableText struct {
 	strings.Builder
-	List      bool // of a format whose first row names the columns unless it looks like values
-	Delimited bool // its reader warns of overlong rows, which says more than that they are uneven
-	Guessed   bool // a header was taken for no better reason than that
+	List      bool // in this format, the first row is the header unless it looks like data
+	Delimited bool // the reader warns about overlong rows, which is more specific than [UnevenTable]
+	Guessed   bool // a header was assumed only because List is set
 	Overlong  int  // rows with values to the right of the header
-	Compact   bool // the first header is written once, and its rows with bars; chunks repeat it
+	Compact   bool // the first header is written once, and rows use pipes; chunks repeat the header
 	uneven    bool // rows did not fit their header
 	fit       tableFit
 	Used      []bool // the columns that have text, if all rows are known beforehand
 
-	held    [][]string // first rows, until they tell where the header is
+	held    [][]string // leading rows, buffered until the header is detected
 	decided bool
-	width   int // most cells with text in a row that was held
+	width   int // maximum number of non-empty cells in a buffered row
 	keyed   bool
 	header  []string
 	named   []bool // the columns whose name was written
@@ -49,7 +48,8 @@ type TableText struct {
 	second  int // start of the second table
 }
 
-// Add writes a row, or holds it back while the header is looked for. It keeps cells.
+// Add writes a row, or buffers it until the header is detected. It retains cells, so the caller must not reuse
+// the slice.
 func (t *TableText) Add(lim Limits, cells []string) error {
 	if Filled(cells) == 0 {
 		if len(t.held) > 1 && Filled(t.held[len(t.held)-2]) > 1 {
@@ -69,7 +69,7 @@ func (t *TableText) Add(lim Limits, cells []string) error {
 	return t.decide(lim)
 }
 
-// decide finds the header in the rows held back and writes them.
+// decide detects the header in the buffered rows, and writes them.
 func (t *TableText) decide(lim Limits) error {
 	rows := t.held
 	h := FindHeader(rows)
@@ -78,7 +78,7 @@ func (t *TableText) decide(lim Limits) error {
 	}
 	switch {
 	case t.header != nil && !h.startsTable:
-		h.To = h.From // the table goes on
+		h.To = h.From // the previous table continues
 	case h.keyed:
 		t.keyed = true
 	case h.Doubtful && t.List && (t.Len() == 0 || h.width > t.width):
@@ -97,8 +97,8 @@ func (t *TableText) decide(lim Limits) error {
 	return t.WithHeader(lim, rows, h.From, h.To)
 }
 
-// goesOn tells whether rows below a gap fit the header above it: the first with several
-// cells has most of them in named columns, and not words where there were numbers.
+// goesOn reports whether the rows after an empty row continue the current table. They do if their first row
+// with several cells has most of them in named columns, and has no words in the numeric columns.
 func (t *TableText) goesOn(rows [][]string) bool {
 	at := slices.IndexFunc(rows, func(row []string) bool { return Filled(row) > 1 })
 	if at < 0 {
@@ -162,8 +162,8 @@ func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error 
 	return nil
 }
 
-// title writes a row that stands above the table proper. Within a table that goes
-// on, only text in the first column can be one.
+// title writes a row that precedes the header. If the previous table continues, only a row with text in just
+// its first column is a title, and any other is data.
 func (t *TableText) title(lim Limits, cells []string, newHeader bool) error {
 	if t.header != nil && !newHeader && (Filled(cells) > 1 || firstFilled(cells) > firstFilled(t.header)) {
 		return t.row(lim, cells)
@@ -238,7 +238,7 @@ func (t *TableText) barRow(lim Limits, cells []string) error {
 	return t.bars(lim, cells, 0)
 }
 
-// bars writes the cells from a column on, each in its place.
+// bars writes the cells from a column on, separated by pipes. Empty cells keep their positions.
 func (t *TableText) bars(lim Limits, cells []string, from int) error {
 	owed, wrote := 0, false
 	for i := from; i < len(cells); i++ {
@@ -268,8 +268,7 @@ func WithoutSeparators(cell string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(cell, " |", "|"), "| ", "|")
 }
 
-// namedRow writes each value behind the name of its column, that of a merged cell
-// behind each of their names.
+// namedRow writes a row as "column: value" pairs. A merged cell is repeated for each of its columns.
 func (t *TableText) namedRow(lim Limits, cells []string) error {
 	if len(cells) > len(t.header) && Filled(cells[len(t.header):]) > 0 {
 		t.Overlong++
@@ -306,7 +305,7 @@ func (t *TableText) namedRow(lim Limits, cells []string) error {
 	return nil
 }
 
-// names are the different names of so many columns, which count as written.
+// names returns the distinct names of a range of columns, and marks them as written.
 func (t *TableText) names(from, columns int) []string {
 	to := min(from+columns, len(t.header))
 	if from >= to {
@@ -321,7 +320,7 @@ func (t *TableText) names(from, columns int) []string {
 	return slices.Compact(slices.DeleteFunc(slices.Clone(t.header[from:to]), func(s string) bool { return s == "" }))
 }
 
-// TableOf adds what t has as one block.
+// TableOf finishes t and adds it as a table block.
 func (b *Builder) TableOf(t *TableText) error {
 	if !t.decided {
 		if t.Used == nil && t.Len() == 0 {
@@ -343,7 +342,7 @@ func (b *Builder) TableOf(t *TableText) error {
 		return err
 	}
 	if block := &b.Blocks[n]; t.mayName {
-		// Passages that hold later rows are shown the first, in case that it names the columns.
+		// Chunks with later rows repeat the first row, in case it is a header.
 		if end := strings.IndexByte(b.Text.String()[block.Start:], '\n'); end > 0 {
 			block.Header = block.Start + end
 		}
@@ -365,12 +364,12 @@ func (b *Builder) headedTable(t *TableText) error {
 	return b.Add(pipeline.BlockTable, 0, text[end:])
 }
 
-// Table adds rows, of which the first heads are known to name the columns; with
-// 0 they are looked at for a header. See also [rowHeads].
+// Table adds a table whose first heads rows are the header. If heads is 0, the header is detected. See also
+// [RowHeads].
 func (b *Builder) Table(rows [][]string, heads int) error {
 	t := TableText{Used: UsedColumns(rows)}
 	if heads = min(heads, len(rows)); heads > TitleRows {
-		heads = 0 // all rows are marked, for their looks
+		heads = 0 // the rows are marked as headers only for their styling
 	}
 	from := 0
 	for from < heads && isTitle(rows[from], t.Used) {
@@ -393,7 +392,7 @@ func (b *Builder) Table(rows [][]string, heads int) error {
 	return b.TableOf(&t)
 }
 
-// isTitle tells whether a row of a header has no more than a text in the first column.
+// isTitle reports whether a header row is a title: it has text only in the first used column, or none.
 func isTitle(row []string, used []bool) bool {
 	return Filled(row) == 0 || Filled(row) == 1 && firstFilled(row) == slices.Index(used, true)
 }

@@ -6,15 +6,15 @@ import (
 	"unicode"
 )
 
-// cellShape is what the text of a cell looks like. The later, the less it looks like a name.
+// cellShape classifies the text of a cell. Higher values are less likely to be column names.
 type cellShape uint8
 
 const (
 	shapeWords    cellShape = iota
 	shapeSentence           // many words
 	shapeCode               // letters and digits: "A4", "2 euros"
-	shapeAddress            // of a mailbox or a page
-	shapeNumber             // digits and no letters: also dates, times and amounts, and the errors of formulas
+	shapeAddress            // an email address or a URL
+	shapeNumber             // digits without letters, such as dates, times and amounts, or a formula error
 )
 
 func shapeOf(cell string) cellShape {
@@ -33,7 +33,7 @@ func shapeOf(cell string) cellShape {
 	return shapeWords
 }
 
-// patternOf makes "0" of each number and "a" of each run of words.
+// patternOf reduces a cell to a pattern, with "0" for each number and "a" for each run of words.
 func patternOf(cell string) string {
 	last := ' '
 	return strings.Map(func(r rune) rune {
@@ -53,7 +53,8 @@ func patternOf(cell string) string {
 	}, cell)
 }
 
-// sortOf is the same for values that one column would hold: counts, amounts in one currency, days.
+// sortOf returns a key that is equal for values of the same type, such as counts, dates, or amounts in one
+// currency.
 func sortOf(cell string) string {
 	if shape := shapeOf(cell); shape != shapeNumber {
 		return strconv.FormatBool(shape == shapeAddress)
@@ -66,7 +67,7 @@ func sortOf(cell string) string {
 	}, strings.TrimLeft(cell, "+-−"))
 }
 
-// isNumeric tells a number, with or without its unit.
+// isNumeric reports whether a cell is a number, with or without a unit.
 func isNumeric(cell string) bool {
 	return shapeOf(cell) == shapeNumber || StartsLikeNumber(cell) && len(cell) < 16 && patternOf(cell) == "0a"
 }
@@ -81,7 +82,8 @@ func isYear(cell string) bool {
 	return len(cell) == 4 && (cell[:2] == "19" || cell[:2] == "20") && strings.Trim(cell[2:], "0123456789") == ""
 }
 
-// isPeriod tells a year, a month or a day in digits: "2024", "2023/24", "2024-03", "31.12.2024".
+// isPeriod reports whether a cell is a year, a month or a day in digits: "2024", "2023/24", "2024-03",
+// "31.12.2024".
 func isPeriod(cell string) bool {
 	if len(cell) < 7 || len(cell) > 10 || shapeOf(cell) != shapeNumber {
 		return isYear(cell)
@@ -90,7 +92,7 @@ func isPeriod(cell string) bool {
 		isYear(cell[len(cell)-4:]) && (strings.Contains(cell, "/") || strings.Count(cell, ".") == 2)
 }
 
-// wholeNumber is 0 for what is none.
+// wholeNumber parses an integer, and returns 0 if s is not one.
 func wholeNumber(s string) int {
 	n, err := strconv.Atoi(strings.TrimSpace(s))
 	if err != nil {
@@ -109,7 +111,7 @@ func countOf(cells []string, f func(string) bool) int {
 	return n
 }
 
-// isLabel tells whether a cell is, or ends in, a word with which people name columns and fields.
+// isLabel reports whether a cell is, or ends in, a common name of a column or form field.
 func isLabel(cell string) bool {
 	if len(cell) > 60 {
 		return false
@@ -124,7 +126,8 @@ func isLabel(cell string) bool {
 		len(last) > 3 && strings.Contains(labelWords, " "+strings.TrimSuffix(last, "s")+" ")
 }
 
-// labelWords lacks words that are as often values, such as "no", "sales" or "open".
+// labelWords lists common column names. It omits words that are just as often values, such as "no", "sales" or
+// "open".
 //
 //nolint:misspell // the words are of many languages
 const labelWords = " account action address age amount answer article attribute author birthday brand category city class client code colour color" +

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Financial statements in HTML and office files are laid out for the eye. Currency signs and closing
+// Financial statements in HTML and office files are laid out for visual alignment. Currency signs and closing
 // parentheses have columns of their own, and the header takes several rows.
 
 var (
@@ -142,7 +142,8 @@ func widenNames(head, body [][]string) {
 	}
 }
 
-// LaidOutTable is [Builder.Table] for a table of a page, document or slide. It may change rows.
+// LaidOutTable is [Builder.Table] for a visually formatted table on a page or slide. It also handles sign
+// columns and multi-row headers, and may modify rows.
 func (b *Builder) LaidOutTable(rows [][]string, heads int) error {
 	signs := hasSignColumns(rows)
 	if signs {

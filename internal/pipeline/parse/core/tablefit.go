@@ -3,11 +3,11 @@ package core
 // UnevenTable is the warning for a header that its rows do not fit.
 const UnevenTable = "a table has an irregular layout, so values may be matched to the wrong headers; give it one header row and one value in each column"
 
-// fitRows is how many rows below a header are weighed.
+// fitRows is the number of rows below a header that are checked.
 const fitRows = 64
 
-// tableFit weighs whether the rows below a header are a list. A form has labels and values all
-// over its grid, and only the eye can tell which belong together.
+// tableFit checks whether the rows below a header are records. In a form, labels and values are scattered over
+// the grid, and only the visual layout shows which belong together.
 type tableFit struct {
 	rows    int
 	unnamed int   // rows with a value in a column that has no name
@@ -39,8 +39,8 @@ func (f *tableFit) see(header, cells []string) {
 	f.unnamed += unnamed
 }
 
-// uneven tells whether many rows have values without a name, or columns mix words with numbers.
-// A column may do so under a name such as "Value".
+// uneven reports whether many rows have values without a name, or columns mix words with numbers. A column may
+// do so under a name such as "Value".
 func (f *tableFit) uneven(header []string) bool {
 	for i := range f.words {
 		if less := min(f.words[i], f.numbers[i]); less > 1 && less*8 >= f.rows && !isLabel(header[i]) {

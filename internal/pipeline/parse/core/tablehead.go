@@ -5,31 +5,31 @@ import (
 	"strings"
 )
 
-// So much of a table is looked at to tell what names its columns: titles, two rows of
-// a header, and rows that show what a value looks like.
+// Header detection inspects only this part of a table. That is enough for titles, a two-row header, and some
+// sample values.
 const (
 	HeadRows    = 24
 	TitleRows   = 16
 	HeadColumns = 128
 )
 
-// sureScore is the [headScore] from which a row is a header whatever the format.
+// sureScore is the minimum [headScore] at which a row is a header in any format.
 const sureScore = 2
 
-// neverName is the score of a cell that is plainly a value. A header may have one, not two.
+// neverName is the score of a cell that is clearly a value. A header may have at most one such cell.
 const neverName = -6
 
-// tableHead is what the first rows of a table say of it.
+// tableHead is the result of header detection.
 type tableHead struct {
-	From, To    int  // the rows that name the columns, if any; those before them are titles
-	width       int  // most cells with text in a row
-	Doubtful    bool // nothing speaks against that header, and little for it
+	From, To    int  // the range of header rows, which may be empty; earlier rows are titles
+	width       int  // maximum number of non-empty cells in a row
+	Doubtful    bool // there is no evidence against the header, but little for it
 	startsTable bool // the header is certain enough to end the table above it
 	stacked     bool // each name is written over two rows
 	keyed       bool // no header: each row is a key and its value
 }
 
-// FindHeader looks at rows, none of which is empty.
+// FindHeader detects the header in the leading rows of a table. No row may be empty.
 func FindHeader(all [][]string) tableHead {
 	rows := headCells(all)
 	var h tableHead
@@ -52,7 +52,7 @@ func FindHeader(all [][]string) tableHead {
 		if Filled(rows[i]) <= 1 {
 			continue
 		}
-		// Below rows that may be values themselves it takes good reasons.
+		// A header below rows that may be data needs strong evidence.
 		if score, plain := headScore(
 			rows[i],
 			rows[i+1:],
@@ -76,10 +76,10 @@ func FindHeader(all [][]string) tableHead {
 	return h
 }
 
-// namesAll tells whether a row has a text of its own for each column, but perhaps the first.
+// namesAll reports whether a row has distinct text in every column. The first column may be empty.
 func namesAll(row []string) bool { return Filled(row[1:]) == len(row)-1 && allDifferent(row) }
 
-// headCells are the rows in their first columns that have text, with each cell on one line.
+// headCells returns the rows reduced to their first HeadColumns non-empty columns, with each cell on one line.
 func headCells(rows [][]string) [][]string {
 	var columns []int
 	for i, used := range UsedColumns(rows) {
@@ -110,8 +110,8 @@ func columnOf(rows [][]string, i int) []string {
 	return values
 }
 
-// headScore weighs what speaks for and against a row as the header of those below.
-// It is plain if nothing speaks against it and most columns speak for it.
+// headScore scores a row as the header of the rows below it. The second result is true if no column counts
+// against it and most count for it.
 func headScore(row []string, below [][]string) (score int, plain bool) {
 	below = slices.DeleteFunc(slices.Clone(below), func(r []string) bool { return slices.Equal(r, row) })
 	if len(below) == 0 {
@@ -160,8 +160,8 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 
 func byFilled(a, b []string) int { return Filled(a) - Filled(b) }
 
-// periodScore weighs a year or a date as the name of a column. It takes several of them,
-// over other things or in steps of one year.
+// periodScore scores a year or date as a column name. The row needs several of them, either above values of
+// another type or in steps of one year.
 func periodScore(row []string, i, periods int, values []string) int {
 	alike := countOf(values, func(v string) bool { return isPeriod(v) && isYear(v) == isYear(row[i]) })
 	switch {
@@ -177,7 +177,7 @@ func periodScore(row []string, i, periods int, values []string) int {
 	return neverName
 }
 
-// countsUp tells a row that ends in the numbers of its columns, as for days or weeks.
+// countsUp reports whether a row ends in consecutive numbers, such as days or weeks that name the columns.
 func countsUp(row []string) bool {
 	n := 1
 	for i := len(row) - 1; i > 0 && wholeNumber(row[i]) > 1 && wholeNumber(row[i]) == wholeNumber(row[i-1])+1; i-- {
@@ -196,7 +196,7 @@ func yearsInSteps(row []string) bool {
 	return len(years) > 2
 }
 
-// nameScore weighs a text as the name of a column of values.
+// nameScore scores head as the name of a column with the given values.
 func nameScore(head string, values []string) int {
 	shape := shapeOf(head)
 	most := func(f func(string) bool) bool { return len(values) > 0 && countOf(values, f)*3 >= len(values)*2 }
@@ -216,12 +216,12 @@ func nameScore(head string, values []string) int {
 	case len(values) > 1 && most(func(v string) bool { return len(v) > 3*len(head) && len(v) > 20 }):
 		return 1
 	case len(values) > 3 && len(slices.Compact(slices.Sorted(slices.Values(values))))*2 <= len(values):
-		return 1 // few values that come again, and it is none of them
+		return 1 // a categorical column, and head is not one of its values
 	}
 	return 0
 }
 
-// leadingPairs are the first rows in two columns, if most rows are such and only later ones wider.
+// leadingPairs returns the leading two-column rows if they are the majority, and otherwise all rows.
 func leadingPairs(rows [][]string) [][]string {
 	var pairs [][]string
 	for _, row := range rows {
@@ -236,8 +236,9 @@ func leadingPairs(rows [][]string) [][]string {
 	return pairs
 }
 
-// isKeyed tells rows of a key and a value from two columns under a header: by the colons
-// or the words of the keys, or by values of all sorts under what is no name of a column.
+// isKeyed reports whether two columns are key-value pairs rather than a table with a header. The evidence is
+// keys that end in colons or are common labels, or values of mixed types below a cell that is not a column
+// name.
 func isKeyed(rows [][]string) bool {
 	if len(rows) == 0 || len(rows[0]) != 2 {
 		return false

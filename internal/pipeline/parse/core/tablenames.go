@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// isDoubleHeader tells a header of two rows, whose first one has merged cells: the second
-// has names below those, and leaves the other columns to the first or repeats itself.
+// isDoubleHeader reports whether upper and lower form a two-row header. The upper row has merged cells, and the
+// lower row names the columns under them. In the other columns, the lower row is empty or repeats the upper.
 func isDoubleHeader(upper, lower, below []string) bool {
 	gaps, merges, alone, numbers, names := 0, 0, 0, 0, 0
 	for i, over := range upper {
@@ -53,13 +53,13 @@ func allDifferent(names []string) bool {
 	return true
 }
 
-// isName tells whether cell may name a column that has value in it.
+// isName reports whether cell could be the name of a column that contains value.
 func isName(cell, value string) bool {
 	return len(cell) <= 200 && (!isNumeric(cell) || isPeriod(cell) && !isPeriod(value))
 }
 
-// joinHeader makes one name for each column of the rows of a header. Where merged cells
-// are not marked, as in CSV, a name counts for the columns to its right that the next row names.
+// joinHeader combines the rows of a header into one name for each column. If merged cells are not marked, as in
+// CSV, a name also applies to the empty cells to its right that have a name in the next row.
 func joinHeader(rows [][]string) []string {
 	width := 0
 	for _, row := range rows {
@@ -91,8 +91,8 @@ func joinHeader(rows [][]string) []string {
 	return header[:len(UsedColumns([][]string{header}))]
 }
 
-// continuesNames tells a row beside a header that has different words, such as units, over
-// most of the columns of numbers, and no number itself.
+// continuesNames reports whether a row next to the header belongs to it: the row has no numbers, and has
+// varying words, such as units, above most of the numeric columns.
 func continuesNames(row []string, below [][]string) bool {
 	if len(below) == 0 || countOf(row, isNumeric) > countOf(row, isPeriod) {
 		return false
@@ -113,7 +113,7 @@ func continuesNames(row []string, below [][]string) bool {
 	return len(words)*2 > columns && len(slices.Compact(words)) > 1
 }
 
-// stackedHeader puts the words of each column together.
+// stackedHeader joins column names that are split over two rows.
 func stackedHeader(upper, lower []string) []string {
 	names := make([]string, max(len(upper), len(lower)))
 	over := ""

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Mixed reads the rest of the element that was just started, and calls element for each child
-// and text for what stands between them. What element leaves unread of a child is passed over.
+// Mixed reads the mixed content of the current element. It calls element for each child and text for the
+// character data between them. It skips whatever element leaves unread of a child.
 func (w *XMLWalk) Mixed(element func(xml.StartElement) error, text func(xml.CharData) error) error {
 	for depth := w.Depth; w.Depth >= depth; {
 		tok, err := w.Next()
@@ -36,10 +36,10 @@ func (w *XMLWalk) Mixed(element func(xml.StartElement) error, text func(xml.Char
 	return nil
 }
 
-// Children is [xmlWalk.mixed] for elements that have no text of their own.
+// Children is [XMLWalk.Mixed] for elements that have no text of their own.
 func (w *XMLWalk) Children(element func(xml.StartElement) error) error { return w.Mixed(element, nil) }
 
-// InnerText reads the rest of the element that was just started, for all text in it.
+// InnerText reads the rest of the current element, and returns all text in it.
 func (w *XMLWalk) InnerText() (string, error) {
 	var all strings.Builder
 	var descend func(xml.StartElement) error
@@ -66,8 +66,8 @@ func (a *Archive) WalkPart(name string, root func(*XMLWalk, xml.StartElement) er
 	})
 }
 
-// XMLNode is an element in memory, for what is small and not read in order: properties, a slide,
-// a chart. Its methods take nil for an element that is not there.
+// XMLNode is an element loaded into memory, for small parts that need random access, such as properties, slides
+// and charts. Its methods accept a nil receiver, which stands for a missing element.
 type XMLNode struct {
 	xml.StartElement
 	Kids []*XMLNode
@@ -77,8 +77,8 @@ type XMLNode struct {
 // maxXMLNodes bounds the elements and attributes of a tree, to about 100 MB.
 const maxXMLNodes = 800_000
 
-// Tree reads the rest of e, which was just started. Outlines and animations, the bulk of many
-// drawings, are left out.
+// Tree loads the rest of the current element e. It skips custom geometry and animations, which make up most of
+// many drawings.
 func (w *XMLWalk) Tree(e xml.StartElement) (*XMLNode, error) {
 	left := maxXMLNodes
 	return w.subtree(e, &left)
@@ -109,7 +109,7 @@ func (w *XMLWalk) subtree(e xml.StartElement, left *int) (*XMLNode, error) {
 	return n, err
 }
 
-// PartTree reads a whole entry; without a name there is none.
+// PartTree loads a whole entry as a tree. It returns nil if name is empty.
 func (a *Archive) PartTree(name string) (root *XMLNode, err error) {
 	if name == "" {
 		return nil, nil
@@ -137,7 +137,7 @@ func (n *XMLNode) Children() []*XMLNode {
 	return n.Kids
 }
 
-// At follows a path of names, to the first child of each.
+// At follows a path of element names, taking the first matching child at each step.
 func (n *XMLNode) At(path ...string) *XMLNode {
 	if len(path) == 0 {
 		return n
@@ -150,7 +150,7 @@ func (n *XMLNode) At(path ...string) *XMLNode {
 	return nil
 }
 
-// All finds the elements of a name at any depth, but not inside of one another.
+// All returns the descendants with the given name, without searching inside the matches.
 func (n *XMLNode) All(name string) []*XMLNode { return n.gather(name, nil) }
 
 func (n *XMLNode) gather(name string, found []*XMLNode) []*XMLNode {
@@ -172,10 +172,10 @@ func (n *XMLNode) Attribute(local string) string {
 	return Attr(n.StartElement, local)
 }
 
-// Val is the attribute in which Office Open XML keeps the value of most properties.
+// Val returns the "val" attribute, which holds the value of most Office Open XML properties.
 func (n *XMLNode) Val() string { return n.Attribute("val") }
 
-// On tells whether a switch is there and not turned off.
+// On reports whether a toggle property (ST_OnOff) is present and not turned off.
 func (n *XMLNode) On() bool { return n != nil && (n.Val() == "" || XMLTrue(n.Val())) }
 
 // Content is all text in the element.
@@ -196,7 +196,8 @@ func (n *XMLNode) Content() string {
 // XMLTrue reads a boolean attribute.
 func XMLTrue(value string) bool { return value == "1" || value == "true" || value == "on" }
 
-// XMLInt reads a whole number that is small enough to count on from.
+// XMLInt parses an integer, or returns otherwise. It accepts only 31 bits, so that counting on from the result
+// cannot overflow.
 func XMLInt(value string, otherwise int) int {
 	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 31)
 	if err != nil {

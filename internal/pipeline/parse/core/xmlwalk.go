@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// WalkXMLText walks a decoded document, and knows the entities that it declares as plain text. One
-// that is made of others or lies in another file stays as it is written.
+// WalkXMLText starts a walk over a decoded document. It expands the declared entities that are plain text.
+// Nested and external entities are left unexpanded.
 func (j *Job) WalkXMLText(text string) (*XMLWalk, error) {
 	w := j.NewXMLWalk(strings.NewReader(text))
 	w.Dec.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil }
@@ -52,7 +52,7 @@ func xmlEntityText(value string) string {
 	return text.String()
 }
 
-// EscapedText writes character data again, for XML or HTML.
+// EscapedText escapes character data for use in XML or HTML.
 func EscapedText(data xml.CharData) string {
 	return strings.ReplaceAll(
 		strings.ReplaceAll(strings.ReplaceAll(string(data), "&", "&amp;"), "<", "&lt;"),
@@ -61,9 +61,8 @@ func EscapedText(data xml.CharData) string {
 	)
 }
 
-// XMLWalk reads XML tokens with a cap on nesting and an eye on the context.
-// encoding/xml expands no entities of the document's own, so there is nothing
-// to blow up; the named entities of HTML are known.
+// XMLWalk reads XML tokens, limits their nesting, and checks for cancellation. It knows the named entities of
+// HTML. encoding/xml does not expand a document's own entities, so entity expansion attacks have no effect.
 type XMLWalk struct {
 	Job   *Job
 	Dec   *xml.Decoder
@@ -99,7 +98,7 @@ func (w *XMLWalk) Next() (xml.Token, error) {
 			return nil, io.EOF
 		}
 		if _, ok := errors.AsType[*pipeline.Error](err); ok {
-			return nil, err // of the reader below
+			return nil, err // an error of the underlying reader
 		}
 		return nil, Fail(ReasonMalformed, "the XML is not well-formed", err)
 	}
@@ -115,7 +114,7 @@ func (w *XMLWalk) Next() (xml.Token, error) {
 	return tok, nil
 }
 
-// Skip passes over the rest of the element that was just started.
+// Skip skips the rest of the current element.
 func (w *XMLWalk) Skip() error {
 	for level := w.Depth - 1; w.Depth > level; {
 		if _, err := w.Next(); err != nil {
@@ -165,7 +164,7 @@ func (a *Archive) EachElement(name string, f func(*XMLWalk, xml.StartElement) er
 	})
 }
 
-// Attr returns the attribute of that local name, whatever its namespace.
+// Attr returns the value of the attribute with that local name, in any namespace.
 func Attr(e xml.StartElement, local string) string {
 	for _, a := range e.Attr {
 		if a.Name.Local == local {

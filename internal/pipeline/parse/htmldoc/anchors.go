@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// These limits keep the anchors of a page within a frame of the sandbox.
+// These limits keep the anchors of a page within one frame of the sandbox protocol.
 const (
 	maxAnchors     = 2000
 	maxAnchorBytes = 256 // percent-encoded

@@ -12,12 +12,12 @@ import (
 // Main-content extraction applies only to pages that declare themselves articles: the content of
 // forum, product and listing pages looks like an article's boilerplate.
 
-// articleEvidence is how firmly a page's markup says that it is one article.
+// articleEvidence is how strongly a page's markup indicates that it is a single article.
 type articleEvidence uint8
 
 const (
 	noArticle       articleEvidence = iota
-	possibleArticle                 // as many sites say of all their pages
+	possibleArticle                 // weak evidence: many sites mark all their pages this way
 	declaredArticle
 )
 
@@ -80,9 +80,9 @@ func hasAncestor(n *html.Node, kind atom.Atom) bool {
 const (
 	minProse   = 50  // the shortest paragraph that counts as running text
 	minLead    = 80  // the shortest paragraph that is kept between the title and the body
-	minArticle = 200 // less running text is no article
+	minArticle = 200 // the minimum running text of an article
 	maxTeaser  = 450 // the longest summary of another page
-	maxOutside = 600 // the most text that is given up for a narrower body
+	maxOutside = 600 // the maximum text that may be lost by choosing a narrower body
 )
 
 // keepArticle reduces an article page to its title, lead and body, and reports whether it did.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/net/html/atom"
 )
 
-// boilerplateKind is what an element's tag, role, id and classes say about it on an article page.
+// boilerplateKind classifies an element of an article page by its tag, role, id and classes.
 type boilerplateKind uint8
 
 const (

@@ -48,7 +48,7 @@ func ParseEPUB(j *core.Job) (*pipeline.Parsed, error) {
 	return out, nil
 }
 
-// chapter adds one XHTML file of the book.
+// chapter appends the text of one XHTML file of the book.
 func chapter(j *core.Job, b *core.Builder, part string, styles classStyles) (warnings []string, err error) {
 	if err := j.Alive(); err != nil {
 		return nil, err
@@ -147,8 +147,8 @@ func (p *opfWalk) token(_ *core.XMLWalk, tok xml.Token) error {
 	return nil
 }
 
-// refuseDRM tells a book under DRM: its encryption file names more than fonts,
-// which are often only obfuscated.
+// refuseDRM returns an error if the book has DRM, which shows as content files in its encryption.xml. Fonts do
+// not count, because they are often only obfuscated.
 func refuseDRM(a *core.Archive) error {
 	const name = "META-INF/encryption.xml"
 	if !a.Has(name) {

@@ -49,7 +49,8 @@ func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	return out, nil
 }
 
-// Page adds the text of a page. Of a page of a site it leaves out the navigation, unless that is all it has.
+// Page adds the text of an HTML page to b. With mainContent, it omits the site's navigation, unless the page
+// has nothing else.
 func Page(b *core.Builder, src string, ofSite bool) (Head, error) {
 	return styledPage(b, src, selection{mainContent: ofSite}, nil)
 }
@@ -73,9 +74,9 @@ func styledPage(b *core.Builder, src string, selected selection, styles classSty
 	return head, nil
 }
 
-// FromXHTML writes out what XML has and HTML lacks. To a parser of HTML, <script/> and <title/> only
-// begin an element, which takes the rest of the page with it, and CDATA is a comment. Files do not
-// say reliably which of the two they are, and in HTML neither is written to mean that.
+// FromXHTML rewrites self-closing tags and CDATA sections as HTML. An HTML parser treats <script/> and <title/>
+// as start tags that swallow the rest of the page, and CDATA as a comment. The rewrite applies to all pages,
+// because files do not reliably declare XHTML, and HTML authors do not intend either effect.
 func FromXHTML(src string) string {
 	if !strings.Contains(src, "/>") && !strings.Contains(src, "<![CDATA[") {
 		return src
@@ -108,7 +109,7 @@ func FromXHTML(src string) string {
 	}
 }
 
-// isVoidElement tells elements that have no end tag, or whose end tag would end the page.
+// isVoidElement reports whether an element has no end tag, or an end tag that would end the page.
 func isVoidElement(a atom.Atom) bool {
 	switch a {
 	case atom.Area, atom.Base, atom.Br, atom.Col, atom.Embed, atom.Hr, atom.Img, atom.Input, atom.Link, atom.Meta,
@@ -122,16 +123,17 @@ func isVoidElement(a atom.Atom) bool {
 func parseDOM(j *core.Job, src string) (*html.Node, error) {
 	doc, err := html.ParseWithOptions(strings.NewReader(FromXHTML(src)), html.ParseOptionEnableScripting(false))
 	if err != nil {
-		// Reading from memory, the parser fails on its own cap of nesting only.
+		// With input from memory, the parser's only error is its own nesting limit.
 		return nil, core.Fail(core.ReasonTooDeep, "the page is nested too deeply", err)
 	}
-	if isDeeperThan(doc, j.Limits.Depth+2) { // the document and <html> are not the author's
+	if isDeeperThan(doc, j.Limits.Depth+2) { // the document node and <html> do not count
 		return nil, core.TooDeep(j.Limits)
 	}
 	return doc, j.Alive()
 }
 
-// isDeeperThan reports whether a node lies more than so many levels below n. It descends no further than that.
+// isDeeperThan reports whether a node lies more than the given number of levels below n. It descends no further
+// than that.
 func isDeeperThan(n *html.Node, levels int) bool {
 	for c := n.FirstChild; c != nil; c = c.NextSibling {
 		if levels <= 0 || isDeeperThan(c, levels-1) {
@@ -141,7 +143,7 @@ func isDeeperThan(n *html.Node, levels int) bool {
 	return false
 }
 
-// Head is what the page says of itself.
+// Head holds the metadata of a page, and the conditions to warn about.
 type Head struct {
 	title, lang  string
 	meta         map[string]string
@@ -149,7 +151,7 @@ type Head struct {
 	noMatch      bool // the include selector matched nothing
 }
 
-// Describe copies what the head says of a page into the result.
+// Describe copies the page's title, language and metadata into out.
 func (h Head) Describe(out *pipeline.Parsed) {
 	out.Metadata = h.meta
 	out.Title = cmp.Or(h.title, h.meta["title"])

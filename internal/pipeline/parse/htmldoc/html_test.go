@@ -137,7 +137,7 @@ func TestAPageThatNeedsJavaScriptGetsAWarning_K4(t *testing.T) {
 	}
 }
 
-// A few bytes of a page must not ask for gigabytes of cells.
+// A few bytes of a page must not allocate gigabytes of cells.
 func TestC4_HostileSpansMakeFewCells(t *testing.T) {
 	table := `<table><tr>` + strings.Repeat(`<td colspan=1000 rowspan=60000>a</td>`,
 		50) + `</tr>` + strings.Repeat(`<tr><td colspan=200>b</td></tr>`, 50_000) + `</table>`

@@ -10,13 +10,14 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// htmlList counts the items of a list as a browser does, since texts refer to them by number.
+// htmlList numbers the items of a list as a browser does, because text refers to them by number.
 type htmlList struct {
 	style      string // "1", "a", "A", "i" or "I"; "" for a list without numbers
 	next, step int
 }
 
-// htmlListOf begins a list. Tables of contents are ordered lists whose numbers nobody is shown.
+// htmlListOf returns the counter for the list n. Ordered lists in <nav> get no numbers: they are tables of
+// contents, whose numbers are hidden.
 func htmlListOf(n *html.Node, inNav bool) htmlList {
 	if n.DataAtom != atom.Ol || inNav {
 		return htmlList{}
@@ -59,7 +60,7 @@ func htmlListStyle(n *html.Node, inherited string) string {
 	return inherited
 }
 
-// take counts an item and gives what stands before its text.
+// take advances the counter and returns the item's marker, such as "3. ".
 func (l *htmlList) take(item *html.Node) string {
 	if l.style == "" {
 		return ""

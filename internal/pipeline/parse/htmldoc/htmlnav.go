@@ -9,28 +9,28 @@ import (
 	"golang.org/x/net/html/atom"
 )
 
-// A page of a site has a frame around its content: menus, side bars, a header and a footer. No rule
-// tells an address or a remark in the margin from clutter, so only what is plainly no content goes:
-// links that stand by themselves in the frame, labels and copyright lines beside them, and advertisements.
+// A site surrounds a page's content with menus, sidebars, a header and a footer. No rule can distinguish an
+// address or a side note there from clutter, so only obvious boilerplate is removed: standalone links, the
+// labels and copyright lines next to them, and advertisements.
 
-// htmlLabelBytes is the most text that is a mere label, as "Main menu" or "Follow us on".
+// htmlLabelBytes is the maximum length of a label, such as "Main menu" or "Follow us on".
 const htmlLabelBytes = 24
 
-// htmlWeight is how much text an element has.
+// htmlWeight measures the text of an element. See [weighText].
 type htmlWeight struct {
-	own    int // but for links and lower headings
+	own    int // text outside of links and short subheadings
 	linked int
 }
 
-// htmlPruner takes the navigation out of a page.
+// htmlPruner removes the navigation from a page.
 type htmlPruner struct {
 	page    htmlWeight
-	own     map[*html.Node]int  // text of the elements that have more than a label
-	main    map[*html.Node]bool // what the page marks as its content, true, and what holds that, false
+	own     map[*html.Node]int  // unlinked text weight of the elements that have more than a label
+	main    map[*html.Node]bool // true for elements marked as main content, false for their ancestors
 	dropped bool
 }
 
-// dropNavigation tells whether it has taken anything out.
+// dropNavigation removes a page's navigation, and reports whether it removed anything.
 func dropNavigation(doc *html.Node) bool {
 	p := &htmlPruner{own: map[*html.Node]int{}, main: map[*html.Node]bool{}}
 	p.page = p.weigh(doc, false, false)
@@ -50,7 +50,7 @@ func dropNavigation(doc *html.Node) bool {
 	return p.dropped
 }
 
-// find looks for the parts of the frame below n.
+// find finds and removes the navigation below n.
 func (p *htmlPruner) find(n *html.Node, inContent bool) {
 	var next *html.Node
 	for c := n.FirstChild; c != nil; c = next {
@@ -81,10 +81,11 @@ func (p *htmlPruner) find(n *html.Node, inContent bool) {
 	}
 }
 
-// isMinor is false for what holds the page itself, as a menu does whose end tag is missing.
+// isMinor reports whether n has less than half of the page's text. It protects content that is inside a menu
+// with a missing end tag.
 func (p *htmlPruner) isMinor(n *html.Node) bool { return p.own[n] == 0 || p.own[n]*2 < p.page.own }
 
-// weigh measures the text of n, and if asked to thins it: blocks of links are taken out.
+// weigh measures the text of n. With prune, it also removes blocks that consist mostly of links.
 func (p *htmlPruner) weigh(n *html.Node, linked, thin bool) (w htmlWeight) {
 	switch {
 	case n.Type == html.TextNode:
@@ -113,10 +114,10 @@ func (p *htmlPruner) weigh(n *html.Node, linked, thin bool) (w htmlWeight) {
 		}
 	case atom.H2, atom.H3, atom.H4, atom.H5, atom.H6:
 		if w.own <= htmlLabelBytes {
-			w.own = 0 // goes with its links, and stays with its text
+			w.own = 0 // the heading is removed with links below it, and kept with text
 		}
 	case atom.Td, atom.Th:
-		return w // the cells after it would shift
+		return w // removing a cell would shift the following ones
 	}
 	if thin && (IsBlockElement(n.DataAtom) || isLoneLink(n)) && w.own <= htmlLabelBytes && w.linked > w.own &&
 		n.DataAtom != atom.Tr {
@@ -126,7 +127,7 @@ func (p *htmlPruner) weigh(n *html.Node, linked, thin bool) (w htmlWeight) {
 	return w
 }
 
-// isLoneLink tells a link that has its line to itself, between blocks.
+// isLoneLink reports whether n is a link on a line of its own, between blocks.
 func isLoneLink(n *html.Node) bool {
 	if n.DataAtom != atom.A || !IsBlockElement(n.Parent.DataAtom) {
 		return false
@@ -141,12 +142,13 @@ func isLoneLink(n *html.Node) bool {
 	return (before == nil || IsBlockElement(before.DataAtom)) && after != nil && IsBlockElement(after.DataAtom)
 }
 
-// weighText counts a digit as several letters: a telephone number is short, and no label.
+// weighText measures text in letters. A digit counts as three, so that a phone number is not mistaken for a
+// label.
 func weighText(text string, linked bool) htmlWeight {
 	n := 0
 	for _, r := range text {
 		switch {
-		case unicode.IsDigit(r), r >= 0x2E80 && unicode.IsLetter(r): // a sign of East Asia is a syllable or a word
+		case unicode.IsDigit(r), r >= 0x2E80 && unicode.IsLetter(r): // a CJK character is a syllable or a word
 			n += 3
 		case unicode.IsLetter(r):
 			n++
@@ -176,7 +178,7 @@ func blank(n *html.Node) {
 	n.Parent.RemoveChild(n)
 }
 
-// isNavigation tells parts of a page that are the same on every page.
+// isNavigation reports whether n is marked as something that a site repeats on every page, such as a menu.
 func isNavigation(n *html.Node, inContent bool) bool {
 	role := attribute(n, "role")
 	switch {
@@ -226,13 +228,14 @@ func isNavigation(n *html.Node, inContent bool) bool {
 		)
 }
 
-// isSiteMargin tells parts in which a label is no content even without a link beside it.
+// isSiteMargin reports whether n is the site's menu or footer, where a label is boilerplate even without a link
+// next to it.
 func isSiteMargin(n *html.Node) bool {
 	return n.DataAtom == atom.Nav || attribute(n, "role") == "contentinfo" ||
 		n.DataAtom == atom.Footer && n.Parent.DataAtom == atom.Body
 }
 
-// isAdvertisement tells the widgets of other companies, and notices about cookies.
+// isAdvertisement reports whether n is a third-party widget or a cookie notice.
 func isAdvertisement(n *html.Node) bool {
 	return n.DataAtom != atom.Section &&
 		isCalled(
@@ -249,13 +252,13 @@ func isAdvertisement(n *html.Node) bool {
 		isCalled(n, "cookie", "cookies") && isCalled(n, "banner", "consent", "bar", "popup") && n.DataAtom == atom.Div
 }
 
-// isPermalink tells the sign that generators of manuals put behind each heading.
+// isPermalink reports whether n is the "¶" or "#" link that documentation generators put after each heading.
 func isPermalink(n *html.Node) bool {
 	text := strings.TrimSpace(firstText(n))
 	return n.DataAtom == atom.A && n.FirstChild == n.LastChild && (text == "¶" || text == "#")
 }
 
-// isCalled tells whether one of the words is a word of the element's id or classes.
+// isCalled reports whether the element's id or classes contain one of the words.
 func isCalled(n *html.Node, words ...string) bool {
 	names := strings.ToLower(attribute(n, "id") + " " + attribute(n, "class"))
 	for name := range strings.FieldsFuncSeq(names, func(r rune) bool { return r < 'a' || r > 'z' }) {

@@ -12,7 +12,7 @@ import (
 
 const warnNeedsScripts = "the page needs JavaScript to show its content, and Granary runs no scripts; add a prerendered copy, or save the page as PDF"
 
-// maxShellText is the most text, in bytes, that the shell of a single-page application has.
+// maxShellText is the maximum length in bytes of the text in the shell of a single-page application.
 const maxShellText = 400
 
 // maxPlaceholder is the length of the longest text that is dropped as a placeholder.

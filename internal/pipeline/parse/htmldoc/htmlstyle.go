@@ -63,7 +63,7 @@ func either(a, b core.RunStyle) core.RunStyle {
 	return core.RunStyle{Raised: a.Raised || b.Raised, Lowered: a.Lowered || b.Lowered, Struck: a.Struck || b.Struck}
 }
 
-// declaredStyle reads CSS declarations. Word processors raise a script by shifting smaller text.
+// declaredStyle reads CSS declarations. Word processors make a superscript by shifting smaller text.
 func declaredStyle(css string) core.RunStyle {
 	shift := declared(css, "vertical-align")
 	shifted := shift == "baseline" && declared(css, "position") == "relative" && declared(css, "font-size") != ""

@@ -12,18 +12,20 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// htmlLayoutBytes is the most text in a cell of several paragraphs that is still a value and no column of a page.
+// htmlLayoutBytes is the maximum text length of a data cell with several paragraphs. A longer cell is a column
+// of the page layout.
 const htmlLayoutBytes = 400
 
-// htmlTable is a table of data.
+// htmlTable is a data table, as opposed to a layout table.
 type htmlTable struct {
 	caption string
 	rows    [][]string
-	heads   int  // first rows that are marked or shown as the header, or rowHeads
-	aligned bool // it only aligns a form or a mail: unless marked, no row of it is a header
+	heads   int  // number of rows that are marked or styled as the header, or core.RowHeads
+	aligned bool // it only aligns a form or an email, so header detection is skipped
 }
 
-// dataTable reads a table of data. One that only lays out a page or a mail is none: its content is walked as any other.
+// dataTable reads a data table. It returns false for a layout table, whose content the caller walks like any
+// other.
 func dataTable(table *html.Node) (t htmlTable, ok bool) {
 	if isLayoutTable(table) {
 		return t, false
@@ -33,7 +35,7 @@ func dataTable(table *html.Node) (t htmlTable, ok bool) {
 	columns, keys, pairs, bold := 0, 0, 0, 0
 	for tr := range rowsOfTable(table) {
 		if tr.Parent != group {
-			group, g.Below = tr.Parent, nil // no cell reaches out of its head, body or foot
+			group, g.Below = tr.Parent, nil // a row span ends with its thead, tbody or tfoot
 		}
 		marks, at := tableRow(&g, tr), len(g.Rows)-1
 		n := core.Filled(g.Rows[at])
@@ -84,7 +86,7 @@ func isPresentation(table *html.Node) bool {
 	return role == "presentation" || role == "none"
 }
 
-// rowsOfTable yields the rows in the order in which they are shown, without those of tables within.
+// rowsOfTable yields the rows in display order, without those of nested tables.
 func rowsOfTable(table *html.Node) iter.Seq[*html.Node] {
 	return func(yield func(*html.Node) bool) {
 		for _, part := range []atom.Atom{atom.Thead, atom.Tbody, atom.Tfoot} {
@@ -102,7 +104,8 @@ func rowsOfTable(table *html.Node) iter.Seq[*html.Node] {
 	}
 }
 
-// isLayoutTable goes by what the table says of itself, and else by what its cells hold.
+// isLayoutTable reports whether a table only lays out a page, judging by its role and header markup, and then
+// by the content of its cells.
 func isLayoutTable(table *html.Node) bool {
 	rows, marked := 0, false
 	for tr := range rowsOfTable(table) {
@@ -120,8 +123,9 @@ func isLayoutTable(table *html.Node) bool {
 	return holdsPages(table, false) || hasLongCell(table) || rows == 1 && hasParagraphs(table)
 }
 
-// holdsPages tells whether the cells hold what a line of a table cannot. A small table in a cell is
-// a value if the outer one has heads, or if it has a single cell, as a button in a mail has.
+// holdsPages reports whether the cells contain headings, code or tables that do not fit on one line of text. A
+// small nested table counts as a value if the outer table has header cells, or if it has a single cell, like a
+// button in an email.
 func holdsPages(table *html.Node, marked bool) bool {
 	for n := range table.Descendants() {
 		switch n.DataAtom {
@@ -158,7 +162,7 @@ func hasLongCell(table *html.Node) bool {
 
 func hasParagraphs(n *html.Node) bool { return hasElements(n, 3, atom.P, atom.Br, atom.Li, atom.Div) }
 
-// hasElements tells whether n holds at least so many elements of these kinds.
+// hasElements reports whether n contains at least the given number of elements of these kinds.
 func hasElements(n *html.Node, least int, kinds ...atom.Atom) bool {
 	for c := range n.Descendants() {
 		if slices.Contains(kinds, c.DataAtom) {
@@ -171,13 +175,13 @@ func hasElements(n *html.Node, least int, kinds ...atom.Atom) bool {
 	return false
 }
 
-// htmlRowMarks is what a row says or shows of its cells.
+// htmlRowMarks describes how a row's cells are marked up and styled.
 type htmlRowMarks struct {
-	head bool // they name the columns
-	bold bool // all of them are
-	key  bool // the first one names the others
+	head bool // the cells are column headers
+	bold bool // all cells are bold
+	key  bool // the first cell is a row header
 
-	icons int // cells that have only a picture, which makes no column of data
+	icons int // cells with only an icon, which do not count as a data column
 }
 
 // tableRow reads the cells of a row.
@@ -234,19 +238,19 @@ func isBoldElement(n *html.Node) bool {
 		weight == "" && (n.DataAtom == atom.B || n.DataAtom == atom.Strong)
 }
 
-// spanOf reads how many columns or rows a cell goes over.
+// spanOf returns a cell's colspan or rowspan attribute.
 func spanOf(cell *html.Node, name string) int {
 	n, err := strconv.Atoi(strings.TrimSpace(attribute(cell, name)))
 	switch {
 	case err != nil:
 		return 1
 	case n == 0 && name == "rowspan":
-		return 1 << 16 // all that follow
+		return 1 << 16 // all remaining rows
 	}
 	return max(1, n)
 }
 
-// caption is the text above a table, which its rows do not have.
+// caption returns the text of the table's <caption>.
 func caption(table *html.Node) string {
 	for c := range table.ChildNodes() {
 		if c.DataAtom == atom.Caption {

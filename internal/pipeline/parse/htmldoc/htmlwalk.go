@@ -11,16 +11,15 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// htmlWalk turns a tree of elements into blocks. Text of inline elements
-// gathers until a block element begins or ends.
+// htmlWalk converts a DOM tree into blocks. Inline text accumulates until a block element begins or ends.
 type htmlWalk struct {
-	b      *core.Builder // nil: all text gathers as that of one heading or cell
+	b      *core.Builder // if nil, all text accumulates in inline, as for a heading or cell
 	inline core.Line
 	style  core.RunStyle
 	item   bool     // the next flush is the first text of a list item
-	number string   // of that item, and of those that begin with it
-	list   htmlList // the innermost one
-	quote  int      // depth of quotations
+	number string   // pending marker of that item, after those of items that begin with it
+	list   htmlList // the innermost open list
+	quote  int      // nesting depth of block quotes
 	inNav  bool
 }
 
@@ -48,7 +47,7 @@ func (w *htmlWalk) children(n *html.Node) error {
 	return nil
 }
 
-// write adds text, behind the number of the item that it is the first of.
+// write appends inline text, preceded by the pending list marker, if any.
 func (w *htmlWalk) write(text string) {
 	if w.number != "" && strings.TrimSpace(text) != "" {
 		w.inline.WriteString(w.number)
@@ -110,7 +109,7 @@ func (w *htmlWalk) inlineElement(n *html.Node) error {
 	return w.children(n)
 }
 
-// wholeBlock adds an element that makes one block, whatever is in it, and tells whether n is one.
+// wholeBlock adds a heading, code block or data table as one block, and reports whether n was one of these.
 func (w *htmlWalk) wholeBlock(n *html.Node) (bool, error) {
 	if w.b == nil {
 		return false, nil
@@ -138,7 +137,7 @@ func (w *htmlWalk) wholeBlock(n *html.Node) (bool, error) {
 	return false, nil
 }
 
-// loneNumber adds the number of an item that begins with a listing or a table.
+// loneNumber adds the pending list marker as a block of its own, for an item that begins with code or a table.
 func (w *htmlWalk) loneNumber() error {
 	number := w.number
 	w.item, w.number = false, ""
@@ -186,7 +185,7 @@ func textOf(n *html.Node) string {
 	return core.Collapse(visibleText(strings.ReplaceAll(w.inline.String(), lineBreak, " ")))
 }
 
-// visibleText is without soft hyphens and spaces of no width, which would divide words for a search.
+// visibleText removes soft hyphens and zero-width characters, which would split words for search.
 func visibleText(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\u00AD' || r == '\u200B' || r == '\uFEFF' || r == '\u034F' {
@@ -196,7 +195,7 @@ func visibleText(s string) string {
 	}, s)
 }
 
-// firstText is the text that n begins with, unless that is in another element.
+// firstText returns the text of the first child of n without leading dashes, or "" if that is not a text node.
 func firstText(n *html.Node) string {
 	if n.FirstChild == nil || n.FirstChild.Type != html.TextNode {
 		return ""
@@ -204,7 +203,7 @@ func firstText(n *html.Node) string {
 	return strings.TrimLeft(n.FirstChild.Data, "−–")
 }
 
-// enteredValue is what a field of a form was filled with.
+// enteredValue returns the value of a form field.
 func enteredValue(n *html.Node) string {
 	if n.DataAtom == atom.Select {
 		for c := range n.Descendants() {
@@ -225,11 +224,11 @@ func enteredValue(n *html.Node) string {
 	return ""
 }
 
-// codeOf is the text of preformatted n. Some pages have a block element for each
-// line and no line ends.
+// codeOf returns the text of a preformatted element. Some pages use a block element for each line instead of
+// newlines.
 func codeOf(n *html.Node) string {
 	var b strings.Builder
-	newLine := false // owed before more text
+	newLine := false // a newline is pending before the next text
 	var walk func(*html.Node)
 	walk = func(n *html.Node) {
 		for c := range n.ChildNodes() {
@@ -254,7 +253,7 @@ func codeOf(n *html.Node) string {
 	return b.String()
 }
 
-// isDropped tells elements whose content is not text for readers.
+// isDropped reports whether n is an element whose content is hidden or is not readable text.
 func isDropped(n *html.Node) bool {
 	if n.Type != html.ElementNode {
 		return false
@@ -292,7 +291,8 @@ func isDropped(n *html.Node) bool {
 	return hidden && !isFoldedAway(n)
 }
 
-// htmlNoticeBytes is the most that asks to switch on scripts or plug-ins. More is the page for those who have none.
+// htmlNoticeBytes is the maximum length of a notice that asks to enable scripts or plug-ins. Longer text in
+// <noscript> or <object> is fallback content.
 const htmlNoticeBytes = 300
 
 func hasMoreText(n *html.Node, than int) bool {
@@ -307,7 +307,7 @@ func hasMoreText(n *html.Node, than int) bool {
 	return false
 }
 
-// isFoldingTitle tells a button that is the title of what it unfolds, as the questions of a FAQ are.
+// isFoldingTitle reports whether a button is the title of a collapsible section, such as a question in a FAQ.
 func isFoldingTitle(n *html.Node) bool {
 	switch n.Parent.DataAtom {
 	case atom.H1, atom.H2, atom.H3, atom.H4, atom.H5, atom.H6, atom.Dt, atom.Th:
@@ -319,7 +319,7 @@ func isFoldingTitle(n *html.Node) bool {
 		hasAttribute(n, "aria-expanded") && strings.HasSuffix(strings.TrimSpace(firstText(n)), "?")
 }
 
-// isFoldedAway tells what is hidden only until its tab or its title is clicked.
+// isFoldedAway reports whether n is hidden only until its tab or title is clicked.
 func isFoldedAway(n *html.Node) bool {
 	if role := attribute(n, "role"); role == "tabpanel" || role == "region" {
 		return true

@@ -29,8 +29,8 @@ type region struct {
 // regionScore measures a region without its boilerplate and its peripheral parts.
 type regionScore struct {
 	prose, data int
-	text        int // all but links
-	value       int // prose, less a penalty for links
+	text        int // all text except links
+	value       int // prose, minus a penalty for links
 }
 
 // measure builds the tree of regions below n.

@@ -19,7 +19,8 @@ type selection struct {
 	include, exclude cascadia.SelectorGroup
 }
 
-// selectionOf reads the rules in the declared media type. HTML inside of another file has no navigation.
+// selectionOf reads the page rules from the declared media type. Embedded HTML has no site navigation, so it is
+// read whole.
 func selectionOf(j *core.Job) (selection, error) {
 	rules, err := pagerules.Of(j.In.MediaType)
 	include, includeErr := pagerules.Compile(rules.Include)
@@ -30,7 +31,7 @@ func selectionOf(j *core.Job) (selection, error) {
 	return selection{mainContent: j.Depth == 0 && !rules.WholePage, include: include, exclude: exclude}, nil
 }
 
-// apply removes what is not selected, and reports whether it has guessed at anything.
+// apply removes the parts that are not selected, and reports whether a heuristic removed anything.
 func (s selection) apply(doc *html.Node, head *Head) (guessed bool) {
 	included := outermostMatches(doc, s.include) // first, because selectors may refer to what is excluded
 	for _, n := range outermostMatches(doc, s.exclude) {
