@@ -32,7 +32,7 @@ func parseAttachedArchive(j *core.Job) (*pipeline.Parsed, error) {
 		j.Limits.ArchiveEntries,
 	), min(
 		j.Limits.ArchiveEntryBytes,
-		j.Limits.ArchiveTotalBytes-*j.Inside,
+		j.Limits.ArchiveTotalBytes-*j.EmbeddedBytes,
 	)
 	archive, err := unpack.Open(j.Ctx, unpack.Source{
 		Name:       j.In.Name,
@@ -50,10 +50,10 @@ func parseAttachedArchive(j *core.Job) (*pipeline.Parsed, error) {
 		if err != nil {
 			return err
 		}
-		p, err := j.ParseInside(m.Name, "", data)
+		p, err := j.ParseEmbedded(m.Name, "", data)
 		if failure, ok := errors.AsType[*pipeline.Error](err); ok {
 			warnings = append(warnings, fmt.Sprintf("%.80q was skipped: %s", m.Name, failure.Message))
-			return j.Alive()
+			return j.CheckContext()
 		}
 		if err != nil {
 			return err

@@ -75,11 +75,11 @@ func IsShortText(ctx context.Context, in Input) bool {
 		return false // first, because detecting a binary format opens it
 	}
 	k, err := detect(&core.Job{
-		Ctx:     ctx,
-		In:      in,
-		Limits:  in.Limits.OrDefaults(),
-		Formats: formats(nil),
-		Inside:  new(int64),
+		Ctx:           ctx,
+		In:            in,
+		Limits:        in.Limits.OrDefaults(),
+		Formats:       formats(nil),
+		EmbeddedBytes: new(int64),
 	})
 	return err == nil && k == kind
 }

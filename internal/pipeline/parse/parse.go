@@ -81,15 +81,15 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 			in.Size, in.Limits.SourceBytes)
 	}
 	j := &core.Job{
-		Ctx:      ctx,
-		In:       in,
-		Limits:   in.Limits,
-		Formats:  formats(p.pdf),
-		Detector: detect,
-		Inside:   new(int64),
-		Uneven:   new(bool),
+		Ctx:           ctx,
+		In:            in,
+		Limits:        in.Limits,
+		Formats:       formats(p.pdf),
+		Detector:      detect,
+		EmbeddedBytes: new(int64),
+		Uneven:        new(bool),
 	}
-	if err := j.Alive(); err != nil {
+	if err := j.CheckContext(); err != nil {
 		return nil, err
 	}
 	k, err := detect(j)
@@ -98,14 +98,14 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 	}
 	out, err = j.Run(k)
 	if isSheet(k) && err != nil && pipeline.ReasonOf(err) == core.ReasonTextTooLarge {
-		j.CompactTables, *j.Inside = true, 0
+		j.CompactTables, *j.EmbeddedBytes = true, 0
 		if _, err = detect(j); err == nil { // opens an archive again, which resets what it has counted
 			out, err = j.Run(k)
 		}
 	}
 	if err != nil {
 		// A parser that was cut short by the context tells of its symptom.
-		if alive := j.Alive(); alive != nil {
+		if alive := j.CheckContext(); alive != nil {
 			return nil, alive
 		}
 		return nil, err

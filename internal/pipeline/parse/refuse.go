@@ -58,10 +58,10 @@ func foreignKinds() []foreign {
 		{"a Parquet or Arrow table", core.AdviceTable, 0, []string{"PAR1\x15", "ARROW1\x00"}, ".parquet"},
 		{"a dBase or Lotus table", core.AdviceTable, 0, nil, ".dbf .wk1 .wk3 .wk4 .123"},
 		{"a truncated or corrupt image", "save it again", 0, []string{"\x89PNG", "\xFF\xD8\xFF"}, ""},
-		{"a HEIC or AVIF image", core.AdvicePicture, 4, []string{"ftyphei", "ftypmif1", "ftypavi"}, ""},
+		{"a HEIC or AVIF image", core.AdviceImage, 4, []string{"ftyphei", "ftypmif1", "ftypavi"}, ""},
 		{
 			"an image",
-			core.AdvicePicture,
+			core.AdviceImage,
 			0,
 			[]string{"8BPS\x00", "\x00\x00\x00\x0CjP  ", "\xD7\xCD\xC6\x9A"},
 			".ico .emf .wmf .jxl .raw",
@@ -99,7 +99,7 @@ func refuseBinary(j *core.Job) error {
 		if slices.ContainsFunc(f.signs, func(sign string) bool {
 			return (binary || len(sign) > 2) && len(j.Head) > f.at && bytes.HasPrefix(j.Head[f.at:], []byte(sign))
 		}) {
-			return core.Refuse(f.name, f.advice)
+			return core.Unsupported(f.name, f.advice)
 		}
 	}
 	if !binary {
@@ -107,7 +107,7 @@ func refuseBinary(j *core.Job) error {
 	}
 	for _, f := range foreignKinds() {
 		if slices.Contains(strings.Fields(f.extensions), j.Extension()) {
-			return core.Refuse(f.name, f.advice)
+			return core.Unsupported(f.name, f.advice)
 		}
 	}
 	if j.DeclaredKind() != core.KindUnknown {

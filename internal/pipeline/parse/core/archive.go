@@ -57,7 +57,7 @@ func (j *Job) DetectArchive() (Kind, error) {
 	case a.Has("META-INF/container.xml"):
 		return KindEPUB, nil
 	}
-	return KindArchive, a.refuse()
+	return KindArchive, a.unsupportedError()
 }
 
 // Has reports whether the archive has an entry with that name.
@@ -102,12 +102,12 @@ type entryReader struct {
 	n      int64
 }
 
-// ratioFrom is the decompressed size above which an entry's compression ratio is checked. Small files of white
+// minRatioCheckBytes is the decompressed size above which an entry's compression ratio is checked. Small files of white
 // space compress extremely well and are harmless.
-const ratioFrom = 1 << 20
+const minRatioCheckBytes = 1 << 20
 
 func (r *entryReader) Read(p []byte) (int, error) {
-	if err := r.a.Job.Alive(); err != nil {
+	if err := r.a.Job.CheckContext(); err != nil {
 		return 0, err
 	}
 	n, err := r.rc.Read(p)
@@ -118,7 +118,7 @@ func (r *entryReader) Read(p []byte) (int, error) {
 	case r.n > lim.ArchiveEntryBytes, r.a.total > lim.ArchiveTotalBytes:
 		return 0, Failf(ReasonArchiveTooLarge, "the archive unpacks to more than %d bytes in one entry or %d in all",
 			lim.ArchiveEntryBytes, lim.ArchiveTotalBytes)
-	case r.n > ratioFrom && r.n > lim.ArchiveRatio*max(r.packed, 1):
+	case r.n > minRatioCheckBytes && r.n > lim.ArchiveRatio*max(r.packed, 1):
 		return 0, Failf(ReasonArchiveTooLarge, "the archive unpacks to more than %d times its size", lim.ArchiveRatio)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -6,8 +6,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// AliveEvery is the number of blocks between two checks for cancellation.
-const AliveEvery = 256
+// ContextCheckInterval is the number of blocks between two checks for cancellation.
+const ContextCheckInterval = 256
 
 // Builder assembles the text and blocks of a result, for formats whose text is extracted from the source rather
 // than being the source itself.
@@ -41,8 +41,8 @@ func (b *Builder) Add(kind pipeline.BlockKind, level int, text string) error {
 	if len(b.Blocks) >= lim.Blocks || b.Text.Len()+len(text)+2 > lim.TextBytes {
 		return TextTooLarge(lim)
 	}
-	if len(b.Blocks)%AliveEvery == 0 {
-		if err := b.Job.Alive(); err != nil {
+	if len(b.Blocks)%ContextCheckInterval == 0 {
+		if err := b.Job.CheckContext(); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (b *Builder) NextPage() error {
 	if b.Page > b.Job.Limits.Pages {
 		return TooManyPages(b.Job.Limits)
 	}
-	return b.Job.Alive()
+	return b.Job.CheckContext()
 }
 
 // Done returns the result with its detected language. Readers override that if the file declares one.

@@ -40,7 +40,7 @@ func DecodeText(raw []byte, declared string) Decoded {
 	d := Decoded{Charset: name, Warnings: warnings}
 	if name == CharsetUTF8 {
 		var warning string
-		if d.Text, warning = undoubled(string(raw), declared); warning != "" {
+		if d.Text, warning = repairMojibake(string(raw), declared); warning != "" {
 			d.Warnings = append(d.Warnings, warning)
 		}
 	} else if out, err := EncodingOf(name).NewDecoder().Bytes(raw); err == nil {
@@ -53,7 +53,7 @@ func DecodeText(raw []byte, declared string) Decoded {
 		d.Warnings = append(d.Warnings, "bytes that are not valid "+d.Charset+" were replaced")
 	}
 	d.Text = strings.TrimSuffix(d.Text, "\x1A") // the DOS end-of-file marker
-	if clean := StripControl(WithoutColours(d.Text)); len(clean) != len(d.Text) {
+	if clean := StripControl(StripANSI(d.Text)); len(clean) != len(d.Text) {
 		d.Text = clean
 		d.Warnings = append(d.Warnings, "control characters were removed")
 	}
@@ -327,9 +327,9 @@ func StripControl(s string) string {
 	}, s)
 }
 
-// WithoutColours removes ANSI escape sequences, such as terminal colors. Removing only the ESC character would
+// StripANSI removes ANSI escape sequences, such as terminal colors. Removing only the ESC character would
 // leave the rest of a sequence, such as "[0m", attached to a word.
-func WithoutColours(s string) string {
+func StripANSI(s string) string {
 	const escape = "\x1B["
 	if !strings.Contains(s, escape) {
 		return s

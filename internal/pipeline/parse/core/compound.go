@@ -42,7 +42,7 @@ func (j *Job) DetectCompound() (Kind, error) {
 	case c.Has("encryptedpackage"):
 		return KindUnknown, PasswordNeeded()
 	case c.Has("drmcontent"): // the other streams hold a notice, not the document
-		return KindUnknown, c.refuse()
+		return KindUnknown, c.unsupportedError()
 	case c.Has("worddocument"):
 		return KindDOC, nil
 	case c.Has("workbook"), c.Has("book"):
@@ -52,7 +52,7 @@ func (j *Job) DetectCompound() (Kind, error) {
 	case c.Has("__properties_version1.0"):
 		return KindMSG, nil
 	}
-	return KindUnknown, c.refuse()
+	return KindUnknown, c.unsupportedError()
 }
 
 // Has reports whether the file has a stream with that name.
@@ -89,5 +89,5 @@ func (c *Compound) Read(name string) ([]byte, error) {
 	if _, err := io.ReadFull(f, data); err != nil {
 		return nil, Fail(ReasonMalformed, "the Office file is corrupt", err)
 	}
-	return data, c.Job.Alive()
+	return data, c.Job.CheckContext()
 }

@@ -12,13 +12,13 @@ const Spanned = "\v\f\v"
 // Grid lays out the cells of a table that has column and row spans. The text of a merged cell is placed in its
 // first column, and is repeated in each of its rows.
 type Grid struct {
-	Rows   [][]string
-	Row    []string
-	Below  []merged // by column: the row spans that reach into the current row
-	Blanks int      // cells generated for spans
+	Rows         [][]string
+	Row          []string
+	Below        []rowSpan // by column: the row spans that reach into the current row
+	SpannedCells int       // cells generated for spans
 }
 
-type merged struct {
+type rowSpan struct {
 	text string
 	rows int // rows that the span has yet to cover
 }
@@ -26,38 +26,38 @@ type merged struct {
 // Spans beyond these limits are ignored, because a hostile table could request any number of cells in a few
 // bytes.
 const (
-	MaxAcross = 256
-	MaxBlanks = 1 << 20
+	MaxColumnSpan   = 256
+	MaxSpannedCells = 1 << 20
 )
 
 // Cell appends a cell with the given column span and row span to the current row.
-func (g *Grid) Cell(text string, across, down int) {
-	g.fromAbove()
-	if across > MaxAcross || g.Blanks > MaxBlanks {
-		across = 1
+func (g *Grid) Cell(text string, colspan, rowspan int) {
+	g.fillRowSpans()
+	if colspan > MaxColumnSpan || g.SpannedCells > MaxSpannedCells {
+		colspan = 1
 	}
 	at := len(g.Row)
 	g.Row = append(g.Row, text)
-	for range across - 1 {
+	for range colspan - 1 {
 		g.Row = append(g.Row, Spanned)
-		g.Blanks++
+		g.SpannedCells++
 	}
-	if down <= 1 {
+	if rowspan <= 1 {
 		return
 	}
 	for len(g.Below) < len(g.Row) {
-		g.Below = append(g.Below, merged{})
+		g.Below = append(g.Below, rowSpan{})
 	}
 	for i := at; i < len(g.Row); i++ {
-		g.Below[i] = merged{text: g.Row[i], rows: down - 1}
+		g.Below[i] = rowSpan{text: g.Row[i], rows: rowspan - 1}
 	}
 }
 
-// fromAbove appends the cells that span down from earlier rows, up to the next free column.
-func (g *Grid) fromAbove() {
+// fillRowSpans appends the cells that span down from earlier rows, up to the next free column.
+func (g *Grid) fillRowSpans() {
 	for i := len(g.Row); i < len(g.Below) && g.Below[i].rows > 0; i++ {
-		g.Blanks++
-		if g.Blanks > MaxBlanks {
+		g.SpannedCells++
+		if g.SpannedCells > MaxSpannedCells {
 			g.Below = nil
 			return
 		}
@@ -68,10 +68,10 @@ func (g *Grid) fromAbove() {
 
 // EndRow completes the current row.
 func (g *Grid) EndRow() {
-	g.fromAbove()
+	g.fillRowSpans()
 	for i := len(g.Row); i < len(g.Below); i++ {
-		g.Blanks++
-		if g.Blanks > MaxBlanks {
+		g.SpannedCells++
+		if g.SpannedCells > MaxSpannedCells {
 			g.Below = nil
 		} else if g.Below[i].rows > 0 { // the row is too short to reach it
 			g.Below[i].rows--
@@ -93,8 +93,8 @@ func cellAt(row []string, i int) string {
 	return Collapse(row[i])
 }
 
-// columnsOfCell returns the number of columns that a cell spans.
-func columnsOfCell(row []string, i int) int {
+// columnSpan returns the number of columns that a cell spans.
+func columnSpan(row []string, i int) int {
 	n := 1
 	for i+n < len(row) && row[i+n] == Spanned {
 		n++
@@ -138,7 +138,7 @@ func UsedColumns(rows [][]string) []bool {
 
 // Pad fills the current row with empty cells up to a column.
 func (g *Grid) Pad(column int) {
-	for g.fromAbove(); len(g.Row) < column; g.fromAbove() {
+	for g.fillRowSpans(); len(g.Row) < column; g.fillRowSpans() {
 		g.Row = append(g.Row, "")
 	}
 }

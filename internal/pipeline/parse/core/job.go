@@ -78,14 +78,14 @@ type Job struct {
 
 	CompactTables bool // sheets name their columns once instead of in each row; see [TableText.Compact]
 
-	InMail bool   // the source is an email attachment, or is embedded in one
-	Depth  int    // 0 for the top-level source, 1 for a file embedded in it, and so on
-	Inside *int64 // total size of the embedded files parsed so far
-	Uneven *bool  // a table's rows did not match its header, in the source or an embedded file
+	InMail        bool   // the source is an email attachment, or is embedded in one
+	Depth         int    // 0 for the top-level source, 1 for a file embedded in it, and so on
+	EmbeddedBytes *int64 // total size of the embedded files parsed so far
+	Uneven        *bool  // a table's rows did not match its header, in the source or an embedded file
 }
 
-// Alive returns an error if the job was canceled or has timed out.
-func (j *Job) Alive() error {
+// CheckContext returns an error if the job was canceled or has timed out.
+func (j *Job) CheckContext() error {
 	switch err := j.Ctx.Err(); {
 	case err == nil:
 		return nil

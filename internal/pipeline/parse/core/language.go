@@ -23,16 +23,16 @@ const (
 // unreliable.
 func LanguageOf(text string) string {
 	sample := languageSampleOf(text)
-	if plainlyEnglish(sample) {
+	if isClearlyEnglish(sample) {
 		return "en"
 	}
 	return detectLanguage(sample)
 }
 
-// plainlyEnglish reports whether a quarter of the words are English stop words, including enough that no other
+// isClearlyEnglish reports whether a quarter of the words are English stop words, including enough that no other
 // language has. This fast path is several times faster than the detector.
-func plainlyEnglish(sample string) bool {
-	const leastWords = 40
+func isClearlyEnglish(sample string) bool {
+	const minWords = 40
 	words, common, own := 0, 0, 0
 	for word := range strings.FieldsSeq(sample) {
 		words += max(1, (len(word)+8)/12) // scripts without spaces have many words in one
@@ -80,7 +80,7 @@ func plainlyEnglish(sample string) bool {
 			common++
 		}
 	}
-	return words >= leastWords && 4*common >= words && 12*own >= words
+	return words >= minWords && 4*common >= words && 12*own >= words
 }
 
 func detectLanguage(sample string) string {

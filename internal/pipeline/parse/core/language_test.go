@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestOnlyPlainEnglishGoesPastTheDetector_K4(t *testing.T) {
+func TestOnlyClearEnglishSkipsTheDetector_K4(t *testing.T) {
 	const (
 		english = "The miller carries the sacks over the bridge, and when he comes home they eat bread that was made from their own flour. "
 		german  = "Der Müller trägt die Säcke über die Brücke, und was er am Abend in die Mühle bringt, will er an die Bäcker verkaufen. "
@@ -23,7 +23,7 @@ func TestOnlyPlainEnglishGoesPastTheDetector_K4(t *testing.T) {
 		{"German that quotes English", strings.Repeat(german, 6) + english + english, false},
 		{"Chinese that quotes English", strings.Repeat(chinese, 10) + " " + english + english, false},
 	} {
-		if got := plainlyEnglish(c.text); got != c.plain {
+		if got := isClearlyEnglish(c.text); got != c.plain {
 			t.Errorf("%s: plainly English is %v", c.name, got)
 		}
 		if got, want := LanguageOf(c.text), detectLanguage(c.text); got != want {

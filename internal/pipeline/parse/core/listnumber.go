@@ -89,9 +89,9 @@ func listAlphabet(format string) string {
 // RomanNumeral writes n in Roman numerals.
 func RomanNumeral(n int) string {
 	var out strings.Builder
-	signs := []string{"M", "CM", "D", "CD", "C", "XC", "L", "XL", "X", "IX", "V", "IV", "I"}
+	symbols := []string{"M", "CM", "D", "CD", "C", "XC", "L", "XL", "X", "IX", "V", "IV", "I"}
 	for i, value := range []int{1000, 900, 500, 400, 100, 90, 50, 40, 10, 9, 5, 4, 1} {
-		out.WriteString(strings.Repeat(signs[i], n/value))
+		out.WriteString(strings.Repeat(symbols[i], n/value))
 		n %= value
 	}
 	return out.String()

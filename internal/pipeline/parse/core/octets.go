@@ -55,8 +55,8 @@ func (o Octets) Counted() (string, Octets) {
 	return o.Part(2, 2*o.U16(0)).Wide(), o.From(2 + 2*o.U16(0))
 }
 
-// UntilZero cuts a string at its first NUL.
-func UntilZero(s string) string {
+// CutAtNUL cuts a string at its first NUL.
+func CutAtNUL(s string) string {
 	s, _, _ = strings.Cut(s, "\x00")
 	return s
 }

@@ -27,8 +27,8 @@ func LooksLikeHTML(text string) bool {
 		}
 		text = strings.TrimLeft(rest, " \t\r\n\f")
 	}
-	signs := []string{"<!doctype html", "<html", "<head>", "<body"}
-	return slices.ContainsFunc(signs, func(sign string) bool { return strings.HasPrefix(text, sign) })
+	signatures := []string{"<!doctype html", "<html", "<head>", "<body"}
+	return slices.ContainsFunc(signatures, func(signature string) bool { return strings.HasPrefix(text, signature) })
 }
 
 // IsBinary reports whether head is binary data: it is not UTF-16 or UTF-32, and more than 1 % of its bytes are
@@ -58,9 +58,9 @@ const TypeTIFF = "image/tiff"
 
 // PictureType detects an image's media type by its magic bytes. It returns "" for other files.
 func PictureType(head []byte) string {
-	const least = 12 // the length that programs need to detect the type
-	has := func(at int, sign string) bool {
-		return len(head) >= least && bytes.HasPrefix(head[min(at, len(head)):], []byte(sign))
+	const minLength = 12 // the length that programs need to detect the type
+	has := func(at int, signature string) bool {
+		return len(head) >= minLength && bytes.HasPrefix(head[min(at, len(head)):], []byte(signature))
 	}
 	switch {
 	case has(0, "\x89PNG\r\n\x1A\n"):

@@ -8,9 +8,9 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// RowHeads is a special header row count: the table has no header row, and the file marks the first cell of
+// RowHeaders is a special header row count: the table has no header row, and the file marks the first cell of
 // each row as a row header.
-const RowHeads = -1
+const RowHeaders = -1
 
 // RepeatBytes is the longest text of a merged cell that is repeated for each of its columns.
 const RepeatBytes = 80
@@ -34,14 +34,14 @@ type TableText struct {
 	fit       tableFit
 	Used      []bool // the columns that have text, if all rows are known beforehand
 
-	held    [][]string // leading rows, buffered until the header is detected
-	decided bool
-	width   int // maximum number of non-empty cells in a buffered row
-	keyed   bool
-	header  []string
-	named   []bool // the columns whose name was written
-	numeric []bool // the columns whose first value is a number
-	mayName bool   // the first line may be a header, though it was not taken as one
+	buffered       [][]string // leading rows, buffered until the header is detected
+	headerDetected bool
+	width          int // maximum number of non-empty cells in a buffered row
+	keyed          bool
+	header         []string
+	named          []bool // the columns whose name was written
+	numeric        []bool // the columns whose first value is a number
+	mayHaveHeader  bool   // the first line may be a header, though it was not taken as one
 
 	headEnd int // end of the titles and compact header that precede the first table's rows
 	tables  int // headers so far
@@ -52,28 +52,28 @@ type TableText struct {
 // the slice.
 func (t *TableText) Add(lim Limits, cells []string) error {
 	if Filled(cells) == 0 {
-		if len(t.held) > 1 && Filled(t.held[len(t.held)-2]) > 1 {
-			if err := t.decide(lim); err != nil {
+		if len(t.buffered) > 1 && Filled(t.buffered[len(t.buffered)-2]) > 1 {
+			if err := t.detectHeader(lim); err != nil {
 				return err
 			}
 		}
-		t.decided = false
+		t.headerDetected = false
 		return nil
 	}
-	if t.decided {
+	if t.headerDetected {
 		return t.row(lim, cells)
 	}
-	if t.held = append(t.held, cells); len(t.held) < HeadRows {
+	if t.buffered = append(t.buffered, cells); len(t.buffered) < HeaderScanRows {
 		return nil
 	}
-	return t.decide(lim)
+	return t.detectHeader(lim)
 }
 
-// decide detects the header in the buffered rows, and writes them.
-func (t *TableText) decide(lim Limits) error {
-	rows := t.held
+// detectHeader detects the header in the buffered rows, and writes them.
+func (t *TableText) detectHeader(lim Limits) error {
+	rows := t.buffered
 	h := FindHeader(rows)
-	if t.header != nil && !t.goesOn(rows) {
+	if t.header != nil && !t.continuesTable(rows) {
 		t.endHeader()
 	}
 	switch {
@@ -85,7 +85,7 @@ func (t *TableText) decide(lim Limits) error {
 		t.Guessed = true
 	case h.Doubtful:
 		h.To = h.From
-		t.mayName = t.mayName || t.Len() == 0 && h.From == 0
+		t.mayHaveHeader = t.mayHaveHeader || t.Len() == 0 && h.From == 0
 	default:
 		t.keyed = false
 	}
@@ -97,9 +97,9 @@ func (t *TableText) decide(lim Limits) error {
 	return t.WithHeader(lim, rows, h.From, h.To)
 }
 
-// goesOn reports whether the rows after an empty row continue the current table. They do if their first row
+// continuesTable reports whether the rows after an empty row continue the current table. They do if their first row
 // with several cells has most of them in named columns, and has no words in the numeric columns.
-func (t *TableText) goesOn(rows [][]string) bool {
+func (t *TableText) continuesTable(rows [][]string) bool {
 	at := slices.IndexFunc(rows, func(row []string) bool { return Filled(row) > 1 })
 	if at < 0 {
 		return true
@@ -122,7 +122,7 @@ func (t *TableText) goesOn(rows [][]string) bool {
 
 // WithHeader writes rows, of which [from, to) are the header and those before it titles.
 func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error {
-	t.decided, t.held = true, nil
+	t.headerDetected, t.buffered = true, nil
 	atStart := t.Len() == 0
 	if to > from {
 		t.tables++
@@ -141,7 +141,7 @@ func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error 
 		t.named, t.numeric = make([]bool, len(t.header)), nil
 		if t.Compact = t.Compact && atStart; t.Compact {
 			t.names(0, len(t.header))
-			if err := t.barRow(lim, t.header); err != nil {
+			if err := t.writePipedRow(lim, t.header); err != nil {
 				return err
 			}
 		}
@@ -169,7 +169,7 @@ func (t *TableText) title(lim Limits, cells []string, newHeader bool) error {
 		return t.row(lim, cells)
 	}
 	t.line(joinFilled(cells))
-	return t.within(lim)
+	return t.checkSize(lim)
 }
 
 // endHeader writes the names of the columns that had no value.
@@ -200,7 +200,7 @@ func (t *TableText) line(text string) {
 	t.WriteString(text)
 }
 
-func (t *TableText) within(lim Limits) error {
+func (t *TableText) checkSize(lim Limits) error {
 	if t.Len() > lim.TextBytes {
 		return TextTooLarge(lim)
 	}
@@ -213,51 +213,51 @@ func (t *TableText) row(lim Limits, cells []string) error {
 	switch {
 	case n == 0:
 		return nil
-	case n == 1 && columnsOfCell(cells, first) > 1 && first <= firstFilled(t.header) && first+columnsOfCell(cells, first) >= len(t.header):
+	case n == 1 && columnSpan(cells, first) > 1 && first <= firstFilled(t.header) && first+columnSpan(cells, first) >= len(t.header):
 		t.line(cellAt(cells, first)) // a heading or a note over all columns
 	case t.header != nil && slices.Equal(cells, t.header):
 		// repeated for another page
 	case t.header != nil:
-		return t.namedRow(lim, cells)
+		return t.writeNamedRow(lim, cells)
 	case t.keyed && n > 1:
 		key := strings.TrimRight(cellAt(cells, first), ":： ")
 		t.line(key + ": ")
-		return t.bars(lim, cells, first+columnsOfCell(cells, first))
+		return t.writePiped(lim, cells, first+columnSpan(cells, first))
 	case t.keyed:
 		t.line(cellAt(cells, first))
 	default:
-		return t.barRow(lim, cells)
+		return t.writePipedRow(lim, cells)
 	}
-	return t.within(lim)
+	return t.checkSize(lim)
 }
 
-func (t *TableText) barRow(lim Limits, cells []string) error {
+func (t *TableText) writePipedRow(lim Limits, cells []string) error {
 	if t.Len() > 0 {
 		t.WriteByte('\n')
 	}
-	return t.bars(lim, cells, 0)
+	return t.writePiped(lim, cells, 0)
 }
 
-// bars writes the cells from a column on, separated by pipes. Empty cells keep their positions.
-func (t *TableText) bars(lim Limits, cells []string, from int) error {
-	owed, wrote := 0, false
+// writePiped writes the cells from a column on, separated by pipes. Empty cells keep their positions.
+func (t *TableText) writePiped(lim Limits, cells []string, from int) error {
+	pendingBlanks, wrote := 0, false
 	for i := from; i < len(cells); i++ {
 		cell := Collapse(cells[i])
 		if cell == "" {
 			if t.Used == nil || i < len(t.Used) && t.Used[i] {
-				owed++
+				pendingBlanks++
 			}
 			continue
 		}
 		if wrote {
 			t.WriteString(" | ")
 		}
-		t.WriteString(strings.Repeat("| ", owed))
+		t.WriteString(strings.Repeat("| ", pendingBlanks))
 		t.WriteString(WithoutSeparators(cell))
-		if err := t.within(lim); err != nil {
+		if err := t.checkSize(lim); err != nil {
 			return err
 		}
-		owed, wrote = 0, true
+		pendingBlanks, wrote = 0, true
 	}
 	return nil
 }
@@ -268,14 +268,14 @@ func WithoutSeparators(cell string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(cell, " |", "|"), "| ", "|")
 }
 
-// namedRow writes a row as "column: value" pairs. A merged cell is repeated for each of its columns.
-func (t *TableText) namedRow(lim Limits, cells []string) error {
+// writeNamedRow writes a row as "column: value" pairs. A merged cell is repeated for each of its columns.
+func (t *TableText) writeNamedRow(lim Limits, cells []string) error {
 	if len(cells) > len(t.header) && Filled(cells[len(t.header):]) > 0 {
 		t.Overlong++
 	}
-	t.fit.see(t.header, cells)
+	t.fit.observe(t.header, cells)
 	if t.Compact {
-		return t.barRow(lim, cells)
+		return t.writePipedRow(lim, cells)
 	}
 	before := "\n"
 	if t.Len() == 0 {
@@ -286,7 +286,7 @@ func (t *TableText) namedRow(lim Limits, cells []string) error {
 		if cell == "" {
 			continue
 		}
-		names := t.names(i, columnsOfCell(cells, i))
+		names := t.names(i, columnSpan(cells, i))
 		if len(names) == 0 || len(cell) > RepeatBytes {
 			names = []string{strings.Join(names, ", ")}
 		}
@@ -298,7 +298,7 @@ func (t *TableText) namedRow(lim Limits, cells []string) error {
 			}
 			t.WriteString(cell)
 		}
-		if err := t.within(lim); err != nil {
+		if err := t.checkSize(lim); err != nil {
 			return err
 		}
 	}
@@ -320,13 +320,13 @@ func (t *TableText) names(from, columns int) []string {
 	return slices.Compact(slices.DeleteFunc(slices.Clone(t.header[from:to]), func(s string) bool { return s == "" }))
 }
 
-// TableOf finishes t and adds it as a table block.
-func (b *Builder) TableOf(t *TableText) error {
-	if !t.decided {
+// AddTableText finishes t and adds it as a table block.
+func (b *Builder) AddTableText(t *TableText) error {
+	if !t.headerDetected {
 		if t.Used == nil && t.Len() == 0 {
-			t.Used = UsedColumns(t.held)
+			t.Used = UsedColumns(t.buffered)
 		}
-		if err := t.decide(b.Job.Limits); err != nil {
+		if err := t.detectHeader(b.Job.Limits); err != nil {
 			return err
 		}
 	}
@@ -341,7 +341,7 @@ func (b *Builder) TableOf(t *TableText) error {
 	if err := b.Add(pipeline.BlockTable, 0, t.String()); err != nil || len(b.Blocks) == n {
 		return err
 	}
-	if block := &b.Blocks[n]; t.mayName {
+	if block := &b.Blocks[n]; t.mayHaveHeader {
 		// Chunks with later rows repeat the first row, in case it is a header.
 		if end := strings.IndexByte(b.Text.String()[block.Start:], '\n'); end > 0 {
 			block.Header = block.Start + end
@@ -365,31 +365,31 @@ func (b *Builder) headedTable(t *TableText) error {
 }
 
 // Table adds a table whose first heads rows are the header. If heads is 0, the header is detected. See also
-// [RowHeads].
+// [RowHeaders].
 func (b *Builder) Table(rows [][]string, heads int) error {
 	t := TableText{Used: UsedColumns(rows)}
-	if heads = min(heads, len(rows)); heads > TitleRows {
+	if heads = min(heads, len(rows)); heads > MaxTitleRows {
 		heads = 0 // the rows are marked as headers only for their styling
 	}
 	from := 0
 	for from < heads && isTitle(rows[from], t.Used) {
 		from++
 	}
-	if heads == RowHeads || from < heads {
-		if t.keyed = heads == RowHeads; t.keyed || heads == len(rows) {
+	if heads == RowHeaders || from < heads {
+		if t.keyed = heads == RowHeaders; t.keyed || heads == len(rows) {
 			from, heads = 0, 0
 		}
 		if err := t.WithHeader(b.Job.Limits, rows, from, heads); err != nil {
 			return err
 		}
-		return b.TableOf(&t)
+		return b.AddTableText(&t)
 	}
 	for _, row := range rows {
 		if err := t.Add(b.Job.Limits, row); err != nil {
 			return err
 		}
 	}
-	return b.TableOf(&t)
+	return b.AddTableText(&t)
 }
 
 // isTitle reports whether a header row is a title: it has text only in the first used column, or none.

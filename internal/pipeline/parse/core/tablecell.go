@@ -53,9 +53,9 @@ func patternOf(cell string) string {
 	}, cell)
 }
 
-// sortOf returns a key that is equal for values of the same type, such as counts, dates, or amounts in one
+// valueTypeOf returns a key that is equal for values of the same type, such as counts, dates, or amounts in one
 // currency.
-func sortOf(cell string) string {
+func valueTypeOf(cell string) string {
 	if shape := shapeOf(cell); shape != shapeNumber {
 		return strconv.FormatBool(shape == shapeAddress)
 	}
@@ -92,8 +92,8 @@ func isPeriod(cell string) bool {
 		isYear(cell[len(cell)-4:]) && (strings.Contains(cell, "/") || strings.Count(cell, ".") == 2)
 }
 
-// wholeNumber parses an integer, and returns 0 if s is not one.
-func wholeNumber(s string) int {
+// integerOrZero parses an integer, and returns 0 if s is not one.
+func integerOrZero(s string) int {
 	n, err := strconv.Atoi(strings.TrimSpace(s))
 	if err != nil {
 		return 0

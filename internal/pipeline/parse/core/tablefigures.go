@@ -71,9 +71,9 @@ func hasSignColumns(rows [][]string) bool {
 		cell = strings.TrimSpace(cell)
 		return cell != "" && len(cell) <= 8 && (suffixCell.MatchString(cell) || currencyCell.MatchString(cell))
 	}
-	for _, row := range rows[:min(len(rows), HeadRows)] {
+	for _, row := range rows[:min(len(rows), HeaderScanRows)] {
 		for i, cell := range row {
-			named := i < len(rows[0]) && HasText(rows[0][i]) && columnsOfCell(rows[0], i) == 1 &&
+			named := i < len(rows[0]) && HasText(rows[0][i]) && columnSpan(rows[0], i) == 1 &&
 				!isPeriod(cellAt(rows[0], i)) &&
 				!isSign(rows[0][i])
 			if !named && isSign(cell) {
@@ -84,13 +84,13 @@ func hasSignColumns(rows [][]string) bool {
 	return false
 }
 
-// figureHeadRows returns how many rows stand above the figures of a table whose header takes more than one
+// figureHeaderRows returns how many rows stand above the figures of a table whose header takes more than one
 // row, or 0. Each of these rows groups the columns below it, has no label, or gives a unit.
-func figureHeadRows(rows [][]string) int {
-	const mostRows = 8
+func figureHeaderRows(rows [][]string) int {
+	const maxRows = 8
 	values := func(row []string) []string { return row[min(1, len(row)):] }
 	first := slices.IndexFunc(rows, func(row []string) bool { return slices.ContainsFunc(values(row), isAmount) })
-	if first < 1 || first > mostRows || !mostlyFigures(rows[first:min(len(rows), first+HeadRows)]) {
+	if first < 1 || first > maxRows || !mostlyFigures(rows[first:min(len(rows), first+HeaderScanRows)]) {
 		return 0
 	}
 	end, grouped, spans := 0, false, false
@@ -149,8 +149,8 @@ func (b *Builder) LaidOutTable(rows [][]string, heads int) error {
 	if signs {
 		joinSigns(rows)
 	}
-	if heads != RowHeads {
-		heads = max(heads, figureHeadRows(rows))
+	if heads != RowHeaders {
+		heads = max(heads, figureHeaderRows(rows))
 	}
 	if signs && heads > 0 && heads < len(rows) {
 		widenNames(rows[:heads], rows[heads:])

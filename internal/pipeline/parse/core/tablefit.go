@@ -15,13 +15,19 @@ type tableFit struct {
 	words   []int
 }
 
-func (f *tableFit) see(header, cells []string) {
+func (f *tableFit) observe(header, cells []string) {
 	if f.rows == fitRows || Filled(cells) < 2 {
 		return
 	}
 	f.rows++
 	if f.rows == 1 {
-		f.numbers, f.words = make([]int, min(len(header), HeadColumns)), make([]int, min(len(header), HeadColumns))
+		f.numbers, f.words = make(
+			[]int,
+			min(len(header), HeaderScanColumns),
+		), make(
+			[]int,
+			min(len(header), HeaderScanColumns),
+		)
 	}
 	unnamed, first := 0, firstFilled(header)
 	for i, cell := range cells {

@@ -151,14 +151,14 @@ func (n *XMLNode) At(path ...string) *XMLNode {
 }
 
 // All returns the descendants with the given name, without searching inside the matches.
-func (n *XMLNode) All(name string) []*XMLNode { return n.gather(name, nil) }
+func (n *XMLNode) All(name string) []*XMLNode { return n.collect(name, nil) }
 
-func (n *XMLNode) gather(name string, found []*XMLNode) []*XMLNode {
+func (n *XMLNode) collect(name string, found []*XMLNode) []*XMLNode {
 	for _, kid := range n.Children() {
 		if kid.LocalName() == name {
 			found = append(found, kid)
 		} else {
-			found = kid.gather(name, found)
+			found = kid.collect(name, found)
 		}
 	}
 	return found

@@ -88,7 +88,7 @@ func (j *Job) NewXMLWalk(r io.Reader) *XMLWalk {
 func (w *XMLWalk) Next() (xml.Token, error) {
 	w.count++
 	if w.count%4096 == 0 {
-		if err := w.Job.Alive(); err != nil {
+		if err := w.Job.CheckContext(); err != nil {
 			return nil, err
 		}
 	}

@@ -193,7 +193,7 @@ func (r *region) removeBoilerplate() {
 		promotion := c.peripheral &&
 			(kind == atom.Article && !teasersAreContent || c.kind == margin && 3*c.total.linked > c.total.own)
 		if c != r && (c.data == 0 || c.kind == readerComments) && (c.boilerplate || links || promotion) {
-			blank(c.node)
+			replaceWithSpace(c.node)
 			return false
 		}
 		return !c.isData && kind != atom.Ul && kind != atom.Ol
@@ -213,7 +213,7 @@ func (r *region) trimEnd() bool {
 		switch {
 		case c.node.Parent == nil: // removed already
 		case !c.anchor && c.data == 0 && (isHeading(c.node) || c.peripheral && c.kind == content):
-			blank(c.node)
+			replaceWithSpace(c.node)
 		case !c.trimEnd():
 			return false
 		}

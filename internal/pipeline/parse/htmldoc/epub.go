@@ -14,7 +14,7 @@ import (
 
 // ParseEPUB extracts the chapters of a book in reading order.
 func ParseEPUB(j *core.Job) (*pipeline.Parsed, error) {
-	if err := refuseDRM(j.Zip); err != nil {
+	if err := rejectDRM(j.Zip); err != nil {
 		return nil, err
 	}
 	book, err := epubPackage(j.Zip)
@@ -33,7 +33,7 @@ func ParseEPUB(j *core.Job) (*pipeline.Parsed, error) {
 			warnings = append(warnings, "some chapters listed in the book are missing")
 			continue
 		}
-		more, err := chapter(j, b, part, styles)
+		more, err := addChapter(j, b, part, styles)
 		if err != nil {
 			return nil, err
 		}
@@ -48,9 +48,9 @@ func ParseEPUB(j *core.Job) (*pipeline.Parsed, error) {
 	return out, nil
 }
 
-// chapter appends the text of one XHTML file of the book.
-func chapter(j *core.Job, b *core.Builder, part string, styles classStyles) (warnings []string, err error) {
-	if err := j.Alive(); err != nil {
+// addChapter appends the text of one XHTML file of the book.
+func addChapter(j *core.Job, b *core.Builder, part string, styles classStyles) (warnings []string, err error) {
+	if err := j.CheckContext(); err != nil {
 		return nil, err
 	}
 	raw, err := j.Zip.Read(part)
@@ -147,9 +147,9 @@ func (p *opfWalk) token(_ *core.XMLWalk, tok xml.Token) error {
 	return nil
 }
 
-// refuseDRM returns an error if the book has DRM, which shows as content files in its encryption.xml. Fonts do
+// rejectDRM returns an error if the book has DRM, which shows as content files in its encryption.xml. Fonts do
 // not count, because they are often only obfuscated.
-func refuseDRM(a *core.Archive) error {
+func rejectDRM(a *core.Archive) error {
 	const name = "META-INF/encryption.xml"
 	if !a.Has(name) {
 		return nil

@@ -51,8 +51,8 @@ func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 
 // Page adds the text of an HTML page to b. With mainContent, it omits the site's navigation, unless the page
 // has nothing else.
-func Page(b *core.Builder, src string, ofSite bool) (Head, error) {
-	return styledPage(b, src, selection{mainContent: ofSite}, nil)
+func Page(b *core.Builder, src string, mainContent bool) (Head, error) {
+	return styledPage(b, src, selection{mainContent: mainContent}, nil)
 }
 
 func styledPage(b *core.Builder, src string, selected selection, styles classStyles) (Head, error) {
@@ -129,7 +129,7 @@ func parseDOM(j *core.Job, src string) (*html.Node, error) {
 	if isDeeperThan(doc, j.Limits.Depth+2) { // the document node and <html> do not count
 		return nil, core.TooDeep(j.Limits)
 	}
-	return doc, j.Alive()
+	return doc, j.CheckContext()
 }
 
 // isDeeperThan reports whether a node lies more than the given number of levels below n. It descends no further

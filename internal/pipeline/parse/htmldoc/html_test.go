@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-func TestSelfClosedElementsTakeNothingWithThem_K4(t *testing.T) {
+func TestSelfClosingTagsDoNotSwallowThePage_K4(t *testing.T) {
 	for _, tag := range []string{`<title/>`, `<script src="x.js"/>`, `<style />`, `<div hidden=""/>`, `<textarea/>`, `<iframe src="x"/>`, `<h2/>`, `<pre/>`, `<button/>`, `<svg/>`, `<select/>`, `<template/>`} {
 		page := `<?xml version="1.0"?><html xmlns="http://www.w3.org/1999/xhtml"><head>` + tag + `</head><body>` + tag + `<p>One<br/>two <![CDATA[a < b]]></p></body></html>`
 		parsetest.WantOutline(t, parsetest.MustParse(t, "a.xhtml", "", []byte(page)), "p One⏎two a < b")
@@ -155,7 +155,7 @@ func TestC4_HostileSpansMakeFewCells(t *testing.T) {
 	for _, row := range g.Rows {
 		cells += len(row)
 	}
-	if cells > 2*core.MaxBlanks {
+	if cells > 2*core.MaxSpannedCells {
 		t.Errorf("%d cells", cells)
 	}
 }

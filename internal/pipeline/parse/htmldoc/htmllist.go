@@ -60,8 +60,8 @@ func htmlListStyle(n *html.Node, inherited string) string {
 	return inherited
 }
 
-// take advances the counter and returns the item's marker, such as "3. ".
-func (l *htmlList) take(item *html.Node) string {
+// nextMarker advances the counter and returns the item's marker, such as "3. ".
+func (l *htmlList) nextMarker(item *html.Node) string {
 	if l.style == "" {
 		return ""
 	}

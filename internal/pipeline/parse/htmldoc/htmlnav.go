@@ -13,8 +13,8 @@ import (
 // address or a side note there from clutter, so only obvious boilerplate is removed: standalone links, the
 // labels and copyright lines next to them, and advertisements.
 
-// htmlLabelBytes is the maximum length of a label, such as "Main menu" or "Follow us on".
-const htmlLabelBytes = 24
+// maxLabelBytes is the maximum length of a label, such as "Main menu" or "Follow us on".
+const maxLabelBytes = 24
 
 // htmlWeight measures the text of an element. See [weighText].
 type htmlWeight struct {
@@ -69,8 +69,8 @@ func (p *htmlPruner) find(n *html.Node, inContent bool) {
 				c,
 				false,
 				true,
-			); w.own <= htmlLabelBytes && !inContent && c.Parent != nil &&
-				(w.linked > 0 || isSiteMargin(c)) {
+			); w.own <= maxLabelBytes && !inContent && c.Parent != nil &&
+				(w.linked > 0 || isSiteMenuOrFooter(c)) {
 				p.drop(c)
 			}
 		case !inContent && len(p.main) > 0 && c.DataAtom != atom.Article && p.isMinor(c):
@@ -86,7 +86,7 @@ func (p *htmlPruner) find(n *html.Node, inContent bool) {
 func (p *htmlPruner) isMinor(n *html.Node) bool { return p.own[n] == 0 || p.own[n]*2 < p.page.own }
 
 // weigh measures the text of n. With prune, it also removes blocks that consist mostly of links.
-func (p *htmlPruner) weigh(n *html.Node, linked, thin bool) (w htmlWeight) {
+func (p *htmlPruner) weigh(n *html.Node, linked, prune bool) (w htmlWeight) {
 	switch {
 	case n.Type == html.TextNode:
 		return weighText(n.Data, linked)
@@ -96,30 +96,30 @@ func (p *htmlPruner) weigh(n *html.Node, linked, thin bool) (w htmlWeight) {
 		href := attribute(n, "href")
 		linked = !strings.HasPrefix(href, "mailto:") && !strings.HasPrefix(href, "tel:")
 	case n.DataAtom == atom.Tr && n.FirstChild != nil && n.FirstChild.DataAtom == atom.Th, n.DataAtom == atom.Pre:
-		thin = false
+		prune = false
 	}
 	var next *html.Node
 	for c := n.FirstChild; c != nil; c = next {
 		next = c.NextSibling
-		inner := p.weigh(c, linked, thin)
+		inner := p.weigh(c, linked, prune)
 		w.own, w.linked = w.own+inner.own, w.linked+inner.linked
 	}
-	if !thin && w.own > htmlLabelBytes {
+	if !prune && w.own > maxLabelBytes {
 		p.own[n] = w.own
 	}
 	switch n.DataAtom {
 	case atom.H1:
 		if w.own > 0 {
-			w.own += htmlLabelBytes // the title of the page
+			w.own += maxLabelBytes // the title of the page
 		}
 	case atom.H2, atom.H3, atom.H4, atom.H5, atom.H6:
-		if w.own <= htmlLabelBytes {
+		if w.own <= maxLabelBytes {
 			w.own = 0 // the heading is removed with links below it, and kept with text
 		}
 	case atom.Td, atom.Th:
 		return w // removing a cell would shift the following ones
 	}
-	if thin && (IsBlockElement(n.DataAtom) || isLoneLink(n)) && w.own <= htmlLabelBytes && w.linked > w.own &&
+	if prune && (IsBlockElement(n.DataAtom) || isStandaloneLink(n)) && w.own <= maxLabelBytes && w.linked > w.own &&
 		n.DataAtom != atom.Tr {
 		p.drop(n)
 		w.own = 0
@@ -127,8 +127,8 @@ func (p *htmlPruner) weigh(n *html.Node, linked, thin bool) (w htmlWeight) {
 	return w
 }
 
-// isLoneLink reports whether n is a link on a line of its own, between blocks.
-func isLoneLink(n *html.Node) bool {
+// isStandaloneLink reports whether n is a link on a line of its own, between blocks.
+func isStandaloneLink(n *html.Node) bool {
 	if n.DataAtom != atom.A || !IsBlockElement(n.Parent.DataAtom) {
 		return false
 	}
@@ -168,12 +168,12 @@ func isCopyrightLine(text string) bool {
 }
 
 func (p *htmlPruner) drop(n *html.Node) {
-	blank(n)
+	replaceWithSpace(n)
 	p.dropped = true
 }
 
-// blank replaces a node by a space.
-func blank(n *html.Node) {
+// replaceWithSpace replaces a node by a space.
+func replaceWithSpace(n *html.Node) {
 	n.Parent.InsertBefore(&html.Node{Type: html.TextNode, Data: " "}, n)
 	n.Parent.RemoveChild(n)
 }
@@ -187,7 +187,7 @@ func isNavigation(n *html.Node, inContent bool) bool {
 	case !IsBlockElement(n.DataAtom) || n.DataAtom == atom.Section || n.DataAtom == atom.Article:
 		return false
 	case inContent:
-		return isCalled(
+		return hasClassOrIDWord(
 			n,
 			"breadcrumb",
 			"breadcrumbs",
@@ -201,9 +201,9 @@ func isNavigation(n *html.Node, inContent bool) bool {
 			"promo",
 		)
 	}
-	return isSiteMargin(n) || n.DataAtom == atom.Aside || n.DataAtom == atom.Header || role == "banner" ||
+	return isSiteMenuOrFooter(n) || n.DataAtom == atom.Aside || n.DataAtom == atom.Header || role == "banner" ||
 		role == "complementary" ||
-		isCalled(
+		hasClassOrIDWord(
 			n,
 			"nav",
 			"navbar",
@@ -228,9 +228,9 @@ func isNavigation(n *html.Node, inContent bool) bool {
 		)
 }
 
-// isSiteMargin reports whether n is the site's menu or footer, where a label is boilerplate even without a link
+// isSiteMenuOrFooter reports whether n is the site's menu or footer, where a label is boilerplate even without a link
 // next to it.
-func isSiteMargin(n *html.Node) bool {
+func isSiteMenuOrFooter(n *html.Node) bool {
 	return n.DataAtom == atom.Nav || attribute(n, "role") == "contentinfo" ||
 		n.DataAtom == atom.Footer && n.Parent.DataAtom == atom.Body
 }
@@ -238,7 +238,7 @@ func isSiteMargin(n *html.Node) bool {
 // isAdvertisement reports whether n is a third-party widget or a cookie notice.
 func isAdvertisement(n *html.Node) bool {
 	return n.DataAtom != atom.Section &&
-		isCalled(
+		hasClassOrIDWord(
 			n,
 			"taboola",
 			"outbrain",
@@ -249,7 +249,8 @@ func isAdvertisement(n *html.Node) bool {
 			"cookiebanner",
 			"cookieconsent",
 		) ||
-		isCalled(n, "cookie", "cookies") && isCalled(n, "banner", "consent", "bar", "popup") && n.DataAtom == atom.Div
+		hasClassOrIDWord(n, "cookie", "cookies") && hasClassOrIDWord(n, "banner", "consent", "bar", "popup") &&
+			n.DataAtom == atom.Div
 }
 
 // isPermalink reports whether n is the "¶" or "#" link that documentation generators put after each heading.
@@ -258,8 +259,8 @@ func isPermalink(n *html.Node) bool {
 	return n.DataAtom == atom.A && n.FirstChild == n.LastChild && (text == "¶" || text == "#")
 }
 
-// isCalled reports whether the element's id or classes contain one of the words.
-func isCalled(n *html.Node, words ...string) bool {
+// hasClassOrIDWord reports whether the element's id or classes contain one of the words.
+func hasClassOrIDWord(n *html.Node, words ...string) bool {
 	names := strings.ToLower(attribute(n, "id") + " " + attribute(n, "class"))
 	for name := range strings.FieldsFuncSeq(names, func(r rune) bool { return r < 'a' || r > 'z' }) {
 		if slices.Contains(words, name) {

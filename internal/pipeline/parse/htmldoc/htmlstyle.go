@@ -45,7 +45,7 @@ func (c classStyles) apply(doc *html.Node) {
 		var style core.RunStyle
 		for class := range strings.FieldsSeq(attribute(n, "class")) {
 			for _, selector := range []string{"." + class, n.Data + "." + class} {
-				style = either(style, either(c[selector], own[selector]))
+				style = mergeStyles(style, mergeStyles(c[selector], own[selector]))
 			}
 		}
 		for i, set := range []bool{style.Raised, style.Lowered, style.Struck} {
@@ -59,7 +59,7 @@ func (c classStyles) apply(doc *html.Node) {
 // Attributes that [classStyles.apply] sets. No page can have them: their names have a space.
 const markRaised, markLowered, markStruck = " raised", " lowered", " struck"
 
-func either(a, b core.RunStyle) core.RunStyle {
+func mergeStyles(a, b core.RunStyle) core.RunStyle {
 	return core.RunStyle{Raised: a.Raised || b.Raised, Lowered: a.Lowered || b.Lowered, Struck: a.Struck || b.Struck}
 }
 
@@ -80,9 +80,9 @@ func declaredStyle(css string) core.RunStyle {
 // runStyle returns the style of the text in n, whose parent has the style outer.
 func runStyle(n *html.Node, outer core.RunStyle) core.RunStyle {
 	if hasAttribute(n, "style") {
-		outer = either(outer, declaredStyle(attribute(n, "style")))
+		outer = mergeStyles(outer, declaredStyle(attribute(n, "style")))
 	}
-	return either(outer, core.RunStyle{
+	return mergeStyles(outer, core.RunStyle{
 		Raised:  n.DataAtom == atom.Sup || hasAttribute(n, markRaised),
 		Lowered: n.DataAtom == atom.Sub || hasAttribute(n, markLowered),
 		Struck: n.DataAtom == atom.Del || n.DataAtom == atom.S || n.DataAtom == atom.Strike ||

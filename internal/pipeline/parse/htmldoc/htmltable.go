@@ -12,15 +12,15 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// htmlLayoutBytes is the maximum text length of a data cell with several paragraphs. A longer cell is a column
+// maxDataCellBytes is the maximum text length of a data cell with several paragraphs. A longer cell is a column
 // of the page layout.
-const htmlLayoutBytes = 400
+const maxDataCellBytes = 400
 
 // htmlTable is a data table, as opposed to a layout table.
 type htmlTable struct {
 	caption string
 	rows    [][]string
-	heads   int  // number of rows that are marked or styled as the header, or core.RowHeads
+	heads   int  // number of rows that are marked or styled as the header, or core.RowHeaders
 	aligned bool // it only aligns a form or an email, so header detection is skipped
 }
 
@@ -60,7 +60,7 @@ func dataTable(table *html.Node) (t htmlTable, ok bool) {
 		t.heads = bold
 	}
 	if t.heads == 0 && keys > 0 && keys == pairs {
-		t.heads = core.RowHeads
+		t.heads = core.RowHeaders
 	}
 	t.aligned = isPresentation(table) || hasElements(table, 1, atom.Input, atom.Select, atom.Textarea)
 	return t, columns > 1
@@ -78,7 +78,7 @@ func addTable(b *core.Builder, t htmlTable) error {
 	if err := text.WithHeader(b.Job.Limits, t.rows, 0, 0); err != nil {
 		return err
 	}
-	return b.TableOf(&text)
+	return b.AddTableText(&text)
 }
 
 func isPresentation(table *html.Node) bool {
@@ -115,18 +115,18 @@ func isLayoutTable(table *html.Node) bool {
 		}
 	}
 	if isPresentation(table) {
-		return rows < 2 || holdsPages(table, false) || hasLongCell(table)
+		return rows < 2 || hasPageContent(table, false) || hasLongCell(table)
 	}
 	if marked && rows > 1 {
-		return holdsPages(table, true)
+		return hasPageContent(table, true)
 	}
-	return holdsPages(table, false) || hasLongCell(table) || rows == 1 && hasParagraphs(table)
+	return hasPageContent(table, false) || hasLongCell(table) || rows == 1 && hasParagraphs(table)
 }
 
-// holdsPages reports whether the cells contain headings, code or tables that do not fit on one line of text. A
+// hasPageContent reports whether the cells contain headings, code or tables that do not fit on one line of text. A
 // small nested table counts as a value if the outer table has header cells, or if it has a single cell, like a
 // button in an email.
-func holdsPages(table *html.Node, marked bool) bool {
+func hasPageContent(table *html.Node, marked bool) bool {
 	for n := range table.Descendants() {
 		switch n.DataAtom {
 		case atom.H1, atom.H2:
@@ -141,7 +141,7 @@ func holdsPages(table *html.Node, marked bool) bool {
 			}
 		case atom.Table:
 			if hasElements(n, 1, atom.Table) || !marked && hasElements(n, 2, atom.Td, atom.Th) ||
-				hasMoreText(n, htmlLayoutBytes) {
+				hasMoreText(n, maxDataCellBytes) {
 				return true
 			}
 		}
@@ -152,7 +152,7 @@ func holdsPages(table *html.Node, marked bool) bool {
 func hasLongCell(table *html.Node) bool {
 	for tr := range rowsOfTable(table) {
 		for c := range tr.ChildNodes() {
-			if hasMoreText(c, htmlLayoutBytes) && hasParagraphs(c) {
+			if hasMoreText(c, maxDataCellBytes) && hasParagraphs(c) {
 				return true
 			}
 		}
@@ -163,11 +163,11 @@ func hasLongCell(table *html.Node) bool {
 func hasParagraphs(n *html.Node) bool { return hasElements(n, 3, atom.P, atom.Br, atom.Li, atom.Div) }
 
 // hasElements reports whether n contains at least the given number of elements of these kinds.
-func hasElements(n *html.Node, least int, kinds ...atom.Atom) bool {
+func hasElements(n *html.Node, minCount int, kinds ...atom.Atom) bool {
 	for c := range n.Descendants() {
 		if slices.Contains(kinds, c.DataAtom) {
-			least--
-			if least == 0 {
+			minCount--
+			if minCount == 0 {
 				return true
 			}
 		}

@@ -72,7 +72,7 @@ func (w *htmlWalk) element(n *html.Node) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	if done, err := w.wholeBlock(n); done || err != nil {
+	if done, err := w.addWholeBlock(n); done || err != nil {
 		return err
 	}
 	switch n.DataAtom {
@@ -89,7 +89,7 @@ func (w *htmlWalk) element(n *html.Node) error {
 		defer func() { w.item, w.number = false, "" }()
 		w.item = true
 		if n.DataAtom == atom.Li {
-			w.number += w.list.take(n)
+			w.number += w.list.nextMarker(n)
 		}
 	}
 	return w.blocks(n)
@@ -109,8 +109,8 @@ func (w *htmlWalk) inlineElement(n *html.Node) error {
 	return w.children(n)
 }
 
-// wholeBlock adds a heading, code block or data table as one block, and reports whether n was one of these.
-func (w *htmlWalk) wholeBlock(n *html.Node) (bool, error) {
+// addWholeBlock adds a heading, code block or data table as one block, and reports whether n was one of these.
+func (w *htmlWalk) addWholeBlock(n *html.Node) (bool, error) {
 	if w.b == nil {
 		return false, nil
 	}
@@ -122,13 +122,13 @@ func (w *htmlWalk) wholeBlock(n *html.Node) (bool, error) {
 		}
 		return true, addHeading(w.b, n, text)
 	case atom.Pre, atom.Listing, atom.Xmp, atom.Textarea:
-		if err := w.loneNumber(); err != nil {
+		if err := w.flushMarker(); err != nil {
 			return true, err
 		}
 		return true, w.b.Add(pipeline.BlockCode, 0, codeOf(n))
 	case atom.Table:
 		if t, ok := dataTable(n); ok {
-			if err := w.loneNumber(); err != nil {
+			if err := w.flushMarker(); err != nil {
 				return true, err
 			}
 			return true, addTable(w.b, t)
@@ -137,8 +137,8 @@ func (w *htmlWalk) wholeBlock(n *html.Node) (bool, error) {
 	return false, nil
 }
 
-// loneNumber adds the pending list marker as a block of its own, for an item that begins with code or a table.
-func (w *htmlWalk) loneNumber() error {
+// flushMarker adds the pending list marker as a block of its own, for an item that begins with code or a table.
+func (w *htmlWalk) flushMarker() error {
 	number := w.number
 	w.item, w.number = false, ""
 	return w.b.Add(pipeline.BlockListItem, 0, number)
@@ -278,9 +278,9 @@ func isDropped(n *html.Node) bool {
 	case atom.Template:
 		return !hasAttribute(n, "shadowrootmode") && !hasAttribute(n, "shadowmode")
 	case atom.Noscript, atom.Object:
-		return !hasMoreText(n, htmlNoticeBytes)
+		return !hasMoreText(n, maxNoticeBytes)
 	case atom.Button:
-		return !isFoldingTitle(n)
+		return !isDisclosureButton(n)
 	case atom.Html, atom.Body:
 		return false // hidden until a script has run
 	}
@@ -288,18 +288,18 @@ func isDropped(n *html.Node) bool {
 		return true
 	}
 	hidden := hasAttribute(n, "hidden") && attribute(n, "hidden") != "until-found" || styleOf(n, "display") == "none"
-	return hidden && !isFoldedAway(n)
+	return hidden && !isCollapsed(n)
 }
 
-// htmlNoticeBytes is the maximum length of a notice that asks to enable scripts or plug-ins. Longer text in
+// maxNoticeBytes is the maximum length of a notice that asks to enable scripts or plug-ins. Longer text in
 // <noscript> or <object> is fallback content.
-const htmlNoticeBytes = 300
+const maxNoticeBytes = 300
 
-func hasMoreText(n *html.Node, than int) bool {
+func hasMoreText(n *html.Node, limit int) bool {
 	for c := range n.Descendants() {
 		if c.Type == html.TextNode && c.Parent.DataAtom != atom.Style && c.Parent.DataAtom != atom.Script {
-			than -= len(strings.TrimSpace(c.Data))
-			if than < 0 {
+			limit -= len(strings.TrimSpace(c.Data))
+			if limit < 0 {
 				return true
 			}
 		}
@@ -307,8 +307,8 @@ func hasMoreText(n *html.Node, than int) bool {
 	return false
 }
 
-// isFoldingTitle reports whether a button is the title of a collapsible section, such as a question in a FAQ.
-func isFoldingTitle(n *html.Node) bool {
+// isDisclosureButton reports whether a button is the title of a collapsible section, such as a question in a FAQ.
+func isDisclosureButton(n *html.Node) bool {
 	switch n.Parent.DataAtom {
 	case atom.H1, atom.H2, atom.H3, atom.H4, atom.H5, atom.H6, atom.Dt, atom.Th:
 		return !hasAttribute(n, "aria-label")
@@ -319,14 +319,14 @@ func isFoldingTitle(n *html.Node) bool {
 		hasAttribute(n, "aria-expanded") && strings.HasSuffix(strings.TrimSpace(firstText(n)), "?")
 }
 
-// isFoldedAway reports whether n is hidden only until its tab or title is clicked.
-func isFoldedAway(n *html.Node) bool {
+// isCollapsed reports whether n is hidden only until its tab or title is clicked.
+func isCollapsed(n *html.Node) bool {
 	if role := attribute(n, "role"); role == "tabpanel" || role == "region" {
 		return true
 	}
 	class := strings.ToLower(attribute(n, "class"))
-	signs := []string{"accordion", "collaps", "tab-pane", "tab-content", "tabcontent", "answer", "expand", "spoiler"}
-	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(class, sign) })
+	markers := []string{"accordion", "collaps", "tab-pane", "tab-content", "tabcontent", "answer", "expand", "spoiler"}
+	return slices.ContainsFunc(markers, func(marker string) bool { return strings.Contains(class, marker) })
 }
 
 // IsBlockElement reports whether an element begins a new line.

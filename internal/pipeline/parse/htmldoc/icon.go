@@ -32,7 +32,7 @@ func cellText(cell *html.Node) (text string, isIcon bool) {
 func hasLigatureIcon(cell *html.Node) bool {
 	for n := range cell.Descendants() {
 		if n.Data == "mat-icon" && n.Type == html.ElementNode ||
-			isCalled(n, "material") && isCalled(n, "icons", "symbols") {
+			hasClassOrIDWord(n, "material") && hasClassOrIDWord(n, "icons", "symbols") {
 			return textOf(n) == textOf(cell)
 		}
 	}

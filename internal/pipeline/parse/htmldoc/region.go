@@ -44,7 +44,7 @@ func measure(n *html.Node, linked bool) *region {
 			r.inline.add(w)
 			r.total.add(w)
 		case c.Type == html.ElementNode && !isDropped(c):
-			r.adopt(measure(c, linked))
+			r.addChild(measure(c, linked))
 		}
 	}
 	if r.total.all() > 0 {
@@ -57,7 +57,7 @@ func measure(n *html.Node, linked bool) *region {
 	return r
 }
 
-func (r *region) adopt(child *region) {
+func (r *region) addChild(child *region) {
 	if child.total.all() == 0 {
 		return
 	}
@@ -79,7 +79,7 @@ func (r *region) ownProse() int {
 	case atom.Pre, atom.Td, atom.Th, atom.Dt, atom.Dd:
 		return r.inline.own
 	case atom.Li, atom.P:
-		if r.inline.linked == 0 && r.inline.own > htmlLabelBytes {
+		if r.inline.linked == 0 && r.inline.own > maxLabelBytes {
 			return r.inline.own
 		}
 	}
@@ -151,7 +151,7 @@ func (r *region) isTeaser() bool {
 	return teaser
 }
 
-func isHeadline(n *html.Node) bool { return isHeading(n) || isCalled(n, "title", "headline") }
+func isHeadline(n *html.Node) bool { return isHeading(n) || hasClassOrIDWord(n, "title", "headline") }
 
 func isHeading(n *html.Node) bool {
 	switch n.DataAtom {

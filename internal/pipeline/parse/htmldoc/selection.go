@@ -35,7 +35,7 @@ func selectionOf(j *core.Job) (selection, error) {
 func (s selection) apply(doc *html.Node, head *Head) (guessed bool) {
 	included := outermostMatches(doc, s.include) // first, because selectors may refer to what is excluded
 	for _, n := range outermostMatches(doc, s.exclude) {
-		blank(n)
+		replaceWithSpace(n)
 	}
 	if head.noMatch = s.include != nil && included == nil; included != nil {
 		keepOnly(doc, included)

@@ -162,13 +162,13 @@ func (w *mailWriter) write(head mailHead, c mailContent) error {
 			return err
 		}
 	}
-	return w.job.Alive()
+	return w.job.CheckContext()
 }
 
 // attach adds an attachment. Whatever is wrong with it is a warning.
 func (w *mailWriter) attach(f mailFile) error {
 	p, err := w.parseAttachment(f)
-	if alive := w.job.Alive(); alive != nil {
+	if alive := w.job.CheckContext(); alive != nil {
 		return alive
 	}
 	name := mailFileName(f.name)
@@ -229,7 +229,7 @@ func (w *mailWriter) parseAttachment(f mailFile) (p *pipeline.Parsed, err error)
 	}
 	attachment := *w.job
 	attachment.InMail = true
-	return attachment.ParseInside(f.name, f.mediaType, f.data)
+	return attachment.ParseEmbedded(f.name, f.mediaType, f.data)
 }
 
 // mailFileName is without the folders that some senders leave in it, and fit for a message.

@@ -144,7 +144,7 @@ func (w *mailWriter) multipart(c *mailContent, p mimePart, at mimePlace) error {
 		}
 	}
 	c.bodies = append(c.bodies, best...)
-	return w.job.Alive()
+	return w.job.CheckContext()
 }
 
 // multipartBody decodes a multipart body that is encoded as a whole, which it must not be. More often it only says so.

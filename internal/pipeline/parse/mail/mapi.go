@@ -317,8 +317,8 @@ func (w *mailWriter) mapiAttachment(c *mailContent, m *mapiMessage, a mapiAttach
 			if err != nil {
 				return nil, err
 			}
-			if w.job.Depth >= core.MaxInside {
-				return nil, core.TooDeepInside()
+			if w.job.Depth >= core.MaxEmbeddingDepth {
+				return nil, core.EmbeddedTooDeep()
 			}
 			j := *w.job
 			j.Depth, inner.charset = j.Depth+1, m.charset

@@ -82,7 +82,7 @@ func mboxStarts(j *core.Job) ([]int64, error) {
 			if len(starts) > j.Limits.Blocks {
 				return nil, core.TextTooLarge(j.Limits)
 			}
-			if err := j.Alive(); err != nil {
+			if err := j.CheckContext(); err != nil {
 				return nil, err
 			}
 		}

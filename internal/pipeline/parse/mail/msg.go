@@ -81,8 +81,8 @@ func (r *msgReader) readNames(f *msgFolder) error {
 
 // message reads a message whose stream of fixed properties has a header of so many bytes.
 func (r *msgReader) message(f *msgFolder, header, depth int) (*mapiMessage, error) {
-	if depth > core.MaxInside {
-		return nil, core.TooDeepInside()
+	if depth > core.MaxEmbeddingDepth {
+		return nil, core.EmbeddedTooDeep()
 	}
 	props, err := r.properties(f, header)
 	if err != nil {

@@ -53,7 +53,7 @@ func (d *docxReader) cells(w *core.XMLWalk, t *officeTable, row *docxRow) error 
 			return d.cell(w, t, row.before)
 		case e.Name.Local == "trPr":
 			n, err := w.Tree(e)
-			row.before = min(max(core.XMLInt(n.At("gridBefore").Val(), 0), 0), core.MaxAcross)
+			row.before = min(max(core.XMLInt(n.At("gridBefore").Val(), 0), 0), core.MaxColumnSpan)
 			row.header, row.deleted = n.At("tblHeader").On(), n.At("del") != nil
 			return err
 		}

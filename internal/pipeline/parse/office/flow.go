@@ -205,18 +205,18 @@ func (f *flow) layOut(t *flowTable) *officeTable {
 	g := &officeTable{}
 	allHeads := !slices.ContainsFunc(t.rows, func(row flowRow) bool { return !row.head }) // taken over from the first
 	for _, row := range t.rows {
-		spare, at := min(len(widest.cells)-len(row.cells), core.MaxAcross), 0
+		spare, at := min(len(widest.cells)-len(row.cells), core.MaxColumnSpan), 0
 		// covers tells whether an edge lies beyond the middle of the next column.
 		covers := func(edge int) bool {
 			left := widest.left
 			if at > 0 {
 				left = widest.cells[at-1].right
 			}
-			return spare > 0 && g.Blanks < core.MaxBlanks && 2*edge > left+widest.cells[at].right
+			return spare > 0 && g.SpannedCells < core.MaxSpannedCells && 2*edge > left+widest.cells[at].right
 		}
 		for ; covers(row.left); at, spare = at+1, spare-1 {
 			g.Cell("", 1, 1)
-			g.Blanks++
+			g.SpannedCells++
 		}
 		for _, c := range row.cells {
 			from := at

@@ -45,9 +45,9 @@ func parseGraph(j *core.Job) (*pipeline.Parsed, error) {
 			captions = append(captions, graphText(r.From(2)))
 		}
 		y, x := r.U16(0), r.U16(2)
-		if len(captions) > most || text != "" && (y >= most || x >= core.MaxAcross) {
+		if len(captions) > most || text != "" && (y >= most || x >= core.MaxColumnSpan) {
 			return nil, core.Failf(core.ReasonTooLarge, "the chart has more than %d rows or %d columns",
-				most, core.MaxAcross)
+				most, core.MaxColumnSpan)
 		}
 		if text != "" {
 			rows[y] = append(rows[y], make([]string, max(x+1-len(rows[y]), 0))...)

@@ -364,7 +364,7 @@ func (d *docReader) readFonts() {
 		if d.old {
 			name = string(entry.From(6))
 		}
-		font := docFont{glyphs: glyphsOfFont(core.UntilZero(name)), page: pageOfFontName(core.UntilZero(name))}
+		font := docFont{glyphs: glyphsOfFont(core.CutAtNUL(name)), page: pageOfFontName(core.CutAtNUL(name))}
 		if charset := entry.U8(4); charset != 0 {
 			font.page = pageOfFont(charset)
 		}

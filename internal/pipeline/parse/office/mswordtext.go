@@ -102,7 +102,7 @@ func (s *docStory) character(c rune) error {
 		return core.TextTooLarge(s.job.Limits)
 	}
 	if s.at&0xFFFF == 0 {
-		if err := s.job.Alive(); err != nil {
+		if err := s.job.CheckContext(); err != nil {
 			return err
 		}
 	}

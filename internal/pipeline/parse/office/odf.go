@@ -271,7 +271,7 @@ func (r *odfReader) embedded(w *core.XMLWalk, e xml.StartElement, b *core.Builde
 	inner := r.newODFReader(path.Join(r.dir, strings.TrimPrefix(core.Attr(e, "href"), "#")), r.nesting+1)
 	var err error
 	switch a := r.job.Zip; {
-	case r.nesting >= core.MaxInside:
+	case r.nesting >= core.MaxEmbeddingDepth:
 		r.warn(what + " was skipped: it is nested too deeply")
 	case core.Attr(e, "href") == "":
 		if err := w.Children(func(e xml.StartElement) error { return inner.document(w, e) }); err != nil {

@@ -42,7 +42,7 @@ func (r *odfReader) tableRow(w *core.XMLWalk, t *officeTable) error {
 		if !strings.HasSuffix(e.Name.Local, "table-cell") {
 			return nil
 		}
-		times := min(odfCount(e, "number-columns-repeated"), core.MaxAcross)
+		times := min(odfCount(e, "number-columns-repeated"), core.MaxColumnSpan)
 		c := officeCell{
 			body:   r.job.NewBuilder(),
 			across: odfCount(e, "number-columns-spanned"),

@@ -85,5 +85,5 @@ func (r artRecord) option(id int) (int, core.Octets) {
 // wordArt is the text that a shape is drawn from.
 func (r artRecord) wordArt() string {
 	_, text := r.child(artOptions).option(artWordArt)
-	return core.UntilZero(text.Wide())
+	return core.CutAtNUL(text.Wide())
 }

@@ -25,7 +25,7 @@ func (o *officeReader) inner(what, part, mediaType string) (*pipeline.Parsed, er
 		return nil, o.excuse(what, err)
 	}
 	name, data := unwrapObject(o.job, path.Base(part), data)
-	p, err := o.job.ParseInside(name, mediaType, data)
+	p, err := o.job.ParseEmbedded(name, mediaType, data)
 	if e, ok := errors.AsType[*pipeline.Error](err); ok && e.Reason == core.ReasonUnsupported {
 		o.warn(what + " was skipped: its type is not supported")
 		return nil, nil

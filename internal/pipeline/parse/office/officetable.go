@@ -117,7 +117,7 @@ func (t *officeTable) header() int {
 	stressed := t.top.allBold() && t.corner.plain == 0 && 2*t.body.bold < max(t.body.plain, 1)
 	switch {
 	case !stressed && !t.styled && t.corner.allBold() && 2*t.keys >= t.seen && t.top.bold == 0 && len(core.UsedColumns(t.Rows)) == 2:
-		return core.RowHeads
+		return core.RowHeaders
 	case slices.Contains(t.Rows[t.topRow], core.Spanned): // the header may go on in the next row
 	case stressed, t.styled && t.topRow == 0:
 		return t.topRow + 1

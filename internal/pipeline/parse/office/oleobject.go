@@ -56,14 +56,14 @@ func parseObjectFile(j *core.Job, data []byte) (*pipeline.Parsed, error) {
 
 // parseObject parses an object by its streams: it is an old office file, or wraps a file of any kind.
 func parseObject(j *core.Job, streams map[string]*mscfb.File) (*pipeline.Parsed, error) {
-	if j.Depth >= core.MaxInside {
-		return nil, core.TooDeepInside()
+	if j.Depth >= core.MaxEmbeddingDepth {
+		return nil, core.EmbeddedTooDeep()
 	}
 	inner := *j
 	c := &core.Compound{Job: &inner, Streams: streams}
 	inner.OLE, inner.Depth = c, j.Depth+1
 	for _, f := range streams {
-		if err := j.CountInside(max(f.Size, 0)); err != nil {
+		if err := j.CountEmbedded(max(f.Size, 0)); err != nil {
 			return nil, err
 		}
 	}
@@ -88,7 +88,7 @@ func parseObject(j *core.Job, streams map[string]*mscfb.File) (*pipeline.Parsed,
 		case name == "ole10native":
 			return parsePackaged(j, core.Octets(data).From(4))
 		case bytes.HasPrefix(data, []byte("PK")), bytes.HasPrefix(data, []byte("%PDF")):
-			return j.ParseInside("", "", data)
+			return j.ParseEmbedded("", "", data)
 		}
 	}
 	return nil, unknownObject()
@@ -107,5 +107,5 @@ func parsePackaged(j *core.Job, o core.Octets) (*pipeline.Parsed, error) {
 		return nil, unknownObject()
 	}
 	o = core.Octets(rest).From(8 + core.Octets(rest).I32(4))
-	return j.ParseInside(string(label), "", o.Part(4, o.I32(0)))
+	return j.ParseEmbedded(string(label), "", o.Part(4, o.I32(0)))
 }

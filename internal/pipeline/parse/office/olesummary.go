@@ -30,11 +30,11 @@ func summary(c *core.Compound) map[string]string {
 		v := values[id]
 		switch n := min(v.I32(4), 4*core.MaxMetadataValue); {
 		case v.U16(0) == typeWide:
-			core.SetMeta(meta, key, core.UntilZero(v.Part(8, 2*n).Wide()))
+			core.SetMeta(meta, key, core.CutAtNUL(v.Part(8, 2*n).Wide()))
 		case v.U16(0) == typeBytes && page == 1200:
-			core.SetMeta(meta, key, core.UntilZero(v.Part(8, n).Wide()))
+			core.SetMeta(meta, key, core.CutAtNUL(v.Part(8, n).Wide()))
 		case v.U16(0) == typeBytes:
-			core.SetMeta(meta, key, core.UntilZero(pages.decode(page, v.Part(8, n))))
+			core.SetMeta(meta, key, core.CutAtNUL(pages.decode(page, v.Part(8, n))))
 		case v.U16(0) == typeTime:
 			ticks := int64(v.I32(8))<<32 | int64(uint32(v.I32(4)))
 			if seconds := ticks/1e7 - secondsTo1970; seconds > 0 {

@@ -156,7 +156,7 @@ func (p *pptReader) object(number int) artRecord {
 func (p *pptReader) readShared() {
 	for font := range p.document.child(pptEnvironment, pptFonts).children() {
 		if font.instance == len(p.fonts) {
-			p.fonts = append(p.fonts, glyphsOfFont(core.UntilZero(font.body.Part(0, 64).Wide())))
+			p.fonts = append(p.fonts, glyphsOfFont(core.CutAtNUL(font.body.Part(0, 64).Wide())))
 		}
 	}
 	p.numbers, p.objects = map[[2]int]core.Octets{}, map[int]int{}
@@ -303,7 +303,7 @@ func (p *pptReader) embedded(id int) error {
 		}
 		// PowerPoint does not always end the stream; damage shows when the file in it is opened.
 		data, _ = io.ReadAll(io.LimitReader(z, min(int64(r.body.I32(0)), p.job.Limits.ArchiveEntryBytes)))
-		if err := p.job.CountInside(int64(len(data))); err != nil {
+		if err := p.job.CountEmbedded(int64(len(data))); err != nil {
 			return err
 		}
 	}

@@ -170,7 +170,7 @@ func pptCells(g artRecord) (cells []pptCell) {
 		}
 	}
 	lefts, tops = pptEdges(lefts), pptEdges(tops)
-	if len(lefts) > core.MaxAcross || len(lefts)*len(tops) > 16*len(cells) {
+	if len(lefts) > core.MaxColumnSpan || len(lefts)*len(tops) > 16*len(cells) {
 		return nil
 	}
 	for i := range cells {

@@ -31,7 +31,7 @@ func (r *rtfReader) object() error {
 		return nil
 	}
 	head := r.hexData(longestHead)
-	class, o := core.UntilZero(string(head.Part(12, head.I32(8)))), head.From(8)
+	class, o := core.CutAtNUL(string(head.Part(12, head.I32(8)))), head.From(8)
 	for range 3 {
 		o = o.From(4 + o.I32(0))
 	}

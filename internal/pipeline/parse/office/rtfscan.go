@@ -35,7 +35,7 @@ func (s *rtfScanner) more(n int) bool {
 		kept := copy(s.window, s.buf)
 		want := int(min(int64(len(s.window)-kept), s.source.In.Size-s.next))
 		got, err := s.source.In.Data.ReadAt(s.window[kept:kept+want], s.next)
-		s.buf, s.next, s.err = s.window[:kept+got], s.next+int64(want), s.source.Alive()
+		s.buf, s.next, s.err = s.window[:kept+got], s.next+int64(want), s.source.CheckContext()
 		if err != nil && !errors.Is(err, io.EOF) {
 			s.err = fmt.Errorf("parse: read source: %w", err)
 		}

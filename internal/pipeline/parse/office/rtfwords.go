@@ -305,7 +305,7 @@ func (r *rtfReader) rowWord(w rtfWord) bool {
 	case "clvmrg":
 		s.cell.under = true
 	case "cellx":
-		if s.cell.right = w.n; len(row.cells) < core.MaxAcross {
+		if s.cell.right = w.n; len(row.cells) < core.MaxColumnSpan {
 			row.cells = append(row.cells, s.cell)
 		}
 		s.cell = flowCell{}

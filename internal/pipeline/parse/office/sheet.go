@@ -246,14 +246,14 @@ func (w *workbook) table() error {
 			return core.Failf(core.ReasonTooLarge,
 				"the workbook's tables have more than %d cells, including empty ones; split it", maxSlots)
 		}
-		if n%core.AliveEvery == 0 {
-			if err := w.job.Alive(); err != nil {
+		if n%core.ContextCheckInterval == 0 {
+			if err := w.job.CheckContext(); err != nil {
 				return err
 			}
 		}
 	}
 	w.slots += l.slots
-	err := w.b.TableOf(&t)
+	err := w.b.AddTableText(&t)
 	if t.Guessed && !w.listed {
 		w.warn(textdoc.GuessedHeader)
 	}

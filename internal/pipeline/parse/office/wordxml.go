@@ -53,7 +53,7 @@ func (p *flatPackage) parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, erro
 	if err := p.zip.Close(); err != nil {
 		return nil, core.Fail(core.ReasonMalformed, "the parts of the file could not be read", err)
 	}
-	out, err := j.ParseInside("", "", p.data.Bytes())
+	out, err := j.ParseEmbedded("", "", p.data.Bytes())
 	if err != nil {
 		return nil, err
 	}

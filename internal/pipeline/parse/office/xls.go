@@ -157,7 +157,7 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 			}
 		}
 		if at = end; err == nil && n%4096 == 0 {
-			err = x.job.Alive()
+			err = x.job.CheckContext()
 		}
 		if err != nil {
 			return err

@@ -137,7 +137,7 @@ func (d *pdfDoc) readPages() error {
 	}
 	total, parts, row := 0, 0, 0
 	for i := range count.PageCount {
-		if err := d.job.Alive(); err != nil {
+		if err := d.job.CheckContext(); err != nil {
 			return err
 		}
 		lines, err := d.page(i)

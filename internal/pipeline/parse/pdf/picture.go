@@ -79,7 +79,7 @@ func (f *imageFile) read() ([][]pdfLine, error) {
 	errUndecoded := errors.New("the page cannot be decoded")
 	pages := make([][]pdfLine, f.pages())
 	for i := range pages {
-		if err := f.scans.job.Alive(); err != nil {
+		if err := f.scans.job.CheckContext(); err != nil {
 			return nil, err
 		}
 		found, err := f.scans.read(i+1, 1, func() (scan, error) {

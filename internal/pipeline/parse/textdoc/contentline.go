@@ -91,7 +91,7 @@ func eachComponent(j *core.Job, text string, visit func(c, outermost *component)
 		case p.name == "BEGIN" && len(open) >= j.Limits.Depth:
 			err = core.TooDeep(j.Limits)
 		case p.name == "BEGIN":
-			open, err = append(open, &component{kind: strings.ToUpper(p.value)}), j.Alive()
+			open, err = append(open, &component{kind: strings.ToUpper(p.value)}), j.CheckContext()
 		case len(open) == 0 || p.value == "":
 		case p.name == "END":
 			err = closeLast()

@@ -29,8 +29,8 @@ func ParseCSV(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	r := csvReader{rest: text, sep: sep}
 	table := core.TableText{List: true, Delimited: true, Compact: j.CompactTables}
 	for r.rest != "" {
-		if r.rows%core.AliveEvery == 0 {
-			if err := j.Alive(); err != nil {
+		if r.rows%core.ContextCheckInterval == 0 {
+			if err := j.CheckContext(); err != nil {
 				return nil, err
 			}
 		}
@@ -43,7 +43,7 @@ func ParseCSV(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		}
 	}
 	b := j.NewBuilder()
-	if err := b.TableOf(&table); err != nil {
+	if err := b.AddTableText(&table); err != nil {
 		return nil, err
 	}
 	out := b.DoneText(mediaType, t, "")
@@ -111,7 +111,7 @@ func sniffSeparator(text, usual string) string {
 			score *= 2
 		}
 		if score > bestScore &&
-			(sep == usual || split*2 > rows || split > 1 && rows-split < core.TitleRows && most == split) {
+			(sep == usual || split*2 > rows || split > 1 && rows-split < core.MaxTitleRows && most == split) {
 			best, bestScore = sep, score
 		}
 	}

@@ -320,7 +320,7 @@ func (f *feedWriter) body(level int, body feedText) error {
 
 // includeHTML adds a piece of HTML, its headings so many levels lower.
 func includeHTML(b *core.Builder, markup string, lower int) error {
-	p, err := b.Job.ParseInside(
+	p, err := b.Job.ParseEmbedded(
 		"",
 		core.TypeHTML+"; charset=utf-8",
 		[]byte("<!doctype html><body>"+core.StripControl(markup)),

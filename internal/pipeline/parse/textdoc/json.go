@@ -97,7 +97,7 @@ func eachJSON[T any](j *core.Job, array json.RawMessage, f func(T) error) error 
 		if err := dec.Decode(&element); err != nil {
 			return core.Fail(core.ReasonMalformed, "an array in the JSON has elements of an unexpected type", err)
 		}
-		if err := j.Alive(); err != nil {
+		if err := j.CheckContext(); err != nil {
 			return err
 		}
 		if err := f(element); err != nil {
@@ -122,7 +122,7 @@ type jsonWalk struct {
 func (w *jsonWalk) value(tok json.Token, depth int, path string) error {
 	w.count++
 	if w.count%4096 == 0 {
-		if err := w.job.Alive(); err != nil {
+		if err := w.job.CheckContext(); err != nil {
 			return err
 		}
 	}
@@ -222,7 +222,7 @@ func joinPath(path, sep, name string) string {
 
 // line adds one "path: value" line.
 func (w *jsonWalk) line(path, value string) error {
-	if value = core.Collapse(core.WithoutColours(value)); value == "" {
+	if value = core.Collapse(core.StripANSI(value)); value == "" {
 		return nil
 	}
 	if w.record.Len() > 0 {

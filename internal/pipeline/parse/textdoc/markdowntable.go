@@ -33,10 +33,10 @@ func startsWithHeader(body string) bool {
 	var rows [][]string
 	for line := range strings.Lines(body) {
 		line = strings.NewReplacer(`\|`, "", "*", "").Replace(strings.Trim(line, " >\t\r\n"))
-		if row := strings.SplitN(line, "|", core.HeadColumns); core.Filled(row) > 0 {
+		if row := strings.SplitN(line, "|", core.HeaderScanColumns); core.Filled(row) > 0 {
 			rows = append(rows, row)
 		}
-		if len(rows) == core.HeadRows {
+		if len(rows) == core.HeaderScanRows {
 			break
 		}
 	}

@@ -28,7 +28,7 @@ func ParseMarkup(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	for count := 1; m.rest != "" && m.err == nil; count++ {
 		read(m.next())
 		if count%4096 == 0 && m.err == nil {
-			m.err = j.Alive()
+			m.err = j.CheckContext()
 		}
 	}
 	m.flush()

@@ -125,7 +125,7 @@ func (w *notebookWriter) text(values ...json.RawMessage) (string, error) {
 	if len(s) > w.b.Job.Limits.TextBytes {
 		return "", core.TextTooLarge(w.b.Job.Limits)
 	}
-	return core.StripControl(core.WithoutColours(s)), nil
+	return core.StripControl(core.StripANSI(s)), nil
 }
 
 func (w *notebookWriter) cell(c notebookCell) error {
@@ -188,7 +188,7 @@ func markdownHeadingText(block string) string {
 // output writes one of the forms that an output is kept in.
 func (w *notebookWriter) output(o notebookOutput) error {
 	if o.Ename != "" { // the traceback repeats the code
-		return w.b.Add(pipeline.BlockCode, 0, core.WithoutColours(o.Ename+": "+o.Evalue))
+		return w.b.Add(pipeline.BlockCode, 0, core.StripANSI(o.Ename+": "+o.Evalue))
 	}
 	d := o.Data
 	if len(d.PNG)+len(d.JPEG)+len(d.SVG)+len(d.PDF)+len(o.PNG)+len(o.JPEG)+len(o.SVG) > 0 {

@@ -13,7 +13,7 @@ func sourceResult(j *core.Job, t core.Decoded, mediaType string, blocks []pipeli
 	if len(blocks) > j.Limits.Blocks {
 		return nil, core.TextTooLarge(j.Limits)
 	}
-	if err := j.Alive(); err != nil {
+	if err := j.CheckContext(); err != nil {
 		return nil, err
 	}
 	return &pipeline.Parsed{

@@ -75,7 +75,7 @@ func (r *subtitleReader) read(text string) error {
 	for pos, raw := range Lines(text) {
 		count++
 		if count%4096 == 0 {
-			if err := r.job.Alive(); err != nil {
+			if err := r.job.CheckContext(); err != nil {
 				return err
 			}
 		}

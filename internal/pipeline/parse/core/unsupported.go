@@ -8,18 +8,18 @@ const (
 	AdviceExport     = "export it as PDF"
 	AdviceTable      = "export its tables as CSV"
 	AdviceTranscribe = "add a transcript or subtitles (vtt, srt) instead"
-	AdvicePicture    = "convert it to PNG or JPEG for OCR"
+	AdviceImage      = "convert it to PNG or JPEG for OCR"
 	AdviceNone       = "it contains no searchable text"
 )
 
-// Refuse is the error for an unsupported file type.
-func Refuse(name, advice string) error {
+// Unsupported is the error for an unsupported file type.
+func Unsupported(name, advice string) error {
 	return Failf(ReasonUnsupported, "this is %s, which is not supported; %s", name, advice)
 }
 
-// refuse returns the error for a ZIP file of no supported format, and names the format if possible. It returns
+// unsupportedError returns the error for a ZIP file of no supported format, and names the format if possible. It returns
 // nil for a plain archive, unless that is embedded in a file other than an email or is declared as a document.
-func (a *Archive) refuse() error {
+func (a *Archive) unsupportedError() error {
 	has := func(prefix string) bool {
 		for name := range a.byName {
 			if strings.HasPrefix(name, prefix) {
@@ -30,34 +30,34 @@ func (a *Archive) refuse() error {
 	}
 	switch {
 	case has("Index/Document.iwa"), a.byName["Index.zip"] != nil, a.Has("index.apxl"), has("QuickLook/"):
-		return Refuse("a Pages, Numbers or Keynote document", "export it as docx, xlsx, pptx or PDF")
+		return Unsupported("a Pages, Numbers or Keynote document", "export it as docx, xlsx, pptx or PDF")
 	case has("visio/"):
-		return Refuse("a Visio drawing", AdviceExport)
+		return Unsupported("a Visio drawing", AdviceExport)
 	case a.Has("FixedDocSeq.fdseq"), a.Has("FixedDocumentSequence.fdseq"):
-		return Refuse("an XPS document", "convert it to PDF")
+		return Unsupported("an XPS document", "convert it to PDF")
 	case a.Has("META-INF/MANIFEST.MF"):
-		return Refuse("an executable", AdviceNone)
+		return Unsupported("an executable", AdviceNone)
 	case a.Job.ReadsArchives() && !a.Has("[Content_Types].xml") && (a.Job.DeclaredKind() == KindArchive || !a.Job.FormatOf(a.Job.DeclaredKind()).Binary):
 		return nil
 	}
-	return Refuse("a zip archive", AdviceUnpack)
+	return Unsupported("a zip archive", AdviceUnpack)
 }
 
-// refuse returns the error for a compound file of no supported format, and names the format if possible.
-func (c *Compound) refuse() error {
+// unsupportedError returns the error for a compound file of no supported format, and names the format if possible.
+func (c *Compound) unsupportedError() error {
 	switch {
 	case c.Has("visiodocument"):
-		return Refuse("a Visio drawing", AdviceExport)
+		return Unsupported("a Visio drawing", AdviceExport)
 	case len(c.Names("quill/")) > 0:
-		return Refuse("a Publisher document", AdviceExport)
+		return Unsupported("a Publisher document", AdviceExport)
 	case c.Has("hwpsummaryinformation"):
-		return Refuse("a Hangul document (hwp)", AdviceExport)
+		return Unsupported("a Hangul document (hwp)", AdviceExport)
 	case c.Has("matost"), c.Has("wksssworkbook"), c.Job.Extension() == ".wps":
-		return Refuse("a Works document", AdviceExport)
+		return Unsupported("a Works document", AdviceExport)
 	case c.Job.Extension() == ".mpp":
-		return Refuse("a Microsoft Project file", AdviceExport)
+		return Unsupported("a Microsoft Project file", AdviceExport)
 	case c.Has("drmcontent"):
 		return Failf(ReasonEncrypted, "the document is protected by rights management (IRM); save an unprotected copy")
 	}
-	return Refuse("a pre-2007 Office file other than Word, Excel, PowerPoint or Outlook", AdviceExport)
+	return Unsupported("a pre-2007 Office file other than Word, Excel, PowerPoint or Outlook", AdviceExport)
 }

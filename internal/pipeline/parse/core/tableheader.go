@@ -8,19 +8,19 @@ import (
 // Header detection inspects only this part of a table. That is enough for titles, a two-row header, and some
 // sample values.
 const (
-	HeadRows    = 24
-	TitleRows   = 16
-	HeadColumns = 128
+	HeaderScanRows    = 24
+	MaxTitleRows      = 16
+	HeaderScanColumns = 128
 )
 
-// sureScore is the minimum [headScore] at which a row is a header in any format.
-const sureScore = 2
+// certainHeaderScore is the minimum [headerScore] at which a row is a header in any format.
+const certainHeaderScore = 2
 
-// neverName is the score of a cell that is clearly a value. A header may have at most one such cell.
-const neverName = -6
+// valueCellScore is the score of a cell that is clearly a value. A header may have at most one such cell.
+const valueCellScore = -6
 
-// tableHead is the result of header detection.
-type tableHead struct {
+// headerInfo is the result of header detection.
+type headerInfo struct {
 	From, To    int  // the range of header rows, which may be empty; earlier rows are titles
 	width       int  // maximum number of non-empty cells in a row
 	Doubtful    bool // there is no evidence against the header, but little for it
@@ -30,9 +30,9 @@ type tableHead struct {
 }
 
 // FindHeader detects the header in the leading rows of a table. No row may be empty.
-func FindHeader(all [][]string) tableHead {
-	rows := headCells(all)
-	var h tableHead
+func FindHeader(all [][]string) headerInfo {
+	rows := headerCells(all)
+	var h headerInfo
 	for _, row := range all {
 		h.width = max(h.width, Filled(row))
 	}
@@ -41,49 +41,50 @@ func FindHeader(all [][]string) tableHead {
 		titles++
 	}
 	h.From, h.To = titles, titles
-	if h.keyed = isKeyed(leadingPairs(rows[titles:])); h.keyed {
+	if h.keyed = isKeyValueTable(leadingPairs(rows[titles:])); h.keyed {
 		return h
 	}
 	best := -1
-	for i := 0; i+1 < len(rows) && i < TitleRows; i++ {
-		if i+2 < len(rows) && isDoubleHeader(rows[i], rows[i+1], rows[i+2]) {
-			return tableHead{From: i, To: i + 2, width: h.width, startsTable: true}
+	for i := 0; i+1 < len(rows) && i < MaxTitleRows; i++ {
+		if i+2 < len(rows) && isTwoRowHeader(rows[i], rows[i+1], rows[i+2]) {
+			return headerInfo{From: i, To: i + 2, width: h.width, startsTable: true}
 		}
 		if Filled(rows[i]) <= 1 {
 			continue
 		}
 		// A header below rows that may be data needs strong evidence.
-		if score, plain := headScore(
+		if score, plain := headerScore(
 			rows[i],
 			rows[i+1:],
 		); score > best &&
-			(score >= sureScore || i == titles && namesAll(rows[i])) {
+			(score >= certainHeaderScore || i == titles && namesAllColumns(rows[i])) {
 			best = score
-			h.From, h.To, h.Doubtful, h.startsTable = i, i+1, score < sureScore, plain
+			h.From, h.To, h.Doubtful, h.startsTable = i, i+1, score < certainHeaderScore, plain
 		}
-		if Filled(rows[i]) >= min(h.width, HeadColumns) || best >= sureScore && Filled(rows[i])*3 > h.width*2 {
+		if Filled(rows[i]) >= min(h.width, HeaderScanColumns) ||
+			best >= certainHeaderScore && Filled(rows[i])*3 > h.width*2 {
 			break
 		}
 	}
 	if h.To > h.From && !h.Doubtful {
 		switch {
-		case continuesNames(rows[h.To], rows[h.To+1:]) && (rows[h.To][0] == "" || rows[h.From][0] == "" && isLabel(rows[h.To][0]) || rows[h.To][0] == rows[h.From][0]):
+		case continuesHeader(rows[h.To], rows[h.To+1:]) && (rows[h.To][0] == "" || rows[h.From][0] == "" && isLabel(rows[h.To][0]) || rows[h.To][0] == rows[h.From][0]):
 			h.To, h.stacked = h.To+1, true
-		case h.From > titles && continuesNames(rows[h.From-1], rows[h.To:]) && Filled(rows[h.From-1])*2 > Filled(rows[h.From]) && rows[h.From-1][0] == "":
+		case h.From > titles && continuesHeader(rows[h.From-1], rows[h.To:]) && Filled(rows[h.From-1])*2 > Filled(rows[h.From]) && rows[h.From-1][0] == "":
 			h.From, h.stacked = h.From-1, true
 		}
 	}
 	return h
 }
 
-// namesAll reports whether a row has distinct text in every column. The first column may be empty.
-func namesAll(row []string) bool { return Filled(row[1:]) == len(row)-1 && allDifferent(row) }
+// namesAllColumns reports whether a row has distinct text in every column. The first column may be empty.
+func namesAllColumns(row []string) bool { return Filled(row[1:]) == len(row)-1 && allDifferent(row) }
 
-// headCells returns the rows reduced to their first HeadColumns non-empty columns, with each cell on one line.
-func headCells(rows [][]string) [][]string {
+// headerCells returns the rows reduced to their first HeaderScanColumns non-empty columns, with each cell on one line.
+func headerCells(rows [][]string) [][]string {
 	var columns []int
 	for i, used := range UsedColumns(rows) {
-		if used && len(columns) < HeadColumns {
+		if used && len(columns) < HeaderScanColumns {
 			columns = append(columns, i)
 		}
 	}
@@ -110,15 +111,15 @@ func columnOf(rows [][]string, i int) []string {
 	return values
 }
 
-// headScore scores a row as the header of the rows below it. The second result is true if no column counts
+// headerScore scores a row as the header of the rows below it. The second result is true if no column counts
 // against it and most count for it.
-func headScore(row []string, below [][]string) (score int, plain bool) {
+func headerScore(row []string, below [][]string) (score int, plain bool) {
 	below = slices.DeleteFunc(slices.Clone(below), func(r []string) bool { return slices.Equal(r, row) })
 	if len(below) == 0 {
 		return -1, false
 	}
 	periods, against, never := countOf(row, isPeriod), false, 0
-	counts := countsUp(row) && !countsUp(below[0])
+	counts := endsInSequence(row) && !endsInSequence(below[0])
 	for i, head := range row {
 		values := columnOf(below, i)
 		s := 0
@@ -138,7 +139,7 @@ func headScore(row []string, below [][]string) (score int, plain bool) {
 			s = nameScore(head, values)
 		}
 		score += s
-		if s == neverName {
+		if s == valueCellScore {
 			never++
 		}
 		against = against || s < 0
@@ -174,13 +175,13 @@ func periodScore(row []string, i, periods int, values []string) int {
 	case alike == 0:
 		return -1
 	}
-	return neverName
+	return valueCellScore
 }
 
-// countsUp reports whether a row ends in consecutive numbers, such as days or weeks that name the columns.
-func countsUp(row []string) bool {
+// endsInSequence reports whether a row ends in consecutive numbers, such as days or weeks that name the columns.
+func endsInSequence(row []string) bool {
 	n := 1
-	for i := len(row) - 1; i > 0 && wholeNumber(row[i]) > 1 && wholeNumber(row[i]) == wholeNumber(row[i-1])+1; i-- {
+	for i := len(row) - 1; i > 0 && integerOrZero(row[i]) > 1 && integerOrZero(row[i]) == integerOrZero(row[i-1])+1; i-- {
 		n++
 	}
 	return n >= 5 && n < len(row)
@@ -189,7 +190,7 @@ func countsUp(row []string) bool {
 func yearsInSteps(row []string) bool {
 	years := slices.DeleteFunc(slices.Clone(row), func(s string) bool { return !isYear(s) })
 	for i := 1; i < len(years); i++ {
-		if step := wholeNumber(years[i]) - wholeNumber(years[i-1]); step != 1 && step != -1 {
+		if step := integerOrZero(years[i]) - integerOrZero(years[i-1]); step != 1 && step != -1 {
 			return false
 		}
 	}
@@ -199,21 +200,21 @@ func yearsInSteps(row []string) bool {
 // nameScore scores head as the name of a column with the given values.
 func nameScore(head string, values []string) int {
 	shape := shapeOf(head)
-	most := func(f func(string) bool) bool { return len(values) > 0 && countOf(values, f)*3 >= len(values)*2 }
+	mostValues := func(f func(string) bool) bool { return len(values) > 0 && countOf(values, f)*3 >= len(values)*2 }
 	switch {
 	case shape == shapeNumber, shape == shapeAddress, len(head) > 400:
-		return neverName
+		return valueCellScore
 	case slices.Contains(values, head):
 		return -2
-	case shape == shapeCode && most(func(v string) bool { return patternOf(v) == patternOf(head) }):
+	case shape == shapeCode && mostValues(func(v string) bool { return patternOf(v) == patternOf(head) }):
 		return -3
-	case shape != shapeWords && most(func(v string) bool { return shapeOf(v) == shape }):
+	case shape != shapeWords && mostValues(func(v string) bool { return shapeOf(v) == shape }):
 		return -1
-	case isLabel(head), most(func(v string) bool { return shapeOf(v) > shape && shapeOf(v) != shapeSentence }):
+	case isLabel(head), mostValues(func(v string) bool { return shapeOf(v) > shape && shapeOf(v) != shapeSentence }):
 		return 2
 	case shape == shapeSentence:
 		return -1
-	case len(values) > 1 && most(func(v string) bool { return len(v) > 3*len(head) && len(v) > 20 }):
+	case len(values) > 1 && mostValues(func(v string) bool { return len(v) > 3*len(head) && len(v) > 20 }):
 		return 1
 	case len(values) > 3 && len(slices.Compact(slices.Sorted(slices.Values(values))))*2 <= len(values):
 		return 1 // a categorical column, and head is not one of its values
@@ -236,10 +237,10 @@ func leadingPairs(rows [][]string) [][]string {
 	return pairs
 }
 
-// isKeyed reports whether two columns are key-value pairs rather than a table with a header. The evidence is
+// isKeyValueTable reports whether two columns are key-value pairs rather than a table with a header. The evidence is
 // keys that end in colons or are common labels, or values of mixed types below a cell that is not a column
 // name.
-func isKeyed(rows [][]string) bool {
+func isKeyValueTable(rows [][]string) bool {
 	if len(rows) == 0 || len(rows[0]) != 2 {
 		return false
 	}
@@ -262,9 +263,9 @@ func isKeyed(rows [][]string) bool {
 		values,
 		isNumeric,
 	)
-	sorts := map[string]bool{}
+	valueTypes := map[string]bool{}
 	for _, v := range values {
-		sorts[sortOf(v)] = true
+		valueTypes[valueTypeOf(v)] = true
 	}
-	return countOf(keys[1:], isLabel)*2 >= len(keys)-1 || numbers > 0 && (words*3 >= len(values) || len(sorts) > 3)
+	return countOf(keys[1:], isLabel)*2 >= len(keys)-1 || numbers > 0 && (words*3 >= len(values) || len(valueTypes) > 3)
 }

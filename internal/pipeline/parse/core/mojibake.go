@@ -14,21 +14,21 @@ import (
 // Mojibake arises when a program reads a file as Windows-1252 and saves it as UTF-8: "Müller" becomes
 // "MÃ¼ller". The result is valid UTF-8, and each character stands for one byte of the original file.
 
-const warnTwice = "the text had been saved with the wrong encoding (mojibake); it was repaired and read as %s"
+const warnMojibake = "the text had been saved with the wrong encoding (mojibake); it was repaired and read as %s"
 
-// undoubled repairs mojibake if the original charset is certain. If that is only likely, it returns the text
+// repairMojibake repairs mojibake if the original charset is certain. If that is only likely, it returns the text
 // unchanged with a warning.
-func undoubled(text, declared string) (_, warning string) {
+func repairMojibake(text, declared string) (_, warning string) {
 	raw, high := asWesternBytes(text)
 	if high == 0 {
 		return text, ""
 	}
 	if utf8.Valid(raw) && (high > 2 || bytes.IndexByte(raw, 0xC3) >= 0) { // a single "É»" in French text is no evidence
-		return string(raw), fmt.Sprintf(warnTwice, CharsetUTF8)
+		return string(raw), fmt.Sprintf(warnMojibake, CharsetUTF8)
 	}
 	// Western words have only a few non-ASCII letters, while words in other scripts have almost nothing else.
 	const enough = 8
-	if high < enough || 5*high < 3*inAccentedWords(raw) {
+	if high < enough || 5*high < 3*countAccentedWordBytes(raw) {
 		return text, ""
 	}
 	if name := CanonicalCharset(declared); name != "" && name != CharsetUTF8 && name != CharsetWindows1252 {
@@ -38,7 +38,7 @@ func undoubled(text, declared string) (_, warning string) {
 			raw,
 		); err == nil && !bytes.ContainsRune(out, utf8.RuneError) &&
 			!isLatin(out) {
-			return string(out), fmt.Sprintf(warnTwice, name)
+			return string(out), fmt.Sprintf(warnMojibake, name)
 		}
 	}
 	if guess := charsetguess.Guess(raw); guess.Sure {
@@ -77,8 +77,8 @@ func asWesternBytes(text string) (raw []byte, high int) {
 	return raw, high
 }
 
-// inAccentedWords returns the total length of the words that contain a non-ASCII byte.
-func inAccentedWords(raw []byte) (n int) {
+// countAccentedWordBytes returns the total length of the words that contain a non-ASCII byte.
+func countAccentedWordBytes(raw []byte) (n int) {
 	for from, i := 0, 0; i <= len(raw); i++ {
 		if i < len(raw) && (raw[i] >= utf8.RuneSelf || unicode.IsLetter(rune(raw[i]))) {
 			continue

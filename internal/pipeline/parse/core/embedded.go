@@ -6,22 +6,22 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// MaxInside is the maximum nesting depth of embedded files, such as a spreadsheet in a document in a forwarded
+// MaxEmbeddingDepth is the maximum nesting depth of embedded files, such as a spreadsheet in a document in a forwarded
 // email.
-const MaxInside = 8
+const MaxEmbeddingDepth = 8
 
-// TooDeepInside is the error for exceeding [MaxInside].
-func TooDeepInside() error {
-	return Failf(ReasonTooDeep, "embedded files are nested more than %d levels deep", MaxInside)
+// EmbeddedTooDeep is the error for exceeding [MaxEmbeddingDepth].
+func EmbeddedTooDeep() error {
+	return Failf(ReasonTooDeep, "embedded files are nested more than %d levels deep", MaxEmbeddingDepth)
 }
 
-// ParseInside parses an embedded file, such as an attachment or an HTML body. The total size of all embedded
+// ParseEmbedded parses an embedded file, such as an attachment or an HTML body. The total size of all embedded
 // files counts against Limits.ArchiveTotalBytes.
-func (j *Job) ParseInside(name, mediaType string, data []byte) (*pipeline.Parsed, error) {
-	if j.Depth >= MaxInside {
-		return nil, TooDeepInside()
+func (j *Job) ParseEmbedded(name, mediaType string, data []byte) (*pipeline.Parsed, error) {
+	if j.Depth >= MaxEmbeddingDepth {
+		return nil, EmbeddedTooDeep()
 	}
-	if err := j.CountInside(int64(len(data))); err != nil {
+	if err := j.CountEmbedded(int64(len(data))); err != nil {
 		return nil, err
 	}
 	inner := *j
@@ -39,11 +39,11 @@ func (j *Job) ParseInside(name, mediaType string, data []byte) (*pipeline.Parsed
 }
 
 // Include appends the blocks of an embedded file, and demotes its headings by the given number of levels.
-func (b *Builder) Include(p *pipeline.Parsed, lower int) error {
+func (b *Builder) Include(p *pipeline.Parsed, demote int) error {
 	for _, block := range p.Blocks {
 		level := block.Level
 		if level > 0 {
-			level = min(level+lower, 6)
+			level = min(level+demote, 6)
 		}
 		n := len(b.Blocks)
 		if err := b.Add(block.Kind, level, p.Text[block.Start:block.End]); err != nil {
@@ -56,10 +56,10 @@ func (b *Builder) Include(p *pipeline.Parsed, lower int) error {
 	return nil
 }
 
-// CountInside counts the bytes of an embedded file against Limits.ArchiveTotalBytes.
-func (j *Job) CountInside(size int64) error {
-	*j.Inside += size
-	if *j.Inside > j.Limits.ArchiveTotalBytes {
+// CountEmbedded counts the bytes of an embedded file against Limits.ArchiveTotalBytes.
+func (j *Job) CountEmbedded(size int64) error {
+	*j.EmbeddedBytes += size
+	if *j.EmbeddedBytes > j.Limits.ArchiveTotalBytes {
 		return Failf(ReasonArchiveTooLarge, "the embedded files total more than %d bytes", j.Limits.ArchiveTotalBytes)
 	}
 	return nil

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// isDoubleHeader reports whether upper and lower form a two-row header. The upper row has merged cells, and the
+// isTwoRowHeader reports whether upper and lower form a two-row header. The upper row has merged cells, and the
 // lower row names the columns under them. In the other columns, the lower row is empty or repeats the upper.
-func isDoubleHeader(upper, lower, below []string) bool {
+func isTwoRowHeader(upper, lower, below []string) bool {
 	gaps, merges, alone, numbers, names := 0, 0, 0, 0, 0
 	for i, over := range upper {
 		under := lower[i]
@@ -91,9 +91,9 @@ func joinHeader(rows [][]string) []string {
 	return header[:len(UsedColumns([][]string{header}))]
 }
 
-// continuesNames reports whether a row next to the header belongs to it: the row has no numbers, and has
+// continuesHeader reports whether a row next to the header belongs to it: the row has no numbers, and has
 // varying words, such as units, above most of the numeric columns.
-func continuesNames(row []string, below [][]string) bool {
+func continuesHeader(row []string, below [][]string) bool {
 	if len(below) == 0 || countOf(row, isNumeric) > countOf(row, isPeriod) {
 		return false
 	}
