@@ -19,21 +19,21 @@ import (
 	"granary.dev/granary/storage/embedded"
 )
 
-// client speaks with one knowledge base as the gateway does.
+// client calls one knowledge base, as the gateway does.
 type client struct {
-	env *testEnv // of a node alone
-	p   *peer    // of one of several
+	env *testEnv // set in a single-node test
+	p   *peer    // set in a cluster test
 	t   *testing.T
 	id  string
 }
 
-// kb gives a client of a knowledge base that need not exist.
+// kb returns a client for a knowledge base, which need not exist.
 func (env *testEnv) kb(id string) *client { return &client{env: env, t: env.t, id: id} }
 
-// kb gives a client that speaks with this node.
+// kb returns a client that sends its calls through this node.
 func (p *peer) kb(id string) *client { return &client{p: p, t: p.t, id: id} }
 
-// createKB creates a knowledge base by way of this node.
+// createKB creates a knowledge base through this node.
 func (p *peer) createKB(id string) *client {
 	p.t.Helper()
 	c := p.kb(id)
@@ -80,7 +80,7 @@ func (c *client) create() (*granaryv1.KnowledgeBase, error) {
 	return r.GetKnowledgeBase(), err
 }
 
-// call sends m and turns an error answer into an error.
+// call sends m, and returns an error reply as an error.
 func (c *client) call(m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 	return c.callCtx(context.Background(), m)
 }
@@ -101,7 +101,7 @@ func (c *client) callCtx(ctx context.Context, m *nodev1.KnowledgeBaseCall) (*nod
 	return reply, nil
 }
 
-// withKey makes a call a keyed one.
+// withKey sets the idempotency key of a call.
 func withKey(m *nodev1.KnowledgeBaseCall, key string) *nodev1.KnowledgeBaseCall {
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true, Method: "m", IdempotencyKey: key}
 	return m
@@ -212,7 +212,7 @@ func searchCall(query string, min int64) *nodev1.KnowledgeBaseCall {
 		Query: query, MinRevision: min, Retrieval: &granaryv1.RetrievalConfig{TopN: ptr[int32](50)}}}}
 }
 
-// found gives id@version of each document that a query finds, best first.
+// found returns "id@version" for each document that a query finds, best first.
 func (c *client) found(query string) []string {
 	c.t.Helper()
 	r, err := c.search(query)
@@ -244,7 +244,7 @@ func (c *client) readAll(r *nodev1.ReadEvents) (*nodev1.ReadEventsResult, error)
 	return reply.GetEvents(), err
 }
 
-// waitFor follows the events until the document is as asked.
+// waitFor follows the events until the document satisfies want.
 func (c *client) waitFor(id string, want func(*granaryv1.Document) bool) *granaryv1.Document {
 	c.t.Helper()
 	revision, cursor := int64(0), ""
@@ -258,7 +258,7 @@ func (c *client) waitFor(id string, want func(*granaryv1.Document) bool) *granar
 		r, err := c.readAll(&nodev1.ReadEvents{AfterRevision: revision, IncludeProgress: true, ProgressCursor: cursor,
 			Wait: durationpb.New(10 * time.Second)})
 		if err != nil {
-			time.Sleep(10 * time.Millisecond) // the bubble's time: an activation ends meanwhile
+			time.Sleep(10 * time.Millisecond) // fake time, in which a failed activation can stop
 			continue
 		}
 		if n := len(r.GetEvents()); n > 0 {
@@ -287,7 +287,7 @@ func (c *client) ready(id string) *granaryv1.Document {
 	return d
 }
 
-// page makes a text of n chunks about a word.
+// page returns a text of n chunks about a word.
 func page(word string, n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -300,7 +300,7 @@ func page(word string, n int) string {
 	return b.String()
 }
 
-// wantUnavailable checks that err tells a client to come again, with this reason.
+// wantUnavailable checks that err is UNAVAILABLE with this reason and a retry hint.
 func wantUnavailable(t *testing.T, what string, err error, reason string) {
 	t.Helper()
 	e, ok := errors.AsType[*apierror.Error](err)

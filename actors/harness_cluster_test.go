@@ -18,28 +18,27 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// leaseTTL is how long a lease lasts.
 const leaseTTL = 3 * time.Second
 
-// testCluster is what several nodes share: one store, and beside it the view and the
-// leases by which the protocol decides who may take a grain over.
+// testCluster holds what several peers share: one store, and the view and leases from which the protocol
+// decides who may acquire a grain.
 type testCluster struct {
 	store       *embedded.Store
 	points      *storagetest.Memory
-	newVectors  string      // where new knowledge bases have them
-	firstFormat atomic.Bool // nodes write what those of the first release can read
-	newModel    bool        // nodes that start from now on have a newer model beside the usual one
+	newVectors  string      // the vector store of new knowledge bases
+	firstFormat atomic.Bool // nodes write the format of the first release
+	newModel    bool        // nodes that start from now on have a new model and the legacy one
 
 	mu     sync.Mutex
 	view   placementView
 	leases map[protocol.NodeID]protocol.LeaseRow
 }
 
-// placementView is a view and whom it gives each grain to. It never changes.
+// placementView is an immutable view with an explicit placement of grains.
 type placementView struct {
 	protocol.View
-	defaultOwner string                       // node of the grains not named
-	owners       map[storeapi.Identity]string // of the others
+	defaultOwner string                       // owns the grains that are not in owners
+	owners       map[storeapi.Identity]string // node names
 }
 
 func (v placementView) owner(id storeapi.Identity) string {
@@ -87,12 +86,12 @@ func (tc *testCluster) changeViewLocked(edit func(*placementView)) {
 	tc.view = next
 }
 
-// place gives a grain to a node.
+// place assigns a grain to a node.
 func (tc *testCluster) place(id storeapi.Identity, node string) {
 	tc.changeView(func(v *placementView) { v.owners[id] = node })
 }
 
-// renew is the statement of a lease; the reply carries the view.
+// renew renews a node's lease and returns the current view, as the store's lease statement does.
 func (tc *testCluster) renew(req protocol.RenewRequest) (placementView, error) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
@@ -109,7 +108,7 @@ func (tc *testCluster) renew(req protocol.RenewRequest) (placementView, error) {
 	return tc.view, nil
 }
 
-// evict gives up a member whose lease has run out, and its grains to the others.
+// evict marks members with an expired lease as dead, and moves their grains to the node by.
 func (tc *testCluster) evict(by protocol.NodeID) {
 	for i, m := range tc.view.Members {
 		row, ok := tc.leases[m.NodeID]
@@ -130,7 +129,7 @@ func (tc *testCluster) evict(by protocol.NodeID) {
 	}
 }
 
-// join takes the next boot of a node in.
+// join replaces a member with its next incarnation.
 func (tc *testCluster) join(id protocol.NodeID) {
 	tc.changeView(func(v *placementView) {
 		for i := range v.Members {
@@ -141,14 +140,14 @@ func (tc *testCluster) join(id protocol.NodeID) {
 	})
 }
 
-// nodeStore is the shared store as one node sees it.
+// nodeStore is one node's access to the shared store. It adds a cluster's placement and fencing checks.
 type nodeStore struct {
 	storeapi.Store
 	storeapi.ChunkStore
 	tc *testCluster
 }
 
-// Acquire is the protocol's.
+// Acquire applies the cluster protocol's rules before it acquires the grain.
 func (g nodeStore) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Claim) (storeapi.Fence, int64, error) {
 	g.tc.mu.Lock()
 	defer g.tc.mu.Unlock()
@@ -182,7 +181,7 @@ func (g nodeStore) Acquire(ctx context.Context, id storeapi.Identity, c storeapi
 	return g.tc.store.Acquire(ctx, id, storeapi.Claim{Node: c.Node})
 }
 
-// fenced runs do in one transaction with the check of the fence.
+// fenced verifies the fence and runs do atomically.
 func (g nodeStore) fenced(ctx context.Context, f storeapi.Fence, do func() error) error {
 	g.tc.mu.Lock()
 	defer g.tc.mu.Unlock()
@@ -215,7 +214,7 @@ func (g nodeStore) PutVectors(
 	return g.fenced(ctx, f, func() error { return g.tc.store.PutVectors(ctx, f, s, model, v) })
 }
 
-// ownerRow reads an owner row.
+// ownerRow reads the owner row of a knowledge base.
 func ownerRow(t *testing.T, tc *testCluster, id string) storeapi.Owner {
 	t.Helper()
 	o, err := tc.store.Owner(t.Context(), identity(id))

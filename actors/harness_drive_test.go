@@ -26,7 +26,7 @@ type fakeDrive struct {
 	fetched  int
 	// unindexed are the ids that listings miss.
 	unindexed map[string]bool
-	// fault is asked before each listed item ("list"), fetch, group and lookup ("verify"). It may block.
+	// fault is called before each listed item ("list"), fetch, group and lookup ("verify"). It may block.
 	fault func(ctx context.Context, step string) error
 }
 

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/pipeline/embed"
 )
 
-// faultyChunks is the chunk store with faults.
+// faultyChunks is a chunk store with fault injection.
 type faultyChunks struct {
 	storeapi.ChunkStore
 	f *faults
@@ -142,7 +142,7 @@ func (c *faultyChunks) AttemptsOf(ctx context.Context, s storeapi.Scope) (out []
 	return out, err
 }
 
-// faultyPoints is a store of vectors with faults.
+// faultyPoints is an external vector store with fault injection.
 type faultyPoints struct {
 	storeapi.VectorStore
 	f *faults
@@ -190,7 +190,7 @@ func (p *faultyPoints) DeleteScopePoints(ctx context.Context, s storeapi.Scope, 
 	})
 }
 
-// fakeParser takes each paragraph for a block.
+// fakeParser turns each paragraph into a block.
 type fakeParser struct{ f *faults }
 
 func (p fakeParser) Parse(ctx context.Context, r ingest.ParseRequest) (out *pipeline.Parsed, err error) {
@@ -215,8 +215,8 @@ func (p fakeParser) Parse(ctx context.Context, r ingest.ParseRequest) (out *pipe
 	return out, err
 }
 
-// fakeFetcher delivers what a page has, which is the URL's path as text unless it was edited.
-// Pages below /tagged/ have an ETag, their text.
+// fakeFetcher returns the text set with setPage, or else the last segment of the URL. Pages below /tagged/
+// have their text as their ETag.
 type fakeFetcher struct{ f *faults }
 
 func (f fakeFetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (out ingest.Fetched, err error) {
@@ -240,14 +240,13 @@ const (
 	model = "fake/8"
 	dims  = 8
 
-	unembeddable = "unembeddable" // the embedder refuses what has this word
+	unembeddable = "unembeddable" // fakeEmbedder returns no vector for a text with this word
 )
 
-// fakeEmbedder makes a vector of a text's hash. A failing hook may have embedded a
-// part of the batch: see partial.
+// fakeEmbedder derives a text's vector from its hash.
 type fakeEmbedder struct {
 	f    *faults
-	next string // makes it another model
+	next string // suffix of the model's name, which also changes the vectors
 }
 
 func (e fakeEmbedder) Model() string { return model + e.next }
@@ -275,7 +274,7 @@ func (e fakeEmbedder) Query(ctx context.Context, in embed.Input) (out []pipeline
 	return out, err
 }
 
-// increment counts something that is no operation.
+// increment adds n to a counter other than that of an operation.
 func (f *faults) increment(name string, n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -299,7 +298,7 @@ func vectorOf(text string) []float32 {
 	return v
 }
 
-// faultyFiles is the store of files with faults.
+// faultyFiles is a file store with fault injection.
 type faultyFiles struct {
 	storeapi.FileStore
 	f *faults

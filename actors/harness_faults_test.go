@@ -12,47 +12,47 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// op is one call of a port, as a hook sees it.
+// op describes one call to a store or service, for hooks.
 type op struct {
 	ctx   context.Context
 	name  string
 	grain storeapi.Identity
-	batch storeapi.Batch // of Append
-	fence storeapi.Fence // of Append
-	text  string         // of Parse
-	texts int            // of Passages
+	batch storeapi.Batch // set for Append
+	fence storeapi.Fence // set for Append
+	text  string         // set for Parse, and to the document for PutPoints
+	texts int            // number of inputs to Passages
 }
 
-// hook stands in the place of an operation: it may run it, fail, or both.
+// hook intercepts an operation. It may run it by calling do, return an error, or both.
 type hook func(o op, do func() error) error
 
-// faults decides what becomes of each operation of a node's ports. The zero
-// decision is that of the real store.
+// faults injects failures into a node's calls to its stores and services, and counts the calls. An
+// operation without a hook runs normally.
 type faults struct {
 	mu            sync.Mutex
 	hooks         map[string]hook
-	defaultHook   hook // of operations without one
+	defaultHook   hook // for operations without their own
 	calls         map[string]int
-	embedded      map[string]bool // chunk hashes that were given vectors
-	createdBlobs  []string        // ids of blobs that fetches made
+	embedded      map[string]bool // hashes of the chunks whose vectors were written
+	createdBlobs  []string        // ids of the committed blobs
 	pages         map[string]string
 	dead          bool
-	opsUntilCrash int  // operations until it is dead, 0 = never
-	crashAfterOp  bool // the last one takes effect, and nobody hears of it
+	opsUntilCrash int  // 0: no crash is scheduled
+	crashAfterOp  bool // the last operation takes effect, but reports a failure
 }
 
 func newFaults() *faults {
 	return &faults{hooks: make(map[string]hook), calls: make(map[string]int), embedded: make(map[string]bool)}
 }
 
-// on sets the hook of an operation; nil takes it away.
+// on sets the hook of an operation. A nil hook removes it.
 func (f *faults) on(name string, h hook) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hooks[name] = h
 }
 
-// setPage gives a page another text.
+// setPage sets the text that fakeFetcher returns for a URL.
 func (f *faults) setPage(url, text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -98,7 +98,7 @@ func (f *faults) run(o op, do func() error) error {
 	if h == nil {
 		h = f.defaultHook
 	}
-	burnt := o.name != "DueWakeups" && f.countDownToCrash() // looks at the clock, not at the work
+	burnt := o.name != "DueWakeups" && f.countDownToCrash() // polls depend on time, not on progress
 	f.mu.Unlock()
 	if burnt {
 		if f.crashAfterOp {
@@ -121,15 +121,14 @@ func (f *faults) run(o op, do func() error) error {
 	return h(o, alive)
 }
 
-// crashAt makes the node die with its nth operation from now: before it took
-// effect, or after.
+// crashAt crashes the node at its nth operation from now. If late is set, that operation takes effect.
 func (f *faults) crashAt(n int, late bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.opsUntilCrash, f.crashAfterOp = n, late
 }
 
-// countDownToCrash counts down to the end; true for the operation that is the last.
+// countDownToCrash counts an operation, and reports whether the node crashes at it.
 func (f *faults) countDownToCrash() bool {
 	if f.opsUntilCrash == 0 {
 		return false
@@ -139,15 +138,14 @@ func (f *faults) countDownToCrash() bool {
 	return f.opsUntilCrash == 0
 }
 
-// hasCrashed reports whether the node died of dieAt.
+// hasCrashed reports whether the node has crashed.
 func (f *faults) hasCrashed() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.dead
 }
 
-// failOnce makes the next matching operation fail with err, before or after it
-// took effect.
+// failOnce makes the next matching operation fail with err. If applied is set, it takes effect first.
 func (f *faults) failOnce(name string, match func(op) bool, err error, applied bool) {
 	var once sync.Once
 	f.on(name, func(o op, do func() error) error {
@@ -167,14 +165,14 @@ func (f *faults) failOnce(name string, match func(op) bool, err error, applied b
 	})
 }
 
-// heldOp is an operation that waits to be let go.
+// heldOp is an operation that is blocked until the test calls release or fail.
 type heldOp struct {
 	entered chan struct{}
 	resume  chan error
 }
 
-// hold stops the next matching operation before it takes effect. One whose
-// context ends meanwhile fails with it, as a well-behaved one does.
+// hold blocks the next matching operation before it takes effect. If its context ends first, the operation
+// returns the context's error.
 func (f *faults) hold(name string, match func(op) bool) *heldOp {
 	h := &heldOp{entered: make(chan struct{}), resume: make(chan error, 1)}
 	var once sync.Once
@@ -200,7 +198,7 @@ func (f *faults) hold(name string, match func(op) bool) *heldOp {
 	return h
 }
 
-// holdIgnoringContext is hold for an operation that does not heed its context.
+// holdIgnoringContext is like hold, but the operation stays blocked when its context ends.
 func (f *faults) holdIgnoringContext(name string, match func(op) bool) *heldOp {
 	h := &heldOp{entered: make(chan struct{}), resume: make(chan error, 1)}
 	var once sync.Once
@@ -220,13 +218,11 @@ func (f *faults) holdIgnoringContext(name string, match func(op) bool) *heldOp {
 	return h
 }
 
-// release lets it take effect; fail makes it fail without.
+// release lets the operation take effect, and fail makes it return err without effect.
 func (h *heldOp) release()       { h.resume <- nil }
 func (h *heldOp) fail(err error) { h.resume <- err }
 
-// ofKB matches operations of knowledge bases; carrying those whose batch has an
-// event of this type.
-// stall has all operations of a name wait until goOn is called.
+// stall blocks all operations of this name until goOn is called.
 func (f *faults) stall(name string) (goOn func()) {
 	let := make(chan struct{})
 	f.on(name, func(o op, do func() error) error {
@@ -242,25 +238,25 @@ func (f *faults) stall(name string) (goOn func()) {
 
 func isKBOp(o op) bool { return o.grain.Kind == "kb" }
 
+// hasEvent matches the appends of a knowledge base whose batch has an event of this type.
 func hasEvent(typ string) func(op) bool {
 	return func(o op) bool {
 		return isKBOp(o) && slices.ContainsFunc(o.batch.Events, func(e storeapi.Event) bool { return e.Type == typ })
 	}
 }
 
-// wakeupCache are those of a store as they were read last. In a day of a test its waker looks
-// 86,400 times, and nearly always finds what it knew. nil: several nodes write there, and
-// each look reads.
+// wakeupCache caches a store's wake-up rows. The waker polls 86,400 times in a simulated day, and the rows
+// rarely change. A nil cache reads the store each time, for stores that several nodes write to.
 type wakeupCache struct {
 	mu     sync.Mutex
-	readAt time.Time // zero: something was written since
+	readAt time.Time // zero after a write
 	rows   []storeapi.DueWakeup
 }
 
-// wakeupCacheTTL is how long what was read holds at most: who gives up a write does not see its end.
+// wakeupCacheTTL bounds staleness: a write whose caller gave up may land after the cache was invalidated.
 const wakeupCacheTTL = 20 * time.Second
 
-// due gives what is due, and reads it where it may have changed.
+// due returns the wake-ups that are due, and reloads the cache if it may be stale.
 func (w *wakeupCache) due(
 	ctx context.Context,
 	s storeapi.Store,
@@ -295,7 +291,7 @@ func (w *wakeupCache) invalidate() {
 	w.readAt = time.Time{}
 }
 
-// faultyStore is the journal with faults.
+// faultyStore is a journal store with fault injection.
 type faultyStore struct {
 	storeapi.Store
 	f       *faults
@@ -420,7 +416,7 @@ func (s *faultyStore) Erase(ctx context.Context, fence storeapi.Fence) error {
 	})
 }
 
-// faultyBlobs is the blob store with faults.
+// faultyBlobs is a blob store with fault injection.
 type faultyBlobs struct {
 	storeapi.BlobStore
 	f *faults

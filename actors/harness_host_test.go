@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// host runs the grains of a node as package cluster does: one activation of an
-// identity at a time, and one answer to each call.
+// host runs the grains of a peer with the guarantees of package cluster: at most one activation of each
+// identity, and exactly one reply to each call.
 type host struct {
 	grains *actors.Grains
 	system *actor.ActorSystem
@@ -35,13 +35,13 @@ func newHost(g *actors.Grains) *host {
 	}
 }
 
-// activation is one activation.
+// activation is the actor that wraps a grain and tracks its calls.
 type activation struct {
 	h     *host
 	id    storeapi.Identity
 	pid   *actor.PID
 	grain actor.Actor
-	calls map[*hostCall]bool // true: handed over
+	calls map[*hostCall]bool // true once delivered to the grain
 }
 
 // Receive implements actor.Actor.
@@ -71,7 +71,8 @@ func (s *activation) HandleFailure(
 	s.grain.(actor.SupervisorStrategy).HandleFailure(sys, sup, child, rs, reason, message)
 }
 
-// failPendingCalls answers the calls that the grain left.
+// failPendingCalls fails the calls that the stopped grain did not reply to. Those that it received are in
+// doubt, and the others may be resent.
 func (s *activation) failPendingCalls() {
 	s.h.mu.Lock()
 	delete(s.h.activations, s.id)
@@ -100,7 +101,7 @@ type hostCall struct {
 func (c *hostCall) Request() proto.Message   { return c.m }
 func (c *hostCall) Context() context.Context { return c.ctx }
 
-// Reply answers the caller, the first time.
+// Reply completes the call. Only the first reply counts.
 func (c *hostCall) Reply(m proto.Message, err error) { c.finish(m, err) }
 
 func (c *hostCall) finish(m proto.Message, err error) {
@@ -110,7 +111,7 @@ func (c *hostCall) finish(m proto.Message, err error) {
 	})
 }
 
-// ask starts the grain if need be, and waits for its answer or for ctx's end.
+// ask sends a call, and waits for the reply or the end of ctx.
 func (h *host) ask(ctx context.Context, id storeapi.Identity, m proto.Message) (proto.Message, error) {
 	c := h.send(ctx, id, m)
 	select {
@@ -121,7 +122,7 @@ func (h *host) ask(ctx context.Context, id storeapi.Identity, m proto.Message) (
 	}
 }
 
-// send puts a call in front of a grain.
+// send puts a call into a grain's mailbox, and activates the grain if necessary.
 func (h *host) send(ctx context.Context, id storeapi.Identity, m proto.Message) *hostCall {
 	c := &hostCall{ctx: ctx, m: m, reply: make(chan struct{})}
 	h.mu.Lock()
@@ -141,7 +142,7 @@ type drainRequest struct{}
 
 func (drainRequest) DrainRequested() {}
 
-// drain asks the grains chosen to hand over.
+// drain asks the selected grains to hand over.
 func (h *host) drain(which func(storeapi.Identity) bool) {
 	for _, s := range h.all() {
 		if which(s.id) {
@@ -150,7 +151,7 @@ func (h *host) drain(which func(storeapi.Identity) bool) {
 	}
 }
 
-// kill ends all grains as the end of their process does, without a word to anybody.
+// kill stops all grains without a hand-over, as a process exit does.
 func (h *host) kill() {
 	for _, s := range h.all() {
 		_ = h.system.Root.StopFuture(s.pid).Wait()
@@ -167,7 +168,7 @@ func (h *host) all() []*activation {
 	return out
 }
 
-// active lists who is there, and known who ever was.
+// active returns the grains that are active now.
 func (h *host) active() []storeapi.Identity {
 	var out []storeapi.Identity
 	for _, s := range h.all() {

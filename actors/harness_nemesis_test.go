@@ -11,9 +11,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// nemesis troubles two nodes over one store: statements are late, lost before
-// they take effect or after, nodes are cut off from the store, frozen, given up
-// and started again, and grains are moved.
+// nemesis injects random faults into a testCluster. Store calls are delayed, rejected or lose their reply.
+// Nodes are partitioned from the store, frozen, evicted and restarted, and grains are moved.
 type nemesis struct {
 	t  *testing.T
 	tc *testCluster
@@ -21,7 +20,7 @@ type nemesis struct {
 	mu          sync.Mutex
 	rng         *rand.Rand
 	stopped     bool
-	partitioned map[*peer]time.Time // cut off from the store until then
+	partitioned map[*peer]time.Time // until when each node cannot reach the store
 	frozen      map[*peer]time.Time
 	counts      map[string]int
 }
@@ -31,14 +30,14 @@ func newNemesis(t *testing.T, tc *testCluster, seed uint64) *nemesis {
 		frozen: make(map[*peer]time.Time), counts: make(map[string]int)}
 }
 
-// injectedFault is what becomes of one statement.
+// injectedFault is what happens to one store call.
 type injectedFault struct {
 	before, after time.Duration
-	rejected      bool // without effect, and said so
-	lost          bool // the answer is: nobody hears what came of it
+	rejected      bool // the call fails without effect
+	lost          bool // the call takes effect, but its reply is lost
 }
 
-// decide draws the fate of a statement of p.
+// decide picks the fault for one store call of p.
 func (n *nemesis) decide(p *peer) injectedFault {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -74,12 +73,12 @@ func (n *nemesis) decide(p *peer) injectedFault {
 	return f
 }
 
-// hook is what p's statements go through.
+// hook returns the hook that injects faults into p's operations.
 func (n *nemesis) hook(p *peer) hook {
 	return func(o op, do func() error) error {
 		f := n.decide(p)
 		if err := wait(o.ctx, f.before); err != nil {
-			return err // before it began
+			return err // the operation has not started
 		}
 		if f.rejected {
 			return storeapi.ErrUnavailable
@@ -117,7 +116,7 @@ func (n *nemesis) count(what string) {
 	n.counts[what]++
 }
 
-// run troubles until ctx ends, and then leaves everyone in peace.
+// run injects faults until ctx ends. After that, all operations run normally.
 func (n *nemesis) run(ctx context.Context, grains []storeapi.Identity, peers ...*peer) {
 	for wait(ctx, n.pause()) == nil {
 		n.mu.Lock()
@@ -154,7 +153,7 @@ func (n *nemesis) pause() time.Duration {
 	return time.Duration(100+n.rng.IntN(1200)) * time.Millisecond
 }
 
-// partition keeps p from the store for a while; its lease runs out meanwhile or not.
+// partition cuts p off from the store for d, which may be long enough for its lease to expire.
 func (n *nemesis) partition(p *peer, d time.Duration) {
 	n.mu.Lock()
 	n.partitioned[p] = time.Now().Add(d)
@@ -182,7 +181,7 @@ func (p *peer) name() string {
 	return p.id.Name
 }
 
-// tenantIdentity is the tenant's own grain.
+// tenantIdentity identifies the grain of the test's tenant.
 func tenantIdentity() storeapi.Identity {
 	return storeapi.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
 }

@@ -22,8 +22,8 @@ import (
 	"granary.dev/granary/storage/embeddedtest"
 )
 
-// peer is one node of several over one store: grains, a host that runs them, a
-// lease that it renews, and the view as it knows it.
+// peer is one node of a testCluster. It has grains, a host that runs them, a lease, and its own copy of the
+// view.
 type peer struct {
 	t          *testing.T
 	tc         *testCluster
@@ -37,12 +37,12 @@ type peer struct {
 	id            protocol.NodeID
 	view          placementView
 	tenures       map[storeapi.Identity]protocol.Tenure
-	renewedAt     time.Time // of the last good renewal
+	renewedAt     time.Time // when the last successful renewal was sent
 	hasLease      bool
 	term          uint64
 	viewRefreshes int
-	closing       bool // it gives up what it has
-	partitioned   bool // the store is out of reach for renewals
+	closing       bool // the node is handing its grains over
+	partitioned   bool // lease renewals cannot reach the store
 	renewNow      chan struct{}
 }
 
@@ -68,8 +68,8 @@ func (p *peer) Lease() (uint64, bool) {
 	return p.term, p.leaseValid()
 }
 
-// leaseValid tells whether the lease can be relied on. The term of one that has run
-// out ends with the next renewal.
+// leaseValid reports whether the node may rely on its lease. After an expiry, the next renewal starts a new
+// term.
 func (p *peer) leaseValid() bool { return p.hasLease && time.Since(p.renewedAt) < leaseTTL*9/10 }
 
 // IsSingleNode implements grain.Ownership.
@@ -86,7 +86,7 @@ func (p *peer) RefreshView() {
 	}
 }
 
-// newPeer makes a node; renew or run gives it its lease and view.
+// newPeer creates a node. It has no lease or view until renew or run is called.
 func newPeer(t *testing.T, tc *testCluster, name string, others func(string) *peer) *peer {
 	p := &peer{
 		t:          t,
@@ -99,7 +99,7 @@ func newPeer(t *testing.T, tc *testCluster, name string, others func(string) *pe
 	return p
 }
 
-// boot starts the process anew.
+// boot creates the node's faults, grains and host.
 func (p *peer) boot() {
 	p.faults = newFaults()
 	f := p.faults
@@ -146,8 +146,7 @@ func (p *peer) boot() {
 	p.host = newHost(p.grains)
 }
 
-// renew renews the lease once, and acts on the view that the answer carries.
-// way is how long the answer takes.
+// renew renews the lease once, and applies the view in the response. way delays the response.
 func (p *peer) renew(way time.Duration) error {
 	p.mu.Lock()
 	req := protocol.RenewRequest{Node: p.id, Seen: p.view.Version, Pending: p.pending()}
@@ -181,7 +180,7 @@ func (p *peer) renew(way time.Duration) error {
 	return nil
 }
 
-// applyView takes a newer view, and keeps since when each grain has been here.
+// applyView installs a newer view, and tracks since when each grain has had its placement.
 func (p *peer) applyView(v placementView) {
 	next := make(map[storeapi.Identity]protocol.Tenure)
 	for _, id := range p.host.known() {
@@ -194,7 +193,7 @@ func (p *peer) applyView(v placementView) {
 	p.view, p.tenures = v, next
 }
 
-// pending counts what it holds though its view places it elsewhere.
+// pending counts the active grains that the view places on another node.
 func (p *peer) pending() int {
 	n := 0
 	for _, id := range p.host.active() {
@@ -215,19 +214,19 @@ func (e *notAppliedError) Error() string    { return e.err.Error() }
 func (e *notAppliedError) Unwrap() error    { return e.err }
 func (e *notAppliedError) NotApplied() bool { return true }
 
-// isNotApplied is how package cluster sees that a call may be sent again.
+// isNotApplied reports whether a call may be resent, by the same check as package cluster.
 func isNotApplied(err error) bool {
 	var n interface{ NotApplied() bool }
 	return errors.As(err, &n) && n.NotApplied()
 }
 
-// Ask implements grain.Asker: it sends to the owner by this node's view, and
-// again while nothing was applied and there is time.
+// Ask implements grain.Asker. It sends m to the owner in this node's view, and retries until ctx ends as
+// long as the call was not applied.
 func (p *peer) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
 	ident := storeapi.Identity{Kind: kind, Tenant: tenant, ID: id}
 	for wait := 5 * time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
 		p.mu.Lock()
-		to := p.peerByName(p.view.owner(ident)) // nil before it knows a view
+		to := p.peerByName(p.view.owner(ident)) // nil until the node has a view
 		p.mu.Unlock()
 		err := notPlacedError()
 		if to != nil {
@@ -244,7 +243,7 @@ func (p *peer) Ask(ctx context.Context, kind, tenant, id string, m proto.Message
 	}
 }
 
-// serve takes a call from a node.
+// serve handles a call from another peer or from this one.
 func (p *peer) serve(ctx context.Context, id storeapi.Identity, m proto.Message) (proto.Message, error) {
 	if _, ok := p.Claim(id); !ok {
 		return nil, notPlacedError()
@@ -252,7 +251,7 @@ func (p *peer) serve(ctx context.Context, id storeapi.Identity, m proto.Message)
 	return p.host.ask(ctx, id, m)
 }
 
-// run renews the lease until ctx ends, as often as nodes do.
+// run renews the lease at a real node's interval until ctx ends.
 func (p *peer) run(ctx context.Context) {
 	for {
 		if err := p.renew(0); errors.Is(err, protocol.ErrFinal) {
@@ -268,7 +267,7 @@ func (p *peer) run(ctx context.Context) {
 	}
 }
 
-// reboot is what a node does that was given up: it ends all and comes back.
+// reboot stops all grains and rejoins as a new incarnation, as an evicted node does.
 func (p *peer) reboot() {
 	p.host.kill()
 	p.mu.Lock()
@@ -282,7 +281,7 @@ func (p *peer) reboot() {
 	p.tc.join(id)
 }
 
-// close ends the node in an orderly way.
+// close stops the node gracefully.
 func (p *peer) close() {
 	p.mu.Lock()
 	p.closing = true
@@ -303,14 +302,14 @@ func (p *peer) close() {
 	}
 }
 
-// withCluster runs a test on two nodes over one store; both have a lease and know the
-// first view, which gives everything to n1.
+// withCluster runs a test on two nodes that share a store. Both have a lease and the first view, which
+// places all grains on n1.
 func withCluster(t *testing.T, test func(t *testing.T, tc *testCluster, a, b *peer)) {
 	t.Helper()
 	withClusterVectors(t, "", test)
 }
 
-// withClusterVectors is pair whose new knowledge bases have their vectors there.
+// withClusterVectors is like withCluster, with a choice of vector store for new knowledge bases.
 func withClusterVectors(t *testing.T, vectors string, test func(t *testing.T, tc *testCluster, a, b *peer)) {
 	t.Helper()
 	dir := embeddedtest.Folder(t)
@@ -335,7 +334,7 @@ func withClusterVectors(t *testing.T, vectors string, test func(t *testing.T, tc
 		defer func() {
 			a.close()
 			b.close()
-			time.Sleep(time.Minute) // what runs beside the mailboxes ends too
+			time.Sleep(time.Minute) // lets background goroutines finish
 			synctest.Wait()
 			if err := disk.Close(); err != nil {
 				t.Errorf("close the store: %v", err)

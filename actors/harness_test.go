@@ -35,31 +35,31 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testEnv is one node over one embedded store, inside a synctest bubble: waits of
-// minutes take no time, and every goroutine must have ended when the test does.
+// testEnv is a single node with an embedded store. It runs in a synctest bubble, so time is simulated and
+// every goroutine must exit before the test ends.
 type testEnv struct {
 	t         *testing.T
 	store     *embedded.Store
-	dbPath    string  // of its database
-	faults    *faults // of the node that runs now
+	dbPath    string  // the store's SQLite file
+	faults    *faults // replaced at each start of the node
 	points    *storagetest.Memory
 	node      *cluster.Node
 	grains    *actors.Grains
 	cache     *cache.Cache
 	unshare   func()
-	web       *fakeWeb // that its nodes see
+	web       *fakeWeb // the site that crawls fetch from
 	drive     *fakeDrive
 	receiver  *fakeReceiver
 	opts      envOptions
-	wakeups   wakeupCache // that the store has
+	wakeups   wakeupCache
 	stopWaker context.CancelFunc
 	wakerDone chan struct{}
 	boot      int
 
-	shredded atomic.Int64 // times a tenant's keys were destroyed
+	shredded atomic.Int64 // how often a tenant's keys were destroyed
 }
 
-// envOptions is what a test may choose.
+// envOptions configures a testEnv. The zero value is a node without optional parts.
 type envOptions struct {
 	retry    kb.RetryPolicy
 	slots    int
@@ -69,27 +69,27 @@ type envOptions struct {
 
 	waker           bool
 	tier            settings.Tier
-	metered         bool                          // calls and vector operations are counted
-	asker           func(grain.Asker) grain.Asker // decorates what the grains ask with
+	metered         bool                          // calls and vector operations are rate limited
+	asker           func(grain.Asker) grain.Asker // decorates the asker that grains call each other with
 	trimAfter       time.Duration
 	idleTimeout     time.Duration
-	diskFull        func() bool          // the disk is
-	rescorer        bool                 // the node has a second model
+	diskFull        func() bool          // reports whether the disk is full
+	rescorer        bool                 // the node has a second model, for rescoring
 	local           bool                 // the node has a local model for new knowledge bases
-	newModel        bool                 // the node has a new model beside the usual one
-	replacedModel   bool                 // the node has another model instead
+	newModel        bool                 // the node has a new model, and the default as legacy
+	replacedModel   bool                 // the node has a new model only
 	cached          bool                 // the node has a cache
-	sharedCache     storeapi.SharedCache // and nothing but what is there: its own memory keeps nothing
+	sharedCache     storeapi.SharedCache // with cached: the only tier that retains entries
 	outage          func() service.Outage
-	externalVectors bool // new knowledge bases have their vectors in a store of their own
+	externalVectors bool // new knowledge bases use an external vector store
 	reranker        retrieval.Reranker
-	indexBytes      int64 // bytes for all of them; 0: no cap
+	indexBytes      int64 // memory limit of all indexes; 0: none
 
 	largeIndex  int   // in chunks
 	compactFrom int64 // in bytes
 }
 
-// withEnv runs a test against a fresh world.
+// withEnv runs a test in a new testEnv.
 func withEnv(t *testing.T, s envOptions, test func(t *testing.T, env *testEnv)) {
 	t.Helper()
 	dir := embeddedtest.Folder(t)
@@ -127,7 +127,7 @@ func orDefault[T comparable](v, d T) T {
 	return v
 }
 
-// start starts a node over the store.
+// start starts a node on the store.
 func (env *testEnv) start() {
 	env.t.Helper()
 	env.boot++
@@ -200,9 +200,9 @@ func (env *testEnv) start() {
 		deps.Cache = env.cache
 	}
 	env.grains = actors.New(deps)
-	sweep := time.Duration(0) // the node's own
+	sweep := time.Duration(0) // the default interval
 	if env.opts.trimAfter+env.opts.idleTimeout == 0 {
-		sweep = time.Hour // it would look for idle grains in vain, for days
+		sweep = time.Hour // no grain is passivated, and tests simulate days
 	}
 	env.node, err = cluster.New(cluster.Config{
 		Name:        "node-1",
@@ -237,7 +237,7 @@ func (env *testEnv) startWaker() {
 	}()
 }
 
-// stop stops the node in an orderly way.
+// stop stops the node gracefully.
 func (env *testEnv) stop() { env.shutdown(context.Background()) }
 
 func (env *testEnv) shutdown(ctx context.Context) {
@@ -257,21 +257,21 @@ func (env *testEnv) shutdown(ctx context.Context) {
 		env.unshare()
 	}
 	env.cache.Close()
-	// What runs beside the mailboxes ends too, and so does protoactor's throttle
-	// of the dead letters it then sends.
+	// Let background goroutines finish, and then protoactor's throttle for the dead letters that they
+	// cause.
 	time.Sleep(time.Second)
 	synctest.Wait()
 }
 
-// restart stops the node in an orderly way and starts it again.
+// restart stops the node gracefully and starts it again.
 func (env *testEnv) restart() {
 	env.t.Helper()
 	env.stop()
 	env.start()
 }
 
-// crash ends the node as kill -9 does: from one moment on nothing of it reaches
-// the store, and nobody drains. Then a new node starts.
+// crash simulates kill -9: no further operation reaches the store, and no grain drains. Then it starts a
+// new node.
 func (env *testEnv) crash() {
 	env.t.Helper()
 	env.faults.crash()
@@ -281,7 +281,7 @@ func (env *testEnv) crash() {
 	env.start()
 }
 
-// nodeAsker is the node's own way to the grains, as the node's wiring has it.
+// nodeAsker sends calls to grains and maps cluster errors to API errors, as the real node does.
 type nodeAsker struct{ node *cluster.Node }
 
 func (a *nodeAsker) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
@@ -331,7 +331,7 @@ func (env *testEnv) ask(ctx context.Context, kind, id string, m proto.Message) (
 
 const tenant = "acme"
 
-// tenantCall asks the tenant.
+// tenantCall calls the tenant's grain, and fails the test on an error.
 func (env *testEnv) tenantCall(m *nodev1.TenantCall) *nodev1.TenantReply {
 	env.t.Helper()
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true}
@@ -356,7 +356,7 @@ func (env *testEnv) owner(id string) storeapi.Owner {
 	return o
 }
 
-// events reads a knowledge base's journal from the store itself.
+// events reads a knowledge base's journal directly from the store.
 func (env *testEnv) events(id string) []storeapi.Event {
 	env.t.Helper()
 	e, err := env.store.Events(env.t.Context(), identity(id), 0, 100_000)
@@ -377,7 +377,7 @@ func (env *testEnv) countEvents(id, typ string) int {
 	return n
 }
 
-// countChunkRows counts the chunk rows of an incarnation, whoever wrote them.
+// countChunkRows counts the chunk rows of a knowledge base's incarnation, across all attempts.
 func (env *testEnv) countChunkRows(uid string) int {
 	env.t.Helper()
 	scope := storeapi.Scope{Tenant: tenant, UID: uid}
@@ -411,7 +411,7 @@ func (env *testEnv) countVectors(uid string) int {
 	return len(known)
 }
 
-// countBlobs counts which of these blobs are still there, claimed or not.
+// countBlobs counts how many of these blobs still exist, claimed or not.
 func (env *testEnv) countBlobs(ids []string) int {
 	env.t.Helper()
 	n := 0

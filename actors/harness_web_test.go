@@ -12,17 +12,16 @@ import (
 	"granary.dev/granary/internal/pipeline/fetch"
 )
 
-// fakeWeb is what the nodes of a test find below https://example.com. Its sitemap lists what
-// is there, unless the test says otherwise.
+// fakeWeb is the web site at https://example.com. By default, its sitemap lists all pages.
 type fakeWeb struct {
 	mu     sync.Mutex
 	pages  map[string]string // texts by path
-	leads  map[string]string // path that another one redirects to
-	status map[string]int    // of paths that answer with an error
+	leads  map[string]string // redirect targets by path
+	status map[string]int    // error statuses by path
 	robots string
-	listed []string // nil: all pages
+	listed []string // the sitemap's paths; nil: all pages
 	asked  map[string]int
-	sent   map[string]int // answers with the text
+	sent   map[string]int // responses with a body, by path
 	hold   func(ctx context.Context, path string) error
 }
 
@@ -50,7 +49,7 @@ func (w *fakeWeb) change(edit func()) {
 	edit()
 }
 
-// count gives how often a path was asked for, and how often its text was sent.
+// count returns how often a path was requested, and how often its body was sent.
 func (w *fakeWeb) count(path string) (asked, sent int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -242,7 +242,7 @@ func (env *testEnv) identify(listed *granaryv1.Document) *document {
 	if path.Base(listed.GetDisplayName()) == archiveName {
 		id = archiveID
 	}
-	if id == archiveID || listed.GetSearchableVersion() == 0 { // such as a failed edition after an import
+	if id == archiveID || listed.GetSearchableVersion() == 0 { // such as a failed version after an import
 		d := cmp.Or(env.find(archive, id), env.find(plain, id))
 		if d == nil {
 			env.Fatalf("%v was erased, or has no text", listed)

@@ -157,7 +157,7 @@ func (env *testEnv) addVersion(id string) {
 	env.put(env.document(plain, id), e.text, e.rule, e.public)
 }
 
-// putUnfinished models an edition that does not become searchable. The document may have either guard.
+// putUnfinished models a version that does not become searchable. The document may have either guard.
 func (env *testEnv) putUnfinished(d *document, e docVersion) {
 	before := d.guard
 	env.put(d, e.text, e.rule, e.public)
@@ -176,7 +176,7 @@ func (env *testEnv) addFailingVersion() {
 	env.putUnfinished(d, e)
 }
 
-// addPendingVersion checks the routes while an edition is being fetched, and then cancels it.
+// addPendingVersion checks the routes while a version is being fetched, and then cancels it.
 func (env *testEnv) addPendingVersion() {
 	d := pick(env, env.ofKind(plain)...)
 	e := env.newVersion(d.key)

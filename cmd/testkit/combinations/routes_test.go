@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// route is a request that can return text. Its path and body are templates; see [world.placeholders].
+// route is a request that can return text. Its path and body are templates; see [testEnv.placeholders].
 // A route is skipped while one of its placeholders has no value.
 type route struct {
 	name, path, body string // without a body, the method is GET

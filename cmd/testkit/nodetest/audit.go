@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// historyTriggers keep every version of the view and of the owner rows. Whoever changes
-// a row holds its lock, so that numbers are in the order of the changes.
+// historyTriggers record every version of the view and of the owner rows. A writer holds the row's lock, so
+// the serial numbers are in the order of the changes.
 const historyTriggers = `
 CREATE TABLE audit_view (n bigserial PRIMARY KEY, version bigint NOT NULL, body jsonb NOT NULL, at timestamptz NOT NULL DEFAULT clock_timestamp());
 CREATE FUNCTION audit_view() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -41,8 +41,7 @@ $$;
 CREATE TRIGGER audit AFTER INSERT OR UPDATE ON owner FOR EACH ROW EXECUTE FUNCTION audit_owner();
 `
 
-// Prepare brings a database to the schema of the nodes, and has it keep what
-// [Cluster.Audit] looks at.
+// Prepare migrates a database, and installs the triggers that [Cluster.Audit] needs.
 func Prepare(ctx context.Context, url string) error {
 	s, err := postgres.Open(ctx, postgres.Config{
 		URL:    postgres.Secret(url),
@@ -64,13 +63,11 @@ func Prepare(ctx context.Context, url string) error {
 	return conn.Close(ctx)
 }
 
-// auditTimeout bounds an audit.
 const auditTimeout = time.Minute
 
-// Audit checks what the database says of the past: the events of each grain are
-// gapless and end at its head (INV3), epochs rise by one with each acquisition (INV2),
-// one activation writes in each (INV1), nothing was written after a release, and who
-// acquired was whom the view of that moment placed the grain on (A3).
+// Audit checks the recorded history: each grain's events are gapless and end at its head (INV3), each
+// acquisition raises the epoch by one (INV2), each epoch has one activation and no write after its release
+// (INV1), and a grain was acquired only by the node that the view placed it on (A3).
 func (c *Cluster) Audit(t testing.TB) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), auditTimeout)
@@ -108,7 +105,7 @@ func (c *Cluster) auditEvents(ctx context.Context, t testing.TB) error {
 	return err
 }
 
-// ownerRow is an owner row as it was once.
+// ownerRow is one recorded version of an owner row.
 type ownerRow struct {
 	id         storeapi.Identity
 	epoch      int64
@@ -142,7 +139,7 @@ func (c *Cluster) auditOwners(ctx context.Context, t testing.TB, views map[int64
 	return err
 }
 
-// ownerAudit follows the owner rows in the order of their changes.
+// ownerAudit checks the versions of the owner rows in order.
 type ownerAudit struct {
 	t      testing.TB
 	views  map[int64]protocol.View
@@ -154,7 +151,7 @@ type ownerAudit struct {
 
 func (a *ownerAudit) row(r ownerRow) error {
 	a.t.Helper()
-	was := a.last[r.id] // zero, as the row that an acquisition makes first
+	was := a.last[r.id] // zero before the first acquisition, like a newly inserted row
 	a.last[r.id] = r
 	switch {
 	case r.epoch == was.epoch+1:
@@ -197,7 +194,7 @@ func (a *ownerAudit) checkPlacement(r ownerRow) error {
 	return nil
 }
 
-// viewBody is what the store keeps of a view as JSON.
+// viewBody is the stored JSON form of a view.
 type viewBody struct {
 	Round   int `json:"round"`
 	Members []struct {
@@ -211,7 +208,7 @@ type viewBody struct {
 	} `json:"overrides"`
 }
 
-// Views gives every view there ever was, by version.
+// Views returns every view that was committed, by version.
 func (c *Cluster) Views(t testing.TB) map[int64]protocol.View {
 	t.Helper()
 	v, err := c.views(t.Context())

@@ -15,7 +15,7 @@ type balancer struct {
 	all []*backend
 }
 
-// backend is one node.
+// backend is a node with the result of its last readiness check.
 type backend struct {
 	m     *Member
 	ready atomic.Bool
@@ -30,7 +30,7 @@ func (d *balancer) add(m *Member) *backend {
 	return x
 }
 
-// readyBackends are the nodes that are ready, or all if none is.
+// readyBackends returns the nodes that are ready, or all nodes if none is.
 func (d *balancer) readyBackends() []*Member {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -52,11 +52,10 @@ func (d *balancer) pick() *Member {
 	return open[rand.IntN(len(open))]
 }
 
-// readyPollInterval is how often a node is asked whether it is ready: more often than
-// load balancers do, since the tests have less time.
+// readyPollInterval is much shorter than a real load balancer's, to keep tests fast.
 const readyPollInterval = 25 * time.Millisecond
 
-// watch asks a node whether it is ready until stop is closed.
+// watch polls the node's readiness until stop is closed.
 func (d *backend) watch(ctx context.Context, stop <-chan struct{}) {
 	tr := &http.Transport{}
 	defer tr.CloseIdleConnections()

@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Clients are typed clients of one server under one token.
+// Clients holds a client for each service of one server, all with the same token.
 type Clients struct {
 	Token      string
 	KBs        granaryv1connect.KnowledgeBaseServiceClient
@@ -40,12 +40,12 @@ type Clients struct {
 	Doctor     granaryv1connect.DoctorServiceClient
 	Backups    granaryv1connect.BackupServiceClient
 	Keys       granaryv1connect.EncryptionServiceClient
-	Admin      granaryv1connect.TenantAdminServiceClient // of all tenants, for operators
+	Admin      granaryv1connect.TenantAdminServiceClient // the operators' API for all tenants
 	Audit      granaryv1connect.AuditServiceClient
-	Audits     granaryv1connect.AuditAdminServiceClient // of all tenants, for operators
+	Audits     granaryv1connect.AuditAdminServiceClient // the operators' API for all tenants
 }
 
-// Dial makes clients of a server. watch, if given, is told the path of each request.
+// Dial creates clients for a server. Each watch function is called with the path of each request.
 func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients {
 	tr := &http.Transport{Protocols: new(http.Protocols)}
 	tr.Protocols.SetUnencryptedHTTP2(true)
@@ -100,8 +100,8 @@ func (b bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return b.next.RoundTrip(r)
 }
 
-// What follows carries keys of its own, as clients' requests should: only then is
-// a call sent again whose connection between two nodes broke.
+// The helpers below set request ids, as real clients should. Without one, a write is not resent when the
+// connection between two nodes breaks.
 
 // CreateKB creates a knowledge base.
 func (c *Clients) CreateKB(t testing.TB, id string) *granaryv1.KnowledgeBase {
@@ -142,12 +142,12 @@ func (c *Clients) AddURL(t testing.TB, kb, url string) *granaryv1.Document {
 	return r.GetDocument()
 }
 
-// Terminal reports whether a document rests.
+// Terminal reports whether a document in this state has finished processing.
 func Terminal(s granaryv1.DocumentState) bool {
 	return s >= granaryv1.DocumentState_DOCUMENT_STATE_READY && s <= granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED
 }
 
-// Settle waits until a document rests, by the event stream, and returns it.
+// Settle follows the event stream until a document reaches a terminal state, and returns it.
 func (c *Clients) Settle(t testing.TB, name string) *granaryv1.Document {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -166,7 +166,7 @@ func (c *Clients) Settle(t testing.TB, name string) *granaryv1.Document {
 		if Terminal(d.GetDocument().GetState()) {
 			return d.GetDocument()
 		}
-		// Something happened in the knowledge base: look again.
+		// Wait for the next event, then check again.
 		if _, err := stream.Receive(); err != nil {
 			t.Fatalf("watch %s: %v", kb, err)
 		}

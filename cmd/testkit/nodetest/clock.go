@@ -14,13 +14,12 @@ const Lease = time.Minute
 
 const (
 	renewEvery = 500 * time.Millisecond
-	// clockStep is how far the clock jumps at a time. Nodes take a jump of a third of the lease
-	// for a pause of their process.
+	// clockStep is how far the clock jumps at a time. Nodes would treat a jump of a third of the lease as a
+	// pause of their process.
 	clockStep = Lease / 20
 )
 
-// clock is the time that the nodes of a cluster measure leases by: the real time, and what the
-// test has skipped.
+// clock is the lease clock of a cluster's nodes: real time plus the time that the test has skipped.
 type clock struct {
 	start   time.Time
 	skipped atomic.Int64
@@ -29,7 +28,7 @@ type clock struct {
 
 func (c *clock) now() time.Duration { return time.Since(c.start) + time.Duration(c.skipped.Load()) }
 
-// Advance lets d pass for all leases. Nodes that reach the database renew theirs meanwhile.
+// Advance moves the lease clock forward by d. Nodes that can reach the database keep their leases.
 func (c *Cluster) Advance(d time.Duration) {
 	c.t.Helper()
 	for ; d > 0; d -= clockStep {

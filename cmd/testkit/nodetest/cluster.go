@@ -18,21 +18,20 @@ import (
 	"granary.dev/granary/internal/testkit/proxytest"
 )
 
-// Cluster is several whole nodes on one database, in one test process.
+// Cluster is a set of complete nodes that share one database and run in the test's process.
 type Cluster struct {
 	Nodes []*Member
-	DB    *pgxpool.Pool // the database, past all links
+	DB    *pgxpool.Pool // a direct connection, which no link can cut
 
 	t      testing.TB
 	store  *url.URL
-	gossip string // of the first node
+	gossip string // the first node's gossip address
 	edit   []func(*node.Config)
 	clock  clock
 }
 
-// Member is one node of a cluster. What it says to the store, and what others say
-// to it, goes through links that a test can cut or hold; gossip does not, since
-// it decides nothing.
+// Member is one node of a cluster. Its database connections and its incoming calls go through links that a
+// test can cut or hold. Gossip does not, because ownership does not depend on it.
 type Member struct {
 	*Server
 	Name   string
@@ -46,9 +45,9 @@ type Member struct {
 // end-to-end tests use, takes most of the CPU time of each view change.
 var Table = protocol.TableConfig{Partitions: 1021, Replication: 200, Load: protocol.DefaultLoad}
 
-// StartCluster starts n nodes, one after the other, on a database at a TCP
-// address that [Prepare] has seen. They are stopped at the end of the test, all
-// at once; then no log may hold a secret, and the database must be in order.
+// StartCluster starts n nodes in sequence. The database must have a TCP address and be set up with
+// [Prepare]. When the test ends, the nodes stop concurrently, their logs are checked for secrets, and
+// [Cluster.Audit] runs.
 func StartCluster(t testing.TB, store string, n int, edit ...func(*node.Config)) *Cluster {
 	t.Helper()
 	u, err := url.Parse(store)
@@ -59,7 +58,7 @@ func StartCluster(t testing.TB, store string, n int, edit ...func(*node.Config))
 	if c.DB, err = pgxpool.New(t.Context(), store); err != nil {
 		t.Fatal(err)
 	}
-	t.TempDir() // clean-ups run in reverse: the first call makes folders go after the nodes that write there
+	t.TempDir() // cleanups run in reverse: this makes the nodes stop before their directories are removed
 	t.Cleanup(c.close)
 	for range n {
 		c.Add()
@@ -68,7 +67,7 @@ func StartCluster(t testing.TB, store string, n int, edit ...func(*node.Config))
 	return c
 }
 
-// Add starts one more node, and returns when it is a member.
+// Add starts another node, and returns when it has joined.
 func (c *Cluster) Add(edit ...func(*node.Config)) *Member {
 	c.t.Helper()
 	m := c.Make(edit...)
@@ -78,7 +77,7 @@ func (c *Cluster) Add(edit ...func(*node.Config)) *Member {
 	return m
 }
 
-// Make makes one more node that does not run yet; see [Member.Begin].
+// Make creates another node without starting it; see [Member.Begin].
 func (c *Cluster) Make(edit ...func(*node.Config)) *Member {
 	c.t.Helper()
 	gossip, actors := c.gossip, FreeAddr(c.t)
@@ -106,14 +105,13 @@ func (c *Cluster) Make(edit ...func(*node.Config)) *Member {
 	return m
 }
 
-// Begin starts a node that was made, and returns when it is a member, refused, or
-// ctx is over.
+// Begin starts a node from [Cluster.Make], and returns when it has joined, is rejected, or ctx ends.
 func (m *Member) Begin(ctx context.Context) error { return m.tryStart(ctx) }
 
 // PretendVersion sets the version that a node announces. Call it before [Member.Begin].
 func (m *Member) PretendVersion(version string) { m.doubles.Version = version }
 
-// Node gives the node of that name, or nil.
+// Node returns the node with this name, or nil.
 func (c *Cluster) Node(name string) *Member {
 	for _, m := range c.Nodes {
 		if m.Name == name {
@@ -123,7 +121,7 @@ func (c *Cluster) Node(name string) *Member {
 	return nil
 }
 
-// close ends the nodes and their links, and checks what they leave.
+// close stops the nodes and their links, and checks the logs and the database.
 func (c *Cluster) close() {
 	c.clock.running.Wait()
 	var all sync.WaitGroup
@@ -146,7 +144,7 @@ func (c *Cluster) close() {
 	c.DB.Close()
 }
 
-// checkSecrets looks for secrets in what a node has logged.
+// checkSecrets fails the test if a node has logged a password or token.
 func (c *Cluster) checkSecrets(m *Member) {
 	password, _ := c.store.User.Password()
 	secrets := []string{password}
@@ -160,8 +158,7 @@ func (c *Cluster) checkSecrets(m *Member) {
 	}
 }
 
-// Settle waits until these nodes, and only these, are live on all of them and
-// nothing moves.
+// Settle waits until each of these nodes sees exactly these as live, with no hand-over in progress.
 func (c *Cluster) Settle(live ...*Member) {
 	c.t.Helper()
 	Await(c.t, fmt.Sprintf("%d nodes are live and nothing moves", len(live)), func() bool {
@@ -192,8 +189,7 @@ func settled(v protocol.View, live []*Member) bool {
 	return true
 }
 
-// KBs gives n names of knowledge bases of a tenant that are placed on a node now.
-// Names differ from call to call if prefix does.
+// KBs returns n knowledge base names that are currently placed on m. Use another prefix to get other names.
 func (c *Cluster) KBs(m *Member, tenant, prefix string, n int) []string {
 	c.t.Helper()
 	var names []string
@@ -209,7 +205,7 @@ func (c *Cluster) KBs(m *Member, tenant, prefix string, n int) []string {
 	return names
 }
 
-// Token makes a tenant's token, with the signing key that all nodes share.
+// Token issues a token for a tenant, with the signing key that all nodes share.
 func (c *Cluster) Token(tenant, role string) string {
 	c.t.Helper()
 	var key []byte
@@ -228,21 +224,22 @@ func (c *Cluster) Token(tenant, role string) string {
 	return token.Reveal()
 }
 
-// Crash cuts a node off from the store and from all that others ask of it, as if
-// its machine were gone but for gossip. Its lease then expires, see [Member.Expire].
+// Crash simulates the loss of a node's machine: it cuts the node's links, which leaves only gossip, and
+// expires its lease with [Member.Expire].
 func (m *Member) Crash() {
 	m.Store.Cut()
 	m.Actors.Cut()
 	m.Expire()
 }
 
-// ID names this life of the node.
+// ID identifies the node's current incarnation.
 func (m *Member) ID() protocol.NodeID { return m.node.Self() }
 
-// View is the view the node acts on.
+// View returns the node's current view.
 func (s *Server) View() protocol.View { return s.node.View() }
 
-// Await polls until ok: what it waits for happens in another node.
+// Await polls until ok returns true, for at most a minute. It is for state on another node, which has no
+// signal to wait on.
 func Await(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(10 * time.Millisecond) {

@@ -17,12 +17,11 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Load is clients at work while a test does something to the cluster. Each
-// knowledge base has one client that writes, counting up, and one that reads
-// beside it, through any node that is ready; what they are told must be what one
-// knowledge base with one owner could have told them (INV6).
+// Load is a background workload that runs while a test disturbs the cluster. Each knowledge base has one
+// writer, which increments a counter, and one concurrent reader. Both use any node that is ready, and their
+// results must be linearizable (INV6).
 type Load struct {
-	Writes, Reads, Searches, Lists, Documents atomic.Int64 // that were answered
+	Writes, Reads, Searches, Lists, Documents atomic.Int64 // successful calls
 
 	t     testing.TB
 	nodes balancer
@@ -35,10 +34,10 @@ type Load struct {
 	mu     sync.Mutex
 	failed []string
 	worst  time.Duration // longest call, with its retries
-	slow   string        // which that was
+	slow   string        // describes that call
 }
 
-// loadKB is what the clients of one knowledge base know.
+// loadKB is the expected state of one knowledge base.
 type loadKB struct {
 	id       string
 	tried    atomic.Int64 // last count that was sent
@@ -49,10 +48,9 @@ type loadKB struct {
 	docs map[string]string // name → word in it
 }
 
-// Load starts clients on knowledge bases of tenant dev, which it creates. With
-// retry they behave as clients do when nodes fail: what is UNAVAILABLE is sent
-// again, through another node and with the same key, for up to 30 seconds.
-// Without, every error is a failure.
+// Load creates knowledge bases in tenant dev and starts clients on them. With retry, a retryable error is
+// resent with the same request id through any ready node, for up to 30 seconds. Without it, every error
+// fails the test.
 func (c *Cluster) Load(kbs []string, retry bool, through ...*Member) *Load {
 	c.t.Helper()
 	l := &Load{t: c.t, retry: retry, stop: make(chan struct{})}
@@ -70,7 +68,7 @@ func (c *Cluster) Load(kbs []string, retry bool, through ...*Member) *Load {
 	return l
 }
 
-// Use sends clients to one more node, whenever that is ready.
+// Use adds a node to the load balancer.
 func (l *Load) Use(m *Member) {
 	d := l.nodes.add(m)
 	l.wg.Go(func() { d.watch(l.t.Context(), l.stop) })
@@ -79,11 +77,11 @@ func (l *Load) Use(m *Member) {
 // loadCallTimeout bounds one call of the load with its retries.
 const loadCallTimeout = 30 * time.Second
 
-// A client pauses for several times as long as calls take, within these bounds. Otherwise the load
-// would saturate a slow machine, and the nodes would rightly refuse calls.
+// A client pauses for several times as long as calls take, within these bounds. Otherwise the load would
+// saturate a slow machine, and the nodes would rightly reject calls.
 const minPause, maxPause = 50 * time.Millisecond, 2 * time.Second
 
-// call makes one call, through one node after the other where that is allowed.
+// call runs f against a ready node, with retries if they are enabled, and reports whether it succeeded.
 func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), loadCallTimeout)
 	defer cancel()
@@ -117,7 +115,6 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 	return err == nil
 }
 
-// isRetryable tells whether a client would try again.
 func isRetryable(err error) bool {
 	switch connect.CodeOf(err) {
 	case connect.CodeUnavailable, connect.CodeResourceExhausted:
@@ -135,7 +132,7 @@ func (l *Load) pause() bool {
 	}
 }
 
-// write counts up, and now and then adds a document.
+// write increments the counter, and adds a document in every 20th round.
 func (l *Load) write(k *loadKB, seed int) {
 	for n := int64(1); l.pause(); n++ {
 		if n%20 == int64(seed%20) {
@@ -159,7 +156,7 @@ func (l *Load) write(k *loadKB, seed int) {
 			return nil
 		})
 		if !ok {
-			return // what is there now is not known
+			return // the counter's value is now unknown
 		}
 		k.acked.Store(next)
 		l.Writes.Add(1)
@@ -183,7 +180,7 @@ func (l *Load) add(k *loadKB, n int64) {
 	})
 }
 
-// read looks at the count, searches and lists in turn.
+// read cycles through reading the counter, searching and listing.
 func (l *Load) read(k *loadKB, seed int) {
 	for n := seed; l.pause(); n++ {
 		switch n % 4 {
@@ -247,7 +244,7 @@ func (l *Load) list(k *loadKB) {
 	}
 }
 
-// stopClients stops the clients when each kind of call has been answered once more.
+// stopClients stops the clients after each kind of call has succeeded once more.
 func (l *Load) stopClients() {
 	l.t.Helper()
 	defer l.wg.Wait()
@@ -266,8 +263,8 @@ func (l *Load) stopClients() {
 	}
 }
 
-// End stops the clients a moment later and checks that nothing failed, that what
-// was acknowledged is there, once, and that all documents get READY and are found.
+// End stops the clients. It checks that no call failed, that each acknowledged write was applied exactly
+// once, and that all documents become READY and searchable.
 func (l *Load) End() {
 	l.t.Helper()
 	l.stopClients()
@@ -296,7 +293,7 @@ func (l *Load) End() {
 	}
 }
 
-// check looks at a knowledge base after the clients have stopped.
+// check compares a knowledge base with its expected state, after the clients have stopped.
 func (l *Load) check(k *loadKB) {
 	l.t.Helper()
 	nodes := l.nodes.readyBackends()
@@ -333,7 +330,7 @@ func (l *Load) check(k *loadKB) {
 	}
 }
 
-// Finds tells whether a search by words has a document among its hits.
+// Finds reports whether a keyword search returns the document.
 func Finds(t testing.TB, c *Clients, kb, words, document string) bool {
 	t.Helper()
 	mode := granaryv1.SearchMode_SEARCH_MODE_KEYWORD

@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// shownLines of a node's log stand in the output of a test that fails.
+// shownLines is how many lines of a node's log a failed test prints.
 const shownLines = 25
 
-// testLog keeps a node's log. A test that fails shows its end and leaves the whole in a
-// file: hundreds of lines would hide what failed.
+// testLog collects a node's log. A failed test prints only its tail and saves the whole log to a file,
+// because hundreds of lines would hide the failure.
 type testLog struct {
 	mu    sync.Mutex
 	lines []string
@@ -53,7 +53,7 @@ func (w *testLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// has tells whether a line contains all of texts.
+// has reports whether one line contains all of texts.
 func (w *testLog) has(texts []string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -69,7 +69,7 @@ next:
 	return false
 }
 
-// logDiscard drops the welcome.
+// logDiscard discards the node's welcome message.
 type logDiscard struct{}
 
 // Write implements io.Writer.

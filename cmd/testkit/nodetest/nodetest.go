@@ -24,9 +24,8 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// Main runs a package's tests, then what must end after them, and fails if they
-// left a goroutine. The test binary is also the parse worker that the nodes
-// start, as the granary binary is for a server.
+// Main runs a package's tests and then the cleanup functions, and fails if a goroutine leaked. It also lets
+// the test binary act as the nodes' parse worker, as the granary binary does.
 func Main(m *testing.M, after ...func() error) {
 	if len(os.Args) > 1 && os.Args[1] == "parse-worker" {
 		if err := sandbox.WorkerMain(context.Background(), os.Stdin, os.Stdout); err != nil {
@@ -53,7 +52,7 @@ func Main(m *testing.M, after ...func() error) {
 // Server is a running node with clients of its API.
 type Server struct {
 	*Clients          // of the tenant dev
-	Operator *Clients // with the operator's token: Cluster only
+	Operator *Clients // with the operator's token
 	Data     string
 	URL      string
 	Handler  http.Handler // serves what URL does, without the cost of a socket
@@ -84,16 +83,16 @@ func StartWithModel(t testing.TB, edit ...func(*node.Config)) *Server {
 	return s
 }
 
-// newServer makes a node that does not run yet.
+// newServer configures a node without starting it.
 func newServer(t testing.TB, edit ...func(*node.Config)) *Server {
 	t.Helper()
 	s := &Server{t: t, Data: t.TempDir(), logs: newTestLog(t), doubles: node.Doubles{Embedder: embed.NewStub()}}
 	s.doubles.AccessTimeout = Lease // a busy machine can exceed the default of 2 s
 	s.cfg = node.Config{Dev: true, Tier: "unlimited", Data: s.Data, Listen: "127.0.0.1:0", LogLevel: "debug"}
 	s.cfg.Metrics.Listen = "127.0.0.1:0"
-	s.cfg.Tracing.Endpoint = "none"      // whatever the environment says
-	s.cfg.Embedding.SecondModel = "none" // it would work beside the tests
-	s.cfg.OCR.Provider = "none"          // whatever is installed
+	s.cfg.Tracing.Endpoint = "none"      // ignore the environment
+	s.cfg.Embedding.SecondModel = "none" // it would use CPU in the background
+	s.cfg.OCR.Provider = "none"          // ignore an installed OCR engine
 	s.cfg.Fetch.AllowNetworks = []string{"127.0.0.0/8"}
 	for _, e := range edit {
 		e(&s.cfg)
@@ -114,7 +113,7 @@ func (s *Server) start() {
 	}
 }
 
-// tryStart starts the node, which may be refused.
+// tryStart starts the node, and returns the error if it cannot start.
 func (s *Server) tryStart(ctx context.Context) error {
 	cfg, err := s.cfg.Complete()
 	if err != nil {
@@ -130,7 +129,7 @@ func (s *Server) tryStart(ctx context.Context) error {
 		return err
 	}
 	if r := s.cfg.Cluster.Roles; len(r) > 0 && !slices.Contains(r, "gateway") {
-		return nil // nobody to connect to
+		return nil // the node serves no API
 	}
 	s.URL = s.node.URL()
 	if s.Clients, err = s.clients("dev-token"); err != nil {
@@ -140,7 +139,7 @@ func (s *Server) tryStart(ctx context.Context) error {
 	return err
 }
 
-// clients makes clients with a token that the node has written.
+// clients creates clients with the token that the node has written to this file.
 func (s *Server) clients(file string) (*Clients, error) {
 	token, err := os.ReadFile(filepath.Join(s.Data, file))
 	if err != nil {
@@ -149,10 +148,10 @@ func (s *Server) clients(file string) (*Clients, error) {
 	return Dial(s.t, s.URL, strings.TrimSpace(string(token))), nil
 }
 
-// stopTimeout bounds an orderly stop: a busy machine may take a minute for one.
+// stopTimeout bounds a graceful stop, which can be slow on a busy machine.
 const stopTimeout = time.Minute
 
-// Stop ends the node in the orderly way, as SIGTERM does.
+// Stop stops the node gracefully, as SIGTERM does.
 func (s *Server) Stop() {
 	if s.node == nil {
 		return
@@ -180,7 +179,7 @@ func (s *Server) Restart() {
 	s.start()
 }
 
-// Logged tells whether the node has logged a line with all of these texts.
+// Logged reports whether the node has logged a line with all of these texts.
 func (s *Server) Logged(texts ...string) bool { return s.logs.has(texts) }
 
 // Store returns the node's store, which decrypts what it reads.

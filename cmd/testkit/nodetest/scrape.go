@@ -10,13 +10,13 @@ import (
 	"testing"
 )
 
-// Scrape is what a node showed to Prometheus once.
+// Scrape is the result of one scrape of a node's metrics.
 type Scrape struct {
 	Text   string
 	values map[string]float64
 }
 
-// MetricsAddr is where the node shows its metrics.
+// MetricsAddr returns the address of the metrics listener.
 func (s *Server) MetricsAddr() string { return s.node.MetricsAddr().String() }
 
 // Metrics scrapes the node.
@@ -44,10 +44,10 @@ func (s *Server) Metrics(t testing.TB) Scrape {
 	return out
 }
 
-// Series counts them.
+// Series returns the number of series.
 func (s Scrape) Series() int { return len(s.values) }
 
-// Has tells whether there is a series of a name, whatever its labels.
+// Has reports whether a series has this name, with any labels.
 func (s Scrape) Has(name string) bool {
 	for series := range s.values {
 		if n, _, _ := strings.Cut(series, "{"); n == name {
@@ -59,8 +59,7 @@ func (s Scrape) Has(name string) bool {
 
 var labelName = regexp.MustCompile(`([a-z_]+)="`)
 
-// Families gives the metrics whose names begin so, each with the names of its labels in
-// order; those of a histogram's buckets are left out.
+// Families maps each metric with this prefix to its sorted label names, without a histogram's "le".
 func (s Scrape) Families(prefix string) map[string]string {
 	out := make(map[string]string)
 	family := ""

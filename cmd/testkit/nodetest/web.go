@@ -13,17 +13,16 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 )
 
-// Web is a web server whose pages a test can hold back: a document that is
-// fetched from it is under way for as long as the test wants.
+// Web is a web server whose responses a test can block, to keep a document in the fetch stage.
 type Web struct {
-	asked chan string // the path of each page that was held back
+	asked chan string // receives the path of each blocked request
 
 	s  *httptest.Server
 	mu sync.Mutex
 	ok chan struct{} // closed while pages are served
 }
 
-// NewWeb starts a web server, until the test ends, that serves at once.
+// NewWeb starts an unblocked web server that runs until the test ends.
 func NewWeb(t testing.TB) *Web {
 	w := &Web{asked: make(chan string, 100), ok: make(chan struct{})}
 	close(w.ok)
@@ -56,7 +55,7 @@ func (w *Web) serve(out http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprintf(out, "The page %s is about %s.", r.URL.Path, r.URL.Path[1:])
 }
 
-// Hold holds all pages back that are asked for from now on.
+// Hold blocks all further requests.
 func (w *Web) Hold() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -67,7 +66,7 @@ func (w *Web) Hold() {
 	}
 }
 
-// Release serves what was held back.
+// Release unblocks all requests.
 func (w *Web) Release() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -78,7 +77,7 @@ func (w *Web) Release() {
 	}
 }
 
-// Await waits until n pages that are held back were asked for.
+// Await waits until n requests are blocked.
 func (w *Web) Await(t testing.TB, n int) {
 	t.Helper()
 	limit := time.NewTimer(requestTimeout)
@@ -92,10 +91,11 @@ func (w *Web) Await(t testing.TB, n int) {
 	}
 }
 
-// requestTimeout is less than the time after which any node picks up what its owner forgot.
+// requestTimeout is shorter than the delay after which any node wakes a grain that its owner missed, so
+// that this fallback cannot make a test pass.
 const requestTimeout = 20 * time.Second
 
-// URL is where a page about a word is.
+// URL returns the address of a page about a word.
 func (w *Web) URL(word string) string { return w.s.URL + "/" + word }
 
 // Allow lets a node fetch from this server.
