@@ -10,10 +10,10 @@ import (
 )
 
 // ID identifies the store by its own key. A restored store has the ID of the original.
-func (s *Store) ID() string { return s.own.primary }
+func (s *Store) ID() string { return s.storeKeys.primary }
 
 // SignBackup returns the MAC of a backup's digest. Forging it requires the master key.
-func (s *Store) SignBackup(digest []byte) []byte { return s.own.signBackup(digest) }
+func (s *Store) SignBackup(digest []byte) []byte { return s.storeKeys.signBackup(digest) }
 
 func (k *keys) signBackup(digest []byte) []byte { return k.mac("backup", string(digest)) }
 
@@ -21,14 +21,14 @@ func (k *keys) signBackup(digest []byte) []byte { return k.mac("backup", string(
 type BackupKeyring struct {
 	Master *Master
 	KMS    KMS // unwraps the master keys that the backup contains
-	own    *keys
+	storeKeys    *keys
 }
 
 // BackupKeyring returns a keyring with the store's master keys.
-func (s *Store) BackupKeyring() *BackupKeyring { return &BackupKeyring{Master: s.ring.master} }
+func (s *Store) BackupKeyring() *BackupKeyring { return &BackupKeyring{Master: s.keyCache.master} }
 
 // Master returns the store's master keys.
-func (s *Store) Master() *Master { return s.ring.master }
+func (s *Store) Master() *Master { return s.keyCache.master }
 
 // Add checks that a record can be unwrapped. Errors: ErrMasterKey, storeapi.ErrCorrupt.
 func (b *BackupKeyring) Add(ctx context.Context, rec storeapi.KeyRecord) error {
@@ -37,7 +37,7 @@ func (b *BackupKeyring) Add(ctx context.Context, rec storeapi.KeyRecord) error {
 	}
 	data, err := b.unwrap(ctx, rec)
 	if err == nil && rec.Tenant == storeapi.StoreKeys {
-		b.own, err = decodeKeys(rec.Tenant, data)
+		b.storeKeys, err = decodeKeys(rec.Tenant, data)
 	}
 	return err
 }
@@ -58,7 +58,7 @@ func (b *BackupKeyring) unwrap(ctx context.Context, rec storeapi.KeyRecord) ([]b
 	if b.Master == nil {
 		return nil, fmt.Errorf("%w: the backup was encrypted without a KMS", ErrMasterKey)
 	}
-	data, err := b.Master.unwrap(ctx, rec.Master, rec.Wrapped, wrapPlace(rec.Tenant, rec.Version))
+	data, err := b.Master.unwrap(ctx, rec.Master, rec.Wrapped, keyRecordAAD(rec.Tenant, rec.Version))
 	if errors.Is(err, errTampered) {
 		err = fmt.Errorf("%w: keys of %s: %w", storeapi.ErrCorrupt, rec.Tenant, err)
 	}
@@ -67,14 +67,14 @@ func (b *BackupKeyring) unwrap(ctx context.Context, rec storeapi.KeyRecord) ([]b
 
 // Authenticates reports whether the store whose keys were added signed the digest.
 func (b *BackupKeyring) Authenticates(digest, signature []byte) bool {
-	return b.own != nil && hmac.Equal(signature, b.own.signBackup(digest))
+	return b.storeKeys != nil && hmac.Equal(signature, b.storeKeys.signBackup(digest))
 }
 
 // Rewrap returns a record wrapped with another master key.
 func (b *BackupKeyring) Rewrap(ctx context.Context, rec storeapi.KeyRecord, to *Master) (storeapi.KeyRecord, error) {
 	data, err := b.unwrap(ctx, rec)
 	if err == nil {
-		rec.Wrapped, rec.Master, err = to.wrap(data, wrapPlace(rec.Tenant, rec.Version))
+		rec.Wrapped, rec.Master, err = to.wrap(data, keyRecordAAD(rec.Tenant, rec.Version))
 	}
 	return rec, err
 }

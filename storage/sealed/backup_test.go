@@ -11,10 +11,10 @@ import (
 )
 
 // reversingKMS wraps by reversing, or refuses everything.
-type reversingKMS struct{ refuse bool }
+type reversingKMS struct{ reject bool }
 
 func (k reversingKMS) Wrap(_ context.Context, plain sealed.Secret, _ []byte) ([]byte, error) {
-	if k.refuse {
+	if k.reject {
 		return nil, errors.New("access denied")
 	}
 	out := slices.Clone([]byte(plain))
@@ -53,7 +53,7 @@ func TestO1_BackupKeysOpenWithTheKMSBeforeAndAfterARotation(t *testing.T) {
 			t.Error("the signature does not authenticate exactly its digest")
 		}
 	}
-	if err := (&sealed.BackupKeyring{KMS: reversingKMS{refuse: true}}).Add(
+	if err := (&sealed.BackupKeyring{KMS: reversingKMS{reject: true}}).Add(
 		ctx,
 		after[0],
 	); !errors.Is(

@@ -19,7 +19,7 @@ import (
 )
 
 // bare is what a sealed and an unsealed store have in common.
-type bare interface {
+type benchStore interface {
 	storeapi.Store
 	storeapi.BlobStore
 	storeapi.ChunkStore
@@ -27,10 +27,10 @@ type bare interface {
 
 // sideBySide runs the same work on an unsealed and on a sealed store in turns, and
 // reports the medians and their ratio. Below 1 sealing is slower.
-func sideBySide(b *testing.B, unit string, amount float64, prepare func(b *testing.B, s bare) func(n int)) {
-	plain := onFolder(b).inner(b)
+func comparePlainAndSealed(b *testing.B, unit string, amount float64, prepare func(b *testing.B, s benchStore) func(n int)) {
+	plain := newEmbeddedEnv(b).inner(b)
 	b.Cleanup(func() { check(b, plain.Close()) })
-	run := [2]func(int){prepare(b, plain), prepare(b, onFolder(b).open(b))}
+	run := [2]func(int){prepare(b, plain), prepare(b, newEmbeddedEnv(b).open(b))}
 	var took [2][]time.Duration
 	const turns = 10
 	per := max(b.N/turns, 1)
@@ -57,7 +57,7 @@ func BenchmarkSealedAppend(b *testing.B) {
 	for _, writers := range []int{1, 16} {
 		b.Run(fmt.Sprint("writers=", writers), func(b *testing.B) {
 			data := bytes.Repeat([]byte("x"), 300)
-			sideBySide(b, "events/s", 1, func(b *testing.B, s bare) func(int) {
+			comparePlainAndSealed(b, "events/s", 1, func(b *testing.B, s benchStore) func(int) {
 				fences, heads := make([]storeapi.Fence, writers), make([]int64, writers)
 				for i := range fences {
 					fences[i] = acquire(b, s, grain("acme", fmt.Sprint("k", i)))
@@ -105,7 +105,7 @@ func BenchmarkSealedChunks(b *testing.B) {
 	}
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	b.Run("write", func(b *testing.B) {
-		sideBySide(b, "chunks/s", 2000, func(b *testing.B, s bare) func(int) {
+		comparePlainAndSealed(b, "chunks/s", 2000, func(b *testing.B, s benchStore) func(int) {
 			f, round := acquire(b, s, grain("acme", "k")), 0
 			return func(n int) {
 				for range n {
@@ -118,7 +118,7 @@ func BenchmarkSealedChunks(b *testing.B) {
 		})
 	})
 	b.Run("read", func(b *testing.B) {
-		sideBySide(b, "chunks/s", 2000, func(b *testing.B, s bare) func(int) {
+		comparePlainAndSealed(b, "chunks/s", 2000, func(b *testing.B, s benchStore) func(int) {
 			f := acquire(b, s, grain("acme", "k"))
 			check(
 				b,
@@ -147,7 +147,7 @@ func BenchmarkSealedBlobs(b *testing.B) {
 		data[i] = byte(i * i >> 8)
 	}
 	b.Run("write", func(b *testing.B) {
-		sideBySide(b, "MB/s", 8.39, func(b *testing.B, s bare) func(int) {
+		comparePlainAndSealed(b, "MB/s", 8.39, func(b *testing.B, s benchStore) func(int) {
 			return func(n int) {
 				for range n {
 					check(b, s.DeleteBlob(b.Context(), "acme", putBlob(b, s, "acme", data).ID))
@@ -156,7 +156,7 @@ func BenchmarkSealedBlobs(b *testing.B) {
 		})
 	})
 	b.Run("read", func(b *testing.B) {
-		sideBySide(b, "MB/s", 8.39, func(b *testing.B, s bare) func(int) {
+		comparePlainAndSealed(b, "MB/s", 8.39, func(b *testing.B, s benchStore) func(int) {
 			id := putBlob(b, s, "acme", data).ID
 			return func(n int) {
 				for range n {
@@ -172,7 +172,7 @@ func BenchmarkSealedBlobs(b *testing.B) {
 
 // BenchmarkSealedActivate reads what an activation needs: a snapshot and two events.
 func BenchmarkSealedActivate(b *testing.B) {
-	sideBySide(b, "activations/s", 1, func(b *testing.B, s bare) func(int) {
+	comparePlainAndSealed(b, "activations/s", 1, func(b *testing.B, s benchStore) func(int) {
 		f := acquire(b, s, grain("acme", "k"))
 		for seq := range int64(12) {
 			check(b, s.Append(b.Context(), f, storeapi.Batch{
@@ -201,7 +201,7 @@ func BenchmarkSealedActivate(b *testing.B) {
 // BenchmarkSealedIndex saves and loads an index of 16 MiB.
 func BenchmarkSealedIndex(b *testing.B) {
 	data := make([]byte, 16<<20)
-	sideBySide(b, "MB/s", 16.78, func(b *testing.B, s bare) func(int) {
+	comparePlainAndSealed(b, "MB/s", 16.78, func(b *testing.B, s benchStore) func(int) {
 		f := acquire(b, s, grain("acme", "k"))
 		return func(n int) {
 			for range n {
@@ -213,4 +213,4 @@ func BenchmarkSealedIndex(b *testing.B) {
 	})
 }
 
-var _ bare = (*sealed.Store)(nil)
+var _ benchStore = (*sealed.Store)(nil)

@@ -29,9 +29,9 @@ type blobNote struct {
 	framed   int64 // bytes in the frames
 }
 
-func blobPlace(tenant, id string) []byte { return place("blob", tenant, id) }
+func blobAAD(tenant, id string) []byte { return encodeAAD("blob", tenant, id) }
 
-func notePlace(tenant, id string) []byte { return place("note of a blob", tenant, id) }
+func noteAAD(tenant, id string) []byte { return encodeAAD("note of a blob", tenant, id) }
 
 // CreateBlob implements storeapi.BlobStore.
 func (s *Store) CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWriter, error) {
@@ -41,7 +41,7 @@ func (s *Store) CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWri
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	k, err := s.keysOf(ctx, tenant)
+	k, err := s.keysForWrite(ctx, tenant)
 	if err != nil {
 		return nil, err
 	}
@@ -59,11 +59,11 @@ func (s *Store) newBlobWriter(ctx context.Context, k *keys, tenant string, w sto
 		ctx:      context.WithoutCancel(ctx),
 		tenant:   tenant,
 		to:       w,
-		thing:    blobPlace(tenant, w.ID()),
+		streamAAD:    blobAAD(tenant, w.ID()),
 		hash:     sha256.New(),
 		primary:  k.primary,
 		began:    time.Now(),
-		inBlocks: s.newest(),
+		inBlocks: s.writesLatestFormat(),
 	}
 }
 
@@ -73,7 +73,7 @@ type blobWriter struct {
 	ctx    context.Context
 	tenant string
 	to     storeapi.SealedBlobWriter
-	thing  []byte
+	streamAAD  []byte
 
 	inBlocks bool
 
@@ -89,28 +89,28 @@ type blobWriter struct {
 	next   int64  // number of the next frame
 	plain  []byte // of it
 	frame  []byte // the last one sealed, for its memory
-	fault  error
-	ended  bool
+	writeErr  error
+	finished  bool
 }
 
-var errBlobEnded = errors.New("sealed: the blob is already committed or aborted")
+var errBlobFinished = errors.New("sealed: the blob is already committed or aborted")
 
 // Write implements io.Writer.
 func (w *blobWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ended {
-		return 0, errBlobEnded
+	if w.finished {
+		return 0, errBlobFinished
 	}
 	switch {
-	case w.fault != nil:
+	case w.writeErr != nil:
 	case w.inBlocks:
-		w.fault = w.pack(p)
+		w.writeErr = w.pack(p)
 	default:
-		w.fault = w.fill(p)
+		w.writeErr = w.fill(p)
 	}
-	if w.fault != nil {
-		return 0, w.fault
+	if w.writeErr != nil {
+		return 0, w.writeErr
 	}
 	w.hash.Write(p)
 	w.size += int64(len(p))
@@ -143,7 +143,7 @@ func (w *blobWriter) reserve(size int) {
 }
 
 func (w *blobWriter) flush(ctx context.Context, last bool) error {
-	frame, err := w.s.sealFrame(ctx, w.tenant, w.frame[:0], w.plain, w.thing, w.next, last)
+	frame, err := w.s.sealFrame(ctx, w.tenant, w.frame[:0], w.plain, w.streamAAD, w.next, last)
 	if err != nil {
 		return err
 	}
@@ -159,14 +159,14 @@ func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
 	defer w.mu.Unlock()
 	none := storeapi.BlobInfo{}
 	switch {
-	case w.ended:
-		return none, errBlobEnded
-	case w.fault != nil:
-		return none, w.fault
+	case w.finished:
+		return none, errBlobFinished
+	case w.writeErr != nil:
+		return none, w.writeErr
 	case ctx.Err() != nil:
 		return none, ctx.Err()
 	}
-	w.ended = true
+	w.finished = true
 	defer w.to.Abort() // does nothing after a commit
 	if err := w.endBlock(); err != nil {
 		return none, err
@@ -175,18 +175,18 @@ func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
 		return none, err
 	}
 	sum := w.hash.Sum(nil)
-	k, err := w.s.keysOf(ctx, w.tenant)
+	k, err := w.s.keysForWrite(ctx, w.tenant)
 	if err != nil {
 		return none, err
 	}
-	if k.primary != w.primary && time.Since(w.began) > w.s.ring.cfg.Settle/2 { // its key may be gone soon
+	if k.primary != w.primary && time.Since(w.began) > w.s.keyCache.cfg.Settle/2 { // its key may be gone soon
 		return none, fmt.Errorf("%w: the tenant's key was rotated during a long upload", storeapi.ErrUnavailable)
 	}
-	said := binary.LittleEndian.AppendUint64(sum, uint64(w.size))
+	noteData := binary.LittleEndian.AppendUint64(sum, uint64(w.size))
 	if w.inBlocks {
-		said = binary.LittleEndian.AppendUint64(said, uint64(w.framed))
+		noteData = binary.LittleEndian.AppendUint64(noteData, uint64(w.framed))
 	}
-	note, err := w.s.seal(k, said, false, notePlace(w.tenant, w.to.ID()))
+	note, err := w.s.seal(k, noteData, false, noteAAD(w.tenant, w.to.ID()))
 	if err != nil {
 		return none, err
 	}
@@ -201,10 +201,10 @@ func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
 func (w *blobWriter) Abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ended {
+	if w.finished {
 		return
 	}
-	w.ended, w.plain, w.frame, w.block, w.packed = true, nil, nil, nil, nil
+	w.finished, w.plain, w.frame, w.block, w.packed = true, nil, nil, nil, nil
 	w.to.Abort()
 }
 
@@ -236,11 +236,11 @@ func (s *Store) openFrames(ctx context.Context, tenant, id string) (*blobReader,
 		s:      s,
 		ctx:    context.WithoutCancel(ctx),
 		tenant: tenant,
-		thing:  blobPlace(tenant, id),
+		streamAAD:  blobAAD(tenant, id),
 		src:    body,
-		left:   frames(info.framed),
+		left:   frameCount(info.framed),
 	}
-	b.again = func(ctx context.Context, offset int64) (err error) {
+	b.reopenAt = func(ctx context.Context, offset int64) (err error) {
 		next, _, _, err := s.OpenSealedBlob(ctx, tenant, id)
 		if err != nil {
 			return err
@@ -254,12 +254,12 @@ func (s *Store) openFrames(ctx context.Context, tenant, id string) (*blobReader,
 }
 
 func (s *Store) blobInfo(ctx context.Context, tenant, id string, note []byte) (blobNote, error) {
-	plain, err := s.unseal(ctx, tenant, note, notePlace(tenant, id))
+	plain, err := s.unseal(ctx, tenant, note, noteAAD(tenant, id))
 	if err != nil {
 		return blobNote{}, err
 	}
 	if len(plain) != noteLen && len(plain) != blocksNoteLen {
-		return blobNote{}, s.unreadable(tenant, "note of a blob", errForm)
+		return blobNote{}, s.unreadable(tenant, "note of a blob", errBadFormat)
 	}
 	info := storeapi.BlobInfo{
 		ID:     id,

@@ -79,7 +79,7 @@ func (r *blockReader) nextBlock() (_ []byte, err error) {
 	head := binary.LittleEndian.Uint32(raw[:])
 	size := int(head &^ blockPacked)
 	if size > frameSize {
-		return nil, errForm
+		return nil, errBadFormat
 	}
 	r.block = slices.Grow(r.block[:0], size)[:size]
 	if _, err := io.ReadFull(r.blobReader, r.block); err != nil || head&blockPacked == 0 {

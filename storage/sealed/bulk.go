@@ -15,7 +15,7 @@ func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) 
 	if tenant == "" {
 		return s.Inner.PutBlobs(ctx, tenant, contents)
 	}
-	k, err := s.keysOf(ctx, tenant)
+	k, err := s.keysForWrite(ctx, tenant)
 	if err != nil {
 		return nil, err
 	}
@@ -55,9 +55,9 @@ func (s *Store) openSmall(ctx context.Context, tenant string, b storeapi.SmallBl
 		s:      s,
 		ctx:    ctx,
 		tenant: tenant,
-		thing:  blobPlace(tenant, b.ID),
+		streamAAD:  blobAAD(tenant, b.ID),
 		src:    bytes.NewReader(b.Data),
-		left:   frames(note.framed),
+		left:   frameCount(note.framed),
 	}}
 	if note.inBlocks {
 		return io.ReadAll(&blockReader{blobReader: r, codec: s.codec})

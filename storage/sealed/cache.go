@@ -21,32 +21,32 @@ type cache struct {
 }
 
 // keysFor gives the tenant's keys, and where its value is; no keys when it has none.
-func (c *cache) keysFor(ctx context.Context, at storeapi.CacheKey) (*keys, storeapi.CacheKey, error) {
-	k, err := c.store.ring.of(ctx, at.Tenant)
+func (c *cache) keysFor(ctx context.Context, key storeapi.CacheKey) (*keys, storeapi.CacheKey, error) {
+	k, err := c.store.keyCache.get(ctx, key.Tenant)
 	if errors.Is(err, errNoKeys) || errors.Is(err, errDestroyed) {
-		return nil, at, nil
+		return nil, key, nil
 	}
 	if err == nil {
-		copy(at.Key[:], k.mac("cached", at.Kind, at.KnowledgeBase, string(at.Key[:])))
+		copy(key.Key[:], k.mac("cached", key.Kind, key.KnowledgeBase, string(key.Key[:])))
 	}
-	return k, at, err
+	return k, key, err
 }
 
-func cachePlace(at storeapi.CacheKey) []byte {
-	return place("cached", at.Tenant, at.Kind, at.KnowledgeBase, string(at.Key[:]))
+func cacheAAD(key storeapi.CacheKey) []byte {
+	return encodeAAD("cached", key.Tenant, key.Kind, key.KnowledgeBase, string(key.Key[:]))
 }
 
 // Recall implements storeapi.SharedCache.
-func (c *cache) Recall(ctx context.Context, at storeapi.CacheKey) ([]byte, error) {
-	k, at, err := c.keysFor(ctx, at)
+func (c *cache) Recall(ctx context.Context, key storeapi.CacheKey) ([]byte, error) {
+	k, key, err := c.keysFor(ctx, key)
 	if k == nil || err != nil {
 		return nil, err
 	}
-	b, err := c.SharedCache.Recall(ctx, at)
+	b, err := c.SharedCache.Recall(ctx, key)
 	if b == nil || err != nil {
 		return nil, err
 	}
-	plain, err := k.open(b, cachePlace(at))
+	plain, err := k.open(b, cacheAAD(key))
 	if errors.Is(err, errUnknownKey) || errors.Is(err, errDestroyed) {
 		return nil, nil // keys have changed since: it is of no use any more
 	}
@@ -54,14 +54,14 @@ func (c *cache) Recall(ctx context.Context, at storeapi.CacheKey) ([]byte, error
 }
 
 // Remember implements storeapi.SharedCache.
-func (c *cache) Remember(ctx context.Context, at storeapi.CacheKey, value []byte, keep time.Duration) error {
-	k, at, err := c.keysFor(ctx, at)
+func (c *cache) Remember(ctx context.Context, key storeapi.CacheKey, value []byte, keep time.Duration) error {
+	k, key, err := c.keysFor(ctx, key)
 	if k == nil || err != nil {
 		return err
 	}
-	b, err := k.seal(value, cachePlace(at), 0)
+	b, err := k.seal(value, cacheAAD(key), 0)
 	if err != nil {
 		return err
 	}
-	return c.SharedCache.Remember(ctx, at, b, keep)
+	return c.SharedCache.Remember(ctx, key, b, keep)
 }

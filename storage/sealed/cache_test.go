@@ -14,7 +14,7 @@ import (
 
 // I2: what nodes share cannot be read, guessed or moved, and ends with the tenant's keys.
 func TestSharedCachesAreSealed_I2_D1(t *testing.T) {
-	w := &world{master: newMaster(t), dir: t.TempDir()}
+	w := &testEnv{master: newMaster(t), dir: t.TempDir()}
 	s, below := w.open(t), &storagetest.SharedCache{}
 	c := s.Cache(below)
 	at := func(tenant, what string) storeapi.CacheKey {

@@ -27,7 +27,7 @@ const (
 
 // writesBlocks reports whether the chunks of a scope are stored in blocks. Only scopes of format 3 have short
 // keys. A single node has no replicas or archived log to pay for, and prefers the cheaper read.
-func (s *Store) writesBlocks(sc storeapi.Scope) bool { return !s.ring.cfg.Lone && sc.HasShortKeys() }
+func (s *Store) writesBlocks(sc storeapi.Scope) bool { return !s.keyCache.cfg.Lone && sc.HasShortKeys() }
 
 // blockAt returns the chunks at the start of a list that form a block, or nil.
 func blockAt(chunks []storeapi.Chunk) []storeapi.Chunk {
@@ -56,7 +56,7 @@ func (s *Store) sealBlock(k *keys, chunks []storeapi.Chunk, at []byte) ([]byte, 
 		texts = append(binary.AppendUvarint(texts, uint64(len(encoded))), encoded...)
 		texts = appendText(appendText(texts, c.Layout), c.Model)
 	}
-	return s.sealAs(k, s.codec.Deflate(head, texts), false, at, flagBlock)
+	return s.sealWithFlags(k, s.codec.Deflate(head, texts), false, at, flagBlock)
 }
 
 // inBlock reports whether a stored chunk's text is in a block.
@@ -73,7 +73,7 @@ func (s *Store) openBlock(
 	first storeapi.ChunkRef,
 	stored string,
 ) (b chunkBlock, err error) {
-	plain, err := s.unseal(ctx, sc.Tenant, []byte(stored), chunkPlace(sc, first.Attempt, first.Ordinal))
+	plain, err := s.unseal(ctx, sc.Tenant, []byte(stored), chunkAAD(sc, first.Attempt, first.Ordinal))
 	if err != nil {
 		return b, err
 	}
@@ -83,7 +83,7 @@ func (s *Store) openBlock(
 			return b, nil
 		}
 	}
-	return b, s.unreadable(sc.Tenant, "chunk", errForm)
+	return b, s.unreadable(sc.Tenant, "chunk", errBadFormat)
 }
 
 // fill completes a chunk of the block, and reports whether the block has it.
@@ -194,7 +194,7 @@ func (o *chunkOpener) open(ctx context.Context, ref storeapi.ChunkRef) (c storea
 		o.blocks[first] = block
 	}
 	if err == nil && (ref != first && c.Text != "" || !block.fill(&c)) {
-		err = o.s.unreadable(o.scope.Tenant, "chunk", errForm)
+		err = o.s.unreadable(o.scope.Tenant, "chunk", errBadFormat)
 	}
 	if err != nil {
 		return c, false, fmt.Errorf("chunk %d of attempt %s: %w", ref.Ordinal, ref.Attempt, err)

@@ -18,8 +18,8 @@ import (
 var blocksScope = storeapi.Scope{Tenant: "acme", UID: shortKeysUID}
 
 // putBlocks stores attempts a and b with a block at every eighth ordinal. Chunk 20 is too long for its block.
-func putBlocks(t *testing.T, w *world) (*sealed.Store, []storeapi.Chunk) {
-	s := w.over(t, w.inner(t), sealed.Config{Settle: time.Millisecond})
+func putBlocks(t *testing.T, w *testEnv) (*sealed.Store, []storeapi.Chunk) {
+	s := w.openOver(t, w.inner(t), sealed.Config{Settle: time.Millisecond})
 	chunks, _ := passages(0, 35)
 	chunks[20].Text = strings.Repeat("tide ", 8000)
 	chunks[5].Text, chunks[5].Headings = "", nil
@@ -55,7 +55,7 @@ func wantChunks(t *testing.T, s *sealed.Store, want []storeapi.Chunk) {
 
 // A backup of a cluster can be restored to a single node, which writes no blocks.
 func TestO3_ChunksInBlocksAreReadAsWrittenAlsoAfterReencryption(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s, chunks := putBlocks(t, w)
 		var withoutText int
 		check(t, w.db(t).QueryRow("SELECT count(*) FROM chunks WHERE octet_length(text) = 0").Scan(&withoutText))
@@ -71,7 +71,7 @@ func TestO3_ChunksInBlocksAreReadAsWrittenAlsoAfterReencryption(t *testing.T) {
 			t.Errorf("re-encryption: %+v", sum)
 		}
 		check(t, s.Close())
-		wantChunks(t, w.over(t, w.inner(t), sealed.Config{Lone: true}), chunks)
+		wantChunks(t, w.openOver(t, w.inner(t), sealed.Config{Lone: true}), chunks)
 	})
 }
 
@@ -88,7 +88,7 @@ func TestO3_AForgedBlockIsCorrupt_INV15(t *testing.T) {
 		"a chunk beyond it emptied": {21, 21, "''"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := onPostgres(t)
+			w := newPostgresEnv(t)
 			s, _ := putBlocks(t, w)
 			w.exec(t, fmt.Sprintf("UPDATE chunks SET text = %s WHERE attempt = 'a' AND ordinal = %d",
 				forged.text, forged.row))
@@ -108,7 +108,7 @@ func TestO3_AForgedBlockIsCorrupt_INV15(t *testing.T) {
 
 // An attempt is deleted in batches, concurrently with reads.
 func TestO3_ChunksOfADeletedBlockAreGone(t *testing.T) {
-	w := onPostgres(t)
+	w := newPostgresEnv(t)
 	s, chunks := putBlocks(t, w)
 	w.exec(t, "DELETE FROM chunks WHERE ordinal = 0")
 	if got, err := s.Chunks(t.Context(), blocksScope, "a", -1, 100); err != nil || !reflect.DeepEqual(got, chunks[8:]) {
@@ -117,7 +117,7 @@ func TestO3_ChunksOfADeletedBlockAreGone(t *testing.T) {
 }
 
 func TestO3_ListedVectorsAreStepsAndForgedOnesAreSkipped(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
 		_, vectors := passages(0, 2)
 		vectors[1].Space = 1

@@ -14,8 +14,8 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-func chunkPlace(s storeapi.Scope, attempt string, ordinal int) []byte {
-	return place("chunk", s.Tenant, s.UID, attempt, number(int64(ordinal)))
+func chunkAAD(s storeapi.Scope, attempt string, ordinal int) []byte {
+	return encodeAAD("chunk", s.Tenant, s.UID, attempt, formatInt(int64(ordinal)))
 }
 
 // PutChunks implements storeapi.ChunkStore.
@@ -38,7 +38,7 @@ func (s *Store) sealChunks(
 	if len(chunks) == 0 || sc.Tenant == "" {
 		return chunks, nil
 	}
-	k, err := s.keysOf(ctx, sc.Tenant)
+	k, err := s.keysForWrite(ctx, sc.Tenant)
 	if err != nil {
 		return nil, err
 	}
@@ -46,19 +46,19 @@ func (s *Store) sealChunks(
 	for len(out) < len(chunks) {
 		rest := chunks[len(out):]
 		var body []byte
-		at, together := chunkPlace(stored, attempt, rest[0].Ordinal), blockAt(rest)
-		if together != nil && s.writesBlocks(sc) {
-			body, err = s.sealBlock(k, together, at)
+		at, group := chunkAAD(stored, attempt, rest[0].Ordinal), blockAt(rest)
+		if group != nil && s.writesBlocks(sc) {
+			body, err = s.sealBlock(k, group, at)
 		} else {
-			together = rest[:1]
+			group = rest[:1]
 			body, err = s.sealChunk(k, rest[0], at)
 		}
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range together {
+		for _, c := range group {
 			c.Text, c.Headings, c.Language, c.Hash = string(body), nil, "", k.storedHash(sc, c.Hash)
-			if c.Layout, _, _ = strings.Cut(c.Layout, anchorSeparator); len(together) > 1 {
+			if c.Layout, _, _ = strings.Cut(c.Layout, anchorSeparator); len(group) > 1 {
 				c.Layout, c.Model = "", ""
 			}
 			out, body = append(out, c), nil
@@ -82,12 +82,12 @@ func moveAnchors(from, to *string) {
 // compressed.
 func (s *Store) sealChunk(k *keys, c storeapi.Chunk, at []byte) ([]byte, error) {
 	moveAnchors(&c.Layout, &c.Language)
-	if !isSHA256(c.Hash) || !s.newest() {
+	if !isSHA256(c.Hash) || !s.writesLatestFormat() {
 		return s.seal(k, encodeChunk(&c), false, at)
 	}
 	hash, _ := hex.AppendDecode(make([]byte, 0, 2*sha256.Size+len(c.Text)), []byte(c.Hash)) // checked above
 	c.Hash = ""
-	return s.sealAs(k, s.codec.Deflate(hash, encodeChunk(&c)), false, at, flagShort)
+	return s.sealWithFlags(k, s.codec.Deflate(hash, encodeChunk(&c)), false, at, flagShort)
 }
 
 // isSHA256 reports whether a hash survives being stored as bytes.
@@ -151,13 +151,13 @@ func decodeChunk(c *storeapi.Chunk, b []byte) bool {
 
 // openChunk unseals a chunk read.
 func (s *Store) openChunk(ctx context.Context, sc storeapi.Scope, attempt string, c *storeapi.Chunk) error {
-	b, err := s.unseal(ctx, sc.Tenant, []byte(c.Text), chunkPlace(sc, attempt, c.Ordinal))
+	b, err := s.unseal(ctx, sc.Tenant, []byte(c.Text), chunkAAD(sc, attempt, c.Ordinal))
 	decode := decodeChunk
 	if err == nil && c.Text[1]&flagShort != 0 {
 		decode = s.decodeShortChunk
 	}
 	if err == nil && !decode(c, b) {
-		err = s.unreadable(sc.Tenant, "chunk", errForm)
+		err = s.unreadable(sc.Tenant, "chunk", errBadFormat)
 	}
 	if err != nil {
 		return fmt.Errorf("chunk %d of attempt %s: %w", c.Ordinal, attempt, err)
@@ -194,11 +194,11 @@ func (s *Store) Chunks(
 // ChunksByRef implements storeapi.ChunkStore.
 func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []storeapi.ChunkRef,
 ) (map[storeapi.ChunkRef]storeapi.Chunk, error) {
-	asked := refs
+	toRead := refs
 	if s.writesBlocks(sc) { // saves a second query
-		asked = withFirstOfBlocks(refs)
+		toRead = withFirstOfBlocks(refs)
 	}
-	rows, err := s.Inner.ChunksByRef(ctx, storedScope(sc), asked)
+	rows, err := s.Inner.ChunksByRef(ctx, storedScope(sc), toRead)
 	if err != nil {
 		return nil, err
 	}
@@ -216,8 +216,8 @@ func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []store
 	return found, nil
 }
 
-func vectorPlace(sc storeapi.Scope, model, stored string, space uint8) []byte {
-	return place("vectors", sc.Tenant, sc.UID, model, stored, number(int64(space)))
+func vectorAAD(sc storeapi.Scope, model, stored string, space uint8) []byte {
+	return encodeAAD("vectors", sc.Tenant, sc.UID, model, stored, formatInt(int64(space)))
 }
 
 // PutVectors implements storeapi.ChunkStore.
@@ -232,12 +232,12 @@ func (s *Store) PutVectors(
 	if len(v) == 0 || sc.Tenant == "" {
 		return s.Inner.PutVectors(ctx, f, at, model, v)
 	}
-	k, err := s.keysOf(ctx, sc.Tenant)
+	k, err := s.keysForWrite(ctx, sc.Tenant)
 	if err != nil {
 		return err
 	}
 	pack := s.codec.PackVectors
-	if s.newest() {
+	if s.writesLatestFormat() {
 		pack = s.codec.PackSteps
 	}
 	out := make([]storeapi.Vectors, len(v))
@@ -251,10 +251,10 @@ func (s *Store) PutVectors(
 		}
 		out[i] = storeapi.Vectors{Hash: k.storedHash(sc, v[i].Hash), Space: v[i].Space}
 		var flags byte
-		if bare := codec.BareSteps(plain); bare != nil && sc.HasShortKeys() {
-			plain, flags = bare, flagShort
+		if benchStore := codec.BareSteps(plain); benchStore != nil && sc.HasShortKeys() {
+			plain, flags = benchStore, flagShort
 		}
-		out[i].Sealed, err = s.sealAs(k, plain, false, vectorPlace(at, model, out[i].Hash, v[i].Space), flags)
+		out[i].Sealed, err = s.sealWithFlags(k, plain, false, vectorAAD(at, model, out[i].Hash, v[i].Space), flags)
 		if err != nil {
 			return err
 		}
@@ -269,7 +269,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model stri
 	if len(hashes) == 0 || sc.Tenant == "" {
 		return s.Inner.VectorsByHash(ctx, at, model, hashes)
 	}
-	k, err := s.ring.of(ctx, sc.Tenant)
+	k, err := s.keyCache.get(ctx, sc.Tenant)
 	if isNoKeys(err) { // nothing can have been stored
 		return nil, nil
 	}
@@ -332,7 +332,7 @@ func (s *Store) openVectors(
 ) error {
 	stored := v.Sealed
 	v.Sealed = nil
-	plain, err := s.unseal(ctx, sc.Tenant, stored, vectorPlace(sc, model, v.Hash, v.Space))
+	plain, err := s.unseal(ctx, sc.Tenant, stored, vectorAAD(sc, model, v.Hash, v.Space))
 	switch {
 	case err != nil:
 		return err
@@ -346,7 +346,7 @@ func (s *Store) openVectors(
 		v.Data = codec.UnpackBareSteps(plain)
 	}
 	if err != nil {
-		return s.unreadable(sc.Tenant, "vectors", fmt.Errorf("%w: %w", errForm, err))
+		return s.unreadable(sc.Tenant, "vectors", fmt.Errorf("%w: %w", errBadFormat, err))
 	}
 	return nil
 }

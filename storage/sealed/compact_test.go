@@ -51,7 +51,7 @@ func passages(first, n int) (chunks []storeapi.Chunk, vectors []storeapi.Vectors
 }
 
 // longest tells the longest stored source, chunk and vectors of a tenant.
-func (w *world) longest(t *testing.T, tenant string) (source, chunk, vectors int) {
+func (w *testEnv) maxStoredSizes(t *testing.T, tenant string) (source, chunk, vectors int) {
 	blobs := "blobs"
 	if w.url != "" {
 		blobs = "blob_parts"
@@ -68,9 +68,9 @@ func (w *world) longest(t *testing.T, tenant string) (source, chunk, vectors int
 
 // A4: the short forms wait for the end of an upgrade, and both kinds are read as they were written.
 func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		ctx, newest := t.Context(), false
-		s := w.over(t, w.inner(t), sealed.Config{Lone: true, Newest: func() bool { return newest }})
+		s := w.openOver(t, w.inner(t), sealed.Config{Lone: true, Newest: func() bool { return newest }})
 		chunks, vectors := passages(0, 1)
 		text := []byte(chunks[0].Text)
 		for _, tenant := range []string{"before", "after"} {
@@ -81,7 +81,7 @@ func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 			}
 			blob := putBlob(t, s, tenant, text)
 			check(t, s.PutChunks(ctx, f, a, chunks), s.PutVectors(ctx, f, a.Scope, "m", vectors))
-			source, chunk, vector := w.longest(t, tenant)
+			source, chunk, vector := w.maxStoredSizes(t, tenant)
 			if source < len(text) != newest || chunk < len(text) != newest || vector < 384+64 != newest {
 				t.Errorf("%s: source %d, chunk %d, vector %d bytes", tenant, source, chunk, vector)
 			}
@@ -100,7 +100,7 @@ func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 
 // O3: both kinds of scope have the same behavior, and the rows of a UUID of version 4 keep their released keys.
 func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		ctx, s := t.Context(), w.open(t)
 		f := acquire(t, s, grain("acme", "kb"))
 		chunks, vectors := passages(0, 2)
@@ -161,7 +161,7 @@ func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
 
 func TestSourcesAroundTheEdgesOfBlocksComeBackWhole(t *testing.T) {
 	const block = 64 << 10
-	s := onFolder(t).open(t)
+	s := newEmbeddedEnv(t).open(t)
 	all := append(append(noise(block), bytes.Repeat([]byte("ferry "), block/4)...), noise(block)...)
 	for _, size := range []int{0, 1, block - 5, block - 4, block - 3, block, block + 1, 2 * block, len(all)} {
 		info := putBlob(t, s, "acme", all[:size])
@@ -180,7 +180,7 @@ func TestSourcesAroundTheEdgesOfBlocksComeBackWhole(t *testing.T) {
 // BenchmarkTenHits reads the texts of ten hits among 25,000 chunks.
 func BenchmarkTenHits(b *testing.B) {
 	const docs, each = 500, 50
-	s := onFolder(b).open(b)
+	s := newEmbeddedEnv(b).open(b)
 	f, scope := acquire(b, s, grain("acme", "kb")), storeapi.Scope{Tenant: "acme", UID: shortKeysUID}
 	attempts := make([]string, docs)
 	for i := range attempts {

@@ -41,12 +41,12 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func quiet(t testing.TB) *slog.Logger {
+func errorLogger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 }
 
 // world is one store's data with its master key; it opens it any number of times.
-type world struct {
+type testEnv struct {
 	master *sealed.Master
 	dir    string // of the embedded store
 	url    string // of PostgreSQL
@@ -71,15 +71,15 @@ func check(t testing.TB, errs ...error) {
 	}
 }
 
-func onFolder(t testing.TB) *world { return &world{master: newMaster(t), dir: embeddedtest.Folder(t)} }
+func newEmbeddedEnv(t testing.TB) *testEnv { return &testEnv{master: newMaster(t), dir: embeddedtest.Folder(t)} }
 
-func onPostgres(t testing.TB) *world { return &world{master: newMaster(t), url: shared.Database(t)} }
+func newPostgresEnv(t testing.TB) *testEnv { return &testEnv{master: newMaster(t), url: shared.Database(t)} }
 
 // worlds are the stores each test is for.
-var worlds = map[string]func(testing.TB) *world{"embedded": onFolder, "postgres": onPostgres}
+var backends = map[string]func(testing.TB) *testEnv{"embedded": newEmbeddedEnv, "postgres": newPostgresEnv}
 
-func onEach(t *testing.T, test func(t *testing.T, w *world)) {
-	for name, open := range worlds {
+func forEachBackend(t *testing.T, test func(t *testing.T, w *testEnv)) {
+	for name, open := range backends {
 		t.Run(name, func(t *testing.T) {
 			if name == "postgres" {
 				testsize.Long(t)
@@ -90,32 +90,32 @@ func onEach(t *testing.T, test func(t *testing.T, w *world)) {
 }
 
 // inner opens the store below.
-func (w *world) inner(t testing.TB) sealed.Inner {
+func (w *testEnv) inner(t testing.TB) sealed.Inner {
 	t.Helper()
 	if w.url != "" {
-		s, err := postgres.Open(t.Context(), postgres.Config{URL: postgres.Secret(w.url), Logger: quiet(t)})
+		s, err := postgres.Open(t.Context(), postgres.Config{URL: postgres.Secret(w.url), Logger: errorLogger(t)})
 		check(t, err)
 		return s
 	}
-	s, err := embedded.Open(t.Context(), embedded.Config{Dir: w.dir, Logger: quiet(t),
+	s, err := embedded.Open(t.Context(), embedded.Config{Dir: w.dir, Logger: errorLogger(t),
 		Clock: func() time.Time { return time.Now().Add(time.Duration(w.clock.Load())) }})
 	check(t, err)
 	return s
 }
 
 // open opens the store as a node does.
-func (w *world) open(t testing.TB) *sealed.Store {
+func (w *testEnv) open(t testing.TB) *sealed.Store {
 	t.Helper()
-	return w.over(t, w.inner(t), sealed.Config{Lone: w.url == ""})
+	return w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == ""})
 }
 
-func (w *world) over(t testing.TB, inner sealed.Inner, cfg sealed.Config) *sealed.Store {
+func (w *testEnv) openOver(t testing.TB, inner sealed.Inner, cfg sealed.Config) *sealed.Store {
 	t.Helper()
 	if cfg.Master == nil {
 		cfg.Master = w.master
 	}
 	if cfg.Logger == nil {
-		cfg.Logger = quiet(t)
+		cfg.Logger = errorLogger(t)
 	}
 	s, err := sealed.Open(t.Context(), inner, cfg)
 	if err != nil {
@@ -125,7 +125,7 @@ func (w *world) over(t testing.TB, inner sealed.Inner, cfg sealed.Config) *seale
 	return s
 }
 
-func (w *world) stores(s *sealed.Store) storagetest.Stores {
+func (w *testEnv) stores(s *sealed.Store) storagetest.Stores {
 	out := storagetest.Stores{
 		Journal:   s,
 		Blobs:     s,
@@ -144,7 +144,7 @@ func (w *world) stores(s *sealed.Store) storagetest.Stores {
 	}
 	if w.dir != "" {
 		out.Crash = func(t *testing.T) storagetest.Stores {
-			after := &world{master: w.master, dir: copyFolder(t, w.dir)}
+			after := &testEnv{master: w.master, dir: copyFolder(t, w.dir)}
 			return after.stores(after.open(t))
 		}
 		out.CollectAt = func(t *testing.T, now time.Time) {
@@ -161,27 +161,27 @@ func TestConformance(t *testing.T) {
 	options := storagetest.Options{Writers: 16}
 	t.Run("embedded", func(t *testing.T) {
 		storagetest.Run(t, func(t *testing.T) storagetest.Stores {
-			w := onFolder(t)
+			w := newEmbeddedEnv(t)
 			return w.stores(w.open(t))
 		}, options)
 	})
 	t.Run("postgres", func(t *testing.T) {
 		testsize.Long(t)
 		url, reset := shared.ReusableDatabase(t)
-		w := &world{master: newMaster(t), url: url}
+		w := &testEnv{master: newMaster(t), url: url}
 		inner := w.inner(t).(*postgres.Store)
 		defer func() { check(t, inner.Close()) }()
 		storagetest.Run(t, func(t *testing.T) storagetest.Stores {
 			reset(t)
-			return w.stores(w.over(t, keptOpen{inner}, sealed.Config{}))
+			return w.stores(w.openOver(t, noCloseStore{inner}, sealed.Config{}))
 		}, options)
 	})
 }
 
 // keptOpen lets several tests use the connections of one store.
-type keptOpen struct{ *postgres.Store }
+type noCloseStore struct{ *postgres.Store }
 
-func (keptOpen) Close() error { return nil }
+func (noCloseStore) Close() error { return nil }
 
 // copyFolder copies what a crash would leave: database, log and blobs, without the
 // shared memory of the processes of the old boot.

@@ -36,7 +36,7 @@ var (
 
 // place is what a value is and where it belongs: each part after its length, so
 // that no two places read alike.
-func place(what string, parts ...string) []byte {
+func encodeAAD(what string, parts ...string) []byte {
 	n := 1 + len(what)
 	for _, p := range parts {
 		n += 2 + len(p)
@@ -62,41 +62,41 @@ func cutText(b []byte) (s, rest []byte, ok bool) {
 	return b[used : used+int(n)], b[used+int(n):], true
 }
 
-func number(n int64) string { return strconv.FormatInt(n, 10) }
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 
 // seal encrypts plain for its place, which the call may write to.
-func (k *keys) seal(plain, at []byte, flags byte) ([]byte, error) {
-	if k.gone.Load() {
+func (k *keys) seal(plain, aad []byte, flags byte) ([]byte, error) {
+	if k.destroyed.Load() {
 		return nil, errDestroyed
 	}
-	at[0] = formatOne | flags
-	body, err := k.aead.Encrypt(plain, at)
+	aad[0] = formatOne | flags
+	body, err := k.aead.Encrypt(plain, aad)
 	if err != nil {
 		return nil, fmt.Errorf("encrypt: %w", err)
 	}
 	out := make([]byte, headLen, headLen+len(body))
-	out[0], out[1] = codec.SealedMark, at[0]
+	out[0], out[1] = codec.SealedMark, aad[0]
 	return append(out, body...), nil
 }
 
 // open reverses seal.
-func (k *keys) open(b, at []byte) ([]byte, error) {
+func (k *keys) open(b, aad []byte) ([]byte, error) {
 	if len(b) < headLen || b[0] != codec.SealedMark || b[1]&formatMask != formatOne {
 		return nil, errUnsealed
 	}
-	at[0] = b[1]
-	return k.openBody(b[headLen:], at)
+	aad[0] = b[1]
+	return k.openBody(b[headLen:], aad)
 }
 
 // openBody opens what follows the head.
-func (k *keys) openBody(body, at []byte) ([]byte, error) {
+func (k *keys) openBody(body, aad []byte) ([]byte, error) {
 	switch {
-	case k.gone.Load():
+	case k.destroyed.Load():
 		return nil, errDestroyed
-	case !k.has(body):
+	case !k.hasKeyFor(body):
 		return nil, errUnknownKey
 	}
-	plain, err := k.aead.Decrypt(body, at)
+	plain, err := k.aead.Decrypt(body, aad)
 	if err != nil {
 		return nil, errTampered // tink says no more
 	}
@@ -104,7 +104,7 @@ func (k *keys) openBody(body, at []byte) ([]byte, error) {
 }
 
 // has tells whether the key a ciphertext names is there.
-func (k *keys) has(body []byte) bool {
+func (k *keys) hasKeyFor(body []byte) bool {
 	if len(body) < keyIDLen || body[0] != 1 {
 		return false
 	}

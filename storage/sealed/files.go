@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func filePlace(tenant, id string) []byte { return place("file", tenant, id) }
+func fileAAD(tenant, id string) []byte { return encodeAAD("file", tenant, id) }
 
 // Files implements storeapi.FileStore.
 func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]storeapi.File, error) {
@@ -47,7 +47,7 @@ func (s *Store) openFiles(
 	}
 	for i := range list {
 		f := &list[i]
-		if f.Data, err = s.unseal(ctx, tenant, f.Data, filePlace(tenant, f.ID)); err != nil {
+		if f.Data, err = s.unseal(ctx, tenant, f.Data, fileAAD(tenant, f.ID)); err != nil {
 			return nil, fmt.Errorf("file %s: %w", f.ID, err)
 		}
 	}

@@ -31,7 +31,7 @@ func FuzzStoredValues(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	good, err := k.seal([]byte("a value"), place("event", "acme"), 0)
+	good, err := k.seal([]byte("a value"), encodeAAD("event", "acme"), 0)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func FuzzStoredValues(f *testing.F) {
 	f.Add(append([]byte{codec.SealedMark, formatOne}, make([]byte, 60)...))
 	f.Add(encodeChunk(&storeapi.Chunk{Hash: "h", Language: "en", Headings: []string{"a", "b"}, Text: "t"}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if plain, err := k.open(b, place("event", "other")); err == nil {
+		if plain, err := k.open(b, encodeAAD("event", "other")); err == nil {
 			t.Fatalf("opened %x in the wrong place: %x", b, plain)
 		}
 		var c storeapi.Chunk
@@ -51,9 +51,9 @@ func FuzzStoredValues(f *testing.F) {
 				t.Fatalf("%x reads as %+v and then as %+v", b, c, again)
 			}
 		}
-		r := newRing(&testing.T{}, &oneRow{}, true)
-		r.keep(k)
-		s := &Store{Inner: fixedIndex{data: b}, ring: r, own: k, failures: failures{log: discard}}
+		r := newTestKeyCache(&testing.T{}, &fakeKeyStore{}, true)
+		r.put(k)
+		s := &Store{Inner: fixedIndex{data: b}, keyCache: r, storeKeys: k, failures: failures{log: discard}}
 		if data, err := storagetest.ReadIndex(
 			context.Background(),
 			s,
@@ -65,7 +65,7 @@ func FuzzStoredValues(f *testing.F) {
 			s:      s,
 			ctx:    context.Background(),
 			tenant: "acme",
-			thing:  blobPlace("acme", "b"),
+			streamAAD:  blobAAD("acme", "b"),
 			src:    bytes.NewReader(b),
 			left:   2,
 		}

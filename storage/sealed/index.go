@@ -16,12 +16,12 @@ import (
 // A sealed index is a head (mark, format, a number of its own, the size of what it
 // holds) and frames. The number keeps frames of two indexes of a grain apart.
 const (
-	indexNumber = 16
-	indexHead   = headLen + indexNumber + 8
+	indexIDLen = 16
+	indexHead   = headLen + indexIDLen + 8
 )
 
-func indexThing(id storeapi.Identity, head []byte) []byte {
-	return grainPlace("index", id, string(head))
+func indexAAD(id storeapi.Identity, head []byte) []byte {
+	return grainAAD("index", id, string(head))
 }
 
 // SaveIndex implements storeapi.Store.
@@ -59,16 +59,16 @@ func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c store
 }
 
 func (s *Store) sealIndex(ctx context.Context, id storeapi.Identity, src io.Reader, size int64) (io.Reader, error) {
-	if _, err := s.keysOf(ctx, id.Tenant); err != nil {
+	if _, err := s.keysForWrite(ctx, id.Tenant); err != nil {
 		return nil, err
 	}
-	head := make([]byte, headLen+indexNumber, indexHead)
+	head := make([]byte, headLen+indexIDLen, indexHead)
 	head[0], head[1] = codec.SealedMark, formatOne
 	if _, err := rand.Read(head[headLen:]); err != nil {
 		return nil, fmt.Errorf("sealed: number of an index: %w", err)
 	}
 	head = binary.LittleEndian.AppendUint64(head, uint64(size))
-	r := &frameSealer{s: s, ctx: ctx, tenant: id.Tenant, thing: indexThing(id, head), left: frames(size), out: head}
+	r := &frameSealer{s: s, ctx: ctx, tenant: id.Tenant, streamAAD: indexAAD(id, head), left: frameCount(size), out: head}
 	buf := make([]byte, min(frameSize, size))
 	r.read = func() ([]byte, error) {
 		plain := buf[:min(frameSize, size-r.next*frameSize)]
@@ -99,9 +99,9 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 func (s *Store) unsealIndex(ctx context.Context, id storeapi.Identity, stored io.Reader) (io.Reader, error) {
 	head := make([]byte, indexHead)
 	n, err := io.ReadFull(stored, head)
-	size := int64(binary.LittleEndian.Uint64(head[headLen+indexNumber:]))
+	size := int64(binary.LittleEndian.Uint64(head[headLen+indexIDLen:]))
 	switch {
-	case err != nil && !cutOff(err):
+	case err != nil && !isTruncated(err):
 		return nil, err
 	case !codec.Sealed(head[:n]):
 		return nil, s.unreadable(id.Tenant, "index", errUnsealed)
@@ -112,8 +112,8 @@ func (s *Store) unsealIndex(ctx context.Context, id storeapi.Identity, stored io
 		s:      s,
 		ctx:    ctx,
 		tenant: id.Tenant,
-		thing:  indexThing(id, head),
+		streamAAD:  indexAAD(id, head),
 		src:    stored,
-		left:   frames(size),
+		left:   frameCount(size),
 	}, nil
 }

@@ -12,25 +12,25 @@ import (
 
 // inPlace opens the frames of one thing where they lie. Tink gives each new memory, which for a
 // large index costs as much as to decrypt it. Its form is prefix, nonce, ciphertext and tag.
-type inPlace struct {
+type inPlaceOpener struct {
 	of  *keys
 	id  uint32
 	gcm cipher.AEAD // of that key; nil: it is of a kind that only tink knows
 }
 
 // openBody is [keys.openBody]. It overwrites body, unless its key is unknown.
-func (p *inPlace) openBody(k *keys, body, at []byte) ([]byte, error) {
-	if k.gone.Load() || !k.has(body) {
-		return k.openBody(body, at)
+func (p *inPlaceOpener) openBody(k *keys, body, aad []byte) ([]byte, error) {
+	if k.destroyed.Load() || !k.hasKeyFor(body) {
+		return k.openBody(body, aad)
 	}
 	if id := binary.BigEndian.Uint32(body[1:]); p.of != k || p.id != id {
-		*p = inPlace{k, id, k.gcm(id)}
+		*p = inPlaceOpener{k, id, k.gcm(id)}
 	}
 	if p.gcm == nil || len(body) < keyIDLen+p.gcm.NonceSize() {
-		return k.openBody(body, at)
+		return k.openBody(body, aad)
 	}
 	nonce, sealed := body[keyIDLen:][:p.gcm.NonceSize()], body[keyIDLen+p.gcm.NonceSize():]
-	plain, err := p.gcm.Open(sealed[:0], nonce, sealed, at)
+	plain, err := p.gcm.Open(sealed[:0], nonce, sealed, aad)
 	if err != nil {
 		return nil, errTampered
 	}

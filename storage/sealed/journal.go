@@ -11,19 +11,19 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func grainPlace(what string, id storeapi.Identity, more ...string) []byte {
-	return place(what, append([]string{id.Tenant, id.Kind, id.ID}, more...)...)
+func grainAAD(what string, id storeapi.Identity, more ...string) []byte {
+	return encodeAAD(what, append([]string{id.Tenant, id.Kind, id.ID}, more...)...)
 }
 
-func eventPlace(id storeapi.Identity, e *storeapi.Event) []byte {
-	return grainPlace("event", id, number(e.Seq), e.Type)
+func eventAAD(id storeapi.Identity, e *storeapi.Event) []byte {
+	return grainAAD("event", id, formatInt(e.Seq), e.Type)
 }
 
 // Append implements storeapi.Store.
 func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	if len(b.Events)+len(b.Tombstones)+len(b.Idempotency)+len(b.SetDeadLetters)+len(b.SetFiles) > 0 &&
 		f.Identity.Tenant != "" {
-		k, err := s.keysOf(ctx, f.Identity.Tenant)
+		k, err := s.keysForWrite(ctx, f.Identity.Tenant)
 		if err != nil {
 			return err
 		}
@@ -41,14 +41,14 @@ func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (stor
 	for i := range b.Events {
 		e := &b.Events[i]
 		e.Hash = s.sealLink(id, e.Seq, e.Hash)
-		if e.Data, err = s.seal(k, e.Data, true, eventPlace(id, e)); err != nil {
+		if e.Data, err = s.seal(k, e.Data, true, eventAAD(id, e)); err != nil {
 			return b, err
 		}
 	}
 	b.Tombstones = slices.Clone(b.Tombstones)
 	for i := range b.Tombstones {
 		e := &b.Tombstones[i]
-		if e.Data, err = s.seal(k, e.Data, true, eventPlace(id, e)); err != nil {
+		if e.Data, err = s.seal(k, e.Data, true, eventAAD(id, e)); err != nil {
 			return b, err
 		}
 	}
@@ -57,7 +57,7 @@ func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (stor
 		r := &b.Idempotency[i]
 		r.Key = k.hash("request key", r.Principal, r.Method, r.Key)
 		plain := append(appendText(nil, r.RequestHash), r.Response...)
-		if r.Response, err = s.sealAs(k, plain, true, keyPlace(id, r.IdempotencyKey), flagRow); err != nil {
+		if r.Response, err = s.sealWithFlags(k, plain, true, responseAAD(id, r.IdempotencyKey), flagRow); err != nil {
 			return b, err
 		}
 		r.RequestHash = ""
@@ -65,14 +65,14 @@ func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (stor
 	b.SetFiles = slices.Clone(b.SetFiles)
 	for i := range b.SetFiles {
 		f := &b.SetFiles[i]
-		if f.Data, err = s.seal(k, f.Data, false, filePlace(id.Tenant, f.ID)); err != nil {
+		if f.Data, err = s.seal(k, f.Data, false, fileAAD(id.Tenant, f.ID)); err != nil {
 			return b, err
 		}
 	}
 	b.SetDeadLetters = slices.Clone(b.SetDeadLetters)
 	for i := range b.SetDeadLetters {
 		d := &b.SetDeadLetters[i]
-		name, err := s.seal(k, []byte(d.Name), false, grainPlace("dead letter", id, d.Key))
+		name, err := s.seal(k, []byte(d.Name), false, grainAAD("dead letter", id, d.Key))
 		if err != nil {
 			return b, err
 		}
@@ -85,7 +85,7 @@ func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (stor
 const sealedText = "sealed:1:"
 
 // sealedOf gives the sealed value of a column of text, nil where there is none.
-func sealedOf(column string) []byte {
+func decodeSealedText(column string) []byte {
 	text, ok := strings.CutPrefix(column, sealedText)
 	data, err := base64.RawStdEncoding.DecodeString(text)
 	if !ok || err != nil {
@@ -110,15 +110,15 @@ func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, l
 
 // UnsealEvent opens an event that was read from the tables as it is stored.
 func (s *Store) UnsealEvent(ctx context.Context, id storeapi.Identity, e *storeapi.Event) (err error) {
-	if e.Data, err = s.unseal(ctx, id.Tenant, e.Data, eventPlace(id, e)); err != nil {
+	if e.Data, err = s.unseal(ctx, id.Tenant, e.Data, eventAAD(id, e)); err != nil {
 		return fmt.Errorf("event %d of %s: %w", e.Seq, id, err)
 	}
 	e.Hash = s.openLink(id, e.Seq, e.Hash)
 	return nil
 }
 
-func keyPlace(id storeapi.Identity, key storeapi.IdempotencyKey) []byte {
-	return grainPlace("response", id, key.Principal, key.Method, key.Key)
+func responseAAD(id storeapi.Identity, key storeapi.IdempotencyKey) []byte {
+	return grainAAD("response", id, key.Principal, key.Method, key.Key)
 }
 
 // FindIdempotency implements storeapi.Store.
@@ -129,7 +129,7 @@ func (s *Store) FindIdempotency(ctx context.Context, f storeapi.Fence, key store
 		return s.Inner.FindIdempotency(ctx, f, key)
 	}
 	stored := key
-	switch k, err := s.ring.of(ctx, tenant); {
+	switch k, err := s.keyCache.get(ctx, tenant); {
 	case err == nil:
 		stored.Key = k.hash("request key", key.Principal, key.Method, key.Key)
 	case !isNoKeys(err): // without keys nothing can have been recorded
@@ -139,20 +139,20 @@ func (s *Store) FindIdempotency(ctx context.Context, f storeapi.Fence, key store
 	if err != nil || !ok {
 		return storeapi.Idempotency{}, false, err
 	}
-	plain, err := s.unseal(ctx, tenant, rec.Response, keyPlace(f.Identity, stored))
+	plain, err := s.unseal(ctx, tenant, rec.Response, responseAAD(f.Identity, stored))
 	if err != nil {
 		return storeapi.Idempotency{}, false, fmt.Errorf("recorded response of %s: %w", f.Identity, err)
 	}
 	hash, response, ok := cutText(plain)
 	if !ok {
-		return storeapi.Idempotency{}, false, s.unreadable(tenant, "response", errForm)
+		return storeapi.Idempotency{}, false, s.unreadable(tenant, "response", errBadFormat)
 	}
 	rec.IdempotencyKey, rec.RequestHash, rec.Response = key, string(hash), response
 	return rec, true, nil
 }
 
-func snapshotPlace(id storeapi.Identity, seq int64) []byte {
-	return grainPlace("snapshot", id, number(seq))
+func snapshotAAD(id storeapi.Identity, seq int64) []byte {
+	return grainAAD("snapshot", id, formatInt(seq))
 }
 
 // SaveSnapshot implements storeapi.Store.
@@ -160,15 +160,15 @@ func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeap
 	if f.Identity.Tenant == "" {
 		return s.Inner.SaveSnapshot(ctx, f, snap)
 	}
-	k := s.own
+	k := s.storeKeys
 	if !snap.Blank {
 		var err error
-		if k, err = s.keysOf(ctx, f.Identity.Tenant); err != nil {
+		if k, err = s.keysForWrite(ctx, f.Identity.Tenant); err != nil {
 			return err
 		}
 	}
 	var err error
-	if snap.State, err = s.seal(k, snap.State, true, snapshotPlace(snap.StoredAs(f.Identity), snap.Seq)); err != nil {
+	if snap.State, err = s.seal(k, snap.State, true, snapshotAAD(snap.StoredAs(f.Identity), snap.Seq)); err != nil {
 		return err
 	}
 	snap.Hash = s.sealLink(f.Identity, snap.Seq, snap.Hash)
@@ -181,7 +181,7 @@ func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeap
 	if err != nil {
 		return snap, err
 	}
-	if snap.State, err = s.unseal(ctx, id.Tenant, snap.State, snapshotPlace(id, snap.Seq)); err != nil {
+	if snap.State, err = s.unseal(ctx, id.Tenant, snap.State, snapshotAAD(id, snap.Seq)); err != nil {
 		return storeapi.Snapshot{}, fmt.Errorf("state of %s at %d: %w", id, snap.Seq, err)
 	}
 	snap.Hash = s.openLink(id, snap.Seq, snap.Hash)
@@ -204,7 +204,7 @@ func (s *Store) DeadLetters(
 	}
 	for i := range list {
 		d := &list[i]
-		name, err := s.unseal(ctx, d.Identity.Tenant, sealedOf(d.Name), grainPlace("dead letter", d.Identity, d.Key))
+		name, err := s.unseal(ctx, d.Identity.Tenant, decodeSealedText(d.Name), grainAAD("dead letter", d.Identity, d.Key))
 		switch {
 		case err == nil:
 			d.Name = string(name)

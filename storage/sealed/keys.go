@@ -31,9 +31,9 @@ type keys struct {
 	aead    tink.AEAD
 	hashKey []byte
 
-	used int64        // the ring's tick when they were last asked for; under its lock
-	gone atomic.Bool  // destroyed: whoever still holds them can do nothing
-	seen atomic.Int64 // when the row last had this version, on the ring's clock
+	lastUsed int64        // the ring's tick when they were last asked for; under its lock
+	destroyed atomic.Bool  // destroyed: whoever still holds them can do nothing
+	verifiedAt atomic.Int64 // when the row last had this version, on the ring's clock
 }
 
 // Format implements fmt.Formatter for every verb.
@@ -43,7 +43,7 @@ func (k *keys) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, redacted) 
 func (k *keys) LogValue() slog.Value { return slog.StringValue(redacted) }
 
 // bundle is what the master key wraps.
-type bundle struct {
+type keyBundle struct {
 	Keyset []byte `json:"keyset"` // tink's, binary
 	Hash   []byte `json:"hash"`   // the key of hashes
 }
@@ -61,10 +61,10 @@ func newKeys(tenant string) (*keys, error) {
 	if _, err := rand.Read(hash); err != nil {
 		return nil, fmt.Errorf("sealed: new key of hashes: %w", err)
 	}
-	return useKeys(tenant, h, hash)
+	return keysFromHandle(tenant, h, hash)
 }
 
-func useKeys(tenant string, h *keyset.Handle, hash []byte) (*keys, error) {
+func keysFromHandle(tenant string, h *keyset.Handle, hash []byte) (*keys, error) {
 	a, err := aead.New(h)
 	if err != nil {
 		return nil, fmt.Errorf("sealed: keyset: %w", err)
@@ -86,7 +86,7 @@ func useKeys(tenant string, h *keyset.Handle, hash []byte) (*keys, error) {
 func keyName(id uint32) string { return fmt.Sprintf("%08x", id) }
 
 // rotated gives the same keys with a new one that seals.
-func (k *keys) rotated() (*keys, error) {
+func (k *keys) withNewPrimary() (*keys, error) {
 	m := keyset.NewManagerFromHandle(k.handle)
 	id, err := m.Add(aead.AES256GCMKeyTemplate())
 	if err == nil {
@@ -99,7 +99,7 @@ func (k *keys) rotated() (*keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sealed: add a key: %w", err)
 	}
-	return useKeys(k.tenant, h, k.hashKey)
+	return keysFromHandle(k.tenant, h, k.hashKey)
 }
 
 // encode gives what is to be wrapped.
@@ -108,11 +108,11 @@ func (k *keys) encode() ([]byte, error) {
 	if err := insecurecleartextkeyset.Write(k.handle, keyset.NewBinaryWriter(&set)); err != nil {
 		return nil, fmt.Errorf("sealed: encode keyset: %w", err)
 	}
-	return json.Marshal(bundle{Keyset: set.Bytes(), Hash: k.hashKey})
+	return json.Marshal(keyBundle{Keyset: set.Bytes(), Hash: k.hashKey})
 }
 
 func decodeKeys(tenant string, data []byte) (*keys, error) {
-	var b bundle
+	var b keyBundle
 	if err := json.Unmarshal(data, &b); err != nil || len(b.Hash) != hashKeyLen {
 		return nil, fmt.Errorf("sealed: keys of %s have an unknown format", tenant) // never the data
 	}
@@ -120,7 +120,7 @@ func decodeKeys(tenant string, data []byte) (*keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sealed: keyset of %s has an unknown format", tenant)
 	}
-	return useKeys(tenant, h, b.Hash)
+	return keysFromHandle(tenant, h, b.Hash)
 }
 
 // hash is a hash that only who has the keys can compute, in hex.
@@ -130,6 +130,6 @@ func (k *keys) hash(what string, parts ...string) string {
 
 func (k *keys) mac(what string, parts ...string) []byte {
 	h := hmac.New(sha256.New, k.hashKey)
-	h.Write(place(what, parts...)) // never fails
+	h.Write(encodeAAD(what, parts...)) // never fails
 	return h.Sum(nil)
 }

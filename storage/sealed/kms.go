@@ -29,11 +29,11 @@ var kmsBind = []byte("granary master key 1")
 func KMSMaster(ctx context.Context, store storeapi.KeyStore, kms KMS, name string) (*Master, error) {
 	k := &kmsKeys{store: store, kms: kms, name: name}
 	if _, err := store.Keys(ctx, storeapi.MasterKeys); errors.Is(err, storeapi.ErrNotFound) {
-		there, err := Exists(ctx, store)
+		hasKeys, err := Exists(ctx, store)
 		if err != nil {
 			return nil, err
 		}
-		if there {
+		if hasKeys {
 			return nil, fmt.Errorf("%w: the store was encrypted without a KMS", ErrMasterKey)
 		}
 		if err := k.add(ctx); err != nil {
@@ -129,16 +129,16 @@ func FindKMSHelper(configured string) string {
 		return configured
 	}
 	if own, err := os.Executable(); err == nil {
-		beside := filepath.Join(filepath.Dir(own), "granary-kms")
-		if _, err := os.Stat(beside); err == nil {
-			return beside
+		sibling := filepath.Join(filepath.Dir(own), "granary-kms")
+		if _, err := os.Stat(sibling); err == nil {
+			return sibling
 		}
 	}
 	return "granary-kms"
 }
 
 // helperTime bounds one call of the helper.
-const helperTime = 30 * time.Second
+const helperTimeout = 30 * time.Second
 
 // Wrap implements KMS.
 func (h HelperKMS) Wrap(ctx context.Context, plain Secret, bind []byte) ([]byte, error) {
@@ -151,14 +151,14 @@ func (h HelperKMS) Unwrap(ctx context.Context, wrapped, bind []byte) (Secret, er
 }
 
 func (h HelperKMS) run(ctx context.Context, what string, in, bind []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, helperTime)
+	ctx, cancel := context.WithTimeout(ctx, helperTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, h.Program, what, "--uri", h.URI, "--bind", string(bind))
-	var out, said bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(in), &out, &said
+	var out, stderr bytes.Buffer
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(in), &out, &stderr
 	cmd.WaitDelay = time.Second
 	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("%s %s: %w: %s", h.Program, what, err, strings.TrimSpace(said.String()))
+		return nil, fmt.Errorf("%s %s: %w: %s", h.Program, what, err, strings.TrimSpace(stderr.String()))
 	}
 	return out.Bytes(), nil
 }

@@ -17,9 +17,9 @@ import (
 // destroyed must still find its place, and a chain is checked after its data is gone.
 
 // cover covers or uncovers a link.
-func (s *Store) cover(id storeapi.Identity, seq int64, link []byte) []byte {
-	h := hmac.New(sha256.New, s.own.hashKey)
-	h.Write(grainPlace("link", id, number(seq))) // never fails
+func (s *Store) maskLink(id storeapi.Identity, seq int64, link []byte) []byte {
+	h := hmac.New(sha256.New, s.storeKeys.hashKey)
+	h.Write(grainAAD("link", id, formatInt(seq))) // never fails
 	pad := h.Sum(nil)
 	subtle.XORBytes(pad, pad, link)
 	return pad
@@ -31,14 +31,14 @@ func (s *Store) sealLink(id storeapi.Identity, seq int64, link []byte) []byte {
 	if len(link) != storeapi.HashSize {
 		return link
 	}
-	return append([]byte{codec.SealedMark}, s.cover(id, seq, link)...)
+	return append([]byte{codec.SealedMark}, s.maskLink(id, seq, link)...)
 }
 
 func (s *Store) openLink(id storeapi.Identity, seq int64, stored []byte) []byte {
 	if len(stored) != storeapi.HashSize+1 || !codec.Sealed(stored) {
 		return stored
 	}
-	return s.cover(id, seq, stored[1:])
+	return s.maskLink(id, seq, stored[1:])
 }
 
 // Owner implements storeapi.Store.

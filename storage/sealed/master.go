@@ -161,10 +161,10 @@ func (m *Master) IDs() []string {
 }
 
 // wrap encrypts plain, and names the key it did it with.
-func (m *Master) wrap(plain, at []byte) (wrapped []byte, id string, err error) {
+func (m *Master) wrap(plain, aad []byte) (wrapped []byte, id string, err error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	wrapped, err = m.aead.Encrypt(plain, at)
+	wrapped, err = m.aead.Encrypt(plain, aad)
 	if err != nil {
 		return nil, "", fmt.Errorf("sealed: wrap keys: %w", err)
 	}
@@ -172,7 +172,7 @@ func (m *Master) wrap(plain, at []byte) (wrapped []byte, id string, err error) {
 }
 
 // unwrap reverses wrap. A key that is not there may have been added meanwhile.
-func (m *Master) unwrap(ctx context.Context, id string, wrapped, at []byte) ([]byte, error) {
+func (m *Master) unwrap(ctx context.Context, id string, wrapped, aad []byte) ([]byte, error) {
 	if !slices.Contains(m.IDs(), id) {
 		if err := m.Reload(ctx); err != nil {
 			return nil, err
@@ -183,7 +183,7 @@ func (m *Master) unwrap(ctx context.Context, id string, wrapped, at []byte) ([]b
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	plain, err := m.aead.Decrypt(wrapped, at)
+	plain, err := m.aead.Decrypt(wrapped, aad)
 	if err != nil {
 		return nil, errTampered
 	}

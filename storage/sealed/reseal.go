@@ -43,7 +43,7 @@ type Reencryption struct {
 }
 
 // pass is how far a pass has come.
-type pass struct {
+type passCursor struct {
 	Primary string   `json:"p"`
 	Began   int64    `json:"b"` // Unix milliseconds
 	Stage   int      `json:"s"`
@@ -65,10 +65,10 @@ var stages = []string{
 }
 
 const (
-	pageOfRows  = 256
-	pageOfBlobs = 16
+	rowsPageSize  = 256
+	blobsPageSize = 16
 	// restOfWork is how much longer it rests than it works, so that others come first.
-	restOfWork = 1
+	sleepFactor = 1
 )
 
 // Reencrypt goes on from a position, "" for a new pass, until limit has passed, 0 meaning
@@ -76,14 +76,14 @@ const (
 func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.Duration) (Reencryption, error) {
 	start := time.Now()
 	var out Reencryption
-	p := pass{Began: start.UnixMilli()}
+	p := passCursor{Began: start.UnixMilli()}
 	if from != "" {
 		data, err := base64.RawURLEncoding.DecodeString(from)
 		if err != nil || json.Unmarshal(data, &p) != nil || p.Stage < 0 || p.Stage >= len(stages) {
 			return out, ErrPosition
 		}
 	}
-	k, err := s.ring.read(ctx, tenant)
+	k, err := s.keyCache.load(ctx, tenant)
 	if isNoKeys(err) {
 		return out, fmt.Errorf("%w: %s", ErrUnknownTenant, tenant)
 	}
@@ -91,7 +91,7 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 		return out, s.failed(failKeys, tenant, "keys", err)
 	}
 	if p.Primary != k.primary { // a new pass, or rotated meanwhile
-		p = pass{Primary: k.primary, Began: start.UnixMilli()}
+		p = passCursor{Primary: k.primary, Began: start.UnixMilli()}
 	}
 	if len(k.ids) == 1 {
 		out.Complete = true
@@ -103,37 +103,37 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 			out.Next, out.Stage = base64.RawURLEncoding.EncodeToString(data), stages[p.Stage]
 			return out, err
 		}
-		worked := time.Now()
-		if err := s.step(ctx, k, &p, &out); err != nil {
+		pageStart := time.Now()
+		if err := s.resealPage(ctx, k, &p, &out); err != nil {
 			return out, err
 		}
-		if err := ctxtime.Sleep(ctx, restOfWork*time.Since(worked)); err != nil {
+		if err := ctxtime.Sleep(ctx, sleepFactor*time.Since(pageStart)); err != nil {
 			return out, err
 		}
 	}
-	return out, s.finish(ctx, tenant, p, &out)
+	return out, s.destroyOldKeys(ctx, tenant, p, &out)
 }
 
 // finish destroys the earlier keys if nothing can be left under them.
-func (s *Store) finish(ctx context.Context, tenant string, p pass, out *Reencryption) error {
-	_, err := s.rewrite(ctx, tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
+func (s *Store) destroyOldKeys(ctx context.Context, tenant string, p passCursor, out *Reencryption) error {
+	_, err := s.updateRecord(ctx, tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
 		k, err := decodeKeys(tenant, data)
 		if err != nil {
 			return rec, nil, fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 		}
 		out.NotBefore, out.Dropped = time.Time{}, 0
 		out.Complete = len(k.ids) == 1
-		settled := rec.Rotated.Add(s.ring.cfg.Settle)
+		settled := rec.Rotated.Add(s.keyCache.cfg.Settle)
 		if rec.Primary != p.Primary || !time.UnixMilli(p.Began).After(settled) {
 			out.NotBefore = settled
 			return rec, nil, nil
 		}
-		only, err := k.only()
+		withPrimaryOnly, err := k.withPrimaryOnly()
 		if err != nil || out.Complete {
 			return rec, nil, err
 		}
 		out.Dropped, out.Complete = len(k.ids)-1, true
-		data, err = only.encode()
+		data, err = withPrimaryOnly.encode()
 		return rec, data, err
 	})
 	if err == nil && out.Dropped > 0 {
@@ -144,7 +144,7 @@ func (s *Store) finish(ctx context.Context, tenant string, p pass, out *Reencryp
 }
 
 // only gives the same keys without those that do not seal.
-func (k *keys) only() (*keys, error) {
+func (k *keys) withPrimaryOnly() (*keys, error) {
 	m := keyset.NewManagerFromHandle(k.handle)
 	for _, id := range k.ids {
 		if keyName(id) == k.primary {
@@ -158,7 +158,7 @@ func (k *keys) only() (*keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sealed: remove keys: %w", err)
 	}
-	return useKeys(k.tenant, h, k.hashKey)
+	return keysFromHandle(k.tenant, h, k.hashKey)
 }
 
 // prefix is how ciphertext of the key that seals begins.
@@ -168,18 +168,18 @@ func (k *keys) prefix() []byte {
 }
 
 // step does one page of a pass.
-func (s *Store) step(ctx context.Context, k *keys, p *pass, out *Reencryption) (err error) {
+func (s *Store) resealPage(ctx context.Context, k *keys, p *passCursor, out *Reencryption) (err error) {
 	var n, page int
 	switch stage := stages[p.Stage]; stage {
 	case "blobs":
-		page = pageOfBlobs
+		page = blobsPageSize
 		n, err = s.resealBlobs(ctx, k, p, out, page)
 	case "indexes":
-		page = pageOfRows
+		page = rowsPageSize
 		n, err = s.resealIndexes(ctx, k, p, out, page)
 	default:
-		if page = pageOfRows; stage == storeapi.SealedSnapshots {
-			page = pageOfBlobs // they may be large
+		if page = rowsPageSize; stage == storeapi.SealedSnapshots {
+			page = blobsPageSize // they may be large
 		}
 		n, err = s.resealRows(ctx, k, p, out, stage, page)
 	}
@@ -192,7 +192,7 @@ func (s *Store) step(ctx context.Context, k *keys, p *pass, out *Reencryption) (
 func (s *Store) resealRows(
 	ctx context.Context,
 	k *keys,
-	p *pass,
+	p *passCursor,
 	out *Reencryption,
 	kind string,
 	page int,
@@ -203,13 +203,13 @@ func (s *Store) resealRows(
 		p.After = row.Key
 		data := row.Data
 		if kind == storeapi.SealedDeadLetters {
-			data = sealedOf(string(row.Data)) // nil if forged: nothing depends on a key
+			data = decodeSealedText(string(row.Data)) // nil if forged: nothing depends on a key
 		}
-		if !k.earlier(data) {
+		if !k.usesOldKey(data) {
 			continue
 		}
-		fresh, err := s.reseal(ctx, k, data, placeOf(k.tenant, kind, row.At))
-		if broken(k, err) {
+		fresh, err := s.reseal(ctx, k, data, rowAAD(k.tenant, kind, row.At))
+		if isCorrupt(k, err) {
 			out.Broken++
 			continue
 		}
@@ -231,36 +231,36 @@ func (s *Store) resealRows(
 }
 
 // earlier tells a value that one of the tenant's keys has sealed, and not the last one.
-func (k *keys) earlier(data []byte) bool {
+func (k *keys) usesOldKey(data []byte) bool {
 	return len(data) > headLen && codec.Sealed(data) && data[1]&flagStore == 0 &&
 		!bytes.HasPrefix(data[headLen:], k.prefix())
 }
 
 // reseal opens a value and seals what is in it as it was, packed or not.
-func (s *Store) reseal(ctx context.Context, k *keys, data, at []byte) ([]byte, error) {
-	plain, err := k.open(data, at)
+func (s *Store) reseal(ctx context.Context, k *keys, data, aad []byte) ([]byte, error) {
+	plain, err := k.open(data, aad)
 	if err != nil {
-		return nil, s.unreadable(k.tenant, whatOf(at), err)
+		return nil, s.unreadable(k.tenant, aadKind(aad), err)
 	}
-	return s.sealAs(k, plain, false, at, data[1]&^formatMask)
+	return s.sealWithFlags(k, plain, false, aad, data[1]&^formatMask)
 }
 
 // broken tells a value that does not open from a tenant that was destroyed meanwhile.
-func broken(k *keys, err error) bool { return errors.Is(err, storeapi.ErrCorrupt) && !k.gone.Load() }
+func isCorrupt(k *keys, err error) bool { return errors.Is(err, storeapi.ErrCorrupt) && !k.destroyed.Load() }
 
 // placeNames says how the place of each kind of row begins.
-var placeNames = map[string]string{
+var aadKinds = map[string]string{
 	storeapi.SealedEvents: "event", storeapi.SealedSnapshots: "snapshot", storeapi.SealedResponses: "response",
 	storeapi.SealedDeadLetters: "dead letter", storeapi.SealedChunks: "chunk", storeapi.SealedVectors: "vectors",
 	storeapi.SealedShelf: "shelf", storeapi.SealedFiles: "file",
 }
 
 // placeOf is the place of a row's value.
-func placeOf(tenant, kind string, at []string) []byte {
-	return place(placeNames[kind], append([]string{tenant}, at...)...)
+func rowAAD(tenant, kind string, aad []string) []byte {
+	return encodeAAD(aadKinds[kind], append([]string{tenant}, aad...)...)
 }
 
-func (s *Store) resealBlobs(ctx context.Context, k *keys, p *pass, out *Reencryption, page int) (int, error) {
+func (s *Store) resealBlobs(ctx context.Context, k *keys, p *passCursor, out *Reencryption, page int) (int, error) {
 	after := ""
 	if len(p.After) > 0 {
 		after = p.After[0]
@@ -270,11 +270,11 @@ func (s *Store) resealBlobs(ctx context.Context, k *keys, p *pass, out *Reencryp
 		out.Seen++
 		p.After = []string{b.ID}
 		current := len(b.Head) < frameHead+keyIDLen || bytes.HasPrefix(b.Head[frameHead:], k.prefix())
-		if current && !k.earlier(b.Note) {
+		if current && !k.usesOldKey(b.Note) {
 			continue
 		}
 		done, err := s.resealBlob(ctx, k, b)
-		if broken(k, err) {
+		if isCorrupt(k, err) {
 			out.Broken++
 			continue
 		}
@@ -294,19 +294,19 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b storeapi.SealedBlob) 
 		return false, err
 	}
 	defer func() { _ = body.Close() }() // of a reader: nothing is lost
-	plain, err := k.open(b.Note, notePlace(k.tenant, b.ID))
+	plain, err := k.open(b.Note, noteAAD(k.tenant, b.ID))
 	if err != nil {
 		return false, s.unreadable(k.tenant, "note of a blob", err)
 	}
-	note, err := s.seal(k, plain, false, notePlace(k.tenant, b.ID))
+	note, err := s.seal(k, plain, false, noteAAD(k.tenant, b.ID))
 	if err != nil {
 		return false, err
 	}
-	r := &frameSealer{s: s, ctx: ctx, tenant: k.tenant, thing: blobPlace(k.tenant, b.ID), left: frames(info.framed)}
+	r := &frameSealer{s: s, ctx: ctx, tenant: k.tenant, streamAAD: blobAAD(k.tenant, b.ID), left: frameCount(info.framed)}
 	buf := make([]byte, frameSize)
 	r.read = func() ([]byte, error) {
 		n, err := io.ReadFull(body, buf)
-		if err != nil && (r.left > 1 || !cutOff(err)) {
+		if err != nil && (r.left > 1 || !isTruncated(err)) {
 			return nil, err
 		}
 		return buf[:n], nil
@@ -316,7 +316,7 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b storeapi.SealedBlob) 
 
 // resealIndexes forgets indexes under earlier keys: their owners build them again, from
 // chunks, when they next need them.
-func (s *Store) resealIndexes(ctx context.Context, k *keys, p *pass, out *Reencryption, page int) (int, error) {
+func (s *Store) resealIndexes(ctx context.Context, k *keys, p *passCursor, out *Reencryption, page int) (int, error) {
 	list, err := s.SealedIndexes(ctx, k.tenant, p.After, page)
 	for _, row := range list {
 		out.Seen++

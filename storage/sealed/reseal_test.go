@@ -34,7 +34,7 @@ func reencrypt(t *testing.T, s *sealed.Store, tenant string, limit time.Duration
 }
 
 // underKey counts, in a dump, what begins like ciphertext of a key.
-func underKey(t *testing.T, dump []byte, key string) int {
+func countCiphertexts(t *testing.T, dump []byte, key string) int {
 	t.Helper()
 	id, err := hex.DecodeString(key)
 	check(t, err)
@@ -44,14 +44,14 @@ func underKey(t *testing.T, dump []byte, key string) int {
 // I2: everything a tenant stored under earlier keys comes under the last one, in as
 // many steps as one likes, after which the earlier keys are gone; other tenants' stay.
 func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
-		s := w.over(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
-		p, q, other := plant(t, s, "acme", "handbook"), plant(t, s, "acme", shortKeysUID), plant(t, s, "other", "k")
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
+		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
+		p, q, other := writeFixture(t, s, "acme", "handbook"), writeFixture(t, s, "acme", shortKeysUID), writeFixture(t, s, "other", "k")
 		first, err := s.Keys(t.Context(), "acme")
 		check(t, err)
 		_, err = s.Rotate(t.Context(), "acme")
 		check(t, err)
-		r := plant(t, s, "acme", "between")
+		r := writeFixture(t, s, "acme", "between")
 		last, err := s.Rotate(t.Context(), "acme")
 		check(t, err)
 		time.Sleep(2 * time.Millisecond) // what may come late has come
@@ -60,7 +60,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 		if !sum.Complete || sum.Dropped != 2 || sum.Sealed != 3*15 || sum.Seen != 3*15 || sum.Broken != 0 || calls < 8 {
 			t.Fatalf("in %d calls: %+v", calls, sum)
 		}
-		for _, x := range []*planted{p, q, r} {
+		for _, x := range []*fixture{p, q, r} {
 			if _, err := storagetest.ReadIndex(t.Context(), s, x.f.Identity); !errors.Is(err, storeapi.ErrNotFound) {
 				t.Errorf("an index under an earlier key: %v", err)
 			}
@@ -88,7 +88,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 			}
 		}
 		if w.url != "" {
-			if dump := w.dump(t); underKey(t, dump, first.Primary) != 0 || underKey(t, dump, last.Primary) == 0 {
+			if dump := w.dump(t); countCiphertexts(t, dump, first.Primary) != 0 || countCiphertexts(t, dump, last.Primary) == 0 {
 				t.Errorf("values are left under the first key, or there are none under the last")
 			}
 		}
@@ -104,9 +104,9 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 // I2: the earlier keys stay while something may still come to be stored under them; an
 // upload that takes longer than that is refused.
 func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
-		s := w.over(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Hour})
-		plant(t, s, "acme", "handbook")
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
+		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Hour})
+		writeFixture(t, s, "acme", "handbook")
 		quick, err := s.CreateBlob(t.Context(), "acme")
 		check(t, err)
 		slow, err := s.CreateBlob(t.Context(), "acme")
@@ -145,9 +145,9 @@ func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 
 // I2: what was forged is left as it is, and does not hold up the rest.
 func TestI2_ReencryptionGoesAroundForgedValues(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
-		s := w.over(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
-		p, q := plant(t, s, "acme", "handbook"), plant(t, s, "acme", "second")
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
+		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
+		p, q := writeFixture(t, s, "acme", "handbook"), writeFixture(t, s, "acme", "second")
 		w.exec(
 			t,
 			"UPDATE events SET data = (SELECT data FROM events WHERE id = 'handbook' AND seq = 2) WHERE id = 'handbook' AND seq = 1",
@@ -169,10 +169,10 @@ func TestI2_ReencryptionGoesAroundForgedValues(t *testing.T) {
 // I2: while one node re-encrypts again and again, the other reads everything, blobs of
 // many parts slowly, and writes; nothing fails, and nothing that is read is another.
 func TestI2_ReencryptionUnderLoad(t *testing.T) {
-	w := onPostgres(t)
+	w := newPostgresEnv(t)
 	cfg := sealed.Config{Poll: 20 * time.Millisecond, Trust: 100 * time.Millisecond, Settle: time.Hour}
-	a, b := w.over(t, w.inner(t), cfg), w.over(t, w.inner(t), cfg)
-	p := plant(t, a, "acme", "handbook")
+	a, b := w.openOver(t, w.inner(t), cfg), w.openOver(t, w.inner(t), cfg)
+	p := writeFixture(t, a, "acme", "handbook")
 	large := make([]byte, 5<<20+123)
 	for i := range large {
 		large[i] = byte(i * i >> 8)
@@ -181,14 +181,14 @@ func TestI2_ReencryptionUnderLoad(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var wg sync.WaitGroup
-	var underWay sync.RWMutex // each step of the load holds it for reading
+	var inFlight sync.RWMutex // each step of the load holds it for reading
 	loop := func(what string, do func(i int) error) {
 		wg.Go(func() {
 			n := 0
 			for ; ctx.Err() == nil; n++ {
-				underWay.RLock()
+				inFlight.RLock()
 				err := do(n)
-				underWay.RUnlock()
+				inFlight.RUnlock()
 				if err != nil && ctx.Err() == nil {
 					t.Errorf("%s: %v", what, err)
 					return
@@ -248,9 +248,9 @@ func TestI2_ReencryptionUnderLoad(t *testing.T) {
 		reencrypt(t, a, "acme", 0)
 		time.Sleep(time.Until(known))
 		// Settle stands for the end of all that began under the key of before. No short time does.
-		underWay.Lock()
+		inFlight.Lock()
 		a.SetSettle(time.Millisecond)
-		underWay.Unlock()
+		inFlight.Unlock()
 		sum, _ := reencrypt(t, a, "acme", 0)
 		if dropped += sum.Dropped; !sum.Complete {
 			t.Errorf("when all has settled: %+v", sum)

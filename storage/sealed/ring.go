@@ -19,35 +19,35 @@ import (
 // A copy counts for [Config.Trust] from the moment at which the store was asked what
 // has changed, or was asked for the row itself; after that it is looked at again
 // before it is used. So nobody uses keys for longer that were destroyed.
-type ring struct {
+type keyCache struct {
 	store  storeapi.KeyStore
 	master *Master
 	cfg    Config
 	start  time.Time
 
-	looked atomic.Int64 // when the changes were last asked for; nanoseconds since start
+	lastPoll atomic.Int64 // when the changes were last asked for; nanoseconds since start
 	ticks  atomic.Int64 // of Poll since the start: a clock that costs nothing to read
 
 	mu     sync.Mutex
-	byName map[string]*list.Element
-	recent list.List        // of *keys, the last used first
-	ended  map[string]int64 // tenants whose keys are destroyed, and when that was first seen here
+	byTenant map[string]*list.Element
+	lru list.List        // of *keys, the last used first
+	destroyedAt  map[string]int64 // tenants whose keys are destroyed, and when that was first seen here
 }
 
 // endedMost bounds what is remembered of destroyed tenants; beyond it, it is learned again.
-const endedMost = 10_000
+const maxDestroyed = 10_000
 
 // now is on the ring's own clock, and never 0.
-func (r *ring) now() int64 { return int64(time.Since(r.start)) + 1 }
+func (r *keyCache) now() int64 { return int64(time.Since(r.start)) + 1 }
 
 // get finds what is held of a tenant and may still be trusted.
-func (r *ring) get(tenant string) (k *keys, trusted bool) {
+func (r *keyCache) lookup(tenant string) (k *keys, trusted bool) {
 	r.mu.Lock()
-	e, ok := r.byName[tenant]
+	e, ok := r.byTenant[tenant]
 	if ok {
-		r.recent.MoveToFront(e)
+		r.lru.MoveToFront(e)
 		k = e.Value.(*keys)
-		k.used = r.ticks.Load()
+		k.lastUsed = r.ticks.Load()
 	}
 	r.mu.Unlock()
 	if !ok {
@@ -56,47 +56,47 @@ func (r *ring) get(tenant string) (k *keys, trusted bool) {
 	if r.cfg.Lone {
 		return k, true
 	}
-	return k, r.now()-max(k.seen.Load(), r.looked.Load()) < int64(r.cfg.Trust)
+	return k, r.now()-max(k.verifiedAt.Load(), r.lastPoll.Load()) < int64(r.cfg.Trust)
 }
 
 // keep holds keys read from the store; later ones of the same tenant win.
-func (r *ring) keep(k *keys) *keys {
+func (r *keyCache) put(k *keys) *keys {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	k.used = r.ticks.Load()
-	if e, ok := r.byName[k.tenant]; ok {
+	k.lastUsed = r.ticks.Load()
+	if e, ok := r.byTenant[k.tenant]; ok {
 		old := e.Value.(*keys)
 		if old.version >= k.version {
-			old.seen.Store(max(old.seen.Load(), k.seen.Load()))
+			old.verifiedAt.Store(max(old.verifiedAt.Load(), k.verifiedAt.Load()))
 			return old
 		}
 		e.Value = k
 		return k
 	}
-	r.byName[k.tenant] = r.recent.PushFront(k)
-	if r.recent.Len() > r.cfg.Cache {
-		last := r.recent.Back()
-		r.recent.Remove(last)
-		delete(r.byName, last.Value.(*keys).tenant)
+	r.byTenant[k.tenant] = r.lru.PushFront(k)
+	if r.lru.Len() > r.cfg.Cache {
+		last := r.lru.Back()
+		r.lru.Remove(last)
+		delete(r.byTenant, last.Value.(*keys).tenant)
 	}
 	return k
 }
 
 // drop forgets keys up to a version. Of destroyed ones, those that are in use
 // somewhere end too.
-func (r *ring) drop(tenant string, version int64, destroyed bool) {
+func (r *keyCache) evict(tenant string, version int64, destroyed bool) {
 	if destroyed && r.cfg.Ended != nil {
 		r.cfg.Ended(tenant)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, known := r.ended[tenant]; destroyed && !known {
-		if len(r.ended) >= endedMost {
-			clear(r.ended)
+	if _, known := r.destroyedAt[tenant]; destroyed && !known {
+		if len(r.destroyedAt) >= maxDestroyed {
+			clear(r.destroyedAt)
 		}
-		r.ended[tenant] = r.now()
+		r.destroyedAt[tenant] = r.now()
 	}
-	e, ok := r.byName[tenant]
+	e, ok := r.byTenant[tenant]
 	if !ok {
 		return
 	}
@@ -107,20 +107,20 @@ func (r *ring) drop(tenant string, version int64, destroyed bool) {
 	if destroyed {
 		k.gone.Store(true)
 	}
-	r.recent.Remove(e)
-	delete(r.byName, tenant)
+	r.lru.Remove(e)
+	delete(r.byTenant, tenant)
 }
 
 // of gives the tenant's keys: errNoKeys or errDestroyed when there are none.
-func (r *ring) of(ctx context.Context, tenant string) (*keys, error) {
-	if k, trusted := r.get(tenant); trusted {
+func (r *keyCache) get(ctx context.Context, tenant string) (*keys, error) {
+	if k, trusted := r.lookup(tenant); trusted {
 		return k, nil
 	}
-	return r.read(ctx, tenant)
+	return r.load(ctx, tenant)
 }
 
 // read reads the row, whatever is held.
-func (r *ring) read(ctx context.Context, tenant string) (*keys, error) {
+func (r *keyCache) load(ctx context.Context, tenant string) (*keys, error) {
 	asked := r.now()
 	rec, err := r.store.Keys(ctx, tenant)
 	switch {
@@ -129,29 +129,29 @@ func (r *ring) read(ctx context.Context, tenant string) (*keys, error) {
 	case err != nil:
 		return nil, err
 	case rec.Destroyed():
-		r.drop(tenant, rec.Version, true)
+		r.evict(tenant, rec.Version, true)
 		return nil, errDestroyed
 	}
-	r.born(tenant)
-	if k, _ := r.get(tenant); k != nil && k.version == rec.Version {
-		k.seen.Store(asked)
+	r.clearDestroyed(tenant)
+	if k, _ := r.lookup(tenant); k != nil && k.version == rec.Version {
+		k.verifiedAt.Store(asked)
 		return k, nil
 	}
 	k, err := r.unwrap(ctx, rec)
 	if err != nil {
 		return nil, err
 	}
-	k.seen.Store(asked)
+	k.verifiedAt.Store(asked)
 	k.handle = nil // for rotations only, which read the row
-	return r.keep(k), nil
+	return r.put(k), nil
 }
 
-func wrapPlace(tenant string, version int64) []byte { return place("keys", tenant, number(version)) }
+func keyRecordAAD(tenant string, version int64) []byte { return encodeAAD("keys", tenant, formatInt(version)) }
 
 // unwrapData opens a record. A master key that is not there makes the tenant
 // unavailable, not corrupt: it may come.
-func (r *ring) unwrapData(ctx context.Context, rec storeapi.KeyRecord) ([]byte, error) {
-	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, wrapPlace(rec.Tenant, rec.Version))
+func (r *keyCache) unwrapData(ctx context.Context, rec storeapi.KeyRecord) ([]byte, error) {
+	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, keyRecordAAD(rec.Tenant, rec.Version))
 	switch {
 	case errors.Is(err, errTampered):
 		return nil, fmt.Errorf("%w: keys of %s, version %d: %w", storeapi.ErrCorrupt, rec.Tenant, rec.Version, err)
@@ -162,7 +162,7 @@ func (r *ring) unwrapData(ctx context.Context, rec storeapi.KeyRecord) ([]byte, 
 }
 
 // unwrap makes keys of a record.
-func (r *ring) unwrap(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
+func (r *keyCache) unwrap(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
 	data, err := r.unwrapData(ctx, rec)
 	if err != nil {
 		return nil, err
@@ -181,7 +181,7 @@ func decodeRecord(rec storeapi.KeyRecord, data []byte) (*keys, error) {
 }
 
 // wrap makes the record of keys at a version.
-func (r *ring) wrap(k *keys, version int64, created, rotated time.Time) (storeapi.KeyRecord, error) {
+func (r *keyCache) wrap(k *keys, version int64, created, rotated time.Time) (storeapi.KeyRecord, error) {
 	rec := storeapi.KeyRecord{
 		Tenant:  k.tenant,
 		Version: version,
@@ -197,30 +197,30 @@ func (r *ring) wrap(k *keys, version int64, created, rotated time.Time) (storeap
 }
 
 // wrapData puts what a record keeps into it.
-func (r *ring) wrapData(data []byte, rec storeapi.KeyRecord) (storeapi.KeyRecord, error) {
+func (r *keyCache) wrapData(data []byte, rec storeapi.KeyRecord) (storeapi.KeyRecord, error) {
 	var err error
-	rec.Wrapped, rec.Master, err = r.master.wrap(data, wrapPlace(rec.Tenant, rec.Version))
+	rec.Wrapped, rec.Master, err = r.master.wrap(data, keyRecordAAD(rec.Tenant, rec.Version))
 	return rec, err
 }
 
 // ofWriter gives the tenant's keys, and makes them for one that has none. Of several
 // nodes that do so at once one succeeds, and the others take what it made.
-func (r *ring) ofWriter(ctx context.Context, tenant string) (*keys, error) {
+func (r *keyCache) getOrCreate(ctx context.Context, tenant string) (*keys, error) {
 	if strings.HasPrefix(tenant, "#") {
 		return nil, fmt.Errorf("sealed: invalid tenant id %q", tenant)
 	}
 	for {
-		k, err := r.of(ctx, tenant)
+		k, err := r.get(ctx, tenant)
 		if err == nil || !errors.Is(err, errNoKeys) && !errors.Is(err, errDestroyed) {
 			return k, err
 		}
-		if err = r.make(ctx, tenant); err != nil && !errors.Is(err, storeapi.ErrKeysChanged) {
+		if err = r.create(ctx, tenant); err != nil && !errors.Is(err, storeapi.ErrKeysChanged) {
 			return nil, err
 		}
 	}
 }
 
-func (r *ring) make(ctx context.Context, tenant string) error {
+func (r *keyCache) create(ctx context.Context, tenant string) error {
 	version := int64(1)
 	rec, err := r.store.Keys(ctx, tenant)
 	switch {
@@ -229,7 +229,7 @@ func (r *ring) make(ctx context.Context, tenant string) error {
 		return err
 	case rec.Destroyed():
 		version = rec.Version + 1
-		if err := r.waitOut(ctx, tenant); err != nil {
+		if err := r.waitForCacheExpiry(ctx, tenant); err != nil {
 			return err
 		}
 	default:
@@ -251,52 +251,52 @@ func (r *ring) make(ctx context.Context, tenant string) error {
 }
 
 // born forgets that a tenant was destroyed: it has keys again.
-func (r *ring) born(tenant string) {
+func (r *keyCache) clearDestroyed(tenant string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.ended, tenant)
+	delete(r.destroyedAt, tenant)
 }
 
 // waitOut waits until no node can still use the keys of a destroyed tenant: what it
 // sealed for the next tenant of that name would be lost.
-func (r *ring) waitOut(ctx context.Context, tenant string) error {
+func (r *keyCache) waitForCacheExpiry(ctx context.Context, tenant string) error {
 	if r.cfg.Lone {
 		return nil
 	}
 	r.mu.Lock()
-	since, ok := r.ended[tenant]
+	since, ok := r.destroyedAt[tenant]
 	if !ok {
 		since = r.now()
-		r.ended[tenant] = since
+		r.destroyedAt[tenant] = since
 	}
 	r.mu.Unlock()
 	return ctxtime.Sleep(ctx, time.Duration(since+int64(r.cfg.Trust)-r.now()))
 }
 
 // pageOfChanges bounds one look at what has changed.
-const pageOfChanges = 1000
+const changesPageSize = 1000
 
 // look asks what has changed since a mark and forgets it.
-func (r *ring) look(ctx context.Context, mark int64) (int64, error) {
+func (r *keyCache) pollChanges(ctx context.Context, mark int64) (int64, error) {
 	for {
 		asked := r.now()
-		changes, last, err := r.store.KeyChanges(ctx, mark, pageOfChanges)
+		changes, last, err := r.store.KeyChanges(ctx, mark, changesPageSize)
 		if err != nil {
 			return mark, err
 		}
 		for _, c := range changes {
 			// What it has become is read when it is needed.
-			r.drop(c.Tenant, c.Version-1, c.Destroyed)
+			r.evict(c.Tenant, c.Version-1, c.Destroyed)
 		}
-		if mark = last; len(changes) < pageOfChanges {
-			r.looked.Store(asked)
+		if mark = last; len(changes) < changesPageSize {
+			r.lastPoll.Store(asked)
 			return mark, nil
 		}
 	}
 }
 
 // watch looks every Poll, unless nobody else is there, until ctx ends.
-func (r *ring) watch(ctx context.Context, mark int64, report func(error)) {
+func (r *keyCache) maintain(ctx context.Context, mark int64, report func(error)) {
 	tick := time.NewTicker(r.cfg.Poll)
 	defer tick.Stop()
 	for {
@@ -305,11 +305,11 @@ func (r *ring) watch(ctx context.Context, mark int64, report func(error)) {
 			return
 		case <-tick.C:
 		}
-		r.sweep(r.ticks.Add(1) - int64(r.cfg.Idle/r.cfg.Poll))
+		r.evictIdle(r.ticks.Add(1) - int64(r.cfg.Idle/r.cfg.Poll))
 		if r.cfg.Lone {
 			continue
 		}
-		next, err := r.look(ctx, mark)
+		next, err := r.pollChanges(ctx, mark)
 		if err != nil && ctx.Err() == nil {
 			report(err)
 		}
@@ -318,11 +318,11 @@ func (r *ring) watch(ctx context.Context, mark int64, report func(error)) {
 }
 
 // sweep forgets keys that were not used since a tick.
-func (r *ring) sweep(before int64) {
+func (r *keyCache) evictIdle(before int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for e := r.recent.Back(); e != nil && e.Value.(*keys).used < before; e = r.recent.Back() {
-		delete(r.byName, e.Value.(*keys).tenant)
-		r.recent.Remove(e)
+	for e := r.lru.Back(); e != nil && e.Value.(*keys).lastUsed < before; e = r.lru.Back() {
+		delete(r.byTenant, e.Value.(*keys).tenant)
+		r.lru.Remove(e)
 	}
 }

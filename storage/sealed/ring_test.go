@@ -17,7 +17,7 @@ import (
 )
 
 // oneRow is a key store with one tenant, whose changes may be unreachable.
-type oneRow struct {
+type fakeKeyStore struct {
 	storeapi.KeyStore
 	mu      sync.Mutex
 	rec     storeapi.KeyRecord
@@ -25,7 +25,7 @@ type oneRow struct {
 	changes error
 }
 
-func (s *oneRow) Keys(context.Context, string) (storeapi.KeyRecord, error) {
+func (s *fakeKeyStore) Keys(context.Context, string) (storeapi.KeyRecord, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reads++
@@ -35,7 +35,7 @@ func (s *oneRow) Keys(context.Context, string) (storeapi.KeyRecord, error) {
 	return s.rec, nil
 }
 
-func (s *oneRow) PutKeys(_ context.Context, r storeapi.KeyRecord) error {
+func (s *fakeKeyStore) PutKeys(_ context.Context, r storeapi.KeyRecord) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.Version != s.rec.Version+1 {
@@ -45,26 +45,26 @@ func (s *oneRow) PutKeys(_ context.Context, r storeapi.KeyRecord) error {
 	return nil
 }
 
-func (s *oneRow) KeyChanges(context.Context, int64, int) ([]storeapi.KeyChange, int64, error) {
+func (s *fakeKeyStore) KeyChanges(context.Context, int64, int) ([]storeapi.KeyChange, int64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return nil, 0, s.changes
 }
 
-func (s *oneRow) count() int {
+func (s *fakeKeyStore) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.reads
 }
 
 // cut makes changes unreachable.
-func (s *oneRow) cut() {
+func (s *fakeKeyStore) failPolls() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.changes = storeapi.ErrUnavailable
 }
 
-func newRing(t *testing.T, s *oneRow, lone bool) *ring {
+func newTestKeyCache(t *testing.T, s *fakeKeyStore, lone bool) *keyCache {
 	t.Helper()
 	text, err := NewMasterKey()
 	if err != nil {
@@ -74,7 +74,7 @@ func newRing(t *testing.T, s *oneRow, lone bool) *ring {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &ring{store: s, master: m, start: time.Now(), byName: map[string]*list.Element{}, ended: map[string]int64{},
+	return &keyCache{store: s, master: m, start: time.Now(), byTenant: map[string]*list.Element{}, destroyedAt: map[string]int64{},
 		cfg: Config{Lone: lone, Poll: time.Second, Trust: 4 * time.Second, Cache: 2, Idle: time.Minute}}
 }
 
@@ -83,18 +83,18 @@ func newRing(t *testing.T, s *oneRow, lone bool) *ring {
 func TestI2_KeysAreTrustedOnlyWhileTheStoreAnswers(t *testing.T) {
 	for _, lone := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			s := &oneRow{}
-			r := newRing(t, s, lone)
-			if _, err := r.ofWriter(t.Context(), "acme"); err != nil {
+			s := &fakeKeyStore{}
+			r := newTestKeyCache(t, s, lone)
+			if _, err := r.getOrCreate(t.Context(), "acme"); err != nil {
 				t.Fatal(err)
 			}
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			go r.watch(ctx, 0, func(error) {})
+			go r.maintain(ctx, 0, func(error) {})
 			use := func() int {
 				before := s.count()
 				for range 10 {
-					if _, err := r.of(t.Context(), "acme"); err != nil {
+					if _, err := r.get(t.Context(), "acme"); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -104,7 +104,7 @@ func TestI2_KeysAreTrustedOnlyWhileTheStoreAnswers(t *testing.T) {
 			if n := use(); n != 0 {
 				t.Errorf("lone %v: %d reads while the store answers", lone, n)
 			}
-			s.cut()
+			s.failPolls()
 			time.Sleep(4*time.Second - 1) // of the last look that succeeded, at most
 			if n := use(); n > 1 {
 				t.Errorf("lone %v: %d reads within the time of trust", lone, n)
@@ -116,7 +116,7 @@ func TestI2_KeysAreTrustedOnlyWhileTheStoreAnswers(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			if r.recent.Len() != 0 || len(r.byName) != 0 {
+			if r.lru.Len() != 0 || len(r.byTenant) != 0 {
 				t.Errorf("lone %v: idle keys are still held", lone)
 			}
 		})
@@ -126,15 +126,15 @@ func TestI2_KeysAreTrustedOnlyWhileTheStoreAnswers(t *testing.T) {
 // I2: a destroyed tenant gets new keys only when no node can still use the old ones.
 func TestI2_NewKeysWaitForTheOldOnesToBeForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &oneRow{rec: storeapi.KeyRecord{Tenant: "acme", Version: 2}} // destroyed
-		r := newRing(t, s, false)
+		s := &fakeKeyStore{rec: storeapi.KeyRecord{Tenant: "acme", Version: 2}} // destroyed
+		r := newTestKeyCache(t, s, false)
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := r.ofWriter(short, "acme"); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := r.getOrCreate(short, "acme"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("at once: %v", err)
 		}
 		start := time.Now()
-		k, err := r.ofWriter(t.Context(), "acme")
+		k, err := r.getOrCreate(t.Context(), "acme")
 		if err != nil || k.version != 3 || time.Since(start) != 3*time.Second { // the second before counts
 			t.Fatalf("got version %v after %v, %v", k.version, time.Since(start), err)
 		}
@@ -143,16 +143,16 @@ func TestI2_NewKeysWaitForTheOldOnesToBeForgotten(t *testing.T) {
 
 // I2: the number of tenants whose keys are held is bounded.
 func TestI2_HeldKeysAreBounded(t *testing.T) {
-	r := newRing(t, &oneRow{}, true)
+	r := newTestKeyCache(t, &fakeKeyStore{}, true)
 	for i := range 5 {
 		k, err := newKeys(fmt.Sprint("t", i))
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.keep(k)
+		r.put(k)
 	}
-	if r.recent.Len() != 2 || len(r.byName) != 2 || r.byName["t4"] == nil || r.byName["t3"] == nil {
-		t.Fatalf("%d held", r.recent.Len())
+	if r.lru.Len() != 2 || len(r.byTenant) != 2 || r.byTenant["t4"] == nil || r.byTenant["t3"] == nil {
+		t.Fatalf("%d held", r.lru.Len())
 	}
 }
 

@@ -16,12 +16,12 @@ var ErrUnknownTenant = errors.New("sealed: the tenant has no keys")
 // earlier ones stays readable. Other nodes seal with it within [Config.Poll], and
 // know it when they meet it. Errors: ErrUnknownTenant.
 func (s *Store) Rotate(ctx context.Context, tenant string) (KeyInfo, error) {
-	rec, err := s.rewrite(ctx, tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
+	rec, err := s.updateRecord(ctx, tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
 		k, err := decodeKeys(tenant, data)
 		if err != nil {
 			return rec, nil, fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 		}
-		next, err := k.rotated()
+		next, err := k.withNewPrimary()
 		if err != nil {
 			return rec, nil, err
 		}
@@ -33,12 +33,12 @@ func (s *Store) Rotate(ctx context.Context, tenant string) (KeyInfo, error) {
 		return KeyInfo{}, err
 	}
 	s.log.Info("rotated a tenant's key", "tenant", tenant, "version", rec.Version, "key", rec.Primary)
-	return info(rec), nil
+	return keyInfo(rec), nil
 }
 
 // rewrite changes what a record keeps as change says, which may be asked again; nothing
 // leaves it as it is.
-func (s *Store) rewrite(ctx context.Context, tenant string,
+func (s *Store) updateRecord(ctx context.Context, tenant string,
 	change func(storeapi.KeyRecord, []byte) (storeapi.KeyRecord, []byte, error)) (storeapi.KeyRecord, error) {
 	for {
 		rec, err := s.Keys(ctx, tenant)
@@ -48,7 +48,7 @@ func (s *Store) rewrite(ctx context.Context, tenant string,
 		case err != nil:
 			return rec, s.failed(failKeys, tenant, "keys", err)
 		}
-		data, err := s.ring.unwrapData(ctx, rec)
+		data, err := s.keyCache.unwrapData(ctx, rec)
 		if err != nil {
 			return rec, s.failed(failKeys, tenant, "keys", err)
 		}
@@ -58,7 +58,7 @@ func (s *Store) rewrite(ctx context.Context, tenant string,
 		}
 		if err == nil {
 			to.Version++
-			to, err = s.ring.wrapData(data, to)
+			to, err = s.keyCache.wrapData(data, to)
 		}
 		if err == nil {
 			err = s.PutKeys(ctx, to)
@@ -69,13 +69,13 @@ func (s *Store) rewrite(ctx context.Context, tenant string,
 		if err != nil {
 			return rec, s.failed(failKeys, tenant, "keys", err)
 		}
-		s.ring.drop(tenant, rec.Version, false)
+		s.keyCache.evict(tenant, rec.Version, false)
 		return to, nil
 	}
 }
 
 // pageOfKeys is how many records a rotation of the master key reads at a time.
-const pageOfKeys = 200
+const keysPageSize = 200
 
 // Rewrap is what a call of RotateMaster has done.
 type Rewrap struct {
@@ -90,17 +90,17 @@ type Rewrap struct {
 // when it is called again, by whichever node.
 func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, error) {
 	start := time.Now()
-	if err := s.newMaster(ctx); err != nil {
+	if err := s.prepareMasterKey(ctx); err != nil {
 		return Rewrap{}, err
 	}
-	out := Rewrap{Master: s.ring.master.IDs()[0], Complete: true}
-	_, err := s.unlike(ctx, out.Master, func(r storeapi.KeyRecord) (bool, error) {
+	out := Rewrap{Master: s.keyCache.master.IDs()[0], Complete: true}
+	_, err := s.forEachStaleRecord(ctx, out.Master, func(r storeapi.KeyRecord) (bool, error) {
 		if limit > 0 && time.Since(start) > limit {
 			out.Complete = false
 			return false, nil
 		}
 		ours := false
-		_, err := s.rewrite(
+		_, err := s.updateRecord(
 			ctx,
 			r.Tenant,
 			func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
@@ -113,7 +113,7 @@ func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, 
 		switch {
 		case errors.Is(err, ErrUnknownTenant): // destroyed meanwhile
 			err = nil
-		case err == nil && ours && !ofNobody(r):
+		case err == nil && ours && !isInternalRecord(r):
 			out.Wrapped++
 		}
 		return true, err
@@ -129,15 +129,15 @@ func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, 
 }
 
 // newMaster reads the master keys and makes a new one where that is ours to do.
-func (s *Store) newMaster(ctx context.Context) error {
-	m := s.ring.master
+func (s *Store) prepareMasterKey(ctx context.Context) error {
+	m := s.keyCache.master
 	if err := m.Reload(ctx); err != nil {
 		return s.failed(failKeys, "", "master key", err)
 	}
 	if m.add == nil {
 		return nil
 	}
-	unfinished, err := s.unlike(ctx, m.IDs()[0], func(storeapi.KeyRecord) (bool, error) { return false, nil })
+	unfinished, err := s.forEachStaleRecord(ctx, m.IDs()[0], func(storeapi.KeyRecord) (bool, error) { return false, nil })
 	if err != nil || unfinished > 0 {
 		return err
 	}
@@ -149,13 +149,13 @@ func (s *Store) newMaster(ctx context.Context) error {
 
 // unlike calls do for every record that another master key wraps, until it says to
 // stop. It returns how many there were up to then.
-func (s *Store) unlike(
+func (s *Store) forEachStaleRecord(
 	ctx context.Context,
 	master string,
 	do func(storeapi.KeyRecord) (more bool, err error),
 ) (n int, err error) {
 	for after := ""; ; {
-		page, err := s.ListKeys(ctx, after, pageOfKeys)
+		page, err := s.ListKeys(ctx, after, keysPageSize)
 		if err != nil || len(page) == 0 {
 			return n, err
 		}

@@ -50,7 +50,7 @@ func (f *keysFile) read(t testing.TB) *sealed.Master {
 	return m
 }
 
-func wantReadable(t *testing.T, s *sealed.Store, all ...*planted) {
+func wantReadable(t *testing.T, s *sealed.Store, all ...*fixture) {
 	t.Helper()
 	for _, p := range all {
 		for what, read := range p.reads(t.Context(), s) {
@@ -64,9 +64,9 @@ func wantReadable(t *testing.T, s *sealed.Store, all ...*planted) {
 // I2: a rotated key seals what is written from then on; what was written before
 // stays readable, and other tenants keep their keys.
 func TestI2_RotatedKeySealsWhatComesAfter(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
-		p, other := plant(t, s, "acme", "handbook"), plant(t, s, "other", "k")
+		p, other := writeFixture(t, s, "acme", "handbook"), writeFixture(t, s, "other", "k")
 		before, err := s.Keys(t.Context(), "acme")
 		check(t, err)
 		for range 3 {
@@ -81,7 +81,7 @@ func TestI2_RotatedKeySealsWhatComesAfter(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		again := plant(t, s, "acme", "later")
+		again := writeFixture(t, s, "acme", "later")
 		wantReadable(t, s, p, again, other)
 		if n := w.count(
 			t,
@@ -99,41 +99,41 @@ func TestI2_RotatedKeySealsWhatComesAfter(t *testing.T) {
 		}
 		check(t, s.Close())
 		wantReadable(t, w.open(t), p, again, other)
-		if _, err := w.open2(t).Rotate(t.Context(), "unknown"); !errors.Is(err, sealed.ErrUnknownTenant) {
+		if _, err := w.openEmpty(t).Rotate(t.Context(), "unknown"); !errors.Is(err, sealed.ErrUnknownTenant) {
 			t.Fatalf("rotation of an unknown tenant: %v", err)
 		}
 	})
 }
 
 // hexOf is a column of bytes in upper-case hex.
-func (w *world) hexOf(column string) string {
+func (w *testEnv) hexOf(column string) string {
 	if w.url != "" {
 		return "upper(encode(" + column + ", 'hex'))"
 	}
 	return "hex(" + column + ")"
 }
 
-func (w *world) count(t testing.TB, query string) (n int) {
+func (w *testEnv) count(t testing.TB, query string) (n int) {
 	t.Helper()
 	check(t, w.db(t).QueryRow(query).Scan(&n))
 	return n
 }
 
 // open2 opens a store of its own, for what needs no data.
-func (w *world) open2(t testing.TB) *sealed.Store { return onFolder(t).open(t) }
+func (w *testEnv) openEmpty(t testing.TB) *sealed.Store { return newEmbeddedEnv(t).open(t) }
 
 // I2: keys are rotated while two nodes read and write; nothing fails, and the other
 // node seals with the new key soon.
 func TestI2_RotationUnderLoad(t *testing.T) {
-	w := onPostgres(t)
+	w := newPostgresEnv(t)
 	file := newKeysFile(t)
 	nodes := []*sealed.Store{
-		w.over(t, w.inner(t), sealed.Config{
+		w.openOver(t, w.inner(t), sealed.Config{
 			Master: file.read(t),
 			Poll:   20 * time.Millisecond,
 			Trust:  100 * time.Millisecond,
 		}),
-		w.over(t, w.inner(t), sealed.Config{
+		w.openOver(t, w.inner(t), sealed.Config{
 			Master: file.read(t),
 			Poll:   20 * time.Millisecond,
 			Trust:  100 * time.Millisecond,
@@ -208,12 +208,12 @@ func TestI2_RotationUnderLoad(t *testing.T) {
 // I2: the master key is rotated in steps that may stop anywhere, from any node. A node
 // without the new key waits for it; the old key can go afterwards.
 func TestI2_MasterKeyIsRotatedInSteps(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		file := newKeysFile(t)
-		s := w.over(t, w.inner(t), sealed.Config{Master: file.read(t), Lone: true})
-		var all []*planted
+		s := w.openOver(t, w.inner(t), sealed.Config{Master: file.read(t), Lone: true})
+		var all []*fixture
 		for i := range 5 {
-			all = append(all, plant(t, s, fmt.Sprint("t", i), "k"))
+			all = append(all, writeFixture(t, s, fmt.Sprint("t", i), "k"))
 		}
 		check(t, s.Destroy(t.Context(), "t4"))
 		all = all[:4]
@@ -240,7 +240,7 @@ func TestI2_MasterKeyIsRotatedInSteps(t *testing.T) {
 		list, err := s.List(t.Context(), "", 100)
 		check(t, err)
 		for _, k := range list {
-			if k.Master != s2Master(t, fresh) && !k.Destroyed {
+			if k.Master != masterID(t, fresh) && !k.Destroyed {
 				t.Errorf("%s is wrapped by %s", k.Tenant, k.Master)
 			}
 		}
@@ -257,7 +257,7 @@ func TestI2_MasterKeyIsRotatedInSteps(t *testing.T) {
 		) {
 			t.Fatalf("the old key alone: %v", err)
 		}
-		s = w.over(t, inner, sealed.Config{Master: fixed(t, fresh), Lone: true})
+		s = w.openOver(t, inner, sealed.Config{Master: fixed(t, fresh), Lone: true})
 		wantReadable(t, s, all...)
 	})
 }
@@ -269,26 +269,26 @@ func fixed(t testing.TB, text sealed.Secret) *sealed.Master {
 	return m
 }
 
-func s2Master(t testing.TB, text sealed.Secret) string { return fixed(t, text).IDs()[0] }
+func masterID(t testing.TB, text sealed.Secret) string { return fixed(t, text).IDs()[0] }
 
 // I2: a node that does not have the new master key yet answers UNAVAILABLE, not that
 // data is corrupt, and goes on when it has.
 func TestI2_NodeWithoutTheNewMasterKeyWaitsForIt(t *testing.T) {
-	w := onPostgres(t)
+	w := newPostgresEnv(t)
 	first, second := newKeysFile(t), &keysFile{}
 	old, _ := first.load(t.Context())
 	second.set(old)
-	a := w.over(t, w.inner(t), sealed.Config{
+	a := w.openOver(t, w.inner(t), sealed.Config{
 		Master: first.read(t),
 		Poll:   10 * time.Millisecond,
 		Trust:  50 * time.Millisecond,
 	})
-	b := w.over(t, w.inner(t), sealed.Config{
+	b := w.openOver(t, w.inner(t), sealed.Config{
 		Master: second.read(t),
 		Poll:   10 * time.Millisecond,
 		Trust:  50 * time.Millisecond,
 	})
-	p := plant(t, a, "acme", "handbook")
+	p := writeFixture(t, a, "acme", "handbook")
 	wantReadable(t, b, p)
 	fresh, err := sealed.NewMasterKey()
 	check(t, err)
@@ -312,16 +312,16 @@ func TestI2_NodeWithoutTheNewMasterKeyWaitsForIt(t *testing.T) {
 // I2: when a tenant's keys are destroyed nothing of it opens, on any node, whatever it
 // had cached or begun to read. A tenant of the same name gets other keys.
 func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
-	w := onPostgres(t)
+	w := newPostgresEnv(t)
 	cfg := sealed.Config{Poll: 20 * time.Millisecond, Trust: 200 * time.Millisecond}
-	var heard [2]sync.Map
+	var notified [2]sync.Map
 	node := func(i int) *sealed.Store {
 		cfg := cfg
-		cfg.Ended = func(tenant string) { heard[i].Store(tenant, true) }
-		return w.over(t, w.inner(t), cfg)
+		cfg.Ended = func(tenant string) { notified[i].Store(tenant, true) }
+		return w.openOver(t, w.inner(t), cfg)
 	}
 	a, b := node(0), node(1)
-	p, other := plant(t, a, "acme", "handbook"), plant(t, a, "other", "k")
+	p, other := writeFixture(t, a, "acme", "handbook"), writeFixture(t, a, "other", "k")
 	check(t, a.SaveSnapshot(t.Context(), p.f, storeapi.Snapshot{Seq: 2, State: []byte("gone"), Blank: true}))
 	wantReadable(t, b, p, other)
 	half, _, err := b.OpenBlob(t.Context(), "acme", p.blobs[2].ID)
@@ -346,10 +346,10 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 				t.Errorf("node %d: %s: %v", i, what, err)
 			}
 		}
-		if _, ok := heard[i].Load("acme"); !ok {
+		if _, ok := notified[i].Load("acme"); !ok {
 			t.Errorf("node %d was not told", i)
 		}
-		if _, ok := heard[i].Load("other"); ok {
+		if _, ok := notified[i].Load("other"); ok {
 			t.Errorf("node %d was told of another tenant", i)
 		}
 	}
@@ -362,7 +362,7 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 		t.Errorf("counted %+v", b.Stats())
 	}
 
-	again := plant(t, b, "acme", "new") // the name is used again
+	again := writeFixture(t, b, "acme", "new") // the name is used again
 	wantReadable(t, a, again)
 	if _, err := a.Events(t.Context(), p.f.Identity, 0, 10); !errors.Is(err, storeapi.ErrCorrupt) {
 		t.Errorf("an event of the former tenant: %v", err)
@@ -377,9 +377,9 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 
 // I2: destroyed keys, wrapped as they were, are in no file of the data folder.
 func TestI2_DestroyedKeysLeaveNoTraceInTheDataFolder(t *testing.T) {
-	w := onFolder(t)
+	w := newEmbeddedEnv(t)
 	s := w.open(t)
-	p := plant(t, s, "acme", "handbook")
+	p := writeFixture(t, s, "acme", "handbook")
 	_, err := s.Rotate(t.Context(), "acme")
 	check(t, err)
 	rec, err := s.Keys(t.Context(), "acme")
@@ -425,15 +425,15 @@ func flip(b []byte) []byte {
 // I2: with a key service the master key is in the store, wrapped; rotating it makes a
 // new one, which other nodes find by themselves.
 func TestI2_KeyServiceWrapsTheMasterKey(t *testing.T) {
-	w := onPostgres(t)
+	w := newPostgresEnv(t)
 	open := func() *sealed.Store {
 		inner := w.inner(t)
 		m, err := sealed.KMSMaster(t.Context(), inner, fakeKMS{}, "test-kms://key")
 		check(t, err)
-		return w.over(t, inner, sealed.Config{Master: m, Poll: 10 * time.Millisecond, Trust: 50 * time.Millisecond})
+		return w.openOver(t, inner, sealed.Config{Master: m, Poll: 10 * time.Millisecond, Trust: 50 * time.Millisecond})
 	}
 	a, b := open(), open()
-	p := plant(t, a, "acme", "handbook")
+	p := writeFixture(t, a, "acme", "handbook")
 	wantReadable(t, b, p)
 	first, err := a.RotateMaster(t.Context(), 0)
 	check(t, err)
@@ -462,13 +462,13 @@ func (brokenKeys) DestroyKeys(context.Context, string) error { return storeapi.E
 // F4: rotations and destructions that fail are counted, as are values that open and
 // hold what nobody wrote.
 func TestF4_FailuresOfRotationsAreCounted(t *testing.T) {
-	w := onFolder(t)
+	w := newEmbeddedEnv(t)
 	file := newKeysFile(t)
 	old, _ := file.load(t.Context())
-	s := w.over(t, w.inner(t), sealed.Config{Master: fixed(t, old), Lone: true})
-	plant(t, s, "acme", "k")
+	s := w.openOver(t, w.inner(t), sealed.Config{Master: fixed(t, old), Lone: true})
+	writeFixture(t, s, "acme", "k")
 	check(t, s.Close())
-	s = w.over(t, brokenKeys{w.inner(t)}, sealed.Config{Master: file.read(t), Lone: true})
+	s = w.openOver(t, brokenKeys{w.inner(t)}, sealed.Config{Master: file.read(t), Lone: true})
 	fresh, err := sealed.NewMasterKey()
 	check(t, err)
 	fails := map[string]func() error{
@@ -485,7 +485,7 @@ func TestF4_FailuresOfRotationsAreCounted(t *testing.T) {
 			return err
 		},
 		"a secret": func() error {
-			_, err := s.Secret(t.Context(), "new", made("made"))
+			_, err := s.Secret(t.Context(), "new", constantSecret("made"))
 			return err
 		},
 	}

@@ -22,9 +22,9 @@ import (
 
 // I2: what tenants keep is in no file of the data folder and in no table.
 func TestI2_NothingIsStoredInPlain(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
-		p := plant(t, s, "acme", "handbook")
+		p := writeFixture(t, s, "acme", "handbook")
 		var floats []byte
 		for _, x := range vector {
 			floats = binary.LittleEndian.AppendUint32(floats, math.Float32bits(x))
@@ -52,7 +52,7 @@ func TestI2_NothingIsStoredInPlain(t *testing.T) {
 }
 
 // dump gives all bytes below: files, or the rows of all tables.
-func (w *world) dump(t *testing.T) []byte {
+func (w *testEnv) dump(t *testing.T) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	if w.dir != "" {
@@ -230,7 +230,7 @@ func forgeries() []forgery {
 func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 	testsize.Large(t)
 	for _, f := range forgeries() {
-		for kind, newWorld := range worlds {
+		for kind, newEnv := range backends {
 			if f.only != "" && f.only != kind {
 				continue
 			}
@@ -242,10 +242,10 @@ func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 						testsize.Long(t)
 					}
 				}
-				w := newWorld(t)
+				w := newEnv(t)
 				s := w.open(t)
-				p := plant(t, s, "acme", "handbook")
-				others := []*planted{plant(t, s, "acme", "other"), plant(t, s, "rival", "handbook")}
+				p := writeFixture(t, s, "acme", "handbook")
+				others := []*fixture{writeFixture(t, s, "acme", "other"), writeFixture(t, s, "rival", "handbook")}
 				r := strings.NewReplacer(
 					"AS PLAIN",
 					"AS "+plain,
@@ -286,10 +286,10 @@ func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 
 // F4: a dead letter whose name does not open is listed without it.
 func TestF4_ForgedNameDoesNotHideOtherDeadLetters(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
-		plant(t, s, "acme", "a")
-		plant(t, s, "acme", "b")
+		writeFixture(t, s, "acme", "a")
+		writeFixture(t, s, "acme", "b")
 		w.exec(t, "UPDATE dead_letters SET name = (SELECT name FROM dead_letters WHERE id = 'b') WHERE id = 'a'")
 		list, err := s.DeadLetters(t.Context(), storeapi.DeadLetterRow{}, 10)
 		check(t, err)
@@ -301,9 +301,9 @@ func TestF4_ForgedNameDoesNotHideOtherDeadLetters(t *testing.T) {
 
 // I2: another master key than the store's is refused, and changes nothing.
 func TestI2_WrongMasterKeyIsRefused(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
-		p := plant(t, s, "acme", "handbook")
+		p := writeFixture(t, s, "acme", "handbook")
 		check(t, s.Close())
 		before := w.dump(t)
 		inner := w.inner(t)
@@ -349,7 +349,7 @@ func TestI2_SecretsDoNotPrint(t *testing.T) {
 // I2: nothing is read that is not sealed: neither of a tenant's, nor of a store that has
 // content and no keys, which stays as it is.
 func TestI2_PlainRowsAreRefused(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		ctx := t.Context()
 		inner := w.inner(t)
 		old := acquire(t, inner, grain("old", "k"))
@@ -373,9 +373,9 @@ func TestI2_PlainRowsAreRefused(t *testing.T) {
 		}
 		check(t, inner.Close())
 	})
-	onEach(t, func(t *testing.T, w *world) {
-		s := w.over(t, w.inner(t), sealed.Config{Lone: true})
-		plant(t, s, "new", "k")
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
+		s := w.openOver(t, w.inner(t), sealed.Config{Lone: true})
+		writeFixture(t, s, "new", "k")
 		w.setPlain(t, "new")
 		if _, err := s.Events(t.Context(), grain("new", "k"), 0, 10); !errors.Is(err, storeapi.ErrCorrupt) {
 			t.Errorf("a plain event: %v", err)
@@ -384,7 +384,7 @@ func TestI2_PlainRowsAreRefused(t *testing.T) {
 }
 
 // setPlain puts plain data in place of all of a tenant's events.
-func (w *world) setPlain(t *testing.T, tenant string) {
+func (w *testEnv) setPlain(t *testing.T, tenant string) {
 	t.Helper()
 	plain := "CAST('{}' AS BLOB)"
 	if w.url != "" {

@@ -11,18 +11,18 @@ import (
 )
 
 // secretKey stands for the id of the key that seals in records of secrets, which have none.
-const secretKey = "secret"
+const secretPrimary = "secret"
 
 // Secret gives a value that servers made for themselves, wrapped under the master key
 // in a row beside those of tenants' keys and bound to its name. Where there is none, it
 // is what made makes; of several nodes that do so at once, all get the same.
-func (s *Store) Secret(ctx context.Context, name string, made func() ([]byte, error)) (Secret, error) {
+func (s *Store) Secret(ctx context.Context, name string, generate func() ([]byte, error)) (Secret, error) {
 	if name == "" {
 		return nil, errors.New("sealed: a secret without a name")
 	}
 	value, err := s.findSecret(ctx, name)
 	for errors.Is(err, storeapi.ErrNotFound) {
-		if err = s.putSecret(ctx, name, made); err != nil {
+		if err = s.putSecret(ctx, name, generate); err != nil {
 			return nil, err
 		}
 		value, err = s.findSecret(ctx, name)
@@ -35,7 +35,7 @@ func (s *Store) findSecret(ctx context.Context, name string) (Secret, error) {
 	if err != nil {
 		return nil, err
 	}
-	value, err := s.ring.unwrapData(ctx, rec)
+	value, err := s.keyCache.unwrapData(ctx, rec)
 	if err != nil {
 		return nil, s.failed(failKeys, rec.Tenant, "secret", err)
 	}
@@ -44,16 +44,16 @@ func (s *Store) findSecret(ctx context.Context, name string) (Secret, error) {
 
 // putSecret seals a new one. When another node was faster, or may
 // have been, that is no error: the row tells.
-func (s *Store) putSecret(ctx context.Context, name string, made func() ([]byte, error)) error {
-	value, err := made()
+func (s *Store) putSecret(ctx context.Context, name string, generate func() ([]byte, error)) error {
+	value, err := generate()
 	if err != nil {
 		return fmt.Errorf("sealed: make secret %s: %w", name, err)
 	}
 	now := time.Now()
-	rec, err := s.ring.wrapData(value, storeapi.KeyRecord{
+	rec, err := s.keyCache.wrapData(value, storeapi.KeyRecord{
 		Tenant:  storeapi.SecretKeys + name,
 		Version: 1,
-		Primary: secretKey,
+		Primary: secretPrimary,
 		Created: now,
 		Rotated: now,
 	})
@@ -68,6 +68,6 @@ func (s *Store) putSecret(ctx context.Context, name string, made func() ([]byte,
 }
 
 // ofNobody tells records that are no tenant's and not the store's own keys.
-func ofNobody(r storeapi.KeyRecord) bool {
+func isInternalRecord(r storeapi.KeyRecord) bool {
 	return r.Tenant == storeapi.MasterKeys || strings.HasPrefix(r.Tenant, storeapi.SecretKeys)
 }

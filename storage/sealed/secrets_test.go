@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-func made(value string) func() ([]byte, error) {
+func constantSecret(value string) func() ([]byte, error) {
 	return func() ([]byte, error) { return []byte(value), nil }
 }
 
@@ -28,14 +28,14 @@ func inDump(dump, secret []byte) bool {
 // I2: what servers keep secret is sealed under the master key, and a rotation of the
 // master key takes it along.
 func TestI2_SecretsOfServersAreSealed(t *testing.T) {
-	onEach(t, func(t *testing.T, w *world) {
+	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		file := newKeysFile(t)
-		s := w.over(t, w.inner(t), sealed.Config{Master: file.read(t), Lone: true})
-		plant(t, s, "acme", "k")
+		s := w.openOver(t, w.inner(t), sealed.Config{Master: file.read(t), Lone: true})
+		writeFixture(t, s, "acme", "k")
 		want := map[string]string{"one": "a secret that was made just now", "other": "a pepper that was made just now "}
 		for name, value := range want {
 			for _, make := range []string{value, "never"} {
-				if got, err := s.Secret(t.Context(), name, made(make)); err != nil || string(got) != value {
+				if got, err := s.Secret(t.Context(), name, constantSecret(make)); err != nil || string(got) != value {
 					t.Fatalf("%s: %q, %v", name, []byte(got), err)
 				}
 			}
@@ -62,9 +62,9 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 		}
 		check(t, s.Close())
 		inner := w.inner(t)
-		s = w.over(t, inner, sealed.Config{Master: fixed(t, fresh), Lone: true})
+		s = w.openOver(t, inner, sealed.Config{Master: fixed(t, fresh), Lone: true})
 		for name, value := range want {
-			if got, err := s.Secret(t.Context(), name, made("never")); err != nil || string(got) != value {
+			if got, err := s.Secret(t.Context(), name, constantSecret("never")); err != nil || string(got) != value {
 				t.Errorf("%s under the new master key: %q, %v", name, []byte(got), err)
 			}
 		}
@@ -75,7 +75,7 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 			t,
 			`UPDATE tenant_keys SET wrapped = (SELECT wrapped FROM tenant_keys WHERE tenant = '#secret:one') WHERE tenant = '#secret:other'`,
 		)
-		if _, err := s.Secret(t.Context(), "other", made("never")); !errors.Is(err, storeapi.ErrCorrupt) {
+		if _, err := s.Secret(t.Context(), "other", constantSecret("never")); !errors.Is(err, storeapi.ErrCorrupt) {
 			t.Errorf("a secret in another's place: %v", err)
 		}
 		if s.Stats().Keys != 1 {
@@ -93,16 +93,16 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 
 // I2: of nodes that start at once, all get the same secret, one of those they made.
 func TestI2_NodesThatStartAtOnceShareSecrets(t *testing.T) {
-	w := onPostgres(t)
+	w := newPostgresEnv(t)
 	got := make([]string, 8)
 	nodes := make([]*sealed.Store, len(got))
 	for i := range nodes {
-		nodes[i] = w.over(t, w.inner(t), sealed.Config{})
+		nodes[i] = w.openOver(t, w.inner(t), sealed.Config{})
 	}
 	var wg sync.WaitGroup
 	for i := range got {
 		wg.Go(func() {
-			value, err := nodes[i].Secret(t.Context(), "pepper", made(fmt.Sprint("made by ", i)))
+			value, err := nodes[i].Secret(t.Context(), "pepper", constantSecret(fmt.Sprint("made by ", i)))
 			if got[i] = string(value); err != nil {
 				t.Error(err)
 			}

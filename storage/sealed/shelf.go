@@ -9,18 +9,18 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func shelfPlace(tenant, key string) []byte { return place("shelf", tenant, key) }
+func ttlEntryAAD(tenant, key string) []byte { return encodeAAD("shelf", tenant, key) }
 
 // PutEntry implements storeapi.TTLStore.
 func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
 	if tenant == "" {
 		return s.Inner.PutEntry(ctx, tenant, key, value, ttl) // says what is wrong
 	}
-	k, err := s.keysOf(ctx, tenant)
+	k, err := s.keysForWrite(ctx, tenant)
 	if err != nil {
 		return err
 	}
-	if value, err = s.seal(k, value, true, shelfPlace(tenant, key)); err != nil {
+	if value, err = s.seal(k, value, true, ttlEntryAAD(tenant, key)); err != nil {
 		return err
 	}
 	return s.Inner.PutEntry(ctx, tenant, key, value, ttl)
@@ -33,13 +33,13 @@ func (s *Store) GetEntry(ctx context.Context, tenant, key string) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	at := shelfPlace(tenant, key)
-	plain, err := s.openValue(ctx, tenant, value, at)
+	aad := ttlEntryAAD(tenant, key)
+	plain, err := s.openValue(ctx, tenant, value, aad)
 	switch {
 	case errors.Is(err, errUnknownKey) || isNoKeys(err):
 		return nil, fmt.Errorf("%w: cached value", storeapi.ErrNotFound)
 	case err != nil:
-		return nil, s.unreadable(tenant, whatOf(at), err)
+		return nil, s.unreadable(tenant, aadKind(aad), err)
 	}
 	return plain, nil
 }

@@ -21,7 +21,7 @@ const (
 	failUnknown                // sealed with a key nobody has
 	failTamper                 // changed, or moved from elsewhere
 	failPlain                  // not sealed where everything is
-	failGone                   // of a tenant whose keys are destroyed
+	failDestroyed                   // of a tenant whose keys are destroyed
 	failKinds
 )
 
@@ -59,12 +59,12 @@ func (f *failures) Stats() Stats {
 		Unknown:   n(failUnknown),
 		Tampered:  n(failTamper),
 		Unsealed:  n(failPlain),
-		Destroyed: n(failGone),
+		Destroyed: n(failDestroyed),
 	}
 }
 
 // logEvery is how often one kind of failure is told at most.
-const logEvery = time.Minute
+const logInterval = time.Minute
 
 // failed counts a failure, tells of it once a minute, and gives the error that the
 // caller hears: nothing was done, and may be done later.
@@ -73,7 +73,7 @@ func (f *failures) failed(kind failure, tenant, what string, err error) error {
 		return err
 	}
 	if errors.Is(err, errDestroyed) {
-		kind = failGone
+		kind = failDestroyed
 	}
 	f.count(kind, tenant, what, err)
 	if errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrCorrupt) ||
@@ -91,7 +91,7 @@ func (f *failures) unreadable(tenant, what string, err error) error {
 	case errors.Is(err, errUnknownKey), errors.Is(err, errNoKeys):
 		kind = failUnknown
 	case errors.Is(err, errDestroyed):
-		kind = failGone
+		kind = failDestroyed
 	case errors.Is(err, errUnsealed):
 		kind = failPlain
 	case errors.Is(err, errTampered):
@@ -106,12 +106,12 @@ func (f *failures) count(kind failure, tenant, what string, err error) {
 	n := f.counts[kind].Add(1)
 	f.logMu.Lock()
 	now := time.Now()
-	tell := now.Sub(f.logged[kind]) >= logEvery
-	if tell {
+	shouldLog := now.Sub(f.logged[kind]) >= logInterval
+	if shouldLog {
 		f.logged[kind] = now
 	}
 	f.logMu.Unlock()
-	if tell {
+	if shouldLog {
 		f.log.Error("encryption failed",
 			"cause", failureNames[kind], "tenant", tenant, "what", what, "count", n, "error", err)
 	}

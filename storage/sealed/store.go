@@ -62,8 +62,8 @@ type Config struct {
 // Store encrypts what Inner keeps. Safe for concurrent use.
 type Store struct {
 	Inner
-	ring  *ring
-	own   *keys // the store's own
+	keyCache  *keyCache
+	storeKeys   *keys // the store's own
 	codec *codec.Codec
 	failures
 	stop func()
@@ -87,25 +87,25 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	defaults(&cfg.Poll, time.Second)
-	defaults(&cfg.Trust, 4*time.Second)
-	defaults(&cfg.Cache, 16384)
-	defaults(&cfg.Idle, 5*time.Minute)
-	defaults(&cfg.Settle, 10*time.Minute)
+	setDefault(&cfg.Poll, time.Second)
+	setDefault(&cfg.Trust, 4*time.Second)
+	setDefault(&cfg.Cache, 16384)
+	setDefault(&cfg.Idle, 5*time.Minute)
+	setDefault(&cfg.Settle, 10*time.Minute)
 	s := &Store{
 		Inner:    inner,
 		failures: failures{log: cfg.Logger},
-		ring: &ring{
+		keyCache: &keyCache{
 			store:  inner,
 			master: cfg.Master,
 			cfg:    cfg,
 			start:  time.Now(),
-			byName: make(map[string]*list.Element),
-			ended:  make(map[string]int64),
+			byTenant: make(map[string]*list.Element),
+			destroyedAt:  make(map[string]int64),
 		},
 	}
 	var err error
-	if s.own, err = s.ring.own(ctx); err != nil {
+	if s.storeKeys, err = s.keyCache.loadOrCreateStoreKeys(ctx); err != nil {
 		return nil, err
 	}
 	if s.codec, err = codec.New(); err != nil {
@@ -120,7 +120,7 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		s.ring.watch(watching, mark, func(err error) { s.count(failKeys, "", "changes of keys", err) })
+		s.keyCache.maintain(watching, mark, func(err error) { s.count(failKeys, "", "changes of keys", err) })
 	})
 	s.stop = func() {
 		cancel()
@@ -129,9 +129,9 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-func (s *Store) newest() bool { return s.ring.cfg.Newest == nil || s.ring.cfg.Newest() }
+func (s *Store) writesLatestFormat() bool { return s.keyCache.cfg.Newest == nil || s.keyCache.cfg.Newest() }
 
-func defaults[T int | time.Duration](v *T, to T) {
+func setDefault[T int | time.Duration](v *T, to T) {
 	if *v <= 0 {
 		*v = to
 	}
@@ -152,16 +152,16 @@ var ErrUnencrypted = errors.New(
 )
 
 // own reads the store's own keys, which prove the master key, or makes them.
-func (r *ring) own(ctx context.Context) (*keys, error) {
+func (r *keyCache) loadOrCreateStoreKeys(ctx context.Context) (*keys, error) {
 	for {
 		rec, err := r.store.Keys(ctx, storeapi.StoreKeys)
 		if err == nil {
-			return r.unwrapOwn(ctx, rec)
+			return r.unwrapStoreKeys(ctx, rec)
 		}
 		if !errors.Is(err, storeapi.ErrNotFound) {
 			return nil, err
 		}
-		if err := r.mayBegin(ctx); err != nil {
+		if err := r.checkStoreIsEmpty(ctx); err != nil {
 			return nil, err
 		}
 		k, err := newKeys(storeapi.StoreKeys)
@@ -180,7 +180,7 @@ func (r *ring) own(ctx context.Context) (*keys, error) {
 
 // mayBegin refuses to make keys beside content. Keys are looked for once more then:
 // another node may just have made them, and content after them.
-func (r *ring) mayBegin(ctx context.Context) error {
+func (r *keyCache) checkStoreIsEmpty(ctx context.Context) error {
 	there, err := r.store.HasContent(ctx)
 	if err == nil && there {
 		_, err = r.store.Keys(ctx, storeapi.StoreKeys)
@@ -192,8 +192,8 @@ func (r *ring) mayBegin(ctx context.Context) error {
 }
 
 // unwrapOwn says plainly what is wrong with a master key that is not the store's.
-func (r *ring) unwrapOwn(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
-	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, wrapPlace(rec.Tenant, rec.Version))
+func (r *keyCache) unwrapStoreKeys(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
+	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, keyRecordAAD(rec.Tenant, rec.Version))
 	switch {
 	case errors.Is(err, ErrMasterKey):
 		return nil, fmt.Errorf("the store was encrypted with a different master key: %w", err)
@@ -217,13 +217,13 @@ func Exists(ctx context.Context, store storeapi.KeyStore) (bool, error) {
 }
 
 // seal encrypts one value of a tenant, packed where that pays.
-func (s *Store) seal(k *keys, plain []byte, pack bool, at []byte) ([]byte, error) {
-	return s.sealAs(k, plain, pack, at, 0)
+func (s *Store) seal(k *keys, plain []byte, pack bool, aad []byte) ([]byte, error) {
+	return s.sealWithFlags(k, plain, pack, aad, 0)
 }
 
 // sealAs is seal with flags of one's own.
-func (s *Store) sealAs(k *keys, plain []byte, pack bool, at []byte, flags byte) ([]byte, error) {
-	if k == s.own {
+func (s *Store) sealWithFlags(k *keys, plain []byte, pack bool, aad []byte, flags byte) ([]byte, error) {
+	if k == s.storeKeys {
 		flags |= flagStore
 	}
 	if pack {
@@ -231,16 +231,16 @@ func (s *Store) sealAs(k *keys, plain []byte, pack bool, at []byte, flags byte) 
 			plain, flags = z, flags|flagPacked
 		}
 	}
-	out, err := k.seal(plain, at, flags)
+	out, err := k.seal(plain, aad, flags)
 	if err != nil {
-		return nil, s.failed(failSeal, k.tenant, whatOf(at), err)
+		return nil, s.failed(failSeal, k.tenant, aadKind(aad), err)
 	}
 	return out, nil
 }
 
 // keysOf gives the keys that seal what a tenant writes.
-func (s *Store) keysOf(ctx context.Context, tenant string) (*keys, error) {
-	k, err := s.ring.ofWriter(ctx, tenant)
+func (s *Store) keysForWrite(ctx context.Context, tenant string) (*keys, error) {
+	k, err := s.keyCache.getOrCreate(ctx, tenant)
 	if err != nil {
 		return nil, s.failed(failKeys, tenant, "keys", err)
 	}
@@ -248,24 +248,24 @@ func (s *Store) keysOf(ctx context.Context, tenant string) (*keys, error) {
 }
 
 // unseal gives the value that was stored at a place.
-func (s *Store) unseal(ctx context.Context, tenant string, b, at []byte) ([]byte, error) {
-	plain, err := s.openValue(ctx, tenant, b, at)
+func (s *Store) unseal(ctx context.Context, tenant string, b, aad []byte) ([]byte, error) {
+	plain, err := s.openValue(ctx, tenant, b, aad)
 	if err != nil {
-		return nil, s.unreadable(tenant, whatOf(at), err)
+		return nil, s.unreadable(tenant, aadKind(aad), err)
 	}
 	return plain, nil
 }
 
 // openValue is unseal, with errors as they are, uncounted.
-func (s *Store) openValue(ctx context.Context, tenant string, b, at []byte) ([]byte, error) {
-	k, err := s.opener(ctx, tenant, b)
+func (s *Store) openValue(ctx context.Context, tenant string, b, aad []byte) ([]byte, error) {
+	k, err := s.keysForRead(ctx, tenant, b)
 	var plain []byte
 	if err == nil {
-		plain, err = k.open(b, at)
+		plain, err = k.open(b, aad)
 	}
-	if errors.Is(err, errUnknownKey) && k != s.own { // rotated elsewhere?
-		if k, err = s.ring.read(ctx, tenant); err == nil {
-			plain, err = k.open(b, at)
+	if errors.Is(err, errUnknownKey) && k != s.storeKeys { // rotated elsewhere?
+		if k, err = s.keyCache.load(ctx, tenant); err == nil {
+			plain, err = k.open(b, aad)
 		}
 	}
 	if err == nil && b[1]&flagPacked != 0 {
@@ -275,19 +275,19 @@ func (s *Store) openValue(ctx context.Context, tenant string, b, at []byte) ([]b
 }
 
 // opener gives the keys for a value.
-func (s *Store) opener(ctx context.Context, tenant string, b []byte) (*keys, error) {
+func (s *Store) keysForRead(ctx context.Context, tenant string, b []byte) (*keys, error) {
 	switch {
 	case len(b) < headLen || !codec.Sealed(b):
 		return nil, errUnsealed
 	case b[1]&flagStore != 0:
-		return s.own, nil
+		return s.storeKeys, nil
 	}
-	return s.ring.of(ctx, tenant)
+	return s.keyCache.get(ctx, tenant)
 }
 
 // whatOf reads the first part of a place, for messages.
-func whatOf(at []byte) string {
-	what, _, _ := cutText(at[1:])
+func aadKind(aad []byte) string {
+	what, _, _ := cutText(aad[1:])
 	return string(what)
 }
 
@@ -304,7 +304,7 @@ func (s *Store) Destroy(ctx context.Context, tenant string) error {
 	if err := s.DestroyKeys(ctx, tenant); err != nil {
 		return s.failed(failKeys, tenant, "keys", err)
 	}
-	switch _, err := s.ring.read(ctx, tenant); {
+	switch _, err := s.keyCache.load(ctx, tenant); {
 	case errors.Is(err, errNoKeys):
 		return nil
 	case errors.Is(err, errDestroyed):
@@ -314,7 +314,7 @@ func (s *Store) Destroy(ctx context.Context, tenant string) error {
 		return err
 	}
 	s.log.Info("destroyed a tenant's keys", "tenant", tenant)
-	return s.ring.waitOut(ctx, tenant)
+	return s.keyCache.waitForCacheExpiry(ctx, tenant)
 }
 
 // KeyInfo tells of a tenant's keys what anybody may know.
@@ -328,7 +328,7 @@ type KeyInfo struct {
 	Destroyed bool
 }
 
-func info(r storeapi.KeyRecord) KeyInfo {
+func keyInfo(r storeapi.KeyRecord) KeyInfo {
 	return KeyInfo{
 		Tenant:    r.Tenant,
 		Version:   r.Version,
@@ -348,13 +348,13 @@ func (s *Store) List(ctx context.Context, after string, limit int) ([]KeyInfo, e
 			return nil, err
 		}
 		after = list[len(list)-1].Tenant
-		list = slices.DeleteFunc(list, ofNobody)
+		list = slices.DeleteFunc(list, isInternalRecord)
 		if len(list) == 0 {
 			continue
 		}
 		out := make([]KeyInfo, len(list))
 		for i, r := range list {
-			out[i] = info(r)
+			out[i] = keyInfo(r)
 		}
 		return out, nil
 	}

@@ -24,7 +24,7 @@ import (
 )
 
 // db opens the tables behind the store's back.
-func (w *world) db(t testing.TB) *sql.DB {
+func (w *testEnv) db(t testing.TB) *sql.DB {
 	t.Helper()
 	path := url.URL{Path: filepath.Join(w.dir, "granary.db")}
 	driver, source := "sqlite", "file:"+path.EscapedPath()+"?_pragma=busy_timeout(5000)"
@@ -38,7 +38,7 @@ func (w *world) db(t testing.TB) *sql.DB {
 }
 
 // exec changes rows behind the store's back, and fails if it changed none.
-func (w *world) exec(t testing.TB, query string) {
+func (w *testEnv) exec(t testing.TB, query string) {
 	t.Helper()
 	db := w.db(t)
 	for q := range strings.SplitSeq(query, ";") {
@@ -66,7 +66,7 @@ func acquire(t testing.TB, s storeapi.Store, id storeapi.Identity) storeapi.Fenc
 }
 
 // planted is what a tenant says that must never be readable below encryption.
-type planted struct {
+type fixture struct {
 	f       storeapi.Fence
 	scope   storeapi.Scope
 	key     storeapi.IdempotencyKey
@@ -86,10 +86,10 @@ func secretOf(tenant, what string) []byte {
 }
 
 // plant writes one of everything that a knowledge base keeps.
-func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
+func writeFixture(t testing.TB, s *sealed.Store, tenant, kb string) *fixture {
 	t.Helper()
 	ctx := t.Context()
-	p := &planted{
+	p := &fixture{
 		f:       acquire(t, s, grain(tenant, kb)),
 		scope:   storeapi.Scope{Tenant: tenant, UID: "uid-" + kb},
 		secrets: map[string][]byte{},
@@ -97,52 +97,52 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 	if kb == shortKeysUID {
 		p.scope.UID = kb
 	}
-	say := func(what string) []byte {
+	addSecret := func(what string) []byte {
 		p.secrets[what] = secretOf(tenant, what)
 		return p.secrets[what]
 	}
-	p.key = storeapi.IdempotencyKey{Principal: "alice", Method: "m", Key: string(say("request-key"))}
+	p.key = storeapi.IdempotencyKey{Principal: "alice", Method: "m", Key: string(addSecret("request-key"))}
 	p.secrets["link"] = bytes.Repeat([]byte("LNK!"), storeapi.HashSize/4)
 	check(t, s.Append(ctx, p.f, storeapi.Batch{
-		Events: []storeapi.Event{{Seq: 1, Time: time.Now(), Type: "t", Data: say("event")},
-			{Seq: 2, Time: time.Now(), Type: "t", Data: say("other-event"), Hash: p.secrets["link"]}},
+		Events: []storeapi.Event{{Seq: 1, Time: time.Now(), Type: "t", Data: addSecret("event")},
+			{Seq: 2, Time: time.Now(), Type: "t", Data: addSecret("other-event"), Hash: p.secrets["link"]}},
 		Idempotency: []storeapi.Idempotency{{
 			IdempotencyKey: p.key,
-			RequestHash:    string(say("request-hash")),
-			Response:       say("response"),
+			RequestHash:    string(addSecret("request-hash")),
+			Response:       addSecret("response"),
 			Expires:        time.Now().Add(time.Hour),
 		}},
 		SetDeadLetters: []storeapi.DeadLetter{{
 			Key:    "d",
-			Name:   string(say("name")),
+			Name:   string(addSecret("name")),
 			Reason: "QUARANTINED",
 			Since:  time.Now(),
 		}},
 	}))
-	check(t, s.SaveSnapshot(ctx, p.f, storeapi.Snapshot{Seq: 2, State: say("snapshot"), Hash: p.secrets["link"]}),
-		s.SaveIndex(ctx, p.f, bytes.Repeat(say("index"), 20_000)))
+	check(t, s.SaveSnapshot(ctx, p.f, storeapi.Snapshot{Seq: 2, State: addSecret("snapshot"), Hash: p.secrets["link"]}),
+		s.SaveIndex(ctx, p.f, bytes.Repeat(addSecret("index"), 20_000)))
 	p.secrets["hash"] = []byte(secretHash)
 	a := storeapi.Attempt{Scope: p.scope, Document: "d", Version: 1, ID: "a"}
 	check(t, s.PutChunks(ctx, p.f, a, []storeapi.Chunk{
 		{
 			Ordinal:  0,
-			Text:     string(say("text")),
-			Headings: []string{string(say("heading"))},
+			Text:     string(addSecret("text")),
+			Headings: []string{string(addSecret("heading"))},
 			Language: "qq",
 			Hash:     secretHash,
 		},
-		{Ordinal: 1, Text: string(say("other-text")), Hash: "h1"},
+		{Ordinal: 1, Text: string(addSecret("other-text")), Hash: "h1"},
 	}), s.PutVectors(ctx, p.f, p.scope, "m", []storeapi.Vectors{{Hash: secretHash, Data: [][]float32{vector}}, {
 		Hash: "h1",
 		Data: [][]float32{{9, 9}},
 	}}))
 	for _, n := range []int{1, 100, 20_000} {
-		p.blobs = append(p.blobs, putBlob(t, s, tenant, sourceOf(say("blob"), n)))
+		p.blobs = append(p.blobs, putBlob(t, s, tenant, sourceOf(addSecret("blob"), n)))
 	}
 	for _, b := range p.blobs {
 		p.secrets["sha256 "+b.ID] = []byte(b.SHA256)
 	}
-	check(t, s.PutEntry(ctx, tenant, "draft/"+kb, say("shelf"), time.Hour))
+	check(t, s.PutEntry(ctx, tenant, "draft/"+kb, addSecret("shelf"), time.Hour))
 	owner, head, err := s.Acquire(
 		ctx,
 		storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant},
@@ -150,7 +150,7 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 	)
 	check(t, err, s.Append(ctx, owner, storeapi.Batch{
 		Head:     head,
-		SetFiles: []storeapi.File{{ID: "file-" + kb, Data: say("file")}},
+		SetFiles: []storeapi.File{{ID: "file-" + kb, Data: addSecret("file")}},
 	}))
 	return p
 }
@@ -182,7 +182,7 @@ func readBlob(ctx context.Context, s storeapi.BlobStore, tenant, id string) ([]b
 }
 
 // reads are all ways of reading what was planted, by what they read.
-func (p *planted) reads(ctx context.Context, s *sealed.Store) map[string]func() error {
+func (p *fixture) reads(ctx context.Context, s *sealed.Store) map[string]func() error {
 	id := p.f.Identity
 	out := map[string]func() error{
 		"event": func() error { _, err := s.Events(ctx, id, 0, 10); return err },
