@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// reversingKMS wraps by reversing, or refuses everything.
+// reversingKMS is a fake KMS that wraps by reversing the bytes, or rejects every call.
 type reversingKMS struct{ reject bool }
 
 func (k reversingKMS) Wrap(_ context.Context, plain sealed.Secret, _ []byte) ([]byte, error) {

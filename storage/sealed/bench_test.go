@@ -18,15 +18,15 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// bare is what a sealed and an unsealed store have in common.
+// benchStore is the interface that an encrypted and an unencrypted store have in common.
 type benchStore interface {
 	storeapi.Store
 	storeapi.BlobStore
 	storeapi.ChunkStore
 }
 
-// sideBySide runs the same work on an unsealed and on a sealed store in turns, and
-// reports the medians and their ratio. Below 1 sealing is slower.
+// comparePlainAndSealed alternates the same work between an unencrypted and an encrypted store, and reports the
+// median throughputs and their ratio. A ratio below 1 means that encryption is slower.
 func comparePlainAndSealed(b *testing.B, unit string, amount float64, prepare func(b *testing.B, s benchStore) func(n int)) {
 	plain := newEmbeddedEnv(b).inner(b)
 	b.Cleanup(func() { check(b, plain.Close()) })

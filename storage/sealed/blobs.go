@@ -15,18 +15,18 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// The note beside a sealed blob is the sealed SHA-256 and size of what it holds. That of a blob in
-// blocks goes on with their size.
+// A blob's note is its encrypted metadata: the SHA-256 and size of the plaintext. For a blob that is compressed
+// in blocks, the total size of the blocks follows.
 const (
 	noteLen       = sha256.Size + 8
 	blocksNoteLen = noteLen + 8
 )
 
-// blobNote is what a note says.
+// blobNote is a decoded note.
 type blobNote struct {
 	storeapi.BlobInfo
 	inBlocks bool
-	framed   int64 // bytes in the frames
+	framed   int64 // plaintext bytes in the frames, after compression
 }
 
 func blobAAD(tenant, id string) []byte { return encodeAAD("blob", tenant, id) }
@@ -53,7 +53,7 @@ func (s *Store) CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWri
 }
 
 func (s *Store) newBlobWriter(ctx context.Context, k *keys, tenant string, w storeapi.SealedBlobWriter) *blobWriter {
-	// Frames are sealed whatever becomes of ctx: who gives up calls Abort.
+	// Write has no context, and must not fail because the one of CreateBlob ended. Callers cancel with Abort.
 	return &blobWriter{
 		s:        s,
 		ctx:      context.WithoutCancel(ctx),
@@ -67,7 +67,8 @@ func (s *Store) newBlobWriter(ctx context.Context, k *keys, tenant string, w sto
 	}
 }
 
-// blobWriter seals a frame whenever it knows that it is not the last.
+// blobWriter encrypts a blob as it is written. It holds back a full frame until more data arrives, because the
+// last frame is sealed with different associated data.
 type blobWriter struct {
 	s      *Store
 	ctx    context.Context
@@ -77,18 +78,18 @@ type blobWriter struct {
 
 	inBlocks bool
 
-	primary string // the key that sealed the first frame, or one before it
+	primary string // the primary key when the upload began; no frame uses an older one
 	began   time.Time
 
 	mu     sync.Mutex
 	hash   hash.Hash
 	size   int64
-	block  []byte // of the source, not compressed yet
-	packed []byte // the last block, for its memory
-	framed int64  // bytes given to frames
+	block  []byte // input that is not compressed yet
+	packed []byte // reusable buffer for compressed blocks
+	framed int64  // bytes passed to fill
 	next   int64  // number of the next frame
-	plain  []byte // of it
-	frame  []byte // the last one sealed, for its memory
+	plain  []byte // plaintext of the next frame
+	frame  []byte // reusable buffer for sealed frames
 	writeErr  error
 	finished  bool
 }
@@ -117,7 +118,7 @@ func (w *blobWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// fill puts bytes into frames.
+// fill appends p to the current frame, and flushes full frames.
 func (w *blobWriter) fill(p []byte) error {
 	w.framed += int64(len(p))
 	for len(p) > 0 {
@@ -133,7 +134,7 @@ func (w *blobWriter) fill(p []byte) error {
 	return nil
 }
 
-// reserve makes room for size bytes, by doubling, and never for more than a frame.
+// reserve grows the frame buffer to hold size bytes. It doubles the capacity, up to one frame.
 func (w *blobWriter) reserve(size int) {
 	if size > cap(w.plain) {
 		grown := make([]byte, len(w.plain), min(frameSize, max(size, 2*cap(w.plain))))
@@ -179,7 +180,7 @@ func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
 	if err != nil {
 		return none, err
 	}
-	if k.primary != w.primary && time.Since(w.began) > w.s.keyCache.cfg.Settle/2 { // its key may be gone soon
+	if k.primary != w.primary && time.Since(w.began) > w.s.keyCache.cfg.Settle/2 { // re-encryption may soon destroy the old key
 		return none, fmt.Errorf("%w: the tenant's key was rotated during a long upload", storeapi.ErrUnavailable)
 	}
 	noteData := binary.LittleEndian.AppendUint64(sum, uint64(w.size))
@@ -208,7 +209,7 @@ func (w *blobWriter) Abort() {
 	w.to.Abort()
 }
 
-// OpenBlob implements storeapi.BlobStore. Each frame is proved as it is read.
+// OpenBlob implements storeapi.BlobStore. Each frame is authenticated as it is read.
 func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error) {
 	b, note, err := s.openFrames(ctx, tenant, id)
 	switch {
@@ -220,7 +221,7 @@ func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser,
 	return b, note.BlobInfo, nil
 }
 
-// openFrames reads what is in the frames of a blob.
+// openFrames returns a reader of a blob's decrypted frames, which are not decompressed.
 func (s *Store) openFrames(ctx context.Context, tenant, id string) (*blobReader, blobNote, error) {
 	body, _, note, err := s.OpenSealedBlob(ctx, tenant, id)
 	if err != nil {
@@ -245,7 +246,7 @@ func (s *Store) openFrames(ctx context.Context, tenant, id string) (*blobReader,
 		if err != nil {
 			return err
 		}
-		_ = b.body.Close() // of a reader: nothing is lost
+		_ = b.body.Close() // closing a reader loses no data
 		b.body, b.src = next, next
 		_, err = io.CopyN(io.Discard, next, offset)
 		return err

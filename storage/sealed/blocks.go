@@ -8,17 +8,18 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// A source is compressed in blocks of frameSize bytes, and the row of blocks is cut into frames.
-// So frames have one size whatever is in them, which re-encryption in place relies on, and an
+// A blob is compressed in blocks of frameSize bytes, and the stream of blocks is then cut into frames. Frames
+// thus have a fixed size whatever their content, which in-place re-encryption relies on. It also means that an
 // upload holds no compressor while it waits for its client.
 //
-// A block is a u32, little endian, and so many bytes. With blockPacked they are zstd.
+// A block is a little-endian uint32 length followed by that many bytes. If the length has the blockPacked bit,
+// the bytes are compressed with zstd.
 const (
 	blockHead   = 4
 	blockPacked = 1 << 31
 )
 
-// pack takes bytes of the source.
+// pack buffers p, and compresses each block that becomes full.
 func (w *blobWriter) pack(p []byte) error {
 	for len(p) > 0 {
 		take := min(len(p), frameSize-len(w.block))
@@ -48,13 +49,13 @@ func (w *blobWriter) endBlock() error {
 	return w.fill(body)
 }
 
-// blockReader reads a source from its blocks.
+// blockReader decompresses the blocks of a blob.
 type blockReader struct {
 	*blobReader
 	codec    *codec.Codec
 	block    []byte
 	inflated []byte
-	rest     []byte // of one of the two, not read yet
+	rest     []byte // the unread part of block or inflated
 	fault    error
 }
 

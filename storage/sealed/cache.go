@@ -8,11 +8,11 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Cache puts encryption before a cache that nodes share. Values are sealed with their
-// tenant's keys and bound to their place; places are keyed hashes, so that nobody can tell
-// by them who asked what. Destroyed keys end all of it at once, wherever the cache is.
+// Cache wraps a cache that nodes share with encryption. Values are sealed with their tenant's keys and bound to
+// their cache key. Cache keys are replaced by keyed hashes, so they do not reveal queries. Destroying a
+// tenant's keys makes all its entries unreadable at once, wherever the cache runs.
 //
-// A tenant without keys has nothing there, and gets none for it.
+// Nothing is cached for a tenant without keys, and caching never creates keys.
 func (s *Store) Cache(inner storeapi.SharedCache) storeapi.SharedCache { return &cache{inner, s} }
 
 type cache struct {
@@ -20,7 +20,7 @@ type cache struct {
 	store *Store
 }
 
-// keysFor gives the tenant's keys, and where its value is; no keys when it has none.
+// keysFor returns the tenant's keys and the hashed cache key. The keys are nil if the tenant has none.
 func (c *cache) keysFor(ctx context.Context, key storeapi.CacheKey) (*keys, storeapi.CacheKey, error) {
 	k, err := c.store.keyCache.get(ctx, key.Tenant)
 	if errors.Is(err, errNoKeys) || errors.Is(err, errDestroyed) {
@@ -48,7 +48,7 @@ func (c *cache) Recall(ctx context.Context, key storeapi.CacheKey) ([]byte, erro
 	}
 	plain, err := k.open(b, cacheAAD(key))
 	if errors.Is(err, errUnknownKey) || errors.Is(err, errDestroyed) {
-		return nil, nil // keys have changed since: it is of no use any more
+		return nil, nil // the entry's encryption key was destroyed: a cache miss
 	}
 	return plain, err
 }

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// I2: what nodes share cannot be read, guessed or moved, and ends with the tenant's keys.
+// I2: entries of the shared cache cannot be read, guessed or moved, and die with the tenant's keys.
 func TestSharedCachesAreSealed_I2_D1(t *testing.T) {
 	w := &testEnv{master: newMaster(t), dir: t.TempDir()}
 	s, below := w.open(t), &storagetest.SharedCache{}
@@ -55,7 +55,7 @@ func TestSharedCachesAreSealed_I2_D1(t *testing.T) {
 	want("acme", "how", "SECRET of acme")
 
 	all := below.Values()
-	for from, v := range all { // somebody puts values into other places
+	for from, v := range all { // copy each value to every other cache key
 		for to := range all {
 			if from != to {
 				check(t, below.Remember(t.Context(), to, v, time.Hour))
@@ -80,7 +80,7 @@ func TestSharedCachesAreSealed_I2_D1(t *testing.T) {
 
 	check(t, s.Destroy(t.Context(), "acme"))
 	want("acme", "how", "")
-	putBlob(t, s, "acme", []byte("y")) // the next tenant of that name
+	putBlob(t, s, "acme", []byte("y")) // a new tenant with the same name
 	want("acme", "how", "")
 	want("globex", "how", "SECRET of globex")
 }

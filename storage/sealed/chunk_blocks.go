@@ -12,11 +12,11 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// One chunk is too short to compress well. A block seals consecutive chunks of an attempt together, in the
-// row of the first one, whose ordinal is a multiple of blockChunks. The others keep their rows, without text.
+// One chunk is too short to compress well. A block seals consecutive chunks of an attempt together, in the row
+// of the first one, whose ordinal is a multiple of blockChunks. The others keep their rows, without text.
 //
 // A block is the number of its chunks (u8), their hashes, and then, compressed, each one's [encodeChunk],
-// layout and model, all after their length.
+// layout and model, all length-prefixed.
 const (
 	// blockChunks is part of the stored format: readers compute the row of a block from it.
 	blockChunks = 8

@@ -67,8 +67,8 @@ func (s *Store) sealChunks(
 	return out, nil
 }
 
-// anchorSeparator precedes the anchors in a chunk's layout. They are content, unlike the rest of it, so a chunk outside
-// a block seals them behind its language.
+// anchorSeparator precedes the anchors in a chunk's layout. Unlike the rest of the layout they are content, so
+// a chunk outside a block encrypts them, appended to its language field.
 const anchorSeparator = " "
 
 // moveAnchors moves the anchors from the end of one field to the end of another.
@@ -78,8 +78,8 @@ func moveAnchors(from, to *string) {
 	}
 }
 
-// sealChunk seals a chunk, where it may in the short form: the bytes of its hash, and the rest
-// compressed.
+// sealChunk encrypts one chunk. If possible it uses the short format: the hash as raw bytes, followed by the
+// other fields, compressed.
 func (s *Store) sealChunk(k *keys, c storeapi.Chunk, at []byte) ([]byte, error) {
 	moveAnchors(&c.Layout, &c.Language)
 	if !isSHA256(c.Hash) || !s.writesLatestFormat() {
@@ -90,7 +90,7 @@ func (s *Store) sealChunk(k *keys, c storeapi.Chunk, at []byte) ([]byte, error) 
 	return s.sealWithFlags(k, s.codec.Deflate(hash, encodeChunk(&c)), false, at, flagShort)
 }
 
-// isSHA256 reports whether a hash survives being stored as bytes.
+// isSHA256 reports whether hash is a lower-case hex SHA-256, and so can be stored as raw bytes without loss.
 func isSHA256(hash string) bool {
 	return len(hash) == 2*sha256.Size && strings.Trim(hash, "0123456789abcdef") == ""
 }
@@ -107,8 +107,8 @@ func (s *Store) decodeShortChunk(c *storeapi.Chunk, b []byte) bool {
 	return true
 }
 
-// encodeChunk is what is sealed of a chunk: hash, language, headings, and the text,
-// which needs no length.
+// encodeChunk serializes the encrypted fields of a chunk: hash, language, headings and text. The text comes
+// last and has no length prefix.
 func encodeChunk(c *storeapi.Chunk) []byte {
 	n := len(c.Hash) + len(c.Language) + len(c.Text) + 16
 	for _, h := range c.Headings {
@@ -149,7 +149,7 @@ func decodeChunk(c *storeapi.Chunk, b []byte) bool {
 	return true
 }
 
-// openChunk unseals a chunk read.
+// openChunk decrypts a stored chunk in place.
 func (s *Store) openChunk(ctx context.Context, sc storeapi.Scope, attempt string, c *storeapi.Chunk) error {
 	b, err := s.unseal(ctx, sc.Tenant, []byte(c.Text), chunkAAD(sc, attempt, c.Ordinal))
 	decode := decodeChunk
@@ -322,7 +322,7 @@ func (s *Store) ListVectors(
 	return page, next, nil
 }
 
-// openVectors decrypts v. With allowSteps, it spares the conversion to floats where it can.
+// openVectors decrypts v. With allowSteps, quantized vectors are returned in v.Steps instead of as floats.
 func (s *Store) openVectors(
 	ctx context.Context,
 	sc storeapi.Scope,

@@ -14,14 +14,14 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// noise cannot be compressed.
+// noise returns incompressible bytes.
 func noise(size int) []byte {
 	b := make([]byte, size)
 	rand.NewChaCha8([32]byte{}).Read(b)
 	return b
 }
 
-// passages are chunks of one attempt with their vectors, as a run writes them.
+// passages returns the chunks of one attempt and their vectors, as ingestion writes them.
 func passages(first, n int) (chunks []storeapi.Chunk, vectors []storeapi.Vectors) {
 	random := rand.New(rand.NewPCG(uint64(first), 0))
 	words := strings.Fields(
@@ -50,7 +50,7 @@ func passages(first, n int) (chunks []storeapi.Chunk, vectors []storeapi.Vectors
 	return chunks, vectors
 }
 
-// longest tells the longest stored source, chunk and vectors of a tenant.
+// maxStoredSizes returns the stored sizes of a tenant's largest blob, chunk and vector row.
 func (w *testEnv) maxStoredSizes(t *testing.T, tenant string) (source, chunk, vectors int) {
 	blobs := "blobs"
 	if w.url != "" {
@@ -66,7 +66,7 @@ func (w *testEnv) maxStoredSizes(t *testing.T, tenant string) (source, chunk, ve
 	return of("data", blobs), of("text", "chunks"), of("data", "vectors")
 }
 
-// A4: the short forms wait for the end of an upgrade, and both kinds are read as they were written.
+// A4: the short formats are written only after an upgrade is finished, and both formats read back unchanged.
 func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		ctx, newest := t.Context(), false

@@ -45,11 +45,11 @@ func errorLogger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 }
 
-// world is one store's data with its master key; it opens it any number of times.
+// testEnv is a data folder or database with its master key. A test can open it any number of times.
 type testEnv struct {
 	master *sealed.Master
-	dir    string // of the embedded store
-	url    string // of PostgreSQL
+	dir    string // the embedded store's data folder
+	url    string // the PostgreSQL database
 	clock  atomic.Int64
 }
 
@@ -75,7 +75,7 @@ func newEmbeddedEnv(t testing.TB) *testEnv { return &testEnv{master: newMaster(t
 
 func newPostgresEnv(t testing.TB) *testEnv { return &testEnv{master: newMaster(t), url: shared.Database(t)} }
 
-// worlds are the stores each test is for.
+// backends are the stores that forEachBackend runs a test on.
 var backends = map[string]func(testing.TB) *testEnv{"embedded": newEmbeddedEnv, "postgres": newPostgresEnv}
 
 func forEachBackend(t *testing.T, test func(t *testing.T, w *testEnv)) {
@@ -89,7 +89,7 @@ func forEachBackend(t *testing.T, test func(t *testing.T, w *testEnv)) {
 	}
 }
 
-// inner opens the store below.
+// inner opens the underlying store, without encryption.
 func (w *testEnv) inner(t testing.TB) sealed.Inner {
 	t.Helper()
 	if w.url != "" {
@@ -156,7 +156,7 @@ func (w *testEnv) stores(s *sealed.Store) storagetest.Stores {
 	return out
 }
 
-// I2: what encrypts keeps all promises of the store below it.
+// I2: the encrypting store passes the same conformance suite as the stores that it wraps.
 func TestConformance(t *testing.T) {
 	options := storagetest.Options{Writers: 16}
 	t.Run("embedded", func(t *testing.T) {
@@ -178,13 +178,13 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// keptOpen lets several tests use the connections of one store.
+// noCloseStore lets several tests share the connections of one store.
 type noCloseStore struct{ *postgres.Store }
 
 func (noCloseStore) Close() error { return nil }
 
-// copyFolder copies what a crash would leave: database, log and blobs, without the
-// shared memory of the processes of the old boot.
+// copyFolder copies the files that survive a crash of the machine: database, WAL and blobs, but not SQLite's
+// shared-memory file.
 func copyFolder(t testing.TB, from string) string {
 	t.Helper()
 	to := t.TempDir()

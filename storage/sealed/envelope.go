@@ -34,7 +34,7 @@ var (
 	errNoKeys     = errors.New("the tenant has no keys")
 )
 
-// place is what a value is and where it belongs: each part after its length, so
+// encodeAAD is what a value is and where it belongs: each part after its length, so
 // that no two places read alike.
 func encodeAAD(what string, parts ...string) []byte {
 	n := 1 + len(what)
@@ -103,7 +103,7 @@ func (k *keys) openBody(body, aad []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// has tells whether the key a ciphertext names is there.
+// hasKeyFor tells whether the key a ciphertext names is there.
 func (k *keys) hasKeyFor(body []byte) bool {
 	if len(body) < keyIDLen || body[0] != 1 {
 		return false

@@ -10,24 +10,23 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Large things are sealed in frames, each a length and tink's ciphertext. A frame is
-// bound to its number and to whether it is the last, so that none can be left out,
-// moved, or cut off the end.
+// Blobs and indexes are encrypted as streams of frames. A frame is a length followed by Tink's ciphertext. Its
+// associated data includes its number and whether it is the last frame, so frames cannot be omitted, reordered
+// or cut off the end undetected.
 const (
-	frameSize = 64 << 10 // of what is sealed
+	frameSize = 64 << 10 // plaintext bytes per frame
 	frameHead = 4
-	// frameMore is what a frame is longer than what it holds: length, tink's prefix,
-	// nonce and tag.
+	// frameOverhead is the size of a frame's length, Tink prefix, nonce and tag.
 	frameOverhead = frameHead + keyIDLen + 12 + 16
 )
 
-// frames counts the frames of something of size bytes; nothing at all is one too.
+// frameCount returns the number of frames for size bytes. An empty stream has one frame.
 func frameCount(size int64) int64 { return max(1, (size+frameSize-1)/frameSize) }
 
-// framedSize is how long it is in frames.
+// framedSize returns the stored size of a stream of size bytes.
 func framedSize(size int64) int64 { return size + frameCount(size)*frameOverhead }
 
-// framePlace gives the place of a frame of a thing.
+// frameAAD returns the associated data of frame n of a stream.
 func frameAAD(streamAAD []byte, n int64, last bool) []byte {
 	aad := append(make([]byte, 0, len(streamAAD)+10), streamAAD...)
 	aad = binary.AppendUvarint(aad, uint64(n))
@@ -37,7 +36,7 @@ func frameAAD(streamAAD []byte, n int64, last bool) []byte {
 	return append(aad, 0)
 }
 
-// sealFrame appends a frame to b.
+// sealFrame encrypts plain as frame n and appends it to b.
 func (s *Store) sealFrame(
 	ctx context.Context,
 	tenant string,
@@ -62,7 +61,8 @@ func (s *Store) sealFrame(
 	return append(b, body...), nil
 }
 
-// tryFrame opens the ciphertext of a frame. The caller tells of a failure.
+// openFrame decrypts a frame, and reloads the tenant's keys once if its key is unknown. The caller counts and
+// logs failures.
 func (s *Store) openFrame(
 	ctx context.Context,
 	open func(k *keys, body, aad []byte) ([]byte, error),
@@ -86,20 +86,20 @@ func (s *Store) openFrame(
 	return plain, err
 }
 
-// frameReader reads the frames of a thing whose size is known.
+// frameReader decrypts a stream with a known number of frames.
 type frameReader struct {
 	s      *Store
 	ctx    context.Context
 	tenant string
 	streamAAD  []byte
 	src    io.Reader
-	left   int64 // frames
-	next   int64 // number of the next
+	left   int64 // frames still to read
+	next   int64 // number of the next frame
 	body   []byte
 	opener inPlaceOpener
-	plain  []byte // what is left of the last one
+	plain  []byte // the unread part of the current frame
 	err    error
-	reopenAt  func(ctx context.Context, offset int64) error // reads the thing again from there; nil: it cannot change
+	reopenAt  func(ctx context.Context, offset int64) error // reopens src at an offset; nil if it is immutable
 }
 
 // Read implements io.Reader.
@@ -119,8 +119,8 @@ func (r *frameReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// frame reads and opens the next frame. One that does not open may have been written
-// again under another key, half before it was read and half after: it is looked at again.
+// frame reads and decrypts the next frame. If that fails it retries once, because a concurrent re-encryption
+// may have replaced the frame while it was half read.
 func (r *frameReader) frame() ([]byte, error) {
 	plain, err := r.readAndOpen()
 	if r.reopenAt != nil && (errors.Is(err, errTampered) || errors.Is(err, errUnknownKey) || isTruncated(err)) {
@@ -141,24 +141,24 @@ func (r *frameReader) frame() ([]byte, error) {
 	return nil, r.s.unreadable(r.tenant, aadKind(r.streamAAD), err)
 }
 
-// try reads the next frame and opens it.
+// readAndOpen makes one attempt to read and decrypt the next frame.
 func (r *frameReader) readAndOpen() ([]byte, error) {
 	body, err := r.readCiphertext()
 	if err != nil {
 		return nil, err
 	}
-	if r.next == 0 { // most things have one frame, and are not worth a cipher of their own
+	if r.next == 0 { // most streams have one frame, which does not justify setting up a cipher
 		return r.s.openFrame(r.ctx, (*keys).openBody, r.tenant, body, r.streamAAD, r.next, r.left == 1)
 	}
 	return r.s.openFrame(r.ctx, r.opener.openBody, r.tenant, body, r.streamAAD, r.next, r.left == 1)
 }
 
-// errRead says that bytes could not be read, whatever they are.
+// errRead marks an I/O error, as opposed to corrupt data.
 var errRead = errors.New("sealed: read")
 
 func isTruncated(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
 
-// load reads the next frame as it is stored.
+// readCiphertext reads the next frame without decrypting it.
 func (r *frameReader) readCiphertext() ([]byte, error) {
 	var head [frameHead]byte
 	if err := r.readFull(head[:]); err != nil {
@@ -175,7 +175,7 @@ func (r *frameReader) readCiphertext() ([]byte, error) {
 	return r.body, r.readFull(r.body)
 }
 
-// full fills b.
+// readFull fills b, and marks errors other than truncation with errRead.
 func (r *frameReader) readFull(b []byte) error {
 	_, err := io.ReadFull(r.src, b)
 	if err != nil && !isTruncated(err) {
@@ -184,7 +184,7 @@ func (r *frameReader) readFull(b []byte) error {
 	return err
 }
 
-// end proves that nothing follows.
+// checkEOF returns io.EOF if the stream ends after its last frame, and a corruption error if data follows.
 func (r *frameReader) checkEOF() error {
 	var one [1]byte
 	_, err := io.ReadFull(r.src, one[:])
@@ -201,19 +201,19 @@ func isNoKeys(err error) bool { return errors.Is(err, errNoKeys) || errors.Is(er
 
 var _ io.Reader = (*frameReader)(nil)
 
-// errForm says that a value opens and holds what nobody wrote.
+// errBadFormat means that a value was decrypted but its plaintext is malformed.
 var errBadFormat = fmt.Errorf("%w: unknown format", storeapi.ErrCorrupt)
 
-// frameSealer reads a blob or an index as it is stored.
+// frameSealer is a reader that produces the encrypted frames of a blob or an index.
 type frameSealer struct {
 	s      *Store
 	ctx    context.Context
 	tenant string
 	streamAAD  []byte
-	read   func() ([]byte, error) // gives the content of the next frame
-	left   int64                  // frames
+	read   func() ([]byte, error) // returns the plaintext of the next frame
+	left   int64                  // frames still to seal
 	next   int64
-	frame  []byte // for its memory
+	frame  []byte // reusable buffer
 	out    []byte // sealed, not read yet
 }
 

@@ -14,7 +14,7 @@ import (
 
 var discard = slog.New(slog.DiscardHandler)
 
-// fixedIndex is a store that has one index for everybody.
+// fixedIndex is a store that returns the same index for every grain.
 type fixedIndex struct {
 	Inner
 	data []byte
@@ -24,8 +24,8 @@ func (s fixedIndex) OpenIndex(context.Context, storeapi.Identity) (io.ReadCloser
 	return io.NopCloser(bytes.NewReader(s.data)), nil
 }
 
-// FuzzStoredValues reads what somebody put into the store as every kind of value: it
-// never opens, and never ends the process.
+// FuzzStoredValues reads arbitrary stored bytes as each kind of value. They must never decrypt or cause a
+// panic.
 func FuzzStoredValues(f *testing.F) {
 	k, err := newKeys("acme")
 	if err != nil {

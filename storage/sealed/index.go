@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// A sealed index is a head (mark, format, a number of its own, the size of what it
-// holds) and frames. The number keeps frames of two indexes of a grain apart.
+// A sealed index is a header (mark, format, random ID, plaintext size) followed by frames. The header is part
+// of each frame's associated data, so frames from two indexes of the same grain cannot be mixed.
 const (
 	indexIDLen = 16
 	indexHead   = headLen + indexIDLen + 8
@@ -29,7 +29,7 @@ func (s *Store) SaveIndex(ctx context.Context, f storeapi.Fence, data []byte) er
 	return s.SaveIndexFrom(ctx, f, bytes.NewReader(data), int64(len(data)))
 }
 
-// SaveIndexFrom implements storeapi.Store. It is sealed as it is written, a frame at a time.
+// SaveIndexFrom implements storeapi.Store. It encrypts the index as a stream, one frame at a time.
 func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, src io.Reader, size int64) error {
 	if f.Identity.Tenant == "" {
 		return s.Inner.SaveIndexFrom(ctx, f, src, size)
@@ -80,7 +80,7 @@ func (s *Store) sealIndex(ctx context.Context, id storeapi.Identity, src io.Read
 	return r, nil
 }
 
-// OpenIndex implements storeapi.Store. No byte is given out before its frame has opened.
+// OpenIndex implements storeapi.Store. No byte is returned before its frame is authenticated.
 func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadCloser, error) {
 	stored, err := s.Inner.OpenIndex(ctx, id)
 	if err != nil {

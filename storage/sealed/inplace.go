@@ -10,12 +10,12 @@ import (
 	"github.com/tink-crypto/tink-go/v2/insecuresecretdataaccess"
 )
 
-// inPlace opens the frames of one thing where they lie. Tink gives each new memory, which for a
-// large index costs as much as to decrypt it. Its form is prefix, nonce, ciphertext and tag.
+// inPlaceOpener decrypts the frames of one stream in place. Tink allocates a new buffer for each frame, which
+// for a large index costs as much as the decryption. Tink's layout is prefix, nonce, ciphertext and tag.
 type inPlaceOpener struct {
 	of  *keys
 	id  uint32
-	gcm cipher.AEAD // of that key; nil: it is of a kind that only tink knows
+	gcm cipher.AEAD // the cipher of key id; nil falls back to Tink
 }
 
 // openBody is [keys.openBody]. It overwrites body, unless its key is unknown.
@@ -37,7 +37,8 @@ func (p *inPlaceOpener) openBody(k *keys, body, aad []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// gcm gives the cipher of a key that is there; nil if it is not one that this package makes.
+// gcm returns the AES-GCM cipher of one of the keys. It returns nil if the key material is not available or the
+// key has another type.
 func (k *keys) gcm(id uint32) cipher.AEAD {
 	entry, err := k.handle.Entry(slices.Index(k.ids, id))
 	if err != nil {
@@ -51,6 +52,6 @@ func (k *keys) gcm(id uint32) cipher.AEAD {
 	if err != nil {
 		return nil
 	}
-	gcm, _ := cipher.NewGCM(block) // nil where only approved nonces are allowed
+	gcm, _ := cipher.NewGCM(block) // nil in FIPS 140-only mode
 	return gcm
 }

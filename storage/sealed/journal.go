@@ -34,7 +34,7 @@ func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) 
 	return s.Inner.Append(ctx, f, b)
 }
 
-// sealBatch seals copies: the caller's stay as they are.
+// sealBatch returns an encrypted copy of b. The caller's slices are not modified.
 func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (storeapi.Batch, error) {
 	var err error
 	b.Events = slices.Clone(b.Events)
@@ -81,10 +81,10 @@ func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (stor
 	return b, nil
 }
 
-// sealedText begins sealed values in columns of text.
+// sealedText is the prefix of encrypted values in text columns.
 const sealedText = "sealed:1:"
 
-// sealedOf gives the sealed value of a column of text, nil where there is none.
+// decodeSealedText returns the ciphertext in a text column, or nil if the column has none.
 func decodeSealedText(column string) []byte {
 	text, ok := strings.CutPrefix(column, sealedText)
 	data, err := base64.RawStdEncoding.DecodeString(text)
@@ -108,7 +108,7 @@ func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, l
 	return list, nil
 }
 
-// UnsealEvent opens an event that was read from the tables as it is stored.
+// UnsealEvent decrypts an event that was read directly from the database.
 func (s *Store) UnsealEvent(ctx context.Context, id storeapi.Identity, e *storeapi.Event) (err error) {
 	if e.Data, err = s.unseal(ctx, id.Tenant, e.Data, eventAAD(id, e)); err != nil {
 		return fmt.Errorf("event %d of %s: %w", e.Seq, id, err)
@@ -188,8 +188,7 @@ func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeap
 	return snap, nil
 }
 
-// unreadableName stands for the name of a dead letter that does not open: the list
-// goes on without it.
+// unreadableName replaces a dead letter's name that cannot be decrypted, so that the listing still succeeds.
 const unreadableName = "(unreadable)"
 
 // DeadLetters implements storeapi.Store.

@@ -42,7 +42,7 @@ func (k *keys) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, redacted) 
 // LogValue implements slog.LogValuer.
 func (k *keys) LogValue() slog.Value { return slog.StringValue(redacted) }
 
-// bundle is what the master key wraps.
+// keyBundle is what the master key wraps.
 type keyBundle struct {
 	Keyset []byte `json:"keyset"` // tink's, binary
 	Hash   []byte `json:"hash"`   // the key of hashes
@@ -85,7 +85,7 @@ func keysFromHandle(tenant string, h *keyset.Handle, hash []byte) (*keys, error)
 
 func keyName(id uint32) string { return fmt.Sprintf("%08x", id) }
 
-// rotated gives the same keys with a new one that seals.
+// withNewPrimary gives the same keys with a new one that seals.
 func (k *keys) withNewPrimary() (*keys, error) {
 	m := keyset.NewManagerFromHandle(k.handle)
 	id, err := m.Add(aead.AES256GCMKeyTemplate())

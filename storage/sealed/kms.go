@@ -137,7 +137,7 @@ func FindKMSHelper(configured string) string {
 	return "granary-kms"
 }
 
-// helperTime bounds one call of the helper.
+// helperTimeout bounds one call of the helper.
 const helperTimeout = 30 * time.Second
 
 // Wrap implements KMS.

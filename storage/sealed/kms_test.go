@@ -11,8 +11,7 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// I2: the helper gets what is to be wrapped on its standard input only, and its
-// complaint reaches the operator.
+// I2: the KMS helper receives secrets only on standard input, and its error output reaches the operator.
 func TestI2_HelperSpeaksToTheKeyService(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "kms")

@@ -10,13 +10,14 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// Links of journals' chains are hashes of plaintext: who has guessed an event could
-// make sure. They are covered with a pad that only who has the store's own keys can
-// compute, one for each event of each grain; a link needs no proof beyond that, since
-// a chain proves itself. The store's keys, not the tenant's: a grain whose tenant is
-// destroyed must still find its place, and a chain is checked after its data is gone.
+// The links of a journal's hash chain are hashes of plaintext, so they could confirm a guessed event. Each link
+// is therefore XORed with a pad that is derived from the store keys, the grain and the sequence number. Links
+// need no authentication, because verifying the chain detects changes.
+//
+// The pad uses the store keys rather than the tenant's: after a tenant's keys are destroyed, its grains must
+// still find their journal position, and chains are verified after their data is erased.
 
-// cover covers or uncovers a link.
+// maskLink XORs a link with its pad. Applying it twice restores the link.
 func (s *Store) maskLink(id storeapi.Identity, seq int64, link []byte) []byte {
 	h := hmac.New(sha256.New, s.storeKeys.hashKey)
 	h.Write(grainAAD("link", id, formatInt(seq))) // never fails
@@ -25,8 +26,8 @@ func (s *Store) maskLink(id storeapi.Identity, seq int64, link []byte) []byte {
 	return pad
 }
 
-// sealLink gives a link as it is stored: a mark and the covered hash. What is no
-// hash is kept as it is.
+// sealLink returns the stored form of a link: a mark and the masked hash. A value that is not a hash is
+// returned unchanged.
 func (s *Store) sealLink(id storeapi.Identity, seq int64, link []byte) []byte {
 	if len(link) != storeapi.HashSize {
 		return link

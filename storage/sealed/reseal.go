@@ -18,31 +18,31 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// What a tenant stored under earlier keys is written again under the one that seals, in
-// place: a value means the same under either, so that nobody who reads or writes
-// meanwhile need know. A row that is another by now was written under the new key
-// already. Chains of events are over what was said, not over what is stored.
+// Re-encryption rewrites, in place, what a tenant stored under old keys with its primary key. The plaintext
+// does not change, so it needs no coordination with readers and writers. Rows are replaced by compare-and-swap:
+// a row that changed in the meantime was already written with the new key. Hash chains cover plaintext, and
+// stay valid.
 //
-// When a pass that began [Config.Settle] after the rotation has come to its end there
-// is nothing left under the earlier keys, and they are destroyed.
+// Once a full pass that began at least [Config.Settle] after the rotation has ended, no data uses the old keys,
+// and they are destroyed.
 
-// ErrPosition says that a position is none of [Store.Reencrypt].
+// ErrPosition means that a cursor was not returned by [Store.Reencrypt].
 var ErrPosition = errors.New("sealed: invalid re-encryption cursor")
 
-// Reencryption is what a call of Reencrypt has done.
+// Reencryption is the result of one call of Reencrypt.
 type Reencryption struct {
-	Seen     int64  // values looked at by this call
-	Sealed   int64  // of them, written again
-	Broken   int64  // of them, those that do not open: they stay as they are
-	Next     string // where to go on; "" when the pass is over
-	Stage    string // what is looked at next
-	Dropped  int    // earlier keys that were destroyed
-	Complete bool   // there are no earlier keys any more
-	// NotBefore is when a pass may begin that can destroy the earlier keys.
+	Seen     int64  // values examined by this call
+	Sealed   int64  // values that were re-encrypted
+	Broken   int64  // values that could not be decrypted, and were left unchanged
+	Next     string // the cursor for the next call; "" when the pass is over
+	Stage    string // the kind of data that is examined next
+	Dropped  int    // old keys that were destroyed
+	Complete bool   // no old keys remain
+	// NotBefore is the earliest start of a pass that can destroy the old keys.
 	NotBefore time.Time
 }
 
-// pass is how far a pass has come.
+// passCursor is the progress of a pass. Callers get it as base64-encoded JSON.
 type passCursor struct {
 	Primary string   `json:"p"`
 	Began   int64    `json:"b"` // Unix milliseconds
@@ -50,7 +50,7 @@ type passCursor struct {
 	After   []string `json:"a,omitempty"`
 }
 
-// stages are what a pass looks at, in order; blobs and indexes are no rows.
+// stages lists the kinds of data that a pass examines, in order. All but blobs and indexes are table rows.
 var stages = []string{
 	storeapi.SealedEvents,
 	storeapi.SealedSnapshots,
@@ -67,12 +67,13 @@ var stages = []string{
 const (
 	rowsPageSize  = 256
 	blobsPageSize = 16
-	// restOfWork is how much longer it rests than it works, so that others come first.
+	// sleepFactor throttles a pass in favor of requests: after each page it sleeps this multiple of the time
+	// that the page took.
 	sleepFactor = 1
 )
 
-// Reencrypt goes on from a position, "" for a new pass, until limit has passed, 0 meaning
-// never. Any node may go on. Errors: ErrUnknownTenant, ErrPosition.
+// Reencrypt continues a pass at the cursor from, or starts one if from is "". It returns after about limit; 0
+// means no limit. Any node can continue a pass. Errors: ErrUnknownTenant, ErrPosition.
 func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.Duration) (Reencryption, error) {
 	start := time.Now()
 	var out Reencryption
@@ -90,7 +91,7 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 	if err != nil {
 		return out, s.failed(failKeys, tenant, "keys", err)
 	}
-	if p.Primary != k.primary { // a new pass, or rotated meanwhile
+	if p.Primary != k.primary { // a new pass, or the key was rotated again
 		p = passCursor{Primary: k.primary, Began: start.UnixMilli()}
 	}
 	if len(k.ids) == 1 {
@@ -114,7 +115,7 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 	return out, s.destroyOldKeys(ctx, tenant, p, &out)
 }
 
-// finish destroys the earlier keys if nothing can be left under them.
+// destroyOldKeys ends a pass. It destroys the tenant's old keys if the pass proves that no data uses them.
 func (s *Store) destroyOldKeys(ctx context.Context, tenant string, p passCursor, out *Reencryption) error {
 	_, err := s.updateRecord(ctx, tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
 		k, err := decodeKeys(tenant, data)
@@ -143,7 +144,7 @@ func (s *Store) destroyOldKeys(ctx context.Context, tenant string, p passCursor,
 	return err
 }
 
-// only gives the same keys without those that do not seal.
+// withPrimaryOnly returns a copy of the keys without the old encryption keys.
 func (k *keys) withPrimaryOnly() (*keys, error) {
 	m := keyset.NewManagerFromHandle(k.handle)
 	for _, id := range k.ids {
@@ -161,13 +162,13 @@ func (k *keys) withPrimaryOnly() (*keys, error) {
 	return keysFromHandle(k.tenant, h, k.hashKey)
 }
 
-// prefix is how ciphertext of the key that seals begins.
+// prefix returns the Tink prefix of ciphertext that the primary key encrypted.
 func (k *keys) prefix() []byte {
-	id, _ := strconv.ParseUint(k.primary, 16, 32) // of our own making
+	id, _ := strconv.ParseUint(k.primary, 16, 32) // keyName formatted it
 	return []byte{1, byte(id >> 24), byte(id >> 16), byte(id >> 8), byte(id)}
 }
 
-// step does one page of a pass.
+// resealPage re-encrypts one page of the current stage, and advances the cursor.
 func (s *Store) resealPage(ctx context.Context, k *keys, p *passCursor, out *Reencryption) (err error) {
 	var n, page int
 	switch stage := stages[p.Stage]; stage {
@@ -179,7 +180,7 @@ func (s *Store) resealPage(ctx context.Context, k *keys, p *passCursor, out *Ree
 		n, err = s.resealIndexes(ctx, k, p, out, page)
 	default:
 		if page = rowsPageSize; stage == storeapi.SealedSnapshots {
-			page = blobsPageSize // they may be large
+			page = blobsPageSize // snapshots can be large
 		}
 		n, err = s.resealRows(ctx, k, p, out, stage, page)
 	}
@@ -203,7 +204,7 @@ func (s *Store) resealRows(
 		p.After = row.Key
 		data := row.Data
 		if kind == storeapi.SealedDeadLetters {
-			data = decodeSealedText(string(row.Data)) // nil if forged: nothing depends on a key
+			data = decodeSealedText(string(row.Data)) // nil if forged, and then skipped
 		}
 		if !k.usesOldKey(data) {
 			continue
@@ -230,13 +231,13 @@ func (s *Store) resealRows(
 	return len(rows), err
 }
 
-// earlier tells a value that one of the tenant's keys has sealed, and not the last one.
+// usesOldKey reports whether data was encrypted with a tenant key other than the primary.
 func (k *keys) usesOldKey(data []byte) bool {
 	return len(data) > headLen && codec.Sealed(data) && data[1]&flagStore == 0 &&
 		!bytes.HasPrefix(data[headLen:], k.prefix())
 }
 
-// reseal opens a value and seals what is in it as it was, packed or not.
+// reseal decrypts a value and encrypts it with the primary key. Its flags and compression are preserved.
 func (s *Store) reseal(ctx context.Context, k *keys, data, aad []byte) ([]byte, error) {
 	plain, err := k.open(data, aad)
 	if err != nil {
@@ -245,17 +246,17 @@ func (s *Store) reseal(ctx context.Context, k *keys, data, aad []byte) ([]byte, 
 	return s.sealWithFlags(k, plain, false, aad, data[1]&^formatMask)
 }
 
-// broken tells a value that does not open from a tenant that was destroyed meanwhile.
+// isCorrupt reports whether err means a damaged value, rather than a tenant that was destroyed during the pass.
 func isCorrupt(k *keys, err error) bool { return errors.Is(err, storeapi.ErrCorrupt) && !k.destroyed.Load() }
 
-// placeNames says how the place of each kind of row begins.
+// aadKinds maps each kind of row to the first part of its associated data.
 var aadKinds = map[string]string{
 	storeapi.SealedEvents: "event", storeapi.SealedSnapshots: "snapshot", storeapi.SealedResponses: "response",
 	storeapi.SealedDeadLetters: "dead letter", storeapi.SealedChunks: "chunk", storeapi.SealedVectors: "vectors",
 	storeapi.SealedShelf: "shelf", storeapi.SealedFiles: "file",
 }
 
-// placeOf is the place of a row's value.
+// rowAAD rebuilds the associated data of a row's value from the row's columns.
 func rowAAD(tenant, kind string, aad []string) []byte {
 	return encodeAAD(aadKinds[kind], append([]string{tenant}, aad...)...)
 }
@@ -293,7 +294,7 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b storeapi.SealedBlob) 
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = body.Close() }() // of a reader: nothing is lost
+	defer func() { _ = body.Close() }() // closing a reader loses no data
 	plain, err := k.open(b.Note, noteAAD(k.tenant, b.ID))
 	if err != nil {
 		return false, s.unreadable(k.tenant, "note of a blob", err)
@@ -314,8 +315,7 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b storeapi.SealedBlob) 
 	return s.PutSealedBlob(ctx, k.tenant, b, r, note)
 }
 
-// resealIndexes forgets indexes under earlier keys: their owners build them again, from
-// chunks, when they next need them.
+// resealIndexes drops the indexes that use old keys. Their grains rebuild them from chunks when they need them.
 func (s *Store) resealIndexes(ctx context.Context, k *keys, p *passCursor, out *Reencryption, page int) (int, error) {
 	list, err := s.SealedIndexes(ctx, k.tenant, p.After, page)
 	for _, row := range list {

@@ -33,7 +33,7 @@ func reencrypt(t *testing.T, s *sealed.Store, tenant string, limit time.Duration
 	}
 }
 
-// underKey counts, in a dump, what begins like ciphertext of a key.
+// countCiphertexts counts the occurrences of a key's Tink prefix in a dump.
 func countCiphertexts(t *testing.T, dump []byte, key string) int {
 	t.Helper()
 	id, err := hex.DecodeString(key)
@@ -41,8 +41,8 @@ func countCiphertexts(t *testing.T, dump []byte, key string) int {
 	return bytes.Count(dump, append([]byte{1}, id...)) + strings.Count(string(dump), "01"+key)
 }
 
-// I2: everything a tenant stored under earlier keys comes under the last one, in as
-// many steps as one likes, after which the earlier keys are gone; other tenants' stay.
+// I2: re-encryption moves all of a tenant's data to its latest key, in any number of calls, and then destroys
+// the old keys. Other tenants are unaffected.
 func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
@@ -54,9 +54,10 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 		r := writeFixture(t, s, "acme", "between")
 		last, err := s.Rotate(t.Context(), "acme")
 		check(t, err)
-		time.Sleep(2 * time.Millisecond) // what may come late has come
+		time.Sleep(2 * time.Millisecond) // wait for Config.Settle
 		sum, calls := reencrypt(t, s, "acme", 1)
-		// Of each knowledge base: 2 events, a snapshot, a response, a dead letter, 2 chunks, 2 vectors, 3 blobs, an index, a value of the shelf.
+		// Per knowledge base: 2 events, a snapshot, a response, a dead letter, 2 chunks, 2 vectors, 3 blobs, an
+		// index, a TTL entry and a file.
 		if !sum.Complete || sum.Dropped != 2 || sum.Sealed != 3*15 || sum.Seen != 3*15 || sum.Broken != 0 || calls < 8 {
 			t.Fatalf("in %d calls: %+v", calls, sum)
 		}
@@ -101,8 +102,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 	})
 }
 
-// I2: the earlier keys stay while something may still come to be stored under them; an
-// upload that takes longer than that is refused.
+// I2: old keys are retained while writes in flight may still use them. An upload that takes longer is rejected.
 func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Hour})
@@ -111,7 +111,7 @@ func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 		check(t, err)
 		slow, err := s.CreateBlob(t.Context(), "acme")
 		check(t, err)
-		content := noise(180_000) // frames of it are sealed before the rotation
+		content := noise(180_000) // large enough that frames are sealed before the rotation
 		for _, b := range []storeapi.BlobWriter{quick, slow} {
 			_, err := b.Write(content)
 			check(t, err)
@@ -143,7 +143,7 @@ func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 	})
 }
 
-// I2: what was forged is left as it is, and does not hold up the rest.
+// I2: re-encryption leaves forged values unchanged and continues with the rest.
 func TestI2_ReencryptionGoesAroundForgedValues(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
@@ -166,8 +166,8 @@ func TestI2_ReencryptionGoesAroundForgedValues(t *testing.T) {
 	})
 }
 
-// I2: while one node re-encrypts again and again, the other reads everything, blobs of
-// many parts slowly, and writes; nothing fails, and nothing that is read is another.
+// I2: one node re-encrypts repeatedly while another writes and reads everything, including slow reads of
+// multi-part blobs. No call fails or returns wrong data.
 func TestI2_ReencryptionUnderLoad(t *testing.T) {
 	w := newPostgresEnv(t)
 	cfg := sealed.Config{Poll: 20 * time.Millisecond, Trust: 100 * time.Millisecond, Settle: time.Hour}
@@ -193,13 +193,13 @@ func TestI2_ReencryptionUnderLoad(t *testing.T) {
 					t.Errorf("%s: %v", what, err)
 					return
 				}
-				time.Sleep(20 * time.Millisecond) // what is written here is encrypted anew each time
+				time.Sleep(20 * time.Millisecond) // limits the data that each pass must re-encrypt
 			}
 			t.Logf("%s: %d", what, n)
 		})
 	}
 	reads := p.reads(context.WithoutCancel(ctx), b)
-	delete(reads, "index") // is built anew by who needs it
+	delete(reads, "index") // re-encryption drops indexes
 	loop("reads", func(int) error {
 		for what, read := range reads {
 			if err := read(); err != nil {
@@ -244,10 +244,11 @@ func TestI2_ReencryptionUnderLoad(t *testing.T) {
 	for range 4 {
 		_, err := a.Rotate(t.Context(), "acme")
 		check(t, err)
-		known := time.Now().Add(cfg.Trust) // from then on the other node has the new key
+		known := time.Now().Add(cfg.Trust) // by then the other node has the new key
 		reencrypt(t, a, "acme", 0)
 		time.Sleep(time.Until(known))
-		// Settle stands for the end of all that began under the key of before. No short time does.
+		// Settle must outlast every write that began with the old key. No short duration guarantees that, so
+		// wait for the steps in flight before shortening it.
 		inFlight.Lock()
 		a.SetSettle(time.Millisecond)
 		inFlight.Unlock()

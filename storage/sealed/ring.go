@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// ring holds the keys of the tenants that are in use.
+// keyCache holds the keys of the tenants that are in use.
 //
 // A copy counts for [Config.Trust] from the moment at which the store was asked what
 // has changed, or was asked for the row itself; after that it is looked at again
@@ -34,7 +34,7 @@ type keyCache struct {
 	destroyedAt  map[string]int64 // tenants whose keys are destroyed, and when that was first seen here
 }
 
-// endedMost bounds what is remembered of destroyed tenants; beyond it, it is learned again.
+// maxDestroyed bounds what is remembered of destroyed tenants; beyond it, it is learned again.
 const maxDestroyed = 10_000
 
 // now is on the ring's own clock, and never 0.
@@ -203,7 +203,7 @@ func (r *keyCache) wrapData(data []byte, rec storeapi.KeyRecord) (storeapi.KeyRe
 	return rec, err
 }
 
-// ofWriter gives the tenant's keys, and makes them for one that has none. Of several
+// getOrCreate gives the tenant's keys, and makes them for one that has none. Of several
 // nodes that do so at once one succeeds, and the others take what it made.
 func (r *keyCache) getOrCreate(ctx context.Context, tenant string) (*keys, error) {
 	if strings.HasPrefix(tenant, "#") {
@@ -250,14 +250,14 @@ func (r *keyCache) create(ctx context.Context, tenant string) error {
 	return err
 }
 
-// born forgets that a tenant was destroyed: it has keys again.
+// clearDestroyed forgets that a tenant was destroyed: it has keys again.
 func (r *keyCache) clearDestroyed(tenant string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.destroyedAt, tenant)
 }
 
-// waitOut waits until no node can still use the keys of a destroyed tenant: what it
+// waitForCacheExpiry waits until no node can still use the keys of a destroyed tenant: what it
 // sealed for the next tenant of that name would be lost.
 func (r *keyCache) waitForCacheExpiry(ctx context.Context, tenant string) error {
 	if r.cfg.Lone {
@@ -273,10 +273,10 @@ func (r *keyCache) waitForCacheExpiry(ctx context.Context, tenant string) error 
 	return ctxtime.Sleep(ctx, time.Duration(since+int64(r.cfg.Trust)-r.now()))
 }
 
-// pageOfChanges bounds one look at what has changed.
+// changesPageSize bounds one look at what has changed.
 const changesPageSize = 1000
 
-// look asks what has changed since a mark and forgets it.
+// pollChanges asks what has changed since a mark and forgets it.
 func (r *keyCache) pollChanges(ctx context.Context, mark int64) (int64, error) {
 	for {
 		asked := r.now()
@@ -317,7 +317,7 @@ func (r *keyCache) maintain(ctx context.Context, mark int64, report func(error))
 	}
 }
 
-// sweep forgets keys that were not used since a tick.
+// evictIdle forgets keys that were not used since a tick.
 func (r *keyCache) evictIdle(before int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

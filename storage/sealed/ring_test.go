@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// oneRow is a key store with one tenant, whose changes may be unreachable.
+// fakeKeyStore holds one tenant's key record. Its KeyChanges can be made to fail.
 type fakeKeyStore struct {
 	storeapi.KeyStore
 	mu      sync.Mutex
@@ -57,7 +57,7 @@ func (s *fakeKeyStore) count() int {
 	return s.reads
 }
 
-// cut makes changes unreachable.
+// failPolls makes KeyChanges fail from now on.
 func (s *fakeKeyStore) failPolls() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,8 +78,8 @@ func newTestKeyCache(t *testing.T, s *fakeKeyStore, lone bool) *keyCache {
 		cfg: Config{Lone: lone, Poll: time.Second, Trust: 4 * time.Second, Cache: 2, Idle: time.Minute}}
 }
 
-// I2: keys are used without asking the store only while it can be known that they were
-// not destroyed; a node that is alone need not ask.
+// I2: cached keys are used without a read only while polling shows that they were not destroyed. A single node
+// does not need to poll.
 func TestI2_KeysAreTrustedOnlyWhileTheStoreAnswers(t *testing.T) {
 	for _, lone := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -105,7 +105,7 @@ func TestI2_KeysAreTrustedOnlyWhileTheStoreAnswers(t *testing.T) {
 				t.Errorf("lone %v: %d reads while the store answers", lone, n)
 			}
 			s.failPolls()
-			time.Sleep(4*time.Second - 1) // of the last look that succeeded, at most
+			time.Sleep(4*time.Second - 1) // just under Config.Trust
 			if n := use(); n > 1 {
 				t.Errorf("lone %v: %d reads within the time of trust", lone, n)
 			}
@@ -135,13 +135,13 @@ func TestI2_NewKeysWaitForTheOldOnesToBeForgotten(t *testing.T) {
 		}
 		start := time.Now()
 		k, err := r.getOrCreate(t.Context(), "acme")
-		if err != nil || k.version != 3 || time.Since(start) != 3*time.Second { // the second before counts
+		if err != nil || k.version != 3 || time.Since(start) != 3*time.Second { // the first call already waited one second
 			t.Fatalf("got version %v after %v, %v", k.version, time.Since(start), err)
 		}
 	})
 }
 
-// I2: the number of tenants whose keys are held is bounded.
+// I2: the key cache has a bounded size.
 func TestI2_HeldKeysAreBounded(t *testing.T) {
 	r := newTestKeyCache(t, &fakeKeyStore{}, true)
 	for i := range 5 {
@@ -156,7 +156,7 @@ func TestI2_HeldKeysAreBounded(t *testing.T) {
 	}
 }
 
-// F4: each kind of failure is counted, and told once a minute; no message holds a key.
+// F4: each kind of failure is counted, and logged once a minute. No message contains a key.
 func TestF4_FailuresAreCountedAndToldOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer

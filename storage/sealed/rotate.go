@@ -36,7 +36,7 @@ func (s *Store) Rotate(ctx context.Context, tenant string) (KeyInfo, error) {
 	return keyInfo(rec), nil
 }
 
-// rewrite changes what a record keeps as change says, which may be asked again; nothing
+// updateRecord changes what a record keeps as change says, which may be asked again; nothing
 // leaves it as it is.
 func (s *Store) updateRecord(ctx context.Context, tenant string,
 	change func(storeapi.KeyRecord, []byte) (storeapi.KeyRecord, []byte, error)) (storeapi.KeyRecord, error) {
@@ -74,7 +74,7 @@ func (s *Store) updateRecord(ctx context.Context, tenant string,
 	}
 }
 
-// pageOfKeys is how many records a rotation of the master key reads at a time.
+// keysPageSize is how many records a rotation of the master key reads at a time.
 const keysPageSize = 200
 
 // Rewrap is what a call of RotateMaster has done.
@@ -128,7 +128,7 @@ func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, 
 	return out, err
 }
 
-// newMaster reads the master keys and makes a new one where that is ours to do.
+// prepareMasterKey reads the master keys and makes a new one where that is ours to do.
 func (s *Store) prepareMasterKey(ctx context.Context) error {
 	m := s.keyCache.master
 	if err := m.Reload(ctx); err != nil {
@@ -147,7 +147,7 @@ func (s *Store) prepareMasterKey(ctx context.Context) error {
 	return nil
 }
 
-// unlike calls do for every record that another master key wraps, until it says to
+// forEachStaleRecord calls do for every record that another master key wraps, until it says to
 // stop. It returns how many there were up to then.
 func (s *Store) forEachStaleRecord(
 	ctx context.Context,

@@ -42,7 +42,7 @@ func (f *keysFile) set(text sealed.Secret) {
 	f.text = text
 }
 
-// read is a node's view of the file.
+// read opens the file as a node does.
 func (f *keysFile) read(t testing.TB) *sealed.Master {
 	t.Helper()
 	m, err := sealed.OpenMaster(t.Context(), f.load)
@@ -61,8 +61,7 @@ func wantReadable(t *testing.T, s *sealed.Store, all ...*fixture) {
 	}
 }
 
-// I2: a rotated key seals what is written from then on; what was written before
-// stays readable, and other tenants keep their keys.
+// I2: after a rotation, writes use the new key, older data stays readable, and other tenants keep their keys.
 func TestI2_RotatedKeySealsWhatComesAfter(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
@@ -93,7 +92,7 @@ func TestI2_RotatedKeySealsWhatComesAfter(t *testing.T) {
 		); n != 2 {
 			t.Errorf("%d events are sealed with the new key", n)
 		}
-		// Chunks of before keep their vectors: hashes do not change with the key.
+		// Older chunks keep their vectors, because rotation does not change the hash key.
 		if n, embedded, err := s.CountChunks(t.Context(), p.scope, "a", "m"); err != nil || n != 2 || embedded != 2 {
 			t.Fatalf("%d chunks, %d with vectors, %v", n, embedded, err)
 		}
@@ -105,7 +104,7 @@ func TestI2_RotatedKeySealsWhatComesAfter(t *testing.T) {
 	})
 }
 
-// hexOf is a column of bytes in upper-case hex.
+// hexOf returns the SQL expression for a binary column in upper-case hex.
 func (w *testEnv) hexOf(column string) string {
 	if w.url != "" {
 		return "upper(encode(" + column + ", 'hex'))"
@@ -119,7 +118,7 @@ func (w *testEnv) count(t testing.TB, query string) (n int) {
 	return n
 }
 
-// open2 opens a store of its own, for what needs no data.
+// openEmpty opens a separate, empty store.
 func (w *testEnv) openEmpty(t testing.TB) *sealed.Store { return newEmbeddedEnv(t).open(t) }
 
 // I2: keys are rotated while two nodes read and write; nothing fails, and the other
@@ -182,7 +181,7 @@ func TestI2_RotationUnderLoad(t *testing.T) {
 			fresh, err := sealed.NewMasterKey()
 			check(t, err)
 			old, _ := file.load(ctx)
-			file.set(append(bytes.Clone(old), fresh...)) // known everywhere, then the first
+			file.set(append(bytes.Clone(old), fresh...)) // first distribute the key, then make it primary
 			file.set(append(bytes.Clone(fresh), old...))
 			done, err := nodes[round%2].RotateMaster(ctx, 0)
 			if err != nil || !done.Complete {
@@ -193,7 +192,7 @@ func TestI2_RotationUnderLoad(t *testing.T) {
 	last, err := nodes[0].Rotate(ctx, "acme")
 	check(t, err)
 	for w.count(t, "SELECT count(*) FROM events WHERE id = 'k1' AND upper(encode(data, 'hex')) LIKE '____01"+strings.ToUpper(last.Primary)+"%'") == 0 {
-		<-progress // the other node comes to use it
+		<-progress // until the other node writes with the new key
 	}
 	cancel()
 	wg.Wait()
@@ -205,8 +204,7 @@ func TestI2_RotationUnderLoad(t *testing.T) {
 	t.Logf("%d events through rotations", appended.Load())
 }
 
-// I2: the master key is rotated in steps that may stop anywhere, from any node. A node
-// without the new key waits for it; the old key can go afterwards.
+// I2: a master key rotation can stop at any point and be resumed. The old key can be removed afterwards.
 func TestI2_MasterKeyIsRotatedInSteps(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		file := newKeysFile(t)
@@ -271,8 +269,8 @@ func fixed(t testing.TB, text sealed.Secret) *sealed.Master {
 
 func masterID(t testing.TB, text sealed.Secret) string { return fixed(t, text).IDs()[0] }
 
-// I2: a node that does not have the new master key yet answers UNAVAILABLE, not that
-// data is corrupt, and goes on when it has.
+// I2: a node that lacks the new master key returns UNAVAILABLE rather than a corruption error, and recovers
+// when it gets the key.
 func TestI2_NodeWithoutTheNewMasterKeyWaitsForIt(t *testing.T) {
 	w := newPostgresEnv(t)
 	first, second := newKeysFile(t), &keysFile{}
@@ -300,7 +298,7 @@ func TestI2_NodeWithoutTheNewMasterKeyWaitsForIt(t *testing.T) {
 		if errors.Is(err, storeapi.ErrUnavailable) && errors.Is(err, sealed.ErrMasterKey) {
 			break
 		}
-		check(t, err) // until it has looked
+		check(t, err) // succeeds until b polls for changes
 	}
 	if b.Stats().Keys == 0 {
 		t.Error("it was not counted")
@@ -309,8 +307,8 @@ func TestI2_NodeWithoutTheNewMasterKeyWaitsForIt(t *testing.T) {
 	wantReadable(t, b, p)
 }
 
-// I2: when a tenant's keys are destroyed nothing of it opens, on any node, whatever it
-// had cached or begun to read. A tenant of the same name gets other keys.
+// I2: once a tenant's keys are destroyed, no node can decrypt its data, even with cached keys or an open
+// reader. A new tenant with the same name gets new keys.
 func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 	w := newPostgresEnv(t)
 	cfg := sealed.Config{Poll: 20 * time.Millisecond, Trust: 200 * time.Millisecond}
@@ -334,12 +332,12 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 	for i, s := range []*sealed.Store{a, b} {
 		for what, read := range p.reads(t.Context(), s) {
 			err := read()
-			if what == "snapshot" { // the blank one
+			if what == "snapshot" { // the blank snapshot uses the store keys
 				check(t, err)
 				continue
 			}
 			want := storeapi.ErrCorrupt
-			if what == "response" || what == "vectors" { // not even found
+			if what == "response" || what == "vectors" { // looked up by keyed hash, so not found
 				want = nil
 			}
 			if want != nil && !errors.Is(err, want) {
@@ -375,7 +373,7 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 	}
 }
 
-// I2: destroyed keys, wrapped as they were, are in no file of the data folder.
+// I2: after keys are destroyed, no file of the data folder contains their wrapped form.
 func TestI2_DestroyedKeysLeaveNoTraceInTheDataFolder(t *testing.T) {
 	w := newEmbeddedEnv(t)
 	s := w.open(t)
@@ -399,7 +397,7 @@ func TestI2_DestroyedKeysLeaveNoTraceInTheDataFolder(t *testing.T) {
 	}
 }
 
-// fakeKMS is a key service that keeps its key to itself.
+// fakeKMS wraps by XOR with a constant.
 type fakeKMS struct{}
 
 func (fakeKMS) Wrap(_ context.Context, plain sealed.Secret, bind []byte) ([]byte, error) {
@@ -422,8 +420,8 @@ func flip(b []byte) []byte {
 	return out
 }
 
-// I2: with a key service the master key is in the store, wrapped; rotating it makes a
-// new one, which other nodes find by themselves.
+// I2: with a KMS, the wrapped master key is in the store. A rotation creates a new one, which other nodes load
+// on demand.
 func TestI2_KeyServiceWrapsTheMasterKey(t *testing.T) {
 	w := newPostgresEnv(t)
 	open := func() *sealed.Store {
@@ -450,7 +448,7 @@ func TestI2_KeyServiceWrapsTheMasterKey(t *testing.T) {
 	}
 }
 
-// brokenKeys is a store whose keys cannot be changed, and a key service that does not wrap.
+// brokenKeys is a store that fails every change of keys.
 type brokenKeys struct{ sealed.Inner }
 
 // PutKeys implements storeapi.KeyStore.
@@ -459,8 +457,7 @@ func (brokenKeys) PutKeys(context.Context, storeapi.KeyRecord) error { return st
 // DestroyKeys implements storeapi.KeyStore.
 func (brokenKeys) DestroyKeys(context.Context, string) error { return storeapi.ErrUnavailable }
 
-// F4: rotations and destructions that fail are counted, as are values that open and
-// hold what nobody wrote.
+// F4: failures to rotate keys, destroy keys and create secrets are counted.
 func TestF4_FailuresOfRotationsAreCounted(t *testing.T) {
 	w := newEmbeddedEnv(t)
 	file := newKeysFile(t)

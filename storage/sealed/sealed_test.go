@@ -20,7 +20,7 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// I2: what tenants keep is in no file of the data folder and in no table.
+// I2: no file of the data folder and no table contains tenant data in plaintext.
 func TestI2_NothingIsStoredInPlain(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
@@ -51,7 +51,7 @@ func TestI2_NothingIsStoredInPlain(t *testing.T) {
 	})
 }
 
-// dump gives all bytes below: files, or the rows of all tables.
+// dump returns all stored bytes: the files of the data folder, or the rows of all tables.
 func (w *testEnv) dump(t *testing.T) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -88,11 +88,11 @@ func (w *testEnv) dump(t *testing.T) []byte {
 	return out.Bytes()
 }
 
-// forgery is a change of rows that a reader must notice.
+// forgery is a modification of stored rows that a reader must detect.
 type forgery struct {
 	name, query string
-	read        string // what of planted.reads meets it
-	only        string // one kind of store
+	read        string // the entry of fixture.reads that must fail
+	only        string // the back end that it applies to; "" for both
 }
 
 func forgeries() []forgery {
@@ -225,8 +225,7 @@ func forgeries() []forgery {
 	}
 }
 
-// I2, INV13: a value that was changed, or put where another was, does not open; the
-// grain's other values do, and so do all others.
+// I2, INV13: a modified or moved value fails to decrypt. All other values stay readable.
 func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 	testsize.Large(t)
 	for _, f := range forgeries() {
@@ -284,7 +283,7 @@ func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 	}
 }
 
-// F4: a dead letter whose name does not open is listed without it.
+// F4: a dead letter whose name cannot be decrypted is listed with a placeholder.
 func TestF4_ForgedNameDoesNotHideOtherDeadLetters(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
@@ -299,7 +298,7 @@ func TestF4_ForgedNameDoesNotHideOtherDeadLetters(t *testing.T) {
 	})
 }
 
-// I2: another master key than the store's is refused, and changes nothing.
+// I2: opening a store with the wrong master key fails and changes nothing.
 func TestI2_WrongMasterKeyIsRefused(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
@@ -324,7 +323,7 @@ func TestI2_WrongMasterKeyIsRefused(t *testing.T) {
 	})
 }
 
-// I2: secrets print as [redacted], whatever prints them.
+// I2: secrets print as [redacted] with every format verb.
 func TestI2_SecretsDoNotPrint(t *testing.T) {
 	text, err := sealed.NewMasterKey()
 	check(t, err)
@@ -346,8 +345,8 @@ func TestI2_SecretsDoNotPrint(t *testing.T) {
 	}
 }
 
-// I2: nothing is read that is not sealed: neither of a tenant's, nor of a store that has
-// content and no keys, which stays as it is.
+// I2: unencrypted data is never read. A plaintext row is corrupt, and a store that has data but no keys is
+// rejected and left unchanged.
 func TestI2_PlainRowsAreRefused(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		ctx := t.Context()
@@ -383,7 +382,7 @@ func TestI2_PlainRowsAreRefused(t *testing.T) {
 	})
 }
 
-// setPlain puts plain data in place of all of a tenant's events.
+// setPlain replaces the data of all of a tenant's events with plaintext.
 func (w *testEnv) setPlain(t *testing.T, tenant string) {
 	t.Helper()
 	plain := "CAST('{}' AS BLOB)"

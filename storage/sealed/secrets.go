@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// secretKey stands for the id of the key that seals in records of secrets, which have none.
+// secretPrimary stands for the id of the key that seals in records of secrets, which have none.
 const secretPrimary = "secret"
 
 // Secret gives a value that servers made for themselves, wrapped under the master key
@@ -67,7 +67,7 @@ func (s *Store) putSecret(ctx context.Context, name string, generate func() ([]b
 	return s.failed(failKeys, rec.Tenant, "secret", err)
 }
 
-// ofNobody tells records that are no tenant's and not the store's own keys.
+// isInternalRecord tells records that are no tenant's and not the store's own keys.
 func isInternalRecord(r storeapi.KeyRecord) bool {
 	return r.Tenant == storeapi.MasterKeys || strings.HasPrefix(r.Tenant, storeapi.SecretKeys)
 }

@@ -25,8 +25,7 @@ func inDump(dump, secret []byte) bool {
 		bytes.Contains(dump, []byte(base64.RawStdEncoding.EncodeToString(secret[:len(secret)/3*3])))
 }
 
-// I2: what servers keep secret is sealed under the master key, and a rotation of the
-// master key takes it along.
+// I2: server secrets are encrypted with the master key, and a master key rotation rewraps them.
 func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		file := newKeysFile(t)
@@ -57,7 +56,7 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 		check(t, err)
 		file.set(append(bytes.Clone(fresh), old...))
 		done, err := s.RotateMaster(t.Context(), 0)
-		if err != nil || done.Wrapped != 2 || !done.Complete { // the store's and acme's: secrets are not counted
+		if err != nil || done.Wrapped != 2 || !done.Complete { // the store keys and acme's; secrets are not counted
 			t.Fatalf("rotated the master key: %+v, %v", done, err)
 		}
 		check(t, s.Close())
@@ -91,7 +90,7 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 	})
 }
 
-// I2: of nodes that start at once, all get the same secret, one of those they made.
+// I2: nodes that start concurrently all get the same secret, which one of them generated.
 func TestI2_NodesThatStartAtOnceShareSecrets(t *testing.T) {
 	w := newPostgresEnv(t)
 	got := make([]string, 8)

@@ -14,7 +14,7 @@ func ttlEntryAAD(tenant, key string) []byte { return encodeAAD("shelf", tenant, 
 // PutEntry implements storeapi.TTLStore.
 func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
 	if tenant == "" {
-		return s.Inner.PutEntry(ctx, tenant, key, value, ttl) // says what is wrong
+		return s.Inner.PutEntry(ctx, tenant, key, value, ttl) // returns the validation error
 	}
 	k, err := s.keysForWrite(ctx, tenant)
 	if err != nil {
@@ -26,8 +26,7 @@ func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, 
 	return s.Inner.PutEntry(ctx, tenant, key, value, ttl)
 }
 
-// GetEntry implements storeapi.TTLStore. What was sealed with a key that is gone by now is
-// gone too, as is everything here sooner or later: that is no failure.
+// GetEntry implements storeapi.TTLStore. An entry whose key was destroyed counts as expired, not as a failure.
 func (s *Store) GetEntry(ctx context.Context, tenant, key string) ([]byte, error) {
 	value, err := s.Inner.GetEntry(ctx, tenant, key)
 	if err != nil {

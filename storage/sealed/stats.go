@@ -12,36 +12,36 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// failure is a way in which encryption can fail.
+// failure is a kind of encryption failure.
 type failure int
 
 const (
 	failSeal    failure = iota // a value could not be encrypted
-	failKeys                   // keys could not be had: the store, or the master key
-	failUnknown                // sealed with a key nobody has
-	failTamper                 // changed, or moved from elsewhere
-	failPlain                  // not sealed where everything is
-	failDestroyed                   // of a tenant whose keys are destroyed
+	failKeys                   // keys are unavailable: the store failed, or the master key is missing
+	failUnknown                // a value was encrypted with an unknown key
+	failTamper                 // a value was modified or moved
+	failPlain                  // a value is not encrypted
+	failDestroyed                   // the tenant's keys were destroyed
 	failKinds
 )
 
 var failureNames = [failKinds]string{"seal", "keys", "unknown key", "tampered", "not sealed", "destroyed"}
 
-// Stats counts how encryption failed since Open.
+// Stats counts the encryption failures since Open.
 type Stats struct {
 	Seal      int64 // values that could not be encrypted; nothing was written
 	Keys      int64 // keys could not be read, unwrapped, written, rotated or destroyed
-	Unknown   int64 // values sealed with a key that is not among the tenant's
-	Tampered  int64 // values that were changed, belong elsewhere, or hold what nobody wrote
-	Unsealed  int64 // values that are not sealed where everything is
+	Unknown   int64 // values encrypted with a key that the tenant does not have
+	Tampered  int64 // values that were modified, moved or malformed
+	Unsealed  int64 // values that are not encrypted
 	Destroyed int64 // values of tenants whose keys are destroyed
 }
 
-// Failures is the sum of what an operator must look at. Of destroyed tenants some
-// values may be asked for until all is erased.
+// Failures returns the number of failures that need an operator's attention. It excludes Destroyed, because a
+// destroyed tenant's values may still be requested until its erasure completes.
 func (s Stats) Failures() int64 { return s.Seal + s.Keys + s.Unknown + s.Tampered + s.Unsealed }
 
-// failures counts and logs.
+// failures counts encryption failures, and logs them at a limited rate.
 type failures struct {
 	log    *slog.Logger
 	counts [failKinds]atomic.Int64
@@ -50,7 +50,7 @@ type failures struct {
 	logged [failKinds]time.Time
 }
 
-// Stats reads the counters.
+// Stats returns the current failure counts.
 func (f *failures) Stats() Stats {
 	n := func(kind failure) int64 { return f.counts[kind].Load() }
 	return Stats{
@@ -63,11 +63,11 @@ func (f *failures) Stats() Stats {
 	}
 }
 
-// logEvery is how often one kind of failure is told at most.
+// logInterval is the minimum time between log lines for one kind of failure.
 const logInterval = time.Minute
 
-// failed counts a failure, tells of it once a minute, and gives the error that the
-// caller hears: nothing was done, and may be done later.
+// failed counts and logs a failure, and returns the error for the caller. An unclassified error becomes
+// ErrUnavailable: nothing was done, and the call can be retried.
 func (f *failures) failed(kind failure, tenant, what string, err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
@@ -83,8 +83,8 @@ func (f *failures) failed(kind failure, tenant, what string, err error) error {
 	return fmt.Errorf("%w: %s of %s: %w", storeapi.ErrUnavailable, what, tenant, err)
 }
 
-// unreadable is failed for values that do not open: they are corrupt, unless it was
-// the keys that could not be had.
+// unreadable counts and logs a failure to decrypt a value. It returns ErrCorrupt, unless the keys were
+// unavailable.
 func (f *failures) unreadable(tenant, what string, err error) error {
 	kind := failTamper
 	switch {

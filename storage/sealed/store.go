@@ -178,7 +178,7 @@ func (r *keyCache) loadOrCreateStoreKeys(ctx context.Context) (*keys, error) {
 	}
 }
 
-// mayBegin refuses to make keys beside content. Keys are looked for once more then:
+// checkStoreIsEmpty refuses to make keys beside content. Keys are looked for once more then:
 // another node may just have made them, and content after them.
 func (r *keyCache) checkStoreIsEmpty(ctx context.Context) error {
 	there, err := r.store.HasContent(ctx)
@@ -191,7 +191,7 @@ func (r *keyCache) checkStoreIsEmpty(ctx context.Context) error {
 	return err
 }
 
-// unwrapOwn says plainly what is wrong with a master key that is not the store's.
+// unwrapStoreKeys says plainly what is wrong with a master key that is not the store's.
 func (r *keyCache) unwrapStoreKeys(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
 	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, keyRecordAAD(rec.Tenant, rec.Version))
 	switch {
@@ -221,7 +221,7 @@ func (s *Store) seal(k *keys, plain []byte, pack bool, aad []byte) ([]byte, erro
 	return s.sealWithFlags(k, plain, pack, aad, 0)
 }
 
-// sealAs is seal with flags of one's own.
+// sealWithFlags is seal with flags of one's own.
 func (s *Store) sealWithFlags(k *keys, plain []byte, pack bool, aad []byte, flags byte) ([]byte, error) {
 	if k == s.storeKeys {
 		flags |= flagStore
@@ -238,7 +238,7 @@ func (s *Store) sealWithFlags(k *keys, plain []byte, pack bool, aad []byte, flag
 	return out, nil
 }
 
-// keysOf gives the keys that seal what a tenant writes.
+// keysForWrite gives the keys that seal what a tenant writes.
 func (s *Store) keysForWrite(ctx context.Context, tenant string) (*keys, error) {
 	k, err := s.keyCache.getOrCreate(ctx, tenant)
 	if err != nil {
@@ -274,7 +274,7 @@ func (s *Store) openValue(ctx context.Context, tenant string, b, aad []byte) ([]
 	return plain, err
 }
 
-// opener gives the keys for a value.
+// keysForRead gives the keys for a value.
 func (s *Store) keysForRead(ctx context.Context, tenant string, b []byte) (*keys, error) {
 	switch {
 	case len(b) < headLen || !codec.Sealed(b):
@@ -285,7 +285,7 @@ func (s *Store) keysForRead(ctx context.Context, tenant string, b []byte) (*keys
 	return s.keyCache.get(ctx, tenant)
 }
 
-// whatOf reads the first part of a place, for messages.
+// aadKind reads the first part of a place, for messages.
 func aadKind(aad []byte) string {
 	what, _, _ := cutText(aad[1:])
 	return string(what)

@@ -23,7 +23,7 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// db opens the tables behind the store's back.
+// db connects directly to the database, bypassing the store.
 func (w *testEnv) db(t testing.TB) *sql.DB {
 	t.Helper()
 	path := url.URL{Path: filepath.Join(w.dir, "granary.db")}
@@ -37,7 +37,7 @@ func (w *testEnv) db(t testing.TB) *sql.DB {
 	return db
 }
 
-// exec changes rows behind the store's back, and fails if it changed none.
+// exec runs statements directly on the database, and fails the test if one changes no rows.
 func (w *testEnv) exec(t testing.TB, query string) {
 	t.Helper()
 	db := w.db(t)
@@ -51,7 +51,7 @@ func (w *testEnv) exec(t testing.TB, query string) {
 	check(t, db.Close())
 }
 
-// shortKeysUID is a knowledge base of format 3.
+// shortKeysUID is the UID of a knowledge base of format 3.
 const shortKeysUID = "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a44"
 
 func grain(tenant, id string) storeapi.Identity {
@@ -65,7 +65,7 @@ func acquire(t testing.TB, s storeapi.Store, id storeapi.Identity) storeapi.Fenc
 	return f
 }
 
-// planted is what a tenant says that must never be readable below encryption.
+// fixture is a tenant's test data. None of its secrets may appear in the underlying store.
 type fixture struct {
 	f       storeapi.Fence
 	scope   storeapi.Scope
@@ -74,18 +74,18 @@ type fixture struct {
 	secrets map[string][]byte
 }
 
-// secretHash stands for the SHA-256 of what somebody else may guess.
+// secretHash is a chunk hash. It is secret because it could confirm a guessed text.
 const secretHash = "5ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2"
 
-// vector is one whose bytes are told from any others.
+// vector has a byte pattern that is easy to find in a dump.
 var vector = []float32{1.0000101, 2.0000202, 3.0000303, 4.0000405}
 
-// secretOf tells of a tenant what nobody may know; long enough to be packed.
+// secretOf returns a recognizable plaintext for a tenant, long enough to be compressed.
 func secretOf(tenant, what string) []byte {
 	return []byte("SECRET-of-" + tenant + "-in-" + what)
 }
 
-// plant writes one of everything that a knowledge base keeps.
+// writeFixture writes one of each kind of value that a knowledge base stores.
 func writeFixture(t testing.TB, s *sealed.Store, tenant, kb string) *fixture {
 	t.Helper()
 	ctx := t.Context()
@@ -155,7 +155,7 @@ func writeFixture(t testing.TB, s *sealed.Store, tenant, kb string) *fixture {
 	return p
 }
 
-// sourceOf is a secret n times, and nearly as much that cannot be compressed.
+// sourceOf returns secret repeated n times, followed by nearly as many incompressible bytes.
 func sourceOf(secret []byte, n int) []byte {
 	return append(bytes.Repeat(secret, n), noise(len(secret)*(n-1))...)
 }
@@ -181,7 +181,7 @@ func readBlob(ctx context.Context, s storeapi.BlobStore, tenant, id string) ([]b
 	return io.ReadAll(r)
 }
 
-// reads are all ways of reading what was planted, by what they read.
+// reads returns a function that reads each part of the fixture, by the part's name.
 func (p *fixture) reads(ctx context.Context, s *sealed.Store) map[string]func() error {
 	id := p.f.Identity
 	out := map[string]func() error{
@@ -202,7 +202,7 @@ func (p *fixture) reads(ctx context.Context, s *sealed.Store) map[string]func() 
 		},
 		"shelf": func() error {
 			_, err := s.GetEntry(ctx, id.Tenant, "draft/"+id.ID)
-			if errors.Is(err, storeapi.ErrNotFound) { // sealed with a key that is gone: as good as past its time
+			if errors.Is(err, storeapi.ErrNotFound) { // an entry whose key was destroyed counts as expired
 				err = fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
 			}
 			return err

@@ -1,5 +1,4 @@
-// Package sealedtest opens what development servers have sealed, for tests that read
-// the tables behind the servers' back.
+// Package sealedtest decrypts the data of development servers, for tests that read the tables directly.
 package sealedtest
 
 import (
@@ -14,7 +13,7 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// tables reads keys and nothing else.
+// tables is a store that implements only what sealed.Open needs to read keys.
 type tables struct {
 	sealed.Inner
 	db *pgxpool.Pool
@@ -30,10 +29,11 @@ func (s tables) Keys(ctx context.Context, tenant string) (r storeapi.KeyRecord, 
 	return r, err
 }
 
-// Close leaves the connections to the test.
+// Close does nothing, because the test owns the connection pool.
 func (tables) Close() error { return nil }
 
-// Open gives what unseals events of a database of development servers. Close it.
+// Open returns a store that can decrypt the events in a development server's database. The caller must close
+// it.
 func Open(ctx context.Context, db *pgxpool.Pool) (*sealed.Store, error) {
 	var key []byte
 	if err := db.QueryRow(ctx,
