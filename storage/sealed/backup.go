@@ -19,9 +19,9 @@ func (k *keys) signBackup(digest []byte) []byte { return k.mac("backup", string(
 
 // BackupKeyring checks the key records and the signature of a backup. Set Master or KMS.
 type BackupKeyring struct {
-	Master *Master
-	KMS    KMS // unwraps the master keys that the backup contains
-	storeKeys    *keys
+	Master    *Master
+	KMS       KMS // unwraps the master keys that the backup contains
+	storeKeys *keys
 }
 
 // BackupKeyring returns a keyring with the store's master keys.

@@ -27,7 +27,12 @@ type benchStore interface {
 
 // comparePlainAndSealed alternates the same work between an unencrypted and an encrypted store, and reports the
 // median throughputs and their ratio. A ratio below 1 means that encryption is slower.
-func comparePlainAndSealed(b *testing.B, unit string, amount float64, prepare func(b *testing.B, s benchStore) func(n int)) {
+func comparePlainAndSealed(
+	b *testing.B,
+	unit string,
+	amount float64,
+	prepare func(b *testing.B, s benchStore) func(n int),
+) {
 	plain := newEmbeddedEnv(b).inner(b)
 	b.Cleanup(func() { check(b, plain.Close()) })
 	run := [2]func(int){prepare(b, plain), prepare(b, newEmbeddedEnv(b).open(b))}

@@ -55,43 +55,43 @@ func (s *Store) CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWri
 func (s *Store) newBlobWriter(ctx context.Context, k *keys, tenant string, w storeapi.SealedBlobWriter) *blobWriter {
 	// Write has no context, and must not fail because the one of CreateBlob ended. Callers cancel with Abort.
 	return &blobWriter{
-		s:        s,
-		ctx:      context.WithoutCancel(ctx),
-		tenant:   tenant,
-		to:       w,
-		streamAAD:    blobAAD(tenant, w.ID()),
-		hash:     sha256.New(),
-		primary:  k.primary,
-		began:    time.Now(),
-		inBlocks: s.writesLatestFormat(),
+		s:         s,
+		ctx:       context.WithoutCancel(ctx),
+		tenant:    tenant,
+		to:        w,
+		streamAAD: blobAAD(tenant, w.ID()),
+		hash:      sha256.New(),
+		primary:   k.primary,
+		began:     time.Now(),
+		inBlocks:  s.writesLatestFormat(),
 	}
 }
 
 // blobWriter encrypts a blob as it is written. It holds back a full frame until more data arrives, because the
 // last frame is sealed with different associated data.
 type blobWriter struct {
-	s      *Store
-	ctx    context.Context
-	tenant string
-	to     storeapi.SealedBlobWriter
-	streamAAD  []byte
+	s         *Store
+	ctx       context.Context
+	tenant    string
+	to        storeapi.SealedBlobWriter
+	streamAAD []byte
 
 	inBlocks bool
 
 	primary string // the primary key when the upload began; no frame uses an older one
 	began   time.Time
 
-	mu     sync.Mutex
-	hash   hash.Hash
-	size   int64
-	block  []byte // input that is not compressed yet
-	packed []byte // reusable buffer for compressed blocks
-	framed int64  // bytes passed to fill
-	next   int64  // number of the next frame
-	plain  []byte // plaintext of the next frame
-	frame  []byte // reusable buffer for sealed frames
-	writeErr  error
-	finished  bool
+	mu       sync.Mutex
+	hash     hash.Hash
+	size     int64
+	block    []byte // input that is not compressed yet
+	packed   []byte // reusable buffer for compressed blocks
+	framed   int64  // bytes passed to fill
+	next     int64  // number of the next frame
+	plain    []byte // plaintext of the next frame
+	frame    []byte // reusable buffer for sealed frames
+	writeErr error
+	finished bool
 }
 
 var errBlobFinished = errors.New("sealed: the blob is already committed or aborted")
@@ -180,7 +180,8 @@ func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
 	if err != nil {
 		return none, err
 	}
-	if k.primary != w.primary && time.Since(w.began) > w.s.keyCache.cfg.Settle/2 { // re-encryption may soon destroy the old key
+	if k.primary != w.primary &&
+		time.Since(w.began) > w.s.keyCache.cfg.Settle/2 { // re-encryption may soon destroy the old key
 		return none, fmt.Errorf("%w: the tenant's key was rotated during a long upload", storeapi.ErrUnavailable)
 	}
 	noteData := binary.LittleEndian.AppendUint64(sum, uint64(w.size))
@@ -234,12 +235,12 @@ func (s *Store) openFrames(ctx context.Context, tenant, id string) (*blobReader,
 	}
 	b := &blobReader{body: body}
 	b.frameReader = frameReader{
-		s:      s,
-		ctx:    context.WithoutCancel(ctx),
-		tenant: tenant,
-		streamAAD:  blobAAD(tenant, id),
-		src:    body,
-		left:   frameCount(info.framed),
+		s:         s,
+		ctx:       context.WithoutCancel(ctx),
+		tenant:    tenant,
+		streamAAD: blobAAD(tenant, id),
+		src:       body,
+		left:      frameCount(info.framed),
 	}
 	b.reopenAt = func(ctx context.Context, offset int64) (err error) {
 		next, _, _, err := s.OpenSealedBlob(ctx, tenant, id)

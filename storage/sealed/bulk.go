@@ -52,12 +52,12 @@ func (s *Store) openSmall(ctx context.Context, tenant string, b storeapi.SmallBl
 		return nil, err
 	}
 	r := &blobReader{frameReader: frameReader{
-		s:      s,
-		ctx:    ctx,
-		tenant: tenant,
-		streamAAD:  blobAAD(tenant, b.ID),
-		src:    bytes.NewReader(b.Data),
-		left:   frameCount(note.framed),
+		s:         s,
+		ctx:       ctx,
+		tenant:    tenant,
+		streamAAD: blobAAD(tenant, b.ID),
+		src:       bytes.NewReader(b.Data),
+		left:      frameCount(note.framed),
 	}}
 	if note.inBlocks {
 		return io.ReadAll(&blockReader{blobReader: r, codec: s.codec})

@@ -71,9 +71,13 @@ func check(t testing.TB, errs ...error) {
 	}
 }
 
-func newEmbeddedEnv(t testing.TB) *testEnv { return &testEnv{master: newMaster(t), dir: embeddedtest.Folder(t)} }
+func newEmbeddedEnv(t testing.TB) *testEnv {
+	return &testEnv{master: newMaster(t), dir: embeddedtest.Folder(t)}
+}
 
-func newPostgresEnv(t testing.TB) *testEnv { return &testEnv{master: newMaster(t), url: shared.Database(t)} }
+func newPostgresEnv(t testing.TB) *testEnv {
+	return &testEnv{master: newMaster(t), url: shared.Database(t)}
+}
 
 // backends are the stores that forEachBackend runs a test on.
 var backends = map[string]func(testing.TB) *testEnv{"embedded": newEmbeddedEnv, "postgres": newPostgresEnv}

@@ -1,32 +1,31 @@
-// Package sealed encrypts what a store keeps. It stands between the grains and
-// a store as a decorator of the ports in internal/domain/storeapi, and passes their
-// conformance suite over every store.
+// Package sealed implements encryption at rest. It is a decorator of the interfaces in internal/domain/storeapi,
+// between the grains and a store, and passes their conformance suite over every store. To seal is to encrypt with
+// authentication (AEAD), and to open is to verify and decrypt.
 //
-//	master key (a file, the environment, or a key service)
+// It uses envelope encryption:
+//
+//	master key (a file, the environment, or a KMS)
+//	  ├─ wraps the store keys, for values that must outlive a tenant's keys
 //	  └─ wraps the keys of each tenant, one row in tenant_keys
-//	       ├─ a keyset for AES-256-GCM (tink): one key seals, all open
-//	       └─ a key for hashes, which stays the same as long as the tenant does
+//	       ├─ an AES-256-GCM keyset (Tink): the primary key encrypts, all keys decrypt
+//	       └─ an HMAC key, which is never rotated
 //
-// Authority: the store's row says which keys a tenant has; a node's copy of them
-// is trusted for a few seconds after the last look at what has changed, and a node
-// that meets a key it does not know looks at once. What is destroyed in the store is
-// therefore unreadable everywhere within [Config.Trust].
+// Authority: the store's key record decides which keys a tenant has. A node trusts its cached copy for a few
+// seconds after the last poll for changes, and reloads it at once when it reads a value with an unknown key. Data
+// whose keys are destroyed in the store is therefore unreadable on every node within [Config.Trust].
 //
-// A sealed value is a mark, a byte of flags, and tink's ciphertext (which names its
-// key). It is bound to what it is and to where it belongs (associated data), so that
-// a value moved to another tenant, knowledge base, sequence number or document, or
-// put back in another's place, does not open. Large things (blobs, indexes) are a
-// row of such values, bound to their place and to where the end is.
+// A sealed value is a mark, a byte of flags, and Tink's ciphertext, which names its key. Associated data (AAD)
+// binds the value to its kind and location. A value fails to decrypt if it is moved to another tenant, knowledge
+// base, sequence number or document, or replaces another value. Blobs and indexes are streams of frames, each
+// bound to its position and to whether it is the last.
 //
-// What is sealed: the data of events, snapshots, search indexes, recorded responses
-// with the hash of their request, blobs with their SHA-256, texts, headings and
-// languages of chunks, vectors, values of the shelf, and the names of dead letters.
-// Hashes and keys that the store must compare (of chunks, of requests' keys) are keyed
-// hashes. What stays readable: names of tenants, knowledge bases and documents (they are
-// keys of rows), kinds of events, times, counts and sizes, who asked (principal), and
-// which model and version were used.
+// Encrypted: event data, snapshots, search indexes, recorded responses with their request hash, blobs with their
+// SHA-256, the text, headings and language of chunks, vectors, TTL entries, file metadata, and the names of dead
+// letters. Values that the store must compare (chunk hashes, idempotency keys) are stored as keyed hashes.
 //
-// A value that does not open is [storeapi.ErrCorrupt]: the grain or the document it
-// belongs to is out of order alone. So is one that is not sealed. A store that has
-// content and no keys is refused as a whole.
+// Not encrypted: the names of tenants, knowledge bases and documents (they are row keys), event types, times,
+// counts, sizes, principals, and which model and version were used.
+//
+// A value that fails to decrypt, or is not encrypted, is [storeapi.ErrCorrupt], which affects only its grain or
+// document. A store that has data but no keys is rejected as a whole.
 package sealed

@@ -17,7 +17,7 @@ const (
 	frameSize = 64 << 10 // plaintext bytes per frame
 	frameHead = 4
 	// frameOverhead is the size of a frame's length, Tink prefix, nonce and tag.
-	frameOverhead = frameHead + keyIDLen + 12 + 16
+	frameOverhead = frameHead + keyIDLen + gcmNonceLen + gcmTagLen
 )
 
 // frameCount returns the number of frames for size bytes. An empty stream has one frame.
@@ -88,17 +88,17 @@ func (s *Store) openFrame(
 
 // frameReader decrypts a stream with a known number of frames.
 type frameReader struct {
-	s      *Store
-	ctx    context.Context
-	tenant string
-	streamAAD  []byte
-	src    io.Reader
-	left   int64 // frames still to read
-	next   int64 // number of the next frame
-	body   []byte
-	opener inPlaceOpener
-	plain  []byte // the unread part of the current frame
-	err    error
+	s         *Store
+	ctx       context.Context
+	tenant    string
+	streamAAD []byte
+	src       io.Reader
+	left      int64 // frames still to read
+	next      int64 // number of the next frame
+	body      []byte
+	opener    inPlaceOpener
+	plain     []byte // the unread part of the current frame
+	err       error
 	reopenAt  func(ctx context.Context, offset int64) error // reopens src at an offset; nil if it is immutable
 }
 
@@ -156,7 +156,9 @@ func (r *frameReader) readAndOpen() ([]byte, error) {
 // errRead marks an I/O error, as opposed to corrupt data.
 var errRead = errors.New("sealed: read")
 
-func isTruncated(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
+func isTruncated(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
 
 // readCiphertext reads the next frame without decrypting it.
 func (r *frameReader) readCiphertext() ([]byte, error) {
@@ -206,15 +208,15 @@ var errBadFormat = fmt.Errorf("%w: unknown format", storeapi.ErrCorrupt)
 
 // frameSealer is a reader that produces the encrypted frames of a blob or an index.
 type frameSealer struct {
-	s      *Store
-	ctx    context.Context
-	tenant string
-	streamAAD  []byte
-	read   func() ([]byte, error) // returns the plaintext of the next frame
-	left   int64                  // frames still to seal
-	next   int64
-	frame  []byte // reusable buffer
-	out    []byte // sealed, not read yet
+	s         *Store
+	ctx       context.Context
+	tenant    string
+	streamAAD []byte
+	read      func() ([]byte, error) // returns the plaintext of the next frame
+	left      int64                  // frames still to seal
+	next      int64
+	frame     []byte // reusable buffer
+	out       []byte // sealed, not read yet
 }
 
 // Read implements io.Reader.
@@ -227,7 +229,15 @@ func (r *frameSealer) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if r.frame, err = r.s.sealFrame(r.ctx, r.tenant, r.frame[:0], plain, r.streamAAD, r.next, r.left == 1); err != nil {
+		if r.frame, err = r.s.sealFrame(
+			r.ctx,
+			r.tenant,
+			r.frame[:0],
+			plain,
+			r.streamAAD,
+			r.next,
+			r.left == 1,
+		); err != nil {
 			return 0, err
 		}
 		r.out = r.frame

@@ -62,12 +62,12 @@ func FuzzStoredValues(f *testing.F) {
 			t.Fatalf("opened an index: %x", data)
 		}
 		frames := &frameReader{
-			s:      s,
-			ctx:    context.Background(),
-			tenant: "acme",
-			streamAAD:  blobAAD("acme", "b"),
-			src:    bytes.NewReader(b),
-			left:   2,
+			s:         s,
+			ctx:       context.Background(),
+			tenant:    "acme",
+			streamAAD: blobAAD("acme", "b"),
+			src:       bytes.NewReader(b),
+			left:      2,
 		}
 		if data, err := io.ReadAll(frames); err == nil {
 			t.Fatalf("opened a blob: %x", data)

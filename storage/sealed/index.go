@@ -17,7 +17,7 @@ import (
 // of each frame's associated data, so frames from two indexes of the same grain cannot be mixed.
 const (
 	indexIDLen = 16
-	indexHead   = headLen + indexIDLen + 8
+	indexHead  = headLen + indexIDLen + 8
 )
 
 func indexAAD(id storeapi.Identity, head []byte) []byte {
@@ -68,7 +68,14 @@ func (s *Store) sealIndex(ctx context.Context, id storeapi.Identity, src io.Read
 		return nil, fmt.Errorf("sealed: number of an index: %w", err)
 	}
 	head = binary.LittleEndian.AppendUint64(head, uint64(size))
-	r := &frameSealer{s: s, ctx: ctx, tenant: id.Tenant, streamAAD: indexAAD(id, head), left: frameCount(size), out: head}
+	r := &frameSealer{
+		s:         s,
+		ctx:       ctx,
+		tenant:    id.Tenant,
+		streamAAD: indexAAD(id, head),
+		left:      frameCount(size),
+		out:       head,
+	}
 	buf := make([]byte, min(frameSize, size))
 	r.read = func() ([]byte, error) {
 		plain := buf[:min(frameSize, size-r.next*frameSize)]
@@ -109,11 +116,11 @@ func (s *Store) unsealIndex(ctx context.Context, id storeapi.Identity, stored io
 		return nil, s.unreadable(id.Tenant, "index", errTampered)
 	}
 	return &frameReader{
-		s:      s,
-		ctx:    ctx,
-		tenant: id.Tenant,
-		streamAAD:  indexAAD(id, head),
-		src:    stored,
-		left:   frameCount(size),
+		s:         s,
+		ctx:       ctx,
+		tenant:    id.Tenant,
+		streamAAD: indexAAD(id, head),
+		src:       stored,
+		left:      frameCount(size),
 	}, nil
 }

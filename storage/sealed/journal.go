@@ -203,7 +203,12 @@ func (s *Store) DeadLetters(
 	}
 	for i := range list {
 		d := &list[i]
-		name, err := s.unseal(ctx, d.Identity.Tenant, decodeSealedText(d.Name), grainAAD("dead letter", d.Identity, d.Key))
+		name, err := s.unseal(
+			ctx,
+			d.Identity.Tenant,
+			decodeSealedText(d.Name),
+			grainAAD("dead letter", d.Identity, d.Key),
+		)
 		switch {
 		case err == nil:
 			d.Name = string(name)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,315 +13,297 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// keyCache holds the keys of the tenants that are in use.
+// keyCache caches the unwrapped keys of the tenants in use, and creates keys for new tenants.
 //
-// A copy counts for [Config.Trust] from the moment at which the store was asked what
-// has changed, or was asked for the row itself; after that it is looked at again
-// before it is used. So nobody uses keys for longer that were destroyed.
+// The store's key record is authoritative. A cached entry is trusted for [Config.Trust] after the last successful
+// poll for changes, or after the last read of its own record. Past that, the record is read again before use. No
+// node therefore uses destroyed keys for longer than Config.Trust, even if it cannot reach the store.
 type keyCache struct {
 	store  storeapi.KeyStore
 	master *Master
 	cfg    Config
 	start  time.Time
 
-	lastPoll atomic.Int64 // when the changes were last asked for; nanoseconds since start
-	ticks  atomic.Int64 // of Poll since the start: a clock that costs nothing to read
+	lastPoll atomic.Int64 // when the last successful poll began, see now
+	ticks    atomic.Int64 // poll intervals since start: a coarse clock that is cheap to read
 
-	mu     sync.Mutex
-	byTenant map[string]*list.Element
-	lru list.List        // of *keys, the last used first
-	destroyedAt  map[string]int64 // tenants whose keys are destroyed, and when that was first seen here
+	mu          sync.Mutex
+	byTenant    map[string]*list.Element
+	lru         list.List        // of *keys, most recently used first
+	destroyedAt map[string]int64 // when this node first saw that a tenant's keys were destroyed
 }
 
-// maxDestroyed bounds what is remembered of destroyed tenants; beyond it, it is learned again.
-const maxDestroyed = 10_000
+const (
+	// maxDestroyed bounds destroyedAt. Forgetting an entry is safe: waitForCacheExpiry then waits the full time.
+	maxDestroyed = 10_000
 
-// now is on the ring's own clock, and never 0.
-func (r *keyCache) now() int64 { return int64(time.Since(r.start)) + 1 }
+	// changesPageSize is the number of key changes that one query returns.
+	changesPageSize = 1000
+)
 
-// get finds what is held of a tenant and may still be trusted.
-func (r *keyCache) lookup(tenant string) (k *keys, trusted bool) {
-	r.mu.Lock()
-	e, ok := r.byTenant[tenant]
-	if ok {
-		r.lru.MoveToFront(e)
-		k = e.Value.(*keys)
-		k.lastUsed = r.ticks.Load()
+// now returns monotonic nanoseconds since the cache was created. It is never 0.
+func (c *keyCache) now() int64 { return int64(time.Since(c.start)) + 1 }
+
+// get returns a tenant's keys. It returns errNoKeys or errDestroyed if the tenant has none.
+func (c *keyCache) get(ctx context.Context, tenant string) (*keys, error) {
+	if k, trusted := c.lookup(tenant); trusted {
+		return k, nil
 	}
-	r.mu.Unlock()
+	return c.load(ctx, tenant)
+}
+
+// lookup returns a tenant's cached keys, or nil, and reports whether they can be used without reading the store.
+func (c *keyCache) lookup(tenant string) (k *keys, trusted bool) {
+	c.mu.Lock()
+	e, ok := c.byTenant[tenant]
+	if ok {
+		c.lru.MoveToFront(e)
+		k = e.Value.(*keys)
+		k.lastUsed = c.ticks.Load()
+	}
+	c.mu.Unlock()
+
 	if !ok {
 		return nil, false
 	}
-	if r.cfg.Lone {
+
+	// A single node makes every change itself, so its cache cannot be stale.
+	if c.cfg.Lone {
 		return k, true
 	}
-	return k, r.now()-max(k.verifiedAt.Load(), r.lastPoll.Load()) < int64(r.cfg.Trust)
+
+	age := c.now() - max(k.verifiedAt.Load(), c.lastPoll.Load())
+	return k, age < int64(c.cfg.Trust)
 }
 
-// keep holds keys read from the store; later ones of the same tenant win.
-func (r *keyCache) put(k *keys) *keys {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	k.lastUsed = r.ticks.Load()
-	if e, ok := r.byTenant[k.tenant]; ok {
-		old := e.Value.(*keys)
-		if old.version >= k.version {
-			old.verifiedAt.Store(max(old.verifiedAt.Load(), k.verifiedAt.Load()))
-			return old
-		}
-		e.Value = k
-		return k
-	}
-	r.byTenant[k.tenant] = r.lru.PushFront(k)
-	if r.lru.Len() > r.cfg.Cache {
-		last := r.lru.Back()
-		r.lru.Remove(last)
-		delete(r.byTenant, last.Value.(*keys).tenant)
-	}
-	return k
-}
-
-// drop forgets keys up to a version. Of destroyed ones, those that are in use
-// somewhere end too.
-func (r *keyCache) evict(tenant string, version int64, destroyed bool) {
-	if destroyed && r.cfg.Ended != nil {
-		r.cfg.Ended(tenant)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if _, known := r.destroyedAt[tenant]; destroyed && !known {
-		if len(r.destroyedAt) >= maxDestroyed {
-			clear(r.destroyedAt)
-		}
-		r.destroyedAt[tenant] = r.now()
-	}
-	e, ok := r.byTenant[tenant]
-	if !ok {
-		return
-	}
-	k := e.Value.(*keys)
-	if k.version > version {
-		return
-	}
-	if destroyed {
-		k.gone.Store(true)
-	}
-	r.lru.Remove(e)
-	delete(r.byTenant, tenant)
-}
-
-// of gives the tenant's keys: errNoKeys or errDestroyed when there are none.
-func (r *keyCache) get(ctx context.Context, tenant string) (*keys, error) {
-	if k, trusted := r.lookup(tenant); trusted {
-		return k, nil
-	}
-	return r.load(ctx, tenant)
-}
-
-// read reads the row, whatever is held.
-func (r *keyCache) load(ctx context.Context, tenant string) (*keys, error) {
-	asked := r.now()
-	rec, err := r.store.Keys(ctx, tenant)
+// load reads a tenant's key record from the store, even if its keys are cached, and updates the cache.
+func (c *keyCache) load(ctx context.Context, tenant string) (*keys, error) {
+	// Take the time before the read, so that a slow response does not extend the trust period.
+	readAt := c.now()
+	rec, err := c.store.Keys(ctx, tenant)
 	switch {
 	case errors.Is(err, storeapi.ErrNotFound):
 		return nil, errNoKeys
 	case err != nil:
 		return nil, err
 	case rec.Destroyed():
-		r.evict(tenant, rec.Version, true)
+		c.evict(tenant, rec.Version, true)
 		return nil, errDestroyed
 	}
-	r.clearDestroyed(tenant)
-	if k, _ := r.lookup(tenant); k != nil && k.version == rec.Version {
-		k.verifiedAt.Store(asked)
+	c.clearDestroyed(tenant)
+
+	// An unchanged record only renews the cached entry, and is not unwrapped again.
+	if k, _ := c.lookup(tenant); k != nil && k.version == rec.Version {
+		k.verifiedAt.Store(readAt)
 		return k, nil
 	}
-	k, err := r.unwrap(ctx, rec)
+
+	k, err := c.unwrap(ctx, rec)
 	if err != nil {
 		return nil, err
 	}
-	k.verifiedAt.Store(asked)
-	k.handle = nil // for rotations only, which read the row
-	return r.put(k), nil
+	k.verifiedAt.Store(readAt)
+	k.handle = nil // a rotation decodes its own handle from the record
+	return c.put(k), nil
 }
 
-func keyRecordAAD(tenant string, version int64) []byte { return encodeAAD("keys", tenant, formatInt(version)) }
+// put caches keys that were read from the store, and returns the tenant's cached keys. Concurrent loads can finish
+// in any order, so the higher version wins.
+func (c *keyCache) put(k *keys) *keys {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k.lastUsed = c.ticks.Load()
 
-// unwrapData opens a record. A master key that is not there makes the tenant
-// unavailable, not corrupt: it may come.
-func (r *keyCache) unwrapData(ctx context.Context, rec storeapi.KeyRecord) ([]byte, error) {
-	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, keyRecordAAD(rec.Tenant, rec.Version))
-	switch {
-	case errors.Is(err, errTampered):
-		return nil, fmt.Errorf("%w: keys of %s, version %d: %w", storeapi.ErrCorrupt, rec.Tenant, rec.Version, err)
-	case err != nil:
-		return nil, fmt.Errorf("%w: keys of %s: %w", storeapi.ErrUnavailable, rec.Tenant, err)
+	if e, ok := c.byTenant[k.tenant]; ok {
+		cached := e.Value.(*keys)
+		if cached.version >= k.version {
+			cached.verifiedAt.Store(max(cached.verifiedAt.Load(), k.verifiedAt.Load()))
+			return cached
+		}
+		e.Value = k
+		return k
 	}
-	return data, nil
-}
 
-// unwrap makes keys of a record.
-func (r *keyCache) unwrap(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
-	data, err := r.unwrapData(ctx, rec)
-	if err != nil {
-		return nil, err
+	c.byTenant[k.tenant] = c.lru.PushFront(k)
+	if c.lru.Len() > c.cfg.Cache {
+		c.remove(c.lru.Back())
 	}
-	return decodeRecord(rec, data)
+	return k
 }
 
-// decodeRecord reads the keys that were unwrapped from a record.
-func decodeRecord(rec storeapi.KeyRecord, data []byte) (*keys, error) {
-	k, err := decodeKeys(rec.Tenant, data)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
+// remove deletes an entry. The caller holds c.mu.
+func (c *keyCache) remove(e *list.Element) {
+	delete(c.byTenant, e.Value.(*keys).tenant)
+	c.lru.Remove(e)
+}
+
+// evict removes a tenant's cached keys, unless they are newer than maxVersion. If the keys were destroyed, it also
+// disables them for the calls in flight that hold them.
+func (c *keyCache) evict(tenant string, maxVersion int64, destroyed bool) {
+	if destroyed && c.cfg.Ended != nil {
+		c.cfg.Ended(tenant)
 	}
-	k.version = rec.Version
-	return k, nil
-}
 
-// wrap makes the record of keys at a version.
-func (r *keyCache) wrap(k *keys, version int64, created, rotated time.Time) (storeapi.KeyRecord, error) {
-	rec := storeapi.KeyRecord{
-		Tenant:  k.tenant,
-		Version: version,
-		Primary: k.primary,
-		Created: created,
-		Rotated: rotated,
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if _, known := c.destroyedAt[tenant]; destroyed && !known {
+		if len(c.destroyedAt) >= maxDestroyed {
+			clear(c.destroyedAt)
+		}
+		c.destroyedAt[tenant] = c.now()
 	}
-	data, err := k.encode()
-	if err != nil {
-		return rec, err
+
+	e, ok := c.byTenant[tenant]
+	if !ok {
+		return
 	}
-	return r.wrapData(data, rec)
+	k := e.Value.(*keys)
+	if k.version > maxVersion {
+		return
+	}
+
+	if destroyed {
+		k.destroyed.Store(true)
+	}
+	c.remove(e)
 }
 
-// wrapData puts what a record keeps into it.
-func (r *keyCache) wrapData(data []byte, rec storeapi.KeyRecord) (storeapi.KeyRecord, error) {
-	var err error
-	rec.Wrapped, rec.Master, err = r.master.wrap(data, keyRecordAAD(rec.Tenant, rec.Version))
-	return rec, err
+// clearDestroyed forgets that a tenant's keys were destroyed, because it has new ones.
+func (c *keyCache) clearDestroyed(tenant string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.destroyedAt, tenant)
 }
 
-// getOrCreate gives the tenant's keys, and makes them for one that has none. Of several
-// nodes that do so at once one succeeds, and the others take what it made.
-func (r *keyCache) getOrCreate(ctx context.Context, tenant string) (*keys, error) {
-	if strings.HasPrefix(tenant, "#") {
+// getOrCreate returns a tenant's keys, and creates them if it has none. If several nodes race, the store accepts
+// one record, and the other nodes read it.
+func (c *keyCache) getOrCreate(ctx context.Context, tenant string) (*keys, error) {
+	if isReservedName(tenant) {
 		return nil, fmt.Errorf("sealed: invalid tenant id %q", tenant)
 	}
+
 	for {
-		k, err := r.get(ctx, tenant)
-		if err == nil || !errors.Is(err, errNoKeys) && !errors.Is(err, errDestroyed) {
+		k, err := c.get(ctx, tenant)
+		if !isNoKeys(err) {
 			return k, err
 		}
-		if err = r.create(ctx, tenant); err != nil && !errors.Is(err, storeapi.ErrKeysChanged) {
+
+		err = c.create(ctx, tenant)
+		if err != nil && !errors.Is(err, storeapi.ErrKeysChanged) {
 			return nil, err
 		}
 	}
 }
 
-func (r *keyCache) create(ctx context.Context, tenant string) error {
+// create stores new keys for a tenant that has none. It returns ErrKeysChanged if another node may have won.
+func (c *keyCache) create(ctx context.Context, tenant string) error {
 	version := int64(1)
-	rec, err := r.store.Keys(ctx, tenant)
+	previous, err := c.store.Keys(ctx, tenant)
 	switch {
 	case errors.Is(err, storeapi.ErrNotFound):
+		// The name was never used.
 	case err != nil:
 		return err
-	case rec.Destroyed():
-		version = rec.Version + 1
-		if err := r.waitForCacheExpiry(ctx, tenant); err != nil {
+	case previous.Destroyed():
+		// The name is reused. Versions keep rising, so that caches can tell the new keys from the old.
+		version = previous.Version + 1
+		if err := c.waitForCacheExpiry(ctx, tenant); err != nil {
 			return err
 		}
 	default:
-		return nil
+		return nil // another caller just created them
 	}
-	k, err := newKeys(tenant)
+
+	rec, err := c.newRecord(tenant, version)
 	if err != nil {
 		return err
 	}
-	now := time.Now()
-	if rec, err = r.wrap(k, version, now, now); err != nil {
-		return err
-	}
-	err = r.store.PutKeys(ctx, rec)
-	if errors.Is(err, storeapi.ErrInDoubt) { // the row tells
+
+	err = c.store.PutKeys(ctx, rec)
+	if errors.Is(err, storeapi.ErrInDoubt) {
+		// The caller reads the record again, which shows whether the write committed.
 		return storeapi.ErrKeysChanged
 	}
 	return err
 }
 
-// clearDestroyed forgets that a tenant was destroyed: it has keys again.
-func (r *keyCache) clearDestroyed(tenant string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.destroyedAt, tenant)
-}
-
-// waitForCacheExpiry waits until no node can still use the keys of a destroyed tenant: what it
-// sealed for the next tenant of that name would be lost.
-func (r *keyCache) waitForCacheExpiry(ctx context.Context, tenant string) error {
-	if r.cfg.Lone {
+// waitForCacheExpiry waits until no node can still have a destroyed tenant's keys cached. Such a node would encrypt
+// the data of a new tenant of the same name with the destroyed keys, and that data would be lost.
+func (c *keyCache) waitForCacheExpiry(ctx context.Context, tenant string) error {
+	if c.cfg.Lone {
 		return nil
 	}
-	r.mu.Lock()
-	since, ok := r.destroyedAt[tenant]
+
+	c.mu.Lock()
+	since, ok := c.destroyedAt[tenant]
 	if !ok {
-		since = r.now()
-		r.destroyedAt[tenant] = since
+		since = c.now()
+		c.destroyedAt[tenant] = since
 	}
-	r.mu.Unlock()
-	return ctxtime.Sleep(ctx, time.Duration(since+int64(r.cfg.Trust)-r.now()))
+	c.mu.Unlock()
+
+	elapsed := time.Duration(c.now() - since)
+	return ctxtime.Sleep(ctx, c.cfg.Trust-elapsed)
 }
 
-// changesPageSize bounds one look at what has changed.
-const changesPageSize = 1000
+// maintain evicts idle keys and polls for other nodes' key changes every [Config.Poll], until ctx is canceled.
+func (c *keyCache) maintain(ctx context.Context, cursor int64, report func(error)) {
+	idleTicks := int64(c.cfg.Idle / c.cfg.Poll)
+	ticker := time.NewTicker(c.cfg.Poll)
+	defer ticker.Stop()
 
-// pollChanges asks what has changed since a mark and forgets it.
-func (r *keyCache) pollChanges(ctx context.Context, mark int64) (int64, error) {
-	for {
-		asked := r.now()
-		changes, last, err := r.store.KeyChanges(ctx, mark, changesPageSize)
-		if err != nil {
-			return mark, err
-		}
-		for _, c := range changes {
-			// What it has become is read when it is needed.
-			r.evict(c.Tenant, c.Version-1, c.Destroyed)
-		}
-		if mark = last; len(changes) < changesPageSize {
-			r.lastPoll.Store(asked)
-			return mark, nil
-		}
-	}
-}
-
-// watch looks every Poll, unless nobody else is there, until ctx ends.
-func (r *keyCache) maintain(ctx context.Context, mark int64, report func(error)) {
-	tick := time.NewTicker(r.cfg.Poll)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-ticker.C:
 		}
-		r.evictIdle(r.ticks.Add(1) - int64(r.cfg.Idle/r.cfg.Poll))
-		if r.cfg.Lone {
+
+		tick := c.ticks.Add(1)
+		c.evictIdle(tick - idleTicks)
+		if c.cfg.Lone {
 			continue
 		}
-		next, err := r.pollChanges(ctx, mark)
+
+		// A failed poll needs no handling: cached keys expire, and get falls back to reading the store.
+		next, err := c.pollChanges(ctx, cursor)
 		if err != nil && ctx.Err() == nil {
 			report(err)
 		}
-		mark = next
+		cursor = next
 	}
 }
 
-// evictIdle forgets keys that were not used since a tick.
-func (r *keyCache) evictIdle(before int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for e := r.lru.Back(); e != nil && e.Value.(*keys).lastUsed < before; e = r.lru.Back() {
-		delete(r.byTenant, e.Value.(*keys).tenant)
-		r.lru.Remove(e)
+// pollChanges evicts the keys that changed after cursor, and returns the new cursor.
+func (c *keyCache) pollChanges(ctx context.Context, cursor int64) (int64, error) {
+	for {
+		polledAt := c.now()
+		changes, next, err := c.store.KeyChanges(ctx, cursor, changesPageSize)
+		if err != nil {
+			return cursor, err
+		}
+		cursor = next
+
+		// The new versions are loaded on demand.
+		for _, change := range changes {
+			c.evict(change.Tenant, change.Version-1, change.Destroyed)
+		}
+
+		// Only the last page proves that the remaining entries are current.
+		if len(changes) < changesPageSize {
+			c.lastPoll.Store(polledAt)
+			return cursor, nil
+		}
+	}
+}
+
+// evictIdle removes the keys that were last used before a tick.
+func (c *keyCache) evictIdle(before int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for e := c.lru.Back(); e != nil && e.Value.(*keys).lastUsed < before; e = c.lru.Back() {
+		c.remove(e)
 	}
 }

@@ -74,8 +74,14 @@ func newTestKeyCache(t *testing.T, s *fakeKeyStore, lone bool) *keyCache {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &keyCache{store: s, master: m, start: time.Now(), byTenant: map[string]*list.Element{}, destroyedAt: map[string]int64{},
-		cfg: Config{Lone: lone, Poll: time.Second, Trust: 4 * time.Second, Cache: 2, Idle: time.Minute}}
+	return &keyCache{
+		store:       s,
+		master:      m,
+		start:       time.Now(),
+		byTenant:    map[string]*list.Element{},
+		destroyedAt: map[string]int64{},
+		cfg:         Config{Lone: lone, Poll: time.Second, Trust: 4 * time.Second, Cache: 2, Idle: time.Minute},
+	}
 }
 
 // I2: cached keys are used without a read only while polling shows that they were not destroyed. A single node
@@ -135,7 +141,8 @@ func TestI2_NewKeysWaitForTheOldOnesToBeForgotten(t *testing.T) {
 		}
 		start := time.Now()
 		k, err := r.getOrCreate(t.Context(), "acme")
-		if err != nil || k.version != 3 || time.Since(start) != 3*time.Second { // the first call already waited one second
+		if err != nil || k.version != 3 ||
+			time.Since(start) != 3*time.Second { // the first call already waited one second
 			t.Fatalf("got version %v after %v, %v", k.version, time.Since(start), err)
 		}
 	})

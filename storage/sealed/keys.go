@@ -18,22 +18,22 @@ import (
 	"github.com/tink-crypto/tink-go/v2/tink"
 )
 
-// redacted is how secrets print.
+// redacted is printed in place of a secret.
 const redacted = "[redacted]"
 
-// keys are a tenant's, ready for use. They print as [redacted].
+// keys holds a tenant's unwrapped keys. It prints as [redacted].
 type keys struct {
 	tenant  string
 	version int64
-	primary string // id of the key that seals
+	primary string // ID of the key that encrypts new data
 	ids     []uint32
 	handle  *keyset.Handle
 	aead    tink.AEAD
 	hashKey []byte
 
-	lastUsed int64        // the ring's tick when they were last asked for; under its lock
-	destroyed atomic.Bool  // destroyed: whoever still holds them can do nothing
-	verifiedAt atomic.Int64 // when the row last had this version, on the ring's clock
+	lastUsed   int64        // keyCache.ticks at the last use; guarded by keyCache.mu
+	destroyed  atomic.Bool  // makes seal and open fail for callers that still hold the keys
+	verifiedAt atomic.Int64 // keyCache.now when the record was last read at this version
 }
 
 // Format implements fmt.Formatter for every verb.
@@ -42,21 +42,22 @@ func (k *keys) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, redacted) 
 // LogValue implements slog.LogValuer.
 func (k *keys) LogValue() slog.Value { return slog.StringValue(redacted) }
 
-// keyBundle is what the master key wraps.
+// keyBundle is the stored form of keys, before the master key wraps it.
 type keyBundle struct {
-	Keyset []byte `json:"keyset"` // tink's, binary
-	Hash   []byte `json:"hash"`   // the key of hashes
+	Keyset []byte `json:"keyset"` // in Tink's binary format
+	Hash   []byte `json:"hash"`   // the HMAC key
 }
 
-// keyBits is the length of the key of hashes, in bytes.
+// hashKeyLen is the length of the HMAC key, in bytes.
 const hashKeyLen = 32
 
-// newKeys makes the keys of a tenant that has none.
+// newKeys generates an AES-256-GCM keyset and an HMAC key.
 func newKeys(tenant string) (*keys, error) {
 	h, err := keyset.NewHandle(aead.AES256GCMKeyTemplate())
 	if err != nil {
 		return nil, fmt.Errorf("sealed: new keyset: %w", err)
 	}
+
 	hash := make([]byte, hashKeyLen)
 	if _, err := rand.Read(hash); err != nil {
 		return nil, fmt.Errorf("sealed: new key of hashes: %w", err)
@@ -69,6 +70,7 @@ func keysFromHandle(tenant string, h *keyset.Handle, hash []byte) (*keys, error)
 	if err != nil {
 		return nil, fmt.Errorf("sealed: keyset: %w", err)
 	}
+
 	k := &keys{tenant: tenant, handle: h, aead: a, hashKey: hash}
 	for i := range h.Len() {
 		e, err := h.Entry(i)
@@ -85,7 +87,8 @@ func keysFromHandle(tenant string, h *keyset.Handle, hash []byte) (*keys, error)
 
 func keyName(id uint32) string { return fmt.Sprintf("%08x", id) }
 
-// withNewPrimary gives the same keys with a new one that seals.
+// withNewPrimary returns a copy of the keys with an added primary key. The HMAC key stays the same, so that
+// stored hashes still match.
 func (k *keys) withNewPrimary() (*keys, error) {
 	m := keyset.NewManagerFromHandle(k.handle)
 	id, err := m.Add(aead.AES256GCMKeyTemplate())
@@ -95,6 +98,7 @@ func (k *keys) withNewPrimary() (*keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sealed: add a key: %w", err)
 	}
+
 	h, err := m.Handle()
 	if err != nil {
 		return nil, fmt.Errorf("sealed: add a key: %w", err)
@@ -102,7 +106,7 @@ func (k *keys) withNewPrimary() (*keys, error) {
 	return keysFromHandle(k.tenant, h, k.hashKey)
 }
 
-// encode gives what is to be wrapped.
+// encode serializes the keys as a keyBundle. The result is secret until it is wrapped.
 func (k *keys) encode() ([]byte, error) {
 	var set bytes.Buffer
 	if err := insecurecleartextkeyset.Write(k.handle, keyset.NewBinaryWriter(&set)); err != nil {
@@ -114,8 +118,9 @@ func (k *keys) encode() ([]byte, error) {
 func decodeKeys(tenant string, data []byte) (*keys, error) {
 	var b keyBundle
 	if err := json.Unmarshal(data, &b); err != nil || len(b.Hash) != hashKeyLen {
-		return nil, fmt.Errorf("sealed: keys of %s have an unknown format", tenant) // never the data
+		return nil, fmt.Errorf("sealed: keys of %s have an unknown format", tenant) // err could quote key material
 	}
+
 	h, err := insecurecleartextkeyset.Read(keyset.NewBinaryReader(bytes.NewReader(b.Keyset)))
 	if err != nil {
 		return nil, fmt.Errorf("sealed: keyset of %s has an unknown format", tenant)
@@ -123,7 +128,7 @@ func decodeKeys(tenant string, data []byte) (*keys, error) {
 	return keysFromHandle(tenant, h, b.Hash)
 }
 
-// hash is a hash that only who has the keys can compute, in hex.
+// hash returns the hex HMAC of parts. Unlike a plain hash, it cannot confirm a guess without the tenant's keys.
 func (k *keys) hash(what string, parts ...string) string {
 	return hex.EncodeToString(k.mac(what, parts...))
 }

@@ -14,34 +14,24 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// KMS is a key of a key service. It wraps the master key, not tenants' keys: a node
-// speaks to the service when it starts and when the master key is rotated.
+// KMS is a key in a key management service. It wraps only the master keys, not tenants' keys, so a node calls
+// the service only at startup and when the master key is rotated. bind is the associated data.
 type KMS interface {
 	Wrap(ctx context.Context, plain Secret, bind []byte) (wrapped []byte, err error)
 	Unwrap(ctx context.Context, wrapped, bind []byte) (Secret, error)
 }
 
-// kmsBind is what a wrapped master key is bound to.
+// kmsBind is the associated data of the wrapped master keys.
 var kmsBind = []byte("granary master key 1")
 
-// KMSMaster reads the master keys from the store, where the key service's key wraps
-// them, and makes the first one. name is kept with it, for operators.
+// KMSMaster returns master keys that are kept in the store, wrapped by kms. It creates the first one in a new
+// store. name is recorded with them, so that operators can see which KMS key is needed.
 func KMSMaster(ctx context.Context, store storeapi.KeyStore, kms KMS, name string) (*Master, error) {
 	k := &kmsKeys{store: store, kms: kms, name: name}
-	if _, err := store.Keys(ctx, storeapi.MasterKeys); errors.Is(err, storeapi.ErrNotFound) {
-		hasKeys, err := Exists(ctx, store)
-		if err != nil {
-			return nil, err
-		}
-		if hasKeys {
-			return nil, fmt.Errorf("%w: the store was encrypted without a KMS", ErrMasterKey)
-		}
-		if err := k.add(ctx); err != nil {
-			return nil, err
-		}
-	} else if err != nil {
+	if err := k.createFirst(ctx); err != nil {
 		return nil, err
 	}
+
 	m, err := OpenMaster(ctx, k.load)
 	if m != nil {
 		m.add = func(ctx context.Context) error {
@@ -54,13 +44,33 @@ func KMSMaster(ctx context.Context, store storeapi.KeyStore, kms KMS, name strin
 	return m, err
 }
 
-// kmsKeys is the record of master keys that a key service wraps.
+// kmsKeys manages the key record that holds the KMS-wrapped master keys.
 type kmsKeys struct {
 	store storeapi.KeyStore
 	kms   KMS
 	name  string
 }
 
+// createFirst creates the first master key, unless there is one.
+func (k *kmsKeys) createFirst(ctx context.Context) error {
+	_, err := k.store.Keys(ctx, storeapi.MasterKeys)
+	if !errors.Is(err, storeapi.ErrNotFound) {
+		return err
+	}
+
+	// A new master key could not unwrap the keys that a store already has.
+	hasKeys, err := Exists(ctx, k.store)
+	if err != nil {
+		return err
+	}
+	if hasKeys {
+		return fmt.Errorf("%w: the store was encrypted without a KMS", ErrMasterKey)
+	}
+
+	return k.add(ctx)
+}
+
+// load returns the master keys, in the format that OpenMaster reads.
 func (k *kmsKeys) load(ctx context.Context) (Secret, error) {
 	rec, err := k.store.Keys(ctx, storeapi.MasterKeys)
 	if err != nil {
@@ -74,13 +84,14 @@ func (k *kmsKeys) load(ctx context.Context) (Secret, error) {
 	return text, nil
 }
 
-// add puts a new key before the others.
+// add generates a master key and stores it as the primary.
 func (k *kmsKeys) add(ctx context.Context) error {
 	for {
 		text, err := NewMasterKey()
 		if err != nil {
 			return err
 		}
+
 		now := time.Now()
 		next := storeapi.KeyRecord{
 			Tenant:  storeapi.MasterKeys,
@@ -90,6 +101,8 @@ func (k *kmsKeys) add(ctx context.Context) error {
 			Created: now,
 			Rotated: now,
 		}
+
+		// Keep the previous keys after the new one: records use them until they are rewrapped.
 		rec, err := k.store.Keys(ctx, storeapi.MasterKeys)
 		switch {
 		case err == nil:
@@ -102,12 +115,13 @@ func (k *kmsKeys) add(ctx context.Context) error {
 		case !errors.Is(err, storeapi.ErrNotFound):
 			return err
 		}
+
 		if next.Wrapped, err = k.kms.Wrap(ctx, text, kmsBind); err != nil {
 			return fmt.Errorf("sealed: %s cannot wrap the master key: %w", k.name, err)
 		}
 		err = k.store.PutKeys(ctx, next)
 		if next.Version == 1 && errors.Is(err, storeapi.ErrKeysChanged) {
-			return nil // another node was faster: its key is as good
+			return nil // another node created the first key, and any key will do
 		}
 		if !errors.Is(err, storeapi.ErrKeysChanged) {
 			return err
@@ -115,9 +129,8 @@ func (k *kmsKeys) add(ctx context.Context) error {
 	}
 }
 
-// HelperKMS speaks to a key service through a program of its own, so that its
-// drivers are no part of this one: PROGRAM wrap|unwrap --uri URI --bind TEXT, from
-// standard input to standard output.
+// HelperKMS calls a KMS through a helper program, which keeps the KMS drivers out of this binary. It runs
+// "PROGRAM wrap|unwrap --uri URI --bind TEXT", and passes the data on standard input and output.
 type HelperKMS struct {
 	Program string
 	URI     string
@@ -137,7 +150,7 @@ func FindKMSHelper(configured string) string {
 	return "granary-kms"
 }
 
-// helperTimeout bounds one call of the helper.
+// helperTimeout bounds one run of the helper program.
 const helperTimeout = 30 * time.Second
 
 // Wrap implements KMS.
@@ -153,10 +166,14 @@ func (h HelperKMS) Unwrap(ctx context.Context, wrapped, bind []byte) (Secret, er
 func (h HelperKMS) run(ctx context.Context, what string, in, bind []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, helperTimeout)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, h.Program, what, "--uri", h.URI, "--bind", string(bind))
 	var out, stderr bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(in), &out, &stderr
+	cmd.Stdin = bytes.NewReader(in)
+	cmd.Stdout = &out
+	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second
+
 	if err := cmd.Run(); err != nil {
 		return nil, fmt.Errorf("%s %s: %w: %s", h.Program, what, err, strings.TrimSpace(stderr.String()))
 	}

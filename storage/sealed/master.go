@@ -23,7 +23,7 @@ import (
 	"github.com/tink-crypto/tink-go/v2/tink"
 )
 
-// ErrMasterKey says that the master key that is needed is not among those given.
+// ErrMasterKey means that the required master key is not among those provided.
 var ErrMasterKey = errors.New("sealed: the master key is missing")
 
 // masterKeyLen is the length of a master key, in bytes.
@@ -38,10 +38,11 @@ func (Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, redacted) }
 // LogValue implements slog.LogValuer.
 func (Secret) LogValue() slog.Value { return slog.StringValue(redacted) }
 
-// Master holds the master keys: the first wraps, all unwrap. Safe for concurrent use.
+// Master holds the master keys. The first one, the primary, wraps; all of them unwrap. It is safe for concurrent
+// use.
 type Master struct {
-	load func(context.Context) (Secret, error) // nil: they never change
-	add  func(context.Context) error           // makes a new first one; nil: the operator does
+	load func(context.Context) (Secret, error) // nil if the keys never change
+	add  func(context.Context) error           // creates a new primary key; nil without a KMS
 
 	mu   sync.RWMutex
 	ids  []uint32
@@ -51,7 +52,7 @@ type Master struct {
 // Format implements fmt.Formatter for every verb.
 func (m *Master) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, redacted) }
 
-// NewMasterKey makes a master key, as a line of the text OpenMaster reads.
+// NewMasterKey generates a master key, as one line in the format that OpenMaster reads.
 func NewMasterKey() (Secret, error) {
 	key := make([]byte, masterKeyLen)
 	if _, err := rand.Read(key); err != nil {
@@ -60,9 +61,9 @@ func NewMasterKey() (Secret, error) {
 	return Secret(base64.StdEncoding.EncodeToString(key) + "\n"), nil
 }
 
-// OpenMaster reads the master keys: one a line, 32 bytes in base64; empty lines and
-// those that begin with # say nothing. load is asked again for the text when a key is
-// missing, so that keys can be added while the node runs.
+// OpenMaster reads the master keys from the text that load returns. Each line is a 32-byte key in base64; empty
+// lines and lines that start with # are ignored. load is called again whenever a key is missing, so keys can be
+// added while the node runs.
 func OpenMaster(ctx context.Context, load func(context.Context) (Secret, error)) (*Master, error) {
 	m := &Master{load: load}
 	return m, m.Reload(ctx)
@@ -86,8 +87,10 @@ func (m *Master) Reload(ctx context.Context) error {
 	return m.set(text)
 }
 
+// set parses text and replaces the keys. On an error, the current keys stay in use.
 func (m *Master) set(text Secret) error {
-	manager, ids := keyset.NewManager(), []uint32(nil)
+	manager := keyset.NewManager()
+	var ids []uint32
 	line := 0
 	for l := range strings.Lines(string(text)) {
 		line++
@@ -95,6 +98,8 @@ func (m *Master) set(text Secret) error {
 		if l == "" || strings.HasPrefix(l, "#") {
 			continue
 		}
+
+		// Errors give the line number only, because the line may be a key.
 		raw, err := base64.StdEncoding.DecodeString(l)
 		if err != nil || len(raw) != masterKeyLen {
 			return fmt.Errorf("%w: line %d must be %d bytes in base64", ErrMasterKey, line, masterKeyLen)
@@ -108,6 +113,7 @@ func (m *Master) set(text Secret) error {
 	if len(ids) == 0 {
 		return fmt.Errorf("%w: no key was provided", ErrMasterKey)
 	}
+
 	h, err := manager.Handle()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrMasterKey, err)
@@ -116,21 +122,23 @@ func (m *Master) set(text Secret) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrMasterKey, err)
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.ids, m.aead = ids, a
+	m.ids = ids
+	m.aead = a
 	return nil
 }
 
-// addMasterKey adds a key under a number that follows from it, so that all nodes
-// know it by the same name.
-func addMasterKey(manager *keyset.Manager, raw []byte, first bool) (uint32, error) {
+// addMasterKey adds a key to a keyset. The key's ID is derived from the key, so that all nodes agree on it.
+func addMasterKey(manager *keyset.Manager, raw []byte, primary bool) (uint32, error) {
 	sum := sha256.Sum256(append([]byte("granary master key\x00"), raw...))
 	id := cmp.Or(binary.BigEndian.Uint32(sum[:]), 1)
+
 	params, err := aesgcm.NewParameters(aesgcm.ParametersOpts{
 		KeySizeInBytes: masterKeyLen,
-		IVSizeInBytes:  12,
-		TagSizeInBytes: 16,
+		IVSizeInBytes:  gcmNonceLen,
+		TagSizeInBytes: gcmTagLen,
 		Variant:        aesgcm.VariantTink,
 	})
 	if err != nil {
@@ -140,16 +148,17 @@ func addMasterKey(manager *keyset.Manager, raw []byte, first bool) (uint32, erro
 	if err != nil {
 		return 0, err
 	}
+
 	if _, err := manager.AddKey(key); err != nil {
 		return 0, errors.New("duplicate key")
 	}
-	if first {
+	if primary {
 		err = manager.SetPrimary(id)
 	}
 	return id, err
 }
 
-// IDs names the keys, the one that wraps first.
+// IDs returns the IDs of the keys, starting with the primary.
 func (m *Master) IDs() []string {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -160,7 +169,7 @@ func (m *Master) IDs() []string {
 	return out
 }
 
-// wrap encrypts plain, and names the key it did it with.
+// wrap encrypts plain with the primary key, and also returns that key's ID.
 func (m *Master) wrap(plain, aad []byte) (wrapped []byte, id string, err error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -171,7 +180,8 @@ func (m *Master) wrap(plain, aad []byte) (wrapped []byte, id string, err error) 
 	return wrapped, keyName(m.ids[0]), nil
 }
 
-// unwrap reverses wrap. A key that is not there may have been added meanwhile.
+// unwrap decrypts what wrap encrypted with key id. If that key is unknown it reloads the keys, because the key
+// may have been added since.
 func (m *Master) unwrap(ctx context.Context, id string, wrapped, aad []byte) ([]byte, error) {
 	if !slices.Contains(m.IDs(), id) {
 		if err := m.Reload(ctx); err != nil {
@@ -181,6 +191,7 @@ func (m *Master) unwrap(ctx context.Context, id string, wrapped, aad []byte) ([]
 			return nil, fmt.Errorf("%w: need key %s, have %s", ErrMasterKey, id, strings.Join(known, ", "))
 		}
 	}
+
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	plain, err := m.aead.Decrypt(wrapped, aad)

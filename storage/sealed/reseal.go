@@ -84,6 +84,8 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 			return out, ErrPosition
 		}
 	}
+
+	// Bypass the cache, because another node may just have rotated the key.
 	k, err := s.keyCache.load(ctx, tenant)
 	if isNoKeys(err) {
 		return out, fmt.Errorf("%w: %s", ErrUnknownTenant, tenant)
@@ -91,6 +93,7 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 	if err != nil {
 		return out, s.failed(failKeys, tenant, "keys", err)
 	}
+
 	if p.Primary != k.primary { // a new pass, or the key was rotated again
 		p = passCursor{Primary: k.primary, Began: start.UnixMilli()}
 	}
@@ -98,12 +101,16 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 		out.Complete = true
 		return out, nil
 	}
+
 	for steps := 0; p.Stage < len(stages); steps++ {
-		if limit > 0 && steps > 0 && time.Since(start) > limit {
+		// Each call handles at least one page, so that a pass makes progress with any limit.
+		outOfTime := limit > 0 && time.Since(start) > limit
+		if outOfTime && steps > 0 {
 			data, err := json.Marshal(p)
 			out.Next, out.Stage = base64.RawURLEncoding.EncodeToString(data), stages[p.Stage]
 			return out, err
 		}
+
 		pageStart := time.Now()
 		if err := s.resealPage(ctx, k, &p, &out); err != nil {
 			return out, err
@@ -112,31 +119,44 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 			return out, err
 		}
 	}
+
 	return out, s.destroyOldKeys(ctx, tenant, p, &out)
 }
 
 // destroyOldKeys ends a pass. It destroys the tenant's old keys if the pass proves that no data uses them.
 func (s *Store) destroyOldKeys(ctx context.Context, tenant string, p passCursor, out *Reencryption) error {
-	_, err := s.updateRecord(ctx, tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
-		k, err := decodeKeys(tenant, data)
+	dropKeys := func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
+		k, err := decodeRecord(rec, data)
 		if err != nil {
-			return rec, nil, fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
+			return rec, nil, err
 		}
-		out.NotBefore, out.Dropped = time.Time{}, 0
+
+		// Reset the result, because a conflict runs this function again.
+		out.NotBefore = time.Time{}
+		out.Dropped = 0
 		out.Complete = len(k.ids) == 1
+
+		// Until the rotation has settled, a write with an old key can land behind the cursor of the pass.
 		settled := rec.Rotated.Add(s.keyCache.cfg.Settle)
-		if rec.Primary != p.Primary || !time.UnixMilli(p.Began).After(settled) {
+		beganTooEarly := !time.UnixMilli(p.Began).After(settled)
+		rotatedAgain := rec.Primary != p.Primary
+		if rotatedAgain || beganTooEarly {
 			out.NotBefore = settled
 			return rec, nil, nil
 		}
-		withPrimaryOnly, err := k.withPrimaryOnly()
+
+		remaining, err := k.withPrimaryOnly()
 		if err != nil || out.Complete {
 			return rec, nil, err
 		}
-		out.Dropped, out.Complete = len(k.ids)-1, true
-		data, err = withPrimaryOnly.encode()
+
+		out.Dropped = len(k.ids) - 1
+		out.Complete = true
+		data, err = remaining.encode()
 		return rec, data, err
-	})
+	}
+
+	_, err := s.updateRecord(ctx, tenant, dropKeys)
 	if err == nil && out.Dropped > 0 {
 		s.log.Info("destroyed a tenant's old keys: all its data is encrypted with the current key",
 			"tenant", tenant, "key", p.Primary, "destroyed", out.Dropped)
@@ -155,6 +175,7 @@ func (k *keys) withPrimaryOnly() (*keys, error) {
 			return nil, fmt.Errorf("sealed: remove a key: %w", err)
 		}
 	}
+
 	h, err := m.Handle()
 	if err != nil {
 		return nil, fmt.Errorf("sealed: remove keys: %w", err)
@@ -165,7 +186,7 @@ func (k *keys) withPrimaryOnly() (*keys, error) {
 // prefix returns the Tink prefix of ciphertext that the primary key encrypted.
 func (k *keys) prefix() []byte {
 	id, _ := strconv.ParseUint(k.primary, 16, 32) // keyName formatted it
-	return []byte{1, byte(id >> 24), byte(id >> 16), byte(id >> 8), byte(id)}
+	return []byte{tinkStartByte, byte(id >> 24), byte(id >> 16), byte(id >> 8), byte(id)}
 }
 
 // resealPage re-encrypts one page of the current stage, and advances the cursor.
@@ -179,11 +200,13 @@ func (s *Store) resealPage(ctx context.Context, k *keys, p *passCursor, out *Ree
 		page = rowsPageSize
 		n, err = s.resealIndexes(ctx, k, p, out, page)
 	default:
-		if page = rowsPageSize; stage == storeapi.SealedSnapshots {
+		page = rowsPageSize
+		if stage == storeapi.SealedSnapshots {
 			page = blobsPageSize // snapshots can be large
 		}
 		n, err = s.resealRows(ctx, k, p, out, stage, page)
 	}
+
 	if err == nil && n < page {
 		p.Stage, p.After = p.Stage+1, nil
 	}
@@ -202,6 +225,7 @@ func (s *Store) resealRows(
 	for _, row := range rows {
 		out.Seen++
 		p.After = row.Key
+
 		data := row.Data
 		if kind == storeapi.SealedDeadLetters {
 			data = decodeSealedText(string(row.Data)) // nil if forged, and then skipped
@@ -209,6 +233,7 @@ func (s *Store) resealRows(
 		if !k.usesOldKey(data) {
 			continue
 		}
+
 		fresh, err := s.reseal(ctx, k, data, rowAAD(k.tenant, kind, row.At))
 		if isCorrupt(k, err) {
 			out.Broken++
@@ -220,6 +245,7 @@ func (s *Store) resealRows(
 		if kind == storeapi.SealedDeadLetters {
 			fresh = []byte(sealedText + base64.RawStdEncoding.EncodeToString(fresh))
 		}
+
 		done, err := s.PutSealed(ctx, k.tenant, kind, row, fresh)
 		if err != nil {
 			return 0, err
@@ -247,7 +273,9 @@ func (s *Store) reseal(ctx context.Context, k *keys, data, aad []byte) ([]byte, 
 }
 
 // isCorrupt reports whether err means a damaged value, rather than a tenant that was destroyed during the pass.
-func isCorrupt(k *keys, err error) bool { return errors.Is(err, storeapi.ErrCorrupt) && !k.destroyed.Load() }
+func isCorrupt(k *keys, err error) bool {
+	return errors.Is(err, storeapi.ErrCorrupt) && !k.destroyed.Load()
+}
 
 // aadKinds maps each kind of row to the first part of its associated data.
 var aadKinds = map[string]string{
@@ -266,14 +294,17 @@ func (s *Store) resealBlobs(ctx context.Context, k *keys, p *passCursor, out *Re
 	if len(p.After) > 0 {
 		after = p.After[0]
 	}
+
 	list, err := s.SealedBlobs(ctx, k.tenant, after, page)
 	for _, b := range list {
 		out.Seen++
 		p.After = []string{b.ID}
+
 		current := len(b.Head) < frameHead+keyIDLen || bytes.HasPrefix(b.Head[frameHead:], k.prefix())
 		if current && !k.usesOldKey(b.Note) {
 			continue
 		}
+
 		done, err := s.resealBlob(ctx, k, b)
 		if isCorrupt(k, err) {
 			out.Broken++
@@ -295,6 +326,7 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b storeapi.SealedBlob) 
 		return false, err
 	}
 	defer func() { _ = body.Close() }() // closing a reader loses no data
+
 	plain, err := k.open(b.Note, noteAAD(k.tenant, b.ID))
 	if err != nil {
 		return false, s.unreadable(k.tenant, "note of a blob", err)
@@ -303,7 +335,14 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b storeapi.SealedBlob) 
 	if err != nil {
 		return false, err
 	}
-	r := &frameSealer{s: s, ctx: ctx, tenant: k.tenant, streamAAD: blobAAD(k.tenant, b.ID), left: frameCount(info.framed)}
+
+	r := &frameSealer{
+		s:         s,
+		ctx:       ctx,
+		tenant:    k.tenant,
+		streamAAD: blobAAD(k.tenant, b.ID),
+		left:      frameCount(info.framed),
+	}
 	buf := make([]byte, frameSize)
 	r.read = func() ([]byte, error) {
 		n, err := io.ReadFull(body, buf)
@@ -321,10 +360,13 @@ func (s *Store) resealIndexes(ctx context.Context, k *keys, p *passCursor, out *
 	for _, row := range list {
 		out.Seen++
 		p.After = row.Key
-		const key = indexHead + frameHead
-		if !codec.Sealed(row.Data) || len(row.Data) < key+keyIDLen || bytes.HasPrefix(row.Data[key:], k.prefix()) {
+
+		const keyOffset = indexHead + frameHead
+		hasFrame := codec.Sealed(row.Data) && len(row.Data) >= keyOffset+keyIDLen
+		if !hasFrame || bytes.HasPrefix(row.Data[keyOffset:], k.prefix()) {
 			continue
 		}
+
 		if err := s.DropIndex(ctx, k.tenant, row); err != nil {
 			return 0, err
 		}

@@ -46,7 +46,22 @@ func countCiphertexts(t *testing.T, dump []byte, key string) int {
 func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
-		p, q, other := writeFixture(t, s, "acme", "handbook"), writeFixture(t, s, "acme", shortKeysUID), writeFixture(t, s, "other", "k")
+		p, q, other := writeFixture(
+			t,
+			s,
+			"acme",
+			"handbook",
+		), writeFixture(
+			t,
+			s,
+			"acme",
+			shortKeysUID,
+		), writeFixture(
+			t,
+			s,
+			"other",
+			"k",
+		)
 		first, err := s.Keys(t.Context(), "acme")
 		check(t, err)
 		_, err = s.Rotate(t.Context(), "acme")
@@ -89,7 +104,10 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 			}
 		}
 		if w.url != "" {
-			if dump := w.dump(t); countCiphertexts(t, dump, first.Primary) != 0 || countCiphertexts(t, dump, last.Primary) == 0 {
+			if dump := w.dump(
+				t,
+			); countCiphertexts(t, dump, first.Primary) != 0 ||
+				countCiphertexts(t, dump, last.Primary) == 0 {
 				t.Errorf("values are left under the first key, or there are none under the last")
 			}
 		}

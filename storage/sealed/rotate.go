@@ -9,37 +9,45 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// ErrUnknownTenant says that the tenant has no keys.
+// ErrUnknownTenant means that the tenant has no keys.
 var ErrUnknownTenant = errors.New("sealed: the tenant has no keys")
 
-// Rotate gives a tenant a new key that seals from now on. What was sealed with
-// earlier ones stays readable. Other nodes seal with it within [Config.Poll], and
-// know it when they meet it. Errors: ErrUnknownTenant.
+// Rotate adds a new primary key to a tenant's keyset. Data that was encrypted with older keys stays readable. Other
+// nodes encrypt with the new key within [Config.Poll], and load it at once if they read data that uses it.
+// Errors: ErrUnknownTenant.
 func (s *Store) Rotate(ctx context.Context, tenant string) (KeyInfo, error) {
-	rec, err := s.updateRecord(ctx, tenant, func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
-		k, err := decodeKeys(tenant, data)
+	addKey := func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
+		k, err := decodeRecord(rec, data)
 		if err != nil {
-			return rec, nil, fmt.Errorf("%w: %w", storeapi.ErrCorrupt, err)
+			return rec, nil, err
 		}
 		next, err := k.withNewPrimary()
 		if err != nil {
 			return rec, nil, err
 		}
-		rec.Primary, rec.Rotated = next.primary, time.Now()
+
+		rec.Primary = next.primary
+		rec.Rotated = time.Now()
 		data, err = next.encode()
 		return rec, data, err
-	})
+	}
+
+	rec, err := s.updateRecord(ctx, tenant, addKey)
 	if err != nil {
 		return KeyInfo{}, err
 	}
+
 	s.log.Info("rotated a tenant's key", "tenant", tenant, "version", rec.Version, "key", rec.Primary)
 	return keyInfo(rec), nil
 }
 
-// updateRecord changes what a record keeps as change says, which may be asked again; nothing
-// leaves it as it is.
-func (s *Store) updateRecord(ctx context.Context, tenant string,
-	change func(storeapi.KeyRecord, []byte) (storeapi.KeyRecord, []byte, error)) (storeapi.KeyRecord, error) {
+// recordChange computes the next version of a key record and its unwrapped content. Returning nil content leaves
+// the record unchanged.
+type recordChange func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error)
+
+// updateRecord updates a key record by compare-and-swap, and returns the result. It calls change again after a
+// conflict with another writer.
+func (s *Store) updateRecord(ctx context.Context, tenant string, change recordChange) (storeapi.KeyRecord, error) {
 	for {
 		rec, err := s.Keys(ctx, tenant)
 		switch {
@@ -48,20 +56,24 @@ func (s *Store) updateRecord(ctx context.Context, tenant string,
 		case err != nil:
 			return rec, s.failed(failKeys, tenant, "keys", err)
 		}
+
 		data, err := s.keyCache.unwrapData(ctx, rec)
 		if err != nil {
 			return rec, s.failed(failKeys, tenant, "keys", err)
 		}
-		to, data, err := change(rec, data)
+
+		next, data, err := change(rec, data)
 		if err == nil && data == nil {
 			return rec, nil
 		}
+
+		// The version is part of the associated data, so it must be set before wrapping.
 		if err == nil {
-			to.Version++
-			to, err = s.keyCache.wrapData(data, to)
+			next.Version++
+			next, err = s.keyCache.wrapData(data, next)
 		}
 		if err == nil {
-			err = s.PutKeys(ctx, to)
+			err = s.PutKeys(ctx, next)
 		}
 		if errors.Is(err, storeapi.ErrKeysChanged) {
 			continue
@@ -69,51 +81,42 @@ func (s *Store) updateRecord(ctx context.Context, tenant string,
 		if err != nil {
 			return rec, s.failed(failKeys, tenant, "keys", err)
 		}
+
+		// This node uses the new version at once. Other nodes learn of it by polling.
 		s.keyCache.evict(tenant, rec.Version, false)
-		return to, nil
+		return next, nil
 	}
 }
 
-// keysPageSize is how many records a rotation of the master key reads at a time.
+// keysPageSize is the number of records that a master key rotation reads at a time.
 const keysPageSize = 200
 
-// Rewrap is what a call of RotateMaster has done.
+// Rewrap is the result of one call of RotateMaster.
 type Rewrap struct {
-	Master   string // id of the master key that wraps now
-	Wrapped  int    // tenants whose keys this call wrapped; the store counts as one
-	Complete bool   // none is left
+	Master   string // ID of the primary master key
+	Wrapped  int    // tenants whose keys this call rewrapped; the store keys count as one
+	Complete bool   // no record uses another master key
 }
 
-// RotateMaster wraps all keys and secrets under the first of the master keys, which it reads again
-// before; where a key service keeps the master key, it makes a new one first, unless an
-// earlier rotation is unfinished. It stops after limit, 0 meaning never, and goes on
-// when it is called again, by whichever node.
+// RotateMaster reloads the master keys, and rewraps all keys and secrets with the primary one. With a KMS it first
+// creates a new master key, unless an earlier rotation is unfinished. It returns after about limit; 0 means no
+// limit. Another call, on any node, continues the rotation.
 func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, error) {
 	start := time.Now()
 	if err := s.prepareMasterKey(ctx); err != nil {
 		return Rewrap{}, err
 	}
+
+	// Each record names its master key, so an interrupted rotation needs no cursor.
 	out := Rewrap{Master: s.keyCache.master.IDs()[0], Complete: true}
-	_, err := s.forEachStaleRecord(ctx, out.Master, func(r storeapi.KeyRecord) (bool, error) {
+	_, err := s.forEachStaleRecord(ctx, out.Master, func(rec storeapi.KeyRecord) (bool, error) {
 		if limit > 0 && time.Since(start) > limit {
 			out.Complete = false
 			return false, nil
 		}
-		ours := false
-		_, err := s.updateRecord(
-			ctx,
-			r.Tenant,
-			func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
-				if ours = rec.Master != out.Master; !ours { // somebody else was faster
-					return rec, nil, nil
-				}
-				return rec, data, nil
-			},
-		)
-		switch {
-		case errors.Is(err, ErrUnknownTenant): // destroyed meanwhile
-			err = nil
-		case err == nil && ours && !isInternalRecord(r):
+
+		rewrapped, err := s.rewrapRecord(ctx, rec.Tenant, out.Master)
+		if rewrapped && !isInternalRecord(rec) {
 			out.Wrapped++
 		}
 		return true, err
@@ -121,6 +124,7 @@ func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, 
 	if err != nil {
 		out.Complete = false
 	}
+
 	if out.Wrapped > 0 {
 		s.log.Info("rewrapped keys with the primary master key",
 			"master", out.Master, "wrapped", out.Wrapped, "complete", out.Complete)
@@ -128,43 +132,71 @@ func (s *Store) RotateMaster(ctx context.Context, limit time.Duration) (Rewrap, 
 	return out, err
 }
 
-// prepareMasterKey reads the master keys and makes a new one where that is ours to do.
+// rewrapRecord wraps a record with the primary master key, whose ID is master. It returns false if another node did
+// so first, or if the keys were destroyed in the meantime.
+func (s *Store) rewrapRecord(ctx context.Context, tenant, master string) (bool, error) {
+	stale := false
+	keepContent := func(rec storeapi.KeyRecord, data []byte) (storeapi.KeyRecord, []byte, error) {
+		stale = rec.Master != master
+		if !stale {
+			return rec, nil, nil
+		}
+		return rec, data, nil
+	}
+
+	_, err := s.updateRecord(ctx, tenant, keepContent)
+	if errors.Is(err, ErrUnknownTenant) {
+		return false, nil
+	}
+	return stale && err == nil, err
+}
+
+// prepareMasterKey reloads the master keys and, with a KMS, creates the key to rotate to.
 func (s *Store) prepareMasterKey(ctx context.Context) error {
 	m := s.keyCache.master
 	if err := m.Reload(ctx); err != nil {
 		return s.failed(failKeys, "", "master key", err)
 	}
+
+	// Without a KMS, the operator adds the new key.
 	if m.add == nil {
 		return nil
 	}
-	unfinished, err := s.forEachStaleRecord(ctx, m.IDs()[0], func(storeapi.KeyRecord) (bool, error) { return false, nil })
-	if err != nil || unfinished > 0 {
+
+	// Finish an earlier rotation first. If each call added a key, a rotation in several calls would never end.
+	stopAtFirst := func(storeapi.KeyRecord) (bool, error) { return false, nil }
+	stale, err := s.forEachStaleRecord(ctx, m.IDs()[0], stopAtFirst)
+	if err != nil || stale > 0 {
 		return err
 	}
+
 	if err := m.add(ctx); err != nil {
 		return s.failed(failKeys, "", "master key", err)
 	}
 	return nil
 }
 
-// forEachStaleRecord calls do for every record that another master key wraps, until it says to
-// stop. It returns how many there were up to then.
+// forEachStaleRecord calls visit for each record that is wrapped with a key other than master, until visit returns
+// false. It returns the number of records visited.
 func (s *Store) forEachStaleRecord(
 	ctx context.Context,
 	master string,
-	do func(storeapi.KeyRecord) (more bool, err error),
+	visit func(storeapi.KeyRecord) (more bool, err error),
 ) (n int, err error) {
 	for after := ""; ; {
 		page, err := s.ListKeys(ctx, after, keysPageSize)
 		if err != nil || len(page) == 0 {
 			return n, err
 		}
-		for _, r := range page {
-			if r.Destroyed() || r.Master == master || r.Tenant == storeapi.MasterKeys {
+
+		for _, rec := range page {
+			wrappedByKMS := rec.Tenant == storeapi.MasterKeys
+			if rec.Destroyed() || wrappedByKMS || rec.Master == master {
 				continue
 			}
+
 			n++
-			if more, err := do(r); err != nil || !more {
+			if more, err := visit(rec); err != nil || !more {
 				return n, err
 			}
 		}

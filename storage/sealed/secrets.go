@@ -10,16 +10,16 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// secretPrimary stands for the id of the key that seals in records of secrets, which have none.
+// secretPrimary fills the Primary field of a secret's record, which has no keyset.
 const secretPrimary = "secret"
 
-// Secret gives a value that servers made for themselves, wrapped under the master key
-// in a row beside those of tenants' keys and bound to its name. Where there is none, it
-// is what made makes; of several nodes that do so at once, all get the same.
+// Secret returns a named server secret, and creates it with generate if it does not exist. It is stored as a key
+// record, wrapped with the master key and bound to its name. Nodes that race to create it all get the same value.
 func (s *Store) Secret(ctx context.Context, name string, generate func() ([]byte, error)) (Secret, error) {
 	if name == "" {
 		return nil, errors.New("sealed: a secret without a name")
 	}
+
 	value, err := s.findSecret(ctx, name)
 	for errors.Is(err, storeapi.ErrNotFound) {
 		if err = s.putSecret(ctx, name, generate); err != nil {
@@ -42,13 +42,14 @@ func (s *Store) findSecret(ctx context.Context, name string) (Secret, error) {
 	return value, nil
 }
 
-// putSecret seals a new one. When another node was faster, or may
-// have been, that is no error: the row tells.
+// putSecret generates and stores a secret. Losing a race or an in-doubt commit is not an error, because the
+// caller reads the record again.
 func (s *Store) putSecret(ctx context.Context, name string, generate func() ([]byte, error)) error {
 	value, err := generate()
 	if err != nil {
 		return fmt.Errorf("sealed: make secret %s: %w", name, err)
 	}
+
 	now := time.Now()
 	rec, err := s.keyCache.wrapData(value, storeapi.KeyRecord{
 		Tenant:  storeapi.SecretKeys + name,
@@ -60,6 +61,7 @@ func (s *Store) putSecret(ctx context.Context, name string, generate func() ([]b
 	if err != nil {
 		return s.failed(failKeys, rec.Tenant, "secret", err)
 	}
+
 	err = s.PutKeys(ctx, rec)
 	if err == nil || errors.Is(err, storeapi.ErrKeysChanged) || errors.Is(err, storeapi.ErrInDoubt) {
 		return nil
@@ -67,7 +69,8 @@ func (s *Store) putSecret(ctx context.Context, name string, generate func() ([]b
 	return s.failed(failKeys, rec.Tenant, "secret", err)
 }
 
-// isInternalRecord tells records that are no tenant's and not the store's own keys.
+// isInternalRecord reports whether a record holds the master keys or a server secret. Listings and counts omit
+// such records.
 func isInternalRecord(r storeapi.KeyRecord) bool {
 	return r.Tenant == storeapi.MasterKeys || strings.HasPrefix(r.Tenant, storeapi.SecretKeys)
 }

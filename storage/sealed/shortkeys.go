@@ -24,7 +24,7 @@ func storedScope(sc storeapi.Scope) storeapi.Scope {
 	return sc
 }
 
-// storedHash is what the store keeps in place of a chunk's hash.
+// storedHash returns the keyed hash that the store keeps in place of a chunk's hash.
 func (k *keys) storedHash(sc storeapi.Scope, hash string) string {
 	if sc.HasShortKeys() {
 		return base64.RawURLEncoding.EncodeToString(k.mac("chunk", hash))[:shortHashLen]

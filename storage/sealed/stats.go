@@ -16,12 +16,12 @@ import (
 type failure int
 
 const (
-	failSeal    failure = iota // a value could not be encrypted
-	failKeys                   // keys are unavailable: the store failed, or the master key is missing
-	failUnknown                // a value was encrypted with an unknown key
-	failTamper                 // a value was modified or moved
-	failPlain                  // a value is not encrypted
-	failDestroyed                   // the tenant's keys were destroyed
+	failSeal      failure = iota // a value could not be encrypted
+	failKeys                     // keys are unavailable: the store failed, or the master key is missing
+	failUnknown                  // a value was encrypted with an unknown key
+	failTamper                   // a value was modified or moved
+	failPlain                    // a value is not encrypted
+	failDestroyed                // the tenant's keys were destroyed
 	failKinds
 )
 

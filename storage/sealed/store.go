@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,8 +14,8 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// Inner is the store below. What a node's store must do besides, and what holds
-// nothing to be sealed, is named here too, and passes through.
+// Inner is the underlying store. It includes the interfaces that hold nothing to encrypt, whose methods Store
+// passes through.
 type Inner interface {
 	storeapi.Store
 	storeapi.BlobStore
@@ -34,37 +33,50 @@ type Inner interface {
 	Close() error
 }
 
-// Config says how keys are kept.
+// Config configures key handling. Only Master is required.
 type Config struct {
 	Master *Master
 	Logger *slog.Logger // nil discards
-	// Lone: no other process uses the store, so that nothing changes behind our back.
+
+	// Lone declares a single node: no other process uses the store, so cached keys cannot become stale.
 	Lone bool
-	// Poll is how often other nodes' changes of keys are asked for. Default 1s.
+	// Poll is the interval between polls for other nodes' key changes. Default 1s.
 	Poll time.Duration
-	// Trust is how long keys are used after the store was last asked about them.
-	// Default 4s.
+	// Trust is how long cached keys are used after the store last confirmed them. Default 4s.
 	Trust time.Duration
-	// Cache is of how many tenants keys are held at most. Default 16384.
+	// Cache is the maximum number of tenants whose keys are cached. Default 16384.
 	Cache int
-	// Idle is how long keys nobody asks for are held. Default 5m.
+	// Idle is how long unused keys stay cached. Default 5m.
 	Idle time.Duration
-	// Settle is how long after a rotation something may still come to be stored under the
-	// key of before: uploads that take half of it at most. Default 10m.
+	// Settle is how long after a rotation data may still be stored under the previous key. An upload that spans
+	// a rotation is rejected if it takes more than half of this time. Default 10m.
 	Settle time.Duration
-	// Ended hears of each tenant whose keys are destroyed, on every node, maybe more than
-	// once. Nil: nobody does.
+
+	// Ended, if set, is called on every node when a tenant's keys are destroyed, possibly more than once.
 	Ended func(tenant string)
-	// Newest reports whether forms may be written that the release before cannot read. Nil: always.
+	// Newest reports whether the store may write formats that the previous release cannot read. Nil means always.
 	Newest func() bool
 }
 
-// Store encrypts what Inner keeps. Safe for concurrent use.
+// withDefaults returns cfg with its unset fields filled in.
+func (cfg Config) withDefaults() Config {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	setDefault(&cfg.Poll, time.Second)
+	setDefault(&cfg.Trust, 4*time.Second)
+	setDefault(&cfg.Cache, 16384)
+	setDefault(&cfg.Idle, 5*time.Minute)
+	setDefault(&cfg.Settle, 10*time.Minute)
+	return cfg
+}
+
+// Store encrypts the data of an Inner store. It is safe for concurrent use.
 type Store struct {
 	Inner
 	keyCache  *keyCache
-	storeKeys   *keys // the store's own
-	codec *codec.Codec
+	storeKeys *keys // for values that must outlive a tenant's keys
+	codec     *codec.Codec
 	failures
 	stop func()
 	once sync.Once
@@ -79,31 +91,24 @@ var (
 	_ storeapi.FileStore  = (*Store)(nil)
 )
 
-// Open proves that the master key is the store's, or makes the store's own keys if it
-// has none yet, and looks after the keys until Close. It changes nothing when the
-// master key is the wrong one, ErrMasterKey, or if there is content and no key,
-// ErrUnencrypted. Close closes inner too; an error of Open leaves it open.
+// Open verifies the master key against the store keys, which it creates in a new store, and starts maintaining
+// the key cache. It returns ErrMasterKey for the wrong master key and ErrUnencrypted for a store that has data but
+// no keys, and then changes nothing. Close also closes inner, but a failed Open leaves it open.
 func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	setDefault(&cfg.Poll, time.Second)
-	setDefault(&cfg.Trust, 4*time.Second)
-	setDefault(&cfg.Cache, 16384)
-	setDefault(&cfg.Idle, 5*time.Minute)
-	setDefault(&cfg.Settle, 10*time.Minute)
+	cfg = cfg.withDefaults()
 	s := &Store{
 		Inner:    inner,
 		failures: failures{log: cfg.Logger},
 		keyCache: &keyCache{
-			store:  inner,
-			master: cfg.Master,
-			cfg:    cfg,
-			start:  time.Now(),
-			byTenant: make(map[string]*list.Element),
-			destroyedAt:  make(map[string]int64),
+			store:       inner,
+			master:      cfg.Master,
+			cfg:         cfg,
+			start:       time.Now(),
+			byTenant:    make(map[string]*list.Element),
+			destroyedAt: make(map[string]int64),
 		},
 	}
+
 	var err error
 	if s.storeKeys, err = s.keyCache.loadOrCreateStoreKeys(ctx); err != nil {
 		return nil, err
@@ -111,25 +116,31 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	if s.codec, err = codec.New(); err != nil {
 		return nil, err
 	}
-	var mark int64
+
+	// The cache is empty, so earlier key changes do not matter: start polling after the latest one.
+	var cursor int64
 	if !cfg.Lone {
-		if _, mark, err = inner.KeyChanges(ctx, -1, 0); err != nil {
+		if _, cursor, err = inner.KeyChanges(ctx, -1, 0); err != nil {
 			return nil, err
 		}
 	}
-	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		s.keyCache.maintain(watching, mark, func(err error) { s.count(failKeys, "", "changes of keys", err) })
+
+	// The cache is maintained until Close. ctx only bounds the call to Open.
+	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		s.keyCache.maintain(background, cursor, func(err error) { s.count(failKeys, "", "changes of keys", err) })
 	})
 	s.stop = func() {
 		cancel()
-		watcher.Wait()
+		wg.Wait()
 	}
 	return s, nil
 }
 
-func (s *Store) writesLatestFormat() bool { return s.keyCache.cfg.Newest == nil || s.keyCache.cfg.Newest() }
+func (s *Store) writesLatestFormat() bool {
+	return s.keyCache.cfg.Newest == nil || s.keyCache.cfg.Newest()
+}
 
 func setDefault[T int | time.Duration](v *T, to T) {
 	if *v <= 0 {
@@ -137,7 +148,7 @@ func setDefault[T int | time.Duration](v *T, to T) {
 	}
 }
 
-// Close ends the watch and closes the store below. Idempotent.
+// Close stops maintaining the key cache and closes the underlying store. It is idempotent.
 func (s *Store) Close() error {
 	s.once.Do(func() {
 		s.stop()
@@ -146,44 +157,44 @@ func (s *Store) Close() error {
 	return s.err
 }
 
-// ErrUnencrypted says that a store has content and no keys.
+// ErrUnencrypted means that a store has data but no keys.
 var ErrUnencrypted = errors.New(
 	"the store has data but no encryption keys: it was written before the first release (commit 4e08b37), or is incomplete",
 )
 
-// own reads the store's own keys, which prove the master key, or makes them.
-func (r *keyCache) loadOrCreateStoreKeys(ctx context.Context) (*keys, error) {
+// loadOrCreateStoreKeys returns the store keys, and creates them in a new store. Unwrapping them verifies the
+// master key.
+func (c *keyCache) loadOrCreateStoreKeys(ctx context.Context) (*keys, error) {
 	for {
-		rec, err := r.store.Keys(ctx, storeapi.StoreKeys)
+		rec, err := c.store.Keys(ctx, storeapi.StoreKeys)
 		if err == nil {
-			return r.unwrapStoreKeys(ctx, rec)
+			return c.unwrapStoreKeys(ctx, rec)
 		}
 		if !errors.Is(err, storeapi.ErrNotFound) {
 			return nil, err
 		}
-		if err := r.checkStoreIsEmpty(ctx); err != nil {
+
+		if err := c.checkStoreIsEmpty(ctx); err != nil {
 			return nil, err
 		}
-		k, err := newKeys(storeapi.StoreKeys)
-		if err != nil {
+		if rec, err = c.newRecord(storeapi.StoreKeys, 1); err != nil {
 			return nil, err
 		}
-		now := time.Now()
-		if rec, err = r.wrap(k, 1, now, now); err != nil {
-			return nil, err
-		}
-		if err := r.store.PutKeys(ctx, rec); err != nil && !errors.Is(err, storeapi.ErrKeysChanged) {
+
+		// Nodes that start together race here. The next iteration reads the winner's record.
+		if err := c.store.PutKeys(ctx, rec); err != nil && !errors.Is(err, storeapi.ErrKeysChanged) {
 			return nil, err
 		}
 	}
 }
 
-// checkStoreIsEmpty refuses to make keys beside content. Keys are looked for once more then:
-// another node may just have made them, and content after them.
-func (r *keyCache) checkStoreIsEmpty(ctx context.Context) error {
-	there, err := r.store.HasContent(ctx)
-	if err == nil && there {
-		_, err = r.store.Keys(ctx, storeapi.StoreKeys)
+// checkStoreIsEmpty returns ErrUnencrypted if the store has data but no store keys. New keys could not decrypt
+// that data.
+func (c *keyCache) checkStoreIsEmpty(ctx context.Context) error {
+	hasData, err := c.store.HasContent(ctx)
+	if err == nil && hasData {
+		// Another node may have created the keys, and then data, since the caller found none.
+		_, err = c.store.Keys(ctx, storeapi.StoreKeys)
 	}
 	if errors.Is(err, storeapi.ErrNotFound) {
 		return ErrUnencrypted
@@ -191,9 +202,9 @@ func (r *keyCache) checkStoreIsEmpty(ctx context.Context) error {
 	return err
 }
 
-// unwrapStoreKeys says plainly what is wrong with a master key that is not the store's.
-func (r *keyCache) unwrapStoreKeys(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
-	data, err := r.master.unwrap(ctx, rec.Master, rec.Wrapped, keyRecordAAD(rec.Tenant, rec.Version))
+// unwrapStoreKeys is like unwrap, with errors that explain to an operator why the node cannot start.
+func (c *keyCache) unwrapStoreKeys(ctx context.Context, rec storeapi.KeyRecord) (*keys, error) {
+	data, err := c.master.unwrap(ctx, rec.Master, rec.Wrapped, keyRecordAAD(rec.Tenant, rec.Version))
 	switch {
 	case errors.Is(err, ErrMasterKey):
 		return nil, fmt.Errorf("the store was encrypted with a different master key: %w", err)
@@ -206,8 +217,7 @@ func (r *keyCache) unwrapStoreKeys(ctx context.Context, rec storeapi.KeyRecord) 
 	return decodeRecord(rec, data)
 }
 
-// Exists tells whether a store has keys already, and so needs the master key they
-// were made under.
+// Exists reports whether a store already has keys, and so needs the master key that wrapped them.
 func Exists(ctx context.Context, store storeapi.KeyStore) (bool, error) {
 	_, err := store.Keys(ctx, storeapi.StoreKeys)
 	if errors.Is(err, storeapi.ErrNotFound) {
@@ -216,12 +226,12 @@ func Exists(ctx context.Context, store storeapi.KeyStore) (bool, error) {
 	return err == nil, err
 }
 
-// seal encrypts one value of a tenant, packed where that pays.
+// seal encrypts one value. With pack, it first compresses the value if that makes it smaller.
 func (s *Store) seal(k *keys, plain []byte, pack bool, aad []byte) ([]byte, error) {
 	return s.sealWithFlags(k, plain, pack, aad, 0)
 }
 
-// sealWithFlags is seal with flags of one's own.
+// sealWithFlags is seal with additional header flags.
 func (s *Store) sealWithFlags(k *keys, plain []byte, pack bool, aad []byte, flags byte) ([]byte, error) {
 	if k == s.storeKeys {
 		flags |= flagStore
@@ -231,6 +241,7 @@ func (s *Store) sealWithFlags(k *keys, plain []byte, pack bool, aad []byte, flag
 			plain, flags = z, flags|flagPacked
 		}
 	}
+
 	out, err := k.seal(plain, aad, flags)
 	if err != nil {
 		return nil, s.failed(failSeal, k.tenant, aadKind(aad), err)
@@ -238,7 +249,7 @@ func (s *Store) sealWithFlags(k *keys, plain []byte, pack bool, aad []byte, flag
 	return out, nil
 }
 
-// keysForWrite gives the keys that seal what a tenant writes.
+// keysForWrite returns the keys that encrypt a tenant's writes, and creates them on the first write.
 func (s *Store) keysForWrite(ctx context.Context, tenant string) (*keys, error) {
 	k, err := s.keyCache.getOrCreate(ctx, tenant)
 	if err != nil {
@@ -247,7 +258,7 @@ func (s *Store) keysForWrite(ctx context.Context, tenant string) (*keys, error) 
 	return k, nil
 }
 
-// unseal gives the value that was stored at a place.
+// unseal decrypts and decompresses a stored value. It counts and logs failures.
 func (s *Store) unseal(ctx context.Context, tenant string, b, aad []byte) ([]byte, error) {
 	plain, err := s.openValue(ctx, tenant, b, aad)
 	if err != nil {
@@ -256,25 +267,28 @@ func (s *Store) unseal(ctx context.Context, tenant string, b, aad []byte) ([]byt
 	return plain, nil
 }
 
-// openValue is unseal, with errors as they are, uncounted.
+// openValue is unseal without counting or classifying errors.
 func (s *Store) openValue(ctx context.Context, tenant string, b, aad []byte) ([]byte, error) {
 	k, err := s.keysForRead(ctx, tenant, b)
 	var plain []byte
 	if err == nil {
 		plain, err = k.open(b, aad)
 	}
-	if errors.Is(err, errUnknownKey) && k != s.storeKeys { // rotated elsewhere?
+
+	// Another node may have rotated the key since the last poll.
+	if errors.Is(err, errUnknownKey) && k != s.storeKeys {
 		if k, err = s.keyCache.load(ctx, tenant); err == nil {
 			plain, err = k.open(b, aad)
 		}
 	}
+
 	if err == nil && b[1]&flagPacked != 0 {
 		plain, err = s.codec.InflateTo(nil, plain)
 	}
 	return plain, err
 }
 
-// keysForRead gives the keys for a value.
+// keysForRead returns the keys that a value's header selects: the store keys or the tenant's.
 func (s *Store) keysForRead(ctx context.Context, tenant string, b []byte) (*keys, error) {
 	switch {
 	case len(b) < headLen || !codec.Sealed(b):
@@ -285,44 +299,48 @@ func (s *Store) keysForRead(ctx context.Context, tenant string, b []byte) (*keys
 	return s.keyCache.get(ctx, tenant)
 }
 
-// aadKind reads the first part of a place, for messages.
+// aadKind returns the first part of associated data, such as "event", for error messages.
 func aadKind(aad []byte) string {
 	what, _, _ := cutText(aad[1:])
 	return string(what)
 }
 
-// Destroy makes everything of a tenant unreadable, on every node and in every copy of
-// the store, by destroying its keys. It returns when no node can use them any more. A
-// tenant that writes again gets new keys. Unknown tenants are no error.
+// Destroy destroys a tenant's keys, which makes its data unreadable on every node and in every copy of the store
+// (crypto-shredding). It returns once no node can use the keys. A tenant that writes again gets new keys. An
+// unknown tenant is not an error.
 //
-// What the tenant needs to go on erasing itself must be in a snapshot marked Blank at
-// the head of its journal before.
+// Before the call, any state that the tenant needs to finish its erasure must be saved in a Blank snapshot at the
+// head of its journal.
 func (s *Store) Destroy(ctx context.Context, tenant string) error {
-	if strings.HasPrefix(tenant, "#") || tenant == "" {
+	if isReservedName(tenant) || tenant == "" {
 		return fmt.Errorf("sealed: invalid tenant id %q", tenant)
 	}
+
 	if err := s.DestroyKeys(ctx, tenant); err != nil {
 		return s.failed(failKeys, tenant, "keys", err)
 	}
-	switch _, err := s.keyCache.load(ctx, tenant); {
+
+	// Loading the destroyed record evicts this node's cached keys at once. Other nodes learn of it by polling.
+	_, err := s.keyCache.load(ctx, tenant)
+	switch {
 	case errors.Is(err, errNoKeys):
-		return nil
-	case errors.Is(err, errDestroyed):
+		return nil // the tenant never had keys
 	case err == nil:
-		return nil // it has new ones already
-	default:
+		return nil // the tenant already has new keys, whose creation waited for the old ones to expire
+	case !errors.Is(err, errDestroyed):
 		return err
 	}
+
 	s.log.Info("destroyed a tenant's keys", "tenant", tenant)
 	return s.keyCache.waitForCacheExpiry(ctx, tenant)
 }
 
-// KeyInfo tells of a tenant's keys what anybody may know.
+// KeyInfo is the non-secret metadata of a tenant's keys.
 type KeyInfo struct {
-	Tenant    string // storeapi.StoreKeys for the store's own
+	Tenant    string // storeapi.StoreKeys for the store keys
 	Version   int64
-	Master    string // id of the master key
-	Primary   string // id of the key that seals
+	Master    string // ID of the master key that wraps them
+	Primary   string // ID of the key that encrypts new data
 	Created   time.Time
 	Rotated   time.Time
 	Destroyed bool
@@ -340,7 +358,7 @@ func keyInfo(r storeapi.KeyRecord) KeyInfo {
 	}
 }
 
-// List lists up to limit tenants' keys after one, by name.
+// List returns the key metadata of up to limit tenants whose names sort after the given one.
 func (s *Store) List(ctx context.Context, after string, limit int) ([]KeyInfo, error) {
 	for {
 		list, err := s.ListKeys(ctx, after, limit)
@@ -348,10 +366,12 @@ func (s *Store) List(ctx context.Context, after string, limit int) ([]KeyInfo, e
 			return nil, err
 		}
 		after = list[len(list)-1].Tenant
+
 		list = slices.DeleteFunc(list, isInternalRecord)
 		if len(list) == 0 {
-			continue
+			continue // an empty result would end the caller's paging
 		}
+
 		out := make([]KeyInfo, len(list))
 		for i, r := range list {
 			out[i] = keyInfo(r)
