@@ -56,16 +56,16 @@ type blockReader struct {
 	block    []byte
 	inflated []byte
 	rest     []byte // the unread part of block or inflated
-	fault    error
+	readErr  error
 }
 
 // Read implements io.Reader.
 func (r *blockReader) Read(p []byte) (int, error) {
-	for len(r.rest) == 0 && r.fault == nil {
-		r.rest, r.fault = r.nextBlock()
+	for len(r.rest) == 0 && r.readErr == nil {
+		r.rest, r.readErr = r.nextBlock()
 	}
-	if r.fault != nil {
-		return 0, r.fault
+	if r.readErr != nil {
+		return 0, r.readErr
 	}
 	n := copy(p, r.rest)
 	r.rest = r.rest[n:]

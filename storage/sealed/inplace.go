@@ -13,9 +13,9 @@ import (
 // inPlaceOpener decrypts the frames of one stream in place. Tink allocates a new buffer for each frame, which
 // for a large index costs as much as the decryption. Tink's layout is prefix, nonce, ciphertext and tag.
 type inPlaceOpener struct {
-	of  *keys
-	id  uint32
-	gcm cipher.AEAD // the cipher of key id; nil falls back to Tink
+	source *keys
+	id     uint32
+	gcm    cipher.AEAD // the cipher of key id; nil falls back to Tink
 }
 
 // openBody is [keys.openBody]. It overwrites body, unless its key is unknown.
@@ -23,7 +23,7 @@ func (p *inPlaceOpener) openBody(k *keys, body, aad []byte) ([]byte, error) {
 	if k.destroyed.Load() || !k.hasKeyFor(body) {
 		return k.openBody(body, aad)
 	}
-	if id := binary.BigEndian.Uint32(body[1:]); p.of != k || p.id != id {
+	if id := binary.BigEndian.Uint32(body[1:]); p.source != k || p.id != id {
 		*p = inPlaceOpener{k, id, k.gcm(id)}
 	}
 	if p.gcm == nil || len(body) < keyIDLen+p.gcm.NonceSize() {
