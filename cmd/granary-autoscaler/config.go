@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// group is a part of a cluster, by its name in the API.
+// group is a scaling group, by its enum name in the API.
 type group string
 
 const (
@@ -24,21 +24,21 @@ func (g group) String() string {
 	return strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(string(g), "SCALING_GROUP_"), "_", "-"))
 }
 
-// workload is what runs the instances of a group.
+// workload is the Deployment or StatefulSet that runs the instances of a group.
 type workload struct{ resource, name string }
 
 func (w workload) String() string { return strings.TrimSuffix(w.resource, "s") + "/" + w.name }
 
-// bounds are how many instances there may be; 0: as many as the cluster says.
+// bounds are the minimum and maximum number of instances. 0 leaves a bound to the cluster.
 type bounds struct{ least, most int }
 
-// config is how the program was called.
+// config holds the parsed flags.
 type config struct {
 	server, tokenFile, caFile string
 	kubeconfig, namespace     string
 	listen                    string
 	lease                     string
-	dry                       *bool // nil: outside Kubernetes
+	dry                       *bool // nil means a dry run only outside Kubernetes
 	workloads                 map[group]workload
 	bounds                    map[group]bounds
 }

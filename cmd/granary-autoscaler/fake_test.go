@@ -13,24 +13,24 @@ import (
 	"testing"
 )
 
-// world is a Kubernetes API and a cluster of Granary, which notes what happens to it.
+// world fakes the Kubernetes API and a Granary cluster, and records the changes made to them.
 type world struct {
 	mu       sync.Mutex
-	objects  map[string]map[string]any // of Kubernetes, by path
+	objects  map[string]map[string]any // Kubernetes objects, by path
 	version  int
 	plan     []decision
 	nodes    map[string]string // states, by name
 	done     []string
 	asked    []size
-	broken   bool // Granary answers with an error
-	conflict bool // the next write of Kubernetes comes too late
+	broken   bool // Granary responds with an error
+	conflict bool // the next Kubernetes write fails with a conflict
 }
 
 func (w *world) note(format string, args ...any) {
 	w.done = append(w.done, fmt.Sprintf(format, args...))
 }
 
-// happened is what was changed so far.
+// happened returns the changes so far.
 func (w *world) happened() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -182,7 +182,7 @@ func (w *world) granary(out http.ResponseWriter, r *http.Request) {
 	case "/granary.v1.ClusterService/ListNodes":
 		var nodes []map[string]string
 		for name, state := range w.nodes {
-			if state == draining { // it has left at the next look
+			if state == draining { // it will have left by the next poll
 				w.nodes[name] = left
 			}
 			nodes = append(nodes, map[string]string{

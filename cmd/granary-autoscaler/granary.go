@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// granary is a cluster of Granary, as its operator sees it.
+// granary is a client of a Granary cluster's operator API.
 type granary struct {
 	server, tokenFile string
 	client            *http.Client
@@ -41,12 +41,12 @@ func newGranary(c config) (*granary, error) {
 	return &granary{server: c.server, tokenFile: c.tokenFile, client: &http.Client{
 		Transport: t,
 		Timeout:   callTime,
-		// An API does not redirect; following could carry the token elsewhere.
+		// The API never redirects, and following a redirect could send the token to another host.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
 }
 
-// size is what this program knows of a group, and the nodes do not.
+// size is what only the autoscaler knows about a group, and sends with its request for a plan.
 type size struct {
 	Group        group  `json:"group"`
 	Instances    int    `json:"instances,omitempty"`
@@ -55,7 +55,7 @@ type size struct {
 	UnchangedFor string `json:"unchangedFor,omitempty"`
 }
 
-// decision is how many instances a group should have.
+// decision is the recommended number of instances for a group.
 type decision struct {
 	Group      group    `json:"group"`
 	Instances  int      `json:"instances"`
@@ -77,7 +77,7 @@ func (d decision) why() string {
 	return strings.Join(all, "; ")
 }
 
-// plan asks how many instances there should be.
+// plan fetches the scaling plan.
 func (g *granary) plan(ctx context.Context, sizes []size) ([]decision, error) {
 	var out struct {
 		Decisions []decision `json:"decisions"`
@@ -86,7 +86,7 @@ func (g *granary) plan(ctx context.Context, sizes []size) ([]decision, error) {
 	return out.Decisions, err
 }
 
-// States of a node that matter to who removes it.
+// The node states that matter when scaling down.
 const (
 	live     = "NODE_STATE_LIVE"
 	left     = "NODE_STATE_LEFT"
@@ -94,13 +94,13 @@ const (
 	draining = "NODE_STATE_DRAINING"
 )
 
-// node is where a node stands. Alive tells that its process runs.
+// node is a node's membership state. alive reports whether gossip sees its process.
 type node struct {
 	state string
 	alive bool
 }
 
-// nodes lists all, by name.
+// nodes returns all nodes, by name.
 func (g *granary) nodes(ctx context.Context) (map[string]node, error) {
 	all := make(map[string]node)
 	for page := ""; ; {
@@ -124,13 +124,13 @@ func (g *granary) nodes(ctx context.Context) (map[string]node, error) {
 	}
 }
 
-// drain lets a node give its share away.
+// drain starts moving a node's partitions to other nodes.
 func (g *granary) drain(ctx context.Context, name string) error {
 	return g.call(ctx, "DrainNode", map[string]any{"name": name}, &struct{}{})
 }
 
-// call speaks the Connect protocol with JSON, which is a POST: generated code would bring the
-// whole of granary's module along.
+// call makes a Connect RPC as a plain JSON POST. The generated client would make this module depend on all of
+// Granary's.
 func (g *granary) call(ctx context.Context, method string, in, out any) error {
 	token, err := os.ReadFile(g.tokenFile)
 	if err != nil {

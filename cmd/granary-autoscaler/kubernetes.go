@@ -17,17 +17,18 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// kubernetes is a namespace. Its objects are untyped: the types of all API groups would take
-// minutes to compile.
+// kubernetes is a client for one namespace. It uses untyped objects, because the typed clients of all API groups
+// take minutes to compile.
 type kubernetes struct {
 	client    dynamic.Interface
 	namespace string
 }
 
-// podNamespace is where Kubernetes tells a pod its namespace.
+// podNamespace is the file in which Kubernetes provides a pod's namespace.
 const podNamespace = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
-// connect leads to Kubernetes: nil, and no error, outside of it. inside tells that this is a pod.
+// connect returns a Kubernetes client. Outside Kubernetes and without --kubeconfig, it returns nil and no error.
+// inside reports whether the client uses the pod's own credentials.
 func connect(c config) (k *kubernetes, inside bool, err error) {
 	conf, err := rest.InClusterConfig()
 	inside = err == nil
@@ -64,7 +65,7 @@ func (k *kubernetes) workloads(w workload) dynamic.ResourceInterface {
 	)
 }
 
-// replicas reads how many pods were asked for.
+// replicas returns the desired number of pods of a workload.
 func (k *kubernetes) replicas(ctx context.Context, w workload) (int, error) {
 	scale, err := k.workloads(w).Get(ctx, w.name, metav1.GetOptions{}, "scale")
 	if err != nil {
@@ -74,7 +75,7 @@ func (k *kubernetes) replicas(ctx context.Context, w workload) (int, error) {
 	return int(n), err
 }
 
-// scale asks for another number of pods, unless somebody else has just done so.
+// scale changes the number of replicas. It fails if another client has changed it concurrently.
 func (k *kubernetes) scale(ctx context.Context, w workload, from, to int) error {
 	scale, err := k.workloads(w).Get(ctx, w.name, metav1.GetOptions{}, "scale")
 	if err != nil {
@@ -92,14 +93,14 @@ func (k *kubernetes) scale(ctx context.Context, w workload, from, to int) error 
 	return nil
 }
 
-// lease lets one of several autoscalers act.
+// lease elects one leader among several autoscalers, with a Kubernetes Lease.
 type lease struct {
 	k        *kubernetes
 	name, id string
-	lasts    time.Duration // without being renewed
+	lasts    time.Duration // how long it is valid without renewal
 
-	seen   string    // the last renewal of another's, and when it was seen:
-	seenAt time.Time // clocks of machines differ
+	seen   string    // the last renewal by another holder
+	seenAt time.Time // when it was seen, by the local clock, because clocks differ
 }
 
 func (l *lease) objects() dynamic.ResourceInterface {
@@ -110,7 +111,7 @@ func (l *lease) objects() dynamic.ResourceInterface {
 	)
 }
 
-// hold takes or renews the lease; false while another has it.
+// hold acquires or renews the lease. It returns false while another autoscaler holds it.
 func (l *lease) hold(ctx context.Context, now time.Time) (bool, error) {
 	o, err := l.objects().Get(ctx, l.name, metav1.GetOptions{})
 	if kerrors.IsNotFound(err) {
@@ -138,7 +139,7 @@ func (l *lease) hold(ctx context.Context, now time.Time) (bool, error) {
 	return l.won(err)
 }
 
-// won tells whether a write went through before another's.
+// won interprets the result of a write to the lease. A conflict means that another autoscaler was first.
 func (l *lease) won(err error) (bool, error) {
 	switch {
 	case kerrors.IsConflict(err), kerrors.IsAlreadyExists(err):
@@ -157,7 +158,7 @@ func (l *lease) fill(o *unstructured.Unstructured, now time.Time) {
 	}
 }
 
-// release lets another one act at once.
+// release gives up the lease, so that another autoscaler can take over immediately.
 func (l *lease) release(ctx context.Context) error {
 	o, err := l.objects().Get(ctx, l.name, metav1.GetOptions{})
 	if err != nil {

@@ -1,11 +1,10 @@
-// Command granary-autoscaler gives the parts of a Granary cluster on Kubernetes as many
-// instances as the cluster asks for. It is a program and a module of its own, so that the
-// client of Kubernetes is no part of granary.
+// Command granary-autoscaler scales the workloads of a Granary cluster on Kubernetes to the sizes that the
+// cluster recommends. It is a separate program and module, so that granary does not depend on the Kubernetes
+// client.
 //
-// Every 30 seconds it asks the cluster for its scaling plan, and carries it out through the
-// scale subresources of a Deployment and of StatefulSets. Nodes that own knowledge bases are
-// drained before they are removed. What is decided, and why, the nodes know; see
-// docs/guides/autoscaling.md.
+// Every 30 seconds, it fetches the cluster's scaling plan and applies it through the scale subresources of a
+// Deployment and of StatefulSets. It drains nodes that own knowledge bases before it removes them. The nodes
+// make the decisions and give the reasons; see docs/guides/autoscaling.md.
 package main
 
 import (

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// lines is a log that is read while it is written.
+// lines is a log buffer that is safe to read while it is written.
 type lines struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -37,7 +37,7 @@ func quick() pace {
 	return pace{every: 30 * time.Millisecond, failed: 30 * time.Millisecond, patient: time.Minute, lease: time.Minute}
 }
 
-// begin runs an autoscaler; the function that it gives ends it, as SIGTERM does.
+// begin starts an autoscaler. It returns the log, and a function that stops it as SIGTERM does.
 func begin(t *testing.T, c config, p pace) (*lines, func()) {
 	t.Helper()
 	out := &lines{}
@@ -66,7 +66,7 @@ func await(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// G3: what grows does so at once, in the workload that runs the group.
+// G3: scaling up happens immediately, in the workload that runs the group.
 func TestPlansAreCarriedOut_G1_G3(t *testing.T) {
 	w, c := newWorld(t)
 	w.plan = []decision{{Group: api, Instances: 3, Target: 6}, {Group: processing, Instances: 5, Target: 5}, {
@@ -99,7 +99,7 @@ func TestPlansAreCarriedOut_G1_G3(t *testing.T) {
 	}
 }
 
-// G3: a node gives its knowledge bases away before Kubernetes removes it, one after the other.
+// G3: nodes are drained one at a time, each before Kubernetes removes it.
 func TestHostsAreDrainedBeforeTheyGo_G3(t *testing.T) {
 	w, c := newWorld(t)
 	w.plan = []decision{{Group: api, Instances: 3, Target: 2}, {Group: processing, Instances: 5, Target: 3}}
@@ -112,7 +112,7 @@ func TestHostsAreDrainedBeforeTheyGo_G3(t *testing.T) {
 	}
 }
 
-// G3: a node that an autoscaler drained before it ended does not stay about without a share.
+// G3: a node that an earlier autoscaler drained but did not remove is removed.
 func TestDrainedHostsDoNotStay_G3(t *testing.T) {
 	w, c := newWorld(t)
 	w.nodes["host-4"] = left
@@ -121,7 +121,7 @@ func TestDrainedHostsDoNotStay_G3(t *testing.T) {
 	await(t, "it is removed", func() bool { return w.happened() == "host 5→4" })
 }
 
-// G3: of two autoscalers one acts; the other takes over when that one ends.
+// G3: only one of two autoscalers acts, and the other takes over when it exits.
 func TestOneAutoscalerActs_G3(t *testing.T) {
 	w, c := newWorld(t)
 	first, end := begin(t, c, quick())
@@ -140,7 +140,7 @@ func TestOneAutoscalerActs_G3(t *testing.T) {
 	if w.happened() != "gateway 3→6" {
 		t.Error(w.happened())
 	}
-	// One that says nothing is given up after the lease has run out.
+	// A leader that stops renewing is replaced after its lease expires.
 	w.set(func() { w.holder("somebody") })
 	p := quick()
 	p.lease = 200 * time.Millisecond
@@ -162,7 +162,7 @@ func (w *world) holder(name string) {
 	w.objects[leases]["spec"].(map[string]any)["holderIdentity"] = name
 }
 
-// G3: failures change nothing and are tried again; outside Kubernetes all is only told.
+// G3: a failure changes nothing and is retried. Outside Kubernetes, decisions are only logged.
 func TestFailuresAndDryRunsChangeNothing_G3(t *testing.T) {
 	w, c := newWorld(t)
 	w.plan, w.broken = []decision{
@@ -177,7 +177,7 @@ func TestFailuresAndDryRunsChangeNothing_G3(t *testing.T) {
 	await(t, "it goes on, also after somebody was quicker", func() bool { return w.happened() == "gateway 3→6" })
 	end()
 	w.set(func() { w.plan[0].Target = 12 })
-	c.kubeconfig, c.dry = "", nil // as outside
+	c.kubeconfig, c.dry = "", nil // as outside Kubernetes
 	log, _ = begin(t, c, quick())
 	await(t, "the plan is told", func() bool {
 		return strings.Contains(log.String(), "target=12") && strings.Contains(log.String(), "it is busy")
@@ -187,7 +187,7 @@ func TestFailuresAndDryRunsChangeNothing_G3(t *testing.T) {
 	}
 }
 
-// F1: the manual has every series that is shown, and no other.
+// F1: the manual lists exactly the series that are exported.
 func TestTheManualHasEverySeries_F1(t *testing.T) {
 	c := newCounts()
 	c.planned(decision{Group: api})

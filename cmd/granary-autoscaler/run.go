@@ -17,12 +17,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// pace is how often the cluster is looked at.
+// pace holds the timing of the reconciliation loop.
 type pace struct {
 	every   time.Duration
-	failed  time.Duration // after an error
-	patient time.Duration // with a node that is drained
-	lease   time.Duration // how long another waits for an autoscaler that says nothing
+	failed  time.Duration // the interval after an error
+	patient time.Duration // how long one round waits for a draining node
+	lease   time.Duration // how long a standby waits for a leader that stopped renewing
 }
 
 func defaultPace() pace {
@@ -87,13 +87,13 @@ func (c config) run(ctx context.Context, p pace, log *slog.Logger) error {
 	return nil
 }
 
-// identity tells autoscalers apart, those of one machine too.
+// identity returns an id that is unique even among autoscalers on one machine.
 func identity() string {
 	host, _ := os.Hostname()
 	return fmt.Sprintf("%s_%d_%d", host, os.Getpid(), time.Now().UnixNano())
 }
 
-// loop looks at the cluster until ctx ends, while it holds the lease.
+// loop reconciles periodically until ctx is canceled, and then releases the lease.
 func (s *scaler) loop(ctx context.Context, p pace, l *lease) {
 	for ctx.Err() == nil {
 		wait := p.every
@@ -113,12 +113,12 @@ func (s *scaler) loop(ctx context.Context, p pace, l *lease) {
 	if l != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 		defer cancel()
-		_ = l.release(ctx) // else it runs out
+		_ = l.release(ctx) // if this fails, the lease expires
 	}
 }
 
 func (s *scaler) round(ctx context.Context, p pace, l *lease) (err error) {
-	// No change of this round comes when another may have taken over.
+	// End the round well before the lease expires, so that it changes nothing after another leader took over.
 	ctx, cancel := context.WithTimeout(ctx, p.lease/2)
 	defer cancel()
 	leads := !s.dry
@@ -131,7 +131,7 @@ func (s *scaler) round(ctx context.Context, p pace, l *lease) (err error) {
 	return s.look(ctx)
 }
 
-// counts is what the program shows of itself.
+// counts holds the autoscaler's metrics and readiness.
 type counts struct {
 	reg       *prometheus.Registry
 	leader    prometheus.Gauge
@@ -210,7 +210,7 @@ func (c *counts) scaled(w workload, up bool) {
 	c.changes.WithLabelValues(w.String(), direction).Inc()
 }
 
-// serve answers probes and Prometheus.
+// serve serves the health probes and the metrics.
 func (c *counts) serve(ctx context.Context, address string, log *slog.Logger) (stop func(), err error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	if err != nil {

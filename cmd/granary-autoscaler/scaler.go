@@ -11,38 +11,38 @@ import (
 	"time"
 )
 
-// cluster is what the scaler asks of Granary.
+// cluster is the part of Granary's API that the scaler calls.
 type cluster interface {
 	plan(ctx context.Context, sizes []size) ([]decision, error)
 	nodes(ctx context.Context) (map[string]node, error)
 	drain(ctx context.Context, name string) error
 }
 
-// runner is what runs the instances.
+// runner reads and sets the number of replicas of workloads.
 type runner interface {
 	replicas(ctx context.Context, w workload) (int, error)
 	scale(ctx context.Context, w workload, from, to int) error
 }
 
-// scaler carries out the plan of a cluster.
+// scaler applies a cluster's scaling plan.
 type scaler struct {
 	cluster   cluster
-	runner    runner // nil: only tell
+	runner    runner // nil only logs the plan
 	dry       bool
 	workloads map[group]workload
 	bounds    map[group]bounds
 	log       *slog.Logger
 	count     *counts
-	poll      time.Duration // between two looks at a node that is drained
-	patience  time.Duration // for it, in one round
+	poll      time.Duration // polling interval for a draining node
+	patience  time.Duration // how long one round waits for that node
 
-	asked   map[workload]int       // replicas at the last look
-	changed map[workload]time.Time // when that number was changed last; missing: nobody knows
-	parted  map[string]bool        // nodes that had left the cluster at the last look, and still ran
-	told    map[group]string       // of the last plan
+	asked   map[workload]int       // desired replicas in the previous round
+	changed map[workload]time.Time // time of the last change of replicas; absent if unknown
+	parted  map[string]bool        // nodes that had left the cluster but still ran in the previous round
+	told    map[group]string       // the last decision that was logged
 }
 
-// look asks for the plan and carries it out.
+// look fetches the plan and applies it.
 func (s *scaler) look(ctx context.Context) error {
 	replicas, err := s.read(ctx)
 	if err != nil {
@@ -54,14 +54,14 @@ func (s *scaler) look(ctx context.Context) error {
 	}
 	targets := s.targets(plan)
 	var errs []error
-	// What grows comes first: to drain a node may take a while.
+	// Scale up first, because draining a node may take a while.
 	for _, grow := range []bool{true, false} {
 		for _, w := range slices.SortedFunc(maps.Keys(replicas), func(a, b workload) int {
 			return strings.Compare(a.String(), b.String())
 		}) {
 			n, to := replicas[w], targets[w]
 			if to == 0 {
-				to = n // the cluster says nothing of it
+				to = n // the plan has no target for this workload
 			}
 			switch {
 			case grow && to > n:
@@ -74,7 +74,7 @@ func (s *scaler) look(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// read tells how many instances were asked for, and notes changes.
+// read returns the desired replicas of each workload, and records when they have changed.
 func (s *scaler) read(ctx context.Context) (map[workload]int, error) {
 	out := make(map[workload]int)
 	if s.runner == nil {
@@ -93,7 +93,7 @@ func (s *scaler) read(ctx context.Context) (map[workload]int, error) {
 	return out, nil
 }
 
-// sizes is what the cluster is told.
+// sizes builds the request for a plan.
 func (s *scaler) sizes(replicas map[workload]int) []size {
 	var out []size
 	for _, g := range []group{api, processing, vectorSearch} {
@@ -110,7 +110,7 @@ func (s *scaler) sizes(replicas map[workload]int) []size {
 	return out
 }
 
-// targets gives each workload the largest target of the groups that it runs.
+// targets returns, for each workload, the largest target of the groups that it runs.
 func (s *scaler) targets(plan []decision) map[workload]int {
 	out := make(map[workload]int)
 	for _, d := range plan {
@@ -137,7 +137,7 @@ func codes(d decision) (out []string) {
 	return out
 }
 
-// scale asks for another number of instances.
+// scale sets the number of replicas, or only logs it in a dry run.
 func (s *scaler) scale(ctx context.Context, w workload, from, to int) error {
 	if s.dry {
 		s.log.Info("would scale", "what", w, "from", from, "to", to)
@@ -155,9 +155,8 @@ func (s *scaler) scale(ctx context.Context, w workload, from, to int) error {
 	return nil
 }
 
-// shrink removes instances. Kubernetes removes the last pod of a StatefulSet: its node gives its
-// knowledge bases away before, and there is one at a time. Pods of a Deployment do so when they
-// are told to end.
+// shrink scales a workload down. Kubernetes removes the last pod of a StatefulSet, so shrink drains that pod's
+// node first, and removes one pod per round. The pods of a Deployment drain themselves on SIGTERM.
 func (s *scaler) shrink(ctx context.Context, w workload, n, to int) error {
 	if w.resource != "statefulsets" || w == s.workloads[vectorSearch] {
 		if to == n {
@@ -175,8 +174,8 @@ func (s *scaler) shrink(ctx context.Context, w workload, n, to int) error {
 	parted := at.state == left && at.alive
 	switch {
 	case to == n && (!parted || !s.parted[last]):
-		// One that was drained and still runs at the next look, too, is of no use to anybody; it
-		// comes back when it is started again.
+		// A drained node that still runs in the next round is useless, so that round removes it. It rejoins the
+		// cluster when it is started again.
 		s.parted = map[string]bool{last: parted}
 		return nil
 	case s.dry:
@@ -198,10 +197,10 @@ func (s *scaler) shrink(ctx context.Context, w workload, n, to int) error {
 	return nil
 }
 
-// errDraining says that a node has not left yet; the next look goes on with it.
+// errDraining means that a node has not left yet. The next round continues to wait for it.
 var errDraining = errors.New("a node is still draining")
 
-// drained lets a node leave, and waits for it.
+// drained drains a node, and waits until it has left.
 func (s *scaler) drained(ctx context.Context, name string, at node) error {
 	if at.state == live {
 		s.log.Info("draining node", "node", name)

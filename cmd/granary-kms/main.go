@@ -1,14 +1,12 @@
-// Command granary-kms wraps and unwraps Granary's master key with a key of a key
-// service: AWS KMS, Google Cloud KMS or the transit engine of HashiCorp Vault. It is a
-// program of its own, and a module of its own, so that the drivers of key services are
-// no part of granary, which runs it when a node starts and when the master key is
-// rotated.
+// Command granary-kms wraps and unwraps Granary's master key with a key management service: AWS KMS, Google
+// Cloud KMS or the transit engine of HashiCorp Vault. It is a separate program and module, so that granary does
+// not depend on their SDKs. granary runs it when a node starts and when the master key is rotated.
 //
 //	granary-kms wrap|unwrap --uri URI --bind TEXT
 //
-// What is to be wrapped comes on standard input, what is wrapped goes to standard
-// output. Credentials are the driver's own: the environment and files of the AWS and
-// Google SDKs, VAULT_TOKEN. Nothing of the input ever goes to standard error.
+// It reads its input from standard input, and writes the result to standard output. Each driver finds its own
+// credentials: in the environment and files of the AWS and Google SDKs, or in VAULT_TOKEN. The input is never
+// written to standard error.
 package main
 
 import (
@@ -31,7 +29,7 @@ import (
 	"github.com/tink-crypto/tink-go/v2/tink"
 )
 
-// maxInput bounds what is wrapped: some master keys.
+// maxInput limits the size of the input, which is a few master keys.
 const maxInput = 64 << 10
 
 func main() {
@@ -78,12 +76,12 @@ func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 	return err
 }
 
-// client is what the drivers have in common.
+// client is the interface that all KMS drivers implement.
 type client interface {
 	GetAEAD(keyURI string) (tink.AEAD, error)
 }
 
-// keyOf opens the key a URI names.
+// keyOf returns the KMS key that uri identifies.
 func keyOf(ctx context.Context, uri string) (tink.AEAD, error) {
 	var c client
 	var err error
@@ -107,8 +105,8 @@ func keyOf(ctx context.Context, uri string) (tink.AEAD, error) {
 	return key, nil
 }
 
-// vaultOf speaks to the transit engine at the URI's host. Token, authority and what
-// else a client of Vault needs come from the environment (VAULT_TOKEN, VAULT_CACERT …).
+// vaultOf returns a client of the transit engine at the URI's host. The token, the CA and other settings come
+// from the environment, such as VAULT_TOKEN and VAULT_CACERT.
 func vaultOf(uri string) (client, error) {
 	u, err := url.Parse(uri)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// vault is a transit engine that keeps what it was given under a number.
+// vault starts a fake transit engine, which stores each plaintext and returns its number as the ciphertext.
 func vault(t *testing.T) *httptest.Server {
 	t.Helper()
 	kept := map[string]map[string]string{}
@@ -61,8 +61,7 @@ func do(t *testing.T, in string, args ...string) (string, error) {
 	return out.String(), err
 }
 
-// I2: what Vault wraps it unwraps, bound to what it was bound to, and for nobody
-// without a token; no error tells what was to be wrapped.
+// I2: unwrapping requires the same associated data and a valid token, and no error reveals the plaintext.
 func TestI2_VaultWrapsAndUnwraps(t *testing.T) {
 	uri := "hcvault://" + vault(t).Listener.Addr().String() + "/transit/keys/granary"
 	wrapped, err := do(t, "SECRET master key", "wrap", "--uri", uri, "--bind", "b")

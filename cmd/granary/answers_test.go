@@ -19,22 +19,22 @@ import (
 	"time"
 )
 
-// question is a command line, or a request of the API, with what is to be answered.
+// question is a command line or an API request, with its expected response.
 type question struct {
 	As string `json:"as"`
-	// Args may also be a request: POST, method, idempotency key, body; or the last checkpoint
-	// of an audit: PROVE, number:hash, which audit.
+	// Args is a command line, or one of two special forms: {"POST", method, idempotency key, body} sends an API
+	// request, and {"PROVE", number:hash, audit flags...} verifies an audit log against a known checkpoint.
 	Args []string `json:"args"`
-	// Lines is how much is read of an output without an end; 0: it has one.
+	// Lines is the number of lines to read from a command that does not exit, or 0 for one that does.
 	Lines int `json:"lines,omitempty"`
-	// Answer is the JSON, or the text, that the first release printed. Null stands for what
-	// differs each time. What later versions say beside it does not matter.
+	// Answer is the JSON or text that the release printed. Null marks a value that differs between runs. Fields
+	// that later versions add are ignored.
 	Answer any `json:"answer"`
 }
 
 func (q question) String() string { return q.As + ": " + strings.Join(q.Args, " ") }
 
-// answer asks the server.
+// answer runs q against the server, and returns its parsed output.
 func (s *server) answer(q question) any {
 	s.t.Helper()
 	switch {
@@ -48,7 +48,7 @@ func (s *server) answer(q question) any {
 	return parseAnswer(s.run(q.As, q.Args...))
 }
 
-// prove verifies an export of an audit that has to go on from a known checkpoint.
+// prove verifies that an export of the audit log contains a known checkpoint.
 func (s *server) prove(as, known string, which ...string) any {
 	s.t.Helper()
 	dir := s.t.TempDir()
@@ -59,7 +59,7 @@ func (s *server) prove(as, known string, which ...string) any {
 	return nil
 }
 
-// begin gives the first lines of an output without an end.
+// begin returns the first lines of a command that does not exit, such as watch.
 func (s *server) begin(as string, lines int, args ...string) string {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 10*time.Second)
@@ -70,7 +70,7 @@ func (s *server) begin(as string, lines int, args ...string) string {
 	return strings.Join(all[:min(lines, len(all))], "")
 }
 
-// until ends something when it has so many lines.
+// until is a writer that calls end once it has received enough lines.
 type until struct {
 	lines int
 	end   func()
@@ -86,11 +86,11 @@ func (u *until) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// unstable are fields that follow from the machine, from how often it was asked, from how
-// well a version finds words, or from defaults, which later versions may change.
+// unstable lists the fields that depend on the machine, on earlier requests, on a version's text analysis, or on
+// defaults that later versions may change.
 var unstable = []string{"parts", "highlights", "lastUseTime", "effectiveConfig", "applied", "limits", "documentLimit"}
 
-// parseAnswer reads JSON, also of several lines; other text is text.
+// parseAnswer parses JSON or JSON Lines. It returns other text unchanged.
 func parseAnswer(text string) any {
 	var all []any
 	for d := json.NewDecoder(strings.NewReader(text)); ; {
@@ -110,7 +110,7 @@ func parseAnswer(text string) any {
 	return all
 }
 
-// without takes fields out of an answer, at any depth.
+// without removes fields from a parsed response, at any depth.
 func without(v any, fields []string) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -129,7 +129,7 @@ func without(v any, fields []string) any {
 	return v
 }
 
-// lacking lists where an answer does not say what is wanted.
+// lacking lists the paths at which got lacks or contradicts a value of want.
 func lacking(at string, want, got any) []string {
 	switch want := want.(type) {
 	case nil:
@@ -161,22 +161,23 @@ func lacking(at string, want, got any) []string {
 	return nil
 }
 
-// later tells a revision from an earlier one. What waited when the first release was killed
-// is done in the steps of today, which can be more.
+// later reports whether got is a later revision than want. The current version may need more events to finish
+// the work that was pending when the release was killed.
 func later(want, got any) bool {
 	a, wrong := strconv.ParseInt(fmt.Sprint(want), 10, 64)
 	b, alsoWrong := strconv.ParseInt(fmt.Sprint(got), 10, 64)
 	return wrong == nil && alsoWrong == nil && b > a
 }
 
-// near tells two scores: each version computes its own, and the order of hits is compared.
+// near reports whether both values are scores. Scores differ between versions, so only the order of hits is
+// compared.
 func near(want, got any) bool {
 	a, isNumber := want.(float64)
 	b, alsoNumber := got.(float64)
 	return isNumber && alsoNumber && a != math.Trunc(a) && 0 < min(a, b) && max(a, b) <= 1
 }
 
-// common is what two answers to the same question have in common.
+// common returns the parts that two responses to the same question have in common.
 func common(a, b any) any {
 	switch a := a.(type) {
 	case map[string]any:

@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
-// Each command of each release is there, and takes each of its flags with the same
-// kind of value. Others may stand beside them.
+// Every command of every release still exists, and accepts all its flags with the same value types. New commands
+// and flags are allowed.
 func TestReleasedCommandsAreAccepted_I5(t *testing.T) {
 	there := map[string][]string{}
 	listCommands(there, "granary", command(cmdutil.Env{}))
@@ -33,8 +33,7 @@ func TestReleasedCommandsAreAccepted_I5(t *testing.T) {
 	}
 }
 
-// listCommands lists the flags of a command, each with the kind of its value, and those of
-// the commands below it, by every name they have.
+// listCommands records the flags and value types of c and its subcommands, under each of their aliases.
 func listCommands(to map[string][]string, name string, c *cobra.Command) {
 	c.InitDefaultHelpFlag()
 	add := func(f *pflag.Flag) {

@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// call finds where a command line of ours begins: alone, behind a variable, in a pipe.
+// call matches the start of a granary command: at the start of a line, after a variable, or in a pipeline.
 var call = regexp.MustCompile(`(?:^|[|;&()] *|[A-Z_]+=[^ ]* )(?:\./bin/)?granary +`)
 
 func TestExamplesInTheDocumentationAreCommandsOfTheBinary(t *testing.T) {
@@ -54,8 +54,8 @@ func TestExamplesInTheDocumentationAreCommandsOfTheBinary(t *testing.T) {
 	}
 }
 
-// understood parses a command line without running it. What has an ellipsis is cut short,
-// and its arguments are not counted.
+// understood parses a command line without running it. If the line is abbreviated with an ellipsis, the number
+// of its arguments is not checked.
 func understood(line []string) error {
 	cmd, rest, err := command(cmdutil.Env{}).Find(line)
 	if err != nil {
@@ -77,7 +77,7 @@ func understood(line []string) error {
 	return cmd.ValidateArgs(args)
 }
 
-// codeLines are the lines of code blocks, with continued ones joined.
+// codeLines returns the lines of a page's code blocks, with continuation lines joined.
 func codeLines(page string) []string {
 	var lines []string
 	code, joined := false, ""
@@ -99,8 +99,7 @@ func codeLines(page string) []string {
 	return lines
 }
 
-// words cuts a command line as a shell would, up to its end, a pipe or a comment, and
-// leaves redirections out.
+// words splits a command line as a shell would, up to a pipe or a comment, and drops redirections.
 func words(line string) []string {
 	var out []string
 	var word strings.Builder

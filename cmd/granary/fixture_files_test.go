@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// read gives a fixture, unpacked if it is packed.
+// read returns the content of a fixture, and decompresses .zst files.
 func read(t testing.TB, name string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(fixtures, name))
@@ -32,7 +32,7 @@ func read(t testing.TB, name string) []byte {
 	return data
 }
 
-// write keeps a fixture.
+// write saves a fixture, and compresses .zst files.
 func write(t testing.TB, name string, data []byte) {
 	t.Helper()
 	if filepath.Ext(name) == ".zst" {
@@ -44,8 +44,8 @@ func write(t testing.TB, name string, data []byte) {
 	check(t, os.WriteFile(filepath.Join(fixtures, name), data, 0o644))
 }
 
-// pack gives the files of a data folder as a tar file, without what a server makes anew,
-// and without the shared memory of processes that are gone.
+// pack returns a data folder as a tar file. It omits what a server recreates, and the lock and shared memory
+// files of processes that have exited.
 func pack(t testing.TB, dir string) []byte {
 	t.Helper()
 	var out bytes.Buffer

@@ -24,14 +24,14 @@ var makeWith = flag.String("make", "",
 
 func source(name string) string { return filepath.Join(fixtures, "sources", name) }
 
-// maker fills a store by the command line, as its users would.
+// maker populates a store through the command line, as users would.
 type maker struct {
 	inquiry
-	start func() *server // another one on the same store
-	slow  string         // URL of a source that never comes
+	start func() *server // starts another server on the same store
+	slow  string         // URL of a source that never responds
 }
 
-// makeFixtures makes all anew.
+// makeFixtures regenerates all fixtures of the first release.
 func makeFixtures(t *testing.T, path string) {
 	old := binary(path)
 	slow, config := neverAnswers(t)
@@ -61,14 +61,14 @@ func makeDatabase(t *testing.T, old program, slow, config string) {
 	answers(t, old, "database", openDatabase, list)
 }
 
-// dumpDatabase keeps a database and the keys in dir, as the fixtures that have the prefix release.
+// dumpDatabase saves a dump of the database, and the keys in dir, as fixtures with the prefix release.
 func dumpDatabase(t *testing.T, release, url, dir string) {
 	for _, key := range []string{"master-key", "signing-key"} {
 		data, err := os.ReadFile(filepath.Join(dir, key))
 		check(t, err)
 		write(t, release+key, data)
 	}
-	// Without what only psql understands, and settings that not all versions of PostgreSQL know.
+	// Remove psql's meta-commands, and settings that not all PostgreSQL versions have.
 	dump, err := exec.CommandContext(
 		t.Context(),
 		"pg_dump",
@@ -94,11 +94,11 @@ func makeArchives(t *testing.T, old program) {
 		check(t, os.WriteFile(filepath.Join(fixtures, name), []byte(s.run("acme", strings.Fields(what)...)), 0o644))
 	}
 	s.end(nil)
-	// Documents of archives are parsed and cut anew, which later versions may do better.
+	// An import parses and chunks the documents again, which later versions may do differently.
 	answers(t, old, "archives", openArchives, nil, "revision", "chunkCount", "embeddedChunkCount", "chunks")
 }
 
-// answers asks the first release for what it stored.
+// answers records the first release's responses about the data that it stored.
 func answers(t *testing.T, old program, name string, open opened, list []question, but ...string) {
 	s := open(t, old)
 	s.settle()
@@ -111,14 +111,14 @@ func answers(t *testing.T, old program, name string, open opened, list []questio
 	again.end(nil)
 }
 
-// restart ends the server, by a kill or in the orderly way, and starts the next.
+// restart stops or kills the server, and starts a new one.
 func (m *maker) restart(cause error) {
 	m.end(cause)
 	m.server = m.start()
 }
 
-// fill makes everything a store can hold, and ends the server with documents under way. It
-// gives what can only be asked now.
+// fill creates every kind of data that a store can hold, and stops the server while documents are being
+// processed. It returns the questions that can only be recorded during this run.
 func fill(t *testing.T, slow, masterKey string, end error, start func() *server) []question {
 	m := &maker{start: start, slow: slow}
 	m.server = start()
@@ -145,7 +145,7 @@ func fill(t *testing.T, slow, masterKey string, end error, start func() *server)
 	return m.list
 }
 
-// credentials are API keys, requests that may be repeated, and what proves the audit.
+// credentials creates an API key, idempotent requests and audit checkpoints, and records questions about them.
 func (m *maker) credentials() {
 	key := strings.TrimSpace(m.run("acme", "key", "create", "ci", "--role", "editor", "--kb", "handbook"))
 	m.ask(key, "whoami", "--json")
@@ -179,7 +179,7 @@ func (m *maker) tenants() {
 	m.run("acme", "key", "revoke", ids[0])
 }
 
-// add adds a document and waits for its end.
+// add adds a document and waits until it is processed.
 func (m *maker) add(as, kb, file, id string, more ...string) {
 	m.run(
 		as,
@@ -225,7 +225,7 @@ func (m *maker) rotateMaster(file string) {
 	m.run(asOperator, "cluster", "keys", "rotate-master")
 }
 
-// former makes a tenant, erases it, and gives its name to the next.
+// former creates a tenant, erases it, and reuses its name for a new tenant.
 func (m *maker) former() {
 	for _, kb := range []string{"before", "after"} {
 		m.run("globex", "kb", "create", kb)
@@ -241,10 +241,15 @@ func (m *maker) former() {
 			})
 		}
 	}
-	m.add("globex", "after", "fire.pdf", "fire") // archives have none: an import would take seconds to start the engine
+	m.add(
+		"globex",
+		"after",
+		"fire.pdf",
+		"fire",
+	) // not in the archives: an import would take seconds to start the PDF engine
 }
 
-// quarantine leaves a document alone that took the server down five times.
+// quarantine gets a document quarantined, by killing the server five times while it is processed.
 func (m *maker) quarantine() {
 	m.run("acme", "doc", "add", "tickets", m.slow+"/a.html", "--id", "slow")
 	m.kill("slow", 5)
@@ -253,7 +258,7 @@ func (m *maker) quarantine() {
 	})
 }
 
-// kill kills the server so many times, each time in another run of a document.
+// kill kills the server the given number of times, each time during another attempt to process doc.
 func (m *maker) kill(doc string, times int) {
 	for run := range times {
 		m.await("another run", func() bool {
@@ -273,8 +278,8 @@ func (s *server) await(what string, there func() bool) {
 	}
 }
 
-// neverAnswers is a web server whose answers do not come, and a configuration that lets a
-// server ask it.
+// neverAnswers starts a web server that never responds. It returns its URL, and a configuration that allows
+// fetching from it.
 func neverAnswers(t testing.TB) (url, config string) {
 	over := make(chan struct{})
 	web := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// inquiry collects questions with the first release's answers.
+// inquiry records questions together with a release's responses.
 type inquiry struct {
 	*server
 	list []question
 }
 
-// ask asks, and gives the answer.
+// ask runs a question, records it, and returns the response.
 func (i *inquiry) ask(as string, args ...string) any {
 	q := question{As: as, Args: args}
 	q.Answer = i.answer(q)
@@ -21,7 +21,7 @@ func (i *inquiry) ask(as string, args ...string) any {
 	return q.Answer
 }
 
-// begin of a stream of events, and what follows the first of them.
+// watch records the first events of a knowledge base, and a watch that resumes after the first of them.
 func (i *inquiry) watch(as, kb string, lines int) {
 	q := question{As: as, Args: []string{"watch", kb, "--json", "--no-progress", "--from-start"}, Lines: lines}
 	q.Answer = i.answer(q)
@@ -35,7 +35,7 @@ func (i *inquiry) watch(as, kb string, lines int) {
 	})
 }
 
-// items are what a list has, by the ids in their names.
+// items returns the entries of a list response, and the ids in their names.
 func items(answer any, field string) (ids []string, all []map[string]any) {
 	list, _ := answer.(map[string]any)[field].([]any)
 	for _, item := range list {
@@ -46,7 +46,7 @@ func items(answer any, field string) (ids []string, all []map[string]any) {
 	return ids, all
 }
 
-// everything asks for all that a store has.
+// everything records questions about all data in the store.
 func (i *inquiry) everything() {
 	for _, tenant := range []string{"acme", "globex"} {
 		for _, what := range []string{"tenant get", "tenant config", "workspace list", "role list", "key list"} {
@@ -55,7 +55,7 @@ func (i *inquiry) everything() {
 		counts, _ := i.ask(tenant, "usage", "--recount", "--json").(map[string]any)["recounts"].([]any)
 		for n := range counts {
 			if counts[n].(map[string]any)["metric"] == "concurrent_processing" {
-				counts[n] = nil // a node gives places back when they were idle for a while
+				counts[n] = nil // unstable: a node releases idle concurrency permits after a while
 			}
 		}
 		receipts, _ := items(i.ask(tenant, "receipt", "list", "--json"), "receipts")
@@ -78,7 +78,7 @@ func (i *inquiry) everything() {
 		nil,
 		"cluster",
 		"dead-letters",
-	); code == 0 { // a server that is alone has no list
+	); code == 0 { // a standalone server has no such list
 		i.ask(asOperator, "cluster", "dead-letters", "--json")
 	}
 	i.ask(asOperator, "POST", "granary.v1.ErasureAdminService/ListTenantErasures", "", "{}")
@@ -95,8 +95,8 @@ func (i *inquiry) knowledgeBase(tenant, kb string) {
 	}
 }
 
-// keep writes the questions, with what two openings of the same store have in common, but
-// for some fields.
+// keep saves the questions as a fixture. Each response is reduced to what a second run on the same store also
+// returns, without the omitted fields.
 func keep(again *server, name string, list []question, but ...string) {
 	for n := range list {
 		list[n].Answer = without(common(list[n].Answer, again.answer(list[n])), but)

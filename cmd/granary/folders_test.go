@@ -21,9 +21,8 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// K1, K2: whatever is done to folders, adding one gives each of its files the document of its
-// own that it has now, and syncing one leaves no other, also after a sync that was cut off.
-// Other folders' documents stay as they are.
+// K1, K2: after any changes to a folder, adding it gives each file its own up-to-date document, and syncing it
+// also removes all others, even after an interrupted sync. The documents of other folders are not affected.
 func TestFoldersAndKnowledgeBaseAgree_K1_K2(t *testing.T) {
 	data := t.TempDir()
 	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--tier", "unlimited")
@@ -47,7 +46,7 @@ func TestFoldersAndKnowledgeBaseAgree_K1_K2(t *testing.T) {
 	}
 }
 
-// folders are two folders whose files come from a few names and texts, so that many are equal.
+// folders are two folders whose files are drawn from a few names and texts, so that many are identical.
 type folders struct {
 	t    *testing.T
 	s    *server
@@ -123,7 +122,7 @@ func (f *folders) compare() {
 	}
 }
 
-// cutOff begins a sync that is ended somewhere on its way.
+// cutOff starts a sync and interrupts it at a random moment.
 func (f *folders) cutOff(folder string) {
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Duration(f.r.IntN(20))*time.Millisecond)
 	defer cancel()
@@ -131,10 +130,10 @@ func (f *folders) cutOff(folder string) {
 	f.s.program(ctx, f.s.env("dev"), nil, &out, &out, "sync", f.kb, folder, "--force")
 }
 
-// text is what a document is compared by.
+// text holds the fields by which a document is compared with its file.
 type text struct{ name, sha256 string }
 
-// files are the files of a folder by path.
+// files returns the files of a folder, by path.
 func (f *folders) files(folder string) map[string]text {
 	all := map[string]text{}
 	check(f.t, filepath.WalkDir(folder, func(path string, e fs.DirEntry, err error) error {
@@ -150,7 +149,7 @@ func (f *folders) files(folder string) map[string]text {
 	return all
 }
 
-// documents are the documents of the knowledge base by the path that they come from.
+// documents returns the documents of the knowledge base, by the path of their origin.
 func (f *folders) documents() map[string]text {
 	f.t.Helper()
 	var list struct {
@@ -168,8 +167,7 @@ func (f *folders) documents() map[string]text {
 	return all
 }
 
-// A folder that was moved as a whole keeps its documents, and one whose files are all gone
-// loses none without --force.
+// A moved folder keeps its documents, and an emptied folder loses none without --force.
 func TestMovedAndEmptiedFolders_K2(t *testing.T) {
 	data, root := t.TempDir(), t.TempDir()
 	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data)

@@ -19,20 +19,20 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// What the first release wrote, see the README there.
+// fixtures holds the data that the first release wrote; see the README there.
 const fixtures = "testdata/format1"
 
 var pg = pgtest.New(pgtest.Options{TCP: true})
 
 func TestMain(m *testing.M) { nodetest.Main(m, pg.Close) }
 
-// opened starts a server of some version on a copy of what the first release wrote.
+// opened starts the given version of the server on a copy of a release's data.
 type opened func(t testing.TB, p program) *server
 
-// openFolder copies the data folder of a server that was killed.
+// openFolder starts a server on a copy of the first release's data folder, whose server was killed.
 func openFolder(t testing.TB, p program) *server { return openFolderOf(t, p, "") }
 
-// openFolderOf does so for the release whose fixtures have this prefix.
+// openFolderOf is like openFolder for the release whose fixtures have the given prefix.
 func openFolderOf(t testing.TB, p program, release string) *server {
 	dir := t.TempDir()
 	unpack(t, release+"folder.tar.zst", dir)
@@ -43,10 +43,10 @@ func openFolderOf(t testing.TB, p program, release string) *server {
 	return serve(t, p, filepath.Join(dir, "dev-key"), "--dev", "--data", dir)
 }
 
-// openDatabase restores the dump of a database, whose servers were given their keys in files.
+// openDatabase starts a node on the first release's restored database dump, with its key files.
 func openDatabase(t testing.TB, p program) *server { return openDatabaseOf(t, p, "") }
 
-// openDatabaseOf does so for the release whose fixtures have this prefix.
+// openDatabaseOf is like openDatabase for the release whose fixtures have the given prefix.
 func openDatabaseOf(t testing.TB, p program, release string) *server {
 	url := pg.EmptyDatabase(t)
 	conn, err := pgx.Connect(t.Context(), url)
@@ -61,7 +61,7 @@ func openDatabaseOf(t testing.TB, p program, release string) *server {
 	_, err = conn.PgConn().Exec(t.Context(), string(read(t, release+"database.sql.zst"))).ReadAll()
 	check(t, err)
 	if release == "" {
-		// With a note of a later schema there is no way back that today's nodes would have to keep.
+		// Record a later schema version, so that the node does not have to keep a rollback possible.
 		_, err = conn.Exec(t.Context(), `UPDATE public.idempotency SET expires = now() + interval '1 hour';
 			INSERT INTO public.schema_sums (version, name, sum) VALUES (1000, 'later', '')`)
 	}
@@ -74,7 +74,7 @@ func openDatabaseOf(t testing.TB, p program, release string) *server {
 	return serveDatabase(t, p, url, dir, "")
 }
 
-// serveDatabase starts a node that is not for development.
+// serveDatabase starts a node on PostgreSQL, without --dev.
 func serveDatabase(t testing.TB, p program, url, dir, config string) *server {
 	file := filepath.Join(dir, "granary.yaml")
 	check(t, os.WriteFile(file, fmt.Appendf(nil, `
@@ -88,7 +88,7 @@ encryption: {master_key_file: %[1]s/master-key}
 		"--config", file, "--store", url, "--gossip", nodetest.FreeAddr(t), "--actors", nodetest.FreeAddr(t))
 }
 
-// openArchives imports a tenant into one, and a knowledge base into another.
+// openArchives imports the tenant archive into one tenant, and the knowledge base archive into another.
 func openArchives(t testing.TB, p program) *server {
 	dir := t.TempDir()
 	s := serve(t, p, filepath.Join(dir, "dev-key"), "--dev", "--data", dir)
@@ -97,9 +97,9 @@ func openArchives(t testing.TB, p program) *server {
 	return s
 }
 
-// What the first release stored opens whole: every document with its text, chunks and
-// vectors, settings, keys, roles, receipts and audit; what waited ends, and writes go on.
-// Its archives can be imported.
+// The first release's data opens completely: every document with its text, chunks and vectors, and the settings,
+// keys, roles, receipts and audit log. Pending documents finish, writes succeed, and its archives can be
+// imported.
 func TestFirstReleasesDataOpens_I5(t *testing.T) {
 	testsize.Large(t)
 	if *makeWith != "" {
@@ -121,7 +121,7 @@ func TestFirstReleasesDataOpens_I5(t *testing.T) {
 	}
 }
 
-// settle waits until no document is under way.
+// settle waits until no document is being processed.
 func (s *server) settle() {
 	s.t.Helper()
 	for _, tenant := range []string{"acme", "globex"} {
@@ -135,21 +135,21 @@ func (s *server) settle() {
 	}
 }
 
-// compare asks everything the first release was asked.
+// compare replays the recorded questions, and compares the responses with the release's.
 func (s *server) compare(name string) {
 	s.t.Helper()
 	var list []question
 	check(s.t, json.Unmarshal(read(s.t, name+".json"), &list))
 	for _, q := range list {
-		q.Answer = without(q.Answer, []string{"attempts"}) // the first release counted some runs twice
-		q.Answer = without(q.Answer, []string{"score"})    // today's model makes the vectors again
+		q.Answer = without(q.Answer, []string{"attempts"}) // the first release counted some attempts twice
+		q.Answer = without(q.Answer, []string{"score"})    // the current model recomputes the vectors
 		for _, what := range lacking("answer", q.Answer, s.answer(q)) {
 			s.t.Errorf("%s\n\t%s", q, what)
 		}
 	}
 }
 
-// isRebuilt waits until searches go by today's model, which nobody has asked for (N1).
+// isRebuilt waits until the automatic reindex has switched searches to the current model (N1).
 func (s *server) isRebuilt() {
 	s.t.Helper()
 	s.await("the generation of today's model", func() bool {
@@ -162,7 +162,7 @@ func (s *server) isRebuilt() {
 	})
 }
 
-// findsAsTyped looks for a word without its accents, which the first release did not find (K3).
+// findsAsTyped searches for a word without its diacritics, which the first release did not find (K3).
 func (s *server) findsAsTyped() {
 	s.t.Helper()
 	s.await("the index made anew", func() bool {

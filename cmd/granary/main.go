@@ -19,14 +19,14 @@ import (
 
 func main() { os.Exit(run()) }
 
-// run is apart from main so that the signals are released before the exit.
+// run is separate from main, so that its deferred cleanup runs before os.Exit.
 func run() int {
 	ctx, stop := untilSignal()
 	defer stop()
 	return cli.Execute(ctx, command(cmdutil.OSEnv()))
 }
 
-// untilSignal ends a context with the first signal. A second one ends the process at once.
+// untilSignal returns a context that the first signal cancels. A second signal kills the process immediately.
 func untilSignal() (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
@@ -46,7 +46,7 @@ func untilSignal() (context.Context, func()) {
 	return ctx, func() { cancel(nil) }
 }
 
-// command is the whole command line.
+// command builds the root command, with both the client and the server commands.
 func command(env cmdutil.Env) *cobra.Command {
 	env.ExtraCommands = []*cobra.Command{
 		node.ServeCommand(),

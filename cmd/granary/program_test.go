@@ -25,10 +25,10 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
-// program runs command lines of one version of granary until they end, or ctx does.
+// program runs a command line with one version of granary, until it exits or ctx is canceled.
 type program func(ctx context.Context, env map[string]string, stdin io.Reader, stdout, stderr io.Writer, args ...string) int
 
-// today is the version under test, in this process.
+// today runs the version under test, in this process.
 func today(ctx context.Context, env map[string]string, stdin io.Reader, stdout, stderr io.Writer, args ...string) int {
 	root := command(cmdutil.Env{
 		Stdin:  stdin,
@@ -40,10 +40,10 @@ func today(ctx context.Context, env map[string]string, stdin io.Reader, stdout, 
 	return cli.Execute(ctx, root)
 }
 
-// errKill as the cause of a context's end kills a binary instead of asking it to stop.
+// errKill, as the cause of a cancellation, kills a binary instead of sending it SIGTERM.
 var errKill = errors.New("kill")
 
-// binary is the version of a file.
+// binary returns the program that runs the executable at path.
 func binary(path string) program {
 	return func(ctx context.Context, env map[string]string, stdin io.Reader, stdout, stderr io.Writer, args ...string) int {
 		cmd := exec.CommandContext(ctx, path, args...)
@@ -70,17 +70,17 @@ type server struct {
 	t       testing.TB
 	program program
 	url     string
-	key     string            // file of the key that signs its tokens
-	tokens  map[string]string // by who has them
+	key     string            // path of the key that signs its tokens
+	tokens  map[string]string // by tenant name, or asOperator
 	end     func(cause error) // stops it and waits
 }
 
 const (
-	asOperator = "operator" // who steers the server; other names are tenants, and mean an admin of them
-	keyPrefix  = "grnk_"    // of API keys, which stand for themselves
+	asOperator = "operator" // the operator; any other name means an admin of that tenant
+	keyPrefix  = "grnk_"    // a name with this prefix is an API key, and is used as it is
 )
 
-// serve starts a server and waits until it answers. It ends with the test, if not before.
+// serve starts a server and waits until it is ready. It is stopped at the end of the test at the latest.
 func serve(t testing.TB, p program, key string, args ...string) *server {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(t.Context()))
@@ -111,7 +111,7 @@ func serve(t testing.TB, p program, key string, args ...string) *server {
 	return s
 }
 
-// tail is an output of which one thing is waited for.
+// tail is a writer that signals the first match of a pattern in its output.
 type tail struct {
 	mu    sync.Mutex
 	text  bytes.Buffer
@@ -133,7 +133,8 @@ func (w *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// token gives a credential of who asks: an operator, a tenant's admin, or a key itself.
+// token returns the credential for as: an operator token, a tenant admin's token, or as itself if it is an API
+// key.
 func (s *server) token(as string) string {
 	s.t.Helper()
 	if strings.HasPrefix(as, keyPrefix) || s.tokens[as] != "" {
@@ -153,7 +154,7 @@ func (s *server) token(as string) string {
 	return s.tokens[as]
 }
 
-// try runs a command line as somebody.
+// try runs a command line with the credential of as, and returns its output and exit code.
 func (s *server) try(as string, stdin io.Reader, args ...string) (stdout, stderr string, code int) {
 	s.t.Helper()
 	var out, errs bytes.Buffer
@@ -161,7 +162,7 @@ func (s *server) try(as string, stdin io.Reader, args ...string) (stdout, stderr
 	return out.String(), errs.String(), code
 }
 
-// env says which server, and who asks.
+// env returns the environment that selects this server and the credential of as.
 func (s *server) env(as string) map[string]string {
 	name := "GRANARY_TOKEN"
 	if as == asOperator {
@@ -170,7 +171,7 @@ func (s *server) env(as string) map[string]string {
 	return map[string]string{"GRANARY_SERVER": s.url, name: s.token(as)}
 }
 
-// run is try of what must succeed.
+// run is like try, but fails the test unless the command succeeds.
 func (s *server) run(as string, args ...string) string {
 	s.t.Helper()
 	out, errs, code := s.try(as, nil, args...)
@@ -180,7 +181,7 @@ func (s *server) run(as string, args ...string) string {
 	return out
 }
 
-// feed is run with a file as standard input.
+// feed is like run, with a file as standard input.
 func (s *server) feed(as, file string, args ...string) {
 	s.t.Helper()
 	f, err := os.Open(file)
@@ -191,7 +192,7 @@ func (s *server) feed(as, file string, args ...string) {
 	}
 }
 
-// post sends a request of the API as JSON, under an idempotency key.
+// post sends a JSON API request with an idempotency key.
 func (s *server) post(as, method, key, body string) string {
 	s.t.Helper()
 	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, s.url+"/"+method, strings.NewReader(body))

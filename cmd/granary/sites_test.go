@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// K2: a site on this machine is followed with the command line: what it would do, what it
-// did, a schedule of its own, and a server that says who runs it.
+// K2: a local website is synced with the command line: a dry run, a run and a schedule. The crawler's User-Agent
+// identifies who runs it.
 func TestAWebSiteIsFollowed_K2(t *testing.T) {
 	pages := t.TempDir()
 	write := func(name, text string) {
@@ -27,7 +27,7 @@ func TestAWebSiteIsFollowed_K2(t *testing.T) {
 	}
 	var mu sync.Mutex
 	agents := map[string]bool{}
-	files := http.FileServer(http.Dir(pages)) // knows conditional requests
+	files := http.FileServer(http.Dir(pages)) // supports conditional requests
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		agents[r.UserAgent()] = true

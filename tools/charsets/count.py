@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Counts how often letters follow one another, for package charsetguess.
+"""Computes the letter bigram and character frequencies for package charsetguess.
 
     count.py /usr/share/locale internal/pipeline/parse/charsetguess/letters.bin
 
-It reads the translations (*.mo) that a Debian system has, and keeps nothing of them but frequencies.
-The file is a row of languages, each with these fields, numbers in big-endian order:
+It reads the message catalogs (*.mo) of a Debian system, and keeps only frequencies from them.
+The output is a sequence of languages, each with these fields. Numbers are big-endian.
 
     2 bytes   its name
     1 byte    'P' if pairs of letters are counted, 'S' if single characters are
@@ -23,7 +23,7 @@ import struct
 import sys
 import unicodedata
 
-# A language's alphabet is what it uses of a charset that was made for it.
+# A language's alphabet is the set of letters that it uses from the legacy charset designed for it.
 ALPHABETS = {
     "cp1252": "en ca da de es fi fr is it nb nl pt sq sv",
     "cp1250": "cs hr hu pl ro sk sl",
@@ -37,8 +37,8 @@ ALPHABETS = {
 }
 LATIN = ("cp1252", "cp1250", "cp1254", "cp1257")
 
-# Folder, charset, and the first bytes of what the national standard lists as being in common use:
-# messages of programs have few words for food or family.
+# For each CJK language: its locale folder, its charset, and the lead bytes of the characters that the national
+# standard lists as common. Software messages alone have too few everyday words, such as food or family.
 SIGNS = {
     "ja": ("ja", "euc_jp", [0xA1, 0xA4, 0xA5, *range(0xB0, 0xD0)]),
     "ko": ("ko", "euc_kr", [0xA1, *range(0xB0, 0xC9)]),
@@ -46,14 +46,14 @@ SIGNS = {
     "tw": ("zh_TW", "big5", [0xA1, *range(0xA4, 0xC6)]),
 }
 
-# The old charsets lack the letters on the left, and their users wrote those on the right.
+# The legacy charsets lack the letters on the left, so their users wrote those on the right instead.
 SPELLING = str.maketrans("İșțȘȚی", "işţşţي")
 WORD = re.compile(r"(?:[^\W\d_ªºµ]|[\u0591-\u05c7\u064b-\u0652\u0e31-\u0e4e])+")
 PLACEHOLDER = re.compile(r"%[-\d$.l]*[a-zA-Z]|--?[a-z][-a-z]*|<[^>]*>|[_&]")
 
 
 def messages(root, folder):
-    """Yields original and translation of every message."""
+    """Yields the original and the translation of every message."""
     for path in sorted(pathlib.Path(root, folder, "LC_MESSAGES").glob("*.mo")):
         if path.name.startswith(("iso_639", "iso_3166_", "iso_3166-2")):
             continue  # thousands of foreign names

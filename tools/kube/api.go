@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// Object is any object of the API, as JSON has it.
+// Object is any Kubernetes object, as decoded JSON.
 type Object = map[string]any
 
-// StatusError is a refusal of the API.
+// StatusError is an error response of the API server.
 type StatusError struct {
 	Code    int
 	Reason  string // such as NotFound
@@ -27,19 +27,18 @@ type StatusError struct {
 // Error implements error.
 func (e *StatusError) Error() string { return fmt.Sprintf("%d %s: %s", e.Code, e.Reason, e.Message) }
 
-// NotFound tells whether the API says that there is no such object.
+// NotFound reports whether err is a 404 response.
 func NotFound(err error) bool {
 	var e *StatusError
 	return errors.As(err, &e) && e.Code == http.StatusNotFound
 }
 
-// Do sends a request with a JSON body to a path such as /api/v1/pods, and reads the answer into
-// out. Both may be nil.
+// Do sends in as JSON to a path such as /api/v1/pods, and decodes the response into out. Both may be nil.
 func (c *Cluster) Do(ctx context.Context, method, path string, in, out any) error {
 	return c.send(ctx, method, path, "application/json", in, out)
 }
 
-// Patch changes parts of an object, by a JSON merge patch.
+// Patch applies a JSON merge patch to an object.
 func (c *Cluster) Patch(ctx context.Context, path string, in, out any) error {
 	return c.send(ctx, http.MethodPatch, path, "application/merge-patch+json", in, out)
 }
@@ -84,11 +83,11 @@ func (c *Cluster) send(ctx context.Context, method, path, kind string, in, out a
 	return json.Unmarshal(text, out)
 }
 
-// Apply makes or changes an object as `kubectl apply --server-side --validate=strict` does: what
-// the API does not know is an error.
+// Apply creates or updates an object as `kubectl apply --server-side --validate=strict` does. Unknown fields are
+// an error.
 func (c *Cluster) Apply(ctx context.Context, o Object) error { return c.apply(ctx, o, "") }
 
-// Check is Apply without an effect: the API says whether it would take the object.
+// Check is Apply as a server-side dry run.
 func (c *Cluster) Check(ctx context.Context, o Object) error { return c.apply(ctx, o, "&dryRun=All") }
 
 func (c *Cluster) apply(ctx context.Context, o Object, how string) error {
@@ -106,7 +105,7 @@ func (c *Cluster) apply(ctx context.Context, o Object, how string) error {
 	)
 }
 
-// PathOf is where an object is in the API.
+// PathOf returns the URL path of an object, using API discovery.
 func (c *Cluster) PathOf(ctx context.Context, o Object) (string, error) {
 	version, _ := o["apiVersion"].(string)
 	kind, _ := o["kind"].(string)
@@ -141,7 +140,8 @@ func (c *Cluster) PathOf(ctx context.Context, o Object) (string, error) {
 	return "", fmt.Errorf("kube: the API has no %s %s", version, kind)
 }
 
-// Await polls until ok: what tests wait for happens in other processes.
+// Await polls until ok returns true, and fails the test on a timeout. It has to poll, because the awaited events
+// happen in other processes.
 func Await(t testing.TB, what string, ok func(context.Context) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -2,8 +2,8 @@ package kube
 
 import "syscall"
 
-// attributes make a process that ends when the tests do, in a group of its own: Ctrl-C at the
-// tests must not reach it before they have ended it.
+// attributes make the kernel kill the child when the test process exits. The child gets its own process group,
+// so that Ctrl-C reaches only the tests, which then stop it.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

@@ -4,5 +4,5 @@ package kube
 
 import "syscall"
 
-// attributes: only Linux can tie a process to its parent.
+// attributes returns nil, because only Linux can kill a child when its parent exits.
 func attributes() *syscall.SysProcAttr { return nil }

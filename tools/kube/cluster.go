@@ -17,21 +17,21 @@ import (
 	"testing"
 )
 
-// Cluster is a control plane that runs. Its methods may be called at the same time.
+// Cluster is a running control plane. It is safe for concurrent use.
 type Cluster struct {
 	URL        string // https://127.0.0.1:PORT
-	Token      string // of an administrator, who may act for others (Impersonate-User)
-	CAFile     string // authority of the server's certificate, PEM
-	Kubeconfig string // file with these three, for kubectl and others
+	Token      string // an administrator's token, which may impersonate others
+	CAFile     string // PEM file with the CA of the server's certificate
+	Kubeconfig string // kubeconfig file with the three values above
 
 	dir       string
 	client    *http.Client
-	account   string // acted for
+	account   string // the impersonated account, if any
 	processes []*process
 }
 
-// As is the same cluster for another account, such as system:serviceaccount:NAMESPACE:NAME, with
-// what RBAC gives it. With client-go that is rest.Config.Impersonate.
+// As returns a client that impersonates an account, such as system:serviceaccount:NAMESPACE:NAME, and has its
+// RBAC permissions. The equivalent in client-go is rest.Config.Impersonate.
 func (c *Cluster) As(account string) *Cluster {
 	return &Cluster{
 		URL:        c.URL,
@@ -43,8 +43,8 @@ func (c *Cluster) As(account string) *Cluster {
 	}
 }
 
-// Start starts a control plane for a test. Without its programs the test is skipped, or fails
-// when EnvRequire is set. It takes a few seconds, so tests of one package may want to share one.
+// Start starts a control plane for a test. If its programs are missing, the test is skipped, or fails if
+// EnvRequire is set. Starting takes a few seconds, so the tests of a package may want to share one.
 func Start(t testing.TB) *Cluster {
 	t.Helper()
 	c, err := Begin(t.Context())
@@ -57,13 +57,13 @@ func Start(t testing.TB) *Cluster {
 	return c
 }
 
-// Begin starts a control plane, as for a TestMain. Stop it when done.
+// Begin starts a control plane outside a test, for example in TestMain. The caller must stop it.
 func Begin(ctx context.Context) (*Cluster, error) {
 	paths, err := programs()
 	if err != nil {
 		return nil, err
 	}
-	// Another process may take a free port before ours do.
+	// Retry, because another process may take a free port before ours bind it.
 	for range 3 {
 		var c *Cluster
 		if c, err = start(ctx, paths); err == nil {
@@ -76,7 +76,7 @@ func Begin(ctx context.Context) (*Cluster, error) {
 	return nil, err
 }
 
-// start gives a cluster to stop even when it fails.
+// start makes one attempt. It returns a Cluster even on an error, which the caller must stop.
 func start(ctx context.Context, paths map[string]string) (*Cluster, error) {
 	c := &Cluster{Token: rand.Text()}
 	var err error
@@ -88,7 +88,7 @@ func start(ctx context.Context, paths map[string]string) (*Cluster, error) {
 		return c, err
 	}
 	c.URL = "https://127.0.0.1:" + strconv.Itoa(ports[2])
-	c.CAFile = filepath.Join(c.dir, "certs", "apiserver.crt") // made by the server, with its authority
+	c.CAFile = filepath.Join(c.dir, "certs", "apiserver.crt") // written by the server; includes its CA
 	c.Kubeconfig = filepath.Join(c.dir, "kubeconfig")
 	if err := c.writeFiles(); err != nil {
 		return c, err
@@ -159,16 +159,17 @@ func (c *Cluster) startAPI(ctx context.Context, path, store string, port int) er
 	}
 	return c.run(ctx, apiServer, path, ready, "--etcd-servers="+store, "--cert-dir="+c.file("certs"),
 		"--secure-port="+strconv.Itoa(port), "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-		"--endpoint-reconciler-type=none", // it refuses a loopback address
+		"--endpoint-reconciler-type=none", // the reconciler rejects a loopback address
 		"--service-cluster-ip-range=10.0.0.0/24", "--service-account-issuer="+c.URL,
 		"--service-account-key-file="+c.file("sa.key"), "--service-account-signing-key-file="+c.file("sa.key"),
 		"--authorization-mode=RBAC", "--token-auth-file="+c.file("tokens.csv"),
-		"--disable-admission-plugins=ServiceAccount") // it would hold pods back until accounts are there
+		"--disable-admission-plugins=ServiceAccount") // it would reject pods until their account exists
 }
 
-// startControllers: autoscalers decide each second, and on pods that have just begun.
+// startControllers starts the controller manager. HorizontalPodAutoscalers sync every second, and do not ignore
+// pods that have just started.
 func (c *Cluster) startControllers(ctx context.Context, path string) error {
-	started := func(ctx context.Context) bool { // it has made what each namespace gets
+	started := func(ctx context.Context) bool { // it has created the default service account
 		return answers(ctx, c.client, c.URL+"/api/v1/namespaces/default/serviceaccounts/default", c.Token)
 	}
 	return c.run(
@@ -186,7 +187,7 @@ func (c *Cluster) startControllers(ctx context.Context, path string) error {
 	)
 }
 
-// newClient is nil until the server has written its certificate.
+// newClient returns nil until the server has written its certificate.
 func (c *Cluster) newClient() *http.Client {
 	text, err := os.ReadFile(c.CAFile)
 	pool := x509.NewCertPool()
@@ -212,11 +213,11 @@ func answers(ctx context.Context, client *http.Client, url, token string) bool {
 	return res.Body.Close() == nil && res.StatusCode == http.StatusOK
 }
 
-// Stop ends all programs and removes their files. Idempotent.
+// Stop kills all programs and removes their files. It is idempotent.
 func (c *Cluster) Stop() error {
 	var errs []error
 	for _, p := range slices.Backward(c.processes) {
-		errs = append(errs, p.kill()) // nothing that they have is kept
+		errs = append(errs, p.kill()) // their state is discarded anyway
 	}
 	c.processes = nil
 	if c.client != nil {

@@ -15,7 +15,7 @@ const (
 	autoscaling = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers/web"
 )
 
-// web is a deployment whose pods ask for a whole core and a GiB.
+// web returns a Deployment whose pods each request one core and 1 GiB.
 func web(replicas int) kube.Object {
 	labels := kube.Object{"app": "web"}
 	return kube.Object{"apiVersion": "apps/v1", "kind": "Deployment", "metadata": kube.Object{"name": "web"},
@@ -29,7 +29,7 @@ func web(replicas int) kube.Object {
 		}}
 }
 
-// ready is how many pods of the deployment are.
+// ready returns the number of ready pods of the Deployment, or -1 on an error.
 func ready(ctx context.Context, c *kube.Cluster) int {
 	var d struct{ Status struct{ ReadyReplicas int } }
 	if c.Do(ctx, http.MethodGet, apps, nil, &d) != nil {
@@ -38,8 +38,8 @@ func ready(ctx context.Context, c *kube.Cluster) int {
 	return d.Status.ReadyReplicas
 }
 
-// The control plane is whole: it checks what it is given, its controllers make pods, the scale
-// subresource and an autoscaler change how many, and an account may do only what its role says.
+// The control plane is complete: it validates objects, its controllers create pods, the scale subresource and an
+// autoscaler change their number, and RBAC restricts an account to its role.
 func TestControlPlane(t *testing.T) {
 	c := kube.Start(t)
 	c.PlayNodes(t)
@@ -74,7 +74,7 @@ func TestControlPlane(t *testing.T) {
 
 	c.ServeMetrics(t, kube.Metrics{
 		Usage:  func(string) (int64, int64) { return 100, 1 << 20 },
-		Custom: func(string, string) int64 { return 200_000 }, // 200 a second
+		Custom: func(string, string) int64 { return 200_000 }, // 200 per second
 	})
 	metric := kube.Object{
 		"type": "Pods",

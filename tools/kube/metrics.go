@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// Metrics is what pods use, as a cluster's metrics server and its adapter for Prometheus tell it.
-// The functions are called by several goroutines.
+// Metrics supplies the pod metrics that metrics-server and the Prometheus adapter would report. Its functions
+// are called concurrently.
 type Metrics struct {
-	// Usage is the CPU in thousandths of a core and the memory in bytes of each container of a pod.
+	// Usage returns the CPU in millicores and the memory in bytes of each container of a pod.
 	Usage func(pod string) (milliCPU, bytes int64)
-	// Custom is a pod's value of the metric with this name, in thousandths.
+	// Custom returns a pod's value of the named metric, in thousandths.
 	Custom func(pod, metric string) int64
 }
 
@@ -26,8 +26,8 @@ const (
 	customMetrics   = "custom.metrics.k8s.io/v1beta2"
 )
 
-// ServeMetrics serves the APIs metrics.k8s.io and custom.metrics.k8s.io from the test, until it
-// ends. One test of a cluster can do so at a time.
+// ServeMetrics serves the metrics.k8s.io and custom.metrics.k8s.io APIs until the test ends. Only one test per
+// cluster can do so at a time.
 func (c *Cluster) ServeMetrics(t testing.TB, m Metrics) {
 	t.Helper()
 	s := httptest.NewTLSServer(m.handler(c))
@@ -40,7 +40,7 @@ func (c *Cluster) ServeMetrics(t testing.TB, m Metrics) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The API server passes requests on to a service. One with an external name may be in the test.
+	// The API server proxies these APIs to a Service. An ExternalName Service can point to the test process.
 	service := Object{"name": "metrics", "namespace": "kube-system"}
 	objects := []Object{{"apiVersion": "v1", "kind": "Service", "metadata": service,
 		"spec": Object{"type": "ExternalName", "externalName": at.Hostname(), "ports": []Object{{"port": port}}}}}
@@ -64,12 +64,12 @@ func (c *Cluster) ServeMetrics(t testing.TB, m Metrics) {
 	}
 }
 
-// handler speaks as much of both APIs as autoscalers ask for.
+// handler implements the parts of both APIs that HorizontalPodAutoscalers use.
 func (m Metrics) handler(c *Cluster) http.Handler {
 	mux := http.NewServeMux()
 	say := func(w http.ResponseWriter, o Object) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(o) // who asked may have gone
+		_ = json.NewEncoder(w).Encode(o) // the client may have disconnected
 	}
 	for api, resource := range map[string]string{resourceMetrics: "pods", customMetrics: "pods/any"} {
 		mux.HandleFunc("GET /apis/"+api, func(w http.ResponseWriter, _ *http.Request) {

@@ -20,8 +20,8 @@ type pod struct {
 	}
 }
 
-// PlayNodes says of each pod that it runs and is ready, until the test ends. Nothing runs in
-// them. What controllers make of it, such as readyReplicas, is real.
+// PlayNodes simulates kubelets until the test ends: it marks each pod as running and ready, though nothing runs
+// in it. What controllers derive from that, such as readyReplicas, is real.
 func (c *Cluster) PlayNodes(t testing.TB) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -41,7 +41,8 @@ func (c *Cluster) PlayNodes(t testing.TB) {
 	})
 }
 
-// playNodes leaves to the next round what fails, such as a pod that is deleted meanwhile.
+// playNodes marks the pending pods as ready. It leaves failures, such as a concurrently deleted pod, to the next
+// round.
 func (c *Cluster) playNodes(ctx context.Context) {
 	var waiting pods
 	if c.Do(ctx, http.MethodGet, "/api/v1/pods?fieldSelector=status.phase%3DPending", nil, &waiting) != nil {

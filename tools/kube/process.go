@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// patience bounds each start and each end. They take seconds, and more on a busy machine.
+// patience is the timeout for starting a program, and for Await. They take seconds, or longer on a busy machine.
 const patience = 2 * time.Minute
 
-// process is one program that runs.
+// process is a running program of the control plane.
 type process struct {
 	name  string
 	cmd   *exec.Cmd
@@ -24,8 +24,8 @@ type process struct {
 	log   tail
 }
 
-// begin starts a program. Its environment is empty, so that nothing of the machine's own
-// clusters gets in.
+// begin starts a program. It inherits no environment, so that it cannot pick up the machine's own cluster
+// configuration.
 func begin(name, path, dir string, args ...string) (*process, error) {
 	p := &process{name: name, ended: make(chan struct{})}
 	p.cmd = &exec.Cmd{
@@ -42,13 +42,13 @@ func begin(name, path, dir string, args ...string) (*process, error) {
 		return nil, fmt.Errorf("kube: %s: %w", name, err)
 	}
 	go func() {
-		_ = p.cmd.Wait() // how it ended is in its log
+		_ = p.cmd.Wait() // its log shows why it exited
 		close(p.ended)
 	}()
 	return p, nil
 }
 
-// await polls until ok, and fails when the program ends before that.
+// await polls until ok returns true, and fails if the program exits first.
 func (p *process) await(ctx context.Context, ok func(context.Context) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -64,7 +64,7 @@ func (p *process) await(ctx context.Context, ok func(context.Context) bool) erro
 	return nil
 }
 
-// kill ends the program at once: nothing of it is needed any more.
+// kill sends SIGKILL and waits for the exit.
 func (p *process) kill() error {
 	err := p.cmd.Process.Kill()
 	<-p.ended
@@ -74,7 +74,7 @@ func (p *process) kill() error {
 	return err
 }
 
-// tail keeps the last that a program said.
+// tail keeps the last 16 KiB of a program's output.
 type tail struct {
 	mu   sync.Mutex
 	kept []byte
@@ -98,7 +98,7 @@ func (l *tail) String() string {
 	return strings.TrimSpace(string(l.kept))
 }
 
-// freePorts asks the kernel for ports of the loopback interface, all different.
+// freePorts returns n distinct free loopback ports.
 func freePorts(ctx context.Context, n int) ([]int, error) {
 	ports := make([]int, n)
 	for i := range ports {

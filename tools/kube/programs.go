@@ -9,25 +9,25 @@ import (
 	"testing"
 )
 
-// What the environment says.
+// The environment variables that configure this package.
 const (
-	// EnvPrograms names a folder with the three programs. Default: those in PATH.
+	// EnvPrograms names the folder with the three programs. By default, they are looked up in PATH.
 	EnvPrograms = "GRANARY_KUBE_PROGRAMS"
-	// EnvRequire makes missing programs a failure.
+	// EnvRequire makes a test fail, instead of being skipped, if the programs are missing.
 	EnvRequire = "GRANARY_TEST_REQUIRE_KUBERNETES"
 )
 
-// ErrNoPrograms says that there is no control plane to run here.
+// ErrNoPrograms means that the programs of a control plane are not installed.
 var ErrNoPrograms = errors.New("kube: programs of a control plane are missing")
 
-// The programs.
+// The programs of a control plane.
 const (
 	etcd       = "etcd"
 	apiServer  = "kube-apiserver"
 	controller = "kube-controller-manager"
 )
 
-// programs finds the paths of all three.
+// programs returns the paths of the three programs, by name.
 func programs() (map[string]string, error) {
 	found := make(map[string]string)
 	for _, name := range []string{etcd, apiServer, controller} {

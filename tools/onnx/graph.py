@@ -20,7 +20,7 @@ MAX_TOKENS = 512
 
 
 def read_weights(path: Path) -> dict[str, NDArray[np.float32]]:
-    """Reads a safetensors file of bfloat16, which NumPy does not know."""
+    """Reads a safetensors file of bfloat16, a type that NumPy lacks."""
     data = path.read_bytes()
     start = 8 + struct.unpack_from("<Q", data)[0]
     weights = {}
@@ -54,7 +54,7 @@ class Graph:
         return self.constants[-1].name
 
     def cut(self, table: NDArray, axis: int) -> str:
-        """Returns as much of a table as the text is long."""
+        """Slices a table to the sequence length."""
         return self.op("Slice", table, np.array([0]), self.length, np.array([axis]))
 
     def linear(self, x: str, *modules: str) -> str:

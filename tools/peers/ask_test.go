@@ -24,7 +24,7 @@ import (
 
 const roundTime = 200 * time.Millisecond
 
-// call is what a grain knows of a call.
+// call is the part of a cluster call that a grain uses.
 type call interface {
 	Request() proto.Message
 	Reply(proto.Message, error)
@@ -66,8 +66,7 @@ func BenchmarkAskLocal_P1(b *testing.B) {
 	}
 }
 
-// measure runs one from c goroutines and gives calls per second and CPU
-// nanoseconds per call.
+// measure runs one in a loop on c goroutines, and returns the calls per second and the CPU nanoseconds per call.
 func measure(b *testing.B, c int, one func() error) (rate, cpu float64) {
 	var calls atomic.Int64
 	var wg sync.WaitGroup
@@ -98,7 +97,7 @@ func median(v []float64) float64 {
 	return v[len(v)/2]
 }
 
-// echo is a grain that answers what it is asked.
+// echo is a grain that replies with its request.
 func echo(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case call:
@@ -108,7 +107,7 @@ func echo(ctx actor.Context) {
 	}
 }
 
-// granary is one node with one echo grain.
+// granary starts a node with one echo grain, and returns a function that calls it.
 func granary(b *testing.B) func(context.Context, proto.Message) error {
 	n, err := cluster.New(cluster.Config{
 		Name: "node-1", Logger: slog.New(slog.DiscardHandler),
@@ -132,7 +131,7 @@ func granary(b *testing.B) func(context.Context, proto.Message) error {
 	}
 }
 
-// protoactor is its own single-node cluster with one echo grain.
+// protoactor does the same with a single-node protoactor cluster.
 func protoactor(b *testing.B) func(proto.Message) error {
 	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
 		return slog.New(slog.DiscardHandler)

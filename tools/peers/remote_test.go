@@ -21,9 +21,8 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// BenchmarkAskRemote_P1 asks a grain that is active on another node over
-// loopback, beside a plain unary call of grpc-go with the same payload. Both
-// ends are in this process, whose CPU time is counted.
+// BenchmarkAskRemote_P1 calls a grain on another node over loopback, compared with a plain unary grpc-go call
+// with the same payload. Both ends run in this process, whose CPU time is measured.
 func BenchmarkAskRemote_P1(b *testing.B) {
 	payload := wrapperspb.Bytes(make([]byte, 64))
 	ask, unary := remoteGrain(b), plainUnary(b)
@@ -55,7 +54,7 @@ func BenchmarkAskRemote_P1(b *testing.B) {
 	}
 }
 
-// views is the authority of two nodes in memory.
+// views is an in-memory cluster.ViewStore for two nodes.
 type views struct {
 	ttl time.Duration
 
@@ -108,18 +107,18 @@ func (v *views) View(context.Context) (protocol.View, error) {
 	return v.view, nil
 }
 
-// plain carries errors as text.
+// plain is an error codec that keeps only the message.
 type plain struct{}
 
 func (plain) Encode(err error) *nodev1.Error { return &nodev1.Error{Message: err.Error()} }
 func (plain) Decode(e *nodev1.Error) error   { return errors.New(e.GetMessage()) }
 
-// remoteGrain is an echo grain on one of two nodes, asked through the other.
+// remoteGrain starts two nodes, and returns a function that calls an echo grain on one through the other.
 func remoteGrain(b *testing.B) func(context.Context, proto.Message) error {
 	timing := protocol.DefaultTiming()
 	store := &views{ttl: timing.TTL, leases: make(map[protocol.NodeID]protocol.LeaseRow)}
 	first, second := sharedNode(b, store, "node-1"), sharedNode(b, store, "node-2")
-	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) { // the nodes' own pace
+	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) { // wait for the view to settle
 		v, moving := first.View(), second.View().Moving()
 		if len(v.Members) == 2 && !v.Moving() && !moving && v.Version == second.View().Version {
 			break
@@ -171,7 +170,7 @@ func sharedNode(b *testing.B, store cluster.ViewStore, name string) *cluster.Nod
 	return n
 }
 
-// plainUnary is what a call costs with grpc-go alone.
+// plainUnary returns a function that makes an echo call with grpc-go alone.
 func plainUnary(b *testing.B) func(context.Context, proto.Message) error {
 	server := grpc.NewServer()
 	server.RegisterService(&grpc.ServiceDesc{

@@ -26,7 +26,7 @@ func find(b *testing.B, v *search.View, q search.Query) {
 	}
 }
 
-// BenchmarkP4_Vectors: the 10 nearest of n vectors of 384 dimensions.
+// BenchmarkP4_Vectors searches for the 10 nearest of n vectors with 384 dimensions.
 func BenchmarkP4_Vectors(b *testing.B) {
 	const dims, queries = 384, 64
 	for _, n := range searchtest.Sizes() {
@@ -73,7 +73,7 @@ func BenchmarkP4_Vectors(b *testing.B) {
 	}
 }
 
-// brute is the plain exact search in floats.
+// brute is an exact brute-force search in float32.
 func brute(vectors [][]float32, q []float32) []float32 {
 	top := make([]float32, 0, 11)
 	for _, v := range vectors {
@@ -113,7 +113,7 @@ func chromemOf(b *testing.B, vectors [][]float32) *chromem.Collection {
 	return collection
 }
 
-// BenchmarkP4_Words: BM25, the 10 best of n chunks for three words, any of them.
+// BenchmarkP4_Words searches for the top 10 of n chunks by BM25, with an OR query of three words.
 func BenchmarkP4_Words(b *testing.B) {
 	const queries = 256
 	for _, n := range searchtest.Sizes() {
@@ -158,7 +158,7 @@ func ftsOf(b *testing.B, texts []string) func(match string) {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = db.Close() })
-	db.SetMaxOpenConns(1) // each connection would have a database of its own
+	db.SetMaxOpenConns(1) // each connection would get its own in-memory database
 	if _, err := db.Exec(`CREATE VIRTUAL TABLE t USING fts5(body, tokenize='porter unicode61')`); err != nil {
 		b.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/tools/release/components"
 )
 
-// archives makes a .tar.gz for each platform. It is unpacked anywhere, and granary runs there.
+// archives builds a .tar.gz for each platform. granary runs wherever it is unpacked.
 func archives(ctx context.Context, r *release) error {
 	for _, platform := range r.platforms {
 		name := "granary_" + r.version + "_" + strings.ReplaceAll(platform, "/", "_")
@@ -38,7 +38,7 @@ func archives(ctx context.Context, r *release) error {
 	return nil
 }
 
-// programs are those that go together with one, for one platform, in a folder.
+// programs builds the programs of an image for a platform, and returns them as files in the folder to.
 func (r *release) programs(ctx context.Context, image, platform, to string) ([]file, error) {
 	var files []file
 	for _, p := range components.Programs() {
@@ -54,7 +54,8 @@ func (r *release) programs(ctx context.Context, image, platform, to string) ([]f
 	return files, nil
 }
 
-// texts are the README and the licences, ours and those of what is in the programs.
+// texts returns the README, the changelog, and the licences of Granary and its components, as files in the
+// folder to.
 func (r *release) texts(ctx context.Context, to string) ([]file, error) {
 	if err := r.readComponents(ctx); err != nil {
 		return nil, err
@@ -66,7 +67,7 @@ func (r *release) texts(ctx context.Context, to string) ([]file, error) {
 	return files, nil
 }
 
-// readComponents finds out once what the programs are made of.
+// readComponents lists the third-party components of the programs, on the first call.
 func (r *release) readComponents(ctx context.Context) error {
 	if r.components != nil {
 		return nil
@@ -83,7 +84,7 @@ func (r *release) readComponents(ctx context.Context) error {
 	return nil
 }
 
-// completion makes the files by which shells complete commands; to says where each goes.
+// completion generates the shell completion scripts. to maps each shell to its path in the package.
 func (r *release) completion(ctx context.Context, to map[string]string) ([]file, error) {
 	program, err := r.own(ctx)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/tools/release/components"
 )
 
-// release is the making of packages of one commit.
+// release holds the state of packaging one commit.
 type release struct {
 	source    string // a clone of the commit
 	work      string // temporary folder, with the clone and the programs
@@ -27,15 +27,15 @@ type release struct {
 
 	version string // without the v
 	commit  string
-	time    time.Time // of the commit; everything in packages has it
+	time    time.Time // the commit's time, used for all timestamps in packages
 
 	components []component
-	licences   []byte // texts
+	licences   []byte // the licence texts of all components
 }
 
 type component = components.Component
 
-// open clones the commit and builds granary for this machine, which tells the version.
+// open clones the commit, and builds granary for this machine to read its version.
 func open(ctx context.Context, root, out string, platforms []string, log io.Writer) (r *release, err error) {
 	for _, p := range platforms {
 		if system, processor, ok := strings.Cut(p, "/"); !ok || system == "" || processor == "" {
@@ -75,7 +75,7 @@ func (r *release) say(format string, args ...any) {
 	_, _ = fmt.Fprintf(r.log, "release: "+format+"\n", args...) // progress only
 }
 
-// clone takes the commit that is checked out at root.
+// clone clones the commit that is checked out at root.
 func (r *release) clone(ctx context.Context, root string) error {
 	commit, err := command(ctx, root, nil, "git", "rev-parse", "HEAD")
 	if err != nil {
@@ -114,13 +114,13 @@ func (r *release) clone(ctx context.Context, root string) error {
 	return err
 }
 
-// own is granary for the machine that makes the packages.
+// own builds granary for this machine, and returns its path.
 func (r *release) own(ctx context.Context) (string, error) {
 	return r.program(ctx, components.Programs()[0], runtime.GOOS+"/"+runtime.GOARCH)
 }
 
-// program builds a program once. Symbols and debug information are left out: stack traces work
-// without them.
+// program builds a program for a platform, unless it is already built. It strips symbols and debug information,
+// which stack traces do not need.
 func (r *release) program(ctx context.Context, p components.Program, platform string) (string, error) {
 	system, processor, _ := strings.Cut(platform, "/")
 	to := filepath.Join(r.work, "programs", system+"-"+processor, p.Name)
@@ -156,7 +156,7 @@ func (r *release) program(ctx context.Context, p components.Program, platform st
 	return to, err
 }
 
-// command runs a program and returns what it prints.
+// command runs a program and returns its standard output.
 func command(ctx context.Context, dir string, env []string, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)

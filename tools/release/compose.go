@@ -7,8 +7,7 @@ import (
 	"regexp"
 )
 
-// compose packs what `docker compose` needs, with the dashboards and alerts that it shows. It
-// names the image of the same release.
+// compose packs the Docker Compose files with their dashboards and alerts, pinned to the image of this release.
 func compose(_ context.Context, r *release) error {
 	name := "granary_" + r.version + "_compose"
 	var files []file
@@ -31,10 +30,10 @@ func compose(_ context.Context, r *release) error {
 	return writeArchive(filepath.Join(r.out, name+".tar.gz"), files, r.time)
 }
 
-// versions are the lines of a chart that say what it is, and which image it takes.
+// versions matches the lines of Chart.yaml that set the versions of the chart and its image.
 var versions = regexp.MustCompile(`(?m)^(version|appVersion): .*$`)
 
-// chart packs the Helm chart, as `helm package` does, under the version of the release.
+// chart packs the Helm chart as `helm package` does, with the version of this release.
 func chart(_ context.Context, r *release) error {
 	files, err := filesBelow(filepath.Join(r.source, "deploy/helm/granary"), "granary")
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/goreleaser/nfpm/v2/files"
 )
 
-// debs makes a Debian package for each processor that Linux is released for.
+// debs builds a Debian package for each Linux architecture.
 func debs(ctx context.Context, r *release) error {
 	format, err := nfpm.Get("deb")
 	if err != nil {
@@ -39,8 +39,8 @@ func debs(ctx context.Context, r *release) error {
 	return nil
 }
 
-// linux are the processors that Linux is released for, by Go's names, which are also Debian's
-// and those of container images.
+// linux returns the architectures of the Linux platforms. Go, Debian and container images use the same names for
+// them.
 func (r *release) linux() []string {
 	var all []string
 	for _, p := range r.platforms {
@@ -79,8 +79,8 @@ func (r *release) debInfo(processor string) *nfpm.Info {
 	})
 }
 
-// debVersion puts what was built between two versions before the next one. A hyphen would begin
-// the packager's own number.
+// debVersion converts a version to Debian's format. A tilde makes a pre-release sort before its release, whereas
+// a hyphen would start the Debian revision.
 func debVersion(version string) string {
 	number, rest, ok := strings.Cut(version, "-")
 	if !ok {
@@ -114,8 +114,8 @@ const copyright = `Granary is under the Apache License 2.0, which is in the file
 What else is in its programs is listed in licences.txt, with the texts of all licences.
 `
 
-// staged gives files as nfpm takes them: each from a file. What is below /etc is configuration,
-// which an upgrade leaves as an operator changed it.
+// staged converts files for nfpm, which reads all content from disk. Files in /etc are marked as configuration,
+// so that an upgrade keeps an operator's changes.
 func (r *release) staged(all []file) (files.Contents, error) {
 	dir, err := os.MkdirTemp(r.work, "deb-")
 	if err != nil {

@@ -17,13 +17,13 @@ import (
 	"time"
 )
 
-// file is one of a package, or a folder. It has text, or is copied from a file.
+// file is a file or folder in a package. Its content is text, or is copied from the path from.
 type file struct {
-	name  string // where it is in the package, with slashes and without a leading one
+	name  string // path in the package, without a leading slash
 	from  string
 	text  []byte
 	mode  fs.FileMode
-	owner int // user and group
+	owner int // uid and gid
 }
 
 func copied(name, from string, mode fs.FileMode) file {
@@ -36,7 +36,7 @@ func folder(name string, mode fs.FileMode, owner int) file {
 	return file{name: name, mode: mode | fs.ModeDir, owner: owner}
 }
 
-// filesBelow lists the files in a folder, also those that links lead to.
+// filesBelow lists the files in dir recursively, following symbolic links.
 func filesBelow(dir, to string) ([]file, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -62,7 +62,7 @@ func filesBelow(dir, to string) ([]file, error) {
 	return files, nil
 }
 
-// rewritten gives a file other words in some places.
+// rewritten returns f with replacements applied to its content. words are pairs of old and new text.
 func rewritten(f file, words ...string) (file, error) {
 	text, err := os.ReadFile(f.from)
 	if err != nil {
@@ -72,7 +72,7 @@ func rewritten(f file, words ...string) (file, error) {
 	return f, nil
 }
 
-// ordered sorts files and puts the folders that they are in before them.
+// ordered adds the missing parent folders of files, and sorts them all by name.
 func ordered(files []file) []file {
 	there := map[string]bool{}
 	for _, f := range files {
@@ -89,7 +89,7 @@ func ordered(files []file) []file {
 	return all
 }
 
-// writeTar writes the same bytes for the same files, whoever's they are and whenever it is.
+// writeTar writes a reproducible tar file: neither the current user nor the current time affects its bytes.
 func writeTar(w io.Writer, files []file, at time.Time) error {
 	out := tar.NewWriter(w)
 	for _, f := range ordered(files) {

@@ -24,14 +24,14 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// user of the processes in a container, and owner of the data folder.
+// user is the uid that containers run as, and the owner of the data folder.
 const user = 65532
 
-// kind is an image: what differs from the others.
+// kind describes one container image.
 type kind struct {
 	name, about string
 	config      v1.Config
-	files       []file // besides its programs
+	files       []file // in addition to its programs
 }
 
 func (r *release) kinds() []kind {
@@ -58,8 +58,8 @@ func (r *release) kinds() []kind {
 	}
 }
 
-// images makes container images for each processor that Linux is released for: one file each for
-// `docker load`, and all processors together as an OCI layout.
+// images builds the container images: one file per Linux architecture for `docker load`, and one
+// multi-architecture OCI layout.
 func images(ctx context.Context, r *release) error {
 	base, err := r.layer("base", r.baseFiles)
 	if err != nil {
@@ -115,10 +115,10 @@ func (r *release) imagesOf(ctx context.Context, k kind, base v1.Layer) error {
 	})
 }
 
-// tagOf is a version as tags allow it.
+// tagOf converts a version to a valid image tag.
 func tagOf(version string) string { return strings.ReplaceAll(version, "+", "-") }
 
-// layer packs files once; they are read several times after that.
+// layer writes a layer to disk once, because it is read several times.
 func (r *release) layer(name string, list func() ([]file, error)) (v1.Layer, error) {
 	files, err := list()
 	if err != nil {
@@ -168,7 +168,7 @@ func (r *release) image(k kind, processor string, layers ...v1.Layer) (v1.Image,
 	return mutate.ConfigFile(image, config)
 }
 
-// baseFiles are what a program finds in any Linux: users, certificates of authorities, time zones.
+// baseFiles returns the minimal Linux environment of an image: users, CA certificates and time zones.
 func (r *release) baseFiles() ([]file, error) {
 	zones, err := zoneFiles()
 	if err != nil {
@@ -204,8 +204,8 @@ func (r *release) imageFiles(ctx context.Context, k kind, platform string) ([]fi
 	return append(append(files, texts...), k.files...), nil
 }
 
-// authorities are those that Mozilla trusts, without those that it trusts for old certificates
-// only: a file of certificates cannot say that.
+// authorities returns Mozilla's root certificates. It omits those that are trusted only for older certificates,
+// a constraint that a PEM bundle cannot express.
 func authorities() []byte {
 	var text bytes.Buffer
 	for root := range bundle.Roots() {
@@ -216,7 +216,7 @@ func authorities() []byte {
 	return text.Bytes()
 }
 
-// zoneFiles are the time zones that come with Go.
+// zoneFiles returns the time zone database that ships with Go.
 func zoneFiles() (files []file, err error) {
 	root, err := command(context.Background(), ".", nil, "go", "env", "GOROOT")
 	if err != nil {

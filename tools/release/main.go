@@ -1,8 +1,8 @@
-// Command release makes the packages of a commit: archives for Linux and macOS, Debian
-// packages, container images, and lists of what is in them. CONTRIBUTING.md says how to use it.
+// Command release builds the packages of a commit: archives for Linux and macOS, Debian packages, container
+// images, and a software bill of materials. CONTRIBUTING.md explains how to use it.
 //
-// It builds from a clone of the commit, so that nothing else in a folder can get into a package,
-// and packages of one commit have the same bytes wherever they are made.
+// It builds from a clone of the commit, so that uncommitted files cannot get into a package, and the packages of
+// a commit are byte-for-byte reproducible.
 package main
 
 import (

@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/tools/release/components"
 )
 
-// packages makes all packages of this checkout, with scripts in the place of the programs.
+// packages builds all packages of this checkout, with stub scripts instead of the programs.
 func packages(t *testing.T) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")
@@ -68,7 +68,7 @@ func packages(t *testing.T) string {
 	return r.out
 }
 
-// L4: whoever makes the packages of a commit gets the same bytes.
+// L4: the packages of a commit are reproducible.
 func TestPackagesAreTheSameInAnyFolder_L4(t *testing.T) {
 	var sums [2]string
 	for i := range sums {
@@ -86,14 +86,14 @@ func TestPackagesAreTheSameInAnyFolder_L4(t *testing.T) {
 	}
 }
 
-// contents are the files of a .tar.gz.
+// contents returns the files in a .tar.gz, by name.
 func contents(t *testing.T, name string) map[string]string {
 	t.Helper()
 	f, err := os.Open(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // read-only
 	z, err := gzip.NewReader(f)
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func contents(t *testing.T, name string) map[string]string {
 	}
 }
 
-// L4, H1, H2: what a package says of others is of the same release.
+// L4, H1, H2: the chart and the Compose files refer to the image of the same release.
 func TestPackagesNameEachOther_L4(t *testing.T) {
 	out := packages(t)
 	chart := contents(t, filepath.Join(out, "granary-chart_1.2.3-4-abc.tgz"))

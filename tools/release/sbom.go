@@ -10,8 +10,8 @@ import (
 	"github.com/CycloneDX/cyclonedx-go"
 )
 
-// sbom lists what the programs are made of, for people (texts of licences) and for programs
-// that look for known weaknesses (CycloneDX).
+// sbom writes the software bill of materials: the licence texts for people, and CycloneDX for vulnerability
+// scanners.
 func sbom(ctx context.Context, r *release) error {
 	if err := r.readComponents(ctx); err != nil {
 		return err

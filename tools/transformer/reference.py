@@ -83,7 +83,7 @@ def word_piece() -> Tokenizer:
 
 
 def char_map() -> bytes:
-    """Returns a small table of replacements, compiled by SentencePiece."""
+    """Returns a small normalization table, precompiled by SentencePiece."""
     rules = {"\n": " ", "\t": " ", "\u00a0": " ", "\ufb01": "fi", "\u2122": "TM", "e\u0301": "\u00e9", "\uff0c": ",", "\uff76\uff9e": "\u30ac"}
     with tempfile.NamedTemporaryFile("w") as table:
         for rule in rules.items():

@@ -1,7 +1,7 @@
-"""Numbers in 4 bits: a sign and one of eight magnitudes, times a scale for each 64 numbers.
+"""4-bit quantization: a sign and one of eight magnitudes, times a scale for each block of 64 numbers.
 
-The magnitudes are fitted to the numbers. They lie closer together where more numbers are,
-which makes the error an eighth smaller than even steps do, and costs nothing.
+The magnitudes are fitted to the distribution of the numbers, so they are denser where the numbers are.
+That makes the error an eighth smaller than uniform steps do, at no extra cost.
 """
 
 import numpy as np
@@ -9,11 +9,11 @@ from numpy.typing import NDArray
 
 BLOCK = 64
 SIGN = 8  # the bit of a negative number
-ROUNDS = 30  # of fitting; later ones change nothing that matters
-SAMPLE = 101  # magnitudes are fitted to each SAMPLEth block
-LEAST = 2.0**-14  # below, a float16 has another form
-PART = 4000  # rows that are packed at a time, for the memory's sake
-TRIED = np.linspace(0.65, 1.35, 15, dtype="<f4")  # scales, relative to the block's root mean square
+ROUNDS = 30  # iterations of Lloyd's algorithm; more change nothing significant
+SAMPLE = 101  # magnitudes are fitted to one block in this many
+LEAST = 2.0**-14  # the smallest normal float16
+PART = 4000  # rows packed at a time, to limit memory
+TRIED = np.linspace(0.65, 1.35, 15, dtype="<f4")  # candidate scales, relative to the block's root mean square
 
 Floats = NDArray[np.float32]
 
@@ -22,7 +22,7 @@ def pack(numbers: Floats) -> tuple[Floats, NDArray[np.uint8]]:
     """Returns the magnitudes and the packed rows.
 
     A row is its scales as float16, followed by its blocks. A block is 32 bytes: byte i has
-    number i in the low half and number 32 + i in the high one.
+    number i in its low nibble and number 32 + i in its high nibble.
     """
     magnitudes = _fit(np.abs(numbers.reshape(-1, BLOCK)[::SAMPLE]))
     parts = np.array_split(numbers, -(-len(numbers) // PART))
@@ -55,7 +55,7 @@ def _encode(blocks: Floats, magnitudes: Floats) -> tuple[NDArray[np.uint8], Floa
     codes, scales = np.zeros(blocks.shape, np.uint8), np.zeros(len(blocks), "<f4")
     least = np.full(len(blocks), np.inf)
     for factor in TRIED:
-        tried = np.maximum(size * factor, LEAST).astype("<f2").astype("<f4")  # as it is stored
+        tried = np.maximum(size * factor, LEAST).astype("<f2").astype("<f4")  # rounded to float16, as it is stored
         found = np.searchsorted(borders, blocks / tried[:, None]).astype(np.uint8)
         error = np.sum((magnitudes[found] * tried[:, None] - blocks) ** 2, axis=1)
         better = error < least

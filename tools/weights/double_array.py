@@ -1,7 +1,7 @@
-"""A trie in one array of 32-bit units, which Go reads where it lies in the binary.
+"""A double-array trie of 32-bit units, which Go reads in place from the binary.
 
-The layout is the one of darts-clone, in which the model's rules of normalisation come,
-so that one reader in Go (trie.go) is enough for both. A step from node n by byte b:
+The layout is that of darts-clone, which the model's normalisation rules use too, so one reader
+in Go (trie.go) serves both. The transition from node n by byte b is:
 
     child = n ^ offset(unit[n]) ^ b        valid if label(unit[child]) == b
 
@@ -11,10 +11,10 @@ A node that ends a key has a child by byte 0 whose unit is the key's value.
 import numpy as np
 
 HAS_VALUE = 1 << 8
-IS_VALUE = 1 << 31  # also on units that are not used: no byte of a text equals their label
+IS_VALUE = 1 << 31  # also set on unused units, so that their label matches no byte
 OFFSET_SHIFT = 10
 MAX_UNITS = 1 << 21  # an offset has 21 bits
-SEARCHED = 1 << 12  # units behind the last one that are searched for gaps
+SEARCHED = 1 << 12  # how far back from the end the search for free units starts
 
 
 def build(keys: dict[bytes, int]) -> np.ndarray:
@@ -27,14 +27,14 @@ class _Builder:
         self._keys = sorted(keys.items())
         self._units = [IS_VALUE] * MAX_UNITS
         self._taken = bytearray(MAX_UNITS)
-        # Two nodes with one base would take each other's children for their own.
+        # Each base is used once: two nodes with the same base would see each other's children.
         self._bases = bytearray(MAX_UNITS)
         self._first_free = 1
         self._end = 1
 
     def units(self) -> np.ndarray:
         self._units[0], self._taken[0] = 0, 1
-        waiting = [(0, 0, len(self._keys), 0)]  # node, its keys from and to, its depth
+        waiting = [(0, 0, len(self._keys), 0)]  # node, start and end of its keys, depth
         while waiting:
             waiting.extend(self._place_children(*waiting.pop()))
         return np.array(self._units[: -(-self._end // 256) * 256], "<u4")
@@ -67,7 +67,7 @@ class _Builder:
         return groups
 
     def _find_base(self, labels: list[int]) -> int:
-        """Finds and takes the first place where all children of a node fit."""
+        """Finds and reserves the first base at which all children of a node fit."""
         taken, bases = self._taken, self._bases
         self._first_free = taken.index(0, self._first_free)
         at = max(self._first_free, self._end - SEARCHED)

@@ -1,16 +1,16 @@
-"""Makes the weight file of the built-in multilingual embedding model.
+"""Builds the weight file of the built-in multilingual embedding model.
 
     python pack.py MODEL.onnx WEIGHTS.bin [--reference REFERENCE.json --rows ROWS.bin]
 
 MODEL.onnx is the Universal Sentence Encoder Multilingual v3 (convolutional) with 8-bit
-weights. It carries the tokenizer too. Granary reads WEIGHTS.bin where it lies in the
-binary, so everything in it has the form in which it is used:
+weights. It also contains the tokenizer. Granary reads WEIGHTS.bin in place from the
+binary, so everything is stored in its runtime layout:
 
-- the tokenizer's tables are tries in arrays (double_array.py);
-- the token embeddings, nine tenths of the file, are cut to 4 bits (code_book.py);
+- the tokenizer's tables are double-array tries (double_array.py);
+- the token embeddings, nine tenths of the file, are quantized to 4 bits (code_book.py);
 - the matrices keep their 8 bits, in the order in which the matrix product reads them.
 
-ROWS.bin is for tests: the uncut embeddings of the tokens in REFERENCE.json.
+ROWS.bin is for tests: the original 8-bit embeddings of the tokens in REFERENCE.json.
 """
 
 import argparse
@@ -59,7 +59,7 @@ class Source:
 
 
 class Sections:
-    """A file of arrays, each behind its length in bytes."""
+    """A file of arrays, each prefixed with its length in bytes."""
 
     def __init__(self, file: BinaryIO) -> None:
         self._file = file
@@ -71,7 +71,7 @@ class Sections:
 
 
 def add_tokenizer(out: Sections, tokenizer: sentencepiece.ModelProto) -> None:
-    """Adds the rules of normalisation, the trie of all pieces, and their scores."""
+    """Adds the normalisation rules, the trie of all pieces, and their scores."""
     rules = tokenizer.normalizer_spec.precompiled_charsmap
     (trie_size,) = struct.unpack_from("<I", rules)
     out.add(rules[4 : 4 + trie_size])
@@ -86,7 +86,7 @@ def add_tokenizer(out: Sections, tokenizer: sentencepiece.ModelProto) -> None:
         text = piece.piece.encode()
         if piece.type == kinds.NORMAL:
             keys[text] = token
-        elif piece.type == kinds.USER_DEFINED:  # wins over any pieces that spell the same
+        elif piece.type == kinds.USER_DEFINED:  # must outscore any segmentation of the same text
             keys[text] = token
             scores[token] = len(text) * scores[normal].max() - 0.1
         elif piece.type == kinds.UNKNOWN:
@@ -104,7 +104,7 @@ def embeddings(source: Source, count: int) -> tuple[NDArray[np.uint8], NDArray[n
 
 
 def add_matrix(out: Sections, source: Source, name: str) -> None:
-    """Adds the scale and the values, 16 columns after one another."""
+    """Adds the scale, and the values in panels of 16 columns."""
     values, scale, zero = source.quantised(NETWORK + name)
     if zero != 0:
         raise ValueError(f"{name}: zero point {zero}")

@@ -1,9 +1,9 @@
-"""Makes the weight file of the second, English embedding model.
+"""Builds the weight file of the second, English embedding model.
 
     python pack_minilm.py WEIGHTS.bin
 
-It takes all-MiniLM-L6-v2 from the model hub. Granary reads WEIGHTS.bin where it lies in
-the binary, so everything in it has the form in which it is used: the embeddings of tokens
+It downloads all-MiniLM-L6-v2 from the model hub. Granary reads WEIGHTS.bin in place from
+the binary, so everything is stored in its runtime layout: the token embeddings
 row by row, the matrices in panels of 16 columns, both in 8 bits with a scale for each row
 or column.
 """
@@ -21,15 +21,15 @@ from safetensors.numpy import load_file
 MODEL = "sentence-transformers/all-MiniLM-L6-v2"
 REVISION = "1110a243fdf4706b3f48f1d95db1a4f5529b4d41"
 MAGIC = b"GRMINI01"
-TOKENS = 256  # of a text: the model was trained with no more
+TOKENS = 256  # the maximum sequence length that the model was trained with
 PANEL = 16  # columns that the matrix product reads together
-HEAD = 32  # width of one head of the attention
+HEAD = 32  # width of one attention head
 
 Floats = NDArray[np.float32]
 
 
 class Sections:
-    """A file of arrays, each behind its length in bytes."""
+    """A file of arrays, each prefixed with its length in bytes."""
 
     def __init__(self, file: BinaryIO) -> None:
         self._file = file
@@ -48,7 +48,7 @@ def quantised(rows: Floats) -> tuple[Floats, NDArray[np.int8]]:
 
 def add_layers(out: Sections, tensors: dict[str, Floats]) -> None:
     def dense(*names: str) -> None:
-        """Adds what several layers compute of the same input, side by side."""
+        """Adds linear layers that share an input, fused into one matrix."""
         columns = np.concatenate([tensors[name + ".weight"] for name in names])
         scales, values = quantised(columns)
         out.add(scales)
@@ -62,7 +62,7 @@ def add_layers(out: Sections, tensors: dict[str, Floats]) -> None:
     norm("embeddings")
     layers = 1 + max(int(name.split(".")[2]) for name in tensors if name.startswith("encoder.layer."))
     for layer in (f"encoder.layer.{n}." for n in range(layers)):
-        for part in ("weight", "bias"):  # the attention's factor, once for all
+        for part in ("weight", "bias"):  # fold the attention scale into the query projection
             tensors[f"{layer}attention.self.query.{part}"] /= np.sqrt(np.float32(HEAD))
         dense(*(f"{layer}attention.self.{part}" for part in ("query", "key", "value")))
         dense(layer + "attention.output.dense")

@@ -28,15 +28,15 @@ var (
 	errTransient = errors.New("retry later") // the server asks for a retry
 )
 
-// api calls one server as one subject, about one knowledge base. It is a value, so callers vary a copy.
+// api calls one server as one subject, for one knowledge base. It is a value, so callers can modify a copy.
 type api struct {
 	address, tenant, kb string
 	header              http.Header
-	json                bool          // instead of protobuf
+	json                bool          // send JSON instead of protobuf
 	idempotent          bool          // uploads have an idempotency key
 	retryFor            time.Duration // how long transient errors are retried
 
-	access func(document int) *granaryv1.AccessRule // of uploads; nil: no rule
+	access func(document int) *granaryv1.AccessRule // access rule of each upload; nil for none
 }
 
 // at returns the same caller for another server.
@@ -70,7 +70,7 @@ func (a api) request(ctx context.Context, method string, req proto.Message) (*ht
 	if err != nil {
 		return nil, err
 	}
-	r.Header, r.GetBody = a.with("Content-Type", contentType).header, nil // the transport must not retry unseen
+	r.Header, r.GetBody = a.with("Content-Type", contentType).header, nil // disable the transport's hidden retries
 	if end, ok := ctx.Deadline(); ok {
 		r.Header.Set("Connect-Timeout-Ms", strconv.FormatInt(max(1, time.Until(end).Milliseconds()), 10))
 	}
@@ -150,7 +150,7 @@ func (a api) search(ctx context.Context, r *granaryv1.SearchRequest) (*granaryv1
 	return out, err
 }
 
-// find is a search with the default settings.
+// find searches with the default settings.
 func (a api) find(ctx context.Context, query string) error {
 	_, err := a.search(ctx, &granaryv1.SearchRequest{Query: query})
 	return err

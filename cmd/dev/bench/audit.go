@@ -113,7 +113,7 @@ func (b *auditBench) measure(ctx context.Context, searches int) error {
 }
 
 func (b *auditBench) search(ctx context.Context, n int) error {
-	// compresses worse than the server's own ids
+	// A random request id compresses worse than the server's own ids.
 	user := b.users[rand.N(len(b.users))].with("X-Request-Id", uuid.NewString())
 	return user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{
 		KnowledgeBase: "kb",

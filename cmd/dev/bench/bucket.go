@@ -23,7 +23,7 @@ import (
 // bucketRig is a node with PostgreSQL, and rclone as its bucket.
 type bucketRig struct {
 	server   *server
-	settings string // of the server, without bucket.url
+	settings string // the server's settings, without bucket.url
 	store    *rcloneServer
 	fleet    *fleet
 	docs     granaryv1connect.DocumentServiceClient // for streams
@@ -118,7 +118,7 @@ func (r *bucketRig) uploadPDF(ctx context.Context, n, size int) error {
 			MediaType:     "application/pdf",
 		}}})
 	for data := range slices.Chunk(largePDF(n, size), 512<<10) {
-		if err == nil { // the response has the reason
+		if err == nil { // after a failed Send, the response has the reason
 			err = stream.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: data}})
 		}
 	}
@@ -135,7 +135,7 @@ func (r *bucketRig) measurePDFs(ctx context.Context, total int64) error {
 		return err
 	}
 	rounds := int(max(1, total/roundBytes))
-	peaks := make([]atomic.Int64, 5) // of each fifth of the run
+	peaks := make([]atomic.Int64, 5) // peak memory in each fifth of the run
 	for i := range rounds {
 		err := inParallel(4, round, func(j int) error {
 			err := r.uploadPDF(ctx, first+i*round+j, 4e6+20e6*(1-min(j, 1)))

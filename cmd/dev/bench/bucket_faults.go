@@ -119,7 +119,7 @@ func (r *bucketRig) measureFaults(ctx context.Context, kills int) error {
 	return l.report(ctx, kills)
 }
 
-// upload adds one document. Any refusal but the bucket's is an error.
+// upload adds one document, and retries while the bucket is unavailable. Any other rejection is an error.
 func (l *faultLoad) upload(ctx context.Context) error {
 	for n := int(l.started.Add(1)); ; l.refused.Add(1) {
 		err := l.uploadPDF(ctx, n, faultPDF)
@@ -137,7 +137,7 @@ func isBucketOutage(err error) bool {
 	return ok && e.Code() == connect.CodeUnavailable && e.Message() == apierror.BucketUnavailableError().Message
 }
 
-// killBucket waits for new documents before each kill, and for a refused upload before each restart.
+// killBucket waits for new documents before each kill, and for a rejected upload before each restart.
 func (l *faultLoad) killBucket(ctx, running context.Context, kills int) (err error) {
 	await := func(counter *atomic.Int64, more int64) error {
 		goal := counter.Load() + more

@@ -13,15 +13,15 @@ import (
 	"time"
 )
 
-// usage is what was used since a moment.
+// usage is the time used since a meter was started.
 type usage struct {
 	wall time.Duration
-	cpu  time.Duration // of this process and of those children that have ended
-	kids time.Duration // of these children alone
-	host time.Duration // of all processes of the machine; 0 where that is unknown
+	cpu  time.Duration // CPU time of this process and its exited children
+	kids time.Duration // CPU time of those children alone
+	host time.Duration // CPU time of the whole machine, or 0 if unknown
 }
 
-// meter measures from its making on.
+// meter measures usage from its creation.
 type meter struct {
 	at   time.Time
 	cpu  time.Duration
@@ -42,8 +42,8 @@ func (m meter) read() usage {
 	}
 }
 
-// ours is how many cores were ours to use: all, less what other programs of
-// the machine kept busy meanwhile.
+// ours returns the number of cores that were available to the benchmark: all, minus those that other programs
+// used.
 func (u usage) ours() float64 {
 	cores := float64(runtime.GOMAXPROCS(0))
 	others := float64(u.host-u.cpu) / float64(u.wall)
@@ -63,7 +63,7 @@ func cpuOf(who int) time.Duration {
 // tick is the unit of /proc/stat, which Linux has fixed at 1/100 s.
 const tick = 10 * time.Millisecond
 
-// hostTime is the time that all processors of the machine were busy.
+// hostTime returns the total busy time of all the machine's CPUs.
 func hostTime() time.Duration {
 	data, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -89,10 +89,10 @@ func quantile[T ~int64](values []T, p float64) T {
 	return slices.Sorted(slices.Values(values))[min(len(values)-1, int(p*float64(len(values))))]
 }
 
-// heap is the live Go heap.
+// heap returns the size of the live Go heap.
 func heap() uint64 {
 	runtime.GC()
-	runtime.GC() // what finalizers and pools kept in the first one
+	runtime.GC() // frees what finalizers and pools retained in the first cycle
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
@@ -143,7 +143,7 @@ func costOfChildren() (c workCost) {
 	return c
 }
 
-// add adds a process with its children that have ended.
+// add adds the cost of a process and its exited children.
 func (c *workCost) add(pid string) {
 	c.cpu += cpuFromStat(pid, true)
 	counters, _ := os.ReadFile("/proc/" + pid + "/io")

@@ -11,20 +11,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// capPeriod is how often a capped process gets its share: often enough that a
-// node is slow instead of absent.
+// capPeriod is the CFS period. It is short, so that a throttled node is slow instead of unresponsive.
 const capPeriod = 20 * time.Millisecond
 
-// errNoCap says that this machine does not let us cap the CPU of a process.
+// errNoCap means that this process is not permitted to create cgroups.
 var errNoCap = errors.New("control groups cannot be made here")
 
-// cpuCap is a control group that holds one process to a share of a core.
+// cpuCap is a cgroup that limits one process to a share of a core.
 type cpuCap struct {
 	dir     string
-	unified bool // version 2
+	unified bool // cgroup v2
 }
 
-// newCPUCap makes a group without a limit. Remove it once its process has ended.
+// newCPUCap creates a cgroup without a limit. Remove it after its process has exited.
 func newCPUCap(name string) (*cpuCap, error) {
 	for _, at := range []cpuCap{{dir: "/sys/fs/cgroup/cpu"}, {dir: "/sys/fs/cgroup", unified: true}} {
 		limit := at.limitFile()
@@ -47,12 +46,12 @@ func (c *cpuCap) limitFile() string {
 	return "cpu.cfs_quota_us"
 }
 
-// hold puts a process into the group.
+// hold moves a process into the cgroup.
 func (c *cpuCap) hold(pid int) error {
 	return os.WriteFile(filepath.Join(c.dir, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0)
 }
 
-// limit sets the share of a core, 0 for none.
+// limit sets the share of a core. 0 removes the limit.
 func (c *cpuCap) limit(share float64) error {
 	period := capPeriod.Microseconds()
 	quota := int64(share * float64(period))

@@ -24,7 +24,7 @@ type documentsBench struct {
 	fleet  *fleet // nil with the embedded store
 	server *server
 	slow   slowMessages
-	asked  int // questions so far; none is repeated, because results are cached
+	asked  int // number of queries so far; none is repeated, because results are cached
 }
 
 func documentsMode(fs *flag.FlagSet) measurement {
@@ -85,7 +85,7 @@ func (b *documentsBench) row(workload, format string, args ...any) {
 		b.documents, b.store, machine()))
 }
 
-// settled returns what work costs, with everything that the server does by itself afterwards.
+// settled returns the cost of work, including the background work that it causes in the server.
 func (b *documentsBench) settled(ctx context.Context, work func() error) (workCost, error) {
 	before := costOfChildren()
 	err := errors.Join(work(), b.server.awaitIdle(ctx))
@@ -267,7 +267,7 @@ func (b *documentsBench) recall(ctx context.Context) (err error) {
 }
 
 func (b *documentsBench) erase(ctx context.Context) error {
-	// a kept store lacks those of earlier runs
+	// Pick a random document, because a reused store lacks those that earlier runs deleted.
 	remove := func(n int) error { return b.server.remove(ctx, n+rand.IntN(importBatch)) }
 	for i, name := range []string{"the first erasure after a start", "a later erasure"} {
 		total, err := b.settled(ctx, func() error {

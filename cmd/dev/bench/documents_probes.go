@@ -75,7 +75,7 @@ func (b *documentsBench) failOver(ctx context.Context) error {
 	if err := errors.Join(ctxtime.Sleep(ctx, 10*time.Second), b.ask(ctx, "")); err != nil {
 		return err
 	}
-	if other.resident().own > 50e6+500*int64(b.documents) { // it has moved
+	if other.resident().own > 50e6+500*int64(b.documents) { // the knowledge base has moved to the new node
 		owner, other = other, owner
 	}
 	began := time.Now()

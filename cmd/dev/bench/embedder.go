@@ -14,14 +14,14 @@ import (
 
 const dims = 384
 
-// fixedEmbedder makes vectors that mean nothing at a fixed cost of CPU per
-// chunk: the same work each time, sized once to take the time asked for.
+// fixedEmbedder produces meaningless vectors at a fixed CPU cost per chunk. It does the same work each time,
+// calibrated once to take the requested time.
 type fixedEmbedder struct {
 	rounds int
 	sink   atomic.Uint64 // keeps the work from being optimised away
 }
 
-// newFixedEmbedder sizes the work; cost 0 does none.
+// newFixedEmbedder calibrates the work to take cost. A cost of 0 does no work.
 func newFixedEmbedder(cost time.Duration) *fixedEmbedder {
 	e := &fixedEmbedder{}
 	if cost <= 0 {
@@ -29,7 +29,7 @@ func newFixedEmbedder(cost time.Duration) *fixedEmbedder {
 	}
 	const trial = 1 << 20
 	best := time.Duration(math.MaxInt64)
-	for range 9 { // the fastest is the one least disturbed
+	for range 9 { // the fastest trial is the least disturbed
 		start := time.Now()
 		e.burn(trial)
 		best = min(best, time.Since(start))
@@ -66,7 +66,7 @@ func (e *fixedEmbedder) Query(_ context.Context, in embed.Input) ([]pipeline.Que
 	return []pipeline.QueryVector{{Vector: vectorOf(in.Text)}}, nil
 }
 
-// vectorOf gives each text a unit vector of its own.
+// vectorOf derives a pseudorandom unit vector from text.
 func vectorOf(text string) []float32 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(text))

@@ -12,10 +12,10 @@ import (
 	"granary.dev/granary/internal/ctxtime"
 )
 
-// serviceModel stands for an external embedding service, which this program plays.
+// serviceModel selects the external embedding service that this program simulates.
 const serviceModel = "service"
 
-// engineRun is one knowledge base of a size.
+// engineRun measures one knowledge base of a given size.
 type engineRun struct {
 	*env
 	model                        string
@@ -26,7 +26,7 @@ type engineRun struct {
 	corpus *corpus
 	server *server
 	chunks int
-	asked  *atomic.Int64 // questions so far: none is asked twice
+	asked  *atomic.Int64 // number of queries so far; none is repeated
 }
 
 // engineMode measures one large knowledge base through the API of the real program (P9).
@@ -107,7 +107,7 @@ func (r engineRun) measure(ctx context.Context) (err error) {
 	return nil
 }
 
-// ingest is the first life of a server, and gives the memory that it kept in the end.
+// ingest starts a new server, loads the corpus, and returns the server's resident memory afterwards.
 func (r engineRun) ingest(ctx context.Context) (memory resident, err error) {
 	s := r.server
 	if err := s.start(ctx); err != nil {
@@ -133,7 +133,7 @@ func (r engineRun) ingest(ctx context.Context) (memory resident, err error) {
 	return memory, err
 }
 
-// atRest reads the memory of a server that has the whole corpus, and has answered some searches.
+// atRest returns the memory of an idle server that has the whole corpus and has served some searches.
 func (r engineRun) atRest(ctx context.Context) (resident, error) {
 	k, err := r.server.state(ctx)
 	if err == nil && k.GetChunkCount() != int64(r.chunks) {
@@ -146,7 +146,8 @@ func (r engineRun) atRest(ctx context.Context) (resident, error) {
 	return r.server.resident(), err
 }
 
-// firstAnswer starts the server a few times, and asks it before anything else has woken the knowledge base.
+// firstAnswer restarts the server several times, and measures the first search, which activates the knowledge
+// base.
 func (r engineRun) firstAnswer(ctx context.Context) error {
 	const goal, starts = 200 * time.Millisecond, 5
 	var took, cpu []time.Duration

@@ -16,19 +16,19 @@ const (
 	syllable      = 3 // letters
 	topicEnding   = "ing"
 	sentenceWords = 14
-	topicRun      = 5 // passages in a row that have one topic
+	topicRun      = 5 // number of consecutive passages with the same topic
 )
 
-// corpus makes any number of passages that look like English to an index. Four words in five
-// follow Zipf's law over some 100,000, of which the frequent ones are real. The fifth belongs to
-// a topic, and its first two syllables name field and topic. It is safe for concurrent use.
+// corpus generates any number of passages that look like English to an index. Four words in five follow Zipf's
+// law over a vocabulary of about 100,000, whose most frequent words are real. The fifth belongs to a topic, and
+// its first two syllables encode the field and the topic. It is safe for concurrent use.
 type corpus struct {
-	general   []string // by rank
-	real      int      // of them, the first
+	general   []string // the vocabulary, by frequency rank
+	real      int      // number of real words at its start
 	syllables []string
 	realOnly  bool // no made-up words, which a real model would split into several tokens each
-	perDoc    int  // passages
-	sentences int  // of a passage; up to 8 are one chunk, by the default settings
+	perDoc    int  // passages per document
+	sentences int  // sentences per passage; up to 8 fit one chunk with the default settings
 }
 
 func newCorpus(perDoc, sentences int, realOnly bool) *corpus {
@@ -50,7 +50,7 @@ func newCorpus(perDoc, sentences int, realOnly bool) *corpus {
 	return c
 }
 
-// zipf draws a rank below n, each about as often as its inverse.
+// zipf draws a rank below n, with a probability that is about inversely proportional to the rank.
 func zipf(r *rand.Rand, n int) int {
 	return min(n, int(math.Exp(r.Float64()*math.Log(float64(n+1))))) - 1
 }
@@ -63,7 +63,7 @@ func (c *corpus) topicWord(r *rand.Rand, topic int) string {
 	return c.syllables[topic/fieldTopics] + c.syllables[topic%fieldTopics] + c.syllables[zipf(r, topicWords)] + topicEnding
 }
 
-// passage is mostly about the topic of its neighbours, and a little about another.
+// passage returns passage n, which is mostly about the topic of its neighbours and partly about another.
 func (c *corpus) passage(n int) string {
 	r := rand.New(rand.NewPCG(uint64(n), 3))
 	own := c.topicOf(n)
@@ -92,7 +92,7 @@ func (c *corpus) passage(n int) string {
 
 func (c *corpus) documents(chunks int) int { return (chunks + c.perDoc - 1) / c.perDoc }
 
-// document is Markdown with a section for each passage, of a corpus that has so many chunks.
+// document returns Markdown with one section per passage. chunks is the size of the whole corpus.
 func (c *corpus) document(doc, chunks int) string {
 	var b strings.Builder
 	for n := doc * c.perDoc; n < min(chunks, (doc+1)*c.perDoc); n++ {
@@ -101,11 +101,11 @@ func (c *corpus) document(doc, chunks int) string {
 	return b.String()
 }
 
-// question has nine words: two of some passage's topic, one that is frequent and no stop word,
-// and three as they come. Two numbers next to never give the same question.
+// question returns query n. After "how does the", it has two words from a passage's topic, one frequent word
+// that is not a stop word, and three random words. Different n almost never give the same query.
 func (c *corpus) question(n, chunks int) string { return c.questionIn(n, 0, chunks) }
 
-// questionIn is a question about one of the passages first to first+chunks-1.
+// questionIn returns a query about one of the passages first to first+chunks-1.
 func (c *corpus) questionIn(n, first, chunks int) string {
 	if c.realOnly {
 		return c.realQuestion(n)
@@ -125,7 +125,7 @@ func (c *corpus) questionIn(n, first, chunks int) string {
 	return strings.Join(out, " ")
 }
 
-// realQuestion has nine real words.
+// realQuestion returns a query of nine real words.
 func (c *corpus) realQuestion(n int) string {
 	r := rand.New(rand.NewPCG(uint64(n), 5))
 	out := []string{"how does the"}

@@ -11,9 +11,9 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// together searches on all connections as load generators do: requests are written before the clock
-// starts, one goroutine sends and reads on each connection, and responses are not decoded. Go's own
-// client takes more of the cores that it shares with the server.
+// together searches on all connections as a load generator does: requests are encoded before the clock starts,
+// one goroutine sends and reads on each connection, and responses are not decoded. Go's HTTP client would take
+// more CPU from the server, which shares the cores.
 func (r engineRun) together(ctx context.Context, caller api, mode granaryv1.SearchMode) (loaded, error) {
 	requests := make(chan []byte, r.questions)
 	for range r.questions {
@@ -43,13 +43,13 @@ func (r engineRun) together(ctx context.Context, caller api, mode granaryv1.Sear
 	})
 }
 
-// line is one connection of HTTP/1.1.
+// line is one HTTP/1.1 connection.
 type line struct {
 	to   io.Writer
 	from *bufio.Reader
 }
 
-// call sends a request, and reads all of an answer that is no refusal.
+// call sends a request and discards the response. It fails unless the status is 200.
 func (l line) call(request []byte) error {
 	if _, err := l.to.Write(request); err != nil {
 		return err

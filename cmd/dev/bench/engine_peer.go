@@ -15,8 +15,7 @@ import (
 // wantedRecall is what the peer is tuned to reach.
 const wantedRecall = 0.95
 
-// nearestTexts is how a server did that was asked for the texts of the ten nearest passages, one
-// question at a time.
+// nearestTexts is the result of sequential top-10 vector searches that return texts.
 type nearestTexts struct {
 	loaded
 	recall float64
@@ -41,7 +40,7 @@ func (r engineRun) nearest(
 	return out, err
 }
 
-// besidePeer searches by vectors alone, which is what the peer does.
+// besidePeer compares semantic search with pgvector, which searches only by vectors.
 func (r engineRun) besidePeer(ctx context.Context) error {
 	if r.model != serviceModel || r.chunks > max(r.recallTo, r.peerUpTo) {
 		return nil
@@ -50,7 +49,7 @@ func (r engineRun) besidePeer(ctx context.Context) error {
 	ours, err := r.nearest(t, r.server.cpu, func(question string) ([]string, error) {
 		req := r.request(byVectors)
 		req.Query, req.Retrieval.Diversity = question, new(0.0)
-		req.Retrieval.TypoTolerance = new(false) // a corrected query has another vector than the truth was computed for
+		req.Retrieval.TypoTolerance = new(false) // a corrected query would not match the ground truth's vector
 		return textsOf(r.server.search(ctx, req))
 	})
 	if err != nil {
@@ -72,15 +71,15 @@ func (r engineRun) besidePeer(ctx context.Context) error {
 	return nil
 }
 
-// pgvector measures a private PostgreSQL with all in its memory, and the narrowest search that
-// has the wanted recall. Without the extension the error is [pgx.ErrNoRows].
+// pgvector measures a private PostgreSQL that holds all data in memory, with the smallest ef_search that reaches
+// wantedRecall. Without the extension, it returns [pgx.ErrNoRows].
 func (r engineRun) pgvector(ctx context.Context, t *truth) (out nearestTexts, how string, err error) {
 	room := fmt.Sprintf("%dMB", 128+r.chunks/150)
 	server, err := pgtest.Start(ctx, pgtest.Options{
 		TCP: true,
 		Settings: []string{"shared_buffers=" + room, "maintenance_work_mem=" + room,
 			"max_parallel_workers=0", "enable_seqscan=off", "jit=off"},
-	}) // one process does all, and its time is read
+	}) // no parallel workers, because only one process's CPU time is read
 	if err != nil {
 		return out, "", err
 	}
@@ -103,7 +102,7 @@ func (r engineRun) pgvector(ctx context.Context, t *truth) (out nearestTexts, ho
 	}
 	width := 0
 	for next := 20; err == nil && out.recall < wantedRecall && width < 1000; next += next / 2 {
-		width = min(next, 1000) // the most that it takes
+		width = min(next, 1000) // pgvector's maximum
 		if _, err = conn.Exec(ctx, fmt.Sprintf("SET hnsw.ef_search = %d", width)); err == nil {
 			out.recall, err = t.recall(find)
 		}
@@ -115,7 +114,7 @@ func (r engineRun) pgvector(ctx context.Context, t *truth) (out nearestTexts, ho
 		version, built.Seconds(), width), err
 }
 
-// fillPeer stores the same passages and vectors, and makes the index.
+// fillPeer stores the same passages and vectors, and builds the HNSW index.
 func (r engineRun) fillPeer(ctx context.Context, conn *pgx.Conn) (version string, err error) {
 	if err := conn.QueryRow(ctx,
 		"SELECT default_version FROM pg_available_extensions WHERE name = 'vector'").Scan(&version); err != nil {

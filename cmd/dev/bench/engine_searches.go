@@ -17,15 +17,15 @@ const (
 
 var modeNames = map[granaryv1.SearchMode]string{byWords: "keyword", byVectors: "semantic", byBoth: "hybrid"}
 
-// loaded is how a server did under a load.
+// loaded is a server's throughput and latency under a load.
 type loaded struct {
 	rate          float64
-	cpu, p50, p99 time.Duration // of a call; cpu is the server's alone
+	cpu, p50, p99 time.Duration // per call; cpu is the server's alone
 }
 
 func (l loaded) String() string { return fmt.Sprintf("%.0f/s, %s CPU", l.rate, ms(l.cpu)) }
 
-// underLoad makes n calls, some at a time.
+// underLoad makes n calls on the given number of connections.
 func underLoad(connections, n int, cpu func() (time.Duration, error), call func() error) (loaded, error) {
 	before, err := cpu()
 	if err != nil {
@@ -46,7 +46,7 @@ func underLoad(connections, n int, cpu func() (time.Duration, error), call func(
 	return loaded{rate, (after - before) / time.Duration(n), quantile(took, 0.5), quantile(took, 0.99)}, err
 }
 
-// request asks a new question, for ten hits.
+// request returns a top-10 search with a new query.
 func (r engineRun) request(mode granaryv1.SearchMode) *granaryv1.SearchRequest {
 	query := r.corpus.question(int(r.asked.Add(1)), r.chunks)
 	return &granaryv1.SearchRequest{
@@ -57,7 +57,7 @@ func (r engineRun) request(mode granaryv1.SearchMode) *granaryv1.SearchRequest {
 }
 
 func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) error {
-	// The texts that a search shows stay in memory, so a server that has just started is slower.
+	// The texts of hits are cached in memory, so a server that has just started is slower.
 	var first, many loaded
 	for round := range 5 {
 		var err error
@@ -92,7 +92,7 @@ func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) erro
 	return r.steps(ctx, mode)
 }
 
-// steps prints the medians of what explain says.
+// steps prints the median duration of each search step, as reported by explain.
 func (r engineRun) steps(ctx context.Context, mode granaryv1.SearchMode) error {
 	var last *granaryv1.Explain
 	took := make(map[string][]time.Duration)

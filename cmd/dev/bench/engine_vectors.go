@@ -10,14 +10,15 @@ import (
 	"strings"
 )
 
-// latentDims are those in which given vectors really differ. A model's have few, too.
+// latentDims is the intrinsic dimension of the synthetic vectors. That of real embeddings is low too.
 const latentDims = 48
 
-// givenVectors embeds the texts of a corpus in microseconds. A text is a point in few dimensions,
-// by the directions of its fields, topics and words, which is turned into many and gets some noise.
-// So vectors lie in clusters within clusters, and those of texts with the same words are near.
+// givenVectors embeds the texts of a corpus in microseconds. A text is a point in a low-dimensional space: the
+// sum of the directions of its fields, topics and words. That point is projected to the full dimension, and
+// noise is added. So the vectors form nested clusters, and texts with the same words are close.
 //
-// A direction has 1 for up and 0 for down in lanes of 16 bits: one addition sums four dimensions.
+// A direction is packed into 16-bit lanes, with 1 for positive and 0 for negative, so that one addition sums
+// four dimensions.
 type givenVectors struct {
 	directions [1 << 12][latentDims / 4]uint64
 	axes       [latentDims][dims / 4]uint64
@@ -42,7 +43,7 @@ func newGivenVectors() *givenVectors {
 	return g
 }
 
-// directionSum is of the directions of some words.
+// directionSum accumulates the directions of words.
 type directionSum struct {
 	lanes [latentDims / 4]uint64
 	n     int
@@ -72,8 +73,8 @@ func (s *directionSum) unit() (z [latentDims]float64) {
 	return z
 }
 
-// of gives whole numbers, which are quick to write and read. Short words and numbers, and with
-// them headings and names, say nothing.
+// of returns the vector of text, as integers, which are fast to format and parse. It ignores short words and
+// numbers, and therefore headings and document names.
 func (g *givenVectors) of(text string) (v [dims]int32) {
 	var topics, words directionSum
 	for word := range strings.FieldsSeq(text) {
@@ -95,7 +96,7 @@ func (g *givenVectors) of(text string) (v [dims]int32) {
 		}
 		total += z
 	}
-	const middle = 1 << 15 // added to each lane, so that none has borrowed from the next
+	const middle = 1 << 15 // a bias for each lane, so that negative sums do not borrow from the next lane
 	noise := words.lanes[0] ^ words.lanes[1]<<8
 	for i := range v {
 		noise = noise*6364136223846793005 + 1
@@ -105,7 +106,7 @@ func (g *givenVectors) of(text string) (v [dims]int32) {
 	return v
 }
 
-// appendVector writes a list of JSON, each number of which is within ±99. No branch depends on a sign.
+// appendVector appends v as a JSON array. Its values must be within ±99. It avoids branching on their signs.
 func appendVector(b []byte, v [dims]int32) []byte {
 	b = append(b, '[')
 	for _, x := range v {
@@ -119,7 +120,7 @@ func appendVector(b []byte, v [dims]int32) []byte {
 	return append(b[:len(b)-1], ']')
 }
 
-// ServeHTTP answers as OpenAI's service does.
+// ServeHTTP implements OpenAI's embeddings API.
 func (g *givenVectors) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var asked struct{ Input []string }
 	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil || len(asked.Input) == 0 {
@@ -148,7 +149,7 @@ func product(a, b *[dims]int32) float64 {
 	return float64(sum)
 }
 
-// truth knows for some questions how near their tenth nearest passage is.
+// truth is the ground truth for recall: the ten highest similarities for each of some queries.
 type truth struct {
 	given     *givenVectors
 	questions []string
@@ -180,7 +181,7 @@ func newTruth(g *givenVectors, c *corpus, chunks int, visible func(passage int) 
 	return t
 }
 
-// recall is the share of the ten nearest passages that find gives.
+// recall returns the recall@10 of find.
 func (t *truth) recall(find func(question string) ([]string, error)) (float64, error) {
 	right := 0
 	for i, q := range t.questions {

@@ -96,7 +96,7 @@ func parseAtLeast(text string, least int) (int, error) {
 }
 
 const (
-	startTime = 60 * time.Second // for a node to be ready, and for a view to settle
+	startTime = 60 * time.Second // timeout for a node to become ready, and for a view to settle
 	pollEvery = 20 * time.Millisecond
 )
 

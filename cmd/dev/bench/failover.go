@@ -18,12 +18,12 @@ import (
 const (
 	thinkTime   = 50 * time.Millisecond
 	tryAgain    = 25 * time.Millisecond
-	operation   = 30 * time.Second // longest that a client goes on trying
+	operation   = 30 * time.Second // how long a client retries one write
 	betweenKill = 2 * time.Second
 )
 
-// failoverMode measures how long the knowledge bases of a killed node take no write (P7): from the
-// signal to the first acknowledged write of each, as its client sees it.
+// failoverMode measures how long the knowledge bases of a killed node are unavailable for writes (P7): from the
+// signal to the first acknowledged write of each, as seen by its client.
 func failoverMode(fs *flag.FlagSet) measurement {
 	var sizes []int
 	intsVar(fs, &sizes, "sizes", []int{3, 5}, 1, "sizes of clusters")
@@ -76,8 +76,7 @@ func measureFailover(ctx context.Context, e *env, n, kills, knowledgeBases int) 
 	return failoverRow(ctx, kills, n, writers, each)
 }
 
-// killOne kills the node that owns most, waits until all its knowledge bases
-// take writes again, and brings it back.
+// killOne kills the next node in turn, waits until all its knowledge bases accept writes again, and restarts it.
 func killOne(ctx context.Context, fl *fleet, writers []*writer, round int) ([]time.Duration, error) {
 	if err := ctxtime.Sleep(ctx, betweenKill); err != nil {
 		return nil, err
@@ -117,14 +116,14 @@ func killOne(ctx context.Context, fl *fleet, writers []*writer, round int) ([]ti
 	return took, err
 }
 
-// writer is the client of one knowledge base: it counts up in its description.
+// writer is the client of one knowledge base. It writes an increasing counter to its description.
 type writer struct {
 	api
 	fleet  *fleet
 	number int
 
 	mu        sync.Mutex
-	sent      time.Time // of the request that was acknowledged last
+	sent      time.Time // when the last acknowledged request was sent
 	acked     time.Time
 	last      int // the number that was acknowledged last
 	attempted int
@@ -138,7 +137,7 @@ func (w *writer) run(ctx context.Context) {
 	}
 }
 
-// write tries one node after the other until one acknowledges, and tells whether to go on.
+// write tries the nodes in turn until one acknowledges the write. It reports whether to continue.
 func (w *writer) write(ctx context.Context, n int) bool {
 	w.mu.Lock()
 	w.attempted = n
@@ -166,7 +165,8 @@ func (w *writer) write(ctx context.Context, n int) bool {
 	}
 }
 
-// await gives the time of the first acknowledged write that was sent after a moment.
+// await waits for an acknowledged write that was sent after the given time, and returns when it was
+// acknowledged.
 func (w *writer) await(ctx context.Context, after time.Time) (time.Time, error) {
 	var at time.Time
 	ctx, cancel := context.WithTimeout(ctx, 2*operation)
@@ -180,7 +180,7 @@ func (w *writer) await(ctx context.Context, after time.Time) (time.Time, error) 
 	return at, err
 }
 
-// lost tells whether what was acknowledged last is not there.
+// lost reports whether the last acknowledged write is missing.
 func (w *writer) lost(ctx context.Context) (bool, error) {
 	k, err := w.at(w.fleet.members[0]).state(ctx)
 	if err != nil {

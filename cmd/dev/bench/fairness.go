@@ -17,9 +17,9 @@ const (
 	noisyFactor = 10
 )
 
-// fairness gives one knowledge base ten times the documents of the others of
-// its tenant, added first, and looks at who got what until the first of the
-// others has all of its documents: until then all of them wait for service.
+// fairness gives one knowledge base ten times as many documents as the others of its tenant, and adds them
+// first. It counts the documents processed for each until the first of the others is finished, because until
+// then all of them compete.
 func fairness(ctx context.Context, e *env, embedder *fixedEmbedder) error {
 	slots := sched.NewScheduler(0)
 	open, err := occupy(ctx, slots)
@@ -53,13 +53,12 @@ func fairness(ctx context.Context, e *env, embedder *fixedEmbedder) error {
 	return nil
 }
 
-// fairRun counts the documents that each knowledge base was served; the first
-// is the noisy one.
+// fairRun counts the processed documents of each knowledge base. Index 0 is the noisy one.
 type fairRun struct {
 	mu      sync.Mutex
 	served  []int
 	atFirst []int         // the counts when the first of the others was done
-	done    chan struct{} // closed then
+	done    chan struct{} // closed at that moment
 }
 
 func (f *fairRun) event(id storeapi.Identity, e storeapi.Event) {
@@ -89,8 +88,8 @@ func addUnevenly(ctx context.Context, r *rig, at []place) error {
 	return nil
 }
 
-// occupy takes all processing slots, so that a queue builds up behind them, and
-// gives what frees them; that may be called twice.
+// occupy takes all processing slots, so that a queue builds up. It returns an idempotent function that frees
+// them.
 func occupy(ctx context.Context, s *sched.Scheduler) (free func(), err error) {
 	var held []func()
 	free = func() {
@@ -100,7 +99,7 @@ func occupy(ctx context.Context, s *sched.Scheduler) (free func(), err error) {
 		held = nil
 	}
 	for i := range sched.DefaultSlots() {
-		// Each for a tenant of its own: one alone never gets all.
+		// Use a different tenant for each slot, because one tenant never gets all of them.
 		release, err := s.Acquire(ctx, fmt.Sprint("occupier-", i), "occupier", 1, sched.Work{})
 		if err != nil {
 			free()
@@ -111,7 +110,7 @@ func occupy(ctx context.Context, s *sched.Scheduler) (free func(), err error) {
 	return free, nil
 }
 
-// jain is Jain's index of fairness: 1 when all got the same, 1/n when one got all.
+// jain returns Jain's fairness index: 1 if all values are equal, and 1/n if only one is non-zero.
 func jain(x []int) float64 {
 	var sum, squares float64
 	for _, v := range x {

@@ -50,7 +50,7 @@ func (f *fleet) add() *server {
 	m := f.env.newServer(filepath.Join(f.name, fmt.Sprint("n", len(f.members)+1)), f.settings)
 	f.members = append(f.members, m)
 	m.store, m.join = f.pg.URL("postgres"), f.members[0]
-	f.env.onExit(func() error { m.kill(); return nil }) // a drain would only take time
+	f.env.onExit(func() error { m.kill(); return nil }) // kill it, because a drain would only waste time
 	return m
 }
 

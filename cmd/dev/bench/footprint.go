@@ -95,7 +95,7 @@ func measureFootprint(ctx context.Context, f *fleet, texts []string, kind string
 	return nil
 }
 
-// noteTableSizes reports where the bytes are.
+// noteTableSizes prints the sizes of the large tables.
 func noteTableSizes(ctx context.Context, db *pgx.Conn) error {
 	rows, err := db.Query(ctx, `
 		SELECT relname, pg_table_size(relid), pg_indexes_size(relid), n_live_tup, n_dead_tup FROM pg_stat_user_tables

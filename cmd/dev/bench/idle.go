@@ -15,7 +15,7 @@ import (
 
 const (
 	chunksPerKB = 10
-	warmPairs   = 200 // active before the heap is looked at: they take what grows once
+	warmPairs   = 200 // activated before the baseline is taken, to absorb one-time allocations
 	trimAfter   = time.Second
 	maxSettle   = 2 * time.Minute
 )
@@ -48,13 +48,13 @@ func idleMode(fs *flag.FlagSet) measurement {
 	}
 }
 
-// ask searches in the knowledge base of a tenant, and expects its chunks.
+// ask searches the knowledge base of tenant n, and fails without a hit.
 func ask(ctx context.Context, r *rig, n int) error {
 	return r.search(ctx, place{tenantName(n), seededKB}, &granaryv1.SearchRequest{Query: seededQuery(n)})
 }
 
-// idleMemory activates every pair of grains by a search, lets the node trim them,
-// and looks at the heap.
+// idleMemory activates each tenant and its knowledge base with a search, waits until the node has trimmed them,
+// and measures the heap.
 func idleMemory(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 	if err := r.start(ctx, c); err != nil {
 		return err
@@ -106,13 +106,12 @@ func idleMemory(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 	return nil
 }
 
-// idleHeap is the live heap once the grains have been trimmed: when it does not
-// shrink any more.
+// idleHeap returns the live heap once it has stopped shrinking, which means that the grains are trimmed.
 func idleHeap(ctx context.Context) (uint64, error) {
 	deadline := time.Now().Add(maxSettle)
 	last := heap()
 	for calm := 0; calm < 3; {
-		if err := ctxtime.Sleep(ctx, trimAfter); err != nil { // polling: the node does not tell when all are trimmed
+		if err := ctxtime.Sleep(ctx, trimAfter); err != nil { // poll, because the node does not signal this
 			return 0, err
 		}
 		now := heap()
@@ -129,7 +128,7 @@ func idleHeap(ctx context.Context) (uint64, error) {
 	return last, nil
 }
 
-// activation times the first answers of pairs that are not in memory.
+// activation measures the first search of tenants and knowledge bases that are not in memory.
 func activation(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 	c.trimAfter = 0
 	if err := r.start(ctx, c); err != nil {
@@ -145,7 +144,7 @@ func activation(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 		}
 		return took, err
 	}
-	_, warmErr := askEach(order[:warmPairs]) // statements, caches and code
+	_, warmErr := askEach(order[:warmPairs]) // warms up prepared statements, caches and code
 	m := newMeter()
 	first, firstErr := askEach(order[warmPairs:])
 	u := m.read()

@@ -14,8 +14,8 @@ import (
 
 const (
 	documentSize = 4 << 10
-	stageDocs    = 400 // documents for the cost of the stages
-	maxTenants   = 10  // that the knowledge bases of a run are spread over
+	stageDocs    = 400 // number of documents for measuring the stages alone
+	maxTenants   = 10  // number of tenants that the knowledge bases are spread over
 )
 
 type ingestFlags struct {
@@ -64,12 +64,12 @@ func measureIngest(ctx context.Context, e *env, f ingestFlags) error {
 	return latency(ctx, e, f.latencyDocs, embedder, rate)
 }
 
-// counter counts documents that came to rest.
+// counter counts the documents that are indexed or have failed.
 type counter struct {
 	want   int64
 	done   atomic.Int64
 	failed atomic.Int64
-	all    chan struct{} // closed when as many as wanted rest
+	all    chan struct{} // closed when done reaches want
 }
 
 func newCounter(want int) *counter { return &counter{want: int64(want), all: make(chan struct{})} }
@@ -87,7 +87,7 @@ func (c *counter) event(_ storeapi.Identity, e storeapi.Event) {
 	}
 }
 
-// wait waits for all, and fails if one failed.
+// wait blocks until all documents are finished, and fails if any has failed.
 func (c *counter) wait(ctx context.Context) error {
 	select {
 	case <-c.all:
@@ -100,8 +100,8 @@ func (c *counter) wait(ctx context.Context) error {
 	return nil
 }
 
-// throughput ingests into n knowledge bases, round robin, and gives documents
-// per second and what that took.
+// throughput ingests into n knowledge bases round robin, and returns the documents per second and the resources
+// used.
 func throughput(
 	ctx context.Context,
 	e *env,
@@ -123,7 +123,7 @@ func throughput(
 			return err
 		}
 		wall := time.Since(m.at)
-		if err := r.pool.Close(); err != nil { // counts the workers' CPU
+		if err := r.pool.Close(); err != nil { // the workers' CPU time is only counted after they exit
 			return err
 		}
 		u = m.read()

@@ -30,7 +30,7 @@ type lanceBench struct {
 
 	server *server
 	mu     sync.Mutex
-	texts  []string // that the server embedded
+	texts  []string // the texts that the server embedded
 }
 
 const pythonUsage = "a Python with tools/peers/requirements.txt; without it, only Granary is measured"

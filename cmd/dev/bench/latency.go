@@ -22,8 +22,8 @@ const (
 	latencyLoad = 0.3
 )
 
-// latency uploads at a fixed mean rate, whatever the server does, and measures from the
-// beginning of an upload until a keyword search finds the document.
+// latency uploads in an open loop at a fixed mean rate, and measures the time from the start of each upload
+// until a keyword search finds the document.
 func latency(ctx context.Context, e *env, docs int, embedder *fixedEmbedder, rate float64) error {
 	at, took, chunked := places(latencyKBs, maxTenants), make([]time.Duration, docs), make(chunkedRevisions, docs)
 	for i := range chunked {
@@ -65,7 +65,7 @@ func (c chunkedRevisions) record(_ storeapi.Identity, e storeapi.Event) {
 		return
 	}
 	var n int
-	if decoded, err := event.Decode(e.Type, e.Data); err == nil { // else addAndFind times out
+	if decoded, err := event.Decode(e.Type, e.Data); err == nil { // on an error, addAndFind times out
 		if _, err := fmt.Sscanf(decoded.(*kb.DocumentChunked).Content.Title, "Report %d", &n); err == nil {
 			c[n] <- e.Seq
 		}

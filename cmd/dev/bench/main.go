@@ -40,7 +40,7 @@ import (
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "parse-worker" {
-		// The parse pool starts its own program as worker, as the server does.
+		// The parse pool runs this binary as its worker, as it does in the server.
 		if err := sandbox.WorkerMain(context.Background(), os.Stdin, os.Stdout); err != nil {
 			os.Exit(1)
 		}
@@ -79,15 +79,15 @@ func run(ctx context.Context, args []string) error {
 	return runMode(ctx, args[0], modes[args[0]], args[1:])
 }
 
-// row is one line of the table.
+// row prints one row of the result table.
 func row(workload, figure, peer, ratio, setting string) {
 	fmt.Println("| " + strings.Join([]string{workload, figure, peer, ratio, setting}, " | ") + " |")
 }
 
-// note explains on standard error.
+// note prints a line to standard error.
 func note(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
 
-// machine is the part of a setting that all rows share.
+// machine describes the hardware, for the setting column.
 func machine() string {
 	return fmt.Sprintf("%d cores, GOMAXPROCS %d", runtime.NumCPU(), runtime.GOMAXPROCS(0))
 }

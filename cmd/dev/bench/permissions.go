@@ -146,7 +146,7 @@ func (b *permissionsBench) recall(
 				Candidates:    candidates,
 				TypoTolerance: new(mode != byVectors),
 			},
-		}, &out) // the exact scan has the query as typed
+		}, &out) // the exact scan does not correct typos
 		return textsOf(&out, err)
 	}
 	if mode == byVectors {

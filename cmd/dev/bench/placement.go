@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 )
 
-// lookUps is how many owners are looked up for a time per look-up.
+// lookUps is the number of owner lookups that are timed.
 const lookUps = 2_000_000
 
 type placementFlags struct {
@@ -20,9 +20,8 @@ type placementFlags struct {
 	changes int
 }
 
-// placementMode measures what the partition table makes of clusters of several sizes
-// (P6): how even it is, how much a join and a leave move, what it costs. Knowledge
-// bases are hashed one after the other and only counted by partition.
+// placementMode measures the partition table for several cluster sizes (P6): its balance, how much a join and a
+// leave move, and its cost. Knowledge bases are not stored, only hashed and counted per partition.
 func placementMode(fs *flag.FlagSet) measurement {
 	f := new(placementFlags)
 	intsVar(fs, &f.nodes, "nodes", []int{3, 10, 100, 1000}, 2,
@@ -53,17 +52,17 @@ func (f *placementFlags) run(ctx context.Context, _ *env) error {
 	return nil
 }
 
-// benchKB is one of ten knowledge bases of a tenant.
+// benchKB returns the identity of knowledge base i. Each tenant has ten.
 func benchKB(i int) protocol.Identity {
 	return protocol.Identity{Kind: "kb", Tenant: "tenant-" + strconv.Itoa(i/10), ID: "kb-" + strconv.Itoa(i%10)}
 }
 
-// change is what joins or leaves of one size moved, as multiples of the ideal:
-// the share of the one that came or went.
+// change records what joins or leaves moved, as multiples of the ideal, which is the share of the node that
+// joined or left.
 type change struct {
 	partitions, kbs []float64
 	stayers         int           // partitions that moved between nodes that stay
-	first           time.Duration // it took to compute the first table, one change after the base
+	first           time.Duration // time to compute the first table that differs from the base by one node
 }
 
 // placeOn measures clusters of n nodes.
@@ -85,7 +84,7 @@ func placeOn(ctx context.Context, cfg protocol.TableConfig, n int, f placementFl
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		joined := append(slices.Clone(members), "newcomer-"+strconv.Itoa(i)) // after all by name
+		joined := append(slices.Clone(members), "newcomer-"+strconv.Itoa(i)) // sorts last by name
 		if err := join.add(tables, base, joined, n+1, kbs); err != nil {
 			return err
 		}
@@ -103,7 +102,7 @@ func placeOn(ctx context.Context, cfg protocol.TableConfig, n int, f placementFl
 	return nil
 }
 
-// add compares the table of other members with the base.
+// add records what moves between the base table and the table of members.
 func (c *change) add(tables *protocol.Tables, base *protocol.Table, members []string, larger int, kbs []int) error {
 	start := time.Now()
 	other, err := tables.Of(members)
@@ -132,7 +131,7 @@ func (c *change) add(tables *protocol.Tables, base *protocol.Table, members []st
 	return nil
 }
 
-// balance gives the largest share as a multiple of the mean one.
+// balance returns the largest node's share as a multiple of the mean.
 func balance(t *protocol.Table, kbs []int) (partitions, byKB float64) {
 	n := len(t.Members())
 	owned, held, all := make([]int, n), make([]int, n), 0
@@ -146,8 +145,7 @@ func balance(t *protocol.Table, kbs []int) (partitions, byKB float64) {
 	return share(slices.Max(owned), len(kbs)), share(slices.Max(held), all)
 }
 
-// lookUpTime is that of an owner under a view of the members, the hash of the
-// identity included.
+// lookUpTime returns the time of one owner lookup, including the hashing of the identity.
 func lookUpTime(tables *protocol.Tables, members []string) (time.Duration, error) {
 	v := protocol.View{Version: 1}
 	for _, name := range members {

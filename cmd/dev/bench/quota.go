@@ -21,10 +21,9 @@ type quotaFlags struct {
 	limit   int64
 }
 
-// quotaMode measures the check of a call's quota at the gateway (P8): what it costs by the account
-// that the gateway keeps with each caller, and by the tenant's name, beside a plain map with
-// an atomic counter, with many tenants known; and whether more than the limit is ever
-// admitted by three nodes when the owner of all tenants crashes, and a node with it.
+// quotaMode measures the gateway's rate limit check (P8). With many known tenants, it compares the cost of a
+// check by cached account and by tenant name with that of a plain map of atomic counters. It also tests whether
+// three nodes ever admit more than the limit when the owner of all tenants and one node crash.
 func quotaMode(fs *flag.FlagSet) measurement {
 	f := new(quotaFlags)
 	intVar(fs, &f.tenants, "tenants", 100_000, 1, "tenants")
@@ -45,7 +44,7 @@ func (f *quotaFlags) run(ctx context.Context, _ *env) error {
 	return f.exact(ctx, names)
 }
 
-// cost compares CPU times, over few tenants and over all.
+// cost compares the CPU time of a check, with a few active tenants and with all.
 func (f *quotaFlags) cost(ctx context.Context, names []string) error {
 	before := heap()
 	h := ratelimit.New("n1", plenty{})
@@ -102,7 +101,7 @@ func (f *quotaFlags) cost(ctx context.Context, names []string) error {
 	return nil
 }
 
-// timeChecks gives the nanoseconds of CPU that one check takes.
+// timeChecks returns the CPU time of one check, in nanoseconds.
 func timeChecks[T any](n int, order []T, check func(T) error) (int64, error) {
 	m := newMeter()
 	for i := range n {
@@ -113,7 +112,7 @@ func timeChecks[T any](n int, order []T, check func(T) error) (int64, error) {
 	return m.read().cpu.Nanoseconds() / int64(n), nil
 }
 
-// exact uses up the limits of all tenants through three nodes.
+// exact exhausts the limits of all tenants through three nodes, and reports any overshoot.
 func (f *quotaFlags) exact(ctx context.Context, names []string) error {
 	owner := newLedger(f.limit)
 	admitted := make([]atomic.Int64, len(names))
@@ -125,7 +124,7 @@ func (f *quotaFlags) exact(ctx context.Context, names []string) error {
 		wg.Go(func() {
 			h := ratelimit.New(fmt.Sprint("n", n, "#", boots.Add(1)), owner)
 			for i := range checks {
-				if n == 0 && i == checks/2 { // the owner of all, and this node with tokens in hand
+				if n == 0 && i == checks/2 { // crash the owner, and this node while it holds tokens
 					lost.Store(owner.crash())
 					h = ratelimit.New(fmt.Sprint("n", n, "#", boots.Add(1)), owner)
 				}
@@ -152,8 +151,7 @@ func (f *quotaFlags) exact(ctx context.Context, names []string) error {
 	return ctx.Err()
 }
 
-// plenty is an owner whose tenants have calls in hand: what a check costs is not what a
-// lease does.
+// plenty grants practically unlimited tokens, so that the cost of leases is not counted as that of checks.
 type plenty struct{}
 
 // Lease implements ratelimit.Lessor.
@@ -174,13 +172,13 @@ func (plenty) Lease(
 	}, "all", nil
 }
 
-// ledger is the owner of all tenants: the grains' rules, without grains.
+// ledger simulates the owner of all tenants, with the domain rules but without grains.
 type ledger struct {
 	base  int64
 	mu    sync.Mutex
 	boot  int
 	rates map[string]*tenant.Rate
-	kept  map[string]tenant.RateRecord // what would be durable
+	kept  map[string]tenant.RateRecord // the state that would be durable
 }
 
 func newLedger(base int64) *ledger {
@@ -219,7 +217,7 @@ func (l *ledger) Lease(
 	}
 }
 
-// crash forgets all but what is durable, and tells of how many tenants that was.
+// crash discards all state that is not durable, and returns the number of tenants with a durable record.
 func (l *ledger) crash() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -40,12 +40,12 @@ type rig struct {
 	cancel context.CancelFunc
 }
 
-// rigConfig is what the measurements vary.
+// rigConfig holds the settings that differ between measurements.
 type rigConfig struct {
 	embedder  models.Embedder
-	onEvent   func(storeapi.Identity, storeapi.Event) // after its commit; must be quick
-	slots     *sched.Scheduler                        // nil: a new one
-	trimAfter time.Duration                           // 0: never in a run
+	onEvent   func(storeapi.Identity, storeapi.Event) // called after each commit; must be fast
+	slots     *sched.Scheduler                        // nil creates a new scheduler
+	trimAfter time.Duration                           // 0 disables trimming
 }
 
 const never = 24 * time.Hour
@@ -132,7 +132,7 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 	return nil
 }
 
-// stop ends what start started; the grains save what they have.
+// stop shuts down what start started. The grains save their state.
 func (r *rig) stop(ctx context.Context) error {
 	if r.node == nil {
 		return nil
@@ -144,7 +144,7 @@ func (r *rig) stop(ctx context.Context) error {
 	return errors.Join(err, r.grains.Wait(ctx))
 }
 
-// callKB asks a knowledge base and unwraps an error it answers.
+// callKB calls a knowledge base, and converts an error in its reply to a Go error.
 func (r *rig) callKB(ctx context.Context, kb place, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 	m.Header = &nodev1.Header{Tenant: kb.tenant, Principal: "bench", Internal: true}
 	got, err := (&asker{node: r.node}).Ask(ctx, grain.KindKB, kb.tenant, kb.id, m)
@@ -161,7 +161,7 @@ func (r *rig) callKB(ctx context.Context, kb place, m *nodev1.KnowledgeBaseCall)
 	return reply, nil
 }
 
-// place is a knowledge base of a run.
+// place identifies a knowledge base.
 type place struct{ tenant, id string }
 
 func places(n, tenants int) []place {
@@ -172,8 +172,7 @@ func places(n, tenants int) []place {
 	return out
 }
 
-// add uploads a document as the gateway does: the bytes into a blob, then the
-// decision of the knowledge base.
+// add uploads a document as the gateway does: it stores the blob, and then calls the knowledge base.
 func (r *rig) add(ctx context.Context, kb place, n int, data []byte) error {
 	info, err := putBlob(ctx, r.store.Store, kb.tenant, data)
 	if err != nil {
@@ -197,7 +196,7 @@ func (r *rig) search(ctx context.Context, kb place, req *granaryv1.SearchRequest
 	return err
 }
 
-// watchedStore tells of committed events.
+// watchedStore calls onEvent for each committed event.
 type watchedStore struct {
 	*sealed.Store
 	onEvent func(storeapi.Identity, storeapi.Event)
@@ -214,16 +213,16 @@ func (s *watchedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.
 	return err
 }
 
-// asker is the way between grains.
+// asker routes calls between grains.
 type asker struct{ node *cluster.Node }
 
-// Ask implements grain.Asker. Full mailboxes are waited for by the cluster's
-// own retries; what is left of them ends a measurement.
+// Ask implements grain.Asker. The cluster retries when a mailbox is full, and an error that remains ends the
+// measurement.
 func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
 	return a.node.Ask(cluster.WithSafe(ctx), cluster.Identity{Kind: kind, Tenant: tenant, ID: id}, m)
 }
 
-// parser runs parses in worker processes.
+// parser parses documents in worker processes.
 type parser struct{ pool *sandbox.Pool }
 
 // Parse implements ingest.Parser.

@@ -17,12 +17,13 @@ import (
 )
 
 const (
-	writeShare = 5 // one operation in this many writes
+	writeShare = 5 // one in this many operations is a write
 	warmUp     = 3 * time.Second
 )
 
-// scaleBench measures how much more a cluster does with more processes (P6). Each is held to the same
-// share of a core, all share one PostgreSQL, and the same mix of searches and writes keeps them busy.
+// scaleBench measures how a cluster's throughput scales with its number of processes (P6). Each process is
+// limited to the same share of a core, all share one PostgreSQL, and the same mix of searches and writes
+// saturates them.
 type scaleBench struct {
 	sizes              []int
 	share              float64
@@ -30,7 +31,7 @@ type scaleBench struct {
 	kbs, docs, workers int
 
 	fleet   *fleet
-	caps    []*cpuCap // of the members, unless share is 0
+	caps    []*cpuCap // one for each member, unless share is 0
 	callers []api     // one for each knowledge base
 }
 
@@ -77,16 +78,16 @@ func (b *scaleBench) run(ctx context.Context, e *env) (err error) {
 	return nil
 }
 
-// scaled is what a number of processes did.
+// scaled is the result for one cluster size.
 type scaled struct {
-	rate   float64       // operations a second
-	cpu    time.Duration // of the processes, for an operation
-	busy   float64       // share of a core each process used
-	idle   float64       // and used before, without requests
+	rate   float64       // operations per second
+	cpu    time.Duration // CPU time of the nodes per operation
+	busy   float64       // share of a core that each process used under load
+	idle   float64       // the same share without requests
 	failed int64
 }
 
-// measure holds every process to its share and keeps them busy.
+// measure limits each process to its share, and saturates the cluster.
 func (b *scaleBench) measure(ctx context.Context) (s scaled, err error) {
 	s.idle, err = b.busyShare(ctx, warmUp)
 	defer func() { err = errors.Join(err, b.limit(0)) }()
@@ -132,7 +133,7 @@ func (b *scaleBench) limit(share float64) (err error) {
 	return err
 }
 
-// work sends one request after the other, to any node.
+// work sends requests sequentially, each to a random node.
 func (b *scaleBench) work(ctx context.Context, number int, done, failed *atomic.Int64) {
 	random, members := rand.New(rand.NewPCG(uint64(number), 6)), b.fleet.members
 	text := newDocuments(uint64(number), 0)

@@ -24,7 +24,7 @@ const (
 
 func tenantName(n int) string { return fmt.Sprintf("tenant-%06d", n) }
 
-// seededText is a chunk of a tenant's document.
+// seededText returns the text of chunk n of a tenant's document.
 func seededText(tenant, n int) string {
 	return fmt.Sprintf(
 		"Paragraph %d of the handbook of tenant %d says how the service answers a request, which key signs the token, "+
@@ -35,8 +35,8 @@ func seededText(tenant, n int) string {
 	)
 }
 
-// seed writes tenants with one knowledge base of one finished document each,
-// as the grains would have, past them: that is faster by an order of magnitude.
+// seed creates tenants that each have one knowledge base with one indexed document. It writes what the grains
+// would, but directly to the store, which is an order of magnitude faster.
 func seed(ctx context.Context, store *watchedStore, tenants int) error {
 	return inParallel(seeders, tenants, func(n int) error {
 		uid := uuid.NewString()
@@ -94,7 +94,7 @@ func seed(ctx context.Context, store *watchedStore, tenants int) error {
 	})
 }
 
-// seedJournal writes a grain's events in one commit and gives the grain free.
+// seedJournal writes a grain's events in one commit, and releases its fence.
 func seedJournal(ctx context.Context, store *watchedStore, id storeapi.Identity, events ...kb.Event) error {
 	fence, head, err := store.Acquire(ctx, id, storeapi.Claim{Node: "seed"})
 	if err != nil {
@@ -152,7 +152,7 @@ func seedChunks(
 		store.PutVectors(ctx, fence, scope, "fixed-cost", vectors))
 }
 
-// seededQuery is a question that one of a tenant's chunks answers best.
+// seededQuery returns a query whose best match is one of the tenant's chunks.
 func seededQuery(tenant int) string {
 	return "how long is a report kept? " + marker(tenant*chunksPerKB+3)
 }

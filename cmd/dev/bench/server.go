@@ -23,15 +23,15 @@ import (
 
 // server runs the real binary. Its folder and ports outlive its processes.
 type server struct {
-	api // the admin of one knowledge base, from the first start on
+	api // calls as the admin of one knowledge base; set by the first start
 
 	env           *env
 	dir, settings string
 	store         string    // PostgreSQL's URL, or empty for the embedded store
-	join          *server   // the member that it gossips with first
-	memory        int64     // bytes that it should keep within; 0: any
-	log           io.Writer // gets the log from level info; nil: errors are printed
-	peak          int64     // resident bytes, over the processes that have exited
+	join          *server   // the gossip seed
+	memory        int64     // memory limit in bytes, or 0 for none
+	log           io.Writer // receives the log at level info; if nil, errors are printed
+	peak          int64     // peak resident bytes of the processes that have exited
 
 	ports   *porttest.Reservation // API, gossip, RPC
 	cmd     *exec.Cmd
@@ -48,7 +48,7 @@ func (e *env) newServer(name, settings string) *server {
 	return s
 }
 
-// keyFile has the key that all servers of a run sign tokens with.
+// keyFile returns the path of the token signing key that all servers of a run share.
 func (e *env) keyFile() string { return filepath.Join(e.dir, "dev-key") }
 
 // login returns a caller without an address. The first server creates the key.
@@ -106,7 +106,7 @@ func (s *server) start(ctx context.Context) (err error) {
 	if s.cmd.Stderr = os.Stderr; s.log != nil {
 		s.cmd.Stderr, s.cmd.Args = s.log, append(s.cmd.Args, "--log-level", "info")
 	}
-	if s.memory > 0 { // what a server takes for itself in a container of that size
+	if s.memory > 0 { // the GOMEMLIMIT that a server sets in a container of that size
 		s.cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%d", s.memory/4*3/10*9))
 	}
 	if s.process, err = childproc.Start(s.cmd, ""); err != nil {
@@ -162,14 +162,14 @@ func (s *server) operator(args ...string) []string {
 
 func (s *server) cpu() (time.Duration, error) { return cpuOfProcess(s.process.PID()) }
 
-// resident is the memory of a process: all, and the part of it that no file backs.
+// resident is a process's resident memory: the total, and its anonymous part.
 type resident struct{ all, own int64 }
 
 func (r resident) String() string {
 	return fmt.Sprintf("%s (%s without mapped files)", megabytes(r.all), megabytes(r.own))
 }
 
-// resident is zero without /proc.
+// resident reads the server's memory from /proc. It is zero on other systems.
 func (s *server) resident() resident {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.process.PID()))
 	sizes := make(map[string]int64)
@@ -196,7 +196,7 @@ func filesIn(dir, except string) (files int, size int64, err error) {
 	return files, size, err
 }
 
-// onDisk omits the 64 MiB that are reserved for a full disk.
+// onDisk returns the size of the data folder, without the 64 MiB that are reserved for a full disk.
 func (s *server) onDisk() (int64, error) {
 	_, size, err := filesIn(s.dir, "reserve")
 	return size, err

@@ -24,9 +24,8 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// stageRun measures each step of the pipeline alone over the same documents, on
-// all cores at once, as the limit that follows from it counts all cores: two
-// threads of one core slow each other down.
+// stageRun measures each pipeline stage in isolation on the same documents. It uses all cores at once, because
+// the limit derived from it assumes all cores, and two hyperthreads of one core slow each other down.
 type stageRun struct {
 	env      *env
 	docs     [][]byte
@@ -36,7 +35,7 @@ type stageRun struct {
 	vectors  [][]pipeline.Embedding
 }
 
-// measure notes the CPU time per document of each stage, and returns their sum.
+// measure prints the CPU time per document of each stage, and returns their sum.
 func (s *stageRun) measure(ctx context.Context) (sum time.Duration, err error) {
 	var parts []string
 	for _, st := range []struct {
@@ -56,8 +55,8 @@ func (s *stageRun) measure(ctx context.Context) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// parse runs the documents through worker processes, whose start, once in 200
-// documents, is a part of what parsing costs.
+// parse runs the documents through worker processes. Starting a worker, once per 200 documents, is part of the
+// cost.
 func (s *stageRun) parse(ctx context.Context) error {
 	pool, err := sandbox.NewPool(sandbox.Config{Size: runtime.GOMAXPROCS(0)})
 	if err != nil {
@@ -73,7 +72,7 @@ func (s *stageRun) parse(ctx context.Context) error {
 		})
 		return err
 	})
-	return errors.Join(err, pool.Close()) // the workers' CPU counts once they have ended
+	return errors.Join(err, pool.Close()) // the workers' CPU time is only counted after they exit
 }
 
 // each runs f for every document, one at a time on each core.
@@ -101,12 +100,12 @@ func (s *stageRun) embed(ctx context.Context) error {
 	})
 }
 
-// segment builds what is searched: the words when the chunks are written, the
-// vectors when they are there, and the change of the index by both.
+// segment does the indexing work of a document: it builds the keyword segment, adds the vectors, and applies
+// both versions to the index.
 func (s *stageRun) segment(context.Context) error {
 	idx := search.New(search.Options{})
 	defer idx.Close()
-	var mu sync.Mutex // an index is changed by one at a time
+	var mu sync.Mutex // an index allows only one writer at a time
 	var revision uint64
 	return s.each(func(i int) error {
 		words, err := search.BuildSegment([]search.SegmentDoc{{
@@ -134,12 +133,12 @@ func (s *stageRun) segment(context.Context) error {
 	})
 }
 
-// storers is how many documents are stored at a time: the store commits what
-// waits as a group, and one at a time would pay for a commit each.
+// storers is the number of documents stored concurrently. The store uses group commit, so sequential writes
+// would pay for one commit each.
 const storers = 32
 
-// store does to the store what a document of the pipeline does, each storer
-// with a knowledge base of its own.
+// store makes the same store calls as the pipeline does for each document. Each worker has its own knowledge
+// base.
 func (s *stageRun) store(ctx context.Context) error {
 	store, _, err := s.env.openStore(ctx)
 	if err == nil {

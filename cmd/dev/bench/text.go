@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// words are common English ones, so that documents are taken for English.
+// words are common English words, so that documents are detected as English.
 const words = `the of and to in is that for it as with on be at by this from are or an which not have was has can but
 all will one when there if more other no out up into then some only time these also been may most such where between
 should must after before each any use used made make first two new data system server request response client error
@@ -18,7 +18,7 @@ page cache buffer stream file folder path permission role account password certi
 question answer passage sentence paragraph section heading title language translation search ranking score model
 vector distance similarity embedding keyword frequency weight filter metadata annotation source citation reference`
 
-// documents makes Markdown documents of a size; equal seeds make equal ones.
+// documents generates Markdown documents of a fixed size, deterministically for a seed.
 type documents struct {
 	random *rand.Rand
 	words  []string
@@ -29,11 +29,10 @@ func newDocuments(seed uint64, size int) *documents {
 	return &documents{random: rand.New(rand.NewPCG(seed, 1)), words: strings.Fields(words), size: size}
 }
 
-// marker is a word that only document n has.
+// marker returns a word that only document n contains.
 func marker(n int) string { return fmt.Sprintf("marker%07d", n) }
 
-// document makes document n: a title, sections of some paragraphs, and its
-// marker in the first sentence.
+// document generates document n: a title, sections with a few paragraphs, and its marker in the first sentence.
 func (d *documents) document(n int) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Report %d\n\nThis report is known as %s. ", n, marker(n))

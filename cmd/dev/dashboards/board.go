@@ -2,12 +2,12 @@ package main
 
 import "math"
 
-// board is a dashboard as we write it.
+// board is the definition of a dashboard.
 type board struct {
 	file, title, about string
 
-	since   string // time range at first
-	tenants bool   // whether one of the tenants in metrics.tenants is chosen
+	since   string // the default time range
+	tenants bool   // whether it has a selector for the tenants in metrics.tenants
 	rows    []row
 }
 
@@ -21,35 +21,35 @@ type row struct {
 // panel answers one question.
 type panel struct {
 	title   string
-	about   string // what it means, and from when on it is bad
-	runbook string // file in docs/runbooks, without its ending; may be empty
+	about   string // what it shows, and which values are bad
+	runbook string // name of a file in docs/runbooks without its extension; optional
 	as      drawing
-	width   int // of [width]; 0: an equal share of the row
+	width   int // in grid columns; 0 divides the row equally
 	unit    unit
-	most    float64 // end of the scale; 0: as the values have it
+	most    float64 // maximum of the axis; 0 scales automatically
 	limits  []limit
-	says    []string // what the values 0, 1, … mean
+	says    []string // labels for the values 0, 1, …
 	queries []query
-	text    string // of a panel without queries, in Markdown
+	text    string // Markdown content of a text panel
 }
 
-// query asks Prometheus. $job is the scrape job, $tenant the tenant chosen, $__rate_interval a
-// time that has several scrapes.
+// query is a PromQL query. Grafana sets $job to the scrape job, $tenant to the selected tenant, and
+// $__rate_interval to a range that covers several scrapes.
 type query struct{ expr, legend string }
 
-// drawing is how a panel shows its values.
+// drawing is the visualization of a panel.
 type drawing string
 
 const (
-	lines  drawing = ""       // over time
-	layers drawing = "layers" // over time, one upon the other
-	tile   drawing = "tile"   // the value of this moment
-	names  drawing = "names"  // the names of what there is at this moment
-	states drawing = "states" // over time, a colour for each value
-	words  drawing = "words"  // text
+	lines  drawing = ""       // time series
+	layers drawing = "layers" // stacked time series
+	tile   drawing = "tile"   // the current value
+	names  drawing = "names"  // the names of the current series
+	states drawing = "states" // state timeline, with a colour for each value
+	words  drawing = "words"  // Markdown text
 )
 
-// unit is Grafana's id of one.
+// unit is the id of a Grafana unit.
 type unit string
 
 const (
@@ -59,20 +59,20 @@ const (
 	seconds   unit = "s"
 	minutes   unit = "m"
 	bytes_    unit = "bytes"
-	calls     unit = "reqps" // a second
+	calls     unit = "reqps" // per second
 	perMinute unit = "cpm"
 )
 
-// limit is a value from which on a colour is shown.
+// limit is a threshold: values of at least from are shown in colour.
 type limit struct {
 	from   float64
 	colour string
 }
 
-// above shows values from warn on in orange and from bad on in red.
+// above shows values of at least warn in orange, and of at least bad in red.
 func above(warn, bad float64) []limit { return []limit{{warn, "orange"}, {bad, "red"}} }
 
-// bad shows values from there on in red.
+// bad shows values of at least from in red.
 func bad(from float64) []limit { return []limit{{from, "red"}} }
 
 // below shows values below bad in red, and below good in orange.

@@ -10,7 +10,7 @@ import (
 
 const repository = "../../.."
 
-// F5: the files are what the source makes.
+// F5: the committed files match what the generator produces.
 func TestF5_DashboardsAreFresh(t *testing.T) {
 	files, err := generate(repository)
 	if err != nil {
@@ -32,7 +32,8 @@ func TestF5_DashboardsAreFresh(t *testing.T) {
 	}
 }
 
-// F5: who is woken up reads what a panel means, and from its colours whether that is bad.
+// F5: every panel has a description and a unit, so that the engineer on call can tell whether its values are
+// bad.
 func TestF5_PanelsExplainThemselves(t *testing.T) {
 	for _, b := range []board{operation(), ingestion(), tenant()} {
 		if b.about == "" {
@@ -58,7 +59,7 @@ func TestF5_PanelsExplainThemselves(t *testing.T) {
 	}
 }
 
-// Links of runbooks lead to panels, or name the page.
+// A link in a runbook points to a panel, or is replaced by the page's path.
 func TestRunbooksAreLinked(t *testing.T) {
 	books := []book{{name: "disk-full", title: "Disk", panel: 3}}
 	got := relink("see [there](disk-full.md), [data](../concepts/data-lifecycle.md#a-full-disk).", books)

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// object is a piece of the JSON that Grafana reads.
+// object is a JSON object in Grafana's dashboard model.
 type object = map[string]any
 
 const (
-	width = 24 // of Grafana's grid
+	width = 24 // columns of Grafana's grid
 	// schema is Grafana 10's. Later versions migrate it on import.
 	schema = 39
 	tag    = "granary"
@@ -89,7 +89,7 @@ func (b board) variables() []object {
 	return all
 }
 
-// labelValues is a variable that takes one of the values that a label has.
+// labelValues returns a dashboard variable whose options are the values of a label.
 func labelValues(label, title, series string) object {
 	q := fmt.Sprintf("label_values(%s, %s)", series, label)
 	return object{"type": "query", "name": label, "label": title, "datasource": source, "definition": q,

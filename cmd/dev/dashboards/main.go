@@ -24,7 +24,7 @@ func main() {
 	}
 }
 
-// folder is where Grafana's files are in a repository.
+// folder is the directory of the generated files, relative to the repository.
 const folder = "deploy/grafana"
 
 func write(repository string) error {
@@ -40,7 +40,7 @@ func write(repository string) error {
 	return nil
 }
 
-// generate makes the files of all dashboards, by name.
+// generate returns the JSON of all dashboards, by file name.
 func generate(repository string) (map[string][]byte, error) {
 	books, err := readBooks(repository)
 	if err != nil {

@@ -12,11 +12,11 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// book is a runbook, and a panel of the dashboard that has all.
+// book is a runbook, which becomes one panel of the runbooks dashboard.
 type book struct {
 	name, title, text string
 	alerts            []string
-	panel             int // id
+	panel             int // the panel's id
 }
 
 // readBooks reads the runbooks, sorted by name, with their alerts.
@@ -35,7 +35,7 @@ func readBooks(repository string) ([]book, error) {
 		if err != nil {
 			return nil, err
 		}
-		if strings.HasPrefix(string(text), "Moved to ") { // a former name, which deployed alerts may link to
+		if strings.HasPrefix(string(text), "Moved to ") { // a stub under an old name, which deployed alerts may link to
 			continue
 		}
 		heading, body, _ := strings.Cut(string(text), "\n")

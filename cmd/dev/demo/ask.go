@@ -11,13 +11,13 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// question is something the documents answer.
+// question is a query with the document that answers it.
 type question struct {
 	text   string
 	answer string // name of the document with the answer, without a module's version
 }
 
-// questions in words of people, not copied from the documents.
+// questions returns queries that are paraphrased, not copied from the documents.
 func questions() []question {
 	return []question{
 		{"what happens when I send a value on a nil channel?", "go/doc/go_spec.html"},
@@ -43,7 +43,7 @@ const (
 	quoteSize = 150 // bytes of an answer that are printed
 )
 
-// askAll asks what the machine's documents can answer, and checks the answers.
+// askAll runs the questions whose documents are on this machine, and checks the results.
 func askAll(ctx context.Context, c *devserver.Client, files []file) error {
 	asked, found := 0, 0
 	var times []time.Duration
@@ -77,8 +77,8 @@ func askAll(ctx context.Context, c *devserver.Client, files []file) error {
 	return nil
 }
 
-// printAnswer shows the best hit with its citation, and reports whether the
-// expected document is among the first.
+// printAnswer prints the best hit with its citation, and reports whether the expected document is in the top
+// hits.
 func printAnswer(q question, hits []*granaryv1.Hit, took time.Duration) (found bool) {
 	fmt.Printf("\n? %s   (%v)\n", q.text, took.Round(10*time.Microsecond))
 	if len(hits) == 0 {
@@ -107,7 +107,7 @@ func printAnswer(q question, hits []*granaryv1.Hit, took time.Duration) (found b
 	return at >= 0 && at < topHits
 }
 
-// quote is the beginning of a text in one line.
+// quote returns the start of text as one line.
 func quote(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	if len(text) <= quoteSize {

@@ -16,23 +16,23 @@ import (
 
 const (
 	maxFile = 1 << 20 // larger files are left out
-	minFile = 64      // shorter ones say nothing
+	minFile = 64      // shorter files are skipped too
 )
 
 // file is a document to add.
 type file struct {
-	name string // where it comes from, without this machine's folders
+	name string // its path without the machine-specific prefix
 	path string
 	size int64
 }
 
-// moduleVersion is the version in a file's name.
+// moduleVersion matches the module version in a file's name.
 var moduleVersion = regexp.MustCompile(`@v[^/]+`)
 
-// subject is a file's name without the version of its module.
+// subject returns a file's name without the module version.
 func subject(name string) string { return moduleVersion.ReplaceAllString(name, "") }
 
-// corpus collects files up to a limit, none twice.
+// corpus collects distinct files, up to a limit.
 type corpus struct {
 	limit    int
 	files    []file
@@ -40,10 +40,9 @@ type corpus struct {
 	contents map[[sha256.Size]byte]bool
 }
 
-// findFiles gives up to limit documents in an order that depends only on what
-// is installed: Go's own documentation, the modules the binary was built from,
-// READMEs first, then the rest of the module cache, then the package comments of
-// the standard library.
+// findFiles returns up to limit documents, in an order that depends only on what is installed: Go's own
+// documentation, the binary's dependencies (READMEs first), the rest of the module cache, and the package
+// comments of the standard library.
 func findFiles(ctx context.Context, binary string, limit int) ([]file, error) {
 	goroot, cache, err := goFolders(ctx)
 	if err != nil {
@@ -63,7 +62,7 @@ func findFiles(ctx context.Context, binary string, limit int) ([]file, error) {
 	return c.files, nil
 }
 
-// goFolders asks go where it and its modules are.
+// goFolders returns GOROOT and GOMODCACHE.
 func goFolders(ctx context.Context) (goroot, cache string, err error) {
 	out, err := exec.CommandContext(ctx, "go", "env", "GOROOT", "GOMODCACHE").Output()
 	if err != nil {
@@ -76,11 +75,11 @@ func goFolders(ctx context.Context) (goroot, cache string, err error) {
 	return strings.TrimSpace(lines[0]), strings.TrimSpace(lines[1]), nil
 }
 
-// builtFrom lists the modules in a binary as folders of the module cache.
+// builtFrom returns the binary's dependencies, as folders of the module cache.
 func builtFrom(binary string) []string {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
-		return nil // stripped: the walk through the whole cache finds them too
+		return nil // no build info: the walk of the whole cache finds them too
 	}
 	var out []string
 	for _, d := range info.Deps {
@@ -93,7 +92,7 @@ func builtFrom(binary string) []string {
 	return out
 }
 
-// escape writes upper case as the module cache does: A is !a.
+// escape encodes uppercase letters as the module cache does: A becomes !a.
 func escape(s string) string {
 	var b strings.Builder
 	for _, r := range s {
@@ -117,11 +116,10 @@ func isDocumentation(name string) bool {
 	return false
 }
 
-// skipped are folders without documentation for people.
+// skipped lists the folders that contain no documentation.
 var skipped = []string{"testdata", "node_modules", "vendor", "cache", ".git", ".github"}
 
-// walk adds what is wanted below root, in the order of names. A folder that
-// cannot be read is left out.
+// walk adds the wanted files below root, in lexical order. It skips unreadable folders.
 func (c *corpus) walk(root, prefix string, wanted func(name string) bool) {
 	_ = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -148,7 +146,7 @@ func (c *corpus) walk(root, prefix string, wanted func(name string) bool) {
 	})
 }
 
-// add takes a file unless it is there already, or too short or long to be of use.
+// add adds a file, unless it is a duplicate or its size is out of range.
 func (c *corpus) add(path, name string) {
 	if len(c.files) >= c.limit || c.paths[path] {
 		return

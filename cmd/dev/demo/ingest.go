@@ -11,11 +11,11 @@ import (
 
 const (
 	knowledgeBase = "documentation"
-	// ingestWithin bounds the whole ingestion, however slow the machine.
+	// ingestWithin is the timeout of the whole ingestion, and allows for slow machines.
 	ingestWithin = 20 * time.Minute
 )
 
-// ingest adds the files, waits until all rest, and says how fast that was.
+// ingest adds the files, waits until all are processed, and prints the throughput.
 func ingest(ctx context.Context, c *devserver.Client, files []file) error {
 	ctx, cancel := context.WithTimeout(ctx, ingestWithin)
 	defer cancel()

@@ -15,25 +15,24 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// options is what may be chosen.
+// options are the command's flags.
 type options struct {
 	binary, dir                  string
 	nodes                        int
-	api, gossip, actors, metrics int // first ports
+	api, gossip, actors, metrics int // ports of the first node
 }
 
-// cluster is what runs.
+// cluster holds the running PostgreSQL and nodes.
 type cluster struct {
 	options
 	out io.Writer
 
-	mu    sync.Mutex // of out
+	mu    sync.Mutex // guards out
 	pg    *pgtest.Server
 	nodes []*node
 }
 
-// runCluster starts everything, waits for soft to end, and stops it in order;
-// when hard ends, at once.
+// runCluster starts the cluster, and stops it gracefully when soft is canceled. Canceling hard kills the nodes.
 func runCluster(soft, hard context.Context, o options, out io.Writer) (err error) {
 	if err := os.MkdirAll(o.dir, 0o755); err != nil {
 		return err
@@ -45,8 +44,7 @@ func runCluster(soft, hard context.Context, o options, out io.Writer) (err error
 	c := &cluster{options: o, out: out}
 	defer func() { err = errors.Join(err, c.stop(hard), unlock()) }()
 	c.say("starting PostgreSQL …")
-	// The start of PostgreSQL is not given up halfway: it would leave a folder
-	// that is neither empty nor whole.
+	// Do not interrupt the start of PostgreSQL, which would leave a partly initialized data directory.
 	c.pg, err = pgtest.Start(context.WithoutCancel(soft), pgtest.Options{
 		TCP:   true,
 		Fsync: true,
@@ -57,7 +55,7 @@ func runCluster(soft, hard context.Context, o options, out io.Writer) (err error
 	}
 	if err := c.startNodes(soft); err != nil {
 		if soft.Err() != nil {
-			return nil // stopped while it started
+			return nil // interrupted during startup
 		}
 		return err
 	}
@@ -71,8 +69,7 @@ func runCluster(soft, hard context.Context, o options, out io.Writer) (err error
 	return nil
 }
 
-// startNodes starts the first one alone, which lays out the database, and then
-// the others together.
+// startNodes starts the first node alone, so that it creates the schema, and then the others concurrently.
 func (c *cluster) startNodes(ctx context.Context) error {
 	for i := range c.options.nodes {
 		n := newNode(c.options, i, c.pg.URL("postgres"))
@@ -95,8 +92,7 @@ func (c *cluster) startNodes(ctx context.Context) error {
 	return nil
 }
 
-// stop ends the nodes one after the other, the first one last, and then
-// PostgreSQL, which they need until their end.
+// stop stops the nodes in reverse order, and then PostgreSQL, which they need until they exit.
 func (c *cluster) stop(hard context.Context) error {
 	var errs []error
 	for i := len(c.nodes) - 1; i >= 0; i-- {
@@ -140,7 +136,7 @@ Ctrl-C drains the nodes one by one and stops the cluster. The data is kept.
 `, c.binary, first.data, first.api, second.api, second.process.PID())
 }
 
-// lock keeps a second run from the folder.
+// lock prevents a second cluster from using the same directory.
 func lock(path string) (unlock func() error, err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

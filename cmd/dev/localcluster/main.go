@@ -1,16 +1,14 @@
 //go:build unix
 
-// Command localcluster runs a cluster on this machine for trying it out: some
-// nodes of the real program and a private PostgreSQL, everything on loopback
-// addresses and below one folder. `make cluster` calls it.
+// Command localcluster runs a trial cluster on this machine: several granary nodes and a private PostgreSQL, all
+// on loopback addresses and in one directory. `make cluster` runs it.
 //
 //	DIR/postgres   the database, kept between runs
-//	DIR/n1 …       data of the nodes, with the tokens of the development key
-//	DIR/n1.log …   what they said in the last run
+//	DIR/n1 …       the nodes' data, with the development tokens
+//	DIR/n1.log …   their logs from the last run
 //
-// A node that crashes is started again, as a supervisor would. The first ^C or
-// SIGTERM drains the nodes one after the other and then stops PostgreSQL; a
-// second one kills them. When this process is killed they end too (on Linux).
+// A node that crashes is restarted, as by a supervisor. The first Ctrl-C or SIGTERM drains the nodes one by one,
+// and then stops PostgreSQL. A second one kills them. On Linux, they also exit if this process is killed.
 package main
 
 import (
@@ -49,7 +47,7 @@ func run() int {
 	go func() {
 		<-signals
 		stop()
-		// Whoever stops make and its process group signals twice at once.
+		// Stopping make and its process group delivers two signals at once, so ignore repeats within a second.
 		for first := time.Now(); time.Since(first) < time.Second; {
 			<-signals
 		}

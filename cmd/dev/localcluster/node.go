@@ -19,15 +19,15 @@ import (
 
 const (
 	readyTimeout = 60 * time.Second
-	// drainTimeout is how long a node may take to give everything away.
+	// drainTimeout is how long a node may take to drain before it is killed.
 	drainTimeout = 40 * time.Second
-	// restartAfter is the pause before a crashed node is started again; it
-	// doubles while the node crashes again within a minute.
+	// restartAfter is the delay before a crashed node is restarted. It doubles each time that the node crashes
+	// again within a minute.
 	restartAfter = 5 * time.Second
 	restartMost  = time.Minute
 )
 
-// node is one node's place; its processes come and go.
+// node is the configuration of one node, which outlives restarts of its process.
 type node struct {
 	name, data, logPath string
 	api, gossip, actors string
@@ -35,7 +35,7 @@ type node struct {
 	binary              string
 	args, env           []string
 
-	process *childproc.Process // only supervise uses it while that runs
+	process *childproc.Process // owned by supervise while that runs
 }
 
 func newNode(o options, i int, store string) *node {
@@ -69,15 +69,15 @@ func newNode(o options, i int, store string) *node {
 		"--join",
 		net.JoinHostPort("127.0.0.1", strconv.Itoa(o.gossip)),
 	}
-	// Not an argument, which everybody on the machine can see.
+	// Pass the URL in the environment, because other users can see a process's arguments.
 	n.env = append(os.Environ(), "GRANARY_STORE="+store)
 	return n
 }
 
-// start runs the program over a fresh log, or goes on with the log of this run.
+// start starts the node's process. The first start of a run truncates the log, and restarts append to it.
 func (n *node) start() error {
 	if n.process == nil {
-		_ = os.Remove(n.logPath) // there is none in the first run
+		_ = os.Remove(n.logPath) // may not exist
 	}
 	cmd := exec.CommandContext(context.Background(), n.binary, n.args...)
 	cmd.Env, cmd.SysProcAttr = n.env, childproc.Attributes(syscall.SIGTERM)
@@ -98,12 +98,12 @@ func (n *node) running() bool {
 	}
 }
 
-// awaitReady waits until the node serves; its error has the end of the log.
+// awaitReady waits until the node is ready. Its error includes the end of the log.
 func (n *node) awaitReady(ctx context.Context) error {
 	return n.process.Await(ctx, readyTimeout, childproc.RespondsOK("http://"+n.api+"/ready"))
 }
 
-// supervise starts the node again when it crashes, until ctx ends.
+// supervise restarts the node whenever it crashes, until ctx is canceled.
 func (n *node) supervise(ctx context.Context, say func(string, ...any)) {
 	pause := restartAfter
 	for {
@@ -134,7 +134,7 @@ func (n *node) supervise(ctx context.Context, say func(string, ...any)) {
 	}
 }
 
-// stop lets the node drain; when that takes too long, or hard ends, it is killed.
+// stop drains the node. It kills the node if that times out or hard is canceled.
 func (n *node) stop(hard context.Context) error {
 	if !n.running() {
 		return nil

@@ -1,5 +1,5 @@
-// Command permissions writes the table from RPC to the permission it needs, from
-// the options of the protos. A method without one is an error: nothing is written.
+// Command permissions generates the table of the permission that each RPC requires, from the method options in
+// the protos. If a method has none, it fails and writes nothing.
 //
 // Usage: permissions FILE
 package main
@@ -33,7 +33,7 @@ func main() {
 	}
 }
 
-// generate makes the Go source of the table.
+// generate returns the Go source of the table.
 func generate() ([]byte, error) {
 	var rows, free, scoped []string
 	var err error
@@ -81,7 +81,7 @@ var openToScopedTokens = map[string]bool{
 %s}
 `
 
-// roles and scopes give the names of the gateway's constants.
+// roles and scopes map enum values to the names of the gateway's constants.
 var (
 	roles = map[granaryv1.PermissionRole]string{
 		granaryv1.PermissionRole_PERMISSION_ROLE_VIEWER:   "RoleViewer",
@@ -97,7 +97,7 @@ var (
 	}
 )
 
-// row is one line of the table.
+// row validates a method's permission, and returns its line of the table.
 func row(m protoreflect.MethodDescriptor) (string, error) {
 	p := permissionOf(m)
 	if p == nil {
@@ -113,7 +113,7 @@ func row(m protoreflect.MethodDescriptor) (string, error) {
 	return fmt.Sprintf("%q: {%s, %s},\n", procedure(m), role, scope), nil
 }
 
-// permissionOf is the option of a method; nil when it has none.
+// permissionOf returns a method's permission option, or nil if it has none.
 func permissionOf(m protoreflect.MethodDescriptor) *granaryv1.Permission {
 	p, _ := proto.GetExtension(m.Options(), granaryv1.E_Permission).(*granaryv1.Permission)
 	return p

@@ -63,7 +63,7 @@ func draw(title string, rows [][]string) string {
 		fmt.Fprintf(&b, "<text x='16' y='%d' font-weight='bold'>%s</text>\n", y, row[0])
 		values := make([]float64, len(row)-1)
 		for i, cell := range row[1:] {
-			// 0 without a number
+			// A cell without a number counts as 0.
 			values[i], _ = strconv.ParseFloat(strings.ReplaceAll(leadingNumber.FindString(cell), ",", ""), 64)
 		}
 		for i, value := range values {

@@ -1,6 +1,6 @@
-// Command protodeps prints the protos ours import (protovalidate's rules) from
-// the descriptors compiled into their Go modules. They are kept beside ours, so that
-// whoever has the repository can compile all of them for any language.
+// Command protodeps reconstructs the protos that ours import (protovalidate's rules) from the descriptors in
+// their Go modules. They are committed next to ours, so that the repository alone is enough to compile the
+// protos for any language.
 //
 // Usage: protodeps DIR
 package main
@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// credit stands above what is printed: descriptors have no comments.
+// credit is the license header of the output, which descriptors do not contain.
 const credit = `// Copyright 2023-2026 Buf Technologies, Inc.
 // Licensed under the Apache License, Version 2.0, see LICENSE at the top of this repository.
 //
@@ -35,7 +35,7 @@ func main() {
 	}
 }
 
-// run prints each file below dir under its import path.
+// run writes each file to its import path below dir.
 func run(dir string, files ...string) error {
 	printer := protoprint.Printer{Compact: true}
 	for _, name := range files {

@@ -1,8 +1,8 @@
-// Command pythongen is a plugin of buf that writes the messages and services of the API for the
-// Python client: classes with types and documentation, in plain Python. `make generate` runs it.
+// Command pythongen is a buf plugin that generates the API's messages and services for the Python client, as
+// typed and documented classes in plain Python. `make generate` runs it.
 //
-// It needs neither Python nor protobuf's own generator, whose code demands a certain version of the
-// runtime from everybody who installs the client.
+// It needs neither Python nor protobuf's own generator, whose output would force a specific version of the
+// protobuf runtime on everyone who installs the client.
 package main
 
 import (
@@ -59,10 +59,10 @@ func main() {
 	})
 }
 
-// blocking turns the services for asyncio into those for threads.
+// blocking converts the asyncio services to synchronous ones.
 var blocking = strings.NewReplacer("async def ", "def ", "await ", "", "AsyncIter", "Iter", "AsyncGen", "Gen")
 
-// source is a file in the making.
+// source is a Python file that is being generated.
 type source struct{ bytes.Buffer }
 
 func (s *source) line(format string, args ...any) {
@@ -72,12 +72,12 @@ func (s *source) line(format string, args ...any) {
 	s.WriteString(format + "\n")
 }
 
-// module is the name of a proto without folder and extension.
+// module returns the name of a proto file without its directory and extension.
 func module(f *protogen.File) string {
 	return strings.TrimSuffix(path.Base(f.Desc.Path()), ".proto")
 }
 
-// defined are the classes of a file.
+// defined returns the names of the classes that a file defines.
 func defined(f *protogen.File) []string {
 	var names []string
 	for _, e := range f.Enums {
@@ -89,7 +89,7 @@ func defined(f *protogen.File) []string {
 	return names
 }
 
-// doc writes a docstring. Lines of a proto end where lines of a docstring may.
+// doc writes a docstring, with the line breaks of the proto comment.
 func (s *source) doc(indent string, comments protogen.Comments, instead string) {
 	text := strings.TrimSpace(strings.ReplaceAll(string(comments), "\n ", "\n"))
 	if text == "" {
@@ -107,7 +107,7 @@ func (s *source) doc(indent string, comments protogen.Comments, instead string) 
 	s.line(`%s"""`, indent)
 }
 
-// words turns a comment into a comment of Python.
+// words writes a proto comment as a Python comment.
 func (s *source) words(indent string, comments protogen.Comments) {
 	for line := range strings.Lines(string(comments)) {
 		s.line("%s", strings.TrimRight(indent+"#"+strings.TrimSuffix(line, "\n"), " "))

@@ -9,22 +9,21 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// also are classes written by hand that messages have as a second base: what people would
-// otherwise write again and again.
+// also maps messages to handwritten mixin classes, which add convenience methods.
 var also = map[protoreflect.FullName]string{
 	"granary.v1.Document":       "Identified",
 	"granary.v1.Hit":            "Cited",
 	"granary.v1.SearchResponse": "Hits",
 }
 
-// known are types of Google's that have one in Python.
+// known maps protobuf's well-known types to Python types.
 var known = map[protoreflect.FullName]string{
 	"google.protobuf.Timestamp": "datetime.datetime",
 	"google.protobuf.Duration":  "datetime.timedelta",
 	"google.protobuf.FieldMask": "FieldMask",
 }
 
-// keywords of Python that fields are called; their attributes end in an underscore.
+// keywords are the Python keywords that may occur as field names. Such attributes get a trailing underscore.
 var keywords = []string{"from", "in", "is", "not", "with", "as", "class", "import", "global", "pass", "return"}
 
 // file writes the enums and messages of a proto.
@@ -65,7 +64,7 @@ func (s *source) file(f *protogen.File) error {
 	return nil
 }
 
-// imports names the classes of other protos that fields have.
+// imports writes the imports of the field types that other protos define.
 func (s *source) imports(f *protogen.File) {
 	from := map[string][]string{}
 	take := func(file protoreflect.FileDescriptor, name protoreflect.Name) {
@@ -102,7 +101,7 @@ func (s *source) imports(f *protogen.File) {
 	}
 }
 
-// enum writes its values without the prefix that protos need.
+// enum writes an enum class, whose members omit the proto's prefix.
 func (s *source) enum(e *protogen.Enum) {
 	s.line("\n\nclass %s(Enum):", e.Desc.Name())
 	s.doc("    ", e.Comments.Leading, "An enum of the API.")
@@ -113,7 +112,7 @@ func (s *source) enum(e *protogen.Enum) {
 	}
 }
 
-// short is DOCUMENT_STATE_READY as READY.
+// short strips the enum's prefix from a value: DOCUMENT_STATE_READY becomes READY.
 func short(e *protogen.Enum, value protoreflect.Name) string {
 	var prefix strings.Builder
 	for i, r := range string(e.Desc.Name()) {
@@ -165,7 +164,7 @@ func direction(m *protogen.Message) string {
 	return "response"
 }
 
-// typeOf is the type of an attribute, and the value that it has when nobody sets it.
+// typeOf returns the Python type and the default value of a field.
 func typeOf(f *protogen.Field) (kind, value string, err error) {
 	d := f.Desc
 	if d.IsMap() {

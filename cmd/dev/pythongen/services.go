@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/compiler/protogen"
 )
 
-// services writes a class for each service, and one that has them all.
+// services writes a class for each service, and a Services class that holds them all.
 func (s *source) services(all []*protogen.Service) {
 	s.line(mark + `"""All API methods, generated from the protos."""
 
@@ -71,7 +71,7 @@ func (s *source) method(m *protogen.Method) {
 	}
 }
 
-// snake is CreateDocument as create_document, and WhoAmI as who_am_i.
+// snake converts a name to snake case: CreateDocument becomes create_document, and WhoAmI becomes who_am_i.
 func snake(name string) string {
 	var b strings.Builder
 	for i, r := range name {

@@ -15,11 +15,11 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// example is a call of a method, as docs/reference/api.md has it.
+// example is a sample call of a method, taken from docs/reference/api.md.
 type example struct {
 	Shell    string            // the message, quoted for a shell
-	Messages []json.RawMessage // several in a stream
-	place    int               // on the page
+	Messages []json.RawMessage // more than one for a client stream
+	place    int               // its position on the page
 }
 
 var (
@@ -27,8 +27,8 @@ var (
 	shellCode = regexp.MustCompile(`'"(\$\(?\w+).*?"'`)
 )
 
-// values are what variables and commands in the page's examples come to. Those that are no
-// names of anything are left to the shell.
+// values replace the shell variables and command substitutions in the page's examples. The curl examples keep
+// command substitutions for the shell to run.
 var values = map[string]string{
 	"$key":     "apiKeys/rmmte5szszkvxxe4",
 	"$receipt": "erasureReceipts/0123456789abcdef0123456789abcdef",
@@ -37,7 +37,7 @@ var values = map[string]string{
 	"$(base64": "KLUv/SAAAQAA",
 }
 
-// readExamples gives the first example of each method in the list of methods.
+// readExamples returns the first example of each method in the page's Methods section.
 func readExamples(page string) (map[string]example, error) {
 	found := map[string]example{}
 	_, list, _ := strings.Cut(page, "\n## Methods\n")
@@ -76,7 +76,7 @@ func readExamples(page string) (map[string]example, error) {
 	return found, nil
 }
 
-// check tells whether a method can read its example.
+// check verifies that the example parses as the method's input message.
 func (e example) check(input protoreflect.MessageDescriptor) error {
 	for _, m := range e.Messages {
 		if err := protojson.Unmarshal(m, dynamicpb.NewMessage(input)); err != nil {
@@ -86,7 +86,7 @@ func (e example) check(input protoreflect.MessageDescriptor) error {
 	return nil
 }
 
-// lines are the messages of a stream as a request has them.
+// lines returns the messages as newline-delimited JSON, the body of a client stream.
 func (e example) lines() string {
 	var out bytes.Buffer
 	for _, m := range e.Messages {
@@ -96,7 +96,7 @@ func (e example) lines() string {
 	return out.String()
 }
 
-// reason is why a call fails, and what to do then.
+// reason is an error reason, with its code and advice.
 type reason struct{ Name, Code, Help string }
 
 var (
@@ -104,7 +104,7 @@ var (
 	pageLink  = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
 )
 
-// readReasons reads the tables of reasons. Their links lead to pages that servers don't have.
+// readReasons parses the tables of error reasons. It strips their links, whose targets servers do not serve.
 func readReasons(page string) (all []reason) {
 	_, tables, _ := strings.Cut(page, "\n### Reasons\n")
 	tables, _, _ = strings.Cut(tables, "\n### ")

@@ -1,7 +1,7 @@
-// Command reference writes the description of the API from the protos: proto/openapi.yaml, and
-// the pages that servers show at /docs, in gateway/reference/pages.zip. Names, types and rules are
-// those of the generated code, explanations the comments of the protos. Examples and reasons of
-// errors are taken from docs/reference/api.md, where a test runs them as they stand.
+// Command reference generates the API reference from the protos: proto/openapi.yaml, and the pages that servers
+// serve at /docs, in gateway/reference/pages.zip. Names, types and validation rules come from the generated
+// code, and descriptions from the proto comments. Examples and error reasons come from docs/reference/api.md,
+// whose examples a test runs verbatim.
 //
 // Usage: reference REPOSITORY
 package main
@@ -50,7 +50,7 @@ func write(ctx context.Context, repository string) error {
 	return os.WriteFile(filepath.Join(repository, "gateway/reference/pages.zip"), packed, 0o644)
 }
 
-// files are what a server shows, by the paths that it shows them at.
+// files returns the files that a server serves, by URL path.
 func (a *api) files() (map[string][]byte, error) {
 	asJSON, asYAML, err := a.openAPI()
 	if err != nil {
@@ -64,8 +64,8 @@ func (a *api) files() (map[string][]byte, error) {
 	return files, nil
 }
 
-// pack makes an archive that is the same whenever the files are: its times are none, and the
-// compressor is one of go.mod, not that of whatever Go runs this.
+// pack builds a reproducible ZIP archive. It has no timestamps, and its compressor is pinned in go.mod instead
+// of coming from the Go version that runs this.
 func pack(files map[string][]byte) ([]byte, error) {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)

@@ -9,10 +9,10 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// address is what servers replace with their own. Until then it is that of `make run`.
+// address is a placeholder that servers replace with their own URL. It is the URL of `make run`.
 const address = "http://127.0.0.1:8080"
 
-// document is a description of an API by OpenAPI.
+// document is the root object of an OpenAPI description.
 type document struct {
 	OpenAPI    string              `json:"openapi"`
 	Info       info                `json:"info"`
@@ -83,10 +83,10 @@ const (
 	asLines = "application/x-ndjson"
 )
 
-// blank are the spaces of lines that have nothing else.
+// blank matches lines that contain only spaces.
 var blank = regexp.MustCompile(`(?m)^ +$`)
 
-// openAPI makes the description, as JSON and as YAML.
+// openAPI generates the OpenAPI description, as JSON and as YAML.
 func (a *api) openAPI() (inJSON, inYAML []byte, err error) {
 	d := document{
 		OpenAPI:  "3.1.0",
@@ -164,10 +164,10 @@ func kindOf(stream bool) string {
 	return asJSON
 }
 
-// takesForms tells whether a method takes files by a form.
+// takesForms reports whether a method also accepts multipart/form-data.
 func takesForms(m method) bool { return m.Name == "CreateDocument" }
 
-// form is what a form with files has.
+// form returns the schema of a multipart upload.
 func (a *api) form() *schema {
 	f := schema{
 		Type: "object",
@@ -206,7 +206,7 @@ func (a *api) components() components {
 	return c
 }
 
-// problem is what a failed call is answered with.
+// problem returns the schema of an error response.
 func (a *api) problem() *schema {
 	text := func(d string) *schema { return &schema{Type: "string", Description: d} }
 	reasons := text("A stable, machine-readable reason.")
@@ -257,7 +257,7 @@ func (a *api) problem() *schema {
 	}}
 }
 
-// summary is the first sentence of a comment.
+// summary returns the first sentence of a comment.
 func summary(comment string) string {
 	first, _, _ := strings.Cut(strings.ReplaceAll(comment, "\n", " "), ". ")
 	return strings.TrimSuffix(first, ".")

@@ -17,23 +17,23 @@ import (
 //go:embed pages
 var sources embed.FS
 
-// place is what a template needs to know beside its subject.
+// place is the data that a page's template is executed with.
 type place struct {
 	*api
 	Title   string
-	Up      string // from the page to the folder of the pages
+	Up      string // relative path from the page to the docs folder
 	Service service
 	Types   []protoreflect.Descriptor
 }
 
-// Services are for the templates.
+// Services exposes all services to the templates.
 func (p place) Services() []service { return p.services }
 
-// Reasons are for the templates.
+// Reasons exposes all error reasons to the templates.
 func (p place) Reasons() []reason { return p.reasons }
 
-// pages makes a page for each service, an index, and one of errors. They are made here and not
-// by the server, since templates keep each method of each type in the program that has them.
+// pages renders a page for each service, an index, and a page of errors. They are rendered at build time,
+// because using templates in the server would stop the linker from removing unused methods.
 func (a *api) pages() (map[string][]byte, error) {
 	t, err := template.New("").Funcs(template.FuncMap{
 		"markdown": a.markdown,
@@ -53,7 +53,7 @@ func (a *api) pages() (map[string][]byte, error) {
 		var out bytes.Buffer
 		p.api = a
 		err := t.ExecuteTemplate(&out, name, p)
-		// Links in comments are written for pages inside the folder.
+		// Links in comments are relative to the docs folder, so pages outside it need a prefix.
 		files[file] = bytes.ReplaceAll(out.Bytes(), []byte(`href="errors#`), []byte(`href="`+p.Up+`errors#`))
 		return err
 	}
@@ -80,7 +80,7 @@ func (a *api) pages() (map[string][]byte, error) {
 	return files, nil
 }
 
-// typesOf are the types that a service's messages are made of, in the order they are met.
+// typesOf returns the messages and enums that a service's requests and responses use, in depth-first order.
 func typesOf(s service) (types []protoreflect.Descriptor) {
 	known := map[protoreflect.FullName]bool{}
 	var add func(protoreflect.MessageDescriptor)
@@ -118,7 +118,7 @@ func typesOf(s service) (types []protoreflect.Descriptor) {
 
 var constant = regexp.MustCompile(`\b[A-Z]+_[A-Z_]+\b`)
 
-// markdown is a comment as HTML, with links to the reasons of errors in it.
+// markdown renders a comment as HTML, and links the error reasons in it.
 func (a *api) markdown(text string) (template.HTML, error) {
 	var out bytes.Buffer
 	if err := goldmark.Convert([]byte(text), &out); err != nil {
@@ -132,10 +132,10 @@ func (a *api) markdown(text string) (template.HTML, error) {
 		}
 		return name
 	})
-	return template.HTML(linked), nil //nolint:gosec // goldmark escapes what is HTML in comments
+	return template.HTML(linked), nil //nolint:gosec // goldmark escapes HTML in comments
 }
 
-// field is one of a message, for a page.
+// field is a message field, as a page shows it.
 type field struct {
 	Name, Type, Link string
 	Required         bool
@@ -167,7 +167,7 @@ func (a *api) fields(d protoreflect.Descriptor) (all []field) {
 	return all
 }
 
-// typeName is how a page calls the type of a field, and the type that it links to.
+// typeName returns the display name of a field's type, and the type to link to.
 func typeName(f protoreflect.FieldDescriptor) (name, link string) {
 	if f.IsMap() {
 		name, link = typeName(f.MapValue())
@@ -204,7 +204,7 @@ func typeName(f protoreflect.FieldDescriptor) (name, link string) {
 	return name, link
 }
 
-// limits are the rules of a field in words.
+// limits describes the validation rules of a field in words.
 func limits(s *schema) (all []string) {
 	number := func(f *float64) string { return strconv.FormatFloat(*f, 'f', -1, 64) }
 	between := func(least, most uint64, what string) {
@@ -231,7 +231,7 @@ func limits(s *schema) (all []string) {
 		all = append(all, "at most "+number(s.Maximum))
 	}
 	if len(s.Enum) > 0 {
-		all = append(all, "one of "+strings.Trim(strings.Join(s.Enum, ", "), ", ")) // an empty text is none
+		all = append(all, "one of "+strings.Trim(strings.Join(s.Enum, ", "), ", ")) // omit the empty string
 	}
 	if s.Pattern != "" && s.Format == "" && !strings.Contains(s.Pattern, `{1,9}`) {
 		all = append(all, "matches "+s.Pattern)
@@ -246,7 +246,7 @@ func limits(s *schema) (all []string) {
 	return all
 }
 
-// curl is the command that calls a method with its example.
+// curl returns the curl command for a method's example.
 func curl(m method) string {
 	flags := ""
 	if m.Answers {

@@ -21,8 +21,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// compile compiles all protos below a folder, which has all that they import but for what each
-// compiler brings.
+// compile compiles all protos in a folder, which must contain all their imports except the well-known types.
 func compile(ctx context.Context, folder string) (linker.Files, error) {
 	var names []string
 	err := fs.WalkDir(os.DirFS(folder), ".", func(name string, _ fs.DirEntry, err error) error {
@@ -41,7 +40,7 @@ func compile(ctx context.Context, folder string) (linker.Files, error) {
 	return c.Compile(ctx, names...)
 }
 
-// comments are those of the protos, in Markdown, by full names.
+// comments holds the proto comments as Markdown, by full name.
 type comments map[protoreflect.FullName]string
 
 var (
@@ -67,7 +66,7 @@ func readComments(files linker.Files) comments {
 			}
 		}
 		text = strings.TrimSpace(strings.Join(lines, ""))
-		// Who reads this sends JSON, whose names are others.
+		// Readers of the reference send JSON, so convert field names to their JSON form.
 		text = snake.ReplaceAllStringFunc(text, func(s string) string {
 			if c := camel[s]; c != "" {
 				return c
@@ -79,7 +78,7 @@ func readComments(files linker.Files) comments {
 	return found
 }
 
-// each calls do with everything in a file that has a name.
+// each calls do for every named descriptor in a file.
 func each(f protoreflect.FileDescriptor, do func(protoreflect.Descriptor)) {
 	for i := range f.Services().Len() {
 		s := f.Services().Get(i)
@@ -112,7 +111,7 @@ func eachType(in interface {
 	}
 }
 
-// api is what is known of the API.
+// api is the model that the reference is generated from.
 type api struct {
 	comments comments
 	services []service
@@ -120,25 +119,25 @@ type api struct {
 	schemas  map[protoreflect.FullName]*schema
 }
 
-// service is one of the API.
+// service describes one API service.
 type service struct {
 	Name     string
 	Comment  string
-	Operator bool // it is for operators
+	Operator bool // whether it requires an operator token
 	Methods  []method
 }
 
-// method is one of a service.
+// method describes one RPC.
 type method struct {
 	Name          string
 	Path          string
-	Comment       string // without what follows
+	Comment       string // without its list of errors
 	Errors        string
 	Role          string
-	Safe          bool // it changes nothing
+	Safe          bool // it has no side effects
 	Input, Output protoreflect.MessageDescriptor
-	Sends         bool // a stream of messages
-	Answers       bool // with a stream of messages
+	Sends         bool // client streaming
+	Answers       bool // server streaming
 	Example       example
 }
 
@@ -161,7 +160,7 @@ func readAPI(ctx context.Context, repository string) (*api, error) {
 		schemas:  map[protoreflect.FullName]*schema{},
 	}
 	for _, f := range files {
-		// Options are read from the generated code, which has types for them.
+		// Read options from the generated code, which has their extension types.
 		known, err := protoregistry.GlobalFiles.FindFileByPath(f.Path())
 		if err != nil || f.Package() != "granary.v1" {
 			continue
@@ -178,7 +177,7 @@ func readAPI(ctx context.Context, repository string) (*api, error) {
 	return a, nil
 }
 
-// place is where the page of examples has a service. One without an example is last.
+// place returns the position of the service's first example on the page. A service without examples sorts last.
 func (s service) place() int {
 	first := math.MaxInt32
 	for _, m := range s.Methods {
@@ -221,7 +220,7 @@ func (a *api) service(d protoreflect.ServiceDescriptor, examples map[string]exam
 	return s, nil
 }
 
-// splitErrors takes the sentence of a method's comment that lists its errors out of it.
+// splitErrors separates the "Errors:" paragraph from the rest of a method's comment.
 func splitErrors(comment string) (rest, errors string) {
 	before, after, ok := strings.Cut(comment, "Errors: ")
 	if !ok {

@@ -15,8 +15,7 @@ import (
 
 const repository = "../../.."
 
-// J2: whoever has the repository can compile the protos: a plain compiler finds all that they
-// import beside them, or brings it along.
+// J2: the repository alone is enough to compile the protos: each import is in it, or is a well-known type.
 func TestTheProtosCompileFromTheTreeAlone_J2(t *testing.T) {
 	files, err := compile(t.Context(), filepath.Join(repository, "proto"))
 	if err != nil {
@@ -42,7 +41,7 @@ func TestTheProtosCompileFromTheTreeAlone_J2(t *testing.T) {
 	}
 }
 
-// J2: the description has each method with its role, example and answer, and each rule of a field.
+// J2: the OpenAPI description has every method with its role, example and response, and every validation rule.
 func TestTheDescriptionIsWhole_J2(t *testing.T) {
 	a, err := readAPI(t.Context(), repository)
 	if err != nil {
@@ -120,7 +119,7 @@ func (a *api) eachReference(do func(string)) {
 	}
 }
 
-// J2: pages lead to what is there.
+// J2: the pages have no broken links.
 func TestThePagesLeadSomewhere_J2(t *testing.T) {
 	a, err := readAPI(t.Context(), repository)
 	if err != nil {

@@ -12,24 +12,24 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-// oneRequired tells whether one of some fields must be set.
+// oneRequired reports whether a oneof must be set.
 func oneRequired(o protoreflect.OneofDescriptor) bool {
 	r, _ := proto.GetExtension(o.Options(), validate.E_Oneof).(*validate.OneofRules)
 	return r.GetRequired()
 }
 
-// rules puts what a field must keep into its schema.
+// rules adds a field's validation rules to its schema, and reports whether the field is required.
 func (a *api) rules(s *schema, f protoreflect.FieldDescriptor) (required bool) {
 	r, _ := proto.GetExtension(f.Options(), validate.E_Field).(*validate.FieldRules)
 	if r == nil {
 		return false
 	}
 	s.apply(r)
-	// A text that is not set is empty, and is refused where an empty one is.
+	// An unset field without presence has its zero value, so it is required if that value is invalid.
 	return r.GetRequired() || !f.HasPresence() && f.ContainingOneof() == nil && s.refusesNothing()
 }
 
-// apply adds rules. Those that JSON Schema knows get its names, all others are told in words.
+// apply adds validation rules to s, as JSON Schema keywords where those exist, and otherwise as sentences.
 func (s *schema) apply(r *validate.FieldRules) {
 	m := r.ProtoReflect()
 	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("type"))
@@ -40,7 +40,7 @@ func (s *schema) apply(r *validate.FieldRules) {
 		s.rule(string(kind.Name()), string(f.Name()), v)
 		return true
 	})
-	slices.Sort(s.words) // Range has no order
+	slices.Sort(s.words) // the order of Range is undefined
 }
 
 func (s *schema) rule(kind, name string, v protoreflect.Value) {
@@ -69,10 +69,10 @@ func (s *schema) rule(kind, name string, v protoreflect.Value) {
 		s.MaxProperties = v.Uint()
 	case "repeated.items", "map.values", "map.keys":
 		s.inner(name, v.Message().Interface().(*validate.FieldRules))
-	case "enum.defined_only", "double.finite": // JSON has no others
+	case "enum.defined_only", "double.finite": // JSON cannot express other values
 	case "enum.not_in":
 		if v.List().Len() == 1 && v.List().Get(0).Int() == 0 {
-			return // nobody would send what means nothing
+			return // excluding only UNSPECIFIED is not worth mentioning
 		}
 		s.say("Not %s.", plain(v))
 	default:
@@ -92,7 +92,7 @@ func (s *schema) inner(name string, r *validate.FieldRules) {
 	}
 }
 
-// compare adds the bounds of numbers and durations, and whatever else there may be.
+// compare adds the bounds of numbers and durations, and describes any other rule generically.
 func (s *schema) compare(name string, v protoreflect.Value) {
 	text := map[string]string{"gte": "At least %v.", "lte": "At most %v.", "gt": "More than %v.", "lt": "Less than %v."}[name]
 	bound := map[string]**float64{"gte": &s.Minimum, "lte": &s.Maximum, "gt": &s.ExclusiveMinimum, "lt": &s.ExclusiveMaximum}[name]
@@ -108,7 +108,7 @@ func (s *schema) compare(name string, v protoreflect.Value) {
 			return
 		}
 		bound = nil
-	default: // such as 64-bit numbers, which are texts
+	default: // such as 64-bit integers, which are strings in JSON
 		bound = nil
 	}
 	switch {
@@ -123,7 +123,7 @@ func (s *schema) compare(name string, v protoreflect.Value) {
 	}
 }
 
-// plain is a value of a rule as text, the same each time.
+// plain formats the value of a rule deterministically.
 func plain(v protoreflect.Value) string {
 	switch value := v.Interface().(type) {
 	case protoreflect.List:
@@ -142,7 +142,7 @@ func (s *schema) say(format string, args ...any) {
 	s.words = append(s.words, fmt.Sprintf(format, args...))
 }
 
-// size is a number of bytes for people.
+// size formats a number of bytes, in KiB or MiB if it is a whole multiple.
 func size(n uint64) string {
 	switch {
 	case n >= 1<<20 && n%(1<<20) == 0:
@@ -153,12 +153,12 @@ func size(n uint64) string {
 	return fmt.Sprintf("%d bytes", n)
 }
 
-// portable writes an expression of RE2 so that those of JavaScript and Python mean the same.
+// portable rewrites an RE2 pattern so that it means the same in JavaScript and Python.
 func portable(pattern string) string {
 	return strings.ReplaceAll(pattern, `\P{Cc}`, `[^\x00-\x1f\x7f-\x9f]`)
 }
 
-// refusesNothing tells whether the value that a field has without being set breaks its rules.
+// refusesNothing reports whether a field's zero value violates its rules.
 func (s *schema) refusesNothing() bool {
 	if s.Pattern != "" && !regexp.MustCompile(s.Pattern).MatchString("") {
 		return true

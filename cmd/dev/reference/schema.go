@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// schema is one of JSON Schema, as OpenAPI 3.1 has it.
+// schema is a JSON Schema, in the dialect of OpenAPI 3.1.
 type schema struct {
 	Ref              string          `json:"$ref,omitempty"`
 	Description      string          `json:"description,omitempty"`
@@ -36,7 +36,7 @@ type schema struct {
 	MaxProperties    uint64          `json:"maxProperties,omitempty"`
 	Examples         []any           `json:"examples,omitempty"`
 
-	words []string // rules that JSON Schema has no name for
+	words []string // sentences for rules that JSON Schema has no keyword for
 }
 
 // ordered is an object whose members keep their order.
@@ -64,7 +64,7 @@ func (o ordered[T]) MarshalJSON() ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// wellKnown are types that have a form of their own in JSON.
+// wellKnown holds the schemas of the well-known types, which have special JSON encodings.
 var wellKnown = map[protoreflect.FullName]schema{
 	"google.protobuf.Timestamp": {Type: "string", Format: "date-time", Examples: []any{"2027-01-01T09:00:00Z"}},
 	"google.protobuf.Duration":  {Type: "string", Pattern: `^-?[0-9]+(\.[0-9]{1,9})?s$`, Examples: []any{"90s"}},
@@ -72,7 +72,7 @@ var wellKnown = map[protoreflect.FullName]schema{
 	"google.protobuf.Empty":     {Type: "object"},
 }
 
-// refer gives a reference to a message or enum, and describes it if that is not done yet.
+// refer returns a reference to a message or enum, and builds its schema on first use.
 func (a *api) refer(d protoreflect.Descriptor) *schema {
 	name := d.FullName()
 	if s, ok := wellKnown[name]; ok {
@@ -80,7 +80,7 @@ func (a *api) refer(d protoreflect.Descriptor) *schema {
 	}
 	if a.schemas[name] == nil {
 		s := &schema{Description: a.comments[name]}
-		a.schemas[name] = s // before its fields, which may be of the same type
+		a.schemas[name] = s // register it before its fields, because it may be recursive
 		switch d := d.(type) {
 		case protoreflect.MessageDescriptor:
 			a.object(s, d)
@@ -91,7 +91,7 @@ func (a *api) refer(d protoreflect.Descriptor) *schema {
 	return &schema{Ref: "#/components/schemas/" + shortName(d)}
 }
 
-// shortName is the name of a type without its package.
+// shortName returns the name of a type without its package.
 func shortName(d protoreflect.Descriptor) string {
 	return strings.ReplaceAll(strings.TrimPrefix(string(d.FullName()), string(d.ParentFile().Package())+"."), ".", "_")
 }
@@ -113,8 +113,8 @@ func (a *api) object(s *schema, d protoreflect.MessageDescriptor) {
 	}
 }
 
-// choice says that only one of some fields can be set. JSON Schema could say it, too, but
-// many generators of code make types of it that nobody can use.
+// choice describes a oneof in a sentence. JSON Schema has oneOf, but many code generators turn that into
+// unusable types.
 func choice(o protoreflect.OneofDescriptor) string {
 	names := make([]string, o.Fields().Len())
 	for i := range names {
@@ -153,7 +153,7 @@ func paragraphs(parts ...string) string {
 	return strings.Join(out, "\n\n")
 }
 
-// property describes a field, and tells whether a message without it is refused.
+// property returns the schema of a field, and whether it is required.
 func (a *api) property(f protoreflect.FieldDescriptor) (s *schema, required bool) {
 	switch {
 	case f.IsMap():
@@ -168,7 +168,7 @@ func (a *api) property(f protoreflect.FieldDescriptor) (s *schema, required bool
 	return s, required
 }
 
-// value describes one value of a field.
+// value returns the schema of a single value of a field.
 func (a *api) value(f protoreflect.FieldDescriptor) *schema {
 	switch f.Kind() {
 	case protoreflect.MessageKind, protoreflect.GroupKind:
@@ -191,7 +191,7 @@ func (a *api) value(f protoreflect.FieldDescriptor) *schema {
 		protoreflect.Sfixed64Kind,
 		protoreflect.Uint64Kind,
 		protoreflect.Fixed64Kind:
-		// As text: JavaScript's numbers have 53 bits.
+		// 64-bit integers are strings in JSON, because JavaScript numbers have only 53 bits.
 		return &schema{Type: "string", Format: "int64"}
 	}
 	return &schema{Type: "integer", Format: "int32"}

@@ -26,7 +26,7 @@ const (
 	lease     = "/apis/coordination.k8s.io/v1/namespaces/granary/leases/granary-autoscaler"
 )
 
-// role reads the rules in docs/guides/autoscaling.md, one a line.
+// role parses the RBAC rules in docs/guides/autoscaling.md, one per line.
 func role(t *testing.T) []kube.Object {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/guides/autoscaling.md")
@@ -67,7 +67,7 @@ func workload(kind, name string, replicas int) kube.Object {
 	}
 }
 
-// granary is a cluster that wants what a test says, and notes which nodes are drained.
+// granary fakes a cluster that returns the test's targets, and records which nodes are drained.
 type granary struct {
 	mu      sync.Mutex
 	targets map[string]int
@@ -122,8 +122,8 @@ func (g *granary) want(api, processing int) {
 	g.targets = map[string]int{"SCALING_GROUP_API": api, "SCALING_GROUP_PROCESSING": processing}
 }
 
-// G3: with no other rights than those in the manual, one of two autoscalers scales a real
-// Deployment and a real StatefulSet, and the other one goes on when it ends.
+// G3: with only the permissions that the manual lists, one of two autoscalers scales a real Deployment and a
+// real StatefulSet. The other one takes over when it exits.
 func TestAutoscalersOnARealAPIServer_G3(t *testing.T) {
 	c := kube.Start(t)
 	ctx := t.Context()
@@ -181,7 +181,7 @@ func TestAutoscalersOnARealAPIServer_G3(t *testing.T) {
 	}
 }
 
-// starter builds the program, and runs it when it is called.
+// starter builds the program, and returns a function that starts it.
 func starter(t *testing.T, c *kube.Cluster, user string, args ...string) func() *exec.Cmd {
 	t.Helper()
 	dir := t.TempDir()

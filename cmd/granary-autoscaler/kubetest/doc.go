@@ -1,4 +1,4 @@
-// Package kubetest runs granary-autoscaler against a real Kubernetes API server, with the rights
-// that docs/guides/autoscaling.md gives it. It is a module of its own, since a module that replaces another
-// cannot be installed by name.
+// Package kubetest runs granary-autoscaler against a real Kubernetes API server, with the permissions that
+// docs/guides/autoscaling.md lists. It is a separate module, because "go install" rejects a module that has
+// replace directives.
 package kubetest

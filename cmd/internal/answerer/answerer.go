@@ -1,5 +1,5 @@
-// Package answerer connects the gateway, which speaks in messages of the API, to the LLM client, which knows none.
-// It also records the metrics of answers.
+// Package answerer adapts the LLM client, which knows nothing of the API's protobuf messages, to the gateway's
+// Answerer interface. It also records the metrics of answers.
 package answerer
 
 import (
@@ -165,7 +165,7 @@ func (a answerer) Answer(
 	return out, nil
 }
 
-// answerError is what a caller is told of a model that failed, or was not asked.
+// answerError converts a failure of the LLM, or a rejection by its circuit breaker, to an API error.
 func answerError(err error) error {
 	if refused, ok := errors.AsType[*breaker.Error](err); ok {
 		if refused.Reason == breaker.ReasonFull {

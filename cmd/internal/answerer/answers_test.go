@@ -98,7 +98,7 @@ func TestAnswersGetTheContextThatTheQuestionNeeds_L6(t *testing.T) {
 	}
 }
 
-// twoHops is a world whose question needs a second search.
+// twoHops returns a test environment, and a question that needs a second search.
 func twoHops(t *testing.T) (w *world, question string) {
 	w = start(t, node.AnswersConfig{})
 	w.add("billing.md", "Billing belongs to Orion.")

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { nodetest.Main(m) }
 
-// world is a node with the knowledge base "k", and its LLM.
+// world is a node with the knowledge base "k", and a fake LLM.
 type world struct {
 	*nodetest.Server
 	t   testing.TB
@@ -68,14 +68,14 @@ func (w *world) scoped(scope *v1.TokenScope) *nodetest.Clients {
 	return nodetest.Dial(w.t, w.URL, r.GetToken())
 }
 
-// exchange is all that a caller and the LLM got for one question.
+// exchange is everything that the caller and the LLM received for one question.
 type exchange struct {
 	order      string // a letter for each message: step, found, text or end
 	all        string
 	hits       []*v1.Hit
 	statements []*v1.AnswerStatement
 	end        *v1.AnswerEnd
-	reason     string // of the error
+	reason     string // the error's reason
 	requests   []answertest.Request
 	prompts    string
 }
@@ -129,7 +129,7 @@ func (w *world) script(text string, calls ...[2]string) {
 	})
 }
 
-// send makes a request of OpenAI's clients, and returns the status and the body.
+// send makes a request to the OpenAI-compatible API, and returns the status and the body.
 func (w *world) send(c *nodetest.Clients, method, path, body string) (int, string) {
 	req, err := http.NewRequestWithContext(w.t.Context(), method, w.URL+path, strings.NewReader(body))
 	w.check(req, err)

@@ -20,7 +20,7 @@ import (
 const (
 	pemCertificate = "CERTIFICATE"
 	pemKey         = "PRIVATE KEY"
-	// clockSkew is how far the clock of a node may lag behind ours.
+	// clockSkew backdates certificates, for nodes whose clocks lag behind this machine's.
 	clockSkew = time.Hour
 )
 
@@ -34,7 +34,7 @@ type authority struct {
 	signer crypto.Signer
 }
 
-// newAuthority makes one that is good until then.
+// newAuthority creates a self-signed CA that expires at until.
 func newAuthority(until time.Time) (*authority, error) {
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "Granary development authority"},
@@ -56,7 +56,7 @@ func newAuthority(until time.Time) (*authority, error) {
 
 var errAuthority = errors.New("not a CA certificate with its private key")
 
-// parseAuthority reads one that was made before.
+// parseAuthority loads an existing CA, and checks that its key matches its certificate.
 func parseAuthority(p pair) (*authority, error) {
 	cert, key := decodePEM(p.cert, pemCertificate), decodePEM(p.key, pemKey)
 	if cert == nil || key == nil {
@@ -89,8 +89,8 @@ func decodePEM(data []byte, kind string) []byte {
 	return block.Bytes
 }
 
-// node makes the certificate of a node, for both ends of a connection. It is
-// good until then, and never longer than the authority.
+// node issues a node's certificate, for both client and server authentication. It expires at until, or with the
+// CA if that is earlier.
 func (a *authority) node(name string, hosts []string, until time.Time) (pair, error) {
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: name},
@@ -121,7 +121,7 @@ func (a *authority) node(name string, hosts []string, until time.Time) (pair, er
 	return made, nil
 }
 
-// sign completes the template of the certificate of key and signs it.
+// sign sets the serial number and validity of template, and signs it as the certificate of key.
 func sign(
 	template *x509.Certificate,
 	until time.Time,

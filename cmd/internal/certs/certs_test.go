@@ -36,7 +36,7 @@ func mustRun(t *testing.T, args ...string) {
 	}
 }
 
-// files reads the folder.
+// files returns the contents of the files in dir, by name.
 func files(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -54,7 +54,7 @@ func files(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// talk makes a connection between two nodes as the transport configures them.
+// talk performs a TLS handshake between two nodes, with the transport's configuration.
 func talk(t *testing.T, clientDir, clientName, serverDir, serverName string) error {
 	t.Helper()
 	config := func(dir, name string) (client, server *tls.Config) {
@@ -93,7 +93,7 @@ func handshake(t *testing.T, client, server *tls.Config) error {
 		defer c.Close()
 		conn := tls.Server(c, server)
 		if err = conn.HandshakeContext(ctx); err == nil {
-			_, err = conn.Write([]byte("x")) // the client hears of a refusal with its first read
+			_, err = conn.Write([]byte("x")) // the client only learns of a rejection on its first read
 		}
 		served <- err
 	}()
@@ -194,7 +194,7 @@ func TestMoreNodesUseTheAuthorityThatIsThere(t *testing.T) {
 	dir := t.TempDir()
 	mustRun(t, "--out", dir, "--nodes", "n1,n2")
 	before := files(t, dir)
-	mustRun(t, "--out", dir, "--nodes", "n3", "--days", "3650") // no longer than the authority
+	mustRun(t, "--out", dir, "--nodes", "n3", "--days", "3650") // capped at the CA's expiry
 	after := files(t, dir)
 	for name, data := range before {
 		if after[name] != data {

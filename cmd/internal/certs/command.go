@@ -20,15 +20,15 @@ var (
 	)
 )
 
-// usageError is an error in how the command was called.
+// usageError reports invalid arguments or flags.
 type usageError struct{ error }
 
-// ExitCode implements what the command line asks of errors.
+// ExitCode returns the exit code for invalid usage, which cli.Execute looks for.
 func (usageError) ExitCode() int { return 2 }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// Command is `granary cert`.
+// Command returns the command "granary cert".
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cert",
@@ -80,7 +80,7 @@ key usages clientAuth and serverAuth.`,
 	return cmd
 }
 
-// check's errors are about how the command was called.
+// check validates the flags. All its errors are usage errors.
 func (r request) check(days int) error {
 	if r.dir == "" {
 		return usagef("--out is required")

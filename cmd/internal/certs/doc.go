@@ -1,7 +1,6 @@
-// Package certs is `granary cert`: a development authority, certificates for
-// the nodes of a cluster, and a key for their gossip, made by one command. It
-// uses the standard library only and knows nothing of a running server.
+// Package certs implements "granary cert", which generates a development CA, certificates for the nodes of a
+// cluster, and their gossip key. It uses only the standard library for that, and needs no running server.
 //
-// An installation that has an authority of its own does not need it: what nodes
-// ask of a certificate is said in the help of the command.
+// An installation with its own CA does not need it. The command's help lists the requirements for node
+// certificates.
 package certs

@@ -26,26 +26,25 @@ const (
 func certFile(node string) string { return node + ".pem" }
 func keyFile(node string) string  { return node + "-key.pem" }
 
-// request is what one run shall make.
+// request describes what one run generates.
 type request struct {
 	dir   string
 	nodes []string
 	hosts []string
 	until time.Time
-	force bool // make everything again
+	force bool // regenerate all files
 }
 
-// file is one that is to be written.
+// file is an output file that is not written yet.
 type file struct {
 	name string
 	data []byte
 	mode fs.FileMode
 }
 
-// make writes the files and gives the names of those that are new. Nothing is
-// written when a certificate of a node is there already; an authority and a
-// gossip key that are there are used again, so that a cluster can grow. With
-// force all are made again.
+// make generates and writes the files, and returns their paths. It writes nothing if a node's certificate
+// already exists. It reuses an existing CA and gossip key, so that a cluster can grow. With force, it
+// regenerates everything.
 func (r request) make() ([]string, error) {
 	if !r.force {
 		for _, n := range r.nodes {
@@ -74,7 +73,7 @@ func (r request) make() ([]string, error) {
 	return r.write(append(files, gossip...))
 }
 
-// authority gives the one in the folder, or a new one and its files.
+// authority loads the CA in the directory, or returns a new one with the files to write.
 func (r request) authority() (*authority, []file, error) {
 	cert, err := r.exists(caFile)
 	if err != nil {
@@ -113,7 +112,7 @@ func (r request) authority() (*authority, []file, error) {
 	return ca, nil, nil
 }
 
-// gossipKey gives the file of a new key, or nothing when there is one.
+// gossipKey returns the file of a new gossip key, or nothing if the existing key is reused.
 func (r request) gossipKey() ([]file, error) {
 	there, err := r.exists(gossipFile)
 	if err != nil || there && !r.force {
@@ -142,7 +141,7 @@ func existsError(there bool, path string) error {
 	)
 }
 
-// write puts each file in place whole, a secret one never readable by others.
+// write writes each file atomically, so that a secret is never readable by others, even briefly.
 func (r request) write(files []file) ([]string, error) {
 	if err := os.MkdirAll(r.dir, 0o700); err != nil {
 		return nil, err

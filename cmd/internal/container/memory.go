@@ -1,8 +1,7 @@
-// Package container tells what the container that this process runs in allows it.
+// Package container reads the resource limits of the container that this process runs in.
 //
-// Containers are control groups, of which Linux has two versions; a group is also what a service
-// of systemd runs in. Elsewhere there is none. Go takes the number of processors from there by
-// itself, see [runtime.GOMAXPROCS].
+// Linux enforces them with control groups (cgroups), version 1 or 2, which systemd also uses for services. Other
+// systems report no limit. The Go runtime reads the CPU limit itself; see [runtime.GOMAXPROCS].
 package container
 
 import (
@@ -12,14 +11,13 @@ import (
 	"strings"
 )
 
-// Memory is the most that this process and those that it starts may use together; ok is false
-// where nothing limits them but the machine.
+// Memory returns the memory limit of this process and its children together. ok is false if there is no limit.
 func Memory() (bytes int64, ok bool) { return memory("/") }
 
-// noLimit is above what version 1 says where there is none: the largest number of pages.
+// noLimit is the threshold from which a value means "unlimited". cgroup v1 reports that as a huge number.
 const noLimit = 1 << 60
 
-// memory reads the files below root.
+// memory is Memory for the file system at root.
 func memory(root string) (least int64, ok bool) {
 	groups, err := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	if err != nil {
@@ -45,12 +43,12 @@ func memory(root string) (least int64, ok bool) {
 	return least, ok
 }
 
-// strictest is the least limit of a group and those it is in. In a container the group may have
-// the name that it has outside, and its files stand at the top.
+// strictest returns the lowest limit of a cgroup and its ancestors. Inside a container, the cgroup may have its
+// path from the host while its files are at the root of the mount.
 func strictest(mounted, group, file string) (least int64, ok bool) {
 	for dir := filepath.Clean("/" + group); ; dir = filepath.Dir(dir) {
 		text, err := os.ReadFile(filepath.Join(mounted, dir, file))
-		n, wrong := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // "max" is no number
+		n, wrong := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // "max" means no limit
 		if err == nil && wrong == nil && n < noLimit && (!ok || n < least) {
 			least, ok = n, true
 		}

@@ -14,8 +14,9 @@ const defaultOpenAIModel = "gpt-4.1-mini"
 // LLM holds the settings that select a model.
 type LLM struct{ Provider, URL, Model, APIKey string }
 
-// Complete fills what flags and the configuration file left open. If they set nothing, and the environment does not
-// determine a model, the result is empty. OPENAI_API_KEY goes only to OpenAI or to OPENAI_BASE_URL.
+// Complete fills in the settings that flags and the configuration file left empty. If they set nothing, and the
+// environment does not determine a model, the result is empty. OPENAI_API_KEY is only sent to OpenAI or to
+// OPENAI_BASE_URL.
 func Complete(set LLM, getenv func(string) string) LLM {
 	out := set
 	if out.Provider == "" {

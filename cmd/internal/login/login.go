@@ -1,6 +1,5 @@
-// Package login keeps what `granary login` remembers: tokens by server, and which server
-// commands speak to when nothing names one. All of it is one file that only its owner may
-// read. It decides nothing: the client says when a login counts.
+// Package login stores what "granary login" saves: the tokens of each server, and the default server. They are
+// kept in one file that only its owner can read. The CLI decides when a saved login applies.
 package login
 
 import (
@@ -14,7 +13,7 @@ import (
 	"granary.dev/granary/internal/atomicfile"
 )
 
-// Token is a credential. It does not print.
+// Token is a credential. It prints as [redacted].
 type Token string
 
 // String implements fmt.Stringer.
@@ -23,7 +22,7 @@ func (Token) String() string { return "[redacted]" }
 // GoString implements fmt.GoStringer.
 func (Token) GoString() string { return "[redacted]" }
 
-// Tokens are those of one server.
+// Tokens are the saved tokens for one server.
 type Tokens struct {
 	Tenant   Token `json:"tenant,omitempty"`   // for a tenant's data
 	Operator Token `json:"operator,omitempty"` // for the cluster and all tenants
@@ -31,15 +30,15 @@ type Tokens struct {
 
 // Logins is the content of the file.
 type Logins struct {
-	// Server is the URL of the last login, "" after a logout from there.
+	// Server is the URL of the most recent login, or "" after logging out of it.
 	Server  string            `json:"server,omitempty"`
 	Servers map[string]Tokens `json:"servers,omitempty"` // by URL
 }
 
-// Path is the file below a user's folder for configuration.
+// Path returns the path of the logins file in a user's configuration directory.
 func Path(configDir string) string { return filepath.Join(configDir, "granary", "logins.json") }
 
-// Read reads the file; one that is not there holds nothing.
+// Read reads the logins file. A missing file counts as empty.
 func Read(path string) (Logins, error) {
 	var l Logins
 	text, err := os.ReadFile(path)
@@ -55,7 +54,7 @@ func Read(path string) (Logins, error) {
 	return l, nil
 }
 
-// Put remembers tokens of a server, or forgets it when there are none.
+// Put sets the tokens of a server, or removes the server if t is empty.
 func (l *Logins) Put(server string, t Tokens) {
 	if t == (Tokens{}) {
 		delete(l.Servers, server)
@@ -67,7 +66,7 @@ func (l *Logins) Put(server string, t Tokens) {
 	l.Servers[server] = t
 }
 
-// Write replaces the file, or removes it when there is nothing to remember.
+// Write replaces the file atomically, or removes it if there are no logins.
 func (l Logins) Write(path string) error {
 	if l.Server == "" && len(l.Servers) == 0 {
 		if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {

@@ -1,5 +1,5 @@
-// Package masterkey is `granary master-key`: it makes and edits the file of master
-// keys, which nodes read and never write.
+// Package masterkey implements "granary master-key", which creates and edits the master key file. Nodes only
+// read that file.
 package masterkey
 
 import (
@@ -16,15 +16,15 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// usageError is an error in how the command was called.
+// usageError reports invalid arguments or flags.
 type usageError struct{ error }
 
-// ExitCode implements what the command line asks of errors.
+// ExitCode returns the exit code for invalid usage, which cli.Execute looks for.
 func (usageError) ExitCode() int { return 2 }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// Command is `granary master-key`.
+// Command returns the command "granary master-key".
 func Command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "master-key",
@@ -148,7 +148,8 @@ unreadable, and so do backups made before the rotation.`,
 	}
 }
 
-// edit changes the keys of the file args[0]; at is the line of the key args[1] names.
+// edit returns a RunE that rewrites the key file args[0] with change. at is the index of the key whose id is
+// args[1], or -1 without that argument.
 func edit(change func(lines []string, at int) ([]string, error)) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		text, err := os.ReadFile(args[0])

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// run runs the command and gives the ids it printed.
+// run runs the command and returns the key ids that it printed.
 func run(t *testing.T, args ...string) ([]string, error) {
 	t.Helper()
 	cmd := Command()
@@ -37,8 +37,8 @@ func must(t *testing.T, ids []string, err error) []string {
 	return ids
 }
 
-// I2: the file goes through a rotation: a key is added, becomes the first, and the old
-// one goes; the file is its owner's only, and no key is shown.
+// I2: a rotation adds a key, makes it the primary, and removes the old one. Only the owner can read the file,
+// and no key is printed.
 func TestI2_MasterKeysAreRotatedInTheirFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "master-key")
 	do := func(args ...string) []string {

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// What became of questions that the language model was asked.
+// The outcomes of a question to the LLM, as label values.
 const (
 	AnswerCited    = "cited"
 	AnswerUncited  = "uncited"
@@ -14,7 +14,7 @@ const (
 	AnswerFailed   = "failed"
 )
 
-// Answers counts what the language model was asked to write.
+// Answers records the latency, outcome and token usage of LLM answers.
 type Answers struct {
 	seconds *prometheus.HistogramVec
 	tokens  *prometheus.CounterVec
@@ -43,12 +43,12 @@ func (a *Answers) collectors() []prometheus.Collector {
 	return []prometheus.Collector{a.seconds, a.tokens}
 }
 
-// Ended counts a question.
+// Ended records the outcome and latency of one answer.
 func (a *Answers) Ended(outcome string, took time.Duration) {
 	a.seconds.WithLabelValues(outcome).Observe(took.Seconds())
 }
 
-// AddTokens counts the tokens of calls of the model.
+// AddTokens adds the tokens that LLM calls have used.
 func (a *Answers) AddTokens(input, output int64) {
 	a.tokens.WithLabelValues("input").Add(float64(max(input, 0)))
 	a.tokens.WithLabelValues("output").Add(float64(max(output, 0)))

@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/storage/backup"
 )
 
-// Backups shows the state of scheduled backups.
+// Backups registers the metrics of scheduled backups.
 func (r *Registry) Backups(every time.Duration, status func() backup.Status) error {
 	type s = backup.Status
 	return r.register(&counted[s]{

@@ -23,7 +23,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// quick answers at once.
+// quick is a fake backend that responds immediately.
 type quick struct{ service.Blobs }
 
 func (quick) Ask(_ context.Context, kind, _, _ string, _ proto.Message) (proto.Message, error) {
@@ -34,7 +34,7 @@ func (quick) Ask(_ context.Context, kind, _, _ string, _ proto.Message) (proto.M
 		KnowledgeBase: &granaryv1.KnowledgeBase{Name: "knowledgeBases/handbook"}}}, nil
 }
 
-// BenchmarkCalled is what counting one call costs.
+// BenchmarkCalled measures the cost of recording one call.
 func BenchmarkCalled(b *testing.B) {
 	r, err := New("v", "n", nil)
 	if err != nil {
@@ -51,8 +51,7 @@ func BenchmarkCalled(b *testing.B) {
 	}
 }
 
-// BenchmarkObserved_P2 compares calls that are counted with calls that are not, in turns
-// of one run, by the processor time they take.
+// BenchmarkObserved_P2 compares the CPU time of calls with and without metrics, alternating within one run.
 func BenchmarkObserved_P2(b *testing.B) {
 	authority, err := auth.Open(filepath.Join(b.TempDir(), "key.pem"))
 	if err != nil {
@@ -119,7 +118,7 @@ func BenchmarkObserved_P2(b *testing.B) {
 	b.ReportMetric(ratios[turns/2], "ratio")
 }
 
-// cpu is what this process has used: other programs of the machine do not count.
+// cpu returns the CPU time of this process, which other programs on the machine do not affect.
 func cpu(b *testing.B) int64 {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

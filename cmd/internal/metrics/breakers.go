@@ -6,7 +6,7 @@ import (
 	"granary.dev/granary/internal/breaker"
 )
 
-// breakers shows the breakers that there are at a scrape: each comes to be with the first call.
+// breakers collects the circuit breakers that exist at scrape time. Each is created on its first call.
 type breakers struct {
 	states  func() []breaker.State
 	metrics []breakerMetric
@@ -19,7 +19,7 @@ type breakerMetric struct {
 	of   func(breaker.State) float64
 }
 
-// Breakers shows the services that the node calls, and whether it does (E1).
+// Breakers registers the metrics of the circuit breakers for the services that the node calls (E1).
 func (r *Registry) Breakers(states func() []breaker.State) error {
 	labels := []string{"service", "operation"}
 	metric := func(name, help string, kind prometheus.ValueType, of func(breaker.State) float64) breakerMetric {

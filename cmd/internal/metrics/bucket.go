@@ -2,7 +2,7 @@ package metrics
 
 import "granary.dev/granary/storage/bucket"
 
-// Bucket shows the state of the bucket that stores source files.
+// Bucket registers the metrics of the bucket that stores source files.
 func (r *Registry) Bucket(stats func() bucket.Stats) error {
 	type s = bucket.Stats
 	return r.register(&counted[s]{

@@ -7,8 +7,8 @@ import (
 	"granary.dev/granary/storage/redis"
 )
 
-// Cache shows what is kept because it may be asked for again (D1).
-// Reads counts answers that clients had already, and those that they got.
+// Cache registers the cache metrics (D1). reads returns the number of conditional reads that were not modified,
+// and the number that returned a body.
 func (r *Registry) Cache(stats func() cache.Stats, reads func() (had, got int64)) error {
 	type s struct {
 		cache.Stats
@@ -57,7 +57,7 @@ func (r *Registry) Cache(stats func() cache.Stats, reads func() (had, got int64)
 	return r.register(&counted[s]{both, fields})
 }
 
-// Redis shows the connections to Redis (D4).
+// Redis registers the metrics of the Redis connection pool (D4).
 func (r *Registry) Redis(stats func() redis.Stats) error {
 	type s = redis.Stats
 	return r.register(&counted[s]{stats, []field[s]{

@@ -10,29 +10,29 @@ import (
 	"granary.dev/granary/gateway/caller"
 )
 
-// callBuckets are upper bounds of seconds: finer below the 0.2 s that answers may take (D5),
-// with one at the 2 s above which an alert is given (F4).
+// callBuckets returns the latency buckets, in seconds. They are finer below the goal of 0.2 s (D5), and one is
+// at the alert threshold of 2 s (F4).
 func callBuckets() []float64 {
 	return []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .2, .5, 1, 2, 5, 10, 30, 60}
 }
 
-// Calls counts how calls end. It implements [gateway.Observer].
+// Calls records the outcome and latency of API calls. It implements [gateway.Observer].
 type Calls struct {
 	requests *prometheus.CounterVec // by method and code
 	errors   *prometheus.CounterVec // by reason
 	seconds  *prometheus.HistogramVec
-	refused  *prometheus.CounterVec // credentials, by cause
-	tenants  *prometheus.CounterVec // of the listed ones, by outcome
+	refused  *prometheus.CounterVec // rejected credentials, by cause
+	tenants  *prometheus.CounterVec // calls of the listed tenants, by outcome
 
-	methods sync.Map // of names to *method: those this server has
+	methods sync.Map // method name to *method, only for methods that this server has
 	reasons words
 	listed  map[string]*tenantCounters
 }
 
-// method keeps at hand what nearly every call needs.
+// method caches the series of one API method that nearly every call updates.
 type method struct {
 	good    prometheus.Counter
-	seconds prometheus.Observer // nil: streams
+	seconds prometheus.Observer // nil for streams
 }
 
 // tenantCounters are the series of a listed tenant.
@@ -111,7 +111,7 @@ func (c *Calls) method(o gateway.Outcome) *method {
 	return m.(*method)
 }
 
-// observe measures. The trace that took so long is named to scrapers that ask for exemplars.
+// observe records a duration, with the trace id as an exemplar if there is one.
 func observe(o prometheus.Observer, took time.Duration, trace string) {
 	if e, ok := o.(prometheus.ExemplarObserver); ok && trace != "" {
 		e.ObserveWithExemplar(took.Seconds(), prometheus.Labels{"trace_id": trace})
@@ -134,11 +134,11 @@ func (t *tenantCounters) count(code string) {
 	}
 }
 
-// mostReasons is more than there are; see internal/domain/apierror/reasons.go.
+// mostReasons exceeds the number of reasons in internal/domain/apierror/reasons.go.
 const mostReasons = 150
 
-// words bounds the values of a label: reasons may come from a node of a later version,
-// and of them, too, no more become series than this.
+// words limits the cardinality of a label. A node of a later version may return unknown reasons, and those
+// beyond the limit are counted as "other".
 type words struct {
 	most  int
 	mu    sync.RWMutex

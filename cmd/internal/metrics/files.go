@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Files shows whether files that changed while the node runs can be used.
+// Files registers a gauge that is 1 while changed certificate or key files cannot be loaded.
 func (r *Registry) Files(name string, refused func() bool) error {
 	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "granary_changed_files_refused",
@@ -15,7 +15,7 @@ func (r *Registry) Files(name string, refused func() bool) error {
 	}, func() float64 { return truth(refused()) }))
 }
 
-// Certificate shows when a certificate of the node ends.
+// Certificate registers the expiry time of one of the node's certificates.
 func (r *Registry) Certificate(name string, ends func() time.Time) error {
 	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "granary_certificate_expiry_timestamp_seconds",

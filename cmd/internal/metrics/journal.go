@@ -11,20 +11,20 @@ import (
 	"granary.dev/granary/internal/domain/tenant"
 )
 
-// Appends counts how commits of journals end.
+// Appends records the outcome and latency of journal commits.
 type Appends struct {
 	ended   map[string]prometheus.Counter
 	all     *prometheus.CounterVec
 	seconds prometheus.Histogram
 }
 
-// How an append can end.
+// The outcomes of a journal commit, as label values.
 const (
 	appendCommitted   = "committed"
 	appendFenced      = "fenced"   // another activation owns the grain: nothing was written
-	appendInDoubt     = "in_doubt" // the answer got lost
+	appendInDoubt     = "in_doubt" // the response was lost, so the outcome is unknown
 	appendUnavailable = "unavailable"
-	appendCancelled   = "cancelled" // its caller gave up before it began
+	appendCancelled   = "cancelled" // canceled before it began
 	appendFailed      = "failed"
 )
 
@@ -51,7 +51,7 @@ func (a *Appends) collectors() []prometheus.Collector {
 	return []prometheus.Collector{a.all, a.seconds}
 }
 
-// Ended counts an append and how it ended.
+// Ended records one commit.
 func (a *Appends) Ended(err error, took time.Duration) {
 	a.seconds.Observe(took.Seconds())
 	a.ended[appendOutcome(err)].Inc()
@@ -73,7 +73,7 @@ func appendOutcome(err error) string {
 	return appendFailed
 }
 
-// Leases counts what this node asked tenants for tokens of their limits.
+// Leases counts this node's requests for rate limit tokens.
 type Leases struct{ requests *prometheus.CounterVec }
 
 func newLeases() *Leases {
@@ -89,7 +89,7 @@ func newLeases() *Leases {
 	return l
 }
 
-// Ended counts a request and its answer.
+// Ended records the outcome of one request.
 func (l *Leases) Ended(m tenant.Meter, q tenant.TokenRequest, a tenant.TokenLease, err error) {
 	outcome := "granted"
 	switch {

@@ -6,7 +6,7 @@ import (
 	"granary.dev/granary/cmd/internal/container"
 )
 
-// MemoryLimit is what this process may use at most; ok is false where nobody tells.
+// MemoryLimit returns the lower of the cgroup limit and the machine's RAM. ok is false if neither is known.
 func MemoryLimit() (bytes float64, ok bool) {
 	if fs, err := procfs.NewDefaultFS(); err == nil {
 		if m, err := fs.Meminfo(); err == nil && m.MemTotalBytes != nil {

@@ -43,7 +43,7 @@ func newRegistry(t *testing.T, tenants ...string) *Registry {
 	return r
 }
 
-// whole is a registry with every part a node can have.
+// whole returns a registry with the metrics of a node's components.
 func whole(t *testing.T) *Registry {
 	t.Helper()
 	r := newRegistry(t, "acme")
@@ -111,7 +111,7 @@ type noTokens struct{}
 func (noTokens) Credited() int64 { return 0 }
 func (noTokens) Tenants() int64  { return 0 }
 
-// F1: names, units and help texts are as Prometheus wants them.
+// F1: names, units and help texts follow the Prometheus conventions.
 func TestF1_MetricsKeepPrometheusConventions(t *testing.T) {
 	problems, err := testutil.GatherAndLint(whole(t).reg)
 	if err != nil {
@@ -214,7 +214,7 @@ granary_tenant_requests_total{outcome="refused",tenant="acme"} 0
 	}
 }
 
-// F1: whatever tenants there are and whatever they do, the number of series is bounded.
+// F1: the number of series is bounded, regardless of the number of tenants and their calls.
 func TestF1_SeriesAreBounded(t *testing.T) {
 	r := newRegistry(t, "listed")
 	for i := range 100_000 {
@@ -282,8 +282,7 @@ func TestF1_EndsOfAppendsAndLeasesAreTold(t *testing.T) {
 	}
 }
 
-// F1: the port answers GET /metrics and probes, nothing else, and is gone after Stop, whoever
-// still holds a connection.
+// F1: the port serves only GET /metrics and the probes. Stop closes it even if a client holds a connection.
 func TestF1_PortServesMetricsAndProbesOnly(t *testing.T) {
 	r := newRegistry(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -320,7 +319,7 @@ func TestF1_PortServesMetricsAndProbesOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer held.Close()
-	_, _ = io.WriteString(held, "GET /metrics HTTP/1.1\r\n") // and no more
+	_, _ = io.WriteString(held, "GET /metrics HTTP/1.1\r\n") // an unfinished request
 	start := time.Now()
 	if err := errors.Join(s.Stop(t.Context()), s.Stop(t.Context())); err != nil || time.Since(start) > 10*stopTime {
 		t.Errorf("stopped after %v: %v", time.Since(start), err)

@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// Encryption shows how encryption failed (F4, I2).
+// Encryption registers the counters of encryption failures (F4, I2).
 func (r *Registry) Encryption(stats func() sealed.Stats) error {
 	fields := by(
 		"granary_encryption_failures_total",
@@ -39,7 +39,8 @@ type auditState struct {
 	writable bool
 }
 
-// Audit shows the node's log of calls (F4, I1). Limit is the backlog that makes it refuse more.
+// Audit registers the metrics of the node's audit log (F4, I1). limit is the backlog above which requests are
+// rejected.
 func (r *Registry) Audit(log *audit.Log, limit int64) error {
 	type s = auditState
 	return r.register(&counted[s]{func() s { return s{log.Stats(), log.Ready() == nil} }, []field[s]{
@@ -70,7 +71,7 @@ func (r *Registry) Audit(log *audit.Log, limit int64) error {
 	}})
 }
 
-// Trail shows the signing of checkpoints (I1).
+// Trail registers the metrics of audit checkpoint signing (I1).
 func (r *Registry) Trail(stats func() auditchain.Stats) error {
 	type s = auditchain.Stats
 	return r.register(&counted[s]{stats, []field[s]{
@@ -85,7 +86,7 @@ func (r *Registry) Trail(stats func() auditchain.Stats) error {
 	}})
 }
 
-// Grains shows what the grains of the node do.
+// Grains registers the metrics of ingestion, indexes, webhooks, connectors and erasures.
 func (r *Registry) Grains(stats func() actors.Stats) error {
 	type s = actors.Stats
 	fields := []field[s]{
@@ -193,7 +194,8 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 	return r.register(&counted[s]{stats, fields})
 }
 
-// Cluster shows how the node stands in its cluster; alone, only what is in memory.
+// Cluster registers the metrics of the node's cluster membership. Unless shared is set, the node is standalone
+// and only reports its activations.
 func (r *Registry) Cluster(stats func() cluster.Stats, shared bool) error {
 	type s = cluster.Stats
 	fields := []field[s]{gauge("granary_activations", "Active grains: tenants and knowledge bases loaded in memory.",
@@ -217,16 +219,16 @@ func (r *Registry) Cluster(stats func() cluster.Stats, shared bool) error {
 	return r.register(&counted[s]{stats, fields})
 }
 
-// tokenStats is what a node holds of tenants' limits.
+// tokenStats is a snapshot of Tokens.
 type tokenStats struct{ credited, held int64 }
 
-// Tokens is what tells of a node's tokens.
+// Tokens provides the counters of a node's rate limiters.
 type Tokens interface {
 	Credited() int64
 	Tenants() int64
 }
 
-// Tokens shows what the node holds of tenants' limits in windows of time.
+// Tokens registers the metrics of the node's rate limiters.
 func (r *Registry) Tokens(t Tokens) error {
 	type s = tokenStats
 	return r.register(&counted[s]{func() s { return s{t.Credited(), t.Tenants()} }, []field[s]{
@@ -237,7 +239,7 @@ func (r *Registry) Tokens(t Tokens) error {
 	}})
 }
 
-// Gateway shows the requests and connections that are open.
+// Gateway registers the number of requests in flight and of open connections.
 func (r *Registry) Gateway(inFlight, connections func() int64) error {
 	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "granary_http_requests_in_flight",
@@ -249,7 +251,7 @@ func (r *Registry) Gateway(inFlight, connections func() int64) error {
 		}, func() float64 { return float64(connections()) }))
 }
 
-// Disk shows whether the store's disk is full; full is nil when that is another machine's.
+// Disk registers whether the embedded store's disk is full. full is nil if the store is remote.
 func (r *Registry) Disk(full func() bool) error {
 	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "granary_disk_full",
@@ -258,7 +260,7 @@ func (r *Registry) Disk(full func() bool) error {
 		func() float64 { return truth(full != nil && full()) }))
 }
 
-// Database shows the pools of connections to PostgreSQL (D4).
+// Database registers the metrics of the PostgreSQL connection pools (D4).
 func (r *Registry) Database(stats func() postgres.Stats) error {
 	return r.register(newPools(stats))
 }

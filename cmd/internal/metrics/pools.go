@@ -6,7 +6,7 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// newPools makes the series of each pool.
+// newPools returns a collector with the same series for each pool.
 func newPools(stats func() postgres.Stats) prometheus.Collector {
 	type s = postgres.Stats
 	pools := []struct {

@@ -2,7 +2,7 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// DatabaseWritable shows whether the node's heartbeats reach PostgreSQL.
+// DatabaseWritable registers whether the node's heartbeats reach PostgreSQL.
 func (r *Registry) DatabaseWritable(writable func() bool) error {
 	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "granary_postgres_writable",
@@ -11,7 +11,7 @@ func (r *Registry) DatabaseWritable(writable func() bool) error {
 		func() float64 { return truth(writable()) }))
 }
 
-// Recovery shows whether the cluster is paused, and whether its database went back in time.
+// Recovery registers whether the cluster is paused, and whether its database went back in time.
 func (r *Registry) Recovery(paused func() bool, rewindReports func() int64) error {
 	return r.register(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{

@@ -8,10 +8,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// MaxTenants is how many tenants may have series of their own.
+// MaxTenants is the maximum number of tenants that can have their own series.
 const MaxTenants = 100
 
-// Registry is what one node counts. Make it with [New].
+// Registry holds the metrics of one node. Create it with [New].
 type Registry struct {
 	reg *prometheus.Registry
 
@@ -24,8 +24,8 @@ type Registry struct {
 	Answers  *Answers
 }
 
-// New makes the registry of a node: of what it is called, and of the process and the Go
-// runtime. Tenants are those that have series of their own.
+// New creates a node's registry, with its build information and the metrics of the process and the Go runtime.
+// tenants lists the tenants that get their own series.
 func New(version, node string, tenants []string) (*Registry, error) {
 	if len(tenants) > MaxTenants {
 		return nil, fmt.Errorf("metrics: %d tenants are more than %d", len(tenants), MaxTenants)
@@ -74,13 +74,13 @@ func (r *Registry) register(all ...prometheus.Collector) error {
 	return nil
 }
 
-// counted shows a struct of counters that a part of the node keeps. It is read once a scrape.
+// counted is a collector for a component's struct of counters. It reads the struct once per scrape.
 type counted[S any] struct {
 	stats  func() S
 	fields []field[S]
 }
 
-// field is a series: a value of the struct.
+// field is one series, whose value is read from the struct.
 type field[S any] struct {
 	desc   *prometheus.Desc
 	kind   prometheus.ValueType
@@ -88,10 +88,10 @@ type field[S any] struct {
 	labels []string
 }
 
-// number is what counters and gauges are kept in.
+// number is the set of types that counters and gauges can be read from.
 type number interface{ ~int32 | ~int64 | ~float64 }
 
-// counter is a series that only rises.
+// counter returns a counter without labels.
 func counter[S any, N number](name, help string, of func(S) N) field[S] {
 	return field[S]{
 		prometheus.NewDesc(name, help, nil, nil),
@@ -101,7 +101,7 @@ func counter[S any, N number](name, help string, of func(S) N) field[S] {
 	}
 }
 
-// gauge is a series that rises and falls.
+// gauge returns a gauge without labels.
 func gauge[S any, N number](name, help string, of func(S) N) field[S] {
 	return field[S]{
 		prometheus.NewDesc(name, help, nil, nil),
@@ -111,7 +111,7 @@ func gauge[S any, N number](name, help string, of func(S) N) field[S] {
 	}
 }
 
-// split are the series of one name: one for each value of a label.
+// split is the series for one value of a label.
 type split[S any] struct {
 	value string
 	of    func(S) int64

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/actors/retrieval"
 )
 
-// Searches measures searches where they are answered: on the nodes that have the knowledge bases.
+// Searches records searches on the nodes that own the knowledge bases.
 type Searches struct {
 	seconds *prometheus.HistogramVec
 	answers *prometheus.CounterVec
@@ -57,7 +57,7 @@ func (s *Searches) collectors() []prometheus.Collector {
 	return []prometheus.Collector{s.seconds, s.answers, s.weaker}
 }
 
-// Searched counts a search. A step that it did not need is not measured.
+// Searched records one search. Steps that did not run are not observed.
 func (s *Searches) Searched(t *retrieval.SearchStats) {
 	observe(s.all, t.Total, t.Trace)
 	ifAny(s.wait, t.Wait)

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// Of a scrape: Prometheus waits 10 s unless told otherwise, and asks one at a time.
+	// By default, Prometheus has a scrape timeout of 10 s and sends one scrape at a time.
 	scrapeTime  = 10 * time.Second
 	mostScrapes = 4
 	maxHeader   = 16 << 10
@@ -26,17 +26,16 @@ const (
 	stopTime    = time.Second
 )
 
-// Server serves the metrics of a node, and how it is: nodes that serve no clients have no other
-// port for that.
+// Server serves a node's metrics and health probes. A node without a gateway has no other port for probes.
 type Server struct {
 	http *http.Server
 	done chan struct{}
 }
 
-// Serve answers GET /metrics, /health and /ready on a listener until [Server.Stop]. The error of
-// ready is shown to whoever asks.
+// Serve serves GET /metrics, /health and /ready on l until [Server.Stop]. The error of ready is sent to
+// unauthenticated clients.
 func (r *Registry) Serve(l net.Listener, ready func() error, log *slog.Logger) *Server {
-	peers := slog.NewLogLogger(log.Handler(), slog.LevelDebug) // what is wrong with scrapers
+	peers := slog.NewLogLogger(log.Handler(), slog.LevelDebug) // errors caused by clients
 	gather := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		all, err := r.reg.Gather()
 		if err != nil {
@@ -50,7 +49,7 @@ func (r *Registry) Serve(l net.Listener, ready func() error, log *slog.Logger) *
 		ErrorHandling:       promhttp.ContinueOnError,
 		MaxRequestsInFlight: mostScrapes,
 		EnableOpenMetrics:   true,
-	})) // which has exemplars
+	})) // exemplars require OpenMetrics
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "alive", "") })
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) {
 		if err := ready(); err != nil {
@@ -82,7 +81,7 @@ func (r *Registry) Serve(l net.Listener, ready func() error, log *slog.Logger) *
 
 // WriteText writes the metrics as a scrape returns them.
 func (r *Registry) WriteText(w io.Writer) error {
-	families, _ := r.reg.Gather() // a scrape, too, leaves out those that fail
+	families, _ := r.reg.Gather() // skip metrics that fail, as a scrape does
 	for _, family := range families {
 		if _, err := expfmt.MetricFamilyToText(w, family); err != nil {
 			return err
@@ -94,13 +93,13 @@ func (r *Registry) WriteText(w io.Writer) error {
 func say(w http.ResponseWriter, code int, status, reason string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	_ = json.NewEncoder(w).Encode(struct { // who asked may have gone
+	_ = json.NewEncoder(w).Encode(struct { // the client may have disconnected
 		Status string `json:"status"`
 		Reason string `json:"reason,omitempty"`
 	}{status, reason})
 }
 
-// plain keeps answers out of caches and pages.
+// plain disables caching and content sniffing of responses.
 func plain(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
@@ -109,13 +108,13 @@ func plain(next http.Handler) http.Handler {
 	})
 }
 
-// Stop lets a scrape under way end, and then the server. Idempotent.
+// Stop waits briefly for scrapes in flight, and then closes the server. It is idempotent.
 func (s *Server) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
 	defer cancel()
 	err := s.http.Shutdown(ctx)
 	if err != nil {
-		err = s.http.Close() // a scraper that does not read
+		err = s.http.Close() // a client has stalled
 	}
 	<-s.done
 	return err

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/actors/ingest"
 )
 
-// Steps measures the processing of documents.
+// Steps records the duration of ingestion steps.
 type Steps struct {
 	seconds *prometheus.HistogramVec
 	filled  prometheus.Histogram
@@ -32,10 +32,10 @@ func newSteps() *Steps {
 	return s
 }
 
-// Took counts a step.
+// Took records the duration of one step.
 func (s *Steps) Took(step ingest.Step, d time.Duration, trace string) {
 	observe(s.seconds.WithLabelValues(string(step)), d, trace)
 }
 
-// Filled counts a new knowledge base that has come to be of use.
+// Filled records the duration of a new knowledge base's initial load.
 func (s *Steps) Filled(d time.Duration) { s.filled.Observe(d.Seconds()) }

@@ -8,7 +8,8 @@ import (
 	"granary.dev/granary/gateway/report"
 )
 
-// Usage shows what the service is used for (F2): the cluster's figures, alike on all nodes.
+// Usage registers the product usage metrics (F2). They cover the whole cluster, so all nodes report the same
+// values.
 func (r *Registry) Usage(recent func() report.Recent) error {
 	type s = report.Recent
 	windows := []struct {

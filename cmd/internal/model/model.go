@@ -1,4 +1,4 @@
-// Package model is `granary model`: it manages the local cache of downloaded models.
+// Package model implements "granary model", which manages the local cache of downloaded models.
 package model
 
 import (
@@ -15,16 +15,16 @@ import (
 	"granary.dev/granary/internal/pipeline/transformer"
 )
 
-// usageError is an error in how the command was called.
+// usageError reports invalid arguments or flags.
 type usageError struct{ error }
 
-// ExitCode implements what the command line asks of errors.
+// ExitCode returns the exit code for invalid usage, which cli.Execute looks for.
 func (usageError) ExitCode() int { return cmdutil.ExitUsage }
 
-// commands holds what the subcommands take from the process.
+// commands builds the subcommands, which share the process environment.
 type commands struct{ env cmdutil.Env }
 
-// Command is `granary model`. It uses the Getenv and IsTerminal of env.
+// Command returns the command "granary model". It uses the Getenv and IsTerminal of env.
 func Command(env cmdutil.Env) *cobra.Command {
 	if env.Getenv == nil {
 		env.Getenv = func(string) string { return "" }
@@ -95,7 +95,7 @@ HF_ENDPOINT selects a mirror of the hub. HF_TOKEN grants access to private and g
 	return cmd
 }
 
-// nextStep says how a server comes to use a model.
+// nextStep tells the user how to make a server use the model.
 func nextStep(m hub.Model) string {
 	section := "embedding"
 	if m.Kind == transformer.CrossEncoder {

@@ -1,7 +1,7 @@
-// Package otlp sends the spans of a node to a receiver of OpenTelemetry's protocol.
+// Package otlp exports a node's spans to a receiver of the OpenTelemetry protocol (OTLP).
 //
-// A receiver that is away, slow or full costs spans, and nothing else: calls never wait for it,
-// what waits to be sent is bounded, and a node that stops waits for it no longer than a moment.
+// If the receiver is unavailable, slow or overloaded, spans are dropped and nothing else is affected: requests
+// never wait for it, the export queue is bounded, and shutdown waits for it only briefly.
 package otlp
 
 import (
@@ -14,43 +14,44 @@ import (
 	"strings"
 )
 
-// Protocol is how spans are sent.
+// Protocol is an OTLP transport.
 type Protocol string
 
-// The protocols.
+// The supported transports.
 const (
 	GRPC Protocol = "grpc"
 	HTTP Protocol = "http/protobuf"
 )
 
-// Config says where spans go, and which.
+// Config selects the receiver and the sampling.
 type Config struct {
 	Address  Address
 	Protocol Protocol
 	Headers  Headers     // sent with each request
-	TLS      *tls.Config // nil: as the machine trusts; of no use for http://
+	TLS      *tls.Config // nil uses the system trust store; ignored for http://
 	Sampling Sampling
 
-	Node, Version string // who sends them
+	Node, Version string // identify the sender in the resource attributes
 }
 
 // Address is where a receiver listens.
 type Address struct {
 	Host   string // host:port
-	Path   string // with HTTP
+	Path   string // only for HTTP
 	Secure bool
 }
 
-// tracesPath is where receivers take spans over HTTP.
+// tracesPath is the standard OTLP/HTTP path for spans.
 const tracesPath = "/v1/traces"
 
-// ParseAddress reads http(s)://HOST[:PORT][/PATH]. The path is that in front of /v1/traces,
-// unless it is exact.
+// ParseAddress parses http(s)://HOST[:PORT][/PATH]. Unless exact is set, it appends /v1/traces to the path.
 func ParseAddress(text string, exact bool) (Address, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
 		u.RawQuery != "" {
-		return Address{}, errors.New("must be http(s)://HOST:PORT without credentials") // not quoted: it may have some
+		return Address{}, errors.New(
+			"must be http(s)://HOST:PORT without credentials",
+		) // not quoted: it may have a password
 	}
 	a := Address{Host: u.Host, Path: u.Path, Secure: u.Scheme == "https"}
 	if u.Port() == "" {
@@ -66,7 +67,7 @@ func ParseAddress(text string, exact bool) (Address, error) {
 	return a, nil
 }
 
-// Usual is the protocol that is spoken at an address, as far as its port tells.
+// Usual guesses the protocol from the port: gRPC for 4317, and otherwise HTTP.
 func (a Address) Usual() Protocol {
 	if strings.HasSuffix(a.Host, ":4317") {
 		return GRPC
@@ -74,7 +75,7 @@ func (a Address) Usual() Protocol {
 	return HTTP
 }
 
-// ParseProtocol reads the name of a protocol. Who takes JSON takes what is shorter, too.
+// ParseProtocol parses the name of a protocol. "http/json" selects protobuf, which such receivers accept too.
 func ParseProtocol(text string) (Protocol, error) {
 	switch text {
 	case string(GRPC):
@@ -85,16 +86,16 @@ func ParseProtocol(text string) (Protocol, error) {
 	return "", fmt.Errorf("%q must be %s or %s", text, GRPC, HTTP)
 }
 
-// Headers often have a key of the receiver's. They print as [redacted].
+// Headers are sent with each export. They often contain an API key, so they print as [redacted].
 type Headers map[string]string
 
 const redacted = "[redacted]"
 
-// Format implements fmt.Formatter: no verb shows them.
+// Format implements fmt.Formatter, so that no verb reveals the headers.
 func (Headers) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(redacted)) }
 
-// ParseHeaders reads name=value, with values escaped as in URLs, each on a line or behind a comma.
-// Errors never quote it.
+// ParseHeaders parses name=value pairs that are separated by commas or newlines, with URL-escaped values. Its
+// errors never quote the input.
 func ParseHeaders(text string) (Headers, error) {
 	out := Headers{}
 	for n, pair := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\n' }) {
@@ -121,13 +122,12 @@ func isToken(s string) bool {
 
 // Sampling says which traces are recorded.
 type Sampling struct {
-	Share float64 // of those that begin here
-	// Alone: traces that others have begun are sampled like one's own. Else who began one has decided.
+	Share float64 // sampling ratio, 0 to 1
+	// Alone applies Share to incoming traces too. Otherwise they follow their parent's sampling decision.
 	Alone bool
 }
 
-// ParseSampling reads the name and the argument of a sampler, as OTEL_TRACES_SAMPLER and
-// OTEL_TRACES_SAMPLER_ARG have them.
+// ParseSampling parses the values of OTEL_TRACES_SAMPLER and OTEL_TRACES_SAMPLER_ARG.
 func ParseSampling(name, arg string) (Sampling, error) {
 	kind, based := strings.CutPrefix(strings.ToLower(strings.TrimSpace(name)), "parentbased_")
 	s := Sampling{Share: 1, Alone: !based}

@@ -23,26 +23,26 @@ import (
 const (
 	stopTime    = 2 * time.Second // longest wait for the last spans to be sent
 	requestTime = 10 * time.Second
-	tellEvery   = time.Minute // how often the log says that spans are lost
+	tellEvery   = time.Minute // minimum interval between warnings about dropped spans
 	maxToldText = 300
 )
 
-// Sender sends spans. Make it with [Start].
+// Sender exports spans. Create it with [Start].
 type Sender struct {
 	provider *sdk.TracerProvider
 	out      *exporter
-	idle     func() // closes connections that nobody uses
+	idle     func() // closes idle connections
 	share    float64
 	ended    counter
 }
 
-// Stats counts spans since the start. What is neither sent nor on its way is lost.
+// Stats counts spans since the start. A span that is neither sent nor pending was dropped.
 type Stats struct {
 	Ended int64
-	Sent  int64 // taken by the receiver
+	Sent  int64 // accepted by the receiver
 }
 
-// Start makes a sender, which connects when there is something to send.
+// Start creates a Sender. It connects on the first export.
 func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 	client, idle := c.client()
 	to, err := otlptrace.New(ctx, client)
@@ -58,7 +58,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 			attribute.String("service.instance.id", c.Node),
 		),
 		resource.WithFromEnv(),
-	) // OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES know better
+	) // last, so that OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES take precedence
 	if err != nil {
 		log.Warn("ignoring entries of OTEL_RESOURCE_ATTRIBUTES that are not name=value")
 	}
@@ -67,7 +67,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 	s := &Sender{out: out, idle: idle, share: c.Sampling.Share}
 	sampler := sdk.ParentBased(sdk.AlwaysSample())
 	if c.Sampling.Alone {
-		// By the id of a trace: all programs with the same share come to the same decision.
+		// Sampling by trace id lets all services with the same ratio reach the same decision.
 		sampler, s.share = sdk.TraceIDRatioBased(c.Sampling.Share), 1
 	}
 	s.provider = sdk.NewTracerProvider(
@@ -79,7 +79,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 	return s, nil
 }
 
-// client speaks to the receiver. Idle closes what it leaves open when it has ended.
+// client returns the OTLP client, and a function that closes the connections that it leaves open after shutdown.
 func (c Config) client() (client otlptrace.Client, idle func()) {
 	if c.Protocol == GRPC {
 		options := []otlptracegrpc.Option{
@@ -114,7 +114,7 @@ func (c Config) client() (client otlptrace.Client, idle func()) {
 	return otlptracehttp.NewClient(options...), transport.CloseIdleConnections
 }
 
-// Tracer makes the spans that are sent.
+// Tracer returns a tracer whose spans this Sender exports.
 func (s *Sender) Tracer() *tracing.Tracer { return tracing.New(s.provider, s.share) }
 
 // Stats reads the counters. A nil sender has sent nothing.
@@ -125,8 +125,8 @@ func (s *Sender) Stats() Stats {
 	return Stats{Ended: s.ended.Load(), Sent: s.out.sent.Load()}
 }
 
-// Stop sends what is left, for two seconds at most and no longer than ctx, and leaves nothing
-// running. That a receiver did not take it is no error.
+// Stop flushes the pending spans, for at most two seconds or until ctx is done, and stops all goroutines. Spans
+// that the receiver did not accept are not an error.
 func (s *Sender) Stop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
 	defer cancel()
@@ -137,17 +137,17 @@ func (s *Sender) Stop(ctx context.Context) {
 	s.idle()
 }
 
-// exporter hands spans on, counts them, and can be ended at once.
+// exporter wraps a SpanExporter to count spans and log failures. Its requests can be canceled at once.
 type exporter struct {
 	sdk.SpanExporter
 	log     *slog.Logger
 	secrets Headers
 
-	life context.Context // of all requests
+	life context.Context // cancels all requests
 	end  context.CancelFunc
 
 	sent    atomic.Int64
-	told    time.Time // when the log said last that spans are lost; one goroutine at a time exports
+	told    time.Time // time of the last warning; needs no lock, because exports are serial
 	failing bool
 }
 
@@ -173,7 +173,7 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 	return nil
 }
 
-// redact takes out what a receiver may have repeated.
+// redact formats err without the header values, which a receiver may have echoed.
 func (e *exporter) redact(err error) string {
 	text := err.Error()
 	for _, secret := range e.secrets {
@@ -184,7 +184,7 @@ func (e *exporter) redact(err error) string {
 	return text[:min(len(text), maxToldText)]
 }
 
-// counter counts spans that ended: those for which the queue has no room reach no exporter.
+// counter counts all spans that ended, including those that a full queue drops before the exporter.
 type counter struct{ atomic.Int64 }
 
 // OnStart implements sdk.SpanProcessor.

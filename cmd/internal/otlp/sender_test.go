@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// start starts a sender of all traces to an address.
+// start starts a Sender that samples all traces.
 func start(t *testing.T, address string, p Protocol, h Headers, log io.Writer) *Sender {
 	t.Helper()
 	to, err := ParseAddress(address, false)
@@ -38,7 +38,7 @@ func start(t *testing.T, address string, p Protocol, h Headers, log io.Writer) *
 	return s
 }
 
-// record makes a call with a step in it.
+// record creates a server span with one child.
 func record(ctx context.Context, t *tracing.Tracer) {
 	ctx, call := t.Serve(ctx, "", "call")
 	_, step := tracing.Start(ctx, "step")
@@ -71,24 +71,24 @@ func TestF3_SpansReachTheReceiverOverBothProtocols(t *testing.T) {
 	}
 }
 
-// F3: a receiver that takes requests and never answers costs spans: calls do not wait for it, and
-// the end of the sender leaves nothing running, which TestMain checks.
+// F3: a receiver that never responds only causes dropped spans. Requests do not wait for it, and Stop leaves no
+// goroutine, which TestMain checks.
 func TestF3_AReceiverThatNeverAnswersHoldsNobodyUp(t *testing.T) {
 	for _, p := range []Protocol{GRPC, HTTP} {
 		r := tracingtest.Start(t)
 		r.Hold()
 		s := start(t, map[Protocol]string{GRPC: r.GRPC, HTTP: r.HTTP}[p], p, nil, t.Output())
-		const calls = 5000 // more than are kept
+		const calls = 5000 // more than the queue holds
 		for range calls {
 			record(t.Context(), s.Tracer())
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		s.Stop(ctx) // else it never ends
+		s.Stop(ctx) // returns only because of the deadline
 		cancel()
 		if got := s.Stats(); got.Ended != 2*calls || got.Sent != 0 {
 			t.Errorf("%s: %+v", p, got)
 		}
-		record(t.Context(), s.Tracer()) // what is late does no harm
+		record(t.Context(), s.Tracer()) // a span after Stop is harmless
 	}
 }
 

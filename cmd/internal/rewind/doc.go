@@ -1,9 +1,9 @@
-// Package rewind finds out what a database has lost when it went back in time, and repairs what
-// must not stay lost.
+// Package rewind finds out what a database has lost when it went back in time, and repairs the losses that
+// affect security.
 //
-// A [Ledger] remembers a node's recent writes. It has no authority: it is bounded, and it ends with
-// the process. After a failover, a [Recovery] compares it with the new database. It re-applies lost
-// revocations and suspensions, ships lost audit records again, and lists lost revisions in a [Report].
+// A [Ledger] remembers a node's recent writes. It is best effort: it is bounded and kept only in memory. After a
+// failover, a [Recovery] compares it with the new database. It re-applies lost revocations and suspensions,
+// ships lost audit records again, and lists lost revisions in a [Report].
 //
 // Invariant: a recovery never grants access, and never deletes a tenant's data.
 package rewind

@@ -110,7 +110,7 @@ type suspects struct {
 	accesses [][]storeapi.Access
 }
 
-// since returns the writes that were not acknowledged before a heartbeat began.
+// since returns the writes that were acknowledged after the given heartbeat began.
 func (l *Ledger) since(beat int64) suspects {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -25,8 +25,8 @@ type Env struct {
 	Logger  *slog.Logger
 }
 
-// Recovery is the work that one failover leaves. Its steps keep their progress, so each can be
-// called again after an error, also with another Env. It is not safe for concurrent use.
+// Recovery holds the repair work after one failover. Its steps keep their progress, so each can be retried after
+// an error, also with another Env. It is not safe for concurrent use.
 type Recovery struct {
 	env      Env
 	todo     suspects
@@ -34,7 +34,7 @@ type Recovery struct {
 	report   Report
 }
 
-// NewRecovery returns the recovery of a ledger in a database that has the given heartbeat.
+// NewRecovery prepares the recovery of l. beat is the node's last heartbeat that the database still has.
 func NewRecovery(l *Ledger, beat int64) *Recovery {
 	return &Recovery{todo: l.since(beat), survived: make(map[storeapi.Identity]int64)}
 }

@@ -19,7 +19,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// standby is the journals after a failover, and tenants that record what they are asked to change.
+// standby fakes the journals after a failover, and tenants that record the changes requested of them.
 type standby struct {
 	journals map[storeapi.Identity][]storeapi.Event
 	accesses int

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// How many losses are stored, and how many a message names. The node's log has all.
+// The number of losses that a report stores, and that its message lists. The node's log has all of them.
 const (
 	maxStored = 1000
 	maxNamed  = 10
@@ -18,12 +18,12 @@ type Report struct {
 	Node      string    `json:"node"`
 	From      time.Time `json:"from,omitzero"` // the node's last heartbeat on the previous server
 	To        time.Time `json:"to,omitzero"`   // its last heartbeat that survived; zero if none did
-	Journals  int       `json:"journals"`      // that lost events; Losses may list fewer
+	Journals  int       `json:"journals"`      // number of journals that lost events; Losses may list fewer
 	Losses    []Loss    `json:"losses,omitempty"`
 	Reapplied int       `json:"reapplied"` // revocations and suspensions
 }
 
-// Loss is a range of revisions that were committed and are gone.
+// Loss is a range of revisions that were committed and then lost.
 type Loss struct {
 	Tenant        string `json:"tenant"`
 	KnowledgeBase string `json:"knowledge_base,omitempty"` // empty: the tenant's own journal

@@ -40,7 +40,7 @@ func bindingSubject(b tenant.Binding) string {
 // lostDeletion is the reason of the suspension that stands in for a lost deletion.
 const lostDeletion = "The deletion of this tenant was lost when the database went back in time. Delete it again."
 
-// errRefused wraps a tenant's rejection of a call, which no retry changes.
+// errRefused wraps a tenant's permanent rejection of a call.
 var errRefused = errors.New("refused")
 
 // reapply repeats a lost change if it took access away, and reports whether it did.

@@ -1,5 +1,5 @@
-// Package components finds out what the released programs are made of, and under which
-// licences: the Go modules that are linked into them, and what is embedded beside those.
+// Package components lists the third-party components of the released programs with their licences: the linked
+// Go modules, and the embedded models and libraries.
 package components
 
 import (
@@ -16,15 +16,15 @@ import (
 	"strings"
 )
 
-// Program is one that is released.
+// Program is an executable that is part of a release.
 type Program struct {
 	Name   string
-	Folder string // of its module, below the root of the repository
-	Main   string // its package, seen from there
-	Image  string // the container image that it is in. Archives and Debian packages have those of granary's
+	Folder string // its module's directory, relative to the repository
+	Main   string // its main package, relative to Folder
+	Image  string // its container image; archives and Debian packages have the programs of "granary"
 }
 
-// Programs are those of a release.
+// Programs returns the programs of a release, granary first.
 func Programs() []Program {
 	return []Program{
 		{"granary", ".", "./cmd/granary", "granary"},
@@ -33,30 +33,30 @@ func Programs() []Program {
 	}
 }
 
-// Platforms are those that a release has archives for, as GOOS/GOARCH.
+// Platforms returns the GOOS/GOARCH pairs that a release has archives for.
 func Platforms() []string {
 	return []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64"}
 }
 
-// Tags are the build tags of released programs. With grpcnotrace gRPC leaves out its pages for
-// debugging, whose templates would keep every method of every type in a program.
+// Tags are the build tags of released programs. grpcnotrace omits gRPC's debug pages, whose templates would stop
+// the linker from removing unused methods.
 const Tags = "grpcnotrace"
 
-// Component is a part of a program that others made.
+// Component is a third-party part of a program.
 type Component struct {
 	Name     string   `json:"name"`
 	Version  string   `json:"version,omitempty"`
 	Kind     string   `json:"kind"`     // module, model, library or data
-	Licences []string `json:"licences"` // identifiers of SPDX
+	Licences []string `json:"licences"` // SPDX identifiers
 	Programs []string `json:"programs"`
-	Texts    []string `json:"-"` // of licences and notices
+	Texts    []string `json:"-"` // full texts of licences and notices
 }
 
-// ErrUnknownLicence is a component whose licence nobody knows.
+// ErrUnknownLicence means that a component's licence could not be identified.
 var ErrUnknownLicence = errors.New("licence not known")
 
-// Of lists the components of all programs in the repository at root, by name. With
-// ErrUnknownLicence the list is complete all the same.
+// Of lists the components of all programs in the repository at root, sorted by name. If the error is
+// ErrUnknownLicence for a Go module, the list is still complete.
 func Of(ctx context.Context, root string) ([]Component, error) {
 	found := map[string]*module{}
 	for _, p := range Programs() {
@@ -94,7 +94,7 @@ type module struct {
 	programs           map[string]bool
 }
 
-// listed is what the go command says of a package.
+// listed is one package in the output of "go list -json".
 type listed struct {
 	Dir      string
 	Standard bool
@@ -139,7 +139,7 @@ func listModules(ctx context.Context, found map[string]*module, root string, p P
 	}
 }
 
-// component reads the licences beside the linked packages, and in the folders above them.
+// component reads the licence files in the folders of the linked packages, and in their parents.
 func (m *module) component() (Component, error) {
 	c := Component{Name: m.path, Version: m.version, Kind: "module", Programs: sorted(m.programs)}
 	folders := map[string]bool{m.dir: true}

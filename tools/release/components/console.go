@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// ofConsole are the packages of npm that are in the console's files, as its build lists them.
+// ofConsole returns the npm packages that are bundled into the console, as listed by its build.
 func ofConsole(root string) ([]Component, error) {
 	data, err := os.ReadFile(filepath.Join(root, "gateway/console/dist/licences.json"))
 	if err != nil {

@@ -11,13 +11,14 @@ import (
 	"strings"
 )
 
-// PDFium comes as WebAssembly in github.com/klippa-app/go-pdfium, without the licences of its parts.
+// pdfiumText holds the licences of PDFium and its dependencies. github.com/klippa-app/go-pdfium ships it as
+// WebAssembly without them.
 //
 //go:embed texts/pdfium.txt
 var pdfiumText string
 
-// others are the components that are no Go modules. What is embedded in a program without
-// being one has to be added here.
+// others returns the components that are not Go modules. Anything else that is embedded in a program must be
+// added here.
 func others(ctx context.Context, root string) ([]Component, error) {
 	out, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	if err != nil {

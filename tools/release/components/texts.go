@@ -13,8 +13,8 @@ import (
 	"github.com/google/licensecheck"
 )
 
-// licenceNames are files whose text goes with a program: licences, and the notices that some
-// of them want to be passed on.
+// licenceNames matches the files that must be distributed with a program: licences, and the notices that some of
+// them require.
 var (
 	licenceNames = regexp.MustCompile(`(?i)^((un)?licen[cs]e|copying|copyright|notice|patents)|licen[cs]e$`)
 	sourceNames  = regexp.MustCompile(`(?i)\.(go|s|c|h|py|sh|tmpl|json|ya?ml|html)$`)
@@ -23,7 +23,7 @@ var (
 
 type licenceFile struct{ name, text string }
 
-// licenceFiles reads those of one folder.
+// licenceFiles reads the licence and notice files in dir.
 func licenceFiles(dir string) ([]licenceFile, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -43,7 +43,7 @@ func licenceFiles(dir string) ([]licenceFile, error) {
 	return files, nil
 }
 
-// licences are the identifiers of the licences whose text a file has.
+// licences returns the SPDX identifiers of the licences in the file.
 func (f licenceFile) licences() []string {
 	if noticeNames.MatchString(f.name) {
 		return nil
@@ -63,7 +63,7 @@ func identify(text string) []string {
 
 const rule = "================================================================================"
 
-// WriteTexts writes the texts of all licences, each once, under the names of what has it.
+// WriteTexts writes each distinct licence text once, below the names of the components that use it.
 func WriteTexts(w io.Writer, all []Component) error {
 	var texts []string
 	names := map[string][]string{}
@@ -77,7 +77,7 @@ func WriteTexts(w io.Writer, all []Component) error {
 		}
 	}
 	out := bufio.NewWriter(w)
-	// a bufio.Writer keeps its error
+	// A bufio.Writer remembers its first error, which Flush returns.
 	_, _ = fmt.Fprintf(out, "Granary's programs contain what is listed here, under these licences.\n")
 	for _, t := range texts {
 		_, _ = fmt.Fprintf(out, "\n%s\n%s\n%s\n\n%s\n", rule, strings.Join(names[t], "\n"), rule, t)

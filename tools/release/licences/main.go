@@ -1,5 +1,5 @@
-// Command licences lists what the released programs are made of, and under which licences. It
-// fails if it does not know one, and with -check also if one demands more than a notice.
+// Command licences lists the third-party components of the released programs with their licences. It fails if it
+// cannot identify a licence, and with -check also if one requires more than attribution.
 //
 //	go run -C tools/release ./licences [-json | -texts | -check]
 package main
@@ -82,7 +82,7 @@ func summarize(out io.Writer, all []components.Component) error {
 
 func table(out io.Writer, all []components.Component) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "COMPONENT\tVERSION\tLICENCES\tPROGRAMS") // Flush tells an error
+	_, _ = fmt.Fprintln(w, "COMPONENT\tVERSION\tLICENCES\tPROGRAMS") // Flush returns any error
 	for _, c := range all {
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", c.Name, c.Version, strings.Join(c.Licences,
 			", "), strings.Join(c.Programs, ", "))

@@ -70,8 +70,8 @@ func BenchmarkReplay_I4(b *testing.B) {
 	})
 }
 
-// measure reports two figures that can be compared between machines: the allocations of a
-// step, and its least CPU time divided by that of sorting 100,000 numbers.
+// measure reports two figures that are comparable across machines: the allocations of a step, and its minimum
+// CPU time divided by that of sorting 100,000 numbers.
 func measure(b *testing.B, step func() error) {
 	run := func() {
 		if err := step(); err != nil {
@@ -104,7 +104,7 @@ func proseChunks(b *testing.B) []pipeline.Chunk {
 	return chunks
 }
 
-// prose makes a text of paragraphs, always the same.
+// prose generates a deterministic text of paragraphs.
 func prose(sentences int) *pipeline.Parsed {
 	words := strings.Fields(
 		"granary stores wheat barley oats tall silos beside river where barges load dawn millers grind flour bakers town rise early light ovens",
@@ -146,7 +146,7 @@ func indexOf(chunks []pipeline.Chunk) (*search.Index, error) {
 	return x, x.Apply(search.Batch{Revision: 1, Add: []*search.Segment{segment}})
 }
 
-// history is the journal of a knowledge base with some documents.
+// history returns the journal of a knowledge base with the given number of documents.
 func history(documents int) []kb.Event {
 	events := []kb.Event{&kb.Created{UID: "u"}}
 	for i := range documents {

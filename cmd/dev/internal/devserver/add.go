@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	uploads       = 4 // at a time
+	uploads       = 4 // concurrent uploads
 	progressLines = 5
 )
 
-// Document is one to add.
+// Document is a document to upload.
 type Document struct {
 	ID   string // assigned when empty
-	Name string // its ending tells the type
+	Name string // its extension determines the media type
 	Size int64
 	Open func() (io.ReadCloser, error)
 }
 
-// Add creates a knowledge base unless it is there, adds the documents, and waits
-// until all rest. On out it shows how that goes, and says how fast it was.
+// Add creates the knowledge base if necessary, adds the documents, and waits until all are processed. It prints
+// the progress and the throughput to out.
 func (c *Client) Add(ctx context.Context, out io.Writer, knowledgeBase string, documents []Document) error {
 	kb, err := c.api.CreateKB(ctx, knowledgeBase)
 	if err != nil && connect.CodeOf(err) != connect.CodeAlreadyExists {

@@ -1,5 +1,5 @@
-// Package devserver runs the real granary binary as a development server for
-// programs that show or measure it, and puts documents into it through its API.
+// Package devserver runs the granary binary as a development server for demos and measurements, and uploads
+// documents to it through its API.
 package devserver
 
 import (
@@ -40,8 +40,8 @@ func Run(ctx context.Context, binary, dir string, flags []string, use func(*Clie
 		return err
 	}
 	url, logPath := "http://"+port.Addr(), filepath.Join(dir, "server.log")
-	_ = os.Remove(logPath) // of an earlier run, if any
-	// Without the end of ctx: the server is always stopped in the orderly way.
+	_ = os.Remove(logPath) // left by an earlier run, if any
+	// Detach from ctx, so that the server is always stopped gracefully.
 	cmd := exec.CommandContext(
 		context.WithoutCancel(ctx),
 		binary,
@@ -81,7 +81,7 @@ func Run(ctx context.Context, binary, dir string, flags []string, use func(*Clie
 	return use(c)
 }
 
-// Client speaks the public API as the development tenant.
+// Client calls the public API as the development tenant.
 type Client struct {
 	transport *http.Transport
 	api       *client.Client
@@ -90,7 +90,7 @@ type Client struct {
 	Search    granaryv1connect.SearchServiceClient
 }
 
-// Dial connects to a server; Close ends that.
+// Dial returns a client of the server at url. The caller must close it.
 func Dial(url, token string) (*Client, error) {
 	t := &http.Transport{Protocols: new(http.Protocols)}
 	t.Protocols.SetUnencryptedHTTP2(true)
