@@ -20,7 +20,7 @@ build: ## Build bin/granary
 	$(BUILD_GO) build -o bin/granary ./cmd/granary
 
 .PHONY: build-kms
-build-kms: ## Build bin/granary-kms, which speaks to key services
+build-kms: ## Build bin/granary-kms, the helper for key management services
 	cd cmd/granary-kms && $(BUILD_GO) build -o ../../bin/granary-kms .
 
 .PHONY: build-autoscaler
@@ -34,7 +34,7 @@ run: build ## Build and run a development server on http://127.0.0.1:8080 (PORT)
 	./bin/granary serve --dev --pull-model --listen 127.0.0.1:$(PORT)
 
 .PHONY: cluster
-cluster: build ## Run three nodes and a private PostgreSQL on this machine, data in ./data/cluster; ^C stops all
+cluster: build ## Run three nodes and a private PostgreSQL on this machine, data in ./data/cluster; Ctrl-C stops them
 	@deploy/cluster.sh $(CLUSTERFLAGS)
 
 .PHONY: install
@@ -58,7 +58,7 @@ test-models: ## Compare four published models with their reference outputs (down
 	GRANARY_TEST_MODELS="$${GRANARY_TEST_MODELS:-$(CURDIR)/build/models}" $(GO) test -count 1 -v -run TestPublishedModels ./internal/pipeline/transformer
 
 .PHONY: test-mcp
-test-mcp: ## Ask a server with each package for assistants, those for Python included
+test-mcp: ## Test the server with each MCP client library, including those for Python
 	GRANARY_TEST_LONG=1 GRANARY_TEST_MCP=1 GRANARY_TEST_REQUIRE_TOOLS=1 $(GO) test -count 1 -run TestAssistants ./deploy/e2e
 
 .PHONY: test-console
@@ -70,15 +70,15 @@ test-short: ## Run the quick tests: no cluster, database or second program, no r
 	@deploy/test.sh short
 
 .PHONY: test-kubernetes
-test-kubernetes: ## Run the tests over a real Kubernetes API server, which it builds if there is none
+test-kubernetes: ## Run the tests against a real Kubernetes API server, and build it if it is missing
 	@deploy/kubernetes.sh
 
 .PHONY: demo
-demo: build ## Ingest the documentation on this machine, ask about it, print documents/s
+demo: build ## Ingest the Go documentation on this machine, search it, and print the throughput
 	$(GO) run ./cmd/dev/demo -granary ./bin/granary
 
 .PHONY: relevance
-relevance: build ## Ask the questions of public sets in the folder SETS, print how well they are answered
+relevance: build ## Measure search relevance on the public data sets in the folder SETS
 	$(GO) run ./cmd/dev/relevance -granary ./bin/granary $(RELEVANCEFLAGS) "$(SETS)"
 
 .PHONY: bench
@@ -90,15 +90,15 @@ plots: ## Draw the charts of docs/benchmarks.md from its tables
 	$(GO) run ./cmd/dev/plots docs/benchmarks.md
 
 .PHONY: fuzz
-fuzz: ## Fuzz everything that reads bytes from outside, FUZZTIME each (default 20s)
+fuzz: ## Fuzz every parser of untrusted input for FUZZTIME (default 20s)
 	@deploy/fuzz.sh
 
 .PHONY: sim
-sim: ## Play a million schedules of the ownership protocol (SCHEDULES)
+sim: ## Simulate a million schedules of the ownership protocol (SCHEDULES)
 	@deploy/sim.sh
 
 .PHONY: chaos
-chaos: ## Kill, freeze and cut off nodes a thousand times under load, check everything (CHAOS_FAULTS)
+chaos: ## Kill, freeze and partition nodes 1,000 times under load, and check all invariants (CHAOS_FAULTS)
 	@deploy/chaos.sh
 
 .PHONY: test-failover
@@ -106,7 +106,7 @@ test-failover: ## Fail PostgreSQL over to a lagging standby under load (FAILOVER
 	$(GO) test ./deploy/e2e -count=1 -vet=off -v -timeout 2h -run '^TestFailoverToALaggingStandby' -rewind.failovers=$(or $(FAILOVERS),100)
 
 .PHONY: test-upgrade
-test-upgrade: ## Upgrade a cluster of the last release (FROM) under load, and go back
+test-upgrade: ## Upgrade a cluster of the last release (FROM) under load, and roll it back
 	@deploy/upgrade.sh
 
 .PHONY: report
@@ -118,22 +118,22 @@ report-refresh: ## Pin the newest vulnerability database for make report
 	$(GO) list -m -f '{{.Version}}' golang.org/x/vulndb@latest >tools/report/vulndb.new && mv tools/report/vulndb.new tools/report/vulndb.version
 
 .PHONY: report-baseline
-report-baseline: ## Accept today's allocations and speed as the baseline of make report
+report-baseline: ## Accept the current allocations and speed as the baseline of make report
 	@deploy/report.sh baseline
 
 .PHONY: vulnerabilities
-vulnerabilities: ## Find known vulnerabilities that the code really calls; takes minutes
+vulnerabilities: ## Find known vulnerabilities that the code actually calls; takes minutes
 	@deploy/report.sh calls
 
 .PHONY: vet
-vet: ## go vet
+vet: ## Run go vet
 	$(GO) vet ./...
 	cd cmd/granary-kms && $(GO) vet ./...
 	cd cmd/granary-autoscaler && $(GO) vet ./...
 	cd tools/peers && $(GO) vet ./...
 
 .PHONY: lint
-lint: ## golangci-lint, the import direction included; the linters of the other clients and the console
+lint: ## Run golangci-lint with the import rules, and the linters of the clients and the console
 	$(LINT) run ./...
 	cd cmd/granary-kms && $(GO) tool -modfile=../../tools/lint/go.mod golangci-lint run ./...
 	cd cmd/granary-autoscaler && $(GO) tool -modfile=../../tools/lint/go.mod golangci-lint run ./...
@@ -146,7 +146,7 @@ console: ## Build the console's files in gateway/console/dist, which the server 
 	@deploy/console.sh build
 
 .PHONY: clients
-clients: ## Check the clients for Python and TypeScript, and make their packages in build/clients
+clients: ## Check the clients for Python and TypeScript, and build their packages in build/clients
 	@deploy/clients.sh lint
 	@deploy/clients.sh pack
 
@@ -155,7 +155,7 @@ fmt: ## Format the Go code: wrap long lines, and sort imports into three groups
 	$(LINT) fmt ./...
 
 .PHONY: generate
-generate: ## Generate code, permissions and the reference of the API from the protos
+generate: ## Generate code, permissions and the API reference from the protos
 	$(GO) run ./cmd/dev/protodeps proto
 	$(BUF) lint
 	rm -rf proto/gen
@@ -171,30 +171,30 @@ dashboards: ## Write the Grafana dashboards in deploy/grafana
 	$(GO) run ./cmd/dev/dashboards .
 
 .PHONY: checkgenerate
-checkgenerate: ## Prove that the committed generated code is fresh
+checkgenerate: ## Check that the committed generated code is up to date
 	@deploy/checkgenerate.sh
 
 .PHONY: breaking
-breaking: ## Compare the protos with those of every release
+breaking: ## Check the protos for breaking changes against every release
 	@deploy/breaking.sh
 
 .PHONY: weights
-weights: ## Make the built-in models' weights from what is published
+weights: ## Rebuild the weight files of the built-in models from the published models
 	@deploy/weights.sh
 
 .PHONY: release
-release: ## Make the packages of this commit in build/release (RELEASEFLAGS="-only debs -platforms linux/amd64")
+release: ## Build the packages of this commit in build/release (RELEASEFLAGS="-only debs -platforms linux/amd64")
 	GOTOOLCHAIN=$$(sed -n 's/^toolchain //p' go.mod) $(GO) run -C tools/release . $(RELEASEFLAGS)
 
 .PHONY: test-release
-test-release: ## Install each package of make release into a fresh place, and use it there
+test-release: ## Install each package of make release in a clean location, and smoke-test it
 	cd tools/release && $(GO) vet ./... && $(GO) test -vet=off ./...
 	@deploy/packages.sh
 
 .PHONY: licences
-licences: ## List what the programs are made of, and its licences (LICENCEFLAGS=-json)
+licences: ## List the third-party components and their licences (LICENCEFLAGS=-json)
 	@$(GO) run -C tools/release ./licences $(LICENCEFLAGS)
 
 .PHONY: clean
-clean: ## Remove what the build made (not ./data)
+clean: ## Remove the build output (not ./data)
 	rm -rf bin build

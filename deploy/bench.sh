@@ -20,7 +20,7 @@ else
 	p1_time=7x p2_time=10000x p3_docs=2000 p3_latency=500 p4_time=200ms p5_tenants=10000 store_time=3000x bulk_time=8x p6_lasts=10s p7_kills=6 p9_chunks=1000,10000 d5_tenants=50
 fi
 
-# One part that fails must not cost the results of the others.
+# Continue after a part fails, so that the results of the others are not lost.
 failed=0
 part() {
 	local name=$1
@@ -36,7 +36,7 @@ gobench() {
 	go test -C "$2" -run '^$' -bench "$3" -benchtime "$4" -timeout 2h
 }
 
-# lancedb_python prints a Python that has LanceDB, or nothing.
+# lancedb_python prints the path of a Python that has LanceDB, or nothing.
 lancedb_python() {
 	local python="$work/lancedb/bin/python"
 	if ! { python3 -m venv "$work/lancedb" && "$python" -m pip install -q --no-compile -r tools/peers/requirements.txt; } >&2; then
@@ -73,7 +73,7 @@ bucket() {
 	"$bench" bucket -granary "$granary" -rclone "$rclone" -mb "$mb"
 }
 
-# onnx needs Python with pip, and the model hub, unless GRANARY_BENCH_PYTHON has what it takes.
+# onnx needs Python with pip, and the model hub, unless GRANARY_BENCH_PYTHON names a prepared Python.
 onnx() {
 	if [ -z "${GRANARY_BENCH_PYTHON:-}" ]; then
 		if ! { python3 -m venv "$work/onnx" && "$work/onnx/bin/pip" install -q --no-compile -r tools/onnx/requirements.txt; } >&2; then

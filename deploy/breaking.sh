@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Fails when the protos break what a release promised on the wire or in generated code. They are
-# compared with each release that is kept as an image in proto/, which works in a shallow clone
-# too, and with the last release tag (or BREAKING_BASE, any commit). An image is made by
-# `buf build proto --exclude-source-info -o FILE` in a tree of its commit.
+# Fails if the protos break wire or source compatibility with a release. It compares them with the
+# buf image of each release in proto/, which also works in a shallow clone, and with the last
+# release tag (or the commit BREAKING_BASE). To create an image, run
+# `buf build proto --exclude-source-info -o FILE` in a checkout of the release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -20,7 +20,7 @@ if [ -n "$base" ]; then
 	tree=build/breaking
 	rm -rf "$tree" && mkdir -p "$tree"
 	git archive "$base" proto | tar -x -C "$tree"
-	# What ours import was not kept beside them at first.
+	# Early commits did not include the third-party protos that ours import.
 	[ -d "$tree/proto/buf" ] || cp -r proto/buf "$tree/proto/"
 	cp buf.yaml "$tree/"
 	compare "$base" "$tree/proto"

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# The long form of the cluster's tests: CHAOS_FAULTS (1000) faults under load with
-# everything checked, 30 kills timed, rolling restarts, ten minutes on a busy
-# machine. About an hour on two cores that do nothing else. CHAOS_SEED replays a
-# run's faults; CHAOS_RUN picks tests by a pattern. Before that, PostgreSQL and an
-# embedding service go away and come back 20 times under load; then the same happens to
-# an embedding service, a Qdrant and a Redis of one server.
+# Runs the long chaos tests, which take about an hour on two otherwise idle cores.
+#
+# First, PostgreSQL and an embedding service each have 20 outages under load. Then the embedding
+# service, Qdrant and Redis of a single server do. The cluster tests follow: CHAOS_FAULTS faults
+# (default 1000) under load with all invariants checked, 30 timed kills, rolling restarts, and ten
+# minutes on a busy machine.
+#
+# CHAOS_SEED replays the faults of a run, and CHAOS_RUN selects tests by a pattern.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 GO=${GO:-go}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Generates into the tree and fails if that changes anything.
+# Regenerates the generated files in the work tree, and fails if any of them changes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 generated=(

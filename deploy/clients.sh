@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# The clients for Python and TypeScript. What they need comes from their registries into build/tools,
-# once. Where there is no Node.js or Python, or no registry, it says what it leaves out.
+# Builds and checks the Python and TypeScript clients. It installs their dependencies into build/tools
+# once. Without Node.js, Python or a registry, it reports which steps it skips.
 #
 #   generate   writes the TypeScript client's messages and services from the protos
-#   lint       linters and type checkers
-#   pack       makes the wheel and the npm package in build/clients
+#   lint       runs the linters and type checkers
+#   pack       builds the wheel and the npm package in build/clients
 set -euo pipefail
 cd "$(dirname "$0")/.."
 typescript=clients/typescript
 python=clients/python
 
-# tools PROGRAM FILE… -- COMMAND…: the folder that has these files and what the command installed
-# beside them. Tests share it (deploy/e2e/tools_test.go).
+# tools PROGRAM FILE… -- COMMAND… prints a cached folder with copies of the files and the packages
+# that the command installed there. Tests share it (deploy/e2e/tools_test.go).
 tools() {
 	local program=$1 files=() dir
 	shift
@@ -59,7 +59,7 @@ generate() {
 	} >"$typescript/src/v1.ts"
 }
 
-# in_build is a copy of the TypeScript client that finds its packages.
+# in_build copies the TypeScript client into build/clients, where it can resolve its packages.
 in_build() {
 	rm -rf build/clients/typescript
 	mkdir -p build/clients/typescript

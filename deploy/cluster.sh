@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# Three nodes of bin/granary and a private PostgreSQL (installed if there is
-# none) on this machine, all below ./data/cluster; ^C stops all. Flags go to the
-# program: `deploy/cluster.sh -h`.
+# Runs three nodes of bin/granary and a private PostgreSQL (installed if missing) on this machine,
+# with their data in ./data/cluster. Ctrl-C stops them. `deploy/cluster.sh -h` lists the flags.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 "${GO:-go}" build -o build/localcluster ./cmd/dev/localcluster
-# In place of this shell, so that signals reach it.
+# Use exec, so that signals reach the program.
 exec build/localcluster "$@"

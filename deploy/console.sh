@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# The console's sources, in gateway/console/web. Their packages are installed there, once for a lock file.
+# Builds and checks the console in gateway/console/web. It reinstalls the npm packages there
+# whenever the lock file changes.
 #
 #   build   writes gateway/console/dist
-#   lint    linter and type checker
-#   tools   installs only
+#   lint    runs the linter and the type checker
+#   tools   only installs the packages
 set -euo pipefail
 cd "$(dirname "$0")/../gateway/console/web"
 
 if ! node --eval 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null; then
 	echo "console: $1 is left out: no Node.js 20" >&2
-	[ "$1" != tools ] # for tests, which then say that they are skipped
+	[ "$1" != tools ] # only "tools" fails, so that tests report that they are skipped
 	exit
 fi
 if ! cmp -s package-lock.json node_modules/.installed; then

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Tests over a real Kubernetes API server, which runs on this machine without containers.
-# Its programs, kubectl and helm come from the folder GRANARY_KUBE_PROGRAMS or from PATH, and
-# are built if they are not there: once, in a quarter of an hour on two cores.
+# Runs tests against a real Kubernetes control plane, on this machine and without containers.
+# Its programs, kubectl and helm are looked up in the folder GRANARY_KUBE_PROGRAMS or in PATH.
+# Missing ones are built once, which takes about 15 minutes on two cores.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-export GOFLAGS="-trimpath ${GOFLAGS:-}" # packages are built once for all checkouts
+export GOFLAGS="-trimpath ${GOFLAGS:-}" # lets all checkouts share the build cache
 
-# Each program and its package.
+# Pairs of a program and its Go package.
 programs=(
 	etcd go.etcd.io/etcd/server/v3
 	kube-apiserver k8s.io/kubernetes/cmd/kube-apiserver

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Installs the packages that `make release` made for this machine's processor, each into a fresh
-# place, and does there what the README does first. All of it happens in mounts and a network of
-# its own, which end with it: nothing on the machine changes. Needs Debian and root. PACKAGES names
+# Installs each package that `make release` built for this architecture into a clean location, and
+# runs the README's first steps with it. It works in private mount and network namespaces, so
+# nothing on the machine changes. It needs Debian and root. PACKAGES selects
 # some of the functions in_a_folder, in_a_container and on_debian.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -21,7 +21,7 @@ work=$2
 processor=$(dpkg --print-architecture)
 ip link set lo up
 
-# package PATTERN: the one that is there.
+# package PATTERN prints the path of the first package that matches.
 package() {
 	local found=(build/release/$1)
 	[ -e "${found[0]}" ] || { echo "test-release: there is no $1; run make release" >&2 && exit 1; }
@@ -49,7 +49,7 @@ trailer << /Root 1 0 R >>
 PDF
 chmod -R a+rX "$work/documents"
 
-# first_answer DOCUMENTS GRANARY…: adds documents and asks for them, with the command line given.
+# first_answer DOCUMENTS GRANARY… adds documents and searches them, with the given granary command.
 first_answer() {
 	local documents=$1
 	shift
@@ -62,7 +62,7 @@ first_answer() {
 	! grep -h "failed to disable network" "$work"/*.log || fail "parsers are not locked in"
 }
 
-# stop PID: the server ends in an orderly way.
+# stop PID checks that the server shuts down gracefully.
 stop() {
 	kill -TERM "$1"
 	wait "$1" || fail "the server ended with $?"
@@ -79,7 +79,7 @@ in_a_folder() {
 	cd - >/dev/null
 }
 
-# in_a_container does what an engine does with an image: unpacks its layers, and runs its
+# in_a_container imitates a container runtime: it unpacks the image's layers, and runs its
 # entrypoint as its user, with a read-only root and a volume.
 in_a_container() {
 	local parts=$work/parts root=$work/image config user layer
@@ -107,7 +107,7 @@ in_a_container() {
 	stop "$server"
 }
 
-# on_debian installs, upgrades, removes and purges on top of this machine's files, which stay.
+# on_debian installs, upgrades, removes and purges the package in an overlay of this machine's root.
 on_debian() {
 	local root=$work/debian left
 	mkdir "$root" "$work/upper" "$work/index"
@@ -123,7 +123,7 @@ on_debian() {
 	if command -v systemd-analyze >/dev/null; then
 		chroot "$root" systemd-analyze verify /usr/lib/systemd/system/granary.service || fail "the unit is wrong"
 	fi
-	# As the unit does.
+	# Run the server as the systemd unit does.
 	local as=(setpriv --reuid granary --regid granary --clear-groups --no-new-privs)
 	chroot "$root" "${as[@]}" $(sed -n 's/^ExecStart=//p' "$root/usr/lib/systemd/system/granary.service") >"$work/debian.log" 2>&1 &
 	local server=$!

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the maintenance checks (I4), and fails only for what somebody has to fix now. It needs no
-# network but the Go module proxy. Arguments name single checks; see the functions below.
+# Runs the maintenance checks (I4), and fails only for problems that must be fixed now. Its only
+# network access is to the Go module proxy. Arguments select checks; see the functions below.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 root=$PWD
@@ -21,7 +21,7 @@ scan() {
 }
 
 # vulnerabilities fails if an imported package has a vulnerability that a newer version of its
-# module fixes. Those without a fix and those of the installed Go are listed only.
+# module fixes. Those without a fix and those of the installed Go are only listed.
 vulnerabilities() {
 	local dir status failed=0
 	for dir in "${programs[@]}"; do
@@ -41,7 +41,7 @@ vulnerabilities() {
 	return $failed
 }
 
-# calls fails for every vulnerability that the code really calls. It takes minutes.
+# calls fails for every vulnerability that the code actually calls. It takes minutes.
 calls() {
 	local dir failed=0
 	for dir in "${programs[@]}"; do
@@ -63,7 +63,7 @@ dependencies() {
 	done | sort -u
 }
 
-# duplication allows none, so there is no baseline to keep up with moved files.
+# duplication fails for any duplicated code, so there is no baseline to update when files move.
 duplication() {
 	go tool -modfile=tools/lint/go.mod golangci-lint run --allow-parallel-runners --config=tools/report/dupl.yml ./...
 }
@@ -76,8 +76,8 @@ hotpaths() {
 
 baseline() { hotpaths >"$work/now" && cp "$work/now" tools/report/baseline.txt; }
 
-# speed fails if a hot path allocates a fifth more than in the baseline. Times are shown only,
-# since a busy machine changes them.
+# speed fails if a hot path allocates a fifth more than in the baseline. Times are only shown,
+# because they vary on a busy machine.
 speed() {
 	hotpaths >"$work/now" && tool benchstat baseline=tools/report/baseline.txt now="$work/now" || return 1
 	awk '

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Play SCHEDULES (1,000,000 unless set) schedules of the ownership protocol, in one
-# process per core (SIM_WORKERS), and print how many each has played and how long
-# that took. The seeds start at SIM_FROM (1), so that other runs can look elsewhere.
+# Simulates SCHEDULES (default 1,000,000) schedules of the ownership protocol, in one process per
+# core (SIM_WORKERS), and prints how many each ran and how long that took. The seeds start at
+# SIM_FROM (default 1), so that other runs can cover other seeds.
 # A failing seed is printed with the command that replays it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 GO=${GO:-go}
 bin=$(mktemp -d)
 pids=()
-# In the background they would not hear ^C themselves.
+# Background jobs ignore Ctrl-C, so kill them on exit.
 trap 'kill $(jobs -pr) 2>/dev/null || true; rm -rf "$bin"' EXIT
 "$GO" test -c -o "$bin/sim.test" ./cluster/protocol/sim
 workers=${SIM_WORKERS:-0}

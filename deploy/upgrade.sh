@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Upgrades a cluster of the last release to this tree under load, one node after the other, and
-# goes back. The release is the last tag, else 9e7922e8; FROM names another commit. Its
-# program is built out of git's history, once.
+# Upgrades a cluster of the last release to this tree under load, one node at a time, and then
+# rolls back. The release is the last tag, else 9e7922e8; FROM names another commit. Its
+# binary is built once from the git history.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 from=${FROM:-$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null || echo 9e7922e8)}
