@@ -37,7 +37,7 @@ func (s *Store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Cl
 			return storeapi.Fence{}, 0, fmt.Errorf("postgres: new activation: %w", err)
 		}
 		f.Activation = activation.String()
-		err = s.commits.fencing(id.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+		err = s.commits.forFencing(id.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 			return acquireOn(ctx, q, &f, &head, c, s.ttl)
 		})
 		switch {

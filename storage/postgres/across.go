@@ -23,24 +23,24 @@ const (
 
 // across gives connections whose role sees the rows of all tenants. Whatever a
 // tenant's call leads to has a tenant, and goes by tenantPools.of instead.
-func (s *Store) across(purpose) *pool { return s.wide }
+func (s *Store) crossTenant(purpose) *pool { return s.wide }
 
 // audited gives what reads and writes one tenant's part of the audit. Calls of
 // nobody known are of the tenant "", which row-level security lets nobody be.
-func (s *Store) audited(tenant string) tenantPool {
+func (s *Store) auditPool(tenant string) tenantPool {
 	if tenant == "" {
-		return tenantPool{pool: s.across(forAccesses)}
+		return tenantPool{pool: s.crossTenant(forAccesses)}
 	}
-	return s.commits.of(tenant)
+	return s.commits.forTenant(tenant)
 }
 
 // row reads one row of a tenant; pgx.ErrNoRows when there is none.
-func (s *Store) row(ctx context.Context, tenant, query string, args []any, dest ...any) error {
-	return rowOf(ctx, s.commits.of(tenant), query, args, dest...)
+func (s *Store) queryRow(ctx context.Context, tenant, query string, args []any, dest ...any) error {
+	return queryRowOn(ctx, s.commits.forTenant(tenant), query, args, dest...)
 }
 
 // rowOf is row on connections of one's choice.
-func rowOf(ctx context.Context, p reader, query string, args []any, dest ...any) error {
+func queryRowOn(ctx context.Context, p reader, query string, args []any, dest ...any) error {
 	var err error
 	outer := p.read(ctx, func(ctx context.Context, q querier) error {
 		err = q.QueryRow(ctx, query, args...).Scan(dest...)

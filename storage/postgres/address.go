@@ -42,14 +42,14 @@ func checkSession(ctx context.Context, db *sql.DB) error {
 func checkSchema(ctx context.Context, db *sql.DB) error {
 	var login, database string
 	var schema sql.NullString
-	var may sql.NullBool
+	var canCreate sql.NullBool
 	err := db.QueryRowContext(ctx,
 		`SELECT current_user, current_database(), current_schema(), has_schema_privilege(current_schema(), 'CREATE')`).
-		Scan(&login, &database, &schema, &may)
+		Scan(&login, &database, &schema, &canCreate)
 	if err != nil {
 		return fmt.Errorf("postgres: read privileges: %w", readError(ctx, err))
 	}
-	if may.Bool {
+	if canCreate.Bool {
 		return nil
 	}
 	name := "public"

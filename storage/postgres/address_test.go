@@ -15,7 +15,7 @@ import (
 
 // E5: a start that no waiting can help ends, and says what to do.
 func TestE5_ALoginThatMayNotMakeTablesIsToldWhatToRun(t *testing.T) {
-	srv := ownServer(t, pgtest.Options{})
+	srv := dedicatedServer(t, pgtest.Options{})
 	for _, statement := range []string{`CREATE ROLE app LOGIN CREATEROLE PASSWORD 'app'`, `CREATE DATABASE kb`} {
 		check(t, srv.Do(t.Context(), "postgres", statement))
 	}

@@ -42,26 +42,26 @@ const (
 )
 
 var (
-	madeIndex = regexp.MustCompile(`(?m)^CREATE INDEX (\w+) (ON [^;]+);`)
-	goneIndex = regexp.MustCompile(`(?m)^DROP INDEX (\w+);`)
-	madeTable = regexp.MustCompile(`(?m)^CREATE TABLE (\w+) \(`)
+	createIndexPattern = regexp.MustCompile(`(?m)^CREATE INDEX (\w+) (ON [^;]+);`)
+	dropIndexPattern   = regexp.MustCompile(`(?m)^DROP INDEX (\w+);`)
+	createTablePattern = regexp.MustCompile(`(?m)^CREATE TABLE (\w+) \(`)
 )
 
 // made tells which tables and indexes the migrations make, an index with its definition.
-func made() (tables []string, indexes map[string]string, err error) {
+func migratedObjects() (tables []string, indexes map[string]string, err error) {
 	indexes = make(map[string]string)
 	err = fs.WalkDir(migrations, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		text, err := migrations.ReadFile(path)
-		for _, m := range madeIndex.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range createIndexPattern.FindAllStringSubmatch(string(text), -1) {
 			indexes[m[1]] = strings.Join(strings.Fields(m[2]), " ")
 		}
-		for _, m := range goneIndex.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range dropIndexPattern.FindAllStringSubmatch(string(text), -1) {
 			delete(indexes, m[1])
 		}
-		for _, m := range madeTable.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range createTablePattern.FindAllStringSubmatch(string(text), -1) {
 			tables = append(tables, m[1])
 		}
 		return err
@@ -72,11 +72,11 @@ func made() (tables []string, indexes map[string]string, err error) {
 // Advise looks at what the server counted, and tells what would make it faster.
 // Connections is how many it lets in.
 func (s *Store) Advise(ctx context.Context) (out []Advice, connections int, err error) {
-	tables, indexes, err := made()
+	tables, indexes, err := migratedObjects()
 	if err != nil {
 		return nil, 0, err
 	}
-	err = s.across(forHealth).read(ctx, func(ctx context.Context, q querier) error {
+	err = s.crossTenant(forHealth).read(ctx, func(ctx context.Context, q querier) error {
 		out = nil
 		found, err := adviseIndexes(ctx, q, tables, maps.Clone(indexes))
 		if err != nil {
@@ -128,7 +128,7 @@ func adviseIndexes(ctx context.Context, q querier, tables []string, missing map[
 	var out []Advice
 	for _, x := range all {
 		name := pgx.Identifier{x.name}.Sanitize()
-		_, ours := missing[x.name]
+		_, inSchema := missing[x.name]
 		delete(missing, x.name)
 		switch {
 		case !x.valid:
@@ -142,12 +142,12 @@ func adviseIndexes(ctx context.Context, q querier, tables []string, missing map[
 					"REINDEX INDEX CONCURRENTLY " + name,
 				},
 			)
-		case !ours && !x.enforces && x.reads == 0 && x.writes >= manyWrites:
+		case !inSchema && !x.enforces && x.reads == 0 && x.writes >= manyWrites:
 			out = append(out, Advice{
 				AdviceIndexUnused,
 				x.name,
 				fmt.Sprintf("0 reads, %s, %d writes to %s",
-					size(x.bytes), x.writes, x.table),
+					formatBytes(x.bytes), x.writes, x.table),
 				"This index is not part of Granary's schema, is never read, and slows down writes. Drop it.",
 				"DROP INDEX CONCURRENTLY " + name,
 			})
@@ -211,7 +211,7 @@ func (t tableRow) advise() (out []Advice) {
 					"%d %% of %d rows are dead, %s, last autovacuum: %s",
 					100*t.dead/total,
 					total,
-					size(t.bytes),
+					formatBytes(t.bytes),
 					last,
 				),
 				"Vacuum the table. If the bloat returns, autovacuum is disabled, too slow, or blocked by a long-running transaction.",
@@ -229,7 +229,7 @@ func (t tableRow) advise() (out []Advice) {
 }
 
 // size prints bytes as people read them.
-func size(bytes int64) string {
+func formatBytes(bytes int64) string {
 	if bytes < 1<<20 {
 		return fmt.Sprintf("%d KiB", (bytes+1<<10-1)>>10)
 	}

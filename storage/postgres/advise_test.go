@@ -101,7 +101,7 @@ func TestD3_TablesThatAreReadAsAWholeAreTold(t *testing.T) {
 
 // The migrations are where the names come from: all that they make is in a new database.
 func TestD3_IndexesOfTheMigrationsAreKnown(t *testing.T) {
-	tables, indexes, err := made()
+	tables, indexes, err := migratedObjects()
 	check(t, err)
 	if len(tables) < 15 || len(indexes) < 10 || !strings.HasPrefix(indexes["chunks_hash"], "ON chunks (") {
 		t.Errorf("%v, %v", tables, indexes)

@@ -22,7 +22,7 @@ var ErrReplaced = errors.New("the database was replaced")
 type anchor struct {
 	systemRole string
 	ctx        context.Context // ends, with a cause that wraps ErrReplaced, when the store is cut off
-	cut        context.CancelCauseFunc
+	disconnect context.CancelCauseFunc
 
 	checking  sync.Mutex // one connection at a time examines an unknown server
 	server    atomic.Pointer[server]
@@ -35,13 +35,13 @@ type anchor struct {
 
 func newAnchor(systemRole, heartbeat string) *anchor {
 	a := &anchor{systemRole: systemRole, heartbeat: heartbeat}
-	a.ctx, a.cut = context.WithCancelCause(context.Background())
+	a.ctx, a.disconnect = context.WithCancelCause(context.Background())
 	return a
 }
 
 // replace closes all connections and refuses new ones.
 func (a *anchor) replace(why string) error {
-	a.cut(fmt.Errorf("%w: %s", ErrReplaced, why))
+	a.disconnect(fmt.Errorf("%w: %s", ErrReplaced, why))
 	return context.Cause(a.ctx)
 }
 

@@ -19,7 +19,7 @@ import (
 func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	err := checkBatch(f, b)
 	if err == nil {
-		err = s.commits.of(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+		err = s.commits.forTenant(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 			return s.appendBatch(ctx, q, f, b)
 		})
 	}
@@ -31,10 +31,10 @@ func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) 
 const (
 	withEvents = 1 << iota
 	withKeys
-	withClear
-	withSet
-	withRevived
-	withDead
+	withClearWakeups
+	withSetWakeups
+	withClearDeadLetters
+	withSetDeadLetters
 	withClaims
 	withCounters
 	withReceipts
@@ -66,15 +66,15 @@ const (
 	WHERE i.expires <= now() OR i.erasures <> excluded.erasures
 	RETURNING 1)`
 	// Only the holder writes wake-ups and counters, so their ctids cannot change meanwhile.
-	appendClear = `, gone AS (
+	appendClearWakeups = `, gone AS (
 	DELETE FROM wakeups WHERE ctid = ANY (ARRAY(
 		SELECT (SELECT ctid FROM wakeups WHERE tenant = $1 AND kind = $2 AND id = $3 AND key BETWEEN w.key AND w.key ORDER BY key)
 		FROM fenced, unnest($%d::text[]) AS w (key))))`
-	appendSet = `, wake AS (
+	appendSetWakeups = `, wake AS (
 	INSERT INTO wakeups (tenant, kind, id, key, due)
 	SELECT $1, $2, $3, w.key, w.due FROM fenced, unnest($%d::text[], $%d::timestamptz[]) AS w (key, due)
 	ON CONFLICT (tenant, kind, id, key) DO UPDATE SET due = excluded.due)`
-	appendDead = `, dead AS (
+	appendSetDeadLetters = `, dead AS (
 	INSERT INTO dead_letters (tenant, kind, id, key, name, reason, since)
 	SELECT $1, $2, $3, d.key, d.name, d.reason, d.since
 	FROM fenced, unnest($%d::text[], $%d::text[], $%d::text[], $%d::timestamptz[]) AS d (key, name, reason, since)
@@ -109,17 +109,17 @@ const (
 	ON CONFLICT (tenant, name) DO NOTHING)`
 
 	// These parts are conditions of the final SELECT, which runs only under the fence.
-	appendRevived = ` WHEN NOT granary_clear_dead_letters_v1($1, $2, $3, $%d::text[]) THEN false`
-	appendUnfiled = ` WHEN NOT granary_drop_files_v1($1, $%d::text[]) THEN false`
-	appendClaims  = ` WHEN NOT granary_claim_blobs_v1($1, $2, $3, $%d::text[]) THEN granary_refuse('` + codeBlob + `')`
+	appendClearDeadLetters = ` WHEN NOT granary_clear_dead_letters_v1($1, $2, $3, $%d::text[]) THEN false`
+	appendDropFiles        = ` WHEN NOT granary_drop_files_v1($1, $%d::text[]) THEN false`
+	appendClaims           = ` WHEN NOT granary_claim_blobs_v1($1, $2, $3, $%d::text[]) THEN granary_refuse('` + codeBlob + `')`
 )
 
 // appendTexts are the statements of the shapes that were needed. The zero value is ready.
-type appendTexts [appendShapes]atomic.Pointer[string]
+type appendStatementCache [appendShapes]atomic.Pointer[string]
 
-func (t *appendTexts) of(shape int) string {
-	if made := t[shape].Load(); made != nil {
-		return *made
+func (t *appendStatementCache) get(shape int) string {
+	if cached := t[shape].Load(); cached != nil {
+		return *cached
 	}
 	text := appendStatement(shape)
 	t[shape].Store(&text)
@@ -142,15 +142,15 @@ func appendStatement(shape int) string {
 			next, codeKey)
 	}
 	add(withKeys, &with, appendKeys)
-	add(withClear, &with, appendClear)
-	add(withSet, &with, appendSet)
-	add(withRevived, &checks, appendRevived)
-	add(withDead, &with, appendDead)
+	add(withClearWakeups, &with, appendClearWakeups)
+	add(withSetWakeups, &with, appendSetWakeups)
+	add(withClearDeadLetters, &checks, appendClearDeadLetters)
+	add(withSetDeadLetters, &with, appendSetDeadLetters)
 	add(withClaims, &checks, appendClaims)
 	add(withCounters, &with, appendCounters)
 	add(withReceipts, &with, appendReceipts)
 	add(withUsage, &with, appendUsage)
-	add(withFiles, &checks, appendUnfiled)
+	add(withFiles, &checks, appendDropFiles)
 	add(withFiles, &with, appendFiles)
 	add(withTombstones, &with, appendTombstones)
 	if checks.Len() == 0 {
@@ -163,7 +163,7 @@ func appendStatement(shape int) string {
 func (s *Store) appendBatch(ctx context.Context, q querier, f storeapi.Fence, b storeapi.Batch) error {
 	shape, args := appendArgs(f, b)
 	var done bool
-	err := q.QueryRow(ctx, s.append.of(shape), args...).Scan(&done)
+	err := q.QueryRow(ctx, s.append.get(shape), args...).Scan(&done)
 	if isNoRows(err) {
 		return fenced(f)
 	}

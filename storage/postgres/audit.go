@@ -40,7 +40,7 @@ func (s *Store) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 			return err
 		}
 	}
-	return s.across(forAccesses).transact(ctx, func(ctx context.Context, q querier) error {
+	return s.crossTenant(forAccesses).transact(ctx, func(ctx context.Context, q querier) error {
 		compacted, err := moveHeads(ctx, q, list)
 		if err != nil {
 			return err
@@ -52,7 +52,7 @@ func (s *Store) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 		if err != nil {
 			return err
 		}
-		return countAccesses(ctx, q, freshOf(uncompacted, put))
+		return countAccesses(ctx, q, filterInserted(uncompacted, put))
 	})
 }
 
@@ -138,7 +138,7 @@ type accessKey struct {
 }
 
 // freshOf gives the records that were put: mostly all.
-func freshOf(list []storeapi.Access, put []accessKey) []storeapi.Access {
+func filterInserted(list []storeapi.Access, put []accessKey) []storeapi.Access {
 	if len(put) == len(list) {
 		return list
 	}
@@ -230,7 +230,7 @@ func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([
 	if err := checkText("tenant", tenant, "stream", after); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.audited(tenant), `
+	return collect(ctx, s.auditPool(tenant), `
 		SELECT stream, seq, hash, compacted FROM audit_streams WHERE tenant = $1 AND stream > $2 ORDER BY stream LIMIT $3`,
 		[]any{tenant, after, limit}, pgx.RowToStructByPos[storeapi.StreamHead])
 }
@@ -245,7 +245,7 @@ func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]st
 	}
 	return collect(
 		ctx,
-		s.across(forAccesses),
+		s.crossTenant(forAccesses),
 		`SELECT DISTINCT tenant FROM audit_streams WHERE tenant > $1 ORDER BY tenant LIMIT $2`,
 		[]any{after, limit},
 		pgx.RowTo[string],
@@ -258,7 +258,7 @@ func (s *Store) PutCheckpoint(ctx context.Context, c storeapi.Checkpoint) error 
 	if err := checkText("tenant", c.Tenant, "key id", c.KeyID); err != nil {
 		return err
 	}
-	return s.audited(c.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+	return s.auditPool(c.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 		var number int64
 		err := q.QueryRow(ctx, `WITH head AS (
 			INSERT INTO audit_streams AS s (tenant, stream, seq, hash) SELECT $1, '', $2::bigint, $6::bytea
@@ -281,7 +281,7 @@ func (s *Store) CheckpointHead(ctx context.Context, tenant string) (storeapi.Str
 	if err := checkText("tenant", tenant); err != nil {
 		return h, err
 	}
-	err := rowOf(ctx, s.audited(tenant), `SELECT seq, hash FROM audit_streams WHERE tenant = $1 AND stream = ''`,
+	err := queryRowOn(ctx, s.auditPool(tenant), `SELECT seq, hash FROM audit_streams WHERE tenant = $1 AND stream = ''`,
 		[]any{tenant}, &h.Seq, &h.Hash)
 	if isNoRows(err) {
 		err = nil
@@ -297,7 +297,7 @@ func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, lim
 	if err := checkText("tenant", tenant); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.audited(tenant), `
+	return collect(ctx, s.auditPool(tenant), `
 		SELECT number, body, key_id, signature FROM audit_checkpoints
 		WHERE tenant = $1 AND number > $2 ORDER BY number LIMIT $3`,
 		[]any{tenant, after, limit}, func(r pgx.CollectableRow) (storeapi.Checkpoint, error) {
@@ -312,7 +312,7 @@ func (s *Store) DropStream(ctx context.Context, tenant, stream string, upTo int6
 	if err := checkText("tenant", tenant, "stream", stream); err != nil {
 		return err
 	}
-	return execute(ctx, s.audited(tenant),
+	return execute(ctx, s.auditPool(tenant),
 		`DELETE FROM audit_streams WHERE tenant = $1 AND stream = $2 AND stream <> '' AND seq <= $3`,
 		tenant, stream, upTo)
 }
@@ -322,7 +322,7 @@ func (s *Store) RetireCheckpoints(ctx context.Context, tenant string, below int6
 	if err := checkText("tenant", tenant); err != nil || limit <= 0 {
 		return false, err
 	}
-	err = s.audited(tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+	err = s.auditPool(tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		n, err := deleteInOrder(ctx, tx, "audit_checkpoints", `tenant = $1 AND number < $2 ORDER BY number LIMIT $3`,
 			tenant, below, limit)
 		left = n == limit

@@ -33,7 +33,7 @@ func (t auditTables) RowsByTime(ctx context.Context, q storeapi.AccessQuery) ([]
 	} else if !q.NewestFirst && after.After(from) {
 		from = after
 	}
-	return collect(ctx, t.store.audited(q.Tenant), accessColumns+`
+	return collect(ctx, t.store.auditPool(q.Tenant), accessColumns+`
 		WHERE tenant = $1 AND time >= $2 AND time < $3
 		  AND ($4::text = '' OR principal = $4) AND ($5::text = '' OR method = $5)
 		  AND (time, stream, seq) `+beyond+` ($6::timestamptz, $7::text, $8::bigint)
@@ -48,14 +48,14 @@ func (t auditTables) RowsBySeq(
 	after, upTo int64,
 	limit int,
 ) ([]storeapi.Access, error) {
-	return collect(ctx, t.store.audited(tenant), accessColumns+`
+	return collect(ctx, t.store.auditPool(tenant), accessColumns+`
 		WHERE tenant = $1 AND stream = $2 AND seq > $3 AND seq <= $4 ORDER BY seq LIMIT $5`, []any{tenant, stream, after, upTo, limit}, scanAccess)
 }
 
 // BlocksByTime implements auditblock.Source.
 func (t auditTables) BlocksByTime(ctx context.Context, q auditblock.Query) ([]auditblock.Block, error) {
 	query, args := q.SQL()
-	return collect(ctx, t.store.audited(q.Tenant), query, args, scanBlock)
+	return collect(ctx, t.store.auditPool(q.Tenant), query, args, scanBlock)
 }
 
 const blocksBySeq = `SELECT ` + auditblock.Columns + ` FROM access_blocks
@@ -68,7 +68,7 @@ func (t auditTables) BlocksBySeq(
 	after int64,
 	limit int,
 ) ([]auditblock.Block, error) {
-	return collect(ctx, t.store.audited(tenant), blocksBySeq, []any{tenant, stream, after, limit}, scanBlock)
+	return collect(ctx, t.store.auditPool(tenant), blocksBySeq, []any{tenant, stream, after, limit}, scanBlock)
 }
 
 func scanBlock(r pgx.CollectableRow) (b auditblock.Block, err error) {
@@ -91,7 +91,7 @@ func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []stor
 		return err
 	}
 	conflict := fmt.Errorf("%w: records %d to %d of stream %s", storeapi.ErrCompacted, b.First, b.Last, b.Stream)
-	return s.audited(b.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+	return s.auditPool(b.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		tag, err := tx.Exec(
 			ctx,
 			`UPDATE audit_streams SET compacted = $4 WHERE tenant = $1 AND stream = $2 AND compacted < $3`,
@@ -128,7 +128,7 @@ func (s *Store) RetireAccesses(
 	if err := checkText("tenant", tenant, "stream", stream); err != nil || limit <= 0 {
 		return false, err
 	}
-	err = s.audited(tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+	err = s.auditPool(tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		n, err := deleteAccesses(ctx, tx, tenant, stream, 0, upTo, limit)
 		if left = n == limit; err != nil || left {
 			return err
@@ -185,7 +185,7 @@ func deleteInOrder(ctx context.Context, tx querier, table, where string, args ..
 
 // AuditBytes returns the disk space of all tenants' access records and checkpoints, with indexes.
 func (s *Store) AuditBytes(ctx context.Context) (bytes int64, err error) {
-	err = rowOf(ctx, s.across(forHealth), `SELECT sum(pg_total_relation_size(name::regclass))::bigint
+	err = queryRowOn(ctx, s.crossTenant(forHealth), `SELECT sum(pg_total_relation_size(name::regclass))::bigint
 		FROM unnest(ARRAY['accesses', 'access_blocks', 'audit_streams', 'audit_checkpoints']) AS name`, nil, &bytes)
 	return bytes, err
 }

@@ -46,9 +46,9 @@ var ErrBackupNewerSchema = errors.New(
 
 // BackupSize estimates the size of a backup in bytes.
 func (s *Store) BackupSize(ctx context.Context) (size int64, err error) {
-	err = rowOf(
+	err = queryRowOn(
 		ctx,
-		s.across(forBackup),
+		s.crossTenant(forBackup),
 		`SELECT sum(pg_table_size(name::regclass))::bigint FROM unnest($1::text[]) AS name`,
 		[]any{backup.Tables()},
 		&size,
@@ -59,7 +59,7 @@ func (s *Store) BackupSize(ctx context.Context) (size int64, err error) {
 // Backup writes all tables from one snapshot. It uses a connection of its own without time limits.
 // It blocks no writes, but vacuum cannot remove rows that are deleted while it runs.
 func (s *Store) Backup(ctx context.Context, w *backup.Writer) error {
-	conn, err := pgx.ConnectConfig(ctx, s.across(forBackup).Config().ConnConfig)
+	conn, err := pgx.ConnectConfig(ctx, s.crossTenant(forBackup).Config().ConnConfig)
 	if err != nil {
 		return readError(ctx, err)
 	}

@@ -34,24 +34,36 @@ func appendArgs(f storeapi.Fence, b storeapi.Batch) (shape int, args []any) {
 		column(k, func(k *storeapi.Idempotency) []byte { return blob(k.Response) }),
 		column(k, func(k *storeapi.Idempotency) time.Time { return k.Expires }))
 	set, cleared := lastByKey(b.SetWakeups, b.ClearWakeups, func(w *storeapi.Wakeup) string { return w.Key })
-	add(withClear, len(cleared), cleared)
-	add(withSet, len(set), column(set, func(w *storeapi.Wakeup) string { return w.Key }),
+	add(withClearWakeups, len(cleared), cleared)
+	add(withSetWakeups, len(set), column(set, func(w *storeapi.Wakeup) string { return w.Key }),
 		column(set, func(w *storeapi.Wakeup) time.Time { return w.Due }))
-	dead, revived := lastByKey(b.SetDeadLetters, b.ClearDeadLetters, func(d *storeapi.DeadLetter) string {
-		return d.Key
-	})
-	add(withRevived, len(revived), revived)
-	add(withDead, len(dead), column(dead, func(d *storeapi.DeadLetter) string { return d.Key }),
-		column(dead, func(d *storeapi.DeadLetter) string { return asText(d.Name) }),
-		column(dead, func(d *storeapi.DeadLetter) string { return d.Reason }),
-		column(dead, func(d *storeapi.DeadLetter) time.Time { return d.Since }))
+	setDeadLetters, clearedDeadLetters := lastByKey(
+		b.SetDeadLetters,
+		b.ClearDeadLetters,
+		func(d *storeapi.DeadLetter) string {
+			return d.Key
+		},
+	)
+	add(withClearDeadLetters, len(clearedDeadLetters), clearedDeadLetters)
+	add(
+		withSetDeadLetters,
+		len(setDeadLetters),
+		column(setDeadLetters, func(d *storeapi.DeadLetter) string { return d.Key }),
+		column(setDeadLetters, func(d *storeapi.DeadLetter) string { return asText(d.Name) }),
+		column(setDeadLetters, func(d *storeapi.DeadLetter) string { return d.Reason }),
+		column(setDeadLetters, func(d *storeapi.DeadLetter) time.Time { return d.Since }),
+	)
 	claims := slices.Compact(slices.Sorted(slices.Values(b.ClaimBlobs)))
 	add(withClaims, len(claims), claims)
-	counted, uncounted := lastByKey(b.SetCounters, b.ClearCounters, func(c *storeapi.Counter) string { return c.Name })
-	add(withCounters, len(counted)+len(uncounted), texts(uncounted),
-		column(counted, func(c *storeapi.Counter) string { return c.Name }),
-		column(counted, func(c *storeapi.Counter) int64 { return c.Epoch }),
-		column(counted, func(c *storeapi.Counter) int64 { return c.Value }))
+	setCounters, clearedCounters := lastByKey(
+		b.SetCounters,
+		b.ClearCounters,
+		func(c *storeapi.Counter) string { return c.Name },
+	)
+	add(withCounters, len(setCounters)+len(clearedCounters), nonNilStrings(clearedCounters),
+		column(setCounters, func(c *storeapi.Counter) string { return c.Name }),
+		column(setCounters, func(c *storeapi.Counter) int64 { return c.Epoch }),
+		column(setCounters, func(c *storeapi.Counter) int64 { return c.Value }))
 	r, _ := lastByKey(b.AddReceipts, nil, func(r *storeapi.Receipt) string { return r.Name })
 	drop := 0
 	if b.DropReceipts {
@@ -65,11 +77,11 @@ func appendArgs(f storeapi.Fence, b storeapi.Batch) (shape int, args []any) {
 	if len(b.Usage) > 0 {
 		add(withUsage, len(b.Usage), usageArgs(usagePart(id.ID), b.Usage)...)
 	}
-	filed, unfiled := lastByKey(b.SetFiles, b.DropFiles, func(f *storeapi.File) string { return f.ID })
-	add(withFiles, len(filed)+len(unfiled), fileKeys(unfiled),
-		column(filed, func(f *storeapi.File) string { return f.ID }),
-		column(filed, func(f *storeapi.File) *time.Time { return orNull(f.Expires) }),
-		column(filed, func(f *storeapi.File) []byte { return blob(f.Data) }))
+	setFiles, droppedFiles := lastByKey(b.SetFiles, b.DropFiles, func(f *storeapi.File) string { return f.ID })
+	add(withFiles, len(setFiles)+len(droppedFiles), fileKeys(droppedFiles),
+		column(setFiles, func(f *storeapi.File) string { return f.ID }),
+		column(setFiles, func(f *storeapi.File) *time.Time { return orNull(f.Expires) }),
+		column(setFiles, func(f *storeapi.File) []byte { return blob(f.Data) }))
 	add(withTombstones, len(b.Tombstones), column(b.Tombstones, func(e *storeapi.Event) int64 { return e.Seq }),
 		column(b.Tombstones, func(e *storeapi.Event) string { return e.Type }),
 		column(b.Tombstones, func(e *storeapi.Event) []byte { return e.Data }))
@@ -87,18 +99,18 @@ func lastHash(b storeapi.Batch) []byte {
 // lastByKey gives each key once: the last setting of a key counts, and setting
 // wins over clearing. One statement cannot touch a row twice.
 func lastByKey[T any](rows []T, clear []string, key func(*T) string) (set []T, cleared []string) {
-	place := make(map[string]int, len(rows))
+	indexByKey := make(map[string]int, len(rows))
 	for i := range rows {
 		k := key(&rows[i])
-		if at, twice := place[k]; twice {
+		if at, duplicate := indexByKey[k]; duplicate {
 			set[at] = rows[i]
 			continue
 		}
-		place[k] = len(set)
+		indexByKey[k] = len(set)
 		set = append(set, rows[i])
 	}
 	for _, k := range clear {
-		if _, kept := place[k]; !kept && isText(k) { // what is no text was never set
+		if _, kept := indexByKey[k]; !kept && isText(k) { // what is no text was never set
 			cleared = append(cleared, k)
 		}
 	}
@@ -115,7 +127,7 @@ func column[T, F any](rows []T, pick func(*T) F) []F {
 }
 
 // texts keeps an empty list from becoming NULL.
-func texts(list []string) []string {
+func nonNilStrings(list []string) []string {
 	if list == nil {
 		return []string{}
 	}
@@ -187,13 +199,13 @@ func checkBatch(f storeapi.Fence, b storeapi.Batch) error {
 			return fmt.Errorf("%w: blob to claim", storeapi.ErrNotFound)
 		}
 	}
-	return checkKeysOnce(b.Idempotency)
+	return checkUniqueKeys(b.Idempotency)
 }
 
-func checkKeysOnce(recs []storeapi.Idempotency) error {
+func checkUniqueKeys(recs []storeapi.Idempotency) error {
 	seen := make(map[storeapi.IdempotencyKey]struct{}, len(recs))
 	for _, r := range recs {
-		if _, twice := seen[r.IdempotencyKey]; twice {
+		if _, duplicate := seen[r.IdempotencyKey]; duplicate {
 			return fmt.Errorf("%w: duplicate idempotency key in a batch", ErrInvalid)
 		}
 		seen[r.IdempotencyKey] = struct{}{}

@@ -34,7 +34,7 @@ func benchStores(b *testing.B) (pg *Store, lite *embedded.Store) {
 }
 
 // turns runs a and b by turns and gives the median times.
-func turns(a, b func()) (ta, tb time.Duration) {
+func alternate(a, b func()) (ta, tb time.Duration) {
 	var took [2][]time.Duration
 	for range 5 {
 		for i, run := range []func(){a, b} {
@@ -105,7 +105,7 @@ func BenchmarkAppend(b *testing.B) {
 			n := max(b.N, 10*writers)
 			p.run(b, 2*writers) // connections and plans
 			b.ResetTimer()
-			ta, tb := turns(func() { p.run(b, n) }, func() { l.run(b, n) })
+			ta, tb := alternate(func() { p.run(b, n) }, func() { l.run(b, n) })
 			report(b, n/writers*writers, ta, tb)
 		})
 	}
@@ -121,7 +121,7 @@ func benchPut(b *testing.B, name string, n int, put func(s storeapi.ChunkStore, 
 		pg, lite := benchStores(b)
 		last := 0
 		run := func(s benchStore) func() {
-			f := own(b, s)
+			f := acquireFence(b, s)
 			return func() {
 				for range b.N {
 					last++
@@ -130,7 +130,7 @@ func benchPut(b *testing.B, name string, n int, put func(s storeapi.ChunkStore, 
 			}
 		}
 		b.ResetTimer()
-		ta, tb := turns(run(pg), run(lite))
+		ta, tb := alternate(run(pg), run(lite))
 		report(b, n*b.N, ta, tb)
 	})
 }
@@ -187,6 +187,6 @@ func BenchmarkActivate(b *testing.B) {
 		}
 	}
 	b.ResetTimer()
-	ta, tb := turns(run(pg), run(lite))
+	ta, tb := alternate(run(pg), run(lite))
 	report(b, b.N, ta, tb)
 }

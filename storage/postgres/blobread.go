@@ -50,7 +50,7 @@ func (s *Store) OpenSealedBlob(
 	info := storeapi.BlobInfo{ID: id}
 	r := &blobReader{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, next: 1}
 	var note []byte
-	err := s.row(ctx, tenant, `
+	err := s.queryRow(ctx, tenant, `
 		SELECT b.size, b.sha256, b.note, b.parts, p.data FROM blobs b
 		JOIN blob_parts p ON p.tenant = b.tenant AND p.id = b.id AND p.part = 0
 		WHERE b.tenant = $1 AND b.id = $2 AND b.ready AND NOT b.deleted`,
@@ -90,7 +90,7 @@ type blobReader struct {
 }
 
 func (r *blobReader) lease(ctx context.Context, query string) (leased bool, err error) {
-	rows, err := execOn(ctx, r.s.bulk.of(r.tenant), query, r.tenant, r.info.ID)
+	rows, err := execOn(ctx, r.s.bulk.forTenant(r.tenant), query, r.tenant, r.info.ID)
 	r.renew = time.Now().Add(renewRead)
 	return rows == 1, err
 }
@@ -128,7 +128,7 @@ func (r *blobReader) load() error {
 			return err
 		}
 	}
-	err := r.s.row(ctx, r.tenant, `SELECT data FROM blob_parts WHERE tenant = $1 AND id = $2 AND part = $3`,
+	err := r.s.queryRow(ctx, r.tenant, `SELECT data FROM blob_parts WHERE tenant = $1 AND id = $2 AND part = $3`,
 		[]any{r.tenant, r.info.ID, r.next}, &r.part)
 	if isNoRows(err) {
 		return fmt.Errorf("%w: part %d of blob %s is gone", storeapi.ErrNotFound, r.next, r.info.ID)

@@ -64,28 +64,28 @@ type blobWriter struct {
 	tenant string
 	id     string
 
-	mu    sync.Mutex
-	hash  hash.Hash // nil: the bytes prove themselves
-	size  int64
-	part  []byte
-	parts int64
-	fault error // of a write: what follows would be incomplete
-	ended bool
+	mu       sync.Mutex
+	hash     hash.Hash // nil: the bytes prove themselves
+	size     int64
+	part     []byte
+	parts    int64
+	writeErr error // of a write: what follows would be incomplete
+	finished bool
 }
 
-var errBlobEnded = fmt.Errorf("%w: the blob is already committed or aborted", ErrInvalid)
+var errBlobFinished = fmt.Errorf("%w: the blob is already committed or aborted", ErrInvalid)
 
 // Write implements io.Writer.
 func (w *blobWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ended {
-		return 0, errBlobEnded
+	if w.finished {
+		return 0, errBlobFinished
 	}
 	n := 0
-	for w.fault == nil && n < len(p) {
+	for w.writeErr == nil && n < len(p) {
 		if len(w.part) == blobPart {
-			w.fault = w.flush()
+			w.writeErr = w.flush()
 			continue
 		}
 		take := min(len(p)-n, blobPart-len(w.part))
@@ -97,7 +97,7 @@ func (w *blobWriter) Write(p []byte) (int, error) {
 		w.size += int64(take)
 		n += take
 	}
-	return n, w.fault
+	return n, w.writeErr
 }
 
 // reserve makes room for size bytes, by doubling, and never for more than a part.
@@ -120,7 +120,7 @@ func (w *blobWriter) flush() error {
 			           VALUES ($1, $2, false, 0, '', 0) RETURNING tenant, id)
 			INSERT INTO blob_parts (tenant, id, part, data) SELECT tenant, id, $3::bigint, $4::bytea FROM b`
 	}
-	rows, err := execOn(w.ctx, w.s.bulk.of(w.tenant), query, w.tenant, w.id, w.parts, w.part)
+	rows, err := execOn(w.ctx, w.s.bulk.forTenant(w.tenant), query, w.tenant, w.id, w.parts, w.part)
 	if err == nil && rows != 1 {
 		err = errBlobCollected
 	}
@@ -159,20 +159,20 @@ func (w *blobWriter) CommitSealed(ctx context.Context, size int64, note []byte) 
 // commit writes the last part and the row's readiness in one statement; a blob of
 // one part is made by it as a whole.
 func (w *blobWriter) commit(ctx context.Context, info storeapi.BlobInfo, note []byte) error {
-	if w.ended {
-		return errBlobEnded
+	if w.finished {
+		return errBlobFinished
 	}
-	if err := cmp.Or(w.fault, ctx.Err()); err != nil {
+	if err := cmp.Or(w.writeErr, ctx.Err()); err != nil {
 		return err
 	}
-	w.ended = true
+	w.finished = true
 	head := `UPDATE blobs SET ready = true, size = $5::bigint, sha256 = $6::text, note = $7::bytea, parts = $3::bigint + 1
 		WHERE tenant = $1 AND id = $2 AND NOT ready AND NOT deleted RETURNING tenant, id`
 	if w.parts == 0 {
 		head = `INSERT INTO blobs (tenant, id, ready, size, sha256, note, parts)
 			VALUES ($1, $2, true, $5::bigint, $6::text, $7::bytea, $3::bigint + 1) RETURNING tenant, id`
 	}
-	rows, err := execOn(ctx, w.s.bulk.of(w.tenant), `WITH b AS (`+head+`)
+	rows, err := execOn(ctx, w.s.bulk.forTenant(w.tenant), `WITH b AS (`+head+`)
 			INSERT INTO blob_parts (tenant, id, part, data) SELECT tenant, id, $3::bigint, $4::bytea FROM b`,
 		w.tenant, w.id, w.parts, blob(w.part), info.Size, info.SHA256, note)
 	if err == nil && rows != 1 {
@@ -189,16 +189,16 @@ func (w *blobWriter) commit(ctx context.Context, info storeapi.BlobInfo, note []
 func (w *blobWriter) Abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ended {
+	if w.finished {
 		return
 	}
-	w.ended, w.part = true, nil
+	w.finished, w.part = true, nil
 	w.discard()
 }
 
 // discard removes the parts that were written, or leaves them to the collection.
 func (w *blobWriter) discard() {
-	if w.parts == 0 && w.fault == nil {
+	if w.parts == 0 && w.writeErr == nil {
 		return
 	}
 	if err := w.s.DeleteBlob(w.ctx, w.tenant, w.id); err != nil {
@@ -216,17 +216,17 @@ func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 	if uuid.Validate(id) != nil { // not one of ours: unknown
 		return ctx.Err()
 	}
-	var free bool // it exists and has no read lease
-	err := s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
+	var unleased bool // it exists and has no read lease
+	err := s.bulk.forTenant(tenant).write(ctx, func(ctx context.Context, q querier) error {
 		err := q.QueryRow(ctx, `
 			UPDATE blobs SET deleted = true WHERE tenant = $1 AND id = $2 RETURNING read_until <= now()`,
-			tenant, id).Scan(&free)
+			tenant, id).Scan(&unleased)
 		if isNoRows(err) {
 			return nil
 		}
 		return err
 	})
-	if err != nil || !free {
+	if err != nil || !unleased {
 		return err
 	}
 	return s.purgeBlob(context.WithoutCancel(ctx), tenant, id)
@@ -242,7 +242,7 @@ func (s *Store) ClaimedBlobs(ctx context.Context, id storeapi.Identity, after st
 	}
 	return collect(
 		ctx,
-		s.bulk.of(id.Tenant),
+		s.bulk.forTenant(id.Tenant),
 		`
 		SELECT id FROM blobs WHERE tenant = $1 AND owner_kind BETWEEN $2 AND $2 AND owner_id = $3 AND id > $4 AND NOT deleted
 		ORDER BY owner_kind, id LIMIT $5`,
@@ -260,12 +260,17 @@ func (s *Store) ClaimedBlobs(ctx context.Context, id storeapi.Identity, after st
 // purgeBlob removes a deleted blob, its parts first. A part that a writer adds
 // meanwhile keeps the row, for the next collection.
 func (s *Store) purgeBlob(ctx context.Context, tenant, id string) error {
-	err := stepwise(ctx, s.bulk.of(tenant), partStep, `
+	err := execInBatches(ctx, s.bulk.forTenant(tenant), partBatchSize, `
 		DELETE FROM blob_parts WHERE tenant = $1 AND id = $2 AND part < (
 			SELECT part + $3 FROM blob_parts WHERE tenant = $1 AND id = $2 ORDER BY part LIMIT 1)`, tenant, id)
 	if err == nil {
-		err = execute(ctx, s.bulk.of(tenant), `DELETE FROM blobs WHERE tenant = $1 AND id = $2 AND deleted IS TRUE`,
-			tenant, id)
+		err = execute(
+			ctx,
+			s.bulk.forTenant(tenant),
+			`DELETE FROM blobs WHERE tenant = $1 AND id = $2 AND deleted IS TRUE`,
+			tenant,
+			id,
+		)
 	}
 	if sqlState(err) == codeForeignKey {
 		return nil
@@ -278,12 +283,12 @@ func (s *Store) purgeBlobs(ctx context.Context) error {
 	type key struct{ tenant, id string }
 	total := 0
 	start := time.Now()
-	for n := rowStep; n >= rowStep; {
+	for n := rowBatchSize; n >= rowBatchSize; {
 		list, err := collect(
 			ctx,
-			s.across(forCollection),
+			s.crossTenant(forCollection),
 			`SELECT tenant, id FROM blobs WHERE deleted AND read_until <= now() LIMIT $1`,
-			[]any{rowStep},
+			[]any{rowBatchSize},
 			func(r pgx.CollectableRow) (k key, err error) { return k, r.Scan(&k.tenant, &k.id) },
 		)
 		if err != nil {

@@ -26,7 +26,7 @@ func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []storea
 		return err
 	}
 	for part := range slices.Chunk(blobs, partRows) {
-		err := execute(ctx, s.bulk.of(tenant), `WITH b AS (
+		err := execute(ctx, s.bulk.forTenant(tenant), `WITH b AS (
 				INSERT INTO blobs (tenant, ready, parts, id, size, sha256, note)
 				SELECT $1, true, 1, b.* FROM unnest($2::text[], $3::bigint[], $4::text[], $5::bytea[]) AS b)
 				INSERT INTO blob_parts (tenant, part, id, data) SELECT $1, 0, p.* FROM unnest($2::text[], $6::bytea[]) AS p`, tenant,
@@ -47,7 +47,7 @@ func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.bulk.of(tenant), `
+	return collect(ctx, s.bulk.forTenant(tenant), `
 		SELECT i.id, b.size, b.sha256, b.note, p.data FROM unnest($2::text[]) AS i (id),
 		LATERAL (SELECT size, sha256, note FROM blobs
 			WHERE tenant = $1 AND id = i.id AND (ready AND NOT deleted AND parts = 1 AND size <= $3) IS TRUE LIMIT 1) AS b,
@@ -75,11 +75,11 @@ func (s *Store) AddAttempts(
 			rows, owners = append(rows, row), append(owners, a.ID)
 		}
 	}
-	args := guardArgs(f, sc, false, sc.UID,
+	args := scopeGuardArgs(f, sc, false, sc.UID,
 		column(attempts, func(a *storeapi.AttemptChunks) string { return a.ID }),
 		column(attempts, func(a *storeapi.AttemptChunks) string { return a.Document }),
 		column(attempts, func(a *storeapi.AttemptChunks) int64 { return a.Version }), owners)
-	return execute(ctx, s.bulk.of(sc.Tenant), `WITH guard AS MATERIALIZED (SELECT `+guard+`), a AS (
+	return execute(ctx, s.bulk.forTenant(sc.Tenant), `WITH guard AS MATERIALIZED (SELECT `+scopeGuard+`), a AS (
 			INSERT INTO attempts (tenant, uid, attempt, document, version)
 			SELECT $3, $8, a.* FROM guard, unnest($9::text[], $10::text[], $11::bigint[]) AS a)
 			INSERT INTO chunks (tenant, uid, attempt, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text, layout)

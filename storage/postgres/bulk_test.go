@@ -16,7 +16,7 @@ import (
 
 func count(t *testing.T, s *Store, query string, args ...any) (n int) {
 	t.Helper()
-	check(t, rowOf(t.Context(), root(t, s.commits), query, args, &n))
+	check(t, queryRowOn(t.Context(), superuserPool(t, s.commits), query, args, &n))
 	return n
 }
 
@@ -89,7 +89,7 @@ func TestI3_PurgeLeavesNoBytesDespiteReadersAndCrashes(t *testing.T) {
 	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
 	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err, s.SaveIndex(t.Context(), f, nil))
-	data := make([]byte, (partStep+1)*blobPart)
+	data := make([]byte, (partBatchSize+1)*blobPart)
 	read, interrupted := putBlob(t, s, "acme", data), putBlob(t, s, "acme", data)
 	check(t, s.Append(t.Context(), f, storeapi.Batch{
 		Events:     testEvents(0, 1, "e"),
@@ -119,7 +119,7 @@ func TestI3_PurgeLeavesNoBytesDespiteReadersAndCrashes(t *testing.T) {
 
 func dbName(t *testing.T, s *Store) (name string) {
 	t.Helper()
-	check(t, rowOf(t.Context(), root(t, s.commits), `SELECT current_database()`, nil, &name))
+	check(t, queryRowOn(t.Context(), superuserPool(t, s.commits), `SELECT current_database()`, nil, &name))
 	return name
 }
 
@@ -153,7 +153,7 @@ func TestOneNodeCollectsAtATime(t *testing.T) {
 	url := shared.Database(t)
 	a, b := openAt(t, url), openAt(t, url)
 	collectAt(t, a, time.Now()) // the collections at the start are over, or wait for nobody
-	c, err := root(t, a.bulk).conn(t.Context())
+	c, err := superuserPool(t, a.bulk).conn(t.Context())
 	check(t, err)
 	for locked := false; !locked; {
 		check(t, c.QueryRow(t.Context(), `SELECT pg_try_advisory_lock($1)`, int64(collectionLock)).Scan(&locked))
@@ -172,10 +172,19 @@ func TestInterruptedErasureAndIndexAreFinishedByTheCollection(t *testing.T) {
 	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err, s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 2500, "e")}))
 	check(t, s.SaveIndex(t.Context(), f, make([]byte, 3*indexPart)))
-	check(t, root(t, s.bulk).write(t.Context(), func(ctx context.Context, q querier) error { // and then the node died
-		_, err := markErasedOn(ctx, q, f)
-		return err
-	}))
+	check(
+		t,
+		superuserPool(
+			t,
+			s.bulk,
+		).write(
+			t.Context(),
+			func(ctx context.Context, q querier) error { // and then the node died
+				_, err := markErasedOn(ctx, q, f)
+				return err
+			},
+		),
+	)
 	if list, err := s.Events(t.Context(), id, 0, 10); err != nil || len(list) != 0 {
 		t.Fatalf("%d events are visible, %v", len(list), err)
 	}
@@ -198,7 +207,7 @@ func TestIndexWhosePartsAreGoneIsNotPublished(t *testing.T) {
 	save := &indexSave{fence: f, inline: []byte{}}
 	check(t, s.saveParts(t.Context(), save, bytes.NewReader(make([]byte, 2*indexPart)), 2*indexPart))
 	check(t, s.purgeParts(t.Context(), f.Identity, 0, *save.gen+1))
-	if err := root(t, s.bulk).write(t.Context(), save.publishOn); !errors.Is(err, storeapi.ErrUnavailable) {
+	if err := superuserPool(t, s.bulk).write(t.Context(), save.publishOn); !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatal(err)
 	}
 	if _, err := storagetest.ReadIndex(t.Context(), s, f.Identity); !errors.Is(err, storeapi.ErrNotFound) {

@@ -61,7 +61,7 @@ func childRun(task string) string {
 	if err := json.Unmarshal([]byte(task), &do); err != nil {
 		return err.Error()
 	}
-	p, err := openPool(ctx, Config{URL: Secret(do.URL)}, "none", 1, patience, patience)
+	p, err := openPool(ctx, Config{URL: Secret(do.URL)}, "none", 1, longTimeout, longTimeout)
 	if err != nil {
 		return err.Error()
 	}
@@ -85,25 +85,25 @@ func childRun(task string) string {
 }
 
 // stopped is an old owner that was stopped in the middle of a write.
-type stopped struct {
+type stoppedWriter struct {
 	cmd     *exec.Cmd
 	in      io.Writer
-	said    *bufio.Reader
+	stdout  *bufio.Reader
 	session int32 // process id at the server
 }
 
-func stopWriter(t *testing.T, do childTask) *stopped {
+func stopWriter(t *testing.T, do childTask) *stoppedWriter {
 	t.Helper()
 	task, err := json.Marshal(do)
 	check(t, err)
-	p := &stopped{cmd: exec.CommandContext(t.Context(), os.Args[0])}
+	p := &stoppedWriter{cmd: exec.CommandContext(t.Context(), os.Args[0])}
 	p.cmd.Env = append(os.Environ(), childEnv+"="+string(task))
 	p.in, err = p.cmd.StdinPipe()
 	check(t, err)
 	out, err := p.cmd.StdoutPipe()
 	check(t, err, p.cmd.Start())
-	p.said = bufio.NewReader(out)
-	line, err := p.said.ReadString('\n')
+	p.stdout = bufio.NewReader(out)
+	line, err := p.stdout.ReadString('\n')
 	check(t, err)
 	if _, err := fmt.Sscanf(line, "has written in session %d", &p.session); err != nil {
 		t.Fatalf("child: %s", line)
@@ -113,19 +113,19 @@ func stopWriter(t *testing.T, do childTask) *stopped {
 }
 
 // wake lets it go on, and gives how its commit ended.
-func (p *stopped) wake(t *testing.T) string {
+func (p *stoppedWriter) wake(t *testing.T) string {
 	t.Helper()
 	check(t, p.cmd.Process.Signal(syscall.SIGCONT))
 	_, err := io.WriteString(p.in, "\n")
 	check(t, err)
-	rest, err := io.ReadAll(p.said)
+	rest, err := io.ReadAll(p.stdout)
 	check(t, err, p.cmd.Wait())
 	return strings.TrimSpace(string(rest))
 }
 
 func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 	url := shared.Database(t)
-	s := openPatient(t, url, leaseLock)
+	s := openWithLongTimeouts(t, url, leaseLock)
 	v := startCluster(t, s, "old", "new")
 	for name, claim := range map[string]storeapi.Claim{"alone": {Node: "new"}, "in a cluster": longPlaced(v, "new")} {
 		t.Run(name, func(t *testing.T) {
@@ -160,7 +160,7 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 
 func TestE5_OwnerStoppedWhileItWritesChunksBlocksNobody(t *testing.T) {
 	url := shared.Database(t)
-	s := openPatient(t, url, patience)
+	s := openWithLongTimeouts(t, url, longTimeout)
 	v := startCluster(t, s, "old", "new")
 	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
@@ -179,7 +179,16 @@ func TestE5_OwnerStoppedWhileItWritesChunksBlocksNobody(t *testing.T) {
 	if waits, err := waitsForSession(t, s, child.session, listed); !waits {
 		t.Fatalf("listed %v without waiting for the writer: %v", list, err)
 	}
-	check(t, rowOf(t.Context(), root(t, s.commits), `SELECT pg_terminate_backend($1)`, []any{child.session}, new(bool)))
+	check(
+		t,
+		queryRowOn(
+			t.Context(),
+			superuserPool(t, s.commits),
+			`SELECT pg_terminate_backend($1)`,
+			[]any{child.session},
+			new(bool),
+		),
+	)
 	if check(t, <-listed); len(list) != 0 {
 		t.Fatalf("listed %v", list)
 	}

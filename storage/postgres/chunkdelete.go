@@ -22,7 +22,7 @@ func (s *Store) DeleteAttempts(ctx context.Context, sc storeapi.Scope, attempts 
 	removed := 0
 	for _, a := range attempts {
 		n := 0
-		err := s.bulk.of(sc.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+		err := s.bulk.forTenant(sc.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 			return deleteAttemptOn(ctx, tx, sc, a, &n)
 		})
 		if err != nil {
@@ -120,13 +120,13 @@ func (s *Store) DeleteScope(ctx context.Context, sc storeapi.Scope) (chunks, vec
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
-	for n := rowStep; n >= rowStep; {
-		err := s.bulk.of(sc.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+	for n := rowBatchSize; n >= rowBatchSize; {
+		err := s.bulk.forTenant(sc.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 			if err := lockScope(ctx, tx, sc); err != nil {
 				return err
 			}
 			hashes, err := deleteRows(ctx, tx, "vectors", `
-				SELECT ctid, hash FROM vectors WHERE tenant = $1 AND uid = $2 ORDER BY hash LIMIT $3 FOR UPDATE`, sc.Tenant, sc.UID, rowStep)
+				SELECT ctid, hash FROM vectors WHERE tenant = $1 AND uid = $2 ORDER BY hash LIMIT $3 FOR UPDATE`, sc.Tenant, sc.UID, rowBatchSize)
 			n = len(hashes)
 			return err
 		})
@@ -167,6 +167,6 @@ func (s *Store) CountAttempts(
 		FROM (SELECT DISTINCT hash FROM own) AS h
 		WHERE (` + chunksWithHash + ` AND attempt <> ALL ($3::text[]) ORDER BY hash LIMIT 1) IS NULL`
 	}
-	err = s.row(ctx, sc.Tenant, query, args, &chunks, &vectors)
+	err = s.queryRow(ctx, sc.Tenant, query, args, &chunks, &vectors)
 	return chunks, vectors, err
 }

@@ -40,7 +40,7 @@ func (s *Store) Chunks(
 	if limit <= 0 {
 		return nil, nil
 	}
-	return collect(ctx, s.commits.of(sc.Tenant), `
+	return collect(ctx, s.commits.forTenant(sc.Tenant), `
 		SELECT `+chunkColumns+` FROM chunks c
 		WHERE c.tenant = $1 AND c.uid = $2 AND c.attempt = $3 AND c.ordinal > $4
 		ORDER BY c.ordinal LIMIT $5`,
@@ -58,7 +58,7 @@ func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []store
 	if len(refs) == 0 {
 		return out, nil
 	}
-	_, err := collect(ctx, s.commits.of(sc.Tenant), `
+	_, err := collect(ctx, s.commits.forTenant(sc.Tenant), `
 		SELECT `+chunkColumns+`, c.attempt FROM unnest($3::text[], $4::bigint[]) AS r (attempt, ordinal), LATERAL (
 			SELECT * FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = r.attempt AND ordinal BETWEEN r.ordinal AND r.ordinal
 			ORDER BY ordinal LIMIT 1) AS c`,
@@ -85,7 +85,7 @@ func (s *Store) CountChunks(
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
-	err = s.row(ctx, sc.Tenant, `
+	err = s.queryRow(ctx, sc.Tenant, `
 		SELECT count(*), count((SELECT 1 FROM vectors WHERE tenant = $1 AND uid = $2 AND hash = c.hash AND model = $4))
 		FROM (SELECT hash FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = $3 ORDER BY ordinal) AS c`,
 		[]any{sc.Tenant, sc.UID, attempt, model}, &chunks, &embedded)
@@ -98,12 +98,17 @@ func (s *Store) AttemptsOf(ctx context.Context, sc storeapi.Scope) ([]storeapi.A
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
-	err := s.bulk.of(sc.Tenant).read(ctx, func(ctx context.Context, q querier) error { return lockScope(ctx, q, sc) })
+	err := s.bulk.forTenant(
+		sc.Tenant,
+	).read(
+		ctx,
+		func(ctx context.Context, q querier) error { return lockScope(ctx, q, sc) },
+	)
 	if err != nil {
 		return nil, err
 	}
 	var out []storeapi.Attempt
-	err = s.bulk.of(sc.Tenant).read(ctx, func(ctx context.Context, q querier) (err error) {
+	err = s.bulk.forTenant(sc.Tenant).read(ctx, func(ctx context.Context, q querier) (err error) {
 		out, err = attemptsOn(ctx, q, sc)
 		return err
 	})

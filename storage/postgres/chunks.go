@@ -33,17 +33,17 @@ func scopeLock(sc storeapi.Scope) int64 {
 // guard is the lock and then the fence. Writers of an earlier owner have both, or
 // neither: who has the lock alone, at any time after a takeover, has waited
 // for all that ever got it under a fence from before.
-const guard = `granary_guard_v1($1, $2, $3, $4, $5, $6, $7)`
+const scopeGuard = `granary_guard_v1($1, $2, $3, $4, $5, $6, $7)`
 
-func guardArgs(f storeapi.Fence, sc storeapi.Scope, alone bool, more ...any) []any {
+func scopeGuardArgs(f storeapi.Fence, sc storeapi.Scope, exclusive bool, more ...any) []any {
 	id := f.Identity
-	return append([]any{scopeLock(sc), alone, id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation}, more...)
+	return append([]any{scopeLock(sc), exclusive, id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation}, more...)
 }
 
 // putNewChunks writes the chunks of an attempt not seen before; no row when it
 // is there already.
 const putNewChunks = `WITH guard AS MATERIALIZED (
-	SELECT ` + guard + `
+	SELECT ` + scopeGuard + `
 ), a AS (
 	INSERT INTO attempts (tenant, uid, attempt, document, version)
 	SELECT $3, $8, $9, $10, $11::bigint FROM guard
@@ -66,9 +66,9 @@ func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Atte
 	if err := checkAttempt(f, a, chunks); err != nil {
 		return err
 	}
-	if part := cutPart(chunks); len(part) > 0 && len(part) == len(chunks) {
+	if part := nextChunkBatch(chunks); len(part) > 0 && len(part) == len(chunks) {
 		isNew := true
-		err := s.bulk.of(a.Tenant).write(ctx, func(ctx context.Context, q querier) (err error) {
+		err := s.bulk.forTenant(a.Tenant).write(ctx, func(ctx context.Context, q querier) (err error) {
 			isNew, err = putNewChunksOn(ctx, q, f, a, chunks)
 			return err
 		})
@@ -76,7 +76,7 @@ func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Atte
 			return err
 		}
 	}
-	return s.bulk.of(a.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+	return s.bulk.forTenant(a.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		return replaceChunks(ctx, tx, f, a, chunks)
 	})
 }
@@ -88,7 +88,7 @@ func putNewChunksOn(
 	a storeapi.Attempt,
 	rows []storeapi.Chunk,
 ) (isNew bool, err error) {
-	args := guardArgs(f, a.Scope, false, a.UID, a.ID, a.Document, a.Version)
+	args := scopeGuardArgs(f, a.Scope, false, a.UID, a.ID, a.Document, a.Version)
 	err = q.QueryRow(ctx, putNewChunks, append(args, chunkColumnsOf(rows)...)...).Scan(&isNew)
 	if isNoRows(err) {
 		err = nil
@@ -97,7 +97,7 @@ func putNewChunksOn(
 }
 
 // cutPart takes as many chunks as one statement may write, at least one.
-func cutPart(rows []storeapi.Chunk) []storeapi.Chunk {
+func nextChunkBatch(rows []storeapi.Chunk) []storeapi.Chunk {
 	size := 0
 	for n, c := range rows {
 		if n > 0 && (n == partRows || size+len(c.Text) > partBytes) {
@@ -138,7 +138,10 @@ func replaceChunks(ctx context.Context, tx querier, f storeapi.Fence, a storeapi
 	if err != nil {
 		return err
 	}
-	if _, err := tx.Exec(ctx, `SELECT `+guard, guardArgs(f, a.Scope, known || len(rows) == 0)...); err != nil {
+	if _, err := tx.Exec(
+		ctx,
+		`SELECT `+scopeGuard,
+		scopeGuardArgs(f, a.Scope, known || len(rows) == 0)...); err != nil {
 		return err
 	}
 	if len(rows) == 0 {
@@ -157,7 +160,7 @@ func replaceChunks(ctx context.Context, tx querier, f storeapi.Fence, a storeapi
 		return err
 	}
 	for len(rows) > 0 {
-		part := cutPart(rows)
+		part := nextChunkBatch(rows)
 		rows = rows[len(part):]
 		if _, err := tx.Exec(
 			ctx,
@@ -180,7 +183,7 @@ func checkAttempt(f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk)
 	seen := make(map[int]struct{}, len(chunks))
 	for i := range chunks {
 		c := &chunks[i]
-		if _, twice := seen[c.Ordinal]; twice || c.Ordinal < 0 {
+		if _, duplicate := seen[c.Ordinal]; duplicate || c.Ordinal < 0 {
 			return fmt.Errorf("%w: ordinal %d of attempt %s is negative or duplicated", ErrInvalid, c.Ordinal, a.ID)
 		}
 		seen[c.Ordinal] = struct{}{}

@@ -15,7 +15,7 @@ import (
 )
 
 // own gives the fence of a grain that nobody takes over.
-func own(t testing.TB, s storeapi.Store) storeapi.Fence {
+func acquireFence(t testing.TB, s storeapi.Store) storeapi.Fence {
 	t.Helper()
 	f, _, err := s.Acquire(
 		t.Context(),
@@ -44,7 +44,7 @@ func TestC4_TextOfAnyBytesComesBack(t *testing.T) {
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	for _, n := range []int{1, partRows + 1} { // both ways to write
 		a := storeapi.Attempt{Scope: sc, Document: "d", ID: fmt.Sprint(n)}
-		check(t, s.PutChunks(t.Context(), own(t, s), a, testChunks(n, 0)))
+		check(t, s.PutChunks(t.Context(), acquireFence(t, s), a, testChunks(n, 0)))
 		got, err := s.Chunks(t.Context(), sc, a.ID, -1, 1)
 		if check(t, err); len(got) != 1 || got[0].Text != "text \x00 with NUL" || got[0].Headings[0] != "h\x00" {
 			t.Fatalf("got %+v", got)
@@ -56,7 +56,7 @@ func TestC4_ReplacedChunksTakeTheirVectorsWithThem(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	a := storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}
-	f := own(t, s)
+	f := acquireFence(t, s)
 	check(t, s.PutChunks(t.Context(), f, a, testChunks(10, 0)), putTestVectors(t.Context(), s, f, sc, 0, 15))
 	check(t, s.PutChunks(t.Context(), f, a, testChunks(10, 5)))
 	if n := count(t, s, `SELECT count(*) FROM vectors`); n != 10 {
@@ -79,7 +79,7 @@ func TestINV9_DeletionBesideWritingNeverTakesAVectorInUse(t *testing.T) {
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	var wg sync.WaitGroup
 	errs := make([]error, 4)
-	f := own(t, s)
+	f := acquireFence(t, s)
 	for w := range errs {
 		wg.Go(func() {
 			for i := range 40 {
@@ -124,7 +124,7 @@ func waitsForSession(t *testing.T, s *Store, session int32, ended <-chan error) 
 		default:
 		}
 		var blocked bool
-		check(t, rowOf(t.Context(), root(t, s.commits), `SELECT EXISTS (SELECT 1 FROM pg_stat_activity
+		check(t, queryRowOn(t.Context(), superuserPool(t, s.commits), `SELECT EXISTS (SELECT 1 FROM pg_stat_activity
 			WHERE datname = current_database() AND $1 = ANY (pg_blocking_pids(pid)))`, []any{session}, &blocked))
 		if blocked {
 			return true, nil
@@ -137,11 +137,11 @@ func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 	for _, n := range []int{20, partRows + 20} { // both ways to write
 		s := openAt(t, shared.Database(t))
 		sc := storeapi.Scope{Tenant: "acme", UID: "u"}
-		f := own(t, s)
+		f := acquireFence(t, s)
 		begin := func(id string) (storeapi.Attempt, pgx.Tx) {
 			a := storeapi.Attempt{Scope: sc, Document: "d", ID: id}
 			check(t, s.PutChunks(t.Context(), f, a, testChunks(n, 0)), putTestVectors(t.Context(), s, f, sc, 0, n))
-			c, err := root(t, s.bulk).conn(t.Context())
+			c, err := superuserPool(t, s.bulk).conn(t.Context())
 			check(t, err)
 			t.Cleanup(c.Release)
 			tx, err := c.Begin(t.Context())

@@ -112,7 +112,7 @@ func (s *Store) View(ctx context.Context) (protocol.View, error) {
 	var body []byte
 	var fingerprint *string
 	var committed *time.Time
-	err := rowOf(ctx, s.leases, `SELECT version, body, fingerprint, committed_at FROM cluster_view`,
+	err := queryRowOn(ctx, s.leases, `SELECT version, body, fingerprint, committed_at FROM cluster_view`,
 		nil, &version, &body, &fingerprint, &committed)
 	if err != nil && !isNoRows(err) {
 		return protocol.View{}, err
@@ -127,26 +127,26 @@ func (s *Store) View(ctx context.Context) (protocol.View, error) {
 // Secret gives the value kept under a name for all nodes. Where there is none
 // yet, made is asked for one; of several nodes that do so at once, all get the
 // same.
-func (s *Store) Secret(ctx context.Context, name string, made func() ([]byte, error)) ([]byte, error) {
+func (s *Store) Secret(ctx context.Context, name string, generate func() ([]byte, error)) ([]byte, error) {
 	if err := checkKeys("name", name); err != nil {
 		return nil, err
 	}
 	const find = `SELECT value FROM cluster_secret WHERE name = $1`
 	var value []byte
-	err := rowOf(ctx, s.across(forSecrets), find, []any{name}, &value)
+	err := queryRowOn(ctx, s.crossTenant(forSecrets), find, []any{name}, &value)
 	if !isNoRows(err) {
 		return value, err
 	}
-	fresh, err := made()
+	fresh, err := generate()
 	if err != nil {
 		return nil, fmt.Errorf("postgres: create secret %s: %w", name, err)
 	}
-	err = execute(ctx, s.across(forSecrets),
+	err = execute(ctx, s.crossTenant(forSecrets),
 		`INSERT INTO cluster_secret (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`, name, blob(fresh))
 	if err != nil && !errors.Is(err, storeapi.ErrInDoubt) { // in doubt: the row tells
 		return nil, err
 	}
-	if err := rowOf(ctx, s.across(forSecrets), find, []any{name}, &value); !isNoRows(err) {
+	if err := queryRowOn(ctx, s.crossTenant(forSecrets), find, []any{name}, &value); !isNoRows(err) {
 		return value, err
 	}
 	return nil, fmt.Errorf("%w: secret %s was not stored", storeapi.ErrUnavailable, name)

@@ -50,7 +50,7 @@ func longPlaced(v protocol.View, name string) storeapi.Claim {
 }
 
 // later is as if d had passed for all leases and the view.
-func later(t testing.TB, s *Store, d time.Duration) {
+func advanceTime(t testing.TB, s *Store, d time.Duration) {
 	t.Helper()
 	check(t, s.leases.write(t.Context(), func(ctx context.Context, q querier) error {
 		_, err := q.Exec(ctx, `WITH l AS (UPDATE node_lease SET expires = expires - $1::interval)
@@ -60,14 +60,14 @@ func later(t testing.TB, s *Store, d time.Duration) {
 }
 
 func TestE5_LeaseOfADeadNodeIsOverForGood(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	v := startCluster(t, s, "a", "b")
 	dead, err := v.MarkDead([]protocol.NodeID{nodeID("b")})
 	check(t, err)
 	if _, err := s.Swap(t.Context(), dead, nodeID("a")); !errors.Is(err, protocol.ErrLeaseHeld) {
 		t.Fatalf("given up with a lease: %v", err)
 	}
-	later(t, s, time.Minute)
+	advanceTime(t, s, time.Minute)
 	if _, err := s.Swap(t.Context(), dead, nodeID("a")); !errors.Is(err, protocol.ErrNoLease) {
 		t.Fatalf("changed the view without a lease: %v", err)
 	}
@@ -91,7 +91,7 @@ func TestE5_LeaseOfADeadNodeIsOverForGood(t *testing.T) {
 
 func TestViewIsThereForWhoComesFirstAndForEveryStore(t *testing.T) {
 	url := shared.Database(t)
-	s := openPatient(t, url, patience)
+	s := openWithLongTimeouts(t, url, longTimeout)
 	if v, err := s.View(t.Context()); err != nil || !v.Equal(protocol.View{}) {
 		t.Fatalf("view before there is one: %+v, %v", v, err)
 	}
@@ -104,7 +104,7 @@ func TestViewIsThereForWhoComesFirstAndForEveryStore(t *testing.T) {
 	check(t, err)
 	v, err = s.Swap(t.Context(), v, nodeID("a"))
 	check(t, err)
-	other := openPatient(t, url, patience)
+	other := openWithLongTimeouts(t, url, longTimeout)
 	for range 2 { // read whole, and known already
 		got, survey, err := other.Renew(t.Context(), protocol.RenewRequest{
 			Node:    nodeID("c"),
@@ -192,7 +192,7 @@ func TestSecretIsTheSameForAllWhoAskAtOnce(t *testing.T) {
 // The commits and bulk data of a node may wait for each other; its lease must
 // not wait for them.
 func TestE5_RenewalDoesNotWaitBehindCommitsAndBulkData(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	startCluster(t, s, "a", "b")
 	for _, p := range []*pool{s.commits.pool, s.bulk.pool} {
 		for range p.stats().Max {
@@ -218,8 +218,8 @@ func TestE5_RenewalDoesNotWaitBehindCommitsAndBulkData(t *testing.T) {
 func TestE5_RenewalEndsWithinItsTime(t *testing.T) {
 	url := shared.Database(t)
 	s := openAt(t, url)
-	startCluster(t, openPatient(t, url, patience), "a")
-	c, err := root(t, s.bulk).conn(t.Context())
+	startCluster(t, openWithLongTimeouts(t, url, longTimeout), "a")
+	c, err := superuserPool(t, s.bulk).conn(t.Context())
 	check(t, err)
 	defer c.Release()
 	_, err = c.Exec(t.Context(), "BEGIN")
@@ -259,19 +259,19 @@ func renewWhile(ctx context.Context, s *Store, d time.Duration) error {
 }
 
 func TestE5_AcquisitionThatWaitsForAnOwnerRowHoldsUpNoRenewal(t *testing.T) {
-	s := openPatient(t, shared.Database(t), leaseLock)
+	s := openWithLongTimeouts(t, shared.Database(t), leaseLock)
 	v := startCluster(t, s, "old", "new")
 	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
 	f, _, err := s.Acquire(t.Context(), id, longPlaced(v, "old"))
 	check(t, err)
 	for name, hold := range map[string]func(context.Context, querier) error{
 		"locked": func(ctx context.Context, q querier) error {
-			return q.QueryRow(ctx, holderRow, fenceArgs(f)...).Scan(new(int64), new(int64), new(int64))
+			return q.QueryRow(ctx, lockOwnerRow, fenceArgs(f)...).Scan(new(int64), new(int64), new(int64))
 		},
 		"written": func(ctx context.Context, q querier) error { return s.appendBatch(ctx, q, f, storeapi.Batch{}) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, err := root(t, s.bulk).conn(t.Context())
+			c, err := superuserPool(t, s.bulk).conn(t.Context())
 			check(t, err)
 			defer c.Release()
 			tx, err := c.Begin(t.Context())
@@ -298,7 +298,7 @@ func TestE5_AcquisitionThatWaitsForAnOwnerRowHoldsUpNoRenewal(t *testing.T) {
 }
 
 func TestLeasesOfNodesLongGoneAreCollected(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	startCluster(t, s, "member")
 	_, _, err := s.Renew(t.Context(), renewal("stranger"))
 	check(t, err)
@@ -314,7 +314,7 @@ func TestLeasesOfNodesLongGoneAreCollected(t *testing.T) {
 }
 
 func TestMalformedNodesAndViewsAreRefusedBeforeTheyAreSent(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	v := startCluster(t, s, "a")
 	for name, r := range map[string]protocol.RenewRequest{
 		"no boot": {Node: protocol.NodeID{Name: "a"}}, "a name with #": {Node: protocol.NodeID{Name: "a#b", Boot: "1"}},

@@ -21,8 +21,8 @@ const (
 	leaseGrace = "7 days"
 	// rowStep bounds the rows one step of a removal takes, partStep those of
 	// half a megabyte and more.
-	rowStep  = 1000
-	partStep = 8
+	rowBatchSize  = 1000
+	partBatchSize = 8
 	// collectionLock is the advisory lock of the one node that collects.
 	collectionLock = 0x67726e2d636f6c6c // "grn-coll"
 )
@@ -52,7 +52,7 @@ func (s *Store) Collect(ctx context.Context) (done bool, err error) { return s.c
 
 // collectAhead collects as if it were later by ahead.
 func (s *Store) collectAhead(ctx context.Context, ahead time.Duration) (done bool, err error) {
-	c, err := s.across(forCollection).conn(ctx)
+	c, err := s.crossTenant(forCollection).conn(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -65,35 +65,35 @@ func (s *Store) collectAhead(ctx context.Context, ahead time.Duration) (done boo
 			_ = c.Conn().Close(context.WithoutCancel(ctx)) // its end frees the lock
 		}
 	}
-	err = s.across(forCollection).release(c, err)
+	err = s.crossTenant(forCollection).release(c, err)
 	return done, readError(ctx, err)
 }
 
 func (s *Store) collectOn(ctx context.Context, ahead time.Duration) error {
 	later := fmt.Sprintf("%d microseconds", ahead.Microseconds())
 	return errors.Join(
-		stepwise(ctx, s.across(forCollection), rowStep, `
+		execInBatches(ctx, s.crossTenant(forCollection), rowBatchSize, `
 			UPDATE blobs SET deleted = true WHERE ctid = ANY (ARRAY(
 				SELECT ctid FROM blobs WHERE owner_kind = '' AND NOT deleted AND created < now() + $1::interval - interval '`+blobGrace+`'
 				ORDER BY created LIMIT $2 FOR UPDATE))`, later),
 		s.purgeBlobs(ctx),
-		stepwise(ctx, s.across(forCollection), rowStep, `
+		execInBatches(ctx, s.crossTenant(forCollection), rowBatchSize, `
 			DELETE FROM idempotency WHERE ctid = ANY (ARRAY(
 				SELECT ctid FROM idempotency WHERE expires <= now() + $1::interval LIMIT $2 FOR UPDATE))`, later),
-		stepwise(ctx, s.across(forCollection), rowStep, `
+		execInBatches(ctx, s.crossTenant(forCollection), rowBatchSize, `
 			DELETE FROM shelf WHERE ctid = ANY (ARRAY(
 				SELECT ctid FROM shelf WHERE expires <= now() + $1::interval LIMIT $2 FOR UPDATE))`, later),
-		stepwise(ctx, s.across(forCollection), partStep, `
+		execInBatches(ctx, s.crossTenant(forCollection), partBatchSize, `
 			DELETE FROM index_parts WHERE ctid = ANY (ARRAY(
 				SELECT p.ctid FROM index_parts p
 				WHERE p.gen IS DISTINCT FROM (SELECT gen FROM indexes WHERE tenant = p.tenant AND kind = p.kind AND id = p.id)
 				  AND p.written < now() + $1::interval - interval '`+partGrace+`' LIMIT $2))`, later),
-		stepwise(ctx, s.across(forCollection), rowStep, `
+		execInBatches(ctx, s.crossTenant(forCollection), rowBatchSize, `
 			DELETE FROM node_lease WHERE ctid = ANY (ARRAY(
 				SELECT l.ctid FROM node_lease l
 				WHERE l.expires < now() + $1::interval - interval '`+leaseGrace+`'
 				  AND NOT EXISTS (SELECT 1 FROM cluster_view v WHERE l.node = ANY (v.active)) LIMIT $2 FOR UPDATE OF l))`, later),
-		stepwise(ctx, s.across(forCollection), rowStep, `
+		execInBatches(ctx, s.crossTenant(forCollection), rowBatchSize, `
 			DELETE FROM usage_users WHERE ctid = ANY (ARRAY(
 				SELECT ctid FROM usage_users WHERE last < extract(epoch FROM now() + $1::interval)::bigint / 86400 - `+fmt.Sprint(tally.Kept)+` LIMIT $2 FOR UPDATE))`, later),
 		s.finishErasures(ctx),
@@ -105,7 +105,7 @@ func (s *Store) collectOn(ctx context.Context, ahead time.Duration) error {
 func (s *Store) finishErasures(ctx context.Context) error {
 	list, err := collect(
 		ctx,
-		s.across(forCollection),
+		s.crossTenant(forCollection),
 		`SELECT tenant, kind, id FROM owner WHERE purging LIMIT 1000`,
 		nil,
 		func(r pgx.CollectableRow) (id storeapi.Identity, err error) {
@@ -126,7 +126,7 @@ func (s *Store) finishErasures(ctx context.Context) error {
 
 // stepwise repeats a statement until it removes fewer rows than its bound,
 // which is its last parameter.
-func stepwise(ctx context.Context, p runner, bound int64, query string, args ...any) error {
+func execInBatches(ctx context.Context, p runner, bound int64, query string, args ...any) error {
 	args = append(args, bound)
 	for {
 		if err := ctx.Err(); err != nil {

@@ -121,17 +121,17 @@ func setSession(pc *pgxpool.Config, name, value string) {
 }
 
 // limits sets a session's waiting times.
-func limits(pc *pgxpool.Config, lock, statement time.Duration) {
+func setTimeouts(pc *pgxpool.Config, lock, statement time.Duration) {
 	setSession(pc, "lock_timeout", millis(lock))
 	setSession(pc, "statement_timeout", millis(statement))
 }
 
 // shares are the connections each purpose has.
-type shares struct{ commits, bulk, wide, leases int32 }
+type poolSizes struct{ commits, bulk, wide, leases int32 }
 
 // shares splits the connections. The collector has two of the wide ones for as long
 // as it runs.
-func (c Config) shares() (s shares) {
+func (c Config) poolSizes() (s poolSizes) {
 	n := int32(max(cmp.Or(c.MaxConns, DefaultConns), MinConns))
 	s.bulk, s.wide, s.leases = max(n/5, 2), 3, min(n/4, 3)
 	s.commits = n - s.bulk - s.wide - s.leases

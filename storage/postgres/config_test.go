@@ -41,9 +41,9 @@ func TestPasswordIsInNoErrorAndNoLog(t *testing.T) {
 		logger.Error("open", "err", err, "config", cfg, "url", cfg.URL)
 		encoded, err2 := json.Marshal(map[string]any{"url": cfg.URL})
 		check(t, err2)
-		said := fmt.Sprintf("%v %+v %#v %s %q %x %d %s", err, cfg, cfg, cfg.URL, cfg.URL, cfg.URL, cfg.URL, encoded)
-		if strings.Contains(said+log.String(), "s3cr") || strings.Contains(said, fmt.Sprintf("%x", "s3cr")) {
-			t.Fatalf("the password is told: %s\n%s", said, log.String())
+		printed := fmt.Sprintf("%v %+v %#v %s %q %x %d %s", err, cfg, cfg, cfg.URL, cfg.URL, cfg.URL, cfg.URL, encoded)
+		if strings.Contains(printed+log.String(), "s3cr") || strings.Contains(printed, fmt.Sprintf("%x", "s3cr")) {
+			t.Fatalf("the password is told: %s\n%s", printed, log.String())
 		}
 	}
 }
@@ -67,7 +67,7 @@ func setting(t *testing.T, p *pool, name string) (value string) {
 
 func TestSessionSettingsAreOursWhateverTheAddressSays(t *testing.T) {
 	// A server whose default would lose acknowledged commits.
-	srv := ownServer(t, pgtest.Options{
+	srv := dedicatedServer(t, pgtest.Options{
 		TCP:      true,
 		Settings: []string{"synchronous_commit=off", "default_transaction_isolation=serializable"},
 	})

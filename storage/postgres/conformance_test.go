@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	code := m.Run()
-	roots.Range(func(_, p any) bool { // of stores that a test opened by itself
+	superuserPools.Range(func(_, p any) bool { // of stores that a test opened by itself
 		p.(*pool).Close()
 		return true
 	})
@@ -57,7 +57,7 @@ func openAt(t testing.TB, url string, edit ...func(*Config)) *Store {
 	}
 	t.Cleanup(func() {
 		for _, like := range []tenantPools{s.commits, s.bulk} {
-			if p, made := roots.LoadAndDelete(like.pool); made {
+			if p, made := superuserPools.LoadAndDelete(like.pool); made {
 				p.(*pool).Close()
 			}
 		}
@@ -69,44 +69,44 @@ func openAt(t testing.TB, url string, edit ...func(*Config)) *Store {
 }
 
 // patience is for tests that are not about time: the machine may be busy.
-const patience = 30 * time.Second
+const longTimeout = 30 * time.Second
 
 // openPatient opens a store whose leases, renewals and changes of the view outlast a machine that
 // stands still for seconds. They wait for a lock for as long as lock says.
-func openPatient(t testing.TB, url string, lock time.Duration, edit ...func(*Config)) *Store {
+func openWithLongTimeouts(t testing.TB, url string, lock time.Duration, edit ...func(*Config)) *Store {
 	t.Helper()
-	s := openAt(t, url, append([]func(*Config){func(c *Config) { c.LeaseTTL = patience }}, edit...)...)
+	s := openAt(t, url, append([]func(*Config){func(c *Config) { c.LeaseTTL = longTimeout }}, edit...)...)
 	cfg := s.leases.Config()
-	limits(cfg, lock, patience)
+	setTimeouts(cfg, lock, longTimeout)
 	pp, err := pgxpool.NewWithConfig(context.Background(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.leases.Close()
-	s.leases.Pool, s.leases.timeout, s.leases.patience = pp, patience, patience
+	s.leases.Pool, s.leases.timeout, s.leases.acquireTimeout = pp, longTimeout, longTimeout
 	return s
 }
 
 // roots are the pools that root has made, by the pool they are like.
-var roots sync.Map
+var superuserPools sync.Map
 
 // root is a pool like another one whose sessions are the login, which in tests is a
 // superuser: it sees and may do everything. They wait for a test that takes its time between two steps.
-func root(t testing.TB, like tenantPools) *pool {
+func superuserPool(t testing.TB, like tenantPools) *pool {
 	t.Helper()
-	if p, ok := roots.Load(like.pool); ok {
+	if p, ok := superuserPools.Load(like.pool); ok {
 		return p.(*pool)
 	}
 	cfg := like.pool.Config()
 	setSession(cfg, "role", "none")
-	setSession(cfg, "idle_in_transaction_session_timeout", millis(patience))
-	limits(cfg, patience, max(like.pool.timeout, patience))
+	setSession(cfg, "idle_in_transaction_session_timeout", millis(longTimeout))
+	setTimeouts(cfg, longTimeout, max(like.pool.timeout, longTimeout))
 	pp, err := pgxpool.NewWithConfig(context.Background(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &pool{Pool: pp, timeout: max(like.pool.timeout, patience), patience: patience}
-	roots.Store(like.pool, p) // openAt closes it
+	p := &pool{Pool: pp, timeout: max(like.pool.timeout, longTimeout), acquireTimeout: longTimeout}
+	superuserPools.Store(like.pool, p) // openAt closes it
 	return p
 }
 

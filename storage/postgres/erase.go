@@ -18,7 +18,7 @@ func (s *Store) Erase(ctx context.Context, f storeapi.Fence) error {
 		return err
 	}
 	var below int64 // generation of the erasure: indexes saved before are older
-	err := s.bulk.of(f.Identity.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+	err := s.bulk.forTenant(f.Identity.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		var err error
 		below, err = markErasedOn(ctx, tx, f)
 		return err
@@ -36,7 +36,7 @@ func (s *Store) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
 		return err
 	}
 	var current int64
-	err := s.row(
+	err := s.queryRow(
 		ctx,
 		id.Tenant,
 		`SELECT coalesce(max(gen), 0) FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
@@ -50,10 +50,10 @@ func (s *Store) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {
 		return err
 	}
 	for { // until none is listed: purgeBlob keeps a blob whose writer has just added a part
-		blobs, err := collect(ctx, s.bulk.of(id.Tenant), `
+		blobs, err := collect(ctx, s.bulk.forTenant(id.Tenant), `
 			SELECT id FROM blobs WHERE tenant = $1 AND deleted AND (owner_kind = '' OR owner_kind = $2 AND owner_id = $3)
 			ORDER BY read_until LIMIT $4`,
-			[]any{id.Tenant, id.Kind, id.ID, rowStep}, pgx.RowTo[string])
+			[]any{id.Tenant, id.Kind, id.ID, rowBatchSize}, pgx.RowTo[string])
 		if err != nil || len(blobs) == 0 {
 			return err
 		}
@@ -70,7 +70,7 @@ func (s *Store) EndTenant(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
-	return s.commits.of(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+	return s.commits.forTenant(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 		tag, err := q.Exec(ctx, `
 			UPDATE owner SET former = head WHERE tenant = $1 AND EXISTS (SELECT 1 FROM owner o
 				WHERE o.tenant = $1 AND o.kind = $2 AND o.id = $3 AND o.epoch = $4 AND o.activation = $5 AND NOT o.released)`, fenceArgs(f)...)
@@ -138,11 +138,19 @@ func (s *Store) purgeGrain(ctx context.Context, id storeapi.Identity, below int6
 			SELECT ctid FROM idempotency WHERE tenant = $1 AND kind = $2 AND id = $3
 			  AND erasures < (SELECT erasures FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3) LIMIT $4 FOR UPDATE))`,
 	} {
-		if err := stepwise(ctx, s.bulk.of(id.Tenant), rowStep, query, id.Tenant, id.Kind, id.ID); err != nil {
+		if err := execInBatches(
+			ctx,
+			s.bulk.forTenant(id.Tenant),
+			rowBatchSize,
+			query,
+			id.Tenant,
+			id.Kind,
+			id.ID,
+		); err != nil {
 			return err
 		}
 	}
-	return execute(ctx, s.bulk.of(id.Tenant), `
+	return execute(ctx, s.bulk.forTenant(id.Tenant), `
 			UPDATE owner o SET purging = false
 			WHERE tenant = $1 AND kind = $2 AND id = $3 AND purging IS TRUE AND (
 				SELECT 1 FROM events e WHERE e.tenant = $1 AND e.kind = $2 AND e.id = $3 AND e.seq <= o.erased LIMIT 1) IS NULL`,

@@ -45,7 +45,7 @@ func sqlState(err error) string {
 }
 
 // ours tells errors that already say what they mean.
-func ours(err error) bool {
+func isClassified(err error) bool {
 	return slices.ContainsFunc([]error{
 		storeapi.ErrFenced, storeapi.ErrInDoubt, storeapi.ErrUnavailable, storeapi.ErrNotFound, storeapi.ErrCorrupt,
 		storeapi.ErrNotPlaced, storeapi.ErrHeld, storeapi.ErrKeysChanged, storeapi.ErrCompacted, ErrInvalid,
@@ -55,7 +55,7 @@ func ours(err error) bool {
 // refused says whether the server has answered, and so not committed: an
 // ERROR rolls back. A FATAL one ends the session, and can come after the
 // commit but before its answer.
-func refused(err error) bool {
+func isRolledBack(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && e.SeverityUnlocalized != "FATAL" && e.SeverityUnlocalized != "PANIC"
 }
@@ -64,7 +64,7 @@ func refused(err error) bool {
 // context stays what it is.
 func readError(ctx context.Context, err error) error {
 	switch {
-	case err == nil, ours(err):
+	case err == nil, isClassified(err):
 		return err
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -76,16 +76,16 @@ func readError(ctx context.Context, err error) error {
 // refused it or it was never sent.
 func writeError(err error) error {
 	switch {
-	case err == nil, ours(err):
+	case err == nil, isClassified(err):
 		return err
-	case refused(err), pgconn.SafeToRetry(err):
+	case isRolledBack(err), pgconn.SafeToRetry(err):
 		return serverError(err)
 	}
 	return fmt.Errorf("%w: %w", storeapi.ErrInDoubt, err)
 }
 
 // refusals are what the codes of our own mean.
-var refusals = map[string]error{
+var customErrors = map[string]error{
 	codeBlob:      fmt.Errorf("%w: blob to claim", storeapi.ErrNotFound),
 	codeKey:       fmt.Errorf("%w: an idempotency key is already applied", storeapi.ErrFenced),
 	codeFence:     storeapi.ErrFenced,
@@ -106,7 +106,7 @@ func Rejected(err error) bool {
 
 func serverError(err error) error {
 	code := sqlState(err)
-	if why := refusals[code]; why != nil {
+	if why := customErrors[code]; why != nil {
 		return why
 	}
 	switch {

@@ -17,16 +17,16 @@ import (
 )
 
 // held is a grain of the old owner that a new one takes over.
-type held struct {
+type takeoverFixture struct {
 	s        *Store
 	old, new storeapi.Fence
 	claim    storeapi.Claim
 }
 
-func newHeld(t *testing.T, s *Store) *held {
+func newTakeoverFixture(t *testing.T, s *Store) *takeoverFixture {
 	t.Helper()
 	v := twoNodes(t, s)
-	h := &held{s: s, claim: longPlaced(v, "b")}
+	h := &takeoverFixture{s: s, claim: longPlaced(v, "b")}
 	var err error
 	h.old, _, err = s.Acquire(
 		t.Context(),
@@ -39,7 +39,7 @@ func newHeld(t *testing.T, s *Store) *held {
 }
 
 // takeOver acquires in a step of its own, and fails if it has to wait.
-func (h *held) takeOver(ctx context.Context, q querier) error {
+func (h *takeoverFixture) takeOver(ctx context.Context, q querier) error {
 	_, err := q.Exec(ctx, "SET lock_timeout = '1ms'")
 	err = errors.Join(err, acquireOn(ctx, q, &h.new, new(int64), h.claim, h.s.ttl))
 	_, resetErr := q.Exec(ctx, "RESET lock_timeout")
@@ -62,19 +62,19 @@ func before(order string, i int) (n int) {
 }
 
 func TestINV7_VerifyTellsTheTruthAndWaitsForNobody(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, order := range orders(2, 3) {
-		h := newHeld(t, s)
-		var told []error
+		h := newTakeoverFixture(t, s)
+		var results []error
 		verify := func(ctx context.Context, q querier) error {
-			told = append(told, verifyOn(ctx, q, h.old))
+			results = append(results, verifyOn(ctx, q, h.old))
 			return nil
 		}
-		playTwo(t, s, order, newSession(t, root(t, s.commits), verify, verify),
-			newSession(t, root(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
+		playTwo(t, s, order, newSession(t, superuserPool(t, s.commits), verify, verify),
+			newSession(t, superuserPool(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
 				return acquireOn(ctx, q, &h.new, new(int64), h.claim, s.ttl)
 			}, statement("COMMIT")))
-		for i, err := range told {
+		for i, err := range results {
 			if taken := before(order, i) == 3; taken != errors.Is(err, storeapi.ErrFenced) || !taken && err != nil {
 				t.Errorf("order %s, look %d: %v", order, i, err)
 			}
@@ -83,15 +83,15 @@ func TestINV7_VerifyTellsTheTruthAndWaitsForNobody(t *testing.T) {
 }
 
 // lookups are ways to find a key in two steps; the second is unsafe.
-var lookups = map[string]func(h *held, k storeapi.IdempotencyKey) (first, second func(context.Context, querier) (string, error)){
-	"FindIdempotency": func(h *held, k storeapi.IdempotencyKey) (first, second func(context.Context, querier) (string, error)) {
+var lookups = map[string]func(h *takeoverFixture, k storeapi.IdempotencyKey) (first, second func(context.Context, querier) (string, error)){
+	"FindIdempotency": func(h *takeoverFixture, k storeapi.IdempotencyKey) (first, second func(context.Context, querier) (string, error)) {
 		find := func(ctx context.Context, q querier) (string, error) {
 			rec, _, err := findKeyOn(ctx, q, h.old, k)
 			return string(rec.Response), err
 		}
 		return find, find
 	},
-	"found out: a look at the fence and then at the key": func(h *held, k storeapi.IdempotencyKey) (first, second func(context.Context, querier) (string, error)) {
+	"found out: a look at the fence and then at the key": func(h *takeoverFixture, k storeapi.IdempotencyKey) (first, second func(context.Context, querier) (string, error)) {
 		return func(ctx context.Context, q querier) (string, error) { return "", verifyOn(ctx, q, h.old) },
 			func(ctx context.Context, q querier) (string, error) {
 				var response []byte
@@ -114,13 +114,13 @@ var lookups = map[string]func(h *held, k storeapi.IdempotencyKey) (first, second
 }
 
 func TestINV7_NoOrderShowsAStaleOwnerAKeyOfItsSuccessor(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	k := storeapi.IdempotencyKey{Principal: "alice", Method: "Add", Key: "k"}
 	for name, lookup := range lookups {
 		t.Run(name, func(t *testing.T) {
 			shown := 0
 			for _, order := range orders(2, 4) {
-				h := newHeld(t, s)
+				h := newTakeoverFixture(t, s)
 				stale := false // it has been told that it is fenced, and would answer nothing
 				var found []string
 				step := func(run func(context.Context, querier) (string, error)) func(context.Context, querier) error {
@@ -138,10 +138,10 @@ func TestINV7_NoOrderShowsAStaleOwnerAKeyOfItsSuccessor(t *testing.T) {
 					t,
 					s,
 					order,
-					newSession(t, root(t, s.commits), step(first), step(second)),
+					newSession(t, superuserPool(t, s.commits), step(first), step(second)),
 					newSession(
 						t,
-						root(t, s.commits),
+						superuserPool(t, s.commits),
 						h.takeOver,
 						statement("BEGIN"),
 						func(ctx context.Context, q querier) error {
@@ -225,38 +225,44 @@ func bulkWrites() []bulkWrite {
 }
 
 func TestINV8_WhatTheNewOwnerListsIsAllThatTheOldOneEverWrites(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, w := range bulkWrites() {
 		t.Run(w.name, func(t *testing.T) {
 			late, acknowledged := 0, 0
 			for _, order := range orders(3, 3) {
-				h := newHeld(t, s)
+				h := newTakeoverFixture(t, s)
 				sc := storeapi.Scope{Tenant: "acme", UID: uuid.NewString()}
 				wrote := false
 				var listed []storeapi.Attempt
-				o := newSession(t, root(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
-					return w.write(ctx, q, h.old, sc)
-				}, func(ctx context.Context, q querier) error {
-					_, err := q.Exec(ctx, "COMMIT")
-					wrote = err == nil
-					return err
-				})
-				n := newSession(t, root(t, s.commits), h.takeOver, func(ctx context.Context, q querier) error {
+				o := newSession(
+					t,
+					superuserPool(t, s.commits),
+					statement("BEGIN"),
+					func(ctx context.Context, q querier) error {
+						return w.write(ctx, q, h.old, sc)
+					},
+					func(ctx context.Context, q querier) error {
+						_, err := q.Exec(ctx, "COMMIT")
+						wrote = err == nil
+						return err
+					},
+				)
+				n := newSession(t, superuserPool(t, s.commits), h.takeOver, func(ctx context.Context, q querier) error {
 					return lockScope(ctx, q, sc)
 				}, func(ctx context.Context, q querier) (err error) {
 					listed, err = attemptsOn(ctx, q, sc)
 					return err
 				})
 				playTwo(t, s, order, o, n)
-				there, err := s.AttemptsOf(t.Context(), sc)
+				stored, err := s.AttemptsOf(t.Context(), sc)
 				check(t, err)
 				if h.new.Epoch != h.old.Epoch+1 {
 					t.Fatalf("order %s: the takeover waited for the write, or failed", order)
 				}
-				if wrote != (len(there) > 0) {
-					t.Fatalf("order %s: acknowledged %v, but there is %v", order, wrote, there)
+				if wrote != (len(stored) > 0) {
+					t.Fatalf("order %s: acknowledged %v, but there is %v", order, wrote, stored)
 				}
-				if !slices.Equal(there, listed) {
+				if !slices.Equal(stored, listed) {
 					late++
 				}
 				if wrote {
@@ -276,13 +282,13 @@ func TestINV8_WhatTheNewOwnerListsIsAllThatTheOldOneEverWrites(t *testing.T) {
 // Three at once: a writer that waits for the lock of its scope, while its grain
 // is taken over, must look at its fence after it has the lock.
 func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, n := range []int{5, partRows + 5} {
 		for _, what := range []string{"chunks", "vectors"} {
 			t.Run(fmt.Sprint(n, " ", what), func(t *testing.T) {
-				h := newHeld(t, s)
+				h := newTakeoverFixture(t, s)
 				sc := storeapi.Scope{Tenant: "acme", UID: uuid.NewString()}
-				c, err := root(t, s.bulk).conn(t.Context())
+				c, err := superuserPool(t, s.bulk).conn(t.Context())
 				check(t, err)
 				defer c.Release()
 				tx, err := c.Begin(t.Context())
@@ -299,7 +305,7 @@ func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) 
 				if waits, err := waitsFor(t, s, tx, ended); !waits {
 					t.Fatalf("the writer did not wait for the scope: %v", err)
 				}
-				check(t, root(t, s.commits).write(t.Context(), h.takeOver), tx.Rollback(t.Context()))
+				check(t, superuserPool(t, s.commits).write(t.Context(), h.takeOver), tx.Rollback(t.Context()))
 				if err := <-ended; !errors.Is(err, storeapi.ErrFenced) {
 					t.Fatalf("got %v, want fenced", err)
 				}
@@ -315,29 +321,29 @@ func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) 
 // A grain's bulk writes are long; its appends and those who take it over do not
 // wait for them.
 func TestINV1_BulkWriteUnderWayHoldsUpNeitherAppendsNorTakeovers(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, w := range bulkWrites()[:2] {
-		h := newHeld(t, s)
+		h := newTakeoverFixture(t, s)
 		sc := storeapi.Scope{Tenant: "acme", UID: uuid.NewString()}
-		c, err := root(t, s.bulk).conn(t.Context())
+		c, err := superuserPool(t, s.bulk).conn(t.Context())
 		check(t, err)
 		tx, err := c.Begin(t.Context())
 		check(t, err, w.write(t.Context(), tx, h.old, sc))
-		hurried := func(run func(ctx context.Context, q querier) error) {
+		withoutWaiting := func(run func(ctx context.Context, q querier) error) {
 			t.Helper()
-			check(t, root(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
+			check(t, superuserPool(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
 				_, err := q.Exec(ctx, "SET lock_timeout = '1ms'")
 				err = errors.Join(err, run(ctx, q))
 				_, resetErr := q.Exec(ctx, "RESET lock_timeout")
 				return errors.Join(err, resetErr)
 			}))
 		}
-		hurried(func(ctx context.Context, q querier) error {
+		withoutWaiting(func(ctx context.Context, q querier) error {
 			return s.appendBatch(ctx, q, h.old, storeapi.Batch{Events: testEvents(0, 1, "old")})
 		})
-		hurried(func(ctx context.Context, q querier) error { return verifyOn(ctx, q, h.old) })
-		hurried(h.takeOver)
-		hurried(func(ctx context.Context, q querier) error {
+		withoutWaiting(func(ctx context.Context, q querier) error { return verifyOn(ctx, q, h.old) })
+		withoutWaiting(h.takeOver)
+		withoutWaiting(func(ctx context.Context, q querier) error {
 			return s.appendBatch(ctx, q, h.new, storeapi.Batch{Head: 1, Events: testEvents(1, 1, "new")})
 		})
 		check(t, tx.Commit(t.Context()))

@@ -61,7 +61,7 @@ func (s *Store) files(ctx context.Context, tenant, query string, args ...any) ([
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.commits.of(tenant), query, append([]any{tenant}, args...), scanFile)
+	return collect(ctx, s.commits.forTenant(tenant), query, append([]any{tenant}, args...), scanFile)
 }
 
 func scanFile(r pgx.CollectableRow) (storeapi.File, error) {
@@ -80,7 +80,7 @@ func (s *Store) UseFiles(ctx context.Context, kb storeapi.Identity, ids []string
 	if err := checkIdentity(kb); err != nil {
 		return nil, err
 	}
-	err = s.commits.of(kb.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+	err = s.commits.forTenant(kb.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 		rows, err := q.Query(ctx, `
 			WITH there AS (SELECT f.* FROM unnest($3::text[]) AS k (id), LATERAL (
 				SELECT id, expires, data FROM files WHERE tenant = $1 AND id = k.id FOR SHARE) AS f),
@@ -102,7 +102,7 @@ func (s *Store) FileUsers(ctx context.Context, tenant, file, after string, limit
 	}
 	return collect(
 		ctx,
-		s.commits.of(tenant),
+		s.commits.forTenant(tenant),
 		`SELECT kb FROM file_uses WHERE tenant = $1 AND file BETWEEN $2 AND $2 AND kb > $3::text ORDER BY file, kb LIMIT $4`,
 		[]any{tenant, file, after, limit},
 		pgx.RowTo[string],
@@ -114,6 +114,6 @@ func (s *Store) EndFileUses(ctx context.Context, tenant, file string) error {
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return err
 	}
-	return execute(ctx, s.commits.of(tenant), `DELETE FROM file_uses WHERE ctid = ANY (ARRAY(
+	return execute(ctx, s.commits.forTenant(tenant), `DELETE FROM file_uses WHERE ctid = ANY (ARRAY(
 			SELECT ctid FROM file_uses WHERE tenant = $1 AND file BETWEEN $2 AND $2 ORDER BY file))`, tenant, file)
 }

@@ -44,7 +44,7 @@ func (f Format) next(newest int, all bool, keep time.Duration) Format {
 
 // Format reads how far it is.
 func (s *Store) Format(ctx context.Context) (f Format, err error) {
-	err = s.across(forSecrets).read(ctx, func(ctx context.Context, q querier) error {
+	err = s.crossTenant(forSecrets).read(ctx, func(ctx context.Context, q querier) error {
 		f, err = formatOn(ctx, q)
 		return err
 	})
@@ -70,7 +70,7 @@ func (s *Store) StepFormat(ctx context.Context, newest int, all bool, keep time.
 	if err != nil || f == f.next(newest, all, keep) {
 		return f, err
 	}
-	err = s.across(forSecrets).transact(ctx, func(ctx context.Context, tx querier) error {
+	err = s.crossTenant(forSecrets).transact(ctx, func(ctx context.Context, tx querier) error {
 		if _, err := tx.Exec(ctx, `SELECT FROM data_format FOR UPDATE`); err != nil {
 			return err
 		}

@@ -17,9 +17,9 @@ const slowRead = 2 * time.Second
 // guard puts breakers before what tenants' calls lead to. Leases and the view have none: a node
 // that holds back a renewal loses its grains. Nor has what looks after all tenants, which
 // waits between its tries by itself.
-func (s *Store) guard(set *breaker.Set) {
+func (s *Store) installBreakers(set *breaker.Set) {
 	for name, p := range map[string]*tenantPools{"commits": &s.commits, "bulk": &s.bulk} {
-		rules := breaker.Rules{IsFailure: down, Kind: downKind}
+		rules := breaker.Rules{IsFailure: isServerDown, Kind: failureKind}
 		if p == &s.commits {
 			rules.Slow = slowRead
 		}
@@ -41,10 +41,10 @@ func (p *pool) ping(ctx context.Context) error {
 
 // down tells a server that cannot be asked from one that refused a statement, or took too long
 // for it.
-func down(err error) bool {
+func isServerDown(err error) bool {
 	code := sqlState(err)
 	if code == "" {
-		_, lost := errors.AsType[lostError](err)
+		_, lost := errors.AsType[connLostError](err)
 		return lost
 	}
 	return strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57P") || code == codeTooMany ||
@@ -52,7 +52,7 @@ func down(err error) bool {
 }
 
 // downKind names a failure for which the network has no name.
-func downKind(err error) string {
+func failureKind(err error) string {
 	if _, named := errors.AsType[net.Error](err); named || sqlState(err) != "" {
 		return ""
 	}

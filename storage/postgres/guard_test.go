@@ -21,7 +21,7 @@ import (
 // E1: a server that is stopped is asked no more by what tenants' calls lead to, but by all that
 // decides who owns what. When it is back, that is found out without a call.
 func TestE1_AStoppedServerIsLeftAloneButForLeasesAndFences(t *testing.T) {
-	srv := ownServer(t, pgtest.Options{})
+	srv := dedicatedServer(t, pgtest.Options{})
 	set := breaker.New(breaker.Config{Logger: testLogger(t)})
 	defer set.Close()
 	s := openAt(t, srv.URL("postgres"), func(c *Config) { c.Breakers = set })
@@ -76,13 +76,13 @@ func TestE1_OnlyAServerThatCannotBeAskedIsDown(t *testing.T) {
 	server := func(code string) error { return serverError(&pgconn.PgError{Code: code, Severity: "ERROR"}) }
 	for _, err := range []error{nil, storeapi.ErrNotFound, storeapi.ErrFenced, ErrInvalid, protocol.ErrConflict, server("57014"), server(codeLockWait),
 		server("53100"), server("22P05"), server("XX001"), server("42P01"), context.Canceled, serverError(pgx.ErrNoRows)} {
-		if down(err) {
+		if isServerDown(err) {
 			t.Errorf("%v counts", err)
 		}
 	}
 	for _, err := range []error{server("57P01"), server("57P03"), server("08006"), server(codeTooMany), server(codeReadOnly),
-		writeError(lostError{io.ErrUnexpectedEOF})} {
-		if !down(err) {
+		writeError(connLostError{io.ErrUnexpectedEOF})} {
+		if !isServerDown(err) {
 			t.Errorf("%v does not count", err)
 		}
 	}

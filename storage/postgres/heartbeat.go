@@ -49,7 +49,7 @@ func (s *Store) Heartbeat(ctx context.Context) (reports int64, err error) {
 // SurvivingBeat returns the last beat of a replaced store that this database has, and its time.
 // Both are zero if it has none.
 func (s *Store) SurvivingBeat(ctx context.Context, h Handover) (beat int64, at time.Time, err error) {
-	err = rowOf(ctx, s.across(forSecrets), `SELECT beat, at FROM node_heartbeat WHERE id = $1`,
+	err = queryRowOn(ctx, s.crossTenant(forSecrets), `SELECT beat, at FROM node_heartbeat WHERE id = $1`,
 		[]any{h.Heartbeat}, &beat, &at)
 	if isNoRows(err) {
 		return 0, time.Time{}, nil
@@ -60,7 +60,7 @@ func (s *Store) SurvivingBeat(ctx context.Context, h Handover) (beat int64, at t
 // Recovering lists the heartbeats of the nodes that were running on the previous server, and have
 // not called [Store.Recovered] yet.
 func (s *Store) Recovering(ctx context.Context) ([]string, error) {
-	return collect(ctx, s.across(forSecrets), `
+	return collect(ctx, s.crossTenant(forSecrets), `
 		SELECT id FROM node_heartbeat
 		WHERE server NOT IN ($1, '') AND at > (SELECT max(at) FROM node_heartbeat WHERE server <> $1) - $2::interval`,
 		[]any{s.ServerToken(), s.ttl}, pgx.RowTo[string])
@@ -68,7 +68,7 @@ func (s *Store) Recovering(ctx context.Context) ([]string, error) {
 
 // Recovered records that a store's node has no revocations to re-apply: it has done so, or has stopped.
 func (s *Store) Recovered(ctx context.Context, h Handover) error {
-	return execute(ctx, s.across(forSecrets), `UPDATE node_heartbeat SET server = '' WHERE id = $1`, h.Heartbeat)
+	return execute(ctx, s.crossTenant(forSecrets), `UPDATE node_heartbeat SET server = '' WHERE id = $1`, h.Heartbeat)
 }
 
 // maxRewindReports bounds what RewindReports returns.
@@ -77,17 +77,17 @@ const maxRewindReports = 100
 // PutRewindReport stores a node's report, as JSON, about what a replaced store had and this
 // database lacks.
 func (s *Store) PutRewindReport(ctx context.Context, h Handover, report []byte) error {
-	return execute(ctx, s.across(forSecrets),
+	return execute(ctx, s.crossTenant(forSecrets),
 		`INSERT INTO rewind_reports (id, report) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING`, h.Heartbeat, report)
 }
 
 // RewindReports returns the newest unacknowledged reports, newest first.
 func (s *Store) RewindReports(ctx context.Context) ([][]byte, error) {
-	return collect(ctx, s.across(forSecrets), `SELECT report FROM rewind_reports ORDER BY reported DESC LIMIT $1`,
+	return collect(ctx, s.crossTenant(forSecrets), `SELECT report FROM rewind_reports ORDER BY reported DESC LIMIT $1`,
 		[]any{maxRewindReports}, pgx.RowTo[[]byte])
 }
 
 // DeleteRewindReports deletes all reports and counts them.
 func (s *Store) DeleteRewindReports(ctx context.Context) (count int64, err error) {
-	return execOn(ctx, s.across(forSecrets), `DELETE FROM rewind_reports`)
+	return execOn(ctx, s.crossTenant(forSecrets), `DELETE FROM rewind_reports`)
 }

@@ -28,7 +28,7 @@ const (
 // what the grain's count of erasures was when the save began, or NULL: an
 // index of before an erasure must not come back after it. All $7 parts have to
 // be there. Of two saves at once the one that began later stays.
-const publishIndex = `WITH fenced AS (` + holderRow + `), here AS (
+const publishIndex = `WITH fenced AS (` + lockOwnerRow + `), here AS (
 	SELECT fenced.erasures, $7::bigint = 0 OR $7::bigint = (SELECT count(*) FROM index_parts
 		WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = $6::bigint) AS complete
 	FROM fenced
@@ -48,12 +48,12 @@ const publishIndex = `WITH fenced AS (` + holderRow + `), here AS (
 
 // indexSave is one SaveIndex under way.
 type indexSave struct {
-	fence  storeapi.Fence
-	gen    *int64 // nil: inline
-	began  *int64 // erasures at the first part; nil: inline
-	parts  int64
-	sum    uint32
-	inline []byte
+	fence         storeapi.Fence
+	gen           *int64 // nil: inline
+	startErasures *int64 // erasures at the first part; nil: inline
+	parts         int64
+	sum           uint32
+	inline        []byte
 
 	published int64 // the generation it got, 0 when a later save was faster
 	replaced  int64 // parts of the one before
@@ -84,7 +84,7 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, r io.Reader
 		}
 		save.sum = s.codec.Sum(save.inline)
 	}
-	err := s.bulk.of(f.Identity.Tenant).write(ctx, save.publishOn)
+	err := s.bulk.forTenant(f.Identity.Tenant).write(ctx, save.publishOn)
 	switch {
 	case err == nil && save.published != 0 && save.replaced > 0:
 		s.purgeLogged(ctx, f.Identity, 0, save.published)
@@ -98,18 +98,18 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, r io.Reader
 // saveParts checks the fence, to fail early, and writes the parts.
 func (s *Store) saveParts(ctx context.Context, save *indexSave, r io.Reader, size int64) error {
 	f := save.fence
-	var gen, began int64
-	err := s.row(ctx, f.Identity.Tenant, `
+	var gen, startErasures int64
+	err := s.queryRow(ctx, f.Identity.Tenant, `
 		SELECT nextval('index_gen'), erasures FROM owner
 		WHERE tenant = $1 AND kind = $2 AND id = $3 AND epoch = $4 AND activation = $5 AND NOT released`,
-		fenceArgs(f), &gen, &began)
+		fenceArgs(f), &gen, &startErasures)
 	if isNoRows(err) {
 		return fenced(f)
 	}
 	if err != nil {
 		return err
 	}
-	save.gen, save.began = &gen, &began
+	save.gen, save.startErasures = &gen, &startErasures
 	part := make([]byte, indexPart)
 	for ; size > 0; save.parts++ {
 		part = part[:min(indexPart, size)]
@@ -117,7 +117,7 @@ func (s *Store) saveParts(ctx context.Context, save *indexSave, r io.Reader, siz
 		_, err := io.ReadFull(r, part)
 		if err == nil {
 			save.sum = s.codec.SumMore(save.sum, part)
-			err = execute(ctx, s.bulk.of(f.Identity.Tenant), `
+			err = execute(ctx, s.bulk.forTenant(f.Identity.Tenant), `
 					INSERT INTO index_parts (tenant, kind, id, gen, part, data) VALUES ($1, $2, $3, $4, $5, $6)`,
 				f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, gen, save.parts, part)
 		}
@@ -134,14 +134,14 @@ func (save *indexSave) publishOn(ctx context.Context, q querier) error {
 	var erasures int64
 	var complete bool
 	err := q.QueryRow(ctx, publishIndex,
-		fenceArgs(save.fence, save.gen, save.parts, int64(save.sum), save.inline, save.began)...).
+		fenceArgs(save.fence, save.gen, save.parts, int64(save.sum), save.inline, save.startErasures)...).
 		Scan(&erasures, &complete, &save.replaced, &save.published)
 	switch {
 	case isNoRows(err):
 		return fenced(save.fence)
 	case err != nil:
 		return err
-	case save.began != nil && *save.began != erasures:
+	case save.startErasures != nil && *save.startErasures != erasures:
 		return fmt.Errorf("%w: %s was erased while its index was being written",
 			storeapi.ErrFenced, save.fence.Identity)
 	case !complete:
@@ -163,7 +163,7 @@ func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, bel
 // purgeParts removes the grain's index parts of the generations from … below
 // that the index row does not name, a few megabytes at a time.
 func (s *Store) purgeParts(ctx context.Context, id storeapi.Identity, from, below int64) error {
-	return stepwise(ctx, s.bulk.of(id.Tenant), partStep, `
+	return execInBatches(ctx, s.bulk.forTenant(id.Tenant), partBatchSize, `
 		DELETE FROM index_parts WHERE ctid = ANY (ARRAY(
 			SELECT p.ctid FROM index_parts p
 			WHERE p.tenant = $1 AND p.kind = $2 AND p.id = $3 AND p.gen >= $4 AND p.gen < $5
@@ -179,7 +179,7 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 	}
 	p := codec.Parts{Name: "search index of " + id.String()}
 	var gen, sum int64
-	err := s.row(
+	err := s.queryRow(
 		ctx,
 		id.Tenant,
 		`SELECT gen, parts, sum, data FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
@@ -197,7 +197,7 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 	}
 	p.Sum = uint32(sum)
 	p.Fetch = func(n int, _ []byte) (part []byte, err error) {
-		err = rowOf(ctx, s.bulk.of(id.Tenant), `
+		err = queryRowOn(ctx, s.bulk.forTenant(id.Tenant), `
 				SELECT (SELECT data FROM index_parts WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = $4 AND part = $5)`,
 			[]any{id.Tenant, id.Kind, id.ID, gen, n}, &part)
 		return part, err
@@ -207,14 +207,19 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 
 // IndexShards implements storeapi.Store.
 func (s *Store) IndexShards(ctx context.Context, id storeapi.Identity) ([]string, error) {
-	return collect(ctx, s.bulk.of(id.Tenant), `SELECT id FROM indexes WHERE tenant = $1 AND kind = $2 ORDER BY id`,
-		[]any{id.Tenant, id.Shard("").Kind}, pgx.RowTo[string])
+	return collect(
+		ctx,
+		s.bulk.forTenant(id.Tenant),
+		`SELECT id FROM indexes WHERE tenant = $1 AND kind = $2 ORDER BY id`,
+		[]any{id.Tenant, id.Shard("").Kind},
+		pgx.RowTo[string],
+	)
 }
 
 // ChangeIndexShards implements storeapi.Store. It checks the fence last, so that commits wait for the owner row only briefly.
 func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c storeapi.ShardChange) error {
 	id := f.Identity.Shard("")
-	return s.bulk.of(id.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+	return s.bulk.forTenant(id.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		for _, name := range c.Replaced() {
 			if _, err := tx.Exec(ctx, `DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
 				id.Tenant, id.Kind, name); err != nil {
@@ -235,7 +240,7 @@ func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c store
 				return err
 			}
 		}
-		tag, err := tx.Exec(ctx, holderRow, fenceArgs(f)...)
+		tag, err := tx.Exec(ctx, lockOwnerRow, fenceArgs(f)...)
 		if err == nil && tag.RowsAffected() == 0 {
 			err = fenced(f)
 		}

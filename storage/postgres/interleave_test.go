@@ -229,7 +229,7 @@ func unsafeWrites() []fencedWrite {
 
 func TestINV1_NoStaleWriteBecomesVisibleAfterTheNewOwnerHasReplayed(t *testing.T) {
 	testsize.Large(t)
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	v := startCluster(t, s, "old", "new")
 	for _, way := range []struct {
 		name     string
@@ -310,19 +310,25 @@ func takeover(
 	var replayed string
 	wrote := false
 	sessions := map[rune]*session{
-		'o': newSession(t, root(t, s.commits), statement("BEGIN"), write, func(ctx context.Context, q querier) error {
-			_, err := q.Exec(ctx, "COMMIT")
-			wrote = err == nil
-			return err
-		}),
-		'n': newSession(t, root(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
+		'o': newSession(
+			t,
+			superuserPool(t, s.commits),
+			statement("BEGIN"),
+			write,
+			func(ctx context.Context, q querier) error {
+				_, err := q.Exec(ctx, "COMMIT")
+				wrote = err == nil
+				return err
+			},
+		),
+		'n': newSession(t, superuserPool(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
 			return acquireOn(ctx, q, &next, &acquired, to, s.ttl)
 		}, statement("COMMIT"), func(ctx context.Context, q querier) (err error) {
 			replayed, err = observeOn(ctx, q, id)
 			return err
 		}),
 	}
-	observer, err := root(t, s.bulk).conn(ctx)
+	observer, err := superuserPool(t, s.bulk).conn(ctx)
 	check(t, err)
 	defer observer.Release()
 	play(ctx, t, observer, order, sessions)
@@ -345,7 +351,7 @@ func takeover(
 
 func observe(t *testing.T, s *Store, id storeapi.Identity) (out string) {
 	t.Helper()
-	check(t, root(t, s.commits).read(t.Context(), func(ctx context.Context, q querier) (err error) {
+	check(t, superuserPool(t, s.commits).read(t.Context(), func(ctx context.Context, q querier) (err error) {
 		out, err = observeOn(ctx, q, id)
 		return err
 	}))

@@ -107,9 +107,9 @@ func runAs(ctx context.Context, p runner, sql string, args ...any) (n int64, err
 // rows in every table there is, and none when none is named.
 func TestB1_INV13_NoStatementReachesAnotherTenantsRows(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	all := root(t, s.bulk)
+	all := superuserPool(t, s.bulk)
 	tables := tenantTables(t, all)
-	mine, other, nobody := s.bulk.of("acme"), s.bulk.of("globex"), s.bulk.of("")
+	mine, other, nobody := s.bulk.forTenant("acme"), s.bulk.forTenant("globex"), s.bulk.forTenant("")
 	insert := func(table, tenant string) (sql string) {
 		check(t, all.read(t.Context(), func(ctx context.Context, q querier) (err error) {
 			sql, err = insertRow(ctx, q, table, tenant)
@@ -133,7 +133,7 @@ func TestB1_INV13_NoStatementReachesAnotherTenantsRows(t *testing.T) {
 			} {
 				n, err := runAs(t.Context(), p, sql)
 				if strings.HasPrefix(sql, "SELECT") {
-					err = rowOf(t.Context(), p, sql, nil, &n)
+					err = queryRowOn(t.Context(), p, sql, nil, &n)
 				}
 				if err != nil || n != 0 {
 					t.Errorf("%s %s %d rows of %s (%v)", who, name, n, table, err)
@@ -156,7 +156,10 @@ func TestB1_INV13_NoStatementReachesAnotherTenantsRows(t *testing.T) {
 			t.Errorf("a row of %s is given away", table)
 		}
 		var n int
-		if check(t, rowOf(t.Context(), all, "SELECT count(*) FROM "+table+" WHERE tenant = 'acme'", nil, &n)); n != 1 {
+		if check(
+			t,
+			queryRowOn(t.Context(), all, "SELECT count(*) FROM "+table+" WHERE tenant = 'acme'", nil, &n),
+		); n != 1 {
 			t.Errorf("%d rows of %s are left", n, table)
 		}
 		if _, err := runAs(t.Context(), mine, "TRUNCATE "+table); sqlState(err) != codeNoPrivilege {
@@ -172,7 +175,7 @@ func TestB1_FunctionsSeeTheCallersTenantOnly(t *testing.T) {
 	v := startCluster(t, s, "a")
 	f, _, err := s.Acquire(t.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}, longPlaced(v, "a"))
 	check(t, err)
-	foreign := s.commits.of("globex")
+	foreign := s.commits.forTenant("globex")
 	_, err = runAs(t.Context(), foreign, `SELECT granary_guard_v1($1, false, $2, $3, $4, $5, $6)`,
 		1, "acme", "kb", "k", f.Epoch, f.Activation)
 	if !errors.Is(err, storeapi.ErrFenced) {
@@ -191,7 +194,7 @@ func TestB1_FunctionsSeeTheCallersTenantOnly(t *testing.T) {
 			t.Errorf("%s: %v", call, err)
 		}
 	}
-	definers, err := collect(t.Context(), root(t, s.commits), `
+	definers, err := collect(t.Context(), superuserPool(t, s.commits), `
 		SELECT proname::text FROM pg_proc WHERE pronamespace = 'public'::regnamespace AND prosecdef`, nil, pgx.RowTo[string])
 	if check(t, err); len(definers) > 0 {
 		t.Errorf("functions that run as their owner: %v", definers)
@@ -202,7 +205,7 @@ func TestB1_FunctionsSeeTheCallersTenantOnly(t *testing.T) {
 // B1: a setting ends with its statement, so that no connection carries a tenant on.
 func TestB1_NoConnectionKeepsATenant(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	f := own(t, s)
+	f := acquireFence(t, s)
 	check(t, s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 3, "e")}))
 	if list, err := s.Events(t.Context(), f.Identity, 0, 1); err != nil || len(list) != 1 {
 		t.Fatalf("%d events, %v", len(list), err)
@@ -232,8 +235,8 @@ func TestB1_NoConnectionKeepsATenant(t *testing.T) {
 func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 	url := shared.Database(t)
 	s := openAt(t, url)
-	all := root(t, s.commits)
-	bare := func() []string {
+	all := superuserPool(t, s.commits)
+	unprotected := func() []string {
 		list, err := collect(t.Context(), all, `
 			SELECT c.relname::text FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attname = 'tenant' AND NOT a.attisdropped
 			WHERE c.relnamespace = 'public'::regnamespace AND c.relkind IN ('r', 'p', 'v', 'm', 'f') AND NOT (c.relrowsecurity AND c.relforcerowsecurity
@@ -242,7 +245,7 @@ func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 		check(t, err)
 		return list
 	}
-	if list := bare(); len(list) > 0 {
+	if list := unprotected(); len(list) > 0 {
 		t.Fatalf("tables without row-level security: %v", list)
 	}
 	free, err := collect(t.Context(), all, `
@@ -251,29 +254,35 @@ func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 	if check(t, err); !slices.Equal(slices.Sorted(slices.Values(free)), slices.Sorted(maps.Keys(untenanted))) {
 		t.Errorf("tables without a tenant: %v; one that is new needs a reason in untenanted", free)
 	}
-	for table, may := range untenanted {
+	for table, allowed := range untenanted {
 		for _, privilege := range []string{"SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE"} {
 			var has bool
-			check(t, rowOf(t.Context(), all, `SELECT has_table_privilege('granary_tenant', $1, $2)`,
+			check(t, queryRowOn(t.Context(), all, `SELECT has_table_privilege('granary_tenant', $1, $2)`,
 				[]any{table, privilege}, &has))
-			if has != (privilege == may) {
+			if has != (privilege == allowed) {
 				t.Errorf("the role of tenants has %s on %s: %v", privilege, table, has)
 			}
 		}
 	}
 	_, err = runAs(t.Context(), all, `CREATE TABLE later (tenant text PRIMARY KEY, secret text NOT NULL)`)
 	check(t, err)
-	if list := bare(); !slices.Equal(list, []string{"later"}) {
+	if list := unprotected(); !slices.Equal(list, []string{"later"}) {
 		t.Errorf("a new table without policies is not noticed: %v", list)
 	}
-	if _, err := runAs(t.Context(), s.commits.of("acme"), `SELECT * FROM later`); sqlState(err) != codeNoPrivilege {
+	if _, err := runAs(
+		t.Context(),
+		s.commits.forTenant("acme"),
+		`SELECT * FROM later`,
+	); sqlState(
+		err,
+	) != codeNoPrivilege {
 		t.Errorf("a new table before the next start: %v", err)
 	}
 	openAt(t, url)
-	if list := bare(); len(list) > 0 {
+	if list := unprotected(); len(list) > 0 {
 		t.Errorf("after the next start: %v", list)
 	}
-	if n, err := runAs(t.Context(), s.commits.of("acme"),
+	if n, err := runAs(t.Context(), s.commits.forTenant("acme"),
 		`INSERT INTO later VALUES ('acme', 's')`); n != 1 || err != nil {
 		t.Errorf("a tenant's row in a new table: %v", err)
 	}
@@ -282,7 +291,7 @@ func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 // B1: sessions work as roles that own nothing. The login needs no more than to be allowed to make two roles; without that the
 // start says what an administrator has to run, and has changed nothing.
 func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
-	srv := ownServer(t, pgtest.Options{})
+	srv := dedicatedServer(t, pgtest.Options{})
 	do := func(database, statement string) {
 		t.Helper()
 		check(t, srv.Do(t.Context(), database, statement))
@@ -295,7 +304,7 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 	if !ok || errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatalf("got %v, want a RolesError", err)
 	}
-	told := err.Error()
+	message := err.Error()
 	admin, err := pgx.Connect(t.Context(), srv.URL("postgres"))
 	check(t, err)
 	defer admin.Close(context.Background())
@@ -310,16 +319,16 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 		`CREATE ROLE "app_tenant" NOLOGIN; GRANT "app_tenant" TO "app"%[1]s; CREATE ROLE "app_system" NOLOGIN; GRANT "app_system" TO "app"%[1]s;`,
 		with,
 	); denied.SQL != want ||
-		!strings.Contains(told, want) {
-		t.Fatalf("it says %q, want %q", told, want)
+		!strings.Contains(message, want) {
+		t.Fatalf("it says %q, want %q", message, want)
 	}
 	do("postgres", denied.SQL)
 	s := openAt(t, url)
-	f := own(t, s)
+	f := acquireFence(t, s)
 	check(t, s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 1, "e")}))
 	for p, want := range map[*pool]string{s.commits.pool: "app_tenant", s.bulk.pool: "app_tenant", s.wide: "app_system", s.leases: "app_system"} {
 		var role string
-		check(t, rowOf(t.Context(), p, `SELECT current_user`, nil, &role))
+		check(t, queryRowOn(t.Context(), p, `SELECT current_user`, nil, &role))
 		if role != want {
 			t.Errorf("a session is %s, want %s", role, want)
 		}
@@ -382,7 +391,7 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 		"HasContent":          {"forKeys"},
 		"PutAccesses":         {"forAccesses"},
 		"AuditTenants":        {"forAccesses"},
-		"audited":             {"forAccesses"},
+		"auditPool":           {"forAccesses"},
 		"AuditBytes":          {"forHealth"},
 		"Usage":               {"forUsage"},
 		"EndUsage":            {"forUsage"},
@@ -408,7 +417,7 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 		"finishErasures":      {"forCollection"},
 		"purgeBlobs":          {"forCollection"},
 	}
-	wide := []string{"Stats", "across", "open", "release", "shares"} // who may name the pool itself
+	wide := []string{"Stats", "crossTenant", "open", "release", "poolSizes"} // who may name the pool itself
 	got := map[string][]string{}
 	names, err := filepath.Glob("*.go")
 	check(t, err)
@@ -426,14 +435,14 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 			ast.Inspect(fn, func(n ast.Node) bool {
 				switch n := n.(type) {
 				case *ast.CallExpr:
-					if sel, ok := n.Fun.(*ast.SelectorExpr); ok && sel.Sel.Name == "across" {
+					if sel, ok := n.Fun.(*ast.SelectorExpr); ok && sel.Sel.Name == "crossTenant" {
 						if why := n.Args[0].(*ast.Ident).Name; !slices.Contains(got[fn.Name.Name], why) {
 							got[fn.Name.Name] = append(got[fn.Name.Name], why)
 						}
 					}
 				case *ast.SelectorExpr:
 					if n.Sel.Name == "wide" && !slices.Contains(wide, fn.Name.Name) {
-						t.Errorf("%s goes around across", fn.Name.Name)
+						t.Errorf("%s bypasses crossTenant", fn.Name.Name)
 					}
 				}
 				return true
@@ -449,7 +458,7 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 // changes no row of any tenant, although the login owns the tables and is a member of
 // both roles. A database whose policies are of before is put right at the next start.
 func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
-	srv := ownServer(t, pgtest.Options{})
+	srv := dedicatedServer(t, pgtest.Options{})
 	check(
 		t,
 		srv.Do(t.Context(), "postgres", `CREATE ROLE app LOGIN PASSWORD 'app' CREATEROLE`),
@@ -467,7 +476,7 @@ func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
 		_, err = runAs(t.Context(), s.wide, sql)
 		check(t, err)
 	}
-	look := func(when string) {
+	wantNoAccess := func(when string) {
 		t.Helper()
 		for _, table := range tables {
 			var n int64
@@ -486,7 +495,7 @@ func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
 			}
 		}
 	}
-	look("a new database")
+	wantNoAccess("a new database")
 	for _, table := range tables {
 		check(
 			t,
@@ -502,12 +511,12 @@ func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
 		t.Fatal("with the policies of before the login sees nothing either: the test shows nothing")
 	}
 	again := openAt(t, url)
-	look("after the next start")
+	wantNoAccess("after the next start")
 	if _, err := runAs(t.Context(), again.wide, "UPDATE owner SET tenant = tenant"); err != nil {
 		t.Errorf("the system role: %v", err)
 	}
 	for _, table := range tables { // what nodes work as sees them still
-		if check(t, rowOf(t.Context(), again.wide, "SELECT count(*) FROM "+table, nil, &n)); n != 1 {
+		if check(t, queryRowOn(t.Context(), again.wide, "SELECT count(*) FROM "+table, nil, &n)); n != 1 {
 			t.Errorf("%d rows of %s are left", n, table)
 		}
 	}

@@ -15,7 +15,7 @@ func (s *Store) Release(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
-	return s.commits.fencing(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+	return s.commits.forFencing(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 		return releaseOn(ctx, q, f)
 	})
 }
@@ -34,7 +34,7 @@ func (s *Store) Owner(ctx context.Context, id storeapi.Identity) (storeapi.Owner
 		return storeapi.Owner{}, err
 	}
 	o := storeapi.Owner{Fence: storeapi.Fence{Identity: id}}
-	err := s.row(
+	err := s.queryRow(
 		ctx,
 		id.Tenant,
 		`
@@ -74,7 +74,7 @@ func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, l
 	if limit <= 0 {
 		return nil, nil
 	}
-	return collect(ctx, s.commits.of(id.Tenant), `
+	return collect(ctx, s.commits.forTenant(id.Tenant), `
 		SELECT seq, time, type, principal, request_id, data, remote, hash FROM events
 		WHERE tenant = $1 AND kind = $2 AND id = $3
 		  AND seq > greatest($4::bigint, (SELECT erased FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3))
@@ -104,7 +104,7 @@ func (s *Store) FindIdempotency(ctx context.Context, f storeapi.Fence, key store
 	if checkText("", key.Principal, "", key.Method, "", key.Key) != nil {
 		return rec, false, s.Verify(ctx, f) // no such key can have been recorded
 	}
-	err = s.commits.of(f.Identity.Tenant).read(ctx, func(ctx context.Context, q querier) error {
+	err = s.commits.forTenant(f.Identity.Tenant).read(ctx, func(ctx context.Context, q querier) error {
 		rec, ok, err = findKeyOn(ctx, q, f, key)
 		return err
 	})
@@ -138,7 +138,7 @@ func (s *Store) Verify(ctx context.Context, f storeapi.Fence) error {
 	if err := checkFence(f); err != nil {
 		return err
 	}
-	return s.commits.of(f.Identity.Tenant).read(ctx, func(ctx context.Context, q querier) error {
+	return s.commits.forTenant(f.Identity.Tenant).read(ctx, func(ctx context.Context, q querier) error {
 		return verifyOn(ctx, q, f)
 	})
 }
@@ -160,7 +160,7 @@ func (s *Store) DueWakeups(ctx context.Context, now time.Time, limit int) ([]sto
 	if limit <= 0 {
 		return nil, nil
 	}
-	return collect(ctx, s.across(forWakeups), `
+	return collect(ctx, s.crossTenant(forWakeups), `
 		SELECT tenant, kind, id, key, due FROM wakeups
 		WHERE due <= $1 ORDER BY due, tenant, kind, id, key LIMIT $2`,
 		[]any{now, limit}, func(r pgx.CollectableRow) (storeapi.DueWakeup, error) {
@@ -201,7 +201,7 @@ func (s *Store) DeadLetters(
 	if err := checkText("tenant", id.Tenant, "kind", id.Kind, "id", id.ID, "dead letter key", after.Key); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.across(forDeadLetters), `
+	return collect(ctx, s.crossTenant(forDeadLetters), `
 		SELECT tenant, kind, id, key, name, reason, since FROM dead_letters
 		WHERE (tenant, kind, id, key) > ($1, $2, $3, $4) ORDER BY tenant, kind, id, key LIMIT $5`,
 		[]any{id.Tenant, id.Kind, id.ID, after.Key, limit}, func(r pgx.CollectableRow) (storeapi.DeadLetterRow, error) {
@@ -217,7 +217,7 @@ func (s *Store) Counters(ctx context.Context, id storeapi.Identity) ([]storeapi.
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.commits.of(id.Tenant), `
+	return collect(ctx, s.commits.forTenant(id.Tenant), `
 		SELECT name, epoch, value FROM counters WHERE tenant = $1 AND kind = $2 AND id = $3 ORDER BY name`,
 		[]any{id.Tenant, id.Kind, id.ID}, pgx.RowToStructByPos[storeapi.Counter])
 }

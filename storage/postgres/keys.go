@@ -24,7 +24,7 @@ func (s *Store) Keys(ctx context.Context, tenant string) (r storeapi.KeyRecord, 
 	if err := checkKeys("tenant", tenant); err != nil {
 		return r, err
 	}
-	err = s.row(ctx, tenant, `SELECT `+keyColumns+` FROM tenant_keys WHERE tenant = $1`, []any{tenant},
+	err = s.queryRow(ctx, tenant, `SELECT `+keyColumns+` FROM tenant_keys WHERE tenant = $1`, []any{tenant},
 		&r.Tenant, &r.Version, &r.Wrapped, &r.Master, &r.Primary, &r.Created, &r.Rotated)
 	if isNoRows(err) {
 		return r, fmt.Errorf("%w: keys of %s", storeapi.ErrNotFound, tenant)
@@ -57,7 +57,7 @@ func (s *Store) PutKeys(ctx context.Context, r storeapi.KeyRecord) error {
 		return err
 	}
 	if r.Version == 1 {
-		return s.commits.of(r.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+		return s.commits.forTenant(r.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 			return put(
 				ctx,
 				q,
@@ -65,7 +65,7 @@ func (s *Store) PutKeys(ctx context.Context, r storeapi.KeyRecord) error {
 			)
 		})
 	}
-	return s.across(forKeys).transact(ctx, func(ctx context.Context, tx querier) error {
+	return s.crossTenant(forKeys).transact(ctx, func(ctx context.Context, tx querier) error {
 		if _, err := tx.Exec(ctx, keysLock); err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func (s *Store) DestroyKeys(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}
-	return s.across(forKeys).transact(ctx, func(ctx context.Context, tx querier) error {
+	return s.crossTenant(forKeys).transact(ctx, func(ctx context.Context, tx querier) error {
 		if _, err := tx.Exec(ctx, keysLock); err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]storea
 	}
 	return collect(
 		ctx,
-		s.across(forKeys),
+		s.crossTenant(forKeys),
 		`SELECT `+keyColumns+` FROM tenant_keys WHERE tenant > $1 ORDER BY tenant LIMIT $2`,
 		[]any{after, limit},
 		scanKeys,
@@ -117,12 +117,18 @@ func (s *Store) KeyChanges(
 	limit int,
 ) (out []storeapi.KeyChange, last int64, err error) {
 	if after < 0 {
-		err = rowOf(ctx, s.across(forKeys), `SELECT coalesce(max(mark), 0) FROM tenant_keys WHERE mark > 0`, nil, &last)
+		err = queryRowOn(
+			ctx,
+			s.crossTenant(forKeys),
+			`SELECT coalesce(max(mark), 0) FROM tenant_keys WHERE mark > 0`,
+			nil,
+			&last,
+		)
 		return nil, last, err
 	}
 	out, err = collect(
 		ctx,
-		s.across(forKeys),
+		s.crossTenant(forKeys),
 		`SELECT mark, tenant, version, wrapped = '' FROM tenant_keys WHERE mark > $1 AND mark > 0 ORDER BY mark LIMIT $2`,
 		[]any{after, limit},
 		pgx.RowToStructByPos[storeapi.KeyChange],
@@ -134,8 +140,8 @@ func (s *Store) KeyChanges(
 }
 
 // HasContent implements storeapi.KeyStore.
-func (s *Store) HasContent(ctx context.Context) (there bool, err error) {
-	err = rowOf(ctx, s.across(forKeys), `SELECT EXISTS (SELECT 1 FROM owner) OR EXISTS (SELECT 1 FROM blobs)`,
-		nil, &there)
-	return there, err
+func (s *Store) HasContent(ctx context.Context) (hasContent bool, err error) {
+	err = queryRowOn(ctx, s.crossTenant(forKeys), `SELECT EXISTS (SELECT 1 FROM owner) OR EXISTS (SELECT 1 FROM blobs)`,
+		nil, &hasContent)
+	return hasContent, err
 }

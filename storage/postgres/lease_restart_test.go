@@ -17,7 +17,7 @@ import (
 )
 
 // keeper renews a node's lease and, now and then, changes the view.
-type keeper struct {
+type leaseRenewer struct {
 	s    *Store
 	name string
 
@@ -28,7 +28,7 @@ type keeper struct {
 	failed  int
 }
 
-func (k *keeper) run(ctx context.Context, stop <-chan struct{}) error {
+func (k *leaseRenewer) run(ctx context.Context, stop <-chan struct{}) error {
 	for n := 0; ; n++ {
 		select {
 		case <-stop:
@@ -51,7 +51,7 @@ func (k *keeper) run(ctx context.Context, stop <-chan struct{}) error {
 	}
 }
 
-func (k *keeper) note(sent time.Time, version int64, err error) error {
+func (k *leaseRenewer) note(sent time.Time, version int64, err error) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch {
@@ -68,24 +68,24 @@ func (k *keeper) note(sent time.Time, version int64, err error) error {
 
 func TestE5_RenewedLeasesAndCommittedViewsSurviveACrashOfTheServer(t *testing.T) {
 	testsize.Long(t)
-	srv := ownServer(t, pgtest.Options{Fsync: true})
-	s := openPatient(t, srv.URL("postgres"), patience)
+	srv := dedicatedServer(t, pgtest.Options{Fsync: true})
+	s := openWithLongTimeouts(t, srv.URL("postgres"), longTimeout)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	startCluster(t, s, "a", "b", "c")
-	keepers := []*keeper{{s: s, name: "a"}, {s: s, name: "b"}, {s: s, name: "c"}}
+	renewers := []*leaseRenewer{{s: s, name: "a"}, {s: s, name: "b"}, {s: s, name: "c"}}
 	stop := make(chan struct{})
-	errs := make([]error, len(keepers))
+	errs := make([]error, len(renewers))
 	var wg sync.WaitGroup
-	for i, k := range keepers {
+	for i, k := range renewers {
 		wg.Go(func() { errs[i] = k.run(ctx, stop) })
 	}
 	for _, mode := range []pgtest.Mode{pgtest.Immediate, pgtest.Fast, pgtest.Immediate} {
-		wantRenewals(ctx, t, keepers, 20)
+		wantRenewals(ctx, t, renewers, 20)
 		check(t, srv.Restart(ctx, mode))
 		back := time.Now()
-		known := make([]keeper, len(keepers))
-		for i, k := range keepers {
+		known := make([]leaseRenewer, len(renewers))
+		for i, k := range renewers {
 			k.mu.Lock()
 			known[i].sent, known[i].version = k.sent, k.version
 			k.mu.Unlock()
@@ -97,7 +97,7 @@ func TestE5_RenewedLeasesAndCommittedViewsSurviveACrashOfTheServer(t *testing.T)
 		check(t, err)
 		v, err := s.View(ctx)
 		check(t, err)
-		for i, k := range keepers {
+		for i, k := range renewers {
 			if row := rows[nodeID(k.name)]; row.Expires.Before(known[i].sent.Add(s.ttl)) {
 				t.Fatalf("lease of %s ends %v, though a renewal of %v was acknowledged",
 					k.name, row.Expires, known[i].sent)
@@ -106,13 +106,13 @@ func TestE5_RenewedLeasesAndCommittedViewsSurviveACrashOfTheServer(t *testing.T)
 				t.Fatalf("view is %d, though %s was told of %d", v.Version, k.name, known[i].version)
 			}
 		}
-		wantRenewals(ctx, t, keepers, 1)
+		wantRenewals(ctx, t, renewers, 1)
 		t.Logf("first renewal of all %v after the server was back", time.Since(back))
 	}
 	close(stop)
 	wg.Wait()
 	check(t, errors.Join(errs...), ctx.Err())
-	for _, k := range keepers {
+	for _, k := range renewers {
 		if k.failed == 0 {
 			t.Fatalf("no renewal of %s failed: the restarts hit nothing", k.name)
 		}
@@ -121,14 +121,14 @@ func TestE5_RenewedLeasesAndCommittedViewsSurviveACrashOfTheServer(t *testing.T)
 }
 
 // wantRenewals waits until each has had n more.
-func wantRenewals(ctx context.Context, t *testing.T, keepers []*keeper, n int) {
+func wantRenewals(ctx context.Context, t *testing.T, renewers []*leaseRenewer, n int) {
 	t.Helper()
-	acked := func(k *keeper) int {
+	acked := func(k *leaseRenewer) int {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		return k.acked
 	}
-	for _, k := range keepers {
+	for _, k := range renewers {
 		for target := acked(k) + n; acked(k) < target && ctx.Err() == nil; {
 			time.Sleep(time.Millisecond) // they run by themselves: there is no signal to wait for
 		}

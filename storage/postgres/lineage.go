@@ -29,7 +29,7 @@ type home struct {
 }
 
 // arrival is the situation of a node that claims a database.
-type arrival struct {
+type claimant struct {
 	Witness
 	found     server
 	home      *home  // nil: only earlier releases have used the database
@@ -41,12 +41,12 @@ type arrival struct {
 type verdict uint8
 
 const (
-	original verdict = iota // the database continues the cluster
-	copied                  // it is a copy: pause it and give it a new cluster id
-	mistaken                // an earlier node took it for a copy: undo that
+	original      verdict = iota // the database continues the cluster
+	copied                       // it is a copy: pause it and give it a new cluster id
+	wronglyPaused                // an earlier node took it for a copy: undo that
 )
 
-func (a arrival) judge() verdict {
+func (a claimant) classify() verdict {
 	h := a.home
 	switch {
 	case h == nil && a.abandoned && !a.Running && !a.Upgraded:
@@ -54,7 +54,7 @@ func (a arrival) judge() verdict {
 	case h == nil:
 		return original
 	case h.parent != "" && h.parent == a.ClusterID && (a.Running || !h.restored):
-		return mistaken
+		return wronglyPaused
 	case a.Running, h.database == a.found.database() && h.started == a.found.started:
 		return original
 	case a.isRestored():
@@ -67,36 +67,36 @@ func (a arrival) judge() verdict {
 	return copied
 }
 
-func (a arrival) isSameHistory() bool {
+func (a claimant) isSameHistory() bool {
 	return a.home.database == a.found.database() && a.home.timeline == a.found.timeline
 }
 
 // isRestored reports whether the database is a logical copy of a running cluster. A planned move
 // stops the nodes first.
-func (a arrival) isRestored() bool {
+func (a claimant) isRestored() bool {
 	return a.active && (a.home == nil || a.home.database != a.found.database())
 }
 
 // heartbeatLife is how long the heartbeat of a stopped node is kept.
-const heartbeatLife = 7 * 24 * time.Hour
+const heartbeatRetention = 7 * 24 * time.Hour
 
 // Claim records that the cluster runs on this database, starts the store's heartbeat, and returns
 // the cluster's id. If the database is a copy, it pauses the cluster. Call it before the node joins.
 func (s *Store) Claim(ctx context.Context, w Witness) (clusterID string, err error) {
-	a := arrival{Witness: w, found: *s.anchor.server.Load()}
+	a := claimant{Witness: w, found: *s.anchor.server.Load()}
 	if a.abandoned, err = s.isAbandoned(ctx, w); err != nil {
 		return "", err
 	}
 	var diverged *time.Time
-	err = s.across(forSecrets).transact(ctx, func(ctx context.Context, tx querier) error {
+	err = s.crossTenant(forSecrets).transact(ctx, func(ctx context.Context, tx querier) error {
 		if err := a.read(ctx, tx); err != nil {
 			return err
 		}
-		if clusterID, err = a.settle(ctx, tx); err != nil {
+		if clusterID, err = a.applyVerdict(ctx, tx); err != nil {
 			return err
 		}
 		if _, err := tx.Exec(ctx, `DELETE FROM node_heartbeat WHERE at < clock_timestamp() - $1::interval`,
-			heartbeatLife); err != nil {
+			heartbeatRetention); err != nil {
 			return err
 		}
 		err := tx.QueryRow(ctx, `
@@ -134,7 +134,7 @@ func (s *Store) Diverged() time.Time {
 }
 
 // read locks the cluster's identity and reads it.
-func (a *arrival) read(ctx context.Context, tx querier) error {
+func (a *claimant) read(ctx context.Context, tx querier) error {
 	if _, err := tx.Exec(ctx, `SELECT FROM data_format FOR UPDATE`); err != nil {
 		return err
 	}
@@ -161,9 +161,9 @@ func (a *arrival) read(ctx context.Context, tx querier) error {
 }
 
 // settle carries out the verdict and returns the cluster's id.
-func (a *arrival) settle(ctx context.Context, tx querier) (string, error) {
+func (a *claimant) applyVerdict(ctx context.Context, tx querier) (string, error) {
 	id, next := a.clusterID, home{}
-	switch a.judge() {
+	switch a.classify() {
 	case original:
 		if a.home != nil {
 			next = *a.home
@@ -177,7 +177,7 @@ func (a *arrival) settle(ctx context.Context, tx querier) (string, error) {
 		if id = uuid.NewString(); tag.RowsAffected() > 0 { // an earlier pause is never undone
 			next.parent, next.restored = a.clusterID, a.isRestored()
 		}
-	case mistaken:
+	case wronglyPaused:
 		id = a.home.parent
 		if _, err := tx.Exec(ctx, `DELETE FROM cluster_pause WHERE reason = $1`,
 			string(storeapi.PausedAsCopy)); err != nil {
@@ -201,7 +201,7 @@ type leaseEnds map[string]int64
 // readLeases also reports whether an active member has an unexpired lease.
 func (s *Store) readLeases(ctx context.Context) (ends leaseEnds, held bool, err error) {
 	ends = make(leaseEnds)
-	_, err = collect(ctx, s.across(forSecrets), `
+	_, err = collect(ctx, s.crossTenant(forSecrets), `
 		SELECT addr, max(expires), bool_or(final = '' AND expires > clock_timestamp()) FROM node_lease WHERE final <> 'left' GROUP BY addr`,
 		nil, func(r pgx.CollectableRow) (addr string, err error) {
 			var end time.Time
@@ -225,7 +225,7 @@ func (s *Store) isAbandoned(ctx context.Context, w Witness) (bool, error) {
 	}
 	s.firstLeases.CompareAndSwap(nil, &first)
 	var suspect bool
-	err = rowOf(ctx, s.across(forSecrets), `
+	err = queryRowOn(ctx, s.crossTenant(forSecrets), `
 		SELECT NOT EXISTS (SELECT FROM cluster_home) AND EXISTS (SELECT FROM cluster_view WHERE active <> '{}')`, nil, &suspect)
 	if err != nil || !suspect || w.Running || w.Upgraded {
 		return false, err

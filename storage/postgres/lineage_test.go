@@ -29,7 +29,7 @@ func TestO2_CopiesAreToldFromFailoversAndMoves(t *testing.T) {
 		upgraded  = changed(func(s *server) { s.system = "2" })
 		template  = changed(func(s *server) { s.objects, s.started = "6/9", before.started })
 
-		stranger, member, running = Witness{}, Witness{ClusterID: "id"}, Witness{ClusterID: "id", Running: true}
+		newNode, member, running = Witness{}, Witness{ClusterID: "id"}, Witness{ClusterID: "id", Running: true}
 	)
 	for name, c := range map[string]struct {
 		found  server
@@ -37,21 +37,21 @@ func TestO2_CopiesAreToldFromFailoversAndMoves(t *testing.T) {
 		active bool
 		want   verdict
 	}{
-		"a new node joins":                         {before, stranger, true, original},
-		"everything was restarted":                 {restarted, stranger, false, original},
+		"a new node joins":                         {before, newNode, true, original},
+		"everything was restarted":                 {restarted, newNode, false, original},
 		"everything crashed":                       {restarted, member, true, original},
-		"a snapshot at the same address":           {restarted, stranger, true, copied},
-		"a snapshot of a stopped cluster":          {snapshot, stranger, false, copied},
+		"a snapshot at the same address":           {restarted, newNode, true, copied},
+		"a snapshot of a stopped cluster":          {snapshot, newNode, false, copied},
 		"a failover under running nodes":           {promoted, running, true, original},
 		"a failover while the nodes were down":     {promoted, member, true, original},
-		"a promoted base backup":                   {promoted, stranger, true, copied},
+		"a promoted base backup":                   {promoted, newNode, true, copied},
 		"the directory of an earlier drill":        {promoted, Witness{ClusterID: "drill"}, true, copied},
 		"a planned move":                           {upgraded, member, false, original},
 		"an upgrade under running nodes":           {upgraded, running, true, original},
-		"a dump of a running cluster":              {upgraded, stranger, true, copied},
+		"a dump of a running cluster":              {upgraded, newNode, true, copied},
 		"the cluster's own node on such a dump":    {upgraded, member, true, copied},
-		"a template of a stopped cluster":          {template, stranger, false, copied},
-		"a dump into another database of a server": {template, stranger, true, copied},
+		"a template of a stopped cluster":          {template, newNode, false, copied},
+		"a dump into another database of a server": {template, newNode, true, copied},
 	} {
 		h := &home{
 			database: before.database(),
@@ -59,7 +59,7 @@ func TestO2_CopiesAreToldFromFailoversAndMoves(t *testing.T) {
 			timeline: before.timeline,
 			address:  before.address,
 		}
-		if got := (arrival{Witness: c.node, found: c.found, home: h, clusterID: "id", active: c.active}).judge(); got != c.want {
+		if got := (claimant{Witness: c.node, found: c.found, home: h, clusterID: "id", active: c.active}).classify(); got != c.want {
 			t.Errorf("%s: verdict %d, want %d", name, got, c.want)
 		}
 	}

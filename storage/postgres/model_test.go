@@ -41,7 +41,7 @@ func (m *model) lease(id protocol.NodeID) (protocol.LeaseRow, bool) {
 	return row, ok
 }
 
-func (m *model) later(d time.Duration) {
+func (m *model) advanceTime(d time.Duration) {
 	for id, row := range m.leases {
 		row.Expires = row.Expires.Add(-d)
 		m.leases[id] = row
@@ -69,13 +69,13 @@ type history struct {
 
 func TestStatementsDoWhatTheProtocolSays_A4_E5(t *testing.T) {
 	testsize.Large(t)
-	s := openPatient(t, shared.Database(t), patience, func(c *Config) { c.LeaseTTL = modelTTL })
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout, func(c *Config) { c.LeaseTTL = modelTTL })
 	histories, steps := testsize.Of(30, 10), 250
 	seen := map[string]int{}
 	base := testsize.Of(rand.Uint64(), 1) // few histories reach every outcome only with known seeds
 	for n := range histories {
 		seed := base + uint64(n)
-		check(t, root(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
+		check(t, superuserPool(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
 			_, err := q.Exec(ctx, "TRUNCATE owner, events, node_lease, cluster_view")
 			return err
 		}))
@@ -142,12 +142,12 @@ func (h *history) step() {
 	case n < 90:
 		h.use()
 	case n < 93:
-		h.look()
+		h.compareLeases()
 	default:
 		d := time.Duration(1+h.rng.IntN(25)) * time.Minute
 		h.last = fmt.Sprint("later by ", d)
-		later(h.t, h.s, d)
-		h.m.later(d)
+		advanceTime(h.t, h.s, d)
+		h.m.advanceTime(d)
 	}
 }
 
@@ -386,7 +386,7 @@ func (h *history) sameOwner(k string, id storeapi.Identity) {
 }
 
 // look compares all rows of the leases, and the view as it is read alone.
-func (h *history) look() {
+func (h *history) compareLeases() {
 	h.last = "look"
 	v, err := h.s.View(h.t.Context())
 	if err != nil {

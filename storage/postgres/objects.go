@@ -37,14 +37,14 @@ func execOn(ctx context.Context, p runner, query string, args ...any) (rows int6
 
 // BeginObject implements storeapi.ObjectStore.
 func (s *Store) BeginObject(ctx context.Context, o storeapi.Object) error {
-	return execute(ctx, s.bulk.of(o.Tenant),
+	return execute(ctx, s.bulk.forTenant(o.Tenant),
 		`INSERT INTO objects (tenant, blob, id, namespace) VALUES ($1, $2, $3, $4)`,
 		o.Tenant, o.Blob, o.ID, o.Namespace)
 }
 
 // CommitObject implements storeapi.ObjectStore.
 func (s *Store) CommitObject(ctx context.Context, o storeapi.Object, size int64, note, pointer []byte) error {
-	rows, err := execOn(ctx, s.bulk.of(o.Tenant), `
+	rows, err := execOn(ctx, s.bulk.forTenant(o.Tenant), `
 		WITH o AS (`+makeObjectLive+` RETURNING tenant, blob),
 		b AS (INSERT INTO blobs (tenant, id, ready, size, sha256, note, parts) SELECT tenant, blob, true, $5::bigint, '', $6::bytea, 1 FROM o RETURNING tenant, id)
 		INSERT INTO blob_parts (tenant, id, part, data) SELECT tenant, id, 0, $7::bytea FROM b`,
@@ -57,7 +57,7 @@ func (s *Store) CommitObject(ctx context.Context, o storeapi.Object, size int64,
 
 // HasObject implements storeapi.ObjectStore.
 func (s *Store) HasObject(ctx context.Context, o storeapi.Object) (found bool, err error) {
-	err = s.row(
+	err = s.queryRow(
 		ctx,
 		o.Tenant,
 		`SELECT EXISTS (SELECT FROM objects`+theObject+`)`,
@@ -71,7 +71,7 @@ func (s *Store) HasObject(ctx context.Context, o storeapi.Object) (found bool, e
 func (s *Store) AbandonObject(ctx context.Context, o storeapi.Object) error {
 	return execute(
 		ctx,
-		s.bulk.of(o.Tenant),
+		s.bulk.forTenant(o.Tenant),
 		`UPDATE objects SET state = 2, changed = 'epoch'`+theObject+` AND state = 0`,
 		o.Tenant,
 		o.Blob,
@@ -82,7 +82,7 @@ func (s *Store) AbandonObject(ctx context.Context, o storeapi.Object) error {
 // SwapBlob implements storeapi.ObjectStore.
 func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (bool, error) {
 	var sourceErr error // the pool would take it for a lost connection
-	err := s.bulk.of(swap.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+	err := s.bulk.forTenant(swap.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		if err := swapObjects(ctx, tx, swap); err != nil {
 			return err
 		}
@@ -161,7 +161,7 @@ func swapObjects(ctx context.Context, tx querier, swap storeapi.BlobSwap) error 
 
 // ErasableObjects implements storeapi.ObjectStore.
 func (s *Store) ErasableObjects(ctx context.Context, id storeapi.Identity, limit int) ([]storeapi.Object, error) {
-	list, err := collect(ctx, s.bulk.of(id.Tenant), `
+	list, err := collect(ctx, s.bulk.forTenant(id.Tenant), `
 		SELECT o.* FROM (VALUES ('', ''), ($2::text, $3::text)) AS g (kind, id), LATERAL (
 			SELECT `+objectColumns+` FROM objects
 			WHERE state = 2 AND owner_id = g.id AND tenant = $1 AND owner_kind BETWEEN g.kind AND g.kind ORDER BY owner_kind LIMIT $4) o
@@ -176,7 +176,7 @@ func (s *Store) unlessBackingUp(ctx context.Context, list []storeapi.Object, err
 		return nil, err
 	}
 	var running bool
-	err = rowOf(ctx, s.across(forBackup), `
+	err = queryRowOn(ctx, s.crossTenant(forBackup), `
 		SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = $1
 			AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))`, []any{int64(backupLock)}, &running)
 	if err == nil && running {

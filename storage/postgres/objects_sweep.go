@@ -16,7 +16,7 @@ func (s *Store) ExpiredObjects(
 	age, unclaimedAge time.Duration,
 	limit int,
 ) ([]storeapi.Object, error) {
-	list, err := collect(ctx, s.across(forObjects), `
+	list, err := collect(ctx, s.crossTenant(forObjects), `
 		(SELECT `+objectColumns+` FROM objects WHERE namespace = $1 AND state = 2 AND changed <= now() - $2::interval ORDER BY changed LIMIT $4)
 		UNION ALL
 		(SELECT `+objectColumns+` FROM objects WHERE state = 2 AND owner_id = '' AND blob <> ''
@@ -28,18 +28,18 @@ func (s *Store) ExpiredObjects(
 // ForgetObjects implements storeapi.ObjectStore.
 func (s *Store) ForgetObjects(ctx context.Context, list []storeapi.Object) error {
 	ids := column(list, func(o *storeapi.Object) string { return o.ID })
-	return execute(ctx, s.across(forObjects), `DELETE FROM objects WHERE id = ANY ($1) AND state + 0 = 2`, ids)
+	return execute(ctx, s.crossTenant(forObjects), `DELETE FROM objects WHERE id = ANY ($1) AND state + 0 = 2`, ids)
 }
 
 // AbandonUploads implements storeapi.ObjectStore.
 func (s *Store) AbandonUploads(ctx context.Context, namespace string, age time.Duration) error {
-	return execute(ctx, s.across(forObjects), `
+	return execute(ctx, s.crossTenant(forObjects), `
 		UPDATE objects SET state = 2, changed = 'epoch' WHERE namespace = $1 AND state = 0 AND changed <= now() - $2::interval`, namespace, age)
 }
 
 // RecordOrphans implements storeapi.ObjectStore.
 func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []string) (int, error) {
-	rows, err := execOn(ctx, s.across(forObjects), `
+	rows, err := execOn(ctx, s.crossTenant(forObjects), `
 		INSERT INTO objects (tenant, blob, id, namespace, state)
 		SELECT $1, '', listed.id, $2, 2 FROM unnest($3::text[]) AS listed (id)
 		WHERE (SELECT true FROM objects o WHERE o.id = listed.id LIMIT 1) IS NULL
@@ -49,7 +49,7 @@ func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []strin
 
 // IsUploading implements storeapi.ObjectStore.
 func (s *Store) IsUploading(ctx context.Context, id string) (uploading bool, err error) {
-	err = rowOf(ctx, s.across(forObjects), `SELECT coalesce(min(state), 2) = 0 FROM objects WHERE id = $1`,
+	err = queryRowOn(ctx, s.crossTenant(forObjects), `SELECT coalesce(min(state), 2) = 0 FROM objects WHERE id = $1`,
 		[]any{id}, &uploading)
 	return uploading, err
 }
@@ -58,7 +58,7 @@ func (s *Store) IsUploading(ctx context.Context, id string) (uploading bool, err
 func (s *Store) CountObjects(ctx context.Context) ([]storeapi.ObjectCount, error) {
 	return collect(
 		ctx,
-		s.across(forObjects),
+		s.crossTenant(forObjects),
 		`SELECT namespace, state, count(*), sum(size)::bigint FROM objects GROUP BY 1, 2`,
 		nil,
 		pgx.RowToStructByPos[storeapi.ObjectCount],
@@ -73,7 +73,7 @@ func (s *Store) LargeBlobs(
 	inBucket bool,
 	limit int,
 ) (list []storeapi.BlobRef, next storeapi.BlobRef, err error) {
-	seen, err := collect(ctx, s.across(forObjects), `
+	seen, err := collect(ctx, s.crossTenant(forObjects), `
 		SELECT tenant, id, size > $3 AND ready AND NOT deleted AND note IS NOT NULL
 			AND $4 = coalesce((SELECT bool_or(state = 1) FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id), false)
 		FROM blobs b WHERE (tenant, id) > ($1, $2) ORDER BY tenant, id LIMIT $5`,
@@ -91,25 +91,25 @@ func (s *Store) LargeBlobs(
 
 // AddNamespace implements storeapi.ObjectStore.
 func (s *Store) AddNamespace(ctx context.Context, id string) error {
-	return execute(ctx, s.across(forObjects),
+	return execute(ctx, s.crossTenant(forObjects),
 		`INSERT INTO object_namespaces (id, owner) VALUES ($1, $1) ON CONFLICT DO NOTHING`, id)
 }
 
 // Namespaces implements storeapi.ObjectStore.
 func (s *Store) Namespaces(ctx context.Context) ([]storeapi.Namespace, error) {
-	return collect(ctx, s.across(forObjects), `
+	return collect(ctx, s.crossTenant(forObjects), `
 		SELECT id, owner, (SELECT changed FROM objects WHERE namespace = n.id ORDER BY state, changed LIMIT 1) IS NOT NULL
 		FROM object_namespaces n ORDER BY id`, nil, pgx.RowToStructByPos[storeapi.Namespace])
 }
 
 // AdoptNamespaces implements storeapi.ObjectStore.
 func (s *Store) AdoptNamespaces(ctx context.Context, owner string) error {
-	return execute(ctx, s.across(forObjects), `UPDATE object_namespaces SET owner = $1`, owner)
+	return execute(ctx, s.crossTenant(forObjects), `UPDATE object_namespaces SET owner = $1`, owner)
 }
 
 // ClaimListing implements storeapi.ObjectStore.
 func (s *Store) ClaimListing(ctx context.Context, namespace string, interval time.Duration) (bool, error) {
-	rows, err := execOn(ctx, s.across(forObjects),
+	rows, err := execOn(ctx, s.crossTenant(forObjects),
 		`UPDATE object_namespaces SET listed = now() WHERE id = $1 AND listed <= now() - $2::interval`,
 		namespace, interval)
 	return rows > 0, err

@@ -71,7 +71,10 @@ func forwardFiltered(ctx context.Context, client net.Conn, address string) {
 }
 
 func TestE5_SessionParametersAreSentInOptions(t *testing.T) {
-	srv := ownServer(t, pgtest.Options{TCP: true, Settings: []string{"default_transaction_isolation=serializable"}})
+	srv := dedicatedServer(
+		t,
+		pgtest.Options{TCP: true, Settings: []string{"default_transaction_isolation=serializable"}},
+	)
 	u, err := url.Parse(srv.URL("postgres"))
 	check(t, err)
 	u.RawQuery += "&TimeZone=Asia/Tokyo&options=-c%20work_mem%3D7MB%20-c%20lock_timeout%3D0%20-c%20role%3Dnone"

@@ -99,7 +99,7 @@ func TestINV4_CommitRunsOnWhenItsCallerIsGone(t *testing.T) {
 }
 
 func TestDatabaseThatIsDownIsUnavailableAndComesBack(t *testing.T) {
-	srv := ownServer(t, pgtest.Options{})
+	srv := dedicatedServer(t, pgtest.Options{})
 	s := openAt(t, srv.URL("postgres"))
 	id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k"}
 	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
@@ -162,7 +162,7 @@ func TestServerErrorsSayWhatIsKnown(t *testing.T) {
 var emptyServer pgtest.Template
 
 // ownServer is a server that a test may stop.
-func ownServer(t *testing.T, opts pgtest.Options) *pgtest.Server {
+func dedicatedServer(t *testing.T, opts pgtest.Options) *pgtest.Server {
 	t.Helper()
 	opts.Home = emptyServer.Copy(t)
 	srv, err := pgtest.Start(t.Context(), opts)

@@ -60,7 +60,7 @@ func TestO3_NoPlanDependsOnStatistics(t *testing.T) {
 	testsize.Large(t)
 	s := openAt(
 		t,
-		ownServer(
+		dedicatedServer(
 			t,
 			pgtest.Options{Settings: []string{"autovacuum=off", "allow_in_place_tablespaces=on"}},
 		).URL(
@@ -115,19 +115,19 @@ type indexKey struct {
 
 func (p *planChecker) exec(sql string) {
 	p.t.Helper()
-	_, err := root(p.t, p.store.bulk).Exec(p.t.Context(), sql)
+	_, err := superuserPool(p.t, p.store.bulk).Exec(p.t.Context(), sql)
 	check(p.t, err)
 }
 
 func (p *planChecker) column(sql string, args ...any) []string {
 	p.t.Helper()
-	list, err := collect(p.t.Context(), root(p.t, p.store.bulk), sql, args, pgx.RowTo[string])
+	list, err := collect(p.t.Context(), superuserPool(p.t, p.store.bulk), sql, args, pgx.RowTo[string])
 	check(p.t, err)
 	return list
 }
 
 func (p *planChecker) readIndexes() {
-	all := root(p.t, p.store.bulk)
+	all := superuserPool(p.t, p.store.bulk)
 	list, err := collect(p.t.Context(), all, `
 		SELECT indexrelid::regclass::text, indisunique, ARRAY(SELECT pg_get_indexdef(indexrelid, n, true) FROM generate_series(1, indnkeyatts) AS n)
 		FROM pg_index WHERE indexrelid >= 16384`, nil, pgx.RowToStructByPos[indexKey])

@@ -24,27 +24,27 @@ type querier interface {
 
 // wire is a connection, or a transaction on one, that can send several statements
 // at once.
-type wire interface {
+type batchQuerier interface {
 	querier
 	SendBatch(ctx context.Context, b *pgx.Batch) pgx.BatchResults
 }
 
 // resetEvery bounds how often broken connections make a pool drop all of its.
-const resetEvery = time.Second
+const minResetInterval = time.Second
 
 // pool is the connections of one purpose, all with the same session settings.
 type pool struct {
 	*pgxpool.Pool
-	timeout   time.Duration // of a write once it has begun
-	patience  time.Duration // how long an operation waits for a connection
-	lastReset atomic.Int64  // unix nanoseconds
-	resets    atomic.Int64
+	timeout        time.Duration // of a write once it has begun
+	acquireTimeout time.Duration // how long an operation waits for a connection
+	lastReset      atomic.Int64  // unix nanoseconds
+	resets         atomic.Int64
 }
 
 // adjust sets what no start-up parameter can: synchronous_commit is switched
 // on where it is off, and kept where it asks for more than that;
 // transaction_timeout exists from PostgreSQL 17 on.
-const adjust = `
+const adjustSession = `
 	SELECT CASE WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'on', false) END,
 		CASE WHEN current_setting('transaction_timeout', true) IS NOT NULL THEN set_config('transaction_timeout', $1, false) END`
 
@@ -55,7 +55,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	if err != nil {
 		return nil, err
 	}
-	limits(pc, lock, statement)
+	setTimeouts(pc, lock, statement)
 	setSession(pc, "role", role)
 	restrictPlans(pc)
 	pc.MaxConns = size
@@ -63,7 +63,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	pc.MaxConnIdleTime = 5 * time.Minute
 	pc.PingTimeout = time.Second
 	pc.AfterConnect = func(ctx context.Context, c *pgx.Conn) error {
-		_, err := c.Exec(ctx, adjust, pgx.QueryExecModeExec, millis(2*statement))
+		_, err := c.Exec(ctx, adjustSession, pgx.QueryExecModeExec, millis(2*statement))
 		if err == nil && cfg.anchor != nil {
 			err = cfg.anchor.admit(ctx, c)
 		}
@@ -77,7 +77,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
-	return &pool{Pool: pp, timeout: statement, patience: min(connectTimeout, statement)}, nil
+	return &pool{Pool: pp, timeout: statement, acquireTimeout: min(connectTimeout, statement)}, nil
 }
 
 // conn takes a connection. Nothing has been sent when it fails.
@@ -85,7 +85,7 @@ func (p *pool) conn(ctx context.Context) (*pgxpool.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	wait, cancel := context.WithTimeout(ctx, p.patience)
+	wait, cancel := context.WithTimeout(ctx, p.acquireTimeout)
 	defer cancel()
 	c, err := p.Acquire(wait)
 	switch {
@@ -94,36 +94,36 @@ func (p *pool) conn(ctx context.Context) (*pgxpool.Conn, error) {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
-	return nil, lostError{fmt.Errorf("%w: no connection: %w", storeapi.ErrUnavailable, err)}
+	return nil, connLostError{fmt.Errorf("%w: no connection: %w", storeapi.ErrUnavailable, err)}
 }
 
 // lostError is of an operation whose connection ended before its answer, or that got none.
-type lostError struct{ error }
+type connLostError struct{ error }
 
 // Unwrap gives the cause.
-func (e lostError) Unwrap() error { return e.error }
+func (e connLostError) Unwrap() error { return e.error }
 
 // release gives a connection back after an operation that ended with err, which it
 // returns. It is a lostError if there is no connection any more.
 func (p *pool) release(c *pgxpool.Conn, err error) error {
 	broken := c.Conn().IsClosed()
 	c.Release()
-	p.distrust(broken, err)
+	p.resetIfBroken(broken, err)
 	if broken && err != nil {
-		return lostError{err}
+		return connLostError{err}
 	}
 	return err
 }
 
 // distrust drops all connections when the server or the network has ended one: the
 // others have ended too, and would fail one operation each.
-func (p *pool) distrust(broken bool, err error) {
-	gone := broken && !pgconn.Timeout(err) && !errors.Is(err, context.Canceled) // not: ended by ourselves
-	if !gone && sqlState(err) != codeReadOnly {
+func (p *pool) resetIfBroken(broken bool, err error) {
+	lost := broken && !pgconn.Timeout(err) && !errors.Is(err, context.Canceled) // not: ended by ourselves
+	if !lost && sqlState(err) != codeReadOnly {
 		return
 	}
 	last, now := p.lastReset.Load(), time.Now().UnixNano()
-	if now-last > int64(resetEvery) && p.lastReset.CompareAndSwap(last, now) {
+	if now-last > int64(minResetInterval) && p.lastReset.CompareAndSwap(last, now) {
 		p.resets.Add(1)
 		p.Reset()
 	}
@@ -131,10 +131,10 @@ func (p *pool) distrust(broken bool, err error) {
 
 // read runs a query of the caller: its context ends it.
 func (p *pool) read(ctx context.Context, run func(context.Context, querier) error) error {
-	return p.readOn(ctx, func(ctx context.Context, w wire) error { return run(ctx, w) })
+	return p.readOn(ctx, func(ctx context.Context, w batchQuerier) error { return run(ctx, w) })
 }
 
-func (p *pool) readOn(ctx context.Context, run func(context.Context, wire) error) error {
+func (p *pool) readOn(ctx context.Context, run func(context.Context, batchQuerier) error) error {
 	c, err := p.conn(ctx)
 	if err != nil {
 		return err
@@ -145,10 +145,10 @@ func (p *pool) readOn(ctx context.Context, run func(context.Context, wire) error
 // write runs one statement that commits by itself. The caller's context ends
 // only the wait for a connection: from then on it runs to its end.
 func (p *pool) write(ctx context.Context, run func(context.Context, querier) error) error {
-	return p.writeOn(ctx, func(ctx context.Context, w wire) error { return run(ctx, w) })
+	return p.writeOn(ctx, func(ctx context.Context, w batchQuerier) error { return run(ctx, w) })
 }
 
-func (p *pool) writeOn(ctx context.Context, run func(context.Context, wire) error) error {
+func (p *pool) writeOn(ctx context.Context, run func(context.Context, batchQuerier) error) error {
 	c, err := p.conn(ctx)
 	if err != nil {
 		return err
@@ -160,10 +160,10 @@ func (p *pool) writeOn(ctx context.Context, run func(context.Context, wire) erro
 
 // transact runs several statements in one transaction.
 func (p *pool) transact(ctx context.Context, run func(context.Context, querier) error) error {
-	return p.transactOn(ctx, func(ctx context.Context, w wire) error { return run(ctx, w) })
+	return p.transactOn(ctx, func(ctx context.Context, w batchQuerier) error { return run(ctx, w) })
 }
 
-func (p *pool) transactOn(ctx context.Context, run func(context.Context, wire) error) error {
+func (p *pool) transactOn(ctx context.Context, run func(context.Context, batchQuerier) error) error {
 	c, err := p.conn(ctx)
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func (p *pool) transactOn(ctx context.Context, run func(context.Context, wire) e
 		return err
 	})
 	err = p.release(c, err)
-	if err != nil && !committing && !ours(err) { // COMMIT was never sent
+	if err != nil && !committing && !isClassified(err) { // COMMIT was never sent
 		return serverError(err)
 	}
 	return writeError(err)

@@ -19,7 +19,7 @@ func (s *Store) Receipt(ctx context.Context, tenant, name string) (storeapi.Rece
 		return storeapi.Receipt{}, unknown
 	}
 	r := storeapi.Receipt{Name: name}
-	err := s.row(
+	err := s.queryRow(
 		ctx,
 		tenant,
 		`SELECT kb, time, body FROM receipts WHERE tenant = $1 AND name BETWEEN $2 AND $2 AND NOT cluster ORDER BY name`,
@@ -40,7 +40,7 @@ func (s *Store) Receipts(ctx context.Context, q storeapi.ReceiptQuery) ([]storea
 	if q.Tenant == "" && !q.Cluster {
 		return nil, checkKeys("tenant", q.Tenant)
 	}
-	var from reader = s.bulk.of(q.Tenant)
+	var from reader = s.bulk.forTenant(q.Tenant)
 	query := `
 		SELECT tenant, name, kb, time, body FROM receipts
 		WHERE NOT cluster AND tenant = $1 AND ($2 = '' OR kb = $2) AND (time, tenant, name) > ($3, $4, $5)
@@ -52,7 +52,7 @@ func (s *Store) Receipts(ctx context.Context, q storeapi.ReceiptQuery) ([]storea
 		args = append(args, q.NamePrefix, q.NamePrefix+"~")
 	}
 	if q.Cluster {
-		from = s.across(forReceipts)
+		from = s.crossTenant(forReceipts)
 		query = `
 		SELECT tenant, name, kb, time, body FROM receipts
 		WHERE cluster AND ($1 = '' OR tenant = $1) AND ($2 = '' OR kb = $2) AND (time, tenant, name) > ($3, $4, $5)

@@ -13,7 +13,7 @@ const AdviceAsynchronous = "REPLICATION_ASYNCHRONOUS"
 func (s *Store) AdviseReplication(ctx context.Context) ([]Advice, error) {
 	var standbys, async int
 	var names, commit string
-	err := rowOf(ctx, s.across(forHealth), `
+	err := queryRowOn(ctx, s.crossTenant(forHealth), `
 		SELECT count(*), count(*) FILTER (WHERE r.sync_state = 'async'),
 			current_setting('synchronous_standby_names'), current_setting('synchronous_commit')
 		FROM pg_stat_replication r

@@ -73,9 +73,9 @@ func (t sealedTable) keyColumns(n int) (names, params string) {
 	return strings.Join(ns, ", "), strings.Join(ps, ", ")
 }
 
-func sealedTableOf(kind string, key []string, may bool) (sealedTable, error) {
+func sealedTableOf(kind string, key []string, keyOptional bool) (sealedTable, error) {
 	t, ok := sealedTables[kind]
-	if !ok || len(key) != len(t.key) && (!may || key != nil) {
+	if !ok || len(key) != len(t.key) && (!keyOptional || key != nil) {
 		return t, fmt.Errorf("%w: unknown kind of encrypted row %q with a key of %d columns",
 			ErrInvalid, kind, len(key))
 	}
@@ -86,7 +86,7 @@ func textArray(columns string) string {
 	return "ARRAY[" + strings.ReplaceAll(columns, ", ", "::text, ") + "::text]"
 }
 
-func anys(list []string) (out []any) {
+func toAnySlice(list []string) (out []any) {
 	for _, s := range list {
 		out = append(out, s)
 	}
@@ -112,14 +112,14 @@ func (s *Store) SealedRows(
 	}
 	return collect(
 		ctx,
-		s.bulk.of(tenant),
+		s.bulk.forTenant(tenant),
 		`
 		SELECT `+textArray(names)+`, `+textArray(strings.Join(t.at,
 			", "))+`, CASE WHEN substr(`+t.data+`, 3, 5) = $2 THEN NULL ELSE `+t.data+` END
 		FROM `+kind+` WHERE tenant = $1`+where+` ORDER BY `+names+` LIMIT $3`,
 		append(
 			[]any{tenant, done, limit},
-			anys(after)...),
+			toAnySlice(after)...),
 		func(r pgx.CollectableRow) (row storeapi.SealedRow, err error) {
 			return row, r.Scan(&row.Key, &row.At, &row.Data)
 		},
@@ -146,8 +146,8 @@ func (s *Store) PutSealed(
 	query := fmt.Sprintf(`UPDATE %[1]s SET %[2]s WHERE ctid = (
 		SELECT CASE WHEN (%[3]s) = (%[4]s) THEN ctid END FROM %[1]s WHERE tenant = $1 AND (%[3]s) >= (%[4]s) ORDER BY %[3]s LIMIT 1) AND %[5]s = $%[6]d`,
 		kind, t.put, names, params, t.data, len(args)+1)
-	args = append(append(args, row.Data), anys(row.Key)...)
-	rows, err := execOn(ctx, s.bulk.of(tenant), query, args...)
+	args = append(append(args, row.Data), toAnySlice(row.Key)...)
+	rows, err := execOn(ctx, s.bulk.forTenant(tenant), query, args...)
 	return rows == 1, err
 }
 
@@ -155,7 +155,7 @@ func (s *Store) PutSealed(
 func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int) ([]storeapi.SealedBlob, error) {
 	return collect(
 		ctx,
-		s.bulk.of(tenant),
+		s.bulk.forTenant(tenant),
 		`
 		SELECT b.id, b.note, substr(p.data, 1, $4) FROM blobs b,
 			LATERAL (SELECT data FROM blob_parts WHERE tenant = $1 AND id = b.id AND part = 0 LIMIT 1) p
@@ -183,7 +183,7 @@ func (s *Store) PutSealedBlob(
 	r io.Reader,
 	note []byte,
 ) (bool, error) {
-	err := s.bulk.of(tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+	err := s.bulk.forTenant(tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		var parts int64
 		err := tx.QueryRow(
 			ctx,
@@ -240,7 +240,7 @@ func (s *Store) SealedIndexes(
 	}
 	return collect(
 		ctx,
-		s.bulk.of(tenant),
+		s.bulk.forTenant(tenant),
 		`
 		SELECT ARRAY[i.kind, i.id], ARRAY[i.kind, i.id, i.gen::text], substr(coalesce(p.data, i.data), 1, $5) FROM indexes i
 		LEFT JOIN LATERAL (SELECT data FROM index_parts WHERE tenant = $1 AND kind = i.kind AND id = i.id AND gen = i.gen AND part = 0 LIMIT 1) p ON true
@@ -261,7 +261,7 @@ func (s *Store) SealedIndexes(
 // DropIndex implements storeapi.ResealStore. Parts that nothing names any more go at once.
 func (s *Store) DropIndex(ctx context.Context, tenant string, row storeapi.SealedRow) error {
 	var gen int64
-	err := s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
+	err := s.bulk.forTenant(tenant).write(ctx, func(ctx context.Context, q querier) error {
 		err := q.QueryRow(
 			ctx,
 			`DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = $4::text::bigint RETURNING gen`,

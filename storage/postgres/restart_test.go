@@ -17,7 +17,7 @@ import (
 
 // loader is one owner that appends under a key of its own each time, and does
 // what a grain does when a commit fails: acquire again, ask for the key.
-type loader struct {
+type appender struct {
 	s       *Store
 	id      storeapi.Identity
 	f       storeapi.Fence
@@ -28,7 +28,7 @@ type loader struct {
 	commits *atomic.Int64
 }
 
-func (l *loader) run(ctx context.Context, stop <-chan struct{}) error {
+func (l *appender) run(ctx context.Context, stop <-chan struct{}) error {
 	for n := 0; ; n++ {
 		select {
 		case <-stop:
@@ -41,7 +41,7 @@ func (l *loader) run(ctx context.Context, stop <-chan struct{}) error {
 	}
 }
 
-func (l *loader) once(ctx context.Context, key string) error {
+func (l *appender) once(ctx context.Context, key string) error {
 	k := storeapi.IdempotencyKey{Principal: "alice", Method: "Add", Key: key}
 	for {
 		err := l.s.Append(ctx, l.f, storeapi.Batch{
@@ -83,7 +83,7 @@ func (l *loader) once(ctx context.Context, key string) error {
 
 // check holds the journal against what the loader knows: every key it was told
 // of is there exactly once, and nothing else.
-func (l *loader) check(t *testing.T) {
+func (l *appender) check(t *testing.T) {
 	t.Helper()
 	seen := map[string]bool{}
 	for after := int64(0); ; {
@@ -106,24 +106,24 @@ func (l *loader) check(t *testing.T) {
 }
 
 func TestINV4_INV5_AcknowledgedSurvivesACrashOfTheServerInTheMiddleOfALoad(t *testing.T) {
-	srv := ownServer(t, pgtest.Options{Fsync: true})
+	srv := dedicatedServer(t, pgtest.Options{Fsync: true})
 	s := openAt(t, srv.URL("postgres"))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	var commits, inDoubt atomic.Int64
-	loaders := make([]*loader, 8)
-	errs := make([]error, len(loaders))
+	appenders := make([]*appender, 8)
+	errs := make([]error, len(appenders))
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
-	for i := range loaders {
-		l := &loader{
+	for i := range appenders {
+		l := &appender{
 			s:       s,
 			id:      storeapi.Identity{Kind: "kb", Tenant: "acme", ID: fmt.Sprint("k", i)},
 			acked:   map[string]bool{},
 			commits: &commits,
 			inDoubt: &inDoubt,
 		}
-		loaders[i] = l
+		appenders[i] = l
 		var err error
 		l.f, l.head, err = s.Acquire(ctx, l.id, storeapi.Claim{Node: "n"})
 		check(t, err)
@@ -151,7 +151,7 @@ func TestINV4_INV5_AcknowledgedSurvivesACrashOfTheServerInTheMiddleOfALoad(t *te
 	wg.Wait()
 	check(t, errors.Join(errs...), ctx.Err())
 	found := 0
-	for _, l := range loaders {
+	for _, l := range appenders {
 		l.check(t)
 		found += l.found
 	}

@@ -87,7 +87,7 @@ func Restore(ctx context.Context, cfg Config, r *backup.Reader) error {
 	if err != nil {
 		return err
 	}
-	limits(pc, bulkLock, 0)
+	setTimeouts(pc, bulkLock, 0)
 	setSession(pc, "synchronous_commit", "on")
 	conn, err := pgx.ConnectConfig(ctx, pc.ConnConfig)
 	if err != nil {

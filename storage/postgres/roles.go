@@ -100,20 +100,20 @@ func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
 // member of a role is not yet to be allowed to become it: who makes a role may give it,
 // to themselves too, and has to.
 func missingRoles(ctx context.Context, db *sql.DB, as roles, login string) (statements []string, err error) {
-	var apart bool
+	var needsSetOption bool
 	if err := db.QueryRowContext(ctx,
-		`SELECT current_setting('server_version_num')::int >= 160000`).Scan(&apart); err != nil {
+		`SELECT current_setting('server_version_num')::int >= 160000`).Scan(&needsSetOption); err != nil {
 		return nil, err
 	}
 	become, with := "MEMBER", ""
-	if apart {
+	if needsSetOption {
 		become, with = "SET", " WITH SET TRUE"
 	}
 	for _, role := range []string{as.tenant, as.system} {
-		var exists, may bool
+		var exists, canSet bool
 		err := db.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM pg_roles WHERE rolname = $1)`, role).Scan(&exists)
 		if err == nil && exists {
-			err = db.QueryRowContext(ctx, `SELECT pg_has_role($1::name, $2)`, role, become).Scan(&may)
+			err = db.QueryRowContext(ctx, `SELECT pg_has_role($1::name, $2)`, role, become).Scan(&canSet)
 		}
 		if err != nil {
 			return nil, err
@@ -122,7 +122,7 @@ func missingRoles(ctx context.Context, db *sql.DB, as roles, login string) (stat
 		if !exists {
 			statements = append(statements, "CREATE ROLE "+name+" NOLOGIN")
 		}
-		if !may {
+		if !canSet {
 			statements = append(statements, "GRANT "+name+" TO "+pgx.Identifier{login}.Sanitize()+with)
 		}
 	}
@@ -131,7 +131,7 @@ func missingRoles(ctx context.Context, db *sql.DB, as roles, login string) (stat
 
 // lacking counts tables that are not, or not wholly, given to the roles. A system
 // policy that says "true" is of before the login was kept out.
-const lacking = `
+const countUnisolated = `
 	WITH t AS (SELECT c.*, EXISTS (SELECT 1 FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attname = 'tenant' AND NOT a.attisdropped) AS of_tenants
 		FROM pg_class c WHERE c.relnamespace = current_schema()::regnamespace AND c.relkind IN ('r', 'p'))
 	SELECT count(*) FROM t WHERE NOT has_table_privilege($2, t.oid, 'DELETE') OR of_tenants AND NOT (
@@ -142,7 +142,7 @@ const lacking = `
 // isolate puts the tables that are new behind row-level security.
 func (m *migrator) isolate(ctx context.Context, as roles) error {
 	var n int
-	if err := m.db.QueryRowContext(ctx, lacking, as.tenant, as.system).Scan(&n); err != nil || n == 0 {
+	if err := m.db.QueryRowContext(ctx, countUnisolated, as.tenant, as.system).Scan(&n); err != nil || n == 0 {
 		return err
 	}
 	if _, err := m.db.ExecContext(ctx, `SELECT granary_isolate_v2($1, $2)`, as.tenant, as.system); err != nil {
@@ -156,12 +156,12 @@ func (m *migrator) isolate(ctx context.Context, as roles) error {
 // somebody may have made it a superuser. Of a login that does it tells only: nodes do
 // not work as it.
 func (s *Store) checkIsolation(ctx context.Context) error {
-	var holds, free bool
+	var enforced, bypassesRLS bool
 	var role, login string
-	err := s.row(ctx, "", `
+	err := s.queryRow(ctx, "", `
 			SELECT row_security_active('owner'), current_user, session_user,
-				(SELECT rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = session_user)`, nil, &holds, &role, &login, &free)
-	if err == nil && free {
+				(SELECT rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = session_user)`, nil, &enforced, &role, &login, &bypassesRLS)
+	if err == nil && bypassesRLS {
 		s.log.Warn(
 			"the database login is a superuser or bypasses row-level security, so its password exposes all tenants' rows; "+
 				"use a login that only owns the database",
@@ -169,7 +169,7 @@ func (s *Store) checkIsolation(ctx context.Context) error {
 			login,
 		)
 	}
-	if err == nil && !holds {
+	if err == nil && !enforced {
 		err = &RolesError{Login: role, cause: errors.New("the role is a superuser or has BYPASSRLS")}
 	}
 	return err

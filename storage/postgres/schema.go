@@ -51,7 +51,7 @@ func migrate(ctx context.Context, cfg Config, log *slog.Logger) (as roles, err e
 	if err != nil {
 		return as, err
 	}
-	limits(pc, migrationLockTimeout, 0)
+	setTimeouts(pc, migrationLockTimeout, 0)
 	setSession(pc, "row_security", "off")                      // who would not see all rows fails
 	setSession(pc, "idle_in_transaction_session_timeout", "0") // between two statements of a migration
 	db := stdlib.OpenDB(*pc.ConnConfig)
@@ -75,7 +75,7 @@ func migrate(ctx context.Context, cfg Config, log *slog.Logger) (as roles, err e
 	if err := m.run(ctx); err != nil {
 		return as, err
 	}
-	return as, m.patiently(ctx, "row-level security", func() error { return m.isolate(ctx, as) })
+	return as, m.withLockRetry(ctx, "row-level security", func() error { return m.isolate(ctx, as) })
 }
 
 type migrator struct {
@@ -89,18 +89,18 @@ func (m *migrator) run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("postgres: prepare migrations: %w", err)
 	}
-	if whole, err := m.compare(ctx, known); err != nil || whole {
+	if upToDate, err := m.compare(ctx, known); err != nil || upToDate {
 		return err
 	}
 	if err := checkSchema(ctx, m.db); err != nil {
 		return err
 	}
-	return m.alone(ctx, func() error {
+	return m.withMigrationLock(ctx, func() error {
 		if err := m.up(ctx, p, known); err != nil {
 			return err
 		}
-		whole, err := m.compare(ctx, known)
-		if err == nil && !whole {
+		upToDate, err := m.compare(ctx, known)
+		if err == nil && !upToDate {
 			err = errors.New("postgres: migrations that were just applied are missing from the schema")
 		}
 		return err
@@ -109,7 +109,7 @@ func (m *migrator) run(ctx context.Context) error {
 
 // compare tells whether a schema has all that this binary knows, noted as it is here.
 // Errors: ErrNewerSchema, [schema.ErrChanged].
-func (m *migrator) compare(ctx context.Context, known schema.Migrations) (whole bool, err error) {
+func (m *migrator) compare(ctx context.Context, known schema.Migrations) (upToDate bool, err error) {
 	state, err := m.state(ctx)
 	if err != nil {
 		return false, fmt.Errorf("postgres: read schema version: %w", readError(ctx, err))
@@ -152,7 +152,7 @@ func (m *migrator) state(ctx context.Context) (s schemaState, err error) {
 }
 
 // alone runs do while no other node migrates.
-func (m *migrator) alone(ctx context.Context, do func() error) error {
+func (m *migrator) withMigrationLock(ctx context.Context, do func() error) error {
 	locker, err := lock.NewPostgresSessionLocker(lock.WithLockID(migrationLock), lock.WithLockTimeout(1, 600))
 	if err != nil {
 		return fmt.Errorf("postgres: prepare migrations: %w", err)
@@ -172,7 +172,7 @@ func (m *migrator) alone(ctx context.Context, do func() error) error {
 // up runs what is lacking, in order, and notes it. Each migration is a transaction of
 // its own, so that trying again goes on where it stopped.
 func (m *migrator) up(ctx context.Context, p *goose.Provider, known schema.Migrations) error {
-	return m.patiently(ctx, fmt.Sprintf("migrate schema to version %d", known.Target()), func() error {
+	return m.withLockRetry(ctx, fmt.Sprintf("migrate schema to version %d", known.Target()), func() error {
 		applied, err := p.Up(ctx)
 		schema.LogApplied(m.log, applied)
 		for _, x := range known {
@@ -191,7 +191,7 @@ func (m *migrator) up(ctx context.Context, p *goose.Provider, known schema.Migra
 }
 
 // patiently repeats what a table in use was in the way of.
-func (m *migrator) patiently(ctx context.Context, what string, do func() error) error {
+func (m *migrator) withLockRetry(ctx context.Context, what string, do func() error) error {
 	for try := 1; ; try++ {
 		err := do()
 		switch {

@@ -38,7 +38,7 @@ func migrateTo(ctx context.Context, t *testing.T, url string, later map[string]s
 	}
 	pc, err := Config{URL: Secret(url)}.parse()
 	check(t, err)
-	limits(pc, migrationLockTimeout, 0)
+	setTimeouts(pc, migrationLockTimeout, 0)
 	db := stdlib.OpenDB(*pc.ConnConfig)
 	defer db.Close()
 	return (&migrator{db: db, files: files, log: slog.New(slog.NewTextHandler(t.Output(), nil))}).run(ctx)
@@ -97,7 +97,7 @@ func TestH3_RollingUpgradeDoesNotStopTheNodesOfTheVersionBefore(t *testing.T) {
 		default:
 		}
 		var blocked bool
-		err := rowOf(t.Context(), root(t, s.commits), `SELECT EXISTS (SELECT 1 FROM pg_stat_activity
+		err := queryRowOn(t.Context(), superuserPool(t, s.commits), `SELECT EXISTS (SELECT 1 FROM pg_stat_activity
 			WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE '%ADD COLUMN shard%')`, nil, &blocked)
 		if check(t, err); blocked {
 			check(t, s.Append(t.Context(), f, storeapi.Batch{
@@ -129,7 +129,7 @@ func TestH3_RollingUpgradeDoesNotStopTheNodesOfTheVersionBefore(t *testing.T) {
 
 func TestINV13_EveryTableBeginsItsKeyWithTheTenant(t *testing.T) {
 	s := openAt(t, shared.Database(t))
-	bad, err := collect(t.Context(), root(t, s.commits), `
+	bad, err := collect(t.Context(), superuserPool(t, s.commits), `
 		SELECT c.relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 		WHERE n.nspname = 'public' AND c.relkind = 'r' AND c.relname NOT IN ('schema_version', 'schema_floor', 'schema_sums', 'data_format', 'usage_lives', 'node_lease', 'cluster_view', 'cluster_secret',
 		    'cluster_pause', 'cluster_home', 'node_heartbeat', 'rewind_reports', 'object_namespaces')
@@ -200,7 +200,7 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 
 // What was erased with a tenant before there was a note of it is a former tenant's.
 func TestI1_MigrationNotesWhatFormerTenantsHad(t *testing.T) {
-	srv := ownServer(t, pgtest.Options{}) // a login as operators should have one, that no row is shown
+	srv := dedicatedServer(t, pgtest.Options{}) // a login as operators should have one, that no row is shown
 	check(
 		t,
 		srv.Do(t.Context(), "postgres", `CREATE ROLE app LOGIN PASSWORD 'app' CREATEROLE`),

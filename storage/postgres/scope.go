@@ -36,13 +36,13 @@ type tenantPools struct {
 }
 
 // of gives the pool as one tenant sees it. While the server does not answer, it refuses at once.
-func (p tenantPools) of(tenant string) tenantPool {
+func (p tenantPools) forTenant(tenant string) tenantPool {
 	return tenantPool{pool: p.pool, tenant: tenant, breaker: p.breaker}
 }
 
 // fencing is of for what decides who owns a grain: that asks the server in any case, since a
 // grain that is not released, for a refusal of ours, is nobody's for the length of a lease.
-func (p tenantPools) fencing(tenant string) tenantPool {
+func (p tenantPools) forFencing(tenant string) tenantPool {
 	return tenantPool{pool: p.pool, tenant: tenant, breaker: p.always}
 }
 
@@ -74,8 +74,8 @@ func (t tenantPool) guarded(ctx context.Context, do func(context.Context) error)
 	return err
 }
 
-func (t tenantPool) as(run func(context.Context, querier) error) func(context.Context, wire) error {
-	return func(ctx context.Context, w wire) error { return run(ctx, scoped{wire: w, tenant: t.tenant}) }
+func (t tenantPool) as(run func(context.Context, querier) error) func(context.Context, batchQuerier) error {
+	return func(ctx context.Context, w batchQuerier) error { return run(ctx, scoped{wire: w, tenant: t.tenant}) }
 }
 
 // scoped sends each statement behind one that names its tenant. Both go in one
@@ -83,15 +83,15 @@ func (t tenantPool) as(run func(context.Context, querier) error) func(context.Co
 // so that no connection comes back to the pool with a tenant, and no answer has to
 // be waited for twice.
 type scoped struct {
-	wire   wire
+	wire   batchQuerier
 	tenant string
 }
 
-const nameTenant = `SELECT set_config('granary.tenant', $1, true)`
+const setTenant = `SELECT set_config('granary.tenant', $1, true)`
 
 func (s scoped) send(ctx context.Context, sql string, args []any) pgx.BatchResults {
 	b := &pgx.Batch{}
-	b.Queue(nameTenant, s.tenant)
+	b.Queue(setTenant, s.tenant)
 	b.Queue(sql, args...)
 	results := s.wire.SendBatch(ctx, b)
 	_, _ = results.Exec() // an error stays with the results: the statement's has it too
@@ -102,8 +102,8 @@ func (s scoped) send(ctx context.Context, sql string, args []any) pgx.BatchResul
 func (s scoped) Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error) {
 	results := s.send(ctx, sql, args)
 	tag, err := results.Exec()
-	if closing := results.Close(); err == nil {
-		err = closing // of the commit
+	if closeErr := results.Close(); err == nil {
+		err = closeErr // of the commit
 	}
 	return tag, err
 }
@@ -118,8 +118,8 @@ type scopedRow struct{ results pgx.BatchResults }
 // Scan implements pgx.Row.
 func (r scopedRow) Scan(dest ...any) error {
 	err := r.results.QueryRow().Scan(dest...)
-	if closing := r.results.Close(); closing != nil && (err == nil || errors.Is(err, pgx.ErrNoRows)) {
-		return closing
+	if closeErr := r.results.Close(); closeErr != nil && (err == nil || errors.Is(err, pgx.ErrNoRows)) {
+		return closeErr
 	}
 	return err
 }
@@ -138,8 +138,8 @@ func (s scoped) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, e
 // scopedRows end with the batch they are of.
 type scopedRows struct {
 	pgx.Rows
-	results pgx.BatchResults
-	closing error
+	results  pgx.BatchResults
+	closeErr error
 }
 
 // Next implements pgx.Rows.
@@ -154,7 +154,7 @@ func (r *scopedRows) Next() bool {
 // Close implements pgx.Rows. Idempotent.
 func (r *scopedRows) Close() {
 	r.Rows.Close()
-	r.closing = r.results.Close()
+	r.closeErr = r.results.Close()
 }
 
 // Err implements pgx.Rows.
@@ -162,5 +162,5 @@ func (r *scopedRows) Err() error {
 	if err := r.Rows.Err(); err != nil {
 		return err
 	}
-	return r.closing
+	return r.closeErr
 }

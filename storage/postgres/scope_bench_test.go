@@ -29,8 +29,8 @@ func BenchmarkIsolation(b *testing.B) {
 		check(b, err, s.Append(b.Context(), f, storeapi.Batch{Events: testEvents(0, 20, "e")}))
 		heads[w] = 20
 	}
-	scoped, plain := runner(s.commits.of("acme")), runner(root(b, s.commits))
-	b.Cleanup(root(b, s.commits).Close)
+	scoped, plain := runner(s.commits.forTenant("acme")), runner(superuserPool(b, s.commits))
+	b.Cleanup(superuserPool(b, s.commits).Close)
 	works := map[string]func(p runner, w int) error{
 		"append": func(p runner, w int) error {
 			batch := storeapi.Batch{Head: heads[w], Events: testEvents(heads[w], 1, "document.added")}
@@ -69,7 +69,7 @@ func BenchmarkIsolation(b *testing.B) {
 				run(scoped)() // connections and plans
 				run(plain)()
 				b.ResetTimer()
-				ta, tb := turns(run(scoped), run(plain))
+				ta, tb := alternate(run(scoped), run(plain))
 				b.ReportMetric(float64(n*writers)/ta.Seconds(), "isolated/s")
 				b.ReportMetric(float64(n*writers)/tb.Seconds(), "plain/s")
 				b.ReportMetric(tb.Seconds()/ta.Seconds(), "ratio")

@@ -20,7 +20,7 @@ func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, 
 	if ttl <= 0 {
 		return fmt.Errorf("%w: invalid TTL %s", ErrInvalid, ttl)
 	}
-	return execute(ctx, s.bulk.of(tenant), `
+	return execute(ctx, s.bulk.forTenant(tenant), `
 			INSERT INTO shelf (tenant, key, expires, value) VALUES ($1, $2, clock_timestamp() + $3::interval, $4)
 			ON CONFLICT (tenant, key) DO UPDATE SET expires = excluded.expires, value = excluded.value`,
 		tenant, key, ttl, blob(value))
@@ -31,8 +31,13 @@ func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte,
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return nil, err
 	}
-	err = s.row(ctx, tenant, `SELECT value FROM shelf WHERE tenant = $1 AND key = $2 AND expires > clock_timestamp()`,
-		[]any{tenant, key}, &value)
+	err = s.queryRow(
+		ctx,
+		tenant,
+		`SELECT value FROM shelf WHERE tenant = $1 AND key = $2 AND expires > clock_timestamp()`,
+		[]any{tenant, key},
+		&value,
+	)
 	if isNoRows(err) {
 		return nil, fmt.Errorf("%w: cached value", storeapi.ErrNotFound)
 	}
@@ -46,7 +51,7 @@ func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]strin
 	}
 	return collect(
 		ctx,
-		s.commits.of(tenant),
+		s.commits.forTenant(tenant),
 		`SELECT key FROM shelf WHERE tenant = $1 AND key >= $2 AND key < $3 ORDER BY key`,
 		[]any{tenant, prefix, prefix + string(utf8.MaxRune)},
 		pgx.RowTo[string],
@@ -58,7 +63,7 @@ func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
 	}
-	return execute(ctx, s.bulk.of(tenant), `DELETE FROM shelf WHERE tenant = $1 AND key = $2`, tenant, key)
+	return execute(ctx, s.bulk.forTenant(tenant), `DELETE FROM shelf WHERE tenant = $1 AND key = $2`, tenant, key)
 }
 
 // ClearEntries implements storeapi.TTLStore.
@@ -66,6 +71,6 @@ func (s *Store) ClearEntries(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}
-	return stepwise(ctx, s.bulk.of(tenant), rowStep, `
+	return execInBatches(ctx, s.bulk.forTenant(tenant), rowBatchSize, `
 		DELETE FROM shelf WHERE ctid = ANY (ARRAY(SELECT ctid FROM shelf WHERE tenant = $1 LIMIT $2 FOR UPDATE))`, tenant)
 }

@@ -11,7 +11,7 @@ import (
 
 // holderRow is the owner row under its fence, locked until the transaction
 // ends: whoever waited for it looks at it again.
-const holderRow = `
+const lockOwnerRow = `
 	SELECT head, erased, erasures FROM owner
 	WHERE tenant = $1 AND kind = $2 AND id = $3 AND epoch = $4 AND activation = $5 AND NOT released
 	FOR UPDATE`
@@ -21,7 +21,7 @@ func fenceArgs(f storeapi.Fence, more ...any) []any {
 	return append([]any{f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, f.Epoch, f.Activation}, more...)
 }
 
-const saveSnapshot = `WITH fenced AS (` + holderRow + `), put AS (
+const saveSnapshot = `WITH fenced AS (` + lockOwnerRow + `), put AS (
 	INSERT INTO snapshots AS s (tenant, kind, id, seq, packed, state_sum, state, hash)
 	SELECT $1, $11::text, $12::text, $6::bigint, $7::boolean, $8::bigint, $9::bytea, $10::bytea FROM fenced WHERE $6::bigint BETWEEN erased AND head
 	ON CONFLICT (tenant, kind, id) DO UPDATE SET
@@ -41,7 +41,7 @@ func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeap
 	}
 	state, packed := s.codec.Pack(snap.State)
 	sum := int64(s.codec.Sum(snap.State))
-	return s.commits.of(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+	return s.commits.forTenant(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 		return saveSnapshotOn(ctx, q, f, snap, packed, sum, blob(state))
 	})
 }
@@ -84,7 +84,7 @@ func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeap
 		sum    int64
 		stored []byte
 	)
-	err := s.row(ctx, id.Tenant, `
+	err := s.queryRow(ctx, id.Tenant, `
 		SELECT seq, packed, state_sum, state, hash FROM snapshots WHERE tenant = $1 AND kind = $2 AND id = $3`,
 		[]any{id.Tenant, id.Kind, id.ID}, &snap.Seq, &packed, &sum, &stored, &snap.Hash)
 	if isNoRows(err) {
@@ -101,6 +101,11 @@ func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeap
 
 // SnapshotParts implements storeapi.Store.
 func (s *Store) SnapshotParts(ctx context.Context, id storeapi.Identity) ([]string, error) {
-	return collect(ctx, s.bulk.of(id.Tenant), `SELECT id FROM snapshots WHERE tenant = $1 AND kind = $2 ORDER BY id`,
-		[]any{id.Tenant, id.Shard("").Kind}, pgx.RowTo[string])
+	return collect(
+		ctx,
+		s.bulk.forTenant(id.Tenant),
+		`SELECT id FROM snapshots WHERE tenant = $1 AND kind = $2 ORDER BY id`,
+		[]any{id.Tenant, id.Shard("").Kind},
+		pgx.RowTo[string],
+	)
 }

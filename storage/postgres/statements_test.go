@@ -128,11 +128,11 @@ func recordBuiltStatements(t *testing.T, s *Store) (statements []string) {
 	for _, p := range []*pool{s.commits.pool, s.bulk.pool, s.wide} {
 		cfg := p.Config()
 		cfg.ConnConfig.Tracer = r
-		limits(cfg, patience, patience)
+		setTimeouts(cfg, longTimeout, longTimeout)
 		traced, err := pgxpool.NewWithConfig(context.Background(), cfg)
 		check(t, err)
 		p.Close()
-		p.Pool, p.timeout, p.patience = traced, patience, patience
+		p.Pool, p.timeout, p.acquireTimeout = traced, longTimeout, longTimeout
 	}
 	useBuiltStatements(t, s)
 	for sql := range r.sent.Range {

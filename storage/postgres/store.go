@@ -28,7 +28,7 @@ type Store struct {
 	ttl     time.Duration
 	view    atomic.Pointer[protocol.View] // the last one read, to decode each once
 	codec   *codec.Codec
-	append  appendTexts // statements by what a batch carries
+	append  appendStatementCache // statements by what a batch carries
 
 	anchor      *anchor
 	isSuccessor bool // of a store that was replaced
@@ -88,7 +88,7 @@ func (s *Store) open(ctx context.Context, cfg Config, as roles) error {
 	if s.codec, err = codec.New(); err != nil {
 		return err
 	}
-	n := cfg.shares()
+	n := cfg.poolSizes()
 	if s.commits.pool, err = openPool(ctx, cfg, as.tenant, n.commits, lockTimeout, commitTimeout); err != nil {
 		return err
 	}
@@ -101,8 +101,8 @@ func (s *Store) open(ctx context.Context, cfg Config, as roles) error {
 	if s.leases, err = openPool(ctx, cfg, as.system, n.leases, leaseLock, leaseTimeout); err != nil {
 		return err
 	}
-	s.leases.timeout, s.leases.patience = leaseCall, leaseCall
-	s.guard(cfg.Breakers)
+	s.leases.timeout, s.leases.acquireTimeout = leaseCall, leaseCall
+	s.installBreakers(cfg.Breakers)
 	return errors.Join(s.checkEncoding(ctx), s.checkIsolation(ctx))
 }
 
@@ -110,7 +110,7 @@ func (s *Store) open(ctx context.Context, cfg Config, as roles) error {
 // back as they were.
 func (s *Store) checkEncoding(ctx context.Context) error {
 	var encoding string
-	err := rowOf(ctx, s.across(forHealth), "SHOW server_encoding", nil, &encoding)
+	err := queryRowOn(ctx, s.crossTenant(forHealth), "SHOW server_encoding", nil, &encoding)
 	if err == nil && encoding != "UTF8" {
 		err = fmt.Errorf("%w: the database encoding is %s; it must be UTF8", ErrInvalid, encoding)
 	}

@@ -26,21 +26,21 @@ func usagePart(who string) int32 {
 // Rows are locked in the order of their keys, so that two who add to the same ones wait for
 // each other and not both.
 var (
-	movedUsage = tally.Columns("%[1]s = u.%[1]s + excluded.%[1]s")
-	usageTypes = strings.Repeat(", $%d::bigint[]", len(tally.Values(&storeapi.Usage{})))
+	incrementUsage = tally.Columns("%[1]s = u.%[1]s + excluded.%[1]s")
+	usageTypes     = strings.Repeat(", $%d::bigint[]", len(tally.Values(&storeapi.Usage{})))
 	// appendUsage is a part of appends; see append.go.
 	appendUsage = `, used AS (
 	INSERT INTO usage_days AS u (tenant, day, part, ` + tally.Columns("%s") + `)
 	SELECT $1, n.* FROM fenced, unnest($%d::int[], $%d::int[]` + usageTypes + `) AS n (day, part, ` + tally.Columns("%s") + `) ORDER BY n.day
-	ON CONFLICT (tenant, day, part) DO UPDATE SET ` + movedUsage + `)`
+	ON CONFLICT (tenant, day, part) DO UPDATE SET ` + incrementUsage + `)`
 	addUsage = `
 	INSERT INTO usage_days AS u (tenant, day, part, ` + tally.Columns("%s") + `)
 	SELECT * FROM unnest($1::text[], $2::int[], $3::int[]` + numbered(usageTypes, 4) + `) AS n (tenant, day, part) ORDER BY n.tenant, n.day
-	ON CONFLICT (tenant, day, part) DO UPDATE SET ` + movedUsage
+	ON CONFLICT (tenant, day, part) DO UPDATE SET ` + incrementUsage
 	endUsage = `WITH gone AS (DELETE FROM usage_days WHERE tenant = $1 RETURNING *)
 	INSERT INTO usage_days AS u (tenant, day, part, ` + tally.Columns("%s") + `)
 	SELECT '', day, 0, ` + tally.Columns("sum(%s)") + ` FROM gone GROUP BY day ORDER BY day
-	ON CONFLICT (tenant, day, part) DO UPDATE SET ` + movedUsage
+	ON CONFLICT (tenant, day, part) DO UPDATE SET ` + incrementUsage
 	readUsage = `SELECT day, ` + tally.Columns("sum(%s)::bigint") + ` FROM `
 )
 
@@ -109,30 +109,30 @@ func countUsers(ctx context.Context, q querier, c *tally.Counter) error {
 	if err != nil {
 		return err
 	}
-	var heard []tally.User
+	var newlyActive []tally.User
 	for _, u := range users {
 		if !c.Known(u, known[u]) {
-			heard = append(heard, u)
+			newlyActive = append(newlyActive, u)
 		}
 	}
-	if len(heard) == 0 {
+	if len(newlyActive) == 0 {
 		return nil
 	}
-	tenants, who := userKeys(heard)
+	tenants, who := userKeys(newlyActive)
 	if _, err := q.Exec(ctx, `INSERT INTO usage_users (tenant, who, last, days) SELECT n.tenant, n.who, 0, 0
 		FROM unnest($1::text[], $2::bytea[]) AS n (tenant, who) ORDER BY 1, 2 ON CONFLICT (tenant, who) DO NOTHING`, tenants, who); err != nil {
 		return err
 	}
 	// Locked first, and then read: a row that somebody else has changed meanwhile may be missing
 	// from what the statement gives that has waited for it.
-	if _, err := usersOf(ctx, q, heard, "FOR UPDATE"); err != nil {
+	if _, err := usersOf(ctx, q, newlyActive, "FOR UPDATE"); err != nil {
 		return err
 	}
-	if known, err = usersOf(ctx, q, heard, ""); err != nil {
+	if known, err = usersOf(ctx, q, newlyActive, ""); err != nil {
 		return err
 	}
-	last, days := make([]int32, len(heard)), make([]int64, len(heard))
-	for i, u := range heard {
+	last, days := make([]int32, len(newlyActive)), make([]int64, len(newlyActive))
+	for i, u := range newlyActive {
 		s := known[u]
 		c.Active(u, &s)
 		last[i], days[i] = int32(s.Last), int64(s.Days)
@@ -191,13 +191,13 @@ func (s *Store) Usage(ctx context.Context, tenant string, from, to storeapi.Day)
 	if tenant == "" {
 		return collect(
 			ctx,
-			s.across(forUsage),
+			s.crossTenant(forUsage),
 			readUsage+`usage_days WHERE day BETWEEN $1 AND $2 GROUP BY day ORDER BY day`,
 			[]any{int32(from), int32(to)},
 			scan,
 		)
 	}
-	return collect(ctx, s.commits.of(tenant), readUsage+`(
+	return collect(ctx, s.commits.forTenant(tenant), readUsage+`(
 		SELECT * FROM usage_days WHERE tenant = $3 AND day BETWEEN $1 AND $2 ORDER BY day, part) AS u GROUP BY day ORDER BY day`,
 		[]any{int32(from), int32(to), tenant}, scan)
 }
@@ -209,7 +209,7 @@ func (s *Store) EndUsage(ctx context.Context, f storeapi.Fence, at time.Time) er
 		return err
 	}
 	tenant := f.Identity.Tenant
-	return s.across(forUsage).transact(ctx, func(ctx context.Context, q querier) error {
+	return s.crossTenant(forUsage).transact(ctx, func(ctx context.Context, q querier) error {
 		var one int
 		err := q.QueryRow(
 			ctx,
@@ -244,7 +244,7 @@ func (s *Store) PutLife(ctx context.Context, l storeapi.NodeDay) error {
 	}
 	return execute(
 		ctx,
-		s.across(forUsage),
+		s.crossTenant(forUsage),
 		`INSERT INTO usage_lives (day, life, up, searches, relevance) VALUES ($1, $2, $3, $4, $5)
 			ON CONFLICT (day, life) DO UPDATE SET up = excluded.up, searches = excluded.searches, relevance = excluded.relevance`,
 		int32(l.Day),
@@ -260,11 +260,11 @@ func (s *Store) Lives(
 	ctx context.Context,
 	from, to storeapi.Day,
 ) (list []storeapi.NodeDay, first storeapi.Day, err error) {
-	if err := rowOf(ctx, s.across(forUsage), `SELECT coalesce(min(day), $1) FROM usage_lives`,
+	if err := queryRowOn(ctx, s.crossTenant(forUsage), `SELECT coalesce(min(day), $1) FROM usage_lives`,
 		[]any{int32(to)}, &first); err != nil {
 		return nil, 0, err
 	}
-	list, err = collect(ctx, s.across(forUsage), `SELECT day, life, up, searches, relevance FROM usage_lives
+	list, err = collect(ctx, s.crossTenant(forUsage), `SELECT day, life, up, searches, relevance FROM usage_lives
 		WHERE day BETWEEN $1 AND $2 ORDER BY day, life`, []any{int32(from), int32(to)}, func(r pgx.CollectableRow) (l storeapi.NodeDay, err error) {
 		err = r.Scan(&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance)
 		return l, err

@@ -58,7 +58,7 @@ func (s *Store) PutVectors(
 		}
 		part := rows[:n]
 		rows = rows[n:]
-		if err := insertVectors(ctx, s.bulk.of(sc.Tenant), f, sc, model, part); err != nil {
+		if err := insertVectors(ctx, s.bulk.forTenant(sc.Tenant), f, sc, model, part); err != nil {
 			return err
 		}
 	}
@@ -74,13 +74,13 @@ func insertVectors(
 	rows []vectorRow,
 ) error {
 	return execute(ctx, p, `WITH guard AS MATERIALIZED (
-			SELECT `+guard+`
+			SELECT `+scopeGuard+`
 		)
 		INSERT INTO vectors (tenant, uid, model, hash, space, data)
 		SELECT $3, $8, $9, v.hash, v.space, v.data
 		FROM guard, unnest($10::text[], $11::smallint[], $12::bytea[]) AS v (hash, space, data)
 		ON CONFLICT (tenant, uid, hash, model) DO NOTHING`,
-		guardArgs(f, sc, false, sc.UID, model,
+		scopeGuardArgs(f, sc, false, sc.UID, model,
 			column(rows, func(r *vectorRow) string { return r.hash }),
 			column(rows, func(r *vectorRow) int16 { return r.space }),
 			column(rows, func(r *vectorRow) []byte { return r.data }))...)
@@ -97,7 +97,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model stri
 	if len(hashes) == 0 {
 		return out, nil
 	}
-	_, err := collect(ctx, s.bulk.of(sc.Tenant), `
+	_, err := collect(ctx, s.bulk.forTenant(sc.Tenant), `
 		SELECT v.* FROM unnest($3::text[]) AS h (hash), LATERAL (
 			SELECT hash, space, data FROM vectors WHERE tenant = $1 AND uid = $2 AND hash = h.hash AND model = $4 LIMIT 1) AS v`,
 		[]any{sc.Tenant, sc.UID, hashes, model}, func(r pgx.CollectableRow) (struct{}, error) {
@@ -128,7 +128,7 @@ func (s *Store) ListVectors(
 	if err := checkScope(sc); err != nil {
 		return nil, "", err
 	}
-	page, err = collect(ctx, s.bulk.of(sc.Tenant), `
+	page, err = collect(ctx, s.bulk.forTenant(sc.Tenant), `
 		SELECT hash, space, data FROM vectors WHERE tenant = $1 AND uid = $2 AND model = $3 AND hash > $4 ORDER BY hash LIMIT $5`,
 		[]any{sc.Tenant, sc.UID, model, after, limit}, func(r pgx.CollectableRow) (v storeapi.Vectors, err error) {
 			var data pgtype.DriverBytes // valid until the next row; decoding copies
@@ -147,14 +147,14 @@ func (s *Store) DeleteVectors(ctx context.Context, f storeapi.Fence, sc storeapi
 		return 0, err
 	}
 	removed, last := 0, ""
-	for n := rowStep; n >= rowStep; {
-		err := s.bulk.of(sc.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
-			if _, err := tx.Exec(ctx, `SELECT `+guard, guardArgs(f, sc, false)...); err != nil {
+	for n := rowBatchSize; n >= rowBatchSize; {
+		err := s.bulk.forTenant(sc.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+			if _, err := tx.Exec(ctx, `SELECT `+scopeGuard, scopeGuardArgs(f, sc, false)...); err != nil {
 				return err
 			}
 			hashes, err := deleteRows(ctx, tx, "vectors", `
 				SELECT ctid, hash FROM vectors WHERE tenant = $1 AND uid = $2 AND model = $3 AND hash > $4 ORDER BY hash LIMIT $5 FOR UPDATE`,
-				sc.Tenant, sc.UID, model, last, rowStep)
+				sc.Tenant, sc.UID, model, last, rowBatchSize)
 			if n = len(hashes); n > 0 {
 				last = hashes[n-1]
 			}

@@ -35,7 +35,7 @@ type dependent struct {
 func dependents() []dependent {
 	return []dependent{
 		{"renewal", "granary_renew_v1", raceRenewal, 1, 3},
-		{"renewal of a node given up", "granary_renew_v1", raceBurial, 3, 3},
+		{"renewal of a node given up", "granary_renew_v1", raceMarkDead, 3, 3},
 		{"acquisition of a new grain", "granary_acquire_v1", func(t *testing.T, s *Store, order string) (bool, error) {
 			return raceAcquisition(t, s, order, false)
 		}, 3, 3},
@@ -56,7 +56,7 @@ func TestINV6_NothingGoesByAViewAfterTheNextOneIsCommitted_E5(t *testing.T) {
 	for _, d := range dependents() {
 		all := orders(d.a, d.b)
 		t.Run(d.name, func(t *testing.T) {
-			s := openPatient(t, shared.Database(t), patience)
+			s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 			byOld := 0
 			for _, order := range all {
 				old, err := d.race(t, s, order)
@@ -74,7 +74,7 @@ func TestINV6_NothingGoesByAViewAfterTheNextOneIsCommitted_E5(t *testing.T) {
 		})
 		t.Run("found out without the lock: "+d.name, func(t *testing.T) {
 			testsize.Long(t)
-			s := openPatient(t, shared.Database(t), patience)
+			s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 			unlock(t, s, d.function)
 			broken := 0
 			for _, order := range all {
@@ -92,7 +92,7 @@ func TestINV6_NothingGoesByAViewAfterTheNextOneIsCommitted_E5(t *testing.T) {
 // unlock takes the lock of the view out of a function.
 func unlock(t *testing.T, s *Store, function string) {
 	t.Helper()
-	check(t, root(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
+	check(t, superuserPool(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
 		var source string
 		if err := q.QueryRow(ctx, `SELECT pg_get_functiondef($1::regproc)`, function).Scan(&source); err != nil {
 			return err
@@ -112,21 +112,27 @@ func swapScript(t *testing.T, s *Store, next protocol.View, by protocol.NodeID, 
 	c, err := encodeView(next)
 	check(t, err)
 	var stamp time.Time
-	return newSession(t, root(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) (err error) {
-		stamp, err = swapOn(ctx, q, next, c, by)
-		return err
-	}, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, "COMMIT")
-		if err == nil {
-			*at = stamp
-		}
-		return err
-	})
+	return newSession(
+		t,
+		superuserPool(t, s.commits),
+		statement("BEGIN"),
+		func(ctx context.Context, q querier) (err error) {
+			stamp, err = swapOn(ctx, q, next, c, by)
+			return err
+		},
+		func(ctx context.Context, q querier) error {
+			_, err := q.Exec(ctx, "COMMIT")
+			if err == nil {
+				*at = stamp
+			}
+			return err
+		},
+	)
 }
 
 func playTwo(t *testing.T, s *Store, order string, o, n *session) {
 	t.Helper()
-	observer, err := root(t, s.bulk).conn(t.Context())
+	observer, err := superuserPool(t, s.bulk).conn(t.Context())
 	check(t, err)
 	defer observer.Release()
 	play(t.Context(), t, observer, order, map[rune]*session{'o': o, 'n': n})
@@ -135,7 +141,7 @@ func playTwo(t *testing.T, s *Store, order string, o, n *session) {
 // twoNodes gives a view of a and b with leases that hold, whatever was before.
 func twoNodes(t *testing.T, s *Store) protocol.View {
 	t.Helper()
-	check(t, root(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
+	check(t, superuserPool(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
 		_, err := q.Exec(ctx, "TRUNCATE node_lease, cluster_view")
 		return err
 	}))
@@ -148,35 +154,41 @@ func raceRenewal(t *testing.T, s *Store, order string) (old bool, err error) {
 	next, err := v.Relocate("acme", "a")
 	check(t, err)
 	var committed time.Time
-	var told *protocol.View
+	var returned *protocol.View
 	renew := func(ctx context.Context, q querier) (err error) {
-		told, _, err = renewOn(ctx, q, renewal("b"), s.ttl, &v)
+		returned, _, err = renewOn(ctx, q, renewal("b"), s.ttl, &v)
 		return err
 	}
-	playTwo(t, s, order, newSession(t, root(t, s.commits), renew), swapScript(t, s, next, nodeID("a"), &committed))
+	playTwo(
+		t,
+		s,
+		order,
+		newSession(t, superuserPool(t, s.commits), renew),
+		swapScript(t, s, next, nodeID("a"), &committed),
+	)
 	rows, err := readLeases(t.Context(), s)
 	check(t, err)
 	begins := rows[nodeID("b")].Expires.Add(-s.ttl)
 	switch {
-	case told == nil || committed.IsZero():
+	case returned == nil || committed.IsZero():
 		return false, errors.New("the renewal or the change failed")
-	case told.Version == v.Version && !begins.Before(committed):
+	case returned.Version == v.Version && !begins.Before(committed):
 		return true, fmt.Errorf("%w: told of %d, lease begins %v after the commit of %d",
-			errTooLate, told.Version, begins.Sub(committed), next.Version)
+			errTooLate, returned.Version, begins.Sub(committed), next.Version)
 	}
-	return told.Version == v.Version, nil
+	return returned.Version == v.Version, nil
 }
 
 // A node whose lease has run out renews it while another gives it up: one of both fails.
-func raceBurial(t *testing.T, s *Store, order string) (renewed bool, err error) {
+func raceMarkDead(t *testing.T, s *Store, order string) (renewed bool, err error) {
 	v := twoNodes(t, s)
-	later(t, s, time.Minute)
+	advanceTime(t, s, time.Minute)
 	_, _, err = s.Renew(t.Context(), renewal("a"))
 	check(t, err)
 	next, err := v.MarkDead([]protocol.NodeID{nodeID("b")})
 	check(t, err)
 	var committed time.Time
-	o := newSession(t, root(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
+	o := newSession(t, superuserPool(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
 		_, _, err := renewOn(ctx, q, renewal("b"), s.ttl, &protocol.View{})
 		return err
 	}, func(ctx context.Context, q querier) error {
@@ -185,10 +197,10 @@ func raceBurial(t *testing.T, s *Store, order string) (renewed bool, err error) 
 		return err
 	})
 	playTwo(t, s, order, o, swapScript(t, s, next, nodeID("a"), &committed))
-	switch buried := !committed.IsZero(); {
-	case renewed && buried:
+	switch markedDead := !committed.IsZero(); {
+	case renewed && markedDead:
 		return renewed, fmt.Errorf("%w: a lease was renewed and its node given up", errTooLate)
-	case !renewed && !buried:
+	case !renewed && !markedDead:
 		return renewed, errors.New("neither was done")
 	}
 	return renewed, nil
@@ -205,7 +217,7 @@ func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired
 	check(t, err)
 	var committed time.Time
 	f := storeapi.Fence{Identity: id, Activation: uuid.NewString(), Node: nodeID("a").String()}
-	o := newSession(t, root(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
+	o := newSession(t, superuserPool(t, s.commits), statement("BEGIN"), func(ctx context.Context, q querier) error {
 		return acquireOn(ctx, q, &f, new(int64), longPlaced(v, "a"), s.ttl)
 	}, func(ctx context.Context, q querier) error {
 		_, err := q.Exec(ctx, "COMMIT")
@@ -229,13 +241,13 @@ func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired
 
 // While a renewal waits for a change that then fails, the view stays what it was.
 func TestRenewalBesideAChangeThatIsRolledBackTellsOfTheOldView(t *testing.T) {
-	s := openPatient(t, shared.Database(t), patience)
+	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	v := twoNodes(t, s)
 	next, err := v.Relocate("acme", "a")
 	check(t, err)
 	c, err := encodeView(next)
 	check(t, err)
-	conn, err := root(t, s.commits).conn(t.Context())
+	conn, err := superuserPool(t, s.commits).conn(t.Context())
 	check(t, err)
 	defer conn.Release()
 	tx, err := conn.Begin(t.Context())
@@ -243,17 +255,17 @@ func TestRenewalBesideAChangeThatIsRolledBackTellsOfTheOldView(t *testing.T) {
 	_, err = swapOn(t.Context(), tx, next, c, nodeID("a"))
 	check(t, err)
 	ended := make(chan error, 1)
-	var told protocol.View
+	var returned protocol.View
 	go func() {
 		var err error
-		told, _, err = s.Renew(context.WithoutCancel(t.Context()), renewal("b"))
+		returned, _, err = s.Renew(context.WithoutCancel(t.Context()), renewal("b"))
 		ended <- err
 	}()
 	if waits, err := waitsFor(t, s, tx, ended); !waits {
 		t.Fatalf("the renewal did not wait for the change: %v", err)
 	}
 	check(t, tx.Rollback(t.Context()), <-ended)
-	if !told.Equal(v) {
-		t.Fatalf("told of %+v, want %+v", told, v)
+	if !returned.Equal(v) {
+		t.Fatalf("told of %+v, want %+v", returned, v)
 	}
 }
